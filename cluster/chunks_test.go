@@ -17,7 +17,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // text returns n bytes that depend only on n and seed.

@@ -7,11 +7,11 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/groups"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
 	"github.com/raftkv/raftkv/cluster/internal/read"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/write"
+	"github.com/raftkv/raftkv/cluster/shard/groups"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/system"
 )

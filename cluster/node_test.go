@@ -68,7 +68,7 @@ func newNode(t *testing.T, id string) *testNode {
 	return &testNode{dir: filepath.Join(t.TempDir(), id), addr: freeAddr(), wall: time.Now, wait: 5 * time.Second}
 }
 
-// testKind is the kind of log that the tests' nodes use. tests/cluster/proc reads the
+// testKind is the kind of log that the tests' nodes use. tests/internal/proc reads the
 // same environment variable.
 func testKind() logstore.Kind { return logstore.Kind(os.Getenv("RAFTKV_TEST_LOG_STORE")) }
 

@@ -10,8 +10,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/raftkv/raftkv/cluster/sys/uring"
-	"github.com/raftkv/raftkv/tests/memnet"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/memnet"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 func TestMain(m *testing.M) {

@@ -19,7 +19,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 // oldTrio starts three nodes whose binaries support only the first cluster version.

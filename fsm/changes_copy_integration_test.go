@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
-	"github.com/raftkv/raftkv/tests/realredis"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // realCopy is a real server.

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/tests/compat/gen"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/gen"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // TestExpiredDataIsInvisible runs random commands on two Spaces. One never removes expired keys and

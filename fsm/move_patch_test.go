@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/shard"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // busyValue describes the key {a}. In a command, # is a random digit, and N a random number below 3000.

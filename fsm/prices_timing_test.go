@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/tests/cputime"
+	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
 var onlyCases = flag.String("cases", "", "measure only the lines of testdata/prices.txt that match this regular expression")

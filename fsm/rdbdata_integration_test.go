@@ -14,7 +14,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 func serverStore(t *testing.T, ref *realredis.Reference, flags ...string) *store {

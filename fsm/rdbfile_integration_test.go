@@ -15,7 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // expire leaves more expired keys and fields stored than one entry removes.

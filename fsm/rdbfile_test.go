@@ -11,7 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // fileRig builds a keyspace for an RDB file. Its log time is far in the future, so a real server

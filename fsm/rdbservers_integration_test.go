@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/tests/ports"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/ports"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // serverTargets has no Redis 6.2, which loads none of our files.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/tests/cputime"
+	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
 // A self-referencing result stops at the depth limit, and the truncated part is charged too. A

@@ -3,8 +3,8 @@ package fsm
 import (
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/global"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/raftkv/raftkv/fsm/commands"
-	"github.com/raftkv/raftkv/fsm/global"
 	"github.com/raftkv/raftkv/fsm/script"
+	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/global"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 

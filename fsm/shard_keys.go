@@ -3,8 +3,8 @@ package fsm
 import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/move"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/move"
 )
 
 // How many bytes of garbage are purged. Every replica must use the same numbers.

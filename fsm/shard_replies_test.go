@@ -9,8 +9,8 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/dedup"
-	"github.com/raftkv/raftkv/fsm/global"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/resp"
 )
 

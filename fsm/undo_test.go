@@ -9,8 +9,8 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/tests/compat/gen"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/gen"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // TestUndoLeavesNoTrace runs random commands on two Spaces. One also runs commands that it rolls

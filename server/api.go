@@ -7,8 +7,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/acl"
 	"github.com/raftkv/raftkv/server/eviction"
+	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/session"
 )

@@ -10,7 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/tests/scripts/golden"
+	"github.com/raftkv/raftkv/tests/support/golden"
 )
 
 // commandExceptions are the intended differences between COMMAND INFO and Redis 7.0.15.

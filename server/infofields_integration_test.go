@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // notInInfo lists the INFO fields of real servers that we omit, by reason. A star is a wildcard.

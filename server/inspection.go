@@ -9,10 +9,10 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/commands"
-	"github.com/raftkv/raftkv/server/diagnosis"
-	"github.com/raftkv/raftkv/server/inspect"
 	"github.com/raftkv/raftkv/server/memory"
-	"github.com/raftkv/raftkv/server/stats"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/inspect"
+	"github.com/raftkv/raftkv/server/observe/stats"
 )
 
 // Inspector returns the source of diagnoses and history. The caller runs it.

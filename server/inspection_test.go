@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/diagnosis"
-	"github.com/raftkv/raftkv/server/events"
-	"github.com/raftkv/raftkv/server/inspect"
-	"github.com/raftkv/raftkv/server/slowlog"
-	"github.com/raftkv/raftkv/server/topkeys"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/events"
+	"github.com/raftkv/raftkv/server/observe/inspect"
+	"github.com/raftkv/raftkv/server/observe/slowlog"
+	"github.com/raftkv/raftkv/server/observe/topkeys"
 )
 
 func jsonReply[T any](t *testing.T, s *testServer, words ...string) (v T) {

@@ -5,11 +5,11 @@ import (
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/server/acl"
-	"github.com/raftkv/raftkv/server/diagnosis"
-	"github.com/raftkv/raftkv/server/metrics"
-	"github.com/raftkv/raftkv/server/slowlog"
-	"github.com/raftkv/raftkv/server/stats"
+	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/metrics"
+	"github.com/raftkv/raftkv/server/observe/slowlog"
+	"github.com/raftkv/raftkv/server/observe/stats"
 )
 
 var (

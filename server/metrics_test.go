@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/server/metrics"
-	"github.com/raftkv/raftkv/server/slowlog"
+	"github.com/raftkv/raftkv/server/observe/metrics"
+	"github.com/raftkv/raftkv/server/observe/slowlog"
 )
 
 func TestCollectMetrics(t *testing.T) {

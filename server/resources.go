@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/server/inspect"
+	"github.com/raftkv/raftkv/server/observe/inspect"
 )
 
 const topicResources = "group.resources"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/internal/acl"
 )
 
 // Script commands are monitored and counted as in Redis. An error counts once, even if the script

@@ -1,5 +1,5 @@
 // Package server accepts RESP clients on a redcon.Server and wires together the packages that serve
-// them: server/session dispatches commands, server/pipeline runs data commands, and server/commands
+// them: server/session dispatches commands, server/internal/pipeline runs data commands, and server/commands
 // implements the rest. The package knows nothing about Raft; it reaches other nodes through the
 // Replicator. See DESIGN.md.
 package server
@@ -15,18 +15,18 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
-	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/commands"
-	"github.com/raftkv/raftkv/server/diagnosis"
-	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/export"
-	"github.com/raftkv/raftkv/server/latency"
+	"github.com/raftkv/raftkv/server/internal/clusterwide"
+	"github.com/raftkv/raftkv/server/internal/tracking"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/events"
+	"github.com/raftkv/raftkv/server/observe/latency"
+	"github.com/raftkv/raftkv/server/observe/slowlog"
+	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
-	"github.com/raftkv/raftkv/server/slowlog"
-	"github.com/raftkv/raftkv/server/stats"
-	"github.com/raftkv/raftkv/server/tracking"
 	"github.com/raftkv/raftkv/server/users"
 )
 

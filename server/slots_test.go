@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/pipeline"
+	"github.com/raftkv/raftkv/server/internal/pipeline"
 	"github.com/raftkv/raftkv/server/session"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/server/tracking"
+	"github.com/raftkv/raftkv/server/internal/tracking"
 )
 
 // invalidate encodes a RESP3 invalidation message.

@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
 	"github.com/raftkv/raftkv/server/users"
 )
 

@@ -20,7 +20,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.etcd.io/bbolt"
 
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 const uuid = "3b0a6c0e-5f2d-4c77-9a11-8f4be2d0c001"

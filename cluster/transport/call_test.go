@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 func pair(t testing.TB, tweak ...func(*Transport)) (b *book, n1, n2 *Transport) {

@@ -13,7 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
-	"github.com/raftkv/raftkv/tests/memnet"
+	"github.com/raftkv/raftkv/tests/support/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // The differential tests run the same commands on the real redis-server and on

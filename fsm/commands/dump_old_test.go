@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // Encodings of old Redis versions, built from the descriptions in ziplist.c, zipmap.c, intset.c and

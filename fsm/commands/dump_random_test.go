@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // dumpRig sends the same random commands and settings to Redis and RaftKV.

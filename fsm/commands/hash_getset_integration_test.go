@@ -14,8 +14,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/tests/realredis"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // fieldCommand returns a field expiry command whose times are far in the past or future. Only Redis

@@ -10,9 +10,9 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/tests/compat/gen"
-	"github.com/raftkv/raftkv/tests/realredis"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/gen"
+	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // notCompared are commands whose notifications cannot be compared in random sequences.

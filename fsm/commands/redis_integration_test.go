@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // startRedis starts the reference Redis version.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // TestPicks checks that SPOP and SRANDMEMBER pick members uniformly, repeat only when asked to, and

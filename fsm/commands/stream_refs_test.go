@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/tests/realredis"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 func withRedis88(t *testing.T, test func(t *testing.T, real *realRedis, our *ours)) {

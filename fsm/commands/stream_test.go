@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // streamScript is like directedScript for streams.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cputime"
+	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
 func TestMatch(t *testing.T) {

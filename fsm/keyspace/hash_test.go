@@ -10,7 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/internal/hash"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // hashes is a database in the model of TestHashesAgainstModel. A hash's own deadline is

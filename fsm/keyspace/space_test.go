@@ -15,7 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 func newSpace() *Space { return New([16]byte{7}) }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/lua/stdlib"
-	"github.com/raftkv/raftkv/tests/cputime"
+	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
 // sandbox returns a State with Redis's libraries.

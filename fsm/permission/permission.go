@@ -1,5 +1,5 @@
 // Package permission decides whether a user may run a command. Permissions is the compiled form of
-// the ACL SETUSER rules (see server/acl). Log entries carry it for scripts, so that every replica
+// the ACL SETUSER rules (see server/internal/acl). Log entries carry it for scripts, so that every replica
 // can check the script's commands. The package knows nothing of rule syntax or passwords.
 package permission
 

@@ -1,6 +1,6 @@
 // Package shard holds what one Raft group knows about a sharded cluster: the groups, the owner of
 // each slot, and the move in progress. It implements the steps that change this state, but knows
-// nothing of keys or networks. cluster/groups/DESIGN.md describes the protocol.
+// nothing of keys or networks. cluster/shard/groups/DESIGN.md describes the protocol.
 package shard
 
 import (

@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/hash"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/tests/cputime"
+	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
 // filler adds keys to a state.

@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/move"
+	"github.com/raftkv/raftkv/fsm/shard/move"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 

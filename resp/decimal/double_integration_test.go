@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // For a wide range of numbers, the text matches Redis's and parses back to the same value.

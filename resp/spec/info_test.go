@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/tests/scripts/golden"
+	"github.com/raftkv/raftkv/tests/support/golden"
 )
 
 // TestInfoOfEveryRedisCommand converts Redis's command table to declarations and expects the same

@@ -17,8 +17,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/backup/cut"
 	"github.com/raftkv/raftkv/server/backup/store"
+	"github.com/raftkv/raftkv/server/internal/shard/cut"
 )
 
 // MaxConcurrent limits how many RDB files a node writes at once, counting both backups and exports.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/backup/cut"
+	"github.com/raftkv/raftkv/server/internal/shard/cut"
 )
 
 // GroupsError means that a backup cannot include all groups of a sharded cluster.

@@ -16,7 +16,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/store"
-	"github.com/raftkv/raftkv/server/events"
+	"github.com/raftkv/raftkv/server/observe/events"
 )
 
 const (

@@ -15,9 +15,9 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/acl"
-	"github.com/raftkv/raftkv/server/clusterwide"
-	"github.com/raftkv/raftkv/server/events"
+	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/clusterwide"
+	"github.com/raftkv/raftkv/server/observe/events"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/users"
 )

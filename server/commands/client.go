@@ -5,8 +5,8 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/internal/clients"
+	"github.com/raftkv/raftkv/server/internal/clusterwide"
 	"github.com/raftkv/raftkv/server/session"
 )
 

@@ -3,7 +3,7 @@ package commands
 import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/clusterwide"
+	"github.com/raftkv/raftkv/server/internal/clusterwide"
 )
 
 const errPauseMode resp.Error = "ERR CLIENT PAUSE mode must be WRITE or ALL"

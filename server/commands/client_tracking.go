@@ -4,7 +4,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/tracking"
+	"github.com/raftkv/raftkv/server/internal/tracking"
 )
 
 // This file implements the CLIENT subcommands for client-side caching. Error texts and the order of

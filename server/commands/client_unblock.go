@@ -4,7 +4,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/clusterwide"
+	"github.com/raftkv/raftkv/server/internal/clusterwide"
 )
 
 // cmdClientUnblock validates the TIMEOUT or ERROR option before the client ID, as Redis does. If

@@ -7,8 +7,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/clusterwide"
-	"github.com/raftkv/raftkv/server/events"
+	"github.com/raftkv/raftkv/server/internal/clusterwide"
+	"github.com/raftkv/raftkv/server/observe/events"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
 )

@@ -16,11 +16,11 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/acl"
-	"github.com/raftkv/raftkv/server/clusterwide"
+	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/clusterwide"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/session"
-	"github.com/raftkv/raftkv/server/stats"
 )
 
 func infoCommands() []command { return []command{declInfo} }

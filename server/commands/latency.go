@@ -7,9 +7,9 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/latency"
-	"github.com/raftkv/raftkv/server/slowlog"
-	"github.com/raftkv/raftkv/server/stats"
+	"github.com/raftkv/raftkv/server/observe/latency"
+	"github.com/raftkv/raftkv/server/observe/slowlog"
+	"github.com/raftkv/raftkv/server/observe/stats"
 )
 
 func latencyCommands() []command { return []command{declLatency()} }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/pubsub"
+	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/session"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/observe/events"
 )
 
 // statusTimeout bounds how long RAFT.STATUS waits for the other nodes.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/inspect"
+	"github.com/raftkv/raftkv/server/observe/inspect"
 	"github.com/raftkv/raftkv/server/users"
 )
 

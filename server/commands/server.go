@@ -15,11 +15,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/backup/archiver"
-	"github.com/raftkv/raftkv/server/clusterwide"
 	"github.com/raftkv/raftkv/server/export"
-	"github.com/raftkv/raftkv/server/inspect"
+	"github.com/raftkv/raftkv/server/internal/clusterwide"
 	"github.com/raftkv/raftkv/server/memory"
-	"github.com/raftkv/raftkv/server/topkeys"
+	"github.com/raftkv/raftkv/server/observe/inspect"
+	"github.com/raftkv/raftkv/server/observe/topkeys"
 )
 
 // Server holds the state used only by session commands. Its exported fields must not change after

@@ -6,8 +6,8 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/clusterwide"
-	"github.com/raftkv/raftkv/server/slowlog"
+	"github.com/raftkv/raftkv/server/internal/clusterwide"
+	"github.com/raftkv/raftkv/server/observe/slowlog"
 )
 
 func slowlogCommands() []command { return []command{declModule(), declSlowlog(), declRaftSlowlog} }

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/server/stats"
+	"github.com/raftkv/raftkv/server/observe/stats"
 )
 
 // A client that keeps reading is still disconnected if it stays below the minimum rate.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/settings"
-	"github.com/raftkv/raftkv/server/stats"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // socketPair returns both ends of a TCP connection.

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/settings"
-	"github.com/raftkv/raftkv/server/stats"
 )
 
 const (

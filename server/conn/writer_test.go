@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/settings"
-	"github.com/raftkv/raftkv/server/stats"
 )
 
 func TestWriterPush(t *testing.T) {

@@ -16,8 +16,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/backup"
-	"github.com/raftkv/raftkv/server/diagnosis"
-	"github.com/raftkv/raftkv/server/events"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/events"
 )
 
 // Executor runs a command on behalf of a user. It is safe for concurrent use. Canceling ctx aborts

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/raftkv/raftkv/server/events"
+	"github.com/raftkv/raftkv/server/observe/events"
 )
 
 // jsonErrorConn converts net/http's own error responses to JSON. net/http answers a malformed

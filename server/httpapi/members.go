@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/server/diagnosis"
-	"github.com/raftkv/raftkv/server/events"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/events"
 )
 
 // maxMemberRequestBytes limits the body size of membership requests.

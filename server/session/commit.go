@@ -12,8 +12,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/server/internal/home"
-	"github.com/raftkv/raftkv/server/pipeline"
+	"github.com/raftkv/raftkv/server/internal/pipeline"
+	"github.com/raftkv/raftkv/server/internal/shard/home"
 )
 
 // ifUsers and a JSON array of stamps precede a forwarded change that depends on those users.

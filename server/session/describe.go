@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/clients"
-	"github.com/raftkv/raftkv/server/pubsub"
+	"github.com/raftkv/raftkv/server/internal/pubsub"
 )
 
 // Describe returns the session's CLIENT LIST line. It is safe for concurrent use. The obl field is

@@ -3,8 +3,8 @@ package session
 import (
 	"bytes"
 
-	"github.com/raftkv/raftkv/server/acl"
-	"github.com/raftkv/raftkv/server/pubsub"
+	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/users"
 )
 

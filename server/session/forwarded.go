@@ -7,7 +7,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/pipeline"
+	"github.com/raftkv/raftkv/server/internal/pipeline"
 )
 
 // RunForwarded runs a command that another node has authorized and forwarded: a write without keys,

@@ -7,8 +7,8 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/internal/home"
-	"github.com/raftkv/raftkv/server/pipeline"
+	"github.com/raftkv/raftkv/server/internal/pipeline"
+	"github.com/raftkv/raftkv/server/internal/shard/home"
 )
 
 const errHomeInMulti resp.Error = "ERR with several groups, a transaction cannot change functions or loaded scripts"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/acl"
-	"github.com/raftkv/raftkv/server/pubsub"
-	"github.com/raftkv/raftkv/server/tracking"
+	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/pubsub"
+	"github.com/raftkv/raftkv/server/internal/tracking"
 )
 
 // maxPublishBatch is the number of pipelined messages that are published at once.

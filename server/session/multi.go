@@ -9,11 +9,11 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/acl"
 	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/admission"
+	"github.com/raftkv/raftkv/server/internal/pipeline"
 	"github.com/raftkv/raftkv/server/internal/route"
-	"github.com/raftkv/raftkv/server/pipeline"
 	"github.com/raftkv/raftkv/server/users"
 )
 

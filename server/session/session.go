@@ -19,8 +19,8 @@ import (
 	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/internal/clients"
+	"github.com/raftkv/raftkv/server/internal/pipeline"
 	"github.com/raftkv/raftkv/server/internal/route"
-	"github.com/raftkv/raftkv/server/pipeline"
 )
 
 // Databases is the number of databases.

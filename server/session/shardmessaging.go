@@ -5,7 +5,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/pubsub"
+	"github.com/raftkv/raftkv/server/internal/pubsub"
 )
 
 // CheckSubscribe returns an error if this node's group would not receive the messages that a subscribe

@@ -8,8 +8,8 @@ import (
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
-	"github.com/raftkv/raftkv/server/pubsub"
-	"github.com/raftkv/raftkv/server/tracking"
+	"github.com/raftkv/raftkv/server/internal/pubsub"
+	"github.com/raftkv/raftkv/server/internal/tracking"
 )
 
 // pushRecorder is a RESP3 connection.

@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/internal/catalog"
 	"github.com/raftkv/raftkv/server/internal/pause"
-	"github.com/raftkv/raftkv/server/pipeline"
+	"github.com/raftkv/raftkv/server/internal/pipeline"
 )
 
 // Block flushes the pending replies and calls wait, which may take arbitrarily long. The context

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/internal/acl"
 )
 
 // Define adds a user from the node's configuration. Like Options.Password, the definition applies

@@ -1,6 +1,6 @@
 package users
 
-import "github.com/raftkv/raftkv/server/acl"
+import "github.com/raftkv/raftkv/server/internal/acl"
 
 // sentinelRules allow what Sentinel clients need to find the master, and nothing that reveals or
 // affects data, users or other clients. The Sentinel port delivers only Sentinel events to

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/internal/acl"
 )
 
 // Table is an immutable set of users at one revision, with the node's standing at that time.

@@ -1,6 +1,6 @@
 // Package users tracks the cluster's ACL users, which are replicated through the log. Until a node
 // has caught up, it uses the users that were in effect when it last stopped. The package knows
-// nothing about connections. server/acl/DESIGN.md explains how the log, the file and --requirepass
+// nothing about connections. server/internal/acl/DESIGN.md explains how the log, the file and --requirepass
 // interact.
 package users
 
@@ -14,7 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/internal/acl"
 )
 
 // Default is the user that a new connection starts as.

@@ -69,7 +69,7 @@ func TestPlanted(t *testing.T) {
 		{"go-redis is for tests", Imports, "server/x_test.go", imports("server", "github.com/redis/go-redis/v9"), "belongs to tests"},
 		{"go-redis in tests", Imports, "tests/harness/clients/x_test.go", imports("clients", "github.com/redis/go-redis/v9"), ""},
 		{"porcupine is for tests", Imports, "cluster/x_test.go", imports("cluster", "github.com/anishathalye/porcupine"), "belongs to tests"},
-		{"Prometheus has one owner", Imports, "server/x.go", imports("server", "github.com/prometheus/client_golang/prometheus"), "belongs to server/metrics"},
+		{"Prometheus has one owner", Imports, "server/x.go", imports("server", "github.com/prometheus/client_golang/prometheus"), "belongs to server/observe/metrics"},
 		{"unlisted module", Imports, "server/x.go", imports("server", "example.com/leftpad"), "has no owner"},
 		{"leak checks are for tests", Imports, "cluster/x.go", imports("cluster", "go.uber.org/goleak"), "has no owner"},
 		{"leak checks in tests", Imports, "cluster/x_test.go", imports("cluster", "go.uber.org/goleak"), ""},

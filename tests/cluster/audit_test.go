@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // startDroppingCluster starts three nodes. While the last node is a follower, it drops the tail of

@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 func TestRestoreOfRedisFiles(t *testing.T) {

@@ -3,7 +3,7 @@ package cluster
 import (
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // After CLIENT CAPA redirect, a blocked client is sent to the next leader and stays connected.

@@ -12,9 +12,11 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"github.com/raftkv/raftkv/server/tracking"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
+
+// maxStaleness is the manual's bound on the age of a value in a client-side cache.
+const maxStaleness = time.Second
 
 // acked records when each value of a counter was acknowledged.
 type acked struct {
@@ -109,7 +111,7 @@ func testCachedValuesAreFresh(t *testing.T, lim limits) {
 					hit.Store(value)
 				}
 				age := a.age(int(value), start)
-				if oldest.Store(max(oldest.Load(), int64(age))); lim == strict && age > tracking.MaxStaleness {
+				if oldest.Store(max(oldest.Load(), int64(age))); lim == strict && age > maxStaleness {
 					t.Errorf("%s: a value was %v old", name, age)
 				}
 				time.Sleep(200 * time.Microsecond)

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // Each node in turn gets SIGTERM and is restarted. 50 go-redis clients with default options must

@@ -13,7 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // Environment variables for TestFailoverTime: failovers per signal and writer count.

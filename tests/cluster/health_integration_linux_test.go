@@ -5,7 +5,7 @@ package cluster
 import (
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 func TestHealthOfLearnerAndMinority(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // wantHealth runs raftkv health with a node's address in the environment.

@@ -3,7 +3,7 @@
 package cluster
 
 import (
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // size is tier.Size, except that the timing tier also runs the full workload.

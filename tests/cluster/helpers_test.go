@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // stable selects the long election timeout, 1.5 s instead of 300 ms. Tests that assume that

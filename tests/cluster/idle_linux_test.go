@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // An idle node rarely wakes up. The limits are generous even for a busy machine. Only voluntary

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // Sentinel clients follow the leader through a transfer and kill -9, with and without extra ports.

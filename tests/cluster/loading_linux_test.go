@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // startLoading starts a stopped node and blocks its snapshot load until finish is called. It takes

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 // A node joins a non-empty cluster, first as a learner and then as a voter, and leaves. Then the

@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // A new leader replays the stored reply of a command that its predecessor applied, in either

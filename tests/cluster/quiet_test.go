@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // A healthy cluster must log nothing in steady state, despite periodic tasks and health checks, and

@@ -13,7 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // walk is a full SCAN, HSCAN, SSCAN or ZSCAN iteration. It tracks the permanent keys or members

@@ -3,7 +3,7 @@ package cluster
 import (
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // A snapshot catches up both an empty node and a node that was down while the others truncated

@@ -5,7 +5,7 @@ package cluster
 import (
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // The stale-read probe must detect an injected bug: using hashicorp/raft's VerifyLeader as the read

@@ -15,7 +15,7 @@ func TestWaitAOFInTime(t *testing.T) { testBlockedReaderAtFollower(t, strict) }
 // WAIT at a follower counts both replicas within its timeout of 50 ms.
 func TestWaitAtAFollowerInTime(t *testing.T) { testWaitAndHTTPAtAFollower(t, strict) }
 
-// No cached value is older than tracking.MaxStaleness.
+// No cached value is older than maxStaleness.
 func TestCachedValuesAgeLimit(t *testing.T) { testCachedValuesAreFresh(t, strict) }
 
 // One of two processes with the same identity exits within 5 s.

@@ -6,8 +6,8 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/realredis"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // TestSameAsRedis is a short, fixed-seed run of make compat.

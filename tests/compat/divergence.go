@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // divergence is a case in which the two reference servers disagree. Replies must match the followed

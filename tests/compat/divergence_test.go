@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 var rewrite = flag.Bool("rewrite", false, "regenerate the table in DESIGN.md")

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // exception is a difference that arises because Redis 8.8 and Valkey 9.1 disagree with each other or

@@ -11,9 +11,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/tests/compat/gen"
-	"github.com/raftkv/raftkv/tests/peer"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/gen"
+	"github.com/raftkv/raftkv/tests/support/peer"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // exchange is one command with both replies.

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // sequence is a list of commands that begins with empty databases.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/peer"
+	"github.com/raftkv/raftkv/tests/support/peer"
 )
 
 // session is the connection state on our side. It implements only what transactions need, because

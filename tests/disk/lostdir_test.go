@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // The leader's data directory disappears under load. The leader must exit with a one-line error,

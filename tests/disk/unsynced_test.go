@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/logstore"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // A process is killed between write and sync. Its successor reads the write from the page cache and

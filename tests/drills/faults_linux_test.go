@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/server/diagnosis"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 const (

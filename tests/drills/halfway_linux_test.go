@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/server/diagnosis"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // files returns the contents of the files below dir, except the record of crashes, which every replay updates.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // This is TestToleratedFailures for the findings that need a cluster of their own.

@@ -18,9 +18,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/realredis"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // writers issue 5,000 writes a second, none of which may be applied twice.

@@ -5,7 +5,7 @@ package imports
 import (
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 func TestFunctionLibrariesOfValkey(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/ports"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/ports"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 var diskless = []string{"--repl-diskless-sync", "yes", "--repl-diskless-sync-delay", "0", "--repl-ping-replica-period", "1"}

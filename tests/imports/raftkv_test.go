@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // A live import from a node copies its keys, follows its writes, and resumes after a broken

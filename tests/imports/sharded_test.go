@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // twoGroups is a sharded cluster. Once it is balanced, home owns the hash tag b and g2 owns a.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/attack"
+	"github.com/raftkv/raftkv/tests/internal/attack"
 )
 
 // client is a plain connection that sends raw bytes.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/attack"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/attack"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 func readers(t *testing.T, tg *target) {

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/attack"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/attack"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // TestLimits runs many attacks against one cluster.

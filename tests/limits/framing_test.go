@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/attack"
+	"github.com/raftkv/raftkv/tests/internal/attack"
 )
 
 // malformed lists inputs that close a connection, with the errors from redis-server 7.0.15. Our

@@ -16,8 +16,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/raftkv/raftkv/tests/attack"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/attack"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // fullEnv selects the large sizes.

@@ -17,8 +17,8 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // callsFile describes its own format.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 func TestEveryCommandHasACall(t *testing.T) {

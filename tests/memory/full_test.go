@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // Without maxmemory, the voter with the smallest limit makes the whole cluster reject writes that

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // Copies share memory until they are loaded from a snapshot, so they must count in full.

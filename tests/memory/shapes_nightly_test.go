@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 func expiringString(l *load, key string) []any { return []any{"SET", key, l.slice(300), "EX", 86400} }

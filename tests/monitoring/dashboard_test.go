@@ -5,7 +5,7 @@ import (
 	"image"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 type panel struct {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/goccy/go-yaml"
 
-	"github.com/raftkv/raftkv/server/diagnosis"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 const (
@@ -135,7 +135,7 @@ func TestHelpReferences(t *testing.T) {
 		"renew":       "## Renew certificates and rotate the CA",
 	}
 	binary := proc.Build(t)
-	sources, err := filepath.Glob("../../server/diagnosis/*.go")
+	sources, err := filepath.Glob("../../server/observe/diagnosis/*.go")
 	proc.Must(t, err)
 	for _, path := range sources {
 		for _, m := range regexp.MustCompile(`raftkv help ([a-z-]+)`).FindAllStringSubmatch(readFile(t, path), -1) {

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/drills"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 var scenarios = []scenario{

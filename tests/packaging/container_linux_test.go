@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // engine runs the release's image as a container engine would. Its DNS is the image's /etc/hosts.

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // boot starts an in-memory overlay of the host, with none of the host's services and with read-only

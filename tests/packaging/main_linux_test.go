@@ -16,7 +16,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // releaseEnv names an existing release directory to test instead of building a release.

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // network is a bridge in an isolated network namespace.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/manual"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // workloads lists typical application workloads, with the output they produce on a real Redis.

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // fill stores incompressible values of 1 MiB.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }

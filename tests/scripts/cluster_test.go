@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/scripts/script"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/internal/script"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // TestDataScriptsOnOneNode runs the scripts that TestOneNode leaves to TestMachine.

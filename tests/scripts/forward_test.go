@@ -5,8 +5,8 @@ package scripts
 import (
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/scripts/script"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/internal/script"
 )
 
 // throughFollower is threeNodes with clients that ignore redirects and stay connected to one

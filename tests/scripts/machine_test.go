@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/peer"
-	"github.com/raftkv/raftkv/tests/scripts/script"
+	"github.com/raftkv/raftkv/tests/internal/script"
+	"github.com/raftkv/raftkv/tests/support/peer"
 )
 
 // machine is a Machine with a log of its own and a simulated clock.

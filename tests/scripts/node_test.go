@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/scripts/script"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/internal/script"
 )
 
 // oneNode is a single-node cluster.

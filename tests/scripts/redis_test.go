@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/ports"
-	"github.com/raftkv/raftkv/tests/realredis"
-	"github.com/raftkv/raftkv/tests/scripts/script"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/internal/script"
+	"github.com/raftkv/raftkv/tests/support/ports"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // realRedis is a redis-server on a Unix socket.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/scripts/script"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/internal/script"
 )
 
 var rewrite = flag.Bool("rewrite", false, "record the replies of the real Redis in the scripts")

@@ -5,7 +5,7 @@ package scripts
 import (
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // TestTimedScripts gives a real node a single attempt at each script whose replies depend on

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/attack"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/attack"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // observer records the leader and the written keys, and runs a bystander client.

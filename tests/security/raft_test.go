@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // forgery is what an attacker who knows the protocol could send to a Raft port: a handshake naming

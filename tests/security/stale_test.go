@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 // setPassword sets the default user's password in the log, and makes the nodes' clients use it.

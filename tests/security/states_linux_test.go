@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // TestAccessMatrix tries every command and HTTP route against a node in each state, as callers who have no access, on

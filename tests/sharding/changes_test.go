@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 type feedEvent struct {

@@ -7,7 +7,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 var ctx = context.Background()

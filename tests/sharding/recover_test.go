@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 func awaitReply(t *testing.T, n *proc.Node, want string, args ...any) {

@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
-	"github.com/raftkv/raftkv/tests/memnet"
+	"github.com/raftkv/raftkv/tests/support/memnet"
 )
 
 // pollVoter answers a poll after some time.

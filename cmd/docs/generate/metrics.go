@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	_ "github.com/raftkv/raftkv/cmd/internal/cli" // links every package that declares a metric
-	"github.com/raftkv/raftkv/server/metrics"
+	"github.com/raftkv/raftkv/server/observe/metrics"
 )
 
 // metricList renders the reference of Prometheus metrics.

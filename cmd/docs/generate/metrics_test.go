@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/server/metrics"
+	"github.com/raftkv/raftkv/server/observe/metrics"
 )
 
 // Every declared metric follows Prometheus's naming rules.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
 )
 
 // oldStatus returns a reply to RAFT.STATUS from a release that does not say which members vote.

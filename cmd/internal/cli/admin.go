@@ -10,13 +10,13 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/admin"
 	"github.com/raftkv/raftkv/cmd/internal/completion"
 	"github.com/raftkv/raftkv/cmd/internal/config"
-	"github.com/raftkv/raftkv/cmd/internal/group"
 	"github.com/raftkv/raftkv/cmd/internal/members"
+	"github.com/raftkv/raftkv/cmd/internal/shard/group"
 	"github.com/raftkv/raftkv/cmd/internal/status"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
 	"github.com/raftkv/raftkv/cmd/internal/top"
 	"github.com/raftkv/raftkv/cmd/internal/upgrade"
-	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
 )
 
 // exitStatus is an error that sets the exit code and prints nothing.

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 // runMainVar is the environment variable that makes the test binary act as raftkv. It has no

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cmd/internal/redisconf"
-	"github.com/raftkv/raftkv/tests/realredis"
-	"github.com/raftkv/raftkv/tests/repo"
+	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/repo"
 )
 
 // installedFile returns the text of a file that make deps has put under .build.

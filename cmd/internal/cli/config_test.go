@@ -16,7 +16,7 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 // dirWith returns a new directory with the given files. Its path is short enough for a socket.

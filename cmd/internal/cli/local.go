@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/config"
-	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 
 	"github.com/raftkv/raftkv/cmd/internal/config"
-	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 // A second run on different ports reuses the data. By the time the table is printed, every node

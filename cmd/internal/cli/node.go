@@ -20,11 +20,11 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/service"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server"
-	"github.com/raftkv/raftkv/server/events"
 	"github.com/raftkv/raftkv/server/httpapi"
-	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/memory"
-	"github.com/raftkv/raftkv/server/metrics"
+	"github.com/raftkv/raftkv/server/observe/events"
+	"github.com/raftkv/raftkv/server/observe/latency"
+	"github.com/raftkv/raftkv/server/observe/metrics"
 	"github.com/raftkv/raftkv/server/settings"
 )
 

@@ -21,7 +21,7 @@ import (
 	"github.com/raftkv/raftkv/server/backup/archiver"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/commands"
-	"github.com/raftkv/raftkv/server/events"
+	"github.com/raftkv/raftkv/server/observe/events"
 )
 
 // backups holds a node's backup components.

@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/ports"
+	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 // TestRunLocal follows a new user's first session: start three nodes, write, kill the leader and

@@ -17,10 +17,10 @@ import (
 	"github.com/raftkv/raftkv/server/commands"
 	"github.com/raftkv/raftkv/server/console"
 	"github.com/raftkv/raftkv/server/httpapi"
-	"github.com/raftkv/raftkv/server/latency"
 	"github.com/raftkv/raftkv/server/memory"
+	"github.com/raftkv/raftkv/server/observe/latency"
+	"github.com/raftkv/raftkv/server/observe/slowlog"
 	"github.com/raftkv/raftkv/server/settings"
-	"github.com/raftkv/raftkv/server/slowlog"
 )
 
 // usersFile is the file in the data directory that caches the latest set of ACL users.

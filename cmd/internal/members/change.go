@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/admin"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
 )
 
 // requestTimeout exceeds the 30 s for which RAFT.JOIN waits for a learner to catch up.

@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/admin"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
-	"github.com/raftkv/raftkv/server/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
 )
 
 // minInterval is the shortest --interval. A node reuses a diagnosis for about that long.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
-	"github.com/raftkv/raftkv/server/inspect"
+	"github.com/raftkv/raftkv/server/observe/inspect"
 )
 
 // The eighths of a character cell, filled from the bottom and from the left.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/status"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
-	"github.com/raftkv/raftkv/server/diagnosis"
-	"github.com/raftkv/raftkv/server/inspect"
-	"github.com/raftkv/raftkv/server/topkeys"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/inspect"
+	"github.com/raftkv/raftkv/server/observe/topkeys"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/admin"
-	"github.com/raftkv/raftkv/server/diagnosis"
-	"github.com/raftkv/raftkv/server/inspect"
-	"github.com/raftkv/raftkv/server/topkeys"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/inspect"
+	"github.com/raftkv/raftkv/server/observe/topkeys"
 )
 
 func sample(ms int64, commands float64) inspect.Sample {

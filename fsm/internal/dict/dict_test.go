@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // model is the reference table: a sorted slice, copied for snapshots.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // TestPoolSizes checks that pooled pages are large enough and never handed out twice.

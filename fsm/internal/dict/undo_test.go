@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // Undo reverts random changes without affecting earlier snapshots.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // model is the reference list.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 	"github.com/raftkv/raftkv/fsm/internal/pack"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // sample returns a stream that uses every feature.

@@ -8,7 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // changeRefs makes a random change that involves a claim queue, references or IIDs.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // model is the reference stream: all entries, including deleted entries, split into nodes as in

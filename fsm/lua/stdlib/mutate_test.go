@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // formatScripts decode each argument, re-encode it in both formats and return the results. They

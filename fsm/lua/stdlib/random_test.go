@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/lua"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // callScript calls string library functions and describes the results.

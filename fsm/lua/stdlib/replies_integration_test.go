@@ -7,7 +7,7 @@ import (
 	"flag"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 var rewrite = flag.Bool("rewrite", false, "record the results of the real Redis in testdata")

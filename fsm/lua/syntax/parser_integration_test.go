@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cputime"
+	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
 // TestLargeSources checks that no 1 MB source is disproportionately slow to parse.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/backup/archive"
-	"github.com/raftkv/raftkv/server/events"
+	"github.com/raftkv/raftkv/server/observe/events"
 )
 
 const (

@@ -1,6 +1,6 @@
 package archiver
 
-import "github.com/raftkv/raftkv/server/metrics"
+import "github.com/raftkv/raftkv/server/observe/metrics"
 
 var (
 	descIndex      = metrics.NewGauge("archive_last_index", "Last archived log index known to this node. The archive metrics require --backup-to.")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/archive"
-	"github.com/raftkv/raftkv/server/events"
+	"github.com/raftkv/raftkv/server/observe/events"
 )
 
 const (

@@ -1,5 +1,5 @@
 // Package auth authenticates sessions and authorizes their commands against the replicated users.
-// The ACL rules themselves are in server/acl.
+// The ACL rules themselves are in server/internal/acl.
 package auth
 
 import (
@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/acl"
+	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/catalog"
 	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/users"

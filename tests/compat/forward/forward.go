@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // Options configures Run.

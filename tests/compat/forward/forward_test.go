@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // TestSameAsOneRedis is a short, fixed-seed run of make compat VIA=forward.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/realredis"
-	"github.com/raftkv/raftkv/tests/scripts/script"
+	"github.com/raftkv/raftkv/tests/internal/script"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // Options configures Run.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // Recording a script twice from the same Redis must give the same result.

@@ -6,7 +6,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // TestSameAsRedis is a short, fixed-seed run of make compat.

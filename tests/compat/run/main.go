@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/compat/forward"
 	"github.com/raftkv/raftkv/tests/compat/live"
 	"github.com/raftkv/raftkv/tests/compat/scripts"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 func main() {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/compat/gen"
+	"github.com/raftkv/raftkv/tests/support/gen"
 )
 
 // leftOut lists the commands that programs do not call, because their replies depend on randomness,

@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 
-	"github.com/raftkv/raftkv/tests/compat/gen"
+	"github.com/raftkv/raftkv/tests/support/gen"
 )
 
 // prelude defines how values are formatted. The output includes table iteration order.

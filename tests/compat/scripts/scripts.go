@@ -16,8 +16,8 @@ import (
 
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/compat"
-	"github.com/raftkv/raftkv/tests/peer"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/peer"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // Options configures Run.

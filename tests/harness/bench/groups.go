@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/bench/load"
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // limitedDiskRate is low enough that twelve nodes do not saturate two cores, in bytes per second.

@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/bench"
 	"github.com/raftkv/raftkv/tests/harness/bench/echo"
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 	"github.com/raftkv/raftkv/tests/harness/bench/report"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // TestMain also runs the echo server, because the benchmark re-executes this binary for it.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 const (

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 	"github.com/raftkv/raftkv/tests/harness/chaos/nemesis"
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // seedEnv overrides the default seed.

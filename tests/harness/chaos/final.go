@@ -13,10 +13,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // maxFinalReads is how many times the nodes are read while they differ. TCP may still deliver a

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // TestLifecycle is a short run of make chaos GROUPS=3 ONLY=lifecycle, with a small queue.

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // TestPlantedBugsAreFound plants bugs in the server, one at a time, and runs what `make chaos`

@@ -13,11 +13,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
 	"github.com/raftkv/raftkv/tests/harness/chaos/nemesis"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // step injects a step's faults, heals them, and waits for service to recover. It reports whether

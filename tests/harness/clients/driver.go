@@ -15,8 +15,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // pace is the mean delay between a driver's writes.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // The ports of a node for Redis clients.

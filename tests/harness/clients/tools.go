@@ -13,7 +13,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // toolKeys is the number of keys that --pipe writes for the other tools: strings of 1, 2, 3 …

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 func TestMain(m *testing.M) { os.Exit(network.Main(func() int { return proc.Main(m) })) }

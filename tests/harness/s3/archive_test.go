@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // awaitArchived waits until n reports that everything it has applied can be restored.

@@ -21,10 +21,10 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/server/backup/store"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
-	"github.com/raftkv/raftkv/tests/ports"
-	"github.com/raftkv/raftkv/tests/repo"
-	"github.com/raftkv/raftkv/tests/tier"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/ports"
+	"github.com/raftkv/raftkv/tests/support/repo"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // seaweed is a real S3 server behind a proxy that injects faults.

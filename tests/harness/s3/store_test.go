@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/server/backup/store"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 func begin(ctx context.Context, t *testing.T, s store.Store, name string, content []byte) store.File {

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // TestRealServers replays each server's AOF into the same server and compares digests.

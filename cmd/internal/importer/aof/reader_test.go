@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 func directory(t *testing.T, files map[string]string) string {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
-	"github.com/raftkv/raftkv/tests/ports"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/ports"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 func at(s *realredis.Server) client.Address { return client.Address{Network: "tcp", Host: s.Addr} }

@@ -17,9 +17,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/tests/compat/gen"
-	"github.com/raftkv/raftkv/tests/peer"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/gen"
+	"github.com/raftkv/raftkv/tests/support/peer"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // describe is a script that returns one line per element of the keys in ARGV. Running as a script

@@ -13,8 +13,8 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/bench"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 func main() {

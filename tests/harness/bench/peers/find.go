@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // sources lists the names under which each binary may be installed, including Debian's.

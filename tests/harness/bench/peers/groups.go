@@ -7,7 +7,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // AddGroup adds g, whose nodes were started with --group name, to the home group r. It returns once the

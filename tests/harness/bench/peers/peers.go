@@ -19,8 +19,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/bench/load"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // The systems' names in results.

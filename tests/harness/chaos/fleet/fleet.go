@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // Options configures a Fleet.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/shard"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // Split divides the unstarted nodes into groups of the given size, named home, g2, g3 and so on.

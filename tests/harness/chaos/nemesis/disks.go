@@ -10,8 +10,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // These faults destroy a member's disk or give its data to a second process. A three-node cluster

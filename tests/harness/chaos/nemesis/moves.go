@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/shard"
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // breakpointTimeout bounds the wait for a move to reach a step.

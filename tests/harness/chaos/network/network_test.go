@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 func TestMain(m *testing.M) { os.Exit(Main(m.Run)) }

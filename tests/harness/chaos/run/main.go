@@ -18,12 +18,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos"
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 	"github.com/raftkv/raftkv/tests/harness/chaos/nemesis"
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // dirEnv tells the isolated process where to write.

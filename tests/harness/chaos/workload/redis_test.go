@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
-	"github.com/raftkv/raftkv/tests/ports"
-	"github.com/raftkv/raftkv/tests/realredis"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/ports"
+	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
 // redisNode starts a real Redis that owns all slots and returns a Place next to it.

@@ -15,9 +15,9 @@ import (
 
 	"github.com/redis/go-redis/v9/logging"
 
-	"github.com/raftkv/raftkv/tests/cluster/proc"
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 	"github.com/raftkv/raftkv/tests/harness/clients"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // dirEnv tells the isolated process where to write.

@@ -1,0 +1,167 @@
+package pipeline
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/observe/monitor"
+)
+
+// record updates the statistics for a batch of n data commands whose overall duration was total.
+// Each command is charged its own run time, which is measured only for slow commands, plus an equal
+// share of the remainder. The latency monitor has its own events for the time that the batch waited,
+// so it does not charge that time to the commands.
+func (e *env) record(items []item, n int, total, waited time.Duration) {
+	if n == 0 {
+		return
+	}
+	rec, remainder := e.cfg.Recorder, total
+	for i := range items {
+		if it := &items[i]; !it.refused {
+			for k := range it.proposed {
+				remainder -= it.runTime(k)
+				if o := it.observer(k); o != nil {
+					e.cfg.scriptCosts.record(it.proposed[k].Args[o.prefixArgs:], it.proposed[k].Took)
+					o.flushLogs()
+				}
+			}
+		}
+	}
+	share := max(0, remainder) / time.Duration(n)
+	activeShare := share
+	if waited > 0 {
+		activeShare = max(0, remainder-waited) / time.Duration(n)
+	}
+	for i := 0; i < len(items); {
+		it, run := &items[i], 1
+		switch {
+		case it.refused:
+		case it.txn != nil:
+			for k, q := range it.txn.dataCommands {
+				rec.DataCalls(q.Decl, 1, it.runTime(k)+share, total)
+				rec.ObserveLatency(q.Decl, it.runTime(k)+activeShare)
+				rec.LogIfSlow(e.Info, q.Args, it.runTime(k)+share)
+			}
+		case it.decl != nil:
+			each := it.runTime(0) + share
+			for i+run < len(items) && it.sameStats(&items[i+run]) {
+				run++
+			}
+			rec.DataCalls(it.decl, run, each, total)
+			rec.ObserveLatency(it.decl, it.runTime(0)+activeShare)
+			if rec.Slowlog.Slow(each) {
+				for j := i; j < i+run; j++ {
+					rec.LogIfSlow(e.Info, items[j].args, each)
+				}
+			}
+		}
+		i += run
+	}
+}
+
+// runTime returns how long the item's kth data command ran, or 0 if it was not measured.
+func (it *item) runTime(k int) time.Duration {
+	if k >= len(it.proposed) {
+		return 0
+	}
+	return time.Duration(it.proposed[k].Took) * time.Microsecond
+}
+
+// sameStats reports whether two data commands can be recorded together.
+func (it *item) sameStats(next *item) bool {
+	return next.decl == it.decl && !next.refused && next.runTime(0) == it.runTime(0)
+}
+
+// recordErrors counts the errors in the reply to a proposal. it must be the proposal's last item.
+func (e *env) recordErrors(items []item, it *item, reply []byte) {
+	it.aborted = it.txn != nil && isNull(reply)
+	if !mayContainError(reply) {
+		return
+	}
+	if it.txn == nil {
+		forProposal(items, it.proposal, func(it *item) { reply = e.recordError(it.decl, it.observer(0), reply) })
+		return
+	}
+	n, rest, ok := resp.ArrayHeader(reply)
+	if !ok || n != it.txn.dataCount {
+		e.recordError(nil, nil, reply)
+		return
+	}
+	for k, q := range it.txn.dataCommands {
+		rest = e.recordError(q.Decl, it.observer(k), rest)
+	}
+}
+
+// recordError counts the first reply in b if it is an error, and returns the rest of b. o is nil
+// unless the command ran a script.
+func (e *env) recordError(decl *spec.Command, o *scriptObserver, b []byte) (rest []byte) {
+	if len(b) == 0 {
+		return nil
+	}
+	n := resp.Len(b)
+	if b[0] == '-' {
+		line, _, _ := bytes.Cut(b[1:n], []byte("\r\n"))
+		if !o.alreadyCounted(string(line)) {
+			e.cfg.Recorder.Stats.Error(string(line))
+		}
+		if decl != nil {
+			e.cfg.Recorder.Failed(decl)
+		}
+	}
+	return b[n:]
+}
+
+// mayContainError reports whether reply might contain an error. It is fast, but also returns true
+// for values that merely look like errors.
+func mayContainError(reply []byte) bool {
+	i := bytes.IndexByte(reply, '-') // much rarer than the line breaks that Contains would stop at
+	return i == 0 || i > 0 && bytes.Contains(reply[max(i-2, 0):], []byte("\r\n-"))
+}
+
+// isNull reports whether reply is a RESP3 null or a RESP2 null array.
+func isNull(reply []byte) bool {
+	return len(reply) > 1 && (reply[0] == '_' || reply[0] == '*' && reply[1] == '-')
+}
+
+// FeedMonitors sends one command to the monitors, unless another node forwarded it.
+func (e *env) FeedMonitors(db int, decl *spec.Command, args [][]byte) {
+	if !e.Identity.Trusted() {
+		e.cfg.Monitors.Feed(e.monitorSource(), db, decl, args)
+	}
+}
+
+func (e *env) monitorSource() monitor.Source {
+	if e.In == nil {
+		return monitor.Source{Addr: "http", Out: e.Out}
+	}
+	return monitor.Source{Addr: e.Info.Addr(), Out: e.Out}
+}
+
+// feedMonitors sends a batch's commands to the monitors, after the replies are written.
+func (e *env) feedMonitors(items []item) {
+	for i := range items {
+		switch it := &items[i]; {
+		case it.refused, it.monitored:
+		case it.decl != nil:
+			e.FeedMonitors(it.db, it.decl, it.args)
+			it.observer(0).feedMonitors()
+		case it.txn != nil:
+			db, k := it.txn.db, 0
+			for j := range it.txn.Queue {
+				if q := &it.txn.Queue[j]; !it.aborted {
+					db = q.DB
+					e.FeedMonitors(db, q.Decl, q.Args)
+					if q.Local == nil {
+						it.observer(k).feedMonitors()
+						k++
+					}
+				}
+			}
+			if exec := it.txn.ExecArgs; exec != nil { // nil for a forwarded transaction
+				e.FeedMonitors(db, e.cfg.Recorder.Catalog.Find(exec), exec)
+			}
+		}
+	}
+}

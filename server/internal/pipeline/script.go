@@ -1,0 +1,231 @@
+package pipeline
+
+import (
+	"cmp"
+	"context"
+	"hash/maphash"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/internal/tracking"
+	"github.com/raftkv/raftkv/server/observe/monitor"
+	"github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+// Limits on what a scriptObserver buffers for one script.
+const (
+	maxDenials      = 128
+	maxLogLines     = 100
+	maxMonitorBytes = 32 << 20 // more would exceed a monitor's output limit
+)
+
+// isScriptRead reports whether a command runs a script without going through the log.
+func isScriptRead(decl *spec.Command) bool {
+	return decl.Kind != spec.Write && catalog.RunsScript(decl)
+}
+
+// needsUserName reports whether the log entry must include the name of the command's user. This is
+// the case for deduplication sessions and idempotency keys, which are scoped per user.
+func needsUserName(decl *spec.Command) bool {
+	return decl.Prefix != nil || decl.Group == spec.RaftGroup
+}
+
+// newCaller returns the caller information for a command that runs a script or needs the user name,
+// and nil for other commands. credentials is set for a forwarded command.
+func (e *env) newCaller(decl *spec.Command, args [][]byte, a *users.Account, credentials []byte) *api.Script {
+	var user []byte
+	if needsUserName(decl) {
+		if user = []byte(a.Name); e.Identity.Trusted() {
+			user, credentials = decodeCredentials(credentials)
+		}
+		if !catalog.RunsScript(decl) {
+			return &api.Script{User: user}
+		}
+	}
+	if !catalog.RunsScript(decl) {
+		return nil
+	}
+	_, skip := decl.Bare()
+	o := &scriptObserver{env: e, prefixArgs: skip, account: a, monitored: e.cfg.Monitors.Active() && !e.Identity.Trusted()}
+	o.caller = api.Script{User: user, Permissions: a.Encoded(), Observer: o, Cost: e.cfg.scriptCosts.estimate(args[skip:])}
+	if e.Identity.Trusted() {
+		o.caller.Permissions = credentials
+	}
+	if e.Route.CountsCrossSlot() {
+		if c := (&crossSlotCheck{script: decl}); c.scope.Add(decl, args) == nil { // otherwise it is already counted
+			o.crossSlot = c
+		}
+	}
+	if e.Tracker.scripts {
+		o.tracker = e.Tracker.client
+	}
+	if o.noTouch = e.noTouch; e.cfg.Evictor.RanksByAccess() {
+		o.leader = e.leaderNotifier()
+	}
+	// A script's growth is unpredictable, so a script that starts below maxmemory may exceed it.
+	o.caller.Full = e.memory.OutOfMemory()
+	return &o.caller
+}
+
+// A scriptObserver records what a script does. The state machine calls it under its lock, and the
+// session reads it after the reply. If the outcome is unknown, the session must not touch it again.
+type scriptObserver struct {
+	caller     api.Script // stored here to save an allocation
+	env        *env
+	prefixArgs int // number of arguments, such as those of RAFT.ONCE, before the script command
+	account    *users.Account
+	tracker    *tracking.Client // the client that may cache the script's reads, or nil
+	leader     Notifier         // set if the leader must be notified of key accesses
+	noTouch    bool             // CLIENT NO-TOUCH
+	positions  [2]spec.KeyPos   // scratch space
+	crossSlot  *crossSlotCheck  // nil unless cross-slot commands are counted
+
+	monitored    bool
+	monitorLines [][]byte
+	monitorBytes int
+	denials      []acl.Entry
+	logLines     []logLine
+	lastError    string // the last error that a command returned to the script
+}
+
+// A crossSlotCheck finds the first call of a script that "cross-slot refuse" would reject.
+type crossSlotCheck struct {
+	script *spec.Command
+	scope  spec.Scope
+	err    error
+}
+
+// A logLine is one call of redis.log.
+type logLine struct {
+	level slog.Level
+	text  string
+}
+
+// observer returns the observer of the item's kth data command, or nil if it ran no script.
+func (it *item) observer(k int) *scriptObserver {
+	if k >= len(it.proposed) || it.proposed[k].Caller == nil {
+		return nil
+	}
+	o, _ := it.proposed[k].Caller.Observer.(*scriptObserver)
+	return o
+}
+
+// Ran records a command issued by the script, for statistics, eviction, MONITOR and client tracking.
+func (o *scriptObserver) Ran(db int, args [][]byte, failure string, micros uint32) {
+	rec := o.env.cfg.Recorder
+	decl := rec.Catalog.Find(args)
+	if decl == nil {
+		return
+	}
+	o.touchKeys(db, decl, args)
+	if c := o.crossSlot; c != nil && c.err == nil {
+		c.err = c.scope.CheckScriptCall(decl, args)
+	}
+	if o.tracker != nil && decl.Kind != spec.Write {
+		positions, _ := spec.Keys(nil, decl, args)
+		for _, p := range positions {
+			o.env.Tracker.table.ScriptRead(o.tracker, args[p.Pos])
+		}
+	}
+	took := time.Duration(micros) * time.Microsecond
+	rec.Call(decl, took, failure != "")
+	if failure != "" {
+		rec.Stats.Error(failure)
+		o.lastError = failure
+	}
+	if took != 0 {
+		rec.ObserveLatency(decl, took)
+	}
+	rec.LogIfSlow(nil, args, took)
+	if o.monitored && o.monitorBytes < maxMonitorBytes && !monitor.Hidden(decl) {
+		line := monitor.Format(db, "lua", args)
+		o.monitorLines, o.monitorBytes = append(o.monitorLines, line), o.monitorBytes+len(line)
+	}
+}
+
+// Refused records a command that the user may not run.
+func (o *scriptObserver) Refused(args [][]byte) {
+	decl := o.env.cfg.Recorder.Catalog.Find(args)
+	if decl == nil || len(o.denials) == maxDenials {
+		return
+	}
+	if d := o.account.Check(decl, args); d.Reason != acl.Allowed && d.Reason != acl.DeniedPattern {
+		o.denials = append(o.denials, acl.Entry{Reason: d.Reason, Context: "lua", User: o.account.Name, Object: d.Object(decl, args)})
+	}
+}
+
+// Logged buffers a redis.log line, because writing it now could block the state machine.
+func (o *scriptObserver) Logged(level int, text string) {
+	l := [...]slog.Level{slog.LevelDebug, settings.LevelVerbose, slog.LevelInfo, slog.LevelWarn}[level]
+	if len(o.logLines) < maxLogLines && o.env.cfg.Logger.Enabled(context.Background(), l) {
+		o.logLines = append(o.logLines, logLine{l, text})
+	}
+}
+
+// Published sends a message immediately, which orders it with the script's writes.
+func (o *scriptObserver) Published(shard bool, channel, payload []byte) {
+	o.env.cfg.Notifier.Post(api.Message{Shard: shard, Channel: channel, Payload: payload, Client: o.env.Info.ID()})
+}
+
+// alreadyCounted reports whether an error reply came from the script's last failed command, which
+// Ran has counted. o may be nil.
+func (o *scriptObserver) alreadyCounted(line string) bool {
+	return o != nil && o.lastError != "" && strings.HasPrefix(line, o.lastError)
+}
+
+// flushLogs writes the buffered entries to ACL LOG and the server log.
+func (o *scriptObserver) flushLogs() {
+	if c := o.crossSlot; c != nil && c.err != nil {
+		_ = o.env.Route.CrossSlot(c.script, c.err) // the script has already run
+	}
+	for _, e := range o.denials {
+		o.env.Identity.LogDenial(e)
+	}
+	for _, line := range o.logLines {
+		o.env.cfg.Logger.Log(o.env.Session.Context(), line.level, "script log: "+line.text)
+	}
+}
+
+// feedMonitors sends the script's commands to the monitors. o may be nil.
+func (o *scriptObserver) feedMonitors() {
+	if o != nil {
+		for _, line := range o.monitorLines {
+			o.env.cfg.Monitors.Send(o.env.monitorSource(), line)
+		}
+	}
+}
+
+// scriptCosts is a hash table of recent script run times, in microseconds. The estimates limit how
+// many scripts share a log entry, since all clients wait while an entry is applied. Collisions are
+// harmless.
+type scriptCosts [4096]atomic.Uint32
+
+// defaultScriptCost is the estimate, in microseconds, for a script that has not run yet. It is high
+// enough that only four such scripts share a log entry, since each could be an infinite loop.
+const defaultScriptCost = 12_500
+
+var scriptSeed = maphash.MakeSeed()
+
+func (c *scriptCosts) slot(args [][]byte) *atomic.Uint32 {
+	return &c[maphash.Bytes(scriptSeed, args[1])%uint64(len(c))]
+}
+
+func (c *scriptCosts) estimate(args [][]byte) uint32 {
+	return cmp.Or(c.slot(args).Load(), defaultScriptCost)
+}
+
+// record updates a script's estimate, which rises immediately and decays by an eighth per run.
+func (c *scriptCosts) record(args [][]byte, micros uint32) {
+	slot := c.slot(args)
+	old := slot.Load()
+	if cost := max(micros, old-old/8, 1); cost != old {
+		slot.Store(cost)
+	}
+}

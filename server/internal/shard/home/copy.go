@@ -1,0 +1,183 @@
+package home
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/global"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// syncRequest asks a group's leader to copy the common state.
+type syncRequest struct {
+	Revision  uint64 // the revision that suffices, or 0 for the latest
+	FlushEval bool   `json:",omitempty"`
+	Quick     bool   `json:",omitempty"` // fail at once if the leader's polls are failing
+}
+
+// Sync waits until this node's group has all changes that the home group has committed.
+func (l *Link) Sync(ctx context.Context) error {
+	if !l.Sharded() || l.state().IsHome() {
+		return nil
+	}
+	if err := l.checkEnrolled(); err != nil {
+		return err
+	}
+	if _, err := topicSync.retry(ctx, l, l.state().Self, syncRequest{}); err != nil {
+		return resp.ErrHomeDown
+	}
+	return nil
+}
+
+// TrySync is like Sync, but a follower does not wait for a home group that its leader knows to be unreachable.
+func (l *Link) TrySync(ctx context.Context) error {
+	if l.enrolled() && !l.state().IsHome() && !l.Leads() {
+		_, err := topicSync.call(ctx, l, l.state().Self, syncRequest{Quick: true})
+		if err == nil || err.Error() == resp.ErrHomeDown.Error() {
+			return err
+		}
+	}
+	return l.Sync(ctx)
+}
+
+// AwaitCopy waits until this node has the common state in the home group's latest revision, if it belongs to
+// another group. It returns false if ctx is done first.
+func (l *Link) AwaitCopy(ctx context.Context) bool {
+	for {
+		switch {
+		case l.state().IsHome():
+			return true
+		case l.Sync(ctx) == nil:
+			if _, err := l.Replica.FollowerBarrier(ctx); err == nil {
+				return true
+			}
+		}
+		if !sleep(ctx, pollInterval) {
+			return false
+		}
+	}
+}
+
+// Silence returns how long this node, as the leader of another group, has failed to poll the home group.
+func (l *Link) Silence() time.Duration {
+	if since := l.silentSince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
+}
+
+// refresh is a leader's periodic work on the common state.
+func (l *Link) refresh(ctx context.Context) (err error) {
+	began := time.Now()
+	switch {
+	case !l.Leads():
+	case !l.state().IsHome():
+		if err = l.poll(ctx); !l.Leads() {
+			break
+		}
+		if err != nil {
+			l.silentSince.CompareAndSwap(nil, &began)
+			l.OnPoll(time.Time{}, err) // the failure may be this group's own, so it does not count as an attempt
+			return err
+		}
+		l.OnPoll(began, nil)
+	case len(l.Users.Unlogged()) > 0: // the node has restarted with more users, or has just become the leader
+		err = l.adoptOwnUsers(ctx)
+	}
+	l.silentSince.Store(nil)
+	return err
+}
+
+// poll copies the changes that this group has missed. Unless there are any, it does not wake an idle group.
+func (l *Link) poll(ctx context.Context) error {
+	revision, err := topicRevision.retry(ctx, l, shard.Home, confirmation{l.state().Self, l.Machine.ClusterID(), l.state().Common})
+	if err != nil {
+		return err
+	}
+	return l.pull(ctx, revision)
+}
+
+func (l *Link) handleSync(ctx context.Context, r syncRequest) (none, error) {
+	if r.Quick && l.Silence() > 0 {
+		return none{}, resp.ErrHomeDown
+	}
+	err := l.pull(ctx, r.Revision)
+	if err == nil && r.FlushEval {
+		err = l.commit(global.Step{FlushEval: true})
+	}
+	return none{}, err
+}
+
+// pull logs patches until this group has the given revision, or the latest if it is 0.
+func (l *Link) pull(ctx context.Context, revision uint64) (err error) {
+	called := time.Now()
+	select {
+	case l.pulling <- struct{}{}:
+		defer func() { <-l.pulling }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if revision == 0 {
+		if l.pulled.After(called) { // another caller has asked on this one's behalf
+			return nil
+		}
+		defer func(began time.Time) {
+			if err == nil {
+				l.pulled = began
+			}
+		}(time.Now())
+	}
+	for revision == 0 || l.state().Common < revision {
+		if _, err := l.Replica.ReadBarrier(ctx); err != nil {
+			return err
+		}
+		patch, err := l.nextPatch(ctx)
+		if err != nil || patch.Revision <= l.state().Common {
+			return err
+		}
+		if err := l.commit(global.Step{Patch: patch}); err != nil || !patch.Partial {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Link) nextPatch(ctx context.Context) (*global.Patch, error) {
+	limited, cancel := context.WithTimeout(ctx, groupTimeout)
+	defer cancel()
+	request := usersRequest{Term: l.Machine.Applied().Term, Common: l.state().Common, Users: l.Machine.UsersRevision()}
+	patch, err := topicUsers.call(limited, l, shard.Home, request)
+	if _, olderBinary := errors.AsType[*api.RefusedError](err); patch != nil || err != nil && !olderBinary {
+		return patch, err
+	}
+	return topicDiff.retry(ctx, l, shard.Home, fsm.Common(l.Machine).Manifest())
+}
+
+func (l *Link) handleDiff(ctx context.Context, m global.Manifest) (*global.Patch, error) {
+	if err := l.adoptOwnUsers(ctx); err != nil {
+		return nil, err
+	}
+	return fsm.Common(l.Machine).Diff(m), nil
+}
+
+// adoptOwnUsers passes a read barrier, and logs the users in this leader's configuration. It precedes every copy,
+// so that no group gets keys without the password that protects them here.
+func (l *Link) adoptOwnUsers(ctx context.Context) error {
+	for {
+		if _, err := l.Replica.ReadBarrier(ctx); err != nil {
+			return err
+		}
+		l.Users.MarkCaughtUp()
+		unlogged := l.Users.Unlogged()
+		if len(unlogged) == 0 && l.Machine.UsersRevision() > 0 {
+			return nil
+		}
+		if err := l.commit(global.Step{Adopt: global.NewAdoption(unlogged)}); err != nil {
+			return err
+		}
+	}
+}

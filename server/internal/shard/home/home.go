@@ -1,0 +1,230 @@
+// Package home connects a node of a sharded cluster to the state that the home group keeps for all groups: users,
+// settings, functions, loaded scripts and exactly-once sessions. It knows nothing of connections. See DESIGN.md.
+package home
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/global"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/users"
+)
+
+const (
+	// pollInterval is how often a leader asks for changes that it has missed.
+	pollInterval = time.Second
+	// retryInterval is the delay between attempts while a client or a new group waits.
+	retryInterval = 100 * time.Millisecond
+	// groupTimeout is how long a command waits for another group.
+	groupTimeout = 5 * time.Second
+	// workTimeout bounds a whole change, and a round of background work.
+	workTimeout = 3 * groupTimeout
+)
+
+// The topics that the home group answers.
+const (
+	topicRun      topic[Change, []byte]                 = "common.run"
+	topicRevision topic[confirmation, uint64]           = "common.revision"
+	topicDiff     topic[global.Manifest, *global.Patch] = "common.diff"
+	topicLend     topic[[]dedup.Use, []dedup.Loan]      = "session.lend"
+)
+
+// The topics that the other groups answer.
+const (
+	topicSync   topic[syncRequest, none] = "common.sync"
+	topicBorrow topic[dedup.Use, bool]   = "session.borrow"
+)
+
+// Replica is this node as a member of its own group.
+type Replica interface {
+	ReadBarrier(context.Context) (now int64, err error)
+	FollowerBarrier(context.Context) (now int64, err error)
+}
+
+// Config configures a Link.
+type Config struct {
+	Group   string // the name that the node is configured to bootstrap its group with, if any
+	Groups  api.Groups
+	Replica Replica
+	Machine *fsm.Machine
+	Users   *users.Users
+	Log     *slog.Logger
+	Leads   func() bool
+	// Execute runs a forwarded command, and Submit a system command, if this node leads. Both return the reply.
+	Execute func(context.Context, api.Caller, [][]byte) ([]byte, error)
+	Submit  func(args [][]byte) ([]byte, error)
+	// OnPoll is called on the leader of another group, when it has polled the home group.
+	OnPoll func(began time.Time, err error)
+}
+
+// Link is a node's access to the home group, which may be its own. It is safe for concurrent use.
+type Link struct {
+	Config
+	recent       recentUsers
+	silentSince  atomic.Pointer[time.Time] // see Silence
+	pulled       time.Time                 // guarded by pulling; start of the last pull of the latest revision
+	changed      chan struct{}             // signaled when the sharding state changes
+	pulling      chan struct{}             // a lock, held from reading a manifest until its patch is applied
+	borrowFailed atomic.Pointer[time.Time] // when the home group last failed to lend a session
+	confirmed    sync.Map                  // in the home group: the last confirmation of each group, by name
+}
+
+// New returns a Link that answers requests. cfg.Groups may be nil if the cluster cannot be sharded.
+func New(cfg Config) *Link {
+	l := &Link{Config: cfg, changed: make(chan struct{}, 1), pulling: make(chan struct{}, 1)}
+	if cfg.Groups == nil {
+		return l
+	}
+	cfg.Machine.OnUsers(l.recordUsers)
+	fsm.OnShards(cfg.Machine, func(_, _ *shard.State) {
+		select {
+		case l.changed <- struct{}{}:
+		default:
+		}
+	})
+	topicRun.handle(l, l.handleRun)
+	topicRevision.handle(l, l.handleRevision)
+	topicDiff.handle(l, l.handleDiff)
+	topicUsers.handle(l, l.handleUsers)
+	topicLend.handle(l, l.handleLend)
+	topicSync.handle(l, l.handleSync)
+	topicBorrow.handle(l, l.handleBorrow)
+	return l
+}
+
+// Sharded reports whether changes must go through Change.
+func (l *Link) Sharded() bool { return l.state().Sharded() && l.Groups != nil }
+
+// Run does the background work until ctx is done. In an unsharded cluster it only waits.
+func (l *Link) Run(ctx context.Context) {
+	for !l.enrolled() {
+		select {
+		case <-l.changed:
+		case <-ctx.Done():
+			return
+		}
+	}
+	var wg sync.WaitGroup
+	wg.Go(func() { l.repeat(ctx, dedup.ReportInterval*time.Millisecond, l.reportSessions) })
+	l.repeat(ctx, pollInterval, l.refresh)
+	wg.Wait()
+}
+
+func (l *Link) repeat(ctx context.Context, interval time.Duration, work func(context.Context) error) {
+	warn, succeeded := rate.Sometimes{Interval: time.Minute}, time.Now()
+	for delay := time.Duration(0); sleep(ctx, delay); {
+		if delay = interval; !l.enrolled() {
+			continue
+		}
+		round, cancel := context.WithTimeout(ctx, workTimeout)
+		err := work(round)
+		if cancel(); err == nil {
+			succeeded = time.Now()
+			continue
+		}
+		if delay = pollInterval; time.Since(succeeded) > workTimeout && ctx.Err() == nil {
+			warn.Do(func() {
+				l.Log.Warn("cannot update users, settings, functions or sessions from the home group", "error", err)
+			})
+		}
+	}
+}
+
+func (l *Link) state() *shard.State { return fsm.ShardsOrWaiting(l.Machine, l.Group) }
+
+func (l *Link) enrolled() bool {
+	s := l.state()
+	return s.Sharded() && l.Groups != nil && s.Has(s.Self, l.Machine.ClusterID())
+}
+
+func (l *Link) checkEnrolled() error {
+	if s := l.state(); s.Sharded() && !l.enrolled() {
+		return api.Refusef("group %s is %s, and cannot run this command until RAFT.GROUP ADD has added it", s.Self, s.Status)
+	}
+	return nil
+}
+
+// commit logs a step in this node's group.
+func (l *Link) commit(step global.Step) error {
+	reply, err := l.Submit(step.Args())
+	if err != nil {
+		return err
+	}
+	return replyError(reply)
+}
+
+func replyError(reply []byte) error {
+	v, err := resp.Parse(reply)
+	if err != nil {
+		return err
+	}
+	return v.Err()
+}
+
+// sleep reports whether d has passed before ctx was done.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// A topic is a call to a group's leader with a request Q and a response A, both in JSON.
+type topic[Q, A any] string
+
+type none struct{}
+
+func (t topic[Q, A]) call(ctx context.Context, l *Link, group string, request Q) (response A, err error) {
+	text, err := json.Marshal(request)
+	if err == nil {
+		text, err = l.Groups.Call(ctx, group, string(t), text)
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &response)
+	}
+	return response, err
+}
+
+// retry repeats an idempotent call until it succeeds, for up to groupTimeout.
+func (t topic[Q, A]) retry(ctx context.Context, l *Link, group string, request Q) (A, error) {
+	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
+	defer cancel()
+	for {
+		if response, err := t.call(ctx, l, group, request); err == nil || !sleep(ctx, retryInterval) {
+			return response, err
+		}
+	}
+}
+
+func (t topic[Q, A]) handle(l *Link, serve func(context.Context, Q) (A, error)) {
+	l.Groups.Handle(string(t), func(ctx context.Context, _ string, text []byte) ([]byte, error) {
+		var request Q
+		if err := json.Unmarshal(text, &request); err != nil {
+			return nil, fmt.Errorf("malformed request: %w", err)
+		}
+		if l.state() == nil {
+			return nil, errors.New("this cluster has no groups")
+		}
+		ctx, cancel := context.WithTimeout(ctx, workTimeout)
+		defer cancel()
+		response, err := serve(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(response)
+	})
+}

@@ -1,0 +1,110 @@
+package home
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/global"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+const (
+	// maxReport caps the sessions in one report, and so in one log entry.
+	maxReport = 512
+	// closeTimeout is how long RAFT.SESSION CLOSE waits for other groups. Their next report informs the rest.
+	closeTimeout = 2 * time.Second
+)
+
+// NeedsLoan reports whether a command uses a session that this group must borrow first.
+func (l *Link) NeedsLoan(decl *spec.Command, args [][]byte) (id uint64, needed bool) {
+	if decl.Prefix == nil || decl.Prefix.Name != commands.NameOnce || l.state().IsHome() || !l.enrolled() {
+		return 0, false
+	}
+	id, ok := commands.SessionID(args[1])
+	fsm.ReadSessions(l.Machine, func(s *dedup.Store, now int64) { needed = ok && s.NeedsLoan(id, now) })
+	return id, needed
+}
+
+// Borrow makes a session usable in this group. Its error is a reply.
+func (l *Link) Borrow(ctx context.Context, id uint64) error {
+	if at := l.borrowFailed.Load(); at != nil && time.Since(*at) < retryInterval { // a pipeline waits only once
+		return resp.ErrHomeDown
+	}
+	switch alive, err := topicBorrow.retry(ctx, l, l.state().Self, dedup.Use{ID: id, Left: math.MaxInt64}); {
+	case err != nil:
+		if now := time.Now(); ctx.Err() == nil {
+			l.borrowFailed.Store(&now)
+		}
+		return resp.ErrHomeDown
+	case !alive:
+		return resp.ErrNoSession
+	}
+	return nil
+}
+
+func (l *Link) handleBorrow(ctx context.Context, use dedup.Use) (alive bool, err error) {
+	if use.Left == 0 { // the session was closed, which matters only if this group has it
+		fsm.ReadSessions(l.Machine, func(s *dedup.Store, _ int64) { alive = !s.Unconfirmed(use.ID) })
+		if !alive {
+			return false, nil
+		}
+	}
+	loans, err := l.report(ctx, []dedup.Use{use})
+	return len(loans) == 1 && loans[0].Lifetime > 0, err
+}
+
+// announceClose makes the other groups ask about the session that a RAFT.SESSION call has closed, if any.
+func (l *Link) announceClose(ctx context.Context, args [][]byte) {
+	call, _ := commands.ParseSession(args)
+	if id, ok := commands.SessionID(call.Close); ok {
+		ctx, cancel := context.WithTimeout(ctx, closeTimeout)
+		defer cancel()
+		l.eachGroup(func(group string) error {
+			_, err := topicBorrow.call(ctx, l, group, dedup.Use{ID: id})
+			return err
+		})
+	}
+}
+
+// reportSessions reports on all sessions that this leader's group has borrowed.
+func (l *Link) reportSessions(ctx context.Context) error {
+	for from := uint64(0); !l.state().IsHome() && l.Leads(); {
+		var uses []dedup.Use
+		fsm.ReadSessions(l.Machine, func(s *dedup.Store, now int64) { uses = s.Uses(from, maxReport, now) })
+		if len(uses) == 0 {
+			break
+		}
+		from = uses[len(uses)-1].ID + 1
+		if _, err := l.report(ctx, uses); err != nil || from == 0 {
+			return err
+		}
+	}
+	return nil
+}
+
+// report sends uses to the home group and logs its answer.
+func (l *Link) report(ctx context.Context, uses []dedup.Use) ([]dedup.Loan, error) {
+	loans, err := topicLend.retry(ctx, l, shard.Home, uses)
+	if err != nil {
+		return nil, err
+	}
+	return loans, l.commit(global.Step{Loans: loans})
+}
+
+func (l *Link) handleLend(_ context.Context, uses []dedup.Use) (loans []dedup.Loan, err error) {
+	if err := l.commit(global.Step{Uses: uses}); err != nil { // also a read barrier
+		return nil, err
+	}
+	fsm.ReadSessions(l.Machine, func(s *dedup.Store, now int64) {
+		for _, use := range uses {
+			loans = append(loans, s.Lend(use, now))
+		}
+	})
+	return loans, nil
+}

@@ -1,0 +1,188 @@
+// Package inspect gathers what operators need to see from all members: their reports for package
+// diagnosis, their recent history, events, slow requests and hottest keys. It uses direct queries,
+// so it works without a leader. See DESIGN.md.
+package inspect
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/events"
+	"github.com/raftkv/raftkv/server/observe/slowlog"
+	"github.com/raftkv/raftkv/server/observe/topkeys"
+)
+
+// Query topics.
+const (
+	topicReport  = "inspect.report"
+	topicHistory = "inspect.history"
+	topicHotKeys = "inspect.hotkeys"
+	topicEvents  = "inspect.events"
+	topicArchive = "inspect.archive" // between groups
+	topicHealth  = "inspect.health"  // between groups
+	topicSlow    = "inspect.slow"
+)
+
+const (
+	// probeTimeout is how long a node waits for its peers while it prepares its own report.
+	probeTimeout = 450 * time.Millisecond
+	// queryTimeout is how long a node waits for a peer's answer, which may include a probe.
+	queryTimeout = 2 * probeTimeout
+	// maxReportAge is how much earlier than a request its diagnosis may have started. It bounds the
+	// rate of diagnoses, however many clients ask.
+	maxReportAge = 250 * time.Millisecond
+)
+
+// Cluster is this node's view of the cluster.
+type Cluster interface {
+	// Status polls the other members until ctx is done.
+	Status(ctx context.Context) api.Status
+	Local() api.Local
+	Leader() (m system.Member, self, ok bool)
+}
+
+// Config holds an Inspector's data sources. The callbacks must not block for long, even while the
+// state machine is stuck.
+type Config struct {
+	NodeID  string
+	Cluster Cluster
+	Queries api.Queries
+	Hot     *topkeys.Hot
+	Slowlog *slowlog.Log
+	Events  *events.Timeline // may be nil
+	// Sharding describes this node's own group. Groups is used only if the result names a group.
+	Sharding func() diagnosis.Sharding
+	Groups   api.Groups
+	// Archive, if set, returns what is known to be wrong with the archive.
+	Archive func() diagnosis.ArchiveCheck
+	// Counters returns the node's cumulative counters and its gauges.
+	Counters func() Counters
+	// Describe fills in the parts of the node's report that come from neither Cluster nor Counters.
+	Describe func(*diagnosis.Node)
+	// Await waits for at most d, or until ctx is done.
+	Await func(ctx context.Context, d time.Duration)
+	Log   *slog.Logger
+}
+
+// An Inspector answers other members' queries, and asks them in turn. It is safe for concurrent use.
+type Inspector struct {
+	cfg     Config
+	history history
+
+	group, cluster reportCache // for DiagnoseGroup and Diagnose
+}
+
+// reportCache lets concurrent requests share a diagnosis.
+type reportCache struct {
+	mu     sync.Mutex       // held during a diagnosis
+	latest diagnosis.Report // guarded by mu
+}
+
+func (c *reportCache) get(gather func() diagnosis.Cluster) diagnosis.Report {
+	oldest := time.Now().Add(-maxReportAge)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.latest.Time.Before(oldest) {
+		c.latest = diagnosis.Diagnose(gather())
+	}
+	return c.latest
+}
+
+// New returns an Inspector and registers its query handlers.
+func New(cfg Config) *Inspector {
+	in := &Inspector{cfg: cfg}
+	handle(cfg.Queries, topicReport, in.handleReport)
+	handle(cfg.Queries, topicHistory, func(_ context.Context, since int64) ([]Sample, error) { return in.history.since(since), nil })
+	handle(cfg.Queries, topicHotKeys, func(context.Context, struct{}) (topkeys.HotKeys, error) { return cfg.Hot.Top(time.Now()), nil })
+	handle(cfg.Queries, topicEvents, func(context.Context, struct{}) ([]events.Event, error) { return latestEvents(cfg.Events.List()), nil })
+	handle(cfg.Queries, topicSlow, in.handleSlow)
+	if cfg.Groups != nil && cfg.Archive != nil {
+		cfg.Groups.Handle(topicHealth, in.handleHealth)
+		cfg.Groups.Handle(topicArchive, func(context.Context, string, []byte) ([]byte, error) { return encode(cfg.Archive()), nil })
+	}
+	return in
+}
+
+// Run records the node's history and logs the cluster's findings, until ctx is done.
+func (in *Inspector) Run(ctx context.Context) {
+	var wg sync.WaitGroup
+	wg.Go(func() { in.logFindings(ctx) })
+	for ; ctx.Err() == nil; in.cfg.Await(ctx, SampleInterval) {
+		in.history.record(time.Now(), in.cfg.Counters(), in.cfg.Cluster.Local().Timings.Fsync.Histogram)
+	}
+	wg.Wait()
+}
+
+// Diagnose gathers the members' reports and judges the cluster. It takes about a second if a member
+// does not respond, and two during a partition. The caller must not modify the result.
+func (in *Inspector) Diagnose() diagnosis.Report {
+	if in.cfg.Sharding().Group == "" {
+		return in.DiagnoseGroup()
+	}
+	return in.cluster.get(in.gatherGroups)
+}
+
+// DiagnoseGroup is like Diagnose, but neither contacts nor judges the other groups of a sharded cluster.
+func (in *Inspector) DiagnoseGroup() diagnosis.Report { return in.group.get(in.gather) }
+
+// History returns each responsive member's samples after the given Unix time in milliseconds.
+func (in *Inspector) History(ctx context.Context, since int64) map[string][]Sample {
+	return AskLive[[]Sample](ctx, in.cfg.Queries, topicHistory, since)
+}
+
+// HotKeys returns the most accessed keys across all responsive members.
+func (in *Inspector) HotKeys(ctx context.Context) topkeys.HotKeys {
+	var lists []topkeys.HotKeys
+	for _, list := range AskLive[topkeys.HotKeys](ctx, in.cfg.Queries, topicHotKeys, struct{}{}) {
+		lists = append(lists, list)
+	}
+	return topkeys.Merge(lists)
+}
+
+// AskLive sends a JSON query to the members that are not known to be down. It returns the answers
+// that arrive in time, by node ID.
+func AskLive[T any](ctx context.Context, q api.Queries, topic string, request any) map[string]T {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	results := map[string]T{}
+	for _, a := range q.AskLive(ctx, topic, encode(request)) {
+		var v T
+		if decode(a, &v) == nil {
+			results[a.Node] = v
+		}
+	}
+	return results
+}
+
+// handle registers a handler with a JSON request and response.
+func handle[Q, A any](q api.Queries, topic string, fn func(context.Context, Q) (A, error)) {
+	q.Handle(topic, func(ctx context.Context, text []byte) ([]byte, error) {
+		var request Q
+		if err := json.Unmarshal(text, &request); err != nil {
+			return nil, err
+		}
+		answer, err := fn(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(answer)
+	})
+}
+
+func encode(request any) []byte {
+	text, _ := json.Marshal(request) // requests are plain structs and numbers
+	return text
+}
+
+func decode(a api.Answer, v any) error {
+	if a.Err != nil {
+		return a.Err
+	}
+	return json.Unmarshal(a.Body, v)
+}

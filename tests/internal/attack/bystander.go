@@ -1,0 +1,132 @@
+package attack
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+)
+
+// Key is the key that the Bystander writes and reads.
+const Key = "other"
+
+// Timeout bounds waits for operations that take milliseconds on an idle machine.
+const Timeout = 30 * time.Second
+
+// Bystander is a well-behaved client. It writes and reads Key sequentially and checks each reply
+// byte for byte.
+type Bystander struct {
+	tb     testing.TB
+	conn   net.Conn
+	ended  chan struct{}
+	ending chan struct{}
+	end    func() // idempotent
+
+	mu    sync.Mutex
+	waits []time.Duration // guarded by mu
+}
+
+// StartBystander runs a Bystander until the test ends. conn must already be authenticated and may
+// use TLS. If reads is set, the Bystander writes once and then only reads, for tests in which
+// writes are refused.
+func StartBystander(tb testing.TB, conn net.Conn, reads bool) *Bystander {
+	tb.Helper()
+	o := &Bystander{tb: tb, conn: conn, ended: make(chan struct{}), ending: make(chan struct{})}
+	if err := o.try("SET "+Key+" 12345678\r\n", "+OK\r\n"); err != nil {
+		tb.Fatal(err)
+	}
+	o.end = sync.OnceFunc(func() { close(o.ending) })
+	tb.Cleanup(func() { // runs before conn is closed
+		o.end()
+		<-o.ended
+	})
+	go o.run(reads)
+	return o
+}
+
+func (o *Bystander) run(reads bool) {
+	defer close(o.ended)
+	for i := 0; ; i++ {
+		select {
+		case <-o.ending:
+			return
+		case <-time.After(2 * time.Millisecond): // keep the load light
+		}
+		value, first, want := fmt.Sprintf("%08d", i), "GET "+Key+"\r\n", "$8\r\n12345678\r\n"
+		begin := time.Now()
+		if !reads {
+			first, want = "SET "+Key+" "+value+"\r\n", "+OK\r\n"
+		}
+		err := o.try(first, want)
+		wrote := time.Now()
+		if err == nil && !reads {
+			want = "$8\r\n" + value + "\r\n"
+		}
+		if err == nil {
+			err = o.try("GET "+Key+"\r\n", want)
+		}
+		if err != nil {
+			o.tb.Errorf("bystander client: %v", err)
+			return
+		}
+		o.mu.Lock()
+		o.waits = append(o.waits, wrote.Sub(begin), time.Since(wrote))
+		o.mu.Unlock()
+	}
+}
+
+// try sends a command and checks the exact reply.
+func (o *Bystander) try(raw, want string) error {
+	_ = o.conn.SetDeadline(time.Now().Add(Timeout))
+	if _, err := io.WriteString(o.conn, raw); err != nil {
+		return err
+	}
+	got := make([]byte, len(want))
+	if n, err := io.ReadFull(o.conn, got); err != nil || string(got) != want {
+		return fmt.Errorf("%.40q: got %.200q (%v), want %.200q", raw, got[:n], err, want)
+	}
+	return nil
+}
+
+// Replies returns the number of replies so far.
+func (o *Bystander) Replies() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.waits)
+}
+
+// AtLeast waits for at least n replies.
+func (o *Bystander) AtLeast(tb testing.TB, n int) {
+	tb.Helper()
+	proc.Eventually(tb, time.Minute, "bystander replies", func() error {
+		select {
+		case <-o.ended:
+			tb.Fatal("bystander client stopped")
+		default:
+		}
+		if got := o.Replies(); got < n {
+			return fmt.Errorf("%d of %d", got, n)
+		}
+		return nil
+	})
+}
+
+// Stop stops the Bystander.
+func (o *Bystander) Stop() {
+	o.end()
+	<-o.ended
+}
+
+// Latencies returns the sorted command latencies, skipping the first from commands.
+func (o *Bystander) Latencies(from int) []time.Duration {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	waits := slices.Clone(o.waits[from:])
+	slices.Sort(waits)
+	return waits
+}

@@ -1,0 +1,174 @@
+// Package proc runs real raftkv processes for tests. It builds the binary, starts nodes and
+// clusters on free loopback ports with separate data directories, kills them by PID, and cleans up.
+// It talks to nodes only as a client.
+package proc
+
+import (
+	"flag"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"github.com/redis/go-redis/v9/logging"
+
+	"github.com/raftkv/raftkv/tests/support/repo"
+)
+
+// BinaryEnv names a binary to use instead of building one.
+const BinaryEnv = "RAFTKV_TEST_BINARY"
+
+// StoreEnv sets --log-store for all nodes.
+const StoreEnv = "RAFTKV_TEST_LOG_STORE"
+
+// StoreFlags returns the flags that select the log store named by StoreEnv.
+func StoreFlags() []string {
+	if kind := os.Getenv(StoreEnv); kind != "" {
+		return []string{"--log-store", kind}
+	}
+	return nil
+}
+
+// FaultsEnv names a binary that was built with the tag `faults`.
+const FaultsEnv = "RAFTKV_TEST_FAULTS_BINARY"
+
+// NextEnv names a binary that was built with the tag `nextversion`.
+const NextEnv = "RAFTKV_TEST_NEXT_BINARY"
+
+var (
+	plain  = lazy(BinaryEnv, func() (string, error) { return Binary("") })
+	faulty = lazy(FaultsEnv, func() (string, error) { return Binary("faults") })
+	next   = lazy(NextEnv, func() (string, error) { return Binary("nextversion") })
+)
+
+// Build returns the path of an up-to-date raftkv binary.
+func Build(tb testing.TB) string {
+	tb.Helper()
+	return plain(tb)
+}
+
+// BuildFaults is like Build but enables fault injection. See package faults.
+func BuildFaults(tb testing.TB) string {
+	tb.Helper()
+	return faulty(tb)
+}
+
+// BuildNext is like Build but adds a cluster version, simulating a future release.
+func BuildNext(tb testing.TB) string {
+	tb.Helper()
+	return next(tb)
+}
+
+// lazy returns a function that calls build once, unless the variable env names a binary.
+func lazy(env string, build func() (string, error)) func(testing.TB) string {
+	once := sync.OnceValues(func() (string, error) {
+		if path := os.Getenv(env); path != "" {
+			return filepath.Abs(path)
+		}
+		return build()
+	})
+	return func(tb testing.TB) string {
+		tb.Helper()
+		path, err := once()
+		Must(tb, err)
+		return path
+	}
+}
+
+// Binary builds the binary with the given build tag, which may be empty, and returns its path. All
+// test processes share the file; go build relinks it only if the source has changed.
+func Binary(tag string) (string, error) {
+	root, err := NoteSources()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(root, ".build", "bin", "raftkv"+strings.TrimSuffix("-"+tag, "-"))
+	unlock, err := lockDir(dir)
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	path := filepath.Join(dir, "raftkv")
+	args := []string{"-tags", tag, "-o", path, "./cmd/raftkv"}
+	if tag == "nextversion" {
+		args = append([]string{unoptimized}, args...)
+	}
+	return path, goBuild(root, args...)
+}
+
+// unoptimized shortens a build that shares none of our packages with the other builds.
+const unoptimized = "-gcflags=github.com/raftkv/raftkv/...=-N -l"
+
+// BuildTo builds a private copy of the binary with the given go build flags. It is for long runs,
+// during which the source may change.
+func BuildTo(path string, flags ...string) error {
+	root, err := repo.Root()
+	if err != nil {
+		return err
+	}
+	return goBuild(root, append(flags, "-o", path, "./cmd/raftkv")...)
+}
+
+// lockDir creates a directory and waits until no other process holds its lock.
+func lockDir(dir string) (unlock func(), err error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	fd, err := syscall.Open(dir, syscall.O_RDONLY|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", dir, err)
+	}
+	if err := syscall.Flock(fd, syscall.LOCK_EX); err != nil {
+		syscall.Close(fd)
+		return nil, fmt.Errorf("lock %s: %w", dir, err)
+	}
+	return func() { syscall.Close(fd) }, nil
+}
+
+func goBuild(dir string, args ...string) error {
+	cmd := exec.Command("go", append([]string{"build", "-buildvcs=false"}, args...)...)
+	cmd.Dir = dir
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w\n%s", cmd, err, out)
+	}
+	return nil
+}
+
+// NoteSources opens all source directories of the binary, and returns the repository's root. go test
+// records which files a test opens, so it does not reuse a cached result after the server changed.
+func NoteSources() (root string, err error) {
+	if root, err = repo.Root(); err != nil {
+		return "", err
+	}
+	for _, dir := range []string{"cmd", "cluster", "server", "fsm", "resp"} {
+		err := filepath.WalkDir(filepath.Join(root, dir), func(string, fs.DirEntry, error) error { return nil })
+		if err != nil {
+			return "", err
+		}
+	}
+	return root, nil
+}
+
+// minParallel is the minimum default for -parallel. Tests with real nodes mostly wait, so go test's
+// default of one per core leaves cores idle.
+const minParallel = 4
+
+// Main runs a package's tests from TestMain. It discards go-redis logs about killed nodes unless
+// LOUD is set.
+func Main(m *testing.M) int {
+	if os.Getenv("LOUD") == "" {
+		logging.Disable()
+	}
+	// m.Run parses the command line after this, so an explicit -parallel wins.
+	if err := flag.Set("test.parallel", strconv.Itoa(max(minParallel, runtime.GOMAXPROCS(0)))); err != nil {
+		panic(err)
+	}
+	return m.Run()
+}

@@ -1,0 +1,219 @@
+package proc
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/support/ports"
+)
+
+// Node is a raftkv process and its data directory, which persists across restarts.
+type Node struct {
+	ID, Raft, RESP, HTTP string
+	Dir                  string // data directory
+	Flags                []string
+	Env                  []string // extra environment variables, as NAME=VALUE
+	Binary               string   // defaults to the result of Build
+	// TLS configures the node's clients; nil means plaintext. Set it before the first start.
+	TLS *tls.Config
+	// Password is the default user's password, if any.
+	Password string
+
+	Process
+
+	tb testing.TB
+
+	mu     sync.Mutex
+	client *redis.Client // guarded by mu
+}
+
+// NewNode returns an unstarted node with unique addresses. The process is killed when the test
+// ends. A panic in the node's log fails the test, and a failed test prints the tail of the log.
+func NewNode(tb testing.TB, id string, flags ...string) *Node {
+	tb.Helper()
+	dir := tb.TempDir()
+	n := &Node{
+		ID: id, Raft: ports.Free(tb), RESP: ports.Free(tb), HTTP: ports.Free(tb),
+		Dir: filepath.Join(dir, "data"), Flags: flags,
+		Process: Process{Name: id, LogPath: filepath.Join(dir, "log")},
+		tb:      tb,
+	}
+	tb.Cleanup(func() {
+		n.Kill()
+		n.checkLog()
+		if tb.Failed() {
+			tb.Logf("the end of %s's log:\n%s", n.ID, n.LogTail(15))
+		}
+	})
+	return n
+}
+
+// Start starts the process. The extra flags apply to this start only.
+func (n *Node) Start(extra ...string) *Node {
+	n.tb.Helper()
+	if err := n.start(extra); err != nil {
+		n.tb.Fatal(err)
+	}
+	return n
+}
+
+func (n *Node) start(extra []string) error {
+	args := []string{"--node-id", n.ID, "--raft-addr", n.Raft, "--resp-addr", n.RESP, "--http-addr", n.HTTP, "--data-dir", n.Dir}
+	binary := n.Binary
+	if binary == "" {
+		binary = Build(n.tb)
+	}
+	args = append(args, StoreFlags()...)
+	cmd := exec.Command(binary, append(append(args, n.Flags...), extra...)...)
+	cmd.Env = append(Environ(), n.Env...)
+	return n.Launch(cmd)
+}
+
+// Environ returns the test's environment without RAFTKV_ variables, because a node rejects unknown
+// settings.
+func Environ() []string {
+	return slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "RAFTKV_") })
+}
+
+// Kill sends SIGKILL and waits for the process to exit. It is a no-op if the node is not running.
+func (n *Node) Kill() {
+	n.KillProcess()
+	n.closeClient()
+}
+
+// Term sends SIGTERM and expects exit status 0. The node enforces its own 10 s shutdown limit by
+// exiting with an error.
+func (n *Node) Term() {
+	n.tb.Helper()
+	exited := n.Signal(syscall.SIGTERM)
+	if exited == nil {
+		n.tb.Fatalf("%s does not run", n.ID)
+	}
+	if err := n.Wait(Timeout); err != nil {
+		n.tb.Fatalf("%s after SIGTERM: %v", n.ID, err)
+	}
+	n.closeClient()
+}
+
+// WaitReady waits until the node serves linearizable reads.
+func (n *Node) WaitReady(limit time.Duration) *Node {
+	n.tb.Helper()
+	Eventually(n.tb, limit, n.ID+" is ready", n.Ready)
+	return n
+}
+
+// Ready returns nil if the node currently serves linearizable reads.
+func (n *Node) Ready() error {
+	if !n.Running() {
+		return fmt.Errorf("process exited: %s", n.LogTail(3))
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.URL("/readyz"), nil)
+	if err != nil {
+		return err
+	}
+	client, done := n.HTTPClient()
+	defer done()
+	res, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusOK {
+		return errors.New(res.Status)
+	}
+	return nil
+}
+
+// URL returns the URL of path on the node's HTTP port.
+func (n *Node) URL(path string) string {
+	scheme := "http"
+	if n.TLS != nil {
+		scheme = "https"
+	}
+	return scheme + "://" + n.HTTP + path
+}
+
+// HTTPClient returns a client for the node's HTTP port and a cleanup function.
+func (n *Node) HTTPClient() (client *http.Client, done func()) {
+	if n.TLS == nil {
+		return http.DefaultClient, func() {}
+	}
+	trans := &http.Transport{TLSClientConfig: n.TLS}
+	return &http.Client{Transport: trans}, trans.CloseIdleConnections
+}
+
+// checkLog fails the test if the node's log contains a panic or a race report.
+func (n *Node) checkLog() {
+	text, err := os.ReadFile(n.LogPath)
+	if errors.Is(err, os.ErrNotExist) {
+		return // never started
+	}
+	if err != nil {
+		n.tb.Error(err)
+	}
+	for _, sign := range []string{"DATA RACE", "panic: ", "fatal error: "} {
+		if at := bytes.Index(text, []byte(sign)); at >= 0 {
+			n.tb.Errorf("%s: %s", n.ID, text[at:min(len(text), at+4000)])
+		}
+	}
+}
+
+// Client returns a plain client of this node. It does not follow redirects or retry. It is
+// closed when the test ends, and replaced after a kill.
+func (n *Node) Client() *redis.Client {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.client == nil {
+		n.client = redis.NewClient(&redis.Options{Addr: n.RESP, MaxRetries: -1, DisableIdentity: true, DialTimeout: 30 * time.Second, ReadTimeout: 30 * time.Second, TLSConfig: n.TLS, Password: n.Password})
+	}
+	return n.client
+}
+
+// SetPassword makes Client and Do log in with another password.
+func (n *Node) SetPassword(password string) {
+	n.Password = password
+	n.closeClient()
+}
+
+func (n *Node) closeClient() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.client != nil {
+		n.client.Close()
+		n.client = nil
+	}
+}
+
+// Do runs a command on this node.
+func (n *Node) Do(args ...any) (any, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	return n.Client().Do(ctx, args...).Result()
+}
+
+// MustDo is like Do but fails the test on error.
+func (n *Node) MustDo(args ...any) any {
+	n.tb.Helper()
+	reply, err := n.Do(args...)
+	if err != nil {
+		n.tb.Fatalf("%s: %v: %v", n.ID, args, err)
+	}
+	return reply
+}

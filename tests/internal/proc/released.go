@@ -1,0 +1,80 @@
+package proc
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/support/repo"
+)
+
+// ReleasedEnv and PreviousEnv name binaries to use instead of building them.
+const (
+	ReleasedEnv = "RAFTKV_TEST_RELEASED_BINARY"
+	PreviousEnv = "RAFTKV_TEST_PREVIOUS_BINARY"
+)
+
+// PreviousVersion is the newest cluster version that the result of BuildPrevious supports.
+const PreviousVersion = 12
+
+var (
+	released = lazyRelease(ReleasedEnv, "3b36c6f")
+	previous = lazyRelease(PreviousEnv, "e7173e3")
+)
+
+// BuildReleased returns the path of the oldest supported release's binary, which has cluster version 3.
+// It is built from the repository's history.
+func BuildReleased(tb testing.TB) string {
+	tb.Helper()
+	return released(tb)
+}
+
+// BuildPrevious is like BuildReleased for the latest release, to which this build can roll back.
+func BuildPrevious(tb testing.TB) string {
+	tb.Helper()
+	return previous(tb)
+}
+
+func lazyRelease(env, commit string) func(testing.TB) string {
+	return lazy(env, func() (string, error) { return buildRelease(env, commit) })
+}
+
+// buildRelease builds in the user's cache directory. A commit never changes, so all clones can
+// share the result.
+func buildRelease(env, release string) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(cache, "raftkv-test", release)
+	unlock, err := lockDir(dir)
+	if err != nil {
+		return "", err
+	}
+	defer unlock()
+	if err := unpackRelease(env, release, dir); err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, "released")
+	return path, goBuild(dir, unoptimized, "-o", path, "./cmd/server")
+}
+
+func unpackRelease(env, release, dir string) error {
+	root, err := repo.Root()
+	if err != nil {
+		return err
+	}
+	source, err := exec.Command("git", "-C", root, "archive", release).Output()
+	if err != nil {
+		return fmt.Errorf("git archive %s: %w; clone the full history, or name a binary of that commit in %s", release, err, env)
+	}
+	unpack := exec.Command("tar", "xf", "-", "-C", dir)
+	unpack.Stdin = bytes.NewReader(source)
+	if out, err := unpack.CombinedOutput(); err != nil {
+		return fmt.Errorf("tar: %w\n%s", err, out)
+	}
+	return nil
+}

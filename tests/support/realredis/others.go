@@ -1,0 +1,36 @@
+package realredis
+
+import (
+	"errors"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/raftkv/raftkv/tests/support/repo"
+)
+
+// Additional servers for import and export tests. make deps installs them from conda-forge.
+var (
+	Redis6  = &Reference{Name: "6.2", version: "6.2.6", find: installed("redis-server-6.2.6"), debugs: true}
+	Redis72 = &Reference{Name: "7.2.11", version: "7.2.11", find: installed("redis-server-7.2.11")}
+	Redis74 = &Reference{Name: "7.4", version: "7.4.7", find: installed("redis-server-7.4.7")}
+	Redis8  = &Reference{Name: "8.8", version: "8.8.0", find: installed("redis-server-8.8.0")}
+	Valkey9 = &Reference{Name: "valkey-9.1", version: "7.2.4", find: installed("valkey-server-9.1.0")}
+
+	// All lists every server, including Debian's Redis 7.0 and Valkey 8.
+	All = []*Reference{Redis6, Former, Redis72, Followed, Redis74, Redis8, Valkey9}
+)
+
+// installed locates a server installed by make deps.
+func installed(name string) func() (string, error) {
+	return func() (string, error) {
+		root, err := repo.Root()
+		if err != nil {
+			return "", err
+		}
+		path, err := exec.LookPath(filepath.Join(root, ".build", "servers", name, "bin", "redis-server"))
+		if err != nil {
+			return "", errors.New("run make deps")
+		}
+		return path, nil
+	}
+}
