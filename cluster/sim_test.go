@@ -39,7 +39,13 @@ const entryTime = time.Millisecond
 
 // simulate runs a test in simulated time, in parallel with other tests. The clock advances only
 // while every goroutine of the test is blocked, so computing, the disk and the network take no
-// time. DESIGN.md has the rules for such tests.
+// time. Goroutine order and Raft's timeouts are still random. Such tests have these rules:
+//
+//   - Blocking on a sync.Mutex stops the clock, so a lock held across a timer or an RPC must be a
+//     task.Mutex.
+//   - A loop that never blocks also stops the clock, and the test hangs.
+//   - The process-wide ticker uses real time. Pass logstore.WithTicker when opening a log directly.
+//   - A test that depends on the duration of a computation must run in real time.
 func simulate(t *testing.T, test func(*testing.T)) {
 	t.Parallel()
 	synctest.Test(t, test)

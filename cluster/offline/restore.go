@@ -68,7 +68,8 @@ func CheckRestore(dir, nodeID, extraFile string) error {
 	return (&Restore{dir: dir, extraFile: extraFile}).prepare(nodeID)
 }
 
-// prepare checks that the directory is usable and creates the new identity in memory.
+// prepare checks that the directory is usable and creates the new identity in memory. It accepts an
+// uninitialized directory, because the Debian package starts the node on installation.
 func (r *Restore) prepare(nodeID string) error {
 	old, err := datadir.ReadIdentity(filepath.Join(r.dir, datadir.IdentityFile))
 	switch {

@@ -1,6 +1,15 @@
 // Package certs manages TLS. It loads and hot-reloads certificates, verifies peer nodes, detects
 // clients that confuse TLS and plaintext ports, and generates a CA and certificates. All it knows
 // about a node is the ID in its certificate.
+//
+// A Store compares the files' metadata instead of watching them, which survives renamed directories
+// and Kubernetes symlinks. Existing libraries either do not reload the CA (certman, certinel) or
+// depend on Kubernetes (certwatcher).
+//
+// Open connections would hide a bad certificate until the next failover, so changed files are used
+// only after they pass a local check and the other members accept them on a new connection. If all
+// nodes get a new CA at once, each would wait for the others, so a probe can ask the peer to use
+// its pending files. At startup there is no fallback, and the peers are not asked.
 package certs
 
 import (

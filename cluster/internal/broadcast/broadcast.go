@@ -3,6 +3,12 @@
 // subscribers. Delivery is at most once, and nothing is stored. Router extends this to the groups
 // of a sharded cluster.
 //
+// A message from a script or a writing transaction is sent when its entry is applied on the leader,
+// or on the forwarding follower, so it is ordered with the writes. A follower that reads too slowly
+// is disconnected, and rejoins. Older binaries refuse feeds, so while one leads, PUBLISH fails on
+// the other nodes. Subscribers in other groups are not counted, and a group without a quorum cannot
+// learn of the home group's next leader.
+//
 // The package does not depend on Raft: the caller reports who the leader is. See "Published
 // messages" in cluster/DESIGN.md.
 package broadcast

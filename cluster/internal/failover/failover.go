@@ -33,7 +33,7 @@ type LeaderReport struct {
 
 // Elector starts an election without waiting for a timeout. When the leader's process exits, its
 // host closes the connections and refuses new ones, which followers see immediately. See "Fast
-// failover" in cluster/DESIGN.md for why this is safe and cannot disturb a healthy leader.
+// failover" in DESIGN.md for why this is safe and cannot disturb a healthy leader.
 type Elector struct {
 	State  *replica.State
 	Tasks  *task.Group

@@ -14,7 +14,7 @@ import (
 
 // When a host stalls, often with several members on it, all timers fire on resume before any
 // pending message is read. The leader sees no responses and the followers see no leader. Since no
-// node has failed, the code below lets the same leader resume. See "Stalls" in cluster/DESIGN.md.
+// node has failed, the code below lets the same leader resume. See "Stalls" in DESIGN.md.
 
 // ObserveAppend records the sender and term of an AppendEntries request.
 func (e *Elector) ObserveAppend(req *raft.AppendEntriesRequest) {

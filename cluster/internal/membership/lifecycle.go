@@ -1,6 +1,6 @@
 // Package membership bootstraps clusters, adds and removes members, and raises the cluster version.
 // Lifecycle and Joiner act for the local node; Admin, Tokens and Upgrader act on the leader. The
-// package does not handle client requests.
+// package does not handle client requests. See DESIGN.md.
 package membership
 
 import (

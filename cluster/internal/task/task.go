@@ -11,7 +11,7 @@ import (
 )
 
 // To keep an idle node from waking the CPU, all loops share one ticker and poll quickly only while
-// they have work. See "Idle nodes" in cluster/DESIGN.md.
+// they have work. See "Idle nodes" in cluster/sys/DESIGN.md.
 const (
 	// IdleInterval is the polling interval of a loop with no pending work.
 	IdleInterval = 4 * ticker.MinPeriod

@@ -300,7 +300,7 @@ func (p *Proposer) recycleWriters(f *Inflight) {
 }
 
 // rejectUnsupported fails system commands that the cluster version does not support and returns the
-// remaining proposals.
+// remaining proposals. It runs between two entries, when the applied version is exact.
 func (p *Proposer) rejectUnsupported(items []*batch.Item) (rest []*batch.Item) {
 	if p.Machine.Version() >= feature.Newest {
 		return items

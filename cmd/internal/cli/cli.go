@@ -1,5 +1,12 @@
 // Package cli implements the raftkv binary: it dispatches subcommands and wires a node together
 // from its components. Both cmd/raftkv and cmd/server call Main.
+//
+// A node starts and stops in this order:
+//
+//	start: certificates, client ports, cluster.Open, RESP and HTTP servers
+//	stop:  announce the shutdown, transfer leadership, redirect, drain clients, close the files
+//
+// SIGHUP reloads the certificates and, as in Redis, never stops the node.
 package cli
 
 import (

@@ -18,7 +18,7 @@ import (
 // Headroom is how much the heap may grow between two GC cycles. Go's default of 100% of the live
 // heap suits neither extreme. A small heap under write load would be collected dozens of times a
 // second. A large heap would double in size even though it is cheap to collect, because keys live
-// in pointer-free pages. See DESIGN.md for measurements.
+// in pointer-free pages. See DESIGN.md.
 const (
 	minHeadroom = 32 << 20
 	// Headroom ranges from a tenth to a quarter of the live heap.
