@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/drills"
+	"github.com/raftkv/raftkv/tests/internal/drill"
 )
 
 // outputEnv names a directory in which the test saves a screenshot of each fault.
@@ -17,20 +17,20 @@ const outputEnv = "RAFTKV_TEST_DRILL_OUTPUT"
 
 // The cause must be on the first screen, without a click or a scroll.
 func TestOverviewNamesTheCause(t *testing.T) {
-	slowDisk := func(tb testing.TB, flags ...string) *drills.Drill { return drills.SlowDisks(tb, 1, flags...) }
+	slowDisk := func(tb testing.TB, flags ...string) *drill.Drill { return drill.SlowDisks(tb, 1, flags...) }
 	// The patterns are regular expressions in which $1 and $2 stand for the culprits.
 	for _, tt := range []struct {
 		name                      string
-		start                     func(testing.TB, ...string) *drills.Drill
+		start                     func(testing.TB, ...string) *drill.Drill
 		verdict, finding, diagram string
 	}{
-		{"dead-node", drills.DeadNode, "Degraded", "$1 is down.*connection refused", "$1 down silent for"},
+		{"dead-node", drill.DeadNode, "Degraded", "$1 is down.*connection refused", "$1 down silent for"},
 		{"slow-follower-disk", slowDisk, "Degraded", `Slow disk on .*$1 \(\d+ ms\)`, `$1 follower disk \d+`},
-		{"maxmemory", drills.MaxMemory, "Degraded", "maxmemory is 4.0 MiB: writes are rejected.*Open Top keys", "leader"},
+		{"maxmemory", drill.MaxMemory, "Degraded", "maxmemory is 4.0 MiB: writes are rejected.*Open Top keys", "leader"},
 		// A busy machine can make any disk slow, which degrades the cluster.
-		{"hot-key", drills.HotKey, "Healthy|Degraded", "One hot key gets .*" + drills.HotKeyName, "leader"},
-		{"expiring-certificate", drills.ExpiringCertificate, "Degraded", "$1 has a certificate that expires in 2 days", "$1 follower (renew certificate|disk)"},
-		{"one-way-partition", drills.OneWayPartition, "Degraded", "$1 cannot reach $2, but $2 reaches $1", "blocked one way .*$2 (follower|candidate) not replicating"},
+		{"hot-key", drill.HotKey, "Healthy|Degraded", "One hot key gets .*" + drill.HotKeyName, "leader"},
+		{"expiring-certificate", drill.ExpiringCertificate, "Degraded", "$1 has a certificate that expires in 2 days", "$1 follower (renew certificate|disk)"},
+		{"one-way-partition", drill.OneWayPartition, "Degraded", "$1 cannot reach $2, but $2 reaches $1", "blocked one way .*$2 (follower|candidate) not replicating"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			d := tt.start(t)

@@ -55,7 +55,7 @@ var (
 	cutToLeader   = fault{"cut-to-leader", diagnosis.Partition, 0, nil, func(s *scene, n *proc.Node) { s.cut(n, s.Observer) }}
 	cutToFollower = fault{"cut-to-follower", diagnosis.Partition, 1, nil, func(s *scene, n *proc.Node) { s.cut(n, s.Nodes[1]) }}
 	blockedPort   = fault{"blocked-port", diagnosis.Partition, 1, nil, func(s *scene, n *proc.Node) {
-		for _, other := range s.others(n) {
+		for _, other := range s.Others(n) {
 			s.cut(other, n)
 		}
 	}}

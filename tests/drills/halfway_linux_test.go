@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/tests/internal/drill"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
@@ -55,12 +56,12 @@ func TestCertsRunOutOfSpace(t *testing.T) {
 }
 
 // startWithData starts two voters on small volumes, and writes 1 MiB that does not compress.
-func startWithData(t *testing.T) *Drill {
-	nodes := newNodes(t, []string{"--log-store=segments"})[:2]
+func startWithData(t *testing.T) *drill.Drill {
+	nodes := drill.NewNodes(t, []string{"--log-store=segments"})[:2]
 	for _, n := range nodes {
 		proc.SmallDisk(t, n, volume)
 	}
-	d, value := start(t, "", nodes), make([]byte, 1<<20)
+	d, value := drill.Start(t, "", nodes), make([]byte, 1<<20)
 	rand.Read(value)
 	d.Observer.MustDo("SET", "k", value)
 	return d

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/tests/internal/drill"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
@@ -22,7 +23,7 @@ func wantOutput(t *testing.T, args string, exit int, patterns ...string) {
 
 func TestReplaceRunningNode(t *testing.T) {
 	t.Parallel()
-	d := start(t, "", newNodes(t, nil))
+	d := drill.Start(t, "", drill.NewNodes(t, nil))
 	keys := proc.Fill(t, d.Client(), "k", 50)
 	old, next := d.Observer, proc.NewNode(t, "node4", "--network=wan")
 	members := "members --node " + old.RESP
@@ -50,7 +51,7 @@ func TestReplaceRunningNode(t *testing.T) {
 
 func TestReplaceLostDisk(t *testing.T) {
 	t.Parallel()
-	d := DeadNode(t)
+	d := drill.DeadNode(t)
 	keys := proc.Fill(t, d.Observer.Client(), "k", 50)
 	lost, members := d.Node(d.Culprits[0]), "members --node "+d.Observer.RESP
 	wantOutput(t, members+" remove "+d.Follower().ID, 1, "would leave no quorum.*first start or remove "+lost.ID)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/raftkv/raftkv/tests/internal/drill"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
@@ -18,7 +19,7 @@ func TestLatencyOfPipelines(t *testing.T) {
 	n := proc.NewNode(t, "node1")
 	n.Binary, n.Env = proc.BuildFaults(t), []string{slowDiskEnv}
 	client := n.Start().WaitReady(proc.Timeout).Client()
-	repeat(t, time.Millisecond, func(ctx context.Context) {
+	drill.Repeat(t, time.Millisecond, func(ctx context.Context) {
 		_, _ = client.Pipelined(ctx, func(p redis.Pipeliner) error { // fails when the test ends
 			for i := range 100 {
 				p.Set(ctx, fmt.Sprint(i), "v", 0)
@@ -37,13 +38,13 @@ func TestLatencyOfPipelines(t *testing.T) {
 // A slow disk outweighs a priority. Even a standalone port changes only its own node's priority.
 func TestPriorityChangesAtRuntime(t *testing.T) {
 	t.Parallel()
-	nodes := newNodes(t, []string{"--follower-mode=forward"})
+	nodes := drill.NewNodes(t, []string{"--follower-mode=forward"})
 	for _, n := range nodes {
 		proc.SmallDisk(t, n, volume) // a busy machine's disk may be slow
 	}
 	preferred, slow := nodes[1], nodes[2]
 	slow.Binary, slow.Env, slow.Flags = proc.BuildFaults(t), []string{slowDiskEnv}, append(slow.Flags, "--leader-priority=9")
-	d := start(t, "", nodes)
+	d := drill.Start(t, "", nodes)
 	if d.Observer.MustDo("RAFT.TRANSFER"); d.Leader() == slow {
 		t.Fatal("the slow node was preferred")
 	}

@@ -1,5 +1,7 @@
 //go:build integration
 
+// Package drills tests that raftkv status and raftkv members name the cause of each fault, and that a
+// cluster survives as many failures as its report promises.
 package drills
 
 import (
@@ -14,6 +16,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/tests/internal/drill"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
@@ -53,26 +56,26 @@ func match(output string, patterns ...string) error {
 }
 
 func TestStatusNamesTheCause(t *testing.T) {
-	slowDisks := func(n int) func(testing.TB, ...string) *Drill {
-		return func(tb testing.TB, _ ...string) *Drill { return SlowDisks(tb, n) }
+	slowDisks := func(n int) func(testing.TB, ...string) *drill.Drill {
+		return func(tb testing.TB, _ ...string) *drill.Drill { return drill.SlowDisks(tb, n) }
 	}
 	for _, tt := range []struct {
 		name  string
-		start func(testing.TB, ...string) *Drill
+		start func(testing.TB, ...string) *drill.Drill
 		exit  int
 		want  []string // $1 and $2 stand for the culprits
 	}{
-		{"dead-node", DeadNode, degraded, []string{"^DEGRADED: the cluster tolerates no further failure", "$1 down - -", `$1 is down.*connection refused.*members replace $1`}},
+		{"dead-node", drill.DeadNode, degraded, []string{"^DEGRADED: the cluster tolerates no further failure", "$1 down - -", `$1 is down.*connection refused.*members replace $1`}},
 		{"slow-follower-disk", slowDisks(1), degraded, []string{`Slow disk on $1 \(\d+ ms\), by`, "Writes do not wait for it"}},
 		{"slow-follower-disks", slowDisks(2), degraded, []string{`Slow disk on $1 \(\d+ ms\) and $2 \(\d+ ms\)`, "Every write waits for it"}},
-		{"maxmemory", MaxMemory, degraded, []string{"^DEGRADED: the cluster rejects writes", `MiB \(1\d\d%\)`, "maxmemory is 4.0 MiB: writes are rejected with OOM"}},
-		{"hot-key", HotKey, healthy, []string{"One hot key gets", `Key: "` + HotKeyName + `"`}},
-		{"expiring-certificate", ExpiringCertificate, degraded, []string{"$1 has a certificate that expires in 2 days", "certs --renew"}},
-		{"one-way-partition", OneWayPartition, degraded, []string{"One-way partition: $1 cannot reach $2, but $2 reaches $1", "$2 receives no writes"}},
-		{"blocked-port", BlockedPort, degraded, []string{"tolerates no further", "One-way partition: $1 cannot reach $2, but $2 reaches $1"}},
-		{"no-leader", NoLeader, unavailable, []string{"^UNAVAILABLE", "1 of 3 voters working", "Bring back $1 and $2", "connection refused"}},
-		{"cut-off", CutOff, unavailable, []string{"^UNAVAILABLE", `node\d is cut off: ask one of them`, "$1 is down.*timed out"}},
-		{"older-member", OlderMember, healthy, []string{`node1 \w+ older`, "an older release that sends no report"}},
+		{"maxmemory", drill.MaxMemory, degraded, []string{"^DEGRADED: the cluster rejects writes", `MiB \(1\d\d%\)`, "maxmemory is 4.0 MiB: writes are rejected with OOM"}},
+		{"hot-key", drill.HotKey, healthy, []string{"One hot key gets", `Key: "` + drill.HotKeyName + `"`}},
+		{"expiring-certificate", drill.ExpiringCertificate, degraded, []string{"$1 has a certificate that expires in 2 days", "certs --renew"}},
+		{"one-way-partition", drill.OneWayPartition, degraded, []string{"One-way partition: $1 cannot reach $2, but $2 reaches $1", "$2 receives no writes"}},
+		{"blocked-port", drill.BlockedPort, degraded, []string{"tolerates no further", "One-way partition: $1 cannot reach $2, but $2 reaches $1"}},
+		{"no-leader", drill.NoLeader, unavailable, []string{"^UNAVAILABLE", "1 of 3 voters working", "Bring back $1 and $2", "connection refused"}},
+		{"cut-off", drill.CutOff, unavailable, []string{"^UNAVAILABLE", `node\d is cut off: ask one of them`, "$1 is down.*timed out"}},
+		{"older-member", drill.OlderMember, healthy, []string{`node1 \w+ older`, "an older release that sends no report"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -90,7 +93,7 @@ func TestStatusNamesTheCause(t *testing.T) {
 			switch tt.name {
 			case "hot-key":
 				_, out := raftkv(t, "top", "--node", d.Observer.RESP)
-				proc.Must(t, match(out, `Commands [\d,]+/s`, "node3 follower", `"`+HotKeyName+`" \d+% [\d,]+/s`, `"`+HotKeyName+`" string \d+ B`))
+				proc.Must(t, match(out, `Commands [\d,]+/s`, "node3 follower", `"`+drill.HotKeyName+`" \d+% [\d,]+/s`, `"`+drill.HotKeyName+`" string \d+ B`))
 				save(t, "-top", out)
 			case "older-member":
 				t.Run("asked", func(t *testing.T) { askOlderMember(t, d.Nodes[0]) })
@@ -123,7 +126,7 @@ func wantStatus(t *testing.T, args []string, exit int, patterns ...string) {
 	})
 }
 
-func findInJSON(t *testing.T, d *Drill, args []string) error {
+func findInJSON(t *testing.T, d *drill.Drill, args []string) error {
 	var report struct {
 		Findings []struct {
 			Code  string

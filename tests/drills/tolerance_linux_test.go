@@ -15,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/tests/internal/drill"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
@@ -94,10 +95,10 @@ func TestToleratedFailures(t *testing.T) {
 
 // A scene is a drill whose verdict is put to the test. Its observer leads.
 type scene struct {
-	*Drill
+	*drill.Drill
 	t       *testing.T
-	network *network // nil if the nodes connect directly
-	cuts    []route
+	network *drill.Network // nil if the nodes connect directly
+	cuts    []*proc.Node   // the nodes that some other node cannot reach
 	faulty  map[*proc.Node]diagnosis.Code
 }
 
@@ -115,8 +116,8 @@ func startScene(t *testing.T, r row) *scene {
 			f.prepare(afflicted[i])
 		}
 	}
-	s.network = newNetwork(t, nodes)
-	s.Drill = start(t, "", nodes)
+	s.network = drill.NewNetwork(t, nodes)
+	s.Drill = drill.Start(t, "", nodes)
 	if s.Observer != nodes[0] {
 		s.Observer.MustDo("RAFT.TRANSFER", nodes[0].ID)
 		s.Observer = nodes[0].WaitReady(proc.Timeout)
@@ -130,8 +131,8 @@ func startScene(t *testing.T, r row) *scene {
 }
 
 func (s *scene) cut(from, to *proc.Node) {
-	s.network.drop(from, to)
-	s.cuts = append(s.cuts, route{from, to})
+	s.network.Drop(from, to)
+	s.cuts = append(s.cuts, to)
 }
 
 // prove reads the verdict, kills as many voters as it allows, and writes.
@@ -186,7 +187,7 @@ func (s *scene) worstVoters(spareLeader bool) []*proc.Node {
 			return 0
 		case s.faulty[n] != "" || slices.Contains(s.Culprits, n.ID):
 			return 3
-		case slices.ContainsFunc(s.cuts, func(r route) bool { return r.to == n }):
+		case slices.Contains(s.cuts, n):
 			return 2
 		}
 		return 1
@@ -197,9 +198,9 @@ func (s *scene) worstVoters(spareLeader bool) []*proc.Node {
 // favorFaultyLogs lets the leader's last entry reach only the faulty voters, which then vote for no
 // healthy candidate. A leader that dies under load can leave that state.
 func (s *scene) favorFaultyLogs() {
-	for _, n := range s.others(s.Observer) {
+	for _, n := range s.Others(s.Observer) {
 		if s.faulty[n] == "" {
-			s.network.drop(s.Observer, n)
+			s.network.Drop(s.Observer, n)
 		}
 	}
 	_ = write(s.Observer, 1, 500*time.Millisecond) // it may lack a quorum

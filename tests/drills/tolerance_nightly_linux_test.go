@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/raftkv/raftkv/tests/internal/drill"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
@@ -17,11 +18,11 @@ import (
 func TestToleratedFailuresOfDrills(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
-		start        func(testing.TB, ...string) *Drill
+		start        func(testing.TB, ...string) *drill.Drill
 		minTolerated int
 	}{
-		"no-quorum": {NoLeader, 0}, "maxmemory": {MaxMemory, 0}, "node-removed": {removedNode, 0},
-		"hot-key": {HotKey, 1}, "certificate": {ExpiringCertificate, 1}, "mixed-versions": {OlderMember, 1},
+		"no-quorum": {drill.NoLeader, 0}, "maxmemory": {drill.MaxMemory, 0}, "node-removed": {removedNode, 0},
+		"hot-key": {drill.HotKey, 1}, "certificate": {drill.ExpiringCertificate, 1}, "mixed-versions": {drill.OlderMember, 1},
 		"backup-failing": {lostDestination, 1}, "archive-behind": {lostDestination, 1}, "upgrade-pending": {upgraded, 1},
 		"moves-blocked": {pausedMove, 1}, "group-inactive": {waitingGroup, 0}, "group-unreachable": {deadGroup, 1},
 		"no-leader": {unjoinedNode, 0}, "snapshot-failing": {failingSnapshots, 1}, "archive-gap": {emptiedBase, 1},
@@ -38,16 +39,16 @@ func TestToleratedFailuresOfDrills(t *testing.T) {
 	}
 }
 
-func removedNode(tb testing.TB, flags ...string) *Drill {
-	d := start(tb, "", newNodes(tb, flags))
+func removedNode(tb testing.TB, flags ...string) *drill.Drill {
+	d := drill.Start(tb, "", drill.NewNodes(tb, flags))
 	n := d.Follower()
 	d.Observer.MustDo("RAFT.LEAVE", n.ID)
-	return &Drill{Cluster: proc.ClusterOf(tb, n), Observer: n}
+	return &drill.Drill{Cluster: proc.ClusterOf(tb, n), Observer: n}
 }
 
-func lostDestination(tb testing.TB, flags ...string) *Drill {
+func lostDestination(tb testing.TB, flags ...string) *drill.Drill {
 	dir := filepath.Join(tb.TempDir(), "backups")
-	d := start(tb, "", newNodes(tb, append(flags, "--backup-to", dir, "--backup-every", "2s")))
+	d := drill.Start(tb, "", drill.NewNodes(tb, append(flags, "--backup-to", dir, "--backup-every", "2s")))
 	proc.Eventually(tb, proc.Timeout, dir+" is a file", func() error { // a node may recreate the directory
 		if err := os.RemoveAll(dir); err != nil {
 			return err
@@ -57,12 +58,12 @@ func lostDestination(tb testing.TB, flags ...string) *Drill {
 	return d
 }
 
-func upgraded(tb testing.TB, flags ...string) *Drill {
-	nodes := newNodes(tb, flags)
+func upgraded(tb testing.TB, flags ...string) *drill.Drill {
+	nodes := drill.NewNodes(tb, flags)
 	for _, n := range nodes {
 		n.Binary = proc.BuildPrevious(tb)
 	}
-	d := start(tb, "", nodes)
+	d := drill.Start(tb, "", nodes)
 	for _, n := range nodes {
 		n.Term()
 		n.Binary = ""
@@ -71,40 +72,40 @@ func upgraded(tb testing.TB, flags ...string) *Drill {
 	return d
 }
 
-func twoGroups(tb testing.TB, flags []string) (*Drill, *proc.Sharded) {
-	d := start(tb, "", newNodes(tb, flags))
+func twoGroups(tb testing.TB, flags []string) (*drill.Drill, *proc.Sharded) {
+	d := drill.Start(tb, "", drill.NewNodes(tb, flags))
 	s := proc.ShardedOf(tb, d.Cluster)
 	s.Add("g2", 1)
 	s.WaitBalanced()
 	return d, s
 }
 
-func pausedMove(tb testing.TB, flags ...string) *Drill {
+func pausedMove(tb testing.TB, flags ...string) *drill.Drill {
 	d, s := twoGroups(tb, flags)
 	s.Admin("CONFIG", "SET", "move-rate", "0")
 	s.Admin("RAFT.GROUP", "MOVE", 3300, 3300, "g2")
 	return d
 }
 
-func deadGroup(tb testing.TB, flags ...string) *Drill {
+func deadGroup(tb testing.TB, flags ...string) *drill.Drill {
 	d, s := twoGroups(tb, flags)
 	s.Groups["g2"].Leader().Kill()
 	return d
 }
 
-func waitingGroup(tb testing.TB, flags ...string) *Drill {
+func waitingGroup(tb testing.TB, flags ...string) *drill.Drill {
 	c := proc.ShardedOf(tb, proc.StartCluster(tb, 1), flags...).StartGroup("g2", 3)
-	return &Drill{Cluster: c, Observer: c.Leader()}
+	return &drill.Drill{Cluster: c, Observer: c.Leader()}
 }
 
-func unjoinedNode(tb testing.TB, flags ...string) *Drill {
-	nodes := newNodes(tb, flags)
+func unjoinedNode(tb testing.TB, flags ...string) *drill.Drill {
+	nodes := drill.NewNodes(tb, flags)
 	n := nodes[0].Start("--join", nodes[1].Raft)
-	return &Drill{Cluster: proc.ClusterOf(tb, n), Observer: n}
+	return &drill.Drill{Cluster: proc.ClusterOf(tb, n), Observer: n}
 }
 
-func failingSnapshots(tb testing.TB, flags ...string) *Drill {
-	d := start(tb, "", newNodes(tb, flags))
+func failingSnapshots(tb testing.TB, flags ...string) *drill.Drill {
+	d := drill.Start(tb, "", drill.NewNodes(tb, flags))
 	n := d.Follower()
 	dir := filepath.Join(n.Dir, "snapshots")
 	proc.Must(tb, syscall.Mount(dir, dir, "", syscall.MS_BIND, ""))
@@ -119,12 +120,12 @@ func failingSnapshots(tb testing.TB, flags ...string) *Drill {
 		}
 		return nil
 	})
-	return d.blame(n)
+	return d.Blame(n)
 }
 
-func emptiedBase(tb testing.TB, flags ...string) *Drill {
+func emptiedBase(tb testing.TB, flags ...string) *drill.Drill {
 	dir := tb.TempDir()
-	d := start(tb, "", newNodes(tb, append(flags, "--backup-to", dir)))
+	d := drill.Start(tb, "", drill.NewNodes(tb, append(flags, "--backup-to", dir)))
 	archived := regexp.MustCompile(`(?s)archive_restorable:1.*archive_lag_ms:0`)
 	for range 2 {
 		d.Observer.MustDo("INCR", "counter")
@@ -144,19 +145,19 @@ func emptiedBase(tb testing.TB, flags ...string) *Drill {
 	return d
 }
 
-func differingUsers(tb testing.TB, flags ...string) *Drill {
-	nodes, file := newNodes(tb, flags), filepath.Join(tb.TempDir(), "users.acl")
+func differingUsers(tb testing.TB, flags ...string) *drill.Drill {
+	nodes, file := drill.NewNodes(tb, flags), filepath.Join(tb.TempDir(), "users.acl")
 	proc.Must(tb, os.WriteFile(file, []byte("user extra on >pw ~* +get\n"), 0o600))
 	nodes[2].Flags = append(nodes[2].Flags, "--aclfile", file)
-	return start(tb, "", nodes)
+	return drill.Start(tb, "", nodes)
 }
 
-func deadHome(tb testing.TB, flags ...string) *Drill {
+func deadHome(tb testing.TB, flags ...string) *drill.Drill {
 	s := proc.ShardedOf(tb, proc.StartCluster(tb, 1), flags...)
 	c := s.Add("g2", 3)
 	s.WaitBalanced()
 	s.Admin("RAFT.GROUP", "MOVE", 3300, 3300, "g2")
 	s.WaitBalanced()
 	s.Home.Leader().Kill()
-	return &Drill{Cluster: c, Observer: c.Leader()}
+	return &drill.Drill{Cluster: c, Observer: c.Leader()}
 }

@@ -1,5 +1,7 @@
 //go:build integration
 
+// Package manual runs every code block of the README and the manual. Package example describes the
+// marks that control how a block runs.
 package manual
 
 import (
@@ -15,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/tests/internal/example"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
 )
@@ -26,7 +29,7 @@ func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 
 // TestManual runs all blocks of all pages.
 func TestManual(t *testing.T) {
-	programs := Programs{RaftKV: proc.Build(t)}
+	programs := example.Programs{RaftKV: proc.Build(t)}
 	for name, path := range map[string]*string{
 		"redis-cli": &programs.RedisCLI, "redis-check-rdb": &programs.RedisServer, "curl": &programs.Curl, "make": &programs.Make, "bash": new(string),
 	} {
@@ -53,18 +56,18 @@ func TestManual(t *testing.T) {
 	}
 }
 
-func runPage(t *testing.T, path string, programs Programs) {
+func runPage(t *testing.T, path string, programs example.Programs) {
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks, err := Blocks(string(page))
+	blocks, err := example.Blocks(string(page))
 	if err != nil {
 		t.Fatal(err)
 	}
 	const portCount = 4
 	const respPortCount = 13 // up to the forwarding ports of run-local
-	moved := Ports{RESP: ports.Row(t, respPortCount), HTTP: ports.Row(t, portCount), Raft: ports.Row(t, portCount)}
+	moved := example.Ports{RESP: ports.Row(t, respPortCount), HTTP: ports.Row(t, portCount), Raft: ports.Row(t, portCount)}
 	script, err := moved.Script(blocks)
 	if err != nil {
 		t.Fatal(err)
@@ -87,14 +90,8 @@ func runPage(t *testing.T, path string, programs Programs) {
 		"RAFTKV_HTTP_ADDR=127.0.0.1:"+strconv.Itoa(moved.HTTP),
 		"RAFTKV_RAFT_ADDR=127.0.0.1:"+strconv.Itoa(moved.Raft)))
 	for _, b := range blocks {
-		_, printed, _ := strings.Cut(output, lineMark+strconv.Itoa(b.Line)+"\n")
-		printed, _, _ = strings.Cut(printed, lineMark)
-		for _, want := range b.Prints() {
-			_, after, ok := strings.Cut(printed, want)
-			if kind, _, _ := b.kind(); kind != notRun && !ok {
-				t.Errorf("line %d: the block does not print %q, but\n%s", b.Line, want, printed)
-			}
-			printed = after
+		if err := b.Check(output); err != nil {
+			t.Error(err)
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/drills"
+	"github.com/raftkv/raftkv/tests/internal/drill"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
 )
@@ -96,7 +96,7 @@ func startFaulty(t *testing.T, variable func(*cluster) string) *cluster {
 }
 
 // fromDrill scrapes a drill's cluster on its main HTTP ports.
-func fromDrill(d *drills.Drill) *cluster {
+func fromDrill(d *drill.Drill) *cluster {
 	c := &cluster{Cluster: d.Cluster, job: slowScrapes, ignored: []string{"RaftKVDiskSlow", "RaftKVDiskAlmostFull"}}
 	for _, n := range d.Nodes {
 		c.targets = append(c.targets, n.HTTP)

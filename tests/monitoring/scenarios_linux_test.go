@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/tests/drills"
+	"github.com/raftkv/raftkv/tests/internal/drill"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
@@ -64,10 +64,10 @@ var scenarios = []scenario{
 	{name: "divergence", nightly: true, start: startDropping, steps: []step{
 		{(*cluster).diverge, []string{"RaftKVDiverged node3"}},
 	}},
-	{name: "slow-disk", nightly: true, start: func(t *testing.T) *cluster { return fromDrill(drills.SlowDisks(t, 1)) }, steps: []step{
+	{name: "slow-disk", nightly: true, start: func(t *testing.T) *cluster { return fromDrill(drill.SlowDisks(t, 1)) }, steps: []step{
 		{want: []string{"RaftKVDiskSlow node3"}},
 	}},
-	{name: "one-way", nightly: true, start: func(t *testing.T) *cluster { return fromDrill(drills.OneWayPartition(t)) }, steps: []step{
+	{name: "one-way", nightly: true, start: func(t *testing.T) *cluster { return fromDrill(drill.OneWayPartition(t)) }, steps: []step{
 		{want: []string{"RaftKVPartition"}},
 	}},
 	{name: "cut-off", nightly: true, start: startCutOff, steps: []step{
@@ -88,14 +88,14 @@ func startDropping(t *testing.T) *cluster {
 }
 
 func startCutOff(t *testing.T) *cluster {
-	d := drills.CutOff(t)
+	d := drill.CutOff(t)
 	c := fromDrill(d)
 	c.victim = d.Observer
 	return c
 }
 
 func startExpiring(t *testing.T) *cluster {
-	d := drills.ExpiringCertificate(t)
+	d := drill.ExpiringCertificate(t)
 	c := fromDrill(d)
 	c.job = job{"scheme": "https", "tls_config": job{"ca_file": d.ClientFlags[1]}}
 	return c

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/tests/internal/example"
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/manual"
 )
 
 // Applications increment counters using the manual's hooks verbatim while leaders are killed
@@ -63,7 +63,7 @@ func withHooks(t *testing.T) string {
 	proc.Must(t, os.CopyFS(dir, os.DirFS("testdata/once")))
 	page, err := os.ReadFile("../../cmd/docs/retries.md")
 	proc.Must(t, err)
-	blocks, err := manual.Blocks(string(page))
+	blocks, err := example.Blocks(string(page))
 	proc.Must(t, err)
 	for _, b := range blocks {
 		if b.Language != "" {

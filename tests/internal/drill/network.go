@@ -1,4 +1,4 @@
-package drills
+package drill
 
 import (
 	"bytes"
@@ -12,9 +12,9 @@ import (
 	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
-// network proxies the plaintext connections between nodes, and can drop their traffic as a firewall
+// A Network proxies the plaintext connections between nodes, and can drop their traffic as a firewall
 // does: silently.
-type network struct {
+type Network struct {
 	nodes   []*proc.Node
 	dropped sync.Map // set of routes
 	wg      sync.WaitGroup
@@ -23,10 +23,10 @@ type network struct {
 // A route stands for the connections that one node opens to another.
 type route struct{ from, to *proc.Node }
 
-// newNetwork places a proxy in front of each of the unstarted nodes, until the test ends.
-func newNetwork(tb testing.TB, nodes []*proc.Node) *network {
+// NewNetwork places a proxy in front of each of the unstarted nodes, until the test ends.
+func NewNetwork(tb testing.TB, nodes []*proc.Node) *Network {
 	tb.Helper()
-	nw, ctx := &network{nodes: nodes}, tb.Context()
+	nw, ctx := &Network{nodes: nodes}, tb.Context()
 	tb.Cleanup(nw.wg.Wait)
 	for _, n := range nodes {
 		ln, err := net.Listen("tcp", ports.Free(tb))
@@ -42,10 +42,10 @@ func newNetwork(tb testing.TB, nodes []*proc.Node) *network {
 	return nw
 }
 
-// drop permanently discards the traffic on the connections that from opens to to, old and new.
-func (nw *network) drop(from, to *proc.Node) { nw.dropped.Store(route{from, to}, true) }
+// Drop permanently discards the traffic on the connections that from opens to to, old and new.
+func (nw *Network) Drop(from, to *proc.Node) { nw.dropped.Store(route{from, to}, true) }
 
-func (nw *network) proxy(ctx context.Context, dialer net.Conn, to *proc.Node) {
+func (nw *Network) proxy(ctx context.Context, dialer net.Conn, to *proc.Node) {
 	defer dialer.Close()
 	defer context.AfterFunc(ctx, func() { dialer.Close() })()
 	handshake := make([]byte, 4<<10)
@@ -73,14 +73,14 @@ func (nw *network) proxy(ctx context.Context, dialer net.Conn, to *proc.Node) {
 	_, _ = io.Copy(filter{nw, r, target}, io.MultiReader(bytes.NewReader(handshake[:size]), dialer))
 }
 
-func (nw *network) isDropped(r route) bool {
+func (nw *Network) isDropped(r route) bool {
 	_, dropped := nw.dropped.Load(r)
 	return dropped
 }
 
 // filter is a writer that discards its input once the route is dropped.
 type filter struct {
-	network *network
+	network *Network
 	route   route
 	out     io.Writer
 }

@@ -1,4 +1,5 @@
-// Package manual runs the examples in the README and the manual, as if pasted into a shell.
+// Package example turns the examples in the README and the manual into shell scripts, so that tests
+// can run them as if pasted into a shell.
 //
 // A page's code blocks run in order, in one shell and one empty directory. Every command must
 // succeed, and must print any double-quoted text in its trailing comment. An HTML comment directly
@@ -9,7 +10,7 @@
 //	<!-- first: command -->          a step that the prose describes, such as `stop kv1`
 //	<!-- run: go -->                 a Go program
 //	<!-- not run: reason -->         not run
-package manual
+package example
 
 import (
 	"fmt"

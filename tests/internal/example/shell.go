@@ -1,4 +1,4 @@
-package manual
+package example
 
 import (
 	"fmt"
@@ -136,6 +136,24 @@ func (p Ports) Script(blocks []Block) (string, error) {
 // lineMark precedes a block's line number in the output.
 const lineMark = "== line "
 
+// Check returns an error unless the block printed what its comments quote. output is that of the
+// whole script.
+func (b *Block) Check(output string) error {
+	if kind, _, err := b.kind(); err != nil || kind == notRun {
+		return err
+	}
+	_, printed, _ := strings.Cut(output, lineMark+strconv.Itoa(b.Line)+"\n")
+	printed, _, _ = strings.Cut(printed, lineMark)
+	for _, want := range b.Prints() {
+		_, after, ok := strings.Cut(printed, want)
+		if !ok {
+			return fmt.Errorf("line %d: the block does not print %q, but\n%s", b.Line, want, printed)
+		}
+		printed = after
+	}
+	return nil
+}
+
 type kind int
 
 const (
@@ -159,5 +177,5 @@ func (b *Block) kind() (k kind, until string, err error) {
 	case (b.Mark == "" || strings.HasPrefix(b.Mark, "first: ")) && (b.Language == "" || b.Language == "sh"):
 		return plain, "", nil
 	}
-	return 0, "", fmt.Errorf("line %d: a block of %q marked %q is neither run nor marked as not run: see the comment of package tests/manual", b.Line, b.Language, b.Mark)
+	return 0, "", fmt.Errorf("line %d: a block of %q marked %q is neither run nor marked as not run: see the comment of package tests/internal/example", b.Line, b.Language, b.Mark)
 }
