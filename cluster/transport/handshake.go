@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // magic opens a connection in both directions. It ends in CRLF so that a Redis or HTTP server
@@ -85,14 +87,14 @@ func readHello(r io.Reader) (h hello, err error) {
 	if err != nil || h.version != protocolVersion {
 		return h, err // the body format depends on the version
 	}
-	d := fields{b: body}
-	h.stream = stream(d.byte())
-	h.group = d.uvarint()
-	h.instance = d.uint64()
+	d := fields{wire.NewCursor(body)}
+	h.stream = stream(d.Byte())
+	h.group = d.Uvarint()
+	h.instance = d.Uint64()
 	h.receiver = d.string()
 	h.peer = d.peer()
 	h.dir = d.optionalString()
-	if d.bad {
+	if d.Err() != nil {
 		return h, errUnknownProtocol
 	}
 	return h, nil
@@ -132,11 +134,11 @@ func readHelloReply(r io.Reader) (a helloReply, err error) {
 	if err != nil || a.version != protocolVersion {
 		return a, err
 	}
-	d := fields{b: body}
-	a.instance = d.uint64()
+	d := fields{wire.NewCursor(body)}
+	a.instance = d.Uint64()
 	a.peer = d.peer()
 	a.dir = d.optionalString()
-	if d.bad {
+	if d.Err() != nil {
 		return a, errUnknownProtocol
 	}
 	return a, nil
@@ -170,41 +172,16 @@ func appendStrings(b []byte, strs ...string) ([]byte, error) {
 	return b, nil
 }
 
-// fields decodes a body field by field. A short read sets bad and returns zeros.
-type fields struct {
-	b   []byte
-	bad bool
-}
+// fields decodes the body of a hello or its reply.
+type fields struct{ wire.Cursor }
 
-func (f *fields) take(n int) []byte {
-	if n > len(f.b) {
-		f.bad, f.b = true, nil
-		return make([]byte, 8)[:min(n, 8)]
-	}
-	v := f.b[:n]
-	f.b = f.b[n:]
-	return v
-}
-
-func (f *fields) byte() byte     { return f.take(1)[0] }
-func (f *fields) uint64() uint64 { return binary.LittleEndian.Uint64(f.take(8)) }
-func (f *fields) string() string { return string(f.take(int(f.byte()))) }
+func (f *fields) string() string { return string(f.Take(uint64(f.Byte()))) }
 func (f *fields) peer() Peer     { return Peer{ID: f.string(), Cluster: f.string(), Addr: f.string()} }
 
 // optionalString reads a trailing string that older versions omit.
 func (f *fields) optionalString() string {
-	if len(f.b) == 0 {
+	if f.Len() == 0 {
 		return ""
 	}
 	return f.string()
-}
-
-func (f *fields) uvarint() uint64 {
-	v, n := binary.Uvarint(f.b)
-	if n <= 0 {
-		f.bad, f.b = true, nil
-		return 0
-	}
-	f.b = f.b[n:]
-	return v
 }

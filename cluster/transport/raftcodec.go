@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // Message kinds on a Raft stream. A response has the request's kind with kindResponse set, or
@@ -181,7 +182,7 @@ func (m *message) response(resp any, err error) uint8 {
 // decoder decodes a Raft message. For any input it allocates at most a small multiple of the input
 // size.
 type decoder struct {
-	fields
+	wire.Cursor
 	// own is set if the decoder owns the message's bytes, so that a single entry may alias them.
 	// Multiple entries are always copied, so that a long-lived entry does not pin the whole
 	// message.
@@ -192,33 +193,30 @@ type decoder struct {
 }
 
 func (d *decoder) reset(body []byte, own bool) {
-	d.fields, d.own = fields{b: body}, own
+	d.Cursor, d.own = wire.NewCursor(body), own
 }
 
 // end returns an error unless the message was valid and fully consumed.
 func (d *decoder) end() error {
-	if d.bad || len(d.b) > 0 {
+	if d.End() != nil {
 		return errMalformed
 	}
 	return nil
 }
 
-func (d *decoder) uint32() uint32 { return binary.LittleEndian.Uint32(d.take(4)) }
-
 func (d *decoder) bool() bool {
-	v := d.byte()
-	d.bad = d.bad || v > 1
+	v := d.Byte()
+	d.Require(v <= 1)
 	return v == 1
 }
 
 // bytes returns the next byte string without copying it, or nil if it is empty.
 func (d *decoder) bytes() []byte {
-	n := d.uint32()
-	if n == 0 || uint64(n) > uint64(len(d.b)) {
-		d.bad = d.bad || n > 0
+	n := d.Uint32()
+	if n == 0 {
 		return nil
 	}
-	return d.take(int(n))[:n:n]
+	return d.Take(uint64(n))
 }
 
 func (d *decoder) id() []byte {
@@ -233,13 +231,13 @@ func (d *decoder) id() []byte {
 }
 
 func (d *decoder) header() raft.RPCHeader {
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersion(d.uint32()), ID: d.id(), Addr: d.id()}
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersion(d.Uint32()), ID: d.id(), Addr: d.id()}
 }
 
 func (d *decoder) entries() []*raft.Log {
-	n := int64(d.uint32())
-	if n == 0 || n > int64(len(d.b)/minEntrySize) {
-		d.bad = d.bad || n > 0
+	n := int64(d.Uint32())
+	if n == 0 || n > int64(d.Len()/minEntrySize) {
+		d.Require(n == 0)
 		return nil
 	}
 	logs, list := make([]raft.Log, n), make([]*raft.Log, n)
@@ -247,8 +245,8 @@ func (d *decoder) entries() []*raft.Log {
 	for i := range logs {
 		l := &logs[i]
 		list[i] = l
-		l.Index, l.Term, l.Type = d.uint64(), d.uint64(), raft.LogType(d.byte())
-		if at := d.uint64(); at != 0 {
+		l.Index, l.Term, l.Type = d.Uint64(), d.Uint64(), raft.LogType(d.Byte())
+		if at := d.Uint64(); at != 0 {
 			l.AppendedAt = time.Unix(0, int64(at))
 		}
 		if l.Data, l.Extensions = d.bytes(), d.bytes(); !share {
@@ -261,16 +259,16 @@ func (d *decoder) entries() []*raft.Log {
 func (d *decoder) request(kind uint8) (any, error) {
 	switch kind {
 	case kindAppend:
-		r := &raft.AppendEntriesRequest{RPCHeader: d.header(), Term: d.uint64(),
-			PrevLogEntry: d.uint64(), PrevLogTerm: d.uint64(), LeaderCommitIndex: d.uint64()}
+		r := &raft.AppendEntriesRequest{RPCHeader: d.header(), Term: d.Uint64(),
+			PrevLogEntry: d.Uint64(), PrevLogTerm: d.Uint64(), LeaderCommitIndex: d.Uint64()}
 		r.Entries = d.entries()
 		return r, d.end()
 	case kindVote:
-		r := &raft.RequestVoteRequest{RPCHeader: d.header(), Term: d.uint64(),
-			LastLogIndex: d.uint64(), LastLogTerm: d.uint64(), LeadershipTransfer: d.bool()}
+		r := &raft.RequestVoteRequest{RPCHeader: d.header(), Term: d.Uint64(),
+			LastLogIndex: d.Uint64(), LastLogTerm: d.Uint64(), LeadershipTransfer: d.bool()}
 		return r, d.end()
 	case kindPreVote:
-		r := &raft.RequestPreVoteRequest{RPCHeader: d.header(), Term: d.uint64(), LastLogIndex: d.uint64(), LastLogTerm: d.uint64()}
+		r := &raft.RequestPreVoteRequest{RPCHeader: d.header(), Term: d.Uint64(), LastLogIndex: d.Uint64(), LastLogTerm: d.Uint64()}
 		return r, d.end()
 	case kindTimeoutNow:
 		r := &raft.TimeoutNowRequest{RPCHeader: d.header()}
@@ -283,11 +281,11 @@ func (d *decoder) request(kind uint8) (any, error) {
 }
 
 func (d *decoder) snapshot() *raft.InstallSnapshotRequest {
-	r := &raft.InstallSnapshotRequest{RPCHeader: d.header(), SnapshotVersion: raft.SnapshotVersion(d.uint32()),
-		Term: d.uint64(), Leader: d.id(), LastLogIndex: d.uint64(), LastLogTerm: d.uint64(),
-		Peers: slices.Clone(d.bytes()), Configuration: slices.Clone(d.bytes()), ConfigurationIndex: d.uint64(),
-		Size: int64(d.uint64())}
-	d.bad = d.bad || r.Size < 0
+	r := &raft.InstallSnapshotRequest{RPCHeader: d.header(), SnapshotVersion: raft.SnapshotVersion(d.Uint32()),
+		Term: d.Uint64(), Leader: d.id(), LastLogIndex: d.Uint64(), LastLogTerm: d.Uint64(),
+		Peers: slices.Clone(d.bytes()), Configuration: slices.Clone(d.bytes()), ConfigurationIndex: d.Uint64(),
+		Size: int64(d.Uint64())}
+	d.Require(r.Size >= 0)
 	return r
 }
 
@@ -302,18 +300,18 @@ func (d *decoder) response(kind uint8, resp any) (remote, err error) {
 	}
 	switch r := resp.(type) {
 	case *raft.AppendEntriesResponse:
-		v := raft.AppendEntriesResponse{RPCHeader: d.header(), Term: d.uint64(), LastLog: d.uint64(), Success: d.bool(), NoRetryBackoff: d.bool()}
+		v := raft.AppendEntriesResponse{RPCHeader: d.header(), Term: d.Uint64(), LastLog: d.Uint64(), Success: d.bool(), NoRetryBackoff: d.bool()}
 		err = assignIfValid(d, kind == kindAppend|kindResponse, r, v)
 	case *raft.RequestVoteResponse:
-		v := raft.RequestVoteResponse{RPCHeader: d.header(), Term: d.uint64(), Peers: slices.Clone(d.bytes()), Granted: d.bool()}
+		v := raft.RequestVoteResponse{RPCHeader: d.header(), Term: d.Uint64(), Peers: slices.Clone(d.bytes()), Granted: d.bool()}
 		err = assignIfValid(d, kind == kindVote|kindResponse, r, v)
 	case *raft.RequestPreVoteResponse:
-		v := raft.RequestPreVoteResponse{RPCHeader: d.header(), Term: d.uint64(), Granted: d.bool()}
+		v := raft.RequestPreVoteResponse{RPCHeader: d.header(), Term: d.Uint64(), Granted: d.bool()}
 		err = assignIfValid(d, kind == kindPreVote|kindResponse, r, v)
 	case *raft.TimeoutNowResponse:
 		err = assignIfValid(d, kind == kindTimeoutNow|kindResponse, r, raft.TimeoutNowResponse{RPCHeader: d.header()})
 	case *raft.InstallSnapshotResponse:
-		v := raft.InstallSnapshotResponse{RPCHeader: d.header(), Term: d.uint64(), Success: d.bool()}
+		v := raft.InstallSnapshotResponse{RPCHeader: d.header(), Term: d.Uint64(), Success: d.bool()}
 		err = assignIfValid(d, kind == kindSnapshot|kindResponse, r, v)
 	default:
 		err = errMalformed

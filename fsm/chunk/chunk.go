@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // commandName is the system command that carries a chunk.
@@ -37,18 +38,13 @@ func Of(p *entry.Proposal) (chunk Chunk, is bool) {
 		return Chunk{}, false
 	}
 	args := p.Commands[0].Args
-	if len(args) != 3 || len(args[1]) < 8 {
+	if len(args) != 3 {
 		return Chunk{}, true
 	}
-	chunk.ID = binary.LittleEndian.Uint64(args[1])
-	size, n := binary.Uvarint(args[1][8:])
-	if n <= 0 {
+	head := wire.NewCursor(args[1])
+	id, size, at := head.Uint64(), head.Uvarint(), head.Uvarint()
+	if head.Err() != nil || size > MaxSize || at+uint64(len(args[2])) > size || at > size {
 		return Chunk{}, true
 	}
-	at, m := binary.Uvarint(args[1][8+n:])
-	if m <= 0 || size > MaxSize || at+uint64(len(args[2])) > size || at > size {
-		return Chunk{}, true
-	}
-	chunk.Size, chunk.Offset, chunk.Data = int(size), int(at), args[2]
-	return chunk, true
+	return Chunk{ID: id, Size: int(size), Offset: int(at), Data: args[2]}, true
 }

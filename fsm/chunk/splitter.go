@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // A serialized proposal starts with a length-prefixed batch that holds the proposal without its
@@ -107,52 +108,28 @@ var errMalformed = errors.New("chunks do not form a valid command")
 
 // Join decodes a reassembled proposal. Its arguments alias data.
 func Join(data []byte) (*entry.Proposal, error) {
-	n, used := binary.Uvarint(data)
-	if used <= 0 || n > uint64(len(data)-used) {
+	r := wire.NewCursor(data)
+	head := r.Bytes()
+	if r.Err() != nil {
 		return nil, errMalformed
 	}
-	b, err := entry.Decode(data[used : used+int(n)])
+	b, err := entry.Decode(head)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errMalformed, err)
 	}
 	if len(b.Proposals) != 1 {
 		return nil, errMalformed
 	}
-	r := reader{rest: data[used+int(n):]}
 	p := &b.Proposals[0]
 	for i := range p.Commands {
-		args := make([][]byte, r.count())
+		args := make([][]byte, r.Count())
 		for j := range args {
-			args[j] = r.bytes()
+			args[j] = r.Bytes()
 		}
 		p.Commands[i].Args = args
 	}
-	if r.failed || len(r.rest) > 0 {
+	if r.End() != nil {
 		return nil, errMalformed
 	}
 	return p, nil
-}
-
-// reader consumes rest, which becomes empty after an error.
-type reader struct {
-	rest   []byte
-	failed bool
-}
-
-// count reads an element count. Every element takes at least one byte.
-func (r *reader) count() int {
-	n, used := binary.Uvarint(r.rest)
-	if used <= 0 || n > uint64(len(r.rest)-used) {
-		r.rest, r.failed = nil, true
-		return 0
-	}
-	r.rest = r.rest[used:]
-	return int(n)
-}
-
-func (r *reader) bytes() []byte {
-	n := r.count()
-	b := r.rest[:n:n]
-	r.rest = r.rest[n:]
-	return b
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // A batch is encoded as follows. Numbers are varints unless a size is given.
@@ -291,19 +292,19 @@ func (d *Decoder) Decode(data []byte) (*Batch, error) {
 	}
 	d.d.begin(data)
 	d.batch = d.d.batch(ps)
-	if len(d.d.rest) > 0 {
-		d.d.corrupt("trailing data") // keeps an earlier error
+	switch err := d.d.End(); {
+	case err == nil:
+		return &d.batch, nil
+	case errors.Is(err, ErrVersion):
+		return nil, err
+	default:
+		return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
 	}
-	if d.d.err != nil {
-		return nil, d.d.err
-	}
-	return &d.batch, nil
 }
 
-// decoder consumes rest. After the first error, all reads return zero.
+// decoder reads the parts of a batch.
 type decoder struct {
-	rest []byte
-	err  error
+	wire.Cursor
 	cmds slab[Command]
 	args slab[[]byte]
 	// The proposal and caller flags that are valid in the batch's version.
@@ -311,16 +312,16 @@ type decoder struct {
 }
 
 func (d *decoder) begin(data []byte) {
-	d.rest, d.err = data, nil
+	d.Cursor = wire.NewCursor(data)
 	d.cmds.reset()
 	d.args.reset()
 }
 
 // batch reads a batch. It reuses ps for the proposals.
 func (d *decoder) batch(ps []Proposal) Batch {
-	version := d.uvarint()
-	if d.err == nil && (version == 0 || version > feature.Newest) {
-		d.err = fmt.Errorf("%w: version %d, but this binary supports up to %d", ErrVersion, version, feature.Newest)
+	version := d.Uvarint()
+	if version == 0 || version > feature.Newest {
+		d.Fail(fmt.Errorf("%w: version %d, but this binary supports up to %d", ErrVersion, version, feature.Newest))
 	}
 	known := flagIf(version >= feature.WallClock, flagWallOffset) |
 		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts) |
@@ -329,20 +330,20 @@ func (d *decoder) batch(ps []Proposal) Batch {
 		flagIf(version >= feature.Forwarding, flagTicket)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser)
 	flags := d.flags(known)
-	b := Batch{Version: uint16(version), ID: d.fixed64(), Now: d.varint(), Subscribers: flags&flagSubscribers != 0, Proposals: ps}
+	b := Batch{Version: uint16(version), ID: d.Uint64(), Now: d.Varint(), Subscribers: flags&flagSubscribers != 0, Proposals: ps}
 	if flags&flagWallOffset != 0 {
-		b.WallOffset = d.varint()
+		b.WallOffset = d.Varint()
 	}
 	b.Budget = d.budget(flags)
-	n := d.count()
-	if d.err != nil || n == 0 {
+	n := d.Count()
+	if d.Err() != nil || n == 0 {
 		return b
 	}
 	// A Proposal is far larger in memory than encoded, so do not trust n for preallocation.
 	b.Proposals = slices.Grow(b.Proposals, min(n, 128))
 	for range n {
 		p := d.proposal()
-		if d.err != nil {
+		if d.Err() != nil {
 			return b
 		}
 		b.Proposals = append(b.Proposals, p)
@@ -353,16 +354,16 @@ func (d *decoder) batch(ps []Proposal) Batch {
 func (d *decoder) budget(flags uint64) Budget {
 	b := Budget{Evicts: flags&flagEvicts != 0}
 	if flags&flagSteps != 0 {
-		b.Steps = d.varint()
+		b.Steps = d.Varint()
 	}
 	if flags&flagMaxMemory != 0 {
-		b.MaxMemory = d.varint()
-		if above := d.varint(); b.MaxMemory != 0 {
+		b.MaxMemory = d.Varint()
+		if above := d.Varint(); b.MaxMemory != 0 {
 			b.Threshold = b.MaxMemory + above
 		}
 	}
 	if flags&flagCapacity != 0 {
-		b.Capacity = d.varint()
+		b.Capacity = d.Varint()
 	}
 	return b
 }
@@ -371,23 +372,23 @@ func (d *decoder) proposal() Proposal {
 	flags := d.flags(d.proposalFlags)
 	p := Proposal{Atomic: flags&flagAtomic != 0, System: flags&flagSystem != 0, Waits: flags&flagWaits != 0, Parked: flags&flagParked != 0}
 	if flags&flagTicket != 0 {
-		if p.Ticket = (Ticket{Term: d.uvarint(), Number: d.fixed64()}); p.Ticket.Term == 0 {
-			d.corrupt("ticket has a zero term")
+		if p.Ticket = (Ticket{Term: d.Uvarint(), Number: d.Uint64()}); p.Ticket.Term == 0 {
+			d.Fail(errors.New("ticket has a zero term"))
 		}
 	}
 	if flags&flagDB != 0 {
 		p.DB = d.db()
 	}
 	if flags&flagWatches != 0 {
-		for range d.count() {
-			w := Watch{DB: d.db(), Key: d.bytes(), Version: d.uvarint()}
-			if d.err != nil {
+		for range d.Count() {
+			w := Watch{DB: d.db(), Key: d.Bytes(), Version: d.Uvarint()}
+			if d.Err() != nil {
 				return p
 			}
 			p.Watches = append(p.Watches, w)
 		}
 	}
-	p.Commands = d.cmds.take(d.count(), len(d.rest))
+	p.Commands = d.cmds.take(d.Count(), d.Len())
 	for i := range p.Commands {
 		p.Commands[i] = Command{} // the slab is not cleared
 		if flags&flagMultipleDBs != 0 {
@@ -395,11 +396,11 @@ func (d *decoder) proposal() Proposal {
 				p.Commands[i].In(db)
 			}
 		}
-		args := d.args.take(d.count(), len(d.rest))
+		args := d.args.take(d.Count(), d.Len())
 		for j := range args {
-			args[j] = d.bytes()
+			args[j] = d.Bytes()
 		}
-		if d.err != nil {
+		if d.Err() != nil {
 			return p
 		}
 		p.Commands[i].Args = args
@@ -418,91 +419,30 @@ func (d *decoder) caller() *Caller {
 	}
 	c := &Caller{Full: flags&flagFull != 0}
 	if flags&flagPermissions != 0 {
-		c.Permissions = d.bytes()
+		c.Permissions = d.Bytes()
 	}
 	if flags&flagUser != 0 {
-		c.User = d.bytes()
+		c.User = d.Bytes()
 	}
 	return c
 }
 
-func (d *decoder) corrupt(what string) {
-	if d.err == nil {
-		d.err = fmt.Errorf("%w: %s", ErrCorrupt, what)
-	}
-	d.rest = nil
-}
-
-func (d *decoder) uvarint() uint64 {
-	if len(d.rest) > 0 && d.rest[0] < 0x80 { // fast path
-		v := uint64(d.rest[0])
-		d.rest = d.rest[1:]
-		return v
-	}
-	v, n := binary.Uvarint(d.rest)
-	if n <= 0 {
-		d.corrupt("truncated or overflowing varint")
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
-
-func (d *decoder) varint() int64 {
-	v, n := binary.Varint(d.rest)
-	if n <= 0 {
-		d.corrupt("truncated or overflowing varint")
-		return 0
-	}
-	d.rest = d.rest[n:]
-	return v
-}
-
-func (d *decoder) fixed64() uint64 {
-	if len(d.rest) < 8 {
-		d.corrupt("unexpected end of data")
-		return 0
-	}
-	v := binary.LittleEndian.Uint64(d.rest)
-	d.rest = d.rest[8:]
-	return v
-}
-
 // flags reads flag bits and fails if any is not in known.
 func (d *decoder) flags(known uint64) uint64 {
-	f := d.uvarint()
-	if d.err == nil && f&^known != 0 {
-		d.err = fmt.Errorf("%w: unknown flags %#x", ErrVersion, f&^known)
-		d.rest = nil
+	f := d.Uvarint()
+	if f&^known != 0 {
+		d.Fail(fmt.Errorf("%w: unknown flags %#x", ErrVersion, f&^known))
 	}
 	return f
 }
 
 func (d *decoder) db() int {
-	n := d.uvarint()
+	n := d.Uvarint()
 	if n > math.MaxUint32 {
-		d.corrupt("database number is out of range")
+		d.Fail(errors.New("database number is out of range"))
 		return 0
 	}
 	return int(int32(n))
-}
-
-// count reads an element count. Every element takes at least one byte.
-func (d *decoder) count() int {
-	n := d.uvarint()
-	if n > uint64(len(d.rest)) {
-		d.corrupt("count exceeds the remaining data")
-		return 0
-	}
-	return int(n)
-}
-
-// bytes reads a length-prefixed byte string.
-func (d *decoder) bytes() []byte {
-	n := d.count()
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
 }
 
 // slab carves the many small slices of a batch out of one allocation. It does not clear their

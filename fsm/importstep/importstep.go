@@ -11,6 +11,7 @@ import (
 	"iter"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // Command is one command of a step.
@@ -39,15 +40,15 @@ func Append(b []byte, c Command) []byte {
 
 // Valid reports whether b is a sequence of well-formed commands.
 func Valid(b []byte) bool {
-	for r := (Reader{rest: b}); len(r.rest) > 0; {
-		head, n := r.number(), r.number()
+	for c := wire.NewCursor(b); c.Len() > 0; {
+		head, n := c.Uvarint(), c.Uvarint()
 		if head>>1 >= maxDB || n == 0 || n > maxArgs || head&1 == 1 && n < 2 {
 			return false
 		}
-		for ; n > 0 && !r.bad; n-- {
-			r.arg()
+		for ; n > 0 && c.Err() == nil; n-- {
+			c.Bytes()
 		}
-		if r.bad {
+		if c.Err() != nil {
 			return false
 		}
 	}
@@ -64,21 +65,20 @@ type Reader struct {
 	Commands []entry.Command
 	IfAbsent []bool
 
-	rest []byte
+	in   wire.Cursor
 	args [][]byte
-	bad  bool
 }
 
 // NewReader returns a Reader for b, which must be Valid.
-func NewReader(b []byte) *Reader { return &Reader{rest: b} }
+func NewReader(b []byte) *Reader { return &Reader{in: wire.NewCursor(b)} }
 
 // Next decodes up to limit commands, and reports whether there were any.
 func (r *Reader) Next(limit int) bool {
 	r.Commands, r.IfAbsent, r.args = r.Commands[:0], r.IfAbsent[:0], r.args[:0]
-	for len(r.rest) > 0 && len(r.Commands) < limit {
-		head, first := r.number(), len(r.args)
-		for range r.number() {
-			r.args = append(r.args, r.arg())
+	for r.in.Len() > 0 && len(r.Commands) < limit {
+		head, first := r.in.Uvarint(), len(r.args)
+		for range r.in.Uvarint() {
+			r.args = append(r.args, r.in.Bytes())
 		}
 		c := entry.Command{Args: r.args[first:len(r.args):len(r.args)]}
 		c.In(int(head >> 1))
@@ -97,26 +97,6 @@ func All(b []byte) iter.Seq[Command] {
 			}
 		}
 	}
-}
-
-func (r *Reader) number() uint64 {
-	n, size := binary.Uvarint(r.rest)
-	if size <= 0 {
-		r.rest, r.bad = nil, true
-		return 0
-	}
-	r.rest = r.rest[size:]
-	return n
-}
-
-func (r *Reader) arg() (b []byte) {
-	n := r.number()
-	if n > uint64(len(r.rest)) {
-		r.rest, r.bad = nil, true
-		return nil
-	}
-	b, r.rest = r.rest[:n:n], r.rest[n:]
-	return b
 }
 
 // atomicMarker is the encoding of MULTI in database 0.

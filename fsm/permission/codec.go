@@ -1,6 +1,11 @@
 package permission
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math/bits"
+
+	"github.com/raftkv/raftkv/fsm/wire"
+)
 
 // Flags in the first byte of an encoded selector.
 const (
@@ -22,17 +27,17 @@ func (r *Permissions) Encode() []byte {
 }
 
 func (s *Selector) encode(b []byte) []byte {
-	bits := byte(0)
+	flags := byte(0)
 	if s.Commands.Except {
-		bits |= allButListed
+		flags |= allButListed
 	}
 	if s.AllKeys {
-		bits |= allKeys
+		flags |= allKeys
 	}
 	if s.AllChannels {
-		bits |= allChannels
+		flags |= allChannels
 	}
-	b = binary.AppendUvarint(append(b, bits), uint64(len(s.Commands.List)))
+	b = binary.AppendUvarint(append(b, flags), uint64(len(s.Commands.List)))
 	for _, id := range s.Commands.List {
 		b = binary.BigEndian.AppendUint32(b, id)
 	}
@@ -61,78 +66,38 @@ func Decode(b []byte) *Permissions {
 	if len(b) == 0 {
 		return nil
 	}
-	d := decoder{rest: b}
+	d := decoder{wire.NewCursor(b)}
 	r := &Permissions{User: d.text()}
-	for len(d.rest) > 0 {
+	for d.Len() > 0 {
 		r.Selectors = append(r.Selectors, d.selector())
 	}
-	if d.failed {
+	if d.Err() != nil {
 		return &Permissions{}
 	}
 	return r
 }
 
-// decoder consumes rest, which becomes empty after an error.
-type decoder struct {
-	rest   []byte
-	failed bool
-}
+// decoder reads the parts of encoded permissions.
+type decoder struct{ wire.Cursor }
 
-func (d *decoder) fail() {
-	d.rest, d.failed = nil, true
-}
+func (d *decoder) text() string { return string(d.Bytes()) }
 
-func (d *decoder) byte() byte {
-	if len(d.rest) == 0 {
-		d.fail()
-		return 0
-	}
-	b := d.rest[0]
-	d.rest = d.rest[1:]
-	return b
-}
-
-// count reads an element count. Every element takes at least one byte.
-func (d *decoder) count() int {
-	n, size := binary.Uvarint(d.rest)
-	if size <= 0 || n > uint64(len(d.rest)-size) {
-		d.fail()
-		return 0
-	}
-	d.rest = d.rest[size:]
-	return int(n)
-}
-
-func (d *decoder) text() string {
-	n := d.count()
-	text := string(d.rest[:n])
-	d.rest = d.rest[n:]
-	return text
-}
-
-func (d *decoder) command() uint32 {
-	if len(d.rest) < 4 {
-		d.fail()
-		return 0
-	}
-	id := binary.BigEndian.Uint32(d.rest)
-	d.rest = d.rest[4:]
-	return id
-}
+// command reads a command ID, which is big-endian.
+func (d *decoder) command() uint32 { return bits.ReverseBytes32(d.Uint32()) }
 
 func (d *decoder) selector() (s Selector) {
-	bits := d.byte()
-	s.Commands.Except, s.AllKeys, s.AllChannels = bits&allButListed != 0, bits&allKeys != 0, bits&allChannels != 0
+	flags := d.Byte()
+	s.Commands.Except, s.AllKeys, s.AllChannels = flags&allButListed != 0, flags&allKeys != 0, flags&allChannels != 0
 	s.Commands.List = list(d, (*decoder).command)
 	s.Commands.FirstArgs = list(d, func(d *decoder) FirstArg { return FirstArg{Command: d.command(), Arg: d.text()} })
-	s.Keys = list(d, func(d *decoder) KeyPattern { return KeyPattern{May: Access(d.byte()), Text: d.text()} })
+	s.Keys = list(d, func(d *decoder) KeyPattern { return KeyPattern{May: Access(d.Byte()), Text: d.text()} })
 	s.Channels = list(d, (*decoder).text)
 	return s
 }
 
 // list reads a counted list, and stops at the first error.
 func list[T any](d *decoder, read func(*decoder) T) (all []T) {
-	for n := d.count(); n > 0 && !d.failed; n-- {
+	for n := d.Count(); n > 0 && d.Err() == nil; n-- {
 		all = append(all, read(d))
 	}
 	return all

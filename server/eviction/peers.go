@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // Cluster is what an Evictor needs to report accesses to the leader. Its methods are called under
@@ -85,17 +86,11 @@ var errMalformedRequest = errors.New("malformed request for key usage")
 
 func (e *Evictor) answerUsage(_ context.Context, request []byte) (response []byte, err error) {
 	u, at, f := e.access.Load(), e.ticks(e.now()), e.scorer()
-	for len(request) > 0 {
-		db, n := binary.Uvarint(request)
-		if n <= 0 {
+	for r := wire.NewCursor(request); r.Len() > 0; {
+		db, key := r.Uvarint(), r.Bytes()
+		if r.Err() != nil {
 			return nil, errMalformedRequest
 		}
-		size, m := binary.Uvarint(request[n:])
-		if m <= 0 || size > uint64(len(request)-n-m) {
-			return nil, errMalformedRequest
-		}
-		key := request[n+m:][:size]
-		request = request[n+m+len(key):]
 		h := hashKey(int(db), key)
 		found, idle := u.find(h), u.idle(h, at)
 		if found == 0 && e.RanksByAccess() { // a mere bound must not affect the choice of victims

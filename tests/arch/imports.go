@@ -28,7 +28,7 @@ type rule struct {
 }
 
 // shared lists the packages that any package may import.
-var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/shard"}
+var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/shard", "fsm/wire"}
 
 // rules is the dependency table; the first matching pattern applies. The packages in structures are
 // not listed: they may import dict and pack.
@@ -41,6 +41,7 @@ var rules = []rule{
 	{"fsm/internal/dict", nil},
 	{"fsm/entry", nil},
 	{"fsm/feature", nil},
+	{"fsm/wire", nil},
 	{"fsm/system", []string{"fsm/entry"}},
 	{"fsm/faults", nil},
 	{"fsm/shard", []string{"fsm/entry", "resp"}},

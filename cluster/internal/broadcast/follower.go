@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // uplink is a follower's feed to the leader. Its fields are guarded by Hub.mu.
@@ -117,13 +118,15 @@ func (u *uplink) receive() (clean bool) {
 
 // onMessage decodes and delivers a message. It returns false if the leader broke the protocol.
 func (u *uplink) onMessage(code uint8, body []byte) bool {
-	remote, ok := 0, code == codeMessage || code == codeEcho
+	r, remote := wire.NewCursor(body), 0
 	if code == codeEchoCounted {
-		remote, body, ok = readCount(body)
+		remote = readCount(&r)
+	} else {
+		r.Require(code == codeMessage || code == codeEcho)
 	}
-	m, err := readMessage(body)
+	m, err := readMessage(r.Rest())
 	m.Remote = remote
-	return ok && err == nil && u.deliver(m, code != codeMessage)
+	return r.Err() == nil && err == nil && u.deliver(m, code != codeMessage)
 }
 
 // deliver passes m to local subscribers. If echo is true, m is the leader's echo of this node's

@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // Message codes. They are part of the wire format. Each comment starts with the sender.
@@ -43,18 +44,13 @@ func appendMessage(b []byte, m *api.Message) []byte {
 var errMalformed = errors.New("malformed message")
 
 // readMessage is the inverse of appendMessage. The result aliases b.
-func readMessage(b []byte) (m api.Message, err error) {
-	if len(b) == 0 || b[0]&^flagShard != 0 {
-		return m, errMalformed
+func readMessage(b []byte) (api.Message, error) {
+	r := wire.NewCursor(b)
+	flags, channel := r.Byte(), r.Bytes()
+	if r.Err() != nil || flags&^flagShard != 0 {
+		return api.Message{}, errMalformed
 	}
-	n, size := binary.Uvarint(b[1:])
-	if size <= 0 || n > uint64(len(b)-1-size) {
-		return m, errMalformed
-	}
-	m.Shard = b[0]&flagShard != 0
-	b = b[1+size:]
-	m.Channel, m.Payload = b[:n:n], b[n:]
-	return m, nil
+	return api.Message{Shard: flags&flagShard != 0, Channel: channel, Payload: r.Rest()}, nil
 }
 
 // The first byte of a report. It is complete if the follower has no further changes to send.
@@ -88,28 +84,23 @@ func readReport(b []byte, set func(t topic, clients int)) (complete bool, err er
 	if len(b) == 0 || b[0] > reportComplete {
 		return false, errMalformed
 	}
-	complete, b = b[0] == reportComplete, b[1:]
-	for len(b) > 0 {
-		kind := api.SubscriptionKind(b[0])
-		clients, rest, ok := readCount(b[1:])
-		if !ok || kind >= numKinds {
+	for r := wire.NewCursor(b[1:]); r.Len() > 0; {
+		kind, clients := api.SubscriptionKind(r.Byte()), readCount(&r)
+		name := r.Take(uint64(readCount(&r)))
+		if r.Err() != nil || kind >= numKinds {
 			return false, errMalformed
 		}
-		n, rest, ok := readCount(rest)
-		if !ok || n > len(rest) {
-			return false, errMalformed
-		}
-		set(topic{kind, string(rest[:n])}, clients)
-		b = rest[n:]
+		set(topic{kind, string(name)}, clients)
 	}
-	return complete, nil
+	return b[0] == reportComplete, nil
 }
 
-// readCount reads a uvarint that fits in 31 bits.
-func readCount(b []byte) (n int, rest []byte, ok bool) {
-	v, size := binary.Uvarint(b)
-	if size <= 0 || v > math.MaxInt32 {
-		return 0, nil, false
+// readCount reads a uvarint that must fit in 31 bits.
+func readCount(r *wire.Cursor) int {
+	n := r.Uvarint()
+	if n > math.MaxInt32 {
+		r.Fail(errMalformed)
+		return 0
 	}
-	return int(v), b[size:], true
+	return int(n)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // Feed is a message stream to another node; see transport.Feed.
@@ -87,51 +88,18 @@ func appendKeyAccess(b []byte, db int, key []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(key))), key...)
 }
 
-// decoder reads a message body. After the first error it returns only zeros.
-type decoder struct {
-	rest []byte
-	bad  bool
-}
-
-func (r *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(r.rest)
-	if n <= 0 {
-		r.rest, r.bad = nil, true
-		return 0
-	}
-	r.rest = r.rest[n:]
-	return v
-}
-
-// count reads the length of a sequence whose elements take at least one byte each.
-func (r *decoder) count() int {
-	n := r.uvarint()
-	if n > uint64(len(r.rest)) {
-		r.rest, r.bad = nil, true
-		return 0
-	}
-	return int(n)
-}
-
-func (r *decoder) bytes() []byte {
-	n := r.count()
-	b := r.rest[:n]
-	r.rest = r.rest[n:]
-	return b
-}
-
 // head is the group metadata written by appendHead.
 type head struct {
 	aclRevision uint64
 	costs       []uint32
 }
 
-func (r *decoder) head() head {
-	h := head{aclRevision: r.uvarint(), costs: make([]uint32, r.count())}
+func readHead(r *wire.Cursor) head {
+	h := head{aclRevision: r.Uvarint(), costs: make([]uint32, r.Count())}
 	for i := range h.costs {
-		h.costs[i] = uint32(r.uvarint())
+		h.costs[i] = uint32(r.Uvarint())
 	}
-	r.bad = r.bad || len(h.costs) == 0
+	r.Require(len(h.costs) > 0)
 	return h
 }
 
@@ -156,13 +124,13 @@ func (h head) proposals(decoded []entry.Proposal) ([]api.Proposal, error) {
 
 // readGroups is the inverse of appendGroups. The proposals alias body.
 func readGroups(body []byte) ([][]api.Proposal, error) {
-	r := decoder{rest: body}
-	heads := make([]head, r.count())
+	r := wire.NewCursor(body)
+	heads := make([]head, r.Count())
 	for i := range heads {
-		heads[i] = r.head()
+		heads[i] = readHead(&r)
 	}
-	all, err := entry.Decode(r.rest)
-	if r.bad || err != nil {
+	all, err := entry.Decode(r.Rest())
+	if r.Err() != nil || err != nil {
 		return nil, errMalformed
 	}
 	groups, left := make([][]api.Proposal, len(heads)), all.Proposals
@@ -184,9 +152,9 @@ func readGroups(body []byte) ([][]api.Proposal, error) {
 // readChunk appends the data of a codeChunk body to *buf. It returns the group after the last
 // chunk, and nil before.
 func readChunk(body []byte, buf *[]byte) ([]api.Proposal, error) {
-	r := decoder{rest: body}
-	h, size, at := r.head(), r.uvarint(), r.uvarint()
-	if r.bad || len(h.costs) != 1 || size > chunk.MaxSize || at+uint64(len(r.rest)) > size {
+	r := wire.NewCursor(body)
+	h, size, at := readHead(&r), r.Uvarint(), r.Uvarint()
+	if r.Err() != nil || len(h.costs) != 1 || size > chunk.MaxSize || at+uint64(r.Len()) > size {
 		return nil, errMalformed
 	}
 	if at == 0 {
@@ -195,7 +163,7 @@ func readChunk(body []byte, buf *[]byte) ([]api.Proposal, error) {
 	if at != uint64(len(*buf)) || size != uint64(cap(*buf)) {
 		return nil, errMalformed
 	}
-	if *buf = append(*buf, r.rest...); len(*buf) < cap(*buf) {
+	if *buf = append(*buf, r.Rest()...); len(*buf) < cap(*buf) {
 		return nil, nil
 	}
 	p, err := chunk.Join(*buf)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // Log is the leader's interface to the replicated log.
@@ -69,9 +70,9 @@ func NewLeader(log Log) *Leader { return &Leader{log: log, sessions: map[string]
 func (l *Leader) Serve(ctx context.Context, feed Feed) {
 	defer feed.Close()
 	code, body, err := feed.Receive()
-	r := decoder{rest: body}
-	term := r.uvarint()
-	if err != nil || r.bad || code != codeHello {
+	r := wire.NewCursor(body)
+	term := r.Uvarint()
+	if err != nil || r.Err() != nil || code != codeHello {
 		return
 	}
 	sess := &session{Leader: l, feed: feed, term: term, waiters: map[uint64]*waiter{}, byUser: map[uint64]map[*waiter]bool{}}
@@ -155,13 +156,13 @@ func (sess *session) send(code uint8, ns ...uint64) {
 
 // handle processes one message from the follower.
 func (sess *session) handle(code uint8, body []byte) error {
-	r := decoder{rest: body}
+	r := wire.NewCursor(body)
 	switch code {
 	case codeGroups, codeWait:
 		return sess.handleGroups(code, nil, body)
 	case codeTagged:
-		inner, tags := r.uvarint(), r.bytes()
-		return sess.handleGroups(uint8(inner), tags, r.rest)
+		inner, tags := r.Uvarint(), r.Bytes()
+		return sess.handleGroups(uint8(inner), tags, r.Rest())
 	case codeChunk:
 		ps, err := readChunk(body, &sess.partial)
 		if err != nil {
@@ -171,19 +172,19 @@ func (sess *session) handle(code uint8, body []byte) error {
 			sess.submit([][]api.Proposal{ps})
 		}
 	case codeCancel:
-		for len(r.rest) > 0 {
-			sess.cancelWait(r.uvarint())
+		for r.Len() > 0 {
+			sess.cancelWait(r.Uvarint())
 		}
 	case codeUsed:
-		for len(r.rest) > 0 {
-			if db, key := r.uvarint(), r.bytes(); !r.bad {
+		for r.Len() > 0 {
+			if db, key := r.Uvarint(), r.Bytes(); r.Err() == nil {
 				sess.log.Used(int(db), key)
 			}
 		}
 	default:
 		return errMalformed
 	}
-	if r.bad {
+	if r.Err() != nil {
 		return errMalformed
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/batch"
 	"github.com/raftkv/raftkv/fsm/chunk"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // link is a follower's end of a feed to the leader of one term.
@@ -83,11 +84,11 @@ func (l *link) handshake() (fence uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	r := decoder{rest: body}
-	if fence = r.uvarint(); r.bad || code != codeFence {
+	r := wire.NewCursor(body)
+	if fence = r.Uvarint(); r.Err() != nil || code != codeFence {
 		return 0, errMalformed
 	}
-	l.tags = r.uvarint() == acceptsTags
+	l.tags = r.Uvarint() == acceptsTags
 	return fence, nil
 }
 
@@ -197,17 +198,17 @@ func (l *link) receive(ctx context.Context) {
 		if err != nil {
 			return
 		}
-		r := decoder{rest: body}
-		switch n := r.uvarint(); {
-		case r.bad:
+		r := wire.NewCursor(body)
+		switch n := r.Uvarint(); {
+		case r.Err() != nil:
 			return
 		case code == codeCommitted:
 			l.o.Committed(ctx, l.term, n)
 		case code == codeCanceled:
 			l.refused(n, nil)
 		case code == codeRefused:
-			reason := r.uvarint()
-			if r.bad || reason >= uint64(len(refusals)) {
+			reason := r.Uvarint()
+			if r.Err() != nil || reason >= uint64(len(refusals)) {
 				return
 			}
 			l.refused(n, refusals[reason])

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // CommandForwarder runs single commands on the leader on behalf of a follower's clients.
@@ -93,26 +94,14 @@ func (f *CommandForwarder) send(ctx context.Context, id string, c api.Caller, ar
 
 // HandleForward executes a command forwarded by a follower.
 func (f *CommandForwarder) HandleForward(ctx context.Context, req []byte) ([]byte, error) {
-	next := func() (uint64, bool) {
-		v, size := binary.Uvarint(req)
-		if size <= 0 {
-			return 0, false
-		}
-		req = req[size:]
-		return v, true
-	}
-	db, ok1 := next()
-	proto, ok2 := next()
-	if !ok1 || !ok2 {
-		return nil, errors.New("malformed request")
-	}
+	r := wire.NewCursor(req)
+	db, proto := r.Uvarint(), r.Uvarint()
 	var args [][]byte
-	for len(req) > 0 {
-		size, ok := next()
-		if !ok || size > uint64(len(req)) {
-			return nil, errors.New("malformed request")
-		}
-		args, req = append(args, req[:size:size]), req[size:]
+	for r.Len() > 0 {
+		args = append(args, r.Bytes())
+	}
+	if r.Err() != nil {
+		return nil, errors.New("malformed request")
 	}
 	if _, self, ok := f.Leadership.Leader(); !ok || !self {
 		return []byte{forwardNoLeader}, nil

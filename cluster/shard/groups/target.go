@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // maxFailedPolls is how often a source may be unreachable before its target turns to other moves.
@@ -196,12 +197,12 @@ func encodeStep(step *shard.Step) (b []byte) {
 func decodeStep(b []byte) (*shard.Step, error) {
 	const maxArgs = 8
 	var args [][]byte
-	for len(b) > 0 {
-		size, n := binary.Uvarint(b)
-		if n <= 0 || size > uint64(len(b)-n) || len(args) == maxArgs {
-			return nil, errors.New("malformed step")
-		}
-		args, b = append(args, b[n:][:size]), b[n:][size:]
+	r := wire.NewCursor(b)
+	for r.Len() > 0 && len(args) < maxArgs {
+		args = append(args, r.Bytes())
+	}
+	if r.End() != nil {
+		return nil, errors.New("malformed step")
 	}
 	return shard.ParseStep(args)
 }

@@ -303,8 +303,8 @@ func (m *Idempotency) parts(fn func(part []byte) error) error {
 
 // readIdempotency decodes the fields of a partIdempotency.
 func readIdempotency(r *reader) (m Idempotency) {
-	m.Seconds, m.Size = r.count(math.MaxInt32), r.count(math.MaxInt32)
-	m.Added, m.Duplicates = r.uint(), r.uint()
-	r.bad = r.bad || len(r.b) > 0 || !m.Valid()
+	m.Seconds, m.Size = r.atMost(math.MaxInt32), r.atMost(math.MaxInt32)
+	m.Added, m.Duplicates = r.Uvarint(), r.Uvarint()
+	r.Require(r.Len() == 0 && m.Valid())
 	return m
 }

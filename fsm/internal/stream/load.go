@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/fsm/wire"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
@@ -165,11 +166,11 @@ func (p *parser) parse(part []byte) (err error) {
 	if len(part) == 0 || !mayFollow(p.previous, part[0]) {
 		return errors.New("unexpected stream chunk")
 	}
-	r := reader{b: part[1:]}
+	r := reader{wire.NewCursor(part[1:])}
 	switch part[0] {
 	case partStream:
-		p.last, p.maxDeleted, p.added = r.id(), r.id(), r.uint()
-		r.bad = r.bad || len(r.b) > 0
+		p.last, p.maxDeleted, p.added = r.id(), r.id(), r.Uvarint()
+		r.Require(r.Len() == 0)
 	case partNode:
 		err = p.parseNode(&r)
 	case partEntry:
@@ -181,22 +182,22 @@ func (p *parser) parse(part []byte) (err error) {
 	case partPending:
 		err = p.parsePending(&r)
 	case partQueue:
-		p.queued, p.lastTicket = true, r.uint()
-		r.bad = r.bad || len(r.b) > 0
+		p.queued, p.lastTicket = true, r.Uvarint()
+		r.Require(r.Len() == 0)
 	case partReleased:
-		p.pending = Pending{ID: r.id(), Count: r.int(), ticket: r.uint()}
-		r.bad = r.bad || len(r.b) > 0
+		p.pending = Pending{ID: r.id(), Count: r.Varint(), ticket: r.Uvarint()}
+		r.Require(r.Len() == 0)
 	case partIdempotency:
 		p.idempotency = readIdempotency(&r)
 	case partProducer:
 		err = p.parseProducer(&r)
 	case partIID:
 		p.recorded = r.id()
-		p.data = r.b
+		p.data = r.Rest()
 		p.iids++
-		r.bad = r.bad || p.iids > p.idempotency.Size || p.recorded.MS > p.newest
+		r.Require(p.iids <= p.idempotency.Size && p.recorded.MS <= p.newest)
 	}
-	if r.bad {
+	if r.Err() != nil {
 		return fmt.Errorf("invalid stream chunk of kind %d", part[0])
 	}
 	p.previous = part[0]
@@ -237,13 +238,13 @@ func (p *parser) finish() error {
 
 func (p *parser) parseNode(r *reader) error {
 	n := r.node()
-	p.data = r.b
+	p.data = r.Rest()
 	return p.order.nextNode(n)
 }
 
 func (p *parser) parseEntry(r *reader) error {
 	id := r.id()
-	if p.data = r.b; !decodable(p.data, p.order.node.n) {
+	if p.data = r.Rest(); !decodable(p.data, p.order.node.n) {
 		return errors.New("invalid stream entry")
 	}
 	if p.last.Less(id) {
@@ -267,30 +268,30 @@ func decodable(data []byte, names int) bool {
 }
 
 func (p *parser) parseGroup(r *reader) error {
-	p.delivered, p.read = r.id(), r.int() // any value is valid: the entries-read counter wraps around, as in Redis
-	if p.previous >= partGroup && bytes.Compare(p.groupName, r.b) >= 0 {
+	p.delivered, p.read = r.id(), r.Varint() // any value is valid: the entries-read counter wraps around, as in Redis
+	if p.previous >= partGroup && bytes.Compare(p.groupName, r.Rest()) >= 0 {
 		return errors.New("consumer groups are out of order")
 	}
-	p.groupName, p.queued = bigcopy.Append(p.groupName[:0], r.b), false
+	p.groupName, p.queued = bigcopy.Append(p.groupName[:0], r.Rest()), false
 	return nil
 }
 
 func (p *parser) parseConsumer(r *reader) error {
-	p.seen, p.active = r.int(), r.int()
-	if (p.previous == partConsumer || p.previous == partPending) && bytes.Compare(p.consumerName, r.b) >= 0 {
+	p.seen, p.active = r.Varint(), r.Varint()
+	if (p.previous == partConsumer || p.previous == partPending) && bytes.Compare(p.consumerName, r.Rest()) >= 0 {
 		return errors.New("stream consumers are out of order")
 	}
-	p.consumerName = bigcopy.Append(p.consumerName[:0], r.b)
+	p.consumerName = bigcopy.Append(p.consumerName[:0], r.Rest())
 	return nil
 }
 
 func (p *parser) parsePending(r *reader) error {
 	before := p.pending.ID
-	p.pending = Pending{ID: r.id(), Time: r.int(), Count: r.int()}
+	p.pending = Pending{ID: r.id(), Time: r.Varint(), Count: r.Varint()}
 	if p.queued {
-		p.pending.ticket = r.uint()
+		p.pending.ticket = r.Uvarint()
 	}
-	r.bad = r.bad || len(r.b) > 0
+	r.Require(r.Len() == 0)
 	if p.previous == partPending && !before.Less(p.pending.ID) {
 		return errors.New("pending stream entries are out of order")
 	}
@@ -298,51 +299,29 @@ func (p *parser) parsePending(r *reader) error {
 }
 
 func (p *parser) parseProducer(r *reader) error {
-	p.newest, p.iids = r.uint(), 0
-	if p.previous != partIdempotency && bytes.Compare(p.producerName, r.b) >= 0 {
+	p.newest, p.iids = r.Uvarint(), 0
+	if p.previous != partIdempotency && bytes.Compare(p.producerName, r.Rest()) >= 0 {
 		return errors.New("stream producers are out of order")
 	}
-	p.producerName = bigcopy.Append(p.producerName[:0], r.b)
+	p.producerName = bigcopy.Append(p.producerName[:0], r.Rest())
 	return nil
 }
 
-// reader decodes varints. bad is set after the first error.
-type reader struct {
-	b   []byte
-	bad bool
-}
+// reader decodes the fields of a part or an edit.
+type reader struct{ wire.Cursor }
 
-func (r *reader) uint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	return take(r, v, n)
-}
-
-func (r *reader) int() int64 {
-	v, n := binary.Varint(r.b)
-	return take(r, v, n)
-}
-
-func take[T uint64 | int64](r *reader, v T, n int) T {
-	if n <= 0 {
-		r.bad, r.b = true, nil
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-// count reads a number that is at most limit.
-func (r *reader) count(limit uint64) int {
-	v := r.uint()
-	r.bad = r.bad || v > limit
+// atMost reads a number that must not exceed limit.
+func (r *reader) atMost(limit uint64) int {
+	v := r.Uvarint()
+	r.Require(v <= limit)
 	return int(v)
 }
 
-func (r *reader) id() ID { return ID{r.uint(), r.uint()} }
+func (r *reader) id() ID { return ID{r.Uvarint(), r.Uvarint()} }
 
-// node reads a node up to its names, which stay in r.b.
+// node reads a node up to its names, which stay unread.
 func (r *reader) node() node {
-	n := node{first: r.id(), last: r.id(), total: r.count(math.MaxUint32), size: r.count(math.MaxInt64 / 2)}
-	n.n, _ = pack.Seq(r.b).Count() // 0 if the names are invalid
+	n := node{first: r.id(), last: r.id(), total: r.atMost(math.MaxUint32), size: r.atMost(math.MaxInt64 / 2)}
+	n.n, _ = pack.Seq(r.Rest()).Count() // 0 if the names are invalid
 	return n
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raftkv/raftkv/fsm/wire"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
@@ -13,7 +14,7 @@ func (s *Stream) Patch(edit []byte, offset int64) error {
 	if len(edit) == 0 || !s.Patchable() {
 		return errors.New("unexpected stream edit")
 	}
-	p := patcher{reader{b: edit[1:]}, s, offset}
+	p := patcher{reader{wire.NewCursor(edit[1:])}, s, offset}
 	if !p.apply(edit[0]) {
 		return fmt.Errorf("invalid stream edit of kind %d", edit[0])
 	}
@@ -30,7 +31,7 @@ type patcher struct {
 func (p *patcher) apply(kind byte) bool {
 	switch s := p.s; kind {
 	case editStream:
-		last, maxDeleted, added := p.id(), p.id(), p.uint()
+		last, maxDeleted, added := p.id(), p.id(), p.Uvarint()
 		if last.Less(s.Top()) {
 			return false
 		}
@@ -39,10 +40,10 @@ func (p *patcher) apply(kind byte) bool {
 		return p.putNode()
 	case editEntry:
 		id := p.id()
-		if s.tail.live >= s.tail.total || id.Less(s.tail.first) || !s.Top().Less(id) || s.last.Less(id) || !decodable(p.b, s.tail.n) {
+		if s.tail.live >= s.tail.total || id.Less(s.tail.first) || !s.Top().Less(id) || s.last.Less(id) || !decodable(p.Rest(), s.tail.n) {
 			return false
 		}
-		s.putEntry(id, p.b)
+		s.putEntry(id, p.Rest())
 	case editDropEntry:
 		return p.dropEntry()
 	case editDropNode:
@@ -50,37 +51,29 @@ func (p *patcher) apply(kind byte) bool {
 	case editGroup:
 		return p.putGroup()
 	case editDropGroup:
-		s.Destroy(p.name())
+		s.Destroy(p.Bytes())
 	case editConsumer, editDropConsumer, editPending, editDropPending:
-		e, ok := s.Edit(p.name())
+		e, ok := s.Edit(p.Bytes())
 		return ok && p.editGroup(kind, e)
 	case editIdempotency:
-		if m := readIdempotency(&p.reader); !p.bad {
+		if m := readIdempotency(&p.reader); p.Err() == nil {
 			e := s.EditIdempotency()
 			e.SetRetention(m.Retention)
 			e.Added, e.Duplicates = m.Added, m.Duplicates
 		}
 	case editProducer, editDropProducer, editIID, editDropIID:
-		p.editProducer(kind, p.name())
+		p.editProducer(kind, p.Bytes())
 	default:
 		return false
 	}
-	return !p.bad
-}
-
-func (p *patcher) name() (name []byte) {
-	n := p.uint()
-	if p.bad = p.bad || n > uint64(len(p.b)); !p.bad {
-		name, p.b = p.b[:n], p.b[n:]
-	}
-	return name
+	return p.Err() == nil
 }
 
 func (p *patcher) putNode() bool {
 	s, n := p.s, p.node()
-	n.names = bigcopy.Clone(p.b)
+	n.names = bigcopy.Clone(p.Rest())
 	switch old, exists := s.findNode(n.first); {
-	case p.bad || n.n == 0:
+	case p.Err() != nil || n.n == 0:
 		return false
 	case exists && old.live <= n.total && bytes.Equal(old.names, n.names):
 		n.live, n.cost = old.live, old.cost
@@ -114,7 +107,7 @@ func (p *patcher) dropEntry() bool {
 
 func (p *patcher) dropNode() bool {
 	switch n, exists := p.s.findNode(p.id()); {
-	case p.bad || n.live > 0:
+	case p.Err() != nil || n.live > 0:
 		return false
 	case !exists:
 	case n.first == p.s.tail.first:
@@ -126,28 +119,28 @@ func (p *patcher) dropNode() bool {
 }
 
 func (p *patcher) putGroup() bool {
-	name, last, read := p.name(), p.id(), p.int()
+	name, last, read := p.Bytes(), p.id(), p.Varint()
 	p.s.Create(name, last, read)
 	e, _ := p.s.Edit(name)
-	if e.SetLast(last, read); len(p.b) > 0 {
+	if e.SetLast(last, read); p.Len() > 0 {
 		e.CreateQueue()
-		e.queue.lastTicket = p.uint()
+		e.queue.lastTicket = p.Uvarint()
 	}
-	return !p.bad
+	return p.Err() == nil
 }
 
 func (p *patcher) editGroup(kind byte, e Editor) bool {
 	switch kind {
 	case editConsumer:
-		seen, active := shift(p.int(), p.offset), shift(p.int(), p.offset)
-		c, exists := e.Consumer(p.b)
+		seen, active := shift(p.Varint(), p.offset), shift(p.Varint(), p.offset)
+		c, exists := e.Consumer(p.Rest())
 		if !exists {
-			c = e.Create(p.b, seen)
+			c = e.Create(p.Rest(), seen)
 		}
 		c = e.Own(c)
 		c.Seen, c.Active = seen, active
 	case editDropConsumer:
-		if c, exists := e.Consumer(p.b); exists {
+		if c, exists := e.Consumer(p.Rest()); exists {
 			e.Remove(c)
 		}
 	case editPending:
@@ -155,38 +148,38 @@ func (p *patcher) editGroup(kind byte, e Editor) bool {
 	case editDropPending:
 		e.Ack(p.id())
 	}
-	return !p.bad
+	return p.Err() == nil
 }
 
 func (p *patcher) putPending(e Editor) bool {
-	pending := Pending{ID: p.id(), Count: p.int(), ticket: p.uint()}
-	switch released := len(p.b) == 0; {
-	case p.bad, e.queue == nil && (released || pending.ticket != 0):
+	pending := Pending{ID: p.id(), Count: p.Varint(), ticket: p.Uvarint()}
+	switch released := p.Len() == 0; {
+	case p.Err() != nil, e.queue == nil && (released || pending.ticket != 0):
 		return false
 	case released:
 		e.transfer(pending, nil)
 		return true
 	}
-	pending.Time = shift(p.int(), p.offset)
-	c, exists := e.Consumer(p.b)
+	pending.Time = shift(p.Varint(), p.offset)
+	c, exists := e.Consumer(p.Rest())
 	if exists {
 		e.transfer(pending, e.Own(c))
 	}
-	return exists && !p.bad
+	return exists && p.Err() == nil
 }
 
 func (p *patcher) editProducer(kind byte, name []byte) {
 	e := p.s.EditIdempotency()
 	switch owner, exists := e.producer(name); {
 	case kind == editProducer:
-		e.touch(name, p.uint())
+		e.touch(name, p.Uvarint())
 	case !exists:
-		p.bad = true
+		p.Require(exists)
 	case kind == editIID:
 		id := p.id()
-		e.Record(name, p.b, id)
+		e.Record(name, p.Rest(), id)
 	case kind == editDropIID:
-		e.forgetIID(owner, p.b)
+		e.forgetIID(owner, p.Rest())
 	default:
 		for e.count(owner) > 0 {
 			e.forgetOldest(owner)
