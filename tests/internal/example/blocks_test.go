@@ -46,6 +46,7 @@ func TestMove(t *testing.T) {
 		"redis-cli -p 6380 GET k":                 "redis-cli -p 20001 GET k",
 		"curl localhost:8082/key/8080x":           "curl localhost:21002/key/8080x",
 		"--join 10.0.0.1:8000,10.0.0.3:8000":      "--join 127.0.0.1:22000,127.0.0.1:22002",
+		"resp-addr: 10.0.0.$n:6379":               "resp-addr: 127.0.0.1:$((20000 + n - 1))",
 		"redis-cli -h 10.0.0.2 PING":              "redis-cli -h 127.0.0.1 -p 20001 PING",
 		"--host 10.0.0.1,localhost --timeout 800": "--host 127.0.0.1,localhost --timeout 800",
 	} {

@@ -14,14 +14,14 @@ import (
 type Ports struct{ RESP, HTTP, Raft int }
 
 var (
-	machine  = regexp.MustCompile(`10\.0\.0\.([123]):(6379|8080|8000)\b`)
+	machine  = regexp.MustCompile(`10\.0\.0\.([123]|\$n):(6379|8080|8000)\b`)
 	host     = regexp.MustCompile(`-h 10\.0\.0\.([123])\b`)
 	nameOnly = regexp.MustCompile(`\b10\.0\.0\.[123]\b`)
 	port     = regexp.MustCompile(`\b(6379|638[0129]|639[01]|808[0123]|800[0123])\b`)
 )
 
 // Move rewrites the addresses in text to free loopback ports. Host 10.0.0.n gets the nth port of
-// each range.
+// each range, where n is 1, 2, 3 or the shell variable $n.
 func (p Ports) Move(text string) string {
 	text = machine.ReplaceAllStringFunc(text, func(s string) string {
 		m := machine.FindStringSubmatch(s)
@@ -36,6 +36,9 @@ func (p Ports) Move(text string) string {
 
 // next returns the port for host 10.0.0.n, still in the default range.
 func (p Ports) next(port, n string) string {
+	if n == "$n" {
+		return "$((" + port + " + n - 1))"
+	}
 	base, _ := strconv.Atoi(port) // the patterns match only digits
 	i, _ := strconv.Atoi(n)
 	return strconv.Itoa(base + i - 1)
