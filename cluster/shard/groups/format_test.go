@@ -1,0 +1,81 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// The bytes in these tests are the ones that released binaries send, so they must not change.
+
+func TestRequestFormat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, ctx := newSimAt(t, 1, feature.Sharding), t.Context()
+		s.preset(2)
+		var mu sync.Mutex
+		var sent string
+		cfg := s.group("g2").Config
+		cfg.Send = func(_ context.Context, _ string, message []byte) ([]byte, error) {
+			mu.Lock()
+			defer mu.Unlock()
+			sent = string(message)
+			return []byte("\x00null"), nil
+		}
+		c := New(cfg)
+		for _, tt := range []struct {
+			topic string
+			call  func()
+			want  string
+		}{
+			{"change", func() { _ = c.Change(ctx, api.GroupChange{Op: api.AddGroup, Name: "g3", Raft: "a:1"}) }, `{"Op":"add","Name":"g3","Raft":"a:1","Slots":{"First":0,"Last":0},"Force":false}`},
+			{"upgrade", func() { _, _ = c.Upgrade(ctx, true) }, `true`},
+			{"version-support", func() { _, _ = c.admin.planUpgrade(ctx, c.state()) }, `{}`},
+			{"raise-version", func() { _ = c.admin.raiseGroup(ctx, shard.Home, 12) }, `12`},
+			{"report", func() { c.admin.takeCensus(ctx, c.state(), "g2") }, `{"Owners":true}`},
+			{"survey", func() { _, _ = surveyGroup(ctx, c.callOnce, shard.Home, shard.Table{{Slots: shard.All()}}) }, `[{"Slots":{"First":0,"Last":16383},"Group":""}]`},
+			{"map", func() { c.gossip.fetchHomeMap(ctx) }, `{"Revision":0,"Map":{"Cluster":"id-0"}}`},
+			{"hold", func() { c.HoldMoves(api.CountHold) }, `1`},
+			{"tokens", func() { _, _ = c.AskTokens(ctx, shard.Home, []byte("raw")) }, `raw`},
+		} {
+			tt.call()
+			synctest.Wait()
+			want := fmt.Sprintf(`{"Topic":%q,"From":"g2","FromID":"id-1","ToID":"id-0","Version":12}`, tt.topic) + "\n" + tt.want
+			if sent != want {
+				t.Errorf("sent\n%s\nwant\n%s", sent, want)
+			}
+		}
+	})
+}
+
+func TestResponseFormat(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSimAt(t, 1, feature.Sharding)
+		s.preset(2)
+		for _, tt := range []struct{ call, want string }{
+			{`is-open 1`, "\x00false"},
+			{`down {}`, "\x00null"},
+			{`hold 0`, "\x00{}"},
+			{`stop 0`, "\x00{}"},
+			{`resend null`, "\x00{}"},
+			{`join "g2"`, "\x001"},
+			{`lost-users {"Revision":1}`, "\x00" + `{"Newer":false,"AuthorChanged":false}`},
+			{`change {"Op":"remove","Name":"g9"}`, "\x01" + `no such group "g9"`},
+			{`report {`, "\x01malformed request: unexpected end of JSON input"},
+			{"step \x05", "\x01malformed step"},
+			{`future {}`, "\x01the leader of group home runs an older binary"},
+		} {
+			topic, request, _ := strings.Cut(tt.call, " ")
+			message := fmt.Appendf(nil, `{"Topic":%q,"From":"g2","FromID":"id-1"}`+"\n%s", topic, request)
+			if got := s.groups[0].Serve(t.Context(), message); string(got) != tt.want {
+				t.Errorf("%s: got %q, want %q", tt.call, got, tt.want)
+			}
+		}
+	})
+}
