@@ -32,8 +32,8 @@ type publisher struct {
 
 // initRouter creates the router for p.hub. group is Config.Group.
 func (p *publisher) initRouter(m *fsm.Machine, group string) {
-	p.router = broadcast.NewRouter(p.hub, func() *shard.State { return fsm.ShardsOrWaiting(m, group) })
-	fsm.OnShards(m, func(_, _ *shard.State) { p.router.ShardsChanged() })
+	p.router = broadcast.NewRouter(p.hub, func() *shard.State { return m.ShardsOrWaiting(group) })
+	m.OnShards(func(_, _ *shard.State) { p.router.ShardsChanged() })
 	p.trans.HandleFeeds(transport.GroupMessages, func(f *transport.Feed) { p.router.AcceptForeign(f, f.Cluster()) })
 }
 

@@ -156,7 +156,7 @@ func observe(r *rig) *observed {
 	r.m.Listen(func(events []Event) { fmt.Fprintln(&o.output, "events", events) })
 	r.m.OnNotifications(keyspace.ValidClassMask&^keyspace.Misses, func(_ Class, list []Notification) { fmt.Fprintln(&o.output, "notifications", list) })
 	r.m.OnSignals(o)
-	OnNotice(r.m, func(n *Notice) { fmt.Fprintln(&o.output, "flushes", n.Flushes) })
+	r.m.OnNotice(func(n *Notice) { fmt.Fprintln(&o.output, "flushes", n.Flushes) })
 	return o
 }
 

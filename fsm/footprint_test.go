@@ -49,7 +49,7 @@ func TestFootprint(t *testing.T) {
 		reloaded := r.copy()
 		live, loaded := float64(filled-empty), float64(heapAfterGC()-filled)
 		runtime.KeepAlive(reloaded)
-		_, footprint := Footprint(r.m)
+		_, footprint := r.m.Footprint()
 		got := float64(footprint.Bytes)
 		t.Logf("%s: estimated %.2f, live %.2f, reloaded %.2f times the size", tt.name, got/size, live/size, loaded/size)
 		if max(live-pools, loaded-tables) > got*(1+tolerance) || !tt.shares && live < got*(1-tolerance) {

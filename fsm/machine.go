@@ -150,7 +150,7 @@ func (m *Machine) CheckSupported(args [][]byte) error {
 func (m *Machine) HasAccess() bool { return m.status.load().system.HasAccess() }
 
 // Users returns the users of m, or nil if no user was ever changed.
-func Users(m *Machine) *system.Users { return m.status.load().system.Users() }
+func (m *Machine) Users() *system.Users { return m.status.load().system.Users() }
 
 // UsersRevision returns the number of changes made to the users.
 func (m *Machine) UsersRevision() uint64 { return m.status.load().system.Users().Rev() }
@@ -237,7 +237,7 @@ func (m *Machine) Clocks() Clocks {
 
 // RelocatePages starts a keyspace.Relocation. Each call of step holds the lock briefly, and reports whether
 // pages remain.
-func RelocatePages(m *Machine, move func(page []byte) []byte) (step func() bool) {
+func (m *Machine) RelocatePages(move func(page []byte) []byte) (step func() bool) {
 	const pagesPerLock = 128
 	r := keyspace.Relocation{Move: move}
 	return func() bool {

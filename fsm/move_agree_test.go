@@ -75,7 +75,7 @@ func (z *moveFuzzer) randomTag() string { return "{" + "abcd"[z.gen.IntN(4):][:1
 // owner returns the group that accepts writes to a key, or nil.
 func (z *moveFuzzer) owner(key string) *moveGroup {
 	for _, g := range z.groups {
-		if Shards(g.m).Access(resp.Slot(key)) == shard.Served {
+		if g.m.Shards().Access(resp.Slot(key)) == shard.Served {
 			return g
 		}
 	}
@@ -181,7 +181,7 @@ func (z *moveFuzzer) compareKeys() {
 	z.single.apply()
 	for _, g := range z.groups {
 		g.apply()
-		held := Shards(g.m).Held()
+		held := g.m.Shards().Held()
 		for db, stats := range g.m.Stats().Databases {
 			want := slices.DeleteFunc(z.single.keyNames(db), func(key string) bool { return held.At(resp.Slot(key)).Group == "" })
 			if got := g.keyNames(db); !slices.Equal(got, want) || stats.Keys != len(want) {

@@ -106,7 +106,7 @@ func TestExportFails(t *testing.T) {
 	for name, disturb := range map[string]func(*moveGroup){
 		"flush":         func(g *moveGroup) { g.doIn(3, "FLUSHDB") },
 		"restore":       (*moveGroup).restoreLeader,
-		"second export": func(g *moveGroup) { ExportKeys(g.m, shard.All()).Close() },
+		"second export": func(g *moveGroup) { g.m.ExportKeys(shard.All()).Close() },
 		"too many changes": func(g *moveGroup) {
 			cmds, key := writes("SET key v", "DEL key"), append([]byte("{a}"), make([]byte, 1<<20)...)
 			cmds[0].Args[1], cmds[1].Args[1] = key, key
@@ -135,12 +135,12 @@ func TestMeasureSlots(t *testing.T) {
 		first, last  int
 		limit, bytes int64
 	}{{0, b - 1, size - 1, 0}, {b, b, 1, size}, {b, a - 1, size, size}, {0, a, g.m.Bytes(), g.m.Bytes()}} {
-		got, bytes := MeasureSlots(g.m, shard.Range{First: tc.first, Last: a}, tc.limit)
+		got, bytes := g.m.MeasureSlots(shard.Range{First: tc.first, Last: a}, tc.limit)
 		if got != (shard.Range{First: tc.first, Last: tc.last}) || bytes != tc.bytes {
 			t.Errorf("%+v: got slots %s with %d bytes", tc, got, bytes)
 		}
 	}
-	keys := ExportKeys(g.m, slotsOfTag("b"))
+	keys := g.m.ExportKeys(slotsOfTag("b"))
 	defer keys.Close()
 	if got := keys.Pending(); got < size/2 || got > 2*size {
 		t.Errorf("Pending = %d before the first pass over %d bytes", got, size)
@@ -167,7 +167,7 @@ func TestMalformedKeysAbortTheMove(t *testing.T) {
 		r := newMoveRig(t)
 		v := r.groups[0].open(r.groups[1], slotsOfTag("a"))
 		step := shard.Step{Op: shard.Seal, Move: v.Move, Seq: 1, Keys: []byte(valid + tc.payload)}
-		if got := v.to.system(step.Command()); !strings.Contains(got, tc.want) || Shards(v.to.m).In != nil || v.to.m.Bytes() != 0 {
+		if got := v.to.system(step.Command()); !strings.Contains(got, tc.want) || v.to.m.Shards().In != nil || v.to.m.Bytes() != 0 {
 			t.Errorf("%q: got %q with %d bytes left, want %q", tc.payload, got, v.to.m.Bytes(), tc.want)
 		}
 		v.to.restart()
@@ -181,7 +181,7 @@ func FuzzMovePayload(f *testing.F) {
 		for _, padding := range []string{"", strings.Repeat("0", 64)} { // for the large encodings
 			r := newRig(f)
 			r.do(fmt.Sprintf(format, 1)+padding, fmt.Sprintf(format, 2), "XGROUP CREATE {a} g 0", "XREADGROUP GROUP g c STREAMS {a} >")
-			keys := ExportKeys(r.m, shard.All())
+			keys := r.m.ExportKeys(shard.All())
 			payload, _ := keys.Next(1 << 20)
 			keys.Close()
 			f.Add(payload, uint(len(payload)/2))

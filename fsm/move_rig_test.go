@@ -150,11 +150,11 @@ func (g *moveGroup) open(to *moveGroup, slots shard.Range) *slotMove {
 	g.moves++
 	to.pull()
 	g.mustStep(shard.Step{Op: shard.Open, Move: shard.Move{ID: g.moves, Slots: slots, Target: to.name}})
-	out := Shards(g.m).Out
+	out := g.m.Shards().Out
 	to.release(slots)
 	to.idle()
 	to.mustStep(shard.Step{Op: shard.Expect, Move: out.Move, Stamp: out.Stamp})
-	v := &slotMove{Move: out.Move, from: g, to: to, keys: ExportKeys(g.m, slots)}
+	v := &slotMove{Move: out.Move, from: g, to: to, keys: g.m.ExportKeys(slots)}
 	g.t.Cleanup(v.keys.Close)
 	return v
 }
@@ -187,7 +187,7 @@ func (v *slotMove) seal() {
 func (v *slotMove) give() { v.from.mustStep(shard.Step{Op: shard.Give, Move: v.Move}) }
 
 func (v *slotMove) take() {
-	v.to.mustStep(shard.Step{Op: shard.Take, Move: v.Move, Stamp: Shards(v.from.m).Out.Stamp})
+	v.to.mustStep(shard.Step{Op: shard.Take, Move: v.Move, Stamp: v.from.m.Shards().Out.Stamp})
 	v.from.mustStep(shard.Step{Op: shard.Done, Move: v.Move})
 }
 

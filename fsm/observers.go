@@ -97,7 +97,7 @@ const maxFlushes = 16
 
 // OnNotice registers fn to receive m's notices, before the entry's replies are sent. fn must not
 // block, call the Machine or retain Flush.Args.
-func OnNotice(m *Machine, fn func(*Notice)) {
+func (m *Machine) OnNotice(fn func(*Notice)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.observers.onNotice = append(m.observers.onNotice, fn)

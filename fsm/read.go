@@ -259,7 +259,7 @@ func (r *reader) isLong(p *entry.Proposal, from int) bool {
 // IsLongRead reports whether the read-only commands of p are likely to take milliseconds in the
 // current state of m. Such a read should not share a log entry with writes, because it would run
 // inside Apply.
-func IsLongRead(m *Machine, p *entry.Proposal) bool {
+func (m *Machine) IsLongRead(p *entry.Proposal) bool {
 	r := newReader(m, nil)
 	defer r.release()
 	r.enter(p, 0)

@@ -21,7 +21,7 @@ type ReadScheduler interface {
 
 // SetReadScheduler must be called before m is used. Without a scheduler, long reads are not limited
 // and a writer overtakes reads at once.
-func SetReadScheduler(m *Machine, s ReadScheduler) { m.mu.scheduler = s }
+func (m *Machine) SetReadScheduler(s ReadScheduler) { m.mu.scheduler = s }
 
 // stateLock is the Machine's lock. Besides the shared and the exclusive mode, it offers readViews,
 // which a writer waits for only briefly. It then overtakes their readers: it pins the view, and

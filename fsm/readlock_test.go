@@ -197,7 +197,7 @@ func TestReloadWaitsForOvertakenReads(t *testing.T) {
 		r.do("SET k new")
 		loading, loaded := make(chan struct{}, 1), make(chan struct{})
 		defer close(loaded)
-		go Reload(r.m, func() (*Machine, error) {
+		go r.m.Reload(func() (*Machine, error) {
 			loading <- struct{}{}
 			<-loaded
 			return New(), nil
@@ -219,7 +219,7 @@ func TestReloadWaitsForOvertakenReads(t *testing.T) {
 func TestLongReadCountsOnce(t *testing.T) {
 	r := newRig(t)
 	s := &fakeScheduler{}
-	SetReadScheduler(r.m, s)
+	r.m.SetReadScheduler(s)
 	var missed []string
 	r.m.OnNotifications(keyspace.Misses|ByKey, func(_ Class, ns []Notification) {
 		for _, n := range ns {
@@ -256,7 +256,7 @@ func TestWriterWaitsForTheGracePeriod(t *testing.T) {
 	for _, expires := range []bool{false, true} {
 		r := newRig(t)
 		s := &fakeScheduler{grace: make(chan func())}
-		SetReadScheduler(r.m, s)
+		r.m.SetReadScheduler(s)
 		r.do("SET k old")
 		finish, written := r.pausedRead("GET k"), make(chan string, 1)
 		go func() { written <- r.do("SET k new") }()
@@ -358,7 +358,7 @@ func TestIsLongRead(t *testing.T) {
 		},
 	} {
 		for _, line := range lines {
-			if got := IsLongRead(r.m, &entry.Proposal{Commands: writes(line)}); got != want {
+			if got := r.m.IsLongRead(&entry.Proposal{Commands: writes(line)}); got != want {
 				t.Errorf("%.40s: long is %v, want %v", line, got, want)
 			}
 		}
@@ -368,9 +368,9 @@ func TestIsLongRead(t *testing.T) {
 		for _, key := range []string{"l", "s", "h", "z", "x", "bits", "missing"} {
 			for args := range 8 {
 				for _, filler := range []string{key, "1"} {
-					IsLongRead(r.m, &entry.Proposal{Commands: writes(numbered(c.Name+" "+key, filler, args), c.Name)})
+					r.m.IsLongRead(&entry.Proposal{Commands: writes(numbered(c.Name+" "+key, filler, args), c.Name)})
 					for _, sub := range c.Sub {
-						IsLongRead(r.m, &entry.Proposal{Commands: writes(numbered(c.Name+" "+sub.Name, key, args))})
+						r.m.IsLongRead(&entry.Proposal{Commands: writes(numbered(c.Name+" "+sub.Name, key, args))})
 					}
 				}
 			}

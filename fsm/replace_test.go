@@ -22,7 +22,7 @@ func TestReloadFreesTheOldStateFirst(t *testing.T) {
 	replaced := 0
 	r.m.Listen(func(events []Event) { replaced += len(events) })
 	old, before := weak.Make(r.m.keys), r.m.Applied()
-	err := Reload(r.m, func() (*Machine, error) {
+	err := r.m.Reload(func() (*Machine, error) {
 		runtime.GC()
 		runtime.GC()
 		if old.Value() != nil {
@@ -45,7 +45,7 @@ func TestReloadFreesTheOldStateFirst(t *testing.T) {
 func TestFailedReloadServesNothing(t *testing.T) {
 	r := newRig(t)
 	r.do("SET k v")
-	if err := Reload(r.m, func() (*Machine, error) { return nil, io.ErrUnexpectedEOF }); err == nil || r.m.mu.TryRLock() {
+	if err := r.m.Reload(func() (*Machine, error) { return nil, io.ErrUnexpectedEOF }); err == nil || r.m.mu.TryRLock() {
 		t.Errorf("error %v; want an error and a Machine that stays locked", err)
 	}
 }
@@ -58,7 +58,7 @@ func TestRevokeSnapshots(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if open := RevokeSnapshots(r.m); open != 1 {
+	if open := r.m.RevokeSnapshots(); open != 1 {
 		t.Errorf("%d open snapshots, want 1", open)
 	}
 	for name, write := range map[string]func(io.Writer) (int64, error){"snapshot": s.WriteTo, "validated": s.WriteValidated, "RDB": file.WriteTo} {
@@ -68,7 +68,7 @@ func TestRevokeSnapshots(t *testing.T) {
 	}
 	s.Release()
 	s.Release()
-	if open := RevokeSnapshots(r.m); open != 0 {
+	if open := r.m.RevokeSnapshots(); open != 0 {
 		t.Errorf("%d open snapshots after Release, want 0", open)
 	}
 	stream(t, r.m) // later snapshots are unaffected

@@ -10,21 +10,21 @@ import (
 
 // Shards returns the sharding state of m, or nil if the cluster was never sharded. It never waits for
 // Apply.
-func Shards(m *Machine) *shard.State { return m.status.load().system.Shards() }
+func (m *Machine) Shards() *shard.State { return m.status.load().system.Shards() }
 
 // ShardsOrWaiting is like Shards, for a node that may be configured to bootstrap the named group. The group
 // counts as waiting even before its first entry is applied.
-func ShardsOrWaiting(m *Machine, group string) *shard.State {
+func (m *Machine) ShardsOrWaiting(group string) *shard.State {
 	if group != "" && m.ClusterID() == "" {
 		return &shard.State{Self: group, Status: shard.Waiting}
 	}
-	return Shards(m)
+	return m.Shards()
 }
 
 // OnShards registers fn to be called after each change to the sharding state, before the entry's replies
 // are sent. Either state may be nil, and a restored snapshot may skip states. fn must not block or call
 // the Machine.
-func OnShards(m *Machine, fn func(before, after *shard.State)) {
+func (m *Machine) OnShards(fn func(before, after *shard.State)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.observers.onShards = append(m.observers.onShards, fn)

@@ -71,7 +71,7 @@ func TestFlushAbortsAMoveOrWaits(t *testing.T) {
 	} {
 		r := newTransferRig(t)
 		r.advance(moveOfUpperHalf, shard.Open, shard.Freeze)
-		if reply := r.apply(p); Shards(r.m).Out != nil {
+		if reply := r.apply(p); r.m.Shards().Out != nil {
 			t.Errorf("%q replied %q and did not abort the move", p.Commands[0].Args, reply)
 		}
 		r.advance(moveOfUpperHalf, shard.Open, shard.Freeze, shard.Give)

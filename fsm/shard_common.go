@@ -20,7 +20,7 @@ func RunsAtHome(c *spec.Command) bool {
 }
 
 // Common returns the state that m has in common with the other groups.
-func Common(m *Machine) *global.State {
+func (m *Machine) Common() *global.State {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	s := &global.State{Term: m.status.current.at.Term, System: m.status.current.system, Libraries: m.scripts.cache.Libraries}
@@ -34,7 +34,7 @@ func Common(m *Machine) *global.State {
 
 // UsersPatch calls global.UsersPatch for the home group's Machine m. It returns nil unless users alone have changed
 // since the common state had the given revision, with the users from.
-func UsersPatch(m *Machine, revision uint64, from *system.Users, term uint64) *global.Patch {
+func (m *Machine) UsersPatch(revision uint64, from *system.Users, term uint64) *global.Patch {
 	s := m.status.load().system
 	if s.Shards().Common-revision != s.Users().Rev()-from.Rev() { // each change to the users raises both by one
 		return nil
@@ -43,7 +43,7 @@ func UsersPatch(m *Machine, revision uint64, from *system.Users, term uint64) *g
 }
 
 // HasLoadedScript reports whether SCRIPT LOAD has stored a script with the given text.
-func HasLoadedScript(m *Machine, text []byte) bool {
+func (m *Machine) HasLoadedScript(text []byte) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	sc := m.scripts.cache.FindText(text)

@@ -17,13 +17,13 @@ func (g *moveGroup) common(step global.Step) string {
 }
 
 func (g *moveGroup) nextPatch() global.Step {
-	return global.Step{Patch: Common(g.groups[0].m).Diff(Common(g.m).Manifest())}
+	return global.Step{Patch: g.groups[0].m.Common().Diff(g.m.Common().Manifest())}
 }
 
 // pull copies the home group's common state, and returns the number of patches.
 func (g *moveGroup) pull() (patches int) {
 	g.t.Helper()
-	for ; Shards(g.m).Common < Shards(g.groups[0].m).Common; patches++ {
+	for ; g.m.Shards().Common < g.groups[0].m.Shards().Common; patches++ {
 		g.wantPrefix(g.common(g.nextPatch()), "+OK")
 	}
 	return patches
@@ -52,14 +52,14 @@ func TestUsersPatchWithAndWithoutNames(t *testing.T) {
 		home.system(system.UsersSet(0, system.UserChange{Name: "changed", Rules: "on"}, system.UserChange{Name: "deleted", Rules: "on"}))
 		b.pull()
 		home.system(system.UsersSet(1, system.UserChange{Name: "changed", Rules: "off"}, system.UserChange{Name: "deleted"}, system.UserChange{Name: "new", Rules: "on"}))
-		next := func() *global.Patch { return UsersPatch(home.m, Shards(b.m).Common, Users(b.m), Common(b.m).Term) }
+		next := func() *global.Patch { return home.m.UsersPatch(b.m.Shards().Common, b.m.Users(), b.m.Common().Term) }
 		p := next()
 		if !names {
 			p.OnlyUsers = nil
 		}
 		r.wantPrefix(b.common(global.Step{Patch: p}), "+OK")
-		if !Users(b.m).Equal(Users(home.m)) || Shards(b.m).Common != Shards(home.m).Common {
-			t.Errorf("with names %v: got %v, want %v", names, Users(b.m), Users(home.m))
+		if !b.m.Users().Equal(home.m.Users()) || b.m.Shards().Common != home.m.Shards().Common {
+			t.Errorf("with names %v: got %v, want %v", names, b.m.Users(), home.m.Users())
 		}
 		if home.do("SCRIPT LOAD return"); next() != nil {
 			t.Error("a patch of the users would skip a script")
@@ -73,7 +73,7 @@ func TestCommonStateIsCopiedInPatches(t *testing.T) {
 	check := func(minPatches int) {
 		t.Helper()
 		patches := b.pull()
-		got, want := Common(b.m), Common(home.m)
+		got, want := b.m.Common(), home.m.Common()
 		if patches < minPatches || !reflect.DeepEqual(got.Manifest(), want.Manifest()) || !got.System.Users().Equal(want.System.Users()) || settingsDiffer(got.System, want.System) {
 			t.Fatalf("after %d patches (want at least %d): got %+v, want %+v", patches, minPatches, got, want)
 		}
@@ -104,7 +104,7 @@ func TestCommonRevisionGuardsPatchesAndMoves(t *testing.T) {
 	r := newMoveRig(t)
 	home, b := r.groups[0], r.groups[1]
 	home.mustStep(shard.Step{Op: shard.Open, Move: shard.Move{ID: 1, Slots: slotsOfTag("a"), Target: b.name}})
-	out := Shards(home.m).Out
+	out := home.m.Shards().Out
 	r.wantPrefix(b.system((&shard.Step{Op: shard.Expect, Move: out.Move, Stamp: out.Stamp}).Command()), "-ERR group b does not have the latest")
 
 	late := b.nextPatch()
@@ -130,12 +130,12 @@ func TestCommonStateOfRecoveredHomeWins(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	next := Shards(home.m).Map
+	next := home.m.Shards().Map
 	next.Revision++
 	next.Put(shard.Group{Name: shard.Home, ID: "recovered"})
 	home.mustStep(shard.Step{Op: shard.Configure, Map: next})
 	b.pull()
-	if users := Common(b.m).System.Users(); users.Len() > 0 || users.Revision <= 3 {
+	if users := b.m.Common().System.Users(); users.Len() > 0 || users.Revision <= 3 {
 		t.Errorf("got %+v, want no users and a higher revision", users)
 	}
 	home.restart()

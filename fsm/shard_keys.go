@@ -17,7 +17,7 @@ const (
 
 // MeasureSlots returns the longest prefix of r whose keys take about limit bytes or less, but at least one
 // slot, and its estimated size. It never delays Apply for long.
-func MeasureSlots(m *Machine, r shard.Range, limit int64) (prefix shard.Range, bytes int64) {
+func (m *Machine) MeasureSlots(r shard.Range, limit int64) (prefix shard.Range, bytes int64) {
 	return move.Measure(func(fn func(*keyspace.Space)) {
 		m.mu.RLock()
 		defer m.mu.RUnlock()
@@ -27,8 +27,8 @@ func MeasureSlots(m *Machine, r shard.Range, limit int64) (prefix shard.Range, b
 
 // ExportKeys returns a stream of the keys in r, from all databases. The stream fails after a flush, a restored
 // snapshot, or another call of ExportKeys.
-func ExportKeys(m *Machine, r shard.Range) *move.Sender {
-	s := Shards(m)
+func (m *Machine) ExportKeys(r shard.Range) *move.Sender {
+	s := m.Shards()
 	patches := s != nil && s.Out != nil && s.Out.Slots == r && s.Out.Version >= feature.MoveEdits
 	return move.NewSender(func(fn func(*keyspace.Space)) {
 		m.mu.Lock()

@@ -10,28 +10,28 @@ import (
 // unsealed copy is dropped before a write would be refused.
 
 // ArrivingBytes returns the part of m.Bytes that does not count against maxmemory. It never waits for Apply.
-func ArrivingBytes(m *Machine) int64 {
-	if s := Shards(m); s != nil && s.In != nil {
+func (m *Machine) ArrivingBytes() int64 {
+	if s := m.Shards(); s != nil && s.In != nil {
 		return s.In.Stored
 	}
 	return 0
 }
 
 // OwnBytes estimates m.Bytes without arriving keys and kept copies. It never waits for Apply.
-func OwnBytes(m *Machine) int64 {
-	bytes := m.Bytes() - ArrivingBytes(m)
-	for _, k := range Shards(m).Releasable() {
+func (m *Machine) OwnBytes() int64 {
+	bytes := m.Bytes() - m.ArrivingBytes()
+	for _, k := range m.Shards().Releasable() {
 		bytes -= k.Bytes
 	}
 	return max(bytes, 0)
 }
 
 // HasGarbage reports whether log entries are still deleting hidden keys. It never waits for Apply.
-func HasGarbage(m *Machine) bool { return m.status.load().hasGarbage }
+func (m *Machine) HasGarbage() bool { return m.status.load().hasGarbage }
 
 // HidesKeys reports whether m.Bytes includes hidden keys that give way to writes, so that only Apply can tell
 // whether a write fits. It never waits for Apply.
-func HidesKeys(m *Machine) bool {
+func (m *Machine) HidesKeys() bool {
 	p := m.status.load()
 	s := p.system.Shards()
 	return s != nil && p.system.Effective() >= feature.KeptCopies && (p.hasGarbage || len(s.Kept) > 0 || s.In != nil)

@@ -27,7 +27,7 @@ func TestHiddenKeysGiveWayToWrites(t *testing.T) {
 		"kept":     func(v *slotMove) (*moveGroup, string) { v.finish(); return v.from, "{c}" },
 	} {
 		g, key := hide(copyToOwnerOfB(t))
-		if !HidesKeys(g.m) {
+		if !g.m.HidesKeys() {
 			t.Errorf("%s: HidesKeys = false", name)
 		}
 		g.budget = entry.Budget{Steps: 1 << 20, MaxMemory: 1000, Threshold: 1000}
@@ -44,7 +44,7 @@ func TestHiddenKeysGiveWayToWrites(t *testing.T) {
 
 func TestArrivingKeysRaiseTheLimitOfTheirEntry(t *testing.T) {
 	v := copyToOwnerOfB(t)
-	if got := ArrivingBytes(v.to.m); got != v.to.m.Bytes() {
+	if got := v.to.m.ArrivingBytes(); got != v.to.m.Bytes() {
 		t.Errorf("ArrivingBytes = %d, want %d", got, v.to.m.Bytes())
 	}
 	v.from.do("SETRANGE {a} 100000 x")
@@ -52,8 +52,8 @@ func TestArrivingKeysRaiseTheLimitOfTheirEntry(t *testing.T) {
 	step, limit := shard.Step{Op: shard.Copy, Move: v.Move, Seq: v.seq + 1, Keys: payload}, v.to.m.Bytes()+1000
 	v.to.budget = entry.Budget{Steps: 1 << 20, MaxMemory: limit, Threshold: limit}
 	got := v.to.apply(entry.Proposal{System: true, Commands: []entry.Command{step.Command()}}, entry.Proposal{Commands: writes("SET {b} v")})
-	if got != "+OK +OK" || Shards(v.to.m).In == nil {
-		t.Errorf("got %q, with the move %v", got, Shards(v.to.m).In)
+	if got != "+OK +OK" || v.to.m.Shards().In == nil {
+		t.Errorf("got %q, with the move %v", got, v.to.m.Shards().In)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestUndoneFlushRevealsNoKeys(t *testing.T) {
 func TestFlushForgetsKeptCopies(t *testing.T) {
 	v := copyToOwnerOfB(t)
 	v.finish()
-	if v.from.do("FLUSHALL"); len(Shards(v.from.m).Kept) > 0 {
-		t.Errorf("the group still offers %v", Shards(v.from.m).Kept)
+	if v.from.do("FLUSHALL"); len(v.from.m.Shards().Kept) > 0 {
+		t.Errorf("the group still offers %v", v.from.m.Shards().Kept)
 	}
 }

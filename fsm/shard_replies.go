@@ -14,9 +14,9 @@ const (
 )
 
 // ExportReplies returns a stream of the stored exactly-once replies that belong to the slots in r.
-func ExportReplies(m *Machine, r shard.Range) shard.Stream {
+func (m *Machine) ExportReplies(r shard.Range) shard.Stream {
 	sel := dedup.Selection{Slots: r, Untagged: true}
-	if s := Shards(m); s != nil && s.Out != nil && s.Out.Slots == r {
+	if s := m.Shards(); s != nil && s.Out != nil && s.Out.Slots == r {
 		// Replies from before sharding may belong to any slot. A group gets them with its first slots.
 		target, _ := s.Group(s.Out.Target)
 		sel.Untagged = target.Replacement || len(s.Owners.Of(target.Name)) == 0
@@ -29,7 +29,7 @@ func ExportReplies(m *Machine, r shard.Range) shard.Stream {
 }
 
 // ReadSessions calls fn with the sessions of m and the log time. fn must be brief, and change nothing.
-func ReadSessions(m *Machine, fn func(s *dedup.Store, now int64)) {
+func (m *Machine) ReadSessions(fn func(s *dedup.Store, now int64)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	fn(m.dedup, m.status.current.now)

@@ -35,7 +35,7 @@ func (r *moveRig) lend(use dedup.Use) global.Step {
 // openWithReplies opens a move and copies its replies. during runs after the first payload.
 func (g *moveGroup) openWithReplies(to *moveGroup, tag string, during func()) *slotMove {
 	v := g.open(to, slotsOfTag(tag))
-	replies := ExportReplies(g.m, v.Slots)
+	replies := g.m.ExportReplies(v.Slots)
 	defer replies.Close()
 	for v.seq == 0 || replies.Pending() > 0 {
 		payload, err := replies.Next(200)

@@ -12,7 +12,7 @@ import (
 const CursorsPerSlot = keyspace.PositionsPerSlot
 
 // ReadHeld runs one read command at log time, and returns the slots whose keys it could see.
-func ReadHeld(m *Machine, db int, args [][]byte, w *resp.Writer) (shard.Table, error) {
+func (m *Machine) ReadHeld(db int, args [][]byte, w *resp.Writer) (shard.Table, error) {
 	r := newReader(m, w)
 	defer r.release()
 	err := r.schedule(&entry.Proposal{DB: db, Commands: []entry.Command{{Args: args, Read: true}}}, 0)

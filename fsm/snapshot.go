@@ -126,17 +126,17 @@ func (s *Snapshot) revoke(reason error) {
 
 // RevokeSnapshots makes every open snapshot of m fail with ErrRevoked when it is written, so that
 // its owner releases it. It returns the number of snapshots that are still open.
-func RevokeSnapshots(m *Machine) (open int) {
+func (m *Machine) RevokeSnapshots() (open int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.status.mu.Lock()
 	m.revocations++
 	m.status.mu.Unlock()
-	return OpenSnapshots(m)
+	return m.OpenSnapshots()
 }
 
 // OpenSnapshots returns the number of m's snapshots that are not yet released, without waiting for Apply.
-func OpenSnapshots(m *Machine) int { return m.status.addSnapshots(0) }
+func (m *Machine) OpenSnapshots() int { return m.status.addSnapshots(0) }
 
 // Digest returns the SHA-256 of the serialized snapshot, which covers all replicated state.
 func (s *Snapshot) Digest() [32]byte {
@@ -194,7 +194,7 @@ func ValidateSnapshot(r io.Reader) (Position, error) {
 // Meanwhile m acts as it does during a long Apply: methods that need the data wait, and the others
 // report the old position, users and settings. If load fails, m stays locked forever, because it
 // has no state to serve, and the process must exit.
-func Reload(m *Machine, load func() (*Machine, error)) error {
+func (m *Machine) Reload(load func() (*Machine, error)) error {
 	m.mu.lockDrained()
 	empty := keyspace.New([16]byte{})
 	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners

@@ -41,7 +41,7 @@ func (m *Machine) Stats() Stats {
 
 // Footprint returns m.Bytes and an estimate of the memory that the keyspace really takes, counting
 // copies as if they shared nothing. It reads a sample of bounded size under the read lock.
-func Footprint(m *Machine) (bytes int64, f keyspace.Footprint) {
+func (m *Machine) Footprint() (bytes int64, f keyspace.Footprint) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.keys.Bytes(), m.keys.Footprint()

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/commands"
@@ -59,7 +58,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 // sharding describes this node's own group.
 func (s *Server) sharding(o *Options) diagnosis.Sharding {
 	m := s.shared.Machine
-	switch state := fsm.Shards(m); {
+	switch state := m.Shards(); {
 	case o.Groups == nil:
 	case state.Sharded():
 		return diagnosis.Sharding{Group: state.Self, GroupStatus: state.Status, MovesPaused: m.Setting(system.MoveRate) == 0}
@@ -75,7 +74,7 @@ func (s *Server) counters(rep Replicator) inspect.Counters {
 	sh := s.shared
 	c := inspect.Counters{
 		Latency: sh.Stats.DataLatency(), Commands: sh.Stats.DataCalls(),
-		Memory:  diagnosis.Memory{Data: fsm.OwnBytes(sh.Machine), Resident: commands.ResidentMemory(), Max: sh.Settings.MaxMemory.Load(), Policy: sh.Evictor.Policy()},
+		Memory:  diagnosis.Memory{Data: sh.Machine.OwnBytes(), Resident: commands.ResidentMemory(), Max: sh.Settings.MaxMemory.Load(), Policy: sh.Evictor.Policy()},
 		Clients: diagnosis.Clients{Connected: int64(sh.Clients.Len()), Blocked: s.blockedClients(), Max: sh.Settings.MaxClients.Load()},
 	}
 	if m := s.commands.Memory.Status(); m.Limit != 0 {

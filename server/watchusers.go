@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -16,7 +15,7 @@ import (
 func (s *Server) trackUsers(o *Options) {
 	sh := s.shared
 	sh.Machine.OnUsers(sh.Users.Update)
-	fsm.OnShards(sh.Machine, func(_, after *shard.State) { sh.Users.SetShards(after) })
+	sh.Machine.OnShards(func(_, after *shard.State) { sh.Users.SetShards(after) })
 	sh.Machine.OnSettings(func(state *system.State) {
 		if state.ClusterID() != "" {
 			sh.Users.SetShards(state.Shards())

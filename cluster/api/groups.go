@@ -12,7 +12,7 @@ import (
 
 // Groups administers the groups of a cluster, and carries requests between them. Its methods work on any
 // node of any group. Routing does not need it, because the owners and their addresses are replicated
-// state (fsm.Shards).
+// state (Machine.Shards).
 type Groups interface {
 	GroupCalls
 	// Change returns once the home group has committed the new plan. Slots then move in the background. It

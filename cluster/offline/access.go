@@ -5,7 +5,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -18,7 +17,7 @@ const WeakerAccess = "weaker-access"
 
 // Users returns the users that the new cluster will have. own is false if it will copy the home group's instead.
 func (r *Recovery) Users() (users *system.Users, own bool) {
-	return fsm.Users(r.machine), fsm.Shards(r.machine).IsHome()
+	return r.machine.Users(), r.machine.Shards().IsHome()
 }
 
 // checkAccess adds a Risk if the plan loses a change that may have restricted access.

@@ -33,7 +33,7 @@ func (r *Report) recoveredGroup() string {
 	if len(r.Snapshots) == 0 || restoreFile(m, r.Snapshots[0].File) != nil {
 		return ""
 	}
-	if s := fsm.Shards(m); s.Sharded() && s.Status == shard.Recovered {
+	if s := m.Shards(); s.Sharded() && s.Status == shard.Recovered {
 		return s.Self
 	}
 	return ""

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -47,7 +46,7 @@ func (s *shardScan) add(p *Plan, index uint64, b *entry.Batch) {
 // checkShards sets r.Group from the replayed state. A recovered group asks the others which slots it owns,
 // so any step may be omitted, as long as the group still knows that there are others.
 func (r *Recovery) checkShards(s *shardScan) error {
-	state := fsm.Shards(r.machine)
+	state := r.machine.Shards()
 	if !state.Sharded() {
 		if s.joined != 0 && len(s.omitted) > 0 {
 			return fmt.Errorf("entry %d made this cluster one of several groups; without it, this node would also serve the other groups' slots; "+
@@ -74,7 +73,7 @@ func (r *Recovery) checkShards(s *shardScan) error {
 // checkSoleVoter returns an error if the node can simply be started. That is not so for a group's directory, which
 // may be an older copy that the other groups have moved past.
 func (r *Recovery) checkSoleVoter() error {
-	me, s := r.Report.NodeID, fsm.Shards(r.machine)
+	me, s := r.Report.NodeID, r.machine.Shards()
 	isGroup := s.Sharded() && (s.Status == shard.Active || s.Status == shard.Waiting)
 	if isGroup || r.plan.Edits() || !slices.Equal(r.Report.Configuration.Voters, []string{me}) {
 		return nil

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/observe/events"
@@ -82,7 +81,7 @@ func (s *Schedule) Run(ctx context.Context) {
 		if now.Truncate(s.Every).Equal(done) || s.Source.Machine.ClusterID() == "" {
 			continue
 		}
-		if !fsm.Shards(s.Source.Machine).IsHome() { // the home group's backups include this group
+		if !s.Source.Machine.Shards().IsHome() { // the home group's backups include this group
 			_, _ = s.list(ctx) // only to update Status.Last
 			backoff = min(s.Every/10, maxBackoff)
 			continue
@@ -170,7 +169,7 @@ func (s *Schedule) backUpIfDue(ctx context.Context, now time.Time) (exists bool,
 func (s *Schedule) sizeHint() int64 {
 	const minTotal = 128 << 30
 	size := s.Source.Machine.Bytes()
-	if state := fsm.Shards(s.Source.Machine); state.Sharded() {
+	if state := s.Source.Machine.Shards(); state.Sharded() {
 		return max(size*int64(len(state.Groups)), minTotal)
 	}
 	return size
@@ -185,7 +184,7 @@ type file struct {
 
 func (s *Schedule) prefix() string {
 	id := s.Source.Machine.ClusterID()
-	if state := fsm.Shards(s.Source.Machine); !state.IsHome() {
+	if state := s.Source.Machine.Shards(); !state.IsHome() {
 		home, _ := state.Group(shard.Home)
 		id = home.ID
 	}

@@ -141,14 +141,14 @@ func (c *clusterScan) parseCursor(cursor string) error {
 // read runs SCAN, and cuts its result at the first slot that the group did not hold at that instant.
 func (c *clusterScan) read(s caller, w *resp.Writer) error {
 	cluster := s.Machine.ClusterID()
-	if state := fsm.Shards(s.Machine); state != nil {
+	if state := s.Machine.Shards(); state != nil {
 		cluster = state.Cluster
 	}
 	if own := strconv.FormatUint(uint64(crc32.ChecksumIEEE([]byte(cluster))), 36); c.fingerprint != own {
 		c.fingerprint, c.offset = own, 0
 	}
 	from, out := uint64(c.slots.First)*fsm.CursorsPerSlot+c.offset, resp.NewWriter(2, nil)
-	held, err := fsm.ReadHeld(s.Machine, int(s.DB.Load()), append([][]byte{[]byte("SCAN"), strconv.AppendUint(nil, from, 10)}, c.options...), out)
+	held, err := s.Machine.ReadHeld(int(s.DB.Load()), append([][]byte{[]byte("SCAN"), strconv.AppendUint(nil, from, 10)}, c.options...), out)
 	if err != nil {
 		return err
 	}

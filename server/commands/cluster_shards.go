@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -168,7 +167,7 @@ func (v *layout) shardOf(name string) (*shardView, error) {
 	return nil, resp.Error("ERR Unknown node " + name)
 }
 
-func reportedShards(s caller) *shard.State { return fsm.ShardsOrWaiting(s.Machine, s.Group) }
+func reportedShards(s caller) *shard.State { return s.Machine.ShardsOrWaiting(s.Group) }
 
 func groupName(s *shard.State) string {
 	if s.IsHome() {

@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -26,7 +25,7 @@ func unsupported(c spec.Command, instead string) command {
 				name += " " + spec.Upper(args[1])
 			}
 			hint, differs := shardedHints[instead]
-			if !differs || !fsm.Shards(s.Machine).Sharded() {
+			if !differs || !s.Machine.Shards().Sharded() {
 				hint = instead
 			}
 			return resp.Error("ERR " + name + " is not available: " + hint)

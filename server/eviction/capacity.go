@@ -4,7 +4,6 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
@@ -50,7 +49,7 @@ func (fixedMemory) Free() int64 { return math.MaxInt64 }
 // negative if writes must be rejected: a member is short now, and no key can be evicted or is hidden.
 func (e *Evictor) Room() int64 {
 	room := e.memory.Limits().Capacity - e.machine.Bytes()
-	if room < 0 && (e.CanEvict() || fsm.HidesKeys(e.machine)) {
+	if room < 0 && (e.CanEvict() || e.machine.HidesKeys()) {
 		return 0
 	}
 	return room
@@ -94,7 +93,7 @@ func (e *Evictor) plusArriving(limit int64) int64 {
 	if limit == 0 {
 		return 0
 	}
-	return limit + min(fsm.ArrivingBytes(e.machine), math.MaxInt64-limit)
+	return limit + min(e.machine.ArrivingBytes(), math.MaxInt64-limit)
 }
 
 // withinReach reports whether an entry's work could reach the capacity, so that Apply must check it.

@@ -67,7 +67,7 @@ func New(m *fsm.Machine, c Cluster, s *settings.Settings) *Exports {
 		machine: m, cluster: c, settings: s, fileSlots: make(chan struct{}, MaxFiles), acked: make(chan struct{}),
 		maxLag: math.MaxInt64, transfers: make(map[*Client]bool),
 	}
-	fsm.OnShards(m, x.slots.onShards)
+	m.OnShards(x.slots.onShards)
 	return x
 }
 

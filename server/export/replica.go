@@ -169,7 +169,7 @@ func (r *Replica) partialSync(d dialect) syncFunc {
 
 // fullSync starts a new stream with an RDB file.
 func (r *Replica) fullSync(d dialect) (syncFunc, error) {
-	if !r.RDBOnly && !r.x.slots.settled(fsm.Shards(r.x.machine), time.Now()) {
+	if !r.RDBOnly && !r.x.slots.settled(r.x.machine.Shards(), time.Now()) {
 		return nil, ErrSlotsMoving
 	}
 	if err := r.x.cachedRejection(d); err != nil {

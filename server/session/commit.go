@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/internal/pipeline"
 	"github.com/raftkv/raftkv/server/internal/shard/home"
@@ -63,7 +62,7 @@ func (sh *Shared) commitChange(ctx context.Context, stamps []system.Stamp, args 
 			return nil, err
 		}
 	}
-	current := fsm.Users(sh.Machine)
+	current := sh.Machine.Users()
 	for i := range stamps {
 		if err := api.CheckAuthor(current, !sh.Users.OwnDefault().Open(), &stamps[i]); errors.Is(err, api.ErrAuthorChanged) {
 			return []byte("-ERR " + system.ErrUsersChanged.Error() + "\r\n"), nil

@@ -2,7 +2,6 @@ package session
 
 import (
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
@@ -32,7 +31,7 @@ func (m *messaging) CheckSubscribe(k pubsub.Kind, args [][]byte) error {
 // recheckSubscription ends a new subscription that notifyOfMoves may have missed, because the sharding
 // state changed after CheckSubscribe.
 func (m *messaging) recheckSubscription(k pubsub.Kind, name []byte) {
-	switch state := fsm.Shards(m.s.Machine); {
+	switch state := m.s.Machine.Shards(); {
 	case isRetired(state):
 		m.s.Quit()
 	case k == pubsub.Shard && isElsewhere(state, resp.Slot(name)):

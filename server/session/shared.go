@@ -152,8 +152,8 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.readerConfig.Gate = conn.NewInputGate(&sh.buffers, sh.buffersAwaitLog)
 	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log, LeaderWait: sh.LeaderWait}
 	sh.routeConfig.Init()
-	fsm.OnShards(sh.Machine, sh.keyWatcher.OnShards)
-	fsm.OnShards(sh.Machine, sh.notifyOfMoves)
+	sh.Machine.OnShards(sh.keyWatcher.OnShards)
+	sh.Machine.OnShards(sh.notifyOfMoves)
 	sh.blockConfig = block.Config{Users: sh.Users, Stopping: sh.Stopping, Now: sh.Now}
 	sh.batchConfig = pipeline.Config{
 		Machine: sh.Machine, Users: sh.Users, Auth: &sh.Auth, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,

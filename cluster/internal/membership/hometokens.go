@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -27,7 +26,7 @@ type homeResponse struct {
 
 // askHome sends a request to another group that keeps this group's tokens. asked is false if there is none.
 func (t *Tokens) askHome(ctx context.Context, r homeRequest) (response homeResponse, asked bool, err error) {
-	if s := fsm.Shards(t.Machine); s.IsHome() || s.Status == shard.Waiting {
+	if s := t.Machine.Shards(); s.IsHome() || s.Status == shard.Waiting {
 		return response, false, nil
 	}
 	text, err := json.Marshal(r)
@@ -45,7 +44,7 @@ func (t *Tokens) askHome(ctx context.Context, r homeRequest) (response homeRespo
 
 // dropInOtherGroups drops the tokens that groups have of their own. A group that is down keeps requiring them.
 func (t *Tokens) dropInOtherGroups(ctx context.Context) {
-	s := fsm.Shards(t.Machine)
+	s := t.Machine.Shards()
 	if !s.Sharded() {
 		return
 	}
@@ -115,7 +114,7 @@ func (t *Tokens) handleClaim(ctx context.Context, c system.Claim) (homeResponse,
 // claim presents a node's token to the home group, and spends it unless dir is empty. granted is false if the
 // cluster has no groups, or the home group requires no token.
 func (t *Tokens) claim(ctx context.Context, a admission, dir string) (granted bool, err error) {
-	s := fsm.Shards(t.Machine)
+	s := t.Machine.Shards()
 	if s == nil || !a.needsToken() {
 		return false, nil
 	}

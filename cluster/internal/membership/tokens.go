@@ -190,7 +190,7 @@ func (t *Tokens) admit(ctx context.Context, a admission, m system.Member) error 
 	if err != nil {
 		return err
 	}
-	spent = spent && !fsm.Shards(t.Machine).IsHome() // MemberAdmit also spends it for binaries that ignore receipts
+	spent = spent && !t.Machine.Shards().IsHome() // MemberAdmit also spends it for binaries that ignore receipts
 	if _, required := t.Machine.Tokens(); a.selfRequested && !spent && (required || t.Machine.HasAccess()) {
 		return t.Proposer.ProposeSystem(ctx, system.MemberAdmit(m, a.hash(), t.Clock.Now()))
 	}

@@ -152,7 +152,7 @@ func (u *Upgrader) RaiseOnce(ctx context.Context) (to uint64, blockers string, e
 // target returns the highest version that this node may raise the cluster to.
 func (u *Upgrader) target() uint64 {
 	// A waiting group must not get ahead of the cluster that it will join.
-	if s := fsm.Shards(u.Machine); u.Auto && (s == nil || s.Status != shard.Waiting) {
+	if s := u.Machine.Shards(); u.Auto && (s == nil || s.Status != shard.Waiting) {
 		return u.State.MaxVersion
 	}
 	return min(u.State.MaxVersion, max(feature.LastAutomatic, u.State.Identity().ClusterVersion, u.allowed.Load()))

@@ -20,10 +20,10 @@ func (s *State) Reload(ctx context.Context, load func(*fsm.Machine) error) error
 	s.Reloading.Store(true)
 	ctx, cancel := context.WithTimeout(ctx, revokeTimeout)
 	defer cancel()
-	for fsm.RevokeSnapshots(s.Machine) > 0 && ctx.Err() == nil {
+	for s.Machine.RevokeSnapshots() > 0 && ctx.Err() == nil {
 		task.Sleep(ctx, RetryInterval)
 	}
-	err := fsm.Reload(s.Machine, func() (*fsm.Machine, error) {
+	err := s.Machine.Reload(func() (*fsm.Machine, error) {
 		// Without a collection, the heap would keep growing toward the goal set for the old state.
 		// The second cycle frees whatever sync.Pools refer to.
 		runtime.GC()

@@ -69,7 +69,7 @@ func (s *State) AwaitApplied(ctx context.Context, index uint64) error {
 
 // CheckAuthor calls api.CheckAuthor for this node.
 func (s *State) CheckAuthor(author *system.Stamp) error {
-	return api.CheckAuthor(fsm.Users(s.Machine), s.RequiresLogin, author)
+	return api.CheckAuthor(s.Machine.Users(), s.RequiresLogin, author)
 }
 
 // Identity returns this node's identity and the state of its data directory.

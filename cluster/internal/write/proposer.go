@@ -393,7 +393,7 @@ func (p *Proposer) ProposeSystem(ctx context.Context, cmds ...entry.Command) err
 			done <- err
 		},
 	}}, time.Now().Add(p.LeaderWait))
-	if fsm.Shards(p.Machine) != nil { // the expected clients may be waiting for this step of a move
+	if p.Machine.Shards() != nil { // the expected clients may be waiting for this step of a move
 		p.Outbox.linger.Hurry()
 		p.Outbox.blockedLinger.Hurry()
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/task"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
@@ -38,7 +37,7 @@ type copier struct {
 	busy      time.Duration // spent on sending, without the throttle
 }
 
-// keyStream is the result of fsm.ExportKeys.
+// keyStream is the result of Machine.ExportKeys.
 type keyStream interface {
 	shard.Stream
 	Lag() (bytes int64, ok bool)
@@ -51,7 +50,7 @@ func startCopy(ctx context.Context, m *mover, move shard.Move, force bool) (*cop
 	if err := m.sendStep(ctx, shard.Step{Op: shard.Expect, Move: move, Stamp: c.started}); err != nil {
 		return nil, err
 	}
-	c.keys, c.replies = fsm.ExportKeys(m.Machine, move.Slots), fsm.ExportReplies(m.Machine, move.Slots)
+	c.keys, c.replies = m.Machine.ExportKeys(move.Slots), m.Machine.ExportReplies(move.Slots)
 	return c, nil
 }
 

@@ -80,7 +80,7 @@ type Coordinator struct {
 // New returns a Coordinator that answers requests, but starts no work until Run.
 func New(cfg Config) *Coordinator {
 	l := &local{Config: cfg}
-	fsm.OnShards(cfg.Machine, func(_, _ *shard.State) { l.changed.Broadcast() })
+	cfg.Machine.OnShards(func(_, _ *shard.State) { l.changed.Broadcast() })
 	r := &router{local: l}
 	g := &gossip{router: r}
 	c := &Coordinator{
@@ -133,7 +133,7 @@ func (c *Coordinator) Run(ctx context.Context) {
 
 // activeTerm returns the term in which this node leads a group, or 0.
 func (c *Coordinator) activeTerm() uint64 {
-	if term, ok := c.Replica.Serving(); ok && (c.Name != "" || fsm.Shards(c.Machine) != nil) {
+	if term, ok := c.Replica.Serving(); ok && (c.Name != "" || c.Machine.Shards() != nil) {
 		return term
 	}
 	return 0
@@ -147,7 +147,7 @@ type local struct {
 
 // state returns the applied sharding state, which is never nil.
 func (l *local) state() *shard.State {
-	if s := fsm.Shards(l.Machine); s != nil {
+	if s := l.Machine.Shards(); s != nil {
 		return s
 	}
 	return shard.Initial(l.Machine.ClusterID())

@@ -15,7 +15,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -204,7 +203,7 @@ func (m *mover) advance(ctx context.Context) (tried bool, err error) {
 		return false, nil
 	}
 	move := shard.Move{ID: rand.Uint64(), Target: span.Group}
-	move.Slots, move.Bytes = fsm.MeasureSlots(m.Machine, span.Slots, maxMoveBytes)
+	move.Slots, move.Bytes = m.Machine.MeasureSlots(span.Slots, maxMoveBytes)
 	err = m.give(ctx, move, span.Force)
 	finishErr := m.finish(ctx)
 	if err == nil {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
@@ -37,7 +36,7 @@ type report struct {
 
 // List implements api.Groups.
 func (c *Coordinator) List(ctx context.Context) []api.GroupStatus {
-	s := cmp.Or(fsm.ShardsOrWaiting(c.Machine, c.Name), c.state())
+	s := cmp.Or(c.Machine.ShardsOrWaiting(c.Name), c.state())
 	if s.Status == shard.Waiting || !s.Sharded() {
 		return []api.GroupStatus{c.ownStatus(s)}
 	}
@@ -146,7 +145,7 @@ func (c *Coordinator) knownStatus(s *shard.State, name string) api.GroupStatus {
 
 func (c *Coordinator) ownStatus(s *shard.State) api.GroupStatus {
 	status, stats, progress := c.knownStatus(s, s.Self), c.Machine.Stats(), c.mover.progress()
-	status.Status, status.Version, status.Bytes, status.Stats = s.Status, c.Machine.Version(), fsm.OwnBytes(c.Machine), progress.stats
+	status.Status, status.Version, status.Bytes, status.Stats = s.Status, c.Machine.Version(), c.Machine.OwnBytes(), progress.stats
 	status.Losses = c.admin.losses.list()
 	for _, db := range stats.Databases {
 		status.Keys += int64(db.Keys)

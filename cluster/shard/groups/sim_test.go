@@ -258,7 +258,7 @@ func (g *simGroup) apply(p entry.Proposal) string {
 func (g *simGroup) applySystem(cmd api.Command) error {
 	home, op := g.sim.groups[0], shard.Op(cmd.Args[1])
 	if (op == shard.Expect || op == shard.Reinstate) && g.state().Common < home.state().Common { // as the server does
-		patch := fsm.Common(home.Machine).Diff(fsm.Common(g.Machine).Manifest())
+		patch := home.Machine.Common().Diff(g.Machine.Common().Manifest())
 		g.apply(entry.Proposal{System: true, Commands: []entry.Command{{Args: global.Step{Patch: patch}.Args()}}})
 	}
 	if why, refused := strings.CutPrefix(g.apply(entry.Proposal{System: true, Commands: []entry.Command{cmd}}), "-ERR "); refused {

@@ -66,7 +66,7 @@ func (c *Coordinator) handleSurvey(ctx context.Context, h header, plan shard.Tab
 func (l *local) measure(s *shard.State, plan shard.Table) map[string]int64 {
 	const stride = 10007 // odd, so that it reaches every slot
 	bytes, skipped := make(map[string]int64), make(map[string]int64)
-	rest, restSlots, start := fsm.OwnBytes(l.Machine), int64(0), time.Now()
+	rest, restSlots, start := l.Machine.OwnBytes(), int64(0), time.Now()
 	for i := range resp.Slots {
 		slot := i * stride % resp.Slots
 		switch target := plan.At(slot).Group; {
@@ -75,7 +75,7 @@ func (l *local) measure(s *shard.State, plan shard.Table) map[string]int64 {
 			skipped[target]++
 			restSlots++
 		default:
-			_, size := fsm.MeasureSlots(l.Machine, shard.Range{First: slot, Last: slot}, math.MaxInt64)
+			_, size := l.Machine.MeasureSlots(shard.Range{First: slot, Last: slot}, math.MaxInt64)
 			bytes[target] += size
 			rest -= size
 		}

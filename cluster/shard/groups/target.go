@@ -93,7 +93,7 @@ func (t *target) handleStep(ctx context.Context, from string, request []byte) ([
 		if stamped := step.Stamp != (shard.Stamp{}); !receiving || stamped && step.Stamp != t.copyStamp { // older binaries send none
 			return nil, shard.ErrCanceled
 		}
-		size := max(int64(len(step.Keys)), min(fsm.ArrivingBytes(t.Machine), 1)) // what has arrived must fit too
+		size := max(int64(len(step.Keys)), min(t.Machine.ArrivingBytes(), 1)) // what has arrived must fit too
 		err = t.makeRoom(ctx, &step.Move, size)
 	case step.Op == shard.Take:
 		t.awaitClocks(ctx, step)
@@ -133,7 +133,7 @@ func (t *target) makeRoom(ctx context.Context, move *shard.Move, bytes int64) er
 	switch {
 	case bytes == 0 || excess <= 0:
 		return nil
-	case fsm.HasGarbage(t.Machine) && s.In == nil:
+	case t.Machine.HasGarbage() && s.In == nil:
 		return shard.ErrBusy
 	case len(copies) == 0 && free <= limit/100: // moving the smallest slots would only fragment the map
 		return fmt.Errorf("group %s does not have the memory for more slots", s.Self)

@@ -13,7 +13,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
@@ -35,7 +34,7 @@ type Upgrader interface {
 
 // Upgrade implements api.Groups.
 func (c *Coordinator) Upgrade(ctx context.Context, dryRun bool) (u api.Upgrade, err error) {
-	if s := cmp.Or(fsm.ShardsOrWaiting(c.Machine, c.Name), c.state()); s.Status != shard.Active {
+	if s := cmp.Or(c.Machine.ShardsOrWaiting(c.Name), c.state()); s.Status != shard.Active {
 		return u, api.Refusef("group %s is %s: it takes the cluster's version when it is added", s.Self, s.Status)
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.LeaderWait+2*callTimeout+raiseTimeout)
@@ -144,7 +143,7 @@ func (a *admin) handleRaise(ctx context.Context, h header, version uint64) (none
 	if s.Status != shard.Waiting && !s.Has(h.From, h.FromID) {
 		return none, errUnknownGroup(s, h)
 	}
-	if err = a.Upgrader.Raise(ctx, version); err != nil && fsm.Shards(a.Machine) != nil {
+	if err = a.Upgrader.Raise(ctx, version); err != nil && a.Machine.Shards() != nil {
 		err = fmt.Errorf("group %s: %w", s.Self, err)
 	}
 	return none, err

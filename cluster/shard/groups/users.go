@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -21,7 +20,7 @@ type usersRequest struct {
 type usersResponse struct{ Newer, AuthorChanged bool }
 
 func (a *admin) handleUsers(_ context.Context, _ header, q usersRequest) (usersResponse, error) {
-	users := fsm.Users(a.Machine)
+	users := a.Machine.Users()
 	newer := users.Rev() > q.Revision && (q.Revision > 0 || users.Len() > 0) // the first copy has a revision even without users
 	return usersResponse{newer, newer && api.CheckAuthor(users, false, q.Author) != nil}, nil
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/throttle"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cmd/internal/gctune"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/memory"
 	"github.com/raftkv/raftkv/server/memory/headroom"
@@ -49,12 +48,12 @@ func (p *process) newMemoryBudget() *memory.Budget {
 // snapshotting reports whether any snapshot of the Machine is open, or the buffers for writing one
 // may still be in use.
 func (p *process) snapshotting() bool {
-	return fsm.OpenSnapshots(p.machine) > 0 || p.node.Memory().WritingSnapshot() || len(p.backups.source.Slots()) > 0
+	return p.machine.OpenSnapshots() > 0 || p.node.Memory().WritingSnapshot() || len(p.backups.source.Slots()) > 0
 }
 
 func (p *process) sampleMemory() memory.Sample {
 	scripts := p.machine.Scripts()
-	data, footprint := fsm.Footprint(p.machine)
+	data, footprint := p.machine.Footprint()
 	return memory.Sample{
 		Data: data, Footprint: footprint.Bytes, Objects: footprint.Objects, Scripts: scripts.Bytes + scripts.LibraryBytes,
 		Keys: int64(eviction.CountKeys(p.machine)),

@@ -5,7 +5,6 @@ import (
 	"net"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/certs"
@@ -30,7 +29,7 @@ func (p *process) registerMetrics() {
 	})
 	p.metrics.WatchGroups(metrics.Groups{
 		Name: p.cfg.Group, Stats: p.node.Groups.Stats,
-		State:    func() *shard.State { return fsm.Shards(p.machine) },
+		State:    func() *shard.State { return p.machine.Shards() },
 		MoveRate: func() int64 { return p.machine.Setting(system.MoveRate) },
 	})
 	p.metrics.Register(p.certs.collectMetrics)

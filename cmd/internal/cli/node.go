@@ -118,7 +118,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err
 		failed: make(chan error, 1), stop: make(chan struct{}), output: output, notify: notify, parent: parent,
 	}
 	p.version, p.commit = config.Release()
-	fsm.SetReadScheduler(p.machine, maxprocs.NewReadScheduler())
+	p.machine.SetReadScheduler(maxprocs.NewReadScheduler())
 	p.limitWorkingMemory()
 	uring.SetEnabled(cfg.IOUring != "no")
 	ctx, cancel := context.WithCancel(context.Background())
@@ -130,7 +130,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err
 	go maxprocs.Govern(ctx)
 	go p.server.Inspector().Run(ctx)
 	go gctune.CollectAfterDeletes(ctx, env.environ, p.machine.Bytes, func(move func([]byte) []byte) func() bool {
-		return fsm.RelocatePages(p.machine, move)
+		return p.machine.RelocatePages(move)
 	})
 	go p.reloadCertsOnSIGHUP(hangups, ctx.Done())
 	return p.wait(signals)

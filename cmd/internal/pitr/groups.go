@@ -116,7 +116,7 @@ func (s *sharded) replayGroup(ctx context.Context, id string) (*group, error) {
 			return g, nil
 		}
 	}
-	if err != nil || fsm.Shards(r.Machine) == nil {
+	if err != nil || r.Machine.Shards() == nil {
 		return nil, cmp.Or(err, errors.New("its archive ends before it became a group"))
 	}
 	return s.summarize(catalogs[0], r), nil
@@ -126,10 +126,10 @@ func (s *sharded) replayGroup(ctx context.Context, id string) (*group, error) {
 // a move may precede that base.
 func beforeFirstSlots(ctx context.Context, c *archive.Catalog) *group {
 	r, err := c.Replay(ctx, archive.Target{Index: c.Bases[0].Last.Index}, func(archive.Point) {})
-	if err != nil || len(fsm.Shards(r.Machine).Held()) > 0 {
+	if err != nil || len(r.Machine.Shards().Held()) > 0 {
 		return nil
 	}
-	state := *fsm.Shards(r.Machine)
+	state := *r.Machine.Shards()
 	state.Revision = 0 // its directory is from after the target
 	return &group{id: c.Cluster, catalog: c, state: &state}
 }

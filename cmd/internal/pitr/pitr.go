@@ -56,7 +56,7 @@ func restore(ctx context.Context, cfg *config.Restore, c *archive.Catalog, j *jo
 		return nil, err
 	}
 	state := &State{LocalLogin: r.LocalLogin || head.LocalLogin, OldUsers: head.UsersChanged > r.At.Index}
-	switch s := fsm.Shards(r.Machine); {
+	switch s := r.Machine.Shards(); {
 	case !s.Sharded():
 	case s.IsHome():
 		state.write, err = openGroups(ctx, &sharded{job: j}, c, r)
@@ -94,7 +94,7 @@ func (j *job) replay(ctx context.Context, c *archive.Catalog) (*archive.Result, 
 func (j *job) describe(r *archive.Result, ofSeveral bool) {
 	out, warnings, kind, name := j.out, j.warnings, "cluster", r.Machine.ClusterID()
 	if ofSeveral {
-		kind, name = "group", fsm.Shards(r.Machine).Self
+		kind, name = "group", r.Machine.Shards().Self
 	}
 	for _, err := range r.Skipped {
 		fmt.Fprintf(warnings, "Warning: %s. Other files made up for it.\n", client.Printable(err.Error()))
@@ -135,7 +135,7 @@ func (j *job) reach(ctx context.Context, c *archive.Catalog) (*archive.Result, a
 		return r, head, err
 	}
 	end := archive.FormatTime(max(head.Complete(), r.At.Time))
-	s := fsm.Shards(r.Machine)
+	s := r.Machine.Shards()
 	if s.Sharded() {
 		end += " of group " + s.Self
 	}

@@ -53,7 +53,7 @@ func proposal(lines ...string) (p entry.Proposal) {
 // newHistory returns a log in which the key n counts up to the index, which is 10.
 func newHistory(t testing.TB) *history {
 	h := &history{t: t, dir: store.Dir{Path: t.TempDir()}, m: fsm.New(), bases: make(map[uint64][]byte)}
-	fsm.OnNotice(h.m, func(n *fsm.Notice) {
+	h.m.OnNotice(func(n *fsm.Notice) {
 		for _, f := range n.Flushes {
 			h.marks = append(h.marks, Mark{Point{Index: n.Index, Time: n.Time}, f.Text, f.Position})
 		}

@@ -113,7 +113,7 @@ func (r *replay) loadBase(ctx context.Context, f File) error {
 	if err != nil {
 		return err
 	}
-	fsm.OnNotice(m, func(n *fsm.Notice) {
+	m.OnNotice(func(n *fsm.Notice) {
 		for _, f := range n.Flushes {
 			r.flushes = append(r.flushes, Mark{Point{Index: n.Index, Time: n.Time}, f.Text, f.Position})
 		}
@@ -187,7 +187,7 @@ func (r *replay) explain(err error) error {
 	return fmt.Errorf("%w; pass --until %s to restore up to the last readable entry (%s)", err, r.until(), FormatTime(r.At.Time))
 }
 
-func (r *replay) until() string { return r.At.until(fsm.Shards(r.Machine).Sharded()) }
+func (r *replay) until() string { return r.At.until(r.Machine.Shards().Sharded()) }
 
 func (r *replay) reached() bool {
 	return r.done || r.target.within(r.At) || r.end != 0 && r.At.Index >= r.end
@@ -232,9 +232,9 @@ func (r *replay) apply(e *Entry) (err error) {
 		truncate(b, r.Excluded.Position)
 	}
 	r.flushes = nil
-	before := fsm.Shards(r.Machine)
+	before := r.Machine.Shards()
 	r.Machine.Apply(fsm.Position{Index: e.Index, Term: e.Term}, b, nil)
-	if s := fsm.Shards(r.Machine); s.Committing() && s.Out != nil && !before.Committing() {
+	if s := r.Machine.Shards(); s.Committing() && s.Out != nil && !before.Committing() {
 		r.Gives = append(r.Gives, Give{s.Out.Move, e.Index})
 	}
 	if r.At = e.Point; len(r.flushes) == 0 {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/archive"
 )
@@ -62,7 +61,7 @@ func (a *Archiver) save(ctx context.Context, h archive.Head, closing bool) error
 // group returns archive.BaseHeader.Group. A new group's state has no name at first.
 func (a *Archiver) group() string {
 	name := a.Group
-	if s := fsm.Shards(a.Source.Machine); s != nil {
+	if s := a.Source.Machine.Shards(); s != nil {
 		name = s.Self
 	}
 	if name == shard.Home {
@@ -73,7 +72,7 @@ func (a *Archiver) group() string {
 
 // owners returns h.Groups, brought up to date.
 func (a *Archiver) owners(h archive.History, now int64) (all []archive.Owner) {
-	current := otherOwners(fsm.Shards(a.Source.Machine))
+	current := otherOwners(a.Source.Machine.Shards())
 	for _, o := range h.Groups {
 		if i := slices.IndexFunc(current, func(g archive.Owner) bool { return g.ID == o.ID }); i >= 0 {
 			o.To, current = 0, slices.Delete(current, i, i+1)

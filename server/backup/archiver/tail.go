@@ -61,7 +61,7 @@ func (it *item) size() int { return cap(it.Data) + itemOverhead + len(it.marks)*
 // NewTail returns an empty Tail for the entries that m applies.
 func NewTail(m *fsm.Machine) *Tail {
 	t := &Tail{limit: MaxTailBytes, wake: make(chan struct{}, 1), full: make(chan struct{}, 1), owners: make(map[string]int64)}
-	fsm.OnNotice(m, func(n *fsm.Notice) {
+	m.OnNotice(func(n *fsm.Notice) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		for _, f := range n.Flushes {

@@ -53,14 +53,14 @@ func (c *Controller) measured() bool { return c.Machine.Version() >= feature.Exa
 
 func (c *Controller) full() bool {
 	limit := c.limit()
-	return limit != 0 && c.Machine.Bytes() > limit && !fsm.HidesKeys(c.Machine)
+	return limit != 0 && c.Machine.Bytes() > limit && !c.Machine.HidesKeys()
 }
 
 func (c *Controller) tryReserve(n int64) bool {
 	limit := c.limit()
 	// Reserve before reading the size, so a write applied in between is counted twice, not missed.
 	others := c.reserved.Add(n) - n
-	if limit == 0 || c.Machine.Bytes()+others <= limit || fsm.HidesKeys(c.Machine) {
+	if limit == 0 || c.Machine.Bytes()+others <= limit || c.Machine.HidesKeys() {
 		return true
 	}
 	c.reserved.Add(-n)

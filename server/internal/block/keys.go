@@ -106,7 +106,7 @@ func (kw *KeyWatcher) onEvents(events []fsm.Event) {
 	}
 }
 
-// OnShards wakes all clients if their slots may have left. It is a callback for fsm.OnShards.
+// OnShards wakes all clients if their slots may have left. It is a callback for Machine.OnShards.
 func (kw *KeyWatcher) OnShards(before, after *shard.State) {
 	kw.mu.Lock()
 	defer kw.mu.Unlock()

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -33,7 +32,7 @@ func (b *Batch) isLongRead(it item) bool {
 			add(q.DB, q.Decl, q.Args)
 		}
 	}
-	return len(p.Commands) > 0 && fsm.IsLongRead(b.cfg.Machine, &p)
+	return len(p.Commands) > 0 && b.cfg.Machine.IsLongRead(&p)
 }
 
 // flushIfOvertaken invalidates the client's cache if writes were applied while a script of p ran as

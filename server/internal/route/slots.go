@@ -32,7 +32,7 @@ type shardView struct {
 
 // Init subscribes to the state machine. Call it once, before the first Route is used.
 func (c *Config) Init() {
-	fsm.OnShards(c.Machine, func(_, after *shard.State) { c.slots.set(after) })
+	c.Machine.OnShards(func(_, after *shard.State) { c.slots.set(after) })
 	c.Machine.OnSettings(func(s *system.State) {
 		if mode := s.Setting(system.CrossSlot); c.slots.crossSlot.Swap(mode) != mode {
 			c.crossSlot.reset()

@@ -95,7 +95,7 @@ func New(n Node) *Timeline {
 		t.toShare = make(chan Event, logBurst)
 		n.Peers.Handle(topicAttribute, t.handleShared)
 	}
-	fsm.OnNotice(n.Machine, t.notice)
+	n.Machine.OnNotice(t.notice)
 	return t
 }
 

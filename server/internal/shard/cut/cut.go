@@ -55,7 +55,7 @@ type Cut struct {
 func Take(ctx context.Context, calls api.GroupCalls, m *fsm.Machine) (*Cut, error) {
 	deadline := time.Now().Add(retryFor)
 	for backoff := maxBackoff / 16; ; backoff = min(2*backoff, maxBackoff) {
-		s := fsm.Shards(m)
+		s := m.Shards()
 		if s.Status != shard.Active {
 			return nil, errInactive(s)
 		}
@@ -71,7 +71,7 @@ func Take(ctx context.Context, calls api.GroupCalls, m *fsm.Machine) (*Cut, erro
 			c.keepAlive()
 			return c, nil
 		}
-		if c.Close(); !retry && fsm.Shards(m).Revision == s.Revision || time.Now().After(deadline) {
+		if c.Close(); !retry && m.Shards().Revision == s.Revision || time.Now().After(deadline) {
 			return nil, err
 		}
 		select {

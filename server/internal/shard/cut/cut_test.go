@@ -77,7 +77,7 @@ func TestStalledCoordinator(t *testing.T) {
 		send(opVerify, errChanged)
 		time.Sleep(lease + time.Second)
 		send(opRenew, errLost)
-		if open := fsm.RevokeSnapshots(m); open != 0 {
+		if open := m.RevokeSnapshots(); open != 0 {
 			t.Errorf("%d snapshots are open after the lease", open)
 		}
 	})

@@ -72,7 +72,7 @@ func (l *Leader) open(ctx context.Context, id uint64) ([]byte, error) {
 	if _, err := l.CatchUp(ctx); err != nil {
 		return nil, err
 	}
-	s := fsm.Shards(l.Machine)
+	s := l.Machine.Shards()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {

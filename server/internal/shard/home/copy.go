@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/resp"
@@ -154,14 +153,14 @@ func (l *Link) nextPatch(ctx context.Context) (*global.Patch, error) {
 	if _, olderBinary := errors.AsType[*api.RefusedError](err); patch != nil || err != nil && !olderBinary {
 		return patch, err
 	}
-	return topicDiff.retry(ctx, l, shard.Home, fsm.Common(l.Machine).Manifest())
+	return topicDiff.retry(ctx, l, shard.Home, l.Machine.Common().Manifest())
 }
 
 func (l *Link) handleDiff(ctx context.Context, m global.Manifest) (*global.Patch, error) {
 	if err := l.adoptOwnUsers(ctx); err != nil {
 		return nil, err
 	}
-	return fsm.Common(l.Machine).Diff(m), nil
+	return l.Machine.Common().Diff(m), nil
 }
 
 // adoptOwnUsers passes a read barrier, and logs the users in this leader's configuration. It precedes every copy,

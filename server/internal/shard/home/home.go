@@ -89,7 +89,7 @@ func New(cfg Config) *Link {
 		return l
 	}
 	cfg.Machine.OnUsers(l.recordUsers)
-	fsm.OnShards(cfg.Machine, func(_, _ *shard.State) {
+	cfg.Machine.OnShards(func(_, _ *shard.State) {
 		select {
 		case l.changed <- struct{}{}:
 		default:
@@ -143,7 +143,7 @@ func (l *Link) repeat(ctx context.Context, interval time.Duration, work func(con
 	}
 }
 
-func (l *Link) state() *shard.State { return fsm.ShardsOrWaiting(l.Machine, l.Group) }
+func (l *Link) state() *shard.State { return l.Machine.ShardsOrWaiting(l.Group) }
 
 func (l *Link) enrolled() bool {
 	s := l.state()

@@ -5,7 +5,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -27,7 +26,7 @@ func (l *Link) NeedsLoan(decl *spec.Command, args [][]byte) (id uint64, needed b
 		return 0, false
 	}
 	id, ok := commands.SessionID(args[1])
-	fsm.ReadSessions(l.Machine, func(s *dedup.Store, now int64) { needed = ok && s.NeedsLoan(id, now) })
+	l.Machine.ReadSessions(func(s *dedup.Store, now int64) { needed = ok && s.NeedsLoan(id, now) })
 	return id, needed
 }
 
@@ -50,7 +49,7 @@ func (l *Link) Borrow(ctx context.Context, id uint64) error {
 
 func (l *Link) handleBorrow(ctx context.Context, use dedup.Use) (alive bool, err error) {
 	if use.Left == 0 { // the session was closed, which matters only if this group has it
-		fsm.ReadSessions(l.Machine, func(s *dedup.Store, _ int64) { alive = !s.Unconfirmed(use.ID) })
+		l.Machine.ReadSessions(func(s *dedup.Store, _ int64) { alive = !s.Unconfirmed(use.ID) })
 		if !alive {
 			return false, nil
 		}
@@ -76,7 +75,7 @@ func (l *Link) announceClose(ctx context.Context, args [][]byte) {
 func (l *Link) reportSessions(ctx context.Context) error {
 	for from := uint64(0); !l.state().IsHome() && l.Leads(); {
 		var uses []dedup.Use
-		fsm.ReadSessions(l.Machine, func(s *dedup.Store, now int64) { uses = s.Uses(from, maxReport, now) })
+		l.Machine.ReadSessions(func(s *dedup.Store, now int64) { uses = s.Uses(from, maxReport, now) })
 		if len(uses) == 0 {
 			break
 		}
@@ -101,7 +100,7 @@ func (l *Link) handleLend(_ context.Context, uses []dedup.Use) (loans []dedup.Lo
 	if err := l.commit(global.Step{Uses: uses}); err != nil { // also a read barrier
 		return nil, err
 	}
-	fsm.ReadSessions(l.Machine, func(s *dedup.Store, now int64) {
+	l.Machine.ReadSessions(func(s *dedup.Store, now int64) {
 		for _, use := range uses {
 			loans = append(loans, s.Lend(use, now))
 		}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -68,9 +67,9 @@ func (l *Link) loadScript(ctx context.Context, c Change) ([]byte, error) {
 		return nil, err
 	}
 	text := c.Args[2]
-	if !fsm.HasLoadedScript(l.Machine, text) {
+	if !l.Machine.HasLoadedScript(text) {
 		reply, err := l.run(ctx, c)
-		if err == nil && !fsm.HasLoadedScript(l.Machine, text) && l.Sync(ctx) != nil { // this group counted as down
+		if err == nil && !l.Machine.HasLoadedScript(text) && l.Sync(ctx) != nil { // this group counted as down
 			return nil, api.ErrUnknownOutcome
 		}
 		return reply, err
@@ -94,7 +93,7 @@ func (l *Link) reloadLibrary(ctx context.Context, args [][]byte) (reply []byte, 
 	if _, err := l.Replica.ReadBarrier(ctx); err != nil {
 		return nil, false
 	}
-	common := fsm.Common(l.Machine)
+	common := l.Machine.Common()
 	s := common.System.Shards()
 	for _, g := range s.Groups {
 		if g.Name != shard.Home && !l.isConfirmed(confirmation{g.Name, g.ID, s.Common}) {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -37,5 +36,5 @@ func (l *Link) handleUsers(ctx context.Context, r usersRequest) (*global.Patch, 
 	if r.Common == 0 || from.Rev() != r.Users || l.Machine.UsersRevision()-r.Users >= uint64(len(l.recent)) {
 		return nil, nil
 	}
-	return fsm.UsersPatch(l.Machine, r.Common, from, r.Term), nil
+	return l.Machine.UsersPatch(r.Common, from, r.Term), nil
 }
