@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -193,8 +192,7 @@ func testBlockedClientReceivesPushes(t *testing.T) {
 // Notifications for earlier commands, and later messages, do not wait for the blocking command's
 // reply.
 func TestBlockedClientIsNotified(t *testing.T) {
-	class, _ := fsm.ParseClasses("El")
-	s := newTestServer(t, func(o *Options) { o.Notify = class })
+	s := newTestServer(t, func(o *Options) { o.Settings.Notify = "El" })
 	c, other := s.dial(), s.dial()
 	c.send("HELLO 3\r\nSUBSCRIBE __keyevent@0__:rpush x\r\n")
 	c.readUntil("$1\r\nx\r\n:2\r\n")

@@ -125,8 +125,8 @@ func TestConfigSetTakesEffect(t *testing.T) {
 
 // Both Redis's level names and ours are accepted.
 func TestConfigLogLevel(t *testing.T) {
-	level := new(slog.LevelVar)
-	c := newTestServer(t, func(o *Options) { o.LogLevel = level }).dial()
+	s := newTestServer(t)
+	c, level := s.dial(), &s.shared.Settings.LogLevel
 	for _, tt := range []struct {
 		word, shown string
 		want        slog.Level

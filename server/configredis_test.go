@@ -3,7 +3,6 @@
 package server
 
 import (
-	"log/slog"
 	"slices"
 	"strings"
 	"testing"
@@ -18,7 +17,7 @@ var ownValues = []string{"bind", "port", "locale-collate", "notify-keyspace-even
 // Every Redis setting exists, accepts its default if Redis does, and rejects invalid values with
 // Redis's error.
 func TestConfigKnowsRedisSettings(t *testing.T) {
-	s := newTestServer(t, func(o *Options) { o.LogLevel = new(slog.LevelVar) })
+	s := newTestServer(t)
 	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
 		t.Run(ref.Name, func(t *testing.T) {
 			redis := ref.Run(t).Client(t)

@@ -22,7 +22,7 @@ type Startup struct {
 	// Settings are CONFIG SET parameters: Args holds the value. A cluster-wide setting is proposed
 	// once the node has caught up, unless the cluster has changed its value.
 	Settings []Directive
-	// Reported overrides what CONFIG GET returns for settings of the process, such as logfile.
+	// Reported overrides what CONFIG GET returns for the listeners: bind, port and tls-port.
 	Reported map[string]string
 }
 

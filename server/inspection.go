@@ -27,7 +27,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 	}
 	return inspect.New(inspect.Config{
 		NodeID: o.NodeID, Cluster: rep, Queries: o.Queries, Hot: &s.shared.HotKeys, Await: await, Log: o.Logger,
-		Slowlog: o.Slowlog, Events: o.Events, Groups: o.Groups,
+		Slowlog: s.shared.Slowlog, Events: o.Events, Groups: o.Groups,
 		Sharding: func() diagnosis.Sharding { return s.sharding(o) },
 		Archive:  func() diagnosis.ArchiveCheck { return inspect.ArchiveCheck(o.Archiver.Status()) },
 		Counters: func() inspect.Counters { return s.counters(rep) },

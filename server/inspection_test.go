@@ -44,7 +44,7 @@ func TestDoctor(t *testing.T) {
 }
 
 func TestInspectSlowEventsAndBackups(t *testing.T) {
-	s := newTestServer(t, func(o *Options) { o.NodeID, o.Slowlog = "node1", slowlog.New(0, 128) })
+	s := newTestServer(t, func(o *Options) { o.Settings.SlowlogThreshold.Store(0) })
 	localDo(t, s, "SET", "\xff", "v")
 	slow := jsonReply[map[string]inspect.SlowReport](t, s, "RAFT.INSPECT", "SLOW")["node1"]
 	if len(slow.Requests) != 1 || string(slow.Requests[0].Args[1]) != "\xff" || len(slow.Requests[0].Stages) != int(slowlog.NumStages) {

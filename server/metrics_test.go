@@ -46,7 +46,7 @@ func TestCollectMetrics(t *testing.T) {
 }
 
 func TestRaftSlowlog(t *testing.T) {
-	s := newTestServer(t, func(o *Options) { o.Slowlog = slowlog.New(0, 128) })
+	s := newTestServer(t, func(o *Options) { o.Settings.SlowlogThreshold.Store(0) })
 	c := s.dial()
 	c.roundTrip("CLIENT SETNAME app\r\n", "+OK\r\n")
 	c.roundTrip("GET "+strings.Repeat("k", 130)+"\r\nGET b\r\n", "$-1\r\n$-1\r\n")

@@ -40,7 +40,7 @@ func TestMonitor(t *testing.T) {
 
 // A monitor that does not read is disconnected and delays no other client.
 func TestMonitorThatDoesNotRead(t *testing.T) {
-	limits := settings.DefaultOutputLimits
+	limits := settings.DefaultOutputLimits()
 	limits.PubSub = settings.OutputLimit{Hard: 1 << 20}
 	s := newTestServer(t, func(o *Options) { o.Settings.Output.Store(&limits) })
 	m, c := s.dial(), s.dial()

@@ -47,7 +47,6 @@ type Options struct {
 	// Group is the name that the node is configured to bootstrap its group with, if any.
 	Group    string
 	Settings *settings.Settings // nil means the default settings
-	Slowlog  *slowlog.Log       // nil means a log with Redis's defaults
 	Latency  *latency.Monitor   // nil means a new monitor, which sees only command latencies
 	// OnMembership subscribes to the node's membership. nil means that the server belongs to no node.
 	OnMembership func(func(api.Membership))
@@ -59,8 +58,6 @@ type Options struct {
 	Events *events.Timeline
 	// LeaderWait is how long a command waits for a slot that is moving; 0 means the default.
 	LeaderWait time.Duration
-	// Notify is the value of notify-keyspace-events until a cluster-wide value is set.
-	Notify fsm.Class
 	// RequirePass is the default user's password until one is set through the Raft log. Empty means
 	// no password.
 	RequirePass string
@@ -103,11 +100,8 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	if o.Settings == nil {
 		o.Settings = settings.New()
 	}
-	if o.Slowlog == nil {
-		o.Slowlog = slowlog.New(10000, 128)
-	}
 	if o.Latency == nil {
-		o.Latency = new(latency.Monitor)
+		o.Latency = latency.NewMonitor(&o.Settings.LatencyThreshold)
 	}
 	hasPeers := o.Queries != nil
 	if !hasPeers {
@@ -128,8 +122,9 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	now := o.Now()
 	s := &Server{rejecting: make(chan struct{}, maxTLSRejections)}
 	s.shared = &session.Shared{
-		NodeID: o.NodeID, Queries: o.Queries, Machine: m, Settings: o.Settings, Stats: stats.New(now), Slowlog: o.Slowlog, Latency: o.Latency,
-		Log: o.Logger, Now: o.Now, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
+		NodeID: o.NodeID, Queries: o.Queries, Machine: m, Settings: o.Settings, Stats: stats.New(now), Latency: o.Latency,
+		Slowlog: slowlog.New(&o.Settings.SlowlogThreshold, &o.Settings.SlowlogLen),
+		Log:     o.Logger, Now: o.Now, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
 	}
 	s.shared.Events, s.shared.Groups, s.shared.Group = o.Events, o.Groups, o.Group
 	s.shared.LeaderWait = o.LeaderWait
@@ -148,7 +143,8 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.shared.Notify.Lost = func(n int) {
 		o.Logger.Warn("dropping keyspace notifications: keys change faster than notifications can be sent", "dropped", n)
 	}
-	m.OnNotifications(o.Notify, s.shared.Notify.Enqueue)
+	classes, _ := fsm.ParseClasses(o.Settings.Notify) // invalid letters disable notifications
+	m.OnNotifications(classes, s.shared.Notify.Enqueue)
 	s.shared.Evictor = eviction.New(m, o.Settings, o.Now)
 	s.shared.Evictor.Join(rep, o.Queries)
 	if o.Memory != nil {
@@ -163,7 +159,10 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.commands.Listening, s.commands.Background = s.mainAddr, s.background
 	s.commands.Inspect, s.commands.LargeKeys.Machine = s.newInspector(&o, rep), m
 	s.shared.Declare(s.commands.Commands())
-	s.shared.Users = users.New(users.Options{Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Group: o.Group, Logger: o.Logger})
+	s.shared.Users = users.New(users.Options{
+		Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Group: o.Group,
+		LogLen: int(o.Settings.ACLLogLen.Load()), Logger: o.Logger,
+	})
 	if o.SentinelPass != "" || o.SentinelNoPass {
 		s.shared.SentinelGuest = s.shared.Users.SentinelGuest(o.SentinelPass)
 	}

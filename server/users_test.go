@@ -22,7 +22,6 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/auth"
-	"github.com/raftkv/raftkv/server/observe/slowlog"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -483,7 +482,8 @@ func TestSecretsAreNotLeaked(t *testing.T) {
 	s := newTestServer(t, func(o *Options) {
 		o.UsersFile = path
 		o.RequirePass = "s3cret-flag"
-		o.Slowlog = slowlog.New(0, 1000)
+		o.Settings.SlowlogThreshold.Store(0)
+		o.Settings.SlowlogLen.Store(1000)
 		o.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
 	c := s.dial()

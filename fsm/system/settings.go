@@ -19,9 +19,10 @@ type Setting struct {
 	Alias        string // the name before Redis 7.0, if any
 	Default, Min int64
 	Max          int64
-	Bytes        bool   // a size in bytes, which may be given with a unit
-	Hidden       bool   // not exposed by CONFIG
-	From         uint64 // cluster version that added it; 0 means feature.Settings
+	Choices      []string // for an enumeration, the name of each value from 0 to Max
+	Bytes        bool     // a size in bytes, which may be given with a unit
+	Hidden       bool     // not exposed by CONFIG
+	From         uint64   // cluster version that added it; 0 means feature.Settings
 }
 
 // MaxMemoryPolicy names the eviction policy setting. Its value is an index into Policies.
@@ -58,7 +59,7 @@ const NotifyKeyspaceEvents = "notify-keyspace-events"
 // binaries reject it.
 var settings = [...]Setting{
 	{Name: ActiveExpire, Default: 1, Min: 0, Max: 1, Hidden: true},
-	{Name: CrossSlot, Max: CrossSlotRefuse, From: feature.Sharding},
+	{Name: CrossSlot, Max: CrossSlotRefuse, Choices: CrossSlotModes, From: feature.Sharding},
 	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Default: 512, Max: math.MaxInt64},
 	{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Default: 64, Max: math.MaxInt64, Bytes: true},
 	{Name: "hll-sparse-max-bytes", Default: 3000, Max: math.MaxInt64, Bytes: true},
@@ -66,7 +67,7 @@ var settings = [...]Setting{
 	{Name: LFULogFactor, Default: 10, Max: math.MaxInt32, From: feature.ClusterMemory},
 	{Name: "list-max-listpack-size", Alias: "list-max-ziplist-size", Default: -2, Min: math.MinInt32, Max: math.MaxInt32},
 	{Name: MaxMemory, Max: math.MaxInt64, Bytes: true, From: feature.ClusterMemory},
-	{Name: MaxMemoryPolicy, Default: 7, Max: 7, From: feature.Eviction},
+	{Name: MaxMemoryPolicy, Default: 7, Max: 7, Choices: Policies, From: feature.Eviction},
 	{Name: MaxMemorySamples, Default: 5, Min: 1, Max: math.MaxInt32, From: feature.ClusterMemory},
 	{Name: MoveRate, Default: 32 << 20, Max: math.MaxInt64, Bytes: true, From: feature.Sharding},
 	{Name: MoveRetention, Default: 600, Max: 7 * 86400, From: feature.KeptCopies},

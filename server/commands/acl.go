@@ -337,12 +337,6 @@ func cmdACLWhoami(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// aclLogLength adapts the ACL log to the acllog-max-len setting.
-type aclLogLength struct{ log *acl.Log }
-
-func (l aclLogLength) Load() int64   { return int64(l.log.Max()) }
-func (l aclLogLength) Store(n int64) { l.log.SetMax(int(n)) }
-
 // changeUsers replicates the changes that edit derives from the current user table, if any. It
 // returns once this node has applied them.
 func (s caller) changeUsers(edit func(t *users.Table) ([]system.UserChange, error)) error {

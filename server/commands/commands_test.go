@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"testing"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/session"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 func TestDeclarations(t *testing.T) {
@@ -36,8 +36,15 @@ func TestDeclarations(t *testing.T) {
 }
 
 func TestParameters(t *testing.T) {
-	if !slices.IsSortedFunc(parameters, func(a, b parameter) int { return strings.Compare(a.name, b.name) }) {
-		t.Error("not in order")
+	for i, p := range parameters[1:] {
+		if parameters[i].name >= p.name {
+			t.Errorf("%s is out of order, or declared twice", p.name)
+		}
+	}
+	for name := range settingHooks {
+		if d := settings.Find(name); d == nil || d.Name != name {
+			t.Errorf("%s has a hook, but is not a setting", name)
+		}
 	}
 }
 

@@ -3,62 +3,37 @@ package commands
 import (
 	"context"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// sharedParameters returns the cluster-wide settings, including their aliases.
-func sharedParameters() (all []parameter) {
-	for _, setting := range system.Settings() {
-		if setting.Hidden {
-			continue
+// sharedParameter returns the parameter for a cluster-wide setting, without a name.
+func sharedParameter(d *settings.Setting, h settingHook) parameter {
+	encode := h.encode
+	if encode == nil {
+		encode = func(value string) (int64, error) {
+			canonical, err := d.Parse(value)
+			return d.Encode(canonical), err
 		}
-		all = append(all, sharedParameter(setting.Name, setting))
-		if setting.Alias != "" {
-			all = append(all, sharedParameter(setting.Alias, setting))
-		}
-	}
-	return all
-}
-
-// sharedParameter declares a cluster-wide setting under the given name.
-func sharedParameter(name string, setting system.Setting) parameter {
-	codec := sharedCodecs[setting.Name]
-	if codec.parse == nil {
-		codec = numberCodec(setting)
 	}
 	p := parameter{
-		name: name,
 		get: func(s caller) string {
-			switch setting.Name { // these use a node-local value until the cluster sets one
-			case system.MaxMemoryPolicy:
-				return s.Evictor.Policy()
-			case system.NotifyKeyspaceEvents:
-				return s.Machine.NotifyClasses().String()
+			if d.HasNodeValue() {
+				return s.Settings.Get(d)
 			}
-			if field := s.Settings.Mirror(setting.Name); field != nil {
-				return codec.format(field.Load())
-			}
-			return codec.format(s.Machine.Setting(setting.Name))
+			return d.Decode(s.Machine.Setting(d.Name))
 		},
 		parseShared: func(value string) (system.Value, error) {
-			n, err := codec.parse(value)
-			return system.Value{Name: setting.Name, N: n}, err
+			n, err := encode(value)
+			return system.Value{Name: d.Name, N: n}, err
 		},
 	}
-	if setting.From == feature.ClusterMemory { // earlier versions had these as node settings
-		p.sharedFrom = setting.From
-		p.check = func(s caller, value string) (func(), error) {
-			n, err := codec.parse(value)
-			return func() { s.Settings.Mirror(setting.Name).Store(n) }, err
-		}
+	if d.Since == feature.ClusterMemory { // earlier versions had these as node settings
+		p.sharedFrom, p.check = d.Since, nodeCheck(d, h)
 	}
 	return p
 }
@@ -67,49 +42,6 @@ func sharedParameter(name string, setting system.Setting) parameter {
 func (p *parameter) isShared(s caller) bool {
 	version := s.Machine.Version()
 	return p.parseShared != nil && (version == 0 || version >= p.sharedFrom)
-}
-
-// sharedCodec converts between a setting's text and the integer stored in the log.
-type sharedCodec struct {
-	parse  func(value string) (int64, error)
-	format func(n int64) string
-}
-
-// sharedCodecs maps each non-numeric setting to its codec.
-var sharedCodecs = map[string]sharedCodec{
-	system.CrossSlot:       enumCodec(system.CrossSlotModes),
-	system.MaxMemoryPolicy: enumCodec(system.Policies),
-	system.NotifyKeyspaceEvents: {
-		parse: func(value string) (int64, error) {
-			classes, ok := fsm.ParseClasses(value)
-			if !ok {
-				return 0, resp.Error("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
-			}
-			return int64(classes), nil
-		},
-		format: func(n int64) string { return fsm.Class(n).String() },
-	},
-}
-
-func enumCodec(names []string) sharedCodec {
-	return sharedCodec{
-		parse: func(value string) (int64, error) {
-			word, err := settings.OneOf(value, names)
-			return int64(slices.Index(names, word)), err
-		},
-		format: func(n int64) string { return names[n] },
-	}
-}
-
-func numberCodec(setting system.Setting) sharedCodec {
-	parse := settings.Number
-	if setting.Bytes {
-		parse = settings.Size
-	}
-	return sharedCodec{
-		parse:  func(value string) (int64, error) { return parse(value, setting.Min, setting.Max) },
-		format: func(n int64) string { return strconv.FormatInt(n, 10) },
-	}
 }
 
 // requestsSharedSetting reports whether a CONFIG GET asks for a cluster-wide setting by name.

@@ -3,16 +3,11 @@ package commands
 import (
 	"context"
 	"fmt"
-	"math"
-	"strconv"
 	"strings"
-	"sync/atomic"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/export"
-	"github.com/raftkv/raftkv/server/settings"
 )
 
 // This file has the commands, settings and INFO fields for Redis servers that replicate from this
@@ -51,25 +46,6 @@ func cmdRaftWaitExport(s caller, args [][]byte, w *resp.Writer) error {
 		w.Int(have)
 	}
 	return err
-}
-
-func exportParameters() []parameter {
-	return []parameter{
-		boolParameter("export-drop-field-expiry", func(s caller) *atomic.Bool { return &s.Settings.DropFieldExpiry }),
-		{name: "export-target", get: func(s caller) string { return *s.Settings.ExportTarget.Load() }, check: checkExportTarget},
-		{
-			name: "repl-backlog-size", get: func(s caller) string { return strconv.FormatInt(s.Settings.Backlog.Load(), 10) },
-			check: func(s caller, value string) (func(), error) {
-				n, err := settings.Size(value, 1, math.MaxInt64)
-				return func() { s.srv.Exports.SetBacklog(n) }, err
-			},
-		},
-	}
-}
-
-func checkExportTarget(s caller, value string) (func(), error) {
-	name, err := export.CheckTarget(value)
-	return func() { s.Settings.ExportTarget.Store(&name) }, err
 }
 
 // exports writes the INFO fields for Redis servers that replicate from this node. They are not

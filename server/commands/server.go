@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -52,6 +51,7 @@ type Server struct {
 	saver              saver
 	dataPeak, heapPeak memoryPeak
 	reloadMu           sync.Mutex // held by DEBUG RELOAD
+	settingMu          sync.Mutex // held while a node setting changes and takes effect
 }
 
 // New returns a Server. The caller must set its other exported fields.
@@ -101,9 +101,7 @@ type Process struct {
 	Await func(ctx context.Context, d time.Duration)
 	// LeaderPriority is changed by CONFIG SET leader-priority. It may be nil.
 	LeaderPriority *atomic.Int64
-	// LogLevel is changed by CONFIG SET loglevel. If nil, the level is fixed.
-	LogLevel *slog.LevelVar
-	Wall     func() time.Time // clock reported to clients; defaults to time.Now
+	Wall           func() time.Time // clock reported to clients; defaults to time.Now
 }
 
 // TLSSettings holds the TLS file paths. AuthClients is "yes", "no" or "optional".

@@ -4,7 +4,6 @@
 package eviction
 
 import (
-	"cmp"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -69,7 +68,7 @@ func New(m *fsm.Machine, s *settings.Settings, now func() time.Time) *Evictor {
 // updatePolicy switches to the cluster-wide maxmemory-policy or, if none is set, to this node's
 // own. Eviction is disabled until the cluster version supports it.
 func (e *Evictor) updatePolicy(state *system.State) {
-	name := cmp.Or(e.settings.Policy, system.NoEviction)
+	name := e.settings.Policy
 	if n, set := state.Override(system.MaxMemoryPolicy); set {
 		name = system.Policies[n]
 	}

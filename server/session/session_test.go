@@ -31,9 +31,11 @@ import (
 // newShared returns the Shared of a one-node cluster.
 func newShared(t testing.TB) *Shared {
 	m := fsm.New()
+	values := settings.New()
+	values.SlowlogThreshold.Store(-1)
 	sh := &Shared{
-		NodeID: "node1", Machine: m, Settings: settings.New(), Stats: stats.New(time.Now()), Slowlog: slowlog.New(-1, 0),
-		Latency: new(latency.Monitor),
+		NodeID: "node1", Machine: m, Settings: values, Stats: stats.New(time.Now()), Slowlog: slowlog.New(&values.SlowlogThreshold, &values.SlowlogLen),
+		Latency: latency.NewMonitor(&values.LatencyThreshold),
 		Log:     slog.New(slog.DiscardHandler), Now: time.Now, Started: time.Now(), Stopping: t.Context(), Aborted: t.Context(),
 	}
 	sh.Evictor = eviction.New(m, sh.Settings, sh.Now)

@@ -20,8 +20,18 @@ var logLevels = []struct {
 	{"info", slog.LevelInfo}, {"warn", slog.LevelWarn}, {"error", slog.LevelError},
 }
 
-// ParseLogLevel parses a Redis or slog level name.
-func ParseLogLevel(word string) (slog.Level, bool) {
+// logLevel accepts our level names as well, but names only Redis's in errors.
+var logLevel = Type{Kind: Enum, Choices: redisLevels, parse: func(word string) (string, error) {
+	if level, ok := parseLogLevel(word); ok {
+		return logLevelName(level), nil
+	}
+	return oneOf(redisLevels...).Parse(word)
+}}
+
+var redisLevels = []string{"debug", "verbose", "notice", "warning", "nothing"}
+
+// parseLogLevel parses a Redis or slog level name.
+func parseLogLevel(word string) (slog.Level, bool) {
 	for _, l := range logLevels {
 		if strings.EqualFold(l.word, word) {
 			return l.level, true
@@ -30,8 +40,8 @@ func ParseLogLevel(word string) (slog.Level, bool) {
 	return 0, false
 }
 
-// LogLevelName returns Redis's name for a level, or ours if Redis has none.
-func LogLevelName(at slog.Level) string {
+// logLevelName returns Redis's name for a level, or ours if Redis has none.
+func logLevelName(at slog.Level) string {
 	for _, l := range logLevels {
 		if l.level == at {
 			return l.word

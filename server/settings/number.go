@@ -23,8 +23,8 @@ func parseBytes(text string) (int64, bool) {
 	return n * unit, true
 }
 
-// Number parses an integer in the range [lo, hi]. Errors match Redis's.
-func Number(value string, lo, hi int64) (int64, error) {
+// parseNumber parses an integer in the range [lo, hi]. Errors match Redis's.
+func parseNumber(value string, lo, hi int64) (int64, error) {
 	n, ok := decimal.ParseInt([]byte(value))
 	if !ok {
 		return 0, fmt.Errorf("argument couldn't be parsed into an integer")
@@ -32,8 +32,8 @@ func Number(value string, lo, hi int64) (int64, error) {
 	return within(n, lo, hi)
 }
 
-// Size parses a byte count in the range [lo, hi], with an optional unit. Errors match Redis's.
-func Size(value string, lo, hi int64) (int64, error) {
+// ParseSize parses a byte count in the range [lo, hi], with an optional unit. Errors match Redis's.
+func ParseSize(value string, lo, hi int64) (int64, error) {
 	n, ok := parseBytes(value)
 	if value == "" { // as in Redis
 		n, ok = 0, true

@@ -17,16 +17,20 @@ type OutputLimit struct{ Hard, Soft, Seconds int64 }
 // Replica to changes not yet read by a Redis replica or feed reader.
 type OutputLimits struct{ Normal, Replica, PubSub OutputLimit }
 
-// DefaultOutputLimits matches Redis's defaults.
-var DefaultOutputLimits = OutputLimits{
-	Replica: OutputLimit{256 << 20, 64 << 20, 60},
-	PubSub:  OutputLimit{32 << 20, 8 << 20, 60},
+// defaultOutputLimits is Redis's default.
+const defaultOutputLimits = "normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60"
+
+// DefaultOutputLimits returns the default of client-output-buffer-limit.
+func DefaultOutputLimits() OutputLimits {
+	limits, _ := ParseOutputLimits(defaultOutputLimits, OutputLimits{}) // the text is valid
+	return limits
 }
 
-// Error is an error about a setting, worded for the client.
-type Error string
-
-func (e Error) Error() string { return string(e) }
+// outputLimits keeps a value as it is, because the classes that it omits must stay unchanged.
+var outputLimits = Type{Kind: Words, parse: func(value string) (string, error) {
+	_, err := ParseOutputLimits(value, OutputLimits{})
+	return value, err
+}}
 
 // See redis/src/config.c:updateClientOutputBufferLimit.
 const (

@@ -1,99 +1,163 @@
-// Package settings holds the values that CONFIG SET changes at run time, with Redis's names and
-// units. It knows nothing about commands or about the code that uses the values.
 package settings
 
 import (
+	"fmt"
+	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/resp"
 )
 
-// Settings holds one node's settings. Unless noted, fields are safe for concurrent use.
+// Settings holds one node's values, in Redis's units. Unless noted, it is safe for concurrent use.
 type Settings struct {
-	Protected  atomic.Bool // protected-mode: without a password, serve only local clients
+	Protected  atomic.Bool // without a password, serve only local clients
 	MaxClients atomic.Int64
 	Timeout    atomic.Int64 // client idle timeout in seconds; 0 disables it
 	KeepAlive  atomic.Int64 // TCP keepalive interval in seconds; 0 disables it
-	MaxBulk    atomic.Int64 // proto-max-bulk-len, in bytes
-	MaxCommand CommandLimit // size limit of a command or transaction
+	MaxBulk    atomic.Int64 // size limit of an argument
+	MaxCommand CommandLimit // size limit of a command or transaction, which the log imposes
 	MaxMemory  atomic.Int64 // effective keyspace size limit in bytes; 0 means unlimited
-	MaxQuery   atomic.Int64 // client-query-buffer-limit, in bytes
+	MaxQuery   atomic.Int64 // size limit of a client's unparsed input
 	Output     atomic.Pointer[OutputLimits]
-	// TrackedKeys is tracking-table-max-keys, the limit on keys tracked for client-side caching; 0
-	// means unlimited.
-	TrackedKeys     atomic.Int64
-	LatencyTracking atomic.Bool // latency-tracking: report per-command latency in INFO and LATENCY
-	// Percentiles is latency-tracking-info-percentiles, a space-separated list.
-	Percentiles atomic.Pointer[string]
-	MinReplicas atomic.Int64 // min-replicas-to-write; cannot exceed the replicas that a quorum write reaches
-	// Eviction tuning: maxmemory-samples, lfu-log-factor and lfu-decay-time (minutes).
-	Samples, LFUFactor, LFUDecay atomic.Int64
-	Backlog                      atomic.Int64 // repl-backlog-size, in bytes; 0 disables the backlog
-	// ExportTarget is export-target, the server version that RDB files and replication streams are
-	// written for.
-	ExportTarget    atomic.Pointer[string]
-	DropFieldExpiry atomic.Bool // export-drop-field-expiry
-	// Policy is the maxmemory-policy used until the cluster sets one; "" means noeviction. It must
-	// not change while the server runs.
-	Policy string
 
-	Inert InertValues // settings with no effect
+	TrackedKeys     atomic.Int64           // limit on keys tracked for client-side caching; 0 means unlimited
+	LatencyTracking atomic.Bool            // report per-command latency in INFO and LATENCY
+	Percentiles     atomic.Pointer[string] // the latency percentiles in INFO, separated by spaces
+
+	LatencyThreshold atomic.Int64 // milliseconds
+	SlowlogThreshold atomic.Int64 // microseconds
+	SlowlogLen       atomic.Int64
+	ACLLogLen        atomic.Int64
+	LogLevel         slog.LevelVar
+	LeaderPriority   atomic.Int64
+
+	Samples, LFUFactor, LFUDecay atomic.Int64 // eviction tuning; the decay time is in minutes
+
+	Backlog         atomic.Int64           // size of the replication backlog in bytes; 0 disables it
+	ExportTarget    atomic.Pointer[string] // the server version that RDB files and replication streams are written for
+	DropFieldExpiry atomic.Bool
+
+	// Policy and Notify are the eviction policy and the notification classes until the cluster sets
+	// them. They must not change while the server runs.
+	Policy, Notify string
+
+	mu    sync.Mutex
+	texts map[*Setting]string // guarded by mu; the values that were given to settings without a field
 }
-
-// LargestBulk is the maximum length of a value.
-const LargestBulk = resp.MaxBulk
 
 // AutoTarget is the value of export-target that detects each replica's server version
 // automatically.
 const AutoTarget = "auto"
 
-// New returns Redis's defaults, except for a larger backlog and the command size limit imposed by
-// the log.
+// New returns the default values.
 func New() *Settings {
-	s := &Settings{}
-	s.Protected.Store(true)
-	s.MaxClients.Store(10000)
-	s.KeepAlive.Store(300)
-	s.MaxBulk.Store(LargestBulk)
+	s := &Settings{texts: make(map[*Setting]string)}
 	s.MaxCommand.Whole = 16 << 20
-	s.MaxQuery.Store(1 << 30)
-	s.TrackedKeys.Store(1_000_000)
-	s.LatencyTracking.Store(true)
-	standard := "50 99 99.9"
-	s.Percentiles.Store(&standard)
-	s.Samples.Store(5)
-	s.LFUFactor.Store(10)
-	s.LFUDecay.Store(1)
-	s.Backlog.Store(16 << 20)
-	target := AutoTarget
-	s.ExportTarget.Store(&target)
-	output := DefaultOutputLimits
-	s.Output.Store(&output)
+	s.Output.Store(new(OutputLimits))
+	for _, d := range all {
+		if d.field != nil {
+			canonical, _ := d.Parse(d.Default) // defaults are valid
+			s.Set(d, canonical)
+		}
+	}
 	return s
 }
 
-// Mirror returns the field that holds the effective value of a cluster-wide setting, or nil if there
-// is none. The field holds this node's own value until the cluster has one.
-func (s *Settings) Mirror(name string) *atomic.Int64 {
-	switch name {
-	case system.MaxMemory:
-		return &s.MaxMemory
-	case system.MaxMemorySamples:
-		return &s.Samples
-	case system.LFUDecayTime:
-		return &s.LFUDecay
-	case system.LFULogFactor:
-		return &s.LFUFactor
+// Get returns this node's value of d, as CONFIG GET reports it.
+func (s *Settings) Get(d *Setting) string {
+	if d.field == nil {
+		return s.text(d)
 	}
-	return nil
+	switch field := d.field(s).(type) {
+	case *atomic.Int64:
+		return d.Decode(field.Load())
+	case *atomic.Bool:
+		if field.Load() {
+			return "yes"
+		}
+		return "no"
+	case *atomic.Pointer[string]:
+		return *field.Load()
+	case *string:
+		return *field
+	case *atomic.Pointer[OutputLimits]:
+		return field.Load().String()
+	case *slog.LevelVar:
+		return logLevelName(field.Level())
+	default:
+		panic(fmt.Sprintf("settings: %s has a field of type %T", d.Name, field))
+	}
 }
 
-// Adopt copies the values that the cluster has set into their mirrors.
+func (s *Settings) text(d *Setting) string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	value, ok := s.texts[d]
+	switch {
+	case !ok:
+		return d.Default
+	case d.Secret && value != "":
+		return "(hidden)"
+	}
+	return value
+}
+
+// Set changes this node's value of d. canonical must come from Parse.
+func (s *Settings) Set(d *Setting, canonical string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if d.field == nil {
+		s.texts[d] = canonical
+		return
+	}
+	switch field := d.field(s).(type) {
+	case *atomic.Int64:
+		field.Store(d.Encode(canonical))
+	case *atomic.Bool:
+		field.Store(canonical == "yes")
+	case *atomic.Pointer[string]:
+		field.Store(&canonical)
+	case *string:
+		*field = canonical
+	case *atomic.Pointer[OutputLimits]:
+		limits, _ := ParseOutputLimits(canonical, *field.Load())
+		field.Store(&limits)
+	case *slog.LevelVar:
+		level, _ := parseLogLevel(canonical)
+		field.Set(level)
+	default:
+		panic(fmt.Sprintf("settings: %s has a field of type %T", d.Name, field))
+	}
+}
+
+// SetInert is like Set for an inert setting. The first time that the value differs from the default,
+// it logs that the setting has no effect.
+func (s *Settings) SetInert(d *Setting, canonical string, log *slog.Logger) {
+	s.mu.Lock()
+	_, logged := s.texts[d]
+	first := !logged && canonical != d.Default
+	if logged || first {
+		s.texts[d] = canonical
+	}
+	s.mu.Unlock()
+	if !first {
+		return
+	}
+	about := []any{"setting", d.Name}
+	if d.Why != "" {
+		about = append(about, "because", d.Why)
+	}
+	log.Info("Redis setting has no effect", about...)
+}
+
+// Adopt replaces this node's own numbers with the values that the cluster has set.
 func (s *Settings) Adopt(state *system.State) {
 	for _, v := range state.Overrides() {
-		if field := s.Mirror(v.Name); field != nil {
-			field.Store(v.N)
+		if d := Find(v.Name); d != nil && d.field != nil {
+			if field, ok := d.field(s).(*atomic.Int64); ok {
+				field.Store(v.N)
+			}
 		}
 	}
 }

@@ -64,13 +64,14 @@ type Options struct {
 	File string
 	// Group is the name that the node is configured to bootstrap its group with, if any.
 	Group  string
+	LogLen int // the maximum length of the ACL log
 	Logger *slog.Logger
 }
 
 // New returns a Users initialized from o.File.
 func New(o Options) *Users {
 	u := &Users{
-		Commands: acl.NewCommands(o.Commands), Log: acl.NewLog(), logger: o.Logger, cache: make(map[string]*Account), defined: make(map[string]*Account),
+		Commands: acl.NewCommands(o.Commands), Log: acl.NewLog(o.LogLen), logger: o.Logger, cache: make(map[string]*Account), defined: make(map[string]*Account),
 		changed: make(chan struct{}, 1), caughtUpCh: make(chan struct{}), warned: make(map[string]bool),
 	}
 	u.Trusted = &Account{User: u.Commands.Everything()}

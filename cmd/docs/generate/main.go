@@ -16,7 +16,8 @@ var sections = []struct {
 	write      func() (string, error)
 }{
 	{"commands.md", "commands", commands},
-	{"configuration.md", "settings", settings},
+	{"configuration.md", "runtime", runtimeTable},
+	{"configuration.md", "settings", flagList},
 	{"metrics.md", "metrics", metricList},
 }
 

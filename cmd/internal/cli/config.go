@@ -10,6 +10,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/raftkv/raftkv/cluster"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/redisconf"
@@ -73,16 +74,28 @@ func asksRedisVersion(args []string) bool {
 		(line[len(line)-1] == "--version" || line[len(line)-1] == "-v")
 }
 
-// checkNode validates the settings that package config cannot, and normalizes cfg.ExportTarget.
-func checkNode(cfg *config.Config) (err error) {
-	if _, err := settings.ParseOutputLimits(cfg.OutputLimits, settings.DefaultOutputLimits); err != nil {
-		return cfg.Invalid("client-output-buffer-limit", err)
+// newSettings returns the values with which a node starts. It validates those that package config cannot.
+func newSettings(cfg *config.Config) (*settings.Settings, error) {
+	s, err := cfg.NewSettings()
+	if err != nil {
+		return nil, err
 	}
-	if _, ok := fsm.ParseClasses(cfg.Notify); !ok {
-		return cfg.Invalid("notify-keyspace-events", fmt.Errorf("invalid value %q: the allowed letters are Ag$lshzxeKEtmdn", cfg.Notify))
+	if _, ok := fsm.ParseClasses(s.Notify); !ok {
+		return nil, cfg.Invalid(system.NotifyKeyspaceEvents, fmt.Errorf("invalid value %q: the allowed letters are Ag$lshzxeKEtmdn", s.Notify))
 	}
-	if cfg.ExportTarget, err = export.CheckTarget(cfg.ExportTarget); err != nil {
-		return cfg.Invalid("export-target", err)
+	target, err := export.CheckTarget(*s.ExportTarget.Load())
+	if err != nil {
+		return nil, cfg.Invalid("export-target", err)
+	}
+	s.ExportTarget.Store(&target)
+	s.MaxCommand.Whole, s.MaxCommand.Chunked = cluster.MaxCommand, cluster.MaxLarge
+	return s, nil
+}
+
+// checkNode validates what package config cannot.
+func checkNode(cfg *config.Config) error {
+	if _, err := newSettings(cfg); err != nil {
+		return err
 	}
 	if st := startupOf(cfg); len(st.Renames)+len(st.Users)+len(st.Settings) > 0 {
 		// Use a throwaway server, so that an error is found before the disk is touched.
@@ -105,9 +118,9 @@ func startupOf(cfg *config.Config) server.Startup {
 	for _, d := range cfg.Redis.Tunables {
 		st.Settings = append(st.Settings, server.Directive{Name: d.Name, Args: d.Args, Source: d.Source()})
 	}
-	for name, value := range map[string]string{system.CrossSlot: cfg.CrossSlot, system.MoveRate: cfg.MoveRate} {
-		if value != "" {
-			st.Settings = append(st.Settings, server.Directive{Name: name, Args: []string{value}, Source: "--" + name})
+	for _, d := range settings.InScope(settings.Cluster) {
+		if value, given := cfg.Values[d.Name]; given && !d.HasNodeValue() {
+			st.Settings = append(st.Settings, server.Directive{Name: d.Name, Args: []string{value}, Source: "--" + d.FlagName()})
 		}
 	}
 	return st
@@ -132,7 +145,7 @@ func logOutput(cfg *config.Config, env environment) (io.Writer, error) {
 // its default is logged separately, with the reason.
 func (p *process) logUnusedDirectives() {
 	names := slices.Clone(p.cfg.Redis.Unused)
-	for _, inert := range settings.Inerts {
+	for _, inert := range settings.InScope(settings.Inert) {
 		if value, given := p.cfg.Ignored[inert.Name]; given && value == inert.Default {
 			names = append(names, inert.Name)
 		}

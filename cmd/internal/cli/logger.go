@@ -12,19 +12,14 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// newLogger returns the node's logger, which adds the node ID to every record, and the variable
-// that controls its level.
-func newLogger(cfg *config.Config, out io.Writer) (*slog.Logger, *slog.LevelVar) {
-	level := new(slog.LevelVar)
-	if l, ok := settings.ParseLogLevel(cfg.LogLevel); ok { // validated by package config
-		level.Set(l)
-	}
+// newLogger returns the node's logger, which adds the node ID to every record.
+func newLogger(cfg *config.Config, level slog.Leveler, out io.Writer) *slog.Logger {
 	o := &slog.HandlerOptions{Level: level, ReplaceAttr: stringify}
 	var h slog.Handler = slog.NewTextHandler(out, o)
 	if cfg.LogFormat == "json" {
 		h = slog.NewJSONHandler(out, o)
 	}
-	return slog.New(&uniqueKeyHandler{Handler: h, taken: []string{slog.TimeKey, slog.LevelKey, slog.MessageKey}}).With(nodeKey, cfg.NodeID), level
+	return slog.New(&uniqueKeyHandler{Handler: h, taken: []string{slog.TimeKey, slog.LevelKey, slog.MessageKey}}).With(nodeKey, cfg.NodeID)
 }
 
 // stringify converts durations and composite values to strings, so that JSON and text logs show the

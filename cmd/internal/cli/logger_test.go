@@ -17,7 +17,7 @@ func TestLinesHaveEachKeyOnce(t *testing.T) {
 		"json": `"level":"INFO","msg":"hello","node":"n1","part":"a","member":"n2","member-too":"n3","part-too":"b","msg-too":"c","after":"1m30s","remote":":1"}`,
 	} {
 		var out bytes.Buffer
-		log, _ := newLogger(&config.Config{NodeID: "n1", LogLevel: "info", LogFormat: format}, &out)
+		log := newLogger(&config.Config{NodeID: "n1", LogFormat: format}, slog.LevelInfo, &out)
 		log.With("part", "a").Info("hello", "node", "n2", "member", "n3", "part", "b", "msg", "c", "after", 90*time.Second, "remote", &net.TCPAddr{Port: 1})
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("%s: got %s, want %s", format, out.String(), want)
@@ -27,7 +27,9 @@ func TestLinesHaveEachKeyOnce(t *testing.T) {
 
 func TestLogLevelChanges(t *testing.T) {
 	var out bytes.Buffer
-	log, level := newLogger(&config.Config{NodeID: "n1", LogLevel: "warn", LogFormat: "text"}, &out)
+	level := new(slog.LevelVar)
+	level.Set(slog.LevelWarn)
+	log := newLogger(&config.Config{NodeID: "n1", LogFormat: "text"}, level, &out)
 	log.Info("one")
 	level.Set(slog.LevelInfo - 2)
 	log.Log(t.Context(), slog.LevelInfo-2, "two")

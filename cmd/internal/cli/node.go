@@ -43,7 +43,7 @@ type process struct {
 	cfg             *config.Config
 	limits          connLimits
 	log             *slog.Logger
-	level           *slog.LevelVar
+	settings        *settings.Settings
 	machine         *fsm.Machine
 	node            *cluster.Node
 	server          *server.Server
@@ -61,9 +61,7 @@ type process struct {
 	parent          *service.Parent // nil unless this is a background process
 	removePID       func()          // nil until the PID file is written
 	version, commit string
-	output          settings.OutputLimits
-	notify          fsm.Class
-	latency         latency.Monitor
+	latency         *latency.Monitor
 }
 
 // runNode runs a node, in the background if it is configured so.
@@ -93,13 +91,15 @@ func runNode(args []string, env environment) error {
 // serveNode runs a node until a signal, the SHUTDOWN command or a fatal error stops it. cfg must
 // have passed checkNode. parent is nil unless this is a background process.
 func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err error) {
-	output, _ := settings.ParseOutputLimits(cfg.OutputLimits, settings.DefaultOutputLimits)
-	notify, _ := fsm.ParseClasses(cfg.Notify)
+	values, err := newSettings(cfg)
+	if err != nil {
+		return err
+	}
 	out, err := logOutput(cfg, env)
 	if err != nil {
 		return err
 	}
-	log, level := newLogger(cfg, uring.IsolatedWriter{Writer: out})
+	log := newLogger(cfg, &values.LogLevel, uring.IsolatedWriter{Writer: out})
 	defer func() {
 		if err != nil && cfg.LogFile != "" { // a background process has no standard error
 			log.Error("exiting", "error", err)
@@ -114,8 +114,8 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
 	p := &process{
-		cfg: cfg, log: log, level: level, machine: fsm.New(), metrics: metrics.New(),
-		failed: make(chan error, 1), stop: make(chan struct{}), output: output, notify: notify, parent: parent,
+		cfg: cfg, log: log, settings: values, machine: fsm.New(), metrics: metrics.New(),
+		failed: make(chan error, 1), stop: make(chan struct{}), latency: latency.NewMonitor(&values.LatencyThreshold), parent: parent,
 	}
 	p.version, p.commit = config.Release()
 	p.machine.SetReadScheduler(maxprocs.NewReadScheduler())
@@ -167,7 +167,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	p.warnWorldAccessible()
 	p.logUnusedDirectives()
 	p.writePIDFile()
-	if p.limits, err = budgetDescriptors(p.cfg.MaxClients, p.log); err == nil {
+	if p.limits, err = budgetDescriptors(int(p.settings.MaxClients.Load()), p.log); err == nil {
 		p.startEvents(ctx)
 		p.newServers()
 		p.watchMemory(ctx)

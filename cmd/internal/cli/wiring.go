@@ -19,7 +19,6 @@ import (
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/memory"
 	"github.com/raftkv/raftkv/server/observe/latency"
-	"github.com/raftkv/raftkv/server/observe/slowlog"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -54,9 +53,14 @@ func (p *process) openNode() (err error) {
 func (p *process) newServers() {
 	p.initBackups()
 	p.memory = p.newMemoryBudget()
-	p.latency.Threshold.Store(p.cfg.LatencyMonitor)
+	p.settings.MaxClients.Store(int64(p.limits.redis))
+	for _, d := range settings.InScope(settings.Inert) {
+		if value, given := p.cfg.Ignored[d.Name]; given {
+			p.settings.SetInert(d, value, p.log)
+		}
+	}
 	p.server = server.New(server.Options{
-		Mode: p.mode(), NodeID: p.cfg.NodeID, Queries: p.node.Queries, Groups: p.node.Groups, LeaderWait: p.cfg.LeaderWait, Settings: p.settings(), Notify: p.notify, Slowlog: slowlog.New(p.cfg.SlowlogSlower, p.cfg.SlowlogLen), Latency: &p.latency,
+		Mode: p.mode(), NodeID: p.cfg.NodeID, Queries: p.node.Queries, Groups: p.node.Groups, LeaderWait: p.cfg.LeaderWait, Settings: p.settings, Latency: p.latency,
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile),
 		SentinelPass: string(p.cfg.SentinelPass), SentinelNoPass: p.cfg.SentinelNoPass,
 		Describe: p.certs.describe, DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
@@ -64,7 +68,7 @@ func (p *process) newServers() {
 		Process: commands.Process{
 			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absPath(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },
-			Crash:   crash, Stop: p.requestShutdown, LogLevel: p.level, LeaderPriority: p.node.LeaderPriority(), Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
+			Crash:   crash, Stop: p.requestShutdown, LeaderPriority: p.node.LeaderPriority(), Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
 			Backups: p.backups.source, Schedule: p.backups.schedule, Archiver: p.backups.archiver, Memory: p.memory, Await: ticker.Await, RedisVersion: p.cfg.RedisVersion,
 		},
 	}, p.node, p.machine)
@@ -81,29 +85,4 @@ func (p *process) newServers() {
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
 		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, MaxBodies: memory.MaxRequests, Logger: p.log,
 	})
-}
-
-// settings returns the initial values of the settings that CONFIG SET can change.
-func (p *process) settings() *settings.Settings {
-	s := settings.New()
-	s.Protected.Store(p.cfg.ProtectedMode != "no")
-	s.MaxClients.Store(int64(p.limits.redis))
-	s.Timeout.Store(int64(p.cfg.Timeout))
-	s.KeepAlive.Store(int64(p.cfg.TCPKeepAlive))
-	s.MaxBulk.Store(min(int64(p.cfg.MaxBulk), settings.LargestBulk))
-	s.MaxCommand.Whole, s.MaxCommand.Chunked = cluster.MaxCommand, cluster.MaxLarge
-	s.MaxMemory.Store(int64(p.cfg.MaxMemory))
-	s.Policy = p.cfg.Policy
-	for i := range settings.Inerts {
-		inert := &settings.Inerts[i]
-		if value, given := p.cfg.Ignored[inert.Name]; given && s.Inert.Set(inert, value) {
-			inert.LogIgnored(p.log)
-		}
-	}
-	s.MaxQuery.Store(int64(p.cfg.QueryLimit))
-	s.Output.Store(&p.output)
-	s.Backlog.Store(int64(p.cfg.Backlog))
-	s.ExportTarget.Store(&p.cfg.ExportTarget)
-	s.DropFieldExpiry.Store(p.cfg.DropFieldExpiry == "yes")
-	return s
 }

@@ -17,8 +17,9 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Config is a node's validated configuration, with all defaults filled in. Settings shared with
-// Redis use Redis's names.
+// Config is a node's validated configuration, with all defaults filled in. A field's tags declare a
+// flag that only this process reads, when it starts. The settings that Redis or CONFIG also know are
+// declared in package settings. They are flags too, and a field with a setting tag receives the value.
 type Config struct {
 	NodeID        string        `group:"node" placeholder:"ID" help:"Name of this node, unique in its cluster: letters, digits, dots, dashes and underscores. Required unless the node is started like redis-server."`
 	DataDir       string        `group:"node" placeholder:"DIR" type:"plain" help:"Directory for this node's log, vote and snapshots (default: ./data/NODE-ID)."`
@@ -51,38 +52,25 @@ type Config struct {
 	SentinelNoPass    bool          `group:"clients" name:"sentinel-nopass" help:"Let clients on --sentinel-addr find the master without a password."`
 	SentinelName      string        `group:"clients" default:"mymaster" help:"Master name reported to Sentinel clients. Use the same value on all nodes."`
 	RedisVersion      string        `group:"clients" placeholder:"X.Y.Z" help:"Redis version that HELLO and INFO report, for clients that check it before they use a newer command (default: 7.4.7). It changes no behavior. Use the same value on all nodes."`
-	DebugCommand      string        `group:"clients" name:"enable-debug-command" enum:"no,yes,local" default:"no" help:"Allow the DEBUG command, which can crash or stall the node: no, yes, or local (only from this machine)."`
+	DebugCommand      string        `setting:"enable-debug-command"`
 	LeaderWait        time.Duration `group:"clients" placeholder:"DURATION" help:"How long a request waits for a leader before it is refused (default: 3s, or 10s with --network wan)."`
-	LeaderPriority    uint8         `group:"clients" default:"0" placeholder:"0-255" help:"Preference for this node as the leader. A leader transfers leadership to a healthy voter with a higher priority within about 10 seconds. CONFIG SET changes it on one node."`
-	RequirePass       Secret        `group:"clients" name:"requirepass" placeholder:"PASSWORD" help:"Password for Redis and HTTP clients, until CONFIG SET requirepass sets a cluster-wide password. Prefer --requirepass-file, the environment or the config file: flags are visible to other local users."`
-	ProtectedMode     string        `group:"clients" enum:"yes,no" default:"yes" help:"With yes, a node without a password refuses non-loopback listen addresses and remote clients."`
-	MaxClients        int           `group:"clients" name:"maxclients" default:"10000" help:"Maximum number of concurrent Redis clients. The same limit applies separately to HTTP clients."`
-	Timeout           int           `group:"clients" default:"0" help:"Close a client's connection after this many idle seconds; 0 means never."`
-	TCPKeepAlive      int           `group:"clients" name:"tcp-keepalive" default:"300" help:"Seconds between TCP keep-alive probes; 0 turns them off."`
-	SlowlogSlower     int64         `group:"clients" name:"slowlog-log-slower-than" default:"10000" help:"Slow log threshold in microseconds; 0 logs every command, -1 disables the slow log."`
-	SlowlogLen        int64         `group:"clients" name:"slowlog-max-len" default:"128" help:"Maximum number of entries in the slow log."`
-	LatencyMonitor    int64         `group:"clients" name:"latency-monitor-threshold" default:"0" help:"Record events that take at least this many milliseconds for the LATENCY command; 0 records none."`
-	MaxBulk           Bytes         `group:"clients" name:"proto-max-bulk-len" default:"512mb" help:"Maximum size of a command argument, in Redis's units (1k is 1000, 1kb is 1024). Values are limited to 512mb even if this is higher."`
-	MaxMemory         Bytes         `group:"clients" name:"maxmemory" default:"0" help:"Memory limit for keys and values; 0 means no limit. Above it, the leader evicts keys or refuses commands that add data, according to --maxmemory-policy. Use the same value on all nodes. CONFIG SET maxmemory overrides it permanently for the whole cluster."`
-	Policy            string        `group:"clients" name:"maxmemory-policy" enum:"noeviction,allkeys-lru,allkeys-lfu,allkeys-random,volatile-lru,volatile-lfu,volatile-random,volatile-ttl" default:"noeviction" help:"Eviction policy at --maxmemory, until CONFIG SET maxmemory-policy sets a cluster-wide policy. Use the same value on all nodes."`
-	Notify            string        `group:"clients" name:"notify-keyspace-events" placeholder:"LETTERS" help:"Keyspace notification classes, as in Redis, until CONFIG SET notify-keyspace-events sets a cluster-wide value. Use the same value on all nodes."`
-	QueryLimit        Bytes         `group:"clients" name:"client-query-buffer-limit" default:"1gb" help:"Disconnect a client that sends a command longer than this."`
-	OutputLimits      string        `group:"clients" name:"client-output-buffer-limit" placeholder:"LIMITS" help:"Disconnect clients whose unread output exceeds these limits. As in Redis: class (normal, replica or pubsub), hard limit, soft limit, seconds above the soft limit (default: normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60)."`
-	Backlog           Bytes         `group:"export" name:"repl-backlog-size" default:"16mb" help:"Size of the replication backlog, from which Redis replicas and GET /changes readers resume after a disconnect; 0 disables both."`
-	ExportTarget      string        `group:"export" default:"auto" help:"Server version that exports target, such as redis-7.4, redis-8, valkey-8 or valkey-9. A replica that announces its version overrides it. With auto, replicas are assumed to be redis-7.0, and redis-cli --rdb gets the oldest format that can hold the data."`
-	DropFieldExpiry   string        `group:"export" name:"export-drop-field-expiry" enum:"yes,no" default:"no" help:"With yes, exports to servers without hash field TTLs drop those TTLs instead of failing."`
+	LeaderPriority    uint8         `setting:"leader-priority"`
+	RequirePass       Secret        `setting:"requirepass"`
+	ProtectedMode     string        `setting:"protected-mode"`
+	MaxMemory         Bytes         `setting:"maxmemory"`
 	Group             string        `group:"sharding" placeholder:"NAME" help:"Make this node's new cluster a group of a sharded cluster. It serves no keys until it is added, with --home or RAFT.GROUP ADD. Give all nodes of the group the same name."`
 	Home              []string      `group:"sharding" placeholder:"ADDR" help:"Raft addresses of the sharded cluster's first group, at which a --group asks to be added."`
-	CrossSlot         string        `group:"sharding" placeholder:"MODE" help:"Whether a command may use keys of several slots: allow (the default), count or refuse. A second group needs refuse. Sets the cluster-wide value if that is still the default; a --group takes the home group's value."`
-	MoveRate          string        `group:"sharding" placeholder:"BYTES" help:"Bytes per second that a group sends when slots move; 0 pauses moves (default: 32mb). Applied like --cross-slot."`
+	CrossSlot         string        `setting:"cross-slot"`
 	TLS
 	Backups
 	Service
-	LogLevel   string `group:"log" enum:"debug,verbose,info,warn,error,nothing" default:"info" help:"debug, verbose, info, warn, error or nothing. CONFIG SET loglevel changes it while the node runs."`
-	LogFormat  string `group:"log" enum:"text,json" default:"text" help:"text or json."`
+	LogFormat  string `setting:"log-format"`
 	ConfigFile string `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"YAML file of settings, named like the flags without the leading dashes, or a redis.conf."`
 	Version    bool   `group:"other" help:"Print version, commit and Go version."`
 	Help       bool   `group:"other" short:"h" help:"Print this help."`
+	// Values holds the flags that package settings declares, by the name of the setting, without
+	// secrets. See NewSettings.
+	Values map[string]string `kong:"-"`
 	// SecretFiles lists the configuration files that contain a password or token.
 	SecretFiles []string `kong:"-"`
 	// Redis holds the effects of redis-server's directives that are not flags.
@@ -205,7 +193,7 @@ func (c *Config) complete(ctx *kong.Context, src *resolver) (err error) {
 		c.Origins = src.origin
 	}
 	c.ConfigFile = cmp.Or(src.commandLine.File, c.ConfigFile)
-	return cmp.Or(c.check(), c.checkBackups(ctx), c.checkPlaceholders(src, ctx.Model.Flags))
+	return cmp.Or(c.check(ctx.Model.Flags), c.checkBackups(ctx), c.checkPlaceholders(src, ctx.Model.Flags))
 }
 
 // Invalid returns a usage error about a setting's value, which names the origin of the value.
@@ -231,19 +219,23 @@ func parserOptions(name, description string, out io.Writer) []kong.Option {
 		kong.NoDefaultHelp(),
 		kong.NamedMapper("plain", kong.MapperFunc(decodePlain)),
 		kong.ConfigureHelp(kong.HelpOptions{WrapUpperBound: 100}),
-		kong.ExplicitGroups([]kong.Group{
-			{Key: "node", Title: "Node:"},
-			{Key: "import", Title: "Data selection:"},
-			{Key: "live", Title: "Live import:"},
-			{Key: "addresses", Title: "Addresses:"},
-			{Key: "clients", Title: "Clients:"},
-			{Key: "export", Title: "Export and change feed:"},
-			{Key: "sharding", Title: "Sharding:"},
-			{Key: "tls", Title: "TLS and join authorization:"},
-			{Key: "backups", Title: "Backups:"},
-			{Key: "log", Title: "Logging:"},
-			{Key: "other", Title: "Other:"},
-		}))
+		kong.ExplicitGroups(groups),
+		kong.PostBuild(completeFlags))
+}
+
+// groups lists the sections of --help.
+var groups = []kong.Group{
+	{Key: "node", Title: "Node:"},
+	{Key: "import", Title: "Data selection:"},
+	{Key: "live", Title: "Live import:"},
+	{Key: "addresses", Title: "Addresses:"},
+	{Key: "clients", Title: "Clients:"},
+	{Key: "export", Title: "Export and change feed:"},
+	{Key: "sharding", Title: "Sharding:"},
+	{Key: "tls", Title: "TLS and join authorization:"},
+	{Key: "backups", Title: "Backups:"},
+	{Key: "log", Title: "Logging:"},
+	{Key: "other", Title: "Other:"},
 }
 
 // decodePlain stores a path verbatim. Relative paths are therefore resolved against the working
@@ -283,7 +275,7 @@ func printHelp(parser *kong.Kong) error {
 }
 
 // check validates c and fills in derived values.
-func (c *Config) check() error {
+func (c *Config) check(flags []*kong.Flag) error {
 	if c.NodeID == "" {
 		return Usagef("--node-id is missing: give this node a name that is unique in the cluster, for example --node-id node1")
 	}
@@ -299,10 +291,10 @@ func (c *Config) check() error {
 	if err := c.trimSecrets(); err != nil {
 		return err
 	}
-	c.OutputLimits = plainSizes(c.OutputLimits)
-	if err := c.checkNumbers(); err != nil {
+	if err := cmp.Or(checkDeclared(flags), c.checkDurations()); err != nil {
 		return err
 	}
+	c.Values = declaredValues(flags) // as given, before the checks below resolve paths
 	if err := c.checkSentinelLogin(); err != nil {
 		return err
 	}
@@ -321,7 +313,7 @@ func (c *Config) check() error {
 	if err := c.checkTLS(); err != nil {
 		return err
 	}
-	return cmp.Or(c.checkJoin(), c.checkShardSettings(), c.checkGroup(), c.checkHome())
+	return cmp.Or(c.checkJoin(), c.checkGroup(), c.checkHome())
 }
 
 func defaultDataDir(nodeID string) string { return filepath.Join("data", nodeID) }
@@ -346,26 +338,7 @@ func checkLogStore(kind *string) error {
 	return nil
 }
 
-func (c *Config) checkNumbers() error {
-	for _, n := range []struct {
-		flag          string
-		got, min, max int64
-	}{
-		{"maxclients", int64(c.MaxClients), 1, 1 << 20},
-		{"proto-max-bulk-len", int64(c.MaxBulk), 1 << 20, 1<<63 - 1},
-		{"repl-backlog-size", int64(c.Backlog), 0, 1<<63 - 1},
-		{"maxmemory", int64(c.MaxMemory), 0, 1<<63 - 1},
-		{"client-query-buffer-limit", int64(c.QueryLimit), 1 << 20, 1<<63 - 1},
-		{"timeout", int64(c.Timeout), 0, 1<<31 - 1},
-		{"tcp-keepalive", int64(c.TCPKeepAlive), 0, 1<<31 - 1},
-		{"slowlog-log-slower-than", c.SlowlogSlower, -1, 1<<63 - 1},
-		{"slowlog-max-len", c.SlowlogLen, 0, 1<<63 - 1},
-		{"latency-monitor-threshold", c.LatencyMonitor, 0, 1<<63 - 1},
-	} {
-		if n.got < n.min || n.got > n.max {
-			return Usagef("--%s must be between %d and %d, not %d", n.flag, n.min, n.max, n.got)
-		}
-	}
+func (c *Config) checkDurations() error {
 	if c.LeaderWait < 0 || c.LeaderWait > time.Minute {
 		return Usagef("--leader-wait must be between 0s and 1m, not %s", c.LeaderWait)
 	}

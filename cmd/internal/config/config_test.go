@@ -33,14 +33,23 @@ func TestDefaults(t *testing.T) {
 		NodeID: "node1", DataDir: filepath.Join("data", "node1"),
 		RaftAddr: "127.0.0.1:8000", RESPAddr: "127.0.0.1:6379", HTTPAddr: "127.0.0.1:8080",
 		RaftAdvertise: "127.0.0.1:8000", RESPAdvertise: "127.0.0.1:6379", HTTPAdvertise: "127.0.0.1:8080",
-		Network: "lan", FollowerMode: "redirect", FollowerRole: "master", SentinelName: "mymaster", DebugCommand: "no", LeaderWait: 3 * time.Second, ProtectedMode: "yes", MaxClients: 10000, TCPKeepAlive: 300, MaxBulk: 512 << 20, Policy: "noeviction", QueryLimit: 1 << 30,
-		SlowlogSlower: 10000, SlowlogLen: 128, AuditInterval: time.Hour, IOUring: "yes",
-		Backlog: 16 << 20, ExportTarget: "auto", DropFieldExpiry: "no",
-		LogLevel: "info", LogFormat: "text", TLS: TLS{TLSAuthClients: "yes", InsecureRaft: "no"},
+		Network: "lan", FollowerMode: "redirect", FollowerRole: "master", SentinelName: "mymaster", DebugCommand: "no", LeaderWait: 3 * time.Second, ProtectedMode: "yes",
+		AuditInterval: time.Hour, IOUring: "yes",
+		LogFormat: "text", TLS: TLS{TLSAuthClients: "yes", InsecureRaft: "no"},
 		Service: Service{Daemonize: "no", Supervised: "no"},
 		Backups: Backups{BackupEvery: time.Hour, BackupKeep: 24, BackupKeepFor: Age(24 * time.Hour), BackupArchive: "yes", BackupArchiveEvery: time.Second},
 	}
-	if !reflect.DeepEqual(got, want) {
+	for name, value := range map[string]string{
+		"maxclients": "10000", "timeout": "0", "tcp-keepalive": "300", "proto-max-bulk-len": "536870912", "maxmemory-policy": "noeviction",
+		"client-query-buffer-limit": "1073741824", "slowlog-log-slower-than": "10000", "slowlog-max-len": "128", "latency-monitor-threshold": "0",
+		"repl-backlog-size": "16777216", "export-target": "auto", "export-drop-field-expiry": "no", "loglevel": "info",
+		"notify-keyspace-events": "", "client-output-buffer-limit": "", "move-rate": "",
+	} {
+		if got.Values[name] != value {
+			t.Errorf("%s is %q, want %q", name, got.Values[name], value)
+		}
+	}
+	if want.Values = got.Values; !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
 	}
 }
@@ -53,9 +62,9 @@ func TestPrecedence(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.NodeID != "fromfile" || got.Timeout != 3 || got.MaxClients != 12 || got.LeaderWait != 5*time.Second {
-		t.Errorf("got id %q, timeout %d, maxclients %d, leader-wait %s; want fromfile, 3, 12, 5s",
-			got.NodeID, got.Timeout, got.MaxClients, got.LeaderWait)
+	if got.NodeID != "fromfile" || got.Values["timeout"] != "3" || got.Values["maxclients"] != "12" || got.LeaderWait != 5*time.Second {
+		t.Errorf("got id %q, timeout %s, maxclients %s, leader-wait %s; want fromfile, 3, 12, 5s",
+			got.NodeID, got.Values["timeout"], got.Values["maxclients"], got.LeaderWait)
 	}
 	if got.RequirePass != "0123" || got.ProtectedMode != "no" || !reflect.DeepEqual(got.Join, []string{"a:1", "b:2"}) {
 		t.Errorf("got requirepass %q, protected-mode %s, join %v", string(got.RequirePass), got.ProtectedMode, got.Join)
@@ -225,16 +234,16 @@ func TestSlowlog(t *testing.T) {
 	file := yamlFile(t, "slowlog-log-slower-than: -1\nslowlog-max-len: 7\n")
 	for _, tt := range []struct {
 		args, env   []string
-		slower, len int64
+		slower, len string
 	}{
-		{[]string{"--slowlog-log-slower-than", "-1", "--slowlog-max-len", "0"}, nil, -1, 0},
-		{nil, []string{"RAFTKV_SLOWLOG_LOG_SLOWER_THAN=0", "RAFTKV_SLOWLOG_MAX_LEN=1"}, 0, 1},
-		{[]string{"--config", file}, nil, -1, 7},
-		{[]string{"--config", file, "--slowlog-max-len=3"}, []string{"RAFTKV_SLOWLOG_LOG_SLOWER_THAN=5"}, 5, 3},
+		{[]string{"--slowlog-log-slower-than", "-1", "--slowlog-max-len", "0"}, nil, "-1", "0"},
+		{nil, []string{"RAFTKV_SLOWLOG_LOG_SLOWER_THAN=0", "RAFTKV_SLOWLOG_MAX_LEN=1"}, "0", "1"},
+		{[]string{"--config", file}, nil, "-1", "7"},
+		{[]string{"--config", file, "--slowlog-max-len=3"}, []string{"RAFTKV_SLOWLOG_LOG_SLOWER_THAN=5"}, "5", "3"},
 	} {
 		got, _, err := Parse(append([]string{"--node-id", "n"}, tt.args...), tt.env, nil)
-		if err != nil || got.SlowlogSlower != tt.slower || got.SlowlogLen != tt.len {
-			t.Errorf("%v %v: got %+v, %v; want %d and %d", tt.args, tt.env, got, err, tt.slower, tt.len)
+		if err != nil || got.Values["slowlog-log-slower-than"] != tt.slower || got.Values["slowlog-max-len"] != tt.len {
+			t.Errorf("%v %v: got %+v, %v; want %s and %s", tt.args, tt.env, got, err, tt.slower, tt.len)
 		}
 	}
 }
@@ -248,8 +257,8 @@ func TestInertSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := map[string]string{"appendonly": "yes", "appendfsync": "everysec", "save": "3600 1", "hz": "20", "active-defrag-ignore-bytes": "1048576", "replica-priority": "10"}
-	if !maps.Equal(got.Ignored, want) || got.NodeID != "n" || got.Policy != "allkeys-lru" {
-		t.Errorf("got %v, node %s, policy %s; want %v", got.Ignored, got.NodeID, got.Policy, want)
+	if !maps.Equal(got.Ignored, want) || got.NodeID != "n" || got.Values["maxmemory-policy"] != "allkeys-lru" {
+		t.Errorf("got %v, node %s, policy %s; want %v", got.Ignored, got.NodeID, got.Values["maxmemory-policy"], want)
 	}
 	for _, tt := range []struct {
 		args, env []string

@@ -10,6 +10,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"github.com/raftkv/raftkv/cmd/internal/redisconf"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // takeRedisArgs keeps the arguments as directives if they need redis-server's syntax. It returns
@@ -60,7 +61,7 @@ func needsRedisSyntax(args []string, flags []*kong.Flag) bool {
 		case !isFlag || !slices.Contains(known, strings.ToLower(name)):
 		case !isOwn && findInert(name) == nil, strings.HasPrefix(arg, "--"+name+" "):
 			return true
-		case name == "client-output-buffer-limit" && len(after) > 1 && !strings.HasPrefix(after[0], "-") && !strings.HasPrefix(after[1], "-"):
+		case kindOf(name) == settings.Words && len(after) > 1 && !strings.HasPrefix(after[0], "-") && !strings.HasPrefix(after[1], "-"):
 			return true
 		case len(after) == 2 && after[1] == "-" && !strings.HasPrefix(after[0], "--"): // standard input
 			return true
@@ -106,7 +107,7 @@ func directiveKinds(flags []*kong.Flag) map[string]redisconf.Kind {
 	for _, f := range flags {
 		switch {
 		case f.Name == "help" || f.Name == "version":
-		case f.Name == "client-output-buffer-limit":
+		case kindOf(f.Name) == settings.Words:
 			kinds[f.Name] = redisconf.Words
 		case f.Target.Kind() == reflect.Slice:
 			kinds[f.Name] = redisconf.List

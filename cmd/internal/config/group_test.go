@@ -40,7 +40,7 @@ func TestGroupSettings(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", args, err)
 		}
-		if got, want := fmt.Sprintln(c.Group, c.Home, c.CrossSlot, c.MoveRate), "g2 [127.0.0.1:9000] refuse 1048576\n"; got != want {
+		if got, want := fmt.Sprintln(c.Group, c.Home, c.CrossSlot, c.Values["move-rate"]), "g2 [127.0.0.1:9000] refuse 1048576\n"; got != want {
 			t.Errorf("%s: got %q, want %q", args, got, want)
 		}
 	}

@@ -21,7 +21,7 @@ func TestInclude(t *testing.T) {
 		return cfg, err
 	}
 	cfg, err := parse("include: own.yaml\ntimeout: 7\n", "node-id: a\nrequirepass: secret\n")
-	if err != nil || cfg.NodeID != "a" || cfg.Timeout != 7 || !slices.Equal(cfg.SecretFiles, []string{second}) {
+	if err != nil || cfg.NodeID != "a" || cfg.Values["timeout"] != "7" || !slices.Equal(cfg.SecretFiles, []string{second}) {
 		t.Fatalf("got %+v, %v", cfg, err)
 	}
 	for _, tt := range []struct{ all, own, want string }{

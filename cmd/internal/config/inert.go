@@ -1,32 +1,26 @@
 package config
 
 import (
-	"slices"
 	"strings"
 
-	redis "github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // Inert settings are Redis settings that RaftKV accepts but ignores, so that existing command
 // lines, variables and config files keep working.
 
 // findInert returns the inert setting with the given name or alias, or nil.
-func findInert(name string) *redis.Inert {
-	i := slices.IndexFunc(redis.Inerts, func(p redis.Inert) bool {
-		return strings.EqualFold(p.Name, name) || p.Alias != "" && strings.EqualFold(p.Alias, name)
-	})
-	if i < 0 {
-		return nil
+func findInert(name string) *settings.Setting {
+	if d := settings.Find(name); d != nil && d.Scope == settings.Inert && !strings.EqualFold(name, d.ConfAlias) {
+		return d
 	}
-	return &redis.Inerts[i]
+	return nil
 }
 
 // inertNames returns the names and aliases of all inert settings.
 func inertNames() (names []string) {
-	for _, p := range redis.Inerts {
-		if names = append(names, p.Name); p.Alias != "" {
-			names = append(names, p.Alias)
-		}
+	for _, d := range settings.InScope(settings.Inert) {
+		names = append(names, d.Names()...)
 	}
 	return names
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard"
-	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // checkJoin validates --join and removes this node's own address, so that all nodes can share one
@@ -53,18 +52,6 @@ func checkService(item string) error {
 	if strings.Trim(name, "0123456789.") == "" || strings.Contains(name, ":") || !validHost(name) {
 		return fmt.Errorf("%q: expected an SRV record name without a port, for example srv=_raft._tcp.kv.example", item)
 	}
-	return nil
-}
-
-// checkShardSettings validates --cross-slot and --move-rate, and rewrites them as CONFIG SET expects.
-func (c *Config) checkShardSettings() error {
-	if c.CrossSlot = strings.ToLower(c.CrossSlot); c.CrossSlot != "" && !slices.Contains(system.CrossSlotModes, c.CrossSlot) {
-		return Usagef("--cross-slot must be allow, count or refuse, not %q", c.CrossSlot)
-	}
-	if err := new(Bytes).UnmarshalText([]byte(c.MoveRate)); c.MoveRate != "" && err != nil {
-		return Usagef("--move-rate: %v", err)
-	}
-	c.MoveRate = plainSize(c.MoveRate)
 	return nil
 }
 

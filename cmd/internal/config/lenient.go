@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // lenientMappers returns kong mappers that accept surrounding whitespace, any letter case, true for
@@ -64,7 +66,7 @@ func normalizeString(v *kong.Value, text string) string {
 
 // normalizeInt also converts a duration for the settings that Redis measures in seconds.
 func normalizeInt(v *kong.Value, text string) string {
-	if v.Name == "timeout" || v.Name == "tcp-keepalive" {
+	if kindOf(v.Name) == settings.Seconds {
 		if d, err := time.ParseDuration(normalizeDuration(v, text)); err == nil && d%time.Second == 0 {
 			return strconv.FormatInt(int64(d/time.Second), 10)
 		}

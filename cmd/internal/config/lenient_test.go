@@ -104,7 +104,7 @@ func TestLenientFlagSyntax(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got.NodeID != "n" || got.ProtectedMode != "no" || !slices.Equal(got.Join, []string{"a:1", "b:2"}) || got.MaxMemory != 2e9 || got.Timeout != 1e6 || got.LogStore != "segments" {
+	if got.NodeID != "n" || got.ProtectedMode != "no" || !slices.Equal(got.Join, []string{"a:1", "b:2"}) || got.MaxMemory != 2e9 || got.Values["timeout"] != "1000000" || got.LogStore != "segments" {
 		t.Errorf("%+v", got)
 	}
 	l, _, err := ParseLocal([]string{"--port", "07000"}, nil)

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // settingNames returns the names of the flags that can also be set in the environment.
@@ -125,9 +127,8 @@ func isEmpty(value any) bool {
 // mayBeEmpty reports whether an empty value is meaningful for a setting. For example, an empty
 // requirepass means no password, as in Redis.
 func mayBeEmpty(setting string) bool {
-	switch setting {
-	case "requirepass", "notify-keyspace-events", "aclfile", "logfile", "pidfile", "unixsocket", "unixsocketgroup":
-		return true
+	if d := settings.FindFlag(setting); d != nil {
+		return d.Flag.MayBeEmpty
 	}
 	return findInert(setting) != nil
 }

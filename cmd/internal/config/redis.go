@@ -15,7 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cmd/internal/redisconf"
-	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // Redis holds what redis-server's directives configure beyond the flags of Config.
@@ -30,7 +30,7 @@ type Redis struct {
 	Users, Renames, Tunables []redisconf.Directive
 	// Unused names the directives without effect that are not inert settings, sorted.
 	Unused []string
-	// Reported holds values for CONFIG GET that differ from those of a node without such settings.
+	// Reported holds the values of bind, port and tls-port for CONFIG GET, if they select the listeners.
 	Reported map[string]string
 }
 
@@ -72,7 +72,6 @@ func (c *Config) applyRedis(src *resolver) error {
 	for _, name := range slices.Sorted(maps.Keys(r.Tunables)) {
 		c.Redis.Tunables = append(c.Redis.Tunables, normalizeTunable(r.Tunables[name]))
 	}
-	c.reportService()
 	return c.loadUsers(r.Users)
 }
 
@@ -194,7 +193,7 @@ func isDataDir(dir string) bool {
 
 // normalizeTunable rewrites a size in the units that CONFIG SET understands.
 func normalizeTunable(d redisconf.Directive) redisconf.Directive {
-	if slices.ContainsFunc(system.Settings(), func(s system.Setting) bool { return s.Name == d.Name && s.Bytes }) {
+	if settings.Find(d.Name).Kind == settings.Size {
 		d.Args = []string{plainSize(d.Value())}
 	}
 	return d

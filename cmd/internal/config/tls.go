@@ -4,16 +4,16 @@ package config
 // Redis setting behave as in Redis, except that a port with a certificate accepts only TLS.
 type TLS struct {
 	TLSPaths
-	TLSAuthClients string `group:"tls" name:"tls-auth-clients" enum:"yes,no,optional" default:"yes" help:"Whether Redis and HTTP clients need a certificate: yes, no, or optional (none is needed, but a wrong one is refused)."`
+	TLSAuthClients string `setting:"tls-auth-clients"`
 	InsecureRaft   string `group:"tls" enum:"yes,no" default:"no" help:"With yes, allow a non-loopback --raft-addr without TLS. Anyone who can reach the Raft port can then join the cluster."`
 	JoinToken      Secret `group:"tls" placeholder:"TOKEN" help:"Single-use token for --join, created by RAFT.TOKEN CREATE on a member. Prefer --join-token-file, the environment or the config file: flags are visible to other local users."`
 }
 
 // TLSPaths holds the settings that name certificate and key files.
 type TLSPaths struct {
-	TLSCertFile       string `group:"tls" name:"tls-cert-file" placeholder:"FILE" type:"plain" help:"Certificate (PEM, with its chain). It enables TLS on the Redis, HTTP and Raft ports, which then refuse plaintext. A changed file is reloaded within a second, or immediately on SIGHUP. raftkv certs generates certificates."`
-	TLSKeyFile        string `group:"tls" name:"tls-key-file" placeholder:"FILE" type:"plain" help:"Private key of --tls-cert-file (PEM)."`
-	TLSCACertFile     string `group:"tls" name:"tls-ca-cert-file" placeholder:"FILE" type:"plain" help:"CA certificates (PEM) for verifying clients and other nodes."`
+	TLSCertFile       string `setting:"tls-cert-file"`
+	TLSKeyFile        string `setting:"tls-key-file"`
+	TLSCACertFile     string `setting:"tls-ca-cert-file"`
 	TLSRaftCertFile   string `group:"tls" name:"tls-raft-cert-file" placeholder:"FILE" type:"plain" help:"Separate certificate for the Raft port (default: --tls-cert-file). It must be valid for servers and for clients."`
 	TLSRaftKeyFile    string `group:"tls" name:"tls-raft-key-file" placeholder:"FILE" type:"plain" help:"Private key of --tls-raft-cert-file (PEM)."`
 	TLSRaftCACertFile string `group:"tls" name:"tls-raft-ca-cert-file" placeholder:"FILE" type:"plain" help:"CA certificates (PEM) for other nodes only (default: --tls-ca-cert-file)."`

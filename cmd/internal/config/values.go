@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	redis "github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // Secret is a string that is redacted when printed or logged.
@@ -67,7 +67,7 @@ func plainSize(text string) string {
 func plainSizes(text string) string {
 	words := strings.Fields(text)
 	for i, word := range words {
-		if _, err := redis.Size(word, 0, math.MaxInt64); err != nil {
+		if _, err := settings.ParseSize(word, 0, math.MaxInt64); err != nil {
 			words[i] = plainSize(word)
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // Kind says how the arguments of a directive become the value of one of RaftKV's settings.
@@ -135,21 +137,22 @@ func (c *Config) add(d Directive) error {
 		c.Unused[d.Name] = d
 		return nil
 	}
+	declared := settings.Find(d.Name)
 	switch {
 	case d.Name == "save":
 		return c.addSave(d)
-	case !slices.Contains(structural, d.Name) && !isInert(d.Name) && !isTunable(d.Name) && !slices.Contains(unused, d.Name):
+	case declared == nil && !slices.Contains(structural, d.Name) && !slices.Contains(unused, d.Name):
 		return &UnknownError{d}
 	case len(d.Args) == 0:
 		return d.wrongArity()
 	case slices.Contains(structural, d.Name):
 		return c.addStructural(d)
-	case isInert(d.Name):
-		c.Settings[d.Name] = d.with(d.Value())
-	case isTunable(d.Name):
-		c.Tunables[d.Name] = d.with(d.Value())
-	default:
+	case declared == nil || declared.Scope == settings.Constant:
 		c.Unused[d.Name] = d
+	case declared.Scope == settings.Inert:
+		c.Settings[d.Name] = d.with(d.Value())
+	default:
+		c.Tunables[d.Name] = d.with(d.Value())
 	}
 	return nil
 }

@@ -365,7 +365,7 @@ func TestCategories(t *testing.T) {
 }
 
 func TestLog(t *testing.T) {
-	l, now := NewLog(), time.Unix(1_700_000_000, 0)
+	l, now := NewLog(128), time.Unix(1_700_000_000, 0)
 	add := func(object string, after time.Duration) {
 		l.Add(Entry{Reason: DeniedKey, Context: "toplevel", Object: object, User: "u", At: now.Add(after), Client: after.String()})
 	}

@@ -31,15 +31,14 @@ type Entry struct {
 	Client  string    // the client's CLIENT LIST line as of the latest denial
 }
 
-// The limits for grouping and retaining entries match redis/src/acl.c:addACLLogEntry.
+// The limits for grouping entries match redis/src/acl.c:addACLLogEntry.
 const (
 	groupWindow    = 60 * time.Second
 	groupScanLimit = 10
-	defaultMaxLen  = 128
 )
 
-// NewLog returns a Log with Redis's default length.
-func NewLog() *Log { return &Log{maxLen: defaultMaxLen} }
+// NewLog returns a Log of at most maxLen entries.
+func NewLog(maxLen int) *Log { return &Log{maxLen: maxLen} }
 
 // Denied returns the denial counts since startup.
 func (l *Log) Denied() Denials {

@@ -28,7 +28,7 @@ const (
 // Monitor keeps the recent spikes of each event. It is safe for concurrent use.
 type Monitor struct {
 	// Threshold is the minimum duration of a spike in milliseconds; 0 disables recording.
-	Threshold atomic.Int64
+	Threshold *atomic.Int64
 
 	mu     sync.Mutex
 	events map[string]*Event // guarded by mu
@@ -49,6 +49,9 @@ type Spike struct {
 
 // maxSpikes is the history length per event, as in Redis.
 const maxSpikes = 160
+
+// NewMonitor returns a Monitor that follows the given threshold.
+func NewMonitor(threshold *atomic.Int64) *Monitor { return &Monitor{Threshold: threshold} }
 
 // IsSpike reports whether took reaches the threshold.
 func (m *Monitor) IsSpike(took time.Duration) bool {

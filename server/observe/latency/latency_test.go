@@ -2,13 +2,14 @@ package latency
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
 
 // Only spikes above the threshold are kept: the longest per second, and the latest 160.
 func TestEventsAreKept(t *testing.T) {
-	var m Monitor
+	m := NewMonitor(new(atomic.Int64))
 	m.Observe(Command, time.Hour)
 	m.Threshold.Store(10)
 	m.Observe(Command, 9*time.Millisecond)

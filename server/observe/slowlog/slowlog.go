@@ -12,8 +12,8 @@ import (
 
 // Log is the slow log. It is safe for concurrent use.
 type Log struct {
-	Threshold atomic.Int64 // microseconds; 0 logs every command, negative logs none
-	MaxLen    atomic.Int64 // maximum number of entries
+	Threshold *atomic.Int64 // microseconds; 0 logs every command, negative logs none
+	MaxLen    *atomic.Int64 // maximum number of entries
 	Requests  Requests
 
 	mu      sync.Mutex
@@ -34,13 +34,8 @@ type Entry struct {
 	Added int64
 }
 
-// New returns an empty log. Redis's defaults are 10,000 microseconds and 128 entries.
-func New(threshold, maxLen int64) *Log {
-	l := &Log{}
-	l.Threshold.Store(threshold)
-	l.MaxLen.Store(maxLen)
-	return l
-}
+// New returns an empty log that follows the given variables.
+func New(threshold, maxLen *atomic.Int64) *Log { return &Log{Threshold: threshold, MaxLen: maxLen} }
 
 // Slow reports whether took reaches the threshold.
 func (l *Log) Slow(took time.Duration) bool {

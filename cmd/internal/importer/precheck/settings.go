@@ -44,7 +44,7 @@ func (s *checker) checkSettings(n *node) {
 		s.add(note, "The server has a Unix socket. Start the nodes with --unixsocket for the clients that use it.")
 	}
 	var inert []string
-	for _, p := range settings.Inerts {
+	for _, p := range settings.InScope(settings.Inert) {
 		value, has := n.config[p.Name]
 		if !has || value == p.Default || value == cmp.Or(redisDefaults[p.Name], p.Default) || p.Secret && value == "" {
 			continue
@@ -77,13 +77,13 @@ func (n *node) flags() (lines string) {
 		case name == "repl-backlog-size": // not used for replication between RaftKV nodes
 			continue
 		case name == "client-output-buffer-limit":
-			limits, err := settings.ParseOutputLimits(value, settings.DefaultOutputLimits)
-			if limits.Replica = settings.DefaultOutputLimits.Replica; err != nil || limits == settings.DefaultOutputLimits {
+			limits, err := settings.ParseOutputLimits(value, settings.DefaultOutputLimits())
+			if limits.Replica = settings.DefaultOutputLimits().Replica; err != nil || limits == settings.DefaultOutputLimits() {
 				continue
 			}
 			value = limits.String()
 		}
-		if size, err := settings.Size(fallback, 0, math.MaxInt64); err != nil || strconv.FormatInt(size, 10) != value {
+		if size, err := settings.ParseSize(fallback, 0, math.MaxInt64); err != nil || strconv.FormatInt(size, 10) != value {
 			lines += fmt.Sprintf("\n--%s='%s'", name, escape(value))
 		}
 	}
@@ -107,7 +107,7 @@ func (n *node) configSets() (lines string) {
 		name     string
 		standard int64
 	}{
-		{"latency-monitor-threshold", 0}, {"tracking-table-max-keys", ours.TrackedKeys.Load()},
+		{"latency-monitor-threshold", ours.LatencyThreshold.Load()}, {"tracking-table-max-keys", ours.TrackedKeys.Load()},
 	} {
 		add(p.name, n.config[p.name], p.standard, "on each node, after each start")
 	}

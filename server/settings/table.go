@@ -1,0 +1,274 @@
+package settings
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// declared lists the settings that have an effect, with their flags in the order of --help. A
+// cluster-wide setting needs a row only for a flag or a field; see withCluster.
+var declared = []*Setting{
+	{
+		Name: "enable-debug-command", Scope: Startup, Type: oneOf("no", "yes", "local"), Default: "no",
+		Flag: &Flag{Group: "clients", Help: "Allow the DEBUG command, which can crash or stall the node: no, yes, or local (only from this machine)."},
+	},
+	{
+		Name: "leader-priority", Own: true, Scope: PerNode, Type: number(0, math.MaxUint8), Default: "0",
+		field: func(s *Settings) any { return &s.LeaderPriority },
+		Flag: &Flag{
+			Group: "clients", Placeholder: "0-255",
+			Help: "Preference for this node as the leader. A leader transfers leadership to a healthy voter with a higher priority within about 10 seconds. CONFIG SET changes it on one node.",
+		},
+	},
+	{
+		Name: "requirepass", Scope: ACL, Type: text, Secret: true,
+		Flag: &Flag{
+			Group: "clients", Placeholder: "PASSWORD", MayBeEmpty: true,
+			Help: "Password for Redis and HTTP clients, until CONFIG SET requirepass sets a cluster-wide password. Prefer --requirepass-file, the environment or the config file: flags are visible to other local users.",
+		},
+	},
+	{
+		Name: "protected-mode", Scope: Node, Type: yesNo, Default: "yes",
+		field: func(s *Settings) any { return &s.Protected },
+		Flag:  &Flag{Group: "clients", Help: "With yes, a node without a password refuses non-loopback listen addresses and remote clients."},
+	},
+	{
+		Name: "maxclients", Scope: Node, Type: number(1, math.MaxUint32), Default: "10000",
+		field: func(s *Settings) any { return &s.MaxClients },
+		Flag: &Flag{
+			Group: "clients", Type: number(1, 1<<20),
+			Help: "Maximum number of concurrent Redis clients. The same limit applies separately to HTTP clients.",
+		},
+	},
+	{
+		Name: "timeout", Scope: Node, Type: seconds, Default: "0",
+		field: func(s *Settings) any { return &s.Timeout },
+		Flag:  &Flag{Group: "clients", Help: "Close a client's connection after this many idle seconds; 0 means never."},
+	},
+	{
+		Name: "tcp-keepalive", Scope: Node, Type: seconds, Default: "300",
+		field: func(s *Settings) any { return &s.KeepAlive },
+		Flag:  &Flag{Group: "clients", Help: "Seconds between TCP keep-alive probes; 0 turns them off."},
+	},
+	{
+		Name: "slowlog-log-slower-than", ConfAlias: "commandlog-execution-slower-than", Scope: Node, Type: number(-1, math.MaxInt64), Default: "10000",
+		field: func(s *Settings) any { return &s.SlowlogThreshold },
+		Flag:  &Flag{Group: "clients", Help: "Slow log threshold in microseconds; 0 logs every command, -1 disables the slow log."},
+	},
+	{
+		Name: "slowlog-max-len", ConfAlias: "commandlog-slow-execution-max-len", Scope: Node, Type: number(0, math.MaxInt64), Default: "128",
+		field: func(s *Settings) any { return &s.SlowlogLen },
+		Flag:  &Flag{Group: "clients", Help: "Maximum number of entries in the slow log."},
+	},
+	{
+		Name: "latency-monitor-threshold", Scope: Node, Type: number(0, math.MaxInt64), Default: "0",
+		field: func(s *Settings) any { return &s.LatencyThreshold },
+		Flag:  &Flag{Group: "clients", Help: "Record events that take at least this many milliseconds for the LATENCY command; 0 records none."},
+	},
+	{
+		Name: "proto-max-bulk-len", Scope: Node, Type: size(1 << 20).cappedAt(resp.MaxBulk), Default: "512mb",
+		field: func(s *Settings) any { return &s.MaxBulk },
+		Flag: &Flag{
+			Group: "clients",
+			Help:  "Maximum size of a command argument, in Redis's units (1k is 1000, 1kb is 1024). Values are limited to 512mb even if this is higher.",
+		},
+	},
+	{
+		Name:  system.MaxMemory,
+		field: func(s *Settings) any { return &s.MaxMemory },
+		Flag: &Flag{
+			Group: "clients",
+			Help:  "Memory limit for keys and values; 0 means no limit. Above it, the leader evicts keys or refuses commands that add data, according to --maxmemory-policy. Use the same value on all nodes. CONFIG SET maxmemory overrides it permanently for the whole cluster.",
+		},
+	},
+	{
+		Name:  system.MaxMemoryPolicy,
+		field: func(s *Settings) any { return &s.Policy },
+		Flag: &Flag{
+			Group: "clients", Type: oneOf(slices.Concat([]string{system.NoEviction}, policies("allkeys-"), policies("volatile-"))...),
+			Help: "Eviction policy at --maxmemory, until CONFIG SET maxmemory-policy sets a cluster-wide policy. Use the same value on all nodes.",
+		},
+	},
+	// fsm.ParseClasses validates the letters.
+	{
+		Name: system.NotifyKeyspaceEvents, Type: text,
+		field: func(s *Settings) any { return &s.Notify },
+		Flag: &Flag{
+			Group: "clients", Placeholder: "LETTERS", MayBeEmpty: true,
+			Help: "Keyspace notification classes, as in Redis, until CONFIG SET notify-keyspace-events sets a cluster-wide value. Use the same value on all nodes.",
+		},
+	},
+	{
+		Name: "client-query-buffer-limit", Scope: Node, Type: size(1 << 20), Default: "1gb",
+		field: func(s *Settings) any { return &s.MaxQuery },
+		Flag:  &Flag{Group: "clients", Help: "Disconnect a client that sends a command longer than this."},
+	},
+	{
+		Name: "client-output-buffer-limit", Scope: Node, Type: outputLimits, Default: defaultOutputLimits,
+		field: func(s *Settings) any { return &s.Output },
+		Flag: &Flag{
+			Group: "clients", Placeholder: "LIMITS", NoDefault: true,
+			Help: "Disconnect clients whose unread output exceeds these limits. As in Redis: class (normal, replica or pubsub), hard limit, soft limit, seconds above the soft limit (default: " + defaultOutputLimits + ").",
+		},
+	},
+	{
+		Name: "repl-backlog-size", Scope: Node, Type: size(1), Default: "16mb",
+		field: func(s *Settings) any { return &s.Backlog },
+		Flag: &Flag{
+			Group: "export", Type: size(0),
+			Help: "Size of the replication backlog, from which Redis replicas and GET /changes readers resume after a disconnect; 0 disables both.",
+		},
+	},
+	// export.CheckTarget validates the name.
+	{
+		Name: "export-target", Own: true, Scope: Node, Type: text, Default: AutoTarget,
+		field: func(s *Settings) any { return &s.ExportTarget },
+		Flag: &Flag{
+			Group: "export",
+			Help:  "Server version that exports target, such as redis-7.4, redis-8, valkey-8 or valkey-9. A replica that announces its version overrides it. With auto, replicas are assumed to be redis-7.0, and redis-cli --rdb gets the oldest format that can hold the data.",
+		},
+	},
+	{
+		Name: "export-drop-field-expiry", Own: true, Scope: Node, Type: yesNo, Default: "no",
+		field: func(s *Settings) any { return &s.DropFieldExpiry },
+		Flag:  &Flag{Group: "export", Help: "With yes, exports to servers without hash field TTLs drop those TTLs instead of failing."},
+	},
+	{
+		Name: system.CrossSlot,
+		Flag: &Flag{
+			Group: "sharding", Placeholder: "MODE",
+			Help: "Whether a command may use keys of several slots: allow (the default), count or refuse. A second group needs refuse. Sets the cluster-wide value if that is still the default; a --group takes the home group's value.",
+		},
+	},
+	{
+		Name: system.MoveRate,
+		Flag: &Flag{
+			Group: "sharding", Placeholder: "BYTES",
+			Help: "Bytes per second that a group sends when slots move; 0 pauses moves (default: 32mb). Applied like --cross-slot.",
+		},
+	},
+	{
+		Name: "tls-cert-file", Scope: Startup, MutableInRedis: true, Type: path,
+		Flag: &Flag{
+			Group: "tls", Placeholder: "FILE",
+			Help: "Certificate (PEM, with its chain). It enables TLS on the Redis, HTTP and Raft ports, which then refuse plaintext. A changed file is reloaded within a second, or immediately on SIGHUP. raftkv certs generates certificates.",
+		},
+	},
+	{
+		Name: "tls-key-file", Scope: Startup, MutableInRedis: true, Type: path,
+		Flag: &Flag{
+			Group: "tls", Placeholder: "FILE",
+			Help: "Private key of --tls-cert-file (PEM).",
+		},
+	},
+	{
+		Name: "tls-ca-cert-file", Scope: Startup, MutableInRedis: true, Type: path,
+		Flag: &Flag{
+			Group: "tls", Placeholder: "FILE",
+			Help: "CA certificates (PEM) for verifying clients and other nodes.",
+		},
+	},
+	{
+		Name: "tls-auth-clients", Scope: Startup, MutableInRedis: true, Type: oneOf("yes", "no", "optional"), Default: "yes",
+		Flag: &Flag{
+			Group: "tls",
+			Help:  "Whether Redis and HTTP clients need a certificate: yes, no, or optional (none is needed, but a wrong one is refused).",
+		},
+	},
+	{
+		Name: "unixsocket", Scope: Startup, Type: path,
+		Flag: &Flag{
+			Group: "addresses", Placeholder: "PATH", MayBeEmpty: true,
+			Help: "Unix domain socket on which Redis clients can connect as well.",
+		},
+	},
+	{
+		Name: "unixsocketperm", Scope: Startup, Type: custom(fileMode), Default: "0",
+		Flag: &Flag{
+			Group: "addresses", Placeholder: "MODE", NoDefault: true,
+			Help: "Octal permissions of --unixsocket, such as 770 (default: set by the umask).",
+		},
+	},
+	{
+		Name: "unixsocketgroup", Scope: Startup, Unlisted: true, Type: text,
+		Flag: &Flag{
+			Group: "addresses", Placeholder: "GROUP", MayBeEmpty: true,
+			Help: "Group that owns --unixsocket.",
+		},
+	},
+	{
+		Name: "aclfile", Scope: Startup, Type: path,
+		Flag: &Flag{
+			Group: "clients", Placeholder: "FILE", MayBeEmpty: true,
+			Help: "Redis ACL file. Its users exist on this node until ACL SETUSER changes them for the cluster. Use the same file on all nodes.",
+		},
+	},
+	{
+		Name: "logfile", Scope: Startup, Type: path,
+		Flag: &Flag{
+			Group: "log", Placeholder: "FILE", MayBeEmpty: true,
+			Help: "Append the log to this file. It is created again after rotation, without a signal.",
+		},
+	},
+	{
+		Name: "pidfile", Scope: Startup, Type: path,
+		Flag: &Flag{
+			Group: "other", Placeholder: "FILE", MayBeEmpty: true,
+			Help: "Write the process ID to this file while the node runs.",
+		},
+	},
+	{
+		Name: "daemonize", Scope: Startup, Type: yesNo, Default: "no",
+		Flag: &Flag{Group: "other", Help: "With yes, run in the background. The command returns when the node listens, or prints why it cannot."},
+	},
+	{
+		Name: "supervised", Scope: Startup, Type: oneOf("no", "auto", "systemd"), Default: "no",
+		Flag: &Flag{
+			Group: "other",
+			Help:  "With systemd or auto, ignore --daemonize if systemd waits for the node. Readiness is always reported to systemd.",
+		},
+	},
+	{
+		Name: "loglevel", Scope: Node, Type: logLevel, Default: "info",
+		field: func(s *Settings) any { return &s.LogLevel },
+		Flag: &Flag{
+			Group: "log", Name: "log-level", Type: oneOf("debug", "verbose", "info", "warn", "error", "nothing"),
+			Help: "debug, verbose, info, warn, error or nothing. CONFIG SET loglevel changes it while the node runs.",
+		},
+	},
+	{
+		Name: "log-format", Scope: Startup, Unlisted: true, Type: oneOf("text", "json"), Default: "text",
+		Flag: &Flag{Group: "log", Help: "text or json."},
+	},
+
+	// Settings without a flag.
+	{
+		Name: "acllog-max-len", Scope: Node, Type: number(0, math.MaxInt64), Default: "128",
+		field: func(s *Settings) any { return &s.ACLLogLen },
+	},
+	{
+		Name: "latency-tracking", Scope: Node, Type: yesNo, Default: "yes",
+		field: func(s *Settings) any { return &s.LatencyTracking },
+	},
+	{
+		Name: "latency-tracking-info-percentiles", Scope: Node, Type: custom(percentiles), Default: "50 99 99.9",
+		field: func(s *Settings) any { return &s.Percentiles },
+	},
+	{Name: "min-replicas-to-write", Alias: "min-slaves-to-write", Scope: Node, Type: number(0, math.MaxInt32), Default: "0"},
+	{
+		Name: "tracking-table-max-keys", Scope: Node, Type: number(0, math.MaxInt64), Default: "1000000",
+		field: func(s *Settings) any { return &s.TrackedKeys },
+	},
+	{Name: system.MaxMemorySamples, field: func(s *Settings) any { return &s.Samples }},
+	{Name: system.LFUDecayTime, field: func(s *Settings) any { return &s.LFUDecay }},
+	{Name: system.LFULogFactor, field: func(s *Settings) any { return &s.LFUFactor }},
+}
+
+// policies returns the eviction policies that start with prefix.
+func policies(prefix string) []string {
+	return slices.DeleteFunc(slices.Clone(system.Policies), func(name string) bool { return !strings.HasPrefix(name, prefix) })
+}
