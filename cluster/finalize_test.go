@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/fsm/feature"
 )
@@ -95,7 +96,7 @@ func TestFinalizingResumesAfterCrash(t *testing.T) {
 func TestUnfinishedUpgradeIsReported(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := pendingTrio(t)
-		rpc.Handle(nodes[2].trans, rpc.KindPrepareVersion, false, func(context.Context, *uint64) (any, error) { return nil, api.Refusef("disk full") })
+		rpc.HandleAction(nodes[2].trans, membership.TopicPrepareVersion, false, func(context.Context, uint64) error { return api.Refusef("disk full") })
 		if u, err := nodes[1].Groups.Upgrade(t.Context(), false); err != nil || !strings.Contains(u.Unfinished, "n3 (disk full)") {
 			t.Fatalf("got %+v, %v", u, err)
 		}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/audit"
+	"github.com/raftkv/raftkv/cluster/internal/failover"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/query"
@@ -19,6 +20,7 @@ import (
 
 // registerHandlers installs the handlers for all RPC kinds.
 func (n *Node) registerHandlers() {
+	n.registerMembershipHandlers()
 	n.registerRepairHandlers()
 	queries := &query.Router{Self: n.cfg.NodeID, Trans: n.trans, Members: n.status.members}
 	n.trans.Handle(rpc.KindQuery, false, queries.Serve)
@@ -33,61 +35,57 @@ func (n *Node) registerHandlers() {
 	n.trans.Handle(rpc.KindReadIndex, false, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 		return n.reader.HandleReadIndex(ctx, req)
 	})
-	rpc.Handle(n.trans, rpc.KindAcks, false, func(ctx context.Context, q *write.AckRequest) (any, error) { return n.acks.HandleQuery(ctx, *q) })
 	n.trans.Handle(rpc.KindForward, false, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 		return n.commandForwarder.HandleForward(ctx, req)
 	})
 	n.trans.Handle(rpc.KindProgress, false, func(_ context.Context, from transport.Peer, text []byte) ([]byte, error) {
 		return n.peers.HandleProgress(from.ID, text)
 	})
-	rpc.Handle(n.trans, rpc.KindJoin, true, func(ctx context.Context, r *api.JoinRequest) (any, error) {
-		return struct{}{}, n.admin.HandleJoin(ctx, *r)
+	rpc.Handle(n.trans, write.TopicAcks, false, n.acks.HandleQuery)
+	rpc.HandleAction(n.trans, leadership.TopicTransfer, false, n.transferer.HandleTransfer)
+	rpc.Handle(n.trans, leadership.TopicMembers, false, func(context.Context, *struct{}) (replica.View, error) {
+		return n.leadership.View(), nil
 	})
-	rpc.Handle(n.trans, rpc.KindAddNode, false, func(ctx context.Context, r *api.JoinRequest) (any, error) {
-		return struct{}{}, n.Join(ctx, *r)
+	rpc.Handle(n.trans, failover.TopicLeaderReport, false, func(ctx context.Context, gone replica.LeaderTerm) (failover.LeaderReport, error) {
+		return n.elector.Report(ctx, gone), nil
 	})
-	rpc.Handle(n.trans, rpc.KindToken, false, func(ctx context.Context, r *membership.TokenRequest) (any, error) {
-		return struct{}{}, n.tokens.HandleToken(ctx, *r)
+}
+
+func (n *Node) registerMembershipHandlers() {
+	rpc.HandleAction(n.trans, membership.TopicJoin, true, n.admin.HandleJoin)
+	rpc.HandleAction(n.trans, membership.TopicAddNode, false, n.admin.Join)
+	rpc.HandleAction(n.trans, membership.TopicToken, false, n.tokens.HandleToken)
+	rpc.HandleAction(n.trans, membership.TopicLeave, false, n.admin.HandleLeave)
+	rpc.HandleAction(n.trans, membership.TopicAnnounce, false, n.announcer.HandleAnnounce)
+	rpc.HandleAction(n.trans, membership.TopicHello, true, func(context.Context, *struct{}) error { return nil })
+	rpc.HandleAction(n.trans, membership.TopicRelay, false, func(ctx context.Context, m system.Member) error {
+		local := func(ctx context.Context) error { return n.announcer.HandleAnnounce(ctx, m) }
+		return n.leadership.AtLeader(ctx, rpc.NewRequest(membership.TopicAnnounce, m, nil), local)
 	})
-	rpc.Handle(n.trans, rpc.KindInvitation, true, func(_ context.Context, r *membership.Invitation) (any, error) {
-		return n.lifecycle.AcceptInvitation(*r)
+	rpc.HandleAction(n.trans, membership.TopicPrepareVersion, false, func(_ context.Context, version uint64) error {
+		return n.lifecycle.RequireVersion(version)
 	})
-	rpc.Handle(n.trans, rpc.KindLeave, false, func(ctx context.Context, r *membership.LeaveRequest) (any, error) {
-		return struct{}{}, n.admin.HandleLeave(ctx, *r)
+	rpc.HandleAction(n.trans, membership.TopicRemoved, false, func(_ context.Context, v replica.View) error {
+		return n.lifecycle.HandleRemoved(v)
 	})
-	rpc.Handle(n.trans, rpc.KindPrepareVersion, false, func(_ context.Context, version *uint64) (any, error) {
-		return struct{}{}, n.lifecycle.RequireVersion(*version)
+	rpc.Handle(n.trans, membership.TopicInvitation, true, func(_ context.Context, r membership.Invitation) (system.Member, error) {
+		return n.lifecycle.AcceptInvitation(r)
 	})
-	rpc.Handle(n.trans, rpc.KindTransfer, false, func(ctx context.Context, r *leadership.TransferRequest) (any, error) {
-		return struct{}{}, n.transferer.HandleTransfer(ctx, *r)
-	})
-	rpc.Handle(n.trans, rpc.KindAnnounce, false, func(ctx context.Context, m *system.Member) (any, error) {
-		return struct{}{}, n.announcer.HandleAnnounce(ctx, *m)
-	})
-	rpc.Handle(n.trans, rpc.KindHello, true, func(context.Context, *struct{}) (any, error) { return struct{}{}, nil })
-	rpc.Handle(n.trans, rpc.KindRelay, false, func(ctx context.Context, m *system.Member) (any, error) {
-		return struct{}{}, n.leadership.AtLeader(ctx, rpc.KindAnnounce, m, func(ctx context.Context) error { return n.announcer.HandleAnnounce(ctx, *m) })
-	})
-	rpc.Handle(n.trans, rpc.KindRemoved, false, func(_ context.Context, o *replica.View) (any, error) {
-		return struct{}{}, n.lifecycle.HandleRemoved(*o)
-	})
-	rpc.Handle(n.trans, rpc.KindMembers, false, func(context.Context, *struct{}) (any, error) { return n.leadership.View(), nil })
-	rpc.Handle(n.trans, rpc.KindLeaderReport, false, func(ctx context.Context, r *replica.LeaderTerm) (any, error) { return n.elector.Report(ctx, *r), nil })
-	rpc.Handle(n.trans, rpc.KindVoid, true, func(_ context.Context, r *membership.VoidRequest) (any, error) {
+	rpc.Handle(n.trans, membership.TopicVoid, true, func(_ context.Context, r membership.VoidRequest) (bool, error) {
 		return n.state.Identity().RulesOut(r.Cluster), nil
 	})
 }
 
 func (n *Node) registerRepairHandlers() {
-	rpc.Handle(n.trans, rpc.KindAudit, false, func(ctx context.Context, _ *struct{}) (any, error) { return n.auditor.HandleAudit(ctx) })
-	rpc.Handle(n.trans, rpc.KindDigest, false, func(ctx context.Context, r *repair.DigestRequest) (any, error) {
-		sum, err := n.auditor.Digest(ctx, *r)
+	rpc.Handle(n.trans, repair.TopicAudit, false, func(ctx context.Context, _ *struct{}) (api.AuditReport, error) {
+		return n.auditor.HandleAudit(ctx)
+	})
+	rpc.Handle(n.trans, repair.TopicDigest, false, func(ctx context.Context, r repair.DigestRequest) (repair.DigestReply, error) {
+		sum, err := n.auditor.Digest(ctx, r)
 		return repair.DigestReply{Form: fsm.DigestForm, Sum: sum}, err
 	})
-	rpc.Handle(n.trans, rpc.KindAuditResult, false, func(_ context.Context, r *audit.Result) (any, error) { return struct{}{}, n.auditor.ApplyResult(*r) })
-	rpc.Handle(n.trans, rpc.KindRebuild, false, func(ctx context.Context, _ *struct{}) (any, error) { return struct{}{}, n.rebuilder.RebuildSelf(ctx) })
-	rpc.Handle(n.trans, rpc.KindSpool, false, func(ctx context.Context, r *repair.SpoolRequest) (any, error) {
-		return n.rebuilder.HandleSpool(ctx, *r)
-	})
+	rpc.HandleAction(n.trans, repair.TopicAuditResult, false, func(_ context.Context, r audit.Result) error { return n.auditor.ApplyResult(r) })
+	rpc.HandleAction(n.trans, repair.TopicRebuild, false, func(ctx context.Context, _ *struct{}) error { return n.rebuilder.RebuildSelf(ctx) })
+	rpc.Handle(n.trans, repair.TopicSpool, false, n.rebuilder.HandleSpool)
 	n.trans.Handle(rpc.KindChunk, false, n.rebuilder.HandleChunk)
 }

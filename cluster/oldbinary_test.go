@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/fsm"
@@ -52,7 +53,7 @@ func TestVersionIsRecordedBeforeItRises(t *testing.T) {
 		if id := b.state.Identity(); id.Format != 1 {
 			t.Errorf("identity has format %d in a mixed cluster", id.Format)
 		}
-		rpc.Handle(b.trans, rpc.KindPrepareVersion, false, func(context.Context, *uint64) (any, error) { return nil, api.Refusef("disk full") })
+		rpc.HandleAction(b.trans, membership.TopicPrepareVersion, false, func(context.Context, uint64) error { return api.Refusef("disk full") })
 		a.upgrade(t)
 		eventually(t, "n2 holds the version up", func() bool {
 			_, behind, _ := leaderOf(t, []*testNode{a}).upgrader.RaiseOnce(background(t))

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/internal/leadership"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
@@ -46,8 +45,8 @@ func TestLeaveKeepsAQuorum(t *testing.T) {
 			askers := []*testNode{n1, n3}
 			if version == feature.QuorumGuard {
 				askers = askers[1:]
-				rpc.Handle(n1.trans, rpc.KindLeave, false, func(ctx context.Context, r *leadership.TransferRequest) (any, error) {
-					return struct{}{}, n1.admin.HandleLeave(ctx, membership.LeaveRequest{ID: r.ID, Force: true})
+				rpc.HandleAction(n1.trans, membership.TopicLeave, false, func(ctx context.Context, r membership.LeaveRequest) error {
+					return n1.admin.HandleLeave(ctx, membership.LeaveRequest{ID: r.ID, Force: true})
 				})
 			}
 			for _, at := range askers {

@@ -2,7 +2,6 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 
@@ -11,16 +10,16 @@ import (
 	"github.com/raftkv/raftkv/server/observe/inspect"
 )
 
-const topicResources = "group.resources"
+var topicResources = api.NewTopic[*struct{}, api.MemberResources]("group.resources", api.JSON{})
 
 // serveResources reports the group's memory, disks and archive to the check that precedes a change of the groups.
 func serveResources(o *Options, rep Replicator, policy func() string) {
-	o.Queries.Handle(topicResources, func(context.Context, []byte) ([]byte, error) {
+	topicResources.Handle(o.Queries, func(context.Context, *struct{}) (api.MemberResources, error) {
 		m := api.MemberResources{ID: o.NodeID, Disk: rep.Local().Disk}
 		if archive := o.Archiver.Status(); archive.Enabled {
 			m.Archive, m.ArchiveError = o.Archiver.Store.Location(""), archive.Error
 		}
-		return json.Marshal(m)
+		return m, nil
 	})
 	o.Groups.OnResources(func(ctx context.Context) api.Resources {
 		r := api.Resources{MaxMemory: o.Settings.MaxMemory.Load(), Policy: policy()}
@@ -30,7 +29,7 @@ func serveResources(o *Options, rep Replicator, policy func() string) {
 				r.Capacity = api.LowerLimit(r.Capacity, limits.CacheSize)
 			}
 		}
-		members := inspect.AskLive[api.MemberResources](ctx, o.Queries, topicResources, nil)
+		members := inspect.AskLive(ctx, o.Queries, topicResources, nil)
 		for _, id := range slices.Sorted(maps.Keys(members)) {
 			r.Members = append(r.Members, members[id])
 		}

@@ -225,8 +225,8 @@ func (e *Elector) PollVoters(ctx context.Context, gone replica.LeaderTerm) (rank
 				r.t = e.Report(ctx, gone)
 			case gone.Leader: // a restarted leader knows nothing and may be too busy to respond
 			default:
-				if rpc.Call(ctx, e.Trans, id, rpc.Request{Kind: rpc.KindLeaderReport, Body: gone, Result: &r.t}) != nil {
-					r.t = LeaderReport{}
+				if report, err := TopicLeaderReport.Call(ctx, rpc.ByID(e.Trans), id, gone); err == nil {
+					r.t = report
 				}
 			}
 			replies <- r
@@ -239,6 +239,9 @@ func (e *Elector) PollVoters(ctx context.Context, gone replica.LeaderTerm) (rank
 	}
 	return rankOf(e.State.ID, reports)
 }
+
+// TopicLeaderReport calls Report on another voter.
+var TopicLeaderReport = rpc.NewTopic[replica.LeaderTerm, LeaderReport](rpc.KindLeaderReport)
 
 // Report returns this node's view of whether the given leader is dead.
 func (e *Elector) Report(ctx context.Context, gone replica.LeaderTerm) LeaderReport {

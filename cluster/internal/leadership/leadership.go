@@ -167,8 +167,8 @@ func (t *Tracker) AwaitServing(ctx context.Context) error {
 
 // AtLeader is like CallLeader for a change without a response body. If the leader fails before it
 // responds, the error matches api.ErrUnknownOutcome.
-func (t *Tracker) AtLeader(ctx context.Context, k transport.Kind, req any, local func(context.Context) error) error {
-	err := t.CallLeader(ctx, rpc.Request{Kind: k, Body: req}, local)
+func (t *Tracker) AtLeader(ctx context.Context, req rpc.Request, local func(context.Context) error) error {
+	err := t.CallLeader(ctx, req, local)
 	remote, isRemote := errors.AsType[*transport.RemoteError](err)
 	switch {
 	case isRemote && strings.HasPrefix(remote.Text, api.ErrUnknownOutcome.Error()):
@@ -195,7 +195,7 @@ func (t *Tracker) CallLeader(ctx context.Context, req rpc.Request, local func(co
 		case ok && self && serving, t.State.Identity().State == datadir.Uninitialized:
 			err = local(ctx)
 		case ok && !self:
-			err = rpc.Call(ctx, t.Trans, leader.ID, req)
+			err = req(ctx, rpc.ByID(t.Trans), leader.ID)
 		}
 		retry := errors.Is(err, api.ErrNoLeader) || errors.Is(err, transport.ErrNotSent)
 		if err == nil || !retry {
@@ -220,6 +220,9 @@ func (t *Tracker) AwaitRetry(wait context.Context, changed <-chan struct{}) bool
 	}
 	return wait.Err() == nil
 }
+
+// TopicMembers calls View on another node.
+var TopicMembers = rpc.NewTopic[*struct{}, replica.View](rpc.KindMembers)
 
 // View returns this node's view of the cluster. A removed node returns an empty view; otherwise two
 // removed nodes could keep reporting a stale leader to each other.

@@ -82,8 +82,7 @@ func (f *FormerCluster) Members() []system.Member {
 func (f *FormerCluster) Poll() {
 	for _, m := range f.Members() {
 		ctx, cancel := context.WithTimeout(f.Tasks.Ctx, replica.RoundTimeout)
-		var o replica.View
-		err := rpc.Call(ctx, f.Trans, m.ID, rpc.Request{Kind: rpc.KindMembers, Result: &o})
+		o, err := TopicMembers.Call(ctx, rpc.ByID(f.Trans), m.ID, nil)
 		cancel()
 		if err != nil {
 			f.Log.Debug("cannot poll a member of the former cluster", "asked", m.ID, "error", err)

@@ -41,8 +41,11 @@ func (t *Transferer) Transfer(ctx context.Context, id string) error {
 		return api.Refusef("%s is alone; there is no other voter", t.State.ID)
 	}
 	r := TransferRequest{id, api.AuthorOf(ctx)}
-	return t.Leadership.AtLeader(ctx, rpc.KindTransfer, r, func(ctx context.Context) error { return t.HandleTransfer(ctx, r) })
+	return t.Leadership.AtLeader(ctx, rpc.NewRequest(TopicTransfer, r, nil), func(ctx context.Context) error { return t.HandleTransfer(ctx, r) })
 }
+
+// TopicTransfer calls HandleTransfer on the leader.
+var TopicTransfer = rpc.NewTopic[TransferRequest, struct{}](rpc.KindTransfer)
 
 // HandleTransfer validates the target and transfers leadership. It runs on the leader.
 func (t *Transferer) HandleTransfer(ctx context.Context, r TransferRequest) error {

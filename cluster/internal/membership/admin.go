@@ -72,11 +72,11 @@ func (m *Admin) admit(ctx context.Context, r admission) error {
 	if host, port, err := net.SplitHostPort(r.Raft); err != nil || host == "" || port == "" || port == "0" {
 		return api.Refusef("bad Raft address %q: host:port is needed", r.Raft)
 	}
-	kind := rpc.KindAddNode
+	topic := TopicAddNode
 	if r.selfRequested {
-		kind = rpc.KindJoin
+		topic = TopicJoin
 	}
-	return m.Leadership.AtLeader(ctx, kind, r.JoinRequest, func(ctx context.Context) error { return m.addNode(ctx, r) })
+	return m.Leadership.AtLeader(ctx, rpc.NewRequest(topic, r.JoinRequest, nil), func(ctx context.Context) error { return m.addNode(ctx, r) })
 }
 
 // HandleJoin handles a node's own request for admission, possibly forwarded by a member. If this
@@ -197,10 +197,10 @@ func (m *Admin) Invite(ctx context.Context, r api.JoinRequest, known bool) (memb
 	if fresh {
 		cluster = id.UUID
 	}
-	err = rpc.CallAddr(ctx, m.Trans, r.Raft, rpc.Request{Kind: rpc.KindInvitation, Result: &member, Body: Invitation{
+	member, err = TopicInvitation.Call(ctx, rpc.ByAddr(m.Trans), r.Raft, Invitation{
 		Cluster: cluster, Inviter: m.State.ID, ID: r.ID, Known: known, Learner: r.Learner, Version: m.State.Version(),
 		Seeds: append(m.Book.Others(r.ID), m.Trans.Addr()), Incarnation: m.nextIncarnation(r.ID),
-	}})
+	})
 	if fresh {
 		defer func() {
 			m.Lifecycle.mu.Lock()

@@ -101,7 +101,7 @@ func (a *Announcer) contactSeeds() {
 	var greeted sync.WaitGroup
 	for _, seed := range seeds { // in parallel, because addresses of deleted pods time out
 		greeted.Go(func() {
-			if err := rpc.CallAddr(ctx, a.Trans, seed, rpc.Request{Kind: rpc.KindHello}); err != nil {
+			if _, err := TopicHello.Call(ctx, rpc.ByAddr(a.Trans), seed, nil); err != nil {
 				a.Log.Debug("seed is not responding", "seed", seed, "error", err)
 			}
 		})
@@ -114,7 +114,7 @@ func (a *Announcer) contactSeeds() {
 // member relays the request.
 func (a *Announcer) announce(ctx context.Context, me system.Member) error {
 	if _, _, ok := a.Leadership.Leader(); ok {
-		return a.Leadership.AtLeader(ctx, rpc.KindAnnounce, me, func(ctx context.Context) error { return a.HandleAnnounce(ctx, me) })
+		return a.Leadership.AtLeader(ctx, rpc.NewRequest(TopicAnnounce, me, nil), func(ctx context.Context) error { return a.HandleAnnounce(ctx, me) })
 	}
 	servers := a.State.Servers()
 	err := error(api.ErrNoLeader)
@@ -122,7 +122,7 @@ func (a *Announcer) announce(ctx context.Context, me system.Member) error {
 		if string(s.ID) == me.ID {
 			continue
 		}
-		if err = rpc.Call(ctx, a.Trans, string(s.ID), rpc.Request{Kind: rpc.KindRelay, Body: me}); err == nil {
+		if _, err = TopicRelay.Call(ctx, rpc.ByID(a.Trans), string(s.ID), me); err == nil {
 			return nil
 		}
 	}

@@ -5,7 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
-	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -38,7 +38,7 @@ type Reader interface {
 // Leadership reports who leads and whether this node may serve.
 // It is implemented by leadership.Tracker.
 type Leadership interface {
-	AtLeader(ctx context.Context, k transport.Kind, req any, local func(context.Context) error) error
+	AtLeader(ctx context.Context, req rpc.Request, local func(context.Context) error) error
 	AwaitServing(ctx context.Context) error
 	CheckRemoved() error
 	Leader() (m system.Member, self, ok bool)

@@ -3,7 +3,6 @@ package membership
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -154,18 +153,15 @@ func finalRefusal(id datadir.Identity, seed string, err error) error {
 }
 
 // requestJoin requests admission from the node at addr and returns that node's identity.
-func (j *Joiner) requestJoin(id datadir.Identity, addr string) (transport.Peer, error) {
+func (j *Joiner) requestJoin(id datadir.Identity, addr string) (peer transport.Peer, err error) {
 	ctx, cancel := context.WithTimeout(j.Tasks.Ctx, 3*replica.AdminTimeout)
 	defer cancel()
-	text, err := json.Marshal(api.JoinRequest{ID: j.State.ID, Raft: j.Trans.Addr(), Learner: id.Learner, Token: j.JoinToken})
-	if err != nil {
-		return transport.Peer{}, err
+	call := func(ctx context.Context, addr, _ string, request []byte) (response []byte, err error) {
+		peer, response, err = j.Trans.CallAddr(ctx, addr, rpc.KindJoin, request)
+		return response, err
 	}
-	peer, text, err := j.Trans.CallAddr(ctx, addr, rpc.KindJoin, text)
-	if err != nil {
-		return peer, err
-	}
-	return peer, rpc.DecodeResponse(text, nil)
+	_, err = TopicJoin.Call(ctx, call, addr, api.JoinRequest{ID: j.State.ID, Raft: j.Trans.Addr(), Learner: id.Learner, Token: j.JoinToken})
+	return peer, err
 }
 
 // logAttrs returns the attributes of the "not admitted" warning. They include a hint for the
@@ -233,8 +229,7 @@ type VoidRequest struct{ Cluster string }
 func (j *Joiner) cancelIfVoid(id datadir.Identity) bool {
 	for _, seed := range seedAddresses(j.Tasks.Ctx, j.Lifecycle.seeds(id)) {
 		ctx, cancel := context.WithTimeout(j.Tasks.Ctx, replica.RoundTimeout)
-		var void bool
-		err := rpc.CallAddr(ctx, j.Trans, seed, rpc.Request{Kind: rpc.KindVoid, Body: VoidRequest{id.Cluster}, Result: &void})
+		void, err := TopicVoid.Call(ctx, rpc.ByAddr(j.Trans), seed, VoidRequest{id.Cluster})
 		cancel()
 		if err != nil || !void {
 			continue

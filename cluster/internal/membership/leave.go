@@ -37,7 +37,7 @@ func (m *Admin) Leave(ctx context.Context, r LeaveRequest) error {
 			return err
 		}
 	}
-	return m.Leadership.AtLeader(ctx, rpc.KindLeave, r, func(ctx context.Context) error { return m.HandleLeave(ctx, r) })
+	return m.Leadership.AtLeader(ctx, rpc.NewRequest(TopicLeave, r, nil), func(ctx context.Context) error { return m.HandleLeave(ctx, r) })
 }
 
 // checkRemoval rejects a removal that would leave no quorum, unless it is forced.
@@ -65,7 +65,7 @@ func (m *Admin) HandleLeave(ctx context.Context, r LeaveRequest) error {
 		if err := m.Transferer.TransferTo(ctx, ""); err != nil {
 			return err
 		}
-		return m.Leadership.AtLeader(ctx, rpc.KindLeave, r, func(context.Context) error {
+		return m.Leadership.AtLeader(ctx, rpc.NewRequest(TopicLeave, r, nil), func(context.Context) error {
 			return api.Refusef("leadership came back to %s; try again", id)
 		})
 	}
@@ -120,7 +120,7 @@ func (m *Admin) removeServer(ctx context.Context, id string) error {
 	// its removal when it next announces itself.
 	notifyCtx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
 	defer cancel()
-	if err := rpc.Call(notifyCtx, m.Trans, id, rpc.Request{Kind: rpc.KindRemoved, Body: m.Leadership.View()}); err != nil {
+	if _, err := TopicRemoved.Call(notifyCtx, rpc.ByID(m.Trans), id, m.Leadership.View()); err != nil {
 		m.Log.Info("cannot notify the removed node; it will find out when it reconnects", "node", id, "error", err)
 	}
 	return nil

@@ -95,7 +95,7 @@ func (t *Tokens) send(ctx context.Context, r TokenRequest) error {
 	if _, asked, err := t.askHome(ctx, homeRequest{Change: &r}); err != nil || asked && !r.Off {
 		return err
 	}
-	return t.Leadership.AtLeader(ctx, rpc.KindToken, r, func(ctx context.Context) error { return t.HandleToken(ctx, r) })
+	return t.Leadership.AtLeader(ctx, rpc.NewRequest(TopicToken, r, nil), func(ctx context.Context) error { return t.HandleToken(ctx, r) })
 }
 
 // HandleToken runs on the leader, whose clock determines expiry. An uninitialized node bootstraps

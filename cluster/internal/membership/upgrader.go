@@ -168,7 +168,7 @@ func (u *Upgrader) remindLeader() {
 	if leader, self, ok := u.Leadership.Leader(); ok && !self {
 		ctx, cancel := context.WithTimeout(u.Tasks.Ctx, replica.RoundTimeout)
 		defer cancel()
-		_ = rpc.Call(ctx, u.Trans, leader.ID, rpc.Request{Kind: rpc.KindPrepareVersion, Body: decided}) // Run retries
+		_, _ = TopicPrepareVersion.Call(ctx, rpc.ByID(u.Trans), leader.ID, decided) // Run retries
 	}
 }
 
@@ -184,7 +184,7 @@ func (u *Upgrader) prepare(ctx context.Context, to uint64) (failed string) {
 		if id == u.State.ID {
 			err = u.Lifecycle.RequireVersion(to)
 		} else {
-			err = rpc.Call(ctx, u.Trans, id, rpc.Request{Kind: rpc.KindPrepareVersion, Body: to})
+			_, err = TopicPrepareVersion.Call(ctx, rpc.ByID(u.Trans), id, to)
 		}
 		if err != nil {
 			return fmt.Sprintf("%s (%v)", id, err)

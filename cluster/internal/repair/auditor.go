@@ -76,7 +76,7 @@ func (a *Auditor) Audit(ctx context.Context) (report api.AuditReport, err error)
 	if err := a.Leadership.CheckRemoved(); err != nil {
 		return report, err
 	}
-	err = a.Leadership.CallLeader(ctx, rpc.Request{Kind: rpc.KindAudit, Result: &report}, func(ctx context.Context) (err error) {
+	err = a.Leadership.CallLeader(ctx, rpc.NewRequest(TopicAudit, nil, &report), func(ctx context.Context) (err error) {
 		report, err = a.HandleAudit(ctx)
 		return err
 	})
@@ -174,8 +174,7 @@ func (a *Auditor) Digest(ctx context.Context, r DigestRequest) (string, error) {
 
 // fetchDigest requests a peer's digest at the same index as own.
 func (a *Auditor) fetchDigest(ctx context.Context, id string, own *audit.Digest) (string, error) {
-	var r DigestReply
-	err := rpc.Call(ctx, a.Trans, id, rpc.Request{Kind: rpc.KindDigest, Body: DigestRequest{own.Nonce, own.Index}, Result: &r})
+	r, err := TopicDigest.Call(ctx, rpc.ByID(a.Trans), id, DigestRequest{own.Nonce, own.Index})
 	switch {
 	case err != nil:
 		return "", err
@@ -203,7 +202,7 @@ func (a *Auditor) broadcastResult(ctx context.Context, r audit.Result) {
 			continue
 		}
 		wg.Go(func() {
-			if err := rpc.Call(ctx, a.Trans, d.ID, rpc.Request{Kind: rpc.KindAuditResult, Body: r}); err != nil {
+			if _, err := TopicAuditResult.Call(ctx, rpc.ByID(a.Trans), d.ID, r); err != nil {
 				a.Log.Error("cannot send the audit result to a node", "untold", d.ID, "verdict", d.Verdict, "error", err)
 			}
 		})

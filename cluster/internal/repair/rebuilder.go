@@ -97,7 +97,7 @@ func (r *Rebuilder) Rebuild(ctx context.Context, id string) error {
 	if !r.State.InConfig(id) {
 		return api.Refusef("no member has the id %q", id)
 	}
-	err := rpc.Call(ctx, r.Trans, id, rpc.Request{Kind: rpc.KindRebuild})
+	_, err := TopicRebuild.Call(ctx, rpc.ByID(r.Trans), id, nil)
 	var refused *api.RefusedError
 	switch {
 	case err == nil, errors.As(err, &refused), errors.Is(err, api.ErrNoLeader):
@@ -145,7 +145,7 @@ func (r *Rebuilder) RebuildSelf(ctx context.Context) error {
 func (r *Rebuilder) run(rb *RebuildJob) error {
 	id := r.State.ID
 	r.Log.Info("rebuilding this node's state from the leader")
-	err := r.Leadership.CallLeader(rb.Ctx, rpc.Request{Kind: rpc.KindSpool, Body: SpoolRequest{ID: id, Nonce: rb.Nonce}, Result: &rb.From},
+	err := r.Leadership.CallLeader(rb.Ctx, rpc.NewRequest(TopicSpool, SpoolRequest{ID: id, Nonce: rb.Nonce}, &rb.From),
 		func(context.Context) error { return api.Refusef("%s leads now; run it again", id) })
 	if err != nil {
 		return r.clientError(err)

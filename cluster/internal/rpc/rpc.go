@@ -1,5 +1,5 @@
-// Package rpc defines the kinds of requests between nodes and their JSON envelope. It does not know
-// what the requests do.
+// Package rpc defines the kinds of requests between nodes and carries an api.Topic over the
+// transport. It does not know what the requests do.
 package rpc
 
 import (
@@ -48,87 +48,97 @@ const (
 	KindClock transport.Kind = 100 // requests a node's wall clock
 )
 
-// Request is an RPC with a JSON body and a JSON response.
-type Request struct {
-	Kind   transport.Kind
-	Body   any
-	Result any // pointer to decode the response into, or nil
+// NewTopic returns the topic of a kind with a JSON request and response. By convention, a topic
+// without a request has Q = *struct{} and sends nil, and a topic without a result has A = struct{}.
+func NewTopic[Q, A any](k transport.Kind) api.Topic[Q, A] {
+	return api.NewTopic[Q, A](string([]byte{byte(k)}), codec{})
 }
 
-// Call sends a request to the member with the given ID.
-func Call(ctx context.Context, t *transport.Transport, id string, r Request) error {
-	text, err := json.Marshal(r.Body)
-	if err != nil {
-		return err
+// kindOf returns the kind of a topic from NewTopic, given its name.
+func kindOf(topic string) transport.Kind { return transport.Kind(topic[0]) }
+
+// ByID returns a function that calls the member with a given ID.
+func ByID(t *transport.Transport) api.CallFunc {
+	return func(ctx context.Context, id, topic string, request []byte) ([]byte, error) {
+		return t.Call(ctx, id, kindOf(topic), request)
 	}
-	text, err = t.Call(ctx, id, r.Kind, text)
-	if err != nil {
-		return err
-	}
-	return DecodeResponse(text, r.Result)
 }
 
-// CallAddr sends a request to whichever node listens at addr.
-func CallAddr(ctx context.Context, t *transport.Transport, addr string, r Request) error {
-	text, err := json.Marshal(r.Body)
-	if err != nil {
-		return err
+// ByAddr returns a function that calls whichever node listens at a given address.
+func ByAddr(t *transport.Transport) api.CallFunc {
+	return func(ctx context.Context, addr, topic string, request []byte) ([]byte, error) {
+		_, response, err := t.CallAddr(ctx, addr, kindOf(topic), request)
+		return response, err
 	}
-	_, text, err = t.CallAddr(ctx, addr, r.Kind, text)
-	if err != nil {
-		return err
-	}
-	return DecodeResponse(text, r.Result)
 }
 
-// Handle registers a JSON handler. If open is set, nodes outside the cluster may call it. A
-// RefusedError is encoded in the response body, so its text reaches the operator unchanged.
-func Handle[R any](t *transport.Transport, k transport.Kind, open bool, run func(context.Context, *R) (any, error)) {
-	t.Handle(k, open, func(ctx context.Context, _ transport.Peer, text []byte) ([]byte, error) {
-		var r R
-		if err := json.Unmarshal(text, &r); err != nil {
-			return nil, err
+// A Request is a call whose receiver has yet to be chosen.
+type Request func(ctx context.Context, call api.CallFunc, to string) error
+
+// NewRequest returns a Request that stores its response in *result, unless result is nil.
+func NewRequest[Q, A any](topic api.Topic[Q, A], request Q, result *A) Request {
+	return func(ctx context.Context, call api.CallFunc, to string) error {
+		response, err := topic.Call(ctx, call, to, request)
+		if err == nil && result != nil {
+			*result = response
 		}
-		v, err := run(ctx, &r)
-		var refused *api.RefusedError
-		var moved *api.NotLeaderError
-		switch {
-		case errors.As(err, &refused):
-			return json.Marshal(response{Refused: refused.Reason, Final: refused.Final})
-		case errors.As(err, &moved), errors.Is(err, api.ErrNoLeader):
-			return json.Marshal(response{NotLeader: true})
-		case err != nil:
-			return nil, err
-		}
-		value, err := json.Marshal(v)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(response{Value: value})
+		return err
+	}
+}
+
+// Handle makes serve answer a topic. If open is set, nodes outside the cluster may call it.
+func Handle[Q, A any](t *transport.Transport, topic api.Topic[Q, A], open bool, serve func(context.Context, Q) (A, error)) {
+	t.Handle(kindOf(topic.Name), open, func(ctx context.Context, _ transport.Peer, request []byte) ([]byte, error) {
+		return topic.Serve(ctx, request, serve)
 	})
 }
 
-// response is the envelope of a JSON response.
-type response struct {
+// HandleAction is Handle for a topic without a result.
+func HandleAction[Q any](t *transport.Transport, topic api.Topic[Q, struct{}], open bool, run func(context.Context, Q) error) {
+	Handle(t, topic, open, func(ctx context.Context, request Q) (struct{}, error) { return struct{}{}, run(ctx, request) })
+}
+
+// codec wraps each response in an envelope, so that a refusal reaches the operator with its text
+// unchanged, and a caller can tell that it did not reach the leader.
+type codec struct{ api.JSON }
+
+type envelope struct {
 	Refused   string          `json:",omitempty"`
 	Final     bool            `json:",omitempty"`
 	NotLeader bool            `json:",omitempty"`
 	Value     json.RawMessage `json:",omitempty"`
 }
 
-// DecodeResponse decodes a response into v, or returns the error that it carries.
-func DecodeResponse(text []byte, v any) error {
-	var a response
-	if err := json.Unmarshal(text, &a); err != nil {
+func (codec) EncodeResponse(response any, err error) ([]byte, error) {
+	var refused *api.RefusedError
+	var moved *api.NotLeaderError
+	switch {
+	case errors.As(err, &refused):
+		return json.Marshal(envelope{Refused: refused.Reason, Final: refused.Final})
+	case errors.As(err, &moved), errors.Is(err, api.ErrNoLeader):
+		return json.Marshal(envelope{NotLeader: true})
+	case err != nil:
+		return nil, err
+	}
+	value, err := json.Marshal(response)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(envelope{Value: value})
+}
+
+func (codec) DecodeResponse(body []byte, response any) error {
+	var e envelope
+	if err := json.Unmarshal(body, &e); err != nil {
 		return err
 	}
-	switch {
-	case a.Refused != "":
-		return &api.RefusedError{Reason: a.Refused, Final: a.Final}
-	case a.NotLeader:
+	switch _, noResult := response.(*struct{}); {
+	case e.Refused != "":
+		return &api.RefusedError{Reason: e.Refused, Final: e.Final}
+	case e.NotLeader:
 		return api.ErrNoLeader
-	case v == nil:
+	case noResult:
 		return nil
 	}
-	return json.Unmarshal(a.Value, v)
+	return json.Unmarshal(e.Value, response)
 }

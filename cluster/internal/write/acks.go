@@ -145,6 +145,9 @@ func (a *AckTracker) Await(index uint64, want int, notify func()) (stop func()) 
 	}
 }
 
+// TopicAcks calls HandleQuery on the leader.
+var TopicAcks = rpc.NewTopic[AckRequest, int](rpc.KindAcks)
+
 // AckRequest asks the leader how many followers have stored an index.
 type AckRequest struct {
 	Index uint64
@@ -159,7 +162,7 @@ func (a *AckTracker) Query(ctx context.Context, q AckRequest) (n int, err error)
 			now, _ := a.State.LeaderTerm()
 			return now == was || was.Leader == ""
 		})
-		err = a.Leadership.CallLeader(same, rpc.Request{Kind: rpc.KindAcks, Body: q, Result: &n}, func(ctx context.Context) (err error) {
+		err = a.Leadership.CallLeader(same, rpc.NewRequest(TopicAcks, q, &n), func(ctx context.Context) (err error) {
 			n, err = a.HandleQuery(ctx, q)
 			return err
 		})

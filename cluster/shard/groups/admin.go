@@ -3,7 +3,6 @@ package groups
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,12 +29,8 @@ func (c *Coordinator) Change(ctx context.Context, change api.GroupChange) error 
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*callTimeout+c.LeaderWait)
 	defer cancel()
-	request, err := json.Marshal(change)
-	if err != nil {
-		return err
-	}
-	response, err := c.Call(ctx, shard.Home, topicChange, request)
-	if revision := uint64(0); err == nil && json.Unmarshal(response, &revision) == nil {
+	revision, err := topicChange.Call(ctx, c.Call, shard.Home, change)
+	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 		c.await(ctx, func() bool { // so that List shows the change, and no longer a removed group that had no slots
@@ -126,7 +121,7 @@ func (a *admin) replan(ctx context.Context, c api.GroupChange, d *shard.Director
 // That can still happen in a group that does not answer, or has an older binary.
 func (a *admin) cancel(ctx context.Context, s *shard.State, d *shard.Directory) {
 	eachGroup(s.Groups, func(i int) error {
-		_, err := ask[struct{}](ctx, a.callOnce, jsonCall{s.Groups[i].Name, topicStop, s.Revision})
+		_, err := topicStop.Call(ctx, a.callOnce, s.Groups[i].Name, s.Revision)
 		return err
 	})
 	d.Plan = withdraw(d.Plan, a.takeCensus(ctx, s, "").owners, func(string) bool { return true })
@@ -155,7 +150,7 @@ func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) err
 		next.Put(old)
 		return a.replan(ctx, c, &next.Directory)
 	}
-	r, err := ask[report](ctx, a.at(c.Raft), jsonCall{c.Name, topicReport, reportRequest{}})
+	r, err := topicReport.Call(ctx, a.at(c.Raft), c.Name, reportRequest{})
 	g := shard.Group{Name: c.Name, ID: r.ID, Replacement: exists && (old.ID != r.ID || old.Replacement)}
 	switch {
 	case err != nil:

@@ -20,7 +20,7 @@ func (a *admin) takeCensus(ctx context.Context, s *shard.State, except string) c
 	reports := make([]report, len(s.Groups))
 	eachGroup(s.Groups, func(i int) (err error) {
 		if name := s.Groups[i].Name; name != except {
-			reports[i], err = ask[report](ctx, a.callUnlessDown, jsonCall{name, topicReport, reportRequest{Owners: true}})
+			reports[i], err = topicReport.Call(ctx, a.callUnlessDown, name, reportRequest{Owners: true})
 		}
 		return err
 	})
@@ -62,10 +62,10 @@ func (c *census) staysEmpty(name string, revision uint64) bool {
 	return true
 }
 
-// callUnlessDown is like Call, but waits for no election in a group that is known to be down.
+// callUnlessDown is like callWithTimeout, but does not wait for an election in a group that is known to be down.
 func (g *gossip) callUnlessDown(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
 	if !slices.Contains(g.liveness.down(), group) {
-		return g.Call(ctx, group, topic, request)
+		return g.callWithTimeout(ctx, group, topic, request)
 	}
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()

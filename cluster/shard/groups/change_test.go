@@ -58,7 +58,7 @@ func TestChangesAreChecked(t *testing.T) {
 		{remove, with("home", smallDisk), "more disk space", true},
 		{remove, func(s *sim) { s.group("g2").setDown(true) }, "owns 8192 of the slots", false},
 		{remove, func(s *sim) { // an older binary
-			s.group("g2").handlers.Delete(topicSurvey)
+			s.group("g2").handlers.Delete(topicSurvey.Name)
 			s.groups[0].set(system.MaxMemory, 800_000)
 		}, "group home would hold", false},
 		{pin, with("g2", api.Resources{Capacity: 800_000}), "its nodes have memory for", false},

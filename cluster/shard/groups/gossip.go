@@ -108,10 +108,10 @@ func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
 func (g *gossip) exchange(ctx context.Context, group string) error {
 	s := g.state()
 	other, _ := s.Group(group)
-	answer, err := ask[mapMessage](ctx, g.callOnce, jsonCall{group, topicMap, g.message(s.Revision)})
+	answer, err := topicMap.Call(ctx, g.callOnce, group, g.message(s.Revision))
 	g.liveness.record(group, !errors.Is(err, api.ErrNoLeader) && !errors.Is(err, api.ErrUnknownOutcome))
 	if err == nil && answer.Revision < s.Revision {
-		answer, err = ask[mapMessage](ctx, g.callOnce, jsonCall{group, topicMap, g.message(answer.Revision)})
+		answer, err = topicMap.Call(ctx, g.callOnce, group, g.message(answer.Revision))
 	}
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func (g *gossip) exchange(ctx context.Context, group string) error {
 func (g *gossip) fetchHomeMap(ctx context.Context) {
 	s := g.state()
 	home, _ := s.Group(shard.Home)
-	answer, err := ask[mapMessage](ctx, g.callOnce, jsonCall{shard.Home, topicMap, mapMessage{Map: shard.Map{Cluster: s.Cluster}}})
+	answer, err := topicMap.Call(ctx, g.callOnce, shard.Home, mapMessage{Map: shard.Map{Cluster: s.Cluster}})
 	if err == nil {
 		_ = g.learn(ctx, home, &answer) // the caller keeps retrying
 	}

@@ -89,21 +89,21 @@ func New(cfg Config) *Coordinator {
 		target: &target{router: r, mu: task.NewMutex()},
 		admin:  &admin{gossip: g, mu: task.NewMutex()},
 	}
-	handleJSON(r, topicMap, anyGroup, g.handleMap)
-	handleJSON(r, topicReport, anyGroup, c.handleReport)
-	handleJSON(r, topicJoin, anyGroup, c.admin.handleJoin)
-	handleJSON(r, topicChange, membersOnly, c.admin.handleChange)
-	handleJSON(r, topicIsOpen, membersOnly, c.mover.handleIsOpen)
-	handleJSON(r, topicResend, membersOnly, c.mover.handleResend)
-	handleJSON(r, topicUpgrade, membersOnly, c.admin.handleUpgrade)
-	handleJSON(r, topicSupport, membersOnly, c.admin.handleSupport)
-	handleJSON(r, topicRaise, anyGroup, c.admin.handleRaise)
+	handle(r, topicMap, anyGroup, g.handleMap)
+	handle(r, topicReport, anyGroup, c.handleReport)
+	handle(r, topicJoin, anyGroup, c.admin.handleJoin)
+	handle(r, topicChange, membersOnly, c.admin.handleChange)
+	handle(r, topicIsOpen, membersOnly, c.mover.handleIsOpen)
+	handle(r, topicResend, membersOnly, c.mover.handleResend)
+	handle(r, topicUpgrade, membersOnly, c.admin.handleUpgrade)
+	handle(r, topicSupport, membersOnly, c.admin.handleSupport)
+	handle(r, topicRaise, anyGroup, c.admin.handleRaise)
 	c.mover.gate = &gate{local: l, freezing: task.NewMutex()}
-	handleJSON(r, topicHold, membersOnly, c.mover.gate.handleHold)
-	handleJSON(r, topicStop, membersOnly, c.mover.gate.handleStop)
-	handleJSON(r, topicSurvey, anyGroup, c.handleSurvey)
-	handleJSON(r, topicDown, membersOnly, g.liveness.handleDown)
-	handleJSON(r, topicUsers, anyGroup, c.admin.handleUsers)
+	handle(r, topicHold, membersOnly, c.mover.gate.handleHold)
+	handle(r, topicStop, membersOnly, c.mover.gate.handleStop)
+	handle(r, topicSurvey, anyGroup, c.handleSurvey)
+	handle(r, topicDown, membersOnly, g.liveness.handleDown)
+	handle(r, topicUsers, anyGroup, c.admin.handleUsers)
 	r.Handle(topicStep, c.target.handleStep)
 	return c
 }

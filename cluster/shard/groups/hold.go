@@ -45,7 +45,7 @@ func (c *Coordinator) HoldMoves(kind api.HoldKind) {
 			request := func() {
 				ctx, cancel := context.WithTimeout(context.Background(), holdTimeout)
 				defer cancel()
-				_, _ = ask[struct{}](ctx, c.callOnce, jsonCall{g.Name, topicHold, kind}) // the command runs regardless
+				_, _ = topicHold.Call(ctx, c.callOnce, g.Name, kind) // the command runs regardless
 			}
 			if len(leaving(&s.Map, g.Name)) > 0 && !slices.Contains(down, g.Name) {
 				h.granted.Go(request)

@@ -14,9 +14,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// topicResend asks a group for its kept copies of some slots.
-const topicResend = "resend"
-
 const (
 	// releaseInterval is how often a leader checks the age of the kept copies.
 	releaseInterval = time.Second
@@ -37,7 +34,7 @@ func (m *mover) releaseKept(ctx context.Context) {
 			}
 			if _, listed := s.Group(k.Target); listed && retention > 0 && age < retention+maxOutage {
 				if _, asked := serves[k.Target]; !asked {
-					r, err := ask[report](ctx, m.callOnce, jsonCall{k.Target, topicReport, reportRequest{Taken: s.Owners.Of(k.Target)}})
+					r, err := topicReport.Call(ctx, m.callOnce, k.Target, reportRequest{Taken: s.Owners.Of(k.Target)})
 					serves[k.Target] = err == nil && r.Status == shard.Active
 				}
 				if !serves[k.Target] {

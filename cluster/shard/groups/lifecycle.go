@@ -55,7 +55,7 @@ func isLeaving(g shard.Group) bool { return g.Draining && g.Name != shard.Home }
 
 func (a *admin) requestAdmission(ctx context.Context) error {
 	self, _, _ := a.Replica.Leader()
-	_, err := ask[uint64](ctx, a.at(a.Home...), jsonCall{shard.Home, topicJoin, self.Raft})
+	_, err := topicJoin.Call(ctx, a.at(a.Home...), shard.Home, self.Raft)
 	return err
 }
 
@@ -91,7 +91,7 @@ func (a *admin) removeDrained(ctx context.Context) (failure error) {
 // ownersWithout returns the owners once a draining group has no slots and can get none, and nil until then. A group
 // that knows of its removal accepts no new move, so its own report suffices. Otherwise all owners must agree.
 func (a *admin) ownersWithout(ctx context.Context, s *shard.State, name string) (shard.Table, error) {
-	r, err := ask[report](ctx, a.callOnce, jsonCall{name, topicReport, reportRequest{Owners: true}})
+	r, err := topicReport.Call(ctx, a.callOnce, name, reportRequest{Owners: true})
 	if err == nil {
 		if r.Status != shard.Active || r.Revision != s.Revision || r.Moving || len(r.Slots) > 0 {
 			return nil, nil
@@ -107,7 +107,7 @@ func (a *admin) ownersWithout(ctx context.Context, s *shard.State, name string) 
 
 // checkReplacement returns an error unless the group that sent r may replace the group of the same name.
 func (a *admin) checkReplacement(ctx context.Context, c api.GroupChange, r *report) error {
-	if _, err := ask[report](ctx, a.callOnce, jsonCall{c.Name, topicReport, reportRequest{}}); err == nil {
+	if _, err := topicReport.Call(ctx, a.callOnce, c.Name, reportRequest{}); err == nil {
 		return fmt.Errorf("the cluster already has a running group named %s", c.Name)
 	}
 	if r.Status == shard.Waiting && !c.Force {
@@ -120,7 +120,7 @@ func (a *admin) checkReplacement(ctx context.Context, c api.GroupChange, r *repo
 // receive a copy again, which a draining group would refuse.
 func (a *admin) checkRemoval(ctx context.Context, name string) error {
 	s := a.state()
-	if _, err := ask[report](ctx, a.callUnlessDown, jsonCall{name, topicReport, reportRequest{}}); err != nil {
+	if _, err := topicReport.Call(ctx, a.callUnlessDown, name, reportRequest{}); err != nil {
 		c := a.takeCensus(ctx, s, name)
 		return c.checkEmpty(name)
 	}
@@ -128,7 +128,7 @@ func (a *admin) checkRemoval(ctx context.Context, name string) error {
 		return nil
 	}
 	for _, source := range s.Groups {
-		r, err := ask[report](ctx, a.callOnce, jsonCall{source.Name, topicReport, reportRequest{}})
+		r, err := topicReport.Call(ctx, a.callOnce, source.Name, reportRequest{})
 		if err != nil {
 			return err
 		}

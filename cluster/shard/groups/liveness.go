@@ -26,7 +26,7 @@ func (c *Coordinator) Down(ctx context.Context) []string {
 	if _, self, known := c.Replica.Leader(); known && !self && l.beginRefresh() {
 		ctx, cancel := context.WithTimeout(ctx, downTimeout)
 		defer cancel()
-		if down, err := ask[[]string](ctx, c.callOnce, jsonCall{c.state().Self, topicDown, struct{}{}}); err == nil {
+		if down, err := topicDown.Call(ctx, c.callOnce, c.state().Self, struct{}{}); err == nil {
 			l.replace(down)
 		}
 	}

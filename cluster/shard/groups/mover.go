@@ -379,8 +379,6 @@ func (m *mover) endPause() (pause time.Duration) {
 
 // sendStep commits a step in the target's log.
 func (m *mover) sendStep(ctx context.Context, step shard.Step) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
 	_, err := m.callOnce(ctx, step.Move.Target, topicStep, encodeStep(&step))
 	return err
 }

@@ -28,7 +28,7 @@ func (a *admin) reinstate(ctx context.Context) error {
 		if err := a.exchange(ctx, g.Name); err != nil {
 			return err
 		}
-		r, err := ask[report](ctx, a.callOnce, jsonCall{g.Name, topicReport, reportRequest{Owners: true}})
+		r, err := topicReport.Call(ctx, a.callOnce, g.Name, reportRequest{Owners: true})
 		if err != nil || r.Revision != s.Revision || !r.Owners.Valid() {
 			return err
 		}
@@ -53,7 +53,7 @@ func (a *admin) reinstate(ctx context.Context) error {
 	var failure error
 	for _, r := range reports {
 		if slots := step.Missing.Of(r.Name); len(slots) > 0 {
-			_, err := ask[struct{}](ctx, a.callOnce, jsonCall{r.Name, topicResend, slots})
+			_, err := topicResend.Call(ctx, a.callOnce, r.Name, slots)
 			failure = errors.Join(failure, err)
 		}
 	}

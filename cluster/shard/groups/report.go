@@ -46,7 +46,7 @@ func (c *Coordinator) List(ctx context.Context) []api.GroupStatus {
 	var wg sync.WaitGroup
 	for i, g := range s.Groups {
 		wg.Go(func() {
-			r, err := ask[report](ctx, c.callOnce, jsonCall{g.Name, topicReport, reportRequest{Taken: s.Owners.Of(g.Name)}})
+			r, err := topicReport.Call(ctx, c.callOnce, g.Name, reportRequest{Taken: s.Owners.Of(g.Name)})
 			known := c.knownStatus(s, g.Name)
 			switch list[i] = r.GroupStatus; {
 			case err != nil:

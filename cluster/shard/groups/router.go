@@ -16,25 +16,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// The topics of this package.
-const (
-	topicMap    = "map"
-	topicReport = "report"
-	topicJoin   = "join"
-	topicChange = "change"
-	topicStep   = "step"
-	topicIsOpen = "is-open"
-
-	topicSurvey = "survey"
-	topicHold   = "hold"
-	topicStop   = "stop"
-	topicDown   = "down"
-
-	topicUpgrade = "upgrade"
-	topicSupport = "version-support"
-	topicRaise   = "raise-version"
-)
-
 // A message is a header in JSON, a newline and the request.
 type header struct {
 	Topic        string
@@ -109,15 +90,29 @@ func (r *router) Handle(topic string, h api.GroupHandler) {
 func (r *router) Call(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
 	const retryInterval = 50 * time.Millisecond
 	for deadline := time.Now().Add(r.LeaderWait); ; task.Sleep(ctx, retryInterval) {
-		response, err := r.callOnce(ctx, group, topic, request)
+		response, err := r.callLeader(ctx, group, topic, request)
 		if !errors.Is(err, api.ErrNoLeader) || ctx.Err() != nil || time.Now().After(deadline) {
 			return response, err
 		}
 	}
 }
 
-// callOnce is like Call, but does not wait for an election.
+// callWithTimeout is like Call, but waits for at most callTimeout.
+func (r *router) callWithTimeout(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return r.Call(ctx, group, topic, request)
+}
+
+// callOnce is like callWithTimeout, but does not wait for an election.
 func (r *router) callOnce(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return r.callLeader(ctx, group, topic, request)
+}
+
+// callLeader makes one attempt to reach a group's leader, starting with the last known leader.
+func (r *router) callLeader(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
 	s := r.state()
 	if group == s.Self {
 		d := &destination{name: group, id: r.Machine.ClusterID(), addrs: []string{""}}
@@ -144,9 +139,11 @@ func (r *router) callOnce(ctx context.Context, group, topic string, request []by
 	return r.callNodes(ctx, d, topic, request)
 }
 
-// at returns a function that calls the leader of whichever group has a node at one of addrs.
-func (r *router) at(addrs ...string) callFunc {
+// at returns a function like callOnce for whichever group has a node at one of addrs.
+func (r *router) at(addrs ...string) api.CallFunc {
 	return func(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+		ctx, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
 		return r.callNodes(ctx, &destination{name: group, addrs: addrs, next: addrs[0]}, topic, request)
 	}
 }
@@ -251,39 +248,9 @@ func errUnknownGroup(s *shard.State, h header) error {
 	return fmt.Errorf("group %s does not know this group %.32s", s.Self, h.From)
 }
 
-// callFunc has the signature of Call.
-type callFunc func(ctx context.Context, group, topic string, request []byte) ([]byte, error)
-
-// jsonCall is a request whose body and response are JSON.
-type jsonCall struct {
-	group, topic string
-	body         any
-}
-
-// ask sends a request and waits up to callTimeout for the response.
-func ask[A any](ctx context.Context, call callFunc, c jsonCall) (answer A, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	text, err := json.Marshal(c.body)
-	if err == nil {
-		text, err = call(ctx, c.group, c.topic, text)
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &answer)
-	}
-	return answer, err
-}
-
-func handleJSON[Q, A any](r *router, topic string, who audience, serve func(context.Context, header, Q) (A, error)) {
-	r.handlers.Store(topic, handler{who, func(ctx context.Context, h header, text []byte) ([]byte, error) {
-		var request Q
-		if err := json.Unmarshal(text, &request); err != nil {
-			return nil, fmt.Errorf("malformed request: %w", err)
-		}
-		answer, err := serve(ctx, h, request)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(answer)
+// handle makes serve answer a topic.
+func handle[Q, A any](r *router, topic api.Topic[Q, A], who audience, serve func(context.Context, header, Q) (A, error)) {
+	r.handlers.Store(topic.Name, handler{who, func(ctx context.Context, h header, body []byte) ([]byte, error) {
+		return topic.Serve(ctx, body, func(ctx context.Context, request Q) (A, error) { return serve(ctx, h, request) })
 	}})
 }

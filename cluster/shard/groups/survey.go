@@ -103,12 +103,12 @@ func (l *local) volatileBytes() (total int64) {
 }
 
 // surveyGroup asks one group. For a leader with an older binary, it estimates the sizes from its report.
-func surveyGroup(ctx context.Context, call callFunc, group string, plan shard.Table) (*survey, error) {
-	s, err := ask[survey](ctx, call, jsonCall{group, topicSurvey, plan})
+func surveyGroup(ctx context.Context, call api.CallFunc, group string, plan shard.Table) (*survey, error) {
+	s, err := topicSurvey.Call(ctx, call, group, plan)
 	if !isRefusal(err, errOlderBinary(group)) {
 		return &s, err
 	}
-	r, err := ask[report](ctx, call, jsonCall{group, topicReport, reportRequest{}})
+	r, err := topicReport.Call(ctx, call, group, reportRequest{})
 	s = survey{Status: r.Status, Version: r.Version, Bytes: make(map[string]int64), Volatile: r.Bytes, estimated: true}
 	for _, owned := range r.Slots {
 		for planned := range plan.Within(owned) {

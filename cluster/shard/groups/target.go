@@ -56,7 +56,7 @@ func (t *target) run(ctx context.Context) {
 		var open bool
 		var err error
 		if _, exists := s.Group(in.Source); exists {
-			open, err = ask[bool](ctx, t.callOnce, jsonCall{in.Source, topicIsOpen, in.ID})
+			open, err = topicIsOpen.Call(ctx, t.callOnce, in.Source, in.ID)
 		}
 		if failures++; err == nil {
 			failures = 0

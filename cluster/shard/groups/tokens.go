@@ -23,9 +23,7 @@ func (c *Coordinator) HandleTokens(serve func(ctx context.Context, listed bool, 
 // AskTokens sends a request about join tokens to a group. It returns api.ErrUnknownTopic if that group's
 // leader runs a binary in which each group has its own tokens.
 func (c *Coordinator) AskTokens(ctx context.Context, group string, request []byte) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	response, err := c.Call(ctx, group, topicTokens, request)
+	response, err := c.callWithTimeout(ctx, group, topicTokens, request)
 	if refused, ok := errors.AsType[*api.RefusedError](err); ok && strings.HasSuffix(refused.Reason, "runs an older binary") {
 		err = api.ErrUnknownTopic
 	}

@@ -3,7 +3,6 @@ package groups
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -39,11 +38,7 @@ func (c *Coordinator) Upgrade(ctx context.Context, dryRun bool) (u api.Upgrade, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.LeaderWait+2*callTimeout+raiseTimeout)
 	defer cancel()
-	response, err := c.Call(ctx, shard.Home, topicUpgrade, fmt.Append(nil, dryRun))
-	if err == nil {
-		err = json.Unmarshal(response, &u)
-	}
-	return u, err
+	return topicUpgrade.Call(ctx, c.Call, shard.Home, dryRun)
 }
 
 // handleUpgrade runs on the home group's leader. It holds mu, so no group is added between the check and the
@@ -77,7 +72,7 @@ func (a *admin) handleUpgrade(ctx context.Context, _ header, dryRun bool) (u api
 func (a *admin) planUpgrade(ctx context.Context, s *shard.State) (api.Upgrade, error) {
 	support := make([]api.VersionSupport, len(s.Groups))
 	if failures := eachGroup(s.Groups, func(i int) (err error) {
-		support[i], err = ask[api.VersionSupport](ctx, a.Call, jsonCall{s.Groups[i].Name, topicSupport, struct{}{}})
+		support[i], err = topicSupport.Call(ctx, a.callWithTimeout, s.Groups[i].Name, struct{}{})
 		return err
 	}); failures != "" {
 		return api.Upgrade{}, errors.New("cannot check all nodes: " + failures)
@@ -104,7 +99,7 @@ func (a *admin) planUpgrade(ctx context.Context, s *shard.State) (api.Upgrade, e
 // raiseGroup retries until a group has the version or ctx is done.
 func (a *admin) raiseGroup(ctx context.Context, name string, version uint64) (failure error) {
 	for ; ctx.Err() == nil; task.Sleep(ctx, pollInterval) {
-		_, err := ask[struct{}](ctx, a.callOnce, jsonCall{name, topicRaise, version})
+		_, err := topicRaise.Call(ctx, a.callOnce, name, version)
 		if err == nil {
 			return nil
 		}
@@ -155,7 +150,7 @@ func (a *admin) raiseNewGroup(ctx context.Context, c api.GroupChange, r *report)
 	if r.Status != shard.Waiting || r.Version >= version {
 		return nil
 	}
-	if _, err := ask[struct{}](ctx, a.at(c.Raft), jsonCall{c.Name, topicRaise, version}); err != nil {
+	if _, err := topicRaise.Call(ctx, a.at(c.Raft), c.Name, version); err != nil {
 		return fmt.Errorf("a new group needs cluster version %d: %w", version, err)
 	}
 	return nil

@@ -90,9 +90,9 @@ func TestNewGroupMustMatchTheVersion(t *testing.T) {
 		}
 		ahead.Allow(feature.Newest)
 		wantError(t, add("ahead"), "or run raftkv upgrade first")
-		_, err := ask[uint64](t.Context(), ahead.at(shard.Home), jsonCall{shard.Home, topicJoin, "ahead"})
+		_, err := topicJoin.Call(t.Context(), ahead.at(shard.Home), shard.Home, "ahead")
 		wantError(t, err, "or run raftkv upgrade first")
-		_, err = ask[struct{}](t.Context(), ahead.at(shard.Home), jsonCall{shard.Home, topicRaise, feature.Newest})
+		_, err = topicRaise.Call(t.Context(), ahead.at(shard.Home), shard.Home, feature.Newest)
 		wantError(t, err, "does not know this group")
 		if u, err := home.Upgrade(t.Context(), false); err != nil || u.From != feature.Sharding {
 			t.Fatalf("got %+v, %v", u, err)

@@ -9,9 +9,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// topicUsers asks a group whether a recovered home group has lost changes to the users.
-const topicUsers = "lost-users"
-
 type usersRequest struct {
 	Revision uint64        // of the recovered users
 	Author   *system.Stamp // who asks to add the home group again
@@ -33,7 +30,7 @@ func (a *admin) checkLostUsers(ctx context.Context, force bool) error {
 		if g.Name == shard.Home {
 			continue
 		}
-		switch r, err := ask[usersResponse](ctx, a.callOnce, jsonCall{g.Name, topicUsers, request}); {
+		switch r, err := topicUsers.Call(ctx, a.callOnce, g.Name, request); {
 		case err != nil && !force && err.Error() != errOlderBinary(g.Name).Error():
 			return fmt.Errorf("cannot compare the users with those of group %s (%v); try again, or add FORCE", g.Name, err)
 		case r.AuthorChanged:

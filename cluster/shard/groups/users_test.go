@@ -16,7 +16,7 @@ func TestLostUsersCheckNeedsAnAnswer(t *testing.T) {
 			}
 		}
 		check("same users", false, true)
-		g2.handlers.Delete(topicUsers)
+		g2.handlers.Delete(topicUsers.Name)
 		check("older binary", false, true)
 		g2.setDown(true)
 		check("no answer", false, false)

@@ -16,7 +16,11 @@ import (
 // queryTimeout is how long a command waits for a member that is not yet known to be down.
 const queryTimeout = time.Second
 
-var errTimeout = errors.New("no answer in time")
+var (
+	errTimeout  = errors.New("no answer in time")
+	errDecode   = errors.New("decode a query")
+	errOwnQuery = errors.New("the query is from this node")
+)
 
 // errTooLarge is returned if a request, or one member's answer, exceeds api.MaxQuery.
 const errTooLarge resp.Error = "ERR too much data to exchange with the other nodes; use a filter, or ask each node with RAFT.NODE"
@@ -32,9 +36,8 @@ func (e *UnconfirmedError) Error() string {
 	return fmt.Sprintf("%s did not confirm the command (%v); it took effect on the nodes that answered", e.Node, e.Err)
 }
 
-// A topic is a question of type Q that each node answers with an A. Both are sent as gob, which
-// keeps binary strings intact and ignores unknown fields. The name and the field names are part of
-// the wire format.
+// A topic is a question of type Q, with the function that answers it on each node. The name and the
+// field names of Q and A are part of the wire format.
 type topic[Q, A any] struct {
 	name   string
 	answer func(s *Service, q Q) A
@@ -67,17 +70,17 @@ func (g *gathered[A]) failure() error {
 	return g.unconfirmed
 }
 
+// rpc returns the remote procedure that carries t.
+func (t topic[Q, A]) rpc() api.Topic[request[Q], response[A]] {
+	return api.NewTopic[request[Q], response[A]](t.name, gobCodec[A]{})
+}
+
 func (t topic[Q, A]) register(s *Service) {
-	s.sh.Queries.Handle(t.name, func(_ context.Context, b []byte) ([]byte, error) {
-		var r request[Q]
-		if err := decode(b, &r); err != nil || r.From == s.sh.NodeID { // gather answers for this node itself
-			return nil, err
+	t.rpc().Handle(s.sh.Queries, func(_ context.Context, r request[Q]) (response[A], error) {
+		if r.From == s.sh.NodeID { // gather has answered for this node
+			return response[A]{}, errOwnQuery
 		}
-		b, err := encode(response[A]{Body: t.answer(s, r.Body)})
-		if errors.Is(err, errTooLarge) {
-			return encode(response[A]{TooLarge: true})
-		}
-		return b, err
+		return response[A]{Body: t.answer(s, r.Body)}, nil
 	})
 }
 
@@ -87,29 +90,26 @@ func (t topic[Q, A]) gather(v View, q Q) (g gathered[A]) {
 	if !v.all {
 		return g
 	}
-	b, err := encode(request[Q]{v.sh.NodeID, q})
-	if g.err = err; err != nil {
-		return g
-	}
 	ctx, cancel := context.WithTimeout(v.ctx, queryTimeout)
 	defer cancel()
-	for _, a := range v.sh.Queries.AskLive(ctx, t.name, b) {
-		if a.Node != v.sh.NodeID {
-			g.add(a)
+	replies, err := t.rpc().AskLive(ctx, v.sh.Queries, request[Q]{v.sh.NodeID, q})
+	g.err = err
+	for _, r := range replies {
+		if r.Node != v.sh.NodeID {
+			g.add(r)
 		}
 	}
 	return g
 }
 
-func (g *gathered[A]) add(a api.Answer) {
-	body, err := readAnswer[A](a)
-	if err == nil {
-		g.answers, g.nodes = append(g.answers, body), append(g.nodes, a.Node)
+func (g *gathered[A]) add(a api.Reply[response[A]]) {
+	if a.Err == nil {
+		g.answers, g.nodes = append(g.answers, a.Value.Body), append(g.nodes, a.Node)
 		return
 	}
 	g.absent = append(g.absent, a.Node)
-	switch {
-	case a.Err == nil:
+	switch err := a.Err; {
+	case errors.Is(err, errDecode), errors.Is(err, errTooLarge):
 		g.err = err
 	case errors.Is(err, api.ErrUnknownTopic), errors.Is(err, api.ErrQueryRefused):
 		g.unconfirmed = &UnconfirmedError{a.Node, err}
@@ -119,26 +119,37 @@ func (g *gathered[A]) add(a api.Answer) {
 }
 
 // ask puts q to one other member.
-func (t topic[Q, A]) ask(s *Service, node string, q Q) (answer A, err error) {
-	b, err := encode(request[Q]{s.sh.NodeID, q})
-	if err != nil {
-		return answer, err
-	}
+func (t topic[Q, A]) ask(s *Service, node string, q Q) (A, error) {
 	ctx, cancel := context.WithTimeout(s.sh.Aborted, queryTimeout)
 	defer cancel()
-	return readAnswer[A](s.sh.Queries.Ask(ctx, node, t.name, b))
+	r, err := t.rpc().Ask(ctx, s.sh.Queries, node, request[Q]{s.sh.NodeID, q})
+	return r.Body, err
 }
 
-func readAnswer[A any](a api.Answer) (A, error) {
-	var r response[A]
-	err := a.Err
-	if err == nil {
-		err = decode(a.Body, &r)
+// gobCodec is the api.Codec of the topics that answer with an A. Unlike JSON, gob keeps binary
+// strings intact. It also ignores unknown fields.
+type gobCodec[A any] struct{}
+
+func (gobCodec[A]) EncodeRequest(v any) ([]byte, error) { return encode(v) }
+func (gobCodec[A]) DecodeRequest(b []byte, v any) error { return decode(b, v) }
+
+func (gobCodec[A]) EncodeResponse(v any, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
 	}
-	if r.TooLarge {
-		err = errTooLarge
+	b, err := encode(v)
+	if errors.Is(err, errTooLarge) {
+		return encode(response[A]{TooLarge: true})
 	}
-	return r.Body, err
+	return b, err
+}
+
+func (gobCodec[A]) DecodeResponse(b []byte, v any) error {
+	err := decode(b, v)
+	if v.(*response[A]).TooLarge {
+		return errTooLarge
+	}
+	return err
 }
 
 func encode(v any) ([]byte, error) {
@@ -154,7 +165,7 @@ func encode(v any) ([]byte, error) {
 
 func decode(b []byte, v any) error {
 	if err := gob.NewDecoder(bytes.NewReader(b)).Decode(v); err != nil {
-		return fmt.Errorf("decode a query: %w", err)
+		return fmt.Errorf("%w: %w", errDecode, err)
 	}
 	return nil
 }

@@ -2,15 +2,15 @@ package events
 
 import (
 	"context"
-	"encoding/json"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
 )
 
-const (
-	topicAttribute = "events.attribute"
-	// shareInterval is the minimum time between two messages with attributions.
-	shareInterval = 100 * time.Millisecond
-)
+var topicAttribute = api.NewTopic[shared, api.Empty]("events.attribute", api.JSON{})
+
+// shareInterval is the minimum time between two messages with attributions.
+const shareInterval = 100 * time.Millisecond
 
 // share sends this node's attributions to the other members, so that they outlive this node.
 func (t *Timeline) share(ctx context.Context) {
@@ -25,9 +25,8 @@ func (t *Timeline) share(ctx context.Context) {
 		for range len(t.toShare) {
 			list = append(list, <-t.toShare)
 		}
-		request, _ := json.Marshal(shared{t.node.ID, list}) // the fields are always valid
 		limited, cancel := context.WithTimeout(ctx, 5*barrierTimeout)
-		t.node.Peers.AskLive(limited, topicAttribute, request)
+		_, _ = topicAttribute.AskLive(limited, t.node.Peers, shared{t.node.ID, list}) // best effort
 		cancel()
 		select {
 		case <-time.After(shareInterval):
@@ -42,10 +41,9 @@ type shared struct {
 }
 
 // handleShared adds another member's clients to this node's record of the same changes.
-func (t *Timeline) handleShared(ctx context.Context, request []byte) ([]byte, error) {
-	var s shared
-	if err := json.Unmarshal(request, &s); err != nil || s.From == t.node.ID {
-		return nil, err
+func (t *Timeline) handleShared(ctx context.Context, s shared) (api.Empty, error) {
+	if s.From == t.node.ID {
+		return api.Empty{}, nil
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*barrierTimeout) // the sender may die meanwhile
 	defer cancel()
@@ -63,5 +61,5 @@ func (t *Timeline) handleShared(ctx context.Context, request []byte) ([]byte, er
 			}
 		}
 	}
-	return nil, nil
+	return api.Empty{}, nil
 }

@@ -143,8 +143,7 @@ func (in *Inspector) homeArchive() (c diagnosis.ArchiveCheck) {
 	if s := in.cfg.Sharding(); s.Group != shard.Home && s.GroupStatus == shard.Active {
 		ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 		defer cancel()
-		body, err := in.cfg.Groups.Call(ctx, shard.Home, topicArchive, nil)
-		_ = decode(api.Answer{Body: body, Err: err}, &c) // an unreachable group has its own finding
+		c, _ = topicArchive.Call(ctx, in.cfg.Groups.Call, shard.Home, api.Empty{}) // an unreachable group has its own finding
 	}
 	return c
 }

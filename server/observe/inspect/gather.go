@@ -27,9 +27,9 @@ type reportResponse struct {
 	Hot  topkeys.HotKeys `json:"hot"`
 }
 
-func (in *Inspector) handleReport(ctx context.Context, q reportRequest) (r reportResponse, err error) {
+func (in *Inspector) handleReport(ctx context.Context, q reportRequest) (reportResponse, error) {
 	if q.Relay != "" {
-		return r, decode(in.cfg.Queries.Ask(ctx, q.Relay, topicReport, encode(reportRequest{})), &r)
+		return topicReport.Ask(ctx, in.cfg.Queries, q.Relay, reportRequest{})
 	}
 	return reportResponse{in.describe(in.status(ctx)), in.cfg.Hot.Top(time.Now())}, nil
 }
@@ -86,10 +86,10 @@ func (in *Inspector) gather() diagnosis.Cluster {
 	var wg sync.WaitGroup
 	wg.Go(func() { st = in.status(ctx) })
 	reports, errs := map[string]reportResponse{}, map[string]error{}
-	for _, a := range in.cfg.Queries.AskAll(ctx, topicReport, encode(reportRequest{})) {
-		var r reportResponse
-		if errs[a.Node] = decode(a, &r); r.Node != nil {
-			reports[a.Node] = r
+	replies, _ := topicReport.AskAll(ctx, in.cfg.Queries, reportRequest{}) // the request is always valid
+	for _, r := range replies {
+		if errs[r.Node] = r.Err; r.Value.Node != nil {
+			reports[r.Node] = r.Value
 		}
 	}
 	wg.Wait()
@@ -153,7 +153,7 @@ func (in *Inspector) relay(reports map[string]reportResponse, id string) (r repo
 		if link, ok := report.Node.Links[id]; ok && link.Error == "" && via != in.cfg.NodeID {
 			ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 			defer cancel()
-			_ = decode(in.cfg.Queries.Ask(ctx, via, topicReport, encode(reportRequest{Relay: id})), &r) // the member is then up, without a report
+			r, _ = topicReport.Ask(ctx, in.cfg.Queries, via, reportRequest{Relay: id}) // the member is then up, without a report
 			return r, true
 		}
 		up = up || report.Node.Links[id].Inbound

@@ -12,9 +12,9 @@ import (
 // healthTimeout allows for another group's diagnosis during a partition.
 const healthTimeout = 2*queryTimeout + probeTimeout
 
-func (in *Inspector) handleHealth(context.Context, string, []byte) ([]byte, error) {
+func (in *Inspector) handleHealth(context.Context, api.Empty) (diagnosis.GroupHealth, error) {
 	r := in.DiagnoseGroup()
-	return encode(r.GroupHealth()), nil
+	return r.GroupHealth(), nil
 }
 
 // listGroups returns all groups, with the health of the other active groups.
@@ -29,8 +29,7 @@ func (in *Inspector) listGroups() (groups []diagnosis.Group) {
 	for i := range groups {
 		if g := &groups[i]; g.Name != own.Group && g.Status == shard.Active && own.GroupStatus == shard.Active {
 			wg.Go(func() {
-				body, err := in.cfg.Groups.Call(ctx, g.Name, topicHealth, nil)
-				_ = decode(api.Answer{Body: body, Err: err}, &g.Health) // an older binary refuses the query
+				g.Health, _ = topicHealth.Call(ctx, in.cfg.Groups.Call, g.Name, api.Empty{}) // an older binary refuses the query
 			})
 		}
 	}

@@ -5,7 +5,6 @@ package inspect
 
 import (
 	"context"
-	"encoding/json"
 	"log/slog"
 	"sync"
 	"time"
@@ -18,15 +17,19 @@ import (
 	"github.com/raftkv/raftkv/server/observe/topkeys"
 )
 
-// Query topics.
-const (
-	topicReport  = "inspect.report"
-	topicHistory = "inspect.history"
-	topicHotKeys = "inspect.hotkeys"
-	topicEvents  = "inspect.events"
-	topicArchive = "inspect.archive" // between groups
-	topicHealth  = "inspect.health"  // between groups
-	topicSlow    = "inspect.slow"
+// The queries between members.
+var (
+	topicReport  = api.NewTopic[reportRequest, reportResponse]("inspect.report", api.JSON{})
+	topicHistory = api.NewTopic[int64, []Sample]("inspect.history", api.JSON{})
+	topicHotKeys = api.NewTopic[struct{}, topkeys.HotKeys]("inspect.hotkeys", api.JSON{})
+	topicEvents  = api.NewTopic[struct{}, []events.Event]("inspect.events", api.JSON{})
+	topicSlow    = api.NewTopic[struct{}, SlowReport]("inspect.slow", api.JSON{})
+)
+
+// The calls between groups.
+var (
+	topicArchive = api.NewTopic[api.Empty, diagnosis.ArchiveCheck]("inspect.archive", api.GroupJSON{})
+	topicHealth  = api.NewTopic[api.Empty, diagnosis.GroupHealth]("inspect.health", api.GroupJSON{})
 )
 
 const (
@@ -97,14 +100,14 @@ func (c *reportCache) get(gather func() diagnosis.Cluster) diagnosis.Report {
 // New returns an Inspector and registers its query handlers.
 func New(cfg Config) *Inspector {
 	in := &Inspector{cfg: cfg}
-	handle(cfg.Queries, topicReport, in.handleReport)
-	handle(cfg.Queries, topicHistory, func(_ context.Context, since int64) ([]Sample, error) { return in.history.since(since), nil })
-	handle(cfg.Queries, topicHotKeys, func(context.Context, struct{}) (topkeys.HotKeys, error) { return cfg.Hot.Top(time.Now()), nil })
-	handle(cfg.Queries, topicEvents, func(context.Context, struct{}) ([]events.Event, error) { return latestEvents(cfg.Events.List()), nil })
-	handle(cfg.Queries, topicSlow, in.handleSlow)
+	topicReport.Handle(cfg.Queries, in.handleReport)
+	topicHistory.Handle(cfg.Queries, func(_ context.Context, since int64) ([]Sample, error) { return in.history.since(since), nil })
+	topicHotKeys.Handle(cfg.Queries, func(context.Context, struct{}) (topkeys.HotKeys, error) { return cfg.Hot.Top(time.Now()), nil })
+	topicEvents.Handle(cfg.Queries, func(context.Context, struct{}) ([]events.Event, error) { return latestEvents(cfg.Events.List()), nil })
+	topicSlow.Handle(cfg.Queries, in.handleSlow)
 	if cfg.Groups != nil && cfg.Archive != nil {
-		cfg.Groups.Handle(topicHealth, in.handleHealth)
-		cfg.Groups.Handle(topicArchive, func(context.Context, string, []byte) ([]byte, error) { return encode(cfg.Archive()), nil })
+		topicHealth.HandleGroups(cfg.Groups, in.handleHealth)
+		topicArchive.HandleGroups(cfg.Groups, func(context.Context, api.Empty) (diagnosis.ArchiveCheck, error) { return cfg.Archive(), nil })
 	}
 	return in
 }
@@ -133,56 +136,29 @@ func (in *Inspector) DiagnoseGroup() diagnosis.Report { return in.group.get(in.g
 
 // History returns each responsive member's samples after the given Unix time in milliseconds.
 func (in *Inspector) History(ctx context.Context, since int64) map[string][]Sample {
-	return AskLive[[]Sample](ctx, in.cfg.Queries, topicHistory, since)
+	return AskLive(ctx, in.cfg.Queries, topicHistory, since)
 }
 
 // HotKeys returns the most accessed keys across all responsive members.
 func (in *Inspector) HotKeys(ctx context.Context) topkeys.HotKeys {
 	var lists []topkeys.HotKeys
-	for _, list := range AskLive[topkeys.HotKeys](ctx, in.cfg.Queries, topicHotKeys, struct{}{}) {
+	for _, list := range AskLive(ctx, in.cfg.Queries, topicHotKeys, struct{}{}) {
 		lists = append(lists, list)
 	}
 	return topkeys.Merge(lists)
 }
 
-// AskLive sends a JSON query to the members that are not known to be down. It returns the answers
-// that arrive in time, by node ID.
-func AskLive[T any](ctx context.Context, q api.Queries, topic string, request any) map[string]T {
+// AskLive sends a query to the members that are not known to be down. It returns the answers that
+// arrive in time, by node ID.
+func AskLive[Q, A any](ctx context.Context, q api.Queries, topic api.Topic[Q, A], request Q) map[string]A {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	results := map[string]T{}
-	for _, a := range q.AskLive(ctx, topic, encode(request)) {
-		var v T
-		if decode(a, &v) == nil {
-			results[a.Node] = v
+	replies, _ := topic.AskLive(ctx, q, request) // requests are plain structs and numbers
+	results := map[string]A{}
+	for _, r := range replies {
+		if r.Err == nil {
+			results[r.Node] = r.Value
 		}
 	}
 	return results
-}
-
-// handle registers a handler with a JSON request and response.
-func handle[Q, A any](q api.Queries, topic string, fn func(context.Context, Q) (A, error)) {
-	q.Handle(topic, func(ctx context.Context, text []byte) ([]byte, error) {
-		var request Q
-		if err := json.Unmarshal(text, &request); err != nil {
-			return nil, err
-		}
-		answer, err := fn(ctx, request)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(answer)
-	})
-}
-
-func encode(request any) []byte {
-	text, _ := json.Marshal(request) // requests are plain structs and numbers
-	return text
-}
-
-func decode(a api.Answer, v any) error {
-	if a.Err != nil {
-		return a.Err
-	}
-	return json.Unmarshal(a.Body, v)
 }

@@ -5,7 +5,6 @@ package cut
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -97,7 +96,7 @@ func (c *Cut) attempt(ctx context.Context) (retry bool, err error) {
 	if i := slices.Index(statuses, shard.Recovered); i >= 0 {
 		return false, errInactive(&shard.State{Self: c.groups[i], Status: shard.Recovered})
 	}
-	if _, err := askAll[struct{}](ctx, c, request{Op: opMark}); err != nil {
+	if _, err := askAll[api.Empty](ctx, c, request{Op: opMark}); err != nil {
 		return true, err
 	}
 	marks, err := askAll[mark](ctx, c, request{Op: opVerify})
@@ -149,7 +148,7 @@ func (c *Cut) renew(i int) {
 			return
 		}
 		ctx, cancel := context.WithTimeout(c.alive, lease)
-		_, err := c.call(ctx, i, request{Op: opRenew})
+		_, err := ask[api.Empty](ctx, c, i, request{Op: opRenew})
 		if cancel(); int64(i) < c.copied.Load() {
 			return
 		}
@@ -202,7 +201,7 @@ func (c *Cut) Write(ctx context.Context, w io.Writer) (int64, error) {
 func (c *Cut) copyParts(ctx context.Context, w io.Writer) error {
 	for i := range c.groups {
 		for r := (request{Op: opRead, Totals: c.totals}); c.copied.Load() == int64(i); r.Offset += chunkSize {
-			chunk, err := c.call(ctx, i, r)
+			chunk, err := ask[[]byte](ctx, c, i, r)
 			if err != nil {
 				return err
 			}
@@ -222,25 +221,21 @@ func (c *Cut) Close() {
 	c.end(nil)
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	_, _ = askAll[struct{}](ctx, c, request{Op: opClose}) // see closeTimeout
+	_, _ = askAll[api.Empty](ctx, c, request{Op: opClose}) // see closeTimeout
 }
 
-// call sends r to group i.
-func (c *Cut) call(ctx context.Context, i int, r request) ([]byte, error) {
+// ask sends r to group i.
+func ask[A any](ctx context.Context, c *Cut, i int, r request) (A, error) {
 	if r.ID = c.id; r.Op == opCount {
 		r.Slots = c.slots[i]
 	}
-	body, err := json.Marshal(r)
-	if err != nil {
-		return nil, err
-	}
-	body, err = c.calls.Call(ctx, c.groups[i], topic, body)
+	response, err := topic[A]().Call(ctx, c.calls.Call, c.groups[i], r)
 	if _, refused := errors.AsType[*api.RefusedError](err); refused {
 		err = fmt.Errorf("group %s: %w", c.groups[i], err)
 	} else if errors.Is(err, api.ErrUnknownOutcome) { // a backup has no outcome to be unsure of
 		err = fmt.Errorf("group %s did not answer", c.groups[i])
 	}
-	return body, err
+	return response, err
 }
 
 // askAll sends r to all groups at once.
@@ -248,12 +243,7 @@ func askAll[A any](ctx context.Context, c *Cut, r request) ([]A, error) {
 	answers, errs := make([]A, len(c.groups)), make([]error, len(c.groups))
 	var wg sync.WaitGroup
 	for i := range c.groups {
-		wg.Go(func() {
-			var body []byte
-			if body, errs[i] = c.call(ctx, i, r); len(body) > 0 {
-				errs[i] = json.Unmarshal(body, &answers[i])
-			}
-		})
+		wg.Go(func() { answers[i], errs[i] = ask[A](ctx, c, i, r) })
 	}
 	wg.Wait()
 	return answers, cmp.Or(errs...)

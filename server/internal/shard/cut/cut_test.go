@@ -3,7 +3,6 @@ package cut
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"testing"
 	"testing/synctest"
@@ -61,7 +60,7 @@ func TestStalledCoordinator(t *testing.T) {
 		}
 		send := func(op string, want error) {
 			t.Helper()
-			if _, err := l.handle(t.Context(), shard.Home, fmt.Appendf(nil, `{"Op":%q}`, op)); err != want {
+			if _, err := l.handle(t.Context(), request{Op: op}); err != want {
 				t.Fatalf("%s: got %v, want %v", op, err, want)
 			}
 		}

@@ -2,7 +2,6 @@ package cut
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -41,20 +40,16 @@ type Leader struct {
 // Serve makes l answer requests whenever this node leads.
 func (l *Leader) Serve(calls api.GroupCalls) {
 	l.parts = make(map[uint64]*part)
-	calls.Handle(topic, l.handle)
+	topic[any]().HandleGroups(calls, l.handle)
 }
 
-func (l *Leader) handle(ctx context.Context, _ string, body []byte) ([]byte, error) {
-	var r request
-	if err := json.Unmarshal(body, &r); err != nil {
-		return nil, fmt.Errorf("malformed request: %w", err)
-	}
+func (l *Leader) handle(ctx context.Context, r request) (any, error) {
 	switch r.Op {
 	case opOpen:
 		return l.open(ctx, r.ID)
 	case opClose:
 		l.close(r.ID)
-		return nil, nil
+		return api.Empty{}, nil
 	}
 	l.mu.Lock()
 	p := l.parts[r.ID]
@@ -63,12 +58,12 @@ func (l *Leader) handle(ctx context.Context, _ string, body []byte) ([]byte, err
 		return nil, errLost
 	}
 	if p.expiry.Reset(lease); r.Op == opRenew {
-		return nil, nil
+		return api.Empty{}, nil
 	}
 	return p.handle(ctx, &r)
 }
 
-func (l *Leader) open(ctx context.Context, id uint64) ([]byte, error) {
+func (l *Leader) open(ctx context.Context, id uint64) (any, error) {
 	if _, err := l.CatchUp(ctx); err != nil {
 		return nil, err
 	}
@@ -85,7 +80,7 @@ func (l *Leader) open(ctx context.Context, id uint64) ([]byte, error) {
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	context.AfterFunc(p.ctx, p.release)
 	l.parts[id] = p
-	return json.Marshal(s.Status)
+	return s.Status, nil
 }
 
 func (l *Leader) close(id uint64) {
@@ -113,14 +108,14 @@ type part struct {
 	offset int64
 }
 
-func (p *part) handle(ctx context.Context, r *request) ([]byte, error) {
+func (p *part) handle(ctx context.Context, r *request) (any, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
 	case p.ctx.Err() != nil:
 		return nil, errLost
 	case r.Op == opMark && p.resume == nil:
-		return nil, p.mark()
+		return api.Empty{}, p.mark()
 	case r.Op == opVerify && p.snap != nil:
 		return p.verify(ctx)
 	case r.Op == opCount && p.snap != nil && r.Slots.Valid():
@@ -142,7 +137,7 @@ func (p *part) mark() error {
 }
 
 // verify confirms that the snapshot was still the group's state when the request arrived.
-func (p *part) verify(ctx context.Context) ([]byte, error) {
+func (p *part) verify(ctx context.Context) (any, error) {
 	machine, s := p.leader.Machine, p.snap.Shards()
 	now, err := p.leader.Barrier(ctx)
 	at, clocks := machine.Applied(), machine.Clocks()
@@ -164,10 +159,10 @@ func (p *part) verify(ctx context.Context) ([]byte, error) {
 	} else if s.Committing() {
 		m.Sealed = &s.In.Move
 	}
-	return json.Marshal(m)
+	return m, nil
 }
 
-func (p *part) count(r *request) (_ []byte, err error) {
+func (p *part) count(r *request) (_ any, err error) {
 	var c Content
 	o := fsm.RDBOptions{Content: fsm.RDBKeys, DropFieldExpiry: true}
 	if o.For, err = fsm.ParseRDBTarget(r.For); err != nil {
@@ -183,10 +178,10 @@ func (p *part) count(r *request) (_ []byte, err error) {
 		return nil, err
 	}
 	c.RDBTotals, c.Dropped = p.file.Totals(), p.file.Dropped()
-	return json.Marshal(c)
+	return c, nil
 }
 
-func (p *part) read(totals fsm.RDBTotals) ([]byte, error) {
+func (p *part) read(totals fsm.RDBTotals) (any, error) {
 	if p.stream == nil {
 		in, out := io.Pipe()
 		snap, file := p.snap, p.file

@@ -3,12 +3,12 @@ package cut
 import (
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
 const (
-	topic = "backup"
 	// maxHold is how long a leader holds writes for one attempt.
 	maxHold = 200 * time.Millisecond
 	// lease is how long a part outlives the coordinator's last request.
@@ -17,7 +17,28 @@ const (
 	chunkSize = 1 << 20
 )
 
-// The operations, in order.
+// topic returns the topic of the operations that respond with an A. All operations share one name.
+func topic[A any]() api.Topic[request, A] { return api.NewTopic[request, A]("backup", codec{}) }
+
+// codec sends a []byte response as it is, and any other message as JSON.
+type codec struct{ api.GroupJSON }
+
+func (c codec) EncodeResponse(response any, err error) ([]byte, error) {
+	if raw, ok := response.([]byte); ok {
+		return raw, err
+	}
+	return c.GroupJSON.EncodeResponse(response, err)
+}
+
+func (c codec) DecodeResponse(body []byte, response any) error {
+	if raw, ok := response.(*[]byte); ok {
+		*raw = body
+		return nil
+	}
+	return c.GroupJSON.DecodeResponse(body, response)
+}
+
+// The operations, in order. Unless noted, the response is api.Empty.
 const (
 	opOpen   = "open"   // returns the group's shard.Status
 	opMark   = "mark"   // holds writes and takes the snapshot

@@ -26,7 +26,7 @@ func (l *Link) Sync(ctx context.Context) error {
 	if err := l.checkEnrolled(); err != nil {
 		return err
 	}
-	if _, err := topicSync.retry(ctx, l, l.state().Self, syncRequest{}); err != nil {
+	if _, err := topicSync.Call(ctx, l.callIdempotent, l.state().Self, syncRequest{}); err != nil {
 		return resp.ErrHomeDown
 	}
 	return nil
@@ -35,7 +35,7 @@ func (l *Link) Sync(ctx context.Context) error {
 // TrySync is like Sync, but a follower does not wait for a home group that its leader knows to be unreachable.
 func (l *Link) TrySync(ctx context.Context) error {
 	if l.enrolled() && !l.state().IsHome() && !l.Leads() {
-		_, err := topicSync.call(ctx, l, l.state().Self, syncRequest{Quick: true})
+		_, err := topicSync.Call(ctx, l.Groups.Call, l.state().Self, syncRequest{Quick: true})
 		if err == nil || err.Error() == resp.ErrHomeDown.Error() {
 			return err
 		}
@@ -93,7 +93,7 @@ func (l *Link) refresh(ctx context.Context) (err error) {
 
 // poll copies the changes that this group has missed. Unless there are any, it does not wake an idle group.
 func (l *Link) poll(ctx context.Context) error {
-	revision, err := topicRevision.retry(ctx, l, shard.Home, confirmation{l.state().Self, l.Machine.ClusterID(), l.state().Common})
+	revision, err := topicRevision.Call(ctx, l.callIdempotent, shard.Home, confirmation{l.state().Self, l.Machine.ClusterID(), l.state().Common})
 	if err != nil {
 		return err
 	}
@@ -149,11 +149,11 @@ func (l *Link) nextPatch(ctx context.Context) (*global.Patch, error) {
 	limited, cancel := context.WithTimeout(ctx, groupTimeout)
 	defer cancel()
 	request := usersRequest{Term: l.Machine.Applied().Term, Common: l.state().Common, Users: l.Machine.UsersRevision()}
-	patch, err := topicUsers.call(limited, l, shard.Home, request)
+	patch, err := topicUsers.Call(limited, l.Groups.Call, shard.Home, request)
 	if _, olderBinary := errors.AsType[*api.RefusedError](err); patch != nil || err != nil && !olderBinary {
 		return patch, err
 	}
-	return topicDiff.retry(ctx, l, shard.Home, l.Machine.Common().Manifest())
+	return topicDiff.Call(ctx, l.callIdempotent, shard.Home, l.Machine.Common().Manifest())
 }
 
 func (l *Link) handleDiff(ctx context.Context, m global.Manifest) (*global.Patch, error) {

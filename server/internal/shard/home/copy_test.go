@@ -38,7 +38,7 @@ func (f *fakeGroups) Call(ctx context.Context, group, topic string, request []by
 		return response, nil
 	case f.homeDown:
 		return nil, api.ErrNoLeader
-	case topic == string(topicRevision):
+	case topic == topicRevision.Name:
 		return []byte("0"), nil
 	}
 	return []byte("{}"), nil

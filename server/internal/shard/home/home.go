@@ -4,9 +4,7 @@ package home
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -35,17 +33,17 @@ const (
 )
 
 // The topics that the home group answers.
-const (
-	topicRun      topic[Change, []byte]                 = "common.run"
-	topicRevision topic[confirmation, uint64]           = "common.revision"
-	topicDiff     topic[global.Manifest, *global.Patch] = "common.diff"
-	topicLend     topic[[]dedup.Use, []dedup.Loan]      = "session.lend"
+var (
+	topicRun      = api.NewTopic[Change, []byte]("common.run", api.GroupJSON{})
+	topicRevision = api.NewTopic[confirmation, uint64]("common.revision", api.GroupJSON{})
+	topicDiff     = api.NewTopic[global.Manifest, *global.Patch]("common.diff", api.GroupJSON{})
+	topicLend     = api.NewTopic[[]dedup.Use, []dedup.Loan]("session.lend", api.GroupJSON{})
 )
 
 // The topics that the other groups answer.
-const (
-	topicSync   topic[syncRequest, none] = "common.sync"
-	topicBorrow topic[dedup.Use, bool]   = "session.borrow"
+var (
+	topicSync   = api.NewTopic[syncRequest, none]("common.sync", api.GroupJSON{})
+	topicBorrow = api.NewTopic[dedup.Use, bool]("session.borrow", api.GroupJSON{})
 )
 
 // Replica is this node as a member of its own group.
@@ -95,13 +93,13 @@ func New(cfg Config) *Link {
 		default:
 		}
 	})
-	topicRun.handle(l, l.handleRun)
-	topicRevision.handle(l, l.handleRevision)
-	topicDiff.handle(l, l.handleDiff)
-	topicUsers.handle(l, l.handleUsers)
-	topicLend.handle(l, l.handleLend)
-	topicSync.handle(l, l.handleSync)
-	topicBorrow.handle(l, l.handleBorrow)
+	handle(l, topicRun, l.handleRun)
+	handle(l, topicRevision, l.handleRevision)
+	handle(l, topicDiff, l.handleDiff)
+	handle(l, topicUsers, l.handleUsers)
+	handle(l, topicLend, l.handleLend)
+	handle(l, topicSync, l.handleSync)
+	handle(l, topicBorrow, l.handleBorrow)
 	return l
 }
 
@@ -183,48 +181,27 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// A topic is a call to a group's leader with a request Q and a response A, both in JSON.
-type topic[Q, A any] string
-
 type none struct{}
 
-func (t topic[Q, A]) call(ctx context.Context, l *Link, group string, request Q) (response A, err error) {
-	text, err := json.Marshal(request)
-	if err == nil {
-		text, err = l.Groups.Call(ctx, group, string(t), text)
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &response)
-	}
-	return response, err
-}
-
-// retry repeats an idempotent call until it succeeds, for up to groupTimeout.
-func (t topic[Q, A]) retry(ctx context.Context, l *Link, group string, request Q) (A, error) {
+// callIdempotent is like Groups.Call, but retries after any error, for up to groupTimeout.
+func (l *Link) callIdempotent(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
 	defer cancel()
 	for {
-		if response, err := t.call(ctx, l, group, request); err == nil || !sleep(ctx, retryInterval) {
+		if response, err := l.Groups.Call(ctx, group, topic, request); err == nil || !sleep(ctx, retryInterval) {
 			return response, err
 		}
 	}
 }
 
-func (t topic[Q, A]) handle(l *Link, serve func(context.Context, Q) (A, error)) {
-	l.Groups.Handle(string(t), func(ctx context.Context, _ string, text []byte) ([]byte, error) {
-		var request Q
-		if err := json.Unmarshal(text, &request); err != nil {
-			return nil, fmt.Errorf("malformed request: %w", err)
-		}
+// handle makes serve answer a topic in a sharded cluster, within workTimeout.
+func handle[Q, A any](l *Link, topic api.Topic[Q, A], serve func(context.Context, Q) (A, error)) {
+	topic.HandleGroups(l.Groups, func(ctx context.Context, request Q) (response A, err error) {
 		if l.state() == nil {
-			return nil, errors.New("this cluster has no groups")
+			return response, errors.New("this cluster has no groups")
 		}
 		ctx, cancel := context.WithTimeout(ctx, workTimeout)
 		defer cancel()
-		response, err := serve(ctx, request)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(response)
+		return serve(ctx, request)
 	})
 }

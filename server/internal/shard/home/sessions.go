@@ -35,7 +35,7 @@ func (l *Link) Borrow(ctx context.Context, id uint64) error {
 	if at := l.borrowFailed.Load(); at != nil && time.Since(*at) < retryInterval { // a pipeline waits only once
 		return resp.ErrHomeDown
 	}
-	switch alive, err := topicBorrow.retry(ctx, l, l.state().Self, dedup.Use{ID: id, Left: math.MaxInt64}); {
+	switch alive, err := topicBorrow.Call(ctx, l.callIdempotent, l.state().Self, dedup.Use{ID: id, Left: math.MaxInt64}); {
 	case err != nil:
 		if now := time.Now(); ctx.Err() == nil {
 			l.borrowFailed.Store(&now)
@@ -65,7 +65,7 @@ func (l *Link) announceClose(ctx context.Context, args [][]byte) {
 		ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 		defer cancel()
 		l.eachGroup(func(group string) error {
-			_, err := topicBorrow.call(ctx, l, group, dedup.Use{ID: id})
+			_, err := topicBorrow.Call(ctx, l.Groups.Call, group, dedup.Use{ID: id})
 			return err
 		})
 	}
@@ -89,7 +89,7 @@ func (l *Link) reportSessions(ctx context.Context) error {
 
 // report sends uses to the home group and logs its answer.
 func (l *Link) report(ctx context.Context, uses []dedup.Use) ([]dedup.Loan, error) {
-	loans, err := topicLend.retry(ctx, l, shard.Home, uses)
+	loans, err := topicLend.Call(ctx, l.callIdempotent, shard.Home, uses)
 	if err != nil {
 		return nil, err
 	}

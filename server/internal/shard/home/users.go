@@ -4,13 +4,14 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // topicUsers updates a group that has missed nothing, or only recent changes to users. It needs no manifest, whose
 // size grows with the common state. The answer is nil for any other group.
-const topicUsers topic[usersRequest, *global.Patch] = "common.users"
+var topicUsers = api.NewTopic[usersRequest, *global.Patch]("common.users", api.GroupJSON{})
 
 // usersRequest holds a group's term and revisions.
 type usersRequest struct{ Term, Common, Users uint64 }

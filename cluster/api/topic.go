@@ -1,0 +1,154 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+)
+
+// A Topic is a remote procedure with a request of type Q and a response of type A. Caller and
+// handler share one Topic, so the compiler checks that they agree. The name, the codec and the
+// field names of Q and A are part of the wire format.
+type Topic[Q, A any] struct {
+	Name  string
+	Codec Codec
+}
+
+// NewTopic returns the topic with the given name and codec.
+func NewTopic[Q, A any](name string, codec Codec) Topic[Q, A] { return Topic[Q, A]{name, codec} }
+
+// A CallFunc delivers an encoded request to a node or group, and returns the encoded response.
+// GroupCalls.Call is one.
+type CallFunc func(ctx context.Context, to, topic string, request []byte) ([]byte, error)
+
+// Call sends a request through call.
+func (t Topic[Q, A]) Call(ctx context.Context, call CallFunc, to string, request Q) (response A, err error) {
+	body, err := t.Codec.EncodeRequest(request)
+	if err != nil {
+		return response, err
+	}
+	return t.decode(call(ctx, to, t.Name, body))
+}
+
+// Ask is Queries.Ask for t.
+func (t Topic[Q, A]) Ask(ctx context.Context, q Queries, node string, request Q) (A, error) {
+	return t.Call(ctx, func(ctx context.Context, node, topic string, body []byte) ([]byte, error) {
+		a := q.Ask(ctx, node, topic, body)
+		return a.Body, a.Err
+	}, node, request)
+}
+
+// A Reply is a decoded Answer.
+type Reply[A any] struct {
+	Node  string
+	Value A
+	Err   error
+}
+
+// AskAll is Queries.AskAll for t. It fails only if the request cannot be encoded.
+func (t Topic[Q, A]) AskAll(ctx context.Context, q Queries, request Q) ([]Reply[A], error) {
+	return t.askEach(request, func(body []byte) []Answer { return q.AskAll(ctx, t.Name, body) })
+}
+
+// AskLive is Queries.AskLive for t. It fails only if the request cannot be encoded.
+func (t Topic[Q, A]) AskLive(ctx context.Context, q Queries, request Q) ([]Reply[A], error) {
+	return t.askEach(request, func(body []byte) []Answer { return q.AskLive(ctx, t.Name, body) })
+}
+
+// Handle makes serve answer the queries of members.
+func (t Topic[Q, A]) Handle(q Queries, serve func(context.Context, Q) (A, error)) {
+	q.Handle(t.Name, func(ctx context.Context, body []byte) ([]byte, error) { return t.Serve(ctx, body, serve) })
+}
+
+// HandleGroups makes serve answer the calls of groups.
+func (t Topic[Q, A]) HandleGroups(g GroupCalls, serve func(context.Context, Q) (A, error)) {
+	g.Handle(t.Name, func(ctx context.Context, _ string, body []byte) ([]byte, error) { return t.Serve(ctx, body, serve) })
+}
+
+// Serve decodes a request, passes it to serve, and encodes the result.
+func (t Topic[Q, A]) Serve(ctx context.Context, body []byte, serve func(context.Context, Q) (A, error)) ([]byte, error) {
+	var request Q
+	if err := t.Codec.DecodeRequest(body, &request); err != nil {
+		return nil, err
+	}
+	return t.Codec.EncodeResponse(serve(ctx, request))
+}
+
+func (t Topic[Q, A]) askEach(request Q, ask func(body []byte) []Answer) (replies []Reply[A], err error) {
+	body, err := t.Codec.EncodeRequest(request)
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range ask(body) {
+		value, err := t.decode(a.Body, a.Err)
+		replies = append(replies, Reply[A]{a.Node, value, err})
+	}
+	return replies, nil
+}
+
+func (t Topic[Q, A]) decode(body []byte, err error) (response A, _ error) {
+	if err == nil {
+		err = t.Codec.DecodeResponse(body, &response)
+	}
+	return response, err
+}
+
+// A Codec encodes the messages of a Topic. The Decode methods receive a pointer.
+type Codec interface {
+	EncodeRequest(request any) ([]byte, error)
+	DecodeRequest(body []byte, request any) error
+	// EncodeResponse receives a handler's result. It either returns the handler's error, which then
+	// travels by the rules of the transport, or encodes it for DecodeResponse to return.
+	EncodeResponse(response any, err error) ([]byte, error)
+	DecodeResponse(body []byte, response any) error
+}
+
+// Empty is a request or response that the JSON codecs send as zero bytes.
+type Empty struct{}
+
+// JSON is the Codec that sends requests and responses as JSON, and leaves errors to the transport.
+// Other codecs embed it.
+type JSON struct{}
+
+// EncodeRequest implements Codec.
+func (JSON) EncodeRequest(request any) ([]byte, error) { return marshal(request) }
+
+// DecodeRequest implements Codec.
+func (JSON) DecodeRequest(body []byte, request any) error { return unmarshal(body, request) }
+
+// EncodeResponse implements Codec.
+func (JSON) EncodeResponse(response any, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	return marshal(response)
+}
+
+// DecodeResponse implements Codec.
+func (JSON) DecodeResponse(body []byte, response any) error { return unmarshal(body, response) }
+
+// GroupJSON is JSON for calls between groups. Their errors reach operators, so it labels the error
+// for a malformed request.
+type GroupJSON struct{ JSON }
+
+// DecodeRequest implements Codec.
+func (GroupJSON) DecodeRequest(body []byte, request any) error {
+	if err := unmarshal(body, request); err != nil {
+		return fmt.Errorf("malformed request: %w", err)
+	}
+	return nil
+}
+
+func marshal(v any) ([]byte, error) {
+	if _, empty := v.(Empty); empty {
+		return nil, nil
+	}
+	return json.Marshal(v)
+}
+
+func unmarshal(body []byte, v any) error {
+	if _, empty := v.(*Empty); empty {
+		return nil
+	}
+	return json.Unmarshal(body, v)
+}

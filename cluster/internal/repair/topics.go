@@ -1,0 +1,17 @@
+package repair
+
+import (
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/audit"
+	"github.com/raftkv/raftkv/cluster/internal/rebuild"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+)
+
+// The RPCs that this package sends. Package cluster registers their handlers.
+var (
+	TopicAudit       = rpc.NewTopic[*struct{}, api.AuditReport](rpc.KindAudit)
+	TopicDigest      = rpc.NewTopic[DigestRequest, DigestReply](rpc.KindDigest)
+	TopicAuditResult = rpc.NewTopic[audit.Result, struct{}](rpc.KindAuditResult)
+	TopicRebuild     = rpc.NewTopic[*struct{}, struct{}](rpc.KindRebuild)
+	TopicSpool       = rpc.NewTopic[SpoolRequest, rebuild.Offer](rpc.KindSpool)
+)
