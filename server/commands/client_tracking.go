@@ -26,13 +26,13 @@ const (
 )
 
 func cmdClientTracking(s caller, args [][]byte, w *resp.Writer) error {
-	m, err := parseTrackingMode(s, args[3:])
+	m, err := s.parseTrackingMode(args[3:])
 	if err != nil {
 		return err
 	}
 	switch spec.Upper(args[2]) {
 	case "ON":
-		if err := checkTrackingMode(s, &m); err != nil {
+		if err := s.checkTrackingMode(&m); err != nil {
 			return err
 		}
 		s.Track(m)
@@ -46,7 +46,7 @@ func cmdClientTracking(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 // parseTrackingMode parses the options of CLIENT TRACKING.
-func parseTrackingMode(s caller, options [][]byte) (m tracking.Mode, err error) {
+func (s caller) parseTrackingMode(options [][]byte) (m tracking.Mode, err error) {
 	for i := 0; i < len(options); i++ {
 		switch word, more := spec.Upper(options[i]), i+1 < len(options); {
 		case word == "REDIRECT" && more:
@@ -82,7 +82,7 @@ func parseTrackingMode(s caller, options [][]byte) (m tracking.Mode, err error) 
 
 // checkTrackingMode rejects options that conflict with each other or with the client's current
 // mode.
-func checkTrackingMode(s caller, m *tracking.Mode) error {
+func (s caller) checkTrackingMode(m *tracking.Mode) error {
 	old, on := s.TrackingMode()
 	switch {
 	case !m.Broadcast && len(m.Prefixes) > 0:

@@ -68,7 +68,7 @@ var declClusterInfo = command{
 // cmdClusterInfo ends lines with CRLF because ioredis splits on it. The state is "ok" while any slot
 // may be served, because ioredis does not connect otherwise.
 func cmdClusterInfo(s caller, _ [][]byte, w *resp.Writer) error {
-	v := currentLayout(s)
+	v := s.currentLayout()
 	var assigned, leaderless, down, nodes, size, term int64
 	for _, sh := range v.shards {
 		for _, r := range sh.slots {
@@ -129,7 +129,7 @@ var declClusterMyID = command{
 }
 
 func cmdClusterMyID(s caller, _ [][]byte, w *resp.Writer) error {
-	w.BulkString(groupNodeName(groupName(reportedShards(s)), s.NodeID))
+	w.BulkString(groupNodeName(groupName(s.reportedShards()), s.NodeID))
 	return nil
 }
 
@@ -156,7 +156,7 @@ func cmdClusterSlots(s caller, _ [][]byte, w *resp.Writer) error {
 		nodes []nodeView
 	}
 	var rows []row
-	v := awaitLayout(s)
+	v := s.awaitLayout()
 	for _, sh := range v.shards {
 		if !sh.reachable {
 			continue

@@ -93,7 +93,7 @@ func (v *shardView) nodeLine(n *nodeView) string {
 
 func cmdClusterNodes(s caller, _ [][]byte, w *resp.Writer) error {
 	var b strings.Builder
-	for _, sh := range currentLayout(s).shards {
+	for _, sh := range s.currentLayout().shards {
 		for i := range sh.nodes {
 			b.WriteString(sh.nodeLine(&sh.nodes[i]) + "\n")
 		}
@@ -104,7 +104,7 @@ func cmdClusterNodes(s caller, _ [][]byte, w *resp.Writer) error {
 
 func cmdClusterReplicas(s caller, args [][]byte, w *resp.Writer) error {
 	name := string(args[2])
-	sh, err := currentLayout(s).shardOf(name)
+	sh, err := s.currentLayout().shardOf(name)
 	switch {
 	case err != nil:
 		return err
@@ -125,7 +125,7 @@ func cmdClusterReplicas(s caller, args [][]byte, w *resp.Writer) error {
 // other groups. A shard has no slots while no master is known. See
 // redis/src/cluster.c:addNodeDetailsToShardReply.
 func cmdClusterShards(s caller, _ [][]byte, w *resp.Writer) error {
-	v := awaitLayout(s)
+	v := s.awaitLayout()
 	ctx, cancel := context.WithTimeout(s.Context(), roleTimeout)
 	defer cancel()
 	applied := s.Machine.Applied().Index
@@ -187,7 +187,7 @@ func (s caller) writeShardNode(w *resp.Writer, n *nodeView, role string, offset 
 }
 
 func cmdClusterReports(s caller, args [][]byte, w *resp.Writer) error {
-	if _, err := currentLayout(s).shardOf(string(args[2])); err != nil {
+	if _, err := s.currentLayout().shardOf(string(args[2])); err != nil {
 		return err
 	}
 	w.Int(0)

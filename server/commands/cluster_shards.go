@@ -48,17 +48,17 @@ type nodeView struct {
 // groups too, so it must arrive before any client gives up.
 const shardedElectionWait = 750 * time.Millisecond
 
-func currentLayout(s caller) *layout { return newLayout(s, s.topology()) }
+func (s caller) currentLayout() *layout { return s.newLayout(s.topology()) }
 
 // awaitLayout is like currentLayout, but waits briefly for an election in this node's group.
-func awaitLayout(s caller) *layout {
+func (s caller) awaitLayout() *layout {
 	switch {
-	case !reportedShards(s).Sharded():
-		return newLayout(s, s.awaitTopology())
+	case !s.reportedShards().Sharded():
+		return s.newLayout(s.awaitTopology())
 	case hasLiveQuorum(s.Replicator.Members()):
-		return newLayout(s, awaitLeader(s, shardedElectionWait))
+		return s.newLayout(s.awaitLeader(shardedElectionWait))
 	}
-	return currentLayout(s)
+	return s.currentLayout()
 }
 
 func hasLiveQuorum(members []api.MemberStatus) bool {
@@ -70,9 +70,9 @@ func hasLiveQuorum(members []api.MemberStatus) bool {
 	return 2*alive > voters
 }
 
-func newLayout(s caller, t topology) *layout {
-	state := reportedShards(s)
-	v := &layout{own: ownShard(s, &t, groupName(state)), sharded: state.Sharded()}
+func (s caller) newLayout(t topology) *layout {
+	state := s.reportedShards()
+	v := &layout{own: s.ownShard(&t, groupName(state)), sharded: state.Sharded()}
 	v.shards = []*shardView{v.own}
 	if !v.sharded {
 		v.own.slots = []shard.Range{shard.All()}
@@ -99,7 +99,7 @@ func newLayout(s caller, t topology) *layout {
 	return v
 }
 
-func ownShard(s caller, t *topology, group string) *shardView {
+func (s caller) ownShard(t *topology, group string) *shardView {
 	v := &shardView{group: group, term: s.Machine.Applied().Term, leaderless: !t.leaderKnown}
 	for _, m := range s.nodes(t) {
 		n := nodeView{MemberStatus: m, name: groupNodeName(group, m.ID), myself: m.ID == s.NodeID}
@@ -167,7 +167,7 @@ func (v *layout) shardOf(name string) (*shardView, error) {
 	return nil, resp.Error("ERR Unknown node " + name)
 }
 
-func reportedShards(s caller) *shard.State { return s.Machine.ShardsOrWaiting(s.Group) }
+func (s caller) reportedShards() *shard.State { return s.Machine.ShardsOrWaiting(s.Group) }
 
 func groupName(s *shard.State) string {
 	if s.IsHome() {

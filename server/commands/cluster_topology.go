@@ -73,9 +73,9 @@ const electionWait = 1500 * time.Millisecond
 
 // awaitTopology waits up to electionWait for a leader and returns the topology. Reporting a dead
 // leader is costly: go-redis caches the slot map for 60s.
-func (s caller) awaitTopology() topology { return awaitLeader(s, electionWait) }
+func (s caller) awaitTopology() topology { return s.awaitLeader(electionWait) }
 
-func awaitLeader(s caller, timeout time.Duration) topology {
+func (s caller) awaitLeader(timeout time.Duration) topology {
 	t := s.topology()
 	if t.hasReachableLeader() || s.InExec() {
 		return t

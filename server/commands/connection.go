@@ -206,7 +206,7 @@ func (s caller) writeHello(w *resp.Writer) {
 	if _, self, ok := s.Replicator.Leader(); ok && self || s.PosesAsMaster() {
 		role = "master"
 	}
-	mode, shards := s.Port().Mode, reportedShards(s)
+	mode, shards := s.Port().Mode, s.reportedShards()
 	w.Map(6 + boolToInt(mode != session.Sentinel) + boolToInt(shards.Sharded()))
 	w.BulkString("server")
 	w.BulkString("redis")

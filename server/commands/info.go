@@ -445,7 +445,7 @@ func (r *infoReport) raft() {
 	status := r.status()
 	r.field("raft_node_id", status.NodeID)
 	r.field("raft_cluster_id", status.ClusterID)
-	if shards := reportedShards(r.caller); shards.Sharded() {
+	if shards := r.reportedShards(); shards.Sharded() {
 		r.field("raft_group", shards.Self)
 	}
 	r.field("raft_cluster_version", status.ClusterVersion)

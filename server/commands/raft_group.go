@@ -45,15 +45,15 @@ func cmdGroupAdd(s caller, args [][]byte, w *resp.Writer) error {
 	if _, port := route.HostPort(c.Raft); port <= 0 || port > 65535 {
 		return resp.Error("ERR '" + c.Raft + "' is not a Raft address; use host:port")
 	}
-	return changeGroups(s, c, args[4:], w)
+	return s.changeGroups(c, args[4:], w)
 }
 
 func cmdGroupCancel(s caller, _ [][]byte, w *resp.Writer) error {
-	return changeGroups(s, api.GroupChange{Op: api.CancelChanges}, nil, w)
+	return s.changeGroups(api.GroupChange{Op: api.CancelChanges}, nil, w)
 }
 
 func cmdGroupRemove(s caller, args [][]byte, w *resp.Writer) error {
-	return changeGroups(s, api.GroupChange{Op: api.RemoveGroup, Name: string(args[2])}, args[3:], w)
+	return s.changeGroups(api.GroupChange{Op: api.RemoveGroup, Name: string(args[2])}, args[3:], w)
 }
 
 func cmdGroupMove(s caller, args [][]byte, w *resp.Writer) error {
@@ -66,10 +66,10 @@ func cmdGroupMove(s caller, args [][]byte, w *resp.Writer) error {
 	if c.Name == "*" {
 		c.Op, c.Name = api.UnpinSlots, ""
 	}
-	return changeGroups(s, c, args[5:], w)
+	return s.changeGroups(c, args[5:], w)
 }
 
-func changeGroups(s caller, c api.GroupChange, options [][]byte, w *resp.Writer) error {
+func (s caller) changeGroups(c api.GroupChange, options [][]byte, w *resp.Writer) error {
 	c.Force = len(options) == 1 && strings.EqualFold(string(options[0]), "FORCE")
 	switch err := shard.CheckName(c.Name); {
 	case len(options) > 0 && !c.Force:

@@ -32,7 +32,7 @@ func (s *Session) AuthorizeLatest(args [][]byte) error {
 	if s.Trusted() {
 		return nil
 	}
-	if err := awaitLatest(s); err != nil {
+	if err := s.awaitLatest(); err != nil {
 		return err
 	}
 	return s.reauthorizeLine(args)
@@ -53,7 +53,7 @@ func (s *Session) reauthorizeLine(args [][]byte) error {
 }
 
 // awaitLatest waits until this node has applied every acknowledged change.
-func awaitLatest(s *Session) (err error) {
+func (s *Session) awaitLatest() (err error) {
 	if !s.Auth.IsLatest() {
 		s.Block(func(ctx context.Context) { err = s.Auth.AwaitLatest(ctx) })
 	}

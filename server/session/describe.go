@@ -31,7 +31,7 @@ func (s *Session) Describe() string {
 		" qbuf=%d qbuf-free=%d argv-mem=%d multi-mem=%d obl=%d oll=%d omem=%d tot-mem=%d"+
 		" events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
 		s.ID(), s.Addr(), s.LocalAddr(), conn.Descriptor(s.nc), s.Name(), int64(s.Age(now)/time.Second),
-		int64(s.Idle(now)/time.Second), flagsOf(s), s.db(),
+		int64(s.Idle(now)/time.Second), s.flags(), s.db(),
 		s.Subscriptions(pubsub.Channel), s.Subscriptions(pubsub.Pattern), s.Subscriptions(pubsub.Shard), s.Queued.Load(), s.WatchedKeys.Load(),
 		b.Query, b.QueryFree, b.Commands, b.Multi, b.Replies, min(b.Messages, 1), b.Messages, b.Total(),
 		cmd, s.Account().Name, redirect, s.PushProto(), libName, libVer)
@@ -43,7 +43,7 @@ func (s *Session) Attributes() clients.Attributes {
 	now := s.Now()
 	a := clients.Attributes{
 		ID: s.ID(), Type: "NORMAL", Addr: s.Addr(), LocalAddr: s.LocalAddr(), User: s.Account().Name, Name: s.Name(),
-		Flags: flagsOf(s), DB: s.db(), Age: s.Age(now), Idle: s.Idle(now),
+		Flags: s.flags(), DB: s.db(), Age: s.Age(now), Idle: s.Idle(now),
 	}
 	a.IP, _, _ = net.SplitHostPort(a.Addr)
 	a.LibName, a.LibVer = s.Library()
@@ -58,8 +58,8 @@ func (s *Session) Attributes() clients.Attributes {
 	return a
 }
 
-// flagsOf returns the flags field of CLIENT LIST.
-func flagsOf(s *Session) string {
+// flags returns the flags field of CLIENT LIST.
+func (s *Session) flags() string {
 	t, tracked := s.Tracking.Info(s.ID())
 	var flags []byte
 	for _, f := range []struct {

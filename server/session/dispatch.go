@@ -87,7 +87,7 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 		return
 	}
 	if err == nil && cmd == nil && (s.ShardState() != nil || fsm.RunsAtHome(decl)) {
-		cmd, err = involveHome(s, decl)
+		cmd, err = s.involveHome(decl)
 	}
 	if err == nil && visitsEachGroup(decl) && s.ChecksSlots() && s.Groups != nil {
 		s.Groups.HoldMoves(holdKind(decl))

@@ -32,7 +32,7 @@ func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte)
 		if err != nil {
 			return nil, err
 		}
-		return capture(ctx, s, func() {
+		return s.capture(ctx, func() {
 			if err := s.batch.AddTransaction(t, false); err != nil {
 				s.replyError(err)
 			}
@@ -47,7 +47,7 @@ func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte)
 	} else if err != nil {
 		return nil, err
 	}
-	return capture(ctx, s, func() { s.add(args, decl) })
+	return s.capture(ctx, func() { s.add(args, decl) })
 }
 
 // RunAll runs data commands in the session's database without permission checks, and returns their
@@ -57,7 +57,7 @@ func (s *Session) RunAll(ctx context.Context, lines [][][]byte) ([]byte, error) 
 	defer worker.cancel()
 	worker.Trust()
 	worker.SetDB(s.db())
-	return capture(ctx, worker, func() {
+	return worker.capture(ctx, func() {
 		for _, args := range lines {
 			worker.dispatch(args)
 		}
@@ -66,7 +66,7 @@ func (s *Session) RunAll(ctx context.Context, lines [][][]byte) ([]byte, error) 
 
 // capture calls run on a session without a connection. It returns a copy of the replies, or the
 // error if the cluster refused a command.
-func capture(ctx context.Context, s *Session, run func()) (reply []byte, err error) {
+func (s *Session) capture(ctx context.Context, run func()) (reply []byte, err error) {
 	s.ctx = ctx
 	s.batch.Failure, s.batch.Refusal = nil, nil
 	s.batch.NewPipeline()

@@ -13,7 +13,7 @@ import (
 
 const errHomeInMulti resp.Error = "ERR with several groups, a transaction cannot change functions or loaded scripts"
 
-func newHomeLink(sh *Shared) *home.Link {
+func (sh *Shared) newHomeLink() *home.Link {
 	return home.New(home.Config{
 		Group: sh.Group, Groups: sh.Groups, Replica: sh.Replicator, Machine: sh.Machine, Users: sh.Users, Log: sh.Log,
 		Leads:   func() bool { _, self, _ := sh.Replicator.Leader(); return self },
@@ -27,7 +27,7 @@ func newHomeLink(sh *Shared) *home.Link {
 
 // involveHome does what an authorized data command needs from the home group of a sharded cluster. It returns the
 // session command that must run in its place, if any.
-func involveHome(s *Session, decl *spec.Command) (*Command, error) {
+func (s *Session) involveHome(decl *spec.Command) (*Command, error) {
 	if id, needed := s.Home.NeedsLoan(decl, s.args); needed {
 		return nil, s.batch.Prepare(decl, s.args, func() error { return s.Home.Borrow(s.ctx, id) })
 	}
@@ -48,11 +48,11 @@ func involveHome(s *Session, decl *spec.Command) (*Command, error) {
 		return nil, errHomeInMulti
 	}
 	return &Command{Command: *decl, Run: func(s *Session, args [][]byte, w *resp.Writer) error {
-		return s.batch.AtHome(func() error { return runAtHome(s, decl, args, w) })
+		return s.batch.AtHome(func() error { return s.runAtHome(decl, args, w) })
 	}}, nil
 }
 
-func runAtHome(s *Session, decl *spec.Command, args [][]byte, w *resp.Writer) error {
+func (s *Session) runAtHome(decl *spec.Command, args [][]byte, w *resp.Writer) error {
 	err := s.AuthorizeLatest(args)
 	if err != nil {
 		return err

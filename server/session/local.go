@@ -54,9 +54,9 @@ func (l *Local) DoAt(ctx context.Context, user string, level api.Level, args ...
 	}
 	s.out.Replies.SetCopies(4) // the caller gets a copy, and encodes it
 	s.SetLevel(level)
-	reply, err := capture(ctx, s, func() { s.dispatch(args) })
+	reply, err := s.capture(ctx, func() { s.dispatch(args) })
 	reading = s.LastReading()
-	if reusable(s) {
+	if s.reusable() {
 		l.idle.Put(s)
 	}
 	if err == nil {
@@ -66,7 +66,7 @@ func (l *Local) DoAt(ctx context.Context, user string, level api.Level, args ...
 }
 
 // reusable reports whether s is still in its initial state and can serve another request.
-func reusable(s *Session) bool {
+func (s *Session) reusable() bool {
 	return s.db() == 0 && s.txn == nil && len(s.watches) == 0 && s.Proto() == 2 &&
 		!s.Readonly() && !s.closing && s.replyMode == ReplyOn && s.ctx.Err() == nil
 }

@@ -7,9 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/admission"
 	"github.com/raftkv/raftkv/server/internal/pipeline"
@@ -17,58 +15,48 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
+// This file implements MULTI, EXEC, DISCARD and WATCH.
+
 // largeTransactionBytes is the size above which a transaction counts against largeCommandBudget.
 const largeTransactionBytes = 1 << 20
 
-// multi implements MULTI, EXEC, DISCARD and WATCH for a session.
-type multi struct {
-	s           *Session
-	txn         *pipeline.Transaction // nil outside MULTI
-	watches     []api.Watch
-	reservation *request.Reservation
-	large       bool // txn is charged to reservation
-	executing   bool
-
-	queueMemory, watchMemory conn.Gauge
-}
-
 // InExec reports whether a queued command is running inside EXEC, where it must not block.
-func (m *multi) InExec() bool { return m.executing }
+func (s *Session) InExec() bool { return s.executing }
 
 // InTransaction reports whether a transaction is being queued or executed.
-func (m *multi) InTransaction() bool { return m.txn != nil || m.executing }
+func (s *Session) InTransaction() bool { return s.txn != nil || s.executing }
 
 // Multi begins a transaction.
-func (m *multi) Multi() error {
-	if m.txn != nil {
+func (s *Session) Multi() error {
+	if s.txn != nil {
 		return resp.ErrNestedMulti
 	}
-	m.txn = pipeline.NewTransaction(m.s.db())
-	m.s.Queued.Store(0)
+	s.txn = pipeline.NewTransaction(s.db())
+	s.Queued.Store(0)
 	return nil
 }
 
 // Discard ends the transaction without running it.
-func (m *multi) Discard() error {
-	if m.txn == nil {
+func (s *Session) Discard() error {
+	if s.txn == nil {
 		return resp.ErrDiscardNoMulti
 	}
-	m.endTransaction()
+	s.endTransaction()
 	return nil
 }
 
 // Exec adds the transaction to the batch, which writes the reply.
-func (m *multi) Exec() error {
-	s, t, watches := m.s, m.txn, m.watches
+func (s *Session) Exec() error {
+	t, watches := s.txn, s.watches
 	if t == nil {
 		return resp.ErrExecWithoutMulti
 	}
-	if m.large && !m.reservation.Pin() { // the client was evicted and would never learn the outcome
+	if s.txnReserved && !s.txnReservation.Pin() { // the client was evicted and would never learn the outcome
 		return errNoMemory
 	}
-	m.endTransaction()
+	s.endTransaction()
 	if !t.Dirty {
-		m.authorizeQueue(t)
+		s.authorizeQueue(t)
 	}
 	t.ExecArgs = s.args
 	t.SetWatches(watches)
@@ -84,56 +72,56 @@ func (m *multi) Exec() error {
 
 // Watch records the current versions of the keys in a WATCH command. Versions are identical on all
 // nodes. A key that is already watched keeps its first version.
-func (m *multi) Watch(args [][]byte) error {
-	if m.txn != nil {
+func (s *Session) Watch(args [][]byte) error {
+	if s.txn != nil {
 		return resp.ErrWatchInMulti
 	}
-	if err := m.s.batch.SyncKeys(args[1:]); err != nil {
+	if err := s.batch.SyncKeys(args[1:]); err != nil {
 		return err
 	}
-	db := m.s.db()
+	db := s.db()
 	var added [][]byte
 	for _, key := range args[1:] {
-		if !slices.ContainsFunc(m.watches, func(w api.Watch) bool { return w.DB == db && bytes.Equal(w.Key, key) }) {
+		if !slices.ContainsFunc(s.watches, func(w api.Watch) bool { return w.DB == db && bytes.Equal(w.Key, key) }) {
 			added = append(added, bytes.Clone(key))
 		}
 	}
-	for i, version := range m.s.Machine.Versions(db, added) {
-		m.watches = append(m.watches, api.Watch{DB: db, Key: added[i], Version: version})
-		m.watchMemory.Set(m.watchMemory.Bytes() + watchOverhead + len(added[i]))
+	for i, version := range s.Machine.Versions(db, added) {
+		s.watches = append(s.watches, api.Watch{DB: db, Key: added[i], Version: version})
+		s.watchMemory.Set(s.watchMemory.Bytes() + watchOverhead + len(added[i]))
 	}
-	m.s.WatchedKeys.Store(int32(len(m.watches)))
+	s.WatchedKeys.Store(int32(len(s.watches)))
 	return nil
 }
 
 // Unwatch forgets the watched keys.
-func (m *multi) Unwatch() {
-	m.watches = nil
-	m.watchMemory.Set(0)
-	m.s.WatchedKeys.Store(0)
+func (s *Session) Unwatch() {
+	s.watches = nil
+	s.watchMemory.Set(0)
+	s.WatchedKeys.Store(0)
 }
 
-func (m *multi) endTransaction() {
-	if m.large {
-		m.reservation.Resize(0)
+func (s *Session) endTransaction() {
+	if s.txnReserved {
+		s.txnReservation.Resize(0)
 	}
-	m.txn, m.large = nil, false
-	m.s.Queued.Store(-1)
-	m.queueMemory.Set(0)
-	m.Unwatch()
+	s.txn, s.txnReserved = nil, false
+	s.Queued.Store(-1)
+	s.queueMemory.Set(0)
+	s.Unwatch()
 }
 
 // markDirty makes EXEC abort the open transaction, if any.
-func (m *multi) markDirty() {
-	if m.txn != nil {
-		m.txn.Dirty = true
+func (s *Session) markDirty() {
+	if s.txn != nil {
+		s.txn.Dirty = true
 	}
 }
 
 // enqueue appends a command to the transaction. cmd is nil for a data command.
-func (m *multi) enqueue(args [][]byte, decl *spec.Command, cmd *Command) {
-	s, t := m.s, m.txn
-	if err := m.checkQueueable(args, decl, cmd); err != nil {
+func (s *Session) enqueue(args [][]byte, decl *spec.Command, cmd *Command) {
+	t := s.txn
+	if err := s.checkQueueable(args, decl, cmd); err != nil {
 		t.Dirty = true
 		s.replyError(err)
 		return
@@ -151,7 +139,7 @@ func (m *multi) enqueue(args [][]byte, decl *spec.Command, cmd *Command) {
 	}
 	t.Append(q)
 	s.Queued.Store(int32(len(t.Queue)))
-	m.queueMemory.Set(t.Memory())
+	s.queueMemory.Set(t.Memory())
 	s.reply(func(w *resp.Writer) error {
 		w.Simple("QUEUED")
 		return nil
@@ -160,37 +148,36 @@ func (m *multi) enqueue(args [][]byte, decl *spec.Command, cmd *Command) {
 
 // checkQueueable enforces the size limits. As in Redis Cluster, it also redirects a command when it
 // is queued rather than at EXEC.
-func (m *multi) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command) error {
-	size := int64(m.txn.Size + admission.Size(args))
-	if limit := m.s.Settings.MaxCommand.Load(); size > limit {
+func (s *Session) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command) error {
+	size := int64(s.txn.Size + admission.Size(args))
+	if limit := s.Settings.MaxCommand.Load(); size > limit {
 		return route.TooLarge(limit)
 	}
 	if size > largeTransactionBytes {
-		if !m.reservation.Resize(size) {
-			return memoryRefusal(m.reservation.Oversized())
+		if !s.txnReservation.Resize(size) {
+			return memoryRefusal(s.txnReservation.Oversized())
 		}
-		m.large = true
+		s.txnReserved = true
 	}
 	if decl.Name == "SPUBLISH" {
-		return m.s.batch.CheckQueued(decl, args)
+		return s.batch.CheckQueued(decl, args)
 	}
 	if cmd != nil {
 		return nil
 	}
-	if err := m.s.batch.CheckQueued(decl, args); err != nil {
+	if err := s.batch.CheckQueued(decl, args); err != nil {
 		return err
 	}
-	if leader, ok := m.s.RedirectTarget(decl, args); ok {
+	if leader, ok := s.RedirectTarget(decl, args); ok {
 		key, _ := spec.FirstKey(decl, args)
-		return m.s.Redirect(leader, key)
+		return s.Redirect(leader, key)
 	}
 	return nil
 }
 
 // authorizeQueue checks the queued commands again at EXEC, because the ACL may have changed and a
 // queued AUTH changes the user. As in Redis, a denied command gets an error and the others run.
-func (m *multi) authorizeQueue(t *pipeline.Transaction) {
-	s := m.s
+func (s *Session) authorizeQueue(t *pipeline.Transaction) {
 	a, db, denied := s.Account(), t.DB(), false
 	for i := range t.Queue {
 		q := &t.Queue[i]

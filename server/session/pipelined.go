@@ -48,7 +48,7 @@ func (l *Local) Pipeline(ctx context.Context, user string, db int, commands [][]
 // collect runs commands on a session without a connection, and parses their replies.
 func (s *Session) collect(ctx context.Context, commands [][][]byte) ([]resp.Value, error) {
 	s.out.Replies.SetCopies(16) // a resp.Value is much larger than a short element
-	encoded, _ := capture(ctx, s, func() {
+	encoded, _ := s.capture(ctx, func() {
 		s.out.Replies.Array(len(commands))
 		for _, args := range commands {
 			if !s.closing {

@@ -236,7 +236,7 @@ func (s *Session) end() {
 	s.cancel()
 	s.out.Close()
 	s.in.Close()
-	s.multi.reservation.Resize(0)
+	s.txnReservation.Resize(0)
 	for _, g := range s.gauges() {
 		g.Set(0)
 	}

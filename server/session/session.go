@@ -20,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/internal/clients"
 	"github.com/raftkv/raftkv/server/internal/pipeline"
+	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/route"
 )
 
@@ -50,8 +51,6 @@ type Session struct {
 	auth.Identity
 	route.Route
 	pipeline.Tracker
-	multi
-	messaging
 
 	nc     net.Conn     // nil for HTTP and forwarded commands
 	in     *conn.Reader // nil if nc is nil
@@ -68,6 +67,20 @@ type Session struct {
 	blocked        atomic.Bool // inside Block
 	lastWaitShort  bool        // the last blocking command waited less than shortWaitThreshold
 	loadingErrorAt time.Time   // when a command last failed with LOADING
+
+	// The open transaction and the watched keys.
+	txn            *pipeline.Transaction // nil outside MULTI
+	txnReservation *request.Reservation
+	txnReserved    bool // txn is charged to txnReservation
+	executing      bool // see InExec
+	watches        []api.Watch
+	queueMemory    conn.Gauge
+	watchMemory    conn.Gauge
+
+	// Pub/sub.
+	subscriber       pubsub.Client
+	published        publishBatch
+	pushesAfterReply bool // see PushAfterReply
 
 	// The pipeline and command in progress.
 	frames         []request.Frame
@@ -86,12 +99,11 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 	s := &Session{Shared: sh, nc: nc}
 	s.ctx, s.cancel = context.WithCancel(sh.Aborted)
 	s.out = conn.NewWriter(nc, &sh.pushWriter, sh.Stats, sh.Settings.Output.Load)
-	s.multi.s, s.messaging.s = s, s
 	var id int64
 	if nc != nil {
 		id = sh.Clients.NextID()
 		s.in = conn.NewReader(s.ctx, nc, &sh.readerConfig, conn.ReaderHooks{IdleExempt: s.awaitsMessages, Evict: s.evict})
-		s.multi.reservation = sh.readerConfig.Budget.NewReservation(s.evict)
+		s.txnReservation = sh.readerConfig.Budget.NewReservation(s.evict)
 		s.out.OnSlowClient = func(reason string) { sh.Log.Warn(reason, "client", strings.TrimSpace(s.Describe())) }
 		s.out.SetBudget(&sh.buffers)
 		for _, g := range s.gauges() {

@@ -95,8 +95,8 @@ func TestLocalSessionsDoNotLeak(t *testing.T) {
 	n := 0
 	sh := newShared(t)
 	sh.Aborted = childCounter{t.Context(), &n}
-	if s := sh.NewLocal().idle.Get().(*Session); !reusable(s) || n != 0 {
-		t.Errorf("reusable = %v with %d child contexts, want true with 0", reusable(s), n)
+	if s := sh.NewLocal().idle.Get().(*Session); !s.reusable() || n != 0 {
+		t.Errorf("reusable = %v with %d child contexts, want true with 0", s.reusable(), n)
 	}
 }
 

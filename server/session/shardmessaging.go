@@ -9,8 +9,7 @@ import (
 
 // CheckSubscribe returns an error if this node's group would not receive the messages that a subscribe
 // command asks for.
-func (m *messaging) CheckSubscribe(k pubsub.Kind, args [][]byte) error {
-	s := m.s
+func (s *Session) CheckSubscribe(k pubsub.Kind, args [][]byte) error {
 	switch {
 	case !s.ChecksSlots():
 		return nil
@@ -30,26 +29,26 @@ func (m *messaging) CheckSubscribe(k pubsub.Kind, args [][]byte) error {
 
 // recheckSubscription ends a new subscription that notifyOfMoves may have missed, because the sharding
 // state changed after CheckSubscribe.
-func (m *messaging) recheckSubscription(k pubsub.Kind, name []byte) {
-	switch state := m.s.Machine.Shards(); {
+func (s *Session) recheckSubscription(k pubsub.Kind, name []byte) {
+	switch state := s.Machine.Shards(); {
 	case isRetired(state):
-		m.s.Quit()
+		s.Quit()
 	case k == pubsub.Shard && isElsewhere(state, resp.Slot(name)):
 		slot := resp.Slot(name)
-		m.s.PubSub.DropShardChannels(func(other int) bool { return other == slot })
+		s.PubSub.DropShardChannels(func(other int) bool { return other == slot })
 	}
 }
 
 // awaitChannel returns nil once this group serves the channel of msg.
-func (m *messaging) awaitChannel(msg *api.Message) error {
-	if !msg.Shard || m.servesShardChannel(msg.Channel) {
+func (s *Session) awaitChannel(msg *api.Message) error {
+	if !msg.Shard || s.servesShardChannel(msg.Channel) {
 		return nil
 	}
-	return m.s.AwaitSlot(m.s.ctx, resp.Slot(msg.Channel))
+	return s.AwaitSlot(s.ctx, resp.Slot(msg.Channel))
 }
 
-func (m *messaging) servesShardChannel(channel []byte) bool {
-	state := m.s.ShardState()
+func (s *Session) servesShardChannel(channel []byte) bool {
+	state := s.ShardState()
 	return state == nil || state.Access(resp.Slot(channel)) == shard.Served
 }
 

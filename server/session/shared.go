@@ -163,7 +163,7 @@ func (sh *Shared) Init(rep Replicator) {
 	}
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
 	sh.SetReplicator(rep)
-	sh.Home = newHomeLink(sh)
+	sh.Home = sh.newHomeLink()
 	sh.Auth.SyncHome = sh.Home.TrySync
 }
 

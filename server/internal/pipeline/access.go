@@ -49,11 +49,11 @@ func (b *Batch) touchKeys(items []item) {
 }
 
 // leaderNotifier returns the Notifier, or nil if this node is the leader.
-func (e *env) leaderNotifier() Notifier {
-	if _, isLeader, _ := e.cfg.Leader.Leader(); isLeader {
+func (b *Batch) leaderNotifier() Notifier {
+	if _, isLeader, _ := b.cfg.Leader.Leader(); isLeader {
 		return nil
 	}
-	return e.cfg.Notifier
+	return b.cfg.Notifier
 }
 
 func (t *toucher) touch(db int, decl *spec.Command, args [][]byte) {
@@ -81,7 +81,7 @@ func (t *toucher) add(db int, key []byte) {
 
 // touchKeys records the keys of a command that the script ran. They need not be among its KEYS.
 func (o *scriptObserver) touchKeys(db int, decl *spec.Command, args [][]byte) {
-	e := o.env.cfg.Evictor
+	e := o.batch.cfg.Evictor
 	if o.noTouch && decl.Name != "TOUCH" || !countsAsAccess(decl) || setsUsage(decl, args) {
 		return
 	}

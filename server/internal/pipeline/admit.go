@@ -10,7 +10,7 @@ import (
 func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	db := b.db()
 	if b.Route.ShardState() != nil {
-		slotRouter{b}.separate(spansGroup(decl, args))
+		b.separateGroupWide(spansGroup(decl, args))
 	}
 	b.orderUsage(decl, args)
 	b.separateLargeReplies(db, decl, args)
@@ -40,8 +40,8 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 // AddTransaction is like Add, for an EXEC.
 func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	if b.Route.ShardState() != nil {
-		slotRouter{b}.separate(t.spansGroup())
-		slotRouter{b}.anchor(t)
+		b.separateGroupWide(t.spansGroup())
+		b.anchorSlot(t)
 	}
 	b.adoptNoTouch()
 	var reserved int64
@@ -99,26 +99,26 @@ func (b *Batch) AdmitQueued(t *Transaction, args [][]byte) error {
 // isDuplicate reports whether a command is a retry of one that was already applied, and so will
 // only get its cached reply. Rejecting it for lack of memory would make the client believe that it
 // had no effect.
-func (e *env) isDuplicate(db int, args [][]byte, credentials []byte) bool {
-	user := e.Identity.Account().Name
-	if e.Identity.Trusted() {
+func (b *Batch) isDuplicate(db int, args [][]byte, credentials []byte) bool {
+	user := b.Identity.Account().Name
+	if b.Identity.Trusted() {
 		name, _ := decodeCredentials(credentials)
 		user = string(name)
 	}
-	return e.cfg.Machine.IsDuplicate(user, db, args)
+	return b.cfg.Machine.IsDuplicate(user, db, args)
 }
 
 // allDuplicates reports whether every DenyOOM command of t is a duplicate.
-func (e *env) allDuplicates(t *Transaction) bool {
+func (b *Batch) allDuplicates(t *Transaction) bool {
 	for _, q := range t.dataCommands {
-		if q.Decl.Flags&spec.DenyOOM != 0 && !e.isDuplicate(q.DB, q.Args, q.credentials) {
+		if q.Decl.Flags&spec.DenyOOM != 0 && !b.isDuplicate(q.DB, q.Args, q.credentials) {
 			return false
 		}
 	}
 	return true
 }
 
-func (e *env) db() int { return int(e.Info.DB.Load()) }
+func (b *Batch) db() int { return int(b.Info.DB.Load()) }
 
 // ReplyWriter returns the buffer for the reply to a session command: the client's output, unless
 // earlier commands are still in the batch. Call AddReply after writing to it.

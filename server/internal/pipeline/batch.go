@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/admission"
 	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/catalog"
 	"github.com/raftkv/raftkv/server/users"
@@ -39,7 +40,14 @@ type Batch struct {
 	// Held is the memory of the transactions in the batch, and of the replies from the log.
 	Held conn.Gauge
 
-	env
+	Client
+	cfg       *Config
+	memory    admission.Gate
+	reading   api.Reading   // how the last read was served
+	positions []spec.KeyPos // scratch space
+	// refusedSlots holds the slots for which the pipeline in progress was redirected or refused.
+	refusedSlots map[int]error
+
 	workspace    *workspace // backs items, results and scratch; nil while the batch is empty
 	wasLarge     bool       // the previous batch needed a large workspace
 	bufferedPool conn.Recycler
@@ -50,7 +58,9 @@ type Batch struct {
 	replyBytes   int64        // see separateLargeReplies
 	writes       bool
 	scriptReads  bool         // some item runs a read-only script
-	spansGroup   bool         // see slotRouter.separate
+	spansGroup   bool         // see separateGroupWide
+	usagePending bool         // some item reports or sets a key's access statistics
+	noTouch      bool         // CLIENT NO-TOUCH, as of the batched commands
 	userTable    *users.Table // the user table that authorized the first data command
 	lastWrite    uint64
 	awaitsLog    atomic.Bool
@@ -83,9 +93,9 @@ type item struct {
 	proposal int           // index of the proposal that carries the item, or -1
 	proposed []api.Command // the commands as proposed; the state machine fills in their run times
 	denied   error         // set if the user lost the permission after the item was added
-	outcome  *outcome      // set by slotRouter
+	outcome  *outcome      // set in a sharded cluster; see slots.go
 
-	rereads   uint8 // calls of slotRouter.reread
+	rereads   uint8 // calls of Batch.reread
 	last      bool  // last item of its proposal
 	silent    bool  // drop the reply
 	tracked   bool  // the client may cache the result
@@ -115,7 +125,7 @@ func (it *item) firstKey() ([]byte, bool) {
 
 // Init binds b to a session.
 func (b *Batch) Init(cfg *Config, c Client) {
-	b.env = env{Client: c, cfg: cfg, memory: cfg.Admission.NewGate(c.Route, b)}
+	b.Client, b.cfg, b.memory = c, cfg, cfg.Admission.NewGate(c.Route, b)
 	b.buffered = resp.NewWriter(2, nil)
 }
 
@@ -155,7 +165,7 @@ func (b *Batch) run() {
 	b.next, b.mark = 0, b.Out.Replies.Mark()
 	if b.Route.ChecksSlots() {
 		b.rereadDeadline = time.Time{}
-		slotRouter{b}.route(b.items)
+		b.routeSlots(b.items)
 	}
 	if b.Refusal != nil {
 		b.writeReplies(func(it *item) { b.refuse(it, b.Refusal) })

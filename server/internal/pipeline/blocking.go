@@ -74,8 +74,8 @@ func (b *Batch) FinishWait() time.Duration {
 		if reason == block.Served && isStaleView(b.results.list[0].err) && b.In.Disconnected() {
 			reason = block.Aborted // do not retry for a client that has left
 		}
-		if slots := (slotRouter{b}); slots.waitUnserved() {
-			waiting = slots.retryWait(wait, &reason)
+		if b.waitUnserved() {
+			waiting = b.retryUnservedWait(wait, &reason)
 		} else {
 			waiting = b.retryWait(wait, &reason)
 		}
@@ -228,38 +228,38 @@ func (b *Batch) blockOnFollower(it *item, p *api.Content) (ready bool) {
 }
 
 // replyUnserved answers a blocking command that consumed nothing.
-func (e *env) replyUnserved(it *item, reason block.Reason) {
+func (b *Batch) replyUnserved(it *item, reason block.Reason) {
 	switch reason {
 	case block.TimedOut:
-		e.Out.Replies.NullArray()
+		b.Out.Replies.NullArray()
 		return
 	case block.Unblocked:
-		e.cfg.Recorder.Stats.Of(it.decl).Failed()
-		e.WriteError(e.Out.Replies, block.ErrUnblocked)
+		b.cfg.Recorder.Stats.Of(it.decl).Failed()
+		b.WriteError(b.Out.Replies, block.ErrUnblocked)
 		return
 	case block.Denied:
-		if !e.Identity.RefreshUser() {
+		if !b.Identity.RefreshUser() {
 			break
 		}
-		if err := e.Identity.Authorize(it.decl, it.args); err != nil {
-			e.reject(it, err)
+		if err := b.Identity.Authorize(it.decl, it.args); err != nil {
+			b.reject(it, err)
 			return
 		}
 	}
-	e.drop(it)
+	b.drop(it)
 }
 
 // drop closes the connection without a reply. The command consumed nothing, so the client can
 // reconnect and retry. Redis replies UNBLOCKED here, which some applications treat as fatal.
-func (e *env) drop(it *item) {
+func (b *Batch) drop(it *item) {
 	it.refused = true
-	e.Session.Quit()
+	b.Session.Quit()
 }
 
 // probe reports whether a blocking read has data now, and returns the keys that it waits on. It
 // resolves "$" in p to the stream's last ID.
-func (e *env) probe(p *api.Content) (keys [][]byte, ready bool) {
-	m := e.cfg.Machine
+func (b *Batch) probe(p *api.Content) (keys [][]byte, ready bool) {
+	m := b.cfg.Machine
 	m.Await(p, m.Now(), func(w *fsm.Wait, run bool) {
 		if ready = run; w != nil {
 			keys = w.Keys
@@ -270,8 +270,8 @@ func (e *env) probe(p *api.Content) (keys [][]byte, ready bool) {
 
 // canServe reports whether a blocked command has data now. Unlike probe, it does not treat a key of
 // the wrong type as ready.
-func (e *env) canServe(p *api.Content) (ready bool) {
-	m := e.cfg.Machine
+func (b *Batch) canServe(p *api.Content) (ready bool) {
+	m := b.cfg.Machine
 	var wait fsm.Wait
 	m.Await(p, m.Now(), func(w *fsm.Wait, _ bool) {
 		if w != nil {

@@ -10,8 +10,8 @@ import (
 // logLargeReads turns the reads of a transaction with writes into logged commands if their replies may
 // not fit into memory. Only a logged command can abort the transaction on every replica, and failing the
 // read alone would lose what the transaction then deletes.
-func (e *env) logLargeReads(t *Transaction, cmds []api.Command) {
-	if !t.Writes || !e.hasLargeReads(t) || e.cfg.Machine.Version() < feature.WorkingMemory {
+func (b *Batch) logLargeReads(t *Transaction, cmds []api.Command) {
+	if !t.Writes || !b.hasLargeReads(t) || b.cfg.Machine.Version() < feature.WorkingMemory {
 		return
 	}
 	for k, q := range t.dataCommands {
@@ -23,7 +23,7 @@ func (e *env) logLargeReads(t *Transaction, cmds []api.Command) {
 }
 
 // hasLargeReads reports whether t's reads may need a considerable part of the free memory.
-func (e *env) hasLargeReads(t *Transaction) bool {
+func (b *Batch) hasLargeReads(t *Transaction) bool {
 	reads, words, fast := int64(0), int64(0), true
 	for _, q := range t.dataCommands {
 		if q.Decl.Kind == spec.Read {
@@ -33,7 +33,7 @@ func (e *env) hasLargeReads(t *Transaction) bool {
 	if reads == 0 {
 		return false
 	}
-	m, left := e.cfg.Machine, e.largeReply()
+	m, left := b.cfg.Machine, b.largeReply()
 	if fast && words*(m.Bytes()+int64(t.Size)) < left { // each argument selects at most one value
 		return false
 	}
@@ -52,9 +52,9 @@ func (e *env) hasLargeReads(t *Transaction) bool {
 }
 
 // largeReply returns the size from which replies need a considerable part of the free memory.
-func (e *env) largeReply() int64 {
+func (b *Batch) largeReply() int64 {
 	const roomDivisor, minLarge = 16, 256 << 10 // the estimates are rough, and replies are copied
-	return max(e.cfg.Admission.Evictor.Room()/roomDivisor, minLarge)
+	return max(b.cfg.Admission.Evictor.Room()/roomDivisor, minLarge)
 }
 
 // separateLargeReplies runs the batch before a write that returns a string, if the strings that the batch

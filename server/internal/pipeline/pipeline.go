@@ -23,7 +23,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/internal/admission"
@@ -135,18 +134,4 @@ type Client struct {
 	Waiter   *block.Waiter
 	In       *conn.Reader // nil without a connection
 	Out      *conn.Writer
-}
-
-// env holds the dependencies of a Batch. Its methods do not depend on the batch's contents.
-type env struct {
-	Client
-	cfg       *Config
-	memory    admission.Gate
-	reading   api.Reading   // how the last read was served
-	positions []spec.KeyPos // scratch space
-	// usagePending is set if a batched command reports or sets a key's access statistics.
-	usagePending bool
-	noTouch      bool // CLIENT NO-TOUCH, as of the batched commands
-	// refusedSlots holds the slots for which the pipeline in progress was redirected or refused.
-	refusedSlots map[int]error
 }

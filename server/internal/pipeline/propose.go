@@ -127,7 +127,7 @@ func (it *item) compatible(next *item) bool {
 // propose submits the proposals, waits for their results and writes the replies.
 func (b *Batch) propose(ps []api.Proposal) {
 	b.retryStaleView(b.submit(ps, 0))
-	slotRouter{b}.resubmit()
+	b.resubmitUnserved()
 	b.replyWithResults()
 }
 
@@ -171,7 +171,7 @@ func (b *Batch) split(n int, partial *api.PartialError) {
 func (b *Batch) retryStaleView(ps []api.Proposal) {
 	for range maxAttempts {
 		first, err := b.results.firstError()
-		if !isStaleView(err) || !b.Route.ForwardsWrites() || (slotRouter{b}).anyUnserved() {
+		if !isStaleView(err) || !b.Route.ForwardsWrites() || b.anyUnserved() {
 			return
 		}
 		isLeader, err := b.catchUp()
@@ -197,11 +197,11 @@ func isNotLeader(err error) bool {
 }
 
 // catchUp waits until this node has applied all acknowledged entries.
-func (e *env) catchUp() (isLeader bool, err error) {
-	if _, err := e.readBarrier(true); err != nil {
+func (b *Batch) catchUp() (isLeader bool, err error) {
+	if _, err := b.readBarrier(true); err != nil {
 		return false, err
 	}
-	_, isLeader, _ = e.cfg.Leader.Leader()
+	_, isLeader, _ = b.cfg.Leader.Leader()
 	return isLeader, nil
 }
 

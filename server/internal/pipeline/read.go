@@ -78,7 +78,7 @@ func (b *Batch) readTransaction(it *item, p *api.Content, now int64) {
 // every read level, works wherever a GET would, and removes keys that have expired.
 func (b *Batch) SyncKeys(keys [][]byte) error {
 	if b.Route.ChecksSlots() {
-		if err := (slotRouter{b}).routeWatch(keys); err != nil {
+		if err := b.routeWatch(keys); err != nil {
 			return err
 		}
 	}
@@ -104,44 +104,44 @@ func (b *Batch) SyncKeys(keys [][]byte) error {
 }
 
 // LastReading reports how the session's last read was served.
-func (e *env) LastReading() api.Reading { return e.reading }
+func (b *Batch) LastReading() api.Reading { return b.reading }
 
 // awaitLevel waits until the local state is recent enough for the session's read level, and returns
 // the time to read at.
-func (e *env) awaitLevel(allowFollower bool) (now int64, err error) {
-	if level := e.Route.Level(); level.Kind != api.Linearizable {
+func (b *Batch) awaitLevel(allowFollower bool) (now int64, err error) {
+	if level := b.Route.Level(); level.Kind != api.Linearizable {
 		renew := freshnessInterval
 		if level.Kind == api.Bounded {
 			renew = level.Bound / 2 // renew early, so that a client that reads steadily never waits
 		}
-		f, err := e.cfg.Barriers.Freshness(renew)
+		f, err := b.cfg.Barriers.Freshness(renew)
 		switch {
 		case err != nil:
 			return 0, err
 		case level.Kind == api.Unbounded:
-			e.reading = api.Reading{Kind: api.Unbounded, Age: f.Age}
-			if due, ok := e.cfg.Machine.NextDue(); ok { // only the leader may expire keys
+			b.reading = api.Reading{Kind: api.Unbounded, Age: f.Age}
+			if due, ok := b.cfg.Machine.NextDue(); ok { // only the leader may expire keys
 				return min(f.Now, due-1), nil
 			}
 			return f.Now, nil
 		case f.Age >= 0 && f.Age <= level.Bound:
-			e.reading = api.Reading{Kind: api.Bounded, Age: f.Age}
+			b.reading = api.Reading{Kind: api.Bounded, Age: f.Age}
 			return f.Then, nil
 		}
 	}
-	e.reading = api.Reading{}
-	return e.readBarrier(allowFollower)
+	b.reading = api.Reading{}
+	return b.readBarrier(allowFollower)
 }
 
 // readBarrier waits until this node has applied everything acknowledged before the call.
-func (e *env) readBarrier(allowFollower bool) (now int64, err error) {
+func (b *Batch) readBarrier(allowFollower bool) (now int64, err error) {
 	if allowFollower {
-		now, err = e.cfg.Barriers.FollowerBarrier(e.Session.Context())
+		now, err = b.cfg.Barriers.FollowerBarrier(b.Session.Context())
 	} else {
-		now, err = e.cfg.Barriers.ReadBarrier(e.Session.Context())
+		now, err = b.cfg.Barriers.ReadBarrier(b.Session.Context())
 	}
 	if err == nil { // the group may have just regained its leader, and have missed changes to the users
-		err = e.cfg.Auth.AwaitHome(e.Session.Context())
+		err = b.cfg.Auth.AwaitHome(b.Session.Context())
 	}
 	return now, err
 }
@@ -149,37 +149,37 @@ func (e *env) readBarrier(allowFollower bool) (now int64, err error) {
 // readAtLevel reads at the time returned by awaitLevel. If a key has expired by then but the log
 // has not recorded that yet, a read at the local level uses the log's latest timestamp instead of
 // waiting.
-func (e *env) readAtLevel(p *api.Content, now int64, w *resp.Writer) error {
-	if e.Tracker.scripts {
-		defer e.Tracker.flushIfOvertaken(p)
+func (b *Batch) readAtLevel(p *api.Content, now int64, w *resp.Writer) error {
+	if b.Tracker.scripts {
+		defer b.Tracker.flushIfOvertaken(p)
 	}
-	if e.Route.Level().Kind != api.Unbounded {
-		return e.readAt(p, now, w)
+	if b.Route.Level().Kind != api.Unbounded {
+		return b.readAt(p, now, w)
 	}
-	if e.cfg.Machine.Read(p, now, w) == nil {
+	if b.cfg.Machine.Read(p, now, w) == nil {
 		return nil
 	}
-	return e.cfg.Machine.Read(p, 0, w)
+	return b.cfg.Machine.Read(p, 0, w)
 }
 
 // readAt reads at the time returned by a barrier. If a key has expired by then but the log has not
 // recorded that yet, readAt first waits for an entry with a later timestamp.
-func (e *env) readAt(p *api.Content, now int64, w *resp.Writer) error {
+func (b *Batch) readAt(p *api.Content, now int64, w *resp.Writer) error {
 	if hasScript(p) {
-		ctx := e.Session.Context()
+		ctx := b.Session.Context()
 		select {
-		case e.cfg.ScriptReads <- struct{}{}:
-			defer func() { <-e.cfg.ScriptReads }()
+		case b.cfg.ScriptReads <- struct{}{}:
+			defer func() { <-b.cfg.ScriptReads }()
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
 	for range 3 { // one Tick is enough unless a snapshot is installed in between
-		err := e.cfg.Machine.Read(p, now, w)
+		err := b.cfg.Machine.Read(p, now, w)
 		if !errors.Is(err, fsm.ErrTickNeeded) {
 			return err
 		}
-		if err := e.cfg.Barriers.Tick(e.Session.Context(), now); err != nil {
+		if err := b.cfg.Barriers.Tick(b.Session.Context(), now); err != nil {
 			return err
 		}
 	}

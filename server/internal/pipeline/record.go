@@ -13,17 +13,17 @@ import (
 // Each command is charged its own run time, which is measured only for slow commands, plus an equal
 // share of the remainder. The latency monitor has its own events for the time that the batch waited,
 // so it does not charge that time to the commands.
-func (e *env) record(items []item, n int, total, waited time.Duration) {
+func (b *Batch) record(items []item, n int, total, waited time.Duration) {
 	if n == 0 {
 		return
 	}
-	rec, remainder := e.cfg.Recorder, total
+	rec, remainder := b.cfg.Recorder, total
 	for i := range items {
 		if it := &items[i]; !it.refused {
 			for k := range it.proposed {
 				remainder -= it.runTime(k)
 				if o := it.observer(k); o != nil {
-					e.cfg.scriptCosts.record(it.proposed[k].Args[o.prefixArgs:], it.proposed[k].Took)
+					b.cfg.scriptCosts.record(it.proposed[k].Args[o.prefixArgs:], it.proposed[k].Took)
 					o.flushLogs()
 				}
 			}
@@ -42,7 +42,7 @@ func (e *env) record(items []item, n int, total, waited time.Duration) {
 			for k, q := range it.txn.dataCommands {
 				rec.DataCalls(q.Decl, 1, it.runTime(k)+share, total)
 				rec.ObserveLatency(q.Decl, it.runTime(k)+activeShare)
-				rec.LogIfSlow(e.Info, q.Args, it.runTime(k)+share)
+				rec.LogIfSlow(b.Info, q.Args, it.runTime(k)+share)
 			}
 		case it.decl != nil:
 			each := it.runTime(0) + share
@@ -53,7 +53,7 @@ func (e *env) record(items []item, n int, total, waited time.Duration) {
 			rec.ObserveLatency(it.decl, it.runTime(0)+activeShare)
 			if rec.Slowlog.Slow(each) {
 				for j := i; j < i+run; j++ {
-					rec.LogIfSlow(e.Info, items[j].args, each)
+					rec.LogIfSlow(b.Info, items[j].args, each)
 				}
 			}
 		}
@@ -75,42 +75,42 @@ func (it *item) sameStats(next *item) bool {
 }
 
 // recordErrors counts the errors in the reply to a proposal. it must be the proposal's last item.
-func (e *env) recordErrors(items []item, it *item, reply []byte) {
+func (b *Batch) recordErrors(items []item, it *item, reply []byte) {
 	it.aborted = it.txn != nil && isNull(reply)
 	if !mayContainError(reply) {
 		return
 	}
 	if it.txn == nil {
-		forProposal(items, it.proposal, func(it *item) { reply = e.recordError(it.decl, it.observer(0), reply) })
+		forProposal(items, it.proposal, func(it *item) { reply = b.recordError(it.decl, it.observer(0), reply) })
 		return
 	}
 	n, rest, ok := resp.ArrayHeader(reply)
 	if !ok || n != it.txn.dataCount {
-		e.recordError(nil, nil, reply)
+		b.recordError(nil, nil, reply)
 		return
 	}
 	for k, q := range it.txn.dataCommands {
-		rest = e.recordError(q.Decl, it.observer(k), rest)
+		rest = b.recordError(q.Decl, it.observer(k), rest)
 	}
 }
 
 // recordError counts the first reply in b if it is an error, and returns the rest of b. o is nil
 // unless the command ran a script.
-func (e *env) recordError(decl *spec.Command, o *scriptObserver, b []byte) (rest []byte) {
-	if len(b) == 0 {
+func (b *Batch) recordError(decl *spec.Command, o *scriptObserver, reply []byte) (rest []byte) {
+	if len(reply) == 0 {
 		return nil
 	}
-	n := resp.Len(b)
-	if b[0] == '-' {
-		line, _, _ := bytes.Cut(b[1:n], []byte("\r\n"))
+	n := resp.Len(reply)
+	if reply[0] == '-' {
+		line, _, _ := bytes.Cut(reply[1:n], []byte("\r\n"))
 		if !o.alreadyCounted(string(line)) {
-			e.cfg.Recorder.Stats.Error(string(line))
+			b.cfg.Recorder.Stats.Error(string(line))
 		}
 		if decl != nil {
-			e.cfg.Recorder.Failed(decl)
+			b.cfg.Recorder.Failed(decl)
 		}
 	}
-	return b[n:]
+	return reply[n:]
 }
 
 // mayContainError reports whether reply might contain an error. It is fast, but also returns true
@@ -126,33 +126,33 @@ func isNull(reply []byte) bool {
 }
 
 // FeedMonitors sends one command to the monitors, unless another node forwarded it.
-func (e *env) FeedMonitors(db int, decl *spec.Command, args [][]byte) {
-	if !e.Identity.Trusted() {
-		e.cfg.Monitors.Feed(e.monitorSource(), db, decl, args)
+func (b *Batch) FeedMonitors(db int, decl *spec.Command, args [][]byte) {
+	if !b.Identity.Trusted() {
+		b.cfg.Monitors.Feed(b.monitorSource(), db, decl, args)
 	}
 }
 
-func (e *env) monitorSource() monitor.Source {
-	if e.In == nil {
-		return monitor.Source{Addr: "http", Out: e.Out}
+func (b *Batch) monitorSource() monitor.Source {
+	if b.In == nil {
+		return monitor.Source{Addr: "http", Out: b.Out}
 	}
-	return monitor.Source{Addr: e.Info.Addr(), Out: e.Out}
+	return monitor.Source{Addr: b.Info.Addr(), Out: b.Out}
 }
 
 // feedMonitors sends a batch's commands to the monitors, after the replies are written.
-func (e *env) feedMonitors(items []item) {
+func (b *Batch) feedMonitors(items []item) {
 	for i := range items {
 		switch it := &items[i]; {
 		case it.refused, it.monitored:
 		case it.decl != nil:
-			e.FeedMonitors(it.db, it.decl, it.args)
+			b.FeedMonitors(it.db, it.decl, it.args)
 			it.observer(0).feedMonitors()
 		case it.txn != nil:
 			db, k := it.txn.db, 0
 			for j := range it.txn.Queue {
 				if q := &it.txn.Queue[j]; !it.aborted {
 					db = q.DB
-					e.FeedMonitors(db, q.Decl, q.Args)
+					b.FeedMonitors(db, q.Decl, q.Args)
 					if q.Local == nil {
 						it.observer(k).feedMonitors()
 						k++
@@ -160,7 +160,7 @@ func (e *env) feedMonitors(items []item) {
 				}
 			}
 			if exec := it.txn.ExecArgs; exec != nil { // nil for a forwarded transaction
-				e.FeedMonitors(db, e.cfg.Recorder.Catalog.Find(exec), exec)
+				b.FeedMonitors(db, b.cfg.Recorder.Catalog.Find(exec), exec)
 			}
 		}
 	}

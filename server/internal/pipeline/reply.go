@@ -65,7 +65,7 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 		proto := w.Proto()
 		w.SetProto(it.proto)
 		if it.outcome != nil {
-			slotRouter{b}.reply(it)
+			b.replyWithOutcome(it)
 		} else {
 			reply(it)
 		}
@@ -130,7 +130,7 @@ func (b *Batch) refuse(it *item, err error) {
 // data commands in the rest of the pipeline.
 func (b *Batch) fail(it *item, err error) {
 	if errors.Is(err, fsm.ErrUnserved) {
-		slotRouter{b}.reread(it)
+		b.reread(it)
 		return
 	}
 	b.Failure = err
@@ -141,16 +141,16 @@ func (b *Batch) fail(it *item, err error) {
 }
 
 // reject answers an item with an error. Later commands are not affected.
-func (e *env) reject(it *item, err error) {
+func (b *Batch) reject(it *item, err error) {
 	it.refused = true
-	e.cfg.Recorder.Rejected(it.decl)
+	b.cfg.Recorder.Rejected(it.decl)
 	key, _ := it.firstKey()
-	e.WriteError(e.Out.Replies, e.Route.WireError(err, key))
+	b.WriteError(b.Out.Replies, b.Route.WireError(err, key))
 }
 
 // WriteError writes an error reply to w and counts it.
-func (e *env) WriteError(w *resp.Writer, err resp.Error) {
-	e.cfg.Recorder.Stats.Error(string(err))
+func (b *Batch) WriteError(w *resp.Writer, err resp.Error) {
+	b.cfg.Recorder.Stats.Error(string(err))
 	w.Error(err)
 }
 

@@ -39,10 +39,10 @@ func needsUserName(decl *spec.Command) bool {
 
 // newCaller returns the caller information for a command that runs a script or needs the user name,
 // and nil for other commands. credentials is set for a forwarded command.
-func (e *env) newCaller(decl *spec.Command, args [][]byte, a *users.Account, credentials []byte) *api.Script {
+func (b *Batch) newCaller(decl *spec.Command, args [][]byte, a *users.Account, credentials []byte) *api.Script {
 	var user []byte
 	if needsUserName(decl) {
-		if user = []byte(a.Name); e.Identity.Trusted() {
+		if user = []byte(a.Name); b.Identity.Trusted() {
 			user, credentials = decodeCredentials(credentials)
 		}
 		if !catalog.RunsScript(decl) {
@@ -53,24 +53,24 @@ func (e *env) newCaller(decl *spec.Command, args [][]byte, a *users.Account, cre
 		return nil
 	}
 	_, skip := decl.Bare()
-	o := &scriptObserver{env: e, prefixArgs: skip, account: a, monitored: e.cfg.Monitors.Active() && !e.Identity.Trusted()}
-	o.caller = api.Script{User: user, Permissions: a.Encoded(), Observer: o, Cost: e.cfg.scriptCosts.estimate(args[skip:])}
-	if e.Identity.Trusted() {
+	o := &scriptObserver{batch: b, prefixArgs: skip, account: a, monitored: b.cfg.Monitors.Active() && !b.Identity.Trusted()}
+	o.caller = api.Script{User: user, Permissions: a.Encoded(), Observer: o, Cost: b.cfg.scriptCosts.estimate(args[skip:])}
+	if b.Identity.Trusted() {
 		o.caller.Permissions = credentials
 	}
-	if e.Route.CountsCrossSlot() {
+	if b.Route.CountsCrossSlot() {
 		if c := (&crossSlotCheck{script: decl}); c.scope.Add(decl, args) == nil { // otherwise it is already counted
 			o.crossSlot = c
 		}
 	}
-	if e.Tracker.scripts {
-		o.tracker = e.Tracker.client
+	if b.Tracker.scripts {
+		o.tracker = b.Tracker.client
 	}
-	if o.noTouch = e.noTouch; e.cfg.Evictor.RanksByAccess() {
-		o.leader = e.leaderNotifier()
+	if o.noTouch = b.noTouch; b.cfg.Evictor.RanksByAccess() {
+		o.leader = b.leaderNotifier()
 	}
 	// A script's growth is unpredictable, so a script that starts below maxmemory may exceed it.
-	o.caller.Full = e.memory.OutOfMemory()
+	o.caller.Full = b.memory.OutOfMemory()
 	return &o.caller
 }
 
@@ -78,7 +78,7 @@ func (e *env) newCaller(decl *spec.Command, args [][]byte, a *users.Account, cre
 // session reads it after the reply. If the outcome is unknown, the session must not touch it again.
 type scriptObserver struct {
 	caller     api.Script // stored here to save an allocation
-	env        *env
+	batch      *Batch
 	prefixArgs int // number of arguments, such as those of RAFT.ONCE, before the script command
 	account    *users.Account
 	tracker    *tracking.Client // the client that may cache the script's reads, or nil
@@ -119,7 +119,7 @@ func (it *item) observer(k int) *scriptObserver {
 
 // Ran records a command issued by the script, for statistics, eviction, MONITOR and client tracking.
 func (o *scriptObserver) Ran(db int, args [][]byte, failure string, micros uint32) {
-	rec := o.env.cfg.Recorder
+	rec := o.batch.cfg.Recorder
 	decl := rec.Catalog.Find(args)
 	if decl == nil {
 		return
@@ -131,7 +131,7 @@ func (o *scriptObserver) Ran(db int, args [][]byte, failure string, micros uint3
 	if o.tracker != nil && decl.Kind != spec.Write {
 		positions, _ := spec.Keys(nil, decl, args)
 		for _, p := range positions {
-			o.env.Tracker.table.ScriptRead(o.tracker, args[p.Pos])
+			o.batch.Tracker.table.ScriptRead(o.tracker, args[p.Pos])
 		}
 	}
 	took := time.Duration(micros) * time.Microsecond
@@ -152,7 +152,7 @@ func (o *scriptObserver) Ran(db int, args [][]byte, failure string, micros uint3
 
 // Refused records a command that the user may not run.
 func (o *scriptObserver) Refused(args [][]byte) {
-	decl := o.env.cfg.Recorder.Catalog.Find(args)
+	decl := o.batch.cfg.Recorder.Catalog.Find(args)
 	if decl == nil || len(o.denials) == maxDenials {
 		return
 	}
@@ -164,14 +164,14 @@ func (o *scriptObserver) Refused(args [][]byte) {
 // Logged buffers a redis.log line, because writing it now could block the state machine.
 func (o *scriptObserver) Logged(level int, text string) {
 	l := [...]slog.Level{slog.LevelDebug, settings.LevelVerbose, slog.LevelInfo, slog.LevelWarn}[level]
-	if len(o.logLines) < maxLogLines && o.env.cfg.Logger.Enabled(context.Background(), l) {
+	if len(o.logLines) < maxLogLines && o.batch.cfg.Logger.Enabled(context.Background(), l) {
 		o.logLines = append(o.logLines, logLine{l, text})
 	}
 }
 
 // Published sends a message immediately, which orders it with the script's writes.
 func (o *scriptObserver) Published(shard bool, channel, payload []byte) {
-	o.env.cfg.Notifier.Post(api.Message{Shard: shard, Channel: channel, Payload: payload, Client: o.env.Info.ID()})
+	o.batch.cfg.Notifier.Post(api.Message{Shard: shard, Channel: channel, Payload: payload, Client: o.batch.Info.ID()})
 }
 
 // alreadyCounted reports whether an error reply came from the script's last failed command, which
@@ -183,13 +183,13 @@ func (o *scriptObserver) alreadyCounted(line string) bool {
 // flushLogs writes the buffered entries to ACL LOG and the server log.
 func (o *scriptObserver) flushLogs() {
 	if c := o.crossSlot; c != nil && c.err != nil {
-		_ = o.env.Route.CrossSlot(c.script, c.err) // the script has already run
+		_ = o.batch.Route.CrossSlot(c.script, c.err) // the script has already run
 	}
 	for _, e := range o.denials {
-		o.env.Identity.LogDenial(e)
+		o.batch.Identity.LogDenial(e)
 	}
 	for _, line := range o.logLines {
-		o.env.cfg.Logger.Log(o.env.Session.Context(), line.level, "script log: "+line.text)
+		o.batch.cfg.Logger.Log(o.batch.Session.Context(), line.level, "script log: "+line.text)
 	}
 }
 
@@ -197,7 +197,7 @@ func (o *scriptObserver) flushLogs() {
 func (o *scriptObserver) feedMonitors() {
 	if o != nil {
 		for _, line := range o.monitorLines {
-			o.env.cfg.Monitors.Send(o.env.monitorSource(), line)
+			o.batch.cfg.Monitors.Send(o.batch.monitorSource(), line)
 		}
 	}
 }

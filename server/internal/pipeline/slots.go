@@ -14,13 +14,12 @@ import (
 	"github.com/raftkv/raftkv/server/internal/block"
 )
 
-// slotRouter routes a batch's items by slot. Before the batch runs, it waits for moves and redirects the
+// This file routes a batch's items by slot. Before the batch runs, it waits for moves and redirects the
 // items of other groups. That check can be out of date, so the state machine has the last word, and the
 // items that it did not serve are routed again.
 //
 // A command never overtakes an unserved command of the same connection and slot: the state machine keeps
 // refusing the slot until the end of the entry, and the Log refuses the proposals of later entries.
-type slotRouter struct{ *Batch }
 
 // An outcome is the answer to an item that takes no further part in its batch.
 type outcome struct {
@@ -29,42 +28,42 @@ type outcome struct {
 }
 
 // NewPipeline forgets which slots the previous pipeline was refused.
-func (e *env) NewPipeline() { e.refusedSlots = nil }
+func (b *Batch) NewPipeline() { b.refusedSlots = nil }
 
 // CheckQueued returns the error with which Redis Cluster would refuse to queue a data command.
-func (e *env) CheckQueued(decl *spec.Command, args [][]byte) error {
-	if !e.Route.RefusesCrossSlot() {
+func (b *Batch) CheckQueued(decl *spec.Command, args [][]byte) error {
+	if !b.Route.RefusesCrossSlot() {
 		return nil
 	}
 	var scope spec.Scope
 	if err := scope.Add(decl, args); err != nil || !scope.Keyed {
 		return err
 	}
-	if moved, ok := errors.AsType[*api.MovedError](e.Route.CheckSlot(scope.Slot)); ok {
-		e.refuseSlot(scope.Slot, moved)
+	if moved, ok := errors.AsType[*api.MovedError](b.Route.CheckSlot(scope.Slot)); ok {
+		b.refuseSlot(scope.Slot, moved)
 		return moved
 	}
 	return nil
 }
 
 // refuseSlot fails a slot's commands in the rest of the pipeline, even if the slot arrives meanwhile.
-func (e *env) refuseSlot(slot int, err error) {
-	if e.refusedSlots == nil {
-		e.refusedSlots = make(map[int]error)
+func (b *Batch) refuseSlot(slot int, err error) {
+	if b.refusedSlots == nil {
+		b.refusedSlots = make(map[int]error)
 	}
-	e.refusedSlots[slot] = err
+	b.refusedSlots[slot] = err
 }
 
 // AtHome runs a command for the home group, unless an earlier one of the pipeline was refused. These commands
 // keep their order as those of one slot do.
-func (e *env) AtHome(run func() error) error {
+func (b *Batch) AtHome(run func() error) error {
 	const homeSlot = -1
-	if err := e.refusedSlots[homeSlot]; err != nil {
+	if err := b.refusedSlots[homeSlot]; err != nil {
 		return err
 	}
 	err := run()
 	if errors.Is(err, api.ErrNoLeader) || errors.Is(err, resp.ErrHomeDown) {
-		e.refuseSlot(homeSlot, err)
+		b.refuseSlot(homeSlot, err)
 	}
 	return err
 }
@@ -113,24 +112,24 @@ func (t *Transaction) spansGroup() bool {
 	return t.dataCount == 0
 }
 
-// separate flushes the batch before and after an item that spans the group, because retries keep the order
+// separateGroupWide flushes the batch before and after an item that spans the group, because retries keep the order
 // only within a slot.
-func (b slotRouter) separate(spans bool) {
+func (b *Batch) separateGroupWide(spans bool) {
 	if spans || b.spansGroup {
 		b.Flush()
 	}
 	b.spansGroup = spans
 }
 
-// anchor makes the slot of a transaction known to all replicas, even if only its reads have keys.
-func (b slotRouter) anchor(t *Transaction) {
+// anchorSlot makes the slot of a transaction known to all replicas, even if only its reads have keys.
+func (b *Batch) anchorSlot(t *Transaction) {
 	if b.spansGroup && t.Writes && t.Keyed && len(t.watches) == 0 {
 		t.watches = []api.Watch{{Key: t.firstKey, Version: fsm.AnyVersion}}
 	}
 }
 
-// route gives an outcome to each item that this group will not run.
-func (b slotRouter) route(items []item) {
+// routeSlots gives an outcome to each item that this group will not run.
+func (b *Batch) routeSlots(items []item) {
 	var deadline time.Time
 	for i := range items {
 		it := &items[i]
@@ -146,7 +145,7 @@ func (b slotRouter) route(items []item) {
 			err = b.Route.CrossSlot(decl, err)
 		}
 		if err == nil {
-			err = b.await(scope, it.logged(), &deadline)
+			err = b.awaitScope(scope, it.logged(), &deadline)
 		}
 		if err != nil {
 			it.outcome, it.proposal, it.proposed = &outcome{err: err}, -1, nil
@@ -154,12 +153,12 @@ func (b slotRouter) route(items []item) {
 	}
 }
 
-func (b slotRouter) declOf(name string) *spec.Command {
+func (b *Batch) declOf(name string) *spec.Command {
 	return b.cfg.Recorder.Catalog.Find([][]byte{[]byte(name)})
 }
 
-// await returns nil once this group serves a scope. It sets a zero deadline when it first needs one.
-func (b slotRouter) await(scope spec.Scope, write bool, deadline *time.Time) error {
+// awaitScope returns nil once this group serves a scope. It sets a zero deadline when it first needs one.
+func (b *Batch) awaitScope(scope spec.Scope, write bool, deadline *time.Time) error {
 	if b.refusedSlots != nil && scope.Keyed && b.refusedSlots[scope.Slot] != nil { // even a nil map costs a call
 		return b.refusedSlots[scope.Slot]
 	}
@@ -181,18 +180,18 @@ func (b slotRouter) await(scope spec.Scope, write bool, deadline *time.Time) err
 }
 
 // routeWatch returns nil once this group serves the keys of a WATCH.
-func (b slotRouter) routeWatch(keys [][]byte) error {
+func (b *Batch) routeWatch(keys [][]byte) error {
 	var scope spec.Scope
 	if slices.ContainsFunc(keys, func(key []byte) bool { return scope.AddKey(key) != nil }) {
 		if err := b.Route.CrossSlot(b.declOf("WATCH"), resp.ErrCrossSlot); err != nil {
 			return err
 		}
 	}
-	return b.await(scope, false, new(time.Time))
+	return b.awaitScope(scope, false, new(time.Time))
 }
 
-// reply answers an item that has an outcome.
-func (b slotRouter) reply(it *item) {
+// replyWithOutcome answers an item that has an outcome.
+func (b *Batch) replyWithOutcome(it *item) {
 	switch o := it.outcome; {
 	case o.err != nil:
 		if _, isReply := errors.AsType[resp.Error](o.err); !isReply {
@@ -207,10 +206,10 @@ func (b slotRouter) reply(it *item) {
 }
 
 // reread answers a read whose proposal failed with fsm.ErrUnserved, possibly because of another item.
-func (b slotRouter) reread(it *item) {
+func (b *Batch) reread(it *item) {
 	scope, _ := it.scope()
 	var err error
-	b.waitBetweenReplies(func() { err = b.await(scope, false, &b.rereadDeadline) })
+	b.waitBetweenReplies(func() { err = b.awaitScope(scope, false, &b.rereadDeadline) })
 	if it.rereads++; err == nil && it.rereads > maxAttempts {
 		err = resp.ErrSlotNotServed
 	}
@@ -219,15 +218,15 @@ func (b slotRouter) reread(it *item) {
 		return
 	}
 	it.outcome = &outcome{err: err}
-	b.reply(it)
+	b.replyWithOutcome(it)
 }
 
 // unserved reports whether the state machine has refused a proposed item because of its slot.
-func (b slotRouter) unserved(it *item) bool {
+func (b *Batch) unserved(it *item) bool {
 	return it.proposal >= 0 && b.results.list[it.proposal].err == nil && len(it.proposed) > 0 && it.proposed[0].Unserved
 }
 
-func (b slotRouter) anyUnserved() bool {
+func (b *Batch) anyUnserved() bool {
 	if b.Route.ShardState() == nil {
 		return false
 	}
@@ -239,10 +238,10 @@ func (b slotRouter) anyUnserved() bool {
 	return false
 }
 
-// resubmit routes and proposes the unserved items again, until none is left.
-func (b slotRouter) resubmit() {
+// resubmitUnserved routes and proposes the unserved items again, until none is left.
+func (b *Batch) resubmitUnserved() {
 	for attempt := 1; b.anyUnserved(); attempt++ {
-		pending, failed := b.settle()
+		pending, failed := b.settleApplied()
 		if failed || attempt == maxAttempts {
 			for _, it := range pending {
 				it.outcome = &outcome{err: api.ErrNoLeader}
@@ -253,15 +252,15 @@ func (b slotRouter) resubmit() {
 			return
 		}
 		b.results.reset()
-		b.route(b.items)
+		b.routeSlots(b.items)
 		b.reauthorizeFrom(0)
 		b.retryStaleView(b.submit(b.buildProposals(nil, make([]api.Command, 0, countCommands(b.items)), 0), 0))
 	}
 }
 
-// settle turns the replies of the applied items into outcomes, and returns the items to run again. failed
+// settleApplied turns the replies of the applied items into outcomes, and returns the items to run again. failed
 // reports that other items remain, with errors that a retry must not hide.
-func (b slotRouter) settle() (pending []*item, failed bool) {
+func (b *Batch) settleApplied() (pending []*item, failed bool) {
 	held := make(map[int]bool) // the slots of the pending items
 	for i := range b.items {
 		it := &b.items[i]
@@ -296,21 +295,21 @@ func (b slotRouter) settle() (pending []*item, failed bool) {
 }
 
 // waitUnserved reports whether the parked command's wait has ended because of its slot.
-func (b slotRouter) waitUnserved() bool {
+func (b *Batch) waitUnserved() bool {
 	return errors.Is(b.results.list[0].err, fsm.ErrUnserved) || b.unserved(&b.items[0])
 }
 
-// retryWait is like Batch.retryWait, for a command that was not served.
-func (b slotRouter) retryWait(wait *block.Wait, reason *block.Reason) (waiting bool) {
+// retryUnservedWait is like retryWait, for a command that was not served.
+func (b *Batch) retryUnservedWait(wait *block.Wait, reason *block.Reason) (waiting bool) {
 	state := &b.blocking
 	b.results.list[0] = result{} // nothing was consumed
 	state.parked[0].Commands[0].Unserved = false
 	if *reason != block.Served {
 		return false
 	}
-	if b.route(b.items); b.items[0].outcome != nil {
+	if b.routeSlots(b.items); b.items[0].outcome != nil {
 		state.parked = nil
-		b.writeReplies(b.reply)
+		b.writeReplies(b.replyWithOutcome)
 		return false
 	}
 	if b.In.Disconnected() {

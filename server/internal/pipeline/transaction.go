@@ -180,7 +180,7 @@ func (t *Transaction) admit(g *admission.Gate) (reserved int64, err error) {
 }
 
 // transactionProposal returns the proposal for an EXEC.
-func (e *env) transactionProposal(it *item) api.Proposal {
+func (b *Batch) transactionProposal(it *item) api.Proposal {
 	t := it.txn
 	p := api.Proposal{Proto: it.proto}
 	p.DB, p.Atomic, p.Watches = t.db, true, t.watches
@@ -189,7 +189,7 @@ func (e *env) transactionProposal(it *item) api.Proposal {
 	for _, q := range t.dataCommands {
 		cmd := api.Command{Args: q.Args, Read: q.Decl.Kind != spec.Write, Proto: uint8(q.proto)}
 		// A script that exceeds a limit aborts the writes, so every replica must run it.
-		if t.scripts && t.Writes && isScriptRead(q.Decl) && e.cfg.Machine.Version() >= feature.AtomicLimits {
+		if t.scripts && t.Writes && isScriptRead(q.Decl) && b.cfg.Machine.Version() >= feature.AtomicLimits {
 			cmd.Read = false
 		}
 		if q.DB != t.db {
@@ -198,11 +198,11 @@ func (e *env) transactionProposal(it *item) api.Proposal {
 		p.Commands = append(p.Commands, cmd)
 		needsCallers = needsCallers || needsUserName(q.Decl)
 	}
-	e.logLargeReads(t, p.Commands)
+	b.logLargeReads(t, p.Commands)
 	if needsCallers {
 		k := 0
-		for q, account := range t.withAccounts(e.Identity.Account()) {
-			p.Commands[k].Caller = e.newCaller(q.Decl, q.Args, account, q.credentials)
+		for q, account := range t.withAccounts(b.Identity.Account()) {
+			p.Commands[k].Caller = b.newCaller(q.Decl, q.Args, account, q.credentials)
 			k++
 		}
 	}
