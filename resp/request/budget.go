@@ -31,6 +31,13 @@ func NewBudget(limit int64, now func() time.Time) *Budget {
 	return &Budget{limit: limit, now: now, usages: map[*Reservation]usage{}}
 }
 
+// Used returns the total size of the reservations.
+func (r *Budget) Used() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.used
+}
+
 // SetLimit changes the limit. Reservations above it keep their memory, but cannot grow.
 func (r *Budget) SetLimit(limit int64) {
 	r.mu.Lock()
@@ -48,7 +55,7 @@ type Reservation struct {
 }
 
 // NewReservation returns an empty Reservation. On eviction, evict is called in a new goroutine and
-// must close the connection.
+// must close the connection. If evict is nil, the Reservation is never evicted.
 func (r *Budget) NewReservation(evict func()) *Reservation {
 	return &Reservation{budget: r, evict: evict}
 }
@@ -112,7 +119,7 @@ func (r *Budget) evictSlowestLocked(p *Reservation) bool {
 	now := r.now()
 	for q, at := range r.usages {
 		took := now.Sub(at.since)
-		if q == p || at.since.IsZero() || took < slowAfter {
+		if q == p || q.evict == nil || at.since.IsZero() || took < slowAfter {
 			continue
 		}
 		if rate := float64(at.bytes) / took.Seconds(); slowest == nil || rate < minRate {

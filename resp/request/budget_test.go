@@ -51,6 +51,16 @@ func TestBudget(t *testing.T) {
 	}
 }
 
+func TestReservationWithoutEvictIsKept(t *testing.T) {
+	now := time.Unix(1000, 0)
+	r := NewBudget(100, func() time.Time { return now })
+	r.NewReservation(nil).Resize(60)
+	now = now.Add(slowAfter)
+	if ok := r.NewReservation(nil).Resize(60); ok || r.Used() != 60 {
+		t.Errorf("Resize = %v with %d bytes used, want false with 60", ok, r.Used())
+	}
+}
+
 // A large command is charged to the Budget until the next call of Next. If it does not fit, it is
 // discarded without affecting its neighbors.
 func TestLargeCommandsShareBudget(t *testing.T) {

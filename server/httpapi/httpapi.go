@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
 	"github.com/raftkv/raftkv/server/observe/events"
@@ -99,7 +100,7 @@ const maxHeaderBytes = 64 << 10
 type Server struct {
 	Options
 	http    http.Server
-	bodies  budget
+	bodies  *request.Budget
 	handler http.Handler
 	routes  []route
 	// stopping is canceled by Shutdown, to end streaming responses.
@@ -108,9 +109,8 @@ type Server struct {
 
 // New returns a Server. Call Serve to accept requests.
 func New(o Options) *Server {
-	s := &Server{Options: o}
+	s := &Server{Options: o, bodies: request.NewBudget(o.MaxBodies, time.Now)}
 	s.routes = s.makeRoutes()
-	s.LimitBodies(o.MaxBodies)
 	// Prevent CSRF against a node on the user's machine. Only browsers send origin headers, so
 	// other clients are unaffected.
 	protection := http.NewCrossOriginProtection()
@@ -159,12 +159,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 }
 
 // LimitBodies replaces Options.MaxBodies. It is safe for concurrent use.
-func (s *Server) LimitBodies(bytes int64) { s.bodies.max.Store(bytes) }
+func (s *Server) LimitBodies(bytes int64) { s.bodies.SetLimit(bytes) }
 
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	enterHandler(r)
-	body := s.bodies.wrap(r.Body)
+	body := &budgetedBody{ReadCloser: r.Body, budget: s.bodies}
 	defer body.release()
 	r.Body = body
 	s.handler.ServeHTTP(w, r)

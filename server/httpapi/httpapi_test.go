@@ -902,9 +902,9 @@ func TestBodiesShareMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Wait until the first body is counted, or the second could take its memory.
-	for deadline := time.Now().Add(time.Minute); n.server.bodies.used.Load() < 50_000; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); n.server.bodies.Used() < 50_000; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("%d bytes are counted", n.server.bodies.used.Load())
+			t.Fatalf("%d bytes are counted", n.server.bodies.Used())
 		}
 	}
 	if res, text := call(t, "PUT", url+"/key/l", half, "Content-Type: "+octetStream); res.StatusCode != 503 || res.Header.Get("Retry-After") == "" {

@@ -7,7 +7,8 @@ import (
 	"net"
 	"net/http"
 	"sync"
-	"sync/atomic"
+
+	"github.com/raftkv/raftkv/resp/request"
 )
 
 // limit returns a listener with at most n open connections. At the limit, a new connection
@@ -113,32 +114,28 @@ func (c *limitedConn) Close() error {
 // errBusy rejects a body that exceeds the memory budget.
 var errBusy = errors.New("too many large requests at once; nothing was done")
 
-// budget limits the total memory used by request bodies.
-type budget struct {
-	max  atomic.Int64
-	used atomic.Int64
-}
-
-// wrap returns a body whose bytes count against the budget until release. Read fails with errBusy
-// if the budget is exceeded.
-func (b *budget) wrap(body io.ReadCloser) *budgetedBody {
-	return &budgetedBody{ReadCloser: body, budget: b}
-}
-
+// budgetedBody is a request body whose bytes count against a budget until release. Read fails with
+// errBusy if they do not fit.
 type budgetedBody struct {
 	io.ReadCloser
-	budget *budget
-	taken  int64
+	budget      *request.Budget
+	reservation *request.Reservation // nil until the first byte
+	size        int64
 }
 
-func (r *budgetedBody) Read(p []byte) (int, error) {
-	n, err := r.ReadCloser.Read(p)
-	r.taken += int64(n)
-	if r.budget.used.Add(int64(n)) > r.budget.max.Load() {
+func (b *budgetedBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if n == 0 {
+		return 0, err
+	}
+	if b.reservation == nil {
+		b.reservation = b.budget.NewReservation(nil) // readTimeout ends a slow request
+	}
+	if b.size += int64(n); !b.reservation.Resize(b.size) {
 		return n, errBusy
 	}
 	return n, err
 }
 
 // release must be called when the request is done.
-func (r *budgetedBody) release() { r.budget.used.Add(-r.taken) }
+func (b *budgetedBody) release() { b.reservation.Resize(0) }

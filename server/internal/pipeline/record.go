@@ -94,7 +94,7 @@ func (b *Batch) recordErrors(items []item, it *item, reply []byte) {
 	}
 }
 
-// recordError counts the first reply in b if it is an error, and returns the rest of b. o is nil
+// recordError counts the first value in reply if it is an error, and returns the rest. o is nil
 // unless the command ran a script.
 func (b *Batch) recordError(decl *spec.Command, o *scriptObserver, reply []byte) (rest []byte) {
 	if len(reply) == 0 {
