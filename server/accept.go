@@ -30,6 +30,9 @@ func (s *Server) Serve(ln net.Listener) error {
 }
 
 // ServeAt is like Serve for an additional port. All ports share the same users and limits.
+//
+// A redcon.Server runs the accept loop, and hands each connection over in its accept callback,
+// before it has read anything. DESIGN.md gives the reasons.
 func (s *Server) ServeAt(p session.Port, ln net.Listener) error {
 	if !s.addListener(ln) {
 		ln.Close()
@@ -41,9 +44,10 @@ func (s *Server) ServeAt(p session.Port, ln net.Listener) error {
 			s.shared.Log.Info("accepting connections again", "failures", failures)
 			failures = 0
 		}
-		return s.admit(p, c)
+		s.admit(p, c.NetConn().(lentConn).Conn)
+		return false // the connection is no longer redcon's
 	}
-	srv := redcon.NewServer(ln.Addr().String(), session.Handle, accept, session.Release)
+	srv := redcon.NewServer(ln.Addr().String(), func(redcon.Conn, redcon.Command) {}, accept, nil)
 	srv.AcceptError = func(err error) {
 		// The process has probably run out of file descriptors. Back off, because redcon retries
 		// immediately, and log only the first failure.
@@ -54,12 +58,32 @@ func (s *Server) ServeAt(p session.Port, ln net.Listener) error {
 			srv.Close()
 		}
 	}
-	err := srv.Serve(session.Guard(ln))
+	err := srv.Serve(lendingListener{ln})
 	if s.shared.Stopping.Err() != nil {
 		return ErrClosed
 	}
 	return cmp.Or(err, net.ErrClosed) // redcon returns nil when the listener is closed
 }
+
+// lendingListener gives redcon connections that it cannot write to or close. redcon does both when
+// its accept callback returns false, and by then a session owns the connection.
+type lendingListener struct{ net.Listener }
+
+func (ln lendingListener) Accept() (net.Conn, error) {
+	nc, err := ln.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return lentConn{nc}, nil
+}
+
+type lentConn struct{ net.Conn }
+
+// Write discards redcon's output, which is always empty. Even an empty write would make the accept
+// loop wait for a TLS handshake.
+func (lentConn) Write(b []byte) (int, error) { return len(b), nil }
+
+func (lentConn) Close() error { return nil }
 
 // addListener registers ln for Shutdown, and starts the background tasks with the first listener.
 // It returns false once Shutdown has begun.
@@ -82,28 +106,26 @@ func (s *Server) addListener(ln net.Listener) bool {
 }
 
 // admit starts a session for an accepted connection, or rejects it as Redis would.
-func (s *Server) admit(p session.Port, c redcon.Conn) bool {
-	nc := session.Socket(c)
+func (s *Server) admit(p session.Port, nc net.Conn) {
 	switch {
 	case s.shared.Clients.Open() >= s.shared.Settings.MaxClients.Load():
 		s.reject(nc, errMaxClients)
-		return false
-	case s.ProtectedModeRejects(c.RemoteAddr()):
+		return
+	case s.ProtectedModeRejects(nc.RemoteAddr().String()):
 		s.reject(nc, errDenied)
-		return false
+		return
 	}
 	s.setKeepAlive(nc)
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
 		nc.Close()
-		return false
+		return
 	}
 	s.work.Add(1)
 	s.mu.Unlock()
 	s.shared.Stats.Connections.Add(1)
-	s.shared.Attach(p, c, s.work.Done)
-	return true
+	s.shared.Serve(p, nc, s.work.Done)
 }
 
 // reject sends an error reply and closes the connection, without blocking the accept loop.

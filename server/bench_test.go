@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/server/session"
 )
 
 // instant is a Replicator that completes immediately, so benchmarks measure only the session.
@@ -45,7 +46,7 @@ func benchSession(b *testing.B, cmd string, depth int) {
 	s := New(Options{NodeID: "node1", Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}, rep, m)
 	here, there := net.Pipe()
 	ended := make(chan struct{})
-	s.shared.Serve(here, func() { close(ended) })
+	s.shared.Serve(session.Port{Mode: s.shared.Mode}, here, func() { close(ended) })
 	one, replyLen := "*2\r\n$3\r\nGET\r\n$16\r\nkey:000000000001\r\n", len("$64\r\n")+64+2
 	if cmd == "SET" {
 		one, replyLen = "*3\r\n$3\r\nSET\r\n$16\r\nkey:000000000001\r\n$64\r\n"+string(value)+"\r\n", 5

@@ -44,7 +44,6 @@ func TestSlowlogOfWrappedBlockingRead(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	c.roundTrip("CONFIG SET slowlog-log-slower-than 0\r\n", "+OK\r\n")
-	c.roundTrip("XREAD BLOCK 1 STREAMS other $\r\n", "*-1\r\n") // detaches from redcon
 	c.roundTrip("RAFT.READ LOCAL XREAD BLOCK 1 STREAMS s $\r\n", "*-1\r\n")
 	c.roundTrip("PING\r\n", "+PONG\r\n")
 	if got := localDo(t, s, "SLOWLOG", "GET"); strings.Contains(got, "*8\r\n$0\r\n") {

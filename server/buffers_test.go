@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"fmt"
 	"runtime"
 	"strings"
@@ -73,10 +72,6 @@ func TestIdleClientsReturnBuffers(t *testing.T) {
 				}
 			}
 			until(t, "the return of the buffers", func() bool { return tt.holds || s.bufferBytes() < clients*kept })
-			until(t, "the end of redcon's goroutines", func() bool {
-				stacks := make([]byte, 4<<20)
-				return !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte("redcon.handle("))
-			})
 			connected, reported := retainedHeap(), s.bufferBytes()/clients
 			for _, c := range all {
 				c.conn.Close()

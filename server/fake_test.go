@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -387,7 +388,7 @@ func (s *testServer) dial() *client {
 func (s *testServer) dialPipe() *client {
 	here, there := net.Pipe()
 	ended := make(chan struct{})
-	s.shared.Serve(there, func() { close(ended) })
+	s.shared.Serve(session.Port{Mode: s.shared.Mode}, there, func() { close(ended) })
 	s.t.Cleanup(func() {
 		here.Close()
 		<-ended

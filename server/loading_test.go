@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/session"
 )
 
 // changedUsers is a loading node whose leader has a different ACL.
@@ -85,7 +86,7 @@ func TestLoadingRefusesAPipelineToItsEnd(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.work.Add(1)
-	s.shared.Serve(conn, s.work.Done)
+	s.shared.Serve(session.Port{Mode: s.shared.Mode}, conn, s.work.Done)
 	c.send(inline("DBSIZE", "PUBLISH news x"))
 	until(t, "the client waits", waited.Load)
 	c.send(inline("INCR n", "PING"))

@@ -1,7 +1,10 @@
-// Package request is the framing guard between a socket and redcon's parser, which is not safe on
-// untrusted input. It splits the stream into commands and their arguments, checks every length
-// against Redis's limits, and allocates only for bytes that have arrived. Inline commands are
-// converted to multibulk form. The package does not interpret commands.
+// Package request parses what clients send. It splits the stream into commands and their arguments
+// without copying them, checks every length against Redis's limits, and allocates only for bytes that
+// have arrived. Inline commands are converted to multibulk form. The package does not interpret
+// commands.
+//
+// It is stricter than Redis 7 in three ways: an argument must end in CRLF, a command has at most
+// 1,048,576 arguments, and a zero byte in place of $ is an error.
 package request
 
 import (

@@ -5,6 +5,10 @@ import "sync"
 // maxPooledArgs is the capacity above which an arena is freed instead of recycled.
 const maxPooledArgs = 16 * 1024
 
+// minArgSize is the encoded size of an empty argument. It bounds the space for a command's arguments
+// by the input.
+const minArgSize = len("$0\r\n\r\n")
+
 // An arena backs the frames and argument slices of one pipeline. Arenas are pooled, so an idle client
 // holds none.
 type arena struct {
@@ -43,8 +47,7 @@ func (r *Reader) allocArgs(n int) [][]byte {
 func (r *Reader) parseWhole(lim *Limits, f *Frame) bool {
 	b := r.buf[r.start:]
 	argc, pos := header(b, 0, '*')
-	// The shortest argument takes 6 bytes, so the space for arguments is bounded by the input.
-	if r.argc != 0 || argc < 1 || argc > min(len(b)/6, maxArgs) || lim.Unauthenticated {
+	if r.argc != 0 || argc < 1 || argc > min(len(b)/minArgSize, maxArgs) || lim.Unauthenticated {
 		return false
 	}
 	args := r.allocArgs(argc)
@@ -58,6 +61,20 @@ func (r *Reader) parseWhole(lim *Limits, f *Frame) bool {
 	r.start += int(end)
 	r.pos = r.start
 	return true
+}
+
+// Split returns the arguments of raw, which point into it. ok is false unless raw is exactly one
+// command in multibulk form.
+func Split(raw []byte) (args [][]byte, ok bool) {
+	argc, pos := header(raw, 0, '*')
+	if argc < 1 || argc > len(raw)/minArgSize {
+		return nil, false
+	}
+	args = make([][]byte, argc)
+	if split(raw, pos, args, int64(len(raw))) != len(raw) {
+		return nil, false
+	}
+	return args, true
 }
 
 // splitValid returns the arguments of a command that the incremental parser has accepted.

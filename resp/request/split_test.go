@@ -57,3 +57,22 @@ func TestArgumentsAreClipped(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+func TestSplit(t *testing.T) {
+	for _, tt := range []struct{ raw, want string }{
+		{"*2\r\n$3\r\nGET\r\n$0\r\n\r\n", `["GET" ""] true`},
+		{"*1\r\n$0\r\n\r\n", `[""] true`},
+		{"", "[] false"},
+		{"*0\r\n", "[] false"},
+		{"PING\r\n", "[] false"},
+		{"*2\r\n$4\r\nPING\r\n", "[] false"},
+		{"*1\r\n$4\r\nPING\r\n*", "[] false"},
+		{"*9223372036854775807\r\n", "[] false"},
+		{"*1\r\n$9223372036854775807\r\nabc", "[] false"},
+	} {
+		args, ok := Split([]byte(tt.raw))
+		if got := fmt.Sprintf("%q %v", args, ok); got != tt.want {
+			t.Errorf("Split(%q) = %s, want %s", tt.raw, got, tt.want)
+		}
+	}
+}

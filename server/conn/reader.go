@@ -6,7 +6,6 @@ import (
 	"io"
 	"net"
 	"os"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -41,7 +40,7 @@ type Reader struct {
 	ctx           context.Context // canceled when the client is killed
 	nc            net.Conn
 	socket        *socketReader // nil with TLS
-	guard         *request.Reader
+	parser        *request.Reader
 	reservation   *request.Reservation
 	idleExempt    func() bool  // reports whether the client is exempt from the idle timeout
 	lastActive    atomic.Int64 // Unix milliseconds, by the system clock
@@ -68,10 +67,10 @@ type ReaderHooks struct {
 // NewReader returns a Reader for nc. Canceling ctx ends its waits for memory.
 func NewReader(ctx context.Context, nc net.Conn, cfg *ReaderConfig, hooks ReaderHooks) *Reader {
 	r := &Reader{cfg: cfg, ctx: ctx, nc: nc, socket: newSocketReader(nc), reservation: cfg.Budget.NewReservation(hooks.Evict), idleExempt: hooks.IdleExempt}
-	r.guard = request.NewReader((*source)(r))
-	r.guard.SetReservation(r.reservation)
+	r.parser = request.NewReader((*source)(r))
+	r.parser.SetReservation(r.reservation)
 	r.memory.Budget, r.tlsMemory.Budget = cfg.Buffers, cfg.Buffers
-	r.guard.OnResize(r.memory.Set)
+	r.parser.OnResize(r.memory.Set)
 	_, hasSocket := socketOf(nc)
 	r.encrypted = hasSocket && r.socket == nil
 	r.Touch()
@@ -88,7 +87,7 @@ func (r *Reader) Next(unauthenticated bool) ([]request.Frame, error) {
 			return nil, ErrStopping
 		}
 		r.inNext = true
-		frames, err := r.guard.Next(request.Limits{
+		frames, err := r.parser.Next(request.Limits{
 			MaxBulk:         r.cfg.Settings.MaxBulk.Load(),
 			MaxCommand:      r.cfg.Settings.MaxCommand.Load(),
 			MaxQuery:        r.cfg.Settings.MaxQuery.Load(),
@@ -100,7 +99,7 @@ func (r *Reader) Next(unauthenticated bool) ([]request.Frame, error) {
 			r.leaveGate = nil
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) || r.timedOut() {
-			used, _ := r.guard.Held()
+			used, _ := r.parser.Held()
 			r.wasLarge = used >= LargeBuffer
 			return frames, err
 		}
@@ -108,26 +107,18 @@ func (r *Reader) Next(unauthenticated bool) ([]request.Frame, error) {
 	}
 }
 
-// ClipArgs removes the spare capacity that redcon's parser leaves in args and in each argument.
-func ClipArgs(args [][]byte) [][]byte {
-	for i, a := range args {
-		args[i] = slices.Clip(a)
-	}
-	return slices.Clip(args)
-}
-
 // EndPipeline recycles the argument slices of the frames that Next returned.
-func (r *Reader) EndPipeline() { r.guard.Recycle() }
+func (r *Reader) EndPipeline() { r.parser.Recycle() }
 
 // ReleaseBuffer is like EndPipeline but also frees the input buffer, ahead of a long wait.
-func (r *Reader) ReleaseBuffer() { r.guard.Release() }
+func (r *Reader) ReleaseBuffer() { r.parser.Release() }
 
 // Abandon prevents the current pipeline's memory from being reused. A proposal with an unknown
 // outcome still refers to that memory and may be applied much later.
-func (r *Reader) Abandon() { r.guard.Abandon() }
+func (r *Reader) Abandon() { r.parser.Abandon() }
 
 // BufferSize returns the used and free bytes of the input buffer. It is safe for concurrent use.
-func (r *Reader) BufferSize() (used, free int) { return r.guard.Held() }
+func (r *Reader) BufferSize() (used, free int) { return r.parser.Held() }
 
 // TLSMemory estimates crypto/tls's input buffer, which grows to about twice the largest record and
 // cannot be freed. It is safe for concurrent use.
@@ -141,22 +132,12 @@ func (r *Reader) Wake() { _ = r.nc.SetReadDeadline(time.Unix(1, 0)) }
 
 // Pending reports whether unread input is waiting in the buffer or the socket.
 func (r *Reader) Pending() bool {
-	if r.guard.Buffered() > 0 {
+	if r.parser.Buffered() > 0 {
 		return true
 	}
 	pending := false
 	_ = control(r.nc, func(fd uintptr) { pending = readable(fd) })
 	return pending
-}
-
-// Poll reports whether input arrives within d. It returns false at once for a TLS connection,
-// whose socket does not reveal whether a command is waiting.
-func (r *Reader) Poll(d time.Duration) bool {
-	if r.socket == nil {
-		return false
-	}
-	r.SetDeadline(time.Now().Add(d))
-	return r.guard.Buffered() > 0 || r.socket.awaitReadable() == nil
 }
 
 // ShouldStop reports whether the server is shutting down and the connection should close now. A
@@ -228,7 +209,7 @@ func (r *Reader) received(n int) {
 	}
 }
 
-// source adapts a Reader's connection to request.LazyReader, for the guard to read from.
+// source adapts a Reader's connection to request.LazyReader, for the parser to read from.
 type source Reader
 
 func (s *source) Read(b []byte) (int, error) {
@@ -236,7 +217,7 @@ func (s *source) Read(b []byte) (int, error) {
 	if s.encrypted && 2*n > s.tlsMemory.Bytes() { // a read returns at most one record
 		s.tlsMemory.Set(2 * n)
 	}
-	s.awaitMemory(n == len(b) && (s.guard.Buffered()+n > len(s.first) || s.wasLarge)) // see readFirstByte
+	s.awaitMemory(n == len(b) && (s.parser.Buffered()+n > len(s.first) || s.wasLarge)) // see readFirstByte
 	(*Reader)(s).received(n)
 	return n, err
 }

@@ -30,7 +30,7 @@ func (r *Reader) AwaitReadable() {
 // ReadAhead buffers input for Next with a single read, and reports whether the client is still
 // connected. Once the buffer is full, it only waits for the deadline or a disconnect.
 func (r *Reader) ReadAhead() bool {
-	err := r.guard.Fill()
+	err := r.parser.Fill()
 	if errors.Is(err, request.ErrFull) {
 		err = r.awaitHangup()
 	}
@@ -85,7 +85,7 @@ func (r *Reader) Watch(onInput func(args [][]byte), disconnected func()) (stop f
 		if onInput != nil {
 			w.readReplica()
 			disconnected()
-		} else if !w.fill(r.guard) {
+		} else if !w.fill(r.parser) {
 			disconnected()
 		}
 	}()
@@ -105,9 +105,9 @@ type watcher struct {
 }
 
 // fill buffers input until w is stopped or the buffer is full. It returns false on a disconnect.
-func (w *watcher) fill(guard *request.Reader) bool {
+func (w *watcher) fill(parser *request.Reader) bool {
 	for !w.stopped.Load() {
-		if err := guard.Fill(); errors.Is(err, os.ErrDeadlineExceeded) {
+		if err := parser.Fill(); errors.Is(err, os.ErrDeadlineExceeded) {
 			_ = w.nc.SetReadDeadline(time.Time{}) // possibly an unrelated Wake
 		} else if err != nil {
 			return errors.Is(err, request.ErrFull)
@@ -122,9 +122,9 @@ var replicaLimits = request.Limits{MaxBulk: 1 << 10, MaxCommand: 4 << 10, MaxQue
 // readReplica passes a replica's commands to onInput. It uses its own request.Reader, because the
 // connection's reader still holds the running command.
 func (w *watcher) readReplica() {
-	guard := request.NewReader(w)
+	parser := request.NewReader(w)
 	for {
-		frames, err := guard.Next(replicaLimits)
+		frames, err := parser.Next(replicaLimits)
 		if err != nil {
 			return
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/route"
-	"github.com/tidwall/redcon"
 )
 
 // shortWaitThreshold separates short waits from long ones. A client whose last wait was short
@@ -32,20 +31,16 @@ const (
 	errPanic resp.Error = "ERR internal error, see the server's log"
 )
 
-// Serve starts a session on the main port for a connection that did not come from a redcon.Server.
-// The session is registered when Serve returns, and onEnd is called after it has ended.
-func (sh *Shared) Serve(nc net.Conn, onEnd func()) {
-	go sh.register(Port{Mode: sh.Mode}, nc, onEnd).serve((*Session).start)
-}
-
-func (sh *Shared) register(p Port, nc net.Conn, onEnd func()) *Session {
+// Serve starts a session for a connection to port p, and takes ownership of nc. The session is
+// registered when Serve returns, and onEnd is called after it has ended.
+func (sh *Shared) Serve(p Port, nc net.Conn, onEnd func()) {
 	s := newSession(sh, p, nc)
 	s.onEnd = onEnd
 	if s.Connected(); p.Mode == Sentinel && sh.SentinelGuest != nil {
 		s.SetGuest(sh.SentinelGuest)
 	}
 	sh.Clients.Add(s)
-	return s
+	go s.serve((*Session).start)
 }
 
 // start prepares the session for its first command. It always returns true, so that it can be
@@ -70,7 +65,7 @@ func (s *Session) serve(firstStep func(*Session) bool) {
 	defer s.recoverPanic()
 	ok := firstStep(s)
 	for ok && !s.batch.Parked() && s.readPipeline() {
-		s.runPipeline(nil)
+		s.runPipeline()
 		ok = s.batch.Parked() || s.endPipeline()
 	}
 	parked = ok && s.batch.Parked()
@@ -99,9 +94,9 @@ func (s *Session) readPipeline() bool {
 	return false
 }
 
-// runPipeline dispatches s.frames in order. parsed holds the same commands if redcon has already
-// parsed them. If the last command blocks, runPipeline may return with the batch parked.
-func (s *Session) runPipeline(parsed []redcon.Command) {
+// runPipeline dispatches s.frames in order. If the last command blocks, runPipeline may return with
+// the batch parked.
+func (s *Session) runPipeline() {
 	if s.Subscribed() {
 		s.bufferNotifications()
 		s.out.BeginPipeline()
@@ -119,7 +114,6 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 	s.Stats.Commands.Add(int64(len(s.frames)))
 	for i := range s.frames {
 		s.index = i
-		var args [][]byte
 		switch f := &s.frames[i]; {
 		case f.TooLarge:
 			s.markDirty()
@@ -130,16 +124,11 @@ func (s *Session) runPipeline(parsed []redcon.Command) {
 			s.markDirty()
 			s.replyError(memoryRefusal(f.Oversized))
 			continue
-		case parsed != nil:
-			args = conn.ClipArgs(parsed[i].Args)
+		case s.Port().Mode == Sentinel && !isSentinelCommand(f.Args[0]):
+			s.args = f.Args
+			s.reject(nil, resp.UnknownCommand(f.Args))
 		default:
-			args = f.Args
-		}
-		if s.Port().Mode == Sentinel && !isSentinelCommand(args[0]) {
-			s.args = args
-			s.reject(nil, resp.UnknownCommand(args))
-		} else {
-			s.dispatch(args)
+			s.dispatch(f.Args)
 		}
 		if s.batch.Parked() {
 			s.batch.BeginWait()

@@ -1,7 +1,7 @@
 // Package session serves one client: it reads pipelines, authorizes and dispatches their commands,
 // and holds the state that the client can change.
 //
-// A request starts in redcon.go or serve.go and continues in dispatch.go. Data commands then go to
+// A request starts in serve.go and continues in dispatch.go. Data commands then go to
 // package pipeline. Session commands run here, with handlers declared by package commands. The
 // package knows nothing about Raft.
 package session

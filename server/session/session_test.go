@@ -1,12 +1,10 @@
 package session
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"log/slog"
 	"net"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,7 +13,6 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/route"
@@ -25,7 +22,6 @@ import (
 	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/users"
-	"github.com/tidwall/redcon"
 )
 
 // newShared returns the Shared of a one-node cluster.
@@ -130,25 +126,4 @@ func TestWireError(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
 		}
 	}
-}
-
-// redcon accepts everything that the guard lets through, and splits it the same way.
-func FuzzGuardAgreesWithRedcon(f *testing.F) {
-	for _, seed := range []string{"*1\r\n$4\r\nPING\r\n", "SET a 'b'\r\nGET \"\\x00\"\r\n", "*2\r\n$0\r\n\r\n$1\r\n\n\r\n", "$3\r\nabc\r\n"} {
-		f.Add([]byte(seed))
-	}
-	f.Fuzz(func(t *testing.T, in []byte) {
-		r := request.NewReader(strings.NewReader(string(in)))
-		for {
-			frames, err := r.Next(request.Limits{MaxBulk: 1 << 20, MaxCommand: 1 << 20})
-			if err != nil {
-				return
-			}
-			for _, frame := range frames {
-				if c, err := redcon.Parse(frame.Raw); err != nil || !slices.EqualFunc(c.Args, frame.Args, bytes.Equal) {
-					t.Fatalf("%q: redcon got %q, %v; the guard got %q", frame.Raw, c.Args, err, frame.Args)
-				}
-			}
-		}
-	})
 }

@@ -105,7 +105,7 @@ var rules = []rule{
 	{"cluster/transport", []string{"cluster/sys/ticker", "resp/rawconn"}},
 	{"cluster/internal/blocking", []string{"cluster/api", "fsm"}},
 	{"server/conn", []string{"resp", "resp/rawconn", "resp/request", "server/settings", "server/observe/stats"}},
-	{"server/internal/pipeline", with(requestPath, "server/observe/cmdstats", "server/observe/monitor", "server/internal/*", "server/observe/slowlog", "server/observe/topkeys", "server/internal/tracking", "server/observe/events")},
+	{"server/internal/pipeline", with(requestPath, "resp/request", "server/observe/cmdstats", "server/observe/monitor", "server/internal/*", "server/observe/slowlog", "server/observe/topkeys", "server/internal/tracking", "server/observe/events")},
 	{"server/internal/shard/home", with(requestPath, "fsm/commands", "fsm/shard/global", "fsm/dedup")},
 	{"server", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/spec", "server/*", "server/observe/*", "server/internal/acl", "server/internal/auth", "server/internal/catalog", "server/internal/clusterwide", "server/internal/tracking"}},
 	{"server/commands", []string{"server/internal/*", "cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/internal/acl", "server/backup", "server/internal/pubsub", "server/observe/latency", "server/session", "server/settings", "server/observe/slowlog", "server/observe/stats", "server/internal/tracking", "server/users", "server/export", "server/observe/inspect", "server/observe/topkeys", "server/backup/archiver", "server/internal/clusterwide", "server/observe/events", "server/memory"}},
@@ -180,7 +180,7 @@ var owners = []struct {
 	module   string
 	packages []string
 }{
-	{"github.com/tidwall/redcon", []string{"server", "server/conn", "server/internal/pipeline", "server/session", "tests/harness/bench/echo"}}, // echo is the benchmark's upper bound
+	{"github.com/tidwall/redcon", []string{"server", "tests/harness/bench/echo"}}, // echo is the benchmark's upper bound
 	{"github.com/hashicorp/raft", []string{"cluster/**"}},
 	{"github.com/hashicorp/raft-boltdb", []string{"cluster/**"}},
 	{"github.com/hashicorp/go-msgpack", []string{"cluster/**"}},

@@ -12,7 +12,7 @@ import (
 )
 
 // malformed lists inputs that close a connection, with the errors from redis-server 7.0.15. Our
-// guard is stricter than Redis in three cases (server/DESIGN.md): more than 1048576 arguments, a
+// parser is stricter than Redis in three cases (resp/request): more than 1048576 arguments, a
 // NUL byte instead of $, and an argument not followed by CRLF.
 var malformed = []struct{ in, want string }{
 	{"*9223372036854775807\r\n", "invalid multibulk length"},

@@ -6,8 +6,8 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/internal/clients"
-	"github.com/tidwall/redcon"
 )
 
 // This file defines the node-to-node encoding of forwarded commands.
@@ -101,8 +101,8 @@ func DecodeTransaction(m *fsm.Machine, db int, forwarded [][]byte) (*Transaction
 		if len(f) < 2 || f[0] >= Databases || f[1] > 3 {
 			return nil, malformed
 		}
-		ok, args, _, rest, err := redcon.ReadNextCommand(f[2:], nil)
-		if err != nil || !ok || len(rest) > 0 || len(args) == 0 {
+		args, ok := request.Split(f[2:])
+		if !ok {
 			return nil, malformed
 		}
 		args, credentials := DecodeCommand(args)
