@@ -10,7 +10,8 @@ import (
 
 // accessTable is a lock-free, set-associative table of key access statistics. A key's hash selects
 // a row, and a tag from the same hash identifies its record in that row. A full row replaces its
-// least used record. Concurrent updates of one row may be lost.
+// least used record. Concurrent updates of one row may be lost. Without the tags, deleted keys would
+// pollute the counters of others, and LFU would have fewer hits than in Redis.
 type accessTable struct {
 	rows  []row
 	shift int    // the top bits of the hash select the row

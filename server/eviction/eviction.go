@@ -1,6 +1,9 @@
 // Package eviction chooses the keys that the leader evicts under maxmemory-policy, and tracks key
 // accesses for that purpose and for OBJECT IDLETIME. Access statistics are node-local and not
 // persisted; only the chosen keys go into the log.
+//
+// Under LRU and LFU, followers report their clients' accesses to the leader. Under other policies the
+// statistics serve only OBJECT IDLETIME, so nothing is reported and that command asks the other members.
 package eviction
 
 import (

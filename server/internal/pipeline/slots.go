@@ -112,8 +112,8 @@ func (t *Transaction) spansGroup() bool {
 	return t.dataCount == 0
 }
 
-// separateGroupWide flushes the batch before and after an item that spans the group, because retries keep the order
-// only within a slot.
+// separateGroupWide flushes the batch before and after an item that spans the group, because retries
+// keep the order only within a slot.
 func (b *Batch) separateGroupWide(spans bool) {
 	if spans || b.spansGroup {
 		b.Flush()
