@@ -20,9 +20,9 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
-	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -249,7 +249,7 @@ func addMember(t *testing.T, leader *testNode, r api.JoinRequest) {
 		if err == nil {
 			return
 		}
-		if task.Sleep(ctx, replica.RetryInterval); ctx.Err() != nil {
+		if sleep.For(ctx, replica.RetryInterval); ctx.Err() != nil {
 			t.Fatalf("join %s: %v", r.ID, err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -113,7 +114,7 @@ func (p *publisher) backoff(why error) {
 	select {
 	case <-t.C:
 	case <-changed:
-		task.Sleep(p.tasks.Ctx, replica.RetryInterval)
+		sleep.For(p.tasks.Ctx, replica.RetryInterval)
 	case <-p.tasks.Ctx.Done():
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -42,7 +42,7 @@ func (n *Node) pollHints(ctx context.Context, id string) {
 			return
 		}
 		n.hints.Refresh(ctx, n.trans, id, n.peers.Liveness.RecordHint)
-		task.Sleep(ctx, backoff)
+		sleep.For(ctx, backoff)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -109,7 +110,7 @@ func (t *termOpener) open(r *replica.RaftNode, term uint64) {
 		if r.Do(func() raft.Future { return r.Apply(entry.Append(nil, &b), replica.AdminTimeout) }) == nil {
 			return
 		}
-		task.Sleep(t.tasks.Ctx, replica.RetryInterval)
+		sleep.For(t.tasks.Ctx, replica.RetryInterval)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
 
 // inbox passes incoming RPCs to Raft's main loop, which handles one at a time and none while it
@@ -114,9 +115,7 @@ func (t *Transport) Campaign(ctx context.Context, allowed func() bool) bool {
 			return true
 		default:
 		}
-		select {
-		case <-time.After(again):
-		case <-ctx.Done():
+		if !sleep.For(ctx, again) {
 			return false
 		}
 	}

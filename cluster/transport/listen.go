@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
 
@@ -37,12 +38,10 @@ func (a *acceptor) run() {
 		}
 		// Probably out of file descriptors, so back off.
 		a.log.Error("cannot accept a connection on the Raft port", "error", err)
-		select {
-		case <-a.node.ctx.Done():
+		if !sleep.For(a.node.ctx, backoff) {
 			return
-		case <-time.After(backoff):
-			backoff = min(2*backoff, maxBackoff)
 		}
+		backoff = min(2*backoff, maxBackoff)
 	}
 }
 

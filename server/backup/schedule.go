@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/observe/events"
@@ -76,7 +77,7 @@ func (s *Schedule) updateStatus(change func(*Status)) {
 // Run takes backups until ctx is done.
 func (s *Schedule) Run(ctx context.Context) {
 	var done time.Time // the latest period known to have a backup
-	for backoff := time.Duration(0); sleep(ctx, backoff+s.jitter()); {
+	for backoff := time.Duration(0); sleep.For(ctx, backoff+s.jitter()); {
 		now := s.Wall()
 		if now.Truncate(s.Every).Equal(done) || s.Source.Machine.ClusterID() == "" {
 			continue
@@ -117,14 +118,6 @@ func (s *Schedule) jitter() time.Duration {
 		return 2*step + rand.N(step)
 	}
 	return step/2 + rand.N(step/2)
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 // backUpIfDue takes this period's backup unless another node has taken or started it. exists

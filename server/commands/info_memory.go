@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
 
 // memory writes INFO memory. Every value is measured by the Go runtime, the OS or the keyspace.
@@ -139,10 +141,7 @@ func (srv *Server) sleep(ctx context.Context, d time.Duration) {
 		srv.Await(ctx, d)
 		return
 	}
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
+	sleep.For(ctx, d)
 }
 
 // observe records a sample and returns the peak.

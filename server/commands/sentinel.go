@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -122,10 +123,7 @@ func (s caller) delayIfLeader() {
 		return
 	}
 	s.Block(func(ctx context.Context) {
-		select {
-		case <-time.After(leaderReplyDelay):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, leaderReplyDelay)
 	})
 }
 

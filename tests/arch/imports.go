@@ -30,6 +30,9 @@ type rule struct {
 // shared lists the packages that any package may import.
 var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/shard", "fsm/wire"}
 
+// sharedOutsideFSM lists the packages that any package above the state machine may import.
+var sharedOutsideFSM = []string{"cluster/sys/sleep"}
+
 // rules is the dependency table; the first matching pattern applies. The packages in structures are
 // not listed: they may import dict and pack.
 var rules = []rule{
@@ -246,7 +249,8 @@ func Imports(t *Tree) []Violation {
 func importError(f *File, r rule, name string) string {
 	if ours, ok := strings.CutPrefix(name, Module); ok && (ours == "" || ours[0] == '/') {
 		ours = strings.TrimPrefix(ours, "/")
-		if !f.Test && !matchesAny(r.may, ours) && !matchesAny(shared, ours) {
+		isShared := matchesAny(shared, ours) || matchesAny(sharedOutsideFSM, ours) && !matchesAny([]string{"fsm/**", "resp/**"}, f.Package)
+		if !f.Test && !matchesAny(r.may, ours) && !isShared {
 			return f.Package + " must not import " + ours
 		}
 		return ""

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -191,7 +192,7 @@ func (r *Router) follow(ctx context.Context, leader HomeLeader, dial Dialer) {
 		} else {
 			r.home.Log.Debug("cannot join the pub/sub feed of the home group", "leader", leader.ID, "error", err)
 		}
-		task.Sleep(ctx, delay)
+		sleep.For(ctx, delay)
 	}
 }
 

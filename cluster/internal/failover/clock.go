@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -71,7 +72,7 @@ func (m *ClockMonitor) sampleClock(id string) {
 // transfers leadership; if no voter can take over, it stays leader and uses the majority's time.
 func (m *ClockMonitor) Run() {
 	warned := false
-	for ; m.Tasks.Ctx.Err() == nil; task.Sleep(m.Tasks.Ctx, clockCheckInterval) {
+	for ; m.Tasks.Ctx.Err() == nil; sleep.For(m.Tasks.Ctx, clockCheckInterval) {
 		m.SampleClocks()
 		ahead, counts := m.Clock.Compare()
 		if ahead != 0 && !warned {

@@ -19,6 +19,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -113,7 +114,7 @@ func (e *Elector) FailOver(gone replica.LeaderTerm) {
 	defer cancel()
 	// The other followers notice at nearly the same time, so poll quickly.
 	for backoff := time.Millisecond; ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
-		task.Sleep(ctx, backoff)
+		sleep.For(ctx, backoff)
 		if !e.ConfirmDead(ctx, gone) {
 			if !e.leaderDisconnected(gone) && !e.LeaderKnownDead(gone) {
 				return
@@ -306,7 +307,7 @@ func (e *Elector) HandleRestart(ctx context.Context, from transport.Peer, _ []by
 			e.Disconnected(from.ID)
 			break
 		}
-		task.Sleep(ctx, time.Millisecond)
+		sleep.For(ctx, time.Millisecond)
 	}
 	return nil, nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
 
 // When a host stalls, often with several members on it, all timers fire on resume before any
@@ -70,7 +70,7 @@ func (e *Elector) RegainLeadership(term uint64) {
 	defer cancel()
 	for backoff := time.Millisecond; e.canRegainLeadership(term) && ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
 		if !e.unopposed(ctx, term) {
-			task.Sleep(ctx, backoff)
+			sleep.For(ctx, backoff)
 			continue
 		}
 		if e.Trans.Campaign(ctx, func() bool { return e.canRegainLeadership(term) }) {

@@ -16,7 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -214,7 +214,7 @@ func (t *Tracker) AwaitRetry(wait context.Context, changed <-chan struct{}) bool
 	defer timer.Stop()
 	select {
 	case <-changed:
-		task.Sleep(wait, replica.RetryInterval)
+		sleep.For(wait, replica.RetryInterval)
 	case <-timer.C:
 	case <-wait.Done():
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -91,7 +92,7 @@ func (t *Transferer) checkTarget(ctx context.Context, id string) error {
 	if id == "" {
 		return errNoSuccessor
 	}
-	for end := time.Now().Add(t.LeaderWait); ; task.Sleep(ctx, replica.RetryInterval) {
+	for end := time.Now().Add(t.LeaderWait); ; sleep.For(ctx, replica.RetryInterval) {
 		poll, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
 		p, err := t.Peers.FetchProgress(poll, id)
 		cancel()
@@ -167,7 +168,7 @@ func (t *Transferer) TransferTo(ctx context.Context, id string) error {
 func (t *Transferer) awaitTakeover(ctx context.Context, id string, term uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, 2*t.Timing.Heartbeat)
 	defer cancel()
-	for ; ctx.Err() == nil; task.Sleep(ctx, replica.RetryInterval) {
+	for ; ctx.Err() == nil; sleep.For(ctx, replica.RetryInterval) {
 		if p, err := t.Peers.FetchProgress(ctx, id); err != nil || p.Role != api.Candidate {
 			return err == nil && p.Role == api.Leader && p.Term > term
 		}

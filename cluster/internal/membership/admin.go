@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
@@ -258,7 +259,7 @@ func (m *Admin) awaitVoter(ctx context.Context, id string, force bool) error {
 		case force && m.caughtUp(id, term):
 			_ = m.promote(raft.ServerID(id), true) // fails only in the quorum check, which force skips
 		}
-		task.Sleep(wait, replica.RetryInterval)
+		sleep.For(wait, replica.RetryInterval)
 	}
 }
 
@@ -278,7 +279,7 @@ func (m *Admin) postpone(why error) {
 	if m.Tasks.Ctx.Err() == nil {
 		m.warnPostponed.Do(func() { m.Log.Warn("membership change postponed", "error", why) })
 	}
-	task.Sleep(m.Tasks.Ctx, time.Second)
+	sleep.For(m.Tasks.Ctx, time.Second)
 }
 
 // Reconcile completes membership changes, including those begun by earlier leaders. It promotes

@@ -8,7 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -39,7 +39,7 @@ type discovery struct {
 // A node that is configured to join skips the wait.
 func (l *Lifecycle) Listen() {
 	if id := l.State.Identity(); id.State == datadir.Uninitialized && !l.shouldJoin(id) && !l.NewAddress {
-		task.Sleep(l.Tasks.Ctx, ListenTime)
+		sleep.For(l.Tasks.Ctx, ListenTime)
 	}
 	l.Discovery.Listened.Store(true)
 	l.State.Changed.Broadcast()

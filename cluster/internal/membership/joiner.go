@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -60,10 +61,10 @@ func (j *Joiner) Run() {
 			}
 		case invited && id.State == datadir.Joiner:
 			invited = false
-			task.Sleep(j.Tasks.Ctx, inviterTimeout)
+			sleep.For(j.Tasks.Ctx, inviterTimeout)
 		default:
 			j.attempt(id, &c)
-			task.Sleep(j.Tasks.Ctx, wait)
+			sleep.For(j.Tasks.Ctx, wait)
 			wait = min(2*wait, maxJoinBackoff)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -136,7 +136,7 @@ func (m *Admin) finishRemoval(id string) error {
 			m.warnStillLeader.Do(func() {
 				m.Log.Warn("this node was removed but cannot transfer leadership; start a voter with an up-to-date log", "error", err)
 			})
-			task.Sleep(m.Tasks.Ctx, time.Second)
+			sleep.For(m.Tasks.Ctx, time.Second)
 		}
 		return nil
 	}
@@ -152,7 +152,7 @@ func (m *Admin) finishRemoval(id string) error {
 	}
 	if err := m.removeServer(ctx, id); err != nil {
 		m.Log.Info("cannot remove node from the Raft configuration; retrying", "node", id, "error", err)
-		task.Sleep(m.Tasks.Ctx, time.Second)
+		sleep.For(m.Tasks.Ctx, time.Second)
 	}
 	return nil
 }

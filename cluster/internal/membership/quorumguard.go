@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/quorum"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
 
 // QuorumGuard checks that a quorum remains before a voter is added, removed or stopped. It polls
@@ -88,7 +88,7 @@ func (g *QuorumGuard) check(ctx context.Context, voters []string, stopped string
 	var commit uint64
 	err := quorum.Check(g.survey(ctx, voters, stopped, &commit))
 	for end := time.Now().Add(surveyTimeout); err != nil && ctx.Err() == nil && time.Now().Before(end); {
-		task.Sleep(ctx, surveyInterval)
+		sleep.For(ctx, surveyInterval)
 		err = quorum.Check(g.survey(ctx, voters, stopped, &commit))
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -67,7 +68,7 @@ func (u *Upgrader) Run() {
 		switch {
 		case err != nil:
 			u.Log.Warn("cannot raise the cluster version", "error", err)
-			task.Sleep(u.Tasks.Ctx, time.Second)
+			sleep.For(u.Tasks.Ctx, time.Second)
 		case blockers != "" && c.Due(blockers, time.Now()):
 			u.Log.Info("the cluster version will be raised once all members run a newer binary",
 				"version", u.Machine.Version(), "known-here", u.State.MaxVersion, "missing", blockers)

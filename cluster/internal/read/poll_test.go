@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/tests/support/memnet"
@@ -59,7 +60,7 @@ func pollOf(t *testing.T, voters []pollVoter) (*termPoll, []string) {
 	for _, v := range voters {
 		start(v.id, func(trans *transport.Transport) {
 			trans.Handle(rpc.KindTerm, false, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
-				task.Sleep(ctx, v.after)
+				sleep.For(ctx, v.after)
 				if v.term == 0 || ctx.Err() != nil {
 					return nil, errors.New("it has none")
 				}

@@ -19,6 +19,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 )
@@ -321,7 +322,7 @@ func (r *Reader) awaitLoaded(ctx context.Context) error {
 		if wait.Err() != nil {
 			return cmp.Or(ctx.Err(), api.ErrNoLeader)
 		}
-		task.Sleep(wait, 5*time.Millisecond)
+		sleep.For(wait, 5*time.Millisecond)
 	}
 	return nil
 }

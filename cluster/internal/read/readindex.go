@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/feature"
 )
@@ -119,7 +120,7 @@ func (r *Reader) HandleReadIndex(ctx context.Context, req []byte) ([]byte, error
 		wanted = max(wanted, r.Clock.Now())
 	}
 	if ahead := wanted - r.Clock.Now(); ahead > 0 { // the requested time came from the previous leader's clock, which may be ahead
-		task.Sleep(ctx, time.Duration(min(ahead, replica.MaxExpiryLag.Milliseconds()))*time.Millisecond)
+		sleep.For(ctx, time.Duration(min(ahead, replica.MaxExpiryLag.Milliseconds()))*time.Millisecond)
 	}
 	if err := errors.Join(ctx.Err(), r.Proposer.AdvanceLogClock(ctx, min(wanted, r.Clock.Now()))); err != nil {
 		return nil, err

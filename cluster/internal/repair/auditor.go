@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 )
@@ -235,7 +236,7 @@ func (a *Auditor) ApplyResult(r audit.Result) error {
 func (a *Auditor) Run() {
 	interval := a.AuditInterval
 	for interval > 0 {
-		task.Sleep(a.Tasks.Ctx, interval-interval/10+rand.N(interval/5+1))
+		sleep.For(a.Tasks.Ctx, interval-interval/10+rand.N(interval/5+1))
 		if a.Tasks.Ctx.Err() != nil {
 			return
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
 
 const (
@@ -75,7 +76,7 @@ func (m *DirMonitor) Run() {
 		default:
 			m.recreate(f)
 		}
-		task.Sleep(m.Tasks.Ctx, confirmDelay)
+		sleep.For(m.Tasks.Ctx, confirmDelay)
 	}
 }
 

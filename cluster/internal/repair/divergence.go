@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
 
 // Divergence records that this node's state differs from the rest of the cluster. A diverged node
@@ -179,7 +180,7 @@ func (mon *DivergenceMonitor) Run() {
 		if r := mon.State.Raft.Load(); r != nil && r.State() == raft.Leader {
 			mon.yield()
 		}
-		task.Sleep(mon.Tasks.Ctx, yieldInterval)
+		sleep.For(mon.Tasks.Ctx, yieldInterval)
 	}
 }
 

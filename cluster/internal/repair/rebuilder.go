@@ -20,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -199,7 +200,7 @@ func (r *Rebuilder) install(rb *RebuildJob, file *os.File) error {
 			}
 			return r.persist(rb.Ctx, rb.Installed, err)
 		}
-		if task.Sleep(rb.Ctx, replica.RetryInterval); rb.Ctx.Err() != nil {
+		if sleep.For(rb.Ctx, replica.RetryInterval); rb.Ctx.Err() != nil {
 			return errors.Join(errors.New("the leader's state could not be taken over in time"), err)
 		}
 		if err := r.Leadership.CheckRemoved(); err != nil {
@@ -272,7 +273,7 @@ func (r *Rebuilder) persist(ctx context.Context, index uint64, err error) error 
 		if err == nil && r.State.Raft.Load().SnapshotIndex() >= index {
 			return nil
 		}
-		if task.Sleep(ctx, chunkBackoff); ctx.Err() != nil || r.Snapshotter.BackingOff() && err != nil {
+		if sleep.For(ctx, chunkBackoff); ctx.Err() != nil || r.Snapshotter.BackingOff() && err != nil {
 			return errors.Join(errors.New("its new state could not be written to disk"), err)
 		}
 		err = r.Snapshotter.Write(ctx, 0)
@@ -378,6 +379,6 @@ func (r *Rebuilder) fetch(rb *RebuildJob, offset, size int64) ([]byte, error) {
 		case errors.As(err, &remote), rb.Ctx.Err() != nil, try == chunkAttempts:
 			return nil, err
 		}
-		task.Sleep(rb.Ctx, chunkBackoff)
+		sleep.For(rb.Ctx, chunkBackoff)
 	}
 }

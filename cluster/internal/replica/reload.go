@@ -5,7 +5,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 )
 
@@ -21,7 +21,7 @@ func (s *State) Reload(ctx context.Context, load func(*fsm.Machine) error) error
 	ctx, cancel := context.WithTimeout(ctx, revokeTimeout)
 	defer cancel()
 	for s.Machine.RevokeSnapshots() > 0 && ctx.Err() == nil {
-		task.Sleep(ctx, RetryInterval)
+		sleep.For(ctx, RetryInterval)
 	}
 	err := s.Machine.Reload(func() (*fsm.Machine, error) {
 		// Without a collection, the heap would keep growing toward the goal set for the old state.

@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/sys/throttle"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -73,7 +74,7 @@ func (s *Snapshotter) Run() {
 			}
 			before = pending.weight
 		case <-s.wake:
-			task.Sleep(s.Tasks.Ctx, time.Millisecond) // a check that changes nothing wakes Run again
+			sleep.For(s.Tasks.Ctx, time.Millisecond) // a check that changes nothing wakes Run again
 		case <-s.Tasks.Ctx.Done():
 			return
 		}

@@ -53,16 +53,6 @@ func (g *Group) Fail(err error) {
 	}
 }
 
-// Sleep waits for d or until ctx is done.
-func Sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
-}
-
 // AwaitTick waits for the next tick of period d. If busy is false, the period is raised to at least
 // IdleInterval.
 func (g *Group) AwaitTick(busy bool, d time.Duration) {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -63,7 +63,7 @@ func (p *Proposer) paceWrites(ps []entry.Proposal) {
 		return
 	}
 	if rate := p.Evictor.WriteRate(); rate > 0 {
-		task.Sleep(p.Tasks.Ctx, writeDelay(ps, rate))
+		sleep.For(p.Tasks.Ctx, writeDelay(ps, rate))
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/blocking"
 	"github.com/raftkv/raftkv/cluster/internal/forward"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -209,7 +209,7 @@ func (o *Outbox) Drain(ctx context.Context) error {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
-		task.Sleep(ctx, time.Millisecond)
+		sleep.For(ctx, time.Millisecond)
 	}
 	return nil
 }

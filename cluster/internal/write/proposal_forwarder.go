@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/forward"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -119,7 +120,7 @@ func (pf *ProposalForwarder) follow(leader replica.LeaderTerm) {
 		err = pf.Outbox.Forwarded.Follow(ctx, feed, leader.Term)
 	}
 	if err != nil {
-		task.Sleep(ctx, replica.RetryInterval)
+		sleep.For(ctx, replica.RetryInterval)
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -212,7 +213,7 @@ func (p *Proposer) send(f *Inflight) {
 	case err == nil:
 	case notAppended(err):
 		p.Outbox.requeue(f)
-		task.Sleep(p.Tasks.Ctx, time.Millisecond) // give hashicorp/raft's state time to catch up
+		sleep.For(p.Tasks.Ctx, time.Millisecond) // give hashicorp/raft's state time to catch up
 	case errors.Is(err, raft.ErrLeadershipLost):
 		p.resolve(f, future.Index())
 	default:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -187,7 +188,7 @@ func (a *admin) awaitMembers(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	self, _, _ := a.Replica.Leader()
-	for applied := a.Machine.Applied().Index; ; task.Sleep(ctx, announceInterval) {
+	for applied := a.Machine.Applied().Index; ; sleep.For(ctx, announceInterval) {
 		members := a.Replica.Members()
 		i := slices.IndexFunc(members, func(m api.MemberStatus) bool {
 			return m.ID != self.ID && (!m.Alive || m.Missed || m.Heard.Index < applied)

@@ -6,7 +6,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
@@ -222,7 +222,7 @@ func (t *throttle) wait(ctx context.Context, bytesPerSecond func() (int64, error
 			t.since, t.debt = time.Now(), 0
 			return nil
 		}
-		task.Sleep(ctx, time.Duration(min(left, pollInterval.Seconds())*float64(time.Second)))
+		sleep.For(ctx, time.Duration(min(left, pollInterval.Seconds())*float64(time.Second)))
 	}
 	return ctx.Err()
 }

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -91,7 +91,7 @@ func (g *gossip) keepInformed(ctx context.Context, group string, wake <-chan str
 			}
 			period = backoff
 		}
-		task.Sleep(ctx, announceInterval)
+		sleep.For(ctx, announceInterval)
 		select {
 		case _, open = <-wake:
 		case <-time.After(jitter(period)):

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -85,7 +86,7 @@ func (h hold) active() bool {
 
 // pass calls catchUp until the gate is open, and then freeze.
 func (g *gate) pass(ctx context.Context, move *shard.Move, catchUp func(context.Context) error, freeze func() error) error {
-	for waitingSince := (time.Time{}); ; task.Sleep(ctx, gateInterval) {
+	for waitingSince := (time.Time{}); ; sleep.For(ctx, gateInterval) {
 		if err := catchUp(ctx); err != nil {
 			return err
 		}

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -45,7 +45,7 @@ func (m *mover) releaseKept(ctx context.Context) {
 				_ = m.release(ctx, k.Slots) // retried in the next round
 			}
 		}
-		task.Sleep(ctx, releaseInterval)
+		sleep.For(ctx, releaseInterval)
 	}
 }
 

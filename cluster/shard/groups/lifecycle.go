@@ -10,7 +10,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -32,9 +32,9 @@ func (a *admin) run(ctx context.Context) {
 			warn.Do(func() { a.Log.Warn("a change to the groups is waiting", "reason", err) })
 		}
 		if _, refused := errors.AsType[*api.RefusedError](err); refused { // checking an admission is costly
-			task.Sleep(ctx, min(10*time.Since(began), 10*maxMeasureTime))
+			sleep.For(ctx, min(10*time.Since(began), 10*maxMeasureTime))
 		}
-		task.Sleep(ctx, pollInterval)
+		sleep.For(ctx, pollInterval)
 	}
 }
 

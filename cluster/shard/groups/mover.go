@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -146,7 +147,7 @@ func (m *mover) run(ctx context.Context) {
 				warn.Do(func() { m.Log.Warn("cannot move slots", "reason", err) })
 			}
 		}
-		task.Sleep(ctx, m.retryDelay())
+		sleep.For(ctx, m.retryDelay())
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -89,7 +89,7 @@ func (r *router) Handle(topic string, h api.GroupHandler) {
 // Call implements api.GroupCalls.
 func (r *router) Call(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
 	const retryInterval = 50 * time.Millisecond
-	for deadline := time.Now().Add(r.LeaderWait); ; task.Sleep(ctx, retryInterval) {
+	for deadline := time.Now().Add(r.LeaderWait); ; sleep.For(ctx, retryInterval) {
 		response, err := r.callLeader(ctx, group, topic, request)
 		if !errors.Is(err, api.ErrNoLeader) || ctx.Err() != nil || time.Now().After(deadline) {
 			return response, err

@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -238,7 +239,7 @@ func (s *sim) do(words ...string) (reply string, ok bool) {
 func (s *sim) every(period time.Duration, fn func()) (stop func()) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	s.wg.Go(func() {
-		for ; ctx.Err() == nil; task.Sleep(ctx, period) {
+		for ; ctx.Err() == nil; sleep.For(ctx, period) {
 			fn()
 		}
 	})

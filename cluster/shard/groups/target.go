@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/wire"
@@ -47,7 +48,7 @@ func (t *target) run(ctx context.Context) {
 	var in *shard.Incoming
 	failures := 0
 	for t.await(ctx, func() bool { in = t.state().In; return in != nil }) {
-		task.Sleep(ctx, pollInterval)
+		sleep.For(ctx, pollInterval)
 		s := t.state()
 		if s.In != in { // the move is making progress
 			failures = 0
@@ -181,7 +182,7 @@ func (t *target) awaitClocks(ctx context.Context, step *shard.Step) {
 	if in := t.state().In; in != nil && in.ID == step.Move.ID {
 		now, wall := t.Replica.Clocks()
 		if behind := max(step.Stamp.Now+in.Offset-now, step.Stamp.Wall-wall); behind > 0 {
-			task.Sleep(ctx, time.Duration(min(behind, shard.MaxSkew))*time.Millisecond)
+			sleep.For(ctx, time.Duration(min(behind, shard.MaxSkew))*time.Millisecond)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
@@ -98,7 +98,7 @@ func (a *admin) planUpgrade(ctx context.Context, s *shard.State) (api.Upgrade, e
 
 // raiseGroup retries until a group has the version or ctx is done.
 func (a *admin) raiseGroup(ctx context.Context, name string, version uint64) (failure error) {
-	for ; ctx.Err() == nil; task.Sleep(ctx, pollInterval) {
+	for ; ctx.Err() == nil; sleep.For(ctx, pollInterval) {
 		_, err := topicRaise.Call(ctx, a.callOnce, name, version)
 		if err == nil {
 			return nil

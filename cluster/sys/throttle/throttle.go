@@ -10,6 +10,8 @@ import (
 	"io"
 	"sync/atomic"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
 
 const (
@@ -49,7 +51,7 @@ type Writer struct {
 	ctx   context.Context
 	w     io.Writer
 	now   func() time.Time
-	sleep func(context.Context, time.Duration)
+	sleep func(context.Context, time.Duration) bool
 	// urgency returns the fraction of each sleep to skip. It may be nil.
 	urgency func() float64
 
@@ -61,7 +63,7 @@ type Writer struct {
 // fraction of each sleep to skip, from 0 to 1.
 func NewWriter(ctx context.Context, w io.Writer, urgency func() float64) *Writer {
 	return &Writer{
-		ctx: ctx, w: w, now: time.Now, sleep: sleep, urgency: urgency,
+		ctx: ctx, w: w, now: time.Now, sleep: sleep.For, urgency: urgency,
 		burstStart: time.Now(), abandoned: changes(&abandonedAll),
 	}
 }
@@ -107,12 +109,4 @@ func (p *Writer) sleepTime(worked time.Duration) time.Duration {
 		share *= 1 - min(1, max(0, p.urgency()))
 	}
 	return min(maxSleep, time.Duration(share*float64(worked)))
-}
-
-// sleep sleeps for d or until ctx is done.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -22,9 +22,10 @@ func newTestWriter(ctx context.Context, takes time.Duration, urgency func() floa
 	p.Writer = Writer{
 		ctx: ctx, w: p, urgency: urgency, burstStart: p.clock, abandoned: changes(&abandonedAll),
 		now: func() time.Time { return p.clock },
-		sleep: func(_ context.Context, d time.Duration) {
+		sleep: func(_ context.Context, d time.Duration) bool {
 			p.rests = append(p.rests, d)
 			p.clock = p.clock.Add(d)
+			return true
 		},
 	}
 	return p

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
@@ -103,7 +104,7 @@ func (r *router) awaitFunctions() error {
 	var revision int64 // of the home group's common state
 	deadline := time.Now().Add(spreadTimeout)
 	return r.each(func(g *route) error {
-		for ; ; sleep(g.ctx, retryInterval) {
+		for ; ; sleep.For(g.ctx, retryInterval) {
 			list, err := g.do("LIST")
 			if err != nil || len(list.Elems) == 0 {
 				return err

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 )
@@ -48,7 +49,7 @@ func (g *replicaGroup) monitor(ctx context.Context) error {
 			s.disconnect()
 		}
 	}()
-	for following := false; ctx.Err() == nil; sleep(ctx, pollInterval) {
+	for following := false; ctx.Err() == nil; sleep.For(ctx, pollInterval) {
 		g.reportFirstFailure()
 		if g.showLoading() {
 			continue
@@ -142,7 +143,7 @@ func (g *replicaGroup) measureLag(ctx context.Context, limit time.Duration) (beh
 	start := time.Now()
 	for _, s := range g.followers {
 		for !s.reachedTarget() && time.Since(start) < limit {
-			if sleep(ctx, max(time.Millisecond, time.Since(start)/20)); ctx.Err() != nil {
+			if sleep.For(ctx, max(time.Millisecond, time.Since(start)/20)); ctx.Err() != nil {
 				return 0, 0, context.Cause(ctx)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -53,7 +54,7 @@ func (l *Live) Run(ctx context.Context) error {
 		if !logged {
 			l.out.printf("Waiting, because %v. The affected keys will then be copied again.", err)
 		}
-		sleep(ctx, reshardPollInterval)
+		sleep.For(ctx, reshardPollInterval)
 		var now *source
 		if now, err = s.refresh(ctx); err == nil {
 			s, err = now, l.copy(ctx, now)

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/importer/aof"
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
@@ -130,7 +131,7 @@ func (r *replica) run(ctx context.Context) error {
 			logged = err.Error()
 			r.out.printf("Reconnecting to %s: %v", m.address, err)
 		}
-		sleep(ctx, retryInterval)
+		sleep.For(ctx, retryInterval)
 		if m, err = r.source.masterOf(ctx, m); errors.Is(err, errResharding) {
 			return err
 		}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -43,7 +44,7 @@ func (l *Live) scan(ctx context.Context, s *source) error {
 			_, copied := p.w.keyCounts()
 			l.out.printf("Pass %d copied %s and removed %s in %s. %s", n, plural(copied, "key"), progress.Count(p.removed), elapsedSince(start), p.losses())
 		}
-		sleep(ctx, max(time.Second, time.Since(start))) // keep the duty cycle at or below 50%
+		sleep.For(ctx, max(time.Second, time.Since(start))) // keep the duty cycle at or below 50%
 	}
 	return nil
 }

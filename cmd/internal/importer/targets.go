@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm"
@@ -74,7 +75,7 @@ const askTimeout = 30 * time.Second
 
 // with runs fn, which must be repeatable, on a connection to the group's leader.
 func (t *target) with(ctx context.Context, fn func(*client.Conn) error) error {
-	for began := time.Now(); ; sleep(ctx, retryInterval) {
+	for began := time.Now(); ; sleep.For(ctx, retryInterval) {
 		conn, err := t.DialLeader(ctx)
 		if err == nil {
 			err = fn(conn)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/importstep"
@@ -270,7 +271,7 @@ func (w *writer) await(limit int) error {
 			logged = true
 			w.out.printf("Waiting for the cluster: %v", err)
 		}
-		sleep(w.ctx, retryInterval)
+		sleep.For(w.ctx, retryInterval)
 	}
 	return w.ctx.Err()
 }
@@ -328,13 +329,6 @@ func retryTime(err error) time.Duration {
 // isTransient reports whether a retry may succeed after err.
 func isTransient(err error) bool {
 	return slices.Contains([]string{"", "UNKNOWN", "CLUSTERDOWN", "TRYAGAIN", "LOADING", "MOVED", "NOMASTERLINK", "MASTERDOWN", "BUSY"}, client.Code(err))
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }
 
 func argsSize(args [][]byte) (n int) {

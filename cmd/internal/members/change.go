@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/admin"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -265,7 +266,7 @@ func (c *change) repeat(ctx context.Context, step func() error) error {
 			c.log.Printf("Waiting for %s.", string(reason))
 			last = reason
 		}
-		if !terminal.Await(ctx, time.After(admin.PollInterval)) {
+		if !sleep.For(ctx, admin.PollInterval) {
 			return fmt.Errorf("%v while waiting for %s", context.Cause(ctx), string(cmp.Or(last, "the leader's reply")))
 		}
 		if r, failure := c.session.Report(ctx); failure != nil {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/admin"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
@@ -105,10 +106,8 @@ func (f *Flags) finalize(ctx context.Context, s *admin.Session) error {
 		return err
 	}
 	for err != nil {
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, admin.PollInterval) {
 			return fmt.Errorf("%v (%v); if finalizing has begun, it completes by itself: see raftkv status", context.Cause(ctx), err)
-		case <-time.After(admin.PollInterval):
 		}
 		if next := s.Change(ctx, f.Wait, "RAFT.UPGRADE"); next == nil || ctx.Err() == nil {
 			err = next

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/server/backup/archive"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
@@ -117,8 +118,8 @@ func (k *checker) check(ctx context.Context, cluster string, last uint64) (*surv
 		} else if err != nil {
 			s.err, s.complete, failures = err, false, failures+1
 		}
-		if pause(ctx, readPause); !f.Base {
-			pause(ctx, readTime(info.Size))
+		if sleep.For(ctx, readPause); !f.Base {
+			sleep.For(ctx, readTime(info.Size))
 		}
 	}
 	s.Exclude(func(f archive.File) bool { return k.result(infos[f.Name()]).lost })
@@ -133,15 +134,8 @@ func (k *checker) check(ctx context.Context, cluster string, last uint64) (*surv
 type throttle struct{ ctx context.Context }
 
 func (t throttle) Write(b []byte) (int, error) {
-	pause(t.ctx, readTime(int64(len(b))))
+	sleep.For(t.ctx, readTime(int64(len(b))))
 	return len(b), t.ctx.Err()
 }
 
 func readTime(bytes int64) time.Duration { return time.Duration(bytes) * time.Second / readRate }
-
-func pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-}

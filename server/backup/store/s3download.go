@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
 
 const (
@@ -88,10 +89,7 @@ func (d *download) Read(b []byte) (int, error) {
 			// The cause is not wrapped, because io.ErrUnexpectedEOF would look like a truncated file.
 			return 0, fmt.Errorf("the download failed after %d bytes: %v", d.offset, cmp.Or(d.ctx.Err(), err))
 		}
-		select {
-		case <-time.After(resumeDelay << attempt):
-		case <-d.ctx.Done():
-		}
+		sleep.For(d.ctx, resumeDelay<<attempt)
 	}
 	return 0, io.EOF
 }

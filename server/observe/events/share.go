@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
 
 var topicAttribute = api.NewTopic[shared, api.Empty]("events.attribute", api.JSON{})
@@ -28,10 +29,7 @@ func (t *Timeline) share(ctx context.Context) {
 		limited, cancel := context.WithTimeout(ctx, 5*barrierTimeout)
 		_, _ = topicAttribute.AskLive(limited, t.node.Peers, shared{t.node.ID, list}) // best effort
 		cancel()
-		select {
-		case <-time.After(shareInterval):
-		case <-ctx.Done():
-		}
+		sleep.For(ctx, shareInterval)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dustin/go-humanize"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/admin"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
 )
@@ -46,7 +47,7 @@ func (c *change) send(ctx context.Context, request []string) error {
 		case err == nil || ctx.Err() == nil:
 			return err
 		}
-		if !terminal.Await(ctx, time.After(admin.PollInterval)) {
+		if !sleep.For(ctx, admin.PollInterval) {
 			return fmt.Errorf("the home group did not confirm the change (%v); raftkv group list shows whether it was made", cmp.Or(transient, context.Cause(ctx)))
 		}
 	}
@@ -59,7 +60,7 @@ func (c *change) watch(ctx context.Context, complete func(*admin.Report) bool) (
 	p := progress{started: time.Now()}
 	idle := 0
 	var seen map[string]int // the number of consecutive reports with each obstacle
-	for terminal.Await(ctx, time.After(admin.PollInterval)) {
+	for sleep.For(ctx, admin.PollInterval) {
 		r, err := c.session.Report(ctx)
 		current := map[string]int{}
 		note := func(id, text string) {

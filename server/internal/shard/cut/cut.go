@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
@@ -73,9 +74,7 @@ func Take(ctx context.Context, calls api.GroupCalls, m *fsm.Machine) (*Cut, erro
 		if c.Close(); !retry && m.Shards().Revision == s.Revision || time.Now().After(deadline) {
 			return nil, err
 		}
-		select {
-		case <-time.After(backoff + rand.N(backoff)):
-		case <-ctx.Done():
+		if !sleep.For(ctx, backoff+rand.N(backoff)) {
 			return nil, ctx.Err()
 		}
 	}
@@ -141,12 +140,7 @@ func (c *Cut) keepAlive() {
 // renew keeps group i's part from expiring until it is copied, and ends the cut if the group's leader hangs
 // or changes before that.
 func (c *Cut) renew(i int) {
-	for {
-		select {
-		case <-time.After(lease / 5):
-		case <-c.alive.Done():
-			return
-		}
+	for sleep.For(c.alive, lease/5) {
 		ctx, cancel := context.WithTimeout(c.alive, lease)
 		_, err := ask[api.Empty](ctx, c, i, request{Op: opRenew})
 		if cancel(); int64(i) < c.copied.Load() {

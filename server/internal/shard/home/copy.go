@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/resp"
@@ -55,7 +56,7 @@ func (l *Link) AwaitCopy(ctx context.Context) bool {
 				return true
 			}
 		}
-		if !sleep(ctx, pollInterval) {
+		if !sleep.For(ctx, pollInterval) {
 			return false
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -123,7 +124,7 @@ func (l *Link) Run(ctx context.Context) {
 
 func (l *Link) repeat(ctx context.Context, interval time.Duration, work func(context.Context) error) {
 	warn, succeeded := rate.Sometimes{Interval: time.Minute}, time.Now()
-	for delay := time.Duration(0); sleep(ctx, delay); {
+	for delay := time.Duration(0); sleep.For(ctx, delay); {
 		if delay = interval; !l.enrolled() {
 			continue
 		}
@@ -172,15 +173,6 @@ func replyError(reply []byte) error {
 	return v.Err()
 }
 
-// sleep reports whether d has passed before ctx was done.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
 type none struct{}
 
 // callIdempotent is like Groups.Call, but retries after any error, for up to groupTimeout.
@@ -188,7 +180,7 @@ func (l *Link) callIdempotent(ctx context.Context, group, topic string, request 
 	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
 	defer cancel()
 	for {
-		if response, err := l.Groups.Call(ctx, group, topic, request); err == nil || !sleep(ctx, retryInterval) {
+		if response, err := l.Groups.Call(ctx, group, topic, request); err == nil || !sleep.For(ctx, retryInterval) {
 			return response, err
 		}
 	}
