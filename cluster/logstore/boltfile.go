@@ -36,8 +36,7 @@ var errNotFound = raftboltdb.ErrKeyNotFound
 // errors, and makes write errors sticky.
 type boltFile struct {
 	store  *raftboltdb.BoltStore
-	db     *bbolt.DB // the database underlying store, for operations that BoltStore lacks; see bolttail.go
-	handle *os.File  // the open file underlying db
+	handle *os.File // the open file underlying store
 	path   string
 
 	mu     sync.Mutex // serializes writes
@@ -176,7 +175,6 @@ func openBoltStore(path string, mmap int, readOnly bool) (*boltFile, error) {
 		f.handle.Close() // still open only if bbolt panicked
 		return nil, openError(path, err)
 	}
-	f.db = boltDB(f.store)
 	return f, nil
 }
 

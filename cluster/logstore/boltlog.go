@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/hashicorp/raft"
+	"go.etcd.io/bbolt"
 )
 
 const (
@@ -25,6 +26,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // every read from disk, and caches the newest entries. It is safe for concurrent use.
 type BoltLog struct {
 	file  *boltFile
+	db    *bbolt.DB // the database underlying file, for operations that BoltStore lacks; see bolttail.go
 	cache *cache
 }
 
@@ -55,7 +57,11 @@ func openLog(path string, spec fileSpec) (*BoltLog, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &BoltLog{file: f, cache: newCache()}, nil
+	db, err := boltDB(f.store)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), f.Close())
+	}
+	return &BoltLog{file: f, db: db, cache: newCache()}, nil
 }
 
 func logFileSpec(uuid string) fileSpec {
@@ -83,7 +89,7 @@ func (l *BoltLog) Bytes() (int64, error) {
 
 // Unused implements Store by counting bbolt's free pages.
 func (l *BoltLog) Unused() int64 {
-	stats := l.file.db.Stats()
+	stats := l.db.Stats()
 	return int64(stats.FreePageN+stats.PendingPageN) * int64(os.Getpagesize())
 }
 
@@ -136,7 +142,7 @@ func (l *BoltLog) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	err := l.file.write(func() error { return l.file.append(logs) })
+	err := l.file.write(func() error { return l.append(logs) })
 	if err == nil {
 		l.cache.add(logs)
 	}
@@ -175,7 +181,7 @@ func (l *BoltLog) deleteInOneTx(from, to uint64) error {
 			return err
 		}
 		if to >= last {
-			return l.file.truncate(from)
+			return l.truncate(from)
 		}
 		return l.file.store.DeleteRange(from, to)
 	})
@@ -196,7 +202,7 @@ func (l *BoltLog) Each(after uint64, fn func(*raft.Log) error) error {
 		var entry raft.Log
 		err := l.load(index, &entry)
 		if errors.Is(err, raft.ErrLogNotFound) {
-			if index, err = l.file.nextIndex(prev); err == nil {
+			if index, err = l.nextIndex(prev); err == nil {
 				err = l.load(index, &entry)
 			}
 		}

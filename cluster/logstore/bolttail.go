@@ -34,19 +34,24 @@ var msgpack = func() *codec.MsgpackHandle {
 	return h
 }()
 
-// boltDB returns the database handle of s, which raft-boltdb does not export.
-func boltDB(s *raftboltdb.BoltStore) *bbolt.DB {
-	conn := reflect.ValueOf(s).Elem().FieldByName("conn")
+// boltDBField is the unexported field of BoltStore that holds its database handle. It is a variable
+// so that a test can simulate a version of raft-boltdb without the field.
+var boltDBField = "conn"
+
+// boltDB returns the database handle of s. Only BoltLog may use it, so that a node with another log
+// store does not depend on raft-boltdb's internals.
+func boltDB(s *raftboltdb.BoltStore) (*bbolt.DB, error) {
+	conn := reflect.ValueOf(s).Elem().FieldByName(boltDBField)
 	if !conn.IsValid() || conn.Type() != reflect.TypeFor[*bbolt.DB]() {
-		panic("logstore: unsupported version of raft-boltdb")
+		return nil, errors.New("the bolt log store does not support this version of raft-boltdb")
 	}
-	return (*bbolt.DB)(conn.UnsafePointer())
+	return (*bbolt.DB)(conn.UnsafePointer()), nil
 }
 
 // append stores entries and the new last index in one transaction. It must be called through
-// f.write.
-func (f *boltFile) append(entries []*raft.Log) error {
-	return f.db.Update(func(tx *bbolt.Tx) error {
+// boltFile.write.
+func (l *BoltLog) append(entries []*raft.Log) error {
+	return l.db.Update(func(tx *bbolt.Tx) error {
 		logs := tx.Bucket(bucketLogs)
 		for _, entry := range entries {
 			sealed := *entry
@@ -64,9 +69,9 @@ func (f *boltFile) append(entries []*raft.Log) error {
 }
 
 // truncate deletes all entries whose index is at least from, and stores the new last index, in one
-// transaction. It must be called through f.write.
-func (f *boltFile) truncate(from uint64) error {
-	return f.db.Update(func(tx *bbolt.Tx) error {
+// transaction. It must be called through boltFile.write.
+func (l *BoltLog) truncate(from uint64) error {
+	return l.db.Update(func(tx *bbolt.Tx) error {
 		c := tx.Bucket(bucketLogs).Cursor()
 		if k, _ := c.Seek(indexKey(from)); k == nil {
 			return nil
@@ -108,9 +113,9 @@ func (f *boltFile) checkTail() error {
 
 // nextIndex returns the first stored index after the given one, or 0 if there is none. BoltStore
 // has no iterator, and a gap left by InstallSnapshot can be too wide to probe with GetLog.
-func (f *boltFile) nextIndex(after uint64) (next uint64, err error) {
-	err = catchPanic(f.path, func() error {
-		return f.db.View(func(tx *bbolt.Tx) error {
+func (l *BoltLog) nextIndex(after uint64) (next uint64, err error) {
+	err = catchPanic(l.file.path, func() error {
+		return l.db.View(func(tx *bbolt.Tx) error {
 			next = keyIndex(tx.Bucket(bucketLogs).Cursor().Seek(indexKey(after + 1)))
 			return nil
 		})

@@ -202,16 +202,40 @@ func TestBoltDBHandle(t *testing.T) {
 	s, err := raftboltdb.NewBoltStore(path)
 	check(t, err)
 	defer s.Close()
-	if got := boltDB(s).Path(); got != path {
+	db, err := boltDB(s)
+	check(t, err)
+	if got := db.Path(); got != path {
 		t.Errorf("boltDB(s).Path() = %q, want %q", got, path)
 	}
+}
+
+// If raft-boltdb renames the field, only the bolt log stops working. This test must not run in
+// parallel, because it changes boltDBField.
+func TestOnlyBoltLogNeedsTheHandle(t *testing.T) {
+	field := boltDBField
+	t.Cleanup(func() { boltDBField = field })
+	boltDBField = "renamed"
+
+	v, votePath := newVote(t)
+	check(t, v.SetUint64(keyCurrentTerm, 3))
+	vote(t, v, 3, "n1")
+	checkState(t, reopenVote(t, v, votePath), "term 3, vote 3 n1")
+
+	logPath := filepath.Join(t.TempDir(), "log.db")
+	if _, err := CreateLog(logPath, uuid); err == nil || !strings.Contains(err.Error(), "version of raft-boltdb") {
+		t.Fatalf("CreateLog: got %v, want an error about raft-boltdb", err)
+	}
+	boltDBField = field
+	l, err := OpenLog(logPath, uuid) // the failure has released the file's lock
+	check(t, err)
+	check(t, l.Close())
 }
 
 // append must write the same bytes as BoltStore.StoreLogs.
 func TestAppendMatchesBoltStore(t *testing.T) {
 	l, _ := newLog(t)
 	stored := func() (val []byte) {
-		check(t, l.file.db.View(func(tx *bbolt.Tx) error {
+		check(t, l.db.View(func(tx *bbolt.Tx) error {
 			val = bytes.Clone(tx.Bucket(bucketLogs).Get(indexKey(3)))
 			return nil
 		}))
