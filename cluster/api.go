@@ -38,6 +38,10 @@ func (n *Node) Wait(p api.Proposal) (cancel func()) {
 	return n.blocker.Begin(p)
 }
 
+// HoldWrites keeps this node from proposing entries until ctx is done. It returns once no entry is
+// in flight.
+func (n *Node) HoldWrites(ctx context.Context) error { return n.proposer.Hold(ctx) }
+
 // Tick waits until the log clock, the timestamp of the last applied entry, reaches now.
 func (n *Node) Tick(ctx context.Context, now int64) error { return n.reader.Tick(ctx, now) }
 
@@ -200,6 +204,9 @@ func (n *Node) DropTokens(ctx context.Context) error { return n.tokens.Drop(ctx)
 // Snapshot writes a snapshot now and removes all log entries that it covers.
 func (n *Node) Snapshot(ctx context.Context) error { return n.snapshotter.WriteNow(ctx) }
 
+// WritingSnapshot reports whether this node is writing a snapshot.
+func (n *Node) WritingSnapshot() bool { return n.stats.Writing.Load() > 0 }
+
 // LastSnapshot returns when the last snapshot was finished, in Unix seconds.
 func (n *Node) LastSnapshot() int64 { return n.snapshotter.Stats.LastAt() }
 
@@ -221,8 +228,11 @@ func (n *Node) Wall() time.Time { return n.clock.Wall() }
 // SetEvictor sets the evictor. It must be called before Start.
 func (n *Node) SetEvictor(e Evictor) { n.proposer.Evictor = e }
 
-// Memory returns the part of the node that a memory budget works with.
-func (n *Node) Memory() Memory { return Memory{n.peers, n.stats} }
+// ReportMemory sets what this node reports to its peers about its memory.
+func (n *Node) ReportMemory(own api.Memory) { n.peers.ReportMemory(own) }
+
+// MemoryLimits returns the limits that the other voters' memory imposes on writes.
+func (n *Node) MemoryLimits() api.MemoryLimits { return n.peers.MemoryLimits() }
 
 // Ports returns the additional client addresses that a member has reported.
 func (n *Node) Ports(id string) api.Ports {

@@ -17,7 +17,7 @@ import (
 )
 
 // newCoordinator connects a groups.Coordinator to the node's log and transport.
-func newCoordinator(n *Node) *groups.Coordinator {
+func (n *Node) newCoordinator() *groups.Coordinator {
 	c := groups.New(groups.Config{
 		Replica: groupReplica{n.leadership, n.proposer, n.reader, n.status}, Upgrader: n.upgrader,
 		Machine: n.machine, Log: n.log, LeaderWait: n.cfg.LeaderWait, Name: n.cfg.Group, Home: n.cfg.Home,
@@ -75,7 +75,3 @@ func (r groupReplica) Headroom() groups.Headroom {
 	}
 	return groups.Headroom{Limit: e.Headroom(), Memory: e.Room(), Evicts: e.Policy() != system.NoEviction}
 }
-
-// HoldWrites returns a function that keeps n from proposing entries until its context is done. The function
-// returns once no entry is in flight.
-func HoldWrites(n *Node) func(context.Context) error { return n.proposer.Hold }

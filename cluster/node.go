@@ -143,7 +143,7 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	n.candidacy.Abstain(replica.HasDiverged, n.divergence.IsDiverged())
 	n.state.Loading.Store(dir.Identity().State != datadir.Uninitialized)
 	n.registerHandlers()
-	n.coordinator = newCoordinator(n)
+	n.coordinator = n.newCoordinator()
 	n.Groups = n.coordinator
 	n.cloneGuard.Attach(n.trans)
 	return n, nil

@@ -24,14 +24,13 @@ func (p *process) newMemoryBudget() *memory.Budget {
 	if err != nil {
 		return nil // gctune.Start has logged the error
 	}
-	node := p.node.Memory()
 	return memory.New(memory.Config{
-		Limit: limit, Usable: usable, Log: p.log, Data: p.machine.Bytes, Peers: node.Limits,
+		Limit: limit, Usable: usable, Log: p.log, Data: p.machine.Bytes, Peers: p.node.MemoryLimits,
 		Measure: func() memory.Heap { return memory.Heap(gctune.Measure()) }, Collect: gctune.Collect,
 		Sample: p.sampleMemory, Holders: p.memoryHolders, Evicts: func() bool { return p.server.Evictor().EvictsAny() },
 		Snapshotting: p.snapshotting,
 		OnStatus: func(s memory.Status) {
-			node.Report(s.Own)
+			p.node.ReportMemory(s.Own)
 			p.server.LimitRequests(s.Requests)
 			p.http.LimitBodies(s.Requests)
 			throttle.Hurry(s.Hurry)
@@ -48,7 +47,7 @@ func (p *process) newMemoryBudget() *memory.Budget {
 // snapshotting reports whether any snapshot of the Machine is open, or the buffers for writing one
 // may still be in use.
 func (p *process) snapshotting() bool {
-	return p.machine.OpenSnapshots() > 0 || p.node.Memory().WritingSnapshot() || len(p.backups.source.Slots()) > 0
+	return p.machine.OpenSnapshots() > 0 || p.node.WritingSnapshot() || len(p.backups.source.Slots()) > 0
 }
 
 func (p *process) sampleMemory() memory.Sample {

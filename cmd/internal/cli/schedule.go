@@ -21,7 +21,6 @@ import (
 	"github.com/raftkv/raftkv/server/backup/archiver"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/commands"
-	"github.com/raftkv/raftkv/server/observe/events"
 )
 
 // backups holds a node's backup components.
@@ -87,13 +86,6 @@ func (b *backups) tap() cluster.LogTap {
 	return b.tail
 }
 
-// startEvents creates the node's timeline. It must be called before the node replays its log.
-func (p *process) startEvents(ctx context.Context) {
-	p.events = events.New(events.Node{ID: p.cfg.NodeID, Machine: p.machine, Barrier: p.node.FollowerBarrier, Peers: p.node.Queries})
-	go p.events.Run(ctx, p.log)
-	go p.events.WatchElections(ctx, p.node)
-}
-
 // initBackups creates the backup source and schedule. It must be called after openNode, which locks
 // the data directory.
 func (p *process) initBackups() {
@@ -104,7 +96,7 @@ func (p *process) initBackups() {
 	b.source.Pace = func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer {
 		return throttle.NewOptionalWriter(ctx, w, urgency)
 	}
-	b.source.ServeGroups(p.node.Groups, cluster.HoldWrites(p.node))
+	b.source.ServeGroups(p.node.Groups, p.node.HoldWrites)
 	if faults.On(faults.StaleBackup) {
 		b.source.Snapshot = staleSnapshots(p.machine)
 	}

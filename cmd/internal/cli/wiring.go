@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -18,6 +19,7 @@ import (
 	"github.com/raftkv/raftkv/server/console"
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/memory"
+	"github.com/raftkv/raftkv/server/observe/events"
 	"github.com/raftkv/raftkv/server/observe/latency"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -85,4 +87,11 @@ func (p *process) newServers() {
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
 		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, MaxBodies: memory.MaxRequests, Logger: p.log,
 	})
+}
+
+// startEvents creates the node's timeline. It must be called before the node replays its log.
+func (p *process) startEvents(ctx context.Context) {
+	p.events = events.New(events.Node{ID: p.cfg.NodeID, Machine: p.machine, Barrier: p.node.FollowerBarrier, Peers: p.node.Queries})
+	go p.events.Run(ctx, p.log)
+	go p.events.WatchElections(ctx, p.node)
 }
