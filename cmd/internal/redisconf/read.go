@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -251,13 +252,14 @@ func invisibleHint(text string) string {
 	return ""
 }
 
+var directiveName = regexp.MustCompile(`^[A-Za-z][\w-]*$`)
+
 // IsConf reports whether text looks like a redis.conf rather than YAML: its first setting is a name
 // followed by a space instead of a colon.
 func IsConf(text []byte) bool {
 	for line := range bytes.Lines(text) {
 		if words := strings.Fields(string(line)); len(words) > 0 && words[0][0] != '#' {
-			isName := !strings.ContainsFunc(strings.ToLower(words[0]), func(r rune) bool { return (r < 'a' || r > 'z') && r != '-' })
-			return isName && words[0][0] != '-' && len(words) > 1 && words[1] != ":"
+			return directiveName.MatchString(words[0]) && len(words) > 1 && words[1] != ":"
 		}
 	}
 	return false

@@ -193,6 +193,7 @@ func TestListeners(t *testing.T) {
 func TestIsConf(t *testing.T) {
 	for text, want := range map[string]bool{
 		"# a: b\n\nbind ::1": true, "Port\t1": true, "": false, "node-id: a": false, "node-id : a": false, "--- # x\n": false,
+		"s3-endpoint x": true, "bio_cpulist 0": true, "1 2": false,
 		"- a": false, `{ "a": 1 }`: false, "? a": false, "%YAML 1.2": false,
 	} {
 		if got := IsConf([]byte(text)); got != want {
