@@ -21,7 +21,7 @@ type Setting struct {
 	// is a redis.conf directive only, unless it is Inert.
 	Flag *Flag
 
-	Own            bool   // Redis has no such setting
+	Own            bool   // Redis has no such setting, so it needs a Flag
 	Unlisted       bool   // CONFIG does not know the setting
 	Secret         bool   // the value is never shown
 	MutableInRedis bool   // for Startup: CONFIG SET accepts the current value, and otherwise names the flag

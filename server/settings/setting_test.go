@@ -22,8 +22,8 @@ func TestDeclarations(t *testing.T) {
 		if d.Scope == 0 || d.Kind == 0 && d.Scope != Constant {
 			t.Errorf("%s has no scope or no type", d.Name)
 		}
-		if d.Scope == Startup && d.Flag == nil {
-			t.Errorf("%s cannot be set: it needs a flag", d.Name)
+		if (d.Scope == Startup || d.Own) && d.Flag == nil {
+			t.Errorf("%s needs a flag", d.Name)
 		}
 		want, err := d.Parse(d.Default)
 		if err != nil {

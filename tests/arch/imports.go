@@ -129,7 +129,7 @@ var rules = []rule{
 	{"server/backup/archive", []string{"fsm", "fsm/entry", "server/backup/store"}},
 	{"server/backup/archiver", []string{"cluster/api", "fsm", "fsm/entry", "fsm/system", "server/backup", "server/backup/archive", "server/backup/store", "server/observe/events", "server/observe/metrics"}},
 	{"server/internal/clusterwide", []string{"cluster/api", "fsm", "fsm/glob", "resp", "server/internal/acl", "server/internal/block", "server/internal/clients", "server/internal/pubsub", "server/session", "server/observe/slowlog", "server/observe/stats", "server/internal/tracking"}},
-	{"server/observe/events", []string{"cluster/api", "fsm", "fsm/system"}},
+	{"server/observe/events", []string{"server/settings", "cluster/api", "fsm", "fsm/system"}},
 	{"server/httpapi", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/request", "resp/spec", "server/backup", "server/textfile", "server/export", "server/observe/diagnosis", "server/observe/events"}},
 	{"server/observe/diagnosis", []string{"cluster/api"}},
 	{"server/observe/inspect", []string{"cluster/api", "fsm/system", "server/backup", "server/backup/archive", "server/backup/archiver", "server/observe/events", "server/observe/slowlog", "server/observe/diagnosis", "server/observe/stats", "server/observe/topkeys"}},

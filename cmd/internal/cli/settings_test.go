@@ -153,8 +153,8 @@ func TestEverySettingAtStartup(t *testing.T) {
 			environ := []string{"RAFTKV_RAFT_ADDR=127.0.0.1:" + freePort(t)}
 			var args []string
 			var file strings.Builder
-			for d, s := range samples {
-				switch {
+			for _, d := range settings.All() {
+				switch s := samples[d]; {
 				case source == "redis.conf":
 					fmt.Fprintf(&file, "%s %q\n", d.Name, s.given)
 				case source == "directive flags":

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // notice records an entry's destructive commands, and its changes to members, groups and users. Entries
@@ -52,13 +53,10 @@ func diffSettings(before, after *system.State, report func(name, text string)) {
 			continue
 		}
 		value := fmt.Sprint(v.N)
-		switch v.Name {
-		case system.MaxMemoryPolicy:
-			value = system.Policies[v.N]
-		case system.CrossSlot:
-			value = system.CrossSlotModes[v.N]
-		case system.NotifyKeyspaceEvents:
+		if v.Name == system.NotifyKeyspaceEvents {
 			value = fmt.Sprintf("%q", fsm.Class(v.N))
+		} else if d := settings.Find(v.Name); d != nil {
+			value = d.Decode(v.N)
 		}
 		report(v.Name, v.Name+" set to "+value)
 	}
