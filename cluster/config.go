@@ -116,7 +116,7 @@ type Config struct {
 }
 
 // initialVersion returns the cluster version to bootstrap with. A new group does not know its cluster's
-// version yet, so it starts at the lowest that has groups, and rises when it is added.
+// version yet, so it starts at the first version with sharding, and is upgraded when it is added.
 func (c *Config) initialVersion() uint64 {
 	if c.Group != "" {
 		return min(c.maxVersion, feature.Sharding)

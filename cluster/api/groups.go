@@ -16,7 +16,7 @@ import (
 type Groups interface {
 	GroupCalls
 	// Change returns once the home group has committed the new plan. Slots then move in the background. It
-	// refuses, and changes nothing, if the groups lack what the moves need.
+	// refuses, and changes nothing, if the groups lack the resources for the moves.
 	Change(ctx context.Context, c GroupChange) error
 	// List asks each group's leader for its status, and returns the groups sorted by name. An unsharded
 	// cluster has the one group shard.Home.
@@ -46,7 +46,8 @@ const (
 	HoldKinds
 )
 
-// Resources describes what a group has for receiving slots. It is encoded as JSON.
+// Resources describes the memory, disks and archives of a group that may receive slots. It is encoded as
+// JSON.
 type Resources struct {
 	// MaxMemory is the setting, and Capacity the largest keyspace that all members can hold. 0 means no limit.
 	MaxMemory, Capacity int64
@@ -93,7 +94,8 @@ const (
 	UnpinSlots  GroupOp = "unpin"
 )
 
-// CancelChanges plans every slot for its current owner, and ends all removals. Finished moves stay.
+// CancelChanges assigns every slot to its current owner, and cancels all removals. It does not undo
+// finished moves.
 const CancelChanges GroupOp = "cancel"
 
 // GroupChange is an operator's request to change the groups or the plan.
@@ -102,8 +104,8 @@ type GroupChange struct {
 	Name  string      // not for UnpinSlots and CancelChanges
 	Raft  string      // AddGroup: the Raft address of any of the group's nodes
 	Slots shard.Range // PinSlots and UnpinSlots
-	// Force lets AddGroup replace a lost group with an empty one. It also accepts evictions, a long pause for
-	// busy slots, and every failed check that does not prove the change impossible.
+	// Force lets AddGroup replace a lost group with an empty one. It also allows evictions and a long pause
+	// for busy slots, and overrides every failed check except those that show the change to be impossible.
 	Force bool
 }
 
@@ -130,12 +132,12 @@ type GroupStatus struct {
 	Version     uint64 // cluster version
 	Keys, Bytes int64
 	Move        *MoveStatus // its outgoing move, or nil
-	Blocked     string      // why slots that should leave do not; normally empty
+	Blocked     string      // why its outgoing moves make no progress; normally empty
 	Canceled    bool        // only for the home group: a cancellation has left the slots uneven
 	DiskFull    bool        // its leader rejects writes for lack of disk space
 	Held        bool        // its moves wait for clients that scan the groups
 	Stats       MoveStats   // of its leader
-	Losses      []string    // of a recent recovery; each completes the sentence "The recovery ..."
+	Losses      []string    // data lost in a recent recovery; each completes the sentence "The recovery ..."
 }
 
 // DescribeMoved formats Moved as in "0-99 120 to g2, 200-299 to g3".

@@ -15,7 +15,8 @@ const OtherGroups = "other-groups"
 
 // shardScan is what a logScan learns from the sharding steps.
 type shardScan struct {
-	// joined is the entry since which the unedited log has had other groups, or 0 if it does not show that.
+	// joined is the index of the entry that made this cluster one of several groups, before any edits, or 0
+	// if the log has no such entry.
 	joined  uint64
 	omitted []uint64 // entries with steps that the plan omits, other than hints
 }
@@ -70,8 +71,8 @@ func (r *Recovery) checkShards(s *shardScan) error {
 	return nil
 }
 
-// checkSoleVoter returns an error if the node can simply be started. That is not so for a group's directory, which
-// may be an older copy that the other groups have moved past.
+// checkSoleVoter returns an error if the node needs no recovery, because it is the only voter. A node of a
+// sharded cluster may still need it: its directory may be an old copy from before some moves.
 func (r *Recovery) checkSoleVoter() error {
 	me, s := r.Report.NodeID, r.machine.Shards()
 	isGroup := s.Sharded() && (s.Status == shard.Active || s.Status == shard.Waiting)

@@ -14,8 +14,8 @@ import (
 // GroupsError means that a backup cannot include all groups of a sharded cluster.
 type GroupsError struct{ reason error }
 
-// Error returns the text without an error code. The reason is not wrapped, because another group's lack of
-// a leader must not look like this group's.
+// Error returns the text without an error code. The reason is not wrapped, so that another group's
+// ErrNoLeader is not mistaken for this group's.
 func (e *GroupsError) Error() string { return fmt.Sprintf("cannot back up all groups: %v", e.reason) }
 
 // Reply returns the error for a RESP client.

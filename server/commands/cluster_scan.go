@@ -39,7 +39,7 @@ var declClusterScan = command{
 // clusterScan is a call of CLUSTERSCAN. Its cursor is fingerprint-{tag}-offset: the tag routes the call to the
 // slot's owner, and the offset is a position within the slot, which is valid in the cluster with that fingerprint.
 type clusterScan struct {
-	slots   shard.Range // that remain; invalid if there are none
+	slots   shard.Range // the slots left to scan; invalid if there are none
 	options [][]byte    // for SCAN
 	hasSlot bool
 	// These come from the cursor.
@@ -138,7 +138,7 @@ func (c *clusterScan) parseCursor(cursor string) error {
 	return nil
 }
 
-// read runs SCAN, and cuts its result at the first slot that the group did not hold at that instant.
+// read runs SCAN, and truncates its result at the first slot that the group did not hold during the read.
 func (c *clusterScan) read(s caller, w *resp.Writer) error {
 	cluster := s.Machine.ClusterID()
 	if state := s.Machine.Shards(); state != nil {

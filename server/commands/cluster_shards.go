@@ -14,8 +14,8 @@ import (
 	"github.com/raftkv/raftkv/server/internal/route"
 )
 
-// layout is the cluster as the CLUSTER command shows it to one client, with a shard for each
-// group. Building it contacts no other group. One that is down keeps its last known master and slots.
+// layout is the cluster as the CLUSTER command shows it to one client, with a shard for each group.
+// Building it contacts no other group. A group that is down is shown with its last known master and slots.
 type layout struct {
 	shards  []*shardView // sorted by group name
 	own     *shardView
@@ -124,9 +124,9 @@ func peerShard(via route.Port, p shard.Peer, down bool) *shardView {
 	return v
 }
 
-// likelyMaster returns the member to name while this node knows no leader. Clients keep that name for up to a
-// minute, so it should be a member that can redirect them. If this node reaches no quorum, only the members that it
-// cannot reach may have a leader.
+// likelyMaster returns the member to report as master while this node knows no leader. Clients cache that
+// answer for up to a minute, so it should be a member that can redirect them. If this node cannot reach a
+// quorum, any leader is on the other side of the partition, so it prefers a member that it cannot reach.
 func (v *shardView) likelyMaster() string {
 	voters, reached := 0, 0
 	for _, n := range v.nodes {

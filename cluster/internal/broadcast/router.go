@@ -147,9 +147,9 @@ func (r *Router) groupName(cluster string) string {
 // A Dialer opens a feed that the leader passes to AcceptForeign.
 type Dialer func(context.Context, HomeLeader) (Feed, error)
 
-// FollowHome keeps a node outside the home group connected to that group's leader until ctx is done.
-// The replicated state names the leader, and its term never falls, so a deposed leader's messages never
-// follow its successor's.
+// FollowHome keeps a node outside the home group connected to that group's leader until ctx is done. The
+// replicated state names the leader, and the term there never decreases, so no message of a deposed leader
+// is delivered after a message of the next leader.
 func (r *Router) FollowHome(ctx context.Context, dial Dialer) {
 	for ctx.Err() == nil {
 		leader := r.homeLeader()

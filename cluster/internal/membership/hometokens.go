@@ -24,7 +24,8 @@ type homeResponse struct {
 	Rejected string         `json:",omitempty"` // why the claim failed
 }
 
-// askHome sends a request to another group that keeps this group's tokens. asked is false if there is none.
+// askHome sends a request to the home group. asked is false if this group keeps its own tokens: it is the
+// home group, it has not been added yet, or the home group runs an older binary.
 func (t *Tokens) askHome(ctx context.Context, r homeRequest) (response homeResponse, asked bool, err error) {
 	if s := t.Machine.Shards(); s.IsHome() || s.Status == shard.Waiting {
 		return response, false, nil
@@ -42,7 +43,8 @@ func (t *Tokens) askHome(ctx context.Context, r homeRequest) (response homeRespo
 	return response, true, err
 }
 
-// dropInOtherGroups drops the tokens that groups have of their own. A group that is down keeps requiring them.
+// dropInOtherGroups drops the tokens that other groups created before they were added. A group that is down
+// keeps requiring them.
 func (t *Tokens) dropInOtherGroups(ctx context.Context) {
 	s := t.Machine.Shards()
 	if !s.Sharded() {

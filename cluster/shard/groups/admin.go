@@ -15,7 +15,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// admin changes the directory. This file has the operator's requests, which run on the home group's leader.
+// admin changes the directory. This file handles the operator's requests, which run on the home group's
+// leader, and lifecycle.go does the background work.
 type admin struct {
 	*gossip
 	mu     task.Mutex // serializes changes
@@ -34,7 +35,8 @@ func (c *Coordinator) Change(ctx context.Context, change api.GroupChange) error 
 	if err == nil {
 		ctx, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
-		c.await(ctx, func() bool { // so that List shows the change, and no longer a removed group that had no slots
+		// Wait until List reflects the change. A removed group without slots must be gone from it.
+		c.await(ctx, func() bool {
 			s := c.state()
 			g, _ := s.Group(change.Name)
 			return s.Revision >= revision && (!isLeaving(g) || len(s.Owners.Of(g.Name)) > 0)
@@ -86,7 +88,7 @@ func (a *admin) handleChange(ctx context.Context, _ header, c api.GroupChange) (
 		}
 	}
 	if err != nil {
-		return 0, errors.New(err.Error()) // another group's lack of a leader must not look like this group's
+		return 0, errors.New(err.Error()) // not wrapped: another group's ErrNoLeader would make the caller retry
 	}
 	if err := a.configure(ctx, next); err != nil {
 		return 0, err
@@ -95,13 +97,15 @@ func (a *admin) handleChange(ctx context.Context, _ header, c api.GroupChange) (
 	return next.Revision + 1, nil
 }
 
-// configure commits an edited directory, unless the revision has changed.
+// configure commits an edited directory as the next revision. It fails if the directory has changed since
+// it was read.
 func (a *admin) configure(ctx context.Context, next shard.Map) error {
 	next.Revision++
 	return a.commit(ctx, shard.Step{Op: shard.Configure, Map: next})
 }
 
-// replan rebalances an edited directory, and checks the result. FORCE extends to the moves that it adds.
+// replan rebalances an edited directory, and checks that the groups can carry out the new plan. With FORCE,
+// the moves that the change adds are forced too.
 func (a *admin) replan(ctx context.Context, c api.GroupChange, d *shard.Directory) error {
 	s, balanced := a.state(), rebalance(d)
 	d.Plan = nil
@@ -118,8 +122,9 @@ func (a *admin) replan(ctx context.Context, c api.GroupChange, d *shard.Director
 	return a.checkPlan(ctx, c, d)
 }
 
-// cancel plans every slot for its owner. It first stops the moves, or one that finished meanwhile would be undone.
-// That can still happen in a group that does not answer, or has an older binary.
+// cancel assigns every slot to its current owner in the plan. It first pauses all moves, because the new
+// plan would reverse a move that finished in the meantime. A group that does not answer, or runs an older
+// binary, does not pause, so its move may be reversed.
 func (a *admin) cancel(ctx context.Context, s *shard.State, d *shard.Directory) {
 	eachGroup(s.Groups, func(i int) error {
 		_, err := topicStop.Call(ctx, a.callOnce, s.Groups[i].Name, s.Revision)
@@ -171,7 +176,7 @@ func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) err
 	}
 	next.Put(g)
 	next.Peers = []shard.Peer{r.Peer}
-	if exists && old.ID != r.ID { // no check may hold up a recovery
+	if exists && old.ID != r.ID { // skip the checks, which must not delay a recovery
 		next.Plan = rebalance(&next.Directory)
 	} else if err == nil {
 		err = a.replan(ctx, c, &next.Directory)

@@ -8,14 +8,15 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
-// census is who owns the slots according to the groups that answer, rather than to this group's hints.
+// census holds the slot owners as the reachable groups report them, which may be newer than this group's
+// hints.
 type census struct {
 	owners  shard.Table        // a move past its commit point counts as complete
-	taken   shard.Table        // the same without those moves, so it may be spread as a hint
+	taken   shard.Table        // like owners, but without those moves, so it is safe to gossip
 	reports map[string]*report // of the active groups that answered
 }
 
-// takeCensus asks all groups but the named one.
+// takeCensus asks every group but except which slots it owns.
 func (a *admin) takeCensus(ctx context.Context, s *shard.State, except string) census {
 	reports := make([]report, len(s.Groups))
 	eachGroup(s.Groups, func(i int) (err error) {

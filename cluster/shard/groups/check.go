@@ -17,7 +17,8 @@ import (
 const (
 	// maxFillPercent is how much of a group's memory a change may fill. The rest is for its clients.
 	maxFillPercent = 90
-	// diskFactor is the disk space per byte of arriving data: a snapshot, and the next one beside it.
+	// diskFactor is the disk space needed per byte of incoming data, which is stored in two snapshots while
+	// a new snapshot is written.
 	diskFactor = 2
 	// maxReasons caps the reasons in a refusal.
 	maxReasons = 5
@@ -28,12 +29,12 @@ type planCheck struct {
 	surveys   map[string]*survey // of the groups that answered
 	maxMemory int64              // the cluster's setting; if it is 0, each leader's flag applies
 	force     bool
-	// risks are the reasons for a refusal that FORCE accepts, and obstacles the others.
+	// Both are reasons to refuse the change. FORCE overrides risks, but not obstacles.
 	obstacles, risks []string
 }
 
-// checkPlan returns an error unless the moves that next adds to the plan can finish without harm. Moves that were
-// already planned count toward the sizes, but are no reason to refuse.
+// checkPlan returns an error unless the moves that next adds to the plan can finish safely. Moves that were
+// already planned count toward the sizes, but never cause a refusal by themselves.
 func (a *admin) checkPlan(ctx context.Context, c api.GroupChange, next *shard.Directory) error {
 	s := a.state()
 	sources, targets := participants(&s.Map, next.Plan)
@@ -75,7 +76,8 @@ func (a *admin) checkPlan(ctx context.Context, c api.GroupChange, next *shard.Di
 	return p.verdict()
 }
 
-// participants returns the groups to which a new plan sends further slots, and all groups that give them any.
+// participants returns the groups that a new plan adds incoming moves to (targets), and every group that
+// has slots to send to them (sources).
 func participants(m *shard.Map, plan shard.Table) (sources, targets map[string]bool) {
 	sources, targets = make(map[string]bool), make(map[string]bool)
 	owners, before, after := assignmentsOf(m.Owners), assignmentsOf(m.Plan), assignmentsOf(plan)
@@ -116,8 +118,8 @@ func (p *planCheck) checkTarget(name string, target *survey) {
 		p.checkMemory(name, after, memory)
 	}
 	for _, m := range target.Members {
-		if room, needed := m.Disk.Free-m.Disk.Reserve, diskFactor*max(growth, 0); m.Disk.Total > 0 && room < needed {
-			p.risk("node %s of group %s needs %s more disk space", m.ID, name, size(needed-room))
+		if free, needed := m.Disk.Free-m.Disk.Reserve, diskFactor*max(growth, 0); m.Disk.Total > 0 && free < needed {
+			p.risk("node %s of group %s needs %s more disk space", m.ID, name, size(needed-free))
 		}
 	}
 }

@@ -12,13 +12,15 @@ import (
 )
 
 const (
-	// maxPayload is how much one step takes from each stream. It delays the target's writes by about 1 ms.
+	// maxPayload caps the bytes that one step reads from each stream. Applying a full step delays the
+	// target's writes by about 1 ms.
 	maxPayload = 256 << 10
-	// maxFrozenBytes is how much may be left to copy when writes are paused.
+	// maxFrozenBytes is the most data that may be left to copy when the freeze begins.
 	maxFrozenBytes = 128 << 10
 	// maxFreeze is how long writes wait for the last payloads before the move is canceled.
 	maxFreeze = time.Second
-	// A copy has stalled after sending hotFactor times its initial size, plus hotSlack, without gaining on the writes.
+	// A copy has stalled once it has sent hotFactor times its initial size, plus hotSlack, without reducing
+	// its lag.
 	hotFactor = 3
 	hotSlack  = 4 << 20
 )
@@ -28,13 +30,13 @@ type copier struct {
 	m         *mover
 	move      shard.Move
 	force     bool
-	started   shard.Stamp // of EXPECT; see target.copyStamp
+	started   shard.Stamp // the stamp of EXPECT; see target.copyStamp
 	keys      keyStream
 	replies   shard.Stream
 	seq       uint64
 	sent      int64
-	tolerated int64         // the pending bytes with which catchUp last gave up gaining
-	busy      time.Duration // spent on sending, without the throttle
+	tolerated int64         // the pending bytes that catchUp accepted when the copy stalled
+	busy      time.Duration // time spent sending, excluding waits for the throttle
 }
 
 // keyStream is the result of Machine.ExportKeys.
@@ -43,7 +45,7 @@ type keyStream interface {
 	Lag() (bytes int64, ok bool)
 }
 
-// startCopy makes the target expect a move.
+// startCopy sends EXPECT to the target, and opens the streams of keys and stored replies.
 func startCopy(ctx context.Context, m *mover, move shard.Move, force bool) (*copier, error) {
 	c := &copier{m: m, move: move, force: force}
 	c.started.Now, c.started.Wall = m.Replica.Clocks()
@@ -59,7 +61,9 @@ func (c *copier) close() {
 	c.replies.Close()
 }
 
-// catchUp copies while clients keep writing, until little is left. It continues for as long as it gains on them.
+// catchUp copies while clients keep writing, until little enough is left for the freeze. If the lag stops
+// shrinking, it fails with errHot, unless the move is forced or the rest of a single slot fits into the
+// freeze.
 func (c *copier) catchUp(ctx context.Context) error {
 	size := max(c.pending(), c.move.Bytes)
 	minLag, gainedAt := int64(math.MaxInt64), c.sent
@@ -75,7 +79,7 @@ func (c *copier) catchUp(ctx context.Context) error {
 		if err := c.send(ctx, step); err != nil {
 			return err
 		}
-		// The size of pending edits is unknown, so they must also be recent.
+		// pending does not know the size of edits, so also require a partial payload or a small lag.
 		lag, known := c.lag()
 		if recent := len(step.Keys) < maxPayload || known && lag <= maxFrozenBytes; recent && c.pending() <= maxFrozenBytes {
 			return nil
@@ -117,7 +121,7 @@ func (c *copier) lag() (bytes int64, known bool) {
 	return bytes + c.replies.Pending(), known
 }
 
-// fitsFreeze reports whether the link, at the speed that it has shown, can carry the bytes within maxFreeze.
+// fitsFreeze reports whether the bytes can be sent within maxFreeze, at the speed measured so far.
 func (c *copier) fitsFreeze(bytes int64) bool {
 	return c.busy/time.Duration(max(c.seq, 1))*time.Duration(bytes/maxPayload) < maxFreeze
 }
@@ -166,7 +170,7 @@ func (c *copier) next() (step shard.Step, err error) {
 	if step.Keys, err = c.keys.Next(maxPayload); err == nil {
 		step.Replies, err = c.replies.Next(maxPayload)
 	}
-	if !c.isOpen() { // checked last, because the keys may be deleted from then on
+	if !c.isOpen() { // checked after reading, because the keys may be deleted once the move has ended
 		return step, shard.ErrCanceled
 	}
 	if err != nil {
@@ -201,8 +205,8 @@ func (c *copier) send(ctx context.Context, step shard.Step) error {
 
 func payloadSize(step *shard.Step) int64 { return int64(len(step.Keys) + len(step.Replies)) }
 
-// throttle limits the average rate of sending. Bytes are paid for after they are sent, so that no wait falls
-// into a pause.
+// throttle limits the average send rate. It waits after bytes are sent, not before, so the payloads of a
+// freeze go out at once and delay only the next move.
 type throttle struct {
 	since time.Time
 	debt  int64 // bytes sent since then

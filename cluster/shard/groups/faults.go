@@ -8,7 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
-// commitWithFaults is commit with the planted bugs and the breakpoint of package faults.
+// commitWithFaults is like commit, but applies the injected bugs and the breakpoint of package faults.
 func (l *local) commitWithFaults(ctx context.Context, step shard.Step) error {
 	switch {
 	case faults.On(faults.LeaveChanges) && step.Op == shard.Seal:

@@ -39,8 +39,8 @@ type mapMessage struct {
 	Map shard.Map
 }
 
-// run keeps a goroutine for each other group, so that a hung group delays no other, and wakes them all when
-// this group has news.
+// run keeps one goroutine per other group, so that a hung group does not delay the rest. It wakes them all
+// when this group's members, slots or directory change.
 func (g *gossip) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -78,7 +78,7 @@ func gained(before, after *shard.State) bool {
 
 // keepInformed exchanges maps with one group until wake is closed.
 func (g *gossip) keepInformed(ctx context.Context, group string, wake <-chan struct{}) {
-	defer g.liveness.record(group, true) // nothing would correct it later
+	defer g.liveness.record(group, true) // clear any failure, which no later exchange would do
 	backoff := announceInterval
 	for open := true; open && ctx.Err() == nil; {
 		period := gossipInterval * time.Duration(max(len(g.state().Groups)-1, 1))
@@ -103,8 +103,8 @@ func (g *gossip) keepInformed(ctx context.Context, group string, wake <-chan str
 // jitter returns a random duration whose mean is d.
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
 
-// exchange leaves this group and another with the newer of their directories, and with each other's slots
-// and members.
+// exchange runs one round of gossip with another group. Afterward both have the newer of their directories,
+// and know each other's slots and members.
 func (g *gossip) exchange(ctx context.Context, group string) error {
 	s := g.state()
 	other, _ := s.Group(group)
@@ -137,7 +137,7 @@ func (g *gossip) handleMap(ctx context.Context, h header, m mapMessage) (mapMess
 	return g.message(m.Revision), err
 }
 
-// learn logs what is new in a message.
+// learn commits a message to this group's log if it contains anything new.
 func (g *gossip) learn(ctx context.Context, from shard.Group, m *mapMessage) error {
 	s := g.state()
 	switch hasDirectory := m.Map.Revision > s.Revision; {
@@ -169,8 +169,9 @@ func (g *gossip) message(revision uint64) mapMessage {
 	return mapMessage{s.Revision, m}
 }
 
-// announcement describes this group's members. Its Seq rises whenever the description changes. A deposed
-// leader repeats its last announcement, which its successor's outranks.
+// announcement describes this group's members. Its Seq increases whenever the description changes. A
+// deposed leader repeats its last announcement, and receivers prefer the new leader's, which has a higher
+// term.
 func (g *gossip) announcement() shard.Peer {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -55,7 +55,7 @@ type Config struct {
 	Log  *slog.Logger
 	// AwaitsArchive, if set, reports whether the group's archive is about to get its base snapshot.
 	AwaitsArchive func() bool
-	// LeaderWait is how long a call looks for a group's leader.
+	// LeaderWait is how long a call waits for a group to have a leader.
 	LeaderWait time.Duration
 	// CheckAuthor refuses a request whose user this node does not accept; see api.CheckAuthor.
 	CheckAuthor func(*system.Stamp) error
@@ -73,7 +73,7 @@ type Coordinator struct {
 	target  *target
 	admin   *admin
 	holders [api.HoldKinds]holder
-	// resources is set by OnResources, possibly after requests have begun to arrive.
+	// resources is set by OnResources. Requests may arrive before that.
 	resources atomic.Pointer[func(context.Context) api.Resources]
 }
 
@@ -108,8 +108,8 @@ func New(cfg Config) *Coordinator {
 	return c
 }
 
-// Run does a leader's work whenever this node leads a group, until ctx is done. In an unsharded cluster it
-// only waits.
+// Run runs the background tasks of a group's leader in each term in which this node leads, until ctx is
+// done. In an unsharded cluster it stays idle.
 func (c *Coordinator) Run(ctx context.Context) {
 	if len(c.Home) > 0 { // a single node bootstraps at its first proposal
 		c.await(ctx, func() bool { _, _, known := c.Replica.Leader(); return known })
@@ -139,7 +139,7 @@ func (c *Coordinator) activeTerm() uint64 {
 	return 0
 }
 
-// local is the access to this node's own group that all parts share.
+// local gives the parts of a Coordinator access to this node's own group.
 type local struct {
 	Config
 	changed task.Signal // the sharding state has changed
@@ -160,7 +160,7 @@ func (l *local) commit(ctx context.Context, step shard.Step) error {
 	return l.Replica.Propose(ctx, step.Command())
 }
 
-// becomeGroup logs Config.Name, unless the cluster's first entry has done so.
+// becomeGroup commits Config.Name as this group's name, unless the bootstrap entry has already set it.
 func (l *local) becomeGroup(ctx context.Context) error {
 	if l.Name == "" || l.state().Self == l.Name {
 		return nil

@@ -13,15 +13,16 @@ import (
 )
 
 const (
-	// A hold lasts for holdTime, and a node renews it at most every holdRenewal.
+	// A hold delays moves while clients scan the groups. It lasts for holdTime, and a node renews it at
+	// most every holdRenewal.
 	holdTime    = 4 * time.Second
 	holdRenewal = time.Second
-	// holdTimeout is how long a command waits for a hold. Clients time out later.
+	// holdTimeout is how long a command waits for a hold. It is shorter than clients' timeouts.
 	holdTimeout = 2 * time.Second
-	// maxHeld is how long moves wait for holds. They then ignore holds for as long.
+	// maxHeld is how long holds may delay moves. Moves then ignore holds for the same time.
 	maxHeld      = time.Minute
 	maxCountHeld = 5 * time.Second // replaces maxHeld for api.CountHold
-	// stopTime is how long moves wait for the plan of a cancellation.
+	// stopTime is how long moves pause for a cancellation, unless its plan arrives sooner.
 	stopTime = 3 * callTimeout
 	// gateInterval is how often a waiting move copies the latest changes.
 	gateInterval = 50 * time.Millisecond
@@ -72,10 +73,10 @@ type gate struct {
 	stoppedRevision uint64
 }
 
-// hold is the state of one kind of holds.
+// hold is the state of one api.HoldKind.
 type hold struct {
 	until        time.Time
-	ignoredUntil time.Time // they have no effect before
+	ignoredUntil time.Time // holds have no effect before this time
 	repaidAt     time.Time // when moves will have run for as long as these holds have delayed them
 }
 
@@ -117,7 +118,8 @@ func (g *gate) tryFreeze(ctx context.Context, move *shard.Move, freeze func() er
 	return false, freeze()
 }
 
-// charge accounts for a wait that has just ended.
+// charge counts a wait that has just ended against the active holds, and suspends those that have used up
+// their time.
 func (g *gate) charge(waited time.Duration) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -163,8 +165,8 @@ func (g *gate) handleStop(ctx context.Context, _ header, revision uint64) (struc
 	return struct{}{}, nil
 }
 
-// awaitCommit waits for the end of a move that has passed the gate. It gives up on a move that has stalled,
-// without delaying every caller.
+// awaitCommit waits for the end of a move that has passed the gate. It does not wait for a move that has
+// been stuck after GIVE for holdTimeout, which would delay every caller.
 func (g *gate) awaitCommit(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, holdTimeout)
 	defer cancel()

@@ -17,11 +17,12 @@ import (
 const (
 	// releaseInterval is how often a leader checks the age of the kept copies.
 	releaseInterval = time.Second
-	// maxOutage is how long a copy outlives system.MoveRetention while its new owner does not serve.
+	// maxOutage is how long a copy is kept beyond system.MoveRetention while the slots' new owner is not
+	// active.
 	maxOutage = 24 * time.Hour
 )
 
-// releaseKept releases each kept copy when its time is over.
+// releaseKept deletes the copies that this group keeps of moved slots, once their retention has passed.
 func (m *mover) releaseKept(ctx context.Context) {
 	for m.await(ctx, func() bool { return len(m.state().Releasable()) > 0 }) {
 		s, serves := m.state(), make(map[string]bool)
@@ -53,7 +54,8 @@ func (l *local) release(ctx context.Context, slots shard.Range) error {
 	return l.commit(ctx, shard.Step{Op: shard.Release, Move: shard.Move{Slots: slots}})
 }
 
-// resends is a mover's work for recovered groups. None of it is logged: a group asks until it has its slots.
+// resends tracks the requests of recovered groups for kept copies. It is not replicated, because a
+// recovered group repeats its request until it has its slots.
 type resends struct {
 	request atomic.Pointer[resendRequest] // nil if there is none
 	move    atomic.Uint64                 // the ID of the copy in flight, or 0
@@ -65,7 +67,8 @@ type resendRequest struct {
 	slots  shard.Table
 }
 
-// handleResend passes a request to the mover, unless it has one. It returns the error of the previous request.
+// handleResend queues a request for the mover, unless one is pending. It returns the error of the previous
+// request.
 func (m *mover) handleResend(_ context.Context, h header, slots shard.Table) (struct{}, error) {
 	if !slots.Valid() {
 		return struct{}{}, errors.New("invalid slot range")
@@ -79,7 +82,7 @@ func (m *mover) handleResend(_ context.Context, h header, slots shard.Table) (st
 	return struct{}{}, nil
 }
 
-// serveResend runs the waiting request, and reports whether there was one.
+// serveResend runs the pending request, and reports whether there was one.
 func (m *mover) serveResend(ctx context.Context) bool {
 	q := m.resends.request.Load()
 	if q == nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // recoveryGap is added to the directory's revision when a recovered home group returns, so that the new
-// revision outranks any that the group has lost.
+// revision is higher than any in the log entries that it lost.
 const recoveryGap = 1 << 20
 
 // run completes admissions, recoveries and removals.
@@ -29,7 +29,7 @@ func (a *admin) run(ctx context.Context) {
 		began := time.Now()
 		err := work(ctx)
 		if starting := errors.Is(err, api.ErrNoLeader) && time.Since(started) < callTimeout; err != nil && ctx.Err() == nil && !starting {
-			warn.Do(func() { a.Log.Warn("a change to the groups is waiting", "reason", err) })
+			warn.Do(func() { a.Log.Warn("cannot finish adding, recovering or removing a group; retrying", "reason", err) })
 		}
 		if _, refused := errors.AsType[*api.RefusedError](err); refused { // checking an admission is costly
 			sleep.For(ctx, min(10*time.Since(began), 10*maxMeasureTime))
@@ -50,7 +50,8 @@ func (a *admin) pendingWork() func(context.Context) error {
 	return nil
 }
 
-// isLeaving is false for the home group, which stays even without slots.
+// isLeaving reports whether g is being removed. The home group can be drained, but stays even without
+// slots.
 func isLeaving(g shard.Group) bool { return g.Draining && g.Name != shard.Home }
 
 func (a *admin) requestAdmission(ctx context.Context) error {
@@ -88,8 +89,9 @@ func (a *admin) removeDrained(ctx context.Context) (failure error) {
 	return failure
 }
 
-// ownersWithout returns the owners once a draining group has no slots and can get none, and nil until then. A group
-// that knows of its removal accepts no new move, so its own report suffices. Otherwise all owners must agree.
+// ownersWithout returns the slot owners once the named draining group has no slots and cannot receive any,
+// and nil until then. A group that knows of its removal accepts no new move, so its own report suffices. If
+// it does not answer, the other groups must account for all slots.
 func (a *admin) ownersWithout(ctx context.Context, s *shard.State, name string) (shard.Table, error) {
 	r, err := topicReport.Call(ctx, a.callOnce, name, reportRequest{Owners: true})
 	if err == nil {
@@ -116,8 +118,9 @@ func (a *admin) checkReplacement(ctx context.Context, c api.GroupChange, r *repo
 	return nil
 }
 
-// checkRemoval returns an error if a group is down and may own slots, and while a recovered group may need to
-// receive a copy again, which a draining group would refuse.
+// checkRemoval returns an error if the group is down and may own slots. It also fails for a recovered group
+// that has yet to take slots it was given: their source may have to send them again, and a draining group
+// would refuse them.
 func (a *admin) checkRemoval(ctx context.Context, name string) error {
 	s := a.state()
 	if _, err := topicReport.Call(ctx, a.callUnlessDown, name, reportRequest{}); err != nil {

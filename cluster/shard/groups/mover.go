@@ -27,7 +27,7 @@ const (
 	// A target that refuses a move is retried with exponential backoff.
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = 2 * time.Second
-	// maxTakeBackoff is lower, because clients wait for the slots meanwhile.
+	// maxTakeBackoff replaces maxBackoff once a move is open, because clients may be waiting for its slots.
 	maxTakeBackoff = 200 * time.Millisecond
 	// slotBackoff is how long a slot that cannot move is skipped, unless its move is forced.
 	slotBackoff = 30 * time.Second
@@ -54,7 +54,8 @@ type mover struct {
 	mu     sync.Mutex
 	status progress // guarded by mu
 
-	// completing is held from TAKE to DONE, so that a move that is reported as given is not about to end.
+	// completing is held from sending TAKE until DONE. A report of the owners takes it too, so that it
+	// never lists a move as waiting for TAKE while TAKE is in flight.
 	completing task.Mutex
 	resends    resends
 
@@ -70,8 +71,9 @@ type progress struct {
 	stats   api.MoveStats
 	sent    int64  // by the current move
 	blocked string // why the last attempt failed
-	stalled string // why the current move does not gain on the writes
-	// stuck holds the failures that were due to their slots, which other moves do not resolve. It is immutable.
+	stalled string // why the current move is not catching up with writes
+	// stuck holds failures caused by particular slots, which outlast the success of other moves. The slice
+	// is replaced, never modified.
 	stuck []stuckSlots
 }
 
@@ -80,7 +82,7 @@ type stuckSlots struct {
 	reason string
 }
 
-// leaves reports whether any of the slots has yet to move.
+// leaves reports whether the plan still moves any of the slots away from this group.
 func (f stuckSlots) leaves(s *shard.State) bool {
 	for range leaving(&s.Map, s.Self).Within(f.slots) {
 		return true
@@ -151,7 +153,8 @@ func (m *mover) run(ctx context.Context) {
 	}
 }
 
-// hasWork also forgets the failures of moves that are no longer planned.
+// hasWork reports whether there are slots to move or to resend. It also clears the failures of moves that
+// are no longer planned.
 func (m *mover) hasWork() bool {
 	s := m.state()
 	m.update(func(p *progress) {
@@ -344,12 +347,13 @@ func (m *mover) copyAgain(ctx context.Context, move shard.Move) error {
 	}
 	defer c.close()
 	if err = c.seal(ctx); err == nil {
-		m.Log.Warn("copied slots again for a recovered group; any writes that it had made to them are lost", "slots", move.Slots.String(), "target", move.Target)
+		m.Log.Warn("copied slots to a recovered group again; writes that it accepted for them before the recovery are lost", "slots", move.Slots.String(), "target", move.Target)
 	}
 	return err
 }
 
-// isRefusal compares texts, because the error may have come from another group.
+// isRefusal reports whether err has the text of reason. errors.Is would not work, because only the text of
+// an error crosses groups.
 func isRefusal(err, reason error) bool { return err != nil && err.Error() == reason.Error() }
 
 func (m *mover) cancel(ctx context.Context, move shard.Move) error {
@@ -384,8 +388,8 @@ func (m *mover) sendStep(ctx context.Context, step shard.Step) error {
 	return err
 }
 
-// handleIsOpen reports whether a move may still complete. A deposed leader may not know the move yet, so the
-// answer needs a barrier.
+// handleIsOpen reports whether a move may still complete. It needs a read barrier, because a deposed leader
+// would not know of a newer move.
 func (m *mover) handleIsOpen(ctx context.Context, _ header, id uint64) (bool, error) {
 	err := m.Replica.Barrier(ctx)
 	out := m.state().Out

@@ -68,7 +68,7 @@ func amend(plan shard.Table, r shard.Range, edit func(*shard.Assignment)) shard.
 	return plan
 }
 
-// leaving returns the plan for those slots of a group that should be elsewhere.
+// leaving returns the slots that a group owns and the plan assigns to other groups.
 func leaving(m *shard.Map, group string) (spans shard.Table) {
 	for _, owned := range m.Owners.Of(group).Ranges() {
 		for s := range m.Plan.Within(owned) {
@@ -80,7 +80,8 @@ func leaving(m *shard.Map, group string) (spans shard.Table) {
 	return spans
 }
 
-// withdraw returns the plan without the moves that drop selects by their targets. Their slots stay with their owners.
+// withdraw returns the plan without the moves to the targets for which drop returns true. Those slots stay
+// with their current owners.
 func withdraw(plan, owners shard.Table, drop func(target string) bool) (next shard.Table) {
 	for _, planned := range plan {
 		for owned := range owners.Within(planned.Slots) {
@@ -94,7 +95,8 @@ func withdraw(plan, owners shard.Table, drop func(target string) bool) (next sha
 	return next
 }
 
-// origins returns Directory.Origin for a new plan. A change that interrupts another counts as part of it.
+// origins returns Directory.Origin for a new plan: the owner of each affected slot before the change. A
+// change that interrupts an unfinished change keeps the earlier origins.
 func origins(m *shard.Map, plan shard.Table) shard.Table {
 	from, owners, planned := assignmentsOf(m.Owners), assignmentsOf(m.Owners), assignmentsOf(plan)
 	if unfinished := !slices.Equal(owners, assignmentsOf(m.Plan)); unfinished || slices.Equal(owners, planned) {
@@ -108,7 +110,7 @@ func origins(m *shard.Map, plan shard.Table) shard.Table {
 	return from.table()
 }
 
-// assignments has a group's name, or "", for each slot.
+// assignments maps each slot to a group's name, or to "".
 type assignments []string
 
 func assignmentsOf(t shard.Table) assignments {

@@ -12,8 +12,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
-// reinstate asks every group which slots this recovered group owns, and for their copies of any that its log
-// lacks. It must be repeated until the group is active.
+// reinstate asks every other group which slots this recovered group owns, and requests their kept copies of
+// the slots that its log lacks. The caller repeats it until the group is active.
 func (a *admin) reinstate(ctx context.Context) error {
 	s := a.state()
 	if !s.Has(s.Self, a.Machine.ClusterID()) {
@@ -60,7 +60,8 @@ func (a *admin) reinstate(ctx context.Context) error {
 	return failure
 }
 
-// reportLosses records what a Reinstate step has decided about the slots that arrived in lost entries.
+// reportLosses warns about the slots that arrived in lost log entries, and adds them to the group's status.
+// A Reinstate step either takes them from another group's copy, or leaves them incomplete.
 func (a *admin) reportLosses(before *shard.State, step *shard.Step, reports []report) {
 	after, holders := *before, before.Holders()
 	after.Owners, after.Missing, after.Out = before.Owners.Merge(step.Map.Owners), step.Missing, a.state().Out
@@ -73,13 +74,13 @@ func (a *admin) reportLosses(before *shard.State, step *shard.Step, reports []re
 		}
 	}
 	if len(lost) > 0 {
-		a.Log.Warn("these slots arrived in log entries that were lost, so their keys may be missing or outdated", "slots", lost.Ranges())
+		a.Log.Warn("the recovery lost the log entries that moved these slots here, so their keys may be missing or outdated", "slots", lost.Ranges())
 		a.losses.add(fmt.Sprintf("found no copy of slots %v, so their keys may be missing or outdated", lost.Ranges()))
 	}
 	for _, r := range reports {
 		slots := step.Missing.Of(r.Name)
 		if len(slots) > 0 {
-			a.Log.Warn("these slots arrived in log entries that were lost; taking another group's copy, which lacks all later writes",
+			a.Log.Warn("the recovery lost the log entries that moved these slots here; restoring them from another group's copy, which lacks all later writes",
 				"slots", slots.Ranges(), "from", r.Name, "as_of", oldestCopy(r.Copies, slots))
 			a.losses.add(fmt.Sprintf("takes slots %v from group %s as of %s; later writes and deletions are lost", slots.Ranges(), r.Name, oldestCopy(r.Copies, slots)))
 		}
@@ -119,7 +120,7 @@ func (l *lossList) list() []string {
 	return slices.Clone(l.texts)
 }
 
-// oldestCopy describes the time up to which the copies of some slots have all writes.
+// oldestCopy formats the time of the oldest copy of the given slots. Later writes may be lost.
 func oldestCopy(copies []shard.KeptCopy, slots shard.Table) (asOf string) {
 	for _, k := range slices.Backward(copies) {
 		for range slots.Within(k.Slots) {
@@ -132,7 +133,8 @@ func oldestCopy(copies []shard.KeptCopy, slots shard.Table) (asOf string) {
 	return asOf
 }
 
-// missingSlots assigns each of this group's slots to the group with the newest copy, if that is newer than its own.
+// missingSlots returns the slots of this group of which another group has a newer copy. Each is assigned to
+// the group with the newest copy.
 func missingSlots(s *shard.State, owners shard.Table, reports []report) shard.Table {
 	newest := shard.Table{{Slots: shard.All(), Assignment: shard.Assignment{Group: s.Self}}}
 	offer := func(group string, copies []shard.KeptCopy) {
@@ -159,7 +161,7 @@ func missingSlots(s *shard.State, owners shard.Table, reports []report) shard.Ta
 	return slices.DeleteFunc(newest, func(span shard.Span) bool { return span.Group == s.Self })
 }
 
-// wasRepeated reports whether a move was canceled, and another has taken its place.
+// wasRepeated reports whether a move was canceled, and a later move has transferred some of its slots.
 func wasRepeated(move *shard.Move, reports []report) bool {
 	return slices.ContainsFunc(reports, func(r report) bool {
 		return slices.ContainsFunc(r.Copies, func(k shard.KeptCopy) bool {
@@ -168,9 +170,12 @@ func wasRepeated(move *shard.Move, reports []report) bool {
 	})
 }
 
-// recoveredOwners returns the owners with the highest epochs. A move to this group that waits for TAKE counts
-// as complete, unless the group has lost its copy and has passed no slot on. The source then copies it again,
-// which a recovered source may not: it ends its move if any group remembers the TAKE.
+// recoveredOwners merges the owners that all groups report, by highest epoch.
+//
+// A move to this group that waits for TAKE counts as complete if this group still has the data, or if the
+// epochs show that it took the slots. Otherwise the slots stay with the source, which copies them again. A
+// move from a recovered source always counts as complete: such a source may not copy again, because it ends
+// its move if any group remembers the TAKE.
 func recoveredOwners(s *shard.State, reports []report) shard.Table {
 	owners := s.Owners
 	for _, r := range reports {

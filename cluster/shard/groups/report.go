@@ -62,7 +62,8 @@ func (c *Coordinator) List(ctx context.Context) []api.GroupStatus {
 	return list
 }
 
-// addMoved sets GroupStatus.Moved. The groups' own reports may be newer than the hints in s.
+// addMoved sets GroupStatus.Moved. It prefers the groups' own reports, which may be newer than the hints in
+// s.
 func addMoved(list []api.GroupStatus, s *shard.State) {
 	owners := assignmentsOf(s.Owners)
 	for _, g := range list {

@@ -34,7 +34,7 @@ const (
 	statusUnknown        // the request may have taken effect
 )
 
-// audience says who may use a topic.
+// audience selects the callers of a topic: only the groups in the directory, or any group.
 type audience bool
 
 const (
@@ -54,7 +54,8 @@ type router struct {
 	hints    sync.Map // group name to leaderHint
 }
 
-// leaderHint is the address to try first, until the group announces another term.
+// leaderHint is the address at which a group last answered. Calls try it first, until the group announces
+// another term.
 type leaderHint struct {
 	id   string
 	term uint64
@@ -68,7 +69,8 @@ type destination struct {
 	next     string   // the address to try next
 }
 
-// advance selects the next untried address, if any. It rotates, so that two hung nodes cannot hide a third.
+// advance selects the next untried address, if any. It rotates through the addresses, so that calls reach a
+// healthy node even if two others hang.
 func (d *destination) advance(tried []string) {
 	start := slices.Index(d.addrs, d.next) + 1
 	for i := range d.addrs {
@@ -120,7 +122,7 @@ func (r *router) callLeader(ctx context.Context, group, topic string, request []
 	}
 	peer, ok := s.Peer(group)
 	if !ok || len(peer.Nodes) == 0 {
-		return nil, fmt.Errorf("group %s has %w that this node knows of", group, api.ErrNoLeader)
+		return nil, fmt.Errorf("group %s has %w: this node has no address for the group", group, api.ErrNoLeader)
 	}
 	d := &destination{name: group, id: peer.ID, next: peer.Nodes[0].Raft}
 	for _, n := range peer.Nodes {
@@ -167,7 +169,7 @@ func (r *router) callNodes(ctx context.Context, d *destination, topic string, re
 		d.advance(tried)
 		switch response, err := r.send(ctx, addr, message); {
 		case errors.Is(err, api.ErrNotSent):
-			failure = fmt.Errorf("group %s has %w in reach: %w", d.name, api.ErrNoLeader, err)
+			failure = fmt.Errorf("group %s has %w, or is unreachable: %w", d.name, api.ErrNoLeader, err)
 		case err != nil || len(response) == 0 || response[0] >= statusUnknown:
 			return nil, fmt.Errorf("group %s did not answer: %w", d.name, api.ErrUnknownOutcome)
 		case response[0] == statusOK:
@@ -226,7 +228,7 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 	case topic.audience == membersOnly && h.FromID != id && !s.Has(h.From, h.FromID):
 		return nil, errUnknownGroup(s, h)
 	default:
-		if s.Has(h.From, h.FromID) { // once one group has risen, all follow
+		if s.Has(h.From, h.FromID) { // follow any listed group that has upgraded
 			r.Upgrader.Allow(h.Version)
 		}
 		if h.Author != nil {
@@ -239,7 +241,7 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 	}
 }
 
-// errOlderBinary refuses an unknown topic. Callers recognize its text.
+// errOlderBinary is the error for an unknown topic. Other nodes match on its text, so it must not change.
 func errOlderBinary(group string) error {
 	return fmt.Errorf("the leader of group %s runs an older binary", group)
 }

@@ -13,15 +13,17 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// maxMeasureTime is how long a group measures its slots. It estimates the rest.
+// maxMeasureTime limits the time that a group spends measuring its slots. The sizes of the remaining slots
+// are estimated.
 const maxMeasureTime = time.Second
 
-// survey is what a plan means for one group, and what the group has for it.
+// survey is one group's input to the check of a plan: its resources, and where the plan would send its
+// data.
 type survey struct {
 	api.Resources
 	Status  shard.Status
 	Version uint64
-	// Bytes is the size of the group's slots, by the group that they are planned for.
+	// Bytes is the size of the group's slots, keyed by the group that the plan assigns them to.
 	Bytes    map[string]int64
 	Volatile int64 // estimated size of its keys with a TTL
 
@@ -48,7 +50,8 @@ func (s *survey) archives() (locations []string) {
 // OnResources implements api.Groups.
 func (c *Coordinator) OnResources(fn func(context.Context) api.Resources) { c.resources.Store(&fn) }
 
-// handleSurvey serves the cluster's groups. A waiting group knows none yet, so it serves any caller.
+// handleSurvey answers only groups in the directory. A waiting group has no directory yet, so it answers
+// any caller.
 func (c *Coordinator) handleSurvey(ctx context.Context, h header, plan shard.Table) (survey, error) {
 	s, resources := c.state(), c.resources.Load()
 	switch {
@@ -62,7 +65,8 @@ func (c *Coordinator) handleSurvey(ctx context.Context, h header, plan shard.Tab
 	return survey{Status: s.Status, Version: c.Machine.Version(), Bytes: c.measure(s, plan), Volatile: c.volatileBytes(), Resources: (*resources)(ctx)}, nil
 }
 
-// measure returns survey.Bytes. It samples the slots evenly, and divides what it has no time for equally.
+// measure returns survey.Bytes. It visits the slots in a scattered order. After maxMeasureTime, it assumes
+// that the remaining slots are equally large.
 func (l *local) measure(s *shard.State, plan shard.Table) map[string]int64 {
 	const stride = 10007 // odd, so that it reaches every slot
 	bytes, skipped := make(map[string]int64), make(map[string]int64)
@@ -86,7 +90,7 @@ func (l *local) measure(s *shard.State, plan shard.Table) map[string]int64 {
 	return bytes
 }
 
-// volatileBytes extrapolates from a sample.
+// volatileBytes estimates the size of the keys with a TTL from a sample.
 func (l *local) volatileBytes() (total int64) {
 	const samples = 512
 	for db := range fsm.Databases {

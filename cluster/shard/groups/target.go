@@ -16,14 +16,16 @@ import (
 	"github.com/raftkv/raftkv/fsm/wire"
 )
 
-// maxFailedPolls is how often a source may be unreachable before its target turns to other moves.
+// maxFailedPolls is how many polls of the source must fail in a row before the target aborts an unsealed
+// move.
 const maxFailedPolls = 8
 
-// Unless they are forced, moves leave 1/reserveDivisor of a group's memory to its clients. The check before a change
-// asks for twice that, so an accepted change ends unless the data grows.
+// Unless they are forced, moves leave 1/reserveDivisor of a group's memory to its clients. checkPlan
+// requires twice that reserve, so an accepted change completes unless the data grows.
 const reserveDivisor = 20
 
-// noMemory ends the text of a refusal that smaller slots may avoid.
+// noMemory is the suffix of a refusal after which the source tries fewer slots. The source matches on this
+// text, so it must not change.
 const noMemory = "does not have the memory for these slots"
 
 // Headroom is how many bytes a group's keyspace may grow by.
@@ -37,8 +39,9 @@ type Headroom struct {
 type target struct {
 	*router
 	mu task.Mutex // serializes the source's steps
-	// copyStamp is the stamp of the EXPECT that began the current copy, which its payloads repeat. It keeps late
-	// payloads out when a move is copied again. A new leader drops an unsealed copy. Guarded by mu.
+	// copyStamp is the stamp of the EXPECT that began the current copy. Each payload repeats it, so delayed
+	// payloads of an earlier copy of the same move are rejected. It need not be replicated, because a new
+	// leader drops an unsealed copy. Guarded by mu.
 	copyStamp shard.Stamp
 }
 
@@ -84,7 +87,7 @@ func (t *target) handleStep(ctx context.Context, from string, request []byte) ([
 	case step.Move.Source != from:
 		err = errors.New("only the source of a move may send its steps")
 	case step.Op == shard.Expect && !step.Move.Kept && t.AwaitsArchive != nil && len(t.state().Held()) == 0 && t.AwaitsArchive():
-		err = shard.ErrBusy // until then, its first slots could not be restored
+		err = shard.ErrBusy // without a base snapshot, the archive could not restore these slots
 	case step.Op == shard.Expect:
 		err = t.prepare(ctx, &step.Move)
 		if !receiving {
@@ -95,11 +98,11 @@ func (t *target) handleStep(ctx context.Context, from string, request []byte) ([
 			return nil, shard.ErrCanceled
 		}
 		size := max(int64(len(step.Keys)), min(t.Machine.ArrivingBytes(), 1)) // what has arrived must fit too
-		err = t.makeRoom(ctx, &step.Move, size)
+		err = t.ensureMemory(ctx, &step.Move, size)
 	case step.Op == shard.Take:
 		t.awaitClocks(ctx, step)
 	case step.Op != shard.Drop:
-		err = fmt.Errorf("%.32q is not a step of a target", step.Op)
+		err = fmt.Errorf("%.32q is not a step that the target of a move accepts", step.Op)
 	}
 	if err != nil {
 		return nil, err
@@ -107,7 +110,7 @@ func (t *target) handleStep(ctx context.Context, from string, request []byte) ([
 	return nil, t.commit(ctx, *step)
 }
 
-// prepare makes room for a move, and deletes any copy that the group has kept of its slots.
+// prepare frees memory for a move, and deletes any copy that the group has kept of the move's slots.
 func (t *target) prepare(ctx context.Context, move *shard.Move) error {
 	s := t.state()
 	if s.Status != shard.Active || s.In != nil || s.Out != nil || move.Epoch <= s.Owners.MaxEpoch(move.Slots) {
@@ -118,15 +121,15 @@ func (t *target) prepare(ctx context.Context, move *shard.Move) error {
 			return err
 		}
 	}
-	return t.makeRoom(ctx, move, move.Bytes)
+	return t.ensureMemory(ctx, move, move.Bytes)
 }
 
-// makeRoom returns an error unless more bytes of a move fit. If hidden keys are in the way, it has some deleted, and
-// the error is shard.ErrBusy.
-func (t *target) makeRoom(ctx context.Context, move *shard.Move, bytes int64) error {
-	s, room := t.state(), t.Replica.Headroom()
-	excess := 2*bytes - room.Memory // a value is held twice until its last part arrives
-	free, limit := t.freeBelowLimit(room, s.Plan.At(move.Slots.First).Force)
+// ensureMemory returns an error unless the given number of bytes of a move fit into memory. If deleting
+// hidden keys would help, it releases kept copies and returns shard.ErrBusy, so that the source retries.
+func (t *target) ensureMemory(ctx context.Context, move *shard.Move, bytes int64) error {
+	s, headroom := t.state(), t.Replica.Headroom()
+	excess := 2*bytes - headroom.Memory // a value is held twice until its last part arrives
+	free, limit := t.freeBelowLimit(headroom, s.Plan.At(move.Slots.First).Force)
 	if !move.Kept {
 		excess = max(excess, bytes-free)
 	}
@@ -138,7 +141,7 @@ func (t *target) makeRoom(ctx context.Context, move *shard.Move, bytes int64) er
 		return shard.ErrBusy
 	case len(copies) == 0 && free <= limit/100: // moving the smallest slots would only fragment the map
 		return fmt.Errorf("group %s does not have the memory for more slots", s.Self)
-	case len(copies) == 0 || room == Headroom{}: // a full disk would gain nothing
+	case len(copies) == 0 || headroom == Headroom{}: // releasing copies does not help if the disk is full
 		return fmt.Errorf("group %s %s", s.Self, noMemory)
 	}
 	for ; len(copies) > 0 && excess > 0; copies = copies[1:] {
@@ -150,14 +153,14 @@ func (t *target) makeRoom(ctx context.Context, move *shard.Move, bytes int64) er
 	return shard.ErrBusy
 }
 
-// freeBelowLimit returns the bytes that moves may still add, and the size at which writes may be rejected. A forced
-// move may use the clients' reserve, and the memory of the keys that can be evicted.
-func (t *target) freeBelowLimit(room Headroom, forced bool) (free, limit int64) {
-	free = min(room.Limit, math.MaxInt64/2)
+// freeBelowLimit returns the bytes that moves may still add, and the keyspace size at which writes may be
+// rejected. A forced move may also use the clients' reserve and the memory of evictable keys.
+func (t *target) freeBelowLimit(headroom Headroom, forced bool) (free, limit int64) {
+	free = min(headroom.Limit, math.MaxInt64/2)
 	switch limit = free + t.Machine.Bytes(); {
 	case !forced:
 		free -= limit / reserveDivisor
-	case room.Evicts && room.Limit < room.Memory: // otherwise room.Limit assumes that any key can go
+	case headroom.Evicts && headroom.Limit < headroom.Memory: // otherwise headroom.Limit assumes that any key can go
 		free += volatileBytes(t.Machine)
 	}
 	return free, limit

@@ -12,8 +12,8 @@ import (
 // join a recovered group before it is added again.
 const topicTokens = "tokens"
 
-// HandleTokens sets the function that answers AskTokens. listed reports whether the directory
-// has the calling group.
+// HandleTokens sets the function that answers AskTokens. listed reports whether the calling group is in the
+// directory.
 func (c *Coordinator) HandleTokens(serve func(ctx context.Context, listed bool, request []byte) ([]byte, error)) {
 	c.handlers.Store(topicTokens, handler{anyGroup, func(ctx context.Context, h header, request []byte) ([]byte, error) {
 		return serve(ctx, c.state().Has(h.From, h.FromID), request)

@@ -9,7 +9,7 @@ import (
 var (
 	topicMap     = newTopic[mapMessage, mapMessage]("map")
 	topicReport  = newTopic[reportRequest, report]("report")
-	topicSurvey  = newTopic[shard.Table, survey]("survey")             // what a plan means for the group
+	topicSurvey  = newTopic[shard.Table, survey]("survey")             // the group's sizes and resources, to check a plan
 	topicIsOpen  = newTopic[uint64, bool]("is-open")                   // whether the move with an ID may still complete
 	topicResend  = newTopic[shard.Table, struct{}]("resend")           // send the kept copies of some slots
 	topicHold    = newTopic[api.HoldKind, struct{}]("hold")            // delay moves during a scan

@@ -16,7 +16,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
-// raiseTimeout is how long Upgrade waits for the groups to rise before it reports the upgrade as unfinished.
+// raiseTimeout is how long Upgrade waits for the groups to reach the new version before it reports the
+// upgrade as unfinished.
 const raiseTimeout = 5 * callTimeout
 
 // Upgrader raises the cluster version of this node's own group. Its methods are called on the leader.
@@ -25,7 +26,7 @@ type Upgrader interface {
 	Support(context.Context) api.VersionSupport
 	// Begin durably commits the group to reaching a version.
 	Begin(version uint64) error
-	// Allow lets the group rise to a version in the background. It does not block.
+	// Allow lets the group upgrade to a version in the background. It does not block.
 	Allow(version uint64)
 	// Raise is like Allow, but makes an attempt now. It returns nil if the group has the version.
 	Raise(ctx context.Context, version uint64) error
@@ -34,15 +35,15 @@ type Upgrader interface {
 // Upgrade implements api.Groups.
 func (c *Coordinator) Upgrade(ctx context.Context, dryRun bool) (u api.Upgrade, err error) {
 	if s := cmp.Or(c.Machine.ShardsOrWaiting(c.Name), c.state()); s.Status != shard.Active {
-		return u, api.Refusef("group %s is %s: it takes the cluster's version when it is added", s.Self, s.Status)
+		return u, api.Refusef("group %s is %s: it is upgraded to the cluster's version when it is added", s.Self, s.Status)
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.LeaderWait+2*callTimeout+raiseTimeout)
 	defer cancel()
 	return topicUpgrade.Call(ctx, c.Call, shard.Home, dryRun)
 }
 
-// handleUpgrade runs on the home group's leader. It holds mu, so no group is added between the check and the
-// rise.
+// handleUpgrade runs on the home group's leader. It holds mu, so no group is added between the check and
+// the upgrade.
 func (a *admin) handleUpgrade(ctx context.Context, _ header, dryRun bool) (u api.Upgrade, err error) {
 	if err := a.mu.Lock(ctx); err != nil {
 		return u, err
@@ -132,7 +133,8 @@ func (a *admin) handleSupport(ctx context.Context, _ header, _ struct{}) (api.Ve
 	return a.Upgrader.Support(ctx), nil
 }
 
-// handleRaise serves the cluster's groups. A waiting group knows none yet, so it serves any caller.
+// handleRaise answers only groups in the directory. A waiting group has no directory yet, so it answers any
+// caller.
 func (a *admin) handleRaise(ctx context.Context, h header, version uint64) (none struct{}, err error) {
 	s := a.state()
 	if s.Status != shard.Waiting && !s.Has(h.From, h.FromID) {
@@ -156,8 +158,9 @@ func (a *admin) raiseNewGroup(ctx context.Context, c api.GroupChange, r *report)
 	return nil
 }
 
-// checkNotAhead keeps a waiting group out of a cluster with a lower version, which would follow it and lose
-// its way back. The group does the check, because the home group's leader may run an older binary.
+// checkNotAhead keeps a waiting group from joining a cluster with a lower version. That cluster would
+// upgrade to match, and could no longer be downgraded. The waiting group does the check, because the home
+// group's leader may run an older binary.
 func (l *local) checkNotAhead(h header) error {
 	s, own, cluster := l.state(), l.Machine.Version(), max(h.Version, feature.Sharding)
 	if s.Status != shard.Waiting || own <= cluster {

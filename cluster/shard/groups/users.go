@@ -22,8 +22,9 @@ func (a *admin) handleUsers(_ context.Context, _ header, q usersRequest) (usersR
 	return usersResponse{newer, newer && api.CheckAuthor(users, false, q.Author) != nil}, nil
 }
 
-// checkLostUsers refuses to add a recovered home group whose users would replace newer ones. FORCE accepts that,
-// but not from a user whom the lost changes concern. A group with an older binary cannot be checked.
+// checkLostUsers refuses to add a recovered home group whose users would replace newer ones. FORCE
+// overrides this, unless the lost changes affect the caller's own user. A group with an older binary cannot
+// be checked.
 func (a *admin) checkLostUsers(ctx context.Context, force bool) error {
 	request := usersRequest{Revision: a.Machine.UsersRevision(), Author: api.AuthorOf(ctx)}
 	for _, g := range a.state().Groups {

@@ -129,7 +129,7 @@ func (g *route) readSlots() error {
 	return nil
 }
 
-// assignSlots checks that each slot has one owner. It ends the import in groups that will get nothing,
+// assignSlots checks that each slot has one owner. It ends the import in groups that will receive no keys,
 // because they may be removed at any time.
 func (r *router) assignSlots() error {
 	r.owners = make([]*route, resp.Slots)

@@ -22,7 +22,7 @@ type sharded struct {
 	*job
 	store  store.Store
 	groups map[string]*group
-	fence  uint64 // the highest of all groups
+	fence  uint64 // the highest fencing token of all groups
 }
 
 // group is what the first replay has learned about a group.
@@ -77,7 +77,7 @@ func (s *sharded) summarize(c *archive.Catalog, r *archive.Result) *group {
 	return &group{id: c.Cluster, catalog: c, state: snap.Shards(), base: r.Base.Index, at: r.At.Index, gives: r.Gives}
 }
 
-// survey replays the groups of the newest directory that any of them has.
+// survey replays each group in the directory. If a group has a newer directory, survey continues with that.
 func (s *sharded) survey(ctx context.Context) error {
 	home := s.groups[shard.Home]
 	for directory := home.state.Directory; ctx.Err() == nil; {
@@ -122,8 +122,9 @@ func (s *sharded) replayGroup(ctx context.Context, id string) (*group, error) {
 	return s.summarize(catalogs[0], r), nil
 }
 
-// beforeFirstSlots returns a group as of its first base, if it held no slots then. By the clock of a source,
-// a move may precede that base.
+// beforeFirstSlots returns a group as of its first base snapshot, or nil if it held slots by then. It
+// covers a target time before that snapshot: the groups' clocks differ, so a source may already have given
+// it slots at that time.
 func beforeFirstSlots(ctx context.Context, c *archive.Catalog) *group {
 	r, err := c.Replay(ctx, archive.Target{Index: c.Bases[0].Last.Index}, func(archive.Point) {})
 	if err != nil || len(r.Machine.Shards().Held()) > 0 {
@@ -172,7 +173,7 @@ func (s *sharded) write(ctx context.Context, w io.Writer, p part, totals fsm.RDB
 	return file.WritePart(w, totals)
 }
 
-// part is a state of a group, and the slots to take from it.
+// part names a point in a group's log, and the slots to restore from the state at that point.
 type part struct {
 	group  string
 	before uint64 // the index of a GIVE, or 0 for the state at the target
@@ -181,8 +182,8 @@ type part struct {
 
 var errInTransit = errors.New("was moving between groups, and the archive lacks the move; choose a slightly earlier or later time with --until")
 
-// divide assigns each slot to the one candidate that has it with the highest epoch. The home group comes
-// first, even without slots.
+// divide assigns each slot to the candidate that has it with the highest epoch. The home group's part comes
+// first, even if it has no slots.
 func divide(groups map[string]*group) ([]part, error) {
 	offered, owners := candidates(groups)
 	for _, span := range owners {

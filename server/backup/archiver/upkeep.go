@@ -74,7 +74,7 @@ func (a *Archiver) runUpkeep(ctx context.Context, u *upkeep) {
 	}
 }
 
-// checkGroup notes what this store is known to lack of another group.
+// checkGroup records what this store is known to be missing from another group's archive.
 func (a *Archiver) checkGroup(ctx context.Context, g archive.Owner, u *upkeep) {
 	h, err := archive.ReadHead(ctx, a.Store, g.ID)
 	if err != nil && !archive.IsLost(err) {

@@ -19,13 +19,14 @@ const (
 	// sendTimeout limits how long a change is retried while the home group has no leader.
 	sendTimeout = 30 * time.Second
 	barWidth    = 30
-	// maxIdleReports is how many reports in a row may show neither work nor the result of a change.
+	// A change counts as canceled after maxIdleReports consecutive reports that show neither pending work
+	// nor its result.
 	maxIdleReports = 10
 )
 
-var errCanceled = errors.New("the change was canceled or replaced by another; finished moves stay")
+var errCanceled = errors.New("the change was canceled or replaced by another; finished moves are not undone")
 
-// A change is a change to the groups in progress.
+// A change tracks one RAFT.GROUP command until its moves have finished.
 type change struct {
 	session *admin.Session
 	log     terminal.Log

@@ -124,7 +124,7 @@ func (f *Flags) Run(ctx context.Context, s *admin.Session, out *terminal.Output)
 		return err
 	}
 	if f.Action == "cancel" {
-		c.log.Printf("Canceled. Finished moves stay, and each group keeps the slots below.")
+		c.log.Printf("Canceled. Finished moves are not undone, and each group keeps the slots below.")
 	} else if f.Action == "remove" && f.name == shard.Home {
 		c.log.Printf("The home group has no slots now. Keep it running: it holds the users, settings and list of groups.")
 	} else if f.Action == "remove" {
@@ -160,7 +160,8 @@ func isIdle(r *admin.Report) bool {
 	})
 }
 
-// isCanceled reports whether the home group has stopped rebalancing. Unlike the reporter, it knows the latest plan.
+// isCanceled reports whether the change was canceled. It uses the home group's status, because the
+// reporting node may not have the latest plan.
 func isCanceled(r *admin.Report) bool {
 	home := r.FindGroup(shard.Home)
 	return home != nil && home.Canceled && isSettled(r)

@@ -25,11 +25,11 @@ const (
 	retryFor = 10 * time.Second
 	// maxBackoff caps the base delay between attempts, during which writes proceed.
 	maxBackoff = 2 * maxHold
-	// closeTimeout limits Close. A part that misses the request expires.
+	// closeTimeout limits Close. A part that misses the request is released when its lease expires.
 	closeTimeout = time.Second
 )
 
-// Cut is a snapshot in each group's leader. The caller must close it.
+// Cut is a consistent set of snapshots, one held by each group's leader. The caller must close it.
 type Cut struct {
 	// Cluster and Index are the home group's UUID and log index, and Time is its wall-clock time.
 	Cluster string
@@ -42,7 +42,7 @@ type Cut struct {
 	id     uint64
 	groups []string      // starting with the home group
 	slots  []shard.Table // by position in groups
-	fence  uint64        // the highest of all groups
+	fence  uint64        // the highest fencing token of all groups
 	target fsm.RDBTarget
 	totals fsm.RDBTotals
 	copied atomic.Int64 // how many groups have sent their whole part
@@ -84,7 +84,7 @@ func errInactive(s *shard.State) error {
 	return fmt.Errorf("group %s is %s: see RAFT.GROUP LIST", s.Self, s.Status)
 }
 
-// attempt takes and verifies the snapshots. retry reports whether the error is likely to pass.
+// attempt takes and verifies the snapshots. retry reports whether the error is probably transient.
 func (c *Cut) attempt(ctx context.Context) (retry bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lease)
 	defer cancel()
@@ -152,7 +152,7 @@ func (c *Cut) renew(i int) {
 	}
 }
 
-// whileAlive runs fn with a context that also ends with the cut.
+// whileAlive runs fn with a context that is also canceled when the cut ends.
 func (c *Cut) whileAlive(ctx context.Context, fn func(context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -226,7 +226,7 @@ func ask[A any](ctx context.Context, c *Cut, i int, r request) (A, error) {
 	response, err := topic[A]().Call(ctx, c.calls.Call, c.groups[i], r)
 	if _, refused := errors.AsType[*api.RefusedError](err); refused {
 		err = fmt.Errorf("group %s: %w", c.groups[i], err)
-	} else if errors.Is(err, api.ErrUnknownOutcome) { // a backup has no outcome to be unsure of
+	} else if errors.Is(err, api.ErrUnknownOutcome) { // a backup changes nothing, so do not report UNKNOWN
 		err = fmt.Errorf("group %s did not answer", c.groups[i])
 	}
 	return response, err

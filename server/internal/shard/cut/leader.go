@@ -25,8 +25,8 @@ type Leader struct {
 	// Barrier waits until all committed entries are applied, and returns the log time. CatchUp also removes
 	// expired keys, which may need an entry.
 	Barrier, CatchUp func(context.Context) (now int64, err error)
-	// Hold stops new entries until its context is done. It only helps an attempt succeed: a cut is
-	// verified without relying on it.
+	// Hold pauses new entries until its context is done. It makes an attempt more likely to succeed, but
+	// correctness does not depend on it, because every snapshot is verified.
 	Hold func(context.Context) error
 	// Pace throttles a writer.
 	Pace func(context.Context, io.Writer) io.Writer

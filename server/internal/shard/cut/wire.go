@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// maxHold is how long a leader holds writes for one attempt.
+	// maxHold is how long a leader pauses writes for one attempt.
 	maxHold = 200 * time.Millisecond
-	// lease is how long a part outlives the coordinator's last request.
+	// lease is how long a leader keeps its part after the coordinator's last request.
 	lease = 10 * time.Second
 	// chunkSize is the size of each response to opRead but the last, which is smaller.
 	chunkSize = 1 << 20
@@ -72,7 +72,7 @@ type mark struct {
 	Index, Fence  uint64
 	Wall          int64
 	Held          shard.Table
-	Given, Sealed *shard.Move // the move that it is committing as source or as target, if any
+	Given, Sealed *shard.Move // the move that the group is committing as source (Given) or target (Sealed), if any
 }
 
 // Content describes a file, or one group's part of it.

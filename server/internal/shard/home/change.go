@@ -18,13 +18,13 @@ import (
 // maxChange caps a command for the home group, so that its JSON fits into api.MaxQuery.
 const maxChange = 16 << 20
 
-// Change is an authorized command for the home group: a change to the users or settings, or a data command for
-// which fsm.RunsAtHome is true.
+// Change is an authorized command that the home group must run: a change to the users or settings, or a
+// data command for which fsm.RunsAtHome is true.
 type Change struct {
 	Args [][]byte
 	// Prefix precedes Args in the call of Config.Execute.
 	Prefix [][]byte `json:",omitempty"`
-	// Condition precedes both. Older binaries ignore it.
+	// Condition precedes Prefix and Args. Older binaries ignore it.
 	Condition [][]byte `json:",omitempty"`
 }
 

@@ -14,7 +14,7 @@ import (
 
 // syncRequest asks a group's leader to copy the common state.
 type syncRequest struct {
-	Revision  uint64 // the revision that suffices, or 0 for the latest
+	Revision  uint64 // the minimum revision, or 0 for the latest
 	FlushEval bool   `json:",omitempty"`
 	Quick     bool   `json:",omitempty"` // fail at once if the leader's polls are failing
 }
@@ -44,8 +44,8 @@ func (l *Link) TrySync(ctx context.Context) error {
 	return l.Sync(ctx)
 }
 
-// AwaitCopy waits until this node has the common state in the home group's latest revision, if it belongs to
-// another group. It returns false if ctx is done first.
+// AwaitCopy waits until this node has the latest revision of the common state. In the home group it returns
+// at once. It returns false if ctx is done first.
 func (l *Link) AwaitCopy(ctx context.Context) bool {
 	for {
 		switch {
@@ -62,7 +62,8 @@ func (l *Link) AwaitCopy(ctx context.Context) bool {
 	}
 }
 
-// Silence returns how long this node, as the leader of another group, has failed to poll the home group.
+// Silence returns how long this node's polls of the home group have been failing. It is 0 unless this node
+// leads another group.
 func (l *Link) Silence() time.Duration {
 	if since := l.silentSince.Load(); since != nil {
 		return time.Since(*since)
@@ -92,7 +93,7 @@ func (l *Link) refresh(ctx context.Context) (err error) {
 	return err
 }
 
-// poll copies the changes that this group has missed. Unless there are any, it does not wake an idle group.
+// poll copies the changes that this group has missed. If there are none, it does not wake an idle group.
 func (l *Link) poll(ctx context.Context) error {
 	revision, err := topicRevision.Call(ctx, l.callIdempotent, shard.Home, confirmation{l.state().Self, l.Machine.ClusterID(), l.state().Common})
 	if err != nil {
@@ -112,7 +113,8 @@ func (l *Link) handleSync(ctx context.Context, r syncRequest) (none, error) {
 	return none{}, err
 }
 
-// pull logs patches until this group has the given revision, or the latest if it is 0.
+// pull fetches and commits patches until this group has the given revision, or the latest revision if it is
+// 0.
 func (l *Link) pull(ctx context.Context, revision uint64) (err error) {
 	called := time.Now()
 	select {
@@ -122,7 +124,7 @@ func (l *Link) pull(ctx context.Context, revision uint64) (err error) {
 		return ctx.Err()
 	}
 	if revision == 0 {
-		if l.pulled.After(called) { // another caller has asked on this one's behalf
+		if l.pulled.After(called) { // a pull that began after this call has finished
 			return nil
 		}
 		defer func(began time.Time) {
@@ -164,8 +166,9 @@ func (l *Link) handleDiff(ctx context.Context, m global.Manifest) (*global.Patch
 	return l.Machine.Common().Diff(m), nil
 }
 
-// adoptOwnUsers passes a read barrier, and logs the users in this leader's configuration. It precedes every copy,
-// so that no group gets keys without the password that protects them here.
+// adoptOwnUsers waits for a read barrier, and commits the users that are defined only in this leader's
+// configuration. It runs before every copy, so that no group receives keys without the password that
+// protects them here.
 func (l *Link) adoptOwnUsers(ctx context.Context) error {
 	for {
 		if _, err := l.Replica.ReadBarrier(ctx); err != nil {

@@ -29,7 +29,7 @@ const (
 	retryInterval = 100 * time.Millisecond
 	// groupTimeout is how long a command waits for another group.
 	groupTimeout = 5 * time.Second
-	// workTimeout bounds a whole change, and a round of background work.
+	// workTimeout limits a whole change, and one round of background work.
 	workTimeout = 3 * groupTimeout
 )
 
@@ -62,10 +62,11 @@ type Config struct {
 	Users   *users.Users
 	Log     *slog.Logger
 	Leads   func() bool
-	// Execute runs a forwarded command, and Submit a system command, if this node leads. Both return the reply.
+	// Execute runs a forwarded command, and Submit runs a system command. Both return the reply, and work
+	// only on the leader.
 	Execute func(context.Context, api.Caller, [][]byte) ([]byte, error)
 	Submit  func(args [][]byte) ([]byte, error)
-	// OnPoll is called on the leader of another group, when it has polled the home group.
+	// OnPoll is called after each poll of the home group. Only the leaders of the other groups poll.
 	OnPoll func(began time.Time, err error)
 }
 

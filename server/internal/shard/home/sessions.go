@@ -16,7 +16,8 @@ import (
 const (
 	// maxReport caps the sessions in one report, and so in one log entry.
 	maxReport = 512
-	// closeTimeout is how long RAFT.SESSION CLOSE waits for other groups. Their next report informs the rest.
+	// closeTimeout is how long RAFT.SESSION CLOSE waits for other groups. A group that misses the call
+	// learns of the closed session with its next report.
 	closeTimeout = 2 * time.Second
 )
 
@@ -30,7 +31,7 @@ func (l *Link) NeedsLoan(decl *spec.Command, args [][]byte) (id uint64, needed b
 	return id, needed
 }
 
-// Borrow makes a session usable in this group. Its error is a reply.
+// Borrow makes a session usable in this group. Its error is a resp.Error for the client.
 func (l *Link) Borrow(ctx context.Context, id uint64) error {
 	if at := l.borrowFailed.Load(); at != nil && time.Since(*at) < retryInterval { // a pipeline waits only once
 		return resp.ErrHomeDown
@@ -58,7 +59,8 @@ func (l *Link) handleBorrow(ctx context.Context, use dedup.Use) (alive bool, err
 	return len(loans) == 1 && loans[0].Lifetime > 0, err
 }
 
-// announceClose makes the other groups ask about the session that a RAFT.SESSION call has closed, if any.
+// announceClose notifies the other groups if a RAFT.SESSION call has closed a session. Those that have
+// borrowed it then check with the home group.
 func (l *Link) announceClose(ctx context.Context, args [][]byte) {
 	call, _ := commands.ParseSession(args)
 	if id, ok := commands.SessionID(call.Close); ok {
@@ -87,7 +89,7 @@ func (l *Link) reportSessions(ctx context.Context) error {
 	return nil
 }
 
-// report sends uses to the home group and logs its answer.
+// report sends uses to the home group, and commits the loans that it returns.
 func (l *Link) report(ctx context.Context, uses []dedup.Use) ([]dedup.Loan, error) {
 	loans, err := topicLend.Call(ctx, l.callIdempotent, shard.Home, uses)
 	if err != nil {

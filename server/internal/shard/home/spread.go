@@ -35,8 +35,9 @@ func (l *Link) isConfirmed(c confirmation) bool {
 	return last.ID == c.ID && last.Revision >= c.Revision
 }
 
-// spread brings the other groups up to a revision, and returns those that have not confirmed it. A command that
-// changes nothing therefore needs no other group. If optional is set, no group needs to answer.
+// spread brings the other groups up to a revision, and returns those that have not confirmed it. It skips
+// groups that have confirmed the revision before, so a command that changes nothing contacts no group. If
+// optional is set, it also skips groups that are down, and reports no failures.
 func (l *Link) spread(ctx context.Context, request syncRequest, optional bool) (failed []string) {
 	failed = l.eachGroup(func(group string) error {
 		g, _ := l.state().Group(group)

@@ -9,8 +9,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// topicUsers updates a group that has missed nothing, or only recent changes to users. It needs no manifest, whose
-// size grows with the common state. The answer is nil for any other group.
+// topicUsers is the fast path for a group that is up to date, or lacks only recent changes to users. Unlike
+// topicDiff, it needs no manifest, whose size grows with the common state. The response is nil if the group
+// needs topicDiff.
 var topicUsers = api.NewTopic[usersRequest, *global.Patch]("common.users", api.GroupJSON{})
 
 // usersRequest holds a group's term and revisions.
