@@ -14,6 +14,36 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
+// openRueidis stays out of the quick tier, because rueidis is slow to compile.
+func openRueidis(t *testing.T, o rueidis.ClientOption) rueidis.Client {
+	t.Helper()
+	c, err := rueidis.NewClient(o)
+	proc.Must(t, err)
+	t.Cleanup(c.Close)
+	return c
+}
+
+func TestRueidisOnExtraPorts(t *testing.T) {
+	t.Parallel()
+	f := startMultiPortCluster(t, "forward", "outside")
+	follower := f.Follower()
+
+	t.Run("rueidis finds a single Redis", func(t *testing.T) {
+		rue := openRueidis(t, rueidis.ClientOption{InitAddress: []string{f.at("forward", follower)}, SelectDB: 5})
+		if rue.Mode() != rueidis.ClientModeStandalone {
+			t.Errorf("client mode is %s", rue.Mode())
+		}
+		proc.Must(t, rue.Do(ctx, rue.B().Mset().KeyValue().KeyValue("foo", "1").KeyValue("bar", "2").Build()).Error())
+		proc.Must(t, has(plainAt(t, f.at("forward", follower)).Info(ctx).Val(), "role:master"))
+	})
+	t.Run("rueidis follows REDIRECT", func(t *testing.T) {
+		for _, addr := range []string{follower.RESP, f.at("forward", follower)} {
+			rue := openRueidis(t, rueidis.ClientOption{InitAddress: []string{addr}, Standalone: rueidis.StandaloneOption{EnableRedirect: true}})
+			proc.Must(t, rue.Do(ctx, rue.B().Set().Key("foo").Value("x").Build()).Error())
+		}
+	})
+}
+
 // Sentinel clients follow the leader through a transfer and kill -9, with and without extra ports.
 // Every node notifies its subscribers.
 func TestSentinelClients(t *testing.T) {

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
-	"github.com/redis/rueidis"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
@@ -65,46 +64,22 @@ func plainAt(t *testing.T, addr string) *redis.Client {
 	return c
 }
 
-func openRueidis(t *testing.T, o rueidis.ClientOption) rueidis.Client {
-	t.Helper()
-	c, err := rueidis.NewClient(o)
-	proc.Must(t, err)
-	t.Cleanup(c.Close)
-	return c
-}
-
 func portOf(addr string) string {
 	_, port, _ := net.SplitHostPort(addr)
 	return port
 }
 
-func TestExtraPorts(t *testing.T) {
+func TestOutsideClientsStayOutside(t *testing.T) {
 	t.Parallel()
 	f := startMultiPortCluster(t, "forward", "outside")
 	leader, follower := f.Leader(), f.Follower()
 
-	t.Run("clients outside stay outside", func(t *testing.T) {
-		c := plainAt(t, f.at("outside", follower))
-		proc.Must(t, has(c.Get(ctx, "foo").Err(), "MOVED 12182 "+f.at("outside", leader)))
-		slots := c.Do(ctx, "CLUSTER", "SLOTS").Val()
-		for _, n := range f.Nodes {
-			proc.Must(t, has(slots, portOf(f.at("outside", n))))
-		}
-	})
-	t.Run("rueidis finds a single Redis", func(t *testing.T) {
-		rue := openRueidis(t, rueidis.ClientOption{InitAddress: []string{f.at("forward", follower)}, SelectDB: 5})
-		if rue.Mode() != rueidis.ClientModeStandalone {
-			t.Errorf("client mode is %s", rue.Mode())
-		}
-		proc.Must(t, rue.Do(ctx, rue.B().Mset().KeyValue().KeyValue("foo", "1").KeyValue("bar", "2").Build()).Error())
-		proc.Must(t, has(plainAt(t, f.at("forward", follower)).Info(ctx).Val(), "role:master"))
-	})
-	t.Run("rueidis follows REDIRECT", func(t *testing.T) {
-		for _, addr := range []string{follower.RESP, f.at("forward", follower)} {
-			rue := openRueidis(t, rueidis.ClientOption{InitAddress: []string{addr}, Standalone: rueidis.StandaloneOption{EnableRedirect: true}})
-			proc.Must(t, rue.Do(ctx, rue.B().Set().Key("foo").Value("x").Build()).Error())
-		}
-	})
+	c := plainAt(t, f.at("outside", follower))
+	proc.Must(t, has(c.Get(ctx, "foo").Err(), "MOVED 12182 "+f.at("outside", leader)))
+	slots := c.Do(ctx, "CLUSTER", "SLOTS").Val()
+	for _, n := range f.Nodes {
+		proc.Must(t, has(slots, portOf(f.at("outside", n))))
+	}
 }
 
 // The extra ports enforce the same limits as the main port.
