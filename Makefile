@@ -7,6 +7,9 @@ LONG_TEST := $(GO) test -tags integration,nightly -count=1 -timeout 2h -v
 TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
 # These repeat one sequence of file operations for each point of failure; make test runs them.
 CRASH_MATRICES := TestMigrate|TestRecoverCrashes|TestSegmentsCrashAtEveryStep|TestEveryBitFlipIsFound|TestDamagedPages
+# Tests of real nodes mostly wait. The slowest start first, and a small machine gets extra jobs to use that time.
+SLOWEST := ./tests/sharding ./tests/cluster
+MIN_JOBS := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4)
 # The programs of the harness module run in the repository's root, so that relative paths work.
 HARNESS = $(GO) build -C tests/harness -o ../../.build/bin/$@ ./$(1) && .build/bin/$@
 # bash keeps the user's group IDs in GROUPS, so only a value on make's command line counts.
@@ -37,7 +40,7 @@ clean: ## remove the binary, the data of make run and cover.out
 ##@ Test
 test: ## the quick tier, the same as go test ./...; needs only Go
 	@echo "Running the quick tier. The first time, compiling takes a few more minutes."
-	@$(TEST) -vet=off ./...
+	@$(TEST) -vet=off $(MIN_JOBS) $(SLOWEST) ./...
 cover: ## statement coverage of the quick tier; writes cover.out
 	@sh tests/tools/cover.sh
 lint: ## gofmt, go vet, staticcheck and go mod tidy
