@@ -23,6 +23,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -143,7 +144,7 @@ func injectFaults(b *entry.Batch, f *write.Inflight) {
 // than an entry that is replayed after a restart.
 func (a *applier) updateAddressBook(b *entry.Batch, index uint64) {
 	for i := range b.Proposals {
-		if p := &b.Proposals[i]; !p.System || fsm.IsEviction(p) { // skip evictions: at maxmemory, every write carries one
+		if p := &b.Proposals[i]; !p.System || evict.IsProposal(p) { // skip evictions: at maxmemory, every write carries one
 			continue
 		}
 		a.book.SetMembers(a.machine.Members(), index, index > a.state.Applied.Boot.Load())

@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -105,7 +106,7 @@ func applyBoth(t *testing.T, at Position, b *entry.Batch, whole *Machine, other 
 		checkReplies(t, &p, w.Bytes())
 	}
 	other.apply(t, at, data)
-	if whole.scripts.usageHash != other.scripts.usageHash {
+	if whole.usageHash != other.usageHash {
 		t.Fatalf("replicas did not spend the same on one entry: %.2000q", entry.Append(nil, b))
 	}
 	if whole.Now() != other.Now() {
@@ -135,7 +136,7 @@ func restartFollower(t *testing.T, whole, follower *Machine) *Machine {
 	if a, b := follower.Stats().Bytes, fresh.Stats().Bytes; a != b {
 		t.Fatalf("%d bytes used before a restore, %d after", a, b)
 	}
-	fresh.scripts.usageHash = follower.scripts.usageHash
+	fresh.usageHash = follower.usageHash
 	return fresh
 }
 
@@ -219,11 +220,11 @@ func newGenerator(seed uint64) *generator {
 		if c.InMachine || c.Name == commands.NameImport { // see prefixed and importing
 			continue
 		}
-		if c.sub == nil {
+		if c.Children == nil {
 			g.specs = append(g.specs, &c.Command.Command)
 			continue
 		}
-		for _, sub := range c.sub.All() {
+		for _, sub := range c.Children.All() {
 			g.specs = append(g.specs, &sub.Command.Command)
 		}
 	}
@@ -301,14 +302,14 @@ func (g *generator) limit(b *entry.Batch, m *Machine) {
 	}
 	b.Budget.MaxMemory, b.Budget.Evicts = max(1, m.Bytes()-2000+g.Int64N(4000)), g.IntN(2) == 0
 	b.Budget.Threshold = b.Budget.MaxMemory + g.Int64N(2)*1000
-	var victims []Victim
-	m.WithCandidates(func(c *Candidates) {
+	var victims []evict.Victim
+	m.WithCandidates(func(c *evict.Candidates) {
 		c.Draw = g.Uint64
-		c.Sample(0, g.IntN(4), false, func(one Candidate) {
-			victims = append(victims, Victim{one.DB, bytes.Clone(one.Key), one.Version})
+		c.Sample(0, g.IntN(4), false, func(one evict.Candidate) {
+			victims = append(victims, evict.Victim{one.DB, bytes.Clone(one.Key), one.Version})
 		})
 	})
-	b.Proposals = append(b.Proposals, Evict(victims))
+	b.Proposals = append(b.Proposals, evict.Proposal(victims))
 }
 
 // waiting generates blocking commands, usually followed by a write that unblocks one.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -128,9 +129,11 @@ func TestReadsDoNotAffectSeeds(t *testing.T) {
 	write := writes("SET k v")[0]
 	var seeds [2][]uint64
 	for i, cmds := range [][]entry.Command{{write, write}, {read, write, read, read, write}} {
-		a := applier{m: New(), batch: &entry.Batch{ID: 5}, now: start}
+		a := New().newApplier(Position{}, &entry.Batch{ID: 5}, nil, &published{now: start})
 		for j := range cmds {
-			a.runCommand(0, &cmds[j], &resp.Writer{}, -1)
+			if _, err := a.runCommand(0, &cmds[j], &resp.Writer{}, -1); err != nil {
+				t.Fatal(err)
+			}
 			if !cmds[j].Read {
 				seeds[i] = append(seeds[i], a.txn.Seed)
 			}
@@ -144,9 +147,9 @@ func TestReadsDoNotAffectSeeds(t *testing.T) {
 func TestWriteMarkedReadIsRefused(t *testing.T) {
 	r := newRig(t)
 	got := r.apply(entry.Proposal{Commands: []entry.Command{{Args: words("SET k v"), Read: true}}})[0]
-	r.want("logged", got, "-"+string(errNotARead))
+	r.want("logged", got, "-"+string(dispatch.ErrNotARead))
 	got, _ = r.read(r.now, "SET k v", "EXISTS k")
-	r.want("read", got, "-"+string(errNotARead)+" :0")
+	r.want("read", got, "-"+string(dispatch.ErrNotARead)+" :0")
 }
 
 func TestClockNeverGoesBack(t *testing.T) {

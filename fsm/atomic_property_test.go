@@ -62,7 +62,7 @@ func compareUnits(t *testing.T, seed, version uint64, outcomes map[string]int) e
 	}
 	replica := follower{Machine: limited.copy()}
 	for g.memory = limited.m.dedup; limited.index < 120; {
-		p, before := g.unit(), limited.m.scripts.usageHash
+		p, before := g.unit(), limited.m.usageHash
 		g.now += g.Int64N(20)
 		b := entry.Batch{Version: uint16(version), ID: g.Uint64(), Now: g.now, Budget: limited.withRoom(1 << 20), Proposals: []entry.Proposal{p}}
 		reply, output := limited.applyObserved(b)
@@ -72,7 +72,7 @@ func compareUnits(t *testing.T, seed, version uint64, outcomes map[string]int) e
 		case 1, 2:
 			defer replica.Snapshot().Release()
 		}
-		replica.scripts.usageHash = before
+		replica.usageHash = before
 		replica.apply(t, limited.m.Applied(), entry.Append(nil, &b))
 
 		outcome := map[bool]string{false: "single ", true: "transaction "}[p.Atomic]
@@ -87,7 +87,7 @@ func compareUnits(t *testing.T, seed, version uint64, outcomes map[string]int) e
 		if limit != nil {
 			free.m.keys.SetCounter(limited.m.keys.Counter()) // versions are never reused
 			if wantReply = reply; !p.Atomic {
-				free.m.scripts.cache = limited.copy().scripts.cache // as in Redis, EVAL caches a script that fails
+				free.m.scripts.Cache = limited.copy().scripts.Cache // as in Redis, EVAL caches a script that fails
 			}
 		}
 		switch state := dataOf(t, limited.m); {
@@ -95,7 +95,7 @@ func compareUnits(t *testing.T, seed, version uint64, outcomes map[string]int) e
 			return fmt.Errorf("%s: the state differs after %s", outcome, commandLines(p))
 		case reply != wantReply || output != wantOutput:
 			return fmt.Errorf("%s: %s\n got %.500q %.1000q\nwant %.500q %.1000q", outcome, commandLines(p), reply, output, wantReply, wantOutput)
-		case !bytes.Equal(state, dataOf(t, replica.Machine)) || replica.scripts.usageHash != limited.m.scripts.usageHash:
+		case !bytes.Equal(state, dataOf(t, replica.Machine)) || replica.usageHash != limited.m.usageHash:
 			return fmt.Errorf("%s: the replica differs after %s", outcome, commandLines(p))
 		}
 	}

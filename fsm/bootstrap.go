@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -31,11 +32,11 @@ func Bootstrap(uuid string, member system.Member) (*Machine, error) {
 // New fencing tokens start at the timestamp now, because the tokens issued after the backup are
 // unknown. The timestamp exceeds all of them unless a million were issued per second, and is small
 // enough to be exact as a Lua or JavaScript number.
-func (m *Machine) Inherit(e Extras, now int64) error {
+func (m *Machine) Inherit(e rdbfile.Extras, now int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before := m.status.load()
-	state, err := e.applyTo(before.system)
+	state, err := e.ApplyTo(before.system)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -98,17 +99,17 @@ func TestTransactionStepLimitWithoutRollback(t *testing.T) {
 func TestEvictionWithinAnEntry(t *testing.T) {
 	r := newRig(t)
 	value := strings.Repeat("x", 1000)
-	var victims []Victim
+	var victims []evict.Victim
 	for _, key := range []string{"a", "b", "c", "d"} {
 		r.do("SET " + key + " " + value)
 		victims = append(victims, r.victim(0, key))
 	}
 	limit := r.m.Bytes()
-	got, cut := r.within(memoryBudget(limit, true), pipelineOf("SET e "+value, "EXISTS a", "SET f "+value, "EXISTS a b"), Evict(victims))
+	got, cut := r.within(memoryBudget(limit, true), pipelineOf("SET e "+value, "EXISTS a", "SET f "+value, "EXISTS a b"), evict.Proposal(victims))
 	wantEntry(t, got, cut, entry.Cut{}, "+OK :1 +OK :1", "+OK")
 	r.want("the keys that are left", r.do("EXISTS a b", "EXISTS c d e f"), ":0 :4")
 
-	got, cut = r.within(memoryBudget(limit, true), pipelineOf("SET g "+value, "SET h "+value, "SET i "+value), Evict(victims[2:3]))
+	got, cut = r.within(memoryBudget(limit, true), pipelineOf("SET g "+value, "SET h "+value, "SET i "+value), evict.Proposal(victims[2:3]))
 	wantEntry(t, got, cut, entry.Cut{Set: true, Command: 2}, "+OK +OK", "+OK")
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
@@ -34,7 +35,7 @@ func (to *realCopy) ask(db int, args [][]byte) []byte {
 
 func (to *realCopy) apply(c *backlog.Change, args [][]byte) error {
 	if !to.refs {
-		if args = StreamEffect(args); args == nil {
+		if args = rdbfile.StreamEffect(args); args == nil {
 			return nil
 		}
 	}

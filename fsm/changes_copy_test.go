@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -131,7 +132,7 @@ func (h *history) step(to dataCopy) {
 	case 3:
 		b.Proposals = append(b.Proposals, entry.Proposal{Commands: writes("SWAPDB 0 " + i)})
 	case 2:
-		b.Proposals = slices.Insert(b.Proposals, 0, Evict([]Victim{{0, []byte(key), h.proposer.Versions(0, words(key))[0]}}))
+		b.Proposals = slices.Insert(b.Proposals, 0, evict.Proposal([]evict.Victim{{0, []byte(key), h.proposer.Versions(0, words(key))[0]}}))
 	}
 	h.apply(b, to)
 }
@@ -332,13 +333,13 @@ type stored struct{ m *Machine }
 
 func (s stored) ask(db int, args [][]byte) []byte {
 	w := resp.NewWriter(2, nil)
-	c, err := find(args, feature.Newest)
+	c, err := table().Find(args, feature.Newest)
 	if err == nil && c.Script != nil {
 		err = s.m.Read(&entry.Proposal{Commands: []entry.Command{{Args: args}}}, s.m.Now(), w)
 	} else if err == nil {
 		v := s.m.keys.View(db, keyspace.Instant{})
 		v.ClusterVersion = feature.Newest
-		err = c.read(v, args, w)
+		err = c.RunRead(v, args, w)
 	}
 	if err != nil {
 		panic(err)

@@ -9,8 +9,10 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -131,7 +133,7 @@ func TestChangeMetadata(t *testing.T) {
 	apply(entry.Proposal{DB: 2, Atomic: true, Commands: writes("SADD a 1", "SINTERSTORE b a", "PEXPIRE a 5", "HSET h f 1 g 2", "HPEXPIRE h 5 FIELDS 1 f")},
 		entry.Proposal{Waits: true, Commands: writes("BLMOVE l m LEFT RIGHT 0")}, entry.Proposal{Commands: writes("RPUSH l x", "MOVE m 1")})
 	r.now += 5
-	apply(Evict([]Victim{{2, []byte("b"), r.m.Versions(2, words("b"))[0]}}), entry.Proposal{Commands: writes("FLUSHALL")})
+	apply(evict.Proposal([]evict.Victim{{2, []byte("b"), r.m.Versions(2, words("b"))[0]}}), entry.Proposal{Commands: writes("FLUSHALL")})
 	r.m.Skip(Position{r.index + 1, 1})
 	var got []string
 	eachChange(t, changes, func(c *backlog.Change) {
@@ -188,7 +190,7 @@ func TestEffectsOfAnImport(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if file, err := s.RDB(RDBOptions{Content: RDBKeys}); err != nil || file.Keys() != 2 {
+	if file, err := s.RDB(rdbfile.Options{Content: rdbfile.Keys}); err != nil || file.Keys() != 2 {
 		t.Errorf("the file of the snapshot lacks keys, or %v", err)
 	}
 	r.step(2, "INCR a", "PERSIST a")

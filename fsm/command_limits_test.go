@@ -19,7 +19,7 @@ import (
 func (r *rig) wantLimit(args [][]byte, want string) {
 	r.t.Helper()
 	before := stream(r.t, r.m)
-	c, err := find(args, feature.Newest)
+	c, err := table().Find(args, feature.Newest)
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -28,11 +28,11 @@ func (r *rig) wantLimit(args [][]byte, want string) {
 		t.ClusterVersion = feature.Newest
 		switch {
 		case c.Script != nil:
-			err = c.Script(&script.Context{Runner: &r.m.scripts.runner, Cache: r.m.scripts.cache, ClusterVersion: feature.Newest}, args, w)
+			err = c.Script(&script.Context{Runner: &r.m.scripts.Runner, Cache: r.m.scripts.Cache, ClusterVersion: feature.Newest}, args, w)
 		case c.Write != nil:
-			err = c.write(t, args, w)
+			err = c.RunWrite(t, args, w)
 		default:
-			err = c.read(&t.View, args, w)
+			err = c.RunRead(&t.View, args, w)
 		}
 		if limit, _ := errors.AsType[resp.LimitError](err); !strings.HasPrefix("-"+string(limit), want) {
 			r.t.Errorf("%s: got %T %v, want the limit %q", args[0], err, err, want)
@@ -83,7 +83,7 @@ func TestScriptsKeepTheirOldAllowance(t *testing.T) {
 	scaled := func(version uint64) *priceRig {
 		p := newPriceRig(t, priceData{members: 500}, version)
 		l := scriptLimits(p.m.status.load().system)
-		p.m.scripts.runner.Limits = lua.Limits{Steps: l.Steps / scale, HostSteps: l.HostSteps / scale, Memory: l.Memory}
+		p.m.scripts.Runner.Limits = lua.Limits{Steps: l.Steps / scale, HostSteps: l.HostSteps / scale, Memory: l.Memory}
 		p.reset()
 		return p
 	}

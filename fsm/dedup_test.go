@@ -131,7 +131,7 @@ func TestPrefixedReadCannotWrite(t *testing.T) {
 	s := "RAFT.ONCE " + r.open("")
 	const script = " EVAL_RO return(redis.call('INCR','n')) 0"
 	for _, prefix := range []string{s + " 1", "RAFT.FENCE"} {
-		if got := r.do(prefix + script); !strings.HasPrefix(got, refusal(errWriteInReadOnlyScript)) {
+		if got := r.do(prefix + script); !strings.HasPrefix(got, refusal("ERR Write commands are not allowed from read-only scripts.")) {
 			t.Errorf("%s: got %q", prefix, got)
 		}
 	}

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // Expired keys and hash fields become invisible at once, but are freed incrementally, a bounded
@@ -30,10 +30,7 @@ func (a *applier) removeExpired(limit int) {
 // can set a deadline on any number of hash fields, so each such field raises the limit by one.
 func (a *applier) expireAfterCommands() {
 	a.m.dedup.Expire(a.now, expireBeforeCommands+expireWhenIdle+expirePerCommand*int(a.logged), a.system.Shards().Sharded())
-	shardApplier{a}.releaseIfShort()
-	if purgeDue(a.m.keys, a.system.Shards()) {
-		keyspace.SlotsOf(a.m.keys).Purge(purgePerEntry)
-	}
+	a.system = a.m.group.EndEntry(a.system, a.budget.ShortOfMemory())
 	fieldExpiries := a.m.keys.TakeFieldExpiries()
 	switch {
 	case a.version() < feature.ScaledExpiry:
@@ -42,4 +39,25 @@ func (a *applier) expireAfterCommands() {
 	default:
 		a.removeExpired(expirePerCommand*int(a.logged) + fieldExpiries)
 	}
+}
+
+// maxRewindRemovals caps how many expired keys one entry removes when the wall clock moves back.
+// Those keys must be removed first, or they would reappear. Removing this many takes a few
+// milliseconds, and the new offset takes effect only once none remain.
+const maxRewindRemovals = 4096
+
+// setWallOffset adopts the leader's wall-clock offset. last is the log time before this entry.
+func (a *applier) setWallOffset(last int64) {
+	limit := maxRewindRemovals
+	if a.system.Importing() == system.ReplicaImport { // the import may still need the expired keys
+		limit = 0
+	}
+	removed, _ := a.m.keys.SetWallOffset(a.batch.WallOffset, last, limit)
+	a.m.expired += uint64(removed)
+}
+
+// hasWallClock reports whether the entry carries wall-clock time. The first entry of a term carries
+// no timestamp.
+func (a *applier) hasWallClock() bool {
+	return a.batch.Version >= feature.WallClock && a.version() >= feature.WallClock && a.batch.Now != 0
 }

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -88,7 +89,7 @@ func (p *duePair) setWall(ahead int64) {
 func (p *duePair) run(args [][]byte) {
 	p.t.Helper()
 	name := ""
-	if c, err := find(args, feature.Newest); err == nil {
+	if c, err := table().Find(args, feature.Newest); err == nil {
 		name = c.FullName()
 	}
 	p.clears.RemoveDue(p.now, 1<<30)
@@ -115,18 +116,18 @@ func (p *duePair) shortenTTL(args [][]byte) {
 // reply runs a command on a space.
 func reply(s *keyspace.Space, now int64, seed uint64, args [][]byte) []byte {
 	w := resp.NewWriter(2, nil)
-	c, err := find(args, feature.Newest)
+	c, err := table().Find(args, feature.Newest)
 	if err == nil {
 		txn := s.Txn(0, now, seed)
 		txn.ClusterVersion = feature.Newest
 		if c.Write != nil {
 			err = c.Write(txn, args, w)
 		} else {
-			err = c.read(&txn.View, args, w)
+			err = c.RunRead(&txn.View, args, w)
 		}
 	}
 	if err != nil {
-		writeError(w, 0, err)
+		dispatch.WriteError(w, 0, err)
 	}
 	return slices.Clone(w.Bytes())
 }

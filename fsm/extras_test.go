@@ -1,40 +1,17 @@
 package fsm
 
 import (
-	"reflect"
-	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
 )
-
-func TestExtrasRoundTrip(t *testing.T) {
-	want := Extras{
-		Users:    []system.User{{Name: "a\"\xff b", Rules: "on\n#00ff\n~*", Born: 1}, {Name: "default", Rules: "off", Born: 1}},
-		Settings: []system.Value{{Name: "list-max-listpack-size", N: -3}},
-		Fence:    1 << 51, NeedsToken: true, UsersWithheld: true,
-	}
-	var got Extras
-	for _, field := range append(want.Aux(), AuxField{"redis-ver", "7.0.15"}) {
-		if err := got.ParseAux(field.Name, field.Value); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, want %+v", got, want)
-	}
-	for _, name := range []string{auxUser, auxSetting, auxFence} {
-		if err := got.ParseAux(name, "secret"); err == nil || strings.Contains(err.Error(), "secret") {
-			t.Errorf("%s with a bad value: %v", name, err)
-		}
-	}
-}
 
 func TestExtrasHaveUsersOnlyIfAsked(t *testing.T) {
 	m := New()
 	state, _ := system.NewState("id", feature.Newest, nil, nil)
-	state, err := Extras{Users: []system.User{{Name: "u", Rules: "on"}}}.applyTo(state)
+	state, err := rdbfile.Extras{Users: []system.User{{Name: "u", Rules: "on"}}}.ApplyTo(state)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/unit"
 )
 
 // withRoom returns the budget that a leader logs if its members have room for that many more bytes.
@@ -26,8 +27,8 @@ func TestCapacityLimitsCopies(t *testing.T) {
 	}{
 		{"two clients", []entry.Proposal{pipelineOf("BITOP NOT a large"), pipelineOf("BITOP NOT b large", "SET c v")}, []string{length, oom + " +OK"}},
 		{"zero fill after a copy", []entry.Proposal{pipelineOf("COPY large a", "SETRANGE b 69999999 x")}, []string{":1 " + oom}},
-		{"zero fill in a transaction", []entry.Proposal{execOf("SETRANGE a 199999999 x")}, []string{aborted(errTransactionMemory)}},
-		{"source made by the transaction", []entry.Proposal{execOf("COPY large a", "COPY a b")}, []string{aborted(errTransactionMemory)}},
+		{"zero fill in a transaction", []entry.Proposal{execOf("SETRANGE a 199999999 x")}, []string{aborted(unit.ErrMemory)}},
+		{"source made by the transaction", []entry.Proposal{execOf("COPY large a", "COPY a b")}, []string{aborted(unit.ErrMemory)}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, cut := r.within(r.withRoom(100e6), tt.ps...)

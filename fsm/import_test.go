@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/importstep"
+	"github.com/raftkv/raftkv/fsm/internal/imports"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/support/tier"
@@ -125,7 +126,7 @@ func TestImportCountsWhatItKeptAndWhatFailed(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	damaged := append(words("RAFT.IMPORT RUN i me 2 p"), append(workOf("SET half 1"), 0, 9))
-	r.want("damaged", r.apply(entry.Proposal{Commands: []entry.Command{{Args: damaged}}})[0], refusal(errMalformedStep))
+	r.want("damaged", r.apply(entry.Proposal{Commands: []entry.Command{{Args: damaged}}})[0], refusal("ERR the commands of this step are damaged"))
 	r.want("nothing of it", r.reads("EXISTS half"), ":0")
 }
 
@@ -144,12 +145,12 @@ func TestClearTakesDatabasesSlotsAndAPrefix(t *testing.T) {
 
 func TestImportsHaveLimits(t *testing.T) {
 	r := newRig(t)
-	r.want("a long name", r.do("RAFT.IMPORT OPEN "+strings.Repeat("n", 513)+" me SHARED"), refusal(errImportTextTooLong))
+	r.want("a long name", r.do("RAFT.IMPORT OPEN "+strings.Repeat("n", 513)+" me SHARED"), refusal(imports.ErrTextTooLong))
 	for i := range system.MaxImports {
 		r.do(fmt.Sprint("RAFT.IMPORT OPEN ", i, " me SHARED"))
 	}
-	r.want("one too many", r.do("RAFT.IMPORT OPEN i me SHARED"), refusal(errTooManyImports))
-	r.now += importLifetime + 1
+	r.want("one too many", r.do("RAFT.IMPORT OPEN i me SHARED"), refusal(imports.ErrTooMany))
+	r.now += imports.Lifetime + 1
 	if r.do("RAFT.IMPORT OPEN i me SHARED"); len(r.m.status.load().system.Imports()) != 1 {
 		t.Error("abandoned imports are kept")
 	}
@@ -201,7 +202,7 @@ func (g *generator) importing(m *Machine) entry.Command {
 		return entry.Command{Args: words(fmt.Sprint("RAFT.IMPORT CLEAR i me ", one.Step+1, " p 3 0 ", g.IntN(resp.Slots), ` ""`))}
 	}
 	var b []byte
-	for range g.IntN(2 * importBatchSize) {
+	for range g.IntN(2 * imports.BatchSize) {
 		args := g.command().Args
 		b = importstep.Append(b, importstep.Command{DB: max(0, g.IntN(6)-3), IfAbsent: len(args) > 1 && g.IntN(9) == 0, Args: args})
 	}

@@ -126,7 +126,7 @@ func (z *moveFuzzer) command(tag string) entry.Command {
 			}
 			cmd = writes(line)[0]
 		}
-		c, err := new(finder).find(cmd.Args, z.single.m.Version())
+		c, err := table().Find(cmd.Args, z.single.m.Version())
 		if err != nil || c.Script != nil { // generated scripts use undeclared keys
 			continue
 		}

@@ -8,7 +8,9 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -37,7 +39,7 @@ func (g *moveGroup) overview() string {
 	stats, slot := g.m.Stats().Databases[0], resp.Slot("a")
 	snapshot := g.m.Snapshot()
 	defer snapshot.Release()
-	file, err := snapshot.RDB(RDBOptions{Content: RDBAll})
+	file, err := snapshot.RDB(rdbfile.Options{Content: rdbfile.All})
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -46,16 +48,18 @@ func (g *moveGroup) overview() string {
 		g.t.Fatal(err)
 	}
 	scanned := 0
-	g.m.WithCandidates(func(c *Candidates) { c.Scan(0, 0, 1<<20, func(keyspace.Entry) { scanned++ }) })
+	g.m.WithCandidates(func(c *evict.Candidates) { c.Scan(0, 0, 1<<20, func(keyspace.Entry) { scanned++ }) })
 	return fmt.Sprint(stats.Keys, stats.Expires, stats.TimedHashes, scanned, file.Keys(), bytes.Contains(data.Bytes(), []byte("{a}")),
 		g.m.CountKeysInSlot(slot), g.m.KeysInSlot(slot, 1), g.read(0, "DBSIZE", "DEBUG DIGEST", "SCAN 0 COUNT 8", "KEYS *"))
 }
 
 // candidates returns the keys that eviction would choose from.
-func (g *moveGroup) candidates() (victims []Victim) {
-	g.m.WithCandidates(func(c *Candidates) {
+func (g *moveGroup) candidates() (victims []evict.Victim) {
+	g.m.WithCandidates(func(c *evict.Candidates) {
 		c.Draw = rand.New(rand.NewPCG(1, 1)).Uint64
-		add := func(one Candidate) { victims = append(victims, Victim{0, bytes.Clone(one.Key), one.Version}) }
+		add := func(one evict.Candidate) {
+			victims = append(victims, evict.Victim{0, bytes.Clone(one.Key), one.Version})
+		}
 		c.Sample(0, 50, false, add)
 		c.Sample(0, 50, true, add)
 		c.Soonest(0, 50, add)
@@ -187,7 +191,7 @@ func TestEvictionSparesFrozenKeys(t *testing.T) {
 	g.populate("{a}", 2)
 	victims := g.candidates()
 	g.open(r.groups[1], slotsOfTag("a")).freeze()
-	if g.apply(Evict(victims)); g.m.Stats().Evicted != 0 || len(g.candidates()) != 0 {
+	if g.apply(evict.Proposal(victims)); g.m.Stats().Evicted != 0 || len(g.candidates()) != 0 {
 		t.Errorf("%d frozen keys evicted, %d offered", g.m.Stats().Evicted, len(g.candidates()))
 	}
 }
@@ -197,7 +201,7 @@ func TestEvictionPrefersKeptCopies(t *testing.T) {
 	v.take()
 	g, limit := v.from, v.from.m.Bytes()-500
 	g.budget = entry.Budget{Steps: 1 << 20, MaxMemory: limit, Threshold: limit, Evicts: true}
-	if g.apply(Evict(g.candidates())); g.m.Stats().Evicted != 0 || g.m.Bytes() > limit {
+	if g.apply(evict.Proposal(g.candidates())); g.m.Stats().Evicted != 0 || g.m.Bytes() > limit {
 		t.Errorf("%d keys evicted, %d bytes used of %d", g.m.Stats().Evicted, g.m.Bytes(), limit)
 	}
 	g.restart()

@@ -138,7 +138,8 @@ func TestPrefetchFollowsDeclarations(t *testing.T) {
 		"NOSUCHCOMMAND k v v": false,
 	} {
 		p := entry.Proposal{Commands: writes(line)}
-		if got := new(prefetcher).candidate(&p, 0) != nil; got != want {
+		m := New()
+		if got := m.prefetch.Hint(m.keys, &p, 0, nil) >= 0; got != want {
 			t.Errorf("%s: prefetched = %v, want %v", line, got, want)
 		}
 	}

@@ -1,117 +1,128 @@
 package fsm
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/dispatch"
+	"github.com/raftkv/raftkv/fsm/internal/once"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// unwrap resolves the command that follows the prefix command c (such as RAFT.ONCE), and returns it
-// with its arguments.
-func (c *command) unwrap(args [][]byte, version uint64) (*command, [][]byte, error) {
-	args = args[c.Words:]
-	inner, err := find(args, version)
-	if inner == nil {
-		if name := strings.ToLower(string(args[0])); slices.Contains(redisCommands(), name) { // a server-level command
-			err = commands.NotPrefixable(c.Name, name)
-		}
+// IsDuplicate reports whether a user's deduplicated command was already applied, in which case it
+// needs no memory.
+func (m *Machine) IsDuplicate(user string, db int, args [][]byte) bool {
+	if !once.IsDeduplicated(args) {
+		return false
 	}
-	if err == nil {
-		err = inner.Prefixable(c.Name, args, version)
-	}
-	return inner, args, err
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	s := m.status.current
+	call := once.Call{Store: m.dedup, System: s.system, Table: m.commands, Now: s.now, Owner: once.Owner([]byte(user), s.system), DB: db, Args: args}
+	return call.IsDuplicate()
 }
 
-// declare returns the declaration for a call of c. If c is a prefix, the declaration covers the
-// command that it wraps.
-func (c *command) declare(args [][]byte, version uint64) (*spec.Command, error) {
-	if c.Words == 0 {
-		return &c.Command.Command, nil
-	}
-	inner, args, err := c.unwrap(args, version)
-	if err != nil {
-		return nil, err
-	}
-	decl, err := inner.declare(args, version)
-	if err != nil {
-		return nil, err
-	}
-	return spec.Prefixed(&c.Command.Command, decl), nil
-}
-
-// stripPrefixes takes the results of find, removes prefixes such as RAFT.ONCE, and returns the
-// innermost command.
-func stripPrefixes(c *command, args [][]byte, err error) (*command, [][]byte, error) {
-	for err == nil && c.Words > 0 {
-		c, args, err = c.unwrap(args, feature.Newest)
-	}
-	return c, args, err
-}
-
-// runBuiltin runs a RAFT.* command that the Machine implements itself.
-func (a *applier) runBuiltin(c *command, db int, cmd *entry.Command, w *resp.Writer) error {
+// runBuiltin runs a RAFT.* command that the Machine implements itself. All but RAFT.IMPORT and RAFT.SESSION
+// are prefixes, which run the command that follows.
+func (a *applier) runBuiltin(c *dispatch.Command, db int, cmd *entry.Command, w *resp.Writer) error {
 	if cmd.Read {
-		return errNotARead
+		return dispatch.ErrNotARead
 	}
 	if c.Container == commands.NameImport {
-		return a.importCommand(c.Name, cmd.Args, w)
+		return a.runImport(c.Name, cmd.Args, w)
 	}
 	a.m.dedup.Track(a.m.keys.UndoLog())
 	if c.Name == commands.NameSession {
-		return a.session(db, cmd, w)
+		call := a.onceCall(db, cmd)
+		return call.Session(a.Txn(db).Seed, w)
 	}
-	inner, args, err := c.unwrap(cmd.Args, a.version())
+	inner, args, err := c.Wrapped(cmd.Args, a.version())
 	if err != nil {
 		return err
 	}
-	call := innerCall{inner, db, &entry.Command{Args: args, Caller: cmd.Caller}}
-	switch c.Name {
-	case commands.NameFence:
-		return a.fence(call, w)
-	case commands.NameOnce:
-		return a.once(cmd, call, w)
+	run := func(w *resp.Writer) error {
+		return a.runInner(inner, db, &entry.Command{Args: args, Caller: cmd.Caller}, w)
 	}
-	return a.idempotent(cmd, call, w)
-}
-
-// innerCall is the command that follows a prefix.
-type innerCall struct {
-	c   *command
-	db  int
-	cmd *entry.Command
+	if c.Name == commands.NameFence {
+		return a.fence(run, w)
+	}
+	call := a.onceCall(db, cmd)
+	if c.Name == commands.NameOnce {
+		return a.m.once.Once(&call, a.atomic, run, w)
+	}
+	return a.m.once.Idempotent(&call, args, run, w)
 }
 
 // runInner runs the command that follows a prefix.
-func (a *applier) runInner(in innerCall, w *resp.Writer) error {
-	t := a.txnFor(in.db)
+func (a *applier) runInner(c *dispatch.Command, db int, cmd *entry.Command, w *resp.Writer) error {
+	t := a.Txn(db)
 	t.Access = nil // access statistics are node-local
 	defer func() { t.Access, t.Empty = a.m.access, false }()
-	switch c := in.c; {
+	switch {
 	case c.InMachine:
-		return a.runBuiltin(c, in.db, in.cmd, w)
+		return a.runBuiltin(c, db, cmd, w)
 	case c.Script != nil:
-		return a.runScript(c, in.db, in.cmd, w)
+		return a.runScript(c, db, cmd, w)
 	case c.Write == nil:
 		t.Steps = 0 // every replica runs a read inside a prefix command, so it is charged like a write
-		err := a.runRead(c, t, in.cmd, w)
-		a.budget.steps += int64(t.Steps)
+		err := a.runRead(c, t, cmd, w)
+		a.budget.Spend(t.Steps)
 		return err
 	}
-	return a.chargedWrite(in.c, t, in.cmd.Args, w)
+	return a.chargedWrite(c, t, cmd.Args, w)
 }
 
 // fence implements RAFT.FENCE. Unless it exceeds a limit, a failed command still consumes its token,
 // because replicas that discard the reply cannot tell whether a read failed.
-func (a *applier) fence(in innerCall, w *resp.Writer) error {
+func (a *applier) fence(run once.Command, w *resp.Writer) error {
 	w.Array(2)
-	err := a.runInner(in, w)
-	if !a.isLimit(err) {
-		w.Int(int64(a.m.dedup.Fence(a.index)))
+	err := run(w)
+	if !dispatch.Aborts(err, a.version()) {
+		w.Int(int64(a.m.dedup.Fence(a.at.Index)))
 	}
 	return err
+}
+
+// onceCall describes cmd for package once. It identifies the caller only by what is in the log.
+func (a *applier) onceCall(db int, cmd *entry.Command) once.Call {
+	var user []byte
+	if cmd.Caller != nil && a.batch.Version >= feature.Dedup {
+		user = cmd.Caller.User
+	}
+	return once.Call{Store: a.m.dedup, System: a.system, Table: a.m.commands, Now: a.now, Owner: once.Owner(user, a.system), DB: db, Args: cmd.Args}
+}
+
+// isDuplicate reports whether a deduplicated command was already applied. Such a command only
+// returns the stored reply; rejecting it would wrongly tell the client that it never ran.
+func (a *applier) isDuplicate(db int, cmd *entry.Command) bool {
+	if !once.IsDeduplicated(cmd.Args) {
+		return false
+	}
+	call := a.onceCall(db, cmd)
+	return call.IsDuplicate()
+}
+
+// checkAttempts reports whether every RAFT.ONCE in a transaction may run. If one may not, it writes
+// the error and the whole transaction is aborted. The result holds for the whole transaction,
+// because no stored reply is dropped before it ends.
+func (a *applier) checkAttempts(p *entry.Proposal, w *resp.Writer) bool {
+	var all []once.Attempt
+	for j := range p.Commands {
+		cmd := &p.Commands[j]
+		if cmd.Read || !once.IsOnce(cmd.Args) || a.version() < feature.Dedup {
+			continue
+		}
+		call := a.onceCall(p.DBOf(j), cmd)
+		t, err := call.Attempt()
+		if err != nil {
+			dispatch.WriteError(w, w.Mark(), err)
+			return false
+		}
+		all = append(all, t)
+	}
+	if once.Conflict(all) {
+		w.Error(resp.ErrSeqReused)
+		return false
+	}
+	return true
 }

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 )
 
 // An abandoned snapshot keeps no old data, and no way of writing it succeeds.
@@ -32,7 +34,7 @@ func TestLongWorkAbandonsSnapshots(t *testing.T) {
 					t.Errorf("%.20s: the heap grew by %d bytes", line, grown)
 				}
 			}
-			file, _ := s.RDB(RDBOptions{Content: RDBKeys})
+			file, _ := s.RDB(rdbfile.Options{Content: rdbfile.Keys})
 			_, errSnapshot := s.WriteValidated(io.Discard)
 			_, errFile := file.WriteTo(io.Discard)
 			for i, err := range []error{errSnapshot, errFile, file.WritePart(io.Discard, file.Totals())} {

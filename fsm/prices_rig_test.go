@@ -232,7 +232,7 @@ func (p *priceRig) scriptSteps(line string, eval entry.Proposal) int {
 	if reply := p.apply(eval)[0]; reply != "$-1" {
 		p.t.Errorf("%s, %s: %.200q", p.name, line, reply)
 	}
-	return p.m.scripts.runner.Steps
+	return p.m.scripts.Runner.Steps
 }
 
 // entrySteps runs commands outside a script, and returns what they report to the budget of
@@ -241,13 +241,13 @@ func (p *priceRig) entrySteps(cmds []entry.Command, w *resp.Writer) (steps, grow
 	t := p.m.keys.Txn(0, p.now, 1)
 	t.ClusterVersion = p.version
 	for _, cmd := range cmds {
-		c, _ := find(cmd.Args, p.version)
+		c, _ := table().Find(cmd.Args, p.version)
 		before := p.m.keys.Bytes()
 		w.Reset(2)
 		if c.Write != nil {
-			_ = c.write(t, cmd.Args, w)
+			_ = c.RunWrite(t, cmd.Args, w)
 		} else {
-			_ = c.read(&t.View, cmd.Args, w)
+			_ = c.RunRead(&t.View, cmd.Args, w)
 		}
 		grown += int(max(p.m.keys.Bytes()-before, 0))
 	}
@@ -257,7 +257,7 @@ func (p *priceRig) entrySteps(cmds []entry.Command, w *resp.Writer) (steps, grow
 // allOf reports whether all commands are data commands of these kinds.
 func allOf(cmds []entry.Command, kinds ...spec.Kind) bool {
 	for _, cmd := range cmds {
-		if c, err := find(cmd.Args, feature.Newest); err != nil || !slices.Contains(kinds, c.Kind) {
+		if c, err := table().Find(cmd.Args, feature.Newest); err != nil || !slices.Contains(kinds, c.Kind) {
 			return false
 		}
 	}

@@ -4,10 +4,13 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/dispatch"
+	"github.com/raftkv/raftkv/fsm/internal/scripting"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -17,36 +20,45 @@ import (
 // TestEveryCommandHasPriceCase makes sure that TestPricesMatchCosts, in the timing tier, measures
 // each command that a script can call.
 func TestEveryCommandHasPriceCase(t *testing.T) {
-	measured := map[*command]bool{}
+	measured := map[string]bool{}
 	p := newPriceRig(t, priceData{members: 3}, feature.Newest)
 	for _, line := range priceCases(t) {
 		cmds := commandsOf(p.parse(line).calls)
 		args := cmds[len(cmds)-1].Args
-		c, err := find(args, feature.Newest)
-		if c == nil {
-			c, err = findConnCommand(args)
+		c, err := table().Find(args, feature.Newest)
+		if err == nil {
+			measured[c.FullName()] = true
+			continue
 		}
-		if err != nil {
+		conn := scripting.ConnCommands()
+		i := slices.IndexFunc(conn, func(c *spec.Command) bool { return dispatch.IsKeyword(args[0], c.Name) && c.Accepts(len(args)) })
+		if i < 0 {
 			t.Fatalf("%s: %v", line, err)
 		}
-		measured[c] = true
+		measured[conn[i].FullName()] = true
 	}
-	var check func(*spec.Table[command])
-	check = func(table *spec.Table[command]) {
-		all := table.All()
+	check := func(c *spec.Command) {
+		if !measured[c.FullName()] {
+			t.Errorf("%s has no line in testdata/prices.txt", c.FullName())
+		}
+	}
+	var checkAll func([]dispatch.Command)
+	checkAll = func(all []dispatch.Command) {
 		for i := range all {
 			switch c := &all[i]; {
 			case c.Group == spec.Scripting, c.InMachine: // these pay for the commands that they run
 			case c.Flags&spec.NoScript != 0 && c.Write == nil:
-			case c.sub != nil:
-				check(c.sub)
-			case !measured[c]:
-				t.Errorf("%s has no line in testdata/prices.txt", c.FullName())
+			case c.Children != nil:
+				checkAll(c.Children.All())
+			default:
+				check(c.Spec())
 			}
 		}
 	}
-	check(table())
-	check(connTable())
+	checkAll(table().All())
+	for _, c := range scripting.ConnCommands() {
+		check(c)
+	}
 }
 
 var recordPrices = flag.Bool("record-prices", false, "write the prices of the newest cluster version to testdata")
@@ -126,7 +138,7 @@ func TestCommandStopsAtTheStepLimit(t *testing.T) {
 		"SORT list BY nosort" + strings.Repeat(" GET w:*", 500), "XREADGROUP GROUP g c STREAMS 500*stream 500*0",
 	} {
 		reply := p.apply(p.parse(line).eval(100))[0]
-		if steps := p.m.scripts.runner.Steps; !strings.Contains(reply, system.ScriptMaxSteps) || steps > 3*limit {
+		if steps := p.m.scripts.Runner.Steps; !strings.Contains(reply, system.ScriptMaxSteps) || steps > 3*limit {
 			t.Errorf("%.50s: got %.100q after %d steps, want the limit after about %d", line, reply, steps, limit)
 		}
 	}
@@ -138,8 +150,8 @@ func TestLoadingLibraryCountsSteps(t *testing.T) {
 	r := newRig(t)
 	const library = "#!lua name=l\nlocal n = 0 for i = 1, 1e5 do end redis.register_function('f', function() n = n + 1 end)"
 	for _, args := range [][]string{{"FUNCTION", "LOAD", library}, {"FCALL", "f", "0"}} {
-		if reply := r.run(args...); r.m.scripts.runner.Steps < 1e5 {
-			t.Errorf("%s answered %q after %d steps, want at least 100,000", args[0], reply, r.m.scripts.runner.Steps)
+		if reply := r.run(args...); r.m.scripts.Runner.Steps < 1e5 {
+			t.Errorf("%s answered %q after %d steps, want at least 100,000", args[0], reply, r.m.scripts.Runner.Steps)
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/budget"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -77,7 +78,7 @@ func (p *priceRig) entryPrice(cmds []entry.Command, rounds int) (price int) {
 	w := resp.NewWriter(2, nil)
 	for range rounds {
 		steps, grown := p.entrySteps(cmds, w)
-		price += steps + grown/bytesPerStep
+		price += steps + grown/budget.BytesPerStep
 	}
 	return price
 }

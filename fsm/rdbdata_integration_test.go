@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
@@ -135,10 +136,10 @@ func (s *store) load(file []byte) (notes []string) {
 }
 
 // export returns a Machine's file.
-func (s *store) export(o RDBOptions) ([]byte, *RDB, error) {
+func (s *store) export(o rdbfile.Options) ([]byte, *rdbfile.File, error) {
 	snap := s.rig.m.Snapshot()
 	defer snap.Release()
-	o.Content = RDBAll
+	o.Content = rdbfile.All
 	file, err := snap.RDB(o)
 	if err != nil {
 		return nil, nil, err

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
@@ -52,7 +53,7 @@ func TestRDBLoads(t *testing.T) {
 	reads := [...][]string{0: r.fill(0), 1: r.fill(1), 15: r.fill(15)}
 	r.write(0, "FUNCTION", "LOAD", fileLibrary)
 	r.expire()
-	file := r.file(RDBAll)
+	file := r.file(rdbfile.All)
 	for _, ref := range []*realredis.Reference{realredis.Former, realredis.Followed} {
 		t.Run(ref.Name, func(t *testing.T) {
 			loaded, ask := loadRDB(t, ref, file)
@@ -82,7 +83,7 @@ func TestRDBLoads(t *testing.T) {
 		})
 	}
 	r.m = r.copy()
-	if !bytes.Equal(r.file(RDBAll), file) {
+	if !bytes.Equal(r.file(rdbfile.All), file) {
 		t.Error("another replica writes other bytes")
 	}
 }
@@ -93,7 +94,7 @@ func TestRDBTimedHash(t *testing.T) {
 	r := newFileRig(t, 1)
 	r.write(0, "HSET", "h", "f", "v", "g", "w")
 	r.write(0, "HPEXPIRE", "h", "5000", "FIELDS", "1", "f")
-	file := r.file(RDBAll)
+	file := r.file(rdbfile.All)
 	dump, err := resp.Parse([]byte(r.ask(0, "DUMP h")))
 	realredis.Must(t, err)
 	payload := []byte(dump.Str)
@@ -110,7 +111,7 @@ func TestRDBTimedHash(t *testing.T) {
 		}
 	}
 	r.write(0, "HPERSIST", "h", "FIELDS", "1", "f")
-	if file := r.file(RDBAll); !bytes.HasPrefix(file, []byte("REDIS0010")) {
+	if file := r.file(rdbfile.All); !bytes.HasPrefix(file, []byte("REDIS0010")) {
 		t.Errorf("without the time: %q", file)
 	}
 }
@@ -128,20 +129,20 @@ func TestRDBIsStreamed(t *testing.T) {
 	r.write(0, items(n, pair, "MSET")...)
 	r.write(0, "SETRANGE", "string", "8000000", "x")
 	r.write(0, "RPUSH", "one", strings.Repeat("x", 4<<20))
-	want := r.file(RDBAll)
+	want := r.file(rdbfile.All)
 	s := r.m.Snapshot()
 	defer s.Release()
 
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, _ = plainRDB(s, RDBAll).WriteTo(io.Discard)
+	_, _ = plainRDB(s, rdbfile.All).WriteTo(io.Discard)
 	runtime.ReadMemStats(&after)
 	if took := after.TotalAlloc - before.TotalAlloc; took > 1<<20 {
 		t.Errorf("a file of %d bytes took %d of memory", len(want), took)
 	}
 
 	var got []byte
-	_, err := plainRDB(s, RDBAll).WriteTo(writerFunc(func(b []byte) error {
+	_, err := plainRDB(s, rdbfile.All).WriteTo(writerFunc(func(b []byte) error {
 		got = append(got, b...)
 		at := fmt.Sprint(r.IntN(n / 2))
 		r.do("LSET list "+at+" x", "SPOP set", "HDEL hash "+at, "ZPOPMIN zset", "DEL "+at, "SETRANGE string 7999999 "+at)
@@ -152,7 +153,7 @@ func TestRDBIsStreamed(t *testing.T) {
 	}
 
 	full, calls := errors.New("full"), 0
-	_, err = plainRDB(s, RDBAll).WriteTo(writerFunc(func([]byte) error { calls++; return full }))
+	_, err = plainRDB(s, rdbfile.All).WriteTo(writerFunc(func([]byte) error { calls++; return full }))
 	if err != full || calls != 1 {
 		t.Errorf("%v after %d writes", err, calls)
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
@@ -99,7 +100,7 @@ func (r *fileRig) fill(db int) (reads []string) {
 	return reads
 }
 
-func (r *fileRig) file(content RDBContent) []byte {
+func (r *fileRig) file(content rdbfile.Content) []byte {
 	r.t.Helper()
 	s := r.m.Snapshot()
 	defer s.Release()
@@ -125,9 +126,9 @@ func TestRDBContent(t *testing.T) {
 	r := newFileRig(t, 1)
 	r.write(0, "SET", "some key", "v")
 	r.write(0, "FUNCTION", "LOAD", fileLibrary)
-	for _, content := range []RDBContent{0, RDBKeys, RDBLibraries, RDBAll} {
+	for _, content := range []rdbfile.Content{0, rdbfile.Keys, rdbfile.Libraries, rdbfile.All} {
 		file := string(r.file(content))
-		if strings.Contains(file, "some key") != (content&RDBKeys != 0) || strings.Contains(file, "#!lua") != (content&RDBLibraries != 0) {
+		if strings.Contains(file, "some key") != (content&rdbfile.Keys != 0) || strings.Contains(file, "#!lua") != (content&rdbfile.Libraries != 0) {
 			t.Errorf("content %d: %q", content, file)
 		}
 		for _, want := range []string{"REDIS0010", "raftkv-cluster-id\x04test", "raftkv-index\xc0\x03", fmt.Sprint("raftkv-time-ms\x0d", r.now+day)} {
@@ -153,7 +154,7 @@ func TestRDBWritesStreamIncrementally(t *testing.T) {
 	s := r.m.Snapshot()
 	defer s.Release()
 	longest := 0
-	n, _ := plainRDB(s, RDBAll).WriteTo(writerFunc(func(b []byte) error { longest = max(longest, len(b)); return nil }))
+	n, _ := plainRDB(s, rdbfile.All).WriteTo(writerFunc(func(b []byte) error { longest = max(longest, len(b)); return nil }))
 	if n < 1<<20 || longest > 128<<10 {
 		t.Errorf("%d of %d bytes were written at once", longest, n)
 	}
@@ -165,9 +166,9 @@ func TestRDBDuringApply(t *testing.T) {
 	for round := range tier.Size(10, 30) {
 		s := r.m.Snapshot()
 		var want, got bytes.Buffer
-		_, _ = plainRDB(s, RDBAll).WriteTo(&want)
+		_, _ = plainRDB(s, rdbfile.All).WriteTo(&want)
 		var writer sync.WaitGroup
-		writer.Go(func() { _, _ = plainRDB(s, RDBAll).WriteTo(&got) })
+		writer.Go(func() { _, _ = plainRDB(s, rdbfile.All).WriteTo(&got) })
 		for range 20 {
 			r.index++
 			r.m.Apply(Position{Index: r.index, Term: 1}, g.batch(r.m), nil)
@@ -181,8 +182,8 @@ func TestRDBDuringApply(t *testing.T) {
 }
 
 // plainRDB returns the file for the default target, which supports everything.
-func plainRDB(s *Snapshot, content RDBContent) *RDB {
-	file, err := s.RDB(RDBOptions{Content: content})
+func plainRDB(s *Snapshot, content rdbfile.Content) *rdbfile.File {
+	file, err := s.RDB(rdbfile.Options{Content: content})
 	if err != nil {
 		panic(err)
 	}

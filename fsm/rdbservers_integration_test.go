@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/tests/support/ports"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
@@ -58,7 +59,7 @@ func TestRDBRoundTrips(t *testing.T) {
 			byDump.do("FUNCTION", "RESTORE", server.do("FUNCTION", "DUMP")[0])
 			streams := server.do("XINFO", "STREAM", "stream5x30", "FULL")
 
-			file, _, err := ours.export(RDBOptions{For: target})
+			file, _, err := ours.export(rdbfile.Options{For: target})
 			realredis.Must(t, err)
 			server.reload(file)
 			sameContent(t, "from our file", server.content(true), want)
@@ -155,12 +156,12 @@ func TestConvertForServers(t *testing.T) {
 	for ref, target := range serverTargets {
 		s := serverStore(t, ref)
 		for key, d := range all {
-			payload, err := ConvertPayload(d.payload, target, false)
+			payload, err := rdbfile.ConvertPayload(d.payload, target, false)
 			if strings.HasPrefix(key, "timed") && !target.HoldsFieldExpiry() {
-				if !errors.Is(err, ErrFieldExpiry) {
+				if !errors.Is(err, rdbfile.ErrFieldExpiry) {
 					t.Errorf("%s for %s: %v", key, target, err)
 				}
-				payload, err = ConvertPayload(d.payload, target, true)
+				payload, err = rdbfile.ConvertPayload(d.payload, target, true)
 				d.value = d.value[:len(d.value)-3]
 			}
 			realredis.Must(t, err)
@@ -178,16 +179,16 @@ func TestRDBFieldExpiryForOlderTargets(t *testing.T) {
 		ours.do("HPEXPIREAT", fmt.Sprint("h\n", i), farOff, "FIELDS", 1, "a")
 	}
 	ours.do("HSET", "plain", "a", 1)
-	_, _, err := ours.export(RDBOptions{For: rdb.Valkey8})
-	var refused *FieldExpiryError
+	_, _, err := ours.export(rdbfile.Options{For: rdb.Valkey8})
+	var refused *rdbfile.FieldExpiryError
 	if !errors.As(err, &refused) || refused.Hashes != 7 || len(refused.First) != 5 ||
 		!strings.HasPrefix(err.Error(), `7 hashes have fields that expire, which valkey-8 cannot hold: "h\n`) || !strings.HasSuffix(err.Error(), "and 2 more") {
 		t.Fatalf("got %v", err)
 	}
-	if _, file, err := ours.export(RDBOptions{For: rdb.Valkey9, DropFieldExpiry: true}); err != nil || file.Dropped() != nil {
+	if _, file, err := ours.export(rdbfile.Options{For: rdb.Valkey9, DropFieldExpiry: true}); err != nil || file.Dropped() != nil {
 		t.Errorf("Valkey 9 holds them, but: %v", err)
 	}
-	b, file, err := ours.export(RDBOptions{For: rdb.Valkey8, DropFieldExpiry: true, Aux: []AuxField{{"note", "mine"}}})
+	b, file, err := ours.export(rdbfile.Options{For: rdb.Valkey8, DropFieldExpiry: true, Aux: []rdbfile.AuxField{{"note", "mine"}}})
 	if err != nil || file.Dropped().Error() != refused.Error() {
 		t.Fatalf("allowed: %v", err)
 	}

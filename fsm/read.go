@@ -7,8 +7,13 @@ import (
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/dispatch"
+	"github.com/raftkv/raftkv/fsm/internal/memo"
+	"github.com/raftkv/raftkv/fsm/internal/readlock"
+	"github.com/raftkv/raftkv/fsm/internal/scripting"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/script"
+	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -17,6 +22,17 @@ import (
 // time, the timestamp of the last applied entry. Retry after a new entry (a tick) has advanced log
 // time.
 var ErrTickNeeded = errors.New("a key has expired by the leader's clock but not yet by log time")
+
+// ErrUnserved is returned by Read if the group may not read a slot that the proposal uses. Apply sets
+// entry.Command.Unserved instead.
+var ErrUnserved = guard.ErrUnserved
+
+// A ReadScheduler balances long reads against writers.
+type ReadScheduler = readlock.Scheduler
+
+// SetReadScheduler must be called before m is used. Without a scheduler, long reads are not limited
+// and a writer overtakes reads at once.
+func (m *Machine) SetReadScheduler(s ReadScheduler) { m.mu.Scheduler = s }
 
 // Read runs a read-only proposal against the current state. Reads may run concurrently, and a long
 // read also runs concurrently with Apply, whose changes it does not see. now is this node's estimate
@@ -31,7 +47,7 @@ func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 
 // schedule runs p, after waiting for the ReadScheduler if p is likely to take long.
 func (r *reader) schedule(p *entry.Proposal, now int64) error {
-	scheduler := r.m.mu.scheduler
+	scheduler := r.m.mu.Scheduler
 	r.mustBeShort = scheduler != nil
 	if err := r.run(p, now); err == nil || !errors.Is(err, errLongRead) {
 		return err
@@ -45,13 +61,29 @@ func (r *reader) schedule(p *entry.Proposal, now int64) error {
 // errLongRead means that a read must wait for the ReadScheduler.
 var errLongRead = errors.New("the read is likely to take long")
 
-// reader runs one read-only proposal on a readView.
+// readState is what a read needs besides the keys, as of one log position.
+type readState struct {
+	*published
+	cache    *memo.Cache
+	access   AccessTracker
+	onNotify func(Class, []Notification)
+	classes  Class
+}
+
+// readState returns the current readState. The caller must hold mu.
+func (m *Machine) readState() readState {
+	s := m.status.current
+	return readState{s, m.cache, m.access, m.observers.OnNotify, m.observers.Classes(s.system)}
+}
+
+// reader runs one read-only proposal.
 type reader struct {
 	m          *Machine
-	state      *readView // nil unless run is in progress
+	shared     *readlock.View[readState] // nil unless run is in progress
+	state      *readState                // of shared
 	at         keyspace.Instant
 	w          *resp.Writer
-	guard      slotGuard
+	guard      guard.Guard
 	tickNeeded bool
 	// mustBeShort makes the read fail with errLongRead if it is likely to take long.
 	mustBeShort bool
@@ -63,21 +95,20 @@ type reader struct {
 	// The remaining fields are reused across proposals.
 	view     keyspace.View
 	estimate keyspace.View // for isLong, whose lookups must not count as hits or misses
-	finder   finder
-	prefetch prefetcher
+	finder   dispatch.Finder
+	prefetch dispatch.Prefetcher
 	memory   workmem.Meter
-
-	runner  *script.Runner // nil until the first script
-	scripts script.Cache
-	host    host
-	breaker breaker
+	scripts  *scripting.Engine // nil until the first script
+	breaker  scripting.Breaker
 }
 
 var readers = sync.Pool{New: func() any { return new(reader) }}
 
 func newReader(m *Machine, w *resp.Writer) *reader {
 	r := readers.Get().(*reader)
-	r.m, r.w, r.memory.Heap = m, w, m.heap
+	r.m, r.w, r.memory.Heap = m, w, m.pressure.Heap
+	r.finder.Use(m.commands)
+	r.prefetch.Use(m.commands)
 	w.SetGuard(&r.memory)
 	return r
 }
@@ -97,16 +128,15 @@ func (r *reader) run(p *entry.Proposal, now int64) error {
 	w := r.w
 	mark, proto := w.Mark(), w.Proto()
 	var err, refusal error
-	r.guard = slotGuard{}
-	if r.guard.update(r.state.system); r.guard.enabled && p.Atomic {
-		refusal = r.guard.check(&r.finder, p.Commands, p.Watches, false)
+	if r.guard = guard.New(&r.finder, r.state.system); r.guard.Enabled() && p.Atomic {
+		refusal = r.guard.Check(p.Commands, p.Watches, false)
 	}
 	switch {
 	case errors.Is(refusal, ErrUnserved):
 		return refusal
 	case refusal != nil:
-		writeError(w, mark, refusal)
-	case !isDB(p.DB):
+		dispatch.WriteError(w, mark, refusal)
+	case !dispatch.IsDB(p.DB):
 		w.Error(resp.ErrDBRange)
 	case !unchanged:
 		w.NullArray()
@@ -138,52 +168,53 @@ func (r *reader) run(p *entry.Proposal, now int64) error {
 func (r *reader) enter(p *entry.Proposal, now int64) (unchanged bool) {
 	m, watching := r.m, p.Atomic && len(p.Watches) > 0
 	if !watching {
-		r.state = m.mu.enterCurrent()
+		r.shared = m.mu.EnterCurrent()
 	}
-	if r.state == nil {
+	if r.shared == nil {
 		m.mu.RLock()
 		defer m.mu.RUnlock()
-		r.state = m.mu.enter(m)
+		r.shared = m.mu.Enter(m.keys, m.readState())
 	}
+	r.state = &r.shared.State
 	r.at = keyspace.Instant{Logged: r.state.now, Now: max(now, r.state.now)}
 	if !watching {
 		return true
 	}
 	for i := range p.Watches { // a view has no versions of absent keys, so use the keyspace itself
-		if w := &p.Watches[i]; isDB(w.DB) {
+		if w := &p.Watches[i]; dispatch.IsDB(w.DB) {
 			v := m.keys.View(w.DB, r.at)
 			v.Watch(w.Key)
 			r.tickNeeded = r.tickNeeded || v.TickNeeded()
 		}
 	}
-	return watchesUnchanged(m.keys, r.state.system.Shards(), p.Watches, r.at.Logged)
+	return guard.WatchesUnchanged(m.keys, r.state.system.Shards(), p.Watches, r.at.Logged)
 }
 
 // leave undoes enter.
 func (r *reader) leave(p *entry.Proposal) {
-	r.prefetch.drop()
+	r.prefetch.Drop()
 	r.view.Reset(nil, 0, keyspace.Instant{})
-	if r.m.mu.leave(r.state) {
+	if r.m.mu.Leave(r.shared) {
 		for i := range p.Commands {
 			p.Commands[i].Overtaken = p.Commands[i].Caller != nil
 		}
 	}
-	r.state, r.tickNeeded, r.hits, r.misses, r.missed = nil, false, 0, 0, nil
+	r.shared, r.state, r.tickNeeded, r.hits, r.misses, r.missed = nil, nil, false, 0, 0, nil
 }
 
 // runCommands runs the commands of p, whose reply begins at start. The only errors are errLongRead and
 // ErrUnserved.
 func (r *reader) runCommands(p *entry.Proposal, start int) error {
-	v, keys := &r.view, r.state.keys.Space()
+	v, keys := &r.view, r.shared.Keys.Space()
 	r.openView(p.DB)
-	r.breaker = breaker{armed: p.Atomic}
+	r.breaker = scripting.Breaker{Armed: p.Atomic}
 	check, proto := r.mustBeShort, r.w.Proto()
 	for i := range p.Commands {
 		if p.Commands[i].Proto != 0 {
 			r.w.SetProto(int(p.Commands[i].Proto))
 		}
 		if db := p.DBOf(i); db != v.DB() {
-			if !isDB(db) {
+			if !dispatch.IsDB(db) {
 				r.w.Error(resp.ErrDBRange)
 				continue
 			}
@@ -192,30 +223,30 @@ func (r *reader) runCommands(p *entry.Proposal, start int) error {
 		}
 		hint := -1
 		if len(p.Commands) > 1 {
-			hint = r.prefetch.hint(keys, p, i, nil)
-			v.Expect(&r.prefetch.keys, hint)
+			hint = r.prefetch.Hint(keys, p, i, nil)
+			v.Expect(&r.prefetch.Keys, hint)
 		}
 		mark := r.w.Mark()
-		c, err := r.prefetch.find(&r.finder, hint, p.Commands[i].Args, v.ClusterVersion)
-		if err == nil && r.guard.enabled && !p.Atomic && !r.guard.allows(c, p.Commands[i].Args) {
-			if err = r.guard.check(&r.finder, p.Commands[i:i+1], nil, false); errors.Is(err, ErrUnserved) {
+		c, err := r.prefetch.Find(&r.finder, hint, p.Commands[i].Args, v.ClusterVersion)
+		if err == nil && r.guard.Enabled() && !p.Atomic && !r.guard.Allows(c, p.Commands[i].Args) {
+			if err = r.guard.Check(p.Commands[i:i+1], nil, false); errors.Is(err, ErrUnserved) {
 				return err
 			}
 		}
 		if err == nil {
 			// The commands so far were all fast. They have no side effects, so they may run again.
-			if check && (!c.fast || len(p.Commands)+len(p.Commands[i].Args) > commands.LongRead) {
+			if check && (!c.Fast || len(p.Commands)+len(p.Commands[i].Args) > commands.LongRead) {
 				if check = false; r.isLong(p, i) {
 					return errLongRead
 				}
 			}
-			began := r.m.timer.start(c, &p.Commands[i])
+			began := r.m.timer.Start(c, &p.Commands[i])
 			if c.Script != nil {
 				err = r.runScript(c, &p.Commands[i])
 			} else {
-				err = c.read(v, p.Commands[i].Args, r.w)
+				err = c.RunRead(v, p.Commands[i].Args, r.w)
 			}
-			r.m.timer.stop(&p.Commands[i], began)
+			r.m.timer.Stop(&p.Commands[i], began)
 		}
 		if r.w.Refused() {
 			err = resp.ErrWorkingMemory
@@ -223,13 +254,13 @@ func (r *reader) runCommands(p *entry.Proposal, start int) error {
 		if err == nil {
 			continue
 		}
-		if p.Atomic && r.version() >= feature.AtomicLimits && exceedsLimit(err) {
-			writeError(r.w, start, resp.ExecAbort(err))
+		if p.Atomic && dispatch.Aborts(err, r.version()) {
+			dispatch.WriteError(r.w, start, resp.ExecAbort(err))
 			r.w.SetProto(proto)
 			r.missed = nil
 			break
 		}
-		writeError(r.w, mark, err)
+		dispatch.WriteError(r.w, mark, err)
 	}
 	r.closeView()
 	return nil
@@ -243,10 +274,10 @@ func (r *reader) isLong(p *entry.Proposal, from int) bool {
 	for i := from; i < len(p.Commands) && visits < commands.LongRead; i++ {
 		cmd := &p.Commands[i]
 		visits += len(cmd.Args)
-		switch c, err := r.finder.find(cmd.Args, r.version()); {
-		case err != nil || c.fast || !isDB(p.DBOf(i)):
+		switch c, err := r.finder.Find(cmd.Args, r.version()); {
+		case err != nil || c.Fast || !dispatch.IsDB(p.DBOf(i)):
 		case c.Read != nil:
-			v.Reset(r.state.keys.Space(), p.DBOf(i), r.at)
+			v.Reset(r.shared.Keys.Space(), p.DBOf(i), r.at)
 			v.ClusterVersion = r.version()
 			visits += c.Visits(v, cmd.Args)
 		case cmd.Caller != nil:
@@ -257,7 +288,7 @@ func (r *reader) isLong(p *entry.Proposal, from int) bool {
 }
 
 // IsLongRead reports whether the read-only commands of p are likely to take milliseconds in the
-// current state of m. Such a read should not share a log entry with writes, because it would run
+// current state. Such a read should not share a log entry with writes, because it would run
 // inside Apply.
 func (m *Machine) IsLongRead(p *entry.Proposal) bool {
 	r := newReader(m, nil)
@@ -270,7 +301,7 @@ func (m *Machine) IsLongRead(p *entry.Proposal) bool {
 // openView points the view at db.
 func (r *reader) openView(db int) {
 	s := r.state
-	r.view.Reset(s.keys.Space(), db, r.at)
+	r.view.Reset(r.shared.Keys.Space(), db, r.at)
 	r.view.NextSeed, r.view.ClusterVersion = r.m.nextSeed, r.version()
 	r.w.LongDoubles(r.version() < feature.Redis72)
 	r.view.Cache, r.view.Access, r.view.Memory = s.cache, s.access, &r.memory
@@ -293,28 +324,34 @@ func (r *reader) closeView() {
 }
 
 // runScript runs a scripting command as a read.
-func (r *reader) runScript(c *command, cmd *entry.Command) error {
-	if !c.canRead() {
-		return errNotARead
+func (r *reader) runScript(c *dispatch.Command, cmd *entry.Command) error {
+	if !c.CanRead() {
+		return dispatch.ErrNotARead
 	}
-	if r.breaker.rejects(c) {
-		return errSkippedAfterLimit
+	if r.breaker.Rejects(c) {
+		return scripting.ErrSkipped
 	}
-	if r.runner == nil {
-		r.runner = new(script.Runner)
+	if r.scripts == nil {
+		r.scripts = &scripting.Engine{Cache: new(script.Cache)}
 	}
-	db := r.view.DB()
-	r.host.r, r.host.scope = r, r.guard.scriptScope(c, cmd.Args)
-	r.host.begin(cmd, db, r.m.status.nextSeed(), r.view.Wall()*1000)
-	r.scripts.Catalog = r.state.scripts
-	ctx := script.Context{Host: &r.host, Runner: r.runner, Cache: &r.scripts, Limits: scriptLimits(r.state.system), ReadOnly: true, ClusterVersion: r.version()}
-	ctx.Limits.Meter = &r.memory
-	err := c.checkMemory(&r.view, r.w, c.Script(&ctx, cmd.Args, r.w))
-	r.breaker.observe(err)
-	r.host.r, r.host.cmd, r.scripts.Catalog = nil, nil, script.Catalog{}
+	call := scripting.Call{
+		Command: c, Client: cmd, DB: r.view.DB(), Version: r.version(), Seed: r.m.status.nextSeed(), Now: r.view.Wall() * 1000,
+		Scope: r.guard.ScriptScope(c, cmd.Args), Limits: scriptLimits(r.state.system), Table: r.m.commands, Timer: r.m.timer,
+	}
+	call.Limits.Meter = &r.memory
+	r.scripts.Cache.Catalog = r.state.scripts
+	err := c.CheckMemory(&r.view, r.w, r.scripts.Read(&call, r, r.w))
+	r.scripts.Cache.Catalog = script.Catalog{}
+	r.breaker.Observe(err)
+	r.View(call.DB) // the script may have selected another database
+	return err
+}
+
+// View points the view at db, and returns it. It implements scripting.Viewer.
+func (r *reader) View(db int) *keyspace.View {
 	if r.view.DB() != db {
 		r.closeView()
 		r.openView(db)
 	}
-	return err
+	return &r.view
 }

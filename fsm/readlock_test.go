@@ -11,6 +11,7 @@ import (
 	"weak"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/internal/readlock"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -114,8 +115,8 @@ func TestWritersOvertakeALongRead(t *testing.T) {
 			if r.m.Digest() != twin.m.Digest() {
 				t.Error("the read changed the state")
 			}
-			if n := len(r.m.mu.pinned); n != 0 {
-				t.Errorf("%d views are still pinned", n)
+			if r.m.mu.HasOvertaken() {
+				t.Error("a view is still pinned")
 			}
 		})
 	}
@@ -278,15 +279,15 @@ func TestPinnedMemoryIsBounded(t *testing.T) {
 		r.apply(entry.Proposal{Commands: []entry.Command{{Args: [][]byte{[]byte("SET"), []byte(key), make([]byte, size)}}}})
 	}
 	set("big")
-	for i := range 2 * minPinnedLimit / size { // copies share their bytes, but count fully
+	for i := range 2 * readlock.MinPinnedLimit / size { // copies share their bytes, but count fully
 		r.do("COPY big " + strconv.Itoa(i))
 	}
 	finish := r.pausedRead("STRLEN 0")
 	writes := 0
-	for ; writes == 0 || !r.m.mu.pinsTooMuch() && writes < 1000; writes++ {
+	for ; writes == 0 || !r.pinsTooMuch() && writes < 1000; writes++ {
 		set("big")
 	}
-	if want := minPinnedLimit / size; writes < want-2 || writes > want+1 {
+	if want := readlock.MinPinnedLimit / size; writes < want-2 || writes > want+1 {
 		t.Errorf("the limit was reached after %d MiB, want about %d", writes, want)
 	}
 	applied, written := r.m.Applied(), make(chan string)
@@ -311,12 +312,23 @@ func TestCopiedPagesCountAsPinned(t *testing.T) {
 	var last int64
 	for _, line := range []string{"SET k1 w", "HSET h f1 w"} {
 		r.do(line)
-		pinned := r.m.mu.pinned[0].keys.Pinned()
+		pinned := r.pinned()
 		if pinned-last < 1024 || pinned-last > 16<<10 {
 			t.Errorf("%s pinned %d bytes, want a page or two", line, pinned-last)
 		}
 		last = pinned
 	}
+}
+
+// pinned returns the memory that overtaken reads keep alive.
+func (r *rig) pinned() int64 {
+	bytes, _ := r.m.mu.Pinned()
+	return bytes
+}
+
+func (r *rig) pinsTooMuch() bool {
+	bytes, limit := r.m.mu.Pinned()
+	return bytes > limit
 }
 
 func TestClonedValuesCountAsPinned(t *testing.T) {
@@ -327,9 +339,9 @@ func TestClonedValuesCountAsPinned(t *testing.T) {
 	defer finish()
 	r.do("EXPIRE h 100", "EXPIRE b 100", "EXPIRE l 100") // copies the pages that hold the keys
 	for _, line := range []string{"HSET h f1 w", "SETBIT b 1 1", "LSET l 1 w"} {
-		before := r.m.mu.pinned[0].keys.Pinned()
+		before := r.pinned()
 		r.do(line)
-		if got := r.m.mu.pinned[0].keys.Pinned() - before; got < 120*60 {
+		if got := r.pinned() - before; got < 120*60 {
 			t.Errorf("%s pinned %d bytes, want the size of the value", line, got)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/support/gen"
 	"github.com/raftkv/raftkv/tests/support/tier"
@@ -75,7 +76,7 @@ func (p *reloadPair) checkBackup() {
 	s := p.plain.m.Snapshot()
 	defer s.Release()
 	var file bytes.Buffer
-	_, _ = plainRDB(s, RDBKeys).WriteTo(&file)
+	_, _ = plainRDB(s, rdbfile.Keys).WriteTo(&file)
 	target := newRig(p.t)
 	records, err := rdb.NewReader(&file)
 	for err == nil {
@@ -166,7 +167,7 @@ func (g *boundaryGenerator) command() [][]byte {
 func (g *boundaryGenerator) anyWrite() [][]byte {
 	for {
 		_, args := g.declared.Command()
-		if c, err := g.machine.status.find(args); err != nil || c.Write == nil {
+		if c, err := g.machine.find(args); err != nil || c.Write == nil {
 			continue
 		}
 		for i := range args {

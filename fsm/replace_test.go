@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"testing"
 	"weak"
+
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 )
 
 func TestReloadFreesTheOldStateFirst(t *testing.T) {
@@ -54,7 +56,7 @@ func TestRevokeSnapshots(t *testing.T) {
 	r := newRig(t)
 	r.do("SET k v")
 	s := r.m.Snapshot()
-	file, err := s.RDB(RDBOptions{Content: RDBAll})
+	file, err := s.RDB(rdbfile.Options{Content: rdbfile.All})
 	if err != nil {
 		t.Fatal(err)
 	}

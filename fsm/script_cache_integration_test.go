@@ -25,7 +25,7 @@ func TestScriptsAsReads(t *testing.T) {
 		}
 	}
 	r.want("SCRIPT FLUSH as a read", r.readArgs("SCRIPT", "FLUSH"), "-ERR a command that writes cannot run as a read")
-	if r.m.scripts.cache.Len() != 0 {
+	if r.m.scripts.Cache.Len() != 0 {
 		t.Error("a read changed the script cache")
 	}
 }

@@ -38,7 +38,7 @@ func TestScriptCache(t *testing.T) {
 		r.run("EVAL", fmt.Sprint("return ", i+2), "0")
 	}
 	exists("*3 :1 :1 :0")
-	if known := r.m.scripts.cache.Len(); known != 501 {
+	if known := r.m.scripts.Cache.Len(); known != 501 {
 		t.Errorf("%d scripts are known, want the one that was loaded and the last 500", known)
 	}
 	a, b := r.m.Digest(), r.copy().Digest()

@@ -26,7 +26,7 @@ func TestLimitAtEveryStep(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)
 			r.do("HSET hash a 1 b 2", "SADD set a b", "ZADD zset 1 a 2 b", "XADD stream 1 a b")
-			r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: steps, Memory: 4 << 20}}
+			r.m.scripts.Runner = script.Runner{Limits: lua.Limits{Steps: steps, Memory: 4 << 20}}
 			for wasted := steps; ; wasted-- {
 				got := r.run("EVAL", "for i = 1, ARGV[1] do end "+text, "0", fmt.Sprint(wasted))
 				if got[0] != '-' {

@@ -27,14 +27,14 @@ func FuzzScriptsAgree(f *testing.F) {
 	f.Fuzz(func(t *testing.T, before, text string, wasted uint16) {
 		limits := lua.Limits{Steps: 20_000, Memory: 1 << 20}
 		used := newRig(t)
-		used.m.scripts.runner = script.Runner{Limits: limits}
+		used.m.scripts.Runner = script.Runner{Limits: limits}
 		used.do("HSET hash a 1 b 2", "SADD set a b", "ZADD zset 1 a 2 b")
 		used.eval(before)
 		restored := &rig{t: t, m: used.copy(), index: used.index, now: used.now}
-		restored.m.scripts.runner = script.Runner{Limits: limits}
+		restored.m.scripts.Runner = script.Runner{Limits: limits}
 		outcome := func(r *rig) string {
 			reply := r.eval(fmt.Sprintf("for i = 1, %d do end %s", int(wasted)%limits.Steps, text))
-			return fmt.Sprintf("%q, %d steps, %d bytes, state %q", reply, r.m.scripts.runner.Steps, r.m.scripts.runner.Bytes, stream(t, r.m))
+			return fmt.Sprintf("%q, %d steps, %d bytes, state %q", reply, r.m.scripts.Runner.Steps, r.m.scripts.Runner.Bytes, stream(t, r.m))
 		}
 		restored.want("after a restore", outcome(restored), outcome(used))
 	})

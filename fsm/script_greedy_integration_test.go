@@ -25,7 +25,7 @@ func TestEveryFunctionPays(t *testing.T) {
 	if len(names) < 100 {
 		t.Fatalf("only these functions were found: %v", names)
 	}
-	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 100_000, Memory: 4 << 20}}
+	r.m.scripts.Runner = script.Runner{Limits: lua.Limits{Steps: 100_000, Memory: 4 << 20}}
 	const large = "local t, s, same, z = {}, unpack(ARGV) for i = 1, 1000 do t[i] = s end "
 	letters, zeros := strings.Repeat("x", 400_000), strings.Repeat("0", 400_000)
 	for _, name := range names {
@@ -40,7 +40,7 @@ func TestCommandsPay(t *testing.T) {
 	r := newRig(t)
 	r.want("filling", r.eval(large), "$-1")
 	before := r.m.Bytes()
-	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 3_000_000, Memory: 4 << 20}}
+	r.m.scripts.Runner = script.Runner{Limits: lua.Limits{Steps: 3_000_000, Memory: 4 << 20}}
 	const helpers = "local s = ARGV[1] local function many(a, b) local t = {} for i = 1, 1000 do t[i] = i > 500 and b or a end return unpack(t) end "
 	for _, call := range []string{
 		"'mget', many('text')", "'hmget', 'hash', many('long')", "'xread', 'streams', many('stream', 0)",

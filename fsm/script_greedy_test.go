@@ -38,7 +38,7 @@ func threadTime() time.Duration {
 func usualStep(t testing.TB) time.Duration {
 	const steps = 1_000_000
 	r := newRig(t)
-	r.m.scripts.runner.Limits = lua.Limits{Steps: steps, Memory: 4 << 20}
+	r.m.scripts.Runner.Limits = lua.Limits{Steps: steps, Memory: 4 << 20}
 	_, took, _ := r.spend("while true do pcall(function() tostring({}) end) end")
 	return took / steps
 }
@@ -47,7 +47,7 @@ func usualStep(t testing.TB) time.Duration {
 func (r *rig) checkCharged(text string, args ...string) {
 	r.t.Helper()
 	const slack = 50
-	limits := r.m.scripts.runner.Limits
+	limits := r.m.scripts.Runner.Limits
 	reply, took, allocated := r.spend(text, args...)
 	if !strings.HasPrefix(reply, "-ERR script ") {
 		r.t.Errorf("%.300s: got %.200q, want a limit", text, reply)
@@ -63,7 +63,7 @@ func (r *rig) checkCharged(text string, args ...string) {
 // A long pattern is expensive even on empty text, and some strings almost match in many places.
 func TestSearchesPay(t *testing.T) {
 	r := newRig(t)
-	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 600_000, Memory: 32 << 20}}
+	r.m.scripts.Runner = script.Runner{Limits: lua.Limits{Steps: 600_000, Memory: 32 << 20}}
 	long, unit := strings.Repeat("x", 8e6), "ab"+strings.Repeat("x", 18)
 	r.checkCharged("while true do string.find('', ARGV[1]) end", long[:1e5]+".")
 	r.checkCharged("while true do string.match('', ARGV[1]) end", long)
@@ -74,7 +74,7 @@ func TestSearchesPay(t *testing.T) {
 // Raising an error scans the code and the stack for names and lines.
 func TestErrorsPay(t *testing.T) {
 	r := newRig(t)
-	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 1_000_000, Memory: 4 << 20}}
+	r.m.scripts.Runner = script.Runner{Limits: lua.Limits{Steps: 1_000_000, Memory: 4 << 20}}
 	r.checkCharged("local function f(n) if n > 0 then f(n - 1) end while true do pcall(error, 'x', 1e6) end end f(16000)")
 	r.checkCharged("local function f(t) t." + strings.Repeat("x", 500_000) + "() end while true do pcall(f, {}) end")
 }
@@ -93,7 +93,7 @@ const large = `
 func TestQuickCommandsAreCheap(t *testing.T) {
 	r := newRig(t)
 	r.want("filling", r.eval(large), "$-1")
-	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 100_000, Memory: 4 << 20}}
+	r.m.scripts.Runner = script.Runner{Limits: lua.Limits{Steps: 100_000, Memory: 4 << 20}}
 	for _, call := range []string{
 		"'lpos', 'list', 5", "'lrem', 'list', 1, i", "'lrem', 'list', -1, 20001 - i", "'linsert', 'list', 'after', 101, 'x'",
 		"'bitcount', 'text', 0, 7", "'bitpos', 'text', 0", "'xpending', 'stream', 'g'", "'xpending', 'stream', 'g', '-', '+', 1",

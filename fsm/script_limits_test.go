@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/scripting"
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp"
@@ -17,7 +18,7 @@ import (
 func TestScriptsEnd(t *testing.T) {
 	r := newRig(t)
 	r.eval("for i = 1, 20000 do redis.call('sadd', 'set', i) redis.call('sadd', 'other', i + 10000) redis.call('rpush', 'list', i) end")
-	r.m.scripts.runner = script.Runner{Limits: lua.Limits{Steps: 4_000_000, Memory: 5 << 20}}
+	r.m.scripts.Runner = script.Runner{Limits: lua.Limits{Steps: 4_000_000, Memory: 5 << 20}}
 	const steps, memory = "-ERR script takes more than 4,000,000 steps", "-ERR script takes more than 5 MB of memory"
 	for _, tt := range []struct{ name, script, want string }{
 		{"a loop", "redis.call('set', 'k', 'new') while true do end", steps},
@@ -50,7 +51,7 @@ func TestScriptsEnd(t *testing.T) {
 // A transaction that cannot be aborted hits a limit only once, however many scripts it has.
 func TestLimitInTransaction(t *testing.T) {
 	r := rigAt(t, feature.AtomicLimits-1)
-	const greedy, limit, stopped = "EVAL return('x'):rep(2^29) 0", "-ERR script takes more than 256 MB of memory (see the setting script-max-memory) ", "-" + string(errSkippedAfterLimit)
+	const greedy, limit, stopped = "EVAL return('x'):rep(2^29) 0", "-ERR script takes more than 256 MB of memory (see the setting script-max-memory) ", "-" + string(scripting.ErrSkipped)
 	lines := []string{greedy, "EVAL return(1) 0", "PERSIST k"}
 	got := r.apply(entry.Proposal{Atomic: true, Commands: writes(lines...)}, entry.Proposal{Commands: writes(lines...)})
 	r.want("a transaction", got[0], "*3 "+limit+stopped+" :0")

@@ -16,7 +16,7 @@ func TestScriptUsageIsDeterministic(t *testing.T) {
 	use := func(r *rig, text string) (steps, bytes int) {
 		r.do("FLUSHALL") // creating a key costs more than overwriting it
 		r.eval(text)
-		return r.m.scripts.runner.Steps, r.m.scripts.runner.Bytes
+		return r.m.scripts.Runner.Steps, r.m.scripts.Runner.Bytes
 	}
 	for _, script := range scripts {
 		steps, bytes := use(newRig(t), script)
@@ -64,7 +64,7 @@ func TestScriptsSeeNoLayout(t *testing.T) {
 		if a, b := r.run(args...), restored.run(args...); a != b || a[0] == '-' {
 			t.Errorf("%s: %.200q, and after a restore %.200q", call, a, b)
 		}
-		if a, b := r.m.scripts.runner.Steps, restored.m.scripts.runner.Steps; a != b {
+		if a, b := r.m.scripts.Runner.Steps, restored.m.scripts.Runner.Steps; a != b {
 			t.Errorf("%s: %d steps, and after a restore %d", call, a, b)
 		}
 	}

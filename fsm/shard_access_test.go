@@ -9,7 +9,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -118,10 +120,10 @@ func TestWritesWithoutKeys(t *testing.T) {
 }
 
 func TestSlotCheckDoesNotAllocate(t *testing.T) {
-	var g slotGuard
-	g.update(newTransferRig(t).m.status.load().system)
-	f, cmds := new(finder), writes("SET a 1")
-	if n := testing.AllocsPerRun(100, func() { g.refuses(f, cmds, nil, nil) }); n != 0 {
+	var f dispatch.Finder
+	f.Use(table())
+	g, cmds := guard.New(&f, newTransferRig(t).m.status.load().system), writes("SET a 1")
+	if n := testing.AllocsPerRun(100, func() { g.Refuses(cmds, nil, nil) }); n != 0 {
 		t.Errorf("got %v allocations, want 0", n)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/local"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -49,12 +50,12 @@ func TestImportsAndMovesExcludeEachOther(t *testing.T) {
 	has(r.advance(move, shard.Give), "canceled")
 	has(r.advance(move, shard.Open), "open import")
 
-	r.now += importIdleTime
+	r.now += local.ImportIdleTime
 	has(r.advance(move, shard.Open, shard.Freeze), "+OK")
 	has(r.step(1, "SET b 1"), "at1")
 	has(r.advance(move, shard.Give), "canceled")
 
-	r.now += importIdleTime
+	r.now += local.ImportIdleTime
 	has(r.advance(move, shard.Open, shard.Freeze, shard.Give), "+OK")
 	has(r.do(open), "-TRYAGAIN")
 	has(r.step(2, "INCR b", "SET a 1"), "-TRYAGAIN")

@@ -7,13 +7,14 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"slices"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/internal/pressure"
+	"github.com/raftkv/raftkv/fsm/internal/scripting"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/script"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/snapshot"
 )
 
@@ -27,14 +28,16 @@ const DigestForm = 2
 type Snapshot struct {
 	m     *Machine
 	state snapshot.Frozen
-
-	revocations uint64 // m.revocations when the snapshot was taken
-	released    bool   // guarded by m.mu
-	failure     error  // set by revoke; guarded by m.status.mu
+	lease *pressure.Lease
 }
 
-// ErrRevoked is returned when writing a snapshot after RevokeSnapshots.
-var ErrRevoked = errors.New("this node is replacing its state with the leader's")
+// Errors that end the writing of a snapshot.
+var (
+	// ErrRevoked follows RevokeSnapshots.
+	ErrRevoked = pressure.ErrRevoked
+	// ErrAbandoned means that the Machine gave up the snapshot to free memory.
+	ErrAbandoned = keyspace.ErrAbandoned
+)
 
 // Snapshot returns an immutable snapshot of the current state, in time independent of the number of
 // keys.
@@ -46,21 +49,18 @@ func (m *Machine) Snapshot() *Snapshot {
 
 func (m *Machine) snapshotLocked() *Snapshot {
 	s := m.status.load()
-	m.status.addSnapshots(1)
-	snap := &Snapshot{m: m, revocations: m.revocations, state: snapshot.Frozen{
+	snap := &Snapshot{m: m, state: snapshot.Frozen{
 		Meta:      snapshot.Meta{Index: s.at.Index, Term: s.at.Term, Now: s.now},
 		System:    s.system,
 		Keys:      m.keys.SnapshotWith(m.mu.RLocker()),
-		Arriving:  m.receiver.Unfinished(),
+		Arriving:  m.group.Receiver.Unfinished(),
 		Pending:   m.chunks.Parts(),
-		Scripts:   m.scripts.freeze(),
-		Libraries: m.scripts.cache.Libraries.Codes(),
-		APIs:      m.scripts.cache.Libraries.APIs(),
+		Scripts:   scripting.Freeze(m.scripts.Cache),
+		Libraries: m.scripts.Cache.Libraries.Codes(),
+		APIs:      m.scripts.Cache.Libraries.APIs(),
 		Dedup:     m.dedup.Freeze(),
 	}}
-	if m.heap != nil {
-		m.abandonable = append(m.abandonable, snap)
-	}
+	snap.lease = m.pressure.Lease(snap.state.Keys)
 	return snap
 }
 
@@ -76,11 +76,7 @@ func (s *Snapshot) Release() {
 	defer s.m.mu.Unlock()
 	s.state.Keys.Release()
 	s.state.Dedup.Release()
-	if !s.released {
-		s.released = true
-		s.m.status.addSnapshots(-1)
-		s.m.abandonable = slices.DeleteFunc(s.m.abandonable, func(other *Snapshot) bool { return other == s })
-	}
+	s.lease.Release()
 }
 
 // Position returns the log position of the snapshot.
@@ -90,53 +86,30 @@ func (s *Snapshot) Position() Position {
 
 // WriteTo serializes the snapshot. Every replica writes the same bytes.
 func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
-	return snapshot.Write(revocableWriter{s, w}, &s.state)
+	return snapshot.Write(s.lease.Writer(w), &s.state)
 }
 
-// revocableWriter fails once the snapshot is revoked.
-type revocableWriter struct {
-	s *Snapshot
-	w io.Writer
+// RDB prepares an RDB file of the snapshot; see rdbfile.New.
+func (s *Snapshot) RDB(o rdbfile.Options) (*rdbfile.File, error) {
+	return rdbfile.New(&s.state, s.lease, o)
 }
 
-func (r revocableWriter) Write(b []byte) (int, error) {
-	if err := r.s.err(); err != nil {
-		return 0, err
-	}
-	r.s.m.PaceAllocations()
-	return r.w.Write(b)
+// Extras returns the state that an RDB file cannot hold; see rdbfile.ExtrasOf.
+func (s *Snapshot) Extras(withUsers bool) rdbfile.Extras {
+	return rdbfile.ExtrasOf(&s.state, withUsers)
 }
 
-// err returns why s can no longer be written, or nil. It does not wait for Apply, so that a writer lets go of
-// the value that it is at.
-func (s *Snapshot) err() error {
-	s.m.status.mu.Lock()
-	defer s.m.status.mu.Unlock()
-	if s.m.revocations != s.revocations {
-		return ErrRevoked
-	}
-	return s.failure
-}
-
-func (s *Snapshot) revoke(reason error) {
-	s.m.status.mu.Lock()
-	defer s.m.status.mu.Unlock()
-	s.failure = reason
-}
-
-// RevokeSnapshots makes every open snapshot of m fail with ErrRevoked when it is written, so that
+// RevokeSnapshots makes every open snapshot fail with ErrRevoked when it is written, so that
 // its owner releases it. It returns the number of snapshots that are still open.
 func (m *Machine) RevokeSnapshots() (open int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.status.mu.Lock()
-	m.revocations++
-	m.status.mu.Unlock()
+	m.pressure.Revoke()
 	return m.OpenSnapshots()
 }
 
-// OpenSnapshots returns the number of m's snapshots that are not yet released, without waiting for Apply.
-func (m *Machine) OpenSnapshots() int { return m.status.addSnapshots(0) }
+// OpenSnapshots returns the number of snapshots that are not yet released, without waiting for Apply.
+func (m *Machine) OpenSnapshots() int { return m.pressure.Leases() }
 
 // Digest returns the SHA-256 of the serialized snapshot, which covers all replicated state.
 func (s *Snapshot) Digest() [32]byte {
@@ -163,16 +136,16 @@ func (m *Machine) Restore(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	cache, err := loadScripts(loaded)
+	cache, err := scripting.Load(loaded)
 	if err != nil {
 		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.replace(loaded.Space, loaded.System)
-	m.chunks, m.receiver = chunk.Load(loaded.Pending), loaded.Receiver
-	m.scripts.cache, m.dedup = cache, cmp.Or(loaded.Dedup, new(dedup.Store))
-	m.changes.reset(loaded.Index)
+	m.chunks, m.group.Receiver = chunk.Load(loaded.Pending), loaded.Receiver
+	m.scripts.Cache, m.dedup = cache, cmp.Or(loaded.Dedup, new(dedup.Store))
+	m.changes.Reset(loaded.Index)
 	m.publish(Position{Index: loaded.Index, Term: loaded.Term}, loaded.Now, loaded.System)
 	return nil
 }
@@ -184,7 +157,7 @@ func ValidateSnapshot(r io.Reader) (Position, error) {
 	if err != nil {
 		return Position{}, err
 	}
-	_, err = loadScripts(loaded)
+	_, err = scripting.Load(loaded)
 	return Position{Index: loaded.Index, Term: loaded.Term}, err
 }
 
@@ -195,10 +168,11 @@ func ValidateSnapshot(r io.Reader) (Position, error) {
 // report the old position, users and settings. If load fails, m stays locked forever, because it
 // has no state to serve, and the process must exit.
 func (m *Machine) Reload(load func() (*Machine, error)) error {
-	m.mu.lockDrained()
+	m.mu.LockDrained()
 	empty := keyspace.New([16]byte{})
 	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners
-	m.keys, m.chunks, m.dedup, m.receiver = empty, chunk.Buffer{}, new(dedup.Store), nil
+	m.keys, m.chunks, m.dedup = empty, chunk.Buffer{}, new(dedup.Store)
+	m.group.Attach(empty, nil)
 	fresh, err := load()
 	if err != nil {
 		return err
@@ -206,30 +180,6 @@ func (m *Machine) Reload(load func() (*Machine, error)) error {
 	m.replaceLocked(fresh)
 	m.mu.Unlock()
 	return nil
-}
-
-// loadScripts rebuilds the script cache and the function libraries of a snapshot.
-func loadScripts(loaded *snapshot.Loaded) (*script.Cache, error) {
-	cache := new(script.Cache)
-	cache.SetLastTime(loaded.Scripts.LastTime)
-	for _, s := range loaded.Scripts.List {
-		if !cache.Restore(s.Text, s.Loaded, s.Used) {
-			return nil, fmt.Errorf("%w: duplicate or invalid script", snapshot.ErrCorrupt)
-		}
-	}
-	for i, code := range loaded.Libraries {
-		api := script.Redis72
-		if loaded.APIs != nil {
-			api = script.API(loaded.APIs[i])
-		}
-		if api > script.APIOf(loaded.System.Effective()) {
-			return nil, fmt.Errorf("%w: function library has unsupported API version %d", snapshot.ErrCorrupt, api)
-		}
-		if _, err := cache.Libraries.Load(code, api, false); err != nil {
-			return nil, fmt.Errorf("%w: function library: %v", snapshot.ErrCorrupt, err)
-		}
-	}
-	return cache, nil
 }
 
 // IsNewerVersion reports whether an error from Restore or entry.Decode means that a newer binary
@@ -260,19 +210,10 @@ func (m *Machine) ReplaceAt(other *Machine, at Position) bool {
 func (m *Machine) replaceLocked(other *Machine) {
 	s := other.status.load()
 	m.replace(other.keys, s.system)
-	m.chunks, m.scripts.cache, m.dedup = other.chunks, other.scripts.cache, other.dedup
-	m.receiver = other.receiver
-	m.changes.reset(s.at.Index)
+	m.chunks, m.scripts.Cache, m.dedup = other.chunks, other.scripts.Cache, other.dedup
+	m.group.Receiver = other.group.Receiver
+	m.changes.Reset(s.at.Index)
 	m.publish(s.at, s.now, s.system)
-}
-
-// freeze returns the cached scripts in snapshot form.
-func (s *scripting) freeze() snapshot.Scripts {
-	frozen := snapshot.Scripts{LastTime: s.cache.LastTime(), List: make([]snapshot.Script, 0, s.cache.Len())}
-	s.cache.Each(func(sc *script.Script) {
-		frozen.List = append(frozen.List, snapshot.Script{Text: sc.Text, Loaded: sc.Loaded, Used: sc.Used})
-	})
-	return frozen
 }
 
 // ErrUnloadable means that Restore would reject a snapshot that was just written. It indicates a
@@ -283,17 +224,18 @@ var ErrUnloadable = errors.New("this state would not load from its snapshot")
 // replicas may write different bytes. n is the size before compression.
 //
 // It runs Restore's checks on the bytes as they are written, without building a second state. If a
-// check fails, the error wraps ErrUnloadable. After any error, the caller must discard the output.
+// check fails, the error wraps ErrUnloadable. After any error, the caller must discard the output. The
+// checks cost 0.1 to 0.2 µs per key or member (BenchmarkValidate).
 func (s *Snapshot) WriteValidated(w io.Writer) (n int64, err error) {
 	compressed := s.state
 	compressed.Compress = true
 	// The writer is a coroutine of the loader, so validation needs no extra CPU core and is
 	// throttled by w.
-	next, stop := iter.Pull(func(yield func([]byte) bool) { n, err = snapshot.Write(revocableWriter{s, tee{w, yield}}, &compressed) })
+	next, stop := iter.Pull(func(yield func([]byte) bool) { n, err = snapshot.Write(s.lease.Writer(tee{w, yield}), &compressed) })
 	defer stop()
 	loaded, invalid := snapshot.ValidateSerially(&pullReader{next: next})
 	if invalid == nil {
-		_, invalid = loadScripts(loaded)
+		_, invalid = scripting.Load(loaded)
 	}
 	stop()
 	if invalid != nil && (err == nil || errors.Is(err, errValidationStopped)) {

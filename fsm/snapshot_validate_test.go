@@ -52,7 +52,7 @@ func TestValidationRejectsWhatRestoreRejects(t *testing.T) {
 		}, "has no rules"},
 		{"PING", func(r *rig) {
 			r.run("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() end)")
-			r.m.scripts.cache.Libraries.List()[0].Code[0] = 'x'
+			r.m.scripts.Cache.Libraries.List()[0].Code[0] = 'x'
 		}, "function library"},
 	} {
 		r := newRig(t)

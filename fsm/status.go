@@ -1,10 +1,12 @@
 package fsm
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/prng"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -18,7 +20,6 @@ type status struct {
 	backlog      *backlog.Backlog // nil if disabled
 	seeds        uint64           // calls to nextSeed
 	hits, misses uint64           // see Stats
-	snapshots    int              // not yet released
 }
 
 // published is an immutable summary of the state after an entry.
@@ -43,33 +44,15 @@ func (s *status) load() *published {
 	return s.current
 }
 
-// addSnapshots changes the number of open snapshots, and returns the result.
-func (s *status) addSnapshots(n int) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.snapshots += n
-	return s.snapshots
-}
-
 // version returns the cluster version in effect.
 func (s *status) version() uint64 { return s.load().system.Effective() }
-
-// find resolves args at the current cluster version. Loading the version takes a lock, so find
-// skips that for commands that every version has.
-func (s *status) find(args [][]byte) (*command, error) {
-	c, err := find(args, feature.Newest)
-	if c != nil && c.From > feature.First {
-		return find(args, s.version())
-	}
-	return c, err
-}
 
 // nextSeed returns a different random seed on every call.
 func (s *status) nextSeed() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.seeds++
-	return mix(s.seeds)
+	return prng.Mix(s.seeds)
 }
 
 func (s *status) countLookups(hits, misses uint64) {
@@ -80,4 +63,88 @@ func (s *status) countLookups(hits, misses uint64) {
 	s.hits += hits
 	s.misses += misses
 	s.mu.Unlock()
+}
+
+// Applied returns the position of the last entry that was applied or skipped.
+func (m *Machine) Applied() Position { return m.status.load().at }
+
+// Now returns the log time in Unix milliseconds, or 0 before the first entry.
+func (m *Machine) Now() int64 { return m.status.load().now }
+
+// NextDue returns the earliest log time at which a key, session or incomplete proposal expires.
+// Keys are excluded while active expiry is disabled. Garbage from slot moves is due at once.
+func (m *Machine) NextDue() (ms int64, ok bool) {
+	s := m.status.load()
+	return s.due, s.hasDue
+}
+
+// Bytes returns Stats.Bytes without waiting for Apply.
+func (m *Machine) Bytes() int64 { return m.status.load().bytes }
+
+// ClusterID returns the cluster UUID, or "" before bootstrap.
+func (m *Machine) ClusterID() string { return m.status.load().system.ClusterID() }
+
+// Version returns the cluster version, or 0 before bootstrap.
+func (m *Machine) Version() uint64 { return m.status.load().system.Version() }
+
+// CheckSupported returns an error if a system command is too new for the cluster version.
+func (m *Machine) CheckSupported(args [][]byte) error {
+	return m.status.load().system.CheckSupported(args)
+}
+
+// HasAccess reports whether the cluster version supports users and join tokens.
+func (m *Machine) HasAccess() bool { return m.status.load().system.HasAccess() }
+
+// Users returns the users, or nil if no user was ever changed.
+func (m *Machine) Users() *system.Users { return m.status.load().system.Users() }
+
+// UsersRevision returns the number of changes made to the users.
+func (m *Machine) UsersRevision() uint64 { return m.status.load().system.Users().Rev() }
+
+// Members returns the members, sorted by ID.
+func (m *Machine) Members() []system.Member {
+	return slices.Clone(m.status.load().system.Members())
+}
+
+// Member returns the member with the given ID.
+func (m *Machine) Member(id string) (system.Member, bool) {
+	return m.status.load().system.Member(id)
+}
+
+// Tokens returns the unused join tokens, and whether joining needs one.
+func (m *Machine) Tokens() (open []system.Token, required bool) {
+	open, required = m.status.load().system.Tokens()
+	return slices.Clone(open), required
+}
+
+// CheckToken returns an error if a node may not join with the token whose hash is given. hash is ""
+// for no token.
+func (m *Machine) CheckToken(hash string, now int64) error {
+	return m.status.load().system.CheckToken(hash, now)
+}
+
+// Departure returns the former member with the given ID.
+func (m *Machine) Departure(id string) (system.Departure, bool) {
+	return m.status.load().system.Departure(id)
+}
+
+// Clocks holds the time of the last applied entry.
+type Clocks struct {
+	Now        int64 // log time, in Unix milliseconds
+	WallOffset int64 // wall-clock time minus log time on the leader
+	// Version is the cluster version. Below feature.WallClock, WallOffset is 0.
+	Version uint64
+}
+
+// Clocks returns the time of the last applied entry.
+func (m *Machine) Clocks() Clocks {
+	s := m.status.load()
+	return Clocks{s.now, s.wallOffset, s.system.Version()}
+}
+
+// AcceptsChunks reports whether large proposals may be chunked now, and whether that will stay
+// true: an uninitialized node may still join an older cluster.
+func (m *Machine) AcceptsChunks() (now, permanent bool) {
+	s := m.status.load().system
+	return s.Effective() >= feature.Chunks, s.Version() >= feature.Chunks
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/unit"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -27,7 +28,7 @@ func TestTransactionMaxSteps(t *testing.T) {
 	r.set(system.TransactionMaxSteps, 1000)
 	const a, b = "SETRANGE a 99999 x", "SETRANGE b 99999 x"
 	got, cut := r.within(entry.Budget{Steps: unlimitedSteps}, execOf(a, "INCR n", b, "INCR n"), execOf(a, "INCR n", b))
-	wantEntry(t, got, cut, entry.Cut{}, aborted(errTransactionSteps), "*3 :100000 :1 :100000")
+	wantEntry(t, got, cut, entry.Cut{}, aborted(unit.ErrSteps), "*3 :100000 :1 :100000")
 }
 
 func TestRedisErrorsUndoNothing(t *testing.T) {
@@ -104,9 +105,9 @@ func TestAbortAfterRestore(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		pinned := r.m.scripts.cache.PinnedBytes()
+		pinned := r.m.scripts.Cache.PinnedBytes()
 		r.apply(execOf("SCRIPT FLUSH", "XGROUP CREATE s g $", greedyScript))
-		if usage[restores] = r.m.scripts.usageHash; r.m.scripts.cache.PinnedBytes() != pinned {
+		if usage[restores] = r.m.usageHash; r.m.scripts.Cache.PinnedBytes() != pinned {
 			t.Errorf("after %d restores, SCRIPT FLUSH was not undone", restores)
 		}
 	}
@@ -124,7 +125,7 @@ func TestImportStaysWithinTheCapacity(t *testing.T) {
 		got, _ := r.within(r.withRoom(2500e3), entry.Proposal{Commands: []entry.Command{{Args: args}}})
 		return got[0]
 	}
-	r.want("a transaction", run(lines)+r.reads("DBSIZE"), aborted(errTransactionMemory)+":0")
+	r.want("a transaction", run(lines)+r.reads("DBSIZE"), aborted(unit.ErrMemory)+":0")
 	if run(lines[1:]); r.imported().Failed != 2 {
 		t.Errorf("single commands: got %+v, want two failures", r.imported())
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/internal/unit"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -26,11 +27,11 @@ func heapAfterGC() int64 {
 
 type interrupter struct{}
 
-func (interrupter) Overflow() { panic(interrupt{}) }
+func (interrupter) Overflow() { panic(interrupter{}) }
 
 func untilInterrupted(run func()) {
 	defer func() {
-		if r := recover(); r != nil && r != (interrupt{}) {
+		if r := recover(); r != nil && r != (interrupter{}) {
 			panic(r)
 		}
 	}()
@@ -131,7 +132,7 @@ func TestUnitsStayWithinTheCapacity(t *testing.T) {
 		sets = append(sets, "SETRANGE "+strconv.Itoa(i+1)+" 0 z")
 	}
 	got, _ := r.within(r.withRoom(2e6), execOf(sets...))
-	r.want("overwriting all keys", got[0], aborted(errTransactionMemory))
+	r.want("overwriting all keys", got[0], aborted(unit.ErrMemory))
 }
 
 // A nearly full node deletes everything in one unit, unless the keys are scattered and a rollback may follow.

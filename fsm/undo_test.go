@@ -183,7 +183,7 @@ func BenchmarkScriptedWrite(b *testing.B) {
 					}
 					lines[i] = words(line)
 				}
-				c, err := find(lines[0], feature.Newest)
+				c, err := table().Find(lines[0], feature.Newest)
 				if err != nil {
 					b.Fatal(err)
 				}

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -56,8 +57,8 @@ func withNewCommands(t testing.TB) {
 	late := mark
 	late.Name, late.From = "LATE", feature.Newest
 	before := table
-	extended := newTable(append(commands.All(), mark, marked, which, marks, all, late))
-	table = func() *spec.Table[command] { return extended }
+	extended := dispatch.NewTable(append(commands.All(), mark, marked, which, marks, all, late), useOf)
+	table = func() *dispatch.Table { return extended }
 	t.Cleanup(func() { table = before })
 }
 

@@ -63,7 +63,7 @@ func TestWorkingMemoryOfWrites(t *testing.T) {
 				t.Errorf("%.50s with %d bytes of room: got %.50q, unchanged: %v", line, room, got[0], unchanged)
 			}
 		}
-		if !bytes.Equal(stream(t, leader.m), stream(t, follower)) || leader.m.scripts.usageHash != follower.scripts.usageHash {
+		if !bytes.Equal(stream(t, leader.m), stream(t, follower)) || leader.m.usageHash != follower.usageHash {
 			t.Errorf("%.50s: the replicas differ", line)
 		}
 	}

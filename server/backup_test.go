@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/commands"
 )
@@ -29,7 +29,7 @@ func TestRefusedBackupKeepsTheConnection(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
 	c.roundTrip("RAFT.BACKUP FOR\r\n", "-ERR syntax error\r\n")
-	c.roundTrip("RAFT.BACKUP FOR x\r\n", "-ERR the target \"x\" is none of "+strings.Join(fsm.RDBTargetNames(), ", ")+"\r\n")
+	c.roundTrip("RAFT.BACKUP FOR x\r\n", "-ERR the target \"x\" is none of "+strings.Join(rdbfile.TargetNames(), ", ")+"\r\n")
 	occupy(t, s.commands.Backups)
 	c.roundTrip("RAFT.BACKUP\r\n", "-"+string(backup.ErrBusy)+"\r\n")
 	c.roundTrip("SYNC\r\n", "-"+string(backup.ErrBusy)+"\r\n")

@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -136,9 +137,9 @@ func (f *fake) entry(ps []api.Proposal) (deferred []api.Proposal) {
 	}
 	taken := len(replies)
 	if f.own != nil {
-		var victims []fsm.Victim
+		var victims []evict.Victim
 		if b.Budget, victims = f.own.Evictor().Plan(b.Proposals); len(victims) > 0 {
-			b.Proposals, replies = append(b.Proposals, fsm.Evict(victims)), append(replies, resp.NewWriter(2, nil))
+			b.Proposals, replies = append(b.Proposals, evict.Proposal(victims)), append(replies, resp.NewWriter(2, nil))
 		}
 	}
 	b.Budget.Steps = steps

@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 )
 
 // editor replays log entries without the commands that a plan skips, while preserving the outcome
@@ -116,18 +117,18 @@ func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 		p := &b.Proposals[c.proposal]
 		p.Commands = slices.Delete(p.Commands, c.command, c.command+1)
 	}
-	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool { return len(p.Commands) == 0 || fsm.IsEviction(&p) })
+	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool { return len(p.Commands) == 0 || evict.IsProposal(&p) })
 	// Evict each key at its current version, so that the key survives if this entry rewrites it.
-	var victims []fsm.Victim
-	m.WithCandidates(func(keys *fsm.Candidates) {
+	var victims []evict.Victim
+	m.WithCandidates(func(keys *evict.Candidates) {
 		for _, v := range out.evicted {
 			if key, ok := keys.Find(v.DB, v.Key); ok {
-				victims = append(victims, fsm.Victim{DB: v.DB, Key: v.Key, Version: key.Version})
+				victims = append(victims, evict.Victim{DB: v.DB, Key: v.Key, Version: key.Version})
 			}
 		}
 	})
 	if len(victims) > 0 {
-		b.Proposals = append(b.Proposals, fsm.Evict(victims))
+		b.Proposals = append(b.Proposals, evict.Proposal(victims))
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -18,7 +19,7 @@ import (
 func unloadable(t *testing.T) *fsm.Machine {
 	m, err := fsm.Bootstrap(oldCluster, system.Member{ID: "n1"})
 	must(t, err)
-	must(t, m.Inherit(fsm.Extras{Users: []system.User{{Name: "u", Rules: "on"}}}, 1))
+	must(t, m.Inherit(rdbfile.Extras{Users: []system.User{{Name: "u", Rules: "on"}}}, 1))
 	m.OnUsers(func(u *system.Users) { u.List()[0].Rules = "" })
 	return m
 }

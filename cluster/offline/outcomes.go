@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -29,7 +30,7 @@ type outcome struct {
 	// rolledBack lists the scripts that reached a limit. They too must run again.
 	rolledBack []commandPosition
 	// evicted lists the eviction candidates that no longer existed once the entry had been applied.
-	evicted []fsm.Victim
+	evicted []evict.Victim
 	// failed counts the commands that ran and returned an error.
 	failed int
 }
@@ -65,8 +66,8 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 	cut := m.Apply(at, b, writers)
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
-		if fsm.IsEviction(p) {
-			out.evicted = append(out.evicted, missingVictims(m, fsm.Victims(p))...)
+		if evict.IsProposal(p) {
+			out.evicted = append(out.evicted, missingVictims(m, evict.Victims(p))...)
 			continue
 		}
 		replies, ran := commandReplies(p, writers[i].Bytes())
@@ -117,11 +118,11 @@ func isRejection(reply resp.Value) bool {
 }
 
 // missingVictims returns copies of the victims that no longer exist in m.
-func missingVictims(m *fsm.Machine, victims []fsm.Victim) (gone []fsm.Victim) {
-	m.WithCandidates(func(keys *fsm.Candidates) {
+func missingVictims(m *fsm.Machine, victims []evict.Victim) (gone []evict.Victim) {
+	m.WithCandidates(func(keys *evict.Candidates) {
 		for _, v := range victims {
 			if _, stored := keys.Find(v.DB, v.Key); !stored {
-				gone = append(gone, fsm.Victim{DB: v.DB, Key: bytes.Clone(v.Key)})
+				gone = append(gone, evict.Victim{DB: v.DB, Key: bytes.Clone(v.Key)})
 			}
 		}
 	})

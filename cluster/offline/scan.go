@@ -8,9 +8,9 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/describe"
 	"github.com/raftkv/raftkv/cluster/poison"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 )
 
 // logScan is the result of reading the log without applying it.
@@ -96,7 +96,7 @@ func countCommands(b *entry.Batch) (all, writes, clients int) {
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
 		all += len(p.Commands)
-		if !fsm.IsEviction(p) {
+		if !evict.IsProposal(p) {
 			writes += len(p.Commands)
 		}
 		if _, chunk := chunk.Of(p); chunk || !p.System {

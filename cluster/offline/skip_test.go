@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -148,8 +149,8 @@ func TestSkipKeepsLaterOutcomes(t *testing.T) {
 	h.log(h.watching("watched", "SET committed 1"), h.watching("bad", "SET after-bad 1"))
 	h.logChunks(h.watching("watched", "SET large 1"))
 	aborted, abortedLarge := h.watching("watched", "SET aborted 1"), h.watching("watched", "SET aborted-large 1")
-	victims := []fsm.Victim{{Key: []byte("cached"), Version: h.version("cached")}, {Key: []byte("rewritten"), Version: h.version("rewritten")}}
-	h.log(commands("SET watched 2", "SET rewritten 2"), aborted, fsm.Evict(victims))
+	victims := []evict.Victim{{Key: []byte("cached"), Version: h.version("cached")}, {Key: []byte("rewritten"), Version: h.version("rewritten")}}
+	h.log(commands("SET watched 2", "SET rewritten 2"), aborted, evict.Proposal(victims))
 	h.logChunks(abortedLarge)
 	h.log(commands("SETNX cached again"))
 	notes := h.recovers(skip(bad), "bad= k0=v k9=v committed=1 after-bad=1 large=1 aborted= aborted-large= cached=again rewritten=2")

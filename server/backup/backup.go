@@ -16,6 +16,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/internal/shard/cut"
@@ -66,7 +67,7 @@ func NewSource(m *fsm.Machine, c Cluster) *Source {
 
 // Options selects a backup's content and target format.
 type Options struct {
-	For             fsm.RDBTarget
+	For             rdbfile.Target
 	DropFieldExpiry bool
 	// Users includes the ACL users and their password hashes.
 	Users bool
@@ -169,7 +170,7 @@ func (s *Source) TakeSnapshot(ctx context.Context) (snap *fsm.Snapshot, now int6
 }
 
 // Take returns a backup that includes every write acknowledged before the call. It fails with
-// ErrBusy, a *fsm.FieldExpiryError, a *GroupsError, or the read barrier's error.
+// ErrBusy, a *rdbfile.FieldExpiryError, a *GroupsError, or the read barrier's error.
 func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	if err := s.acquireSlot(ctx, o.wait); err != nil {
 		return nil, err
@@ -191,27 +192,27 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 		b.Time = time.Now().Truncate(time.Millisecond).UTC()
 	}
 	extras := snap.Extras(o.Users)
-	file, err := snap.RDB(fsm.RDBOptions{Content: fsm.RDBAll, For: o.For, DropFieldExpiry: o.DropFieldExpiry, Aux: append(s.originFields(b.Time), extras.Aux()...)})
+	file, err := snap.RDB(rdbfile.Options{Content: rdbfile.All, For: o.For, DropFieldExpiry: o.DropFieldExpiry, Aux: append(s.originFields(b.Time), extras.Aux()...)})
 	if err != nil {
 		b.Release()
 		return nil, err
 	}
 	file.SinglePass()
 	b.write = func(ctx context.Context, w io.Writer) (int64, error) { return file.WriteTo(s.Paced(ctx, w)) }
-	b.describe(cut.Content{RDBTotals: file.Totals(), UsersWithheld: extras.UsersWithheld, Dropped: file.Dropped()}, o.For)
+	b.describe(cut.Content{Totals: file.Totals(), UsersWithheld: extras.UsersWithheld, Dropped: file.Dropped()}, o.For)
 	return b, nil
 }
 
 // originFields returns the auxiliary fields that Origin reads.
-func (s *Source) originFields(taken time.Time) []fsm.AuxField {
-	fields := []fsm.AuxField{{Name: auxBackupTime, Value: strconv.FormatInt(taken.UnixMilli(), 10)}}
+func (s *Source) originFields(taken time.Time) []rdbfile.AuxField {
+	fields := []rdbfile.AuxField{{Name: auxBackupTime, Value: strconv.FormatInt(taken.UnixMilli(), 10)}}
 	if s.LocalLogin.Load() {
-		fields = append(fields, fsm.AuxField{Name: auxLocalLogin, Value: "yes"})
+		fields = append(fields, rdbfile.AuxField{Name: auxLocalLogin, Value: "yes"})
 	}
 	return fields
 }
 
-func (s *Summary) describe(c cut.Content, target fsm.RDBTarget) {
+func (s *Summary) describe(c cut.Content, target rdbfile.Target) {
 	s.Keys, s.UsersWithheld, s.RefStreams = c.Keys, c.UsersWithheld, c.RefStreams
 	if c.Target(target).HasOldListpacks() {
 		s.EdgeStreams = c.EdgeStreams

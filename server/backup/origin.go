@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 )
 
 // Origin identifies the source of an RDB file. It is zero for a file written by Redis.
@@ -30,7 +30,7 @@ func (o *Origin) AddField(name, value string) {
 		o.Cluster = clusterID.FindString(value)
 	case auxLocalLogin:
 		o.LocalLogin = true
-	case fsm.AuxGroup:
+	case rdbfile.AuxGroup:
 		o.Group = value
 	case "raftkv-index":
 		o.Index, _ = strconv.ParseUint(value, 10, 64)

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/backup"
@@ -44,7 +44,7 @@ func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 		if partial, is := errors.AsType[*backup.GroupsError](err); is {
 			return partial.Reply()
 		}
-		if errors.Is(err, fsm.ErrFieldExpiry) {
+		if errors.Is(err, rdbfile.ErrFieldExpiry) {
 			return resp.Error("FIELDEXPIRY " + err.Error())
 		}
 		if err != nil {
@@ -70,7 +70,7 @@ func backupOptions(args [][]byte) (o backup.Options, err error) {
 			o.DropFieldExpiry = true
 		case word == "FOR" && i+1 < len(args):
 			i++
-			if o.For, err = fsm.ParseRDBTarget(string(args[i][:min(len(args[i]), maxTargetLen)])); err != nil {
+			if o.For, err = rdbfile.ParseTarget(string(args[i][:min(len(args[i]), maxTargetLen)])); err != nil {
 				return o, resp.Error("ERR " + err.Error())
 			}
 		default:

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -42,7 +43,7 @@ func (h *handshakes) get(s caller) (w replconf, sent bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if w, sent = h.confs[s.ID()]; !sent {
-		w.Content = fsm.RDBAll
+		w.Content = rdbfile.All
 		w.Host, _, _ = net.SplitHostPort(s.Addr())
 	}
 	return w, sent
@@ -143,7 +144,7 @@ func (w *replconf) set(option, value []byte) error {
 			if !strings.EqualFold(part, "functions") {
 				return resp.Error("ERR Unsupported rdb-filter-only option: " + part[:min(len(part), maxShownBytes)])
 			}
-			w.Content = fsm.RDBLibraries
+			w.Content = rdbfile.Libraries
 		}
 	case "RDB-CHANNEL", "SET-RDB-CLIENT-ID", "MAIN-CH-CLIENT-ID":
 		return errReplicaChannels
@@ -215,14 +216,14 @@ func (h *handshakes) cmdSync(s caller, _ [][]byte, _ *resp.Writer) error {
 		return replyError("ERR", s.Replicate(s.srv.Exports.NewReplica(client, nil)))
 	}
 	err = s.Download(func(ctx context.Context, w io.Writer) error {
-		return s.srv.Exports.SendFile(ctx, w, client, func(snap *fsm.Snapshot) []fsm.AuxField {
+		return s.srv.Exports.SendFile(ctx, w, client, func(snap *fsm.Snapshot) []rdbfile.AuxField {
 			if conf.filtered {
 				return nil
 			}
 			return snap.Extras(s.mayRun("ACL", "LIST") == nil).Aux()
 		})
 	})
-	if errors.Is(err, export.ErrTooManyTransfers) || errors.Is(err, fsm.ErrFieldExpiry) {
+	if errors.Is(err, export.ErrTooManyTransfers) || errors.Is(err, rdbfile.ErrFieldExpiry) {
 		return replyError("ERR", err)
 	}
 	return err

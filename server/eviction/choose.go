@@ -7,18 +7,19 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/evict"
 )
 
 // selection chooses the keys to evict (the victims) for one log entry.
 type selection struct {
 	*Evictor
-	keys       *fsm.Candidates
+	keys       *evict.Candidates
 	policy     *policy
 	access     *accessTable
 	now        time.Time
 	need       int64 // bytes to free
 	maxVictims int
-	victims    []fsm.Victim
+	victims    []evict.Victim
 }
 
 // run chooses victims until they free enough memory, starting with expired keys.
@@ -39,7 +40,7 @@ func (s *selection) run() {
 func (s *selection) done() bool { return s.need <= 0 || len(s.victims) >= s.maxVictims }
 
 // take adds a key to the victims unless it is already chosen.
-func (s *selection) take(c fsm.Candidate) {
+func (s *selection) take(c evict.Candidate) {
 	if s.chosen[c.Version] {
 		return
 	}
@@ -53,15 +54,15 @@ func (s *selection) take(c fsm.Candidate) {
 // expired.
 func (s *selection) chooseByExpiry(expired bool) {
 	for n := 16; !s.done() && n < 4*s.maxVictims; n *= 8 {
-		var found []fsm.Candidate
+		var found []evict.Candidate
 		for db := range fsm.Databases {
-			s.keys.Soonest(db, n, func(c fsm.Candidate) {
+			s.keys.Soonest(db, n, func(c evict.Candidate) {
 				if c.Expired || !expired {
 					found = append(found, c)
 				}
 			})
 		}
-		slices.SortFunc(found, func(a, b fsm.Candidate) int { return cmp.Compare(a.Expires, b.Expires) })
+		slices.SortFunc(found, func(a, b evict.Candidate) int { return cmp.Compare(a.Expires, b.Expires) })
 		for _, c := range found[:min(n, len(found))] { // beyond the first n, keys from some database may be missing
 			if s.done() {
 				return
@@ -107,7 +108,7 @@ func (s *selection) chooseLeastUsed() {
 	for misses := 0; !s.done() && misses < maxMisses; {
 		for db := range fsm.Databases {
 			if s.keys.Len(db, s.policy.volatile) > 0 {
-				s.keys.Sample(db, samples, s.policy.volatile, func(c fsm.Candidate) {
+				s.keys.Sample(db, samples, s.policy.volatile, func(c evict.Candidate) {
 					if !s.chosen[c.Version] {
 						s.pool.offer(c.Victim, s.score(c.Victim))
 					}
@@ -123,16 +124,16 @@ func (s *selection) chooseLeastUsed() {
 	}
 }
 
-func (s *selection) score(v fsm.Victim) uint64 {
+func (s *selection) score(v evict.Victim) uint64 {
 	return s.scorer().score(s.recordOf(s.access, v, s.now), s.ticks(s.now))
 }
 
 // popBest pops the best pooled key that still exists and has not been accessed since it was sampled.
-func (s *selection) popBest() (fsm.Candidate, bool) {
+func (s *selection) popBest() (evict.Candidate, bool) {
 	for {
 		v, score, ok := s.pool.pop()
 		if !ok {
-			return fsm.Candidate{}, false
+			return evict.Candidate{}, false
 		}
 		c, found := s.keys.Find(v.DB, v.Key)
 		if found && !s.chosen[c.Version] && s.score(c.Victim) >= score {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/settings"
@@ -103,7 +104,7 @@ func (e *Evictor) CanEvict() bool {
 		return p.evicts
 	}
 	found := false
-	e.machine.WithCandidates(func(c *fsm.Candidates) {
+	e.machine.WithCandidates(func(c *evict.Candidates) {
 		for db := range fsm.Databases {
 			found = found || c.Len(db, true) > 0
 		}

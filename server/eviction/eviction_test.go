@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -72,7 +73,7 @@ func (r *rig) do(words ...string) {
 func (r *rig) log(ps ...api.Content) entry.Cut {
 	budget, victims := r.e.Plan(ps)
 	if budget.Steps = 1 << 50; len(victims) > 0 {
-		ps = append(ps, fsm.Evict(victims))
+		ps = append(ps, evict.Proposal(victims))
 	}
 	return r.apply(budget, ps...)
 }

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
@@ -34,7 +34,7 @@ const (
 //
 // The budget also keeps the keyspace within the members' memory, which takes the place of maxmemory
 // if it is the lower limit; see WatchMemory.
-func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
+func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []evict.Victim) {
 	e.growForRanking()
 	memory, maxMemory := e.memory.Refresh(), e.plusArriving(e.settings.MaxMemory.Load())
 	size, version := e.machine.Bytes(), e.machine.Version()
@@ -73,7 +73,7 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []fsm.Victim) {
 }
 
 // chooseFor returns the victims that keep the keyspace within limit during an entry, and their total size.
-func (e *Evictor) chooseFor(ps []api.Content, limit int64) (victims []fsm.Victim, freed int64) {
+func (e *Evictor) chooseFor(ps []api.Content, limit int64) (victims []evict.Victim, freed int64) {
 	commands := 0
 	for i := range ps {
 		commands += len(ps[i].Commands)
@@ -103,15 +103,15 @@ func (e *Evictor) growForRanking() {
 
 // choose returns up to maxKeys victims, enough to free the needed number of bytes, and their total
 // size. It never chooses a key that a proposal in spared accesses.
-func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims []fsm.Victim, size int64) {
+func (e *Evictor) choose(need int64, maxKeys int, spared []api.Content) (victims []evict.Victim, size int64) {
 	if need <= 0 {
 		return nil, 0
 	}
-	e.machine.WithCandidates(func(c *fsm.Candidates) {
+	e.machine.WithCandidates(func(c *evict.Candidates) {
 		c.Draw = rand.Uint64
 		s := selection{Evictor: e, keys: c, policy: e.policy.Load(), access: e.access.Load(), now: e.now(), need: need, maxVictims: maxKeys}
 		clear(e.chosen)
-		c.Named(spared, func(key fsm.Candidate) { e.chosen[key.Version] = true })
+		c.Named(spared, func(key evict.Candidate) { e.chosen[key.Version] = true })
 		s.run()
 		victims, size = s.victims, need-s.need
 	})

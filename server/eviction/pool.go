@@ -3,7 +3,7 @@ package eviction
 import (
 	"bytes"
 
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/evict"
 )
 
 // pool holds the best eviction candidates seen so far, sorted from worst to best. It persists
@@ -14,12 +14,12 @@ type pool struct {
 }
 
 type candidate struct {
-	victim fsm.Victim // Key is owned by the pool
+	victim evict.Victim // Key is owned by the pool
 	score  uint64
 }
 
 // offer adds a key if the pool is not full or the key beats the worst candidate.
-func (p *pool) offer(v fsm.Victim, score uint64) {
+func (p *pool) offer(v evict.Victim, score uint64) {
 	if p.n == len(p.slot) && score <= p.slot[0].score {
 		return
 	}
@@ -50,7 +50,7 @@ func (p *pool) offer(v fsm.Victim, score uint64) {
 }
 
 // pop removes and returns the best candidate. Its key is valid until the next offer.
-func (p *pool) pop() (v fsm.Victim, score uint64, ok bool) {
+func (p *pool) pop() (v evict.Victim, score uint64, ok bool) {
 	if p.n == 0 {
 		return v, 0, false
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/evict"
 )
 
 // maxIdle caps idle times, well below the time at which ticks wrap around.
@@ -106,11 +107,11 @@ func (e *Evictor) Frequency(db int, key []byte, version uint64) (n int64, ok boo
 	if !f.LFU {
 		return 0, false
 	}
-	return int64(f.decayed(e.recordOf(e.access.Load(), fsm.Victim{DB: db, Key: key, Version: version}, now), e.ticks(now))), true
+	return int64(f.decayed(e.recordOf(e.access.Load(), evict.Victim{DB: db, Key: key, Version: version}, now), e.ticks(now))), true
 }
 
 // recordOf returns a key's record. A key without one counts as unused since it was written.
-func (e *Evictor) recordOf(u *accessTable, v fsm.Victim, now time.Time) record {
+func (e *Evictor) recordOf(u *accessTable, v evict.Victim, now time.Time) record {
 	if m := u.find(hashKey(v.DB, v.Key)); m != 0 {
 		return m
 	}
@@ -164,7 +165,7 @@ func (e *Evictor) StatsMemoryPerKey() int64 {
 // CountKeys returns the number of keys in all databases. It waits for the entry that is being applied.
 func CountKeys(m *fsm.Machine) int {
 	keys := 0
-	m.WithCandidates(func(c *fsm.Candidates) {
+	m.WithCandidates(func(c *evict.Candidates) {
 		for db := range fsm.Databases {
 			keys += c.Len(db, false)
 		}

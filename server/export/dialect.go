@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/backlog"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -17,7 +17,7 @@ import (
 // dialect describes the RDB format and commands that a replica supports. It is fixed for the life
 // of a stream.
 type dialect struct {
-	target   fsm.RDBTarget
+	target   rdbfile.Target
 	dropTTLs bool // hash field TTLs may be dropped
 }
 
@@ -28,7 +28,7 @@ const ttlLossHint = "name a later server with export-target, or allow the loss w
 
 // dialectOf returns the dialect for a client. The target server version comes from the client's
 // handshake if known, otherwise from the export-target setting, otherwise from fallback.
-func (x *Exports) dialectOf(announced fsm.RDBTarget, fallback string) dialect {
+func (x *Exports) dialectOf(announced rdbfile.Target, fallback string) dialect {
 	chosen := targetByName(*x.settings.ExportTarget.Load())
 	if announced == targetByName("redis-8.0") && chosen == targetByName("redis-8") { // all Redis 8 releases send the same handshake
 		announced = chosen
@@ -40,7 +40,7 @@ func (x *Exports) dialectOf(announced fsm.RDBTarget, fallback string) dialect {
 
 // CheckTarget validates a value of export-target and returns it in canonical form.
 func CheckTarget(value string) (string, error) {
-	names := append([]string{settings.AutoTarget}, fsm.RDBTargetNames()...)
+	names := append([]string{settings.AutoTarget}, rdbfile.TargetNames()...)
 	if value = strings.ToLower(value); !slices.Contains(names, value) {
 		return "", settings.Error("argument(s) must be one of the following: " + strings.Join(names, ", "))
 	}
@@ -48,8 +48,8 @@ func CheckTarget(value string) (string, error) {
 }
 
 // targetByName returns the named target, or zero.
-func targetByName(name string) fsm.RDBTarget {
-	target, _ := fsm.ParseRDBTarget(name) // "auto" yields zero
+func targetByName(name string) rdbfile.Target {
+	target, _ := rdbfile.ParseTarget(name) // "auto" yields zero
 	return target
 }
 
@@ -100,7 +100,7 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 	case "XCFGSET", "XIDMPRECORD", "XNACK":
 		if !d.target.HoldsStreamRefs() {
 			w := resp.NewWriter(2, nil)
-			if older := fsm.StreamEffect(c.Args(args)); older != nil {
+			if older := rdbfile.StreamEffect(c.Args(args)); older != nil {
 				writeCommand(w, older)
 			}
 			return w.Bytes(), false, nil
@@ -122,13 +122,13 @@ func commandName(command []byte) []byte {
 // restore converts the payload of a RESTORE command to a format that the replica can load.
 func (d dialect) restore(c *backlog.Change, args [][]byte) (command []byte, lost bool, err error) {
 	w := resp.NewWriter(2, nil)
-	if replayed, err := fsm.ReplayRestore(args, d.target, func(args [][]byte) { writeCommand(w, args) }); replayed || err != nil {
+	if replayed, err := rdbfile.ReplayRestore(args, d.target, func(args [][]byte) { writeCommand(w, args) }); replayed || err != nil {
 		return w.Bytes(), false, err
 	}
-	payload, err := fsm.ConvertPayload(args[3], d.target, false)
-	if lost = err == fsm.ErrFieldExpiry; lost {
+	payload, err := rdbfile.ConvertPayload(args[3], d.target, false)
+	if lost = err == rdbfile.ErrFieldExpiry; lost {
 		if err = d.checkTTLLoss(c); err == nil {
-			payload, err = fsm.ConvertPayload(args[3], d.target, true)
+			payload, err = rdbfile.ConvertPayload(args[3], d.target, true)
 		}
 	}
 	if err != nil {
@@ -155,7 +155,7 @@ func (d dialect) checkTTLLoss(c *backlog.Change) error {
 	if d.dropTTLs {
 		return nil
 	}
-	return fmt.Errorf("%w: %s, %s; %s", fsm.ErrFieldExpiry, d.target, describeKey(c), ttlLossHint)
+	return fmt.Errorf("%w: %s, %s; %s", rdbfile.ErrFieldExpiry, d.target, describeKey(c), ttlLossHint)
 }
 
 func describeKey(c *backlog.Change) string {

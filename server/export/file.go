@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 )
 
 // Handshake holds the options that a client has set with REPLCONF.
@@ -18,9 +19,9 @@ type Handshake struct {
 	EOF     bool // accepts an EOF marker instead of a length prefix
 	Psync2  bool // accepts an ID in +CONTINUE
 	RDBOnly bool // wants no commands after the file
-	Content fsm.RDBContent
+	Content rdbfile.Content
 	// MinTarget is the oldest server version that the client can be; zero if unknown.
-	MinTarget fsm.RDBTarget
+	MinTarget rdbfile.Target
 	Host      string // the replica's listening address
 	Port      int
 }
@@ -40,7 +41,7 @@ var ErrTooManyTransfers = fmt.Errorf("this node sends %d RDB files already; try 
 
 // SendFile sends an RDB file of the current state, with the auxiliary fields returned by aux.
 // Unless export-target is set, the file targets the oldest Redis that can hold all the data.
-func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func(*fsm.Snapshot) []fsm.AuxField) error {
+func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func(*fsm.Snapshot) []rdbfile.AuxField) error {
 	release, err := x.acquireFile()
 	if err != nil {
 		return err
@@ -58,7 +59,7 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 	defer snap.Release()
 	defer x.trackTransfer(c)()
 	d := x.dialectOf(c.MinTarget, "")
-	file, err := c.prepareRDB(snap, d, fsm.RDBOptions{Aux: aux(snap)})
+	file, err := c.prepareRDB(snap, d, rdbfile.Options{Aux: aux(snap)})
 	if err != nil {
 		return err
 	}
@@ -108,10 +109,10 @@ func (x *Exports) acquireFile() (release func(), err error) {
 }
 
 // prepareRDB prepares the RDB file for snap and logs any data loss.
-func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o fsm.RDBOptions) (*fsm.RDB, error) {
+func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o rdbfile.Options) (*rdbfile.File, error) {
 	o.Content, o.For, o.DropFieldExpiry = c.Content, d.target, d.dropTTLs
 	file, err := snap.RDB(o)
-	if errors.Is(err, fsm.ErrFieldExpiry) {
+	if errors.Is(err, rdbfile.ErrFieldExpiry) {
 		err = fmt.Errorf("%w; %s", err, ttlLossHint)
 		c.Log.Warn("export rejected", "error", err)
 	}
@@ -125,7 +126,7 @@ func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o fsm.RDBOptions) (*f
 }
 
 // send transfers file with the framing that the client supports.
-func (c *Client) send(ctx context.Context, w io.Writer, file *fsm.RDB, index uint64) (err error) {
+func (c *Client) send(ctx context.Context, w io.Writer, file *rdbfile.File, index uint64) (err error) {
 	if c.EOF {
 		if !file.Omitted() {
 			file.SinglePass()

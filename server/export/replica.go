@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/backlog"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -184,7 +184,7 @@ func (r *Replica) fullSync(d dialect) (syncFunc, error) {
 		free()
 		return nil, err
 	}
-	file, err := r.prepareRDB(snap, d, fsm.RDBOptions{Replica: !r.RDBOnly})
+	file, err := r.prepareRDB(snap, d, rdbfile.Options{Replica: !r.RDBOnly})
 	r.x.recordRejection(d, err)
 	if err != nil {
 		snap.Release()
@@ -220,7 +220,7 @@ func (r *Replica) fullSync(d dialect) (syncFunc, error) {
 	}, nil
 }
 
-func (r *Replica) sendFile(ctx context.Context, w io.Writer, file *fsm.RDB) error {
+func (r *Replica) sendFile(ctx context.Context, w io.Writer, file *rdbfile.File) error {
 	defer r.x.trackTransfer(r.Client)()
 	if r.requested != nil {
 		if _, err := fmt.Fprintf(w, "+FULLRESYNC %s %d\r\n", r.stream.id, firstOffset); err != nil {

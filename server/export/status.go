@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 )
 
 // Status describes a replica for INFO and ROLE.
@@ -109,7 +109,7 @@ func (x *Exports) cachedRejection(d dialect) error {
 func (x *Exports) recordRejection(d dialect, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if errors.Is(err, fsm.ErrFieldExpiry) {
+	if errors.Is(err, rdbfile.ErrFieldExpiry) {
 		x.rejection = rejection{d, err, time.Now()}
 	} else if x.rejection.dialect.target == d.target {
 		x.rejection = rejection{}

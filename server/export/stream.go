@@ -7,8 +7,8 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/backlog"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -162,7 +162,7 @@ func (s *sender) selectDB(db int) {
 
 // replay sends commands that recreate the keys of type stream that the RDB file omitted. The
 // replication stream cannot be resumed until replay succeeds.
-func (s *sender) replay(file *fsm.RDB) error {
+func (s *sender) replay(file *rdbfile.File) error {
 	w := resp.NewWriter(2, nil)
 	err := file.Replay(func(db int, args [][]byte) error {
 		s.selectDB(db)

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/server/backup"
 )
 
@@ -58,7 +58,7 @@ func backupOptions(query string) (o backup.Options, err error) {
 		case len(given) > 1:
 			err = fmt.Errorf("%q is given twice", name)
 		case name == "for":
-			o.For, err = fsm.ParseRDBTarget(given[0])
+			o.For, err = rdbfile.ParseTarget(given[0])
 		case name == "drop-field-expiry":
 			if o.DropFieldExpiry, err = strconv.ParseBool(given[0]); err != nil {
 				err = errors.New("drop-field-expiry must be true or false")
@@ -72,7 +72,7 @@ func backupOptions(query string) (o backup.Options, err error) {
 
 func (s *Server) writeBackupError(w http.ResponseWriter, err error) {
 	switch {
-	case errors.Is(err, fsm.ErrFieldExpiry):
+	case errors.Is(err, rdbfile.ErrFieldExpiry):
 		writeError(w, http.StatusConflict, err.Error()+"; with drop-field-expiry=true these fields stay for ever")
 	case errors.Is(err, backup.ErrBusy), errors.As(err, new(*backup.GroupsError)):
 		unavailable(w, err.Error())

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
@@ -86,7 +86,7 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 		s.dispatchDeclared(args) // start over: the users may have changed
 		return
 	}
-	if err == nil && cmd == nil && (s.ShardState() != nil || fsm.RunsAtHome(decl)) {
+	if err == nil && cmd == nil && (s.ShardState() != nil || guard.RunsAtHome(decl)) {
 		cmd, err = s.involveHome(decl)
 	}
 	if err == nil && visitsEachGroup(decl) && s.ChecksSlots() && s.Groups != nil {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/pipeline"
@@ -31,7 +31,7 @@ func (s *Session) involveHome(decl *spec.Command) (*Command, error) {
 	if id, needed := s.Home.NeedsLoan(decl, s.args); needed {
 		return nil, s.batch.Prepare(decl, s.args, func() error { return s.Home.Borrow(s.ctx, id) })
 	}
-	if !fsm.RunsAtHome(decl) {
+	if !guard.RunsAtHome(decl) {
 		return nil, nil
 	}
 	mayHaveGroups := s.ShardState() == nil && (s.Group != "" || !s.Users.CaughtUp()) // in entries that are not applied yet

@@ -15,8 +15,12 @@ var nondeterministic = []string{
 
 // exempt lists the allowed exceptions to nondeterministic.
 var exempt = []struct{ dir, name string }{
-	{"fsm", "sync"},               // for the Machine's lock
-	{"fsm/internal/memo", "sync"}, // its contents are not replicated
+	{"fsm", "sync"},                    // for the status and the pool of readers
+	{"fsm/internal/dispatch", "sync"},  // for a constant that is built once
+	{"fsm/internal/scripting", "sync"}, // likewise
+	{"fsm/internal/readlock", "sync"},  // the Machine's lock
+	{"fsm/internal/pressure", "sync"},  // open snapshots are not replicated
+	{"fsm/internal/memo", "sync"},      // its contents are not replicated
 }
 
 // concurrent is the one package in fsm/** that may use goroutines. It returns results in order.

@@ -2,6 +2,7 @@ package arch
 
 import (
 	"go/ast"
+	"slices"
 	"strings"
 )
 
@@ -9,6 +10,9 @@ import (
 var structures = []string{
 	"fsm/internal/pack", "fsm/internal/hash", "fsm/internal/set", "fsm/internal/zset", "fsm/internal/list", "fsm/internal/stream", "fsm/internal/hll", "fsm/internal/geo", "fsm/internal/bits", "fsm/glob", "fsm/internal/prng",
 }
+
+// machineParts lists the packages that every part of the state machine may import.
+var machineParts = []string{"fsm/entry", "fsm/internal/dispatch", "fsm/keyspace", "fsm/system", "resp", "resp/spec"}
 
 // nodeParts lists the packages that every part of a cluster node may import.
 var nodeParts = []string{
@@ -32,6 +36,9 @@ var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/shard"
 
 // sharedOutsideFSM lists the packages that any package above the state machine may import.
 var sharedOutsideFSM = []string{"cluster/sys/sleep"}
+
+// machineAPI lists the packages that complete the API of fsm. A package that may import fsm may import them too.
+var machineAPI = []string{"fsm/evict", "fsm/rdbfile", "fsm/shard/guard"}
 
 // rules is the dependency table; the first matching pattern applies. The packages in structures are
 // not listed: they may import dict and pack.
@@ -68,6 +75,22 @@ var rules = []rule{
 	{"fsm/shard/move", []string{"fsm/keyspace"}},
 	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/shard/move", "fsm/dedup", "fsm/chunk", "fsm/system", "fsm/internal/parallel")},
 	{"fsm/internal/parallel", nil},
+	{"fsm/internal/dispatch", []string{"fsm/commands", "fsm/entry", "fsm/keyspace", "fsm/lua", "resp", "resp/spec"}},
+	{"fsm/internal/blocking", with(machineParts, "fsm/commands")},
+	{"fsm/internal/budget", machineParts},
+	{"fsm/internal/changes", []string{"fsm/backlog", "fsm/keyspace", "fsm/script"}},
+	{"fsm/internal/forecast", with(machineParts, "fsm/importstep", "fsm/internal/budget")},
+	{"fsm/internal/imports", with(machineParts, "fsm/commands", "fsm/importstep", "fsm/internal/observer")},
+	{"fsm/internal/observer", with(machineParts, "fsm/shard/guard")},
+	{"fsm/internal/once", with(machineParts, "fsm/commands", "fsm/dedup", "fsm/shard/guard", "fsm/workmem")},
+	{"fsm/internal/pressure", []string{"fsm/keyspace", "fsm/workmem"}},
+	{"fsm/internal/readlock", []string{"fsm/keyspace"}},
+	{"fsm/internal/scripting", with(machineParts, "fsm/internal/budget", "fsm/internal/observer", "fsm/internal/pressure", "fsm/internal/prng", "fsm/internal/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},
+	{"fsm/internal/unit", with(machineParts, "fsm/internal/budget")},
+	{"fsm/evict", machineParts},
+	{"fsm/rdbfile", []string{"fsm/commands", "fsm/rdb", "fsm/snapshot", "fsm/system"}},
+	{"fsm/shard/guard", with(machineParts, "fsm/commands", "fsm/faults", "fsm/internal/prng")},
+	{"fsm/shard/local", []string{"fsm/dedup", "fsm/internal/changes", "fsm/keyspace", "fsm/script", "fsm/shard/global", "fsm/shard/move", "fsm/system"}},
 	{"fsm", []string{"fsm/**", "resp", "resp/spec"}},
 	{"cluster", []string{"fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp", "cluster/**"}},
 	{"cluster/api", []string{"resp", "fsm/entry", "fsm/system"}},
@@ -249,6 +272,9 @@ func Imports(t *Tree) []Violation {
 func importError(f *File, r rule, name string) string {
 	if ours, ok := strings.CutPrefix(name, Module); ok && (ours == "" || ours[0] == '/') {
 		ours = strings.TrimPrefix(ours, "/")
+		if slices.Contains(machineAPI, ours) && matchesAny(r.may, "fsm") {
+			return ""
+		}
 		isShared := matchesAny(shared, ours) || matchesAny(sharedOutsideFSM, ours) && !matchesAny([]string{"fsm/**", "resp/**"}, f.Package)
 		if !f.Test && !matchesAny(r.may, ours) && !isShared {
 			return f.Package + " must not import " + ours

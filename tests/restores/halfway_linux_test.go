@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
@@ -105,7 +105,7 @@ func TestSourceStopsHalfway(t *testing.T) {
 		for line := "\n"; line == "\n" && err == nil; {
 			line, err = in.ReadString('\n')
 		}
-		records, err := fsm.NewRDBReader(in)
+		records, err := rdbfile.NewReader(in)
 		proc.Must(t, err)
 		for n.Term(); err == nil; {
 			_, err = records.Next()

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
@@ -38,16 +38,16 @@ type Evictor interface {
 	WriteRate() int64
 	// Plan returns the memory budget and the keys to evict for an entry with these proposals.
 	// Only the leader calls it, after it has applied the previous entry.
-	Plan(ps []entry.Proposal) (entry.Budget, []fsm.Victim)
+	Plan(ps []entry.Proposal) (entry.Budget, []evict.Victim)
 }
 
 // setBudget sets an entry's budget and appends the keys to evict as its last proposal.
 func (p *Proposer) setBudget(f *Inflight) {
 	b := &f.batch
 	if p.Evictor != nil {
-		var victims []fsm.Victim
+		var victims []evict.Victim
 		if b.Budget, victims = p.Evictor.Plan(b.Proposals); len(victims) > 0 {
-			b.Proposals = append(b.Proposals, fsm.Evict(victims))
+			b.Proposals = append(b.Proposals, evict.Proposal(victims))
 			f.Writers = append(f.Writers, p.writer(2)) // its reply is discarded
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -94,11 +95,11 @@ func (l *local) measure(s *shard.State, plan shard.Table) map[string]int64 {
 func (l *local) volatileBytes() (total int64) {
 	const samples = 512
 	for db := range fsm.Databases {
-		l.Machine.WithCandidates(func(keys *fsm.Candidates) {
+		l.Machine.WithCandidates(func(keys *evict.Candidates) {
 			var bytes, seen int64
 			if n := keys.Len(db, true); n > 0 {
 				keys.Draw = rand.Uint64
-				keys.Sample(db, samples, true, func(c fsm.Candidate) { bytes, seen = bytes+c.Size, seen+1 })
+				keys.Sample(db, samples, true, func(c evict.Candidate) { bytes, seen = bytes+c.Size, seen+1 })
 				total += bytes / max(seen, 1) * int64(n)
 			}
 		})

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/wire"
 )
@@ -169,11 +170,11 @@ func (t *target) freeBelowLimit(headroom Headroom, forced bool) (free, limit int
 // volatileBytes estimates the size of the keys that have a deadline.
 func volatileBytes(m *fsm.Machine) (bytes int64) {
 	const samples = 256
-	m.WithCandidates(func(c *fsm.Candidates) {
+	m.WithCandidates(func(c *evict.Candidates) {
 		c.Draw = rand.Uint64
 		for db := range fsm.Databases {
 			if n := int64(c.Len(db, true)); n > 0 {
-				c.Sample(db, samples, true, func(key fsm.Candidate) { bytes += key.Size * n })
+				c.Sample(db, samples, true, func(key evict.Candidate) { bytes += key.Size * n })
 			}
 		}
 	})

@@ -14,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
@@ -30,7 +30,7 @@ func runBackup(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
-	if _, err := fsm.ParseRDBTarget(cfg.For); err != nil {
+	if _, err := rdbfile.ParseTarget(cfg.For); err != nil {
 		return config.Usagef("--for: %v", err)
 	}
 	address, err := nodeAddress(cfg.Remote, env)
@@ -174,12 +174,12 @@ type backupSink struct {
 func (c backupSink) copyAndVerify(in io.Reader, want int) (size int64, err error) {
 	defer c.line.Clear()
 	copied := &tee{in: in, out: c.out}
-	file, err := fsm.NewRDBReader(copied)
+	file, err := rdbfile.NewReader(copied)
 	keys, shown := 0, int64(0)
 	for err == nil {
-		var rec *fsm.RDBRecord
+		var rec *rdbfile.Record
 		file.SkipValues, file.MaxValue = true, 1<<62
-		if rec, err = file.Next(); err == nil && rec.What == fsm.RecordValue {
+		if rec, err = file.Next(); err == nil && rec.What == rdbfile.RecordValue {
 			keys++
 		}
 		if file.Offset()-shown >= progressStep {
@@ -240,7 +240,7 @@ func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary,
 		fmt.Fprintf(env.stderr, "Redis 8.8 and Valkey 9.1 changed the encoding of a value used by %s of the backup's streams, so those servers need a backup with --for redis-8 or --for valkey-9.\n",
 			progress.Count(sum.EdgeStreams))
 	}
-	if target, _ := fsm.ParseRDBTarget(cfg.For); sum.RefStreams > 0 && !target.HoldsStreamRefs() {
+	if target, _ := rdbfile.ParseTarget(cfg.For); sum.RefStreams > 0 && !target.HoldsStreamRefs() {
 		fmt.Fprintf(env.stderr, "Warning: %s of the backup's streams use XADD IDMP or XNACK, which %s lacks. The file omits idempotent IDs and gives released entries to the consumer \"\".\n",
 			progress.Count(sum.RefStreams), target)
 	} else if sum.RefStreams > 0 && cfg.For == "" {

@@ -20,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/pitr"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/users"
@@ -41,9 +42,9 @@ type restorer struct {
 	trial       bool // a dry run for a new cluster that has no directory
 
 	mu     sync.Mutex
-	origin backup.Origin // guarded by mu
-	extras fsm.Extras    // guarded by mu
-	err    error         // first error from reading or applying extras; guarded by mu
+	origin backup.Origin  // guarded by mu
+	extras rdbfile.Extras // guarded by mu
+	err    error          // first error from reading or applying extras; guarded by mu
 }
 
 // runRestore loads an RDB file, or a state from the archive, into a new or running cluster.

@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -107,7 +108,7 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 	return l.finish(start)
 }
 
-// holdsOneGroup reports whether an RDB file has the field fsm.AuxGroup, without consuming any input.
+// holdsOneGroup reports whether an RDB file has the field rdbfile.AuxGroup, without consuming any input.
 func holdsOneGroup(in *bufio.Reader) bool {
 	head, _ := in.Peek(512) // the field is among the first
 	records, err := rdb.NewReader(bytes.NewReader(head))
@@ -119,7 +120,7 @@ func holdsOneGroup(in *bufio.Reader) bool {
 		if err != nil || r.What != rdb.Aux {
 			return false
 		}
-		if string(r.Key) == fsm.AuxGroup {
+		if string(r.Key) == rdbfile.AuxGroup {
 			return true
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 )
 
 func TestOnlyLocalAcceptsOversizedValues(t *testing.T) {
@@ -23,7 +24,7 @@ func TestOnlyLocalAcceptsOversizedValues(t *testing.T) {
 	var file bytes.Buffer
 	m := fsm.New()
 	NewLocal(m)([][]byte{[]byte("RPUSH"), []byte("large"), element, element})
-	backup, err := m.Snapshot().RDB(fsm.RDBOptions{Content: fsm.RDBAll})
+	backup, err := m.Snapshot().RDB(rdbfile.Options{Content: rdbfile.All})
 	if err == nil {
 		_, err = backup.WriteTo(&file)
 	}

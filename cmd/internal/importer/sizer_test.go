@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 )
 
 func TestSizer(t *testing.T) {
@@ -20,7 +21,7 @@ func TestSizer(t *testing.T) {
 		var file bytes.Buffer
 		m := fsm.New()
 		applyLocally(m, 0, client.Args(strings.Fields(line)...))
-		backup, _ := m.Snapshot().RDB(fsm.RDBOptions{Content: fsm.RDBKeys})
+		backup, _ := m.Snapshot().RDB(rdbfile.Options{Content: rdbfile.Keys})
 		_, _ = backup.WriteTo(&file)
 		records, err := rdb.NewReader(&file)
 		var r *rdb.Record

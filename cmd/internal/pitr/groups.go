@@ -10,7 +10,7 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/archive"
 	"github.com/raftkv/raftkv/server/backup/store"
@@ -57,9 +57,9 @@ func openGroups(ctx context.Context, s *sharded, c *archive.Catalog, home *archi
 		return nil, err
 	}
 	// Only raftkv restore reads the file, so it can have the newest format whatever its content.
-	totals := fsm.RDBTotals{TimedHashes: 1, RefStreams: 1}
+	totals := rdbfile.Totals{TimedHashes: 1, RefStreams: 1}
 	return func(out io.Writer) (int64, error) {
-		return fsm.JoinRDB(out, 0, totals, func(w io.Writer) (err error) {
+		return rdbfile.Join(out, 0, totals, func(w io.Writer) (err error) {
 			for i := 0; i < len(parts) && err == nil; i++ {
 				err = s.write(ctx, w, parts[i], totals)
 			}
@@ -150,7 +150,7 @@ func (s *sharded) findEarlierGives(ctx context.Context) {
 	}
 }
 
-func (s *sharded) write(ctx context.Context, w io.Writer, p part, totals fsm.RDBTotals) error {
+func (s *sharded) write(ctx context.Context, w io.Writer, p part, totals rdbfile.Totals) error {
 	g, target := s.groups[p.group], s.target
 	if p.before != 0 {
 		target = archive.Target{Index: p.before - 1}
@@ -160,11 +160,11 @@ func (s *sharded) write(ctx context.Context, w io.Writer, p part, totals fsm.RDB
 	if err != nil || p.before == 0 && r.At.Index != g.at {
 		return fmt.Errorf("group %s: %w", p.group, cmp.Or(err, errors.New("its archive changed during the restore")))
 	}
-	snap, o := r.Machine.Snapshot(), fsm.RDBOptions{Content: fsm.RDBKeys}
+	snap, o := r.Machine.Snapshot(), rdbfile.Options{Content: rdbfile.Keys}
 	if snap.SelectSlots(p.slots); p.group == shard.Home && p.before == 0 {
 		extras := snap.Extras(true)
 		extras.Fence = s.fence
-		o.Content, o.Aux = fsm.RDBAll, extras.Aux()
+		o.Content, o.Aux = rdbfile.All, extras.Aux()
 	}
 	file, err := snap.RDB(o)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/server/backup/archive"
 )
 
@@ -68,7 +68,7 @@ func restore(ctx context.Context, cfg *config.Restore, c *archive.Catalog, j *jo
 	}
 	j.describe(r, false)
 	snap := r.Machine.Snapshot()
-	file, err := snap.RDB(fsm.RDBOptions{Content: fsm.RDBAll, Aux: snap.Extras(true).Aux()})
+	file, err := snap.RDB(rdbfile.Options{Content: rdbfile.All, Aux: snap.Extras(true).Aux()})
 	state.write = file.WriteTo
 	return state, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
@@ -253,7 +254,7 @@ func (r *replay) apply(e *Entry) (err error) {
 func truncate(b *entry.Batch, n int) {
 	kept := b.Proposals[:0]
 	for _, p := range b.Proposals {
-		if fsm.IsEviction(&p) {
+		if evict.IsProposal(&p) {
 			kept, n = append(kept, p), max(n-1, 0)
 		} else if n > 0 {
 			p.Commands = p.Commands[:min(n, len(p.Commands))]

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/guard"
 )
 
 // leaderCheckInterval is how often a KeyWatcher verifies that the node still receives changes.
@@ -110,7 +111,7 @@ func (kw *KeyWatcher) onEvents(events []fsm.Event) {
 func (kw *KeyWatcher) OnShards(before, after *shard.State) {
 	kw.mu.Lock()
 	defer kw.mu.Unlock()
-	if len(kw.waiting) > 0 && fsm.WakesBlocked(before, after) {
+	if len(kw.waiting) > 0 && guard.WakesBlocked(before, after) {
 		kw.endAllLocked(Served)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/block"
@@ -124,7 +125,7 @@ func (b *Batch) separateGroupWide(spans bool) {
 // anchorSlot makes the slot of a transaction known to all replicas, even if only its reads have keys.
 func (b *Batch) anchorSlot(t *Transaction) {
 	if b.spansGroup && t.Writes && t.Keyed && len(t.watches) == 0 {
-		t.watches = []api.Watch{{Key: t.firstKey, Version: fsm.AnyVersion}}
+		t.watches = []api.Watch{{Key: t.firstKey, Version: guard.AnyVersion}}
 	}
 }
 
@@ -163,7 +164,7 @@ func (b *Batch) awaitScope(scope spec.Scope, write bool, deadline *time.Time) er
 		return b.refusedSlots[scope.Slot]
 	}
 	state := b.Route.ShardState()
-	if fsm.Serves(state, scope, write) {
+	if guard.Serves(state, scope, write) {
 		return nil
 	}
 	if deadline.IsZero() {

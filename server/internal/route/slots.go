@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -74,7 +74,7 @@ func (r *Route) MoveDeadline(start time.Time) time.Time {
 func (r *Route) AwaitScope(ctx context.Context, scope spec.Scope, write bool, deadline time.Time) error {
 	for expired := false; ; {
 		v := r.cfg.slots.view.Load()
-		if fsm.Serves(v.state, scope, write) {
+		if guard.Serves(v.state, scope, write) {
 			return nil
 		}
 		if scope.Keyed {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
@@ -74,7 +75,7 @@ func (l *Large) scan() {
 	resumed := start
 	for db := range keyspace.Databases {
 		for cursor, more := uint64(0), true; more; more = cursor != 0 {
-			l.Machine.WithCandidates(func(c *fsm.Candidates) {
+			l.Machine.WithCandidates(func(c *evict.Candidates) {
 				cursor = c.Scan(db, cursor, keysPerStep, func(e keyspace.Entry) { found.add(db, e) })
 			})
 			if time.Since(resumed) >= burst {

@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -43,8 +44,8 @@ type Cut struct {
 	groups []string      // starting with the home group
 	slots  []shard.Table // by position in groups
 	fence  uint64        // the highest fencing token of all groups
-	target fsm.RDBTarget
-	totals fsm.RDBTotals
+	target rdbfile.Target
+	totals rdbfile.Totals
 	copied atomic.Int64 // how many groups have sent their whole part
 
 	alive context.Context // canceled by Close, or when a group stops answering
@@ -167,27 +168,27 @@ func (c *Cut) whileAlive(ctx context.Context, fn func(context.Context) error) er
 func (c *Cut) Groups() int { return len(c.groups) }
 
 // Prepare counts the keys of all groups. It must be called once, before Write. aux precedes the home
-// group's fsm.Extras in the file.
-func (c *Cut) Prepare(ctx context.Context, target fsm.RDBTarget, users bool, aux []fsm.AuxField) (all Content, err error) {
+// group's rdbfile.Extras in the file.
+func (c *Cut) Prepare(ctx context.Context, target rdbfile.Target, users bool, aux []rdbfile.AuxField) (all Content, err error) {
 	var parts []Content
 	err = c.whileAlive(ctx, func(ctx context.Context) (err error) {
 		parts, err = askAll[Content](ctx, c, request{Op: opCount, For: target.String(), Users: users, Aux: aux, Fence: c.fence})
 		return err
 	})
 	for _, p := range parts {
-		all.Add(p.RDBTotals)
+		all.Add(p.Totals)
 		all.UsersWithheld = all.UsersWithheld || p.UsersWithheld
 		if all.Dropped = cmp.Or(all.Dropped, p.Dropped); all.Dropped != nil {
 			all.Dropped.For, all.Dropped.Hashes = target, all.TimedHashes
 		}
 	}
-	c.target, c.totals = target, all.RDBTotals
+	c.target, c.totals = target, all.Totals
 	return all, err
 }
 
 // Write writes the RDB file. It may be called only once.
 func (c *Cut) Write(ctx context.Context, w io.Writer) (int64, error) {
-	return fsm.JoinRDB(w, c.target, c.totals, func(w io.Writer) error {
+	return rdbfile.Join(w, c.target, c.totals, func(w io.Writer) error {
 		return c.whileAlive(ctx, func(ctx context.Context) error { return c.copyParts(ctx, w) })
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -103,7 +104,7 @@ type part struct {
 	mu     sync.Mutex // held during a request; guards the fields below
 	resume context.CancelFunc
 	snap   *fsm.Snapshot // nil before opMark, and once the writing goroutine owns it
-	file   *fsm.RDB
+	file   *rdbfile.File
 	stream *io.PipeReader
 	offset int64
 }
@@ -164,24 +165,24 @@ func (p *part) verify(ctx context.Context) (any, error) {
 
 func (p *part) count(r *request) (_ any, err error) {
 	var c Content
-	o := fsm.RDBOptions{Content: fsm.RDBKeys, DropFieldExpiry: true}
-	if o.For, err = fsm.ParseRDBTarget(r.For); err != nil {
+	o := rdbfile.Options{Content: rdbfile.Keys, DropFieldExpiry: true}
+	if o.For, err = rdbfile.ParseTarget(r.For); err != nil {
 		return nil, err
 	}
 	if p.snap.Shards().IsHome() {
 		extras := p.snap.Extras(r.Users)
 		extras.Fence, c.UsersWithheld = r.Fence, extras.UsersWithheld
-		o.Content, o.Aux = fsm.RDBAll, append(r.Aux, extras.Aux()...)
+		o.Content, o.Aux = rdbfile.All, append(r.Aux, extras.Aux()...)
 	}
 	p.snap.SelectSlots(r.Slots)
 	if p.file, err = p.snap.RDB(o); err != nil {
 		return nil, err
 	}
-	c.RDBTotals, c.Dropped = p.file.Totals(), p.file.Dropped()
+	c.Totals, c.Dropped = p.file.Totals(), p.file.Dropped()
 	return c, nil
 }
 
-func (p *part) read(totals fsm.RDBTotals) (any, error) {
+func (p *part) read(totals rdbfile.Totals) (any, error) {
 	if p.stream == nil {
 		in, out := io.Pipe()
 		snap, file := p.snap, p.file

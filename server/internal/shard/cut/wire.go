@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -55,15 +55,15 @@ type request struct {
 	ID uint64
 
 	// For opCount.
-	Slots shard.Table    `json:",omitempty"`
-	For   string         `json:",omitempty"`
-	Users bool           `json:",omitempty"`
-	Aux   []fsm.AuxField `json:",omitempty"`
-	Fence uint64         `json:",omitempty"`
+	Slots shard.Table        `json:",omitempty"`
+	For   string             `json:",omitempty"`
+	Users bool               `json:",omitempty"`
+	Aux   []rdbfile.AuxField `json:",omitempty"`
+	Fence uint64             `json:",omitempty"`
 
 	// For opRead.
-	Totals fsm.RDBTotals `json:",omitzero"`
-	Offset int64         `json:",omitempty"`
+	Totals rdbfile.Totals `json:",omitzero"`
+	Offset int64          `json:",omitempty"`
 }
 
 // mark describes a group's snapshot.
@@ -77,8 +77,8 @@ type mark struct {
 
 // Content describes a file, or one group's part of it.
 type Content struct {
-	fsm.RDBTotals
+	rdbfile.Totals
 	UsersWithheld bool
 	// Dropped lists the hashes whose field deadlines the target cannot hold, or is nil.
-	Dropped *fsm.FieldExpiryError
+	Dropped *rdbfile.FieldExpiryError
 }

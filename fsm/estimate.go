@@ -1,0 +1,71 @@
+package fsm
+
+import (
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/internal/budget"
+	"github.com/raftkv/raftkv/fsm/internal/dispatch"
+	"github.com/raftkv/raftkv/fsm/internal/forecast"
+	"github.com/raftkv/raftkv/fsm/internal/imports"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
+
+// MaxGrowth returns how many bytes one command, script or transaction may add to the keyspace,
+// given a non-zero maxmemory.
+func MaxGrowth(maxMemory int64) int64 { return budget.MaxGrowth(maxMemory) }
+
+// Growth returns an upper bound on how much a write would add to Bytes in the current state,
+// ignoring what it frees. A command that copies a value may exceed the bound if other writes
+// enlarge its source first.
+func (m *Machine) Growth(db int, args [][]byte) int64 {
+	n := forecast.Arguments(args)
+	c, args, err := m.resolve(args)
+	switch {
+	case err == nil && imports.IsRun(c):
+		return m.forecastSource().ImportStep(args[6])
+	case err != nil || c.Grows == nil || !dispatch.IsDB(db):
+		return n
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return n + c.Grows(m.view(db), args)
+}
+
+// TransactionGrowth is like Growth, for the most that a transaction holds at any point. It is for
+// cluster versions below feature.AtomicLimits, where Apply would run only a part of a transaction that
+// exceeds a limit. maxMemory is 0 if there is no maxmemory.
+func (m *Machine) TransactionGrowth(p *entry.Proposal, maxMemory int64) int64 {
+	return m.forecastSource().Transaction(p, m.status.load().system.ScriptSteps(), maxMemory)
+}
+
+func (m *Machine) forecastSource() forecast.Source {
+	return forecast.Source{Resolve: m.resolve, Growth: m.Growth, SizeOf: m.sizeOf}
+}
+
+func (m *Machine) sizeOf(db int, key []byte) int64 {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if e, ok := m.view(db).Peek(key); ok {
+		return int64(e.Size())
+	}
+	return 0
+}
+
+// ReplySize roughly estimates how many bytes a command adds to the replies of a transaction's reads: for
+// a read its own reply, and for a write the values that it may move to another key.
+func (m *Machine) ReplySize(db int, args [][]byte) int64 {
+	c, args, err := m.resolve(args)
+	if err != nil || !dispatch.IsDB(db) {
+		return 0
+	}
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return c.ReplySize(m.view(db), args)
+}
+
+// view returns a view of db at log time. The caller must hold mu.
+func (m *Machine) view(db int) *keyspace.View {
+	s := m.status.current
+	v := m.keys.View(db, keyspace.Instant{Logged: s.now, Now: s.now})
+	v.ClusterVersion = s.system.Effective()
+	return v
+}

@@ -1,0 +1,172 @@
+// Package pressure keeps open snapshots and overtaken reads from exhausting a node's memory.
+//
+// While they are open, writes preserve the old data for them. That memory differs between replicas, so no
+// limit in the log can count it, and the node's memory watcher cannot release it while Apply holds the
+// lock. Long work therefore checks the heap itself, through a Monitor. Nothing here affects the state.
+package pressure
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/workmem"
+)
+
+const (
+	// writesPerCheck is the number of commands of a unit, or of copied pages, between two checks.
+	writesPerCheck = 128
+	// minHeadroom is the memory that must be free at a check.
+	minHeadroom = 2 << 20
+)
+
+// ErrRevoked is the error of a Lease after Revoke.
+var ErrRevoked = errors.New("this node is replacing its state with the leader's")
+
+// Reads is the set of reads that a writer has overtaken.
+type Reads interface {
+	HasOvertaken() bool
+	AwaitOvertaken()
+}
+
+// Monitor watches the heap and tracks the open snapshots. Its methods need the Machine's exclusive lock,
+// unless they say otherwise.
+type Monitor struct {
+	Heap  workmem.Heap // may be nil
+	Reads Reads
+
+	writes int   // since the last check
+	shrunk int64 // pages that deletions have replaced
+
+	mu     sync.Mutex // take the Machine's lock first
+	leases []*Lease   // changed under both locks, so either suffices to read it
+}
+
+// CountWrite counts a command or a copied page. If memory is short, it waits for the overtaken reads and
+// then abandons the open snapshots. The caller must not be in the middle of changing a database's tables.
+func (m *Monitor) CountWrite() {
+	if m.writes++; m.writes >= writesPerCheck {
+		m.writes = 0
+		m.relieve()
+	}
+}
+
+// ResetWrites restarts the count, so that only long work checks the heap.
+func (m *Monitor) ResetWrites() { m.writes = 0 }
+
+func (m *Monitor) relieve() {
+	if m.Reads.HasOvertaken() && m.shortOfMemory() {
+		m.Reads.AwaitOvertaken()
+	}
+	if slices.ContainsFunc(m.leases, (*Lease).holdsData) && m.shortOfMemory() {
+		for _, l := range m.leases {
+			l.abandon()
+		}
+	}
+}
+
+func (m *Monitor) shortOfMemory() bool {
+	if m.Heap == nil {
+		return false
+	}
+	if !m.Heap.Claim(minHeadroom) {
+		return true
+	}
+	m.Heap.Unclaim(minHeadroom)
+	return false
+}
+
+// CountShrink counts a page that a deletion has replaced. A long deletion produces garbage faster than the
+// collector of a full node frees it.
+func (m *Monitor) CountShrink() {
+	if m.shrunk++; m.shrunk%writesPerCheck == 0 {
+		m.Pace()
+	}
+}
+
+// Pace waits for a collection if garbage has taken the process over its limit. It needs no lock.
+func (m *Monitor) Pace() {
+	if m.Heap != nil {
+		m.Heap.Pace()
+	}
+}
+
+// Lease registers an open snapshot.
+func (m *Monitor) Lease(keys *keyspace.Snapshot) *Lease {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	l := &Lease{monitor: m, keys: keys}
+	m.leases = append(m.leases, l)
+	return l
+}
+
+// Revoke fails every open Lease with ErrRevoked.
+func (m *Monitor) Revoke() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, l := range m.leases {
+		l.err = ErrRevoked
+	}
+}
+
+// Leases returns the number of open snapshots. It needs no lock.
+func (m *Monitor) Leases() int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return len(m.leases)
+}
+
+// A Lease is a snapshot's permission to keep old data alive. The Monitor may withdraw it at any time.
+type Lease struct {
+	monitor *Monitor
+	keys    *keyspace.Snapshot // nil once abandoned; guarded by the Machine's lock
+	err     error              // guarded by monitor.mu
+}
+
+// Release ends the lease. It may be called repeatedly, and needs the Machine's exclusive lock.
+func (l *Lease) Release() {
+	m := l.monitor
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.leases = slices.DeleteFunc(m.leases, func(other *Lease) bool { return other == l })
+}
+
+// Err returns why the snapshot can no longer be written, or nil. It does not wait for Apply, so that the
+// snapshot's writer can let go of the value that it is writing.
+func (l *Lease) Err() error {
+	l.monitor.mu.Lock()
+	defer l.monitor.mu.Unlock()
+	return l.err
+}
+
+// Writer wraps w so that it paces allocations, and fails once Err does.
+func (l *Lease) Writer(w io.Writer) io.Writer { return leasedWriter{l, w} }
+
+func (l *Lease) holdsData() bool { return l.keys != nil }
+
+func (l *Lease) abandon() {
+	if !l.holdsData() {
+		return
+	}
+	l.monitor.mu.Lock()
+	l.err = cmp.Or(l.err, keyspace.ErrAbandoned)
+	l.monitor.mu.Unlock()
+	l.keys.Abandon()
+	l.keys = nil
+}
+
+type leasedWriter struct {
+	lease *Lease
+	w     io.Writer
+}
+
+func (w leasedWriter) Write(b []byte) (int, error) {
+	if err := w.lease.Err(); err != nil {
+		return 0, err
+	}
+	w.lease.monitor.Pace()
+	return w.w.Write(b)
+}

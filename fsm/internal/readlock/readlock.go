@@ -1,0 +1,199 @@
+// Package readlock provides a lock whose readers do not hold up its writer for long.
+//
+// Besides the shared and the exclusive mode, it offers Views. The first read after a write copies the roots
+// of the keyspace's tables into a View, which all reads share until the next write. A writer that finds no
+// reader in the View discards it, and nothing is copied. Otherwise it waits briefly, and then overtakes the
+// readers: it pins the View, and copies each shared page before changing it.
+package readlock
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
+
+// A Scheduler balances long reads against writers. It has no effect on the state or on replies.
+type Scheduler interface {
+	// BeginLong blocks until a read that is likely to take milliseconds may start. EndLong follows
+	// when the read is done.
+	BeginLong()
+	EndLong()
+	// AfterGrace calls fn on another goroutine once a writer has waited long enough for the reads in
+	// progress, unless stop is called first.
+	AfterGrace(fn func()) (stop func() bool)
+}
+
+// Lock guards a keyspace. S is whatever else a read needs, and must be immutable. Call Init first.
+type Lock[S any] struct {
+	sync.RWMutex
+	// Scheduler may be nil, in which case a writer overtakes reads at once.
+	Scheduler Scheduler
+
+	views      sync.Mutex // guards the fields below; take the RWMutex first
+	readerLeft sync.Cond  // signaled when a view that is not current loses its last reader
+	current    *View[S]   // the view of the current state, or nil if no read has needed it yet
+	spare      *View[S]   // an empty view, or nil
+	pinned     []*View[S] // oldest first
+	locking    bool       // a writer is in lock, and will call unpin before it returns
+}
+
+// View is everything that a read needs, as of one log position. It is immutable while it has readers.
+type View[S any] struct {
+	State S
+	Keys  keyspace.Mirror
+
+	size      int64 // of the keyspace
+	readers   int   // guarded by Lock.views
+	overtaken bool  // guarded by Lock.views
+}
+
+// Together, the overtaken views may pin a fraction of the keyspace's size, but at least MinPinnedLimit
+// bytes. A small write to a random key pins about 4 KiB.
+const (
+	pinnedFraction = 8
+	MinPinnedLimit = 64 << 20
+)
+
+// Init prepares the zero Lock for use.
+func (l *Lock[S]) Init() { l.readerLeft.L = &l.views }
+
+// Lock acquires the exclusive lock. It waits for overtaken reads only while they pin too much memory.
+func (l *Lock[S]) Lock() { l.lock(false) }
+
+// LockDrained is like Lock, but waits for all reads, so that no view keeps any data alive.
+func (l *Lock[S]) LockDrained() { l.lock(true) }
+
+func (l *Lock[S]) lock(drain bool) {
+	l.RWMutex.Lock()
+	l.views.Lock()
+	defer l.views.Unlock()
+	l.locking = true
+	if v := l.current; v != nil {
+		l.current = nil
+		if l.awaitReaders(v) {
+			l.recycle(v)
+		} else {
+			v.Keys.Pin()
+			v.overtaken, l.pinned = true, append(l.pinned, v)
+		}
+	}
+	for l.unpin(); len(l.pinned) > 0 && (drain || l.pinsTooMuch()); l.unpin() {
+		l.readerLeft.Wait()
+	}
+	l.locking = false
+}
+
+// HasOvertaken reports whether a view is pinned. The caller holds the exclusive lock.
+func (l *Lock[S]) HasOvertaken() bool { return len(l.pinned) > 0 }
+
+// AwaitOvertaken waits for all overtaken reads. The caller holds the exclusive lock.
+func (l *Lock[S]) AwaitOvertaken() {
+	l.views.Lock()
+	defer l.views.Unlock()
+	l.locking = true
+	for l.unpin(); len(l.pinned) > 0; l.unpin() {
+		l.readerLeft.Wait()
+	}
+	l.locking = false
+}
+
+// Pinned estimates the memory that only the overtaken views keep alive, and returns its limit. There must be
+// at least one such view, and the caller holds the exclusive lock. Each page that a writer copies counts
+// toward all older views, so the oldest accounts for all.
+func (l *Lock[S]) Pinned() (bytes, limit int64) {
+	oldest := l.pinned[0]
+	return oldest.Keys.Pinned(), max(oldest.size/pinnedFraction, MinPinnedLimit)
+}
+
+func (l *Lock[S]) pinsTooMuch() bool {
+	bytes, limit := l.Pinned()
+	return bytes > limit
+}
+
+// awaitReaders reports whether v's readers have left within the grace period. Waiting for a short
+// read costs less than copying a page for each write of the next entry.
+func (l *Lock[S]) awaitReaders(v *View[S]) bool {
+	if v.readers == 0 || l.Scheduler == nil {
+		return v.readers == 0
+	}
+	overdue := false
+	stop := l.Scheduler.AfterGrace(func() {
+		l.views.Lock()
+		defer l.views.Unlock()
+		overdue = true
+		l.readerLeft.Signal()
+	})
+	defer stop()
+	for v.readers > 0 && !overdue {
+		l.readerLeft.Wait()
+	}
+	return v.readers == 0
+}
+
+// unpin releases the overtaken views that have no readers left. The caller holds both locks.
+func (l *Lock[S]) unpin() {
+	l.pinned = slices.DeleteFunc(l.pinned, func(v *View[S]) bool {
+		unused := v.readers == 0
+		if unused {
+			l.recycle(v)
+		}
+		return unused
+	})
+}
+
+// recycle empties v, which must not keep data alive that the writer is about to remove.
+func (l *Lock[S]) recycle(v *View[S]) {
+	var empty S
+	v.Keys.Clear()
+	v.State, v.overtaken, l.spare = empty, false, v
+}
+
+// EnterCurrent returns the view of the current state, or nil if there is none yet. It needs no lock. The
+// caller must pass a view to Leave.
+func (l *Lock[S]) EnterCurrent() *View[S] {
+	l.views.Lock()
+	v := l.current
+	if v != nil {
+		v.readers++
+	}
+	l.views.Unlock()
+	return v
+}
+
+// Enter is like EnterCurrent, but creates the view from keys and state if necessary. The caller holds the
+// shared lock.
+func (l *Lock[S]) Enter(keys *keyspace.Space, state S) *View[S] {
+	l.views.Lock()
+	defer l.views.Unlock()
+	if l.current == nil {
+		v := l.spare
+		if v == nil {
+			v = new(View[S])
+		}
+		v.Keys.Fill(keys)
+		v.State, v.size = state, keys.Bytes()
+		l.current, l.spare = v, nil
+	}
+	l.current.readers++
+	return l.current
+}
+
+// Leave ends a read of v, and reports whether a writer has overtaken it.
+func (l *Lock[S]) Leave(v *View[S]) (overtaken bool) {
+	l.views.Lock()
+	v.readers--
+	last, overtaken := v.readers == 0 && v != l.current, v.overtaken
+	locking := l.locking
+	l.views.Unlock()
+	if last && locking {
+		l.readerLeft.Signal()
+	} else if last { // free the memory now, since no further entry may come
+		l.RWMutex.Lock()
+		l.views.Lock()
+		l.unpin()
+		l.views.Unlock()
+		l.Unlock()
+	}
+	return overtaken
+}

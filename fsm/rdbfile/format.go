@@ -1,0 +1,55 @@
+package rdbfile
+
+import (
+	"io"
+
+	"github.com/raftkv/raftkv/fsm/rdb"
+)
+
+// Re-exports from package rdb, which the server layer does not import.
+type (
+	// Target is the server that a file or payload is written for. The zero value is the oldest
+	// Redis that supports the data.
+	Target = rdb.Target
+	// Reader reads an RDB file.
+	Reader = rdb.Reader
+	// Record is one record of an RDB file.
+	Record = rdb.Record
+)
+
+// The kinds of Record.
+const (
+	RecordAux     = rdb.Aux
+	RecordLibrary = rdb.Library
+	RecordSizes   = rdb.Sizes
+	RecordValue   = rdb.Value
+	RecordForeign = rdb.Foreign
+)
+
+// ErrFieldExpiry means that the target does not support hash field expiry.
+var ErrFieldExpiry = rdb.ErrFieldExpiry
+
+// ParseTarget parses one of TargetNames. The empty name gives the zero value.
+func ParseTarget(name string) (Target, error) { return rdb.ParseTarget(name) }
+
+// TargetNames returns the names of the targets, such as redis-7.0 and valkey-9.
+func TargetNames() []string { return rdb.TargetNames() }
+
+// NewReader reads the header of an RDB file.
+func NewReader(r io.Reader) (*Reader, error) { return rdb.NewReader(r) }
+
+// ConvertPayload converts a DUMP payload for the target's RESTORE. Unless drop is set, it returns
+// ErrFieldExpiry if fields would lose their deadlines.
+func ConvertPayload(payload []byte, t Target, drop bool) ([]byte, error) {
+	return rdb.Convert(payload, t, drop)
+}
+
+// ReplayRestore checks whether a RESTORE payload could crash a Redis or Valkey replica. If so, it
+// emits equivalent commands and returns true.
+func ReplayRestore(args [][]byte, t Target, emit func(args [][]byte)) (bool, error) {
+	return rdb.Replay(args, t, emit)
+}
+
+// StreamEffect adapts an effect to a server older than Redis 8.8. It returns nil if the server
+// needs no command.
+func StreamEffect(args [][]byte) [][]byte { return rdb.StreamEffect(args) }
