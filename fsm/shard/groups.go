@@ -19,7 +19,7 @@ func (s *State) configure(m *Map, env *Env) error {
 	switch {
 	case s.Self != Home || s.Status == Retired || !m.Has(Home, env.ID):
 		return errors.New("only the home group can change the groups")
-	case m.Revision <= s.Revision: // the leader increments the revision that it has read
+	case m.Revision <= s.Revision: // the leader proposes the revision that it read, plus one
 		return errors.New("the groups were changed concurrently; try again")
 	case len(m.Groups) > 1 && !env.OneSlot:
 		return ErrCrossSlotAllowed
@@ -34,8 +34,8 @@ func (s *State) configure(m *Map, env *Env) error {
 	return nil
 }
 
-// enroll makes a waiting group a member. A group that replaces a lost one starts as recovered, because
-// only all other groups together know which slots the lost group owned.
+// enroll makes a waiting group a member. A group that replaces a lost group starts as recovered, because it
+// must ask every other group which slots the lost group owned.
 func (s *State) enroll(m *Map, env *Env) error {
 	g, _ := m.Group(s.Self)
 	switch {
@@ -72,7 +72,7 @@ func (s *State) setDirectory(d *Directory, env *Env) {
 		*s = *s.AbortMove()
 	}
 	if s.Out != nil {
-		// A target that was recovered may have lost its sealed copy.
+		// A target with a new UUID was recovered, and may have lost its sealed copy.
 		if target, _ := s.Group(s.Out.Target); !d.Has(target.Name, target.ID) {
 			*s = *s.AbortMove()
 		}
@@ -80,8 +80,9 @@ func (s *State) setDirectory(d *Directory, env *Env) {
 	s.Directory = *d
 }
 
-// reinstate adopts the owners with the highest epochs, even for this group's own slots. Every group of
-// revision m.Revision has contributed to m.Owners, after it stopped accepting this group's old UUID.
+// reinstate activates a recovered group. For each slot it adopts the owner with the highest epoch, even if the
+// group believed the slot to be its own. m.Owners merges the reports of all groups at revision m.Revision. By
+// then each of them rejects this group's old UUID, so no move with the old group can still complete.
 func (s *State) reinstate(m *Map, env *Env) error {
 	if s.Status != Recovered || !s.Has(s.Self, env.ID) || m.Revision != s.Revision || s.Common == 0 && !s.IsHome() {
 		return fmt.Errorf("group %s is not ready to be reinstated", s.Self)

@@ -8,19 +8,21 @@ import (
 // maxKept caps State.Kept. The oldest copies are released first.
 const maxKept = 1024
 
-// KeptCopy describes hidden keys that a group keeps after losing their slots, in case the new owner is
-// recovered from a log that lacks them.
+// KeptCopy describes the keys of slots that a group has given away. The group keeps them hidden, in case the
+// new owner loses its quorum and is recovered from a log that lacks them.
 type KeptCopy struct {
 	Slots  Range
 	Target string // the new owner
 	Epoch  uint64 // the copy has the writes of all lower epochs
-	// Move and Bytes are those of the move. They are 0 if a recovery has lost the move, and with it any writes.
+	// Move and Bytes are the move's ID and size. They are 0 if this group lost the record of the move in a
+	// recovery, in which case the copy may lack writes too.
 	Move  uint64 `json:",omitempty"`
 	Bytes int64  `json:",omitempty"`
 	Stamp Stamp  // as of Give or Reinstate
 }
 
-// Releasable returns the kept copies, oldest first, without that of a move that waits for Take.
+// Releasable returns the kept copies, oldest first. It omits the copy of an outgoing move until the target has
+// taken the slots.
 func (s *State) Releasable() []KeptCopy {
 	switch {
 	case s == nil:
@@ -47,11 +49,12 @@ func (s *State) Release(r Range) *State {
 	return &next
 }
 
-// Copies returns the copies from which a recovered group could take slots. A group that is itself recovered
-// may have yet to learn that it gave its slots away, so they count too.
+// Copies returns the copies that this group can offer to a recovered group. If this group is recovered too, it
+// may not know yet that it gave slots away, so it also offers the slots that it holds.
 func (s *State) Copies() []KeptCopy { return slices.Concat(s.Kept, s.unconfirmed()) }
 
-// unconfirmed returns the slots that a recovered group holds, or has a sealed copy of.
+// unconfirmed returns the data of a recovered group whose ownership is not confirmed yet: its own slots, and
+// the sealed copy of an incoming move.
 func (s *State) unconfirmed() (copies []KeptCopy) {
 	if s.Status != Recovered {
 		return nil
@@ -82,8 +85,8 @@ func withoutSlots(copies []KeptCopy, r Range) (rest []KeptCopy) {
 	return rest
 }
 
-// reconcileCopies completes a Reinstate step that has changed the owners of before. The group keeps the slots
-// that it has lost, and stays recovered while any are missing.
+// reconcileCopies completes a Reinstate step; before is the state before that step. Slots that turn out to belong
+// to another group become kept copies. The group stays recovered while it lacks the keys of any slot that it owns.
 func (s *State) reconcileCopies(before *State, missing Table, env *Env) error {
 	if !missing.Valid() {
 		return errInvalidRange
@@ -112,7 +115,7 @@ func (s *State) reconcileCopies(before *State, missing Table, env *Env) error {
 	return nil
 }
 
-// expectKept begins to receive a kept copy of missing slots.
+// expectKept starts an incoming move that fills missing slots from another group's kept copy.
 func (s *State) expectKept(st *Step, env *Env) error {
 	switch m := &st.Move; {
 	case !m.Slots.Valid() || s.Missing.countIn(m.Slots, m.Source) != m.Slots.Len():
@@ -124,7 +127,7 @@ func (s *State) expectKept(st *Step, env *Env) error {
 	return nil
 }
 
-// takeKept reveals the incoming slots, which the group already owns.
+// takeKept ends such a move. The group already owns the slots, so they only stop being missing.
 func (s *State) takeKept() {
 	marked := s.Missing.Set(Span{Slots: s.In.Slots})
 	s.Missing, s.In = slices.DeleteFunc(marked, func(span Span) bool { return span.Group == "" }), nil

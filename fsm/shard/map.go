@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Home is the name of a cluster's first group. It decides the Directory and the common state.
+// Home is the name of a cluster's first group. Only that group changes the Directory and the common state.
 const Home = "home"
 
 // MaxGroups caps the groups of a cluster.
@@ -34,8 +34,8 @@ type Directory struct {
 	Revision uint64  `json:",omitempty"`
 	Groups   []Group `json:",omitempty"` // sorted by name
 	Plan     Table   `json:",omitempty"`
-	// Origin has the owners from before the latest change, for the slots that it concerns. It only serves to name
-	// the finished moves, and is empty below feature.MoveOrigins.
+	// Origin holds the previous owners of the slots that the latest change to Plan reassigns. It is used only to
+	// report finished moves, and is empty below feature.MoveOrigins.
 	Origin Table `json:",omitempty"`
 }
 
@@ -44,13 +44,13 @@ type Group struct {
 	Name        string
 	ID          string // the UUID of its Raft cluster
 	Draining    bool   `json:",omitempty"` // it is removed once it has no slots
-	Replacement bool   `json:",omitempty"` // it took the place of a group with another UUID
+	Replacement bool   `json:",omitempty"` // it replaces a lost group of the same name
 }
 
-// Peer is what a group's leader has announced about its members.
+// Peer lists the members of another group, as announced by that group's leader.
 type Peer struct {
 	Name, ID  string // as in Group
-	Term, Seq uint64 // order the announcements of one ID
+	Term, Seq uint64 // the announcement with the highest pair is the newest
 	Leader    string // node ID
 	Nodes     []Node
 }
@@ -157,13 +157,15 @@ func (s *State) IsNews(m *Map) bool {
 	return false
 }
 
-// acceptsDirectory is false for the home group, unless it was recovered or has been replaced.
+// acceptsDirectory reports whether d should replace the directory. The home group is the author of directories,
+// so it accepts a newer revision only if it was recovered or has been replaced.
 func (s *State) acceptsDirectory(d *Directory) bool {
 	home, _ := s.Group(Home)
 	return d.Revision > s.Revision && (s.Self != Home || s.Status != Active || !d.Has(Home, home.ID))
 }
 
-// acceptsOwner ensures that a hint neither gives this group a slot nor takes one away.
+// acceptsOwner reports whether a hint may replace an assignment. A hint never gives this group a slot, and never
+// takes a slot away from it.
 func (s *State) acceptsOwner(old, next Assignment) bool {
 	return next.Epoch > old.Epoch && old.Group != s.Self && next.Group != s.Self
 }

@@ -35,7 +35,7 @@ type Move struct {
 // Result returns the ownership that a committed move establishes.
 func (m *Move) Result() Span { return Span{m.Slots, Assignment{Group: m.Target, Epoch: m.Epoch}} }
 
-// Stamp holds the counters of a group that must not go back when a slot moves.
+// Stamp holds a group's clocks and counters. Clients must not see them decrease when a slot moves.
 type Stamp struct {
 	Now, Wall  int64  // log time and wall-clock time, in Unix milliseconds
 	Fence      uint64 // last fencing token
@@ -63,8 +63,8 @@ type Outgoing struct {
 // Incoming is a move as its target sees it.
 type Incoming struct {
 	Move
-	// Offset converts the source's log time to the target's. The source's clock was read first, so no
-	// converted deadline is early.
+	// Offset converts the source's log time to the target's. The source's clock was read first, so a key may
+	// expire slightly late after the move, but never early.
 	Offset int64
 	Term   uint64 // of Expect
 	Seq    uint64 // of the last payload
@@ -174,7 +174,7 @@ func (s *State) advanceTarget(st *Step, env *Env) error {
 		return s.expectKept(st, env)
 	case !current && st.Op == Expect:
 		return s.expect(st, env)
-	case !current && st.Op == Take && s.Owners.MaxEpoch(m.Slots) >= m.Epoch: // the first confirmation was lost
+	case !current && st.Op == Take && s.Owners.MaxEpoch(m.Slots) >= m.Epoch: // already taken; the reply was lost
 		return nil
 	case !current:
 		return ErrCanceled
@@ -208,7 +208,7 @@ func (s *State) expect(st *Step, env *Env) error {
 	case skewed(st.Stamp.Wall, env.Stamp.Wall):
 		return fmt.Errorf("the clocks of groups %s and %s differ by more than %d ms", st.Move.Source, s.Self, MaxSkew)
 	case env.Stores(st.Move.Slots) && env.Version >= feature.KeptCopies:
-		return ErrBusy // a released copy takes a moment to delete
+		return ErrBusy // an earlier copy of the slots is still being deleted
 	case env.Stores(st.Move.Slots):
 		return fmt.Errorf("group %s is still deleting an earlier copy of these slots", s.Self)
 	}
@@ -216,8 +216,9 @@ func (s *State) expect(st *Step, env *Env) error {
 	return nil
 }
 
-// take completes an incoming move once both clocks have passed the time of Give. Otherwise a key that a
-// client saw expire could reappear. The wait for the wall clock is bounded, because it may be set back.
+// take completes an incoming move. It returns ErrEarly until the target's log time and wall clock have both
+// reached the time of Give, because a key that a client saw expire could otherwise reappear. It waits at most
+// 2*MaxSkew for the wall clock, which may have been set back.
 func (s *State) take(given Stamp, env *Env) error {
 	switch since := env.Stamp.Now - (given.Now + s.In.Offset); {
 	case !s.In.Sealed:

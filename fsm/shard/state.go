@@ -25,14 +25,15 @@ type State struct {
 	In  *Incoming `json:",omitempty"`
 	// Kept lists the copies of slots that the group has lost, oldest first. They do not overlap.
 	Kept []KeptCopy `json:",omitempty"`
-	// Missing assigns slots that a recovered group owns to the groups whose kept copies it waits for.
+	// Missing lists the slots that a recovered group owns but has no keys for. Each is assigned to the group
+	// that will send its kept copy.
 	Missing Table `json:",omitempty"`
 
 	// owned has a bit for each of this group's slots in Owners. It only saves time, and may be nil.
 	owned *slotSet
 }
 
-// Status is a group's standing in the cluster. Only an active group serves keys.
+// Status is a group's membership status. Only an active group serves keys.
 type Status string
 
 // The statuses.
@@ -55,12 +56,13 @@ const (
 	Unavailable               // this group is not active and knows no other owner
 )
 
-// Sharded reports whether this group is anything but the only group of its cluster.
+// Sharded reports whether sharding is in effect. It is false only if this group is the active home group and no
+// other group exists.
 func (s *State) Sharded() bool {
 	return s != nil && (s.Self != Home || s.Status != Active || len(s.Groups) > 1)
 }
 
-// IsHome reports whether this group holds the original of the common state.
+// IsHome reports whether this is the home group, from which all others copy the common state.
 func (s *State) IsHome() bool { return s == nil || s.Self == Home }
 
 // Access returns what this group may do with a slot.
@@ -106,7 +108,8 @@ func (s *State) Held() Table {
 	return s.Holders().Of(s.Self)
 }
 
-// Holders returns Owners, except that slots whose keys are not this group's data belong to another.
+// Holders is like Owners, but assigns given slots to their target, and missing slots to the group that has
+// their keys.
 func (s *State) Holders() Table {
 	holders := s.Owners
 	if s.Out != nil && s.Out.Phase == Given {
@@ -134,7 +137,7 @@ func (s *State) AfterRecovery() *State {
 	if next.Status == Active {
 		next.Status = Recovered
 	}
-	if !s.IsHome() { // its copy may be outdated, or lack a skipped entry
+	if !s.IsHome() { // copy the common state again, because the recovery may have lost changes to it
 		next.Common = 0
 	}
 	return &next
@@ -159,7 +162,7 @@ func Decode(data []byte) (*State, error) {
 
 var errInvalidRange = errors.New("invalid slot range")
 
-// validate runs after every step too, so each reachable state can be decoded.
+// validate checks a decoded state. Apply calls it too, so that every reachable state can be decoded.
 func (s *State) validate() error {
 	switch {
 	case !slices.Contains([]Status{Waiting, Active, Recovered, Retired}, s.Status):

@@ -56,7 +56,7 @@ type Step struct {
 	Keys, Replies []byte `json:"-"`
 }
 
-// Env is the rest of the replicated state, as far as steps depend on it.
+// Env holds the other replicated state that steps depend on.
 type Env struct {
 	ID        string // this group's UUID
 	Version   uint64 // its cluster version

@@ -16,14 +16,15 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// A Patch takes no further item once it has reached one of these limits. An item has at most 2 MiB.
+// Diff stops adding items to a Patch at any of these limits. An item has at most 2 MiB.
 const (
 	maxPatchBytes = 2 << 20
 	maxPatchItems = 1024
 	maxPatchSteps = 10_000_000 // for loading its libraries; about 100 ms
 )
 
-// Step is a logged change, of which one field is set. It is stored as JSON, so field names are part of the format.
+// Step is a logged change to the common state. Exactly one field is set. It is stored as JSON, so field names are
+// part of the format.
 type Step struct {
 	// In the home group:
 	Adopt *Adoption   `json:",omitempty"`
@@ -97,7 +98,7 @@ type State struct {
 	Scripts   []*script.Script // only the loaded scripts
 }
 
-// items yields the default user first, so that the first Patch brings its password.
+// items yields every Item. The default user comes first, so that even a partial Patch sets its password.
 func (s *State) items(yield func(Item)) {
 	user := func(u system.User) { yield(Item{User, []byte(u.Name), []byte(u.Rules), u.Born, 0}) }
 	first, logged := s.System.Users().Get("default")
@@ -144,8 +145,8 @@ func (s *State) Diff(m Manifest) *Patch {
 			p.Add, size, steps = append(p.Add, it), size+len(it.Name)+len(it.Text), steps+it.steps
 		default:
 			p.Partial = true
-			// Removing a user would disconnect its clients. An outdated library must go, because its
-			// functions may have moved to one that is added now.
+			// Keep an outdated user until a later patch replaces it, because removing it would disconnect its
+			// clients. Remove an outdated library now, because its functions may have moved to an added library.
 			if known && it.Kind == User {
 				keep[i] = true
 			}

@@ -12,7 +12,8 @@ import (
 
 // Patch brings a group's common state closer to the home group's.
 type Patch struct {
-	// Term is that of the Manifest. In any other term, another leader may have changed the state.
+	// Term is the Manifest's term. The patch is rejected in any other term, because another leader may have
+	// changed the state.
 	Term     uint64
 	Revision uint64 // the home group's shard.State.Common
 	Partial  bool   `json:",omitempty"` // the group needs more patches to reach Revision
@@ -20,13 +21,13 @@ type Patch struct {
 	Settings []system.Value
 	Remove   [][]byte `json:",omitempty"` // sorted keys, including those of the items that Add replaces
 	Add      []Item   `json:",omitempty"`
-	// OnlyUsers, if set, holds the names behind Remove, and promises that the patch has no other items. It only
-	// saves hashing all names, so binaries that ignore it reach the same state.
+	// OnlyUsers is set if the patch changes nothing but users, and holds the names whose keys are in Remove. It
+	// saves hashing every user's name. Binaries that ignore it reach the same state.
 	OnlyUsers [][]byte `json:",omitempty"`
 }
 
-// UsersPatch returns the Patch for a group whose common state differs from that of home only in having the users
-// from. It returns nil if the difference is too large for one patch.
+// UsersPatch returns the Patch for a group that has the users from, and otherwise the same common state as home.
+// It returns nil if the difference is too large for one patch.
 func UsersPatch(home *system.State, from *system.Users, term uint64) *Patch {
 	p, size := &Patch{Term: term, Revision: home.Shards().Common, Users: home.Users().Rev(), Settings: home.Overrides()}, 0
 	for u := range from.Diff(home.Users()) {
@@ -92,7 +93,7 @@ func (p *Patch) users(s *system.State) *system.Users {
 	for _, it := range p.added(User) {
 		list = append(list, system.User{Name: string(it.Name), Rules: string(it.Text), Born: it.N})
 	}
-	if p.Partial { // an outdated user may have a later Born
+	if p.Partial { // keep the revision at or above the Born of every outdated user
 		return system.NewUsers(max(p.Users, s.Users().Rev()), list)
 	}
 	return system.NewUsers(p.Users, list)
@@ -140,7 +141,8 @@ func NewAdoption(users []system.User) *Adoption {
 }
 
 // Apply adds the users that s lacks. Their Born stays 0, so they keep their sessions and idempotency keys.
-// Afterwards the revision of the users is never 0, by which a group's nodes recognize their first copy.
+// It leaves the revision of the users above 0, from which the nodes of another group know that they have received
+// the users.
 func (a *Adoption) Apply(s *system.State) (*system.State, error) {
 	list := slices.Clone(s.Users().List())
 	for _, it := range a.Users {
@@ -162,16 +164,17 @@ func Revise(s *system.State) *system.State {
 	return s
 }
 
-// AfterConfigure revises the common state of a home group whose sharding state was before until a Configure
-// step. wall is the time in Unix milliseconds.
+// AfterConfigure raises the revision of the common state if a Configure step has first sharded the cluster, or has
+// registered a recovered home group. before is the sharding state before the step, and wall is the time in Unix
+// milliseconds.
 func AfterConfigure(s *system.State, before *shard.State, wall int64) *system.State {
 	switch {
-	case before == nil: // a new group, at revision 0, must be behind
+	case before == nil: // a new group starts at revision 0, and must see that it is behind
 		return Revise(s)
 	case before.Has(shard.Home, s.ClusterID()):
 		return s
 	}
-	// The group was recovered. The time in microseconds exceeds the revisions that it has lost.
+	// The recovery may have lost revisions that other groups have seen. The time in microseconds exceeds them all.
 	revision := max(uint64(wall)*1000, before.Common+1, s.Users().Rev())
 	s, _ = s.WithUsers(system.NewUsers(revision, s.Users().List())) // the users stay valid
 	return s.WithShards(s.Shards().WithCommon(revision))

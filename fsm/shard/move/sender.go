@@ -19,8 +19,8 @@ type Sender struct {
 	buf    []byte // reused for each batch of small keys
 	unsent []byte // encoded, but not yet returned
 
-	// large holds the detached values, which are encoded without the lock. While the first is being sent, pull
-	// returns its next bytes, and its Detached field counts down.
+	// large holds the detached values, which are encoded without the lock. While large[0] is being sent, pull
+	// returns its next bytes, and large[0].Detached estimates the bytes left.
 	large []keyspace.Exported
 	pull  func() ([]byte, bool)
 	stop  func()
