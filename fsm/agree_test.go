@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -325,7 +326,7 @@ func (g *generator) waiting() (ps []entry.Proposal) {
 		known, _ := table().Get(call.Args[0])
 		if wait, ok := known.Waits(call.Args, 1<<62); ok && len(ps) == want {
 			key := string(wait.Keys[g.IntN(len(wait.Keys))])
-			fill := [...]string{keyspace.List: "RPUSH k 1 2", keyspace.ZSet: "ZADD k 1 a 2 b", keyspace.Stream: "XADD k * f v"}[wait.For]
+			fill := map[string]string{"list": "RPUSH k 1 2", "zset": "ZADD k 1 a 2 b", "stream": "XADD k * f v"}[types.Table().Storage().Name(wait.For)]
 			ps = slices.Insert(ps, 0, entry.Proposal{DB: db, Commands: writes("DEL k")})
 			ps = append(ps, entry.Proposal{DB: db, Atomic: g.IntN(2) == 0, Commands: writes(fill)})
 			ps[0].Commands[0].Args[1], ps[len(ps)-1].Commands[0].Args[1] = []byte(key), []byte(key)

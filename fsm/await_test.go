@@ -82,7 +82,7 @@ func TestFills(t *testing.T) {
 		"NOSUCH k":                  "",
 	} {
 		var got []string
-		Fills(&proposals([]string{line})[0], func(f Fill) { got = append(got, fmt.Sprintf("%d %s %d", f.DB, f.Key, f.Max)) })
+		New().Fills(&proposals([]string{line})[0], func(f Fill) { got = append(got, fmt.Sprintf("%d %s %d", f.DB, f.Key, f.Max)) })
 		if all := strings.Join(got, ", "); all != want {
 			t.Errorf("%s: got %s, want %s", line, all, want)
 		}

@@ -3,7 +3,7 @@ package fsm
 import (
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/blocking"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
@@ -13,7 +13,7 @@ import (
 )
 
 // Wait describes what a blocking command waits for.
-type Wait = commands.Wait
+type Wait = command.Wait
 
 // BlockTimeout returns the timeout of a blocking command in milliseconds; 0 means forever. waits is
 // false if the arguments are invalid, the command does not block, or the cluster version is below
@@ -78,7 +78,7 @@ func (m *Machine) Serving(now int64, fn func(serves func(db int, w *Wait, i int)
 type Fill = blocking.Fill
 
 // Fills calls fn for each key to which p may add data, judging by the arguments alone.
-func Fills(p *entry.Proposal, fn func(Fill)) { blocking.Fills(table(), p, fn) }
+func (m *Machine) Fills(p *entry.Proposal, fn func(Fill)) { blocking.Fills(m.commands, p, fn) }
 
 // runBlocking runs a blocking command and, if it finds nothing, queues it for the rest of the entry. A
 // command that was already blocked is queued without running, so that a key that has since changed

@@ -19,7 +19,7 @@ func Bootstrap(uuid string, member system.Member) (*Machine, error) {
 		return nil, err
 	}
 	m := New()
-	keys := keyspace.New(state.HashKey())
+	keys := keyspace.New(m.types.Storage(), state.HashKey())
 	keys.SetOffline()
 	m.replace(keys, state)
 	m.publish(Position{Index: 1, Term: 1}, 0, state)
@@ -40,7 +40,7 @@ func (m *Machine) Inherit(e rdbfile.Extras, now int64) error {
 	if err != nil {
 		return err
 	}
-	m.keys.SetLimits(encodingLimits(state))
+	m.keys.Configure(state)
 	m.dedup.Fence(max(e.Fence, uint64(now)))
 	m.publish(before.at, before.now, state)
 	return nil
@@ -71,7 +71,7 @@ func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
 		return err
 	}
 	state = state.WithShards(before.system.Shards().AfterRecovery())
-	keys, old := keyspace.New(state.HashKey()), m.keys.Snapshot()
+	keys, old := keyspace.New(m.types.Storage(), state.HashKey()), m.keys.Snapshot()
 	keys.SetCounter(old.Counter())
 	keys.LoadWallOffset(old.WallOffset())
 	for _, db := range old.Databases() {
@@ -95,7 +95,7 @@ func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
 		}
 	}
 	m.replace(keys, state)
-	keyspace.SlotsOf(keys).Purge(math.MaxInt) // REINSTATE must not reveal the remains of an old or partial copy
+	keys.PurgeGarbage(math.MaxInt) // REINSTATE must not reveal the remains of an old or partial copy
 	m.chunks.Clear()
 	m.publish(before.at, before.now, state)
 	return nil

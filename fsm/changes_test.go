@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -137,7 +138,11 @@ func TestChangeMetadata(t *testing.T) {
 	r.m.Skip(Position{r.index + 1, 1})
 	var got []string
 	eachChange(t, changes, func(c *backlog.Change) {
-		got = append(got, fmt.Sprintf("%v %d %d %s %v %v %v %v %s", c.Cursor, c.Time-start, c.DB, c.Keys, c.Type, c.Cause, c.Begins, c.Ends, c.Args(nil)))
+		name := "none"
+		if len(c.Keys) > 0 {
+			name = r.m.Types().Storage().Name(keyspace.Type(c.Type))
+		}
+		got = append(got, fmt.Sprintf("%v %d %d %s %v %v %v %v %s", c.Cursor, c.Time-start, c.DB, c.Keys, name, c.Cause, c.Begins, c.Ends, c.Args(nil)))
 	})
 	r.want("changes", "\n"+strings.Join(got, "\n"), `
 {2 0} 500 2 [a] set command true false [SADD a 1]

@@ -4,16 +4,20 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// table holds all data commands and is shared by all Machines. Only tests modify it.
-var table = sync.OnceValue(func() *dispatch.Table {
-	return dispatch.NewTable(append(commands.All(), commands.Idempotent()), useOf)
-})
+// table holds the data commands of types.Table, and is shared by all Machines. Only tests modify it.
+var table = sync.OnceValue(func() *dispatch.Table { return newTable(types.Table()) })
+
+func newTable(t *datatype.Table) *dispatch.Table {
+	return dispatch.NewTable(append(commands.All(t), commands.Idempotent()))
+}
 
 // Lookup returns the declaration of the data command or subcommand named by args, and checks its
 // arity. The error is a resp.Error with Redis's text. A command that is too new for the cluster

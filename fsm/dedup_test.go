@@ -195,6 +195,6 @@ func TestPrefixesKeepGrowthAndFills(t *testing.T) {
 		t.Errorf("Growth is %d", n)
 	}
 	var got string
-	Fills(&entry.Proposal{Commands: writes("RAFT.ONCE s 1 RPUSH q a b")}, func(f Fill) { got += fmt.Sprint(string(f.Key), f.Max) })
+	New().Fills(&entry.Proposal{Commands: writes("RAFT.ONCE s 1 RPUSH q a b")}, func(f Fill) { got += fmt.Sprint(string(f.Key), f.Max) })
 	r.want("Fills", got, "q2")
 }

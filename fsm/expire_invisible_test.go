@@ -12,9 +12,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/support/gen"
+	"github.com/raftkv/raftkv/tests/support/overrides"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -67,12 +69,10 @@ type duePair struct {
 // clear resets both Spaces. Every other reset uses low limits, so that collections are converted
 // early.
 func (p *duePair) clear() {
-	p.keeps, p.clears = keyspace.New([16]byte{1}), keyspace.New([16]byte{1})
+	p.keeps, p.clears = keyspace.New(types.Table().Storage(), [16]byte{1}), keyspace.New(types.Table().Storage(), [16]byte{1})
 	if p.small = !p.small; p.small {
-		low := keyspace.DefaultLimits
-		low.Hash.Entries, low.Set.Entries, low.Set.Ints, low.ZSet.Entries = 2, 2, 2, 2
-		p.keeps.SetLimits(low)
-		p.clears.SetLimits(low)
+		p.keeps.Configure(overrides.Entries(2))
+		p.clears.Configure(overrides.Entries(2))
 	}
 }
 
@@ -142,7 +142,7 @@ func (p *duePair) touchesDue(args [][]byte) bool {
 	for _, key := range args[1:] {
 		if old, stored := before.Peek(key); stored {
 			_, there := p.keeps.View(0, keyspace.Instant{Logged: p.now, Now: p.now}).Peek(key)
-			if h, is := old.Value().(keyspace.HashValue); !there || is && h.Due(1, p.now) {
+			if h, is := old.Value().(keyspace.Expiring); !there || is && h.Due(1, p.now) {
 				return true
 			}
 		}

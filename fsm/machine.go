@@ -5,6 +5,7 @@ package fsm
 
 import (
 	"github.com/raftkv/raftkv/fsm/chunk"
+	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/changes"
@@ -20,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/fsm/shard/local"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -27,6 +29,7 @@ import (
 // Machine holds the replicated state. It is safe for concurrent use, but calls to Apply, Skip and
 // Restore must be serialized in log order.
 type Machine struct {
+	types    *datatype.Table
 	commands *dispatch.Table
 	timer    dispatch.Timer
 	status   status           // has its own lock
@@ -67,8 +70,13 @@ const Databases = keyspace.Databases
 type Position struct{ Index, Term uint64 }
 
 // New returns an empty Machine.
-func New() *Machine {
-	m := &Machine{commands: table(), keys: keyspace.New([16]byte{}), dedup: new(dedup.Store), cache: new(memo.Cache)}
+func New() *Machine { return newMachine(types.Table(), table()) }
+
+// NewWith returns an empty Machine that has the given value types instead of those of types.Table.
+func NewWith(t *datatype.Table) *Machine { return newMachine(t, newTable(t)) }
+
+func newMachine(t *datatype.Table, commands *dispatch.Table) *Machine {
+	m := &Machine{types: t, commands: commands, keys: keyspace.New(t.Storage(), [16]byte{}), dedup: new(dedup.Store), cache: new(memo.Cache)}
 	m.mu.Init()
 	m.status.current = new(published)
 	m.nextSeed = m.status.nextSeed
@@ -83,13 +91,16 @@ func New() *Machine {
 	return m
 }
 
+// Types returns the value types of m.
+func (m *Machine) Types() *datatype.Table { return m.types }
+
 // replace installs a new keyspace, configured from state. It drops every reference to the old
 // keyspace, which may be large. The caller must hold mu.
 func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	hadKeys := m.keys.Counter() > 0
 	m.keys, m.scriptMark = keys, 0
 	m.group.Attach(keys, state.Shards())
-	m.keys.SetLimits(encodingLimits(state))
+	m.keys.Configure(state)
 	m.keys.SetAccessLog(m.access)
 	m.keys.OnCopy(m.pressure.CountWrite)
 	m.keys.OnShrink(m.pressure.CountShrink)
@@ -114,7 +125,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	if m.group.PurgeDue(state.Shards()) && (!ok || now < due) {
 		due, ok = now, true
 	}
-	keyspace.SlotsOf(m.keys).Settle()
+	m.keys.SettleExport()
 	if m.access != nil {
 		m.access.Applied(m.keys.Counter())
 	}
@@ -122,7 +133,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	next := &published{
 		at: at, now: now, wallOffset: m.keys.WallOffset(), due: due, hasDue: ok,
 		bytes: m.keys.Bytes(), evictedBytes: m.evictedBytes, system: state, scripts: m.scripts.Cache.Catalog,
-		hasGarbage: keyspace.SlotsOf(m.keys).HasGarbage(),
+		hasGarbage: m.keys.HasGarbage(),
 	}
 	old := m.status.current.system
 	m.status.mu.Lock()

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
@@ -235,7 +235,7 @@ func (r *reader) runCommands(p *entry.Proposal, start int) error {
 		}
 		if err == nil {
 			// The commands so far were all fast. They have no side effects, so they may run again.
-			if check && (!c.Fast || len(p.Commands)+len(p.Commands[i].Args) > commands.LongRead) {
+			if check && (!c.Fast || len(p.Commands)+len(p.Commands[i].Args) > command.LongRead) {
 				if check = false; r.isLong(p, i) {
 					return errLongRead
 				}
@@ -271,7 +271,7 @@ func (r *reader) isLong(p *entry.Proposal, from int) bool {
 	const visitsPerMicro = 10
 	visits, v := 0, &r.estimate
 	defer v.Reset(nil, 0, keyspace.Instant{})
-	for i := from; i < len(p.Commands) && visits < commands.LongRead; i++ {
+	for i := from; i < len(p.Commands) && visits < command.LongRead; i++ {
 		cmd := &p.Commands[i]
 		visits += len(cmd.Args)
 		switch c, err := r.finder.Find(cmd.Args, r.version()); {
@@ -284,7 +284,7 @@ func (r *reader) isLong(p *entry.Proposal, from int) bool {
 			visits += int(cmd.Caller.Cost) * visitsPerMicro
 		}
 	}
-	return visits >= commands.LongRead
+	return visits >= command.LongRead
 }
 
 // IsLongRead reports whether the read-only commands of p are likely to take milliseconds in the

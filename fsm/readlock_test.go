@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/tests/support/overrides"
 )
 
 // pause is a script observer that suspends a read until resume is closed.
@@ -159,7 +160,9 @@ func TestOvertakenRandomReads(t *testing.T) {
 	for seed := range uint64(4) {
 		r, g := newRig(t), newGenerator(seed)
 		if seed%2 == 1 { // use the large encodings
-			r.m.keys.SetLimits(keyspace.Limits{ListNode: 1, Stream: keyspace.DefaultLimits.Stream, StreamRetention: keyspace.DefaultLimits.StreamRetention})
+			large := overrides.Entries(0)
+			large["list-max-listpack-size"], large["hll-sparse-max-bytes"] = 1, 0
+			r.m.keys.Configure(large)
 		}
 		apply := func(entries int) {
 			for range entries {

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -12,28 +11,6 @@ import (
 
 // Setting returns the value of a cluster setting.
 func (m *Machine) Setting(name string) int64 { return m.status.load().system.Setting(name) }
-
-// encodingLimits returns the encoding thresholds from the cluster settings.
-func encodingLimits(s *system.State) keyspace.Limits {
-	l := keyspace.DefaultLimits
-	if len(s.Overrides()) == 0 {
-		return l
-	}
-	l.Hash.Entries = int(s.Setting("hash-max-listpack-entries"))
-	l.Hash.Value = int(s.Setting("hash-max-listpack-value"))
-	l.SparseHLL = int(s.Setting("hll-sparse-max-bytes"))
-	l.ListNode = int(s.Setting("list-max-listpack-size"))
-	l.Set.Ints = int(s.Setting("set-max-intset-entries"))
-	l.Set.Entries = int(s.Setting("set-max-listpack-entries"))
-	l.Set.Value = int(s.Setting("set-max-listpack-value"))
-	l.Stream.Bytes = int(s.Setting("stream-node-max-bytes"))
-	l.Stream.Entries = int(s.Setting("stream-node-max-entries"))
-	l.StreamRetention.Seconds = int(s.Setting("stream-idmp-duration"))
-	l.StreamRetention.Size = int(s.Setting("stream-idmp-maxsize"))
-	l.ZSet.Entries = int(s.Setting("zset-max-listpack-entries"))
-	l.ZSet.Value = int(s.Setting("zset-max-listpack-value"))
-	return l
-}
 
 // Below feature.FullStepCosts, a script had legacyScriptSteps, but much of the work inside its commands
 // was free. commandSteps pays for about ten seconds of that work, so that such scripts keep working unless

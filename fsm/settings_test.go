@@ -6,23 +6,22 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/types"
 )
 
 // Each setting changes exactly one limit.
 func TestSettingsAreLimits(t *testing.T) {
-	if encodingLimits(nil) != keyspace.DefaultLimits {
-		t.Error("without settings the limits are not the defaults")
+	var base *system.State
+	limitsOf := func(s *system.State) (text string) {
+		for _, row := range types.Table().Rows() {
+			if row.Configure != nil {
+				text += fmt.Sprint(row.Configure(s), " ")
+			}
+		}
+		return text
 	}
-	base, err := (*system.State)(nil).Apply(system.SettingsSet(system.Value{Name: "hash-max-listpack-entries", N: 512}).Args)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if encodingLimits(base) != keyspace.DefaultLimits {
-		t.Errorf("the settings' defaults are %+v, the limits' %+v", encodingLimits(base), keyspace.DefaultLimits)
-	}
-	seen := map[keyspace.Limits]string{}
+	seen := map[string]string{limitsOf(base): "no setting"}
 	for _, s := range system.Settings() {
 		if s.Name == system.ActiveExpire || s.Name == system.MaxMemoryPolicy || s.Name == system.NotifyKeyspaceEvents { // not limits
 			continue
@@ -37,9 +36,9 @@ func TestSettingsAreLimits(t *testing.T) {
 		if err != nil {
 			t.Fatal(s.Name, err)
 		}
-		l := encodingLimits(next)
-		if other := seen[l]; other != "" || l == keyspace.DefaultLimits {
-			t.Errorf("%s does nothing, or what %q does", s.Name, other)
+		l := limitsOf(next)
+		if other := seen[l]; other != "" {
+			t.Errorf("%s does what %q does", s.Name, other)
 		}
 		seen[l] = s.Name
 	}

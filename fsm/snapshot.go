@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/snapshot"
+	"github.com/raftkv/raftkv/fsm/types"
 )
 
 // DigestForm is the version of the serialization that Digest hashes. Increment it whenever the same
@@ -132,7 +133,7 @@ func (m *Machine) Digest() [32]byte {
 // Restore replaces the state, including position and clock, with the snapshot in r. The old state
 // stays in use until the whole snapshot has been read and verified.
 func (m *Machine) Restore(r io.Reader) error {
-	loaded, err := snapshot.Read(r)
+	loaded, err := snapshot.Read(r, m.types.Storage())
 	if err != nil {
 		return err
 	}
@@ -153,7 +154,7 @@ func (m *Machine) Restore(r io.Reader) error {
 // ValidateSnapshot runs Restore's checks on the snapshot in r without building the state, and
 // returns the snapshot's position.
 func ValidateSnapshot(r io.Reader) (Position, error) {
-	loaded, err := snapshot.Validate(r)
+	loaded, err := snapshot.Validate(r, types.Table().Storage())
 	if err != nil {
 		return Position{}, err
 	}
@@ -169,7 +170,7 @@ func ValidateSnapshot(r io.Reader) (Position, error) {
 // has no state to serve, and the process must exit.
 func (m *Machine) Reload(load func() (*Machine, error)) error {
 	m.mu.LockDrained()
-	empty := keyspace.New([16]byte{})
+	empty := keyspace.New(m.types.Storage(), [16]byte{})
 	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners
 	m.keys, m.chunks, m.dedup = empty, chunk.Buffer{}, new(dedup.Store)
 	m.group.Attach(empty, nil)
@@ -233,7 +234,7 @@ func (s *Snapshot) WriteValidated(w io.Writer) (n int64, err error) {
 	// throttled by w.
 	next, stop := iter.Pull(func(yield func([]byte) bool) { n, err = snapshot.Write(s.lease.Writer(tee{w, yield}), &compressed) })
 	defer stop()
-	loaded, invalid := snapshot.ValidateSerially(&pullReader{next: next})
+	loaded, invalid := snapshot.ValidateSerially(&pullReader{next: next}, s.m.types.Storage())
 	if invalid == nil {
 		_, invalid = scripting.Load(loaded)
 	}

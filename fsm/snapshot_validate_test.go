@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/types/list"
 	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
@@ -43,7 +44,7 @@ func TestValidationRejectsWhatRestoreRejects(t *testing.T) {
 		{"SADD k " + long, stutter, "duplicate set member"},
 		{"ZADD k 1 " + long, stutter, "out of order"},
 		{"XADD k 1 f v", stutter, "out of order"},
-		{"PING", func(r *rig) { txn := r.m.keys.Txn(3, r.now, 0); txn.Set([]byte("a\n"), txn.NewList(), 0) }, `key "a\n" in database 3: list is truncated`},
+		{"PING", func(r *rig) { txn := r.m.keys.Txn(3, r.now, 0); txn.Set([]byte("a\n"), new(list.List), 0) }, `key "a\n" in database 3: list is truncated`},
 		{"SET k v", func(r *rig) { r.m.keys.SetCounter(0) }, "exceeds the version counter"},
 		{"PING", func(r *rig) { r.m.dedup.Open(1, nil, 5, r.now); r.m.dedup.Put(1, 0, dedup.Reply{}) }, dedup.ErrPart.Error()},
 		{"PING", func(r *rig) {

@@ -59,7 +59,7 @@ func (a *applier) changeSystem(next *system.State, err error) error {
 		a.resetKeyspace(next)
 	}
 	if settings {
-		a.m.keys.SetLimits(encodingLimits(next))
+		a.m.keys.Configure(next)
 		a.m.observers.AttachNotifications(a.m.keys, next)
 	}
 	if next.Version() != a.system.Version() {
@@ -71,7 +71,7 @@ func (a *applier) changeSystem(next *system.State, err error) error {
 
 // resetKeyspace installs an empty keyspace with the hash key of next.
 func (a *applier) resetKeyspace(next *system.State) {
-	a.m.replace(keyspace.New(next.HashKey()), next)
+	a.m.replace(keyspace.New(a.m.types.Storage(), next.HashKey()), next)
 	a.m.prefetch.Drop() // the probes point into the old keyspace
 	a.m.keys.SetSignals(a.m.observers.Signals())
 	a.m.changes.Attach(a.m.keys)

@@ -9,7 +9,9 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/tests/support/gen"
+	"github.com/raftkv/raftkv/tests/support/overrides"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -64,13 +66,11 @@ type undoPair struct {
 
 // clear begins with empty spaces. With low limits, collections soon become large.
 func (p *undoPair) clear(low bool) {
-	p.tried, p.plain = keyspace.New([16]byte{1}), keyspace.New([16]byte{1})
-	limits := keyspace.DefaultLimits
+	p.tried, p.plain = keyspace.New(types.Table().Storage(), [16]byte{1}), keyspace.New(types.Table().Storage(), [16]byte{1})
 	if low {
-		limits.Hash.Entries, limits.Set.Entries, limits.Set.Ints, limits.ZSet.Entries = 2, 2, 2, 2
+		p.tried.Configure(overrides.Entries(2))
+		p.plain.Configure(overrides.Entries(2))
 	}
-	p.tried.SetLimits(limits)
-	p.plain.SetLimits(limits)
 	p.tried.SetSignals(&p.signals)
 	p.tried.SetNotifications(keyspace.ValidClassMask, &p.events)
 }
@@ -171,7 +171,7 @@ func BenchmarkScriptedWrite(b *testing.B) {
 		}
 		for _, script := range []bool{false, true} {
 			b.Run(fmt.Sprintf("%s/undo=%v", load.name, script), func(b *testing.B) {
-				s := keyspace.New([16]byte{1})
+				s := keyspace.New(types.Table().Storage(), [16]byte{1})
 				for i := range members * min(1, len(load.fill)) {
 					reply(s, start, 1, words(fmt.Sprintf(load.fill, i)))
 				}

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -21,43 +23,43 @@ import (
 // that exists since version 1 but does something else from version 2 on.
 func withNewCommands(t testing.TB) {
 	t.Helper()
-	declare := func(name, syntax string, from uint64) commands.Command {
-		return commands.Command{
+	declare := func(name, syntax string, from uint64) command.Command {
+		return command.Command{
 			Command: spec.Command{Name: name, Syntax: syntax, Group: "generic", Kind: spec.Write, Keys: spec.OneKey(spec.RW), Since: "1.0.0", Cost: "O(1)", Summary: "For a test."},
 			From:    from,
 		}
 	}
 	mark := declare("MARK", "key", 2)
-	mark.Write = func(tx *keyspace.Txn, args commands.Args, w *resp.Writer) error {
+	mark.Write = func(tx *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		tx.SetString(args[1], []byte("marked"), 0)
 		w.OK()
 		return nil
 	}
 	marked := declare("MARKED", "key", 2)
 	marked.Kind = spec.Read
-	marked.Read = func(v *keyspace.View, args commands.Args, w *resp.Writer) error {
+	marked.Read = func(v *keyspace.View, args command.Args, w *resp.Writer) error {
 		w.Int(int64(v.ClusterVersion))
 		return nil
 	}
 	which := declare("WHICH", "key", 0)
-	which.Write = func(tx *keyspace.Txn, args commands.Args, w *resp.Writer) error {
+	which.Write = func(tx *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		tx.SetString(args[1], fmt.Append(nil, tx.ClusterVersion), 0)
 		w.Int(int64(tx.ClusterVersion))
 		return nil
 	}
-	which.Grows = func(v *keyspace.View, _ commands.Args) int64 { return int64(v.ClusterVersion) << 20 }
+	which.Grows = func(v *keyspace.View, _ command.Args) int64 { return int64(v.ClusterVersion) << 20 }
 	old, fresh := mark, mark
 	old.Name, old.From, old.Container = "OLD", 0, "MARKS"
 	fresh.Name, fresh.Container = "FRESH", "MARKS"
 	marks := declare("MARKS", "", 0)
-	marks.Sub = []commands.Command{old, fresh}
+	marks.Sub = []command.Command{old, fresh}
 	all := declare("ALL", "", 2)
 	old.Container = "ALL"
-	all.Sub = []commands.Command{old}
+	all.Sub = []command.Command{old}
 	late := mark
 	late.Name, late.From = "LATE", feature.Newest
 	before := table
-	extended := dispatch.NewTable(append(commands.All(), mark, marked, which, marks, all, late), useOf)
+	extended := dispatch.NewTable(append(commands.All(types.Table()), mark, marked, which, marks, all, late))
 	table = func() *dispatch.Table { return extended }
 	t.Cleanup(func() { table = before })
 }
@@ -157,8 +159,8 @@ func TestFreshMachineHasAllCommands(t *testing.T) {
 
 // No command may require a version above feature.Newest.
 func TestNoCommandExceedsNewestVersion(t *testing.T) {
-	var check func(list []commands.Command)
-	check = func(list []commands.Command) {
+	var check func(list []command.Command)
+	check = func(list []command.Command) {
 		for i := range list {
 			if list[i].From > feature.Newest {
 				t.Errorf("%s comes with version %d, and this binary supports up to %d", list[i].FullName(), list[i].From, feature.Newest)
@@ -166,7 +168,7 @@ func TestNoCommandExceedsNewestVersion(t *testing.T) {
 			check(list[i].Sub)
 		}
 	}
-	check(commands.All())
+	check(commands.All(types.Table()))
 }
 
 // Early binaries logged users at version 1. Replaying such a log must give the same state as their

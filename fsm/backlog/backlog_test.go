@@ -12,7 +12,7 @@ import (
 )
 
 func add(w *Writer, key string, size int) {
-	w.Add(&Subject{DB: 3, Keys: [][]byte{[]byte(key)}, Type: String}, [][]byte{[]byte("set"), []byte(key), bytes.Repeat([]byte("v"), size)})
+	w.Add(&Subject{DB: 3, Keys: [][]byte{[]byte(key)}}, [][]byte{[]byte("set"), []byte(key), bytes.Repeat([]byte("v"), size)})
 }
 
 // entry writes an entry with one change.
@@ -53,7 +53,7 @@ func TestChangeRoundTrip(t *testing.T) {
 	r := open(t, j, After(6), Options{Wake: func() { woken++ }})
 	w.Begin(7, 1234)
 	add(w, "first", 1)
-	w.Add(&Subject{DB: 15, Keys: [][]byte{[]byte("a\r\n"), {}}, Type: Stream, Cause: Evicted}, [][]byte{[]byte("del"), []byte("a\r\n"), {}})
+	w.Add(&Subject{DB: 15, Keys: [][]byte{[]byte("a\r\n"), {}}, Type: MaxTypes - 1, Affected: Types(0).With(MaxTypes - 1), Cause: Evicted}, [][]byte{[]byte("del"), []byte("a\r\n"), {}})
 	if c, err := r.Next(); c != nil || err != nil {
 		t.Fatalf("before the entry is complete: %v, %v", c, err)
 	}
@@ -62,8 +62,8 @@ func TestChangeRoundTrip(t *testing.T) {
 	first, _ := r.Next()
 	length := len(first.RESP)
 	c, _ := r.Next()
-	got := fmt.Sprintf("%v %d %d %q %v %v %q %q", c.Cursor, c.Time, c.DB, c.Keys, c.Type, c.Cause, c.RESP, c.Args(nil))
-	if want := `{7 1} 1234 15 ["a\r\n" ""] stream evicted "*3\r\n$3\r\nDEL\r\n$3\r\na\r\n\r\n$0\r\n\r\n" ["DEL" "a\r\n" ""]`; got != want {
+	got := fmt.Sprintf("%v %d %d %q %v %#x %v %q %q", c.Cursor, c.Time, c.DB, c.Keys, c.Type, c.Affected, c.Cause, c.RESP, c.Args(nil))
+	if want := `{7 1} 1234 15 ["a\r\n" ""] 31 0x80000000 evicted "*3\r\n$3\r\nDEL\r\n$3\r\na\r\n\r\n$0\r\n\r\n" ["DEL" "a\r\n" ""]`; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
 	if c.Offset != int64(length) || r.Seen() != 6 {

@@ -30,40 +30,20 @@ func (c Cursor) Compare(other Cursor) int {
 	return cmp.Or(cmp.Compare(c.Index, other.Index), cmp.Compare(c.Place, other.Place))
 }
 
-// Type is the type of a value.
+// Type is the number of a value type, as in package keyspace.
 type Type uint8
 
-// Value types. None is for changes without keys, such as FLUSHDB and FUNCTION LOAD.
-const (
-	None Type = iota
-	String
-	List
-	Set
-	ZSet
-	Hash
-	Stream
-)
-
-// String returns the name used by the TYPE command.
-func (t Type) String() string {
-	return [...]string{"none", "string", "list", "set", "zset", "hash", "stream"}[t]
-}
+// MaxTypes bounds the numbers of value types.
+const MaxTypes = 32
 
 // Types is a set of value types.
-type Types uint8
+type Types uint32
 
 // With returns the set with t added.
 func (s Types) With(t Type) Types { return s | 1<<t }
 
-// Contains reports whether the set has the type that the TYPE command calls name.
-func (s Types) Contains(name string) bool {
-	for t := String; t <= Stream; t++ {
-		if s&(1<<t) != 0 && t.String() == name {
-			return true
-		}
-	}
-	return false
-}
+// Contains reports whether t is in the set.
+func (s Types) Contains(t Type) bool { return s&(1<<t) != 0 }
 
 // Cause is the reason for a change.
 type Cause uint8
@@ -88,7 +68,7 @@ type Subject struct {
 	// Keys lists the keys written, not those only read. It is empty for changes to whole databases
 	// or to functions. MSET may repeat a key.
 	Keys  [][]byte
-	Type  Type // for a removed key, the type it had
+	Type  Type // for a removed key, the type it had; meaningless without Keys
 	Cause Cause
 	// Affected holds the types of all values that the causing command changed, removed or
 	// overwrote. It need not include Type.
@@ -150,15 +130,15 @@ func (e *GoneError) Error() string {
 const (
 	offBegins   = 0
 	offEnds     = 1
-	offDB       = 2
-	offKind     = 3 // Type in the low nibble, Cause in the high
+	offDB       = 2 // DB in the low nibble, Cause in the high
+	offType     = 3
 	offPlace    = 4
 	offIndex    = 8
 	offTime     = 16
 	offKeys     = 24 // size of the keys
 	offCommand  = 32 // size of the command
 	offAffected = 40
-	headerSize  = 41
+	headerSize  = 44
 )
 
 var le = binary.LittleEndian
@@ -174,8 +154,8 @@ func cursorOf(head []byte) Cursor {
 
 // decode sets c to alias the stored change b.
 func (c *Change) decode(b []byte) {
-	c.Begins, c.Ends, c.DB = b[offBegins] != 0, b[offEnds] != 0, int(b[offDB])
-	c.Type, c.Cause, c.Affected = Type(b[offKind]&15), Cause(b[offKind]>>4), Types(b[offAffected])
+	c.Begins, c.Ends, c.DB = b[offBegins] != 0, b[offEnds] != 0, int(b[offDB]&15)
+	c.Type, c.Cause, c.Affected = Type(b[offType]), Cause(b[offDB]>>4), Types(le.Uint32(b[offAffected:]))
 	c.Cursor, c.Time = cursorOf(b), int64(le.Uint64(b[offTime:]))
 	end := headerSize + int(le.Uint64(b[offKeys:]))
 	c.Keys, c.RESP = c.Keys[:0], b[end:len(b):len(b)]

@@ -1,147 +1,23 @@
-// Package commands declares and implements the data commands. Files follow Redis's command groups.
-// A handler validates its arguments in the same order as Redis, operates on a View or Txn, and
-// writes the reply. The package knows nothing about connections, the log or the system clock.
+// Package commands declares and implements the data commands that belong to no value type: those for keys of any
+// type, such as DEL, EXPIRE, SORT and DUMP, and those for databases, scripts, sessions and imports.
 package commands
 
 import (
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/script"
-	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/datatype"
 )
 
-// Args are the arguments of a call, already checked for arity. Args[0] is the command name and
-// Args[1] the subcommand name, if any.
-type Args [][]byte
-
-// Command is a declaration together with its handler. Exactly one of Read, Write, Script, Plain,
-// InMachine and Sub is set.
-//
-// Handlers return errors of type resp.Error; on error the caller must discard any partial reply.
-// The Writer may be nil. A resp.LimitError must be returned before the first write, and must not
-// depend on the Writer.
-type Command struct {
-	spec.Command
-	// From is the cluster version that introduced the command, or 0 if it has always existed.
-	From uint64
-	// Read is the handler of a read-only command.
-	Read func(*keyspace.View, Args, *resp.Writer) error
-	// Write is the handler of a command that may modify the keyspace.
-	Write func(*keyspace.Txn, Args, *resp.Writer) error
-	// Effects describes how a Write command is propagated to Redis replicas.
-	Effects Effect
-	// Grows predicts how many bytes a call may add to the keyspace beyond its arguments, by copying
-	// or zero-filling. nil means none. The leader uses it to enforce maxmemory (see
-	// Machine.Growth). For a command with a source key, Apply also compares it with the entry's
-	// capacity, so it must be identical on every replica and may change only with the cluster version.
-	Grows func(*keyspace.View, Args) int64
-	// Expands is set for commands whose result can be far larger than both the arguments and the
-	// keyspace. It estimates the bytes that a call adds. A call whose estimate exceeds
-	// fsm.MaxGrowth is rejected, so the estimate must be tight and identical on every replica. The
-	// function charges for its own work with View.Spend.
-	Expands func(*keyspace.View, Args) int64
-	// Repeats is set for Write commands whose work is multiplied by repeating an argument. All makes
-	// the handler skip or limit that work; see WithoutRepeats.
-	Repeats *repeats
-	// Steps is the fixed cost of a command with a Plain handler, which has no View to charge its
-	// work to.
-	Steps int
-	// LegacySteps, if set, estimates the cost of a call in cluster versions before feature.FullStepCosts.
-	LegacySteps func(*Command, *keyspace.View, Args) int
-	// Waits returns what a blocking call waits for when it finds no data. ok is false if the call
-	// would not block, for example because its arguments are invalid. It is nil for non-blocking
-	// commands.
-	Waits func(args Args, maxTimeout int64) (w Wait, ok bool)
-	// Plain is the handler of a command that uses no keys. For HELP subcommands it is filled in by
-	// the All function.
-	Plain func(Args, *resp.Writer) error
-	// Script is the handler of a command that runs or manages scripts.
-	Script func(*script.Context, Args, *resp.Writer) error
-	// Reads marks a Script handler as read-only.
-	Reads bool
-	// FlipsKind, if set, reports whether a particular call of a Script command must be treated as
-	// the opposite of its declared Kind. A write becomes a read if its script is read-only, and a
-	// read becomes a write if it must first add a new script to the cache.
-	FlipsKind func(script.Catalog, Args) bool
-	// InMachine marks a command that goes through the Raft log but has no handler here, because
-	// fsm.Machine executes it directly.
-	InMachine bool
-	// Sub lists the subcommands of a container command such as XGROUP.
-	Sub []Command
-	// Fallback, if set, holds the read-only handlers to use while the cluster version is below
-	// From or Changed. They reply as older binaries do.
-	Fallback *Command
-	// Changed, if set, is the cluster version in which a subcommand replaced its Fallback.
-	Changed uint64
-}
-
-// All returns all data commands, with Kind, Container and Subcommands set.
-func All() []Command {
+// All returns all data commands, those of the given types first, after Command.Complete.
+func All(types *datatype.Table) []command.Command {
+	anyKeys := slices.Concat(genericCommands(), restoreCommands(types), serverCommands())
 	all := slices.Concat(
-		stringCommands(), hashCommands(), listCommands(), setCommands(), zsetCommands(), streamCommands(),
-		geoCommands(), bitmapCommands(), hyperLogLogCommands(), genericCommands(), serverCommands(),
+		types.Commands(), command.Unblocking(func(*command.Command, command.Args) int { return command.ManyClients }, anyKeys),
 		scriptingCommands(), functionCommands(), debugCommands(), dedupCommands(), importCommands(),
 	)
 	for i := range all {
-		all[i].complete()
+		all[i].Complete()
 	}
 	return all
-}
-
-// withMinVersion sets the From field of every command in list to version.
-func withMinVersion(version uint64, list []Command) []Command {
-	for i := range list {
-		list[i].From = version
-	}
-	return list
-}
-
-// helpSubcommand declares the HELP subcommand of a container command. Its reply quotes the Syntax
-// and Summary of every subcommand, and scripts can call it, so changing those texts requires a new
-// cluster version.
-func helpSubcommand(group spec.Group, since string) Command {
-	return Command{Command: spec.Command{
-		Name: "HELP", Group: group, Flags: spec.Loading | spec.Stale,
-		Since: since, Cost: "O(1)", Summary: "Lists the subcommands.",
-	}}
-}
-
-// complete fills in the fields that derive from the handler.
-func (c *Command) complete() {
-	switch {
-	case c.Read != nil, c.Script != nil && c.Reads:
-		c.Kind = spec.Read
-	case c.Write != nil, c.Script != nil, c.InMachine:
-		c.Kind = spec.Write
-	default:
-		c.Kind = spec.Session
-	}
-	if c.Repeats != nil {
-		c.Write = c.limitRepeats()
-	}
-	if c.Fallback != nil {
-		before := *c.Fallback
-		before.Command = c.Command
-		before.complete()
-		c.Fallback = &before
-	}
-	c.Sub = slices.Clone(c.Sub) // copy, because All may be called again
-	for i := range c.Sub {
-		sub := &c.Sub[i]
-		sub.Container = c.Name
-		sub.complete()
-		c.Subcommands = append(c.Subcommands, sub.Command)
-	}
-	for i := range c.Sub {
-		if sub := &c.Sub[i]; sub.Name == "HELP" {
-			container := c.Command
-			sub.Steps = 200 * len(c.Sub)
-			sub.Plain = func(_ Args, w *resp.Writer) error {
-				spec.WriteHelp(w, &container)
-				return nil
-			}
-		}
-	}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -27,7 +28,7 @@ func TestTTLsFollowNow(t *testing.T) {
 			c, _ := o.table.Get([]byte(name))
 			v := o.space.View(0, keyspace.Instant{Logged: tc.logged, Now: tc.now})
 			var w resp.Writer
-			if err := c.Read(v, Args{[]byte(name), []byte("k")}, &w); err != nil || string(w.Bytes()) != want+"\r\n" {
+			if err := c.Read(v, command.Args{[]byte(name), []byte("k")}, &w); err != nil || string(w.Bytes()) != want+"\r\n" {
 				t.Errorf("%s at %d, %d: %q, %v; want %s", name, tc.logged, tc.now, w.Bytes(), err, want)
 			}
 			if wantTick := tc.logged < 10000 && tc.now >= 10000; v.TickNeeded() != wantTick {
@@ -124,7 +125,7 @@ func TestRandomKeyComesFromTheSeed(t *testing.T) {
 		v := o.space.View(0, keyspace.Instant{Logged: o.now, Now: o.now})
 		v.Seed = seed
 		var w resp.Writer
-		_ = c.Read(v, Args{[]byte("RANDOMKEY")}, &w)
+		_ = c.Read(v, command.Args{[]byte("RANDOMKEY")}, &w)
 		return string(w.Bytes())
 	}
 	different := map[string]bool{}

@@ -3,8 +3,9 @@ package commands
 import (
 	"fmt"
 
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -12,23 +13,26 @@ import (
 // debugCommands returns the DEBUG subcommands that inspect keys. Package server implements the
 // other subcommands and controls access to DEBUG. It also owns the declaration that COMMAND
 // reports, which lists no subcommands, as in Redis.
-func debugCommands() []Command { return withMinVersion(3, []Command{declDebug}) }
+func debugCommands() []command.Command {
+	return command.WithMinVersion(3, []command.Command{declDebug})
+}
 
-var declDebug = Command{
+var declDebug = command.Command{
 	Command: spec.Command{
 		Name: "DEBUG", Syntax: "<DIGEST | DIGEST-VALUE [key [key ...]] | HTSTATS index | HTSTATS-KEY key | OBJECT key | SDSLEN key>", Group: spec.Server,
 		Flags: spec.Admin | spec.NoScript | spec.Loading | spec.Stale,
 		Since: "1.0.0", Cost: "Depends on the subcommand.",
 		Summary: "Inspects server internals.",
 	},
-	Read: cmdDebug,
+	Read:        cmdDebug,
+	CountVisits: debugVisits,
 }
 
 // debugSubcommands lists the subcommands with the number of arguments that follow the name.
 var debugSubcommands = []struct {
 	name             string
 	minArgs, maxArgs int
-	read             func(*keyspace.View, Args, *resp.Writer) error
+	read             func(*keyspace.View, command.Args, *resp.Writer) error
 }{
 	{"DIGEST", 0, 0, debugDigest},
 	{"DIGEST-VALUE", 0, 1 << 20, debugDigestValue},
@@ -38,10 +42,10 @@ var debugSubcommands = []struct {
 	{"SDSLEN", 1, 1, debugString},
 }
 
-func cmdDebug(v *keyspace.View, args Args, w *resp.Writer) error {
+func cmdDebug(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	for i := range debugSubcommands {
 		d := &debugSubcommands[i]
-		if n := len(args) - 2; is(args[1], d.name) && d.minArgs <= n && n <= d.maxArgs {
+		if n := len(args) - 2; command.Is(args[1], d.name) && d.minArgs <= n && n <= d.maxArgs {
 			return d.read(v, args, w)
 		}
 	}
@@ -50,33 +54,29 @@ func cmdDebug(v *keyspace.View, args Args, w *resp.Writer) error {
 
 // debugObject implements DEBUG OBJECT. Addresses and access times are not stored, so it reports
 // address 0, an idle time of 0 and the current 24-bit LRU clock.
-func debugObject(v *keyspace.View, args Args, w *resp.Writer) error {
+func debugObject(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	e, ok := v.PeekUndeclared(args[2])
 	if !ok {
 		return resp.ErrNoSuchKey
 	}
 	const clockBits = 24
-	form := encoding(v, e)
 	line := fmt.Sprintf("Value at:0x0 refcount:%d encoding:%s serializedlength:%d lru:%d lru_seconds_idle:0",
-		refCount(e), form, serializedLength(v, args[2], e), v.Wall()/1000&(1<<clockBits-1))
-	if l, isList := e.Value().(keyspace.ListValue); isList && form == e.Encoding() {
-		fill := v.Limits().ListNode
-		nodes, size := rdb.ListNodes(fill, func(fn func(element []byte) bool) { l.Ascend(0, fn) })
-		line += fmt.Sprintf(" ql_nodes:%d ql_avg_node:%.2f ql_listpack_max:%d ql_compressed:0 ql_uncompressed_size:%d",
-			nodes, float64(l.Len())/float64(nodes), fill, size)
+		refCount(e), encoding(v, e), serializedLength(v, e), v.Wall()/1000&(1<<clockBits-1))
+	if value, ok := e.Value().(datatype.Describer); ok {
+		line += value.Describe(v)
 	}
 	w.Simple(line)
 	return nil
 }
 
 // serializedLength returns the length of the DUMP payload without its type, version and checksum.
-func serializedLength(v *keyspace.View, key []byte, e keyspace.Entry) int {
+func serializedLength(v *keyspace.View, e keyspace.Entry) int {
 	const framingLen = 1 + 2 + 8
-	return len(dumpPayload(v, key, e)) - framingLen
+	return len(dumpPayload(v, e)) - framingLen
 }
 
 // debugString implements DEBUG SDSLEN. The key and value sizes add up to the reply of MEMORY USAGE.
-func debugString(v *keyspace.View, args Args, w *resp.Writer) error {
+func debugString(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	e, ok := v.PeekUndeclared(args[2])
 	if !ok {
 		return resp.ErrNoSuchKey
@@ -93,8 +93,8 @@ func debugString(v *keyspace.View, args Args, w *resp.Writer) error {
 
 // debugTable implements DEBUG HTSTATS. Keys live in a tree without slots or chains, so it reports
 // only key counts.
-func debugTable(v *keyspace.View, args Args, w *resp.Writer) error {
-	db, err := parseInt(args[2])
+func debugTable(v *keyspace.View, args command.Args, w *resp.Writer) error {
+	db, err := command.ParseInt(args[2])
 	switch {
 	case err != nil:
 		return err
@@ -116,7 +116,7 @@ func tableStats(n int) string {
 }
 
 // debugTableOfKey implements DEBUG HTSTATS-KEY.
-func debugTableOfKey(v *keyspace.View, args Args, w *resp.Writer) error {
+func debugTableOfKey(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	e, ok := v.PeekUndeclared(args[2])
 	if !ok {
 		return resp.ErrNoSuchKey
@@ -127,4 +127,18 @@ func debugTableOfKey(v *keyspace.View, args Args, w *resp.Writer) error {
 	}
 	w.Verbatim("txt", tableStats(c.Len()))
 	return nil
+}
+
+func debugVisits(_ *command.Command, v *keyspace.View, args command.Args) (n int) {
+	switch {
+	case len(args) < 2:
+	case command.Is(args[1], "DIGEST"):
+		return command.LongRead
+	case command.Is(args[1], "DIGEST-VALUE"), command.Is(args[1], "OBJECT"):
+		for _, key := range args[2:] {
+			_, weight := command.Measure(v, key)
+			n += weight
+		}
+	}
+	return n
 }

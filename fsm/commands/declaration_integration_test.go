@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/support/realredis"
@@ -23,7 +25,7 @@ var extended = map[string]string{
 // returns them in hash order and some MEMORY subcommands are not data commands.
 func TestCommandInfoSameAsRedis(t *testing.T) {
 	real := startRedis70(t, newOurs(2))
-	for _, c := range flat(All()) {
+	for _, c := range flat(All(types.Table())) {
 		if newer(c) {
 			continue
 		}
@@ -47,7 +49,7 @@ func TestNewerCommandInfo(t *testing.T) {
 		realredis.Valkey9: {"DELIFEQ"},
 	} {
 		real := &realRedis{t, ref.Run(t).Client(t)}
-		for _, c := range All() {
+		for _, c := range All(types.Table()) {
 			if !slices.Contains(names, c.Name) {
 				continue
 			}
@@ -62,7 +64,7 @@ func TestNewerCommandInfo(t *testing.T) {
 }
 
 // newer reports whether c was added after Redis 7.0.
-func newer(c Command) bool { return c.Since > "7.1" }
+func newer(c command.Command) bool { return c.Since > "7.1" }
 
 func cutSubcommands(info string) string {
 	end := strings.Index(info[len("*1\r\n*10\r\n"):], "\r\n*10\r\n") + len("*1\r\n*10\r\n")
@@ -74,7 +76,7 @@ func cutSubcommands(info string) string {
 // Redis attaches BYRADIUS and BYBOX to the value that follows.
 func TestCommandDocsSameAsRedis(t *testing.T) {
 	real := startRedis70(t, newOurs(2))
-	for _, c := range All() {
+	for _, c := range All(types.Table()) {
 		if newer(c) {
 			continue
 		}

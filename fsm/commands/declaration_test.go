@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -12,9 +14,9 @@ import (
 func TestDeclarationsAreConsistent(t *testing.T) {
 	// spec.NewTable panics on bad syntax and duplicates. Call All twice to check that it is
 	// repeatable.
-	All()
-	spec.NewTable(All(), func(c *Command) *spec.Command { return &c.Command })
-	for _, c := range flat(All()) {
+	All(types.Table())
+	spec.NewTable(All(types.Table()), func(c *command.Command) *spec.Command { return &c.Command })
+	for _, c := range flat(All(types.Table())) {
 		handlers := 0
 		for _, set := range []bool{c.Read != nil, c.Write != nil, c.Script != nil, c.Plain != nil, c.InMachine, len(c.Sub) > 0} {
 			if set {
@@ -34,8 +36,8 @@ func TestDeclarationsAreConsistent(t *testing.T) {
 }
 
 // flat lists commands, each followed by its subcommands.
-func flat(commands []Command) []Command {
-	var all []Command
+func flat(commands []command.Command) []command.Command {
+	var all []command.Command
 	for _, c := range commands {
 		all = append(append(all, c), c.Sub...)
 	}

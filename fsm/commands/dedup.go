@@ -3,6 +3,7 @@ package commands
 import (
 	"strconv"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -16,15 +17,15 @@ const (
 )
 
 // dedupCommands returns the commands for safe retries and fencing tokens.
-func dedupCommands() []Command {
-	return withMinVersion(feature.Dedup, []Command{declFence, declOnce, declSession})
+func dedupCommands() []command.Command {
+	return command.WithMinVersion(feature.Dedup, []command.Command{declFence, declOnce, declSession})
 }
 
 // innerKeys is the key spec of a command that wraps another command. It marks the keys as unknown,
 // so that cluster clients look them up with COMMAND GETKEYS.
 var innerKeys = []spec.KeySpec{{Flags: spec.RW | spec.Access | spec.Update, Unknown: true, Notes: "The keys are those of the command that follows"}}
 
-var declFence = Command{
+var declFence = command.Command{
 	Command: spec.Command{
 		Name: NameFence, Syntax: "command [arg [arg ...]]", Words: 1,
 		Group: spec.RaftGroup, Keys: innerKeys, Flags: spec.NoScript | spec.NoMandatoryKeys,
@@ -34,7 +35,7 @@ var declFence = Command{
 	InMachine: true,
 }
 
-var declOnce = Command{
+var declOnce = command.Command{
 	Command: spec.Command{
 		Name: NameOnce, Syntax: "session seq command [arg [arg ...]]", Words: 3,
 		Group: spec.RaftGroup, Keys: innerKeys, Flags: spec.NoScript | spec.NoMandatoryKeys,
@@ -44,7 +45,7 @@ var declOnce = Command{
 	InMachine: true,
 }
 
-var declSession = Command{
+var declSession = command.Command{
 	Command: spec.Command{
 		Name: NameSession, Syntax: "[EX seconds | PX milliseconds | CLOSE session]",
 		Group: spec.RaftGroup, Flags: spec.NoScript | spec.NoMulti,
@@ -58,12 +59,12 @@ var declSession = Command{
 // header. All does not include it: RESP clients cannot send it, and it needs no permission. Its
 // reply is an array of two elements: 1 if the request is a duplicate or 0 if not, and the wrapped
 // command's reply.
-func Idempotent() Command {
-	c := Command{
+func Idempotent() command.Command {
+	c := command.Command{
 		Command: spec.Command{Name: resp.Idempotent, Syntax: "name command [arg [arg ...]]", Words: 2, Group: spec.RaftGroup, Flags: spec.NoScript | spec.NoAuth},
 		From:    feature.Dedup, InMachine: true,
 	}
-	c.complete()
+	c.Complete()
 	return c
 }
 
@@ -80,21 +81,21 @@ type SessionCall struct {
 }
 
 // ParseSession parses the arguments of RAFT.SESSION.
-func ParseSession(args Args) (SessionCall, error) {
+func ParseSession(args command.Args) (SessionCall, error) {
 	unit := int64(1)
 	switch {
 	case len(args) == 1:
 		return SessionCall{Lifetime: defaultLifetime}, nil
 	case len(args) != 3:
 		return SessionCall{}, resp.ErrSyntax
-	case is(args[1], "CLOSE"):
+	case command.Is(args[1], "CLOSE"):
 		return SessionCall{Close: args[2]}, nil
-	case is(args[1], "EX"):
+	case command.Is(args[1], "EX"):
 		unit = 1000
-	case !is(args[1], "PX"):
+	case !command.Is(args[1], "PX"):
 		return SessionCall{}, resp.ErrSyntax
 	}
-	n, err := parseInt(args[2])
+	n, err := command.ParseInt(args[2])
 	if err == nil && (n <= 0 || n > maxLifetime/unit) {
 		err = resp.Error("ERR invalid expire time in 'raft.session' command: a session lasts from 1 ms to 7 days")
 	}
@@ -119,7 +120,7 @@ func SessionID(name []byte) (id uint64, ok bool) {
 
 // Sequence parses a sequence number.
 func Sequence(arg []byte) (uint64, error) {
-	n, err := parseInt(arg)
+	n, err := command.ParseInt(arg)
 	if err == nil && n < 1 {
 		err = resp.Error("ERR value is out of range, must be positive")
 	}
@@ -129,7 +130,7 @@ func Sequence(arg []byte) (uint64, error) {
 // Prefixable returns an error if c cannot be wrapped by the command named prefix, such as
 // RAFT.ONCE. Every node executes the wrapped command and may cache its reply, so the reply must be
 // identical on all nodes.
-func (c *Command) Prefixable(prefix string, args Args, version uint64) error {
+func Prefixable(c *command.Command, prefix string, args command.Args, version uint64) error {
 	switch {
 	case c.Words > 0 && prefix == NameOnce && c.Name == NameFence:
 	case c.Flags&spec.Admin != 0, c.InMachine, c.Plain != nil, c.Script != nil && !c.HasKeys():

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
 
@@ -43,7 +44,7 @@ func BenchmarkRestore(b *testing.B) {
 		reply := our.do("DUMP", "k")
 		_, payload, _ := bytes.Cut(reply, []byte("\r\n"))
 		payload = bytes.TrimSuffix(payload, []byte("\r\n"))
-		args := Args{[]byte("RESTORE"), []byte("k"), []byte("0"), payload, []byte("REPLACE")}
+		args := command.Args{[]byte("RESTORE"), []byte("k"), []byte("0"), payload, []byte("REPLACE")}
 		b.Run(tt.name+"/restore", func(b *testing.B) {
 			for b.Loop() {
 				if err := our.run(args); err != nil {

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/tests/support/overrides"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -46,20 +47,23 @@ func (r *dumpRig) both(args ...string) {
 
 // settings applies the same encoding thresholds to both servers.
 func (r *dumpRig) settings() {
-	set := func(name string, choices ...int) int {
+	settings := overrides.Settings{}
+	set := func(name string, choices ...int) {
 		n := choices[r.IntN(len(choices))]
 		if reply := r.real.do("CONFIG", "SET", name, strconv.Itoa(n)); reply[0] != '+' {
 			r.t.Fatalf("CONFIG SET %s %d: %s", name, n, reply)
 		}
-		return n
+		settings[name] = n
 	}
-	l := *r.our.space.View(0, r.our.instant()).Limits()
-	l.Hash.Entries, l.Hash.Value = set("hash-max-listpack-entries", 0, 2, 20, 512), set("hash-max-listpack-value", 0, 5, 64, 100_000)
-	l.ZSet.Entries, l.ZSet.Value = set("zset-max-listpack-entries", 0, 2, 20, 128), set("zset-max-listpack-value", 0, 5, 64, 100_000)
-	l.Set.Ints = set("set-max-intset-entries", 0, 2, 20, 512)
-	l.ListNode = set("list-max-listpack-size", -5, -2, -1, 1, 7, 128)
-	l.Stream.Bytes, l.Stream.Entries = set("stream-node-max-bytes", 0, 1, 300, 4096, 100_000), set("stream-node-max-entries", 0, 1, 3, 10, 100)
-	r.our.space.SetLimits(l)
+	set("hash-max-listpack-entries", 0, 2, 20, 512)
+	set("hash-max-listpack-value", 0, 5, 64, 100_000)
+	set("zset-max-listpack-entries", 0, 2, 20, 128)
+	set("zset-max-listpack-value", 0, 5, 64, 100_000)
+	set("set-max-intset-entries", 0, 2, 20, 512)
+	set("list-max-listpack-size", -5, -2, -1, 1, 7, 128)
+	set("stream-node-max-bytes", 0, 1, 300, 4096, 100_000)
+	set("stream-node-max-entries", 0, 1, 3, 10, 100)
+	r.our.space.Configure(settings)
 }
 
 // number returns a value near a boundary between integer encodings.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
@@ -53,11 +54,12 @@ func TestRestoreGrows(t *testing.T) {
 	for name, s := range dumpSamples() {
 		our.do("FLUSHALL")
 		our.do(s.make...)
-		args := Args{[]byte("RESTORE"), []byte("copy"), []byte("0"), []byte(payload(t, our.do("DUMP", "k")))}
+		args := command.Args{[]byte("RESTORE"), []byte("copy"), []byte("0"), []byte(payload(t, our.do("DUMP", "k")))}
 		before := our.space.Bytes()
 		v := our.space.View(0, keyspace.Instant{})
 		v.ClusterVersion = feature.Import
-		predicted := restoreGrowth(v, args)
+		restore, _ := our.table.Get(args[0])
+		predicted := restore.Grows(v, args)
 		if got := our.do("RESTORE", "copy", "0", string(args[3])); string(got) != "+OK\r\n" {
 			t.Fatalf("%s: %q", name, got)
 		}

@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -47,7 +49,7 @@ func TestNewCommandsNameTheirVersion(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, invalid := range unannounced(declared(All()), readReleased(t, file), version, newForms) {
+		for _, invalid := range unannounced(declared(All(types.Table())), readReleased(t, file), version, newForms) {
 			t.Error(invalid)
 		}
 	}
@@ -132,7 +134,7 @@ func unannounced(now, released []declaration, version uint64, forms map[string]u
 }
 
 // declared lists commands, containers and subcommands.
-func declared(commands []Command) (list []declaration) {
+func declared(commands []command.Command) (list []declaration) {
 	for _, c := range commands {
 		list = append(list, declare(&c, c.From))
 		for i := range c.Sub {
@@ -142,7 +144,7 @@ func declared(commands []Command) (list []declaration) {
 	return list
 }
 
-func declare(c *Command, from uint64) declaration {
+func declare(c *command.Command, from uint64) declaration {
 	name := strings.ToUpper(c.FullName())
 	if c.Kind == spec.Write {
 		return declaration{name, fmt.Sprint(from, " write"), c.Syntax}
@@ -167,7 +169,7 @@ func readReleased(t *testing.T, file string) (list []declaration) {
 func writeReleased(t *testing.T, version string) {
 	t.Helper()
 	var b strings.Builder
-	for _, c := range declared(All()) {
+	for _, c := range declared(All(types.Table())) {
 		b.WriteString(strings.TrimSpace(c.since+" "+c.name+" "+c.form) + "\n")
 	}
 	if err := os.MkdirAll("testdata/released", 0o755); err != nil {

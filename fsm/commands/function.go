@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/fsm/rdb"
@@ -12,9 +13,11 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-func functionCommands() []Command { return []Command{declFCall, declFCallRO, declFunction} }
+func functionCommands() []command.Command {
+	return []command.Command{declFCall, declFCallRO, declFunction}
+}
 
-var declFCall = Command{
+var declFCall = command.Command{
 	Command: spec.Command{
 		Name: "FCALL", Syntax: "function numkeys [key [key ...]] [arg [arg ...]]",
 		Group: spec.Scripting, Keys: scriptKeys(spec.RW|spec.Access|spec.Update, evalKeyNotes), Flags: scriptFlags, Unmarked: true,
@@ -23,13 +26,13 @@ var declFCall = Command{
 	},
 	From:   feature.Blocking,
 	Script: fcall(0),
-	FlipsKind: func(c script.Catalog, args Args) bool {
+	FlipsKind: func(c script.Catalog, args command.Args) bool {
 		f := c.Libraries.Function(args[1]) // an unknown function may be loaded before this call is applied
 		return f != nil && f.Flags&script.NoWrites != 0
 	},
 }
 
-var declFCallRO = Command{
+var declFCallRO = command.Command{
 	Command: spec.Command{
 		Name: "FCALL_RO", Syntax: "function numkeys [key [key ...]] [arg [arg ...]]",
 		Group: spec.Scripting, Keys: scriptKeys(spec.RO|spec.Access, evalROKeyNotes), Flags: scriptFlags,
@@ -41,13 +44,13 @@ var declFCallRO = Command{
 }
 
 // fcall returns the handler of FCALL or FCALL_RO.
-func fcall(flags script.Flags) func(*script.Context, Args, *resp.Writer) error {
-	return func(c *script.Context, args Args, w *resp.Writer) error {
+func fcall(flags script.Flags) func(*script.Context, command.Args, *resp.Writer) error {
+	return func(c *script.Context, args command.Args, w *resp.Writer) error {
 		f := c.Cache.Libraries.Function(args[1])
 		if f == nil {
 			return resp.Error("ERR Function not found")
 		}
-		n, err := parseInt(args[2])
+		n, err := command.ParseInt(args[2])
 		switch {
 		case err != nil:
 			return resp.Error("ERR Bad number of keys provided")
@@ -60,14 +63,14 @@ func fcall(flags script.Flags) func(*script.Context, Args, *resp.Writer) error {
 	}
 }
 
-var declFunction = Command{
+var declFunction = command.Command{
 	Command: spec.Command{
 		Name: "FUNCTION", Group: spec.Scripting,
 		Since: "7.0.0", Cost: "Depends on the subcommand.",
 		Summary: "Manages function libraries.",
 	},
 	From: feature.Blocking,
-	Sub: []Command{
+	Sub: []command.Command{
 		declFunctionDelete, declFunctionDump, declFunctionFlush, declFunctionHelp, declFunctionKill, declFunctionList,
 		declFunctionLoad, declFunctionRestore, declFunctionStats,
 	},
@@ -78,14 +81,14 @@ var declFunction = Command{
 // shard.
 var toAllShards = []string{"request_policy:all_shards", "response_policy:all_succeeded"}
 
-var declFunctionDelete = Command{
+var declFunctionDelete = command.Command{
 	Command: spec.Command{
 		Name: "DELETE", Syntax: "library-name",
 		Group: spec.Scripting, Flags: spec.NoScript, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(N) with N the number of functions.",
 		Summary: "Deletes a library and its functions.",
 	},
-	Script: func(c *script.Context, args Args, w *resp.Writer) error {
+	Script: func(c *script.Context, args command.Args, w *resp.Writer) error {
 		rest, ok := c.Cache.Libraries.Without(string(args[2]))
 		if !ok && !c.Repeatable {
 			return resp.Error("ERR Library not found")
@@ -96,27 +99,27 @@ var declFunctionDelete = Command{
 	},
 }
 
-var declFunctionDump = Command{
+var declFunctionDump = command.Command{
 	Command: spec.Command{
 		Name: "DUMP", Group: spec.Scripting, Flags: spec.NoScript, Unmarked: true,
 		Since: "7.0.0", Cost: "O(N) with N the length of all libraries.",
 		Summary: "Returns all libraries in Redis's serialized form, for FUNCTION RESTORE here or in Redis.",
 	},
 	Reads: true,
-	Script: func(c *script.Context, _ Args, w *resp.Writer) error {
+	Script: func(c *script.Context, _ command.Args, w *resp.Writer) error {
 		w.Bulk(rdb.AppendFunctions(nil, c.Cache.Libraries.Codes()))
 		return nil
 	},
 }
 
-var declFunctionFlush = Command{
+var declFunctionFlush = command.Command{
 	Command: spec.Command{
 		Name: "FLUSH", Syntax: "[ASYNC | SYNC]",
 		Group: spec.Scripting, Flags: spec.NoScript, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(1)",
 		Summary: "Deletes all libraries.",
 	},
-	Script: func(c *script.Context, args Args, w *resp.Writer) error {
+	Script: func(c *script.Context, args command.Args, w *resp.Writer) error {
 		err := parseFunctionFlush(args, w)
 		if err == nil {
 			c.Cache.Libraries = script.Libraries{}
@@ -125,32 +128,32 @@ var declFunctionFlush = Command{
 	},
 }
 
-func parseFunctionFlush(args Args, w *resp.Writer) error {
+func parseFunctionFlush(args command.Args, w *resp.Writer) error {
 	if len(args) > 3 {
 		return resp.SubcommandSyntax(args[0], args[1])
 	}
-	if len(args) == 3 && !is(args[2], "ASYNC") && !is(args[2], "SYNC") {
+	if len(args) == 3 && !command.Is(args[2], "ASYNC") && !command.Is(args[2], "SYNC") {
 		return resp.Error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
 	}
 	w.OK()
 	return nil
 }
 
-var declFunctionHelp = helpSubcommand(spec.Scripting, "7.0.0")
+var declFunctionHelp = command.HelpSubcommand(spec.Scripting, "7.0.0")
 
-var declFunctionKill = Command{
+var declFunctionKill = command.Command{
 	Command: spec.Command{
 		Name: "KILL", Group: spec.Scripting, Flags: spec.NoScript | spec.AllowBusy,
 		Tips:  []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 		Since: "7.0.0", Cost: "O(1)",
 		Summary: "Says that no function runs: one that takes too long ends by itself.",
 	},
-	Plain: func(Args, *resp.Writer) error {
+	Plain: func(command.Args, *resp.Writer) error {
 		return resp.Error("NOTBUSY No scripts in execution right now.")
 	},
 }
 
-var declFunctionList = Command{
+var declFunctionList = command.Command{
 	Command: spec.Command{
 		Name: "LIST", Syntax: "[LIBRARYNAME library-name-pattern] [WITHCODE]",
 		Group: spec.Scripting, Flags: spec.NoScript, Unmarked: true, Tips: []string{"nondeterministic_output_order"},
@@ -158,7 +161,7 @@ var declFunctionList = Command{
 		Summary: "Returns the libraries with their functions.",
 	},
 	Reads: true,
-	Script: func(c *script.Context, args Args, w *resp.Writer) error {
+	Script: func(c *script.Context, args command.Args, w *resp.Writer) error {
 		pattern, code, err := parseFunctionList(args)
 		if err != nil {
 			return err
@@ -178,13 +181,13 @@ var declFunctionList = Command{
 }
 
 // parseFunctionList parses the options of FUNCTION LIST. The pattern is lower-cased.
-func parseFunctionList(args Args) (pattern string, code bool, err error) {
+func parseFunctionList(args command.Args) (pattern string, code bool, err error) {
 	named := false
 	for i := 2; i < len(args); i++ {
 		switch {
-		case is(args[i], "WITHCODE") && !code:
+		case command.Is(args[i], "WITHCODE") && !code:
 			code = true
-		case is(args[i], "LIBRARYNAME") && !named:
+		case command.Is(args[i], "LIBRARYNAME") && !named:
 			if i++; i == len(args) {
 				return "", false, resp.Error("ERR library name argument was not given")
 			}
@@ -234,17 +237,17 @@ func writeLibrary(w *resp.Writer, l *script.Library, code bool) {
 	}
 }
 
-var declFunctionLoad = Command{
+var declFunctionLoad = command.Command{
 	Command: spec.Command{
 		Name: "LOAD", Syntax: "[REPLACE] function-code",
 		Group: spec.Scripting, Flags: spec.NoScript | spec.DenyOOM, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(N) with N the length of the code.",
 		Summary: "Keeps a library of functions.",
 	},
-	Script: func(c *script.Context, args Args, w *resp.Writer) error {
+	Script: func(c *script.Context, args command.Args, w *resp.Writer) error {
 		replace := c.Repeatable && c.Cache.Libraries.Has(args[len(args)-1])
 		for _, option := range args[2 : len(args)-1] {
-			if !is(option, "REPLACE") {
+			if !command.Is(option, "REPLACE") {
 				return resp.UnknownLoadOption(option)
 			}
 			replace = true
@@ -265,22 +268,22 @@ const (
 	restoreFlush
 )
 
-var declFunctionRestore = Command{
+var declFunctionRestore = command.Command{
 	Command: spec.Command{
 		Name: "RESTORE", Syntax: "serialized-value [FLUSH | APPEND | REPLACE]",
 		Group: spec.Scripting, Flags: spec.NoScript | spec.DenyOOM, Tips: toAllShards,
 		Since: "7.0.0", Cost: "O(N) with N the length of the libraries.",
 		Summary: "Loads the libraries in the reply of a FUNCTION DUMP, also of Redis.",
 	},
-	Script: func(c *script.Context, args Args, w *resp.Writer) error {
+	Script: func(c *script.Context, args command.Args, w *resp.Writer) error {
 		policy := restoreAppend
 		switch {
 		case len(args) > 4:
 			return resp.SubcommandSyntax(args[0], args[1])
-		case len(args) == 3 || is(args[3], "APPEND"):
-		case is(args[3], "REPLACE"):
+		case len(args) == 3 || command.Is(args[3], "APPEND"):
+		case command.Is(args[3], "REPLACE"):
 			policy = restoreReplace
-		case is(args[3], "FLUSH"):
+		case command.Is(args[3], "FLUSH"):
 			policy = restoreFlush
 		default:
 			return resp.Error("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
@@ -313,7 +316,7 @@ var declFunctionRestore = Command{
 	},
 }
 
-var declFunctionStats = Command{
+var declFunctionStats = command.Command{
 	Command: spec.Command{
 		Name: "STATS", Group: spec.Scripting, Flags: spec.NoScript | spec.AllowBusy, Unmarked: true,
 		Tips:  []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
@@ -321,7 +324,7 @@ var declFunctionStats = Command{
 		Summary: "Says how many libraries and functions there are.",
 	},
 	Reads: true,
-	Script: func(c *script.Context, _ Args, w *resp.Writer) error {
+	Script: func(c *script.Context, _ command.Args, w *resp.Writer) error {
 		w.Map(2)
 		w.BulkString("running_script")
 		w.Null() // this command cannot run while a function does
@@ -340,10 +343,10 @@ var declFunctionStats = Command{
 // functionFallback implements FUNCTION for cluster versions that predate functions. It covers the
 // subcommands that applications send even if they use no functions; for example, many test suites
 // start with FUNCTION FLUSH.
-var functionFallback = Command{
-	Sub: []Command{
-		{Command: declFunctionFlush.Command, Plain: func(args Args, w *resp.Writer) error { return parseFunctionFlush(args, w) }},
-		{Command: declFunctionList.Command, Plain: func(args Args, w *resp.Writer) error {
+var functionFallback = command.Command{
+	Sub: []command.Command{
+		{Command: declFunctionFlush.Command, Plain: func(args command.Args, w *resp.Writer) error { return parseFunctionFlush(args, w) }},
+		{Command: declFunctionList.Command, Plain: func(args command.Args, w *resp.Writer) error {
 			_, _, err := parseFunctionList(args)
 			w.Array(0)
 			return err

@@ -2,32 +2,34 @@ package commands
 
 import (
 	"bytes"
+	"math"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-func genericCommands() []Command {
-	return []Command{
+func genericCommands() []command.Command {
+	return []command.Command{
 		// generic.go
 		declCopy, declDel, declExists, declMove, declRename, declRenameNX, declTouch,
 		declType, declUnlink,
-		// generic_expire.go
+		// expire.go
 		declExpire, declExpireAt, declExpireTime, declPersist, declPExpire,
 		declPExpireAt, declPExpireTime, declPTTL, declTTL,
-		// generic_scan.go
+		// scan.go
 		declKeys, declRandomKey, declScan,
-		// generic_object.go
+		// object.go
 		declObject,
-		// generic_sort.go
+		// sort.go
 		declSort, declSortRO,
 		// dump.go
-		declDump, declRestore, declRestoreAsking,
+		declDump,
 	}
 }
 
-var declCopy = Command{
+var declCopy = command.Command{
 	Command: spec.Command{
 		Name: "COPY", Syntax: "source destination [DB destination-db] [REPLACE]",
 		Group: spec.Generic, Flags: spec.DenyOOM,
@@ -37,10 +39,10 @@ var declCopy = Command{
 	},
 	Write:   cmdCopy,
 	Grows:   copyGrowth,
-	Effects: asVerbatim,
+	Effects: command.AsVerbatim,
 }
 
-func copyGrowth(v *keyspace.View, args Args) int64 {
+func copyGrowth(v *keyspace.View, args command.Args) int64 {
 	e, ok := v.Peek(args[1])
 	if _, taken := v.Peek(args[2]); !ok || taken && len(args) == 3 {
 		return 0
@@ -48,14 +50,14 @@ func copyGrowth(v *keyspace.View, args Args) int64 {
 	return int64(e.Size())
 }
 
-func cmdCopy(t *keyspace.Txn, args Args, w *resp.Writer) error {
+func cmdCopy(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	from, to := args[1], args[2]
 	db, replace := t.DB(), false
 	for i := 3; i < len(args); i++ {
 		switch {
-		case is(args[i], "REPLACE"):
+		case command.Is(args[i], "REPLACE"):
 			replace = true
-		case is(args[i], "DB") && i+1 < len(args):
+		case command.Is(args[i], "DB") && i+1 < len(args):
 			i++
 			var err error
 			if db, err = parseDB(args[i]); err != nil {
@@ -83,11 +85,11 @@ func cmdCopy(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if done {
 		t.NotifyIn(db, keyspace.Generic, "copy_to", to)
 	}
-	writeBool(w, done)
+	command.WriteBool(w, done)
 	return nil
 }
 
-var declDel = Command{
+var declDel = command.Command{
 	Command: spec.Command{
 		Name: "DEL", Syntax: "key [key ...]",
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RM | spec.Delete),
@@ -96,13 +98,14 @@ var declDel = Command{
 		Summary: "Deletes keys.",
 	},
 	Write:   cmdDel,
-	Effects: asValues,
+	Effects: command.AsValues,
+	Use:     keyspace.MovesDeadline,
 }
 
-func cmdDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
+func cmdDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	var n int64
 	for _, key := range args[1:] {
-		if remove(t, key) {
+		if command.Remove(t, key) {
 			n++
 		}
 	}
@@ -110,7 +113,7 @@ func cmdDel(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	return nil
 }
 
-var declExists = Command{
+var declExists = command.Command{
 	Command: spec.Command{
 		Name: "EXISTS", Syntax: "key [key ...]",
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RO), Flags: spec.Fast,
@@ -121,7 +124,7 @@ var declExists = Command{
 	Read: cmdExists,
 }
 
-func cmdExists(v *keyspace.View, args Args, w *resp.Writer) error {
+func cmdExists(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	var n int64
 	for _, key := range args[1:] {
 		if v.Exists(key) {
@@ -132,7 +135,7 @@ func cmdExists(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-var declMove = Command{
+var declMove = command.Command{
 	Command: spec.Command{
 		Name: "MOVE", Syntax: "key db",
 		Group: spec.Generic, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.Fast,
@@ -140,10 +143,10 @@ var declMove = Command{
 		Summary: "Moves a key to another database, unless it already exists there.",
 	},
 	Write:   cmdMove,
-	Effects: asVerbatim,
+	Effects: command.AsVerbatim,
 }
 
-func cmdMove(t *keyspace.Txn, args Args, w *resp.Writer) error {
+func cmdMove(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	db, err := parseDB(args[2])
 	if err != nil {
 		return err
@@ -157,11 +160,11 @@ func cmdMove(t *keyspace.Txn, args Args, w *resp.Writer) error {
 		t.Notify(keyspace.Generic, "move_from", args[1])
 		t.NotifyIn(db, keyspace.Generic, "move_to", args[1])
 	}
-	writeBool(w, done)
+	command.WriteBool(w, done)
 	return nil
 }
 
-var declRename = Command{
+var declRename = command.Command{
 	Command: spec.Command{
 		Name: "RENAME", Syntax: "key newkey",
 		Group: spec.Generic,
@@ -173,10 +176,10 @@ var declRename = Command{
 		Summary: "Renames a key, overwriting the destination.",
 	},
 	Write:   cmdRename,
-	Effects: asVerbatim,
+	Effects: command.AsVerbatim,
 }
 
-func cmdRename(t *keyspace.Txn, args Args, w *resp.Writer) error {
+func cmdRename(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	if !t.Exists(args[1]) {
 		return resp.ErrNoSuchKey
 	}
@@ -194,7 +197,7 @@ func rename(t *keyspace.Txn, from, to []byte) {
 	t.Notify(keyspace.Generic, "rename_to", to)
 }
 
-var declRenameNX = Command{
+var declRenameNX = command.Command{
 	Command: spec.Command{
 		Name: "RENAMENX", Syntax: "key newkey",
 		Group: spec.Generic, Flags: spec.Fast,
@@ -206,10 +209,10 @@ var declRenameNX = Command{
 		Summary: "Renames a key, unless the destination exists.",
 	},
 	Write:   cmdRenameNX,
-	Effects: asVerbatim,
+	Effects: command.AsVerbatim,
 }
 
-func cmdRenameNX(t *keyspace.Txn, args Args, w *resp.Writer) error {
+func cmdRenameNX(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	if !t.Exists(args[1]) {
 		return resp.ErrNoSuchKey
 	}
@@ -217,11 +220,11 @@ func cmdRenameNX(t *keyspace.Txn, args Args, w *resp.Writer) error {
 	if free {
 		rename(t, args[1], args[2])
 	}
-	writeBool(w, free)
+	command.WriteBool(w, free)
 	return nil
 }
 
-var declTouch = Command{
+var declTouch = command.Command{
 	Command: spec.Command{
 		Name: "TOUCH", Syntax: "key [key ...]",
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RO), Flags: spec.Fast,
@@ -232,7 +235,7 @@ var declTouch = Command{
 	Read: cmdExists,
 }
 
-var declType = Command{
+var declType = command.Command{
 	Command: spec.Command{
 		Name: "TYPE", Syntax: "key",
 		Group: spec.Generic, Keys: spec.OneKey(spec.RO), Flags: spec.Fast,
@@ -242,16 +245,16 @@ var declType = Command{
 	Read: cmdType,
 }
 
-func cmdType(v *keyspace.View, args Args, w *resp.Writer) error {
+func cmdType(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	if e, ok := v.Get(args[1]); ok {
-		w.Simple(e.Type().String())
+		w.Simple(v.Types().Name(e.Type()))
 	} else {
 		w.Simple("none")
 	}
 	return nil
 }
 
-var declUnlink = Command{
+var declUnlink = command.Command{
 	Command: spec.Command{
 		Name: "UNLINK", Syntax: "key [key ...]",
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RM | spec.Delete), Flags: spec.Fast,
@@ -260,5 +263,20 @@ var declUnlink = Command{
 		Summary: "Deletes keys, as DEL does; both free memory in the background.",
 	},
 	Write:   cmdDel,
-	Effects: asValues,
+	Effects: command.AsValues,
+	Use:     keyspace.MovesDeadline,
+}
+
+// parseDB parses the database index of COPY and MOVE.
+func parseDB(arg []byte) (int, error) {
+	n, err := command.ParseInt(arg)
+	switch {
+	case err != nil:
+		return 0, err
+	case n < math.MinInt32 || n > math.MaxInt32:
+		return 0, resp.ErrIntRange
+	case n < 0 || n >= keyspace.Databases:
+		return 0, resp.ErrDBRange
+	}
+	return int(n), nil
 }

@@ -5,9 +5,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/resp"
 )
 
 // TestHScanWalksEverything iterates with HSCAN as a client would.
@@ -99,25 +96,5 @@ func TestHRandFieldIsUniform(t *testing.T) {
 				t.Errorf("large %v, count %q: %d fields were picked of %d", large, count, len(seen), fields)
 			}
 		}
-	}
-}
-
-// TestRandomFieldsLimit checks that an oversized reply is rejected.
-func TestRandomFieldsLimit(t *testing.T) {
-	o := newOurs(2)
-	o.do("HSET", "h", "f", strings.Repeat("v", 1000))
-	v := o.space.View(0, keyspace.Instant{Logged: o.now, Now: o.now})
-	h, err := keyspace.FindHash(v, []byte("h"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for count, want := range map[int64]error{-2: nil, -12: resp.Error(resp.ErrReplyTooLong), -1 << 62: resp.ErrReplyTooLong} {
-		var w resp.Writer
-		if got := randomFields(v, h, count, fieldWriter{&w, true, 10_000}); got != want || w.Mark() > 20_000 {
-			t.Errorf("%d: %v, %d bytes", count, got, w.Mark())
-		}
-	}
-	if err := randomFields(v, h, -5, fieldWriter{nil, true, 10_000}); err != nil {
-		t.Error(err)
 	}
 }

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -11,9 +12,9 @@ const NameImport = "RAFT.IMPORT"
 
 // importCommands returns RAFT.IMPORT. Its subcommands can write any key, so they are in the ACL
 // category admin rather than write.
-func importCommands() []Command {
-	subcommand := func(name, syntax string, flags spec.Flags, summary string) Command {
-		return Command{
+func importCommands() []command.Command {
+	subcommand := func(name, syntax string, flags spec.Flags, summary string) command.Command {
+		return command.Command{
 			Command: spec.Command{
 				Name: name, Syntax: syntax, Group: spec.RaftGroup, Flags: spec.Admin | spec.NoScript | spec.NoMulti | flags, Unmarked: true,
 				Since: "7.2.0", Cost: "O(N) with N the size of what it changes", Summary: summary,
@@ -21,17 +22,17 @@ func importCommands() []Command {
 			InMachine: true,
 		}
 	}
-	return []Command{{
+	return []command.Command{{
 		Command: spec.Command{
 			Name: NameImport, Group: spec.RaftGroup, Since: "7.2.0", Cost: "Depends on the subcommand.",
 			Summary: "Internal commands sent by raftkv import and raftkv restore.",
 		},
 		From: feature.Import,
-		Sub: []Command{
+		Sub: []command.Command{
 			subcommand("CLEAR", "name owner step position databases first-slot last-slot prefix", 0,
 				"As a step of an import, removes the keys with a prefix from some slots of some databases."),
 			subcommand("CLOSE", "name [owner]", 0, "Ends an import, wherever it stands. After the last one, clients can write again."),
-			helpSubcommand(spec.RaftGroup, "7.2.0"),
+			command.HelpSubcommand(spec.RaftGroup, "7.2.0"),
 			subcommand("LIST", "", 0, "Returns the imports that have not ended, with their positions."),
 			subcommand("OPEN", "name owner <SHARED | EXCLUSIVE | REPLICA> [FORCE]", 0,
 				"Begins an import, or takes it over. Unless it is shared, it has other writes refused, and needs an empty cluster or FORCE."),

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -25,8 +27,8 @@ func TestKeysThatTheHandlerUses(t *testing.T) {
 		{"GEORADIUSBYMEMBER a STORE 1 m COUNT 5 storedist b STORE c", "a b c"},
 		{"GEORADIUSBYMEMBER a STORE 1 m", "a"},
 	} {
-		args := Args(bytes.Fields([]byte(tt.line)))
-		for _, c := range All() {
+		args := command.Args(bytes.Fields([]byte(tt.line)))
+		for _, c := range All(types.Table()) {
 			if c.Name != string(args[0]) {
 				continue
 			}
@@ -47,9 +49,10 @@ func TestKeysThatTheHandlerUses(t *testing.T) {
 
 // SET with GET reads the key, even if a NUL and more bytes follow GET.
 func TestSetReadsWithGet(t *testing.T) {
+	set, _ := newOurs(2).table.Get([]byte("SET"))
 	for word, want := range map[string]bool{"GET": true, "get": true, "GET\x00": true, "gEt\x00x": true, "GETS": false, "GE\x00T": false} {
-		args := Args{[]byte("SET"), []byte("k"), []byte("v"), []byte(word)}
-		keys, _ := spec.Keys(nil, &declSet.Command, args)
+		args := command.Args{[]byte("SET"), []byte("k"), []byte("v"), []byte(word)}
+		keys, _ := spec.Keys(nil, &set.Command, args)
 		if got := keys[0].Flags&spec.Access != 0; got != want {
 			t.Errorf("SET with %q reads: %v", word, got)
 		}

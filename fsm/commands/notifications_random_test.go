@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/support/gen"
 	"github.com/raftkv/raftkv/tests/support/realredis"
@@ -29,7 +30,7 @@ var notCompared = map[string]string{
 func TestNotificationsRandom(t *testing.T) {
 	sequences, steps := tier.Size(1, 5), 400
 	var specs []spec.Command
-	for _, c := range All() {
+	for _, c := range All(types.Table()) {
 		if c.Since < "7.4" && c.Group != spec.Scripting { // the reference server is older, and scripts need a Machine
 			specs = append(specs, c.Command)
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
@@ -277,7 +278,7 @@ func recordAll(t *testing.T, file string) {
 // TestNotificationsOfEveryWrite checks that the recordings cover every write command.
 func TestNotificationsOfEveryWrite(t *testing.T) {
 	missing := map[string]bool{}
-	for _, c := range declared(All()) {
+	for _, c := range declared(All(types.Table())) {
 		if strings.Contains(c.since, "write") {
 			missing[c.name] = true
 		}

@@ -6,8 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/support/realredis"
@@ -36,7 +38,7 @@ func (r *realRedis) do(args ...string) []byte {
 // ours runs commands on a keyspace as the Machine does: it looks them up, checks the arity and
 // discards partial replies on error.
 type ours struct {
-	table *spec.Table[Command]
+	table *spec.Table[command.Command]
 	space *keyspace.Space
 	db    int
 	now   int64
@@ -50,8 +52,8 @@ type ours struct {
 
 func newOurs(proto int) *ours {
 	return &ours{
-		table: spec.NewTable(All(), func(c *Command) *spec.Command { return &c.Command }),
-		space: keyspace.New([16]byte{1, 2, 3}),
+		table: spec.NewTable(All(types.Table()), func(c *command.Command) *spec.Command { return &c.Command }),
+		space: keyspace.New(types.Table().Storage(), [16]byte{1, 2, 3}),
 		now:   time.Now().UnixMilli(),
 		w:     resp.NewWriter(proto, nil),
 
@@ -60,7 +62,7 @@ func newOurs(proto int) *ours {
 }
 
 func (o *ours) do(args ...string) []byte {
-	argv := make(Args, len(args))
+	argv := make(command.Args, len(args))
 	for i, a := range args {
 		argv[i] = []byte(a)
 	}
@@ -75,8 +77,8 @@ func (o *ours) do(args ...string) []byte {
 
 func (o *ours) instant() keyspace.Instant { return keyspace.Instant{Logged: o.now, Now: o.now} }
 
-func (o *ours) run(argv Args) error {
-	if is(argv[0], "SELECT") {
+func (o *ours) run(argv command.Args) error {
+	if command.Is(argv[0], "SELECT") {
 		n, err := strconv.Atoi(string(argv[1]))
 		if err != nil {
 			return err
@@ -90,7 +92,7 @@ func (o *ours) run(argv Args) error {
 		return resp.Error("ERR unknown command in test: " + string(argv[0]))
 	}
 	for i := range c.Sub {
-		if len(argv) > 1 && is(argv[1], c.Sub[i].Name) {
+		if len(argv) > 1 && command.Is(argv[1], c.Sub[i].Name) {
 			c = &c.Sub[i]
 			break
 		}

@@ -1,14 +1,15 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-func scriptingCommands() []Command {
-	return []Command{declEval, declEvalRO, declEvalSHA, declEvalSHARO, declScript}
+func scriptingCommands() []command.Command {
+	return []command.Command{declEval, declEvalRO, declEvalSHA, declEvalSHARO, declScript}
 }
 
 // scriptKeys returns the key spec of a script call: numkeys, then the keys.
@@ -24,7 +25,7 @@ const (
 
 const scriptFlags = spec.NoScript | spec.Stale | spec.SkipMonitor | spec.NoMandatoryKeys
 
-var declEval = Command{
+var declEval = command.Command{
 	Command: spec.Command{
 		Name: "EVAL", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]",
 		Group: spec.Scripting, Keys: scriptKeys(spec.RW|spec.Access|spec.Update, evalKeyNotes), Flags: scriptFlags, Unmarked: true,
@@ -33,10 +34,10 @@ var declEval = Command{
 	},
 	From:      feature.Blocking,
 	Script:    evalHandler((*script.Context).Eval, 0),
-	FlipsKind: func(c script.Catalog, args Args) bool { return c.FindText(args[1]).OnlyReads() },
+	FlipsKind: func(c script.Catalog, args command.Args) bool { return c.FindText(args[1]).OnlyReads() },
 }
 
-var declEvalRO = Command{
+var declEvalRO = command.Command{
 	Command: spec.Command{
 		Name: "EVAL_RO", Syntax: "script numkeys [key [key ...]] [arg [arg ...]]",
 		Group: spec.Scripting, Keys: scriptKeys(spec.RO|spec.Access, evalROKeyNotes), Flags: scriptFlags,
@@ -45,10 +46,10 @@ var declEvalRO = Command{
 	},
 	From: feature.Blocking, Reads: true,
 	Script:    evalHandler((*script.Context).Eval, script.NoWrites),
-	FlipsKind: func(c script.Catalog, args Args) bool { return c.FindText(args[1]) == nil },
+	FlipsKind: func(c script.Catalog, args command.Args) bool { return c.FindText(args[1]) == nil },
 }
 
-var declEvalSHA = Command{
+var declEvalSHA = command.Command{
 	Command: spec.Command{
 		Name: "EVALSHA", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]",
 		Group: spec.Scripting, Keys: scriptKeys(spec.RW|spec.Access|spec.Update, ""), Flags: scriptFlags, Unmarked: true,
@@ -57,10 +58,10 @@ var declEvalSHA = Command{
 	},
 	From:      feature.Blocking,
 	Script:    evalSHAHandler(0),
-	FlipsKind: func(c script.Catalog, args Args) bool { return c.Find(args[1]).OnlyReads() },
+	FlipsKind: func(c script.Catalog, args command.Args) bool { return c.Find(args[1]).OnlyReads() },
 }
 
-var declEvalSHARO = Command{
+var declEvalSHARO = command.Command{
 	Command: spec.Command{
 		Name: "EVALSHA_RO", Syntax: "sha1 numkeys [key [key ...]] [arg [arg ...]]",
 		Group: spec.Scripting, Keys: scriptKeys(spec.RO|spec.Access, ""), Flags: scriptFlags,
@@ -73,9 +74,9 @@ var declEvalSHARO = Command{
 
 // evalSHAHandler returns the handler of EVALSHA or EVALSHA_RO. Like Redis, it checks the digest
 // length before numkeys.
-func evalSHAHandler(f script.Flags) func(*script.Context, Args, *resp.Writer) error {
+func evalSHAHandler(f script.Flags) func(*script.Context, command.Args, *resp.Writer) error {
 	run := evalHandler((*script.Context).EvalSHA, f)
-	return func(c *script.Context, args Args, w *resp.Writer) error {
+	return func(c *script.Context, args command.Args, w *resp.Writer) error {
 		if len(args[1]) != script.NameLen {
 			return script.ErrNoScript
 		}
@@ -84,9 +85,9 @@ func evalSHAHandler(f script.Flags) func(*script.Context, Args, *resp.Writer) er
 }
 
 // evalHandler returns a handler that parses "script numkeys key... arg..." and calls run.
-func evalHandler(run func(*script.Context, script.Call, *resp.Writer) error, f script.Flags) func(*script.Context, Args, *resp.Writer) error {
-	return func(c *script.Context, args Args, w *resp.Writer) error {
-		n, err := parseInt(args[2])
+func evalHandler(run func(*script.Context, script.Call, *resp.Writer) error, f script.Flags) func(*script.Context, command.Args, *resp.Writer) error {
+	return func(c *script.Context, args command.Args, w *resp.Writer) error {
+		n, err := command.ParseInt(args[2])
 		switch {
 		case err != nil:
 			return err
@@ -99,36 +100,36 @@ func evalHandler(run func(*script.Context, script.Call, *resp.Writer) error, f s
 	}
 }
 
-var declScript = Command{
+var declScript = command.Command{
 	Command: spec.Command{
 		Name: "SCRIPT", Group: spec.Scripting,
 		Since: "2.6.0", Cost: "Depends on the subcommand.",
 		Summary: "Manages the script cache.",
 	},
 	From: feature.Blocking,
-	Sub:  []Command{declScriptDebug, declScriptExists, declScriptFlush, declScriptHelp, declScriptKill, declScriptLoad, declScriptShow},
+	Sub:  []command.Command{declScriptDebug, declScriptExists, declScriptFlush, declScriptHelp, declScriptKill, declScriptLoad, declScriptShow},
 }
 
-var declScriptDebug = Command{
+var declScriptDebug = command.Command{
 	Command: spec.Command{
 		Name: "DEBUG", Syntax: "<YES | SYNC | NO>",
 		Group: spec.Scripting, Flags: spec.NoScript,
 		Since: "3.2.0", Cost: "O(1)",
 		Summary: "Says that there is no debugger.",
 	},
-	Plain: func(args Args, w *resp.Writer) error {
+	Plain: func(args command.Args, w *resp.Writer) error {
 		switch {
-		case is(args[2], "NO"):
+		case command.Is(args[2], "NO"):
 			w.OK()
 			return nil
-		case is(args[2], "YES") || is(args[2], "SYNC"):
+		case command.Is(args[2], "YES") || command.Is(args[2], "SYNC"):
 			return resp.Error("ERR there is no debugger: scripts run on all nodes at once, and cannot be stopped on the way")
 		}
 		return resp.Error("ERR Use SCRIPT DEBUG YES/SYNC/NO")
 	},
 }
 
-var declScriptExists = Command{
+var declScriptExists = command.Command{
 	Command: spec.Command{
 		Name: "EXISTS", Syntax: "sha1 [sha1 ...]",
 		Group: spec.Scripting, Flags: spec.NoScript, Unmarked: true,
@@ -137,16 +138,16 @@ var declScriptExists = Command{
 		Summary: "Says which scripts the cluster knows.",
 	},
 	Reads: true,
-	Script: func(c *script.Context, args Args, w *resp.Writer) error {
+	Script: func(c *script.Context, args command.Args, w *resp.Writer) error {
 		w.Array(len(args) - 2)
 		for _, name := range args[2:] {
-			writeBool(w, c.Cache.Find(name) != nil)
+			command.WriteBool(w, c.Cache.Find(name) != nil)
 		}
 		return nil
 	},
 }
 
-var declScriptFlush = Command{
+var declScriptFlush = command.Command{
 	Command: spec.Command{
 		Name: "FLUSH", Syntax: "[ASYNC | SYNC]",
 		Group: spec.Scripting, Flags: spec.NoScript, Unmarked: true,
@@ -154,8 +155,8 @@ var declScriptFlush = Command{
 		Since: "2.6.0", Cost: "O(N) with N the number of known scripts.",
 		Summary: "Forgets all scripts.",
 	},
-	Script: func(c *script.Context, args Args, w *resp.Writer) error {
-		if len(args) > 3 || len(args) == 3 && !is(args[2], "ASYNC") && !is(args[2], "SYNC") {
+	Script: func(c *script.Context, args command.Args, w *resp.Writer) error {
+		if len(args) > 3 || len(args) == 3 && !command.Is(args[2], "ASYNC") && !command.Is(args[2], "SYNC") {
 			return resp.Error("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 		}
 		c.Cache.Flush()
@@ -164,7 +165,7 @@ var declScriptFlush = Command{
 	},
 }
 
-var declScriptHelp = changedIn(feature.ScriptAPI, helpSubcommand(spec.Scripting, "5.0.0"), 6,
+var declScriptHelp = command.ChangedIn(feature.ScriptAPI, command.HelpSubcommand(spec.Scripting, "5.0.0"), 6,
 	"SCRIPT <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
 	"DEBUG (YES|SYNC|NO)",
 	"    Says that there is no debugger.",
@@ -180,19 +181,19 @@ var declScriptHelp = changedIn(feature.ScriptAPI, helpSubcommand(spec.Scripting,
 	"    Print this help.",
 )
 
-var declScriptKill = Command{
+var declScriptKill = command.Command{
 	Command: spec.Command{
 		Name: "KILL", Group: spec.Scripting, Flags: spec.NoScript | spec.AllowBusy,
 		Tips:  []string{"request_policy:all_shards", "response_policy:one_succeeded"},
 		Since: "2.6.0", Cost: "O(1)",
 		Summary: "Says that no script runs: one that takes too long ends by itself.",
 	},
-	Plain: func(Args, *resp.Writer) error {
+	Plain: func(command.Args, *resp.Writer) error {
 		return resp.Error("NOTBUSY No scripts in execution right now.")
 	},
 }
 
-var declScriptLoad = Command{
+var declScriptLoad = command.Command{
 	Command: spec.Command{
 		Name: "LOAD", Syntax: "script",
 		Group: spec.Scripting, Flags: spec.NoScript | spec.Stale, Unmarked: true,
@@ -200,7 +201,7 @@ var declScriptLoad = Command{
 		Since: "2.6.0", Cost: "O(N) with N the length of the script.",
 		Summary: "Keeps a script for EVALSHA until SCRIPT FLUSH.",
 	},
-	Script: func(c *script.Context, args Args, w *resp.Writer) error {
+	Script: func(c *script.Context, args command.Args, w *resp.Writer) error {
 		s, err := c.Cache.Load(args[2])
 		if err == nil {
 			w.BulkString(s.Name)
@@ -209,7 +210,7 @@ var declScriptLoad = Command{
 	},
 }
 
-var declScriptShow = Command{
+var declScriptShow = command.Command{
 	Command: spec.Command{
 		Name: "SHOW", Syntax: "sha1",
 		Group: spec.Scripting, Flags: spec.NoScript | spec.Stale, Unmarked: true,
@@ -217,7 +218,7 @@ var declScriptShow = Command{
 		Summary: "Returns the source of a cached script.",
 	},
 	From: feature.ScriptAPI, Reads: true,
-	Script: func(c *script.Context, args Args, w *resp.Writer) error {
+	Script: func(c *script.Context, args command.Args, w *resp.Writer) error {
 		s := c.Cache.Find(args[2])
 		if s == nil {
 			return resp.Error("NOSCRIPT No matching script.")

@@ -3,6 +3,7 @@ package commands
 import (
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -10,24 +11,24 @@ import (
 )
 
 // serverCommands returns the commands of Redis's server group that operate on keys.
-func serverCommands() []Command {
-	return []Command{declDBSize, declFlushAll, declFlushDB, declMemory, declSwapDB}
+func serverCommands() []command.Command {
+	return []command.Command{declDBSize, declFlushAll, declFlushDB, declMemory, declSwapDB}
 }
 
-var declDBSize = Command{
+var declDBSize = command.Command{
 	Command: spec.Command{
 		Name: "DBSIZE", Differs: true, Group: spec.Server, Flags: spec.Fast, Categories: spec.CatKeyspace,
 		Tips:  []string{"request_policy:all_shards", "response_policy:agg_sum"},
 		Since: "1.0.0", Cost: "O(log N) with N the number of keys that expire",
 		Summary: "Counts the keys of the database.",
 	},
-	Read: func(v *keyspace.View, _ Args, w *resp.Writer) error {
+	Read: func(v *keyspace.View, _ command.Args, w *resp.Writer) error {
 		w.Int(int64(v.Len()))
 		return nil
 	},
 }
 
-var declFlushAll = Command{
+var declFlushAll = command.Command{
 	Command: spec.Command{
 		Name: "FLUSHALL", Syntax: "[ASYNC | SYNC]",
 		Group: spec.Server, Categories: spec.CatKeyspace | spec.CatDangerous,
@@ -35,7 +36,7 @@ var declFlushAll = Command{
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Deletes all keys of all databases.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
+	Write: func(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		if err := checkFlushMode(args); err != nil {
 			return err
 		}
@@ -43,10 +44,10 @@ var declFlushAll = Command{
 		w.OK()
 		return nil
 	},
-	Effects: asVerbatim,
+	Effects: command.AsVerbatim,
 }
 
-var declFlushDB = Command{
+var declFlushDB = command.Command{
 	Command: spec.Command{
 		Name: "FLUSHDB", Syntax: "[ASYNC | SYNC]",
 		Group: spec.Server, Categories: spec.CatKeyspace | spec.CatDangerous,
@@ -54,7 +55,7 @@ var declFlushDB = Command{
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Deletes all keys of the database.",
 	},
-	Write: func(t *keyspace.Txn, args Args, w *resp.Writer) error {
+	Write: func(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		if err := checkFlushMode(args); err != nil {
 			return err
 		}
@@ -62,30 +63,30 @@ var declFlushDB = Command{
 		w.OK()
 		return nil
 	},
-	Effects: asVerbatim,
+	Effects: command.AsVerbatim,
 }
 
 // checkFlushMode accepts ASYNC and SYNC, which are equivalent here: keys disappear immediately and
 // their memory is freed in the background.
-func checkFlushMode(args Args) error {
-	if len(args) == 1 || len(args) == 2 && (is(args[1], "ASYNC") || is(args[1], "SYNC")) {
+func checkFlushMode(args command.Args) error {
+	if len(args) == 1 || len(args) == 2 && (command.Is(args[1], "ASYNC") || command.Is(args[1], "SYNC")) {
 		return nil
 	}
 	return resp.ErrSyntax
 }
 
-var declMemory = Command{
+var declMemory = command.Command{
 	Command: spec.Command{
 		Name: "MEMORY", Group: spec.Server,
 		Since: "4.0.0", Cost: "Depends on the subcommand.",
 		Summary: "Reports memory usage.",
 	},
-	Sub: []Command{declMemoryHelp, declMemoryUsage},
+	Sub: []command.Command{declMemoryHelp, declMemoryUsage},
 }
 
-var declMemoryHelp = helpSubcommand(spec.Server, "4.0.0")
+var declMemoryHelp = command.HelpSubcommand(spec.Server, "4.0.0")
 
-var declMemoryUsage = Command{
+var declMemoryUsage = command.Command{
 	Command: spec.Command{
 		Name: "USAGE", Syntax: "key [SAMPLES count]",
 		Group: spec.Server, Keys: []spec.KeySpec{spec.KeyAt(2, spec.RO)},
@@ -96,12 +97,12 @@ var declMemoryUsage = Command{
 }
 
 // cmdMemoryUsage accepts but ignores SAMPLES, because sizes are tracked on every write.
-func cmdMemoryUsage(v *keyspace.View, args Args, w *resp.Writer) error {
+func cmdMemoryUsage(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	for i := 3; i < len(args); i += 2 {
-		if !is(args[i], "SAMPLES") || i+1 == len(args) {
+		if !command.Is(args[i], "SAMPLES") || i+1 == len(args) {
 			return resp.ErrSyntax
 		}
-		n, err := parseInt(args[i+1])
+		n, err := command.ParseInt(args[i+1])
 		if err != nil {
 			return err
 		}
@@ -117,7 +118,7 @@ func cmdMemoryUsage(v *keyspace.View, args Args, w *resp.Writer) error {
 	return nil
 }
 
-var declSwapDB = Command{
+var declSwapDB = command.Command{
 	Command: spec.Command{
 		Name: "SWAPDB", Syntax: "index1 index2",
 		Group: spec.Server, Flags: spec.Fast, Categories: spec.CatKeyspace | spec.CatDangerous,
@@ -125,10 +126,10 @@ var declSwapDB = Command{
 		Summary: "Swaps the contents of two databases.",
 	},
 	Write:   cmdSwapDB,
-	Effects: asVerbatim,
+	Effects: command.AsVerbatim,
 }
 
-func cmdSwapDB(t *keyspace.Txn, args Args, w *resp.Writer) error {
+func cmdSwapDB(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	a, okA := decimal.ParseInt(args[1])
 	if !okA || a < math.MinInt32 || a > math.MaxInt32 {
 		return resp.ErrSwapFirst

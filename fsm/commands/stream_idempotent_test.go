@@ -6,9 +6,10 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types/stream"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/overrides"
 )
 
 // streamRig runs stream commands at a given cluster version, on a clock that starts at 1000 s.
@@ -31,8 +32,8 @@ func (r streamRig) want(line, part string) {
 	}
 }
 
-func (r streamRig) stream(key string) keyspace.StreamValue {
-	s, _, _ := keyspace.Find[keyspace.StreamValue](r.space.View(0, r.instant()), []byte(key))
+func (r streamRig) stream(key string) *stream.Stream {
+	s, _, _ := keyspace.Find[*stream.Stream](r.space.View(0, r.instant()), []byte(key))
 	return s
 }
 
@@ -73,15 +74,13 @@ func TestIdleProducersAreSwept(t *testing.T) {
 	if got, want := r.stream("s").Size(), stream.EmptySize+stream.IdempotencySize; got != want {
 		t.Errorf("the stream has %d bytes, want %d", got, want)
 	}
-	r.want("XADD s IDMP p "+strings.Repeat("i", maxIdempotentName+1)+" * f v", string(resp.ErrIdmpTooLong))
+	r.want("XADD s IDMP p "+strings.Repeat("i", 64<<10+1)+" * f v", string(resp.ErrIdmpTooLong))
 }
 
 func TestRetentionSettingsApplyToNewStreams(t *testing.T) {
 	r := newStreamRig(t, feature.StreamRefs)
 	r.want("XADD old * f v", "-0")
-	limits := keyspace.DefaultLimits
-	limits.StreamRetention = stream.Retention{Seconds: 5, Size: 7}
-	r.space.SetLimits(limits)
+	r.space.Configure(overrides.Settings{"stream-idmp-duration": 5, "stream-idmp-maxsize": 7})
 	r.want("XADD added * f v", "-0")
 	r.want("XGROUP CREATE made g 0 MKSTREAM", "+OK")
 	r.do("RESTORE", "restored", "0", r.dump("old"))

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/tests/support/overrides"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
@@ -77,10 +78,9 @@ func TestStreamsSameAsRedis88Random(t *testing.T) {
 	withRedis88(t, func(t *testing.T, real *realRedis, our *ours) {
 		for seed := range uint64(tier.Size(2, 20)) {
 			checkStream88(t, our, real, "FLUSHALL")
-			limits := *our.space.View(0, our.instant()).Limits()
-			limits.Stream.Entries = []int{100, 4}[seed%2]
-			our.space.SetLimits(limits)
-			real.do("CONFIG", "SET", "stream-node-max-entries", strconv.Itoa(limits.Stream.Entries))
+			entries := []int{100, 4}[seed%2]
+			our.space.Configure(overrides.Settings{"stream-node-max-entries": entries})
+			real.do("CONFIG", "SET", "stream-node-max-entries", strconv.Itoa(entries))
 			g := &streamGenerator{generator: generator{rand.New(rand.NewPCG(uint64(our.w.Proto()), seed))}}
 			var last []string
 			for step := range 2000 {

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -655,14 +656,14 @@ func makeConsumer(real *realRedis, args []string, reply []byte) {
 	case "XCLAIM", "XAUTOCLAIM":
 		real.do("XGROUP", "CREATECONSUMER", args[1], args[2], args[3])
 	case "XREADGROUP":
-		argv := make(Args, len(args))
+		argv := make(command.Args, len(args))
 		for i := range args {
 			argv[i] = []byte(args[i])
 		}
-		if o, err := parseReadOptions(argv, true, math.MaxInt64, 0); err == nil {
-			for _, key := range o.keys {
-				real.do("XGROUP", "CREATECONSUMER", string(key), string(o.group), string(o.consumer))
-			}
+		c, _ := newOurs(2).table.Get(argv[0])
+		w, _ := c.Waits(argv, math.MaxInt64) // parses the call even if it does not block
+		for _, key := range w.Keys {
+			real.do("XGROUP", "CREATECONSUMER", string(key), string(w.Group), string(w.Consumer))
 		}
 	}
 }

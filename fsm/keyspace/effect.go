@@ -163,7 +163,7 @@ func (e *Effects) Repeat(db int, args [][]byte) {
 	for i := range e.written {
 		w := &e.written[i]
 		repeated := i > 0 && bytes.Equal(s.Keys[0], w.Key) || len(s.Keys) > 1 && bytes.Equal(s.Keys[1], w.Key) // by MOVE or LMOVE
-		if s.Type = w.Type.backlogType(); !repeated {
+		if s.Type = backlog.Type(w.Type); !repeated {
 			s.Keys = append(s.Keys, w.Key)
 		}
 	}
@@ -209,14 +209,12 @@ func (e *Effects) End() {
 }
 
 func (e *Effects) add(about Written, cause backlog.Cause, args [][]byte, chunks ...[]byte) {
-	s := backlog.Subject{DB: about.DB, Keys: [][]byte{about.Key}, Type: about.Type.backlogType(), Cause: cause}
+	s := backlog.Subject{DB: about.DB, Keys: [][]byte{about.Key}, Type: backlog.Type(about.Type), Cause: cause}
 	if cause == backlog.Command {
 		s.Affected = e.affected
 	}
 	e.log.AddChunked(&s, args, chunks)
 }
-
-func (t Type) backlogType() backlog.Type { return backlog.String + backlog.Type(t) }
 
 func (w *Written) is(db int, key []byte) bool { return w.DB == db && bytes.Equal(w.Key, key) }
 
@@ -235,7 +233,7 @@ func (t *Txn) recordWrite(key []byte, of Type) {
 }
 
 // recordType records that the command changed, removed or overwrote a value of type t.
-func (e *Effects) recordType(t Type) { e.affected = e.affected.With(t.backlogType()) }
+func (e *Effects) recordType(t Type) { e.affected = e.affected.With(backlog.Type(t)) }
 
 // recordDBWrite records that the command removed or moved every key of d.
 func (s *Space) recordDBWrite(d *database) {
@@ -251,36 +249,11 @@ func (e *Effects) recordHidden(db int, key []byte) {
 	}
 }
 
-// recordFieldWrite records that the command changed a hash field.
-func (e *Effects) recordFieldWrite(name []byte, set bool) {
+// RecordField records that the command changed a hash field.
+func (e *Effects) RecordField(name []byte, set bool) {
 	if e != nil && e.wantFields {
 		e.fields = append(e.fields, ChangedField{e.clone(name), set})
 	}
-}
-
-// recordExpiredField writes an HDEL to the backlog if the field about to be overwritten has expired.
-func (h *HashEdit) recordExpiredField(name []byte) {
-	e := h.t.effects
-	if e == nil || h.m.Expiring() == 0 {
-		return
-	}
-	if old, stored := h.m.Get(name, 0); stored && h.t.expired(Deadline(old.Expires)) {
-		e.add(Written{h.t.index, h.key, Hash}, backlog.Expired, [][]byte{wordHDel, h.key, name})
-	}
-}
-
-// removeDueFields removes up to limit expired fields of a hash and writes an HDEL for them to the
-// backlog.
-func (t *Txn) removeDueFields(key []byte, h HashValue, limit int) (removed int) {
-	e := t.space.effects
-	if e == nil {
-		return h.RemoveDue(t.at.Logged, limit, nil)
-	}
-	e.Start(Written{t.index, key, Hash}).Arg(wordHDel, key)
-	removed = h.RemoveDue(t.at.Logged, limit, func(name []byte) { e.Copy(name) })
-	e.flush(backlog.Expired)
-	e.End()
-	return removed
 }
 
 var wordDel, wordHDel = []byte("DEL"), []byte("HDEL")

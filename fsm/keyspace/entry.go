@@ -29,12 +29,12 @@ type object struct {
 
 // An entry's data starts with a stamp: one byte of flags followed by the version, little-endian.
 // The stamp has a fixed size so that a value can be overwritten in place by another of equal
-// length.
+// length. Six of the flag bits are unused.
 const (
 	stampSize  = 8
 	timeSize   = 8
 	hasExpiry  = 1
-	hasFields  = 2 // a hash with expiring fields
+	hasFields  = 2 // an Expiring collection that has deadlines
 	flagBits   = 8
 	maxVersion = 1<<(64-flagBits) - 1
 )
@@ -175,16 +175,6 @@ func (e Entry) Text() (t Text, ok bool) {
 	}
 	r, ok := e.obj.value.(*rope)
 	return Text{long: r}, ok
-}
-
-// Encoding returns the OBJECT ENCODING of the value. It depends only on replicated state and
-// survives a snapshot.
-func (e Entry) Encoding() string {
-	if e.obj != nil {
-		return e.obj.value.Encoding()
-	}
-	t, _ := e.Text()
-	return t.encoding()
 }
 
 // Size estimates the memory used by the key and value, in bytes. It is equal on every replica.

@@ -34,7 +34,7 @@ var (
 type Export struct {
 	space *Space
 	walk  Walk
-	// touched holds the keys that the current entry wrote. Settle moves them to changed, with their sizes.
+	// touched holds the keys that the current entry wrote. SettleExport moves them to changed, with their sizes.
 	touched, changed keySet
 	next             uint64 // position in changed; it rotates, so that a busy key cannot starve the others
 	// The walk is pass 0. Each later pass reads as many keys as had changed when it began.
@@ -63,18 +63,17 @@ type Exported struct {
 	Base Value
 }
 
-// Export starts an Export of r. An earlier Export fails. If patches is set, keys may have a Base, and the
+// NewExport starts an Export of r. An earlier Export fails. If patches is set, keys may have a Base, and the
 // Export is complete only once the slots are frozen.
-func (sl Slots) Export(r shard.Range, patches bool) *Export {
-	s := sl.space
+func (s *Space) NewExport(r shard.Range, patches bool) *Export {
 	s.export.fail(errExportReplaced)
 	s.export = &Export{space: s, walk: NewWalk(r), patches: patches}
 	return s.export
 }
 
-// Settle must be called at the end of each log entry. Only then are the sizes of the written keys final.
-func (sl Slots) Settle() {
-	for x := sl.space.export; x != nil && x.touched.table.Len() > 0; {
+// SettleExport must be called at the end of each log entry. Only then are the sizes of the written keys final.
+func (s *Space) SettleExport() {
+	for x := s.export; x != nil && x.touched.table.Len() > 0; {
 		id, key := x.touched.take(0)
 		size := len(key) + stampSize
 		if _, based := x.bases.Get(id, key); based {
@@ -150,7 +149,7 @@ func (b *exportReader) readChanged() {
 // visit returns a key or queues it for detaching, and reports whether the batch has space for more.
 func (b *exportReader) visit(db int, e Entry, base Value) bool {
 	b.out = Exported{Item: e.item(), DB: db}
-	cost, busy := e.Size(), b.patches && b.pass > 0 && e.obj != nil && e.obj.size >= minPatched && patchable(e.obj.value)
+	cost, busy := e.Size(), b.patches && b.pass > 0 && e.obj != nil && e.obj.size >= minPatched && e.obj.value.Patchable()
 	if busy && base != nil {
 		b.out.Base, cost = base, len(e.key)+patchEstimate
 	}
@@ -198,7 +197,7 @@ func (x *Export) detach(k *Exported) {
 	r, _ := s.dbs[k.DB].keys.Get(at.pos, k.Key)
 	clone := &object{value: r.Ref.value.Clone(), epoch: s.epochs.Now(), size: r.Ref.size}
 	s.dbs[k.DB].put(at, k.Key, content{metaOf(r.Data), nil, clone})
-	if !x.patches || s.frozen || !patchable(r.Ref.value) || x.baseMemory+keySetCost(k.Key) > maxChangedBytes {
+	if !x.patches || s.frozen || !r.Ref.value.Patchable() || x.baseMemory+keySetCost(k.Key) > maxChangedBytes {
 		return
 	}
 	id := keyID(k.DB, at.pos)

@@ -237,7 +237,7 @@ func (t *Txn) removeHiddenFields(key []byte, limit int) (removed int) {
 		return 1
 	}
 	e = t.edit(e)
-	removed = e.obj.value.(HashValue).RemoveDue(t.at.Logged, limit, nil)
+	removed = e.obj.value.(Expiring).RemoveDue(t.at.Logged, limit, nil)
 	t.recount(key, e, e.Version())
 	return removed
 }

@@ -3,10 +3,8 @@ package keyspace
 import (
 	"encoding/binary"
 	"errors"
-	"fmt"
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/fsm/internal/stream"
 )
 
 // Run loads consecutive keys of one database from a snapshot. The Runs of a Space may be filled
@@ -31,8 +29,7 @@ func (s *Space) NewRun() Run { return &tableRun{space: s} }
 // tableRun is a Run that builds the database's tables.
 type tableRun struct {
 	space   *Space
-	loaders [Stream]Loader // created on first use
-	streams dict.Workspace // used instead of the Space's workspace, which other Runs share
+	loaders [MaxTypes]Loader // created on first use
 	keys    dict.Builder[object]
 	runTotals
 }
@@ -71,21 +68,15 @@ func (m *meta) indexPositions() [len(indexKinds)]int64 {
 }
 
 // Loader implements Run.
-func (r *tableRun) Loader(t Type) (l Loader, err error) {
-	if t == Stream {
-		r.streams.Hasher = r.space.hasher
-		return wrapLoader(stream.NewLoader(&r.streams), func(v *stream.Stream) Collection {
-			stream.SetWorkspace(v, &r.space.workspace)
-			return StreamValue{v}
-		}), nil
+func (r *tableRun) Loader(t Type) (Loader, error) {
+	row, err := r.space.types.collection(t)
+	if err != nil {
+		return nil, err
 	}
-	if int(t) >= len(r.loaders) {
-		return nil, fmt.Errorf("unknown value type %d", t)
+	if r.loaders[t] == nil {
+		r.loaders[t] = row.NewLoader(&r.space.workspace)
 	}
-	if r.loaders[t] == nil { // the other types' Loaders are reusable, and only read the workspace
-		r.loaders[t], err = r.space.NewLoader(t)
-	}
-	return r.loaders[t], err
+	return r.loaders[t], nil
 }
 
 // Add implements Run.

@@ -28,7 +28,8 @@ func (m *Mirror) Fill(s *Space) {
 	}
 	c := &m.space
 	m.source, c.hasher, c.workspace.Hasher = s, s.hasher, s.workspace.Hasher
-	c.counter, c.limits, c.offline, c.wallOffset, c.accessLog = s.counter, s.limits, s.offline, s.wallOffset, s.accessLog
+	c.types, c.configs = s.types, s.configs
+	c.counter, c.offline, c.wallOffset, c.accessLog = s.counter, s.offline, s.wallOffset, s.accessLog
 	c.mask, c.bytes = s.mask, s.bytes
 	for i, d := range s.dbs {
 		if d.keys.Len() == 0 {
@@ -87,21 +88,6 @@ func (m *Mirror) sourceAllocated() int64 {
 		}
 	}
 	return n
-}
-
-// cloneCost estimates the bytes that cloning obj and writing to the clone will copy, apart from table
-// pages, which the cursors count.
-func cloneCost(obj *object) int {
-	const listPage = 8 << 10
-	switch v := obj.value.(type) {
-	case ListValue, StreamValue: // usually changed only at their ends
-		return min(obj.size, 2*listPage)
-	case interface{ Small() bool }:
-		if !v.Small() {
-			return 0
-		}
-	}
-	return obj.size
 }
 
 // Clear drops all references to the source and undoes Pin. m must have no readers, and only the

@@ -3,7 +3,6 @@ package keyspace
 import (
 	"bytes"
 	"math"
-	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
@@ -20,15 +19,35 @@ const (
 	Writes Use = 1 << iota
 	// MovesDeadline means that it replaces or removes the key's deadline.
 	MovesDeadline
-	// InCollection means that it looks inside a collection. A member is assumed to be argument 2.
+	// InCollection means that it looks inside a collection; see Prefetchable.
 	InCollection
-	// FindsScore means that it looks up the member of a sorted set by its current score.
-	FindsScore
-	// SetsScore and AddsScore mean that the last two arguments are a score, or an increment, and
-	// the member.
-	SetsScore
-	AddsScore
+	// InIndex means that it also visits a member's place in a second table; see Indexed.
+	InIndex
+	// TypeUse is the first of the bits whose meaning the command's value type defines.
+	TypeUse
 )
+
+// Prefetchable is implemented by a collection that can predict the memory that a command touches.
+type Prefetchable interface {
+	// Locate must be cheap, and tolerate invalid args. There are at least three.
+	Locate(args [][]byte, use Use) Location
+}
+
+// Location is the part of a collection that a command is about to touch. All fields are optional.
+type Location struct {
+	// Table is searched for Member at its Workspace.Position, or for its last record if AtEnd is set.
+	Table  *dict.Table[dict.None]
+	Member []byte
+	AtEnd  bool
+	// Bytes are read if there is no Table.
+	Bytes [2][]byte
+}
+
+// Indexed is implemented by a Prefetchable collection that orders its members in a second table.
+type Indexed interface {
+	// LocateInIndex fills in the first n probes, given the probe for Location.Member.
+	LocateInIndex(args [][]byte, use Use, member *dict.Probe[dict.None], probes *[2]dict.Probe[dict.None]) (n int)
+}
 
 // Prefetch is a sequence of commands that are about to run. It hashes their keys and loads the data
 // that they will touch into the CPU cache together, which is much faster than one at a time. It
@@ -43,7 +62,7 @@ type Prefetch struct {
 	keys      probeList[object]
 	deadlines probeList[object]
 	members   probeList[dict.None]
-	scores    probeList[dict.None]
+	indexed   probeList[dict.None]
 }
 
 // call is a command in a Prefetch.
@@ -55,7 +74,7 @@ type call struct {
 
 	obj    *object
 	member *dict.Probe[dict.None]  // set if the command names a member of a table
-	scores []dict.Probe[dict.None] // the member's old and new place in a sorted set
+	places []dict.Probe[dict.None] // from Indexed.LocateInIndex
 }
 
 type probeList[P any] struct {
@@ -118,8 +137,7 @@ const (
 )
 
 // Warm loads the keys' records and then what the commands will touch behind them: the key's entry
-// in a deadline index, the member's records in a large collection, the first maxWarmBytes of a small
-// one, both ends of a short list, or the tail of a stream. It follows each level of pointers for all
+// in a deadline index, and the Location in a collection. It follows each level of pointers for all
 // commands before the next level. Unless the caller is the writer, who can use ExpectMember, Warm
 // skips collections that are probably cached.
 func (a *Prefetch) Warm(s *Space, writer bool) {
@@ -177,93 +195,41 @@ func (a *Prefetch) warmCollections(s *Space, writer bool) {
 	a.lines.Load()
 	a.members.warm(&a.lines)
 	for i := range calls {
-		if c := &calls[i]; c.member != nil && c.use&FindsScore != 0 {
-			a.addScores(c)
+		if c := &calls[i]; c.member != nil && c.use&InIndex != 0 {
+			a.addPlaces(c)
 		}
 	}
-	a.scores.warm(&a.lines)
+	a.indexed.warm(&a.lines)
 }
 
 // addMember adds the data that c will touch in its collection.
 func (a *Prefetch) addMember(s *Space, c *call, writer bool) {
-	member := c.args[2]
-	var large *dict.Table[dict.None]
-	var small []byte
-	switch v := c.obj.value.(type) {
-	case SetValue:
-		large, small = v.Storage()
-	case HashValue:
-		large, small = v.Storage()
-	case ZSetValue:
-		large, small = v.Storage()
-		if c.use&Writes != 0 { // the member follows a score, or a longitude and latitude
-			member = c.args[len(c.args)-1]
-		}
-	case ListValue:
-		if writer {
-			front, back := v.Ends()
-			a.lines.Add(front)
-			a.lines.Add(back)
-		}
-	case StreamValue:
-		if writer {
-			a.members.add(v.Entries(), math.MaxUint64, nil, c.intent())
-		}
-	}
-	switch {
-	case large != nil && (writer || large.Len() >= minColdTable) && len(member) <= maxWarmBytes:
-		c.member = a.members.add(large, s.workspace.Position(member), member, c.intent())
-	case writer:
-		a.lines.Add(small[:min(len(small), maxWarmBytes)])
-	}
-}
-
-// addScores adds probes for the places where c's member is, and will be, in the order of a sorted
-// set.
-func (a *Prefetch) addScores(c *call) {
-	z, ok := c.obj.value.(ZSetValue)
+	value, ok := c.obj.value.(Prefetchable)
 	if !ok {
 		return
 	}
-	first, member := a.scores.n, c.member.Key
-	old, found := z.ProbedScore(c.member)
-	if c.use&(SetsScore|AddsScore) != 0 {
-		score := guessScore(c.args[len(c.args)-2])
-		if c.use&AddsScore != 0 {
-			score += old
+	switch at := value.Locate(c.args, c.use); {
+	case at.AtEnd && writer:
+		a.members.add(at.Table, math.MaxUint64, nil, c.intent())
+	case at.AtEnd:
+	case at.Table != nil && (writer || at.Table.Len() >= minColdTable) && len(at.Member) <= maxWarmBytes:
+		c.member = a.members.add(at.Table, s.workspace.Position(at.Member), at.Member, c.intent())
+	case writer:
+		for _, b := range at.Bytes {
+			if len(b) > 0 {
+				a.lines.Add(b[:min(len(b), maxWarmBytes)])
+			}
 		}
-		if found && score == old {
-			return
-		}
-		table, pos := z.ScorePosition(score)
-		a.scores.add(table, pos, member, dict.ToPut)
 	}
-	if found {
-		intent := dict.ToGet
-		if c.use&Writes != 0 {
-			intent = dict.ToDelete
-		}
-		table, pos := z.ScorePosition(old)
-		a.scores.add(table, pos, member, intent)
-	}
-	c.scores = a.scores.probes[first:a.scores.n]
 }
 
-// guessScore returns the value of a score in its usual forms, and anything for other input.
-func guessScore(arg []byte) float64 {
-	const maxLen, maxDigits = 32, 18
-	if len(arg) > maxLen {
-		return 0
+// addPlaces adds probes for the places of c's member in the second table of its collection.
+func (a *Prefetch) addPlaces(c *call) {
+	if value, ok := c.obj.value.(Indexed); ok {
+		free := a.indexed.probes[a.indexed.n:]
+		c.places = free[:value.LocateInIndex(c.args, c.use, c.member, (*[2]dict.Probe[dict.None])(free))]
+		a.indexed.n += len(c.places)
 	}
-	n := int64(0)
-	for i, c := range arg {
-		if c < '0' || c > '9' || i == maxDigits {
-			f, _ := strconv.ParseFloat(string(arg), 64)
-			return f
-		}
-		n = n*10 + int64(c-'0')
-	}
-	return float64(n)
 }
 
 // ExpectMember passes the probes of slot i to the collections. A negative i clears the hint. Only
@@ -273,7 +239,7 @@ func (a *Prefetch) ExpectMember(s *Space, i int) {
 		s.workspace.Expect(nil, nil)
 		return
 	}
-	s.workspace.Expect(a.calls[i].member, a.calls[i].scores)
+	s.workspace.Expect(a.calls[i].member, a.calls[i].places)
 }
 
 // Drop empties a.
@@ -283,7 +249,7 @@ func (a *Prefetch) Drop() {
 	a.keys.drop()
 	a.deadlines.drop()
 	a.members.drop()
-	a.scores.drop()
+	a.indexed.drop()
 }
 
 // Expect tells v that the key in slot i of a will be used next. A negative i clears the hint.

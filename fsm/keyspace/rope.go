@@ -49,8 +49,8 @@ func ropeOf(text []byte) *rope {
 // Type implements Value.
 func (r *rope) Type() Type { return String }
 
-// Encoding implements Value: a rope is longer than any integer.
-func (r *rope) Encoding() string { return "raw" }
+// CloneCost implements Value.
+func (r *rope) CloneCost() (steps, bytes int) { return 20 + len(r.chunks), r.Size() }
 
 // Size implements Value.
 func (r *rope) Size() int { return r.size + len(r.chunks)*40 + 32 }

@@ -1,8 +1,7 @@
 package keyspace
 
-// Signals collects, in order, the keys that may unblock a client: a list, sorted set or stream was
-// created, a stream gained an entry, or a stream or consumer group was removed. It may contain
-// extra keys but never misses one.
+// Signals collects, in order, the keys that may unblock a client; see Storage.Signals and Txn.Signal. It may
+// contain extra keys but never misses one.
 type Signals struct {
 	list []Signal
 	keys []byte // backs the keys in list
@@ -45,19 +44,12 @@ func (s *Space) SignalAll(db int) {
 	}
 }
 
-// Signal signals that a stream gained an entry or lost a group. Created and removed keys are
-// signaled automatically.
+// Signal reports a change in place that may unblock a client, such as a new stream entry.
 func (t *Txn) Signal(key []byte) {
 	if t.space.signals != nil {
 		t.space.signals.add(t.index, key)
 	}
 }
 
-// canUnblock reports whether creating or removing o can unblock a client.
-func (o *object) canUnblock() bool {
-	if o == nil {
-		return false
-	}
-	t := o.value.Type()
-	return t == List || t == ZSet || t == Stream
-}
+// canUnblock reports whether storing or overwriting o can unblock a client. o may be nil.
+func (s *Space) canUnblock(o *object) bool { return s.types.rows[o.kind()].Signals != NoSignals }

@@ -4,25 +4,18 @@ import (
 	"errors"
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/fsm/internal/hash"
-	"github.com/raftkv/raftkv/fsm/internal/stream"
-	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
-// Slots hides, fills and empties the slots of a Space. None of its changes reaches an observer, and none may
-// be made between Begin and Commit.
-type Slots struct{ space *Space }
-
-// SlotsOf returns the Slots of s.
-func SlotsOf(s *Space) Slots { return Slots{s} }
+// The methods of Space in this file hide, fill and empty slots. None of their changes reaches an observer, and
+// none may be made between Begin and Commit.
 
 // slotState is what a Space derives from the sharding state.
 type slotState struct {
 	layout *slotMask
 	// mask is layout, or nil if no key can be hidden. That only saves time: results must not depend on it.
 	mask       *slotMask
-	hasGarbage bool // may remain set until the next Purge
+	hasGarbage bool // may remain set until the next PurgeGarbage
 	frozen     bool // the outgoing slots accept no writes
 	export     *Export
 }
@@ -34,19 +27,18 @@ func (s *slotState) setGarbage(exists bool) {
 	}
 }
 
-// Assign hides the keys outside state.Held and reveals all others, without visiting them.
-func (sl Slots) Assign(state *shard.State) {
-	s := sl.space
+// AssignSlots hides the keys outside state.Held and reveals all others, without visiting them.
+func (s *Space) AssignSlots(state *shard.State) {
 	s.layout = newSlotMask(state)
 	s.frozen = state != nil && state.Out != nil && state.Out.Phase != shard.Copying
-	s.setGarbage(sl.StoresGarbage())
+	s.setGarbage(s.StoresGarbage())
 }
 
-// Stores reports whether any key of r is stored, even if it is hidden or expired.
-func (sl Slots) Stores(r shard.Range) bool { return sl.stores(spanOf(r)) }
+// StoresSlots reports whether any key of r is stored, even if it is hidden or expired.
+func (s *Space) StoresSlots(r shard.Range) bool { return s.storesSpans(spanOf(r)) }
 
-func (sl Slots) stores(spans ...span) bool {
-	for _, d := range sl.space.dbs {
+func (s *Space) storesSpans(spans ...span) bool {
+	for _, d := range s.dbs {
 		if d.keys.Len() > 0 && d.countIn(spans...) > 0 {
 			return true
 		}
@@ -54,24 +46,23 @@ func (sl Slots) stores(spans ...span) bool {
 	return false
 }
 
-// HasGarbage reports whether Purge has work to do.
-func (sl Slots) HasGarbage() bool { return sl.space.hasGarbage }
+// HasGarbage reports whether PurgeGarbage has work to do.
+func (s *Space) HasGarbage() bool { return s.hasGarbage }
 
 // StoresGarbage is like HasGarbage, but slower and equal on every replica.
-func (sl Slots) StoresGarbage() bool {
-	return sl.space.layout != nil && sl.stores(sl.space.layout.garbage...)
+func (s *Space) StoresGarbage() bool {
+	return s.layout != nil && s.storesSpans(s.layout.garbage...)
 }
 
-// Purge counts each key at its size, within these bounds, because dropping a large value takes no longer.
+// PurgeGarbage counts each key at its size, within these bounds, because dropping a large value takes no longer.
 const (
 	minPurgeCost = 128
 	maxPurgeCost = 1024
 )
 
-// Purge removes about the given number of bytes of garbage: hidden keys that are neither arriving nor kept.
+// PurgeGarbage removes about the given number of bytes of garbage: hidden keys that are neither arriving nor kept.
 // It reports whether it removed any.
-func (sl Slots) Purge(bytes int) (removed bool) {
-	s := sl.space
+func (s *Space) PurgeGarbage(bytes int) (removed bool) {
 	if !s.hasGarbage {
 		return false
 	}
@@ -114,11 +105,10 @@ func (d *database) purgePage(garbage span, budget int) int {
 
 var errNotArriving = errors.New("the key is not in an arriving slot")
 
-// Put stores an arriving key under a new version, even if it has expired. It adds offset to a deadline in log
+// PutArriving stores an arriving key under a new version, even if it has expired. It adds offset to a deadline in log
 // time, and takes ownership of it.Long and it.Members.
-func (sl Slots) Put(db int, it Item, offset int64) error {
-	s := sl.space
-	at, err := sl.arrivingPlace(it.Key)
+func (s *Space) PutArriving(db int, it Item, offset int64) error {
+	at, err := s.arrivingPlace(it.Key)
 	if err != nil {
 		return err
 	}
@@ -131,38 +121,31 @@ func (sl Slots) Put(db int, it Item, offset int64) error {
 	return nil
 }
 
-// Delete removes an arriving key, if it is stored.
-func (sl Slots) Delete(db int, key []byte) error {
-	at, err := sl.arrivingPlace(key)
+// DeleteArriving removes an arriving key, if it is stored.
+func (s *Space) DeleteArriving(db int, key []byte) error {
+	at, err := s.arrivingPlace(key)
 	if err == nil {
-		sl.space.dbs[db].remove(at, key)
+		s.dbs[db].remove(at, key)
 	}
 	return err
 }
 
-func (sl Slots) arrivingPlace(key []byte) (place, error) {
-	pos := sl.space.position(key)
-	if m := sl.space.layout; m == nil || !m.arriving.contains(pos) {
+func (s *Space) arrivingPlace(key []byte) (place, error) {
+	pos := s.position(key)
+	if m := s.layout; m == nil || !m.arriving.contains(pos) {
 		return place{}, errNotArriving
 	}
 	return place{pos: pos}, nil
 }
 
-// NewLoader returns a Loader for an arriving collection, which adds offset to all log times. It does its work
-// in Add, so Done is fast. Only the writer may use it.
-func (sl Slots) NewLoader(t Type, offset int64) (Loader, error) {
-	switch ws := &sl.space.workspace; t {
-	case Hash:
-		shift := func(ms int64) int64 { return shiftDeadline(ms, offset) }
-		return wrapLoader(hash.NewIncrementalLoader(ws, shift), func(v *hash.Map) Collection { return HashValue{v} }), nil
-	case ZSet:
-		return wrapLoader(zset.NewIncrementalLoader(ws), func(v *zset.Set) Collection { return ZSetValue{v} }), nil
-	case Stream:
-		l := stream.NewLoader(ws)
-		l.Offset = offset
-		return wrapLoader(l, func(v *stream.Stream) Collection { return StreamValue{v} }), nil
+// NewArrivalLoader returns a Loader for an arriving collection, which adds offset to all log times. Only the
+// writer may use it.
+func (s *Space) NewArrivalLoader(t Type, offset int64) (Loader, error) {
+	row, err := s.types.collection(t)
+	if err != nil {
+		return nil, err
 	}
-	return sl.space.NewLoader(t)
+	return row.NewArrivalLoader(&s.workspace, offset), nil
 }
 
 // shift adds offset to d if it is in log time.
@@ -170,11 +153,11 @@ func (d Deadline) shift(offset int64) Deadline {
 	if d < 0 {
 		return d
 	}
-	return Deadline(shiftDeadline(int64(d), offset))
+	return Deadline(ShiftDeadline(int64(d), offset))
 }
 
-// shiftDeadline adds offset to a deadline in log time, where 0 means none.
-func shiftDeadline(ms, offset int64) int64 {
+// ShiftDeadline adds offset to a deadline in log time, where 0 means none.
+func ShiftDeadline(ms, offset int64) int64 {
 	if ms == 0 {
 		return 0
 	}

@@ -281,8 +281,8 @@ func (s *Snapshot) Exists(it Item, now int64) bool {
 	if s.mask.hides(it.Key) || it.ExpireAt != 0 && it.ExpireAt.byLog(s.wallOffset) <= now {
 		return false
 	}
-	h, isHash := it.Members.(HashValue)
-	return !isHash || h.Count(now) > 0
+	h, expiring := it.Members.(Expiring)
+	return !expiring || h.Count(now) > 0
 }
 
 // ByWall converts d to wall-clock time. It returns 0 for no deadline.

@@ -1,7 +1,7 @@
 // Package keyspace stores the databases: keys with typed values, deadlines and versions. A View
-// reads at one instant; a Txn also writes. The package knows no commands, clocks or locks: the
-// caller supplies time and randomness, and must not read while a Txn writes, except from a
-// Snapshot. See DESIGN.md.
+// reads at one instant; a Txn also writes. The package knows no collection types, commands, clocks or
+// locks: the caller supplies Types, time and randomness, and must not read while a Txn writes, except
+// from a Snapshot. See DESIGN.md.
 package keyspace
 
 import (
@@ -37,7 +37,8 @@ type Space struct {
 	counter   uint64
 	epochs    dict.Epochs    // copy-on-write epochs of objects
 	workspace dict.Workspace // shared by all collections
-	limits    Limits
+	types     *Types
+	configs   *configs
 	offline   bool
 	// wallOffset is wall-clock time minus log time, in milliseconds; see wall.go.
 	wallOffset int64
@@ -48,7 +49,7 @@ type Space struct {
 	// log and savepoint hold the state for Undo; see undo.go.
 	log       dict.UndoLog
 	savepoint savepoint
-	cloned    int64 // sum of cloneCost; differs between replicas
+	cloned    int64 // bytes that clones have copied, by Value.CloneCost; differs between replicas
 	// written and shared are the byte counts returned by Written and Shared.
 	written       int
 	shared        int
@@ -99,8 +100,8 @@ type totals struct {
 
 // New returns an empty Space. hashKey is the secret for hashing keys, and must be equal on all
 // replicas.
-func New(hashKey [16]byte) *Space {
-	s := &Space{hasher: dict.NewHasher(hashKey), limits: DefaultLimits}
+func New(types *Types, hashKey [16]byte) *Space {
+	s := &Space{hasher: dict.NewHasher(hashKey), types: types, configs: types.defaults}
 	s.workspace.Hasher = s.hasher
 	for i := range s.dbs {
 		s.dbs[i] = s.newDatabase()
@@ -441,7 +442,7 @@ func (c *content) setFieldDeadlines() {
 	if c.obj == nil {
 		return
 	}
-	if h, is := c.obj.value.(HashValue); is {
+	if h, is := c.obj.value.(Expiring); is {
 		c.first, c.last = h.Times()
 	}
 }
@@ -575,7 +576,7 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	d.saveTotals()
 	d.grow(-int64(old.Size()))
 	before, was = old.meta(), old.Type()
-	if s := d.space; s.signals != nil && was == Stream && !s.mask.hides(key) { // unblock XREADGROUP clients
+	if s := d.space; s.signals != nil && s.types.rows[was].Signals == SignalStoresAndRemovals && !s.mask.hides(key) {
 		s.signals.add(slices.Index(s.dbs[:], d), key)
 	}
 	paused := d.space.log.Active() && d.space.beforeReplace(old.obj, nil)
@@ -584,3 +585,7 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	d.reschedule(key, before, meta{})
 	return before, was, true
 }
+
+// SetOffline marks s as serving neither log entries nor clients, so commands may take unbounded
+// time.
+func (s *Space) SetOffline() { s.offline = true }

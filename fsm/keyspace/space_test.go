@@ -18,7 +18,9 @@ import (
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-func newSpace() *Space { return New([16]byte{7}) }
+var stringsOnly = NewTypes(nil, Storage{ID: String, Name: "string"})
+
+func newSpace() *Space { return New(stringsOnly, [16]byte{7}) }
 
 // checkSums recomputes and checks each database's totals and indexes.
 func checkSums(t *testing.T, s *Space) {
@@ -36,7 +38,7 @@ func checkSums(t *testing.T, s *Space) {
 				t.Errorf("db %d: %q counts %d bytes, has %d", i, e.Key(), e.obj.size, e.obj.value.Size())
 			}
 			own, last := e.ExpireAt(), int64(0)
-			if h, is := e.Value().(HashValue); is {
+			if h, is := e.Value().(Expiring); is {
 				var first int64
 				if first, last = h.Times(); first != 0 {
 					fading++

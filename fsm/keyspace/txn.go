@@ -50,7 +50,7 @@ func (t *Txn) String(key []byte) (text Text, ok bool, err error) {
 // SetString stores a string with a deadline (0 for none), replacing any old value. A past deadline
 // deletes the key.
 func (t *Txn) SetString(key, value []byte, expireAt Deadline) {
-	if t.expired(expireAt) {
+	if t.Expired(expireAt) {
 		t.storeExpired(key)
 		return
 	}
@@ -84,18 +84,18 @@ func (t *Txn) SetLong(key []byte, s *LongString) {
 // Set stores value with a deadline (0 for none), replacing any old value. The Space takes ownership
 // of value.
 func (t *Txn) Set(key []byte, value Value, expireAt Deadline) {
-	if t.expired(expireAt) {
+	if t.Expired(expireAt) {
 		t.storeExpired(key)
 		return
 	}
-	if h, is := value.(HashValue); is {
+	if h, is := value.(Expiring); is {
 		t.space.fieldExpiries += h.Expiring()
 	}
 	t.store(key, nil, t.newObject(value), expireAt)
 }
 
-// expired reports whether d has passed.
-func (t *Txn) expired(d Deadline) bool { return d != 0 && t.ByLog(d) <= t.at.Logged }
+// Expired reports whether d has passed.
+func (t *Txn) Expired(d Deadline) bool { return d != 0 && t.ByLog(d) <= t.at.Logged }
 
 func (t *Txn) newObject(v Value) *object {
 	o := &object{value: v, epoch: t.space.epochs.Now(), size: v.Size()}
@@ -114,10 +114,10 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 		x.takeBase(keyID(t.index, at.pos), key) // the new value does not descend from it
 	}
 	old, oldObj, replaced := t.data().put(at, key, content{m, inline, obj})
-	if t.space.signals != nil && (oldObj.canUnblock() || obj.canUnblock()) {
+	if t.space.signals != nil && (t.space.canUnblock(oldObj) || t.space.canUnblock(obj)) {
 		t.Signal(key)
 	}
-	removed := replaced && t.expired(Deadline(old.expiry(t.space.wallOffset)))
+	removed := replaced && t.Expired(Deadline(old.expiry(t.space.wallOffset)))
 	if removed {
 		t.effects.recordRemoval(Written{t.index, key, oldObj.kind()}, backlog.Expired)
 		t.space.notifyExpired(t.index, key, &old, t.at.Logged)
@@ -143,7 +143,7 @@ func (t *Txn) storeExpired(key []byte) {
 	at := t.place(key)
 	switch old, was, stored := t.data().remove(at, key); {
 	case !stored:
-	case t.expired(Deadline(old.expiry(t.space.wallOffset))):
+	case t.Expired(Deadline(old.expiry(t.space.wallOffset))):
 		t.effects.recordRemoval(Written{t.index, key, was}, backlog.Expired)
 	default:
 		t.recordWrite(key, was)
@@ -161,6 +161,9 @@ func (t *Txn) Edit(key []byte) (v Value, ok bool) {
 	return t.edit(e).obj.value, true
 }
 
+// EditEntry is Edit for an entry from Get that is not an inline string.
+func (t *Txn) EditEntry(e Entry) Value { return t.edit(e).obj.value }
+
 // edit makes e's object safe to modify in place, cloning it if a snapshot shares it.
 func (t *Txn) edit(e Entry) Entry {
 	s := t.space
@@ -170,7 +173,8 @@ func (t *Txn) edit(e Entry) Entry {
 		}
 		return e
 	}
-	s.cloned += int64(cloneCost(e.obj))
+	_, copied := e.obj.value.CloneCost()
+	s.cloned += int64(copied)
 	key := s.copyToScratch(e.key)
 	obj := &object{value: e.obj.value.Clone(), epoch: s.epochs.Now(), size: e.obj.size}
 	paused := s.log.Pause() // not every replica clones, and Undo reverts the clone's contents
@@ -183,13 +187,13 @@ func (t *Txn) edit(e Entry) Entry {
 }
 
 // Changed assigns a new version to a key that was modified in place, and updates its size. If a
-// collection other than a stream is now empty, Changed removes it and returns true.
+// collection is now empty, Changed removes it and returns true; but see Storage.KeepEmpty.
 func (t *Txn) Changed(key []byte) (removed bool) {
 	e, ok := t.Get(key)
 	if !ok {
 		return false
 	}
-	if c, is := e.obj.value.(Collection); is && c.Len() == 0 && c.Type() != Stream {
+	if c, is := e.obj.value.(Collection); is && t.space.types.Discards(c) {
 		t.drop(key)
 		return true
 	}
@@ -226,7 +230,7 @@ func (t *Txn) recount(key []byte, e Entry, version uint64) {
 		t.space.chargeNew(e.obj)
 	}
 	e.obj.size = size
-	if h, is := e.obj.value.(HashValue); e.data[0]&hasFields == 0 && (!is || !h.MayExpire()) {
+	if h, is := e.obj.value.(Expiring); e.data[0]&hasFields == 0 && (!is || !h.MayExpire()) {
 		t.data().restamp(e, version)
 		return
 	}
@@ -316,7 +320,7 @@ func (t *Txn) SetExpiry(key []byte, expireAt Deadline) bool {
 	switch {
 	case !ok:
 		return false
-	case t.expired(expireAt):
+	case t.Expired(expireAt):
 		t.drop(key)
 	default:
 		t.emit(Changed, key)
@@ -367,7 +371,8 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 		t.data().put(t.place(from), from, content{m, nil, t.space.cloneSource(obj)})
 		obj = t.newObject(obj.value.Clone())
 		t.space.shared += obj.size
-		t.Spend(2 * cloneSteps(obj.value))
+		steps, _ := obj.value.CloneCost()
+		t.Spend(2 * steps)
 		t.spendOnIndex(obj)
 	}
 	t.in(db).storeAsNew(to, inline, obj, m.expireAt)

@@ -1,98 +1,140 @@
 package keyspace
 
 import (
+	"fmt"
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/fsm/internal/list"
-	"github.com/raftkv/raftkv/fsm/internal/set"
-	"github.com/raftkv/raftkv/fsm/internal/stream"
-	"github.com/raftkv/raftkv/fsm/internal/zset"
 )
 
-// ListValue is the value of a list.
-type ListValue struct{ *list.List }
+// Type identifies a value type. Its number is stored in snapshots, so it never changes and is never reused.
+type Type byte
 
-// NewList returns an empty list for Txn.Set.
-func (t *Txn) NewList() ListValue { return ListValue{&list.List{}} }
+// String is the only type that the keyspace implements itself.
+const String Type = 0
 
-// Type implements Value.
-func (l ListValue) Type() Type { return List }
+// MaxTypes bounds the numbers of types. A Type thus fits in a backlog.Types, and in the spare bits of a
+// record's stamp, where a collection that is stored inline would keep it.
+const MaxTypes = backlog.MaxTypes
 
-// Encoding implements Value. In Redis 7.0 every list is a quicklist.
-func (l ListValue) Encoding() string { return "quicklist" }
+// Storage describes how the keyspace stores the values of one type. The row for String has only a name and
+// settings.
+type Storage struct {
+	ID Type
+	// Name is the reply of the TYPE command.
+	Name string
+	// KeepEmpty keeps a key whose collection has no members. Otherwise the key is removed.
+	KeepEmpty bool
+	// Signals selects the changes that can unblock a client.
+	Signals SignalMode
+	// Configure, if set, derives the result of View.Config from the cluster settings.
+	Configure func(Settings) any
 
-// Clone implements Value.
-func (l ListValue) Clone() Value { return ListValue{l.List.Clone()} }
+	// New returns an empty collection.
+	New func(ws *dict.Workspace) Collection
+	// NewLoader returns a Loader for a snapshot. After Done, it must be ready for the next collection. It
+	// may only read ws, because several Loaders run concurrently.
+	NewLoader func(ws *dict.Workspace) Loader
+	// NewArrivalLoader returns a Loader for one collection of a slot move, which adds offset to all log
+	// times. It runs in Apply, so it must do its work in Add rather than in Done.
+	NewArrivalLoader func(ws *dict.Workspace, offset int64) Loader
+	// NewValidator returns a Validator for a snapshot.
+	NewValidator func(dict.Hasher) Validator
+}
 
-// SetValue is the value of a set.
-type SetValue struct{ *set.Set }
+// SignalMode selects the changes to a key that are reported in Signals.
+type SignalMode uint8
 
-// NewSet returns an empty set for Txn.Set.
-func (t *Txn) NewSet() SetValue { return SetValue{set.New(&t.space.workspace)} }
+const (
+	// NoSignals is for a type that no client blocks on.
+	NoSignals SignalMode = iota
+	// SignalStores reports that a value was stored or overwritten.
+	SignalStores
+	// SignalStoresAndRemovals also reports that a value was removed, which fails some blocked commands.
+	SignalStoresAndRemovals
+)
 
-// NewSet returns an empty temporary set, which is safe to fill concurrently with other readers.
-func (v *View) NewSet() SetValue { return SetValue{set.New(&dict.Workspace{Hasher: v.space.hasher})} }
+// Settings provides the values of the cluster settings.
+type Settings interface {
+	Setting(name string) int64
+}
 
-// Type implements Value.
-func (s SetValue) Type() Type { return Set }
+// Types is the immutable table of the types that a Space can store.
+type Types struct {
+	rows     [MaxTypes]Storage // Name is "" in unused rows
+	defaults *configs
+}
 
-// Encoding implements Value. The names are those of Redis 7.2.
-func (s SetValue) Encoding() string {
-	large, _ := s.Storage()
-	switch {
-	case s.Ints():
-		return "intset"
-	case large == nil:
-		return "listpack"
+// configs holds the result of each type's Configure. It is immutable.
+type configs [MaxTypes]any
+
+// NewTypes returns a table of the given rows. A new Space is configured from defaults. NewTypes
+// panics if a row is incomplete or in conflict with another.
+func NewTypes(defaults Settings, rows ...Storage) *Types {
+	t := new(Types)
+	for _, r := range rows {
+		_, taken := t.Named(r.Name)
+		switch {
+		case r.ID >= MaxTypes || t.rows[r.ID].Name != "" || r.Name == "" || taken:
+			panic(fmt.Sprintf("keyspace: type %d (%q) needs an unused number and name", r.ID, r.Name))
+		case r.ID != String && (r.New == nil || r.NewLoader == nil || r.NewArrivalLoader == nil || r.NewValidator == nil):
+			panic(fmt.Sprintf("keyspace: type %s lacks a constructor", r.Name))
+		}
+		t.rows[r.ID] = r
 	}
-	return "hashtable"
+	t.defaults = t.configure(defaults)
+	return t
 }
 
-// Clone implements Value.
-func (s SetValue) Clone() Value { return SetValue{s.Set.Clone()} }
+// Name returns the name of a type.
+func (t *Types) Name(id Type) string { return t.rows[id].Name }
 
-// ZSetValue is the value of a sorted set.
-type ZSetValue struct{ *zset.Set }
-
-// NewZSet returns an empty sorted set for Txn.Set.
-func (t *Txn) NewZSet() ZSetValue { return ZSetValue{zset.New(&t.space.workspace)} }
-
-// BuildZSet returns a Builder of a sorted set for Txn.Set. Call the Builder's Done before making
-// any other change through t.
-func (t *Txn) BuildZSet() *zset.Builder { return zset.NewBuilder(&t.space.workspace) }
-
-// BuildZSet returns a Builder of a temporary sorted set.
-func (v *View) BuildZSet() *zset.Builder {
-	return zset.NewBuilder(&dict.Workspace{Hasher: v.space.workspace.Hasher}) // the shared Workspace is not safe for concurrent readers
+// Named returns the type with the given name.
+func (t *Types) Named(name string) (id Type, ok bool) {
+	i := slices.IndexFunc(t.rows[:], func(r Storage) bool { return r.Name == name })
+	return Type(i), i >= 0 && name != ""
 }
 
-// Type implements Value.
-func (z ZSetValue) Type() Type { return ZSet }
-
-// Encoding implements Value.
-func (z ZSetValue) Encoding() string {
-	if z.Small() {
-		return "listpack"
+// Names returns the names of all types, in the order of their numbers.
+func (t *Types) Names() (names []string) {
+	for i := range t.rows {
+		if name := t.rows[i].Name; name != "" {
+			names = append(names, name)
+		}
 	}
-	return "skiplist"
+	return names
 }
 
-// Clone implements Value.
-func (z ZSetValue) Clone() Value { return ZSetValue{z.Set.Clone()} }
+// collection returns the row of a collection type whose number is untrusted.
+func (t *Types) collection(id Type) (*Storage, error) {
+	if id == String || id >= MaxTypes || t.rows[id].Name == "" {
+		return nil, fmt.Errorf("unknown value type %d", id)
+	}
+	return &t.rows[id], nil
+}
 
-// StreamValue is the value of a stream.
-type StreamValue struct{ *stream.Stream }
+func (t *Types) configure(s Settings) *configs {
+	c := new(configs)
+	for i := range t.rows {
+		if configure := t.rows[i].Configure; configure != nil {
+			c[i] = configure(s)
+		}
+	}
+	return c
+}
 
-// NewStream returns an empty stream for Txn.Set.
-func (t *Txn) NewStream() StreamValue { return StreamValue{stream.New(&t.space.workspace)} }
+// Types returns the table that s was created with.
+func (s *Space) Types() *Types { return s.types }
 
-// BuildStream returns a Builder of a stream for Txn.Set.
-func (t *Txn) BuildStream() *stream.Builder { return stream.NewBuilder(&t.space.workspace) }
+// Types returns the table of the Space.
+func (v *View) Types() *Types { return v.space.types }
 
-// Type implements Value.
-func (s StreamValue) Type() Type { return Stream }
+// Configure passes new settings to the types. Values keep their encoding until they are modified.
+func (s *Space) Configure(settings Settings) { s.configs = s.types.configure(settings) }
 
-// Encoding implements Value.
-func (s StreamValue) Encoding() string { return "stream" }
+// Config returns the current result of a type's Storage.Configure.
+func (v *View) Config(id Type) any { return v.space.configs[id] }
 
-// Clone implements Value.
-func (s StreamValue) Clone() Value { return StreamValue{s.Stream.Clone()} }
+// Discards reports whether storing c would remove its key, because c is empty.
+func (t *Types) Discards(c Collection) bool { return c.Len() == 0 && !t.rows[c.Type()].KeepEmpty }

@@ -168,12 +168,9 @@ func (s *Space) beforeReplace(old, next *object) (paused bool) {
 	return false
 }
 
-// packable is implemented by the collections that use tables only once they are large.
-type packable interface{ Small() bool }
-
 // chargeNew charges the log for an object that was created since Begin.
 func (s *Space) chargeNew(o *object) {
-	if c, ok := o.value.(packable); ok && !c.Small() {
+	if c, ok := o.value.(Packable); ok && !c.Small() {
 		o.epoch = s.epochs.Now() - 1
 	}
 	s.log.Charge(s.newOverhead(o))
@@ -183,14 +180,8 @@ func (s *Space) chargeNew(o *object) {
 // them between entries, but one unit can create enough values to fill a node, so it is charged for them.
 func (s *Space) newOverhead(o *object) int {
 	headers := 0 // of the tables that one long member or one deadline brings
-	switch {
-	case o.epoch == s.epochs.Now():
-	case o.kind() == Hash:
-		headers = min(o.size*7/4, 768)
-	case o.kind() == ZSet:
-		headers = min(o.size*3/4, 640)
-	default:
-		headers = min(o.size*3/4, 384)
+	if o.epoch != s.epochs.Now() {
+		headers = o.value.(Packable).TableHeaders(o.size)
 	}
 	return headers + min(o.size, chunkSize)/4
 }
@@ -203,7 +194,7 @@ func (s *Space) cloneSource(o *object) *object {
 	}
 	// The log keeps o alive, so what the clone overwrites counts as it would have for o.
 	clone.epoch = s.attachedEpoch() - 1
-	if c, ok := o.value.(packable); ok && c.Small() {
+	if c, ok := o.value.(Packable); ok && c.Small() {
 		s.log.Charge(o.size)
 	} else { // a list of chunks, or one path of a tree
 		s.log.Charge(min(o.size, chunkSize+o.size/1024))

@@ -3,20 +3,14 @@ package keyspace
 import (
 	"bytes"
 	"errors"
-	"fmt"
 
-	"github.com/raftkv/raftkv/fsm/internal/hash"
-	"github.com/raftkv/raftkv/fsm/internal/list"
-	"github.com/raftkv/raftkv/fsm/internal/set"
-	"github.com/raftkv/raftkv/fsm/internal/stream"
-	"github.com/raftkv/raftkv/fsm/internal/zset"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // validator is a Run that stores nothing.
 type validator struct {
 	space   *Space
-	loaders [Stream + 1]Loader
+	loaders [MaxTypes]Loader // created on first use
 
 	keys        int
 	first, last placedKey // valid if keys > 0
@@ -32,20 +26,16 @@ func (p *placedKey) set(pos uint64, key []byte) { p.pos, p.key = pos, bigcopy.Ap
 
 // NewValidator returns a Run that applies the checks of NewRun but stores nothing. Its Loaders return
 // no collections, and Item.Long may be unset. The keys must come in the order of Snapshot.Each.
-func (s *Space) NewValidator() Run {
-	return &validator{space: s, loaders: [...]Loader{
-		List:   discardingLoader{new(list.Validator)},
-		Set:    discardingLoader{set.NewValidator(s.hasher)},
-		ZSet:   discardingLoader{zset.NewValidator(s.hasher)},
-		Hash:   discardingLoader{hash.NewValidator(s.hasher)},
-		Stream: discardingLoader{stream.NewValidator(s.hasher)},
-	}}
-}
+func (s *Space) NewValidator() Run { return &validator{space: s} }
 
 // Loader implements Run.
 func (v *validator) Loader(t Type) (Loader, error) {
-	if t == String || int(t) >= len(v.loaders) {
-		return nil, fmt.Errorf("unknown value type %d", t)
+	row, err := v.space.types.collection(t)
+	if err != nil {
+		return nil, err
+	}
+	if v.loaders[t] == nil {
+		v.loaders[t] = discardingLoader{row.NewValidator(v.space.hasher)}
 	}
 	return v.loaders[t], nil
 }
@@ -94,14 +84,8 @@ func (v *validator) Finish(int) (keys int) {
 	return keys
 }
 
-// partValidator validates one type of collection.
-type partValidator interface {
-	Add(part []byte) error
-	Done() error
-}
-
-// discardingLoader adapts a partValidator to the Loader interface.
-type discardingLoader struct{ partValidator }
+// discardingLoader adapts a Validator to the Loader interface.
+type discardingLoader struct{ Validator }
 
 // Done implements Loader.
-func (d discardingLoader) Done() (Collection, error) { return nil, d.partValidator.Done() }
+func (d discardingLoader) Done() (Collection, error) { return nil, d.Validator.Done() }

@@ -1,42 +1,10 @@
 package keyspace
 
-import (
-	"strconv"
-	"strings"
-
-	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/bigcopy"
-	"github.com/raftkv/raftkv/resp/decimal"
-)
-
-// Type is the type of a value. The numbers are part of the snapshot format.
-type Type byte
-
-// The Redis data types.
-const (
-	String Type = iota
-	List
-	Set
-	ZSet
-	Hash
-	Stream
-)
-
-// String returns the name used by TYPE and by SCAN's TYPE option.
-func (t Type) String() string {
-	names := [...]string{"string", "list", "set", "zset", "hash", "stream"}
-	if int(t) < len(names) {
-		return names[t]
-	}
-	return "unknown"
-}
+import "github.com/raftkv/raftkv/fsm/internal/dict"
 
 // Value is a value stored outside the table: a Collection or a long string.
 type Value interface {
 	Type() Type
-	// Encoding returns the OBJECT ENCODING. It depends only on replicated state.
-	Encoding() string
 	// Size estimates the value's memory in bytes. It must be fast and equal on every replica.
 	Size() int
 	// Overhead estimates the value's real memory beyond Size, from about the given number of pages.
@@ -46,102 +14,89 @@ type Value interface {
 	// again, and may be read concurrently with writes to the copy. Clone must be much faster than a
 	// deep copy.
 	Clone() Value
+	// CloneCost returns the price of Clone and the first write to the clone, and about how many bytes they
+	// copy apart from table pages. The steps must be equal on every replica.
+	CloneCost() (steps, bytes int)
 	// Track records later changes in log while the log is active, so that they can be undone.
 	Track(log *dict.UndoLog)
+
+	// Patchable reports whether a slot move may send the value's changes as edits, instead of the whole
+	// value again. Otherwise Diff is not called.
+	Patchable() bool
+	// Diff emits the edits that turn base into the receiver, which descends from a clone of base. An edit
+	// is not empty, and is valid only during the call.
+	Diff(base Value, emit func(edit []byte))
+	// Patch applies an edit from Diff, and adds offset to the log times in it. The edit is untrusted, and
+	// every edit must leave a value that a snapshot can hold.
+	Patch(edit []byte, offset int64) error
 }
 
-// Text is the value of a string key. It aliases the stored bytes, so it is cheap to pass and valid
-// until the key next changes. The zero Text is the empty string.
-type Text struct {
-	short []byte
-	long  *rope // nil if the string is short
+// Collection is a value of any type but string. Find and Edit are the only ways from a key to a Collection,
+// so its commands do not depend on where it is stored.
+type Collection interface {
+	Value
+	// Len returns the number of members. See Storage.KeepEmpty.
+	Len() int
+	// Parts calls fn with each part of the snapshot encoding, and stops at the first error. Parts
+	// are non-empty, valid only during the call, and identical on equal replicas.
+	Parts(fn func(part []byte) error) error
 }
 
-// Len returns the length in bytes.
-func (t Text) Len() int {
-	if t.long != nil {
-		return t.long.size
-	}
-	return len(t.short)
+// Packable is implemented by a collection that is a single buffer until it outgrows its limits.
+type Packable interface {
+	Collection
+	// Small reports whether the collection is a single buffer.
+	Small() bool
+	// TableHeaders bounds the memory that Size leaves out for a collection of that size that has just
+	// outgrown its buffer. It must be equal on every replica.
+	TableHeaders(size int) int
 }
 
-// AppendTo appends the bytes in [from, to) to dst.
-func (t Text) AppendTo(dst []byte, from, to int) []byte {
-	if t.long != nil {
-		return t.long.appendTo(dst, from, to)
+// treeCloneSteps is the price of forking a tree and copying one path in it.
+const treeCloneSteps = 60
+
+// PackedCloneCost is Value.CloneCost for a collection that is either one buffer or tables.
+func PackedCloneCost(c Packable) (steps, bytes int) {
+	if c.Small() {
+		return c.Size() / 64, c.Size()
 	}
-	return append(dst, t.short[from:to]...)
+	return treeCloneSteps, 0
 }
 
-// Each calls fn with each chunk of the text, in order.
-func (t Text) Each(fn func(chunk []byte)) {
-	if t.long != nil {
-		t.long.each(0, t.long.size, fn)
-	} else if len(t.short) > 0 {
-		fn(t.short)
-	}
+// QueueCloneCost is Value.CloneCost for a tree that usually changes only at its ends.
+func QueueCloneCost(c Collection) (steps, bytes int) {
+	const page = 8 << 10
+	return treeCloneSteps, min(c.Size(), 2*page)
 }
 
-// ChunkSize is the length up to which a Text consists of one chunk.
-const ChunkSize = chunkSize
+// Loader builds a collection from the output of Collection.Parts. The input is untrusted, and a Loader must
+// not be used after an error.
+type Loader = LoaderOf[Collection]
 
-// Chunk returns the contiguous bytes that start at index at, or nil at the end.
-func (t Text) Chunk(at int) []byte {
-	switch {
-	case at >= t.Len():
-		return nil
-	case t.long != nil:
-		return t.long.chunks[at/chunkSize].data[at%chunkSize:]
-	}
-	return t.short[at:]
+// LoaderOf is a Loader whose result has a concrete type.
+type LoaderOf[C Collection] interface {
+	// Add consumes the next part without retaining it.
+	Add(part []byte) error
+	Done() (C, error)
 }
 
-// String returns a copy of the whole text.
-func (t Text) String() string {
-	if t.long != nil {
-		var s strings.Builder
-		s.Grow(t.long.size)
-		t.Each(func(chunk []byte) { bigcopy.Write(&s, chunk) })
-		return s.String()
+// AsLoader returns l as a Loader.
+func AsLoader[C Collection](l LoaderOf[C]) Loader { return erasedLoader[C]{l} }
+
+type erasedLoader[C Collection] struct{ LoaderOf[C] }
+
+// Done implements Loader.
+func (l erasedLoader[C]) Done() (Collection, error) {
+	c, err := l.LoaderOf.Done()
+	if err != nil {
+		return nil, err
 	}
-	return string(t.short)
+	return c, nil
 }
 
-// Bulk writes the text as a bulk string.
-func (t Text) Bulk(w *resp.Writer) { t.BulkRange(w, 0, t.Len()) }
-
-// BulkRange writes the bytes in [from, to) as a bulk string.
-func (t Text) BulkRange(w *resp.Writer, from, to int) {
-	switch {
-	case w == nil:
-	case t.long == nil:
-		w.Bulk(t.short[from:to])
-	default:
-		w.Grow(to - from + 24) // plus the length line and the final CRLF
-		w.Raw(append(strconv.AppendInt([]byte{'$'}, int64(to-from), 10), '\r', '\n'))
-		t.long.each(from, to, w.Raw)
-		w.Raw([]byte("\r\n"))
-	}
-}
-
-// Int parses the text as an integer in Redis's canonical form.
-func (t Text) Int() (n int64, ok bool) {
-	if t.long != nil {
-		return 0, false // longer than any integer
-	}
-	return decimal.ParseInt(t.short)
-}
-
-// embstrMax is the longest string that Redis allocates together with its header
-// (redis/src/object.c: OBJ_ENCODING_EMBSTR_SIZE_LIMIT).
-const embstrMax = 44
-
-func (t Text) encoding() string {
-	if _, ok := t.Int(); ok {
-		return "int"
-	}
-	if t.Len() <= embstrMax {
-		return "embstr"
-	}
-	return "raw"
+// Validator accepts exactly the parts that a Loader accepts, but builds nothing. After Done, it is ready
+// for the next collection.
+type Validator interface {
+	Add(part []byte) error
+	Done() error
 }

@@ -169,8 +169,8 @@ func (v *View) exists(e Entry) bool {
 // but log time has not yet reached the deadline.
 func (v *View) Watch(key []byte) {
 	if e, ok := v.Peek(key); ok && e.obj != nil {
-		if m, is := e.obj.value.(HashValue); is {
-			HashView{v, m.Map}.checkPendingExpiry()
+		if m, is := e.obj.value.(Expiring); is {
+			v.WatchMembers(m)
 		}
 	}
 }
@@ -273,3 +273,6 @@ func (v *View) RandomKey() (key []byte, ok bool) {
 	}
 	return key, ok
 }
+
+// Offline reports whether SetOffline was called.
+func (v *View) Offline() bool { return v.space.offline }

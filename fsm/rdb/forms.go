@@ -86,7 +86,7 @@ func formIn(b byte, version int) byte {
 	return b
 }
 
-// kindOf returns the type of a form. supported is false if RaftKV lacks that type.
+// kindOf returns the type of a form. supported is false for a module value, and if RaftKV lacks the type.
 func kindOf(form byte) (k Kind, supported bool) {
 	switch form {
 	case formString:

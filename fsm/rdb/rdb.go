@@ -23,7 +23,7 @@ var ErrFormat = errors.New("malformed payload")
 // ErrTooLarge is returned for a payload that may be valid, but exceeds the limit on its decoded size.
 var ErrTooLarge = errors.New("decoded payload is too large")
 
-// Kind is a Redis data type.
+// Kind is one of the data types that the RDB format distinguishes.
 type Kind byte
 
 // The Redis data types.
@@ -34,11 +34,12 @@ const (
 	ZSet
 	Hash
 	Stream
+	Module // any type that Redis implements in a module
 )
 
-// String returns the name as reported by TYPE.
+// String returns the name of the kind.
 func (k Kind) String() string {
-	return [...]string{"string", "list", "set", "zset", "hash", "stream"}[k]
+	return [...]string{"string", "list", "set", "zset", "hash", "stream", "module"}[k]
 }
 
 // Object is a decoded value. Its slices may alias the payload.
@@ -57,6 +58,8 @@ type Object struct {
 	Packed bool
 	// Stream is a stream's content.
 	Stream *StreamObject
+	// Module is the content of a module value, which only its type can decode and validate.
+	Module ModuleValue
 }
 
 // footerSize is the size of the version and checksum.
@@ -112,7 +115,7 @@ const (
 // with the same Object, holding the next Items, Scores, Expires or Stream.Nodes; the last call also
 // carries the rest of the Stream. It returns ErrFormat if the payload is invalid, possibly after
 // some calls, if fn returns false, or if m refuses the memory for a part.
-// It returns ErrTooLarge beyond MaxDecoded.
+// It returns ErrTooLarge beyond MaxDecoded. Unlike Decode, it accepts a module value, which is one part.
 func DecodeParts(m *workmem.Meter, payload []byte, fn func(*Object) bool) error {
 	r := newPartsReader(fn)
 	r.memory = m
@@ -183,7 +186,7 @@ func (r *reader) payload(payload []byte) (*Object, error) {
 	if r.tooLarge && r.parts != nil {
 		return nil, ErrTooLarge
 	}
-	empty := len(o.Items) == 0 && o.Kind != Stream && (r.parts == nil || !r.parts.items)
+	empty := len(o.Items) == 0 && o.Kind != Stream && o.Kind != Module && (r.parts == nil || !r.parts.items)
 	if r.bad || len(r.rest) > 0 || empty {
 		return nil, ErrFormat
 	}
@@ -200,6 +203,10 @@ func (r *reader) skipKeyMeta() {
 
 // object reads a value of the given form.
 func (r *reader) object(form byte, o *Object) {
+	if form == formModule && r.parts != nil {
+		r.module(o)
+		return
+	}
 	kind, supported := kindOf(form)
 	if !supported || r.only74 && form > formStream3 && form != formHashMetadata && form != formHashListpackX {
 		r.bad = true

@@ -22,6 +22,7 @@ type Reader struct {
 	// to the constant MaxValue.
 	MaxValue int
 
+	modules    []string
 	s          source
 	version    int
 	db         int
@@ -90,13 +91,14 @@ var (
 )
 
 // NewReader reads the file header. If r is a *bufio.Reader, nothing past the end of the file is
-// consumed, but r must not be used elsewhere until Next returns io.EOF.
-func NewReader(r io.Reader) (*Reader, error) {
+// consumed, but r must not be used elsewhere until Next returns io.EOF. modules names the supported
+// module types; values of all others are Foreign.
+func NewReader(r io.Reader, modules ...string) (*Reader, error) {
 	in, buffered := r.(*bufio.Reader)
 	if !buffered {
 		in = bufio.NewReaderSize(r, flushSize)
 	}
-	file := &Reader{MaxValue: MaxValue, s: source{in: in}, key: []byte{}, value: []byte{}}
+	file := &Reader{MaxValue: MaxValue, modules: modules, s: source{in: in}, key: []byte{}, value: []byte{}}
 	if err := file.header(); err != nil {
 		return nil, err
 	}
@@ -173,7 +175,7 @@ func (r *Reader) step(code byte) {
 		s.skipString()
 		rec.What, rec.Why = Foreign, "a function library from a Redis 7.0 release candidate"
 	case codeModuleAux:
-		rec.What, rec.Why = Foreign, "auxiliary data of module type "+moduleName(s.length())
+		rec.What, rec.Why = Foreign, "auxiliary data of module type "+moduleTypeOf(s.length()).Name
 		s.skipModule()
 	case codeEnd:
 		r.end()
@@ -246,6 +248,11 @@ func (r *Reader) content(code byte) {
 	case needsConversion(form):
 		r.convert(form)
 		kind = rec.Kind
+	case form == formModule:
+		if r.moduleContent(limit); rec.What == Foreign {
+			return
+		}
+		kind = Module
 	case !supported:
 		rec.What, rec.Why = Foreign, s.skipForeign(form)
 		return
@@ -291,15 +298,15 @@ func (r *Reader) end() {
 
 // Inspect describes a DUMP payload from any server as a Reader would describe a key, setting What,
 // Kind, Size, Why and Lost. The record's Value is a payload that RESTORE accepts, even for a
-// String, and may alias the argument. The error is ErrPayload or ErrFormat.
-func Inspect(payload []byte) (*Record, error) {
+// String, and may alias the argument. The error is ErrPayload or ErrFormat. modules is as for NewReader.
+func Inspect(payload []byte, modules ...string) (*Record, error) {
 	version, err := PayloadVersion(payload)
 	if err != nil {
 		return nil, err
 	}
 	const window = 512
 	body := payload[:len(payload)-footerSize]
-	r := &Reader{MaxValue: MaxValue, version: version}
+	r := &Reader{MaxValue: MaxValue, modules: modules, version: version}
 	r.s.in = bufio.NewReaderSize(bytes.NewReader(body), window)
 	code := r.s.byte()
 	for r.keyAttribute(code) {

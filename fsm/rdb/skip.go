@@ -114,10 +114,6 @@ func (s *source) skipIdempotency() {
 // skipForeign skips a value of an unsupported type and returns its description.
 func (s *source) skipForeign(form byte) string {
 	switch form {
-	case formModule:
-		name := moduleName(s.length())
-		s.skipModule()
-		return "a value of the module type " + name
 	case formArray:
 		s.skipArray()
 		return "an array of Redis 8.8"
@@ -132,30 +128,9 @@ func (s *source) skipForeign(form byte) string {
 		s.repeat(func() { s.skipString(); s.repeat(s.skipPair) })
 		return "a Valkey 9.2 path hash"
 	}
-	s.fail(fmt.Errorf("cannot skip a value of module type %s: its pre-4.0 encoding can be parsed only by the module", moduleName(s.length())))
+	s.fail(fmt.Errorf("cannot skip a value of module type %s: its pre-4.0 encoding can be parsed only by the module", moduleTypeOf(s.length()).Name))
 	return ""
 }
-
-// moduleName extracts the name from a module type ID: nine 6-bit characters followed by a 10-bit
-// version. Source: redis/src/module.c:moduleTypeNameByID.
-func moduleName(id uint64) string {
-	const characters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
-	var name [9]byte
-	for i := range name {
-		name[i] = characters[id>>(58-6*i)&63]
-	}
-	return string(name[:])
-}
-
-// Opcodes that precede each field of module data.
-const (
-	moduleEnd = iota
-	moduleSigned
-	moduleUnsigned
-	moduleFloat
-	moduleDouble
-	moduleString
-)
 
 func (s *source) skipModule() {
 	for s.err == nil {

@@ -4,6 +4,7 @@ import (
 	"io"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/types"
 )
 
 // Re-exports from package rdb, which the server layer does not import.
@@ -36,7 +37,12 @@ func ParseTarget(name string) (Target, error) { return rdb.ParseTarget(name) }
 func TargetNames() []string { return rdb.TargetNames() }
 
 // NewReader reads the header of an RDB file.
-func NewReader(r io.Reader) (*Reader, error) { return rdb.NewReader(r) }
+func NewReader(r io.Reader) (*Reader, error) { return rdb.NewReader(r, types.Table().Modules()...) }
+
+// Inspect describes a DUMP payload; see rdb.Inspect.
+func Inspect(payload []byte) (*Record, error) {
+	return rdb.Inspect(payload, types.Table().Modules()...)
+}
 
 // ConvertPayload converts a DUMP payload for the target's RESTORE. Unless drop is set, it returns
 // ErrFieldExpiry if fields would lose their deadlines.

@@ -11,9 +11,12 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/hash"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/types/hash"
+	"github.com/raftkv/raftkv/fsm/types/list"
+	"github.com/raftkv/raftkv/fsm/types/set"
+	"github.com/raftkv/raftkv/fsm/types/zset"
 	"github.com/raftkv/raftkv/tests/support/cputime"
 )
 
@@ -44,31 +47,31 @@ func (f filler) deadline() keyspace.Deadline {
 }
 
 func (f filler) hash(key []byte, fields int) {
-	h := f.NewHash()
+	h := hash.New(f.Workspace())
 	for i := range fields {
-		h.Map.Set(hash.Field{Name: name("field", i), Value: f.noise(16)}, now, &f.Limits().Hash)
+		h.Set(hash.Field{Name: name("field", i), Value: f.noise(16)}, now, hash.LimitsAt(&f.View))
 	}
 	f.Set(key, h, 0)
 }
 
 func (f filler) set(key []byte, members int) {
-	s := f.NewSet()
+	s := set.New(f.Workspace())
 	for i := range members {
-		s.Add(name("member", i), f.Limits().Set)
+		s.Add(name("member", i), set.LimitsAt(&f.View))
 	}
 	f.Set(key, s, 0)
 }
 
 func (f filler) zset(key []byte, members int) {
-	z := f.NewZSet()
+	z := zset.New(f.Workspace())
 	for i := range members {
-		z.Set.Set(name("member", i), float64(f.rand.Uint64()%1e6), f.Limits().ZSet)
+		z.Set(name("member", i), float64(f.rand.Uint64()%1e6), zset.LimitsAt(&f.View))
 	}
 	f.Set(key, z, 0)
 }
 
 func (f filler) list(key []byte, elements int) {
-	l := f.NewList()
+	l := new(list.List)
 	for i := range elements {
 		l.PushBack(name("element", i))
 	}
@@ -116,7 +119,7 @@ func filledSpace(tb testing.TB, version uint64, fill func(filler)) (*Frozen, *ke
 	if err != nil {
 		tb.Fatal(err)
 	}
-	space := keyspace.New(state.HashKey())
+	space := keyspace.New(allTypes, state.HashKey())
 	fill(filler{space.Txn(0, now, 1), newRand()})
 	return &Frozen{Meta: Meta{Index: 42, Term: 3, Now: now}, System: state, Keys: space.Snapshot()}, space
 }
@@ -150,9 +153,9 @@ func BenchmarkShapes(b *testing.B) {
 			}
 			measure("write", func() error { _, err := Write(io.Discard, s); return err })
 			measure("compress", func() error { _, err := Write(io.Discard, &compressed); return err })
-			measure("validate", func() error { _, err := ValidateSerially(bytes.NewReader(data)); return err })
-			measure("read", func() error { _, err := Read(bytes.NewReader(data)); return err })
-			measure("readCompressed", func() error { _, err := Read(bytes.NewReader(stored)); return err })
+			measure("validate", func() error { _, err := validateSerially(bytes.NewReader(data)); return err })
+			measure("read", func() error { _, err := readAll(bytes.NewReader(data)); return err })
+			measure("readCompressed", func() error { _, err := readAll(bytes.NewReader(stored)); return err })
 		})
 	}
 }

@@ -15,12 +15,12 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/hash"
-	"github.com/raftkv/raftkv/fsm/internal/stream"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types/hash"
+	"github.com/raftkv/raftkv/fsm/types/stream"
 )
 
-var readers = map[string]func(io.Reader) (*Loaded, error){"Read": Read, "Validate": Validate, "ValidateSerially": ValidateSerially}
+var readers = map[string]func(io.Reader) (*Loaded, error){"Read": readAll, "Validate": validate, "ValidateSerially": validateSerially}
 
 // mixed adds every type and every kind of deadline, and a value too long for a buffered block.
 func mixed(f filler) {
@@ -34,17 +34,17 @@ func mixed(f filler) {
 		f.set(name("set", i), members)
 		f.zset(name("zset", i), members)
 		f.list(name("list", i), members)
-		h := f.NewHash()
+		h := hash.New(f.Workspace())
 		for j := range members {
 			field := hash.Field{Name: name("field", j), Value: []byte("v"), Expires: int64(f.deadline())}
 			if j == 0 && i%5 == 0 {
 				field.Expires = 0
 			}
-			h.Map.Set(field, now, &f.Limits().Hash)
+			h.Set(field, now, hash.LimitsAt(&f.View))
 		}
 		f.Set(name("timed", i), h, []keyspace.Deadline{0, f.deadline(), keyspace.ByWall(now + 1e8)}[i%3])
-		s := f.NewStream()
-		s.Append(stream.ID{MS: 1}, [][]byte{[]byte("f"), []byte("v")}, f.Limits().Stream)
+		s := stream.New(f.Workspace())
+		s.Append(stream.ID{MS: 1}, [][]byte{[]byte("f"), []byte("v")}, stream.Limits{Bytes: 4096, Entries: 100})
 		f.Set(name("stream", i), s, 0)
 	}
 	f.SetString([]byte("long"), bytes.Repeat(f.noise(1000), maxBlockChunks*chunkPayload/900), 0)
@@ -92,7 +92,7 @@ func TestBlocksRoundTrip(t *testing.T) {
 				t.Fatalf("version %d: %s: %v", version, name, err)
 			}
 		}
-		l, _ := Read(bytes.NewReader(stored))
+		l, _ := readAll(bytes.NewReader(stored))
 		if !bytes.Equal(write(t, l.frozen()), plain) {
 			t.Errorf("version %d: the snapshot does not round-trip", version)
 		}
@@ -102,7 +102,7 @@ func TestBlocksRoundTrip(t *testing.T) {
 // Loading builds the deadline indexes and totals that writes maintain one key at a time.
 func TestLoadedStateExpiresLikeTheOriginal(t *testing.T) {
 	s, want := filledSpace(t, feature.Newest, mixed)
-	l, err := Read(bytes.NewReader(write(t, s)))
+	l, err := readAll(bytes.NewReader(write(t, s)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -175,7 +175,7 @@ func TestImpossibleLengthIsRejectedAtOnce(t *testing.T) {
 	for name, prefix := range map[string][]byte{
 		"key":    {0, 0, 4},
 		"string": {0, 0, 4, 1, 'k'},
-		"member": {byte(keyspace.Hash), 0, 4, 1, 'k'},
+		"member": {byte(hash.TypeID), 0, 4, 1, 'k'},
 	} {
 		start := []part{goodHeader, {secDatabase, flagBlockEnd, []byte{0, 1}}, {secDatabase, 0, binary.AppendUvarint(prefix, 1<<40)}}
 		data := build(slices.Concat(start, zeros, []part{{secDatabase, flagLast, nil}, goodEnd})...)
@@ -214,7 +214,7 @@ func TestDamageInAnyBlockIsDetected(t *testing.T) {
 		bad := bytes.Clone(data)
 		bad[i] ^= 1
 		for _, input := range [][]byte{bad, data[:i]} {
-			if _, err := Read(bytes.NewReader(input)); !errors.Is(err, ErrCorrupt) {
+			if _, err := readAll(bytes.NewReader(input)); !errors.Is(err, ErrCorrupt) {
 				t.Errorf("damage at byte %d: got error %v", i, err)
 			}
 		}
@@ -226,7 +226,7 @@ func TestReadLeavesLittleGarbage(t *testing.T) {
 	data := write(t, filled(t, feature.Newest, func(f filler) { shapes[0].fill(f, 60_000) }))
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	if _, err := Read(bytes.NewReader(data)); err != nil {
+	if _, err := readAll(bytes.NewReader(data)); err != nil {
 		t.Fatal(err)
 	}
 	runtime.ReadMemStats(&after)
@@ -244,18 +244,18 @@ func FuzzBlocks(f *testing.F) {
 	f.Add([]byte{0, 1}, a[:2], a[2:], byte(flagBlockEnd), byte(0))
 	f.Fuzz(func(t *testing.T, first, second, third []byte, flags1, flags2 byte) {
 		data := build(goodHeader, part{secDatabase, flags1, first}, part{secDatabase, flags2, second}, part{secDatabase, flagLast, third}, goodEnd)
-		_, invalid := Validate(bytes.NewReader(data))
-		if _, err := ValidateSerially(bytes.NewReader(data)); (err == nil) != (invalid == nil) {
+		_, invalid := validate(bytes.NewReader(data))
+		if _, err := validateSerially(bytes.NewReader(data)); (err == nil) != (invalid == nil) {
 			t.Fatalf("Validate returns %v, but ValidateSerially %v", invalid, err)
 		}
-		l, err := Read(bytes.NewReader(data))
+		l, err := readAll(bytes.NewReader(data))
 		if err != nil {
 			if invalid == nil {
 				t.Fatalf("Validate accepts what Read rejects: %v", err)
 			}
 			return
 		}
-		if _, err := Validate(bytes.NewReader(write(t, l.frozen()))); err != nil {
+		if _, err := validate(bytes.NewReader(write(t, l.frozen()))); err != nil {
 			t.Fatal(err)
 		}
 	})

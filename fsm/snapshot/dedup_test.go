@@ -22,7 +22,7 @@ func TestSessionEncoding(t *testing.T) {
 	m.Open(7, []byte("u"), 2, 1)
 	m.Put(7, 4, dedup.Reply{Checksum: 9, Text: []byte("r")})
 	m.PutRequest(name, dedup.Reply{Checksum: 8, Text: []byte("s")}, 0)
-	s := &Frozen{System: state, Keys: keyspace.New(state.HashKey()).Snapshot(), Dedup: m.Freeze()}
+	s := &Frozen{System: state, Keys: keyspace.New(allTypes, state.HashKey()).Snapshot(), Dedup: m.Freeze()}
 	checkForm(t, s, []string{
 		"01 01 07000000 06 0175 00 00 00 00",
 		"02 01 01000000 00",
@@ -33,7 +33,7 @@ func TestSessionEncoding(t *testing.T) {
 		"00 01 00000000",
 	})
 	data := write(t, s)
-	l, err := Read(bytes.NewReader(data))
+	l, err := readAll(bytes.NewReader(data))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func TestBrokenSessionsAreRefused(t *testing.T) {
 		"a part that is cut off":    {goodHeader, section(2, 2, 0), goodEnd},
 		"a reply without a session": {goodHeader, section(append([]byte{25, 3}, bytes.Repeat([]byte{1}, 24)...)...), goodEnd},
 	} {
-		if _, err := Read(bytes.NewReader(build(parts...))); !errors.Is(err, ErrCorrupt) {
+		if _, err := readAll(bytes.NewReader(build(parts...))); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: got error %v", name, err)
 		}
 	}

@@ -12,15 +12,19 @@ import (
 
 // Read reads a complete snapshot, decoding its keys on all cores. Only the calling goroutine uses r.
 // The error is a single line, and wraps ErrVersion, ErrCorrupt or the error from r.
-func Read(r io.Reader) (*Loaded, error) { return new(loader).read(r) }
+func Read(r io.Reader, types *keyspace.Types) (*Loaded, error) {
+	return (&loader{types: types}).read(r)
+}
 
 // Validate runs the same checks as Read on the output of Write, but discards the keys, Pending,
 // Receiver and Dedup. Its memory use depends on the longest key and member, not on the data size.
-func Validate(r io.Reader) (*Loaded, error) { return (&loader{discard: true}).read(r) }
+func Validate(r io.Reader, types *keyspace.Types) (*Loaded, error) {
+	return (&loader{types: types, discard: true}).read(r)
+}
 
 // ValidateSerially is like Validate, but uses only the calling goroutine and buffers a single chunk.
-func ValidateSerially(r io.Reader) (*Loaded, error) {
-	return (&loader{discard: true, serial: true}).read(r)
+func ValidateSerially(r io.Reader, types *keyspace.Types) (*Loaded, error) {
+	return (&loader{types: types, discard: true, serial: true}).read(r)
 }
 
 func (l *loader) read(r io.Reader) (*Loaded, error) {
@@ -60,6 +64,7 @@ func (l *loader) read(r io.Reader) (*Loaded, error) {
 type loader struct {
 	*chunkReader
 	Loaded
+	types   *keyspace.Types
 	discard bool       // see Validate
 	serial  bool       // see ValidateSerially
 	keys    keyDecoder // its Run collects the keys of the current database
@@ -155,7 +160,7 @@ func (l *loader) header() {
 }
 
 func (l *loader) createSpace(state *system.State) {
-	l.Space = keyspace.New(state.HashKey())
+	l.Space = keyspace.New(l.types, state.HashKey())
 	l.Space.SetCounter(l.counter)
 	l.keys = l.newKeyDecoder(l.chunkReader)
 }

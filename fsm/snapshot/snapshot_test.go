@@ -17,8 +17,16 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/types"
+	"github.com/raftkv/raftkv/fsm/types/hash"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
+
+var allTypes = types.Table().Storage()
+
+func readAll(r io.Reader) (*Loaded, error)          { return Read(r, allTypes) }
+func validate(r io.Reader) (*Loaded, error)         { return Validate(r, allTypes) }
+func validateSerially(r io.Reader) (*Loaded, error) { return ValidateSerially(r, allTypes) }
 
 const now = int64(1_700_000_000_000)
 
@@ -39,7 +47,7 @@ func sample(t testing.TB) *Frozen {
 	if err != nil {
 		t.Fatal(err)
 	}
-	space := keyspace.New(state.HashKey())
+	space := keyspace.New(allTypes, state.HashKey())
 	txn := space.Txn(0, now, 1)
 	txn.SetString([]byte("plain"), []byte("value"), 0)
 	txn.SetString([]byte("expires"), []byte("v"), keyspace.Deadline(now+1000))
@@ -67,14 +75,14 @@ func (l *Loaded) frozen() *Frozen {
 }
 
 func TestRoundTrip(t *testing.T) {
-	empty := &Frozen{Keys: keyspace.New([16]byte{}).Snapshot()}
+	empty := &Frozen{Keys: keyspace.New(allTypes, [16]byte{}).Snapshot()}
 	for name, s := range map[string]*Frozen{"sample": sample(t), "empty": empty} {
 		t.Run(name, func(t *testing.T) {
 			data := write(t, s)
 			for kind, r := range map[string]io.Reader{
 				"whole": bytes.NewReader(data), "byte by byte": iotest.OneByteReader(bytes.NewReader(data)),
 			} {
-				l, err := Read(r)
+				l, err := readAll(r)
 				if err != nil {
 					t.Fatalf("%s: %v", kind, err)
 				}
@@ -100,7 +108,7 @@ func TestRoundTrip(t *testing.T) {
 }
 
 func TestLoadedKeys(t *testing.T) {
-	l, err := Read(bytes.NewReader(write(t, sample(t))))
+	l, err := readAll(bytes.NewReader(write(t, sample(t))))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +149,7 @@ func TestFormat(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	space := keyspace.New(state.HashKey())
+	space := keyspace.New(allTypes, state.HashKey())
 	space.Txn(2, 1, 1).SetString([]byte("k"), []byte("v"), 300)
 	space.Txn(2, 1, 1).Delete([]byte("x"))
 	meta := Meta{Index: 5, Term: 2, Now: -1}
@@ -160,7 +168,7 @@ func TestFormat(t *testing.T) {
 	if state, err = system.NewState("u", 4, nil, nil); err != nil {
 		t.Fatal(err)
 	}
-	space = keyspace.New(state.HashKey())
+	space = keyspace.New(allTypes, state.HashKey())
 	space.SetWallOffset(-3, 0, 0)
 	space.Txn(2, 1, 1).SetString([]byte("k"), []byte("v"), keyspace.ByWall(300))
 	checkForm(t, &Frozen{Meta: meta, System: state, Keys: space.Snapshot()}, []string{
@@ -206,10 +214,10 @@ func TestCorruptionIsDetected(t *testing.T) {
 		}
 		bad := bytes.Clone(data)
 		bad[i] ^= 1 << (i % 8)
-		if _, err := Read(bytes.NewReader(bad)); !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrVersion) {
+		if _, err := readAll(bytes.NewReader(bad)); !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrVersion) {
 			t.Fatalf("byte %d flipped: got error %v", i, err)
 		}
-		if _, err := Read(bytes.NewReader(data[:i])); !errors.Is(err, ErrCorrupt) {
+		if _, err := readAll(bytes.NewReader(data[:i])); !errors.Is(err, ErrCorrupt) {
 			t.Fatalf("cut at byte %d: got error %v", i, err)
 		}
 	}
@@ -241,11 +249,11 @@ var (
 
 func TestUnknownSections(t *testing.T) {
 	unknown := []part{{99, flagOptional, []byte("whatever")}, {99, flagOptional | flagLast, []byte("more")}}
-	l, err := Read(bytes.NewReader(build(goodHeader, unknown[0], unknown[1], goodEnd)))
+	l, err := readAll(bytes.NewReader(build(goodHeader, unknown[0], unknown[1], goodEnd)))
 	if err != nil || l.Index != 5 || l.System.ClusterID() != "u" {
 		t.Errorf("an optional section was not passed over: %v", err)
 	}
-	_, err = Read(bytes.NewReader(build(goodHeader, part{99, flagLast, []byte("x")}, goodEnd)))
+	_, err = readAll(bytes.NewReader(build(goodHeader, part{99, flagLast, []byte("x")}, goodEnd)))
 	if !errors.Is(err, ErrVersion) || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), "section 99") {
 		t.Errorf("a required section: got error %v", err)
 	}
@@ -304,11 +312,11 @@ func TestReadRefuses(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			_, err := Read(bytes.NewReader(build(tt.parts...)))
+			_, err := readAll(bytes.NewReader(build(tt.parts...)))
 			if !errors.Is(err, tt.want) || strings.Contains(err.Error(), "\n") {
 				t.Errorf("got error %v, want %v in one line", err, tt.want)
 			}
-			if _, err := Validate(bytes.NewReader(build(tt.parts...))); !errors.Is(err, tt.want) {
+			if _, err := validate(bytes.NewReader(build(tt.parts...))); !errors.Is(err, tt.want) {
 				t.Errorf("Validate: got error %v, want %v", err, tt.want)
 			}
 		})
@@ -316,7 +324,7 @@ func TestReadRefuses(t *testing.T) {
 	for name, data := range map[string][]byte{
 		"empty": nil, "foreign": []byte("REDIS0010\xfa\tredis-ver"), "newer format": append([]byte(magic), 2, 0),
 	} {
-		if _, err := Read(bytes.NewReader(data)); err == nil || errors.Is(err, ErrVersion) != (name == "newer format") {
+		if _, err := readAll(bytes.NewReader(data)); err == nil || errors.Is(err, ErrVersion) != (name == "newer format") {
 			t.Errorf("%s: got error %v", name, err)
 		}
 	}
@@ -327,7 +335,7 @@ func TestIOErrorsPropagate(t *testing.T) {
 	data := write(t, sample(t))
 	for _, n := range []int{0, 5, 40, len(data) / 2, len(data)} {
 		r := io.MultiReader(bytes.NewReader(data[:n]), iotest.ErrReader(broken))
-		if _, err := Read(r); !errors.Is(err, broken) || errors.Is(err, ErrCorrupt) {
+		if _, err := readAll(r); !errors.Is(err, broken) || errors.Is(err, ErrCorrupt) {
 			t.Errorf("reading failed after %d bytes: got error %v", n, err)
 		}
 	}
@@ -359,7 +367,7 @@ func TestReadAllocatesLittle(t *testing.T) {
 	data := build(goodHeader, part{secDatabase, 0, append(payload, 'v')}, part{secDatabase, flagLast, []byte("v")}, goodEnd)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	if _, err := Read(bytes.NewReader(data)); !errors.Is(err, ErrCorrupt) {
+	if _, err := readAll(bytes.NewReader(data)); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("got error %v", err)
 	}
 	runtime.ReadMemStats(&after)
@@ -370,8 +378,8 @@ func TestReadAllocatesLittle(t *testing.T) {
 
 // A part may be longer than the longest argument. The nightly tier loads real ones.
 func TestPartMayExceedLongestArgument(t *testing.T) {
-	payload := binary.AppendUvarint([]byte{0, 1, byte(keyspace.Hash), 0, 4, 1, 'k', 1, 2}, keyspace.MaxString+7)
-	_, err := Read(bytes.NewReader(build(goodHeader, part{secDatabase, flagLast, payload}, goodEnd)))
+	payload := binary.AppendUvarint([]byte{0, 1, byte(hash.TypeID), 0, 4, 1, 'k', 1, 2}, keyspace.MaxString+7)
+	_, err := readAll(bytes.NewReader(build(goodHeader, part{secDatabase, flagLast, payload}, goodEnd)))
 	if err == nil || !strings.Contains(err.Error(), "section too short") {
 		t.Errorf("got error %v, want one about the missing bytes", err)
 	}
@@ -385,18 +393,18 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, db, created, members, departed []byte) {
 		data := build(goodHeader, part{secMembers, flagLast, members}, part{secDeparted, flagLast, departed}, part{secDatabase, flagLast, db},
 			part{secCreated, flagLast, created}, goodEnd)
-		l, err := Read(bytes.NewReader(data))
+		l, err := readAll(bytes.NewReader(data))
 		if err != nil {
-			if _, invalid := Validate(bytes.NewReader(data)); invalid == nil {
+			if _, invalid := validate(bytes.NewReader(data)); invalid == nil {
 				t.Fatalf("Validate accepts what Read rejects: %v", err)
 			}
 			return
 		}
 		once := write(t, l.frozen())
-		if _, err := Validate(bytes.NewReader(once)); err != nil {
+		if _, err := validate(bytes.NewReader(once)); err != nil {
 			t.Fatal(err)
 		}
-		again, err := Read(bytes.NewReader(once))
+		again, err := readAll(bytes.NewReader(once))
 		if err != nil {
 			t.Fatal(fmt.Errorf("what was written cannot be read: %w", err))
 		}

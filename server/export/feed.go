@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
+	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -236,9 +237,12 @@ func (f *Feed) filter(c *backlog.Change) bool {
 	}
 	whole := len(keys) == len(c.Keys)
 	keys = slices.CompactFunc(keys, bytes.Equal) // MOVE lists the same key for both databases
-	f.change = Change{Time: c.Time, DB: c.DB, Keys: keys, Type: c.Type.String(), Cause: c.Cause.String(), More: f.inStep}
-	if len(c.Keys) > 0 && !f.matches(keys, c.Affected.With(c.Type)) {
-		return false
+	f.change = Change{Time: c.Time, DB: c.DB, Keys: keys, Type: "none", Cause: c.Cause.String(), More: f.inStep}
+	if len(c.Keys) > 0 {
+		if !f.matches(keys, c.Affected.With(c.Type)) {
+			return false
+		}
+		f.change.Type = f.x.machine.Types().Storage().Name(keyspace.Type(c.Type))
 	}
 	f.args = c.Args(f.args[:0])
 	switch {
@@ -273,11 +277,15 @@ func destination(args [][]byte) int {
 
 // matches reports whether a change to keys passes the type and prefix filters. A reader of one type
 // also gets the change that replaces a value of that type with another.
-func (q *Query) matches(keys [][]byte, types backlog.Types) bool {
-	if len(q.Types) > 0 && !slices.ContainsFunc(q.Types, types.Contains) {
+func (f *Feed) matches(keys [][]byte, affected backlog.Types) bool {
+	isAffected := func(name string) bool {
+		id, ok := f.x.machine.Types().Storage().Named(name)
+		return ok && affected.Contains(backlog.Type(id))
+	}
+	if len(f.Types) > 0 && !slices.ContainsFunc(f.Types, isAffected) {
 		return false
 	}
 	return slices.ContainsFunc(keys, func(key []byte) bool {
-		return len(q.Prefixes) == 0 || slices.ContainsFunc(q.Prefixes, func(p []byte) bool { return bytes.HasPrefix(key, p) })
+		return len(f.Prefixes) == 0 || slices.ContainsFunc(f.Prefixes, func(p []byte) bool { return bytes.HasPrefix(key, p) })
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/export"
 )
@@ -29,7 +30,7 @@ const (
 	databases  = 16
 )
 
-var valueTypes = []string{"string", "list", "set", "zset", "hash", "stream"}
+var valueTypes = types.Table().Storage().Names()
 
 var errLoginRevoked = errors.New("the user's password is no longer valid")
 

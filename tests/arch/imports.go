@@ -8,11 +8,14 @@ import (
 
 // structures lists the packages that each implement one data structure or algorithm.
 var structures = []string{
-	"fsm/internal/pack", "fsm/internal/hash", "fsm/internal/set", "fsm/internal/zset", "fsm/internal/list", "fsm/internal/stream", "fsm/internal/hll", "fsm/internal/geo", "fsm/internal/bits", "fsm/glob", "fsm/internal/prng",
+	"fsm/internal/pack", "fsm/internal/cfloat", "fsm/internal/hll", "fsm/internal/geo", "fsm/internal/bits", "fsm/glob", "fsm/internal/prng",
 }
 
 // machineParts lists the packages that every part of the state machine may import.
-var machineParts = []string{"fsm/entry", "fsm/internal/dispatch", "fsm/keyspace", "fsm/system", "resp", "resp/spec"}
+var machineParts = []string{"fsm/command", "fsm/entry", "fsm/internal/dispatch", "fsm/keyspace", "fsm/system", "resp", "resp/spec"}
+
+// handlers lists the packages that the commands of any type may import.
+var handlers = with(structures, "fsm/command", "fsm/datatype", "fsm/keyspace", "fsm/rdb", "fsm/workmem", "resp", "resp/spec")
 
 // nodeParts lists the packages that every part of a cluster node may import.
 var nodeParts = []string{
@@ -64,7 +67,14 @@ var rules = []rule{
 	{"fsm/internal/geo", []string{"fsm/lua/libm"}},
 	{"fsm/workmem", nil},
 	{"fsm/rdb", []string{"fsm/workmem"}},
-	{"fsm/commands", with(structures, "fsm/keyspace", "fsm/rdb", "fsm/script", "fsm/workmem", "resp", "resp/spec")},
+	{"fsm/internal/cfloat", []string{"resp"}},
+	{"fsm/command", with(structures, "fsm/keyspace", "fsm/script", "resp", "resp/spec")},
+	{"fsm/datatype", []string{"fsm/command", "fsm/keyspace", "fsm/rdb", "fsm/system"}},
+	// Only the table, and the commands that are defined across types, may name a type.
+	{"fsm/types", []string{"fsm/datatype", "fsm/types/*"}},
+	{"fsm/types/zset", with(handlers, "fsm/internal/dict", "fsm/types/set")},
+	{"fsm/types/*", with(handlers, "fsm/internal/dict")},
+	{"fsm/commands", with(handlers, "fsm/script", "fsm/types/hash", "fsm/types/list", "fsm/types/set", "fsm/types/zset")}, // for SORT
 	{"fsm/lua/libm", nil},
 	{"fsm/lua", []string{"fsm/lua/libm", "fsm/lua/syntax"}},
 	{"fsm/lua/syntax", []string{"fsm/lua/libm"}},
@@ -75,7 +85,7 @@ var rules = []rule{
 	{"fsm/shard/move", []string{"fsm/keyspace"}},
 	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/shard/move", "fsm/dedup", "fsm/chunk", "fsm/system", "fsm/internal/parallel")},
 	{"fsm/internal/parallel", nil},
-	{"fsm/internal/dispatch", []string{"fsm/commands", "fsm/entry", "fsm/keyspace", "fsm/lua", "resp", "resp/spec"}},
+	{"fsm/internal/dispatch", []string{"fsm/command", "fsm/commands", "fsm/entry", "fsm/keyspace", "fsm/lua", "resp", "resp/spec"}},
 	{"fsm/internal/blocking", with(machineParts, "fsm/commands")},
 	{"fsm/internal/budget", machineParts},
 	{"fsm/internal/changes", []string{"fsm/backlog", "fsm/keyspace", "fsm/script"}},
@@ -88,7 +98,7 @@ var rules = []rule{
 	{"fsm/internal/scripting", with(machineParts, "fsm/internal/budget", "fsm/internal/observer", "fsm/internal/pressure", "fsm/internal/prng", "fsm/internal/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},
 	{"fsm/internal/unit", with(machineParts, "fsm/internal/budget")},
 	{"fsm/evict", machineParts},
-	{"fsm/rdbfile", []string{"fsm/commands", "fsm/rdb", "fsm/snapshot", "fsm/system"}},
+	{"fsm/rdbfile", []string{"fsm/types", "fsm/commands", "fsm/rdb", "fsm/snapshot", "fsm/system"}},
 	{"fsm/shard/guard", with(machineParts, "fsm/commands", "fsm/faults", "fsm/internal/prng")},
 	{"fsm/shard/local", []string{"fsm/dedup", "fsm/internal/changes", "fsm/keyspace", "fsm/script", "fsm/shard/global", "fsm/shard/move", "fsm/system"}},
 	{"fsm", []string{"fsm/**", "resp", "resp/spec"}},
@@ -138,7 +148,7 @@ var rules = []rule{
 	{"server/certs", []string{"cluster/sys/atomicfile", "resp/rawconn", "cluster/sys/uring", "server/textfile"}},
 	{"server/session", with(requestPath, "server/internal/shard/home", "server/observe/cmdstats", "server/observe/monitor", "resp/request", "server/internal/*", "server/observe/latency", "server/internal/notify", "server/internal/pipeline", "server/internal/pubsub", "server/observe/slowlog", "server/observe/stats", "server/observe/topkeys", "server/internal/tracking", "fsm/script", "server/observe/events")},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}},
-	{"server/export", []string{"cluster/api", "fsm", "fsm/backlog", "resp", "resp/spec", "server/settings"}},
+	{"server/export", []string{"fsm/keyspace", "cluster/api", "fsm", "fsm/backlog", "resp", "resp/spec", "server/settings"}},
 	{"server/memory/headroom", nil},
 	{"server/internal/pubsub", []string{"fsm/glob", "resp", "cluster/api"}},
 	{"server/internal/tracking", []string{"fsm", "resp"}},
@@ -153,7 +163,7 @@ var rules = []rule{
 	{"server/backup/archiver", []string{"cluster/api", "fsm", "fsm/entry", "fsm/system", "server/backup", "server/backup/archive", "server/backup/store", "server/observe/events", "server/observe/metrics"}},
 	{"server/internal/clusterwide", []string{"cluster/api", "fsm", "fsm/glob", "resp", "server/internal/acl", "server/internal/block", "server/internal/clients", "server/internal/pubsub", "server/session", "server/observe/slowlog", "server/observe/stats", "server/internal/tracking"}},
 	{"server/observe/events", []string{"server/settings", "cluster/api", "fsm", "fsm/system"}},
-	{"server/httpapi", []string{"cluster/api", "fsm", "fsm/system", "resp", "resp/request", "resp/spec", "server/backup", "server/textfile", "server/export", "server/observe/diagnosis", "server/observe/events"}},
+	{"server/httpapi", []string{"cluster/api", "fsm", "fsm/types", "fsm/system", "resp", "resp/request", "resp/spec", "server/backup", "server/textfile", "server/export", "server/observe/diagnosis", "server/observe/events"}},
 	{"server/observe/diagnosis", []string{"cluster/api"}},
 	{"server/observe/inspect", []string{"cluster/api", "fsm/system", "server/backup", "server/backup/archive", "server/backup/archiver", "server/observe/events", "server/observe/slowlog", "server/observe/diagnosis", "server/observe/stats", "server/observe/topkeys"}},
 	{"server/observe/topkeys", []string{"fsm", "fsm/keyspace"}},
@@ -162,12 +172,12 @@ var rules = []rule{
 	{"server/observe/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/conn", "server/internal/catalog", "server/internal/clients", "server/observe/latency", "server/observe/slowlog", "server/observe/stats", "server/settings"}},
 	{"server/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}},
 	{"cmd/internal/cli", []string{"server/**", "cluster/**", "fsm", "fsm/system", "cmd/**"}},
-	{"cmd/internal/importer/precheck", []string{"cmd/internal/importer", "cmd/internal/importer/translate", "cmd/internal/client", "cmd/internal/progress", "fsm", "fsm/rdb", "fsm/system", "resp", "resp/spec", "server", "cmd/internal/config", "server/settings", "fsm/script"}},
+	{"cmd/internal/importer/precheck", []string{"fsm/types", "cmd/internal/importer", "cmd/internal/importer/translate", "cmd/internal/client", "cmd/internal/progress", "fsm", "fsm/rdb", "fsm/system", "resp", "resp/spec", "server", "cmd/internal/config", "server/settings", "fsm/script"}},
 	{"cmd/internal/importer/translate", []string{"fsm", "resp", "resp/spec"}},
 	{"cmd/internal/importer", []string{"cluster/api", "server/observe/diagnosis", "cmd/internal/importer/aof", "cmd/internal/importer/translate", "cmd/internal/progress", "cmd/internal/client", "fsm", "fsm/commands", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/importstep", "resp"}},
 	{"cmd/internal/progress", nil},
 	{"cmd/internal/gctune", []string{"cluster/sys/maxprocs", "cluster/sys/ticker"}},
-	{"cmd/internal/importer/aof", []string{"fsm/rdb", "resp", "server/textfile"}},
+	{"cmd/internal/importer/aof", []string{"fsm/rdbfile", "fsm/rdb", "resp", "server/textfile"}},
 	{"cmd/internal/client", []string{"resp"}},
 	{"cmd/internal/admin", []string{"cluster/api", "cmd/internal/client", "resp", "server/observe/diagnosis"}},
 	{"cmd/internal/completion", []string{"cmd/internal/config"}},
@@ -191,6 +201,7 @@ var rules = []rule{
 	{"tests/support/peer", []string{"fsm", "fsm/entry", "fsm/system", "resp", "resp/spec"}},
 	{"tests/compat", []string{"tests/**", "fsm/entry", "fsm/rdb", "fsm/system", "resp", "resp/spec"}},
 	{"tests/compat/forward", []string{"tests/**", "resp"}},
+	{"tests/support/overrides", []string{"fsm/system"}},
 	{"tests/support/gen", []string{"resp/spec"}},
 	{"tests/compat/scripts", []string{"tests/**", "resp/spec"}},
 	{"tests/harness/bench", []string{"tests/**", "resp"}}, // these need the hash slots
@@ -213,7 +224,7 @@ var owners = []struct {
 	{"github.com/hashicorp/go-hclog", []string{"cluster/**"}},
 	{"go.etcd.io/bbolt", []string{"cluster/**"}},
 	{"github.com/klauspost/compress", []string{"fsm/snapshot"}},
-	{"github.com/zeebo/xxh3", []string{"fsm/commands", "tests/support/gen"}},
+	{"github.com/zeebo/xxh3", []string{"fsm/types/str", "fsm/types/stream", "tests/support/gen"}},
 	{"golang.org/x/term", []string{"cmd/internal/terminal"}},
 	{"golang.org/x/text", []string{"cmd/internal/terminal"}},
 	{"github.com/google/uuid", []string{"cluster/**"}},

@@ -81,7 +81,7 @@ func Names(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.Files {
 		for _, name := range vagueNames {
-			if f.AST.Name.Name == name {
+			if f.AST.Name.Name == name && f.Package != "fsm/types" { // which is the table of value types
 				found = append(found, f.violation(f.AST.Name, "the package name %s is too vague", name))
 			}
 		}

@@ -40,7 +40,7 @@ func (r *rig) wait(calls ...string) {
 func (r *rig) pick(line string) (calls []string) {
 	p := proposal(line)
 	nothing := func(int, *fsm.Wait, int) int { return 0 }
-	ws := r.l.Pick(nothing, func(fill func(fsm.Fill)) { fsm.Fills(&p, fill) })
+	ws := r.l.Pick(nothing, func(fill func(fsm.Fill)) { fsm.New().Fills(&p, fill) })
 	for _, w := range ws {
 		var words []string
 		for _, a := range w.Commands[0].Args {
@@ -103,7 +103,7 @@ func TestNotDueWithoutWaiters(t *testing.T) {
 	r := newRig(t)
 	r.wait("BLPOP k 0")
 	push := proposal("RPUSH k a b")
-	ws := r.l.Pick(nil, func(fill func(fsm.Fill)) { fsm.Fills(&push, fill) })
+	ws := r.l.Pick(nil, func(fill func(fsm.Fill)) { fsm.New().Fills(&push, fill) })
 	r.l.Signal(left) // as when the entry is applied
 	if !r.l.Due() {
 		t.Error("Due is false with a ready waiter")

@@ -125,7 +125,7 @@ func (s *sim) entry(lines []string, mayFail bool) {
 		ws = s.l.Pick(serves, func(fill func(fsm.Fill)) {
 			for _, line := range lines {
 				p := proposal(line)
-				fsm.Fills(&p, fill)
+				s.m.Fills(&p, fill)
 			}
 		})
 	})

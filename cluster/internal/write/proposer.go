@@ -189,7 +189,7 @@ func (p *Proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 	p.Machine.Serving(p.Clock.Now(), func(serves func(db int, w *fsm.Wait, i int) int) {
 		ws = p.Outbox.Waiters.Pick(serves, func(fill func(fsm.Fill)) {
 			for _, it := range items {
-				fsm.Fills(&it.Proposal.Proposal, fill)
+				p.Machine.Fills(&it.Proposal.Proposal, fill)
 			}
 		})
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 )
 
 // checkRDB checks that a file is intact, and that the cluster can take it. It returns the file's content from
@@ -172,7 +173,7 @@ func (c *fileCheck) eachKey(fn func(*target, sizedKey) error) error {
 		return err
 	}
 	buffered := bufio.NewReaderSize(c.file, fileBuffer)
-	records, err := rdb.NewReader(buffered)
+	records, err := rdbfile.NewReader(buffered)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
@@ -172,7 +173,7 @@ func (c *converter) withRestorablePayload(args [][]byte) [][]byte {
 	case !is(args[0], "RESTORE") && !is(args[0], "RESTORE-ASKING"):
 		return args
 	}
-	r, err := rdb.Inspect(args[3])
+	r, err := rdbfile.Inspect(args[3])
 	if err != nil {
 		return args // the cluster will reject it and count the failure
 	}

@@ -82,7 +82,7 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 	if l.Flush && l.targets.sharded() && holdsOneGroup(buffered) {
 		return fmt.Errorf("%s holds only one group's keys, but --flush would empty all groups: use --replace; nothing was changed", name)
 	}
-	records, err := rdb.NewReader(buffered)
+	records, err := rdbfile.NewReader(buffered)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
@@ -111,7 +111,7 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 // holdsOneGroup reports whether an RDB file has the field rdbfile.AuxGroup, without consuming any input.
 func holdsOneGroup(in *bufio.Reader) bool {
 	head, _ := in.Peek(512) // the field is among the first
-	records, err := rdb.NewReader(bytes.NewReader(head))
+	records, err := rdbfile.NewReader(bytes.NewReader(head))
 	if err != nil {
 		return false
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 )
 
 // position is a point in a master's replication stream. The zero value means that the initial sync
@@ -235,7 +236,7 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 		return retryableError{err}
 	}
 	in := &errorRecorder{Reader: file}
-	records, err := rdb.NewReader(in)
+	records, err := rdbfile.NewReader(in)
 	if err == nil {
 		r.size.Store(size)
 		for _, g := range r.w.routes {

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -208,7 +209,7 @@ func (p *scanPass) copyKey(db int, key, payload []byte, ttl int64) error {
 	if p.version == 0 {
 		p.version, _ = rdb.PayloadVersion(payload)
 	}
-	r, err := rdb.Inspect(payload)
+	r, err := rdbfile.Inspect(payload)
 	if err != nil {
 		r = &rdb.Record{What: rdb.Foreign, Why: "cannot parse its DUMP payload: " + err.Error()}
 	}

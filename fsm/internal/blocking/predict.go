@@ -1,7 +1,7 @@
 package blocking
 
 import (
-	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
@@ -10,12 +10,12 @@ import (
 
 // WaitFor returns what a command waits for at the given cluster version and wall-clock time. waits is false
 // if the arguments are invalid or the command does not block.
-func WaitFor(table *dispatch.Table, args [][]byte, version uint64, wall int64) (w commands.Wait, waits bool) {
+func WaitFor(table *dispatch.Table, args [][]byte, version uint64, wall int64) (w command.Wait, waits bool) {
 	c, err := table.Find(args, version)
 	if err != nil || c.Waits == nil || version < feature.Blocking {
 		return w, false
 	}
-	w, waits = c.Waits(args, commands.LongestTimeout(version, wall))
+	w, waits = c.Waits(args, command.LongestTimeout(version, wall))
 	return w, waits && (!w.Claims || version >= feature.StreamRefs)
 }
 
@@ -26,9 +26,6 @@ type Fill struct {
 	// Max is the maximum number of clients that the command can unblock.
 	Max int
 }
-
-// defaultFillMax is Fill.Max for a command whose arguments do not show how much it adds.
-const defaultFillMax = 64
 
 // Fills calls fn for each key to which p may add data, judging by the arguments alone.
 func Fills(table *dispatch.Table, p *entry.Proposal, fn func(Fill)) {
@@ -41,38 +38,14 @@ func Fills(table *dispatch.Table, p *entry.Proposal, fn func(Fill)) {
 			continue
 		}
 		c, args, err := f.Resolve(cmd.Args, feature.Newest)
-		if err != nil || !canUnblock(c) {
+		if err != nil || c.Unblocks == nil {
 			continue
 		}
 		keys, _ = spec.Keys(keys[:0], c.Spec(), args)
 		for _, k := range keys {
 			if k.Flags&spec.OW != 0 || k.Flags&(spec.Insert|spec.Update) != 0 && c.Flags&spec.DenyOOM != 0 {
-				fn(Fill{p.DBOf(i), args[k.Pos], maxUnblocked(c, args)})
+				fn(Fill{p.DBOf(i), args[k.Pos], c.Unblocks(&c.Command, args)})
 			}
 		}
 	}
-}
-
-// canUnblock reports whether c can add data that clients block on.
-func canUnblock(c *dispatch.Command) bool {
-	switch c.Group {
-	case spec.List, spec.SortedSet, spec.Stream, spec.Geo, spec.Generic, spec.Server:
-		return c.Write != nil
-	}
-	return false
-}
-
-// maxUnblocked estimates how many clients a call can unblock. LPUSH, ZADD, GEOADD and XADD all take
-// one key followed by the elements.
-func maxUnblocked(c *dispatch.Command, args [][]byte) int {
-	single := len(c.Keys) == 1
-	switch {
-	case c.Group == spec.Stream || c.Group == spec.List && !single:
-		return 1
-	case c.Group == spec.List:
-		return len(args) - 2
-	case single && (c.Group == spec.SortedSet || c.Group == spec.Geo):
-		return (len(args) - 2) / 2
-	}
-	return defaultFillMax
 }

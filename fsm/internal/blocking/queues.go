@@ -8,7 +8,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -28,7 +28,7 @@ type Queues struct {
 type Waiter struct {
 	Proposal *entry.Proposal
 	Reply    *resp.Writer
-	Wait     commands.Wait
+	Wait     command.Wait
 	served   bool
 }
 

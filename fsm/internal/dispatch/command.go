@@ -3,6 +3,7 @@ package dispatch
 import (
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -11,17 +12,16 @@ import (
 
 // Command is a data command's declaration together with properties precomputed from it.
 type Command struct {
-	commands.Command
+	command.Command
 	Children      *spec.Table[Command] // nil unless the command is a container
-	EstimateSteps commands.Walk        // the steps to charge a script before the call; may be nil
+	EstimateSteps command.Walk         // the steps to charge a script before the call; may be nil
 	OppositeKind  *spec.Command        // the declaration with the other Kind, if the Kind depends on the call
 	Fast          bool                 // reading the clock would add noticeable overhead
 
 	table    *Table
-	effect   commands.Effect // how a write is recorded in the backlog
-	keyFirst bool            // argument 1 is a key
-	use      keyspace.Use    // of that key
-	fallback *Command        // the implementation for cluster versions below From, or nil
+	effect   command.Effect // how a write is recorded in the backlog
+	keyFirst bool           // argument 1 is a key
+	fallback *Command       // the implementation for cluster versions below From, or nil
 }
 
 func isFast(c *spec.Command) bool { return c.Flags&spec.Fast != 0 || c.Cost == "O(1)" }
@@ -52,7 +52,7 @@ func (c *Command) Wrapped(args [][]byte, version uint64) (*Command, [][]byte, er
 		err = commands.NotPrefixable(c.Name, strings.ToLower(string(args[0])))
 	}
 	if err == nil {
-		err = inner.Prefixable(c.Name, args, version)
+		err = commands.Prefixable(&inner.Command, c.Name, args, version)
 	}
 	return inner, args, err
 }

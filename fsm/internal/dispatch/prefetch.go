@@ -88,7 +88,7 @@ func (h *Prefetcher) candidate(p *entry.Proposal, j int) *Command {
 func (h *Prefetcher) add(s *keyspace.Space, p *entry.Proposal, j int) {
 	for ; j < len(p.Commands) && !h.Keys.Full(); j++ {
 		if c := h.candidate(p, j); c != nil {
-			h.slots[h.Keys.Add(s, p.DBOf(j), p.Commands[j].Args, c.use)] = prefetchSlot{&p.Commands[j], c}
+			h.slots[h.Keys.Add(s, p.DBOf(j), p.Commands[j].Args, c.Use)] = prefetchSlot{&p.Commands[j], c}
 		}
 	}
 }

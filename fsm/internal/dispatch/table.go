@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -19,30 +19,28 @@ import (
 // Table holds the data commands. It is immutable, so Machines can share it.
 type Table struct {
 	top *spec.Table[Command]
-	use func(*spec.Command) keyspace.Use
 }
 
-// NewTable returns a table of the given commands. use predicts what a command does with its first
-// key, for the Prefetcher.
-func NewTable(list []commands.Command, use func(*spec.Command) keyspace.Use) *Table {
-	t := &Table{use: use}
+// NewTable returns a table of the given commands.
+func NewTable(list []command.Command) *Table {
+	t := new(Table)
 	t.top = t.index(list)
 	return t
 }
 
-func (t *Table) index(list []commands.Command) *spec.Table[Command] {
+func (t *Table) index(list []command.Command) *spec.Table[Command] {
 	items := make([]Command, len(list))
 	for i := range list {
 		c := &items[i]
 		c.Command, c.table = list[i], t
-		c.Fast, c.keyFirst, c.use = isFast(c.Spec()), keyIsFirstArg(c.Spec()), t.use(c.Spec())
+		c.Fast, c.keyFirst = isFast(c.Spec()), keyIsFirstArg(c.Spec())
 		c.EstimateSteps = c.Walk()
 		c.effect, _ = c.Effect()
 		if c.FlipsKind != nil {
 			c.OppositeKind = flipKind(*c.Spec())
 		}
 		if before := c.Fallback; before != nil {
-			c.fallback, _ = t.index([]commands.Command{*before}).Get([]byte(before.Name))
+			c.fallback, _ = t.index([]command.Command{*before}).Get([]byte(before.Name))
 		}
 		if len(c.Sub) > 0 {
 			c.Children = t.index(subcommands(&list[i]))
@@ -63,7 +61,7 @@ func flipKind(c spec.Command) *spec.Command {
 }
 
 // subcommands returns c's subcommands, with each From version raised to at least c.From.
-func subcommands(c *commands.Command) []commands.Command {
+func subcommands(c *command.Command) []command.Command {
 	sub := slices.Clone(c.Sub)
 	for i := range sub {
 		sub[i].From = max(sub[i].From, c.From)

@@ -49,7 +49,7 @@ type Env struct {
 // Attach switches to another keyspace, and hides its keys according to s.
 func (g *Group) Attach(keys *keyspace.Space, s *shard.State) {
 	g.keys, g.Receiver = keys, nil
-	keyspace.SlotsOf(keys).Assign(s)
+	keys.AssignSlots(s)
 }
 
 // BeginEntry returns the state for an entry of the given term. A new leader aborts its predecessor's move.
@@ -104,7 +104,7 @@ func (g *Group) stepEnv(s *system.State, env *Env) *shard.Env {
 		Importing: slices.ContainsFunc(s.Imports(), func(imp system.Import) bool {
 			return imp.Mode != system.SharedImport || env.Now < imp.Seen+ImportIdleTime
 		}),
-		Stores: keyspace.SlotsOf(g.keys).Stores,
+		Stores: g.keys.StoresSlots,
 	}
 }
 
@@ -188,5 +188,5 @@ func (g *Group) hideKeys(s *shard.State) {
 	if s == nil || s.In == nil {
 		g.Receiver = nil
 	}
-	keyspace.SlotsOf(g.keys).Assign(s)
+	g.keys.AssignSlots(s)
 }

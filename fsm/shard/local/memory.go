@@ -2,7 +2,6 @@ package local
 
 import (
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -23,23 +22,23 @@ const (
 // PurgeDue reports whether entries should delete garbage. They do not while clients wait for frozen or given
 // slots, unless the group needs the deletion to finish its recovery.
 func (g *Group) PurgeDue(s *shard.State) bool {
-	return s != nil && keyspace.SlotsOf(g.keys).HasGarbage() && (s.Out == nil || s.Out.Phase == shard.Copying || len(s.Missing) > 0)
+	return s != nil && g.keys.HasGarbage() && (s.Out == nil || s.Out.Phase == shard.Copying || len(s.Missing) > 0)
 }
 
 // EndEntry deletes one entry's share of the garbage. If memory is short and there is no garbage, it first
 // releases a kept copy.
 func (g *Group) EndEntry(s *system.State, shortOfMemory bool) *system.State {
-	if shortOfMemory && len(s.Shards().Releasable()) > 0 && !keyspace.SlotsOf(g.keys).StoresGarbage() {
+	if shortOfMemory && len(s.Shards().Releasable()) > 0 && !g.keys.StoresGarbage() {
 		s = g.releaseOldest(s)
 	}
 	if g.PurgeDue(s.Shards()) {
-		keyspace.SlotsOf(g.keys).Purge(purgePerEntry)
+		g.keys.PurgeGarbage(purgePerEntry)
 	}
 	return s
 }
 
 // PurgeVictim deletes about as much garbage as evicting one key would free, and reports whether there was any.
-func (g *Group) PurgeVictim() bool { return keyspace.SlotsOf(g.keys).Purge(purgePerVictim) }
+func (g *Group) PurgeVictim() bool { return g.keys.PurgeGarbage(purgePerVictim) }
 
 // Reclaim deletes garbage and kept copies until the keyspace is no larger than size. unfinished is true if it
 // has left some of that work to a later entry.

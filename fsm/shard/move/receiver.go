@@ -13,7 +13,7 @@ import (
 // Receiver stores the payloads of one move as hidden keys. Its input is untrusted, and it must not be used
 // after an error. Only the keyspace's writer may use it.
 type Receiver struct {
-	slots      keyspace.Slots
+	keys       *keyspace.Space
 	offset     int64
 	unfinished [][]byte // the bytes of the current record in earlier payloads; never modified
 	frames     frameReader
@@ -30,7 +30,7 @@ type Receiver struct {
 
 // NewReceiver returns a Receiver that adds offset to all log times.
 func NewReceiver(keys *keyspace.Space, offset int64) *Receiver {
-	return &Receiver{slots: keyspace.SlotsOf(keys), offset: offset}
+	return &Receiver{keys: keys, offset: offset}
 }
 
 // Add applies the next payload without retaining it. The last payload must end with a complete record.
@@ -101,7 +101,7 @@ func (r *Receiver) begin(header []byte) (err error) {
 	r.item.Type, r.item.ExpireAt = header[0], keyspace.Deadline(deadline)
 	r.item.Key, r.item.Value = bigcopy.Append(r.item.Key[:0], header[2+n:]), r.item.Value[:0]
 	if t := keyspace.Type(header[0]); t != keyspace.String && t < kindPatch {
-		r.members, err = r.slots.NewLoader(t, r.offset)
+		r.members, err = r.keys.NewArrivalLoader(t, r.offset)
 	}
 	return err
 }
@@ -135,7 +135,7 @@ func (r *Receiver) store() (err error) {
 	r.unfinished, r.open, r.long, r.length, r.members = nil, false, nil, 0, nil
 	switch {
 	case it.Type == kindDeleted:
-		return r.slots.Delete(r.db, it.Key)
+		return r.keys.DeleteArriving(r.db, it.Key)
 	case it.Type >= kindPatch:
 		return r.patch()
 	case long != nil:
@@ -145,7 +145,7 @@ func (r *Receiver) store() (err error) {
 			return err
 		}
 	}
-	return r.slots.Put(r.db, it, r.offset)
+	return r.keys.PutArriving(r.db, it, r.offset)
 }
 
 func (r *Receiver) patch() error {
@@ -158,7 +158,7 @@ func (r *Receiver) patch() error {
 		return errors.New("a patch has no size")
 	}
 	p := keyspace.Patch{Key: r.item.Key, Type: keyspace.Type(r.item.Type - kindPatch), ExpireAt: r.item.ExpireAt, Edits: parts[:last], Size: int(size)}
-	return r.slots.Patch(r.db, &p, r.offset)
+	return r.keys.PatchArriving(r.db, &p, r.offset)
 }
 
 // frameReader reassembles frames. It allocates memory only as data arrives.

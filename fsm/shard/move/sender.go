@@ -33,7 +33,7 @@ type Sender struct {
 // stream has patch records, and is complete only once the slots are frozen.
 func NewSender(write Access, r shard.Range, patches bool) *Sender {
 	s := &Sender{write: write}
-	write(func(keys *keyspace.Space) { s.export = keyspace.SlotsOf(keys).Export(r, patches) })
+	write(func(keys *keyspace.Space) { s.export = keys.NewExport(r, patches) })
 	return s
 }
 

@@ -76,7 +76,7 @@ func (l *Large) scan() {
 	for db := range keyspace.Databases {
 		for cursor, more := uint64(0), true; more; more = cursor != 0 {
 			l.Machine.WithCandidates(func(c *evict.Candidates) {
-				cursor = c.Scan(db, cursor, keysPerStep, func(e keyspace.Entry) { found.add(db, e) })
+				cursor = c.Scan(db, cursor, keysPerStep, func(e keyspace.Entry) { found.add(db, e, l.Machine.Types().Storage()) })
 			})
 			if time.Since(resumed) >= burst {
 				l.publishPartial(found)
@@ -102,7 +102,7 @@ func (l *Large) publishPartial(found LargeKeys) {
 	}
 }
 
-func (k *LargeKeys) add(db int, e keyspace.Entry) {
+func (k *LargeKeys) add(db int, e keyspace.Entry, types *keyspace.Types) {
 	k.Scanned++
 	size := int64(e.Size())
 	if len(k.Keys) == Count && size <= k.Keys[Count-1].Bytes {
@@ -110,6 +110,6 @@ func (k *LargeKeys) add(db int, e keyspace.Entry) {
 	}
 	i, _ := slices.BinarySearchFunc(k.Keys, size, func(k LargeKey, size int64) int { return cmp.Compare(size, k.Bytes) })
 	name := e.Key()[:min(len(e.Key()), maxKeyLen)]
-	k.Keys = slices.Insert(k.Keys, i, LargeKey{Key{db, quote(string(name))}, e.Type().String(), size})
+	k.Keys = slices.Insert(k.Keys, i, LargeKey{Key{db, quote(string(name))}, types.Name(e.Type()), size})
 	k.Keys = k.Keys[:min(len(k.Keys), Count)]
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 )
 
 // Reader reads append-only files in Redis's load order, up to the size they had when they were
@@ -156,7 +157,7 @@ func (r *Reader) begin() (args [][]byte, err error) {
 	r.lookahead.in.Reset(io.NewSectionReader(f, 0, f.size))
 	r.commands, r.lookaheadAt = &CommandReader{in: r.in, annotations: true}, 0
 	if first, _ := r.in.Peek(1); len(first) > 0 && !bytes.ContainsAny(first, "*#\r\n") {
-		if r.preamble, err = rdb.NewReader(r.in); errors.Is(err, rdb.ErrNotRDB) {
+		if r.preamble, err = rdbfile.NewReader(r.in); errors.Is(err, rdb.ErrNotRDB) {
 			err = fmt.Errorf("not an AOF, and %w", err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -27,7 +28,7 @@ const (
 // testing.
 var largeValueSize int64 = resp.MaxBulk / 2
 
-var supportedTypes = []string{"none", "string", "list", "set", "zset", "hash", "stream"}
+var supportedTypes = append(types.Table().Storage().Names(), "none")
 
 func (s *checker) checkKeys(n *node) {
 	var above []string

@@ -1,0 +1,278 @@
+package stream
+
+import (
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/decimal"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// refMode selects what deleting or trimming does about the groups that refer to an entry.
+type refMode uint8
+
+const (
+	noRefMode refMode = iota // same as keepRef
+	keepRef                  // delete the entry and leave it pending
+	delRef                   // delete the entry and remove it from all groups
+	acked                    // delete the entry only if every group has read and acknowledged it
+)
+
+// parse sets m and reports whether word is a mode. As in Redis, a second mode is not recognized.
+func (m *refMode) parse(word []byte) bool {
+	switch {
+	case *m != noRefMode:
+		return false
+	case command.Is(word, "KEEPREF"):
+		*m = keepRef
+	case command.Is(word, "DELREF"):
+		*m = delRef
+	case command.Is(word, "ACKED"):
+		*m = acked
+	}
+	return *m != noRefMode
+}
+
+func (m refMode) checksGroups() bool { return m == delRef || m == acked }
+
+// The replies of XDELEX and XACKDEL for each ID.
+const (
+	replyNoSuchID   = -1
+	replyDeleted    = 1
+	replyReferenced = 2
+)
+
+var declXAckDel = command.Command{
+	Command: spec.Command{
+		Name: "XACKDEL", Syntax: "key group [KEEPREF | DELREF | ACKED] IDS numids id [id ...]",
+		Group: spec.Stream, Keys: spec.OneKey(spec.RW | spec.Update | spec.Delete), Flags: spec.Fast,
+		Since: "8.2.0", Cost: "O(log N) for each ID with N the number of entries; DELREF and ACKED also visit every group",
+		Summary: "Acknowledges entries for a consumer group and deletes them; with ACKED, only once all groups have acknowledged them.",
+	},
+	Write:   func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return deleteEntries(t, args, w, true) },
+	Effects: command.ByHandler,
+}
+
+var declXDelEx = command.Command{
+	Command: spec.Command{
+		Name: "XDELEX", Syntax: "key [KEEPREF | DELREF | ACKED] IDS numids id [id ...]",
+		Group: spec.Stream, Keys: spec.OneKey(spec.RW | spec.Delete), Flags: spec.Fast,
+		Since: "8.2.0", Cost: "O(log N) for each ID with N the number of entries; DELREF and ACKED also visit every group",
+		Summary: "Deletes entries of a stream. DELREF also removes them from all groups; ACKED keeps those that a group still needs.",
+	},
+	Write: func(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
+		return deleteEntries(t, args, w, false)
+	},
+	Effects: command.ByHandler,
+}
+
+// parseDeleteOptions follows redis/src/t_stream.c:streamParseAckDelArgsOrReply (8.8).
+func parseDeleteOptions(args command.Args) (mode refMode, ids command.Args, err error) {
+	for len(args) > 0 {
+		switch {
+		case mode.parse(args[0]):
+			args = args[1:]
+		case command.Is(args[0], "IDS") && len(args) > 1:
+			n, ok := decimal.ParseInt(args[1])
+			if !ok || n < 1 {
+				return mode, nil, resp.ErrNumIDs
+			}
+			if n > int64(len(args)-2) {
+				return mode, nil, resp.ErrNumIDsMismatch
+			}
+			ids, args = args[2:2+n], args[2+n:]
+		default:
+			return mode, nil, resp.ErrSyntax
+		}
+	}
+	if ids == nil {
+		return mode, nil, resp.ErrNoIDs
+	}
+	return mode, ids, nil
+}
+
+// deleteEntries implements XDELEX and, if acks is set, XACKDEL.
+func deleteEntries(t *keyspace.Txn, args command.Args, w *resp.Writer, acks bool) error {
+	s, ok, err := keyspace.Edit[*Stream](t, args[1])
+	if err != nil {
+		return err
+	}
+	d, options := deleter{t: t, s: s, key: args[1]}, args[2:]
+	if acks {
+		d.group, options = args[2], args[3:]
+		if ok {
+			_, ok = s.Group(d.group)
+		}
+	}
+	mode, texts, err := parseDeleteOptions(options)
+	if err != nil {
+		return err
+	}
+	w.Array(len(texts))
+	if !ok {
+		for range texts {
+			w.Int(replyNoSuchID)
+		}
+		return nil
+	}
+	ids, err := parseStrictIDs(texts)
+	if err != nil {
+		return err
+	}
+	if d.mode = mode; mode.checksGroups() {
+		d.findHolders(ids)
+	}
+	var g Editor
+	if acks {
+		g, _ = s.Edit(d.group)
+	}
+	for _, id := range ids {
+		if acks {
+			w.Int(d.ackAndDelete(g, id))
+		} else {
+			w.Int(d.delete(id))
+		}
+	}
+	switch {
+	case d.deleted:
+		command.MarkChanged(t, command.Event{Class: keyspace.Streams, Name: "xdel", Key: d.key})
+	case d.acked:
+		markMetaChanged(t, d.key, "")
+	}
+	return nil
+}
+
+// deleter deletes entries according to a refMode. Its effects are XACK and XDEL, which every Redis
+// version understands.
+type deleter struct {
+	t          *keyspace.Txn
+	s          *Stream
+	key, group []byte // group is set for XACKDEL
+	mode       refMode
+
+	// If the mode checks groups, holders[i] lists the groups in which ids[i] was pending before the
+	// command. ids is sorted.
+	refs    *References
+	ids     []ID
+	holders [][]GroupIndex
+
+	acked, deleted bool // what has changed
+}
+
+func (d *deleter) findHolders(ids []ID) {
+	d.ids = slices.Compact(slices.SortedFunc(slices.Values(ids), ID.Compare))
+	d.refs, d.holders = d.s.References(), make([][]GroupIndex, len(d.ids))
+	for i, id := range d.ids {
+		d.holders[i] = d.refs.AppendHolders(nil, id)
+	}
+	d.t.Spend(command.SortSteps(len(ids)) + d.refs.Seeks*command.RankSteps)
+}
+
+func (d *deleter) holdersOf(id ID) *[]GroupIndex {
+	i, _ := slices.BinarySearchFunc(d.ids, id, ID.Compare)
+	return &d.holders[i]
+}
+
+// delete handles one ID of XDELEX.
+func (d *deleter) delete(id ID) (reply int64) {
+	if d.mode == acked && (d.refs.Unread(id) || len(*d.holdersOf(id)) > 0) {
+		return replyReferenced
+	}
+	if !d.remove(id) {
+		return replyNoSuchID
+	}
+	return replyDeleted
+}
+
+// ackAndDelete handles one ID of XACKDEL.
+func (d *deleter) ackAndDelete(g Editor, id ID) (reply int64) {
+	if !d.ack(g, d.group, id) {
+		return replyNoSuchID
+	}
+	if d.mode == acked && (d.refs.Unread(id) || len(*d.holdersOf(id)) > 1) { // g is one of the holders
+		return replyReferenced
+	}
+	d.remove(id)
+	return replyDeleted
+}
+
+// remove deletes an entry and reports whether it existed.
+func (d *deleter) remove(id ID) bool {
+	if d.mode == delRef {
+		holders := d.holdersOf(id)
+		d.ackIn(*holders, id)
+		*holders = nil
+	}
+	size := d.s.Size()
+	if d.t.Spend(command.LookupSteps); !d.s.Delete(id) {
+		return false
+	}
+	d.t.Spend(3*command.ChangeSteps + command.CopySteps(size-d.s.Size()))
+	d.emitDelete(id)
+	d.deleted = true
+	return true
+}
+
+func (d *deleter) emitDelete(id ID) {
+	d.t.Spend(command.CopySteps(len(d.key)))
+	addID(d.t.Effect("XDEL", d.key, TypeID), id).Flush()
+}
+
+func (d *deleter) ackIn(groups []GroupIndex, id ID) {
+	for _, i := range groups {
+		name := d.s.GroupName(i)
+		g, _ := d.s.Edit(name)
+		d.t.Spend(command.RankSteps)
+		d.ack(g, name, id)
+	}
+}
+
+// ack removes id from a group and reports whether it was pending.
+func (d *deleter) ack(g Editor, name []byte, id ID) bool {
+	if d.t.Spend(command.LookupSteps); !g.Ack(id) {
+		return false
+	}
+	d.t.Spend(2*command.ChangeSteps + queueSteps(g.Group) + command.CopySteps(len(d.key)+len(name)))
+	consumerOp{t: d.t, key: d.key, group: name}.emitAck(id)
+	d.t.Effects().Flush()
+	d.acked = true
+	return true
+}
+
+// trim trims with DELREF or ACKED, emits the effects and returns the number of entries removed.
+func (d *deleter) trim(how Trim) int {
+	var holders []GroupIndex
+	kept, gaps, size := false, false, d.s.Size()
+	removed, nodes := d.s.TrimEach(how, func(id ID) Verdict {
+		if d.refs == nil { // most calls of XADD have nothing to trim
+			d.refs = d.s.References()
+		}
+		d.t.Spend(command.VisitSteps)
+		if d.mode == acked && d.refs.Unread(id) {
+			return KeepRest
+		}
+		holders = d.refs.AppendHolders(holders[:0], id)
+		if d.mode == acked && len(holders) > 0 {
+			kept = true
+			return Keep
+		}
+		if d.ackIn(holders, id); kept { // XTRIM cannot express this removal
+			d.emitDelete(id)
+			gaps = true
+		}
+		return Remove
+	})
+	d.t.Spend(nodes*3*command.RankSteps + removed*command.ChangeSteps + command.CopySteps(size-d.s.Size()))
+	if d.refs != nil {
+		d.t.Spend(d.refs.Seeks * command.RankSteps)
+	}
+	if removed > 0 {
+		emitTrim(d.t, d.key, d.s)
+	}
+	if top := d.s.MaxDeleted(); gaps && top != (ID{}) && !d.s.Last().Less(top) { // XDEL may have raised it
+		addID(addID(d.t.Effect("XSETID", d.key, TypeID), d.s.Last()).Word("MAXDELETEDID"), top)
+	}
+	return removed
+}

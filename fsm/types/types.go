@@ -1,0 +1,26 @@
+// Package types is the table of value types. Each row comes from one package below this directory, which holds
+// the type's structure, its commands, and its snapshot, RDB, digest and replication forms. Package typetest checks
+// every row.
+package types
+
+import (
+	"github.com/raftkv/raftkv/fsm/datatype"
+	"github.com/raftkv/raftkv/fsm/types/hash"
+	"github.com/raftkv/raftkv/fsm/types/list"
+	"github.com/raftkv/raftkv/fsm/types/set"
+	"github.com/raftkv/raftkv/fsm/types/str"
+	"github.com/raftkv/raftkv/fsm/types/stream"
+	"github.com/raftkv/raftkv/fsm/types/zset"
+)
+
+// Table returns the types that RaftKV has.
+func Table() *datatype.Table { return table }
+
+var table = datatype.NewTable(
+	str.Type(),
+	hash.Type(),
+	list.Type(),
+	set.Type(),
+	zset.Type(),
+	stream.Type(),
+)

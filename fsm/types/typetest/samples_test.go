@@ -1,0 +1,47 @@
+package typetest
+
+// sample tells the suite how to make and change a value. In a command, KEY is the key, I the number of a member
+// and N a random number below 100. Semicolons separate commands.
+type sample struct {
+	// add adds member I, and creates the key if it is absent. Members differ from each other.
+	add string
+	// edits change a value that has at least one member. They must not remove more than a few members.
+	edits []string
+	// drain removes member I, given that those before it are gone. It is empty for strings.
+	drain string
+}
+
+var samples = map[string]sample{
+	"string": {
+		add:   "APPEND KEY member-I",
+		edits: []string{"SETRANGE KEY N edit-N", "SETBIT KEY N 1", "APPEND KEY N"},
+	},
+	"hash": {
+		add:   "HSET KEY field-I value-I",
+		edits: []string{"HSET KEY field-N N", "HDEL KEY field-1N", "HINCRBY KEY count N", "HSETEX KEY EX 1000N FIELDS 1 timed-N v"},
+		drain: "HDEL KEY field-I",
+	},
+	"list": {
+		add:   "RPUSH KEY element-I",
+		edits: []string{"LPUSH KEY N", "LSET KEY 0 N", "RPUSH KEY N N; RPOP KEY", "LREM KEY 1 element-1N"},
+		drain: "LPOP KEY",
+	},
+	"set": {
+		add:   "SADD KEY member-I",
+		edits: []string{"SADD KEY N", "SREM KEY member-1N", "SADD KEY a-N b-N c-N; SPOP KEY"},
+		drain: "SREM KEY member-I",
+	},
+	"zset": {
+		add:   "ZADD KEY I.5 member-I",
+		edits: []string{"ZADD KEY -N new-N", "ZINCRBY KEY 0.N member-N", "ZREM KEY member-1N"},
+		drain: "ZPOPMIN KEY",
+	},
+	"stream": {
+		add: "XADD KEY 1-I field value-I",
+		edits: []string{
+			"XADD KEY 2-* other N", "XDEL KEY 1-1N", "XADD KEY IDMP producer N * field N",
+			"XGROUP CREATE KEY group 0; XREADGROUP GROUP group consumer-N COUNT 2 STREAMS KEY >; XACK KEY group 1-N",
+		},
+		drain: "XDEL KEY 1-I",
+	},
+}
