@@ -6,10 +6,12 @@ import (
 	"net"
 	"time"
 
+	"github.com/tidwall/redcon"
+
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/session"
-	"github.com/tidwall/redcon"
 )
 
 // maxTLSRejections limits how many TLS clients can be sent a rejection error at the same time.
@@ -54,7 +56,7 @@ func (s *Server) ServeAt(p session.Port, ln net.Listener) error {
 		if failures++; failures == 1 && s.shared.Stopping.Err() == nil {
 			s.shared.Log.Warn("cannot accept a connection; retrying", "error", err)
 		}
-		if !s.sleep(min(5*time.Millisecond<<min(failures-1, 8), time.Second)) {
+		if !sleep.For(s.shared.Stopping, min(5*time.Millisecond<<min(failures-1, 8), time.Second)) {
 			srv.Close()
 		}
 	}

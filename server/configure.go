@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/catalog"
@@ -104,7 +105,7 @@ func (s *Server) proposeInitialSetting(v system.Value) {
 				s.shared.Log.Warn("cannot apply a configured setting; retrying", "setting", v.Name, "error", err)
 			}
 		}
-		if err == nil || !s.sleep(backoff) {
+		if err == nil || !sleep.For(s.shared.Stopping, backoff) {
 			return
 		}
 	}

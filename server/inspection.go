@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/commands"
@@ -23,7 +24,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 	s.shared.Machine.OnSettings(func(state *system.State) { importing.Store(state.Importing() != system.SharedImport) })
 	await := o.Await
 	if await == nil {
-		await = func(_ context.Context, d time.Duration) { s.sleep(d) }
+		await = func(_ context.Context, d time.Duration) { sleep.For(s.shared.Stopping, d) }
 	}
 	return inspect.New(inspect.Config{
 		NodeID: o.NodeID, Cluster: rep, Queries: o.Queries, Hot: &s.shared.HotKeys, Await: await, Log: o.Logger,

@@ -178,18 +178,6 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	return s
 }
 
-// sleep waits for d. It returns false early if the server is shutting down.
-func (s *Server) sleep(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-s.shared.Stopping.Done():
-		return false
-	}
-}
-
 // mainAddr returns the address of the main port, or the zero value if it is not TCP.
 func (s *Server) mainAddr() net.TCPAddr {
 	s.mu.Lock()
