@@ -46,10 +46,10 @@ type Store struct {
 	sizes  table // sessions of at least 1 KiB, by size in KiB; the key is the id
 	bytes  int   // total size of all sessions' replies
 	owners table // session count by owner
-	cursor dict.Cursor[dict.None]
+	cursor dict.Cursor
 }
 
-type table = dict.Table[dict.None]
+type table = dict.Table
 
 // Reply is the stored result of a command.
 type Reply struct {

@@ -53,7 +53,7 @@ type Loan struct {
 
 // Uses returns the reports for up to limit borrowed sessions, starting at the given ID.
 func (m *Store) Uses(from uint64, limit int, now int64) (uses []Use) {
-	m.sessions.Ascend(from, func(id uint64, r dict.Record[dict.None]) bool {
+	m.sessions.Ascend(from, func(id uint64, r dict.Record) bool {
 		if s := decodeSession(id, r.Data); s.state == borrowed {
 			uses = append(uses, Use{id, max(s.deadline-now, 0)})
 		}

@@ -110,17 +110,17 @@ func (s *Sender) parts(yield func([]byte) bool) {
 	f := s.frozen
 	more := f.horizon == 0 || yield(appendPart(nil, partHorizon, uint64(f.horizon)))
 	var buf []byte
-	send := func(kind byte, pos uint64, r dict.Record[dict.None]) {
+	send := func(kind byte, pos uint64, r dict.Record) {
 		buf = append(append(appendPart(buf[:0], kind|extended, pos), r.Key...), r.Data...)
 		more = more && yield(buf)
 	}
-	f.sessions.Ascend(0, func(id uint64, r dict.Record[dict.None]) bool {
+	f.sessions.Ascend(0, func(id uint64, r dict.Record) bool {
 		session, announced := decodeSession(id, r.Data), false
 		announce := func() { more, announced = more && (announced || yield(s.sessionPart(session))), true }
 		if session.floor > 0 || !session.alive(s.now) {
 			announce()
 		}
-		f.replies.Ascend(id, func(pos uint64, r dict.Record[dict.None]) bool {
+		f.replies.Ascend(id, func(pos uint64, r dict.Record) bool {
 			if pos != id || !session.alive(s.now) {
 				return false
 			}
@@ -132,7 +132,7 @@ func (s *Sender) parts(yield func([]byte) bool) {
 		})
 		return more
 	})
-	f.requests.Ascend(0, func(pos uint64, r dict.Record[dict.None]) bool {
+	f.requests.Ascend(0, func(pos uint64, r dict.Record) bool {
 		if s.has(decodeReply(r.Data[8:]).Tag) {
 			send(partRequest, pos, r)
 		}

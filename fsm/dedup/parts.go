@@ -54,13 +54,13 @@ func (f *Frozen) Parts(fn func(part []byte) bool) {
 	var part []byte
 	more := f.fence == 0 || fn(append([]byte{partFence}, encodeUint64(f.fence)...))
 	more = more && (f.horizon == 0 || fn(appendPart(nil, partHorizon, uint64(f.horizon))))
-	f.sessions.Ascend(0, func(id uint64, r dict.Record[dict.None]) bool {
+	f.sessions.Ascend(0, func(id uint64, r dict.Record) bool {
 		part = decodeSession(id, r.Data).appendPart(part[:0])
 		more = more && fn(part)
 		return more
 	})
 	each := func(t *table, kind byte, tagAt int) {
-		t.Ascend(0, func(pos uint64, r dict.Record[dict.None]) bool {
+		t.Ascend(0, func(pos uint64, r dict.Record) bool {
 			part = append(appendPart(part[:0], kind, pos), r.Key...)
 			if binary.BigEndian.Uint16(r.Data[tagAt:]) == 0 {
 				part = append(append(part, r.Data[:tagAt]...), r.Data[tagAt+tagSize:]...)

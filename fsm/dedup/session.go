@@ -114,7 +114,7 @@ func (m *Store) Trim(id uint64) {
 // dropOldest drops the reply with the lowest sequence number. The session must have one.
 func (m *Store) dropOldest(id uint64) {
 	seq, size := uint64(0), 0
-	m.replies.Ascend(id, func(_ uint64, r dict.Record[dict.None]) bool {
+	m.replies.Ascend(id, func(_ uint64, r dict.Record) bool {
 		seq, size = binary.BigEndian.Uint64(r.Key), replyOverhead+len(decodeReply(r.Data).Text)
 		return false
 	})

@@ -38,7 +38,7 @@ func Edit[C Collection](t *Txn, key []byte) (c C, ok bool, err error) {
 	if _, ok = e.Value().(C); !ok {
 		return c, false, resp.ErrWrongType
 	}
-	return t.edit(e).obj.value.(C), true, nil
+	return t.edit(e).obj.Value.(C), true, nil
 }
 
 // Workspace returns the workspace for a new collection that t will store.

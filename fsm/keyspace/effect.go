@@ -273,5 +273,5 @@ func (e *Effects) recordRemoval(key Written, cause backlog.Cause) {
 	}
 }
 
-// kind returns the value's type. A nil object is an inline string.
-func (o *object) kind() Type { return Entry{obj: o}.Type() }
+// kindOf returns the value's type. A nil object is an inline string.
+func kindOf(o *object) Type { return Entry{obj: o}.Type() }

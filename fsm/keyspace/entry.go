@@ -17,15 +17,11 @@ type Entry struct {
 	obj  *object
 }
 
-// object is a value stored outside the table's pages.
-type object struct {
-	value Value
-	// epoch is the Space's epoch when the object was created. It determines whether the value may
-	// be modified in place (see dict.Epochs).
-	epoch uint64
-	// size is value.Size() as last counted in the database's total.
-	size int
-}
+// object is a Value stored outside the table's pages. Its Epoch is the Space's, and its Size is the
+// value's Size as last counted in the database's total.
+type object = dict.Object
+
+func valueOf(o *object) Value { return o.Value.(Value) }
 
 // An entry's data starts with a stamp: one byte of flags followed by the version, little-endian.
 // The stamp has a fixed size so that a value can be overwritten in place by another of equal
@@ -102,7 +98,7 @@ func (h *header) time(ms int64) {
 	h.n += timeSize
 }
 
-func entryOf(r dict.Record[object]) Entry { return Entry{key: r.Key, data: r.Data, obj: r.Ref} }
+func entryOf(r dict.Record) Entry { return Entry{key: r.Key, data: r.Data, obj: r.Ref} }
 
 func (e Entry) meta() meta { return metaOf(e.data) }
 
@@ -157,7 +153,7 @@ func (e Entry) Type() Type {
 	if e.obj == nil {
 		return String
 	}
-	return e.obj.value.Type()
+	return valueOf(e.obj).Type()
 }
 
 // Value returns the value, or nil for an inline string.
@@ -165,7 +161,7 @@ func (e Entry) Value() Value {
 	if e.obj == nil {
 		return nil
 	}
-	return e.obj.value
+	return valueOf(e.obj)
 }
 
 // Text returns the value of a string. ok is false for other types.
@@ -173,7 +169,7 @@ func (e Entry) Text() (t Text, ok bool) {
 	if e.obj == nil {
 		return Text{short: e.inline()}, true
 	}
-	r, ok := e.obj.value.(*rope)
+	r, ok := e.obj.Value.(*rope)
 	return Text{long: r}, ok
 }
 
@@ -183,7 +179,7 @@ func (e Entry) Size() int { return sizeOf(len(e.key), len(e.data), e.obj) }
 func sizeOf(key, data int, obj *object) int {
 	n := key + data + dict.RecordCost(key, data)
 	if obj != nil {
-		n += objectCost + obj.size
+		n += objectCost + obj.Size
 	}
 	return n
 }

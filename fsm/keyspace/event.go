@@ -151,7 +151,7 @@ func (s *Space) EmitExpired(last, lastOffset, now int64) {
 			if index.Len() == 0 || until <= after || until < 0 {
 				return
 			}
-			index.Ascend(uint64(max(0, after+1)), func(at uint64, r dict.Record[object]) bool {
+			index.Ascend(uint64(max(0, after+1)), func(at uint64, r dict.Record) bool {
 				if int64(at) > until || left < 0 {
 					return false
 				}

@@ -42,7 +42,7 @@ func (s *Space) Sample(db int, random uint64, n int, fn func(Entry)) {
 	if n = min(n, stored); n == 0 {
 		return
 	}
-	take := func(_ uint64, r dict.Record[object]) bool {
+	take := func(_ uint64, r dict.Record) bool {
 		fn(entryOf(r))
 		n--
 		return n > 0
@@ -82,7 +82,7 @@ func (s *Space) Soonest(db, n int, fn func(Entry)) {
 	d := s.dbs[db]
 	for _, index := range []*deadlineIndex{&d.logDeadlines, &d.wallDeadlines} {
 		left, skipped := n, 0
-		index.Ascend(0, func(_ uint64, r dict.Record[object]) bool {
+		index.Ascend(0, func(_ uint64, r dict.Record) bool {
 			if s.mask.hides(r.Key) {
 				skipped++
 				return skipped < maxSkipped
@@ -108,7 +108,7 @@ func (s *Space) Expiry(e Entry) int64 { return e.expiry(s.wallOffset) }
 // Scan is like View.Scan, but includes expired keys and charges no steps.
 func (s *Space) Scan(db int, cursor uint64, count int, fn func(Entry)) (next uint64) {
 	seen, last := 0, uint64(0)
-	s.dbs[db].ascendVisible(cursor, func(pos uint64, r dict.Record[object]) bool {
+	s.dbs[db].ascendVisible(cursor, func(pos uint64, r dict.Record) bool {
 		if seen >= count && pos != last {
 			next = pos
 			return false

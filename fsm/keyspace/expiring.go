@@ -60,7 +60,7 @@ func (t *Txn) removeFields(key []byte, limit int) (removed int) {
 		panic("keyspace: field deadline index refers to a missing hash")
 	}
 	e = t.edit(e)
-	value := e.obj.value.(Expiring)
+	value := e.obj.Value.(Expiring)
 	if removed = t.removeDueFields(key, value, limit); removed == 0 {
 		panic("keyspace: field deadline index refers to a hash with no expired field")
 	}
@@ -89,7 +89,7 @@ func (v *View) spendOnIndex(o *object) {
 	if o == nil {
 		return
 	}
-	if h, is := o.value.(Expiring); is {
+	if h, is := o.Value.(Expiring); is {
 		v.Spend(h.DeadlineScanSteps())
 	}
 }

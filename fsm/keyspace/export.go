@@ -43,8 +43,8 @@ type Export struct {
 
 	patches bool
 	// bases holds the values that Read last returned, for the keys that have since only been edited in place.
-	bases      dict.Table[object]
-	baseCursor dict.Cursor[object]
+	bases      dict.Table
+	baseCursor dict.Cursor
 	baseMemory int // of the names
 	// undated holds the keys that Read returned without their deadlines, so that the copy of a base cannot
 	// expire. Read returns them again when the slots are frozen.
@@ -149,11 +149,11 @@ func (b *exportReader) readChanged() {
 // visit returns a key or queues it for detaching, and reports whether the batch has space for more.
 func (b *exportReader) visit(db int, e Entry, base Value) bool {
 	b.out = Exported{Item: e.item(), DB: db}
-	cost, busy := e.Size(), b.patches && b.pass > 0 && e.obj != nil && e.obj.size >= minPatched && e.obj.value.Patchable()
+	cost, busy := e.Size(), b.patches && b.pass > 0 && e.obj != nil && e.obj.Size >= minPatched && valueOf(e.obj).Patchable()
 	if busy && base != nil {
 		b.out.Base, cost = base, len(e.key)+patchEstimate
 	}
-	if busy || e.obj != nil && e.obj.size > exportBatch {
+	if busy || e.obj != nil && e.obj.Size > exportBatch {
 		b.out.Key, b.out.Detached = bigcopy.Clone(e.key), e.Size()
 		b.detached = append(b.detached, b.out)
 	} else {
@@ -186,7 +186,7 @@ func (x *Export) fail(err error) {
 	if x != nil && x.err == nil {
 		x.err, x.space.export = err, nil
 		x.touched, x.changed, x.undated = keySet{}, keySet{}, keySet{}
-		x.bases, x.baseCursor = dict.Table[object]{}, dict.Cursor[object]{}
+		x.bases, x.baseCursor = dict.Table{}, dict.Cursor{}
 	}
 }
 
@@ -195,9 +195,9 @@ func (x *Export) fail(err error) {
 func (x *Export) detach(k *Exported) {
 	s, at := x.space, place{pos: x.space.position(k.Key)}
 	r, _ := s.dbs[k.DB].keys.Get(at.pos, k.Key)
-	clone := &object{value: r.Ref.value.Clone(), epoch: s.epochs.Now(), size: r.Ref.size}
+	clone := &object{Value: valueOf(r.Ref).Clone(), Epoch: s.epochs.Now(), Size: r.Ref.Size}
 	s.dbs[k.DB].put(at, k.Key, content{metaOf(r.Data), nil, clone})
-	if !x.patches || s.frozen || !r.Ref.value.Patchable() || x.baseMemory+keySetCost(k.Key) > maxChangedBytes {
+	if !x.patches || s.frozen || !valueOf(r.Ref).Patchable() || x.baseMemory+keySetCost(k.Key) > maxChangedBytes {
 		return
 	}
 	id := keyID(k.DB, at.pos)
@@ -215,7 +215,7 @@ func (x *Export) takeBase(id uint64, key []byte) Value {
 	if x.bases.Len() == 0 || !x.baseCursor.Seek(&x.bases, id, key, nil) {
 		return nil
 	}
-	base := x.baseCursor.Record().Ref.value
+	base := valueOf(x.baseCursor.Record().Ref)
 	x.baseCursor.Delete()
 	x.baseMemory -= keySetCost(key)
 	return base
@@ -257,8 +257,8 @@ func (x *Export) memoryWith(key []byte) int {
 
 // keySet holds key names, each with the size of its value. A key's id is its database and position.
 type keySet struct {
-	table  dict.Table[dict.None]
-	cursor dict.Cursor[dict.None]
+	table  dict.Table
+	cursor dict.Cursor
 	sizes  int64
 	memory int
 }
@@ -291,7 +291,7 @@ func (k *keySet) remove(id uint64, key []byte) {
 	}
 }
 
-func (k *keySet) subtract(r dict.Record[dict.None]) {
+func (k *keySet) subtract(r dict.Record) {
 	k.sizes -= int64(binary.LittleEndian.Uint64(r.Data))
 	k.memory -= keySetCost(r.Key)
 }

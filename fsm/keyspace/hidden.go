@@ -77,13 +77,13 @@ func (m *slotMask) hidesSlot(slot int) bool { return m != nil && m.held[slot/64]
 func (m *slotMask) hides(key []byte) bool { return m != nil && m.hidesSlot(resp.Slot(key)) }
 
 // visitor receives the records of a table, until it returns false.
-type visitor = func(pos uint64, r dict.Record[object]) bool
+type visitor = func(pos uint64, r dict.Record) bool
 
 // ascendSpan visits the stored keys in s, and reports whether it reached the end.
 func (d *database) ascendSpan(s span, fn visitor) (finished bool) {
 	finished = true
 	if !s.empty() {
-		d.keys.Ascend(s.from, func(pos uint64, r dict.Record[object]) bool {
+		d.keys.Ascend(s.from, func(pos uint64, r dict.Record) bool {
 			if pos >= s.to {
 				return false
 			}
@@ -148,7 +148,7 @@ func (d *database) visibleDue(now int64) int {
 		return due - d.countDue(now, m.hides)
 	}
 	for _, s := range m.hidden {
-		d.ascendSpan(s, func(_ uint64, r dict.Record[object]) bool {
+		d.ascendSpan(s, func(_ uint64, r dict.Record) bool {
 			if at := entryOf(r).expiry(d.space.wallOffset); at != 0 && at <= now {
 				due--
 			}
@@ -183,7 +183,7 @@ func (d *database) visibleDeadlines() deadlineCounts {
 // census extrapolates the deadlines of the n keys in spans from the first maxCensus.
 func (d *database) census(spans []span, n int) (c deadlineCounts) {
 	seen := 0
-	count := func(_ uint64, r dict.Record[object]) bool {
+	count := func(_ uint64, r dict.Record) bool {
 		m := metaOf(r.Data)
 		if m.expireAt != 0 || m.last != 0 {
 			c.expiring++
@@ -211,7 +211,7 @@ const maxSpared = 256
 
 // firstToExpire returns the record of an index that active expiry removes next. It skips arriving keys, so
 // that a key that expires while it changes owners is removed, and reported, once it is visible.
-func (d *database) firstToExpire(index *deadlineIndex) (at uint64, first dict.Record[object], ok bool) {
+func (d *database) firstToExpire(index *deadlineIndex) (at uint64, first dict.Record, ok bool) {
 	if index.Len() == 0 {
 		return 0, first, false
 	}
@@ -220,7 +220,7 @@ func (d *database) firstToExpire(index *deadlineIndex) (at uint64, first dict.Re
 		return index.Min()
 	}
 	spared := 0
-	index.Ascend(0, func(pos uint64, r dict.Record[object]) bool {
+	index.Ascend(0, func(pos uint64, r dict.Record) bool {
 		if spared++; spared > maxSpared || !m.arriving.containsKey(r.Key) {
 			at, first, ok = pos, r, true
 		}
@@ -237,7 +237,7 @@ func (t *Txn) removeHiddenFields(key []byte, limit int) (removed int) {
 		return 1
 	}
 	e = t.edit(e)
-	removed = e.obj.value.(Expiring).RemoveDue(t.at.Logged, limit, nil)
+	removed = e.obj.Value.(Expiring).RemoveDue(t.at.Logged, limit, nil)
 	t.recount(key, e, e.Version())
 	return removed
 }

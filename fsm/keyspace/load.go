@@ -30,7 +30,7 @@ func (s *Space) NewRun() Run { return &tableRun{space: s} }
 type tableRun struct {
 	space   *Space
 	loaders [MaxTypes]Loader // created on first use
-	keys    dict.Builder[object]
+	keys    dict.Builder
 	runTotals
 }
 
@@ -44,7 +44,7 @@ type runTotals struct {
 // indexKinds describes the deadline indexes of a database, in the order of meta.indexPositions.
 var indexKinds = [...]struct {
 	of   func(d *database) *deadlineIndex
-	data func(pos uint64, r dict.Record[object]) []byte
+	data func(pos uint64, r dict.Record) []byte
 }{
 	{of: func(d *database) *deadlineIndex { return &d.logDeadlines }},
 	{of: func(d *database) *deadlineIndex { return &d.wallDeadlines }},
@@ -52,7 +52,7 @@ var indexKinds = [...]struct {
 	{of: func(d *database) *deadlineIndex { return &d.dualDeadlines }, data: wallDeadlineData},
 }
 
-func wallDeadlineData(_ uint64, r dict.Record[object]) []byte {
+func wallDeadlineData(_ uint64, r dict.Record) []byte {
 	return binary.LittleEndian.AppendUint64(nil, uint64(-entryOf(r).ExpireAt()))
 }
 
@@ -88,7 +88,7 @@ func (r *tableRun) Add(it *Item) error {
 	c.setFieldDeadlines()
 	var h header
 	head := h.set(c.meta)
-	if !r.keys.Add(r.space.position(it.Key), head, dict.Record[object]{Key: it.Key, Data: c.inline, Ref: c.obj}) {
+	if !r.keys.Add(r.space.position(it.Key), head, dict.Record{Key: it.Key, Data: c.inline, Ref: c.obj}) {
 		return errDuplicateKey
 	}
 	r.bytes += c.size(it.Key, head)
@@ -127,18 +127,18 @@ func (r *tableRun) Finish(db int) int {
 	d.keys, d.fieldsOnly = r.keys.Table(), r.fieldsOnly
 	d.grow(r.bytes - d.bytes)
 	d.keys.Track(&r.space.log)
-	var indexer dict.Indexer[object]
+	var indexer dict.Indexer
 	for i, kind := range indexKinds {
 		if r.indexed[i] == 0 {
 			continue
 		}
-		position := func(rec dict.Record[object]) (uint64, bool) {
+		position := func(rec dict.Record) (uint64, bool) {
 			m := metaOf(rec.Data)
 			pos := m.indexPositions()[i]
 			return uint64(pos), pos != 0
 		}
 		index := kind.of(d)
-		index.Table, _ = indexer.Build(d.keys, dict.Index[object]{Len: r.indexed[i], Position: position, Data: kind.data}) // keys are unique
+		index.Table, _ = indexer.Build(d.keys, dict.Index{Len: r.indexed[i], Position: position, Data: kind.data}) // keys are unique
 		index.Track(&r.space.log)
 	}
 	r.runTotals = runTotals{}

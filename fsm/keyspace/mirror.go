@@ -50,8 +50,8 @@ func (m *Mirror) Fill(s *Space) {
 	}
 }
 
-func (d *database) tables() [5]*dict.Table[object] {
-	return [...]*dict.Table[object]{d.keys, d.logDeadlines.Table, d.wallDeadlines.Table, d.dualDeadlines.Table, d.fieldDeadlines.Table}
+func (d *database) tables() [5]*dict.Table {
+	return [...]*dict.Table{d.keys, d.logDeadlines.Table, d.wallDeadlines.Table, d.dualDeadlines.Table, d.fieldDeadlines.Table}
 }
 
 // Space returns the copy, from which the caller may create Views.

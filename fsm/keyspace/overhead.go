@@ -47,7 +47,7 @@ func (s *Space) Footprint() Footprint {
 func (d *database) sampleValues(samples int) (overhead, objects float64) {
 	var common, dominant struct{ size, overhead float64 }
 	total, weight := float64(d.bytes), max(float64(d.keys.Len())/float64(samples), 1)
-	d.keys.Sample(samples, func(r dict.Record[object]) {
+	d.keys.Sample(samples, func(r dict.Record) {
 		size := weight * float64(entryOf(r).Size())
 		sum, pages := &common, valueSamples
 		if size > total/dominantDivisor {
@@ -55,7 +55,7 @@ func (d *database) sampleValues(samples int) (overhead, objects float64) {
 		}
 		if sum.size += size; r.Ref != nil {
 			const pointer = 8 // both objectCost and the table's overhead include it
-			sum.overhead += weight * float64(r.Ref.value.Overhead(pages)-pointer)
+			sum.overhead += weight * float64(valueOf(r.Ref).Overhead(pages)-pointer)
 			objects += weight
 		}
 	})

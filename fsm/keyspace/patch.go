@@ -39,7 +39,7 @@ func (s *Space) PatchArriving(db int, p *Patch, offset int64) error {
 		s.dbs[db].remove(at, p.Key)
 	} else {
 		m := meta{version: s.nextVersion(), expireAt: p.ExpireAt.shift(offset)}
-		s.dbs[db].put(at, p.Key, content{m, nil, &object{value: v, epoch: s.epochs.Now(), size: v.Size()}})
+		s.dbs[db].put(at, p.Key, content{m, nil, &object{Value: v, Epoch: s.epochs.Now(), Size: v.Size()}})
 	}
 	_, expiring := v.(Expiring) // each group removes expired members by itself
 	if err == nil && p.Size != 0 && p.Size != v.Size() && !expiring {
@@ -53,10 +53,10 @@ func (d *database) writable(at place, key []byte, t Type) Value {
 	switch r, stored := d.keys.Get(at.pos, key); {
 	case stored && r.Ref == nil:
 		return nil
-	case stored && d.space.epochs.Owns(r.Ref.epoch):
-		return r.Ref.value
+	case stored && d.space.epochs.Owns(r.Ref.Epoch):
+		return valueOf(r.Ref)
 	case stored:
-		return r.Ref.value.Clone()
+		return valueOf(r.Ref).Clone()
 	}
 	if row, err := d.space.types.collection(t); err == nil && !row.KeepEmpty { // earlier edits have emptied it
 		return row.New(&d.space.workspace)

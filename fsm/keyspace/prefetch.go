@@ -36,7 +36,7 @@ type Prefetchable interface {
 // Location is the part of a collection that a command is about to touch. All fields are optional.
 type Location struct {
 	// Table is searched for Member at its Workspace.Position, or for its last record if AtEnd is set.
-	Table  *dict.Table[dict.None]
+	Table  *dict.Table
 	Member []byte
 	AtEnd  bool
 	// Bytes are read if there is no Table.
@@ -46,7 +46,7 @@ type Location struct {
 // Indexed is implemented by a Prefetchable collection that orders its members in a second table.
 type Indexed interface {
 	// LocateInIndex fills in the first n probes, given the probe for Location.Member.
-	LocateInIndex(args [][]byte, use Use, member *dict.Probe[dict.None], probes *[2]dict.Probe[dict.None]) (n int)
+	LocateInIndex(args [][]byte, use Use, member *dict.Probe, probes *[2]dict.Probe) (n int)
 }
 
 // Prefetch is a sequence of commands that are about to run. It hashes their keys and loads the data
@@ -59,10 +59,10 @@ type Prefetch struct {
 	sum   uint64 // keeps the compiler from eliminating loads
 
 	// Each list depends on the data that the list before it has loaded.
-	keys      probeList[object]
-	deadlines probeList[object]
-	members   probeList[dict.None]
-	indexed   probeList[dict.None]
+	keys      probeList
+	deadlines probeList
+	members   probeList
+	indexed   probeList
 }
 
 // call is a command in a Prefetch.
@@ -70,32 +70,32 @@ type call struct {
 	args [][]byte
 	use  Use
 	db   *database
-	key  *dict.Probe[object] // shared with the previous call if the keys are equal
+	key  *dict.Probe // shared with the previous call if the keys are equal
 
 	obj    *object
-	member *dict.Probe[dict.None]  // set if the command names a member of a table
-	places []dict.Probe[dict.None] // from Indexed.LocateInIndex
+	member *dict.Probe  // set if the command names a member of a table
+	places []dict.Probe // from Indexed.LocateInIndex
 }
 
-type probeList[P any] struct {
+type probeList struct {
 	n      int
-	probes [2 * PrefetchSize]dict.Probe[P]
+	probes [2 * PrefetchSize]dict.Probe
 }
 
-func (l *probeList[P]) add(t *dict.Table[P], pos uint64, key []byte, intent dict.Intent) *dict.Probe[P] {
+func (l *probeList) add(t *dict.Table, pos uint64, key []byte, intent dict.Intent) *dict.Probe {
 	p := &l.probes[l.n]
 	p.Table, p.Pos, p.Key, p.Intent = t, pos, key, intent
 	l.n++
 	return p
 }
 
-func (l *probeList[P]) warm(lines *dict.Lines) {
+func (l *probeList) warm(lines *dict.Lines) {
 	if l.n > 0 {
 		dict.Prefetch(lines, l.probes[:l.n])
 	}
 }
 
-func (l *probeList[P]) drop() {
+func (l *probeList) drop() {
 	clear(l.probes[:l.n])
 	l.n = 0
 }
@@ -178,12 +178,12 @@ func (a *Prefetch) warmCollections(s *Space, writer bool) {
 	calls, sum := a.calls[:a.n], 0
 	for i := range calls {
 		if obj := calls[i].obj; obj != nil {
-			sum += obj.size
+			sum += obj.Size
 		}
 	}
 	for i := range calls {
 		if obj := calls[i].obj; obj != nil {
-			sum += obj.value.Size()
+			sum += valueOf(obj).Size()
 		}
 	}
 	a.sum += uint64(sum)
@@ -204,7 +204,7 @@ func (a *Prefetch) warmCollections(s *Space, writer bool) {
 
 // addMember adds the data that c will touch in its collection.
 func (a *Prefetch) addMember(s *Space, c *call, writer bool) {
-	value, ok := c.obj.value.(Prefetchable)
+	value, ok := c.obj.Value.(Prefetchable)
 	if !ok {
 		return
 	}
@@ -225,9 +225,9 @@ func (a *Prefetch) addMember(s *Space, c *call, writer bool) {
 
 // addPlaces adds probes for the places of c's member in the second table of its collection.
 func (a *Prefetch) addPlaces(c *call) {
-	if value, ok := c.obj.value.(Indexed); ok {
+	if value, ok := c.obj.Value.(Indexed); ok {
 		free := a.indexed.probes[a.indexed.n:]
-		c.places = free[:value.LocateInIndex(c.args, c.use, c.member, (*[2]dict.Probe[dict.None])(free))]
+		c.places = free[:value.LocateInIndex(c.args, c.use, c.member, (*[2]dict.Probe)(free))]
 		a.indexed.n += len(c.places)
 	}
 }

@@ -68,7 +68,7 @@ func (s *Space) PurgeGarbage(bytes int) (removed bool) {
 	}
 	var at place
 	var key []byte
-	takeFirst := func(pos uint64, r dict.Record[object]) bool {
+	takeFirst := func(pos uint64, r dict.Record) bool {
 		at.pos, key = pos, s.copyToScratch(r.Key)
 		return false
 	}
@@ -89,7 +89,7 @@ func (s *Space) PurgeGarbage(bytes int) (removed bool) {
 
 // purgePage removes keys of garbage from the cursor on, and returns what is left of a positive budget.
 func (d *database) purgePage(garbage span, budget int) int {
-	d.cursor.DeleteWhile(func(pos uint64, r dict.Record[object]) bool {
+	d.cursor.DeleteWhile(func(pos uint64, r dict.Record) bool {
 		if budget <= 0 || !garbage.contains(pos) {
 			return false
 		}
@@ -191,7 +191,7 @@ func (w *Walk) Measure(s *Space, n int) (bytes int64) {
 // advance visits keys until fn returns false. Keys that share a position are visited together.
 func (w *Walk) advance(s *Space, fn func(Entry) bool) {
 	more := true
-	visit := func(pos uint64, r dict.Record[object]) bool {
+	visit := func(pos uint64, r dict.Record) bool {
 		if !more && pos >= w.pos {
 			return false
 		}

@@ -21,7 +21,7 @@ type Snapshot struct {
 }
 
 type frozenDatabase struct {
-	keys              *dict.Checkpoint[object]
+	keys              *dict.Checkpoint
 	created           []uint64
 	base, swapVersion uint64
 }
@@ -137,7 +137,7 @@ func (s *Snapshot) Each(db int, fn func(Item) error) error {
 	if s.singlePass {
 		walk = s.dbs[db].keys.Drain
 	}
-	ok := walk(func(_ uint64, r dict.Record[object]) bool {
+	ok := walk(func(_ uint64, r dict.Record) bool {
 		err = fn(entryOf(r).item())
 		return err == nil
 	})
@@ -157,7 +157,7 @@ func (e Entry) item() Item {
 	case isText:
 		it.Value = text.short
 	default:
-		it.Members = e.obj.value.(Collection)
+		it.Members = e.obj.Value.(Collection)
 	}
 	return it
 }
@@ -234,7 +234,7 @@ func (s *Space) LoadItem(db int, it Item) error {
 		return err
 	}
 	if it.Long.long != nil && Type(it.Type) == String {
-		c.obj.value = it.Long.long.Clone()
+		c.obj.Value = it.Long.long.Clone()
 	}
 	s.dbs[db].put(place{pos: s.position(it.Key)}, it.Key, c)
 	return nil
@@ -251,9 +251,9 @@ func (s *Space) contentOf(it *Item) (c content, err error) {
 		if it.Members == nil || it.Members.Type() != Type(it.Type) {
 			return c, fmt.Errorf("unknown value type %d", it.Type)
 		}
-		c.obj = &object{value: it.Members, epoch: s.epochs.Now(), size: it.Members.Size()}
+		c.obj = &object{Value: it.Members, Epoch: s.epochs.Now(), Size: it.Members.Size()}
 	case it.Long.long != nil:
-		c.obj = &object{value: it.Long.long, epoch: s.epochs.Now(), size: it.Long.long.Size()}
+		c.obj = &object{Value: it.Long.long, Epoch: s.epochs.Now(), Size: it.Long.long.Size()}
 	default:
 		c.inline = it.Value
 	}

@@ -66,8 +66,8 @@ type Space struct {
 
 type database struct {
 	space  *Space
-	keys   *dict.Table[object]
-	cursor dict.Cursor[object] // the writer's cursor in keys
+	keys   *dict.Table
+	cursor dict.Cursor // the writer's cursor in keys
 	// logDeadlines indexes keys by their log-time deadline, including hashes whose fields all
 	// expire. wallDeadlines indexes keys by their wall-clock deadline.
 	logDeadlines, wallDeadlines deadlineIndex
@@ -110,8 +110,8 @@ func New(types *Types, hashKey [16]byte) *Space {
 }
 
 func (s *Space) newDatabase() *database {
-	d := &database{space: s, keys: dict.New[object](), logDeadlines: newDeadlineIndex(), wallDeadlines: newDeadlineIndex(), dualDeadlines: newDeadlineIndex(), fieldDeadlines: newDeadlineIndex()}
-	for _, t := range [...]*dict.Table[object]{d.keys, d.logDeadlines.Table, d.wallDeadlines.Table, d.dualDeadlines.Table, d.fieldDeadlines.Table} {
+	d := &database{space: s, keys: dict.New(), logDeadlines: newDeadlineIndex(), wallDeadlines: newDeadlineIndex(), dualDeadlines: newDeadlineIndex(), fieldDeadlines: newDeadlineIndex()}
+	for _, t := range [...]*dict.Table{d.keys, d.logDeadlines.Table, d.wallDeadlines.Table, d.dualDeadlines.Table, d.fieldDeadlines.Table} {
 		t.Track(&s.log)
 	}
 	d.cursor.OnShrink = s.workspace.Cursor.OnShrink
@@ -188,7 +188,7 @@ func (d *database) eachDueTwice(now int64, fn func(key []byte)) {
 	if d.dualDeadlines.Len() == 0 {
 		return
 	}
-	d.dualDeadlines.Ascend(0, func(at uint64, r dict.Record[object]) bool {
+	d.dualDeadlines.Ascend(0, func(at uint64, r dict.Record) bool {
 		if int64(at) > now {
 			return false
 		}
@@ -214,7 +214,7 @@ func (d *database) liveExpiring(now int64, i int) Entry {
 	byLog, byWall := d.expired(now)
 	logs, walls := d.logDeadlines.Len()-byLog, d.wallDeadlines.Len()-byWall
 	for ; ; i++ {
-		var r dict.Record[object]
+		var r dict.Record
 		if n := i % (logs + walls); n < logs {
 			_, r, _ = d.logDeadlines.At(byLog + n)
 		} else {
@@ -355,7 +355,7 @@ func (s *Space) CountInSlot(db, slot int, now int64) int {
 // countDue returns the number of stored keys that have expired at now and satisfy match.
 func (d *database) countDue(now int64, match func(key []byte) bool) (n int) {
 	count := func(index *deadlineIndex, until int64) {
-		index.Ascend(0, func(at uint64, r dict.Record[object]) bool {
+		index.Ascend(0, func(at uint64, r dict.Record) bool {
 			if int64(at) > until {
 				return false
 			}
@@ -379,7 +379,7 @@ func (d *database) countDue(now int64, match func(key []byte) bool) (n int) {
 func (s *Space) ListSlot(db, slot, n int, now int64) [][]byte {
 	var keys [][]byte
 	end := slotStart(slot + 1)
-	s.dbs[db].ascendVisible(slotStart(slot), func(pos uint64, r dict.Record[object]) bool {
+	s.dbs[db].ascendVisible(slotStart(slot), func(pos uint64, r dict.Record) bool {
 		if pos >= end || len(keys) >= n {
 			return false
 		}
@@ -420,7 +420,7 @@ func (s *Space) copyToScratch(b []byte) []byte {
 // place is a key's position in its table, with the prefetch probe for it, if any.
 type place struct {
 	pos   uint64
-	probe *dict.Probe[object]
+	probe *dict.Probe
 }
 
 // seek moves the writer's cursor to key and reports whether it is stored.
@@ -442,7 +442,7 @@ func (c *content) setFieldDeadlines() {
 	if c.obj == nil {
 		return
 	}
-	if h, is := c.obj.value.(Expiring); is {
+	if h, is := c.obj.Value.(Expiring); is {
 		c.first, c.last = h.Times()
 	}
 }
@@ -548,11 +548,11 @@ func (d *database) reschedule(key []byte, from, to meta) {
 
 // deadlineIndex is an index of keys by deadline, in Unix milliseconds.
 type deadlineIndex struct {
-	*dict.Table[object]
-	cursor dict.Cursor[object] // the writer's cursor
+	*dict.Table
+	cursor dict.Cursor // the writer's cursor
 }
 
-func newDeadlineIndex() deadlineIndex { return deadlineIndex{Table: dict.New[object]()} }
+func newDeadlineIndex() deadlineIndex { return deadlineIndex{Table: dict.New()} }
 
 // move changes a key's deadline and data. A deadline of 0 means not indexed.
 func (s *deadlineIndex) move(key []byte, from, to int64, data ...byte) {

@@ -28,14 +28,14 @@ func checkSums(t *testing.T, s *Space) {
 	for i, d := range s.dbs {
 		var size int64
 		ending, fading, fieldsOnly, both := 0, 0, 0, 0
-		d.keys.Ascend(0, func(pos uint64, r dict.Record[object]) bool {
+		d.keys.Ascend(0, func(pos uint64, r dict.Record) bool {
 			e := entryOf(r)
 			size += int64(e.Size())
 			if want := s.position(e.Key()); pos != want {
 				t.Errorf("db %d: %q at %d, want %d", i, e.Key(), pos, want)
 			}
-			if e.obj != nil && e.obj.size != e.obj.value.Size() {
-				t.Errorf("db %d: %q counts %d bytes, has %d", i, e.Key(), e.obj.size, e.obj.value.Size())
+			if e.obj != nil && e.obj.Size != valueOf(e.obj).Size() {
+				t.Errorf("db %d: %q counts %d bytes, has %d", i, e.Key(), e.obj.Size, valueOf(e.obj).Size())
 			}
 			own, last := e.ExpireAt(), int64(0)
 			if h, is := e.Value().(Expiring); is {

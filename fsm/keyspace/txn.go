@@ -98,15 +98,15 @@ func (t *Txn) Set(key []byte, value Value, expireAt Deadline) {
 func (t *Txn) Expired(d Deadline) bool { return d != 0 && t.ByLog(d) <= t.at.Logged }
 
 func (t *Txn) newObject(v Value) *object {
-	o := &object{value: v, epoch: t.space.epochs.Now(), size: v.Size()}
-	t.space.written += o.size
+	o := &object{Value: v, Epoch: t.space.epochs.Now(), Size: v.Size()}
+	t.space.written += o.Size
 	return o
 }
 
 func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	t.space.beforeKeyWrite()
 	t.emit(Changed, key)
-	t.recordWrite(key, obj.kind())
+	t.recordWrite(key, kindOf(obj))
 	t.space.written += len(inline)
 	m := meta{version: t.space.nextVersion(), expireAt: expireAt}
 	at := t.place(key)
@@ -119,10 +119,10 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 	}
 	removed := replaced && t.Expired(Deadline(old.expiry(t.space.wallOffset)))
 	if removed {
-		t.effects.recordRemoval(Written{t.index, key, oldObj.kind()}, backlog.Expired)
+		t.effects.recordRemoval(Written{t.index, key, kindOf(oldObj)}, backlog.Expired)
 		t.space.notifyExpired(t.index, key, &old, t.at.Logged)
 	} else if replaced && t.effects != nil {
-		t.effects.recordType(oldObj.kind())
+		t.effects.recordType(kindOf(oldObj))
 	}
 	if !replaced || removed {
 		if t.space.layout.hidesSlot(int(at.pos >> hashBits)) { // a restored replica would find this garbage
@@ -158,25 +158,25 @@ func (t *Txn) Edit(key []byte) (v Value, ok bool) {
 	if !ok || e.obj == nil {
 		return nil, false
 	}
-	return t.edit(e).obj.value, true
+	return valueOf(t.edit(e).obj), true
 }
 
 // EditEntry is Edit for an entry from Get that is not an inline string.
-func (t *Txn) EditEntry(e Entry) Value { return t.edit(e).obj.value }
+func (t *Txn) EditEntry(e Entry) Value { return valueOf(t.edit(e).obj) }
 
 // edit makes e's object safe to modify in place, cloning it if a snapshot shares it.
 func (t *Txn) edit(e Entry) Entry {
 	s := t.space
-	if s.epochs.Owns(e.obj.epoch) {
-		if s.log.Active() && e.obj.epoch < s.attachedEpoch() {
+	if s.epochs.Owns(e.obj.Epoch) {
+		if s.log.Active() && e.obj.Epoch < s.attachedEpoch() {
 			s.track(e.obj)
 		}
 		return e
 	}
-	_, copied := e.obj.value.CloneCost()
+	_, copied := valueOf(e.obj).CloneCost()
 	s.cloned += int64(copied)
 	key := s.copyToScratch(e.key)
-	obj := &object{value: e.obj.value.Clone(), epoch: s.epochs.Now(), size: e.obj.size}
+	obj := &object{Value: valueOf(e.obj).Clone(), Epoch: s.epochs.Now(), Size: e.obj.Size}
 	paused := s.log.Pause() // not every replica clones, and Undo reverts the clone's contents
 	t.data().put(t.place(key), key, content{e.meta(), nil, obj})
 	if s.log.Resume(paused); paused {
@@ -193,7 +193,7 @@ func (t *Txn) Changed(key []byte) (removed bool) {
 	if !ok {
 		return false
 	}
-	if c, is := e.obj.value.(Collection); is && t.space.types.Discards(c) {
+	if c, is := e.obj.Value.(Collection); is && t.space.types.Discards(c) {
 		t.drop(key)
 		return true
 	}
@@ -220,17 +220,17 @@ func (t *Txn) changed(key []byte, e Entry) {
 // recount updates the size and version of a key that was modified in place. e must come from the
 // last call of Get.
 func (t *Txn) recount(key []byte, e Entry, version uint64) {
-	size := e.obj.value.Size()
+	size := valueOf(e.obj).Size()
 	t.data().saveTotals()
-	t.data().grow(int64(size - e.obj.size))
-	t.space.written += max(0, size-e.obj.size)
+	t.data().grow(int64(size - e.obj.Size))
+	t.space.written += max(0, size-e.obj.Size)
 	if t.space.isNew(e.obj) {
 		t.space.log.Charge(-t.space.newOverhead(e.obj))
-		e.obj.size = size
+		e.obj.Size = size
 		t.space.chargeNew(e.obj)
 	}
-	e.obj.size = size
-	if h, is := e.obj.value.(Expiring); e.data[0]&hasFields == 0 && (!is || !h.MayExpire()) {
+	e.obj.Size = size
+	if h, is := e.obj.Value.(Expiring); e.data[0]&hasFields == 0 && (!is || !h.MayExpire()) {
 		t.data().restamp(e, version)
 		return
 	}
@@ -263,7 +263,7 @@ func (t *Txn) WriteString(key []byte, offset int, data []byte) (n int, err error
 	switch {
 	case old.long != nil:
 		e = t.edit(e)
-		e.obj.value.(*rope).write(offset, data)
+		e.obj.Value.(*rope).write(offset, data)
 		t.changed(key, e)
 	case n > InlineMax:
 		r := newRope(old.short)
@@ -369,9 +369,9 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	if obj != nil {
 		// A value must not be modified once it has been cloned, so the source key gets a clone too.
 		t.data().put(t.place(from), from, content{m, nil, t.space.cloneSource(obj)})
-		obj = t.newObject(obj.value.Clone())
-		t.space.shared += obj.size
-		steps, _ := obj.value.CloneCost()
+		obj = t.newObject(valueOf(obj).Clone())
+		t.space.shared += obj.Size
+		steps, _ := valueOf(obj).CloneCost()
 		t.Spend(2 * steps)
 		t.spendOnIndex(obj)
 	}

@@ -134,19 +134,19 @@ func (s *Space) attachedEpoch() uint64 { return s.epochs.Now() - 2 }
 
 // isNew reports whether the log is active and o was created since Begin. o may be nil.
 func (s *Space) isNew(o *object) bool {
-	return o != nil && s.log.Active() && o.epoch > s.attachedEpoch()
+	return o != nil && s.log.Active() && o.Epoch > s.attachedEpoch()
 }
 
 // track attaches an object that predates Begin to the undo log.
 func (s *Space) track(o *object) {
-	s.log.Add((*sizeUndoer)(o)).Pos = uint64(o.size)
-	o.value.Track(&s.log)
-	o.epoch = s.attachedEpoch()
+	s.log.Add((*sizeUndoer)(o)).Pos = uint64(o.Size)
+	valueOf(o).Track(&s.log)
+	o.Epoch = s.attachedEpoch()
 }
 
 type sizeUndoer object
 
-func (o *sizeUndoer) Undo(c *dict.Change) { o.size = int(c.Pos) }
+func (o *sizeUndoer) Undo(c *dict.Change) { o.Size = int(c.Pos) }
 
 // beforeReplace prepares the active log for a record whose object changes from old to next. Either may be
 // nil. The caller must pass the result to UndoLog.Resume once it has changed the record.
@@ -157,21 +157,21 @@ func (s *Space) beforeReplace(old, next *object) (paused bool) {
 	if s.isNew(next) {
 		s.chargeNew(next)
 	} else if next != nil { // it was renamed, or stays in place
-		s.log.Charge(-next.size)
+		s.log.Charge(-next.Size)
 	}
 	if s.isNew(old) { // the log has the record that preceded it, and must not keep it alive
 		return s.log.Pause()
 	}
 	if old != nil {
-		s.log.Charge(old.size)
+		s.log.Charge(old.Size)
 	}
 	return false
 }
 
 // chargeNew charges the log for an object that was created since Begin.
 func (s *Space) chargeNew(o *object) {
-	if c, ok := o.value.(Packable); ok && !c.Small() {
-		o.epoch = s.epochs.Now() - 1
+	if c, ok := o.Value.(Packable); ok && !c.Small() {
+		o.Epoch = s.epochs.Now() - 1
 	}
 	s.log.Charge(s.newOverhead(o))
 }
@@ -180,24 +180,24 @@ func (s *Space) chargeNew(o *object) {
 // them between entries, but one unit can create enough values to fill a node, so it is charged for them.
 func (s *Space) newOverhead(o *object) int {
 	headers := 0 // of the tables that one long member or one deadline brings
-	if o.epoch != s.epochs.Now() {
-		headers = o.value.(Packable).TableHeaders(o.size)
+	if o.Epoch != s.epochs.Now() {
+		headers = o.Value.(Packable).TableHeaders(o.Size)
 	}
-	return headers + min(o.size, chunkSize)/4
+	return headers + min(o.Size, chunkSize)/4
 }
 
 // cloneSource returns the object that replaces the source of a copy.
 func (s *Space) cloneSource(o *object) *object {
-	clone := &object{value: o.value.Clone(), epoch: s.epochs.Now(), size: o.size}
+	clone := &object{Value: valueOf(o).Clone(), Epoch: s.epochs.Now(), Size: o.Size}
 	if !s.log.Active() || s.isNew(o) {
 		return clone
 	}
 	// The log keeps o alive, so what the clone overwrites counts as it would have for o.
-	clone.epoch = s.attachedEpoch() - 1
-	if c, ok := o.value.(Packable); ok && c.Small() {
-		s.log.Charge(o.size)
+	clone.Epoch = s.attachedEpoch() - 1
+	if c, ok := o.Value.(Packable); ok && c.Small() {
+		s.log.Charge(o.Size)
 	} else { // a list of chunks, or one path of a tree
-		s.log.Charge(min(o.size, chunkSize+o.size/1024))
+		s.log.Charge(min(o.Size, chunkSize+o.Size/1024))
 	}
 	return clone
 }

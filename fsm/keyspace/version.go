@@ -39,7 +39,7 @@ func (s *Space) Version(db int, key []byte, logged int64) uint64 {
 		if end := e.expiry(s.wallOffset); end == 0 || end > logged {
 			version := max(e.meta().version, d.base, d.swapVersion)
 			if e.obj != nil {
-				if h, is := e.obj.value.(Expiring); is {
+				if h, is := e.obj.Value.(Expiring); is {
 					version = expiredVersion(version, h.Expired(logged))
 				}
 			}

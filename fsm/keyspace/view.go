@@ -51,7 +51,7 @@ type View struct {
 	effects *Effects
 
 	expectedKey   []byte // the prefetched key; see Prefetch
-	expectedProbe *dict.Probe[object]
+	expectedProbe *dict.Probe
 }
 
 // Cache memoizes numbers computed from values, keyed by version. No two values in a keyspace share
@@ -139,7 +139,7 @@ func (v *View) Peek(key []byte) (Entry, bool) {
 	return e, true
 }
 
-func (v *View) lookup(key []byte) (dict.Record[object], bool) {
+func (v *View) lookup(key []byte) (dict.Record, bool) {
 	at := v.place(key)
 	if at.probe != nil && at.probe.Table == v.data().keys {
 		return v.data().keys.GetProbed(at.probe, key)
@@ -169,7 +169,7 @@ func (v *View) exists(e Entry) bool {
 // but log time has not yet reached the deadline.
 func (v *View) Watch(key []byte) {
 	if e, ok := v.Peek(key); ok && e.obj != nil {
-		if m, is := e.obj.value.(Expiring); is {
+		if m, is := e.obj.Value.(Expiring); is {
 			v.WatchMembers(m)
 		}
 	}
@@ -218,7 +218,7 @@ func (v *View) checkPendingExpiry() {
 func (v *View) Each(fn func(Entry) bool) {
 	v.checkPendingExpiry()
 	v.Spend(keySteps * v.data().visibleLen())
-	v.data().ascendVisible(0, func(_ uint64, r dict.Record[object]) bool {
+	v.data().ascendVisible(0, func(_ uint64, r dict.Record) bool {
 		e := entryOf(r)
 		return !v.exists(e) || fn(e)
 	})
@@ -252,7 +252,7 @@ func (v *View) RandomKey() (key []byte, ok bool) {
 	stored := uint64(d.visibleLen())
 	var pos uint64
 	for range tries {
-		var r dict.Record[object]
+		var r dict.Record
 		pos, r, _ = d.keys.At(d.storedRank(int(rnd.Below(stored))))
 		if v.exists(entryOf(r)) {
 			return r.Key, true
@@ -262,7 +262,7 @@ func (v *View) RandomKey() (key []byte, ok bool) {
 	if n := int(rnd.Below(stored - uint64(due))); indexed && n < d.expiring()-due {
 		return d.liveExpiring(v.at.Logged, n).Key(), true
 	}
-	take := func(_ uint64, r dict.Record[object]) bool {
+	take := func(_ uint64, r dict.Record) bool {
 		if at := entryOf(r).expiry(v.space.wallOffset); at == 0 || !indexed && at > v.at.Logged {
 			key, ok = r.Key, true
 		}

@@ -35,7 +35,7 @@ func (d *database) nextRevived(last, offset int64) (key []byte) {
 	if offset > d.space.wallOffset || d.wallDeadlines.Len() == 0 {
 		return nil
 	}
-	d.wallDeadlines.Ascend(uint64(max(0, last+offset)+1), func(at uint64, r dict.Record[object]) bool {
+	d.wallDeadlines.Ascend(uint64(max(0, last+offset)+1), func(at uint64, r dict.Record) bool {
 		if int64(at) <= last+d.space.wallOffset {
 			key = r.Key
 		}

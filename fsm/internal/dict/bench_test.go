@@ -14,11 +14,11 @@ var benchData = make([]byte, 72)
 
 // filled returns a table of n keyspace-like records inserted in random order, and their keys in a
 // different order.
-func filled(n int) (*Table[int], [][]byte, []uint64) {
-	t := New[int]()
+func filled(n int) (*Table, [][]byte, []uint64) {
+	t := New()
 	h := NewHasher([16]byte{1})
 	keys, pos := make([][]byte, n), make([]uint64, n)
-	var c Cursor[int]
+	var c Cursor
 	for i := range n {
 		keys[i] = fmt.Appendf(nil, "key:%012d", i)
 		pos[i] = h.Hash(keys[i]) >> 11
@@ -63,7 +63,7 @@ func BenchmarkGetChained(b *testing.B) {
 	for _, n := range sizes {
 		t, keys, pos := filled(n)
 		m := make(map[string][]byte, n)
-		t.Ascend(0, func(_ uint64, r Record[int]) bool {
+		t.Ascend(0, func(_ uint64, r Record) bool {
 			m[string(r.Key)] = append([]byte(nil), r.Data...)
 			return true
 		})
@@ -88,7 +88,7 @@ func BenchmarkPutReplace(b *testing.B) {
 	for _, n := range sizes {
 		t, keys, pos := filled(n)
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			var c Cursor[int]
+			var c Cursor
 			each(b, n, func(i int) {
 				c.Seek(t, pos[i], keys[i], nil)
 				c.Put(keys[i], nil, benchData, nil)
@@ -100,7 +100,7 @@ func BenchmarkPutReplace(b *testing.B) {
 // BenchmarkPutOtherLength overwrites records with data of a different length.
 func BenchmarkPutOtherLength(b *testing.B) {
 	t, keys, pos := filled(100_000)
-	var c Cursor[int]
+	var c Cursor
 	each(b, len(keys), func(i int) {
 		c.Seek(t, pos[i], keys[i], nil)
 		c.Put(keys[i], nil, benchData[i%10:], nil)
@@ -110,7 +110,7 @@ func BenchmarkPutOtherLength(b *testing.B) {
 // BenchmarkDeletePut keeps the table at a million records.
 func BenchmarkDeletePut(b *testing.B) {
 	t, keys, pos := filled(million)
-	var c Cursor[int]
+	var c Cursor
 	each(b, million, func(i int) {
 		c.Seek(t, pos[i], keys[i], nil)
 		c.Delete()
@@ -133,8 +133,8 @@ func BenchmarkInsert(b *testing.B) {
 	b.Run("random", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			t := New[int]()
-			var c Cursor[int]
+			t := New()
+			var c Cursor
 			for i, p := range pos {
 				c.Seek(t, p, keys[i], nil)
 				c.Put(keys[i], nil, benchData, nil)
@@ -145,9 +145,9 @@ func BenchmarkInsert(b *testing.B) {
 	b.Run("append", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
-			t := New[int]()
-			var c Cursor[int]
-			old.Ascend(0, func(pos uint64, r Record[int]) bool {
+			t := New()
+			var c Cursor
+			old.Ascend(0, func(pos uint64, r Record) bool {
 				c.SeekEnd(t, pos, r.Key)
 				c.Put(r.Key, nil, r.Data, nil)
 				return true
@@ -160,7 +160,7 @@ func BenchmarkInsert(b *testing.B) {
 func BenchmarkSnapshot(b *testing.B) {
 	t, _, _ := filled(million)
 	b.ReportAllocs()
-	var last *Table[int]
+	var last *Table
 	for b.Loop() {
 		last = t.Snapshot()
 	}
@@ -170,7 +170,7 @@ func BenchmarkSnapshot(b *testing.B) {
 // BenchmarkPutAfterSnapshot measures the worst case, in which each write copies its whole path.
 func BenchmarkPutAfterSnapshot(b *testing.B) {
 	t, keys, pos := filled(million)
-	var c Cursor[int]
+	var c Cursor
 	each(b, million, func(i int) {
 		t.Snapshot()
 		c.Seek(t, pos[i], keys[i], nil)
@@ -181,7 +181,7 @@ func BenchmarkPutAfterSnapshot(b *testing.B) {
 func BenchmarkAscend(b *testing.B) {
 	t, _, _ := filled(million)
 	for b.Loop() {
-		t.Ascend(0, func(uint64, Record[int]) bool { return true })
+		t.Ascend(0, func(uint64, Record) bool { return true })
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/million, "ns/elem")
 }
@@ -210,8 +210,8 @@ func BenchmarkBytes(b *testing.B) {
 				var before, after runtime.MemStats
 				runtime.GC()
 				runtime.ReadMemStats(&before)
-				t, r := New[int](), rand.New(rand.NewSource(1))
-				var c Cursor[int]
+				t, r := New(), rand.New(rand.NewSource(1))
+				var c Cursor
 				key := make([]byte, 16)
 				for i := range million {
 					pos := uint64(i)

@@ -10,20 +10,20 @@ import (
 // Builder constructs a table in bulk. It writes ascending records straight into full pages, and
 // creates the inner nodes at the end. After a record that is out of order, it falls back to ordinary
 // inserts. The zero value is ready to use.
-type Builder[P any] struct {
-	leaves []node[P] // completed leaves
-	open   node[P]   // leaf being filled; its page is nil or maxPage long, and its refs is nil
-	ptrs   []*P      // pointers of open's records, up to the last one that is not nil
+type Builder struct {
+	leaves []node    // completed leaves
+	open   node      // leaf being filled; its page is nil or maxPage long, and its refs is nil
+	ptrs   []*Object // pointers of open's records, up to the last one that is not nil
 	size   int
 	last   uint64 // position of the last record
 
 	// unordered holds all records once one has arrived out of order.
-	unordered *Table[P]
-	cursor    *Cursor[P]
+	unordered *Table
+	cursor    *Cursor
 }
 
 // Len returns the number of records.
-func (b *Builder[P]) Len() int {
+func (b *Builder) Len() int {
 	if b.unordered != nil {
 		return b.unordered.Len()
 	}
@@ -31,7 +31,7 @@ func (b *Builder[P]) Len() int {
 }
 
 // Add copies a record whose data is head followed by r.Data. It returns false if the record exists.
-func (b *Builder[P]) Add(pos uint64, head []byte, r Record[P]) bool {
+func (b *Builder) Add(pos uint64, head []byte, r Record) bool {
 	if b.unordered != nil || pos <= b.last && !b.precedes(pos, r.Key) {
 		return b.insert(pos, head, r)
 	}
@@ -40,7 +40,7 @@ func (b *Builder[P]) Add(pos uint64, head []byte, r Record[P]) bool {
 	if int(n.low)-int(n.n)*slotSize < need {
 		b.seal()
 		if need > maxPage {
-			big := node[P]{page: newPage(need)}
+			big := node{page: newPage(need)}
 			big.low = uint32(len(big.page))
 			big.insert(0, pos, big.write(r.Key, head, r.Data), r.Ref)
 			b.addLeaves(big)
@@ -54,7 +54,7 @@ func (b *Builder[P]) Add(pos uint64, head []byte, r Record[P]) bool {
 	binary.LittleEndian.PutUint64(slot, pos)
 	binary.LittleEndian.PutUint32(slot[8:], n.write(r.Key, head, r.Data))
 	if r.Ref != nil {
-		b.ptrs = append(append(b.ptrs, make([]*P, int(n.n)-len(b.ptrs))...), r.Ref)
+		b.ptrs = append(append(b.ptrs, make([]*Object, int(n.n)-len(b.ptrs))...), r.Ref)
 	}
 	n.n++
 	return true
@@ -62,14 +62,14 @@ func (b *Builder[P]) Add(pos uint64, head []byte, r Record[P]) bool {
 
 // Join moves the records of next into b, and leaves next empty. It copies no record if they all
 // follow b's records. It returns false if both Builders hold the same record.
-func (b *Builder[P]) Join(next *Builder[P]) (ok bool) {
+func (b *Builder) Join(next *Builder) (ok bool) {
 	if next.Len() == 0 {
 		return true
 	}
 	next.seal()
 	if b.unordered != nil || next.unordered != nil || !b.precedes(next.leaves[0].pos(0), next.leaves[0].key(0)) {
 		ok = true
-		next.Table().Ascend(0, func(pos uint64, r Record[P]) bool {
+		next.Table().Ascend(0, func(pos uint64, r Record) bool {
 			ok = b.Add(pos, nil, r)
 			return ok
 		})
@@ -83,7 +83,7 @@ func (b *Builder[P]) Join(next *Builder[P]) (ok bool) {
 }
 
 // Table returns the table and leaves b empty.
-func (b *Builder[P]) Table() *Table[P] {
+func (b *Builder) Table() *Table {
 	defer b.reset()
 	if b.unordered != nil {
 		return b.unordered
@@ -91,22 +91,22 @@ func (b *Builder[P]) Table() *Table[P] {
 	b.seal()
 	level := b.leaves
 	if len(level) == 0 {
-		return New[P]()
+		return New()
 	}
 	for len(level) > 1 {
 		level = parentsOf(level)
 	}
-	return &Table[P]{root: level[0], size: b.size}
+	return &Table{root: level[0], size: b.size}
 }
 
 // reset empties b but keeps its buffers. The open leaf must be empty.
-func (b *Builder[P]) reset() {
+func (b *Builder) reset() {
 	clear(b.leaves)
-	*b = Builder[P]{leaves: b.leaves[:0], open: b.open, ptrs: b.ptrs}
+	*b = Builder{leaves: b.leaves[:0], open: b.open, ptrs: b.ptrs}
 }
 
 // precedes reports whether all records sort before (pos, key).
-func (b *Builder[P]) precedes(pos uint64, key []byte) bool {
+func (b *Builder) precedes(pos uint64, key []byte) bool {
 	if b.size == 0 || pos != b.last {
 		return b.size == 0 || pos > b.last
 	}
@@ -117,10 +117,10 @@ func (b *Builder[P]) precedes(pos uint64, key []byte) bool {
 	return bigcopy.Compare(n.key(int(n.n)-1), key) < 0
 }
 
-func (b *Builder[P]) insert(pos uint64, head []byte, r Record[P]) bool {
+func (b *Builder) insert(pos uint64, head []byte, r Record) bool {
 	if b.unordered == nil {
 		t := b.Table()
-		b.unordered, b.cursor = t, new(Cursor[P])
+		b.unordered, b.cursor = t, new(Cursor)
 	}
 	if b.cursor.Seek(b.unordered, pos, r.Key, nil) {
 		return false
@@ -131,7 +131,7 @@ func (b *Builder[P]) insert(pos uint64, head []byte, r Record[P]) bool {
 
 // seal completes the open leaf. If it would waste an eighth of its page, the records move to a
 // smaller page and the large one is used again.
-func (b *Builder[P]) seal() {
+func (b *Builder) seal() {
 	if b.open.n == 0 {
 		return
 	}
@@ -140,10 +140,10 @@ func (b *Builder[P]) seal() {
 		leaf.pack(newPage(used), &b.open, 0, int(leaf.n))
 		b.open.n, b.open.low = 0, maxPage
 	} else {
-		b.open = node[P]{}
+		b.open = node{}
 	}
 	if len(b.ptrs) > 0 {
-		leaf.refs = &refs[P]{ptrs: make([]*P, leaf.n)}
+		leaf.refs = &refs{ptrs: make([]*Object, leaf.n)}
 		copy(leaf.refs.ptrs, b.ptrs)
 		clear(b.ptrs)
 		b.ptrs = b.ptrs[:0]
@@ -151,7 +151,7 @@ func (b *Builder[P]) seal() {
 	b.addLeaves(leaf)
 }
 
-func (b *Builder[P]) addLeaves(leaves ...node[P]) {
+func (b *Builder) addLeaves(leaves ...node) {
 	if len(b.leaves)+len(leaves) > cap(b.leaves) { // doubling leaves less garbage than append's growth
 		b.leaves = slices.Grow(b.leaves, len(b.leaves)+len(leaves))
 	}
@@ -159,11 +159,11 @@ func (b *Builder[P]) addLeaves(leaves ...node[P]) {
 }
 
 // parentsOf distributes nodes evenly over as few inner nodes as possible.
-func parentsOf[P any](nodes []node[P]) []node[P] {
-	parents := make([]node[P], (len(nodes)+maxInner-1)/maxInner)
+func parentsOf(nodes []node) []node {
+	parents := make([]node, (len(nodes)+maxInner-1)/maxInner)
 	for i := range parents {
 		k := len(nodes) / (len(parents) - i)
-		in := &inner[P]{children: slices.Clone(nodes[:k]), pos: make([]uint64, k), keys: make([]string, k), counts: make([]int, k)}
+		in := &inner{children: slices.Clone(nodes[:k]), pos: make([]uint64, k), keys: make([]string, k), counts: make([]int, k)}
 		for j := range k {
 			in.counts[j] = nodes[j].size()
 			if j > 0 {
@@ -176,7 +176,7 @@ func parentsOf[P any](nodes []node[P]) []node[P] {
 }
 
 // separatorOf returns the separator between two adjacent subtrees.
-func separatorOf[P any](left, right *node[P]) (uint64, string) {
+func separatorOf(left, right *node) (uint64, string) {
 	for left.in != nil {
 		left, right = &left.in.children[len(left.in.children)-1], &right.in.children[0]
 	}

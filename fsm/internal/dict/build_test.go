@@ -9,16 +9,16 @@ import (
 	"testing"
 )
 
-func (e entry) addTo(b *Builder[int]) bool {
+func (e entry) addTo(b *Builder) bool {
 	half := len(e.data) / 2
-	return b.Add(e.pos, []byte(e.data[:half]), Record[int]{Key: []byte(e.key), Data: []byte(e.data[half:]), Ref: e.ref})
+	return b.Add(e.pos, []byte(e.data[:half]), Record{Key: []byte(e.key), Data: []byte(e.data[half:]), Ref: e.ref})
 }
 
 func randomModel(r *rand.Rand, pick picker, n int) (m model) {
 	for range n {
 		e := entry{data: randomData(r)}
 		if e.pos, e.key = pick(r); r.Intn(20) == 0 {
-			e.ref = new(int)
+			e.ref = new(Object)
 		}
 		m.put(e)
 	}
@@ -30,7 +30,7 @@ func TestBuilder(t *testing.T) {
 		for _, order := range []string{"ascending", "one swap", "shuffled"} {
 			t.Run(p.name+"/"+order, func(t *testing.T) {
 				r := rand.New(rand.NewSource(1))
-				var all, run Builder[int] // reused for each size
+				var all, run Builder // reused for each size
 				for _, n := range []int{0, 1, 30, 2000} {
 					want := randomModel(r, p.pick, n)
 					input := slices.Clone(want)
@@ -58,7 +58,7 @@ func TestBuilder(t *testing.T) {
 func TestBuilderRejectsDuplicates(t *testing.T) {
 	records := []entry{{pos: 0, key: "a"}, {pos: 1, key: "a"}, {pos: 1, key: "b"}}
 	for _, again := range records {
-		var direct, joined, next Builder[int]
+		var direct, joined, next Builder
 		for _, e := range records {
 			e.addTo(&direct)
 			e.addTo(&joined)
@@ -73,9 +73,9 @@ func TestBuilderRejectsDuplicates(t *testing.T) {
 func TestBuilderBalancesInnerNodes(t *testing.T) {
 	data := make([]byte, maxPage/2)
 	for _, leaves := range []int{2, maxInner, maxInner + 1, 2*maxInner + 1} {
-		var b Builder[int]
+		var b Builder
 		for i := range leaves {
-			b.Add(uint64(i/3), nil, Record[int]{Key: []byte{byte(i % 3)}, Data: data})
+			b.Add(uint64(i/3), nil, Record{Key: []byte{byte(i % 3)}, Data: data})
 		}
 		tab := b.Table()
 		check(t, tab)
@@ -88,7 +88,7 @@ func TestBuilderBalancesInnerNodes(t *testing.T) {
 }
 
 func TestIndexer(t *testing.T) {
-	var x Indexer[int]
+	var x Indexer
 	latePicker := func(r *rand.Rand) (uint64, string) {
 		return 1, strings.Repeat("p", r.Intn(3)*40) + strings.Repeat("\x00", r.Intn(50)) + fmt.Sprint(r.Intn(3))[:r.Intn(2)]
 	}
@@ -100,39 +100,39 @@ func TestIndexer(t *testing.T) {
 		passes := []int{1, maxPasses}[i/len(picks)]
 		r := rand.New(rand.NewSource(1))
 		want := randomModel(r, pick, 2000)
-		source := New[int]()
+		source := New()
 		for i, at := range r.Perm(len(want)) {
 			put(source, uint64(2*i), want[at].key, fmt.Sprint(at))
 			put(source, uint64(2*i+1), "omitted", "")
 			want[at].data, want[at].ref = fmt.Sprint(2*i), nil
 		}
-		got, ok := x.build(source, Index[int]{
-			Position: func(r Record[int]) (uint64, bool) {
+		got, ok := x.build(source, Index{
+			Position: func(r Record) (uint64, bool) {
 				var at int
 				_, err := fmt.Sscan(string(r.Data), &at)
 				return want[at].pos, err == nil
 			},
-			Data: func(pos uint64, _ Record[int]) []byte { return fmt.Append(nil, pos) },
+			Data: func(pos uint64, _ Record) []byte { return fmt.Append(nil, pos) },
 		}, passes)
 		if !ok {
 			t.Fatal("Build found a duplicate")
 		}
 		check(t, got)
 		equal(t, "index", got, want)
-		if _, ok := x.build(source, Index[int]{Position: func(Record[int]) (uint64, bool) { return 1, true }}, passes); ok {
+		if _, ok := x.build(source, Index{Position: func(Record) (uint64, bool) { return 1, true }}, passes); ok {
 			t.Error("Build accepted a key twice at one position")
 		}
 	}
 }
 
 func TestLargeIndexIsSortedInPasses(t *testing.T) {
-	var b Builder[None]
+	var b Builder
 	for i := range uint64(passRecords) {
-		b.Add(i, nil, Record[None]{Key: binary.LittleEndian.AppendUint64(nil, i)})
+		b.Add(i, nil, Record{Key: binary.LittleEndian.AppendUint64(nil, i)})
 	}
-	var x Indexer[None]
-	position := func(r Record[None]) (uint64, bool) { return binary.LittleEndian.Uint64(r.Key) / 2, true }
-	index, ok := x.Build(b.Table(), Index[None]{Len: passRecords, Position: position})
+	var x Indexer
+	position := func(r Record) (uint64, bool) { return binary.LittleEndian.Uint64(r.Key) / 2, true }
+	index, ok := x.Build(b.Table(), Index{Len: passRecords, Position: position})
 	if !ok || index.Len() != passRecords || cap(x.entries) > passRecords*6/10 {
 		t.Errorf("ok %v, with temporary memory for %d of %d records", ok, cap(x.entries), passRecords)
 	}

@@ -4,7 +4,7 @@ package dict
 // written. Unlike a Snapshot, which makes the writer copy a whole page per changed record, it saves
 // only the old record and reads unchanged records from the live table. In exchange, the reader
 // repeatedly takes the table's lock for short periods.
-type Checkpoint[P any] struct {
+type Checkpoint struct {
 	lock Lock
 	size int
 	// minStride is the minimum number of page bytes copied per lock acquisition.
@@ -12,11 +12,11 @@ type Checkpoint[P any] struct {
 
 	// The fields below are guarded by lock. Drain modifies them under the read lock, which is safe
 	// because it is the checkpoint's only reader.
-	table *Table[P]      // the live table, or a snapshot once frozen; nil once released
-	older *Checkpoint[P] // next in the table's list of open checkpoints
+	table *Table      // the live table, or a snapshot once frozen; nil once released
+	older *Checkpoint // next in the table's list of open checkpoints
 	// before holds the old version of each changed record: a presence byte, then the data.
-	before Table[P]
-	cursor Cursor[P] // cursor into before
+	before Table
+	cursor Cursor // cursor into before
 	// Records at positions below this one have been drained and no longer need to be preserved.
 	from      uint64
 	draining  bool
@@ -45,8 +45,8 @@ const maxOpenCheckpoints = 4
 // Checkpoint captures the table in constant time. Only the writer may call it. Any goroutine may
 // read the result, but must not hold lock while doing so. With a nil lock, the checkpoint is as
 // expensive for the writer as a Snapshot.
-func (t *Table[P]) Checkpoint(lock Lock) *Checkpoint[P] {
-	c := &Checkpoint[P]{lock: lock, size: t.size, minStride: minStrideBytes, table: t}
+func (t *Table) Checkpoint(lock Lock) *Checkpoint {
+	c := &Checkpoint{lock: lock, size: t.size, minStride: minStrideBytes, table: t}
 	if lock == nil {
 		c.lock = noLock{}
 	}
@@ -61,7 +61,7 @@ func (t *Table[P]) Checkpoint(lock Lock) *Checkpoint[P] {
 
 // freeze detaches checkpoints from the live table by giving each a snapshot of it, which does not
 // change their contents. keep is the number of most recent checkpoints to leave attached.
-func (t *Table[P]) freeze(keep int) {
+func (t *Table) freeze(keep int) {
 	link := &t.checkpoints
 	for ; *link != nil && keep > 0; keep-- {
 		link = &(*link).older
@@ -73,29 +73,29 @@ func (t *Table[P]) freeze(keep int) {
 }
 
 // Len returns the number of records.
-func (c *Checkpoint[P]) Len() int { return c.size }
+func (c *Checkpoint) Len() int { return c.size }
 
 // Ascend calls fn for each record in order, until fn returns false. fn runs without the lock. The
 // record's slices are valid only during the call. ok is false if Abandon has cut the read short.
-func (c *Checkpoint[P]) Ascend(fn func(pos uint64, r Record[P]) bool) (ok bool) {
+func (c *Checkpoint) Ascend(fn func(pos uint64, r Record) bool) (ok bool) {
 	return c.read(false, fn)
 }
 
 // Drain is like Ascend but discards records once read, so the writer no longer has to preserve
 // them. There must be no concurrent readers, and any later read panics.
-func (c *Checkpoint[P]) Drain(fn func(pos uint64, r Record[P]) bool) (ok bool) {
+func (c *Checkpoint) Drain(fn func(pos uint64, r Record) bool) (ok bool) {
 	return c.read(true, fn)
 }
 
 // Abandon is like Release, but a checkpoint with a lock may have readers, which then fail.
-func (c *Checkpoint[P]) Abandon() {
+func (c *Checkpoint) Abandon() {
 	c.Release()
 	c.abandoned = true
 }
 
 // Release frees the checkpoint, which must have no readers. Only the writer may call it. It is
 // idempotent.
-func (c *Checkpoint[P]) Release() {
+func (c *Checkpoint) Release() {
 	if c.table == nil {
 		return
 	}
@@ -106,18 +106,18 @@ func (c *Checkpoint[P]) Release() {
 		}
 	}
 	c.table.Release() // no-op unless frozen
-	c.table, c.older, c.before, c.cursor = nil, nil, Table[P]{}, Cursor[P]{}
+	c.table, c.older, c.before, c.cursor = nil, nil, Table{}, Cursor{}
 }
 
 // discardBelow drops the saved records below pos, which Drain has passed.
-func (c *Checkpoint[P]) discardBelow(pos uint64) {
+func (c *Checkpoint) discardBelow(pos uint64) {
 	c.from = pos
 	c.cursor.DropFirst(&c.before, c.before.rank(pos))
 }
 
 // preserve saves the record at the cursor, or its absence, in every checkpoint that still needs it.
 // It must run before the record changes.
-func (c *Cursor[P]) preserve(key []byte, deleting bool) {
+func (c *Cursor) preserve(key []byte, deleting bool) {
 	for open := c.t.checkpoints; open != nil; open = open.older {
 		at := &open.cursor
 		switch {
@@ -137,4 +137,4 @@ func (c *Cursor[P]) preserve(key []byte, deleting bool) {
 }
 
 // present reports whether a record in Checkpoint.before existed at checkpoint time.
-func present[P any](r Record[P]) bool { return r.Data[0] == wasPresent[0] }
+func present(r Record) bool { return r.Data[0] == wasPresent[0] }

@@ -16,9 +16,9 @@ import (
 type churn struct {
 	r    *rand.Rand
 	pick picker
-	tab  Table[int]
+	tab  Table
 	want model
-	c    Cursor[int]
+	c    Cursor
 	log  UndoLog
 }
 
@@ -40,7 +40,7 @@ func (w *churn) change() {
 	default:
 		e := entry{pos, name, randomData(w.r), nil}
 		if n%5 == 0 {
-			e.ref = &n
+			e.ref = &Object{Size: n}
 		}
 		w.c.Put(key, nil, []byte(e.data), e.ref)
 		w.want.put(e)
@@ -78,14 +78,14 @@ func (w *churn) some() {
 
 // held is a checkpoint and its expected contents.
 type held struct {
-	*Checkpoint[int]
+	*Checkpoint
 	want model
 }
 
 func (h held) check(t *testing.T, drain bool, between func()) {
 	t.Helper()
 	var got model
-	h.read(drain, func(pos uint64, r Record[int]) bool {
+	h.read(drain, func(pos uint64, r Record) bool {
 		between()
 		got = append(got, asEntry(pos, r))
 		return true
@@ -141,8 +141,8 @@ func FuzzCheckpoints(f *testing.F) {
 }
 
 // spread returns a table of n records of about 200 bytes, and a function that overwrites one.
-func spread(n int) (*Table[int], func(i int)) {
-	tab, c, data := New[int](), new(Cursor[int]), []byte(strings.Repeat("v", 200))
+func spread(n int) (*Table, func(i int)) {
+	tab, c, data := New(), new(Cursor), []byte(strings.Repeat("v", 200))
 	var key []byte
 	write := func(i int) {
 		key = append(key[:0], byte(i), byte(i>>8), byte(i>>16))
@@ -171,7 +171,7 @@ func TestCheckpointKeepsRecordsNotPages(t *testing.T) {
 		t.Errorf("%d bytes allocated for each write of 200", each)
 	}
 	seen := 0
-	c.Drain(func(uint64, Record[int]) bool {
+	c.Drain(func(uint64, Record) bool {
 		if seen++; seen == n*9/10 {
 			for i := range n {
 				write(i)
@@ -210,10 +210,10 @@ func TestLeakedCheckpoints(t *testing.T) {
 }
 
 func TestCheckpointReadAfterRelease(t *testing.T) {
-	first := func(uint64, Record[int]) bool { return false }
-	for name, end := range map[string]func(*Checkpoint[int]){
-		"drained":  func(c *Checkpoint[int]) { c.Drain(first) },
-		"released": func(c *Checkpoint[int]) { c.Release(); c.Release() },
+	first := func(uint64, Record) bool { return false }
+	for name, end := range map[string]func(*Checkpoint){
+		"drained":  func(c *Checkpoint) { c.Drain(first) },
+		"released": func(c *Checkpoint) { c.Release(); c.Release() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			tab, _ := spread(10)
@@ -239,7 +239,7 @@ func TestStridesGrowWithWrites(t *testing.T) {
 			for i := range writes {
 				write(i)
 			}
-		})).Drain(func(uint64, Record[int]) bool { return true })
+		})).Drain(func(uint64, Record) bool { return true })
 		return count
 	}
 	if calm, busy := strides(0), strides(1000); calm < 40 || busy > calm/8 {

@@ -9,17 +9,17 @@ import (
 // Cursor is a writer's position in a table: the slot where a record is or would be inserted. After
 // Seek, reads and writes need no further search. The zero value is ready to use. A Cursor is large
 // and should be reused.
-type Cursor[P any] struct {
-	t      *Table[P]
+type Cursor struct {
+	t      *Table
 	pos    uint64
 	writes uint64 // t.writes at the time of the seek
 	found  bool
 	// posUnused is set if no record has this position, so any key with the position belongs here.
 	posUnused bool
 
-	steps [maxDepth]step[P]
+	steps [maxDepth]step
 	depth int // length of steps
-	leaf  *node[P]
+	leaf  *node
 	i     int  // index of the record or insertion point in leaf
 	pages pool // free pages, shared across tables
 
@@ -31,14 +31,14 @@ type Cursor[P any] struct {
 }
 
 // step is an inner node on the path from the root, and the index of the child taken.
-type step[P any] struct {
-	n *node[P]
+type step struct {
+	n *node
 	i int
 }
 
 // Seek moves the cursor to (pos, key) and reports whether the record exists. It is free if the
 // cursor is already there. p is an optional prefetched probe for the same record.
-func (c *Cursor[P]) Seek(t *Table[P], pos uint64, key []byte, p *Probe[P]) (ok bool) {
+func (c *Cursor) Seek(t *Table, pos uint64, key []byte, p *Probe) (ok bool) {
 	if c.t == t && c.writes == t.writes && c.pos == pos && c.covers(key) {
 		return c.found
 	}
@@ -50,7 +50,7 @@ func (c *Cursor[P]) Seek(t *Table[P], pos uint64, key []byte, p *Probe[P]) (ok b
 	}
 	n := &t.root
 	for d, child := range p.path[:p.depth] {
-		c.steps[d] = step[P]{n, int(child)}
+		c.steps[d] = step{n, int(child)}
 		n = &n.in.children[child]
 	}
 	c.leaf, c.depth, c.pos, c.writes = n, int(p.depth), pos, t.writes
@@ -60,13 +60,13 @@ func (c *Cursor[P]) Seek(t *Table[P], pos uint64, key []byte, p *Probe[P]) (ok b
 }
 
 // Pos returns the position passed to Seek.
-func (c *Cursor[P]) Pos() uint64 { return c.pos }
+func (c *Cursor) Pos() uint64 { return c.pos }
 
 // Record returns the record at the cursor, which must exist.
-func (c *Cursor[P]) Record() Record[P] { return c.leaf.record(c.i) }
+func (c *Cursor) Record() Record { return c.leaf.record(c.i) }
 
 // Data returns the data and pointer of the record at the cursor.
-func (c *Cursor[P]) Data() ([]byte, *P) {
+func (c *Cursor) Data() ([]byte, *Object) {
 	n := c.leaf
 	b := n.raw(c.i)
 	head, k, d := lengths(b)
@@ -78,18 +78,18 @@ func (c *Cursor[P]) Data() ([]byte, *P) {
 
 // covers reports whether the cursor already points at key's record or insertion point, given that
 // key's position is c.pos.
-func (c *Cursor[P]) covers(key []byte) bool {
+func (c *Cursor) covers(key []byte) bool {
 	if c.found {
 		return bigcopy.Equal(c.leaf.key(c.i), key)
 	}
 	return c.posUnused
 }
 
-func (c *Cursor[P]) seek(pos uint64, key []byte) {
+func (c *Cursor) seek(pos uint64, key []byte) {
 	n, s, d := &c.t.root, fullSpan, 0
 	for n.in != nil {
 		i := n.in.child(pos, key, &s)
-		c.steps[d] = step[P]{n, i}
+		c.steps[d] = step{n, i}
 		d++
 		n = &n.in.children[i]
 	}
@@ -100,14 +100,14 @@ func (c *Cursor[P]) seek(pos uint64, key []byte) {
 }
 
 // betweenPositions reports whether no record has the cursor's position. s is the span of its leaf.
-func (c *Cursor[P]) betweenPositions(s span) bool {
+func (c *Cursor) betweenPositions(s span) bool {
 	n := c.leaf
 	return s.surrounds(c.pos) && (c.i == 0 || n.pos(c.i-1) != c.pos) && (c.i == int(n.n) || n.pos(c.i) != c.pos)
 }
 
 // Put inserts or replaces the record at the cursor. Its data is head followed by data. key must be
 // the key passed to Seek, and data must not alias the table.
-func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
+func (c *Cursor) Put(key, head, data []byte, ref *Object) {
 	if c.t.needsOldRecords() {
 		c.beforeWrite(key, 0, false)
 	}
@@ -116,14 +116,14 @@ func (c *Cursor[P]) Put(key, head, data []byte, ref *P) {
 
 // PutHead is Put for an existing record whose data already ends with tail, which an undo log then need
 // not save.
-func (c *Cursor[P]) PutHead(key, head, tail []byte, ref *P) {
+func (c *Cursor) PutHead(key, head, tail []byte, ref *Object) {
 	if c.t.needsOldRecords() {
 		c.beforeWrite(key, len(tail), false)
 	}
 	c.put(key, head, tail, ref)
 }
 
-func (c *Cursor[P]) put(key, head, data []byte, ref *P) {
+func (c *Cursor) put(key, head, data []byte, ref *Object) {
 	c.own()
 	c.t.writes++
 	if !c.found {
@@ -148,7 +148,7 @@ func (c *Cursor[P]) put(key, head, data []byte, ref *P) {
 }
 
 // replace rewrites the record with data of a different length.
-func (c *Cursor[P]) replace(key, head, data []byte, ref *P) {
+func (c *Cursor) replace(key, head, data []byte, ref *Object) {
 	n := c.leaf
 	delta := recordSize(len(key), len(head)+len(data)) - n.sizeOf(c.i)
 	n.reserve(delta, (n.used()+delta)/8, &c.pages)
@@ -160,7 +160,7 @@ func (c *Cursor[P]) replace(key, head, data []byte, ref *P) {
 // Append appends tail to the data of the record at the cursor and overwrites the start of the data
 // with head. The rest is copied only if the page is full. The record must exist and be at least as
 // long as head. No argument may alias the table.
-func (c *Cursor[P]) Append(key, head, tail []byte) {
+func (c *Cursor) Append(key, head, tail []byte) {
 	if c.t.needsOldRecords() {
 		c.beforeWrite(key, 0, false)
 	}
@@ -180,7 +180,7 @@ func (c *Cursor[P]) Append(key, head, tail []byte) {
 
 // Patch overwrites the data of the record at the cursor in place: head at offset 0 and part at
 // offset at. The record must exist and be long enough. No argument may alias the table.
-func (c *Cursor[P]) Patch(head []byte, at int, part []byte) {
+func (c *Cursor) Patch(head []byte, at int, part []byte) {
 	if c.t.needsOldRecords() {
 		c.beforeWrite(c.leaf.key(c.i), 0, false)
 	}
@@ -195,7 +195,7 @@ func (c *Cursor[P]) Patch(head []byte, at int, part []byte) {
 // SeekEnd moves the cursor past the last record and reports whether (pos, key) belongs there. If
 // not, the cursor must be repositioned before use. SeekEnd and Put are the fast path for loading
 // sorted records.
-func (c *Cursor[P]) SeekEnd(t *Table[P], pos uint64, key []byte) bool {
+func (c *Cursor) SeekEnd(t *Table, pos uint64, key []byte) bool {
 	if c.t != t || c.writes != t.writes || c.i != int(c.leaf.n)-1 || !c.rightmost() {
 		c.t = t
 		c.seekLast()
@@ -210,11 +210,11 @@ func (c *Cursor[P]) SeekEnd(t *Table[P], pos uint64, key []byte) bool {
 }
 
 // seekLast moves the cursor to the last record, or to the start of an empty table.
-func (c *Cursor[P]) seekLast() {
+func (c *Cursor) seekLast() {
 	n, d := &c.t.root, 0
 	for n.in != nil {
 		i := len(n.in.children) - 1
-		c.steps[d] = step[P]{n, i}
+		c.steps[d] = step{n, i}
 		d++
 		n = &n.in.children[i]
 	}
@@ -226,10 +226,10 @@ func (c *Cursor[P]) seekLast() {
 }
 
 // needsOldRecords reports whether a checkpoint or undo log needs old records.
-func (t *Table[P]) needsOldRecords() bool { return t.checkpoints != nil || t.log.Active() }
+func (t *Table) needsOldRecords() bool { return t.checkpoints != nil || t.log.Active() }
 
 // beforeWrite saves the record at the cursor in the undo log and the checkpoints. See logRecord for kept.
-func (c *Cursor[P]) beforeWrite(key []byte, kept int, deleting bool) {
+func (c *Cursor) beforeWrite(key []byte, kept int, deleting bool) {
 	if c.t.log.Active() {
 		c.logRecord(key, kept, deleting)
 	}
@@ -237,7 +237,7 @@ func (c *Cursor[P]) beforeWrite(key []byte, kept int, deleting bool) {
 }
 
 // own makes the cursor's path writable by copying the nodes that a snapshot may share.
-func (c *Cursor[P]) own() {
+func (c *Cursor) own() {
 	t := c.t
 	if t.frozen {
 		panic("dict: write to a snapshot")
@@ -263,7 +263,7 @@ func (c *Cursor[P]) own() {
 }
 
 // adjustCounts adds delta to the record counts along the cursor's path.
-func (c *Cursor[P]) adjustCounts(delta int) {
+func (c *Cursor) adjustCounts(delta int) {
 	c.t.size += delta
 	for _, s := range c.steps[:c.depth] {
 		s.n.in.counts[s.i] += delta
@@ -271,7 +271,7 @@ func (c *Cursor[P]) adjustCounts(delta int) {
 }
 
 // insert adds a record at the cursor. The cursor's path must have been made writable by own.
-func (c *Cursor[P]) insert(key, head, data []byte, ref *P) {
+func (c *Cursor) insert(key, head, data []byte, ref *Object) {
 	size := recordSize(len(key), len(head)+len(data))
 	for {
 		n := c.leaf
@@ -303,7 +303,7 @@ func (c *Cursor[P]) insert(key, head, data []byte, ref *P) {
 }
 
 // split splits the cursor's leaf before record i.
-func (c *Cursor[P]) split(i int) {
+func (c *Cursor) split(i int) {
 	left := c.leaf
 	right := left.split(i, &c.pages)
 	last := int(left.n) - 1
@@ -313,9 +313,9 @@ func (c *Cursor[P]) split(i int) {
 
 // insertInNewLeaf puts the record in a new leaf next to the cursor's full leaf, so that ascending and
 // descending inserts produce full leaves.
-func (c *Cursor[P]) insertInNewLeaf(key, head, data []byte, ref *P) {
+func (c *Cursor) insertInNewLeaf(key, head, data []byte, ref *Object) {
 	n := c.leaf
-	fresh := node[P]{epoch: c.t.epochs.now}
+	fresh := node{epoch: c.t.epochs.now}
 	size := recordSize(len(key), len(head)+len(data))
 	fresh.reserve(slotSize+size, size/8, &c.pages)
 	fresh.insert(0, c.pos, fresh.write(key, head, data), ref)
@@ -335,12 +335,12 @@ func (c *Cursor[P]) insertInNewLeaf(key, head, data []byte, ref *P) {
 	c.t.writes++ // invalidate the cursor
 }
 
-func (c *Cursor[P]) rightmost() bool { return c.outermost(c.depth, true) }
+func (c *Cursor) rightmost() bool { return c.outermost(c.depth, true) }
 
-func (c *Cursor[P]) leftmost() bool { return c.outermost(c.depth, false) }
+func (c *Cursor) leftmost() bool { return c.outermost(c.depth, false) }
 
 // outermost reports whether the path's node at depth is the last (or first) of its level.
-func (c *Cursor[P]) outermost(depth int, last bool) bool {
+func (c *Cursor) outermost(depth int, last bool) bool {
 	for _, s := range c.steps[:depth] {
 		if last && s.i != len(s.n.in.children)-1 || !last && s.i != 0 {
 			return false
@@ -364,7 +364,7 @@ func separator(lastPos uint64, last []byte, pos uint64, key []byte) (uint64, str
 }
 
 // addSibling inserts a node to the right of the cursor's leaf, splitting full ancestors.
-func (c *Cursor[P]) addSibling(right node[P], pos uint64, sep string) {
+func (c *Cursor) addSibling(right node, pos uint64, sep string) {
 	t := c.t
 	t.moves++
 	for d := c.depth - 1; d >= 0; d-- {
@@ -379,11 +379,11 @@ func (c *Cursor[P]) addSibling(right node[P], pos uint64, sep string) {
 			at = len(n.children) - minInner // keep nodes full under ascending inserts
 		}
 		pos, sep = n.pos[at], n.keys[at]
-		right = node[P]{epoch: t.epochs.now, in: n.cutTail(at)}
+		right = node{epoch: t.epochs.now, in: n.cutTail(at)}
 	}
 	left := t.root
-	t.root = node[P]{epoch: t.epochs.now, in: &inner[P]{
-		children: []node[P]{left, right}, pos: []uint64{0, pos}, keys: []string{"", sep},
+	t.root = node{epoch: t.epochs.now, in: &inner{
+		children: []node{left, right}, pos: []uint64{0, pos}, keys: []string{"", sep},
 		counts: []int{left.size(), right.size()},
 	}}
 }

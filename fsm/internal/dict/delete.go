@@ -1,7 +1,7 @@
 package dict
 
 // Delete removes the record at the cursor, if there is one.
-func (c *Cursor[P]) Delete() (ok bool) {
+func (c *Cursor) Delete() (ok bool) {
 	if !c.found || c.writes != c.t.writes {
 		return false
 	}
@@ -18,7 +18,7 @@ func (c *Cursor[P]) Delete() (ok bool) {
 
 // DeleteWhile removes consecutive records, starting with the one at the cursor, as long as fn returns true
 // for them. It may stop after any record, and does at the end of the page. fn must not use the table.
-func (c *Cursor[P]) DeleteWhile(fn func(pos uint64, r Record[P]) bool) {
+func (c *Cursor) DeleteWhile(fn func(pos uint64, r Record) bool) {
 	if !c.found || c.writes != c.t.writes || !fn(c.pos, c.Record()) {
 		return
 	}
@@ -35,7 +35,7 @@ func (c *Cursor[P]) DeleteWhile(fn func(pos uint64, r Record[P]) bool) {
 }
 
 // shrink rebalances underfull nodes from the leaf up.
-func (c *Cursor[P]) shrink() {
+func (c *Cursor) shrink() {
 	n, size := c.leaf, len(c.leaf.page)
 	if n.trim(&c.pages); len(n.page) != size && c.OnShrink != nil {
 		c.OnShrink()
@@ -62,13 +62,13 @@ func (c *Cursor[P]) shrink() {
 		*root = root.in.children[0]
 	}
 	if root.in == nil && root.n == 0 {
-		*root = node[P]{}
+		*root = node{}
 	}
 }
 
 // joinLeaf merges the underfull leaf i into a sibling and reports whether it did. Leaves stay
 // separate only if their combined size exceeds mergePage, which bounds wasted space.
-func (c *Cursor[P]) joinLeaf(parent *inner[P], i int) bool {
+func (c *Cursor) joinLeaf(parent *inner, i int) bool {
 	kids := parent.children
 	if kids[i].n == 0 && len(kids) > 1 {
 		parent.drop(i)
@@ -91,7 +91,7 @@ func (c *Cursor[P]) joinLeaf(parent *inner[P], i int) bool {
 
 // rebalance fixes the inner nodes i and i+1 of parent, one of which is underfull. It merges them
 // or, if the result would be too large, splits their children evenly.
-func (t *Table[P]) rebalance(parent *inner[P], i int) {
+func (t *Table) rebalance(parent *inner, i int) {
 	left, right := &parent.children[i], &parent.children[i+1]
 	left.own(&t.epochs)
 	at := len(left.in.children)
@@ -105,6 +105,6 @@ func (t *Table[P]) rebalance(parent *inner[P], i int) {
 		return
 	}
 	parent.pos[i+1], parent.keys[i+1] = left.in.pos[total/2], left.in.keys[total/2]
-	*right = node[P]{epoch: t.epochs.now, in: left.in.cutTail(total / 2)}
+	*right = node{epoch: t.epochs.now, in: left.in.cutTail(total / 2)}
 	parent.counts[i], parent.counts[i+1] = left.size(), right.size()
 }

@@ -6,24 +6,38 @@
 // the package. See DESIGN.md.
 package dict
 
-// Record is a table entry: a key, data and an optional pointer. The slices alias the table; they
+// Record is a table entry: a key, data and an optional object. The slices alias the table; they
 // are read-only and valid until the next write.
-type Record[P any] struct {
+type Record struct {
 	Key, Data []byte
-	Ref       *P
+	Ref       *Object
+}
+
+// Object is a value that a record points to, because it cannot be stored as bytes. Tables only store
+// and compare the pointer; the fields belong to the caller.
+//
+// This is not a type parameter, because the compiler would then compile the whole table again in
+// every package that can reach one through the fields of a type, which doubles the build time.
+type Object struct {
+	Value any
+	// Epoch is the epoch in which the object was created. It determines whether Value may be modified
+	// in place; see Epochs.
+	Epoch uint64
+	// Size is the size of Value as last counted in its owner's total.
+	Size int
 }
 
 // Table is an ordered set of records, unique by (position, key). The zero value is an empty table.
 // It supports one writer or many readers, but its snapshots may be read concurrently with writes. A
 // Table must not be copied.
-type Table[P any] struct {
-	root        node[P]
+type Table struct {
+	root        node
 	size        int
 	epochs      Epochs
-	writes      uint64         // incremented by every write; invalidates cursors
-	moves       uint64         // incremented by writes that move nodes; invalidates probes
-	log         *UndoLog       // may be nil
-	checkpoints *Checkpoint[P] // newest checkpoint that needs old records, or nil
+	writes      uint64      // incremented by every write; invalidates cursors
+	moves       uint64      // incremented by writes that move nodes; invalidates probes
+	log         *UndoLog    // may be nil
+	checkpoints *Checkpoint // newest checkpoint that needs old records, or nil
 
 	// logged and oldAt describe the changes since the log began, if logMark is current.
 	logMark uint64
@@ -33,15 +47,15 @@ type Table[P any] struct {
 	// In a snapshot, source is the original table and last is the newest visible epoch. source is
 	// nil after Release.
 	frozen bool // set in snapshots; writes panic
-	source *Table[P]
+	source *Table
 	last   uint64
 }
 
 // New returns an empty table.
-func New[P any]() *Table[P] { return &Table[P]{} }
+func New() *Table { return &Table{} }
 
 // Get returns the record at (pos, key). It does not allocate.
-func (t *Table[P]) Get(pos uint64, key []byte) (r Record[P], ok bool) {
+func (t *Table) Get(pos uint64, key []byte) (r Record, ok bool) {
 	n, s := &t.root, fullSpan
 	for n.in != nil {
 		n = &n.in.children[n.in.child(pos, key, &s)]
@@ -54,35 +68,35 @@ func (t *Table[P]) Get(pos uint64, key []byte) (r Record[P], ok bool) {
 }
 
 // Len returns the number of records.
-func (t *Table[P]) Len() int { return t.size }
+func (t *Table) Len() int { return t.size }
 
 // Snapshot returns an immutable copy of t in constant time. Any goroutine may read it while t is
 // being written; writing to it panics. Until the snapshot is released, t copies each node before
 // first modifying it. A snapshot that is never released keeps that overhead in place, but is still
 // garbage collected.
-func (t *Table[P]) Snapshot() *Table[P] {
+func (t *Table) Snapshot() *Table {
 	if t.frozen { // a second snapshot would share nodes with t, so t could never be released safely
 		panic("dict: snapshot of a snapshot")
 	}
-	return &Table[P]{root: t.root, size: t.size, frozen: true, source: t, last: t.epochs.Copy()}
+	return &Table{root: t.root, size: t.size, frozen: true, source: t, last: t.epochs.Copy()}
 }
 
 // Release lets the source table modify the snapshot's nodes in place. The snapshot must have no
 // readers. Only the source's writer may call Release. It is idempotent.
-func (t *Table[P]) Release() {
+func (t *Table) Release() {
 	if t.source != nil {
 		t.source.epochs.Release(t.last)
-		t.source, t.root, t.size = nil, node[P]{}, 0
+		t.source, t.root, t.size = nil, node{}, 0
 	}
 }
 
 // Ascend calls fn in order for each record whose position is >= from, until fn returns false. fn
 // must not modify the table.
-func (t *Table[P]) Ascend(from uint64, fn func(pos uint64, r Record[P]) bool) {
+func (t *Table) Ascend(from uint64, fn func(pos uint64, r Record) bool) {
 	t.root.ascend(from, fullSpan, fn)
 }
 
-func (n *node[P]) ascend(from uint64, s span, fn func(pos uint64, r Record[P]) bool) bool {
+func (n *node) ascend(from uint64, s span, fn func(pos uint64, r Record) bool) bool {
 	if n.in == nil {
 		for i := n.firstSlot(from, s); i < int(n.n); i++ {
 			if !fn(n.pos(i), n.record(i)) {
@@ -100,7 +114,7 @@ func (n *node[P]) ascend(from uint64, s span, fn func(pos uint64, r Record[P]) b
 }
 
 // CountRange returns the number of records with from <= position < to, in O(log n).
-func (t *Table[P]) CountRange(from, to uint64) int {
+func (t *Table) CountRange(from, to uint64) int {
 	if to <= from {
 		return 0
 	}
@@ -108,7 +122,7 @@ func (t *Table[P]) CountRange(from, to uint64) int {
 }
 
 // rank returns the number of records whose position is below pos.
-func (t *Table[P]) rank(pos uint64) int {
+func (t *Table) rank(pos uint64) int {
 	n, before, s := &t.root, 0, fullSpan
 	for n.in != nil {
 		i := n.in.child(pos, nil, &s)
@@ -121,7 +135,7 @@ func (t *Table[P]) rank(pos uint64) int {
 }
 
 // At returns the record with the given zero-based rank, in O(log n).
-func (t *Table[P]) At(rank int) (pos uint64, r Record[P], ok bool) {
+func (t *Table) At(rank int) (pos uint64, r Record, ok bool) {
 	if rank < 0 || rank >= t.size {
 		return 0, r, false
 	}
@@ -138,4 +152,4 @@ func (t *Table[P]) At(rank int) (pos uint64, r Record[P], ok bool) {
 }
 
 // Min returns the first record.
-func (t *Table[P]) Min() (pos uint64, r Record[P], ok bool) { return t.At(0) }
+func (t *Table) Min() (pos uint64, r Record, ok bool) { return t.At(0) }

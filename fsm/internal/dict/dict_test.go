@@ -20,7 +20,7 @@ type model []entry
 type entry struct {
 	pos       uint64
 	key, data string
-	ref       *int
+	ref       *Object
 }
 
 func (m model) find(pos uint64, key string) (int, bool) {
@@ -46,20 +46,20 @@ func (m *model) delete(pos uint64, key string) (ok bool) {
 	return found
 }
 
-func asEntry(pos uint64, r Record[int]) entry {
+func asEntry(pos uint64, r Record) entry {
 	return entry{pos, string(r.Key), string(r.Data), r.Ref}
 }
 
-func entries(t *Table[int]) model {
+func entries(t *Table) model {
 	var got model
-	t.Ascend(0, func(pos uint64, r Record[int]) bool {
+	t.Ascend(0, func(pos uint64, r Record) bool {
 		got = append(got, asEntry(pos, r))
 		return true
 	})
 	return got
 }
 
-func equal(tb testing.TB, what string, tab *Table[int], want model) {
+func equal(tb testing.TB, what string, tab *Table, want model) {
 	tb.Helper()
 	if got := entries(tab); !slices.Equal(got, want) {
 		tb.Fatalf("%s: table holds %d records, model %d, or they differ", what, len(got), len(want))
@@ -71,7 +71,7 @@ func equal(tb testing.TB, what string, tab *Table[int], want model) {
 }
 
 // check verifies the invariants of node and inner.
-func check(tb testing.TB, t *Table[int]) {
+func check(tb testing.TB, t *Table) {
 	tb.Helper()
 	if t.size == 0 {
 		if t.root.in != nil || t.root.n != 0 || t.root.page != nil && t.root.epoch == t.epochs.now {
@@ -80,8 +80,8 @@ func check(tb testing.TB, t *Table[int]) {
 		return
 	}
 	depth := -1
-	var walk func(n *node[int], d int, newest uint64) int
-	walk = func(n *node[int], d int, newest uint64) int {
+	var walk func(n *node, d int, newest uint64) int
+	walk = func(n *node, d int, newest uint64) int {
 		if n.epoch > newest {
 			tb.Fatalf("node of epoch %d below one of %d", n.epoch, newest)
 		}
@@ -122,7 +122,7 @@ func check(tb testing.TB, t *Table[int]) {
 }
 
 // checkLeaf verifies that each byte of a page is in one slot or record, or is free or dead.
-func checkLeaf(tb testing.TB, n *node[int]) {
+func checkLeaf(tb testing.TB, n *node) {
 	tb.Helper()
 	if n.n == 0 || n.n > 1 && n.used() > maxPage || n.n > 1 && len(n.page) > maxPage {
 		tb.Fatalf("leaf of %d records with %d bytes in use, its page has %d", n.n, n.used(), len(n.page))
@@ -194,11 +194,11 @@ func TestAgainstModel(t *testing.T) {
 	for _, p := range pickers {
 		t.Run(p.name, func(t *testing.T) {
 			r := rand.New(rand.NewSource(1))
-			var tab Table[int]
-			var c Cursor[int]
+			var tab Table
+			var c Cursor
 			var want model
 			type shot struct {
-				tab  *Table[int]
+				tab  *Table
 				want model
 			}
 			var shots []shot
@@ -225,7 +225,7 @@ func TestAgainstModel(t *testing.T) {
 				} else if r.Intn(10) < 7 == grow {
 					e := entry{pos, key, randomData(r), nil}
 					if r.Intn(4) == 0 {
-						e.ref = new(int)
+						e.ref = new(Object)
 					}
 					cut := r.Intn(len(e.data) + 1)
 					c.Put([]byte(key), []byte(e.data[:cut]), []byte(e.data[cut:]), e.ref)
@@ -262,19 +262,19 @@ func TestAgainstModel(t *testing.T) {
 }
 
 // checkSeek seeks a record, sometimes with a probe that may be stale.
-func checkSeek(t *testing.T, c *Cursor[int], tab *Table[int], want model, pos uint64, key string) {
+func checkSeek(t *testing.T, c *Cursor, tab *Table, want model, pos uint64, key string) {
 	t.Helper()
-	var p *Probe[int]
+	var p *Probe
 	if tab.writes%3 > 0 {
-		probes := []Probe[int]{{Table: tab, Pos: pos + 1}, {Table: tab, Pos: pos}, {Table: New[int](), Pos: pos}}
+		probes := []Probe{{Table: tab, Pos: pos + 1}, {Table: tab, Pos: pos}, {Table: New(), Pos: pos}}
 		Prefetch(new(Lines), probes[:1+tab.writes%3])
 		p = &probes[1]
 		if r, ok := tab.GetProbed(p, []byte(key)); ok != c.Seek(tab, pos, []byte(key), nil) || ok && asEntry(pos, r) != asEntry(pos, c.Record()) {
 			t.Fatalf("GetProbed(%d, %q) = %v, %v", pos, key, r, ok)
 		}
-		*c = Cursor[int]{}
+		*c = Cursor{}
 	}
-	var got Record[int]
+	var got Record
 	ok := c.Seek(tab, pos, []byte(key), p)
 	if ok {
 		got = c.Record()
@@ -285,7 +285,7 @@ func checkSeek(t *testing.T, c *Cursor[int], tab *Table[int], want model, pos ui
 	}
 }
 
-func queries(t *testing.T, r *rand.Rand, tab *Table[int], want model, pick picker) {
+func queries(t *testing.T, r *rand.Rand, tab *Table, want model, pick picker) {
 	t.Helper()
 	pos, key := pick(r)
 	got, ok := tab.Get(pos, []byte(key))
@@ -310,7 +310,7 @@ func queries(t *testing.T, r *rand.Rand, tab *Table[int], want model, pick picke
 		t.Fatalf("Min = %d, %v, %v", pos, got, ok)
 	}
 	n := 0
-	tab.Ascend(from, func(pos uint64, r Record[int]) bool {
+	tab.Ascend(from, func(pos uint64, r Record) bool {
 		if asEntry(pos, r) != want[lo+n] {
 			t.Fatalf("Ascend(%d): record %d is %d %q", from, n, pos, r.Key)
 		}
@@ -329,7 +329,7 @@ func queries(t *testing.T, r *rand.Rand, tab *Table[int], want model, pick picke
 }
 
 // walks checks iteration from rank in both directions.
-func walks(t *testing.T, tab *Table[int], want model, rank, steps int) {
+func walks(t *testing.T, tab *Table, want model, rank, steps int) {
 	t.Helper()
 	for _, by := range []int{1, -1} {
 		walk, at := tab.AscendAt, rank
@@ -337,7 +337,7 @@ func walks(t *testing.T, tab *Table[int], want model, rank, steps int) {
 			walk = tab.DescendAt
 		}
 		n := 0
-		walk(rank, func(pos uint64, r Record[int]) bool {
+		walk(rank, func(pos uint64, r Record) bool {
 			if asEntry(pos, r) != want[at] {
 				t.Fatalf("from rank %d by %d: record %d is %d %q", rank, by, n, pos, r.Key)
 			}
@@ -358,20 +358,20 @@ func walks(t *testing.T, tab *Table[int], want model, rank, steps int) {
 	}
 }
 
-func put(tab *Table[int], pos uint64, key, data string) {
-	var c Cursor[int]
+func put(tab *Table, pos uint64, key, data string) {
+	var c Cursor
 	c.Seek(tab, pos, []byte(key), nil)
 	c.Put([]byte(key), nil, []byte(data), nil)
 }
 
 // remove deletes a record and reports whether it existed.
-func remove(tab *Table[int], pos uint64, key string) bool {
-	var c Cursor[int]
+func remove(tab *Table, pos uint64, key string) bool {
+	var c Cursor
 	c.Seek(tab, pos, []byte(key), nil)
 	return c.Delete()
 }
 
-func emptyOut(t *testing.T, r *rand.Rand, tab *Table[int], want model) {
+func emptyOut(t *testing.T, r *rand.Rand, tab *Table, want model) {
 	t.Helper()
 	for _, i := range r.Perm(len(want)) {
 		if !remove(tab, want[i].pos, want[i].key) {
@@ -388,7 +388,7 @@ func emptyOut(t *testing.T, r *rand.Rand, tab *Table[int], want model) {
 }
 
 func TestEmpty(t *testing.T) {
-	tab := New[int]()
+	tab := New()
 	if _, ok := tab.Get(0, nil); ok {
 		t.Error("Get found something")
 	}
@@ -410,8 +410,8 @@ func TestEmpty(t *testing.T) {
 
 // A cursor must not write at its old position after a delete or another cursor's write.
 func TestCursorAfterOtherWrites(t *testing.T) {
-	var tab Table[int]
-	var a, b Cursor[int]
+	var tab Table
+	var a, b Cursor
 	for i := range 100 {
 		put(&tab, uint64(i), "k", "")
 	}
@@ -445,15 +445,15 @@ func TestStaleProbes(t *testing.T) {
 
 func staleProbes(t *testing.T, pick picker) {
 	r := rand.New(rand.NewSource(7))
-	var tab Table[int]
-	var c Cursor[int]
+	var tab Table
+	var c Cursor
 	var want model
 	for round := range tier.Size(250, 3000) {
-		var probes []Probe[int]
+		var probes []Probe
 		var keys []string
 		for range 16 {
 			pos, key := pick(r)
-			p := Probe[int]{Table: &tab, Pos: pos, Intent: Intent(r.Intn(3))}
+			p := Probe{Table: &tab, Pos: pos, Intent: Intent(r.Intn(3))}
 			if r.Intn(2) == 0 {
 				p.Key = []byte(key)
 			}
@@ -489,7 +489,7 @@ func staleProbes(t *testing.T, pick picker) {
 }
 
 // appendTo appends a record if it sorts last.
-func appendTo(c *Cursor[int], t *Table[int], e entry) bool {
+func appendTo(c *Cursor, t *Table, e entry) bool {
 	if !c.SeekEnd(t, e.pos, []byte(e.key)) {
 		return false
 	}
@@ -500,8 +500,8 @@ func appendTo(c *Cursor[int], t *Table[int], e entry) bool {
 // SeekEnd builds the same table as Seek and rejects out-of-order records.
 func TestSeekEnd(t *testing.T) {
 	r := rand.New(rand.NewSource(3))
-	var tab Table[int]
-	var c Cursor[int]
+	var tab Table
+	var c Cursor
 	var want model
 	pos := uint64(0)
 	for i := range tier.Size(3000, 30_000) {
@@ -510,7 +510,7 @@ func TestSeekEnd(t *testing.T) {
 		}
 		e := entry{pos, fmt.Sprintf("%06d", i), randomData(r), nil}
 		if r.Intn(50) == 0 {
-			e.ref = new(int)
+			e.ref = new(Object)
 		}
 		if !appendTo(&c, &tab, e) {
 			t.Fatalf("record %d was refused", i)
@@ -556,7 +556,7 @@ func TestOccupancy(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			var tab Table[int]
+			var tab Table
 			for i := range n {
 				put(&tab, c.pos(i), fmt.Sprintf("%08d", i), strings.Repeat("v", 64))
 			}
@@ -578,10 +578,10 @@ func TestOccupancy(t *testing.T) {
 }
 
 // occupancy returns the fraction of page bytes in use and the bytes used per page.
-func occupancy(n *node[int]) (part, bytes float64) {
+func occupancy(n *node) (part, bytes float64) {
 	pages, used, size := 0, 0, 0
-	var walk func(n *node[int])
-	walk = func(n *node[int]) {
+	var walk func(n *node)
+	walk = func(n *node) {
 		if n.in == nil {
 			pages, used, size = pages+1, used+n.used(), size+len(n.page)
 			return
@@ -596,8 +596,8 @@ func occupancy(n *node[int]) (part, bytes float64) {
 
 // A record whose length keeps changing must not grow or reallocate its page indefinitely.
 func TestChangingLengths(t *testing.T) {
-	var tab Table[int]
-	var c Cursor[int]
+	var tab Table
+	var c Cursor
 	for i := range 1000 {
 		put(&tab, uint64(i), "key", strings.Repeat("v", 64))
 	}
@@ -622,7 +622,7 @@ func TestChangingLengths(t *testing.T) {
 // Separators are minimal and are copies, so they do not pin pages.
 func TestSeparatorsAreShort(t *testing.T) {
 	long := strings.Repeat("x", 1000)
-	var tab Table[int]
+	var tab Table
 	for i := range 500 {
 		put(&tab, 1, fmt.Sprintf("%03d", i)+long, "")
 	}
@@ -634,13 +634,13 @@ func TestSeparatorsAreShort(t *testing.T) {
 }
 
 func TestSnapshotIsReadOnly(t *testing.T) {
-	var tab Table[int]
+	var tab Table
 	put(&tab, 1, "a", "")
 	s := tab.Snapshot()
 	for name, write := range map[string]func(){
 		"Put":     func() { put(s, 1, "b", "") },
 		"Delete":  func() { remove(s, 1, "a") },
-		"SeekEnd": func() { appendTo(new(Cursor[int]), s, entry{pos: 2}) },
+		"SeekEnd": func() { appendTo(new(Cursor), s, entry{pos: 2}) },
 	} {
 		func() {
 			defer func() {
@@ -655,7 +655,7 @@ func TestSnapshotIsReadOnly(t *testing.T) {
 
 // A page is no longer copied once all snapshots that share it are released.
 func TestReleaseEndsCopying(t *testing.T) {
-	var tab Table[int]
+	var tab Table
 	for i := range 10_000 {
 		put(&tab, uint64(i)*0x9E3779B97F4A7C15, fmt.Sprint(i), "data")
 	}
@@ -695,9 +695,9 @@ func TestReleaseEndsCopying(t *testing.T) {
 
 // Snapshot readers run concurrently with the writer, for the race detector.
 func TestConcurrentSnapshotReaders(t *testing.T) {
-	var tab Table[int]
+	var tab Table
 	var wg sync.WaitGroup
-	read := make(chan *Table[int], 15)
+	read := make(chan *Table, 15)
 	for i := range 30_000 {
 		select {
 		case s := <-read:
@@ -715,7 +715,7 @@ func TestConcurrentSnapshotReaders(t *testing.T) {
 			want := tab.Len()
 			wg.Go(func() {
 				n := 0
-				s.Ascend(0, func(_ uint64, r Record[int]) bool { n += len(r.Data) / 4; return true })
+				s.Ascend(0, func(_ uint64, r Record) bool { n += len(r.Data) / 4; return true })
 				if n != want || s.CountRange(0, ^uint64(0)) != want {
 					t.Errorf("a snapshot of %d records shows %d", want, n)
 				}
@@ -729,7 +729,7 @@ func TestConcurrentSnapshotReaders(t *testing.T) {
 
 // After a snapshot a write copies one path, not the table.
 func TestWriteAfterSnapshotCopiesOnlyAPath(t *testing.T) {
-	var tab Table[int]
+	var tab Table
 	for i := range 100_000 {
 		put(&tab, uint64(i)*0x9E3779B97F4A7C15, fmt.Sprint(i), "data")
 	}
@@ -737,8 +737,8 @@ func TestWriteAfterSnapshotCopiesOnlyAPath(t *testing.T) {
 	pos := uint64(12345)
 	put(&tab, pos*0x9E3779B97F4A7C15, "12345", "Data")
 	fresh := 0
-	var compare func(a, b *node[int])
-	compare = func(a, b *node[int]) {
+	var compare func(a, b *node)
+	compare = func(a, b *node) {
 		switch {
 		case a.in == nil && &a.page[0] != &b.page[0]:
 			fresh++
@@ -756,8 +756,8 @@ func TestWriteAfterSnapshotCopiesOnlyAPath(t *testing.T) {
 }
 
 func TestAllocations(t *testing.T) {
-	var tab Table[int]
-	var c Cursor[int]
+	var tab Table
+	var c Cursor
 	long := strings.Repeat("k", 100)
 	for i := range 1000 {
 		put(&tab, uint64(i%3), long+fmt.Sprint(i), "data")
@@ -776,7 +776,7 @@ func TestAllocations(t *testing.T) {
 
 // An oversized page must shrink with its record, so that it is never shared with other records.
 func TestLargePageShrinks(t *testing.T) {
-	var tab Table[int]
+	var tab Table
 	put(&tab, 1, "k", strings.Repeat("x", maxPage+100))
 	put(&tab, 1, "k", strings.Repeat("x", 3000))
 	put(&tab, 2, "l", "y")
@@ -787,9 +787,9 @@ func FuzzTable(f *testing.F) {
 	f.Add([]byte("0123456789abcdefghij"))
 	f.Add(bytes.Repeat([]byte{3, 1, 4, 1, 5, 9, 2, 6}, 200))
 	f.Fuzz(func(t *testing.T, ops []byte) {
-		var tab Table[int]
+		var tab Table
 		var want model
-		var shots []*Table[int]
+		var shots []*Table
 		var wants []model
 		for ; len(ops) >= 5; ops = ops[5:] {
 			pos := uint64(ops[1] % 16)
@@ -809,7 +809,7 @@ func FuzzTable(f *testing.F) {
 					if !found {
 						continue
 					}
-					var c Cursor[int]
+					var c Cursor
 					c.Seek(&tab, pos, []byte(k), nil)
 					c.Append([]byte(k), nil, []byte(data))
 					want[at].data += data
@@ -867,7 +867,7 @@ func TestHash(t *testing.T) {
 // TestFirstAt compares firstAt with a linear count for every size and position.
 func TestFirstAt(t *testing.T) {
 	for size := 1; size <= maxInner; size++ {
-		n := &inner[int]{pos: make([]uint64, size)}
+		n := &inner{pos: make([]uint64, size)}
 		n.pos[0] = ^uint64(0) // never read
 		for i := 1; i < size; i++ {
 			n.pos[i] = uint64(i) / 2 * 10

@@ -8,17 +8,17 @@ import (
 )
 
 // A Difference is a record that two tables do not share. Old is valid if Was is set, and New if Is is set.
-type Difference[P any] struct {
+type Difference struct {
 	Pos      uint64
 	Key      []byte
-	Old, New Record[P]
+	Old, New Record
 	Was, Is  bool
 }
 
 // Diff yields the differences between two tables in order. A nil table is empty. Diff skips shared nodes, so
 // comparing a table with its fork takes time in proportion to the pages that were written.
-func Diff[P any](old, next *Table[P]) iter.Seq[Difference[P]] {
-	return func(yield func(Difference[P]) bool) {
+func Diff(old, next *Table) iter.Seq[Difference] {
+	return func(yield func(Difference) bool) {
 		a, b := newFrontier(old), newFrontier(next)
 		for {
 			skipShared(&a, &b)
@@ -34,7 +34,7 @@ func Diff[P any](old, next *Table[P]) iter.Seq[Difference[P]] {
 			default:
 				order = cmp.Or(cmp.Compare(x.pos(a.at), y.pos(b.at)), bigcopy.Compare(x.key(a.at), y.key(b.at)))
 			}
-			d := Difference[P]{Was: order <= 0, Is: order >= 0}
+			d := Difference{Was: order <= 0, Is: order >= 0}
 			if d.Was {
 				d.Pos, d.Old = a.take()
 				d.Key = d.Old.Key
@@ -51,30 +51,30 @@ func Diff[P any](old, next *Table[P]) iter.Seq[Difference[P]] {
 }
 
 // frontier is the unvisited part of a table.
-type frontier[P any] struct {
-	stack []*node[P] // subtrees that are not empty; the last comes first
-	at    int        // the records visited in the top node, if it is a leaf
+type frontier struct {
+	stack []*node // subtrees that are not empty; the last comes first
+	at    int     // the records visited in the top node, if it is a leaf
 }
 
-func newFrontier[P any](t *Table[P]) (f frontier[P]) {
+func newFrontier(t *Table) (f frontier) {
 	if t != nil {
 		f.push(&t.root)
 	}
 	return f
 }
 
-func (f *frontier[P]) push(n *node[P]) {
+func (f *frontier) push(n *node) {
 	if n.in != nil || n.n > 0 {
 		f.stack = append(f.stack, n)
 	}
 }
 
-func (f *frontier[P]) top() *node[P] { return f.stack[len(f.stack)-1] }
+func (f *frontier) top() *node { return f.stack[len(f.stack)-1] }
 
-func (f *frontier[P]) pop() { f.stack, f.at = f.stack[:len(f.stack)-1], 0 }
+func (f *frontier) pop() { f.stack, f.at = f.stack[:len(f.stack)-1], 0 }
 
 // expand replaces the top node by its children, unless it is a leaf.
-func (f *frontier[P]) expand() {
+func (f *frontier) expand() {
 	if in := f.top().in; in != nil {
 		f.pop()
 		for i := len(in.children) - 1; i >= 0; i-- {
@@ -84,7 +84,7 @@ func (f *frontier[P]) expand() {
 }
 
 // leaf returns the leaf of the next record, or nil at the end.
-func (f *frontier[P]) leaf() *node[P] {
+func (f *frontier) leaf() *node {
 	for ; len(f.stack) > 0; f.expand() {
 		if n := f.top(); n.in == nil {
 			return n
@@ -94,7 +94,7 @@ func (f *frontier[P]) leaf() *node[P] {
 }
 
 // take consumes the next record. It must follow leaf.
-func (f *frontier[P]) take() (uint64, Record[P]) {
+func (f *frontier) take() (uint64, Record) {
 	n, i := f.top(), f.at
 	if f.at++; f.at == int(n.n) {
 		f.pop()
@@ -103,7 +103,7 @@ func (f *frontier[P]) take() (uint64, Record[P]) {
 }
 
 // skipShared drops the subtrees with which both frontiers begin.
-func skipShared[P any](a, b *frontier[P]) {
+func skipShared(a, b *frontier) {
 	for len(a.stack) > 0 && len(b.stack) > 0 && a.at == b.at {
 		switch x, y := a.top(), b.top(); {
 		case x.in != y.in:

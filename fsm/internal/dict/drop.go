@@ -4,7 +4,7 @@ import "slices"
 
 // DropFirst removes the first n records of t in O(log n) by dropping whole subtrees. It invalidates
 // the cursor.
-func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
+func (c *Cursor) DropFirst(t *Table, n int) {
 	if t.frozen {
 		panic("dict: write to a snapshot")
 	}
@@ -20,7 +20,7 @@ func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
 	t.writes++
 	t.moves++
 	if n >= t.size {
-		t.root, t.size = node[P]{}, 0
+		t.root, t.size = node{}, 0
 		return
 	}
 	t.size -= n
@@ -30,7 +30,7 @@ func (c *Cursor[P]) DropFirst(t *Table[P], n int) {
 }
 
 // dropFirst removes the first k records of the subtree, which must hold more than k.
-func (n *node[P]) dropFirst(k int, epochs *Epochs) {
+func (n *node) dropFirst(k int, epochs *Epochs) {
 	n.own(epochs)
 	if n.in == nil {
 		n.removeRange(0, k)
@@ -50,20 +50,20 @@ func (n *node[P]) dropFirst(k int, epochs *Epochs) {
 }
 
 // removeRange removes the records [from, to) of a leaf.
-func (n *node[P]) removeRange(from, to int) {
+func (n *node) removeRange(from, to int) {
 	for i := from; i < to; i++ {
 		n.dead += uint32(n.sizeOf(i))
 	}
 	copy(n.page[from*slotSize:], n.page[to*slotSize:int(n.n)*slotSize])
 	n.n -= uint32(to - from)
 	if n.refs != nil {
-		n.refs = &refs[P]{ptrs: slices.Concat(n.refs.ptrs[:from], n.refs.ptrs[to:])}
+		n.refs = &refs{ptrs: slices.Concat(n.refs.ptrs[:from], n.refs.ptrs[to:])}
 	}
 }
 
 // rebalanceFirst fixes the nodes that DropFirst left underfull, which can only be the first of each
 // level. A fix may leave the parent underfull, so it restarts after each change.
-func (c *Cursor[P]) rebalanceFirst() {
+func (c *Cursor) rebalanceFirst() {
 	root := &c.t.root
 	for again := true; again; {
 		again = false

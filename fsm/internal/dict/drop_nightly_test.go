@@ -8,8 +8,8 @@ import (
 
 // Drop prefixes of every size from a three-level table.
 func TestDropFirstOfALargeTable(t *testing.T) {
-	full := New[int]()
-	var c Cursor[int]
+	full := New()
+	var c Cursor
 	const all = 400_000
 	for i := range all {
 		key := []byte("a longer key")

@@ -15,17 +15,17 @@ func TestDropFirst(t *testing.T) {
 	for _, p := range pickers {
 		t.Run(p.name, func(t *testing.T) {
 			r := rand.New(rand.NewSource(3))
-			var c Cursor[int]
+			var c Cursor
 			for round := range tier.Size(3, 18) {
-				tab := New[int]()
+				tab := New()
 				var want model
-				var shots []*Table[int]
+				var shots []*Table
 				var wants []model
 				for range []int{10, 300, 4000}[round%3] {
 					pos, key := p.pick(r)
 					e := entry{pos, key, randomData(r), nil}
 					if round%2 == 0 {
-						e.ref = new(int)
+						e.ref = new(Object)
 					}
 					c.Seek(tab, pos, []byte(key), nil)
 					c.Put([]byte(key), nil, []byte(e.data), e.ref)
@@ -63,14 +63,14 @@ func TestDropFirst(t *testing.T) {
 
 func TestDeleteWhile(t *testing.T) {
 	for _, p := range pickers {
-		r, tab := rand.New(rand.NewSource(4)), New[int]()
-		var c Cursor[int]
+		r, tab := rand.New(rand.NewSource(4)), New()
+		var c Cursor
 		var want model
 		for i := range tier.Size(400, 4000) {
 			pos, key := p.pick(r)
 			e := entry{pos, key, randomData(r), nil}
 			if i%50 == 0 {
-				e.ref = new(int)
+				e.ref = new(Object)
 			}
 			c.Seek(tab, pos, []byte(key), nil)
 			c.Put([]byte(key), nil, []byte(e.data), e.ref)
@@ -80,7 +80,7 @@ func TestDeleteWhile(t *testing.T) {
 		for len(want) > 0 {
 			at, left := r.Intn(len(want)), r.Intn(50)
 			c.Seek(tab, want[at].pos, []byte(want[at].key), nil)
-			c.DeleteWhile(func(pos uint64, record Record[int]) bool {
+			c.DeleteWhile(func(pos uint64, record Record) bool {
 				if left--; left >= 0 {
 					want.delete(pos, string(record.Key))
 				}

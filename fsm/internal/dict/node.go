@@ -22,8 +22,8 @@ const (
 
 // inner is an inner node. Its four slices have equal length. Records under children[i] are at or above
 // separator (pos[i], keys[i]) and below separator i+1.
-type inner[P any] struct {
-	children []node[P]
+type inner struct {
+	children []node
 	// pos and keys are the separators; index 0 is unused. A key is empty unless the records on both
 	// sides share a position.
 	pos    []uint64
@@ -32,7 +32,7 @@ type inner[P any] struct {
 }
 
 // size returns the number of records in the subtree.
-func (n *node[P]) size() int {
+func (n *node) size() int {
 	if n.in == nil {
 		return int(n.n)
 	}
@@ -45,14 +45,14 @@ func (n *node[P]) size() int {
 
 // own makes n's page or inner node writable. n itself must already be writable: either the root or
 // a child of an owned node.
-func (n *node[P]) own(epochs *Epochs) {
+func (n *node) own(epochs *Epochs) {
 	owned := epochs.Owns(n.epoch)
 	n.epoch = epochs.now // a node's epoch must not be older than its children's
 	if owned {
 		return
 	}
 	if n.in != nil {
-		n.in = &inner[P]{
+		n.in = &inner{
 			children: slices.Clone(n.in.children), pos: slices.Clone(n.in.pos),
 			keys: slices.Clone(n.in.keys), counts: slices.Clone(n.in.counts),
 		}
@@ -60,7 +60,7 @@ func (n *node[P]) own(epochs *Epochs) {
 	}
 	n.page = bigcopy.Clone(n.page)
 	if n.refs != nil {
-		n.refs = &refs[P]{ptrs: slices.Clone(n.refs.ptrs)}
+		n.refs = &refs{ptrs: slices.Clone(n.refs.ptrs)}
 	}
 }
 
@@ -92,7 +92,7 @@ func below(a, x uint64) int {
 // firstSlot returns the index of the first slot whose position is at least x. It scans a window
 // around an interpolated guess without branching, so the CPU fetches the window's cache lines in
 // parallel. A binary search would incur the misses one after another.
-func (n *node[P]) firstSlot(x uint64, s span) int {
+func (n *node) firstSlot(x uint64, s span) int {
 	lo, hi := 0, int(n.n)
 	if hi > window {
 		at := s.guess(x, hi)
@@ -121,7 +121,7 @@ func (n *node[P]) firstSlot(x uint64, s span) int {
 
 // firstAt returns the index (at least 1) of the first separator whose position is at least x. The
 // search is branchless: inner nodes are usually cached, so mispredictions would dominate.
-func (n *inner[P]) firstAt(x uint64) int {
+func (n *inner) firstAt(x uint64) int {
 	p := n.pos
 	base, left := 1, len(p)-1
 	for left > 0 {
@@ -135,7 +135,7 @@ func (n *inner[P]) firstAt(x uint64) int {
 // firstNear is like firstAt, but first tries a window around an interpolated guess, which takes two
 // cache lines instead of six. It does not guess at the right edge of the table, where the span says
 // nothing about the positions in use.
-func (n *inner[P]) firstNear(x uint64, s span) int {
+func (n *inner) firstNear(x uint64, s span) int {
 	if len(n.pos) > 2*window && s.hi != fullSpan.hi {
 		at := max(s.guess(x, len(n.pos)), 1)
 		p := (*[window]uint64)(n.pos[at:])
@@ -149,7 +149,7 @@ func (n *inner[P]) firstNear(x uint64, s span) int {
 }
 
 // child returns the index of the child that covers (pos, key) and narrows s to its span.
-func (n *inner[P]) child(pos uint64, key []byte, s *span) int {
+func (n *inner) child(pos uint64, key []byte, s *span) int {
 	i := n.firstNear(pos, *s)
 	if i < len(n.pos) && n.pos[i] == pos {
 		i = n.afterKey(i, key)
@@ -165,7 +165,7 @@ func (n *inner[P]) child(pos uint64, key []byte, s *span) int {
 
 // afterKey returns the index of the first separator above (pos[i], key). i must be the
 // first separator with its position.
-func (n *inner[P]) afterKey(i int, key []byte) int {
+func (n *inner) afterKey(i int, key []byte) int {
 	lo, hi := i, len(n.pos)
 	if n.pos[hi-1] != n.pos[i] {
 		hi = n.firstAt(n.pos[i] + 1)
@@ -182,7 +182,7 @@ func (n *inner[P]) afterKey(i int, key []byte) int {
 }
 
 // append moves the children of right into n. right must not be used afterwards.
-func (n *inner[P]) append(right *inner[P]) {
+func (n *inner) append(right *inner) {
 	n.children = append(n.children, right.children...)
 	n.pos = append(n.pos, right.pos...)
 	n.keys = append(n.keys, right.keys...)
@@ -190,7 +190,7 @@ func (n *inner[P]) append(right *inner[P]) {
 }
 
 // insertChild inserts a child and its separator at index i.
-func (n *inner[P]) insertChild(i int, pos uint64, key string, kid node[P]) {
+func (n *inner) insertChild(i int, pos uint64, key string, kid node) {
 	n.pos = insertAt(n.pos, i, pos)
 	n.keys = insertAt(n.keys, i, key)
 	n.children = insertAt(n.children, i, kid)
@@ -198,7 +198,7 @@ func (n *inner[P]) insertChild(i int, pos uint64, key string, kid node[P]) {
 }
 
 // drop removes child i, which must be empty or already merged.
-func (n *inner[P]) drop(i int) {
+func (n *inner) drop(i int) {
 	n.children = slices.Delete(n.children, i, i+1)
 	n.pos = slices.Delete(n.pos, i, i+1)
 	n.keys = slices.Delete(n.keys, i, i+1)
@@ -207,8 +207,8 @@ func (n *inner[P]) drop(i int) {
 }
 
 // cutTail removes children[at:] and returns them as a new node.
-func (n *inner[P]) cutTail(at int) *inner[P] {
-	tail := &inner[P]{
+func (n *inner) cutTail(at int) *inner {
+	tail := &inner{
 		children: cutTail(&n.children, at), pos: cutTail(&n.pos, at),
 		keys: cutTail(&n.keys, at), counts: cutTail(&n.counts, at),
 	}

@@ -12,20 +12,20 @@ const maxSampledPage = 64 << 10
 // Overhead estimates by how many bytes t's memory exceeds the lengths and RecordCost of its records,
 // from about the given number of leaves. Shared pages count in full, and the targets of pointers not at
 // all. The result may be negative, and differs between replicas. A nil table has no overhead.
-func (t *Table[P]) Overhead(samples int) int {
+func (t *Table) Overhead(samples int) int {
 	if t == nil {
 		return 0
 	}
-	return tableSize + t.root.extrapolate(samples, (*node[P]).leafOverhead)
+	return tableSize + t.root.extrapolate(samples, (*node).leafOverhead)
 }
 
 // Footprint is like Overhead, but estimates the whole memory of t's nodes.
-func (t *Table[P]) Footprint(samples int) int {
-	return t.root.extrapolate(samples, (*node[P]).leafFootprint)
+func (t *Table) Footprint(samples int) int {
+	return t.root.extrapolate(samples, (*node).leafFootprint)
 }
 
 // Sample calls fn for up to n evenly spaced records, and returns their number.
-func (t *Table[P]) Sample(n int, fn func(Record[P])) int {
+func (t *Table) Sample(n int, fn func(Record)) int {
 	n = min(n, t.size)
 	for i := range n {
 		_, r, _ := t.At(SampleIndex(i, n, t.size))
@@ -38,7 +38,7 @@ func (t *Table[P]) Sample(n int, fn func(Record[P])) int {
 func SampleIndex(i, n, total int) int { return (2*i + 1) * total / (2 * n) }
 
 // extrapolate estimates the memory of the subtree's inner nodes plus the sum of leaf over its leaves.
-func (n *node[P]) extrapolate(samples int, leaf func(*node[P]) int) int {
+func (n *node) extrapolate(samples int, leaf func(*node) int) int {
 	if n.in == nil {
 		return leaf(n)
 	}
@@ -50,7 +50,7 @@ func (n *node[P]) extrapolate(samples int, leaf func(*node[P]) int) int {
 	return innerSize + cap(children)*childSize + sum*len(children)/k
 }
 
-func (n *node[P]) leafFootprint() int {
+func (n *node) leafFootprint() int {
 	size := min(cap(n.page), maxSampledPage)
 	if n.refs != nil {
 		size += refsSize + 8*cap(n.refs.ptrs)
@@ -58,7 +58,7 @@ func (n *node[P]) leafFootprint() int {
 	return size
 }
 
-func (n *node[P]) leafOverhead() int {
+func (n *node) leafOverhead() int {
 	if cap(n.page) > maxSampledPage {
 		return 0
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // footprint returns the bytes that a subtree takes on the heap.
-func footprint(n *node[None]) int {
+func footprint(n *node) int {
 	if n.in == nil {
 		return cap(n.page)
 	}
@@ -25,8 +25,8 @@ func TestFootprintMatchesRecordCost(t *testing.T) {
 	for _, tt := range []struct{ min, max, percent int }{
 		{64, 64, 105}, {250, 250, 105}, {10, 500, 112}, {1000, 1000, 112}, {50, 2000, 113}, {3500, 3500, 112}, {1000, 4096, 110},
 	} {
-		var table Table[None]
-		var c Cursor[None]
+		var table Table
+		var c Cursor
 		random, data := rand.New(rand.NewPCG(1, 2)), make([]byte, tt.max)
 		sizes := make([]int, total/(keySize+(tt.min+tt.max)/2))
 		for round := range 4 {

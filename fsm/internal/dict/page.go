@@ -33,39 +33,39 @@ const (
 //
 // The page or inner node may be modified in place only if the table owns the node's epoch;
 // otherwise it is copied first. Two copies never share an array.
-type node[P any] struct {
-	in    *inner[P]
+type node struct {
+	in    *inner
 	epoch uint64
 
 	page []byte // this and the following fields are for leaves only
-	refs *refs[P]
+	refs *refs
 	n    uint32 // number of records
 	low  uint32 // records occupy page[low:]
 	dead uint32 // bytes of removed records in page[low:]
 }
 
 // refs holds one pointer per slot. It is nil in a leaf whose records have no pointers.
-type refs[P any] struct{ ptrs []*P }
+type refs struct{ ptrs []*Object }
 
-func (n *node[P]) pos(i int) uint64 { return binary.LittleEndian.Uint64(n.page[i*slotSize:]) }
+func (n *node) pos(i int) uint64 { return binary.LittleEndian.Uint64(n.page[i*slotSize:]) }
 
 // raw returns the page starting at record i.
-func (n *node[P]) raw(i int) []byte {
+func (n *node) raw(i int) []byte {
 	return n.page[binary.LittleEndian.Uint32(n.page[i*slotSize+8:]):]
 }
 
-func (n *node[P]) record(i int) Record[P] {
+func (n *node) record(i int) Record {
 	b := n.raw(i)
 	head, k, d := lengths(b)
 	b = b[head : head+k+d]
-	r := Record[P]{Key: b[:k:k], Data: b[k:]}
+	r := Record{Key: b[:k:k], Data: b[k:]}
 	if n.refs != nil {
 		r.Ref = n.refs.ptrs[i]
 	}
 	return r
 }
 
-func (n *node[P]) key(i int) []byte {
+func (n *node) key(i int) []byte {
 	b := n.raw(i)
 	head, k, _ := lengths(b)
 	return b[head : head+k]
@@ -93,18 +93,18 @@ func varintSize(v int) int {
 }
 
 // sizeOf returns the size of record i, excluding its slot.
-func (n *node[P]) sizeOf(i int) int {
+func (n *node) sizeOf(i int) int {
 	head, k, d := lengths(n.raw(i))
 	return head + k + d
 }
 
 // used returns the bytes occupied by live records and their slots.
-func (n *node[P]) used() int {
+func (n *node) used() int {
 	return int(n.n)*slotSize + len(n.page) - int(n.low) - int(n.dead)
 }
 
 // find returns the index of (pos, key) in a leaf, or its insertion point.
-func (n *node[P]) find(pos uint64, key []byte, s span) (int, bool) {
+func (n *node) find(pos uint64, key []byte, s span) (int, bool) {
 	lo := n.firstSlot(pos, s)
 	if lo == int(n.n) || n.pos(lo) != pos {
 		return lo, false
@@ -126,7 +126,7 @@ func (n *node[P]) find(pos uint64, key []byte, s span) (int, bool) {
 }
 
 // endOfRun returns the index of the first slot after i that has another position.
-func (n *node[P]) endOfRun(i int) int {
+func (n *node) endOfRun(i int) int {
 	pos, last := n.pos(i), int(n.n)-1
 	if n.pos(last) == pos {
 		return last + 1
@@ -138,7 +138,7 @@ func (n *node[P]) endOfRun(i int) int {
 
 // reserve repacks or grows the page until it has the needed number of contiguous free bytes. If the
 // page grows, spare is the amount of slack to add.
-func (n *node[P]) reserve(need, spare int, pages *pool) {
+func (n *node) reserve(need, spare int, pages *pool) {
 	if int(n.low)-int(n.n)*slotSize >= need {
 		return
 	}
@@ -160,7 +160,7 @@ func (n *node[P]) reserve(need, spare int, pages *pool) {
 }
 
 // move copies a page with no dead bytes into a larger page.
-func (n *node[P]) move(page []byte) {
+func (n *node) move(page []byte) {
 	delta := len(page) - len(n.page)
 	slots := page[:copy(page, n.page[:int(n.n)*slotSize])]
 	bigcopy.Copy(page[int(n.low)+delta:], n.page[n.low:])
@@ -172,7 +172,7 @@ func (n *node[P]) move(page []byte) {
 }
 
 // pack fills page with records [from, to) of src and installs it in n. It leaves refs unchanged.
-func (n *node[P]) pack(page []byte, src *node[P], from, to int) {
+func (n *node) pack(page []byte, src *node, from, to int) {
 	low := len(page)
 	for i := from; i < to; i++ {
 		b := src.raw(i)
@@ -188,14 +188,14 @@ func (n *node[P]) pack(page []byte, src *node[P], from, to int) {
 }
 
 // write stores a record in the free space, which must suffice, and returns its offset.
-func (n *node[P]) write(key, head, data []byte) uint32 {
+func (n *node) write(key, head, data []byte) uint32 {
 	n.low -= uint32(recordSize(len(key), len(head)+len(data)))
 	n.writeAt(int(n.low), key, head, data)
 	return n.low
 }
 
 // writeAt encodes a record at offset at.
-func (n *node[P]) writeAt(at int, key, head, data []byte) {
+func (n *node) writeAt(at int, key, head, data []byte) {
 	b := n.page[at:]
 	i := binary.PutUvarint(b, uint64(len(key)))
 	i += binary.PutUvarint(b[i:], uint64(len(head)+len(data)))
@@ -206,7 +206,7 @@ func (n *node[P]) writeAt(at int, key, head, data []byte) {
 
 // shift grows record i by delta bytes at its front, by moving the records stored before it toward
 // the slots. It returns the record's new offset. The page must have enough free space.
-func (n *node[P]) shift(i, delta int) (at int) {
+func (n *node) shift(i, delta int) (at int) {
 	old := binary.LittleEndian.Uint32(n.page[i*slotSize+8:])
 	copy(n.page[int(n.low)-delta:], n.page[n.low:old])
 	n.low -= uint32(delta)
@@ -221,7 +221,7 @@ func (n *node[P]) shift(i, delta int) (at int) {
 
 // extend appends tail to record i's data and overwrites the start of the data with head. delta is
 // the record's growth, which must fit in the free space.
-func (n *node[P]) extend(i, delta int, head, tail []byte) {
+func (n *node) extend(i, delta int, head, tail []byte) {
 	h, k, d := lengths(n.raw(i))
 	at := n.shift(i, delta)
 	b := n.page[at : at+delta+h+k+d]
@@ -233,14 +233,14 @@ func (n *node[P]) extend(i, delta int, head, tail []byte) {
 }
 
 // insert adds slot i for the record already written at offset at. The slot must fit.
-func (n *node[P]) insert(i int, pos uint64, at uint32, ref *P) {
+func (n *node) insert(i int, pos uint64, at uint32, ref *Object) {
 	end := int(n.n) * slotSize
 	copy(n.page[(i+1)*slotSize:end+slotSize], n.page[i*slotSize:end])
 	binary.LittleEndian.PutUint64(n.page[i*slotSize:], pos)
 	binary.LittleEndian.PutUint32(n.page[i*slotSize+8:], at)
 	n.n++
 	if ref != nil && n.refs == nil {
-		n.refs = &refs[P]{ptrs: make([]*P, n.n-1)}
+		n.refs = &refs{ptrs: make([]*Object, n.n-1)}
 	}
 	if n.refs != nil {
 		n.refs.ptrs = insertAt(n.refs.ptrs, i, ref)
@@ -248,7 +248,7 @@ func (n *node[P]) insert(i int, pos uint64, at uint32, ref *P) {
 }
 
 // overwrite replaces record i's data in place. It returns false if the length differs.
-func (n *node[P]) overwrite(i int, head, data []byte) bool {
+func (n *node) overwrite(i int, head, data []byte) bool {
 	b := n.raw(i)
 	h, k, d := lengths(b)
 	if d != len(head)+len(data) {
@@ -259,16 +259,16 @@ func (n *node[P]) overwrite(i int, head, data []byte) bool {
 	return true
 }
 
-func (n *node[P]) setRef(i int, ref *P) {
+func (n *node) setRef(i int, ref *Object) {
 	if ref != nil && n.refs == nil {
-		n.refs = &refs[P]{ptrs: make([]*P, n.n)}
+		n.refs = &refs{ptrs: make([]*Object, n.n)}
 	}
 	if n.refs != nil {
 		n.refs.ptrs[i] = ref
 	}
 }
 
-func (n *node[P]) remove(i int) {
+func (n *node) remove(i int) {
 	size := uint32(n.sizeOf(i))
 	if binary.LittleEndian.Uint32(n.page[i*slotSize+8:]) == n.low {
 		n.low += size
@@ -285,7 +285,7 @@ func (n *node[P]) remove(i int) {
 // trim shrinks a page that is less than three quarters used (half, below minPage), or an oversized
 // page whose contents now fit in maxPage. With more slack, values that change size would take far
 // more memory than RecordCost counts.
-func (n *node[P]) trim(pages *pool) {
+func (n *node) trim(pages *pool) {
 	const small = 256 // not worth shrinking
 	used, size := n.used(), len(n.page)
 	if size > small && used < size/2 || size > minPage && used < size/4*3 || size > maxPage && used <= maxPage {
@@ -296,7 +296,7 @@ func (n *node[P]) trim(pages *pool) {
 
 // middle returns the index that splits a leaf into halves of similar size. The leaf must have at
 // least two records.
-func (n *node[P]) middle() int {
+func (n *node) middle() int {
 	total, first := n.used(), 0
 	for i := range int(n.n) - 1 {
 		if first += slotSize + n.sizeOf(i); first >= total/2 {
@@ -307,21 +307,21 @@ func (n *node[P]) middle() int {
 }
 
 // split moves record i and all later records into a new leaf. i must be positive.
-func (n *node[P]) split(i int, pages *pool) (right node[P]) {
+func (n *node) split(i int, pages *pool) (right node) {
 	old := *n
 	right.epoch = n.epoch
 	right.packFrom(&old, i, int(old.n), pages)
 	n.packFrom(&old, 0, i, pages)
 	pages.put(old.page)
 	if old.refs != nil {
-		right.refs = &refs[P]{ptrs: slices.Clone(old.refs.ptrs[i:])}
-		n.refs = &refs[P]{ptrs: slices.Clone(old.refs.ptrs[:i])}
+		right.refs = &refs{ptrs: slices.Clone(old.refs.ptrs[i:])}
+		n.refs = &refs{ptrs: slices.Clone(old.refs.ptrs[:i])}
 	}
 	return right
 }
 
 // packFrom is like pack but allocates a page with 1/8 slack.
-func (n *node[P]) packFrom(src *node[P], from, to int, pages *pool) {
+func (n *node) packFrom(src *node, from, to int, pages *pool) {
 	total := 0
 	for i := from; i < to; i++ {
 		total += slotSize + src.sizeOf(i)
@@ -330,12 +330,12 @@ func (n *node[P]) packFrom(src *node[P], from, to int, pages *pool) {
 }
 
 // join moves the records of right into n. right must not be used afterwards.
-func (n *node[P]) join(right *node[P], pages *pool) {
+func (n *node) join(right *node, pages *pool) {
 	left := *n
 	total := left.used() + right.used()
 	page := pages.page(total+total/8, total)
 	n.pack(page, &left, 0, int(left.n))
-	moved := node[P]{}
+	moved := node{}
 	// Pack right's records next to the existing records, then fix their offsets.
 	moved.pack(page[int(left.n)*slotSize:n.low], right, 0, int(right.n))
 	for i := range int(right.n) {
@@ -345,13 +345,13 @@ func (n *node[P]) join(right *node[P], pages *pool) {
 	n.low = left.n*slotSize + moved.low
 	n.n += right.n
 	if left.refs != nil || right.refs != nil {
-		n.refs = &refs[P]{ptrs: append(left.pointers(), right.pointers()...)}
+		n.refs = &refs{ptrs: append(left.pointers(), right.pointers()...)}
 	}
 }
 
 // pointers returns a copy of the records' pointers.
-func (n *node[P]) pointers() []*P {
-	of := make([]*P, n.n)
+func (n *node) pointers() []*Object {
+	of := make([]*Object, n.n)
 	if n.refs != nil {
 		copy(of, n.refs.ptrs)
 	}

@@ -49,17 +49,17 @@ func TestPoolSizes(t *testing.T) {
 // affected.
 func TestPoolHasNothingInUse(t *testing.T) {
 	type copied struct {
-		snap *Table[int]
+		snap *Table
 		want map[string]string
 	}
 	r := rand.New(rand.NewSource(2))
-	table, model := New[int](), map[string]string{}
-	var c Cursor[int]
+	table, model := New(), map[string]string{}
+	var c Cursor
 	var copies []copied
-	check := func(t2 *Table[int], want map[string]string) {
+	check := func(t2 *Table, want map[string]string) {
 		t.Helper()
 		seen := 0
-		t2.Ascend(0, func(_ uint64, rec Record[int]) bool {
+		t2.Ascend(0, func(_ uint64, rec Record) bool {
 			if want[string(rec.Key)] != string(rec.Data) {
 				t.Fatalf("%q: got %q, want %q", rec.Key, rec.Data, want[string(rec.Key)])
 			}
@@ -120,8 +120,8 @@ func TestInsertsAllocateLittle(t *testing.T) {
 	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	table := New[int]()
-	var c Cursor[int]
+	table := New()
+	var c Cursor
 	for i := range keys {
 		c.Seek(table, pos[i], keys[i], nil)
 		c.Put(keys[i], nil, benchData, nil)

@@ -4,15 +4,15 @@ import "github.com/raftkv/raftkv/resp/bigcopy"
 
 // Probe is a record to prefetch for an upcoming search. Afterwards it remembers the way to the
 // record's leaf, so that the search need not start at the root.
-type Probe[P any] struct {
-	Table  *Table[P]
+type Probe struct {
+	Table  *Table
 	Pos    uint64
 	Key    []byte // only needed if many records share Pos
 	Intent Intent
 
 	depth  uint8           // length of path
 	path   [maxDepth]uint8 // index of the child taken at each level
-	node   *node[P]        // the leaf that covers (Pos, Key)
+	node   *node           // the leaf that covers (Pos, Key)
 	span   span
 	i, end int    // the record is at an index in [i, end] of the leaf, or belongs there
 	moves  uint64 // Table.moves when the leaf was found
@@ -32,7 +32,7 @@ const (
 // Prefetch warms the CPU cache for upcoming lookups of the given probes. A single search in a large
 // table is a chain of dependent cache misses; Prefetch takes each step for all probes together, so
 // that the misses overlap. It only reads, so a wrong guess is harmless.
-func Prefetch[P any](l *Lines, probes []Probe[P]) {
+func Prefetch(l *Lines, probes []Probe) {
 	for i := range probes {
 		p := &probes[i]
 		p.node, p.span, p.moves, p.depth = &p.Table.root, fullSpan, p.Table.moves, 0
@@ -70,7 +70,7 @@ func Prefetch[P any](l *Lines, probes []Probe[P]) {
 const minColdInner = 1 << 19
 
 // descend moves each probe that is not at a leaf down one level, and reports whether there was any.
-func descend[P any](l *Lines, probes []Probe[P]) (moved bool) {
+func descend(l *Lines, probes []Probe) (moved bool) {
 	sum := uint64(0)
 	for i := range probes {
 		if p := &probes[i]; p.Table.size >= minColdInner && p.depth > 0 && p.node.in != nil {
@@ -101,7 +101,7 @@ func descend[P any](l *Lines, probes []Probe[P]) (moved bool) {
 
 // bisect halves the range of each probe that is in a run of equal positions, and reports whether
 // any range is left.
-func bisect[P any](l *Lines, probes []Probe[P]) (more bool) {
+func bisect(l *Lines, probes []Probe) (more bool) {
 	for i := range probes {
 		if p := &probes[i]; p.i < p.end {
 			l.addPrefix(p.node.raw((p.i+p.end)/2), len(p.Key))
@@ -124,7 +124,7 @@ func bisect[P any](l *Lines, probes []Probe[P]) (more bool) {
 }
 
 // addRecord adds the parts of the leaf that the caller will touch.
-func (p *Probe[P]) addRecord(l *Lines) {
+func (p *Probe) addRecord(l *Lines) {
 	n := p.node
 	if n.n == 0 {
 		return
@@ -146,7 +146,7 @@ func (p *Probe[P]) addRecord(l *Lines) {
 
 // search is node.find in the probe's leaf. valid is false if p is nil, stale or for another record;
 // the caller must then search from the root.
-func (p *Probe[P]) search(t *Table[P], pos uint64, key []byte) (i int, found, valid bool) {
+func (p *Probe) search(t *Table, pos uint64, key []byte) (i int, found, valid bool) {
 	if p == nil || p.Table != t || p.moves != t.moves || p.Pos != pos || p.node == nil {
 		return 0, false, false
 	}
@@ -159,10 +159,10 @@ func (p *Probe[P]) search(t *Table[P], pos uint64, key []byte) (i int, found, va
 }
 
 // Record returns the probed record, which must have been prefetched with its Key.
-func (p *Probe[P]) Record() (r Record[P], ok bool) { return p.Table.GetProbed(p, p.Key) }
+func (p *Probe) Record() (r Record, ok bool) { return p.Table.GetProbed(p, p.Key) }
 
 // GetProbed is like Get but uses a prefetched probe.
-func (t *Table[P]) GetProbed(p *Probe[P], key []byte) (r Record[P], ok bool) {
+func (t *Table) GetProbed(p *Probe, key []byte) (r Record, ok bool) {
 	i, found, valid := p.search(t, p.Pos, key)
 	switch {
 	case !valid:

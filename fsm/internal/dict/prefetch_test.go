@@ -10,11 +10,11 @@ import (
 func TestProbeFindsThePlace(t *testing.T) {
 	for _, picker := range pickers {
 		r := rand.New(rand.NewSource(3))
-		var tab Table[int]
-		var c Cursor[int]
+		var tab Table
+		var c Cursor
 		for range 3000 {
 			pos, key := picker.pick(r)
-			probes := []Probe[int]{{Table: &tab, Pos: pos, Key: []byte(key), Intent: ToPut}}
+			probes := []Probe{{Table: &tab, Pos: pos, Key: []byte(key), Intent: ToPut}}
 			Prefetch(new(Lines), probes)
 			p := &probes[0]
 			found := c.Seek(&tab, pos, p.Key, nil)
@@ -34,7 +34,7 @@ func TestProbeFindsThePlace(t *testing.T) {
 func TestFirstNear(t *testing.T) {
 	r := rand.New(rand.NewSource(4))
 	for size := 2; size <= maxInner; size++ {
-		n := &inner[int]{pos: make([]uint64, size)}
+		n := &inner{pos: make([]uint64, size)}
 		for i, skew := 1, r.Intn(12); i < size; i++ {
 			n.pos[i] = n.pos[i-1] + uint64(r.Intn(4<<r.Intn(1+skew)))
 		}

@@ -11,22 +11,22 @@ import (
 )
 
 // Index describes a table that holds keys of a source table at other positions.
-type Index[P any] struct {
+type Index struct {
 	// Len is the expected number of records.
 	Len int
 	// Position returns the position of a source record in the index, or false to omit the record.
-	Position func(r Record[P]) (pos uint64, ok bool)
+	Position func(r Record) (pos uint64, ok bool)
 	// Data returns the data for the source record at pos. It may be nil, and may reuse its result.
-	Data func(pos uint64, r Record[P]) []byte
+	Data func(pos uint64, r Record) []byte
 }
 
 // Indexer builds indexes by sorting, which is several times faster than inserting in random order.
 // It needs 16 bytes of temporary memory per record in a pass, and keeps them for the next index. The
 // zero value is ready to use.
-type Indexer[P any] struct {
-	leaves  []*node[P]
+type Indexer struct {
+	leaves  []*node
 	entries []indexEntry
-	builder Builder[P]
+	builder Builder
 	touched byte // keeps the compiler from removing the loads in touch
 }
 
@@ -45,13 +45,13 @@ const (
 )
 
 // Build returns an index of source. ok is false if a key would appear twice at one position.
-func (x *Indexer[P]) Build(source *Table[P], index Index[P]) (t *Table[P], ok bool) {
+func (x *Indexer) Build(source *Table, index Index) (t *Table, ok bool) {
 	return x.build(source, index, min(1+index.Len/passRecords, maxPasses))
 }
 
-func (x *Indexer[P]) build(source *Table[P], index Index[P], passes int) (t *Table[P], ok bool) {
+func (x *Indexer) build(source *Table, index Index, passes int) (t *Table, ok bool) {
 	x.leaves = x.leaves[:0]
-	source.root.eachLeaf(sortKey{}, func(n *node[P]) bool {
+	source.root.eachLeaf(sortKey{}, func(n *node) bool {
 		x.leaves = append(x.leaves, n)
 		return true
 	})
@@ -65,7 +65,7 @@ func (x *Indexer[P]) build(source *Table[P], index Index[P], passes int) (t *Tab
 			return (i == 0 || x.compare(e, bounds[i-1]) >= 0) && (i == len(bounds) || x.compare(e, bounds[i]) < 0)
 		})
 		if !x.addEntries(index) {
-			x.builder = Builder[P]{}
+			x.builder = Builder{}
 			return nil, false
 		}
 	}
@@ -73,7 +73,7 @@ func (x *Indexer[P]) build(source *Table[P], index Index[P], passes int) (t *Tab
 }
 
 // split returns the entries that divide the index into n ranges of similar size.
-func (x *Indexer[P]) split(index Index[P], n int) (bounds []indexEntry) {
+func (x *Indexer) split(index Index, n int) (bounds []indexEntry) {
 	if n == 1 {
 		return nil
 	}
@@ -92,7 +92,7 @@ func (x *Indexer[P]) split(index Index[P], n int) (bounds []indexEntry) {
 }
 
 // collect sets x.entries to the entries that keep accepts, in index order.
-func (x *Indexer[P]) collect(index Index[P], keep func(indexEntry) bool) {
+func (x *Indexer) collect(index Index, keep func(indexEntry) bool) {
 	x.entries = x.entries[:0]
 	for leaf, n := range x.leaves {
 		for i := range n.n {
@@ -106,7 +106,7 @@ func (x *Indexer[P]) collect(index Index[P], keep func(indexEntry) bool) {
 }
 
 // addEntries passes x.entries to the builder. It returns false at a duplicate.
-func (x *Indexer[P]) addEntries(index Index[P]) bool {
+func (x *Indexer) addEntries(index Index) bool {
 	const batch = 32
 	for entries := range slices.Chunk(x.entries, batch) {
 		x.touch(entries)
@@ -117,7 +117,7 @@ func (x *Indexer[P]) addEntries(index Index[P]) bool {
 			if index.Data != nil {
 				data = index.Data(n.pos(int(e.slot)), r)
 			}
-			if !x.builder.Add(e.pos, nil, Record[P]{Key: r.Key, Data: data}) {
+			if !x.builder.Add(e.pos, nil, Record{Key: r.Key, Data: data}) {
 				return false
 			}
 		}
@@ -126,7 +126,7 @@ func (x *Indexer[P]) addEntries(index Index[P]) bool {
 }
 
 // touch loads the entries' records in a tight loop, so that their cache misses overlap.
-func (x *Indexer[P]) touch(entries []indexEntry) {
+func (x *Indexer) touch(entries []indexEntry) {
 	var sum byte
 	for _, e := range entries {
 		sum += x.leaves[e.leaf].page[e.slot*slotSize+8]
@@ -137,11 +137,11 @@ func (x *Indexer[P]) touch(entries []indexEntry) {
 	x.touched = sum
 }
 
-func (x *Indexer[P]) key(e indexEntry) []byte { return x.leaves[e.leaf].key(int(e.slot)) }
+func (x *Indexer) key(e indexEntry) []byte { return x.leaves[e.leaf].key(int(e.slot)) }
 
 // sort orders entries by pos and then by key, with an in-place radix sort. The keys of entries with
 // equal pos are known to agree in their first depth bytes.
-func (x *Indexer[P]) sort(entries []indexEntry, depth int) {
+func (x *Indexer) sort(entries []indexEntry, depth int) {
 	const few = 24
 	if len(entries) <= few {
 		x.insertionSort(entries)
@@ -182,7 +182,7 @@ func (x *Indexer[P]) sort(entries []indexEntry, depth int) {
 }
 
 // sortByKey sorts entries with equal pos, by letting the next 8 bytes of each key stand in for it.
-func (x *Indexer[P]) sortByKey(entries []indexEntry, depth int) {
+func (x *Indexer) sortByKey(entries []indexEntry, depth int) {
 	const maxPrefix = 64 // ends the recursion for keys that differ late, or only in trailing zeros
 	if depth >= maxPrefix {
 		slices.SortFunc(entries, x.compare)
@@ -201,7 +201,7 @@ func (x *Indexer[P]) sortByKey(entries []indexEntry, depth int) {
 	}
 }
 
-func (x *Indexer[P]) insertionSort(entries []indexEntry) {
+func (x *Indexer) insertionSort(entries []indexEntry) {
 	for i := 1; i < len(entries); i++ {
 		e, j := entries[i], i
 		for ; j > 0 && (e.pos < entries[j-1].pos || e.pos == entries[j-1].pos && x.compare(e, entries[j-1]) < 0); j-- {
@@ -211,7 +211,7 @@ func (x *Indexer[P]) insertionSort(entries []indexEntry) {
 	}
 }
 
-func (x *Indexer[P]) compare(a, b indexEntry) int {
+func (x *Indexer) compare(a, b indexEntry) int {
 	if a.pos != b.pos {
 		return cmp.Compare(a.pos, b.pos)
 	}

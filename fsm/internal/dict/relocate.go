@@ -3,7 +3,7 @@ package dict
 // Relocate replaces the page that holds the record with the given rank by the result of move, which must be
 // the page or a copy of it. It skips a page that a snapshot shares, or that holds one large record. It
 // returns the first rank of the next page. rank must be below Len.
-func (t *Table[P]) Relocate(rank int, move func(page []byte) []byte) (next int) {
+func (t *Table) Relocate(rank int, move func(page []byte) []byte) (next int) {
 	n := &t.root
 	for n.in != nil {
 		i := 0

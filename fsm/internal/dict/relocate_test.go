@@ -9,7 +9,7 @@ import (
 // Relocated pages are overwritten, which neither the table, its cursor nor a snapshot may notice.
 func TestRelocate(t *testing.T) {
 	const records = 20_000
-	table, cursor := New[None](), new(Cursor[None])
+	table, cursor := New(), new(Cursor)
 	data := func(i int, version string) []byte { return fmt.Appendf(nil, "%100d%s", i, version) }
 	put := func(count int, version string) {
 		for i := range count {
@@ -27,7 +27,7 @@ func TestRelocate(t *testing.T) {
 		}
 		return moved
 	}
-	check := func(table *Table[None], count int, version string) {
+	check := func(table *Table, count int, version string) {
 		t.Helper()
 		for i := range count {
 			if r, _ := table.Get(uint64(i), nil); !bytes.Equal(r.Data, data(i, version)) {

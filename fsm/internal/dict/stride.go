@@ -33,15 +33,15 @@ func (p sortKey) compare(q sortKey) int {
 }
 
 // stride is the inclusive range [from, end] of a checkpoint.
-type stride[P any] struct {
-	now, before leafCopy[P]
+type stride struct {
+	now, before leafCopy
 	from, end   sortKey
 	first, last bool   // first or last stride; the last has no end
 	writes      uint64 // table.writes when the stride was copied
 }
 
-func (c *Checkpoint[P]) read(drain bool, fn func(pos uint64, r Record[P]) bool) (ok bool) {
-	s := stride[P]{first: true}
+func (c *Checkpoint) read(drain bool, fn func(pos uint64, r Record) bool) (ok bool) {
+	s := stride{first: true}
 	for c.fetch(&s, drain) {
 		if !s.merge(fn) || s.last {
 			return true
@@ -53,7 +53,7 @@ func (c *Checkpoint[P]) read(drain bool, fn func(pos uint64, r Record[P]) bool) 
 }
 
 // fetch copies the stride that starts at s.from and sets its end, unless the checkpoint was abandoned.
-func (c *Checkpoint[P]) fetch(s *stride[P], drain bool) (ok bool) {
+func (c *Checkpoint) fetch(s *stride, drain bool) (ok bool) {
 	c.lock.Lock()
 	defer c.lock.Unlock()
 	if c.abandoned {
@@ -82,7 +82,7 @@ func (c *Checkpoint[P]) fetch(s *stride[P], drain bool) (ok bool) {
 }
 
 // merge calls fn for the stride's records as of the checkpoint and reports whether to continue.
-func (s *stride[P]) merge(fn func(pos uint64, r Record[P]) bool) bool {
+func (s *stride) merge(fn func(pos uint64, r Record) bool) bool {
 	now, hasNow := s.now.next()
 	old, hasOld := s.before.next()
 	for hasNow || hasOld {
@@ -100,7 +100,7 @@ func (s *stride[P]) merge(fn func(pos uint64, r Record[P]) bool) bool {
 			break
 		}
 		if order < 0 && !fn(now.pos, now.Record) ||
-			order >= 0 && present(old.Record) && !fn(old.pos, Record[P]{old.Key, old.Data[1:], old.Ref}) {
+			order >= 0 && present(old.Record) && !fn(old.pos, Record{old.Key, old.Data[1:], old.Ref}) {
 			return false
 		}
 		if order <= 0 {
@@ -114,26 +114,26 @@ func (s *stride[P]) merge(fn func(pos uint64, r Record[P]) bool) bool {
 }
 
 // leafCopy is a copy of consecutive leaves, for a single pass.
-type leafCopy[P any] struct {
-	leaves  []node[P]
+type leafCopy struct {
+	leaves  []node
 	leaf, i int // next record
 }
 
-type posRecord[P any] struct {
+type posRecord struct {
 	pos uint64
-	Record[P]
+	Record
 }
 
-func (p *posRecord[P]) sortKey() sortKey { return sortKey{p.pos, p.Key} }
+func (p *posRecord) sortKey() sortKey { return sortKey{p.pos, p.Key} }
 
 // fill copies leaves, starting with the leaf that covers from. It stops once it has copied size
 // bytes or passed the position until, and returns false if it reached the end of the table first.
-func (e *leafCopy[P]) fill(t *Table[P], from sortKey, until uint64, size int) (more bool) {
+func (e *leafCopy) fill(t *Table, from sortKey, until uint64, size int) (more bool) {
 	e.leaves, e.leaf, e.i = e.leaves[:0], 0, 0
 	if t.size == 0 {
 		return false
 	}
-	more = !t.root.eachLeaf(from, func(n *node[P]) bool {
+	more = !t.root.eachLeaf(from, func(n *node) bool {
 		e.add(n)
 		size -= max(len(n.page), maxPage)
 		// Copy at least two leaves, since all records in the first may precede the starting key.
@@ -144,7 +144,7 @@ func (e *leafCopy[P]) fill(t *Table[P], from sortKey, until uint64, size int) (m
 }
 
 // add copies a leaf, reusing the buffers of an earlier stride if possible.
-func (e *leafCopy[P]) add(n *node[P]) {
+func (e *leafCopy) add(n *node) {
 	k := len(e.leaves)
 	e.leaves = slices.Grow(e.leaves, 1)[:k+1]
 	leaf := &e.leaves[k]
@@ -156,22 +156,22 @@ func (e *leafCopy[P]) add(n *node[P]) {
 	case n.refs == nil:
 		leaf.refs = nil
 	case leaf.refs == nil:
-		leaf.refs = &refs[P]{ptrs: slices.Clone(n.refs.ptrs)}
+		leaf.refs = &refs{ptrs: slices.Clone(n.refs.ptrs)}
 	default:
 		leaf.refs.ptrs = append(leaf.refs.ptrs[:0], n.refs.ptrs...)
 	}
 }
 
 // end returns the sort key of the last record, which must exist.
-func (e *leafCopy[P]) end() sortKey {
+func (e *leafCopy) end() sortKey {
 	n := &e.leaves[len(e.leaves)-1]
 	return sortKey{n.pos(int(n.n) - 1), n.key(int(n.n) - 1)}
 }
 
-func (e *leafCopy[P]) next() (r posRecord[P], ok bool) {
+func (e *leafCopy) next() (r posRecord, ok bool) {
 	for ; e.leaf < len(e.leaves); e.leaf, e.i = e.leaf+1, 0 {
 		if n := &e.leaves[e.leaf]; e.i < int(n.n) {
-			r = posRecord[P]{n.pos(e.i), n.record(e.i)}
+			r = posRecord{n.pos(e.i), n.record(e.i)}
 			n.setRef(e.i, nil) // let a large value be collected once it has been read
 			e.i++
 			return r, true
@@ -182,7 +182,7 @@ func (e *leafCopy[P]) next() (r posRecord[P], ok bool) {
 
 // eachLeaf calls fn for each leaf in order, starting with the leaf that covers the given key, until
 // fn returns false.
-func (n *node[P]) eachLeaf(from sortKey, fn func(*node[P]) bool) bool {
+func (n *node) eachLeaf(from sortKey, fn func(*node) bool) bool {
 	if n.in == nil {
 		return fn(n)
 	}

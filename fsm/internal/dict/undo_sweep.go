@@ -15,7 +15,7 @@ const (
 )
 
 // A sweep is a range of positions that has grown by changes near its ends.
-type sweep[P any] struct {
+type sweep struct {
 	span
 	started bool
 	// passed is the size of the records when the range reached them, and deleted that of the deleted ones.
@@ -24,7 +24,7 @@ type sweep[P any] struct {
 
 // follow adds the position of r to the range, and returns the size of the records that this adds. If r is
 // too far away, near is false, and a deletion starts a new range.
-func (s *sweep[P]) follow(t *Table[P], r *oldRecord) (added int, near bool) {
+func (s *sweep) follow(t *Table, r *oldRecord) (added int, near bool) {
 	switch {
 	case !s.started:
 	case r.pos > s.hi:
@@ -38,7 +38,7 @@ func (s *sweep[P]) follow(t *Table[P], r *oldRecord) (added int, near bool) {
 		return 0, false
 	}
 	if !near {
-		*s = sweep[P]{span: span{r.pos, r.pos}}
+		*s = sweep{span: span{r.pos, r.pos}}
 		added, s.started = t.gapSize(s.span)
 	}
 	s.span, s.passed = span{min(s.lo, r.pos), max(s.hi, r.pos)}, s.passed+added
@@ -49,12 +49,12 @@ func (s *sweep[P]) follow(t *Table[P], r *oldRecord) (added int, near bool) {
 }
 
 // dense reports whether the survivors take less memory than copying the deleted records wastes.
-func (s *sweep[P]) dense() bool {
+func (s *sweep) dense() bool {
 	return s.started && s.deleted >= minSweep && s.passed-s.deleted < s.deleted
 }
 
 // gapSize returns the size of the records in s, unless there are more than maxSweepGap.
-func (t *Table[P]) gapSize(s span) (size int, ok bool) {
+func (t *Table) gapSize(s span) (size int, ok bool) {
 	if t.CountRange(s.lo, s.hi) > maxSweepGap { // it reads fewer pages than rangeSize
 		return 0, false
 	}
@@ -62,8 +62,8 @@ func (t *Table[P]) gapSize(s span) (size int, ok bool) {
 }
 
 // rangeSize returns the size of the records in s, unless there are more than limit.
-func (t *Table[P]) rangeSize(s span, limit int) (size int, ok bool) {
-	t.Ascend(s.lo, func(pos uint64, r Record[P]) bool {
+func (t *Table) rangeSize(s span, limit int) (size int, ok bool) {
+	t.Ascend(s.lo, func(pos uint64, r Record) bool {
 		if pos > s.hi {
 			return false
 		}
@@ -78,23 +78,23 @@ func (t *Table[P]) rangeSize(s span, limit int) (size int, ok bool) {
 
 // oldPages reverts all later changes to a table from a snapshot. Which pages the snapshot retains differs
 // between replicas, so the log is charged for every record within the sweep, and for whole pages outside it.
-type oldPages[P any] struct {
-	t, before *Table[P]
-	sweep     sweep[P]
-	scattered Table[None] // the records outside the sweep that were charged
-	cursor    Cursor[None]
+type oldPages struct {
+	t, before *Table
+	sweep     sweep
+	scattered Table // the records outside the sweep that were charged
+	cursor    Cursor
 }
 
 // logPages switches t to oldPages.
-func (t *Table[P]) logPages(s sweep[P]) {
-	o, l := &oldPages[P]{t: t, before: t.Snapshot(), sweep: s}, t.log
+func (t *Table) logPages(s sweep) {
+	o, l := &oldPages{t: t, before: t.Snapshot(), sweep: s}, t.log
 	t.oldAt, l.releases = uint32(len(l.changes)), append(l.releases, o.before.Release)
 	l.Add(o)
 	size, _ := t.rangeSize(s.span, t.size)
 	l.Charge(size + scatteredCost)
 }
 
-func (o *oldPages[P]) charge(r *oldRecord) {
+func (o *oldPages) charge(r *oldRecord) {
 	added, near := o.sweep.follow(o.t, r)
 	if !near && !o.cursor.Seek(&o.scattered, r.pos, r.key, nil) {
 		o.cursor.Put(r.key, nil, nil, nil)
@@ -108,7 +108,7 @@ func (o *oldPages[P]) charge(r *oldRecord) {
 	o.t.log.chargeWaste(added - freed)
 }
 
-func (o *oldPages[P]) Undo(*Change) {
+func (o *oldPages) Undo(*Change) {
 	t := o.t
 	t.freeze(0)
 	t.root, t.size = o.before.root, o.before.size

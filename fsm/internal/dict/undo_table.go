@@ -22,7 +22,7 @@ const absent = -1
 
 // Track logs the table's changes to l whenever l is active. It reports whether l is active and has not
 // seen the table since Begin. It is a no-op on a nil table.
-func (t *Table[P]) Track(l *UndoLog) (first bool) {
+func (t *Table) Track(l *UndoLog) (first bool) {
 	if t == nil {
 		return false
 	}
@@ -37,8 +37,8 @@ func (t *Table[P]) Track(l *UndoLog) (first bool) {
 
 // logRecord logs the record at the cursor, or its absence. The last kept bytes of its data are not about
 // to change, and are left out.
-func (c *Cursor[P]) logRecord(key []byte, kept int, deleting bool) {
-	var ref *P
+func (c *Cursor) logRecord(key []byte, kept int, deleting bool) {
+	var ref *Object
 	r := oldRecord{c.pos, key, nil, absent, deleting}
 	if c.found {
 		r.data, ref = c.Data()
@@ -60,7 +60,7 @@ func (r *oldRecord) size() int { return recordMemory(len(r.key), len(r.data)) }
 // head returns the part of the data that must be saved.
 func (r *oldRecord) head() []byte { return r.data[:len(r.data)-max(r.kept, 0)] }
 
-func (t *Table[P]) logRecord(r *oldRecord, ref *P) {
+func (t *Table) logRecord(r *oldRecord, ref *Object) {
 	l := t.log
 	if l.FirstChange(&t.logMark) {
 		t.logged, t.oldAt = 0, 0
@@ -72,24 +72,24 @@ func (t *Table[P]) logRecord(r *oldRecord, ref *P) {
 		t.logged++
 	case t.oldAt == 0 && l.Large():
 		t.oldAt = uint32(len(l.changes))
-		l.Add(&oldRecords[P]{t: t})
+		l.Add(&oldRecords{t: t})
 	}
 	switch o := t.bulkLog().(type) {
-	case *oldRecords[P]:
+	case *oldRecords:
 		o.save(r, ref)
 		return
-	case *oldPages[P]:
+	case *oldPages:
 		o.charge(r)
 		return
 	}
 	head := r.head()
-	c := l.Add((*tableUndoer[P])(t))
+	c := l.Add((*tableUndoer)(t))
 	c.Pos, c.N, c.M, c.Ref = r.pos, int32(len(r.key)), int32(r.kept), ref
 	c.Bytes = bigcopy.Append(bigcopy.Append(l.Allocate(len(r.key)+len(head)), r.key), head)
 }
 
 // bulkLog returns the oldRecords or oldPages that t's changes go to, or nil if they are listed one by one.
-func (t *Table[P]) bulkLog() Undoer {
+func (t *Table) bulkLog() Undoer {
 	if t.oldAt == 0 {
 		return nil
 	}
@@ -97,15 +97,15 @@ func (t *Table[P]) bulkLog() Undoer {
 }
 
 // tableUndoer restores one record. Bytes holds N bytes of key and then the data, and M is the kept length.
-type tableUndoer[P any] Table[P]
+type tableUndoer Table
 
-func (t *tableUndoer[P]) Undo(was *Change) {
-	var c Cursor[P]
-	c.restore((*Table[P])(t), was.Pos, Record[P]{was.Bytes[:was.N], was.Bytes[was.N:], was.Ref.(*P)}, int(was.M))
+func (t *tableUndoer) Undo(was *Change) {
+	var c Cursor
+	c.restore((*Table)(t), was.Pos, Record{was.Bytes[:was.N], was.Bytes[was.N:], was.Ref.(*Object)}, int(was.M))
 }
 
 // restore puts a logged record back.
-func (c *Cursor[P]) restore(t *Table[P], pos uint64, r Record[P], kept int) {
+func (c *Cursor) restore(t *Table, pos uint64, r Record, kept int) {
 	switch c.Seek(t, pos, r.Key, nil); kept {
 	case absent:
 		c.Delete()
@@ -118,14 +118,14 @@ func (c *Cursor[P]) restore(t *Table[P], pos uint64, r Record[P], kept int) {
 }
 
 // oldRecords holds each changed record of a table once, however often it changes.
-type oldRecords[P any] struct {
-	t      *Table[P]
-	saved  Table[P] // the data is the kept length as a varint, then the rest of the old data
-	cursor Cursor[P]
-	sweep  sweep[P]
+type oldRecords struct {
+	t      *Table
+	saved  Table // the data is the kept length as a varint, then the rest of the old data
+	cursor Cursor
+	sweep  sweep
 }
 
-func (o *oldRecords[P]) save(r *oldRecord, ref *P) {
+func (o *oldRecords) save(r *oldRecord, ref *Object) {
 	l := o.t.log
 	if r.deleting {
 		if o.sweep.follow(o.t, r); l.size > l.CopyLimit && o.sweep.dense() {
@@ -154,11 +154,11 @@ func (o *oldRecords[P]) save(r *oldRecord, ref *P) {
 }
 
 // Undo frees the saved records as it restores them.
-func (o *oldRecords[P]) Undo(*Change) {
-	var c Cursor[P]
+func (o *oldRecords) Undo(*Change) {
+	var c Cursor
 	for o.saved.Len() > 0 {
 		n, size := 0, 0
-		o.saved.Ascend(0, func(pos uint64, r Record[P]) bool {
+		o.saved.Ascend(0, func(pos uint64, r Record) bool {
 			r, kept := decodeOld(r)
 			c.restore(o.t, pos, r, kept)
 			n, size = n+1, size+recordMemory(len(r.Key), len(r.Data))
@@ -168,7 +168,7 @@ func (o *oldRecords[P]) Undo(*Change) {
 	}
 }
 
-func decodeOld[P any](r Record[P]) (old Record[P], kept int) {
+func decodeOld(r Record) (old Record, kept int) {
 	n, size := binary.Varint(r.Data)
 	r.Data = r.Data[size:]
 	return r, int(n)
@@ -178,32 +178,32 @@ func recordMemory(key, data int) int { return key + data + RecordCost(key, data)
 
 // logFirst logs the first n records before they are dropped. If it returns a snapshot, the caller must
 // release that after the drop.
-func (t *Table[P]) logFirst(n int) (snapshot *Table[P]) {
+func (t *Table) logFirst(n int) (snapshot *Table) {
 	size := 0
-	t.root.eachFirst(n, func(_ uint64, r Record[P]) { size += recordMemory(len(r.Key), len(r.Data)) })
+	t.root.eachFirst(n, func(_ uint64, r Record) { size += recordMemory(len(r.Key), len(r.Data)) })
 	if size <= maxCopiedDrop {
-		t.root.eachFirst(n, func(pos uint64, r Record[P]) { t.logRecord(&oldRecord{pos, r.Key, r.Data, 0, true}, r.Ref) })
+		t.root.eachFirst(n, func(pos uint64, r Record) { t.logRecord(&oldRecord{pos, r.Key, r.Data, 0, true}, r.Ref) })
 		return nil
 	}
 	t.log.Charge(size + maxCopiedDrop)
 	t.Track(t.log)
-	if _, retained := t.bulkLog().(*oldPages[P]); retained {
+	if _, retained := t.bulkLog().(*oldPages); retained {
 		return nil
 	}
 	// Because of the snapshot, the drop copies the path to the first remaining record. The old root then
 	// reaches the dropped records only through nodes that the table no longer has.
 	root := t.root
 	t.log.OnUndo(func() {
-		var c Cursor[P]
-		root.eachFirst(n, func(pos uint64, r Record[P]) { c.restore(t, pos, r, 0) })
+		var c Cursor
+		root.eachFirst(n, func(pos uint64, r Record) { c.restore(t, pos, r, 0) })
 	})
 	t.oldAt = 0 // later changes must be undone before this one
 	return t.Snapshot()
 }
 
 // eachFirst calls fn for the first count records of the subtree. count must be positive.
-func (n *node[P]) eachFirst(count int, fn func(pos uint64, r Record[P])) {
-	n.ascend(0, fullSpan, func(pos uint64, r Record[P]) bool {
+func (n *node) eachFirst(count int, fn func(pos uint64, r Record)) {
+	n.ascend(0, fullSpan, func(pos uint64, r Record) bool {
 		fn(pos, r)
 		count--
 		return count > 0

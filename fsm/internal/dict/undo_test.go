@@ -15,9 +15,9 @@ import (
 // Undo reverts random changes without affecting earlier snapshots.
 func TestUndo(t *testing.T) {
 	rnd := rand.New(rand.NewPCG(3, 3))
-	tb, log := New[int](), &UndoLog{}
+	tb, log := New(), &UndoLog{}
 	tb.Track(log)
-	var c Cursor[int]
+	var c Cursor
 	change := func() {
 		pos, key := uint64(rnd.IntN(200)), fmt.Append(nil, rnd.IntN(20))
 		stored := c.Seek(tb, pos, key, nil)
@@ -32,9 +32,9 @@ func TestUndo(t *testing.T) {
 			c.Patch([]byte("+"), 1, nil)
 		case n < 32 && stored:
 			data, _ := c.Data()
-			c.PutHead(key, key, bytes.Clone(data[rnd.IntN(len(data)):]), &n)
+			c.PutHead(key, key, bytes.Clone(data[rnd.IntN(len(data)):]), &Object{Size: n})
 		default:
-			c.Put(key, nil, bytes.Repeat([]byte{byte(n), byte(pos)}, 1+rnd.IntN(500)), &n)
+			c.Put(key, nil, bytes.Repeat([]byte{byte(n), byte(pos)}, 1+rnd.IntN(500)), &Object{Size: n})
 		}
 	}
 	swept := false
@@ -49,7 +49,7 @@ func TestUndo(t *testing.T) {
 		}
 		if round%4 == 0 {
 			deleteInOrder(tb, func(int) bool { return rnd.IntN(10) > 0 })
-			_, is := tb.bulkLog().(*oldPages[int])
+			_, is := tb.bulkLog().(*oldPages)
 			swept = swept || is
 		}
 		for range rnd.IntN(3000) {
@@ -75,9 +75,9 @@ func TestUndo(t *testing.T) {
 }
 
 // contents formats the whole table.
-func contents(t *Table[int]) string {
+func contents(t *Table) string {
 	text := fmt.Appendln(nil, t.Len())
-	t.Ascend(0, func(pos uint64, r Record[int]) bool {
+	t.Ascend(0, func(pos uint64, r Record) bool {
 		text = fmt.Appendf(text, "%d %s %s %p\n", pos, r.Key, r.Data, r.Ref)
 		return true
 	})
@@ -85,8 +85,8 @@ func contents(t *Table[int]) string {
 }
 
 // deleteInOrder deletes the records whose rank is selected.
-func deleteInOrder(t *Table[int], selected func(rank int) bool) {
-	var c Cursor[int]
+func deleteInOrder(t *Table, selected func(rank int) bool) {
+	var c Cursor
 	for rank, kept := 0, 0; kept < t.Len(); rank++ {
 		if !selected(rank) {
 			kept++
@@ -121,9 +121,9 @@ func TestMassDeletionMemory(t *testing.T) {
 		{"random", 200, 40, 40},
 	} {
 		rnd := rand.New(rand.NewPCG(4, 4))
-		tb, log, value, size := New[int](), &UndoLog{}, make([]byte, tt.size), recordMemory(0, tt.size)
+		tb, log, value, size := New(), &UndoLog{}, make([]byte, tt.size), recordMemory(0, tt.size)
 		tb.Track(log)
-		var c Cursor[int]
+		var c Cursor
 		positions := make([]uint64, data/size)
 		for i := range positions {
 			positions[i] = rnd.Uint64()

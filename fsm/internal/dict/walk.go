@@ -3,14 +3,14 @@ package dict
 // Fork returns a writable copy-on-write clone of t in constant time. t must never be written again,
 // but may be read while the fork is written. Fork must not be called concurrently on the same
 // table.
-func (t *Table[P]) Fork() *Table[P] {
-	fork := &Table[P]{root: t.root, size: t.size, epochs: Epochs{now: t.epochs.now}}
+func (t *Table) Fork() *Table {
+	fork := &Table{root: t.root, size: t.size, epochs: Epochs{now: t.epochs.now}}
 	fork.epochs.Copy() // to the fork, t is a snapshot that is never released
 	return fork
 }
 
 // Rank returns the number of records below (pos, key) and whether that record exists, in O(log n).
-func (t *Table[P]) Rank(pos uint64, key []byte) (rank int, found bool) {
+func (t *Table) Rank(pos uint64, key []byte) (rank int, found bool) {
 	n, s := &t.root, fullSpan
 	for n.in != nil {
 		i := n.in.child(pos, key, &s)
@@ -25,9 +25,9 @@ func (t *Table[P]) Rank(pos uint64, key []byte) (rank int, found bool) {
 
 // Scan calls fn for about count records whose position is >= from, never splitting a run of equal
 // positions. It returns the position at which to resume, or 0 at the end of the table.
-func (t *Table[P]) Scan(from uint64, count int, fn func(Record[P])) (next uint64) {
+func (t *Table) Scan(from uint64, count int, fn func(Record)) (next uint64) {
 	seen, last := 0, uint64(0)
-	t.Ascend(from, func(pos uint64, r Record[P]) bool {
+	t.Ascend(from, func(pos uint64, r Record) bool {
 		if seen >= count && pos != last {
 			next = pos
 			return false
@@ -41,14 +41,14 @@ func (t *Table[P]) Scan(from uint64, count int, fn func(Record[P])) (next uint64
 
 // AscendAt calls fn for each record starting at rank, until fn returns false. fn must not modify
 // the table.
-func (t *Table[P]) AscendAt(rank int, fn func(pos uint64, r Record[P]) bool) {
+func (t *Table) AscendAt(rank int, fn func(pos uint64, r Record) bool) {
 	if rank < 0 || rank >= t.size {
 		return
 	}
 	t.root.ascendAt(rank, fn)
 }
 
-func (n *node[P]) ascendAt(rank int, fn func(pos uint64, r Record[P]) bool) bool {
+func (n *node) ascendAt(rank int, fn func(pos uint64, r Record) bool) bool {
 	if n.in == nil {
 		for i := rank; i < int(n.n); i++ {
 			if !fn(n.pos(i), n.record(i)) {
@@ -71,14 +71,14 @@ func (n *node[P]) ascendAt(rank int, fn func(pos uint64, r Record[P]) bool) bool
 }
 
 // DescendAt is like AscendAt in descending order.
-func (t *Table[P]) DescendAt(rank int, fn func(pos uint64, r Record[P]) bool) {
+func (t *Table) DescendAt(rank int, fn func(pos uint64, r Record) bool) {
 	if rank < 0 || rank >= t.size {
 		return
 	}
 	t.root.descendAt(rank, fn)
 }
 
-func (n *node[P]) descendAt(rank int, fn func(pos uint64, r Record[P]) bool) bool {
+func (n *node) descendAt(rank int, fn func(pos uint64, r Record) bool) bool {
 	if n.in == nil {
 		for i := rank; i >= 0; i-- {
 			if !fn(n.pos(i), n.record(i)) {

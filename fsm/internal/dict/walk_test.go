@@ -16,12 +16,12 @@ func TestForks(t *testing.T) {
 		t.Run(p.name, func(t *testing.T) {
 			r := rand.New(rand.NewSource(2))
 			type version struct {
-				tab  *Table[int]
+				tab  *Table
 				want model
 			}
-			live := []version{{New[int](), nil}}
+			live := []version{{New(), nil}}
 			var left []version
-			var c Cursor[int]
+			var c Cursor
 			steps := tier.Size(3000, 12000)
 			for i := range steps {
 				at := r.Intn(len(live))
@@ -56,7 +56,7 @@ func TestForks(t *testing.T) {
 
 // A write to a fork copies only its own path, and only once.
 func TestWriteToForkCopiesOnlyAPath(t *testing.T) {
-	tab := New[int]()
+	tab := New()
 	for i := range 100_000 {
 		put(tab, uint64(i), "key", "data")
 	}
@@ -82,8 +82,8 @@ func TestWriteToForkCopiesOnlyAPath(t *testing.T) {
 }
 
 func TestForkStaysSeparateAfterItsSnapshotIsReleased(t *testing.T) {
-	original := New[int]()
-	var c Cursor[int]
+	original := New()
+	var c Cursor
 	c.Seek(original, 1, nil, nil)
 	c.Put(nil, nil, []byte("old"), nil)
 	fork := original.Fork()

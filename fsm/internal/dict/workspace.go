@@ -1,31 +1,28 @@
 package dict
 
-// None is the pointer type of tables whose records have no pointers.
-type None = struct{}
-
 // Workspace is the state shared by all collection tables in a keyspace: the hasher that assigns
 // member positions, and the writer's cursor, which is too large to keep per table. It supports one
 // writer at a time.
 type Workspace struct {
 	Hasher Hasher
-	Cursor Cursor[None]
+	Cursor Cursor
 	// Scratch is a reusable buffer for encoding a record.
 	Scratch []byte
 
 	// The probes passed to Expect, which the caller owns.
-	member *Probe[None]
-	others []Probe[None]
+	member *Probe
+	others []Probe
 }
 
 // Expect supplies prefetched probes for the member that will be used next: one into its hash-ordered
 // table, and any into other tables. The member is matched with the first probe's Key by slice
 // identity, not by content; nil clears it. Only the writer may call Expect.
-func (k *Workspace) Expect(member *Probe[None], others []Probe[None]) {
+func (k *Workspace) Expect(member *Probe, others []Probe) {
 	k.member, k.others = member, others
 }
 
 // Seek moves the writer's cursor to member in a hash-ordered table and reports whether it exists.
-func (k *Workspace) Seek(t *Table[None], member []byte) bool {
+func (k *Workspace) Seek(t *Table, member []byte) bool {
 	if p := k.member; p != nil && len(member) == len(p.Key) && len(member) > 0 && &member[0] == &p.Key[0] {
 		return k.Cursor.Seek(t, p.Pos, member, p)
 	}
@@ -33,7 +30,7 @@ func (k *Workspace) Seek(t *Table[None], member []byte) bool {
 }
 
 // SeekAt moves the writer's cursor to (pos, key) and reports whether the record exists.
-func (k *Workspace) SeekAt(t *Table[None], pos uint64, key []byte) bool {
+func (k *Workspace) SeekAt(t *Table, pos uint64, key []byte) bool {
 	for i := range k.others {
 		if p := &k.others[i]; p.Pos == pos {
 			return k.Cursor.Seek(t, pos, key, p)
@@ -53,7 +50,7 @@ func (k *Workspace) Position(member []byte) uint64 {
 }
 
 // PutAt inserts or replaces the record at (pos, key). It is fastest for a new last record.
-func (k *Workspace) PutAt(t *Table[None], pos uint64, key, data []byte) {
+func (k *Workspace) PutAt(t *Table, pos uint64, key, data []byte) {
 	if !k.Cursor.SeekEnd(t, pos, key) {
 		k.Cursor.Seek(t, pos, key, nil)
 	}
@@ -61,7 +58,7 @@ func (k *Workspace) PutAt(t *Table[None], pos uint64, key, data []byte) {
 }
 
 // DeleteAt removes the record at (pos, key), if there is one.
-func (k *Workspace) DeleteAt(t *Table[None], pos uint64, key []byte) {
+func (k *Workspace) DeleteAt(t *Table, pos uint64, key []byte) {
 	k.Cursor.Seek(t, pos, key, nil)
 	k.Cursor.Delete()
 }

@@ -8,14 +8,14 @@ import (
 )
 
 // expiringField decodes a record of Map.expiring.
-func expiringField(r dict.Record[dict.None]) Field {
+func expiringField(r dict.Record) Field {
 	return Field{Name: r.Key, Value: r.Data[timeSize:], Expires: int64(binary.LittleEndian.Uint64(r.Data))}
 }
 
 // putExpiring adds a field with an expiry time to a large hash. The field must not exist.
 func (m *Map) putExpiring(f Field) {
 	if m.due == nil {
-		m.expiring, m.due = dict.New[dict.None](), dict.New[dict.None]()
+		m.expiring, m.due = dict.New(), dict.New()
 	}
 	c := &m.ws.Cursor
 	var buf [timeSize]byte

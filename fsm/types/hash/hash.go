@@ -31,10 +31,10 @@ func (f *Field) alive(now int64) bool { return f.Expires == 0 || f.Expires > now
 // next write.
 type Map struct {
 	ws    *dict.Workspace
-	small pack.Seq               // alternating names and values; nil if large is set
-	large *dict.Table[dict.None] // fields without expiry; nil if the hash is small
-	n     int                    // number of fields if the hash is small
-	bytes int                    // memory of the records if the hash is large
+	small pack.Seq    // alternating names and values; nil if large is set
+	large *dict.Table // fields without expiry; nil if the hash is small
+	n     int         // number of fields if the hash is small
+	bytes int         // memory of the records if the hash is large
 	// timed is set if each value in small is followed by an expiry item of 0 or 8 bytes. As in
 	// Redis, it is never cleared.
 	timed bool
@@ -42,7 +42,7 @@ type Map struct {
 	lastExpiry int64
 	// In a large hash, expiring holds the fields that have an expiry, with the time prefixed to the
 	// value, and due indexes them by time. Both are nil if there are no such fields.
-	expiring, due *dict.Table[dict.None]
+	expiring, due *dict.Table
 }
 
 // New returns an empty small hash.
@@ -190,7 +190,7 @@ func cost(key, data int) int { return key + data + dict.RecordCost(key, data) }
 // convertToLarge converts a small hash to the large encoding.
 func (m *Map) convertToLarge() {
 	old := *m
-	*m = Map{ws: m.ws, large: dict.New[dict.None](), lastExpiry: m.lastExpiry}
+	*m = Map{ws: m.ws, large: dict.New(), lastExpiry: m.lastExpiry}
 	for at := 0; at < len(old.small); {
 		var f Field
 		f, at = old.next(at)
@@ -250,7 +250,7 @@ func (m *Map) clone() *Map {
 func (m *Map) Track(log *dict.UndoLog) {
 	before := *m
 	before.small = log.Copy(m.small)
-	for _, t := range [...]*dict.Table[dict.None]{m.large, m.expiring, m.due} {
+	for _, t := range [...]*dict.Table{m.large, m.expiring, m.due} {
 		t.Track(log)
 	}
 	log.OnUndo(func() {

@@ -66,8 +66,8 @@ type Loader struct {
 	ws *dict.Workspace
 	m  *Map // nil before the first part
 
-	large, expiring dict.Builder[dict.None]
-	indexer         dict.Indexer[dict.None]
+	large, expiring dict.Builder
+	indexer         dict.Indexer
 }
 
 // NewLoader returns a Loader.
@@ -113,7 +113,7 @@ func (l *Loader) addField(f Field) error {
 	if f.Expires != 0 {
 		table, head, size = &l.expiring, encodeTime(f.Expires, &buf), expiringCost(len(f.Name), len(f.Value))
 	}
-	if !table.Add(l.ws.Position(f.Name), head, dict.Record[dict.None]{Key: f.Name, Data: f.Value}) {
+	if !table.Add(l.ws.Position(f.Name), head, dict.Record{Key: f.Name, Data: f.Value}) {
 		return errDuplicate
 	}
 	l.m.bytes += size
@@ -128,16 +128,16 @@ func (l *Loader) buildTables() error {
 	}
 	m.expiring = l.expiring.Table()
 	inBoth := false
-	m.expiring.Ascend(0, func(pos uint64, r dict.Record[dict.None]) bool {
+	m.expiring.Ascend(0, func(pos uint64, r dict.Record) bool {
 		_, inBoth = m.large.Get(pos, r.Key)
 		return !inBoth
 	})
 	if inBoth {
 		return errDuplicate
 	}
-	m.due, _ = l.indexer.Build(m.expiring, dict.Index[dict.None]{ // names are unique
+	m.due, _ = l.indexer.Build(m.expiring, dict.Index{ // names are unique
 		Len:      m.expiring.Len(),
-		Position: func(r dict.Record[dict.None]) (uint64, bool) { return uint64(expiringField(r).Expires), true },
+		Position: func(r dict.Record) (uint64, bool) { return uint64(expiringField(r).Expires), true },
 	})
 	return nil
 }
@@ -165,7 +165,7 @@ func (l *IncrementalLoader) Add(part []byte) error {
 	case first:
 		m.timed, m.lastExpiry = l.kind == kindTimed, keyspace.ShiftDeadline(l.expired, l.offset)
 		if l.kind == kindLarge {
-			m.large = dict.New[dict.None]()
+			m.large = dict.New()
 		}
 	case l.kind == kindLarge:
 		if f.Expires = keyspace.ShiftDeadline(f.Expires, l.offset); !m.put(f, 0) {

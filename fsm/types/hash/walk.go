@@ -19,12 +19,12 @@ func (m *Map) all(fn func(Field) bool) {
 		return
 	}
 	more := true
-	m.large.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
+	m.large.Ascend(0, func(_ uint64, r dict.Record) bool {
 		more = fn(Field{Name: r.Key, Value: r.Data})
 		return more
 	})
 	if more && m.expiring != nil {
-		m.expiring.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { return fn(expiringField(r)) })
+		m.expiring.Ascend(0, func(_ uint64, r dict.Record) bool { return fn(expiringField(r)) })
 	}
 }
 
@@ -46,14 +46,14 @@ func (m *Map) Scan(cursor uint64, count int, now int64, fn func(Field)) (next ui
 		}
 	}
 	below := func(pos uint64) bool { return next == 0 || pos < next }
-	m.large.Ascend(cursor, func(pos uint64, r dict.Record[dict.None]) bool {
+	m.large.Ascend(cursor, func(pos uint64, r dict.Record) bool {
 		if below(pos) {
 			fn(Field{Name: r.Key, Value: r.Data})
 		}
 		return below(pos)
 	})
 	if m.expiring != nil {
-		m.expiring.Ascend(cursor, func(pos uint64, r dict.Record[dict.None]) bool {
+		m.expiring.Ascend(cursor, func(pos uint64, r dict.Record) bool {
 			if f := expiringField(r); below(pos) && f.alive(now) {
 				fn(f)
 			}
@@ -65,8 +65,8 @@ func (m *Map) Scan(cursor uint64, count int, now int64, fn func(Field)) (next ui
 
 // pageEnd returns the position at which a scan resumes after visiting count records, or 0 at the
 // end of the table. It never splits a run of equal positions.
-func pageEnd(t *dict.Table[dict.None], from uint64, count int) uint64 {
-	return t.Scan(from, count, func(dict.Record[dict.None]) {})
+func pageEnd(t *dict.Table, from uint64, count int) uint64 {
+	return t.Scan(from, count, func(dict.Record) {})
 }
 
 // Picker indexes the live fields of a hash for uniform random sampling. It is valid until the next

@@ -30,7 +30,7 @@ func (s *Set) Diff(base keyspace.Value, emit func(edit []byte)) {
 // Patch validates and applies an edit from Diff.
 func (s *Set) Patch(edit []byte, _ int64) error {
 	if s.Len() == 0 {
-		*s = Set{ws: s.ws, form: formLarge, large: dict.New[dict.None]()}
+		*s = Set{ws: s.ws, form: formLarge, large: dict.New()}
 	}
 	switch {
 	case s.Small() || len(edit) == 0 || edit[0] > editAdd:

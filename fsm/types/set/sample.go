@@ -7,7 +7,7 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 func (s *Set) Sample(n int, below func(n uint64) uint64, fn func(member []byte)) {
 	const scanRatio = 3 // a full scan pays off only when sampling more than 1/scanRatio of the set
 	if n*scanRatio <= s.Len() {
-		sampleRanks(s.Len(), n, below).Ascend(0, func(rank uint64, _ dict.Record[dict.None]) bool {
+		sampleRanks(s.Len(), n, below).Ascend(0, func(rank uint64, _ dict.Record) bool {
 			fn(s.At(int(rank)))
 			return true
 		})
@@ -26,9 +26,9 @@ func (s *Set) Sample(n int, below func(n uint64) uint64, fn func(member []byte))
 
 // sampleRanks picks n distinct values uniformly from [0, total) with Floyd's algorithm (Bentley,
 // 1987). It returns them as the positions of a table.
-func sampleRanks(total, n int, below func(uint64) uint64) *dict.Table[dict.None] {
-	picked := dict.New[dict.None]()
-	var c dict.Cursor[dict.None]
+func sampleRanks(total, n int, below func(uint64) uint64) *dict.Table {
+	picked := dict.New()
+	var c dict.Cursor
 	for last := total - n; last < total; last++ {
 		rank := below(uint64(last) + 1)
 		if c.Seek(picked, rank, nil, nil) {

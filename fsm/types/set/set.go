@@ -32,11 +32,11 @@ const (
 type Set struct {
 	ws    *dict.Workspace
 	form  uint8
-	width uint8                  // integer width of an intset
-	n     int                    // member count of a packed set
-	bytes int                    // memory of the records of a large set
-	small []byte                 // the intset array or the pack.Seq
-	large *dict.Table[dict.None] // nil unless the set is large
+	width uint8       // integer width of an intset
+	n     int         // member count of a packed set
+	bytes int         // memory of the records of a large set
+	small []byte      // the intset array or the pack.Seq
+	large *dict.Table // nil unless the set is large
 }
 
 // New returns an empty intset.
@@ -162,7 +162,7 @@ func (s *Set) convertFromIntset(limits Limits) {
 // convertToLarge converts a packed set to the large form.
 func (s *Set) convertToLarge() {
 	members := pack.Seq(s.small)
-	s.form, s.large, s.small, s.n = formLarge, dict.New[dict.None](), nil, 0
+	s.form, s.large, s.small, s.n = formLarge, dict.New(), nil, 0
 	for at := 0; at < len(members); {
 		var member []byte
 		member, at = members.Next(at)
@@ -227,7 +227,7 @@ func (s *Set) Each(fn func(member []byte) bool) {
 			}
 		}
 	default:
-		s.large.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { return fn(r.Key) })
+		s.large.Ascend(0, func(_ uint64, r dict.Record) bool { return fn(r.Key) })
 	}
 }
 
@@ -242,7 +242,7 @@ func (s *Set) Scan(cursor uint64, count int, fn func(member []byte)) (next uint6
 		})
 		return 0
 	}
-	return s.large.Scan(cursor, count, func(r dict.Record[dict.None]) { fn(r.Key) })
+	return s.large.Scan(cursor, count, func(r dict.Record) { fn(r.Key) })
 }
 
 // At returns the member with the given zero-based rank, which must be in range.

@@ -41,7 +41,7 @@ type Loader struct {
 	parser
 	ws    *dict.Workspace
 	s     *Set // nil before the first part
-	large dict.Builder[dict.None]
+	large dict.Builder
 }
 
 // NewLoader returns a Loader.
@@ -58,7 +58,7 @@ func (l *Loader) Add(part []byte) error {
 		l.s = New(l.ws)
 		l.s.form, l.s.width = l.form, l.width
 	case s.form == formLarge: // members arrive in table order unless the cluster's hash key has changed
-		if !l.large.Add(l.ws.Position(member), nil, dict.Record[dict.None]{Key: member}) {
+		if !l.large.Add(l.ws.Position(member), nil, dict.Record{Key: member}) {
 			return errDuplicate
 		}
 		s.bytes += cost(len(member))

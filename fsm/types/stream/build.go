@@ -29,7 +29,7 @@ func (s *Stream) EachNode(fn func(Node)) {
 			all.Names = append(all.Names, name)
 		}
 		entries = entries[:0]
-		s.entries.AscendAt(at, func(pos uint64, r dict.Record[dict.None]) bool {
+		s.entries.AscendAt(at, func(pos uint64, r dict.Record) bool {
 			if len(entries) < n.live {
 				entries = append(entries, decode(idAt(pos, r.Key), r.Data, n.names))
 			}
@@ -40,7 +40,7 @@ func (s *Stream) EachNode(fn func(Node)) {
 		fn(all)
 		return true
 	}
-	s.nodes.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool { return each(readNode(pos, r)) })
+	s.nodes.AscendAt(0, func(pos uint64, r dict.Record) bool { return each(readNode(pos, r)) })
 	if s.tail.n > 0 {
 		each(s.tail)
 	}
@@ -49,7 +49,7 @@ func (s *Stream) EachNode(fn func(Node)) {
 // FilledNodes returns the number of nodes that have live entries.
 func (s *Stream) FilledNodes() int {
 	n := min(s.tail.live, 1)
-	s.nodes.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool {
+	s.nodes.AscendAt(0, func(pos uint64, r dict.Record) bool {
 		n += min(readNode(pos, r).live, 1)
 		return true
 	})

@@ -49,7 +49,7 @@ func (s *Stream) Diff(base keyspace.Value, emit func(edit []byte)) {
 	d := differ{old: old, next: s, out: emit}
 	d.entries()
 	for g := range dict.Diff(old.groups, s.groups) {
-		d.group(g.Key, g.Old.Ref, g.New.Ref)
+		d.group(g.Key, groupOf(g.Old), groupOf(g.New))
 	}
 	if s.idempotency != old.idempotency {
 		d.idempotency(old.idempotency, s.idempotency)
@@ -83,7 +83,7 @@ func (d *differ) entries() {
 		}
 		d.emit(appendID(d.begin(editDropEntry), id))
 	}
-	d.old.entries.AscendAt(d.old.rank(cut), func(pos uint64, r dict.Record[dict.None]) bool {
+	d.old.entries.AscendAt(d.old.rank(cut), func(pos uint64, r dict.Record) bool {
 		d.emit(appendID(d.begin(editDropEntry), idAt(pos, r.Key)))
 		return true
 	})
@@ -161,7 +161,7 @@ func (s *Stream) findNode(first ID) (node, bool) {
 
 // nodesFrom visits the nodes whose first ID is at least from.
 func (s *Stream) nodesFrom(from ID, fn func(node)) {
-	s.nodes.AscendAt(rank(s.nodes, from), func(pos uint64, r dict.Record[dict.None]) bool {
+	s.nodes.AscendAt(rank(s.nodes, from), func(pos uint64, r dict.Record) bool {
 		fn(readNode(pos, r))
 		return true
 	})
@@ -186,11 +186,11 @@ func (d *differ) group(name []byte, old, g *Group) {
 	d.emit(b)
 	for c := range dict.Diff(old.consumers, g.consumers) { // first, because a name may have a new number
 		if !c.Is {
-			d.emit(bigcopy.Append(d.named(editDropConsumer, name), c.Old.Ref.name))
+			d.emit(bigcopy.Append(d.named(editDropConsumer, name), consumerOf(c.Old).name))
 		}
 	}
 	for changed := range dict.Diff(old.consumers, g.consumers) {
-		if c := changed.New.Ref; c != nil {
+		if c := consumerOf(changed.New); c != nil {
 			d.emit(bigcopy.Append(binary.AppendVarint(binary.AppendVarint(d.named(editConsumer, name), c.Seen), c.Active), c.name))
 		}
 	}
@@ -212,7 +212,7 @@ func (d *differ) group(name []byte, old, g *Group) {
 // continues reports whether edits can turn old into g. They may not if the group was created again.
 func (g *Group) continues(old *Group) bool {
 	for c := range dict.Diff(old.consumers, g.consumers) {
-		if c.Was && c.Is && !bytes.Equal(c.Old.Ref.name, c.New.Ref.name) {
+		if c.Was && c.Is && !bytes.Equal(consumerOf(c.Old).name, consumerOf(c.New).name) {
 			return false
 		}
 	}
@@ -234,8 +234,8 @@ func (d *differ) idempotency(old, m *Idempotency) {
 		}
 	}
 	var ws dict.Workspace // the stream's belongs to the writer
-	names := dict.New[dict.None]()
-	m.producers.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
+	names := dict.New()
+	m.producers.Ascend(0, func(_ uint64, r dict.Record) bool {
 		ws.PutAt(names, readProducer(r.Data).number, nil, r.Key)
 		return true
 	})

@@ -73,7 +73,7 @@ func (e Editor) Own(c *Consumer) *Consumer {
 func (e Editor) Create(name []byte, now int64) *Consumer {
 	e.lastNumber++
 	c := &Consumer{
-		epoch: e.s.epoch, number: e.lastNumber, name: bytes.Clone(name), pending: dict.New[dict.None](), Seen: now, Active: Never,
+		epoch: e.s.epoch, number: e.lastNumber, name: bytes.Clone(name), pending: dict.New(), Seen: now, Active: Never,
 	}
 	put(e.consumers, c.number, nil, c)
 	number := binary.LittleEndian.AppendUint64(nil, c.number)
@@ -103,16 +103,16 @@ func (e Editor) Remove(c *Consumer) {
 func (e Editor) dropPending(c *Consumer) {
 	cursor := &e.s.ws.Cursor
 	if 2*c.pending.Len() < e.pending.Len() || e.queue != nil {
-		c.pending.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool {
+		c.pending.AscendAt(0, func(pos uint64, r dict.Record) bool {
 			e.dequeue(idAt(pos, r.Key))
 			cursor.Seek(e.pending, pos, r.Key, nil)
 			return cursor.Delete()
 		})
 		return
 	}
-	left := dict.New[dict.None]()
+	left := dict.New()
 	if c.pending.Len() < e.pending.Len() {
-		e.pending.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool {
+		e.pending.AscendAt(0, func(pos uint64, r dict.Record) bool {
 			if readPending(ID{}, r.Data).consumer != c.number {
 				cursor.SeekEnd(left, pos, r.Key)
 				cursor.Put(r.Key, nil, r.Data, nil)

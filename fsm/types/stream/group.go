@@ -11,12 +11,12 @@ import (
 type Group struct {
 	epoch      uint64 // stream epoch at creation
 	last       ID
-	read       int64                  // entries read up to last, or Unknown
-	consumers  *dict.Table[Consumer]  // by consumer number
-	names      *dict.Table[dict.None] // consumer numbers by name
-	pending    *dict.Table[dict.None] // delivered but unacknowledged entries, by ID
-	queue      *claimQueue            // nil until CreateQueue
-	lastNumber uint64                 // last consumer number assigned
+	read       int64       // entries read up to last, or Unknown
+	consumers  *dict.Table // *Consumer by number
+	names      *dict.Table // consumer numbers by name
+	pending    *dict.Table // delivered but unacknowledged entries, by ID
+	queue      *claimQueue // nil until CreateQueue
+	lastNumber uint64      // last consumer number assigned
 	bytes      int
 }
 
@@ -25,8 +25,8 @@ type Consumer struct {
 	epoch        uint64
 	number       uint64
 	name         []byte
-	pending      *dict.Table[dict.None] // IDs of the consumer's pending entries
-	pendingBytes int                    // memory used by those entries
+	pending      *dict.Table // IDs of the consumer's pending entries
+	pendingBytes int         // memory used by those entries
 
 	// Seen is the time of the consumer's last request, even if it returned nothing. Active is when
 	// it last received an entry that became pending, or Never. Both are Unix milliseconds, as in
@@ -80,14 +80,14 @@ func (s *Stream) Group(name []byte) (g *Group, ok bool) {
 		return nil, false
 	}
 	r, ok := s.groups.Get(namePosition(name), name)
-	return r.Ref, ok
+	return groupOf(r), ok
 }
 
 // EachGroup calls fn for every group, in the order of their names.
 func (s *Stream) EachGroup(fn func(name []byte, g *Group)) {
 	if s.groups != nil {
-		s.groups.Ascend(0, func(_ uint64, r dict.Record[Group]) bool {
-			fn(r.Key, r.Ref)
+		s.groups.Ascend(0, func(_ uint64, r dict.Record) bool {
+			fn(r.Key, groupOf(r))
 			return true
 		})
 	}
@@ -117,13 +117,13 @@ func (g *Group) Consumer(name []byte) (c *Consumer, ok bool) {
 // byNumber returns the consumer with the given number, which must exist.
 func (g *Group) byNumber(number uint64) *Consumer {
 	r, _ := g.consumers.Get(number, nil)
-	return r.Ref
+	return consumerOf(r)
 }
 
 // EachConsumer calls fn for every consumer, in the order of their names, until fn returns
 // false.
 func (g *Group) EachConsumer(fn func(c *Consumer) bool) {
-	g.names.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
+	g.names.Ascend(0, func(_ uint64, r dict.Record) bool {
 		return fn(g.byNumber(binary.LittleEndian.Uint64(r.Data)))
 	})
 }
@@ -178,7 +178,7 @@ func (g *Group) Edge(last bool) ID {
 
 // Ascend calls fn in order for each pending entry whose ID is >= from, until fn returns false.
 func (g *Group) Ascend(from ID, fn func(Pending) bool) {
-	g.pending.AscendAt(rank(g.pending, from), func(pos uint64, r dict.Record[dict.None]) bool {
+	g.pending.AscendAt(rank(g.pending, from), func(pos uint64, r dict.Record) bool {
 		return fn(readPending(idAt(pos, r.Key), r.Data))
 	})
 }
@@ -186,20 +186,37 @@ func (g *Group) Ascend(from ID, fn func(Pending) bool) {
 // AscendOf is like Ascend for a single consumer. fn may update pending entries but must not
 // reassign them.
 func (g *Group) AscendOf(c *Consumer, from ID, fn func(Pending) bool) {
-	c.pending.AscendAt(rank(c.pending, from), func(pos uint64, r dict.Record[dict.None]) bool {
+	c.pending.AscendAt(rank(c.pending, from), func(pos uint64, r dict.Record) bool {
 		p, _ := g.Find(idAt(pos, r.Key))
 		return fn(p)
 	})
 }
 
-func put[P any](t *dict.Table[P], pos uint64, key []byte, ref *P) {
-	var c dict.Cursor[P]
-	c.Seek(t, pos, key, nil)
-	c.Put(key, nil, nil, ref)
+// groupOf returns the group in a record of Stream.groups, or nil for the zero Record.
+func groupOf(r dict.Record) *Group {
+	if r.Ref == nil {
+		return nil
+	}
+	return r.Ref.Value.(*Group)
 }
 
-func remove[P any](t *dict.Table[P], pos uint64, key []byte) {
-	var c dict.Cursor[P]
+// consumerOf returns the consumer in a record of Group.consumers, or nil for the zero Record.
+func consumerOf(r dict.Record) *Consumer {
+	if r.Ref == nil {
+		return nil
+	}
+	return r.Ref.Value.(*Consumer)
+}
+
+// put stores a *Group or a *Consumer.
+func put(t *dict.Table, pos uint64, key []byte, value any) {
+	var c dict.Cursor
+	c.Seek(t, pos, key, nil)
+	c.Put(key, nil, nil, &dict.Object{Value: value})
+}
+
+func remove(t *dict.Table, pos uint64, key []byte) {
+	var c dict.Cursor
 	c.Seek(t, pos, key, nil)
 	c.Delete()
 }
@@ -210,12 +227,12 @@ func (s *Stream) Create(name []byte, last ID, read int64) bool {
 		return false
 	}
 	if s.groups == nil {
-		s.groups = dict.New[Group]()
+		s.groups = dict.New()
 		s.groups.Track(s.log) // a replica that was not restored may have an empty table instead
 	}
 	g := &Group{
 		epoch: s.epoch, last: last, read: read, bytes: GroupSize + len(name) + dict.RecordCost(len(name), 0),
-		consumers: dict.New[Consumer](), names: dict.New[dict.None](), pending: dict.New[dict.None](),
+		consumers: dict.New(), names: dict.New(), pending: dict.New(),
 	}
 	put(s.groups, namePosition(name), bytes.Clone(name), g)
 	s.bytes += g.bytes

@@ -40,12 +40,12 @@ type Idempotency struct {
 	Added, Duplicates uint64
 
 	epoch      uint64
-	producers  *dict.Table[dict.None] // name -> producer
-	byNewest   *dict.Table[dict.None] // position producer.newest, key name
-	byIID      *dict.Table[dict.None] // position producer.number, key IID -> ID, ticket
-	byAge      *dict.Table[dict.None] // position producer.number, key ticket -> ID, IID
-	lastTicket uint64                 // source of tickets and producer numbers, which are never visible
-	bytes      int                    // memory of the producers and IIDs
+	producers  *dict.Table // name -> producer
+	byNewest   *dict.Table // position producer.newest, key name
+	byIID      *dict.Table // position producer.number, key IID -> ID, ticket
+	byAge      *dict.Table // position producer.number, key ticket -> ID, IID
+	lastTicket uint64      // source of tickets and producer numbers, which are never visible
+	bytes      int         // memory of the producers and IIDs
 }
 
 type producer struct {
@@ -112,7 +112,7 @@ type Producer struct {
 // EachProducer calls fn for every producer that has not expired at now, least recently used first.
 func (m *Idempotency) EachProducer(now int64, fn func(Producer)) {
 	horizon := m.horizon(now)
-	m.byNewest.Ascend(horizon, func(_ uint64, r dict.Record[dict.None]) bool {
+	m.byNewest.Ascend(horizon, func(_ uint64, r dict.Record) bool {
 		p, _ := m.producer(r.Key)
 		fn(m.view(r.Key, p, horizon))
 		return true
@@ -123,7 +123,7 @@ func (m *Idempotency) EachProducer(now int64, fn func(Producer)) {
 func (m *Idempotency) view(name []byte, p producer, horizon uint64) Producer {
 	all := Producer{Name: name, Len: m.count(p), m: m, first: m.byAge.CountRange(0, p.number)}
 	expired := 0
-	m.byAge.AscendAt(all.first, func(_ uint64, r dict.Record[dict.None]) bool {
+	m.byAge.AscendAt(all.first, func(_ uint64, r dict.Record) bool {
 		if expired == all.Len || readRawID(r.Data).MS >= horizon {
 			return false
 		}
@@ -138,7 +138,7 @@ func (m *Idempotency) count(p producer) int { return m.byAge.CountRange(p.number
 
 // Each calls fn for every IID, oldest first.
 func (p Producer) Each(fn func(iid []byte, id ID)) {
-	p.m.byAge.AscendAt(p.first, func(_ uint64, r dict.Record[dict.None]) bool {
+	p.m.byAge.AscendAt(p.first, func(_ uint64, r dict.Record) bool {
 		if p.Len--; p.Len >= 0 {
 			fn(r.Data[rawIDSize:], readRawID(r.Data))
 		}
@@ -180,8 +180,8 @@ func (e IdempotencyEditor) SetRetention(r Retention) {
 func (e IdempotencyEditor) clear() {
 	e.s.log.Charge(e.bytes)
 	e.grow(-e.bytes)
-	e.producers, e.byNewest = dict.New[dict.None](), dict.New[dict.None]()
-	e.byIID, e.byAge = dict.New[dict.None](), dict.New[dict.None]()
+	e.producers, e.byNewest = dict.New(), dict.New()
+	e.byIID, e.byAge = dict.New(), dict.New()
 }
 
 func (e IdempotencyEditor) grow(n int) {
@@ -285,7 +285,7 @@ func (m *Idempotency) headerPart(b []byte) []byte {
 func (m *Idempotency) parts(fn func(part []byte) error) error {
 	b := m.headerPart(nil)
 	err := fn(b)
-	m.producers.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
+	m.producers.Ascend(0, func(_ uint64, r dict.Record) bool {
 		p := readProducer(r.Data)
 		if err == nil {
 			err = fn(bigcopy.Append(binary.AppendUvarint(append(b[:0], partProducer), p.newest), r.Key))

@@ -83,7 +83,7 @@ func (s *Stream) storeNode(n node) {
 	c.Put(key, b, bigcopy.Clone(n.names), nil) // names may alias the table
 }
 
-func readNode(pos uint64, r dict.Record[dict.None]) node {
+func readNode(pos uint64, r dict.Record) node {
 	b := r.Data
 	return node{
 		first: idAt(pos, r.Key),

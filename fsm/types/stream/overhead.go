@@ -12,30 +12,34 @@ func (s *Stream) Overhead(samples int) int {
 		n += idempotencyStruct - IdempotencySize +
 			m.producers.Overhead(samples) + m.byNewest.Overhead(samples) + m.byIID.Overhead(samples) + m.byAge.Overhead(samples)
 	}
-	return n + nestedOverhead(s.groups, samples, (*Group).overhead)
+	return n + nestedOverhead(s.groups, samples, groupOverhead)
 }
 
 // Heap sizes of the structs, without their tables.
 const streamStruct, groupStruct, consumerStruct, queueStruct, idempotencyStruct = 208, 80, 80, 24, 96
 
-func (g *Group) overhead(samples int) int {
+// objectStruct is the heap size of a dict.Object.
+const objectStruct = 32
+
+func groupOverhead(r dict.Record, samples int) int {
+	g := groupOf(r)
 	n := groupStruct - GroupSize + g.names.Overhead(samples) + g.pending.Overhead(samples)
 	if g.queue != nil {
 		n += queueStruct - QueueSize + g.queue.order.Overhead(samples)
 	}
-	return n + nestedOverhead(g.consumers, samples, (*Consumer).overhead)
+	return n + nestedOverhead(g.consumers, samples, consumerOverhead)
 }
 
-func (c *Consumer) overhead(samples int) int {
-	return consumerStruct - ConsumerSize + dict.RecordCost(0, 0) + c.pending.Overhead(samples)
+func consumerOverhead(r dict.Record, samples int) int {
+	return consumerStruct - ConsumerSize + dict.RecordCost(0, 0) + consumerOf(r).pending.Overhead(samples)
 }
 
-// nestedOverhead estimates the overhead of a table, which may be nil, and of its pointers' targets.
-func nestedOverhead[P any](t *dict.Table[P], samples int, overhead func(*P, int) int) int {
+// nestedOverhead estimates the overhead of a table, which may be nil, and of its records' objects.
+func nestedOverhead(t *dict.Table, samples int, overhead func(dict.Record, int) int) int {
 	if t == nil || t.Len() == 0 {
 		return t.Overhead(samples)
 	}
 	sum := 0
-	n := t.Sample(samples, func(r dict.Record[P]) { sum += overhead(r.Ref, max(samples/t.Len(), 1)) })
+	n := t.Sample(samples, func(r dict.Record) { sum += objectStruct + overhead(r, max(samples/t.Len(), 1)) })
 	return t.Overhead(samples) + sum*t.Len()/n
 }

@@ -43,7 +43,7 @@ func (s *Stream) Parts(fn func(part []byte) error) error {
 		at += n.live
 		return err == nil
 	}
-	s.nodes.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool { return node(readNode(pos, r)) })
+	s.nodes.AscendAt(0, func(pos uint64, r dict.Record) bool { return node(readNode(pos, r)) })
 	if err == nil && s.tail.n > 0 {
 		node(s.tail)
 	}
@@ -75,7 +75,7 @@ func (s *Stream) entryParts(rank, n int, fn func(part []byte) error) (err error)
 		return nil
 	}
 	var b []byte
-	s.entries.AscendAt(rank, func(pos uint64, r dict.Record[dict.None]) bool {
+	s.entries.AscendAt(rank, func(pos uint64, r dict.Record) bool {
 		b = bigcopy.Append(appendID(append(b[:0], partEntry), idAt(pos, r.Key)), r.Data)
 		err = fn(b)
 		n--

@@ -13,7 +13,7 @@ import (
 type claimQueue struct {
 	// order has a record for every pending entry. Its position is Pending.position and its key is
 	// the ticket followed by the ID.
-	order      *dict.Table[dict.None]
+	order      *dict.Table
 	lastTicket uint64
 	released   int // pending entries without a consumer
 }
@@ -74,7 +74,7 @@ func (g *Group) EachReleased(fn func(Pending)) {
 		return
 	}
 	for _, from := range [...]uint64{releasedPosition, parkedPosition} {
-		g.queue.order.Ascend(from, func(pos uint64, r dict.Record[dict.None]) bool {
+		g.queue.order.Ascend(from, func(pos uint64, r dict.Record) bool {
 			if p := g.queued(r); pos == from && p.Released() {
 				fn(p)
 			}
@@ -102,12 +102,12 @@ func (g *Group) AscendClaimable(deadline int64, fn func(Pending) bool) {
 		g.Ascend(ID{}, func(p Pending) bool { return !p.Released() && p.Time > deadline || fn(p) })
 		return
 	}
-	g.queue.order.Ascend(releasedPosition, func(pos uint64, r dict.Record[dict.None]) bool {
+	g.queue.order.Ascend(releasedPosition, func(pos uint64, r dict.Record) bool {
 		return pos <= timePosition(deadline) && fn(g.queued(r))
 	})
 }
 
-func (g *Group) queued(r dict.Record[dict.None]) Pending {
+func (g *Group) queued(r dict.Record) Pending {
 	p, _ := g.Find(readRawID(r.Key[8:]))
 	return p
 }
@@ -118,7 +118,7 @@ func (e Editor) CreateQueue() {
 	if e.queue != nil {
 		return
 	}
-	e.queue = &claimQueue{order: dict.New[dict.None]()}
+	e.queue = &claimQueue{order: dict.New()}
 	e.grow(QueueSize)
 	e.Ascend(ID{}, func(p Pending) bool {
 		e.enqueue(p)

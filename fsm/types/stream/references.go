@@ -72,7 +72,8 @@ func (r *References) AppendHolders(dst []GroupIndex, id ID) []GroupIndex {
 		}
 		r.Seeks++
 		_, g, _ := r.s.groups.At(int(top.group))
-		if pos, p, ok := g.Ref.pending.At(rank(g.Ref.pending, from)); ok && more {
+		pending := groupOf(g).pending
+		if pos, p, ok := pending.At(rank(pending, from)); ok && more {
 			top.id = idAt(pos, p.Key)
 			heap.Fix(&r.next, 0)
 		} else {
@@ -112,7 +113,7 @@ func (s *Stream) TrimEach(t Trim, decide func(ID) Verdict) (removed, visited int
 		}
 		whole := t.ByID && n.last.Less(t.MinID) || !t.ByID && uint64(s.Len()-n.live) >= t.MaxLen
 		ids = ids[:0]
-		s.entries.AscendAt(kept, func(pos uint64, r dict.Record[dict.None]) bool {
+		s.entries.AscendAt(kept, func(pos uint64, r dict.Record) bool {
 			ids = append(ids, idAt(pos, r.Key))
 			return len(ids) < n.live
 		})

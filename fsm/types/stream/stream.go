@@ -22,10 +22,10 @@ type Limits struct{ Bytes, Entries int }
 // the next write.
 type Stream struct {
 	ws      *dict.Workspace
-	entries *dict.Table[dict.None]
-	nodes   *dict.Table[dict.None] // all nodes except the tail, by first ID
-	tail    node                   // node that receives new entries; tail.n is 0 if there is none
-	groups  *dict.Table[Group]     // by name; nil until the first group is created
+	entries *dict.Table
+	nodes   *dict.Table // all nodes except the tail, by first ID
+	tail    node        // node that receives new entries; tail.n is 0 if there is none
+	groups  *dict.Table // *Group by name; nil until the first group is created
 	// epoch is incremented by each clone. Groups and consumers of the current epoch are not shared.
 	epoch uint64
 
@@ -41,7 +41,7 @@ type Stream struct {
 
 // New returns an empty stream.
 func New(ws *dict.Workspace) *Stream {
-	return &Stream{ws: ws, entries: dict.New[dict.None](), nodes: dict.New[dict.None]()}
+	return &Stream{ws: ws, entries: dict.New(), nodes: dict.New()}
 }
 
 // Len returns the number of entries.

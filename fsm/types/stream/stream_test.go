@@ -229,7 +229,7 @@ func equalGroups(t *testing.T, what string, s *Stream, m *model) {
 				return true
 			})
 			held := 0
-			c.pending.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { held += pendingCost(len(r.Key)); return true })
+			c.pending.Ascend(0, func(_ uint64, r dict.Record) bool { held += pendingCost(len(r.Key)); return true })
 			if held != c.pendingBytes {
 				t.Fatalf("%s: %q holds %d bytes, want %d", what, lastName, held, c.pendingBytes)
 			}
@@ -255,11 +255,11 @@ func equalGroups(t *testing.T, what string, s *Stream, m *model) {
 
 // counted recomputes s.bytes.
 func counted(s *Stream) (sum int) {
-	s.entries.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
+	s.entries.Ascend(0, func(_ uint64, r dict.Record) bool {
 		sum += entryCost(len(r.Key), len(r.Data))
 		return true
 	})
-	s.nodes.Ascend(0, func(pos uint64, r dict.Record[dict.None]) bool {
+	s.nodes.Ascend(0, func(pos uint64, r dict.Record) bool {
 		n := readNode(pos, r)
 		sum += n.recordCost()
 		return true
@@ -270,7 +270,7 @@ func counted(s *Stream) (sum int) {
 	s.EachGroup(func(name []byte, g *Group) {
 		one := GroupSize + len(name) + dict.RecordCost(len(name), 0)
 		g.EachConsumer(func(c *Consumer) bool { one += consumerCost(c.Name()); return true })
-		g.pending.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { one += pendingCost(len(r.Key)); return true })
+		g.pending.Ascend(0, func(_ uint64, r dict.Record) bool { one += pendingCost(len(r.Key)); return true })
 		if g.HasQueue() {
 			one += QueueSize + QueuedSize*g.queue.order.Len()
 		}
@@ -281,8 +281,8 @@ func counted(s *Stream) (sum int) {
 	})
 	if m := s.Idempotency(); m != nil {
 		sum += IdempotencySize
-		m.byNewest.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { sum += ProducerSize(len(r.Key)); return true })
-		m.byIID.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool { sum += IIDSize(len(r.Key)); return true })
+		m.byNewest.Ascend(0, func(_ uint64, r dict.Record) bool { sum += ProducerSize(len(r.Key)); return true })
+		m.byIID.Ascend(0, func(_ uint64, r dict.Record) bool { sum += IIDSize(len(r.Key)); return true })
 	}
 	return sum
 }

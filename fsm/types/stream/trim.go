@@ -22,7 +22,7 @@ type Trim struct {
 // each removed some of its entries. Source: redis/src/t_stream.c:streamTrim.
 func (s *Stream) Trim(t Trim) (removed int) {
 	c := trimPlan{Trim: t, left: uint64(s.Len())}
-	s.nodes.AscendAt(0, func(pos uint64, r dict.Record[dict.None]) bool { return c.take(readNode(pos, r)) })
+	s.nodes.AscendAt(0, func(pos uint64, r dict.Record) bool { return c.take(readNode(pos, r)) })
 	if !c.stopped && s.tail.n > 0 {
 		c.take(s.tail)
 	}
@@ -80,7 +80,7 @@ func (s *Stream) trimWithin(c *trimPlan) int {
 		return 0
 	}
 	cost, seen := 0, 0
-	s.entries.AscendAt(0, func(_ uint64, r dict.Record[dict.None]) bool {
+	s.entries.AscendAt(0, func(_ uint64, r dict.Record) bool {
 		cost += entryCost(len(r.Key), len(r.Data))
 		seen++
 		return seen < k

@@ -34,7 +34,7 @@ func (c *Consumer) track(log *dict.UndoLog) {
 func (m *Idempotency) track(log *dict.UndoLog) {
 	if m.producers.Track(log) {
 		saveHeader(log, m)
-		for _, t := range [...]*dict.Table[dict.None]{m.byNewest, m.byIID, m.byAge} {
+		for _, t := range [...]*dict.Table{m.byNewest, m.byIID, m.byAge} {
 			t.Track(log)
 		}
 	}

@@ -77,7 +77,7 @@ func (s *Stream) Count(from, to ID) int {
 // rank returns the number of entries below id.
 func (s *Stream) rank(id ID) int { return rank(s.entries, id) }
 
-func rank(t *dict.Table[dict.None], id ID) int {
+func rank(t *dict.Table, id ID) int {
 	var buf [maxKeyLen]byte
 	n, _ := t.Rank(id.MS, id.key(&buf))
 	return n
@@ -97,7 +97,7 @@ func (s *Stream) Ascend(from ID, fn func(Entry) bool) {
 	var names pack.Seq
 	var end ID // first ID of the next node
 	known := false
-	s.entries.AscendAt(s.rank(from), func(pos uint64, r dict.Record[dict.None]) bool {
+	s.entries.AscendAt(s.rank(from), func(pos uint64, r dict.Record) bool {
 		id := idAt(pos, r.Key)
 		if !known || !id.Less(end) {
 			var n node
@@ -112,7 +112,7 @@ func (s *Stream) Ascend(from ID, fn func(Entry) bool) {
 func (s *Stream) Descend(from ID, fn func(Entry) bool) {
 	var n node
 	known := false
-	s.entries.DescendAt(s.rankAbove(from)-1, func(pos uint64, r dict.Record[dict.None]) bool {
+	s.entries.DescendAt(s.rankAbove(from)-1, func(pos uint64, r dict.Record) bool {
 		id := idAt(pos, r.Key)
 		if !known || id.Less(n.first) {
 			n, _ = s.nodeOf(id)

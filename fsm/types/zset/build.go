@@ -10,13 +10,13 @@ import (
 // Builder constructs a set from unordered members whose scores may still change, as in a union.
 type Builder struct {
 	ws      *dict.Workspace
-	scores  *dict.Table[dict.None] // same layout as Set.byMember
-	longest int                    // longest member so far, including deleted members
+	scores  *dict.Table // same layout as Set.byMember
+	longest int         // longest member so far, including deleted members
 	bytes   int
 }
 
 // NewBuilder returns an empty Builder, which has exclusive use of ws until Done.
-func NewBuilder(ws *dict.Workspace) *Builder { return &Builder{ws: ws, scores: dict.New[dict.None]()} }
+func NewBuilder(ws *dict.Workspace) *Builder { return &Builder{ws: ws, scores: dict.New()} }
 
 // Len returns the number of members.
 func (b *Builder) Len() int { return b.scores.Len() }
@@ -62,8 +62,8 @@ func (b *Builder) Done(limits Limits) *Set {
 		b.fill(s)
 		return s
 	}
-	s.byMember, s.byScore, s.bytes = b.scores, dict.New[dict.None](), b.bytes
-	b.scores.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
+	s.byMember, s.byScore, s.bytes = b.scores, dict.New(), b.bytes
+	b.scores.Ascend(0, func(_ uint64, r dict.Record) bool {
 		s.putScore(r.Key, decode(r.Data))
 		return true
 	})
@@ -77,7 +77,7 @@ func (b *Builder) fill(s *Set) {
 		score  float64
 	}
 	list := make([]scored, 0, b.Len())
-	b.scores.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
+	b.scores.Ascend(0, func(_ uint64, r dict.Record) bool {
 		list = append(list, scored{r.Key, decode(r.Data)})
 		return true
 	})
@@ -89,7 +89,7 @@ func (b *Builder) fill(s *Set) {
 
 // packedSize returns the size of the small encoding. It stops counting above pack.MaxBytes.
 func (b *Builder) packedSize() (n int) {
-	b.scores.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
+	b.scores.Ascend(0, func(_ uint64, r dict.Record) bool {
 		n += smallSize(len(r.Key))
 		return n <= pack.MaxBytes
 	})
@@ -102,7 +102,7 @@ func (b *Builder) membersFit(n int) bool {
 		return true
 	}
 	longest := 0 // excluding deleted members
-	b.scores.Ascend(0, func(_ uint64, r dict.Record[dict.None]) bool {
+	b.scores.Ascend(0, func(_ uint64, r dict.Record) bool {
 		longest = max(longest, len(r.Key))
 		return longest <= n
 	})

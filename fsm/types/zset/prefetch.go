@@ -23,7 +23,7 @@ func (s *Set) Locate(args [][]byte, use keyspace.Use) keyspace.Location {
 }
 
 // LocateInIndex implements keyspace.Indexed. It finds where the member is, and will be, in the order by score.
-func (s *Set) LocateInIndex(args [][]byte, use keyspace.Use, member *dict.Probe[dict.None], probes *[2]dict.Probe[dict.None]) (n int) {
+func (s *Set) LocateInIndex(args [][]byte, use keyspace.Use, member *dict.Probe, probes *[2]dict.Probe) (n int) {
 	add := func(score float64, intent dict.Intent) {
 		p := &probes[n]
 		p.Table, p.Pos, p.Key, p.Intent = s.byScore, sortableScore(score), member.Key, intent

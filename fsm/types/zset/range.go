@@ -54,7 +54,7 @@ func (s *Set) Ascend(from, to int, fn func(member []byte, score float64) bool) {
 	}
 	if s.byMember != nil {
 		n := to - from
-		s.byScore.AscendAt(from, func(pos uint64, r dict.Record[dict.None]) bool {
+		s.byScore.AscendAt(from, func(pos uint64, r dict.Record) bool {
 			n--
 			return fn(r.Key, scoreOf(pos, r.Data)) && n > 0
 		})
@@ -79,7 +79,7 @@ func (s *Set) Descend(from, to int, fn func(member []byte, score float64) bool) 
 	}
 	if s.byMember != nil {
 		n := to - from
-		s.byScore.DescendAt(to-1, func(pos uint64, r dict.Record[dict.None]) bool {
+		s.byScore.DescendAt(to-1, func(pos uint64, r dict.Record) bool {
 			n--
 			return fn(r.Key, scoreOf(pos, r.Data)) && n > 0
 		})
@@ -144,5 +144,5 @@ func (s *Set) Scan(cursor uint64, count int, fn func(member []byte, score float6
 		})
 		return 0
 	}
-	return s.byMember.Scan(cursor, count, func(r dict.Record[dict.None]) { fn(r.Key, decode(r.Data)) })
+	return s.byMember.Scan(cursor, count, func(r dict.Record) { fn(r.Key, decode(r.Data)) })
 }

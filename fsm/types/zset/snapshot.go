@@ -47,8 +47,8 @@ type Loader struct {
 	ws *dict.Workspace
 	s  *Set // nil before the first part
 
-	byScore dict.Builder[dict.None]
-	indexer dict.Indexer[dict.None]
+	byScore dict.Builder
+	indexer dict.Indexer
 }
 
 // NewLoader returns a Loader.
@@ -64,7 +64,7 @@ func (l *Loader) Add(part []byte) error {
 	case first:
 		l.s = New(l.ws)
 	case l.kind == kindLarge: // parse has checked the order
-		l.byScore.Add(sortableScore(score), nil, dict.Record[dict.None]{Key: member, Data: sign(score)})
+		l.byScore.Add(sortableScore(score), nil, dict.Record{Key: member, Data: sign(score)})
 		l.s.bytes += memberCost(len(member)) + scoreCost(len(member), score)
 	default:
 		l.s.small, l.s.n = bytes.Clone(part), l.members
@@ -89,10 +89,10 @@ func (l *Loader) Done() (*Set, error) {
 func (l *Loader) buildTables() (ok bool) {
 	var data [scoreSize]byte
 	l.s.byScore = l.byScore.Table()
-	l.s.byMember, ok = l.indexer.Build(l.s.byScore, dict.Index[dict.None]{
+	l.s.byMember, ok = l.indexer.Build(l.s.byScore, dict.Index{
 		Len:      l.members,
-		Position: func(r dict.Record[dict.None]) (uint64, bool) { return l.ws.Position(r.Key), true },
-		Data: func(pos uint64, r dict.Record[dict.None]) []byte {
+		Position: func(r dict.Record) (uint64, bool) { return l.ws.Position(r.Key), true },
+		Data: func(pos uint64, r dict.Record) []byte {
 			data = encode(scoreOf(pos, r.Data))
 			return data[:]
 		},

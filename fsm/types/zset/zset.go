@@ -27,7 +27,7 @@ type Set struct {
 
 	// The tables of a large set. byMember maps the member's hash to its score. byScore uses the
 	// score as the position and has no data, except for a marker that distinguishes -0 from 0.
-	byMember, byScore *dict.Table[dict.None]
+	byMember, byScore *dict.Table
 	bytes             int // memory of the records
 }
 
@@ -192,7 +192,7 @@ func (s *Set) dropScore(member []byte, score float64) {
 // convertToLarge converts a small set to the large encoding.
 func (s *Set) convertToLarge() {
 	small := s.small
-	s.byMember, s.byScore = dict.New[dict.None](), dict.New[dict.None]()
+	s.byMember, s.byScore = dict.New(), dict.New()
 	s.small, s.n = nil, 0
 	for at := 0; at < len(small); {
 		member, next := small.Next(at)
@@ -229,7 +229,7 @@ func (s *Set) Delete(member []byte) bool {
 func (s *Set) DeleteRange(from, to int) {
 	switch {
 	case s.byMember != nil && to-from == s.Len(): // in constant time
-		s.byMember, s.byScore, s.bytes = dict.New[dict.None](), dict.New[dict.None](), 0
+		s.byMember, s.byScore, s.bytes = dict.New(), dict.New(), 0
 		return
 	case s.byMember == nil:
 		a := s.offset(0, from)
