@@ -98,7 +98,8 @@ func TestConfigRejectsUnsupportedValues(t *testing.T) {
 	for _, tt := range []struct{ name, value, why string }{
 		{"min-replicas-to-write", "1", "must be at most 0: a write waits only for a quorum, which is the leader plus 0 of the other voters"},
 		{"cluster-allow-reads-when-down", "yes", "a read needs a majority, so that it never misses an acknowledged write"},
-		{"cluster-node-timeout", "50", "--network says at start how soon a silent leader is replaced"},
+		{"replica-announce-ip", "db.example", "it cannot be changed while the node runs: start the node with --replica-announce-ip"},
+		{"import-mode", "yes", "keys would still expire and be evicted: use raftkv import"},
 		{"replica-priority", "0", "only a node that joined as a learner never leads"},
 		{"tls-cert-file", "x.crt", "it cannot be changed while the node runs: start the node with --tls-cert-file"},
 	} {
@@ -106,6 +107,7 @@ func TestConfigRejectsUnsupportedValues(t *testing.T) {
 	}
 	c.roundTrip("CONFIG GET timeout\r\n", "*2\r\n"+bulk("timeout")+bulk("0"))
 	c.roundTrip("CONFIG SET min-replicas-to-write 0 cluster-node-timeout 5000 replica-priority 10\r\n", "+OK\r\n")
+	c.roundTrip(`CONFIG SET tls-protocols "TLSv1.2 TLSv1.3" tls-ca-cert-dir "" slave-announce-port 0 log-format legacy`+"\r\n", "+OK\r\n")
 }
 
 func TestConfigSetTakesEffect(t *testing.T) {

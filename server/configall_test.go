@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/session"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // setting returns a setting's values on all servers, separated by commas.
@@ -25,7 +26,7 @@ func (m *mesh) setting(name string) string {
 }
 
 // Every setting that accepts a new value is either cluster-wide or changes on all nodes, except
-// leader-priority, which exists to differ.
+// those that exist to differ, such as leader-priority.
 func TestConfigSetCoversAllNodes(t *testing.T) { simulate(t, testConfigSetCoversAllNodes) }
 
 func testConfigSetCoversAllNodes(t *testing.T) {
@@ -44,8 +45,8 @@ func testConfigSetCoversAllNodes(t *testing.T) {
 				continue
 			}
 			changed++
-			if got := strings.Split(m.setting(name), ","); name == "leader-priority" {
-				if m.setting(name) != "0,7,0" {
+			if got := strings.Split(m.setting(name), ","); settings.Find(name).Scope == settings.PerNode {
+				if got[0] != old || got[1] != value || got[2] != old {
 					t.Errorf("after CONFIG SET %s %s the nodes have %q, want a change on one", name, value, got)
 				}
 			} else if got[0] != got[1] || got[2] != got[1] {

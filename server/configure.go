@@ -21,8 +21,11 @@ type Startup struct {
 	// Users are user directives: Name is the user, and Args are ACL SETUSER rules.
 	Users []Directive
 	// Settings are CONFIG SET parameters: Args holds the value. A cluster-wide setting is proposed
-	// once the node has caught up, unless the cluster has changed its value.
+	// once the node has caught up, unless the cluster has a value.
 	Settings []Directive
+	// Fallbacks are the configured cluster-wide settings that Options.Settings holds already. They
+	// apply until the cluster has a value.
+	Fallbacks []Directive
 	// Reported overrides what CONFIG GET returns for the listeners: bind, port and tls-port.
 	Reported map[string]string
 }
@@ -52,6 +55,7 @@ func (s *Server) Configure(st Startup) error {
 	}
 	s.commands.Backups.LocalLogin.Store(slices.ContainsFunc(s.shared.Users.Unlogged(), s.restrictsDefault))
 	s.commands.Reported = st.Reported
+	s.configured.set(slices.Concat(st.Settings, st.Fallbacks))
 	return nil
 }
 
@@ -78,9 +82,10 @@ func (s *Server) renameCommands(list []Directive) error {
 	return nil
 }
 
-// proposeInitialSettings proposes the configured cluster-wide settings that still have their
-// default values. The caller must have passed a read barrier.
+// proposeInitialSettings proposes the configured cluster-wide settings for which the cluster has no
+// value, and logs those for which it has another. The caller must have passed a read barrier.
 func (s *Server) proposeInitialSettings() {
+	s.background(s.logOverrides)
 	for _, v := range s.commands.InitialSettings() {
 		if s.shared.Machine.CheckSupported(system.SettingsSet(v).Args) != nil { // must not hold up the others
 			s.background(func() { s.proposeInitialSetting(v) })
@@ -95,12 +100,7 @@ func (s *Server) proposeInitialSetting(v system.Value) {
 	const minBackoff, maxBackoff = 200 * time.Millisecond, 30 * time.Second
 	for backoff := minBackoff; s.shared.Home.AwaitCopy(s.shared.Stopping); backoff = min(2*backoff, maxBackoff) {
 		var err error
-		switch current := s.shared.Machine.Setting(v.Name); {
-		case current == v.N:
-		case current != new(system.State).Setting(v.Name):
-			s.shared.Log.Warn("configured value is ignored because the cluster already has one; change it with CONFIG SET",
-				"setting", v.Name, "configured", v.N, "cluster", current)
-		default:
+		if _, isSet := s.configured.cluster.Load().Override(v.Name); !isSet && s.shared.Machine.Setting(v.Name) != v.N {
 			if err = s.proposeSetting(v); err != nil && backoff == minBackoff {
 				s.shared.Log.Warn("cannot apply a configured setting; retrying", "setting", v.Name, "error", err)
 			}

@@ -49,6 +49,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 					n.Archive.ArchiveCheck = inspect.ArchiveCheck(st)
 				}
 			}
+			s.describeSettings(n)
 			if n.Access = s.describeAccess(); o.Describe != nil {
 				o.Describe(n)
 			}

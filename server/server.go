@@ -87,6 +87,8 @@ type Server struct {
 	stop     context.CancelFunc // cancels shared.Stopping
 	work     sync.WaitGroup     // sessions and background goroutines
 
+	configured configuredValues
+
 	rejecting chan struct{} // semaphore for TLS clients that are being rejected
 
 	mu        sync.Mutex
@@ -127,6 +129,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		Log:     o.Logger, Now: o.Now, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
 	}
 	s.shared.Events, s.shared.Groups, s.shared.Group = o.Events, o.Groups, o.Group
+	s.shared.Slowlog.MaxArgs, s.shared.Slowlog.MaxArgLen = &o.Settings.SlowlogArgs, &o.Settings.SlowlogArgLen
 	s.shared.LeaderWait = o.LeaderWait
 	s.shared.Aborted, s.abort = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())
@@ -173,6 +176,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.commands.Nodes = clusterwide.New(s.shared, func() bool { return rep.SlowEntry().Index != 0 }, s.commands.PrepareSetting(s.shared))
 	o.Settings.MaxCommand.Chunking = m.AcceptsChunks
 	s.trackUsers(&o)
+	m.OnSettings(s.configured.cluster.Store)
 	started := time.Now()
 	m.SetClock(func() int64 { return int64(time.Since(started)) })
 	return s

@@ -28,8 +28,8 @@ import (
 )
 
 // Files holds the paths of three PEM files: a certificate with its optional chain, its private key,
-// and the trusted CAs.
-type Files struct{ Cert, Key, CA string }
+// and the trusted CAs. CADir is a directory with further CAs; see hashedFiles.
+type Files struct{ Cert, Key, CA, CADir string }
 
 // Auth is the client certificate policy. Its values match Redis's tls-auth-clients.
 type Auth string
@@ -53,10 +53,11 @@ const (
 
 // Store holds the certificates currently loaded from Files. It is safe for concurrent use.
 type Store struct {
-	files Files
-	auth  Auth
-	log   *slog.Logger
-	now   func() time.Time
+	files  Files
+	auth   Auth
+	policy Policy // see Restrict
+	log    *slog.Logger
+	now    func() time.Time
 
 	current   atomic.Pointer[bundle]
 	pending   atomic.Pointer[bundle] // awaiting verification with the peers; written under mu
@@ -78,10 +79,13 @@ type bundle struct {
 	clients *tls.Config
 }
 
-// fileStats is the metadata used to detect changes to the three files.
-type fileStats [3]fs.FileInfo
+// fileStats is the metadata used to detect changes to the files.
+type fileStats []fs.FileInfo
 
 func (s fileStats) same(o fileStats) bool {
+	if len(s) != len(o) {
+		return false
+	}
 	for i := range s {
 		a, b := s[i], o[i]
 		if a == nil || b == nil {
@@ -109,6 +113,13 @@ func Open(files Files, auth Auth, log *slog.Logger) (*Store, error) {
 	s.lastCheck.Store(s.now().UnixNano())
 	s.warnIfExpiring(l)
 	return s, nil
+}
+
+// Restrict applies p to the client ports. It must be called before s is otherwise used.
+func (s *Store) Restrict(p Policy) {
+	s.policy = p
+	l := s.current.Load()
+	l.clients = s.clientConfig(l)
 }
 
 // Reload rereads the files unconditionally. On error the previous certificates stay in use; if the
@@ -195,8 +206,11 @@ func (s *Store) warnIfExpiring(l *bundle) {
 }
 
 // stat returns the metadata of the files, with nil for any it cannot stat.
-func (f Files) stat() (all fileStats) {
-	for i, path := range []string{f.Cert, f.Key, f.CA} {
+func (f Files) stat() fileStats {
+	hashed, _ := hashedFiles(f.CADir) // load reports the error
+	paths := append([]string{f.Cert, f.Key, f.CA}, hashed...)
+	all := make(fileStats, len(paths))
+	for i, path := range paths {
 		info, err := uring.Isolated(func() (os.FileInfo, error) { return os.Stat(path) })
 		if path != "" && err == nil {
 			all[i] = info
@@ -220,10 +234,8 @@ func (s *Store) load() (*bundle, error) {
 		return nil, fmt.Errorf("cannot load key pair from %s and %s: %w", s.files.Cert, s.files.Key, err)
 	}
 	l := &bundle{cert: &cert}
-	if s.files.CA != "" {
-		if l.roots, l.cas, err = s.readRoots(s.files.CA); err != nil {
-			return nil, err
-		}
+	if l.roots, l.cas, err = s.loadRoots(); err != nil {
+		return nil, err
 	}
 	l.clients = s.clientConfig(l)
 	return l, nil
@@ -239,14 +251,14 @@ func (s *Store) Clients() *tls.Config {
 
 // ServerOnly is like Clients, but never requests a client certificate.
 func (s *Store) ServerOnly() *tls.Config {
-	return &tls.Config{
+	return s.policy.apply(&tls.Config{
 		MinVersion:     tls.VersionTLS12,
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.get().cert, nil },
-	}
+	})
 }
 
 func (s *Store) clientConfig(l *bundle) *tls.Config {
-	c := l.config()
+	c := s.policy.apply(l.config())
 	switch s.auth {
 	case AuthYes:
 		c.ClientAuth, c.ClientCAs = tls.RequireAndVerifyClientCert, l.roots

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 )
 
-// ClientConfig returns the TLS configuration for dialing a server. Without a CA file it trusts the
+// ClientConfig returns the TLS configuration for dialing a server. Without CAs it trusts the
 // system roots. The client certificate is optional.
 func ClientConfig(files Files, log *slog.Logger) (c *tls.Config, err error) {
 	s := &Store{files: files, log: log}
@@ -16,8 +16,8 @@ func ClientConfig(files Files, log *slog.Logger) (c *tls.Config, err error) {
 			return nil, err
 		}
 		c.Certificates, c.RootCAs = []tls.Certificate{*l.cert}, l.roots
-	} else if files.CA != "" {
-		c.RootCAs, _, err = s.readRoots(files.CA)
+	} else {
+		c.RootCAs, _, err = s.loadRoots()
 	}
 	return c, err
 }

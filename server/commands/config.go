@@ -57,5 +57,5 @@ func cmdConfigRewrite(s caller, _ [][]byte, _ *resp.Writer) error {
 	if s.srv.ConfigFile == "" {
 		return resp.Error("ERR The server is running without a config file")
 	}
-	return resp.Error("ERR Rewriting config file: not available; change the file by hand")
+	return resp.Error("ERR Rewriting config file: not available; change the file by hand. Cluster-wide settings, such as maxmemory, persist without it")
 }

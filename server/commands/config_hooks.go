@@ -25,6 +25,16 @@ type settingHook struct {
 	encode func(value string) (int64, error)
 	// replicate changes a setting in the scope settings.ACL.
 	replicate func(s caller, value string) error
+	// synonyms maps values of a setting that is fixed at startup to the value that means the same.
+	synonyms map[string]string
+}
+
+// meaning resolves synonyms.
+func (h settingHook) meaning(value string) string {
+	if same, ok := h.synonyms[value]; ok {
+		return same
+	}
+	return value
 }
 
 // settingHooks is keyed by the name of the setting.
@@ -33,6 +43,7 @@ var settingHooks = map[string]settingHook{
 	"enable-debug-command":  {get: func(s caller) string { return cmp.Or(s.Debug, "no") }},
 	"export-target":         {check: func(_ caller, name string) (string, error) { return export.CheckTarget(name) }},
 	"leader-priority":       {changed: func(s caller) { s.srv.LeaderPriority.Store(s.Settings.LeaderPriority.Load()) }},
+	"log-format":            {synonyms: map[string]string{"legacy": "text", "logfmt": "text"}},
 	"maxclients":            {check: checkMaxClients},
 	"min-replicas-to-write": {check: checkMinReplicas},
 	"repl-backlog-size":     {changed: func(s caller) { s.srv.Exports.SetBacklog(s.Settings.Backlog.Load()) }},
@@ -42,6 +53,7 @@ var settingHooks = map[string]settingHook{
 	"tls-ca-cert-file":      {get: func(s caller) string { return s.tls().CACertFile }},
 	"tls-cert-file":         {get: func(s caller) string { return s.tls().CertFile }},
 	"tls-key-file":          {get: func(s caller) string { return s.tls().KeyFile }},
+	"tls-protocols":         {synonyms: map[string]string{"TLSv1.2 TLSv1.3": "", "TLSv1.3 TLSv1.2": ""}},
 
 	system.MaxMemoryPolicy:      {get: func(s caller) string { return s.Evictor.Policy() }},
 	system.NotifyKeyspaceEvents: {get: func(s caller) string { return s.Machine.NotifyClasses().String() }, encode: encodeClasses},

@@ -54,6 +54,8 @@ func declaredParameter(d *settings.Setting) parameter {
 		p = sharedParameter(d, h)
 	case settings.ACL:
 		p.replicate = h.replicate
+	case settings.Translated:
+		p.check, p.fixed = translatedCheck(d, h), true
 	case settings.Inert:
 		p.check = func(s caller, value string) (func(), error) {
 			canonical, err := d.Parse(value)
@@ -64,7 +66,9 @@ func declaredParameter(d *settings.Setting) parameter {
 		p.get = h.get
 	}
 	if d.MutableInRedis {
-		return startupOnly(d.Name, "--"+d.FlagName(), p.get)
+		p = startupOnly(d.Name, "--"+d.FlagName(), p.get)
+		check := p.check
+		p.check = func(s caller, value string) (func(), error) { return check(s, h.meaning(value)) }
 	}
 	return p
 }
@@ -85,6 +89,22 @@ func nodeCheck(d *settings.Setting, h settingHook) func(caller, string) (func(),
 			}
 		}, err
 	}
+}
+
+// translatedCheck returns the check function of a translated setting. It accepts only the values
+// that mean the same as the current one.
+func translatedCheck(d *settings.Setting, h settingHook) func(caller, string) (func(), error) {
+	return func(s caller, value string) (func(), error) {
+		canonical, err := d.Parse(value)
+		if err == nil && h.meaning(canonical) != h.meaning(s.Settings.Get(d)) {
+			err = errNeedsRestart("--" + d.Name)
+		}
+		return func() { s.Settings.Set(d, canonical) }, err
+	}
+}
+
+func errNeedsRestart(flag string) error {
+	return fmt.Errorf("it cannot be changed while the node runs: start the node with %s", flag)
 }
 
 // derivedParameters returns the parameters that have no value of their own, but describe the node
@@ -109,7 +129,7 @@ func derivedParameters() []parameter {
 func startupOnly(name, flag string, get func(s caller) string) parameter {
 	return parameter{name: name, get: get, fixed: true, check: func(s caller, given string) (func(), error) {
 		if !strings.EqualFold(given, get(s)) && !s.reports(name, given) {
-			return nil, fmt.Errorf("it cannot be changed while the node runs: start the node with %s", flag)
+			return nil, errNeedsRestart(flag)
 		}
 		return func() {}, nil
 	}}

@@ -207,7 +207,8 @@ func (s caller) writeHello(w *resp.Writer) {
 		role = "master"
 	}
 	mode, shards := s.Port().Mode, s.reportedShards()
-	w.Map(6 + boolToInt(mode != session.Sentinel) + boolToInt(shards.Sharded()))
+	zone := *s.Settings.Zone.Load()
+	w.Map(6 + boolToInt(mode != session.Sentinel) + boolToInt(zone != "") + boolToInt(shards.Sharded()))
 	w.BulkString("server")
 	w.BulkString("redis")
 	w.BulkString("version")
@@ -224,6 +225,10 @@ func (s caller) writeHello(w *resp.Writer) {
 	}
 	w.BulkString("modules")
 	w.Array(0)
+	if zone != "" {
+		w.BulkString("availability_zone")
+		w.BulkString(zone)
+	}
 	if shards.Sharded() { // lets a user without any permission learn that this node lacks some keys
 		w.BulkString("raft_group")
 		w.BulkString(shards.Self)

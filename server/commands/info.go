@@ -182,6 +182,9 @@ func (r *infoReport) server() {
 	r.field("uptime_in_days", up/(24*3600))
 	r.field("executable", executable)
 	r.field("config_file", r.srv.ConfigFile)
+	if zone := *r.Settings.Zone.Load(); zone != "" {
+		r.field("availability_zone", strings.NewReplacer("\r", " ", "\n", " ").Replace(zone))
+	}
 }
 
 func (r *infoReport) clients() {

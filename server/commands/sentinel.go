@@ -17,9 +17,6 @@ import (
 // replicas, and every node as a Sentinel monitoring them. See redis/src/sentinel.c:sentinelCommand.
 func sentinelCommands() []command { return []command{declSentinel()} }
 
-// DefaultSentinelName is the master name used in most client documentation.
-const DefaultSentinelName = "mymaster"
-
 const sentinelGroup spec.Group = "sentinel"
 
 const (

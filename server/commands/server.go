@@ -19,6 +19,7 @@ import (
 	"github.com/raftkv/raftkv/server/memory"
 	"github.com/raftkv/raftkv/server/observe/inspect"
 	"github.com/raftkv/raftkv/server/observe/topkeys"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // Server holds the state used only by session commands. Its exported fields must not change after
@@ -62,7 +63,7 @@ func New(p Process, c Cluster) *Server {
 	if p.Wall == nil {
 		p.Wall = time.Now
 	}
-	p.SentinelName = cmp.Or(p.SentinelName, DefaultSentinelName)
+	p.SentinelName = cmp.Or(p.SentinelName, settings.DefaultSentinelName)
 	id := make([]byte, 20)
 	_, _ = rand.Read(id) // never fails
 	return &Server{Process: p, inspector: c, membership: c, maintenance: c, durability: c, runID: hex.EncodeToString(id)}
@@ -82,7 +83,7 @@ type Process struct {
 	Archiver *archiver.Archiver
 	// Memory keeps the process within its memory limit. It may be nil.
 	Memory *memory.Budget
-	// SentinelName is the master name for SENTINEL. It defaults to DefaultSentinelName.
+	// SentinelName is the master name for SENTINEL. It defaults to settings.DefaultSentinelName.
 	SentinelName string
 	// RedisVersion, if set, overrides the Redis version reported to clients.
 	RedisVersion string

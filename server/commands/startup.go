@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
@@ -39,4 +40,23 @@ func (p *parameter) report(s caller) string {
 func (s caller) reports(name, value string) bool {
 	reported, ok := s.srv.Reported[name]
 	return ok && reported == value
+}
+
+// ClusterValue returns the form in which the log stores a value. ok is false if the setting is not
+// cluster-wide, or the value is invalid.
+func ClusterValue(name, value string) (v system.Value, ok bool) {
+	p, ok := findParameter([]byte(name))
+	if !ok || p.parseShared == nil {
+		return v, false
+	}
+	v, err := p.parseShared(value)
+	return v, err == nil
+}
+
+// ClusterText is the inverse of ClusterValue.
+func ClusterText(v system.Value) string {
+	if v.Name == system.NotifyKeyspaceEvents {
+		return fsm.Class(v.N).String()
+	}
+	return settings.Find(v.Name).Decode(v.N)
 }

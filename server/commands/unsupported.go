@@ -58,16 +58,10 @@ const (
 
 // unsupportedCommands returns the top-level Redis commands that are deliberately not implemented.
 func unsupportedCommands() []command {
-	const (
-		replication = spec.Admin | spec.NoScript | spec.NoAsyncLoading
-		role        = replication | spec.Stale
-	)
+	const replication = spec.Admin | spec.NoScript | spec.NoAsyncLoading
 	server := func(name, syntax, since string, flags spec.Flags) spec.Command {
 		return spec.Command{Name: name, Syntax: syntax, Group: spec.Server, Since: since, Flags: flags}
 	}
-	failover := server("FAILOVER", "[TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds]", "6.2.0", spec.Admin|spec.NoScript|spec.Stale)
-	slaveof := server("SLAVEOF", "host port", "1.0.0", role)
-	slaveof.Deprecated = "5.0.0; `REPLICAOF`"
 	migrate := spec.Command{
 		Name: "MIGRATE", Arity: -6, Group: spec.Generic, Since: "2.6.0", Kind: spec.Write,
 		Categories: spec.CatDangerous, Tips: []string{"nondeterministic_output"},
@@ -80,11 +74,8 @@ func unsupportedCommands() []command {
 	return []command{
 		unsupported(server("BGREWRITEAOF", "", "1.0.0", replication), hintRewriteAOF),
 		unsupported(server("COMMANDLOG", "subcommand [argument ...]", "8.1.0", spec.Admin|spec.Loading|spec.Stale), "only slow commands are logged; use SLOWLOG"),
-		unsupported(failover, hintFailover),
 		unsupported(server("HOTKEYS", "subcommand [argument ...]", "8.6.0", spec.Admin|spec.NoScript), "use RAFT.INSPECT HOTKEYS"),
 		unsupported(migrate, "keys stay in the cluster; copy them with a client"),
-		unsupported(server("REPLICAOF", "host port", "5.0.0", role), hintImport),
-		unsupported(slaveof, hintImport),
 		unsupported(server("TRIMSLOTS", "RANGES numranges start-slot end-slot [start-slot end-slot ...]", "8.4.0", spec.Admin|spec.NoScript), hintFlushSlots),
 	}
 }

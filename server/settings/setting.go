@@ -11,18 +11,17 @@ import (
 
 // Setting declares a setting. Unless Own is set, its name, units and range are Redis's.
 type Setting struct {
-	Name      string
-	Alias     string // another name, in CONFIG and in redis.conf
-	ConfAlias string // another name in redis.conf only
-	Scope     Scope
-	Type             // the values that CONFIG SET accepts
-	Default   string // in the syntax of CONFIG SET
+	Name    string
+	Alias   string // another name, in CONFIG and in redis.conf
+	Scope   Scope
+	Type           // the values that CONFIG SET accepts
+	Default string // in the syntax of CONFIG SET
 	// Flag makes the setting a flag, an environment variable and a YAML key. Without it, the setting
-	// is a redis.conf directive only, unless it is Inert.
+	// is a redis.conf directive only, unless it is Inert or Translated.
 	Flag *Flag
 
 	Own            bool   // Redis has no such setting, so it needs a Flag
-	Unlisted       bool   // CONFIG does not know the setting
+	Tolerant       bool   // an invalid value at startup is ignored and reported, because a release accepted any value
 	Secret         bool   // the value is never shown
 	MutableInRedis bool   // for Startup: CONFIG SET accepts the current value, and otherwise names the flag
 	Why            string // for Inert: why it has no effect, or why some values are rejected
@@ -31,7 +30,7 @@ type Setting struct {
 	// field returns a pointer to the field that holds the value, of a type that Settings.Set knows.
 	// If field is nil, the value is kept as text.
 	field   func(*Settings) any
-	rejects func(canonical string) bool // for Inert; nil accepts every valid value
+	rejects func(canonical string) bool // for Inert and Translated; nil accepts every valid value
 }
 
 // Scope says when a setting can change, and which nodes a change affects.
@@ -49,6 +48,9 @@ const (
 	ACL
 	// Startup settings are fixed when the node starts.
 	Startup
+	// Translated settings are Redis's way to express what RaftKV's flags or TLS configuration
+	// determine. They take effect at startup, and are not listed in --help.
+	Translated
 	// Inert settings have no effect here, usually because the feature does not exist. Applications
 	// and configuration files set them anyway, so values are validated as in Redis, stored and
 	// reported. A value that implies a guarantee RaftKV does not provide is rejected.
@@ -69,8 +71,8 @@ type Flag struct {
 }
 
 var (
-	all    = slices.Concat(withCluster(declared), withScope(Inert, inert), withScope(Constant, constants))
-	byName = index(func(d *Setting) []string { return []string{d.Name, d.Alias, d.ConfAlias} })
+	all    = slices.Concat(withCluster(declared), withScope(Translated, translated), withScope(Inert, sorted(inert, tolerant(laterInert))), withScope(Constant, sorted(constants, laterConstants)))
+	byName = index(func(d *Setting) []string { return []string{d.Name, d.Alias} })
 	byFlag = index(func(d *Setting) []string { return []string{d.FlagName()} })
 )
 
@@ -79,6 +81,17 @@ func withScope(scope Scope, list []*Setting) []*Setting {
 		d.Scope = scope
 	}
 	return list
+}
+
+func tolerant(list []*Setting) []*Setting {
+	for _, d := range list {
+		d.Tolerant = d.rejects == nil
+	}
+	return list
+}
+
+func sorted(lists ...[]*Setting) []*Setting {
+	return slices.SortedFunc(slices.Values(slices.Concat(lists...)), func(a, b *Setting) int { return strings.Compare(a.Name, b.Name) })
 }
 
 func index(names func(*Setting) []string) map[string]*Setting {
@@ -109,10 +122,7 @@ func FindFlag(name string) *Setting { return byFlag[name] }
 
 // Names returns the names under which CONFIG knows the setting.
 func (d *Setting) Names() []string {
-	switch {
-	case d.Unlisted:
-		return nil
-	case d.Alias == "":
+	if d.Alias == "" {
 		return []string{d.Name}
 	}
 	return []string{d.Name, d.Alias}

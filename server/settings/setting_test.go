@@ -14,7 +14,7 @@ var statedDefault = regexp.MustCompile(`\(default: ([0-9]\w*)\)`)
 func TestDeclarations(t *testing.T) {
 	values := New()
 	for _, d := range All() {
-		for _, name := range []string{d.Name, d.Alias, d.ConfAlias} {
+		for _, name := range []string{d.Name, d.Alias} {
 			if name != "" && (Find(name) != d || name != strings.ToLower(name)) {
 				t.Errorf("the name %s is declared twice, or is not in lower case", name)
 			}

@@ -1,8 +1,10 @@
 package settings
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -28,9 +30,12 @@ type Settings struct {
 	LatencyThreshold atomic.Int64 // milliseconds
 	SlowlogThreshold atomic.Int64 // microseconds
 	SlowlogLen       atomic.Int64
+	SlowlogArgs      atomic.Int64 // arguments that an entry keeps
+	SlowlogArgLen    atomic.Int64 // bytes that an entry keeps of each argument
 	ACLLogLen        atomic.Int64
 	LogLevel         slog.LevelVar
 	LeaderPriority   atomic.Int64
+	Zone             atomic.Pointer[string] // the availability zone reported to clients
 
 	Samples, LFUFactor, LFUDecay atomic.Int64 // eviction tuning; the decay time is in minutes
 
@@ -49,6 +54,9 @@ type Settings struct {
 // AutoTarget is the value of export-target that detects each replica's server version
 // automatically.
 const AutoTarget = "auto"
+
+// DefaultSentinelName is the master name used in most documentation of Sentinel clients.
+const DefaultSentinelName = "mymaster"
 
 // New returns the default values.
 func New() *Settings {
@@ -144,11 +152,20 @@ func (s *Settings) SetInert(d *Setting, canonical string, log *slog.Logger) {
 	if !first {
 		return
 	}
-	about := []any{"setting", d.Name}
-	if d.Why != "" {
-		about = append(about, "because", d.Why)
+	log.Info("Redis setting has no effect", "setting", d.Name, "because", cmp.Or(d.Why, whyInternal))
+}
+
+// Ignored returns the sorted names of the inert settings whose values differ from their defaults.
+func (s *Settings) Ignored() (names []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for d, value := range s.texts {
+		if d.Scope == Inert && value != d.Default {
+			names = append(names, d.Name)
+		}
 	}
-	log.Info("Redis setting has no effect", about...)
+	slices.Sort(names)
+	return names
 }
 
 // Adopt replaces this node's own numbers with the values that the cluster has set.

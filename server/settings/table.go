@@ -55,12 +55,12 @@ var declared = []*Setting{
 		Flag:  &Flag{Group: "clients", Help: "Seconds between TCP keep-alive probes; 0 turns them off."},
 	},
 	{
-		Name: "slowlog-log-slower-than", ConfAlias: "commandlog-execution-slower-than", Scope: Node, Type: number(-1, math.MaxInt64), Default: "10000",
+		Name: "slowlog-log-slower-than", Alias: "commandlog-execution-slower-than", Scope: Node, Type: number(-1, math.MaxInt64), Default: "10000",
 		field: func(s *Settings) any { return &s.SlowlogThreshold },
 		Flag:  &Flag{Group: "clients", Help: "Slow log threshold in microseconds; 0 logs every command, -1 disables the slow log."},
 	},
 	{
-		Name: "slowlog-max-len", ConfAlias: "commandlog-slow-execution-max-len", Scope: Node, Type: number(0, math.MaxInt64), Default: "128",
+		Name: "slowlog-max-len", Alias: "commandlog-slow-execution-max-len", Scope: Node, Type: number(0, math.MaxInt64), Default: "128",
 		field: func(s *Settings) any { return &s.SlowlogLen },
 		Flag:  &Flag{Group: "clients", Help: "Maximum number of entries in the slow log."},
 	},
@@ -141,7 +141,7 @@ var declared = []*Setting{
 		Name: system.CrossSlot,
 		Flag: &Flag{
 			Group: "sharding", Placeholder: "MODE",
-			Help: "Whether a command may use keys of several slots: allow (the default), count or refuse. A second group needs refuse. Sets the cluster-wide value if that is still the default; a --group takes the home group's value.",
+			Help: "Whether a command may use keys of several slots: allow (the default), count or refuse. A second group needs refuse. Sets the cluster-wide value if there is none yet; a --group takes the home group's value.",
 		},
 	},
 	{
@@ -173,6 +173,13 @@ var declared = []*Setting{
 		},
 	},
 	{
+		Name: "tls-ca-cert-dir", Scope: Startup, MutableInRedis: true, Type: path,
+		Flag: &Flag{
+			Group: "tls", Placeholder: "DIR", MayBeEmpty: true,
+			Help: "Directory of CA certificates, in addition to --tls-ca-cert-file or instead of it. As in Redis, only the files that openssl rehash has linked count.",
+		},
+	},
+	{
 		Name: "tls-auth-clients", Scope: Startup, MutableInRedis: true, Type: oneOf("yes", "no", "optional"), Default: "yes",
 		Flag: &Flag{
 			Group: "tls",
@@ -194,7 +201,7 @@ var declared = []*Setting{
 		},
 	},
 	{
-		Name: "unixsocketgroup", Scope: Startup, Unlisted: true, Type: text,
+		Name: "unixsocketgroup", Scope: Startup, Type: text,
 		Flag: &Flag{
 			Group: "addresses", Placeholder: "GROUP", MayBeEmpty: true,
 			Help: "Group that owns --unixsocket.",
@@ -226,10 +233,10 @@ var declared = []*Setting{
 		Flag: &Flag{Group: "other", Help: "With yes, run in the background. The command returns when the node listens, or prints why it cannot."},
 	},
 	{
-		Name: "supervised", Scope: Startup, Type: oneOf("no", "auto", "systemd"), Default: "no",
+		Name: "supervised", Scope: Startup, Type: oneOf("no", "auto", "systemd", "upstart"), Default: "no",
 		Flag: &Flag{
 			Group: "other",
-			Help:  "With systemd or auto, ignore --daemonize if systemd waits for the node. Readiness is always reported to systemd.",
+			Help:  "With systemd or auto, ignore --daemonize if systemd waits for the node. Readiness is always reported to systemd, and never to upstart.",
 		},
 	},
 	{
@@ -241,7 +248,7 @@ var declared = []*Setting{
 		},
 	},
 	{
-		Name: "log-format", Scope: Startup, Unlisted: true, Type: oneOf("text", "json"), Default: "text",
+		Name: "log-format", Scope: Startup, MutableInRedis: true, Type: oneOf("text", "json"), Default: "text",
 		Flag: &Flag{Group: "log", Help: "text or json."},
 	},
 
@@ -249,6 +256,18 @@ var declared = []*Setting{
 	{
 		Name: "acllog-max-len", Scope: Node, Type: number(0, math.MaxInt64), Default: "128",
 		field: func(s *Settings) any { return &s.ACLLogLen },
+	},
+	{
+		Name: "availability-zone", Scope: PerNode, Type: text,
+		field: func(s *Settings) any { return &s.Zone },
+	},
+	{
+		Name: "slowlog-entry-max-argc", Scope: Node, Tolerant: true, Type: number(2, math.MaxInt32), Default: "32",
+		field: func(s *Settings) any { return &s.SlowlogArgs },
+	},
+	{
+		Name: "slowlog-entry-max-string-len", Scope: Node, Tolerant: true, Type: size(1), Default: "128",
+		field: func(s *Settings) any { return &s.SlowlogArgLen },
 	},
 	{
 		Name: "latency-tracking", Scope: Node, Type: yesNo, Default: "yes",

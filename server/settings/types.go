@@ -38,6 +38,7 @@ const (
 var (
 	text    = Type{Kind: Text}
 	path    = Type{Kind: Path}
+	port    = number(0, math.MaxUint16)
 	seconds = Type{Kind: Seconds, Max: math.MaxInt32}
 	yesNo   = Type{Kind: Bool, Choices: []string{"yes", "no"}}
 )
@@ -49,6 +50,18 @@ func size(lo int64) Type { return Type{Kind: Size, Min: lo, Max: math.MaxInt64} 
 func oneOf(words ...string) Type { return Type{Kind: Enum, Choices: words} }
 
 func custom(parse func(string) (string, error)) Type { return Type{Kind: Text, parse: parse} }
+
+// or returns an enumeration that also accepts the choices of later servers. Errors do not list them.
+func (t Type) or(later ...string) Type {
+	extended := t
+	extended.parse = func(value string) (string, error) {
+		if canonical, err := oneOf(later...).Parse(value); err == nil {
+			return canonical, nil
+		}
+		return t.Parse(value)
+	}
+	return extended
+}
 
 // cappedAt returns a numeric type that accepts the same values, but lowers them to at most limit.
 func (t Type) cappedAt(limit int64) Type {
@@ -184,13 +197,16 @@ func oomScores(value string) (string, error) {
 	return strings.Join(words, " "), nil
 }
 
-// shutdownWords are the flags of shutdown-on-sigint and shutdown-on-sigterm.
-var shutdownWords = []string{"default", "save", "nosave", "now", "force"}
+// shutdownWords are the flags of shutdown-on-sigint and shutdown-on-sigterm. Valkey adds valkeyShutdownWords.
+var (
+	shutdownWords       = []string{"default", "save", "nosave", "now", "force"}
+	valkeyShutdownWords = []string{"safe", "failover"}
+)
 
 func shutdownFlags(value string) (string, error) {
 	given := map[string]bool{}
 	for _, word := range strings.Split(value, " ") {
-		known, err := oneOf(shutdownWords...).Parse(word)
+		known, err := oneOf(shutdownWords...).or(valkeyShutdownWords...).Parse(word)
 		if err != nil {
 			return "", err
 		}
@@ -199,7 +215,7 @@ func shutdownFlags(value string) (string, error) {
 	if given["save"] && given["nosave"] {
 		return "", Error("shutdown options SAVE and NOSAVE can't be used simultaneously")
 	}
-	canonical := slices.DeleteFunc(slices.Clone(shutdownWords[1:]), func(word string) bool { return !given[word] })
+	canonical := slices.DeleteFunc(slices.Concat(shutdownWords[1:], valkeyShutdownWords), func(word string) bool { return !given[word] })
 	if len(canonical) == 0 {
 		return "default", nil
 	}

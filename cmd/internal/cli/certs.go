@@ -54,6 +54,9 @@ func (s *certStores) open(cfg *config.Config, log *slog.Logger) (err error) {
 		if s.clients, err = certs.Open(certs.Files(forClients), certs.Auth(cfg.TLSAuthClients), log); err != nil {
 			return fmt.Errorf("TLS: %w", err)
 		}
+		if err := s.restrict(cfg); err != nil {
+			return err
+		}
 	}
 	switch {
 	case !raftWithTLS:
@@ -68,6 +71,19 @@ func (s *certStores) open(cfg *config.Config, log *slog.Logger) (err error) {
 	if err := s.nodes.CheckNode(cfg.NodeID); err != nil {
 		return fmt.Errorf("TLS between nodes: %w", err)
 	}
+	return nil
+}
+
+// restrict applies tls-protocols and tls-ciphers to the client ports.
+func (s *certStores) restrict(cfg *config.Config) error {
+	var p certs.Policy
+	if err := p.SetProtocols(cfg.Redis.Translated["tls-protocols"]); err != nil {
+		return cfg.Invalid("tls-protocols", err)
+	}
+	if err := p.SetCiphers(cfg.Redis.Translated["tls-ciphers"]); err != nil {
+		return cfg.Invalid("tls-ciphers", err)
+	}
+	s.clients.Restrict(p)
 	return nil
 }
 

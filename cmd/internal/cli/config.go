@@ -119,7 +119,10 @@ func startupOf(cfg *config.Config) server.Startup {
 		st.Settings = append(st.Settings, server.Directive{Name: d.Name, Args: d.Args, Source: d.Source()})
 	}
 	for _, d := range settings.InScope(settings.Cluster) {
-		if value, given := cfg.Values[d.Name]; given && !d.HasNodeValue() {
+		value, hasValue := cfg.Values[d.Name]
+		if source, given := cfg.Sources[d.Name]; given && d.HasNodeValue() {
+			st.Fallbacks = append(st.Fallbacks, server.Directive{Name: d.Name, Args: []string{value}, Source: source})
+		} else if hasValue && !d.HasNodeValue() {
 			st.Settings = append(st.Settings, server.Directive{Name: d.Name, Args: []string{value}, Source: "--" + d.FlagName()})
 		}
 	}

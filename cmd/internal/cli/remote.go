@@ -48,7 +48,10 @@ func resolveAddress(r config.Remote, env environment, useSettings bool) (client.
 		}
 		a.Password = cmp.Or(a.Password, string(own.Password))
 		if own.UseTLS && a.Network == "tcp" {
-			a.TLS, r.CACert = &tls.Config{MinVersion: tls.VersionTLS12}, cmp.Or(r.CACert, own.CACert)
+			a.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
+			if r.CACert == "" && r.CACertDir == "" {
+				r.CACert, r.CACertDir = own.CACert, own.CACertDir
+			}
 			if r.Cert == "" && r.Key == "" {
 				r.Cert, r.Key = own.Cert, own.Key
 			}
@@ -66,7 +69,7 @@ func withCredentials(a client.Address, files config.ClientTLS, variable string, 
 	}
 	if files != (config.ClientTLS{}) {
 		log := slog.New(slog.NewTextHandler(env.stderr, nil))
-		a.TLS, err = certs.ClientConfig(certs.Files{Cert: files.Cert, Key: files.Key, CA: files.CACert}, log)
+		a.TLS, err = certs.ClientConfig(certs.Files{Cert: files.Cert, Key: files.Key, CA: files.CACert, CADir: files.CACertDir}, log)
 	}
 	return a, err
 }

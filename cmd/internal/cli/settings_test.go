@@ -45,13 +45,16 @@ func samplesIn(t *testing.T, dir string) map[*settings.Setting]sample {
 	given := map[string]string{
 		"tls-cert-file": in("n.crt"), "tls-key-file": in("n.key"), "tls-ca-cert-file": in("ca.crt"), "aclfile": in("users.acl"),
 		"unixsocket": in("s"), "unixsocketperm": "700", "unixsocketgroup": group.Name, "logfile": in("log"), "pidfile": in("pid"),
+		"tls-ca-cert-dir": dir, "tls-ciphers": "HIGH", "tls-protocols": "TLSv1.3", "cluster-announce-hostname": "db.example",
 		"requirepass": samplePassword, "maxmemory": "64mb", "notify-keyspace-events": "lE", "export-target": "valkey-8",
 		"client-output-buffer-limit": "normal 0 0 0 slave 4 5 6 pubsub 7 8 9", "min-replicas-to-write": "0", "replicaof": "no one",
 	}
 	all := make(map[*settings.Setting]sample)
 	for _, d := range settings.All() {
 		value, ok := given[d.Name]
-		if !ok {
+		if !ok && d.Scope == settings.Translated && d.Kind == settings.Text {
+			value = "127.0.0.1" // an announced address
+		} else if !ok {
 			value = otherValue(d)
 		}
 		if !ok && value == d.Default && d.Scope != settings.Inert && d.Scope != settings.Constant {
@@ -100,7 +103,9 @@ func variableName(d *settings.Setting) string {
 }
 
 // hasFlag reports whether a setting is a flag, an environment variable and a YAML key.
-func hasFlag(d *settings.Setting) bool { return d.Flag != nil || d.Scope == settings.Inert }
+func hasFlag(d *settings.Setting) bool {
+	return d.Flag != nil || d.Scope == settings.Inert || d.Scope == settings.Translated
+}
 
 // startWithSocket starts a node that listens on the socket dir/s, and connects to it. login is
 // the user information of a URL.
@@ -137,9 +142,6 @@ func (c respClient) expectSetting(d *settings.Setting, want string) {
 		if got := get(name); got != want {
 			c.t.Errorf("CONFIG GET %s: got %q, want %q", name, got, want)
 		}
-	}
-	if d.Unlisted && get(d.Name) != "" {
-		c.t.Errorf("CONFIG GET knows %s", d.Name)
 	}
 }
 
@@ -215,10 +217,8 @@ func TestEverySettingAtRuntime(t *testing.T) {
 		c.expectSetting(d, initial(d))
 		reply, value := "OK", samples[d].reported
 		switch {
-		case d.Unlisted:
-			reply = "Unknown option"
-		case d.MutableInRedis:
-			reply, value = "start the node with --"+d.FlagName(), initial(d)
+		case d.MutableInRedis, d.Scope == settings.Translated:
+			reply, value = "start the node with --"+configName(d), initial(d)
 		case d.Scope == settings.Startup, d.Scope == settings.Constant:
 			reply, value = "can't set immutable config", initial(d)
 		}

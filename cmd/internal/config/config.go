@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // Config is a node's validated configuration, with all defaults filled in. A field's tags declare a
@@ -50,7 +52,7 @@ type Config struct {
 	FollowerRole      string        `group:"clients" enum:"master,replica" default:"master" help:"Role that a follower reports on its standalone listeners: master suits load balancers; replica suits clients that are given all nodes and expect one master. It forwards writes in both cases."`
 	SentinelPass      Secret        `group:"clients" name:"sentinel-requirepass" placeholder:"PASSWORD" help:"Separate password for --sentinel-addr. It only allows clients to find the master."`
 	SentinelNoPass    bool          `group:"clients" name:"sentinel-nopass" help:"Let clients on --sentinel-addr find the master without a password."`
-	SentinelName      string        `group:"clients" default:"mymaster" help:"Master name reported to Sentinel clients. Use the same value on all nodes."`
+	SentinelName      string        `group:"clients" default:"${sentinelName}" help:"Master name reported to Sentinel clients. Use the same value on all nodes."`
 	RedisVersion      string        `group:"clients" placeholder:"X.Y.Z" help:"Redis version that HELLO and INFO report, for clients that check it before they use a newer command (default: 7.4.7). It changes no behavior. Use the same value on all nodes."`
 	DebugCommand      string        `setting:"enable-debug-command"`
 	LeaderWait        time.Duration `group:"clients" placeholder:"DURATION" help:"How long a request waits for a leader before it is refused (default: 3s, or 10s with --network wan)."`
@@ -71,6 +73,8 @@ type Config struct {
 	// Values holds the flags that package settings declares, by the name of the setting, without
 	// secrets. See NewSettings.
 	Values map[string]string `kong:"-"`
+	// Sources holds, by name, where each cluster-wide setting with a flag was set, if it was.
+	Sources map[string]string `kong:"-"`
 	// SecretFiles lists the configuration files that contain a password or token.
 	SecretFiles []string `kong:"-"`
 	// Redis holds the effects of redis-server's directives that are not flags.
@@ -180,6 +184,8 @@ func (c *Config) complete(ctx *kong.Context, src *resolver) (err error) {
 	if c.Ignored, err = src.readInert(); err != nil {
 		return err
 	}
+	c.takeTranslated()
+	c.noteClusterFlags(src)
 	if !isSet(ctx, "leader-wait") {
 		c.LeaderWait = leaderWaits[c.Network]
 	}
@@ -217,6 +223,7 @@ func parserOptions(name, description string, out io.Writer) []kong.Option {
 		kong.Description(description),
 		kong.Writers(out, out),
 		kong.NoDefaultHelp(),
+		kong.Vars{"sentinelName": settings.DefaultSentinelName},
 		kong.NamedMapper("plain", kong.MapperFunc(decodePlain)),
 		kong.ConfigureHelp(kong.HelpOptions{WrapUpperBound: 100}),
 		kong.ExplicitGroups(groups),
@@ -309,6 +316,9 @@ func (c *Config) check(flags []*kong.Flag) error {
 	}
 	if err := c.Service.check(); err != nil {
 		return err
+	}
+	if c.Supervised == "upstart" {
+		c.Warnings = append(c.Warnings, "supervised upstart has no effect: readiness is reported only to systemd")
 	}
 	if err := c.checkTLS(); err != nil {
 		return err

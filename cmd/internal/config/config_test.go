@@ -266,7 +266,7 @@ func TestInertSettings(t *testing.T) {
 	}{
 		{[]string{"--hz", "often"}, nil, "--hz: argument couldn't be parsed into an integer"},
 		{nil, []string{"RAFTKV_APPENDFSYNC=daily"}, "RAFTKV_APPENDFSYNC in the environment: appendfsync: argument(s) must be"},
-		{[]string{"--config", yamlFile(t, "node-id: n\nactivedefrag: yes\n")}, nil, "line 2: activedefrag: Active defragmentation cannot be enabled"},
+		{[]string{"--config", yamlFile(t, "node-id: n\nlocale-collate: de_DE\n")}, nil, "line 2: locale-collate: SORT ALPHA compares bytes"},
 	} {
 		_, _, err := Parse(append([]string{"--node-id", "n"}, tt.args...), environ(tt.env...), nil)
 		if err == nil || !strings.Contains(err.Error(), tt.want) || !errors.Is(err, ErrUsage) {

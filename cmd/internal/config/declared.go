@@ -148,12 +148,28 @@ func declaredValues(flags []*kong.Flag) map[string]string {
 	return values
 }
 
+// noteClusterFlags fills in c.Sources.
+func (c *Config) noteClusterFlags(src *resolver) {
+	for _, d := range settings.InScope(settings.Cluster) {
+		if d.Flag == nil || src.rank(d.FlagName()) == fromDefault {
+			continue
+		}
+		if c.Sources == nil {
+			c.Sources = make(map[string]string)
+		}
+		c.Sources[d.Name] = src.describe(d.FlagName())
+	}
+}
+
 // NewSettings returns the values with which the node starts, apart from c.Ignored and
 // c.Redis.Tunables. Errors match ErrUsage.
 func (c *Config) NewSettings() (*settings.Settings, error) {
 	s := settings.New()
 	for _, d := range settings.All() {
 		text, ok := c.Values[d.Name]
+		if d.Scope == settings.Translated {
+			text, ok = c.Redis.Translated[d.Name]
+		}
 		if !ok {
 			continue
 		}

@@ -111,7 +111,7 @@ func directiveKinds(flags []*kong.Flag) map[string]redisconf.Kind {
 			kinds[f.Name] = redisconf.Words
 		case f.Target.Kind() == reflect.Slice:
 			kinds[f.Name] = redisconf.List
-		case f.Name != "config" && (f.PlaceHolder == "FILE" || f.PlaceHolder == "PATH"):
+		case f.Name != "config" && (f.PlaceHolder == "FILE" || f.PlaceHolder == "PATH" || kindOf(f.Name) == settings.Path):
 			kinds[f.Name] = redisconf.Path
 		default:
 			kinds[f.Name] = redisconf.Scalar

@@ -57,6 +57,9 @@ func (c *Config) effective(f *kong.Flag, src *resolver) Effective {
 			break
 		}
 	}
+	if f.Name == "resp-advertise" && src.announcedBy != "" {
+		e.Source = src.announcedBy + " (" + cmp.Or(src.origin[src.announcedBy], commandLine) + ")"
+	}
 	if path := src.secretFiles[f.Name]; path != "" {
 		e.Source = path + " (" + src.describe(f.Name+fileSuffix) + ")"
 	}
@@ -82,6 +85,9 @@ func (c *Config) effectiveDirectives(src *resolver) (all []Effective) {
 	}
 	for _, d := range c.Redis.Renames { // the new name is meant to be unguessable
 		all = append(all, Effective{d.Name, d.Args[0] + " " + cmp.Or(Secret(d.Args[1]).String(), "(disabled)"), d.Source()})
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Redis.Translated)) {
+		all = append(all, Effective{name, c.Redis.Translated[name], cmp.Or(src.origin[name], commandLine)})
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Ignored)) {
 		value := c.Ignored[name]

@@ -39,7 +39,9 @@ const importDescription = "Imports data into a running cluster from Redis 2.8 to
 func (c *Import) Live() bool { return strings.Contains(c.Source, "://") }
 
 // SourceTLS returns the TLS files for connecting to the source.
-func (c *Import) SourceTLS() ClientTLS { return ClientTLS{c.SourceCACert, c.SourceCert, c.SourceKey} }
+func (c *Import) SourceTLS() ClientTLS {
+	return ClientTLS{CACert: c.SourceCACert, Cert: c.SourceCert, Key: c.SourceKey}
+}
 
 // ParseImport parses the arguments of raftkv import. Its results are as for Parse.
 func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error) {

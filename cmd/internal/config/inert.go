@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/server/settings"
@@ -9,17 +10,18 @@ import (
 // Inert settings are Redis settings that RaftKV accepts but ignores, so that existing command
 // lines, variables and config files keep working.
 
-// findInert returns the inert setting with the given name or alias, or nil.
+// findInert returns the inert or translated setting with the given name or alias, or nil. Both kinds are
+// read in the same way, without kong.
 func findInert(name string) *settings.Setting {
-	if d := settings.Find(name); d != nil && d.Scope == settings.Inert && !strings.EqualFold(name, d.ConfAlias) {
+	if d := settings.Find(name); d != nil && (d.Scope == settings.Inert || d.Scope == settings.Translated) {
 		return d
 	}
 	return nil
 }
 
-// inertNames returns the names and aliases of all inert settings.
+// inertNames returns the names and aliases of all inert and translated settings.
 func inertNames() (names []string) {
-	for _, d := range settings.InScope(settings.Inert) {
+	for _, d := range slices.Concat(settings.InScope(settings.Inert), settings.InScope(settings.Translated)) {
 		names = append(names, d.Names()...)
 	}
 	return names
@@ -75,10 +77,37 @@ func (s *resolver) readInert() (map[string]string, error) {
 		if size := plainSize(value); err != nil && size != value {
 			shown, err = findInert(name).Parse(size)
 		}
+		if err != nil && findInert(name).Tolerant {
+			shown, err = value, nil
+		}
 		if err != nil {
 			return nil, Usagef("--%s: %v", name, err)
 		}
 		kept[name] = shown
 	}
 	return kept, nil
+}
+
+// takeTranslated moves the translated settings from c.Ignored to c.Redis.Translated.
+func (c *Config) takeTranslated() {
+	for _, d := range settings.InScope(settings.Translated) {
+		if value, given := c.Ignored[d.Name]; given {
+			if c.Redis.Translated == nil {
+				c.Redis.Translated = make(map[string]string)
+			}
+			c.Redis.Translated[d.Name] = value
+			delete(c.Ignored, d.Name)
+		}
+	}
+}
+
+// inertRank is like rank for a setting that findInert knows, once readInert has run.
+func (s *resolver) inertRank(name string) (r rank) {
+	if _, given := s.inert[name]; given && s.origin[name] == "" {
+		return fromFlag
+	}
+	for _, alias := range findInert(name).Names() {
+		r = max(r, s.rank(alias))
+	}
+	return r
 }

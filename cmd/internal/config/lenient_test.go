@@ -40,7 +40,7 @@ func TestLenientFileSyntax(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
-		got.ConfigFile, got.Origins, got.SecretFiles = want.ConfigFile, want.Origins, want.SecretFiles
+		got.ConfigFile, got.Origins, got.Sources, got.SecretFiles = want.ConfigFile, want.Origins, want.Sources, want.SecretFiles
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s:\ngot  %+v\nwant %+v", name, got, want)
 		}

@@ -28,9 +28,10 @@ func TestExtraPorts(t *testing.T) {
 		{"--follower-role slave", "--follower-role"},
 		{"--sentinel-name a,b", "--sentinel-name must be"},
 		{"--sentinel-name " + strings.Repeat("x", maxSentinelNameLen+1), "1 to 128"},
-		{"--cluster-announce-ip 10.0.0.1", "--outside-advertise"},
-		{"--cluster-announce-hostname db", "--resp-advertise"},
-		{"--cluster-announce-bus-port 16379", "--raft-advertise"},
+		{"--cluster-announce-ip 0.0.0.0", "--cluster-announce-ip: \"0.0.0.0:6379\" names no machine"},
+		{"--replica-announce-ip a:1", "--replica-announce-ip: "},
+		{"--replica-announce-port 1 --resp-addr :7000", "set replica-announce-ip as well"},
+		{"--cluster-preferred-endpoint-type unknown-endpoint", "--outside-advertise"},
 	} {
 		if _, err := parse(tt.args); !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.args, err, tt.want)

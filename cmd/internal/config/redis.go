@@ -30,6 +30,8 @@ type Redis struct {
 	Users, Renames, Tunables []redisconf.Directive
 	// Unused names the directives without effect that are not inert settings, sorted.
 	Unused []string
+	// Translated holds the values given for the settings in the scope settings.Translated, by name.
+	Translated map[string]string
 	// Reported holds the values of bind, port and tls-port for CONFIG GET, if they select the listeners.
 	Reported map[string]string
 }
@@ -53,6 +55,9 @@ func (c *Config) applyRedis(src *resolver) error {
 		c.FollowerMode = "forward"
 	}
 	if err := c.applyListeners(src, alone); err != nil {
+		return err
+	}
+	if err := c.applyAnnounce(src); err != nil {
 		return err
 	}
 	if alone && !has("raft-addr") && !has("raft-advertise") {

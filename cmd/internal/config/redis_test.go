@@ -237,3 +237,27 @@ func TestWarnsOfDataLeftBehind(t *testing.T) {
 		}
 	}
 }
+
+func TestHarmlessTuningIsAccepted(t *testing.T) {
+	inDir(t, nil)
+	for _, flags := range []string{
+		"--activedefrag yes", "--oom-score-adj yes", "--tls-dh-params-file dh.pem", "--tls-ciphersuites TLS_AES_256_GCM_SHA384",
+		"--tls-client-cert-file c", "--cluster-node-timeout 500", "--cluster-announce-bus-port 16379", "--slave-read-only no",
+		"--repl-diskless-load flushdb", "--repl-diskless-load flush-before-load", "--shutdown-on-sigterm failover", "--lookahead 0",
+	} {
+		if c, _, err := ParseInvocation(invoke("raftkv --port 1 " + flags)); err != nil {
+			t.Errorf("%s: %v", flags, err)
+		} else if len(c.Ignored) != 1 {
+			t.Errorf("%s: ignored %v, want that setting", flags, c.Ignored)
+		}
+	}
+	for flags, want := range map[string]string{
+		"--supervised upstart": "upstart has no effect", "--tls-ca-cert-dir d": "TLS is off", "--tls-protocols TLSv1.3": "tls-protocols has no effect",
+	} {
+		if c, _, err := ParseInvocation(invoke("raftkv --port 1 " + flags)); err != nil {
+			t.Errorf("%s: %v", flags, err)
+		} else if !strings.Contains(fmt.Sprint(c.Warnings), want) {
+			t.Errorf("%s: got warnings %q, want %s", flags, c.Warnings, want)
+		}
+	}
+}

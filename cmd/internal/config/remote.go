@@ -19,9 +19,10 @@ type Remote struct {
 
 // ClientTLS holds a client's TLS files. The flag names match redis-cli.
 type ClientTLS struct {
-	CACert string `group:"addresses" name:"cacert" placeholder:"FILE" type:"plain" help:"CA certificates (PEM) for verifying the server (default: the system roots). Setting it enables TLS."`
-	Cert   string `group:"addresses" placeholder:"FILE" type:"plain" help:"Client certificate (PEM), if the server requires one."`
-	Key    string `group:"addresses" placeholder:"FILE" type:"plain" help:"Private key of --cert (PEM)."`
+	CACert    string `group:"addresses" name:"cacert" placeholder:"FILE" type:"plain" help:"CA certificates (PEM) for verifying the server (default: the system roots). Setting it enables TLS."`
+	CACertDir string `group:"addresses" name:"cacertdir" placeholder:"DIR" type:"plain" help:"Like --cacert, for a directory that openssl rehash has prepared."`
+	Cert      string `group:"addresses" placeholder:"FILE" type:"plain" help:"Client certificate (PEM), if the server requires one."`
+	Key       string `group:"addresses" placeholder:"FILE" type:"plain" help:"Private key of --cert (PEM)."`
 }
 
 // Access describes how to connect to a node from its own machine.
@@ -64,7 +65,7 @@ func ReadAccess(path string, environ []string, needPassword bool) (Access, error
 		a.UseTLS = c.TLSCertFile != ""
 	}
 	if a.UseTLS {
-		a.CACert, a.ServerCert = c.TLSCACertFile, c.TLSCertFile
+		a.CACert, a.CACertDir, a.ServerCert = c.TLSCACertFile, c.TLSCACertDir, c.TLSCertFile
 	}
 	if a.UseTLS && c.TLSAuthClients == "yes" {
 		a.Cert, a.Key = c.TLSCertFile, c.TLSKeyFile

@@ -34,6 +34,7 @@ type resolver struct {
 	commandLine redisconf.CommandLine // the arguments, if they need redis-server's syntax
 	stdin       io.Reader
 	redis       *redisconf.Config // the directives of commandLine and of a redis.conf; set by load
+	announcedBy string            // the directive that has set resp-advertise, if any
 	asServer    bool              // the word redis-server or a redis.conf was given
 	mayBeServer bool              // the binary's name or the flags are Redis's, which counts only without a node ID
 }
@@ -266,8 +267,9 @@ func (s *resolver) load(ctx *kong.Context) error {
 	return s.loadDirectives(nil, flags)
 }
 
-// IsYAMLName reports whether path has the extension of a YAML file.
+// IsYAMLName reports whether path has the extension of a YAML file, in any case.
 func IsYAMLName(path string) bool {
+	path = strings.ToLower(path)
 	return strings.HasSuffix(path, ".yml") || strings.HasSuffix(path, ".yaml")
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/textfile"
 )
 
@@ -61,7 +62,13 @@ func (c *Config) readSecrets(src *resolver, flags []*kong.Flag) error {
 		src.secretFiles[f.Name] = path.value
 		c.addSecretFile(path.value)
 	}
-	c.addSecretFile(src.filesWith("masterauth")...)
+	for _, d := range settings.InScope(settings.Inert) {
+		for _, name := range d.Names() {
+			if d.Secret {
+				c.addSecretFile(src.filesWith(name)...)
+			}
+		}
+	}
 	return nil
 }
 

@@ -14,18 +14,21 @@ type TLSPaths struct {
 	TLSCertFile       string `setting:"tls-cert-file"`
 	TLSKeyFile        string `setting:"tls-key-file"`
 	TLSCACertFile     string `setting:"tls-ca-cert-file"`
+	TLSCACertDir      string `setting:"tls-ca-cert-dir"`
 	TLSRaftCertFile   string `group:"tls" name:"tls-raft-cert-file" placeholder:"FILE" type:"plain" help:"Separate certificate for the Raft port (default: --tls-cert-file). It must be valid for servers and for clients."`
 	TLSRaftKeyFile    string `group:"tls" name:"tls-raft-key-file" placeholder:"FILE" type:"plain" help:"Private key of --tls-raft-cert-file (PEM)."`
 	TLSRaftCACertFile string `group:"tls" name:"tls-raft-ca-cert-file" placeholder:"FILE" type:"plain" help:"CA certificates (PEM) for other nodes only (default: --tls-ca-cert-file)."`
 }
 
-// TLSFiles holds the paths of a certificate, its key, and the CA bundle for verifying peers.
-type TLSFiles struct{ Cert, Key, CA string }
+// TLSFiles holds the paths of a certificate, its key, and the CA bundle and directory for verifying peers.
+type TLSFiles struct{ Cert, Key, CA, CADir string }
+
+func (f TLSFiles) hasCA() bool { return f.CA != "" || f.CADir != "" }
 
 // ClientFiles returns the files for the Redis and HTTP ports. ok is false if these ports use
 // plaintext.
 func (t *TLSPaths) ClientFiles() (f TLSFiles, ok bool) {
-	return TLSFiles{Cert: t.TLSCertFile, Key: t.TLSKeyFile, CA: t.TLSCACertFile}, t.TLSCertFile != ""
+	return TLSFiles{Cert: t.TLSCertFile, Key: t.TLSKeyFile, CA: t.TLSCACertFile, CADir: t.TLSCACertDir}, t.TLSCertFile != ""
 }
 
 // RaftFiles returns the files for the Raft port. ok is false if it uses plaintext.
@@ -35,7 +38,7 @@ func (t *TLSPaths) RaftFiles() (f TLSFiles, ok bool) {
 		f.Cert, f.Key, ok = t.TLSRaftCertFile, t.TLSRaftKeyFile, true
 	}
 	if t.TLSRaftCACertFile != "" {
-		f.CA = t.TLSRaftCACertFile
+		f.CA, f.CADir = t.TLSRaftCACertFile, ""
 	}
 	return f, ok
 }
@@ -58,9 +61,9 @@ func (t *TLSPaths) checkPairs() error {
 
 // checkCA requires the Raft certificate and a CA to be set together.
 func (t *TLSPaths) checkCA() error {
-	if nodes, ok := t.RaftFiles(); !ok && nodes.CA != "" {
+	if nodes, ok := t.RaftFiles(); !ok && nodes.hasCA() {
 		return Usagef("--tls-cert-file and --tls-key-file are missing: a CA alone does not turn on TLS")
-	} else if ok && nodes.CA == "" {
+	} else if ok && !nodes.hasCA() {
 		return Usagef("--tls-ca-cert-file is missing: it (or --tls-raft-ca-cert-file) is required to verify the other nodes' certificates")
 	}
 	return nil
@@ -72,11 +75,20 @@ func (c *Config) checkTLS() error {
 		return err
 	}
 	clients, withTLS := c.ClientFiles()
-	if withTLS && clients.CA == "" && c.TLSAuthClients != "no" {
+	if withTLS && !clients.hasCA() && c.TLSAuthClients != "no" {
 		return Usagef("--tls-ca-cert-file is missing: it is required to verify client certificates; if clients have none, set --tls-auth-clients no")
 	}
-	if err := c.checkCA(); err != nil && (!c.Redis.NoRaft || !withTLS) {
+	switch err := c.checkCA(); {
+	case err == nil, c.Redis.NoRaft && withTLS:
+	case c.Redis.NoRaft && c.TLSRaftCertFile == "" && c.TLSRaftCACertFile == "": // Redis starts too
+		c.Warnings = append(c.Warnings, "TLS is off: a CA has no effect without tls-cert-file and tls-key-file")
+	default:
 		return err
+	}
+	for _, name := range []string{"tls-ciphers", "tls-protocols"} {
+		if !withTLS && c.Redis.Translated[name] != "" {
+			c.Warnings = append(c.Warnings, name+" has no effect, because the client ports do not use TLS")
+		}
 	}
 	if c.InsecureRaft != "yes" && c.RaftIsExposed() {
 		return Usagef("--raft-addr %s can be reached from other machines, and without TLS anyone who can reach it can join: set --tls-cert-file, --tls-key-file and --tls-ca-cert-file, or allow it with --insecure-raft yes", c.RaftAddr)

@@ -147,7 +147,7 @@ func TestErrors(t *testing.T) {
 			t.Errorf("%.50q: got %v, want %q and no password", text, err, want)
 		}
 	}
-	if _, err := load("replicaof NO ONE\nmin-replicas-to-write 0\ndatabases 1", "-"); err != nil {
+	if _, err := load("replicaof NO ONE\nmin-replicas-to-write 0\ndatabases 1\nslowlog-entry-max-argc 0", "-"); err != nil {
 		t.Errorf("harmless values: %v", err)
 	}
 }

@@ -23,8 +23,8 @@ const (
 
 // Config is the result of a list of directives.
 type Config struct {
-	// Settings holds, by canonical name, RaftKV's own settings, the inert settings, and the
-	// directives that describe the listeners and the data directory. Each has a single argument.
+	// Settings holds, by canonical name, RaftKV's own settings, the inert and translated settings, and
+	// the directives that describe the listeners and the data directory. Each has a single argument.
 	Settings map[string]Directive
 	// Tunables holds CONFIG SET parameters that have no flag, by name. Each has a single argument.
 	Tunables map[string]Directive
@@ -149,12 +149,19 @@ func (c *Config) add(d Directive) error {
 		return c.addStructural(d)
 	case declared == nil || declared.Scope == settings.Constant:
 		c.Unused[d.Name] = d
-	case declared.Scope == settings.Inert:
+	case declared.Scope == settings.Inert || declared.Scope == settings.Translated:
 		c.Settings[d.Name] = d.with(d.Value())
+	case declared.Tolerant && !isValid(declared, d.Value()):
+		c.Unused[d.Name] = d
 	default:
 		c.Tunables[d.Name] = d.with(d.Value())
 	}
 	return nil
+}
+
+func isValid(d *settings.Setting, value string) bool {
+	_, err := d.Parse(value)
+	return err == nil
 }
 
 // addSave handles save. Its directives accumulate within a file or the command line, and an empty

@@ -29,6 +29,7 @@ func Diagnose(c Cluster) Report {
 	r.checkCluster()
 	r.checkGroups()
 	r.checkUpgrade()
+	r.checkSettings()
 
 	r.setTolerance(t)
 	rank := map[Severity]int{Critical: 0, Warning: 1, Notice: 2}

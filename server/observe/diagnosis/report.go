@@ -119,6 +119,11 @@ type Node struct {
 	// Access is nil if the node serves no data, or runs an older binary.
 	Access *Access `json:"access,omitempty"`
 
+	// Overrides lists the node's configured values that the cluster overrides, and Ignored the Redis
+	// settings that were changed but have no effect.
+	Overrides []Override `json:"overridden_settings,omitempty"`
+	Ignored   []string   `json:"ignored_settings,omitempty"`
+
 	Disk    Disk    `json:"disk"`
 	Memory  Memory  `json:"memory"`
 	Clients Clients `json:"clients"`
@@ -253,6 +258,9 @@ const (
 	UsersDiffer Code = "users-differ"
 	UsersStale  Code = "users-stale"
 
+	SettingOverridden Code = "setting-overridden"
+	SettingIgnored    Code = "setting-ignored"
+
 	GroupUnreachable Code = "group-unreachable"
 	GroupInactive    Code = "group-inactive"
 	MovesBlocked     Code = "moves-blocked"
@@ -262,7 +270,7 @@ const (
 
 // Codes lists every code.
 var Codes = []Code{
-	UsersDiffer, UsersStale,
+	UsersDiffer, UsersStale, SettingOverridden, SettingIgnored,
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
 	GroupUnreachable, GroupInactive, MovesBlocked, UpgradePending,

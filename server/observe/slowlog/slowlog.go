@@ -14,7 +14,9 @@ import (
 type Log struct {
 	Threshold *atomic.Int64 // microseconds; 0 logs every command, negative logs none
 	MaxLen    *atomic.Int64 // maximum number of entries
-	Requests  Requests
+	// MaxArgs and MaxArgLen, if both are set, replace the default limits on the arguments of an entry.
+	MaxArgs, MaxArgLen *atomic.Int64
+	Requests           Requests
 
 	mu      sync.Mutex
 	next    int64   // guarded by mu; the next ID
@@ -50,7 +52,11 @@ func (l *Log) KeepsRequest(at time.Time, took time.Duration) bool {
 
 // Add assigns e an ID and records it with a truncated, redacted copy of args.
 func (l *Log) Add(e Entry, args [][]byte) {
-	e.Args = truncate(HideSecrets(args))
+	if l.MaxArgs == nil {
+		e.Args = truncate(HideSecrets(args))
+	} else {
+		e.Args = truncateTo(HideSecrets(args), int(l.MaxArgs.Load()), int(l.MaxArgLen.Load()))
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.ID, e.Added = l.next, time.Now().UnixMicro()
@@ -88,14 +94,16 @@ func (l *Log) Reset() {
 	l.entries = nil
 }
 
-// Truncation limits for a logged command.
+// Default truncation limits for a logged command.
 const (
 	maxArgs   = 32
 	maxArgLen = 128
 )
 
-// truncate returns a truncated copy of args. See redis/src/slowlog.c:slowlogCreateEntry.
-func truncate(args [][]byte) []string {
+func truncate(args [][]byte) []string { return truncateTo(args, maxArgs, maxArgLen) }
+
+// truncateTo returns a truncated copy of args. See redis/src/slowlog.c:slowlogCreateEntry.
+func truncateTo(args [][]byte, maxArgs, maxArgLen int) []string {
 	shown := args[:min(len(args), maxArgs)]
 	list := make([]string, 0, len(shown))
 	for i, a := range shown {
