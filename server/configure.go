@@ -26,6 +26,8 @@ type Startup struct {
 	// Fallbacks are the configured cluster-wide settings that Options.Settings holds already. They
 	// apply until the cluster has a value.
 	Fallbacks []Directive
+	// Ignored names the directives without effect that Options.Settings does not hold, for the status.
+	Ignored []string
 	// Reported overrides what CONFIG GET returns for the listeners: bind, port and tls-port.
 	Reported map[string]string
 }
@@ -55,6 +57,7 @@ func (s *Server) Configure(st Startup) error {
 	}
 	s.commands.Backups.LocalLogin.Store(slices.ContainsFunc(s.shared.Users.Unlogged(), s.restrictsDefault))
 	s.commands.Reported = st.Reported
+	s.configured.ignored.Store(&st.Ignored)
 	s.configured.set(slices.Concat(st.Settings, st.Fallbacks))
 	return nil
 }

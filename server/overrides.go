@@ -15,6 +15,7 @@ import (
 // values, which take precedence. It is safe for concurrent use, and never waits for the state machine.
 type configuredValues struct {
 	values  atomic.Pointer[[]configuredValue]
+	ignored atomic.Pointer[[]string]     // see Startup.Ignored
 	cluster atomic.Pointer[system.State] // as of the last change of a setting
 }
 
@@ -66,6 +67,9 @@ func (s *Server) logOverrides() {
 // describeSettings reports the parts of the node's configuration that have no effect.
 func (s *Server) describeSettings(n *diagnosis.Node) {
 	n.Overrides, n.Ignored = s.configured.overrides(), s.shared.Settings.Ignored()
+	if more := s.configured.ignored.Load(); more != nil {
+		n.Ignored = append(n.Ignored, *more...)
+	}
 	if s.shared.Users.PasswordOverridden() {
 		n.Overrides = append(n.Overrides, diagnosis.Override{Name: "requirepass"})
 	}

@@ -28,8 +28,9 @@ import (
 )
 
 // Files holds the paths of three PEM files: a certificate with its optional chain, its private key,
-// and the trusted CAs. CADir is a directory with further CAs; see hashedFiles.
-type Files struct{ Cert, Key, CA, CADir string }
+// and the trusted CAs. CADir is a directory with further CAs; see hashedFiles. KeyPass is the password
+// of the key, if it is encrypted.
+type Files struct{ Cert, Key, CA, CADir, KeyPass string }
 
 // Auth is the client certificate policy. Its values match Redis's tls-auth-clients.
 type Auth string
@@ -228,6 +229,9 @@ func (s *Store) load() (*bundle, error) {
 	keyText, err := s.readPEM(s.files.Key)
 	if err != nil {
 		return nil, err
+	}
+	if keyText, err = decryptKey(keyText, s.files.KeyPass); err != nil {
+		return nil, fmt.Errorf("cannot decrypt %s: %w", s.files.Key, err)
 	}
 	cert, err := tls.X509KeyPair(certText, keyText)
 	if err != nil {

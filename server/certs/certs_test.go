@@ -151,10 +151,10 @@ func TestErrorsNameTheFile(t *testing.T) {
 		name, want string
 		files      Files
 	}{
-		{"no certificate", "cannot read " + filepath.Join(dir, "nowhere.crt"), Files{filepath.Join(dir, "nowhere.crt"), good.Key, good.CA, ""}},
-		{"no key", "cannot read " + filepath.Join(dir, "nowhere.key"), Files{good.Cert, filepath.Join(dir, "nowhere.key"), good.CA, ""}},
-		{"another's key", "cannot load key pair", Files{good.Cert, other.Key, good.CA, ""}},
-		{"a key for a CA", "no PEM certificate found", Files{good.Cert, good.Key, good.Key, ""}},
+		{"no certificate", "cannot read " + filepath.Join(dir, "nowhere.crt"), Files{filepath.Join(dir, "nowhere.crt"), good.Key, good.CA, "", ""}},
+		{"no key", "cannot read " + filepath.Join(dir, "nowhere.key"), Files{good.Cert, filepath.Join(dir, "nowhere.key"), good.CA, "", ""}},
+		{"another's key", "cannot load key pair", Files{good.Cert, other.Key, good.CA, "", ""}},
+		{"a key for a CA", "no PEM certificate found", Files{good.Cert, good.Key, good.Key, "", ""}},
 	} {
 		if _, err := Open(c.files, AuthNo, (&logBuffer{}).logger()); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want an error with %q", c.name, err, c.want)

@@ -54,7 +54,7 @@ func mustGenerate(t *testing.T, o GenerateOptions) {
 
 // filesOf returns the files for name in a directory created by Generate.
 func filesOf(dir, name string) Files {
-	return Files{filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key"), filepath.Join(dir, "ca.crt"), ""}
+	return Files{filepath.Join(dir, name+".crt"), filepath.Join(dir, name+".key"), filepath.Join(dir, "ca.crt"), "", ""}
 }
 
 func open(t *testing.T, f Files, auth Auth, log *logBuffer) *Store {

@@ -24,7 +24,7 @@ func TestNodesCheckEachOther(t *testing.T) {
 		{"another node", filesOf(dir, "node1"), filesOf(dir, "node2"), true, true},
 		{"of no name, at its host", filesOf(dir, "node1"), unnamed, true, true},
 		{"of no name, at another host", filesOf(dir, "node1"), elsewhere, true, false},
-		{"another CA's", filesOf(dir, "node1"), Files{filesOf(foreign, "node2").Cert, filesOf(foreign, "node2").Key, filesOf(dir, "node1").CA, ""}, false, false},
+		{"another CA's", filesOf(dir, "node1"), Files{filesOf(foreign, "node2").Cert, filesOf(foreign, "node2").Key, filesOf(dir, "node1").CA, "", ""}, false, false},
 		{"expired", filesOf(dir, "node1"), expired, false, false},
 		{"not yet valid", filesOf(dir, "node1"), early, false, false},
 		{"a client's", filesOf(dir, "node1"), filesOf(dir, "client-app"), false, false},

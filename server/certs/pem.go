@@ -40,8 +40,8 @@ func (s *Store) readPEM(path string) ([]byte, error) {
 		switch block, _ := pem.Decode(text[at[0]:end]); {
 		case block == nil:
 			s.log.Warn("ignoring damaged PEM block; copy the file again", "file", path, "line", line)
-		case block.Type == "ENCRYPTED PRIVATE KEY" || block.Headers["DEK-Info"] != "":
-			return nil, fmt.Errorf("%s, line %d: the private key is encrypted: decrypt it with openssl pkey -in %s -out FILE, and use FILE", path, line, path)
+		case isEncrypted(block) && s.files.KeyPass == "":
+			return nil, fmt.Errorf("%s, line %d: the private key is encrypted: set tls-key-file-pass, or decrypt it with openssl pkey -in %s -out FILE, and use FILE", path, line, path)
 		}
 	}
 	return text, nil

@@ -28,7 +28,7 @@ func TestFileEncodings(t *testing.T) {
 		},
 	} {
 		saved := t.TempDir()
-		f := Files{filepath.Join(saved, "a"), filepath.Join(saved, "b"), filepath.Join(saved, "c"), ""}
+		f := Files{filepath.Join(saved, "a"), filepath.Join(saved, "b"), filepath.Join(saved, "c"), "", ""}
 		copyFile(t, whole.Cert, f.Cert, change)
 		copyFile(t, whole.Key, f.Key, change)
 		copyFile(t, whole.CA, f.CA, change)
@@ -75,7 +75,7 @@ func TestConcatenatedCAs(t *testing.T) {
 	}
 	copyFile(t, f.CA, f.CA, func(both string) string { return strings.Replace(both, "MII", "M?I", 1) })
 	open(t, filesOf(dir, "node1"), AuthYes, log)
-	if s, err := Open(Files{whole(dir).Cert, whole(dir).Key, f.CA, ""}, AuthYes, log.logger()); err != nil || s.CheckNode("node1") != nil || !strings.Contains(log.String(), "damaged") {
+	if s, err := Open(Files{whole(dir).Cert, whole(dir).Key, f.CA, "", ""}, AuthYes, log.logger()); err != nil || s.CheckNode("node1") != nil || !strings.Contains(log.String(), "damaged") {
 		t.Errorf("a damaged part beside a whole one: %v, log %s", err, log)
 	}
 }

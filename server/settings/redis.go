@@ -129,7 +129,6 @@ var inert = []*Setting{
 	{Name: "tls-client-key-file", Type: text, Why: whyRaftCert},
 	{Name: "tls-client-key-file-pass", Secret: true, Type: text, Why: whyRaftCert},
 	{Name: "tls-dh-params-file", Type: text, Why: "key exchange uses elliptic curves, which need no parameters"},
-	{Name: "tls-key-file-pass", Type: text, rejects: allBut(""), Why: "the private key must not be encrypted: decrypt it with openssl pkey"},
 	{Name: "tls-prefer-server-ciphers", Default: "no", Type: yesNo, Why: "the order of the cipher suites is fixed"},
 	{Name: "tls-session-cache-size", Default: "20480", Type: number(0, math.MaxInt32)},
 	{Name: "tls-session-cache-timeout", Default: "300", Type: number(0, math.MaxInt32)},

@@ -166,6 +166,13 @@ var declared = []*Setting{
 		},
 	},
 	{
+		Name: "tls-key-file-pass", Scope: Startup, MutableInRedis: true, Type: text, Secret: true,
+		Flag: &Flag{
+			Group: "tls", Placeholder: "PASSWORD", MayBeEmpty: true,
+			Help: "Password of the private keys, if they are encrypted. Prefer the environment or a file: flags are visible to other local users.",
+		},
+	},
+	{
 		Name: "tls-ca-cert-file", Scope: Startup, MutableInRedis: true, Type: path,
 		Flag: &Flag{
 			Group: "tls", Placeholder: "FILE",

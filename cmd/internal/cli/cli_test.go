@@ -356,7 +356,7 @@ func TestSlowlogSettings(t *testing.T) {
 	defer conn.Close()
 	want := "*4\r\n$23\r\nslowlog-log-slower-than\r\n$1\r\n0\r\n$15\r\nslowlog-max-len\r\n$1\r\n2\r\n+PONG\r\n+PONG\r\n:2\r\n"
 	got := make([]byte, len(want))
-	_, _ = io.WriteString(conn, "CONFIG GET slowlog-*\r\nPING\r\nPING\r\nSLOWLOG LEN\r\n")
+	_, _ = io.WriteString(conn, "CONFIG GET slowlog-[lm]*\r\nPING\r\nPING\r\nSLOWLOG LEN\r\n")
 	if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}

@@ -108,7 +108,7 @@ func checkNode(cfg *config.Config) error {
 
 // startupOf returns the directives that the server interprets.
 func startupOf(cfg *config.Config) server.Startup {
-	st := server.Startup{Reported: cfg.Redis.Reported}
+	st := server.Startup{Reported: cfg.Redis.Reported, Ignored: cfg.Redis.Changed}
 	for _, d := range cfg.Redis.Renames {
 		st.Renames = append(st.Renames, server.Directive{Name: d.Args[0], Args: d.Args[1:], Source: d.Source()})
 	}

@@ -139,6 +139,38 @@ func TestDeploymentConfigurationsStart(t *testing.T) {
 	}
 }
 
+func TestEncryptedKeys(t *testing.T) {
+	t.Parallel()
+	dir := dirWith(t, map[string]string{"pass": "open sesame\n"})
+	issueCerts(t, dir)
+	port, httpAddr := freePort(t), "127.0.0.1:"+freePort(t)
+	writeFile(t, filepath.Join(dir, "redis.conf"), "port 0\ntls-port "+port+"\nhttp-addr "+httpAddr+"\ntls-cert-file server.crt\n"+
+		"tls-key-file encrypted.key\ntls-key-file-pass-file pass\ntls-ca-cert-dir cas\n")
+	conf := withDir(t, dir)
+	for _, tt := range []struct{ how, want string }{
+		{"pkcs8 -topk8 -scrypt", "is not supported"}, {"ec -aes128", ""}, {"pkcs8 -topk8 -v2 des3 -v2prf hmacWithSHA1", ""}, {"pkey -aes256", ""},
+	} {
+		openssl := exec.Command("openssl", append(strings.Fields(tt.how), "-in", "server.key", "-out", "encrypted.key", "-passout", "file:pass")...)
+		openssl.Dir = dir
+		if out, err := openssl.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		code, out, msg := inProcess(nil, "config", conf)
+		if (code == exitOK) != (tt.want == "") || !strings.Contains(msg, tt.want) || strings.Contains(out, "sesame") {
+			t.Errorf("%s: exit status %d: %s%s", tt.how, code, out, msg)
+		}
+		if _, _, msg := inProcess(nil, "config", conf, "--tls-key-file-pass", "wrong"); tt.want == "" && !strings.Contains(msg, "is not the password") {
+			t.Errorf("%s, with a wrong password: %s", tt.how, msg)
+		}
+	}
+	start(t, dir, conf).waitFor(readyLine)
+	for _, args := range [][]string{{"health", "--ready", "--wait", "1m"}, {"status"}} {
+		if code, _, msg := inProcess(nil, append(args, "--config", conf)...); code != exitOK {
+			t.Errorf("raftkv %s: exit status %d: %s", args[0], code, msg)
+		}
+	}
+}
+
 // issueCerts writes server.crt, server.key and ca.crt to dir, and links the CA into dir/cas.
 func issueCerts(t *testing.T, dir string) {
 	t.Helper()

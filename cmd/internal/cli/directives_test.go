@@ -19,7 +19,7 @@ func startConf(t *testing.T, dir string, flags ...string) (p *child, addr string
 func TestOverriddenSettingsAreReported(t *testing.T) {
 	t.Parallel()
 	dir := dirWith(t, map[string]string{"redis.conf": "requirepass configured\nmaxmemory-policy allkeys-lru\nnotify-keyspace-events \"\"\n" +
-		"hash-max-ziplist-entries 256\nmaxmemory-samples 7\nset-max-intset-entries 9\nactivedefrag yes\n"})
+		"hash-max-ziplist-entries 256\nmaxmemory-samples 7\nset-max-intset-entries 9\nactivedefrag yes\nio-threads 4\ntcp-backlog 511\n"})
 	p, addr := startConf(t, dir)
 	c := dialNode(t, "redis://:configured@"+addr)
 	pollUntil(t, "the configuration is applied", func() bool { return strings.HasSuffix(c.reply("CONFIG GET set-max-intset-entries"), " 9") })
@@ -37,7 +37,7 @@ func TestOverriddenSettingsAreReported(t *testing.T) {
 	code, out, msg := inProcess(nil, "status", "--node", "redis://:changed@"+addr)
 	status := strings.Join(strings.Fields(out), " ")
 	remedies := regexp.MustCompile(`run: CONFIG SET (\S+) (\S+)`).FindAllStringSubmatch(status, -1)
-	if code != exitOK || len(remedies) != 6 || strings.Contains(status, "changed") || !strings.Contains(status, "no effect on node1: activedefrag.") {
+	if code != exitOK || len(remedies) != 6 || strings.Contains(status, "changed") || !strings.Contains(status, "no effect on node1: activedefrag, io-threads.") {
 		t.Fatalf("exit status %d, %d remedies, want 6:\n%s%s", code, len(remedies), out, msg)
 	}
 	for _, m := range remedies {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/admin"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/server/certs"
 )
 
 const (
@@ -132,8 +134,12 @@ func healthTLS(cfg *config.Health, certRequested *atomic.Bool) *tls.Config {
 			if cfg.TLSAuthClients != "yes" {
 				return &tls.Certificate{}, nil
 			}
-			cert, err := tls.LoadX509KeyPair(cfg.TLSCertFile, cfg.TLSKeyFile)
-			return &cert, err
+			files := certs.Files{Cert: cfg.TLSCertFile, Key: cfg.TLSKeyFile, KeyPass: string(cfg.TLSKeyFilePass)}
+			own, err := certs.ClientConfig(files, slog.New(slog.DiscardHandler))
+			if err != nil {
+				return nil, err
+			}
+			return &own.Certificates[0], nil
 		},
 	}
 }

@@ -53,7 +53,7 @@ func resolveAddress(r config.Remote, env environment, useSettings bool) (client.
 				r.CACert, r.CACertDir = own.CACert, own.CACertDir
 			}
 			if r.Cert == "" && r.Key == "" {
-				r.Cert, r.Key = own.Cert, own.Key
+				r.Cert, r.Key, r.KeyPass = own.Cert, own.Key, own.KeyPass
 			}
 		}
 	}
@@ -69,7 +69,7 @@ func withCredentials(a client.Address, files config.ClientTLS, variable string, 
 	}
 	if files != (config.ClientTLS{}) {
 		log := slog.New(slog.NewTextHandler(env.stderr, nil))
-		a.TLS, err = certs.ClientConfig(certs.Files{Cert: files.Cert, Key: files.Key, CA: files.CACert, CADir: files.CACertDir}, log)
+		a.TLS, err = certs.ClientConfig(certs.Files{Cert: files.Cert, Key: files.Key, CA: files.CACert, CADir: files.CACertDir, KeyPass: string(files.KeyPass)}, log)
 	}
 	return a, err
 }

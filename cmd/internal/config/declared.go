@@ -170,6 +170,9 @@ func (c *Config) NewSettings() (*settings.Settings, error) {
 		if d.Scope == settings.Translated {
 			text, ok = c.Redis.Translated[d.Name]
 		}
+		if d.Name == "tls-key-file-pass" { // CONFIG GET shows only whether it is set
+			text, ok = c.TLSKeyFilePass.String(), true
+		}
 		if !ok {
 			continue
 		}

@@ -15,6 +15,7 @@ type Health struct {
 	HTTPAddr       string        `group:"addresses" name:"http-addr" default:"127.0.0.1:8080" help:"Address on which the node listens for HTTP."`
 	TLSCertFile    string        `group:"tls" name:"tls-cert-file" placeholder:"FILE" type:"plain" help:"The node's certificate or a client certificate. Setting it enables TLS."`
 	TLSKeyFile     string        `group:"tls" name:"tls-key-file" placeholder:"FILE" type:"plain" help:"Private key of --tls-cert-file."`
+	TLSKeyFilePass Secret        `group:"tls" name:"tls-key-file-pass" placeholder:"PASSWORD" help:"Password of --tls-key-file, if it is encrypted."`
 	TLSAuthClients string        `group:"tls" name:"tls-auth-clients" enum:"yes,no,optional" default:"yes" help:"Whether the node requires client certificates. The certificate is presented only with yes."`
 	Remote
 	Help bool `group:"other" short:"h" help:"Print this help."`

@@ -30,6 +30,8 @@ type Redis struct {
 	Users, Renames, Tunables []redisconf.Directive
 	// Unused names the directives without effect that are not inert settings, sorted.
 	Unused []string
+	// Changed names those of Unused that are constant settings with another value than their default.
+	Changed []string
 	// Translated holds the values given for the settings in the scope settings.Translated, by name.
 	Translated map[string]string
 	// Reported holds the values of bind, port and tls-port for CONFIG GET, if they select the listeners.
@@ -74,6 +76,11 @@ func (c *Config) applyRedis(src *resolver) error {
 		return Usagef("%v", err)
 	}
 	c.Redis.Renames, c.Redis.Unused = r.Renames, slices.Sorted(maps.Keys(r.Unused))
+	for _, name := range c.Redis.Unused {
+		if d := settings.Find(name); d != nil && d.Scope == settings.Constant && name != "replicaof" && !strings.EqualFold(r.Unused[name].Value(), d.Default) {
+			c.Redis.Changed = append(c.Redis.Changed, name)
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(r.Tunables)) {
 		c.Redis.Tunables = append(c.Redis.Tunables, normalizeTunable(r.Tunables[name]))
 	}

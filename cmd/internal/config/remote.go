@@ -23,6 +23,8 @@ type ClientTLS struct {
 	CACertDir string `group:"addresses" name:"cacertdir" placeholder:"DIR" type:"plain" help:"Like --cacert, for a directory that openssl rehash has prepared."`
 	Cert      string `group:"addresses" placeholder:"FILE" type:"plain" help:"Client certificate (PEM), if the server requires one."`
 	Key       string `group:"addresses" placeholder:"FILE" type:"plain" help:"Private key of --cert (PEM)."`
+	// KeyPass is the password of a node's key, if Key comes from the node's configuration.
+	KeyPass Secret `kong:"-"`
 }
 
 // Access describes how to connect to a node from its own machine.
@@ -68,7 +70,10 @@ func ReadAccess(path string, environ []string, needPassword bool) (Access, error
 		a.CACert, a.CACertDir, a.ServerCert = c.TLSCACertFile, c.TLSCACertDir, c.TLSCertFile
 	}
 	if a.UseTLS && c.TLSAuthClients == "yes" {
-		a.Cert, a.Key = c.TLSCertFile, c.TLSKeyFile
+		if err := c.readSecrets(src, onlyFlag(parser.Model.Flags, "tls-key-file-pass")); err != nil {
+			return a, src.withOrigin(err)
+		}
+		a.Cert, a.Key, a.KeyPass = c.TLSCertFile, c.TLSKeyFile, c.TLSKeyFilePass
 	}
 	if needPassword {
 		a.Password, err = c.defaultPassword(src, parser.Model.Flags)
@@ -78,7 +83,7 @@ func ReadAccess(path string, environ []string, needPassword bool) (Access, error
 
 // defaultPassword returns the default user's password, or "" if there is none or only its hash.
 func (c *Config) defaultPassword(src *resolver, flags []*kong.Flag) (Secret, error) {
-	flags = slices.DeleteFunc(slices.Clone(flags), func(f *kong.Flag) bool { return f.Name != "requirepass" })
+	flags = onlyFlag(flags, "requirepass")
 	if err := cmp.Or(c.readSecrets(src, flags), c.trimSecrets(), c.loadUsers(src.redis.Users)); err != nil {
 		return "", err
 	}
@@ -95,4 +100,8 @@ func (c *Config) defaultPassword(src *resolver, flags []*kong.Flag) (Secret, err
 		}
 	}
 	return password, nil
+}
+
+func onlyFlag(flags []*kong.Flag, name string) []*kong.Flag {
+	return slices.DeleteFunc(slices.Clone(flags), func(f *kong.Flag) bool { return f.Name != name })
 }

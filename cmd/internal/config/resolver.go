@@ -153,6 +153,13 @@ func (s *resolver) Resolve(ctx *kong.Context, _ *kong.Path, flag *kong.Flag) (an
 		}
 	}
 	v, ok := s.lookup(flag.Name)
+	if path, given := s.lookup(flag.Name + fileSuffix); given && s.nodeFlags != nil && isSecret(flag) && path.rank > v.rank {
+		secret, err := readSecret(path.value) // a node does this in readSecrets
+		if err != nil {
+			return nil, Usagef("--%s%s: %q: %v", flag.Name, fileSuffix, path.value, err)
+		}
+		return secret, nil
+	}
 	if !ok {
 		return nil, nil
 	}

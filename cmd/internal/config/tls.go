@@ -13,6 +13,7 @@ type TLS struct {
 type TLSPaths struct {
 	TLSCertFile       string `setting:"tls-cert-file"`
 	TLSKeyFile        string `setting:"tls-key-file"`
+	TLSKeyFilePass    Secret `setting:"tls-key-file-pass"`
 	TLSCACertFile     string `setting:"tls-ca-cert-file"`
 	TLSCACertDir      string `setting:"tls-ca-cert-dir"`
 	TLSRaftCertFile   string `group:"tls" name:"tls-raft-cert-file" placeholder:"FILE" type:"plain" help:"Separate certificate for the Raft port (default: --tls-cert-file). It must be valid for servers and for clients."`
@@ -20,15 +21,16 @@ type TLSPaths struct {
 	TLSRaftCACertFile string `group:"tls" name:"tls-raft-ca-cert-file" placeholder:"FILE" type:"plain" help:"CA certificates (PEM) for other nodes only (default: --tls-ca-cert-file)."`
 }
 
-// TLSFiles holds the paths of a certificate, its key, and the CA bundle and directory for verifying peers.
-type TLSFiles struct{ Cert, Key, CA, CADir string }
+// TLSFiles holds the paths of a certificate, its key, and the CA bundle and directory for verifying peers,
+// and the password of the key.
+type TLSFiles struct{ Cert, Key, CA, CADir, KeyPass string }
 
 func (f TLSFiles) hasCA() bool { return f.CA != "" || f.CADir != "" }
 
 // ClientFiles returns the files for the Redis and HTTP ports. ok is false if these ports use
 // plaintext.
 func (t *TLSPaths) ClientFiles() (f TLSFiles, ok bool) {
-	return TLSFiles{Cert: t.TLSCertFile, Key: t.TLSKeyFile, CA: t.TLSCACertFile, CADir: t.TLSCACertDir}, t.TLSCertFile != ""
+	return TLSFiles{Cert: t.TLSCertFile, Key: t.TLSKeyFile, CA: t.TLSCACertFile, CADir: t.TLSCACertDir, KeyPass: string(t.TLSKeyFilePass)}, t.TLSCertFile != ""
 }
 
 // RaftFiles returns the files for the Raft port. ok is false if it uses plaintext.

@@ -18,13 +18,13 @@ func TestTLSSettings(t *testing.T) {
 		clients, raft TLSFiles // zero: plaintext
 	}{
 		{"none", nil, TLSFiles{}, TLSFiles{}},
-		{"one for all", all, TLSFiles{"c", "k", "a", ""}, TLSFiles{"c", "k", "a", ""}},
-		{"each its own", both, TLSFiles{"c", "k", "a", ""}, TLSFiles{"rc", "rk", "ra", ""}},
-		{"nodes only", nodes, TLSFiles{}, TLSFiles{"rc", "rk", "ra", ""}},
-		{"another CA for nodes", append([]string{"--tls-raft-ca-cert-file", "ra"}, all...), TLSFiles{"c", "k", "a", ""}, TLSFiles{"c", "k", "ra", ""}},
-		{"no CA for clients", []string{"--tls-cert-file", "c", "--tls-key-file", "k", "--tls-auth-clients", "no", "--tls-raft-ca-cert-file", "ra"}, TLSFiles{"c", "k", "", ""}, TLSFiles{"c", "k", "ra", ""}},
-		{"on a network", append([]string{"--raft-addr", "10.1.2.3:8000"}, all...), TLSFiles{"c", "k", "a", ""}, TLSFiles{"c", "k", "a", ""}},
-		{"on a network, nodes only", append([]string{"--raft-addr", "10.1.2.3:8000"}, nodes...), TLSFiles{}, TLSFiles{"rc", "rk", "ra", ""}},
+		{"one for all", all, TLSFiles{Cert: "c", Key: "k", CA: "a"}, TLSFiles{Cert: "c", Key: "k", CA: "a"}},
+		{"each its own", both, TLSFiles{Cert: "c", Key: "k", CA: "a"}, TLSFiles{Cert: "rc", Key: "rk", CA: "ra"}},
+		{"nodes only", nodes, TLSFiles{}, TLSFiles{Cert: "rc", Key: "rk", CA: "ra"}},
+		{"another CA for nodes", append([]string{"--tls-raft-ca-cert-file", "ra"}, all...), TLSFiles{Cert: "c", Key: "k", CA: "a"}, TLSFiles{Cert: "c", Key: "k", CA: "ra"}},
+		{"no CA for clients", []string{"--tls-cert-file", "c", "--tls-key-file", "k", "--tls-auth-clients", "no", "--tls-raft-ca-cert-file", "ra"}, TLSFiles{Cert: "c", Key: "k", CA: ""}, TLSFiles{Cert: "c", Key: "k", CA: "ra"}},
+		{"on a network", append([]string{"--raft-addr", "10.1.2.3:8000"}, all...), TLSFiles{Cert: "c", Key: "k", CA: "a"}, TLSFiles{Cert: "c", Key: "k", CA: "a"}},
+		{"on a network, nodes only", append([]string{"--raft-addr", "10.1.2.3:8000"}, nodes...), TLSFiles{}, TLSFiles{Cert: "rc", Key: "rk", CA: "ra"}},
 	} {
 		cfg, _, err := Parse(append([]string{"--node-id", "n"}, c.args...), environ(), nil)
 		if err != nil {
@@ -75,7 +75,7 @@ func TestParseRecover(t *testing.T) {
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	files := TLSFiles{"c", "k", "a", ""}
+	files := TLSFiles{Cert: "c", Key: "k", CA: "a"}
 	for _, c := range []struct {
 		args, env string
 		dir       string
@@ -86,7 +86,7 @@ func TestParseRecover(t *testing.T) {
 		{args: "--data-dir d --tls-cert-file c --tls-key-file k --tls-ca-cert-file a", dir: "d", want: files},
 		{args: "--config " + file, dir: "/data", want: files},
 		{args: "--data-dir d", env: "RAFTKV_CONFIG=" + file, dir: "d", want: files},
-		{args: "--config " + file, env: "RAFTKV_TLS_RAFT_CA_CERT_FILE=b", dir: "/data", want: TLSFiles{"c", "k", "b", ""}},
+		{args: "--config " + file, env: "RAFTKV_TLS_RAFT_CA_CERT_FILE=b", dir: "/data", want: TLSFiles{Cert: "c", Key: "k", CA: "b"}},
 		{args: "--data-dir d", env: "RAFTKV_YES=yes", dir: "d"},
 		{args: "", err: "--data-dir"},
 		{args: "--data-dir d --tls-cert-file c", err: "--tls-key-file is missing"},

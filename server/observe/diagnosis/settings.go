@@ -51,7 +51,7 @@ func (r *Report) checkSettings() {
 		r.add(Finding{
 			Code: SettingIgnored, Severity: Notice, Nodes: ignoring,
 			Cause: fmt.Sprintf("These Redis settings have no effect on %s: %s.", list(ignoring), strings.Join(slices.Compact(ignored), ", ")),
-			Next:  "No action is needed. The node logs the reason for each, at the level notice.",
+			Next:  "The node works without them. To clear this notice, remove them from the configuration or set their defaults.",
 		})
 	}
 }

@@ -15,7 +15,7 @@ import (
 // redisDefaults holds the Redis defaults that differ from the values RaftKV reports for inert
 // settings.
 var redisDefaults = map[string]string{
-	"appendfsync": "everysec", "save": "3600 1 300 100 60 10000", "replica-serve-stale-data": "yes",
+	"appendfsync": "everysec", "save": "3600 1 300 100 60 10000", "replica-serve-stale-data": "yes", "log-timestamp-format": "legacy",
 }
 
 func (s *checker) checkSettings(n *node) {
@@ -39,6 +39,11 @@ func (s *checker) checkSettings(n *node) {
 	}
 	if number(n.config["tls-port"]) != 0 {
 		s.add(action, "The server uses TLS. Start the nodes with --tls-cert-file, --tls-key-file and --tls-ca-cert-file.")
+	}
+	for _, name := range []string{"tls-protocols", "tls-ciphers"} {
+		if value := n.config[name]; value != "" {
+			s.add(action, "The server restricts TLS. Start the nodes with --%s='%s'.", name, escape(value))
+		}
 	}
 	if n.config["unixsocket"] != "" {
 		s.add(note, "The server has a Unix socket. Start the nodes with --unixsocket for the clients that use it.")
