@@ -85,3 +85,14 @@ func TestInertSettingIsLoggedOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestIgnored(t *testing.T) {
+	s, log := New(), slog.New(slog.DiscardHandler)
+	s.Set(Find("lookahead"), "2")
+	for _, step := range [][2]string{{"hz", "20"}, {"activedefrag", "yes"}, {"dynamic-hz", "no"}, {"dynamic-hz", "yes"}, {"lookahead", "3"}} {
+		s.SetInert(Find(step[0]), step[1], log)
+	}
+	if got, want := strings.Join(s.Ignored(), " "), "activedefrag hz"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

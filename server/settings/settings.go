@@ -47,8 +47,9 @@ type Settings struct {
 	// them. They must not change while the server runs.
 	Policy, Notify string
 
-	mu    sync.Mutex
-	texts map[*Setting]string // guarded by mu; the values that were given to settings without a field
+	mu      sync.Mutex
+	texts   map[*Setting]string // guarded by mu; the values that were given to settings without a field
+	ignored []*Setting          // guarded by mu; the settings that SetInert has logged
 }
 
 // AutoTarget is the value of export-target that detects each replica's server version
@@ -148,6 +149,9 @@ func (s *Settings) SetInert(d *Setting, canonical string, log *slog.Logger) {
 	if logged || first {
 		s.texts[d] = canonical
 	}
+	if first {
+		s.ignored = append(s.ignored, d)
+	}
 	s.mu.Unlock()
 	if !first {
 		return
@@ -155,12 +159,13 @@ func (s *Settings) SetInert(d *Setting, canonical string, log *slog.Logger) {
 	log.Info("Redis setting has no effect", "setting", d.Name, "because", cmp.Or(d.Why, whyInternal))
 }
 
-// Ignored returns the sorted names of the inert settings whose values differ from their defaults.
+// Ignored returns the sorted names of the settings that were logged as having no effect, and still differ
+// from their defaults.
 func (s *Settings) Ignored() (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for d, value := range s.texts {
-		if d.Scope == Inert && value != d.Default {
+	for _, d := range s.ignored {
+		if s.texts[d] != d.Default {
 			names = append(names, d.Name)
 		}
 	}

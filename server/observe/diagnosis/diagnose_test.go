@@ -174,3 +174,14 @@ func TestRedactedOmitsKeys(t *testing.T) {
 		t.Errorf("redacted: %s; original: %v", got, r.Findings)
 	}
 }
+
+func TestOverrideIsReportedOnceForAllNodes(t *testing.T) {
+	o := Override{Name: "maxmemory", Source: "command line", Configured: "2", InForce: "1"}
+	r := Report{Cluster: Cluster{Members: []Member{
+		{ID: "a", Node: &Node{Overrides: []Override{o}}}, {ID: "b"}, {ID: "c", Node: &Node{Overrides: []Override{o}}},
+	}}}
+	r.checkSettings()
+	if f := r.Findings; len(f) != 1 || f[0].Severity != Notice || strings.Join(f[0].Nodes, " ") != "a c" || !strings.Contains(f[0].Next, "CONFIG SET maxmemory 2 ") {
+		t.Errorf("got %+v", f)
+	}
+}
