@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/internal/clusterwide"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -115,6 +116,18 @@ func testConcurrentConfigSetsAgree(t *testing.T) {
 		wg.Wait()
 		if got := strings.Split(m.setting("slowlog-max-len"), ","); got[0] != got[1] || got[2] != got[1] {
 			t.Fatalf("round %d: the nodes have %q", round, got)
+		}
+	}
+}
+
+func TestConfigSetFromEarlierRelease(t *testing.T) {
+	s := newTestServer(t)
+	prepare := s.commands.PrepareSetting(s.shared)
+	for setting, want := range map[clusterwide.Setting]bool{
+		{Name: "replica-announce-ip"}: true, {Name: "tls-ca-cert-dir"}: true, {Name: "replica-announce-ip", Value: "db"}: false,
+	} {
+		if _, err := prepare(setting); (err == nil) != want {
+			t.Errorf("%+v: got %v, want acceptance %v", setting, err, want)
 		}
 	}
 }

@@ -86,7 +86,7 @@ func configSetFailed(name string, err error) error {
 func (srv *Server) PrepareSetting(sh *session.Shared) clusterwide.PrepareFunc {
 	return func(setting clusterwide.Setting) (func(), error) {
 		p, ok := findParameter([]byte(setting.Name))
-		if !ok || !p.spreads() {
+		if !ok || !p.spreads() && !p.fixed { // earlier releases spread the defaults of some settings that are now fixed
 			return nil, settings.Error("not a node setting in this release")
 		}
 		return p.check(caller{&session.Session{Shared: sh}, srv}, setting.Value)
