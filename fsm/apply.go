@@ -140,6 +140,7 @@ func (a *applier) end(before *published) {
 	m.prefetch.Drop()
 	m.prefetch.Keys.ExpectMember(m.keys, -1) // later reads must not use this entry's prefetch slot
 	a.expireAfterCommands()
+	m.keys.MoveCounts(&m.counts)
 	m.observers.DeliverSignals(m.keys)
 	if before.system.Effective() >= feature.Budgets { // older versions may count steps differently
 		m.usageHash = prng.Seed(m.usageHash, uint64(a.budget.Steps()))

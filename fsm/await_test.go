@@ -104,8 +104,8 @@ func TestAwaitResolvesLastID(t *testing.T) {
 	}
 }
 
-// An XREADGROUP that finds nothing is logged if it creates a consumer, and periodically to keep
-// XINFO current.
+// An XREADGROUP that finds nothing is logged if it creates a consumer, or if XINFO would
+// otherwise show too long an idle time.
 func TestConsumersAreSeen(t *testing.T) {
 	r := newRig(t)
 	r.do("XGROUP CREATE s g $ MKSTREAM")
@@ -118,11 +118,11 @@ func TestConsumersAreSeen(t *testing.T) {
 		t.Error("a new consumer is not logged")
 	}
 	r.apply(p)
-	if runs(1000) {
-		t.Error("it is logged again a second later")
+	if runs(50) {
+		t.Error("it is logged again at once")
 	}
-	if !runs(11_000) {
-		t.Error("it is never logged again")
+	if !runs(200) {
+		t.Error("a later call leaves the consumer idle")
 	}
 }
 

@@ -60,6 +60,16 @@ func (m *Machine) HasWrongType(p *entry.Proposal) bool {
 	return waits && dispatch.IsDB(p.DB) && w.WrongType(m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}))
 }
 
+// MissedRun reports whether a blocking command that began at the given log time has yet to run for its side
+// effects, such as recording that its stream consumer was seen.
+func (m *Machine) MissedRun(p *entry.Proposal, began int64) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	s := m.status.current
+	w, waits := m.waitFor(s, p.Commands[0].Args)
+	return waits && w.Reader != nil && dispatch.IsDB(p.DB) && w.Reader.Stale(w, m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}), began)
+}
+
 // Serving calls fn under the read lock, passing a function that returns how many clients waiting
 // for w could be served from w.Keys[i] at log time now. fn must not call the Machine.
 func (m *Machine) Serving(now int64, fn func(serves func(db int, w *Wait, i int) int)) {

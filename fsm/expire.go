@@ -22,7 +22,7 @@ const (
 // removeExpired removes up to limit expired keys and fields, unless active expiry is disabled.
 func (a *applier) removeExpired(limit int) {
 	if a.system.ExpiresActively() {
-		a.m.expired += uint64(a.m.keys.RemoveDue(a.now, limit))
+		a.m.keys.RemoveDue(a.now, limit)
 	}
 }
 
@@ -52,8 +52,7 @@ func (a *applier) setWallOffset(last int64) {
 	if a.system.Importing() == system.ReplicaImport { // the import may still need the expired keys
 		limit = 0
 	}
-	removed, _ := a.m.keys.SetWallOffset(a.batch.WallOffset, last, limit)
-	a.m.expired += uint64(removed)
+	a.m.keys.SetWallOffset(a.batch.WallOffset, last, limit)
 }
 
 // hasWallClock reports whether the entry carries wall-clock time. The first entry of a term carries

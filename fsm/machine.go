@@ -55,8 +55,9 @@ type Machine struct {
 	memory     workmem.Meter // for the commands of an entry
 	scriptMark uint64        // see trackScripts
 
-	expired, evicted uint64
-	evictedBytes     int64 // see BytesBeforeEviction
+	counts       keyspace.Counts
+	evicted      uint64
+	evictedBytes int64 // see BytesBeforeEviction
 	// usageHash is a running hash of the steps and bytes that entries and scripts have used. Tests
 	// compare it across replicas, because an accounting difference would otherwise show only when a
 	// limit is reached.
@@ -133,7 +134,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	next := &published{
 		at: at, now: now, wallOffset: m.keys.WallOffset(), due: due, hasDue: ok,
 		bytes: m.keys.Bytes(), evictedBytes: m.evictedBytes, system: state, scripts: m.scripts.Cache.Catalog,
-		hasGarbage: m.keys.HasGarbage(),
+		hasGarbage: m.keys.HasGarbage(), changes: int64(m.counts.Changes),
 	}
 	old := m.status.current.system
 	m.status.mu.Lock()

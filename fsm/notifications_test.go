@@ -2,10 +2,12 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -106,4 +108,37 @@ func TestReplaysDoNotNotify(t *testing.T) {
 	r.do("SET old 1")
 	r.do("SET new 1")
 	want("after a start", "set new@0 by 0")
+}
+
+func TestNewClassesAreGated(t *testing.T) {
+	for _, letter := range "ocaSTIV" {
+		r, set := rigAt(t, feature.SubkeyEvents-1), notifyAbout("KEA"+string(letter))
+		if got := r.system(set); r.m.CheckSupported(set.Args) == nil || !strings.Contains(got, "notify-keyspace-events cannot be") {
+			t.Errorf("%c before its version: %s", letter, got)
+		}
+		r.want("the former letters", r.system(notifyAbout("KEAmn")), "+OK")
+		r.system(system.ClusterVersion(feature.SubkeyEvents))
+		r.want(string(letter), r.system(set), "+OK")
+		if got, want := r.copy().NotifyClasses(), r.m.NotifyClasses(); got != want {
+			t.Errorf("%c: got %d from a snapshot, want %d", letter, got, want)
+		}
+	}
+}
+
+func TestExpiredFieldsAreNamedAndCounted(t *testing.T) {
+	r := newRig(t)
+	r.do("HSET h a 1 b 2 c 3 d 4 e 5", "HPEXPIRE h 10 FIELDS 2 a b", "HPEXPIRE h 20 FIELDS 2 c d", "HPEXPIRE h 0 FIELDS 2 e none", "SET k v PX 10")
+	var got []string
+	r.m.OnNotifications(ByEventFields|keyspace.Hashes, func(_ Class, told []Notification) {
+		for _, n := range told {
+			got = append(got, fmt.Sprintf("%s %s %s", n.Event, n.Key, slices.Collect(n.Fields)))
+		}
+	})
+	for range 2 {
+		r.now += 10
+		r.apply()
+	}
+	r.want("notifications", strings.Join(got, ", "), "hexpired h [a b], hexpired h [c d]")
+	s := r.m.Stats()
+	r.want("counts", fmt.Sprint(s.ExpiredFields, s.ExpiredFieldsActive, s.Expired, s.ExpiredActive), "5 4 1 1")
 }

@@ -38,11 +38,18 @@ const (
 	Replaced = keyspace.Replaced
 )
 
-// The classes that select the __keyspace__ and __keyevent__ channels.
+// The classes that select channels.
 const (
-	ByKey   = keyspace.ByKey
-	ByEvent = keyspace.ByEvent
+	ByKey         = keyspace.ByKey
+	ByEvent       = keyspace.ByEvent
+	ByKeyFields   = keyspace.ByKeyFields
+	ByEventFields = keyspace.ByEventFields
+	ByField       = keyspace.ByField
+	ByEventAndKey = keyspace.ByEventAndKey
 )
+
+// ClassLetters lists the letters that ParseClasses accepts.
+const ClassLetters = keyspace.ClassLetters
 
 // ParseClasses parses a value of notify-keyspace-events.
 func ParseClasses(text string) (c Class, ok bool) { return keyspace.ParseClasses(text) }

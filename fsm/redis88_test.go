@@ -41,6 +41,47 @@ func TestRedis88OptionsAreGated(t *testing.T) {
 	}
 }
 
+// Scripts can store these replies, so they change exactly at the upgrade.
+func TestScriptsOfVersion13AreGated(t *testing.T) {
+	tests := []struct{ script, former, now string }{
+		{"return redis.call('SCAN', '1e+15')", "-ERR invalid cursor", "*2 $1 0 *0"},
+		{"return redis.call('XREAD', 'BLOCK', 0, 'STREAMS', 's', '$')", "-ERR XREAD command is not allowed with BLOCK", "$-1"},
+		{"return type(cjson.decode_array_with_array_mt)", "$3 nil", "$8 function"},
+		{"return type(cjson.new().decode_array_with_array_mt)", "$3 nil", "$8 function"},
+		{"return cjson.encode(setmetatable({}, {__is_cjson_array = true}))", "$2 {}", "$2 []"},
+	}
+	for _, tt := range tests {
+		r := rigAt(t, feature.JSONArrays-1)
+		for _, want := range []string{tt.former, tt.now} {
+			if got := r.eval(tt.script); !strings.HasPrefix(got, want) {
+				t.Errorf("%s at version %d: got %q, want %q", tt.script, r.m.Version(), got, want)
+			}
+			r.system(system.ClusterVersion(feature.JSONArrays))
+		}
+	}
+}
+
+func TestScriptsMayConvertCursors(t *testing.T) {
+	r := newRig(t)
+	r.eval(`for i = 1, 1000 do
+		redis.call('SET', 'k' .. i, 1) redis.call('HSET', 'h', 'k' .. i, 1) redis.call('SADD', 's', 'k' .. i) redis.call('ZADD', 'z', 1, 'k' .. i)
+		if i % 3 == 0 then redis.call('HEXPIRE', 'h', 100, 'FIELDS', 1, 'k' .. i) end
+	end`)
+	const loop = `local cursor, n = '0', 0
+		repeat
+			local page = redis.call(%s, %s, 'MATCH', 'k*', 'COUNT', 3)
+			cursor = page[1]
+			for _, name in ipairs(page[2]) do if name ~= '1' then n = n + 1 end end
+		until cursor == '0'
+		return n`
+	for _, scan := range []string{"'SCAN'", "'HSCAN', 'h'", "'SSCAN', 's'", "'ZSCAN', 'z'"} {
+		for _, cursor := range []string{"tonumber(cursor)", "tostring(tonumber(cursor))", "cjson.decode(cjson.encode(tonumber(cursor)))"} {
+			script := fmt.Sprintf(loop, scan, cursor)
+			r.want(scan+" with "+cursor, r.eval(script)+" "+r.readArgs("EVAL_RO", script, "0"), ":1000 :1000")
+		}
+	}
+}
+
 func TestPolygonLimits(t *testing.T) {
 	r := newRig(t)
 	r.eval("for i = 1, 5001 do redis.call('geoadd', 'g', 1, 1, i) end")

@@ -77,6 +77,9 @@ func (a *applier) callScript(c *dispatch.Command, db int, cmd *entry.Command, w 
 		a.system = global.Revise(a.system)
 	}
 	if c.ChangesLibraries() {
+		if !slices.Equal(libraries.List(), cache.Libraries.List()) {
+			t.CountLibraryChange()
+		}
 		m.changes.AddLibraries(db, libraries, cache.Libraries)
 		if err == nil && len(libraries.List()) > 0 {
 			a.progress.NoteFunctions(c, cmd.Args)

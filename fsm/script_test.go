@@ -125,7 +125,7 @@ func TestEval(t *testing.T) {
 		{`return redis.error_reply('a\0b')`, "-ERR a"},
 		{`return {ok = 'a\0b'}`, "+a"},
 		{"redis.setresp(3) redis.call('set', 'v', 1) return #redis.call('mget', 'no', 'no', 'v')", ":0"},
-		{"return redis.call('xread', 'block', 0, 'streams', 'x', '$')", "-ERR xread command is not allowed with BLOCK option from scripts script: SHA, on @user_script:1."},
+		{"return redis.call('xread', 'block', 0, 'streams', 'x', '$')", "$-1"},
 		{"return redis.call('publish', 'a', 'b')", ":0"},
 		{"#!lua\nreturn x.y", "-ERR user_script:2: Script attempted to access nonexistent global variable 'x' script: SHA, on @user_script:2."},
 		{"#!lua flags=no-writes\nreturn redis.call('set', 'a', 1)", "-ERR Write commands are not allowed from read-only scripts. script: SHA, on @user_script:2."},

@@ -14,6 +14,8 @@ type Stats struct {
 	Bytes     int64     // keys, values and overhead; equal on every replica
 	Expired   uint64    // expired keys removed
 	Evicted   uint64    // keys evicted
+	// ExpiredFields counts expired hash fields removed. The active counts omit what commands removed.
+	ExpiredActive, ExpiredFields, ExpiredFieldsActive uint64
 	// Hits and Misses count key lookups by reads of this node's clients.
 	Hits, Misses uint64
 	Imports      int               // open imports
@@ -24,7 +26,9 @@ type Stats struct {
 func (m *Machine) Stats() Stats {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := Stats{Bytes: m.keys.Bytes(), Expired: m.expired, Evicted: m.evicted}
+	s := Stats{Bytes: m.keys.Bytes(), Evicted: m.evicted}
+	s.Expired, s.ExpiredActive = m.counts.ExpiredKeys.Total, m.counts.ExpiredKeys.Active
+	s.ExpiredFields, s.ExpiredFieldsActive = m.counts.ExpiredFields.Total, m.counts.ExpiredFields.Active
 	m.status.mu.Lock()
 	s.Hits, s.Misses = m.status.hits, m.status.misses
 	m.status.mu.Unlock()

@@ -34,6 +34,7 @@ type published struct {
 	scripts    script.Catalog
 
 	evictedBytes int64
+	changes      int64 // see Machine.Changes
 	hasGarbage   bool
 }
 
@@ -80,6 +81,9 @@ func (m *Machine) NextDue() (ms int64, ok bool) {
 
 // Bytes returns Stats.Bytes without waiting for Apply.
 func (m *Machine) Bytes() int64 { return m.status.load().bytes }
+
+// Changes returns the number of commands that have changed data or functions since the process started.
+func (m *Machine) Changes() int64 { return m.status.load().changes }
 
 // ClusterID returns the cluster UUID, or "" before bootstrap.
 func (m *Machine) ClusterID() string { return m.status.load().system.ClusterID() }

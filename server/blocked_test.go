@@ -13,6 +13,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // id returns the connection's client ID.
@@ -112,6 +113,24 @@ func TestTimeoutHidesNoWrongType(t *testing.T) {
 	s.blocks(c, "BLPOP k 100\r\n")
 	s.dial().roundTrip("SET k a\r\nCLIENT UNBLOCK "+id+"\r\n", "+OK\r\n:1\r\n")
 	c.expect("*-1\r\n")
+}
+
+// A consumer is seen even if the log is slower than the timeout.
+func TestTimeoutRecordsTheConsumer(t *testing.T) { simulate(t, testTimeoutRecordsTheConsumer) }
+
+func testTimeoutRecordsTheConsumer(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	c.roundTrip("XGROUP CREATE s g $ MKSTREAM\r\nXGROUP CREATECONSUMER s g c\r\n", "+OK\r\n:1\r\n")
+	for _, stalled := range []bool{false, true} {
+		s.fake.waiters.stalled.Store(stalled)
+		time.Sleep(5 * time.Second)
+		c.roundTrip("XREADGROUP GROUP g c BLOCK 50 STREAMS s >\r\n", "*-1\r\n")
+		info, _ := resp.Parse([]byte(c.call("XINFO CONSUMERS s g")))
+		if idle := info.Elems[0].Elems[5].Int; idle > 50 {
+			t.Errorf("stalled %v: the consumer has been idle for %d ms", stalled, idle)
+		}
+	}
 }
 
 func TestClientUnblock(t *testing.T) {

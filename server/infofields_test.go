@@ -57,3 +57,16 @@ func TestInfoCountsHashesWithExpiringFields(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestInfoCountsExpiredFields(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	c.roundTrip("HSET h a 1 b 2\r\nHEXPIRE h 0 FIELDS 1 a\r\n", ":2\r\n*1\r\n:2\r\n")
+	for _, want := range []string{"1 0 0", "0 0 0"} {
+		f := infoFields(t, s)
+		if got := f["expired_subkeys"] + " " + f["expired_subkeys_active"] + " " + f["expired_keys_active"]; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		c.roundTrip("CONFIG RESETSTAT\r\n", "+OK\r\n")
+	}
+}

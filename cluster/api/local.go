@@ -35,8 +35,8 @@ type Snapshots struct {
 	// Writing is the age of the snapshot in progress, and Last is the duration of the previous
 	// snapshot. Each is negative if there is none.
 	Writing, Last time.Duration
-	// Changes counts client writes since the newest snapshot, whether this node took it or received
-	// it from a leader.
+	// Changes counts the commands that changed data since the newest snapshot, whether this node took it or
+	// received it from a leader.
 	Changes int64
 	// Unloadable is set when a snapshot fails validation, and cleared when a later snapshot
 	// succeeds.

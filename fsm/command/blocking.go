@@ -35,8 +35,8 @@ type Wait struct {
 type Reader interface {
 	// Serves implements Wait.Serves.
 	Serves(w Wait, v *keyspace.View, i int) int
-	// Stale reports whether the call must run although it will find no data.
-	Stale(w Wait, v *keyspace.View) bool
+	// Stale reports whether a call that began at the given log time must run although it will find no data.
+	Stale(w Wait, v *keyspace.View, began int64) bool
 	// Resolve returns args with relative positions replaced by absolute ones. It does not modify args.
 	Resolve(w Wait, v *keyspace.View, args Args) Args
 }
@@ -49,7 +49,7 @@ func (w *Wait) Ready(v *keyspace.View) bool {
 			return true
 		}
 	}
-	return w.WrongType(v) || w.Reader != nil && w.Reader.Stale(*w, v)
+	return w.WrongType(v) || w.Reader != nil && w.Reader.Stale(*w, v, v.Now())
 }
 
 // WrongType reports whether any key holds a value of an unexpected type.

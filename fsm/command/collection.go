@@ -92,6 +92,7 @@ func Store(t *keyspace.Txn, ev Event, result keyspace.Collection, w *resp.Writer
 	}
 	if result.Len() > 0 {
 		t.Set(ev.Key, result, 0)
+		t.NotifyOverwrite(ev.Key)
 		t.Notify(ev.Class, ev.Name, ev.Key)
 	} else {
 		Remove(t, ev.Key)

@@ -2,7 +2,6 @@ package command
 
 import (
 	"math"
-	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -12,7 +11,7 @@ import (
 
 // ScanOptions are the arguments of SCAN, SSCAN, HSCAN and ZSCAN.
 type ScanOptions struct {
-	Cursor     uint64 // used by SSCAN and ZSCAN
+	Cursor     uint64 // not set by ParseScanOptions
 	Pattern    string
 	HasPattern bool
 	Count      int64
@@ -62,32 +61,10 @@ func ParseScanOptions(v *keyspace.View, call Args) (o ScanOptions, err error) {
 // Width returns the number of reply elements per member of a hash or sorted set.
 func (o *ScanOptions) Width() int { return 2 - BoolInt(o.NamesOnly) }
 
-// ParseCursor parses a cursor like C's strtoul without leading spaces: an optional sign and decimal
-// digits, up to a NUL. A minus negates modulo 2^64, and an empty string is 0. Source:
-// redis/src/db.c:parseScanCursorOrReply.
-func ParseCursor(arg []byte) (cursor uint64, ok bool) {
-	arg = CutNUL(arg)
-	if len(arg) == 0 {
-		return 0, true
-	}
-	negative := arg[0] == '-'
-	if negative || arg[0] == '+' {
-		arg = arg[1:]
-	}
-	cursor, err := strconv.ParseUint(string(arg), 10, 64) // base 10 rejects signs and "_"
-	if err != nil {
-		return 0, false
-	}
-	if negative {
-		cursor = -cursor
-	}
-	return cursor, true
-}
-
 // StartScan parses the arguments of SSCAN and ZSCAN and looks up the collection. If the key is
 // missing, it writes the whole reply and ok is false.
 func StartScan[V keyspace.Collection](v *keyspace.View, args Args, w *resp.Writer) (c V, o ScanOptions, ok bool, err error) {
-	cursor, ok := ParseCursor(args[2])
+	cursor, ok := ParseCursor(v, args[2])
 	if !ok {
 		return c, o, false, resp.ErrInvalidCursor
 	}

@@ -84,6 +84,7 @@ func cmdCopy(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	done := t.View.Exists(from) && free && t.CopyTo(db, from, to)
 	if done {
 		t.NotifyIn(db, keyspace.Generic, "copy_to", to)
+		t.TxnIn(db).NotifyOverwrite(to)
 	}
 	command.WriteBool(w, done)
 	return nil
@@ -195,6 +196,7 @@ func rename(t *keyspace.Txn, from, to []byte) {
 	t.Rename(from, to)
 	t.Notify(keyspace.Generic, "rename_from", from)
 	t.Notify(keyspace.Generic, "rename_to", to)
+	t.NotifyOverwrite(to)
 }
 
 var declRenameNX = command.Command{

@@ -325,7 +325,7 @@ func TestNotifications(t *testing.T) {
 	}
 	for _, file := range recordings {
 		lines := readNotifications(t, file)
-		for i, o := range runScript(t, lines, observeOurs(keyspace.ValidClassMask, watchedKeys())) {
+		for i, o := range runScript(t, lines, observeOurs(keyspace.AllClasses|keyspace.Creations|keyspace.Misses, watchedKeys())) {
 			if got := o.lines(); got != lines[i].recorded {
 				t.Errorf("%s\n got\n%swant\n%s", lines[i].text, got, lines[i].recorded)
 			}

@@ -93,6 +93,7 @@ func (d decoder) restore(t *keyspace.Txn, args command.Args, w *resp.Writer) err
 		t.Notify(keyspace.Creations, "new", args[1])
 	}
 	t.Notify(keyspace.Generic, "restore", args[1])
+	t.NotifyOverwrite(args[1])
 	w.OK()
 	return nil
 }

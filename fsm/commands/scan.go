@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"strconv"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/command"
@@ -70,7 +69,7 @@ var declScan = command.Command{
 }
 
 func cmdScan(v *keyspace.View, args command.Args, w *resp.Writer) error {
-	cursor, ok := command.ParseCursor(args[1])
+	cursor, ok := command.ParseCursor(v, args[1])
 	if !ok {
 		return resp.ErrInvalidCursor
 	}
@@ -78,16 +77,18 @@ func cmdScan(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
+	o.Cursor = cursor
 	var keys [][]byte
-	next := v.Scan(cursor, int(o.Count), func(e keyspace.Entry) {
+	visit := func(e keyspace.Entry) {
 		key := e.Key()
 		if o.HasPattern && !command.Matches(v, o.Pattern, key) || o.Type != nil && !command.Is(o.Type, strings.ToUpper(v.Types().Name(e.Type()))) {
 			return
 		}
 		keys = command.AppendReserved(v, keys, key, command.SliceBytes)
-	})
+	}
+	next := command.ScanPage(v, &o, func(from uint64, count int) uint64 { return v.Scan(from, count, visit) })
 	w.Array(2)
-	w.BulkString(strconv.FormatUint(next, 10))
+	w.BulkString(next)
 	writeKeys(w, keys)
 	return nil
 }

@@ -19,6 +19,10 @@ var changes = []struct {
 	{MoveOrigins, "lists the finished moves of a change to the groups"},
 	{ExactLimits, "bases limits on the work that a command really does"},
 	{WorkingMemory, "counts the working memory of commands and scripts against the memory limit"},
+	{RoundCursors, "lets scripts convert scan cursors to numbers"},
+	{ScriptStreams, "allows the BLOCK option of stream reads in scripts"},
+	{JSONArrays, "adds cjson.decode_array_with_array_mt"},
+	{SubkeyEvents, "enables the notification classes of Redis 8.8"},
 }
 
 // Changes lists what a cluster gains by rising from one version to another.

@@ -100,3 +100,11 @@ const (
 	ExactLimits   = 13 // limits follow the work that a command really does
 	WorkingMemory = 13 // the undo log and a command's temporary memory count against the capacity
 )
+
+// Redis 8.8's behavior in version 13.
+const (
+	RoundCursors  = 13 // scan cursors survive Lua's formatting of numbers
+	ScriptStreams = 13 // XREAD and XREADGROUP with BLOCK return at once in a script
+	JSONArrays    = 13 // scripts have cjson.decode_array_with_array_mt
+	SubkeyEvents  = 13 // notify-keyspace-events accepts the letters o, c, a, S, T, I and V
+)

@@ -237,7 +237,10 @@ func (e *Effects) recordType(t Type) { e.affected = e.affected.With(backlog.Type
 
 // recordDBWrite records that the command removed or moved every key of d.
 func (s *Space) recordDBWrite(d *database) {
-	if s.effects != nil && d.keys.Len() > 0 {
+	if d.keys.Len() == 0 {
+		return
+	}
+	if s.changed = true; s.effects != nil {
 		s.effects.wholeDBChanged = true
 	}
 }

@@ -1,6 +1,9 @@
 package keyspace
 
 import (
+	"iter"
+	"slices"
+
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
@@ -65,7 +68,7 @@ func (e *Events) add(kind Kind, db int, key []byte) {
 }
 
 func (e *Events) notify(class Class, event string, db int, key []byte) {
-	e.notified = append(e.notified, Notification{class, event, db, e.clone(key), e.Client})
+	e.notified = append(e.notified, Notification{Class: class, Event: event, DB: db, Key: e.clone(key), Client: e.Client})
 }
 
 // clone copies key into the buffer. Earlier copies stay valid when the buffer grows.
@@ -86,7 +89,7 @@ func (s *Space) SetEvents(e *Events) { s.events = e }
 // SetNotifications makes s collect notifications of the given classes in e. A nil e stops
 // collection.
 func (s *Space) SetNotifications(classes Class, e *Events) {
-	if e == nil || classes&(ByKey|ByEvent) == 0 { // neither keyspace nor keyevent channels are enabled
+	if e == nil || classes&(ByKey|ByEvent|SubkeyChannels) == 0 { // no channel is enabled
 		classes = 0
 	}
 	s.notified, s.classes = e, classes
@@ -102,18 +105,59 @@ func (t *Txn) NotifyIn(db int, class Class, event string, key []byte) {
 	}
 }
 
-// notifyExpired emits the notifications for an expired key that was just removed. A hash whose
-// fields all expired has no deadline of its own in Redis, so it gets "hexpired" and "del" instead.
-func (s *Space) notifyExpired(db int, key []byte, m *meta, now int64) {
-	if s.classes&(Expiries|Hashes|Generic) == 0 {
-		return
+// NotifiesFields reports whether NotifyFields needs the names of the fields.
+func (t *Txn) NotifiesFields() bool {
+	return t.space.classes&SubkeyChannels != 0 && t.space.classes&Hashes != 0
+}
+
+// NotifyFields is Notify for an event that concerns fields of a hash. It copies the names.
+func (t *Txn) NotifyFields(event string, key []byte, names [][]byte) {
+	var fields iter.Seq[[]byte]
+	if t.NotifiesFields() {
+		copies := make([][]byte, len(names))
+		for i, name := range names {
+			copies[i] = t.space.notified.clone(name)
+		}
+		fields = slices.Values(copies)
 	}
-	t := Txn{View{space: s, index: db}}
-	if own := m.expireAt.byLog(s.wallOffset); own != 0 && own <= now {
+	t.notifyFields(event, key, fields)
+}
+
+func (t *Txn) notifyFields(event string, key []byte, fields iter.Seq[[]byte]) {
+	if t.Notify(Hashes, event, key); t.NotifiesFields() {
+		list := t.space.notified.notified
+		list[len(list)-1].Fields = fields
+	}
+}
+
+// NotifyOverwrite emits "overwritten" if the value that was last stored replaced another, and "type_changed"
+// if their types differ. It is for commands that replace a value regardless of its contents.
+func (t *Txn) NotifyOverwrite(key []byte) {
+	if replaced := t.space.lastStore; replaced != 0 {
+		t.Notify(replaced&Overwrites, "overwritten", key)
+		t.Notify(replaced&TypeChanges, "type_changed", key)
+	}
+}
+
+// noteOverwrite records for NotifyOverwrite that a live value was replaced.
+func (s *Space) noteOverwrite(old, next *object) {
+	if s.lastStore = Overwrites; kindOf(old) != kindOf(next) {
+		s.lastStore |= TypeChanges
+	}
+}
+
+// reportExpired counts an expired key that was just removed, and emits its notifications. A hash whose
+// fields all expired has no deadline of its own in Redis, so it gets "hexpired" and "del" instead. active
+// is false if a command came across the key.
+func (t *Txn) reportExpired(key []byte, m *meta, obj *object, active bool) {
+	h, isHash := Entry{obj: obj}.Value().(Expiring)
+	if own := m.expireAt.byLog(t.space.wallOffset); !isHash || own != 0 && own <= t.at.Logged {
+		t.space.counts.ExpiredKeys.add(1, active)
 		t.Notify(Expiries, "expired", key)
 		return
 	}
-	t.Notify(Hashes, "hexpired", key)
+	t.space.counts.ExpiredFields.add(h.Len(), active)
+	t.notifyFields("hexpired", key, h.Names) // nothing modifies a removed value, so a large one need not be copied
 	t.Notify(Generic, "del", key)
 }
 
@@ -127,6 +171,7 @@ func (s *Space) EmitReplaced() {
 // emit records an event for key and adds the key's length to Space.Written.
 func (t *Txn) emit(kind Kind, key []byte) {
 	t.space.written += len(key)
+	t.space.changed = true
 	if x := t.space.export; x != nil && kind != Expired { // the fields of a copy expire by themselves
 		x.touch(t.index, key)
 	}

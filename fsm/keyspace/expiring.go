@@ -1,6 +1,10 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/backlog"
+import (
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/backlog"
+)
 
 // Expiring is implemented by a collection whose members can have deadlines, in log time. The keyspace indexes
 // it by its first deadline, hides the key once all members have expired, and removes expired members. It
@@ -21,6 +25,8 @@ type Expiring interface {
 	Due(after, until int64) bool
 	// Expired returns the latest deadline that has passed at now, even if its member was removed, or 0.
 	Expired(now int64) int64
+	// Names yields the names of all stored members, live or not.
+	Names(yield func(name []byte) bool)
 	// RemoveDue removes up to limit members that have expired at now, earliest first. onRemove may be nil.
 	RemoveDue(now int64, limit int, onRemove func(name []byte)) (removed int)
 }
@@ -61,27 +67,32 @@ func (t *Txn) removeFields(key []byte, limit int) (removed int) {
 	}
 	e = t.edit(e)
 	value := e.obj.Value.(Expiring)
-	if removed = t.removeDueFields(key, value, limit); removed == 0 {
+	removed, names := t.removeDueFields(key, value, limit)
+	if removed == 0 {
 		panic("keyspace: field deadline index refers to a hash with no expired field")
 	}
 	t.emit(Expired, key) // the earlier event covered only the first field to expire
-	t.Notify(Hashes, "hexpired", key)
+	t.space.counts.ExpiredFields.add(removed, true)
+	t.notifyFields("hexpired", key, slices.Values(names))
 	t.recount(key, e, e.meta().version)
 	return removed
 }
 
 // removeDueFields removes up to limit expired fields of a hash and writes an HDEL for them to the
-// backlog.
-func (t *Txn) removeDueFields(key []byte, h Expiring, limit int) (removed int) {
+// backlog. It returns their names if notifications need them.
+func (t *Txn) removeDueFields(key []byte, h Expiring, limit int) (removed int, names [][]byte) {
 	e := t.space.effects
-	if e == nil {
-		return h.RemoveDue(t.at.Logged, limit, nil)
-	}
 	e.Start(Written{t.index, key, h.Type()}).Arg(wordHDel, key)
-	removed = h.RemoveDue(t.at.Logged, limit, func(name []byte) { e.Copy(name) })
-	e.flush(backlog.Expired)
-	e.End()
-	return removed
+	removed = h.RemoveDue(t.at.Logged, limit, func(name []byte) {
+		if e.Copy(name); t.NotifiesFields() {
+			names = append(names, t.space.notified.clone(name))
+		}
+	})
+	if e != nil {
+		e.flush(backlog.Expired)
+		e.End()
+	}
+	return removed, names
 }
 
 // spendOnIndex charges for updating the deadline index when o is stored. o may be nil.

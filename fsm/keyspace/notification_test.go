@@ -14,6 +14,8 @@ func TestClasses(t *testing.T) {
 	for given, want := range map[string]string{
 		"": "", "K": "K", "KEA": "AKE", "An": "A", "nAKEm": "AKEm", "mKE$g": "g$KEm", "g$lshzxetd": "A", "KEg$lshzxetdmn": "AKEm",
 		"KEx": "xKE", "KEd": "dKE", "n": "n", "Knm": "nKm", "KEKE": "KE",
+		// These are from Redis 8.8.
+		"VITScomEKnAd": "AKEmSTIV", "dangt": "gtdan", "g$lshzxetda": "A", "VcoTh": "hocTV",
 	} {
 		c, ok := ParseClasses(given)
 		if !ok || c.String() != want {
@@ -23,7 +25,7 @@ func TestClasses(t *testing.T) {
 			t.Errorf("%q: %d is too large", given, c)
 		}
 	}
-	for _, given := range []string{"q", "KE A", "KEaA", "\x00"} {
+	for _, given := range []string{"q", "KE A", "KErA", "\x00"} {
 		if c, ok := ParseClasses(given); ok {
 			t.Errorf("%q: got %q, want an error", given, c)
 		}
@@ -63,7 +65,7 @@ func TestExpiriesNotify(t *testing.T) {
 	want("deleted before its removal", "new gone")
 	s.RemoveDue(21, 10)
 	want("deleted and removed", "expired gone")
-	s.SetNotifications(ValidClassMask&^(ByKey|ByEvent), &events)
+	s.SetNotifications(ValidClassMask&^(ByKey|ByEvent|SubkeyChannels), &events)
 	set("x", 0)
 	want("nobody could get it", "")
 }

@@ -44,6 +44,11 @@ type Space struct {
 	wallOffset int64
 	// fieldExpiries counts the deadlines set on hash fields.
 	fieldExpiries int
+	// counts and changed are statistics; see counts.go.
+	counts  Counts
+	changed bool
+	// lastStore holds the classes of the notifications that NotifyOverwrite emits.
+	lastStore Class
 	// scratch holds a copy of a value that moves within a table.
 	scratch []byte
 	// log and savepoint hold the state for Undo; see undo.go.
@@ -296,7 +301,10 @@ func (s *Space) RemoveDue(now int64, limit int) (keys int) {
 // removeExpired removes an expired key, and reports whether it was visible. key may alias an index.
 func (s *Space) removeExpired(db int, key []byte, now int64) (visible bool) {
 	key = s.copyToScratch(key) // the index is about to change
-	before, was, _ := s.dbs[db].remove(place{pos: s.position(key)}, key)
+	d, at := s.dbs[db], place{pos: s.position(key)}
+	d.seek(at, key)
+	obj := d.cursor.Record().Ref
+	before, was, _ := d.remove(at, key)
 	if s.mask.hides(key) {
 		return false
 	}
@@ -304,7 +312,8 @@ func (s *Space) removeExpired(db int, key []byte, now int64) (visible bool) {
 		s.export.touchExpired(db, key)
 	}
 	s.effects.recordRemoval(Written{db, key, was}, backlog.Expired)
-	s.notifyExpired(db, key, &before, now)
+	t := Txn{View{space: s, index: db, at: Instant{Logged: now, Now: now}}}
+	t.reportExpired(key, &before, obj, true)
 	return true
 }
 

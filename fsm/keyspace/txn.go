@@ -118,9 +118,12 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 		t.Signal(key)
 	}
 	removed := replaced && t.Expired(Deadline(old.expiry(t.space.wallOffset)))
+	if t.space.lastStore = 0; replaced && !removed && t.space.classes&(Overwrites|TypeChanges) != 0 {
+		t.space.noteOverwrite(oldObj, obj)
+	}
 	if removed {
 		t.effects.recordRemoval(Written{t.index, key, kindOf(oldObj)}, backlog.Expired)
-		t.space.notifyExpired(t.index, key, &old, t.at.Logged)
+		t.reportExpired(key, &old, oldObj, false)
 	} else if replaced && t.effects != nil {
 		t.effects.recordType(kindOf(oldObj))
 	}
@@ -136,6 +139,7 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 // storeExpired handles a write with a past deadline: the key is removed, but counts as having been
 // created.
 func (t *Txn) storeExpired(key []byte) {
+	t.space.lastStore = 0
 	t.emit(Removed, key)
 	if t.space.classes&Creations != 0 && !t.Exists(key) {
 		t.Notify(Creations, "new", key)

@@ -18,6 +18,7 @@ type savepoint struct {
 	counter       uint64
 	bytes         int64
 	fieldExpiries int
+	counts        Counts
 	// The lengths of the observers' lists.
 	signals, events, notified int
 }
@@ -30,6 +31,7 @@ func (s *Space) Begin() {
 	s.epochs.Next()
 	b := &s.savepoint
 	b.fieldExpiries, b.counter, b.bytes = s.fieldExpiries, s.counter, s.bytes
+	b.counts = s.counts
 	if s.signals != nil {
 		b.signals = len(s.signals.list)
 	}
@@ -53,6 +55,7 @@ func (s *Space) Undo() {
 	s.log.Undo()
 	b := &s.savepoint
 	s.fieldExpiries, s.bytes = b.fieldExpiries, b.bytes
+	s.counts = b.counts
 	if s.signals != nil {
 		s.signals.list = truncate(s.signals.list, b.signals)
 	}

@@ -182,6 +182,14 @@ func (c *Call) Call(f Value, args ...Value) ([]Value, error) {
 	return c.thread.stack[at:c.thread.top], nil
 }
 
+// Index evaluates table[key], which may call a metamethod.
+func (c *Call) Index(table, key Value) (Value, error) {
+	if c.thread == nil {
+		return table.Table().Get(key), nil
+	}
+	return c.thread.index(table, key, -1)
+}
+
 // Less evaluates a < b.
 func (c *Call) Less(a, b Value) (bool, error) {
 	if c.thread == nil {

@@ -15,6 +15,7 @@ type API uint8
 const (
 	Redis72 API = iota
 	Redis74     // adds os.clock, and Valkey's server object
+	Redis88     // adds cjson.decode_array_with_array_mt
 )
 
 // Version is the Redis version that scripts see under the newest API.
@@ -22,7 +23,10 @@ const Version = "7.4.7"
 
 // APIOf returns the API of a cluster version.
 func APIOf(clusterVersion uint64) API {
-	if clusterVersion >= feature.ScriptAPI {
+	switch {
+	case clusterVersion >= feature.JSONArrays:
+		return Redis88
+	case clusterVersion >= feature.ScriptAPI:
 		return Redis74
 	}
 	return Redis72

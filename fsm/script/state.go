@@ -5,20 +5,29 @@ import (
 	"github.com/raftkv/raftkv/fsm/lua/stdlib"
 )
 
-// libraries lists the Lua libraries available to every script.
-var libraries = []struct {
+// A luaLibrary is a global table of functions.
+type luaLibrary struct {
 	name string
 	make func(*lua.Meter) *lua.Table
-}{
-	{"table", stdlib.Table}, {"string", stdlib.String}, {"math", stdlib.Math}, {"cjson", stdlib.JSON}, {"struct", stdlib.Struct},
-	{"cmsgpack", stdlib.MessagePack}, {"bit", stdlib.Bit},
+}
+
+// luaLibraries lists the Lua libraries available to every script.
+func (api API) luaLibraries() []luaLibrary {
+	json := stdlib.JSON
+	if api >= Redis88 {
+		json = stdlib.JSONWithArrays
+	}
+	return []luaLibrary{
+		{"table", stdlib.Table}, {"string", stdlib.String}, {"math", stdlib.Math}, {"cjson", json}, {"struct", stdlib.Struct},
+		{"cmsgpack", stdlib.MessagePack}, {"bit", stdlib.Bit},
+	}
 }
 
 // newState returns an interpreter with read-only globals.
 func (r *Runner) newState(api API) *lua.State {
 	s := lua.NewState(loadLimits) // each run sets its own limits
 	r.state = s
-	for _, l := range libraries {
+	for _, l := range api.luaLibraries() {
 		s.Globals.SetString(l.name, lua.TableOf(l.make(s.Meter)))
 	}
 	api.setRedis(s.Globals, r.redisTable(s.Meter, api))

@@ -23,6 +23,9 @@ type Setting struct {
 	Bytes        bool     // a size in bytes, which may be given with a unit
 	Hidden       bool     // not exposed by CONFIG
 	From         uint64   // cluster version that added it; 0 means feature.Settings
+	// If MaxFrom is not 0, cluster versions below it accept values only up to FormerMax.
+	FormerMax int64
+	MaxFrom   uint64
 }
 
 // MaxMemoryPolicy names the eviction policy setting. Its value is an index into Policies.
@@ -71,7 +74,7 @@ var settings = [...]Setting{
 	{Name: MaxMemorySamples, Default: 5, Min: 1, Max: math.MaxInt32, From: feature.ClusterMemory},
 	{Name: MoveRate, Default: 32 << 20, Max: math.MaxInt64, Bytes: true, From: feature.Sharding},
 	{Name: MoveRetention, Default: 600, Max: 7 * 86400, From: feature.KeptCopies},
-	{Name: NotifyKeyspaceEvents, Max: 1<<15 - 1, From: feature.Notifications},
+	{Name: NotifyKeyspaceEvents, Max: 1<<24 - 1, From: feature.Notifications, FormerMax: 1<<15 - 1, MaxFrom: feature.SubkeyEvents},
 	{Name: ScriptMaxMemory, Default: defaultScriptMemory, Min: 1 << 20, Max: 4 << 30, Bytes: true, From: feature.ScriptLimits},
 	{Name: ScriptMaxReply, Default: defaultScriptReply, Min: 1 << 20, Max: 4 << 30, Bytes: true, From: feature.ScriptLimits},
 	{Name: ScriptMaxSteps, Default: defaultScriptSteps, Min: 100_000, Max: 100_000_000_000, From: feature.ScriptLimits},
@@ -108,6 +111,14 @@ func settingMinVersion(name string) uint64 {
 type Value struct {
 	Name string
 	N    int64
+}
+
+// rangeMinVersion returns the cluster version that widened the setting's range to include v, or 0.
+func (v *Value) rangeMinVersion() uint64 {
+	if i, ok := findSetting(v.Name); ok && v.N > settings[i].FormerMax {
+		return settings[i].MaxFrom
+	}
+	return 0
 }
 
 // Setting returns a setting's value or its default, or 0 for an unknown name.
@@ -226,6 +237,9 @@ func (s *State) setSettings(words []string) (*State, error) {
 		v := Value{words[i], n}
 		if err := v.check(); err != nil {
 			return s, err
+		}
+		if v.rangeMinVersion() > s.Effective() { // same error as older binaries
+			return s, fmt.Errorf("setting %s cannot be %d", v.Name, v.N)
 		}
 		if settingMinVersion(v.Name) > s.Effective() { // same error as older binaries
 			return s, fmt.Errorf("unknown setting %q", v.Name)

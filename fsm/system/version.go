@@ -81,7 +81,9 @@ func (s *State) CheckSupported(args [][]byte) error {
 	needs := minVersion(string(args[0]))
 	if IsSettingsSet(args) {
 		for i := 1; i < len(args); i += 2 {
-			needs = max(needs, settingMinVersion(string(args[i])))
+			v := Value{Name: string(args[i])}
+			v.N, _ = strconv.ParseInt(string(args[i+1]), 10, 64) // Apply rejects a malformed value
+			needs = max(needs, settingMinVersion(v.Name), v.rangeMinVersion())
 		}
 	}
 	if needs > s.Effective() {

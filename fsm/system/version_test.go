@@ -125,7 +125,7 @@ func TestNewSystemCommandsNameTheirVersion(t *testing.T) {
 // A group must not copy a setting from the home group before it has the setting's version.
 func TestReplaceSettingsChecksTheVersion(t *testing.T) {
 	for _, setting := range Settings() {
-		from := settingMinVersion(setting.Name)
+		from := max(settingMinVersion(setting.Name), setting.MaxFrom)
 		for _, version := range []uint64{from - 1, from} {
 			s := apply(t, nil, ClusterInit("u"), ClusterVersion(version))
 			if _, err := s.ReplaceSettings([]Value{{setting.Name, setting.Max}}); (err == nil) != (version == from) {

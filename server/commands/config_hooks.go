@@ -95,7 +95,7 @@ func recheckIdleClients(s caller) {
 func encodeClasses(value string) (int64, error) {
 	classes, ok := fsm.ParseClasses(value)
 	if !ok {
-		return 0, settings.Error("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.")
+		return 0, settings.Error("Invalid event class character. Use '" + fsm.ClassLetters + "'.")
 	}
 	return int64(classes), nil
 }

@@ -264,7 +264,10 @@ func (r *infoReport) stats() {
 	r.field("sync_full", syncs.Full)
 	r.field("sync_partial_ok", syncs.Partial)
 	r.field("sync_partial_err", 0) // followers never request a partial sync
+	r.dataField("expired_subkeys", n.ExpiredFields)
+	r.dataField("expired_subkeys_active", n.ExpiredFieldsActive)
 	r.dataField("expired_keys", n.Expired)
+	r.dataField("expired_keys_active", n.ExpiredActive)
 	r.dataField("expired_keys_stored", due)
 	r.dataField("evicted_keys", n.Evicted)
 	r.field("evicted_clients", n.EvictedClients)

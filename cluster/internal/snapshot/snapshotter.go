@@ -234,6 +234,7 @@ func (s *Snapshotter) AddEntry(l *raft.Log, b *entry.Batch, took time.Duration) 
 		s.Stats.chunks.Store(buffered)
 	}
 	applied.writes.Add(writes)
+	applied.changes.Store(s.State.Machine.Changes())
 	applied.logged.Add(int64(size))
 	applied.data.Store(s.State.Machine.Bytes())
 	applied.Bytes.Add(s.Policy.weight(size, took))

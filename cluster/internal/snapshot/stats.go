@@ -37,18 +37,19 @@ type Stats struct {
 
 // counters accumulates applied log volume.
 type counters struct {
-	Bytes  atomic.Int64 // all entries, as computed by Policy.weight
-	logged atomic.Int64 // size of all entries
-	large  atomic.Int64 // size of the entries that consist of large values
-	writes atomic.Int64 // client writes
-	data   atomic.Int64 // size of the data after the last entry
+	Bytes   atomic.Int64 // all entries, as computed by Policy.weight
+	logged  atomic.Int64 // size of all entries
+	large   atomic.Int64 // size of the entries that consist of large values
+	writes  atomic.Int64 // client writes
+	changes atomic.Int64 // those that changed data
+	data    atomic.Int64 // size of the data after the last entry
 }
 
 // totals is a point-in-time copy of counters.
-type totals struct{ bytes, logged, large, writes, data int64 }
+type totals struct{ bytes, logged, large, changes, data int64 }
 
 func (w *counters) load() totals {
-	return totals{w.Bytes.Load(), w.logged.Load(), w.large.Load(), w.writes.Load(), w.data.Load()}
+	return totals{w.Bytes.Load(), w.logged.Load(), w.large.Load(), w.changes.Load(), w.data.Load()}
 }
 
 // since describes the entries between earlier and t. It leaves size and chunks zero.
@@ -120,7 +121,7 @@ func (s *Stats) attempted(err error) {
 // Info returns the snapshot statistics for INFO.
 func (s *Stats) Info(now time.Time) api.Snapshots {
 	s.mu.Lock()
-	changes := s.Applied.writes.Load() - s.covered.writes
+	changes := s.Applied.changes.Load() - s.covered.changes
 	s.mu.Unlock()
 	f := api.Snapshots{Written: s.written.Load(), Writing: -1, Last: -1, Changes: changes}
 	f.Unloadable, f.Failures, f.Failing = s.unloadable.failed(), s.failures.Load(), s.failing.Load()

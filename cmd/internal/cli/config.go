@@ -81,7 +81,7 @@ func newSettings(cfg *config.Config) (*settings.Settings, error) {
 		return nil, err
 	}
 	if _, ok := fsm.ParseClasses(s.Notify); !ok {
-		return nil, cfg.Invalid(system.NotifyKeyspaceEvents, fmt.Errorf("invalid value %q: the allowed letters are Ag$lshzxeKEtmdn", s.Notify))
+		return nil, cfg.Invalid(system.NotifyKeyspaceEvents, fmt.Errorf("invalid value %q: the allowed letters are %s", s.Notify, fsm.ClassLetters))
 	}
 	target, err := export.CheckTarget(*s.ExportTarget.Load())
 	if err != nil {

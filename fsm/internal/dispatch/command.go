@@ -95,6 +95,8 @@ func (c *Command) RunRead(v *keyspace.View, args [][]byte, w *resp.Writer) error
 
 // RunWrite runs a write command and records its effects.
 func (c *Command) RunWrite(t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
+	t.IgnoreChanges()
+	defer t.CountChange()
 	if t.Effects() == nil {
 		return c.CheckMemory(&t.View, w, c.Write(t, args, w))
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/prng"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -178,7 +179,7 @@ func (h *host) checkAllowed(c *dispatch.Command, args [][]byte, f script.Flags) 
 	if c.Flags&spec.DenyOOM != 0 && h.full() && !h.wrote && f&script.AllowOOM == 0 {
 		return resp.ErrOOM
 	}
-	if c.Group == spec.Stream && c.WouldBlock(args, h.Version) {
+	if c.Group == spec.Stream && h.Version < feature.ScriptStreams && c.WouldBlock(args, h.Version) {
 		return resp.Error("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
 	}
 	return h.Scope.Check(c, args)

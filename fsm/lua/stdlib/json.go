@@ -10,9 +10,19 @@ import (
 )
 
 // JSON returns the cjson library (Lua CJSON 2.1.0). Its settings last until the end of the run.
-func JSON(m *lua.Meter) *lua.Table {
-	s := &jsonSettings{sparseRatio: 2, sparseSafe: 10, encodeDepth: 1000, decodeDepth: 1000, precision: 14, keepBuffer: 1, decodeInvalid: 1}
-	t := library(m, 0, []function{
+func JSON(m *lua.Meter) *lua.Table { return jsonLibrary(m, false) }
+
+// JSONWithArrays returns the cjson library of Redis 8.8, in which a metatable can mark a table as an array.
+func JSONWithArrays(m *lua.Meter) *lua.Table { return jsonLibrary(m, true) }
+
+// arrayMark is the metatable field that makes cjson encode a table as an array.
+var arrayMark = lua.Constant("__is_cjson_array")
+
+func jsonLibrary(m *lua.Meter, arrays bool) *lua.Table {
+	s := &jsonSettings{
+		sparseRatio: 2, sparseSafe: 10, encodeDepth: 1000, decodeDepth: 1000, precision: 14, keepBuffer: 1, decodeInvalid: 1, arrays: arrays,
+	}
+	functions := []function{
 		{"encode", s.encode},
 		{"decode", s.decode},
 		{"encode_sparse_array", s.encodeSparseArray},
@@ -22,8 +32,12 @@ func JSON(m *lua.Meter) *lua.Table {
 		{"encode_keep_buffer", s.choice(&s.keepBuffer, "off", "on")},
 		{"encode_invalid_numbers", s.choice(&s.encodeInvalid, "off", "on", "null")},
 		{"decode_invalid_numbers", s.choice(&s.decodeInvalid, "off", "on")},
-		{"new", newJSON},
-	})
+		{"new", s.newJSON},
+	}
+	if arrays {
+		functions = slices.Insert(functions, 2, function{"decode_array_with_array_mt", s.choice(&s.markArrays, "off", "on")})
+	}
+	t := library(m, 0, functions)
 	t.SetString("null", lua.Null)
 	t.SetString("_NAME", lua.StringOf("cjson"))
 	t.SetString("_VERSION", lua.StringOf("2.1.0"))
@@ -31,11 +45,11 @@ func JSON(m *lua.Meter) *lua.Table {
 }
 
 // newJSON implements cjson.new, which returns a library with its own settings.
-func newJSON(c *lua.Call) error {
+func (s *jsonSettings) newJSON(c *lua.Call) error {
 	if err := c.Allocate(2048); err != nil {
 		return err
 	}
-	c.Push(lua.TableOf(JSON(c.Meter)))
+	c.Push(lua.TableOf(jsonLibrary(c.Meter, s.arrays)))
 	return c.Step(100)
 }
 
@@ -50,6 +64,8 @@ type jsonSettings struct {
 	keepBuffer    int32 // no effect here
 	encodeInvalid int32 // allow NaN and infinity; 2 encodes them as null
 	decodeInvalid int32 // allow NaN, infinity, hexadecimal and other non-JSON numbers
+	markArrays    int32 // give decoded arrays a metatable with arrayMark
+	arrays        bool  // the encoder looks for arrayMark; fixed
 }
 
 func checkMaxArgs(c *lua.Call, limit int) error {

@@ -16,7 +16,7 @@ func (s *jsonSettings) decode(c *lua.Call) error {
 	if err := c.Step(len(text) / 4); err != nil {
 		return err
 	}
-	d := jsonDecoder{call: c, maxDepth: int(s.decodeDepth)}
+	d := jsonDecoder{call: c, maxDepth: int(s.decodeDepth), markArrays: s.markArrays == 1}
 	d.jsonScanner = jsonScanner{text: text, strict: s.decodeInvalid == 0, scratch: buffer{meter: c.Meter}}
 	if err := d.next(); err != nil {
 		return err
@@ -40,6 +40,7 @@ type jsonDecoder struct {
 	jsonScanner
 	call            *lua.Call
 	depth, maxDepth int
+	markArrays      bool
 }
 
 // unexpected returns the error for an unexpected token.
@@ -72,6 +73,11 @@ func (d *jsonDecoder) value(stack int) (lua.Value, error) {
 			return lua.Value{}, d.call.Errorf("Found too many nested data structures (%d) at character %d", d.depth, d.at)
 		}
 		t := lua.NewTable(d.call.Meter, 0, 0)
+		if d.markArrays && d.token.kind == jsonArray {
+			t.Meta = lua.NewTable(d.call.Meter, 0, 1)
+			t.Meta.Set(arrayMark, lua.BooleanOf(true))
+			t.Meta.ReadOnly = true
+		}
 		err := d.fill(t, d.token.kind, stack+slots-1)
 		d.depth--
 		return lua.TableOf(t), err

@@ -54,7 +54,7 @@ func (e *jsonEncoder) value(v lua.Value, depth, stack int) error {
 	return e.encodeError(v, "type not supported")
 }
 
-// table writes an array or an object. An empty table is an object.
+// table writes an array or an object. An empty table is an object, unless it is marked as an array.
 func (e *jsonEncoder) table(v lua.Value, depth, stack int) error {
 	if err := e.meter.Step(4); err != nil {
 		return err
@@ -63,6 +63,14 @@ func (e *jsonEncoder) table(v lua.Value, depth, stack int) error {
 		return e.call.Errorf("Cannot serialise, excessive nesting (%d)", depth)
 	}
 	t := v.Table()
+	if e.arrays && t.Meta != nil {
+		switch mark, err := e.call.Index(lua.TableOf(t.Meta), arrayMark); {
+		case err != nil:
+			return err
+		case mark.Truth():
+			return e.array(t, t.Len(), depth, stack+1)
+		}
+	}
 	n, err := e.arrayLen(v)
 	switch {
 	case err != nil:
@@ -101,6 +109,9 @@ func (e *jsonEncoder) arrayLen(v lua.Value) (int32, error) {
 }
 
 func (e *jsonEncoder) array(t *lua.Table, n, depth, stack int) error {
+	if n == 0 {
+		return e.text("[]")
+	}
 	mark := "["
 	for i := 1; i <= n; i++ {
 		if err := e.text(mark); err != nil {

@@ -47,7 +47,7 @@ func cmdHDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		}
 	}
 	if gone := h.Done(); n > 0 {
-		command.Notify(t, command.Event{Class: keyspace.Hashes, Name: "hdel", Key: args[1]}, gone)
+		h.Notify("hdel", gone)
 	}
 	w.Int(int64(n))
 	return nil
@@ -248,7 +248,7 @@ func setFields(t *keyspace.Txn, args command.Args) (created int64, err error) {
 		}
 	}
 	h.Done()
-	t.Notify(keyspace.Hashes, "hset", args[1])
+	h.Notify("hset", false)
 	return created, nil
 }
 
@@ -279,7 +279,7 @@ func cmdHSetNX(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	if !exists {
 		h.Set(Field{Name: args[2], Value: args[3]})
 		h.Done()
-		t.Notify(keyspace.Hashes, "hset", args[1])
+		h.Notify("hset", false)
 	}
 	command.WriteBool(w, !exists)
 	return nil

@@ -89,7 +89,7 @@ func cmdHPersist(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		}
 	}
 	if h.Done(); n > 0 {
-		t.Notify(keyspace.Hashes, "hpersist", args[1])
+		h.Notify("hpersist", false)
 	}
 	return nil
 }
@@ -230,7 +230,7 @@ func expireFields(t *keyspace.Txn, args command.Args, expiry command.ExpiryArg, 
 		return err
 	}
 	w.Array(len(names))
-	ev := command.Event{Class: keyspace.Hashes, Key: args[1]} // all fields get the same time, hence the same event
+	event := "" // all fields get the same time, hence the same event
 	for _, name := range names {
 		f, ok := h.Get(name)
 		switch {
@@ -239,17 +239,17 @@ func expireFields(t *keyspace.Txn, args command.Args, expiry command.ExpiryArg, 
 		case !cond.Allows(f.Expires, at):
 			w.Int(0)
 		case at <= t.Logged(): // includes 0, which SetExpiry would treat as no expiry
-			h.Delete(name)
-			ev.Name = "hdel"
+			h.Expire(name)
+			event = "hdel"
 			w.Int(2)
 		default:
 			h.SetExpiry(name, at)
-			ev.Name = "hexpire"
+			event = "hexpire"
 			w.Int(1)
 		}
 	}
-	if gone := h.Done(); ev.Name != "" {
-		command.Notify(t, ev, gone)
+	if gone := h.Done(); event != "" {
+		h.Notify(event, gone)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func cmdHGetDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		removed = h.Delete(name)
 	}
 	if gone := h.Done(); removed {
-		command.Notify(t, command.Event{Class: keyspace.Hashes, Name: "hdel", Key: args[1]}, gone)
+		h.Notify("hdel", gone)
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func cmdHGetEx(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return err
 	}
 	w.Array(len(o.fields))
-	ev := command.Event{Class: keyspace.Hashes, Key: args[1]}
+	event := ""
 	for _, name := range o.fields {
 		f, ok := h.Get(name)
 		if !ok {
@@ -99,17 +99,17 @@ func cmdHGetEx(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		switch {
 		case o.persist && f.Expires != 0:
 			h.SetExpiry(name, 0)
-			ev.Name = "hpersist"
+			event = "hpersist"
 		case o.timed && o.at <= t.Logged():
-			h.Delete(name)
-			ev.Name = "hdel"
+			h.Expire(name)
+			event = "hdel"
 		case o.timed:
 			h.SetExpiry(name, o.at)
-			ev.Name = "hexpire"
+			event = "hexpire"
 		}
 	}
-	if gone := h.Done(); ev.Name != "" {
-		command.Notify(t, ev, gone)
+	if gone := h.Done(); event != "" {
+		h.Notify(event, gone)
 	}
 	return nil
 }
@@ -169,28 +169,29 @@ func cmdHSetEx(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		h.Set(f)
 	}
 	h.Done()
-	t.Notify(keyspace.Hashes, "hset", args[1])
+	h.Notify("hset", false)
 	w.Int(1)
 	if expired {
-		return removePairs(t, args[1], o.fields)
+		return removePairs(t, args[1], o.fields, h.names)
 	}
 	if o.timed {
-		t.Notify(keyspace.Hashes, "hexpire", args[1])
+		h.Notify("hexpire", false)
 	}
 	return nil
 }
 
 // removePairs deletes the fields that HSETEX just set with an expiry in the past. As in Redis,
-// subscribers see an hset event followed by an hdel event.
-func removePairs(t *keyspace.Txn, key []byte, pairs command.Args) error {
+// subscribers see an hset event followed by an hdel event for the same names.
+func removePairs(t *keyspace.Txn, key []byte, pairs command.Args, names [][]byte) error {
 	h, err := Edit(t, key)
 	if err != nil {
 		return err
 	}
 	for i := 0; i < len(pairs); i += 2 {
-		h.Delete(pairs[i])
+		h.Expire(pairs[i])
 	}
-	command.Notify(t, command.Event{Class: keyspace.Hashes, Name: "hdel", Key: key}, h.Done())
+	h.names = names
+	h.Notify("hdel", h.Done())
 	return nil
 }
 

@@ -47,7 +47,7 @@ func cmdHIncrBy(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	var buf [20]byte
 	h.Set(Field{Name: args[2], Value: strconv.AppendInt(buf[:0], old+delta, 10), Expires: f.Expires})
 	h.Done()
-	t.Notify(keyspace.Hashes, "hincrby", args[1])
+	h.Notify("hincrby", false)
 	w.Int(old + delta)
 	return nil
 }
@@ -98,7 +98,7 @@ func cmdHIncrByFloat(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	value := sum.Append(nil)
 	h.Set(Field{Name: args[2], Value: value, Expires: f.Expires})
 	h.Done()
-	t.Notify(keyspace.Hashes, "hincrbyfloat", args[1])
+	h.Notify("hincrbyfloat", false)
 	w.Bulk(value)
 	return nil
 }

@@ -2,7 +2,6 @@ package hash
 
 import (
 	"math"
-	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -134,7 +133,7 @@ var declHScan = command.Command{
 }
 
 func cmdHScan(v *keyspace.View, args command.Args, w *resp.Writer) error {
-	cursor, ok := command.ParseCursor(args[2])
+	cursor, ok := command.ParseCursor(v, args[2])
 	if !ok {
 		return resp.ErrInvalidCursor
 	}
@@ -148,15 +147,17 @@ func cmdHScan(v *keyspace.View, args command.Args, w *resp.Writer) error {
 			return err
 		}
 	}
+	o.Cursor = cursor
 	var found []Field
-	next := h.Scan(cursor, int(o.Count), func(f Field) {
+	visit := func(f Field) {
 		v.Spend(command.ScanSteps)
 		if !o.HasPattern || command.Matches(v, o.Pattern, f.Name) {
 			found = command.AppendReserved(v, found, f, 2*command.SliceBytes+command.WordBytes)
 		}
-	})
+	}
+	next := command.ScanPage(v, &o, func(from uint64, count int) uint64 { return h.Scan(from, count, visit) })
 	w.Array(2)
-	w.BulkString(strconv.FormatUint(next, 10))
+	w.BulkString(next)
 	w.Array(o.Width() * len(found))
 	for _, f := range found {
 		w.Bulk(f.Name)

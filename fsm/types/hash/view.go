@@ -84,6 +84,7 @@ type Editor struct {
 	key     []byte
 	entry   keyspace.Entry // the entry before the change; zero if the key was absent
 	changed bool
+	names   [][]byte // the changed fields, if notifications need them
 }
 
 // Edit opens the hash at key for writing. The first change creates it if it is absent. The
@@ -120,7 +121,7 @@ func (h *Editor) Set(f Field) (created bool) {
 	h.makeWritable()
 	h.spendOnChange(f.Name)
 	h.recordExpiredField(f.Name)
-	h.t.Effects().RecordField(f.Name, true)
+	h.record(f.Name, true)
 	if f.Expires != 0 {
 		h.t.CountMemberDeadline()
 	}
@@ -130,6 +131,22 @@ func (h *Editor) Set(f Field) (created bool) {
 		h.t.Spend(h.m.Len() * fieldChangeSteps)
 	}
 	return created
+}
+
+// record notes a changed field for the backlog and for Notify. name must stay valid until then.
+func (h *Editor) record(name []byte, set bool) {
+	h.t.Effects().RecordField(name, set)
+	if h.t.NotifiesFields() {
+		h.names = append(h.names, name)
+	}
+}
+
+// Notify publishes an event for the changed fields, followed by "del" if the key is gone.
+func (h *Editor) Notify(event string, gone bool) {
+	h.t.NotifyFields(event, h.key, h.names)
+	if gone {
+		h.t.Notify(keyspace.Generic, "del", h.key)
+	}
 }
 
 // recordExpiredField writes an HDEL to the backlog if the field about to be overwritten has expired.
@@ -149,8 +166,15 @@ func (h *Editor) Delete(name []byte) bool {
 	}
 	h.makeWritable()
 	h.spendOnChange(name)
-	h.t.Effects().RecordField(name, false)
+	h.record(name, false)
 	return h.m.Delete(name, h.t.Logged())
+}
+
+// Expire is Delete for a field that a command gives a past deadline.
+func (h *Editor) Expire(name []byte) {
+	if h.Delete(name) {
+		h.t.CountExpiredMember()
+	}
 }
 
 // SetExpiry sets an existing field's deadline in log time; 0 clears it. A past deadline removes the
@@ -164,7 +188,7 @@ func (h *Editor) SetExpiry(name []byte, expires int64) {
 	if expires != 0 {
 		h.t.CountMemberDeadline()
 	}
-	h.t.Effects().RecordField(name, false)
+	h.record(name, false)
 	h.spendOnChange(name)
 	if f, ok := h.Get(name); ok && f.Expires != expires { // the value moves to another record
 		h.t.Spend(fieldChangeSteps + (len(name)+len(f.Value))/8)

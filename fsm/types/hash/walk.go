@@ -7,6 +7,11 @@ func (m *Map) Each(now int64, fn func(Field) bool) {
 	m.all(func(f Field) bool { return !f.alive(now) || fn(f) })
 }
 
+// Names implements keyspace.Expiring.
+func (m *Map) Names(yield func(name []byte) bool) {
+	m.all(func(f Field) bool { return yield(f.Name) })
+}
+
 // all is like Each but includes expired fields.
 func (m *Map) all(fn func(Field) bool) {
 	if m.large == nil {

@@ -368,10 +368,14 @@ func cmdLTrim(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	}
 	if ok {
 		from, to := r.Within(l.Len())
-		t.Spend((l.Len() - (to - from)) / 100)
+		removed := l.Len() - (to - from)
+		t.Spend(removed / 100)
 		l.Delete(to, l.Len())
 		l.Delete(0, from)
 		command.MarkChanged(t, command.Event{Class: keyspace.Lists, Name: "ltrim", Key: args[1]})
+		if removed == 0 { // Redis notifies and aborts a WATCH, but counts no change
+			t.IgnoreChanges()
+		}
 	}
 	w.OK()
 	return nil

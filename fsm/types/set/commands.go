@@ -2,7 +2,6 @@ package set
 
 import (
 	"bytes"
-	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -241,13 +240,14 @@ func cmdSScan(v *keyspace.View, args command.Args, w *resp.Writer) error {
 		return err
 	}
 	found := memberList{memory: v.Memory}
-	next := s.Scan(o.Cursor, int(o.Count), func(member []byte) {
+	visit := func(member []byte) {
 		v.Spend(command.ScanSteps)
 		if !o.HasPattern || command.Matches(v, o.Pattern, member) {
 			found.add(member)
 		}
-	})
-	w.BulkString(strconv.FormatUint(next, 10))
+	}
+	next := command.ScanPage(v, &o, func(from uint64, count int) uint64 { return s.Scan(from, count, visit) })
+	w.BulkString(next)
 	w.Array(found.n)
 	found.write(w)
 	return nil

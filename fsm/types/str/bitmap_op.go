@@ -56,6 +56,7 @@ func cmdBitOp(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		command.Remove(t, args[2])
 	} else {
 		t.SetLong(args[2], combine(op, texts, longest))
+		t.NotifyOverwrite(args[2])
 		t.Notify(keyspace.Strings, "set", args[2])
 	}
 	w.Int(int64(longest))

@@ -365,6 +365,7 @@ func setPairs(t *keyspace.Txn, pairs command.Args) {
 // setString stores a string without expiry.
 func setString(t *keyspace.Txn, key, value []byte) {
 	t.SetString(key, value, 0)
+	t.NotifyOverwrite(key)
 	t.Notify(keyspace.Strings, "set", key)
 }
 

@@ -217,6 +217,7 @@ func setEx(t *keyspace.Txn, args command.Args, expiry command.ExpiryArg, w *resp
 // notifySet publishes the events for a stored string. timed reports whether the call gave a
 // deadline, which may already have passed.
 func notifySet(t *keyspace.Txn, key []byte, at keyspace.Deadline, timed bool) {
+	t.NotifyOverwrite(key)
 	t.Notify(keyspace.Strings, "set", key)
 	if !timed {
 		return

@@ -61,12 +61,13 @@ func deliverable(w *command.Wait, v *keyspace.View, stored keyspace.Value, i int
 	return n
 }
 
-// seenInterval is how often, in milliseconds, a blocked XREADGROUP is executed through the Raft log
-// just to refresh its consumer's last-seen time, which XINFO CONSUMERS reports.
-const seenInterval = 10_000
+// seenSlack is how far, in milliseconds, a consumer's last-seen time may lag behind the start of its latest
+// XREADGROUP. Beyond that, a call that finds no data is logged before it blocks. The slack spares a busy
+// consumer a second log entry per message.
+const seenSlack = 100
 
 // Stale implements command.Reader. It reports whether the consumer's last-seen time needs a refresh.
-func (entryReader) Stale(w command.Wait, v *keyspace.View) bool {
+func (entryReader) Stale(w command.Wait, v *keyspace.View, began int64) bool {
 	if w.Group == nil {
 		return false
 	}
@@ -80,7 +81,7 @@ func (entryReader) Stale(w command.Wait, v *keyspace.View) bool {
 		if !ok {
 			return true
 		}
-		if c, ok := g.Consumer(w.Consumer); !ok || c.Seen+seenInterval < v.Now() {
+		if c, ok := g.Consumer(w.Consumer); !ok || c.Seen+seenSlack < began {
 			return true
 		}
 	}

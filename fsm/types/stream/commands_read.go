@@ -221,14 +221,19 @@ func cmdXReadGroup(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	after := make([]ID, len(o.keys))
+	after, creates := make([]ID, len(o.keys)), false
 	for i, key := range o.keys {
 		s, ok, err := keyspace.Find[*Stream](&t.View, key)
 		if err != nil {
 			return err
 		}
+		var g *Group
 		if ok {
-			_, ok = s.Group(o.group)
+			g, ok = s.Group(o.group)
+		}
+		if ok && !creates {
+			_, known := g.Consumer(o.consumer)
+			creates = !known
 		}
 		switch {
 		case !ok:
@@ -266,6 +271,9 @@ func cmdXReadGroup(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		markMetaChanged(t, key, "") // the consumer's seen time always changes
 	}
 	if served == 0 {
+		if !creates { // as in Redis, a new seen time alone is not worth a save
+			t.IgnoreChanges()
+		}
 		t.Empty = true
 		w.NullArray()
 		return nil

@@ -32,16 +32,17 @@ func cmdZScan(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	}
 	var members [][]byte
 	var scores []float64
-	next := z.Scan(o.Cursor, int(o.Count), func(member []byte, score float64) {
+	visit := func(member []byte, score float64) {
 		v.Spend(command.ScanSteps)
 		if !o.HasPattern || command.Matches(v, o.Pattern, member) {
 			members, scores = command.AppendReserved(v, members, member, command.SliceBytes), command.AppendReserved(v, scores, score, command.WordBytes)
 		}
-	})
+	}
+	next := command.ScanPage(v, &o, func(from uint64, count int) uint64 { return z.Scan(from, count, visit) })
 	if err := command.MemoryError(v); err != nil {
 		return err
 	}
-	w.BulkString(strconv.FormatUint(next, 10))
+	w.BulkString(next)
 	w.Array(o.Width() * len(members))
 	var text [32]byte
 	for i, member := range members {

@@ -170,7 +170,10 @@ func (s *Service) resetActivity() {
 }
 
 func keyspaceCounts(m fsm.Stats) stats.Keyspace {
-	return stats.Keyspace{Expired: m.Expired, Evicted: m.Evicted, Hits: m.Hits, Misses: m.Misses}
+	return stats.Keyspace{
+		Expired: m.Expired, Evicted: m.Evicted, Hits: m.Hits, Misses: m.Misses,
+		ExpiredActive: m.ExpiredActive, ExpiredFields: m.ExpiredFields, ExpiredFieldsActive: m.ExpiredFieldsActive,
+	}
 }
 
 // keyspace returns the state machine's counters, or false if a slow entry holds its lock.

@@ -32,20 +32,23 @@ type Sender struct {
 	spare      batch      // guarded by sendMu; recycled queue
 	channelBuf []byte     // guarded by sendMu
 	eventBuf   []byte     // guarded by sendMu
+	messageBuf []byte     // guarded by sendMu
 }
 
 // batch is a queue of notifications.
 type batch struct {
 	list []item
-	keys []byte // the keys of list, concatenated
+	keys []byte // the keys and field lists of list, concatenated
 }
 
-// item is a queued notification. Its key is the next length bytes of batch.keys.
+// item is a queued notification. Its key is the next length bytes of batch.keys, and its field list
+// follows the key.
 type item struct {
-	classes fsm.Class // selects the keyspace channel, the keyevent channel or both
+	classes fsm.Class // selects the channels
 	event   string
 	db      int
 	length  int
+	fields  int // length of the field list
 	client  int64
 }
 
@@ -60,9 +63,14 @@ const maxCoalesced = 256
 // maxSpareBytes is the size of the largest queue buffer that is kept for reuse.
 const maxSpareBytes = 256 << 10
 
-const itemBytes = 48
+const itemBytes = 56
 
 func (b *batch) size() int { return len(b.keys) + itemBytes*len(b.list) }
+
+func (b *batch) add(classes fsm.Class, n *fsm.Notification) {
+	b.list = append(b.list, item{classes: classes, event: n.Event, db: n.DB, length: len(n.Key), client: n.Client})
+	b.keys = append(b.keys, n.Key...)
+}
 
 // Enqueue queues notifications for the channels selected by classes. It never blocks.
 func (s *Sender) Enqueue(classes fsm.Class, events []fsm.Notification) {
@@ -77,8 +85,9 @@ func (s *Sender) Enqueue(classes fsm.Class, events []fsm.Notification) {
 			s.lost += len(events) - i
 			break
 		}
-		s.queue.list = append(s.queue.list, item{classes, n.Event, n.DB, len(n.Key), n.Client})
-		s.queue.keys = append(s.queue.keys, n.Key...)
+		if s.queue.add(classes, n); n.Fields != nil && !s.queue.addFields(classes, n) {
+			s.lost++
+		}
 	}
 	if !s.sending {
 		s.sending = true
@@ -107,12 +116,15 @@ func (s *Sender) Send() (more bool) {
 			for i := range burst {
 				n := &burst[i]
 				s.send(n, key[:n.length])
-				key = key[n.length:]
+				if n.fields > 0 {
+					s.sendFields(n, key[:n.length], key[n.length:][:n.fields])
+				}
+				key = key[n.length+n.fields:]
 			}
 		})
 	}
 	if s.spare = b; b.size() > maxSpareBytes {
-		s.spare = batch{}
+		s.spare, s.messageBuf = batch{}, nil
 	}
 	if lost > 0 {
 		s.Lost(lost)

@@ -142,10 +142,10 @@ func (b *Batch) unpark(reason block.Reason) {
 		b.results.reset()
 		if reason == block.TimedOut {
 			// Confirm that there is no data: a new leader may have accepted a write.
-			if _, err := b.readBarrier(b.Route.ForwardsWrites()); err != nil {
+			if now, err := b.readBarrier(b.Route.ForwardsWrites()); err != nil {
 				reason = block.Aborted
-			} else if p := &ps[0].Proposal; b.canServe(p) || b.blocking.wrongType && b.cfg.Machine.HasWrongType(p) {
-				// Data is available, so the wait timed out only because replication was slow. Run
+			} else if b.isOverdue(&ps[0].Proposal, now) {
+				// The wait timed out before the command ran, only because replication was slow. Run
 				// the command, unless the client has disconnected, which is likely if this process
 				// was stalled.
 				if !b.In.Disconnected() {
@@ -161,6 +161,12 @@ func (b *Batch) unpark(reason block.Reason) {
 	default:
 		b.replyWithResults()
 	}
+}
+
+// isOverdue reports whether a command whose wait timed out at log time now should have run by then.
+func (b *Batch) isOverdue(p *api.Content, now int64) bool {
+	m := b.cfg.Machine
+	return b.canServe(p) || b.blocking.wrongType && m.HasWrongType(p) || m.MissedRun(p, now-b.Waiter.Waited.Milliseconds())
 }
 
 // isLeaderUnavailable reports whether a command had no effect because it did not reach a usable

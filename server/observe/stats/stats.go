@@ -43,7 +43,16 @@ func New(now time.Time) *Stats {
 
 // Keyspace holds the counters maintained by the state machine.
 type Keyspace struct {
-	Expired, Evicted, Hits, Misses uint64
+	Expired, Evicted, Hits, Misses                    uint64
+	ExpiredActive, ExpiredFields, ExpiredFieldsActive uint64
+}
+
+func (k Keyspace) since(b Keyspace) Keyspace {
+	return Keyspace{
+		Expired: k.Expired - b.Expired, Evicted: k.Evicted - b.Evicted, Hits: k.Hits - b.Hits, Misses: k.Misses - b.Misses,
+		ExpiredActive: k.ExpiredActive - b.ExpiredActive, ExpiredFields: k.ExpiredFields - b.ExpiredFields,
+		ExpiredFieldsActive: k.ExpiredFieldsActive - b.ExpiredFieldsActive,
+	}
 }
 
 // Counts is a snapshot of the counters.
@@ -74,7 +83,7 @@ func (s *Stats) SinceReset(k Keyspace) Counts {
 		Errors: n.Errors - b.Errors, BytesIn: n.BytesIn - b.BytesIn, BytesOut: n.BytesOut - b.BytesOut,
 		QueryDisconnects: n.QueryDisconnects - b.QueryDisconnects, OutputDisconnects: n.OutputDisconnects - b.OutputDisconnects,
 		EvictedClients: n.EvictedClients - b.EvictedClients,
-		Keyspace:       Keyspace{Expired: n.Expired - b.Expired, Evicted: n.Evicted - b.Evicted, Hits: n.Hits - b.Hits, Misses: n.Misses - b.Misses},
+		Keyspace:       n.since(b.Keyspace),
 	}
 }
 
