@@ -18,11 +18,12 @@ import (
 
 // notCompared are commands whose notifications cannot be compared in random sequences.
 var notCompared = map[string]string{
-	"spop":       "removes random members, so the two sides would differ from then on",
-	"pfdebug":    "is about the form of a value",
-	"pfselftest": "takes a second",
-	"pfcount":    "in Redis, it breaks a WATCH when it stores the count",
-	"debug":      "not a command of clients",
+	"spop":           "removes random members, so the two sides would differ from then on",
+	"pfdebug":        "is about the form of a value",
+	"pfselftest":     "takes a second",
+	"pfcount":        "in Redis, it breaks a WATCH when it stores the count",
+	"debug":          "not a command of clients",
+	"zremrangebylex": "with unequal scores, its result in Redis depends on the random shape of a skip list",
 }
 
 // TestNotificationsRandom compares the notifications and WATCH invalidations of random commands
@@ -49,7 +50,7 @@ func TestNotificationsRandom(t *testing.T) {
 		real.do("FLUSHALL")
 		g := gen.New(uint64(seed), specs, func(command, token string) bool {
 			_, out := notCompared[command]
-			return !out && token != "*" && (token != "" || !blocking(command) || command == "xread" || command == "xreadgroup") && token != "BLOCK"
+			return !out && token != "*" && (token != "" || !blocking(command) || command == "xread" || command == "xreadgroup") && token != "BLOCK" && token != "BYLEX"
 		})
 		g.Now = our.now
 		var last []string
