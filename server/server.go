@@ -170,6 +170,9 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		s.shared.SentinelGuest = s.shared.Users.SentinelGuest(o.SentinelPass)
 	}
 	s.shared.Init(rep)
+	if o.Groups != nil {
+		s.commands.ServeOffsets(s.shared)
+	}
 	if hasPeers {
 		s.shared.Clients.RandomizeIDs()
 	}

@@ -59,7 +59,7 @@ var declScan = command.Command{
 	Command: spec.Command{
 		Name: "SCAN", Syntax: "cursor [MATCH pattern] [COUNT count] [TYPE type]",
 		Group: spec.Generic,
-		Tips:  []string{"nondeterministic_output", "request_policy:special"},
+		Tips:  []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 		Since: "2.8.0", Cost: "O(log N + COUNT) for every call with N the number of keys in the database",
 		Summary: "Iterates over the keys of a database.",
 	},

@@ -69,7 +69,7 @@ var declClusterInfo = command{
 // may be served, because ioredis does not connect otherwise.
 func cmdClusterInfo(s caller, _ [][]byte, w *resp.Writer) error {
 	v := s.currentLayout()
-	var assigned, leaderless, down, nodes, size, term int64
+	var assigned, leaderless, down, nodes, size, epoch int64
 	for _, sh := range v.shards {
 		for _, r := range sh.slots {
 			assigned += int64(r.Len())
@@ -81,7 +81,7 @@ func cmdClusterInfo(s caller, _ [][]byte, w *resp.Writer) error {
 		}
 		nodes += int64(len(sh.nodes))
 		size += int64(boolToInt(len(sh.slots) > 0))
-		term = max(term, int64(sh.term))
+		epoch = max(epoch, int64(sh.epoch))
 	}
 	state := "ok"
 	if leaderless+down == assigned {
@@ -98,8 +98,8 @@ func cmdClusterInfo(s caller, _ [][]byte, w *resp.Writer) error {
 	field("cluster_slots_fail", down)
 	field("cluster_known_nodes", nodes)
 	field("cluster_size", size)
-	field("cluster_current_epoch", term)
-	field("cluster_my_epoch", int64(v.own.term))
+	field("cluster_current_epoch", epoch)
+	field("cluster_my_epoch", int64(v.own.epoch))
 	field("cluster_stats_messages_sent", 0)
 	field("cluster_stats_messages_received", 0)
 	field("total_cluster_links_buffer_limit_exceeded", 0)

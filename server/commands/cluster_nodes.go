@@ -2,7 +2,6 @@ package commands
 
 import (
 	"cmp"
-	"context"
 	"crypto/sha1"
 	"encoding/hex"
 	"errors"
@@ -88,7 +87,7 @@ func (v *shardView) nodeLine(n *nodeView) string {
 		flags = append(flags, map[bool]string{false: "fail", true: "fail?"}[v.leaderless])
 	}
 	return fmt.Sprintf("%s %s:%d@%d %s %s 0 0 %d %s%s",
-		n.name, n.host, n.port, bus, strings.Join(flags, ","), master, v.term, link, slots.String())
+		n.name, n.host, n.port, bus, strings.Join(flags, ","), master, v.epoch, link, slots.String())
 }
 
 func cmdClusterNodes(s caller, _ [][]byte, w *resp.Writer) error {
@@ -121,20 +120,12 @@ func cmdClusterReplicas(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// cmdClusterShards queries the nodes of this group for their log indexes, and reports 0 for those of
-// other groups. A shard has no slots while no master is known. See
+// cmdClusterShards reports log indexes as replication offsets. A shard has no slots while no master is
+// known. See
 // redis/src/cluster.c:addNodeDetailsToShardReply.
 func cmdClusterShards(s caller, _ [][]byte, w *resp.Writer) error {
 	v := s.awaitLayout()
-	ctx, cancel := context.WithTimeout(s.Context(), roleTimeout)
-	defer cancel()
-	applied := s.Machine.Applied().Index
-	offsets := map[string]uint64{groupNodeName(v.own.group, s.NodeID): applied}
-	for _, m := range s.srv.inspector.Status(ctx).Nodes {
-		if m.Reachable && m.ID != s.NodeID {
-			offsets[groupNodeName(v.own.group, m.ID)] = min(m.MatchIndex, applied)
-		}
-	}
+	offsets := s.offsets(v)
 	w.Array(len(v.shards))
 	for _, sh := range v.shards {
 		if !sh.reachable {
@@ -154,7 +145,7 @@ func cmdClusterShards(s caller, _ [][]byte, w *resp.Writer) error {
 			if n.name == sh.master {
 				role = "master"
 			}
-			s.writeShardNode(w, &n, role, offsets[n.name])
+			s.writeShardNode(w, &n, role, offsets[sh.group][n.ID])
 		}
 	}
 	return nil

@@ -25,7 +25,7 @@ type layout struct {
 
 type shardView struct {
 	group      string
-	term       uint64
+	epoch      uint64 // the Raft term, or configEpoch if there are several groups
 	slots      []shard.Range
 	master     string // the master's name, or "" if there is none
 	reachable  bool   // nodes[0] is the master, and the client can use its address
@@ -95,12 +95,22 @@ func (s caller) newLayout(t topology) *layout {
 			v.shards = append(v.shards, other)
 		}
 	}
+	for _, sh := range v.shards {
+		sh.epoch = configEpoch(state, sh.group, sh.epoch)
+	}
 	slices.SortFunc(v.shards, func(a, b *shardView) int { return strings.Compare(a.group, b.group) })
 	return v
 }
 
+// configEpoch returns an epoch that no other group has, and that rises with the group's term. It
+// includes the directory's revision, so that it does not fall when the group's position changes.
+func configEpoch(state *shard.State, group string, term uint64) uint64 {
+	position := slices.IndexFunc(state.Groups, func(g shard.Group) bool { return g.Name == group })
+	return (term+state.Revision)*(shard.MaxGroups+1) + uint64(position+1)
+}
+
 func (s caller) ownShard(t *topology, group string) *shardView {
-	v := &shardView{group: group, term: s.Machine.Applied().Term, leaderless: !t.leaderKnown}
+	v := &shardView{group: group, epoch: s.Machine.Applied().Term, leaderless: !t.leaderKnown}
 	for _, m := range s.nodes(t) {
 		n := nodeView{MemberStatus: m, name: groupNodeName(group, m.ID), myself: m.ID == s.NodeID}
 		n.host, n.port = s.Endpoint(m.Member)
@@ -113,7 +123,7 @@ func (s caller) ownShard(t *topology, group string) *shardView {
 
 // peerShard describes another group, without the nodes that have no address for clients of the port.
 func peerShard(via route.Port, p shard.Peer, down bool) *shardView {
-	v := &shardView{group: p.Name, term: p.Term, down: down}
+	v := &shardView{group: p.Name, epoch: p.Term, down: down}
 	for _, n := range p.Nodes {
 		m := api.MemberStatus{Member: system.Member{ID: n.ID, Raft: n.Raft, RESP: n.RESP}, Alive: !n.Down && !down}
 		if host, port := via.Endpoint(m.Member, api.Ports{Outside: n.Outside}); port != 0 {

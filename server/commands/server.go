@@ -48,6 +48,7 @@ type Server struct {
 	runID              string // 40 random hex digits per process
 	replies            commandReplies
 	leader             lastLeader
+	peerOffsets        peerOffsets
 	leaderChangedAt    atomic.Pointer[time.Time] // time of the last leader change; nil before the first
 	saver              saver
 	dataPeak, heapPeak memoryPeak
