@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,7 +11,10 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/commands"
+	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // Startup holds the parts of a redis.conf that only the server can interpret.
@@ -20,6 +24,10 @@ type Startup struct {
 	Renames []Directive
 	// Users are user directives: Name is the user, and Args are ACL SETUSER rules.
 	Users []Directive
+	// ACLFile is the path of the ACL file, if any. FileUsers are its users, and ReadACLFile reads them again.
+	ACLFile     string
+	FileUsers   []Directive
+	ReadACLFile func() ([]Directive, error)
 	// Settings are CONFIG SET parameters: Args holds the value. A cluster-wide setting is proposed
 	// once the node has caught up, unless the cluster has a value.
 	Settings []Directive
@@ -33,11 +41,7 @@ type Startup struct {
 }
 
 // Directive is one line of a configuration.
-type Directive struct {
-	Name   string
-	Args   []string
-	Source string // file and line, for error messages
-}
+type Directive = commands.Directive
 
 // Configure applies st. It may be called once, before the server runs any command. It does not use
 // the cluster, so it can also validate a configuration on a Server without a Replicator.
@@ -45,20 +49,42 @@ func (s *Server) Configure(st Startup) error {
 	if err := s.renameCommands(st.Renames); err != nil {
 		return err
 	}
-	for _, d := range st.Users {
-		if err := s.shared.Users.Define(d.Name, d.Args); err != nil {
-			return fmt.Errorf("%s: user %q: %w", d.Source, d.Name, err)
-		}
-	}
 	for _, d := range st.Settings {
 		if err := s.commands.SetAtStartup(s.shared, d.Name, strings.Join(d.Args, " ")); err != nil {
 			return fmt.Errorf("%s: %s: %w", d.Source, d.Name, err)
 		}
 	}
+	// The users follow the settings, because of acl-pubsub-default.
+	if err := cmp.Or(s.defineUsers(st.Users, users.Directive), s.defineUsers(st.FileUsers, users.ACLFile)); err != nil {
+		return err
+	}
+	if st.ACLFile != "" {
+		s.commands.ACLFile = &commands.ACLFile{Path: st.ACLFile, Read: st.ReadACLFile}
+	}
 	s.commands.Backups.LocalLogin.Store(slices.ContainsFunc(s.shared.Users.Unlogged(), s.restrictsDefault))
 	s.commands.Reported = st.Reported
 	s.configured.ignored.Store(&st.Ignored)
 	s.configured.set(slices.Concat(st.Settings, st.Fallbacks))
+	return nil
+}
+
+// defineUsers tolerates an unclosed selector before another selector, because a configuration that
+// has started a node must still do so after an upgrade.
+func (s *Server) defineUsers(list []Directive, from users.Source) error {
+	options := s.shared.RuleOptions()
+	for _, d := range list {
+		rules := acl.DropUnclosed(d.Args)
+		if len(rules) < len(d.Args) {
+			s.shared.Log.Warn("a selector without a closing parenthesis is ignored", "user", d.Name, "source", d.Source)
+		}
+		user, err := s.shared.Users.Commands.NewUserWith(d.Name, options).ModifyWith(rules, options)
+		if err == nil {
+			err = s.shared.Users.Define(user, from)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: user %q: %w", d.Source, d.Name, err)
+		}
+	}
 	return nil
 }
 

@@ -37,7 +37,7 @@ func declACL() command {
 		c.Flags = clientFlags
 		return c
 	}
-	logged := func(c command) command { // replicated through the Raft log
+	logged := func(c command) command { // needs the latest users from the Raft log
 		c.run, c.Early, c.Cost = clusterWide(c.run), false, "O(N), where N is the number of rules or users"
 		return c
 	}
@@ -58,9 +58,9 @@ func declACL() command {
 			sub("GETUSER", "username", "Returns the rules of a user.", cmdACLGetuser),
 			helpCommand("ACL", spec.Server, spec.Loading|spec.Stale, "6.0.0"),
 			sub("LIST", "", "Lists the users and their rules in ACL SETUSER syntax.", cmdACLList),
-			unavailable(sub("LOAD", "", "users are replicated through the Raft log, not stored in an ACL file.", cmdACLFile)),
+			logged(sub("LOAD", "", "Replaces the users on all nodes with those in this node's ACL file.", cmdACLLoad)),
 			scoped(sub("LOG", "[count | RESET]", "Lists or clears the recent ACL denials; in cluster mode, this node's.", cmdACLLog)),
-			unavailable(sub("SAVE", "", "users are replicated through the Raft log, not stored in an ACL file.", cmdACLFile)),
+			logged(sub("SAVE", "", "Writes the users to this node's ACL file.", cmdACLSave)),
 			setuser,
 			sub("USERS", "", "Returns the names of the users.", cmdACLUsers),
 			nonAdmin(sub("WHOAMI", "", "Returns the name of this connection's user.", cmdACLWhoami)),
@@ -97,7 +97,7 @@ func cmdACLDeluser(s caller, args [][]byte, w *resp.Writer) error {
 		if string(a) == users.Default {
 			return resp.Error("ERR The 'default' user cannot be removed")
 		}
-		if s.Users.Table().Get(string(a)).Defined() {
+		if s.Users.Table().Get(string(a)).Defined() && s.Users.SourceOf(string(a)) == users.Directive {
 			return resp.Error("ERR The user '" + string(a) + "' is defined in this node's configuration: remove it there first, or disable it with ACL SETUSER")
 		}
 		names = append(names, string(a))
@@ -105,7 +105,9 @@ func cmdACLDeluser(s caller, args [][]byte, w *resp.Writer) error {
 	deleted := 0
 	err := s.changeUsers(func(t *users.Table) (changes []system.UserChange, _ error) {
 		for _, name := range names {
-			if t.Logged(name) {
+			if a := t.Get(name); a.Defined() {
+				changes = append(changes, system.UserChange{Name: name, Rules: users.Tombstone})
+			} else if a != nil {
 				changes = append(changes, system.UserChange{Name: name})
 			}
 		}
@@ -219,12 +221,6 @@ func cmdACLList(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-// cmdACLFile rejects ACL LOAD and ACL SAVE. The error starts like Redis's but omits its advice,
-// which does not apply here.
-func cmdACLFile(caller, [][]byte, *resp.Writer) error {
-	return resp.Error("ERR This Redis instance is not configured to use an ACL file. Users made with ACL SETUSER are in the Raft log: all nodes have them, and they survive restarts.")
-}
-
 func cmdACLLog(s caller, args [][]byte, w *resp.Writer) error {
 	count := int64(10)
 	switch {
@@ -284,7 +280,7 @@ func (s caller) setUser(name string, rules []string) error {
 		return resp.Error("ERR " + err.Error())
 	}
 	return s.changeUsers(func(t *users.Table) ([]system.UserChange, error) {
-		user := s.Users.Commands.NewUser(name)
+		user := s.Users.Commands.NewUserWith(name, s.RuleOptions())
 		if a := t.Get(name); a != nil {
 			user = a.User
 		}
@@ -292,22 +288,33 @@ func (s caller) setUser(name string, rules []string) error {
 		if err != nil {
 			return nil, resp.Error("ERR " + err.Error())
 		}
-		return []system.UserChange{{Name: name, Rules: strings.Join(stored, "\n")}}, nil
+		return putUser(t, name, stored), nil
 	})
+}
+
+// putUser returns the changes that store a user. It deletes a tombstone first, so that the user does
+// not inherit the logins of its predecessor.
+func putUser(t *users.Table, name string, stored []string) (changes []system.UserChange) {
+	if t.Record(name).Rules == users.Tombstone {
+		changes = append(changes, system.UserChange{Name: name})
+	}
+	return append(changes, system.UserChange{Name: name, Rules: strings.Join(stored, "\n")})
 }
 
 // applyRules applies ACL SETUSER rules to user. It returns the resulting user and the rules to
 // store in the log.
 func applyRules(s *session.Session, user *acl.User, rules []string) (next *acl.User, stored []string, err error) {
 	version := cmp.Or(s.Machine.Version(), feature.Newest) // an uninitialized node will bootstrap at the newest version
-	if next, err = user.Modify(rules); err == nil {
+	options := s.RuleOptions()
+	if next, err = user.ModifyWith(rules, options); err == nil {
 		err = next.CheckFor(version)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	if version < feature.VerbatimRules {
-		if next, err = user.ModifyLegacy(rules); err != nil {
+		options.Legacy = true
+		if next, err = user.ModifyWith(rules, options); err != nil {
 			return nil, nil, err
 		}
 		return next, next.Rules(), nil

@@ -71,6 +71,7 @@ type infoSection struct {
 // cmdInfo ends lines with CRLF because ioredis and lettuce split on it. Fields that this server
 // does not measure are omitted.
 func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
+	s.AwaitEarlierInput()
 	requested := make(map[string]bool)
 	for _, a := range args[1:] {
 		requested[strings.ToLower(string(a))] = true

@@ -183,7 +183,10 @@ func declPubsub() command {
 				Name: name, Syntax: syntax, Group: spec.PubSubGroup, Flags: spec.PubSub | spec.Loading | spec.Stale, Since: since,
 				Cost: "O(N), where N is the number of names", Summary: summary,
 			},
-			run: run,
+			run: func(s caller, args [][]byte, w *resp.Writer) error {
+				s.AwaitEarlierInput()
+				return run(s, args, w)
+			},
 		}
 	}
 	help := helpCommand("PUBSUB", spec.PubSubGroup, spec.Loading|spec.Stale, "6.2.0")

@@ -37,6 +37,8 @@ type Server struct {
 	Background func(fn func()) bool
 	// Reported overrides the values that CONFIG GET returns, by setting name.
 	Reported map[string]string
+	// ACLFile is nil without --aclfile.
+	ACLFile *ACLFile
 
 	initial []system.Value // see SetAtStartup
 

@@ -5,8 +5,14 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/users"
 )
+
+// RuleOptions returns the options for the ACL rules that this node receives.
+func (sh *Shared) RuleOptions() acl.Options {
+	return acl.Options{AllChannels: *sh.Settings.ACLChannels.Load() == "allchannels"}
+}
 
 // SyncUsers is like [auth.Authority.SyncUsers] but stops waiting if the client leaves. It does
 // nothing inside EXEC, where blocking is not allowed.

@@ -3,6 +3,7 @@ package session
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
@@ -182,6 +183,10 @@ func (s *Session) runCommand(cmd *Command, args [][]byte) {
 		s.batch.Flush()
 	}
 	s.waiter.Waited = 0
+	shown := s.monitors.Active() && (cmd.Name == "WAIT" || cmd.Name == "WAITAOF")
+	if shown { // Redis shows a command before it blocks
+		s.batch.FeedMonitors(s.db(), &cmd.Command, args)
+	}
 	var err error
 	if !cmd.Deferred {
 		s.reply(func(w *resp.Writer) error {
@@ -191,13 +196,17 @@ func (s *Session) runCommand(cmd *Command, args [][]byte) {
 	} else if err = cmd.Run(s, args, nil); err != nil {
 		s.replyError(err)
 	}
-	took := s.Now().Sub(start) - s.waiter.Waited
+	s.record(cmd, args, s.Now().Sub(start)-s.waiter.Waited, err)
+	if s.monitors.Active() && !shown && (!cmd.Deferred || err != nil) { // the batch sends a successful EXEC to the monitors
+		s.batch.FeedMonitors(s.db(), &cmd.Command, args)
+	}
+}
+
+// record updates the statistics and the slow log for a session command that has run.
+func (s *Session) record(cmd *Command, args [][]byte, took time.Duration, err error) {
 	s.recorder.Call(&cmd.Command, took, err != nil)
 	s.recorder.ObserveLatency(&cmd.Command, took)
 	s.recorder.LogIfSlow(&s.Client, args, took)
-	if s.monitors.Active() && (!cmd.Deferred || err != nil) { // the batch sends a successful EXEC to the monitors
-		s.batch.FeedMonitors(s.db(), &cmd.Command, args)
-	}
 }
 
 // ReadAt runs one read command at level l instead of the session's level. The batch writes the reply.

@@ -187,7 +187,7 @@ func (s *Session) authorizeQueue(t *pipeline.Transaction) {
 				db = effects.DB
 			}
 			if c.cmd.Inline != nil && a.Check(q.Decl, q.Args).Reason == acl.Allowed {
-				q.Inline = func(args [][]byte) func(*resp.Writer) { return c.cmd.Inline(s, args) }
+				q.Inline = c.inline
 			}
 			continue
 		}
@@ -223,11 +223,24 @@ func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) {
 		err = s.AuthorizeQueued(s.Account(), q.Decl, q.Args)
 	}
 	if err == nil {
+		start, waited := s.Now(), s.waiter.Waited
 		err = c.cmd.Run(s, q.Args, w)
+		s.record(c.cmd, q.Args, s.Now().Sub(start)-(s.waiter.Waited-waited), err)
+	} else {
+		s.recorder.Rejected(q.Decl)
 	}
 	if err != nil {
 		w.Truncate(mark)
 		s.batch.WriteError(w, s.WireError(err, nil))
+	}
+}
+
+// inline runs the command while the transaction is applied. The result runs on the session's goroutine.
+func (c *queuedCommand) inline(args [][]byte) func(*resp.Writer) {
+	reply := c.cmd.Inline(c.s, args)
+	return func(w *resp.Writer) {
+		reply(w)
+		c.s.record(c.cmd, args, 0, nil)
 	}
 }
 

@@ -40,6 +40,7 @@ func (sh *Shared) Serve(p Port, nc net.Conn, onEnd func()) {
 		s.SetGuest(sh.SentinelGuest)
 	}
 	sh.Clients.Add(s)
+	sh.newClients.add(s)
 	go s.serve((*Session).start)
 }
 
@@ -218,6 +219,7 @@ func (s *Session) end() {
 	s.Tracker.Close()
 	s.Unregister()
 	s.Clients.Remove(s)
+	s.newClients.remove(s)
 	if s.ctx.Err() == nil && s.out.Err() == nil {
 		s.in.Linger()
 	}

@@ -120,7 +120,8 @@ type Shared struct {
 	blockConfig  block.Config
 	batchConfig  pipeline.Config
 
-	enforceMu        sync.Mutex    // makes EnforceUsers wait for the changes that another call has taken
+	enforceMu        sync.Mutex // makes EnforceUsers wait for the changes that another call has taken
+	newClients       newClients
 	committing       chan struct{} // a lock; see commitChange
 	staleUsers       atomic.Bool   // during loading, the leader reported a different ACL revision
 	crossProtocolLog *rate.Limiter

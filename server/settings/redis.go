@@ -39,8 +39,6 @@ var translated = []*Setting{
 // inert lists the Inert settings that Redis 7.2 has, sorted by name. Defaults are Redis's, unless that would
 // be misleading.
 var inert = []*Setting{
-	{Name: "acl-pubsub-default", Default: "resetchannels", Type: oneOf("allchannels", "resetchannels"), rejects: allBut("resetchannels"),
-		Why: "a new user has no channels here until ACL SETUSER gives some"},
 	{Name: "active-defrag-cycle-max", Default: "25", Type: number(1, 99)},
 	{Name: "active-defrag-cycle-min", Default: "1", Type: number(1, 99)},
 	{Name: "active-defrag-ignore-bytes", Default: "104857600", Type: size(1)},

@@ -33,6 +33,7 @@ type Settings struct {
 	SlowlogArgs      atomic.Int64 // arguments that an entry keeps
 	SlowlogArgLen    atomic.Int64 // bytes that an entry keeps of each argument
 	ACLLogLen        atomic.Int64
+	ACLChannels      atomic.Pointer[string] // acl-pubsub-default
 	LogLevel         slog.LevelVar
 	LeaderPriority   atomic.Int64
 	Zone             atomic.Pointer[string] // the availability zone reported to clients

@@ -218,7 +218,7 @@ var declared = []*Setting{
 		Name: "aclfile", Scope: Startup, Type: path,
 		Flag: &Flag{
 			Group: "clients", Placeholder: "FILE", MayBeEmpty: true,
-			Help: "Redis ACL file. Its users exist on this node until ACL SETUSER changes them for the cluster. Use the same file on all nodes.",
+			Help: "Redis ACL file. Its users exist on this node until ACL LOAD or ACL SETUSER commits them for the cluster. ACL SAVE writes it. Use the same file on all nodes.",
 		},
 	},
 	{
@@ -260,6 +260,10 @@ var declared = []*Setting{
 	},
 
 	// Settings without a flag.
+	{
+		Name: "acl-pubsub-default", Scope: Node, Type: oneOf("allchannels", "resetchannels"), Default: "resetchannels",
+		field: func(s *Settings) any { return &s.ACLChannels },
+	},
 	{
 		Name: "acllog-max-len", Scope: Node, Type: number(0, math.MaxInt64), Default: "128",
 		field: func(s *Settings) any { return &s.ACLLogLen },

@@ -10,15 +10,22 @@ import (
 	"github.com/raftkv/raftkv/server/internal/acl"
 )
 
+// Source is the part of a node's configuration that defines a user.
+type Source uint8
+
+// The sources.
+const (
+	NoSource  Source = iota
+	Directive        // a user directive
+	ACLFile
+)
+
 // Define adds a user from the node's configuration. Like Options.Password, the definition applies
 // on this node until the log has a record of the user. Define must be called before any client
 // connects.
-func (u *Users) Define(name string, rules []string) error {
+func (u *Users) Define(user *acl.User, from Source) error {
+	name := user.Name
 	if err := acl.CheckName(name); err != nil {
-		return err
-	}
-	user, err := u.Commands.NewUser(name).Modify(rules)
-	if err != nil {
 		return err
 	}
 	u.cacheMu.Lock()
@@ -27,17 +34,40 @@ func (u *Users) Define(name string, rules []string) error {
 		return errors.New("the user is defined twice")
 	}
 	u.defined[name] = configuredAccount(user)
-	u.defined[name].defined = true
+	u.defined[name].defined, u.defined[name].source = true, from
 	u.Table().defaultAccount.Store(nil)
 	return nil
+}
+
+// SourceOf returns where the node's configuration defined a user at startup, whether or not that
+// definition applies.
+func (u *Users) SourceOf(name string) Source {
+	u.cacheMu.Lock()
+	defer u.cacheMu.Unlock()
+	if a := u.defined[name]; a != nil {
+		return a.source
+	}
+	return NoSource
+}
+
+// FileNames returns the names that the ACL file had at startup.
+func (u *Users) FileNames() (names []string) {
+	u.cacheMu.Lock()
+	defer u.cacheMu.Unlock()
+	for name, a := range u.defined {
+		if a.source == ACLFile {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 func configuredAccount(user *acl.User) *Account {
 	return &Account{User: user, record: system.User{Name: user.Name, Rules: strings.Join(user.Stored(), "\n")}, tag: system.Tag(user.Name)}
 }
 
-// Defined reports whether the node's configuration defines the user. Such a user cannot be deleted,
-// because the definition would apply again.
+// Defined reports whether the node's configuration defines the user. Deleting the record of such a
+// user would make the definition apply again; see Tombstone.
 func (a *Account) Defined() bool { return a != nil && a.defined }
 
 // Unlogged is Table.Unlogged for the effective users.
@@ -93,7 +123,7 @@ func (t *Table) configuredLocked(name string) *Account {
 // warnIfOverriddenLocked warns if a logged user contradicts the node's configuration.
 func (u *Users) warnIfOverriddenLocked(logged *Account) {
 	if a := u.defined[logged.Name]; a != nil && !slices.Equal(logged.Rules(), a.Rules()) {
-		u.warnLocked("configured user is ignored because the cluster already defines it; change it with ACL SETUSER", a.Name)
+		u.warnLocked("configured user is ignored because the cluster already defines it; change it with ACL SETUSER or ACL LOAD", a.Name)
 	}
 	if logged.Name == Default && u.requirePass != nil && !slices.Contains(logged.Passwords(), *u.requirePass) {
 		u.warnLocked("--requirepass is ignored because the cluster already defines the default user; change its password with CONFIG SET requirepass or ACL SETUSER default", Default)

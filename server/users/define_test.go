@@ -17,7 +17,8 @@ func TestDefinedUserYieldsToTheLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	u := New(Options{File: file, Logger: slog.New(slog.DiscardHandler)})
-	if err := u.Define("app", []string{"on", ">configured"}); err != nil {
+	app, _ := u.Commands.NewUser("app").Modify([]string{"on", ">configured"})
+	if err := u.Define(app, Directive); err != nil {
 		t.Fatal(err)
 	}
 	for _, step := range []struct {

@@ -9,6 +9,10 @@ import (
 	"github.com/raftkv/raftkv/server/internal/acl"
 )
 
+// Tombstone is the rules of a user that is deleted, although an ACL file may still define it. Older
+// binaries read it as a disabled user without permissions. No other user has these rules.
+const Tombstone = "reset"
+
 // Table is an immutable set of users at one revision, with the node's standing at that time.
 type Table struct {
 	owner    *Users
@@ -60,6 +64,11 @@ func (t *Table) load(name string) *Account {
 	case !logged:
 		delete(u.cache, name)
 		return configured
+	case record.Rules == Tombstone && name != Default:
+		if delete(u.cache, name); configured != nil {
+			u.warnLocked("configured user is ignored because the cluster has deleted it; ACL LOAD creates it again", name)
+		}
+		return nil
 	case a == nil || a.record != record || a.defined != configured.Defined():
 		user, err := u.Commands.Load(name, strings.Split(record.Rules, "\n"))
 		if err != nil {
@@ -78,7 +87,9 @@ func (t *Table) load(name string) *Account {
 func (t *Table) Names() []string {
 	names := []string{Default}
 	for _, user := range slices.Concat(t.raw.List(), t.Unlogged()) {
-		names = append(names, user.Name)
+		if user.Rules != Tombstone {
+			names = append(names, user.Name)
+		}
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -91,7 +102,7 @@ func (t *Table) Record(name string) system.User {
 	return record
 }
 
-// Logged reports whether the named user is defined in the replicated state.
+// Logged reports whether the replicated state has the named user, or its Tombstone.
 func (t *Table) Logged(name string) bool { return t.Record(name).Rules != "" }
 
 // Account is a user at one revision.
@@ -100,7 +111,8 @@ type Account struct {
 	record  system.User // for a configured user, the record that adopting it would create
 	tag     uint64
 	logged  bool
-	defined bool // see Defined
+	defined bool   // see Defined
+	source  Source // set only in Users.defined
 }
 
 // With returns a copy of the account with different rules.
@@ -111,7 +123,7 @@ func (a *Account) With(user *acl.User) *Account {
 }
 
 // Same reports whether a and b are revisions of the same user. A user that was deleted and
-// recreated is a different user. The default user and configured users are never deleted.
+// recreated is a different user. The default user and configured users keep their identity when they are logged.
 func (a *Account) Same(b *Account) bool {
 	return b != nil && a.Name == b.Name && (a.record.Born == b.record.Born || a.Name == Default || a.defined)
 }

@@ -97,7 +97,7 @@ func checkNode(cfg *config.Config) error {
 	if _, err := newSettings(cfg); err != nil {
 		return err
 	}
-	if st := startupOf(cfg); len(st.Renames)+len(st.Users)+len(st.Settings) > 0 {
+	if st := startupOf(cfg); len(st.Renames)+len(st.Users)+len(st.FileUsers)+len(st.Settings) > 0 {
 		// Use a throwaway server, so that an error is found before the disk is touched.
 		if err := server.New(server.Options{}, nil, fsm.New()).Configure(st); err != nil {
 			return config.Usagef("%v", err)
@@ -113,7 +113,18 @@ func startupOf(cfg *config.Config) server.Startup {
 		st.Renames = append(st.Renames, server.Directive{Name: d.Args[0], Args: d.Args[1:], Source: d.Source()})
 	}
 	for _, d := range cfg.Redis.Users {
-		st.Users = append(st.Users, server.Directive{Name: d.Args[0], Args: d.Args[1:], Source: d.Source()})
+		list := &st.Users
+		if cfg.ACLFile != "" && d.File == cfg.ACLFile {
+			list = &st.FileUsers
+		}
+		*list = append(*list, server.Directive{Name: d.Args[0], Args: d.Args[1:], Source: d.Source()})
+	}
+	st.ACLFile, st.ReadACLFile = cfg.ACLFile, func() (users []server.Directive, err error) {
+		lines, err := cfg.ReadACLFile()
+		for _, d := range lines {
+			users = append(users, server.Directive{Name: d.Args[0], Args: d.Args[1:], Source: d.Source()})
+		}
+		return users, err
 	}
 	for _, d := range cfg.Redis.Tunables {
 		st.Settings = append(st.Settings, server.Directive{Name: d.Name, Args: d.Args, Source: d.Source()})

@@ -72,7 +72,7 @@ func TestRealServersDefaultsAreAccepted(t *testing.T) {
 			name, value := text(pairs[i]), text(pairs[i+1])
 			if !slices.Contains(redisconf.Names(), name) {
 				t.Errorf("%s: %s is unknown", ref.Name, name)
-			} else if value != "" && value != "allchannels" { // acl-pubsub-default before Redis 7, which is rejected
+			} else if value != "" {
 				args = append(args, "--"+name, value)
 			}
 		}

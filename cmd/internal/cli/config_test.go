@@ -148,7 +148,7 @@ func TestDirectivesTakeEffect(t *testing.T) {
 		"MULTI", "OK", "FLUSHDB", "unknown command", "EXEC", "EXECABORT",
 		"EVAL return(redis.call('get','k')) 0", "kept", "WIPE", "OK", "EXISTS k", "0",
 		"CONFIG GET maxmemory-samples", "9", "CONFIG GET aclfile", "users.acl", "CONFIG GET bind", "127.0.0.1 -::1",
-		"ACL USERS", "reader", "ACL DELUSER app", "defined in this node's configuration",
+		"ACL USERS", "reader", "ACL DELUSER reader", "defined in this node's configuration",
 		"RAFT.JOIN other "+ports.Free(t), "no Raft port",
 	)
 	app.expect("SET app:1 v", "OK", "SET k v", "NOPERM", "EVAL return(redis.call('flushdb')) 0", "'flushdb' command")

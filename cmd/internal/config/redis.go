@@ -223,18 +223,33 @@ func (c *Config) loadUsers(users []redisconf.Directive) error {
 		}
 		users = append(users, more...)
 	}
+	if err := checkUserPasswords(users); err != nil {
+		return err
+	}
 	for _, d := range users {
-		for _, rule := range d.Args[1:] {
-			if password, ok := strings.CutPrefix(rule, ">"); ok && isPlaceholder(password) {
-				return Usagef("%s: user %q: the password %s; if it is meant literally, write # and its SHA-256 hash", d.Source(), d.Args[0], looksLikeVariable)
-			}
-		}
 		if d.File != "" && slices.ContainsFunc(d.Args[1:], func(rule string) bool { return strings.HasPrefix(rule, ">") }) {
 			c.addSecretFile(d.File)
 		}
 	}
 	if c.Redis.Users = users; c.definesDefaultUser() && c.RequirePass != "" {
 		c.Warnings = append(c.Warnings, "requirepass is ignored, as in Redis, because the configuration defines the default user")
+	}
+	return nil
+}
+
+// ReadACLFile reads the users of the ACL file again, with the checks of a start.
+func (c *Config) ReadACLFile() ([]redisconf.Directive, error) {
+	users, err := redisconf.ReadUsers(c.ACLFile)
+	return users, cmp.Or(err, checkUserPasswords(users))
+}
+
+func checkUserPasswords(users []redisconf.Directive) error {
+	for _, d := range users {
+		for _, rule := range d.Args[1:] {
+			if password, ok := strings.CutPrefix(rule, ">"); ok && isPlaceholder(password) {
+				return Usagef("%s: user %q: the password %s; if it is meant literally, write # and its SHA-256 hash", d.Source(), d.Args[0], looksLikeVariable)
+			}
+		}
 	}
 	return nil
 }

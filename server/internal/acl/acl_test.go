@@ -145,7 +145,7 @@ func TestDescribe(t *testing.T) {
 		if got := strings.Join(user(t, words...).Rules(), " "); got != tt.want {
 			t.Errorf("%s\ngot  %s\nwant %s", tt.in, got, tt.want)
 		}
-		u, err := commands.NewUser("u").ModifyLegacy(words)
+		u, err := commands.NewUser("u").ModifyWith(words, Options{Legacy: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -202,7 +202,8 @@ func TestInvalidRules(t *testing.T) {
 		{[]string{"(allkeys ~x)"}, modifier("(allkeys ~x)", string(errAfterAllKeys))},
 		{[]string{"(+get"}, "Unmatched parenthesis in acl selector starting at '(+get'."},
 		{[]string{"+get", "(+set ~a", "~b"}, "Unmatched parenthesis in acl selector starting at '(+set ~a'."},
-		{[]string{"(+get", "(+set"}, "Unmatched parenthesis in acl selector starting at '(+set'."},
+		{[]string{"(+get", "(+set"}, "Unmatched parenthesis in acl selector starting at '(+get'."},
+		{[]string{"(+PING", "(+SELECT", "(+DEL", ")"}, "Error in ACL SETUSER modifier '(+PING (+SELECT (+DEL )': Syntax error"},
 		// Errors never echo a possible password.
 		{[]string{"<secret"}, modifier("<(redacted)", string(errNoSuchPass))},
 		{[]string{"#secret"}, modifier("#(redacted)", string(errHash))},
@@ -395,8 +396,11 @@ func TestLog(t *testing.T) {
 	if n := len(l.Latest(1000)); n != 128 {
 		t.Errorf("%d entries", n)
 	}
-	l.SetMax(1)
-	if got := show(9); got != "k1991@1h0m0s " || len(l.Latest(-1)) != 0 {
+	if l.SetMax(1); len(l.Latest(1000)) != 128 {
+		t.Error("lowering the limit dropped entries")
+	}
+	add("k200", time.Hour)
+	if got := show(9); got != "k2001@1h0m0s " || len(l.Latest(-1)) != 0 {
 		t.Errorf("shortened: %s", got)
 	}
 	l.Reset()

@@ -83,7 +83,7 @@ func TestRedisCommandNames(t *testing.T) {
 		if legacy == nil {
 			legacy = errNeedsVersion4
 		}
-		if _, err := commands.NewUser("u").ModifyLegacy([]string{"(" + tt.rule + ")"}); !errors.Is(err, legacy) {
+		if _, err := commands.NewUser("u").ModifyWith([]string{"(" + tt.rule + ")"}, Options{Legacy: true}); !errors.Is(err, legacy) {
 			t.Errorf("%s below version 4: %v, want %v", tt.rule, err, legacy)
 		}
 	}
@@ -103,7 +103,7 @@ func TestLegacyUsers(t *testing.T) {
 		{"+@read", "-@all +@read"},
 		{"+@scripting -@scripting", "-@all"},
 	} {
-		old, err := commands.NewUser("u").ModifyLegacy(strings.Fields(tt.given + " (" + tt.given + ")"))
+		old, err := commands.NewUser("u").ModifyWith(strings.Fields(tt.given+" ("+tt.given+")"), Options{Legacy: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -52,6 +52,10 @@ func (l *Log) Add(e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.denied[e.Reason]++
+	if l.maxLen == 0 {
+		l.entries = nil
+		return
+	}
 	e.Count = 1
 	for i := range min(groupScanLimit, len(l.entries)) {
 		old := &l.entries[i]
@@ -67,11 +71,6 @@ func (l *Log) Add(e Entry) {
 	e.ID, e.Created = l.nextID, e.At
 	l.nextID++
 	l.entries = slices.Insert(l.entries, 0, e)
-	l.trimLocked()
-}
-
-// trimLocked drops the oldest entries beyond the limit.
-func (l *Log) trimLocked() {
 	if len(l.entries) > l.maxLen {
 		clear(l.entries[l.maxLen:])
 		l.entries = l.entries[:l.maxLen]
@@ -85,12 +84,11 @@ func (l *Log) Max() int {
 	return l.maxLen
 }
 
-// SetMax sets the maximum number of entries.
+// SetMax sets the maximum number of entries. As in Redis, existing entries stay until the next is added.
 func (l *Log) SetMax(n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.maxLen = n
-	l.trimLocked()
 }
 
 // Latest returns up to n entries, newest first.

@@ -56,20 +56,26 @@ func CheckName(name string) error {
 
 // Modify returns a copy of u with the ACL SETUSER rules applied. If any rule is invalid, it returns
 // a *RuleError or *UnmatchedError.
-func (u *User) Modify(words []string) (*User, error) { return u.modify(words, false) }
+func (u *User) Modify(words []string) (*User, error) { return u.ModifyWith(words, Options{}) }
 
-// ModifyLegacy is like Modify, for clusters below version 4. It produces only rules that every
-// binary in such a cluster can parse.
-func (u *User) ModifyLegacy(words []string) (*User, error) { return u.modify(words, true) }
+// Options changes how rules are applied. Stored rules mean the same with all options.
+type Options struct {
+	// Legacy is for clusters below version 4. It produces only rules that every binary in such a
+	// cluster can parse.
+	Legacy bool
+	// AllChannels makes "reset" and new selectors allow all channels, for acl-pubsub-default.
+	AllChannels bool
+}
 
-func (u *User) modify(words []string, legacy bool) (*User, error) {
+// ModifyWith is like Modify, with options.
+func (u *User) ModifyWith(words []string, o Options) (*User, error) {
 	rules, err := joinSelectors(words)
 	if err != nil {
 		return nil, err
 	}
 	next := u.clone()
 	for _, rule := range rules {
-		if err := next.set(rule, legacy); err != nil {
+		if err := next.set(rule, o); err != nil {
 			return nil, &RuleError{redact(rule), err}
 		}
 	}
@@ -102,7 +108,7 @@ func joinSelectors(words []string) ([]string, error) {
 	open, firstWord := "", ""
 	for _, w := range words {
 		switch {
-		case strings.HasPrefix(w, "(") && !strings.HasSuffix(w, ")"): // discards an unclosed selector, as Redis does
+		case firstWord == "" && opensSelector(w):
 			open, firstWord = w, w
 		case firstWord != "":
 			open += " " + w
@@ -119,8 +125,29 @@ func joinSelectors(words []string) ([]string, error) {
 	return rules, nil
 }
 
+func opensSelector(word string) bool {
+	return strings.HasPrefix(word, "(") && !strings.HasSuffix(word, ")")
+}
+
+// DropUnclosed removes each selector that is still open when the next selector begins.
+func DropUnclosed(words []string) (kept []string) {
+	open := -1 // index in kept
+	for _, w := range words {
+		switch {
+		case opensSelector(w) && open >= 0:
+			kept = kept[:open]
+		case opensSelector(w):
+			open = len(kept)
+		case strings.HasSuffix(w, ")"):
+			open = -1
+		}
+		kept = append(kept, w)
+	}
+	return kept
+}
+
 // set applies one rule to u, which must be a private copy. See redis/src/acl.c:ACLSetUser (7.0).
-func (u *User) set(rule string, legacy bool) error {
+func (u *User) set(rule string, o Options) error {
 	if rule == "" {
 		return nil
 	}
@@ -141,15 +168,15 @@ func (u *User) set(rule string, legacy bool) error {
 		u.selectors = u.selectors[:1]
 	case "reset":
 		*u = *u.commands.NewUser(u.Name)
-		u.skipSanitize = false
+		u.selectors[0].allChannels = o.AllChannels
 	default:
 		switch {
 		case strings.IndexByte("><#!", rule[0]) >= 0:
 			return u.setPassword(rule)
 		case strings.HasPrefix(rule, "(") && strings.HasSuffix(rule, ")"):
-			return u.addSelector(rule[1:len(rule)-1], legacy)
+			return u.addSelector(rule[1:len(rule)-1], o)
 		}
-		return u.selectors[0].set(u.commands, rule, legacy)
+		return u.selectors[0].set(u.commands, rule, o.Legacy)
 	}
 	return nil
 }
@@ -188,17 +215,17 @@ func parseHash(text string) (h Hash, ok bool) {
 
 // addSelector adds a selector, given the text between its parentheses. Unbalanced quotes are an
 // error, whereas Redis would create an empty selector.
-func (u *User) addSelector(inner string, legacy bool) error {
+func (u *User) addSelector(inner string, o Options) error {
 	words, ok := split(inner)
 	if !ok {
 		return errSyntax
 	}
-	s := &selector{granted: u.commands.grant(false, nil)}
+	s := &selector{allChannels: o.AllChannels, granted: u.commands.grant(false, nil)}
 	for _, w := range words {
 		if w == "" {
 			return errSyntax
 		}
-		if err := s.set(u.commands, w, legacy); err != nil {
+		if err := s.set(u.commands, w, o.Legacy); err != nil {
 			return err
 		}
 	}

@@ -43,6 +43,14 @@ func (c *Commands) NewUser(name string) *User {
 	return u
 }
 
+// NewUserWith is like NewUser, but follows o.AllChannels.
+func (c *Commands) NewUserWith(name string, o Options) *User {
+	u := c.NewUser(name)
+	u.selectors[0].allChannels = o.AllChannels
+	u.compile()
+	return u
+}
+
 // compile rebuilds the derived fields. It must be called after the rules change.
 func (u *User) compile() {
 	u.unrestricted = slices.ContainsFunc(u.selectors, (*selector).unrestricted)

@@ -56,11 +56,12 @@ type Waiter struct {
 	// The session resets it.
 	Waited time.Duration
 
-	cfg      *Config
-	ctx      context.Context
-	in       *conn.Reader
-	identity *auth.Identity
-	current  atomic.Pointer[Wait]
+	cfg        *Config
+	ctx        context.Context
+	in         *conn.Reader
+	identity   *auth.Identity
+	current    atomic.Pointer[Wait]
+	unrecorded atomic.Pointer[Wait] // the last wait of a data command, until Recorded
 }
 
 // Init binds w to a connection. Canceling ctx aborts its waits.
@@ -70,6 +71,18 @@ func (w *Waiter) Init(ctx context.Context, cfg *Config, in *conn.Reader, id *aut
 
 // Current returns the wait in progress, or nil. It is safe for concurrent use.
 func (w *Waiter) Current() *Wait { return w.current.Load() }
+
+// Resuming returns the wait of a data command that is no longer blocked, but is not in the
+// statistics yet, or nil. It is safe for concurrent use.
+func (w *Waiter) Resuming() *Wait {
+	if b := w.unrecorded.Load(); b != nil && Reason(b.reason.Load()) != pending {
+		return b
+	}
+	return nil
+}
+
+// Recorded notes that the statistics include the command that was blocked last.
+func (w *Waiter) Recorded() { w.unrecorded.Store(nil) }
 
 // A Wait describes one period during which a client is blocked. Its exported fields are immutable
 // after Begin.
@@ -98,6 +111,9 @@ func (w *Waiter) Begin(b *Wait, timeout time.Duration, register RegisterFunc) {
 	b.waiter, b.Start = w, w.cfg.Now()
 	if timeout > 0 {
 		b.Deadline = time.Now().Add(timeout)
+	}
+	if b.Decl != nil {
+		w.unrecorded.Store(b)
 	}
 	b.cancel = register(func() { b.End(Served) })
 	w.current.Store(b)

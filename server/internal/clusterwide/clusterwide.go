@@ -36,7 +36,7 @@ func New(sh *session.Shared, stuck func() bool, prepare PrepareFunc) *Service {
 		checkConfigTopic, applyConfigTopic,
 		listTopic, killTopic, unblockTopic, pauseTopic, locateTopic, invalidateTopic,
 		channelsTopic, subscribersTopic, monitorTopic, monitorLinesTopic,
-		slowlogTopic, denialsTopic, connectionsTopic, activityTopic, resetTopic, syncUsersTopic,
+		slowlogTopic, denialsTopic, connectionsTopic, activityTopic, resetTopic, syncUsersTopic, fileUsersTopic,
 	} {
 		t.register(s)
 	}

@@ -2,6 +2,7 @@ package clusterwide
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/raftkv/raftkv/server/internal/acl"
@@ -13,6 +14,7 @@ import (
 // increase.
 
 var slowlogTopic = topic[int, []slowlog.Entry]{"slowlog.get", func(s *Service, n int) []slowlog.Entry {
+	s.sh.AwaitUnblocked()
 	list := s.sh.Slowlog.Latest()
 	return list[:min(n, len(list))]
 }}
@@ -32,20 +34,24 @@ func (v View) Slowlog(n int) ([]slowlog.Entry, error) {
 }
 
 var denialsTopic = topic[bool, []acl.Entry]{"acl.log", func(s *Service, _ bool) []acl.Entry {
-	return s.sh.Users.Log.Latest(s.sh.Users.Log.Max())
+	return s.sh.Users.Log.Latest(math.MaxInt)
 }}
 
-// Denials returns up to n entries of ACL LOG, newest first, and at most acllog-max-len.
+// Denials returns up to n entries of ACL LOG, newest first. Merging the logs of several nodes does not
+// make the result longer than one node's log can be.
 func (v View) Denials(n int) ([]acl.Entry, error) {
 	g := denialsTopic.gather(v, true)
-	list := g.answers[0]
+	list, limit := g.answers[0], v.sh.Users.Log.Max()
+	for _, log := range g.answers {
+		limit = max(limit, len(log))
+	}
 	if len(g.answers) > 1 || len(g.absent) > 0 {
 		list = acl.MergeLogs(g.answers)
 		for i := range list {
 			list[i].ID = list[i].Created.UnixMicro()
 		}
 	}
-	return list[:min(max(n, 0), len(list), v.sh.Users.Log.Max())], g.err
+	return list[:min(max(n, 0), len(list), limit)], g.err
 }
 
 // A Record is something that Reset can clear. The values are part of the wire format.

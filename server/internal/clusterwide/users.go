@@ -1,6 +1,9 @@
 package clusterwide
 
-import "context"
+import (
+	"context"
+	"slices"
+)
 
 var syncUsersTopic = topic[bool, bool]{"users.sync", func(s *Service, _ bool) bool {
 	ctx, cancel := context.WithTimeout(s.sh.Aborted, queryTimeout)
@@ -16,3 +19,11 @@ func (v View) SyncUsers() {
 		syncUsersTopic.gather(v, true)
 	}
 }
+
+var fileUsersTopic = topic[bool, []string]{"users.file", func(s *Service, _ bool) []string {
+	return s.sh.Users.FileNames()
+}}
+
+// FileUsers returns the names that the nodes' ACL files had at startup, with duplicates. It leaves
+// out the nodes that do not answer.
+func (v View) FileUsers() []string { return slices.Concat(fileUsersTopic.gather(v, true).answers...) }

@@ -26,6 +26,7 @@ func (b *Batch) FlushBlocking(timeout time.Duration) {
 	b.blocking.enabled, b.blocking.timeout = true, timeout
 	b.Flush()
 	b.blocking.enabled = false
+	b.Waiter.Recorded()
 }
 
 // Parked reports whether the batch holds a blocking command that has yet to be answered.
@@ -38,13 +39,18 @@ func (b *Batch) park(ps []api.Proposal) {
 		return
 	}
 	b.mark = 0
-	b.memory.Release()           // the command may wait for days, and can only move existing data, not add any
-	if b.cfg.Monitors.Active() { // Redis also shows the command before it blocks
-		b.FeedMonitors(it.db, it.decl, it.args)
-		it.monitored = true
-	}
+	b.memory.Release() // the command may wait for days, and can only move existing data, not add any
+	b.showBlocked(it)
 	b.blocking.parked, *b.scratch = ps, scratch{} // the log may refer to the command after a cancellation
 	b.blocking.wrongType = b.writes && b.blocking.timeout > 0 && b.cfg.Machine.HasWrongType(&ps[0].Proposal)
+}
+
+// showBlocked sends a command to the monitors before it blocks, and not again afterward, as Redis does.
+func (b *Batch) showBlocked(it *item) {
+	if !it.monitored && b.cfg.Monitors.Active() {
+		b.FeedMonitors(it.db, it.decl, it.args)
+	}
+	it.monitored = true
 }
 
 // BeginWait registers the parked command with the leader.
@@ -85,6 +91,7 @@ func (b *Batch) FinishWait() time.Duration {
 		b.unpark(reason)
 	}
 	b.finish()
+	b.Waiter.Recorded()
 	return waited
 }
 
@@ -199,6 +206,7 @@ func (b *Batch) blockOnFollower(it *item, p *api.Content) (ready bool) {
 	deadline := time.Now().Add(b.blocking.timeout)
 	keys, ready := b.probe(p)
 	for !ready {
+		b.showBlocked(it)
 		timeout := b.blocking.timeout
 		if timeout > 0 {
 			timeout = max(time.Until(deadline), 1)

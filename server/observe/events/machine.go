@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // notice records an entry's destructive commands, and its changes to members, groups and users. Entries
@@ -84,7 +85,7 @@ func diffMembers(before, after *system.State, report func(id, text string)) {
 
 func diffUsers(before, after *system.Users, report func(name, text string)) {
 	for u := range before.Diff(after) {
-		if u.Rules == "" {
+		if u.Rules == "" || u.Rules == users.Tombstone {
 			report(u.Name, "user "+u.Name+" deleted")
 		} else {
 			report(u.Name, "user "+u.Name+" set to "+redact(u.Rules))
