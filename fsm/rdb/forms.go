@@ -6,6 +6,7 @@ const (
 	Version = 10
 
 	versionChecksum = 5 // first version with a file checksum
+	versionRedis50  = 9
 	versionRedis72  = 11
 	versionRedis74  = 12
 	versionRedis86  = 13

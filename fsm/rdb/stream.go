@@ -111,9 +111,15 @@ func NewStreamWriter(m *workmem.Meter, nodes int) *StreamWriter {
 
 // Head writes the stream's metadata and the number of groups.
 func (s *StreamWriter) Head(h *StreamHead, groups int) {
-	for _, n := range [...]uint64{
-		uint64(h.Length), h.Last.MS, h.Last.Seq, h.First.MS, h.First.Seq, h.MaxDeleted.MS, h.MaxDeleted.Seq, h.EntriesAdded, uint64(groups),
-	} {
+	s.lengths(uint64(h.Length), h.Last.MS, h.Last.Seq)
+	if s.form != formStream {
+		s.lengths(h.First.MS, h.First.Seq, h.MaxDeleted.MS, h.MaxDeleted.Seq, h.EntriesAdded)
+	}
+	s.lengths(uint64(groups))
+}
+
+func (s *StreamWriter) lengths(numbers ...uint64) {
+	for _, n := range numbers {
 		s.w.length(n)
 	}
 }
@@ -122,9 +128,11 @@ func (s *StreamWriter) Head(h *StreamHead, groups int) {
 func (s *StreamWriter) Group(g *StreamGroup, pending int) {
 	s.w.more()
 	s.w.string(g.Name)
-	for _, n := range [...]uint64{g.Last.MS, g.Last.Seq, uint64(g.Read), uint64(pending)} {
-		s.w.length(n)
+	s.lengths(g.Last.MS, g.Last.Seq)
+	if s.form != formStream {
+		s.lengths(uint64(g.Read))
 	}
+	s.lengths(uint64(pending))
 }
 
 // Pending writes one of the group's pending entries. The entry's owner is recorded by a later call

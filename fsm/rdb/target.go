@@ -27,6 +27,8 @@ const (
 	Valkey9 // 9.1 and later
 	// redis88 replaces Oldest and Redis8 for data that needs it; see WithStreamRefs.
 	redis88
+	// Redis62 is for files only, which Redis 5.0 to 6.2 load. ParseTarget does not know it.
+	Redis62
 )
 
 var targets = [...]struct {
@@ -44,6 +46,7 @@ var targets = [...]struct {
 	Valkey90: {"valkey-9.0", versionValkey9},
 	Valkey9:  {"valkey-9", versionValkey9},
 	redis88:  {"redis-8", versionRedis88},
+	Redis62:  {"redis-6.2", versionRedis50},
 }
 
 // TargetNames returns the names of all targets except Oldest.
@@ -56,7 +59,7 @@ func TargetNames() (names []string) {
 
 // ParseTarget returns the named target. An empty name means Oldest.
 func ParseTarget(name string) (Target, error) {
-	for i, t := range targets {
+	for i, t := range targets[:redis88] {
 		if name == "" || strings.EqualFold(name, t.name) {
 			return Target(i), nil
 		}
@@ -82,6 +85,9 @@ func (t Target) version(timed bool) int {
 func (t Target) streamForm() byte {
 	if t == redis88 {
 		return formStream5
+	}
+	if t == Redis62 {
+		return formStream
 	}
 	if t.version(false) >= versionRedis72 {
 		return formStream3

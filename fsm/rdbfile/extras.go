@@ -28,9 +28,9 @@ type Extras struct {
 
 // Auxiliary field names. Each user, setting and script has its own field.
 const (
-	auxUser          = "raftkv-user" // quoted name, space, rules
+	AuxUser          = "raftkv-user" // quoted name, space, rules
 	auxUsersWithheld = "raftkv-users-withheld"
-	auxSetting       = "raftkv-setting" // name, space, value
+	AuxSetting       = "raftkv-setting" // name, space, value
 	auxScript        = "lua"            // the name Redis used before 7.0, which importers recognize
 	auxFence         = "raftkv-fence"
 	auxNeedsToken    = "raftkv-needs-join-token"
@@ -65,10 +65,10 @@ func (e Extras) Aux() []AuxField {
 		fields = append(fields, AuxField{auxUsersWithheld, "yes"})
 	}
 	for _, u := range e.Users {
-		fields = append(fields, AuxField{auxUser, strconv.Quote(u.Name) + " " + u.Rules})
+		fields = append(fields, AuxField{AuxUser, strconv.Quote(u.Name) + " " + u.Rules})
 	}
 	for _, v := range e.Settings {
-		fields = append(fields, AuxField{auxSetting, v.Name + " " + strconv.FormatInt(v.N, 10)})
+		fields = append(fields, AuxField{AuxSetting, v.Name + " " + strconv.FormatInt(v.N, 10)})
 	}
 	for _, text := range e.Scripts {
 		fields = append(fields, AuxField{auxScript, string(text)})
@@ -87,13 +87,13 @@ func (e *Extras) ParseAux(name, value string) error {
 		e.NeedsToken = true
 	case auxUsersWithheld:
 		e.UsersWithheld = true
-	case auxUser:
+	case AuxUser:
 		var quoted string
 		if quoted, err = strconv.QuotedPrefix(value); err == nil {
 			user, _ := strconv.Unquote(quoted) // validated by QuotedPrefix
 			e.Users = append(e.Users, system.User{Name: user, Rules: strings.TrimPrefix(value[len(quoted):], " "), Born: 1})
 		}
-	case auxSetting:
+	case AuxSetting:
 		setting, number, _ := strings.Cut(value, " ")
 		v := system.Value{Name: setting}
 		if v.N, err = strconv.ParseInt(number, 10, 64); err == nil {

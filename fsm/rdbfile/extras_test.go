@@ -23,7 +23,7 @@ func TestExtrasRoundTrip(t *testing.T) {
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
-	for _, name := range []string{auxUser, auxSetting, auxFence} {
+	for _, name := range []string{AuxUser, AuxSetting, auxFence} {
 		if err := got.ParseAux(name, "secret"); err == nil || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s with a bad value: %v", name, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -88,7 +89,7 @@ type File struct {
 }
 
 // New prepares an RDB file of a snapshot, omitting expired keys. It scans every key once. The
-// only error is a *FieldExpiryError.
+// only errors are a *FieldExpiryError and ErrLibraries.
 func New(state *snapshot.Frozen, lease Lease, o Options) (*File, error) {
 	r := &File{state: state, lease: lease, options: o}
 	if o.Content&Keys != 0 {
@@ -104,6 +105,13 @@ func New(state *snapshot.Frozen, lease Lease, o Options) (*File, error) {
 	}
 	if o.Content&Libraries != 0 {
 		r.libraries = state.Libraries
+	}
+	if o.For == Redis62 {
+		if len(r.libraries) > 0 {
+			return nil, ErrLibraries
+		}
+		// That server compiles the scripts, and rejects the file if one has a shebang.
+		r.options.Aux = slices.DeleteFunc(slices.Clone(o.Aux), func(f AuxField) bool { return f.Name == auxScript && strings.HasPrefix(f.Value, "#!") })
 	}
 	r.keys.DropFieldExpiry = !o.For.HoldsFieldExpiry()
 	if r.EdgeStreams() > 0 {

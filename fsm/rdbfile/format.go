@@ -1,6 +1,7 @@
 package rdbfile
 
 import (
+	"errors"
 	"io"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
@@ -29,6 +30,12 @@ const (
 
 // ErrFieldExpiry means that the target does not support hash field expiry.
 var ErrFieldExpiry = rdb.ErrFieldExpiry
+
+// Redis62 is the target for Redis 5.0 to 6.2. It has no name, because it is for files only.
+const Redis62 = rdb.Redis62
+
+// ErrLibraries means that the target does not support functions.
+var ErrLibraries = errors.New("the target cannot hold functions")
 
 // ParseTarget parses one of TargetNames. The empty name gives the zero value.
 func ParseTarget(name string) (Target, error) { return rdb.ParseTarget(name) }
