@@ -36,7 +36,7 @@ type Startup struct {
 	Fallbacks []Directive
 	// Ignored names the directives without effect that Options.Settings does not hold, for the status.
 	Ignored []string
-	// Reported overrides what CONFIG GET returns for the listeners: bind, port and tls-port.
+	// Reported overrides what CONFIG GET returns for the listeners and for the location of Redis's files.
 	Reported map[string]string
 }
 
@@ -67,6 +67,9 @@ func (s *Server) Configure(st Startup) error {
 	s.configured.set(slices.Concat(st.Settings, st.Fallbacks))
 	return nil
 }
+
+// InitialSettings returns the cluster-wide settings that were passed to Configure.
+func (s *Server) InitialSettings() []system.Value { return s.commands.InitialSettings() }
 
 // defineUsers tolerates an unclosed selector before another selector, because a configuration that
 // has started a node must still do so after an upgrade.

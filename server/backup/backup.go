@@ -71,6 +71,8 @@ type Options struct {
 	DropFieldExpiry bool
 	// Users includes the ACL users and their password hashes.
 	Users bool
+	// Stopped skips the read barrier, which the node has passed before it stopped.
+	Stopped bool
 
 	wait bool // wait for a slot instead of returning ErrBusy
 	// allowStale falls back to the local state if the read barrier fails.
@@ -175,7 +177,11 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	if err := s.acquireSlot(ctx, o.wait); err != nil {
 		return nil, err
 	}
-	now, staleErr := s.awaitCurrent(ctx)
+	var now int64
+	var staleErr error
+	if !o.Stopped {
+		now, staleErr = s.awaitCurrent(ctx)
+	}
 	if staleErr != nil && (!o.allowStale || ctx.Err() != nil || s.Machine.ClusterID() == "") {
 		<-s.slots
 		return nil, staleErr

@@ -205,8 +205,9 @@ func (r *infoReport) clients() {
 }
 
 func (r *infoReport) persistence() {
-	saves, status := r.srv.inspector.Local().Snapshots, "ok"
-	if r.srv.saver.failed.Load() || saves.Unloadable {
+	saves, failed := r.saves()
+	status := "ok"
+	if failed {
 		status = "err"
 	}
 	if saves.Writing < 0 && r.srv.saver.running.Load() {

@@ -10,12 +10,22 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/backup/archiver"
 	"github.com/raftkv/raftkv/server/session"
 )
 
 // DumpFile is the RDB file that SAVE and BGSAVE write into the data directory.
 const DumpFile = "dump.rdb"
+
+// RedisFiles writes the files of the Redis server that this node has replaced.
+type RedisFiles interface {
+	// Save waits for a save in progress, and then writes the files again.
+	Save(ctx context.Context) error
+	Status() backup.FileStatus
+	// SkipDumpOnStop keeps the shutdown from writing the RDB file.
+	SkipDumpOnStop()
+}
 
 // saver serializes SAVE and BGSAVE and records their outcome.
 type saver struct {
@@ -34,6 +44,12 @@ const errSaving resp.Error = "ERR Background save already in progress"
 func (s caller) lastSave() int64 {
 	saver := &s.srv.saver
 	snapshot, at := s.srv.maintenance.LastSnapshot(), saver.lastSaveTime.Load()
+	if files := s.srv.Files; files != nil { // only the file counts, not a snapshot
+		if at != 0 && saver.running.Load() {
+			return at
+		}
+		return files.Status().Saved.Unix()
+	}
 	if at != 0 && (saver.running.Load() || saver.failed.Load()) {
 		return at
 	}
@@ -60,6 +76,12 @@ func (srv *Server) save(ctx context.Context) error {
 // is canceled by shutdown.
 func (srv *Server) saveFile(sh *session.Shared) error {
 	err := srv.maintenance.Snapshot(sh.Aborted)
+	if srv.Files != nil {
+		if err := srv.Files.Save(sh.Stopping); err != nil {
+			return srv.saver.end(&api.RefusedError{Reason: srv.Files.Status().Path + " was not written: " + err.Error()})
+		}
+		return srv.saver.end(err)
+	}
 	if err != nil || srv.DataDir == "" {
 		return srv.saver.end(err)
 	}
@@ -76,9 +98,21 @@ func (s *saver) end(err error) error {
 	return err
 }
 
+// saves returns the statistics behind the rdb fields of INFO persistence.
+func (r *infoReport) saves() (_ api.Snapshots, failed bool) {
+	saves := r.srv.inspector.Local().Snapshots
+	if r.srv.Files == nil {
+		return saves, r.srv.saver.failed.Load() || saves.Unloadable
+	}
+	st := r.srv.Files.Status()
+	return api.Snapshots{Changes: st.Changes, Writing: st.Writing, Last: st.Took, Written: st.Saves}, st.Failed || saves.Unloadable
+}
+
 // backups writes the backup fields of INFO persistence.
 func (r *infoReport) backups() {
-	if r.srv.DataDir != "" {
+	if r.srv.Files != nil {
+		r.field("rdb_file", r.srv.Files.Status().Path)
+	} else if r.srv.DataDir != "" {
 		r.field("rdb_file", filepath.Join(r.srv.DataDir, DumpFile))
 	}
 	r.archive(r.srv.Archiver.Status())
@@ -171,7 +205,7 @@ var declSave = command{
 	Command: spec.Command{
 		Name: "SAVE", Differs: true, Group: spec.Server, Since: "1.0.0", Cost: "O(N), where N is the size of the data",
 		Flags:   spec.Admin | spec.NoScript | spec.NoAsyncLoading | spec.NoMulti,
-		Summary: "Writes a snapshot, compacts this node's log, and writes the backup dump.rdb into its data directory. Other clients are served meanwhile.",
+		Summary: "Writes a snapshot, compacts this node's log, and writes the backup dump.rdb into its data directory, or into dir if the node keeps Redis's files. Other clients are served meanwhile.",
 	},
 	run: cmdSave,
 }
@@ -201,45 +235,51 @@ const (
 
 // shutdownOptions parses the options of SHUTDOWN. NOW has no effect, because a node never waits for
 // lagging followers. FORCE exits even if SAVE fails.
-func shutdownOptions(args [][]byte) (save, force, abort bool, err error) {
-	seen := make(map[string]bool)
+func shutdownOptions(args [][]byte) (seen map[string]bool, err error) {
+	seen = make(map[string]bool)
 	for _, a := range args {
 		switch option := spec.Upper(a); option {
 		case "SAVE", "NOSAVE", "NOW", "FORCE", "ABORT":
 			seen[option] = true
 		case "SAFE", "FAILOVER":
-			return false, false, false, errShutdownModifier
+			return nil, errShutdownModifier
 		default:
-			return false, false, false, resp.ErrSyntax
+			return nil, resp.ErrSyntax
 		}
 	}
 	if seen["ABORT"] && len(seen) > 1 || seen["SAVE"] && seen["NOSAVE"] {
-		return false, false, false, resp.ErrSyntax
+		return nil, resp.ErrSyntax
 	}
-	return seen["SAVE"], seen["FORCE"], seen["ABORT"], nil
+	return seen, nil
 }
 
 // cmdShutdown closes the connection without a reply on success. A shutdown cannot be aborted.
 func cmdShutdown(s caller, args [][]byte, _ *resp.Writer) error {
-	save, force, abort, err := shutdownOptions(args[1:])
+	options, err := shutdownOptions(args[1:])
 	switch {
 	case err != nil:
 		return err
-	case abort:
+	case options["ABORT"]:
 		return errNoShutdown
 	case s.srv.Stop == nil:
 		return errCannotStop
 	}
-	if save {
+	switch files := s.srv.Files; {
+	case files != nil && options["NOSAVE"]:
+		files.SkipDumpOnStop()
+	case files != nil && s.Loading():
+	case files != nil: // the shutdown saves again only if more writes arrive, but can no longer refuse
+		err = s.awaitBulk(func(context.Context) error { return files.Save(s.Stopping) })
+	case options["SAVE"]:
 		if !s.beginSave() {
 			return errSaving
 		}
-		err := s.awaitBulk(s.srv.save)
-		if err != nil {
-			s.Log.Error("cannot write snapshot before SHUTDOWN", "error", err)
-			if !force {
-				return errShutdown
-			}
+		err = s.awaitBulk(s.srv.save)
+	}
+	if err != nil {
+		s.Log.Error("cannot write snapshot before SHUTDOWN", "error", err)
+		if !options["FORCE"] {
+			return errShutdown
 		}
 	}
 	s.Quit()

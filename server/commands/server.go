@@ -78,6 +78,8 @@ type Process struct {
 	Version, Commit, ConfigFile string
 	// DataDir is where SAVE writes DumpFile. If it is empty, no file is written.
 	DataDir string
+	// Files, if set, receives saves in place of DumpFile.
+	Files RedisFiles
 	// Backups produces RDB files. server.New defaults it to an unthrottled source.
 	Backups *backup.Source
 	// Schedule is the backup schedule, or nil.

@@ -49,7 +49,7 @@ var inert = []*Setting{
 	{Name: "activedefrag", Default: "no", Type: yesNo, Why: "Go's runtime manages the heap"},
 	{Name: "activerehashing", Default: "yes", Type: yesNo},
 	{Name: "aof-disable-auto-gc", Default: "no", Type: yesNo, Why: whyNoAOF},
-	{Name: "aof-load-truncated", Default: "yes", Type: yesNo, rejects: allBut("yes"), Why: "a node drops the unfinished end of its log, which was never acknowledged, and starts"},
+	{Name: "aof-load-truncated", Default: "yes", Type: yesNo, Why: "it applies only when a node takes over Redis's append-only file"},
 	{Name: "aof-rewrite-incremental-fsync", Default: "yes", Type: yesNo, Why: whyNoAOF},
 	{Name: "aof-timestamp-enabled", Default: "no", Type: yesNo, Why: whyNoAOF},
 	{Name: "aof-use-rdb-preamble", Default: "yes", Type: yesNo, Why: whyNoAOF},

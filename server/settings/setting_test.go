@@ -86,6 +86,18 @@ func TestInertSettingIsLoggedOnce(t *testing.T) {
 	}
 }
 
+func TestActivate(t *testing.T) {
+	s, log := New(), slog.New(slog.DiscardHandler)
+	s.Activate(Find("save"), "1 1", true)
+	s.Activate(Find("appendonly"), "yes", false)
+	for _, step := range [][3]string{{"save", "2 2", ""}, {"appendonly", "yes", ""}, {"appendonly", "no", "appendonly"}} {
+		d := Find(step[0])
+		if s.SetInert(d, step[1], log); s.Get(d) != step[1] || strings.Join(s.Ignored(), " ") != step[2] {
+			t.Errorf("%q: got %q, and %q are ignored", step, s.Get(d), s.Ignored())
+		}
+	}
+}
+
 func TestIgnored(t *testing.T) {
 	s, log := New(), slog.New(slog.DiscardHandler)
 	s.Set(Find("lookahead"), "2")

@@ -49,8 +49,9 @@ type Settings struct {
 	Policy, Notify string
 
 	mu      sync.Mutex
-	texts   map[*Setting]string // guarded by mu; the values that were given to settings without a field
-	ignored []*Setting          // guarded by mu; the settings that SetInert has logged
+	texts   map[*Setting]string                  // guarded by mu; the values that were given to settings without a field
+	ignored []*Setting                           // guarded by mu; the settings that SetInert has logged
+	applies map[*Setting]func(value string) bool // guarded by mu; see Activate
 }
 
 // AutoTarget is the value of export-target that detects each replica's server version
@@ -62,7 +63,7 @@ const DefaultSentinelName = "mymaster"
 
 // New returns the default values.
 func New() *Settings {
-	s := &Settings{texts: make(map[*Setting]string)}
+	s := &Settings{texts: make(map[*Setting]string), applies: make(map[*Setting]func(string) bool)}
 	s.MaxCommand.Whole = 16 << 20
 	s.Output.Store(new(OutputLimits))
 	for _, d := range all {
@@ -145,19 +146,33 @@ func (s *Settings) Set(d *Setting, canonical string) {
 // it logs that the setting has no effect.
 func (s *Settings) SetInert(d *Setting, canonical string, log *slog.Logger) {
 	s.mu.Lock()
-	_, logged := s.texts[d]
-	first := !logged && canonical != d.Default
-	if logged || first {
+	_, stored := s.texts[d]
+	first := (!stored || s.applies[d] != nil && !slices.Contains(s.ignored, d)) && s.isIgnored(d, canonical)
+	if stored || first {
 		s.texts[d] = canonical
 	}
 	if first {
 		s.ignored = append(s.ignored, d)
 	}
 	s.mu.Unlock()
-	if !first {
-		return
+	if first {
+		log.Info("Redis setting has no effect", "setting", d.Name, "because", cmp.Or(d.Why, whyInternal))
 	}
-	log.Info("Redis setting has no effect", "setting", d.Name, "because", cmp.Or(d.Why, whyInternal))
+}
+
+// Activate sets an inert setting that has an effect on this node. Unless live is set, later values have none.
+func (s *Settings) Activate(d *Setting, canonical string, live bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.texts[d], s.applies[d] = canonical, func(value string) bool { return live || value == canonical }
+}
+
+// isIgnored reports whether a value of an inert setting asks for something. s.mu must be held.
+func (s *Settings) isIgnored(d *Setting, value string) bool {
+	if applies := s.applies[d]; applies != nil {
+		return !applies(value)
+	}
+	return value != d.Default
 }
 
 // Ignored returns the sorted names of the settings that were logged as having no effect, and still differ
@@ -166,7 +181,7 @@ func (s *Settings) Ignored() (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, d := range s.ignored {
-		if s.texts[d] != d.Default {
+		if s.isIgnored(d, s.texts[d]) {
 			names = append(names, d.Name)
 		}
 	}

@@ -160,7 +160,7 @@ func logOutput(cfg *config.Config, env environment) (io.Writer, error) {
 func (p *process) logUnusedDirectives() {
 	names := slices.Clone(p.cfg.Redis.Unused)
 	for _, inert := range settings.InScope(settings.Inert) {
-		if value, given := p.cfg.Ignored[inert.Name]; given && value == inert.Default {
+		if value, given := p.cfg.Ignored[inert.Name]; given && value == inert.Default && !p.cfg.Redis.HasEffect(inert.Name) {
 			names = append(names, inert.Name)
 		}
 	}

@@ -52,6 +52,7 @@ type process struct {
 	ports           listeners
 	certs           certStores
 	backups         backups
+	files           redisFiles
 	events          *events.Timeline
 	memory          *memory.Budget // nil if the limit is unknown
 	serving         sync.WaitGroup
@@ -127,6 +128,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err
 	if err := p.start(ctx); err != nil {
 		return err
 	}
+	p.runSaveRules(ctx)
 	go maxprocs.Govern(ctx)
 	go p.server.Inspector().Run(ctx)
 	go gctune.CollectAfterDeletes(ctx, env.environ, p.machine.Bytes, func(move func([]byte) []byte) func() bool {
@@ -153,6 +155,9 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err := p.openPorts(); err != nil {
 		return err
 	}
+	if err := p.takeOverRedisFiles(); err != nil {
+		return err
+	}
 	if err := p.openNode(); err != nil {
 		return err
 	}
@@ -168,13 +173,18 @@ func (p *process) start(ctx context.Context) (err error) {
 	p.logUnusedDirectives()
 	p.writePIDFile()
 	if p.limits, err = budgetDescriptors(int(p.settings.MaxClients.Load()), p.log); err == nil {
+		err = p.claimRedisFiles()
+	}
+	if err == nil {
 		p.startEvents(ctx)
 		p.newServers()
 		p.watchMemory(ctx)
 		p.node.OnForward(p.server.RunForwarded)
 		p.node.SetPubSubCallbacks(p.server.Deliver, p.server.HasSubscribers, p.server.WatchSubscriptions)
 		p.node.SetEvictor(p.server.Evictor())
-		if err = p.server.Configure(startupOf(p.cfg)); err == nil {
+		startup := startupOf(p.cfg)
+		startup.Reported = p.reportedSettings(startup.Reported)
+		if err = p.server.Configure(startup); err == nil {
 			p.node.SetRequiresLogin(p.server.RequiresLogin())
 			err = p.startAndServe()
 		}
@@ -237,6 +247,7 @@ func (p *process) wait(signals <-chan os.Signal) error {
 	select {
 	case s := <-signals:
 		p.log.Info("stopping", "signal", s.String())
+		p.applyShutdownSetting(s == syscall.SIGINT)
 	case <-p.stop:
 		p.log.Info("stopping", "command", "SHUTDOWN")
 	case err := <-p.failed:
@@ -262,6 +273,9 @@ func (p *process) shutdown(signals <-chan os.Signal) error {
 	for {
 		select {
 		case err := <-finished:
+			if err == nil {
+				err = p.saveOnStop(signals)
+			}
 			if err == nil {
 				p.log.Info("stopped")
 			}
@@ -308,6 +322,7 @@ func (p *process) shutdownGracefully() error {
 	})
 	drained.Wait()
 	p.serving.Wait()
+	p.catchUpForSave()
 	p.backups.archiver.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()

@@ -205,14 +205,15 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 	return nil
 }
 
-// loadInto loads the file into the empty state machine m.
-func (r *restorer) loadInto(ctx context.Context, m *fsm.Machine) error {
+// feed calls read, which runs r.load, with the empty state machine m as the destination.
+func (r *restorer) feed(m *fsm.Machine, read func() error) error {
 	apply := importer.NewLocal(m)
 	inherit := sync.OnceFunc(func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.err = cmp.Or(r.err, m.Inherit(r.extras, time.Now().UnixMicro()))
 	})
+	defer inherit()       // a dry run does not call it
 	r.load.Replace = true // m is empty, so skip the existence checks
 	r.load.To = importer.Local(func(args [][]byte) []byte {
 		if sub := string(args[1]); sub != "LIST" && sub != "OPEN" { // all auxiliary fields have been read by the first call after OPEN
@@ -220,7 +221,12 @@ func (r *restorer) loadInto(ctx context.Context, m *fsm.Machine) error {
 		}
 		return apply(args)
 	})
-	err := r.load.RDB(ctx, r.name, r.in, r.size)
+	return read()
+}
+
+// loadInto loads the file into the empty state machine m.
+func (r *restorer) loadInto(ctx context.Context, m *fsm.Machine) error {
+	err := r.feed(m, func() error { return r.load.RDB(ctx, r.name, r.in, r.size) })
 	if errors.Is(err, importer.ErrIncomplete) {
 		if !r.cfg.AllowLoss {
 			return fmt.Errorf("%w (--allow-loss restores the rest)", err)
@@ -231,7 +237,7 @@ func (r *restorer) loadInto(ctx context.Context, m *fsm.Machine) error {
 	if err != nil {
 		return err
 	}
-	if inherit(); r.err != nil { // a dry run has not called it yet
+	if r.err != nil {
 		return fmt.Errorf("%s: %w (a newer raftkv may have written it)", r.name, r.err)
 	}
 	if r.trial {

@@ -57,7 +57,7 @@ func (p *process) newServers() {
 	p.memory = p.newMemoryBudget()
 	p.settings.MaxClients.Store(int64(p.limits.redis))
 	for _, d := range settings.InScope(settings.Inert) {
-		if value, given := p.cfg.Ignored[d.Name]; given {
+		if value, given := p.cfg.Ignored[d.Name]; given && !p.cfg.Redis.HasEffect(d.Name) {
 			p.settings.SetInert(d, value, p.log)
 		}
 	}
@@ -71,7 +71,7 @@ func (p *process) newServers() {
 			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absPath(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },
 			Crash:   crash, Stop: p.requestShutdown, LeaderPriority: p.node.LeaderPriority(), Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
-			Backups: p.backups.source, Schedule: p.backups.schedule, Archiver: p.backups.archiver, Memory: p.memory, Await: ticker.Await, RedisVersion: p.cfg.RedisVersion,
+			Files: p.newSaver(), Backups: p.backups.source, Schedule: p.backups.schedule, Archiver: p.backups.archiver, Memory: p.memory, Await: ticker.Await, RedisVersion: p.cfg.RedisVersion,
 		},
 	}, p.node, p.machine)
 	p.registerMetrics()

@@ -94,7 +94,11 @@ func (c *Config) effectiveDirectives(src *resolver) (all []Effective) {
 		if findInert(name).Secret {
 			value = Secret(value).String()
 		}
-		all = append(all, Effective{name, value, cmp.Or(src.origin[name], commandLine) + noEffect})
+		source := cmp.Or(src.origin[name], commandLine)
+		if !c.Redis.HasEffect(name) {
+			source += noEffect
+		}
+		all = append(all, Effective{name, value, source})
 	}
 	for _, name := range c.Redis.Unused {
 		d := src.redis.Unused[name]

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cmd/internal/redisconf"
+	"github.com/raftkv/raftkv/cmd/internal/redisfiles"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -36,6 +37,9 @@ type Redis struct {
 	Translated map[string]string
 	// Reported holds the values of bind, port and tls-port for CONFIG GET, if they select the listeners.
 	Reported map[string]string
+	// Files locates Redis's files. KeepsFiles is set if the node takes them over and keeps them up to date.
+	Files      redisfiles.Layout
+	KeepsFiles bool
 }
 
 const (
@@ -155,12 +159,15 @@ func loopbackForWildcard(addr string) string {
 func (c *Config) applyDir(src *resolver, alone bool) (err error) {
 	r, own := src.redis, src.rank("data-dir")
 	configured := c.DataDir
-	choose := r.HasDir() && src.rank("dir") > own || alone && own == fromDefault
-	if choose {
+	choose := r.HasDir() && src.rank("dir") > own || (alone || c.RedisFiles == "yes") && own == fromDefault
+	if c.Redis.Files = c.redisLayout(r); choose {
 		_, port, _ := splitAddress(c.RESPAddr) // checked later
 		if r.HasDir() && isDataDir(r.Value("dir")) {
 			c.DataDir = r.Value("dir")
 		} else if c.DataDir, err = r.DataDir(port); err != nil {
+			return err
+		}
+		if err := c.followRedisFiles(r); err != nil {
 			return err
 		}
 	}
@@ -168,24 +175,16 @@ func (c *Config) applyDir(src *resolver, alone bool) (err error) {
 		id, _ := datadir.ReadIdentity(filepath.Join(c.DataDir, datadir.IdentityFile)) // opening the directory reports any damage
 		c.NodeID = cmp.Or(id.NodeID, soleNodeID)
 	}
-	for _, name := range []string{"appenddirname", "appendfilename"} {
-		if d, ok := r.Settings[name]; ok {
-			r.Unused[name] = d
-		}
-	}
 	if choose || own == fromDefault || c.Redis.AsServer && own == fromYAML { // the container image sets data-dir in YAML
 		c.warnOfOtherData(configured)
 	}
-	if !choose || isDataDir(c.DataDir) || len(c.Join) > 0 { // a joining node's data comes from the cluster
-		return nil
-	}
-	return r.CheckNoRedisData(c.NodeID, c.DataDir)
+	return c.applyRedisFiles(r, choose)
 }
 
 // warnOfOtherData warns if the node starts empty although slightly different arguments would select
 // a directory with data. configured is the value of data-dir, which dir may have overridden.
 func (c *Config) warnOfOtherData(configured string) {
-	dir := cmp.Or(c.DataDir, defaultDataDir(c.NodeID))
+	dir := c.dataDirOrDefault()
 	if isDataDir(dir) {
 		return
 	}

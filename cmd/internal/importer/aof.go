@@ -35,7 +35,7 @@ func (l *Load) Path(ctx context.Context, path string) error {
 		return err
 	}
 	if info.IsDir() || info.Mode().IsRegular() && isAOF(f) {
-		return l.loadAOF(ctx, path)
+		return l.AOF(ctx, path)
 	}
 	return l.RDB(ctx, path, f, info.Size())
 }
@@ -49,9 +49,9 @@ func isAOF(f *os.File) bool {
 	return start[0] == '*' || start[0] == '#' || strings.Contains(name, ".aof") && !strings.HasSuffix(name, ".rdb")
 }
 
-// loadAOF replays an AOF. Its commands depend on the complete data set, so it needs an exclusive
+// AOF replays an AOF. Its commands depend on the complete data set, so it needs an exclusive
 // import, like a live source.
-func (l *Load) loadAOF(ctx context.Context, path string) error {
+func (l *Load) AOF(ctx context.Context, path string) error {
 	if !l.unfiltered() || l.KeepExisting || l.Replace && !l.Flush {
 		return errors.New("an AOF can only be imported in full, into an empty cluster or with --flush; to import a subset, use an RDB file")
 	}
@@ -63,6 +63,7 @@ func (l *Load) loadAOF(ctx context.Context, path string) error {
 	defer l.begin(files.Size())()
 	start := time.Now()
 	l.exclusive = true
+	_, l.conv.offline = l.To.(Local)
 	if err := l.connect(ctx, "AOF"); err != nil {
 		return err
 	}
@@ -80,7 +81,9 @@ func (l *Load) loadAOF(ctx context.Context, path string) error {
 	} else if err != nil {
 		return err
 	}
-	if tail := files.Dropped(); tail != nil {
+	if tail := files.Dropped(); tail != nil && l.RejectTruncated {
+		return fmt.Errorf("%q is truncated at offset %d, and aof-load-truncated is no: set it to yes, or run redis-check-aof --fix", tail.File, tail.Offset)
+	} else if tail != nil {
 		l.out.printf("%s, as Redis does.", tail)
 	}
 	return l.finish(start)

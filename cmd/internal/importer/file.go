@@ -41,6 +41,8 @@ type Load struct {
 	Prefix string
 	// NoKeys skips all keys of an RDB file.
 	NoKeys bool
+	// RejectTruncated fails the load of an AOF whose last write is incomplete, after the rest was sent.
+	RejectTruncated bool
 	// OnAux, if set, is called for each auxiliary field. Auxiliary fields precede the first key.
 	OnAux func(name, value string)
 

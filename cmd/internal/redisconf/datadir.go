@@ -3,7 +3,6 @@ package redisconf
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -25,10 +24,7 @@ func (c *Config) HasDir() bool { return filepath.Clean(c.Value("dir")) != "." }
 // which identify a dataset in Redis too. Otherwise it depends on the port, so that several servers
 // can be started from one working directory.
 func (c *Config) DataDir(port int) (string, error) {
-	name := dataDirName
-	if dump := cmp.Or(c.Value("dbfilename"), defaultDump); dump != defaultDump {
-		name += "-" + strings.TrimSuffix(dump, ".rdb")
-	}
+	name := c.DataDirName()
 	if !c.HasDir() {
 		return name + "-" + strconv.Itoa(port), nil
 	}
@@ -43,28 +39,12 @@ func (c *Config) DataDir(port int) (string, error) {
 	return filepath.Join(dir, name), nil
 }
 
-// CheckNoRedisData returns an error if dir holds data that Redis would load. Call it before
-// creating dataDir, because the node would otherwise start empty.
-func (c *Config) CheckNoRedisData(nodeID, dataDir string) error {
-	exists := func(path string) bool {
-		info, err := os.Stat(path)
-		return err == nil && (info.IsDir() || info.Size() > 0)
+// DataDirName returns the name of the data directory inside Redis's directory.
+func (c *Config) DataDirName() string {
+	if dump := cmp.Or(c.Value("dbfilename"), defaultDump); dump != defaultDump {
+		return dataDirName + "-" + strings.TrimSuffix(dump, ".rdb")
 	}
-	in := func(setting, standard string) string {
-		return filepath.Join(c.Value("dir"), cmp.Or(c.Value(setting), standard))
-	}
-	if strings.EqualFold(c.Value("appendonly"), "yes") { // Redis then ignores the RDB file, which may be older
-		for _, aof := range []string{in("appenddirname", "appendonlydir"), in("appendfilename", "appendonly.aof")} {
-			if exists(aof) {
-				return fmt.Errorf("%s holds Redis data, which a node does not load at startup: start with --data-dir %s, then run raftkv import %[1]s", aof, dataDir)
-			}
-		}
-	}
-	if dump := in("dbfilename", defaultDump); exists(dump) {
-		return fmt.Errorf("%s holds Redis data, which a node does not load at startup: run raftkv restore %[1]s --node-id %s --data-dir %s first, or move the file away to start empty",
-			dump, nodeID, dataDir)
-	}
-	return nil
+	return dataDirName
 }
 
 // DataDirsIn returns the paths in parent that DataDir would choose for some port or dbfilename.

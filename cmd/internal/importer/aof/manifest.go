@@ -29,7 +29,7 @@ func locate(path string) ([]string, error) {
 	case info.IsDir():
 		return locateIn(path)
 	case strings.HasSuffix(path, manifestSuffix):
-		return readManifest(path)
+		return Files(path)
 	}
 	if siblings, _ := manifests(filepath.Dir(path)); len(siblings) > 0 && strings.HasSuffix(path, ".incr.aof") {
 		return nil, fmt.Errorf("%q is an incremental AOF with only the latest changes: specify its directory", path)
@@ -49,7 +49,7 @@ func locateIn(dir string) ([]string, error) {
 	}
 	switch single := filepath.Join(dir, "appendonly.aof"); {
 	case len(found) == 1:
-		return readManifest(found[0])
+		return Files(found[0])
 	case len(found) > 1:
 		return nil, fmt.Errorf("found several manifests; specify one of %q", found)
 	case exists(single):
@@ -74,7 +74,8 @@ func manifests(dir string) (paths []string, err error) {
 	return paths, err
 }
 
-func readManifest(path string) ([]string, error) {
+// Files returns the paths of the files that a manifest lists, in load order.
+func Files(path string) ([]string, error) {
 	if info, err := os.Stat(path); err == nil && (info.Size() > maxManifest || !info.Mode().IsRegular()) {
 		return nil, fmt.Errorf("%q: %w: not a regular file of at most %d bytes", path, ErrManifest, maxManifest)
 	}

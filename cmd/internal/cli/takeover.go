@@ -1,0 +1,254 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/cluster/offline"
+	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/importer"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/cmd/internal/redisfiles"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// takeover decides, before a node opens its data directory, whether the node's data or Redis's files
+// count, and loads the files if they do. See redisfiles/DESIGN.md.
+type takeover struct {
+	cfg      *config.Config
+	settings *settings.Settings
+	log      *slog.Logger
+	files    *redisfiles.Set
+}
+
+// run changes nothing if it fails.
+func (t *takeover) run(ctx context.Context) error {
+	id, err := t.identity()
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	layout := t.cfg.Redis.Files
+	layout.Dir = absPath(layout.Dir)
+	if t.files, err = redisfiles.Open(layout, t.cfg.DataDir, id.Cluster); err != nil {
+		return fmt.Errorf("cannot read Redis's files: %w", err)
+	}
+	data, token := t.files.Data(), t.files.Token()
+	isNew, alone := id.NodeID == "" || id.State == datadir.Uninitialized, len(t.cfg.Join) == 0 && t.cfg.Group == ""
+	switch {
+	case isNew && alone && data.Path == "":
+		return nil
+	case isNew && alone && data.Stale && t.cfg.KeepData != "redis:"+token:
+		return fmt.Errorf("%s may lack the latest writes, because the node that wrote it did not stop cleanly or had peers, and %s holds no data: "+
+			"bring back that node's data directory, or load the file as it is with --keep-data redis:%s", data.Path, t.cfg.DataDir, token)
+	case isNew && alone:
+		return t.load(ctx, data)
+	case len(t.files.Changed()) == 0:
+		return nil
+	case t.cfg.KeepData == "node:"+token:
+		_, err := t.files.Decide(id.Cluster, redisfiles.Data{}, "")
+		return err
+	case t.cfg.KeepData == "redis:"+token && alone && data.Path != "":
+		return t.replace(ctx, data)
+	}
+	return t.conflict(data, alone)
+}
+
+func (t *takeover) identity() (datadir.Identity, error) {
+	return datadir.ReadIdentity(filepath.Join(t.cfg.DataDir, datadir.IdentityFile))
+}
+
+// conflict names both choices.
+func (t *takeover) conflict(data redisfiles.Data, alone bool) error {
+	token, behind, condition := t.files.Token(), "", ""
+	if t.files.Behind() {
+		behind = "; the node had not left these files current, so each side may have writes that the other lacks"
+	}
+	if !alone {
+		condition = "without --join or --group, and "
+	}
+	return fmt.Errorf("another server has written %s, and this node does not have that data%s. Choose one; the other is kept under a new name. "+
+		"To load %s into a new cluster of one node, start once %swith --keep-data redis:%s. To continue with the data in %s, start once with --keep-data node:%[5]s",
+		strings.Join(t.files.Changed(), ", "), behind, cmp.Or(data.Path, t.files.Dir), condition, token, t.cfg.DataDir)
+}
+
+// replace renames the data directory and loads data into a new one. After a crash in between, the
+// next start is a first start, which loads the same data.
+func (t *takeover) replace(ctx context.Context, data redisfiles.Data) error {
+	dir := absPath(t.cfg.DataDir)
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
+		dir = resolved
+	}
+	release, err := datadir.LockExclusive(dir)
+	if err != nil {
+		return err
+	}
+	defer release()
+	kept := redisfiles.UnusedName(dir + ".replaced-" + time.Now().UTC().Format("20060102T150405Z"))
+	if err := atomicfile.Rename(dir, kept); err != nil {
+		return fmt.Errorf("%w: move the contents of the data directory elsewhere, and start again", err)
+	}
+	if err = os.Mkdir(dir, 0o700); err == nil {
+		err = t.load(ctx, data)
+	}
+	if err != nil {
+		removeIfUnused(dir)
+		return errors.Join(err, atomicfile.Rename(kept, dir))
+	}
+	t.log.Warn("the node's former data is kept; remove it when you no longer need it", "dir", kept)
+	return nil
+}
+
+// removeIfUnused removes a data directory that has only its lock file.
+func removeIfUnused(dir string) {
+	if entries, err := os.ReadDir(dir); err == nil && len(entries) == 1 && entries[0].Name() == datadir.LockFile {
+		_ = os.Remove(filepath.Join(dir, datadir.LockFile)) // a leftover still counts as empty
+	}
+	_ = os.Remove(dir) // fails unless it is empty
+}
+
+// load initializes the data directory from data.
+func (t *takeover) load(ctx context.Context, data redisfiles.Data) error {
+	t.log.Info("loading Redis's data", "from", data.Path)
+	if t.files.AppendOnly && t.files.AOF() == "" {
+		t.log.Warn("appendonly is yes, but there is no append-only file: loading the RDB file, which Redis would ignore")
+	}
+	_, statErr := os.Lstat(t.cfg.DataDir)
+	start := time.Now()
+	keys, err := t.restore(ctx, data)
+	if err != nil {
+		if statErr != nil {
+			removeIfUnused(t.cfg.DataDir)
+		}
+		return fmt.Errorf("cannot take over Redis's data, and nothing was changed: %w", err)
+	}
+	debug.FreeOSMemory() // the node loads its own copy
+	t.log.Info("loaded Redis's data and verified it", "from", data.Path, "keys", keys, "took", time.Since(start).Round(time.Millisecond))
+	return nil
+}
+
+func (t *takeover) restore(ctx context.Context, data redisfiles.Data) (keys int, err error) {
+	dir, err := offline.OpenRestore(t.cfg.DataDir, t.cfg.NodeID, usersFile, logstore.Kind(t.cfg.LogStore))
+	if err != nil {
+		return 0, err
+	}
+	defer dir.Close()
+	m, err := fsm.Bootstrap(dir.ClusterID(), dir.Member())
+	if err != nil {
+		return 0, err
+	}
+	r := newRestorer(&config.Restore{DataDir: t.cfg.DataDir}, environment{stdout: logWriter{t.log}})
+	writer, err := t.read(ctx, r, m, data)
+	if ctx.Err() != nil {
+		return 0, errors.New("interrupted")
+	}
+	if err != nil {
+		return 0, err
+	}
+	if err := cmp.Or(t.checkMaxMemory(m), r.writeUsers(m)); err != nil {
+		return 0, err
+	}
+	undo, err := t.files.Decide(dir.ClusterID(), data, writer)
+	if err != nil {
+		return 0, err
+	}
+	if err := dir.Apply(m); err != nil {
+		if id, _ := t.identity(); id.Cluster != dir.ClusterID() { // a rename may take effect despite an error
+			undo()
+		}
+		return 0, err
+	}
+	for _, db := range m.Stats().Databases {
+		keys += db.Keys
+	}
+	return keys, nil
+}
+
+// read loads data into m, and returns the server that wrote it, as in redisfiles.Set.Server.
+func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data redisfiles.Data) (writer string, err error) {
+	trial := server.New(server.Options{}, nil, fsm.New())
+	if err := trial.Configure(startupOf(t.cfg)); err != nil {
+		return "", err
+	}
+	// The settings decide the encodings and the number of databases. Redis's commands may mix slots.
+	r.extras.Settings = slices.DeleteFunc(slices.Clone(trial.InitialSettings()), func(v system.Value) bool { return v.Name == system.CrossSlot })
+	hasLogin := t.cfg.RequirePass != "" || len(t.cfg.Redis.Users) > 0
+	r.load.OnAux = func(name, value string) {
+		if product, ok := strings.CutSuffix(name, "-ver"); ok && (product == "valkey" || product == "redis" && writer == "") {
+			writer = product + " " + value[:min(len(value), 32)]
+		}
+		// As in Redis, the configuration decides. A node's file only keeps an open server from exposing its data.
+		if name != rdbfile.AuxSetting && (name != rdbfile.AuxUser || !hasLogin) {
+			r.aux(name, value)
+		}
+	}
+	err = r.feed(m, func() error {
+		if data.AOF {
+			r.load.Flush, r.load.RejectTruncated = true, t.cfg.Ignored["aof-load-truncated"] == "no"
+			return r.load.AOF(ctx, data.Path)
+		}
+		f, err := os.Open(data.Path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		return r.load.RDB(ctx, data.Path, io.LimitReader(f, data.Size), data.Size)
+	})
+	switch {
+	case errors.Is(err, importer.ErrIncomplete):
+		return "", fmt.Errorf("%s: %w; remove that data with Redis, or load the rest with raftkv import", data.Path, err)
+	case err != nil:
+		return "", err
+	case r.origin.Group != "":
+		return "", fmt.Errorf("%s holds only the keys of group %.32q: load it with raftkv restore", data.Path, r.origin.Group)
+	case (r.extras.UsersWithheld || r.origin.LocalLogin) && !r.hasDefaultUser() && !hasLogin:
+		t.log.Warn("the node that wrote the file had users or a password, which the file does not hold; as in Redis, only the configuration grants access")
+	}
+	if writer == "" && r.origin.Cluster == "" && data.AOF && filepath.Dir(data.Path) == t.files.Dir {
+		writer = "redis 6.2" // later releases write a manifest
+	}
+	return writer, r.err
+}
+
+// checkMaxMemory refuses data that the node would evict at once, because keys may take more memory
+// here than in Redis. A full cache may be slightly above its limit.
+func (t *takeover) checkMaxMemory(m *fsm.Machine) error {
+	size, limit := m.Bytes(), t.settings.MaxMemory.Load()
+	if limit == 0 || size <= limit {
+		return nil
+	}
+	text := fmt.Sprintf("the keys use %s, but maxmemory is %s", progress.Size(size), progress.Size(limit))
+	if t.settings.Policy != system.NoEviction && size-limit > limit/10 {
+		return fmt.Errorf("%s, so the node would evict keys: raise maxmemory, at least for the first start", text)
+	}
+	t.log.Warn(text + ": the node will evict keys or refuse writes that add data, as maxmemory-policy says")
+	return nil
+}
+
+// logWriter logs the lines that the importer prints.
+type logWriter struct{ log *slog.Logger }
+
+func (w logWriter) Write(b []byte) (int, error) {
+	for line := range strings.Lines(string(b)) {
+		if line = strings.TrimSpace(line); line != "" {
+			w.log.Info("reading Redis's data", "report", line)
+		}
+	}
+	return len(b), nil
+}
