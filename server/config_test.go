@@ -36,7 +36,7 @@ func TestConfig(t *testing.T) {
 		{`CONFIG SET maxmemory ""`, "+OK\r\n"},
 		{"CONFIG GET maxmemory", "*2\r\n" + bulk("maxmemory") + bulk("0")},
 		{"CONFIG SET maxmemory-policy NOEVICTION", "+OK\r\n"},
-		{"CONFIG SET maxmemory-policy lru", failed("maxmemory-policy", "argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, allkeys-lru, allkeys-lfu, allkeys-random, noeviction")},
+		{"CONFIG SET maxmemory-policy lru", failed("maxmemory-policy", "argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, volatile-lrm, allkeys-lru, allkeys-lfu, allkeys-random, allkeys-lrm, noeviction")},
 		{"CONFIG SET client-query-buffer-limit 1023kb", failed("client-query-buffer-limit", "argument must be between 1048576 and 9223372036854775807 inclusive")},
 		{"CONFIG SET client-query-buffer-limit -1", failed("client-query-buffer-limit", "argument must be a memory value")},
 		{"CONFIG GET client-query-buffer-limit", "*2\r\n" + bulk("client-query-buffer-limit") + bulk("1073741824")},

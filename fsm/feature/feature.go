@@ -93,6 +93,9 @@ const (
 	MoveOrigins = 13 // the directory records where the slots of a change were
 )
 
+// EvictByModification is the version that adds the eviction policies allkeys-lrm and volatile-lrm.
+const EvictByModification = 13
+
 // Version 13.
 const (
 	AtomicLimits  = 13 // a transaction or script that exceeds a limit is rolled back as a whole

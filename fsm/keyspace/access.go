@@ -12,6 +12,8 @@ type AccessStats interface {
 type AccessLog interface {
 	// UsedIndirectly reports a key that a command derived from a pattern.
 	UsedIndirectly(db int, key []byte)
+	// ChangedSilently reports a write that keeps the key's version.
+	ChangedSilently(db int, key []byte)
 	// Restored reports that the given version of a key was created with the statistics u.
 	Restored(db int, key []byte, version uint64, u Usage)
 }

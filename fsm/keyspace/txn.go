@@ -211,6 +211,9 @@ func (t *Txn) ChangedSilently(key []byte) {
 		t.emit(Changed, key)
 		t.recordWrite(key, e.Type())
 		t.recount(key, e, e.meta().version)
+		if l := t.space.accessLog; l != nil {
+			l.ChangedSilently(t.index, key)
+		}
 	}
 }
 

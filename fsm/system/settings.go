@@ -40,11 +40,11 @@ const (
 	LFULogFactor     = "lfu-log-factor"
 )
 
-// Policies lists the eviction policies in Redis's order. The log stores the index, so the order
-// must not change.
+// Policies lists the eviction policies. The log stores the index, so the order must not change.
 var Policies = []string{
 	"volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
 	"allkeys-lru", "allkeys-lfu", "allkeys-random", NoEviction,
+	"volatile-lrm", "allkeys-lrm",
 }
 
 // NoEviction is the policy that evicts nothing.
@@ -70,7 +70,7 @@ var settings = [...]Setting{
 	{Name: LFULogFactor, Default: 10, Max: math.MaxInt32, From: feature.ClusterMemory},
 	{Name: "list-max-listpack-size", Alias: "list-max-ziplist-size", Default: -2, Min: math.MinInt32, Max: math.MaxInt32},
 	{Name: MaxMemory, Max: math.MaxInt64, Bytes: true, From: feature.ClusterMemory},
-	{Name: MaxMemoryPolicy, Default: 7, Max: 7, Choices: Policies, From: feature.Eviction},
+	{Name: MaxMemoryPolicy, Default: 7, Max: 9, Choices: Policies, From: feature.Eviction, FormerMax: 7, MaxFrom: feature.EvictByModification},
 	{Name: MaxMemorySamples, Default: 5, Min: 1, Max: math.MaxInt32, From: feature.ClusterMemory},
 	{Name: MoveRate, Default: 32 << 20, Max: math.MaxInt64, Bytes: true, From: feature.Sharding},
 	{Name: MoveRetention, Default: 600, Max: 7 * 86400, From: feature.KeptCopies},

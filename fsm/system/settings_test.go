@@ -95,3 +95,17 @@ func TestSettingOfLaterVersion(t *testing.T) {
 		t.Errorf("by default %s", got)
 	}
 }
+
+// Below their version, the lrm policies get the error with which older binaries reject them.
+func TestPolicyOfLaterVersion(t *testing.T) {
+	old := &State{clusterID: "c", version: feature.EvictByModification - 1}
+	for n, want := range map[int64]string{8: "setting maxmemory-policy cannot be 8", 9: "setting maxmemory-policy cannot be 9"} {
+		c := SettingsSet(Value{MaxMemoryPolicy, n})
+		if next, err := old.Apply(c.Args); err == nil || err.Error() != want || next != old || old.CheckSupported(c.Args) == nil {
+			t.Errorf("%s: got %v, want %q", Policies[n], err, want)
+		}
+		if now := apply(t, old, ClusterVersion(feature.EvictByModification), c); now.Setting(MaxMemoryPolicy) != n || now.CheckSupported(c.Args) != nil {
+			t.Errorf("%s is not set in the version that adds it", Policies[n])
+		}
+	}
+}

@@ -30,7 +30,7 @@ func (s *selection) run() {
 	switch {
 	case s.policy.ttl:
 		s.chooseByExpiry(false)
-	case s.policy.ranks():
+	case s.policy.ranks(), s.policy.lrm:
 		s.chooseLeastUsed()
 	default:
 		s.chooseRandom()
@@ -101,8 +101,8 @@ const maxMisses = 100
 // maxSamples caps maxmemory-samples; larger samples do not improve the choice.
 const maxSamples = 64
 
-// chooseLeastUsed approximates LRU or LFU as Redis does: it samples a few keys per victim and keeps the
-// best candidates in a pool.
+// chooseLeastUsed approximates LRU, LFU or LRM as Redis does: it samples a few keys per victim and keeps
+// the best candidates in a pool.
 func (s *selection) chooseLeastUsed() {
 	samples := int(min(s.settings.Samples.Load(), maxSamples))
 	for misses := 0; !s.done() && misses < maxMisses; {
@@ -125,6 +125,9 @@ func (s *selection) chooseLeastUsed() {
 }
 
 func (s *selection) score(v evict.Victim) uint64 {
+	if s.policy.lrm {
+		return s.scoreByModification(v)
+	}
 	return s.scorer().score(s.recordOf(s.access, v, s.now), s.ticks(s.now))
 }
 

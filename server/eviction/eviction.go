@@ -4,6 +4,7 @@
 //
 // Under LRU and LFU, followers report their clients' accesses to the leader. Under other policies the
 // statistics serve only OBJECT IDLETIME, so nothing is reported and that command asks the other members.
+// Under LRM, accesses are ignored.
 package eviction
 
 import (
@@ -47,8 +48,8 @@ type Evictor struct {
 
 // policy is a parsed maxmemory-policy.
 type policy struct {
-	name                            string
-	evicts, volatile, lru, lfu, ttl bool
+	name                                 string
+	evicts, volatile, lru, lfu, lrm, ttl bool
 }
 
 func (p *policy) ranks() bool { return p.lru || p.lfu }
@@ -57,6 +58,7 @@ func parsePolicy(name string) *policy {
 	return &policy{
 		name: name, evicts: name != system.NoEviction, volatile: strings.HasPrefix(name, "volatile-"),
 		lru: strings.HasSuffix(name, "-lru"), lfu: strings.HasSuffix(name, "-lfu"), ttl: strings.HasSuffix(name, "-ttl"),
+		lrm: strings.HasSuffix(name, "-lrm"),
 	}
 }
 
@@ -83,7 +85,8 @@ func (e *Evictor) updatePolicy(state *system.State) {
 	// Do not evict during an exclusive import: the import could later modify an evicted key and
 	// thereby recreate only part of it.
 	p.evicts = p.evicts && state.Importing() == system.SharedImport
-	if old := e.policy.Swap(p); old == nil || old.lfu != p.lfu { // the counters are kept only under LFU
+	// The counters are kept only under LFU, and LRM must not mistake earlier reads for modifications.
+	if old := e.policy.Swap(p); old == nil || old.lfu != p.lfu || p.lrm && !old.lrm {
 		e.access.Store(newAccessTable(0, e.ticks(e.now())))
 	}
 }

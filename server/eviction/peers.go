@@ -50,6 +50,9 @@ func (e *Evictor) Join(c Cluster, q api.Queries) {
 // Gather merges the other members' statistics for keys into this node's, so that OBJECT IDLETIME and
 // OBJECT FREQ include the reads that those members served. It skips members that do not answer.
 func (e *Evictor) Gather(ctx context.Context, keys []Key) {
+	if e.policy.Load().lrm { // every member sees every modification
+		return
+	}
 	var request []byte
 	for _, k := range keys {
 		request = binary.AppendUvarint(binary.AppendUvarint(request, uint64(k.DB)), uint64(len(k.Name)))

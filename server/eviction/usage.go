@@ -18,7 +18,9 @@ func (e *Evictor) RanksByAccess() bool { return e.policy.Load().ranks() }
 
 // Used records an access to a key.
 func (e *Evictor) Used(db int, key []byte) {
-	e.touch(e.access.Load(), hashKey(db, key), e.ticks(e.now()), e.scorer())
+	if !e.policy.Load().lrm {
+		e.touch(e.access.Load(), hashKey(db, key), e.ticks(e.now()), e.scorer())
+	}
 }
 
 // Accesses records several accesses at once. The table is much larger than the CPU's caches, and
@@ -44,7 +46,8 @@ func (a *Accesses) Add(db int, key []byte) {
 
 // Flush records the accesses added so far.
 func (a *Accesses) Flush() {
-	if a.n == 0 {
+	if a.n == 0 || a.e.policy.Load().lrm {
+		a.n = 0
 		return
 	}
 	u, f := a.e.access.Load(), a.e.scorer()
@@ -87,11 +90,14 @@ func (e *Evictor) Restored(db int, key []byte, version uint64, usage fsm.Usage) 
 // restoredHash identifies the record which marks that writing this version was not an access.
 func restoredHash(h, version uint64) uint64 { return h ^ (version|1)*0xff51afd7ed558ccd }
 
-// Idle returns the seconds since a key was last accessed, or fewer if that is no longer known. ok is
-// false if the policy is LFU.
+// Idle returns the seconds since a key was last accessed, or fewer if that is no longer known. Under LRM,
+// only modifications count. ok is false if the policy is LFU.
 func (e *Evictor) Idle(db int, key []byte, version uint64) (seconds int64, ok bool) {
-	if e.policy.Load().lfu {
+	switch p := e.policy.Load(); {
+	case p.lfu:
 		return 0, false
+	case p.lrm:
+		return int64(e.unmodified(e.access.Load(), evict.Victim{DB: db, Key: key, Version: version}, e.now()) / time.Second), true
 	}
 	u, h, now := e.access.Load(), hashKey(db, key), e.now()
 	idle := time.Duration(u.idle(h, e.ticks(now))) * tick

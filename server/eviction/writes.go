@@ -76,3 +76,13 @@ func (c *writeClock) age(version uint64, now time.Duration) time.Duration {
 	}
 	return max(0, now-c.samples[i].to)
 }
+
+// versionsSince returns the number of versions that were issued after the given version.
+func (c *writeClock) versionsSince(version uint64) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if n := len(c.samples); n > 0 && c.samples[n-1].version > version {
+		return c.samples[n-1].version - version
+	}
+	return 0
+}

@@ -86,7 +86,11 @@ var declared = []*Setting{
 		},
 	},
 	{
-		Name:  system.MaxMemoryPolicy,
+		Name: system.MaxMemoryPolicy, Default: system.NoEviction,
+		Type: Type{ // the error lists the policies in Redis's order, which is not the log's
+			Kind: Enum, Choices: system.Policies,
+			parse: oneOf(slices.Concat(policies("volatile-"), policies("allkeys-"), []string{system.NoEviction})...).Parse,
+		},
 		field: func(s *Settings) any { return &s.Policy },
 		Flag: &Flag{
 			Group: "clients", Type: oneOf(slices.Concat([]string{system.NoEviction}, policies("allkeys-"), policies("volatile-"))...),
