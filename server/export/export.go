@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -39,7 +40,7 @@ type Exports struct {
 	cluster   Cluster
 	settings  *settings.Settings
 	fileSlots chan struct{} // semaphore for RDB transfers
-	maxLag    int64         // see LimitLag
+	maxLag    atomic.Int64  // see LimitLag
 	slots     slotWatcher
 
 	mu        sync.Mutex // guards the fields below, and the marked fields of Replica and stream
@@ -65,7 +66,7 @@ func New(m *fsm.Machine, c Cluster, s *settings.Settings) *Exports {
 	m.EnableBacklog(s.Backlog.Load())
 	x := &Exports{
 		machine: m, cluster: c, settings: s, fileSlots: make(chan struct{}, MaxFiles), acked: make(chan struct{}),
-		maxLag: math.MaxInt64, transfers: make(map[*Client]bool),
+		transfers: make(map[*Client]bool),
 	}
 	m.OnShards(x.slots.onShards)
 	return x
@@ -73,7 +74,7 @@ func New(m *fsm.Machine, c Cluster, s *settings.Settings) *Exports {
 
 // LimitLag caps the bytes of changes that are kept for a slow replica or reader, whatever its output
 // limit is. It must be called before the first export.
-func (x *Exports) LimitLag(bytes int64) { x.maxLag = bytes }
+func (x *Exports) LimitLag(bytes int64) { x.maxLag.Store(bytes) }
 
 // SetBacklog changes repl-backlog-size.
 func (x *Exports) SetBacklog(size int64) {
@@ -161,7 +162,7 @@ func (f *tailer) options() backlog.Options {
 	if keep == 0 {
 		keep = math.MaxInt64
 	}
-	return backlog.Options{MaxLag: min(keep, f.x.maxLag), Wake: f.wake}
+	return backlog.Options{MaxLag: min(keep, cmp.Or(f.x.maxLag.Load(), math.MaxInt64)), Wake: f.wake}
 }
 
 func (f *tailer) wake() { signal(f.woken) }

@@ -46,7 +46,7 @@ const sampleInterval = 2 * time.Second
 // A sampler keeps the latest Sample. It is safe for concurrent use.
 type sampler struct {
 	take   func() Sample
-	drift  int64 // the change in size that outdates a sample
+	drift  atomic.Int64 // the change in size that outdates a sample
 	latest atomic.Pointer[Sample]
 
 	mu      sync.Mutex // serializes updates
@@ -55,7 +55,7 @@ type sampler struct {
 
 func (s *sampler) outdated(data int64) bool {
 	change := data - s.latest.Load().Data
-	return max(change, -change) > s.drift
+	return max(change, -change) > s.drift.Load()
 }
 
 func (s *sampler) update() {
@@ -70,7 +70,7 @@ func (s *sampler) updateInBackground(data int64, now time.Time) {
 	if !s.mu.TryLock() {
 		return
 	}
-	if !s.outdated(data) && (data < s.drift || now.Sub(s.takenAt) < sampleInterval) {
+	if !s.outdated(data) && (data < s.drift.Load() || now.Sub(s.takenAt) < sampleInterval) {
 		s.mu.Unlock()
 		return
 	}

@@ -105,11 +105,12 @@ type Status struct {
 	heapRoom                int64
 }
 
-// A Budget watches one process. Status, Limits, Free and Refresh are safe for concurrent use.
+// A Budget watches one process. Its methods, except Run and Check, are safe for concurrent use.
 type Budget struct {
 	cfg     Config
 	status  atomic.Pointer[Status]
 	sampler sampler
+	resized atomic.Pointer[limits] // set until Check adopts new limits
 
 	// The remaining fields belong to Check.
 	heap         Heap
@@ -132,15 +133,21 @@ type Budget struct {
 	warned       bool      // the log says that memory is short
 }
 
+type limits struct{ limit, usable int64 }
+
 // New returns a Budget that imposes no limits until its first Check.
 func New(cfg Config) *Budget {
 	b := &Budget{cfg: cfg}
-	b.sampler.take, b.sampler.drift = cfg.Sample, b.percent(driftPercent)
+	b.sampler.take = cfg.Sample
+	b.sampler.drift.Store(b.percent(driftPercent))
 	b.sampler.latest.Store(new(Sample))
 	s := unlimited
 	b.status.Store(&s)
 	return b
 }
+
+// SetLimit changes Config.Limit and Config.Usable from the next check on.
+func (b *Budget) SetLimit(limit, usable int64) { b.resized.Store(&limits{limit, usable}) }
 
 // Status returns the result of the latest check. A nil Budget has no limits.
 func (b *Budget) Status() Status {
@@ -196,6 +203,10 @@ func (b *Budget) Run(ctx context.Context, tick func(time.Duration) <-chan struct
 
 // Check measures the process, publishes a new Status and frees memory if it is short.
 func (b *Budget) Check(now time.Time) {
+	if l := b.resized.Swap(nil); l != nil {
+		b.cfg.Limit, b.cfg.Usable = l.limit, l.usable
+		b.sampler.drift.Store(b.percent(driftPercent))
+	}
 	fresh := b.measure()
 	if !fresh && b.shouldCollect(now) {
 		start := time.Now()

@@ -104,6 +104,17 @@ func TestRoom(t *testing.T) {
 	}
 }
 
+func TestLimitChanges(t *testing.T) {
+	p := newProcess(t, 500, 100)
+	p.SetLimit(550*mb, 500*mb)
+	p.wantRoom("with a lower limit", p.check(time.Second), -140)
+	p.SetLimit(2200*mb, 2000*mb)
+	p.wantRoom("with a higher limit", p.check(time.Second), 1240)
+	if got := p.Status().Limit; got != 2200*mb {
+		t.Errorf("the status has a limit of %d", got)
+	}
+}
+
 // A full node allocates little, so only forced collections show that memory is free again.
 func TestFullNodeRecovers(t *testing.T) {
 	p := newProcess(t, 800, 130)

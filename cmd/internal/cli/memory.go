@@ -20,12 +20,12 @@ const replicaLagDivisor = 16
 // newMemoryBudget returns the process's memory budget, or nil if the limit is unknown. The budget
 // must not run before newServers has returned.
 func (p *process) newMemoryBudget() *memory.Budget {
-	limit, usable, err := gctune.Limits()
-	if err != nil {
-		return nil // gctune.Start has logged the error
+	limit := p.limiter.Limit()
+	if limit.Total == 0 {
+		return nil // the limiter has logged the error
 	}
 	return memory.New(memory.Config{
-		Limit: limit, Usable: usable, Log: p.log, Data: p.machine.Bytes, Peers: p.node.MemoryLimits,
+		Limit: limit.Total, Usable: limit.Usable, Log: p.log, Data: p.machine.Bytes, Peers: p.node.MemoryLimits,
 		Measure: func() memory.Heap { return memory.Heap(gctune.Measure()) }, Collect: gctune.Collect,
 		Sample: p.sampleMemory, Holders: p.memoryHolders, Evicts: func() bool { return p.server.Evictor().EvictsAny() },
 		Snapshotting: p.snapshotting,
@@ -67,30 +67,41 @@ func (p *process) memoryHolders() memory.Holders {
 	}
 }
 
-// watchMemory runs the memory budget until ctx is done.
+// watchMemory runs the memory budget, and adapts it to changes of the limit, until ctx is done.
 func (p *process) watchMemory(ctx context.Context) {
 	if p.memory == nil {
 		return
 	}
 	p.memory.Check(time.Now()) // before the first client
-	limit := p.memory.Status().Limit
-	p.server.Exports().LimitLag(limit / replicaLagDivisor)
-	if safe := memory.SafeMaxMemory(limit); int64(p.cfg.MaxMemory) > safe+limit/100 {
-		p.log.Warn("--maxmemory leaves too little of the memory limit; keys may be evicted, or writes rejected with OOM, before it is reached",
-			"maxmemory", humanize.IBytes(uint64(p.cfg.MaxMemory)), "limit", humanize.IBytes(uint64(limit)), "recommended", humanize.IBytes(uint64(safe)))
-	}
+	p.adaptToLimit(p.memory.Status().Limit, int64(p.cfg.MaxMemory))
 	go p.memory.Run(ctx, ticker.Next, gctune.Cycles(ctx))
+	go p.limiter.Watch(ctx, ticker.Next, func(limit gctune.Limit) {
+		p.memory.SetLimit(limit.Total, limit.Usable)
+		p.heap.SetUsable(limit.Usable)
+		p.adaptToLimit(limit.Total, p.settings.MaxMemory.Load())
+	})
+}
+
+// adaptToLimit bounds the lag of Redis replicas, and warns if maxmemory is too high for the limit.
+func (p *process) adaptToLimit(limit, maxMemory int64) {
+	p.server.Exports().LimitLag(limit / replicaLagDivisor)
+	if safe := memory.SafeMaxMemory(limit); maxMemory > safe+limit/100 {
+		p.log.Warn("--maxmemory leaves too little of the memory limit; keys may be evicted, or writes rejected with OOM, before it is reached",
+			"maxmemory", humanize.IBytes(uint64(maxMemory)), "limit", humanize.IBytes(uint64(limit)), "recommended", humanize.IBytes(uint64(safe)))
+	}
 }
 
 // limitWorkingMemory makes large reads and replies respect the memory limit, if it is known.
-func (p *process) limitWorkingMemory() {
+func (p *process) limitWorkingMemory(limiter *gctune.Limiter) {
+	p.limiter = limiter
 	used := func() int64 {
 		heap := gctune.Measure()
 		return heap.Objects + heap.Runtime
 	}
-	if _, usable, err := gctune.Limits(); err == nil {
-		p.machine.SetHeap(headroom.New(headroom.Process{
+	if usable := limiter.Limit().Usable; usable != 0 {
+		p.heap = headroom.New(headroom.Process{
 			Usable: usable, Used: used, Resident: gctune.Resident, Collect: gctune.Collect, Release: gctune.Release,
-		}))
+		})
+		p.machine.SetHeap(p.heap)
 	}
 }

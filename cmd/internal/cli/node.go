@@ -22,6 +22,7 @@ import (
 	"github.com/raftkv/raftkv/server"
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/memory"
+	"github.com/raftkv/raftkv/server/memory/headroom"
 	"github.com/raftkv/raftkv/server/observe/events"
 	"github.com/raftkv/raftkv/server/observe/latency"
 	"github.com/raftkv/raftkv/server/observe/metrics"
@@ -54,7 +55,9 @@ type process struct {
 	backups         backups
 	files           redisFiles
 	events          *events.Timeline
+	limiter         *gctune.Limiter
 	memory          *memory.Budget // nil if the limit is unknown
+	heap            *headroom.Heap // likewise
 	serving         sync.WaitGroup
 	failed          chan error    // receives the first listener failure
 	stop            chan struct{} // closed by SHUTDOWN
@@ -106,7 +109,9 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err
 			log.Error("exiting", "error", err)
 		}
 	}()
-	defer gctune.Start(env.environ, log)()
+	limiter := gctune.NewLimiter(os.DirFS("/"), log)
+	defer limiter.Stop()
+	defer gctune.Start(env.environ)()
 	// Catch signals before starting, so that even an early signal causes a graceful shutdown.
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
@@ -120,7 +125,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err
 	}
 	p.version, p.commit = config.Release()
 	p.machine.SetReadScheduler(maxprocs.NewReadScheduler())
-	p.limitWorkingMemory()
+	p.limitWorkingMemory(limiter)
 	uring.SetEnabled(cfg.IOUring != "no")
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()

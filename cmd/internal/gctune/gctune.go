@@ -5,7 +5,6 @@
 package gctune
 
 import (
-	"log/slog"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -67,19 +66,16 @@ type tuner struct {
 	releaser  *idleReleaser
 }
 
-// Start sets the soft memory limit and keeps adjusting GOGC until stop is called, which restores
-// the previous settings. It leaves GOGC alone if environ sets GOGC or GOMEMLIMIT, and never raises
-// the limit.
-func Start(environ []string, log *slog.Logger) (stop func()) {
-	limit := limitMemory(log)
+// Start keeps adjusting GOGC until stop is called, which restores the previous value. It leaves
+// GOGC alone if environ sets GOGC or GOMEMLIMIT.
+func Start(environ []string) (stop func()) {
 	if overridden(environ) {
-		return func() { debug.SetMemoryLimit(limit) }
+		return func() {}
 	}
 	c := &tuner{lastCycle: time.Now(), allocated: allocated(), releaser: newIdleReleaser(idlePeriod)}
 	prev := c.adjust()
 	c.arm()
 	return func() {
-		debug.SetMemoryLimit(limit)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if !c.stopped {

@@ -8,11 +8,15 @@ import (
 	"testing"
 )
 
-// Start sets a soft limit below the machine's memory.
+// A Limiter sets a soft limit below the machine's memory.
 func TestMemoryLimit(t *testing.T) {
-	stop := Start(nil, slog.New(slog.DiscardHandler))
+	before := debug.SetMemoryLimit(-1)
+	l := NewLimiter(os.DirFS("/"), slog.New(slog.DiscardHandler))
 	got, total := debug.SetMemoryLimit(-1), machineMemory(t)
-	stop()
+	l.Stop()
+	if after := debug.SetMemoryLimit(-1); after != before {
+		t.Errorf("the limit is %d after Stop, want %d", after, before)
+	}
 	if got <= 0 || got > total-total/machineReserveDivisor {
 		t.Errorf("machine has %d bytes, but the limit is %d", total, got)
 	}

@@ -1,7 +1,6 @@
 package gctune
 
 import (
-	"log/slog"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
@@ -47,16 +46,13 @@ var kept, dropped []byte
 // For both large and small heaps, the heap goal is the live size plus the headroom rather than
 // twice the live size, and a small heap is collected rarely.
 func TestTunerTracksLiveHeap(t *testing.T) {
-	before, limit := gcPercent(), debug.SetMemoryLimit(-1)
-	stop := Start(nil, slog.New(slog.DiscardHandler))
+	before := gcPercent()
+	stop := Start(nil)
 	defer func() {
 		stop()
 		kept = nil
 		if after := gcPercent(); after != before {
 			t.Errorf("GOGC = %d after stop, want %d", after, before)
-		}
-		if after := debug.SetMemoryLimit(-1); after != limit {
-			t.Errorf("memory limit = %d after stop, want %d", after, limit)
 		}
 	}()
 	for _, size := range []int{256 << 20, 1 << 20} {
@@ -109,24 +105,17 @@ func gcPercent() int { return int(readMetric("/gc/gogc:percent")) }
 // skipped small adjustments.
 func near(a, b uint64) bool { return max(a, b)-min(a, b) < b/5 }
 
-// GOGC and GOMEMLIMIT in the environment disable tuning, but not the soft limit.
+// GOGC and GOMEMLIMIT in the environment disable tuning.
 func TestEnvironmentDisablesTuning(t *testing.T) {
 	before := gcPercent()
-	_, usable, err := Limits()
-	if err != nil {
-		t.Fatal(err)
-	}
 	for _, v := range []string{"GOGC=50", "GOGC=off", "GOMEMLIMIT=1GiB"} {
-		stop := Start([]string{"A=b", v}, slog.New(slog.DiscardHandler))
+		stop := Start([]string{"A=b", v})
 		if got := gcPercent(); got != before {
 			t.Errorf("with %s GOGC changed to %d", v, got)
 		}
-		if got := debug.SetMemoryLimit(-1); got != usable {
-			t.Errorf("with %s the memory limit is %d, want %d", v, got, usable)
-		}
 		stop()
 	}
-	stop := Start([]string{"GOGC="}, slog.New(slog.DiscardHandler)) // empty counts as unset
+	stop := Start([]string{"GOGC="}) // empty counts as unset
 	if got := gcPercent(); got == before {
 		t.Errorf("GOGC is still %d", got)
 	}

@@ -3,11 +3,13 @@ package gctune
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
-	"math"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
+	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
@@ -22,42 +24,101 @@ const (
 	machineReserveDivisor = 10
 )
 
-// Limits returns the memory of the process's cgroup or machine, and the part of it that Go may use.
-// A lower GOMEMLIMIT replaces both.
-func Limits() (limit, usable int64, err error) {
-	limit, usable, err = limitsOf(memlimit.FromCgroup, memlimit.FromSystem)
-	if soft := debug.SetMemoryLimit(-1); soft < usable || err != nil && soft != math.MaxInt64 {
-		return soft, soft, nil
-	}
-	return limit, usable, err
+// limitInterval is how often the limit is read. The kernel does not announce changes.
+const limitInterval = time.Second
+
+// A Limit is the memory of the process's cgroup or machine, and the part of it that Go may use. A
+// lower GOMEMLIMIT replaces both. They are 0 if unknown.
+type Limit struct{ Total, Usable int64 }
+
+// A Limiter keeps the runtime's soft memory limit at the usable memory. Near that limit the GC may
+// use half the CPUs, which is preferable to an OOM kill caused by garbage.
+type Limiter struct {
+	cgroup     cgroup
+	machine    memlimit.Provider
+	configured int64 // the soft limit that the process started with
+	log        *slog.Logger
+
+	mu      sync.Mutex
+	current Limit // guarded by mu
+	stopped bool  // guarded by mu
 }
 
-func limitsOf(cgroup, machine memlimit.Provider) (limit, usable int64, err error) {
-	limit, usable = math.MaxInt64, math.MaxInt64
-	total, machineErr := machine()
-	if machineErr == nil {
-		limit, usable = int64(total), int64(total-total/machineReserveDivisor)
-	}
-	n, cgroupErr := cgroup()
-	if cgroupErr == nil && n < uint64(limit) {
-		limit, usable = int64(n), min(usable, int64(n-n/cgroupReserveDivisor-min(cgroupReserve, n/4)))
-	}
-	if limit == math.MaxInt64 {
-		return 0, 0, errors.Join(cgroupErr, machineErr)
-	}
-	return limit, usable, nil
-}
-
-// limitMemory sets the soft memory limit to the usable memory and returns the previous limit. Near
-// the limit the GC may use half the CPUs, which is preferable to an OOM kill caused by garbage.
-func limitMemory(log *slog.Logger) (prev int64) {
-	_, usable, err := Limits()
-	if err != nil {
+// NewLimiter reads the limit and applies it. root is the file system's root directory.
+func NewLimiter(root fs.FS, log *slog.Logger) *Limiter {
+	l := &Limiter{cgroup: cgroup{root: root}, machine: memlimit.FromSystem, configured: debug.SetMemoryLimit(-1), log: log}
+	limit, err := l.read()
+	switch {
+	case limit.Total == 0:
 		log.Warn("cannot determine available memory, so too much data will kill this node; set GOMEMLIMIT", "error", err)
-		return debug.SetMemoryLimit(-1)
+		return l
+	case err != nil:
+		log.Warn("cannot read the memory limit; assuming a default", "bytes", limit.Total, "error", err)
 	}
-	log.Debug("soft memory limit", "bytes", usable)
-	return debug.SetMemoryLimit(usable)
+	log.Debug("soft memory limit", "bytes", limit.Usable)
+	l.apply(limit)
+	return l
+}
+
+// Limit returns the limit in force.
+func (l *Limiter) Limit() Limit {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.current
+}
+
+// Watch applies each change of the limit and passes it to changed, until ctx is done. tick returns
+// a channel that is closed within the given time. The limit stays while it cannot be read.
+func (l *Limiter) Watch(ctx context.Context, tick func(time.Duration) <-chan struct{}, changed func(Limit)) {
+	for {
+		select {
+		case <-tick(limitInterval):
+		case <-ctx.Done():
+			return
+		}
+		old := l.Limit()
+		if limit, err := l.read(); err == nil && limit != old && limit.Total != 0 {
+			l.log.Info("the memory limit has changed", "from", old.Total, "to", limit.Total)
+			l.apply(limit)
+			changed(limit)
+		}
+	}
+}
+
+// Stop restores the soft limit that the process started with.
+func (l *Limiter) Stop() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.stopped = true
+	debug.SetMemoryLimit(l.configured)
+}
+
+func (l *Limiter) apply(limit Limit) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.current = limit; !l.stopped {
+		debug.SetMemoryLimit(limit.Usable)
+	}
+}
+
+// read returns the lowest of the limits that it can read, and the errors of the others.
+func (l *Limiter) read() (Limit, error) {
+	limit := Limit{noLimit, noLimit}
+	total, machineErr := l.machine()
+	if machineErr == nil {
+		limit = Limit{int64(total), int64(total - total/machineReserveDivisor)}
+	}
+	n, cgroupErr := l.cgroup.limit()
+	if cgroupErr == nil && n < limit.Total {
+		limit = Limit{n, min(limit.Usable, n-n/cgroupReserveDivisor-min(cgroupReserve, n/4))}
+	}
+	if l.configured < limit.Usable {
+		limit = Limit{l.configured, l.configured}
+	}
+	if limit.Total == noLimit {
+		limit = Limit{}
+	}
+	return limit, errors.Join(cgroupErr, machineErr)
 }
 
 // Heap is a measurement of the process's memory, in bytes.

@@ -30,8 +30,8 @@ type Process struct {
 
 // A Heap grants claims on the free memory. It is safe for concurrent use.
 type Heap struct {
-	p                    Process
-	maxUsed, maxResident int64
+	p      Process
+	usable atomic.Int64 // replaces p.Usable
 
 	claimed     atomic.Int64 // granted, but perhaps not allocated yet
 	collecting  sync.Mutex
@@ -41,13 +41,18 @@ type Heap struct {
 
 // New returns a Heap without claims.
 func New(p Process) *Heap {
-	return &Heap{p: p, maxUsed: p.Usable / 100 * usedPercent, maxResident: p.Usable / 100 * residentPercent}
+	h := &Heap{p: p}
+	h.SetUsable(p.Usable)
+	return h
 }
+
+// SetUsable changes Process.Usable. Claims that were granted stay valid.
+func (h *Heap) SetUsable(bytes int64) { h.usable.Store(bytes) }
 
 // Claim reports whether n more bytes fit, if necessary after a garbage collection. If so, they count
 // as in use until Unclaim.
 func (h *Heap) Claim(n int64) bool {
-	if n > h.maxUsed {
+	if n > h.percent(usedPercent) {
 		return false
 	}
 	if h.try(n) {
@@ -57,10 +62,10 @@ func (h *Heap) Claim(n int64) bool {
 	h.collecting.Lock()
 	defer h.collecting.Unlock()
 	need := h.claimed.Load() + n
-	full := h.p.Used()+need > h.maxUsed
+	full := h.p.Used()+need > h.percent(usedPercent)
 	switch {
 	case full && h.collections.Load() != before: // callers that wait together share a collection
-	case h.p.Resident()+need > h.maxResident:
+	case h.p.Resident()+need > h.percent(residentPercent):
 		h.collections.Add(1)
 		h.p.Release()
 	case full:
@@ -95,13 +100,15 @@ func (h *Heap) overrun() bool {
 	if resident < h.remaining.Load() {
 		h.remaining.Store(resident)
 	}
-	return resident > max(h.p.Usable, h.remaining.Load())+h.p.Usable/100*pacePercent
+	return resident > max(h.usable.Load(), h.remaining.Load())+h.percent(pacePercent)
 }
+
+func (h *Heap) percent(n int64) int64 { return h.usable.Load() / 100 * n }
 
 func (h *Heap) try(n int64) bool {
 	for {
 		claimed := h.claimed.Load()
-		if h.p.Used()+claimed+n > h.maxUsed || h.p.Resident()+claimed+n > h.maxResident {
+		if h.p.Used()+claimed+n > h.percent(usedPercent) || h.p.Resident()+claimed+n > h.percent(residentPercent) {
 			return false
 		}
 		if h.claimed.CompareAndSwap(claimed, claimed+n) {

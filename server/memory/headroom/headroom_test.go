@@ -51,3 +51,16 @@ func TestPace(t *testing.T) {
 		}
 	}
 }
+
+func TestSetUsable(t *testing.T) {
+	used := func() int64 { return 500 }
+	h := New(Process{Usable: 1000, Used: used, Resident: used, Collect: func() {}, Release: func() {}})
+	for usable, want := range map[int64]bool{2000: true, 1000: false} {
+		h.SetUsable(usable)
+		if got := h.Claim(600); got != want {
+			t.Errorf("with %d usable bytes: got %v, want %v", usable, got, want)
+		} else if got {
+			h.Unclaim(600)
+		}
+	}
+}
