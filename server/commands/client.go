@@ -75,7 +75,7 @@ func declClient() command {
 			info,
 			kill,
 			list,
-			admin(sub("NO-EVICT", "<ON | OFF>", "7.0.0", "Exempts this connection from client eviction. RaftKV never evicts clients.", cmdClientNoEvict)),
+			admin(sub("NO-EVICT", "<ON | OFF>", "7.0.0", "Exempts this connection from eviction by maxmemory-clients.", cmdClientNoEvict)),
 			sub("NO-TOUCH", "<ON | OFF>", "7.2.0", "Controls whether this connection's commands update the key access statistics used by eviction and OBJECT IDLETIME.", cmdClientNoTouch),
 			pause,
 			sub("REPLY", "<ON | OFF | SKIP>", "3.2.0", "Controls whether the server replies to this connection's commands.", cmdClientReply),

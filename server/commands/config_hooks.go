@@ -45,6 +45,7 @@ var settingHooks = map[string]settingHook{
 	"leader-priority":       {changed: func(s caller) { s.srv.LeaderPriority.Store(s.Settings.LeaderPriority.Load()) }},
 	"log-format":            {synonyms: map[string]string{"legacy": "text", "logfmt": "text"}},
 	"maxclients":            {check: checkMaxClients},
+	"maxmemory-clients":     {changed: func(s caller) { s.LimitClients() }},
 	"min-replicas-to-write": {check: checkMinReplicas},
 	"repl-backlog-size":     {changed: func(s caller) { s.srv.Exports.SetBacklog(s.Settings.Backlog.Load()) }},
 	"requirepass":           {get: getPassword, replicate: setPassword},

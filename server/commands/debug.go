@@ -2,6 +2,7 @@ package commands
 
 import (
 	"fmt"
+	"math/bits"
 	"math/rand/v2"
 	"strconv"
 
@@ -140,9 +141,29 @@ func debugHelp(w *resp.Writer) {
 	spec.WriteHelp(w, &help)
 }
 
-// debugClientEviction replies as Redis does when maxmemory-clients is unset.
-func debugClientEviction(caller, [][]byte, *resp.Writer) error {
-	return resp.Error("ERR maxmemory-clients is disabled.")
+// debugClientEviction reports the evictable clients by their memory, in Redis's size classes.
+func debugClientEviction(s caller, _ [][]byte, w *resp.Writer) error {
+	if *s.Settings.MaxClientMemory.Load() == "0" {
+		return resp.Error("ERR maxmemory-clients is disabled.")
+	}
+	const firstBits, last = 15, 18
+	var buckets [last + 1]struct{ bytes, clients int }
+	for _, c := range s.Clients.All() {
+		if n := c.Buffers().Total(); !c.NoEvict.Load() && !c.IsReplica() {
+			b := &buckets[min(bits.Len(uint(n)>>firstBits), last)]
+			b.bytes, b.clients = b.bytes+n, b.clients+1
+		}
+	}
+	var text []byte
+	for i, b := range buckets {
+		from, to := int64(1)<<i>>1<<firstBits, "+            "
+		if i < last {
+			to = fmt.Sprintf(" - %10d", int64(1)<<(i+firstBits)-1)
+		}
+		text = fmt.Appendf(text, "bucket %10d%s: tot-mem: %10d, clients: %d\n", from, to, b.bytes, b.clients)
+	}
+	w.Verbatim("txt", string(text))
+	return nil
 }
 
 func debugError(_ caller, args [][]byte, _ *resp.Writer) error { return resp.Error(args[2]) }

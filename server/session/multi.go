@@ -140,6 +140,9 @@ func (s *Session) enqueue(args [][]byte, decl *spec.Command, cmd *Command) {
 	t.Append(q)
 	s.Queued.Store(int32(len(t.Queue)))
 	s.queueMemory.Set(t.Memory())
+	if s.evictIfTooLarge(t.Memory()) {
+		return
+	}
 	s.reply(func(w *resp.Writer) error {
 		w.Simple("QUEUED")
 		return nil

@@ -125,6 +125,7 @@ func (s *Session) runPipeline() {
 			s.markDirty()
 			s.replyError(memoryRefusal(f.Oversized))
 			continue
+		case s.evictIfTooLarge(len(f.Raw)):
 		case s.Port().Mode == Sentinel && !isSentinelCommand(f.Args[0]):
 			s.args = f.Args
 			s.reject(nil, resp.UnknownCommand(f.Args))

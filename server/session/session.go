@@ -65,6 +65,7 @@ type Session struct {
 	replyMode      ReplyMode
 	closing        bool        // close the connection after the pending replies
 	blocked        atomic.Bool // inside Block
+	evicted        atomic.Bool // by maxmemory-clients
 	lastWaitShort  bool        // the last blocking command waited less than shortWaitThreshold
 	loadingErrorAt time.Time   // when a command last failed with LOADING
 

@@ -124,6 +124,7 @@ type Shared struct {
 	newClients       newClients
 	committing       chan struct{} // a lock; see commitChange
 	staleUsers       atomic.Bool   // during loading, the leader reported a different ACL revision
+	limitingClients  atomic.Bool   // the goroutine of LimitClients is running
 	crossProtocolLog *rate.Limiter
 }
 
@@ -166,6 +167,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.SetReplicator(rep)
 	sh.Home = sh.newHomeLink()
 	sh.Auth.SyncHome = sh.Home.TrySync
+	sh.LimitClients()
 }
 
 // SetReplicator gives each component its view of the cluster. No command may be running.

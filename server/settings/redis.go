@@ -90,7 +90,6 @@ var inert = []*Setting{
 	{Name: "masteruser", Alias: "primaryuser", Type: text, Why: whyPeerTLS},
 	{Name: "max-new-connections-per-cycle", Default: "10", Type: number(1, 1000)},
 	{Name: "max-new-tls-connections-per-cycle", Default: "1", Type: number(1, 1000)},
-	{Name: "maxmemory-clients", Default: "0", Type: custom(sizeOrPercent), rejects: allBut("0", "0%"), Why: "client-output-buffer-limit and client-query-buffer-limit bound what each client takes"},
 	{Name: "maxmemory-eviction-tenacity", Default: "10", Type: number(0, 100)},
 	{Name: "min-replicas-max-lag", Alias: "min-slaves-max-lag", Default: "10", Type: number(0, math.MaxInt32), Why: whyDurable},
 	{Name: "no-appendfsync-on-rewrite", Default: "no", Type: yesNo, Why: whyDurable},

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -22,6 +24,8 @@ type Settings struct {
 	MaxMemory  atomic.Int64 // effective keyspace size limit in bytes; 0 means unlimited
 	MaxQuery   atomic.Int64 // size limit of a client's unparsed input
 	Output     atomic.Pointer[OutputLimits]
+
+	MaxClientMemory atomic.Pointer[string] // bytes or a percentage; see ClientMemoryLimit
 
 	TrackedKeys     atomic.Int64           // limit on keys tracked for client-side caching; 0 means unlimited
 	LatencyTracking atomic.Bool            // report per-command latency in INFO and LATENCY
@@ -198,6 +202,23 @@ func (s *Settings) Adopt(state *system.State) {
 			}
 		}
 	}
+}
+
+// MinClientMemoryLimit keeps a wrong maxmemory-clients from locking all clients out, as in Redis.
+const MinClientMemoryLimit = 128 << 10
+
+// ClientMemoryLimit returns maxmemory-clients in bytes, or 0 for no limit. A percentage is no limit
+// while maxmemory is 0.
+func (s *Settings) ClientMemoryLimit() int64 {
+	digits, isPercent := strings.CutSuffix(*s.MaxClientMemory.Load(), "%")
+	n, _ := strconv.ParseInt(digits, 10, 64)
+	switch maxMemory := s.MaxMemory.Load(); {
+	case n == 0, isPercent && maxMemory == 0:
+		return 0
+	case isPercent:
+		n *= maxMemory / 100
+	}
+	return max(n, MinClientMemoryLimit)
 }
 
 // CommandLimit is the maximum size of a command. It rises once the cluster can split large commands

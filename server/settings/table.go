@@ -97,6 +97,14 @@ var declared = []*Setting{
 			Help: "Eviction policy at --maxmemory, until CONFIG SET maxmemory-policy sets a cluster-wide policy. Use the same value on all nodes.",
 		},
 	},
+	{
+		Name: "maxmemory-clients", Scope: Node, Type: custom(sizeOrPercent), Default: "0",
+		field: func(s *Settings) any { return &s.MaxClientMemory },
+		Flag: &Flag{
+			Group: "clients", Placeholder: "BYTES",
+			Help: "Disconnect the largest clients when all clients of this node hold this much memory. A size, or a percentage of --maxmemory such as 5%; 0 means no limit.",
+		},
+	},
 	// fsm.ParseClasses validates the letters.
 	{
 		Name: system.NotifyKeyspaceEvents, Type: text,

@@ -122,7 +122,9 @@ func sizeOrPercent(value string) (string, error) {
 	if share, ok := strings.CutSuffix(value, "%"); ok && share != "" {
 		if n, ok := decimal.ParseInt([]byte(share)); ok && n > 100 {
 			return "", fmt.Errorf("percentage argument must be less or equal to 100")
-		} else if ok && n >= 0 {
+		} else if ok && n == 0 {
+			return "0", nil
+		} else if ok && n > 0 {
 			return value, nil
 		}
 	}

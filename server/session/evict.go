@@ -1,0 +1,143 @@
+package session
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/server/internal/block"
+	"github.com/raftkv/raftkv/server/internal/pubsub"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// This file implements maxmemory-clients.
+//
+// Redis runs a command as soon as it has arrived, whereas a session holds a whole pipeline until
+// the log has committed it. That memory is not the client's fault, so input and replies count only
+// if they stay from one check to the next.
+
+const (
+	// evictionInterval is the time between checks while maxmemory-clients is set.
+	evictionInterval = 100 * time.Millisecond
+	// subscriptionOverhead estimates the bytes of a subscription or tracking prefix.
+	subscriptionOverhead = 64
+)
+
+// clientUsage is what a check knows about a client.
+type clientUsage struct {
+	lastActive int64
+	transient  int // bytes of input and replies
+}
+
+// LimitClients enforces maxmemory-clients until it is set to 0. Call it after every change.
+func (sh *Shared) LimitClients() {
+	enabled := func() bool { return *sh.Settings.MaxClientMemory.Load() != "0" && sh.Stopping.Err() == nil }
+	if !enabled() || sh.limitingClients.Swap(true) {
+		return
+	}
+	go func() {
+		for usage := map[*Session]clientUsage(nil); enabled(); {
+			usage = sh.evictClients(usage)
+			select {
+			case <-time.After(evictionInterval):
+			case <-sh.Stopping.Done():
+			}
+		}
+		sh.limitingClients.Store(false)
+		sh.LimitClients() // it may have been set again
+	}()
+}
+
+// evictClients disconnects the largest clients until the total is below the limit. As in Redis,
+// NO-EVICT clients count toward the total, and replicas do not. last is the result of the previous call.
+func (sh *Shared) evictClients(last map[*Session]clientUsage) map[*Session]clientUsage {
+	limit := sh.Settings.ClientMemoryLimit()
+	if limit == 0 {
+		return nil
+	}
+	var total int64
+	var candidates []holder
+	usage := make(map[*Session]clientUsage, len(last))
+	for _, c := range sh.Clients.All() {
+		if c.evicted.Load() {
+			c.disconnect() // again, if it was served while it was blocked
+		}
+		if c.evicted.Load() || c.IsReplica() {
+			continue
+		}
+		bytes, u := c.measure(last[c])
+		if u.transient > 0 {
+			usage[c] = u
+		}
+		if total += bytes; bytes > 0 && !c.NoEvict.Load() {
+			candidates = append(candidates, holder{c, bytes})
+		}
+	}
+	if total < limit {
+		return usage
+	}
+	slices.SortFunc(candidates, func(a, b holder) int { return cmp.Compare(b.bytes, a.bytes) })
+	for _, h := range candidates {
+		if total < limit {
+			break
+		}
+		total -= h.bytes // a client that is spared now is checked again
+		h.client.disconnect()
+	}
+	return usage
+}
+
+// measure returns the bytes that count toward maxmemory-clients. It is safe for concurrent use.
+func (s *Session) measure(last clientUsage) (bytes int64, now clientUsage) {
+	b := s.Buffers()
+	tracking, _ := s.Tracking.Info(s.ID())
+	subscriptions := s.Subscriptions(pubsub.Channel) + s.Subscriptions(pubsub.Pattern) + s.Subscriptions(pubsub.Shard) + len(tracking.Prefixes)
+	n := b.Multi + b.Messages + subscriptionOverhead*subscriptions
+	if now.lastActive = s.LastActive.Load(); !s.batch.AwaitsLog() {
+		now.transient = b.Query + b.QueryFree + b.Commands + b.Replies
+	}
+	if now.lastActive == last.lastActive {
+		n += min(now.transient, last.transient)
+	}
+	return int64(n), now
+}
+
+// disconnect evicts the client, unless it is about to get the outcome of a write. Unlike Kill, it
+// does not cancel the session, so a transaction that is running completes, including its session
+// commands. It is safe for concurrent use.
+func (s *Session) disconnect() {
+	switch wait := s.waiter.Current(); {
+	case s.batch.AwaitsLog():
+	case wait != nil && wait.Decl != nil: // closing now could lose an element that is being served
+		s.recordEviction()
+		wait.End(block.Aborted)
+	default:
+		s.recordEviction()
+		s.PubSub.Leave(&s.subscriber)
+		go s.nc.Close() // closing a TLS connection may block
+	}
+}
+
+// evictIfTooLarge evicts the client if one of its commands or transactions, of the given size, alone
+// reaches maxmemory-clients. Earlier commands are still answered.
+func (s *Session) evictIfTooLarge(bytes int) bool {
+	return bytes >= settings.MinClientMemoryLimit && s.evictAbove(int64(bytes))
+}
+
+func (s *Session) evictAbove(bytes int64) bool {
+	if limit := s.Settings.ClientMemoryLimit(); limit == 0 || bytes < limit || s.nc == nil || s.NoEvict.Load() {
+		return false
+	}
+	s.recordEviction()
+	s.endTransaction()
+	s.closing = true
+	return true
+}
+
+func (s *Session) recordEviction() {
+	if !s.evicted.Swap(true) {
+		s.Stats.EvictedClients.Add(1)
+		s.Log.Info("Evicting client", "client", strings.TrimSpace(s.Describe()))
+	}
+}
