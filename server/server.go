@@ -131,6 +131,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.shared.Events, s.shared.Groups, s.shared.Group = o.Events, o.Groups, o.Group
 	s.shared.Slowlog.MaxArgs, s.shared.Slowlog.MaxArgLen = &o.Settings.SlowlogArgs, &o.Settings.SlowlogArgLen
 	s.shared.LeaderWait = o.LeaderWait
+	s.shared.KeyCosts.CPUTime = commands.CPUTime
 	s.shared.Aborted, s.abort = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())
 	s.shared.Tracking = tracking.New(tracking.Options{

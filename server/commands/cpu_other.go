@@ -4,5 +4,5 @@ package commands
 
 import "time"
 
-// cpuTime returns zero: CPU time is not available on this platform.
-func cpuTime() (system, user time.Duration) { return 0, 0 }
+// CPUTime returns zero: CPU time is not available on this platform.
+func CPUTime() (system, user time.Duration) { return 0, 0 }

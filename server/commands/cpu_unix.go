@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// cpuTime returns the CPU time consumed by the process.
-func cpuTime() (system, user time.Duration) {
+// CPUTime returns the CPU time consumed by the process.
+func CPUTime() (system, user time.Duration) {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		return 0, 0

@@ -45,6 +45,7 @@ var infoSections = []infoSection{
 	{"stats", "Stats", (*infoReport).stats},
 	{"replication", "Replication", (*infoReport).replication},
 	{"cpu", "CPU", (*infoReport).cpu},
+	{"hotkeys", "Hotkeys", (*infoReport).hotkeys},
 	{"modules", "Modules", func(*infoReport) {}}, // there are no modules
 	{"commandstats", "Commandstats", (*infoReport).commandstats},
 	{"errorstats", "Errorstats", (*infoReport).errorstats},
@@ -365,7 +366,7 @@ func (r *infoReport) replicas(applied uint64) {
 }
 
 func (r *infoReport) cpu() {
-	system, user := cpuTime()
+	system, user := CPUTime()
 	r.field("used_cpu_sys", fmt.Sprintf("%.6f", system.Seconds()))
 	r.field("used_cpu_user", fmt.Sprintf("%.6f", user.Seconds()))
 	r.field("used_cpu_sys_children", "0.000000")

@@ -62,6 +62,7 @@ var declRaftNode = command{
 var scopedCommands = []string{
 	"acl|log", "client|kill", "client|list", "client|pause", "client|unblock", "client|unpause", "info", "monitor",
 	"config|get", "config|resetstat", "config|set",
+	"hotkeys|get",
 	"pubsub|channels", "pubsub|numpat", "pubsub|numsub", "pubsub|shardchannels", "pubsub|shardnumsub",
 	"slowlog|get", "slowlog|len", "slowlog|reset",
 }

@@ -74,7 +74,6 @@ func unsupportedCommands() []command {
 	return []command{
 		unsupported(server("BGREWRITEAOF", "", "1.0.0", replication), hintRewriteAOF),
 		unsupported(server("COMMANDLOG", "subcommand [argument ...]", "8.1.0", spec.Admin|spec.Loading|spec.Stale), "only slow commands are logged; use SLOWLOG"),
-		unsupported(server("HOTKEYS", "subcommand [argument ...]", "8.6.0", spec.Admin|spec.NoScript), "use RAFT.INSPECT HOTKEYS"),
 		unsupported(migrate, "keys stay in the cluster; copy them with a client"),
 		unsupported(server("TRIMSLOTS", "RANGES numranges start-slot end-slot [start-slot end-slot ...]", "8.4.0", spec.Admin|spec.NoScript), hintFlushSlots),
 	}

@@ -91,6 +91,9 @@ func (s *Session) Watch(args [][]byte) error {
 		s.watchMemory.Set(s.watchMemory.Bytes() + watchOverhead + len(added[i]))
 	}
 	s.WatchedKeys.Store(int32(len(s.watches)))
+	if run := s.KeyCosts.Active(); run != nil {
+		run.Record(s.Catalog.Find(args), args, 0, len("+OK\r\n"))
+	}
 	return nil
 }
 

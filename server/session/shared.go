@@ -28,6 +28,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/tracking"
 	"github.com/raftkv/raftkv/server/observe/cmdstats"
 	"github.com/raftkv/raftkv/server/observe/events"
+	"github.com/raftkv/raftkv/server/observe/hotkeys"
 	"github.com/raftkv/raftkv/server/observe/latency"
 	"github.com/raftkv/raftkv/server/observe/monitor"
 	"github.com/raftkv/raftkv/server/observe/slowlog"
@@ -107,7 +108,8 @@ type Shared struct {
 	Notify     notify.Sender
 	Pause      pause.Gate
 	Sleep      pause.Sleep
-	HotKeys    topkeys.Hot
+	HotKeys    topkeys.Hot     // always on, for RAFT.INSPECT HOTKEYS
+	KeyCosts   hotkeys.Tracker // for HOTKEYS
 
 	commands     *commandTable
 	monitors     monitor.Hub
@@ -160,7 +162,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.batchConfig = pipeline.Config{
 		Machine: sh.Machine, Users: sh.Users, Auth: &sh.Auth, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,
 		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
-		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys,
+		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys, KeyCosts: &sh.KeyCosts,
 		Events: sh.Events, Buffers: &sh.buffers, ReadGate: conn.NewReadGate(),
 	}
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)

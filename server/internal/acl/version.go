@@ -8,7 +8,8 @@ import (
 )
 
 // minVersions maps a command or subcommand to the lowest cluster version at which ACL rules may name
-// it. A command's entry also covers its subcommands.
+// it. A command's entry also covers its subcommands. An entry with a sign covers only denials: older
+// binaries read the grant as a rule for a first argument, which has the same effect.
 var minVersions = map[string]uint64{
 	"raft.fence": 6, "raft.level": 6, "raft.once": 6, "raft.read": 6, "raft.session": 6, "sentinel": 6,
 	"hgetdel": 7, "hgetex": 7, "hsetex": 7, "raft.backup": 7, "raft.import": 7, "raft.waitexport": 7,
@@ -19,6 +20,7 @@ var minVersions = map[string]uint64{
 	"cluster|cancelslotmigrations": 9, "cluster|flushslot": 9, "cluster|getslotmigrations": 9, "cluster|migrateslots": 9,
 	"cluster|migration": 9, "cluster|slot-stats": 9, "cluster|syncslots": 9,
 	"raft.group": 12, "raft.group|cancel": 13, "raft.upgrade": 13,
+	"-hotkeys|get": 13, "-hotkeys|help": 13, "-hotkeys|reset": 13, "-hotkeys|start": 13, "-hotkeys|stop": 13,
 }
 
 const needsVersionFormat = "A rule can name this command once all nodes run a version of raftkv that knows cluster version %d: " +
@@ -30,7 +32,7 @@ func (u *User) CheckFor(version uint64) error {
 	for _, s := range u.selectors {
 		for _, rule := range s.rules {
 			command, _, _ := strings.Cut(rule[1:], "|")
-			switch needed := max(minVersions[command], minVersions[rule[1:]]); {
+			switch needed := max(minVersions[command], minVersions[rule[1:]], minVersions[rule]); {
 			case needed <= version:
 			case needed > feature.LastAutomatic:
 				return &RuleError{rule, redisError(feature.Unavailable(needed, version))}

@@ -37,6 +37,7 @@ func New(sh *session.Shared, stuck func() bool, prepare PrepareFunc) *Service {
 		listTopic, killTopic, unblockTopic, pauseTopic, locateTopic, invalidateTopic,
 		channelsTopic, subscribersTopic, monitorTopic, monitorLinesTopic,
 		slowlogTopic, denialsTopic, connectionsTopic, activityTopic, resetTopic, syncUsersTopic, fileUsersTopic,
+		hotKeysTopic, startHotKeysTopic, stopHotKeysTopic, resetHotKeysTopic,
 	} {
 		t.register(s)
 	}

@@ -62,7 +62,10 @@ func (b *Batch) readOne(it *item) {
 	mark := w.Mark()
 	if err := b.readAtLevel(&p, b.barrier.now, w); err != nil {
 		b.fail(it, err)
-	} else if reply := w.Bytes()[mark:]; mayContainError(reply) {
+		return
+	}
+	reply := w.Bytes()[mark:]
+	if b.chargeRead(it, reply); mayContainError(reply) {
 		b.recordError(it.decl, it.observer(0), reply)
 	}
 }

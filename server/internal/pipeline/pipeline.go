@@ -32,6 +32,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/observe/cmdstats"
 	"github.com/raftkv/raftkv/server/observe/events"
+	"github.com/raftkv/raftkv/server/observe/hotkeys"
 	"github.com/raftkv/raftkv/server/observe/monitor"
 	"github.com/raftkv/raftkv/server/observe/topkeys"
 	"github.com/raftkv/raftkv/server/users"
@@ -101,6 +102,7 @@ type Config struct {
 	Recorder   *cmdstats.Recorder
 	Monitors   *monitor.Hub
 	HotKeys    *topkeys.Hot
+	KeyCosts   *hotkeys.Tracker
 	Events     *events.Timeline // may be nil
 	Buffers    *conn.Budget
 	ReadGate   *conn.ReadGate

@@ -74,9 +74,11 @@ func (it *item) sameStats(next *item) bool {
 	return next.decl == it.decl && !next.refused && next.runTime(0) == it.runTime(0)
 }
 
-// recordErrors counts the errors in the reply to a proposal. it must be the proposal's last item.
+// recordErrors counts the errors in the reply to a proposal, and charges its keys for HOTKEYS. it
+// must be the proposal's last item.
 func (b *Batch) recordErrors(items []item, it *item, reply []byte) {
 	it.aborted = it.txn != nil && isNull(reply)
+	b.chargeProposal(items, it, reply)
 	if !mayContainError(reply) {
 		return
 	}
