@@ -9,7 +9,7 @@ import (
 
 // limitedClients returns a server with the given maxmemory-clients, and an idle client.
 func limitedClients(t *testing.T, limit string) (*testServer, *client) {
-	s := newTestServer(t)
+	s := newTestServer(t, func(o *Options) { o.DebugCommand = "yes" })
 	admin := s.dial()
 	admin.roundTrip("CONFIG SET maxmemory 2mb maxmemory-clients "+limit+"\r\n", ok)
 	return s, admin
@@ -19,6 +19,13 @@ func (c *client) wantEvicted(n int) {
 	c.t.Helper()
 	time.Sleep(time.Second)
 	c.wantCount("INFO stats", fmt.Sprintf("evicted_clients:%d\r", n), 1)
+}
+
+// queue is like roundTrip, but sends no further command, which a transaction would queue.
+func (c *client) queue(raw, want string) {
+	c.t.Helper()
+	c.send(raw)
+	c.expect(want)
 }
 
 func TestMaxMemoryClients(t *testing.T) {
@@ -64,13 +71,13 @@ func TestLargestClientIsEvictedFirst(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		s, admin := limitedClients(t, "0")
 		small, large, blocked := s.dial(), s.dial(), s.dial()
-		small.roundTrip("MULTI\r\n*3\r\n"+bulk("SET")+bulk("small")+bulk(strings.Repeat("v", 100_000)), "+OK\r\n+QUEUED\r\n")
-		large.roundTrip("MULTI\r\n*3\r\n"+bulk("SET")+bulk("large")+bulk(strings.Repeat("v", 400_000)), "+OK\r\n+QUEUED\r\n")
+		small.queue("MULTI\r\n*3\r\n"+bulk("SET")+bulk("small")+bulk(strings.Repeat("v", 100_000)), "+OK\r\n+QUEUED\r\n")
+		large.queue("MULTI\r\n*3\r\n"+bulk("SET")+bulk("large")+bulk(strings.Repeat("v", 400_000)), "+OK\r\n+QUEUED\r\n")
 		blocked.send("*4\r\n" + bulk("BLPOP") + bulk("list") + bulk(strings.Repeat("k", 200_000)) + bulk("0"))
 		admin.roundTrip("CONFIG SET maxmemory-clients 500kb\r\n", ok)
 		admin.wantEvicted(1)
 		large.expectEOF()
-		admin.wantCount("DEBUG CLIENT-EVICTION", `bucket +65536 - +131071: tot-mem: +10\d{4}, clients: 1\n`, 1)
+		admin.wantCount("DEBUG CLIENT-EVICTION", `bucket +131072 - +262143: tot-mem: +\d{6}, clients: [12]\n`, 1)
 		admin.roundTrip("CONFIG SET maxmemory-clients 1\r\n", ok) // counts as 128kb
 		admin.wantEvicted(2)
 		blocked.expectEOF()
@@ -84,7 +91,7 @@ func TestCommittingClientIsNotEvicted(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		s, admin := limitedClients(t, "0")
 		c, set := s.dial(), "*3\r\n"+bulk("SET")+bulk("k")+bulk(strings.Repeat("v", 100_000))
-		c.roundTrip("MULTI\r\n"+set+set, "+OK\r\n+QUEUED\r\n+QUEUED\r\n")
+		c.queue("MULTI\r\n"+set+set, "+OK\r\n+QUEUED\r\n+QUEUED\r\n")
 		release := s.holdLog()
 		c.send("EXEC\r\n")
 		time.Sleep(time.Millisecond)

@@ -42,8 +42,8 @@ func TestHotkeysErrors(t *testing.T) {
 	} {
 		c.roundTrip("HOTKEYS START "+args+"\r\n", "-ERR "+want+"\r\n")
 	}
-	c.roundTrip("HOTKEYS GET\r\nHOTKEYS STOP\r\nHOTKEYS RESET\r\n", "$-1\r\n$-1\r\n+OK\r\n")
-	c.roundTrip("ACL SETUSER u on nopass +hotkeys -hotkeys|start\r\nAUTH u x\r\nHOTKEYS GET\r\nHOTKEYS START\r\n",
+	c.roundTrip("HOTKEYS RESET\r\nHOTKEYS GET\r\nHOTKEYS STOP\r\n", "+OK\r\n$-1\r\n$-1\r\n")
+	c.roundTrip("ACL SETUSER u on nopass +echo +hotkeys -hotkeys|start\r\nAUTH u x\r\nHOTKEYS GET\r\nHOTKEYS START\r\n",
 		"+OK\r\n+OK\r\n$-1\r\n-NOPERM User u has no permissions to run the 'hotkeys|start' command\r\n")
 }
 

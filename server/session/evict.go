@@ -95,7 +95,7 @@ func (s *Session) measure(last clientUsage) (bytes int64, now clientUsage) {
 	subscriptions := s.Subscriptions(pubsub.Channel) + s.Subscriptions(pubsub.Pattern) + s.Subscriptions(pubsub.Shard) + len(tracking.Prefixes)
 	n := b.Multi + b.Messages + subscriptionOverhead*subscriptions
 	if now.lastActive = s.LastActive.Load(); !s.batch.AwaitsLog() {
-		now.transient = b.Query + b.QueryFree + b.Commands + b.Replies
+		now.transient = b.Query + b.Commands + b.Replies
 	}
 	if now.lastActive == last.lastActive {
 		n += min(now.transient, last.transient)
