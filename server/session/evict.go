@@ -15,7 +15,7 @@ import (
 //
 // Redis runs a command as soon as it has arrived, whereas a session holds a whole pipeline until
 // the log has committed it. That memory is not the client's fault, so input and replies count only
-// if they stay from one check to the next.
+// if they stay from one check to the next, and the session is not waiting for the server.
 
 const (
 	// evictionInterval is the time between checks while maxmemory-clients is set.
@@ -94,7 +94,8 @@ func (s *Session) measure(last clientUsage) (bytes int64, now clientUsage) {
 	tracking, _ := s.Tracking.Info(s.ID())
 	subscriptions := s.Subscriptions(pubsub.Channel) + s.Subscriptions(pubsub.Pattern) + s.Subscriptions(pubsub.Shard) + len(tracking.Prefixes)
 	n := b.Multi + b.Messages + subscriptionOverhead*subscriptions
-	if now.lastActive = s.LastActive.Load(); !s.batch.AwaitsLog() {
+	awaitsServer := s.batch.AwaitsLog() || b.Commands > 0 && b.Replies == 0 && !s.Blocked()
+	if now.lastActive = s.LastActive.Load(); !awaitsServer {
 		now.transient = b.Query + b.Commands + b.Replies
 	}
 	if now.lastActive == last.lastActive {
