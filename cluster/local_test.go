@@ -17,7 +17,8 @@ func testLocal(t *testing.T) {
 	}
 	leader.write(t, "SET a 1")
 	leader.write(t, "SET b 2")
-	if l := leader.Local(); l.FirstIndex != 1 || l.Snapshots.Changes != 2 {
+	leader.write(t, "SETBIT b 0 0") // changes nothing
+	if l := leader.Local(); l.FirstIndex != 1 || l.Snapshots.Changes != 2 || l.Snapshots.Writes != 2 {
 		t.Errorf("after two writes: %+v", l)
 	}
 	if err := leader.Snapshot(background(t)); err != nil {

@@ -38,7 +38,7 @@ type Snapshots struct {
 	// Changes counts the commands that changed data since the newest snapshot, whether this node took it or
 	// received it from a leader.
 	Changes int64
-	Writes  int64 // client writes applied since the node started
+	Writes  int64 // the same commands, since the node started
 	// Unloadable is set when a snapshot fails validation, and cleared when a later snapshot
 	// succeeds.
 	Unloadable bool

@@ -123,7 +123,7 @@ func (s *Stats) Info(now time.Time) api.Snapshots {
 	s.mu.Lock()
 	changes := s.Applied.changes.Load() - s.covered.changes
 	s.mu.Unlock()
-	f := api.Snapshots{Written: s.written.Load(), Writing: -1, Last: -1, Changes: changes, Writes: s.Applied.writes.Load()}
+	f := api.Snapshots{Written: s.written.Load(), Writing: -1, Last: -1, Changes: changes, Writes: s.Applied.changes.Load()}
 	f.Unloadable, f.Failures, f.Failing = s.unloadable.failed(), s.failures.Load(), s.failing.Load()
 	if at := s.began.Load(); at != 0 {
 		f.Writing = max(0, now.Sub(time.UnixMilli(at)))
