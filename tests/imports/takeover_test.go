@@ -401,3 +401,22 @@ func TestTakenOverNodeGainsPeers(t *testing.T) {
 	s.launch(realredis.Former).wantFailure("RaftKV has newer writes")
 	s.raftkv("--raft-addr", raft).want("GET k", "peer")
 }
+
+func TestTakeoverBesideRunningRedis(t *testing.T) {
+	t.Parallel()
+	old, s := newService(t, "--appendonly", "yes", "--appendfsync", "always"), newService(t, "--appendonly", "yes")
+	old.redis(realredis.Former).do("SET k before")
+	s.dir = old.dir
+	awaitReply(t, s.raftkv().Client, "INFO persistence", "rdb_saves:1")
+	old.do("SET k after", "SAVE")
+	proc.Eventually(t, timeout, "the node reports the writes", func() error {
+		if log := s.LogTail(100); !strings.Contains(log, "the node lacks those writes") {
+			return errors.New(log)
+		}
+		return nil
+	})
+	wantError(t, s.Client, "SAVE", "ERR")
+	if got := s.saved("GET k"); got != "after" {
+		t.Errorf("the node has replaced Redis's file, which now has %s", got)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -186,7 +187,7 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 	if err := trial.Configure(startupOf(t.cfg)); err != nil {
 		return "", err
 	}
-	// The settings decide the encodings and the number of databases. Redis's commands may mix slots.
+	// The settings decide the encodings. Redis's commands may mix slots.
 	r.extras.Settings = slices.DeleteFunc(slices.Clone(trial.InitialSettings()), func(v system.Value) bool { return v.Name == system.CrossSlot })
 	hasLogin := t.cfg.RequirePass != "" || len(t.cfg.Redis.Users) > 0
 	r.load.OnAux = func(name, value string) {
@@ -244,10 +245,17 @@ func (t *takeover) checkMaxMemory(m *fsm.Machine) error {
 // logWriter logs the lines that the importer prints.
 type logWriter struct{ log *slog.Logger }
 
+// lossPattern matches the lines about data that is dropped or corrected.
+var lossPattern = regexp.MustCompile(`^Warning|^Skipped in|ends with an incomplete`)
+
 func (w logWriter) Write(b []byte) (int, error) {
 	for line := range strings.Lines(string(b)) {
+		level := slog.LevelInfo
+		if lossPattern.MatchString(line) {
+			level = slog.LevelWarn
+		}
 		if line = strings.TrimSpace(line); line != "" {
-			w.log.Info("reading Redis's data", "report", line)
+			w.log.Log(context.Background(), level, "reading Redis's data", "report", line)
 		}
 	}
 	return len(b), nil

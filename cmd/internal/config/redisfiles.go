@@ -69,6 +69,9 @@ func (c *Config) applyRedisFiles(r *redisconf.Config, chosen bool) error {
 	if c.RedisFiles == "no" && files.IsKeptBy(dir) {
 		c.Warnings = append(c.Warnings, "--redis-files is no, so "+files.Dump()+" and the AOF no longer follow this node's data: do not go back to Redis with them")
 	}
+	if c.RedisFiles == "auto" && chosen && !c.Redis.KeepsFiles && !isDataDir(files.Dir) && hasStaleDump(files) {
+		c.Warnings = append(c.Warnings, files.Dump()+" is not this node's file, and SAVE does not update it; --redis-files yes changes that")
+	}
 	if aof := files.AOF(); aof != "" && !files.AppendOnly && (c.Redis.KeepsFiles || chosen) && !isDataDir(dir) {
 		c.Warnings = append(c.Warnings, aof+" is not loaded, as in Redis, because appendonly is no")
 	}
@@ -81,6 +84,13 @@ func (c *Config) applyRedisFiles(r *redisconf.Config, chosen bool) error {
 		r.Unused[d.Name] = d
 	}
 	return nil
+}
+
+// hasStaleDump reports whether there is an RDB file that no node keeps.
+func hasStaleDump(files redisfiles.Layout) bool {
+	files.AppendOnly = false
+	keeper, _ := files.DataDir() // the caller has checked
+	return keeper == "" && files.Source() != ""
 }
 
 func (c *Config) dataDirOrDefault() string {

@@ -18,6 +18,8 @@ type record struct {
 	// Server is the server that the data came from, such as "redis 7.2.4", if that is known.
 	Server  string   `json:"server,omitempty"`
 	Pending *pending `json:"pending,omitempty"`
+	// Watched holds the sizes of the AOF files that were last set aside, by relative path.
+	Watched map[string]int64 `json:"watched,omitempty"`
 }
 
 // pending is a decision to set another server's files aside. It counts only once the data directory

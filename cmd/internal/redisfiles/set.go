@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
+	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
 
 // Set is the files of a Layout, as one node sees them. A node calls Open, then Decide if another
@@ -146,6 +148,7 @@ func (s *Set) Claim() (keptIn string, wasCurrent bool, err error) {
 		if s.record.Own = nil; p.DumpLoaded && s.found.dump != nil {
 			s.record.Own = []string{s.found.dump.fingerprint}
 		}
+		s.record.Watched = s.sizesIn(keptIn)
 		if p.Server != "" {
 			s.record.Server = p.Server
 		}
@@ -162,17 +165,46 @@ func (s *Set) Claim() (keptIn string, wasCurrent bool, err error) {
 // Release marks the files as current, so that Redis loads them. The last Replace must have written
 // every acknowledged write to the file that Redis loads.
 func (s *Set) Release() error {
-	l, err := s.scanOwn()
-	if err != nil {
+	if err := s.guardAOF(); err != nil { // Redis may have tried to start meanwhile
 		return err
 	}
-	if f := l.single; s.AppendOnly && f != nil && f.guarded {
-		if err := s.edit(f.path, func(out *os.File) error { return out.Truncate(f.size()) }); err != nil {
+	if s.AppendOnly {
+		f, err := s.examine(s.single())
+		if err == nil && (f == nil || f.size() == 0) {
+			err = fmt.Errorf("%s has been removed", s.single())
+		}
+		if err == nil {
+			err = s.edit(f.path, func(out *os.File) error { return out.Truncate(f.size()) })
+		}
+		if err != nil {
 			return err
 		}
 	}
 	s.record.Current = true
 	return s.writeRecord()
+}
+
+// Orphan returns the path of an AOF that has grown since it was set aside, or "". A server that still has the
+// file open acknowledges writes that nothing will load.
+func (s *Set) Orphan() string {
+	for _, name := range slices.Sorted(maps.Keys(s.record.Watched)) {
+		path := filepath.Join(s.Dir, name)
+		if info, err := uring.Isolated(func() (fs.FileInfo, error) { return os.Stat(path) }); err == nil && info.Size() > s.record.Watched[name] {
+			return path
+		}
+	}
+	return ""
+}
+
+// sizesIn returns the value of record.Watched after setAside.
+func (s *Set) sizesIn(dir string) map[string]int64 {
+	sizes := map[string]int64{}
+	for _, f := range present(append([]*file{s.found.single}, s.found.parts...)...) {
+		if name, err := filepath.Rel(s.Dir, f.path); err == nil && !f.guarded {
+			sizes[filepath.Join(filepath.Base(dir), name)] = f.info.Size()
+		}
+	}
+	return sizes
 }
 
 // scanOwn is like scan, but fails if another server has written a file.

@@ -258,3 +258,19 @@ func TestAOFIsGuardedWithoutAppendOnly(t *testing.T) {
 		t.Errorf("Redis loads %q, or it counts as changed", got)
 	}
 }
+
+func TestRedisTriesToStartBesideTheNode(t *testing.T) {
+	l := Layout{Dir: t.TempDir(), AppendOnly: true}
+	s := running(t, l, "old")
+	must(t, os.Remove(l.single()))
+	put(t, l.Dir, tree{manifestPath: upgraded, "appendonlydir/appendonly.aof": "old" + guard})
+	must(t, errors.Join(save(t, s, "new"), s.Release()))
+	if got, loads := redisLoads(t, l); got != "new" || !loads {
+		t.Errorf("Redis loads %q", got)
+	}
+	s = running(t, l, "newer")
+	must(t, os.Remove(l.single()))
+	if err := s.Release(); err == nil || read(t, l.Dir)["appendonly.aof"] != guard {
+		t.Errorf("without an AOF: got %v and %v", err, read(t, l.Dir))
+	}
+}

@@ -41,9 +41,10 @@ type Saver struct {
 	Config
 	skipDump atomic.Bool
 
-	saving sync.Mutex // held during a save
-	index  uint64     // guarded by saving; the log index that all files have, or 0
-	warned bool       // guarded by saving; see take
+	saving   sync.Mutex // held during a save
+	index    uint64     // guarded by saving; the log index that all files have, or 0
+	warned   bool       // guarded by saving; see take
+	orphaned bool       // guarded by saving; see reportOrphan
 
 	mu      sync.Mutex
 	status  backup.FileStatus // guarded by mu; without Changes and Writing
@@ -60,6 +61,7 @@ func New(c Config) *Saver {
 // Run saves by the rules until ctx is done. If atOnce is set, the first save does not wait for a rule.
 func (s *Saver) Run(ctx context.Context, atOnce bool) {
 	for ; ctx.Err() == nil; s.Await(ctx, time.Second) {
+		s.reportOrphan()
 		st := s.Status()
 		s.mu.Lock()
 		backoff := st.Failed && time.Since(s.began) < retryDelay
@@ -73,6 +75,18 @@ func (s *Saver) Run(ctx context.Context, atOnce bool) {
 		if err := s.Save(ctx); err != nil && ctx.Err() == nil && !st.Failed {
 			s.Log.Error("cannot save; no write is lost, and the node keeps trying", "file", st.Path, "error", err)
 		}
+	}
+}
+
+// reportOrphan logs once that the replaced server is still running. It skips the check during a save.
+func (s *Saver) reportOrphan() {
+	if !s.saving.TryLock() {
+		return
+	}
+	defer s.saving.Unlock()
+	if path := s.Files.Orphan(); path != "" && !s.orphaned {
+		s.orphaned = true
+		s.Log.Error("another server has written to Redis's original AOF since this node took over, and the node lacks those writes: stop that server", "file", path)
 	}
 }
 
