@@ -44,7 +44,7 @@ func TestGeneratorReaches(t *testing.T) {
 		t.Errorf("never generated: %v", missed)
 	}
 	keys := 0
-	for db := range keyspace.Databases {
+	for db := range keyspace.BaseDatabases {
 		keys += m.Stats().Databases[db].Keys
 	}
 	if good*2 < all || keys == 0 {

@@ -280,7 +280,7 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 		for range 1 + g.IntN(4) {
 			c := g.command()
 			if g.IntN(5) == 0 { // some are invalid
-				c.In(g.IntN(keyspace.Databases+2) - 1)
+				c.In(g.IntN(keyspace.BaseDatabases+2) - 1)
 			}
 			if g.IntN(8) == 0 {
 				c.Proto = uint8(2 + g.IntN(2))

@@ -141,6 +141,9 @@ func (a *applier) end(before *published) {
 	m.prefetch.Keys.ExpectMember(m.keys, -1) // later reads must not use this entry's prefetch slot
 	a.expireAfterCommands()
 	m.keys.MoveCounts(&m.counts)
+	if m.keys.Offline() {
+		a.fitDatabases()
+	}
 	m.observers.DeliverSignals(m.keys)
 	if before.system.Effective() >= feature.Budgets { // older versions may count steps differently
 		m.usageHash = prng.Seed(m.usageHash, uint64(a.budget.Steps()))
@@ -214,7 +217,7 @@ func (a *applier) runProposal(i int, p *entry.Proposal, w *resp.Writer) {
 	a.atomic = p.Atomic
 	a.breakers.logged, a.breakers.local = scripting.Breaker{Armed: p.Atomic}, scripting.Breaker{Armed: p.Atomic}
 	switch {
-	case !dispatch.IsDB(p.DB):
+	case !a.m.keys.HasDB(p.DB):
 		w.Error(resp.ErrDBRange)
 	case p.Atomic:
 		a.runTransaction(i, p, w)

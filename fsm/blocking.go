@@ -6,7 +6,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/blocking"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
@@ -39,7 +38,7 @@ func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bo
 	defer m.mu.RUnlock()
 	s := m.status.current
 	w, waits := m.waitFor(s, p.Commands[0].Args)
-	if !waits || !dispatch.IsDB(p.DB) {
+	if !waits || !m.keys.HasDB(p.DB) {
 		begin(nil, true)
 		return
 	}
@@ -57,7 +56,7 @@ func (m *Machine) HasWrongType(p *entry.Proposal) bool {
 	defer m.mu.RUnlock()
 	s := m.status.current
 	w, waits := m.waitFor(s, p.Commands[0].Args)
-	return waits && dispatch.IsDB(p.DB) && w.WrongType(m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}))
+	return waits && m.keys.HasDB(p.DB) && w.WrongType(m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}))
 }
 
 // MissedRun reports whether a blocking command that began at the given log time has yet to run for its side
@@ -67,7 +66,7 @@ func (m *Machine) MissedRun(p *entry.Proposal, began int64) bool {
 	defer m.mu.RUnlock()
 	s := m.status.current
 	w, waits := m.waitFor(s, p.Commands[0].Args)
-	return waits && w.Reader != nil && dispatch.IsDB(p.DB) && w.Reader.Stale(w, m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}), began)
+	return waits && w.Reader != nil && keyspace.IsDBNumber(p.DB) && w.Reader.Stale(w, m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}), began)
 }
 
 // Serving calls fn under the read lock, passing a function that returns how many clients waiting

@@ -58,7 +58,7 @@ func (a *applier) checkLimits(db int, cmd *entry.Command, hint int) (err error) 
 	if a.atomic {
 		err = a.unit.CheckTransaction(a.budget.TransactionSteps(), a.system)
 	}
-	if err == nil && a.budget.HasCeiling() && dispatch.IsDB(db) {
+	if err == nil && a.budget.HasCeiling() && a.m.keys.HasDB(db) {
 		if c, args := a.resolve(cmd, hint); c != nil {
 			err = a.budget.CheckCommand(c, &a.Txn(db).View, args)
 		}

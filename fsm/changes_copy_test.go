@@ -227,7 +227,7 @@ func describe(ask func(int, [][]byte) []byte, d detail) (lines []string) {
 		return list
 	}
 	question(inOrder(1), "FUNCTION", "LIST", "WITHCODE")
-	for db = range Databases {
+	for db = range BaseDatabases {
 		for _, key := range question(inOrder(1), "KEYS", "*") {
 			question(times, "PEXPIRETIME", key)
 			switch question(slices.Clip, "TYPE", key)[0] {

@@ -3,7 +3,6 @@ package fsm
 import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/budget"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/forecast"
 	"github.com/raftkv/raftkv/fsm/internal/imports"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -22,7 +21,7 @@ func (m *Machine) Growth(db int, args [][]byte) int64 {
 	switch {
 	case err == nil && imports.IsRun(c):
 		return m.forecastSource().ImportStep(args[6])
-	case err != nil || c.Grows == nil || !dispatch.IsDB(db):
+	case err != nil || c.Grows == nil || !keyspace.IsDBNumber(db):
 		return n
 	}
 	m.mu.RLock()
@@ -54,7 +53,7 @@ func (m *Machine) sizeOf(db int, key []byte) int64 {
 // a read its own reply, and for a write the values that it may move to another key.
 func (m *Machine) ReplySize(db int, args [][]byte) int64 {
 	c, args, err := m.resolve(args)
-	if err != nil || !dispatch.IsDB(db) {
+	if err != nil || !keyspace.IsDBNumber(db) {
 		return 0
 	}
 	m.mu.RLock()

@@ -42,7 +42,7 @@ func (a *applier) runImport(sub string, args [][]byte, w *resp.Writer) (err erro
 
 // isEmpty reports whether there are no keys and, in the home group, no functions.
 func (a *applier) isEmpty() bool {
-	for db := range Databases {
+	for db := range a.m.keys.EachDB {
 		if a.Txn(db).Len() > 0 {
 			return false
 		}
@@ -83,7 +83,7 @@ func (a *applier) runImportStep() error {
 func (a *applier) RunImported(db int, cmd *entry.Command, hint int) error {
 	c, err := a.finder.Find(cmd.Args, a.version())
 	if err == nil {
-		err = imports.Importable(c, db)
+		err = imports.Importable(c, a.m.keys, db)
 	}
 	if err != nil {
 		return err

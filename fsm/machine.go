@@ -64,8 +64,11 @@ type Machine struct {
 	usageHash uint64
 }
 
-// Databases is the number of databases.
-const Databases = keyspace.Databases
+// The bounds of the number of databases.
+const (
+	BaseDatabases = keyspace.BaseDatabases
+	MaxDatabases  = keyspace.MaxDatabases
+)
 
 // Position identifies a log entry.
 type Position struct{ Index, Term uint64 }
@@ -153,7 +156,7 @@ func (m *Machine) Versions(db int, keys [][]byte) []uint64 {
 	now := m.Now()
 	versions := make([]uint64, len(keys))
 	for i, key := range keys {
-		if dispatch.IsDB(db) {
+		if m.keys.HasDB(db) {
 			versions[i] = guard.WatchVersion(m.keys, m.status.current.system.Shards(), &entry.Watch{DB: db, Key: key}, now)
 		}
 	}

@@ -146,7 +146,7 @@ func (z *moveFuzzer) runCommand() {
 		tag = z.tag
 	}
 	if g := z.owner(tag); g != nil {
-		db := []int{0, 0, 0, 0, 1, Databases - 1}[z.gen.IntN(6)]
+		db := []int{0, 0, 0, 0, 1, BaseDatabases - 1}[z.gen.IntN(6)]
 		z.compare(g, entry.Proposal{DB: db, Commands: []entry.Command{z.command(tag)}})
 	}
 }
@@ -162,7 +162,7 @@ func (z *moveFuzzer) compare(g *moveGroup, p entry.Proposal) {
 // compareValues checks the keys that have just moved.
 func (z *moveFuzzer) compareValues() {
 	z.single.apply()
-	for db := range Databases {
+	for db := range BaseDatabases {
 		for _, key := range z.single.keyNames(db) {
 			if !strings.HasPrefix(key, z.tag) {
 				continue

@@ -136,7 +136,7 @@ func (r *reader) run(p *entry.Proposal, now int64) error {
 		return refusal
 	case refusal != nil:
 		dispatch.WriteError(w, mark, refusal)
-	case !dispatch.IsDB(p.DB):
+	case !r.shared.Keys.Space().HasDB(p.DB):
 		w.Error(resp.ErrDBRange)
 	case !unchanged:
 		w.NullArray()
@@ -181,7 +181,7 @@ func (r *reader) enter(p *entry.Proposal, now int64) (unchanged bool) {
 		return true
 	}
 	for i := range p.Watches { // a view has no versions of absent keys, so use the keyspace itself
-		if w := &p.Watches[i]; dispatch.IsDB(w.DB) {
+		if w := &p.Watches[i]; m.keys.HasDB(w.DB) {
 			v := m.keys.View(w.DB, r.at)
 			v.Watch(w.Key)
 			r.tickNeeded = r.tickNeeded || v.TickNeeded()
@@ -214,7 +214,7 @@ func (r *reader) runCommands(p *entry.Proposal, start int) error {
 			r.w.SetProto(int(p.Commands[i].Proto))
 		}
 		if db := p.DBOf(i); db != v.DB() {
-			if !dispatch.IsDB(db) {
+			if !keys.HasDB(db) {
 				r.w.Error(resp.ErrDBRange)
 				continue
 			}
@@ -275,7 +275,7 @@ func (r *reader) isLong(p *entry.Proposal, from int) bool {
 		cmd := &p.Commands[i]
 		visits += len(cmd.Args)
 		switch c, err := r.finder.Find(cmd.Args, r.version()); {
-		case err != nil || c.Fast || !dispatch.IsDB(p.DBOf(i)):
+		case err != nil || c.Fast || !keyspace.IsDBNumber(p.DBOf(i)):
 		case c.Read != nil:
 			v.Reset(r.shared.Keys.Space(), p.DBOf(i), r.at)
 			v.ClusterVersion = r.version()
@@ -335,7 +335,8 @@ func (r *reader) runScript(c *dispatch.Command, cmd *entry.Command) error {
 		r.scripts = &scripting.Engine{Cache: new(script.Cache)}
 	}
 	call := scripting.Call{
-		Command: c, Client: cmd, DB: r.view.DB(), Version: r.version(), Seed: r.m.status.nextSeed(), Now: r.view.Wall() * 1000,
+		Command: c, Client: cmd, DB: r.view.DB(), Databases: r.shared.Keys.Space().Databases(),
+		Version: r.version(), Seed: r.m.status.nextSeed(), Now: r.view.Wall() * 1000,
 		Scope: r.guard.ScriptScope(c, cmd.Args), Limits: scriptLimits(r.state.system), Table: r.m.commands, Timer: r.m.timer,
 	}
 	call.Limits.Meter = &r.memory

@@ -25,7 +25,7 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	} else {
 		a.logged++
 	}
-	if !dispatch.IsDB(db) {
+	if !a.m.keys.HasDB(db) {
 		w.Error(resp.ErrDBRange)
 		return false, resp.ErrDBRange
 	}

@@ -61,7 +61,7 @@ func (a *applier) runScript(c *dispatch.Command, db int, cmd *entry.Command, w *
 func (a *applier) callScript(c *dispatch.Command, db int, cmd *entry.Command, w *resp.Writer) error {
 	m, t := a.m, a.Txn(db)
 	call := scripting.Call{
-		Command: c, Client: cmd, DB: db, Version: a.version(), Seed: t.Seed, Now: t.Wall() * 1000,
+		Command: c, Client: cmd, DB: db, Databases: m.keys.Databases(), Version: a.version(), Seed: t.Seed, Now: t.Wall() * 1000,
 		Scope: a.guard.ScriptScope(c, cmd.Args), Limits: scriptLimits(a.system), Table: m.commands, Timer: m.timer,
 	}
 	in := scripting.Entry{

@@ -12,6 +12,16 @@ import (
 // Setting returns the value of a cluster setting.
 func (m *Machine) Setting(name string) int64 { return m.status.load().system.Setting(name) }
 
+// Databases returns the number of databases, which never decreases.
+func (m *Machine) Databases() int { return int(m.Setting(system.Databases)) }
+
+// fitDatabases raises the number of databases of an offline Machine to what has been loaded into it.
+func (a *applier) fitDatabases() {
+	if n := int64(a.m.keys.HighestDB() + 1); n > a.system.Setting(system.Databases) {
+		a.runSystemCommand(system.SettingsSet(system.Value{Name: system.Databases, N: n}).Args, nil)
+	}
+}
+
 // Below feature.FullStepCosts, a script had legacyScriptSteps, but much of the work inside its commands
 // was free. commandSteps pays for about ten seconds of that work, so that such scripts keep working unless
 // the operator has chosen a lower limit. An endless loop of cheap commands gains little from it.

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -10,7 +12,7 @@ type DBStats = keyspace.Stats
 
 // Stats holds the INFO statistics of the keyspace. The counters start at 0 when the process starts.
 type Stats struct {
-	Databases []DBStats // indexed by database number
+	Databases []DBStats // the base databases, and the others that have keys
 	Bytes     int64     // keys, values and overhead; equal on every replica
 	Expired   uint64    // expired keys removed
 	Evicted   uint64    // keys evicted
@@ -35,10 +37,17 @@ func (m *Machine) Stats() Stats {
 	state := m.status.load().system
 	s.Imports, s.ImportMode = len(state.Imports()), state.Importing()
 	now := m.Now()
-	for db := range keyspace.Databases {
+	for db := range m.keys.EachDB {
 		s.Databases = append(s.Databases, m.keys.Stats(db, now))
 	}
 	return s
+}
+
+// UsedDatabases returns the numbers of the databases that may have keys, in ascending order.
+func (m *Machine) UsedDatabases() []int {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.Collect(m.keys.EachDB)
 }
 
 // Footprint returns Bytes and an estimate of the memory that the keyspace really takes, counting

@@ -118,6 +118,9 @@ func (s *Server) renameCommands(list []Directive) error {
 // value, and logs those for which it has another. The caller must have passed a read barrier.
 func (s *Server) proposeInitialSettings() {
 	s.background(s.logOverrides)
+	if n := s.shared.ConfiguredDatabases(); n > s.shared.Machine.Databases() {
+		s.background(func() { s.proposeInitialSetting(system.Value{Name: system.Databases, N: int64(n)}) })
+	}
 	for _, v := range s.commands.InitialSettings() {
 		if s.shared.Machine.CheckSupported(system.SettingsSet(v).Args) != nil { // must not hold up the others
 			s.background(func() { s.proposeInitialSetting(v) })
@@ -132,7 +135,7 @@ func (s *Server) proposeInitialSetting(v system.Value) {
 	const minBackoff, maxBackoff = 200 * time.Millisecond, 30 * time.Second
 	for backoff := minBackoff; s.shared.Home.AwaitCopy(s.shared.Stopping); backoff = min(2*backoff, maxBackoff) {
 		var err error
-		if _, isSet := s.configured.cluster.Load().Override(v.Name); !isSet && s.shared.Machine.Setting(v.Name) != v.N {
+		if s.clusterLacks(v) {
 			if err = s.proposeSetting(v); err != nil && backoff == minBackoff {
 				s.shared.Log.Warn("cannot apply a configured setting; retrying", "setting", v.Name, "error", err)
 			}
@@ -150,4 +153,14 @@ func (s *Server) proposeSetting(v system.Value) error {
 	}
 	value, err := resp.Parse(reply)
 	return errors.Join(err, value.Err())
+}
+
+// clusterLacks reports whether the cluster should adopt a configured value.
+func (s *Server) clusterLacks(v system.Value) bool {
+	current := s.shared.Machine.Setting(v.Name)
+	if v.Name == system.Databases {
+		return current < v.N
+	}
+	_, isSet := s.configured.cluster.Load().Override(v.Name)
+	return !isSet && current != v.N
 }

@@ -120,9 +120,9 @@ func (s *Server) collectCommands(out metrics.Scrape) {
 }
 
 func collectKeys(out metrics.Scrape, keys *fsm.Stats) {
-	for n, db := range keys.Databases {
-		out.Int(descKeys, int64(db.Keys), strconv.Itoa(n))
-		out.Int(descExpires, int64(db.Expires), strconv.Itoa(n))
+	for _, db := range keys.Databases {
+		out.Int(descKeys, int64(db.Keys), strconv.Itoa(db.DB))
+		out.Int(descExpires, int64(db.Expires), strconv.Itoa(db.DB))
 	}
 	out.Float(descHits, float64(keys.Hits))
 	out.Float(descMisses, float64(keys.Misses))

@@ -130,15 +130,15 @@ func (e *GoneError) Error() string {
 const (
 	offBegins   = 0
 	offEnds     = 1
-	offDB       = 2 // DB in the low nibble, Cause in the high
-	offType     = 3
+	offDB       = 2
 	offPlace    = 4
 	offIndex    = 8
 	offTime     = 16
 	offKeys     = 24 // size of the keys
 	offCommand  = 32 // size of the command
 	offAffected = 40
-	headerSize  = 44
+	offKind     = 44 // Cause in the low three bits, Type in the others
+	headerSize  = 45
 )
 
 var le = binary.LittleEndian
@@ -154,8 +154,8 @@ func cursorOf(head []byte) Cursor {
 
 // decode sets c to alias the stored change b.
 func (c *Change) decode(b []byte) {
-	c.Begins, c.Ends, c.DB = b[offBegins] != 0, b[offEnds] != 0, int(b[offDB]&15)
-	c.Type, c.Cause, c.Affected = Type(b[offType]), Cause(b[offDB]>>4), Types(le.Uint32(b[offAffected:]))
+	c.Begins, c.Ends, c.DB = b[offBegins] != 0, b[offEnds] != 0, int(le.Uint16(b[offDB:]))
+	c.Type, c.Cause, c.Affected = Type(b[offKind]>>3), Cause(b[offKind]&7), Types(le.Uint32(b[offAffected:]))
 	c.Cursor, c.Time = cursorOf(b), int64(le.Uint64(b[offTime:]))
 	end := headerSize + int(le.Uint64(b[offKeys:]))
 	c.Keys, c.RESP = c.Keys[:0], b[end:len(b):len(b)]

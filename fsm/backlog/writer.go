@@ -47,7 +47,8 @@ func (w *Writer) AddChunked(s *Subject, args, chunks [][]byte) {
 		command += lineSize(n) - lineSize(0) + n
 	}
 	var head [headerSize]byte
-	head[offDB], head[offType] = byte(s.DB)|byte(s.Cause)<<4, byte(s.Type)
+	le.PutUint16(head[offDB:], uint16(s.DB))
+	head[offKind] = byte(s.Type)<<3 | byte(s.Cause)
 	le.PutUint32(head[offAffected:], uint32(s.Affected))
 	le.PutUint32(head[offPlace:], w.at.place)
 	le.PutUint64(head[offIndex:], w.index)

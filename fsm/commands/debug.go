@@ -98,7 +98,7 @@ func debugTable(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	switch {
 	case err != nil:
 		return err
-	case db < 0 || db >= keyspace.Databases:
+	case db != int64(int(db)) || !v.HasDB(int(db)):
 		return resp.ErrDebugDB
 	}
 	v.Within(int(db), func(v *keyspace.View) {

@@ -10,7 +10,7 @@ import (
 // debugDigest implements DEBUG DIGEST, which covers all databases.
 func debugDigest(v *keyspace.View, _ command.Args, w *resp.Writer) error {
 	var all datatype.Digest
-	for db := range keyspace.Databases {
+	for db := range v.EachDB {
 		v.Within(db, func(v *keyspace.View) {
 			if v.Len() == 0 {
 				return

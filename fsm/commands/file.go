@@ -28,8 +28,10 @@ type FileKeys struct {
 
 	keys *keyspace.Snapshot
 	now  int64 // log time
-	dbs  [keyspace.Databases]struct{ keys, expiring int }
+	dbs  []fileDB
 }
+
+type fileDB struct{ number, keys, expiring int }
 
 // FileKey identifies a key.
 type FileKey struct {
@@ -44,14 +46,15 @@ const maxFirstTimed = 5
 // an RDB file records its version and key counts before the keys themselves.
 func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 	k := FileKeys{keys: keys, now: now}
-	for db := range k.dbs {
+	for _, db := range keys.Databases() {
+		count := fileDB{number: db}
 		_ = keys.Each(db, func(it keyspace.Item) error {
 			if !keys.Exists(it, now) {
 				return nil
 			}
-			k.dbs[db].keys++
+			count.keys++
 			if it.ExpireAt != 0 {
-				k.dbs[db].expiring++
+				count.expiring++
 			}
 			needs := k.needs(it)
 			if needs&datatype.EdgeItems != 0 {
@@ -67,6 +70,9 @@ func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 			}
 			return nil
 		})
+		if count.keys > 0 {
+			k.dbs = append(k.dbs, count)
+		}
 	}
 	return k
 }
@@ -82,10 +88,8 @@ func (k *FileKeys) Len() (n int) {
 // Write writes all non-empty databases to f. It stops at the first error, which f records.
 func (k *FileKeys) Write(f *rdb.File) {
 	guard := k.Guard
-	for db, count := range k.dbs {
-		if count.keys == 0 {
-			continue
-		}
+	for _, count := range k.dbs {
+		db := count.number
 		f.Database(db, count.keys, count.expiring)
 		if guard {
 			f.Guard()
@@ -126,7 +130,8 @@ func (k *FileKeys) needs(it keyspace.Item) datatype.Needs {
 // Replay emits the commands that create the streams omitted by Write. It buffers one stream at a
 // time and stops at the first error from emit.
 func (k *FileKeys) Replay(t rdb.Target, emit func(db int, args [][]byte) error) (err error) {
-	for db := 0; db < len(k.dbs) && err == nil; db++ {
+	for i := 0; i < len(k.dbs) && err == nil; i++ {
+		db := k.dbs[i].number
 		err = k.keys.Each(db, func(it keyspace.Item) (failed error) {
 			if !k.keys.Exists(it, k.now) || k.needs(it)&datatype.EdgeItems == 0 {
 				return nil

@@ -60,7 +60,7 @@ func cmdCopy(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		case command.Is(args[i], "DB") && i+1 < len(args):
 			i++
 			var err error
-			if db, err = parseDB(args[i]); err != nil {
+			if db, err = parseDB(&t.View, args[i]); err != nil {
 				return err
 			}
 		default:
@@ -148,7 +148,7 @@ var declMove = command.Command{
 }
 
 func cmdMove(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
-	db, err := parseDB(args[2])
+	db, err := parseDB(&t.View, args[2])
 	if err != nil {
 		return err
 	}
@@ -270,14 +270,14 @@ var declUnlink = command.Command{
 }
 
 // parseDB parses the database index of COPY and MOVE.
-func parseDB(arg []byte) (int, error) {
+func parseDB(v *keyspace.View, arg []byte) (int, error) {
 	n, err := command.ParseInt(arg)
 	switch {
 	case err != nil:
 		return 0, err
 	case n < math.MinInt32 || n > math.MaxInt32:
 		return 0, resp.ErrIntRange
-	case n < 0 || n >= keyspace.Databases:
+	case !v.HasDB(int(n)):
 		return 0, resp.ErrDBRange
 	}
 	return int(n), nil

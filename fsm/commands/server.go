@@ -138,7 +138,7 @@ func cmdSwapDB(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	if !okB || b < math.MinInt32 || b > math.MaxInt32 {
 		return resp.ErrSwapSecond
 	}
-	if min(a, b) < 0 || max(a, b) >= keyspace.Databases {
+	if !t.HasDB(int(a)) || !t.HasDB(int(b)) {
 		return resp.ErrDBRange
 	}
 	t.SwapDB(int(a), int(b))

@@ -4,6 +4,12 @@ package entry
 
 import "github.com/raftkv/raftkv/fsm/feature"
 
+// The bounds of the number of databases. Every cluster has the base databases, and a setting adds more.
+const (
+	BaseDatabases = 16
+	MaxDatabases  = 1 << 16
+)
+
 // Batch is one log entry.
 type Batch struct {
 	// Version is the cluster version at the node that wrote the entry, and determines its encoding.

@@ -39,6 +39,9 @@ func (c *Candidates) candidate(db int, e keyspace.Entry) Candidate {
 	return Candidate{Victim{db, e.Key(), e.Version()}, int64(e.Size()), end, end != 0 && end <= c.now}
 }
 
+// EachDB yields the numbers of the databases that may have keys.
+func (c *Candidates) EachDB(yield func(db int) bool) { c.keys.EachDB(yield) }
+
 // Len returns the number of stored keys in db. If volatile is set, it counts only keys with a
 // deadline.
 func (c *Candidates) Len(db int, volatile bool) int {
@@ -100,7 +103,7 @@ func (c *Candidates) Named(ps []entry.Proposal, fn func(Candidate)) {
 		for j := range ps[i].Commands {
 			db := ps[i].DBOf(j)
 			cmd, args, err := f.Resolve(ps[i].Commands[j].Args, feature.Newest)
-			if err != nil || ps[i].System || !dispatch.IsDB(db) {
+			if err != nil || ps[i].System || !c.keys.HasDB(db) {
 				continue
 			}
 			keys, _ = spec.Keys(keys[:0], cmd.Spec(), args)

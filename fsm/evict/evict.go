@@ -20,6 +20,10 @@ type Victim struct {
 	Version uint64
 }
 
+// A victim is encoded as its key and one or two varints: version*base + database%base, and database/base unless
+// that is 0.
+const base = keyspace.BaseDatabases
+
 // Proposal returns a proposal that removes the victims. A key whose version has changed by the time
 // the proposal is applied is not removed.
 func Proposal(victims []Victim) entry.Proposal {
@@ -27,7 +31,11 @@ func Proposal(victims []Victim) entry.Proposal {
 	args[0] = []byte(system.CmdEvict)
 	for i := range victims {
 		v := &victims[i]
-		args = append(args, v.Key, binary.AppendUvarint(nil, v.Version*keyspace.Databases+uint64(v.DB)))
+		stamp := binary.AppendUvarint(nil, v.Version*base+uint64(v.DB%base))
+		if v.DB >= base {
+			stamp = binary.AppendUvarint(stamp, uint64(v.DB/base))
+		}
+		args = append(args, v.Key, stamp)
 	}
 	return entry.Proposal{System: true, Commands: []entry.Command{{Args: args}}}
 }
@@ -61,10 +69,11 @@ func (q Queue) Empty() bool { return len(q) < 2 }
 
 // Pop removes the best victim from a queue that is not empty.
 func (q *Queue) Pop() Victim {
-	key := (*q)[0]
-	stamp, _ := binary.Uvarint((*q)[1])
+	key, fields := (*q)[0], (*q)[1]
 	*q = (*q)[2:]
-	return Victim{DB: int(stamp % keyspace.Databases), Key: key, Version: stamp / keyspace.Databases}
+	stamp, n := binary.Uvarint(fields)
+	high, _ := binary.Uvarint(fields[max(n, 0):])
+	return Victim{DB: int((high*base + stamp%base) % keyspace.MaxDatabases), Key: key, Version: stamp / base}
 }
 
 // Allowed reports whether key may be evicted, which requires that its slot accepts writes.

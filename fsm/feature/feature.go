@@ -102,6 +102,7 @@ const (
 	ProvenArchive = 13 // raftkv restore refuses a time that the archive does not cover
 	ExactLimits   = 13 // limits follow the work that a command really does
 	WorkingMemory = 13 // the undo log and a command's temporary memory count against the capacity
+	MoreDatabases = 13 // the setting databases
 )
 
 // Redis 8.8's behavior in version 13.

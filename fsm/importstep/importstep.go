@@ -108,3 +108,28 @@ func Atomic(b []byte) []byte { return append([]byte(atomicMarker), b...) }
 
 // CutAtomic is the inverse of Atomic.
 func CutAtomic(b []byte) (rest []byte, atomic bool) { return bytes.CutPrefix(b, []byte(atomicMarker)) }
+
+// Databases selects the databases of a CLEAR step. Its low 16 bits are a bitmap of the first 16 databases, and the
+// remaining bits may hold the number of one more.
+type Databases int64
+
+const bitmapSize = entry.BaseDatabases
+
+// AllDatabases selects every database, including those beyond the bitmap.
+const AllDatabases Databases = 1<<bitmapSize - 1
+
+// OnlyDatabase selects one database.
+func OnlyDatabase(db int) Databases {
+	if db < bitmapSize {
+		return 1 << db
+	}
+	return Databases(db) << bitmapSize
+}
+
+// Contains reports whether db is selected.
+func (d Databases) Contains(db int) bool {
+	if db < bitmapSize {
+		return d>>db&1 != 0
+	}
+	return d == AllDatabases || d>>bitmapSize == Databases(db)
+}

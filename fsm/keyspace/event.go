@@ -191,7 +191,7 @@ func (s *Space) EmitExpired(last, lastOffset, now int64) {
 		return
 	}
 	left := maxExpiredEvents
-	for db, d := range s.dbs {
+	for _, d := range s.dbs {
 		emit := func(index *deadlineIndex, after, until int64) {
 			if index.Len() == 0 || until <= after || until < 0 {
 				return
@@ -204,7 +204,7 @@ func (s *Space) EmitExpired(last, lastOffset, now int64) {
 					return true
 				}
 				if left--; left >= 0 {
-					s.events.add(Expired, db, r.Key)
+					s.events.add(Expired, d.number, r.Key)
 				}
 				return true
 			})

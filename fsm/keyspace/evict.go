@@ -29,7 +29,7 @@ func (t *Txn) Evict(key []byte, version uint64) (existed bool) {
 
 // Volatile returns the number of keys in db that have their own deadline. It may count hidden keys.
 func (s *Space) Volatile(db int) int {
-	d := s.dbs[db]
+	d := s.db(db)
 	return min(d.expiring()-d.fieldsOnly, d.visibleLen())
 }
 
@@ -37,7 +37,7 @@ func (s *Space) Volatile(db int) int {
 // random argument. The table is in hash order, so consecutive keys are unrelated, although they may
 // share a hash slot.
 func (s *Space) Sample(db int, random uint64, n int, fn func(Entry)) {
-	d := s.dbs[db]
+	d := s.db(db)
 	stored := d.visibleLen()
 	if n = min(n, stored); n == 0 {
 		return
@@ -56,7 +56,7 @@ func (s *Space) Sample(db int, random uint64, n int, fn func(Entry)) {
 // RandomVolatile returns a key in db that has a deadline. The random argument selects the key.
 // If that key is hidden, it tries a random visible key instead.
 func (s *Space) RandomVolatile(db int, random uint64) (Entry, bool) {
-	d := s.dbs[db]
+	d := s.db(db)
 	logs, all := uint64(d.logDeadlines.Len()), uint64(d.logDeadlines.Len()+d.wallDeadlines.Len())
 	if all == 0 {
 		return Entry{}, false
@@ -79,7 +79,7 @@ const maxSkipped = 16 << 10
 // Soonest calls fn for the keys in db that expire soonest: up to n with a log-time deadline and up
 // to n with a wall-clock deadline.
 func (s *Space) Soonest(db, n int, fn func(Entry)) {
-	d := s.dbs[db]
+	d := s.db(db)
 	for _, index := range []*deadlineIndex{&d.logDeadlines, &d.wallDeadlines} {
 		left, skipped := n, 0
 		index.Ascend(0, func(_ uint64, r dict.Record) bool {
@@ -98,7 +98,7 @@ func (s *Space) Soonest(db, n int, fn func(Entry)) {
 
 // Find returns the entry of a visible key, even if it has expired.
 func (s *Space) Find(db int, key []byte) (Entry, bool) {
-	r, ok := s.dbs[db].keys.Get(s.position(key), key)
+	r, ok := s.db(db).keys.Get(s.position(key), key)
 	return entryOf(r), ok && !s.mask.hides(key)
 }
 
@@ -108,7 +108,7 @@ func (s *Space) Expiry(e Entry) int64 { return e.expiry(s.wallOffset) }
 // Scan is like View.Scan, but includes expired keys and charges no steps.
 func (s *Space) Scan(db int, cursor uint64, count int, fn func(Entry)) (next uint64) {
 	seen, last := 0, uint64(0)
-	s.dbs[db].ascendVisible(cursor, func(pos uint64, r dict.Record) bool {
+	s.db(db).ascendVisible(cursor, func(pos uint64, r dict.Record) bool {
 		if seen >= count && pos != last {
 			next = pos
 			return false

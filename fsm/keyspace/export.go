@@ -19,8 +19,8 @@ const (
 	minPatched = 1 << 10
 	// patchEstimate stands for the size of a key's edits, which is unknown until they are computed.
 	patchEstimate = 64
-	// positionBits is the width of a key's position. In a keySet, the database number precedes it.
-	positionBits = 53
+	// In a keySet, a key's ID is its database number followed by the first idBits of its position.
+	idBits, positionBits = 48, 53
 )
 
 var (
@@ -194,9 +194,9 @@ func (x *Export) fail(err error) {
 // change, the original becomes its base.
 func (x *Export) detach(k *Exported) {
 	s, at := x.space, place{pos: x.space.position(k.Key)}
-	r, _ := s.dbs[k.DB].keys.Get(at.pos, k.Key)
+	r, _ := s.open(k.DB).keys.Get(at.pos, k.Key)
 	clone := &object{Value: valueOf(r.Ref).Clone(), Epoch: s.epochs.Now(), Size: r.Ref.Size}
-	s.dbs[k.DB].put(at, k.Key, content{metaOf(r.Data), nil, clone})
+	s.open(k.DB).put(at, k.Key, content{metaOf(r.Data), nil, clone})
 	if !x.patches || s.frozen || !valueOf(r.Ref).Patchable() || x.baseMemory+keySetCost(k.Key) > maxChangedBytes {
 		return
 	}
@@ -221,11 +221,11 @@ func (x *Export) takeBase(id uint64, key []byte) Value {
 	return base
 }
 
-func keyID(db int, pos uint64) uint64 { return uint64(db)<<positionBits | pos }
+func keyID(db int, pos uint64) uint64 { return uint64(db)<<idBits | pos>>(positionBits-idBits) }
 
 func (x *Export) find(id uint64, key []byte) (db int, e Entry, ok bool) {
-	db = int(id >> positionBits)
-	r, ok := x.space.dbs[db].keys.Get(id&(1<<positionBits-1), key)
+	db = int(id >> idBits)
+	r, ok := x.space.db(db).keys.Get(x.space.position(key), key)
 	return db, entryOf(r), ok
 }
 
@@ -255,7 +255,7 @@ func (x *Export) memoryWith(key []byte) int {
 	return x.touched.memory + x.changed.memory + keySetCost(key)
 }
 
-// keySet holds key names, each with the size of its value. A key's id is its database and position.
+// keySet holds key names, each with the size of its value. See keyID.
 type keySet struct {
 	table  dict.Table
 	cursor dict.Cursor

@@ -123,7 +123,7 @@ func (r *tableRun) Join(next Run) error {
 
 // Finish implements Run.
 func (r *tableRun) Finish(db int) int {
-	d := r.space.dbs[db]
+	d := r.space.open(db)
 	d.keys, d.fieldsOnly = r.keys.Table(), r.fieldsOnly
 	d.grow(r.bytes - d.bytes)
 	d.keys.Track(&r.space.log)

@@ -1,6 +1,10 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import (
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/internal/dict"
+)
 
 // A Mirror is a read-only copy of a Space that shares all of its data. Filling it copies only the
 // roots of the tables and leaves the Space untouched, so it costs the writer nothing. It is valid
@@ -11,10 +15,8 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 type Mirror struct {
 	space  Space
 	source *Space
-	// sources holds the source's databases that have keys, and copies the storage for their mirrors.
-	// All other databases are mirrored by empty.
-	sources, copies [Databases]*database
-	empty           *database
+	// sources holds the source's databases that have keys, and copies their mirrors, followed by spare ones.
+	sources, copies []*database
 
 	pinned    bool
 	last      uint64 // newest object epoch in the Mirror, if pinned
@@ -23,28 +25,31 @@ type Mirror struct {
 
 // Fill makes m a copy of s. It may run concurrently with other readers of s.
 func (m *Mirror) Fill(s *Space) {
-	if m.empty == nil {
-		m.empty = m.space.newDatabase()
-	}
 	c := &m.space
+	if c.unused == nil {
+		c.unused = c.newDatabase(-1)
+		c.dbs = slices.Repeat([]*database{c.unused}, BaseDatabases)
+	}
 	m.source, c.hasher, c.workspace.Hasher = s, s.hasher, s.workspace.Hasher
-	c.types, c.configs = s.types, s.configs
+	c.types, c.configs, c.databases = s.types, s.configs, s.databases
 	c.counter, c.offline, c.wallOffset, c.accessLog = s.counter, s.offline, s.wallOffset, s.accessLog
 	c.mask, c.bytes = s.mask, s.bytes
-	for i, d := range s.dbs {
+	for _, d := range s.dbs {
 		if d.keys.Len() == 0 {
-			if c.dbs[i] != m.empty { // usually unchanged, and a store needs a write barrier
-				c.dbs[i] = m.empty
-			}
 			continue
 		}
-		if m.copies[i] == nil {
-			m.copies[i] = c.newDatabase()
+		if len(m.copies) == len(m.sources) {
+			m.copies = append(m.copies, c.newDatabase(-1))
 		}
-		m.sources[i], c.dbs[i] = d, m.copies[i]
-		c.dbs[i].totals = d.totals
+		mirror := m.copies[len(m.sources)]
+		m.sources = append(m.sources, d)
+		if mirror.number, mirror.totals = d.number, d.totals; d.number < BaseDatabases {
+			c.dbs[d.number] = mirror
+		} else {
+			c.dbs = append(c.dbs, mirror)
+		}
 		from := d.tables()
-		for j, t := range c.dbs[i].tables() {
+		for j, t := range mirror.tables() {
 			t.Mirror(from[j])
 		}
 	}
@@ -62,9 +67,6 @@ func (m *Mirror) Space() *Space { return &m.space }
 func (m *Mirror) Pin() {
 	m.pinned, m.last, m.allocated = true, m.source.epochs.Copy(), m.sourceAllocated()
 	for i, d := range m.sources {
-		if d == nil {
-			continue
-		}
 		from := d.tables()
 		for j, t := range m.copies[i].tables() {
 			t.Pin(from[j])
@@ -80,11 +82,9 @@ func (m *Mirror) sourceAllocated() int64 {
 	s := m.source
 	n := s.writtenBefore + int64(s.written) + s.cloned + s.workspace.Cursor.Copied()
 	for _, d := range m.sources {
-		if d != nil {
-			n += d.cursor.Copied()
-			for _, index := range [...]*deadlineIndex{&d.logDeadlines, &d.wallDeadlines, &d.dualDeadlines, &d.fieldDeadlines} {
-				n += index.cursor.Copied()
-			}
+		n += d.cursor.Copied()
+		for _, index := range [...]*deadlineIndex{&d.logDeadlines, &d.wallDeadlines, &d.dualDeadlines, &d.fieldDeadlines} {
+			n += index.cursor.Copied()
 		}
 	}
 	return n
@@ -96,15 +96,17 @@ func (m *Mirror) Clear() {
 	if m.pinned {
 		m.source.epochs.Release(m.last)
 	}
-	for i, d := range m.sources {
-		if d == nil {
-			continue
-		}
-		for _, t := range m.copies[i].tables() {
+	c := &m.space
+	for _, mirror := range m.copies[:len(m.sources)] {
+		for _, t := range mirror.tables() {
 			t.Release()
-			t.Mirror(m.empty.keys)
+			t.Mirror(c.unused.keys)
 		}
-		m.sources[i] = nil
+		if mirror.number < BaseDatabases {
+			c.dbs[mirror.number] = c.unused
+		}
 	}
+	clear(m.sources)
+	m.sources, c.dbs = m.sources[:0], c.dbs[:min(len(c.dbs), BaseDatabases)]
 	m.source, m.pinned = nil, false
 }

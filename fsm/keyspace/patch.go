@@ -28,7 +28,7 @@ func (s *Space) PatchArriving(db int, p *Patch, offset int64) error {
 	if err != nil {
 		return err
 	}
-	v := s.dbs[db].writable(at, p.Key, p.Type)
+	v := s.open(db).writable(at, p.Key, p.Type)
 	if v == nil || v.Type() != p.Type {
 		return errPatchMismatch
 	}
@@ -36,10 +36,10 @@ func (s *Space) PatchArriving(db int, p *Patch, offset int64) error {
 		err = v.Patch(p.Edits[i], offset)
 	}
 	if c, is := v.(Collection); is && s.types.Discards(c) {
-		s.dbs[db].remove(at, p.Key)
+		s.open(db).remove(at, p.Key)
 	} else {
 		m := meta{version: s.nextVersion(), expireAt: p.ExpireAt.shift(offset)}
-		s.dbs[db].put(at, p.Key, content{m, nil, &object{Value: v, Epoch: s.epochs.Now(), Size: v.Size()}})
+		s.open(db).put(at, p.Key, content{m, nil, &object{Value: v, Epoch: s.epochs.Now(), Size: v.Size()}})
 	}
 	_, expiring := v.(Expiring) // each group removes expired members by itself
 	if err == nil && p.Size != 0 && p.Size != v.Size() && !expiring {

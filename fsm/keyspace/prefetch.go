@@ -111,7 +111,7 @@ func (a *Prefetch) Add(s *Space, db int, args [][]byte, use Use) int {
 	i := a.n
 	a.n++
 	c := &a.calls[i]
-	c.args, c.use, c.db = args, use, s.dbs[db]
+	c.args, c.use, c.db = args, use, s.db(db)
 	if i > 0 && a.calls[i-1].db == c.db && bytes.Equal(args[1], a.calls[i-1].args[1]) { // common: many commands on one collection
 		c.key = a.calls[i-1].key
 	} else {

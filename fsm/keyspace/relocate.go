@@ -6,12 +6,12 @@ type Relocation struct {
 	// Move returns a page, or a copy that replaces it.
 	Move func(page []byte) []byte
 
-	db, table, rank int
+	db, table, rank int // db is an index into Space.dbs
 }
 
 // Step visits up to n pages, and reports whether any may remain. It counts as a write to s.
 func (r *Relocation) Step(s *Space, n int) (more bool) {
-	for n > 0 && r.db < Databases {
+	for n > 0 && r.db < len(s.dbs) {
 		switch tables := s.dbs[r.db].tables(); {
 		case r.table == len(tables):
 			r.db, r.table = r.db+1, 0
@@ -22,5 +22,5 @@ func (r *Relocation) Step(s *Space, n int) (more bool) {
 			n--
 		}
 	}
-	return r.db < Databases
+	return r.db < len(s.dbs)
 }

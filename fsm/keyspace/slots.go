@@ -117,7 +117,7 @@ func (s *Space) PutArriving(db int, it Item, offset int64) error {
 		return err
 	}
 	c.version, c.expireAt = s.nextVersion(), c.expireAt.shift(offset)
-	s.dbs[db].put(at, it.Key, c)
+	s.open(db).put(at, it.Key, c)
 	return nil
 }
 
@@ -125,7 +125,7 @@ func (s *Space) PutArriving(db int, it Item, offset int64) error {
 func (s *Space) DeleteArriving(db int, key []byte) error {
 	at, err := s.arrivingPlace(key)
 	if err == nil {
-		s.dbs[db].remove(at, key)
+		s.open(db).remove(at, key)
 	}
 	return err
 }
@@ -176,7 +176,7 @@ type Walk struct {
 func NewWalk(r shard.Range) Walk { return Walk{slots: spanOf(r), pos: slotStart(r.First)} }
 
 // Done reports whether w has passed the last key.
-func (w *Walk) Done() bool { return w.db == Databases }
+func (w *Walk) Done() bool { return w.db == MaxDatabases }
 
 // Measure advances w by about n keys, and returns their size.
 func (w *Walk) Measure(s *Space, n int) (bytes int64) {
@@ -198,8 +198,11 @@ func (w *Walk) advance(s *Space, fn func(Entry) bool) {
 		more, w.pos = fn(entryOf(r)) && more, pos+1
 		return true
 	}
-	for !w.Done() && s.dbs[w.db].ascendSpan(span{w.pos, w.slots.to}, visit) {
-		w.db, w.pos = w.db+1, w.slots.from
+	for !w.Done() && s.db(w.db).ascendSpan(span{w.pos, w.slots.to}, visit) {
+		next, _ := s.search(w.db + 1)
+		if w.db, w.pos = MaxDatabases, w.slots.from; next < len(s.dbs) {
+			w.db = s.dbs[next].number
+		}
 	}
 }
 
@@ -207,8 +210,11 @@ func (w *Walk) passed(db int, pos uint64) bool { return db < w.db || db == w.db 
 
 // remaining returns the number of keys that w has not passed.
 func (w *Walk) remaining(s *Space) (n int) {
-	for db, from := w.db, w.pos; db < Databases; db, from = db+1, w.slots.from {
-		n += s.dbs[db].keys.CountRange(from, w.slots.to)
+	n = s.db(w.db).keys.CountRange(w.pos, w.slots.to)
+	for _, d := range s.dbs {
+		if d.number > w.db {
+			n += d.keys.CountRange(w.slots.from, w.slots.to)
+		}
 	}
 	return n
 }

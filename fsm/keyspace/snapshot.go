@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
@@ -11,7 +12,7 @@ import (
 // Snapshot is a point-in-time view of a Space. Any goroutine may read it while the Space is
 // modified.
 type Snapshot struct {
-	dbs        [Databases]frozenDatabase
+	dbs        []frozenDatabase // sorted by number
 	counter    uint64
 	wallOffset int64
 	space      *Space // nil after Release
@@ -21,8 +22,9 @@ type Snapshot struct {
 }
 
 type frozenDatabase struct {
+	number            int
 	keys              *dict.Checkpoint
-	created           []uint64
+	created           creations
 	base, swapVersion uint64
 }
 
@@ -45,12 +47,22 @@ func (s *Space) Snapshot() *Snapshot { return s.SnapshotWith(nil) }
 // caller must not hold it.
 func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
 	snap := &Snapshot{counter: s.counter, wallOffset: s.wallOffset, mask: s.mask, space: s, last: s.epochs.Copy()}
-	for i, d := range s.dbs {
-		snap.dbs[i] = frozenDatabase{
-			keys:        d.keys.Checkpoint(lock),
-			created:     append([]uint64(nil), d.created...), // 128 KiB at most
-			base:        d.base,
-			swapVersion: d.swapVersion,
+	freeze := func(db int, d *database) {
+		f := frozenDatabase{number: db, keys: d.keys.Checkpoint(lock), base: d.base, swapVersion: d.swapVersion}
+		if db <= BaseDatabases { // the first database beyond the base has the buckets of all
+			f.created = slices.Clone(s.created[db])
+		}
+		snap.dbs = append(snap.dbs, f)
+	}
+	for _, d := range s.dbs[:BaseDatabases] {
+		freeze(d.number, d)
+	}
+	if _, exists := s.search(BaseDatabases); !exists && s.created[BaseDatabases] != nil {
+		freeze(BaseDatabases, s.newDatabase(BaseDatabases))
+	}
+	for _, d := range s.dbs[BaseDatabases:] {
+		if d.number == BaseDatabases || d.keys.Len() > 0 || d.swapVersion != 0 {
+			freeze(d.number, d)
 		}
 	}
 	return snap
@@ -116,26 +128,30 @@ func (s *Snapshot) Databases() []int {
 	var dbs []int
 	for i := range s.dbs {
 		if d := &s.dbs[i]; d.keys.Len() > 0 || len(d.created) > 0 || d.base != 0 || d.swapVersion != 0 {
-			dbs = append(dbs, i)
+			dbs = append(dbs, d.number)
 		}
 	}
 	return dbs
 }
 
-// Len returns the number of keys that Each visits in db.
-func (s *Snapshot) Len(db int) int {
+// db returns one of the Databases, or a base database.
+func (s *Snapshot) db(db int) *frozenDatabase {
 	s.checkLive()
-	return s.dbs[db].keys.Len()
+	i, _ := slices.BinarySearchFunc(s.dbs, db, func(d frozenDatabase, db int) int { return d.number - db })
+	return &s.dbs[i]
 }
+
+// Len returns the number of keys that Each visits in db.
+func (s *Snapshot) Len(db int) int { return s.db(db).keys.Len() }
 
 // Each calls fn for every key in db, in position order, and stops at the first error. The item's
 // slices are valid only during the call.
 func (s *Snapshot) Each(db int, fn func(Item) error) error {
-	s.checkLive()
 	var err error
-	walk := s.dbs[db].keys.Ascend
+	keys := s.db(db).keys
+	walk := keys.Ascend
 	if s.singlePass {
-		walk = s.dbs[db].keys.Drain
+		walk = keys.Drain
 	}
 	ok := walk(func(_ uint64, r dict.Record) bool {
 		err = fn(entryOf(r).item())
@@ -171,8 +187,7 @@ const (
 // EachCreation calls fn with the version of the most recent key creation in each bucket of db, and
 // stops at the first error.
 func (s *Snapshot) EachCreation(db int, fn func(bucket int, version uint64) error) error {
-	s.checkLive()
-	d := &s.dbs[db]
+	d := s.db(db)
 	if d.base != 0 {
 		if err := fn(WholeDatabase, d.base); err != nil {
 			return err
@@ -201,7 +216,7 @@ func (s *Snapshot) WallOffset() int64 { return s.wallOffset }
 func (s *Space) SetCounter(n uint64) { s.counter = n }
 
 // Stored returns the number of visible keys in db, including expired keys.
-func (s *Space) Stored(db int) int { return s.dbs[db].visibleLen() }
+func (s *Space) Stored(db int) int { return s.db(db).visibleLen() }
 
 // Counter returns the last version assigned.
 func (s *Space) Counter() uint64 { return s.counter }
@@ -209,16 +224,16 @@ func (s *Space) Counter() uint64 { return s.counter }
 // LoadCreation restores a bucket reported by Snapshot.EachCreation.
 func (s *Space) LoadCreation(db, bucket int, version uint64) error {
 	switch {
-	case db < 0 || db >= Databases:
+	case db < 0 || db >= MaxDatabases:
 		return fmt.Errorf("invalid database %d in creation versions", db)
 	case bucket == WholeDatabase:
-		s.dbs[db].base = version
+		s.open(db).base = version
 	case bucket == PresentKeys:
-		s.dbs[db].swapVersion = version
+		s.open(db).swapVersion = version
 	case bucket < 0 || bucket >= buckets:
 		return fmt.Errorf("invalid creation bucket %d", bucket)
 	default:
-		s.dbs[db].recordCreation(uint64(bucket), version)
+		s.recordInBucket(s.creationsOf(db), uint64(bucket), version)
 	}
 	return nil
 }
@@ -226,7 +241,7 @@ func (s *Space) LoadCreation(db, bucket int, version uint64) error {
 // LoadItem restores a key reported by Snapshot.Each, possibly of another Space. Strings are copied
 // (long ones copy-on-write), but a collection must come from a Loader of s.
 func (s *Space) LoadItem(db int, it Item) error {
-	if db < 0 || db >= Databases {
+	if db < 0 || db >= MaxDatabases {
 		return fmt.Errorf("invalid database %d", db)
 	}
 	c, err := s.contentOf(&it)
@@ -236,7 +251,7 @@ func (s *Space) LoadItem(db int, it Item) error {
 	if it.Long.long != nil && Type(it.Type) == String {
 		c.obj.Value = it.Long.long.Clone()
 	}
-	s.dbs[db].put(place{pos: s.position(it.Key)}, it.Key, c)
+	s.open(db).put(place{pos: s.position(it.Key)}, it.Key, c)
 	return nil
 }
 

@@ -7,16 +7,12 @@ package keyspace
 import (
 	"bytes"
 	"encoding/binary"
-	"slices"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
-
-// Databases is the number of databases.
-const Databases = 16
 
 // Instant is the time at which a View reads, in Unix milliseconds.
 type Instant struct {
@@ -30,9 +26,14 @@ type Instant struct {
 
 // Space holds all databases.
 type Space struct {
-	dbs    [Databases]*database
-	bytes  int64 // the sum over dbs
-	hasher dict.Hasher
+	// dbs is sorted by number. It has the base databases, and the others from their first use; see databases.go.
+	dbs       []*database
+	unused    *database // stands for any other database, and is never written
+	databases int       // the number that clients may use
+	// created holds the creation buckets of each base database, and then those that all others share.
+	created [BaseDatabases + 1]creations
+	bytes   int64 // the sum over dbs
+	hasher  dict.Hasher
 	// counter is the last version assigned. It is always even; see version.go.
 	counter   uint64
 	epochs    dict.Epochs    // copy-on-write epochs of objects
@@ -70,6 +71,7 @@ type Space struct {
 }
 
 type database struct {
+	number int
 	space  *Space
 	keys   *dict.Table
 	cursor dict.Cursor // the writer's cursor in keys
@@ -81,9 +83,6 @@ type database struct {
 	dualDeadlines deadlineIndex
 	// fieldDeadlines indexes hashes by their earliest field deadline.
 	fieldDeadlines deadlineIndex
-	// created holds the version of the last key creation in each bucket; see version.go. It is nil
-	// until the first creation.
-	created []uint64
 	totals
 	// savedTotals holds the totals at Begin, if logMark is current.
 	savedTotals totals
@@ -108,14 +107,16 @@ type totals struct {
 func New(types *Types, hashKey [16]byte) *Space {
 	s := &Space{hasher: dict.NewHasher(hashKey), types: types, configs: types.defaults}
 	s.workspace.Hasher = s.hasher
-	for i := range s.dbs {
-		s.dbs[i] = s.newDatabase()
+	s.databases = BaseDatabases
+	for i := range BaseDatabases {
+		s.dbs = append(s.dbs, s.newDatabase(i))
 	}
+	s.unused = s.newDatabase(-1)
 	return s
 }
 
-func (s *Space) newDatabase() *database {
-	d := &database{space: s, keys: dict.New(), logDeadlines: newDeadlineIndex(), wallDeadlines: newDeadlineIndex(), dualDeadlines: newDeadlineIndex(), fieldDeadlines: newDeadlineIndex()}
+func (s *Space) newDatabase(number int) *database {
+	d := &database{number: number, space: s, keys: dict.New(), logDeadlines: newDeadlineIndex(), wallDeadlines: newDeadlineIndex(), dualDeadlines: newDeadlineIndex(), fieldDeadlines: newDeadlineIndex()}
 	for _, t := range [...]*dict.Table{d.keys, d.logDeadlines.Table, d.wallDeadlines.Table, d.dualDeadlines.Table, d.fieldDeadlines.Table} {
 		t.Track(&s.log)
 	}
@@ -145,6 +146,7 @@ func (s *Space) Txn(db int, now int64, seed uint64) *Txn {
 
 // Stats holds the INFO statistics of one database.
 type Stats struct {
+	DB   int
 	Keys int // live keys
 	// Expires counts the live keys with a deadline. It undercounts until fully expired hashes are
 	// removed.
@@ -157,9 +159,9 @@ type Stats struct {
 
 // Stats returns the statistics of db at log time now.
 func (s *Space) Stats(db int, now int64) Stats {
-	d := s.dbs[db]
+	d := s.db(db)
 	due, counts := d.visibleDue(now), d.visibleDeadlines()
-	st := Stats{Keys: d.visibleLen() - due, Expires: max(0, counts.expiring-due-counts.fieldsOnly), Due: due, TimedHashes: counts.timedHashes}
+	st := Stats{DB: db, Keys: d.visibleLen() - due, Expires: max(0, counts.expiring-due-counts.fieldsOnly), Due: due, TimedHashes: counts.timedHashes}
 	live := d.expiring() - d.dueBy(now)
 	const samples = 32 // spread evenly over the index
 	var left []int64
@@ -301,7 +303,7 @@ func (s *Space) RemoveDue(now int64, limit int) (keys int) {
 // removeExpired removes an expired key, and reports whether it was visible. key may alias an index.
 func (s *Space) removeExpired(db int, key []byte, now int64) (visible bool) {
 	key = s.copyToScratch(key) // the index is about to change
-	d, at := s.dbs[db], place{pos: s.position(key)}
+	d, at := s.open(db), place{pos: s.position(key)}
 	d.seek(at, key)
 	obj := d.cursor.Record().Ref
 	before, was, _ := d.remove(at, key)
@@ -325,12 +327,12 @@ func (s *Space) nextExpiredKey(now int64) (db int, key []byte) {
 			db, first, key = i, at, k
 		}
 	}
-	for i, d := range s.dbs {
+	for _, d := range s.dbs {
 		if at, r, ok := d.firstToExpire(&d.logDeadlines); ok {
-			take(i, int64(at), r.Key)
+			take(d.number, int64(at), r.Key)
 		}
 		if at, k, ok := d.firstByWall(); ok {
-			take(i, at, k)
+			take(d.number, at, k)
 		}
 	}
 	return db, key
@@ -339,9 +341,9 @@ func (s *Space) nextExpiredKey(now int64) (db int, key []byte) {
 // nextExpiredField returns the hash with the earliest expired field, or nil if there is none.
 func (s *Space) nextExpiredField(now int64) (key []byte, db int) {
 	var first uint64
-	for i, d := range s.dbs {
+	for _, d := range s.dbs {
 		if at, r, ok := d.firstToExpire(&d.fieldDeadlines); ok && int64(at) <= now && (key == nil || at < first) {
-			first, key, db = at, r.Key, i
+			first, key, db = at, r.Key, d.number
 		}
 	}
 	return key, db
@@ -353,7 +355,7 @@ func (s *Space) CountInSlot(db, slot int, now int64) int {
 	if s.mask.hidesSlot(slot) {
 		return 0
 	}
-	d := s.dbs[db]
+	d := s.db(db)
 	stored, due := d.keys.CountRange(slotStart(slot), slotStart(slot+1)), d.dueBy(now)
 	if due >= stored {
 		return len(s.ListSlot(db, slot, stored, now))
@@ -388,7 +390,7 @@ func (d *database) countDue(now int64, match func(key []byte) bool) (n int) {
 func (s *Space) ListSlot(db, slot, n int, now int64) [][]byte {
 	var keys [][]byte
 	end := slotStart(slot + 1)
-	s.dbs[db].ascendVisible(slotStart(slot), func(pos uint64, r dict.Record) bool {
+	s.db(db).ascendVisible(slotStart(slot), func(pos uint64, r dict.Record) bool {
 		if pos >= end || len(keys) >= n {
 			return false
 		}
@@ -586,7 +588,7 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	d.grow(-int64(old.Size()))
 	before, was = old.meta(), old.Type()
 	if s := d.space; s.signals != nil && s.types.rows[was].Signals == SignalStoresAndRemovals && !s.mask.hides(key) {
-		s.signals.add(slices.Index(s.dbs[:], d), key)
+		s.signals.add(d.number, key)
 	}
 	paused := d.space.log.Active() && d.space.beforeReplace(old.obj, nil)
 	d.cursor.Delete()
@@ -594,6 +596,9 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	d.reschedule(key, before, meta{})
 	return before, was, true
 }
+
+// Offline reports whether SetOffline was called.
+func (s *Space) Offline() bool { return s.offline }
 
 // SetOffline marks s as serving neither log entries nor clients, so commands may take unbounded
 // time.

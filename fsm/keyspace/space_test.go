@@ -329,7 +329,7 @@ func TestRemoveDueOrder(t *testing.T) {
 	if n := s.RemoveDue(9, 10); n != 0 {
 		t.Errorf("removed %d before their time", n)
 	}
-	if n := s.RemoveDue(20, 2); n != 2 || s.Stats(3, 20) != (Stats{}) || s.Stats(0, 20) != (Stats{Keys: 2, Expires: 1, AvgTTL: 10, Due: 1}) {
+	if n := s.RemoveDue(20, 2); n != 2 || s.Stats(3, 20) != (Stats{DB: 3}) || s.Stats(0, 20) != (Stats{Keys: 2, Expires: 1, AvgTTL: 10, Due: 1}) {
 		t.Errorf("removed %d; want the oldest, then database 0", n)
 	}
 	if _, ok := s.dbs[0].keys.Get(s.position([]byte("b")), []byte("b")); ok {

@@ -12,21 +12,24 @@ func (t *Txn) SwapDB(a, b int) {
 	if a == b {
 		return
 	}
-	s.export.fail(errExportReplaced)
-	s.saveDatabases()
-	s.written += databasesCost
-	da, db := s.dbs[a], s.dbs[b]
+	da, db := s.open(a), s.open(b)
+	precise := t.ClusterVersion >= feature.PreciseSwap
+	swap := func() {
+		if s.exchange(a, b); !precise {
+			s.created[a], s.created[b] = s.created[b], s.created[a]
+		}
+	}
+	s.beforeReplacingDBs(swap)
 	da.saveTotals()
 	db.saveTotals()
-	s.dbs[a], s.dbs[b] = db, da
+	swap()
 	s.recordDBWrite(da)
 	s.recordDBWrite(db)
 	version := s.nextVersion()
-	if t.ClusterVersion < feature.PreciseSwap {
+	if !precise {
 		da.base, db.base = version, version
 	} else {
-		// An absent key keeps its version, so swap the creation buckets and base versions back.
-		da.created, db.created = db.created, da.created
+		// An absent key keeps its version, so swap the base versions back.
 		da.base, db.base = db.base, da.base
 		da.markSwapped(version, t.at.Logged)
 		db.markSwapped(version, t.at.Logged)
@@ -40,14 +43,14 @@ func (t *Txn) SwapDB(a, b int) {
 func (d *database) markSwapped(version uint64, now int64) {
 	d.swapVersion = version
 	if d.keys.Len() > buckets { // most buckets are in use, and a full scan would be slow
-		for bucket := range uint64(buckets) {
-			d.recordCreation(bucket, version)
+		for pos := range uint64(buckets) {
+			d.recordCreation(pos, version)
 		}
 		return
 	}
 	d.keys.Ascend(0, func(pos uint64, r dict.Record) bool {
 		if end := entryOf(r).expiry(d.space.wallOffset); end == 0 || end > now {
-			d.recordCreation(pos%buckets, version)
+			d.recordCreation(pos, version)
 		}
 		return true
 	})

@@ -14,6 +14,9 @@ const MaxString = 512 << 20
 // are still stored.
 type Txn struct{ View }
 
+// data is View.data for the writer.
+func (t *Txn) data() *database { return t.space.open(t.index) }
+
 // ExpireNothing makes t treat every stored key and field as live, as a Redis replica does for its
 // master's commands.
 func (t *Txn) ExpireNothing() { t.at.Logged = 0 }
@@ -21,8 +24,8 @@ func (t *Txn) ExpireNothing() { t.at.Logged = 0 }
 // Get returns the entry of a live key. The entry is valid until the next write. A following write
 // to the same key reuses the lookup.
 func (t *Txn) Get(key []byte) (Entry, bool) {
-	d := t.data()
-	if !d.seek(t.place(key), key) {
+	d := t.View.data() // a lookup does not create the database
+	if d == t.space.unused || !d.seek(t.place(key), key) {
 		return Entry{}, false
 	}
 	e := entryOf(d.cursor.Record())
@@ -131,7 +134,7 @@ func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
 		if t.space.layout.hidesSlot(int(at.pos >> hashBits)) { // a restored replica would find this garbage
 			t.space.setGarbage(true)
 		}
-		t.data().recordCreation(at.pos%buckets, m.version)
+		t.data().recordCreation(at.pos, m.version)
 		t.Notify(Creations, "new", key)
 	}
 }
@@ -152,7 +155,7 @@ func (t *Txn) storeExpired(key []byte) {
 	default:
 		t.recordWrite(key, was)
 	}
-	t.data().recordCreation(at.pos%buckets, t.space.nextVersion())
+	t.data().recordCreation(at.pos, t.space.nextVersion())
 }
 
 // Edit returns a value for in-place modification; call Changed afterwards. ok is false if the key
@@ -420,21 +423,20 @@ func (t *Txn) FlushDB() {
 	t.space.flush(t.index)
 }
 
-// FlushAll removes all keys of all databases, in constant time.
+// FlushAll removes all keys of all databases, in constant time for each.
 func (t *Txn) FlushAll() {
-	for i := range t.space.dbs {
+	for db := range t.space.EachDB {
 		t.Spend(flushSteps)
-		t.space.flush(i)
+		t.space.flush(db)
 	}
 }
 
 func (s *Space) flush(db int) {
-	s.export.fail(errExportReplaced)
-	s.saveDatabases()
-	s.written += databasesCost
-	fresh, old := s.newDatabase(), s.dbs[db]
-	fresh.created, fresh.base = old.created, old.base // absent keys keep their versions
-	s.dbs[db], s.bytes = fresh, s.bytes-old.bytes
+	fresh, old := s.newDatabase(db), s.open(db)
+	s.beforeReplacingDBs(func() { s.assign(db, old) })
+	fresh.base = old.base // absent keys keep their versions
+	s.assign(db, fresh)
+	s.bytes -= old.bytes
 	s.log.Charge(int(old.bytes))
 	s.recordDBWrite(old)
 	if s.events != nil {

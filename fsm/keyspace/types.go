@@ -130,8 +130,10 @@ func (s *Space) Types() *Types { return s.types }
 // Types returns the table of the Space.
 func (v *View) Types() *Types { return v.space.types }
 
-// Configure passes new settings to the types. Values keep their encoding until they are modified.
-func (s *Space) Configure(settings Settings) { s.configs = s.types.configure(settings) }
+// Configure applies new settings. Values keep their encoding until they are modified.
+func (s *Space) Configure(settings Settings) {
+	s.configs, s.databases = s.types.configure(settings), int(settings.Setting("databases"))
+}
 
 // Config returns the current result of a type's Storage.Configure.
 func (v *View) Config(id Type) any { return v.space.configs[id] }

@@ -104,31 +104,13 @@ type totalsUndoer database
 
 func (d *totalsUndoer) Undo(*dict.Change) { d.totals = d.savedTotals }
 
-// saveDatabases adds the database pointers and their creation buckets to the undo log.
-func (s *Space) saveDatabases() {
-	if !s.log.Active() {
-		return
-	}
-	dbs := s.dbs
-	var created [Databases][]uint64
-	for i, d := range dbs {
-		created[i] = d.created
-	}
-	s.log.Charge(databasesCost)
-	s.log.OnUndo(func() {
-		s.dbs = dbs
-		for i, d := range dbs {
-			d.created = created[i]
-		}
-	})
-}
-
-// bucketUndoer restores creation bucket N to Pos. M is 1 if the database had no buckets.
-type bucketUndoer database
-
-func (d *bucketUndoer) Undo(c *dict.Change) {
-	if d.created[c.N] = c.Pos; c.M == 1 {
-		d.created = nil
+// beforeReplacingDBs charges for replacing or swapping databases, and logs the function that reverts it.
+func (s *Space) beforeReplacingDBs(undo func()) {
+	s.export.fail(errExportReplaced)
+	s.written += databasesCost
+	if s.log.Active() {
+		s.log.Charge(databasesCost)
+		s.log.OnUndo(undo)
 	}
 }
 

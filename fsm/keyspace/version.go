@@ -1,5 +1,7 @@
 package keyspace
 
+import "github.com/raftkv/raftkv/fsm/internal/dict"
+
 // Versions tell WATCH whether a key changed between two log positions. Every write assigns its key
 // the next even number.
 //
@@ -18,7 +20,7 @@ package keyspace
 // consumer group's progress (Txn.ChangedSilently). An absent key does get a new version when
 // another key in its bucket is created, which at worst aborts an EXEC needlessly.
 
-// buckets is the number of creation buckets per database. The bucket depends on the key's hash, not
+// buckets is the number of creation buckets of a database. The bucket depends on the key's hash, not
 // its slot, so keys that share a hash tag are spread out.
 const buckets = 1 << 14
 
@@ -32,7 +34,7 @@ func (s *Space) nextVersion() uint64 {
 
 // Version returns the version of a present or absent key at the given log time.
 func (s *Space) Version(db int, key []byte, logged int64) uint64 {
-	d := s.dbs[db]
+	d := s.db(db)
 	pos := s.position(key)
 	if r, ok := d.keys.Get(pos, key); ok {
 		e := entryOf(r)
@@ -46,29 +48,49 @@ func (s *Space) Version(db int, key []byte, logged int64) uint64 {
 			return version
 		}
 	}
-	return max(d.lastCreation(pos), d.base) | absentBit
+	return max(s.lastCreation(db, pos), d.base) | absentBit
 }
+
+// creations holds the version of the last key creation in each bucket. It is nil until the first creation.
+// The databases beyond the base share one, because it takes 128 KiB.
+type creations []uint64
+
+func (s *Space) creationsOf(db int) *creations { return &s.created[min(db, BaseDatabases)] }
+
+// bucketOf returns the bucket of a position. It differs between the databases that share their buckets.
+func bucketOf(db int, pos uint64) uint64 { return (pos + uint64(max(db-BaseDatabases, 0))) % buckets }
 
 // lastCreation returns the version of the last key created in pos's bucket.
-func (d *database) lastCreation(pos uint64) uint64 {
-	if d.created == nil {
-		return 0
+func (s *Space) lastCreation(db int, pos uint64) uint64 {
+	if c := *s.creationsOf(db); c != nil {
+		return c[bucketOf(db, pos)]
 	}
-	return d.created[pos%buckets]
+	return 0
 }
 
-// recordCreation records a key creation. Versions must increase from call to call.
-func (d *database) recordCreation(bucket, version uint64) {
+// recordCreation records the creation of a key at pos. Versions must increase from call to call.
+func (d *database) recordCreation(pos, version uint64) {
+	d.space.recordInBucket(d.space.creationsOf(d.number), bucketOf(d.number, pos), version)
+}
+
+func (s *Space) recordInBucket(in *creations, bucket, version uint64) {
 	allocated := int32(0)
-	if d.created == nil {
-		d.created, allocated = make([]uint64, buckets), 1
+	if *in == nil {
+		*in, allocated = make(creations, buckets), 1
 	}
-	if log := &d.space.log; log.Active() && d.created[bucket] <= d.space.savepoint.counter { // only the first change needs an undo record
-		c := log.Add((*bucketUndoer)(d))
-		c.Pos, c.N, c.M = d.created[bucket], int32(bucket), allocated
+	if s.log.Active() && (*in)[bucket] <= s.savepoint.counter { // only the first change needs an undo record
+		c := s.log.Add(in)
+		c.Pos, c.N, c.M = (*in)[bucket], int32(bucket), allocated
 	}
-	d.space.written += creationCost
-	d.created[bucket] = version
+	s.written += creationCost
+	(*in)[bucket] = version
+}
+
+// Undo restores bucket N to Pos. M is 1 if there were no buckets.
+func (in *creations) Undo(c *dict.Change) {
+	if (*in)[c.N] = c.Pos; c.M == 1 {
+		*in = nil
+	}
 }
 
 // expiredVersion mixes a hash's version with at, its latest expired field deadline (0 for none).

@@ -62,7 +62,7 @@ type Cache interface {
 }
 
 // data returns the database. Do not cache the result: FLUSHDB and SWAPDB replace it.
-func (v *View) data() *database { return v.space.dbs[v.index] }
+func (v *View) data() *database { return v.space.db(v.index) }
 
 func (v *View) seed() uint64 {
 	if v.NextSeed != nil {

@@ -15,12 +15,12 @@ func (s *Space) SetWallOffset(offset, last int64, limit int) (removed int, done 
 	if offset == s.wallOffset {
 		return 0, true
 	}
-	for db, d := range s.dbs {
+	for _, d := range s.dbs {
 		for key := d.nextRevived(last, offset); key != nil; key = d.nextRevived(last, offset) {
 			if limit == 0 {
 				return removed, false
 			}
-			if limit--; s.removeExpired(db, key, last) {
+			if limit--; s.removeExpired(d.number, key, last) {
 				removed++
 			}
 		}

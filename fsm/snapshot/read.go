@@ -3,7 +3,9 @@ package snapshot
 import (
 	"fmt"
 	"io"
+	"math/big"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/parallel"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -80,11 +82,11 @@ type loader struct {
 	shards        *shard.State
 	users         *system.Users
 	settings      []system.Value
-	tokens        []system.Token              // nil before its section
-	imports       []system.Import             // nil before its section
-	tokenRequired bool                        // joining requires a token
-	seenDBs       [2][keyspace.Databases]bool // secDatabase and secCreated sections already read
-	text          []byte                      // buffer for data that spans chunks
+	tokens        []system.Token  // nil before its section
+	imports       []system.Import // nil before its section
+	tokenRequired bool            // joining requires a token
+	seenDBs       [2]big.Int      // bitmaps of the secDatabase and secCreated sections already read
+	text          []byte          // buffer for data that spans chunks
 }
 
 // section reads one section and reports whether another follows.
@@ -206,7 +208,7 @@ func (l *loader) readTokens() {
 // readWall reads the wall-clock offset, which must precede the keys.
 func (l *loader) readWall() {
 	offset := l.varint()
-	if l.Space.WallOffset() != 0 || l.seenDBs[0] != [keyspace.Databases]bool{} {
+	if l.Space.WallOffset() != 0 || l.seenDBs[0].Sign() != 0 {
 		l.corrupt("duplicate or misplaced wall-clock section")
 		return
 	}
@@ -220,14 +222,17 @@ func (l *loader) string() string { return string(l.bytes(&l.text)) }
 
 // readDBNumber reads a database number, which may appear only once per kind of section.
 func (l *loader) readDBNumber(kind int) int {
-	db := l.uvarint()
-	if l.err == nil && (db >= keyspace.Databases || l.seenDBs[kind][db]) {
+	db, seen, limit := l.uvarint(), &l.seenDBs[kind], uint64(keyspace.MaxDatabases)
+	if l.version != 0 && l.version < feature.MoreDatabases {
+		limit = keyspace.BaseDatabases
+	}
+	if l.err == nil && (db >= limit || seen.Bit(int(db)) != 0) {
 		l.corrupt(fmt.Sprintf("duplicate or invalid database %d", db))
 	}
 	if l.err != nil {
 		return 0
 	}
-	l.seenDBs[kind][db] = true
+	seen.SetBit(seen, int(db), 1)
 	return int(db)
 }
 

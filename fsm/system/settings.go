@@ -54,6 +54,10 @@ const NoEviction = "noeviction"
 // SET-ACTIVE-EXPIRE changes it. It is replicated because every replica must remove the same keys.
 const ActiveExpire = "active-expire"
 
+// Databases names the setting that holds the number of databases. It never decreases, so a database number that
+// was valid stays valid. Nodes raise it to their configured value.
+const Databases = "databases"
+
 // NotifyKeyspaceEvents names the setting that enables keyspace notifications. Its value is a
 // keyspace.Class.
 const NotifyKeyspaceEvents = "notify-keyspace-events"
@@ -63,6 +67,7 @@ const NotifyKeyspaceEvents = "notify-keyspace-events"
 var settings = [...]Setting{
 	{Name: ActiveExpire, Default: 1, Min: 0, Max: 1, Hidden: true},
 	{Name: CrossSlot, Max: CrossSlotRefuse, Choices: CrossSlotModes, From: feature.Sharding},
+	{Name: Databases, Default: entry.BaseDatabases, Min: entry.BaseDatabases, Max: entry.MaxDatabases, Hidden: true, From: feature.MoreDatabases},
 	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Default: 512, Max: math.MaxInt64},
 	{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Default: 64, Max: math.MaxInt64, Bytes: true},
 	{Name: "hll-sparse-max-bytes", Default: 3000, Max: math.MaxInt64, Bytes: true},
@@ -246,6 +251,9 @@ func (s *State) setSettings(words []string) (*State, error) {
 		}
 		if v.Name == CrossSlot && v.N != CrossSlotRefuse && s.Shards().Sharded() {
 			return s, fmt.Errorf("%s must be refuse while the cluster has several groups", CrossSlot)
+		}
+		if v.Name == Databases {
+			v.N = max(v.N, s.Setting(Databases))
 		}
 		values = append(values, v)
 	}

@@ -158,7 +158,7 @@ func cmdClientImportSource(_ caller, args [][]byte, w *resp.Writer) error {
 // parseFilter parses the options of CLIENT LIST or CLIENT KILL.
 func (s caller) parseFilter(options [][]byte, kill bool) (*clients.Filter, error) {
 	p := clients.Parser{
-		Kill: kill, Caller: s.ID(), Databases: session.Databases,
+		Kill: kill, Caller: s.ID(), Databases: s.Machine.Databases(),
 		UserExists: func(name string) bool {
 			return s.Users.Table().Get(name) != nil || s.SyncUsers() && s.Users.Table().Get(name) != nil
 		},

@@ -114,7 +114,6 @@ func derivedParameters() []parameter {
 	return []parameter{
 		startupOnly("bind", "--resp-addr", caller.bind),
 		{name: "cluster-enabled", get: func(s caller) string { return yesNo(s.Port().Mode == session.Cluster) }},
-		{name: "databases", get: func(caller) string { return strconv.Itoa(session.Databases) }},
 		{name: "dbfilename", get: func(caller) string { return DumpFile }, check: rejectProtected, fixed: true},
 		{name: "dir", get: func(s caller) string { return s.srv.DataDir }, check: rejectProtected, fixed: true},
 		startupOnly("port", "--resp-addr", func(s caller) string { return s.portOf(false) }),

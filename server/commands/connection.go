@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -338,17 +339,15 @@ var declSelect = command{
 
 func cmdSelect(s caller, args [][]byte, w *resp.Writer) error {
 	db, err := parseDB(args[1])
-	if err != nil {
-		return err
+	if err == nil {
+		err = s.Select(db)
 	}
-	s.SetDB(db)
-	w.OK()
-	return nil
+	return replyOKOnSuccess(w, err)
 }
 
-func predictSelect(_ *session.Session, _ *users.Account, args [][]byte) session.Effects {
+func predictSelect(s *session.Session, _ *users.Account, args [][]byte) session.Effects {
 	db, err := parseDB(args[1])
-	return session.Effects{Selects: err == nil, DB: db}
+	return session.Effects{Selects: err == nil && s.KnowsDB(db), DB: db}
 }
 
 // errIntRange is Redis's error for an integer that overflows 32 bits.
@@ -362,7 +361,7 @@ func parseDB(text []byte) (int, error) {
 		return 0, resp.ErrNotInteger
 	case n != int64(int32(n)):
 		return 0, errIntRange
-	case n < 0 || n >= session.Databases:
+	case n < 0 || n >= fsm.MaxDatabases:
 		return 0, resp.ErrDBRange
 	}
 	return int(n), nil

@@ -425,7 +425,7 @@ func (r *infoReport) cluster() {
 }
 
 func (r *infoReport) keyspace() {
-	for i, db := range r.dataStats().Databases {
+	for _, db := range r.dataStats().Databases {
 		if db.Keys == 0 {
 			continue
 		}
@@ -433,7 +433,7 @@ func (r *infoReport) keyspace() {
 		if db.TimedHashes > 0 { // Redis 7.4 always adds it, but older exporters reject a fourth value
 			text += fmt.Sprintf(",subexpiry=%d", db.TimedHashes)
 		}
-		r.field(fmt.Sprintf("db%d", i), text)
+		r.field(fmt.Sprintf("db%d", db.DB), text)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/evict"
 )
 
@@ -55,7 +54,7 @@ func (s *selection) take(c evict.Candidate) {
 func (s *selection) chooseByExpiry(expired bool) {
 	for n := 16; !s.done() && n < 4*s.maxVictims; n *= 8 {
 		var found []evict.Candidate
-		for db := range fsm.Databases {
+		for db := range s.keys.EachDB {
 			s.keys.Soonest(db, n, func(c evict.Candidate) {
 				if c.Expired || !expired {
 					found = append(found, c)
@@ -79,7 +78,7 @@ func (s *selection) chooseByExpiry(expired bool) {
 func (s *selection) chooseRandom() {
 	for misses := 0; !s.done() && misses < maxMisses; {
 		misses++
-		for db := range fsm.Databases {
+		for db := range s.keys.EachDB {
 			if s.done() {
 				return
 			}
@@ -106,7 +105,7 @@ const maxSamples = 64
 func (s *selection) chooseLeastUsed() {
 	samples := int(min(s.settings.Samples.Load(), maxSamples))
 	for misses := 0; !s.done() && misses < maxMisses; {
-		for db := range fsm.Databases {
+		for db := range s.keys.EachDB {
 			if s.keys.Len(db, s.policy.volatile) > 0 {
 				s.keys.Sample(db, samples, s.policy.volatile, func(c evict.Candidate) {
 					if !s.chosen[c.Version] {

@@ -108,7 +108,7 @@ func (e *Evictor) CanEvict() bool {
 	}
 	found := false
 	e.machine.WithCandidates(func(c *evict.Candidates) {
-		for db := range fsm.Databases {
+		for db := range c.EachDB {
 			found = found || c.Len(db, true) > 0
 		}
 	})

@@ -172,7 +172,7 @@ func (e *Evictor) StatsMemoryPerKey() int64 {
 func CountKeys(m *fsm.Machine) int {
 	keys := 0
 	m.WithCandidates(func(c *evict.Candidates) {
-		for db := range fsm.Databases {
+		for db := range c.EachDB {
 			keys += c.Len(db, false)
 		}
 	})

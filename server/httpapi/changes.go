@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/export"
@@ -27,7 +28,6 @@ const (
 	ndjson      = "application/x-ndjson"
 	// maxFilters limits how often a query parameter may be repeated.
 	maxFilters = 256
-	databases  = 16
 )
 
 var valueTypes = types.Table().Storage().Names()
@@ -109,8 +109,8 @@ func setParameter(q *export.Query, sse *bool, name, value string) error {
 		q.Types = append(q.Types, value)
 	case "db":
 		db, err := strconv.Atoi(value)
-		if err != nil || db < 0 || db >= databases {
-			return fmt.Errorf("the databases are 0 to %d", databases-1)
+		if err != nil || db < 0 || db >= fsm.MaxDatabases {
+			return fmt.Errorf("the databases are 0 to %d", fsm.MaxDatabases-1)
 		}
 		q.DBs = append(q.DBs, db)
 	default:

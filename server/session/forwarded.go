@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/pipeline"
@@ -14,7 +15,7 @@ import (
 // a transaction of such writes, or a change to the users or settings. The reply uses the caller's
 // RESP version. The command is never forwarded again; on a follower the error names the leader.
 func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
-	if len(args) == 0 || c.DB < 0 || c.DB >= Databases {
+	if len(args) == 0 || c.DB < 0 || c.DB >= fsm.MaxDatabases {
 		return nil, &api.RefusedError{Reason: "the forwarded command is malformed"}
 	}
 	if stamps, change := cutCondition(args); system.ForClients(change) {

@@ -31,7 +31,7 @@ func (s *Session) Multi() error {
 	if s.txn != nil {
 		return resp.ErrNestedMulti
 	}
-	s.txn = pipeline.NewTransaction(s.db())
+	s.txn, s.databases = pipeline.NewTransaction(s.db()), s.Machine.Databases()
 	s.Queued.Store(0)
 	return nil
 }

@@ -24,9 +24,6 @@ import (
 	"github.com/raftkv/raftkv/server/internal/route"
 )
 
-// Databases is the number of databases.
-const Databases = pipeline.Databases
-
 type (
 	// A Mode is the kind of Redis server that a port imitates.
 	Mode = route.Mode
@@ -74,6 +71,7 @@ type Session struct {
 	txnReservation *request.Reservation
 	txnReserved    bool // txn is charged to txnReservation
 	executing      bool // see InExec
+	databases      int  // see KnowsDB
 	watches        []api.Watch
 	queueMemory    conn.Gauge
 	watchMemory    conn.Gauge

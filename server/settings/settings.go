@@ -15,7 +15,8 @@ import (
 
 // Settings holds one node's values, in Redis's units. Unless noted, it is safe for concurrent use.
 type Settings struct {
-	Protected  atomic.Bool // without a password, serve only local clients
+	Protected  atomic.Bool  // without a password, serve only local clients
+	Databases  atomic.Int64 // as configured; the cluster may have more
 	MaxClients atomic.Int64
 	Timeout    atomic.Int64 // client idle timeout in seconds; 0 disables it
 	KeepAlive  atomic.Int64 // TCP keepalive interval in seconds; 0 disables it

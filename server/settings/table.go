@@ -3,8 +3,10 @@ package settings
 import (
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -35,6 +37,14 @@ var declared = []*Setting{
 		Name: "protected-mode", Scope: Node, Type: yesNo, Default: "yes",
 		field: func(s *Settings) any { return &s.Protected },
 		Flag:  &Flag{Group: "clients", Help: "With yes, a node without a password refuses non-loopback listen addresses and remote clients."},
+	},
+	{
+		Name: "databases", Scope: Startup, Type: number(1, entry.MaxDatabases), Default: strconv.Itoa(entry.BaseDatabases),
+		field: func(s *Settings) any { return &s.Databases },
+		Flag: &Flag{
+			Group: "clients",
+			Help:  "Number of databases. A cluster has the highest number that any node was ever started with, and at least 16. Unused databases cost nothing.",
+		},
 	},
 	{
 		Name: "maxclients", Scope: Node, Type: number(1, math.MaxUint32), Default: "10000",

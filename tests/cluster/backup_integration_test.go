@@ -26,9 +26,9 @@ func TestRestoreOfRedisFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, "dump.rdb")
-	server := realredis.Followed.Run(t, "--dir", dir, "--databases", "32")
+	server := realredis.Redis8.Run(t, "--dir", dir, "--databases", "32")
 	real := server.Client(t)
-	for _, line := range []string{"SET a 1", "RPUSH l x", "SELECT 20", "SET far v", "SAVE"} {
+	for _, line := range []string{"SET a 1", "RPUSH l x", "SELECT 20", "SET high v", "ARSET far 0 v", "SAVE"} {
 		_, err := real.Do(bytes.Fields([]byte(line)))
 		proc.Must(t, err)
 	}
@@ -45,6 +45,9 @@ func TestRestoreOfRedisFiles(t *testing.T) {
 	wantOutput(t, 0, "only node", append([]string{"restore", file, "--allow-loss"}, into...)...)
 	if got := n.Start().WaitReady(proc.Timeout).MustDo("EXISTS", "a", "l"); got != int64(2) {
 		t.Errorf("%v of 2 keys", got)
+	}
+	if info := fmt.Sprint(n.MustDo("INFO", "keyspace"), n.MustDo("CONFIG", "GET", "databases")); !strings.Contains(info, "db20:keys=1") || !strings.Contains(info, "21") {
+		t.Errorf("got %s, want a key in the last of 21 databases", info)
 	}
 }
 

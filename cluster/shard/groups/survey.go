@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
@@ -94,7 +93,7 @@ func (l *local) measure(s *shard.State, plan shard.Table) map[string]int64 {
 // volatileBytes estimates the size of the keys with a TTL from a sample.
 func (l *local) volatileBytes() (total int64) {
 	const samples = 512
-	for db := range fsm.Databases {
+	for _, db := range l.Machine.UsedDatabases() {
 		l.Machine.WithCandidates(func(keys *evict.Candidates) {
 			var bytes, seen int64
 			if n := keys.Len(db, true); n > 0 {

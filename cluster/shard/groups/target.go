@@ -172,7 +172,7 @@ func volatileBytes(m *fsm.Machine) (bytes int64) {
 	const samples = 256
 	m.WithCandidates(func(c *evict.Candidates) {
 		c.Draw = rand.Uint64
-		for db := range fsm.Databases {
+		for db := range c.EachDB {
 			if n := int64(c.Len(db, true)); n > 0 {
 				c.Sample(db, samples, true, func(key evict.Candidate) { bytes += key.Size * n })
 			}

@@ -57,13 +57,16 @@ func importLive(ctx context.Context, cfg *config.Import, to *importer.Cluster, e
 		return err
 	}
 	if cfg.Check {
-		var groups []importer.Group
+		var known precheck.Destination
 		if cfg.Node != "" || cfg.ConfigFile != "" {
-			if groups, err = to.Groups(ctx); err != nil { // the check needs no cluster
+			if known.Groups, err = to.Groups(ctx); err == nil {
+				known.Databases, err = to.Databases(ctx)
+			}
+			if err != nil { // the check needs no cluster
 				fmt.Fprintf(env.stdout, "Checking without the destination: %s.\n", client.Printable(err.Error()))
 			}
 		}
-		blocking, err := precheck.Run(ctx, source, groups, env.stdout)
+		blocking, err := precheck.Run(ctx, source, known, env.stdout)
 		if err == nil && blocking > 0 {
 			err = fmt.Errorf("migration blockers found: %d", blocking)
 		}

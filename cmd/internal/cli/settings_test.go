@@ -46,7 +46,7 @@ func samplesIn(t *testing.T, dir string) map[*settings.Setting]sample {
 		"tls-cert-file": in("n.crt"), "tls-key-file": in("n.key"), "tls-ca-cert-file": in("ca.crt"), "aclfile": in("users.acl"),
 		"unixsocket": in("s"), "unixsocketperm": "700", "unixsocketgroup": group.Name, "logfile": in("log"), "pidfile": in("pid"),
 		"tls-ca-cert-dir": dir, "tls-key-file-pass": "unused", "tls-ciphers": "HIGH", "tls-protocols": "TLSv1.3", "cluster-announce-hostname": "db.example",
-		"requirepass": samplePassword, "maxmemory": "64mb", "notify-keyspace-events": "lE", "export-target": "valkey-8",
+		"requirepass": samplePassword, "databases": "50", "maxmemory": "64mb", "notify-keyspace-events": "lE", "export-target": "valkey-8",
 		"client-output-buffer-limit": "normal 0 0 0 slave 4 5 6 pubsub 7 8 9", "min-replicas-to-write": "0", "replicaof": "no one",
 	}
 	all := make(map[*settings.Setting]sample)

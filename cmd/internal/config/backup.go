@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"github.com/raftkv/raftkv/fsm/entry"
 )
 
 // Backups holds a node's settings for scheduled backups.
@@ -169,8 +171,8 @@ func (r *Restore) check() error {
 		return Usagef("--quick needs --list")
 	case r.Node != "" && (r.NodeID != "" || r.DataDir != "" || r.LogStore != ""):
 		return Usagef("--node (for a running cluster) cannot be combined with --node-id, --data-dir or --log-store (for a new cluster)")
-	case r.DB != nil && (*r.DB < 0 || *r.DB > 15):
-		return Usagef("--db must be between 0 and 15, not %d", *r.DB)
+	case r.DB != nil && (*r.DB < 0 || *r.DB >= entry.MaxDatabases):
+		return Usagef("--db must be between 0 and %d, not %d", entry.MaxDatabases-1, *r.DB)
 	case r.NoKeys && (r.NodeID == "" || r.DB != nil || r.Prefix != ""):
 		return Usagef("--no-keys needs --node-id, and cannot be combined with --db or --prefix")
 	case r.AllowLoss && r.NodeID == "":

@@ -3,6 +3,8 @@ package config
 import (
 	"io"
 	"strings"
+
+	"github.com/raftkv/raftkv/fsm/entry"
 )
 
 // Import is the configuration of raftkv import.
@@ -71,8 +73,8 @@ func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error)
 		err = Usagef("--check changes nothing and cannot be combined with --cut-over, --allow-loss, --scan or --flush")
 	case c.AllowLoss && !c.CutOver:
 		err = Usagef("--allow-loss requires --cut-over")
-	case c.DB != nil && (*c.DB < 0 || *c.DB > 15):
-		err = Usagef("--db must be between 0 and 15, not %d", *c.DB)
+	case c.DB != nil && (*c.DB < 0 || *c.DB >= entry.MaxDatabases):
+		err = Usagef("--db must be between 0 and %d, not %d", entry.MaxDatabases-1, *c.DB)
 	}
 	return c, false, err
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/importer/aof"
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -104,7 +103,7 @@ func (l *Load) checkAOF(ctx context.Context, cluster *Cluster, path string) (err
 		return err
 	}
 	defer files.Close()
-	conv, trial, sizes := converter{out: newReporter(io.Discard)}, fsm.New(), newSizer()
+	conv, trial, sizes := converter{out: newReporter(io.Discard), databases: l.conv.databases}, newTrial(), newSizer()
 	var sample sampleStep
 	var peak, untried int64
 	for item, err := files.Next(); err != io.EOF; item, err = files.Next() {

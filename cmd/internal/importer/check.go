@@ -13,7 +13,6 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/rdbfile"
@@ -159,7 +158,7 @@ func (c *fileCheck) checkTarget(t *target, sample []byte) error {
 		err = t.checkImports(c.ctx)
 	}
 	if err == nil && c.Flush {
-		err = t.checkStep(c.ctx, "CLEAR", strconv.Itoa(c.scope().databases), "0", strconv.Itoa(allSlots[0].last), c.Prefix)
+		err = t.checkStep(c.ctx, "CLEAR", fmt.Sprint(c.scope().databases), "0", strconv.Itoa(allSlots[0].last), c.Prefix)
 	}
 	if err == nil && t.stored > 0 {
 		err = t.checkDisks(c.ctx, c.Flush && c.unfiltered())
@@ -179,7 +178,7 @@ func (c *fileCheck) eachKey(fn func(*target, sizedKey) error) error {
 	}
 	records.MaxValue, records.SkipValues = maxStepSize, c.Force
 	c.libraries = nil
-	conv, now := converter{out: newReporter(io.Discard)}, time.Now().UnixMilli()
+	conv, now := converter{out: newReporter(io.Discard), databases: c.conv.databases}, time.Now().UnixMilli()
 	for {
 		offset := records.Offset()
 		r, err := records.Next()
@@ -213,8 +212,8 @@ func (c *fileCheck) credit() error {
 			t.frees = t.used
 			continue
 		}
-		for db := range fsm.Databases {
-			if c.scope().databases>>db&1 == 0 {
+		for _, db := range t.databases {
+			if !c.scope().databases.Contains(db) {
 				continue
 			}
 			err := t.with(c.ctx, func(conn *client.Conn) error {

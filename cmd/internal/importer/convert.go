@@ -2,6 +2,7 @@ package importer
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -22,6 +23,8 @@ type converter struct {
 	out *reporter
 	// offline is true if commands bypass the Raft log, so that its entry size limit does not apply.
 	offline bool
+	// databases is the number of databases of a running cluster, or 0 if the destination takes any.
+	databases int
 	// skipped counts the keys and commands that could not be imported.
 	skipped int64
 	// The currently selected database, and whether a MULTI is open.
@@ -62,7 +65,14 @@ func (c *converter) key(r *rdb.Record) (_ importstep.Command, ok bool) {
 	return importstep.Command{DB: r.DB, Args: c.args}, true
 }
 
-var noSuchDatabase = fmt.Sprintf("RaftKV has databases 0 to %d", fsm.Databases-1)
+func (c *converter) hasDB(db int) bool { return db < cmp.Or(c.databases, fsm.MaxDatabases) }
+
+func (c *converter) noSuchDatabase() string {
+	if c.databases == 0 {
+		return fmt.Sprintf("RaftKV has at most %d databases", fsm.MaxDatabases)
+	}
+	return fmt.Sprintf("the cluster has databases 0 to %d; restart a node with a higher --databases", c.databases-1)
+}
 
 // accept reports whether the key in r can be stored. It logs the key, or any part of it, that is
 // skipped.
@@ -74,8 +84,8 @@ func (c *converter) accept(r *rdb.Record) bool {
 		c.skipKey(r.DB, r.Key, fmt.Sprintf("larger than %d MB; %s", maxStepSize>>20, offlineHint))
 	case r.What == rdb.Foreign:
 		c.skipKey(r.DB, r.Key, r.Why)
-	case r.DB >= fsm.Databases:
-		c.skipKey(r.DB, r.Key, noSuchDatabase)
+	case !c.hasDB(r.DB):
+		c.skipKey(r.DB, r.Key, c.noSuchDatabase())
 	default:
 		for _, part := range r.Lost {
 			c.skip(r.DB, fmt.Sprintf("part of the key %.200q: %s", r.Key, part))
@@ -152,8 +162,8 @@ func (c *converter) translate(args [][]byte) [][][]byte {
 	if c.commands, err = translate.Append(c.commands[:0], args, time.Now().UnixMilli()); err != nil {
 		c.skip(c.db, err.Error()) // c.commands may still hold a partial translation
 	}
-	if c.db >= fsm.Databases && len(c.commands) > 0 && !ignoresSelectedDB(args) {
-		c.skip(c.db, fmt.Sprintf("%.40q: %s", args[:min(2, len(args))], noSuchDatabase))
+	if !c.hasDB(c.db) && len(c.commands) > 0 && !ignoresSelectedDB(args) {
+		c.skip(c.db, fmt.Sprintf("%.40q: %s", args[:min(2, len(args))], c.noSuchDatabase()))
 		return nil
 	}
 	if len(c.commands) == 1 {
@@ -194,7 +204,7 @@ func functionsPayload(dump []byte) []byte {
 
 // inSelectedDB binds args to the selected database.
 func (c *converter) inSelectedDB(args [][]byte) importstep.Command {
-	if c.db >= fsm.Databases { // translate lets only database-independent commands through
+	if !c.hasDB(c.db) { // translate lets only database-independent commands through
 		return importstep.Command{Args: args}
 	}
 	return importstep.Command{DB: c.db, Args: args}

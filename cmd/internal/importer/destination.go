@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -51,6 +53,22 @@ func (c *Cluster) ID() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.id
+}
+
+// Databases returns the cluster's number of databases. If the user may not ask, it assumes the default.
+func (c *Cluster) Databases(ctx context.Context) (int, error) {
+	n := fsm.BaseDatabases
+	err := (&target{Group: Group{Cluster: c}}).with(ctx, func(conn *client.Conn) error {
+		reply, err := conn.Do("CONFIG", "GET", system.Databases)
+		if err == nil && len(reply.Elems) == 2 {
+			n, err = strconv.Atoi(reply.Elems[1].Text())
+		}
+		return err
+	})
+	if isUnavailable(err) {
+		err = nil
+	}
+	return n, err
 }
 
 func (c *Cluster) connect(ctx context.Context) (link, error) {
@@ -167,10 +185,20 @@ func NewLocal(m *fsm.Machine) Local {
 	return func(args [][]byte) []byte { return applyLocally(m, 0, args) }
 }
 
+// newTrial returns a Machine in which to try commands, whatever their database.
+func newTrial() *fsm.Machine {
+	m, all := fsm.New(), system.SettingsSet(system.Value{Name: system.Databases, N: fsm.MaxDatabases})
+	propose(m, entry.Proposal{System: true, Commands: []entry.Command{all}})
+	return m
+}
+
 func applyLocally(m *fsm.Machine, db int, args [][]byte) []byte {
+	return propose(m, entry.Proposal{DB: db, Commands: []entry.Command{{Args: args}}})
+}
+
+func propose(m *fsm.Machine, p entry.Proposal) []byte {
 	at, w := m.Applied(), resp.NewWriter(2, nil)
 	at.Index++
-	p := entry.Proposal{DB: db, Commands: []entry.Command{{Args: args}}}
 	b := &entry.Batch{Version: feature.Newest, ID: rand.Uint64(), Now: time.Now().UnixMilli(), Proposals: []entry.Proposal{p}}
 	m.Apply(at, b, []*resp.Writer{w})
 	return w.Bytes()

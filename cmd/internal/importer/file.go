@@ -14,7 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
-	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -142,6 +142,11 @@ func (l *Load) begin(size int64) (done func()) {
 
 func (l *Load) connect(ctx context.Context, name string) (err error) {
 	to := l.To
+	if cluster, running := to.(*Cluster); running {
+		if l.conv.databases, err = cluster.Databases(ctx); err != nil {
+			return err
+		}
+	}
 	if l.DryRun {
 		to = dryRunDestination(&l.memory)
 	}
@@ -169,9 +174,9 @@ func (l *Load) changesCluster() bool {
 func (l *Load) unfiltered() bool { return l.DB == client.AllDatabases && l.Prefix == "" }
 
 func (l *Load) scope() scope {
-	s := scope{databases: allDatabases, slots: allSlots, prefix: l.Prefix}
+	s := scope{databases: importstep.AllDatabases, slots: allSlots, prefix: l.Prefix}
 	if l.DB != client.AllDatabases {
-		s.databases &= 1 << l.DB
+		s.databases = importstep.OnlyDatabase(l.DB)
 	}
 	return s
 }
@@ -344,7 +349,7 @@ func (l *Load) Memory() int64 { return l.memory }
 // dryRunDestination returns a state machine that discards its keys after each step, adding their
 // memory usage to *memory.
 func dryRunDestination(memory *int64) Destination {
-	m := fsm.New()
+	m := newTrial()
 	run := NewLocal(m)
 	return Local(func(args [][]byte) []byte {
 		reply := run(args)

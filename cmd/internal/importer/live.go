@@ -31,9 +31,10 @@ type Live struct {
 	// cluster for writes. AllowLoss permits the cut-over even if data is missing.
 	CutOver, AllowLoss bool
 
-	out    *reporter
-	opened bool   // this import is blocking writes to the cluster
-	lost   string // description of the loss accepted under AllowLoss
+	out       *reporter
+	databases int    // of the cluster
+	opened    bool   // this import is blocking writes to the cluster
+	lost      string // description of the loss accepted under AllowLoss
 	// unused holds the routers of an import that this process started but that has not modified the
 	// cluster yet; see releaseUnused.
 	unused []*router
@@ -47,6 +48,9 @@ func (l *Live) Run(ctx context.Context) error {
 	l.out = newReporter(l.Out)
 	defer l.out.done()
 	s, err := discover(ctx, l.Source)
+	if err == nil {
+		l.databases, err = l.To.Databases(ctx)
+	}
 	if err == nil {
 		err = l.copy(ctx, s)
 	}
@@ -211,6 +215,7 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 	var running sync.WaitGroup
 	for i, w := range routers {
 		r := newReplica(s, s.masters[i], w, l.out)
+		r.databases = l.databases
 		g.followers = append(g.followers, &follower{replica: r})
 		running.Go(func() {
 			if err := r.run(following); !r.closing.Load() {

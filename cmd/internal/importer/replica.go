@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/importer/aof"
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/rdbfile"
 )
@@ -58,10 +59,11 @@ type replicaStatus struct {
 
 // replica replicates from one master. Source: valkey/src/replication.c:syncWithPrimary.
 type replica struct {
-	source *source
-	w      *router
-	out    *reporter
-	acks   *acker
+	source    *source
+	w         *router
+	out       *reporter
+	acks      *acker
+	databases int // of the cluster
 
 	// Read by other goroutines.
 	master      atomic.Pointer[master]
@@ -168,7 +170,7 @@ func (r *replica) follow(ctx context.Context) error {
 	r.acks.received.Store(at.offset)
 	r.acks.requested.Store(0)
 	acks.Go(func() { r.acks.run(ctx, c, func() int64 { return r.stored(at.id) }) })
-	conv := &converter{out: r.out, db: at.db, skipped: at.skipped}
+	conv := &converter{out: r.out, databases: r.databases, db: at.db, skipped: at.skipped}
 	if full {
 		err = r.load(c, m, conv)
 	} else {
@@ -240,7 +242,7 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 	if err == nil {
 		r.size.Store(size)
 		for _, g := range r.w.routes {
-			g.clearFirst = g.share(scope{databases: allDatabases, slots: m.slots})
+			g.clearFirst = g.share(scope{databases: importstep.AllDatabases, slots: m.slots})
 		}
 	}
 	if err == nil && m.ownsSlotZero() {

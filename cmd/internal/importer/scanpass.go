@@ -89,7 +89,7 @@ func sourceError(c *client.Conn, err error) error {
 }
 
 // maxDatabases bounds the search for databases when INFO does not list them.
-const maxDatabases = 1024
+const maxDatabases = fsm.MaxDatabases + 1
 
 // databases returns the databases that may contain keys. If INFO lists none, it probes with SELECT,
 // because managed services and proxies omit INFO sections.
@@ -227,7 +227,8 @@ func (p *scanPass) sweep(ctx context.Context, group *Cluster) error {
 		return retryableError{err}
 	}
 	defer node.Close()
-	for db := range fsm.Databases {
+	info, infoErr := node.Info("keyspace")
+	for _, db := range usedDatabases(info, infoErr, p.Live.databases) {
 		err := scanKeys(ctx, node, db, func(keys []resp.Value) error {
 			for i, m := range p.masters {
 				owned := slices.DeleteFunc(slices.Clone(keys), func(key resp.Value) bool { return !m.ownsKey(key.Str) })

@@ -23,8 +23,9 @@ import (
 
 // target is a group's capacity, and what a file needs of it. Sizes are in bytes.
 type target struct {
-	Group // Name is empty unless the cluster is sharded
-	slots []slotRange
+	Group           // Name is empty unless the cluster is sharded
+	databases []int // those that may have keys
+	slots     []slotRange
 
 	used, limit int64 // limit is 0 if there is none, or if it is unknown
 	limitName   string
@@ -99,9 +100,8 @@ func (t *target) String() string {
 
 func (t *target) readLimits(conn *client.Conn) error {
 	info, err := conn.Info("default")
-	for db := range fsm.Databases {
-		t.hasKeys = t.hasKeys || info["db"+strconv.Itoa(db)] != ""
-	}
+	t.databases = usedDatabases(info, err, fsm.BaseDatabases)
+	t.hasKeys = t.hasKeys || err == nil && len(t.databases) > 0
 	t.empty = err == nil && !t.hasKeys
 	if isUnavailable(err) {
 		info, err = infoFromDiagnosis(conn)
@@ -297,4 +297,18 @@ func prefixUsage(conn *client.Conn, db int, prefix string) (total int64, err err
 		cursor = page.Elems[0].Text()
 	}
 	return total, nil
+}
+
+// usedDatabases returns the databases that a reply to INFO lists. If INFO failed, it returns the first n.
+func usedDatabases(info map[string]string, failure error, n int) (used []int) {
+	for db := 0; failure != nil && db < n; db++ {
+		used = append(used, db)
+	}
+	for name := range info {
+		if db, err := strconv.Atoi(strings.TrimPrefix(name, "db")); err == nil {
+			used = append(used, db)
+		}
+	}
+	slices.Sort(used)
+	return used
 }

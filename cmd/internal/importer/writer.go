@@ -9,7 +9,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/client"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -190,12 +189,10 @@ func (w *writer) nextStep(sub, position string) [][]byte {
 
 // scope selects a subset of the keyspace.
 type scope struct {
-	databases int // bitmask
+	databases importstep.Databases
 	slots     []slotRange
 	prefix    string
 }
-
-const allDatabases = 1<<fsm.Databases - 1
 
 // slotsPerClear is how many slots one step clears when keys must be deleted one by one. With ten
 // million keys, that is about 5,000 keys per step.
@@ -209,7 +206,7 @@ func (w *writer) clear(s scope) error {
 	}
 	for _, r := range s.slots {
 		for first := r.first; first <= r.last; first += atOnce {
-			what := client.Args(strconv.Itoa(s.databases), strconv.Itoa(first), strconv.Itoa(min(r.last, first+atOnce-1)), s.prefix)
+			what := client.Args(fmt.Sprint(s.databases), strconv.Itoa(first), strconv.Itoa(min(r.last, first+atOnce-1)), s.prefix)
 			if err := w.call(append(w.nextStep("CLEAR", ""), what...), maxInFlight); err != nil {
 				return err
 			}

@@ -11,7 +11,7 @@ import (
 
 // structural lists the directives that have their own code in Reader or Config.
 var structural = strings.Fields(`
-	appenddirname appendfilename bind cluster-enabled databases dbfilename dir include port rename-command tls-port user`)
+	appenddirname appendfilename bind cluster-enabled dbfilename dir include port rename-command tls-port user`)
 
 // unused lists the directives that are safe to ignore with any value, and that package settings does
 // not declare: obsolete ones, and those that CONFIG derives from the node's state.

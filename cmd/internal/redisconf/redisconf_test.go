@@ -125,7 +125,6 @@ func TestErrors(t *testing.T) {
 		`requirepass "hunter"2`: "line 1: unbalanced quotes",
 		"requirepass a\x00b":    "zero byte",
 		"rename-command GET":    "wrong number of arguments",
-		"databases 17":          "every cluster has 16 databases",
 		"dbfilename a/b.rdb":    "without a directory",
 		"slaveof 10.0.0.1 6379": "replicaof: a node cannot follow another server",
 		"loadmodule x.so":       "modules are not supported",

@@ -174,9 +174,6 @@ func (c *Config) addSave(d Directive) error {
 	return c.setOwn(d.with(value), Scalar)
 }
 
-// databases is the number of databases in every cluster.
-const databases = 16
-
 func (c *Config) addStructural(d Directive) error {
 	if words := strings.Fields(d.Args[0]); len(d.Args) == 1 && len(words) > 1 && (d.Name == "bind" || d.Name == "user") {
 		d.Args = words // as in --bind "a b"
@@ -193,11 +190,6 @@ func (c *Config) addStructural(d Directive) error {
 		c.Settings[d.Name] = d.with(d.Value())
 	case d.Name == "rename-command" || len(d.Args) != 1:
 		return d.wrongArity()
-	case d.Name == "databases":
-		if n, err := strconv.Atoi(d.Args[0]); err != nil || n < 1 || n > databases {
-			return d.errorf("must be a number from 1 to %d, not %q: every cluster has %[1]d databases", databases, d.Args[0])
-		}
-		c.Unused[d.Name] = d
 	default:
 		c.Settings[d.Name] = d
 		return checkStructural(d)

@@ -74,7 +74,7 @@ func (h *Prefetcher) Drop() {
 // candidate resolves command j of p if its key can be prefetched, and returns nil otherwise.
 func (h *Prefetcher) candidate(p *entry.Proposal, j int) *Command {
 	args := p.Commands[j].Args
-	if len(args) < 2 || len(args[1]) > maxPrefetchKey || p.System || !IsDB(p.DBOf(j)) {
+	if len(args) < 2 || len(args[1]) > maxPrefetchKey || p.System || !keyspace.IsDBNumber(p.DBOf(j)) {
 		return nil
 	}
 	c, err := h.finder.Find(args, feature.Newest)

@@ -11,7 +11,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -174,9 +173,6 @@ func (f *Finder) Resolve(args [][]byte, version uint64) (*Command, [][]byte, err
 	}
 	return c.Innermost(args, version)
 }
-
-// IsDB reports whether db is a valid database number. A log entry may hold an invalid number.
-func IsDB(db int) bool { return db >= 0 && db < keyspace.Databases }
 
 // IsKeyword reports whether word equals name, ignoring case.
 func IsKeyword(word []byte, name string) bool {

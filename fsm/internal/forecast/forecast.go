@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/budget"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
+	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -60,7 +61,7 @@ func (s Source) forecast(p *entry.Proposal) (f forecast) {
 	for i := range p.Commands {
 		whole := p.Commands[i].Args
 		c, args, err := s.Resolve(whole)
-		if err != nil || c.Kind != spec.Write || !dispatch.IsDB(p.DBOf(i)) {
+		if err != nil || c.Kind != spec.Write || !keyspace.IsDBNumber(p.DBOf(i)) {
 			continue
 		}
 		next := call{Command: c, db: p.DBOf(i), args: args, prefixed: len(args) < len(whole)}

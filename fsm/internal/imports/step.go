@@ -41,9 +41,9 @@ type Executor interface {
 }
 
 // Importable returns an error if a step may not contain c.
-func Importable(c *dispatch.Command, db int) error {
+func Importable(c *dispatch.Command, keys *keyspace.Space, db int) error {
 	switch {
-	case !dispatch.IsDB(db):
+	case !keys.HasDB(db):
 		return resp.ErrDBRange
 	case c.InMachine || c.Kind != spec.Write || c.Flags&spec.Admin != 0:
 		return errNotImportable
@@ -76,7 +76,7 @@ func (st *Step) Run(x Executor, keys *keyspace.Space, prefetch *dispatch.Prefetc
 		for j := 0; j < len(p.Commands) && !x.Aborted(); j++ {
 			cmd, db := &p.Commands[j], p.DBOf(j)
 			hint := prefetch.Hint(keys, p, j, nil)
-			if r.IfAbsent[j] && dispatch.IsDB(db) {
+			if r.IfAbsent[j] && keys.HasDB(db) {
 				t := x.Txn(db)
 				if t.Expect(&prefetch.Keys, hint); t.Exists(cmd.Args[1]) {
 					st.imp.Kept++
@@ -89,12 +89,12 @@ func (st *Step) Run(x Executor, keys *keyspace.Space, prefetch *dispatch.Prefetc
 	}
 }
 
-// Clear runs a CLEAR step, whose arguments are a database bitmap, the first and last slot, and a key prefix.
+// Clear runs a CLEAR step, whose arguments are a selection of databases, the first and last slot, and a key prefix.
 func (st *Step) Clear(x Executor, keys *keyspace.Space, shards *shard.State, progress *observer.Progress) error {
 	databases, ok1 := decimal.ParseInt(st.args[0])
 	first, ok2 := decimal.ParseInt(st.args[1])
 	last, ok3 := decimal.ParseInt(st.args[2])
-	if !ok1 || !ok2 || !ok3 || databases>>keyspace.Databases != 0 || first < 0 || first > last || last >= resp.Slots {
+	if !ok1 || !ok2 || !ok3 || !validSelection(keys, databases) || first < 0 || first > last || last >= resp.Slots {
 		return resp.ErrNotInteger
 	}
 	slots, prefix := shard.Range{First: int(first), Last: int(last)}, st.args[3]
@@ -103,9 +103,9 @@ func (st *Step) Clear(x Executor, keys *keyspace.Space, shards *shard.State, pro
 	}
 	st.noteClear(progress, shards.Held(), slots, prefix)
 	st.imp.Kept, st.imp.Failed, st.imp.Failure = 0, 0, ""
-	for db := range keyspace.Databases {
+	for db := range keys.EachDB {
 		switch {
-		case databases>>db&1 == 0 || keys.Stored(db) == 0:
+		case !importstep.Databases(databases).Contains(db) || keys.Stored(db) == 0:
 		case slots == shard.All() && len(prefix) == 0:
 			st.run(x, db, &entry.Command{Args: [][]byte{[]byte("FLUSHDB")}}, -1)
 		default:
@@ -119,6 +119,11 @@ func (st *Step) Clear(x Executor, keys *keyspace.Space, shards *shard.State, pro
 		}
 	}
 	return nil
+}
+
+func validSelection(keys *keyspace.Space, databases int64) bool {
+	extra := databases >> keyspace.BaseDatabases
+	return extra == 0 || extra >= keyspace.BaseDatabases && extra < int64(keys.Databases())
 }
 
 // noteClear records the first of the steps with which an import deletes keys one by one.

@@ -44,7 +44,7 @@ type Waiters interface {
 
 // Replaced attaches the callbacks to a keyspace that replaces another, and wakes all blocked clients.
 func (o *Set) Replaced(keys *keyspace.Space, s *system.State) {
-	o.signalAll()
+	o.signalAll(s)
 	o.attachEvents(keys)
 	o.AttachNotifications(keys, s)
 }
@@ -59,7 +59,7 @@ func (o *Set) SystemChanged(old, next *system.State, settings bool) {
 	}
 	if next.Shards() != old.Shards() {
 		if guard.WakesBlocked(old.Shards(), next.Shards()) {
-			o.signalAll()
+			o.signalAll(next)
 		}
 		for _, fn := range o.OnShards {
 			fn(old.Shards(), next.Shards())
@@ -156,11 +156,11 @@ func (o *Set) DeliverSignals(keys *keyspace.Space) {
 }
 
 // signalAll signals every database.
-func (o *Set) signalAll() {
+func (o *Set) signalAll(s *system.State) {
 	if o.Waiters == nil || !o.Waiters.Any() {
 		return
 	}
-	for db := range keyspace.Databases {
+	for db := range int(s.Setting(system.Databases)) {
 		o.Waiters.Signal([]keyspace.Signal{{DB: db}})
 	}
 }

@@ -112,7 +112,7 @@ func (h *host) selectDB(args [][]byte, w *resp.Writer) error {
 		return resp.ErrNotInteger
 	case n != int64(int32(n)):
 		return resp.ErrIntRange
-	case !dispatch.IsDB(int(n)):
+	case n < 0 || n >= int64(h.Databases):
 		return resp.ErrDBRange
 	}
 	h.DB = int(n)

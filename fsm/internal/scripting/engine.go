@@ -25,14 +25,15 @@ type Engine struct {
 
 // Call is one call of a scripting command.
 type Call struct {
-	Command *dispatch.Command
-	Client  *entry.Command // the arguments and the caller
-	DB      int
-	Version uint64 // of the cluster
-	Seed    uint64 // for math.random and the script's commands
-	Now     int64  // result of TIME, in microseconds
-	Scope   guard.ScriptScope
-	Limits  script.Limits
+	Command   *dispatch.Command
+	Client    *entry.Command // the arguments and the caller
+	DB        int
+	Databases int    // how many the cluster has
+	Version   uint64 // of the cluster
+	Seed      uint64 // for math.random and the script's commands
+	Now       int64  // result of TIME, in microseconds
+	Scope     guard.ScriptScope
+	Limits    script.Limits
 
 	Table *dispatch.Table
 	Timer dispatch.Timer

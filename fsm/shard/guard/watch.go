@@ -2,7 +2,6 @@ package guard
 
 import (
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/prng"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -31,7 +30,7 @@ func WatchesUnchanged(keys *keyspace.Space, s *shard.State, watches []entry.Watc
 		if s != nil && w.Version == AnyVersion {
 			continue
 		}
-		if !dispatch.IsDB(w.DB) || WatchVersion(keys, s, w, now) != w.Version {
+		if !keys.HasDB(w.DB) || WatchVersion(keys, s, w, now) != w.Version {
 			return false
 		}
 	}

@@ -5,7 +5,7 @@
 //
 //	record: frame(header) frame(part)... frame()
 //	frame:  length (uvarint), bytes
-//	header: type, kindPatch+type or kindDeleted, database, deadline (varint), key
+//	header: type, kindPatch+type or kindDeleted, database (uvarint), deadline (varint), key
 //
 // The parts are the chunks of a string, or the snapshot encoding of a collection. Such a record replaces its key.
 //
@@ -35,13 +35,13 @@ func appendFrame(dst, data []byte) []byte {
 }
 
 func appendHeader(dst []byte, k *keyspace.Exported) []byte {
-	buf := [2 + binary.MaxVarintLen64]byte{k.Type, byte(k.DB)}
+	buf := [1 + 2*binary.MaxVarintLen64]byte{k.Type}
 	if k.Deleted {
 		buf[0] = kindDeleted
 	} else if k.Base != nil {
 		buf[0] += kindPatch
 	}
-	head := binary.AppendVarint(buf[:2], int64(k.ExpireAt))
+	head := binary.AppendVarint(binary.AppendUvarint(buf[:1], uint64(k.DB)), int64(k.ExpireAt))
 	dst = binary.AppendUvarint(dst, uint64(len(head)+len(k.Key)))
 	return bigcopy.Append(append(dst, head...), k.Key)
 }

@@ -90,16 +90,19 @@ func (r *Receiver) readRecord(data []byte) (rest []byte, complete bool, err erro
 var errHeader = errors.New("malformed key header")
 
 func (r *Receiver) begin(header []byte) (err error) {
-	if len(header) < 2 || header[1] >= keyspace.Databases {
+	// The source may know of more databases than this group yet does.
+	fields := header[min(len(header), 1):]
+	db, dbLen := binary.Uvarint(fields)
+	if dbLen <= 0 || db >= keyspace.MaxDatabases {
 		return errHeader
 	}
-	deadline, n := binary.Varint(header[2:])
+	deadline, n := binary.Varint(fields[dbLen:])
 	if n <= 0 {
 		return errHeader
 	}
-	r.open, r.db = true, int(header[1])
+	r.open, r.db = true, int(db)
 	r.item.Type, r.item.ExpireAt = header[0], keyspace.Deadline(deadline)
-	r.item.Key, r.item.Value = bigcopy.Append(r.item.Key[:0], header[2+n:]), r.item.Value[:0]
+	r.item.Key, r.item.Value = bigcopy.Append(r.item.Key[:0], fields[dbLen+n:]), r.item.Value[:0]
 	if t := keyspace.Type(header[0]); t != keyspace.String && t < kindPatch {
 		r.members, err = r.keys.NewArrivalLoader(t, r.offset)
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/support/gen"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 func TestEveryType(t *testing.T) {
@@ -41,7 +42,7 @@ func TestEveryType(t *testing.T) {
 }
 
 // sizes are the numbers of members that each check uses. They cover the small and large forms of every type.
-var sizes = []int{1, 20, 3000}
+var sizes = []int{1, 20, tier.Size(1000, 10_000)}
 
 var checks = []struct {
 	name string
@@ -346,7 +347,7 @@ func (s *subject) memoryAccounting() {
 	s.edit("k")
 	s.sameAs(s.reloaded(), "after edits")
 	if s.size == slices.Max(sizes) {
-		const copies = 20
+		const copies = 30
 		restore := call("RESTORE", "", "0", s.dump("k"))
 		to := s.other()
 		to.do(parse("SET first key")...) // allocates what a database needs only once

@@ -12,12 +12,9 @@ import (
 
 // This file defines the node-to-node encoding of forwarded commands.
 
-// Databases is the number of databases.
-const Databases = 16
-
 const (
 	// forwardedExec is the first argument of a forwarded transaction. Each further argument encodes
-	// one command: a byte for the database, a byte for the reply's RESP version (0 means the
+	// one command: a uvarint for the database, a byte for the reply's RESP version (0 means the
 	// caller's), and the command as a RESP array.
 	forwardedExec = "EXEC"
 	// forwardedAs marks a command that needs its caller's name or permissions. The encoding is
@@ -79,7 +76,7 @@ func encodeTransaction(t *Transaction, commands []api.Command) [][]byte {
 	forwarded := [][]byte{[]byte(forwardedExec)}
 	for k, q := range t.dataCommands {
 		args := encodeCommand(q.Args, commands[k].Caller)
-		b := fmt.Appendf([]byte{byte(q.DB), byte(q.proto)}, "*%d\r\n", len(args))
+		b := fmt.Appendf(append(binary.AppendUvarint(nil, uint64(q.DB)), byte(q.proto)), "*%d\r\n", len(args))
 		for _, a := range args {
 			b = append(append(fmt.Appendf(b, "$%d\r\n", len(a)), a...), "\r\n"...)
 		}
@@ -98,10 +95,11 @@ func DecodeTransaction(m *fsm.Machine, db int, forwarded [][]byte) (*Transaction
 	malformed := &api.RefusedError{Reason: "a forwarded transaction that is broken"}
 	t := NewTransaction(db)
 	for _, f := range forwarded[1:] {
-		if len(f) < 2 || f[0] >= Databases || f[1] > 3 {
+		db, n := binary.Uvarint(f)
+		if n <= 0 || n == len(f) || db >= fsm.MaxDatabases || f[n] > 3 {
 			return nil, malformed
 		}
-		args, ok := request.Split(f[2:])
+		args, ok := request.Split(f[n+1:])
 		if !ok {
 			return nil, malformed
 		}
@@ -110,7 +108,7 @@ func DecodeTransaction(m *fsm.Machine, db int, forwarded [][]byte) (*Transaction
 		if err != nil {
 			return nil, &api.RefusedError{Reason: "a forwarded transaction: " + errorText(err)}
 		}
-		t.NextDB, t.NextProto = int(f[0]), int(f[1])
+		t.NextDB, t.NextProto = int(db), int(f[n])
 		t.Append(Queued{Args: args, Decl: decl, credentials: credentials})
 	}
 	return t, nil

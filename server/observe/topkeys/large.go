@@ -73,7 +73,7 @@ func (l *Large) scan() {
 	var found LargeKeys
 	start := time.Now()
 	resumed := start
-	for db := range keyspace.Databases {
+	for _, db := range l.Machine.UsedDatabases() {
 		for cursor, more := uint64(0), true; more; more = cursor != 0 {
 			l.Machine.WithCandidates(func(c *evict.Candidates) {
 				cursor = c.Scan(db, cursor, keysPerStep, func(e keyspace.Entry) { found.add(db, e, l.Machine.Types().Storage()) })

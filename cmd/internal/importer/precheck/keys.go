@@ -10,7 +10,6 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
@@ -38,7 +37,7 @@ func (s *checker) checkKeys(n *node) {
 		if err != nil {
 			continue
 		}
-		if s.keys += infoValue(line, "keys"); db >= fsm.Databases {
+		if s.keys += infoValue(line, "keys"); db >= s.databases {
 			above = append(above, strconv.Itoa(db))
 		} else {
 			filled[db] = true
@@ -48,10 +47,10 @@ func (s *checker) checkKeys(n *node) {
 		}
 	}
 	if len(above) > 0 {
-		s.add(blocker, "RaftKV has databases 0 to %d, but there are keys in %s. Use SWAPDB or MOVE first.", fsm.Databases-1, list(above))
+		s.add(blocker, "The destination has databases 0 to %d, but there are keys in %s. Start its nodes with a higher --databases.", s.databases-1, list(above))
 	}
 	listed := len(filled) > 0 // if none are listed, INFO may lack the keyspace section
-	for db := range fsm.Databases {
+	for db := range s.databases {
 		if listed && !filled[db] {
 			continue
 		}

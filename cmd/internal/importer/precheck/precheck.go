@@ -16,13 +16,14 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/importer"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 )
 
 // Run writes a human-readable report to out and returns the number of findings that block the
-// migration. groups is nil unless the destination is known to be sharded.
-func Run(ctx context.Context, source client.Address, groups []importer.Group, out io.Writer) (blocking int, err error) {
-	s := &checker{groups: groups, used: map[string]int64{}, accessesKeys: map[string]bool{}, unknownTypes: map[string]string{}}
+// migration.
+func Run(ctx context.Context, source client.Address, to Destination, out io.Writer) (blocking int, err error) {
+	s := &checker{groups: to.Groups, databases: cmp.Or(to.Databases, fsm.BaseDatabases), used: map[string]int64{}, accessesKeys: map[string]bool{}, unknownTypes: map[string]string{}}
 	first, err := s.open(ctx, source)
 	if err != nil {
 		return 0, err
@@ -46,13 +47,19 @@ func Run(ctx context.Context, source client.Address, groups []importer.Group, ou
 	}
 	s.reportCommands()
 	s.reportSample()
-	if groups != nil {
+	if to.Groups != nil {
 		s.checkGroups(ctx)
 		if first.info["cluster_enabled"] != "1" || first.info["raftkv_version"] != "" { // Redis Cluster has the same rule
 			s.reportCrossSlot()
 		}
 	}
 	return len(s.findings[blocker]), s.write(out, s.summary(first))
+}
+
+// Destination is what is known about the cluster that the data would go to. The zero value assumes the defaults.
+type Destination struct {
+	Groups    []importer.Group // nil unless it is sharded
+	Databases int
 }
 
 // checker accumulates results across all masters.
@@ -64,6 +71,7 @@ type checker struct {
 	sampled      int
 	tagged       bool              // a sampled key has a hash tag
 	groups       []importer.Group  // of the destination
+	databases    int               // likewise
 	used         map[string]int64  // call count by command
 	accessesKeys map[string]bool   // for unsupported commands: whether they read or write keys
 	unknownTypes map[string]string // an example key for each unsupported type

@@ -34,7 +34,7 @@ func do(t *testing.T, s *realredis.Server, lines ...string) (reply string) {
 func check(t *testing.T, a client.Address, blocking int, texts ...string) {
 	t.Helper()
 	var out strings.Builder
-	got, err := Run(t.Context(), a, nil, &out)
+	got, err := Run(t.Context(), a, Destination{}, &out)
 	t.Log("\n" + out.String())
 	if err != nil || got != blocking {
 		t.Errorf("got %d blockers, want %d: %v", got, blocking, err)

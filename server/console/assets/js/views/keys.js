@@ -13,7 +13,7 @@ import { keyDetail } from './key.js';
 import { isLiteral, pager, scanPage } from './pager.js';
 
 const types = ['string', 'hash', 'list', 'set', 'zset', 'stream'];
-const databases = 16;
+const baseDatabases = 16;
 
 export function keys({ state, onQuery }) {
   state.db ??= 0;
@@ -23,8 +23,20 @@ export function keys({ state, onQuery }) {
   const footer = h('div');
   const pattern = input(state.pattern, { type: 'search', placeholder: 'Pattern, such as user:*', 'aria-label': 'Key pattern' });
   const type = h('select.input', { 'aria-label': 'Type', onchange: () => search() }, h('option', { value: '' }, 'All types'), types.map((t) => h('option', t)));
-  const db = h('select.input', { 'aria-label': 'Database', onchange: () => { location.hash = `#/keys?db=${db.value}`; } },
-    Array.from({ length: databases }, (_, i) => h('option', { value: i }, `Database ${i}`)));
+  const db = h('select.input', { 'aria-label': 'Database', onchange: () => { location.hash = `#/keys?db=${db.value}`; } });
+
+  // The list has the databases of every cluster, and those others that have keys or that the address names.
+  const listed = new Set();
+  function listDatabases(numbers) {
+    if (numbers.every((n) => listed.has(n))) return;
+    for (const n of numbers) listed.add(n);
+    fill(db, [...listed].sort((a, b) => a - b).map((n) => h('option', { value: n }, `Database ${n}`)));
+    db.value = state.db;
+  }
+  listDatabases([...Array(baseDatabases).keys()]);
+  pipeline([['INFO', 'keyspace']])
+    .then(([reply]) => listDatabases([...String(optional(reply) ?? '').matchAll(/^db(\d+):/gm)].map((match) => Number(match[1]))))
+    .catch(() => {}); // the list of keys reports a lost connection
 
   const highlight = () => {
     for (const a of rows.querySelectorAll('a')) a.ariaCurrent = selected !== null && a.hash === keyLink(state.db, selected) ? 'true' : null;
@@ -57,8 +69,9 @@ export function keys({ state, onQuery }) {
     detail);
 
   onQuery((query) => {
-    const wanted = query.has('db') ? Math.min(databases - 1, Math.max(0, parseInt(query.get('db'), 10) || 0)) : state.db;
+    const wanted = query.has('db') ? Math.max(0, parseInt(query.get('db'), 10) || 0) : state.db;
     const stale = !list || wanted !== state.db;
+    listDatabases([wanted]);
     db.value = state.db = wanted;
     if (stale) search();
     selected = query.has('key') ? unescape(query.get('key')) : null;
