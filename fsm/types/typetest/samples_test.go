@@ -33,7 +33,7 @@ var samples = map[string]sample{
 	},
 	"zset": {
 		add:   "ZADD KEY I.5 member-I",
-		edits: []string{"ZADD KEY -N new-N", "ZINCRBY KEY 0.N member-N", "ZREM KEY member-1N"},
+		edits: []string{"ZADD KEY -1N new-N", "ZINCRBY KEY 0.N member-N", "ZREM KEY member-1N"},
 		drain: "ZPOPMIN KEY",
 	},
 	"stream": {
