@@ -47,6 +47,9 @@ type Command struct {
 	// Repeats is set for Write commands whose work is multiplied by repeating an argument. Complete makes
 	// the handler skip or limit that work; see WithoutRepeats.
 	Repeats *Repeats
+	// OnlyDeletes marks a Write command that no limit can fail, and whose total work is bounded by its
+	// arguments and the data. A transaction in which only such commands remain needs no undo log.
+	OnlyDeletes bool
 	// Steps is the fixed cost of a command with a Plain handler, which has no View to charge its
 	// work to.
 	Steps int

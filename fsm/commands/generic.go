@@ -98,9 +98,10 @@ var declDel = command.Command{
 		Since: "1.0.0", Cost: "O(N) with N the number of keys",
 		Summary: "Deletes keys.",
 	},
-	Write:   cmdDel,
-	Effects: command.AsValues,
-	Use:     keyspace.MovesDeadline,
+	Write:       cmdDel,
+	Effects:     command.AsValues,
+	Use:         keyspace.MovesDeadline,
+	OnlyDeletes: true,
 }
 
 func cmdDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
@@ -264,9 +265,10 @@ var declUnlink = command.Command{
 		Since: "4.0.0", Cost: "O(N) with N the number of keys",
 		Summary: "Deletes keys, as DEL does; both free memory in the background.",
 	},
-	Write:   cmdDel,
-	Effects: command.AsValues,
-	Use:     keyspace.MovesDeadline,
+	Write:       cmdDel,
+	Effects:     command.AsValues,
+	Use:         keyspace.MovesDeadline,
+	OnlyDeletes: true,
 }
 
 // parseDB parses the database index of COPY and MOVE.

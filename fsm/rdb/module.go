@@ -1,6 +1,8 @@
 package rdb
 
 import (
+	"encoding/binary"
+	"math"
 	"slices"
 	"strings"
 
@@ -78,6 +80,20 @@ func (m ModuleWriter) Uint(n uint64) {
 	}
 }
 
+// Float writes a 32-bit floating-point number.
+func (m ModuleWriter) Float(f float32) {
+	if m.begin(moduleFloat) {
+		m.w.b = binary.LittleEndian.AppendUint32(m.w.b, math.Float32bits(f))
+	}
+}
+
+// Double writes a 64-bit floating-point number.
+func (m ModuleWriter) Double(f float64) {
+	if m.begin(moduleDouble) {
+		m.w.b = binary.LittleEndian.AppendUint64(m.w.b, math.Float64bits(f))
+	}
+}
+
 // Bytes writes a string.
 func (m ModuleWriter) Bytes(s []byte) {
 	if m.begin(moduleString) {
@@ -117,6 +133,18 @@ type ModuleReader struct{ r *reader }
 func (m ModuleReader) Uint() uint64 {
 	m.r.failIf(m.r.length() != moduleUnsigned)
 	return m.r.length()
+}
+
+// Float reads a 32-bit floating-point number.
+func (m ModuleReader) Float() float32 {
+	m.r.failIf(m.r.length() != moduleFloat)
+	return math.Float32frombits(uint32(m.r.littleEndian(4)))
+}
+
+// Double reads a 64-bit floating-point number.
+func (m ModuleReader) Double() float64 {
+	m.r.failIf(m.r.length() != moduleDouble)
+	return math.Float64frombits(uint64(m.r.littleEndian(8)))
 }
 
 // Bytes reads a string, which may alias the payload.

@@ -11,6 +11,8 @@ var testModule = ModuleType{Name: "Test-mod_", Version: 1023}
 
 func writeTestModule(w ModuleWriter) {
 	w.Uint(math.MaxUint64)
+	w.Float(-1.5)
+	w.Double(math.Pi)
 	w.Bytes(bytes.Repeat([]byte("compressible"), 100))
 }
 
@@ -18,7 +20,8 @@ func writeTestModule(w ModuleWriter) {
 func readTestModule(payload []byte) bool {
 	return DecodeParts(nil, payload, func(o *Object) bool {
 		r := o.Module.Reader(nil)
-		return o.Kind == Module && o.Module.ModuleType == testModule && r.Uint() == math.MaxUint64 && len(r.Bytes()) == 1200 && r.End()
+		return o.Kind == Module && o.Module.ModuleType == testModule &&
+			r.Uint() == math.MaxUint64 && r.Float() == -1.5 && r.Double() == math.Pi && len(r.Bytes()) == 1200 && r.End()
 	}) == nil
 }
 

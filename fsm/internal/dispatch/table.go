@@ -121,8 +121,10 @@ func (t *Table) Explain(args [][]byte, version uint64, err error) error {
 	if err == nil || len(args) == 0 {
 		return err
 	}
-	if family := spec.UnsupportedFamily(args[0]); family != "" {
-		return resp.UnsupportedFamily(args[0], family)
+	if _, declared := t.Get(args[0]); !declared {
+		if family := spec.UnsupportedFamily(args[0]); family != "" {
+			return resp.UnsupportedFamily(args[0], family)
+		}
 	}
 	c, _, newestErr := t.Resolve(args, feature.Newest)
 	if newestErr != nil {

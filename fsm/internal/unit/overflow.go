@@ -1,8 +1,6 @@
 package unit
 
 import (
-	"slices"
-
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -15,10 +13,6 @@ import (
 
 const errUndoMemory resp.LimitError = "OOM the deleted data must be kept for a rollback, which needs more memory than " +
 	"a node has free (see memory_capacity in INFO; raise GOMEMLIMIT or the nodes' memory)"
-
-// deletions lists the commands that no limit can fail, and whose total work is bounded by their arguments
-// and the data.
-var deletions = []string{"DEL", "UNLINK", "HDEL", "SREM", "ZREM", "ZREMRANGEBYLEX", "ZREMRANGEBYRANK", "ZREMRANGEBYSCORE"}
 
 // interrupt is the panic that stops a handler, so that its loops need no checks of their own.
 type interrupt struct{}
@@ -84,5 +78,5 @@ func (u *Unit) mayHitLimit(cmd *entry.Command) bool {
 		return false
 	}
 	c, err := u.table.Find(cmd.Args, u.version)
-	return err != nil || cmd.Caller != nil && cmd.Caller.Abort || !slices.Contains(deletions, c.Name)
+	return err != nil || cmd.Caller != nil && cmd.Caller.Abort || !c.OnlyDeletes
 }

@@ -31,8 +31,9 @@ var declHDel = command.Command{
 		Since: "2.0.0", Cost: "O(N) with N the number of fields to remove",
 		Summary: "Removes fields of a hash. Deletes the key if no fields remain.",
 	},
-	Write:   cmdHDel,
-	Effects: asFields,
+	Write:       cmdHDel,
+	Effects:     asFields,
+	OnlyDeletes: true,
 }
 
 func cmdHDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {

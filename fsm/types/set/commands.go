@@ -217,8 +217,9 @@ var declSRem = command.Command{
 		Since: "1.0.0", Cost: "O(N) with N the number of members to remove",
 		Summary: "Removes members of a set. Deletes the key if no members remain.",
 	},
-	Write:   command.DeleteMembers(command.Event{Class: keyspace.Sets, Name: "srem"}, LookupSteps, changeSteps),
-	Effects: command.AsVerbatim,
+	Write:       command.DeleteMembers(command.Event{Class: keyspace.Sets, Name: "srem"}, LookupSteps, changeSteps),
+	Effects:     command.AsVerbatim,
+	OnlyDeletes: true,
 }
 
 var declSScan = command.Command{

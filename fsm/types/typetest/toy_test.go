@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -33,6 +34,15 @@ func withStack(row datatype.Type) *datatype.Table {
 func TestToyType(t *testing.T) {
 	row := stackType(noDefect)
 	conforms(t, withStack(row), row, stackSample)
+}
+
+// A new type takes over names that the product reports as unsupported.
+func TestDeclaredCommandIsNotUnsupported(t *testing.T) {
+	row := stackType(noDefect)
+	row.Commands[0].Name = "JSON.SET"
+	if _, err := fsm.NewWith(withStack(row)).Lookup(call("JSON.SET").Args); err != resp.WrongArity("json.set") {
+		t.Errorf("got %v, want an error about the arguments", err)
+	}
 }
 
 // defect is a mistake that the author of a type might make. It is named after the check that must find it.

@@ -122,8 +122,9 @@ var declZRem = command.Command{
 	Write: command.DeleteMembers(command.Event{Class: keyspace.ZSets, Name: "zrem"},
 		func(z *Set) int { return LookupSteps(z) },
 		func(z *Set) int { return changeSteps(z) }),
-	Effects: command.AsVerbatim,
-	Use:     keyspace.InIndex,
+	Effects:     command.AsVerbatim,
+	Use:         keyspace.InIndex,
+	OnlyDeletes: true,
 }
 
 var declZRevRank = command.Command{

@@ -17,8 +17,9 @@ var declZRemRangeByLex = command.Command{
 		Since: "2.8.9", Cost: remRangeCost,
 		Summary: "Removes the members of a sorted set between two values in lexicographic order. All scores must be the same.",
 	},
-	Write:   func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return zremRange(t, args, w, byLex) },
-	Effects: command.ByHandler,
+	Write:       func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return zremRange(t, args, w, byLex) },
+	Effects:     command.ByHandler,
+	OnlyDeletes: true,
 }
 
 var declZRemRangeByRank = command.Command{
@@ -28,8 +29,9 @@ var declZRemRangeByRank = command.Command{
 		Since: "2.0.0", Cost: remRangeCost,
 		Summary: "Removes a range of a sorted set's members by rank.",
 	},
-	Write:   func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return zremRange(t, args, w, byRank) },
-	Effects: command.AsVerbatim,
+	Write:       func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return zremRange(t, args, w, byRank) },
+	Effects:     command.AsVerbatim,
+	OnlyDeletes: true,
 }
 
 var declZRemRangeByScore = command.Command{
@@ -39,8 +41,9 @@ var declZRemRangeByScore = command.Command{
 		Since: "1.2.0", Cost: remRangeCost,
 		Summary: "Removes the members of a sorted set with scores in a range.",
 	},
-	Write:   func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return zremRange(t, args, w, byScore) },
-	Effects: command.AsVerbatim,
+	Write:       func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return zremRange(t, args, w, byScore) },
+	Effects:     command.AsVerbatim,
+	OnlyDeletes: true,
 }
 
 // deleteRanks removes the members with ranks in [from, to) and charges for it.

@@ -36,7 +36,8 @@ export function keyDetail({ db, key, onListChange }) {
   async function refresh() {
     const facts = await refreshHead();
     if (facts?.type === 'string') fill(body, stringValue({ db, key, onChange: refreshHead }));
-    else if (facts) fill(body, collectionValue({ db, key, type: facts.type, onChange: refreshHead }));
+    else if (collections[facts?.type]) fill(body, collectionValue({ db, key, type: facts.type, onChange: refreshHead }));
+    else if (facts) fill(body, h('p', `The console cannot show a value of the type ${facts.type}.`));
   }
 
   async function remove() {
