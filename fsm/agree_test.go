@@ -307,7 +307,7 @@ func (g *generator) limit(b *entry.Batch, m *Machine) {
 	m.WithCandidates(func(c *evict.Candidates) {
 		c.Draw = g.Uint64
 		c.Sample(0, g.IntN(4), false, func(one evict.Candidate) {
-			victims = append(victims, evict.Victim{one.DB, bytes.Clone(one.Key), one.Version})
+			victims = append(victims, evict.Victim{DB: one.DB, Key: bytes.Clone(one.Key), Version: one.Version})
 		})
 	})
 	b.Proposals = append(b.Proposals, evict.Proposal(victims))

@@ -132,7 +132,7 @@ func (h *history) step(to dataCopy) {
 	case 3:
 		b.Proposals = append(b.Proposals, entry.Proposal{Commands: writes("SWAPDB 0 " + i)})
 	case 2:
-		b.Proposals = slices.Insert(b.Proposals, 0, evict.Proposal([]evict.Victim{{0, []byte(key), h.proposer.Versions(0, words(key))[0]}}))
+		b.Proposals = slices.Insert(b.Proposals, 0, evict.Proposal([]evict.Victim{{Key: []byte(key), Version: h.proposer.Versions(0, words(key))[0]}}))
 	}
 	h.apply(b, to)
 }

@@ -134,7 +134,7 @@ func TestChangeMetadata(t *testing.T) {
 	apply(entry.Proposal{DB: 2, Atomic: true, Commands: writes("SADD a 1", "SINTERSTORE b a", "PEXPIRE a 5", "HSET h f 1 g 2", "HPEXPIRE h 5 FIELDS 1 f")},
 		entry.Proposal{Waits: true, Commands: writes("BLMOVE l m LEFT RIGHT 0")}, entry.Proposal{Commands: writes("RPUSH l x", "MOVE m 1")})
 	r.now += 5
-	apply(evict.Proposal([]evict.Victim{{2, []byte("b"), r.m.Versions(2, words("b"))[0]}}), entry.Proposal{Commands: writes("FLUSHALL")})
+	apply(evict.Proposal([]evict.Victim{{DB: 2, Key: []byte("b"), Version: r.m.Versions(2, words("b"))[0]}}), entry.Proposal{Commands: writes("FLUSHALL")})
 	r.m.Skip(Position{r.index + 1, 1})
 	var got []string
 	eachChange(t, changes, func(c *backlog.Change) {

@@ -58,7 +58,7 @@ func (g *moveGroup) candidates() (victims []evict.Victim) {
 	g.m.WithCandidates(func(c *evict.Candidates) {
 		c.Draw = rand.New(rand.NewPCG(1, 1)).Uint64
 		add := func(one evict.Candidate) {
-			victims = append(victims, evict.Victim{0, bytes.Clone(one.Key), one.Version})
+			victims = append(victims, evict.Victim{Key: bytes.Clone(one.Key), Version: one.Version})
 		}
 		c.Sample(0, 50, false, add)
 		c.Sample(0, 50, true, add)
