@@ -264,6 +264,10 @@ func TestTakeoverRefusals(t *testing.T) {
 	undo := damage("dump.rdb", func(b []byte) []byte { b[len(b)-1]++; return b })
 	s.wantRefusal("checksum")
 	undo()
+	record := filepath.Join(s.dir, "raftkv-dump.rdb.json")
+	proc.Must(t, os.WriteFile(record, []byte("{"), 0o600))
+	s.wantRefusal("is damaged")
+	proc.Must(t, os.Remove(record))
 	s.wantRefusal("raise maxmemory", "--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lru")
 	s.flags = append(s.flags, "--appendonly", "yes")
 	undo = damage("*/*.incr.aof", func(b []byte) []byte { return append(b, "*2\r\n$6\r\nBF.ADD\r\n$1\r\nk\r\n"...) })
@@ -419,4 +423,33 @@ func TestTakeoverBesideRunningRedis(t *testing.T) {
 	if got := s.saved("GET k"); got != "after" {
 		t.Errorf("the node has replaced Redis's file, which now has %s", got)
 	}
+}
+
+func TestSwapWithNewerData(t *testing.T) {
+	t.Parallel()
+	s := newService(t, "--appendonly", "yes")
+	s.redis(realredis.Redis6).do("HSET h a 1")
+	s.stop()
+	s.raftkv().do("SCRIPT LOAD #!lua⏎return␣1")
+	s.stop()
+	s.redis(realredis.Redis6).KillProcess()
+	s.raftkv().do(library, "HEXPIRE h 100000 FIELDS 1 a")
+	s.stop()
+	s.wantLog("need a newer server")
+	s.launch(realredis.Redis6).wantFailure("RDB format version")
+	s.redis(realredis.Redis74).want("FCALL seven 0", "7")
+	if got := fmt.Sprint(s.do("HTTL h FIELDS 1 a")); got == "[-1]" {
+		t.Error("the field has lost its deadline")
+	}
+}
+
+func TestTakeoverFollowsTheFilesToAnotherPort(t *testing.T) {
+	t.Parallel()
+	s, moved := newService(t), newService(t)
+	s.redis(realredis.Former).do("SET k redis")
+	s.stop()
+	s.raftkv().do("SET k node")
+	s.KillProcess()
+	moved.dir = s.dir
+	moved.raftkv().want("GET k", "node")
 }

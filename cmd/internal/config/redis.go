@@ -167,9 +167,7 @@ func (c *Config) applyDir(src *resolver, alone bool) (err error) {
 		} else if c.DataDir, err = r.DataDir(port); err != nil {
 			return err
 		}
-		if err := c.followRedisFiles(r); err != nil {
-			return err
-		}
+		c.followRedisFiles(r)
 	}
 	if alone {
 		id, _ := datadir.ReadIdentity(filepath.Join(c.DataDir, datadir.IdentityFile)) // opening the directory reports any damage

@@ -30,20 +30,16 @@ func (c *Config) redisLayout(r *redisconf.Config) redisfiles.Layout {
 
 // followRedisFiles adjusts a data directory that was chosen by dir or the port. As in Redis, the
 // files identify the data, whatever the port.
-func (c *Config) followRedisFiles(r *redisconf.Config) error {
+func (c *Config) followRedisFiles(r *redisconf.Config) {
 	if isDataDir(c.DataDir) {
-		return nil
+		return
 	}
-	keeper, err := c.Redis.Files.DataDir()
-	switch {
-	case err != nil && c.RedisFiles != "no":
-		return err
+	switch keeper, _ := c.Redis.Files.DataDir(); { // see applyRedisFiles for the error
 	case keeper != "" && isDataDir(keeper):
 		c.DataDir = keeper
 	case c.RedisFiles == "yes" && !r.HasDir():
 		c.DataDir = r.DataDirName()
 	}
-	return nil
 }
 
 var keepDataPattern = regexp.MustCompile(`^((redis|node):[0-9a-f]{8})?$`)
@@ -59,10 +55,10 @@ func (c *Config) applyRedisFiles(r *redisconf.Config, chosen bool) error {
 	if chosen && !isDataDir(dir) && len(c.Join) == 0 { // a joining node's data comes from the cluster
 		ignored = files.Source()
 	}
-	if _, err := files.DataDir(); err != nil && chosen && c.RedisFiles != "no" {
-		return err
-	}
-	c.Redis.KeepsFiles = c.RedisFiles == "yes" || c.RedisFiles == "auto" && (files.IsKeptBy(dir) || ignored != "" && c.Group == "")
+	// The node reports a record that it cannot read. Other commands, which may run as another user, do not need it.
+	_, unreadable := files.DataDir()
+	auto := files.IsKeptBy(dir) || chosen && unreadable != nil || ignored != "" && c.Group == ""
+	c.Redis.KeepsFiles = c.RedisFiles == "yes" || c.RedisFiles == "auto" && auto
 	if ignored != "" && !c.Redis.KeepsFiles {
 		return fmt.Errorf("%s holds Redis data, which this node does not load: start with --data-dir %s and run raftkv import %[1]s, or move the data away to start empty", ignored, dir)
 	}
@@ -89,7 +85,7 @@ func (c *Config) applyRedisFiles(r *redisconf.Config, chosen bool) error {
 // hasStaleDump reports whether there is an RDB file that no node keeps.
 func hasStaleDump(files redisfiles.Layout) bool {
 	files.AppendOnly = false
-	keeper, _ := files.DataDir() // the caller has checked
+	keeper, _ := files.DataDir() // an unreadable record makes the node keep the files
 	return keeper == "" && files.Source() != ""
 }
 
