@@ -453,3 +453,15 @@ func TestTakeoverFollowsTheFilesToAnotherPort(t *testing.T) {
 	moved.dir = s.dir
 	moved.raftkv().want("GET k", "node")
 }
+
+func TestSwapWithManyDatabases(t *testing.T) {
+	t.Parallel()
+	s := newService(t, "--appendonly", "yes", "--databases", "50")
+	do(t, client(t, s.redis(realredis.Former).addr, 49), "RPUSH l redis")
+	s.stop()
+	do(t, client(t, s.raftkv().addr, 49), "RPUSH l node")
+	s.stop()
+	if got := fmt.Sprint(do(t, client(t, s.redis(realredis.Former).addr, 49), "LRANGE l 0 -1")); got != "[redis node]" {
+		t.Errorf("got %s", got)
+	}
+}
