@@ -188,6 +188,7 @@ var rules = []rule{
 	{"cmd/internal/redisconf", []string{"fsm/system", "resp/request", "server/settings", "server/textfile"}},
 	{"cmd/internal/redisfiles", []string{"cluster/sys/atomicfile", "cluster/sys/uring", "cmd/internal/importer/aof", "server/backup/store"}},
 	{"cmd/internal/redisfiles/saver", []string{"cmd/internal/redisfiles", "fsm/rdbfile", "server/backup"}},
+	{"cmd/internal/rediscli", []string{"resp", "resp/request"}},
 	{"cmd/internal/service", nil},
 	{"cmd/internal/status", []string{"cluster/api", "cmd/internal/admin", "cmd/internal/config", "cmd/internal/terminal", "server/observe/diagnosis"}},
 	{"cmd/internal/terminal", nil},
@@ -244,6 +245,8 @@ var owners = []struct {
 	// Release tooling, in a separate module.
 	{"github.com/goreleaser/nfpm", []string{"cmd/packaging"}},
 	{"github.com/google/go-containerregistry", []string{"cmd/packaging"}},
+	{"github.com/blakesmith/ar", []string{"cmd/packaging"}},
+	{"github.com/ulikunitz/xz", []string{"cmd/packaging"}},
 	{"github.com/CycloneDX/cyclonedx-go", []string{"cmd/packaging"}},
 	{"golang.org/x/crypto/x509roots", []string{"cmd/packaging"}},
 	{"github.com/prometheus", []string{"server/observe/metrics"}},
