@@ -30,6 +30,7 @@ run: build ## run three nodes until Ctrl-C; PORT=6379 HTTP_PORT=8080 RAFT_PORT=8
 	@./raftkv run-local --port $(or $(PORT),6379) --http-port $(or $(HTTP_PORT),8080) --raft-port $(or $(RAFT_PORT),8000) $(RUN_GROUPS)
 release: ## build binaries, Debian packages, images and the chart into .build/release; VERSION=1.2.3
 	rm -rf .build/release
+	sh cmd/packaging/image-drop-in/fetch.sh amd64 arm64
 	$(GO) run -C cmd/packaging . -out "$(CURDIR)/.build/release" -version "$(VERSION)"
 docs: ## regenerate the manual's lists of commands and settings
 	$(GO) run ./cmd/docs/generate cmd/docs

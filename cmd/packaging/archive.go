@@ -15,7 +15,8 @@ type file struct {
 	name  string
 	mode  int64
 	data  []byte
-	owner int // UID and GID
+	owner int    // UID and GID
+	link  string // the target, if this is a symbolic link
 }
 
 func (f file) isDir() bool { return strings.HasSuffix(f.name, "/") }
@@ -46,6 +47,9 @@ func (r *release) tar(files []file) ([]byte, error) {
 	w := tar.NewWriter(&archive)
 	for _, f := range files {
 		header := &tar.Header{Name: f.name, Mode: f.mode, Size: int64(len(f.data)), Uid: f.owner, Gid: f.owner, ModTime: r.time}
+		if f.link != "" {
+			header.Typeflag, header.Linkname = tar.TypeSymlink, f.link
+		}
 		if err := w.WriteHeader(header); err != nil {
 			return nil, err
 		}

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// user is the image's UID and GID, the conventional "nonroot" value.
+// user is the minimal image's UID and GID, the conventional "nonroot" value.
 const user = 65532
 
 // imageConfig mirrors image/Dockerfile, so that building a release needs no container engine. make
@@ -40,34 +40,54 @@ func imageConfig() v1.Config {
 	}
 }
 
-// writeImage writes the image as Docker and OCI archives, along with the Dockerfile's build
-// context.
-func (r *release) writeImage(b *binary) error {
+// variant describes one of the two images for one architecture.
+type variant struct {
+	suffix string // follows raftkv in the image's name, and image in the name of its build context
+	arch   string
+	config v1.Config
+	rootfs []byte // the only layer
+}
+
+// writeMinimalImage writes the image that holds only the binary.
+func (r *release) writeMinimalImage(b *binary) error {
 	rootfs, err := r.rootfs(b)
 	if err != nil {
 		return err
 	}
-	dockerfile, err := os.ReadFile("image/Dockerfile")
+	return r.writeImage(variant{arch: b.arch, config: imageConfig(), rootfs: rootfs})
+}
+
+// imagePath returns the output path of one of an image's files.
+func (r *release) imagePath(v variant, extension string) string {
+	return filepath.Join(r.out, "raftkv"+v.suffix+"_"+r.version+"_"+v.arch+extension)
+}
+
+// writeImage writes an image as Docker and OCI archives, along with the Dockerfile's build
+// context.
+func (r *release) writeImage(v variant) error {
+	dockerfile, err := os.ReadFile(filepath.Join("image"+v.suffix, "Dockerfile"))
 	if err != nil {
 		return err
 	}
-	image, err := r.image(b.arch, rootfs)
+	image, err := r.image(v)
 	if err != nil {
 		return err
 	}
-	tag, err := name.NewTag("raftkv:" + r.version)
+	tag, err := name.NewTag("raftkv" + v.suffix + ":" + r.version)
 	if err != nil {
 		return err
 	}
+	context := filepath.Join(r.out, "image"+v.suffix)
 	return errors.Join(
-		os.WriteFile(filepath.Join(r.out, "image", "Dockerfile"), dockerfile, 0o644),
-		os.WriteFile(filepath.Join(r.out, "image", "rootfs-"+b.arch+".tar"), rootfs, 0o644),
-		tarball.WriteToFile(r.path(b.arch, ".docker.tar"), tag, image),
-		r.writeOCI(b.arch, image),
+		os.MkdirAll(context, 0o755),
+		os.WriteFile(filepath.Join(context, "Dockerfile"), dockerfile, 0o644),
+		os.WriteFile(filepath.Join(context, "rootfs-"+v.arch+".tar"), v.rootfs, 0o644),
+		tarball.WriteToFile(r.imagePath(v, ".docker.tar"), tag, image),
+		r.writeOCI(v, image),
 	)
 }
 
-// rootfs returns the image's only layer.
+// rootfs returns the minimal image's layer.
 func (r *release) rootfs(b *binary) ([]byte, error) {
 	settings, err := os.ReadFile("image/raftkv.yaml")
 	if err != nil {
@@ -100,31 +120,31 @@ func caBundle() (text []byte) {
 	return text
 }
 
-func (r *release) image(arch string, rootfs []byte) (v1.Image, error) {
-	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(rootfs)), nil }
+func (r *release) image(v variant) (v1.Image, error) {
+	open := func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(v.rootfs)), nil }
 	layer, err := tarball.LayerFromOpener(open, tarball.WithMediaType(types.OCILayer), tarball.WithCompressionLevel(6), tarball.WithCompressedCaching)
 	if err != nil {
 		return nil, err
 	}
-	config := imageConfig()
+	config := v.config
 	config.Labels = map[string]string{"org.opencontainers.image.version": r.version, "org.opencontainers.image.revision": r.commit}
 	created := v1.Time{Time: r.time}
 	base, err := mutate.ConfigFile(mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON),
-		&v1.ConfigFile{OS: "linux", Architecture: arch, Created: created, Config: config, RootFS: v1.RootFS{Type: "layers"}})
+		&v1.ConfigFile{OS: "linux", Architecture: v.arch, Created: created, Config: config, RootFS: v1.RootFS{Type: "layers"}})
 	if err != nil {
 		return nil, err
 	}
 	return mutate.Append(base, mutate.Addendum{Layer: layer, History: v1.History{Created: created, CreatedBy: "make release"}})
 }
 
-func (r *release) writeOCI(arch string, image v1.Image) error {
-	dir := filepath.Join(r.work, "oci-"+arch)
+func (r *release) writeOCI(v variant, image v1.Image) error {
+	dir := filepath.Join(r.work, "oci-"+v.arch+v.suffix)
 	index, err := layout.Write(dir, empty.Index)
 	if err != nil {
 		return err
 	}
-	named := layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": "raftkv:" + r.version})
-	if err := index.AppendImage(image, named, layout.WithPlatform(v1.Platform{OS: "linux", Architecture: arch})); err != nil {
+	named := layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": "raftkv" + v.suffix + ":" + r.version})
+	if err := index.AppendImage(image, named, layout.WithPlatform(v1.Platform{OS: "linux", Architecture: v.arch})); err != nil {
 		return err
 	}
 	files, err := readTree(dir, "")
@@ -135,5 +155,5 @@ func (r *release) writeOCI(arch string, image v1.Image) error {
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(r.path(arch, ".oci.tar"), archive, 0o644)
+	return os.WriteFile(r.imagePath(v, ".oci.tar"), archive, 0o644)
 }

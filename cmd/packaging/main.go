@@ -27,6 +27,7 @@ type release struct {
 	time            time.Time // commit time, used for every file
 	out             string
 	work            string // scratch directory
+	prebuilt        string // a binary to package instead of building one
 }
 
 func main() {
@@ -34,32 +35,42 @@ func main() {
 	version := flag.String("version", "", "three numbers, such as 1.2.3 (default: 0.0. and the time of the commit)")
 	archs := flag.String("arch", "amd64,arm64", "architectures")
 	prebuilt := flag.String("binary", "", "package this prebuilt binary instead of building one; -arch must name its architecture")
+	only := flag.String("only", "", "drop-in, to package the binary only as that image")
 	flag.Parse()
-	if err := run(*out, *version, strings.Split(*archs, ","), *prebuilt); err != nil {
+	r, err := newRelease(*out, *version)
+	if err == nil {
+		r.prebuilt = *prebuilt
+		err = r.write(strings.Split(*archs, ","), *only)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "packaging:", err)
 		os.Exit(1)
 	}
 }
 
-func run(out, version string, archs []string, prebuilt string) error {
-	r, err := newRelease(out, version)
-	if err != nil {
-		return err
-	}
+func (r *release) write(archs []string, only string) error {
 	defer os.RemoveAll(r.work)
+	writers := []func(*binary) error{r.writeDropIn}
+	if only == "" {
+		writers = append(writers, r.writeDeb, r.writeMinimalImage, r.writeSBOM)
+	} else if only != "drop-in" {
+		return fmt.Errorf("-only must be drop-in, not %q", only)
+	}
 	for _, arch := range archs {
-		b, err := r.addBinary(arch, prebuilt)
+		b, err := r.addBinary(arch, r.prebuilt)
 		if err != nil {
 			return err
 		}
-		for _, write := range []func(*binary) error{r.writeDeb, r.writeImage, r.writeSBOM} {
+		for _, write := range writers {
 			if err := write(b); err != nil {
 				return fmt.Errorf("%s: %w", arch, err)
 			}
 		}
 	}
-	if err := errors.Join(r.writeChart(), r.writeCompose(), r.writeMonitoring()); err != nil {
-		return err
+	if only == "" {
+		if err := errors.Join(r.writeChart(), r.writeCompose(), r.writeMonitoring()); err != nil {
+			return err
+		}
 	}
 	return r.writeSums()
 }
@@ -93,7 +104,7 @@ func newRelease(out, version string) (*release, error) {
 	if r.out, err = filepath.Abs(out); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(filepath.Join(r.out, "image"), 0o755); err != nil {
+	if err := os.MkdirAll(r.out, 0o755); err != nil {
 		return nil, err
 	}
 	r.work, err = os.MkdirTemp("", "raftkv-release-")

@@ -11,8 +11,12 @@ import (
 	"github.com/CycloneDX/cyclonedx-go"
 )
 
-// writeSBOM writes a CycloneDX list of the modules recorded in the binary's build info.
-func (r *release) writeSBOM(b *binary) error {
+// writeSBOM writes the SBOM of the binary, which also describes the Debian package and the minimal
+// image.
+func (r *release) writeSBOM(b *binary) error { return r.writeBOM(r.path(b.arch, ".cdx.json"), b, nil) }
+
+// writeBOM writes a CycloneDX list of the modules recorded in the binary's build info, and of others.
+func (r *release) writeBOM(path string, b *binary, others []cyclonedx.Component) error {
 	self := component(b.info.Main.Path, r.version)
 	self.Type = cyclonedx.ComponentTypeApplication
 	self.Hashes = &[]cyclonedx.Hash{{Algorithm: cyclonedx.HashAlgoSHA256, Value: fmt.Sprintf("%x", sha256.Sum256(b.data))}}
@@ -20,6 +24,7 @@ func (r *release) writeSBOM(b *binary) error {
 	for _, m := range b.info.Deps {
 		parts = append(parts, component(m.Path, m.Version))
 	}
+	parts = append(parts, others...)
 	var refs []string
 	for _, part := range parts {
 		refs = append(refs, part.BOMRef)
@@ -33,7 +38,7 @@ func (r *release) writeSBOM(b *binary) error {
 	if err := cyclonedx.NewBOMEncoder(&text, cyclonedx.BOMFileFormatJSON).SetPretty(true).EncodeVersion(bom, cyclonedx.SpecVersion1_5); err != nil {
 		return err
 	}
-	return os.WriteFile(r.path(b.arch, ".cdx.json"), text.Bytes(), 0o644)
+	return os.WriteFile(path, text.Bytes(), 0o644)
 }
 
 func component(module, version string) cyclonedx.Component {

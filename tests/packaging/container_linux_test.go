@@ -19,12 +19,8 @@ import (
 // engine runs the release's image as a container engine would. Its DNS is the image's /etc/hosts.
 type engine struct {
 	*network
-	root, tag string
-	config    struct {
-		Env, Entrypoint  []string
-		User, WorkingDir string
-		Healthcheck      struct{ Test []string }
-	}
+	root, tag  string
+	config     imageConfig
 	containers []*container
 }
 
@@ -38,25 +34,10 @@ type container struct {
 func newEngine(t *testing.T) *engine {
 	t.Helper()
 	e := &engine{network: newNetwork(t), root: t.TempDir()}
-	archive := t.TempDir()
-	output(t, exec.Command("tar", "xf", released(t, "*_ARCH.docker.tar"), "-C", archive))
-	read := func(name string, into any) {
-		text, err := os.ReadFile(filepath.Join(archive, name))
-		proc.Must(t, err)
-		proc.Must(t, json.Unmarshal(text, into))
-	}
-	var manifest []struct {
-		Config           string
-		RepoTags, Layers []string
-	}
-	read("manifest.json", &manifest)
-	read(manifest[0].Config, &struct{ Config any }{&e.config})
-	e.tag = manifest[0].RepoTags[0]
-	output(t, exec.Command("tar", "xf", filepath.Join(archive, manifest[0].Layers[0]), "-C", e.root))
+	e.tag = unpackImage(t, released(t, "raftkv_*_ARCH.docker.tar"), e.root, &e.config)
 	for _, dir := range []string{"proc", "tls"} {
 		proc.Must(t, os.Mkdir(filepath.Join(e.root, dir), 0o755))
 	}
-	proc.Must(t, os.Chmod(e.root, 0o755))
 	return e
 }
 

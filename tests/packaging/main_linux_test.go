@@ -1,11 +1,11 @@
-//go:build nightly
+//go:build integration
 
 // Package packaging tests the artifacts of make release: the Debian package under a real systemd,
-// and the image as run by the compose file and the Helm chart. Everything runs in namespaces.
+// the minimal image as run by the compose file and the Helm chart, and the drop-in image in place of
+// Redis's. Everything runs in namespaces.
 package packaging
 
 import (
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -62,43 +61,14 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 }
 
 // pack packages a binary for the host architecture.
-func pack(binary, version string) (dir string, err error) {
+func pack(binary, version string, flags ...string) (dir string, err error) {
 	dir = filepath.Join(scratch, version)
 	cmd := exec.Command("go", "run", "-C", "../../cmd/packaging", ".", "-out", dir, "-arch", runtime.GOARCH, "-version", version, "-binary", binary)
+	cmd.Args = append(cmd.Args, flags...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%s: %w\n%s", cmd, err, out)
 	}
 	return dir, nil
-}
-
-// makeRelease omits the -trimpath of make release, which would force a full rebuild.
-var makeRelease = sync.OnceValues(func() (string, error) {
-	if dir := os.Getenv(releaseEnv); dir != "" {
-		return dir, nil
-	}
-	root, err := proc.NoteSources()
-	if err != nil {
-		return "", err
-	}
-	binary := filepath.Join(scratch, "raftkv")
-	build := exec.Command("go", "build", "-ldflags", "-s -w", "-o", binary, "./cmd/raftkv")
-	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0")
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%s: %w\n%s", build, err, out)
-	}
-	return pack(binary, "1.2.3")
-})
-
-// released returns the only release file that matches pattern.
-func released(t *testing.T, pattern string) string {
-	t.Helper()
-	dir, err := makeRelease()
-	proc.Must(t, err)
-	paths, err := filepath.Glob(filepath.Join(dir, strings.ReplaceAll(pattern, "ARCH", runtime.GOARCH)))
-	if len(paths) != 1 {
-		t.Fatalf("%s in %s: %v, %v", pattern, dir, paths, err)
-	}
-	return paths[0]
 }
 
 func wantIn(t *testing.T, text string, parts ...string) {
@@ -110,21 +80,31 @@ func wantIn(t *testing.T, text string, parts ...string) {
 	}
 }
 
-func TestSumsAndSBOM(t *testing.T) {
-	t.Parallel()
-	check := exec.Command("sha256sum", "--strict", "-c", "SHA256SUMS")
-	check.Dir = filepath.Dir(released(t, "SHA256SUMS"))
-	wantIn(t, output(t, check), ".deb: OK", ".oci.tar: OK", ".docker.tar: OK", ".tgz: OK", ".cdx.json: OK", "image/Dockerfile: OK")
+// imageConfig is the part of an image's configuration that a runtime acts on.
+type imageConfig struct {
+	Env, Entrypoint, Cmd []string
+	User, WorkingDir     string
+	Volumes              map[string]struct{}
+	Healthcheck          struct{ Test []string }
+}
 
-	binary, err := os.ReadFile(released(t, "raftkv_*_linux_ARCH"))
-	proc.Must(t, err)
-	text, err := os.ReadFile(released(t, "raftkv_*_ARCH.cdx.json"))
-	proc.Must(t, err)
-	var sbom struct {
-		Components []struct{ Name, Version string }
+// unpackImage extracts the image in a Docker archive into root, and returns its name.
+func unpackImage(t *testing.T, path, root string, config *imageConfig) (tag string) {
+	t.Helper()
+	archive := t.TempDir()
+	output(t, exec.Command("tar", "xf", path, "-C", archive))
+	read := func(name string, into any) {
+		text, err := os.ReadFile(filepath.Join(archive, name))
+		proc.Must(t, err)
+		proc.Must(t, json.Unmarshal(text, into))
 	}
-	proc.Must(t, json.Unmarshal(text, &sbom))
-	raft := output(t, exec.Command("go", "list", "-m", "github.com/hashicorp/raft"))
-	wantIn(t, fmt.Sprint(sbom.Components), "{"+strings.TrimSpace(raft)+"}", "{stdlib 1.")
-	wantIn(t, string(text), fmt.Sprintf("%x", sha256.Sum256(binary)))
+	var manifest []struct {
+		Config           string
+		RepoTags, Layers []string
+	}
+	read("manifest.json", &manifest)
+	read(manifest[0].Config, &struct{ Config any }{config})
+	output(t, exec.Command("tar", "xf", filepath.Join(archive, manifest[0].Layers[0]), "-C", root))
+	proc.Must(t, os.Chmod(root, 0o755))
+	return manifest[0].RepoTags[0]
 }

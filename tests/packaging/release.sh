@@ -10,6 +10,8 @@ arch=$(go env GOARCH)
 same_again() {
 	echo "== a clone in another directory makes the same bytes"
 	git clone -q . "$work/clone"
+	mkdir "$work/clone/.build"
+	cp -r .build/shells "$work/clone/.build"
 	version=$(basename "$release"/raftkv-*.tgz .tgz)
 	archs=$(cd "$release/image" && ls rootfs-*.tar | sed 's/rootfs-//; s/\.tar//' | paste -sd,)
 	(umask 077 && go run -C "$work/clone/cmd/packaging" . -out "$work/again" -version "${version#raftkv-}" -arch "$archs")
@@ -22,18 +24,20 @@ debian() {
 }
 
 image() {
-	echo "== the Dockerfile makes the image that is in the archives"
 	b="buildah --root $work/store --runroot $work/run --storage-driver vfs"
-	$b build -q --isolation chroot --format docker -t built "$release/image" >/dev/null
-	settings='.Docker.config | {Env, User, WorkingDir, Volumes, ExposedPorts, Healthcheck, Entrypoint}'
-	built=$($b from built)
-	$b inspect "$built" | jq -S "$settings" >"$work/built.json"
-	for kind in docker oci; do
-		loaded=$($b from -q "$kind-archive:$(echo "$release"/*_"$arch.$kind.tar")")
-		diff -r "$($b mount "$built")" "$($b mount "$loaded")"
-		$b run --isolation chroot "$loaded" raftkv --version
+	settings='.Docker.config | {Env, User: (.User // ""), WorkingDir, Volumes, ExposedPorts, Healthcheck, Entrypoint, Cmd}'
+	for suffix in "" -drop-in; do
+		echo "== the Dockerfile makes the image raftkv$suffix that is in the archives"
+		$b build -q --isolation chroot --format docker -t "built$suffix" "$release/image$suffix" >/dev/null
+		built=$($b from "built$suffix")
+		$b inspect "$built" | jq -S "$settings" >"$work/built.json"
+		for kind in docker oci; do
+			loaded=$($b from -q "$kind-archive:$(echo "$release/raftkv$suffix"_*_"$arch.$kind.tar")")
+			diff -r --no-dereference "$($b mount "$built")" "$($b mount "$loaded")"
+			$b run --isolation chroot "$loaded" raftkv --version
+		done
+		tar xOf "$release/raftkv$suffix"_*_"$arch".docker.tar --wildcards 'sha256:*' | jq -S "{Docker: .} | $settings" | diff "$work/built.json" -
 	done
-	tar xOf "$release"/*_"$arch".docker.tar --wildcards 'sha256:*' | jq -S "{Docker: .} | $settings" | diff "$work/built.json" -
 }
 
 # The server has a network of its own. Warnings are errors, such as those of the strictest policy for pods.

@@ -110,6 +110,8 @@ integration() {
 	# A real S3 server, for tests/harness/s3.
 	conda seaweedfs seaweedfs=4.18
 	conda actionlint actionlint
+	# The shells of the drop-in image, for tests/packaging.
+	sh cmd/packaging/image-drop-in/fetch.sh "$(dpkg --print-architecture)"
 }
 
 # tests/packaging starts systemd in namespaces, and renders files with Helm and Compose.
@@ -135,6 +137,7 @@ bench)
 release)
 	redis
 	packaging
+	servers redis-server=6.2.6 redis-server=7.2.11 redis-server=7.4.7 redis-server=8.8.0 valkey-server=9.1.0
 	debian buildah jq lintian openssl
 	conda packaging/kubernetes kubernetes-server=1.34 kubernetes-client=1.34 etcd
 	;;

@@ -22,6 +22,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/completion"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/members"
+	"github.com/raftkv/raftkv/cmd/internal/rediscli"
 	"github.com/raftkv/raftkv/cmd/internal/shard/group"
 	"github.com/raftkv/raftkv/cmd/internal/status"
 	"github.com/raftkv/raftkv/cmd/internal/top"
@@ -50,6 +51,9 @@ type environment struct {
 
 // Main runs the command given by os.Args and exits.
 func Main() {
+	if rediscli.IsClientName(os.Args[0]) {
+		os.Exit(runRedisCLI())
+	}
 	os.Exit(run(os.Args[1:], environment{os.Environ(), os.Stdout, os.Stderr}))
 }
 

@@ -86,6 +86,9 @@ func runNode(args []string, env environment) error {
 	if err := checkNode(cfg); err != nil {
 		return err
 	}
+	if err := dropRoot(cfg, env); err != nil {
+		return err
+	}
 	if cfg.Detaches(env.environ) {
 		return service.Detach(cfg)
 	}

@@ -76,6 +76,9 @@ func (c *Config) checkProtected(open string) error {
 		}
 	}
 	switch {
+	case open != "" && c.DropIn && c.ProtectedMode == "no" && !c.hasPassword():
+		c.Warnings = append(c.Warnings, "no password is configured, so anyone who can reach "+open+" can read and change all data: keep the network private, or set requirepass")
+		return nil
 	case open == "" || c.RequirePass != "" || c.ProtectedMode == "no" || c.definesDefaultUser():
 		return nil
 	case c.Redis.AsServer: // Redis starts, and refuses the clients

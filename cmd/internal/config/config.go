@@ -68,6 +68,7 @@ type Config struct {
 	TLS
 	Backups
 	Service
+	Container
 	LogFormat  string `setting:"log-format"`
 	ConfigFile string `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"YAML file of settings, named like the flags without the leading dashes, or a redis.conf."`
 	Version    bool   `group:"other" help:"Print version, commit and Go version."`
@@ -195,6 +196,9 @@ func (c *Config) complete(ctx *kong.Context, src *resolver) (err error) {
 		return err
 	}
 	if err := c.applyRedis(src); err != nil {
+		return err
+	}
+	if err := c.checkRedisVolume(); err != nil {
 		return err
 	}
 	if len(src.origin) > 0 {

@@ -42,6 +42,8 @@ func ParseHealth(args, environ []string, out io.Writer) (h *Health, done bool, e
 		if settings.rank("config") != fromFlag { // --node may name a node of another cluster
 			h.ConfigFile = ""
 		}
+	} else if err == nil && !done && settings.rank("drop-in") > fromDefault && settings.rank("http-addr") == fromDefault {
+		h.Node = "127.0.0.1:6379" // the kernel chose the HTTP port, so ask the node
 	} else if err == nil && !done && settings.asServer && settings.rank("http-addr") == fromDefault && settings.rank("node-id") == fromDefault {
 		return h, false, Usagef("%s sets no http-addr, so the node's HTTP port changes with each start: add http-addr HOST:PORT", settings.path)
 	}

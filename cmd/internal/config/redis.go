@@ -54,13 +54,13 @@ const (
 func (c *Config) applyRedis(src *resolver) error {
 	r := src.redis
 	has := func(name string) bool { return src.rank(name) > fromDefault }
-	c.Redis.AsServer = src.asServer || slices.ContainsFunc([]string{"port", "tls-port", "bind", "dir", "cluster-enabled"}, has)
+	c.Redis.AsServer = src.asServer || c.DropIn || slices.ContainsFunc([]string{"port", "tls-port", "bind", "dir", "cluster-enabled"}, has)
 	alone := !has("node-id") && !has("join") && (c.Redis.AsServer || src.mayBeServer)
 	c.Redis.AsServer = c.Redis.AsServer || alone
 	if c.Redis.AsServer && !has("follower-mode") && !strings.EqualFold(r.Value("cluster-enabled"), "yes") {
 		c.FollowerMode = "forward"
 	}
-	if err := c.applyListeners(src, alone); err != nil {
+	if err := c.applyListeners(src, alone || c.DropIn); err != nil {
 		return err
 	}
 	if err := c.applyAnnounce(src); err != nil {
@@ -72,6 +72,8 @@ func (c *Config) applyRedis(src *resolver) error {
 	if alone && !has("http-addr") {
 		c.HTTPAddr, c.Redis.NoHTTP = anyLoopbackPort, c.Redis.NoRESP
 	}
+	c.confineHTTP(src)
+	c.applyDropIn(src)
 	if alone && c.FollowerMode == "forward" { // such a node redirects no client
 		c.RESPAdvertise = cmp.Or(c.RESPAdvertise, loopbackForWildcard(c.RESPAddr))
 		c.HTTPAdvertise = cmp.Or(c.HTTPAdvertise, loopbackForWildcard(c.HTTPAddr))

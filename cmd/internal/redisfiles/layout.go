@@ -59,6 +59,11 @@ func (l Layout) AOF() string {
 // Dump returns the path of the RDB file.
 func (l Layout) Dump() string { return filepath.Join(l.Dir, cmp.Or(l.DBFilename, "dump.rdb")) }
 
+// Prefixes returns how the names in Dir begin that Redis or the node must be able to write.
+func (l Layout) Prefixes() []string {
+	return []string{filepath.Base(l.Dump()), filepath.Base(l.single()), filepath.Base(l.aofDir()), filepath.Base(l.recordPath())}
+}
+
 // single returns the path of the AOF as Redis wrote it before 7.0.
 func (l Layout) single() string {
 	return filepath.Join(l.Dir, cmp.Or(l.AppendFilename, "appendonly.aof"))

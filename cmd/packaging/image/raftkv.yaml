@@ -6,3 +6,5 @@ resp-addr: 0.0.0.0:6379
 resp-advertise: 127.0.0.1:6379
 http-addr: 0.0.0.0:8080
 http-advertise: 127.0.0.1:8080
+# Someone who swapped this image in for Redis's has their volume here.
+redis-volume: /data

@@ -1,0 +1,58 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/cmd/internal/rediscli"
+	"github.com/raftkv/raftkv/cmd/internal/service"
+	"github.com/raftkv/raftkv/server/commands"
+)
+
+// redisUser is the UID and GID of the server in the official Redis and Valkey images.
+const redisUser = 999
+
+// runRedisCLI runs the built-in client and returns its exit code.
+func runRedisCLI() int {
+	return rediscli.Run(rediscli.Process{
+		Args: os.Args[1:], Environ: os.Environ(), Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr,
+		InputIsTerminal: progress.IsTerminal(os.Stdin), OutputIsTerminal: progress.IsTerminal(os.Stdout), Version: commands.RedisVersion,
+	})
+}
+
+// dropRoot makes a drop-in node that was started as root take over its volume and continue as
+// redisUser. The binary does this rather than the entry point, which cannot see into sh -c or find
+// dir in a redis.conf. The two variables are the official image's.
+func dropRoot(cfg *config.Config, env environment) error {
+	if !cfg.DropIn || os.Geteuid() != 0 {
+		return nil
+	}
+	if env.get("SKIP_DROP_PRIVS") != "" || !service.CanChangeUser() {
+		cfg.Warnings = append(cfg.Warnings, "running as root, because SKIP_DROP_PRIVS is set or the container lacks the capabilities SETUID and SETGID")
+		return nil
+	}
+	if env.get("SKIP_FIX_PERMS") == "" {
+		if err := volumeOf(cfg).GiveTo(redisUser); err != nil { // the files may be usable anyway, as on NFS
+			cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("cannot give the volume to user %d: %v", redisUser, err))
+		}
+	}
+	if err := service.BecomeUser(redisUser); err != nil {
+		return fmt.Errorf("cannot switch to user %d: %w (set SKIP_DROP_PRIVS=1 to run as root)", redisUser, err)
+	}
+	return nil
+}
+
+// volumeOf returns the files that the node must be able to write.
+func volumeOf(cfg *config.Config) service.Volume {
+	files := cfg.Redis.Files
+	v := service.Volume{Dir: absPath(files.Dir), DataDir: cfg.DataDir, Prefixes: files.Prefixes()}
+	for _, path := range []string{cfg.LogFile, cfg.PIDFile, cfg.ACLFile} {
+		if path != "" && filepath.Dir(absPath(path)) == v.Dir {
+			v.Prefixes = append(v.Prefixes, filepath.Base(path))
+		}
+	}
+	return v
+}
