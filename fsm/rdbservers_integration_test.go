@@ -188,7 +188,7 @@ func TestRDBFieldExpiryForOlderTargets(t *testing.T) {
 	if _, file, err := ours.export(rdbfile.Options{For: rdb.Valkey9, DropFieldExpiry: true}); err != nil || file.Dropped() != nil {
 		t.Errorf("Valkey 9 holds them, but: %v", err)
 	}
-	b, file, err := ours.export(rdbfile.Options{For: rdb.Valkey8, DropFieldExpiry: true, Aux: []rdbfile.AuxField{{"note", "mine"}}})
+	b, file, err := ours.export(rdbfile.Options{For: rdb.Valkey8, DropFieldExpiry: true, Aux: []rdbfile.AuxField{{Name: "note", Value: "mine"}}})
 	if err != nil || file.Dropped().Error() != refused.Error() {
 		t.Fatalf("allowed: %v", err)
 	}

@@ -28,6 +28,9 @@ func (s *Server) OpenFeed(ctx context.Context, user string, q export.Query) (*ex
 	if s.shared.Auth.AwaitLatest(ctx) != nil {
 		return nil, export.ErrStale
 	}
+	if len(q.DBs) > 0 && slices.Max(q.DBs) >= s.shared.Databases() {
+		return nil, resp.ErrDBRange
+	}
 	var checked *users.Table
 	q.Permissions = func() (export.Permissions, error) {
 		t := s.shared.Users.Table()

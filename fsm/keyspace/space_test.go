@@ -642,13 +642,13 @@ func TestLoadFromAnotherSpace(t *testing.T) {
 func TestLoadRejectsInvalidItems(t *testing.T) {
 	s := newSpace()
 	for name, err := range map[string]error{
-		"database":       s.LoadItem(16, Item{}),
+		"database":       s.LoadItem(MaxDatabases, Item{}),
 		"below":          s.LoadItem(-1, Item{}),
 		"type":           s.LoadItem(0, Item{Type: 77}),
 		"expiry":         s.LoadItem(0, Item{ExpireAt: math.MinInt64}),
 		"long inline":    s.LoadItem(0, Item{Value: make([]byte, InlineMax+1)}),
 		"short long":     s.LoadItem(0, rebuilt(Item{Long: Text{long: newRope([]byte("x"))}})),
-		"creation db":    s.LoadCreation(16, 0, 2),
+		"creation db":    s.LoadCreation(MaxDatabases, 0, 2),
 		"creation slot":  s.LoadCreation(0, buckets, 2),
 		"creation below": s.LoadCreation(0, -2, 2),
 	} {

@@ -40,7 +40,7 @@ func (h settingHook) meaning(value string) string {
 // settingHooks is keyed by the name of the setting.
 var settingHooks = map[string]settingHook{
 	"acllog-max-len":        {changed: func(s caller) { s.Users.Log.SetMax(int(s.Settings.ACLLogLen.Load())) }},
-	"databases":             {get: func(s caller) string { return strconv.Itoa(max(s.Machine.Databases(), s.ConfiguredDatabases())) }},
+	"databases":             {get: func(s caller) string { return strconv.Itoa(s.Databases()) }},
 	"enable-debug-command":  {get: func(s caller) string { return cmp.Or(s.Debug, "no") }},
 	"export-target":         {check: func(_ caller, name string) (string, error) { return export.CheckTarget(name) }},
 	"leader-priority":       {changed: func(s caller) { s.srv.LeaderPriority.Store(s.Settings.LeaderPriority.Load()) }},

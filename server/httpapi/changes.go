@@ -142,6 +142,8 @@ func endEventFor(err error) endJSON {
 	case errors.As(err, &gone):
 		end.Status, end.Oldest = http.StatusGone, gone.Oldest.String()
 		end.Error += goneHint
+	case errors.Is(err, resp.ErrDBRange):
+		end.Status = http.StatusBadRequest
 	case errors.Is(err, export.ErrSlow):
 		end.Status = http.StatusTooManyRequests
 	case errors.Is(err, export.ErrInvalidCursor):

@@ -13,6 +13,9 @@ import (
 // many once the node has proposed it.
 func (sh *Shared) ConfiguredDatabases() int { return int(sh.Settings.Databases.Load()) }
 
+// Databases returns the number of databases that clients may use, including those that this node has yet to propose.
+func (sh *Shared) Databases() int { return max(sh.Machine.Databases(), sh.ConfiguredDatabases()) }
+
 // KnowsDB reports whether db was a database when the current transaction began. The answer must not change before
 // EXEC, which predicts the result of each SELECT.
 func (s *Session) KnowsDB(db int) bool { return db < s.databases }

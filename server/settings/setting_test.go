@@ -48,10 +48,10 @@ func TestClusterSettingsFollowTheLog(t *testing.T) {
 	logged := 0
 	for _, s := range system.Settings() {
 		d := Find(s.Name)
-		if (d == nil) != s.Hidden {
+		if (d == nil || d.Scope != Cluster) != s.Hidden {
 			t.Errorf("%s: hidden %v, declaration %v", s.Name, s.Hidden, d)
 		}
-		if d == nil {
+		if d == nil || s.Hidden {
 			continue
 		}
 		logged++

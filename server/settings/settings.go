@@ -197,7 +197,7 @@ func (s *Settings) Ignored() (names []string) {
 // Adopt replaces this node's own numbers with the values that the cluster has set.
 func (s *Settings) Adopt(state *system.State) {
 	for _, v := range state.Overrides() {
-		if d := Find(v.Name); d != nil && d.field != nil {
+		if d := Find(v.Name); d != nil && d.Scope == Cluster && d.field != nil {
 			if field, ok := d.field(s).(*atomic.Int64); ok {
 				field.Store(v.N)
 			}

@@ -52,6 +52,11 @@ func TestManyDatabases(t *testing.T) {
 	if got := fmt.Sprint(connect(restored.Start().WaitReady(proc.Timeout)).MGet(ctx, "k", "count").Result()); got != "[v 3] <nil>" {
 		t.Errorf("after a restore: got %s", got)
 	}
+	restored.Kill()
+	restored.Flags = append(restored.Flags, "--databases", "2000")
+	if _, err := restored.Start().WaitReady(proc.Timeout).Do("SELECT", 1999); err != nil {
+		t.Errorf("a restart does not raise the number again: %v", err)
+	}
 	small := proc.NewNode(t, "n2").Start().WaitReady(proc.Timeout)
 	wantOutput(t, 1, "higher --databases", "restore", file, "--node", small.RESP, "--dry-run")
 }

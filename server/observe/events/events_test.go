@@ -70,7 +70,7 @@ func TestDestructiveCommands(t *testing.T) {
 		"EVAL|redis.call('flushall')|0": {"2 destructive FLUSHALL in a script"},
 		"EVAL|return 'flushall'|0":      nil,
 		"FLUSHALL|soon":                 nil,
-		"SWAPDB|0|99":                   nil,
+		"SWAPDB|0|-1":                   nil,
 		"SORT|k|STORE|other":            nil,
 		"EVAL|redis.call('flushall') local s='x' while true do s=s..s end|0": nil, // rolled back
 	} {
