@@ -17,7 +17,7 @@ import (
 type settingHook struct {
 	// get returns the value in force, if package settings does not hold it.
 	get func(s caller) string
-	// check validates a node setting further than its type does, and returns the value to store.
+	// check validates a node setting or an inert one further than its type does, and returns the value to store.
 	check func(s caller, canonical string) (string, error)
 	// changed puts a new value of a node setting into effect.
 	changed func(s caller)
@@ -40,6 +40,7 @@ func (h settingHook) meaning(value string) string {
 // settingHooks is keyed by the name of the setting.
 var settingHooks = map[string]settingHook{
 	"acllog-max-len":        {changed: func(s caller) { s.Users.Log.SetMax(int(s.Settings.ACLLogLen.Load())) }},
+	"appendonly":            {check: checkAppendOnly},
 	"databases":             {get: func(s caller) string { return strconv.Itoa(s.Databases()) }},
 	"enable-debug-command":  {get: func(s caller) string { return cmp.Or(s.Debug, "no") }},
 	"export-target":         {check: func(_ caller, name string) (string, error) { return export.CheckTarget(name) }},
@@ -59,6 +60,15 @@ var settingHooks = map[string]settingHook{
 
 	system.MaxMemoryPolicy:      {get: func(s caller) string { return s.Evictor.Policy() }},
 	system.NotifyKeyspaceEvents: {get: func(s caller) string { return s.Machine.NotifyClasses().String() }, encode: encodeClasses},
+}
+
+// checkAppendOnly rejects a change on a node that keeps Redis's files, because the node decides at
+// its start whether it leaves an AOF.
+func checkAppendOnly(s caller, canonical string) (string, error) {
+	if s.srv.Files != nil && canonical != s.Settings.Get(settings.Find("appendonly")) {
+		return "", settings.Error("it cannot be changed while the node keeps Redis's files: restart the node with appendonly " + canonical)
+	}
+	return canonical, nil
 }
 
 // checkMaxClients rejects a limit that exceeds the available file descriptors.

@@ -59,6 +59,9 @@ func declaredParameter(d *settings.Setting) parameter {
 	case settings.Inert:
 		p.check = func(s caller, value string) (func(), error) {
 			canonical, err := d.Parse(value)
+			if err == nil && h.check != nil {
+				canonical, err = h.check(s, canonical)
+			}
 			return func() { s.Settings.SetInert(d, canonical, s.Log) }, err
 		}
 	}

@@ -89,8 +89,8 @@ func TestInertSettingIsLoggedOnce(t *testing.T) {
 func TestActivate(t *testing.T) {
 	s, log := New(), slog.New(slog.DiscardHandler)
 	s.Activate(Find("save"), "1 1", true)
-	s.Activate(Find("appendonly"), "yes", false)
-	for _, step := range [][3]string{{"save", "2 2", ""}, {"appendonly", "yes", ""}, {"appendonly", "no", "appendonly"}} {
+	s.Activate(Find("aof-load-truncated"), "no", false)
+	for _, step := range [][3]string{{"save", "2 2", ""}, {"aof-load-truncated", "no", ""}, {"aof-load-truncated", "yes", "aof-load-truncated"}} {
 		d := Find(step[0])
 		if s.SetInert(d, step[1], log); s.Get(d) != step[1] || strings.Join(s.Ignored(), " ") != step[2] {
 			t.Errorf("%q: got %q, and %q are ignored", step, s.Get(d), s.Ignored())

@@ -465,3 +465,19 @@ func TestSwapWithManyDatabases(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestConfigSetOfFileSettings(t *testing.T) {
+	t.Parallel()
+	s := newService(t)
+	s.raftkv("--redis-files", "yes").do("SET k node", "CONFIG SET appendonly no")
+	wantError(t, s.Client, "CONFIG SET appendonly yes", "ERR CONFIG SET failed (possibly related to argument 'appendonly') - it cannot be changed")
+	for _, name := range []string{"dir", "dbfilename", "appenddirname", "appendfilename"} {
+		wantError(t, s.Client, "CONFIG SET "+name+" other", "ERR CONFIG SET failed")
+	}
+	s.want("CONFIG GET appendonly", "[appendonly no]")
+	s.stop()
+	s.raftkv("--appendonly", "yes").do("CONFIG SET appendonly YES")
+	wantError(t, s.Client, "CONFIG SET appendonly no", "ERR CONFIG SET failed")
+	s.stop()
+	s.redis(realredis.Former, "--appendonly", "yes").want("GET k", "node")
+}

@@ -61,8 +61,7 @@ func (p *process) claimRedisFiles() error {
 		} else if !given {
 			value = d.Default
 		}
-		// The AOF is for a Redis that starts with this configuration, whatever CONFIG SET has changed.
-		p.settings.Activate(d, value, name != "appendonly" && name != "aof-load-truncated")
+		p.settings.Activate(d, value, name != "aof-load-truncated") // it applies only at the start
 	}
 	rules := p.settings.Get(settings.Find("save"))
 	f.saveAtOnce = keptIn != "" || !wasCurrent && rules != ""
