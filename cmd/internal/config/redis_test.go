@@ -241,6 +241,39 @@ func TestWarnsOfDataLeftBehind(t *testing.T) {
 	}
 }
 
+func TestIgnoredRedisFilesAreReported(t *testing.T) {
+	identity := redisFiles["used/identity.json"]
+	inDir(t, map[string]string{
+		"aof/appendonly.aof": "*", "aof/raftkv-data/identity.json": identity,
+		"rdb/dump.rdb": "REDIS", "rdb/raftkv-data/identity.json": identity,
+		"own/dump.rdb": "REDIS", "own/identity.json": identity,
+	})
+	for flags, want := range map[string]string{
+		"--dir aof --appendonly yes":                  "aof/appendonly.aof",
+		"--dir aof --appendonly yes --redis-files no": "",
+		"--dir aof":                  "",
+		"--dir rdb":                  "rdb/dump.rdb",
+		"--dir rdb --data-dir rdb/x": "rdb/dump.rdb",
+		"--dir rdb --data-dir rdb/x --redis-files no": "",
+		"--dir rdb --redis-files yes":                 "",
+		"--dir own":                                   "",
+	} {
+		c, _, err := ParseInvocation(invoke("redis-server --port 1 " + flags))
+		if err != nil {
+			t.Fatalf("%s: %v", flags, err)
+		}
+		got := ""
+		for _, warning := range c.Warnings {
+			if strings.Contains(warning, "--redis-files yes") && strings.Contains(warning, "--redis-files no") {
+				got, _, _ = strings.Cut(warning, " ")
+			}
+		}
+		if got != want {
+			t.Errorf("%s: got the warnings %q, want one about %q", flags, c.Warnings, want)
+		}
+	}
+}
+
 func TestHarmlessTuningIsAccepted(t *testing.T) {
 	inDir(t, nil)
 	for _, flags := range []string{

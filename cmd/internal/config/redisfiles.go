@@ -3,6 +3,8 @@ package config
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"regexp"
 	"slices"
 
@@ -65,8 +67,8 @@ func (c *Config) applyRedisFiles(r *redisconf.Config, chosen bool) error {
 	if c.RedisFiles == "no" && files.IsKeptBy(dir) {
 		c.Warnings = append(c.Warnings, "--redis-files is no, so "+files.Dump()+" and the AOF no longer follow this node's data: do not go back to Redis with them")
 	}
-	if c.RedisFiles == "auto" && chosen && !c.Redis.KeepsFiles && !isDataDir(files.Dir) && hasStaleDump(files) {
-		c.Warnings = append(c.Warnings, files.Dump()+" is not this node's file, and SAVE does not update it; --redis-files yes changes that")
+	if c.RedisFiles == "auto" && !c.Redis.KeepsFiles {
+		c.warnOfIgnoredFiles()
 	}
 	if aof := files.AOF(); aof != "" && !files.AppendOnly && (c.Redis.KeepsFiles || chosen) && !isDataDir(dir) {
 		c.Warnings = append(c.Warnings, aof+" is not loaded, as in Redis, because appendonly is no")
@@ -82,11 +84,21 @@ func (c *Config) applyRedisFiles(r *redisconf.Config, chosen bool) error {
 	return nil
 }
 
-// hasStaleDump reports whether there is an RDB file that no node keeps.
-func hasStaleDump(files redisfiles.Layout) bool {
-	files.AppendOnly = false
-	keeper, _ := files.DataDir() // an unreadable record makes the node keep the files
-	return keeper == "" && files.Source() != ""
+// warnOfIgnoredFiles warns if Redis would load data that this node does not keep.
+func (c *Config) warnOfIgnoredFiles() {
+	files := c.Redis.Files
+	source := files.Source()
+	if source == "" || source == (redisfiles.Layout{Dir: files.Dir}).Dump() && isDataDir(files.Dir) { // SAVE writes this name into a data directory
+		return
+	}
+	if _, err := os.Lstat(source); errors.Is(err, fs.ErrPermission) && !c.Redis.AsServer { // the working directory is arbitrary
+		return
+	}
+	owner := "Redis's data"
+	if keeper, _ := files.DataDir(); keeper != "" && isDataDir(keeper) { // only a hint
+		owner = "the data of the node in " + keeper
+	}
+	c.Warnings = append(c.Warnings, source+" holds "+owner+", which this node neither loads nor updates: start with --redis-files yes to take it over, or with --redis-files no to silence this warning")
 }
 
 func (c *Config) dataDirOrDefault() string {
