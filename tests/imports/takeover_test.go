@@ -481,3 +481,33 @@ func TestConfigSetOfFileSettings(t *testing.T) {
 	s.stop()
 	s.redis(realredis.Former, "--appendonly", "yes").want("GET k", "node")
 }
+
+// An AOF without a preamble does not name its server, and Valkey cannot read Redis's hash field TTLs.
+func TestSwapWithValkeyWithoutPreamble(t *testing.T) {
+	t.Parallel()
+	for _, hint := range []string{"dump", "name", "setting"} {
+		t.Run(hint, func(t *testing.T) {
+			t.Parallel()
+			s := newService(t, "--appendonly", "yes", "--aof-use-rdb-preamble", "no", "--save", "")
+			s.redis(realredis.Valkey9).do("HSET h a 1", "HEXPIRE h 100000 FIELDS 1 a")
+			if hint == "dump" {
+				s.do("SAVE")
+			}
+			s.stop()
+			flags := s.flags
+			if hint == "name" {
+				s.flags = append([]string{"valkey-server"}, flags...)
+			}
+			s.raftkv().do("SAVE")
+			if hint == "setting" {
+				s.wantLog("set export-target")
+				s.do("CONFIG SET export-target valkey-9")
+			}
+			s.stop()
+			s.flags = flags
+			if got := fmt.Sprint(s.redis(realredis.Valkey9).do("HTTL h FIELDS 1 a")); strings.Contains(got, "-") {
+				t.Errorf("the field's TTL is %s", got)
+			}
+		})
+	}
+}

@@ -191,9 +191,7 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 	r.extras.Settings = slices.DeleteFunc(slices.Clone(trial.InitialSettings()), func(v system.Value) bool { return v.Name == system.CrossSlot })
 	hasLogin := t.cfg.RequirePass != "" || len(t.cfg.Redis.Users) > 0
 	r.load.OnAux = func(name, value string) {
-		if product, ok := strings.CutSuffix(name, "-ver"); ok && (product == "valkey" || product == "redis" && writer == "") {
-			writer = product + " " + value[:min(len(value), 32)]
-		}
+		writer = writerAfter(writer, name, value)
 		// As in Redis, the configuration decides. A node's file only keeps an open server from exposing its data.
 		if name != rdbfile.AuxSetting && (name != rdbfile.AuxUser || !hasLogin) {
 			r.aux(name, value)
@@ -224,7 +222,36 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 	if writer == "" && r.origin.Cluster == "" && data.AOF && filepath.Dir(data.Path) == t.files.Dir {
 		writer = "redis 6.2" // later releases write a manifest
 	}
+	if writer == "" && data.AOF { // an AOF without a preamble does not name its writer
+		writer = writerOf(t.files.Dump())
+	}
 	return writer, r.err
+}
+
+// writerAfter updates the writer of an RDB file with one of its auxiliary fields.
+func writerAfter(writer, name, value string) string {
+	if product, ok := strings.CutSuffix(name, "-ver"); ok && (product == "valkey" || product == "redis" && writer == "") {
+		return product + " " + value[:min(len(value), 32)]
+	}
+	return writer
+}
+
+// writerOf returns the server that wrote an RDB file, or "" if the file does not say or cannot be read.
+func writerOf(path string) (writer string) {
+	f, err := os.Open(path)
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	records, err := rdbfile.NewReader(f)
+	if err != nil {
+		return ""
+	}
+	records.SkipValues = true
+	for r, err := records.Next(); err == nil && r.What == rdbfile.RecordAux; r, err = records.Next() {
+		writer = writerAfter(writer, string(r.Key), string(r.Value))
+	}
+	return writer
 }
 
 // checkMaxMemory refuses data that the node would evict at once, because keys may take more memory

@@ -17,6 +17,7 @@ import (
 // the arguments that are left for kong.
 func (s *resolver) takeRedisArgs(in Invocation, flags []*kong.Flag) (rest []string, err error) {
 	args := in.Args
+	s.asValkey = redisconf.IsValkeyName(in.Binary) || len(args) > 0 && redisconf.IsValkeyName(args[0])
 	if len(args) > 0 && redisconf.IsServerName(args[0]) {
 		args, s.asServer = args[1:], true
 	}

@@ -23,6 +23,9 @@ import (
 type Redis struct {
 	// AsServer is set if the node was started like redis-server, and so uses Redis's defaults.
 	AsServer bool
+	// AsValkey is set if the node was started as valkey-server. The name redis-server proves nothing,
+	// because Valkey installs it too.
+	AsValkey bool
 	// NoRESP, NoHTTP and NoRaft are set for the TCP ports that are not opened.
 	NoRESP, NoHTTP, NoRaft bool
 	// Listeners, if any, replace the listener on RESPAddr.
@@ -56,7 +59,7 @@ func (c *Config) applyRedis(src *resolver) error {
 	has := func(name string) bool { return src.rank(name) > fromDefault }
 	c.Redis.AsServer = src.asServer || c.DropIn || slices.ContainsFunc([]string{"port", "tls-port", "bind", "dir", "cluster-enabled"}, has)
 	alone := !has("node-id") && !has("join") && (c.Redis.AsServer || src.mayBeServer)
-	c.Redis.AsServer = c.Redis.AsServer || alone
+	c.Redis.AsServer, c.Redis.AsValkey = c.Redis.AsServer || alone, src.asValkey
 	if c.Redis.AsServer && !has("follower-mode") && !strings.EqualFold(r.Value("cluster-enabled"), "yes") {
 		c.FollowerMode = "forward"
 	}

@@ -36,6 +36,7 @@ type resolver struct {
 	redis       *redisconf.Config // the directives of commandLine and of a redis.conf; set by load
 	announcedBy string            // the directive that has set resp-advertise, if any
 	asServer    bool              // the word redis-server or a redis.conf was given
+	asValkey    bool              // the binary's name or the first word is valkey-server
 	mayBeServer bool              // the binary's name or the flags are Redis's, which counts only without a node ID
 }
 

@@ -17,9 +17,11 @@ type CommandLine struct {
 
 // IsServerName reports whether path names the server binary of Redis or Valkey.
 func IsServerName(path string) bool {
-	name := filepath.Base(path)
-	return name == "redis-server" || name == "valkey-server"
+	return filepath.Base(path) == "redis-server" || IsValkeyName(path)
 }
+
+// IsValkeyName reports whether path names the server binary of Valkey.
+func IsValkeyName(path string) bool { return filepath.Base(path) == "valkey-server" }
 
 // ParseArgs splits a command line. As in Redis, a flag's arguments extend to the next word that
 // starts with two dashes, and a flag may share a word with its arguments ("--port 7000").

@@ -31,6 +31,8 @@ type Config struct {
 	Rules  func() string // the value of save
 	Target func() string // the value of export-target, or "" for auto
 	Writes func() int64  // counts the writes that the node has applied
+	// AsValkey is set if the node was started as valkey-server. It decides where the files do not.
+	AsValkey bool
 	// Await waits for at most d, or until ctx is done.
 	Await func(ctx context.Context, d time.Duration)
 	Log   *slog.Logger
@@ -43,6 +45,7 @@ type Saver struct {
 
 	saving   sync.Mutex // held during a save
 	index    uint64     // guarded by saving; the log index that all files have, or 0
+	target   string     // guarded by saving; Target as of the last save
 	warned   bool       // guarded by saving; see take
 	orphaned bool       // guarded by saving; see reportOrphan
 
@@ -118,7 +121,7 @@ func (s *Saver) Finish(alone bool) error {
 	s.saving.Lock()
 	defer s.saving.Unlock()
 	skipDump := s.skipDump.Load()
-	if s.index != s.Source.Machine.Applied().Index || !s.Files.Intact() {
+	if s.index != s.Source.Machine.Applied().Index || s.target != s.Target() || !s.Files.Intact() {
 		if skipDump && !s.Files.AppendOnly {
 			s.Log.Warn("stopping without a save: Redis would not load the latest writes", "file", s.Files.Dump())
 			return nil
@@ -179,7 +182,9 @@ func (s *Saver) save(ctx context.Context, o backup.Options, skipDump bool) error
 // data, the backup is for a newer one: a server that refuses the file loses nothing.
 func (s *Saver) take(ctx context.Context, o backup.Options) (*backup.Backup, error) {
 	o.Users = !s.Files.IsPublic() // they include password hashes
-	targets := targetsFor(s.Target(), s.Files.Server())
+	s.target = s.Target()
+	targets := targetsFor(s.target, s.Files.Server(), s.AsValkey)
+	unknown := s.target == "" && s.Files.Server() == "" && !s.AsValkey
 	for i, target := range targets {
 		o.For = target
 		b, err := s.Source.TakeOwn(ctx, o)
@@ -189,9 +194,14 @@ func (s *Saver) take(ctx context.Context, o backup.Options) (*backup.Backup, err
 			}
 			continue
 		}
-		if i > 0 && !s.warned {
+		switch {
+		case err != nil || s.warned:
+		case i > 0:
 			s.warned = true
-			s.Log.Warn("the data uses a newer feature, so Redis's files need a newer server", "than", targets[0].String())
+			s.Log.Warn("the data uses a newer feature, so Redis's files need a newer server; export-target chooses between Redis and Valkey", "than", targets[0].String())
+		case unknown && b.TimedHashes+b.RefStreams > 0:
+			s.warned = true
+			s.Log.Warn("Redis's files have a format that only a recent Redis reads, because the data uses a newer feature and the server that they are for is unknown; for Valkey, set export-target to valkey-9")
 		}
 		return b, err
 	}

@@ -37,7 +37,19 @@ func TestTargets(t *testing.T) {
 		{"", "valkey 8.1.0"}:         "[valkey-8 valkey-9 oldest]",
 		{"redis-7.4", "redis 6.2.6"}: "[redis-7.4 oldest]",
 	} {
-		if got := fmt.Sprint(targetsFor(in[0], in[1])); got != want {
+		if got := fmt.Sprint(targetsFor(in[0], in[1], false)); got != want {
+			t.Errorf("%q: got %s, want %s", in, got, want)
+		}
+	}
+}
+
+func TestTargetsAsValkey(t *testing.T) {
+	for in, want := range map[[2]string]string{
+		{"", ""}:             "[valkey-7.2 valkey-9 oldest]",
+		{"", "redis 7.2.11"}: "[redis-7.2 valkey-9 oldest]",
+		{"redis-7.2", ""}:    "[redis-7.2 oldest]",
+	} {
+		if got := fmt.Sprint(targetsFor(in[0], in[1], true)); got != want {
 			t.Errorf("%q: got %s, want %s", in, got, want)
 		}
 	}

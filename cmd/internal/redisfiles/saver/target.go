@@ -20,8 +20,11 @@ var releases = []struct {
 }
 
 // targetsFor returns the targets to try in order. The last one holds any data. configured is a
-// target's name, and server is as in redisfiles.Set.Server; either may be empty.
-func targetsFor(configured, server string) []rdbfile.Target {
+// target's name, and server is as in redisfiles.Set.Server; either may be empty. asValkey is as in Config.
+func targetsFor(configured, server string, asValkey bool) []rdbfile.Target {
+	if server == "" && asValkey {
+		server = "valkey 7.2"
+	}
 	var product, name string
 	var major, minor int
 	_, _ = fmt.Sscanf(server, "%s %d.%d", &product, &major, &minor) // an unknown server gets the oldest format
@@ -36,7 +39,7 @@ func targetsFor(configured, server string) []rdbfile.Target {
 		first = rdbfile.Redis62
 	}
 	targets := []rdbfile.Target{first}
-	if strings.HasPrefix(name, "valkey") {
+	if strings.HasPrefix(name, "valkey") || asValkey && configured == "" {
 		newest, _ := rdbfile.ParseTarget("valkey-9")
 		targets = append(targets, newest)
 	}
