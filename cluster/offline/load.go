@@ -52,3 +52,19 @@ func restoreFile(m *fsm.Machine, path string) error {
 	defer in.Close()
 	return m.Restore(in)
 }
+
+// Replay returns the state that a stopped node's snapshot and whole log produce, committed or not. It
+// changes nothing. The caller must keep the node from starting.
+func Replay(dir string) (_ *fsm.Machine, err error) {
+	r := &Recovery{dir: dir}
+	if r.Report, err = check(dir, &r.plan); err != nil {
+		return nil, err
+	}
+	if len(r.Report.Findings) > 0 {
+		return nil, fmt.Errorf("data dir check failed: %s", r.Report.Findings[0])
+	}
+	if err := r.replay(); err != nil {
+		return nil, err
+	}
+	return r.machine, nil
+}

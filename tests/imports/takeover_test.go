@@ -20,6 +20,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
 	"github.com/raftkv/raftkv/tests/support/realredis"
@@ -507,6 +508,47 @@ func TestSwapWithValkeyWithoutPreamble(t *testing.T) {
 			s.flags = flags
 			if got := fmt.Sprint(s.redis(realredis.Valkey9).do("HTTL h FIELDS 1 a")); strings.Contains(got, "-") {
 				t.Errorf("the field's TTL is %s", got)
+			}
+		})
+	}
+}
+
+func TestKeepingRedisDataKeepsUsersAndSettings(t *testing.T) {
+	t.Parallel()
+	for _, event := range []string{"nothing", "crash", "damage"} {
+		t.Run(event, func(t *testing.T) {
+			t.Parallel()
+			s := newService(t, "--redis-files", "yes")
+			s.raftkv().do("ACL SETUSER app on >password ~* +@all", "CONFIG SET maxmemory 1 maxmemory-policy allkeys-lru set-max-intset-entries 1", "CONFIG SET requirepass secret")
+			s.stop()
+			s.flags = s.flags[:len(s.flags)-2]
+			s.redis(realredis.Former).do("SADD k 1 2")
+			s.stop()
+			choice, data := s.wantRefusal("users and settings")["redis"], s.glob("raftkv-data")[0]
+			encoding := "listpack"
+			switch event {
+			case "nothing":
+				s.wantRefusal("raise maxmemory", "--keep-data", choice)
+			case "crash":
+				proc.Must(t, os.Rename(data, data+".replacing"))
+			case "damage":
+				proc.Must(t, os.WriteFile(filepath.Join(data, datadir.VoteFile), []byte("x"), 0o600))
+				encoding = "intset"
+			}
+			s.raftkv("--keep-data", choice, "--maxmemory", "100mb")
+			if event == "damage" {
+				s.wantLog("settings from CONFIG SET are lost")
+			}
+			wantError(t, s.Client, "SCARD k", "NOAUTH")
+			for user, password := range map[string]string{"default": "secret", "app": "password"} {
+				c := redis.NewClient(&redis.Options{Addr: s.addr, Username: user, Password: password})
+				defer c.Close()
+				if got := do(t, c, "DEL new", "SADD new 1 2", "OBJECT ENCODING new"); got != encoding || c.SCard(ctx, "k").Val() != 2 {
+					t.Errorf("%s: got the encoding %v, want %s, or Redis's key is missing", user, got, encoding)
+				}
+			}
+			if kept := s.glob("raftkv-data.replac*"); len(kept) != 1 || !strings.Contains(kept[0], ".replaced-") {
+				t.Errorf("the former data is in %v", kept)
 			}
 		})
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/offline"
-	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/importer"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
@@ -37,6 +36,7 @@ type takeover struct {
 	settings *settings.Settings
 	log      *slog.Logger
 	files    *redisfiles.Set
+	former   rdbfile.Extras // of the data directory that is being replaced, if any
 }
 
 // run changes nothing if it fails.
@@ -52,6 +52,11 @@ func (t *takeover) run(ctx context.Context) error {
 	}
 	data, token := t.files.Data(), t.files.Token()
 	isNew, alone := id.NodeID == "" || id.State == datadir.Uninitialized, len(t.cfg.Join) == 0 && t.cfg.Group == ""
+	if !isNew {
+		if err := t.finishReplace(); err != nil { // after a crash
+			return err
+		}
+	}
 	switch {
 	case isNew && alone && data.Path == "":
 		return nil
@@ -59,14 +64,20 @@ func (t *takeover) run(ctx context.Context) error {
 		return fmt.Errorf("%s may lack the latest writes, because the node that wrote it did not stop cleanly or had peers, and %s holds no data: "+
 			"bring back that node's data directory, or load the file as it is with --keep-data redis:%s", data.Path, t.cfg.DataDir, token)
 	case isNew && alone:
-		return t.load(ctx, data)
+		if err := t.load(ctx, data); err != nil {
+			return err
+		}
+		return t.finishReplace()
 	case len(t.files.Changed()) == 0:
 		return nil
 	case t.cfg.KeepData == "node:"+token:
 		_, err := t.files.Decide(id.Cluster, redisfiles.Data{}, "")
 		return err
 	case t.cfg.KeepData == "redis:"+token && alone && data.Path != "":
-		return t.replace(ctx, data)
+		if err := t.replace(ctx, data); err != nil {
+			return err
+		}
+		return t.finishReplace()
 	}
 	return t.conflict(data, alone)
 }
@@ -85,35 +96,8 @@ func (t *takeover) conflict(data redisfiles.Data, alone bool) error {
 		condition = "without --join or --group, and "
 	}
 	return fmt.Errorf("another server has written %s, and this node does not have that data%s. Choose one; the other is kept under a new name. "+
-		"To load %s into a new cluster of one node, start once %swith --keep-data redis:%s. To continue with the data in %s, start once with --keep-data node:%[5]s",
+		"To load %s into a new cluster of one node with this node's users and settings, start once %swith --keep-data redis:%s. To continue with the data in %s, start once with --keep-data node:%[5]s",
 		strings.Join(t.files.Changed(), ", "), behind, cmp.Or(data.Path, t.files.Dir), condition, token, t.cfg.DataDir)
-}
-
-// replace renames the data directory and loads data into a new one. After a crash in between, the
-// next start is a first start, which loads the same data.
-func (t *takeover) replace(ctx context.Context, data redisfiles.Data) error {
-	dir := absPath(t.cfg.DataDir)
-	if resolved, err := filepath.EvalSymlinks(dir); err == nil {
-		dir = resolved
-	}
-	release, err := datadir.LockExclusive(dir)
-	if err != nil {
-		return err
-	}
-	defer release()
-	kept := redisfiles.UnusedName(dir + ".replaced-" + time.Now().UTC().Format("20060102T150405Z"))
-	if err := atomicfile.Rename(dir, kept); err != nil {
-		return fmt.Errorf("%w: move the contents of the data directory elsewhere, and start again", err)
-	}
-	if err = os.Mkdir(dir, 0o700); err == nil {
-		err = t.load(ctx, data)
-	}
-	if err != nil {
-		removeIfUnused(dir)
-		return errors.Join(err, atomicfile.Rename(kept, dir))
-	}
-	t.log.Warn("the node's former data is kept; remove it when you no longer need it", "dir", kept)
-	return nil
 }
 
 // removeIfUnused removes a data directory that has only its lock file.
@@ -155,6 +139,9 @@ func (t *takeover) restore(ctx context.Context, data redisfiles.Data) (keys int,
 		return 0, err
 	}
 	r := newRestorer(&config.Restore{DataDir: t.cfg.DataDir}, environment{stdout: logWriter{t.log}})
+	if former := t.replacedDir(); former != "" {
+		t.former = t.readFormer(former)
+	}
 	writer, err := t.read(ctx, r, m, data)
 	if ctx.Err() != nil {
 		return 0, errors.New("interrupted")
@@ -187,8 +174,10 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 	if err := trial.Configure(startupOf(t.cfg)); err != nil {
 		return "", err
 	}
-	// The settings decide the encodings. Redis's commands may mix slots.
-	r.extras.Settings = slices.DeleteFunc(slices.Clone(trial.InitialSettings()), func(v system.Value) bool { return v.Name == system.CrossSlot })
+	// The settings decide the encodings. As after a restart, the cluster's values override the configured ones.
+	r.extras.Settings = slices.DeleteFunc(slices.Clone(trial.InitialSettings()), func(v system.Value) bool { _, ok := t.formerSetting(v.Name); return ok })
+	// Redis's commands may mix slots.
+	r.extras.Settings = slices.DeleteFunc(append(r.extras.Settings, t.former.Settings...), func(v system.Value) bool { return v.Name == system.CrossSlot })
 	hasLogin := t.cfg.RequirePass != "" || len(t.cfg.Redis.Users) > 0
 	r.load.OnAux = func(name, value string) {
 		writer = writerAfter(writer, name, value)
@@ -209,6 +198,9 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 		defer f.Close()
 		return r.load.RDB(ctx, data.Path, io.LimitReader(f, data.Size), data.Size)
 	})
+	if err == nil && t.replacedDir() != "" {
+		err = t.inherit(r, m)
+	}
 	switch {
 	case errors.Is(err, importer.ErrIncomplete):
 		return "", fmt.Errorf("%s: %w; remove that data with Redis, or load the rest with raftkv import", data.Path, err)
@@ -257,12 +249,18 @@ func writerOf(path string) (writer string) {
 // checkMaxMemory refuses data that the node would evict at once, because keys may take more memory
 // here than in Redis. A full cache may be slightly above its limit.
 func (t *takeover) checkMaxMemory(m *fsm.Machine) error {
-	size, limit := m.Bytes(), t.settings.MaxMemory.Load()
+	size, limit, policy := m.Bytes(), t.settings.MaxMemory.Load(), t.settings.Policy
+	if n, ok := t.formerSetting(system.MaxMemory); ok {
+		limit = n
+	}
+	if n, ok := t.formerSetting(system.MaxMemoryPolicy); ok {
+		policy = system.Policies[n]
+	}
 	if limit == 0 || size <= limit {
 		return nil
 	}
 	text := fmt.Sprintf("the keys use %s, but maxmemory is %s", progress.Size(size), progress.Size(limit))
-	if t.settings.Policy != system.NoEviction && size-limit > limit/10 {
+	if policy != system.NoEviction && size-limit > limit/10 {
 		return fmt.Errorf("%s, so the node would evict keys: raise maxmemory, at least for the first start", text)
 	}
 	t.log.Warn(text + ": the node will evict keys or refuse writes that add data, as maxmemory-policy says")

@@ -37,7 +37,7 @@ func (c *Config) followRedisFiles(r *redisconf.Config) {
 		return
 	}
 	switch keeper, _ := c.Redis.Files.DataDir(); { // see applyRedisFiles for the error
-	case keeper != "" && isDataDir(keeper):
+	case keeper != "" && (isDataDir(keeper) || isDataDir(keeper+redisfiles.ReplacingSuffix)):
 		c.DataDir = keeper
 	case c.RedisFiles == "yes" && !r.HasDir():
 		c.DataDir = r.DataDirName()

@@ -19,6 +19,9 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/importer/aof"
 )
 
+// ReplacingSuffix ends the name of a node's former data directory while Redis's data is loaded into the new one.
+const ReplacingSuffix = ".replacing"
+
 // Layout holds the directives that locate Redis's files. An empty field means Redis's default.
 type Layout struct {
 	Dir, DBFilename, AppendDirname, AppendFilename string
