@@ -106,6 +106,8 @@ var history = []struct {
 	{8, "\x00\x01w\x81\x00\x00\x00\x00\x00\x00\x00\x01v", `100 "w" string @0 v`},
 	{8, "\x07\x00" + moduleID + "\x01\x05\x02\x06\x03abcd\x04abcdefgh\x05\x02{}\x00", `foreign "" (true): a value of the module type ReJSON-RL`},
 	{9, "\xf7" + moduleID + "\x02\x02\x05\x01x\x00", `foreign "" (false): auxiliary data of module type ReJSON-RL`},
+	{9, "\xf7" + moduleID + "\x02\x01\x02\x01\x00", `foreign "" (false): auxiliary data of module type ReJSON-RL`},
+	{9, "\xf7" + moduleID + "\x02\x01\x02\x00\x00", ""}, // an unused module
 	{9, "\xf8\x40\x80\xf9\xff\x00\x01u\x01v", `100 "u" string @0 v`},
 	{10, "\xf5\x04code", "library code"},
 	{10, "\xf6\x01n\x03LUA\x01\x01d\x04code", `foreign "" (false): a function library from a Redis 7.0 release candidate`},

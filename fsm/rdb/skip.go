@@ -132,13 +132,16 @@ func (s *source) skipForeign(form byte) string {
 	return ""
 }
 
-func (s *source) skipModule() {
-	for s.err == nil {
+// skipModule skips module data, and returns the number of its fields other than the integer 0.
+func (s *source) skipModule() (nonzero int) {
+	for ; s.err == nil; nonzero++ {
 		switch part := s.length(); part {
 		case moduleEnd:
-			return
+			return nonzero
 		case moduleSigned, moduleUnsigned:
-			s.length()
+			if s.length() == 0 {
+				nonzero--
+			}
 		case moduleFloat:
 			s.skip(4)
 		case moduleDouble:
@@ -149,6 +152,7 @@ func (s *source) skipModule() {
 			s.failCorrupt("invalid opcode %d in module data", part)
 		}
 	}
+	return nonzero
 }
 
 // skipKeyMeta skips the module metadata of the next key.
