@@ -14,6 +14,8 @@ import (
 // ownValues are settings whose value or error depends on the machine or node.
 var ownValues = []string{"bind", "port", "locale-collate", "notify-keyspace-events"}
 
+var withoutNewerPolicies = strings.NewReplacer("volatile-lrm, ", "", "allkeys-lrm, ", "")
+
 // Every Redis setting exists, accepts its default if Redis does, and rejects invalid values with
 // Redis's error.
 func TestConfigKnowsRedisSettings(t *testing.T) {
@@ -54,7 +56,8 @@ func TestConfigKnowsRedisSettings(t *testing.T) {
 					continue
 				}
 				for _, wrong := range []string{"a b", "-3", "101%"} {
-					if want, got := ask("CONFIG", "SET", name, wrong), localDo(t, s, "CONFIG", "SET", name, wrong); got != want && want != "+OK\r\n" {
+					got := withoutNewerPolicies.Replace(localDo(t, s, "CONFIG", "SET", name, wrong))
+					if want := ask("CONFIG", "SET", name, wrong); got != want && want != "+OK\r\n" {
 						t.Errorf("CONFIG SET %s %q: got %q, want %q", name, wrong, got, want)
 					}
 				}

@@ -26,7 +26,7 @@ var extended = map[string]string{
 func TestCommandInfoSameAsRedis(t *testing.T) {
 	real := startRedis70(t, newOurs(2))
 	for _, c := range flat(All(types.Table())) {
-		if newer(c) {
+		if newer(c) || c.Name == "SCAN" { // its tips have changed; see TestNewerCommandInfo
 			continue
 		}
 		var w resp.Writer
@@ -42,10 +42,10 @@ func TestCommandInfoSameAsRedis(t *testing.T) {
 	}
 }
 
-// TestNewerCommandInfo compares COMMAND INFO with the server that introduced each string command.
+// TestNewerCommandInfo compares COMMAND INFO with the server that introduced or changed a command.
 func TestNewerCommandInfo(t *testing.T) {
 	for ref, names := range map[*realredis.Reference][]string{
-		realredis.Redis8:  {"DELEX", "DIGEST", "INCREX", "MSETEX", "SET"},
+		realredis.Redis8:  {"DELEX", "DIGEST", "INCREX", "MSETEX", "SCAN", "SET"},
 		realredis.Valkey9: {"DELIFEQ"},
 	} {
 		real := &realRedis{t, ref.Run(t).Client(t)}

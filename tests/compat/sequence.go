@@ -146,7 +146,7 @@ func words(list ...string) [][]byte {
 // settingsOf returns the numeric settings that both sides support.
 func settingsOf(c *realredis.Conn) (names []string, err error) {
 	for _, s := range system.Settings() {
-		if s.From == feature.ClusterMemory { // the servers count memory differently
+		if s.Hidden || s.From == feature.ClusterMemory { // the servers count memory differently
 			continue
 		}
 		raw, err := c.Do(words("CONFIG", "GET", s.Name))

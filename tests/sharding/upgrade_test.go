@@ -120,7 +120,7 @@ func TestRequestsThatNeedFinalizing(t *testing.T) {
 	proc.Must(t, replyLacks(n, "syntax error", "RAFT.UPGRADE", "DRY"))
 	requests := [][]any{{"ACL", "SETUSER", "app", "+raft.upgrade"}}
 	for _, s := range system.Settings() {
-		if s.From > proc.PreviousVersion {
+		if !s.Hidden && s.From > proc.PreviousVersion {
 			requests = append(requests, []any{"CONFIG", "SET", s.Name, s.Max})
 		}
 	}
