@@ -71,6 +71,18 @@ func TestClientMatchesRedisCLI(t *testing.T) {
 			t.Errorf("%s:\n got %#v\nwant %#v", line, got, want)
 		}
 	}
+	for _, tt := range []struct{ line, stdin string }{
+		{"OPEN --pipe", ""},
+		{"OPEN --pipe", strings.Repeat("*3\r\n$3\r\nSET\r\n$1\r\np\r\n$1\r\nv\r\n", 50000)},
+		{"OPEN -n 2 --pipe", "SET p 1\nnosuch\nGET p"},
+		{"OPEN --pipe --pipe-timeout 1", "PING\nBLPOP missing 0\n"},
+		{"LOCKED -a secret --pipe", "PING\n"},
+		{"CLOSED --pipe", "PING\n"},
+	} {
+		if got, want := runBuiltIn(t, names.Replace(tt.line), tt.stdin), runReal(t, names.Replace(tt.line), tt.stdin); got != want {
+			t.Errorf("%s with %.40q:\n got %#v\nwant %#v", tt.line, tt.stdin, got, want)
+		}
+	}
 	if got := runBuiltIn(t, names.Replace("OPEN shutdown nosave"), ""); got != (result{}) {
 		t.Errorf("shutdown: got %#v, want a silent success", got)
 	}

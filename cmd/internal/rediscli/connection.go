@@ -29,6 +29,9 @@ const (
 	errUnknownOption cliError = "Unrecognized option or bad number of args for"
 )
 
+// errReported is a failure that has already been printed.
+var errReported = errors.New("failed")
+
 // connection has no timeouts, because commands may block.
 type connection struct {
 	net.Conn

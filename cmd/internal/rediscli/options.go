@@ -29,6 +29,7 @@ This is RaftKV's subset of redis-cli. Without a command, it reads commands from 
   --scan, --pattern PATTERN, --count N  list keys
   --eval FILE [KEY ...] [, ARG ...]     run a Lua script
   --rdb FILE                            download an RDB file; - is the standard output
+  --pipe, --pipe-timeout SECONDS        send the standard input as it is, and count the replies
   --help, --version
 `
 
@@ -45,11 +46,14 @@ type options struct {
 	raw, failOnError, lastFromStdin    bool
 	noAuthWarning, help, version, scan bool
 	pattern, count, eval, rdb          string
+
+	pipe        bool
+	pipeTimeout time.Duration // 0 means none
 }
 
 // parse fills in o and returns the command, which starts at the first argument that is not an option.
 func (o *options) parse(p Process) (command []string, err error) {
-	*o = options{host: "127.0.0.1", port: "6379", repeat: 1, raw: !p.OutputIsTerminal, pattern: "*", count: "10"}
+	*o = options{host: "127.0.0.1", port: "6379", repeat: 1, raw: !p.OutputIsTerminal, pattern: "*", count: "10", pipeTimeout: 30 * time.Second}
 	args := p.Args
 	for ; len(args) > 0 && strings.HasPrefix(args[0], "-"); args = args[1:] {
 		if o.setSwitch(args[0]) {
@@ -82,7 +86,7 @@ func (o *options) setSwitch(name string) bool {
 	on := map[string]*bool{
 		"-3": &o.resp3, "-c": &o.followRedirects, "-e": &o.failOnError, "-x": &o.lastFromStdin, "-v": &o.version,
 		"--raw": &o.raw, "--tls": &o.tls, "--insecure": &o.insecure, "--no-auth-warning": &o.noAuthWarning,
-		"--scan": &o.scan, "--help": &o.help, "--version": &o.version,
+		"--scan": &o.scan, "--pipe": &o.pipe, "--help": &o.help, "--version": &o.version,
 	}
 	off := map[string]*bool{"-2": &o.resp3, "--no-raw": &o.raw}
 	field := cmp.Or(on[name], off[name])
@@ -109,6 +113,8 @@ func (o *options) set(name, value string) (err error) {
 		o.timeout, err = time.ParseDuration(value + "s")
 	case "-i":
 		o.interval, err = time.ParseDuration(value + "s")
+	case "--pipe-timeout":
+		o.pipeTimeout, err = time.ParseDuration(value + "s")
 	case "-u":
 		err = o.setURL(value)
 	default:

@@ -49,7 +49,9 @@ func Run(p Process) int {
 	c := &client{Process: p}
 	defer c.disconnect()
 	if err := c.run(); err != nil {
-		fmt.Fprintln(p.Stderr, err)
+		if !errors.Is(err, errReported) {
+			fmt.Fprintln(p.Stderr, err)
+		}
 		return 1
 	}
 	return 0
@@ -68,6 +70,8 @@ func (c *client) run() error {
 		return err
 	case c.scan:
 		return c.scanKeys()
+	case c.pipe:
+		return c.pipeInput()
 	case c.rdb != "":
 		return c.saveRDB()
 	case c.eval != "":
