@@ -139,7 +139,8 @@ func (p *process) saveOnStop(signals <-chan os.Signal) error {
 	case f.notCaughtUp == nil:
 		go func() { finished <- f.saver.Finish(alone) }()
 	case !alone: // all nodes may be stopping at once
-		p.log.Warn("stopping without a save, because the node cannot confirm that it is up to date", "file", f.set.Dump(), "error", f.notCaughtUp)
+		p.log.Warn("stopping without a save, because the node cannot confirm that it is up to date; "+saver.RemovePeersFirst,
+			"file", f.set.Dump(), "error", f.notCaughtUp)
 		return nil
 	default:
 		finished <- f.notCaughtUp

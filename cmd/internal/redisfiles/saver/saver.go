@@ -112,6 +112,9 @@ func (s *Saver) Save(ctx context.Context) error {
 	return s.save(ctx, backup.Options{}, false)
 }
 
+// RemovePeersFirst is the advice for a node that stops while it has peers.
+const RemovePeersFirst = "to go back to Redis, first remove the other nodes with RAFT.LEAVE or raftkv members remove"
+
 // SkipDumpOnStop makes Finish leave the RDB file as it is.
 func (s *Saver) SkipDumpOnStop() { s.skipDump.Store(true) }
 
@@ -132,7 +135,7 @@ func (s *Saver) Finish(alone bool) error {
 		}
 	}
 	if !alone {
-		s.Log.Info("Redis's files are not marked as current, because other nodes may accept more writes", "dir", s.Files.Dir)
+		s.Log.Warn("Redis's files are not marked as current, because other nodes may accept more writes; "+RemovePeersFirst, "dir", s.Files.Dir)
 		return nil
 	}
 	return s.Files.Release()
