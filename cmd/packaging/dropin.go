@@ -110,7 +110,7 @@ func dropInFiles(b *binary) (all []file, err error) {
 		file{name: "usr/local/bin/docker-entrypoint.sh", mode: 0o755, data: entrypoint},
 		file{name: "var/run", mode: 0o777, link: "../run"},
 	)
-	for _, name := range []string{"redis-cli", "redis-server", "valkey-cli", "valkey-server"} {
+	for _, name := range []string{"raftkv-init", "redis-cli", "redis-server", "valkey-cli", "valkey-server"} {
 		all = append(all, file{name: "usr/local/bin/" + name, mode: 0o777, link: "../../bin/raftkv"})
 	}
 	for _, name := range strings.Fields(applets) {

@@ -89,7 +89,7 @@ func TestDropInReplacesRedis(t *testing.T) {
 
 			c = p.create(s).awaitHealthy()
 			h.visit(c, "swapped")
-			if got, want := c.status("Uid")+" "+c.status("CapPrm"), strings.Repeat(uid+" ", 4)+"0000000000000000"; got != want {
+			if got, want := c.serverStatus("Uid")+" "+c.serverStatus("CapPrm"), strings.Repeat(uid+" ", 4)+"0000000000000000"; got != want {
 				t.Errorf("UIDs and capabilities: got %s, want %s", got, want)
 			}
 			if got := c.exposed(); !slices.Equal(got, []string{"6379"}) {
@@ -167,6 +167,12 @@ func TestDropInGrowsToThree(t *testing.T) {
 	c = p.create(all[0].service).awaitHealthy()
 	c.mustExec("raftkv", "health", "--voter", "--wait", "1m")
 	h.visit(c, "three-again")
+	for _, c := range []*instance{c, all[1]} { // with and without a quorum
+		c.stop()
+		if !regexp.MustCompile(`(?m)^.*(WARN| # ).*first remove the other nodes`).MatchString(c.printed()) {
+			t.Errorf("%s stops without a warning about its peers", c.name)
+		}
+	}
 }
 
 func TestDropInHonorsBind(t *testing.T) {

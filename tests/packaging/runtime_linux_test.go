@@ -236,7 +236,16 @@ func (c *instance) awaitHealthy() *instance {
 // status returns a field of /proc/PID/status for the container's first process.
 func (c *instance) status(field string) string {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.cmd.Process.Pid))
-	_, rest, _ := strings.Cut(string(text), "\n"+field+":")
+	return statusField(string(text), field)
+}
+
+// serverStatus is like status, for the server's process.
+func (c *instance) serverStatus(field string) string {
+	return statusField(c.mustExec("sh", "-c", `cat $(grep -lE '^Name:.(redis|valkey)-server$' /proc/[0-9]*/status 2>/dev/null)`), field)
+}
+
+func statusField(text, field string) string {
+	_, rest, _ := strings.Cut(text, "\n"+field+":")
 	value, _, _ := strings.Cut(rest, "\n")
 	return strings.Join(strings.Fields(value), " ")
 }

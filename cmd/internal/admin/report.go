@@ -41,7 +41,7 @@ func (s *Session) fetch(ctx context.Context) (*Report, error) {
 	switch {
 	case IsUnknownCommand(err):
 		return nil, fmt.Errorf("%s does not support RAFT.STATUS: it is not the client port of a RaftKV node", s.nodes[0])
-	case client.Code(err) != "":
+	case client.Code(err) != "" && s.conn != nil: // a failed login already names the node
 		return nil, fmt.Errorf("%s: %w", s.nodes[0], err)
 	case err != nil:
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/poison"
@@ -53,6 +54,9 @@ type environment struct {
 func Main() {
 	if rediscli.IsClientName(os.Args[0]) {
 		os.Exit(runRedisCLI())
+	}
+	if filepath.Base(os.Args[0]) == initName && len(os.Args) > 1 {
+		os.Exit(runInit())
 	}
 	os.Exit(run(os.Args[1:], environment{os.Environ(), os.Stdout, os.Stderr}))
 }

@@ -141,8 +141,10 @@ func startupOf(cfg *config.Config) server.Startup {
 }
 
 // logOutput returns the destination of the node's log.
-func logOutput(cfg *config.Config, env environment) (io.Writer, error) {
+func logOutput(cfg *config.Config, env environment, opened *service.LogFile) (io.Writer, error) {
 	switch {
+	case opened != nil:
+		return opened, nil
 	case cfg.LogFile != "":
 		file, err := service.OpenLog(cfg.LogFile)
 		if err != nil {

@@ -55,6 +55,9 @@ func runHealth(args []string, env environment) error {
 			return err
 		}
 		if !time.Now().Before(end) || errors.As(err, new(permanentError)) {
+			if strings.Contains(err.Error(), name) && cfg.Node != "" {
+				return err
+			}
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -65,8 +68,11 @@ func runHealth(args []string, env environment) error {
 func probeHealth(cfg *config.Health, node client.Address) (_ string, err error) {
 	to, want := url.URL{Scheme: "http", Host: cfg.HTTPAddr, Path: "/healthz"}, "ok"
 	if cfg.Node != "" {
-		if to.Host, err = httpAddress(node); err != nil {
-			return "", err
+		to.Host, err = httpAddress(node)
+		if client.Code(err) == "NOAUTH" && cfg.NodeIsImplied && !cfg.Ready && !cfg.Voter && !cfg.SafeToStop {
+			return want, nil // the refusal proves that the node is alive
+		} else if err != nil {
+			return "", errors.New(err.Error()) // drop ErrNoAnswer: a failed check always exits with 1
 		}
 	}
 	if cfg.Ready || cfg.Voter {
@@ -115,7 +121,7 @@ func httpAddress(node client.Address) (string, error) {
 	defer session.Close()
 	report, err := session.Report(context.Background())
 	if err != nil {
-		return "", errors.New(err.Error()) // drop ErrNoAnswer: a failed check always exits with 1
+		return "", err
 	}
 	if self := report.Member(report.Reporter); self != nil && self.HTTP != "" {
 		return self.HTTP, nil

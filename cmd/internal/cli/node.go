@@ -74,7 +74,7 @@ func runNode(args []string, env environment) error {
 	parent, err := service.Attach(env.environ, cfg)
 	if parent != nil {
 		if err == nil {
-			err = serveNode(cfg, env, parent)
+			err = serveNode(cfg, env, parent, nil)
 		}
 		parent.Report(err)
 		return err
@@ -86,23 +86,31 @@ func runNode(args []string, env environment) error {
 	if err := checkNode(cfg); err != nil {
 		return err
 	}
-	if err := dropRoot(cfg, env); err != nil {
+	user := os.Geteuid()
+	logFile, err := dropRoot(cfg, env)
+	if err != nil {
 		return err
 	}
 	if cfg.Detaches(env.environ) {
-		return service.Detach(cfg)
+		err = service.Detach(cfg)
+	} else {
+		err = serveNode(cfg, env, nil, logFile)
 	}
-	return serveNode(cfg, env, nil)
+	if os.Geteuid() != user {
+		return explainDroppedRoot(err)
+	}
+	return err
 }
 
 // serveNode runs a node until a signal, the SHUTDOWN command or a fatal error stops it. cfg must
-// have passed checkNode. parent is nil unless this is a background process.
-func serveNode(cfg *config.Config, env environment, parent *service.Parent) (err error) {
+// have passed checkNode. parent is nil unless this is a background process, and logFile is nil
+// unless it is already open.
+func serveNode(cfg *config.Config, env environment, parent *service.Parent, logFile *service.LogFile) (err error) {
 	values, err := newSettings(cfg)
 	if err != nil {
 		return err
 	}
-	out, err := logOutput(cfg, env)
+	out, err := logOutput(cfg, env, logFile)
 	if err != nil {
 		return err
 	}

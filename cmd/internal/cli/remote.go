@@ -63,7 +63,7 @@ func resolveAddress(r config.Remote, env environment, useSettings bool) (client.
 // withCredentials adds the TLS files to a and, if a has no password, takes it from the given
 // environment variable.
 func withCredentials(a client.Address, files config.ClientTLS, variable string, env environment) (_ client.Address, err error) {
-	a.Password = cmp.Or(a.Password, env.get(variable))
+	a.Password, a.PasswordVariable = cmp.Or(a.Password, env.get(variable)), variable
 	if (files.Cert == "") != (files.Key == "") {
 		return a, config.Usagef("a client certificate and its key must be given together")
 	}

@@ -17,6 +17,8 @@ type Address struct {
 	Host           string      // HOST:PORT or a socket path
 	TLS            *tls.Config // nil for plaintext
 	User, Password string
+	// PasswordVariable names the environment variable that can supply Password, for error messages.
+	PasswordVariable string
 	// DB is the database in the URL, or AllDatabases. Dial does not select it.
 	DB int
 	// Aliases lists additional names to accept in the server's certificate.

@@ -88,8 +88,10 @@ func (c *Conn) login() (err error) {
 		return fmt.Errorf("%s refuses the connection: %w", c.Address, err)
 	case c.Address.Password != "" && strings.Contains(err.Error(), "unknown command"): // the reply would echo the password
 		return fmt.Errorf("cannot authenticate to %s: unknown command AUTH", c.Address)
+	case Code(err) == "NOAUTH" && c.Address.PasswordVariable != "":
+		return fmt.Errorf("%s requires a password: set %s, or use redis://USER:PASSWORD@HOST:PORT: %w", c.Address, c.Address.PasswordVariable, err)
 	case Code(err) == "NOAUTH":
-		return fmt.Errorf("%s requires a password: use redis://USER:PASSWORD@%[1]s: %w", c.Address, err)
+		return fmt.Errorf("%s requires a password: use redis://USER:PASSWORD@HOST:PORT: %w", c.Address, err)
 	case Code(err) == "" && c.Address.TLS == nil:
 		return fmt.Errorf("%s does not speak the Redis protocol (for TLS, use rediss://): %w", c.Address, err)
 	}

@@ -19,11 +19,15 @@ type Health struct {
 	TLSAuthClients string        `group:"tls" name:"tls-auth-clients" enum:"yes,no,optional" default:"yes" help:"Whether the node requires client certificates. The certificate is presented only with yes."`
 	Remote
 	Help bool `group:"other" short:"h" help:"Print this help."`
+
+	// NodeIsImplied is set if Node is the drop-in image's own node rather than the value of --node.
+	NodeIsImplied bool `kong:"-"`
 }
 
 const healthDescription = "Checks whether the node on this machine is alive. A node that is loading its data or has no quorum counts as alive, " +
 	"because a restart would not help. The address and certificate come from --config or the node's environment variables, and no password is needed. " +
-	"With --node, it logs in to that node to ask for its HTTP address. Exit status: 0 if the check passes, 1 if it fails, 2 for a usage error."
+	"With --node, it logs in to that node to ask for its HTTP address, as do --ready, --voter and --safe-to-stop in the drop-in image. " +
+	"Exit status: 0 if the check passes, 1 if it fails, 2 for a usage error."
 
 // ParseHealth parses the arguments of raftkv health, taking defaults from the node's environment
 // and config file. A wildcard HTTPAddr is replaced by the loopback address. Its results are as for
@@ -43,7 +47,7 @@ func ParseHealth(args, environ []string, out io.Writer) (h *Health, done bool, e
 			h.ConfigFile = ""
 		}
 	} else if err == nil && !done && settings.rank("drop-in") > fromDefault && settings.rank("http-addr") == fromDefault {
-		h.Node = "127.0.0.1:6379" // the kernel chose the HTTP port, so ask the node
+		h.Node, h.NodeIsImplied = "127.0.0.1:6379", true // the kernel chose the HTTP port, so ask the node
 	} else if err == nil && !done && settings.asServer && settings.rank("http-addr") == fromDefault && settings.rank("node-id") == fromDefault {
 		return h, false, Usagef("%s sets no http-addr, so the node's HTTP port changes with each start: add http-addr HOST:PORT", settings.path)
 	}

@@ -25,6 +25,13 @@ func OpenLog(path string) (*LogFile, error) {
 	return l, nil
 }
 
+// IsRootOnly reports whether only root can change the entries of dir, so that root can open a file
+// there without following another user's link.
+func IsRootOnly(dir string) bool {
+	info, err := os.Lstat(dir)
+	return err == nil && info.IsDir() && ownerOf(info) == 0 && info.Mode().Perm()&0o022 == 0
+}
+
 // Write implements io.Writer. While a new file cannot be created, it appends to the old file.
 func (l *LogFile) Write(b []byte) (int, error) {
 	l.mu.Lock()
