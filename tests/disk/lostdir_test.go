@@ -3,6 +3,7 @@
 package disk
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -22,7 +23,13 @@ func TestDataDirGone(t *testing.T) {
 		name string
 		do   func(dir string) error
 	}{
-		{"removed", os.RemoveAll},
+		{"removed", func(dir string) error {
+			for {
+				if err := os.RemoveAll(dir); !errors.Is(err, syscall.ENOTEMPTY) { // the node may create a file meanwhile
+					return err
+				}
+			}
+		}},
 		{"covered by a mount", func(dir string) error {
 			t.Cleanup(func() { syscall.Unmount(dir, 0) })
 			return syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1m")
