@@ -62,6 +62,7 @@ func TestPointInTimeAcrossMoves(t *testing.T) {
 
 	proc.Must(t, runTool(t, fmt.Sprint("Group g2, ID ", status.ClusterID), "restore", dir, "--list"))
 	wantAt(times[1], `only the keys of group "g2"`, "--cluster", status.ClusterID)
+	first.Kill() // or it would start its archive again
 	files, err := filepath.Glob(filepath.Join(dir, "archive", status.ClusterID+"*"))
 	proc.Must(t, err)
 	for _, file := range files {
