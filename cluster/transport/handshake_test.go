@@ -373,13 +373,18 @@ func TestSetIdentity(t *testing.T) {
 	if n := countLinks(fresh, func(l *link) bool { return l.peer.ID == "node2" }); n != 0 {
 		t.Errorf("%d connections of the old cluster are left", n)
 	}
-	_, err = old.Call(callCtx(t), "node1", kindEcho, nil)
-	h := wantRefusal(t, err, RefusedCluster)
+	redial := func(from *Transport, to string) (err error) {
+		wait(t, "the caller notices the closed connection", func() bool {
+			_, err = from.Call(callCtx(t), to, kindEcho, nil)
+			return !errors.Is(err, ErrConnLost)
+		})
+		return err
+	}
+	h := wantRefusal(t, redial(old, "node1"), RefusedCluster)
 	if h.Peer.Cluster != "X" {
 		t.Errorf("refused by %+v, want cluster X named", h.Peer)
 	}
-	_, err = fresh.Call(callCtx(t), "node2", kindEcho, nil)
-	wantRefusal(t, err, RefusedCluster)
+	wantRefusal(t, redial(fresh, "node2"), RefusedCluster)
 }
 
 func FuzzHandshake(f *testing.F) {
