@@ -38,7 +38,7 @@ type rule struct {
 var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/shard", "fsm/wire"}
 
 // sharedOutsideFSM lists the packages that any package above the state machine may import.
-var sharedOutsideFSM = []string{"cluster/sys/sleep"}
+var sharedOutsideFSM = []string{"cluster/sys/sleep", "cluster/keyring"}
 
 // machineAPI lists the packages that complete the API of fsm. A package that may import fsm may import them too.
 var machineAPI = []string{"fsm/evict", "fsm/rdbfile", "fsm/shard/guard"}
@@ -115,6 +115,7 @@ var rules = []rule{
 	{"cluster/faults", []string{"fsm/faults"}},
 	{"cluster/shard/groups", []string{"cluster/api", "cluster/faults", "cluster/internal/task", "fsm", "fsm/entry", "fsm/system", "resp"}},
 	{"cluster/internal/logadapter", nil},
+	{"cluster/keyring", nil},
 	{"cluster/logstore", []string{"cluster/sys/statfs", "cluster/sys/atomicfile", "cluster/sys/ticker", "cluster/sys/maxprocs", "cluster/sys/uring"}},
 	// The offline tools may query other nodes, but never start one.
 	{"cluster/offline", []string{"cluster/sys/atomicfile", "cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/sys/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp"}},
