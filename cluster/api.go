@@ -124,6 +124,9 @@ func (n *Node) Members() []api.MemberStatus { return n.status.members() }
 // Status returns the cluster status, polling the other members for their progress.
 func (n *Node) Status(ctx context.Context) api.Status { return n.status.report(ctx) }
 
+// RecoveryPoint returns this node's recovery point without contacting peers. It is unknown on a voter.
+func (n *Node) RecoveryPoint() api.RecoveryPoint { return n.learner.RecoveryPoint() }
+
 // ReplicaAcks returns the number of followers that have stored index durably. It fails on a follower.
 func (n *Node) ReplicaAcks(index uint64) (int, error) { return n.acks.Count(index) }
 

@@ -46,6 +46,8 @@ type Config struct {
 	Ports api.Ports
 	// Join lists Raft addresses of members. Only a new node uses them to request admission.
 	Join []string
+	// Learner makes a new node join as a permanent learner. It then never bootstraps a cluster.
+	Learner bool
 	// JoinToken is the token that a new node presents when it requests admission.
 	JoinToken string
 	// Group, if set, makes a new cluster wait to be added to another cluster under this name. Home lists

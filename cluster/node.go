@@ -20,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
+	"github.com/raftkv/raftkv/cluster/internal/learner"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/read"
@@ -90,6 +91,7 @@ type Node struct {
 	tokens           *membership.Tokens
 	announcer        *membership.Announcer
 	upgrader         *membership.Upgrader
+	learner          *learner.Tracker
 	peers            *peer.Monitor
 	eventLog         *peer.EventLog
 	reconnectMonitor *peer.ReconnectMonitor
@@ -157,6 +159,7 @@ func (n *Node) Start() error {
 	if err := n.lifecycle.Start(); err != nil {
 		return err
 	}
+	n.learner.Load()
 	n.state.Loading.Store(false)
 	n.trans.Start()
 	for _, loop := range []func(){
@@ -165,7 +168,7 @@ func (n *Node) Start() error {
 		n.elector.Run, n.yielder.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
 		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run,
 		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.clockMonitor.Run,
-		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run,
+		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run, n.learner.Run,
 	} {
 		n.tasks.Go(loop)
 	}

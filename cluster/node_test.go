@@ -54,6 +54,8 @@ type testNode struct {
 	onBatch        func()               // called before each entry; may be nil
 	entrySteps     int64                // work budget of an entry; 0 for the default
 	priority       int
+	isLearner      bool
+	region         *region               // nil for a node without delayed links
 	production     bool                  // use TCP and the default clock, ticker and file sizes
 	refusal        atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
 	refused        atomic.Int64          // how many got that error
@@ -113,8 +115,8 @@ func (tn *testNode) config(id string, join []string) Config {
 		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
 		LeaderPriority: tn.priority, Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
 		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, maxVersion: tn.maxVersion, entrySteps: tn.entrySteps,
-		AutoUpgrade: !tn.manualUpgrade,
-		Logger:      slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
+		AutoUpgrade: !tn.manualUpgrade, Learner: tn.isLearner,
+		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
 	}
 	if !tn.production {
 		cfg.Listen, cfg.Dial, cfg.Ticker = network.Listen, network.Dial, ticker.NewTicker()
@@ -131,6 +133,9 @@ func (tn *testNode) config(id string, join []string) Config {
 			onDial(addr)
 			return network.Dial(ctx, proto, addr)
 		}
+	}
+	if tn.region != nil {
+		cfg.Dial = tn.region.dial
 	}
 	if latency := tn.diskLatency; latency > 0 {
 		cfg.OnDiskWrite = func(time.Duration) { time.Sleep(latency) }

@@ -167,6 +167,9 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		m.Lag = last - min(last, p.Last)
 		m.Voter, m.Suspended = m.Voter && !p.Waits, m.Voter && p.Waits
 		m.Inbound = !m.Reachable && s.peers.Liveness.PollsUs(m.ID) && s.trans.HasInbound(m.ID)
+		if m.IsLearner() {
+			m.RecoveryPoint = s.peers.RecoveryPointOf(m.Member)
+		}
 		if m.Reachable {
 			m.Problem = connectProblem(m.ID, report.Nodes, answers)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/disk"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
+	"github.com/raftkv/raftkv/cluster/internal/learner"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
@@ -25,6 +26,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // wire creates the node's components, each after its dependencies, and binds the Raft port.
@@ -103,7 +105,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	}
 	n.lifecycle = &membership.Lifecycle{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Dir: n.dir, JoinAddrs: n.cfg.Join,
-		NewAddress: n.cfg.newAddress, Disk: n.disk, Former: n.former,
+		Learner: n.cfg.Learner, NewAddress: n.cfg.newAddress, Disk: n.disk, Former: n.former,
 		StartRaft: func() error { return n.launcher.start() },
 	}
 	n.leadership = &leadership.Tracker{
@@ -114,6 +116,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Watchdog: n.watchdog,
 		Network: n.cfg.Network, Ports: n.cfg.Ports, Disk: n.disk, Divergence: n.divergence, Lifecycle: n.lifecycle,
 		CloneGuard: n.cloneGuard, SnapshotState: n.stats.State,
+		Members: func() []system.Member { all, _ := n.book.Members(0); return all }, RecoveryPoint: n.RecoveryPoint,
 		DropFeeds: func(gone func(id string) bool) {
 			n.proposalForwarder.Leader.Drop(gone)
 			n.publisher.hub.Drop(gone)
@@ -150,6 +153,9 @@ func (n *Node) wireRequests() {
 		CloneGuard: n.cloneGuard, Proposer: n.proposer,
 	}
 	n.reader.Init()
+	n.learner = &learner.Tracker{
+		State: n.state, Tasks: n.tasks, Log: n.log, Clock: n.clock, Member: n.leadership.Member, CatchUp: n.reader.CatchUp,
+	}
 	n.blocker = &write.Blocker{
 		State: n.state, Tasks: n.tasks, Machine: n.machine, Clock: n.clock, Leadership: n.leadership,
 		Lifecycle: n.lifecycle, Outbox: n.outbox, Proposer: n.proposer, Reader: n.reader,

@@ -44,6 +44,8 @@ func (e *NotLeaderError) Error() string { return "not the leader; " + e.Leader.I
 type RefusedError struct {
 	Reason string
 	Final  bool
+	// Learner is set if a join request is refused by a learner that is itself waiting to join.
+	Learner bool
 }
 
 func (e *RefusedError) Error() string { return e.Reason }

@@ -54,10 +54,15 @@ type MemberStatus struct {
 	Lag           uint64 // entries behind the last index known to the reporting node
 	LastContactMS int64
 	Knows         uint64 // newest supported cluster version; 0 if unknown
+	// RecoveryPoint is set in a Status for a permanent learner, even if it is not Reachable.
+	RecoveryPoint RecoveryPoint
 	// Problem explains why a responsive node cannot be relied on: other members cannot connect to
 	// it, or its binary is too old. It is normally empty.
 	Problem string
 }
+
+// IsLearner reports whether the member is a permanent learner, whatever its current Role.
+func (m *MemberStatus) IsLearner() bool { return m.Learner && !m.Voter && !m.Suspended }
 
 // LastResponse describes a member's last response.
 type LastResponse struct {

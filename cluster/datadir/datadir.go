@@ -22,14 +22,15 @@ import (
 // File names in a data directory. VoteFile, SnapshotDir and the log are located under
 // Identity.StoresIn.
 const (
-	IdentityFile   = "identity.json"
-	LockFile       = "lock"
-	PeersFile      = "peers.json"
-	DivergedFile   = "diverged.json"
-	StartsFileName = "starts"
-	CrashFile      = "crashes"
-	VoteFile       = "vote.db"
-	SnapshotDir    = "snapshots"
+	IdentityFile      = "identity.json"
+	LockFile          = "lock"
+	PeersFile         = "peers.json"
+	DivergedFile      = "diverged.json"
+	StartsFileName    = "starts"
+	CrashFile         = "crashes"
+	RecoveryPointFile = "recovery-point.json"
+	VoteFile          = "vote.db"
+	SnapshotDir       = "snapshots"
 )
 
 // Dir is a data directory locked by this process.

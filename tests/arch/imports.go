@@ -134,6 +134,7 @@ var rules = []rule{
 	{"cluster/internal/peer", with(nodeParts, "cluster/internal/cloneguard", "cluster/poison")},
 	{"cluster/internal/write", with(nodeParts, "resp/spec", "cluster/internal/batch", "cluster/internal/blocking", "cluster/internal/forward", "cluster/logstore", "fsm/chunk", "resp")},
 	{"cluster/internal/read", with(nodeParts, "cluster/faults", "cluster/internal/cloneguard")},
+	{"cluster/internal/learner", nodeParts},
 	{"cluster/internal/leadership", with(nodeParts, "cluster/internal/peer")},
 	{"cluster/internal/failover", with(nodeParts, "cluster/internal/peer")},
 	{"cluster/internal/membership", with(nodeParts, "cluster/internal/cloneguard", "cluster/internal/peer", "cluster/internal/quorum", "cluster/sys/ticker")},

@@ -85,7 +85,7 @@ func (m *Admin) admit(ctx context.Context, r admission) error {
 // cluster.
 func (m *Admin) HandleJoin(ctx context.Context, r api.JoinRequest) error {
 	if id := m.State.Identity(); id.State == datadir.Uninitialized && m.Lifecycle.shouldJoin(id) && !m.Lifecycle.mayBootstrapWith(r.ID) {
-		return api.Refusef("%s is itself waiting to join a cluster", m.State.ID)
+		return &api.RefusedError{Reason: m.State.ID + " is itself waiting to join a cluster", Learner: m.Lifecycle.Learner}
 	}
 	return m.admit(ctx, admission{JoinRequest: r, selfRequested: true})
 }

@@ -124,16 +124,22 @@ func (j *Joiner) TrySeeds(id datadir.Identity) (reasons string, final error) {
 				continue
 			}
 			answers[i] = &peer
+			if refused := (*api.RefusedError)(nil); errors.As(err, &refused) && refused.Learner {
+				found.learners = append(found.learners, peer.ID)
+			}
 			all = append(all, describeFailure(s.dialAddr(ip), err))
 			final = cmp.Or(finalRefusal(id, s.dialAddr(ip), err), final)
 		}
 		found.add(s, answers)
 	}
-	peers := found.bootstrapPeers()
-	j.Lifecycle.Discovery.peers.Store(&peers)
 	if len(all) == 0 {
 		all = append(all, "the join list contains only this node's own address")
 	}
+	if j.Lifecycle.Learner {
+		return strings.Join(all, "; "), final
+	}
+	peers := found.bootstrapPeers()
+	j.Lifecycle.Discovery.peers.Store(&peers)
 	if reason := found.incompleteReason(); reason != "" && id.State == datadir.Uninitialized && len(id.Seeds) == 0 {
 		all = append(all, reason)
 	}
@@ -161,7 +167,7 @@ func (j *Joiner) requestJoin(id datadir.Identity, addr string) (peer transport.P
 		peer, response, err = j.Trans.CallAddr(ctx, addr, rpc.KindJoin, request)
 		return response, err
 	}
-	_, err = TopicJoin.Call(ctx, call, addr, api.JoinRequest{ID: j.State.ID, Raft: j.Trans.Addr(), Learner: id.Learner, Token: j.JoinToken})
+	_, err = TopicJoin.Call(ctx, call, addr, api.JoinRequest{ID: j.State.ID, Raft: j.Trans.Addr(), Learner: id.Learner || j.Lifecycle.Learner, Token: j.JoinToken})
 	return peer, err
 }
 
@@ -171,6 +177,8 @@ func (j *Joiner) requestJoin(id datadir.Identity, addr string) (peer transport.P
 func (j *Joiner) logAttrs(id datadir.Identity, reasons string) []any {
 	args := []any{"reason", reasons}
 	switch {
+	case id.State == datadir.Uninitialized && j.Lifecycle.Learner:
+		args = append(args, "hint", "a learner only joins an existing cluster; make sure that the voters in --join are running")
 	case id.State == datadir.Uninitialized && len(id.Seeds) == 0:
 		args = append(args, "hint", "to join an existing cluster, make sure its members are running; to form a new cluster, give all nodes the same --join list, containing either every node's advertised address or the cluster size (expect=N), or start the first node without --join")
 	case id.State == datadir.Uninitialized:

@@ -28,6 +28,7 @@ type Lifecycle struct {
 	Trans      *transport.Transport
 	Dir        *datadir.Dir
 	JoinAddrs  []string
+	Learner    bool // the node joins as a permanent learner, and never bootstraps
 	NewAddress bool // no peer can know this address, so Listen need not wait
 
 	Disk      *replica.DiskHealth
@@ -134,7 +135,7 @@ func (l *Lifecycle) Standalone() bool {
 
 // shouldJoin reports whether an uninitialized node should join a cluster instead of bootstrapping.
 func (l *Lifecycle) shouldJoin(id datadir.Identity) bool {
-	return len(l.JoinAddrs) > 0 || len(id.Seeds) > 0
+	return l.Learner || len(l.JoinAddrs) > 0 || len(id.Seeds) > 0
 }
 
 // seeds returns the unresolved join addresses, excluding this node's own.
@@ -155,6 +156,8 @@ func (l *Lifecycle) checkBootstrap() error {
 	switch {
 	case id.State != datadir.Uninitialized:
 		return nil
+	case l.Learner:
+		return api.Refusef("%s was started with --learner, so it only joins an existing cluster", id.NodeID)
 	case len(id.Seeds) > 0:
 		return api.Refusef("%s has no data, but members of a cluster (%s) take it for one of theirs: it waits to join them", id.NodeID, id.Seeds[0])
 	case !l.Discovery.Listened.Load():

@@ -16,7 +16,8 @@ import (
 // smallest ID bootstraps it, but only after every address has responded and no responder belongs to
 // a cluster. A node that does not respond might already be a member, or be bootstrapping
 // concurrently. The same is true of a node missing from DNS, so a name with several addresses can
-// be used for bootstrapping only together with expect=N.
+// be used for bootstrapping only together with expect=N. Learners never bootstrap, so they neither
+// take precedence nor count toward N.
 
 // seedSurvey records which nodes responded at the seed addresses in one round.
 type seedSurvey struct {
@@ -24,6 +25,7 @@ type seedSurvey struct {
 	addr   string // this node's advertised address
 	expect int    // expected number of nodes; 0 if the list must name each node
 
+	learners  []string        // IDs of the responders that wait to join as learners; set before add
 	others    map[string]bool // IDs of the responders
 	blocked   bool            // some node did not respond, belongs to a cluster, or has a smaller ID
 	ambiguous bool            // a seed does not identify a single node
@@ -48,7 +50,7 @@ func (c *seedSurvey) add(s seed, answers []*transport.Peer) {
 				c.others = map[string]bool{}
 			}
 			c.others[by.ID] = true
-			c.blocked = c.blocked || !bootstrapsBefore(c.me, *by)
+			c.blocked = c.blocked || !slices.Contains(c.learners, by.ID) && !bootstrapsBefore(c.me, *by)
 			c.ambiguous = c.ambiguous || !sameAddress(s.name, by.Addr)
 		}
 		heard[family] = true
@@ -69,7 +71,13 @@ func (c *seedSurvey) bootstrapPeers() []string {
 // incompleteReason returns the reason why the responders may not be the complete set of nodes, or "" if
 // the set is complete.
 func (c *seedSurvey) incompleteReason() string {
-	switch nodes := len(c.others) + 1; {
+	nodes := 1
+	for id := range c.others {
+		if !slices.Contains(c.learners, id) {
+			nodes++
+		}
+	}
+	switch {
 	case c.expect == 0 && c.ambiguous:
 		return "--join does not list each node by its advertised address; add expect=N to bootstrap a new cluster"
 	case c.expect > 0 && nodes != c.expect:

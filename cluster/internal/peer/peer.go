@@ -24,6 +24,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // Monitor polls the other members for their progress and reports this node's own.
@@ -43,11 +44,14 @@ type Monitor struct {
 	Lifecycle     Lifecycle
 	SnapshotState func() SnapshotState
 	CloneGuard    *cloneguard.Guard
+	Members       func() []system.Member   // must not wait for the Machine
+	RecoveryPoint func() api.RecoveryPoint // this node's own
 	// DropFeeds closes the leader's proposal and pub/sub streams to the nodes that match the
 	// predicate.
 	DropFeeds func(gone func(id string) bool)
 
 	Liveness Liveness
+	points   recoveryPoints
 	memory   atomic.Pointer[api.Memory] // see ReportMemory
 }
 
@@ -78,6 +82,8 @@ type Progress struct {
 	Memory *api.Memory `json:",omitempty"`
 	// DeleteAllowance is the bytes of deletes that the node can still store, if DiskFull is set.
 	DeleteAllowance int64 `json:",omitempty"`
+	// RecoveryAges holds the age of each recovery point that the node knows, by system.Member.Dir.
+	RecoveryAges map[string]time.Duration `json:",omitempty"`
 
 	appended int64 // the polling node's Disk.Appended before the poll
 }
@@ -98,7 +104,7 @@ func (p *Monitor) Progress() Progress {
 		own.DeleteAllowance = p.Disk.DeleteAllowance(r.Logs.Unused())
 	}
 	own.SlowDisk = p.State.Timings.RecentFsync(time.Now()).IsSlowDisk()
-	own.Memory = p.memory.Load()
+	own.Memory, own.RecoveryAges = p.memory.Load(), p.recoveryAges()
 	own.Unreachable = p.Liveness.unreachable(p.State.Servers())
 	if own.Role != api.Leader {
 		if at := r.LastContact(); !at.IsZero() {
@@ -154,6 +160,9 @@ func (p *Monitor) FetchProgress(ctx context.Context, id string) (progress Progre
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &progress)
+	}
+	if err == nil {
+		p.recordRecoveryAges(id, start, progress.RecoveryAges)
 	}
 	if knows, cluster := max(progress.Knows, feature.First), p.Machine.Version(); err == nil && knows < cluster {
 		err = &OldBinaryError{knows, cluster}

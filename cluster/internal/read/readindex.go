@@ -52,6 +52,23 @@ func (r *Reader) FollowerRound(rd *Round) error {
 	return nil
 }
 
+// CatchUp is a follower's round that waits as long as it takes to apply the log, so it also succeeds
+// on a node that stays far behind. It returns the read index.
+func (r *Reader) CatchUp(ctx context.Context) (index uint64, err error) {
+	answer, err := r.callLeader(ctx, rpc.KindReadIndex, make([]byte, 8))
+	if err != nil || len(answer) != 24 {
+		return 0, errRoundFailed
+	}
+	term, index := binary.LittleEndian.Uint64(answer), binary.LittleEndian.Uint64(answer[8:])
+	if r.State.Applied.Index.Load() < index {
+		r.Trans.Committed(ctx, term, index)
+	}
+	if r.State.AwaitApplied(ctx, index) != nil || r.Divergence.IsDiverged() {
+		return 0, errRoundFailed
+	}
+	return index, nil
+}
+
 // callLeader sends an RPC to the leader. It gives up as soon as the known leader changes, because a
 // partitioned leader never responds.
 func (r *Reader) callLeader(ctx context.Context, k transport.Kind, req []byte) ([]byte, error) {

@@ -105,6 +105,7 @@ type codec struct{ api.JSON }
 type envelope struct {
 	Refused   string          `json:",omitempty"`
 	Final     bool            `json:",omitempty"`
+	Learner   bool            `json:",omitempty"`
 	NotLeader bool            `json:",omitempty"`
 	Value     json.RawMessage `json:",omitempty"`
 }
@@ -114,7 +115,7 @@ func (codec) EncodeResponse(response any, err error) ([]byte, error) {
 	var moved *api.NotLeaderError
 	switch {
 	case errors.As(err, &refused):
-		return json.Marshal(envelope{Refused: refused.Reason, Final: refused.Final})
+		return json.Marshal(envelope{Refused: refused.Reason, Final: refused.Final, Learner: refused.Learner})
 	case errors.As(err, &moved), errors.Is(err, api.ErrNoLeader):
 		return json.Marshal(envelope{NotLeader: true})
 	case err != nil:
@@ -134,7 +135,7 @@ func (codec) DecodeResponse(body []byte, response any) error {
 	}
 	switch _, noResult := response.(*struct{}); {
 	case e.Refused != "":
-		return &api.RefusedError{Reason: e.Refused, Final: e.Final}
+		return &api.RefusedError{Reason: e.Refused, Final: e.Final, Learner: e.Learner}
 	case e.NotLeader:
 		return api.ErrNoLeader
 	case noResult:

@@ -29,7 +29,7 @@ const usersFile = "users.json"
 
 func (p *process) openNode() (err error) {
 	p.node, err = cluster.Open(cluster.Config{
-		NodeID: p.cfg.NodeID, DataDir: p.cfg.DataDir, Join: p.cfg.Join, LeaderWait: p.cfg.LeaderWait, Logger: p.log,
+		NodeID: p.cfg.NodeID, DataDir: p.cfg.DataDir, Join: p.cfg.Join, Learner: p.cfg.Learner, LeaderWait: p.cfg.LeaderWait, Logger: p.log,
 		RaftAddr: p.cfg.RaftAddr, RaftAdvertise: p.cfg.RaftAdvertise, Listen: p.listenRaft, Dial: p.dialRaft,
 		RESPAdvertise: p.cfg.RESPAdvertise, HTTPAdvertise: p.cfg.HTTPAdvertise, Ports: p.advertised(),
 		OnBatch: p.metrics.Batch, OnDiskWrite: func(took time.Duration) { p.latency.Observe(latency.DiskWrite, took) },

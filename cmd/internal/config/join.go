@@ -42,6 +42,9 @@ func (c *Config) checkJoin() error {
 	if nodes > 0 && addrs == 0 {
 		return Usagef("--join: specify the addresses of the %d nodes, for example --join kv.example:8000,expect=%[1]d", nodes)
 	}
+	if c.Learner && !slices.ContainsFunc(others, func(item string) bool { return !strings.HasPrefix(item, api.JoinExpect) }) {
+		return Usagef("--learner requires --join with the Raft address of another node")
+	}
 	c.Join = others
 	return nil
 }

@@ -30,3 +30,14 @@ func TestJoinByDNS(t *testing.T) {
 		}
 	}
 }
+
+func TestLearnerNeedsAnotherNode(t *testing.T) {
+	for join, valid := range map[string]bool{
+		"": false, "127.0.0.1:8000": false, "127.0.0.1:8000,expect=3": false, "127.0.0.1:8000,kv:8000": true, "srv=_raft._tcp.kv.example": true,
+	} {
+		c := Config{RaftAddr: "127.0.0.1:8000", Learner: true, Join: strings.FieldsFunc(join, func(r rune) bool { return r == ',' })}
+		if err := c.checkJoin(); (err == nil) != valid {
+			t.Errorf("--learner --join %q: %v, want valid = %v", join, err, valid)
+		}
+	}
+}
