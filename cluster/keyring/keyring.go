@@ -93,7 +93,7 @@ func parseKey(line string) (key, error) {
 		}
 	case strings.HasPrefix(line, "age1"):
 		return key{}, errors.New("this is a public key, but the secret key (AGE-SECRET-KEY-1...) is needed")
-	case IsEncrypted([]byte(line+"\n")), strings.HasPrefix(line, "-----BEGIN AGE ENCRYPTED FILE"):
+	case IsEncrypted([]byte(line + "\n")), strings.HasPrefix(line, "-----BEGIN AGE ENCRYPTED FILE"):
 		return key{}, errors.New("the key file is itself encrypted; decrypt it with age -d")
 	default:
 		return key{}, errors.New("not an age secret key (AGE-SECRET-KEY-1...); raftkv keygen makes one")
