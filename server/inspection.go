@@ -38,7 +38,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 			n.Loading = s.shared.Loader != nil && s.shared.Loader.Loading()
 			if o.Schedule != nil {
 				st := o.Schedule.Status()
-				n.Backup = &diagnosis.Backup{Every: o.Schedule.Every.Seconds(), Running: st.Running, Failing: st.Failing}
+				n.Backup = &diagnosis.Backup{Every: o.Schedule.Every.Seconds(), Running: st.Running, Failing: st.Failing, CredentialsError: st.Credentials.Error}
 				if st.Last != 0 {
 					n.Backup.Last = time.Unix(st.Last, 0)
 				}

@@ -47,6 +47,8 @@ type Schedule struct {
 	Wall   func() time.Time
 	Log    *slog.Logger
 	Events *events.Timeline // may be nil
+	// Credentials, if set, returns the state of Store's credentials.
+	Credentials func() store.CredentialStatus
 
 	mu     sync.Mutex
 	status Status // guarded by mu
@@ -59,13 +61,19 @@ type Status struct {
 	Running  bool
 	Failing  bool  // the last attempt failed
 	Failures int64 // since the process started
+
+	Credentials store.CredentialStatus
 }
 
 // Status returns the current state. It is safe for concurrent use.
 func (s *Schedule) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.status
+	st := s.status
+	if s.Credentials != nil {
+		st.Credentials = s.Credentials()
+	}
+	return st
 }
 
 func (s *Schedule) updateStatus(change func(*Status)) {

@@ -128,6 +128,11 @@ func (r *infoReport) backups() {
 	r.field("backup_last_time", st.Last)
 	r.field("backup_last_status", status)
 	r.field("backup_failures", st.Failures)
+	if c := st.Credentials; c.Source != "" {
+		r.field("s3_credentials_source", c.Source)
+		r.field("s3_credentials_expire_time", max(c.Expires.Unix(), 0))
+		r.field("s3_credentials_last_error", strings.Join(strings.Fields(c.Error), " "))
+	}
 }
 
 // archive writes the archive fields of INFO persistence.

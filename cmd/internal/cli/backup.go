@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -109,10 +110,14 @@ func storeFor(file string, s3 config.S3) (location store.Store, name string, err
 	if strings.Count(file, "/") < len("///") || i == len(file)-1 {
 		return nil, "", config.Usagef("the URL has no file name: use s3://BUCKET/NAME")
 	}
-	if location, err = store.NewS3(file[:i], s3.S3Endpoint); err != nil {
+	if location, err = store.NewS3(file[:i], s3Config(s3, nil)); err != nil {
 		return nil, "", config.Usagef("%v", err)
 	}
 	return location, file[i+1:], nil
+}
+
+func s3Config(s3 config.S3, log *slog.Logger) store.S3Config {
+	return store.S3Config{Endpoint: s3.S3Endpoint, Credentials: s3.S3Credentials, CredentialsEndpoint: s3.S3CredentialsEndpoint, Log: log}
 }
 
 // streamFile is a store.File whose writes cannot be rolled back.

@@ -160,7 +160,7 @@ func (p *process) start(ctx context.Context) (err error) {
 	if err := p.certs.open(p.cfg, p.log); err != nil {
 		return err
 	}
-	if err := p.backups.open(p.cfg, p.machine); err != nil {
+	if err := p.backups.open(p.cfg, p.machine, p.log); err != nil {
 		return err
 	}
 	defer func() {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
-	"strings"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +28,8 @@ type backups struct {
 	source   *backup.Source
 	store    store.Store      // nil without --backup-to
 	schedule *backup.Schedule // nil without --backup-to
+
+	credentials func() store.CredentialStatus // nil unless the store is on S3
 
 	diskReserve int64 // --disk-reserve
 	dataDisk    func() api.DiskSpace
@@ -54,15 +56,14 @@ func (b *backups) minFreeSpace(total int64) int64 {
 
 // open validates the backup settings. It does not contact the store, because a node must start even
 // if the store is unreachable.
-func (b *backups) open(cfg *config.Config, m *fsm.Machine) (err error) {
+func (b *backups) open(cfg *config.Config, m *fsm.Machine, log *slog.Logger) error {
 	switch {
 	case store.IsS3(cfg.BackupTo):
-		if b.store, err = store.NewS3(cfg.BackupTo, cfg.S3Endpoint); err == nil {
-			b.archive, err = store.NewS3(strings.TrimRight(cfg.BackupTo, "/")+"/"+archive.Subdirectory, cfg.S3Endpoint)
-		}
+		bucket, err := store.NewS3(cfg.BackupTo, s3Config(cfg.S3, log))
 		if err != nil {
 			return config.Usagef("--backup-to: %v", err)
 		}
+		b.store, b.archive, b.credentials = bucket, bucket.Sub(archive.Subdirectory), bucket.Credentials
 	case cfg.BackupTo != "":
 		dir := store.Dir{Path: absPath(cfg.BackupTo), AutoCreate: true, Reserve: b.minFreeSpace}
 		b.store = dir
@@ -105,7 +106,7 @@ func (p *process) initBackups() {
 	if b.store != nil {
 		b.schedule = &backup.Schedule{
 			Source: b.source, Store: b.store, Every: p.cfg.BackupEvery, Keep: p.cfg.BackupKeep, KeepFor: time.Duration(p.cfg.BackupKeepFor),
-			NodeID: p.cfg.NodeID, Members: p.node.Members, Wall: p.node.Wall, Log: p.log, Events: p.events,
+			NodeID: p.cfg.NodeID, Members: p.node.Members, Wall: p.node.Wall, Log: p.log, Events: p.events, Credentials: b.credentials,
 		}
 	}
 	if b.tail != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"os"
 	"reflect"
 	"slices"
 	"strconv"
@@ -50,18 +51,41 @@ func (a *Age) UnmarshalText(text []byte) error {
 
 // S3 holds the settings for s3:// locations.
 type S3 struct {
-	S3Endpoint string `group:"backups" name:"s3-endpoint" placeholder:"URL" help:"S3 endpoint, as https://HOST[:PORT] (default: AWS_ENDPOINT_URL). Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from the AWS credentials file."`
+	S3Endpoint            string `group:"backups" name:"s3-endpoint" placeholder:"URL" help:"S3 endpoint, as https://HOST[:PORT] (default: AWS_ENDPOINT_URL)."`
+	S3Credentials         string `group:"backups" name:"s3-credentials" placeholder:"SOURCE" help:"Source of S3 credentials: static (the default) for AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or the AWS credentials file, web-identity, container (ECS, EKS Pod Identity) or instance (EC2). No other source is tried."`
+	S3CredentialsEndpoint string `group:"backups" name:"s3-credentials-endpoint" placeholder:"URL" help:"Address of STS, the container agent or the instance metadata service (default: that source's AWS variable). See raftkv help backup."`
 }
 
-// checkLocation rejects URL schemes other than s3://, and an --s3-endpoint that would be ignored.
-func (s S3) checkLocation(what, location string) error {
+// checkLocation rejects URL schemes other than s3://, and S3 settings that would be ignored.
+func (s *S3) checkLocation(what, location string) error {
 	switch scheme, _, isURL := strings.Cut(location, "://"); {
 	case isURL && scheme != "s3":
 		return Usagef("%s must be a path or s3://BUCKET/PATH, not %.20s://", what, scheme)
 	case !isURL && s.S3Endpoint != "":
 		return Usagef("--s3-endpoint is only used if %s is s3://BUCKET/PATH", what)
+	case !isURL && s.S3Credentials != "":
+		return Usagef("--s3-credentials is only used if %s is s3://BUCKET/PATH", what)
+	}
+	switch s.S3Credentials = strings.ToLower(s.S3Credentials); s.S3Credentials {
+	case "web-identity", "container", "instance":
+	case "", "static":
+		if s.S3CredentialsEndpoint != "" {
+			return Usagef("--s3-credentials-endpoint needs --s3-credentials web-identity, container or instance")
+		}
+	default:
+		return Usagef("--s3-credentials must be static, web-identity, container or instance, not %.20q", s.S3Credentials)
 	}
 	return nil
+}
+
+// checkArgument is checkLocation for a subcommand. Without --s3-credentials, the subcommand takes the source
+// from the node's variables, so that it works in the node's container.
+func (s *S3) checkArgument(what, location string) error {
+	if strings.HasPrefix(location, "s3://") && s.S3Credentials == "" {
+		s.S3Credentials = strings.TrimSpace(os.Getenv(envName("s3-credentials")))
+		s.S3CredentialsEndpoint = cmp.Or(s.S3CredentialsEndpoint, strings.TrimSpace(os.Getenv(envName("s3-credentials-endpoint"))))
+	}
+	return s.checkLocation(what, location)
 }
 
 func (b *Backups) checkBackups(ctx *kong.Context) error {
@@ -107,11 +131,11 @@ func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error)
 	return b, done, err
 }
 
-func (s S3) checkFile(file string) error {
+func (s *S3) checkFile(file string) error {
 	if file == "" {
 		return Usagef("the file name is empty")
 	}
-	return s.checkLocation("the file", file)
+	return s.checkArgument("the file", file)
 }
 
 // Restore is the configuration of raftkv restore.
@@ -164,7 +188,7 @@ func (r *Restore) NeedsArchive() bool { return r.Until != nil || r.List || r.Clu
 func (r *Restore) check() error {
 	switch {
 	case r.List && !reflect.DeepEqual(*r, Restore{File: r.File, List: true, Quick: r.Quick, Cluster: r.Cluster, S3: r.S3, Accept: r.Accept}):
-		return Usagef("--list restores nothing, so it can be combined only with --quick, --cluster and --s3-endpoint")
+		return Usagef("--list restores nothing, so it can be combined only with --quick, --cluster and the S3 flags")
 	case r.List:
 		return nil
 	case r.Quick:

@@ -8,16 +8,19 @@ import (
 
 func TestBackupUsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
-		"node --backup-keep 3":                           "need --backup-to",
-		"node --backup-to d --backup-every 1500ms":       "whole number of seconds",
-		"node --backup-to d --backup-every 0s":           "at least 1s",
-		"node --backup-to d --backup-keep -1":            "0 (all) or more",
-		"node --backup-keep-for 7d":                      "needs --backup-to",
-		"node --backup-to d --backup-keep-for 1w":        "not a duration",
-		"node --backup-to d --backup-keep-for=-1h":       "not a duration",
-		"restore d --list --until 5":                     "restores nothing",
-		"node --backup-to gs://b":                        "a path or s3://",
-		"node --backup-to d --s3-endpoint http://x.test": "only used if",
+		"node --backup-keep 3":                                                            "need --backup-to",
+		"node --backup-to d --backup-every 1500ms":                                        "whole number of seconds",
+		"node --backup-to d --backup-every 0s":                                            "at least 1s",
+		"node --backup-to d --backup-keep -1":                                             "0 (all) or more",
+		"node --backup-keep-for 7d":                                                       "needs --backup-to",
+		"node --backup-to d --backup-keep-for 1w":                                         "not a duration",
+		"node --backup-to d --backup-keep-for=-1h":                                        "not a duration",
+		"restore d --list --until 5":                                                      "restores nothing",
+		"node --backup-to gs://b":                                                         "a path or s3://",
+		"node --backup-to d --s3-endpoint http://x.test":                                  "only used if",
+		"node --s3-credentials instance":                                                  "only used if",
+		"node --backup-to s3://b --s3-credentials sso":                                    "must be static, web-identity",
+		"backup s3://b/f --s3-credentials static --s3-credentials-endpoint http://x.test": "needs --s3-credentials",
 		"backup":                                            "file",
 		"backup redis://me:secret@127.0.0.1":                "not redis://",
 		"backup f --drop-field-expiry":                      "needs --for",
@@ -41,6 +44,20 @@ func TestBackupUsageErrors(t *testing.T) {
 		}
 		if !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {
 			t.Errorf("%s: %v; want %q", line, err, want)
+		}
+	}
+}
+
+func TestSubcommandsInheritS3Credentials(t *testing.T) {
+	t.Setenv("RAFTKV_S3_CREDENTIALS", "container")
+	t.Setenv("RAFTKV_S3_CREDENTIALS_ENDPOINT", "http://x.test")
+	for line, want := range map[string]S3{
+		"s3://b/f":                           {S3Credentials: "container", S3CredentialsEndpoint: "http://x.test"},
+		"s3://b/f --s3-credentials instance": {S3Credentials: "instance"},
+		"f":                                  {},
+	} {
+		if v, _, err := ParseVerify(strings.Fields(line), nil); err != nil || v.S3 != want {
+			t.Errorf("%s: got %+v, %v; want %+v", line, v.S3, err, want)
 		}
 	}
 }

@@ -78,7 +78,7 @@ func openStore(location string, s3 config.S3) (store.Store, error) {
 	if !store.IsS3(location) {
 		return store.Dir{Path: location}, nil
 	}
-	s, err := store.NewS3(location, s3.S3Endpoint)
+	s, err := store.NewS3(location, store.S3Config{Endpoint: s3.S3Endpoint, Credentials: s3.S3Credentials, CredentialsEndpoint: s3.S3CredentialsEndpoint})
 	if err != nil {
 		return nil, config.Usagef("%v", err)
 	}

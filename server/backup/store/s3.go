@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"os"
@@ -43,21 +44,41 @@ const (
 // object marks an upload in progress, because some servers list uploads only by exact key.
 type S3 struct {
 	client       minio.Core
-	bucket, path string // path is empty or ends in a slash
+	bucket, path string     // path is empty or ends in a slash
+	temporary    *refresher // nil with static keys
 }
 
-// NewS3 returns the store at s3://BUCKET/PATH without contacting the server. The endpoint defaults
-// to the AWS environment variables, which also supply the region. Credentials come from the
-// environment or the AWS credentials file, never from an instance metadata service.
-func NewS3(location, endpoint string) (*S3, error) {
+// S3Config says how to reach a bucket. The AWS environment variables supply the region, and the default
+// of each endpoint.
+type S3Config struct {
+	Endpoint string
+	// Credentials is web-identity, container or instance for temporary credentials from
+	// CredentialsEndpoint. With static or "", the keys come from the environment or the AWS credentials file.
+	Credentials, CredentialsEndpoint string
+	// Log receives the failed refreshes that no request reports. The default is slog.Default.
+	Log *slog.Logger
+}
+
+// NewS3 returns the store at s3://BUCKET/PATH without contacting any server.
+func NewS3(location string, c S3Config) (*S3, error) {
 	transport, err := minio.DefaultTransport(true) // also handles http://
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the S3 transport: %w", err)
 	}
-	return newS3(location, endpoint, transport)
+	return newS3(location, c, transport, credentialTransport(c.Credentials, transport))
 }
 
-func newS3(location, endpoint string, transport http.RoundTripper) (*S3, error) {
+// credentialTransport derives the transport for a source of credentials from S3's. Only STS is a remote
+// service, so only STS is reached through a proxy.
+func credentialTransport(source string, s3 *http.Transport) *http.Transport {
+	t := s3.Clone()
+	if t.DisableKeepAlives = true; source != webIdentity {
+		t.Proxy = nil
+	}
+	return t
+}
+
+func newS3(location string, c S3Config, transport, toCredentials http.RoundTripper) (*S3, error) {
 	bucket, path, _ := strings.Cut(strings.TrimPrefix(location, s3Scheme), "/")
 	if strings.ContainsAny(bucket, ":@") && strings.Contains(location, "@") { // a secret key may contain slashes
 		return nil, errors.New("S3 URL must not contain credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
@@ -68,23 +89,57 @@ func newS3(location, endpoint string, transport http.RoundTripper) (*S3, error) 
 	if path = strings.Trim(path, "/"); path != "" {
 		path += "/"
 	}
-	u, err := url.Parse(cmp.Or(endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")))
+	u, err := url.Parse(cmp.Or(c.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")))
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
 		return nil, errors.New("missing or invalid S3 endpoint: set --s3-endpoint or AWS_ENDPOINT_URL to https://HOST[:PORT] or http://HOST[:PORT]")
 	}
-	keys := credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, fileCredentials{}})
-	if found, err := keys.GetWithContext(nil); err != nil || found.AccessKeyID == "" || found.SecretAccessKey == "" {
-		return nil, errors.New("missing S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or set AWS_SHARED_CREDENTIALS_FILE to a credentials file")
+	keys, err := c.provider(toCredentials)
+	if err != nil {
+		return nil, err
 	}
 	client, err := minio.New(u.Host, &minio.Options{
-		Creds: keys, Secure: u.Scheme == "https", MaxRetries: maxAttempts, Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
+		Creds: credentials.New(keys), Secure: u.Scheme == "https", MaxRetries: maxAttempts, Region: cmp.Or(os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION")),
 		Transport: pinnedTransport{next: transport, endpoint: u.Hostname(), bucket: bucket},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("invalid S3 endpoint: %w", err)
 	}
 	client.SetS3EnableDualstack(strings.Contains(u.Hostname(), ".dualstack."))
-	return &S3{minio.Core{Client: client}, bucket, path}, nil
+	temporary, _ := keys.(*refresher)
+	return &S3{minio.Core{Client: client}, bucket, path, temporary}, nil
+}
+
+// provider returns the one source of credentials that c selects.
+func (c S3Config) provider(transport http.RoundTripper) (credentials.Provider, error) {
+	if c.Credentials != "" && c.Credentials != "static" {
+		source, err := newCredentialSource(c.Credentials, c.CredentialsEndpoint, transport)
+		return &refresher{source: source, log: cmp.Or(c.Log, slog.Default())}, err
+	}
+	_, err := staticKeys{}.Retrieve()
+	return staticKeys{}, err
+}
+
+// Sub returns the store in a subdirectory. It shares the connections and credentials of s.
+func (s *S3) Sub(dir string) *S3 {
+	sub := *s
+	sub.path += dir + "/"
+	return &sub
+}
+
+// Credentials returns the state of the credentials, without waiting for a refresh.
+func (s *S3) Credentials() CredentialStatus {
+	if s.temporary == nil {
+		return CredentialStatus{}
+	}
+	return s.temporary.status()
+}
+
+// awaitCredentials waits until a request can be signed. minio-go would wait under a lock, ignoring ctx.
+func (s *S3) awaitCredentials(ctx context.Context) (err error) {
+	if s.temporary != nil {
+		_, err = s.temporary.get(ctx)
+	}
+	return err
 }
 
 // Location implements Store.
@@ -94,7 +149,11 @@ func (s *S3) Location(name string) string { return s3Scheme + s.bucket + "/" + s
 func (s *S3) request(ctx context.Context, name string, fn func(ctx context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := fn(ctx); err != nil {
+	err := s.awaitCredentials(ctx)
+	if err == nil {
+		err = fn(ctx)
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w", s.Location(name), err)
 	}
 	return nil

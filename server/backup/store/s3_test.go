@@ -36,7 +36,7 @@ func TestS3ContactsOnlyItsEndpoint(t *testing.T) {
 	} {
 		t.Setenv("AWS_REGION", c.region)
 		mock := &recordingTransport{}
-		s, err := newS3("s3://bucket", "https://"+c.endpoint, mock)
+		s, err := newS3("s3://bucket", S3Config{Endpoint: "https://" + c.endpoint}, mock, mock)
 		must(t, err)
 		_, err = s.List(t.Context(), "")
 		if got := strings.Join(slices.Compact(mock.hosts), " "); got != c.want || (err != nil) != (c.want == "") {
@@ -57,7 +57,7 @@ func TestS3TakesOnlyStaticKeys(t *testing.T) {
 	must(t, os.WriteFile(file, []byte(profiles), 0o600))
 	for profile, want := range map[string]bool{"process": false, "static": true, "absent": false} {
 		t.Setenv("AWS_PROFILE", profile)
-		if _, err := newS3("s3://bucket", "https://s3.example.com", &recordingTransport{}); (err == nil) != want {
+		if _, err := newS3("s3://bucket", S3Config{Endpoint: "https://s3.example.com"}, &recordingTransport{}, &recordingTransport{}); (err == nil) != want {
 			t.Errorf("profile %s: %v", profile, err)
 		}
 	}

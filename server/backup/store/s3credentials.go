@@ -2,6 +2,7 @@ package store
 
 import (
 	"cmp"
+	"errors"
 	"os"
 	"path/filepath"
 
@@ -11,11 +12,34 @@ import (
 	"github.com/raftkv/raftkv/server/textfile"
 )
 
-// fileCredentials provides the static keys of a profile in the AWS credentials file. minio-go's own
-// provider would also run credential_process and call the SSO portal.
-type fileCredentials struct{}
+var errNoKeys = errors.New("missing S3 credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, " +
+	"set AWS_SHARED_CREDENTIALS_FILE to a credentials file, or choose a role with --s3-credentials")
 
-func (fileCredentials) Retrieve() (credentials.Value, error) {
+// staticKeys provides the keys in the environment, or else those in the AWS credentials file. minio-go's
+// Chain would continue anonymously if they disappear.
+type staticKeys struct{}
+
+func (staticKeys) Retrieve() (credentials.Value, error) {
+	keys, err := new(credentials.EnvAWS).RetrieveWithCredContext(nil)
+	if keys.AccessKeyID == "" && keys.SecretAccessKey == "" {
+		keys, err = readProfile()
+	}
+	if err != nil || keys.AccessKeyID == "" || keys.SecretAccessKey == "" {
+		return credentials.Value{}, errNoKeys // a parser's error could quote a key
+	}
+	return keys, nil
+}
+
+func (k staticKeys) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return k.Retrieve()
+}
+
+// IsExpired makes each request read the file again, so that keys can be rotated.
+func (staticKeys) IsExpired() bool { return true }
+
+// readProfile returns the keys of a profile in the AWS credentials file. minio-go's own provider would
+// also run credential_process and call the SSO portal.
+func readProfile() (credentials.Value, error) {
 	path := os.Getenv("AWS_SHARED_CREDENTIALS_FILE")
 	if path == "" {
 		home, err := os.UserHomeDir()
@@ -40,10 +64,3 @@ func (fileCredentials) Retrieve() (credentials.Value, error) {
 		SignerType:      credentials.SignatureV4,
 	}, nil
 }
-
-func (k fileCredentials) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	return k.Retrieve()
-}
-
-// IsExpired makes each request read the file again, so that keys can be rotated.
-func (fileCredentials) IsExpired() bool { return true }

@@ -47,6 +47,9 @@ func (d *download) connect() (info minio.ObjectInfo, err error) {
 	ctx, drop := context.WithCancel(d.ctx)
 	d.drop = drop
 	err = d.unlessStalled(func() error {
+		if err := d.s.awaitCredentials(ctx); err != nil {
+			return err
+		}
 		body, got, _, err := d.s.client.GetObject(ctx, d.s.bucket, d.s.path+d.name, o)
 		if err == nil {
 			d.body, info = body, got

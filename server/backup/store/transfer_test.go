@@ -25,7 +25,7 @@ func (m mockServer) run(t *testing.T, test func(*testing.T, *S3)) {
 		t.Setenv(name, "test")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		s, err := newS3("s3://bucket", "https://s3.test", m)
+		s, err := newS3("s3://bucket", S3Config{Endpoint: "https://s3.test"}, m, m)
 		must(t, err)
 		test(t, s)
 	})

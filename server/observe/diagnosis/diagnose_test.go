@@ -134,6 +134,9 @@ func TestDiagnose(t *testing.T) {
 		{"backup by one node", 3, func(c *Cluster) {
 			c.node(1).Backup, c.node(2).Backup = &Backup{Every: 60, Last: now.Add(-time.Hour)}, &Backup{Every: 60, Last: now}
 		}, Healthy, 1, nil, ""},
+		{"failed refresh of S3 credentials", 3, func(c *Cluster) {
+			c.node(1).Backup = &Backup{Every: 60, Last: now, CredentialsError: "cannot get S3 credentials"}
+		}, Degraded, 1, []Code{Backups}, "cannot get S3 credentials"},
 		{"old backup", 3, func(c *Cluster) { c.node(1).Backup = &Backup{Every: 60, Last: now.Add(-time.Hour)} }, Degraded, 1, []Code{Backups}, "1h0m0s old"},
 		{"archive", 3, func(c *Cluster) { c.node(1).Archive = &Archive{Error: "denied"} }, Degraded, 1, []Code{Archiving}, "denied"},
 		{"snapshots", 3, func(c *Cluster) { c.node(3).SnapshotFailing = true }, Degraded, 1, []Code{Snapshots}, ""},

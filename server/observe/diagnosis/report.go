@@ -208,6 +208,8 @@ type Backup struct {
 	Last    time.Time `json:"last,omitzero"` // the newest backup that the node has seen
 	Running bool      `json:"running"`
 	Failing bool      `json:"failing"`
+	// CredentialsError is why the last refresh of the S3 credentials failed. They may still be valid.
+	CredentialsError string `json:"credentials_error,omitempty"`
 }
 
 // Archive is the state of continuous archiving.

@@ -220,6 +220,12 @@ func (r *Report) checkBackups() {
 			if b.Failing {
 				failing = append(failing, m.ID)
 			}
+			if b.CredentialsError != "" {
+				r.add(Finding{
+					Code: Backups, Severity: Warning, Nodes: []string{m.ID}, Cause: m.ID + " " + b.CredentialsError + ".",
+					Next: "Check the source of --s3-credentials. Backups continue only while the node has unexpired credentials.",
+				})
+			}
 		}
 		if a := m.Node.Archive; a != nil && (a.Error != "" || a.Lag > maxArchiveLag) {
 			cause := fmt.Sprintf("%s is %s behind in archiving changes", m.ID, seconds(a.Lag))

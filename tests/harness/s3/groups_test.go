@@ -13,7 +13,7 @@ import (
 
 func TestSeveralGroups(t *testing.T) {
 	const place = "s3://" + Bucket + "/kv"
-	bucket, err := store.NewS3(place, Start(t).URL)
+	bucket, err := store.NewS3(place, store.S3Config{Endpoint: Start(t).URL})
 	proc.Must(t, err)
 	s := proc.StartSharded(t, 2, 1, "--backup-to", place, "--backup-every", "1s", "--backup-keep", "100", "--leader-wait", "1s")
 	home, g2, client := s.Home.Leader(), s.Groups["g2"].Leader(), s.Client()

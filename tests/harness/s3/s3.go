@@ -23,6 +23,8 @@ type Server struct {
 	RefuseParts atomic.Bool
 	// RefuseAll makes the server reject every request.
 	RefuseAll atomic.Bool
+	// Authorize, if set, makes the server reject the requests for which it returns false.
+	Authorize atomic.Pointer[func(*http.Request) bool]
 
 	tb      testing.TB
 	handler http.Handler
@@ -38,7 +40,8 @@ func Start(tb testing.TB) *Server {
 	}
 	s := &Server{tb: tb, handler: gofakes3.New(backend).Server()}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.RefuseAll.Load() || s.RefuseParts.Load() && r.URL.Query().Has("partNumber") {
+		authorize := s.Authorize.Load()
+		if authorize != nil && !(*authorize)(r) || s.RefuseAll.Load() || s.RefuseParts.Load() && r.URL.Query().Has("partNumber") {
 			w.WriteHeader(http.StatusForbidden)
 			return
 		}
@@ -52,7 +55,7 @@ func Start(tb testing.TB) *Server {
 
 func useEndpoint(tb testing.TB, url string) {
 	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") {
+		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "RAFTKV_S3_") {
 			tb.Setenv(name, "")
 		}
 	}

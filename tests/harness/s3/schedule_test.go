@@ -22,7 +22,7 @@ func TestScheduledBackups(t *testing.T) {
 	ctx := t.Context()
 	server := Start(t)
 	const place = "s3://" + Bucket + "/kv"
-	bucket, err := store.NewS3(place, server.URL)
+	bucket, err := store.NewS3(place, store.S3Config{Endpoint: server.URL})
 	proc.Must(t, err)
 	c := proc.StartCluster(t, 3, "--backup-to", place, "--backup-every", "1s", "--backup-keep", "2", "--backup-keep-for", "1s")
 	finished := func() []string {

@@ -51,7 +51,7 @@ func startSeaweed(t *testing.T) *seaweed {
 	t.Cleanup(p.KillProcess)
 	useEndpoint(t, "http://"+host)
 	t.Setenv("AWS_REGION", "us-east-1") // there is no bucket to ask yet
-	bucket, err := store.NewS3("s3://"+Bucket, "")
+	bucket, err := store.NewS3("s3://"+Bucket, store.S3Config{})
 	proc.Must(t, err)
 	proc.Eventually(t, 3*proc.Timeout, "a bucket, which the first PUT creates", func() error {
 		if err := bucket.Put(t.Context(), "ready", []byte("x")); err != nil {
@@ -149,7 +149,7 @@ func (s *seaweed) testNewGroup(t *testing.T) {
 }
 
 func (s *seaweed) testPruning(t *testing.T) {
-	bucket, err := store.NewS3("s3://"+Bucket+"/c", "")
+	bucket, err := store.NewS3("s3://"+Bucket+"/c", store.S3Config{})
 	proc.Must(t, err)
 	for _, batches := range []bool{true, false} {
 		s.inject(s.direct.ServeHTTP)

@@ -40,7 +40,7 @@ func want(t *testing.T, s store.Store, content []byte, names ...string) {
 
 func TestWritesAreAtomic(t *testing.T) {
 	server := Start(t)
-	bucket, err := store.NewS3("s3://"+Bucket+"/some/path/", "")
+	bucket, err := store.NewS3("s3://"+Bucket+"/some/path/", store.S3Config{})
 	proc.Must(t, err)
 	large := make([]byte, 16<<20) // exactly two upload parts, so the last part is full
 	rand.NewChaCha8([32]byte{}).Read(large)
@@ -75,7 +75,7 @@ func TestS3ConfigErrors(t *testing.T) {
 	server := Start(t)
 	refused := func(place, endpoint, why string) {
 		t.Helper()
-		if _, err := store.NewS3(place, endpoint); err == nil || !strings.Contains(err.Error(), why) || strings.Contains(err.Error(), "hunter2") {
+		if _, err := store.NewS3(place, store.S3Config{Endpoint: endpoint}); err == nil || !strings.Contains(err.Error(), why) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s at %q: %v; want %q", place, endpoint, err, why)
 		}
 	}
@@ -92,7 +92,7 @@ func TestS3ConfigErrors(t *testing.T) {
 	keys := filepath.Join(t.TempDir(), "credentials")
 	proc.Must(t, os.WriteFile(keys, []byte("[default]\r\naws_access_key_id = a\r\naws_secret_access_key = b\r\n"), 0o600))
 	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", keys)
-	s, err := store.NewS3("s3://backups", server.URL)
+	s, err := store.NewS3("s3://backups", store.S3Config{Endpoint: server.URL})
 	proc.Must(t, err)
 	proc.Must(t, begin(t.Context(), t, s, "a", []byte("x")).Commit())
 }
