@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/disk"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/write"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -83,6 +84,9 @@ type Config struct {
 	// LogStore is the log format for a new data directory; empty means logstore.DefaultKind. Open
 	// fails if it is set and differs from the format of an existing log.
 	LogStore logstore.Kind
+	// Keys encrypts the data directory; nil means plaintext. A node with keys is never a member of a
+	// cluster below version feature.Encryption.
+	Keys *keyring.Keyring
 	// RetryEntry is the index of a log entry to apply even though it has repeatedly crashed the
 	// node; 0 means none.
 	RetryEntry uint64
@@ -119,7 +123,11 @@ type Config struct {
 
 // initialVersion returns the cluster version to bootstrap with. A new group does not know its cluster's
 // version yet, so it starts at the first version with sharding, and is upgraded when it is added.
+// A group that encrypts needs a later version, so older clusters cannot add it.
 func (c *Config) initialVersion() uint64 {
+	if c.Group != "" && c.Keys != nil {
+		return min(c.maxVersion, feature.Encryption)
+	}
 	if c.Group != "" {
 		return min(c.maxVersion, feature.Sharding)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -35,6 +36,7 @@ type launcher struct {
 	watchdog    *poison.Watchdog
 	timing      replica.Timing
 	logStore    logstore.Kind
+	keys        *keyring.Keyring
 	ownsProcess bool
 	retryEntry  uint64
 	segmentSize int64
@@ -50,12 +52,12 @@ type launcher struct {
 func (l *launcher) start() error {
 	defer l.elector.AnnounceRestart(l.applier.book.Others(l.state.ID))()
 	l.disk.SetRaftRunning(false)
-	logs, votes, err := l.dir.OpenStores(l.logStore, logstore.WithTicker(l.tasks.Ticker), logstore.WithSegmentSize(l.segmentSize))
+	logs, votes, err := l.dir.OpenStores(l.logStore, logstore.WithTicker(l.tasks.Ticker), logstore.WithSegmentSize(l.segmentSize), logstore.WithKeys(l.keys))
 	if err != nil {
 		return err
 	}
 	closeStores := func(err error) error { return errors.Join(err, logs.Close(), votes.Close()) }
-	snaps, err := logstore.OpenSnapshots(l.dir.Store(datadir.SnapshotDir), snapshotsKept, l.log)
+	snaps, err := logstore.OpenSnapshots(l.dir.Store(datadir.SnapshotDir), snapshotsKept, l.log, logstore.WithKeys(l.keys))
 	if err != nil {
 		return closeStores(err)
 	}
@@ -103,6 +105,7 @@ func (l *launcher) start() error {
 	}
 	l.disk.SetRaftRunning(true)
 	node := &replica.RaftNode{Raft: r, Disk: l.disk.Disk, Logs: reconciled, Guarded: store, Votes: votes, Snaps: snaps, Stopped: make(chan struct{})}
+	node.Segments, _ = logs.(*logstore.Segments)
 	l.state.Raft.Store(node)
 	observed := make(chan raft.Observation, 16)
 	r.RegisterObserver(raft.NewObserver(observed, true, func(o *raft.Observation) bool {

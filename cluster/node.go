@@ -24,6 +24,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/read"
+	"github.com/raftkv/raftkv/cluster/internal/rekey"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
@@ -106,6 +107,7 @@ type Node struct {
 	divergence        *repair.Divergence
 	divergenceMonitor *repair.DivergenceMonitor
 	dirMonitor        *repair.DirMonitor
+	rekeyer           *rekey.Rekeyer
 }
 
 // Open opens the data directory and binds the Raft port. Its errors are single lines that include a
@@ -129,7 +131,7 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmp.Or(dir.Identity().CheckVersion(dir.Path(), cfg.maxVersion), dir.CheckLogKind(cfg.LogStore)); err != nil {
+	if err := checkDir(dir, &cfg); err != nil {
 		dir.Close()
 		return nil, err
 	}
@@ -151,6 +153,16 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	return n, nil
 }
 
+// checkDir returns an error if the directory does not suit the configuration. It changes nothing.
+func checkDir(dir *datadir.Dir, cfg *Config) error {
+	id := dir.Identity()
+	err := cmp.Or(id.CheckVersion(dir.Path(), cfg.maxVersion), datadir.CheckKeys(dir.Path(), cfg.Keys), dir.CheckLogKind(cfg.LogStore))
+	if err != nil || cfg.Keys == nil {
+		return err
+	}
+	return id.CheckEncryption(dir.Path(), cfg.LogStore)
+}
+
 // Start starts the node. A member resumes from its stored state. An uninitialized node requests
 // admission at the Join addresses, or else serves standalone. Before serving standalone, Start
 // waits briefly to be contacted by an existing cluster, because a member that lost its data also
@@ -168,7 +180,7 @@ func (n *Node) Start() error {
 		n.elector.Run, n.yielder.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
 		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run,
 		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.clockMonitor.Run,
-		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run, n.learner.Run,
+		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run, n.rekeyer.Run, n.learner.Run,
 	} {
 		n.tasks.Go(loop)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/read"
 	"github.com/raftkv/raftkv/cluster/internal/rebuild"
+	"github.com/raftkv/raftkv/cluster/internal/rekey"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
@@ -51,6 +52,7 @@ func (n *Node) wire() error {
 	})
 	spools, err := rebuild.Open(rebuild.Config{
 		Node: n.cfg.NodeID, Dir: n.dir, Free: n.disk.Unreserved, Log: n.log, Ctx: n.tasks.Ctx, Spawn: n.tasks.Go,
+		Encrypt: n.cfg.Keys != nil,
 	})
 	if err != nil {
 		return err
@@ -105,7 +107,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	}
 	n.lifecycle = &membership.Lifecycle{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Dir: n.dir, JoinAddrs: n.cfg.Join,
-		Learner: n.cfg.Learner, NewAddress: n.cfg.newAddress, Disk: n.disk, Former: n.former,
+		Learner: n.cfg.Learner, NewAddress: n.cfg.newAddress, Disk: n.disk, Former: n.former, Encrypts: n.cfg.Keys != nil,
 		StartRaft: func() error { return n.launcher.start() },
 	}
 	n.leadership = &leadership.Tracker{
@@ -238,6 +240,7 @@ func (n *Node) wireRepair(spools *rebuild.Spools) {
 		State: n.state, Tasks: n.tasks, Log: n.log, Dir: n.dir, Leadership: n.leadership, Lifecycle: n.lifecycle,
 		Outbox: n.outbox, Snapshotter: n.snapshotter, Transferer: n.transferer,
 	}
+	n.rekeyer = &rekey.Rekeyer{State: n.state, Tasks: n.tasks, Log: n.log, Dir: n.dir, Keys: n.cfg.Keys, Snapshotter: n.snapshotter}
 	n.status = &statusReporter{
 		state: n.state, machine: n.machine, trans: n.trans, watchdog: n.watchdog, ports: n.cfg.Ports,
 		auditor: n.auditor, book: n.book, divergence: n.divergence, former: n.former, hints: n.hints,
@@ -275,6 +278,6 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 		state: n.state, tasks: n.tasks, log: n.log, machine: n.machine, trans: n.trans, dir: n.dir,
 		watchdog: n.watchdog, timing: n.timing, logStore: n.cfg.LogStore, ownsProcess: n.cfg.OwnsProcess,
 		retryEntry: n.cfg.RetryEntry, segmentSize: n.cfg.segmentSize, applier: applier, disk: n.disk,
-		elector: n.elector, cloneGuard: n.cloneGuard, terms: terms,
+		elector: n.elector, cloneGuard: n.cloneGuard, terms: terms, keys: n.cfg.Keys,
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
@@ -67,6 +68,8 @@ type Options struct {
 	SentinelNoPass bool
 	// UsersFile caches the most recent users across restarts. Empty disables the cache.
 	UsersFile string
+	// Keys encrypts the files that the server writes; nil means plaintext.
+	Keys *keyring.Keyring
 	// Mode is the kind of Redis server that the main port and the HTTP API imitate.
 	Mode session.Mode
 	// DebugCommand is the enable-debug-command setting: "yes" or "local". Any other value disables
@@ -164,7 +167,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.commands.Inspect, s.commands.LargeKeys.Machine = s.newInspector(&o, rep), m
 	s.shared.Declare(s.commands.Commands())
 	s.shared.Users = users.New(users.Options{
-		Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Group: o.Group,
+		Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Keys: o.Keys, Group: o.Group,
 		LogLen: int(o.Settings.ACLLogLen.Load()), Logger: o.Logger,
 	})
 	if o.SentinelPass != "" || o.SentinelNoPass {

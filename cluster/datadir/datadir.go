@@ -29,6 +29,7 @@ const (
 	StartsFileName    = "starts"
 	CrashFile         = "crashes"
 	RecoveryPointFile = "recovery-point.json"
+	UsersFile         = "users.json" // written by server/users
 	VoteFile          = "vote.db"
 	SnapshotDir       = "snapshots"
 )

@@ -17,6 +17,8 @@ var (
 	ErrForeign = errors.New("foreign")
 	// ErrDamaged means that the file is corrupt.
 	ErrDamaged = errors.New("damaged")
+	// ErrNoKey means that the file is intact, but encrypted with a key that was not given.
+	ErrNoKey = errors.New("encryption key not given")
 	// ErrHasState means that the file to be created already exists and is not empty.
 	ErrHasState = errors.New("already contains data")
 	// ErrWriteFailed means that an earlier write or fsync failed, leaving the file in an unknown

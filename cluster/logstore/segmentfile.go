@@ -6,15 +6,22 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
+
+	"github.com/raftkv/raftkv/cluster/keyring"
 )
 
 const (
 	segmentMagic  = "raftkvLS"
 	segmentFormat = 1
+	// sealedFormat is the format of an encrypted segment. At segmentKeyOffset it has the length (4) of
+	// its wrapped data key and that key. The header holds their checksum.
+	sealedFormat     = 2
+	segmentKeyOffset = 512
 	// segmentStart is the offset of the first record. The header has the first page to itself.
 	segmentStart      = 4096
 	segmentHeaderSize = 256 // fits in one sector
@@ -35,6 +42,7 @@ type segment struct {
 	file file
 	size int64  // capacity, including the header
 	seed uint32 // header checksum, which seeds record checksums; salted, so records from other files never validate
+	key  dataKey
 
 	// offsets[i] is the offset of entry base+i. Guarded by Segments.mu.
 	base    uint64
@@ -53,6 +61,9 @@ const largeAppend = 256 << 10
 func (seg *segment) hadLargeAppends() bool {
 	return seg.appends > 0 && seg.end/seg.appends >= largeAppend
 }
+
+// isStale reports whether the segment is not encrypted as a new one would be.
+func (seg *segment) isStale(keys *keyring.Keyring) bool { return seg.key.under != keys.Primary() }
 
 func segmentName(id uint64) string { return fmt.Sprintf("%016d%s", id, segmentExt) }
 
@@ -73,10 +84,14 @@ type identity struct {
 	log  [16]byte // random log ID; detects files from another node of the same cluster
 }
 
-func encodeSegmentHeader(owner identity, id uint64, size int64) []byte {
+func encodeSegmentHeader(owner identity, id uint64, size int64, wrapped []byte) []byte {
 	b := make([]byte, segmentHeaderSize)
 	copy(b, segmentMagic)
 	binary.LittleEndian.PutUint32(b[12:], segmentFormat)
+	if wrapped != nil {
+		binary.LittleEndian.PutUint32(b[12:], sealedFormat)
+		binary.LittleEndian.PutUint32(b[68:], crc32.Checksum(encodeSegmentKey(wrapped), castagnoli))
+	}
 	binary.LittleEndian.PutUint64(b[16:], id)
 	binary.LittleEndian.PutUint64(b[24:], uint64(size))
 	copy(b[32:], owner.log[:])
@@ -85,6 +100,28 @@ func encodeSegmentHeader(owner identity, id uint64, size int64) []byte {
 	copy(b[segmentUUIDOffset:], owner.uuid)
 	binary.LittleEndian.PutUint32(b[8:], crc32.Checksum(b[12:], castagnoli))
 	return b
+}
+
+func encodeSegmentKey(wrapped []byte) []byte {
+	return append(binary.LittleEndian.AppendUint32(nil, uint32(len(wrapped))), wrapped...)
+}
+
+// readSegmentHeader reads and verifies a segment's first page. wrapped is nil unless the segment is
+// encrypted.
+func readSegmentHeader(f io.ReaderAt, path string) (h segmentHeader, wrapped []byte, err error) {
+	page := make([]byte, segmentStart)
+	if _, err := f.ReadAt(page, 0); err != nil {
+		return h, nil, err
+	}
+	if h, err = parseSegmentHeader(page, path); err != nil || binary.LittleEndian.Uint32(page[12:]) != sealedFormat {
+		return h, nil, err
+	}
+	key := page[segmentKeyOffset:]
+	end := 4 + int64(binary.LittleEndian.Uint32(key))
+	if end > int64(len(key)) || crc32.Checksum(key[:end], castagnoli) != binary.LittleEndian.Uint32(page[68:]) {
+		return h, nil, damaged(path, "data key checksum mismatch")
+	}
+	return h, key[4:end], nil
 }
 
 type segmentHeader struct {
@@ -99,8 +136,8 @@ func parseSegmentHeader(b []byte, path string) (h segmentHeader, err error) {
 	if len(b) < segmentHeaderSize || string(b[:8]) != segmentMagic {
 		return h, damaged(path, "invalid magic number in header")
 	}
-	if f := binary.LittleEndian.Uint32(b[12:]); f != segmentFormat && binary.LittleEndian.Uint32(b[8:]) == crc32.Checksum(b[12:segmentHeaderSize], castagnoli) {
-		return h, unknownFormat(path, f, segmentFormat)
+	if f := binary.LittleEndian.Uint32(b[12:]); f != segmentFormat && f != sealedFormat && binary.LittleEndian.Uint32(b[8:]) == crc32.Checksum(b[12:segmentHeaderSize], castagnoli) {
+		return h, unknownFormat(path, f, "1 or 2")
 	}
 	h.sum = binary.LittleEndian.Uint32(b[8:])
 	n := binary.LittleEndian.Uint32(b[64:])
@@ -129,10 +166,21 @@ func (h *segmentHeader) check(owner identity, id uint64, path string) error {
 	return nil
 }
 
-// createSegment atomically and durably creates a zero-filled segment. If large is set, the space is
-// only preallocated.
-func createSegment(disk fileSystem, dir string, h segmentHeader, large bool) (_ *segment, err error) {
+// segmentSpec describes a segment to create.
+type segmentSpec struct {
+	id    uint64
+	size  int64
+	owner identity
+	keys  *keyring.Keyring // nil for plaintext
+	large bool             // only preallocate the space, without writing zeros
+}
+
+// createSegment atomically and durably creates a zero-filled segment, replacing any file of that name.
+func createSegment(disk fileSystem, dir string, h segmentSpec) (_ *segment, err error) {
 	seg := &segment{id: h.id, path: filepath.Join(dir, segmentName(h.id)), size: h.size, end: segmentStart}
+	if seg.key, err = newDataKey(h.keys); err != nil {
+		return nil, err
+	}
 	tmp := seg.path + tmpSuffix
 	if seg.file, err = disk.create(tmp); err != nil {
 		return nil, err
@@ -145,8 +193,13 @@ func createSegment(disk fileSystem, dir string, h segmentHeader, large bool) (_ 
 	if err := seg.file.reserve(h.size); err != nil {
 		return nil, err
 	}
-	if reserved, err := seg.file.Size(); err != nil || reserved < h.size || !large {
+	if reserved, err := seg.file.Size(); err != nil || reserved < h.size || !h.large {
 		if err := seg.file.fill(h.size); err != nil {
+			return nil, err
+		}
+	}
+	if h.keys != nil {
+		if _, err := seg.file.WriteAt(encodeSegmentKey(seg.key.wrapped), segmentKeyOffset); err != nil {
 			return nil, err
 		}
 	}
@@ -160,7 +213,7 @@ func createSegment(disk fileSystem, dir string, h segmentHeader, large bool) (_ 
 }
 
 func (seg *segment) writeHeader(owner identity) error {
-	head := encodeSegmentHeader(owner, seg.id, seg.size)
+	head := encodeSegmentHeader(owner, seg.id, seg.size, seg.key.wrapped)
 	seg.seed = binary.LittleEndian.Uint32(head[8:])
 	if _, err := seg.file.WriteAt(head, 0); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"syscall"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
@@ -16,13 +17,20 @@ type segmentOptions struct {
 	disk     fileSystem
 	size     int64 // segment size; 0 fits each segment to the volume
 	ticker   *ticker.Ticker
+	keys     *keyring.Keyring
 	readOnly bool
 	inline   bool  // for tests: no goroutines; segments are created on demand and deleted inline
 	step     int64 // bytes truncated at a time when deleting a segment
 }
 
-// Option configures a segmented log. BoltLog ignores options.
+// Option configures a segmented log. Snapshots uses only WithKeys, and BoltLog none.
 type Option func(*segmentOptions)
+
+// WithKeys sets the keys that decrypt existing files. New files are encrypted with the primary key,
+// unless keys is nil.
+func WithKeys(keys *keyring.Keyring) Option {
+	return func(o *segmentOptions) { o.keys = keys }
+}
 
 // WithTicker sets the ticker for the log's periodic work; nil means the process-wide ticker.
 func WithTicker(t *ticker.Ticker) Option {
@@ -54,14 +62,14 @@ func CreateSegments(path, uuid string, opts ...Option) (*Segments, error) {
 }
 
 // OpenSegments opens an existing log, verifies every record, and erases any torn append. Errors
-// wrap ErrMissing, ErrInUse, ErrForeign or ErrDamaged.
+// wrap ErrMissing, ErrInUse, ErrForeign, ErrNoKey or ErrDamaged.
 func OpenSegments(path, uuid string, opts ...Option) (*Segments, error) {
 	return openSegments(path, uuid, newSegmentOptions(opts...))
 }
 
 // ReadSegments is like OpenSegments but read-only. It locks out writers until the log is closed.
-func ReadSegments(path, uuid string) (*Segments, error) {
-	o := newSegmentOptions()
+func ReadSegments(path, uuid string, opts ...Option) (*Segments, error) {
+	o := newSegmentOptions(opts...)
 	o.readOnly = true
 	return openSegments(path, uuid, o)
 }
@@ -96,7 +104,7 @@ func createSegments(path, uuid string, o segmentOptions) (*Segments, error) {
 // initSegments creates the first segment and the tail marker of an empty log.
 func initSegments(o segmentOptions, dir, uuid string) error {
 	owner := newIdentity(uuid)
-	seg, err := createSegment(o.disk, dir, segmentHeader{id: 1, size: nextSegmentSize(o.size, dir), owner: owner}, false)
+	seg, err := createSegment(o.disk, dir, segmentSpec{id: 1, size: nextSegmentSize(o.size, dir), owner: owner, keys: o.keys})
 	if err != nil {
 		return err
 	}
@@ -151,7 +159,7 @@ func openSegments(path, uuid string, o segmentOptions) (_ *Segments, err error) 
 	if err != nil {
 		return nil, err
 	}
-	r := &recovery{disk: o.disk, dir: path, marker: marker, writable: !o.readOnly}
+	r := &recovery{disk: o.disk, dir: path, keys: o.keys, marker: marker, writable: !o.readOnly}
 	if err = r.read(); err == nil && !o.readOnly {
 		err = asNoSpace(path, r.repair())
 	}
@@ -160,10 +168,10 @@ func openSegments(path, uuid string, o segmentOptions) (_ *Segments, err error) 
 	}
 	s := &Segments{
 		deleter: &deleter{disk: o.disk, step: o.step, inline: o.inline},
-		dir:     path, disk: o.disk, cache: newCache(), marker: marker, at: r.at,
+		dir:     path, disk: o.disk, keys: o.keys, cache: newCache(), marker: marker, at: r.at,
 		segs: r.segs[:r.used:r.used], bounds: r.bounds,
 		spare: &preallocator{
-			disk: o.disk, dir: path, size: o.size, marker: marker, ticker: o.ticker,
+			disk: o.disk, dir: path, size: o.size, keys: o.keys, marker: marker, ticker: o.ticker,
 			ready: slices.Clone(r.segs[r.used:]), newest: r.segs[len(r.segs)-1].id,
 		},
 	}

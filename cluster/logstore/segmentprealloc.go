@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/sys/statfs"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
@@ -17,6 +18,7 @@ type preallocator struct {
 	disk   fileSystem
 	dir    string
 	size   int64 // see segmentOptions
+	keys   *keyring.Keyring
 	marker *tailMarker
 	ticker *ticker.Ticker
 	// deleter is flushed to free space when the disk is full.
@@ -71,22 +73,29 @@ func (p *preallocator) run(onFatal func(error)) {
 	}
 }
 
-// prepare creates a spare segment if there is none. Only ErrWriteFailed is fatal; after other
-// errors the next rollover retries.
+// prepare creates a spare segment if there is none, and replaces stale spares. Only ErrWriteFailed is
+// fatal; after other errors the next rollover retries.
 func (p *preallocator) prepare() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.ready) > 0 {
-		return nil
+	for len(p.ready) == 0 || p.firstStale() >= 0 {
+		if err := p.createSized(nextSegmentSize(p.size, p.dir)); err != nil {
+			return err
+		}
 	}
-	return p.createSized(nextSegmentSize(p.size, p.dir))
+	return nil
+}
+
+// firstStale returns the position of the first stale spare, or -1. The caller holds p.mu.
+func (p *preallocator) firstStale() int {
+	return slices.IndexFunc(p.ready, func(seg *segment) bool { return seg.isStale(p.keys) })
 }
 
 // take removes and returns a spare segment of at least minSize bytes.
 func (p *preallocator) take(minSize int64) (*segment, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if len(p.ready) == 0 {
+	if len(p.ready) == 0 || p.firstStale() == 0 {
 		if err := p.create(minSize); err != nil {
 			return nil, err
 		}
@@ -98,13 +107,16 @@ func (p *preallocator) take(minSize int64) (*segment, error) {
 		}
 	}
 	p.ready = slices.Delete(p.ready, 0, 1)
-	if p.wake != nil {
-		select {
-		case p.wake <- struct{}{}:
-		default:
-		}
-	}
+	p.wakeUp()
 	return seg, nil
+}
+
+// wakeUp makes the goroutine, if there is one, call prepare.
+func (p *preallocator) wakeUp() {
+	select {
+	case p.wake <- struct{}{}:
+	default:
+	}
 }
 
 // create creates a segment of at least minSize bytes. If the disk is full, it flushes pending
@@ -124,11 +136,21 @@ func (p *preallocator) create(minSize int64) error {
 	return err
 }
 
-// createSized adds a spare segment of exactly size bytes. The caller holds p.mu.
+// createSized creates a spare segment of exactly size bytes, in place of the first stale spare if there
+// is one. The caller holds p.mu.
 func (p *preallocator) createSized(size int64) error {
-	seg, err := createSegment(p.disk, p.dir, segmentHeader{id: p.newest + 1, size: size, owner: p.marker.owner}, p.largeAppends.Load())
+	id, stale := p.newest+1, p.firstStale()
+	if stale >= 0 {
+		id = p.ready[stale].id
+	}
+	seg, err := createSegment(p.disk, p.dir, segmentSpec{id: id, size: size, owner: p.marker.owner, keys: p.keys, large: p.largeAppends.Load()})
 	if err != nil {
 		return asNoSpace(p.dir, err)
+	}
+	if stale >= 0 {
+		p.ready[stale].file.Close() // unlinked, and without records
+		p.ready[stale] = seg
+		return nil
 	}
 	if err := p.marker.setNewest(seg.id); err != nil {
 		return errors.Join(fmt.Errorf("%s: %w: %w", p.marker.path, ErrWriteFailed, err), seg.file.Close())

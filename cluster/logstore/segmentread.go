@@ -48,8 +48,10 @@ func (s *Segments) GetLog(index uint64, log *raft.Log) error {
 	maxprocs.WillBlock() // Raft reads up to 64 entries in a row for a follower that lags
 	got, err := p.read(index)
 	if err != nil {
-		if _, ok := s.find(index); !ok {
+		if now, ok := s.find(index); !ok {
 			return raft.ErrLogNotFound // deleted concurrently; its file was closed or truncated
+		} else if now.seg != p.seg {
+			return s.GetLog(index, log) // Rekey has moved it
 		}
 		return &EntryError{p.seg.path, index, stripPath(err).Error()}
 	}
@@ -76,7 +78,7 @@ func (p location) read(index uint64) (raft.Log, error) {
 	if _, err := p.seg.file.ReadAt(b, p.at); err != nil {
 		return raft.Log{}, err
 	}
-	return decodeRecord(b, uint64(p.at), index, p.seg.seed)
+	return decodeRecord(b, uint64(p.at), index, p.seg)
 }
 
 // Verify implements Store. It only checks for a gap after the snapshot, because every entry was
@@ -150,5 +152,5 @@ func (r *segmentReader) read(p location, index uint64) (raft.Log, error) {
 			return raft.Log{}, err
 		}
 	}
-	return decodeRecord(r.buf[p.at-r.from:p.limit-r.from], uint64(p.at), index, r.seg.seed)
+	return decodeRecord(r.buf[p.at-r.from:p.limit-r.from], uint64(p.at), index, r.seg)
 }

@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"crypto/cipher"
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
@@ -129,8 +130,8 @@ func (r *record) entry(b []byte) raft.Log {
 }
 
 // decodeRecord decodes and verifies the entry at the start of b.
-func decodeRecord(b []byte, at, index uint64, seed uint32) (raft.Log, error) {
-	r, ok := parseHeader(b, int64(at), int64(at)+int64(len(b)), seed)
+func decodeRecord(b []byte, at, index uint64, seg *segment) (raft.Log, error) {
+	r, ok := parseHeader(b, int64(at), int64(at)+int64(len(b)), seg.seed)
 	switch {
 	case !ok:
 		return raft.Log{}, errors.New("header checksum mismatch")
@@ -138,6 +139,8 @@ func decodeRecord(b []byte, at, index uint64, seed uint32) (raft.Log, error) {
 		return raft.Log{}, errors.New("unexpected record at the entry's offset")
 	case !r.validBody(b):
 		return raft.Log{}, errors.New("checksum mismatch")
+	case seg.key.aead != nil:
+		return new(unsealer).entry(&seg.key, &r, b)
 	}
 	return r.entry(b), nil
 }
@@ -150,11 +153,15 @@ type encoder struct {
 	buf         []byte
 	last        int    // offset of the last record in buf
 	head        record // header of the last record
+
+	aead    cipher.AEAD // the segment's cipher; nil for plaintext
+	binding binding     // a field, because a local variable would escape
 }
 
 // reset starts a new append of the given size.
 func (e *encoder) reset(seg *segment, prev uint32, size int64) {
 	e.seed, e.batchOffset, e.prev, e.buf = seg.seed, uint32(seg.end), prev, seg.file.buffer(seg.end, int(size))
+	e.aead = seg.key.aead
 }
 
 // at returns the segment offset of the next record.
@@ -163,9 +170,7 @@ func (e *encoder) at() uint32 { return e.batchOffset + uint32(len(e.buf)) }
 // add appends a record, filling in the header's lengths, offsets and checksums.
 func (e *encoder) add(head record, data, ext []byte) {
 	head.dataLen, head.extLen = uint32(len(data)), uint32(len(ext))
-	head.at, head.batchOffset, head.prev = e.at(), e.batchOffset, e.prev
-	e.last = len(e.buf)
-	e.buf = append(e.buf, make([]byte, recordHeaderSize)...)
+	e.startRecord(&head)
 	head.bodySum = 0
 	for len(data) > copyStep {
 		head.bodySum = e.addSummed(head.bodySum, data[:copyStep])
@@ -173,10 +178,27 @@ func (e *encoder) add(head record, data, ext []byte) {
 	}
 	rest := len(e.buf)
 	e.buf = append(append(e.buf, data...), ext...)
+	e.pad()
+	head.bodySum = crc32.Update(head.bodySum, castagnoli, e.buf[rest:])
+	e.endRecord(head)
+}
+
+// startRecord sets the header's position, reserves its space, and returns the body's offset in buf.
+func (e *encoder) startRecord(head *record) int {
+	head.at, head.batchOffset, head.prev = e.at(), e.batchOffset, e.prev
+	e.last = len(e.buf)
+	e.buf = append(e.buf, make([]byte, recordHeaderSize)...)
+	return len(e.buf)
+}
+
+func (e *encoder) pad() {
 	for len(e.buf)%recordAlign != 0 {
 		e.buf = append(e.buf, 0)
 	}
-	head.bodySum = crc32.Update(head.bodySum, castagnoli, e.buf[rest:])
+}
+
+// endRecord encodes the header of the record that startRecord began.
+func (e *encoder) endRecord(head record) {
 	head.put(e.buf[e.last:], e.seed)
 	e.head, e.prev = head, head.sum
 }
@@ -196,7 +218,11 @@ func (e *encoder) addLog(log *raft.Log) {
 	if !log.AppendedAt.IsZero() {
 		head.appended = log.AppendedAt.UnixNano()
 	}
-	e.add(head, log.Data, log.Extensions)
+	if e.aead != nil {
+		e.addSealed(head, log.Data, log.Extensions)
+	} else {
+		e.add(head, log.Data, log.Extensions)
+	}
 }
 
 func (e *encoder) addBounds(b bounds) {

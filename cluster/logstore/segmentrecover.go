@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/raftkv/raftkv/cluster/keyring"
 )
 
 // recovery scans the segments from oldest to newest to rebuild the index, find the end of the log
@@ -16,6 +18,7 @@ import (
 type recovery struct {
 	disk     fileSystem
 	dir      string
+	keys     *keyring.Keyring
 	marker   *tailMarker
 	writable bool // open files for writing
 
@@ -29,8 +32,9 @@ type recovery struct {
 	torn        []*segment // segments that end in a torn append
 	sawMarker   bool       // an append matching the tail marker was found
 
-	buf    []byte
-	staged []record // records of the append being read
+	buf      []byte
+	staged   []record // records of the append being read
+	unsealer unsealer
 }
 
 // read reads and verifies the whole log.
@@ -118,11 +122,7 @@ func (r *recovery) loadHeader(seg *segment) error {
 	if size < segmentStart {
 		return damaged(seg.path, fmt.Sprintf("file truncated to %d bytes", size))
 	}
-	head := make([]byte, segmentHeaderSize)
-	if _, err := seg.file.ReadAt(head, 0); err != nil {
-		return err
-	}
-	h, err := parseSegmentHeader(head, seg.path)
+	h, wrapped, err := readSegmentHeader(seg.file, seg.path)
 	if err == nil {
 		err = h.check(r.marker.owner, seg.id, seg.path)
 	}
@@ -133,7 +133,8 @@ func (r *recovery) loadHeader(seg *segment) error {
 		return damaged(seg.path, fmt.Sprintf("file truncated: %d bytes, expected %d", size, h.size))
 	}
 	seg.size, seg.seed = h.size, h.sum
-	return nil
+	seg.key, err = openDataKey(r.keys, wrapped, seg.path)
+	return err
 }
 
 // load reads the whole segment into a reused buffer.
@@ -168,6 +169,9 @@ func (r *recovery) scanSegment(seg *segment) error {
 			reason = errBodyChecksum
 			break
 		}
+		if err := r.authenticate(seg, h, b[pos:]); err != nil {
+			return err
+		}
 		r.staged = append(r.staged, h)
 		pos += h.size()
 		if h.flags&flagLast != 0 {
@@ -183,6 +187,17 @@ var (
 	errNoRecord     = errors.New("no valid record at the entry's offset")
 	errBodyChecksum = errors.New("checksum mismatch")
 )
+
+// authenticate verifies that an encrypted entry, whose checksums match, can be decrypted.
+func (r *recovery) authenticate(seg *segment, h record, b []byte) error {
+	if h.kind != recordEntry || seg.key.aead == nil {
+		return nil
+	}
+	if _, err := r.unsealer.entry(&seg.key, &h, b); err != nil {
+		return &EntryError{seg.path, h.index, err.Error()}
+	}
+	return nil
+}
 
 // checkChain verifies that h links to the preceding record. An append starts only after the
 // previous append is durable, so a mismatch is corruption and not a torn write.

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/keyring"
 )
 
 const (
@@ -30,6 +32,7 @@ const (
 type Segments struct {
 	dir     string
 	disk    fileSystem
+	keys    *keyring.Keyring // nil for plaintext
 	cache   *cache
 	marker  *tailMarker
 	spare   *preallocator
@@ -85,7 +88,7 @@ func (s *Segments) Bytes() (size int64, err error) {
 func (s *Segments) Unused() int64 {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if len(s.segs) == 0 {
+	if len(s.segs) == 0 || s.segs[len(s.segs)-1].isStale(s.keys) {
 		return 0
 	}
 	active := s.segs[len(s.segs)-1]
@@ -132,9 +135,9 @@ func (s *Segments) StoreLogsEarly(logs []*raft.Log, started func()) error {
 		return err
 	}
 	for first := true; len(logs) > 0; first = false {
-		n, size := 1, logSize(logs[0])
-		for n < len(logs) && size+logSize(logs[n]) <= maxAppendSize {
-			size += logSize(logs[n])
+		n, size := 1, s.logSize(logs[0])
+		for n < len(logs) && size+s.logSize(logs[n]) <= maxAppendSize {
+			size += s.logSize(logs[n])
 			n++
 		}
 		err := s.append(logs[:n], size, started)
@@ -148,6 +151,14 @@ func (s *Segments) StoreLogsEarly(logs []*raft.Log, started func()) error {
 		logs, started = logs[n:], nil
 	}
 	return nil
+}
+
+// logSize returns the size that an entry will have in the log.
+func (s *Segments) logSize(log *raft.Log) int64 {
+	if s.keys != nil {
+		return sealedSize(log)
+	}
+	return logSize(log)
 }
 
 // checkWritable returns ErrWriteFailed after a failed write. The caller holds s.writeMu.
@@ -167,16 +178,17 @@ func (s *Segments) checkEntries(logs []*raft.Log) error {
 		if log.Index != logs[0].Index+uint64(i) {
 			return fmt.Errorf("%s: cannot append entry %d after entry %d", s.dir, log.Index, logs[0].Index+uint64(i)-1)
 		}
-		if logSize(log) > maxAppendSize {
-			return fmt.Errorf("%s: entry %d is too large: %d bytes", s.dir, log.Index, logSize(log))
+		if s.logSize(log) > maxAppendSize {
+			return fmt.Errorf("%s: entry %d is too large: %d bytes", s.dir, log.Index, s.logSize(log))
 		}
 	}
 	return nil
 }
 
-// append writes entries of the given total size as one append. The caller holds s.writeMu.
+// append writes entries of the given total size as one append. Unless they directly follow the log,
+// they replace it. The caller holds s.writeMu.
 func (s *Segments) append(logs []*raft.Log, size int64, started func()) error {
-	gap := !s.bounds.empty() && logs[0].Index > s.bounds.last+1
+	gap := !s.bounds.empty() && logs[0].Index != s.bounds.last+1
 	if gap {
 		size += recordHeaderSize
 	}
@@ -219,12 +231,13 @@ func (s *Segments) append(logs []*raft.Log, size int64, started func()) error {
 }
 
 // begin prepares the encoder for an append of size bytes. It rolls over to a new segment if the
-// append would leave fewer than reserve bytes free in the current one. The caller holds s.writeMu.
+// append would leave fewer than reserve bytes free in the current one, or if that is stale. With no
+// reserve, the append must be a bounds record, which a stale segment may take. The caller holds s.writeMu.
 func (s *Segments) begin(size, reserve int64) (*segment, error) {
 	prevEnd := int64(0)
 	if n := len(s.segs); n > 0 {
 		seg := s.segs[n-1]
-		if seg.end+size+reserve <= seg.size {
+		if seg.end+size+reserve <= seg.size && (reserve == 0 || !seg.isStale(s.keys)) {
 			s.enc.reset(seg, s.at.sum, size)
 			return seg, nil
 		}
@@ -299,7 +312,12 @@ func (s *Segments) writeBounds(min, max uint64) (obsolete []*segment, err error)
 		return nil, err
 	}
 	s.cache.remove(min, max)
-	seg, err := s.begin(recordHeaderSize, 0)
+	return s.appendBounds(b, 0)
+}
+
+// appendBounds is writeBounds for a caller that holds s.writeMu. See begin for reserve.
+func (s *Segments) appendBounds(b bounds, reserve int64) (obsolete []*segment, err error) {
+	seg, err := s.begin(recordHeaderSize, reserve)
 	if err != nil {
 		return nil, err
 	}

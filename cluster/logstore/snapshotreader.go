@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
@@ -26,6 +28,9 @@ type snapshotReader struct {
 	path string
 	head snapshotHeader
 
+	key     dataKey
+	binding snapshotBinding
+
 	headerSum uint32
 	start     int64  // file offset of the first block
 	nextBlock uint64 // sequence number of the next block
@@ -37,27 +42,33 @@ type snapshotReader struct {
 }
 
 // openSnapshot opens a snapshot file and verifies its header, trailer and length.
-func openSnapshot(disk osFS, path string) (*snapshotReader, error) {
+func openSnapshot(disk osFS, path string, keys *keyring.Keyring) (*snapshotReader, error) {
 	file, err := disk.openFile(path, os.O_RDONLY)
 	if err != nil {
 		return nil, err
 	}
 	r := &snapshotReader{file: file, path: path}
-	if err := r.readFrame(); err != nil {
+	if err := r.readFrame(keys); err != nil {
 		file.Close()
+		if _, named := errors.AsType[*FileError](err); named {
+			return nil, err
+		}
 		return nil, snapshotDamaged(path, err)
 	}
 	r.remaining = r.total
 	return r, nil
 }
 
-func (r *snapshotReader) readFrame() error {
+func (r *snapshotReader) readFrame(keys *keyring.Keyring) error {
 	info, err := r.file.Stat()
 	if err != nil {
 		return err
 	}
 	headSize, err := r.readHeader(info.Size())
 	if err != nil {
+		return err
+	}
+	if r.key, err = openDataKey(keys, r.head.Key, r.path); err != nil {
 		return err
 	}
 	r.start = int64(headSize)
@@ -73,8 +84,23 @@ func (r *snapshotReader) readFrame() error {
 	if binary.LittleEndian.Uint32(end[:]) != 0 || binary.LittleEndian.Uint32(end[4:]) != blockSum(r.headerSum, blocks, end[8:]) {
 		return errors.New("file is incomplete")
 	}
-	if uint64(info.Size()) != uint64(headSize)+r.total+blocks*blockPrefix+trailerSize {
+	if uint64(info.Size()) != uint64(headSize)+r.total+blocks*blockPrefix+(blocks+1)*r.key.overhead()+trailerSize {
 		return errors.New("file size does not match the trailer")
+	}
+	return r.authenticateEnd(info.Size())
+}
+
+// authenticateEnd verifies the header and the content size of an encrypted file of the given size.
+func (r *snapshotReader) authenticateEnd(size int64) error {
+	if r.key.aead == nil {
+		return nil
+	}
+	sealed := make([]byte, sealOverhead)
+	if _, err := r.file.ReadAt(sealed, size-trailerSize-sealOverhead); err != nil {
+		return err
+	}
+	if _, err := r.key.aead.Open(nil, nil, sealed, r.binding.end(r.total)); err != nil {
+		return errAuthentication
 	}
 	return nil
 }
@@ -85,7 +111,8 @@ func (r *snapshotReader) readHeader(size int64) (int, error) {
 	if _, err := io.ReadFull(r.file, prefix); err != nil {
 		return 0, err
 	}
-	if string(prefix[:len(snapshotMagic)]) != snapshotMagic {
+	magic := string(prefix[:len(snapshotMagic)])
+	if magic != snapshotMagic && magic != sealedMagic {
 		return 0, errors.New("not a snapshot, or written by another version of raftkv")
 	}
 	length := binary.LittleEndian.Uint32(prefix[len(snapshotMagic):])
@@ -100,7 +127,14 @@ func (r *snapshotReader) readHeader(size int64) (int, error) {
 	if crc32.Checksum(js, castagnoli) != r.headerSum {
 		return 0, errors.New("header checksum mismatch")
 	}
-	return headerPrefix + len(js), json.Unmarshal(js, &r.head)
+	if err := json.Unmarshal(js, &r.head); err != nil {
+		return 0, err
+	}
+	if magic != r.head.magic() {
+		return 0, errors.New("the magic number does not match the header")
+	}
+	r.binding = sha256.Sum256(js)
+	return headerPrefix + len(js), nil
 }
 
 func (r *snapshotReader) meta(id string) *raft.SnapshotMeta {
@@ -140,17 +174,24 @@ func (r *snapshotReader) load() error {
 		return io.EOF
 	}
 	size := min(r.remaining, blockSize)
+	stored := size + r.key.overhead()
 	if r.block == nil {
-		r.block = make([]byte, blockPrefix+size)
+		r.block = make([]byte, blockPrefix+stored)
 	}
-	block := r.block[:blockPrefix+size]
+	block := r.block[:blockPrefix+stored]
 	maxprocs.WillBlock()
 	if _, err := io.ReadFull(r.file, block); err != nil {
 		return snapshotDamaged(r.path, err)
 	}
 	content := block[blockPrefix:]
-	if uint64(binary.LittleEndian.Uint32(block)) != size || binary.LittleEndian.Uint32(block[4:]) != blockSum(r.headerSum, r.nextBlock, content) {
+	if uint64(binary.LittleEndian.Uint32(block)) != stored || binary.LittleEndian.Uint32(block[4:]) != blockSum(r.headerSum, r.nextBlock, content) {
 		return snapshotDamaged(r.path, fmt.Errorf("checksum mismatch in block %d", r.nextBlock))
+	}
+	if r.key.aead != nil {
+		var err error
+		if content, err = r.key.aead.Open(content[:0], nil, content, r.binding.block(r.nextBlock)); err != nil {
+			return snapshotDamaged(r.path, fmt.Errorf("block %d: %w", r.nextBlock, errAuthentication))
+		}
 	}
 	r.nextBlock++
 	r.remaining -= size

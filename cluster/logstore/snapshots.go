@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
@@ -30,6 +31,7 @@ type Snapshots struct {
 	dir    string
 	disk   osFS // rooted at dir
 	retain int
+	keys   *keyring.Keyring // nil for plaintext
 	logger *slog.Logger
 
 	deleter *deleter
@@ -46,14 +48,14 @@ type Snapshots struct {
 // unfinished snapshots. It fails if the newest snapshot's header or trailer is corrupt. The store
 // keeps retain snapshots, at least 1; only the newest is used, the rest are for offline recovery.
 // logger may be nil.
-func OpenSnapshots(dir string, retain int, logger *slog.Logger) (*Snapshots, error) {
+func OpenSnapshots(dir string, retain int, logger *slog.Logger, opts ...Option) (*Snapshots, error) {
 	if retain < 1 {
 		return nil, fmt.Errorf("%s: invalid snapshot retention count %d: must be at least 1", dir, retain)
 	}
 	if logger == nil {
 		logger = slog.New(slog.DiscardHandler)
 	}
-	s := &Snapshots{dir: dir, retain: retain, logger: logger, readers: map[string]int{}}
+	s := &Snapshots{dir: dir, retain: retain, keys: newSegmentOptions(opts...).keys, logger: logger, readers: map[string]int{}}
 	err := s.prepareDir()
 	if err == nil {
 		s.disk, err = s.disk.openRoot(dir)
@@ -133,8 +135,8 @@ func (s *Snapshots) recordNewest(index uint64) error {
 
 // ReadSnapshots opens dir read-only and returns the snapshot IDs, newest first. A missing directory
 // has no snapshots.
-func ReadSnapshots(dir string) (*Snapshots, []string, error) {
-	s := &Snapshots{dir: dir, retain: 1, logger: slog.New(slog.DiscardHandler), readers: map[string]int{}}
+func ReadSnapshots(dir string, opts ...Option) (*Snapshots, []string, error) {
+	s := &Snapshots{dir: dir, retain: 1, keys: newSegmentOptions(opts...).keys, logger: slog.New(slog.DiscardHandler), readers: map[string]int{}}
 	ids, err := s.ids()
 	if errors.Is(err, os.ErrNotExist) {
 		err = nil
@@ -205,6 +207,9 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id := snapshotID{index: index, term: term, created: time.Now().UnixMilli()}
+	if ids, err := s.ids(); err == nil && len(ids) > 0 && ids[0].index == index {
+		id.created = max(id.created, ids[0].created+1) // sort as newer even if the clock went back
+	}
 	for {
 		exists, err := Exists(s.path(id.String()))
 		if err != nil {
@@ -254,7 +259,7 @@ func (s *Snapshots) open(id string) (*raft.SnapshotMeta, *snapshotReader, error)
 	if _, err := parseID(id); err != nil {
 		return nil, nil, err
 	}
-	r, err := openSnapshot(s.disk, s.path(id))
+	r, err := openSnapshot(s.disk, s.path(id), s.keys)
 	if err != nil {
 		return nil, nil, err
 	}

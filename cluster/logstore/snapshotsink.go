@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -21,8 +22,13 @@ import (
 //
 // A block's checksum is seeded with the header's checksum and covers the block number, so a block
 // from another position or snapshot is invalid.
+//
+// An encrypted snapshot has sealedMagic, and its data key in the JSON. Each block's content is sealed,
+// and its length and checksum refer to the ciphertext. An empty sealed message precedes the trailer.
+// See snapshotBinding for what is authenticated.
 const (
 	snapshotMagic = "RKVSNAP1"
+	sealedMagic   = "RKVSNAP2"
 	headerPrefix  = len(snapshotMagic) + 8
 	maxHeaderSize = 16 << 20
 	blockSize     = 1 << 20
@@ -36,6 +42,27 @@ type snapshotHeader struct {
 	Index, Term        uint64
 	Configuration      raft.Configuration
 	ConfigurationIndex uint64
+	Key                []byte `json:",omitempty"` // the wrapped data key
+}
+
+func (h *snapshotHeader) magic() string {
+	if h.Key != nil {
+		return sealedMagic
+	}
+	return snapshotMagic
+}
+
+// snapshotBinding is the SHA-256 of an encrypted snapshot's JSON header.
+type snapshotBinding [sha256.Size]byte
+
+// block returns the additional data of a block.
+func (b snapshotBinding) block(number uint64) []byte {
+	return binary.LittleEndian.AppendUint64(append(b[:], 'b'), number)
+}
+
+// end returns the additional data of the message after the last block, which detects truncation.
+func (b snapshotBinding) end(total uint64) []byte {
+	return binary.LittleEndian.AppendUint64(append(b[:], 'e'), total)
 }
 
 // sink writes a snapshot to a temporary file, which Close renames. It syncs every block, because a
@@ -46,6 +73,10 @@ type sink struct {
 	file  *os.File
 	tmp   string
 
+	key     dataKey
+	binding snapshotBinding
+	sealed  []byte // the last block as it was written; unused for plaintext
+
 	block     []byte // the current block, including its prefix
 	headerSum uint32
 	blocks    uint64 // blocks written
@@ -55,6 +86,11 @@ type sink struct {
 }
 
 func newSink(s *Snapshots, id string, head *snapshotHeader) (*sink, error) {
+	key, err := newDataKey(s.keys)
+	if err != nil {
+		return nil, err
+	}
+	head.Key = key.wrapped
 	js, err := json.Marshal(head)
 	if err != nil {
 		return nil, err
@@ -64,9 +100,9 @@ func newSink(s *Snapshots, id string, head *snapshotHeader) (*sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &sink{store: s, id: id, file: file, tmp: tmp, headerSum: crc32.Checksum(js, castagnoli)}
+	k := &sink{store: s, id: id, file: file, tmp: tmp, key: key, binding: sha256.Sum256(js), headerSum: crc32.Checksum(js, castagnoli)}
 	k.block = make([]byte, blockPrefix, blockPrefix+blockSize)
-	out := []byte(snapshotMagic)
+	out := []byte(head.magic())
 	out = binary.LittleEndian.AppendUint32(out, uint32(len(js)))
 	out = binary.LittleEndian.AppendUint32(out, k.headerSum)
 	if _, err := file.Write(append(out, js...)); err != nil {
@@ -98,10 +134,14 @@ func (k *sink) Write(p []byte) (int, error) {
 
 // flush writes and syncs the current block.
 func (k *sink) flush() error {
-	content := k.block[blockPrefix:]
-	binary.LittleEndian.PutUint32(k.block, uint32(len(content)))
-	binary.LittleEndian.PutUint32(k.block[4:], blockSum(k.headerSum, k.blocks, content))
-	if _, err := k.file.Write(k.block); err != nil {
+	content, out := k.block[blockPrefix:], k.block
+	if k.key.aead != nil {
+		k.sealed = k.key.aead.Seal(append(k.sealed[:0], k.block[:blockPrefix]...), nil, content, k.binding.block(k.blocks))
+		out = k.sealed
+	}
+	binary.LittleEndian.PutUint32(out, uint32(len(out)-blockPrefix))
+	binary.LittleEndian.PutUint32(out[4:], blockSum(k.headerSum, k.blocks, out[blockPrefix:]))
+	if _, err := k.file.Write(out); err != nil {
 		return err
 	}
 	k.blocks++
@@ -147,7 +187,11 @@ func (k *sink) finish() error {
 			return err
 		}
 	}
-	end := make([]byte, 4, trailerSize)
+	var end []byte
+	if k.key.aead != nil {
+		end = k.key.aead.Seal(nil, nil, nil, k.binding.end(k.total))
+	}
+	end = binary.LittleEndian.AppendUint32(end, 0)
 	total := binary.LittleEndian.AppendUint64(nil, k.total)
 	end = binary.LittleEndian.AppendUint32(end, blockSum(k.headerSum, k.blocks, total))
 	if _, err := k.file.Write(append(end, total...)); err != nil {

@@ -3,9 +3,9 @@
 // SnapshotStore.
 //
 // Every entry, value and snapshot block is checksummed, and the log and vote files record their
-// cluster, so corrupt or misplaced files are detected. The package does not interpret entries,
-// choose paths, or decide how a node reacts to an error. DESIGN.md describes the formats and crash
-// guarantees.
+// cluster, so corrupt or misplaced files are detected. Segments and snapshots can be encrypted. The
+// package does not interpret entries, choose paths, or decide how a node reacts to an error.
+// DESIGN.md describes the formats and crash guarantees.
 package logstore
 
 import (
@@ -113,10 +113,13 @@ func (k Kind) Create(dir, uuid string, opts ...Option) (Store, error) {
 	if k == Segmented {
 		return asStore(CreateSegments(k.Path(dir), uuid, opts...))
 	}
+	if newSegmentOptions(opts...).keys != nil {
+		return nil, fmt.Errorf("%s: the bolt log cannot be encrypted; use --log-store segments", k.Path(dir))
+	}
 	return asStore(CreateLog(k.Path(dir), uuid))
 }
 
-// Open opens an existing log. Errors wrap ErrMissing, ErrInUse, ErrForeign or ErrDamaged.
+// Open opens an existing log. Errors wrap ErrMissing, ErrInUse, ErrForeign, ErrNoKey or ErrDamaged.
 func (k Kind) Open(dir, uuid string, opts ...Option) (Store, error) {
 	if k == Segmented {
 		return asStore(OpenSegments(k.Path(dir), uuid, opts...))
@@ -125,9 +128,9 @@ func (k Kind) Open(dir, uuid string, opts ...Option) (Store, error) {
 }
 
 // Read is like Open but read-only. It locks out writers until the log is closed.
-func (k Kind) Read(dir, uuid string) (Store, error) {
+func (k Kind) Read(dir, uuid string, opts ...Option) (Store, error) {
 	if k == Segmented {
-		return asStore(ReadSegments(k.Path(dir), uuid))
+		return asStore(ReadSegments(k.Path(dir), uuid, opts...))
 	}
 	return asStore(ReadLog(k.Path(dir), uuid))
 }

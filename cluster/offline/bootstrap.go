@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/fsm"
@@ -38,7 +39,7 @@ func (r *Recovery) Apply() (string, error) {
 	steps := []step{
 		{"clean", r.clean},
 		{"vote", func() error { return orClean(r.writeVote(stores, id)) }},
-		{"log", func() error { return orClean(writeLog(stores, id)) }},
+		{"log", func() error { return orClean(newStores{stores, id, r.plan.Keys}.writeLog()) }},
 		{"snapshot", func() error { return orClean(r.writeSnapshot(stores, id)) }},
 		{"note", func() error { return orClean(r.saveOldIdentity(id.StoresIn)) }},
 		{"sync", func() error {
@@ -103,8 +104,15 @@ func writeVote(stores string, id datadir.Identity, term uint64, last VoteReport)
 	return errors.Join(err, votes.Close())
 }
 
-func writeLog(stores string, id datadir.Identity) error {
-	logs, err := id.LogKind().Create(stores, id.Cluster)
+// newStores writes the log and the snapshot of a new cluster's first node.
+type newStores struct {
+	dir  string
+	id   datadir.Identity
+	keys *keyring.Keyring // nil for plaintext
+}
+
+func (s newStores) writeLog() error {
+	logs, err := s.id.LogKind().Create(s.dir, s.id.Cluster, logstore.WithKeys(s.keys))
 	if err != nil {
 		return err
 	}
@@ -119,17 +127,18 @@ func (r *Recovery) writeSnapshot(stores string, id datadir.Identity) error {
 	if err := r.machine.Rebootstrap(id.Cluster, []system.Member{me}); err != nil {
 		return err
 	}
-	return writeSnapshot(stores, id, r.machine, r.Report.Last())
+	return newStores{stores, id, r.plan.Keys}.writeSnapshot(r.machine, r.Report.Last())
 }
 
 // writeSnapshot writes m as a snapshot with a single-voter configuration.
-func writeSnapshot(stores string, id datadir.Identity, m *fsm.Machine, last Position) (err error) {
+func (s newStores) writeSnapshot(m *fsm.Machine, last Position) (err error) {
+	stores, id := s.dir, s.id
 	votes, err := logstore.OpenVote(filepath.Join(stores, datadir.VoteFile), id.Cluster)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, votes.Close()) }()
-	snaps, err := logstore.OpenSnapshots(filepath.Join(stores, datadir.SnapshotDir), 1, nil)
+	snaps, err := logstore.OpenSnapshots(filepath.Join(stores, datadir.SnapshotDir), 1, nil, logstore.WithKeys(s.keys))
 	if err != nil {
 		return err
 	}

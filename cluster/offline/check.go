@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/sys/statfs"
@@ -22,15 +23,15 @@ import (
 )
 
 // Check verifies a stopped node's data directory without modifying it. Corruption is reported in
-// Report.Findings; an error means that the directory could not be read at all. Check loads the
-// newest snapshot, so it needs as much memory as the node.
-func Check(dir string) (*Report, error) {
+// Report.Findings; an error means that the directory could not be read at all, as when a key is
+// missing. Check loads the newest snapshot, so it needs as much memory as the node.
+func Check(dir string, keys *keyring.Keyring) (*Report, error) {
 	release, err := datadir.LockShared(dir)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	r, err := check(dir, &Plan{})
+	r, err := check(dir, &Plan{Keys: keys})
 	if err == nil {
 		r.loadSnapshot()
 	}
@@ -47,6 +48,9 @@ func check(dir string, plan *Plan) (*Report, error) {
 		r.addFinding(err)
 		id = datadir.Identity{StoresIn: id.StoresIn, StoresCreated: true}
 	}
+	if err := datadir.CheckKeys(dir, plan.Keys); err != nil {
+		return nil, err
+	}
 	r.id = id
 	r.NodeID, r.ClusterID, r.State = id.NodeID, id.Cluster, id.State
 	r.Crashes = poison.ReadHistory(dir, id.Cluster)
@@ -62,6 +66,8 @@ func check(dir string, plan *Plan) (*Report, error) {
 	}
 	return r, nil
 }
+
+func (r *Report) withKeys() logstore.Option { return logstore.WithKeys(r.plan.Keys) }
 
 func (r *Report) addFinding(err error) { r.Findings = append(r.Findings, err.Error()) }
 
@@ -101,7 +107,7 @@ func (r *Report) readVote(votes *logstore.VoteStore) {
 
 // readSnapshots verifies all snapshots and returns the last entry of the newest.
 func (r *Report) readSnapshots(dir string, votes *logstore.VoteStore) (newest logstore.EntryID, err error) {
-	snaps, ids, err := logstore.ReadSnapshots(dir)
+	snaps, ids, err := logstore.ReadSnapshots(dir, r.withKeys())
 	if err != nil {
 		return newest, err
 	}
@@ -111,7 +117,7 @@ func (r *Report) readSnapshots(dir string, votes *logstore.VoteStore) (newest lo
 			_, err = io.Copy(io.Discard, in)
 			in.Close()
 		}
-		if err != nil && i > 0 {
+		if err != nil && i > 0 && !errors.Is(err, logstore.ErrNoKey) {
 			err = fmt.Errorf("%w; this snapshot is not the newest, so the node does not need it: delete it", err)
 		}
 		s := SnapshotReport{File: filepath.Join(dir, id), Intact: err == nil}
@@ -151,7 +157,7 @@ func (r *Report) readLog(dir string, newest logstore.EntryID) {
 	kind := r.logKind(dir)
 	path := kind.Path(dir)
 	r.Log.Store = kind
-	logs, err := kind.Read(dir, r.ClusterID)
+	logs, err := kind.Read(dir, r.ClusterID, r.withKeys())
 	if err != nil {
 		r.addFinding(err)
 		return

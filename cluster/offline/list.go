@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/describe"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -24,6 +25,7 @@ import (
 type ListOptions struct {
 	From, To uint64 // inclusive; 0 means no bound
 	Detail   describe.Detail
+	Keys     *keyring.Keyring
 }
 
 // List prints a stopped node's log, one command per line, without applying or modifying it.
@@ -33,7 +35,7 @@ func List(out io.Writer, dir string, o ListOptions) error {
 		return err
 	}
 	defer release()
-	logs, newest, err := openLog(dir)
+	logs, newest, err := openLog(dir, logstore.WithKeys(o.Keys))
 	if err != nil {
 		return err
 	}
@@ -67,7 +69,7 @@ func ListEntries(out io.Writer, detail describe.Detail, source func(add func(ind
 var errEndOfRange = errors.New("end of the range")
 
 // openLog opens a directory's log for reading, and returns the position of its newest snapshot.
-func openLog(dir string) (logs logstore.Store, newest logstore.EntryID, err error) {
+func openLog(dir string, keys logstore.Option) (logs logstore.Store, newest logstore.EntryID, err error) {
 	id, err := datadir.ReadIdentity(filepath.Join(dir, datadir.IdentityFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -78,7 +80,7 @@ func openLog(dir string) (logs logstore.Store, newest logstore.EntryID, err erro
 		return nil, newest, fmt.Errorf("%s has no log: the node was never a member of a cluster", dir)
 	}
 	stores := filepath.Join(dir, id.StoresIn)
-	snaps, ids, err := logstore.ReadSnapshots(filepath.Join(stores, datadir.SnapshotDir))
+	snaps, ids, err := logstore.ReadSnapshots(filepath.Join(stores, datadir.SnapshotDir), keys)
 	if err != nil {
 		return nil, newest, err
 	}
@@ -90,7 +92,7 @@ func openLog(dir string) (logs logstore.Store, newest logstore.EntryID, err erro
 		in.Close()
 		newest = logstore.EntryID{Index: meta.Index, Term: meta.Term}
 	}
-	logs, err = id.LogKind().Read(stores, id.Cluster)
+	logs, err = id.LogKind().Read(stores, id.Cluster, keys)
 	return logs, newest, err
 }
 

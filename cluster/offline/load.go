@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -16,7 +17,7 @@ func (r *Report) loadSnapshot() {
 		return
 	}
 	s := &r.Snapshots[0]
-	switch err := restoreFile(fsm.New(), s.File); {
+	switch err := r.restoreFile(fsm.New(), s.File); {
 	case err == nil:
 		s.Loaded = true
 	case fsm.IsNewerVersion(err):
@@ -30,7 +31,7 @@ func (r *Report) loadSnapshot() {
 // again. The name is only a hint for the operator, so a snapshot that does not load yields "".
 func (r *Report) recoveredGroup() string {
 	m := fsm.New()
-	if len(r.Snapshots) == 0 || restoreFile(m, r.Snapshots[0].File) != nil {
+	if len(r.Snapshots) == 0 || r.restoreFile(m, r.Snapshots[0].File) != nil {
 		return ""
 	}
 	if s := m.Shards(); s.Sharded() && s.Status == shard.Recovered {
@@ -40,8 +41,8 @@ func (r *Report) recoveredGroup() string {
 }
 
 // restoreFile loads the snapshot at path into m.
-func restoreFile(m *fsm.Machine, path string) error {
-	snaps, _, err := logstore.ReadSnapshots(filepath.Dir(path))
+func (r *Report) restoreFile(m *fsm.Machine, path string) error {
+	snaps, _, err := logstore.ReadSnapshots(filepath.Dir(path), r.withKeys())
 	if err != nil {
 		return err
 	}
@@ -55,8 +56,8 @@ func restoreFile(m *fsm.Machine, path string) error {
 
 // Replay returns the state that a stopped node's snapshot and whole log produce, committed or not. It
 // changes nothing. The caller must keep the node from starting.
-func Replay(dir string) (_ *fsm.Machine, err error) {
-	r := &Recovery{dir: dir}
+func Replay(dir string, keys *keyring.Keyring) (_ *fsm.Machine, err error) {
+	r := &Recovery{dir: dir, plan: Plan{Keys: keys}}
 	if r.Report, err = check(dir, &r.plan); err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ func unloadable(t *testing.T) *fsm.Machine {
 
 func TestCheckLoadsTheSnapshot(t *testing.T) {
 	dir := survivor(t, true)
-	report, err := Check(dir)
+	report, err := Check(dir, nil)
 	if must(t, err); len(report.Findings) > 0 || !report.Snapshots[0].Loaded {
 		t.Fatalf("an intact directory: %+v", report)
 	}
@@ -39,7 +39,7 @@ func TestCheckLoadsTheSnapshot(t *testing.T) {
 	_, err = unloadable(t).Snapshot().WriteTo(sink)
 	must(t, errors.Join(err, sink.Close()))
 
-	report, err = Check(dir)
+	report, err = Check(dir, nil)
 	must(t, err)
 	if s := report.Snapshots[0]; !s.Intact || s.Loaded || len(report.Findings) != 1 || !strings.Contains(report.Findings[0], `user "u" has no rules`) {
 		t.Errorf("a snapshot with valid checksums that does not load: %+v", report)
@@ -47,7 +47,7 @@ func TestCheckLoadsTheSnapshot(t *testing.T) {
 }
 
 func TestRestoreWritesNoUnloadableSnapshot(t *testing.T) {
-	r, err := OpenRestore(t.TempDir(), "n1", "users.json", "")
+	r, err := OpenRestore(t.TempDir(), "n1", "users.json", StoreFormat{})
 	must(t, err)
 	defer r.Close()
 	if err := r.Apply(unloadable(t)); !errors.Is(err, fsm.ErrUnloadable) {

@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
@@ -23,10 +24,13 @@ type Migration struct {
 // Migrate converts a stopped node's log to another format. It writes the new log next to the old,
 // switches by atomically replacing identity.json, and then removes the old log. After a crash the
 // directory has a complete log in one of the formats, and calling Migrate again finishes the job.
-func Migrate(dir string, to logstore.Kind) (*Migration, error) { return migrate(dir, to, nil) }
+// Unless keys is nil, the new log is encrypted.
+func Migrate(dir string, to logstore.Kind, keys *keyring.Keyring) (*Migration, error) {
+	return migrate(dir, to, keys, nil)
+}
 
 // migrate is Migrate with a crash hook; see runSteps.
-func migrate(dir string, to logstore.Kind, crash func(step string) error) (*Migration, error) {
+func migrate(dir string, to logstore.Kind, keys *keyring.Keyring, crash func(step string) error) (*Migration, error) {
 	if err := logstore.CheckKind(to); err != nil {
 		return nil, err
 	}
@@ -35,7 +39,7 @@ func migrate(dir string, to logstore.Kind, crash func(step string) error) (*Migr
 		return nil, err
 	}
 	defer release()
-	r, err := check(dir, &Plan{})
+	r, err := check(dir, &Plan{Keys: keys})
 	switch {
 	case err != nil:
 		return nil, err
@@ -43,6 +47,11 @@ func migrate(dir string, to logstore.Kind, crash func(step string) error) (*Migr
 		return nil, fmt.Errorf("data dir check failed: %s", r.Findings[0])
 	case !r.id.StoresCreated:
 		return nil, fmt.Errorf("%s has no log yet: start the node with --log-store %s", dir, to)
+	}
+	if keys != nil {
+		if err := r.id.CheckEncryption(dir, to); err != nil {
+			return nil, err
+		}
 	}
 	m := &Migration{From: r.id.LogKind(), To: to, Entries: r.Log.Entries}
 	if err := runSteps("migrate", m.steps(r), crash); err != nil {
@@ -80,11 +89,11 @@ func (m *Migration) steps(r *Report) []step {
 
 // copy creates the new log and copies the entries that Raft needs.
 func (m *Migration) copy(stores string, r *Report) error {
-	from, err := m.From.Read(stores, r.ClusterID)
+	from, err := m.From.Read(stores, r.ClusterID, r.withKeys())
 	if err != nil {
 		return err
 	}
-	to, err := m.To.Create(stores, r.ClusterID)
+	to, err := m.To.Create(stores, r.ClusterID, r.withKeys())
 	if err != nil {
 		return errors.Join(err, from.Close())
 	}

@@ -20,12 +20,12 @@ func TestMigrate(t *testing.T) {
 	for _, snapshot := range tier.Size([]bool{true}, []bool{false, true}) {
 		for at := 0; ; at++ {
 			dir := survivor(t, snapshot)
-			before, err := Check(dir)
+			before, err := Check(dir, nil)
 			must(t, err)
 			for _, to := range []logstore.Kind{logstore.Segmented, logstore.Bolt} {
 				n := 0
 				crashed := errors.New("crash")
-				_, err = migrate(dir, to, func(string) error {
+				_, err = migrate(dir, to, nil, func(string) error {
 					if n++; n > at {
 						return crashed
 					}
@@ -35,7 +35,7 @@ func TestMigrate(t *testing.T) {
 					t.Fatal(err)
 				}
 				checkKeys(t, dir)
-				m, again := Migrate(dir, to)
+				m, again := Migrate(dir, to, nil)
 				if again != nil || m.To != to {
 					t.Fatalf("to %s, again after a crash at step %d: %+v, %v", to, at, m, again)
 				}
@@ -72,17 +72,17 @@ func TestNodeKeepsTheKindOfItsLog(t *testing.T) {
 		}
 		d.Close()
 		if has == logstore.Bolt {
-			_, err := Migrate(dir, logstore.Segmented)
+			_, err := Migrate(dir, logstore.Segmented, nil)
 			must(t, err)
 		}
 	}
 	must(t, os.Truncate(fmt.Sprintf("%s/%016d.seg", logstore.Segmented.Path(dir), 1), 5000))
-	r, err := Check(dir)
+	r, err := Check(dir, nil)
 	must(t, err)
 	if len(r.Findings) != 1 || !strings.Contains(r.Findings[0], logstore.Segmented.Path(dir)) {
 		t.Errorf("findings: %q", r.Findings)
 	}
-	if _, err := Migrate(dir, logstore.Bolt); err == nil || !strings.Contains(err.Error(), "check failed") {
+	if _, err := Migrate(dir, logstore.Bolt, nil); err == nil || !strings.Contains(err.Error(), "check failed") {
 		t.Errorf("a damaged log was migrated: %v", err)
 	}
 }

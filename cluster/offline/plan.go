@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/raftkv/raftkv/cluster/keyring"
 )
 
 // Plan selects the part of the log that a Recovery keeps. The zero value keeps everything.
@@ -14,6 +16,8 @@ type Plan struct {
 	Until uint64 // the last entry to keep; 0 means the end of the log
 	// Retry is the index of an entry to apply even though it has crashed this node.
 	Retry uint64
+	// Keys decrypts the old files and encrypts the new ones; nil means plaintext.
+	Keys *keyring.Keyring
 	// RecordCrashes enables the crash file, so that the next run knows which entry, if any, killed
 	// this process. It redirects the Go runtime's crash output, which is process-wide.
 	RecordCrashes bool

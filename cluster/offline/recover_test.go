@@ -112,7 +112,7 @@ func checkKeys(t *testing.T, dir string) *Recovery {
 	t.Helper()
 	r := &Recovery{dir: dir, machine: fsm.New()}
 	var err error
-	r.Report, err = Check(dir)
+	r.Report, err = Check(dir, nil)
 	must(t, err)
 	if len(r.Report.Findings) > 0 {
 		t.Fatalf("findings: %q", r.Report.Findings)
@@ -217,7 +217,7 @@ func checkFinishes(t *testing.T, dir, cluster string) {
 func checkArchived(t *testing.T, dir string) {
 	t.Helper()
 	before := filepath.Join(dir, archivePrefix+oldCluster)
-	if old, err := Check(before); err != nil || len(old.Findings) > 0 || old.ClusterID != oldCluster || old.Last() != (Position{13, 4}) {
+	if old, err := Check(before, nil); err != nil || len(old.Findings) > 0 || old.ClusterID != oldCluster || old.Last() != (Position{13, 4}) {
 		t.Errorf("what was kept: %+v, %v", old, err)
 	}
 	left := []string{}
@@ -247,7 +247,7 @@ func TestRecoverTwice(t *testing.T) {
 	r.Close()
 	must(t, err)
 	again := &Recovery{dir: dir, machine: fsm.New()} // as if other nodes had joined and been lost
-	again.Report, err = Check(dir)
+	again.Report, err = Check(dir, nil)
 	must(t, errors.Join(err, again.detectUnfinished(), again.replay()))
 	again.crash = func(step string) error {
 		if step == "keep vote" {
@@ -288,7 +288,7 @@ func checkAgain(t *testing.T, dir string) {
 	if left, _ := filepath.Glob(filepath.Join(dir, recoveredPrefix+"*")); len(left) != 1 || !strings.HasSuffix(left[0], id) {
 		t.Errorf("left over: %q", left)
 	}
-	if old, err := Check(filepath.Join(dir, archivePrefix+oldCluster)); err != nil || len(old.Findings) > 0 || old.ClusterID != oldCluster {
+	if old, err := Check(filepath.Join(dir, archivePrefix+oldCluster), nil); err != nil || len(old.Findings) > 0 || old.ClusterID != oldCluster {
 		t.Errorf("what was kept: %+v, %v", old, err)
 	}
 }
@@ -469,7 +469,7 @@ func listing(t *testing.T, dir string) (list []string) {
 func TestCheckChangesNothing(t *testing.T) {
 	dir := survivor(t, true)
 	before := listing(t, dir)
-	r, err := Check(dir)
+	r, err := Check(dir, nil)
 	must(t, err)
 	want := LogReport{Store: logstore.Bolt, First: Position{9, 3}, Last: Position{13, 4}, Entries: 5, Bytes: r.Log.Bytes}
 	if r.Log != want || len(r.Findings) > 0 || r.Addresses["n2"] != "127.0.0.1:1" || len(r.Configuration.Voters) != 3 {
@@ -494,7 +494,7 @@ func initDataDir(t *testing.T, dir string) {
 func TestCheckUninitialized(t *testing.T) {
 	dir := t.TempDir()
 	initDataDir(t, dir)
-	if r, err := Check(dir); err != nil || r.State != datadir.Uninitialized || r.NodeID != "n1" || len(r.Findings) > 0 {
+	if r, err := Check(dir, nil); err != nil || r.State != datadir.Uninitialized || r.NodeID != "n1" || len(r.Findings) > 0 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -505,8 +505,8 @@ func TestRefusedWhileNodeIsRunning(t *testing.T) {
 	d, err := datadir.Open(dir, "n1")
 	must(t, err)
 	defer d.Close()
-	_, checked := Check(dir)
-	_, migrated := Migrate(dir, logstore.Segmented)
+	_, checked := Check(dir, nil)
+	_, migrated := Migrate(dir, logstore.Segmented, nil)
 	for _, err := range []error{checked, migrated} {
 		if err == nil || !strings.Contains(err.Error(), "a node is running") {
 			t.Errorf("while a node is running: %v", err)

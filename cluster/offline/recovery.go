@@ -62,6 +62,11 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 	case r.Report.State == datadir.Uninitialized || r.Report.Last().Index == 0:
 		return nil, fmt.Errorf("%s has nothing to recover: the node was never a member of a cluster", dir)
 	}
+	if plan.Keys != nil {
+		if err := r.Report.id.CheckEncryption(dir, ""); err != nil {
+			return nil, err
+		}
+	}
 	if err := r.detectUnfinished(); err != nil {
 		return nil, err
 	}

@@ -196,7 +196,7 @@ func (r *Recovery) loadBase(m *fsm.Machine) error {
 		return nil
 	}
 	dir := r.stores(datadir.SnapshotDir)
-	if err := restoreFile(m, r.base.File); fsm.IsNewerVersion(err) {
+	if err := r.Report.restoreFile(m, r.base.File); fsm.IsNewerVersion(err) {
 		return fmt.Errorf("%s: %w; start this node with the version of raftkv that wrote it, or a newer one", dir, err)
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
@@ -206,7 +206,7 @@ func (r *Recovery) loadBase(m *fsm.Machine) error {
 
 // eachEntry calls fn for the entries of the log, including those that a snapshot covers.
 func (r *Recovery) eachEntry(fn func(*raft.Log) error) error {
-	logs, err := r.Report.id.LogKind().Read(r.stores(""), r.Report.ClusterID)
+	logs, err := r.Report.id.LogKind().Read(r.stores(""), r.Report.ClusterID, r.Report.withKeys())
 	if err != nil {
 		return err
 	}

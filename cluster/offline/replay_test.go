@@ -37,7 +37,7 @@ func TestReplacedEntriesAreNotRead(t *testing.T) {
 	read := func(kind logstore.Kind) {
 		t.Helper()
 		r := &Recovery{dir: dir, machine: fsm.New()}
-		r.Report, err = Check(dir)
+		r.Report, err = Check(dir, nil)
 		must(t, err)
 		if len(r.Report.Findings) > 0 || r.Report.Last() != (Position{10, 9}) || r.Report.Log.Entries != 0 || r.Report.Log.Store != kind {
 			t.Errorf("%s: findings %q, last %v, %d entries", r.Report.Log.Store, r.Report.Findings, r.Report.Last(), r.Report.Log.Entries)
@@ -53,7 +53,7 @@ func TestReplacedEntriesAreNotRead(t *testing.T) {
 		}
 	}
 	read(logstore.Bolt)
-	_, err = Migrate(dir, logstore.Segmented)
+	_, err = Migrate(dir, logstore.Segmented, nil)
 	must(t, err)
 	read(logstore.Segmented)
 }

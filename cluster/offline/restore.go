@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/fsm"
@@ -25,20 +26,26 @@ type Restore struct {
 	dir       string
 	id        datadir.Identity
 	extraFile string // name of a file that the caller writes
+	keys      *keyring.Keyring
 	done      bool
 	release   func()
 	crash     func(step string) error // see runSteps
 }
 
+// StoreFormat selects how a restore writes the stores.
+type StoreFormat struct {
+	Log  logstore.Kind    // empty selects the default
+	Keys *keyring.Keyring // nil for plaintext
+}
+
 // OpenRestore locks dir, creating it if necessary. The directory may belong to an uninitialized
 // node, and may contain RDB files or the leftovers of an earlier attempt. extraFile names a file
-// that the caller will add. log is the log format; empty selects the default. The caller must Close
-// the result.
-func OpenRestore(dir, nodeID, extraFile string, log logstore.Kind) (*Restore, error) {
+// that the caller will add. The caller must Close the result.
+func OpenRestore(dir, nodeID, extraFile string, format StoreFormat) (*Restore, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("data dir: %w", err)
 	}
-	r := &Restore{dir: dir, extraFile: extraFile}
+	r := &Restore{dir: dir, extraFile: extraFile, keys: format.Keys}
 	if err := r.prepare(nodeID); err != nil { // check before creating the lock file
 		return nil, err
 	}
@@ -56,7 +63,7 @@ func OpenRestore(dir, nodeID, extraFile string, log logstore.Kind) (*Restore, er
 		release()
 		return nil, err
 	}
-	r.release, r.id.LogStore = release, cmp.Or(log, logstore.DefaultKind)
+	r.release, r.id.LogStore = release, cmp.Or(format.Log, logstore.DefaultKind)
 	return r, nil
 }
 
@@ -139,8 +146,8 @@ func (r *Restore) Apply(m *fsm.Machine) error {
 	stores := filepath.Join(r.dir, r.id.StoresIn)
 	return runSteps("restore", []step{
 		{"vote", func() error { return writeVote(stores, r.id, m.Applied().Term, VoteReport{}) }},
-		{"log", func() error { return writeLog(stores, r.id) }},
-		{"snapshot", func() error { return writeSnapshot(stores, r.id, m, Position(m.Applied())) }},
+		{"log", newStores{stores, r.id, r.keys}.writeLog},
+		{"snapshot", func() error { return newStores{stores, r.id, r.keys}.writeSnapshot(m, Position(m.Applied())) }},
 		{"sync", func() error {
 			return errors.Join(atomicfile.SyncDir(stores), atomicfile.SyncDir(r.dir), atomicfile.SyncDir(filepath.Join(r.dir, "..")))
 		}},

@@ -13,7 +13,7 @@ import (
 
 // restoreInto restores an empty state, crashing before the named step, if any.
 func restoreInto(dir, dieAt string) error {
-	r, err := OpenRestore(dir, "n1", "users.json", "")
+	r, err := OpenRestore(dir, "n1", "users.json", StoreFormat{})
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func TestNoNodeStartsFromHalfARestore(t *testing.T) {
 	if err := restoreInto(dir, ""); err != nil {
 		t.Fatal(err)
 	}
-	report, err := Check(dir)
+	report, err := Check(dir, nil)
 	stores, _ := filepath.Glob(filepath.Join(dir, datadir.RestoredPrefix+"*"))
 	if err != nil || len(report.Findings) > 0 || len(report.Snapshots) != 1 || len(stores) != 1 {
 		t.Fatalf("%+v, %v, with the stores %q", report, err, stores)

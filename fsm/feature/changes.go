@@ -15,6 +15,7 @@ var changes = []struct {
 	{AtomicLimits, "enables the setting transaction-max-steps"},
 	{EvictByModification, "lets CONFIG SET choose the lrm eviction policies"},
 	{MoreDatabases, "allows more than 16 databases"},
+	{Encryption, "allows encryption at rest"},
 	{MoveEdits, "lets slots with large, busy keys move between groups"},
 	{KeptCopies, "keeps moved slots for recoveries, and keeps unfinished moves from taking clients' memory"},
 	{ProvenArchive, "makes raftkv restore refuse a time that the archive does not cover"},

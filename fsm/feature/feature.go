@@ -103,6 +103,7 @@ const (
 	ExactLimits   = 13 // limits follow the work that a command really does
 	WorkingMemory = 13 // the undo log and a command's temporary memory count against the capacity
 	MoreDatabases = 13 // the setting databases
+	Encryption    = 13 // files can be encrypted
 )
 
 // Redis 8.8's behavior in version 13.

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"io"
 	"io/fs"
 	"math"
 	"os"
 	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -19,7 +21,7 @@ import (
 // source of truth. A node without the file has never known its cluster's users; but see MarkEstablished.
 //
 // A large file is not rewritten for each change. The changes are appended to a second file, one line each, until
-// that is as large as the first.
+// that is as large as the first. An encrypted file is always rewritten.
 const (
 	changesSuffix = ".changes"
 	minLargeFile  = 16 << 10
@@ -66,11 +68,14 @@ type Stored struct {
 	OwnDefault bool
 }
 
-// Read loads a users file.
-func Read(path string) (Stored, error) {
+// Read loads a users file. keys may be nil unless the file is encrypted.
+func Read(path string, keys *keyring.Keyring) (Stored, error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Stored{}, nil
+	}
+	if keyring.IsEncrypted(text) {
+		text, err = decrypt(keys, text)
 	}
 	var base usersJSON
 	if err == nil {
@@ -95,9 +100,9 @@ func Read(path string) (Stored, error) {
 	return s, err
 }
 
-// Write atomically replaces the users file.
-func Write(path string, u *system.Users) error {
-	return (&file{path: path}).rewrite(Stored{Users: u})
+// Write atomically replaces the users file. It encrypts the file unless keys is nil.
+func Write(path string, keys *keyring.Keyring, u *system.Users) error {
+	return (&file{path: path, keys: keys}).rewrite(Stored{Users: u})
 }
 
 // Persist writes the effective users to the file if they have changed, and are the cluster's. Calls must be
@@ -120,18 +125,34 @@ func (u *Users) Persist(final bool) {
 
 // file writes a users file.
 type file struct {
-	path     string // empty disables it
+	path     string           // empty disables it
+	keys     *keyring.Keyring // nil for plaintext
 	content  Stored
 	size     int // of the main file; 0 unless this process has written it
 	appended int // size of the changes
 }
 
-func newFile(path string, content Stored) file {
-	f := file{path: path, content: content}
+func newFile(path string, keys *keyring.Keyring, content Stored) file {
+	f := file{path: path, keys: keys, content: content}
 	if changes, err := os.Stat(path + changesSuffix); err == nil { // left by a crash
 		f.appended = int(changes.Size())
 	}
 	return f
+}
+
+// rekey rewrites the file unless all of it is encrypted with the primary key. After an error, the next
+// store tries again.
+func (f *file) rekey() error {
+	if f.keys == nil || f.content.Users == nil {
+		return nil
+	}
+	text, _ := os.ReadFile(f.path) // an unreadable file names no key
+	if id, _ := keyring.KeyOf(bytes.NewReader(text)); id == f.keys.Primary() && f.appended == 0 {
+		return nil
+	}
+	s := f.content
+	f.content = Stored{}
+	return f.rewrite(s)
 }
 
 func (f *file) store(s Stored, final bool) error {
@@ -141,7 +162,7 @@ func (f *file) store(s Stored, final bool) error {
 	case old.Users.Equal(s.Users):
 		f.content = s // shares its pages with the next revision
 		return nil
-	case !final && f.size >= minLargeFile && f.appended < f.size && s.Users.Rev() > old.Users.Rev():
+	case !final && f.keys == nil && f.size >= minLargeFile && f.appended < f.size && s.Users.Rev() > old.Users.Rev():
 		line := usersJSON{From: old.Users.Rev(), Revision: s.Users.Rev()}.encode(slices.Collect(old.Users.Diff(s.Users)))
 		if appendTo(f.path+changesSuffix, line) == nil {
 			f.content, f.appended = s, f.appended+len(line)
@@ -154,11 +175,14 @@ func (f *file) store(s Stored, final bool) error {
 func (f *file) rewrite(s Stored) error {
 	f.size = 0
 	text := usersJSON{Revision: s.Users.Rev(), OwnDefault: s.OwnDefault}.encode(s.Users.List())
-	if err := atomicfile.Write(f.path, text); err != nil {
+	text, err := encrypt(f.keys, text)
+	if err == nil {
+		err = atomicfile.Write(f.path, text)
+	}
+	if err != nil {
 		return err
 	}
-	var err error
-	if len(text) >= minLargeFile {
+	if f.keys == nil && len(text) >= minLargeFile {
 		err = atomicfile.Write(f.path+changesSuffix, nil)
 	} else if err = os.Remove(f.path + changesSuffix); errors.Is(err, fs.ErrNotExist) {
 		err = nil
@@ -167,6 +191,29 @@ func (f *file) rewrite(s Stored) error {
 		f.content, f.size, f.appended = s, len(text), 0
 	}
 	return err
+}
+
+// encrypt returns text itself if keys is nil.
+func encrypt(keys *keyring.Keyring, text []byte) ([]byte, error) {
+	if keys == nil {
+		return text, nil
+	}
+	var out bytes.Buffer
+	w, err := keys.Encrypt(&out)
+	if err != nil {
+		return nil, err
+	}
+	_, err = w.Write(text)
+	err = errors.Join(err, w.Close())
+	return out.Bytes(), err
+}
+
+func decrypt(keys *keyring.Keyring, sealed []byte) ([]byte, error) {
+	r, err := keys.Decrypt(bytes.NewReader(sealed))
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(r)
 }
 
 func appendTo(path string, line []byte) error {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
@@ -62,6 +63,8 @@ type Options struct {
 	Password string
 	// File caches the last effective users across restarts. Empty disables the cache.
 	File string
+	// Keys encrypts File; nil means plaintext.
+	Keys *keyring.Keyring
 	// Group is the name that the node is configured to bootstrap its group with, if any.
 	Group  string
 	LogLen int // the maximum length of the ACL log
@@ -79,11 +82,13 @@ func New(o Options) *Users {
 		hash := acl.HashOf([]byte(o.Password))
 		u.requirePass = &hash
 	}
-	last, err := Read(o.File)
-	u.file, u.position = newFile(o.File, last), position{known: last.Users != nil, group: o.Group}
+	last, err := Read(o.File, o.Keys)
+	u.file, u.position = newFile(o.File, o.Keys, last), position{known: last.Users != nil, group: o.Group}
 	if err != nil {
 		u.logger.Error("cannot read the users file; logins are refused until this node has caught up with the log", "file", o.File, "error", err)
 		last.Users = denyAll
+	} else if err := u.file.rekey(); err != nil {
+		u.logger.Warn("cannot encrypt the users file with the first key", "file", o.File, "error", err)
 	}
 	u.table.Store(&Table{owner: u})
 	u.publishLocked(last.Users)

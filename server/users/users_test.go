@@ -15,14 +15,14 @@ import (
 func TestForeignFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users.json")
 	foreign := system.NewUsers(1, []system.User{{Name: "theirs", Rules: "on\nnopass", Born: 1}})
-	if err := Write(path, foreign); err != nil {
+	if err := Write(path, nil, foreign); err != nil {
 		t.Fatal(err)
 	}
 	u := New(Options{File: path, Logger: slog.New(slog.DiscardHandler)})
 	u.Update(system.NewUsers(1, []system.User{{Name: "ours", Rules: "on", Born: 1}}))
 	u.MarkCaughtUp()
 	u.Persist(false)
-	stored, err := Read(path)
+	stored, err := Read(path, nil)
 	if kept := stored.Users; err != nil || kept.Len() != 1 || kept.List()[0].Name != "ours" {
 		t.Errorf("kept %v, %v", kept, err)
 	}
@@ -54,7 +54,7 @@ func TestLargeFileTakesChanges(t *testing.T) {
 		final := i == len(changes)-1
 		u.Update(want)
 		u.Persist(final)
-		if got, err := Read(path); err != nil || !got.Users.Equal(want) || (u.file.appended > 0) != (i > 0 && !final) {
+		if got, err := Read(path, nil); err != nil || !got.Users.Equal(want) || (u.file.appended > 0) != (i > 0 && !final) {
 			t.Errorf("change %d: got revision %d with %d appended bytes, %v", i, got.Users.Rev(), u.file.appended, err)
 		}
 	}

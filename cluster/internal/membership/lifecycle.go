@@ -30,6 +30,7 @@ type Lifecycle struct {
 	JoinAddrs  []string
 	Learner    bool // the node joins as a permanent learner, and never bootstraps
 	NewAddress bool // no peer can know this address, so Listen need not wait
+	Encrypts   bool // the node has an encryption key
 
 	Disk      *replica.DiskHealth
 	Former    FormerCluster
@@ -241,6 +242,9 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 		return l.State.Self(), nil
 	case r.Known:
 		return system.Member{}, api.RefuseFinalf("%s", lostDiskAdvice(r.ID, r.Version))
+	case l.Encrypts && r.Version < feature.Encryption:
+		return system.Member{}, api.RefuseFinalf("%s has an --encryption-key-file, but encryption needs cluster version %d, and the cluster is at %d: finalize with raftkv upgrade first (in a group that is not added yet, give every node a key), or start %[1]s without the key",
+			id.NodeID, feature.Encryption, r.Version)
 	case l.inviting != "" && (l.inviting != r.Inviter || id.NodeID < r.Inviter):
 		return system.Member{}, api.Refusef("%s is inviting a node itself; if two nodes invite each other, the smaller id wins", id.NodeID)
 	}

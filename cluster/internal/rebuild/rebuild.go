@@ -4,7 +4,6 @@
 package rebuild
 
 import (
-	"bufio"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -14,14 +13,12 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/fsm"
 )
 
@@ -46,6 +43,8 @@ type Config struct {
 	Dir  *datadir.Dir
 	Free func() (int64, error) // free bytes on the disk, beyond its reserve
 	Log  *slog.Logger
+	// Encrypt encrypts the files with a key that exists only in memory, since no later process reads them.
+	Encrypt bool
 	// Ctx is canceled when the node stops. Spawn starts a goroutine that the node waits for before
 	// calling Close.
 	Ctx   context.Context
@@ -54,7 +53,8 @@ type Config struct {
 
 // Spools holds at most one copy per requesting node.
 type Spools struct {
-	cfg Config
+	cfg  Config
+	keys *keyring.Keyring // nil for plaintext
 
 	mu     sync.Mutex // guards the fields below
 	byNode map[string]*Spool
@@ -68,7 +68,7 @@ type Spool struct {
 	ready   chan struct{} // closed once offer and err are set
 	offer   Offer
 	err     error
-	file    *os.File    // guarded by Spools.mu
+	file    *File       // guarded by Spools.mu
 	idle    *time.Timer // guarded by Spools.mu
 }
 
@@ -83,7 +83,11 @@ func Open(cfg Config) (*Spools, error) {
 			return nil, fmt.Errorf("data dir: %w", err)
 		}
 	}
-	return &Spools{cfg: cfg, byNode: map[string]*Spool{}}, nil
+	sp := &Spools{cfg: cfg, byNode: map[string]*Spool{}}
+	if cfg.Encrypt {
+		sp.keys, err = keyring.Ephemeral()
+	}
+	return sp, err
 }
 
 // CheckSpace returns an error unless size bytes fit on the disk without using the reserve.
@@ -121,16 +125,13 @@ func (sp *Spools) Capture(nonce string, state func() *fsm.Snapshot) {
 
 // fill writes state to the spool's file.
 func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
-	file, err := sp.create()
 	sum := sha256.New()
 	var size int64
-	if err == nil {
-		b := bufio.NewWriterSize(spoolWriter{sp, file}, MaxPart)
+	file, err := sp.write(func(w io.Writer) (err error) {
 		state.SinglePass()
-		if size, err = state.WriteTo(io.MultiWriter(b, sum)); err == nil {
-			err = b.Flush()
-		}
-	}
+		size, err = state.WriteTo(io.MultiWriter(w, sum))
+		return err
+	})
 	state.Release()
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
@@ -143,73 +144,28 @@ func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
 	}
 }
 
-// create creates an empty spool file.
-func (sp *Spools) create() (*os.File, error) {
-	name := strings.Replace(Pattern, "*", uuid.NewString(), 1)
-	return sp.cfg.Dir.Root().OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
-}
-
 // Download saves another node's copy, validates it, and returns the file positioned at its start.
 // The caller must pass the file to Remove.
-func (sp *Spools) Download(o Offer, r io.Reader) (_ *os.File, err error) {
+func (sp *Spools) Download(o Offer, r io.Reader) (*File, error) {
 	if err := sp.CheckSpace(o.Size); err != nil {
 		return nil, err
 	}
-	file, err := sp.create()
+	file, err := sp.write(func(w io.Writer) error {
+		_, err := io.Copy(w, r)
+		return err
+	})
 	if err != nil {
-		return nil, err
-	}
-	defer func() {
-		if err != nil {
-			sp.Remove(file)
-		}
-	}()
-	b := bufio.NewWriterSize(spoolWriter{sp, file}, MaxPart)
-	if _, err := io.Copy(b, r); err != nil {
-		return nil, err
-	}
-	if err := b.Flush(); err != nil {
 		return nil, err
 	}
 	at, err := fsm.ValidateSnapshot(io.NewSectionReader(file, 0, o.Size))
+	if err == nil && at.Index != o.Index {
+		err = fmt.Errorf("the leader's state should be at index %d, but is at %d", o.Index, at.Index)
+	}
 	if err != nil {
+		sp.Remove(file)
 		return nil, err
 	}
-	if at.Index != o.Index {
-		return nil, fmt.Errorf("the leader's state should be at index %d, but is at %d", o.Index, at.Index)
-	}
-	_, err = file.Seek(0, io.SeekStart)
-	return file, err
-}
-
-// Remove closes and deletes a spool file.
-func (sp *Spools) Remove(file *os.File) {
-	file.Close()
-	if err := sp.cfg.Dir.Root().Remove(filepath.Base(file.Name())); err != nil {
-		sp.cfg.Log.Warn("cannot remove rebuild spool file", "file", file.Name(), "error", err)
-	}
-}
-
-// spoolWriter writes to a spool file. It checks free space before every write, because the disk has
-// other writers, and fails once the node stops. It syncs every write, because a backlog of dirty
-// pages would delay the log's fsyncs.
-type spoolWriter struct {
-	sp   *Spools
-	file *os.File
-}
-
-func (f spoolWriter) Write(b []byte) (int, error) {
-	if err := f.sp.cfg.Ctx.Err(); err != nil {
-		return 0, err
-	}
-	if err := f.sp.CheckSpace(int64(len(b))); err != nil {
-		return 0, err
-	}
-	n, err := f.file.Write(b)
-	if err == nil {
-		err = f.file.Sync()
-	}
-	return n, err
+	return file, nil
 }
 
 // Reached reports whether the spool's log entry has been applied.
@@ -239,7 +195,7 @@ func (sp *Spools) Read(nonce string, offset, size int64) ([]byte, error) {
 }
 
 // open returns the file of a complete spool, or nil, and resets its idle timer.
-func (sp *Spools) open(nonce string) *os.File {
+func (sp *Spools) open(nonce string) *File {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
 	s := sp.find(nonce)

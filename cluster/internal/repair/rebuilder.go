@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -77,7 +76,7 @@ type RebuildJob struct {
 	From  rebuild.Offer
 	// Copy passes the downloaded state to the applier. Whichever goroutine swaps the pointer to nil
 	// may use the file.
-	Copy  atomic.Pointer[os.File]
+	Copy  atomic.Pointer[rebuild.File]
 	Ended chan error // receives the result of the applier's attempt to install the state
 	// Installed is the index at which the applier installed the state, or 0. Other goroutines may
 	// read it after receiving from Ended.
@@ -178,7 +177,7 @@ func (r *Rebuilder) clientError(err error) error {
 }
 
 // Download fetches the leader's copy into a file and validates it.
-func (r *Rebuilder) Download(rb *RebuildJob) (*os.File, error) {
+func (r *Rebuilder) Download(rb *RebuildJob) (*rebuild.File, error) {
 	fetch := func(offset, size int64) ([]byte, error) { return r.fetch(rb, offset, size) }
 	return r.Spools.Download(rb.From, rb.From.Reader(int64(r.ChunkSize), fetch))
 }
@@ -186,7 +185,7 @@ func (r *Rebuilder) Download(rb *RebuildJob) (*os.File, error) {
 // install hands the file to the applier and persists the new state. To get the applier to run even
 // in an idle cluster, it requests a snapshot. The applier swaps in the new state first, so the
 // snapshot contains it.
-func (r *Rebuilder) install(rb *RebuildJob, file *os.File) error {
+func (r *Rebuilder) install(rb *RebuildJob, file *rebuild.File) error {
 	defer r.Spools.Remove(file)
 	if r.State.AwaitApplied(rb.Ctx, rb.From.Index) != nil {
 		return errors.New("this node does not catch up with the leader's log")
@@ -227,7 +226,7 @@ func (r *Rebuilder) CheckReplay(rb *RebuildJob, to uint64) error {
 
 // Replay restores file into the empty Machine m, and applies local log entries up to the given
 // position.
-func (r *Rebuilder) Replay(m *fsm.Machine, file *os.File, to fsm.Position) error {
+func (r *Rebuilder) Replay(m *fsm.Machine, file *rebuild.File, to fsm.Position) error {
 	if err := m.Restore(file); err != nil {
 		return err
 	}
@@ -298,7 +297,7 @@ func (r *Rebuilder) SwapIn() error {
 }
 
 // reload replaces the state with the copy in file, brought up to the same position.
-func (r *Rebuilder) reload(rb *RebuildJob, file *os.File) error {
+func (r *Rebuilder) reload(rb *RebuildJob, file *rebuild.File) error {
 	at := r.Machine.Applied()
 	if err := r.CheckReplay(rb, at.Index); err != nil {
 		return err

@@ -20,11 +20,12 @@ const TrailingLogs = 4096
 // RaftNode is a running hashicorp/raft instance and its stores.
 type RaftNode struct {
 	*raft.Raft
-	Disk    *disk.Disk
-	Logs    logstore.Store
-	Guarded raft.LogStore // Logs as hashicorp/raft sees it; see disk.Disk.Guard
-	Votes   *logstore.VoteStore
-	Snaps   *logstore.Snapshots
+	Disk     *disk.Disk
+	Logs     logstore.Store
+	Guarded  raft.LogStore      // Logs as hashicorp/raft sees it; see disk.Disk.Guard
+	Segments *logstore.Segments // the store below Logs; nil for the bolt log
+	Votes    *logstore.VoteStore
+	Snaps    *logstore.Snapshots
 
 	pending  sync.RWMutex // read-locked while a caller waits on a future
 	stopping atomic.Bool

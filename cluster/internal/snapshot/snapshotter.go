@@ -86,7 +86,7 @@ func (s *Snapshotter) Run() {
 // writeIfDue writes a snapshot if the policy or the free space calls for one.
 func (s *Snapshotter) writeIfDue(idleTicks int) {
 	pending, forSpace := s.Stats.backlog(), s.dueForSpace()
-	if !forSpace && !s.Policy.due(pending, idleTicks) || !s.allowed() {
+	if !forSpace && !s.Policy.due(pending, idleTicks) || !s.Allowed() {
 		return
 	}
 	// A snapshot that should not fit is still attempted, because it may compress well.
@@ -120,8 +120,8 @@ func (s *Snapshotter) writeIfDue(idleTicks int) {
 	}
 }
 
-// allowed reports whether the node may take automatic snapshots.
-func (s *Snapshotter) allowed() bool {
+// Allowed reports whether the node may take automatic snapshots.
+func (s *Snapshotter) Allowed() bool {
 	return !s.State.Applied.Broken.Load() && s.Divergence.CanSnapshot() && !s.Rebuilding() && !s.BackingOff()
 }
 

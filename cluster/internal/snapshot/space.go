@@ -59,7 +59,7 @@ func (s *Snapshotter) Writing() bool { return s.Stats.Writing.Load() > 0 && !s.S
 // wakeIfDue wakes Run if it should take a snapshot for space, and reports whether it did. A small
 // volume can fill between two ticks.
 func (s *Snapshotter) wakeIfDue() bool {
-	if !s.dueForSpace() || s.Stats.failing.Load() || !s.allowed() {
+	if !s.dueForSpace() || s.Stats.failing.Load() || !s.Allowed() {
 		return false
 	}
 	select {

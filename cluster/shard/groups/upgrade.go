@@ -166,5 +166,5 @@ func (l *local) checkNotAhead(h header) error {
 	if s.Status != shard.Waiting || own <= cluster {
 		return nil
 	}
-	return fmt.Errorf("group %s is at cluster version %d, and the cluster is at %d: start the group's nodes with --group %[1]s and empty data directories, or run raftkv upgrade first", s.Self, own, cluster)
+	return fmt.Errorf("group %s is at cluster version %d, and the cluster is at %d: start the group's nodes with --group %[1]s and empty data directories, and without encryption, or run raftkv upgrade first", s.Self, own, cluster)
 }

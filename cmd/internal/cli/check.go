@@ -20,7 +20,11 @@ func runCheck(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
-	r, err := offline.Check(cfg.DataDir)
+	keys, err := cfg.LoadKeys()
+	if err != nil {
+		return err
+	}
+	r, err := offline.Check(cfg.DataDir, keys)
 	if err != nil {
 		return err
 	}

@@ -37,6 +37,9 @@ func runConfig(args []string, env environment) error {
 	if err := new(certStores).open(cfg, slog.New(slog.DiscardHandler)); err != nil {
 		return err
 	}
+	if _, err := cfg.LoadKeys(); err != nil {
+		return err
+	}
 	for _, warning := range cfg.Warnings {
 		fmt.Fprintln(env.stderr, "warning: "+client.Printable(warning))
 	}

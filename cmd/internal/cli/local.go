@@ -58,6 +58,9 @@ func runLocal(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
+	if _, err := cfg.LoadKeys(); err != nil {
+		return err
+	}
 	cfg.ChooseForwardPort(canListen)
 	// Pdeathsig (see sysProcAttr) fires when the parent thread exits, so pin this goroutine to its
 	// thread.
@@ -186,6 +189,9 @@ func (n *localNode) arguments() []string {
 	}
 	if n.CrossSlot != "" {
 		args = append(args, "--cross-slot", n.CrossSlot)
+	}
+	if n.EncryptionKeyFile != "" {
+		args = append(args, "--encryption-key-file", n.EncryptionKeyFile)
 	}
 	if n.Group != "" {
 		args = append(args, "--group", n.Group, "--home", strings.Join(n.Home, ","))

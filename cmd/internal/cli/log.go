@@ -15,7 +15,11 @@ func runLog(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
-	o := offline.ListOptions{From: cfg.From, To: cfg.To}
+	keys, err := cfg.LoadKeys()
+	if err != nil {
+		return err
+	}
+	o := offline.ListOptions{From: cfg.From, To: cfg.To, Keys: keys}
 	switch {
 	case cfg.Secrets:
 		o.Detail = describe.Secrets

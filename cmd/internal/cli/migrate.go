@@ -14,7 +14,11 @@ func runMigrate(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
-	m, err := offline.Migrate(cfg.DataDir, logstore.Kind(cfg.LogStore))
+	keys, err := cfg.LoadKeys()
+	if err != nil {
+		return err
+	}
+	m, err := offline.Migrate(cfg.DataDir, logstore.Kind(cfg.LogStore), keys)
 	if err != nil {
 		return err
 	}

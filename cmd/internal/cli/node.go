@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 	"github.com/raftkv/raftkv/cluster/sys/uring"
 	"github.com/raftkv/raftkv/cmd/internal/config"
@@ -52,6 +54,7 @@ type process struct {
 	metrics         *metrics.Registry
 	ports           listeners
 	certs           certStores
+	keys            *keyring.Keyring // nil if encryption is off
 	backups         backups
 	files           redisFiles
 	events          *events.Timeline
@@ -157,6 +160,12 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 // start opens and starts all components. It binds the ports first, so that a port conflict leaves
 // the disk untouched. ctx is canceled when the process exits.
 func (p *process) start(ctx context.Context) (err error) {
+	if p.keys, err = p.cfg.LoadKeys(); err != nil {
+		return err
+	}
+	if err := datadir.CheckKeys(p.cfg.DataDir, p.keys); err != nil { // before the takeover can change anything
+		return err
+	}
 	if err := p.certs.open(p.cfg, p.log); err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func (p *process) secretFiles() (paths []string) {
 	paths = slices.Clone(p.cfg.SecretFiles)
 	clients, _ := p.cfg.ClientFiles()
 	nodes, _ := p.cfg.RaftFiles()
-	for _, key := range []string{clients.Key, nodes.Key} {
+	for _, key := range []string{clients.Key, nodes.Key, p.cfg.EncryptionKeyFile} {
 		if key != "" && !slices.Contains(paths, key) {
 			paths = append(paths, key)
 		}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/server/users"
@@ -40,7 +41,7 @@ func runRecover(args []string, env environment) error {
 	if r.Unfinished != "" {
 		return finishRecovery(env, r)
 	}
-	checkUsersFiles(cfg, r)
+	checkUsersFiles(cfg, plan.Keys, r)
 	explainLoss(env, r, plan.Until)
 	answers := bufio.NewReader(os.Stdin)
 	if err := confirmRisks(cfg, r.Risks, answers, env.stdout); err != nil {
@@ -84,16 +85,16 @@ func confirmRisks(cfg *config.Recover, risks []offline.Risk, answers *bufio.Read
 
 // checkUsersFiles compares who may log in after the recovery with the users files of the surviving nodes. Those also
 // show passwords that were only configured, and changes whose log entries are gone.
-func checkUsersFiles(cfg *config.Recover, r *offline.Recovery) {
+func checkUsersFiles(cfg *config.Recover, keys *keyring.Keyring, r *offline.Recovery) {
 	kept, own := r.Users()
 	if !own {
 		return
 	}
 	_, loggedDefault := kept.Get(users.Default)
-	mine, _ := users.Read(filepath.Join(cfg.DataDir, usersFile)) // a damaged file shows nothing
+	mine, _ := users.Read(filepath.Join(cfg.DataDir, usersFile), keys) // a damaged file shows nothing
 	for _, dir := range append([]string{cfg.DataDir}, cfg.Compare...) {
 		var text string
-		switch theirs, _ := users.Read(filepath.Join(dir, usersFile)); {
+		switch theirs, _ := users.Read(filepath.Join(dir, usersFile), keys); {
 		case theirs.Users.Rev() > kept.Rev() && len(slices.Collect(kept.Diff(theirs.Users))) > 0:
 			text = "The node in " + dir + " had newer users than the new cluster will have. Check ACL LIST after the recovery."
 		case theirs.OwnDefault && !mine.OwnDefault && !loggedDefault:
@@ -154,7 +155,9 @@ func recoveryPlan(cfg *config.Recover, env environment) (offline.Plan, error) {
 		}
 		plan.Skip = append(plan.Skip, skip)
 	}
-	return plan, nil
+	var err error
+	plan.Keys, err = cfg.LoadKeys()
+	return plan, err
 }
 
 // explainLoss prints which writes the recovery may lose.

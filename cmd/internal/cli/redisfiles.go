@@ -34,7 +34,7 @@ func (p *process) takeOverRedisFiles() error {
 	}
 	ctx, stop := signalContext()
 	defer stop()
-	t := takeover{cfg: p.cfg, settings: p.settings, log: p.log}
+	t := takeover{cfg: p.cfg, settings: p.settings, log: p.log, keys: p.keys}
 	err := t.run(ctx)
 	p.files.set = t.files
 	return err

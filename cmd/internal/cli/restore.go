@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/cmd/internal/client"
@@ -32,6 +33,7 @@ const usersWithheldReason = "the old cluster had users, but the user who made th
 type restorer struct {
 	cfg  *config.Restore
 	env  environment
+	keys *keyring.Keyring // nil without a key file
 	load importer.Load
 	name string // file name for messages
 	in   io.Reader
@@ -75,7 +77,10 @@ func newRestorer(cfg *config.Restore, env environment) *restorer {
 	return r
 }
 
-func (r *restorer) run(ctx context.Context) error {
+func (r *restorer) run(ctx context.Context) (err error) {
+	if r.keys, err = r.cfg.LoadKeys(); err != nil {
+		return err
+	}
 	if r.cfg.NodeID != "" { // before a replay, which may take long
 		if err := offline.CheckRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile); err != nil {
 			return err
@@ -172,7 +177,7 @@ func (r *restorer) intoCluster(ctx context.Context) error {
 }
 
 func (r *restorer) intoDirectory(ctx context.Context) error {
-	dir, err := offline.OpenRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile, logstore.Kind(r.cfg.LogStore))
+	dir, err := offline.OpenRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile, offline.StoreFormat{Log: logstore.Kind(r.cfg.LogStore), Keys: r.keys})
 	if err != nil {
 		return err
 	}
@@ -196,6 +201,9 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 	r.printOrigin()
 	r.printf("%s is now the only node of the new cluster %s. Users from the file: %d, settings: %d.", r.cfg.NodeID, dir.ClusterID(), len(r.extras.Users), len(r.extras.Settings))
 	r.printf("Start it with --node-id %s --data-dir %s. Then join the other nodes, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
+	if r.keys != nil {
+		r.printf("Its data is encrypted with key %s, so it also needs --encryption-key-file.", r.keys.Primary())
+	}
 	if r.cfg.NoKeys {
 		r.printf("It has no keys yet. Add the other groups, and then restore again with --node HOST:PORT --replace.")
 	}
@@ -294,5 +302,5 @@ func (r *restorer) writeUsers(m *fsm.Machine) error {
 	if m.OnUsers(func(u *system.Users) { have = u }); have == nil {
 		return nil
 	}
-	return users.Write(filepath.Join(r.cfg.DataDir, usersFile), have)
+	return users.Write(filepath.Join(r.cfg.DataDir, usersFile), r.keys, have)
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/cmd/internal/config"
@@ -35,6 +36,7 @@ type takeover struct {
 	cfg      *config.Config
 	settings *settings.Settings
 	log      *slog.Logger
+	keys     *keyring.Keyring
 	files    *redisfiles.Set
 	former   rdbfile.Extras // of the data directory that is being replaced, if any
 }
@@ -129,7 +131,7 @@ func (t *takeover) load(ctx context.Context, data redisfiles.Data) error {
 }
 
 func (t *takeover) restore(ctx context.Context, data redisfiles.Data) (keys int, err error) {
-	dir, err := offline.OpenRestore(t.cfg.DataDir, t.cfg.NodeID, usersFile, logstore.Kind(t.cfg.LogStore))
+	dir, err := offline.OpenRestore(t.cfg.DataDir, t.cfg.NodeID, usersFile, offline.StoreFormat{Log: logstore.Kind(t.cfg.LogStore), Keys: t.keys})
 	if err != nil {
 		return 0, err
 	}
@@ -139,7 +141,11 @@ func (t *takeover) restore(ctx context.Context, data redisfiles.Data) (keys int,
 		return 0, err
 	}
 	r := newRestorer(&config.Restore{DataDir: t.cfg.DataDir}, environment{stdout: logWriter{t.log}})
+	r.keys = t.keys
 	if former := t.replacedDir(); former != "" {
+		if err := datadir.CheckKeys(former, t.keys); err != nil { // readFormer would take it for damage
+			return 0, err
+		}
 		t.former = t.readFormer(former)
 	}
 	writer, err := t.read(ctx, r, m, data)

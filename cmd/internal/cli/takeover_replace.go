@@ -66,7 +66,7 @@ func (t *takeover) finishReplace() error {
 	if former == "" {
 		return nil
 	}
-	kept := redisfiles.UnusedName(t.realDataDir() + ".replaced-" + time.Now().UTC().Format("20060102T150405Z"))
+	kept := redisfiles.UnusedName(t.realDataDir() + datadir.ReplacedInfix + time.Now().UTC().Format("20060102T150405Z"))
 	if err := atomicfile.Rename(former, kept); err != nil {
 		return err
 	}
@@ -78,11 +78,11 @@ func (t *takeover) finishReplace() error {
 // directory. Damage is no error, because it may be why the operator has chosen Redis's files.
 func (t *takeover) readFormer(dir string) (e rdbfile.Extras) {
 	defer debug.FreeOSMemory() // Redis's data is loaded next
-	if m, err := offline.Replay(dir); err == nil {
+	if m, err := offline.Replay(dir, t.keys); err == nil {
 		snap := m.Snapshot()
 		defer snap.Release()
 		e = snap.Extras(true)
-	} else if cached, _ := users.Read(filepath.Join(dir, usersFile)); cached.Users.Len() > 0 {
+	} else if cached, _ := users.Read(filepath.Join(dir, usersFile), t.keys); cached.Users.Len() > 0 {
 		e.Users = cached.Users.List()
 		t.log.Warn("cannot read the node's former data: settings from CONFIG SET are lost, and the users are as in "+usersFile+"; review ACL LIST", "error", err)
 	} else {

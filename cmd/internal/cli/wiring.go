@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster"
+	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 	"github.com/raftkv/raftkv/cmd/internal/config"
@@ -25,7 +26,7 @@ import (
 )
 
 // usersFile is the file in the data directory that caches the latest set of ACL users.
-const usersFile = "users.json"
+const usersFile = datadir.UsersFile
 
 func (p *process) openNode() (err error) {
 	p.node, err = cluster.Open(cluster.Config{
@@ -35,7 +36,7 @@ func (p *process) openNode() (err error) {
 		OnBatch: p.metrics.Batch, OnDiskWrite: func(took time.Duration) { p.latency.Observe(latency.DiskWrite, took) },
 		AwaitsArchive: func() bool { return p.backups.archiver.AwaitsBase() },
 		DiskReserve:   int64(p.cfg.DiskReserve), AuditInterval: p.cfg.AuditInterval,
-		LogStore: logstore.Kind(p.cfg.LogStore), Network: cluster.Network(p.cfg.Network),
+		LogStore: logstore.Kind(p.cfg.LogStore), Keys: p.keys, Network: cluster.Network(p.cfg.Network),
 		TLS: p.certs.raftTLS(), JoinToken: string(p.cfg.JoinToken), Group: p.cfg.Group, Home: p.cfg.Home,
 		AutoUpgrade:    p.cfg.AutoUpgrade,
 		LeaderPriority: int(p.cfg.LeaderPriority), RetryEntry: p.cfg.RetryEntry, Tap: p.backups.tap(), OwnsProcess: true, DescribeClient: func(id int64) string { return p.server.DescribeClient(id) },
@@ -63,7 +64,7 @@ func (p *process) newServers() {
 	}
 	p.server = server.New(server.Options{
 		Mode: p.mode(), NodeID: p.cfg.NodeID, Queries: p.node.Queries, Groups: p.node.Groups, LeaderWait: p.cfg.LeaderWait, Settings: p.settings, Latency: p.latency,
-		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile),
+		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile), Keys: p.keys,
 		SentinelPass: string(p.cfg.SentinelPass), SentinelNoPass: p.cfg.SentinelNoPass,
 		Describe: p.certs.describe, DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
 		Events: p.events, Group: p.cfg.Group, OnMembership: p.node.OnMembership, LoadsAsMember: p.node.LoadsAsMember,

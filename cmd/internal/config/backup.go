@@ -145,6 +145,7 @@ type Restore struct {
 	DataDir  string `group:"node" placeholder:"DIR" type:"plain" help:"Data directory of the new node. It must be empty (default: ./data/NODE-ID)."`
 	LogStore string `group:"node" placeholder:"KIND" help:"Log format of the new node: segments (the default) or bolt. It must match the node's --log-store."`
 	Node     string `group:"addresses" placeholder:"URL" type:"plain" help:"Restore into a running cluster through this node: HOST:PORT, redis://USER:PASSWORD@HOST:PORT, or rediss:// for TLS. The password can also be set in REDISCLI_AUTH."`
+	Encryption
 	ClientTLS
 	ConfigFile string `group:"addresses" name:"config" placeholder:"FILE" type:"plain" help:"With --node: a node's YAML file or redis.conf, which supplies the password and certificates. It never selects the destination."`
 
@@ -187,7 +188,7 @@ func (r *Restore) NeedsArchive() bool { return r.Until != nil || r.List || r.Clu
 
 func (r *Restore) check() error {
 	switch {
-	case r.List && !reflect.DeepEqual(*r, Restore{File: r.File, List: true, Quick: r.Quick, Cluster: r.Cluster, S3: r.S3, Accept: r.Accept}):
+	case r.List && !reflect.DeepEqual(*r, Restore{File: r.File, List: true, Quick: r.Quick, Cluster: r.Cluster, S3: r.S3, Encryption: r.Encryption, Accept: r.Accept}):
 		return Usagef("--list restores nothing, so it can be combined only with --quick, --cluster and the S3 flags")
 	case r.List:
 		return nil
@@ -220,7 +221,7 @@ func (r *Restore) check() error {
 		return Usagef("--node-id: %v", err)
 	}
 	r.DataDir = cmp.Or(r.DataDir, defaultDataDir(r.NodeID))
-	return checkLogStore(&r.LogStore)
+	return cmp.Or(checkLogStore(&r.LogStore), r.checkEncryptedLog(r.LogStore))
 }
 
 // Verify is the configuration of raftkv verify.

@@ -66,6 +66,7 @@ type Config struct {
 	Group             string        `group:"sharding" placeholder:"NAME" help:"Make this node's new cluster a group of a sharded cluster. It serves no keys until it is added, with --home or RAFT.GROUP ADD. Give all nodes of the group the same name."`
 	Home              []string      `group:"sharding" placeholder:"ADDR" help:"Raft addresses of the sharded cluster's first group, at which a --group asks to be added."`
 	CrossSlot         string        `setting:"cross-slot"`
+	Encryption
 	TLS
 	Backups
 	Service
@@ -299,7 +300,7 @@ func (c *Config) check(flags []*kong.Flag) error {
 	if c.DataDir == "" {
 		c.DataDir = defaultDataDir(c.NodeID)
 	}
-	if err := checkLogStore(&c.LogStore); err != nil {
+	if err := cmp.Or(checkLogStore(&c.LogStore), c.checkEncryptedLog(c.LogStore)); err != nil {
 		return err
 	}
 	if err := c.trimSecrets(); err != nil {

@@ -18,7 +18,8 @@ type Local struct {
 	FollowerRole string `group:"clients" enum:"master,replica" default:"master" help:"Role that a follower reports on its standalone ports. Use replica for clients that are given all nodes and expect one master."`
 	Groups       int    `group:"node" default:"1" help:"Number of groups of three nodes, up to 16. Several groups share the slots, use the ports that follow, and need cluster clients."`
 	DataDir      string `group:"node" default:"data/run" type:"plain" help:"Directory for the nodes' data and logs."`
-	Help         bool   `group:"other" short:"h" help:"Print this help."`
+	Encryption
+	Help bool `group:"other" short:"h" help:"Print this help."`
 }
 
 // LocalNodes is the number of nodes that raftkv run-local starts for each group.
@@ -112,6 +113,7 @@ func (l *Local) Node(n int) *Config {
 		RESPAddr: at(l.Port), HTTPAddr: at(l.HTTPPort), RaftAddr: at(l.RaftPort),
 	}
 	c.FollowerMode, c.FollowerRole = l.FollowerMode, l.FollowerRole
+	c.Encryption = l.Encryption
 	if port := l.forwardPort(); port != 0 {
 		c.ForwardAddr = at(port)
 	}

@@ -11,8 +11,9 @@ import (
 // Check is the configuration of raftkv check.
 type Check struct {
 	DataDir string `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of a stopped node."`
-	Format  string `group:"other" enum:"text,json" default:"text" help:"text or json."`
-	Help    bool   `group:"other" short:"h" help:"Print this help."`
+	Encryption
+	Format string `group:"other" enum:"text,json" default:"text" help:"text or json."`
+	Help   bool   `group:"other" short:"h" help:"Print this help."`
 }
 
 // Recover is the configuration of raftkv recover.
@@ -24,8 +25,9 @@ type Recover struct {
 	Skip       []string `group:"node" placeholder:"INDEX" help:"Skip this log entry and keep all others. 57.2 skips only the second command of entry 57, and 57.2-9 a range of its commands."`
 	Until      *uint64  `group:"node" placeholder:"INDEX" help:"Keep the log up to and including this entry. All later writes are lost."`
 	RetryEntry uint64   `group:"node" placeholder:"INDEX" help:"Retry a log entry that has crashed the node."`
+	Encryption
 	TLSPaths
-	ConfigFile string   `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"The node's config file. The data directory and certificates are read from it, or from the node's environment variables."`
+	ConfigFile string   `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"The node's config file. The data directory, key file and certificates are read from it, or from the node's environment variables."`
 	Yes        bool     `group:"other" help:"Do not ask for confirmation."`
 	Accept     []string `group:"other" placeholder:"RISK" help:"Accept a risk that recover has named, such as weaker-access. --yes accepts none."`
 	Help       bool     `group:"other" short:"h" help:"Print this help."`
@@ -36,6 +38,7 @@ type Log struct {
 	DataDir string `group:"node" placeholder:"DIR" type:"plain" help:"Data directory of a stopped node."`
 	Archive string `group:"backups" placeholder:"PLACE" type:"plain" help:"List the archive in this --backup-to location instead."`
 	Cluster string `group:"backups" placeholder:"ID" type:"plain" help:"With --archive: the cluster or group, if there are several."`
+	Encryption
 	S3
 	From    uint64 `group:"node" placeholder:"INDEX" help:"First entry to list."`
 	To      uint64 `group:"node" placeholder:"INDEX" help:"Last entry to list."`
@@ -48,7 +51,8 @@ type Log struct {
 type Migrate struct {
 	DataDir  string `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of a stopped node."`
 	LogStore string `group:"node" required:"" placeholder:"KIND" help:"New log format: bolt or segments."`
-	Help     bool   `group:"other" short:"h" help:"Print this help."`
+	Encryption
+	Help bool `group:"other" short:"h" help:"Print this help."`
 }
 
 const migrateDescription = "Converts the log of a stopped node to another format. If it is interrupted, run it again; " +
@@ -115,7 +119,7 @@ func ParseMigrate(args []string, out io.Writer) (m *Migrate, done bool, err erro
 	m = &Migrate{}
 	done, err = parseSubcommand(m, subcommand{name: "raftkv migrate", description: migrateDescription, out: out}, args)
 	if err == nil && !done {
-		err = checkLogStore(&m.LogStore)
+		err = cmp.Or(checkLogStore(&m.LogStore), m.checkEncryptedLog(m.LogStore))
 	}
 	return m, done, err
 }

@@ -1,0 +1,94 @@
+package rebuild
+
+import (
+	"bufio"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/google/uuid"
+)
+
+// File is a complete spool file. It reads the state, which is decrypted if necessary.
+type File struct {
+	*io.SectionReader
+	disk *os.File
+}
+
+// write creates a spool file with what fill writes. After an error the file is gone.
+func (sp *Spools) write(fill func(io.Writer) error) (*File, error) {
+	name := strings.Replace(Pattern, "*", uuid.NewString(), 1)
+	disk, err := sp.cfg.Dir.Root().OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	file := &File{disk: disk}
+	b := bufio.NewWriterSize(spoolWriter{sp, disk}, MaxPart)
+	if err = sp.encrypt(b, fill); err == nil {
+		err = b.Flush()
+	}
+	if err == nil {
+		file.SectionReader, err = sp.content(disk)
+	}
+	if err != nil {
+		sp.Remove(file)
+		return nil, err
+	}
+	return file, nil
+}
+
+// encrypt passes to w what fill writes, encrypted if the spools are.
+func (sp *Spools) encrypt(w io.Writer, fill func(io.Writer) error) error {
+	if sp.keys == nil {
+		return fill(w)
+	}
+	sealed, err := sp.keys.Encrypt(w)
+	if err != nil {
+		return err
+	}
+	if err := fill(sealed); err != nil {
+		return err
+	}
+	return sealed.Close()
+}
+
+// content returns the plaintext of a file that was just written.
+func (sp *Spools) content(disk *os.File) (*io.SectionReader, error) {
+	size, err := disk.Seek(0, io.SeekCurrent)
+	var plain io.ReaderAt = disk
+	if err == nil && sp.keys != nil {
+		plain, size, err = sp.keys.DecryptAt(disk, size)
+	}
+	return io.NewSectionReader(plain, 0, size), err
+}
+
+// Remove closes and deletes a spool file.
+func (sp *Spools) Remove(file *File) {
+	file.disk.Close()
+	if err := sp.cfg.Dir.Root().Remove(filepath.Base(file.disk.Name())); err != nil {
+		sp.cfg.Log.Warn("cannot remove rebuild spool file", "file", file.disk.Name(), "error", err)
+	}
+}
+
+// spoolWriter writes to a spool file. It checks free space before every write, because the disk has
+// other writers, and fails once the node stops. It syncs every write, because a backlog of dirty
+// pages would delay the log's fsyncs.
+type spoolWriter struct {
+	sp   *Spools
+	file *os.File
+}
+
+func (f spoolWriter) Write(b []byte) (int, error) {
+	if err := f.sp.cfg.Ctx.Err(); err != nil {
+		return 0, err
+	}
+	if err := f.sp.CheckSpace(int64(len(b))); err != nil {
+		return 0, err
+	}
+	n, err := f.file.Write(b)
+	if err == nil {
+		err = f.file.Sync()
+	}
+	return n, err
+}
