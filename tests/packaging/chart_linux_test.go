@@ -60,10 +60,15 @@ func (m manifests) decode(t *testing.T, name string, into any) {
 // render renders the chart as the release kv in the namespace db.
 func render(t *testing.T, values string) manifests {
 	t.Helper()
-	helm, chart := tool(t, "helm"), released(t, "raftkv-*.tgz")
-	output(t, exec.Command(helm, "lint", "--strict", chart, "--set", values))
+	return renderAs(t, "kv", released(t, "raftkv-*.tgz"), "--set", values)
+}
+
+func renderAs(t *testing.T, release, chart string, flags ...string) manifests {
+	t.Helper()
+	helm := tool(t, "helm")
+	output(t, exec.Command(helm, append([]string{"lint", "--strict", chart}, flags...)...))
 	m := manifests{}
-	for text := range strings.SplitSeq(output(t, exec.Command(helm, "template", "kv", chart, "-n", "db", "--set", values)), "\n---\n") {
+	for text := range strings.SplitSeq(output(t, exec.Command(helm, append([]string{"template", release, chart, "-n", "db"}, flags...)...)), "\n---\n") {
 		var o object
 		proc.Must(t, yaml.Unmarshal([]byte(text), &o))
 		m[o.Kind+"/"+o.Metadata.Name] = text + "\n"
@@ -83,8 +88,9 @@ func (m manifests) statefulSet(t *testing.T) (set object) {
 	return set
 }
 
-// addPods creates a StatefulSet's pods as the kubelet would. Every secret has the value "secret".
-func (e *engine) addPods(set object) []*container {
+// addPods creates a StatefulSet's pods as the kubelet would. Every secret has the value "secret". A pod
+// also resolves in the given domains.
+func (e *engine) addPods(set object, domains ...string) []*container {
 	spec, service := set.Spec.Template.Spec.Containers[0], set.Spec.ServiceName+".db.svc.cluster.local"
 	for i := range set.Spec.Replicas {
 		pod := fmt.Sprintf("%s-%d", set.Metadata.Name, i)
@@ -98,7 +104,11 @@ func (e *engine) addPods(set object) []*container {
 			}
 			env, known = append(env, v.Name+"="+value), append(known, "$("+v.Name+")", value)
 		}
-		e.add(spec.Image, env, pod+"."+service, service)
+		names := []string{pod + "." + service, service}
+		for _, domain := range domains {
+			names = append(names, pod+"."+domain)
+		}
+		e.add(spec.Image, env, names...)
 	}
 	return e.containers[len(e.containers)-set.Spec.Replicas:]
 }

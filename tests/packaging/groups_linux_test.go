@@ -61,6 +61,7 @@ func TestChartGroupSelectors(t *testing.T) {
 			for _, s := range []labelSelector{
 				at[labelSelector](t, chart["StatefulSet/"+owner], "$.spec.selector"),
 				at[labelSelector](t, chart["StatefulSet/"+owner], "$.spec.template.spec.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].labelSelector"),
+				at[labelSelector](t, chart["StatefulSet/"+owner], "$.spec.template.spec.topologySpreadConstraints[0].labelSelector"),
 				at[labelSelector](t, chart["PodDisruptionBudget/"+owner], "$.spec.selector"),
 				{Labels: at[labels](t, chart["Service/"+owner+"-nodes"], "$.spec.selector")},
 			} {
@@ -73,6 +74,9 @@ func TestChartGroupSelectors(t *testing.T) {
 			if !at[labelSelector](t, chart["NetworkPolicy/kv"], path).matches(pod) {
 				t.Errorf("the network policy's %s omits %s", path, group)
 			}
+		}
+		if !(labelSelector{Labels: at[labels](t, chart["Service/kv-groups"], "$.spec.selector")}).matches(pod) {
+			t.Errorf("the second seed omits %s", group)
 		}
 		if !at[labelSelector](t, chart["ServiceMonitor/kv"], "$.spec.selector").matches(at[labels](t, chart["Service/"+group+"-nodes"], "$.metadata.labels")) {
 			t.Errorf("%s is not scraped", group)

@@ -38,8 +38,41 @@ settings:
   follower-mode: forward
   # maxmemory: 1gb
 
-# More variables for the container, such as keys for backups from a secret.
+# With an existing secret that holds a file from raftkv keygen, data is encrypted at rest. See
+# raftkv help encryption.
+encryption:
+  secretName: ""
+  key: keys
+
+# For settings.backup-to: s3://BUCKET/PATH. See raftkv help backup.
+s3:
+  endpoint: ""
+  region: ""
+  # static, web-identity, container (EKS Pod Identity) or instance.
+  credentials: static
+  # For static: an existing secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+  secretName: ""
+  # On AWS, https://sts.REGION.amazonaws.com for web-identity, and http://169.254.169.254 for instance.
+  credentialsEndpoint: ""
+  # For web-identity. With either value, the chart mounts a token of the service account, by default
+  # for the audience sts.amazonaws.com. Leave both empty if an annotation of the account does that.
+  roleArn: ""
+  tokenAudience: ""
+
+serviceAccount:
+  create: false
+  # The default is the release's name with create, and otherwise the namespace's default account.
+  name: ""
+  annotations: {}
+  # Mounts a token for the Kubernetes API. Neither the node nor any source of S3 credentials needs it.
+  automountToken: false
+
+# More variables for the container.
 env: []
+
+# More volumes, such as one for settings.backup-to. The node runs as user and group 65532.
+extraVolumes: []
+extraVolumeMounts: []
 
 storage:
   size: 10Gi
@@ -56,11 +89,36 @@ resources:
 # too few, and the loss of one machine may then stop the cluster.
 antiAffinity: required
 
+# preferred spreads each group over zones where it can, and also works without zone labels.
+# required needs three zones, and leaves a pod pending rather than crowd one. none leaves it to
+# Kubernetes. A pod with a zonal volume stays in its zone, so choose before you install.
+zoneSpread: preferred
+
+# Without a labelSelector, a constraint counts the pods of the same group. A constraint for zones
+# replaces that of zoneSpread.
+topologySpreadConstraints: []
+# The rule of antiAffinity is added to this.
+affinity: {}
+priorityClassName: ""
+
+# Makes this release's pods learners of a cluster in another region. It lists the Raft addresses of
+# each group's voters. Pods are named after the release, so its name must differ from the other's.
+learnersOf: {}
+  # home: [east-0.east.example.com:8000, east-1.east.example.com:8000, east-2.east.example.com:8000]
+
+# Pods tell peers and clients to reach them at POD.DOMAIN instead of their name in this Kubernetes
+# cluster. You provide the DNS records, and a TLS certificate must also cover them.
+advertiseDomain: ""
+# For the headless services, for example to have ExternalDNS publish those records.
+headlessAnnotations: {}
+
 # How long a terminating pod keeps running while the cluster would have no quorum without it.
 safeToStopWaitSeconds: 600
 
 # Lets only the nodes reach the Raft port. Without TLS nothing else protects it.
 networkPolicy: true
+# Others who may reach it, such as the nodes in another region: [{ipBlock: {cidr: 10.2.0.0/16}}]
+networkPolicyPeers: []
 
 # Every pod serves /metrics on port 9121, which needs a password but no client certificate.
 metrics:

@@ -6,7 +6,7 @@
 ---
 {{ end }}
 {{- $group := eq $i 0 | ternary "" (printf "g%d" (add1 $i)) }}
-{{- include (last $) (dict "Values" $root.Values "Release" $root.Release "Chart" $root.Chart "group" $group) }}
+{{- include (last $) (dict "Values" $root.Values "Release" $root.Release "Chart" $root.Chart "Capabilities" $root.Capabilities "group" $group) }}
 {{- end }}
 {{- end }}
 
@@ -41,6 +41,11 @@ matchLabels: {{- include "raftkv.selector" . | nindent 2 }}
 {{ include "raftkv.selector" . }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}
+
+{{- /* Empty for the namespace's default account. */}}
+{{- define "raftkv.serviceAccount" -}}
+{{- with .Values.serviceAccount }}{{ .name | default (empty .create | ternary "" $.Release.Name) }}{{ end }}
 {{- end }}
 
 {{- /* The value of the label raftkv_cluster in Prometheus. */}}

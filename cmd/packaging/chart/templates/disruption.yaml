@@ -8,6 +8,10 @@ metadata:
   labels: {{- include "raftkv.labels" . | nindent 4 }}
 spec:
   maxUnavailable: 1
+  {{- if semverCompare ">=1.27-0" .Capabilities.KubeVersion.Version }}
+  # Without a quorum no pod is ready, and the budget would block every drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  {{- end }}
   selector:
     matchLabels: {{- include "raftkv.selector" . | nindent 6 }}
 {{- end }}

@@ -12,4 +12,7 @@ spec:
     - ports: [{port: 8000}]
       from:
         - podSelector: {{- include "raftkv.allGroups" . | nindent 12 }}
+        {{- with .Values.networkPolicyPeers }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
 {{- end }}

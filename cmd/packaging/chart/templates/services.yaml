@@ -9,6 +9,22 @@ spec:
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: http, port: 8080, targetPort: http}
+{{- if gt (int .Values.groups) 1 }}
+---
+# A second seed for cluster clients, which works while the home group is down. The first service keeps to the
+# home group, because a group that waits for admission is ready but has no slot map.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ .Release.Name }}-groups
+  labels: {{- include "raftkv.labels" . | nindent 4 }}
+spec:
+  selector:
+    app.kubernetes.io/part-of: raftkv
+    app.kubernetes.io/instance: {{ .Release.Name | quote }}
+  ports:
+    - {name: redis, port: 6379, targetPort: redis}
+{{- end }}
 ---
 {{ include "raftkv.eachGroup" (list . "raftkv.headlessService") }}
 
@@ -19,6 +35,9 @@ kind: Service
 metadata:
   name: {{ include "raftkv.name" . }}-nodes
   labels: {{- include "raftkv.labels" . | nindent 4 }}
+  {{- with .Values.headlessAnnotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -1,8 +1,9 @@
 {{ include "raftkv.eachGroup" (list . "raftkv.statefulSet") }}
 
 {{- define "raftkv.statefulSet" -}}
-{{- $nodes := include "raftkv.nodes" . }}
-{{- $replicas := int .Values.replicas }}
+{{- $host := include "raftkv.podHost" . }}
+{{- /* helm upgrade --reuse-values omits the defaults of values that the earlier chart lacks. */}}
+{{- $encryption := .Values.encryption | default dict }}
 {{- $settings := deepCopy (.Values.settings | default dict) }}
 {{- if gt (int .Values.groups) 1 }}
   {{- /* Also on install, because helm template cannot tell an install from an upgrade. */}}
@@ -22,7 +23,7 @@ metadata:
   name: {{ include "raftkv.name" . }}
   labels: {{- include "raftkv.labels" . | nindent 4 }}
 spec:
-  replicas: {{ $replicas }}
+  replicas: {{ int .Values.replicas }}
   serviceName: {{ include "raftkv.name" . }}-nodes
   # One pod alone has no majority, and would never let the second one start.
   podManagementPolicy: Parallel
@@ -34,11 +35,15 @@ spec:
   template:
     metadata:
       labels: {{- include "raftkv.labels" . | nindent 8 }}
+        app.kubernetes.io/part-of: raftkv
       {{- with .Values.podAnnotations }}
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      automountServiceAccountToken: false
+      {{- with include "raftkv.serviceAccount" . }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      automountServiceAccountToken: {{ (.Values.serviceAccount | default dict).automountToken | default false }}
       # A service named raftkv would set variables that look like settings.
       enableServiceLinks: false
       # The wait in preStop counts towards this.
@@ -50,21 +55,13 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
-      affinity:
-        podAntiAffinity:
-          {{- if eq .Values.antiAffinity "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {{- include "raftkv.selector" . | nindent 18 }}
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {{- include "raftkv.selector" . | nindent 20 }}
-          {{- end }}
+      affinity: {{- include "raftkv.affinity" . | nindent 8 }}
+      {{- with include "raftkv.topologySpread" . }}
+      topologySpreadConstraints: {{- nindent 8 . }}
+      {{- end }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
+      {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -85,16 +82,10 @@ spec:
             - {name: RAFTKV_NODE_ID, value: "$(POD_NAME)"}
             - {name: RAFTKV_RAFT_ADDR, value: "0.0.0.0:8000"}
             - {name: RAFTKV_METRICS_ADDR, value: "0.0.0.0:9121"}
-            - {name: RAFTKV_RAFT_ADVERTISE, value: "$(POD_NAME).{{ $nodes }}:8000"}
-            - {name: RAFTKV_RESP_ADVERTISE, value: "$(POD_NAME).{{ $nodes }}:6379"}
-            - {name: RAFTKV_HTTP_ADVERTISE, value: "$(POD_NAME).{{ $nodes }}:8080"}
-            {{- if gt $replicas 1 }}
-            - {name: RAFTKV_JOIN, value: "{{ $nodes }}:8000,expect={{ $replicas }}"}
-            {{- end }}
-            {{- if .group }}
-            - {name: RAFTKV_GROUP, value: {{ .group }}}
-            - {name: RAFTKV_HOME, value: "{{ include "raftkv.nodes" (omit . "group") }}:8000"}
-            {{- end }}
+            - {name: RAFTKV_RAFT_ADVERTISE, value: "{{ $host }}:8000"}
+            - {name: RAFTKV_RESP_ADVERTISE, value: "{{ $host }}:6379"}
+            - {name: RAFTKV_HTTP_ADVERTISE, value: "{{ $host }}:8080"}
+            {{- with include "raftkv.joinEnv" . | trim }}{{ nindent 12 . }}{{ end }}
             - name: RAFTKV_REQUIREPASS
               valueFrom:
                 secretKeyRef: {name: {{ quote .Values.password.secretName }}, key: {{ quote .Values.password.key }}}
@@ -105,10 +96,14 @@ spec:
             {{- else }}
             - {name: RAFTKV_INSECURE_RAFT, value: "yes"}
             {{- end }}
+            {{- if $encryption.secretName }}
+            - {name: RAFTKV_ENCRYPTION_KEY_FILE, value: /encryption/keys}
+            {{- end }}
+            {{- with include "raftkv.s3Env" . | trim }}{{ nindent 12 . }}{{ end }}
             {{- range $name, $value := $settings }}
             - name: RAFTKV_{{ $name | upper | replace "-" "_" }}
               {{- /* Helm would print a large number as 1e+09. */}}
-              value: {{ kindIs "float64" $value | ternary (int64 $value) $value | quote }}
+              value: {{ and (kindIs "float64" $value) (eq (floor $value) (float64 $value)) | ternary (int64 $value) $value | quote }}
             {{- end }}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
@@ -136,9 +131,9 @@ spec:
             failureThreshold: 6
             # A node that hangs cannot answer preStop either.
             terminationGracePeriodSeconds: 30
-          # Ready means a caught-up voter. An election finishes before three probes fail.
+          # Ready means caught up and, unless it is a learner, a voter. An election finishes before three probes fail.
           readinessProbe:
-            exec: {command: [/usr/bin/raftkv, health, --voter]}
+            exec: {command: [/usr/bin/raftkv, health, {{ empty .Values.learnersOf | ternary "--voter" "--ready" }}]}
             periodSeconds: 3
             timeoutSeconds: 5
             failureThreshold: 3
@@ -153,11 +148,36 @@ spec:
             {{- if .Values.tls.secretName }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
+            {{- if $encryption.secretName }}
+            - {name: encryption, mountPath: /encryption, readOnly: true}
+            {{- end }}
+            {{- if include "raftkv.mountsToken" . }}
+            - {name: s3-token, mountPath: /s3-token, readOnly: true}
+            {{- end }}
+            {{- with .Values.extraVolumeMounts }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
         {{- if .Values.tls.secretName }}
         - name: tls
           secret: {secretName: {{ quote .Values.tls.secretName }}, defaultMode: 288} # 0440
+        {{- end }}
+        {{- if $encryption.secretName }}
+        - name: encryption
+          secret:
+            secretName: {{ quote $encryption.secretName }}
+            items: [{key: {{ $encryption.key | default "keys" | quote }}, path: keys}]
+            defaultMode: 288 # 0440: root owns the file, and the node reads it through fsGroup
+        {{- end }}
+        {{- if include "raftkv.mountsToken" . }}
+        - name: s3-token
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, audience: {{ .Values.s3.tokenAudience | default "sts.amazonaws.com" | quote }}}
+        {{- end }}
+        {{- with .Values.extraVolumes }}
+        {{- toYaml . | nindent 8 }}
         {{- end }}
   volumeClaimTemplates:
     - metadata:
