@@ -188,7 +188,7 @@ func (sp *Spools) Read(nonce string, offset, size int64) ([]byte, error) {
 		return nil, ErrGone
 	}
 	part := make([]byte, size)
-	if _, err := file.ReadAt(part, offset); err != nil {
+	if n, err := file.ReadAt(part, offset); n < len(part) { // the last part may come with io.EOF
 		return nil, err
 	}
 	return part, nil

@@ -76,6 +76,9 @@ func (k *Rekeyer) replace(ctx context.Context, r *replica.RaftNode) error {
 	if err := r.Segments.Rekey(r.SnapshotIndex()); err != nil {
 		return err
 	}
+	if r.Disk.Low() { // a snapshot would take the space that is reserved for the log
+		return errors.New("the disk is nearly full")
+	}
 	through, stale := r.Segments.Stale()
 	if !stale {
 		return r.Snaps.Rekey(func(w io.Writer) io.Writer { return throttle.NewWriter(ctx, w, func() float64 { return 0 }) })
