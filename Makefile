@@ -6,7 +6,7 @@ TEST := $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hi
 LONG_TEST := $(GO) test -tags integration,nightly -count=1 -timeout 2h -v
 TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
 # These repeat one sequence of file operations for each point of failure; make test runs them.
-CRASH_MATRICES := TestMigrate|TestRecoverCrashes|TestSegmentsCrashAtEveryStep|TestEveryBitFlipIsFound|TestDamagedPages
+CRASH_MATRICES := TestMigrate|TestRecoverCrashes|TestSegmentsCrashAtEveryStep|TestSegmentsCrashEncrypted|TestSegmentsCrashInRekey|TestEveryBitFlipIsFound|TestDamagedPages
 # Tests of real nodes mostly wait. The slowest start first, and a small machine gets extra jobs to use that time.
 SLOWEST := ./tests/sharding ./tests/cluster
 MIN_JOBS := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4)
@@ -72,8 +72,8 @@ fuzz: ## run each fuzz target; FUZZTIME=20s
 	@sh tests/tools/fuzz.sh $(or $(FUZZTIME),20s)
 kill: ## kill -9 random nodes under load, and count lost writes; ROUNDS=100 WRITERS=8
 	RAFTKV_KILL_ROUNDS=$(or $(ROUNDS),100) RAFTKV_KILL_WRITERS=$(or $(WRITERS),8) $(LONG_TEST) -run '^TestKillUnderLoad$$' ./tests/cluster
-powerloss: ## cut the power of one and of three nodes under load, and count lost writes; ROUNDS=20
-	RAFTKV_POWERLOSS_ROUNDS=$(or $(ROUNDS),20) $(LONG_TEST) -run '^TestPowerLoss(WhileTheLeaderWrites)?$$' ./tests/disk
+powerloss: ## cut the power of one and of three nodes under load, and count lost writes; ROUNDS=20 ENCRYPT=1
+	RAFTKV_TEST_ENCRYPT=$(ENCRYPT) RAFTKV_POWERLOSS_ROUNDS=$(or $(ROUNDS),20) $(LONG_TEST) -run '^TestPowerLoss(WhileTheLeaderWrites)?$$' ./tests/disk
 stale: ## try to get a stale read from a former leader; ROUNDS=100
 	RAFTKV_STALE_ROUNDS=$(or $(ROUNDS),100) $(LONG_TEST) -run '^TestNoStaleRead$$' ./tests/cluster
 scan: ## scan during writes, kill -9 and restores, and count missing keys; KEYS=1000000
@@ -91,8 +91,8 @@ model: ## visit every state of large models of the commit rule and of slot moves
 	RAFTKV_MODEL=large $(LONG_TEST) -p 1 ./tests/model/...
 compat: ## compare random commands with a real Redis; COMMANDS=1000000 AGAINST=7.0|8.8|valkey-9.1 SEED=n ONLY=hash|clients|scripts VIA=forward
 	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA),8.8,7.2)) -via "$(VIA)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)"
-chaos: ## inject faults and check what clients saw; NODES=3 GROUPS=1 DURATION=4m SEED=n ONLY=flap,swap|lifecycle
-	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),4m) -faults "$(ONLY)"
+chaos: ## inject faults and check what clients saw; NODES=3 GROUPS=1 DURATION=4m SEED=n ONLY=flap,swap|lifecycle ENCRYPT=1
+	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),4m) -faults "$(ONLY)" $(if $(ENCRYPT),-encrypt)
 soak: build ## run mixed traffic with regular failovers, and check for lost writes and leaks; DURATION=1h EVERY=1m DATA=DIR
 	$(call HARNESS,bench/soak) -duration $(or $(DURATION),1h) -every $(or $(EVERY),1m) -data "$(DATA)"
 clients: ## run real clients through faults of the leader, compared with Redis; ONLY=ioredis,sentinel,kill|grow RATE=32mb

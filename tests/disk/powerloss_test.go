@@ -6,11 +6,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
@@ -73,10 +76,10 @@ func requireLoopDevices(t *testing.T) {
 // returns the number of acknowledged writes and a description of any that were lost.
 func losePower(t *testing.T, nodes []*proc.Node, rounds int) (acked int, gone []string) {
 	t.Helper()
-	disks := make([]*disk, len(nodes))
+	disks, rotation := make([]*disk, len(nodes)), keyRotation(t)
 	for i, n := range nodes {
 		d := newDisk(t)
-		disks[i], n.Dir = d, d.mount+"/data"
+		disks[i], n.Dir, n.Keys = d, d.mount+"/data", rotation
 		t.Cleanup(n.Kill) // before its disk is unmounted
 	}
 	if len(nodes) == 1 {
@@ -88,6 +91,9 @@ func losePower(t *testing.T, nodes []*proc.Node, rounds int) (acked int, gone []
 	for round := 0; ; {
 		keys = append(keys, cutPower(t, nodes, disks, round)...)
 		round++
+		if rotation != nil {
+			cutPowerInRotation(t, nodes, disks)
+		}
 		for _, n := range nodes {
 			n.Start()
 		}
@@ -97,9 +103,57 @@ func losePower(t *testing.T, nodes []*proc.Node, rounds int) (acked int, gone []
 				gone = append(gone, fmt.Sprintf("after %d rounds %s lacks %d of %d acknowledged writes, first %s", round, n.ID, len(missing), len(keys), missing[0]))
 			}
 		}
-		if round == rounds {
-			return len(keys), gone
+		if round < rounds {
+			continue
 		}
+		for _, n := range nodes {
+			if rotation != nil {
+				n.WaitRekeyed()
+			}
+		}
+		return len(keys), gone
+	}
+}
+
+// keyRotation returns nil unless the environment asks for encryption.
+func keyRotation(t *testing.T) *proc.KeyRotation {
+	t.Helper()
+	if os.Getenv(proc.EncryptEnv) == "" {
+		return nil
+	}
+	rotation, err := proc.NewKeyRotation(proc.Build(t), t.TempDir())
+	proc.Must(t, err)
+	return rotation
+}
+
+// cutPowerInRotation starts the nodes with new keys, and cuts the power at a random moment soon after
+// the first has opened its log.
+func cutPowerInRotation(t *testing.T, nodes []*proc.Node, disks []*disk) {
+	t.Helper()
+	const window = 100 * time.Millisecond
+	inodes := func() (sum uint64) { // a node's first step is to replace the spare segment
+		files, _ := filepath.Glob(filepath.Join(nodes[0].Dir, "log", "*"))
+		for _, path := range files {
+			if info, err := os.Stat(path); err == nil {
+				sum += info.Sys().(*syscall.Stat_t).Ino
+			}
+		}
+		return sum
+	}
+	before, logged := inodes(), proc.LogSize(nodes[0].LogPath)
+	for _, n := range nodes {
+		n.Start()
+	}
+	proc.Eventually(t, proc.Timeout, "the rotation begins", func() error {
+		if inodes() == before && proc.CheckRekeyed(nodes[0].LogPath, logged) != nil {
+			return errors.New("the log has the same files")
+		}
+		return nil
+	})
+	time.Sleep(rand.N(window))
+	stopAndCopy(t, nodes, disks)
+	for _, d := range disks {
+		d.swap(t)
 	}
 }
 
@@ -116,6 +170,18 @@ func cutPower(t *testing.T, nodes []*proc.Node, disks []*disk, round int) []stri
 		}
 		return nil
 	})
+	stopAndCopy(t, nodes, disks)
+	close(w.stop)
+	w.wg.Wait()
+	for _, d := range disks {
+		d.swap(t)
+	}
+	return w.keys
+}
+
+// stopAndCopy kills the nodes, and copies what had reached their disks.
+func stopAndCopy(t *testing.T, nodes []*proc.Node, disks []*disk) {
+	t.Helper()
 	for _, d := range disks {
 		d.writeUnsynced(t)
 	}
@@ -128,12 +194,6 @@ func cutPower(t *testing.T, nodes []*proc.Node, disks []*disk, round int) []stri
 	for _, n := range nodes {
 		n.Kill()
 	}
-	close(w.stop)
-	w.wg.Wait()
-	for _, d := range disks {
-		d.swap(t)
-	}
-	return w.keys
 }
 
 // disk is an ext4 file system on an image.

@@ -93,10 +93,11 @@ func newWindow(t *testing.T, binary string, env ...string) *window {
 	t.Helper()
 	w := &window{t: t, below: newDisk(t)}
 	w.disk = newDiskIn(t, w.below.mount)
+	rotation := keyRotation(t)
 	var nodes []*proc.Node
 	for i := range 3 {
 		n := proc.NewNode(t, fmt.Sprint("node", i+1), "--log-store", "segments") // bbolt's writes never return early
-		n.Binary, n.Env = binary, env
+		n.Binary, n.Env, n.Keys = binary, env, rotation
 		nodes = append(nodes, n)
 	}
 	nodes[0].Dir = w.disk.mount + "/data"

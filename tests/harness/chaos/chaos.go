@@ -32,6 +32,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 	"github.com/raftkv/raftkv/tests/harness/hashtag"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // RecoveryTimeout is the time allowed for service to recover after a fault is healed.
@@ -58,6 +59,8 @@ type Options struct {
 	Backups time.Duration
 	// Untimed relaxes RecoveryTimeout to settleTimeout, for busy machines.
 	Untimed bool
+	// Encrypt runs the nodes with encryption, and makes each restart a key rotation.
+	Encrypt bool
 	Out     io.Writer
 
 	flags, env []string // extra flags and environment for the nodes
@@ -129,7 +132,14 @@ func newRun(opts Options) (r *run, err error) {
 	if opts.Planted != "" {
 		env = append(env, "RAFTKV_FAULT="+opts.Planted)
 	}
-	if r.fleet, err = fleet.New(r.net, fleet.Options{Binary: opts.Binary, Dir: opts.Dir, Env: env, Flags: opts.flags, Password: password}); err != nil {
+	nodes := fleet.Options{Binary: opts.Binary, Dir: opts.Dir, Env: env, Flags: opts.flags, Password: password}
+	if opts.Encrypt {
+		nodes.Keys, err = proc.NewKeyRotation(opts.Binary, opts.Dir)
+	}
+	if err == nil {
+		r.fleet, err = fleet.New(r.net, nodes)
+	}
+	if err != nil {
 		r.close()
 		return nil, err
 	}
@@ -299,6 +309,9 @@ func (r *run) finish() {
 	}
 	if err := r.readAll(); err != nil {
 		r.violate("at the end: %v", err)
+	}
+	if err := r.fleet.AwaitRekeyed(r.settle); err != nil {
+		r.violate("a key rotation did not finish: %v", err)
 	}
 	for _, fault := range r.fleet.Faults() {
 		r.violate("%s", fault)

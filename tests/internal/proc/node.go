@@ -33,10 +33,13 @@ type Node struct {
 	TLS *tls.Config
 	// Password is the default user's password, if any.
 	Password string
+	// Keys, if set, gives the node another encryption key at each start.
+	Keys *KeyRotation
 
 	Process
 
-	tb testing.TB
+	tb       testing.TB
+	logStart int64 // the offset at which the latest process began its output
 
 	mu     sync.Mutex
 	client *redis.Client // guarded by mu
@@ -78,7 +81,8 @@ func (n *Node) start(extra []string) error {
 	if binary == "" {
 		binary = Build(n.tb)
 	}
-	args = append(args, StoreFlags()...)
+	args = slices.Concat(args, StoreFlags(), n.Keys.Flags())
+	n.logStart = LogSize(n.LogPath)
 	cmd := exec.Command(binary, append(append(args, n.Flags...), extra...)...)
 	cmd.Env = append(Environ(), n.Env...)
 	return n.Launch(cmd)
@@ -115,6 +119,12 @@ func (n *Node) WaitReady(limit time.Duration) *Node {
 	n.tb.Helper()
 	Eventually(n.tb, limit, n.ID+" is ready", n.Ready)
 	return n
+}
+
+// WaitRekeyed waits until the files of a node with encryption need only its first key.
+func (n *Node) WaitRekeyed() {
+	n.tb.Helper()
+	Eventually(n.tb, Timeout, n.ID+" has replaced its files", func() error { return CheckRekeyed(n.LogPath, n.logStart) })
 }
 
 // Ready returns nil if the node currently serves linearizable reads.

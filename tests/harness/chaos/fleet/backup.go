@@ -40,6 +40,7 @@ func (n *Node) Restored(file string, limit time.Duration, flags ...string) (*Nod
 		Name: "restored", Index: n.Index, Side: n.Side, opts: opts, id: "restored", dir: file + ".data", portOffset: restoredPortOffset,
 		log: filepath.Join(opts.Dir, "restored.log"),
 	}
+	flags = append(opts.Keys.Flags(), flags...)
 	if err := n.Run(limit, append([]string{"restore", file, "--node-id", restored.id, "--data-dir", restored.dir}, flags...)...); err != nil {
 		return nil, err
 	}

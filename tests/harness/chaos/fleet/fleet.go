@@ -26,6 +26,7 @@ type Options struct {
 	Flags  []string // added to the nodes' command lines
 	// Password is what the fleet's clients log in with. A node without a password accepts it too.
 	Password string
+	Keys     *proc.KeyRotation // nil for no encryption
 }
 
 // Fleet is a cluster's nodes, one on each side of the network.
@@ -143,6 +144,18 @@ func (f *Fleet) AwaitCaughtUp(limit time.Duration) error {
 			}
 		}
 		return nil
+	})
+}
+
+// AwaitRekeyed waits until the files of every node with encryption need only its first key.
+func (f *Fleet) AwaitRekeyed(limit time.Duration) error {
+	return proc.Poll(limit, func() (err error) {
+		for _, n := range f.Nodes {
+			if n.opts.Keys != nil {
+				err = errors.Join(err, proc.CheckRekeyed(n.log, n.logStart.Load()))
+			}
+		}
+		return err
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -38,7 +39,8 @@ type Node struct {
 	portOffset int           // offset from the default ports
 	baseSkew   time.Duration // wall clock offset for the whole run
 
-	startMu sync.Mutex // held while the process is started or replaced
+	startMu  sync.Mutex   // held while the process is started or replaced
+	logStart atomic.Int64 // the offset at which the latest process began its output
 
 	mu              sync.Mutex
 	id              string        // guarded by mu
@@ -118,7 +120,8 @@ func (n *Node) start(extra []string) error {
 		"--raft-addr", n.RaftAddr(), "--resp-addr", n.RESPAddr(), "--http-addr", n.HTTPAddr(),
 	}
 	args = append(args, n.groupFlags()...)
-	args = append(args, proc.StoreFlags()...)
+	args = slices.Concat(args, proc.StoreFlags(), n.opts.Keys.Flags())
+	n.logStart.Store(proc.LogSize(n.log))
 	cmd := exec.Command(n.opts.Binary, append(append(args, n.opts.Flags...), extra...)...)
 	cmd.Stdout, cmd.Stderr = log, log
 	// Drop the tests' RAFTKV_ variables, which a node would reject as unknown settings.

@@ -70,6 +70,7 @@ func parse() (*settings, error) {
 	flag.StringVar(&s.Planted, "plant", "", "bugs to plant in the nodes: a value for RAFTKV_FAULT, see package cluster/faults")
 	flag.DurationVar(&s.Backups, "backups", 3*time.Second, "interval between backups, each of which is restored and checked; 0 for none")
 	flag.IntVar(&s.queueMB, "queue", 100, "size of the busy queue in the lifecycle run, in MB")
+	flag.BoolVar(&s.Encrypt, "encrypt", false, "encrypt the nodes' files, with another key after each restart")
 	flag.BoolVar(&s.Short, "short", false, "use short faults")
 	flag.BoolVar(&s.Untimed, "untimed", false, "allow a minute for each recovery, on a busy machine")
 	flag.BoolVar(&s.keep, "keep", false, "keep all files, even on success")
