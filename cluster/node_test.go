@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
 	"github.com/raftkv/raftkv/cluster/internal/write"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
@@ -50,6 +51,7 @@ type testNode struct {
 	hold           *writeHold           // delays disk writes; nil for none
 	diskLatency    time.Duration        // added to each write to the log or the vote
 	logStore       logstore.Kind        // empty for testKind
+	keys           *keyring.Keyring     // nil for plaintext
 	onDial         func(addr string)    // called before each outgoing connection; may be nil
 	onBatch        func()               // called before each entry; may be nil
 	entrySteps     int64                // work budget of an entry; 0 for the default
@@ -139,6 +141,9 @@ func (tn *testNode) config(id string, join []string) Config {
 	}
 	if latency := tn.diskLatency; latency > 0 {
 		cfg.OnDiskWrite = func(time.Duration) { time.Sleep(latency) }
+	}
+	if tn.keys != nil {
+		cfg.Keys, cfg.LogStore = tn.keys, logstore.Segmented
 	}
 	if tn.hold != nil { // bbolt's writes never return early
 		cfg.LogStore, cfg.OnDiskWrite = logstore.Segmented, tn.hold.wait

@@ -9,13 +9,17 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 const memLog = "dir/log"
 
+// memKeys is the keyring of memSegments. See useKeys.
+var memKeys *keyring.Keyring
+
 func memSegments(d *memDisk) segmentOptions {
-	return segmentOptions{disk: d, size: 16 << 10, inline: true, step: 6 << 10}
+	return segmentOptions{disk: d, keys: memKeys, size: 16 << 10, inline: true, step: 6 << 10}
 }
 
 // workload runs random operations on a log and tracks what was acknowledged.

@@ -1,0 +1,188 @@
+//go:build integration
+
+package disk
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/keys"
+)
+
+// marker is short and has no repetition, so that compression would leave it intact.
+const marker = "Xq7-plain-9Zk"
+
+// keyFlags returns the flags for a key file. They override the log format that the environment selects.
+func keyFlags(t *testing.T, ring ...keys.Key) []string {
+	return []string{"--encryption-key-file", keys.File(t, ring...), "--log-store", "segments"}
+}
+
+// writeMarker stores the marker as a key, a value, a library and a user.
+func writeMarker(n *proc.Node) {
+	n.MustDo("SET", marker, marker)
+	n.MustDo("FUNCTION", "LOAD", "REPLACE", "#!lua name=lib\nredis.register_function('f', function() return '"+marker+"' end)")
+	n.MustDo("ACL", "SETUSER", marker, "on", ">secret")
+}
+
+func filesWithMarker(t *testing.T, dir string) []string {
+	t.Helper()
+	inUsersFile := base64.StdEncoding.EncodeToString([]byte(marker))
+	return append(keys.FilesWith(t, dir, marker), keys.FilesWith(t, dir, inUsersFile)...)
+}
+
+func wantNoMarker(t *testing.T, dirs ...string) {
+	t.Helper()
+	for _, dir := range dirs {
+		if found := filesWithMarker(t, dir); found != nil {
+			t.Errorf("plaintext in %q", found)
+		}
+	}
+}
+
+// wantOutput runs a subcommand and checks its exit status and output.
+func wantOutput(t *testing.T, status int, text string, args ...string) {
+	t.Helper()
+	if out, got := raftkv(t, args...); got != status || !strings.Contains(out, text) {
+		t.Fatalf("raftkv %q: status %d, %q, want %d and %q", args, got, out, status, text)
+	}
+}
+
+// After writes, snapshots, a rebuild, a crash and a recovery, no file holds a value.
+func TestNoPlaintext(t *testing.T) {
+	t.Parallel()
+	key, tmp := keys.New(t), t.TempDir()
+	withKey := keyFlags(t, key)[:2]
+	dirs := []string{tmp}
+	var nodes []*proc.Node
+	for i := range 3 {
+		n := proc.NewNode(t, fmt.Sprint("node", i+1), append(keyFlags(t, key), slowElections...)...)
+		n.Env = []string{"TMPDIR=" + tmp}
+		nodes, dirs = append(nodes, n), append(dirs, n.Dir)
+	}
+	c := proc.StartClusterOf(t, nodes...)
+	writeMarker(c.Leader())
+	written := proc.Fill(t, c.Leader().Client(), marker, 100)
+	for _, n := range nodes {
+		c.WaitCaughtUp(n)
+		n.MustDo("RAFT.SNAPSHOT")
+	}
+	c.Follower().MustDo("RAFT.REBUILD")
+	written = append(written, proc.Fill(t, c.Leader().Client(), marker+"late", 100)...)
+	for _, n := range nodes {
+		c.WaitCaughtUp(n)
+	}
+	for _, n := range nodes {
+		n.Kill()
+	}
+	wantNoMarker(t, dirs...)
+
+	n := nodes[0]
+	for _, command := range [][]string{{"check"}, {"log"}, {"recover", "--yes"}, {"migrate", "--log-store", "bolt"}} {
+		wantOutput(t, 1, "is encrypted with key "+key.ID(), append(command, "--data-dir", n.Dir)...)
+	}
+	wantOutput(t, 0, "sound", append([]string{"check", "--data-dir", n.Dir}, withKey...)...)
+	wantOutput(t, 0, marker+"late99", append([]string{"log", "--data-dir", n.Dir}, withKey...)...)
+	wantOutput(t, 0, "only voter", append([]string{"recover", "--yes", "--data-dir", n.Dir}, withKey...)...)
+	wantNoMarker(t, dirs...)
+	proc.WantKeys(t, []*proc.Node{n.Start().WaitReady(proc.Timeout)}, written)
+}
+
+// Encryption is turned on, and the key replaced, one node at a time while clients write.
+func TestRotationUnderLoad(t *testing.T) {
+	t.Parallel()
+	c := proc.StartCluster(t, 3, "--log-store", "segments")
+	writeMarker(c.Leader())
+	c.Leader().MustDo("RAFT.SNAPSHOT")
+	if found := filesWithMarker(t, c.Leader().Dir); len(found) < 2 {
+		t.Fatalf("without a key, the marker is only in %q", found)
+	}
+	w := &writers{stop: make(chan struct{})}
+	stop := sync.OnceFunc(func() { close(w.stop); w.wg.Wait() })
+	defer stop()
+	for i := range 2 {
+		w.run(c.Nodes, fmt.Sprint(marker, i, "-"))
+	}
+	old, fresh := keys.New(t), keys.New(t)
+	for _, ring := range [][]keys.Key{{old}, {fresh, old}, {fresh}} {
+		for _, n := range c.Nodes {
+			n.Kill()
+			n.Start(keyFlags(t, ring...)...).WaitReady(proc.Timeout).WaitRekeyed()
+			before := w.acked.Load()
+			proc.Eventually(t, proc.Timeout, "writes go on", func() error {
+				if w.acked.Load() < before+20 {
+					return errors.New("too few writes")
+				}
+				return nil
+			})
+			wantNoMarker(t, n.Dir)
+		}
+	}
+	stop()
+	proc.WantKeys(t, c.Nodes, w.keys)
+}
+
+// wantRefusal starts a node, which must exit with one line that contains all the texts.
+func wantRefusal(t *testing.T, n *proc.Node, flags []string, texts ...string) {
+	t.Helper()
+	from := proc.LogSize(n.LogPath)
+	err := n.Start(flags...).Wait(proc.Timeout)
+	log, _ := os.ReadFile(n.LogPath)
+	out := strings.TrimSpace(string(log[from:]))
+	if err == nil || n.Running() || strings.Contains(out, "\n") || slices.ContainsFunc(texts, func(s string) bool { return !strings.Contains(out, s) }) {
+		t.Fatalf("start with %q: %v, %q, want %q", flags, err, out, texts)
+	}
+}
+
+// The messages lead from a plaintext bolt log to an encrypted directory, which needs its key from then on.
+func TestEncryptBoltLog(t *testing.T) {
+	t.Parallel()
+	key := keys.New(t)
+	withKey := keyFlags(t, key)
+	n := proc.NewNode(t, "node1")
+	writeMarker(n.Start("--log-store", "bolt").WaitReady(proc.Timeout))
+	n.MustDo("RAFT.SNAPSHOT")
+	n.Term()
+	wantRefusal(t, n, withKey, "raftkv migrate")
+	wantOutput(t, 0, "now has the format", append([]string{"migrate", "--data-dir", n.Dir}, withKey...)...)
+	wantNoMarker(t, filepath.Join(n.Dir, "log"))
+	n.Start(withKey...).WaitRekeyed()
+	n.Kill()
+	wantNoMarker(t, n.Dir)
+
+	wantRefusal(t, n, nil, n.Dir, key.ID(), "nothing was changed")
+	wantRefusal(t, n, keyFlags(t, keys.New(t)), n.Dir, key.ID(), "nothing was changed")
+	wantRefusal(t, n, []string{"--encryption-key-file", n.Dir + "/none"}, "no such file")
+	n.Env = []string{"RAFTKV_ENCRYPTION_KEY_FILE=" + withKey[1]}
+	proc.WantKeys(t, []*proc.Node{n.Start().WaitReady(proc.Timeout)}, []string{marker})
+}
+
+// A restore with a key writes no plaintext, and neither does a new group that receives slots.
+func TestRestoreAndShardEncrypted(t *testing.T) {
+	t.Parallel()
+	source := proc.NewNode(t, "source").Start().WaitReady(proc.Timeout)
+	writeMarker(source)
+	written := proc.Fill(t, source.Client(), marker, 100)
+	file, withKey := filepath.Join(t.TempDir(), "backup.rdb"), keyFlags(t, keys.New(t))
+	wantOutput(t, 0, "", "backup", file, "--node", source.RESP)
+	n := proc.NewNode(t, "node1", withKey...)
+	wantOutput(t, 0, "is encrypted with key", append([]string{"restore", file, "--node-id", n.ID, "--data-dir", n.Dir}, withKey...)...)
+	wantNoMarker(t, n.Dir)
+	s := proc.ShardedOf(t, proc.ClusterOf(t, n.Start().WaitReady(proc.Timeout)), keyFlags(t, keys.New(t))...)
+	group := s.Add("g2", 1)
+	s.WaitBalanced()
+	client := s.Client()
+	for _, key := range written {
+		if got, err := client.Get(ctx, key).Result(); got != key {
+			t.Fatalf("GET %s: %q, %v", key, got, err)
+		}
+	}
+	wantNoMarker(t, n.Dir, group.Nodes[0].Dir)
+}
