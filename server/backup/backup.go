@@ -15,9 +15,11 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/internal/shard/cut"
 )
@@ -51,6 +53,8 @@ type Source struct {
 	Pace func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer
 	// Reserve returns the number of bytes that a backup leaves free on disk; see store.Dir.
 	Reserve func(total int64) int64
+	// Keys, if set, encrypts the files that the node stores. What it sends to clients is not encrypted.
+	Keys *keyring.Keyring
 	// LocalLogin is set if the node's own flags or files restrict the default user. Backups do not hold them.
 	LocalLogin atomic.Bool
 
@@ -101,6 +105,8 @@ type Summary struct {
 	RefStreams int `json:"streams_needing_redis_8_8,omitempty"`
 	// Dropped describes the hashes whose field expiry times were dropped.
 	Dropped string `json:"dropped,omitempty"`
+	// NodeKey is the key with which the node encrypts its own files, if any.
+	NodeKey keyring.ID `json:"node_encryption_key,omitempty"`
 }
 
 // Backup is a point-in-time snapshot of the data. The caller must call Release.
@@ -192,7 +198,7 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 		return s.takeGroups(ctx, o)
 	}
 	b = &Backup{staleErr: staleErr, release: sync.OnceFunc(func() { snap.Release(); <-s.slots })}
-	b.Cluster, b.Index = s.Machine.ClusterID(), snap.Position().Index
+	b.Cluster, b.Index, b.NodeKey = s.Machine.ClusterID(), snap.Position().Index, s.Keys.Primary()
 	b.Time = time.UnixMilli(max(now, clocks.Now) + clocks.WallOffset).UTC()
 	if b.Index == 0 { // an empty log has no timestamp
 		b.Time = time.Now().Truncate(time.Millisecond).UTC()
@@ -269,7 +275,7 @@ func (b *Backup) logResult(log *slog.Logger, msg string, size int64, start time.
 // Like a Redis replica, a node that cannot reach a leader saves its local state. As in Redis Cluster, it
 // saves only its own group's keys.
 func (s *Source) Save(ctx context.Context, dir, name string, log *slog.Logger) error {
-	to := store.Dir{Path: dir, Reserve: s.Reserve}
+	to := agefile.NewStore(store.Dir{Path: dir, Reserve: s.Reserve}, s.Keys)
 	out, err := to.Create(ctx, name, 0)
 	if err != nil {
 		return err

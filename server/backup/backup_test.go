@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup/store"
@@ -217,5 +218,24 @@ func TestConcurrentPruneKeepsNewest(t *testing.T) {
 	}
 	if left, _ := (store.Dir{Path: dir}).List(t.Context(), ""); !slices.Equal(left, names[1:]) {
 		t.Errorf("there are %q", left)
+	}
+}
+
+func TestNoPlaintextBackupFollowsAnEncryptedOne(t *testing.T) {
+	keys, err := keyring.Ephemeral()
+	must(t, err)
+	dir := t.TempDir()
+	withKey, _ := newSchedule(t, "a", dir)
+	withKey.Source.Keys = keys
+	without, _ := newSchedule(t, "b", dir)
+	for hour, s := range []*Schedule{without, withKey} {
+		_, err := s.backUpIfDue(t.Context(), noon.Add(time.Duration(hour)*time.Hour))
+		must(t, err)
+	}
+	if exists, err := without.backUpIfDue(t.Context(), noon.Add(time.Hour)); !exists || err != nil {
+		t.Errorf("in the period of the encrypted backup: got %v, %v", exists, err)
+	}
+	if exists, err := without.backUpIfDue(t.Context(), noon.Add(2*time.Hour)); exists || err == nil || !strings.Contains(err.Error(), string(keys.Primary())) {
+		t.Errorf("in the next period: got %v, %v", exists, err)
 	}
 }

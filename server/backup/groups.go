@@ -45,7 +45,7 @@ func (s *Source) takeGroups(ctx context.Context, o Options) (*Backup, error) {
 	}
 	b := &Backup{write: c.Write, release: sync.OnceFunc(func() { c.Close(); <-s.slots })}
 	b.Cluster, b.Index, b.Time, b.Groups = c.Cluster, c.Index, c.Time, c.Groups()
-	b.Indexes = c.Indexes
+	b.Indexes, b.NodeKey = c.Indexes, s.Keys.Primary()
 	content, err := c.Prepare(ctx, o.For, o.Users, s.originFields(b.Time))
 	switch {
 	case err != nil:

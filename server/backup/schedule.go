@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/observe/events"
 )
@@ -35,7 +36,7 @@ const (
 // store's contents; see DESIGN.md. The exported fields must not change after Run is called.
 type Schedule struct {
 	Source *Source
-	Store  store.Store
+	Store  store.Store   // the Schedule adds encryption with Source.Keys
 	Every  time.Duration // the period, in whole seconds
 	Keep   int           // backups to retain; 0 keeps all
 	// KeepFor is how long backups are protected from much smaller successors; 0 means forever.
@@ -139,8 +140,11 @@ func (s *Schedule) backUpIfDue(ctx context.Context, now time.Time) (exists bool,
 	if exists, started := s.periodState(files, now); exists || started {
 		return exists, nil
 	}
+	if err := s.checkPlaintext(ctx, files); err != nil {
+		return false, err
+	}
 	name := fmt.Sprintf("%s%s-%s.rdb", s.prefix(), now.UTC().Format(nameTimeLayout), s.NodeID)
-	out, err := s.Store.Create(ctx, name, s.sizeHint())
+	out, err := agefile.NewStore(s.Store, s.Source.Keys).Create(ctx, name, s.sizeHint())
 	if err != nil {
 		return false, err
 	}
@@ -164,6 +168,19 @@ func (s *Schedule) backUpIfDue(ctx context.Context, now time.Time) (exists bool,
 	s.updateStatus(func(st *Status) { st.Last = now.Unix() })
 	s.Events.Add(events.Event{Kind: events.Backup, Text: "backup written to " + s.Store.Location(name)})
 	return true, s.prune(ctx, name)
+}
+
+// checkPlaintext keeps a node without a key from following an encrypted backup with a plaintext one. It
+// ignores a failure to read, because backups need no permission to read files.
+func (s *Schedule) checkPlaintext(ctx context.Context, files []file) error {
+	newest := slices.IndexFunc(files, func(f file) bool { return f.finished })
+	if s.Source.Keys != nil || newest < 0 {
+		return nil
+	}
+	if err := agefile.CheckKey(ctx, agefile.NewStore(s.Store, nil), files[newest].name); agefile.IsMissingKey(err) {
+		return fmt.Errorf("this node does not add a plaintext backup to %w; start it with --encryption-key-file, or choose another --backup-to", err)
+	}
+	return nil
 }
 
 // sizeHint estimates the size of a backup. The sizes of other groups are unknown, so it errs on the high side.

@@ -62,15 +62,15 @@ func parseName(name string) (f File, ok bool) {
 	return f, f.After < f.Last.Index && f.Name() == name // the comparison also catches the errors above
 }
 
-// Next returns the end of the longest segment that starts exactly after the given index.
-func Next(ctx context.Context, s store.Store, cluster string, after uint64) (last Point, ok bool, err error) {
+// Next returns the longest segment that starts exactly after the given index.
+func Next(ctx context.Context, s store.Store, cluster string, after uint64) (next File, ok bool, err error) {
 	names, err := s.List(ctx, segmentPrefix(cluster, after))
 	for _, name := range names {
-		if f, valid := parseName(name); valid && f.Last.Index > last.Index {
-			last, ok = f.Last, true
+		if f, valid := parseName(name); valid && f.Last.Index > next.Last.Index {
+			next, ok = f, true
 		}
 	}
-	return last, ok, err
+	return next, ok, err
 }
 
 // Catalog lists one cluster's files.

@@ -14,6 +14,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
@@ -29,8 +30,8 @@ const (
 )
 
 var (
-	// ErrDamaged means that a file is truncated, fails a checksum or does not match its name.
-	ErrDamaged = errors.New("the file is damaged")
+	// ErrDamaged means that a file is truncated, fails a checksum or authentication, or does not match its name.
+	ErrDamaged = agefile.ErrDamaged
 	// ErrNewer means that a file has a format that this binary does not know.
 	ErrNewer = errors.New("a newer version of raftkv wrote the file")
 
@@ -174,11 +175,12 @@ func readFile(ctx context.Context, s store.Store, name string) ([]byte, error) {
 	if size < 0 || size > maxFile {
 		return nil, fmt.Errorf("%s: %w: invalid size of %d bytes", s.Location(name), ErrDamaged, size)
 	}
-	b := make([]byte, size)
-	if _, err := io.ReadFull(in, b); err != nil {
+	// The plaintext of an encrypted file is shorter than size, and complete only at EOF.
+	b := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
+	if _, err := b.ReadFrom(io.LimitReader(in, size)); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Location(name), err)
 	}
-	return b, nil
+	return b.Bytes(), nil
 }
 
 // appendHeader appends the header that starts every file. b must be empty.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
@@ -34,6 +35,9 @@ type Head struct {
 	// Group and LocalLogin are as in BaseHeader.
 	Group      string `json:"group,omitempty"`
 	LocalLogin bool   `json:"local_login,omitempty"`
+	// Key is the writer's encryption key, if any. Rekey is set from a change of Key until the next base.
+	Key   keyring.ID `json:"key,omitempty"`
+	Rekey bool       `json:"rekey,omitempty"`
 	History
 }
 

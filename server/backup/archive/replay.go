@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
@@ -180,7 +181,7 @@ var errMissing = errors.New("a file is missing")
 // explain adds advice to the error that ends a replay. Only a lost file is a reason to give up changes.
 func (r *replay) explain(err error) error {
 	switch {
-	case errors.Is(err, ErrNewer):
+	case errors.Is(err, ErrNewer), agefile.IsMissingKey(err):
 		return err
 	case err != errMissing && !IsLost(err):
 		return fmt.Errorf("%w; the file could not be read, but may be intact: check the storage and run this command again", err)

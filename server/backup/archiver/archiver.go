@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/archive"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/observe/events"
@@ -37,7 +38,7 @@ const (
 type Config struct {
 	Tail   *Tail
 	Source *backup.Source
-	Store  store.Store
+	Store  store.Store // Start adds encryption with Source.Keys
 	NodeID string
 	// Group is the name of this node's group, or empty for the home group.
 	Group string
@@ -68,7 +69,7 @@ type Status struct {
 	Index uint64
 	Time  time.Time
 	// HasBase reports that the current chain has a verified base, and no known damage after it. Restorable
-	// also requires that no group is absent.
+	// also requires that no group is absent, and that this node has the head's key.
 	HasBase, Restorable bool
 	History             archive.History
 	// Upkeep is the reason why the Writer cannot verify or prune the archive, or "".
@@ -102,7 +103,8 @@ type Archiver struct {
 func Start(c Config) *Archiver {
 	ctx, cancel := context.WithCancel(context.Background())
 	a := &Archiver{Config: c, cancel: cancel, stopped: make(chan struct{}), status: Status{Enabled: true}}
-	a.Interval, a.checker, a.jobs.done = max(c.Interval, interval), newChecker(c.Store), make(chan func(), maxJobs)
+	a.Store = agefile.NewStore(c.Store, c.Source.Keys)
+	a.Interval, a.checker, a.jobs.done = max(c.Interval, interval), newChecker(a.Store), make(chan func(), maxJobs)
 	go a.run(ctx)
 	return a
 }
@@ -210,11 +212,15 @@ func (a *Archiver) report(stepErr error) {
 	if err := cmp.Or(stepErr, a.jobs.err); err != nil {
 		text = err.Error()
 	}
+	locked := agefile.IsMissingKey(stepErr)
+	if locked {
+		text += "; add that key to this node's --encryption-key-file, or choose another --backup-to"
+	}
 	a.mu.Lock()
 	st := &a.status
 	wasFailing := st.Error != ""
 	st.Writer, st.Index, st.Time, st.HasBase, st.Error = h.Node, h.Last.Index, time.Time{}, h.Base.Index != 0, text
-	st.Restorable, st.History, st.Upkeep = st.HasBase && len(h.Absent) == 0, h.History, ""
+	st.Restorable, st.History, st.Upkeep = st.HasBase && len(h.Absent) == 0 && !locked, h.History, ""
 	if err := cmp.Or(a.jobs.checkErr, a.jobs.pruneErr); err != nil && a.chain.writing {
 		st.Upkeep = err.Error()
 	}

@@ -14,11 +14,13 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/archive"
 )
 
@@ -34,6 +36,7 @@ type sim struct {
 	state    *fsm.Machine   // has applied the whole log
 	keepFor  time.Duration
 	interval time.Duration
+	keys     *keyring.Keyring // for reading the archive
 	// applying is held while an entry is applied on some nodes and not on others.
 	applying sync.Mutex
 }
@@ -43,6 +46,7 @@ type node struct {
 	id    string
 	link  *link
 	m     *fsm.Machine
+	keys  *keyring.Keyring
 	alive atomic.Bool
 }
 
@@ -109,8 +113,10 @@ func (s *sim) restart(n *node, compacted int) {
 	}
 	n.alive.Store(true)
 	n.link.down.Store(false)
+	source := backup.NewSource(n.m, s)
+	source.Keys = n.keys
 	n.Archiver = Start(Config{
-		Tail: tail, Source: backup.NewSource(n.m, s), Store: n.link, NodeID: n.id, Every: time.Minute, KeepFor: s.keepFor,
+		Tail: tail, Source: source, Store: n.link, NodeID: n.id, Every: time.Minute, KeepFor: s.keepFor,
 		Interval: s.interval, HeadSpacing: S3HeadSpacing,
 		Wall: time.Now, Log: slog.New(slog.DiscardHandler), Members: func() (all []api.MemberStatus) {
 			for _, n := range s.nodes {
@@ -166,13 +172,13 @@ func (s *sim) writeInTime(d time.Duration) {
 }
 
 func (s *sim) catalog(n *node) *archive.Catalog {
-	catalogs, err := archive.List(s.t.Context(), &link{bucket: n.link.bucket}, s.id)
+	catalogs, err := archive.List(s.t.Context(), agefile.NewStore(&link{bucket: n.link.bucket}, s.keys), s.id)
 	must(s.t, err)
 	return catalogs[0]
 }
 
 func (s *sim) writer() *node {
-	h, err := archive.ReadHead(s.t.Context(), &link{bucket: s.nodes[0].link.bucket}, s.id)
+	h, err := archive.ReadHead(s.t.Context(), agefile.NewStore(&link{bucket: s.nodes[0].link.bucket}, s.keys), s.id)
 	must(s.t, err)
 	return s.nodes[h.Node[0]-'a']
 }

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"io/fs"
 	"reflect"
+	"slices"
 	"time"
 
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/archive"
 )
 
@@ -171,6 +173,12 @@ func (a *Archiver) rebuildHead(ctx context.Context, cluster string) (archive.Hea
 	if err != nil || len(catalogs) == 0 {
 		return h, err
 	}
+	if files := slices.Concat(catalogs[0].Segments, catalogs[0].Bases); len(files) > 0 {
+		newest := slices.MaxFunc(files, func(a, b archive.File) int { return cmp.Compare(a.Last.Index, b.Last.Index) })
+		if err := a.checkKey(ctx, newest); err != nil {
+			return h, err
+		}
+	}
 	if ranges := catalogs[0].Ranges(); len(ranges) > 0 {
 		r := ranges[len(ranges)-1]
 		h.Start, h.Last, h.Base = r.From.Index, r.To, r.Bases[len(r.Bases)-1].Last
@@ -226,14 +234,17 @@ func (a *Archiver) standby(closing bool) time.Duration {
 func (a *Archiver) claim(ctx context.Context) error {
 	h := a.chain.head
 	for h.Last.Index != 0 {
-		last, ok, err := archive.Next(ctx, a.Store, h.Cluster, h.Last.Index)
+		next, ok, err := archive.Next(ctx, a.Store, h.Cluster, h.Last.Index)
 		if err != nil {
 			return err
 		}
 		if !ok {
 			break
 		}
-		h.Last = last
+		if err := a.checkKey(ctx, next); err != nil {
+			return err
+		}
+		h.Last = next.Last
 	}
 	if h.Last.ID == 0 {
 		h.Last.ID = a.Tail.id(h.Last.Index)
@@ -241,6 +252,9 @@ func (a *Archiver) claim(ctx context.Context) error {
 	first, previous := h.Last.Index == 0, h.Node
 	if first {
 		h = a.newChain()
+	}
+	if key := a.Source.Keys.Primary(); h.Key != key {
+		h.Key, h.Rekey = key, true
 	}
 	h.Node = a.NodeID
 	if err := a.save(ctx, h, false); err != nil {
@@ -255,7 +269,18 @@ func (a *Archiver) claim(ctx context.Context) error {
 // newChain returns the head of a chain that starts at the last applied entry and awaits its base.
 func (a *Archiver) newChain() archive.Head {
 	last := a.Tail.backlog().last
-	return archive.Head{Cluster: a.chain.head.Cluster, Node: a.NodeID, Last: last, Start: last.Index, History: a.chain.head.History}
+	return archive.Head{
+		Cluster: a.chain.head.Cluster, Node: a.NodeID, Last: last, Start: last.Index, Key: a.Source.Keys.Primary(), History: a.chain.head.History,
+	}
+}
+
+// checkKey keeps this node from continuing after a file that it cannot decrypt. Normally the head does
+// that, but the head may be lost, or replaced by a former writer's delayed upload.
+func (a *Archiver) checkKey(ctx context.Context, f archive.File) error {
+	if err := agefile.CheckKey(ctx, a.Store, f.Name()); !archive.IsLost(err) {
+		return err
+	}
+	return nil
 }
 
 // write stores the next segment, or starts a new chain. The caller saves the head.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/archive"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
@@ -34,11 +35,14 @@ type checker struct {
 
 	mu      sync.Mutex
 	results map[uint64]result // by key; guarded by mu
+	keyErr  error             // of the file that was last found to be locked; guarded by mu
 }
 
 type result struct {
 	at   int64 // Unix seconds; 0 if the file has not been read
 	lost bool
+	// locked is set if the file needs a key that this node lacks. Such a file is neither lost nor verified.
+	locked bool
 }
 
 func (r result) olderThan(d time.Duration) bool { return time.Since(time.Unix(r.at, 0)) > d }
@@ -60,10 +64,12 @@ func (k *checker) result(f store.Info) result {
 
 func (k *checker) verify(ctx context.Context, f archive.File, info store.Info, pace io.Writer) error {
 	err := archive.Verify(ctx, k.store, f, pace)
-	if err == nil || archive.IsLost(err) {
+	if r := (result{time.Now().Unix(), archive.IsLost(err), agefile.IsMissingKey(err)}); err == nil || r.lost || r.locked {
 		k.mu.Lock()
 		defer k.mu.Unlock()
-		k.results[k.key(info)] = result{time.Now().Unix(), err != nil}
+		if k.results[k.key(info)] = r; r.locked {
+			k.keyErr = err
+		}
 	}
 	return err
 }
@@ -115,7 +121,7 @@ func (k *checker) check(ctx context.Context, cluster string, last uint64) (*surv
 		}
 		if err := k.verify(ctx, f, info, throttle{ctx}); archive.IsLost(err) {
 			s.damage = append(s.damage, err)
-		} else if err != nil {
+		} else if err != nil && !agefile.IsMissingKey(err) {
 			s.err, s.complete, failures = err, false, failures+1
 		}
 		if sleep.For(ctx, readPause); !f.Base {
@@ -123,9 +129,16 @@ func (k *checker) check(ctx context.Context, cluster string, last uint64) (*surv
 		}
 	}
 	s.Exclude(func(f archive.File) bool { return k.result(infos[f.Name()]).lost })
-	s.verified = slices.DeleteFunc(slices.Clone(s.Bases), func(f archive.File) bool { return k.result(infos[f.Name()]).at == 0 })
+	s.verified = slices.DeleteFunc(slices.Clone(s.Bases), func(f archive.File) bool {
+		r := k.result(infos[f.Name()])
+		return r.at == 0 || r.locked
+	})
+	locked := slices.ContainsFunc(listed, func(f store.Info) bool { return k.result(f).locked })
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	if locked {
+		s.err, s.complete = cmp.Or(s.err, k.keyErr), false
+	}
 	maps.DeleteFunc(k.results, func(_ uint64, r result) bool { return r.olderThan(2 * rereadAfter) })
 	return s, nil
 }

@@ -41,8 +41,8 @@ type background struct {
 	checkErr, pruneErr error // of the last attempts
 }
 
-// startBaseIfDue starts a base if the chain has none. Otherwise it waits until the segments outweigh
-// the previous base, so that bases at most double the archive's size.
+// startBaseIfDue starts a base if the chain has none with the current key. Otherwise it waits until the
+// segments outweigh the previous base, so that bases at most double the archive's size.
 func (a *Archiver) startBaseIfDue(ctx context.Context) {
 	h, j := a.chain.head, &a.jobs
 	if !a.chain.writing {
@@ -50,7 +50,7 @@ func (a *Archiver) startBaseIfDue(ctx context.Context) {
 		return
 	}
 	age, maxAge := a.Wall().Sub(time.UnixMilli(h.Base.Time)), min(cmp.Or(a.KeepFor/4, maxBaseAge), maxBaseAge)
-	due := h.Base.Index == 0 || j.baseLost || a.chain.appended && age >= a.Every && (h.Logged >= h.BaseSize || age >= maxAge)
+	due := h.Base.Index == 0 || h.Rekey || j.baseLost || a.chain.appended && age >= a.Every && (h.Logged >= h.BaseSize || age >= maxAge)
 	if !due || j.writingBase || time.Now().Before(j.retryAt) {
 		return
 	}
@@ -106,7 +106,7 @@ func (a *Archiver) finishBase(at archive.Point, size int64, err error) {
 		a.mu.Unlock()
 	default:
 		if j.err, j.backoff = nil, 0; c.writing && at.Index >= c.head.Start {
-			c.head.Base, c.head.BaseSize, c.head.Logged, c.unsaved = at, size, 0, true
+			c.head.Base, c.head.BaseSize, c.head.Logged, c.head.Rekey, c.unsaved = at, size, 0, false, true
 			c.head.Oldest, j.baseLost, j.checkAt = cmp.Or(c.head.Oldest, at), false, time.Now()
 		}
 	}
