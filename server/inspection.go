@@ -34,6 +34,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 		Counters: func() inspect.Counters { return s.counters(rep) },
 		Describe: func(n *diagnosis.Node) {
 			n.Version, n.Started, n.ImportOpen = o.Version, s.shared.Started, importing.Load()
+			n.EncryptionKey = string(o.Backups.Keys.Primary())
 			n.Priority = s.commands.LeaderPriority.Load()
 			n.Loading = s.shared.Loader != nil && s.shared.Loader.Loading()
 			if o.Schedule != nil {

@@ -58,6 +58,23 @@ func TestInspectSlowEventsAndBackups(t *testing.T) {
 	}
 }
 
+// tests/restores covers the report of real nodes.
+func TestInspectEncryption(t *testing.T) {
+	s := newTestServer(t, withNodeID)
+	for _, tt := range []struct {
+		got, want string
+	}{
+		{localDo(t, s, "RAFT.INSPECT", "ENCRYPTION", "-1"), "not an integer"},
+		{localDo(t, s, "RAFT.INSPECT", "ENCRYPTION", "1", "2"), "ERR"},
+		{localDo(t, s, "RAFT.INSPECT", "ENCRYPTION"), "ERR this server has no files"},
+		{localDo(t, s, "INFO", "persistence"), "encryption_enabled:0"},
+	} {
+		if !strings.Contains(tt.got, tt.want) {
+			t.Errorf("got %q, want %q", tt.got, tt.want)
+		}
+	}
+}
+
 func TestTopKeys(t *testing.T) {
 	s := newTestServer(t, withNodeID)
 	for i := range 2000 {

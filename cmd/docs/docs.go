@@ -23,7 +23,7 @@ type Book struct{ fs.FS }
 // readingOrder lists the topics in the order in which a new user needs them.
 var readingOrder = []string{
 	"install", "import", "clients", "modes", "failover", "commands", "scripts", "streams", "reads", "retries",
-	"configuration", "security", "http", "operating", "regions", "upgrade", "console", "metrics", "troubleshooting", "poison", "backup", "changes",
+	"configuration", "security", "encryption", "http", "operating", "regions", "upgrade", "console", "metrics", "troubleshooting", "poison", "backup", "changes",
 	"sharding", "guarantees", "performance", "contributing",
 }
 

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -59,6 +60,8 @@ func declRaftInspect() command {
 		sub: []command{
 			sub("BACKUPS", "", "O(N), where N is the number of files", "Lists the backups and the restorable periods in this node's backup store.", cmdInspectBackups),
 			sub("BIGKEYS", "", "O(N) in the background, where N is the number of keys", "Lists the largest keys, from a throttled scan of this node's data.", cmdInspectBigKeys),
+			sub("ENCRYPTION", "[max-age-milliseconds]", "O(N) in the background, where N is the number of files",
+				"Lists what needs each encryption key on all nodes and in their backup stores, from scans no older than the given age. Used by raftkv keys.", cmdInspectEncryption),
 			sub("EVENTS", "", perNode, "Lists recent elections, backups, destructive commands, and changes to members and users.", cmdInspectEvents),
 			helpCommand("RAFT.INSPECT", spec.RaftGroup, spec.Loading|spec.Stale, "7.4.0"),
 			sub("HISTORY", "[unix-time-milliseconds]", perNode, "Returns each node's load, latency and memory over the last hour, or since the given time.", cmdInspectHistory),
@@ -76,6 +79,22 @@ func cmdInspectBigKeys(s caller, _ [][]byte, w *resp.Writer) error {
 	ctx, cancel := context.WithTimeout(s.Context(), statusTimeout)
 	defer cancel()
 	return writeJSON(w, s.srv.LargeKeys.Top(ctx))
+}
+
+func cmdInspectEncryption(s caller, args [][]byte, w *resp.Writer) (err error) {
+	var maxAge uint64
+	if len(args) > 3 {
+		return resp.ErrSyntax
+	}
+	if len(args) == 3 {
+		if maxAge, err = strconv.ParseUint(string(args[2]), 10, 32); err != nil {
+			return resp.ErrNotInteger
+		}
+	}
+	if s.srv.KeyUsage == nil {
+		return resp.Error("ERR this server has no files")
+	}
+	return writeJSON(w, s.srv.KeyUsage.Report(s.Context(), time.Duration(maxAge)*time.Millisecond))
 }
 
 func cmdInspectEvents(s caller, _ [][]byte, w *resp.Writer) error {

@@ -115,6 +115,10 @@ func (r *infoReport) backups() {
 	} else if r.srv.DataDir != "" {
 		r.field("rdb_file", filepath.Join(r.srv.DataDir, DumpFile))
 	}
+	key := r.srv.Backups.Keys.Primary()
+	if r.field("encryption_enabled", boolToInt(key != "")); key != "" {
+		r.field("encryption_key", string(key))
+	}
 	r.archive(r.srv.Archiver.Status())
 	r.field("backup_scheduled", boolToInt(r.srv.Schedule != nil))
 	if r.srv.Schedule == nil {

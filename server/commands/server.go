@@ -18,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/clusterwide"
 	"github.com/raftkv/raftkv/server/memory"
 	"github.com/raftkv/raftkv/server/observe/inspect"
+	"github.com/raftkv/raftkv/server/observe/keyusage"
 	"github.com/raftkv/raftkv/server/observe/topkeys"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -86,6 +87,8 @@ type Process struct {
 	Schedule *backup.Schedule
 	// Archiver keeps the archive for point-in-time recovery. It is nil if there is none.
 	Archiver *archiver.Archiver
+	// KeyUsage reports what needs each encryption key. It may be nil.
+	KeyUsage *keyusage.Service
 	// Memory keeps the process within its memory limit. It may be nil.
 	Memory *memory.Budget
 	// SentinelName is the master name for SENTINEL. It defaults to settings.DefaultSentinelName.

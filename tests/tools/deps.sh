@@ -90,7 +90,7 @@ integration() {
 	unpack debian-redis redis-server etc/redis/redis.conf
 	unpack prometheus prometheus usr/bin/promtool
 	redis
-	debian curl e2fsprogs gcc iproute2 libc6-dev openssl strace util-linux
+	debian age curl e2fsprogs gcc iproute2 libc6-dev openssl strace util-linux
 	# The versions that data is imported from and exported to.
 	servers redis-server=6.2.6 redis-server=7.2.11 redis-server=7.4.7 redis-server=8.8.0 valkey-server=9.1.0
 	# Frameworks, for tests/programs.

@@ -12,11 +12,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
@@ -38,9 +40,17 @@ func runBackup(args []string, env environment) error {
 	if err != nil {
 		return err
 	}
+	keys, err := cfg.LoadKeys()
+	if err != nil {
+		return err
+	}
 	ctx, stop := signalContext()
 	defer stop()
-	out, err := createBackup(ctx, cfg, env)
+	destination, err := createBackup(ctx, cfg, env)
+	if err != nil {
+		return err
+	}
+	out, err := agefile.Encrypt(destination, keys)
 	if err != nil {
 		return err
 	}
@@ -52,11 +62,11 @@ func runBackup(args []string, env environment) error {
 	if err != nil && ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
-	if _, direct := out.(streamFile); err != nil && !direct {
+	if _, direct := destination.(streamFile); err != nil && !direct {
 		err = fmt.Errorf("%w; %s was not written", err, cfg.File)
 	}
 	if err == nil {
-		printBackupSummary(env, cfg, sum, size)
+		printBackupSummary(env, cfg, sum, describeFile(size, keys))
 	}
 	return err
 }
@@ -165,6 +175,9 @@ func fetchBackup(ctx context.Context, a client.Address, cfg *config.Backup, to b
 	if json.Unmarshal([]byte(line[1:]), &sum) != nil {
 		return sum, 0, fmt.Errorf("%s sent %.60q instead of a backup", a, line)
 	}
+	if sum.NodeKey != "" && cfg.EncryptionKeyFile == "" && !cfg.Plaintext {
+		return sum, 0, fmt.Errorf("%s encrypts its files with key %s: pass --encryption-key-file to encrypt the backup too, or --plaintext", a, sum.NodeKey)
+	}
 	size, err = to.copyAndVerify(conn.In, sum.Keys)
 	return sum, size, err
 }
@@ -221,7 +234,14 @@ func (t *tee) Read(b []byte) (n int, err error) {
 	return n, err
 }
 
-func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary, size int64) {
+func describeFile(size int64, keys *keyring.Keyring) string {
+	if keys == nil {
+		return progress.Size(size)
+	}
+	return fmt.Sprintf("%s, encrypted with key %s", progress.Size(size), keys.Primary())
+}
+
+func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary, file string) {
 	out, name := env.stdout, cfg.File
 	if info, err := os.Stat(name); name == "-" || err == nil && !info.Mode().IsRegular() || name == "/dev/stdout" {
 		out, name = env.stderr, "The backup" // stdout may be carrying the backup itself
@@ -234,7 +254,7 @@ func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary,
 	if sum.Groups > 1 {
 		origin = fmt.Sprintf("from %d groups, as of", sum.Groups)
 	}
-	fmt.Fprintf(out, "%s has %s in %s, %s %s.\n", name, keys, progress.Size(size), origin, sum.Time.Format(time.RFC3339))
+	fmt.Fprintf(out, "%s has %s in %s, %s %s.\n", name, keys, file, origin, sum.Time.Format(time.RFC3339))
 	if sum.UsersWithheld {
 		fmt.Fprintln(env.stderr, "Warning: the backup does not include users, because this user is not allowed to run ACL LIST.")
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/completion"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/keys"
 	"github.com/raftkv/raftkv/cmd/internal/members"
 	"github.com/raftkv/raftkv/cmd/internal/rediscli"
 	"github.com/raftkv/raftkv/cmd/internal/shard/group"
@@ -41,7 +42,7 @@ const (
 
 	exitDegraded    = 5 // the verdicts of raftkv status
 	exitUnavailable = 6
-	exitNoAnswer    = 7 // status, top, members, group or upgrade reached no node
+	exitNoAnswer    = 7 // status, top, members, group, upgrade or keys reached no node
 )
 
 // environment is the process state passed to a subcommand, so that tests can substitute it.
@@ -105,6 +106,8 @@ func subcommands() []subcommand {
 		{"migrate", runMigrate, new(config.Migrate)},
 		{"config", runConfig, new(config.Config)},
 		{"certs", runCerts, new(config.Certs)},
+		{"keygen", runKeygen, new(keys.KeygenFlags)},
+		{"keys", runKeys, new(keys.Flags)},
 		{"health", runHealth, new(config.Health)},
 		{"status", runStatus, new(status.Flags)},
 		{"top", runTop, new(top.Flags)},

@@ -29,9 +29,13 @@ func runImport(args []string, env environment) error {
 	case cfg.Live():
 		return importLive(ctx, cfg, to, env)
 	}
+	keys, err := cfg.LoadKeys()
+	if err != nil {
+		return err
+	}
 	load := &importer.Load{
 		To: to, Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, Force: cfg.Force,
-		KeepExisting: cfg.KeepExisting,
+		KeepExisting: cfg.KeepExisting, Keys: keys,
 	}
 	if cfg.DryRun && cfg.Node == "" && cfg.ConfigFile == "" {
 		load.To = nil
@@ -40,9 +44,9 @@ func runImport(args []string, env environment) error {
 		load.DB = *cfg.DB
 	}
 	if cfg.Source == "-" {
-		return load.RDB(ctx, "standard input", os.Stdin, 0)
+		return adviseOnKey(load.RDB(ctx, "standard input", os.Stdin, 0))
 	}
-	return load.Path(ctx, cfg.Source)
+	return adviseOnKey(load.Path(ctx, cfg.Source))
 }
 
 func importLive(ctx context.Context, cfg *config.Import, to *importer.Cluster, env environment) error {

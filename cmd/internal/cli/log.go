@@ -31,9 +31,9 @@ func runLog(args []string, env environment) error {
 	}
 	ctx, stop := signalContext()
 	defer stop()
-	c, err := pitr.Log(ctx, cfg)
+	c, err := pitr.Log(ctx, cfg, keys)
 	if err != nil {
-		return err
+		return adviseOnKey(err)
 	}
 	return offline.ListEntries(env.stdout, o.Detail, func(add func(index, term uint64, data []byte) error) (incomplete error) {
 		for e, err := range c.Entries(ctx, cfg.From, cfg.To) {
@@ -45,6 +45,6 @@ func runLog(args []string, env environment) error {
 				return err
 			}
 		}
-		return incomplete
+		return adviseOnKey(incomplete)
 	})
 }

@@ -201,6 +201,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		err = p.claimRedisFiles()
 	}
 	if err == nil {
+		p.warnOfPlaintext()
 		p.startEvents(ctx)
 		p.newServers()
 		p.watchMemory(ctx)

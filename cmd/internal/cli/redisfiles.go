@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -64,9 +65,30 @@ func (p *process) claimRedisFiles() error {
 		p.settings.Activate(d, value, name != "aof-load-truncated") // it applies only at the start
 	}
 	rules := p.settings.Get(settings.Find("save"))
-	f.saveAtOnce = keptIn != "" || !wasCurrent && rules != ""
+	f.set.Keys = p.keys
+	f.saveAtOnce = keptIn != "" || !wasCurrent && rules != "" || f.set.HasOtherKey()
 	p.log.Info("keeping Redis's files up to date", "file", f.set.Dump(), "save", rules, "appendonly", f.set.AppendOnly)
+	if p.keys != nil {
+		p.log.Info("Redis's files are encrypted; to go back to Redis, stop the node and decrypt them with age -d")
+	}
 	return nil
+}
+
+// warnOfPlaintext names the files of Redis that a node with a key leaves unencrypted.
+func (p *process) warnOfPlaintext() {
+	if p.keys == nil {
+		return
+	}
+	paths, err := p.redisDataFiles()
+	if err != nil {
+		p.log.Warn("cannot check whether Redis's files are encrypted", "error", err)
+	}
+	paths = slices.DeleteFunc(paths, func(path string) bool {
+		return p.files.set != nil && p.files.set.Replaces(path) || redisfiles.IsEncrypted(path)
+	})
+	if len(paths) > 0 {
+		p.log.Warn("files from Redis are not encrypted; delete them when you no longer need them", "files", strings.Join(paths, ", "))
+	}
 }
 
 // newSaver returns the value of commands.Process.Files. It must be called after initBackups.

@@ -12,7 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/cmd/internal/client"
@@ -33,7 +32,6 @@ const usersWithheldReason = "the old cluster had users, but the user who made th
 type restorer struct {
 	cfg  *config.Restore
 	env  environment
-	keys *keyring.Keyring // nil without a key file
 	load importer.Load
 	name string // file name for messages
 	in   io.Reader
@@ -55,13 +53,16 @@ func runRestore(args []string, env environment) error {
 	if err != nil || done {
 		return err
 	}
+	if cfg.Keys, err = cfg.LoadKeys(); err != nil {
+		return err
+	}
 	ctx, stop := signalContext()
 	defer stop()
 	context.AfterFunc(ctx, stop) // let a second signal kill the process if a read is blocked
 	if cfg.List {
-		return pitr.List(ctx, cfg, env.stdout, env.stderr)
+		return adviseOnKey(pitr.List(ctx, cfg, env.stdout, env.stderr))
 	}
-	return newRestorer(cfg, env).run(ctx)
+	return adviseOnKey(newRestorer(cfg, env).run(ctx))
 }
 
 func newRestorer(cfg *config.Restore, env environment) *restorer {
@@ -69,7 +70,7 @@ func newRestorer(cfg *config.Restore, env environment) *restorer {
 	r.load = importer.Load{
 		Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, NoKeys: cfg.NoKeys, OnAux: r.aux,
 		Force:        cfg.Force,
-		KeepExisting: cfg.KeepExisting,
+		KeepExisting: cfg.KeepExisting, Keys: cfg.Keys,
 	}
 	if cfg.DB != nil {
 		r.load.DB = *cfg.DB
@@ -77,10 +78,7 @@ func newRestorer(cfg *config.Restore, env environment) *restorer {
 	return r
 }
 
-func (r *restorer) run(ctx context.Context) (err error) {
-	if r.keys, err = r.cfg.LoadKeys(); err != nil {
-		return err
-	}
+func (r *restorer) run(ctx context.Context) error {
 	if r.cfg.NodeID != "" { // before a replay, which may take long
 		if err := offline.CheckRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile); err != nil {
 			return err
@@ -177,7 +175,7 @@ func (r *restorer) intoCluster(ctx context.Context) error {
 }
 
 func (r *restorer) intoDirectory(ctx context.Context) error {
-	dir, err := offline.OpenRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile, offline.StoreFormat{Log: logstore.Kind(r.cfg.LogStore), Keys: r.keys})
+	dir, err := offline.OpenRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile, offline.StoreFormat{Log: logstore.Kind(r.cfg.LogStore), Keys: r.cfg.Keys})
 	if err != nil {
 		return err
 	}
@@ -201,8 +199,8 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 	r.printOrigin()
 	r.printf("%s is now the only node of the new cluster %s. Users from the file: %d, settings: %d.", r.cfg.NodeID, dir.ClusterID(), len(r.extras.Users), len(r.extras.Settings))
 	r.printf("Start it with --node-id %s --data-dir %s. Then join the other nodes, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
-	if r.keys != nil {
-		r.printf("Its data is encrypted with key %s, so it also needs --encryption-key-file.", r.keys.Primary())
+	if r.cfg.Keys != nil {
+		r.printf("Its data is encrypted with key %s, so it also needs --encryption-key-file.", r.cfg.Keys.Primary())
 	}
 	if r.cfg.NoKeys {
 		r.printf("It has no keys yet. Add the other groups, and then restore again with --node HOST:PORT --replace.")
@@ -302,5 +300,5 @@ func (r *restorer) writeUsers(m *fsm.Machine) error {
 	if m.OnUsers(func(u *system.Users) { have = u }); have == nil {
 		return nil
 	}
-	return users.Write(filepath.Join(r.cfg.DataDir, usersFile), r.keys, have)
+	return users.Write(filepath.Join(r.cfg.DataDir, usersFile), r.cfg.Keys, have)
 }

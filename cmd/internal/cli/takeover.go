@@ -140,8 +140,7 @@ func (t *takeover) restore(ctx context.Context, data redisfiles.Data) (keys int,
 	if err != nil {
 		return 0, err
 	}
-	r := newRestorer(&config.Restore{DataDir: t.cfg.DataDir}, environment{stdout: logWriter{t.log}})
-	r.keys = t.keys
+	r := newRestorer(&config.Restore{DataDir: t.cfg.DataDir, Keys: t.keys}, environment{stdout: logWriter{t.log}})
 	if former := t.replacedDir(); former != "" {
 		if err := datadir.CheckKeys(former, t.keys); err != nil { // readFormer would take it for damage
 			return 0, err
@@ -211,7 +210,7 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 	case errors.Is(err, importer.ErrIncomplete):
 		return "", fmt.Errorf("%s: %w; remove that data with Redis, or load the rest with raftkv import", data.Path, err)
 	case err != nil:
-		return "", err
+		return "", adviseOnKey(err)
 	case r.origin.Group != "":
 		return "", fmt.Errorf("%s holds only the keys of group %.32q: load it with raftkv restore", data.Path, r.origin.Group)
 	case (r.extras.UsersWithheld || r.origin.LocalLogin) && !r.hasDefaultUser() && !hasLogin:

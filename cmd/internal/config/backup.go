@@ -13,6 +13,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
@@ -110,6 +111,8 @@ type Backup struct {
 	Remote
 	For             string `group:"backups" placeholder:"TARGET" help:"Server that must be able to load the file, such as redis-7.0, redis-8, valkey-8 or valkey-9 (default: Redis 7.0, or 7.4 if any hash field has a TTL)."`
 	DropFieldExpiry bool   `group:"backups" help:"Drop hash field TTLs instead of failing if the target does not support them. Those fields then never expire."`
+	Encryption
+	Plaintext bool `group:"backups" help:"Write an unencrypted file although the node encrypts its own."`
 	S3
 	Help bool `group:"other" short:"h" help:"Print this help."`
 }
@@ -123,6 +126,8 @@ func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error)
 	done, err = parseSubcommand(b, subcommand{name: "raftkv backup", description: backupDescription, out: out}, args)
 	switch {
 	case err != nil || done:
+	case b.Plaintext && b.EncryptionKeyFile != "":
+		err = Usagef("--plaintext cannot be combined with --encryption-key-file")
 	case b.DropFieldExpiry && b.For == "":
 		err = Usagef("--drop-field-expiry needs --for: without a target, the file includes field TTLs")
 	default:
@@ -146,6 +151,8 @@ type Restore struct {
 	LogStore string `group:"node" placeholder:"KIND" help:"Log format of the new node: segments (the default) or bolt. It must match the node's --log-store."`
 	Node     string `group:"addresses" placeholder:"URL" type:"plain" help:"Restore into a running cluster through this node: HOST:PORT, redis://USER:PASSWORD@HOST:PORT, or rediss:// for TLS. The password can also be set in REDISCLI_AUTH."`
 	Encryption
+	// Keys holds the content of EncryptionKeyFile, once the caller has loaded it.
+	Keys *keyring.Keyring `kong:"-"`
 	ClientTLS
 	ConfigFile string `group:"addresses" name:"config" placeholder:"FILE" type:"plain" help:"With --node: a node's YAML file or redis.conf, which supplies the password and certificates. It never selects the destination."`
 
@@ -189,7 +196,7 @@ func (r *Restore) NeedsArchive() bool { return r.Until != nil || r.List || r.Clu
 func (r *Restore) check() error {
 	switch {
 	case r.List && !reflect.DeepEqual(*r, Restore{File: r.File, List: true, Quick: r.Quick, Cluster: r.Cluster, S3: r.S3, Encryption: r.Encryption, Accept: r.Accept}):
-		return Usagef("--list restores nothing, so it can be combined only with --quick, --cluster and the S3 flags")
+		return Usagef("--list restores nothing, so it can be combined only with --quick, --cluster, --encryption-key-file and the S3 flags")
 	case r.List:
 		return nil
 	case r.Quick:
@@ -229,6 +236,7 @@ type Verify struct {
 	File    string `arg:"" type:"plain" help:"The directory given to --backup-to, or one backup, either also as s3://BUCKET/PATH."`
 	Cluster string `group:"backups" placeholder:"ID" type:"plain" help:"Cluster to verify if the archive holds several: its ID, or the start of it."`
 	MaxAge  Age    `group:"backups" default:"5m" placeholder:"DURATION" help:"Fail if the nodes have not updated the archive for this long. Use 0 for a stopped cluster."`
+	Encryption
 	S3
 	Help bool `group:"other" short:"h" help:"Print this help."`
 }

@@ -124,6 +124,8 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"    raftkv migrate     convert a stopped node's log to another format\n" +
 	"    raftkv config      check a configuration and print the effective settings\n" +
 	"    raftkv certs       generate TLS certificates\n" +
+	"    raftkv keygen      generate a key for encryption at rest\n" +
+	"    raftkv keys        list what needs each encryption key, or rotate keys\n" +
 	"    raftkv health      check whether a running node is alive or ready\n" +
 	"    raftkv completion  print a completion script for bash, zsh or fish\n" +
 	"    raftkv help        show the manual: raftkv help TOPIC\n\n" +

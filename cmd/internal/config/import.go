@@ -18,6 +18,7 @@ type Import struct {
 	Prefix       string `group:"import" type:"plain" placeholder:"TEXT" help:"RDB only: import only keys with this prefix. --flush then deletes only those keys."`
 	DryRun       bool   `group:"import" help:"Files only: list anything that cannot be imported, without changing anything. With --node, also check that it fits."`
 	Force        bool   `group:"import" help:"Files only: do not check that the data fits. Keys may be evicted, or the import may fail halfway."`
+	Encryption
 
 	Check     bool `group:"live" help:"Report which of the server's commands, settings and data would behave differently in RaftKV, without changing anything. Needs no cluster."`
 	CutOver   bool `group:"live" help:"Finish the import: catch up, permanently block writes on the source, and open the cluster for writes. Takes over from a running import."`
@@ -63,6 +64,8 @@ func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error)
 	case c.Abort:
 	case c.Source == "":
 		err = Usagef("the source is missing: specify redis://HOST:PORT, an RDB file or an AOF directory")
+	case (c.Live() || c.Abort) && c.EncryptionKeyFile != "":
+		err = Usagef("--encryption-key-file is for encrypted files")
 	case c.Live() && c.DryRun:
 		err = Usagef("--dry-run is for files: use --check for a running server")
 	case c.Live() && forFiles:

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cmd/internal/importer/aof"
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
@@ -40,12 +41,12 @@ func (l *Load) Path(ctx context.Context, path string) error {
 }
 
 // isAOF reports whether f is an AOF. An AOF may start with an RDB preamble, in which case the file
-// name decides.
+// name decides. An encrypted file is always RDB data.
 func isAOF(f *os.File) bool {
-	start := make([]byte, 1)
+	start := make([]byte, keyring.MagicSize)
 	_, _ = f.ReadAt(start, 0) // a read error will recur during the load
 	name := strings.ToLower(filepath.Base(f.Name()))
-	return start[0] == '*' || start[0] == '#' || strings.Contains(name, ".aof") && !strings.HasSuffix(name, ".rdb")
+	return start[0] == '*' || start[0] == '#' || strings.Contains(name, ".aof") && !strings.HasSuffix(name, ".rdb") && !keyring.IsEncrypted(start)
 }
 
 // AOF replays an AOF. Its commands depend on the complete data set, so it needs an exclusive

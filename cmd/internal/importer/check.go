@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strconv"
 	"time"
@@ -35,11 +34,9 @@ func (l *Load) checkRDB(ctx context.Context, cluster *Cluster, in io.Reader) (_ 
 		return in, done, nil
 	}
 	if c.file == nil {
-		file, err := spool(in)
-		if err != nil {
+		if c.file, done, err = spool(in); err != nil {
 			return nil, nil, fmt.Errorf("cannot keep a copy to check it: %w; set TMPDIR, or use --force to skip the checks", err)
 		}
-		c.file, done = file, func() { file.Close() }
 	}
 	if err = c.run(); err == nil {
 		_, err = c.file.Seek(c.start, io.SeekStart)
@@ -48,21 +45,6 @@ func (l *Load) checkRDB(ctx context.Context, cluster *Cluster, in io.Reader) (_ 
 		done()
 	}
 	return c.file, done, err
-}
-
-// spool copies in to a temporary file without a name.
-func spool(in io.Reader) (*os.File, error) {
-	file, err := os.CreateTemp("", "raftkv-")
-	if err != nil {
-		return nil, err
-	}
-	if err = os.Remove(file.Name()); err == nil {
-		_, err = io.Copy(file, in)
-	}
-	if err != nil {
-		file.Close()
-	}
-	return file, err
 }
 
 // fileCheck compares an RDB file with the cluster, without changing it.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm/importstep"
@@ -19,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/backup/agefile"
 )
 
 // Load imports an RDB or AOF file into a destination. Each key is imported atomically. An
@@ -43,6 +45,8 @@ type Load struct {
 	NoKeys bool
 	// RejectTruncated fails the load of an AOF whose last write is incomplete, after the rest was sent.
 	RejectTruncated bool
+	// Keys decrypts an RDB file that is encrypted. It may be nil.
+	Keys *keyring.Keyring
 	// OnAux, if set, is called for each auxiliary field. Auxiliary fields precede the first key.
 	OnAux func(name, value string)
 
@@ -71,6 +75,10 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 	start := time.Now()
 	if err := l.connect(ctx, "file "+name); err != nil {
 		return err
+	}
+	in, err := agefile.NewReader(in, l.Keys)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	if cluster, running := l.To.(*Cluster); running {
 		rewound, done, err := l.checkRDB(ctx, cluster, in)

@@ -11,7 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/archive"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
@@ -56,12 +58,12 @@ func find(ctx context.Context, cfg *config.Restore) ([]*archive.Catalog, error) 
 		if s, err = openStore(location, cfg.S3); err != nil {
 			return nil, err
 		}
-		catalogs, err := archive.List(ctx, s, cfg.Cluster)
+		catalogs, err := archive.List(ctx, agefile.NewStore(s, cfg.Keys), cfg.Cluster)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("cannot read the archive: %w", err)
 		}
 		if len(catalogs) > 0 {
-			return catalogs, nil
+			return catalogs, checkKeys(ctx, catalogs)
 		}
 	}
 	if cfg.Cluster != "" {
@@ -72,6 +74,16 @@ func find(ctx context.Context, cfg *config.Restore) ([]*archive.Catalog, error) 
 		return nil, fmt.Errorf("%s holds no archive, only backups: name one, such as %s", cfg.File, s.Location(slices.Max(names)))
 	}
 	return nil, fmt.Errorf("%s is not a backup file, and holds no archive", cfg.File)
+}
+
+// checkKeys fails if the key of a head is missing. Later steps would take such a head for a lost one.
+func checkKeys(ctx context.Context, catalogs []*archive.Catalog) error {
+	for _, c := range catalogs {
+		if _, err := archive.ReadHead(ctx, c.Store, c.Cluster); agefile.IsMissingKey(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 func openStore(location string, s3 config.S3) (store.Store, error) {
@@ -133,8 +145,8 @@ func choose(ctx context.Context, all []*archive.Catalog, t archive.Target) (*arc
 }
 
 // Log returns the archive whose entries raftkv log lists. Each group has its own log.
-func Log(ctx context.Context, cfg *config.Log) (*archive.Catalog, error) {
-	all, err := find(ctx, &config.Restore{File: cfg.Archive, Cluster: cfg.Cluster, S3: cfg.S3})
+func Log(ctx context.Context, cfg *config.Log, keys *keyring.Keyring) (*archive.Catalog, error) {
+	all, err := find(ctx, &config.Restore{File: cfg.Archive, Cluster: cfg.Cluster, S3: cfg.S3, Keys: keys})
 	if err != nil {
 		return nil, err
 	}

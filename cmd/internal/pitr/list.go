@@ -18,6 +18,9 @@ import (
 // cfg.Quick is set, it reads every file.
 func List(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) error {
 	catalogs, err := find(ctx, cfg)
+	if err != nil {
+		return err
+	}
 	hint := "--until INDEX restores the state just before the command."
 	if slices.ContainsFunc(catalogs, func(c *archive.Catalog) bool { return c.Group(ctx) != "" }) {
 		hint = "--until TIME restores the state before the command. If several groups ran it, use the earliest time."

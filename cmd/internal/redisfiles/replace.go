@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/cluster/sys/uring"
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
@@ -28,7 +29,7 @@ func (s *Set) Replace(ctx context.Context, skipDump bool, write func(io.Writer) 
 		defer out.Abort()
 		outs[i], writers = out, append(writers, out)
 	}
-	if err := write(io.MultiWriter(writers...)); err != nil {
+	if err := agefile.Write(io.MultiWriter(writers...), s.Keys, write); err != nil {
 		return err
 	}
 	if s.AppendOnly {
@@ -36,7 +37,7 @@ func (s *Set) Replace(ctx context.Context, skipDump bool, write func(io.Writer) 
 			return err
 		}
 	}
-	fingerprint := fingerprintOf(sum)
+	fingerprint, header := fingerprintOf(sum), agefile.Header{Encrypted: s.Keys != nil, Key: s.Keys.Primary()}
 	if err := s.recordOwn(fingerprint); err != nil { // first, so that a crash leaves no file unaccounted for
 		return err
 	}
@@ -49,7 +50,7 @@ func (s *Set) Replace(ctx context.Context, skipDump bool, write func(io.Writer) 
 		if err != nil {
 			return err
 		}
-		s.known[path] = &file{path: path, info: info, guarded: path == s.single(), fingerprint: fingerprint}
+		s.known[path] = &file{path: path, info: info, guarded: path == s.single(), header: header, fingerprint: fingerprint}
 	}
 	return s.recordOwn() // an older file that is copied back is a change
 }

@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"os"
 	"slices"
+
+	"github.com/raftkv/raftkv/server/backup/agefile"
 )
 
 const guardText = "RaftKV has newer writes than this file: start RaftKV here, and stop it cleanly as the only node"
@@ -22,6 +24,7 @@ type file struct {
 	path    string
 	info    fs.FileInfo
 	guarded bool
+	header  agefile.Header
 	// fingerprint identifies the content, without a guard. It survives a copy of the volume.
 	fingerprint string
 }
@@ -114,6 +117,7 @@ func (s *Set) examine(path string) (*file, error) {
 	f, tail, sum := &file{path: path, info: info}, make([]byte, len(guard)), sha256.New()
 	_, _ = in.ReadAt(tail, info.Size()-int64(len(tail))) // a short file has no guard, and other errors recur below
 	f.guarded = string(tail) == guard
+	f.header, _ = agefile.ReadHeader(in) // loading reports damage
 	if _, err := io.Copy(sum, io.NewSectionReader(in, 0, f.size())); err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
@@ -24,6 +25,8 @@ type Set struct {
 	Layout
 	// Reserve returns the number of bytes that Replace leaves free on disk; see store.Dir.
 	Reserve func(total int64) int64
+	// Keys, if set, makes Replace write age files, which Redis refuses to load.
+	Keys *keyring.Keyring
 
 	dataDir string // as in record
 	record  record
@@ -97,6 +100,8 @@ func (s *Set) Data() Data {
 	files, dump := s.found.aofData(), s.found.dump
 	guarded := s.AppendOnly && len(files) == 1 && files[0].guarded
 	switch {
+	case s.AppendOnly && !guarded && len(files) == 1 && files[0].header.Encrypted: // a node's, so it has no commands
+		return Data{Path: files[0].path, Size: files[0].size(), Stale: wasOwn(files[0])}
 	case s.AppendOnly && !guarded && s.AOF() != "":
 		return Data{Path: s.AOF(), AOF: true, Stale: len(files) == 1 && wasOwn(files[0])}
 	case dump != nil: // Redis cannot load a guarded AOF, so only this file can have later writes
@@ -122,7 +127,7 @@ func (s *Set) Decide(cluster string, loaded Data, server string) (undo func(), e
 	if err != nil {
 		return nil, err
 	}
-	into := UnusedName(filepath.Join(s.Dir, "redis-original-"+time.Now().UTC().Format("20060102T150405Z")))
+	into := UnusedName(filepath.Join(s.Dir, originalPrefix+time.Now().UTC().Format("20060102T150405Z")))
 	s.record.DataDir, s.decided = s.dataDir, true
 	s.record.Pending = &pending{
 		Cluster: cluster, Files: fingerprints(now.all()), Into: filepath.Base(into), DumpLoaded: loaded.Path == s.Dump(), Server: server,

@@ -112,6 +112,10 @@ func nodeTable(r *admin.Report) *terminal.Table {
 		{Title: "DISK SYNC", Right: true}, {Title: "DISK FREE", Right: true, Optional: 2}, {Title: "MEMORY", Right: true, Optional: 1},
 		{Title: "CLIENTS", Right: true, Optional: 3}, {Title: "ADDRESS", Optional: 5},
 	}}
+	encrypts := r.GroupHealth().Encrypts
+	if encrypts {
+		t.Columns = append(t.Columns, terminal.Column{Title: "KEY"})
+	}
 	for _, m := range r.Members {
 		figure := func(text string, codes ...diagnosis.Code) terminal.Line {
 			return Highlight(r, m.ID, codes...).Text(text)
@@ -132,9 +136,25 @@ func nodeTable(r *admin.Report) *terminal.Table {
 		} else if m.Up && m.Error == "" && (!r.Limited || m.ID == r.Reporter) {
 			version = terminal.Dim.Text("older")
 		}
-		t.Add(terminal.Bold.Text(m.ID), Role(&m), version, lag, sync, free, memory, clients, terminal.Dim.Text(m.RESP))
+		row := []terminal.Line{terminal.Bold.Text(m.ID), Role(&m), version, lag, sync, free, memory, clients, terminal.Dim.Text(m.RESP)}
+		if encrypts {
+			row = append(row, encryptionKey(m.Node))
+		}
+		t.Add(row...)
 	}
 	return t
+}
+
+// encryptionKey returns the start of the ID of the key with which n encrypts. n may be nil.
+func encryptionKey(n *diagnosis.Node) terminal.Line {
+	const shown = 8
+	switch {
+	case n == nil:
+		return terminal.Dim.Text("-")
+	case n.EncryptionKey == "":
+		return terminal.Yellow.Strong().Text("none")
+	}
+	return terminal.Plain.Text(n.EncryptionKey[:min(len(n.EncryptionKey), shown)])
 }
 
 // Memory formats the size of the data and, if there is a limit, its share of the limit.

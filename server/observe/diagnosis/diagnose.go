@@ -30,6 +30,7 @@ func Diagnose(c Cluster) Report {
 	r.checkGroups()
 	r.checkUpgrade()
 	r.checkSettings()
+	r.checkEncryption()
 
 	r.setTolerance(t)
 	rank := map[Severity]int{Critical: 0, Warning: 1, Notice: 2}

@@ -7,12 +7,17 @@ type GroupHealth struct {
 	OOM        bool `json:"oom,omitempty"`         // it rejects writes for lack of memory
 	ArchiveOn  bool `json:"archive_on,omitempty"`  // a member is configured to archive
 	ArchiveOff bool `json:"archive_off,omitempty"` // its leader is not
+	// Encrypts is set if a member has an encryption key. Plaintext lists those that have none.
+	Encrypts  bool     `json:"encrypts,omitempty"`
+	Plaintext []string `json:"plaintext,omitempty"`
 }
 
 // GroupHealth summarizes the reporter's own group.
 func (r *Report) GroupHealth() (h GroupHealth) {
 	h.OOM = slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Code == MemoryFull && f.Severity == Warning && f.Group == "" })
+	h.Plaintext = r.plaintextMembers()
 	for _, m := range r.reporting() {
+		h.Encrypts = h.Encrypts || m.Node.EncryptionKey != ""
 		h.ArchiveOn = h.ArchiveOn || m.Node.Archive != nil
 		h.ArchiveOff = h.ArchiveOff || m.Node.Archive == nil && m.ID == r.Leader
 	}

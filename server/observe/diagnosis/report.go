@@ -116,6 +116,9 @@ type Node struct {
 	// Links describes the node's connections to the other members, by their IDs.
 	Links map[string]Link `json:"links"`
 
+	// EncryptionKey is the ID of the key with which the node encrypts its files, if any.
+	EncryptionKey string `json:"encryption_key,omitempty"`
+
 	// Access is nil if the node serves no data, or runs an older binary.
 	Access *Access `json:"access,omitempty"`
 
@@ -268,11 +271,13 @@ const (
 	MovesBlocked     Code = "moves-blocked"
 
 	UpgradePending Code = "upgrade-pending"
+
+	PartlyEncrypted Code = "partly-encrypted"
 )
 
 // Codes lists every code.
 var Codes = []Code{
-	UsersDiffer, UsersStale, SettingOverridden, SettingIgnored,
+	UsersDiffer, UsersStale, SettingOverridden, SettingIgnored, PartlyEncrypted,
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
 	GroupUnreachable, GroupInactive, MovesBlocked, UpgradePending,

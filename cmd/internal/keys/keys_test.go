@@ -1,0 +1,96 @@
+package keys
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/cluster/keyring"
+	"github.com/raftkv/raftkv/server/observe/keyusage"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func read(t *testing.T, path string) *keyFile {
+	t.Helper()
+	f, err := readKeyFile(path)
+	must(t, err)
+	return f
+}
+
+func wantMode(t *testing.T, path string, want os.FileMode) {
+	t.Helper()
+	if info, err := os.Stat(path); err != nil || info.Mode() != want {
+		t.Errorf("%s: got %v, %v, want the mode %v", path, info, err, want)
+	}
+}
+
+func TestKeygen(t *testing.T) {
+	path, out := filepath.Join(t.TempDir(), "key"), new(strings.Builder)
+	if err := (&KeygenFlags{File: path, Add: true}).Run(out); err == nil {
+		t.Error("--add created a file")
+	}
+	must(t, (&KeygenFlags{File: path}).Run(out))
+	wantMode(t, path, 0o600)
+	first := read(t, path)
+	if err := (&KeygenFlags{File: path}).Run(out); err == nil || read(t, path).text != first.text {
+		t.Errorf("the file was overwritten: %v", err)
+	}
+	must(t, os.WriteFile(path, []byte(strings.TrimSpace(first.text)), 0))
+	must(t, os.Chmod(path, 0o440))
+	must(t, os.Symlink(path, path+".link"))
+	must(t, (&KeygenFlags{File: path + ".link", Add: true}).Run(out))
+	wantMode(t, path, 0o440)
+	ids := read(t, path).keys.IDs()
+	if len(ids) != 2 || ids[0] != first.keys.Primary() || !strings.Contains(out.String(), "--use "+string(ids[1])) || strings.Contains(out.String(), "AGE-SECRET") {
+		t.Errorf("got the keys %v and the output %q", ids, out)
+	}
+	if err := first.replace(first.text); err == nil || len(read(t, path).keys.IDs()) != 2 {
+		t.Errorf("an outdated edit lost a key: %v", err)
+	}
+}
+
+func TestRotationSteps(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "key")
+	must(t, (&KeygenFlags{File: path}).Run(io.Discard))
+	must(t, (&KeygenFlags{File: path, Add: true}).Run(io.Discard))
+	ids := read(t, path).keys.IDs()
+	old, next, nodes, down := ids[0], ids[1], []string{"a", "b"}, []string{"c did not answer"}
+	active := keyusage.Key{ID: next, Status: keyusage.Active, Holders: nodes, Writers: nodes}
+	needed := keyusage.Key{ID: old, Status: keyusage.Needed, Uses: []keyusage.Use{{Kind: keyusage.Backups, Place: "/b", Files: 2}}}
+	use, remove := (*keyFile).use, (*keyFile).remove
+	for i, tt := range []struct {
+		step    func(*keyFile, keyring.ID, *keyusage.Report) (string, error)
+		id      keyring.ID
+		keys    []keyusage.Key
+		unknown []string
+		refusal string
+		want    []keyring.ID
+	}{
+		{use, next, []keyusage.Key{{ID: next, Holders: nodes[:1]}}, nil, "not loaded on b", ids},
+		{use, next, []keyusage.Key{active}, down, down[0], ids},
+		{remove, old, []keyusage.Key{active}, nil, "is the first", ids},
+		{use, next, []keyusage.Key{active}, nil, "", []keyring.ID{next, old}},
+		{remove, old, []keyusage.Key{active, needed}, nil, "2 files in /b", []keyring.ID{next, old}},
+		{remove, old, []keyusage.Key{active}, down, down[0], []keyring.ID{next, old}},
+		{remove, old, nil, nil, "that file's cluster", []keyring.ID{next, old}},
+		{remove, old, []keyusage.Key{active}, nil, "", []keyring.ID{next}},
+	} {
+		_, err := tt.step(read(t, path), tt.id, &keyusage.Report{Nodes: nodes, Keys: tt.keys, Unknown: tt.unknown})
+		if got := read(t, path).keys.IDs(); (err == nil) != (tt.refusal == "") || err != nil && !strings.Contains(err.Error(), tt.refusal) || !slices.Equal(got, tt.want) {
+			t.Fatalf("step %d: got %v and %v, want %q and %v", i, err, got, tt.refusal, tt.want)
+		}
+	}
+	retired := path + ".retired-" + string(old)
+	if wantMode(t, retired, 0o600); read(t, retired).keys.Primary() != old || strings.Contains(read(t, path).text, string(old)) {
+		t.Error("the old key did not move with its comment")
+	}
+}
