@@ -18,7 +18,11 @@ const farRoundTrip = 70 * time.Millisecond
 // twoRegions starts voters n1 to n3 in one region, and learner n4 in another.
 func twoRegions(t *testing.T) (voters []*testNode, learner *testNode) {
 	t.Helper()
-	w := newWorld(t, farRoundTrip)
+	return twoRegionsIn(t, newWorld(t, farRoundTrip))
+}
+
+func twoRegionsIn(t *testing.T, w *world) (voters []*testNode, learner *testNode) {
+	t.Helper()
 	primary := w.newRegion()
 	voters = []*testNode{primary.newNode("n1"), primary.newNode("n2"), primary.newNode("n3")}
 	startTrio(t, voters)

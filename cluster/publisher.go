@@ -121,7 +121,11 @@ func (p *publisher) backoff(why error) {
 
 // follow subscribes to a leader's feed until the leader changes.
 func (p *publisher) follow(leader replica.LeaderTerm) {
-	ctx, cancel := context.WithTimeout(p.tasks.Ctx, p.timing.Heartbeat)
+	// Connecting to a distant leader takes several round trips, so give up only when it is replaced.
+	ctx, cancel := p.state.While(p.tasks.Ctx, func() bool {
+		now, _ := p.state.LeaderTerm()
+		return now == leader
+	})
 	f, err := p.trans.OpenFeed(ctx, leader.Leader, transport.Messages)
 	cancel()
 	if err != nil {

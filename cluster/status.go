@@ -96,6 +96,10 @@ func (s *statusReporter) member(m system.Member, role api.Role, voter bool) api.
 		status.Missed = true
 	}
 	status.Member, status.Role, status.Voter = m, role, voter
+	if status.IsLearner() {
+		status.RecoveryPoint = s.peers.RecoveryPointOf(m)
+		status.Distant = s.peers.Liveness.IsDistant(m.ID) && !s.state.IsNonvoter(s.state.ID)
+	}
 	return status
 }
 
@@ -143,8 +147,11 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 	var wg sync.WaitGroup
 	for i := range report.Nodes {
 		wg.Go(func() {
-			p, err := s.peers.FetchProgress(ctx, report.Nodes[i].ID)
-			m := &report.Nodes[i]
+			m, fetch := &report.Nodes[i], s.peers.FetchProgress
+			if m.IsLearner() {
+				fetch = s.peers.LearnerProgress
+			}
+			p, err := fetch(ctx, m.ID)
 			answers[i], m.Reachable = p, err == nil
 			if old := (*peer.OldBinaryError)(nil); errors.As(err, &old) {
 				m.Problem = old.Error()

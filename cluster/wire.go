@@ -79,6 +79,8 @@ func (n *Node) bind() (err error) {
 		Resolve: n.book.Address, Replicates: n.state.ReplicatesTo, Durable: n.disk.DurableIndex, Storing: n.disk.StoringFor,
 		OnAddress: n.cloneGuard.OnAddress, IsCurrent: n.cloneGuard.IsCurrent, OnNewInstance: n.cloneGuard.OnNewInstance, OwnsDir: n.cloneGuard.OwnsDir,
 		Gated:        true,
+		ReadLog:      n.state.ReadLog,
+		Distant:      func(id string) bool { return n.cfg.Network == replica.WAN || n.state.IsNonvoter(id) },
 		Dir:          func() string { return n.state.Identity().DirName() },
 		IdleInterval: func() time.Duration { return n.elector.IdleHeartbeat() },
 		OnDisconnect: func(id string) { n.elector.Disconnected(id) },

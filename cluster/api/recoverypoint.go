@@ -20,3 +20,11 @@ func (p RecoveryPoint) Seconds() float64 {
 	}
 	return float64((p.Age + time.Millisecond - 1).Milliseconds()) / 1000
 }
+
+// Optional is like Seconds, but returns nil if the recovery point is unknown.
+func (p RecoveryPoint) Optional() *float64 {
+	if !p.Known {
+		return nil
+	}
+	return new(p.Seconds())
+}

@@ -54,8 +54,10 @@ type MemberStatus struct {
 	Lag           uint64 // entries behind the last index known to the reporting node
 	LastContactMS int64
 	Knows         uint64 // newest supported cluster version; 0 if unknown
-	// RecoveryPoint is set in a Status for a permanent learner, even if it is not Reachable.
+	// RecoveryPoint is set for a permanent learner, even if it is down.
 	RecoveryPoint RecoveryPoint
+	// Distant is set by a voter for a permanent learner in another region, to which it sends no clients.
+	Distant bool
 	// Problem explains why a responsive node cannot be relied on: other members cannot connect to
 	// it, or its binary is too old. It is normally empty.
 	Problem string

@@ -100,6 +100,10 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 	if len(req.Entries) == 0 && p.upToDate(req) {
 		return p.quiesce(req)
 	}
+	if len(req.Entries) == 0 && p.repeatsUnanswered(req) {
+		return p.last, nil
+	}
+	p.c.r.fill(p.c.id, req)
 	return p.sendInParts(req, resp)
 }
 

@@ -85,6 +85,7 @@ func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	if isHeartbeat(req) && r.t.quiesced.wait(string(id)) && !r.t.cfg.Replicates(string(id), req.Term) {
 		return errDeposed
 	}
+	r.fill(string(id), req)
 	first := nextPart(req, 0)
 	if err := r.appendWhenReachable(string(id), first, resp); err != nil || !resp.Success {
 		return err
@@ -249,8 +250,7 @@ func (r *raftTransport) mayContinue(id string, term uint64) bool {
 func nextPart(req *raft.AppendEntriesRequest, from int) *raft.AppendEntriesRequest {
 	to, size := from, 0
 	for ; to < len(req.Entries); to++ {
-		e := req.Entries[to]
-		if size += len(e.Data) + len(e.Extensions) + entryOverhead; to > from && size > maxAppend {
+		if size += entrySize(req.Entries[to]); to > from && size > maxAppend {
 			break
 		}
 	}

@@ -11,10 +11,6 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// maxInFlight limits a pipeline's unanswered requests. With two, the next request is already on the
-// wire when a response arrives. With more, Raft would send smaller batches (hashicorp/raft#541).
-const maxInFlight = 2
-
 // errNotConsumed closes a pipeline whose responses Raft has stopped consuming.
 var errNotConsumed = errors.New("raft stopped consuming pipeline responses")
 
@@ -22,7 +18,8 @@ var errNotConsumed = errors.New("raft stopped consuming pipeline responses")
 // the responses on another.
 type pipeline struct {
 	c      *raftConn
-	ready  chan raft.AppendFuture // capacity maxInFlight, so that receive normally does not block
+	window int                    // limit on unanswered requests
+	ready  chan raft.AppendFuture // capacity window, so that receive normally does not block
 	done   chan struct{}          // closed by Close
 	once   sync.Once
 	failed chan struct{} // closed when err is set
@@ -33,12 +30,18 @@ type pipeline struct {
 	mu           sync.Mutex      // guards the fields below
 	freed        sync.Cond       // signaled when queue shrinks or err is set
 	queue        []*appendFuture // unanswered requests, oldest first; only receive removes them
+	bytes        int             // size of the entries in queue
+	roundTrip    time.Duration   // of the last answered request
 	lastResponse time.Time       // when the last response arrived
 	err          error           // why the pipeline closed
 }
 
 func (r *raftTransport) newPipeline(c *raftConn) (*pipeline, error) {
-	p := &pipeline{c: c, ready: make(chan raft.AppendFuture, maxInFlight), done: make(chan struct{}), failed: make(chan struct{}), lastResponse: time.Now()}
+	window := maxInFlight
+	if r.t.cfg.isDistant(c.id) {
+		window = maxInFlightDistant
+	}
+	p := &pipeline{c: c, window: window, ready: make(chan raft.AppendFuture, window), done: make(chan struct{}), failed: make(chan struct{}), lastResponse: time.Now()}
 	p.freed.L = &p.mu
 	c.link.SetReadDeadline(p.lastResponse.Add(r.t.limits.rpc))
 	if !r.t.spawn(p.receive) {
@@ -71,7 +74,7 @@ func (p *pipeline) sendInParts(req *raft.AppendEntriesRequest, resp *raft.Append
 	return first, err
 }
 
-// send sends req, then blocks until fewer than maxInFlight requests are unanswered.
+// send sends req, then blocks until the window allows another request.
 // Blocking afterwards lets Raft's next request include all entries that arrive meanwhile.
 func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	t := p.c.r.t
@@ -83,7 +86,7 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntries
 		return nil, errMoved
 	}
 	p.c.r.prepare(req)
-	f := &appendFuture{start: time.Now(), req: req, resp: resp}
+	f := &appendFuture{start: time.Now(), req: req, resp: resp, size: entriesSize(req.Entries)}
 	f.answered.Add(1)
 	if f.start.After(p.c.renewAt) {
 		p.c.link.SetWriteDeadline(f.start.Add(t.limits.rpc))
@@ -105,17 +108,7 @@ func (p *pipeline) push(f *appendFuture) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err == nil {
-		p.queue = append(p.queue, f)
-	}
-	return p.err
-}
-
-// waitForSlot blocks until another request may be sent or the pipeline fails.
-func (p *pipeline) waitForSlot() error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for len(p.queue) >= maxInFlight && p.err == nil {
-		p.freed.Wait()
+		p.queue, p.bytes = append(p.queue, f), p.bytes+f.size
 	}
 	return p.err
 }
@@ -215,8 +208,9 @@ func (p *pipeline) deliver(f *appendFuture) bool {
 		consumed = p.deliverSlow(f)
 	}
 	p.mu.Lock()
-	p.queue = slices.Delete(p.queue, 0, 1)
+	p.queue, p.bytes = slices.Delete(p.queue, 0, 1), p.bytes-f.size
 	p.lastResponse = time.Now()
+	p.roundTrip = p.lastResponse.Sub(f.start)
 	p.mu.Unlock()
 	p.freed.Signal()
 	return consumed
@@ -255,6 +249,7 @@ type appendFuture struct {
 	start    time.Time
 	req      *raft.AppendEntriesRequest
 	resp     *raft.AppendEntriesResponse
+	size     int // of the entries, in bytes
 	answered sync.WaitGroup
 	err      error // set before answered.Done
 }

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
@@ -69,6 +70,11 @@ type Config struct {
 	// Replicates reports whether this node is the leader of term and has node id in its
 	// configuration. While that holds, appends to an unreachable node wait in the transport.
 	Replicates func(id string, term uint64) bool
+	// Distant reports whether node id may be far away, and so needs a wider window (window.go).
+	Distant func(id string) bool
+	// ReadLog reads an entry for a distant node. It returns false beyond the last entry that Raft has
+	// appended.
+	ReadLog func(index uint64, e *raft.Log) bool
 	// IdleInterval returns the maximum interval between requests to an up-to-date follower. Setting
 	// it along with Replicates enables quiescing; see Appending.
 	IdleInterval func() time.Duration
@@ -115,6 +121,8 @@ func (c *Config) dir() string {
 	}
 	return c.Dir()
 }
+
+func (c *Config) isDistant(id string) bool { return c.Distant != nil && c.Distant(id) }
 
 // ownsDir calls OwnsDir. Older versions send no directory and are accepted.
 func (c *Config) ownsDir(id, dir string) bool {

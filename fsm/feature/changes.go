@@ -26,6 +26,7 @@ var changes = []struct {
 	{ScriptStreams, "allows the BLOCK option of stream reads in scripts"},
 	{JSONArrays, "adds cjson.decode_array_with_array_mt"},
 	{SubkeyEvents, "enables the notification classes of Redis 8.8"},
+	{Regions, "keeps clients away from the distant learners of other groups"},
 }
 
 // Changes lists what a cluster gains by rising from one version to another.

@@ -112,4 +112,5 @@ const (
 	ScriptStreams = 13 // XREAD and XREADGROUP with BLOCK return at once in a script
 	JSONArrays    = 13 // scripts have cjson.decode_array_with_array_mt
 	SubkeyEvents  = 13 // notify-keyspace-events accepts the letters o, c, a, S, T, I and V
+	Regions       = 13 // the slot map marks learners in another region
 )

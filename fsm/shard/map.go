@@ -60,6 +60,7 @@ type Node struct {
 	ID, Raft, RESP string
 	HTTP, Outside  string `json:",omitempty"`
 	Down           bool   `json:",omitempty"`
+	Distant        bool   `json:",omitempty"` // a learner in another region; stored from feature.Regions
 }
 
 // CheckName returns an error if name is not a valid group name. Names must be usable in file names and

@@ -90,6 +90,9 @@ func (s caller) newLayout(t topology) *layout {
 		down = s.Groups.Down(s.Context())
 	}
 	for _, p := range state.Peers {
+		if !t.atLearner && slices.ContainsFunc(p.Nodes, isDistant) {
+			p.Nodes = slices.DeleteFunc(slices.Clone(p.Nodes), isDistant)
+		}
 		if other := peerShard(s.Port(), p, slices.Contains(down, p.Name)); len(other.nodes) > 0 {
 			other.slots = state.Owners.Of(p.Name).Ranges()
 			v.shards = append(v.shards, other)
@@ -101,6 +104,8 @@ func (s caller) newLayout(t topology) *layout {
 	slices.SortFunc(v.shards, func(a, b *shardView) int { return strings.Compare(a.group, b.group) })
 	return v
 }
+
+func isDistant(n shard.Node) bool { return n.Distant }
 
 // configEpoch returns an epoch that no other group has, and that rises with the group's term. It
 // includes the directory's revision, so that it does not fall when the group's position changes.

@@ -20,9 +20,10 @@ type topology struct {
 	master      api.MemberStatus
 	leaderKnown bool // master is the current leader, as far as this node knows
 	reachable   bool // master has an address this client can use
-	// others are the remaining members, including learners, that have an address this client can
+	// others are the remaining members, except distant learners, that have an address this client can
 	// use. Responsive members come first.
-	others []api.MemberStatus
+	others    []api.MemberStatus
+	atLearner bool // this node is a permanent learner, so its clients may be near other learners
 }
 
 // lastLeader is the last known leader, reported during an election.
@@ -48,10 +49,11 @@ func (s caller) topology() topology {
 		t.master.Member = *last
 	}
 	for _, m := range s.Replicator.Members() {
+		t.atLearner = t.atLearner || m.ID == s.NodeID && m.IsLearner()
 		if m.ID == t.master.ID {
 			m.Member = t.master.Member
 			t.master = m
-		} else if _, port := s.Endpoint(m.Member); port != 0 {
+		} else if _, port := s.Endpoint(m.Member); port != 0 && !m.Distant {
 			t.others = append(t.others, m)
 		}
 	}

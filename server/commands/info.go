@@ -347,13 +347,30 @@ func (r *infoReport) replication() {
 	r.field("repl_backlog_first_byte_offset", local.FirstIndex)
 	r.field("repl_backlog_histlen", history)
 	r.exports()
+	r.learners()
+}
+
+// learners lists the permanent learners with their recovery points, which are -1 if unknown.
+func (r *infoReport) learners() {
+	count := 0
+	for _, m := range r.Replicator.Members() {
+		if !m.IsLearner() {
+			continue
+		}
+		point := "-1"
+		if m.RecoveryPoint.Known {
+			point = fmt.Sprintf("%.3f", m.RecoveryPoint.Seconds())
+		}
+		r.field(fmt.Sprint("learner", count), fmt.Sprintf("id=%s,alive=%d,recovery_point_seconds=%s", m.ID, boolToInt(m.Alive), point))
+		count++
+	}
 }
 
 // replicas lists the reachable followers. As in Redis, no offset is ahead of the master's.
 func (r *infoReport) replicas(applied uint64) {
 	var online []api.MemberStatus
 	for _, m := range r.status().Nodes {
-		if _, port := r.Endpoint(m.Member); m.Reachable && m.ID != r.NodeID && port != 0 {
+		if _, port := r.Endpoint(m.Member); m.Reachable && !m.Distant && m.ID != r.NodeID && port != 0 {
 			online = append(online, m)
 		}
 	}

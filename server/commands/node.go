@@ -64,7 +64,7 @@ func (s caller) followers() (others []api.MemberStatus) {
 	ctx, cancel := context.WithTimeout(s.Context(), roleTimeout)
 	defer cancel()
 	for _, m := range s.srv.inspector.Status(ctx).Nodes {
-		if _, port := s.Endpoint(m.Member); m.Role != api.Leader && m.Alive && port != 0 {
+		if _, port := s.Endpoint(m.Member); m.Role != api.Leader && m.Alive && !m.Distant && port != 0 {
 			others = append(others, m)
 		}
 	}

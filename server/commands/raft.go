@@ -2,6 +2,7 @@ package commands
 
 import (
 	"context"
+	"strconv"
 	"strings"
 	"time"
 
@@ -231,9 +232,9 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 }
 
 // writeNodeStatus writes one node's status. Fields that an unreachable node could not report are
-// null.
+// null. Only a permanent learner has a recovery point.
 func writeNodeStatus(w *resp.Writer, n *api.MemberStatus) {
-	w.Map(12)
+	w.Map(12 + boolToInt(n.IsLearner()))
 	for _, pair := range [][2]string{
 		{"id", n.ID}, {"role", string(n.Role)}, {"raft", n.Raft}, {"resp", n.RESP}, {"http", n.HTTP},
 	} {
@@ -261,5 +262,13 @@ func writeNodeStatus(w *resp.Writer, n *api.MemberStatus) {
 		w.Null()
 	} else {
 		w.BulkString(n.Problem)
+	}
+	if n.IsLearner() {
+		w.BulkString("recovery-point-seconds")
+		if n.RecoveryPoint.Known {
+			w.BulkString(strconv.FormatFloat(n.RecoveryPoint.Seconds(), 'f', 3, 64))
+		} else {
+			w.Null()
+		}
 	}
 }

@@ -77,7 +77,7 @@ type viewMember struct {
 func (v *clusterView) next(members []api.MemberStatus, leader string, outside bool) clusterView {
 	var all []viewMember
 	for i := range members {
-		if host, port := dataEndpoint(&members[i], outside); port != 0 {
+		if host, port := dataEndpoint(&members[i], outside); port != 0 && !members[i].Distant {
 			all = append(all, viewMember{members[i].ID, host, port, isDown(&members[i])})
 		}
 	}

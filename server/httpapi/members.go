@@ -172,6 +172,8 @@ type memberJSON struct {
 	Voter       bool    `json:"voter"`
 	Alive       bool    `json:"alive"`
 	Problem     *string `json:"problem"`
+	// RecoveryPoint is present for a permanent learner, if it is known.
+	RecoveryPoint *float64 `json:"recovery_point_seconds,omitempty"`
 }
 
 // status handles GET /status. It works without a quorum.
@@ -185,6 +187,7 @@ func (s *Server) status(w http.ResponseWriter, r *http.Request) {
 	nodes := make([]memberJSON, 0, len(st.Nodes))
 	for _, n := range st.Nodes {
 		m := memberJSON{ID: n.ID, Role: string(n.Role), Raft: n.Raft, RESP: n.RESP, HTTP: n.HTTP, Voter: n.Voter, Alive: n.Alive}
+		m.RecoveryPoint = n.RecoveryPoint.Optional()
 		if n.Reachable {
 			m.MatchIndex, m.Lag, m.LastContact = &n.MatchIndex, &n.Lag, &n.LastContactMS
 		}

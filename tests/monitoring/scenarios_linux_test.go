@@ -74,6 +74,9 @@ var scenarios = []scenario{
 		{(*cluster).awaitMinorityReport, []string{"RaftKVNodeDown victim"}},
 		{showsVerdict("1", "node-down"), []string{"RaftKVNodeDown victim"}},
 	}},
+	{name: "learner", nightly: true, start: startPlain, steps: []step{
+		{(*cluster).loseLearner, []string{"RaftKVNodeDown far", "RaftKVRecoveryPoint far"}},
+	}},
 	{name: "expiry", nightly: true, start: startExpiring, steps: []step{
 		{want: []string{"RaftKVCertificateExpiring"}},
 	}},
@@ -102,6 +105,11 @@ func startExpiring(t *testing.T) *cluster {
 }
 
 func kill(node int) func(*cluster) { return func(c *cluster) { c.Nodes[node].Kill() } }
+
+// loseLearner adds a learner, and kills it once it has caught up.
+func (c *cluster) loseLearner() {
+	proc.NewNode(c.t, "far", "--learner", "--join", c.Nodes[0].Raft).Start().WaitReady(proc.Timeout).Kill()
+}
 
 // fillMemory writes until the data takes the given share of maxmemory.
 func fillMemory(share float64) func(*cluster) {

@@ -9,11 +9,9 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/hashicorp/raft"
 	"golang.org/x/time/rate"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -81,7 +79,7 @@ func (t *Tracker) Run() {
 // RecoveryPoint returns this node's recovery point. It is unknown on a voter.
 func (t *Tracker) RecoveryPoint() api.RecoveryPoint {
 	p := t.load()
-	if p.cluster == "" || p.cluster != t.State.Identity().Cluster || !t.isNonvoter() {
+	if p.cluster == "" || p.cluster != t.State.Identity().Cluster || !t.State.IsNonvoter(t.State.ID) {
 		return api.RecoveryPoint{}
 	}
 	return api.RecoveryPoint{Known: true, Age: t.Clock.Elapsed() - p.at}
@@ -117,17 +115,11 @@ func (t *Tracker) keepSaving(ctx context.Context) {
 
 // isLearner reports whether this node is a non-voter that is not waiting to become a voter.
 func (t *Tracker) isLearner() bool {
-	if !t.isNonvoter() || t.State.Identity().State == datadir.Left {
+	if !t.State.IsNonvoter(t.State.ID) || t.State.Identity().State == datadir.Left {
 		return false
 	}
 	m, _ := t.Member(t.State.ID)
 	return m.Learner
-}
-
-func (t *Tracker) isNonvoter() bool {
-	return slices.ContainsFunc(t.State.Servers(), func(s raft.Server) bool {
-		return string(s.ID) == t.State.ID && s.Suffrage != raft.Voter
-	})
 }
 
 func (t *Tracker) load() point {

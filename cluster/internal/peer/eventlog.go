@@ -52,7 +52,7 @@ func (e *EventLog) Run() {
 	e.lastLeaderAt = time.Now()
 	var quiet replica.IdleFilter
 	for e.Tasks.Ctx.Err() == nil {
-		if !quiet.Skip(e.State, e.Tasks.Ticker) || !e.Peers.allHealthy() {
+		if !quiet.Skip(e.State, e.Tasks.Ticker) || !e.Peers.allHealthy() || e.Peers.points.any() {
 			e.Peers.PollAll()
 		}
 		if e.Tasks.Ctx.Err() == nil && !e.Peers.Liveness.shuttingDown.Load() {

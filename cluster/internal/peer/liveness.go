@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -35,7 +36,8 @@ type peerInfo struct {
 	ports     api.Ports
 	priority  int
 	oldBinary bool
-	polledUs  time.Time // the member's latest poll of this node since it stopped responding
+	roundTrip time.Duration // of the fastest recent poll; 0 if unknown
+	polledUs  time.Time     // the member's latest poll of this node since it stopped responding
 }
 
 // contact is a successful poll of a member.
@@ -44,6 +46,7 @@ type contact struct {
 	serves      bool // false for a diverged member
 	diskFull    bool
 	deleteLimit int64 // the local Disk.Appended at which a full member has no space for deletes
+	progress    Progress
 }
 
 const (
@@ -64,9 +67,12 @@ func (l *Liveness) recordResponse(id string, p Progress) {
 	}
 	delete(l.errs, id)
 	delete(l.timeouts, id)
-	l.contacts[id] = contact{time.Now(), !p.Diverged, p.DiskFull, p.appended + p.DeleteAllowance}
+	l.contacts[id] = contact{time.Now(), !p.Diverged, p.DiskFull, p.appended + p.DeleteAllowance, p}
 	l.stopping[id] = p.Ending
 	t := peerInfo{at: time.Now(), lastIndex: p.Last, priority: p.Priority, oldBinary: p.Ports == nil}
+	if t.roundTrip = l.info[id].roundTrip; p.roundTrip > 0 { // the estimate rises slowly and falls immediately
+		t.roundTrip = min(p.roundTrip, cmp.Or(t.roundTrip+t.roundTrip/64, p.roundTrip))
+	}
 	if p.Ports != nil {
 		t.ports = *p.Ports
 	}

@@ -44,7 +44,7 @@ type Monitor struct {
 	Lifecycle     Lifecycle
 	SnapshotState func() SnapshotState
 	CloneGuard    *cloneguard.Guard
-	Members       func() []system.Member   // must not wait for the Machine
+	Members       func() []system.Member   // the newest known, even while the log is replayed
 	RecoveryPoint func() api.RecoveryPoint // this node's own
 	// DropFeeds closes the leader's proposal and pub/sub streams to the nodes that match the
 	// predicate.
@@ -85,7 +85,8 @@ type Progress struct {
 	// RecoveryAges holds the age of each recovery point that the node knows, by system.Member.Dir.
 	RecoveryAges map[string]time.Duration `json:",omitempty"`
 
-	appended int64 // the polling node's Disk.Appended before the poll
+	appended  int64         // the polling node's Disk.Appended before the poll
+	roundTrip time.Duration // how long the poll took; 0 if it had to connect first
 }
 
 // Progress returns this node's own progress.
@@ -157,6 +158,7 @@ func (p *Monitor) FetchProgress(ctx context.Context, id string) (progress Progre
 	text, err := p.Trans.Call(ctx, id, rpc.KindProgress, nil)
 	if err == nil && connected { // dialing takes several round trips
 		p.State.Timings.RoundTrip(id, start, time.Now())
+		progress.roundTrip = time.Since(start)
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &progress)

@@ -159,6 +159,17 @@ func (s *State) InConfig(id string) bool {
 	return slices.ContainsFunc(s.Servers(), func(srv raft.Server) bool { return string(srv.ID) == id })
 }
 
+// IsNonvoter reports whether id is in the latest configuration without a vote.
+func (s *State) IsNonvoter(id string) bool {
+	return slices.ContainsFunc(s.Servers(), func(srv raft.Server) bool { return string(srv.ID) == id && srv.Suffrage != raft.Voter })
+}
+
+// ReadLog reads the entry at index, and reports whether Raft has appended it and it could be read.
+func (s *State) ReadLog(index uint64, e *raft.Log) bool {
+	r := s.Raft.Load()
+	return r != nil && index <= r.LastIndex() && r.Guarded.GetLog(index, e) == nil
+}
+
 // MemberTimings returns the node's timings, without those of former members.
 func (s *State) MemberTimings() api.Timings {
 	s.Timings.Retain(s.InConfig)

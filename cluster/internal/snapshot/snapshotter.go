@@ -151,10 +151,13 @@ func (s *Snapshotter) MyTurn() bool {
 }
 
 // Order returns the order in which contending members take snapshots. The leader goes last, because
-// clients wait on it.
+// clients wait on it. Voters and learners do not wait for each other.
 func (s *Snapshotter) Order() (ids []string) {
+	isVoter := !s.State.IsNonvoter(s.State.ID)
 	for _, server := range s.State.Servers() {
-		ids = append(ids, string(server.ID))
+		if (server.Suffrage == raft.Voter) == isVoter {
+			ids = append(ids, string(server.ID))
+		}
 	}
 	slices.Sort(ids)
 	if r := s.State.Raft.Load(); r != nil {

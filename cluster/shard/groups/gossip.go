@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -186,7 +187,26 @@ func (g *gossip) announcement() shard.Peer {
 
 func (l *local) nodes() (nodes []shard.Node) {
 	for _, m := range l.Replica.Members() {
-		nodes = append(nodes, shard.Node{ID: m.ID, Raft: m.Raft, RESP: m.RESP, HTTP: m.HTTP, Outside: m.Ports.Outside, Down: !m.Alive})
+		nodes = append(nodes, shard.Node{
+			ID: m.ID, Raft: m.Raft, RESP: m.RESP, HTTP: m.HTTP, Outside: m.Ports.Outside, Down: !m.Alive,
+			Distant: m.Distant && l.Machine.Version() >= feature.Regions,
+		})
 	}
 	return nodes
+}
+
+// storablePeers returns peers without the fields that this group's version cannot store. Another
+// group may be upgraded first.
+func (l *local) storablePeers(peers []shard.Peer) []shard.Peer {
+	if l.Machine.Version() >= feature.Regions {
+		return peers
+	}
+	peers = slices.Clone(peers)
+	for i := range peers {
+		peers[i].Nodes = slices.Clone(peers[i].Nodes)
+		for j := range peers[i].Nodes {
+			peers[i].Nodes[j].Distant = false
+		}
+	}
+	return peers
 }

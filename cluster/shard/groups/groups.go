@@ -154,6 +154,7 @@ func (l *local) state() *shard.State {
 }
 
 func (l *local) commit(ctx context.Context, step shard.Step) error {
+	step.Map.Peers = l.storablePeers(step.Map.Peers)
 	if faults.Enabled {
 		return l.commitWithFaults(ctx, step)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -72,11 +73,15 @@ func parseStatus(status resp.Value) diagnosis.Cluster {
 	}
 	for _, n := range Field(status, "nodes").Elems {
 		role := Field(n, "role").Text()
+		var point *float64
+		if seconds, err := strconv.ParseFloat(Field(n, "recovery-point-seconds").Text(), 64); err == nil {
+			point = &seconds
+		}
 		c.Members = append(c.Members, diagnosis.Member{
 			ID: Field(n, "id").Text(), Role: role, RESP: Field(n, "resp").Text(), HTTP: Field(n, "http").Text(), Raft: Field(n, "raft").Text(),
 			Voter: Field(n, "voter").Text() != "no" && role != string(api.Learner),
 			Up:    role != string(api.Down) && !Field(n, "match-index").IsNull(),
-			Lag:   uint64(Field(n, "lag").Int),
+			Lag:   uint64(Field(n, "lag").Int), Learner: point != nil, RecoveryPoint: point,
 		})
 	}
 	return c

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -116,6 +117,11 @@ func nodeTable(r *admin.Report) *terminal.Table {
 	if encrypts {
 		t.Columns = append(t.Columns, terminal.Column{Title: "KEY"})
 	}
+	const pointColumn = 4
+	hasLearners := slices.ContainsFunc(r.Members, func(m diagnosis.Member) bool { return m.Learner })
+	if hasLearners {
+		t.Columns = slices.Insert(t.Columns, pointColumn, terminal.Column{Title: "RECOVERY POINT", Right: true})
+	}
 	for _, m := range r.Members {
 		figure := func(text string, codes ...diagnosis.Code) terminal.Line {
 			return Highlight(r, m.ID, codes...).Text(text)
@@ -140,6 +146,9 @@ func nodeTable(r *admin.Report) *terminal.Table {
 		if encrypts {
 			row = append(row, encryptionKey(m.Node))
 		}
+		if hasLearners {
+			row = slices.Insert(row, pointColumn, recoveryPoint(r, &m))
+		}
 		t.Add(row...)
 	}
 	return t
@@ -155,6 +164,16 @@ func encryptionKey(n *diagnosis.Node) terminal.Line {
 		return terminal.Yellow.Strong().Text("none")
 	}
 	return terminal.Plain.Text(n.EncryptionKey[:min(len(n.EncryptionKey), shown)])
+}
+func recoveryPoint(r *admin.Report, m *diagnosis.Member) terminal.Line {
+	style := Highlight(r, m.ID, diagnosis.RecoveryPoint)
+	switch {
+	case !m.Learner:
+		return terminal.Dim.Text("-")
+	case m.RecoveryPoint == nil:
+		return style.Text("unknown")
+	}
+	return style.Text(fmt.Sprintf("%.2f s", math.Ceil(*m.RecoveryPoint*100)/100))
 }
 
 // Memory formats the size of the data and, if there is a limit, its share of the limit.

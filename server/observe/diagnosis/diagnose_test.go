@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
 )
 
 var now = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
@@ -38,6 +39,15 @@ func (c *Cluster) cut(from, to int) {
 	c.node(from).Links[fmt.Sprint("n", to)] = Link{Error: "no response"}
 }
 
+// learner makes node i a permanent learner with the given recovery point.
+func (c *Cluster) learner(i int, point *float64) {
+	m := &c.Members[i-1]
+	m.Voter, m.Learner, m.RecoveryPoint = false, true, point
+	for _, each := range c.Members {
+		each.Node.KnownVersion, c.Version = feature.Regions, feature.Regions
+	}
+}
+
 func (c *Cluster) slowDisk(i int) { c.node(i).Disk = Disk{Syncs: 100, SyncP50: 61} }
 
 func (c *Cluster) fill(nodes ...int) {
@@ -61,6 +71,19 @@ func TestDiagnose(t *testing.T) {
 		{"seventeen", 17, func(*Cluster) {}, Healthy, 8, nil, ""},
 		{"one", 1, func(*Cluster) {}, Healthy, 0, []Code{FewVoters}, ""},
 		{"learner", 4, func(c *Cluster) { c.Members[3].Voter = false; c.stop(4) }, Degraded, 1, []Code{NodeDown}, ""},
+		{"current learner", 4, func(c *Cluster) { c.learner(4, new(0.3)) }, Healthy, 1, nil, ""},
+		{"learner behind", 4, func(c *Cluster) { c.learner(4, new(42.0)) }, Degraded, 1, []Code{RecoveryPoint}, "n4 may lack the writes of the last 42s"},
+		{"learner cut off", 4, func(c *Cluster) { c.learner(4, new(42.0)); c.stop(4) }, Degraded, 1, []Code{NodeDown, RecoveryPoint}, "42s"},
+		{"new learner", 4, func(c *Cluster) { c.learner(4, nil) }, Degraded, 1, []Code{RecoveryPoint}, "no known recovery point"},
+		{"learner without reports", 4, func(c *Cluster) { c.learner(4, nil); c.Members[3].Node = nil }, Healthy, 1, []Code{MixedVersion}, ""},
+		{"small learner", 4, func(c *Cluster) {
+			c.learner(4, new(0.3))
+			c.node(4).Memory = Memory{Data: 80, Limit: 100, Room: 1}
+		}, Degraded, 1, []Code{LearnerMemory}, "writes do not stop for it"},
+		{"learner as large as a voter", 4, func(c *Cluster) {
+			c.learner(4, new(0.3))
+			c.node(2).Memory, c.node(4).Memory = Memory{Data: 80, Limit: 100, Room: 1}, Memory{Data: 80, Limit: 100, Room: 1}
+		}, Healthy, 1, []Code{MemoryFull}, ""},
 		{"dead node", 3, func(c *Cluster) { c.stop(3) }, Degraded, 0, []Code{NodeDown}, "n3 is down"},
 		{"no quorum", 3, func(c *Cluster) { c.stop(2); c.stop(3) }, Unavailable, 0, []Code{NoQuorum, NodeDown, NodeDown}, "Bring back n2 and n3"},
 		{"election", 3, func(c *Cluster) { c.node(1).Role = "candidate" }, Unavailable, 0, []Code{NoLeader}, ""},

@@ -91,6 +91,9 @@ type Member struct {
 	Error     string  `json:"error,omitempty"`
 	SilentFor float64 `json:"silent_seconds,omitempty"`
 	Lag       uint64  `json:"lag"` // log entries behind the leader
+	// Learner is set for a permanent learner. Its RecoveryPoint is nil if unknown.
+	Learner       bool     `json:"learner,omitempty"`
+	RecoveryPoint *float64 `json:"recovery_point_seconds,omitempty"`
 	// Node is nil if the member did not answer, or runs a binary that sends no report.
 	Node *Node `json:"node"`
 }
@@ -270,6 +273,9 @@ const (
 	GroupInactive    Code = "group-inactive"
 	MovesBlocked     Code = "moves-blocked"
 
+	RecoveryPoint Code = "recovery-point"
+	LearnerMemory Code = "learner-memory"
+
 	UpgradePending Code = "upgrade-pending"
 
 	PartlyEncrypted Code = "partly-encrypted"
@@ -280,5 +286,5 @@ var Codes = []Code{
 	UsersDiffer, UsersStale, SettingOverridden, SettingIgnored, PartlyEncrypted,
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
-	GroupUnreachable, GroupInactive, MovesBlocked, UpgradePending,
+	GroupUnreachable, GroupInactive, MovesBlocked, RecoveryPoint, LearnerMemory, UpgradePending,
 }

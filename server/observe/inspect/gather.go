@@ -116,6 +116,7 @@ func (in *Inspector) gather() diagnosis.Cluster {
 			c.Members[i] = diagnosis.Member{
 				ID: m.ID, Role: string(m.Role), Voter: m.Voter, RESP: m.RESP, HTTP: m.HTTP, Raft: m.Raft, Lag: m.Lag, Up: up, Node: r.Node,
 				Suspended: m.Suspended || r.Node != nil && r.Node.Suspended,
+				Learner:   m.IsLearner(), RecoveryPoint: m.RecoveryPoint.Optional(),
 			}
 			if !up {
 				c.Members[i].Error, c.Members[i].SilentFor, c.Members[i].Lag = explain(errs[m.ID]), m.Heard.Ago.Seconds(), 0

@@ -130,6 +130,7 @@ var (
 	descSlowCount   = NewCounter("raft_slow_entries_total", "Log entries that ran for more than a second, since the start.")
 	descPeerUp      = NewGauge("raft_node_reachable", "1 if the member responded during this scrape.", "id")
 	descPeerFault   = NewGauge("raft_node_problem", "1 if the member is running but peers cannot connect to it or its binary is too old.", "id")
+	descRecovery    = NewGauge("raft_recovery_point_seconds", "Every write acknowledged longer ago is on the learner's disk; +Inf if unknown. Reported for each learner, even if it is unreachable.", "id")
 	descPeerLag     = NewGauge("raft_node_lag", "Log entries by which the member lags; reported only for reachable members.", "id")
 )
 
@@ -174,6 +175,9 @@ func (src *Source) collectRaft(out Scrape) {
 	for _, n := range st.Nodes {
 		out.Bool(descPeerUp, n.Reachable, n.ID)
 		out.Bool(descPeerFault, n.Problem != "", n.ID)
+		if n.IsLearner() {
+			out.Float(descRecovery, n.RecoveryPoint.Seconds(), n.ID)
+		}
 		if n.Reachable {
 			out.Float(descPeerLag, float64(n.Lag), n.ID)
 		}

@@ -32,6 +32,8 @@ func source() Source {
 				Nodes: []api.MemberStatus{
 					{Member: system.Member{ID: "n2"}, Reachable: true, Lag: 3},
 					{Member: system.Member{ID: "n3"}, Lag: 99},
+					{Member: system.Member{ID: "n4", Learner: true}, RecoveryPoint: api.RecoveryPoint{Known: true, Age: 1500 * time.Millisecond}},
+					{Member: system.Member{ID: "n5", Learner: true}},
 				},
 			}
 		},
@@ -75,6 +77,8 @@ func TestMetrics(t *testing.T) {
 		`raftkv_raft_audit_differing_nodes 1`,
 		`raftkv_raft_node_reachable{id="n3"} 0`,
 		`raftkv_raft_node_lag{id="n2"} 3`,
+		`raftkv_raft_recovery_point_seconds{id="n4"} 1.5`,
+		`raftkv_raft_recovery_point_seconds{id="n5"} +Inf`,
 		`raftkv_raft_snapshot_failures_total 2`,
 		`raftkv_disk_free_bytes 5`,
 		`raftkv_raft_node_ack_seconds_bucket{id="n2",le="5e-05"} 1`,

@@ -1,6 +1,9 @@
 package proc
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // Status is a parsed RAFT.STATUS reply.
 type Status struct {
@@ -12,11 +15,12 @@ type Status struct {
 }
 
 // Member is a node listed in a Status. Knows is the newest cluster version that its binary
-// supports. MatchIndex and Knows are -1 if the node did not respond.
+// supports. MatchIndex, Lag and Knows are -1 if the node did not respond.
 type Member struct {
 	ID, Role, Raft, RESP, HTTP string
 	Voter                      string // "yes" or "no"; empty from older binaries
-	MatchIndex, Knows          int64
+	MatchIndex, Lag, Knows     int64
+	RecoveryPoint              time.Duration // negative if there is none
 }
 
 // Votes reports whether the member is a reachable voter.
@@ -72,9 +76,14 @@ func ParseStatus(reply any) (*Status, error) {
 		if err != nil {
 			return nil, err
 		}
+		point, err := time.ParseDuration(text(f["recovery-point-seconds"]) + "s")
+		if err != nil {
+			point = -1
+		}
 		s.Nodes = append(s.Nodes, Member{
 			ID: text(f["id"]), Role: text(f["role"]), Raft: text(f["raft"]), RESP: text(f["resp"]), HTTP: text(f["http"]),
 			Voter: text(f["voter"]), MatchIndex: number(f["match-index"]), Knows: number(f["known-version"]),
+			Lag: number(f["lag"]), RecoveryPoint: point,
 		})
 	}
 	return s, nil

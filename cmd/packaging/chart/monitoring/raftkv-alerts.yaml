@@ -103,6 +103,16 @@ groups:
           description: Run raftkv status, and see raftkv help lagging.
           runbook_url: https://github.com/raftkv/raftkv/blob/main/cmd/docs/troubleshooting.md#lagging
 
+      - alert: RaftKVRecoveryPoint
+        expr: |
+          max by (raftkv_cluster, raftkv_group, member) (raftkv_cluster:finding:max{raftkv_cluster!="", code="recovery-point"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Learner {{ $labels.member }} in {{ $labels.raftkv_cluster }}{{ with $labels.raftkv_group }} group {{ . }}{{ end }} lacks recent writes.'
+          description: Run raftkv status, and see raftkv help recovery-point.
+          runbook_url: https://github.com/raftkv/raftkv/blob/main/cmd/docs/troubleshooting.md#recovery-point
+
       - alert: RaftKVDiverged
         expr: |
           max by (raftkv_cluster, raftkv_group, member) (raftkv_cluster:finding:max{raftkv_cluster!="", code="diverged"})

@@ -71,11 +71,14 @@ function findings(report) {
 
 function nodeColumns(report) {
   const column = (title, cell, kind = 'number') => ({ title, class: kind, cell: (m) => (m.node ? cell(m.node, m) : h('span.muted', '–')) });
+  const recoveryPoint = (m) => (m.recovery_point_seconds === undefined ? 'unknown' : `${m.recovery_point_seconds.toFixed(2)} s`);
+  const learnerColumn = { title: 'Recovery point', class: 'number', cell: (m) => (m.learner ? recoveryPoint(m) : h('span.muted', '–')) };
   const roleTone = (m) => (m.up ? m.id === report.leader && 'accent' : 'bad');
   return [
     { title: 'Node', cell: (m) => h('span.named', h('span.dot', { class: memberTone(report, m) }), h('strong', m.id), h('span.muted', m.resp)) },
     { title: 'Role', cell: (m) => badge(memberRole(m), roleTone(m)) },
     column('Lag', (_, m) => format.count(m.lag)),
+    ...(report.members.some((m) => m.learner) ? [learnerColumn] : []),
     column('Commands/s', (n) => format.count(n.load.commands_per_second)),
     column('Disk p99', (n) => (n.disk.recent_syncs ? format.millis(n.disk.sync_p99_ms) : '–')),
     column('Disk free', ({ disk }) => [format.size(disk.free_bytes), disk.total_bytes > 0 && meter(disk.free_bytes / disk.total_bytes, disk.low && 'bad')]),

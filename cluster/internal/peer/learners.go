@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"sync"
@@ -10,6 +11,34 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
+const (
+	// maxNearRoundTrip is the longest round trip within a region.
+	maxNearRoundTrip = 20 * time.Millisecond
+	// minLearnerWait is the shortest time that is worth waiting for a learner in another region.
+	minLearnerWait = 250 * time.Millisecond
+)
+
+// IsDistant reports whether a member was in another region when it last responded.
+func (l *Liveness) IsDistant(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.info[id].roundTrip > maxNearRoundTrip
+}
+
+// LearnerProgress is like FetchProgress, but spares clients the wait for a learner in another region.
+// It fails at once if the learner has stopped responding, and returns the last response if ctx
+// expires soon.
+func (p *Monitor) LearnerProgress(ctx context.Context, id string) (Progress, error) {
+	last, recent := p.Liveness.LastContact(id)
+	switch deadline, limited := ctx.Deadline(); {
+	case p.Liveness.hung(id):
+		return Progress{}, context.DeadlineExceeded
+	case recent && limited && time.Until(deadline) < minLearnerWait && p.Liveness.IsDistant(id):
+		return last.progress, nil
+	}
+	return p.FetchProgress(ctx, id)
+}
+
 // recoveryPoints remembers the recovery points of the other members, so that those of unreachable
 // learners keep growing. Nodes exchange ages and count them from the start of the poll, so a point
 // errs only on the old side and needs no synchronized clocks.
@@ -18,6 +47,13 @@ type recoveryPoints struct {
 	// byDir is keyed by system.Member.Dir, because a node ID can return with an empty directory. A zero
 	// time means that the learner itself reported no recovery point. Guarded by mu.
 	byDir map[string]time.Time
+}
+
+// any reports whether there is a learner whose recovery point must be kept current.
+func (r *recoveryPoints) any() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.byDir) > 0
 }
 
 // RecoveryPointOf returns the latest known recovery point of a learner.
@@ -57,10 +93,7 @@ func (p *Monitor) recoveryAges() (ages map[string]time.Duration) {
 // recordRecoveryAges records the response of member from to a poll that began at the given time. A
 // learner's own word replaces what is known. Another member's only fills a gap, as after a restart.
 func (p *Monitor) recordRecoveryAges(from string, began time.Time, ages map[string]time.Duration) {
-	p.points.mu.Lock()
-	idle := len(ages) == 0 && len(p.points.byDir) == 0
-	p.points.mu.Unlock()
-	if idle {
+	if len(ages) == 0 && !p.points.any() {
 		return
 	}
 	learners := slices.DeleteFunc(p.Members(), func(m system.Member) bool { return !m.Learner || m.ID == p.State.ID })

@@ -1,0 +1,167 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/tests/support/tier"
+)
+
+// The leader appends 1,000 entries a second. At this round trip, hashicorp/raft alone sends 430 to a
+// learner that is catching up, and 850 afterward.
+func TestFarLearnerKeepsUp(t *testing.T) { simulate(t, testFarLearnerKeepsUp) }
+func testFarLearnerKeepsUp(t *testing.T) {
+	const roundTrip = 150 * time.Millisecond
+	voters, learner := twoRegionsIn(t, newWorld(t, roundTrip))
+	learner.stop(t)
+	write := func(d time.Duration) {
+		for end := time.Now().Add(d); time.Now().Before(end); {
+			voters[0].write(t, "INCR n")
+		}
+	}
+	lag := func() uint64 { return voters[0].state.Raft.Load().LastIndex() - learner.state.Raft.Load().LastIndex() }
+	write(time.Second / 2)
+	learner.run(t, "n4", voters[1].addr)
+	backlog := lag()
+	eventually(t, "the learner receives entries", func() bool { return lag() < backlog })
+	if time.Sleep(2 * roundTrip); lag() > 0 {
+		t.Errorf("%d of %d entries are missing after two more round trips", lag(), backlog)
+	}
+	eventually(t, "the learner has caught up", func() bool { return learner.RecoveryPoint().Age < 2*roundTrip })
+	write(tier.Size(time.Second, 20*time.Second))
+	if got, inFlight := lag(), uint64(roundTrip/entryTime); got > inFlight {
+		t.Errorf("the learner lags by %d entries, want at most %d", got, inFlight)
+	}
+	if got := learner.RecoveryPoint(); got.Age > 3*roundTrip {
+		t.Errorf("recovery point = %v, want at most %v", got.Age, 3*roundTrip)
+	}
+	if got, want := learner.read(t, "GET n"), voters[0].read(t, "GET n"); got != want {
+		t.Errorf("GET n = %q, want %q", got, want)
+	}
+}
+
+// Connecting to the leader takes longer than the voters' heartbeat timeout.
+func TestFarLearnerServesClients(t *testing.T) { simulate(t, testFarLearnerServesClients) }
+func testFarLearnerServesClients(t *testing.T) {
+	const roundTrip = 160 * time.Millisecond
+	voters, learner := twoRegionsIn(t, newWorld(t, roundTrip))
+	must(t, voters[0].Transfer(background(t), "n2"))
+	_, err := learner.relay("SET connected 1")
+	must(t, err)
+	time.Sleep(2 * time.Second)
+	timed := func(what, want string, run func() string) {
+		t.Helper()
+		start := time.Now()
+		if got, took := run(), time.Since(start); got != want || took > roundTrip*5/4 {
+			t.Errorf("%s = %q after %v, want %q after one round trip", what, got, took, want)
+		}
+	}
+	for i := range 5 {
+		timed("INCR", fmt.Sprintf(":%d\r\n", i+1), func() string {
+			reply, err := learner.relay("INCR n")
+			must(t, err)
+			return reply
+		})
+		timed("GET", fmt.Sprintf("$1\r\n%d\r\n", i+1), func() string { return learner.read(t, "GET n") })
+	}
+	must(t, learner.Publish(background(t), []api.Message{{Channel: []byte("c")}}))
+}
+
+func TestVotersDoNotWaitForLearner(t *testing.T) { simulate(t, testVotersDoNotWaitForLearner) }
+func testVotersDoNotWaitForLearner(t *testing.T) {
+	voters, learner := twoRegions(t)
+	leader := voters[0]
+	eventually(t, "the leader finds the learner distant", func() bool { return leader.Members()[3].Distant })
+	if slices.ContainsFunc(learner.Members(), func(m api.MemberStatus) bool { return m.Distant }) {
+		t.Error("the learner hides a member from its clients")
+	}
+	check := func(state string, statusTimeout time.Duration, reachable bool) {
+		t.Helper()
+		ctx, cancel := context.WithTimeout(t.Context(), statusTimeout)
+		defer cancel()
+		start := time.Now()
+		leader.write(t, "SET k v")
+		voters[1].read(t, "GET k")
+		leader.snapshotter.MyTurn()
+		if got := leader.Status(ctx).Nodes[3].Reachable; got != reachable || time.Since(start) >= farRoundTrip {
+			t.Errorf("%s: reachable = %v after %v, want %v without a round trip", state, got, time.Since(start), reachable)
+		}
+	}
+	check("healthy", 100*time.Millisecond, true)
+	learner.region.cut.Store(true)
+	time.Sleep(4 * time.Second)
+	check("cut off", time.Second, false)
+}
+
+func TestThreeRegionsFailOver(t *testing.T) {
+	for name, perRegion := range map[string][]int{"three voters": {1, 1, 1}, "five voters": {2, 2, 1}} {
+		t.Run(name, simulated(func(t *testing.T) {
+			w := newWorld(t, farRoundTrip)
+			var nodes []*testNode
+			for _, count := range perRegion {
+				r := w.newRegion()
+				for range count {
+					tn := r.newNode(fmt.Sprint("n", len(nodes)+1))
+					tn.network, nodes = replica.WAN, append(nodes, tn)
+				}
+			}
+			startTrio(t, nodes)
+			lost := leaderOf(t, nodes).region
+			survivors := slices.DeleteFunc(slices.Clone(nodes), func(tn *testNode) bool { return tn.region == lost })
+			writers := startWriters(nodes)
+			time.Sleep(time.Second)
+			lost.cut.Store(true)
+			cut := time.Now()
+			leaderOf(t, survivors).write(t, "SET after 1")
+			if took := time.Since(cut); took > 15*time.Second {
+				t.Errorf("the failover took %v", took)
+			}
+			time.Sleep(time.Second)
+			lost.cut.Store(false)
+			acknowledged := writers()
+			if len(acknowledged) < 10 {
+				t.Fatalf("only %d writes were acknowledged", len(acknowledged))
+			}
+			exists := "EXISTS after"
+			for _, key := range acknowledged {
+				exists += " " + key
+			}
+			for _, tn := range nodes {
+				eventually(t, "a leader is known", func() bool { _, _, ok := tn.Leader(); return ok })
+				if got, want := tn.read(t, exists), fmt.Sprintf(":%d\r\n", len(acknowledged)+1); got != want {
+					t.Errorf("%s has %q of the acknowledged keys, want %q", tn.cfg.NodeID, got, want)
+				}
+			}
+		}))
+	}
+}
+
+// startWriters writes new keys at every node. stop returns those that were acknowledged.
+func startWriters(nodes []*testNode) (stop func() []string) {
+	var stopped atomic.Bool
+	var wg sync.WaitGroup
+	keys := make([][]string, len(nodes))
+	for i, tn := range nodes {
+		wg.Go(func() {
+			for n := 0; !stopped.Load(); n++ {
+				key := fmt.Sprint(i, ":", n)
+				if _, err := tn.do(0, words("SET "+key+" v")); err == nil {
+					keys[i] = append(keys[i], key)
+				}
+				time.Sleep(10 * time.Millisecond)
+			}
+		})
+	}
+	return func() []string {
+		stopped.Store(true)
+		wg.Wait()
+		return slices.Concat(keys...)
+	}
+}
