@@ -80,7 +80,7 @@ func (n *Node) bind() (err error) {
 		OnAddress: n.cloneGuard.OnAddress, IsCurrent: n.cloneGuard.IsCurrent, OnNewInstance: n.cloneGuard.OnNewInstance, OwnsDir: n.cloneGuard.OwnsDir,
 		Gated:        true,
 		ReadLog:      n.state.ReadLog,
-		Distant:      func(id string) bool { return n.cfg.Network == replica.WAN || n.state.IsNonvoter(id) },
+		RoundTrip:    func(id string) time.Duration { return n.peers.Liveness.RoundTrip(id) },
 		Dir:          func() string { return n.state.Identity().DirName() },
 		IdleInterval: func() time.Duration { return n.elector.IdleHeartbeat() },
 		OnDisconnect: func(id string) { n.elector.Disconnected(id) },

@@ -18,8 +18,7 @@ var errNotConsumed = errors.New("raft stopped consuming pipeline responses")
 // the responses on another.
 type pipeline struct {
 	c      *raftConn
-	window int                    // limit on unanswered requests
-	ready  chan raft.AppendFuture // capacity window, so that receive normally does not block
+	ready  chan raft.AppendFuture // holds a full window, so that receive normally does not block
 	done   chan struct{}          // closed by Close
 	once   sync.Once
 	failed chan struct{} // closed when err is set
@@ -31,17 +30,12 @@ type pipeline struct {
 	freed        sync.Cond       // signaled when queue shrinks or err is set
 	queue        []*appendFuture // unanswered requests, oldest first; only receive removes them
 	bytes        int             // size of the entries in queue
-	roundTrip    time.Duration   // of the last answered request
 	lastResponse time.Time       // when the last response arrived
 	err          error           // why the pipeline closed
 }
 
 func (r *raftTransport) newPipeline(c *raftConn) (*pipeline, error) {
-	window := maxInFlight
-	if r.t.cfg.isDistant(c.id) {
-		window = maxInFlightDistant
-	}
-	p := &pipeline{c: c, window: window, ready: make(chan raft.AppendFuture, window), done: make(chan struct{}), failed: make(chan struct{}), lastResponse: time.Now()}
+	p := &pipeline{c: c, ready: make(chan raft.AppendFuture, maxInFlightDistant), done: make(chan struct{}), failed: make(chan struct{}), lastResponse: time.Now()}
 	p.freed.L = &p.mu
 	c.link.SetReadDeadline(p.lastResponse.Add(r.t.limits.rpc))
 	if !r.t.spawn(p.receive) {
@@ -210,7 +204,6 @@ func (p *pipeline) deliver(f *appendFuture) bool {
 	p.mu.Lock()
 	p.queue, p.bytes = slices.Delete(p.queue, 0, 1), p.bytes-f.size
 	p.lastResponse = time.Now()
-	p.roundTrip = p.lastResponse.Sub(f.start)
 	p.mu.Unlock()
 	p.freed.Signal()
 	return consumed

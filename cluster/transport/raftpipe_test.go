@@ -291,8 +291,8 @@ func TestPipelineBreaksMidWrite(t *testing.T) {
 	_, n1, n2 := pair(t)
 	requests := n2.Raft().Consumer()
 	p := pipe(t, n1)
-	sent := sendAll(p, maxInFlight)
-	for range maxInFlight { // fill the ready channel
+	sent := sendAll(p, maxInFlightDistant)
+	for range maxInFlightDistant { // fill the ready channel
 		rpc := <-requests
 		rpc.Respond(&raft.AppendEntriesResponse{Term: 1, Success: true}, nil)
 	}
@@ -306,7 +306,7 @@ func TestPipelineBreaksMidWrite(t *testing.T) {
 		t.Error("a failed send reported success")
 	}
 	p.Close()
-	for i := range maxInFlight {
+	for i := range maxInFlightDistant {
 		if f := next(t, p); f.Error() != nil || f.Request().Term != uint64(i+1) {
 			t.Errorf("request %d came as %d, with %v", i+1, f.Request().Term, f.Error())
 		}

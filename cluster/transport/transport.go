@@ -70,8 +70,9 @@ type Config struct {
 	// Replicates reports whether this node is the leader of term and has node id in its
 	// configuration. While that holds, appends to an unreachable node wait in the transport.
 	Replicates func(id string, term uint64) bool
-	// Distant reports whether node id may be far away, and so needs a wider window (window.go).
-	Distant func(id string) bool
+	// RoundTrip returns the network's round trip to node id, without time spent on disks, or 0 if it is
+	// unknown. It sets the window (window.go), and must not call the Transport.
+	RoundTrip func(id string) time.Duration
 	// ReadLog reads an entry for a distant node. It returns false beyond the last entry that Raft has
 	// appended.
 	ReadLog func(index uint64, e *raft.Log) bool
@@ -121,8 +122,6 @@ func (c *Config) dir() string {
 	}
 	return c.Dir()
 }
-
-func (c *Config) isDistant(id string) bool { return c.Distant != nil && c.Distant(id) }
 
 // ownsDir calls OwnsDir. Older versions send no directory and are accepted.
 func (c *Config) ownsDir(id, dir string) bool {

@@ -19,11 +19,7 @@ const (
 )
 
 // IsDistant reports whether a member was in another region when it last responded.
-func (l *Liveness) IsDistant(id string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.info[id].roundTrip > maxNearRoundTrip
-}
+func (l *Liveness) IsDistant(id string) bool { return l.RoundTrip(id) > maxNearRoundTrip }
 
 // LearnerProgress is like FetchProgress, but spares clients the wait for a learner in another region.
 // It fails at once if the learner has stopped responding, and returns the last response if ctx

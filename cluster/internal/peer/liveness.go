@@ -261,6 +261,13 @@ func (l *Liveness) LastContact(id string) (contact, bool) {
 	return s, ok && time.Since(s.at) < livenessTTL
 }
 
+// RoundTrip returns the duration of a member's fastest recent poll, or 0 if there was none.
+func (l *Liveness) RoundTrip(id string) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.info[id].roundTrip
+}
+
 // Outranks reports whether any responsive member has a leader priority above the given one.
 func (l *Liveness) Outranks(priority int) bool {
 	l.mu.Lock()
