@@ -40,7 +40,7 @@ func (s *Space) EachDB(yield func(db int) bool) {
 			return
 		}
 	}
-	for _, d := range s.dbs[BaseDatabases:] {
+	for _, d := range s.extraDBs() {
 		if d.keys.Len() > 0 && !yield(d.number) {
 			return
 		}
@@ -52,7 +52,7 @@ func (v *View) EachDB(yield func(db int) bool) { v.space.EachDB(yield) }
 
 // HighestDB returns the highest number that EachDB yields.
 func (s *Space) HighestDB() int {
-	for _, d := range slices.Backward(s.dbs[BaseDatabases:]) {
+	for _, d := range slices.Backward(s.extraDBs()) {
 		if d.keys.Len() > 0 {
 			return d.number
 		}
@@ -60,12 +60,22 @@ func (s *Space) HighestDB() int {
 	return BaseDatabases - 1
 }
 
+// extraDBs returns the databases beyond the base, in ascending order.
+func (s *Space) extraDBs() []*database {
+	if s.mirror != nil {
+		return s.mirror.copyAll()
+	}
+	return s.dbs[BaseDatabases:]
+}
+
+func compareNumber(d *database, db int) int { return d.number - db }
+
 // search returns the index of the first database whose number is at least db, and whether it is db.
 func (s *Space) search(db int) (i int, found bool) {
 	if db < BaseDatabases {
 		return db, true
 	}
-	i, found = slices.BinarySearchFunc(s.dbs[BaseDatabases:], db, func(d *database, db int) int { return d.number - db })
+	i, found = slices.BinarySearchFunc(s.dbs[BaseDatabases:], db, compareNumber)
 	return BaseDatabases + i, found
 }
 
@@ -86,6 +96,12 @@ func (s *Space) open(db int) *database {
 }
 
 func (s *Space) extraDB(db int, create bool) *database {
+	if s.mirror != nil {
+		return s.mirror.copyOf(db)
+	}
+	if create {
+		s.schedule.invalidate(db)
+	}
 	i, found := s.search(db)
 	switch {
 	case found:

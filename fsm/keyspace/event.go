@@ -191,7 +191,7 @@ func (s *Space) EmitExpired(last, lastOffset, now int64) {
 		return
 	}
 	left := maxExpiredEvents
-	for _, d := range s.dbs {
+	for _, d := range s.allDue(now) {
 		emit := func(index *deadlineIndex, after, until int64) {
 			if index.Len() == 0 || until <= after || until < 0 {
 				return

@@ -12,11 +12,21 @@ import (
 // be filled again after Clear.
 //
 // A Mirror has no creation buckets, so it cannot tell the Version of an absent key.
+//
+// There may be thousands of databases beyond the base, so those are copied when they are first read, or by Pin.
 type Mirror struct {
+	// Lock guards the copying of those databases. It may be nil if only one goroutine uses the Mirror.
+	Lock interface {
+		Lock()
+		Unlock()
+	}
+
 	space  Space
 	source *Space
 	// sources holds the source's databases that have keys, and copies their mirrors, followed by spare ones.
 	sources, copies []*database
+	extra           []*database // the copies beyond the base, sorted by number
+	complete        bool        // extra lacks no database that has keys, so the source is not read again
 
 	pinned    bool
 	last      uint64 // newest object epoch in the Mirror, if pinned
@@ -27,32 +37,70 @@ type Mirror struct {
 func (m *Mirror) Fill(s *Space) {
 	c := &m.space
 	if c.unused == nil {
-		c.unused = c.newDatabase(-1)
+		c.unused, c.mirror = c.newDatabase(-1), m
 		c.dbs = slices.Repeat([]*database{c.unused}, BaseDatabases)
 	}
 	m.source, c.hasher, c.workspace.Hasher = s, s.hasher, s.workspace.Hasher
 	c.types, c.configs, c.databases = s.types, s.configs, s.databases
 	c.counter, c.offline, c.wallOffset, c.accessLog = s.counter, s.offline, s.wallOffset, s.accessLog
 	c.mask, c.bytes = s.mask, s.bytes
-	for _, d := range s.dbs {
-		if d.keys.Len() == 0 {
-			continue
-		}
-		if len(m.copies) == len(m.sources) {
-			m.copies = append(m.copies, c.newDatabase(-1))
-		}
-		mirror := m.copies[len(m.sources)]
-		m.sources = append(m.sources, d)
-		if mirror.number, mirror.totals = d.number, d.totals; d.number < BaseDatabases {
-			c.dbs[d.number] = mirror
-		} else {
-			c.dbs = append(c.dbs, mirror)
-		}
-		from := d.tables()
-		for j, t := range mirror.tables() {
-			t.Mirror(from[j])
+	for db, d := range s.dbs[:BaseDatabases] {
+		if d.keys.Len() > 0 {
+			c.dbs[db] = m.copy(d)
 		}
 	}
+}
+
+// copy returns a new copy of a database of the source.
+func (m *Mirror) copy(d *database) *database {
+	if len(m.copies) == len(m.sources) {
+		m.copies = append(m.copies, m.space.newDatabase(-1))
+	}
+	mirror, from := m.copies[len(m.sources)], d.tables()
+	m.sources = append(m.sources, d)
+	mirror.number, mirror.totals = d.number, d.totals
+	for j, t := range mirror.tables() {
+		t.Mirror(from[j])
+	}
+	return mirror
+}
+
+// copyOf returns the copy of a database beyond the base.
+func (m *Mirror) copyOf(db int) *database {
+	if m.Lock != nil {
+		m.Lock.Lock()
+		defer m.Lock.Unlock()
+	}
+	i, found := slices.BinarySearchFunc(m.extra, db, compareNumber)
+	if !found {
+		if m.complete || m.source.db(db).keys.Len() == 0 {
+			return m.space.unused
+		}
+		m.extra = slices.Insert(m.extra, i, m.copy(m.source.db(db)))
+	}
+	return m.extra[i]
+}
+
+// copyAll returns the copies of all databases beyond the base that have keys.
+func (m *Mirror) copyAll() []*database {
+	if m.Lock != nil {
+		m.Lock.Lock()
+		defer m.Lock.Unlock()
+	}
+	if m.complete {
+		return m.extra
+	}
+	earlier := m.extra
+	m.extra, m.complete = nil, true
+	for _, d := range m.source.extraDBs() {
+		switch {
+		case len(earlier) > 0 && earlier[0].number == d.number:
+			m.extra, earlier = append(m.extra, earlier[0]), earlier[1:]
+		case d.keys.Len() > 0:
+			m.extra = append(m.extra, m.copy(d))
+		}
+	}
+	return m.extra
 }
 
 func (d *database) tables() [5]*dict.Table {
@@ -65,6 +113,7 @@ func (m *Mirror) Space() *Space { return &m.space }
 // Pin keeps m valid during later writes, which copy shared data before they modify it. Only the
 // writer may call Pin, before its first write since Fill. m may have readers.
 func (m *Mirror) Pin() {
+	m.copyAll()
 	m.pinned, m.last, m.allocated = true, m.source.epochs.Copy(), m.sourceAllocated()
 	for i, d := range m.sources {
 		from := d.tables()
@@ -107,6 +156,6 @@ func (m *Mirror) Clear() {
 		}
 	}
 	clear(m.sources)
-	m.sources, c.dbs = m.sources[:0], c.dbs[:min(len(c.dbs), BaseDatabases)]
-	m.source, m.pinned = nil, false
+	m.sources, m.extra = m.sources[:0], m.extra[:0]
+	m.source, m.pinned, m.complete = nil, false, false
 }

@@ -32,6 +32,9 @@ func (s *Space) AssignSlots(state *shard.State) {
 	s.layout = newSlotMask(state)
 	s.frozen = state != nil && state.Out != nil && state.Out.Phase != shard.Copying
 	s.setGarbage(s.StoresGarbage())
+	for _, d := range s.dbs { // firstToExpire skips arriving keys
+		s.schedule.invalidate(d.number)
+	}
 }
 
 // StoresSlots reports whether any key of r is stored, even if it is hidden or expired.
@@ -75,6 +78,7 @@ func (s *Space) PurgeGarbage(bytes int) (removed bool) {
 	for _, d := range s.dbs {
 		for _, garbage := range s.layout.garbage {
 			for !d.ascendSpan(garbage, takeFirst) {
+				s.schedule.invalidate(d.number)
 				d.seek(at, key)
 				bytes = d.purgePage(garbage, bytes)
 				if removed = true; bytes <= 0 {

@@ -30,6 +30,8 @@ type Space struct {
 	dbs       []*database
 	unused    *database // stands for any other database, and is never written
 	databases int       // the number that clients may use
+	schedule  schedule
+	mirror    *Mirror // if the Space is a Mirror's copy, whose dbs has only the base databases
 	// created holds the creation buckets of each base database, and then those that all others share.
 	created [BaseDatabases + 1]creations
 	bytes   int64 // the sum over dbs
@@ -253,9 +255,9 @@ func (d *database) firstByWall() (at int64, key []byte, ok bool) {
 	return ByWall(int64(pos)).byLog(d.space.wallOffset), r.Key, ok
 }
 
-// NextDue returns the earliest deadline of any key or hash field, in log time.
+// NextDue returns the earliest deadline of any key or hash field, in log time. Only the writer may call it.
 func (s *Space) NextDue() (ms int64, ok bool) {
-	for _, d := range s.dbs {
+	for _, d := range s.firstDue() {
 		for _, index := range [...]*deadlineIndex{&d.logDeadlines, &d.fieldDeadlines} {
 			if at, _, found := d.firstToExpire(index); found && (!ok || int64(at) < ms) {
 				ms, ok = int64(at), true
@@ -327,7 +329,7 @@ func (s *Space) nextExpiredKey(now int64) (db int, key []byte) {
 			db, first, key = i, at, k
 		}
 	}
-	for _, d := range s.dbs {
+	for _, d := range s.firstDue() {
 		if at, r, ok := d.firstToExpire(&d.logDeadlines); ok {
 			take(d.number, int64(at), r.Key)
 		}
@@ -341,7 +343,7 @@ func (s *Space) nextExpiredKey(now int64) (db int, key []byte) {
 // nextExpiredField returns the hash with the earliest expired field, or nil if there is none.
 func (s *Space) nextExpiredField(now int64) (key []byte, db int) {
 	var first uint64
-	for _, d := range s.dbs {
+	for _, d := range s.firstDue() {
 		if at, r, ok := d.firstToExpire(&d.fieldDeadlines); ok && int64(at) <= now && (key == nil || at < first) {
 			first, key, db = at, r.Key, d.number
 		}

@@ -109,7 +109,9 @@ func (e *Evictor) CanEvict() bool {
 	found := false
 	e.machine.WithCandidates(func(c *evict.Candidates) {
 		for db := range c.EachDB {
-			found = found || c.Len(db, true) > 0
+			if found = c.Len(db, true) > 0; found {
+				return
+			}
 		}
 	})
 	return found

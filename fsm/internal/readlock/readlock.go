@@ -170,6 +170,7 @@ func (l *Lock[S]) Enter(keys *keyspace.Space, state S) *View[S] {
 		v := l.spare
 		if v == nil {
 			v = new(View[S])
+			v.Keys.Lock = new(sync.Mutex)
 		}
 		v.Keys.Fill(keys)
 		v.State, v.size = state, keys.Bytes()
