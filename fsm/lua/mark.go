@@ -64,6 +64,23 @@ func (s *State) SetBaseline() {
 	s.Reset()
 }
 
+// A Baseline is the outcome of SetBaseline.
+type Baseline struct {
+	all     []*object
+	objects uint32
+}
+
+// Baseline returns the current baseline.
+func (s *State) Baseline() Baseline { return Baseline{s.baseline, s.objects} }
+
+// UseBaseline returns to an earlier baseline of s, and starts a new run. No run may have Changed it, and the
+// caller must make the same objects reachable from Globals as before.
+func (s *State) UseBaseline(b Baseline) {
+	s.Reset() // clears the marks on the current baseline
+	s.baseline, s.objects = b.all, b.objects
+	s.Reset()
+}
+
 func (s *State) visit(c *marker) {
 	c.value(TableOf(s.Globals))
 	if s.Strings != nil {

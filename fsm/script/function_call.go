@@ -2,7 +2,6 @@ package script
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/resp"
@@ -22,19 +21,13 @@ func (c *Context) FCall(f *Function, call Call, w *resp.Writer) error {
 	return c.Runner.runFunction(c.Host, f, call, w)
 }
 
-const (
-	// maxLoadedBytes caps the memory of the libraries that a Runner keeps loaded.
-	maxLoadedBytes = 32 << 20
-	// stateSize approximates the size of a fresh interpreter.
-	stateSize = 64 << 10
-)
-
 // runFunction is like run, but for a library function.
 func (r *Runner) runFunction(h Host, f *Function, c Call, w *resp.Writer) error {
 	l, err := r.instance(f.library)
 	if err != nil {
 		return err
 	}
+	l.activate()
 	scripts := r.state
 	r.state = l.state
 	r.begin(h, c.Flags)
@@ -48,27 +41,7 @@ func (r *Runner) runFunction(h Host, f *Function, c Call, w *resp.Writer) error 
 	r.state = scripts
 	if l.state.Changed() { // the call modified the library's state, so reload it next time
 		r.Steps += f.library.LoadSteps()
-		r.loaded = slices.DeleteFunc(r.loaded, func(other *libraryInstance) bool { return other == l })
+		r.loaded.discard(l)
 	}
 	return err
-}
-
-// instance returns the loaded instance of lib, loading it if necessary.
-func (r *Runner) instance(lib *Library) (*libraryInstance, error) {
-	for _, l := range r.loaded {
-		if l.library == lib {
-			return l, nil
-		}
-	}
-	l, err := r.load(lib)
-	if err != nil {
-		return nil, err
-	}
-	keep, size := len(r.loaded), l.size
-	for keep > 0 && size+r.loaded[keep-1].size <= maxLoadedBytes {
-		keep--
-		size += r.loaded[keep].size
-	}
-	r.loaded = append(slices.Delete(r.loaded, 0, keep), l)
-	return l, nil
 }

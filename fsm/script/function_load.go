@@ -23,7 +23,8 @@ func load(name string, code, rest []byte, api API) (lib *Library, err error) {
 	if lib.proto, err = lua.Compile("@user_function", rest); err != nil {
 		return nil, resp.Error("ERR Error compiling function: " + err.Error())
 	}
-	l, err := new(Runner).load(lib)
+	r := new(Runner)
+	l, err := r.load(lib, r.newInterpreter(api))
 	if err != nil {
 		text := "ERR Error registering functions: " + raisedText(err)
 		if _, limited := errors.AsType[lua.LimitError](err); limited {
@@ -49,42 +50,72 @@ func raisedText(err error) string {
 	return "ERR " + strings.TrimPrefix(err.Error(), "ERR ")
 }
 
-// libraryInstance is a library loaded into its own interpreter.
+// An interpreter runs the functions of one or more libraries. Each library has its own baseline, from which the
+// others are unreachable, so results and costs are the same as if it were alone.
+type interpreter struct {
+	api     API
+	state   *lua.State
+	visible *lua.Table       // the globals that functions see
+	empty   lua.Baseline     // without a library
+	active  *libraryInstance // the library whose baseline is in use, or nil
+}
+
+func (r *Runner) newInterpreter(api API) *interpreter {
+	scripts := r.state
+	s := r.newState(api)
+	r.state = scripts
+	for _, name := range [...]string{"replicate_commands", "breakpoint", "debug"} { // available to scripts but not functions
+		s.Globals.GetString("redis").Table().SetString(name, lua.Value{})
+	}
+	return &interpreter{api: api, state: s, visible: s.Globals, empty: s.Baseline()}
+}
+
+// libraryInstance is a library loaded into an interpreter.
 type libraryInstance struct {
 	*Runner
 	library   *Library
-	state     *lua.State
+	in        *interpreter
+	state     *lua.State // of in
+	baseline  lua.Baseline
 	functions []*Function
 	values    *lua.Table // the callbacks, in the order of functions
+	// root is the __index handler of the globals. A State retains only values reachable from its globals, so
+	// the callbacks are attached to this native function, where scripts cannot see them.
+	root      lua.Value
 	done      bool
 	steps     int // steps taken to load
-	size      int // upper bound on retained memory
+	allocated int // bytes allocated while loading
 }
 
-// load runs a library's code in a new State.
-func (r *Runner) load(lib *Library) (*libraryInstance, error) {
-	scripts, host := r.state, r.host
-	s := r.newState(lib.API)
-	r.host = loadHost{}
+// load runs a library's code. After an error, in must not be used again.
+func (r *Runner) load(lib *Library, in *interpreter) (*libraryInstance, error) {
+	scripts, host, s := r.state, r.host, in.state
+	r.state, r.host = s, loadHost{}
 	defer func() { r.state, r.host = scripts, host }()
-	l := &libraryInstance{Runner: r, library: lib, state: s, values: lua.NewTable(s.Meter, 0, 0)}
-	callGlobals := s.Globals
-	for _, name := range [...]string{"replicate_commands", "breakpoint", "debug"} { // available to scripts but not functions
-		callGlobals.GetString("redis").Table().SetString(name, lua.Value{})
-	}
-	// A State retains only values reachable from its globals, so attach the callbacks to a native
-	// function, where scripts cannot see them.
-	callGlobals.Meta.SetString("__index", lua.NewFunction("", undefinedGlobal, lua.TableOf(l.values)))
-	s.Globals = l.globals()
 	s.SetLimits(loadLimits)
+	s.UseBaseline(in.empty)
+	l := &libraryInstance{Runner: r, library: lib, in: in, state: s, values: lua.NewTable(s.Meter, 0, 0)}
+	l.root = lua.NewFunction("", undefinedGlobal, lua.TableOf(l.values))
+	in.visible.Meta.SetString("__index", l.root)
+	s.Globals = l.globals()
+	s.Reset()
 	if _, err := s.Run(lib.proto); err != nil {
 		return nil, err
 	}
-	steps, allocated := s.Used()
-	l.done, l.steps, l.size = true, steps, stateSize+len(lib.Code)+allocated
-	s.Globals = callGlobals
+	l.steps, l.allocated = s.Used()
+	s.Globals = in.visible
 	s.SetBaseline()
+	l.done, l.baseline, in.active = true, s.Baseline(), l
 	return l, nil
+}
+
+// activate prepares the interpreter for the library's functions.
+func (l *libraryInstance) activate() {
+	if in := l.in; in.active != l {
+		in.active = l
+		in.state.UseBaseline(l.baseline)
+		in.visible.Meta.SetString("__index", l.root)
+	}
 }
 
 // loadHost is the Host while a library loads. It cannot run commands.

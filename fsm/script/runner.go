@@ -48,7 +48,7 @@ type Runner struct {
 	text  []byte
 
 	local  Cache
-	loaded []*libraryInstance // loaded libraries, oldest first
+	loaded instances
 }
 
 // Call is an invocation of a script or function.
