@@ -104,6 +104,7 @@ const (
 	WorkingMemory = 13 // the undo log and a command's temporary memory count against the capacity
 	MoreDatabases = 13 // the setting databases
 	Encryption    = 13 // files can be encrypted
+	GroupSearch   = 13 // ACKED stops at the first consumer group that needs an entry, and is priced accordingly
 )
 
 // Redis 8.8's behavior in version 13.

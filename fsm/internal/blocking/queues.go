@@ -61,17 +61,32 @@ func (s *Queues) Listen(keys *keyspace.Space, signals *keyspace.Signals) {
 
 // Add appends w to the queue of each of its keys.
 func (s *Queues) Add(w *Waiter) {
+	s.addQueues(w.Proposal.DB, w.Wait.Keys)
 	for _, key := range w.Wait.Keys {
-		at, ok := s.find(w.Proposal.DB, key)
-		if !ok {
-			s.queues = slices.Insert(s.queues, at, &queue{db: w.Proposal.DB, key: key})
-		}
+		at, _ := s.find(w.Proposal.DB, key)
 		q := s.queues[at]
 		if last := len(q.waiters) - 1; last < 0 || q.waiters[last] != w { // a command may name a key twice
 			q.waiters = append(q.waiters, w)
 		}
 		q.groups = q.groups || w.Wait.Group != nil
 	}
+}
+
+// addQueues creates the missing queues. It moves each existing queue at most once.
+func (s *Queues) addQueues(db int, keys [][]byte) {
+	missing := slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool {
+		_, ok := s.find(db, key)
+		return ok
+	})
+	slices.SortFunc(missing, bytes.Compare)
+	missing = slices.CompactFunc(missing, bytes.Equal)
+	all := append(s.queues, make([]*queue, len(missing))...)
+	for i, key := range slices.Backward(missing) {
+		at, _ := s.find(db, key)
+		copy(all[at+i+1:], s.queues[at:])
+		all[at+i], s.queues = &queue{db: db, key: key}, all[:at]
+	}
+	s.queues = all
 }
 
 // Serve retries the waiters whose keys were signaled since the last call. s must not be empty. As in Redis,

@@ -90,7 +90,7 @@ func (entryReader) Stale(w command.Wait, v *keyspace.View, began int64) bool {
 
 // Resolve implements command.Reader. It replaces each "$" with the stream's last ID.
 func (entryReader) Resolve(w command.Wait, v *keyspace.View, args command.Args) command.Args {
-	first := len(args) - len(w.IDs)
+	first, cloned := len(args)-len(w.IDs), false
 	for i, id := range w.IDs {
 		if !command.Is(id, "$") {
 			continue
@@ -99,7 +99,9 @@ func (entryReader) Resolve(w command.Wait, v *keyspace.View, args command.Args) 
 		if s, ok, err := keyspace.Find[*Stream](v, w.Keys[i]); ok && err == nil {
 			last = s.Last()
 		}
-		args = slices.Clone(args)
+		if !cloned {
+			args, cloned = slices.Clone(args), true
+		}
 		args[first+i] = last.Append(nil)
 	}
 	return args

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -99,7 +100,7 @@ func deleteEntries(t *keyspace.Txn, args command.Args, w *resp.Writer, acks bool
 	if err != nil {
 		return err
 	}
-	d, options := deleter{t: t, s: s, key: args[1]}, args[2:]
+	d, options := deleter{t: t, s: s, key: args[1], acks: acks}, args[2:]
 	if acks {
 		d.group, options = args[2], args[3:]
 		if ok {
@@ -122,7 +123,11 @@ func deleteEntries(t *keyspace.Txn, args command.Args, w *resp.Writer, acks bool
 		return err
 	}
 	if d.mode = mode; mode.checksGroups() {
-		d.findHolders(ids)
+		d.ids = slices.Compact(slices.SortedFunc(slices.Values(ids), ID.Compare))
+		t.Spend(command.SortSteps(len(ids)))
+		if !d.searchesGroups() || !d.findNeeded() {
+			d.findHolders()
+		}
 	}
 	var g Editor
 	if acks {
@@ -150,34 +155,66 @@ type deleter struct {
 	t          *keyspace.Txn
 	s          *Stream
 	key, group []byte // group is set for XACKDEL
+	acks       bool   // the command is XACKDEL
 	mode       refMode
 
-	// If the mode checks groups, holders[i] lists the groups in which ids[i] was pending before the
-	// command. ids is sorted.
+	// If the mode checks groups, ids is sorted. holders[i] lists the groups in which ids[i] was pending
+	// before the command, and needed[i] is set if ACKED must keep the entry.
 	refs    *References
 	ids     []ID
 	holders [][]GroupIndex
+	needed  []bool
 
 	acked, deleted bool // what has changed
 }
 
-func (d *deleter) findHolders(ids []ID) {
-	d.ids = slices.Compact(slices.SortedFunc(slices.Values(ids), ID.Compare))
-	d.refs, d.holders = d.s.References(), make([][]GroupIndex, len(d.ids))
+// findHolders sets holders and needed, in one pass over all groups.
+func (d *deleter) findHolders() {
+	d.refs, d.holders, d.needed = d.s.References(), make([][]GroupIndex, len(d.ids)), make([]bool, len(d.ids))
 	for i, id := range d.ids {
 		d.holders[i] = d.refs.AppendHolders(nil, id)
+		d.needed[i] = d.refs.Unread(id) || len(d.holders[i]) > int(command.BoolInt(d.acks)) // XACKDEL's own group is a holder
 	}
-	d.t.Spend(command.SortSteps(len(ids)) + d.refs.Seeks*command.RankSteps)
+	d.t.Spend(d.refs.Seeks * command.RankSteps)
 }
 
-func (d *deleter) holdersOf(id ID) *[]GroupIndex {
+// fewGroups is the number of groups up to which a pass over all of them is as cheap as a search.
+const fewGroups = 8
+
+// searchesGroups reports whether the command may stop at the first group that needs an entry.
+func (d *deleter) searchesGroups() bool {
+	return d.mode == acked && d.s.Groups() > fewGroups && d.t.ClusterVersion >= feature.GroupSearch
+}
+
+// findNeeded sets needed by searching for a group for each ID. It gives up and returns false once findHolders
+// would have been cheaper.
+func (d *deleter) findNeeded() bool {
+	var own *Group
+	if d.acks {
+		own, _ = d.s.Group(d.group)
+	}
+	search := groupSearch{s: d.s}
+	defer func() { d.t.Spend(search.tries * command.RankSteps) }()
+	d.needed = make([]bool, len(d.ids))
+	for i, id := range d.ids {
+		if search.tries >= d.s.Groups()+i {
+			return false
+		}
+		if own == nil || own.holds(id) {
+			d.needed[i] = search.find(func(g *Group) bool { return g.last.Less(id) || g != own && g.holds(id) }) != nil
+		}
+	}
+	return true
+}
+
+func (d *deleter) indexOf(id ID) int {
 	i, _ := slices.BinarySearchFunc(d.ids, id, ID.Compare)
-	return &d.holders[i]
+	return i
 }
 
 // delete handles one ID of XDELEX.
 func (d *deleter) delete(id ID) (reply int64) {
-	if d.mode == acked && (d.refs.Unread(id) || len(*d.holdersOf(id)) > 0) {
+	if d.mode == acked && d.needed[d.indexOf(id)] {
 		return replyReferenced
 	}
 	if !d.remove(id) {
@@ -191,7 +228,7 @@ func (d *deleter) ackAndDelete(g Editor, id ID) (reply int64) {
 	if !d.ack(g, d.group, id) {
 		return replyNoSuchID
 	}
-	if d.mode == acked && (d.refs.Unread(id) || len(*d.holdersOf(id)) > 1) { // g is one of the holders
+	if d.mode == acked && d.needed[d.indexOf(id)] {
 		return replyReferenced
 	}
 	d.remove(id)
@@ -201,7 +238,7 @@ func (d *deleter) ackAndDelete(g Editor, id ID) (reply int64) {
 // remove deletes an entry and reports whether it existed.
 func (d *deleter) remove(id ID) bool {
 	if d.mode == delRef {
-		holders := d.holdersOf(id)
+		holders := &d.holders[d.indexOf(id)]
 		d.ackIn(*holders, id)
 		*holders = nil
 	}
@@ -245,11 +282,22 @@ func (d *deleter) ack(g Editor, name []byte, id ID) bool {
 func (d *deleter) trim(how Trim) int {
 	var holders []GroupIndex
 	kept, gaps, size := false, false, d.s.Size()
+	search, visited := groupSearch{s: d.s}, 0
 	removed, nodes := d.s.TrimEach(how, func(id ID) Verdict {
+		d.t.Spend(command.VisitSteps)
+		if visited++; d.refs == nil && d.searchesGroups() && search.tries < d.s.Groups()+visited {
+			switch g := search.find(func(g *Group) bool { return g.last.Less(id) || g.holds(id) }); {
+			case g == nil:
+			case g.last.Less(id):
+				return KeepRest
+			default:
+				kept = true
+				return Keep
+			}
+		}
 		if d.refs == nil { // most calls of XADD have nothing to trim
 			d.refs = d.s.References()
 		}
-		d.t.Spend(command.VisitSteps)
 		if d.mode == acked && d.refs.Unread(id) {
 			return KeepRest
 		}
@@ -264,7 +312,7 @@ func (d *deleter) trim(how Trim) int {
 		}
 		return Remove
 	})
-	d.t.Spend(nodes*3*command.RankSteps + removed*command.ChangeSteps + command.CopySteps(size-d.s.Size()))
+	d.t.Spend((nodes*3+search.tries)*command.RankSteps + removed*command.ChangeSteps + command.CopySteps(size-d.s.Size()))
 	if d.refs != nil {
 		d.t.Spend(d.refs.Seeks * command.RankSteps)
 	}

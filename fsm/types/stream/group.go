@@ -147,6 +147,11 @@ func (g *Group) Find(id ID) (p Pending, ok bool) {
 	return p, ok
 }
 
+func (g *Group) holds(id ID) bool {
+	_, ok := g.Find(id)
+	return ok
+}
+
 func readPending(id ID, b []byte) Pending {
 	p := Pending{
 		ID: id, consumer: binary.LittleEndian.Uint64(b),

@@ -83,6 +83,42 @@ func (r *References) AppendHolders(dst []GroupIndex, id ID) []GroupIndex {
 	return dst
 }
 
+// A groupSearch looks for any one group with some property. It tries the groups in a scattered order, so if k of n
+// groups have the property, it takes about n/k tries, in whichever order the groups consume the stream.
+type groupSearch struct {
+	s     *Stream
+	rank  int // of the next group to try
+	tries int // so far
+}
+
+// find returns a group for which match returns true, or nil. It starts with the last match.
+func (f *groupSearch) find(match func(*Group) bool) *Group {
+	n := f.s.Groups()
+	stride := scatteringStride(n)
+	for range n {
+		f.tries++
+		if _, r, _ := f.s.groups.At(f.rank); match(groupOf(r)) {
+			return groupOf(r)
+		}
+		f.rank = (f.rank + stride) % n
+	}
+	return nil
+}
+
+// scatteringStride returns a number near n divided by the golden ratio that has no factor in common with n. Its
+// multiples modulo n are evenly spread, and reach every rank.
+func scatteringStride(n int) int {
+	for stride := int(int64(n) * 618_034 / 1_000_000); ; stride++ {
+		a, b := n, stride
+		for b != 0 {
+			a, b = b, a%b
+		}
+		if a == 1 {
+			return stride
+		}
+	}
+}
+
 // GroupName returns a copy of a group's name.
 func (s *Stream) GroupName(i GroupIndex) []byte {
 	_, r, _ := s.groups.At(int(i))
