@@ -147,7 +147,7 @@ func (l *List) notify() {
 // remove unlinks w. l.mu must be held.
 func (l *List) remove(w *Waiter) {
 	for i := range w.nodes {
-		if s := w.nodes[i].unlink(); len(s.queues) == 0 {
+		if s := w.nodes[i].unlink(); s.first == nil {
 			delete(l.byKey, s.id)
 		}
 	}
@@ -269,7 +269,7 @@ func (l *List) Refuse(err error, minAge time.Duration) {
 	now := time.Now()
 	l.mu.Lock()
 	for _, s := range l.byKey {
-		for _, q := range s.queues {
+		for q := s.first; q != nil; q = q.newer {
 			for p := q.first; p != nil; p = p.next {
 				if w := p.w; w.state == waiting && now.Sub(w.since) >= minAge && p == &w.nodes[0] {
 					all = append(all, result{w, nil, err})

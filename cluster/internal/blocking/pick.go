@@ -69,7 +69,7 @@ func (p *picker) take(w *Waiter, afterWrites bool) bool {
 // scan takes the waiters that a key's current value can satisfy. It reports whether there were any,
 // in which case the key must be scanned again after the entry.
 func (p *picker) scan(s *keyWaiters, serves Serves) (found bool) {
-	for _, l := range s.queues {
+	for l := s.first; l != nil; l = l.newer {
 		for at := p.nextOf(l); at != nil; at = p.nextOf(l) {
 			n := serves(s.id.db, &at.w.want, at.key)
 			found = found || n > 0
@@ -94,7 +94,7 @@ func (p *picker) fill(f fsm.Fill) {
 	if s == nil {
 		return
 	}
-	for _, l := range s.queues {
+	for l := s.first; l != nil; l = l.newer {
 		if l.first.w.readOnly() {
 			p.serve(l, maxPicked, true)
 		} else {

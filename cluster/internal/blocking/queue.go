@@ -1,22 +1,34 @@
 package blocking
 
-import (
-	"bytes"
-	"slices"
-)
-
 // keyWaiters holds the waiters for one key.
 type keyWaiters struct {
-	id     dbKey
-	queues []*queue // usually one; more for consumer groups or different value types
-	ready  bool     // the key is in List.ready
+	id dbKey
+	// first and last are the ends of the list of queues, oldest first. There is usually one; more for consumer
+	// groups or different value types.
+	first, last *queue
+	byClass     map[class]*queue // nil until there is a second queue
+	ready       bool             // the key is in List.ready
+}
+
+// class is what the waiters in a queue have in common.
+type class struct {
+	typ              int
+	readOnly, claims bool
+	group            string
+	minIdle          int64
+}
+
+func classOf(w *Waiter) class {
+	return class{int(w.want.For), w.readOnly(), w.want.Claims, string(w.want.Group), w.want.MinIdle}
 }
 
 // queue is a FIFO of a key's waiters that compete for the same data: all waiters on a list, the
 // readers of a stream, or the consumers of one group with the same CLAIM option.
 type queue struct {
-	owner       *keyWaiters
-	first, last *node
+	owner        *keyWaiters
+	class        class
+	first, last  *node
+	older, newer *queue // the owner's other queues
 
 	// next is the cursor of the current Pick.
 	next *node
@@ -33,22 +45,42 @@ type node struct {
 
 // add appends p to the matching queue, creating it if needed.
 func (s *keyWaiters) add(p *node) {
-	for _, l := range s.queues {
-		if l.accepts(p.w) {
-			l.add(p)
-			return
+	c, l := classOf(p.w), s.first
+	if l != nil && l.class != c {
+		if s.byClass == nil {
+			s.byClass = map[class]*queue{l.class: l}
 		}
+		l = s.byClass[c]
 	}
-	l := &queue{owner: s}
-	s.queues = append(s.queues, l)
+	if l == nil {
+		l = s.addQueue(c)
+	}
 	l.add(p)
 }
 
-// accepts reports whether w belongs in the queue.
-func (l *queue) accepts(w *Waiter) bool {
-	first := l.first.w
-	return first.want.For == w.want.For && first.readOnly() == w.readOnly() && bytes.Equal(first.want.Group, w.want.Group) &&
-		first.want.Claims == w.want.Claims && first.want.MinIdle == w.want.MinIdle
+func (s *keyWaiters) addQueue(c class) *queue {
+	l := &queue{owner: s, class: c, older: s.last}
+	if s.last == nil {
+		s.first = l
+	} else {
+		s.last.newer, s.byClass[c] = l, l
+	}
+	s.last = l
+	return l
+}
+
+func (s *keyWaiters) removeQueue(l *queue) {
+	if l.older == nil {
+		s.first = l.newer
+	} else {
+		l.older.newer = l.newer
+	}
+	if l.newer == nil {
+		s.last = l.older
+	} else {
+		l.newer.older = l.older
+	}
+	delete(s.byClass, l.class)
 }
 
 func (l *queue) add(p *node) {
@@ -78,9 +110,8 @@ func (p *node) unlink() *keyWaiters {
 	if l.next == p {
 		l.next = p.next
 	}
-	s := l.owner
 	if l.first == nil {
-		s.queues = slices.DeleteFunc(s.queues, func(q *queue) bool { return q == l })
+		l.owner.removeQueue(l)
 	}
-	return s
+	return l.owner
 }
