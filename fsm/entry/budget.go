@@ -18,6 +18,9 @@ type Budget struct {
 	Capacity int64
 	// Evicts reports whether the eviction policy allows a later entry to free memory.
 	Evicts bool
+	// Overlaps reports whether earlier entries were in flight when the leader chose the keys to evict.
+	// It must be false below feature.Overlap.
+	Overlaps bool
 }
 
 // Cut is the position at which an entry's budget ran out. The zero value means that the whole

@@ -14,7 +14,8 @@ import (
 // A batch is encoded as follows. Numbers are varints unless a size is given.
 //
 //	version          cluster version
-//	flags            wall offset (v4); steps, maxmemory, evicts (v8); subscribers (v9); capacity (v11)
+//	flags            wall offset (v4); steps, maxmemory, evicts (v8); subscribers (v9); capacity (v11);
+//	                 overlaps (v13)
 //	id               8 bytes, little-endian
 //	now              signed
 //	wall offset      signed, if flagged
@@ -45,6 +46,7 @@ const (
 	flagEvicts
 	flagSubscribers
 	flagCapacity
+	flagOverlaps
 )
 
 // Caller flags.
@@ -122,6 +124,7 @@ func (b *Batch) flags() (flags uint64) {
 			flagIf(b.Budget.Evicts, flagEvicts)
 	}
 	flags |= flagIf(b.Budget.Capacity != 0 && b.Version >= feature.Capacity, flagCapacity)
+	flags |= flagIf(b.Budget.Overlaps && b.Version >= feature.Overlap, flagOverlaps)
 	return flags | flagIf(b.Subscribers && b.Version >= feature.ScriptPublish, flagSubscribers)
 }
 
@@ -325,7 +328,8 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	}
 	known := flagIf(version >= feature.WallClock, flagWallOffset) |
 		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts) |
-		flagIf(version >= feature.ScriptPublish, flagSubscribers) | flagIf(version >= feature.Capacity, flagCapacity)
+		flagIf(version >= feature.ScriptPublish, flagSubscribers) | flagIf(version >= feature.Capacity, flagCapacity) |
+		flagIf(version >= feature.Overlap, flagOverlaps)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser)
@@ -352,7 +356,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 }
 
 func (d *decoder) budget(flags uint64) Budget {
-	b := Budget{Evicts: flags&flagEvicts != 0}
+	b := Budget{Evicts: flags&flagEvicts != 0, Overlaps: flags&flagOverlaps != 0}
 	if flags&flagSteps != 0 {
 		b.Steps = d.Varint()
 	}

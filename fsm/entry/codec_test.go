@@ -406,6 +406,15 @@ func TestCapacityHasItsVersion(t *testing.T) {
 	}
 }
 
+func TestOverlapsHasItsVersion(t *testing.T) {
+	for version, want := range map[uint16]bool{feature.Overlap - 1: false, feature.Overlap: true} {
+		got, err := Decode(Append(nil, &Batch{Version: version, ID: 1, Now: 2, Budget: Budget{Overlaps: true}}))
+		if err != nil || got.Budget.Overlaps != want {
+			t.Errorf("version %d: got %+v, %v; want %v", version, got, err, want)
+		}
+	}
+}
+
 func TestSubscribersHaveTheirVersion(t *testing.T) {
 	for _, tt := range []struct {
 		version           uint16

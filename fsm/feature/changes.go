@@ -23,6 +23,7 @@ var changes = []struct {
 	{ExactLimits, "bases limits on the work that a command really does"},
 	{WorkingMemory, "counts the working memory of commands and scripts against the memory limit"},
 	{GroupSearch, "speeds up the ACKED option on streams with many consumer groups"},
+	{Overlap, "shortens writes when the nodes are far apart"},
 	{RoundCursors, "lets scripts convert scan cursors to numbers"},
 	{ScriptStreams, "allows the BLOCK option of stream reads in scripts"},
 	{JSONArrays, "adds cjson.decode_array_with_array_mt"},

@@ -93,6 +93,9 @@ const (
 	MoveOrigins = 13 // the directory records where the slots of a change were
 )
 
+// Overlap is the version from which the leader may build an entry while earlier entries are in flight.
+const Overlap = 13
+
 // EvictByModification is the version that adds the eviction policies allkeys-lrm and volatile-lrm.
 const EvictByModification = 13
 

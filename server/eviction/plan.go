@@ -25,7 +25,8 @@ const (
 )
 
 // Plan returns the memory budget for a log entry with the given proposals, and the keys to evict,
-// in eviction order. The leader calls it for each entry after applying the previous entry.
+// in eviction order. The leader calls it for each entry. Earlier entries may be in flight, but none
+// that has victims.
 //
 // The victims free enough memory for the excess over maxmemory plus the entry's expected growth.
 // The entry evicts only as many as it needs, and defers its remaining commands if it runs out of

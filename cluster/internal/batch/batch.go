@@ -36,6 +36,7 @@ func (it *Item) large() bool { return it.Size > largeItem }
 // so are all that follow. Its fields are guarded by Queue.mu.
 type group struct {
 	refused error
+	locked  bool       // has proposals in flight, which the others must not overtake
 	large   bool       // has a large proposal, whose chunks may delay the others
 	visited uint64     // sequence number of the last Take in which nextLarge visited the group
 	take    uint64     // sequence number of the Take for which used and held are valid
@@ -192,7 +193,7 @@ const (
 )
 
 // Take dequeues the proposals for the next entry: the oldest that fit within maxBytes and
-// maxCommands, and at least one. If not all fit, no group gets more than a quarter of the entry
+// maxCommands, and at least one unless all are locked. If not all fit, no group gets more than a quarter of the entry
 // until every other group has had a turn.
 //
 // A large proposal is returned alone. Large proposals alternate with each other and with batches of
@@ -240,7 +241,7 @@ func (q *Queue) nextLarge() (next *Item) {
 		return nil
 	}
 	for _, it := range q.items {
-		if it.group.visited == q.takeSeq {
+		if it.group.visited == q.takeSeq || it.group.locked {
 			continue
 		}
 		it.group.visited = q.takeSeq
@@ -264,15 +265,15 @@ func (q *Queue) pickSmall(p *picker, maxBytes int) {
 	}
 }
 
-// removeRefused dequeues the proposals of refused groups. q.mu must be held.
+// removeRefused dequeues the proposals of refused groups that are not locked. q.mu must be held.
 func (q *Queue) removeRefused() (refused []*Item) {
 	for _, it := range q.items {
-		if it.group.refused != nil {
+		if it.group.refused != nil && !it.group.locked {
 			refused = append(refused, it)
 		}
 	}
 	if len(refused) > 0 {
-		q.retainIf(func(it *Item) bool { return it.group.refused == nil })
+		q.retainIf(func(it *Item) bool { return it.group.refused == nil || it.group.locked })
 	}
 	return refused
 }
@@ -308,7 +309,7 @@ func (p *picker) pick(items []*Item) {
 		p.taken = make([]*Item, 0, len(items))
 	}
 	for _, it := range items {
-		if it.taken == p.take {
+		if it.taken == p.take || it.group.locked {
 			continue
 		}
 		g := it.group
@@ -340,6 +341,18 @@ func (p *picker) pick(items []*Item) {
 		p.taken = append(p.taken, it)
 	}
 }
+
+// SetLocked locks or unlocks the groups of items. Take skips a locked group.
+func (q *Queue) SetLocked(items []*Item, locked bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, it := range items {
+		it.group.locked = locked
+	}
+}
+
+// HasChunked reports whether a proposal above MaxUnchunked is unanswered.
+func (q *Queue) HasChunked() bool { return q.largeBytes.Load() > 0 }
 
 // PutBack returns items from Take to the front of the queue, in order. No part of them may have
 // been logged.

@@ -2,6 +2,7 @@ package broadcast
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -67,49 +68,48 @@ type audience struct {
 	// noFollowerListens is set while this node leads and no follower can have a subscriber.
 	noFollowerListens atomic.Bool
 
-	mu      sync.Mutex    // guards the fields below
-	claimed bool          // the entry in flight claims that there are no subscribers
-	settled chan struct{} // closed when that entry has an outcome; nil without waiters
+	mu sync.Mutex // guards claims
+	// claims has a channel for each recent entry that claims that there are no subscribers. It is closed
+	// when the entry has an outcome.
+	claims []<-chan struct{}
 }
 
 // BeginEntry reports whether any node may have a subscriber, for the log entry that is being built.
-// If it returns false, new subscriptions are not confirmed until EndEntry, so a script never gets 0
+// If it returns false, new subscriptions are not confirmed until done is closed, so a script never gets 0
 // from PUBLISH after a client has seen its SUBSCRIBE succeed. It does not wait for deliveries.
-func (h *Hub) BeginEntry() (subscribers bool) {
+func (h *Hub) BeginEntry(done <-chan struct{}) (subscribers bool) {
 	a := &h.audience
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.claimed = a.noFollowerListens.Load() && !h.Listening()
-	return !a.claimed
+	a.claims = slices.DeleteFunc(a.claims, isClosed)
+	if !a.noFollowerListens.Load() || h.Listening() {
+		return true
+	}
+	a.claims = append(a.claims, done)
+	return false
 }
 
-// EndEntry records that the entry of the last BeginEntry has an outcome.
-func (h *Hub) EndEntry() {
-	a := &h.audience
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.claimed = false; a.settled != nil {
-		close(a.settled)
-		a.settled = nil
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
 	}
 }
 
-// pendingClaim returns a channel that is closed when the entry in flight has an outcome, or nil if
-// that entry allows for subscribers.
-func (a *audience) pendingClaim() <-chan struct{} {
+// pendingClaims returns the claims of the entries in flight.
+func (a *audience) pendingClaims() []<-chan struct{} {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.claimed && a.settled == nil {
-		a.settled = make(chan struct{})
-	}
-	return a.settled
+	return slices.DeleteFunc(slices.Clone(a.claims), isClosed)
 }
 
-// awaitClaim waits until no entry in flight claims that there are no subscribers.
-func (a *audience) awaitClaim(ctx context.Context) {
-	if settled := a.pendingClaim(); settled != nil {
+// awaitClaims waits for the outcomes of the entries in flight that claim that there are no subscribers.
+func (a *audience) awaitClaims(ctx context.Context) {
+	for _, done := range a.pendingClaims() {
 		select {
-		case <-settled:
+		case <-done:
 		case <-ctx.Done():
 		}
 	}
@@ -143,13 +143,13 @@ func (h *Hub) handleReport(l *leaderState, from Feed, body []byte) error {
 		h.arrivedLocked(l, from.ID())
 	}
 	h.refreshAudienceLocked()
-	if h.audience.pendingClaim() == nil {
+	if len(h.audience.pendingClaims()) == 0 {
 		return from.Send(codeReported, nil)
 	}
 	go func() { // at most one per feed, because the follower waits for the acknowledgment
 		ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 		defer cancel()
-		h.audience.awaitClaim(ctx)
+		h.audience.awaitClaims(ctx)
 		if from.Send(codeReported, nil) != nil {
 			from.Close()
 		}

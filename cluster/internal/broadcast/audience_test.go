@@ -136,8 +136,9 @@ func TestEntryRecordsSubscribers(t *testing.T) {
 		a, b, _ := threeNodes(t)
 		check := func(when string, want bool) {
 			t.Helper()
-			defer a.EndEntry()
-			if got := a.BeginEntry(); got != want {
+			done := make(chan struct{})
+			defer close(done)
+			if got := a.BeginEntry(done); got != want {
 				t.Errorf("%s: BeginEntry = %v, want %v", when, got, want)
 			}
 		}
@@ -164,8 +165,11 @@ func TestSubscribeWaitsForEntryWithoutSubscribers(t *testing.T) {
 			}
 			const commit = 10 * time.Millisecond
 			start := time.Now()
-			a.BeginEntry()
-			time.AfterFunc(commit, a.EndEntry)
+			for _, took := range []time.Duration{commit / 2, commit} {
+				done := make(chan struct{})
+				a.BeginEntry(done)
+				time.AfterFunc(took, func() { close(done) })
+			}
 			n.set(api.ChannelSubscription, "news", 1)
 			if waited := time.Since(start); waited != commit {
 				t.Errorf("SUBSCRIBE on %s waited %v, want %v", n.id, waited, commit)

@@ -163,7 +163,7 @@ func (h *Hub) Listen(ctx context.Context) {
 	h.mu.Lock()
 	h.awaitLocked(ctx, h.subscribeLocked)
 	h.mu.Unlock()
-	h.audience.awaitClaim(ctx)
+	h.audience.awaitClaims(ctx)
 }
 
 // subscribeLocked asks the leader for all messages if needed, and reports whether this node is

@@ -79,10 +79,9 @@ func (r *Router) hub(s *shard.State, shardChannel bool) *Hub {
 
 // BeginEntry is like Hub.BeginEntry. No leader knows the subscribers of other groups, so a sharded
 // cluster may always have some.
-func (r *Router) BeginEntry() (subscribers bool) { return r.shards().Sharded() || r.Local.BeginEntry() }
-
-// EndEntry is like Hub.EndEntry.
-func (r *Router) EndEntry() { r.Local.EndEntry() }
+func (r *Router) BeginEntry(done <-chan struct{}) (subscribers bool) {
+	return r.shards().Sharded() || r.Local.BeginEntry(done)
+}
 
 // Lead is like Hub.Lead. The leader of the home group also expects the live nodes of the other groups.
 func (r *Router) Lead(term uint64, isLeader func() bool, members []string) {

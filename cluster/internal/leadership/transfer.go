@@ -123,7 +123,7 @@ func (t *Transferer) StepDown(ctx context.Context) (attempted bool, err error) {
 }
 
 // TransferTo transfers leadership to id, or to the best candidate if id is empty. It pauses
-// proposals and drains the entry in flight first, so no outcome becomes unknown. It returns once
+// proposals and drains the entries in flight first, so no outcome becomes unknown. It returns once
 // the new leader is known; queued proposals are then redirected.
 func (t *Transferer) TransferTo(ctx context.Context, id string) error {
 	if err := t.ChangeMu.Lock(ctx); err != nil {

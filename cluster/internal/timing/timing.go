@@ -60,8 +60,8 @@ func (r *Recorder) Ack(id string, index uint64, start, end time.Time) {
 	p.ack.add(end, end.Sub(start))
 }
 
-// Fill sets t.Disk and, if this node proposed the entry, appends to t.Followers. It must be called
-// before the next entry is proposed. Followers may include former members.
+// Fill sets t.Disk and, if this node proposed the entry, appends to t.Followers. It uses the latest
+// samples, so it must be called when the entry is applied. Followers may include former members.
 func (r *Recorder) Fill(t *api.Trace) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

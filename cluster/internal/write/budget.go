@@ -37,7 +37,7 @@ type Evictor interface {
 	// WriteRate returns the bytes per second to which a member needs writes limited, or 0. It is cheap.
 	WriteRate() int64
 	// Plan returns the memory budget and the keys to evict for an entry with these proposals.
-	// Only the leader calls it, after it has applied the previous entry.
+	// Only the leader calls it, and not again until an entry with victims is applied.
 	Plan(ps []entry.Proposal) (entry.Budget, []evict.Victim)
 }
 
@@ -49,11 +49,13 @@ func (p *Proposer) setBudget(f *Inflight) {
 		if b.Budget, victims = p.Evictor.Plan(b.Proposals); len(victims) > 0 {
 			b.Proposals = append(b.Proposals, evict.Proposal(victims))
 			f.Writers = append(f.Writers, p.writer(2)) // its reply is discarded
+			p.window.exclusive = true                  // the next victims must be chosen once these are gone
 		}
 	}
 	if p.Machine.Version() >= feature.Budgets {
 		b.Budget.Steps = cmp.Or(p.EntrySteps, defaultEntrySteps)
 	}
+	b.Budget.Overlaps = p.window.open > 0
 }
 
 // paceWrites delays an entry while a member needs slower writes. It must run before the entry is

@@ -39,8 +39,7 @@ type Leadership interface {
 
 // Audience reports whether there are pub/sub subscribers. It is implemented by broadcast.Hub.
 type Audience interface {
-	BeginEntry() (subscribers bool)
-	EndEntry()
+	BeginEntry(done <-chan struct{}) (subscribers bool)
 }
 
 // Followers reports the other voters' disk space. It is implemented by peer.Monitor.

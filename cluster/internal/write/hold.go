@@ -14,7 +14,7 @@ type hold struct {
 }
 
 // Hold keeps proposals queued until ctx is done, so ctx must have a short deadline. It returns once the
-// entry in flight has an outcome. Holds cannot overlap, and an entry may be proposed between any two.
+// entries in flight have outcomes. Holds cannot overlap, and an entry may be proposed between any two.
 func (p *Proposer) Hold(ctx context.Context) error {
 	h := &hold{began: make(chan struct{}), ended: ctx.Done()}
 	if !p.hold.CompareAndSwap(nil, h) {
@@ -37,6 +37,7 @@ func (p *Proposer) Hold(ctx context.Context) error {
 // awaitHold blocks Run for the duration of the requested hold, if any.
 func (p *Proposer) awaitHold() {
 	if h := p.hold.Load(); h != nil {
+		p.awaitOverlapping()
 		close(h.began)
 		<-h.ended
 		p.hold.Store(nil)

@@ -2,6 +2,8 @@ package write
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,11 +27,13 @@ type Outbox struct {
 	Queue         *batch.Queue
 	Waiters       *blocking.List
 	Forwarded     *forward.Follower
-	linger        *batch.Linger            // batches ordinary clients
-	blockedLinger *batch.Linger            // batches clients of blocking commands, which may do other work before their next command
-	inflight      atomic.Pointer[Inflight] // the entry in flight, or nil
-	paused        atomic.Bool              // proposing is paused for a leadership transfer
-	sealed        atomic.Bool              // proposing has stopped because the process is exiting
+	linger        *batch.Linger // batches ordinary clients
+	blockedLinger *batch.Linger // batches clients of blocking commands, which may do other work before their next command
+	paused        atomic.Bool   // proposing is paused for a leadership transfer
+	sealed        atomic.Bool   // proposing has stopped because the process is exiting
+
+	mu       sync.Mutex  // guards inflight
+	inflight []*Inflight // oldest first
 
 	state *replica.State
 	trace api.Trace // of the entry being completed; used only by the applier
@@ -48,7 +52,7 @@ func NewOutbox(c *replica.State, m *fsm.Machine, t *transport.Transport, leaderW
 	return o
 }
 
-// Inflight is a proposed entry that has not completed. The goroutine that swaps it out of the
+// Inflight is a proposed entry that has not completed. The goroutine that takes it out of the
 // outbox owns it and must complete its proposals. The applier completes them with replies; any
 // other goroutine fails or requeues them.
 type Inflight struct {
@@ -61,6 +65,43 @@ type Inflight struct {
 
 	proposed  time.Time          // when the entry was passed to Raft
 	followers [4]api.FollowerAck // backs Trace.Followers, so that up to five members need no allocation
+
+	// Set by the applier before it closes done.
+	replied            bool
+	cut                bool // the entry's budget ran out
+	committed, applied time.Time
+}
+
+// add records that f is in flight.
+func (o *Outbox) add(f *Inflight) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.inflight = append(o.inflight, f)
+}
+
+// takeIf removes and returns the oldest entry in flight that matches, or nil.
+func (o *Outbox) takeIf(matches func(*Inflight) bool) *Inflight {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	i := slices.IndexFunc(o.inflight, matches)
+	if i < 0 {
+		return nil
+	}
+	f := o.inflight[i]
+	o.inflight = slices.Delete(o.inflight, i, i+1)
+	return f
+}
+
+// take reports whether the caller has become the owner of f.
+func (o *Outbox) take(f *Inflight) bool {
+	return o.takeIf(func(other *Inflight) bool { return other == f }) != nil
+}
+
+// entries returns the entries in flight.
+func (o *Outbox) entries() []*Inflight {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Clone(o.inflight)
 }
 
 // rejectAll fails every queued and blocked proposal with err. None of them was applied.
@@ -124,18 +165,19 @@ func (o *Outbox) abandon(f *Inflight, err error) {
 }
 
 // requeue puts the proposals of an entry back in the queue. The entry must be known not to have
-// been applied. requeue is a no-op if another goroutine owns the entry.
+// been applied. If another goroutine owns the entry, requeue waits for its completion.
 func (o *Outbox) requeue(f *Inflight) {
-	if o.inflight.CompareAndSwap(f, nil) {
+	if o.take(f) {
 		o.Waiters.PutBack(f.waiters)
 		o.Queue.PutBack(f.items)
 		close(f.done)
 	}
+	<-f.done
 }
 
 // abort abandons an entry, or waits for its completion if another goroutine owns it.
 func (o *Outbox) abort(f *Inflight, err error) {
-	if o.inflight.CompareAndSwap(f, nil) {
+	if o.take(f) {
 		o.abandon(f, err)
 		close(f.done)
 		return
@@ -143,26 +185,22 @@ func (o *Outbox) abort(f *Inflight, err error) {
 	<-f.done
 }
 
-// Claim decodes an entry; the batch is valid until dec is used again. If the entry is this node's
-// in-flight entry, Claim takes ownership of it and returns it as f. hashicorp/raft hands the leader
+// Claim decodes an entry; the batch is valid until dec is used again. If the entry is one that this
+// node has in flight, Claim takes ownership of it and returns it as f. hashicorp/raft hands the leader
 // the same slice that it proposed, so a pointer comparison usually avoids decoding; otherwise the
 // batch IDs are compared.
 func (o *Outbox) Claim(l *raft.Log, dec *entry.Decoder) (b *entry.Batch, f *Inflight, err error) {
-	f = o.inflight.Load()
-	same := f != nil && len(l.Data) > 0 && &l.Data[0] == &f.data[0]
-	if !same {
+	f = o.takeIf(func(f *Inflight) bool { return len(l.Data) > 0 && &l.Data[0] == &f.data[0] })
+	if f == nil {
 		if b, err = dec.Decode(l.Data); err != nil {
 			return nil, nil, err
 		}
-		same = f != nil && b.ID == f.batch.ID
+		f = o.takeIf(func(f *Inflight) bool { return f.batch.ID == b.ID })
 	}
-	if same && o.inflight.CompareAndSwap(f, nil) {
-		return &f.batch, f, nil
+	if f != nil {
+		b = &f.batch
 	}
-	if b == nil {
-		b, err = dec.Decode(l.Data)
-	}
-	return b, nil, err
+	return b, f, nil
 }
 
 // Applied records when the state machine ran an entry. It must be called before the entry's
@@ -186,13 +224,14 @@ func (o *Outbox) Complete(f *Inflight, cut entry.Cut, err error) {
 		o.trace.Proposed, o.trace.Followers = f.proposed, f.followers[:0]
 		o.fillTrace()
 		o.reply(f, cut)
+		f.replied, f.cut, f.committed, f.applied = true, cut.Set, o.trace.Committed, o.trace.Applied
 	}
 	close(f.done)
 }
 
-// AbortInflight fails the entry in flight, if any, with ErrUnknownOutcome.
+// AbortInflight fails the entries in flight with ErrUnknownOutcome.
 func (o *Outbox) AbortInflight() {
-	if f := o.inflight.Load(); f != nil {
+	for _, f := range o.entries() {
 		o.abort(f, api.ErrUnknownOutcome)
 	}
 }
@@ -205,7 +244,7 @@ func (o *Outbox) Seal() { o.sealed.Store(true) }
 
 // Drain waits until no entry is in flight.
 func (o *Outbox) Drain(ctx context.Context) error {
-	for o.inflight.Load() != nil {
+	for len(o.entries()) > 0 {
 		if err := ctx.Err(); err != nil {
 			return err
 		}

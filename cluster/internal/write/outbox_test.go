@@ -20,7 +20,7 @@ func TestAbortAfterRequeue(t *testing.T) { synctest.Test(t, testAbortAfterRequeu
 func testAbortAfterRequeue(t *testing.T) {
 	o := NewOutbox(new(replica.State), fsm.New(), nil, time.Second)
 	f := &Inflight{done: make(chan struct{})}
-	o.inflight.Store(f)
+	o.add(f)
 	o.requeue(f)
 	ended := make(chan struct{})
 	go func() {

@@ -33,8 +33,8 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// Proposer batches proposals into log entries, with one entry in flight at a time, and ensures that
-// every proposal gets an outcome.
+// Proposer batches proposals into log entries, and ensures that every proposal gets an outcome. It keeps
+// one entry in flight, or several if the followers are distant (overlap.go).
 type Proposer struct {
 	State      *replica.State
 	Tasks      *task.Group
@@ -57,7 +57,10 @@ type Proposer struct {
 	tickC          chan struct{}
 	hold           atomic.Pointer[hold]
 
+	finished chan *Inflight // overlapping entries that have an outcome
+
 	// Owned by the Run goroutine.
+	window  window
 	replies []*resp.Writer // free list of reply buffers
 	encoded []byte         // scratch buffer for encoding
 }
@@ -65,6 +68,7 @@ type Proposer struct {
 // Init prepares the internal state. It must be called once, after the exported fields are set.
 func (p *Proposer) Init() {
 	p.tickC = make(chan struct{}, 1)
+	p.finished = make(chan *Inflight, maxOverlapping)
 }
 
 // Submit queues proposals to be committed in the given order.
@@ -100,21 +104,18 @@ func (p *Proposer) checkWritable(ps []api.Proposal) error {
 // Run is the group commit loop. Proposals that arrive while an entry is in flight share the next
 // entry.
 func (p *Proposer) Run() {
+	defer p.awaitOverlapping()
 	for p.Tasks.Ctx.Err() == nil {
 		runtime.Gosched() // let runnable clients submit first and share the entry
 		p.awaitSpace()
 		p.awaitHold()
 		changed := p.State.Changed.C()
-		wanted := p.hasWork()
-		if (wanted || p.Outbox.Waiters.Any()) && p.mayPropose() && wanted {
-			start := time.Now()
-			p.proposeOne()
-			took := time.Since(start)
-			p.Outbox.linger.Await(p.Tasks.Ctx, took)
-			p.Outbox.blockedLinger.Await(p.Tasks.Ctx, took)
+		if p.step() {
 			continue
 		}
 		select {
+		case f := <-p.finished:
+			p.retire(f)
 		case <-p.Outbox.Queue.Ready():
 		case <-p.Outbox.Waiters.Wake():
 		case <-p.tickC:
@@ -122,6 +123,28 @@ func (p *Proposer) Run() {
 		case <-p.Tasks.Ctx.Done():
 		}
 	}
+}
+
+// step proposes at most one entry. It returns false if nothing can be done until an event occurs.
+func (p *Proposer) step() bool {
+	if p.mayOverlap() {
+		return p.proposeOverlapping()
+	}
+	if p.window.open > 0 {
+		p.awaitOverlapping()
+		return true
+	}
+	wanted := p.hasWork()
+	if !wanted && !p.Outbox.Waiters.Any() || !p.mayPropose() || !wanted {
+		return false
+	}
+	start := time.Now()
+	p.window.exclusive = false
+	p.proposeOne()
+	took := time.Since(start)
+	p.Outbox.linger.Await(p.Tasks.Ctx, took)
+	p.Outbox.blockedLinger.Await(p.Tasks.Ctx, took)
+	return true
 }
 
 // hasWork reports whether there is anything to propose.
@@ -174,11 +197,7 @@ func (p *Proposer) proposeWhole(items []*batch.Item) {
 	if len(items) == 0 && len(waiters) == 0 && !p.logClockBehind() {
 		return
 	}
-	f := p.newEntry(waiters, items)
-	if p.OnBatch != nil {
-		p.OnBatch(len(waiters) + len(items))
-	}
-	p.send(f)
+	p.send(p.newEntry(waiters, items))
 }
 
 // pickWaiters returns the blocked commands that an entry containing items may serve.
@@ -198,19 +217,25 @@ func (p *Proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 
 // send submits an entry to Raft and waits for its outcome.
 func (p *Proposer) send(f *Inflight) {
-	defer p.Audience.EndEntry()
+	p.commit(f, func() {})
+	p.learn(f)
+}
+
+// commit submits an entry to Raft, calls submitted once its position among this node's entries is
+// fixed, and waits until f.done is closed.
+func (p *Proposer) commit(f *Inflight, submitted func()) {
 	r := p.State.Raft.Load()
 	f.proposed = time.Now()
-	p.Outbox.inflight.Store(f)
+	p.Outbox.add(f)
 	var future raft.ApplyFuture
 	err := r.Do(func() raft.Future {
 		future = r.Apply(f.data, p.LeaderWait)
+		submitted()
 		return future
 	})
 	switch {
-	case err == nil && p.await(f, replica.OutcomeTimeout):
-		p.recycleWriters(f)
 	case err == nil:
+		p.await(f, replica.OutcomeTimeout)
 	case notAppended(err):
 		p.Outbox.requeue(f)
 		sleep.For(p.Tasks.Ctx, time.Millisecond) // give hashicorp/raft's state time to catch up
@@ -218,6 +243,14 @@ func (p *Proposer) send(f *Inflight) {
 		p.resolve(f, future.Index())
 	default:
 		p.Outbox.abort(f, api.ErrUnknownOutcome)
+	}
+}
+
+// learn adapts to the outcome of an entry, and reuses its buffers if the applier has replied.
+func (p *Proposer) learn(f *Inflight) {
+	if f.replied {
+		p.window.observe(f, p.State.Timings.RecentFsync)
+		p.recycleWriters(f)
 	}
 }
 
@@ -242,6 +275,9 @@ func (p *Proposer) newEntry(waiters []*blocking.Waiter, items []*batch.Item) *In
 		add(&it.Proposal)
 	}
 	p.buildBatch(f, ps)
+	if p.OnBatch != nil {
+		p.OnBatch(n)
+	}
 	return f
 }
 
@@ -249,7 +285,7 @@ func (p *Proposer) newEntry(waiters []*blocking.Waiter, items []*batch.Item) *In
 func (p *Proposer) buildBatch(f *Inflight, ps []entry.Proposal) {
 	p.paceWrites(ps)
 	f.batch = p.NewBatch(ps)
-	f.batch.Subscribers = p.Audience.BeginEntry()
+	f.batch.Subscribers = p.Audience.BeginEntry(f.done)
 	p.setBudget(f)
 	size := entry.HeadSize
 	for i := range f.batch.Proposals {
@@ -326,23 +362,22 @@ func notAppended(err error) bool {
 		errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, logstore.ErrNoSpace)
 }
 
-// await waits for the applier to complete a committed entry and reports whether it did so in time.
-func (p *Proposer) await(f *Inflight, limit time.Duration) bool {
+// await waits for the applier to complete a committed entry, and aborts the entry after limit.
+func (p *Proposer) await(f *Inflight, limit time.Duration) {
 	select {
 	case <-f.done:
-		return true
+		return
 	default:
 	}
 	t := time.NewTimer(limit)
 	defer t.Stop()
 	select {
 	case <-f.done:
-		return true
+		return
 	case <-t.C:
 	case <-p.Tasks.Ctx.Done():
 	}
 	p.Outbox.abort(f, api.ErrUnknownOutcome)
-	return false
 }
 
 // resolve determines the outcome of an entry that was in flight when leadership was lost. If the

@@ -132,12 +132,12 @@ func (b *Budget) Admit(need Need, deferrable bool, r Reclaimer) (fits bool, err 
 	}
 	threshold, reclaiming := b.limits.Threshold, false
 	if need != NeedsNothing {
-		grown := b.bytes > b.startBytes
+		grown := b.bytes > b.startBytes || b.limits.Overlaps
 		reclaiming = r.EvictTo(threshold)
 		b.bytes = b.keys.Bytes()
 		// The leader chose the eviction candidates before this entry ran, so a later entry may
 		// bring more. It is certain that no key can be evicted only if the leader found none and
-		// the keyspace has not grown since.
+		// the keyspace has not grown since, in this entry or in one that it overlaps.
 		if !reclaiming && b.bytes > threshold && b.limits.Evicts && (b.hadCandidates || grown) && deferrable {
 			return false, nil
 		}
