@@ -92,6 +92,16 @@ func TestStreamAfterRotation(t *testing.T) {
 	}
 }
 
+func TestDamagedNameIsNoMissingKey(t *testing.T) {
+	k := must(Ephemeral())
+	var file bytes.Buffer
+	write(must(k.Encrypt(&file)), "marker")
+	_, err := k.Decrypt(strings.NewReader(strings.Replace(file.String(), string(k.Primary()), "0123456789abcdef", 1)))
+	if _, missing := errors.AsType[*MissingKeyError](err); err == nil || missing {
+		t.Errorf("got %v, want damage", err)
+	}
+}
+
 func TestStreamFromAge(t *testing.T) {
 	identity := must(age.GenerateX25519Identity())
 	other, _ := generate(t)

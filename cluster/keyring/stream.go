@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"filippo.io/age"
 )
@@ -70,21 +71,22 @@ func (r namedRecipient) Wrap(fileKey []byte) ([]*age.Stanza, error) {
 	return append(stanzas, &age.Stanza{Type: idStanza, Args: []string{string(r.id)}}), err
 }
 
-// anyIdentity decrypts with the key that the header names, or else with the first that fits.
+// anyIdentity decrypts with the key that the header names, or else with the first that fits. A damaged
+// name thus fails the header's MAC, and does not pass for a missing key.
 type anyIdentity []key
 
 func (keys anyIdentity) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 	id := namedID(stanzas)
-	for _, key := range keys {
-		if id != "" && id != key.id {
-			continue
-		}
-		fileKey, err := key.identity.Unwrap(stanzas)
-		switch {
-		case !errors.Is(err, age.ErrIncorrectIdentity):
-			return fileKey, err
-		case id != "":
+	if i := slices.IndexFunc(keys, func(k key) bool { return k.id == id }); i >= 0 {
+		fileKey, err := keys[i].identity.Unwrap(stanzas)
+		if errors.Is(err, age.ErrIncorrectIdentity) {
 			return nil, fmt.Errorf("the header is damaged: it names key %s, which does not decrypt it", id)
+		}
+		return fileKey, err
+	}
+	for _, key := range keys {
+		if fileKey, err := key.identity.Unwrap(stanzas); !errors.Is(err, age.ErrIncorrectIdentity) {
+			return fileKey, err
 		}
 	}
 	return nil, &MissingKeyError{ID: id}
