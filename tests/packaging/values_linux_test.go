@@ -171,6 +171,8 @@ func TestChartLearners(t *testing.T) {
 	e.wantReply("OK", "-h", voters[0].ip, "-a", "secret", "SET", "k", marker)
 	e.wantReply(marker, "-h", learner.ip, "-a", "secret", "GET", "k")
 	wantIn(t, fmt.Sprint(e.probe(learner, []string{"/usr/bin/raftkv", "health", "--voter"})), "has no vote")
+	proc.Must(t, e.probe(learner, []string{"/usr/bin/raftkv", "backup", "/tmp/a.rdb", "--node", "redis://:secret@127.0.0.1:6379"}))
+	proc.Must(t, e.probe(learner, []string{"/usr/bin/raftkv", "verify", "/tmp/a.rdb"}))
 	e.awaitProbe(spec.Lifecycle.PreStop.Exec.Command, learner)
 	if out, _ := exec.Command("grep", "-rl", marker, learner.volume, voters[0].volume).Output(); strings.Contains(string(out), learner.volume) || len(out) == 0 {
 		t.Errorf("the value is readable in %q, want only the voter's volume", out)

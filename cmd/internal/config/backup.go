@@ -133,6 +133,9 @@ func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error)
 	default:
 		err = b.checkFile(b.File)
 	}
+	if !b.Plaintext {
+		b.inheritKeyFile()
+	}
 	return b, done, err
 }
 
@@ -181,6 +184,7 @@ const restoreDescription = "Restores a backup, any RDB file from Redis or Valkey
 func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err error) {
 	r = &Restore{}
 	done, err = parseSubcommand(r, subcommand{name: "raftkv restore", description: restoreDescription, out: out}, args)
+	r.inheritKeyFile()
 	if err == nil && !done {
 		err = cmp.Or(r.checkFile(r.File), r.check())
 	}
@@ -250,5 +254,6 @@ func ParseVerify(args []string, out io.Writer) (v *Verify, done bool, err error)
 	if done, err = parseSubcommand(v, subcommand{name: "raftkv verify", description: verifyDescription, out: out}, args); err == nil && !done {
 		err = v.checkFile(v.File)
 	}
+	v.inheritKeyFile()
 	return v, done, err
 }

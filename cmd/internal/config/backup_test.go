@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"reflect"
 	"strings"
 	"testing"
 )
@@ -60,4 +61,33 @@ func TestSubcommandsInheritS3Credentials(t *testing.T) {
 			t.Errorf("%s: got %+v, %v; want %+v", line, v.S3, err, want)
 		}
 	}
+}
+
+func TestSubcommandsInheritKeyFile(t *testing.T) {
+	t.Setenv("RAFTKV_ENCRYPTION_KEY_FILE", "inherited")
+	args := strings.Fields
+	for i, c := range []struct{ got, want string }{
+		{keyFile(ParseBackup(args("f"), nil)), "inherited"},
+		{keyFile(ParseBackup(args("f --encryption-key-file own"), nil)), "own"},
+		{keyFile(ParseBackup(args("f --plaintext"), nil)), ""},
+		{keyFile(ParseRestore(args("f --list"), nil)), "inherited"},
+		{keyFile(ParseVerify(args("f"), nil)), "inherited"},
+		{keyFile(ParseCheck(args("--data-dir d"), nil)), "inherited"},
+		{keyFile(ParseLog(args("--data-dir d"), nil)), "inherited"},
+		{keyFile(ParseMigrate(args("--data-dir d --log-store segments"), nil)), "inherited"},
+		{keyFile(ParseImport(args("f.rdb"), nil)), "inherited"},
+		{keyFile(ParseImport(args("redis://127.0.0.1:1"), nil)), ""},
+	} {
+		if c.got != c.want {
+			t.Errorf("case %d: got %q, want %q", i, c.got, c.want)
+		}
+	}
+}
+
+// keyFile returns the key file of a parsed subcommand, or the text of its error.
+func keyFile(parsed any, _ bool, err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	return reflect.ValueOf(parsed).Elem().FieldByName("EncryptionKeyFile").String()
 }

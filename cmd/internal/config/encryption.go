@@ -1,6 +1,10 @@
 package config
 
 import (
+	"cmp"
+	"os"
+	"strings"
+
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/server/textfile"
 )
@@ -23,6 +27,12 @@ func (e Encryption) LoadKeys() (keys *keyring.Keyring, err error) {
 		return nil, Usagef("--encryption-key-file: %q: %v", e.EncryptionKeyFile, err)
 	}
 	return keys, nil
+}
+
+// inheritKeyFile defaults a subcommand's key file to the node's variable, so that the subcommand works in
+// the node's container.
+func (e *Encryption) inheritKeyFile() {
+	e.EncryptionKeyFile = cmp.Or(e.EncryptionKeyFile, strings.TrimSpace(os.Getenv(envName("encryption-key-file"))))
 }
 
 // checkEncryptedLog rejects a log format that cannot be encrypted.

@@ -75,6 +75,7 @@ const recoverDescription = "Recovers a cluster that has permanently lost its quo
 func ParseCheck(args []string, out io.Writer) (c *Check, done bool, err error) {
 	c = &Check{}
 	done, err = parseSubcommand(c, subcommand{name: "raftkv check", description: checkDescription, out: out}, args)
+	c.inheritKeyFile()
 	return c, done, err
 }
 
@@ -82,6 +83,7 @@ func ParseCheck(args []string, out io.Writer) (c *Check, done bool, err error) {
 func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
 	l = &Log{}
 	done, err = parseSubcommand(l, subcommand{name: "raftkv log", description: logDescription, out: out}, args)
+	l.inheritKeyFile()
 	switch {
 	case err != nil || done:
 	case (l.DataDir == "") == (l.Archive == ""):
@@ -118,6 +120,7 @@ func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool,
 func ParseMigrate(args []string, out io.Writer) (m *Migrate, done bool, err error) {
 	m = &Migrate{}
 	done, err = parseSubcommand(m, subcommand{name: "raftkv migrate", description: migrateDescription, out: out}, args)
+	m.inheritKeyFile()
 	if err == nil && !done {
 		err = cmp.Or(checkLogStore(&m.LogStore), m.checkEncryptedLog(m.LogStore))
 	}
