@@ -74,6 +74,7 @@ func TestChartValues(t *testing.T) {
 				"{name: AWS_ROLE_ARN, value: r}, {name: RAFTKV_S3_CREDENTIALS, value: web-identity}, {name: RAFTKV_S3_CREDENTIALS_ENDPOINT, value: 'https://sts.test'}]}]",
 		},
 		{"networkPolicyPeers: [{ipBlock: {cidr: c}}]", "NetworkPolicy/kv", "spec: {ingress: [{ports: [{port: 8000}], from: [{ipBlock: {cidr: c}}, {podSelector: {}}]}]}"},
+		{"learnersOf: {home: ['a:1']}, networkPolicy: false", "", "containers: [{livenessProbe: {failureThreshold: 60}}]"},
 		{"headlessAnnotations: {a: b}", "Service/kv-nodes", "metadata: {annotations: {a: b}}"},
 	} {
 		file := filepath.Join(t.TempDir(), "values.yaml")

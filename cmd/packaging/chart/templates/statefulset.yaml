@@ -128,7 +128,8 @@ spec:
             exec: {command: [/usr/bin/raftkv, health]}
             periodSeconds: 10
             timeoutSeconds: 5
-            failureThreshold: 6
+            # During its promotion, a learner closes its ports while it writes and loads a snapshot.
+            failureThreshold: {{ empty .Values.learnersOf | ternary 6 60 }}
             # A node that hangs cannot answer preStop either.
             terminationGracePeriodSeconds: 30
           # Ready means caught up and, unless it is a learner, a voter. An election finishes before three probes fail.
