@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -44,6 +45,30 @@ func testFarLearnerKeepsUp(t *testing.T) {
 	}
 	if got, want := learner.read(t, "GET n"), voters[0].read(t, "GET n"); got != want {
 		t.Errorf("GET n = %q, want %q", got, want)
+	}
+}
+
+func TestFarLearnerRecoversFromCompaction(t *testing.T) {
+	simulate(t, testFarLearnerRecoversFromCompaction)
+}
+func testFarLearnerRecoversFromCompaction(t *testing.T) {
+	voters, learner := twoRegions(t)
+	stop := startWriters(voters[:1])
+	learner.region.cut.Store(true)
+	time.Sleep(300 * time.Millisecond)
+	must(t, voters[0].Snapshot(background(t))) // drops the entries that the full pipeline has not sent yet
+	learner.region.cut.Store(false)
+	healed := time.Now()
+	eventually(t, "the learner catches up under load", func() bool {
+		point := learner.RecoveryPoint()
+		return point.Age < time.Since(healed)
+	})
+	keys := stop()
+	if got, want := learner.read(t, "EXISTS "+strings.Join(keys, " ")), fmt.Sprintf(":%d\r\n", len(keys)); got != want {
+		t.Errorf("the learner has %q of the acknowledged keys, want %q", got, want)
+	}
+	if got := voters[0].Local().Syncs.Full; got != 1 {
+		t.Errorf("the leader sent %d snapshots, want 1", got)
 	}
 }
 
@@ -129,10 +154,7 @@ func TestThreeRegionsFailOver(t *testing.T) {
 			if len(acknowledged) < 10 {
 				t.Fatalf("only %d writes were acknowledged", len(acknowledged))
 			}
-			exists := "EXISTS after"
-			for _, key := range acknowledged {
-				exists += " " + key
-			}
+			exists := "EXISTS after " + strings.Join(acknowledged, " ")
 			for _, tn := range nodes {
 				eventually(t, "a leader is known", func() bool { _, _, ok := tn.Leader(); return ok })
 				if got, want := tn.read(t, exists), fmt.Sprintf(":%d\r\n", len(acknowledged)+1); got != want {

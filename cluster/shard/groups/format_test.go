@@ -79,3 +79,21 @@ func TestResponseFormat(t *testing.T) {
 		}
 	})
 }
+
+func TestDistantIsStoredOnlyFromItsVersion(t *testing.T) {
+	for version, want := range map[uint64]bool{feature.Sharding: false, feature.Regions: true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSimAt(t, 1, version)
+			s.preset(2)
+			home, other := s.group(shard.Home), s.group("g2")
+			peer := shard.Peer{Name: "g2", ID: other.Machine.ClusterID(), Term: 1 << 40, Nodes: []shard.Node{{ID: "west", Distant: true}}}
+			step := shard.Step{Op: shard.Learn, Map: shard.Map{Cluster: home.state().Cluster, Peers: []shard.Peer{peer}}}
+			if err := home.commit(t.Context(), step); err != nil {
+				t.Fatal(err)
+			}
+			if got, _ := home.state().Peer("g2"); len(got.Nodes) != 1 || got.Nodes[0].Distant != want {
+				t.Errorf("version %d stores %+v, want Distant = %v", version, got.Nodes, want)
+			}
+		})
+	}
+}
