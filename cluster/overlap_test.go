@@ -64,6 +64,7 @@ func testDistantWritesOverlap(t *testing.T) {
 	leader := leaderOf(t, nodes)
 	blocked := leader.waiter(t, "BLPOP q 0")
 	for tn, limit := range map[*testNode]float64{leader: 1.3, othersOf(nodes, leader)[0]: 2.3} {
+		tn.submitAll([]string{"DEL unused"}) // opens a follower's feed
 		all := writeLatencies(t, tn)
 		if got := all[len(all)*9/10]; got > limit {
 			t.Errorf("%s: a tenth of the writes took %.2f round trips or more, want at most %.1f", tn.cfg.NodeID, got, limit)
