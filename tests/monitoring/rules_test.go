@@ -132,6 +132,7 @@ func TestHelpReferences(t *testing.T) {
 		"import":      "# Importing from Redis",
 		"lost-quorum": "## Lost quorum",
 		"poison":      "# Poison entries",
+		"regions":     "# Regions",
 		"renew":       "## Renew certificates and rotate the CA",
 	}
 	binary := proc.Build(t)
