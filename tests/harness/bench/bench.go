@@ -26,7 +26,7 @@ import (
 type Options struct {
 	Out    io.Writer // receives progress lines
 	RaftKV string    // the binary under test
-	// Baseline is another RaftKV binary that the parts "requests" and "bulk" measure too, or empty.
+	// Baseline is another RaftKV binary that "requests", "bulk" and "distance" measure too, or empty.
 	Baseline string
 	Slow     string   // RaftKV built with the slowdisk tag; required for nonzero Delays and the part "groups"
 	Self     string   // a binary that runs package echo when peers.EchoEnv is set
@@ -85,6 +85,7 @@ var parts = []part{
 	{"term", "SIGTERM of the leader", ownServers, (*runner).term},
 	{"growth", "ten times the keys, connections and members, and five nodes", ownServers, (*runner).growth},
 	{"followers", "SET and GET at a follower, and reads on all nodes", ownServers, (*runner).followers},
+	{"distance", "latency and throughput with 1, 4 and 20 ms between the nodes", ownServers, (*runner).distance},
 	{"tls", "throughput with and without TLS and ACLs", ownServers, (*runner).tls},
 	{"groups", "CPU per request, writes to slow disks and memory with 1, 2 and 4 groups", ownServers, (*runner).groups},
 }
@@ -117,7 +118,7 @@ type runner struct {
 // Default numbers of rounds.
 const (
 	defaultRounds = 3
-	defaultTurns  = 7 // for the parts "requests", "bulk", "disks" and "groups"
+	defaultTurns  = 7 // for the parts "requests", "bulk", "disks", "distance" and "groups"
 )
 
 // Run runs the selected parts. A failed part is recorded in the results and does not stop the
@@ -132,7 +133,7 @@ func Run(ctx context.Context, opts Options) (*Results, error) {
 	if r.turns = r.Rounds; r.Rounds == 0 {
 		r.Rounds, r.turns = defaultRounds, defaultTurns
 	}
-	if !slices.ContainsFunc(chosen, func(p part) bool { return !slices.Contains([]string{"requests", "bulk", "disks", "groups"}, p.name) }) {
+	if !slices.ContainsFunc(chosen, func(p part) bool { return !slices.Contains([]string{"requests", "bulk", "disks", "distance", "groups"}, p.name) }) {
 		r.Rounds = r.turns // for the report
 	}
 	if err := r.recordConditions(); err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/tests/internal/delay"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
 )
@@ -118,26 +119,21 @@ func (r *Regions) fromPrimary(hello []byte) (found bool) {
 
 // delay copies src to dst over l, and then closes dst unless l is cut.
 func (r *Regions) delay(l *link, dst net.Conn, src io.Reader) {
-	type packet struct {
-		data []byte
-		due  time.Time
-	}
-	packets := make(chan packet, 256) // at most 16 MiB
-	go func() {
-		defer close(packets)
-		buf := make([]byte, 64<<10)
-		for err := error(nil); err == nil; {
-			var n int
-			n, err = src.Read(buf)
-			packets <- packet{bytes.Clone(buf[:n]), time.Now().Add(r.oneWay)}
-		}
-	}()
-	for p := range packets {
-		if time.Sleep(time.Until(p.due)); !l.cut.Load() {
-			_, _ = dst.Write(p.data) // the other direction passes on that dst has closed
-		}
-	}
+	delay.Copy(cuttable{dst, l}, src, r.oneWay)
 	if !l.cut.Load() {
 		dst.Close()
 	}
+}
+
+// cuttable drops what is written while its link is cut.
+type cuttable struct {
+	io.Writer
+	link *link
+}
+
+func (c cuttable) Write(b []byte) (int, error) {
+	if c.link.cut.Load() {
+		return len(b), nil
+	}
+	return c.Writer.Write(b)
 }

@@ -65,6 +65,9 @@ type Options struct {
 	Delay time.Duration
 	// DiskRate limits each RaftKV node's log writes, in bytes per second. It needs the slowdisk tag too.
 	DiskRate int
+	// Relayed makes RaftKV's nodes reach each other through relays, which add RoundTrip.
+	Relayed   bool
+	RoundTrip time.Duration
 	// Nodes is the size of a RaftKV cluster. The default is three.
 	Nodes int
 	// Clients overrides maxclients for Redis and RaftKV.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"strconv"
@@ -17,6 +18,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/harness/bench/load"
+	"github.com/raftkv/raftkv/tests/internal/delay"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
 )
@@ -41,7 +43,8 @@ type Cluster interface {
 // Raft is a cluster of RaftKV with its default flags.
 type Raft struct {
 	processes
-	addrs []addresses
+	addrs  []addresses
+	relays []net.Listener
 }
 
 // addresses of one node.
@@ -100,6 +103,15 @@ func (r *Raft) prepare(name string) (err error) {
 	if r.opts.Certs != nil {
 		n.args = append(n.args, r.opts.Certs.flags(name)...)
 	}
+	if r.opts.Relayed {
+		relay, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			return err
+		}
+		go delay.Serve(relay, a.raft, r.opts.RoundTrip)
+		r.relays = append(r.relays, relay)
+		n.args = append(n.args, "--raft-advertise", relay.Addr().String())
+	}
 	if len(r.addrs) > 0 {
 		n.args = append(n.args, "--join", r.addrs[0].raft)
 	}
@@ -112,6 +124,14 @@ func (r *Raft) prepare(name string) (err error) {
 	}
 	r.addrs = append(r.addrs, a)
 	return nil
+}
+
+// Close stops the nodes and their relays.
+func (r *Raft) Close() {
+	r.processes.Close()
+	for _, relay := range r.relays {
+		relay.Close()
+	}
 }
 
 // Size returns the number of nodes.
