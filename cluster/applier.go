@@ -38,7 +38,8 @@ type applier struct {
 	machine    *fsm.Machine
 	watchdog   *poison.Watchdog
 	leaderWait time.Duration
-	tap        LogTap // may be nil
+	tap        LogTap   // may be nil
+	auditLog   AuditLog // may be nil
 
 	auditor           *repair.Auditor
 	book              *datadir.AddressBook
@@ -187,9 +188,12 @@ func (a *applier) handleMarker(m auditMarker) {
 }
 
 // StoreConfiguration records that a configuration change was committed.
-func (a *applier) StoreConfiguration(index uint64, _ raft.Configuration) {
+func (a *applier) StoreConfiguration(index uint64, c raft.Configuration) {
 	if a.state.Applied.Broken.Load() {
 		return
+	}
+	if a.auditLog != nil {
+		reportConfiguration(a.auditLog, index, c)
 	}
 	a.state.Applied.Index.Store(index)
 	a.state.Applied.Broadcast()
@@ -207,7 +211,11 @@ func (a *applier) Snapshot() (raft.FSMSnapshot, error) {
 	if !a.divergence.CanSnapshot() {
 		return nil, repair.ErrDiverged
 	}
-	return a.snapshotter.Capture(a.machine.Snapshot()), nil
+	s := a.snapshotter.Capture(a.machine.Snapshot())
+	if a.auditLog != nil {
+		return auditedSnapshot{s, a.tasks.Ctx, a.auditLog, a.machine.Applied().Index}, nil
+	}
+	return s, nil
 }
 
 // Restore replaces the state with a snapshot: the newest local snapshot at startup, and later any
@@ -217,6 +225,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	if a.state.Applied.Broken.Load() {
 		return errBroken
 	}
+	before := a.state.Applied.Index.Load()
 	size, err := a.load(rc)
 	if err != nil {
 		a.restoreErr = withUpgradeHint(err)
@@ -232,6 +241,9 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	}
 	if c := a.machine.Clocks(); a.tap != nil {
 		a.tap.Skip(at, c.Now+c.WallOffset)
+	}
+	if a.auditLog != nil {
+		a.auditLog.Restored(before, at)
 	}
 	a.snapshotter.Restored(size)
 	a.outbox.Forwarded.Abandon()

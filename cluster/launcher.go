@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
@@ -93,6 +94,9 @@ func (l *launcher) start() error {
 	conf := l.raftConfig()
 	conf.NotifyCh = notify
 	machine := l.applier
+	if id := l.state.Identity(); machine.auditLog != nil {
+		machine.auditLog.Begin(id.Cluster, (*api.Provenance)(id.Provenance))
+	}
 	backfillTap(machine.tap, reconciled, newestIndex(metas))
 	machine.startupSnapshotIndex, machine.restoreErr = newestIndex(metas), nil
 	paced := pacedLog{store, l.state, l.tasks.Ctx, uint64(conf.MaxAppendEntries)}

@@ -151,6 +151,9 @@ func (a *applier) end(before *published) {
 	m.observers.DeliverNotice(Notice{
 		Index: a.at.Index, Time: a.now + m.keys.WallOffset(), Flushes: a.progress.Flushes, Before: before.system, After: a.system,
 	})
+	if list := a.progress.Actions.List; len(list) > 0 {
+		m.observers.OnActions(a.at.Index, a.now+m.keys.WallOffset(), list)
+	}
 	m.memory.Limit = nil
 }
 
@@ -167,7 +170,7 @@ func (a *applier) applyProposal(i int) {
 		a.applyChunk(i, c, w)
 	case p.System:
 		for j := range p.Commands {
-			a.runSystemCommand(p.Commands[j].Args, w)
+			a.runSystemCommand(&p.Commands[j], w)
 			a.guard.Update(a.system)
 		}
 	default:

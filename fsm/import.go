@@ -14,6 +14,11 @@ import (
 func (a *applier) runImport(sub string, args [][]byte, w *resp.Writer) (err error) {
 	call, next := imports.Call{Args: args, Now: a.now, Reply: w}, a.system
 	var step *imports.Step
+	if sub != "LIST" && sub != "RUN" {
+		defer func() {
+			a.progress.Actions.Add(a.progress.Command, Action{Kind: ImportAction, Name: sub, Args: args, Err: err})
+		}()
+	}
 	switch sub {
 	case "LIST":
 		call.List(a.system)

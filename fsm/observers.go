@@ -17,6 +17,8 @@ type (
 	Notice = observer.Notice
 	// Flush is a destructive command in a Notice.
 	Flush = observer.Flush
+	// Action is an administrative or destructive command that an entry ran.
+	Action = observer.Action
 	// Waiters represents this node's blocked clients.
 	Waiters = observer.Waiters
 	// Signal names a key, or a whole database, that may have data for blocked clients.
@@ -36,6 +38,15 @@ const (
 	Expired  = keyspace.Expired
 	Flushed  = keyspace.Flushed
 	Replaced = keyspace.Replaced
+)
+
+// Action kinds; see package observer.
+const (
+	SystemAction   = observer.SystemAction
+	FlushAction    = observer.FlushAction
+	FunctionAction = observer.FunctionAction
+	ImportAction   = observer.ImportAction
+	OmittedAction  = observer.OmittedAction
 )
 
 // The classes that select channels.
@@ -86,6 +97,14 @@ func (m *Machine) OnNotice(fn func(*Notice)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.observers.OnNotice = append(m.observers.OnNotice, fn)
+}
+
+// OnActions sets the function that receives an entry's actions, before its replies are sent. wall is the entry's time in
+// Unix milliseconds. fn must not block, call the Machine or retain Action.Args.
+func (m *Machine) OnActions(fn func(index uint64, wall int64, actions []Action)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.observers.OnActions = fn
 }
 
 // Listen registers fn to receive key events in log order, after each entry that has any and before

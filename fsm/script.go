@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/prng"
 	"github.com/raftkv/raftkv/fsm/internal/scripting"
+	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
@@ -81,6 +82,9 @@ func (a *applier) callScript(c *dispatch.Command, db int, cmd *entry.Command, w 
 			t.CountLibraryChange()
 		}
 		m.changes.AddLibraries(db, libraries, cache.Libraries)
+		a.progress.Actions.Add(a.progress.Command, Action{
+			Kind: FunctionAction, Name: c.Name, Imported: a.step != nil, Err: err, Libraries: [2]script.Libraries{libraries, cache.Libraries},
+		})
 		if err == nil && len(libraries.List()) > 0 {
 			a.progress.NoteFunctions(c, cmd.Args)
 		}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
@@ -18,7 +19,7 @@ func (m *Machine) Databases() int { return int(m.Setting(system.Databases)) }
 // fitDatabases raises the number of databases of an offline Machine to what has been loaded into it.
 func (a *applier) fitDatabases() {
 	if n := int64(a.m.keys.HighestDB() + 1); n > a.system.Setting(system.Databases) {
-		a.runSystemCommand(system.SettingsSet(system.Value{Name: system.Databases, N: n}).Args, nil)
+		a.runSystemCommand(&entry.Command{Args: system.SettingsSet(system.Value{Name: system.Databases, N: n}).Args}, nil)
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/fsm/shard/local"
@@ -15,8 +16,9 @@ import (
 )
 
 // runSystemCommand runs one command of a system proposal.
-func (a *applier) runSystemCommand(args [][]byte, w *resp.Writer) {
+func (a *applier) runSystemCommand(cmd *entry.Command, w *resp.Writer) {
 	var err error
+	args, before, libraries := cmd.Args, a.system, a.m.scripts.Cache.Libraries
 	switch is := func(name string) bool { return len(args) > 0 && string(args[0]) == name }; {
 	case is(system.CmdEvict) && a.version() >= feature.Eviction:
 		a.evict(args[1:])
@@ -28,6 +30,11 @@ func (a *applier) runSystemCommand(args [][]byte, w *resp.Writer) {
 		err = a.changeSystem(a.m.group.ApplyCommon(a.system, args, a.groupEnv()))
 	default:
 		err = a.changeSystem(a.system.Apply(args))
+	}
+	if a.progress.Actions.Enabled() && (a.system != before || cmd.Origin() != nil) {
+		a.progress.Actions.Add(cmd, Action{
+			Kind: SystemAction, Args: args, Err: err, Before: before, After: a.system, Libraries: [2]script.Libraries{libraries, a.m.scripts.Cache.Libraries},
+		})
 	}
 	if err != nil {
 		dispatch.WriteError(w, w.Mark(), err)

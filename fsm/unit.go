@@ -9,13 +9,14 @@ import (
 type savepoint struct {
 	changes backlog.Mark
 	flushes int
+	actions int
 	logged  uint64
 }
 
 func (a *applier) beginUnit() savepoint {
 	a.unit.Begin(a.m.keys, &a.budget)
 	a.m.pressure.ResetWrites()
-	return savepoint{a.m.changes.Mark(), len(a.progress.Flushes), a.logged}
+	return savepoint{a.m.changes.Mark(), len(a.progress.Flushes), a.progress.Actions.BeginUnit(), a.logged}
 }
 
 // endUnit commits the unit, or rolls it back and returns the limit that it exceeded. After a commit, the
@@ -29,6 +30,7 @@ func (a *applier) endUnit(start savepoint) error {
 	if err != nil {
 		a.m.group.AfterRollback(a.system.Shards())
 		a.m.changes.Undo(start.changes)
+		a.progress.Actions.RollBack(start.actions)
 		// Later commands get the random seeds that they would have without the unit, which recovery omits.
 		a.progress.Flushes, a.logged, a.txn = a.progress.Flushes[:start.flushes], start.logged, nil
 	}

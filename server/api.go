@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"net"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -10,7 +11,9 @@ import (
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/auth"
+	"github.com/raftkv/raftkv/server/observe/events"
 	"github.com/raftkv/raftkv/server/session"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // This file is the API that the HTTP server, peer connections and metrics use.
@@ -62,6 +65,36 @@ func (s *Server) login(logins []system.Login) (user string, ok bool) {
 	return "", false
 }
 
+// AuditLogin records a login with a password over HTTP.
+func (s *Server) AuditLogin(method, user, client string, ok bool) {
+	s.shared.Auth.AuditLogin(method, user, client, ok)
+}
+
+// CertificateUser returns the enabled user that the client certificate of nc names, or "". first is set for the first call
+// about a connection, which records a failure. The error means that the node does not know its cluster's users.
+func (s *Server) CertificateUser(nc net.Conn, first bool) (user string, err error) {
+	sh := s.shared
+	names := sh.Auth.CertificateNames(nc, *sh.Settings.CertificateUser.Load())
+	if len(names) == 0 {
+		return "", nil
+	}
+	sh.AwaitUsers()
+	if t := sh.Users.Table(); first && (t.Standing() == users.Unknown || auth.CertificateAccount(t, names) == nil) {
+		sh.Auth.SyncUsers(sh.Stopping)
+	}
+	t := sh.Users.Table()
+	if t.Standing() == users.Unknown {
+		return "", auth.StandingError(t)
+	}
+	if a := auth.CertificateAccount(t, names); a != nil {
+		return a.Name, nil
+	}
+	if client := nc.RemoteAddr().String(); first {
+		sh.Auth.RejectCertificate(names, client, "addr="+client+" http")
+	}
+	return "", nil
+}
+
 // Open reports whether clients may act as the default user without a password.
 func (s *Server) Open() bool {
 	s.shared.AwaitUsers()
@@ -95,7 +128,9 @@ func (s *Server) Author(ctx context.Context, user string) (context.Context, erro
 	if a == nil {
 		return nil, auth.ErrUserDeleted
 	}
-	return api.WithAuthor(ctx, a.Stamp()), nil
+	stamp := a.Stamp()
+	stamp.Address = events.Address(ctx, "")
+	return api.WithAuthor(ctx, stamp), nil
 }
 
 // Connections returns the number of open client connections, and the totals accepted and rejected

@@ -118,6 +118,10 @@ func (s *Server) renameCommands(list []Directive) error {
 // value, and logs those for which it has another. The caller must have passed a read barrier.
 func (s *Server) proposeInitialSettings() {
 	s.background(s.logOverrides)
+	configured := slices.ContainsFunc(s.commands.InitialSettings(), func(v system.Value) bool { return v.Name == system.AuditScripts })
+	if s.shared.AuditLog != nil && !configured {
+		s.background(s.enableScriptOrigins)
+	}
 	if n := s.shared.ConfiguredDatabases(); n > s.shared.Machine.Databases() {
 		s.background(func() { s.proposeInitialSetting(system.Value{Name: system.Databases, N: int64(n)}) })
 	}

@@ -10,6 +10,8 @@ import (
 	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/auth"
+	"github.com/raftkv/raftkv/server/observe/auditlog"
+	"github.com/raftkv/raftkv/server/observe/events"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -53,7 +55,9 @@ func (s *Server) OpenFeed(ctx context.Context, user string, q export.Query) (*ex
 			Functions: a.Check(declFunctions, functions).Reason == acl.Allowed,
 		}, nil
 	}
-	return s.Exports().OpenFeed(ctx, q)
+	feed, err := s.Exports().OpenFeed(ctx, q)
+	s.shared.Auth.AuditDenial(err, auditlog.Denial{User: user, Address: events.Address(ctx, ""), Reason: "command", Object: "dump", Context: "http"})
+	return feed, err
 }
 
 // allKeys reports whether pred is true for every key of a command.

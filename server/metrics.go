@@ -20,7 +20,7 @@ var (
 	descRejected   = metrics.NewCounter("connections_rejected_total", "Connections rejected because of maxclients.")
 	descReceived   = metrics.NewCounter("network_received_bytes_total", "Bytes received from Redis clients.")
 	descSent       = metrics.NewCounter("network_sent_bytes_total", "Bytes sent to Redis clients.")
-	descDenied     = metrics.NewCounter("acl_denials_total", "Failed logins (auth), and denied commands, keys and channels.", "reason")
+	descDenied     = metrics.NewCounter("acl_denials_total", "Failed logins (auth, tls-cert), and denied commands, keys and channels.", "reason")
 
 	descCalls    = metrics.NewCounter("commands_total", "Client commands executed.", "command")
 	descFailures = metrics.NewCounter("command_errors_total", "Commands that were rejected or returned an error.", "command")
@@ -102,6 +102,7 @@ func (s *Server) collectClients(out metrics.Scrape) {
 	out.Int(descDenied, denied[acl.DeniedCommand], "command")
 	out.Int(descDenied, denied[acl.DeniedKey], "key")
 	out.Int(descDenied, denied[acl.DeniedChannel]+denied[acl.DeniedPattern], "channel")
+	out.Int(descDenied, s.shared.Users.Log.DeniedCertificates(), "tls-cert")
 }
 
 func (s *Server) collectCommands(out metrics.Scrape) {

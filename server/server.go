@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/internal/clusterwide"
 	"github.com/raftkv/raftkv/server/internal/tracking"
+	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
 	"github.com/raftkv/raftkv/server/observe/events"
 	"github.com/raftkv/raftkv/server/observe/latency"
@@ -57,6 +58,8 @@ type Options struct {
 	Describe func(*diagnosis.Node)
 	// Events is the node's timeline, or nil.
 	Events *events.Timeline
+	// AuditLog is the node's audit log, or nil.
+	AuditLog *auditlog.Log
 	// LeaderWait is how long a command waits for a slot that is moving; 0 means the default.
 	LeaderWait time.Duration
 	// RequirePass is the default user's password until one is set through the Raft log. Empty means
@@ -133,7 +136,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	}
 	s.shared.Events, s.shared.Groups, s.shared.Group = o.Events, o.Groups, o.Group
 	s.shared.Slowlog.MaxArgs, s.shared.Slowlog.MaxArgLen = &o.Settings.SlowlogArgs, &o.Settings.SlowlogArgLen
-	s.shared.LeaderWait = o.LeaderWait
+	s.shared.LeaderWait, s.shared.AuditLog = o.LeaderWait, o.AuditLog
 	s.shared.KeyCosts.CPUTime = commands.CPUTime
 	s.shared.Aborted, s.abort = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())

@@ -45,7 +45,7 @@ func newSourceGroup(t *testing.T, wait time.Duration) *sourceGroup {
 
 func (s *sourceGroup) commit(cmds ...entry.Command) {
 	for _, c := range cmds {
-		if reply, err := pipeline.SubmitSystem(racingLog{fake: s.fake}, c.Args); string(reply) != "+OK\r\n" {
+		if reply, err := pipeline.SubmitSystem(racingLog{fake: s.fake}, c); string(reply) != "+OK\r\n" {
 			s.t.Errorf("%q: got %q, %v", c.Args, reply, err)
 		}
 	}

@@ -31,6 +31,11 @@ func WithAuthor(ctx context.Context, user system.Stamp) context.Context {
 	return context.WithValue(ctx, authorKey{}, &user)
 }
 
+// OnBehalfOf is like WithAuthor for the author that a request from another node names, which may be nil.
+func OnBehalfOf(ctx context.Context, author *system.Stamp) context.Context {
+	return context.WithValue(ctx, authorKey{}, author)
+}
+
 // AuthorOf returns the stamp that WithAuthor has set, or nil.
 func AuthorOf(ctx context.Context) *system.Stamp {
 	author, _ := ctx.Value(authorKey{}).(*system.Stamp)

@@ -69,6 +69,8 @@ type Identity struct {
 	// ClusterVersion is the cluster version that a binary must support to use this directory. It
 	// stays 0 until the cluster reaches feature.RecordedVersion.
 	ClusterVersion uint64 `json:"cluster_version,omitempty"`
+	// Provenance is set if an offline tool has created the cluster in this directory.
+	Provenance *Provenance `json:"provenance,omitempty"`
 	// Sum is a checksum of all other fields.
 	Sum string `json:"sum,omitempty"`
 }

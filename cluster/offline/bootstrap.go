@@ -61,6 +61,7 @@ func (r *Recovery) newIdentity() datadir.Identity {
 	// UUID. If the old bootstrapper kept its UUID in a new cluster, Identity.RulesOut would wrongly
 	// report that the old cluster never existed.
 	id.Cluster, id.StoresIn = id.UUID, recoveredPrefix+id.UUID
+	id.Provenance = datadir.NewProvenance("recover", old.Cluster, r.Report.Last().Index)
 	if old.UUID != old.Cluster { // the node was a joiner; RulesOut must stay true for its old UUID
 		id.Former = append(slices.Clone(id.Former), old.UUID)
 	}

@@ -144,6 +144,7 @@ func (r *Restore) Member() system.Member { return system.Member{ID: r.id.NodeID,
 // must already be bound to the cluster and member that ClusterID and Member return.
 func (r *Restore) Apply(m *fsm.Machine) error {
 	stores := filepath.Join(r.dir, r.id.StoresIn)
+	r.id.Provenance = datadir.NewProvenance("restore", "", m.Applied().Index)
 	return runSteps("restore", []step{
 		{"vote", func() error { return writeVote(stores, r.id, m.Applied().Term, VoteReport{}) }},
 		{"log", newStores{stores, r.id, r.keys}.writeLog},

@@ -31,8 +31,8 @@ import (
 //	  command count, then for each command:
 //	    database     if flagged as several
 //	    arguments    count, then length and bytes of each
-//	    caller       if flagged: flags (full, permissions; user (v6)), then the
-//	                 permissions and the user, each if flagged
+//	    caller       if flagged: flags (full, permissions; user (v6); origin (v13)), then the
+//	                 permissions, the user, and the origin's user and address, each if flagged
 //
 // Each new optional field gets its own flag bit. A binary that does not know the bit fails with
 // ErrVersion instead of misreading the rest. There is no checksum, because the log store has one
@@ -54,6 +54,7 @@ const (
 	flagFull = 1 << iota
 	flagPermissions
 	flagUser
+	flagOrigin
 
 	baseCallerFlags = flagFull | flagPermissions
 )
@@ -158,6 +159,9 @@ func (p *Proposal) Size() int {
 		}
 		if c := p.Commands[i].Caller; c != nil {
 			n += 3*number + len(c.Permissions) + len(c.User)
+			if o := c.Origin; o != nil {
+				n += 2*number + len(o.User) + len(o.Address)
+			}
 		}
 	}
 	return n
@@ -233,7 +237,7 @@ func (c *Caller) flags(version uint16) uint64 {
 		return 0
 	}
 	return flagIf(c.Full, flagFull) | flagIf(len(c.Permissions) > 0, flagPermissions) |
-		flagIf(len(c.User) > 0 && version >= feature.Dedup, flagUser)
+		flagIf(len(c.User) > 0 && version >= feature.Dedup, flagUser) | flagIf(c.Origin != nil && version >= feature.Origins, flagOrigin)
 }
 
 func (p *Proposal) appendCommands(dst []byte, flags uint64, version uint16) []byte {
@@ -264,6 +268,9 @@ func appendCaller(dst []byte, c *Caller, version uint16) []byte {
 	}
 	if flags&flagUser != 0 {
 		dst = appendBytes(dst, c.User)
+	}
+	if flags&flagOrigin != 0 {
+		dst = appendBytes(appendBytes(dst, []byte(c.Origin.User)), []byte(c.Origin.Address))
 	}
 	return dst
 }
@@ -332,7 +339,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 		flagIf(version >= feature.Overlap, flagOverlaps)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket)
-	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser)
+	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser) | flagIf(version >= feature.Origins, flagOrigin)
 	flags := d.flags(known)
 	b := Batch{Version: uint16(version), ID: d.Uint64(), Now: d.Varint(), Subscribers: flags&flagSubscribers != 0, Proposals: ps}
 	if flags&flagWallOffset != 0 {
@@ -427,6 +434,9 @@ func (d *decoder) caller() *Caller {
 	}
 	if flags&flagUser != 0 {
 		c.User = d.Bytes()
+	}
+	if flags&flagOrigin != 0 {
+		c.Origin = &Origin{User: string(d.Bytes()), Address: string(d.Bytes())}
 	}
 	return c
 }

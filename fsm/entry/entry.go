@@ -107,7 +107,7 @@ type Command struct {
 	// Took is the command's run time on the proposing node in microseconds, or 0 if it was too
 	// short to measure. The Machine sets it. It is not encoded.
 	Took uint32
-	// Caller is set for scripts and for commands that use a user's sessions.
+	// Caller is set for scripts, for commands that use a user's sessions, and for commands that have an Origin.
 	Caller *Caller
 }
 
@@ -118,6 +118,9 @@ type Caller struct {
 	User []byte
 	// Permissions is the user's ACL, as encoded by package permission. Empty means unrestricted.
 	Permissions []byte
+	// Origin is set for commands that the audit log may report. It never affects the state or the reply, and is not
+	// encoded below feature.Origins.
+	Origin *Origin
 	// Full is set if the keyspace exceeds maxmemory on the leader and nothing can be evicted. In
 	// that case the script must not run commands that need memory.
 	Full bool
@@ -129,6 +132,9 @@ type Caller struct {
 	// Cost is the script's expected run time in microseconds. It is not encoded.
 	Cost uint32
 }
+
+// Origin identifies the client that asked for a change.
+type Origin struct{ User, Address string }
 
 // Observer receives a script's activity. Its methods must not block, call the Machine or retain
 // args.
@@ -143,6 +149,14 @@ type Observer interface {
 	// Published reports a message that the script published. It is called after the script ends,
 	// and not at all if the script was rolled back.
 	Published(shard bool, channel, payload []byte)
+}
+
+// Origin returns the command's origin, or nil.
+func (c *Command) Origin() *Origin {
+	if c.Caller == nil {
+		return nil
+	}
+	return c.Caller.Origin
 }
 
 // In makes the command run in db instead of the proposal's database.

@@ -29,6 +29,7 @@ var changes = []struct {
 	{JSONArrays, "adds cjson.decode_array_with_array_mt"},
 	{SubkeyEvents, "enables the notification classes of Redis 8.8"},
 	{Regions, "keeps clients away from the distant learners of other groups"},
+	{Origins, "lets every node's audit log name the client behind a change"},
 }
 
 // Changes lists what a cluster gains by rising from one version to another.

@@ -99,6 +99,10 @@ const Overlap = 13
 // EvictByModification is the version that adds the eviction policies allkeys-lrm and volatile-lrm.
 const EvictByModification = 13
 
+// Origins is the version from which an entry names the user and address behind an administrative command. It also adds
+// the setting audit-scripts.
+const Origins = 13
+
 // Version 13.
 const (
 	AtomicLimits  = 13 // a transaction or script that exceeds a limit is rolled back as a whole

@@ -54,6 +54,10 @@ const NoEviction = "noeviction"
 // SET-ACTIVE-EXPIRE changes it. It is replicated because every replica must remove the same keys.
 const ActiveExpire = "active-expire"
 
+// AuditScripts names the setting that makes the entries of scripts carry their origin, because a script can flush.
+// Apply does not read it.
+const AuditScripts = "audit-scripts"
+
 // Databases names the setting that holds the number of databases. It never decreases, so a database number that
 // was valid stays valid. Nodes raise it to their configured value.
 const Databases = "databases"
@@ -66,6 +70,7 @@ const NotifyKeyspaceEvents = "notify-keyspace-events"
 // binaries reject it.
 var settings = [...]Setting{
 	{Name: ActiveExpire, Default: 1, Min: 0, Max: 1, Hidden: true},
+	{Name: AuditScripts, Max: 1, Choices: []string{"no", "yes"}, From: feature.Origins},
 	{Name: CrossSlot, Max: CrossSlotRefuse, Choices: CrossSlotModes, From: feature.Sharding},
 	{Name: Databases, Default: entry.BaseDatabases, Min: entry.BaseDatabases, Max: entry.MaxDatabases, Hidden: true, From: feature.MoreDatabases},
 	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Default: 512, Max: math.MaxInt64},

@@ -245,7 +245,7 @@ func cmdACLLog(s caller, args [][]byte, w *resp.Writer) error {
 		w.Map(10)
 		w.BulkString("count")
 		w.Int(e.Count)
-		for _, text := range []string{"reason", e.Reason.String(), "context", e.Context, "object", e.Object, "username", e.User} {
+		for _, text := range []string{"reason", e.ReasonText(), "context", e.Context, "object", e.Object, "username", e.User} {
 			w.BulkString(text)
 		}
 		w.BulkString("age-seconds")

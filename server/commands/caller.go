@@ -33,7 +33,7 @@ func (s caller) awaitBulk(do func(ctx context.Context) error) error {
 
 func (s caller) awaitFor(timeout time.Duration, do func(ctx context.Context) error) (err error) {
 	s.Block(func(context.Context) {
-		ctx, cancel := context.WithTimeout(api.WithAuthor(s.Aborted, s.Account().Stamp()), timeout)
+		ctx, cancel := context.WithTimeout(api.WithAuthor(s.Aborted, s.Stamp()), timeout)
 		defer cancel()
 		err = do(ctx)
 	})

@@ -31,7 +31,7 @@ func cmdConfigSet(s caller, args [][]byte, w *resp.Writer) error {
 		return nil
 	}
 	return replyOKOnSuccess(w, s.change(args, func(v clusterwide.View) error {
-		apply, err := v.PrepareConfig(c.everywhere)
+		apply, err := v.PrepareConfig(c.everywhere, s.Account().Name, s.ClientAddress())
 		if rejected, ok := errors.AsType[*clusterwide.RejectedError](err); ok {
 			return configSetFailed(rejected.Name, rejected)
 		}
@@ -117,6 +117,7 @@ func (c *configChange) add(s caller, p *parameter, value string) error {
 		return err
 	case p.check != nil:
 		change, err := p.check(s, value)
+		change = s.audited(p.name, value, change)
 		c.local = append(c.local, change)
 		if p.spreads() {
 			c.everywhere = append(c.everywhere, clusterwide.Setting{Name: p.name, Value: value})
@@ -128,6 +129,17 @@ func (c *configChange) add(s caller, p *parameter, value string) error {
 		return settings.Error("can't set immutable config")
 	}
 	return nil
+}
+
+// audited returns apply, followed by a record in the audit log if a client asks for the change.
+func (s caller) audited(name, value string, apply func()) func() {
+	if s.AuditLog == nil || s.Account() == nil {
+		return apply
+	}
+	return func() {
+		apply()
+		s.AuditLog.NodeSetting(s.Account().Name, s.ClientAddress(), name, value)
+	}
 }
 
 // replicate commits the changes that affect all nodes.

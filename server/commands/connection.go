@@ -53,6 +53,7 @@ func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
 		if t := s.Users.Table(); t.Standing() == users.Unknown {
 			return auth.StandingError(t)
 		}
+		s.AuditLog.FailedLogin("auth", users.Default, s.ClientAddress(), "no-password")
 		return resp.ErrNoPassSet
 	}
 	user := []byte(users.Default)
@@ -63,7 +64,7 @@ func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
 	if !ok {
 		return s.WrongPassword(user, args[0])
 	}
-	s.LogIn(a, args[len(args)-1])
+	s.LogIn(a, args[len(args)-1], "auth")
 	w.OK()
 	return nil
 }
@@ -126,7 +127,7 @@ func cmdHello(s caller, args [][]byte, w *resp.Writer) error {
 		return err
 	}
 	if h.account != nil {
-		s.LogIn(h.account, h.password)
+		s.LogIn(h.account, h.password, "hello")
 	}
 	if h.named {
 		s.SetName(string(h.name))

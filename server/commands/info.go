@@ -295,6 +295,7 @@ func (r *infoReport) stats() {
 	r.field("acl_access_denied_cmd", denied[acl.DeniedCommand])
 	r.field("acl_access_denied_key", denied[acl.DeniedKey])
 	r.field("acl_access_denied_channel", denied[acl.DeniedChannel])
+	r.field("acl_access_denied_tls_cert", a.DeniedCertificates)
 }
 
 func (r *infoReport) replication() {

@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/observe/auditlog"
 )
 
 var declRaftBackup = command{
@@ -36,6 +37,7 @@ func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 	}
 	user := s.Account().Name
 	if err := s.Auth.Check(user, [][]byte{[]byte("SYNC")}); err != nil {
+		s.Auth.AuditDenial(err, auditlog.Denial{User: user, Address: s.ClientAddress(), Reason: "command", Object: "sync", Context: "toplevel"})
 		return err
 	}
 	o.Users = s.Auth.Check(user, [][]byte{[]byte("ACL"), []byte("LIST")}) == nil

@@ -35,11 +35,13 @@ type Executor interface {
 	Pipeline(ctx context.Context, user string, db int, commands [][][]byte) ([]resp.Value, error)
 }
 
-// Options configures a Console. Every field except Hosts and Secure is required.
+// Options configures a Console. Every field except AuditLogin, Hosts and Secure is required.
 type Options struct {
 	NodeID   string
 	Users    Users
 	Executor Executor
+	// AuditLogin records an attempt to log in.
+	AuditLogin func(method, user, client string, ok bool)
 	// Denies reports whether protected mode rejects the client with the given host:port address.
 	Denies func(client string) bool
 	// Advertised is the node's advertised HTTP address, and Hosts lists its other DNS names.

@@ -56,12 +56,15 @@ func (c *Console) describeSession(r *http.Request) (identity, error) {
 	return identity{User: user, Node: c.NodeID}, err
 }
 
-func (c *Console) login(r *http.Request) (identity, error) {
+func (c *Console) login(r *http.Request) (_ identity, err error) {
 	var form struct{ User, Password string }
 	if err := readJSON(r, maxLoginBytes, &form); err != nil {
 		return identity{}, err
 	}
 	login := system.Login{User: cmp.Or(form.User, defaultUser), Password: form.Password}
+	if c.AuditLogin != nil {
+		defer func() { c.AuditLogin("console", login.User, r.RemoteAddr, err == nil) }()
+	}
 	if _, ok := c.Users.Authenticate(r.RemoteAddr, login); !ok {
 		return identity{}, errWrongPassword
 	}

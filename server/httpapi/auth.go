@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/observe/auditlog"
 )
 
 // Users checks passwords and permissions. *server.Server implements it.
@@ -44,37 +45,46 @@ func userOf(r *http.Request) string {
 // withUser returns r as a request that user has authenticated.
 func (s *Server) withUser(r *http.Request, user string) *http.Request {
 	return r.WithContext(api.WithLoginCheck(context.WithValue(r.Context(), userKey{}, user), func() bool {
-		again, ok := s.authenticate(r)
-		return ok && again == user
+		again, _ := s.authenticate(r) // not ok after an error
+		return again.ok && again.user == user
 	}))
 }
 
-// authenticate returns the request's user. A request without credentials runs as the default user,
-// if that user needs no password.
-func (s *Server) authenticate(r *http.Request) (user string, ok bool) {
-	header := r.Header.Get("Authorization")
-	if header == "" {
-		return defaultUser, s.Users.Open()
+// authenticate checks the request's password, or else its client certificate. A request with neither runs as the default
+// user, if that user needs no password.
+func (s *Server) authenticate(r *http.Request) (credentials, error) {
+	logins := loginsOf(r)
+	if logins == nil {
+		return s.authenticateWithoutPassword(r)
 	}
+	user, ok := s.Users.Authenticate(r.RemoteAddr, logins...)
+	return credentials{"http", cmp.Or(user, logins[0].User), ok}, nil
+}
+
+// loginsOf returns the possible meanings of the Authorization header.
+func loginsOf(r *http.Request) []system.Login {
 	if user, pass, ok := r.BasicAuth(); ok {
-		return s.Users.Authenticate(r.RemoteAddr, system.Login{User: cmp.Or(user, defaultUser), Password: pass})
+		return []system.Login{{User: cmp.Or(user, defaultUser), Password: pass}}
 	}
-	scheme, token, _ := strings.Cut(header, " ")
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
-		return defaultUser, s.Users.Open()
+		return nil
 	}
 	// A token with a colon is either user:password or the default user's password.
 	logins := []system.Login{{User: defaultUser, Password: token}}
 	if user, pass, both := strings.Cut(token, ":"); both {
 		logins = slices.Insert(logins, 0, system.Login{User: user, Password: pass})
 	}
-	return s.Users.Authenticate(r.RemoteAddr, logins...)
+	return logins
 }
 
 // require wraps h with a permission check for the equivalent Redis command.
 func (s *Server) require(h http.HandlerFunc, words ...string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if err := s.Users.Permits(userOf(r), words...); err != nil {
+			if strings.HasPrefix(err.Error(), "NOPERM") {
+				s.AuditLog.Denied(auditlog.Denial{User: userOf(r), Address: r.RemoteAddr, Reason: "command", Object: strings.ToLower(words[0]), Context: "http"})
+			}
 			s.fail(w, err)
 			return
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
 	"github.com/raftkv/raftkv/server/observe/events"
 )
@@ -49,7 +50,7 @@ type Cluster interface {
 	SafeToStop(ctx context.Context) error
 }
 
-// Options configures a Server. Every field except Events and Secure is required.
+// Options configures a Server. Every field except Events, AuditLog, AuditLogin, CertificateUser and Secure is required.
 type Options struct {
 	Executor Executor
 	Cluster  Cluster
@@ -57,6 +58,12 @@ type Options struct {
 	// Diagnose judges the cluster, for GET /status.
 	Diagnose func() diagnosis.Report
 	Events   *events.Timeline
+	AuditLog *auditlog.Log
+	// AuditLogin records a login with a password. It is required with AuditLog.
+	AuditLogin func(method, user, client string, ok bool)
+	// CertificateUser returns the user that a connection's client certificate names, or "". first is set until a call has
+	// succeeded for that connection.
+	CertificateUser func(nc net.Conn, first bool) (user string, err error)
 	// Metrics handles GET /metrics.
 	Metrics http.Handler
 	// Console, if set, wraps the API's handler to add the web console's routes.

@@ -20,6 +20,7 @@ type jsonErrorConn struct {
 	// inHandler disables rewriting while a handler is responding, because a stored value could look
 	// like such an error.
 	inHandler atomic.Bool
+	logins    connLogins
 }
 
 type connKey struct{}

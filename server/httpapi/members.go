@@ -136,7 +136,9 @@ func (s *Server) leave(w http.ResponseWriter, r *http.Request) {
 
 // changeMember runs a membership change and attributes it to the request's client.
 func (s *Server) changeMember(ctx context.Context, r *http.Request, id string, change func() error) error {
-	return s.Events.ChangeMember(ctx, events.Claim{Subject: id, User: userOf(r), Address: r.RemoteAddr}, change)
+	err := s.Events.ChangeMember(ctx, events.Claim{Subject: id, User: userOf(r), Address: r.RemoteAddr}, change)
+	s.AuditLog.Request(userOf(r), r.RemoteAddr, "raft."+strings.TrimPrefix(r.URL.Path, "/"), err)
+	return err
 }
 
 // isMember reports whether id is a member, according to local state.

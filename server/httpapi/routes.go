@@ -45,13 +45,20 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusForbidden, protectedModeText)
 		return
 	}
-	user, ok := s.authenticate(r)
-	if !ok {
+	c, err := s.authenticate(r)
+	if err != nil {
+		s.fail(w, err)
+		return
+	}
+	if s.AuditLog != nil {
+		s.auditLogin(r, c)
+	}
+	if !c.ok {
 		w.Header().Set("WWW-Authenticate", `Basic realm="raftkv"`)
 		writeError(w, http.StatusUnauthorized, "user and password are required: send them as Basic (without a user name: \"default\"), or as Bearer user:password or Bearer password")
 		return
 	}
-	r = s.withUser(r, user)
+	r = s.withUser(r, c.user)
 	if key, ok := strings.CutPrefix(path, "/key/"); ok {
 		s.key(w, r, key)
 		return

@@ -47,7 +47,7 @@ func (s *Session) AuthorizeLatest(args [][]byte) error {
 // Author authorizes the current command again, and returns the stamp of the user that allows it.
 func (s *Session) Author() (system.Stamp, error) {
 	err := s.reauthorizeLine(s.args)
-	return s.Account().Stamp(), err
+	return s.Stamp(), err
 }
 
 func (s *Session) reauthorizeLine(args [][]byte) error {

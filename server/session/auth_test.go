@@ -16,11 +16,11 @@ import (
 func TestProvisionalLogin(t *testing.T) {
 	sh := newShared(t)
 	open, reset, given := newSession(sh, Port{}, nil), newSession(sh, Port{}, nil), newSession(sh, Port{}, nil)
-	reset.LogIn(sh.Users.Table().Default(), []byte("pw"))
+	reset.LogIn(sh.Users.Table().Default(), []byte("pw"), "auth")
 	reset.ResetUser() // RESET
-	given.LogIn(sh.Users.Table().Default(), []byte("pw"))
+	given.LogIn(sh.Users.Table().Default(), []byte("pw"), "auth")
 	guessed := newSession(sh, Port{}, nil)
-	guessed.LogIn(sh.Users.Table().Default(), []byte("guess"))
+	guessed.LogIn(sh.Users.Table().Default(), []byte("guess"), "auth")
 	all := map[string]*Session{"open": open, "reset": reset, "given": given}
 	sh.Users.Update(system.NewUsers(1, []system.User{{Name: "default", Rules: "on\n>pw\n+@all", Born: 1}}))
 	for name, session := range all {
@@ -60,7 +60,7 @@ func BenchmarkPermission(b *testing.B) {
 			b.Fatal(err)
 		}
 		session := newSession(sh, Port{}, nil)
-		session.LogIn(&users.Account{User: user}, nil)
+		session.LogIn(&users.Account{User: user}, nil, "auth")
 		b.Run(tt.name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {

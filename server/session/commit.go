@@ -22,7 +22,7 @@ const ifUsers = "IF-USERS"
 const commitTimeout = 10 * time.Second
 
 // CommitCommon commits a change of users or settings in all groups, and returns the reply. The leader answers
-// system.ErrUsersChanged unless the stamped users are unchanged.
+// system.ErrUsersChanged unless the stamped users are unchanged. The last stamp is the author's.
 func (sh *Shared) CommitCommon(ctx context.Context, change api.Command, stamps ...system.Stamp) ([]byte, error) {
 	text, err := json.Marshal(stamps)
 	if err != nil {
@@ -74,5 +74,9 @@ func (sh *Shared) commitChange(ctx context.Context, stamps []system.Stamp, args 
 		args = slices.Clone(args)
 		args[1] = strconv.AppendUint(nil, current.Rev(), 10)
 	}
-	return pipeline.SubmitSystem(sh.Replicator, args)
+	var author *system.Stamp
+	if len(stamps) > 0 {
+		author = &stamps[len(stamps)-1]
+	}
+	return pipeline.SubmitSystem(sh.Replicator, author.Attribute(api.Command{Args: args}))
 }

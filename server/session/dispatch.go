@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -66,6 +67,9 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 		if s.nc != nil && s.LastCommand.Load() != decl {
 			s.LastCommand.Store(decl)
 		}
+		if s.HasCertificateOffer() && !s.retryCertificate(decl) {
+			return
+		}
 		err = s.authorize(decl, cmd)
 	} else if s.nc != nil {
 		s.LastCommand.Store(s.Catalog.Find(args))
@@ -116,10 +120,12 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 func (s *Session) authorize(decl *spec.Command, cmd *Command) error {
 	switch {
 	case s.NeedsPassword() && decl.Flags&spec.NoAuth == 0:
+		s.auditMissingLogin(decl)
 		return resp.ErrNoAuth
 	case decl.Prefix != nil && decl.Prefix.Name == resp.Idempotent && s.nc != nil: // reserved for HTTP
 		return resp.UnknownCommand(s.args)
 	case decl.Flags&spec.Admin != 0 && decl.Name == "DEBUG" && !debugAllowed(s.Debug, s.Addr()):
+		s.AuditLog.Denied(auditlog.Denial{User: s.Account().Name, Address: s.ClientAddress(), Reason: "command", Object: "debug", Context: "toplevel"})
 		return errDebugDenied
 	case s.txn != nil && decl.Flags&spec.NoMulti != 0 && (cmd == nil || !cmd.Immediate):
 		return resp.ErrNoMultiCommand
@@ -204,6 +210,7 @@ func (s *Session) runCommand(cmd *Command, args [][]byte) {
 
 // record updates the statistics and the slow log for a session command that has run.
 func (s *Session) record(cmd *Command, args [][]byte, took time.Duration, err error) {
+	s.auditRequest(&cmd.Command, err)
 	s.recorder.Call(&cmd.Command, took, err != nil)
 	s.recorder.ObserveLatency(&cmd.Command, took)
 	s.recorder.LogIfSlow(&s.Client, args, took)

@@ -25,6 +25,10 @@ func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte)
 	defer s.cancel()
 	s.Trust()
 	addr, name, args := pipeline.DecodeOrigin(args)
+	s.batch.ForwardedUsers, args = pipeline.DecodeUsers(args)
+	if author := api.AuthorOf(ctx); author != nil { // a change for the home group
+		addr, s.batch.ForwardedUsers = author.Address, []string{string(author.Name)}
+	}
 	s.SetOrigin(addr, name)
 	s.SetDB(c.DB)
 	s.SetProto(c.Proto)

@@ -20,7 +20,7 @@ func (sh *Shared) newHomeLink() *home.Link {
 		Execute: sh.RunForwarded, OnPoll: sh.Auth.RecordContact,
 		Submit: func(args [][]byte) ([]byte, error) {
 			defer sh.EnforceUsers()
-			return pipeline.SubmitSystem(sh.Replicator, args)
+			return pipeline.SubmitSystem(sh.Replicator, api.Command{Args: args})
 		},
 	})
 }
@@ -60,7 +60,7 @@ func (s *Session) runAtHome(decl *spec.Command, args [][]byte, w *resp.Writer) e
 	change := home.Change{Args: cloneArgs(args), Prefix: pipeline.CallerPrefix(decl, s.Account().Name)}
 	var reply []byte
 	s.Block(func(context.Context) {
-		reply, err = s.Home.Change(api.WithAuthor(s.Aborted, s.Account().Stamp()), change)
+		reply, err = s.Home.Change(api.WithAuthor(s.Aborted, s.Stamp()), change)
 	})
 	if err == nil {
 		w.Raw(reply)

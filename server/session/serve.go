@@ -49,6 +49,7 @@ func (sh *Shared) Serve(p Port, nc net.Conn, onEnd func()) {
 func (s *Session) start() bool {
 	s.AwaitUsers()
 	s.Register()
+	s.presentCertificate()
 	return true
 }
 

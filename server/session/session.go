@@ -65,6 +65,7 @@ type Session struct {
 	evicted        atomic.Bool // by maxmemory-clients
 	lastWaitShort  bool        // the last blocking command waited less than shortWaitThreshold
 	loadingErrorAt time.Time   // when a command last failed with LOADING
+	loginMissed    bool        // see auditMissingLogin
 
 	// The open transaction and the watched keys.
 	txn            *pipeline.Transaction // nil outside MULTI

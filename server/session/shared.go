@@ -26,6 +26,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/internal/shard/home"
 	"github.com/raftkv/raftkv/server/internal/tracking"
+	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/cmdstats"
 	"github.com/raftkv/raftkv/server/observe/events"
 	"github.com/raftkv/raftkv/server/observe/hotkeys"
@@ -78,6 +79,7 @@ type Shared struct {
 	Stats    *stats.Stats
 	Slowlog  *slowlog.Log
 	Events   *events.Timeline // may be nil
+	AuditLog *auditlog.Log    // may be nil
 	Latency  *latency.Monitor
 	Log      *slog.Logger
 	Now      func() time.Time
@@ -144,7 +146,7 @@ func (sh *Shared) Declare(list []Command) {
 
 // Init wires up the components. Call it after Declare and before the first session.
 func (sh *Shared) Init(rep Replicator) {
-	sh.Auth = auth.Authority{NodeID: sh.NodeID, Users: sh.Users, Catalog: sh.Catalog, Now: sh.Now, Stopping: sh.Stopping}
+	sh.Auth = auth.Authority{NodeID: sh.NodeID, Users: sh.Users, Catalog: sh.Catalog, Now: sh.Now, Stopping: sh.Stopping, AuditLog: sh.AuditLog}
 	sh.Auth.Init()
 	sh.Users.Commands.Lookup, sh.committing = sh.Catalog.Lookup, make(chan struct{}, 1)
 	sh.Admission = admission.Controller{Machine: sh.Machine, Settings: sh.Settings, Evictor: sh.Evictor}
@@ -163,8 +165,9 @@ func (sh *Shared) Init(rep Replicator) {
 		Machine: sh.Machine, Users: sh.Users, Auth: &sh.Auth, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,
 		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
 		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys, KeyCosts: &sh.KeyCosts,
-		Events: sh.Events, Buffers: &sh.buffers, ReadGate: conn.NewReadGate(),
+		Events: sh.Events, AuditLog: sh.AuditLog, Buffers: &sh.buffers, ReadGate: conn.NewReadGate(),
 	}
+	sh.Machine.OnSettings(sh.batchConfig.UseSettings)
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
 	sh.SetReplicator(rep)
 	sh.Home = sh.newHomeLink()

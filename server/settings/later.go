@@ -62,7 +62,6 @@ var laterInert = []*Setting{
 	{Name: "repl-rdb-channel", Default: "yes", Type: yesNo, Why: whyRaftLog},
 	{Name: "replica-full-sync-buffer-limit", Default: "0", Type: size(0), Why: whyRaftLog},
 	{Name: "slot-migration-max-failover-repl-bytes", Default: "0", Type: custom(sizeOrUnlimited), Why: whyMoves},
-	{Name: "tls-auth-clients-user", Default: "off", Type: oneOf("CN", "URI", "off"), rejects: allBut("off"), Why: "a client certificate does not select a user: clients must use AUTH"},
 	{Name: "tls-auto-reload-interval", Default: "0", Type: number(0, math.MaxInt32), Why: "changed certificate files are always reloaded"},
 	{Name: "use-exit-on-panic", Default: "no", Type: yesNo},
 	{Name: "vset-force-single-threaded-execution", Default: "no", Type: yesNo},

@@ -39,6 +39,7 @@ type Settings struct {
 	SlowlogArgLen    atomic.Int64 // bytes that an entry keeps of each argument
 	ACLLogLen        atomic.Int64
 	ACLChannels      atomic.Pointer[string] // acl-pubsub-default
+	CertificateUser  atomic.Pointer[string] // tls-auth-clients-user
 	LogLevel         slog.LevelVar
 	LeaderPriority   atomic.Int64
 	Zone             atomic.Pointer[string] // the availability zone reported to clients

@@ -216,6 +216,14 @@ var declared = []*Setting{
 		},
 	},
 	{
+		Name: "tls-auth-clients-user", Scope: Node, Type: oneOf("CN", "URI", "off"), Default: "off",
+		field: func(s *Settings) any { return &s.CertificateUser },
+		Flag: &Flag{
+			Group: "tls",
+			Help:  "Log a client in as the ACL user that its certificate names: CN (the common name), URI (a subject alternative name) or off.",
+		},
+	},
+	{
 		Name: "unixsocket", Scope: Startup, Type: path,
 		Flag: &Flag{
 			Group: "addresses", Placeholder: "PATH", MayBeEmpty: true,

@@ -93,7 +93,7 @@ func (m *Admin) HandleLeave(ctx context.Context, r LeaveRequest) error {
 	// an interrupted removal, and it means that a listed member missing from the configuration is
 	// still joining, not leaving.
 	if known {
-		if err := m.Proposer.ProposeSystem(ctx, system.MemberLeft(id)); err != nil {
+		if err := m.Proposer.ProposeSystem(api.OnBehalfOf(ctx, r.Author), system.MemberLeft(id)); err != nil {
 			return err
 		}
 	}

@@ -119,7 +119,7 @@ func (t *Tokens) HandleToken(ctx context.Context, r TokenRequest) error {
 	if err := t.State.CheckAuthor(r.Author); err != nil {
 		return err
 	}
-	if r.Off {
+	if ctx = api.OnBehalfOf(ctx, r.Author); r.Off {
 		return t.Proposer.ProposeSystem(ctx, system.TokensOff())
 	}
 	now := t.Clock.Now()
@@ -176,6 +176,14 @@ func (t *Tokens) reject(a admission, err error) error {
 	return api.RefuseFinalf("%v", err)
 }
 
+// operator returns the author of an operator's request. A node that asks for itself cannot name one.
+func (a admission) operator() *system.Stamp {
+	if a.selfRequested {
+		return nil
+	}
+	return a.Author
+}
+
 // hash returns the hash of the node's token, or "" if it has none.
 func (a admission) hash() string {
 	if a.Token == "" {
@@ -186,6 +194,7 @@ func (a admission) hash() string {
 
 // admit adds a member and spends its join token, so that two nodes cannot both be admitted with one token.
 func (t *Tokens) admit(ctx context.Context, a admission, m system.Member) error {
+	ctx = api.OnBehalfOf(ctx, a.operator())
 	spent, err := t.claim(ctx, a, cmp.Or(m.Dir, m.ID))
 	if err != nil {
 		return err

@@ -417,9 +417,13 @@ func (p *Proposer) resolve(f *Inflight, index uint64) {
 
 // ProposeSystem commits system commands and waits until they are applied. It returns a RefusedError
 // if the state machine rejects them, which can happen when other entries commit after the caller's
-// own checks.
+// own checks. The commands name the author in ctx as their origin.
 func (p *Proposer) ProposeSystem(ctx context.Context, cmds ...entry.Command) error {
 	done := make(chan error, 1)
+	cmds = slices.Clone(cmds)
+	for i := range cmds {
+		cmds[i] = api.AuthorOf(ctx).Attribute(cmds[i])
+	}
 	p.Outbox.Queue.Add([]api.Proposal{{
 		Proposal: entry.Proposal{System: true, Commands: cmds},
 		Done: func(reply []byte, err error) {

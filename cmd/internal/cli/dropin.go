@@ -77,7 +77,7 @@ func explainDroppedRoot(err error) error {
 func volumeOf(cfg *config.Config) service.Volume {
 	files := cfg.Redis.Files
 	v := service.Volume{Dir: absPath(files.Dir), DataDir: cfg.DataDir, Prefixes: files.Prefixes()}
-	for _, path := range []string{cfg.LogFile, cfg.PIDFile, cfg.ACLFile} {
+	for _, path := range []string{cfg.LogFile, cfg.PIDFile, cfg.ACLFile, cfg.AuditLog} {
 		if path != "" && filepath.Dir(absPath(path)) == v.Dir {
 			v.Prefixes = append(v.Prefixes, filepath.Base(path))
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"os/signal"
@@ -25,6 +26,7 @@ import (
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/memory"
 	"github.com/raftkv/raftkv/server/memory/headroom"
+	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/events"
 	"github.com/raftkv/raftkv/server/observe/latency"
 	"github.com/raftkv/raftkv/server/observe/metrics"
@@ -58,6 +60,8 @@ type process struct {
 	backups         backups
 	files           redisFiles
 	events          *events.Timeline
+	auditLog        *auditlog.Log // nil without --audit-log
+	stdout          io.Writer
 	limiter         *gctune.Limiter
 	memory          *memory.Budget // nil if the limit is unknown
 	heap            *headroom.Heap // likewise
@@ -136,6 +140,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 	p := &process{
 		cfg: cfg, log: log, settings: values, machine: fsm.New(), metrics: metrics.New(),
 		failed: make(chan error, 1), stop: make(chan struct{}), latency: latency.NewMonitor(&values.LatencyThreshold), parent: parent,
+		stdout: env.stdout,
 	}
 	p.version, p.commit = config.Release()
 	p.machine.SetReadScheduler(maxprocs.NewReadScheduler())
@@ -144,6 +149,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	defer p.removePIDFile()
+	defer p.closeAuditLog()
 	if err := p.start(ctx); err != nil {
 		return err
 	}
@@ -202,6 +208,9 @@ func (p *process) start(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		p.warnOfPlaintext()
+		err = p.openAuditLog()
+	}
+	if err == nil {
 		p.startEvents(ctx)
 		p.newServers()
 		p.watchMemory(ctx)

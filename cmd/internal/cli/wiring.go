@@ -20,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/server/console"
 	"github.com/raftkv/raftkv/server/httpapi"
 	"github.com/raftkv/raftkv/server/memory"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
 	"github.com/raftkv/raftkv/server/observe/events"
 	"github.com/raftkv/raftkv/server/observe/latency"
 	"github.com/raftkv/raftkv/server/settings"
@@ -66,8 +67,8 @@ func (p *process) newServers() {
 		Mode: p.mode(), NodeID: p.cfg.NodeID, Queries: p.node.Queries, Groups: p.node.Groups, LeaderWait: p.cfg.LeaderWait, Settings: p.settings, Latency: p.latency,
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile), Keys: p.keys,
 		SentinelPass: string(p.cfg.SentinelPass), SentinelNoPass: p.cfg.SentinelNoPass,
-		Describe: p.certs.describe, DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
-		Events: p.events, Group: p.cfg.Group, OnMembership: p.node.OnMembership, LoadsAsMember: p.node.LoadsAsMember,
+		Describe: func(n *diagnosis.Node) { p.certs.describe(n); p.describeAuditLog(n) }, DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
+		Events: p.events, AuditLog: p.auditLog, Group: p.cfg.Group, OnMembership: p.node.OnMembership, LoadsAsMember: p.node.LoadsAsMember,
 		Process: commands.Process{
 			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absPath(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },
@@ -78,12 +79,12 @@ func (p *process) newServers() {
 	p.registerMetrics()
 	local := p.server.NewLocal()
 	web := console.New(console.Options{
-		NodeID: p.cfg.NodeID, Users: p.server, Executor: local, Denies: p.server.ProtectedModeRejects,
+		NodeID: p.cfg.NodeID, Users: p.server, Executor: local, AuditLogin: p.server.AuditLogin, Denies: p.server.ProtectedModeRejects,
 		Advertised: p.cfg.HTTPAdvertise, Hosts: p.cfg.HTTPHosts, Secure: p.certs.clients != nil,
 	})
 	p.http = httpapi.New(httpapi.Options{
 		Executor: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(), Diagnose: p.server.Inspector().Diagnose,
-		Events: p.events,
+		Events: p.events, AuditLog: p.auditLog, AuditLogin: p.server.AuditLogin, CertificateUser: p.server.CertificateUser,
 		Denies: p.server.ProtectedModeRejects, Users: p.server, Feeds: p.server, Console: web.Wrap,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
 		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, MaxBodies: memory.MaxRequests, Logger: p.log,

@@ -72,6 +72,7 @@ type Config struct {
 	Service
 	Container
 	LogFormat  string `setting:"log-format"`
+	AuditLog   string `group:"other" placeholder:"FILE" type:"plain" help:"Append logins, denials and administrative changes to this file as JSON lines, or with stdout, to standard output. See raftkv help security."`
 	ConfigFile string `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"YAML file of settings, named like the flags without the leading dashes, or a redis.conf."`
 	Version    bool   `group:"other" help:"Print version, commit and Go version."`
 	Help       bool   `group:"other" short:"h" help:"Print this help."`
@@ -323,6 +324,9 @@ func (c *Config) check(flags []*kong.Flag) error {
 	}
 	if err := c.checkAddresses(); err != nil {
 		return err
+	}
+	if c.AuditLog == AuditToStdout && c.Daemonize == "yes" {
+		return Usagef("--audit-log stdout cannot be used with daemonize: name a file instead")
 	}
 	if err := c.Service.check(); err != nil {
 		return err

@@ -124,10 +124,12 @@ func checkDeclaredText(f *kong.Flag, t settings.Type) error {
 		}
 		text = strconv.FormatInt(int64(n), 10)
 	case settings.Enum:
-		if text = strings.ToLower(text); !slices.Contains(t.Choices, text) {
+		i := slices.IndexFunc(t.Choices, func(choice string) bool { return strings.EqualFold(choice, text) })
+		if i < 0 {
 			last := len(t.Choices) - 1
-			return Usagef("--%s must be %s or %s, not %q", f.Name, strings.Join(t.Choices[:last], ", "), t.Choices[last], text)
+			return Usagef("--%s must be %s or %s, not %q", f.Name, strings.Join(t.Choices[:last], ", "), t.Choices[last], strings.ToLower(text))
 		}
+		text = t.Choices[i]
 	}
 	f.Target.SetString(text)
 	return nil

@@ -9,6 +9,9 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
+// AuditToStdout is the value of --audit-log that selects standard output.
+const AuditToStdout = "stdout"
+
 // Service holds the settings with which redis-server runs as a Unix service.
 type Service struct {
 	UnixSocket      string `setting:"unixsocket"`

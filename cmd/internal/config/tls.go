@@ -80,6 +80,9 @@ func (c *Config) checkTLS() error {
 	if withTLS && !clients.hasCA() && c.TLSAuthClients != "no" {
 		return Usagef("--tls-ca-cert-file is missing: it is required to verify client certificates; if clients have none, set --tls-auth-clients no")
 	}
+	if field := c.Values["tls-auth-clients-user"]; field != "" && field != "off" && (!withTLS || c.TLSAuthClients == "no") {
+		c.Warnings = append(c.Warnings, "tls-auth-clients-user has no effect, because clients are not asked for certificates")
+	}
 	switch err := c.checkCA(); {
 	case err == nil, c.Redis.NoRaft && withTLS:
 	case c.Redis.NoRaft && c.TLSRaftCertFile == "" && c.TLSRaftCACertFile == "": // Redis starts too

@@ -11,9 +11,11 @@ import (
 type LogFile struct {
 	path string
 
-	mu   sync.Mutex
-	file *os.File    // guarded by mu
-	info fs.FileInfo // of file; guarded by mu
+	mu     sync.Mutex
+	file   *os.File    // guarded by mu
+	info   fs.FileInfo // of file; guarded by mu
+	synced *os.File    // guarded by mu; file, once Append has checked its end and synced its directory
+	stream resumer     // guarded by mu
 }
 
 // OpenLog opens or creates the file at path.
@@ -36,10 +38,15 @@ func IsRootOnly(dir string) bool {
 func (l *LogFile) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.followLocked()
+	return l.file.Write(b)
+}
+
+// followLocked reopens the path if it no longer leads to the open file.
+func (l *LogFile) followLocked() {
 	if info, err := os.Stat(l.path); err != nil || !os.SameFile(info, l.info) {
 		_ = l.reopen()
 	}
-	return l.file.Write(b)
 }
 
 func (l *LogFile) reopen() error {

@@ -46,34 +46,36 @@ func (o *Set) DeliverNotice(n Notice) {
 	}
 }
 
-// Progress follows an entry from command to command, and records its Flushes.
+// Progress follows an entry from command to command, and records its Flushes and Actions.
 type Progress struct {
 	// Proposal and Index locate the client's Command that is running.
 	Proposal, Index int
 	Command         *entry.Command
 	Flushes         []Flush
+	Actions         Actions
 
 	batch *entry.Batch // nil if no callback wants the flushes
 }
 
 // NewProgress returns the Progress at the start of a batch.
 func (o *Set) NewProgress(b *entry.Batch) Progress {
-	if len(o.OnNotice) == 0 {
-		return Progress{}
+	p := Progress{Actions: Actions{enabled: o.OnActions != nil}}
+	if len(o.OnNotice) > 0 {
+		p.batch = b
 	}
-	return Progress{batch: b}
+	return p
 }
 
 // NoteWrite records a write that has succeeded, if it is destructive.
 func (p *Progress) NoteWrite(c *dispatch.Command, t *keyspace.Txn, args [][]byte) {
 	if c.Categories&spec.CatDangerous != 0 {
-		p.noteDangerous(c.Name, t, args)
+		p.noteDangerous(c, t, args)
 	}
 }
 
-func (p *Progress) noteDangerous(name string, t *keyspace.Txn, args [][]byte) {
-	text := name
-	switch name {
+func (p *Progress) noteDangerous(c *dispatch.Command, t *keyspace.Txn, args [][]byte) {
+	text := c.Name
+	switch c.Name {
 	case "FLUSHALL":
 	case "FLUSHDB":
 		text += " of database " + strconv.Itoa(t.DB())
@@ -86,6 +88,7 @@ func (p *Progress) noteDangerous(name string, t *keyspace.Txn, args [][]byte) {
 		text += " in a script"
 	}
 	p.NoteFlush(text)
+	p.Actions.addFlush(p.Command, c, t, args)
 }
 
 // NoteFunctions records a FUNCTION command that has changed existing libraries, if it is destructive.

@@ -17,7 +17,8 @@ type Set struct {
 	OnSettings []func(*system.State)
 	OnShards   []func(before, after *shard.State)
 	OnNotice   []func(*Notice)
-	Waiters    Waiters // may be nil
+	OnActions  ActionFunc // may be nil
+	Waiters    Waiters    // may be nil
 
 	OnNotify func(keyspace.Class, []keyspace.Notification) // may be nil
 	Fallback keyspace.Class                                // used until notify-keyspace-events is set cluster-wide

@@ -8,11 +8,12 @@ import (
 
 // Log holds the recent denials for ACL LOG. It is safe for concurrent use.
 type Log struct {
-	mu      sync.Mutex
-	entries []Entry // guarded by mu; newest first
-	maxLen  int     // guarded by mu
-	nextID  int64   // guarded by mu
-	denied  Denials // guarded by mu
+	mu           sync.Mutex
+	entries      []Entry // guarded by mu; newest first
+	maxLen       int     // guarded by mu
+	nextID       int64   // guarded by mu
+	denied       Denials // guarded by mu
+	certificates int64   // guarded by mu; see DeniedCertificates
 }
 
 // Denials counts denials by Reason.
@@ -29,6 +30,17 @@ type Entry struct {
 	Created time.Time // time of the first denial
 	At      time.Time // time of the latest denial
 	Client  string    // the client's CLIENT LIST line as of the latest denial
+	// Certificate marks a DeniedAuth for a certificate's user. It is not a Reason, because entries and Denials are sent to
+	// older binaries.
+	Certificate bool
+}
+
+// ReasonText returns the reason as ACL LOG shows it.
+func (e *Entry) ReasonText() string {
+	if e.Certificate {
+		return "tls-cert"
+	}
+	return e.Reason.String()
 }
 
 // The limits for grouping entries match redis/src/acl.c:addACLLogEntry.
@@ -47,11 +59,22 @@ func (l *Log) Denied() Denials {
 	return l.denied
 }
 
+// DeniedCertificates counts the certificates that named no enabled user. Denied does not include them.
+func (l *Log) DeniedCertificates() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.certificates
+}
+
 // Add records a denial. It sets e.Count, e.ID and e.Created.
 func (l *Log) Add(e Entry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.denied[e.Reason]++
+	if e.Certificate {
+		l.certificates++
+	} else {
+		l.denied[e.Reason]++
+	}
 	if l.maxLen == 0 {
 		l.entries = nil
 		return
@@ -59,7 +82,7 @@ func (l *Log) Add(e Entry) {
 	e.Count = 1
 	for i := range min(groupScanLimit, len(l.entries)) {
 		old := &l.entries[i]
-		if old.Reason == e.Reason && old.Context == e.Context && old.Object == e.Object && old.User == e.User &&
+		if old.ReasonText() == e.ReasonText() && old.Context == e.Context && old.Object == e.Object && old.User == e.User &&
 			e.At.Sub(old.At).Abs() <= groupWindow {
 			e.Count += old.Count
 			e.ID, e.Created = old.ID, old.Created

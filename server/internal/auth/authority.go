@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/catalog"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -46,6 +47,7 @@ type Authority struct {
 	SyncHome func(context.Context) error
 	// Isolated is set if the server belongs to no node, so its users cannot be stale once it has caught up.
 	Isolated bool
+	AuditLog *auditlog.Log // may be nil
 
 	logins  registry
 	contact homeContact
@@ -104,6 +106,31 @@ func (au *Authority) LogDenial(e acl.Entry) {
 	e.User = e.User[:min(len(e.User), maxLoggedName)]
 	e.At = au.Now()
 	au.Users.Log.Add(e)
+}
+
+// AuditLogin records a login with a password. The name in a failed login may be a mistyped password, so it is recorded only
+// if such a user exists.
+func (au *Authority) AuditLogin(method, user, address string, ok bool) {
+	if au.AuditLog == nil {
+		return
+	}
+	switch a := au.Users.Table().Get(user); {
+	case ok:
+		au.AuditLog.Login(method, user, address)
+	case a == nil:
+		au.AuditLog.FailedLogin(method, "", address, "unknown-user")
+	case !a.On():
+		au.AuditLog.FailedLogin(method, user, address, "disabled-user")
+	default:
+		au.AuditLog.FailedLogin(method, user, address, "wrong-password")
+	}
+}
+
+// AuditDenial records d if err, a result of Check, is a denial.
+func (au *Authority) AuditDenial(err error, d auditlog.Denial) {
+	if err != nil && strings.HasPrefix(err.Error(), "NOPERM") {
+		au.AuditLog.Denied(d)
+	}
 }
 
 // IsPatternDenial reports whether err denies only SORT's BY or GET option, not the command.

@@ -1,12 +1,14 @@
 package auth
 
 import (
+	"cmp"
 	"strings"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -18,6 +20,8 @@ const rulesChangedPrefix = "NOPERM ACLs rules changed between the moment the tra
 type Session interface {
 	// Describe returns the session's CLIENT LIST line.
 	Describe() string
+	// ClientAddress returns the client's address.
+	ClientAddress() string
 	// InTransaction reports whether a transaction is being queued or executed.
 	InTransaction() bool
 	// Quit closes the connection after the pending replies.
@@ -39,6 +43,7 @@ type Identity struct {
 	registered    bool                  // see Register
 	trusted       bool                  // see Trust
 	spared        atomic.Bool           // see Spare
+	offered       []string              // see OfferCertificate
 }
 
 // Init binds id to a session and makes it the default user.
@@ -67,21 +72,25 @@ func (id *Identity) ResetUser() {
 	id.table = id.authority.Users.Table()
 	account := id.initialAccount()
 	id.authenticated = account.Open()
-	id.setLogin(account, nil)
+	id.setLogin(account, nil, false)
 }
 
-// LogIn switches to a user for whom password has been verified.
-func (id *Identity) LogIn(account *users.Account, password []byte) {
+// LogIn switches to a user for whom password has been verified. method names the command for the audit log.
+func (id *Identity) LogIn(account *users.Account, password []byte, method string) {
 	hash := acl.HashOf(password)
 	id.authenticated = true
-	id.setLogin(account, &hash)
+	id.setLogin(account, &hash, false)
+	if id.authority.AuditLog != nil {
+		id.authority.AuditLogin(method, account.Name, id.Address(), true)
+	}
 }
 
-func (id *Identity) setLogin(account *users.Account, password *acl.Hash) {
+func (id *Identity) setLogin(account *users.Account, password *acl.Hash, certificate bool) {
 	au := id.authority
+	id.offered = nil
 	var l *login
 	if id.authenticated && account != id.guest {
-		if l = (&login{user: account.Name, password: password}); au.Isolated && au.Users.CaughtUp() {
+		if l = (&login{user: account.Name, password: password, certificate: certificate}); au.Isolated && au.Users.CaughtUp() {
 			l.state.Store(confirmed)
 		}
 	}
@@ -119,6 +128,9 @@ func (id *Identity) Trusted() bool { return id.trusted }
 // Account returns the current user. It is safe for concurrent use.
 func (id *Identity) Account() *users.Account { return id.account.Load() }
 
+// Address returns the client's address.
+func (id *Identity) Address() string { return id.session.ClientAddress() }
+
 // UserTable returns the user table that the session last loaded.
 func (id *Identity) UserTable() *users.Table { return id.table }
 
@@ -155,7 +167,7 @@ func (id *Identity) reload() bool {
 func (id *Identity) Latest() (latest *users.Account, loggedIn bool) {
 	u, a, l := id.authority.Users, id.Account(), id.login.Load()
 	loggedIn = l != nil && l.holds(u)
-	if latest = u.Table().Get(a.Name); !a.Same(latest) || l != nil && l.password != nil && !loggedIn {
+	if latest = u.Table().Get(a.Name); !a.Same(latest) || l != nil && (l.password != nil || l.certificate) && !loggedIn {
 		return nil, false
 	}
 	return latest, loggedIn || latest.Open()
@@ -190,9 +202,7 @@ func (id *Identity) Authorize(decl *spec.Command, args [][]byte) error {
 	if d.Reason == acl.Allowed {
 		return nil
 	}
-	if d.Reason != acl.DeniedPattern { // Redis denies these in the handler and does not log them
-		id.LogDenial(acl.Entry{Reason: d.Reason, User: a.Name, Object: d.Object(decl, args)})
-	}
+	id.LogDenial(acl.Entry{Reason: d.Reason, User: a.Name, Object: d.Object(decl, args)})
 	return denialError(a, d, decl, args)
 }
 
@@ -210,14 +220,13 @@ func (id *Identity) Reauthorize(decl *spec.Command, args [][]byte) error {
 // AuthorizeQueued is like Authorize, for a queued command that EXEC is about to run as account a.
 func (id *Identity) AuthorizeQueued(a *users.Account, decl *spec.Command, args [][]byte) error {
 	d := a.Check(decl, args)
-	switch d.Reason {
-	case acl.Allowed:
+	if d.Reason == acl.Allowed {
 		return nil
-	case acl.DeniedPattern:
-		return denialError(a, d, decl, args)
 	}
 	id.LogDenial(acl.Entry{Reason: d.Reason, Context: "multi", User: a.Name, Object: d.Object(decl, args)})
 	switch d.Reason {
+	case acl.DeniedPattern:
+		return denialError(a, d, decl, args)
 	case acl.DeniedKey:
 		return resp.Error(rulesChangedPrefix + "no permission to touch the specified keys")
 	case acl.DeniedChannel:
@@ -230,16 +239,23 @@ func (id *Identity) AuthorizeQueued(a *users.Account, decl *spec.Command, args [
 // a wrong password, so the reply does not reveal which users exist.
 func (id *Identity) WrongPassword(user, command []byte) error {
 	id.LogDenial(acl.Entry{Reason: acl.DeniedAuth, User: string(user), Object: string(command)})
+	id.authority.AuditLogin(strings.ToLower(string(command)), string(user), id.Address(), false)
 	if t := id.authority.Users.Table(); t.Standing() == users.Unknown { // the password may be right, so let the client retry
 		return StandingError(t)
 	}
 	return resp.ErrWrongPass
 }
 
-// LogDenial adds e to ACL LOG on behalf of the session.
+// LogDenial adds e to ACL LOG on behalf of the session, and to the audit log unless it is a failed login.
 func (id *Identity) LogDenial(e acl.Entry) {
 	if e.Context == "" && id.session.InTransaction() {
 		e.Context = "multi"
+	}
+	if e.Reason != acl.DeniedAuth {
+		id.authority.AuditLog.Denied(auditlog.Denial{User: e.User, Address: id.Address(), Reason: e.Reason.String(), Object: e.Object, Context: cmp.Or(e.Context, "toplevel")})
+	}
+	if e.Reason == acl.DeniedPattern { // Redis denies these in the handler and does not log them
+		return
 	}
 	e.Client = strings.TrimSuffix(id.session.Describe(), "\n")
 	id.authority.LogDenial(e)

@@ -20,9 +20,10 @@ const (
 
 // A login is the credentials that a connection was admitted with.
 type login struct {
-	user     string
-	password *acl.Hash // nil if none was required
-	state    atomic.Int32
+	user        string
+	password    *acl.Hash // nil if none was required
+	certificate bool      // a client certificate named the user
+	state       atomic.Int32
 }
 
 // holds reports whether the login is still valid. Once it has returned false, it always does.
@@ -30,11 +31,15 @@ func (l *login) holds(u *users.Users) bool {
 	// A joining node passes through every earlier password.
 	if t := u.Table(); l.state.Load() == provisional && t.Standing() != users.Unknown {
 		a := t.Get(l.user)
-		if a == nil || !a.Open() && (l.password == nil || !a.MatchesHash(*l.password)) {
+		if a == nil || !l.admits(a) {
 			l.state.CompareAndSwap(provisional, ended)
 		}
 	}
 	return l.state.Load() != ended
+}
+
+func (l *login) admits(a *users.Account) bool {
+	return a.Open() || l.certificate && a.On() || l.password != nil && a.MatchesHash(*l.password)
 }
 
 // registry indexes the connections by user, and tracks their provisional logins.

@@ -34,6 +34,8 @@ func (a stamp) after(b stamp) bool {
 type stampedSetting struct {
 	Setting Setting
 	Stamp   stamp
+	// User and Address identify the client. They are empty from older binaries.
+	User, Address string
 }
 
 // A member that misses a change gets it again every resendInterval, for up to resendTimeout.
@@ -83,6 +85,7 @@ var applyConfigTopic = topic[[]stampedSetting, bool]{"config-apply", func(s *Ser
 			continue
 		}
 		apply()
+		s.sh.AuditLog.NodeSetting(change.User, change.Address, name, change.Setting.Value)
 		if c.applied == nil {
 			c.applied = make(map[string]stamp)
 		}
@@ -92,11 +95,11 @@ var applyConfigTopic = topic[[]stampedSetting, bool]{"config-apply", func(s *Ser
 }}
 
 // PrepareConfig validates settings on the nodes that v covers, and returns the function that applies
-// them there. The error is a *RejectedError if a member rejects a value.
+// them there on behalf of a client. The error is a *RejectedError if a member rejects a value.
 //
 // Unlike the other operations, a change must also reach a member that is down, which may only be
 // partitioned. It is resent in the background.
-func (v View) PrepareConfig(settings []Setting) (apply func() error, err error) {
+func (v View) PrepareConfig(settings []Setting, user, address string) (apply func() error, err error) {
 	checked := checkConfigTopic.gather(v, settings)
 	if checked.err != nil {
 		return nil, checked.err
@@ -111,7 +114,7 @@ func (v View) PrepareConfig(settings []Setting) (apply func() error, err error) 
 	return func() error {
 		changes, next := make([]stampedSetting, len(settings)), v.newStamp(at)
 		for i, setting := range settings {
-			changes[i] = stampedSetting{setting, next}
+			changes[i] = stampedSetting{setting, next, user, address}
 		}
 		g := applyConfigTopic.gather(v, changes)
 		for _, node := range g.absent {

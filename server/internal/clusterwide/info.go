@@ -63,10 +63,11 @@ func (v View) Connections() (sum Connections) {
 // Activity holds the figures of INFO stats, errorstats and commandstats.
 type Activity struct {
 	// Counters. Expired and Evicted are not summed, because every node applies every entry.
-	Counts   stats.Counts
-	Denied   acl.Denials
-	Errors   map[string]int64 // by error code
-	Commands map[string]Usage // by command name
+	Counts             stats.Counts
+	Denied             acl.Denials
+	DeniedCertificates int64
+	Errors             map[string]int64 // by error code
+	Commands           map[string]Usage // by command name
 	// Current values.
 	OpsRate, InRate, OutRate   float64 // per second
 	Channels, Patterns, Shards Distinct
@@ -86,7 +87,8 @@ var activityTopic = topic[bool, Activity]{"info.stats", func(s *Service, _ bool)
 	}
 	keyspace, ok := s.keyspace()
 	a := Activity{
-		Counts: sh.Stats.SinceReset(keyspace), Stuck: !ok, Denied: sh.Users.Log.Denied(), Tracking: sh.Tracking.Stats(),
+		Counts: sh.Stats.SinceReset(keyspace), Stuck: !ok, Denied: sh.Users.Log.Denied(), DeniedCertificates: sh.Users.Log.DeniedCertificates(),
+		Tracking: sh.Tracking.Stats(),
 		Channels: names(pubsub.Channel), Patterns: names(pubsub.Pattern), Shards: names(pubsub.Shard),
 		Errors: make(map[string]int64), Commands: make(map[string]Usage),
 	}
@@ -137,6 +139,7 @@ func (a *Activity) addCounters(other *Activity) {
 	n.EvictedClients += o.EvictedClients
 	n.Hits += o.Hits
 	n.Misses += o.Misses
+	a.DeniedCertificates += other.DeniedCertificates
 	for reason, count := range other.Denied {
 		a.Denied[reason] += count
 	}

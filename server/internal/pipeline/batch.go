@@ -37,6 +37,8 @@ type Batch struct {
 	Failure error
 	// Credentials describes the caller of a forwarded command; see DecodeCommand.
 	Credentials []byte
+	// ForwardedUsers names the user of each forwarded data command; see DecodeUsers.
+	ForwardedUsers []string
 	// Held is the memory of the transactions in the batch, and of the replies from the log.
 	Held conn.Gauge
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/wire"
 	"github.com/raftkv/raftkv/resp/request"
-	"github.com/raftkv/raftkv/server/internal/clients"
 )
 
 // This file defines the node-to-node encoding of forwarded commands.
@@ -22,10 +22,13 @@ const (
 	forwardedAs = "AS"
 	// forwardedFrom precedes a command or transaction, with its client's address and name.
 	forwardedFrom = "FROM"
+	// forwardedBy follows forwardedFrom, from feature.Origins on, if a command needs an origin. Its argument holds the
+	// length-prefixed user of each data command.
+	forwardedBy = "BY"
 )
 
-func encodeOrigin(c *clients.Client, forwarded [][]byte) [][]byte {
-	return append([][]byte{[]byte(forwardedFrom), []byte(c.Addr()), []byte(c.Name())}, forwarded...)
+func encodeOrigin(addr, name string, forwarded [][]byte) [][]byte {
+	return append([][]byte{[]byte(forwardedFrom), []byte(addr), []byte(name)}, forwarded...)
 }
 
 // DecodeOrigin splits the client's address and name off forwarded arguments. Both are empty if the
@@ -35,6 +38,25 @@ func DecodeOrigin(forwarded [][]byte) (addr, name string, rest [][]byte) {
 		return string(forwarded[1]), string(forwarded[2]), forwarded[3:]
 	}
 	return "", "", forwarded
+}
+
+func encodeUsers(names []string, forwarded [][]byte) [][]byte {
+	var list []byte
+	for _, name := range names {
+		list = append(binary.AppendUvarint(list, uint64(len(name))), name...)
+	}
+	return append([][]byte{[]byte(forwardedBy), list}, forwarded...)
+}
+
+// DecodeUsers splits the users of the data commands off forwarded arguments, if the follower sent them.
+func DecodeUsers(forwarded [][]byte) (names []string, rest [][]byte) {
+	if len(forwarded) < 3 || string(forwarded[0]) != forwardedBy {
+		return nil, forwarded
+	}
+	for r := wire.NewCursor(forwarded[1]); r.Len() > 0 && r.Err() == nil; {
+		names = append(names, string(r.Bytes()))
+	}
+	return names, forwarded[2:]
 }
 
 func encodeCommand(args [][]byte, caller *api.Script) [][]byte {

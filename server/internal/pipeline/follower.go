@@ -1,8 +1,12 @@
 package pipeline
 
 import (
+	"bytes"
+	"cmp"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // sharedBarrier is the result of the read barrier that a batch's reads share.
@@ -89,8 +93,13 @@ func (b *Batch) forward(it *item) {
 	} else {
 		args = encodeCommand(it.args, b.newCaller(it.decl, it.args, b.Identity.Account(), nil))
 	}
-	if b.cfg.Machine.Version() >= feature.ForwardedOrigin {
-		args = encodeOrigin(b.Info, args)
+	version := b.cfg.Machine.Version()
+	names, audited := b.originUsers(it)
+	if audited != "" && version >= feature.Origins {
+		args = encodeUsers(names, args)
+	}
+	if version >= feature.ForwardedOrigin {
+		args = encodeOrigin(b.Identity.Address(), b.Info.Name(), args)
 	}
 	var reply []byte
 	b.waitBetweenReplies(func() {
@@ -99,6 +108,9 @@ func (b *Batch) forward(it *item) {
 			b.awaitFlushes(it)
 		}
 	})
+	if audited != "" && version < feature.Origins { // no other node learns the user
+		b.cfg.AuditLog.Request(b.Identity.Account().Name, b.Identity.Address(), audited, cmp.Or(err, replyError(reply)))
+	}
 	b.barrier = sharedBarrier{}    // later reads must see this write
 	if t := b.Tracker; t.scripts { // only the leader knows which keys the script read
 		t.table.Flush(t.client)
@@ -130,4 +142,12 @@ func (b *Batch) waitBetweenReplies(wait func()) {
 	t.table.Begin(t.client, t.keys)
 	wait()
 	t.settleReads()
+}
+
+// replyError returns reply as an error, if it is one.
+func replyError(reply []byte) error {
+	if text, ok := bytes.CutPrefix(reply, []byte("-")); ok {
+		return resp.Error(bytes.TrimSpace(text))
+	}
+	return nil
 }

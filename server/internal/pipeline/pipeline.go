@@ -19,6 +19,7 @@ package pipeline
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -30,6 +31,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/internal/clients"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/cmdstats"
 	"github.com/raftkv/raftkv/server/observe/events"
 	"github.com/raftkv/raftkv/server/observe/hotkeys"
@@ -104,6 +106,7 @@ type Config struct {
 	HotKeys    *topkeys.Hot
 	KeyCosts   *hotkeys.Tracker
 	Events     *events.Timeline // may be nil
+	AuditLog   *auditlog.Log    // may be nil
 	Buffers    *conn.Budget
 	ReadGate   *conn.ReadGate
 	Logger     *slog.Logger
@@ -112,8 +115,9 @@ type Config struct {
 	// memory meanwhile, so its size should be the number of CPUs.
 	ScriptReads chan struct{}
 
-	scriptCosts scriptCosts
-	workspaces  workspacePools
+	scriptCosts  scriptCosts
+	auditScripts atomic.Bool // scripts need an origin; see UseSettings
+	workspaces   workspacePools
 }
 
 // Session is the session that a Batch belongs to.

@@ -94,6 +94,9 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 				b.items[i-1].last = false
 			}
 			size += n
+			if it.decl.Kind == spec.Write && b.needsOrigin(it.decl) {
+				caller = b.withOrigin(caller, b.Identity.Account(), 0)
+			}
 			p := &ps[len(ps)-1]
 			commands = append(commands, api.Command{Args: it.args, Read: it.decl.Kind != spec.Write, Caller: caller})
 			p.Commands = commands[len(commands)-1-len(p.Commands) : len(commands) : len(commands)]
@@ -279,9 +282,9 @@ func (rs *results) reset() {
 
 // SubmitSystem commits a change to the users or settings and returns its RESP2 reply. It must run
 // on the leader.
-func SubmitSystem(log Log, args [][]byte) ([]byte, error) {
+func SubmitSystem(log Log, change api.Command) ([]byte, error) {
 	ps := []api.Proposal{{Proto: 2}}
-	ps[0].System, ps[0].Commands = true, []api.Command{{Args: args}}
+	ps[0].System, ps[0].Commands = true, []api.Command{change}
 	rs := results{ready: make(chan struct{}, 1)}
 	rs.expect(ps, 0)
 	log.Submit(ps)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/catalog"
@@ -91,6 +92,7 @@ type scriptObserver struct {
 	monitorLines [][]byte
 	monitorBytes int
 	denials      []acl.Entry
+	moreDenials  int64 // beyond maxDenials
 	logLines     []logLine
 	lastError    string // the last error that a command returned to the script
 }
@@ -152,12 +154,21 @@ func (o *scriptObserver) Ran(db int, args [][]byte, failure string, micros uint3
 
 // Refused records a command that the user may not run.
 func (o *scriptObserver) Refused(args [][]byte) {
-	decl := o.batch.cfg.Recorder.Catalog.Find(args)
-	if decl == nil || len(o.denials) == maxDenials {
+	if len(o.denials) == maxDenials {
+		o.moreDenials++
 		return
 	}
-	if d := o.account.Check(decl, args); d.Reason != acl.Allowed && d.Reason != acl.DeniedPattern {
-		o.denials = append(o.denials, acl.Entry{Reason: d.Reason, Context: "lua", User: o.account.Name, Object: d.Object(decl, args)})
+	decl := o.batch.cfg.Recorder.Catalog.Find(args)
+	if decl == nil {
+		return
+	}
+	user, d := o.account.Name, o.account.Check(decl, args)
+	if o.batch.Identity.Trusted() { // the permissions came with the forwarded script
+		p := permission.Decode(o.caller.Permissions)
+		user, d = p.User, p.Check(decl, args)
+	}
+	if d.Reason != acl.Allowed {
+		o.denials = append(o.denials, acl.Entry{Reason: d.Reason, Context: "lua", User: user, Object: d.Object(decl, args)})
 	}
 }
 
@@ -188,6 +199,7 @@ func (o *scriptObserver) flushLogs() {
 	for _, e := range o.denials {
 		o.batch.Identity.LogDenial(e)
 	}
+	o.batch.cfg.AuditLog.DropDenials(o.moreDenials)
 	for _, line := range o.logLines {
 		o.batch.cfg.Logger.Log(o.batch.Session.Context(), line.level, "script log: "+line.text)
 	}

@@ -196,13 +196,16 @@ func (b *Batch) transactionProposal(it *item) api.Proposal {
 			cmd.In(q.DB)
 		}
 		p.Commands = append(p.Commands, cmd)
-		needsCallers = needsCallers || needsUserName(q.Decl)
+		needsCallers = needsCallers || needsUserName(q.Decl) || b.needsOrigin(q.Decl)
 	}
 	b.logLargeReads(t, p.Commands)
 	if needsCallers {
 		k := 0
 		for q, account := range t.withAccounts(b.Identity.Account()) {
 			p.Commands[k].Caller = b.newCaller(q.Decl, q.Args, account, q.credentials)
+			if b.needsOrigin(q.Decl) {
+				p.Commands[k].Caller = b.withOrigin(p.Commands[k].Caller, account, k)
+			}
 			k++
 		}
 	}

@@ -140,6 +140,7 @@ type Node struct {
 	SnapshotFailing bool      `json:"snapshot_failing"`
 	ImportOpen      bool      `json:"import_open"`
 	Backup          *Backup   `json:"backup,omitempty"`
+	AuditLog        *AuditLog `json:"audit_log,omitempty"`
 	Archive         *Archive  `json:"archive,omitempty"`
 }
 
@@ -263,8 +264,9 @@ const (
 	MixedVersion Code = "mixed-versions"
 	FewVoters    Code = "few-voters"
 
-	UsersDiffer Code = "users-differ"
-	UsersStale  Code = "users-stale"
+	UsersDiffer  Code = "users-differ"
+	UsersStale   Code = "users-stale"
+	AuditLogLoss Code = "audit-log"
 
 	SettingOverridden Code = "setting-overridden"
 	SettingIgnored    Code = "setting-ignored"
@@ -283,7 +285,7 @@ const (
 
 // Codes lists every code.
 var Codes = []Code{
-	UsersDiffer, UsersStale, SettingOverridden, SettingIgnored, PartlyEncrypted,
+	UsersDiffer, UsersStale, SettingOverridden, SettingIgnored, PartlyEncrypted, AuditLogLoss,
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
 	GroupUnreachable, GroupInactive, MovesBlocked, RecoveryPoint, LearnerMemory, UpgradePending,

@@ -36,6 +36,7 @@ func checkResources(n *Node, now time.Time, add func(code Code, severity Severit
 		add(MaxClients, Warning, fmt.Sprintf(" has %d clients, and maxclients is %d", c.Connected, c.Max),
 			"Look for a connection leak with CLIENT LIST, or raise maxclients.")
 	}
+	n.AuditLog.check(now, add)
 	if n.SnapshotFailing {
 		add(Snapshots, Warning, " cannot write snapshots, so its log keeps growing", "Its log has the error.")
 	}

@@ -15,7 +15,7 @@ var (
 	clientFields = strings.Fields("name db sub psub ssub watch cmd user resp lib-name lib-ver")
 	infoFields   = strings.Fields(`connected_clients blocked_clients tracking_clients pubsub_clients watching_clients
 		total_blocking_keys pubsub_channels pubsub_patterns pubsubshard_channels total_connections_received
-		acl_access_denied_auth acl_access_denied_cmd acl_access_denied_key acl_access_denied_channel
+		acl_access_denied_auth acl_access_denied_cmd acl_access_denied_key acl_access_denied_channel acl_access_denied_tls_cert
 		errorstat_NOPERM errorstat_WRONGPASS cmdstat_hset cmdstat_zadd cmdstat_subscribe cmdstat_eval cmdstat_exec
 		cmdstat_blpop cmdstat_client|setname db0 db1 role`)
 	denialFields = strings.Fields("reason context object username")

@@ -1,0 +1,70 @@
+package auditlog
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// This file records what only the client's node sees.
+
+// Login records a successful login. method is "auth", "hello", "certificate", "http" or "console".
+func (l *Log) Login(method, user, address string) {
+	if l != nil {
+		l.add(logins, Record{Event: "login", User: user, Address: address, Fields: []Field{{"method", method}}})
+	}
+}
+
+// FailedLogin records a failed login. user must be empty if it could be a mistyped password.
+func (l *Log) FailedLogin(method, user, address, reason string) {
+	if l != nil {
+		l.add(failedLogins, Record{Event: "login", Outcome: Failed, User: user, Address: address, Fields: []Field{{"method", method}, {"reason", reason}}})
+	}
+}
+
+// A Denial is a refusal of Object, which is a command, key or channel. Context is as in ACL LOG, or "http".
+type Denial struct{ User, Address, Reason, Object, Context string }
+
+// Denied records a denial.
+func (l *Log) Denied(d Denial) {
+	if l != nil {
+		fields := []Field{{"reason", d.Reason}, {"object", d.Object}, {"context", d.Context}}
+		l.add(denials, Record{Event: "denied", Outcome: Failed, User: d.User, Address: d.Address, Fields: fields})
+	}
+}
+
+// DropDenials counts denials that the caller had no capacity for.
+func (l *Log) DropDenials(n int64) {
+	if l != nil && n > 0 {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.dropLocked(denials, n)
+	}
+}
+
+// Request records that a client has sent an administrative command, and its result. The error's text is left out, because
+// it may quote an argument.
+func (l *Log) Request(user, address, command string, err error) {
+	r := Record{Event: "request", User: user, Address: address, Fields: []Field{{"command", command}}}
+	if reply, _ := errors.AsType[resp.Error](err); errors.Is(err, api.ErrUnknownOutcome) || strings.HasPrefix(string(reply), "UNKNOWN ") {
+		r.Outcome = Unknown
+	} else if err != nil {
+		r.Outcome = Failed
+	}
+	l.add(requests, r)
+}
+
+// NodeSetting records a change to a setting of this node.
+func (l *Log) NodeSetting(user, address, name, value string) {
+	r := Record{Event: "setting", User: user, Address: address, Fields: []Field{{"scope", "node"}, {"name", name}}}
+	if d := settings.Find(name); d != nil && !d.Secret {
+		r.Fields = append(r.Fields, Field{"value", value})
+	}
+	l.Change(r)
+}
+
+// Change records a change that only this node knows about. It has no rate limit.
+func (l *Log) Change(r Record) { l.add(changes, r) }
