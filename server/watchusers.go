@@ -3,6 +3,7 @@ package server
 import (
 	"crypto/sha256"
 	"fmt"
+	"time"
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -40,12 +41,7 @@ func (s *Server) watchUsers() {
 	})
 	unsaved := make(chan struct{}, 1) // a slow disk must not delay enforcement
 	defer close(unsaved)
-	s.background(func() {
-		for range unsaved {
-			sh.Users.Persist(false)
-		}
-		sh.Users.Persist(true)
-	})
+	s.background(func() { s.persistUsers(unsaved) })
 	for {
 		select {
 		case <-sh.Users.Changed():
@@ -70,5 +66,21 @@ func (s *Server) describeAccess() *diagnosis.Access {
 	return &diagnosis.Access{
 		Revision: t.Revision(), Open: t.Default().Open(), OwnUsers: len(own), Copy: t.IsCopy(),
 		Digest: fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, own))), StaleFor: s.shared.Home.Silence().Seconds(),
+	}
+}
+
+// persistUsers writes the users file after each signal, and a last time when unsaved is closed.
+func (s *Server) persistUsers(unsaved <-chan struct{}) {
+	const rekeyInterval = 5 * time.Second
+	for open := true; open; {
+		var retry <-chan time.Time
+		if s.shared.Users.NeedsRekey() {
+			retry = time.After(rekeyInterval)
+		}
+		select {
+		case _, open = <-unsaved:
+		case <-retry:
+		}
+		s.shared.Users.Persist(!open)
 	}
 }

@@ -2,7 +2,9 @@ package users
 
 import (
 	"encoding/base64"
+	"errors"
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -39,5 +41,25 @@ func TestEncryptedFile(t *testing.T) {
 			u.Persist(false)
 		}
 		check("after changes")
+	}
+}
+
+// If the first rewrite fails, as on a full disk, Persist repeats it although the users are the same.
+func TestRekeyIsRetried(t *testing.T) {
+	o := Options{File: filepath.Join(t.TempDir(), "users.json"), Keys: keys.Ring(keys.New(t)), Logger: slog.New(slog.DiscardHandler)}
+	list := system.NewUsers(1, []system.User{{Name: "a", Rules: "on"}})
+	obstacle := o.File + ".tmp"
+	if err := errors.Join(Write(o.File, nil, list), os.MkdirAll(filepath.Join(obstacle, "x"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	u := New(o)
+	u.Update(list)
+	u.MarkCaughtUp()
+	if err := os.RemoveAll(obstacle); err != nil || !u.NeedsRekey() {
+		t.Fatalf("needs another attempt: %v, %v", u.NeedsRekey(), err)
+	}
+	u.Persist(false)
+	if _, err := Read(o.File, nil); err == nil || u.NeedsRekey() {
+		t.Errorf("read without a key: %v; needs another attempt: %v", err, u.NeedsRekey())
 	}
 }

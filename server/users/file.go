@@ -123,13 +123,18 @@ func (u *Users) Persist(final bool) {
 	}
 }
 
+// NeedsRekey reports whether the file has yet to be encrypted with the primary key, so that Persist should
+// be called again even if nothing changes. Calls must be serialized with Persist.
+func (u *Users) NeedsRekey() bool { return u.file.stale }
+
 // file writes a users file.
 type file struct {
 	path     string           // empty disables it
 	keys     *keyring.Keyring // nil for plaintext
 	content  Stored
-	size     int // of the main file; 0 unless this process has written it
-	appended int // size of the changes
+	size     int  // of the main file; 0 unless this process has written it
+	appended int  // size of the changes
+	stale    bool // the files on disk need an older key, or none
 }
 
 func newFile(path string, keys *keyring.Keyring, content Stored) file {
@@ -150,15 +155,14 @@ func (f *file) rekey() error {
 	if id, _ := keyring.KeyOf(bytes.NewReader(text)); id == f.keys.Primary() && f.appended == 0 {
 		return nil
 	}
-	s := f.content
-	f.content = Stored{}
-	return f.rewrite(s)
+	f.stale = true
+	return f.rewrite(f.content)
 }
 
 func (f *file) store(s Stored, final bool) error {
 	old := f.content
 	switch {
-	case old.Users == nil || old.OwnDefault != s.OwnDefault || final && f.appended > 0:
+	case old.Users == nil || f.stale || old.OwnDefault != s.OwnDefault || final && f.appended > 0:
 	case old.Users.Equal(s.Users):
 		f.content = s // shares its pages with the next revision
 		return nil
@@ -188,7 +192,7 @@ func (f *file) rewrite(s Stored) error {
 		err = nil
 	}
 	if err == nil {
-		f.content, f.size, f.appended = s, len(text), 0
+		f.content, f.size, f.appended, f.stale = s, len(text), 0, false
 	}
 	return err
 }
