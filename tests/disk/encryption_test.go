@@ -55,15 +55,15 @@ func wantOutput(t *testing.T, status int, text string, args ...string) {
 	}
 }
 
-// After writes, snapshots, a rebuild, a crash and a recovery, no file holds a value.
+// After writes, snapshots, a rebuild, backups, a crash and a recovery, no file holds a value.
 func TestNoPlaintext(t *testing.T) {
 	t.Parallel()
-	key, tmp := keys.New(t), t.TempDir()
+	key, tmp, backups := keys.New(t), t.TempDir(), t.TempDir()
 	withKey := keyFlags(t, key)[:2]
-	dirs := []string{tmp}
+	dirs := []string{tmp, backups}
 	var nodes []*proc.Node
 	for i := range 3 {
-		n := proc.NewNode(t, fmt.Sprint("node", i+1), append(keyFlags(t, key), slowElections...)...)
+		n := proc.NewNode(t, fmt.Sprint("node", i+1), slices.Concat(keyFlags(t, key), slowElections, []string{"--backup-to", backups, "--backup-every", "1s"})...)
 		n.Env = []string{"TMPDIR=" + tmp}
 		nodes, dirs = append(nodes, n), append(dirs, n.Dir)
 	}
@@ -76,9 +76,23 @@ func TestNoPlaintext(t *testing.T) {
 	}
 	c.Follower().MustDo("RAFT.REBUILD")
 	written = append(written, proc.Fill(t, c.Leader().Client(), marker+"late", 100)...)
+	c.Leader().MustDo("SAVE")
 	for _, n := range nodes {
 		c.WaitCaughtUp(n)
 	}
+	proc.Eventually(t, proc.Timeout, "the archive has the last write", func() error {
+		if out, _ := raftkv(t, append([]string{"log", "--archive", backups}, withKey...)...); !strings.Contains(out, marker+"late99") {
+			return errors.New(lastLine(out))
+		}
+		return nil
+	})
+	saved, _ := filepath.Glob(filepath.Join(backups, "*.rdb*"))
+	proc.Eventually(t, proc.Timeout, "another scheduled backup", func() error {
+		if now, _ := filepath.Glob(filepath.Join(backups, "*.rdb*")); slices.Equal(now, saved) {
+			return fmt.Errorf("only %q", now)
+		}
+		return nil
+	})
 	for _, n := range nodes {
 		n.Kill()
 	}
