@@ -16,10 +16,10 @@ import (
 // restoredPortOffset separates a restored node's ports from those of the node on the same host.
 const restoredPortOffset = 200
 
-// Run runs a raftkv subcommand on the node's host, with a timeout.
+// Run runs a raftkv subcommand on the node's host, with a timeout and the fleet's keys, if any.
 func (n *Node) Run(limit time.Duration, args ...string) error {
 	var out bytes.Buffer
-	cmd := exec.Command(n.opts.Binary, args...)
+	cmd := exec.Command(n.opts.Binary, append(args, n.opts.Keys.Flags()...)...)
 	cmd.Stdout, cmd.Stderr, cmd.Env = &out, &out, append(proc.Environ(), "REDISCLI_AUTH="+n.opts.Password)
 	if err := n.Side.Start(cmd); err != nil {
 		return err
@@ -40,7 +40,6 @@ func (n *Node) Restored(file string, limit time.Duration, flags ...string) (*Nod
 		Name: "restored", Index: n.Index, Side: n.Side, opts: opts, id: "restored", dir: file + ".data", portOffset: restoredPortOffset,
 		log: filepath.Join(opts.Dir, "restored.log"),
 	}
-	flags = append(opts.Keys.Flags(), flags...)
 	if err := n.Run(limit, append([]string{"restore", file, "--node-id", restored.id, "--data-dir", restored.dir}, flags...)...); err != nil {
 		return nil, err
 	}
