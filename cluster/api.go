@@ -10,7 +10,6 @@ import (
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/write"
-	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -213,9 +212,6 @@ func (n *Node) WritingSnapshot() bool { return n.stats.Writing.Load() > 0 }
 
 // LastSnapshot returns when the last snapshot was finished, in Unix seconds.
 func (n *Node) LastSnapshot() int64 { return n.snapshotter.Stats.LastAt() }
-
-// Keyring returns the keys that the node encrypts with, or nil if encryption is off.
-func (n *Node) Keyring() *keyring.Keyring { return n.cfg.Keys }
 
 // KeyReport returns the node's keys, and the key that each of its data files needs. It reads the files' headers.
 func (n *Node) KeyReport() (api.KeyReport, error) { return n.dir.KeyReport(n.cfg.Keys) }
