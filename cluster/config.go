@@ -90,6 +90,8 @@ type Config struct {
 	// RetryEntry is the index of a log entry to apply even though it has repeatedly crashed the
 	// node; 0 means none.
 	RetryEntry uint64
+	// SwitchFailure is why the process could not carry out the previous Node's api.Switch, or "".
+	SwitchFailure string
 	// OwnsProcess indicates that this is the only node in the process, so the Go runtime's crash
 	// reports may be written to its data directory.
 	OwnsProcess bool

@@ -98,6 +98,7 @@ type Node struct {
 	reconnectMonitor *peer.ReconnectMonitor
 	status           *statusReporter
 	coordinator      *groups.Coordinator
+	promoter         promoter
 
 	// Snapshots and repair.
 	snapshotter       *snapshot.Snapshotter
@@ -149,6 +150,7 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	n.registerHandlers()
 	n.coordinator = n.newCoordinator()
 	n.Groups = n.coordinator
+	n.wirePromotion()
 	n.cloneGuard.Attach(n.trans)
 	return n, nil
 }
@@ -178,7 +180,7 @@ func (n *Node) Start() error {
 		n.proposer.Run, n.proposer.Sweep, n.proposer.Expire,
 		n.reader.ServeLeading, n.reader.ServeFollowing, n.publisher.run, n.proposalForwarder.Run,
 		n.elector.Run, n.yielder.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
-		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run,
+		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run, n.promoter.Run,
 		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.clockMonitor.Run,
 		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run, n.rekeyer.Run, n.learner.Run,
 	} {

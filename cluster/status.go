@@ -49,7 +49,7 @@ func (s *statusReporter) members() []api.MemberStatus {
 			return all
 		}
 	}
-	if s.state.Raft.Load() == nil {
+	if s.state.Raft.Load() == nil || s.state.Identity().Successor != nil {
 		return s.onlySelf()
 	}
 	leader, _, _ := s.leadership.Leader()
@@ -134,6 +134,11 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		report.ClusterID, report.ClusterVersion = id.UUID, s.state.InitialVersion
 	}
 	report.RequiredVersion = id.ClusterVersion
+	if p := s.machine.Promotion(); p != nil && id.State != datadir.Left {
+		for _, m := range p.Pending {
+			report.NotRetired = append(report.NotRetired, m.ID)
+		}
+	}
 	report.Leader, _, _ = s.leadership.Leader()
 	report.Slow = s.watchdog.Slow()
 	if r := s.state.Raft.Load(); r != nil {

@@ -54,23 +54,10 @@ func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before := m.status.load()
-	state, err := system.NewState(uuid, max(before.system.Version(), feature.First), members, nil)
-	if err == nil {
-		state, err = state.WithUsers(before.system.Users())
-	}
-	if err == nil {
-		state, err = state.WithSettings(before.system.Overrides())
-	}
-	if err == nil {
-		state, err = state.WithImports(before.system.Imports())
-	}
-	if _, required := before.system.Tokens(); err == nil && required {
-		state, err = state.WithTokens(nil, true)
-	}
+	state, err := successorOf(before.system, uuid, members)
 	if err != nil {
 		return err
 	}
-	state = state.WithShards(before.system.Shards().AfterRecovery())
 	keys, old := keyspace.New(m.types.Storage(), state.HashKey()), m.keys.Snapshot()
 	keys.SetCounter(old.Counter())
 	keys.LoadWallOffset(old.WallOffset())
@@ -99,4 +86,36 @@ func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
 	m.chunks.Clear()
 	m.publish(before.at, before.now, state)
 	return nil
+}
+
+// SkipLostTokens makes new fencing tokens exceed those in lost log entries; see Inherit. now is in Unix
+// microseconds. The time of the last entry is used instead if this machine's clock is behind it.
+func (m *Machine) SkipLostTokens(now int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s := m.status.load(); s.system.Version() >= feature.Dedup {
+		m.dedup.Fence(uint64(max(now, (s.now+s.wallOffset)*1000)))
+	}
+}
+
+// successorOf returns the metadata of a new cluster that continues old. It has no Promotion, so that a
+// recovered copy never retires anyone.
+func successorOf(old *system.State, uuid string, members []system.Member) (*system.State, error) {
+	state, err := system.NewState(uuid, max(old.Version(), feature.First), members, nil)
+	if err == nil {
+		state, err = state.WithUsers(old.Users())
+	}
+	if err == nil {
+		state, err = state.WithSettings(old.Overrides())
+	}
+	if err == nil {
+		state, err = state.WithImports(old.Imports())
+	}
+	if _, required := old.Tokens(); err == nil && required {
+		state, err = state.WithTokens(nil, true)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return state.WithShards(old.Shards().AfterRecovery()), nil
 }

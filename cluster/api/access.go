@@ -15,6 +15,7 @@ const (
 	IsStandalone            // uninitialized and serving alone; it may still be invited
 	IsJoining               // asked or invited to join since the process started; it may have caught up by now
 	IsRemoved
+	IsRetired // see Retired
 )
 
 // ErrAuthorChanged refuses a request whose user has changed since another node authorized the request.

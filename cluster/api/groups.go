@@ -98,6 +98,9 @@ const (
 // finished moves.
 const CancelChanges GroupOp = "cancel"
 
+// AddPromoted lists the groups in GroupChange.Promoted, and a promoted home group, under their new UUIDs.
+const AddPromoted GroupOp = "add-promoted"
+
 // GroupChange is an operator's request to change the groups or the plan.
 type GroupChange struct {
 	Op    GroupOp
@@ -107,6 +110,8 @@ type GroupChange struct {
 	// Force lets AddGroup replace a lost group with an empty one. It also allows evictions and a long pause
 	// for busy slots, and overrides every failed check except those that show the change to be impossible.
 	Force bool
+	// Promoted maps the name of each promoted group, other than home, to the Raft address of one of its nodes.
+	Promoted map[string]string `json:",omitempty"`
 }
 
 // GroupOutdated is the reported status of an active group whose log lacks slots that it is known to have taken.

@@ -20,12 +20,17 @@ const (
 	Learner Role = "learner"
 	// Removed is the role of a node that is no longer a member and serves no data.
 	Removed Role = "removed"
+	// Retired is like Removed, for a node whose cluster was replaced by a promotion.
+	Retired Role = "retired"
 	// Diverged is the role of a node whose state differs from that of the other members at the same
 	// log index. It serves no data and does not lead until it is rebuilt.
 	Diverged Role = "diverged"
 	// Down is the role of a member that the reporting node cannot reach.
 	Down Role = "down"
 )
+
+// HasLeft reports whether r is Removed or Retired.
+func (r Role) HasLeft() bool { return r == Removed || r == Retired }
 
 // MemberStatus is a member as one node sees it.
 type MemberStatus struct {
@@ -103,4 +108,6 @@ type Status struct {
 	// RequiredVersion is the version that a binary must support to open this node's data directory. It
 	// exceeds ClusterVersion while an upgrade is being finalized.
 	RequiredVersion uint64
+	// NotRetired lists the members of a replaced cluster that do not know of the promotion yet.
+	NotRetired []string
 }

@@ -118,7 +118,7 @@ func (d *Dir) inspect(nodeID string) (fresh bool, err error) {
 	switch {
 	case id.NodeID != nodeID:
 		return false, fmt.Errorf("data dir %s belongs to node %q, not %q; start with --node-id %s, or choose another --data-dir", d.path, id.NodeID, nodeID, id.NodeID)
-	case id.State == Left:
+	case id.State == Left && id.Successor == nil: // a retired node runs, so that it can report why, and rejoin
 		return false, fmt.Errorf("data dir %s: node %q has left cluster %s; start it with a fresh --data-dir to join again", d.path, nodeID, id.Cluster)
 	}
 	return false, nil

@@ -29,7 +29,7 @@ const (
 	// Joiner means that the node is joining, or has joined, another node's cluster. It never
 	// bootstraps.
 	Joiner = "pledged"
-	// Left means that the node was removed from its cluster.
+	// Left means that the node was removed from its cluster, or is retired.
 	Left = "left"
 )
 
@@ -71,8 +71,17 @@ type Identity struct {
 	ClusterVersion uint64 `json:"cluster_version,omitempty"`
 	// Provenance is set if an offline tool has created the cluster in this directory.
 	Provenance *Provenance `json:"provenance,omitempty"`
+	// Successor is set, in state Left, if the node is retired.
+	Successor *Successor `json:"successor,omitempty"`
 	// Sum is a checksum of all other fields.
 	Sum string `json:"sum,omitempty"`
+}
+
+// Successor describes the cluster that has replaced a retired node's.
+type Successor struct {
+	Cluster   string   `json:"cluster"`
+	Index     uint64   `json:"index"`               // the last log entry that it has kept
+	Addresses []string `json:"addresses,omitempty"` // client addresses of its members
 }
 
 // ReadIdentity reads and validates an identity.json. A missing file yields fs.ErrNotExist; other

@@ -53,7 +53,7 @@ func (r *Recovery) detectUnfinished() error {
 
 // archiveSteps returns the idempotent steps that run after the directory has switched to the new
 // cluster. They move the old stores to archiveDir; the last step marks the recovery as complete.
-func (r *Recovery) archiveSteps(storesIn string) []step {
+func (r *Recovery) archiveSteps(id datadir.Identity) []step {
 	return []step{
 		{"addresses", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.PeersFile))) }},
 		{"crashes", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.CrashFile))) }},
@@ -61,15 +61,28 @@ func (r *Recovery) archiveSteps(storesIn string) []step {
 		{"keep vote", func() error { return r.archive(datadir.VoteFile) }},
 		{"keep log", func() error { return r.archive(r.old.LogKind().Name()) }},
 		{"keep snapshots", func() error { return r.archive(datadir.SnapshotDir) }},
+		{"keep marks", func() error { return r.archiveMarks(id) }},
 		{"keep identity", r.archiveIdentity},
 		{"sync kept", func() error { return errors.Join(atomicfile.SyncDir(r.archiveDir()), atomicfile.SyncDir(r.dir)) }},
-		{"done", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, storesIn, replacedFile))) }},
+		{"done", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, id.StoresIn, replacedFile))) }},
 	}
 }
 
 // archive moves an old store aside, in case the operator needs it.
 func (r *Recovery) archive(name string) error {
 	return ignoreNotExist(os.Rename(filepath.Join(r.dir, r.old.StoresIn, name), filepath.Join(r.archiveDir(), name)))
+}
+
+// archiveMarks moves aside the files that describe the old state, if the node starts without data. With
+// the old users, it would serve before it has caught up.
+func (r *Recovery) archiveMarks(id datadir.Identity) (err error) {
+	if id.State != datadir.Joiner {
+		return nil
+	}
+	for _, name := range []string{datadir.DivergedFile, datadir.UsersFile, datadir.UsersFile + ".changes"} {
+		err = errors.Join(err, ignoreNotExist(os.Rename(filepath.Join(r.dir, name), filepath.Join(r.archiveDir(), name))))
+	}
+	return err
 }
 
 // archiveIdentity writes the old identity.json to archiveDir, which turns it into a data directory

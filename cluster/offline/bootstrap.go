@@ -5,6 +5,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
@@ -26,9 +28,16 @@ const recoveredPrefix = "recovered-"
 // state intact; after it, the next Recovery finishes the cleanup (see Unfinished).
 func (r *Recovery) Apply() (string, error) {
 	if r.Unfinished != "" {
-		return r.Report.ClusterID, runSteps("recover", r.archiveSteps(r.Report.id.StoresIn), r.crash)
+		return r.Report.ClusterID, runSteps("recover", r.archiveSteps(r.Report.id), r.crash)
 	}
-	id := r.newIdentity()
+	id := r.newIdentity(uuid.NewString(), recoveredPrefix)
+	id.Provenance = datadir.NewProvenance("recover", r.Report.ClusterID, r.Report.Last().Index)
+	// The term and vote are carried over, so that the term never decreases.
+	return id.Cluster, r.commit(id, max(r.Report.Term, r.Report.Last().Term), func(stores string) error { return r.writeSnapshot(stores, id) })
+}
+
+// commit creates the stores for id, lets fill add a snapshot, and then switches the directory to them.
+func (r *Recovery) commit(id datadir.Identity, term uint64, fill func(stores string) error) error {
 	stores := filepath.Join(r.dir, id.StoresIn)
 	orClean := func(err error) error { // partial stores would keep the disk full
 		if err != nil {
@@ -38,30 +47,30 @@ func (r *Recovery) Apply() (string, error) {
 	}
 	steps := []step{
 		{"clean", r.clean},
-		{"vote", func() error { return orClean(r.writeVote(stores, id)) }},
+		{"vote", func() error { return orClean(r.writeVote(stores, id, term)) }},
 		{"log", func() error { return orClean(newStores{stores, id, r.plan.Keys}.writeLog()) }},
-		{"snapshot", func() error { return orClean(r.writeSnapshot(stores, id)) }},
+		{"snapshot", func() error { return orClean(fill(stores)) }},
 		{"note", func() error { return orClean(r.saveOldIdentity(id.StoresIn)) }},
 		{"sync", func() error {
 			return errors.Join(atomicfile.SyncDir(stores), atomicfile.SyncDir(r.dir))
 		}},
 		{"identity", func() error { return datadir.WriteIdentity(filepath.Join(r.dir, datadir.IdentityFile), id) }},
 	}
-	return id.Cluster, runSteps("recover", append(steps, r.archiveSteps(id.StoresIn)...), r.crash)
+	return runSteps(r.command, append(steps, r.archiveSteps(id)...), r.crash)
 }
 
-// newIdentity returns the node's identity in the new cluster.
-func (r *Recovery) newIdentity() datadir.Identity {
+// newIdentity returns the node's identity in a new cluster with the given UUID. prefix starts the name
+// of the subdirectory for its stores.
+func (r *Recovery) newIdentity(cluster, prefix string) datadir.Identity {
 	old := r.Report.id
 	id := datadir.Identity{
-		Format: old.Format, NodeID: old.NodeID, UUID: uuid.NewString(), State: datadir.Bootstrapper,
+		Format: old.Format, NodeID: old.NodeID, UUID: cluster, State: datadir.Bootstrapper,
 		StoresCreated: true, Bootstrapped: true, LogStore: old.LogStore, Former: old.Former, ClusterVersion: old.ClusterVersion,
 	}
 	// A cluster has the UUID of the directory that bootstrapped it, so the directory needs a new
 	// UUID. If the old bootstrapper kept its UUID in a new cluster, Identity.RulesOut would wrongly
 	// report that the old cluster never existed.
-	id.Cluster, id.StoresIn = id.UUID, recoveredPrefix+id.UUID
-	id.Provenance = datadir.NewProvenance("recover", old.Cluster, r.Report.Last().Index)
+	id.Cluster, id.StoresIn = id.UUID, prefix+id.UUID
 	if old.UUID != old.Cluster { // the node was a joiner; RulesOut must stay true for its old UUID
 		id.Former = append(slices.Clone(id.Former), old.UUID)
 	}
@@ -70,24 +79,20 @@ func (r *Recovery) newIdentity() datadir.Identity {
 
 // clean removes the leftovers of interrupted attempts.
 func (r *Recovery) clean() error {
-	found, err := filepath.Glob(filepath.Join(r.dir, recoveredPrefix+"*"))
-	if err != nil {
-		return err
-	}
-	for _, path := range found {
-		if filepath.Base(path) != r.Report.id.StoresIn {
-			err = errors.Join(err, os.RemoveAll(path))
+	files, err := os.ReadDir(r.dir)
+	for _, f := range files {
+		if name := f.Name(); name != r.Report.id.StoresIn && (strings.HasPrefix(name, recoveredPrefix) || strings.HasPrefix(name, promotedPrefix)) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(r.dir, name)))
 		}
 	}
 	return err
 }
 
-// writeVote carries over the term and vote, so that the term never decreases.
-func (r *Recovery) writeVote(stores string, id datadir.Identity) error {
+func (r *Recovery) writeVote(stores string, id datadir.Identity, term uint64) error {
 	if err := os.Mkdir(stores, 0o700); err != nil {
 		return err
 	}
-	return writeVote(stores, id, max(r.Report.Term, r.Report.Last().Term), r.Report.Vote)
+	return writeVote(stores, id, term, r.Report.Vote)
 }
 
 func writeVote(stores string, id datadir.Identity, term uint64, last VoteReport) error {
@@ -123,15 +128,21 @@ func (s newStores) writeLog() error {
 // writeSnapshot rebinds the state to the new cluster and writes it as a snapshot at the old log's
 // last index.
 func (r *Recovery) writeSnapshot(stores string, id datadir.Identity) error {
-	me, _ := r.machine.Member(id.NodeID) // zero if the node never applied the entry that added it to the cluster
-	me.ID, me.Learner, me.Dir = id.NodeID, false, id.UUID
-	if err := r.machine.Rebootstrap(id.Cluster, []system.Member{me}); err != nil {
+	if err := r.machine.Rebootstrap(id.Cluster, []system.Member{r.firstMember(id)}); err != nil {
 		return err
 	}
+	r.machine.SkipLostTokens(time.Now().UnixMicro())
 	return newStores{stores, id, r.plan.Keys}.writeSnapshot(r.machine, r.Report.Last())
 }
 
-// writeSnapshot writes m as a snapshot with a single-voter configuration.
+// firstMember returns the node's record in the new cluster.
+func (r *Recovery) firstMember(id datadir.Identity) system.Member {
+	me, _ := r.machine.Member(id.NodeID) // zero if the node never applied the entry that added it to the cluster
+	me.ID, me.Learner, me.Dir = id.NodeID, false, id.UUID
+	return me
+}
+
+// writeSnapshot writes m as a snapshot in whose configuration only this node votes.
 func (s newStores) writeSnapshot(m *fsm.Machine, last Position) (err error) {
 	stores, id := s.dir, s.id
 	votes, err := logstore.OpenVote(filepath.Join(stores, datadir.VoteFile), id.Cluster)
@@ -149,6 +160,11 @@ func (s newStores) writeSnapshot(m *fsm.Machine, last Position) (err error) {
 	singleVoter := raft.Configuration{Servers: []raft.Server{{
 		Suffrage: raft.Voter, ID: raft.ServerID(id.NodeID), Address: raft.ServerAddress(id.NodeID),
 	}}}
+	for _, other := range m.Members() {
+		if other.ID != id.NodeID {
+			singleVoter.Servers = append(singleVoter.Servers, raft.Server{Suffrage: raft.Nonvoter, ID: raft.ServerID(other.ID), Address: raft.ServerAddress(other.ID)})
+		}
+	}
 	sink, err := snaps.Create(raft.SnapshotVersionMax, last.Index, last.Term, singleVoter, last.Index, nil)
 	if err != nil {
 		return err

@@ -171,7 +171,7 @@ func TestRecoverCrashes(t *testing.T) {
 				checkFinishes(t, dir, got.Report.ClusterID)
 			}
 		}
-		if len(steps) != 16 || steps[0] != "clean" || steps[6] != "identity" || steps[15] != "done" {
+		if len(steps) != 17 || steps[0] != "clean" || steps[6] != "identity" || steps[16] != "done" {
 			t.Errorf("steps: %q", steps)
 		}
 	}

@@ -26,6 +26,8 @@ type Recovery struct {
 	Group string
 
 	dir           string
+	command       string       // for error messages
+	resume        *fsm.Machine // if set, the replay continues from this state instead of base
 	plan          Plan
 	base          SnapshotReport   // the snapshot that the replay starts from; zero for the empty state
 	othersApplied uint64           // highest index known to be applied by a node in PeerOptions.Compare
@@ -48,7 +50,7 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 			release()
 		}
 	}()
-	r := &Recovery{dir: dir, plan: plan, machine: fsm.New(), release: release}
+	r := &Recovery{dir: dir, command: "recover", plan: plan, machine: fsm.New(), release: release}
 	plan.progressf("Checking %s.", dir)
 	if r.Report, err = check(dir, &plan); err != nil {
 		return nil, err
@@ -56,7 +58,7 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 	switch {
 	case len(r.Report.Findings) > 0:
 		return nil, fmt.Errorf("data dir check failed: %s", r.Report.Findings[0])
-	case r.Report.State == datadir.Left:
+	case r.Report.State == datadir.Left && r.Report.id.Successor == nil:
 		return nil, fmt.Errorf("%s was removed from cluster %s, which continued without it: %s is out of date, and the cluster may have other voters by now; recover the data dir of a current member instead; nothing was changed",
 			r.Report.NodeID, r.Report.ClusterID, dir)
 	case r.Report.State == datadir.Uninitialized || r.Report.Last().Index == 0:
@@ -73,6 +75,9 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 	if r.Unfinished != "" {
 		r.Group = r.Report.recoveredGroup()
 		return r, nil
+	}
+	if s := r.Report.id.Successor; s != nil {
+		r.notef("This node is retired: cluster %s has replaced its cluster, and has kept the entries up to %d. Use the recovered node only to inspect the later ones.", s.Cluster, s.Index)
 	}
 	if err := r.compare(peers.Compare); err != nil {
 		return nil, err

@@ -120,16 +120,21 @@ type replayPass struct {
 
 // replayWith returns a Machine that has loaded the base snapshot and applied the selected entries.
 func (r *Recovery) replayWith(pass replayPass) (*fsm.Machine, error) {
-	m := fsm.New()
-	if err := r.loadBase(m); err != nil {
-		return nil, err
+	m, applied := r.resume, r.base.Index
+	if m != nil {
+		applied = m.Applied().Index
+	} else {
+		m = fsm.New()
+		if err := r.loadBase(m); err != nil {
+			return nil, err
+		}
 	}
 	poison.InjectFault(m)
 	watchdog, stop := r.watch()
 	defer stop()
 	var decoder entry.Decoder
 	return m, r.eachEntry(func(l *raft.Log) (err error) {
-		if l.Index <= r.base.Index || l.Type != raft.LogCommand || !pass.selects(l.Index) {
+		if l.Index <= applied || l.Type != raft.LogCommand || !pass.selects(l.Index) {
 			return nil
 		}
 		defer func() {

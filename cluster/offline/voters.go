@@ -27,6 +27,9 @@ type PeerOptions struct {
 // unidentified listener counts as the voter at that address: a voter wrongly presumed dead could
 // keep the old cluster alive alongside the new.
 func (r *Recovery) checkVoters(ctx context.Context, peers PeerOptions) error {
+	if r.Report.id.Successor != nil { // its peers are retired too, or will be
+		return nil
+	}
 	owners := r.votersByAddr(peers.Ask)
 	found, err := probeAll(ctx, r.Report.NodeID, peers.TLS, slices.Sorted(maps.Keys(owners)))
 	if err != nil {

@@ -16,6 +16,7 @@ var changes = []struct {
 	{EvictByModification, "lets CONFIG SET choose the lrm eviction policies"},
 	{MoreDatabases, "allows more than 16 databases"},
 	{Encryption, "allows encryption at rest"},
+	{Promotion, "enables raftkv promote and raftkv failback"},
 	{MoveEdits, "lets slots with large, busy keys move between groups"},
 	{KeptCopies, "keeps moved slots for recoveries, and keeps unfinished moves from taking clients' memory"},
 	{ProvenArchive, "makes raftkv restore refuse a time that the archive does not cover"},

@@ -4,6 +4,7 @@
 package shard
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -140,6 +141,14 @@ func (s *State) AfterRecovery() *State {
 	if !s.IsHome() { // copy the common state again, because the recovery may have lost changes to it
 		next.Common = 0
 	}
+	return &next
+}
+
+// MissedGroups is AfterRecovery for a home group whose log ends before the other groups were added. id is its
+// old UUID, and hashID is the value for Map.Cluster.
+func (s *State) MissedGroups(id, hashID string) *State {
+	next := *cmp.Or(s, Initial(id))
+	next.Status, next.Cluster = Recovered, hashID
 	return &next
 }
 

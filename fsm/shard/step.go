@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -59,6 +60,7 @@ type Step struct {
 // Env holds the other replicated state that steps depend on.
 type Env struct {
 	ID        string // this group's UUID
+	HashID    string // the UUID that determines the hash key, if a promotion has kept another than ID
 	Version   uint64 // its cluster version
 	Term      uint64
 	Stamp     Stamp
@@ -103,6 +105,7 @@ func (s *State) Apply(st *Step, env *Env) (*State, error) {
 		next = *s
 	case st.Op == Configure:
 		next = *Initial(env.ID)
+		next.Cluster = cmp.Or(env.HashID, env.ID)
 	case st.Op == Await && (env.Used || st.Name == Home):
 		return s, errors.New("only a new, empty cluster can become a group")
 	case st.Op == Await:

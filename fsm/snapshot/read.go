@@ -39,12 +39,17 @@ func (l *loader) read(r io.Reader) (*Loaded, error) {
 		l.corrupt("missing header")
 	}
 	l.header()
-	for first := true; l.err == nil; first = false {
-		if tag := l.next(); first && tag == secShards {
-			l.readShards()
-		} else if !l.section(tag) {
-			break
-		}
+	tag := l.next()
+	if l.err == nil && tag == secPromotion {
+		l.readPromotion()
+		tag = l.next()
+	}
+	if l.err == nil && tag == secShards {
+		l.readShards()
+		tag = l.next()
+	}
+	for l.section(tag) && l.err == nil {
+		tag = l.next()
 	}
 	if l.err == nil && (!l.atEnd() || l.flags&flagLast == 0) {
 		l.corrupt("end marker is not empty")
@@ -80,6 +85,7 @@ type loader struct {
 	members       []system.Member
 	departed      []system.Departure
 	shards        *shard.State
+	promotion     *system.Promotion
 	users         *system.Users
 	settings      []system.Value
 	tokens        []system.Token  // nil before its section
@@ -127,6 +133,8 @@ func (l *loader) section(tag byte) bool {
 		l.readArriving()
 	case tag == secShards:
 		l.corrupt("the sharding state does not follow the header")
+	case tag == secPromotion:
+		l.corrupt("the promotion does not follow the header")
 	case tag == secTokens:
 		l.readTokens()
 	case tag == secWall:
@@ -270,5 +278,5 @@ func (l *loader) finish() {
 		l.corrupt(err.Error())
 		return
 	}
-	l.System = state.WithShards(l.shards)
+	l.System = state.WithPromotion(l.promotion).WithShards(l.shards)
 }

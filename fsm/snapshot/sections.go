@@ -203,6 +203,27 @@ func (l *loader) readImports() {
 	}
 }
 
+// promotion writes the promotion that created the cluster, if any.
+func (c *chunkWriter) promotion(s *Frozen) {
+	if p := s.System.Promotion(); p != nil {
+		c.begin(secPromotion)
+		put(c, p.Encode())
+		c.end()
+	}
+}
+
+func (l *loader) readPromotion() {
+	state, err := system.NewState(l.clusterID, l.version, nil, nil)
+	if err == nil {
+		l.promotion, err = system.DecodePromotion(l.bytes(&l.text))
+	}
+	if err != nil {
+		l.corrupt(err.Error())
+		return
+	}
+	l.createSpace(state.WithPromotion(l.promotion))
+}
+
 // shards writes the sharding state, if any.
 func (c *chunkWriter) shards(s *Frozen) {
 	if state := s.System.Shards(); state != nil {
@@ -221,7 +242,7 @@ func (l *loader) readShards() {
 		l.corrupt(err.Error())
 		return
 	}
-	l.createSpace(state.WithShards(l.shards))
+	l.createSpace(state.WithPromotion(l.promotion).WithShards(l.shards))
 }
 
 func (c *chunkWriter) arriving(s *Frozen) {

@@ -46,8 +46,9 @@ const (
 	secDedup     = 13 // sessions, idempotency keys and the last fencing token (see sections.go)
 	secImports   = 14 // open imports (see sections.go)
 	secAPIs      = 15 // the script API of each function library; follows secLibraries, and is omitted if all are 0
-	secShards    = 16 // the sharding state, as JSON; directly follows the header, because it determines the hash key
+	secShards    = 16 // the sharding state, as JSON; precedes all but secPromotion, because it determines the hash key
 	secArriving  = 17 // the chunks of a key that a slot move has delivered in part
+	secPromotion = 18 // the promotion that created the cluster, as JSON; directly follows the header, because it determines the hash key
 )
 
 // Chunk flags.

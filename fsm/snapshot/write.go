@@ -20,6 +20,7 @@ func Write(w io.Writer, s *Frozen) (int64, error) {
 	}
 	c.writeMagic()
 	c.header(s)
+	c.promotion(s)
 	c.shards(s)
 	c.members(s)
 	c.departed(s)

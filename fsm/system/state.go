@@ -28,6 +28,7 @@ type State struct {
 	imports    []Import     // ordered by name
 	importing  ImportMode   // strictest mode in imports
 	shards     *shard.State // nil if the cluster was never sharded
+	promotion  *Promotion   // nil unless the cluster has replaced another
 }
 
 // maxIDs caps the node IDs that a cluster can ever use. Each costs about 100 bytes in memory and in
@@ -106,17 +107,24 @@ func (s *State) Departure(id string) (Departure, bool) {
 	return Departure{}, false
 }
 
-// HashKey returns the secret for hashing keys. It derives from the cluster UUID, so it is equal
-// within a cluster and differs between clusters.
+// HashID returns the UUID from which the hash key derives.
+func (s *State) HashID() string {
+	switch shards, promotion := s.Shards(), s.Promotion(); {
+	case shards != nil && shards.Cluster != "": // all groups use the same key
+		return shards.Cluster
+	case promotion != nil:
+		return promotion.HashID
+	}
+	return s.ClusterID()
+}
+
+// HashKey returns the secret for hashing keys. It is equal within a cluster, and differs between
+// unrelated clusters.
 func (s *State) HashKey() [16]byte {
 	if s.ClusterID() == "" {
 		return [16]byte{}
 	}
-	id := s.clusterID
-	if s.shards != nil && s.shards.Cluster != "" { // all groups use the same key
-		id = s.shards.Cluster
-	}
-	sum := sha256.Sum256([]byte("raftkv hash key " + id))
+	sum := sha256.Sum256([]byte("raftkv hash key " + s.HashID()))
 	return [16]byte(sum[:16])
 }
 
@@ -189,6 +197,8 @@ func (s *State) Apply(args [][]byte) (*State, error) {
 		return s.dropMember(words[0]), nil
 	case name == cmdAudit && len(words) == 2:
 		return s, nil
+	case name == cmdNoticeDone && len(words) == 2 && s.Promotion() != nil:
+		return s.endNotice(words[0], words[1]), nil
 	case IsUsersSet(args):
 		return s.setUsers(words)
 	case IsSettingsSet(args):

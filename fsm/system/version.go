@@ -25,6 +25,8 @@ func minVersion(name string) uint64 {
 		return feature.Sharding
 	case CmdEvict:
 		return feature.Eviction
+	case cmdNoticeDone:
+		return feature.Promotion
 	}
 	return feature.First
 }

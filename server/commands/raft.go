@@ -18,7 +18,7 @@ import (
 const statusTimeout = 500 * time.Millisecond
 
 func raftCommands() []command {
-	return []command{declRaftAudit, declRaftBackup, declRaftDoctor, declRaftGroup(), declRaftHelp, declRaftInspect(), declRaftJoin, declRaftLeave, declRaftRebuild, declRaftSnapshot, declRaftStatus, declRaftToken(), declRaftTransfer, declRaftUpgrade, declRaftWaitExport}
+	return []command{declRaftAudit, declRaftBackup, declRaftDemote, declRaftDoctor, declRaftGroup(), declRaftHelp, declRaftInspect(), declRaftJoin, declRaftLeave, declRaftPromote(), declRaftRebuild, declRaftSnapshot, declRaftStatus, declRaftToken(), declRaftTransfer, declRaftUpgrade, declRaftWaitExport}
 }
 
 // raftFlags are the flags of commands that change the cluster.

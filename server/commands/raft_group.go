@@ -74,7 +74,7 @@ func (s caller) changeGroups(c api.GroupChange, options [][]byte, w *resp.Writer
 	switch err := shard.CheckName(c.Name); {
 	case len(options) > 0 && !c.Force:
 		return resp.ErrSyntax
-	case err != nil && c.Op != api.UnpinSlots && c.Op != api.CancelChanges:
+	case err != nil && c.Op != api.UnpinSlots && c.Op != api.CancelChanges && c.Op != api.AddPromoted:
 		return resp.Error("ERR " + err.Error())
 	case s.Groups == nil:
 		return errNoGroups

@@ -103,6 +103,8 @@ type Process struct {
 	// Crash terminates the process immediately on behalf of the named DEBUG subcommand. If nil,
 	// those subcommands are rejected.
 	Crash func(how string)
+	// Promoter runs RAFT.PROMOTE and RAFT.DEMOTE. If nil, they are rejected.
+	Promoter api.Promoter
 	// Stop starts a graceful shutdown. If nil, SHUTDOWN is rejected.
 	Stop func()
 	// Await waits for at most d, or until ctx is done. Periodic tasks sleep through it so that

@@ -91,7 +91,11 @@ func danger(name string, decl *spec.Command) (effect string, severe bool) {
 		return "is meant for raftkv import, and can block writes or change any data", false
 	case "RAFT.TOKEN OFF":
 		return "lets nodes join without a token", false
-	case "RAFT.JOIN":
+	case "RAFT.PROMOTE COMMIT", "RAFT.PROMOTE REJOIN", "RAFT.PROMOTE GROUPS":
+		return "is meant for raftkv promote and raftkv failback, and can replace the cluster", true
+	case "RAFT.PROMOTE FORGET":
+		return "lets a member of the old cluster keep serving if it returns", true
+	case "RAFT.JOIN", "RAFT.DEMOTE":
 		return "changes the members of the cluster", false
 	case "RAFT.GROUP ADD":
 		return "adds a group and moves slots to it; with FORCE, it gives up the keys of a lost group", false

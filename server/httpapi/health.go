@@ -89,6 +89,8 @@ func (s *Server) notReadyReason(ctx context.Context, err error) string {
 	defer cancel()
 	status := s.Cluster.Status(ctx)
 	switch {
+	case status.Role == api.Retired:
+		return api.ErrRetired.Error()
 	case status.Role == api.Removed:
 		return "this node was removed from its cluster; stop it, and use a member"
 	case status.Role == api.Diverged:

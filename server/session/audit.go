@@ -13,6 +13,7 @@ import (
 var auditedRequests = []string{
 	"acl|deluser", "acl|load", "acl|save", "acl|setuser", "config|set", "debug", "raft.join", "raft.leave",
 	"raft.rebuild", "raft.token|create", "raft.token|off", "raft.transfer", "raft.upgrade", "shutdown",
+	"raft.demote", "raft.promote|commit", "raft.promote|forget", "raft.promote|groups", "raft.promote|rejoin",
 }
 
 // ClientAddress returns the client's address, even over HTTP.

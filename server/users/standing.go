@@ -16,7 +16,7 @@ const (
 	RecoveredHome                 // its group is the home group, and has not been added again
 	Recovered                     // its group is another one, and has not been added again
 	Retired                       // its group was removed or replaced
-	Removed                       // the node was removed
+	Removed                       // the node was removed, or its cluster was replaced by a promotion
 )
 
 // position is what determines a node's Standing.
@@ -29,7 +29,7 @@ type position struct {
 
 func (p *position) standing(revision uint64) Standing {
 	switch s := p.shards; {
-	case p.membership == api.IsRemoved:
+	case p.membership == api.IsRemoved, p.membership == api.IsRetired:
 		return Removed
 	case s != nil && s.Status == shard.Retired:
 		return Retired

@@ -19,12 +19,16 @@ type Table struct {
 	raw      *system.Users
 	standing Standing
 	group    string
+	retired  bool
 
 	defaultAccount atomic.Pointer[Account] // caches Default
 }
 
 // Standing returns the node's standing.
 func (t *Table) Standing() Standing { return t.standing }
+
+// IsRetired reports whether a promotion is the reason for the standing Removed.
+func (t *Table) IsRetired() bool { return t.retired }
 
 // Group returns the name of the node's group, or "" for the home group.
 func (t *Table) Group() string { return t.group }

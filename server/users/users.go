@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -119,6 +120,7 @@ func (u *Users) MarkCaughtUp() {
 // publishLocked puts raw and the node's standing into effect, if either has changed.
 func (u *Users) publishLocked(raw *system.Users) {
 	old, next := u.Table(), &Table{owner: u, raw: raw, standing: u.position.standing(raw.Rev()), group: u.position.group}
+	next.retired = u.position.membership == api.IsRetired
 	moved := old.standing != next.standing || old.group != next.group || old.IsCopy() != next.IsCopy()
 	if old.raw == raw && !moved {
 		return

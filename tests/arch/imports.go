@@ -118,7 +118,7 @@ var rules = []rule{
 	{"cluster/keyring", nil},
 	{"cluster/logstore", []string{"cluster/sys/statfs", "cluster/sys/atomicfile", "cluster/sys/ticker", "cluster/sys/maxprocs", "cluster/sys/uring"}},
 	// The offline tools may query other nodes, but never start one.
-	{"cluster/offline", []string{"cluster/sys/atomicfile", "cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/sys/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp"}},
+	{"cluster/offline", []string{"cluster/api", "cluster/sys/atomicfile", "cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/sys/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp"}},
 	{"cluster/poison", []string{"cluster/api", "cluster/sys/ticker", "cluster/datadir", "cluster/describe", "cluster/faults", "fsm", "fsm/entry"}},
 	{"cluster/internal/quorum", nil},
 	{"cluster/internal/forward", []string{"cluster/api", "cluster/internal/batch", "cluster/faults", "fsm/entry", "fsm/chunk", "resp"}},
@@ -133,6 +133,7 @@ var rules = []rule{
 	// The parts of a node reach each other through interfaces, and import only package peer.
 	{"cluster/internal/peer", with(nodeParts, "cluster/internal/cloneguard", "cluster/poison")},
 	{"cluster/internal/write", with(nodeParts, "resp/spec", "cluster/internal/batch", "cluster/internal/blocking", "cluster/internal/forward", "cluster/logstore", "fsm/chunk", "resp")},
+	{"cluster/internal/promotion", nodeParts},
 	{"cluster/internal/read", with(nodeParts, "cluster/faults", "cluster/internal/cloneguard")},
 	{"cluster/internal/learner", nodeParts},
 	{"cluster/internal/leadership", with(nodeParts, "cluster/internal/peer")},
@@ -189,6 +190,7 @@ var rules = []rule{
 	{"cmd/internal/admin", []string{"cluster/api", "cmd/internal/client", "resp", "server/observe/diagnosis"}},
 	{"cmd/internal/completion", []string{"cmd/internal/config"}},
 	{"cmd/internal/shard/group", []string{"cmd/internal/admin", "cmd/internal/config", "cmd/internal/status", "cmd/internal/terminal", "server/observe/diagnosis"}},
+	{"cmd/internal/promote", []string{"cluster/api", "cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal"}},
 	{"cmd/internal/upgrade", []string{"cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal"}},
 	{"cmd/internal/members", []string{"cluster/api", "cmd/internal/admin", "cmd/internal/config", "cmd/internal/status", "cmd/internal/terminal", "server/observe/diagnosis"}},
 	{"cmd/internal/keys", []string{"cluster/sys/atomicfile", "cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal", "server/observe/keyusage"}},
@@ -211,6 +213,7 @@ var rules = []rule{
 	{"tests/internal/script", []string{"tests/**", "resp"}},
 	{"tests/support/peer", []string{"fsm", "fsm/entry", "fsm/system", "resp", "resp/spec"}},
 	{"tests/compat", []string{"tests/**", "fsm/entry", "fsm/rdb", "fsm/system", "resp", "resp/spec"}},
+	{"tests/regions", []string{"tests/**", "resp"}},
 	{"tests/compat/forward", []string{"tests/**", "resp"}},
 	{"tests/support/keys", []string{"cluster/keyring"}},
 	{"tests/support/overrides", []string{"fsm/system"}},

@@ -328,7 +328,7 @@ func (w *observer) aroundTheKeys(t *testing.T) {
 			for _, words := range [][]string{
 				{"ACL", "SETUSER", "app", "allkeys"}, {"ACL", "LIST"}, {"ACL", "GETUSER", "default"}, {"ACL", "DELUSER", "nothing"}, {"ACL", "LOG"}, {"CONFIG", "SET", "requirepass", ""}, {"CONFIG", "GET", "*"},
 				{"CLIENT", "LIST"}, {"CLIENT", "KILL", "USER", "default"}, {"FLUSHALL"}, {"FLUSHDB"}, {"SWAPDB", "0", "1"}, {"KEYS", "*"}, {"INFO"}, {"SHUTDOWN"}, {"SLOWLOG", "GET"}, {"MONITOR"},
-				{"RAFT.JOIN", "nodeX", "127.0.0.1:1"}, {"RAFT.LEAVE", "node2"}, {"RAFT.TRANSFER"}, {"RAFT.UPGRADE"}, {"RAFT.TOKEN", "CREATE"}, {"RAFT.TOKEN", "OFF"}, {"RAFT.REBUILD"}, {"RAFT.SNAPSHOT"}, {"DEBUG", "SLEEP", "0"}, {"SAVE"},
+				{"RAFT.JOIN", "nodeX", "127.0.0.1:1"}, {"RAFT.LEAVE", "node2"}, {"RAFT.TRANSFER"}, {"RAFT.DEMOTE", "node2"}, {"RAFT.PROMOTE", "STATE"}, {"RAFT.PROMOTE", "COMMIT", "{}"}, {"RAFT.UPGRADE"}, {"RAFT.TOKEN", "CREATE"}, {"RAFT.TOKEN", "OFF"}, {"RAFT.REBUILD"}, {"RAFT.SNAPSHOT"}, {"DEBUG", "SLEEP", "0"}, {"SAVE"},
 			} {
 				for _, f := range forms {
 					got := c.send(f.raw(words))

@@ -182,7 +182,9 @@ func (t *Tracker) AtLeader(ctx context.Context, req rpc.Request, local func(cont
 // CallLeader runs a request on the leader: by calling the local function if this node is the
 // leader, and by RPC otherwise. If there is no leader, it waits up to LeaderWait for one.
 func (t *Tracker) CallLeader(ctx context.Context, req rpc.Request, local func(context.Context) error) error {
-	if t.State.Identity().State == datadir.Left {
+	if id := t.State.Identity(); id.Successor != nil {
+		return api.ErrRetired
+	} else if id.State == datadir.Left {
 		return api.Refusef("%s was removed from its cluster; ask a member", t.State.ID)
 	}
 	wait, cancel := context.WithTimeout(ctx, t.LeaderWait)

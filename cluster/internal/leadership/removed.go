@@ -47,8 +47,11 @@ func (f *FormerCluster) Observe(o replica.View) {
 // checkRemoved returns an error if this node was removed. The error names the leader if it is
 // known.
 func (f *FormerCluster) checkRemoved() error {
-	if f.State.Identity().State != datadir.Left {
+	switch id := f.State.Identity(); {
+	case id.State != datadir.Left:
 		return nil
+	case id.Successor != nil:
+		return api.ErrRetired
 	}
 	if leader, ok := f.leader(); ok {
 		return &api.NotLeaderError{Leader: leader}
@@ -60,7 +63,7 @@ func (f *FormerCluster) checkRemoved() error {
 func (f *FormerCluster) leader() (system.Member, bool) {
 	const valid = 2 * time.Second
 	o := f.latest.Load()
-	if o == nil || o.Leader.ID == "" || o.Leader.ID == f.State.ID || time.Since(o.received) > valid {
+	if o == nil || o.Leader.ID == "" || o.Leader.ID == f.State.ID || time.Since(o.received) > valid || f.State.Identity().Successor != nil {
 		return system.Member{}, false
 	}
 	return o.Leader, true
@@ -68,6 +71,9 @@ func (f *FormerCluster) leader() (system.Member, bool) {
 
 // Members returns the last known members, excluding this node.
 func (f *FormerCluster) Members() []system.Member {
+	if f.State.Identity().Successor != nil { // clients must not be sent to a replaced cluster
+		return nil
+	}
 	members := f.Machine.Members()
 	if noted, newer := f.Book.Members(f.State.Applied.Index.Load()); newer {
 		members = noted

@@ -283,7 +283,7 @@ func (m *Admin) postpone(why error) {
 }
 
 // Reconcile completes membership changes, including those begun by earlier leaders. It promotes
-// learners that have caught up and removes departed nodes from the configuration.
+// learners that have caught up, demotes voters that are to be learners, and removes departed nodes.
 func (m *Admin) Reconcile() {
 	for m.Tasks.Ctx.Err() == nil {
 		m.Tasks.AwaitTick(m.State.HasPeers(), 2*ticker.MinPeriod)
@@ -295,6 +295,8 @@ func (m *Admin) Reconcile() {
 			var err error
 			if _, gone := m.Machine.Departure(string(s.ID)); gone {
 				err = m.finishRemoval(string(s.ID))
+			} else if m.demotable(s) {
+				err = m.finishDemotion(s)
 			} else if m.promotable(s) && m.caughtUp(string(s.ID), term) {
 				err = m.promote(s.ID, false)
 			}

@@ -74,6 +74,7 @@ func (l *Lifecycle) Claimed(by transport.Peer) {
 		if !slices.Contains(id.Seeds, by.Addr) && !l.wasRemoved(by) {
 			l.recordCaller(by)
 		}
+	case l.State.Machine.Promotion() != nil: // the old members call until they get their notice
 	case id.State == datadir.Bootstrapper && !l.Discovery.loggedDuplicate.Swap(true):
 		l.Log.Error("this node's ID is in use in two clusters; clients may write to both, so stop the cluster whose data you do not need",
 			"cluster", id.Cluster, "other-cluster", by.Cluster, "called-by", by.ID, "at", by.Addr)

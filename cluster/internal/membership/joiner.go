@@ -215,7 +215,7 @@ func describeFailure(seed string, err error) string {
 // The node keeps serving its own.
 func (j *Joiner) warnIfJoinIgnored() {
 	id := j.State.Identity()
-	if id.State != datadir.Bootstrapper {
+	if id.State != datadir.Bootstrapper || j.State.Machine.Promotion() != nil { // a promoted learner keeps its flags
 		return
 	}
 	for _, seed := range seedAddresses(j.Tasks.Ctx, j.JoinAddrs) {

@@ -4,6 +4,7 @@
 package membership
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -34,8 +35,9 @@ type Lifecycle struct {
 
 	Disk      *replica.DiskHealth
 	Former    FormerCluster
-	StartRaft func() error         // called with mu held
-	onChange  func(api.Membership) // may be nil; called with mu held
+	StartRaft func() error            // called with mu held
+	OnRetire  func(datadir.Successor) // may be nil; called with mu held
+	onChange  func(api.Membership)    // may be nil; called with mu held
 
 	mu          sync.Mutex    // held during state transitions
 	inviting    string        // guarded by mu; the node that this uninitialized node is inviting
@@ -60,6 +62,8 @@ func (l *Lifecycle) OnChange(fn func(api.Membership)) {
 func (l *Lifecycle) report(id datadir.Identity) {
 	switch {
 	case l.onChange == nil:
+	case id.Successor != nil:
+		l.onChange(api.IsRetired)
 	case id.State == datadir.Left:
 		l.onChange(api.IsRemoved)
 	case id.State == datadir.Bootstrapper:
@@ -71,11 +75,15 @@ func (l *Lifecycle) report(id datadir.Identity) {
 	}
 }
 
-// Start starts Raft, unless the node is uninitialized.
+// Start starts Raft, unless the node is uninitialized or retired.
 func (l *Lifecycle) Start() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.Dir.Identity().State == datadir.Uninitialized {
+	switch id := l.Dir.Identity(); {
+	case id.State == datadir.Uninitialized:
+		return nil
+	case id.Successor != nil:
+		l.logRetired(id)
 		return nil
 	}
 	return l.StartRaft()
@@ -324,4 +332,36 @@ func (l *Lifecycle) markRemoved(o replica.View, invitations uint64) error {
 	l.State.Changed.Broadcast()
 	l.Tasks.Go(func() { r.Stop() })
 	return nil
+}
+
+// Retire durably records that a promotion has replaced this node's cluster, and returns once Raft has
+// stopped. The node stops serving even if it cannot write the record. Retire is idempotent.
+func (l *Lifecycle) Retire(successor datadir.Successor) error {
+	l.mu.Lock()
+	if l.Tasks.Ctx.Err() != nil {
+		l.mu.Unlock()
+		return api.ErrShutdown
+	}
+	id := l.Dir.Identity()
+	isNews := id.Successor == nil
+	id.State, id.Successor = datadir.Left, &successor
+	l.Dir.SetUnsaved(id)
+	if isNews {
+		if l.logRetired(id); l.OnRetire != nil {
+			l.OnRetire(successor)
+		}
+		l.report(id)
+		l.State.Changed.Broadcast()
+	}
+	err := l.Dir.Save(id)
+	l.mu.Unlock()
+	if r := l.State.Raft.Load(); r != nil {
+		err = errors.Join(err, r.Stop())
+	}
+	return err
+}
+
+func (l *Lifecycle) logRetired(id datadir.Identity) {
+	l.Log.Warn("this node is retired, because the learners of its cluster were promoted; its log entries after last-kept-index are not in the new cluster; see raftkv help regions",
+		"cluster", id.Cluster, "new-cluster", id.Successor.Cluster, "last-kept-index", id.Successor.Index)
 }

@@ -46,6 +46,14 @@ func (g *QuorumGuard) allowRemoval(ctx context.Context, id string) error {
 	return nil
 }
 
+// allowDemotion is like allowRemoval for a voter that becomes a learner.
+func (g *QuorumGuard) allowDemotion(ctx context.Context, id string) error {
+	if err := g.check(ctx, slices.DeleteFunc(g.State.Voters(), func(voter string) bool { return voter == id }), ""); err != nil {
+		return api.Refusef("demoting %s would leave no quorum: %v", id, err)
+	}
+	return nil
+}
+
 // allowPromotion returns a refusal if there would be no reachable quorum after promoting the given
 // learner.
 func (g *QuorumGuard) allowPromotion(ctx context.Context, id string) error {
@@ -134,7 +142,7 @@ func describeVoter(id string, p peer.Progress, err error, commit uint64) quorum.
 		v.Unavailable = "does not answer"
 	case p.Ending:
 		v.Unavailable = "is shutting down"
-	case p.Waits, p.Role == api.Removed:
+	case p.Waits, p.Role.HasLeft():
 		v.Unavailable = "cannot vote"
 	case p.Commit < commit:
 		v.Unavailable = "has not caught up"

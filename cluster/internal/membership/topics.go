@@ -15,6 +15,7 @@ var (
 	TopicVoid           = rpc.NewTopic[VoidRequest, bool](rpc.KindVoid)
 	TopicToken          = rpc.NewTopic[TokenRequest, struct{}](rpc.KindToken)
 	TopicLeave          = rpc.NewTopic[LeaveRequest, struct{}](rpc.KindLeave)
+	TopicDemote         = rpc.NewTopic[DemoteRequest, struct{}](rpc.KindDemote)
 	TopicRemoved        = rpc.NewTopic[replica.View, struct{}](rpc.KindRemoved)
 	TopicAnnounce       = rpc.NewTopic[system.Member, struct{}](rpc.KindAnnounce)
 	TopicRelay          = rpc.NewTopic[system.Member, struct{}](rpc.KindRelay)

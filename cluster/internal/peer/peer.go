@@ -117,7 +117,9 @@ func (p *Monitor) Progress() Progress {
 
 // Role returns this node's current role.
 func (p *Monitor) Role() api.Role {
-	if p.State.Identity().State == datadir.Left {
+	if id := p.State.Identity(); id.Successor != nil {
+		return api.Retired
+	} else if id.State == datadir.Left {
 		return api.Removed
 	}
 	r := p.State.Raft.Load()

@@ -44,6 +44,9 @@ const (
 	KindPrepareVersion // the cluster version is about to rise
 	KindQuery          // a request on a topic that the server defines; see api.Queries
 	KindGroup          // a request to the leader of a group; see api.GroupCalls
+	KindNotice         // open: tells a member of a replaced cluster of the promotion
+	KindForget         // gives up on such a notice
+	KindDemote
 
 	KindClock transport.Kind = 100 // requests a node's wall clock
 )

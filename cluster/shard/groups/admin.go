@@ -71,6 +71,10 @@ func (a *admin) handleChange(ctx context.Context, _ header, c api.GroupChange) (
 		err = fmt.Errorf("this is group %s, not the home group", s.Self)
 	case s.Status == shard.Retired:
 		err = errors.New("this home group was replaced by a recovered one")
+	case c.Op == api.AddPromoted:
+		if err = a.readmitPromoted(ctx, c, &next); err == errUnchanged {
+			return s.Revision, nil
+		}
 	case !s.Has(shard.Home, a.Machine.ClusterID()):
 		err = a.readmitHome(ctx, c, &next)
 	case c.Op == api.AddGroup:

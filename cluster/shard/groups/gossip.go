@@ -107,12 +107,16 @@ func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d) }
 // exchange runs one round of gossip with another group. Afterward both have the newer of their directories,
 // and know each other's slots and members.
 func (g *gossip) exchange(ctx context.Context, group string) error {
+	return g.exchangeBy(ctx, g.callOnce, group)
+}
+
+func (g *gossip) exchangeBy(ctx context.Context, call api.CallFunc, group string) error {
 	s := g.state()
 	other, _ := s.Group(group)
-	answer, err := topicMap.Call(ctx, g.callOnce, group, g.message(s.Revision))
+	answer, err := topicMap.Call(ctx, call, group, g.message(s.Revision))
 	g.liveness.record(group, !errors.Is(err, api.ErrNoLeader) && !errors.Is(err, api.ErrUnknownOutcome))
 	if err == nil && answer.Revision < s.Revision {
-		answer, err = topicMap.Call(ctx, g.callOnce, group, g.message(answer.Revision))
+		answer, err = topicMap.Call(ctx, call, group, g.message(answer.Revision))
 	}
 	if err != nil {
 		return err

@@ -68,11 +68,12 @@ type Config struct {
 // Coordinator implements api.Groups.
 type Coordinator struct {
 	*router
-	gossip  *gossip
-	mover   *mover
-	target  *target
-	admin   *admin
-	holders [api.HoldKinds]holder
+	gossip   *gossip
+	mover    *mover
+	target   *target
+	admin    *admin
+	holders  [api.HoldKinds]holder
+	learners learnerProgress
 	// resources is set by OnResources. Requests may arrive before that.
 	resources atomic.Pointer[func(context.Context) api.Resources]
 }

@@ -18,14 +18,14 @@ const (
 	// releaseInterval is how often a leader checks the age of the kept copies.
 	releaseInterval = time.Second
 	// maxOutage is how long a copy is kept beyond system.MoveRetention while the slots' new owner is not
-	// active.
+	// active, or its learners lack them.
 	maxOutage = 24 * time.Hour
 )
 
 // releaseKept deletes the copies that this group keeps of moved slots, once their retention has passed.
 func (m *mover) releaseKept(ctx context.Context) {
 	for m.await(ctx, func() bool { return len(m.state().Releasable()) > 0 }) {
-		s, serves := m.state(), make(map[string]bool)
+		s, safe := m.state(), make(map[string]bool)
 		retention := time.Duration(m.Machine.Setting(system.MoveRetention)) * time.Second
 		now, _ := m.Replica.Clocks()
 		for _, k := range s.Releasable() {
@@ -33,12 +33,12 @@ func (m *mover) releaseKept(ctx context.Context) {
 			if age < retention {
 				continue
 			}
-			if _, listed := s.Group(k.Target); listed && retention > 0 && age < retention+maxOutage {
-				if _, asked := serves[k.Target]; !asked {
+			if _, listed := s.Group(k.Target); listed && age < retention+maxOutage {
+				if _, asked := safe[k.Target]; !asked {
 					r, err := topicReport.Call(ctx, m.callOnce, k.Target, reportRequest{Taken: s.Owners.Of(k.Target)})
-					serves[k.Target] = err == nil && r.Status == shard.Active
+					safe[k.Target] = !r.LearnersBehind && (retention == 0 || err == nil && r.Status == shard.Active)
 				}
-				if !serves[k.Target] {
+				if !safe[k.Target] {
 					continue
 				}
 			}

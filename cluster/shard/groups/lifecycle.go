@@ -172,6 +172,9 @@ func (a *admin) readmitHome(ctx context.Context, c api.GroupChange, next *shard.
 }
 
 func (a *admin) errNotReadmitted() error {
+	if a.Machine.Promotion() != nil {
+		return fmt.Errorf("group %s was promoted, and serves no keys until raftkv promote has finished; run it again if it was interrupted", a.state().Self)
+	}
 	self, _, _ := a.Replica.Leader()
 	return fmt.Errorf("group %s was recovered, and serves no keys until you run RAFT.GROUP ADD %[1]s %s in the home group", a.state().Self, self.Raft)
 }

@@ -32,6 +32,9 @@ type report struct {
 	Owners     shard.Table      `json:",omitempty"`
 	Given      *shard.Move      `json:",omitempty"` // a move to the caller that waits for TAKE
 	Copies     []shard.KeptCopy `json:",omitempty"`
+	Replaces   string           `json:",omitempty"` // the group's UUID before its promotion
+	// LearnersBehind is set if the request has Taken; see learnersLackMoves.
+	LearnersBehind bool `json:",omitempty"`
 }
 
 // List implements api.Groups.
@@ -103,6 +106,10 @@ func (c *Coordinator) handleReport(ctx context.Context, h header, q reportReques
 	if s.Status == shard.Active && lacksEpochs(s, q.Taken) {
 		r.Status = api.GroupOutdated
 	}
+	if p := c.Machine.Promotion(); p != nil {
+		r.Replaces = p.Replaces
+	}
+	r.LearnersBehind = len(q.Taken) > 0 && c.learnersLackMoves(s)
 	if q.Owners {
 		if r.Owners = s.Owners; s.Out != nil && s.Out.Phase == shard.Given && s.Out.Target == h.From {
 			r.Given = &s.Out.Move

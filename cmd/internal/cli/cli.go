@@ -24,6 +24,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/keys"
 	"github.com/raftkv/raftkv/cmd/internal/members"
+	"github.com/raftkv/raftkv/cmd/internal/promote"
 	"github.com/raftkv/raftkv/cmd/internal/rediscli"
 	"github.com/raftkv/raftkv/cmd/internal/shard/group"
 	"github.com/raftkv/raftkv/cmd/internal/status"
@@ -42,7 +43,7 @@ const (
 
 	exitDegraded    = 5 // the verdicts of raftkv status
 	exitUnavailable = 6
-	exitNoAnswer    = 7 // status, top, members, group, upgrade or keys reached no node
+	exitNoAnswer    = 7 // a command that administers a cluster reached no node
 )
 
 // environment is the process state passed to a subcommand, so that tests can substitute it.
@@ -114,6 +115,8 @@ func subcommands() []subcommand {
 		{"members", runMembers, new(members.Flags)},
 		{"group", runGroup, new(group.Flags)},
 		{"upgrade", runUpgrade, new(upgrade.Flags)},
+		{"promote", runPromote, new(promote.Flags)},
+		{"failback", runFailback, new(promote.FailbackFlags)},
 		{"completion", runCompletion, new(completion.Flags)},
 	}
 }

@@ -73,6 +73,8 @@ type process struct {
 	removePID       func()          // nil until the PID file is written
 	version, commit string
 	latency         *latency.Monitor
+	stopTasks       context.CancelFunc // ends the background tasks that start has begun
+	switchFailure   string             // see restart
 }
 
 // runNode runs a node, in the background if it is configured so.
@@ -137,17 +139,26 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
-	p := &process{
-		cfg: cfg, log: log, settings: values, machine: fsm.New(), metrics: metrics.New(),
-		failed: make(chan error, 1), stop: make(chan struct{}), latency: latency.NewMonitor(&values.LatencyThreshold), parent: parent,
-		stdout: env.stdout,
+	for again, last := true, (restart{}); again; last, again = errors.AsType[restart](err) {
+		p := &process{
+			cfg: cfg, log: log, settings: values, machine: fsm.New(), metrics: metrics.New(), switchFailure: last.failure,
+			failed: make(chan error, 1), stop: make(chan struct{}), latency: latency.NewMonitor(&values.LatencyThreshold), parent: parent,
+			stdout: env.stdout,
+		}
+		err = p.run(env, limiter, signals, hangups)
 	}
+	return err
+}
+
+// run starts the node, and returns when it has stopped.
+func (p *process) run(env environment, limiter *gctune.Limiter, signals, hangups chan os.Signal) error {
 	p.version, p.commit = config.Release()
 	p.machine.SetReadScheduler(maxprocs.NewReadScheduler())
 	p.limitWorkingMemory(limiter)
-	uring.SetEnabled(cfg.IOUring != "no")
+	uring.SetEnabled(p.cfg.IOUring != "no")
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	p.stopTasks = cancel
 	defer p.removePIDFile()
 	defer p.closeAuditLog()
 	if err := p.start(ctx); err != nil {
@@ -184,6 +195,9 @@ func (p *process) start(ctx context.Context) (err error) {
 		}
 	}()
 	if err := p.openPorts(); err != nil {
+		return err
+	}
+	if err := p.switcher().Finish(); err != nil {
 		return err
 	}
 	if err := p.takeOverRedisFiles(); err != nil {
@@ -277,7 +291,8 @@ func (p *process) serve(what string, fn func() error) {
 // requestShutdown implements the SHUTDOWN command.
 func (p *process) requestShutdown() { p.stopOnce.Do(func() { close(p.stop) }) }
 
-// wait blocks until the node has stopped. It returns nil after a requested, graceful shutdown.
+// wait blocks until the node has stopped. It returns nil after a requested, graceful shutdown, and
+// a restart after a switch to another cluster.
 func (p *process) wait(signals <-chan os.Signal) error {
 	select {
 	case s := <-signals:
@@ -285,6 +300,8 @@ func (p *process) wait(signals <-chan os.Signal) error {
 		p.applyShutdownSetting(s == syscall.SIGINT)
 	case <-p.stop:
 		p.log.Info("stopping", "command", "SHUTDOWN")
+	case s := <-p.node.Switches():
+		return p.switchCluster(s)
 	case err := <-p.failed:
 		p.log.Error("stopping", "error", err)
 		p.shutdown(signals)

@@ -40,6 +40,7 @@ func (p *process) openNode() (err error) {
 		LogStore: logstore.Kind(p.cfg.LogStore), Keys: p.keys, Network: cluster.Network(p.cfg.Network),
 		TLS: p.certs.raftTLS(), JoinToken: string(p.cfg.JoinToken), Group: p.cfg.Group, Home: p.cfg.Home,
 		AutoUpgrade:    p.cfg.AutoUpgrade,
+		SwitchFailure:  p.switchFailure,
 		LeaderPriority: int(p.cfg.LeaderPriority), RetryEntry: p.cfg.RetryEntry, Tap: p.backups.tap(), OwnsProcess: true, DescribeClient: func(id int64) string { return p.server.DescribeClient(id) },
 	}, p.machine)
 	var netErr *net.OpError
@@ -72,7 +73,7 @@ func (p *process) newServers() {
 		Process: commands.Process{
 			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absPath(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },
-			Crash:   crash, Stop: p.requestShutdown, LeaderPriority: p.node.LeaderPriority(), Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
+			Crash:   crash, Stop: p.requestShutdown, Promoter: p.node.Promoter(), LeaderPriority: p.node.LeaderPriority(), Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
 			Files: p.newSaver(), Backups: p.backups.source, Schedule: p.backups.schedule, Archiver: p.backups.archiver, KeyUsage: p.newKeyUsage(), Memory: p.memory, Await: ticker.Await, RedisVersion: p.cfg.RedisVersion,
 		},
 	}, p.node, p.machine)

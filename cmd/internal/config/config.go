@@ -115,6 +115,8 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"    raftkv members     list, add, remove or replace nodes, or transfer leadership\n" +
 	"    raftkv group       list, add or remove the groups of a sharded cluster, or move slots\n" +
 	"    raftkv upgrade     finalize an upgrade, once all nodes run the new binary\n" +
+	"    raftkv promote     replace a lost region with its learners\n" +
+	"    raftkv failback    move a promoted cluster back to its old nodes\n" +
 	"    raftkv import      import data from a Redis server, RDB file or AOF\n" +
 	"    raftkv backup      back up a running cluster to an RDB file\n" +
 	"    raftkv restore     restore a backup into a new or running cluster\n" +

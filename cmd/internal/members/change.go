@@ -204,6 +204,22 @@ func checkRemoval(members []diagnosis.Member, id string) error {
 	return nil
 }
 
+func (c *change) demote(ctx context.Context, id string) error {
+	accepted := false
+	err := c.repeat(ctx, func() error {
+		if m := c.report.Member(id); accepted && m != nil && !m.Voter && !m.Suspended {
+			return nil
+		}
+		err := c.send(ctx, "RAFT.DEMOTE", id)
+		accepted = errors.Is(err, errRepeat)
+		return err
+	})
+	if err == nil {
+		c.log.Printf("%s is a learner.", id)
+	}
+	return err
+}
+
 // transfer moves leadership to the member id or, if id is empty, to any other voter.
 func (c *change) transfer(ctx context.Context, id string) error {
 	request, from := []string{"RAFT.TRANSFER"}, c.report.Leader
@@ -246,7 +262,7 @@ func (c *change) warnOfPriority() {
 // checkQuorum refuses a change that the cluster cannot commit.
 func (c *change) checkQuorum() error {
 	for _, f := range c.report.Findings {
-		if f.Code == diagnosis.NoQuorum || f.Code == diagnosis.NodeRemoved {
+		if f.Code == diagnosis.NoQuorum || f.Code == diagnosis.NodeRemoved || f.Code == diagnosis.NodeRetired {
 			return fmt.Errorf("nothing was changed: %s %s", f.Cause, f.Next)
 		}
 	}

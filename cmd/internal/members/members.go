@@ -18,7 +18,7 @@ import (
 
 // Flags is the command line of raftkv members.
 type Flags struct {
-	Action string   `arg:"" optional:"" default:"list" enum:"list,add,remove,replace,transfer" help:"list (the default), add, remove, replace or transfer."`
+	Action string   `arg:"" optional:"" default:"list" enum:"list,add,remove,replace,demote,transfer" help:"list (the default), add, remove, replace, demote or transfer."`
 	Args   []string `arg:"" optional:"" name:"argument" help:"Node IDs and a Raft address, as shown above."`
 	config.Remote
 	Learner bool          `group:"other" help:"With add: the node replicates, but never votes."`
@@ -36,6 +36,7 @@ func (*Flags) Describe() (name, description string) {
 		"    remove ID                    remove a node\n" +
 		"    replace ID                   readmit a node that has lost its disk\n" +
 		"    replace ID NEW-ID RAFT-ADDR  replace a node with another\n" +
+		"    demote ID                    make a voter a learner\n" +
 		"    transfer [ID]                transfer leadership\n\n" +
 		"A running node is removed only after its replacement votes. A dead node is removed first, so that the quorum does not grow. " +
 		"A change that would leave no quorum is refused. See raftkv help operating.\n\n" +
@@ -53,6 +54,7 @@ func (f *Flags) Check() error {
 		"add":      {n == 2, "ID RAFT-ADDR"},
 		"remove":   {n == 1, "one ID"},
 		"replace":  {n == 1 || n == 3, "ID, or ID NEW-ID RAFT-ADDR"},
+		"demote":   {n == 1, "one ID"},
 		"transfer": {n <= 1, "at most one ID"},
 	}[f.Action]
 	switch {
@@ -120,6 +122,8 @@ func (f *Flags) apply(ctx context.Context, c *change) error {
 		return fmt.Errorf("no member has the ID %s; the members are %s", id, c.memberIDs())
 	case f.Action == "remove":
 		return c.remove(ctx, id, f.Force)
+	case f.Action == "demote":
+		return c.demote(ctx, id)
 	case f.Action == "transfer":
 		return c.transfer(ctx, id)
 	}

@@ -91,7 +91,7 @@ func severityStyle(s diagnosis.Severity) terminal.Style {
 // Role returns a member's role, colored by what it means for the cluster.
 func Role(m *diagnosis.Member) terminal.Line {
 	styles := map[api.Role]terminal.Style{
-		api.Leader: terminal.Green, api.Candidate: terminal.Yellow, api.Down: terminal.Red, api.Diverged: terminal.Red, api.Removed: terminal.Red,
+		api.Leader: terminal.Green, api.Candidate: terminal.Yellow, api.Down: terminal.Red, api.Diverged: terminal.Red, api.Removed: terminal.Red, api.Retired: terminal.Red,
 	}
 	return styles[api.Role(m.Role)].Text(m.Role)
 }

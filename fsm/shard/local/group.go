@@ -98,7 +98,7 @@ func (g *Group) Apply(s *system.State, args [][]byte, env *Env) (next *system.St
 
 func (g *Group) stepEnv(s *system.State, env *Env) *shard.Env {
 	return &shard.Env{
-		ID: s.ClusterID(), Version: s.Effective(), Term: env.Term, Used: g.keys.Counter() != 0,
+		ID: s.ClusterID(), HashID: s.HashID(), Version: s.Effective(), Term: env.Term, Used: g.keys.Counter() != 0,
 		Stamp:   shard.Stamp{Now: env.Now, Wall: env.Now + g.keys.WallOffset(), Fence: env.Dedup.LastFence(), ScriptTime: env.Scripts.LastTime()},
 		OneSlot: s.Setting(system.CrossSlot) == system.CrossSlotRefuse,
 		Importing: slices.ContainsFunc(s.Imports(), func(imp system.Import) bool {

@@ -18,7 +18,7 @@ var harmlessCommands = []string{
 	"client|setinfo", "client|setname", "cluster|info", "cluster|keyslot", "cluster|links", "cluster|myid", "cluster|myshardid",
 	"cluster|nodes", "cluster|replicas", "cluster|shards", "cluster|slaves", "cluster|slots", "command", "config|get", "discard",
 	"echo", "exec", "hello", "info", "multi", "ping", "punsubscribe", "quit", "raft.doctor", "raft.group|list", "raft.help",
-	"raft.inspect|history", "raft.level", "raft.node", "raft.read", "raft.status", "readonly", "readwrite", "replconf", "reset",
+	"raft.inspect|history", "raft.level", "raft.node", "raft.promote|state", "raft.read", "raft.status", "readonly", "readwrite", "replconf", "reset",
 	"role", "select", "sentinel|ckquorum", "sentinel|get-master-addr-by-name", "sentinel|master", "sentinel|masters",
 	"sentinel|myid", "sentinel|replicas", "sentinel|sentinels", "sentinel|slaves", "sunsubscribe", "time", "unsubscribe", "unwatch",
 }
@@ -26,7 +26,8 @@ var harmlessCommands = []string{
 // setupCommands prepare a group for being added. They run where no other group's users outrank the node's own.
 var setupCommands = []string{
 	"raft.audit", "raft.group|add", "raft.join", "raft.leave", "raft.rebuild", "raft.snapshot", "raft.token|create",
-	"raft.token|list", "raft.token|off", "raft.transfer", "raft.upgrade", "shutdown",
+	"raft.token|list", "raft.token|off", "raft.transfer", "raft.upgrade", "shutdown", "raft.demote", "raft.promote|commit",
+	"raft.promote|groups", "raft.promote|prepare",
 }
 
 // IsHarmless reports whether a command may run on a node that does not know its cluster's users.
@@ -47,7 +48,7 @@ func CheckStanding(t *users.Table, decl *spec.Command, args [][]byte) error {
 		_, keyed := spec.FirstKey(decl, args)
 		allowed = keyed || decl.Name == "CLUSTERSCAN" || decl.Name == "SHUTDOWN"
 	case users.Removed: // it can neither read nor propose, so it redirects
-		allowed = decl.Kind != spec.Session || decl.Name == "WATCH" || decl.Name == "SHUTDOWN"
+		allowed = decl.Kind != spec.Session || decl.Name == "WATCH" || decl.Name == "SHUTDOWN" || decl.FullName() == "raft.promote|rejoin"
 	}
 	if allowed {
 		return nil
@@ -62,6 +63,9 @@ func StandingError(t *users.Table) error {
 	case users.Serving:
 		return nil
 	case users.Removed:
+		if t.IsRetired() {
+			return api.ErrRetired
+		}
 		return api.ErrRemoved
 	case users.Unknown:
 		return &api.SlotDownError{Reason: "This node lacks its cluster's users; it is waiting to join or to catch up"}

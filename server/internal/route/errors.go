@@ -18,6 +18,7 @@ const ErrNoOutside resp.Error = "CLUSTERDOWN The leader has told no address for 
 const (
 	// errRemoved uses CLUSTERDOWN so that cluster clients try another node.
 	errRemoved resp.Error = "CLUSTERDOWN This node was removed from its cluster; connect to a member"
+	errRetired resp.Error = "CLUSTERDOWN This node is retired: the learners of its cluster were promoted; connect to them"
 	// errCannotForward is the reply to a client that does not follow MOVED when this node has
 	// stopped applying entries and cannot forward its command.
 	errCannotForward resp.Error = "CLUSTERDOWN This node was removed, or has a wrong state or a hanging disk; connect to another"
@@ -65,7 +66,9 @@ func (r *Route) WireError(err error, key []byte) resp.Error {
 		return "CLUSTERDOWN This node is shutting down"
 	case errors.Is(err, api.ErrRemoved):
 		r.misrouted = r.found.bySentinel || r.Forwards()
-		r.noteRefusal()
+		if r.noteRefusal(); errors.Is(err, api.ErrRetired) {
+			return errRetired
+		}
 		return errRemoved
 	case errors.Is(err, api.ErrOverloaded), errors.Is(err, fsm.ErrTickNeeded):
 		return "TRYAGAIN Too many commands are waiting"

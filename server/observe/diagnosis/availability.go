@@ -14,6 +14,9 @@ const maxLag = 10_000
 
 // checkAvailability reports why the cluster cannot commit writes, if it cannot.
 func (r *Report) checkAvailability(t topology) {
+	if r.checkPromotion() {
+		return
+	}
 	if i := slices.IndexFunc(r.Members, func(m Member) bool { return m.is(api.Removed) }); i >= 0 && r.Members[i].ID == r.Reporter {
 		r.add(Finding{
 			Code: NodeRemoved, Severity: Critical, Nodes: []string{r.Reporter},

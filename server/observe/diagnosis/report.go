@@ -54,6 +54,8 @@ type Cluster struct {
 	Leader  string   `json:"leader"`
 	Term    uint64   `json:"term"`
 	Members []Member `json:"members"` // sorted by ID
+	// NotRetired lists the members of a replaced cluster that do not know of the promotion yet.
+	NotRetired []string `json:"not_retired,omitempty"`
 	// HotKey is the most accessed key, if any key was accessed recently.
 	HotKey *HotKey `json:"-"`
 	// HomeArchive is set in the other groups. Only the home group checks the archive as a whole.
@@ -281,6 +283,9 @@ const (
 	UpgradePending Code = "upgrade-pending"
 
 	PartlyEncrypted Code = "partly-encrypted"
+
+	NodeRetired Code = "node-retired"
+	NotRetired  Code = "not-retired"
 )
 
 // Codes lists every code.
@@ -288,5 +293,5 @@ var Codes = []Code{
 	UsersDiffer, UsersStale, SettingOverridden, SettingIgnored, PartlyEncrypted, AuditLogLoss,
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
-	GroupUnreachable, GroupInactive, MovesBlocked, RecoveryPoint, LearnerMemory, UpgradePending,
+	GroupUnreachable, GroupInactive, MovesBlocked, RecoveryPoint, LearnerMemory, UpgradePending, NodeRetired, NotRetired,
 }

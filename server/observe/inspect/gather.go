@@ -96,8 +96,8 @@ func (in *Inspector) gather() diagnosis.Cluster {
 	c.ID, c.Version = st.ClusterID, st.ClusterVersion
 
 	nodes := st.Nodes
-	if st.Role == api.Removed {
-		nodes = []api.MemberStatus{{Role: api.Removed}}
+	if c.NotRetired = st.NotRetired; st.Role.HasLeft() {
+		nodes = []api.MemberStatus{{Role: st.Role}}
 		nodes[0].ID = st.NodeID
 	}
 	c.Members = make([]diagnosis.Member, len(nodes))

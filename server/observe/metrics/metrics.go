@@ -156,7 +156,7 @@ func (src *Source) collectRaft(out Scrape) {
 	defer cancel()
 	st := src.Status(ctx)
 	out.Float(descInfo, 1, st.NodeID, st.ClusterID, src.Version, src.Commit)
-	for _, role := range []api.Role{api.Leader, api.Follower, api.Candidate, api.Learner, api.Removed, api.Diverged} {
+	for _, role := range []api.Role{api.Leader, api.Follower, api.Candidate, api.Learner, api.Removed, api.Retired, api.Diverged} {
 		out.Bool(descRole, st.Role == role, string(role))
 	}
 	out.Float(descVersion, float64(st.ClusterVersion))

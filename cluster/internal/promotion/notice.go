@@ -1,0 +1,163 @@
+package promotion
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+const (
+	// noticeInterval is the pause between attempts. It is short, because old voters that can reach each
+	// other acknowledge writes until they retire.
+	noticeInterval = 500 * time.Millisecond
+	// maxAddresses caps the client addresses in a notice.
+	maxAddresses = 16
+)
+
+// The RPCs that this package sends. Package cluster registers their handlers.
+var (
+	TopicNotice = rpc.NewTopic[Notice, bool](rpc.KindNotice) // the result reports whether the receiver is retired
+	TopicForget = rpc.NewTopic[ForgetRequest, struct{}](rpc.KindForget)
+)
+
+// A Notice tells an old member that the sender's cluster has replaced its own.
+type Notice struct {
+	To        system.OldMember
+	Addresses []string // client addresses of the new cluster
+}
+
+// HandleNotice retires this node, or makes it follow the promoted learner. The transport has authenticated
+// from as it does a member. A notice for another node or cluster has no effect, so it cannot be replayed
+// once the node has moved on.
+func (p *Promoter) HandleNotice(from transport.Peer, n Notice) (retired bool, err error) {
+	id := p.Replica.Identity()
+	switch {
+	case id.Cluster == "" || n.To.Cluster != id.Cluster || n.To.ID != id.NodeID:
+		return false, nil
+	case !isUUID(from.Cluster) || from.Cluster == id.Cluster || n.To.NewDir != "" && (!isUUID(n.To.NewDir) || !isAddress(from.Addr)),
+		len(n.Addresses) > maxAddresses, slices.ContainsFunc(n.Addresses, func(addr string) bool { return !isAddress(addr) }):
+		return false, api.Refusef("invalid notice of a promotion")
+	case n.To.NewDir != "" && !slices.Contains(p.Replica.Voters(), id.NodeID):
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.Failure != "" && time.Since(p.started) < retryDelay {
+			return false, api.Refusef("%s", p.Failure)
+		}
+		return false, p.switchLocked(api.Switch{Cluster: from.Cluster, Dir: n.To.NewDir, Seed: from.Addr})
+	}
+	err = p.Lifecycle.Retire(datadir.Successor{Cluster: from.Cluster, Index: n.To.Index, Addresses: n.Addresses})
+	return err == nil, err
+}
+
+// Notifier sends the pending notices while this node leads.
+type Notifier struct {
+	State   *replica.State
+	Tasks   *task.Group
+	Log     *slog.Logger
+	Machine *fsm.Machine
+	Trans   *transport.Transport
+
+	Leadership Leadership
+	Proposer   Proposer
+}
+
+// Run repeats each notice until it is acknowledged.
+func (n *Notifier) Run() {
+	hasWork := func() bool {
+		if len(n.Pending()) == 0 {
+			return false
+		}
+		_, leads := n.Leadership.Serving()
+		return leads
+	}
+	for n.Tasks.Ctx.Err() == nil && n.State.Changed.Until(n.Tasks.Ctx, hasWork) == nil {
+		var wg sync.WaitGroup
+		for _, m := range n.Pending() {
+			wg.Go(func() { n.notify(m) })
+		}
+		wg.Wait()
+		sleep.For(n.Tasks.Ctx, noticeInterval)
+	}
+}
+
+// Pending returns the old members that have not acknowledged their notice.
+func (n *Notifier) Pending() []system.OldMember {
+	if p := n.Machine.Promotion(); p != nil {
+		return p.Pending
+	}
+	return nil
+}
+
+func (n *Notifier) notify(m system.OldMember) {
+	ctx, cancel := context.WithTimeout(n.Tasks.Ctx, probeTimeout)
+	defer cancel()
+	var peer transport.Peer
+	call := func(ctx context.Context, addr, _ string, request []byte) (response []byte, err error) {
+		peer, response, err = n.Trans.CallAddr(ctx, addr, rpc.KindNotice, request)
+		return response, err
+	}
+	retired, err := TopicNotice.Call(ctx, call, m.Raft, n.noticeFor(m))
+	if err == nil && peer.ID == m.ID && (retired || peer.Cluster == n.Machine.ClusterID()) {
+		if err = n.Proposer.ProposeSystem(ctx, system.NoticeDone(m)); err == nil {
+			n.Log.Info("a member of the old cluster has acknowledged the promotion", "member", m.ID, "retired", retired)
+		}
+	}
+	if err != nil {
+		n.Log.Debug("cannot notify a member of the old cluster; retrying", "member", m.ID, "error", err)
+	}
+}
+
+func (n *Notifier) noticeFor(m system.OldMember) Notice {
+	if member, _ := n.Machine.Member(m.ID); member.Dir != m.NewDir { // it was removed before it could follow
+		m.NewDir = ""
+	}
+	notice := Notice{To: m}
+	for _, member := range n.Machine.Members() {
+		if isAddress(member.RESP) && len(notice.Addresses) < maxAddresses {
+			notice.Addresses = append(notice.Addresses, member.RESP)
+		}
+	}
+	return notice
+}
+
+// ForgetRequest asks the leader to give up on an old member.
+type ForgetRequest struct {
+	ID     string
+	Author *system.Stamp `json:",omitempty"`
+}
+
+// Forget implements api.Promoter.
+func (n *Notifier) Forget(ctx context.Context, id string) error {
+	r := ForgetRequest{id, api.AuthorOf(ctx)}
+	return n.Leadership.AtLeader(ctx, rpc.NewRequest(TopicForget, r, nil), func(ctx context.Context) error { return n.HandleForget(ctx, r) })
+}
+
+// HandleForget runs on the leader.
+func (n *Notifier) HandleForget(ctx context.Context, r ForgetRequest) error {
+	var cmds []entry.Command
+	for _, m := range n.Pending() {
+		if m.ID == r.ID {
+			cmds = append(cmds, system.NoticeDone(m))
+		}
+	}
+	if len(cmds) == 0 {
+		return api.Refusef("no node with the ID %.64q has yet to retire", r.ID)
+	}
+	if err := n.State.CheckAuthor(r.Author); err != nil {
+		return err
+	}
+	return n.Proposer.ProposeSystem(ctx, cmds...)
+}

@@ -1,0 +1,116 @@
+package commands
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/route"
+)
+
+// maxPromoteRequest caps the JSON argument of RAFT.PROMOTE COMMIT.
+const maxPromoteRequest = 64 << 10
+
+var declRaftDemote = command{
+	Command: spec.Command{
+		Name: "RAFT.DEMOTE", Syntax: "node-id", Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0", Cost: "O(1)",
+		Summary: "Makes a voter a learner. Fails for the leader, and if no reachable quorum would remain.",
+	},
+	run: withPromoter(clusterWide(cmdRaftDemote)),
+}
+
+func cmdRaftDemote(s caller, args [][]byte, w *resp.Writer) error {
+	id := string(args[1])
+	return s.awaitOK(w, func(ctx context.Context) error {
+		return s.Events.ChangeMember(ctx, s.claim(id), func() error { return s.srv.Promoter.Demote(ctx, id) })
+	})
+}
+
+// declRaftPromote declares the steps of raftkv promote and raftkv failback. A learner or retired node has no
+// quorum, so it authorizes them with the users that it has.
+func declRaftPromote() command {
+	sub := func(name, syntax, summary string, run handler) command {
+		return command{
+			Command: spec.Command{
+				Name: name, Syntax: syntax, Group: spec.RaftGroup, Flags: raftFlags, Since: "7.2.0",
+				Cost: "O(N), where N is the number of nodes", Tips: []string{"nondeterministic_output"}, Summary: summary,
+			},
+			run: withPromoter(run),
+		}
+	}
+	return command{
+		Command: spec.Command{
+			Name: "RAFT.PROMOTE", Group: spec.RaftGroup, Since: "7.2.0", Cost: "Depends on subcommand.",
+			Summary: "A container for the steps of raftkv promote and raftkv failback.",
+		},
+		sub: []command{
+			sub("COMMIT", "request", "Makes this learner the first voter of a new cluster. Use raftkv promote instead.", cmdPromoteCommit),
+			sub("FORGET", "node-id", "Stops telling a member of the old cluster to retire. Use it only if that node's data is destroyed.", clusterWide(cmdPromoteForget)),
+			sub("GROUPS", "[FORCE] [name raft-address [name raft-address ...]]", "Adds promoted groups to their cluster again; with FORCE, even if another group is down. Use raftkv promote instead.", clusterWide(cmdPromoteGroups)),
+			helpCommand("RAFT.PROMOTE", spec.RaftGroup, spec.Stale, "7.2.0"),
+			sub("PREPARE", "attempt node-id", "Cancels all other attempts to promote this learner. Use raftkv promote instead.", cmdPromotePrepare),
+			sub("REJOIN", "cluster-id raft-address", "Moves this retired node's data aside, so that it can join the new cluster. Use raftkv failback instead.", cmdPromoteRejoin),
+			sub("STATE", "[PROBE]", "Describes this node's log and members as JSON. With PROBE, a learner checks which members answer.", cmdPromoteState),
+		},
+	}
+}
+
+func withPromoter(run handler) handler {
+	return func(s caller, args [][]byte, w *resp.Writer) error {
+		if s.srv.Promoter == nil {
+			return errNoGroups
+		}
+		return run(s, args, w)
+	}
+}
+
+func cmdPromoteState(s caller, args [][]byte, w *resp.Writer) error {
+	probe := len(args) == 3 && strings.EqualFold(string(args[2]), "PROBE")
+	if len(args) > 2 && !probe {
+		return resp.ErrSyntax
+	}
+	return s.await(func(ctx context.Context) error {
+		text, err := json.Marshal(s.srv.Promoter.State(ctx, probe))
+		w.Bulk(text)
+		return err
+	})
+}
+
+func cmdPromotePrepare(s caller, args [][]byte, w *resp.Writer) error {
+	return replyOKOnSuccess(w, s.srv.Promoter.Prepare(string(args[2]), string(args[3])))
+}
+
+func cmdPromoteCommit(s caller, args [][]byte, w *resp.Writer) error {
+	var r api.PromoteRequest
+	if len(args[2]) > maxPromoteRequest || json.Unmarshal(args[2], &r) != nil {
+		return resp.Error("ERR the request must be JSON of at most 64 KiB; use raftkv promote")
+	}
+	author := s.claim("")
+	r.User, r.Address = author.User, author.Address
+	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.Promoter.Commit(ctx, r) })
+}
+
+func cmdPromoteRejoin(s caller, args [][]byte, w *resp.Writer) error {
+	return replyOKOnSuccess(w, s.srv.Promoter.Rejoin(string(args[2]), string(args[3])))
+}
+
+func cmdPromoteForget(s caller, args [][]byte, w *resp.Writer) error {
+	id := string(args[2])
+	return s.awaitOK(w, func(ctx context.Context) error { return s.srv.Promoter.Forget(ctx, id) })
+}
+
+func cmdPromoteGroups(s caller, args [][]byte, w *resp.Writer) error {
+	force, pairs := args[2:2+len(args)%2], args[2+len(args)%2:]
+	c := api.GroupChange{Op: api.AddPromoted, Promoted: map[string]string{}}
+	for i := 0; i < len(pairs); i += 2 {
+		addr := string(pairs[i+1])
+		if _, port := route.HostPort(addr); port <= 0 || port > 65535 {
+			return resp.Error("ERR '" + addr + "' is not a Raft address; use host:port")
+		}
+		c.Promoted[string(pairs[i])] = addr
+	}
+	return s.changeGroups(c, force, w)
+}
