@@ -100,18 +100,6 @@ func (s *Server) counters(rep Replicator) inspect.Counters {
 }
 
 // ClientMemory returns the total size of the clients' buffers.
-func (s *Server) ClientMemory() (n int64) {
-	for _, client := range s.shared.Clients.All() {
-		n += int64(client.Buffers().Total())
-	}
-	return n
-}
+func (s *Server) ClientMemory() int64 { return int64(s.shared.Census.Totals().Memory) }
 
-func (s *Server) blockedClients() (n int64) {
-	for _, client := range s.shared.Clients.All() {
-		if client.Blocked() {
-			n++
-		}
-	}
-	return n
-}
+func (s *Server) blockedClients() int64 { return int64(s.shared.Census.Totals().Blocked) }

@@ -172,7 +172,7 @@ func TestSlotLeavesABlockedReaderOnAFollower(t *testing.T) {
 	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
 	c := s.dial()
 	c.send("READONLY\r\nXREAD BLOCK 0 STREAMS a $\r\n")
-	until(t, "the client to block", func() bool { return len(s.shared.Waits()) == 1 })
+	until(t, "the client to block", func() bool { return s.blockedClients() == 1 })
 	s.move()
 	c.expect("+OK\r\n" + movedKeyA)
 }

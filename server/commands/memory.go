@@ -37,12 +37,7 @@ func declMemory() command {
 }
 
 // clientBytes returns the total size of all client buffers.
-func (s caller) clientBytes() (n int) {
-	for _, c := range s.Clients.All() {
-		n += c.Buffers().Total()
-	}
-	return n
-}
+func (s caller) clientBytes() int { return s.Census.Totals().Memory }
 
 // memoryStats accumulates the fields of MEMORY STATS.
 type memoryStats struct {

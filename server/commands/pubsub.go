@@ -223,8 +223,8 @@ func listActiveChannels(k pubsub.Kind) handler {
 }
 
 func cmdPubsubNumpat(s caller, _ [][]byte, w *resp.Writer) error {
-	patterns, err := s.view().Channels(pubsub.Pattern, nil)
-	w.Int(int64(len(patterns)))
+	n, err := s.view().Patterns()
+	w.Int(int64(n))
 	return err
 }
 

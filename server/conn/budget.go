@@ -88,7 +88,9 @@ func (b *Budget) enforce() {
 // when the client leaves.
 type Gauge struct {
 	Budget *Budget // may be nil
-	bytes  atomic.Int64
+	// OnSet, if set, is called after every Set, even if the size is the same. It must not block.
+	OnSet func()
+	bytes atomic.Int64
 }
 
 // Bytes returns the size.
@@ -96,11 +98,13 @@ func (g *Gauge) Bytes() int { return int(g.bytes.Load()) }
 
 // Set records the size. It never blocks.
 func (g *Gauge) Set(bytes int) {
-	if g.Bytes() == bytes {
-		return
+	if g.Bytes() != bytes {
+		if delta := charge(int64(bytes)) - charge(g.bytes.Swap(int64(bytes))); delta != 0 && g.Budget != nil {
+			g.Budget.add(delta)
+		}
 	}
-	if delta := charge(int64(bytes)) - charge(g.bytes.Swap(int64(bytes))); delta != 0 && g.Budget != nil {
-		g.Budget.add(delta)
+	if g.OnSet != nil {
+		g.OnSet()
 	}
 }
 

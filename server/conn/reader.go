@@ -62,6 +62,8 @@ type ReaderHooks struct {
 	// Evict must close the connection. It is called when a large command arrives so slowly that its
 	// memory is reclaimed for other clients.
 	Evict func()
+	// Resized, if set, is called after BufferSize or TLSMemory may have changed.
+	Resized func()
 }
 
 // NewReader returns a Reader for nc. Canceling ctx ends its waits for memory.
@@ -70,6 +72,7 @@ func NewReader(ctx context.Context, nc net.Conn, cfg *ReaderConfig, hooks Reader
 	r.parser = request.NewReader((*source)(r))
 	r.parser.SetReservation(r.reservation)
 	r.memory.Budget, r.tlsMemory.Budget = cfg.Buffers, cfg.Buffers
+	r.memory.OnSet, r.tlsMemory.OnSet = hooks.Resized, hooks.Resized
 	r.parser.OnResize(r.memory.Set)
 	_, hasSocket := socketOf(nc)
 	r.encrypted = hasSocket && r.socket == nil

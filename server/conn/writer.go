@@ -81,6 +81,10 @@ func NewWriter(nc net.Conn, pw *PushWriter, st *stats.Stats, limits func() *sett
 // SetBudget charges the buffers to b. Call it before any other method.
 func (w *Writer) SetBudget(b *Budget) { w.replyMemory.Budget, w.pushMemory.Budget = b, b }
 
+// OnResize sets a function that is called after Memory or Pending may have changed. It must not block or use w. Call
+// OnResize before w is shared.
+func (w *Writer) OnResize(f func()) { w.replyMemory.OnSet, w.pushMemory.OnSet = f, f }
+
 // Flush writes the buffered replies and releases the messages held behind them. It blocks until
 // the client accepts the replies.
 func (w *Writer) Flush() error {
@@ -109,18 +113,18 @@ func (w *Writer) WriteReplies() error {
 		w.endReplies()
 		return nil
 	}
+	w.replyBytes.Store(int64(len(b)))
 	w.replyMemory.Set(cap(b))
 	limit := &w.limits().Normal
 	var err error
 	if limit.Reached(len(b)) {
 		err = w.disconnect(reasonOverLimit)
 	} else {
-		w.replyBytes.Store(int64(len(b)))
 		w.wmu.Lock()
 		err = w.writeLocked(b, limit)
 		w.wmu.Unlock()
-		w.replyBytes.Store(0)
 	}
+	w.replyBytes.Store(0)
 	w.endReplies()
 	return err
 }

@@ -64,7 +64,11 @@ func (s *Session) AwaitEarlierInput() {
 // AwaitUnblocked waits briefly until the commands that are no longer blocked are in the slow log.
 func (sh *Shared) AwaitUnblocked() {
 	start := time.Now()
-	for _, c := range sh.Clients.All() {
+	for _, id := range sh.Census.Resuming() {
+		c, ok := sh.Clients.Get(id)
+		if !ok {
+			continue
+		}
 		waiter := &c.waiter
 		for w := waiter.Resuming(); w != nil && w == waiter.Resuming() && time.Since(start) < resumeWait; {
 			time.Sleep(overtakeRetest)

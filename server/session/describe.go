@@ -58,6 +58,19 @@ func (s *Session) Attributes() clients.Attributes {
 	return a
 }
 
+// Figures implements clients.Measurable.
+func (s *Session) Figures() clients.Figures {
+	b := s.Buffers()
+	f := clients.Figures{
+		Blocked: s.Blocked(), Watching: s.WatchedKeys.Load() > 0, Resuming: s.waiter.Resuming() != nil,
+		Input: b.Query, Output: b.Replies + b.Messages, Memory: b.Total(),
+	}
+	if w := s.waiter.Current(); w != nil {
+		f.Timed, f.Keys, f.EndsOnDeletion = !w.Deadline.IsZero() && !w.Paused, w.Keys, w.EndsOnDeletion()
+	}
+	return f
+}
+
 // flags returns the flags field of CLIENT LIST.
 func (s *Session) flags() string {
 	t, tracked := s.Tracking.Info(s.ID())

@@ -91,6 +91,7 @@ func (s *Session) Watch(args [][]byte) error {
 		s.watchMemory.Set(s.watchMemory.Bytes() + watchOverhead + len(added[i]))
 	}
 	s.WatchedKeys.Store(int32(len(s.watches)))
+	s.member.Invalidate()
 	if run := s.KeyCosts.Active(); run != nil {
 		run.Record(s.Catalog.Find(args), args, 0, len("+OK\r\n"))
 	}
@@ -100,8 +101,8 @@ func (s *Session) Watch(args [][]byte) error {
 // Unwatch forgets the watched keys.
 func (s *Session) Unwatch() {
 	s.watches = nil
-	s.watchMemory.Set(0)
 	s.WatchedKeys.Store(0)
+	s.watchMemory.Set(0)
 }
 
 func (s *Session) endTransaction() {

@@ -39,6 +39,7 @@ func (sh *Shared) Serve(p Port, nc net.Conn, onEnd func()) {
 	if s.Connected(); p.Mode == Sentinel && sh.SentinelGuest != nil {
 		s.SetGuest(sh.SentinelGuest)
 	}
+	s.member.Join(&sh.Census, s)
 	sh.Clients.Add(s)
 	sh.newClients.add(s)
 	go s.serve((*Session).start)
@@ -220,7 +221,7 @@ func (s *Session) end() {
 	s.PubSub.Leave(&s.subscriber)
 	s.Tracker.Close()
 	s.Unregister()
-	s.Clients.Remove(s)
+	s.Unlist()
 	s.newClients.remove(s)
 	if s.ctx.Err() == nil && s.out.Err() == nil {
 		s.in.Linger()

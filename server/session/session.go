@@ -54,6 +54,7 @@ type Session struct {
 	out    *conn.Writer
 	batch  pipeline.Batch
 	waiter block.Waiter
+	member clients.Member // of Shared.Census
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -100,14 +101,16 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 	s.ctx, s.cancel = context.WithCancel(sh.Aborted)
 	s.out = conn.NewWriter(nc, &sh.pushWriter, sh.Stats, sh.Settings.Output.Load)
 	var id int64
+	changed := s.member.Invalidate
 	if nc != nil {
 		id = sh.Clients.NextID()
-		s.in = conn.NewReader(s.ctx, nc, &sh.readerConfig, conn.ReaderHooks{IdleExempt: s.awaitsMessages, Evict: s.evict})
+		s.in = conn.NewReader(s.ctx, nc, &sh.readerConfig, conn.ReaderHooks{IdleExempt: s.awaitsMessages, Evict: s.evict, Resized: changed})
 		s.txnReservation = sh.readerConfig.Budget.NewReservation(s.evict)
 		s.out.OnSlowClient = func(reason string) { sh.Log.Warn(reason, "client", strings.TrimSpace(s.Describe())) }
 		s.out.SetBudget(&sh.buffers)
+		s.out.OnResize(changed)
 		for _, g := range s.gauges() {
-			g.Budget = &sh.buffers
+			g.Budget, g.OnSet = &sh.buffers, changed
 		}
 		s.subscriber.Init(id, s.out)
 		s.subscriber.Outside, s.subscriber.OnlyEvents = p.Outside, p.Mode == Sentinel
@@ -118,6 +121,7 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 	s.Route.Init(&sh.routeConfig, p, s.LocalAddr())
 	s.Tracker.Init(sh.Tracking, s.out)
 	s.waiter.Init(s.ctx, &sh.blockConfig, s.in, &s.Identity)
+	s.waiter.OnChange = changed
 	s.batch.Init(&sh.batchConfig, pipeline.Client{
 		Session: s, Info: &s.Client, Identity: &s.Identity, Route: &s.Route, Tracker: &s.Tracker, Waiter: &s.waiter, In: s.in, Out: s.out,
 	})
@@ -197,6 +201,12 @@ func (s *Session) Kill() {
 	s.PubSub.Leave(&s.subscriber) // unsubscribe before the client can observe the disconnect
 	s.cancel()
 	s.nc.Close()
+}
+
+// Unlist removes the client from CLIENT LIST and INFO. It is safe for concurrent use.
+func (s *Session) Unlist() {
+	s.Clients.Remove(s)
+	s.member.Leave()
 }
 
 // evict disconnects a client whose large command is arriving slowly while others need the memory.

@@ -106,6 +106,7 @@ type Shared struct {
 	Auth       auth.Authority
 	Admission  admission.Controller
 	Clients    clients.Registry[*Session]
+	Census     clients.Census
 	PubSub     pubsub.Table
 	Notify     notify.Sender
 	Pause      pause.Gate
@@ -213,16 +214,6 @@ func (sh *Shared) Coalesce(deliver func()) {
 	sh.pushWriter.Cork()
 	defer sh.pushWriter.Uncork()
 	deliver()
-}
-
-// Waits returns the current Wait of every blocked client.
-func (sh *Shared) Waits() (waits []*block.Wait) {
-	for _, s := range sh.Clients.All() {
-		if w := s.waiter.Current(); w != nil {
-			waits = append(waits, w)
-		}
-	}
-	return waits
 }
 
 // warnCrossProtocol logs Redis's warning, rate-limited so that an attacker cannot fill the log.

@@ -40,8 +40,10 @@ func (s *Session) blockReading(wait func(ctx context.Context), onInput func(args
 	defer context.AfterFunc(s.Stopping, cancel)()
 	stop := s.in.Watch(onInput, cancel)
 	s.blocked.Store(true)
+	s.member.Invalidate()
 	wait(ctx)
 	s.blocked.Store(false)
+	s.member.Invalidate()
 	stop()
 }
 

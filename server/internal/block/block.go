@@ -7,9 +7,11 @@ package block
 
 import (
 	"context"
+	"hash/fnv"
 	"math"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -55,6 +57,9 @@ type Waiter struct {
 	// Waited accumulates the time spent blocked, which does not count toward a command's duration.
 	// The session resets it.
 	Waited time.Duration
+	// OnChange must be set before the first wait. It is called, possibly on another goroutine, after the result
+	// of Current or Resuming may have changed.
+	OnChange func()
 
 	cfg        *Config
 	ctx        context.Context
@@ -82,7 +87,10 @@ func (w *Waiter) Resuming() *Wait {
 }
 
 // Recorded notes that the statistics include the command that was blocked last.
-func (w *Waiter) Recorded() { w.unrecorded.Store(nil) }
+func (w *Waiter) Recorded() {
+	w.unrecorded.Store(nil)
+	w.OnChange()
+}
 
 // A Wait describes one period during which a client is blocked. Its exported fields are immutable
 // after Begin.
@@ -95,6 +103,9 @@ type Wait struct {
 	Paused bool
 	// Start and Deadline are set by Begin. A zero Deadline means no timeout.
 	Start, Deadline time.Time
+	// Keys is set by Begin to hashes of the awaited keys, each with its database. Unlike Args, it stays valid
+	// after the wait.
+	Keys []uint64
 
 	waiter *Waiter
 	reason atomic.Int32
@@ -113,10 +124,12 @@ func (w *Waiter) Begin(b *Wait, timeout time.Duration, register RegisterFunc) {
 		b.Deadline = time.Now().Add(timeout)
 	}
 	if b.Decl != nil {
+		b.Keys = b.hashKeys()
 		w.unrecorded.Store(b)
 	}
 	b.cancel = register(func() { b.End(Served) })
 	w.current.Store(b)
+	w.OnChange()
 	if !w.cfg.Users.IsCurrent(w.identity.UserTable()) { // the ACL changed after the command was authorized
 		b.Recheck()
 	}
@@ -137,6 +150,7 @@ func (b *Wait) Await() Reason {
 		}
 	}
 	w.current.Store(nil)
+	w.OnChange()
 	w.in.EndWait()
 	reason := Reason(b.reason.Load())
 	if reason != Served {
@@ -177,6 +191,7 @@ func (b *Wait) End(reason Reason) bool {
 	if !b.reason.CompareAndSwap(int32(pending), int32(reason)) {
 		return false
 	}
+	b.waiter.OnChange()
 	b.waiter.in.Wake()
 	return true
 }
@@ -196,37 +211,21 @@ func (b *Wait) Allowed() bool {
 	return loggedIn && a.Check(b.Decl, b.Args).Reason == acl.Allowed && auth.CheckStanding(t, b.Decl, b.Args) == nil
 }
 
-// Counts summarizes the blocked clients for INFO.
-type Counts struct {
-	Timed    int      // clients with a timeout
-	Keys     []string // distinct keys being waited on, each after a byte for its database
-	Deletion []string // keys whose deletion ends a wait (XREADGROUP)
-}
+// EndsOnDeletion reports whether deleting one of the keys ends the wait.
+func (b *Wait) EndsOnDeletion() bool { return b.Decl != nil && b.Decl.Name == "XREADGROUP" }
 
-// Count summarizes waits.
-func Count(waits []*Wait) (n Counts) {
-	keys := make(map[dbKey]bool) // true if deleting the key ends a wait
-	for _, b := range waits {
-		if !b.Deadline.IsZero() && !b.Paused {
-			n.Timed++
-		}
-		if b.Decl == nil {
-			continue
-		}
-		positions, _ := spec.Keys(nil, b.Decl, b.Args)
-		if b.Decl.Name == "BLMOVE" || b.Decl.Name == "BRPOPLPUSH" { // they do not wait on the destination
-			positions = positions[:1]
-		}
-		for _, p := range positions {
-			k := dbKey{b.DB, string(b.Args[p.Pos])}
-			keys[k] = keys[k] || b.Decl.Name == "XREADGROUP"
-		}
+// hashKeys computes Keys. Nodes compare these hashes, so the function must not change.
+func (b *Wait) hashKeys() []uint64 {
+	positions, _ := spec.Keys(make([]spec.KeyPos, 0, 4), b.Decl, b.Args)
+	if b.Decl.Name == "BLMOVE" || b.Decl.Name == "BRPOPLPUSH" { // they do not wait on the destination
+		positions = positions[:1]
 	}
-	for k, deletion := range keys {
-		name := string(rune(k.db)) + k.key
-		if n.Keys = append(n.Keys, name); deletion {
-			n.Deletion = append(n.Deletion, name)
-		}
+	hashes, db := make([]uint64, len(positions)), utf8.AppendRune(make([]byte, 0, utf8.UTFMax), rune(b.DB))
+	for i, p := range positions {
+		h := fnv.New64a()
+		h.Write(db)
+		h.Write(b.Args[p.Pos])
+		hashes[i] = h.Sum64()
 	}
-	return n
+	return hashes
 }

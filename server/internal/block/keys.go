@@ -2,7 +2,6 @@ package block
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -32,7 +31,7 @@ type KeyWatcher struct {
 	unsubscribe func()
 
 	mu      sync.Mutex
-	waiting map[dbKey][]*Wait // guarded by mu
+	waiting map[dbKey]map[*Wait]struct{} // guarded by mu
 }
 
 type dbKey struct {
@@ -43,18 +42,19 @@ type dbKey struct {
 // Watch ends the wait b with Served when one of the keys changes. It ends b with Aborted if this
 // node loses contact with the leader, since it would then miss changes. The caller must call stop.
 func (kw *KeyWatcher) Watch(b *Wait, keys [][]byte) (stop func()) {
-	var watched []dbKey
-	for _, key := range keys {
-		if k := (dbKey{b.DB, string(key)}); !slices.Contains(watched, k) {
-			watched = append(watched, k)
-		}
+	watched := make([]dbKey, len(keys))
+	for i, key := range keys {
+		watched[i] = dbKey{b.DB, string(key)}
 	}
 	kw.mu.Lock()
 	if kw.waiting == nil {
-		kw.waiting = make(map[dbKey][]*Wait)
+		kw.waiting = make(map[dbKey]map[*Wait]struct{})
 	}
 	for _, k := range watched {
-		kw.waiting[k] = append(kw.waiting[k], b)
+		if kw.waiting[k] == nil {
+			kw.waiting[k] = make(map[*Wait]struct{})
+		}
+		kw.waiting[k][b] = struct{}{}
 	}
 	kw.mu.Unlock()
 
@@ -75,10 +75,7 @@ func (kw *KeyWatcher) Watch(b *Wait, keys [][]byte) (stop func()) {
 func (kw *KeyWatcher) remove(b *Wait, watched []dbKey) {
 	kw.mu.Lock()
 	for _, k := range watched {
-		waits := kw.waiting[k]
-		if i := slices.Index(waits, b); len(waits) > 1 {
-			kw.waiting[k] = slices.Delete(waits, i, i+1)
-		} else {
+		if delete(kw.waiting[k], b); len(kw.waiting[k]) == 0 {
 			delete(kw.waiting, k)
 		}
 	}
@@ -98,7 +95,7 @@ func (kw *KeyWatcher) onEvents(events []fsm.Event) {
 	for i := range events {
 		switch e := &events[i]; e.Kind {
 		case fsm.Changed:
-			for _, b := range kw.waiting[dbKey{e.DB, string(e.Key)}] {
+			for b := range kw.waiting[dbKey{e.DB, string(e.Key)}] {
 				b.End(Served)
 			}
 		case fsm.Replaced:
@@ -118,7 +115,7 @@ func (kw *KeyWatcher) OnShards(before, after *shard.State) {
 
 func (kw *KeyWatcher) endAllLocked(reason Reason) {
 	for _, waits := range kw.waiting {
-		for _, b := range waits {
+		for b := range waits {
 			b.End(reason)
 		}
 	}

@@ -49,14 +49,23 @@ func (v View) Clients(f *clients.Filter) ([]Listing, error) {
 // matching returns this node's clients that match f, sorted by ID.
 func (s *Service) matching(f *clients.Filter) []*session.Session {
 	matches := f.Matcher()
-	return slices.DeleteFunc(s.sh.Clients.All(), func(c *session.Session) bool { return !matches(c.Attributes()) })
+	var candidates []*session.Session
+	if len(f.IDs) == 0 {
+		candidates = s.sh.Clients.All()
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(f.IDs))) {
+		if c, ok := s.sh.Clients.Get(id); ok {
+			candidates = append(candidates, c)
+		}
+	}
+	return slices.DeleteFunc(candidates, func(c *session.Session) bool { return !matches(c.Attributes()) })
 }
 
 var killTopic = topic[clients.Filter, int]{"clients.kill", func(s *Service, f clients.Filter) int {
 	list := s.matching(&f)
 	for _, c := range list {
 		c.Kill()
-		s.sh.Clients.Remove(c) // its goroutine may still be busy when the next report is made
+		c.Unlist() // its goroutine may still be busy when the next report is made
 	}
 	s.sh.PubSub.Sync(s.sh.Aborted) // a PUBLISH after the reply must not count them
 	return len(list)

@@ -1,9 +1,6 @@
 package clusterwide
 
-import (
-	"hash/fnv"
-	"slices"
-)
+import "slices"
 
 // maxDistinct is the number of names per node up to which Distinct detects duplicates. It bounds
 // the cost of INFO, which many clients send whenever they connect.
@@ -11,25 +8,16 @@ const maxDistinct = 1024
 
 // Distinct counts names, such as channels, that may be in use on several nodes at once.
 type Distinct struct {
-	Hashes   []uint64
-	Unhashed int // names of nodes that have more than maxDistinct
+	Hashes   []uint64 // by 64-bit FNV-1a, without duplicates
+	Unhashed int      // names of nodes that have more than maxDistinct
 }
 
-// distinct returns the Distinct for n names. It calls names only if n is small.
-func distinct(n int, names func() []string) (d Distinct) {
+// distinct returns the Distinct for n names. It calls hashes only if n is small.
+func distinct(n int, hashes func() []uint64) Distinct {
 	if n > maxDistinct {
 		return Distinct{Unhashed: n}
 	}
-	for _, name := range names() {
-		h := fnv.New64a()
-		h.Write([]byte(name))
-		d.Hashes = append(d.Hashes, h.Sum64())
-	}
-	return d
-}
-
-func distinctOf(names []string) Distinct {
-	return distinct(len(names), func() []string { return names })
+	return Distinct{Hashes: hashes()}
 }
 
 // Count returns the number of distinct names. It is an upper bound if a node has more than
@@ -37,7 +25,11 @@ func distinctOf(names []string) Distinct {
 func (d Distinct) Count() int { return len(d.Hashes) + d.Unhashed }
 
 func (d *Distinct) add(other Distinct) {
-	d.Hashes = slices.Concat(d.Hashes, other.Hashes)
-	slices.Sort(d.Hashes)
-	d.Hashes, d.Unhashed = slices.Compact(d.Hashes), d.Unhashed+other.Unhashed
+	if d.Unhashed += other.Unhashed; len(d.Hashes) == 0 {
+		d.Hashes = other.Hashes
+	} else if len(other.Hashes) > 0 {
+		d.Hashes = slices.Concat(d.Hashes, other.Hashes)
+		slices.Sort(d.Hashes)
+		d.Hashes = slices.Compact(d.Hashes)
+	}
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/internal/acl"
-	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/tracking"
 	"github.com/raftkv/raftkv/server/observe/stats"
@@ -24,23 +23,15 @@ type Connections struct {
 }
 
 var connectionsTopic = topic[bool, Connections]{"info.clients", func(s *Service, _ bool) Connections {
-	waits := block.Count(s.sh.Waits())
-	n := Connections{
-		Limit: s.sh.Settings.MaxClients.Load(), Tracking: s.sh.Tracking.Stats().Clients, PubSub: s.sh.PubSub.Clients(),
-		Timed: waits.Timed, BlockingKeys: distinctOf(waits.Keys), DeletionKeys: distinctOf(waits.Deletion),
+	sh := s.sh
+	t := sh.Census.Totals()
+	return Connections{
+		Connected: int64(sh.Clients.Len()), Limit: sh.Settings.MaxClients.Load(),
+		Blocked: t.Blocked, Timed: t.Timed, Tracking: sh.Tracking.Stats().Clients, PubSub: sh.PubSub.Clients(), Watching: t.Watching,
+		MaxInput: t.MaxInput, MaxOutput: t.MaxOutput,
+		BlockingKeys: distinct(t.Keys, func() []uint64 { return sh.Census.Keys(false) }),
+		DeletionKeys: distinct(t.DeletionKeys, func() []uint64 { return sh.Census.Keys(true) }),
 	}
-	for _, c := range s.sh.Clients.All() {
-		n.Connected++
-		if c.Blocked() {
-			n.Blocked++
-		}
-		if c.WatchedKeys.Load() > 0 {
-			n.Watching++
-		}
-		b := c.Buffers()
-		n.MaxInput, n.MaxOutput = max(n.MaxInput, b.Query), max(n.MaxOutput, b.Replies+b.Messages)
-	}
-	return n
 }}
 
 // Connections returns the totals of the members that answer in time.
@@ -83,7 +74,7 @@ type Usage struct{ Calls, Nanos, Rejected, Failed int64 }
 var activityTopic = topic[bool, Activity]{"info.stats", func(s *Service, _ bool) Activity {
 	sh := s.sh
 	names := func(k pubsub.Kind) Distinct {
-		return distinct(sh.PubSub.Size(k), func() []string { return sh.PubSub.Active(k) })
+		return distinct(sh.PubSub.Size(k), func() []uint64 { return sh.PubSub.Hashes(k) })
 	}
 	keyspace, ok := s.keyspace()
 	a := Activity{

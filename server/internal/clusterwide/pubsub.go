@@ -26,6 +26,15 @@ func (v View) Channels(k pubsub.Kind, pattern []byte) ([]string, error) {
 	return slices.Compact(names), g.err
 }
 
+// Patterns returns the number of distinct patterns that have subscribers.
+func (v View) Patterns() (int, error) {
+	if !v.all || len(v.sh.Machine.Members()) == 1 {
+		return v.sh.PubSub.Size(pubsub.Pattern), nil
+	}
+	names, err := v.Channels(pubsub.Pattern, nil) // only the names tell which patterns several nodes have
+	return len(names), err
+}
+
 type subscribersRequest struct {
 	Kind  pubsub.Kind
 	Names [][]byte

@@ -3,6 +3,7 @@
 package pubsub
 
 import (
+	"hash/fnv"
 	"maps"
 	"slices"
 	"sync"
@@ -191,6 +192,19 @@ func (t *Table) Active(k Kind) []string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return slices.Sorted(maps.Keys(t.topics[k]))
+}
+
+// Hashes returns the FNV-1a hashes of the names that have subscribers, in no order.
+func (t *Table) Hashes(k Kind) []uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	hashes := make([]uint64, 0, len(t.topics[k]))
+	for name := range t.topics[k] {
+		h := fnv.New64a()
+		h.Write([]byte(name))
+		hashes = append(hashes, h.Sum64())
+	}
+	return hashes
 }
 
 // Size returns the number of names of kind k that have subscribers.

@@ -9,7 +9,7 @@ import (
 // prefix is a broadcast-mode key prefix and its subscribers.
 type prefix struct {
 	name    string
-	clients []*Client
+	clients map[*Client]struct{}
 	// keys maps each key changed since the last broadcast to the ID of the client that changed it.
 	// The ID is 0 if no local client, or more than one, changed the key.
 	keys map[string]int64
@@ -44,21 +44,18 @@ func (t *Table) subscribe(c *Client, name string) {
 	}
 	p := ps.byName[name]
 	if p == nil {
-		p = &prefix{name: name, keys: make(map[string]int64)}
+		p = &prefix{name: name, clients: make(map[*Client]struct{}), keys: make(map[string]int64)}
 		ps.byName[name] = p
 		ps.lengths[len(name)]++
 	}
-	if !slices.Contains(p.clients, c) {
-		p.clients = append(p.clients, c)
-	}
+	p.clients[c] = struct{}{}
 }
 
 // unsubscribe removes c from a prefix. The caller holds mu.
 func (t *Table) unsubscribe(c *Client, name string) {
 	ps := &t.prefixes
 	p := ps.byName[name]
-	p.clients = slices.DeleteFunc(p.clients, func(one *Client) bool { return one == c })
-	if len(p.clients) > 0 {
+	if delete(p.clients, c); len(p.clients) > 0 {
 		return
 	}
 	delete(ps.byName, name)
@@ -104,7 +101,7 @@ func (t *Table) broadcastKeys(p *prefix) {
 	for _, by := range p.keys {
 		own[by]++
 	}
-	for _, c := range p.clients {
+	for c := range p.clients {
 		switch n := own[c.id]; {
 		case n == 0 || !c.mode.NoLoop:
 			t.send(c, all, n == len(all.keys))

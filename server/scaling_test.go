@@ -1,0 +1,349 @@
+package server
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"net"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/session"
+	"github.com/raftkv/raftkv/tests/support/cputime"
+	"github.com/raftkv/raftkv/tests/support/gen"
+	"github.com/raftkv/raftkv/tests/support/tier"
+)
+
+// These tests compare the CPU time of commands at some size and at ten times that size. With -v they log the figures of
+// the handwritten requests.
+
+// A dimension is something that can grow on a server.
+type dimension struct {
+	name string
+	// grow adds n items.
+	grow func(s *testServer, n int)
+	// only restricts the sweep to the commands of one group, because others would remove the items.
+	only spec.Group
+	// linear lists the commands that visit every item in Redis too.
+	linear string
+	// without lists the options that generated commands must not have.
+	without []string
+	// requests are swept in addition to the generated commands. See expand.
+	requests []string
+	// divisor scales down the sizes.
+	divisor int
+}
+
+const (
+	clientListers = "client|list"
+	pendingEntry  = "XADD x0 1 f v; XGROUP CREATE x0 n# 0; XREADGROUP GROUP n# c STREAMS x0 >"
+	library       = `FUNCTION LOAD "#!lua name=lib#\nredis.register_function{function_name='f#', callback=function() return 1 end, flags={'no-writes'}}"`
+)
+
+var dimensions = []dimension{
+	{name: "idle clients", grow: connections("PING"), linear: clientListers, requests: []string{"INFO", "CLIENT LIST ID 5", "SLOWLOG GET 0", scrape}},
+	{name: "blocked clients", grow: blockedConnections("BLPOP queue queue# 0"), linear: clientListers, requests: []string{"INFO", "BLPOP other 0.000001", scrape}},
+	{name: "tracking clients", grow: connections("HELLO 3; CLIENT TRACKING ON; GET cached#"), linear: clientListers, requests: []string{"INFO"}},
+	{name: "broadcast clients", grow: connections("HELLO 3; CLIENT TRACKING ON BCAST PREFIX all: PREFIX own#:"), linear: clientListers, requests: []string{"CLIENT TRACKING ON BCAST PREFIX all:; CLIENT TRACKING OFF"}},
+	{name: "watching clients", grow: connections("WATCH watched watched#"), linear: clientListers, requests: []string{"WATCH watched; MULTI; SET s0 v; EXEC"}},
+	{name: "subscribers", grow: connections("SUBSCRIBE all own#; SSUBSCRIBE own#"), linear: clientListers + " pubsub|channels pubsub|shardchannels", requests: []string{"INFO", "SUBSCRIBE all; UNSUBSCRIBE"}},
+	{name: "patterns", grow: connections("PSUBSCRIBE own#:*"), linear: clientListers + " publish"},
+	// No index leads from an entry to its groups, so DELREF visits all of them, and so does ACKED if none needs the entry.
+	{name: "consumer groups", grow: items(pendingEntry), only: spec.Stream, without: []string{"DELREF", "ACKED"}, linear: "xinfo|groups xinfo|stream", requests: []string{
+		"XACKDEL x0 n# ACKED IDS 1 1", "XDELEX x0 ACKED IDS 1 1", "XADD x0 ACKED MAXLEN 1 * f v",
+	}},
+	{name: "consumers", grow: items("XGROUP CREATE x0 g1 0 MKSTREAM; XGROUP CREATECONSUMER x0 g1 n#"), only: spec.Stream, linear: "xinfo|consumers xinfo|stream xpending"},
+	{name: "libraries", grow: items(library), divisor: 4, linear: "function|list function|dump", requests: []string{"FCALL f# 0", "FCALL_RO f# 0", "INFO"}},
+	{name: "scripts", grow: items(`SCRIPT LOAD "return #"; EVAL "return -#" 0`), requests: []string{`EVAL "return #" 0`, `MULTI; EVAL "return 1" 0; SET s0 v; EXEC`}},
+	{name: "users", grow: items("ACL SETUSER user# on >secret +@read ~*"), linear: "acl|list acl|users", requests: []string{"AUTH user# secret", "ACL SETUSER user# +set", "INFO"}},
+	{name: "databases", grow: items("CONFIG SET databases 20000; SELECT #; SET plain v; SET volatile v EX 100000; HSETEX h EX 100000 FIELDS 1 f v"), linear: "info memory|stats", requests: []string{
+		"SET s0 v", "SET s0 v; PING; GET s0; PING", "SELECT #; SET short v PX 1; PING; GET plain",
+	}},
+}
+
+// scrape stands for a request for the clients' metrics.
+const scrape = "/metrics"
+
+// unswept lists the commands that would remove the items, end the connection, or wait.
+const unswept = "flushall flushdb swapdb function|flush function|restore script|flush acl|load acl|save client|kill client|pause " +
+	"config|set config|rewrite debug shutdown quit sync psync replconf save bgsave bgrewriteaof memory|purge lolwut xgroup|destroy"
+
+func TestCommandsIgnoreWhatTheyDoNotUse(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // idle processors spin
+	for _, d := range dimensions {
+		t.Run(d.name, func(t *testing.T) {
+			n := tier.Size(120, 1000) / max(d.divisor, 1)
+			small, large := newTestServer(t), newTestServer(t)
+			d.grow(small, n)
+			d.grow(large, 10*n)
+			for _, request := range d.requests {
+				const times = 20
+				a, b := compareCosts(t, request, 2, repeater(small, request, n, times), repeater(large, request, 10*n, times))
+				t.Logf("%s: %v with %d, %v with %d", request, a/times, n, b/times, 10*n)
+			}
+			for i, c := range sweptCommands(small) {
+				sampled := c.Kind == spec.Session || i%tier.Size(8, 1) == 0
+				if d.only == "" && !sampled || d.only != "" && c.Group != d.only || listed(d.linear, c) {
+					continue
+				}
+				g := gen.New(uint64(i), []spec.Command{*c}, func(_, token string) bool { return !slices.Contains(d.without, token) })
+				var request []byte
+				for range tier.Size(3, 20) {
+					_, args := g.Command()
+					request = append(request, withoutWaiting(c, args)...)
+				}
+				compareCosts(t, c.FullName(), 2, sender(small, sampleData, request), sender(large, sampleData, request))
+			}
+		})
+	}
+}
+
+var sampleData = expand("SET s0 1; HSET h0 a 1; RPUSH l0 a; SADD t0 a; ZADD z0 1 a; PFADD p0 a; XADD x0 * f v; XGROUP CREATE x0 g1 0", 0)
+
+func TestCommandsAreLinearInTheirArguments(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	// These compare each argument with the others in Redis too.
+	const quadratic = "client|tracking acl|setuser"
+	n, s := tier.Size(100, 1000), newTestServer(t)
+	creators := map[spec.Group]string{
+		spec.String: "SET k# 1", spec.Bitmap: "SET k# 1", spec.Hash: "HSET k# m# 1", spec.List: "RPUSH k# m#", spec.SetGroup: "SADD k# m#",
+		spec.SortedSet: "ZADD k# 1 m#", spec.HyperLogLog: "PFADD k# m#", spec.Stream: "XGROUP CREATE k# m0 0 MKSTREAM",
+	}
+	commands := sweptCommands(s)
+	slices.SortStableFunc(commands, func(a, b *spec.Command) int { return strings.Compare(string(a.Group), string(b.Group)) })
+	var group spec.Group
+	for _, c := range commands {
+		if c.Group != group {
+			group = c.Group
+			s.pipeline(expand("FLUSHALL", 0))
+			if creator := creators[group]; creator != "" {
+				items(creator)(s, 10*n)
+			}
+		}
+		narrow, wide := widen(c, n), widen(c, 10*n)
+		if len(wide) > len(narrow) && !listed(quadratic, c) {
+			compareCosts(t, c.FullName(), 25, sender(s, nil, withoutWaiting(c, narrow)), sender(s, nil, withoutWaiting(c, wide)))
+		}
+	}
+	for _, line := range []string{"BLPOP {absent#} 0.000001", "XREAD BLOCK 1 STREAMS {absent#} {$}"} {
+		a, b := compareCosts(t, line, 25, sender(s, nil, repeatBraces(line, n)), sender(s, nil, repeatBraces(line, 10*n)))
+		t.Logf("%s: %v with %d, %v with %d", line, a, n, b, 10*n)
+	}
+}
+
+// compareCosts fails the test if large always costs more than factor times as much as small. Noise, such as a garbage
+// collection, passes in one of several attempts.
+func compareCosts(t *testing.T, what string, factor time.Duration, small, large func() time.Duration) (a, b time.Duration) {
+	t.Helper()
+	const attempts, slack = 8, 100 * time.Microsecond
+	for range attempts {
+		if a, b = small(), large(); b <= factor*a+slack {
+			return a, b
+		}
+	}
+	t.Errorf("%s: takes %v, and %v at ten times the size", what, a, b)
+	return a, b
+}
+
+// sender returns a function that sends setup, and measures request.
+func sender(s *testServer, setup, request []byte) func() time.Duration {
+	return func() time.Duration {
+		if setup != nil {
+			s.pipeline(setup)
+		}
+		return cputime.Of(func() { s.pipeline(request) })
+	}
+}
+
+// repeater returns a function that measures a request for the next few of n items. It first uses every item of a
+// request that only reads, which fills the caches.
+func repeater(s *testServer, request string, n, times int) func() time.Duration {
+	if request == scrape {
+		return func() time.Duration {
+			return cputime.Of(func() {
+				for range times {
+					s.blockedClients()
+					s.ClientMemory()
+				}
+			})
+		}
+	}
+	if strings.HasPrefix(request, "FCALL") {
+		items(request)(s, n)
+	}
+	next := 0
+	return func() time.Duration {
+		s.pipeline(expand("INFO", 0)) // the first report measures all new clients
+		var all []byte
+		for range times {
+			all, next = append(all, expand(request+"; PING", next%n)...), next+1 // PING ends a batch
+		}
+		return cputime.Of(func() { s.pipeline(all) })
+	}
+}
+
+func listed(names string, c *spec.Command) bool {
+	return slices.Contains(strings.Fields(names), c.FullName()) || slices.Contains(strings.Fields(names), strings.ToLower(c.Container))
+}
+
+func sweptCommands(s *testServer) (list []*spec.Command) {
+	for i := range s.shared.Catalog.All {
+		c := &s.shared.Catalog.All[i]
+		if len(c.Subcommands) == 0 {
+			list = append(list, c)
+		}
+		for j := range c.Subcommands {
+			list = append(list, &c.Subcommands[j])
+		}
+	}
+	return slices.DeleteFunc(list, func(c *spec.Command) bool { return c.Group == spec.RaftGroup || listed(unswept, c) })
+}
+
+// withoutWaiting encodes a command, inside a transaction if it could block.
+func withoutWaiting(c *spec.Command, args [][]byte) []byte {
+	b := fmt.Appendf(nil, "*%d\r\n", len(args))
+	for _, arg := range args {
+		b = fmt.Appendf(b, "$%d\r\n%s\r\n", len(arg), arg)
+	}
+	if c.Flags&spec.Blocking != 0 || strings.HasPrefix(c.Name, "WAIT") {
+		return fmt.Appendf(nil, "MULTI\r\n%sEXEC\r\n", b)
+	}
+	return b
+}
+
+// widen returns a call of c in which every argument that may be repeated has n distinct values.
+func widen(c *spec.Command, n int) [][]byte {
+	line := strings.Split(c.FullName(), "|")
+	var add func(list []spec.Argument, repeats, i int)
+	add = func(list []spec.Argument, repeats, i int) {
+		for _, a := range list {
+			times, inner := 1, repeats
+			if a.Multiple {
+				times, inner = repeats, 1
+			} else if a.Optional {
+				continue
+			}
+			for j := range times {
+				if a.Token != "" && (j == 0 || a.MultipleToken) {
+					line = append(line, a.Token)
+				}
+				switch {
+				case a.Type == spec.PureToken:
+				case a.Type == spec.Block:
+					add(a.Arguments, inner, i+j)
+				case a.Type == spec.OneOf:
+					add(a.Arguments[:1], inner, i+j)
+				case a.Type == spec.Key:
+					line = append(line, fmt.Sprint("k", i+j))
+				case strings.HasPrefix(a.Name, "num"):
+					line = append(line, fmt.Sprint(n))
+				case a.Name == "id":
+					line = append(line, fmt.Sprint(i+j+1))
+				case a.Type == spec.Str || a.Type == spec.Pattern:
+					line = append(line, fmt.Sprint("m", i+j))
+				default:
+					line = append(line, "1")
+				}
+			}
+		}
+	}
+	add(c.Arguments(), n, 0)
+	return bytes.Fields([]byte(strings.Join(line, " ")))
+}
+
+// repeatBraces encodes a command in which each word in braces occurs n times.
+func repeatBraces(line string, n int) []byte {
+	var args [][]byte
+	for _, word := range strings.Fields(line) {
+		times := 1
+		if word[0] == '{' {
+			times, word = n, strings.Trim(word, "{}")
+		}
+		for i := range times {
+			args = append(args, bytes.TrimSpace(expand(word, i)))
+		}
+	}
+	return withoutWaiting(new(spec.Command), args)
+}
+
+// expand encodes commands that are separated by semicolons, with i in place of each # that starts no shebang.
+func expand(commands string, i int) []byte {
+	return []byte(strings.NewReplacer("#!", "#!", "#", fmt.Sprint(i), "; ", "\r\n").Replace(commands) + "\r\n")
+}
+
+// items returns a function that runs commands once for each item.
+func items(commands string) func(*testServer, int) {
+	return func(s *testServer, n int) {
+		var all []byte
+		for i := range n {
+			all = append(all, expand(commands, i)...)
+		}
+		s.pipeline(all)
+	}
+}
+
+// connections returns a function that opens a connection for each item, and leaves it idle after commands.
+func connections(commands string) func(*testServer, int) {
+	return func(s *testServer, n int) {
+		for i := range n {
+			s.exchange(s.dialPipe().conn, expand(commands+"; PING "+endMarker, i))
+		}
+	}
+}
+
+// blockedConnections is like connections for a command that blocks.
+func blockedConnections(command string) func(*testServer, int) {
+	return func(s *testServer, n int) {
+		s.shared.Clients.RandomizeIDs() // out of the reach of a generated CLIENT UNBLOCK
+		waiters := &s.fake.waiters
+		waiters.stalled.Store(true)
+		for i := range n {
+			s.dialPipe().send(string(expand(command, i)))
+		}
+		until(s.t, "the clients to block", func() bool { return s.blockedClients() == int64(n) })
+		// The fake would retry all of them after every entry.
+		waiters.mu.Lock()
+		defer waiters.mu.Unlock()
+		hidden := waiters.list
+		waiters.list = nil
+		waiters.stalled.Store(false)
+		s.t.Cleanup(func() {
+			waiters.stalled.Store(true)
+			waiters.mu.Lock()
+			defer waiters.mu.Unlock()
+			slices.Reverse(hidden) // the order in which they are closed
+			waiters.list = hidden
+		})
+	}
+}
+
+const endMarker = "end-of-request"
+
+// pipeline runs commands on a new connection, and discards the replies.
+func (s *testServer) pipeline(commands []byte) {
+	here, there := net.Pipe()
+	ended := make(chan struct{})
+	s.shared.Serve(session.Port{Mode: s.shared.Mode}, there, func() { close(ended) })
+	s.exchange(here, slices.Concat(commands, expand("RESET; PING "+endMarker, 0)))
+	here.Close()
+	<-ended
+}
+
+// exchange sends a request, and reads up to endMarker.
+func (s *testServer) exchange(conn net.Conn, request []byte) {
+	_ = conn.SetDeadline(time.Now().Add(10 * waitLimit(s.t)))
+	go func() { _, _ = conn.Write(request) }() // a failure also ends the read
+	for in := bufio.NewReader(conn); ; {
+		line, err := in.ReadSlice('\n')
+		if string(line) == endMarker+"\r\n" {
+			return
+		}
+		if err != nil && err != bufio.ErrBufferFull {
+			s.t.Fatalf("%.200q: %v", request, err)
+		}
+	}
+}
