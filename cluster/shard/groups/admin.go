@@ -225,7 +225,7 @@ func reassign(s *shard.State, c api.GroupChange, d *shard.Directory) error {
 	case c.Op != api.RemoveGroup && !c.Slots.Valid():
 		return errors.New("invalid or out of range slot")
 	case c.Op == api.UnpinSlots:
-		d.Plan = amend(d.Plan, c.Slots, func(a *shard.Assignment) { a.Pinned = false })
+		d.Plan = amend(d.Plan, []shard.Range{c.Slots}, func(a *shard.Assignment) { a.Pinned = false })
 	case !exists:
 		return fmt.Errorf("no such group %.64q", c.Name)
 	case c.Op == api.PinSlots && g.Draining:
@@ -241,9 +241,7 @@ func reassign(s *shard.State, c api.GroupChange, d *shard.Directory) error {
 		d.Put(g)
 		d.Plan = withdraw(d.Plan, s.Owners, func(target string) bool { return target == g.Name })
 		d.Plan = rebalance(d)
-		for _, r := range s.Owners.Of(g.Name).Ranges() {
-			d.Plan = amend(d.Plan, r, func(a *shard.Assignment) { a.Force = c.Force })
-		}
+		d.Plan = amend(d.Plan, s.Owners.Of(g.Name).Ranges(), func(a *shard.Assignment) { a.Force = c.Force })
 	}
 	return nil
 }

@@ -59,13 +59,23 @@ func rebalance(d *shard.Directory) shard.Table {
 	return plan
 }
 
-// amend returns the plan with the assignments in r edited.
-func amend(plan shard.Table, r shard.Range, edit func(*shard.Assignment)) shard.Table {
-	for s := range plan.Within(r) {
-		edit(&s.Assignment)
-		plan = plan.Set(s)
+// amend returns the plan with the assignments in the given ranges edited. The ranges are sorted and disjoint.
+func amend(plan shard.Table, ranges []shard.Range, edit func(*shard.Assignment)) (next shard.Table) {
+	rest := shard.All()
+	add := func(r shard.Range, edit func(*shard.Assignment)) {
+		for s := range plan.Within(r) {
+			edit(&s.Assignment)
+			next = next.Append(s)
+		}
 	}
-	return plan
+	keep := func(*shard.Assignment) {}
+	for _, r := range ranges {
+		add(shard.Range{First: rest.First, Last: r.First - 1}, keep)
+		add(r, edit)
+		rest.First = r.Last + 1
+	}
+	add(rest, keep)
+	return next
 }
 
 // leaving returns the slots that a group owns and the plan assigns to other groups.

@@ -71,10 +71,11 @@ func (l *local) measure(s *shard.State, plan shard.Table) map[string]int64 {
 	const stride = 10007 // odd, so that it reaches every slot
 	bytes, skipped := make(map[string]int64), make(map[string]int64)
 	rest, restSlots, start := l.Machine.OwnBytes(), int64(0), time.Now()
+	targets, owners := assignmentsOf(plan), assignmentsOf(s.Owners)
 	for i := range resp.Slots {
 		slot := i * stride % resp.Slots
-		switch target := plan.At(slot).Group; {
-		case s.Owners.At(slot).Group != s.Self:
+		switch target := targets[slot]; {
+		case owners[slot] != s.Self:
 		case time.Since(start) > maxMeasureTime:
 			skipped[target]++
 			restSlots++
