@@ -28,6 +28,21 @@ type Stats struct {
 func (m *Machine) Stats() Stats {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
+	s, now := m.totals(), m.Now()
+	for db := range m.keys.EachDB {
+		s.Databases = append(s.Databases, m.keys.Stats(db, now))
+	}
+	return s
+}
+
+// Totals is like Stats without Databases, and takes constant time.
+func (m *Machine) Totals() Stats {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.totals()
+}
+
+func (m *Machine) totals() Stats {
 	s := Stats{Bytes: m.keys.Bytes(), Evicted: m.evicted}
 	s.Expired, s.ExpiredActive = m.counts.ExpiredKeys.Total, m.counts.ExpiredKeys.Active
 	s.ExpiredFields, s.ExpiredFieldsActive = m.counts.ExpiredFields.Total, m.counts.ExpiredFields.Active
@@ -36,10 +51,6 @@ func (m *Machine) Stats() Stats {
 	m.status.mu.Unlock()
 	state := m.status.load().system
 	s.Imports, s.ImportMode = len(state.Imports()), state.Importing()
-	now := m.Now()
-	for db := range m.keys.EachDB {
-		s.Databases = append(s.Databases, m.keys.Stats(db, now))
-	}
 	return s
 }
 

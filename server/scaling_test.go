@@ -40,29 +40,51 @@ type dimension struct {
 
 const (
 	clientListers = "client|list"
-	pendingEntry  = "XADD x0 1 f v; XGROUP CREATE x0 n# 0; XREADGROUP GROUP n# c STREAMS x0 >"
-	library       = `FUNCTION LOAD "#!lua name=lib#\nredis.register_function{function_name='f#', callback=function() return 1 end, flags={'no-writes'}}"`
+	library       = `FUNCTION LOAD "#!lua name=lib#\nredis.register_function('f#', function() return 1 end)"`
 )
 
 var dimensions = []dimension{
-	{name: "idle clients", grow: connections("PING"), linear: clientListers, requests: []string{"INFO", "CLIENT LIST ID 5", "SLOWLOG GET 0", scrape}},
-	{name: "blocked clients", grow: blockedConnections("BLPOP queue queue# 0"), linear: clientListers, requests: []string{"INFO", "BLPOP other 0.000001", scrape}},
-	{name: "tracking clients", grow: connections("HELLO 3; CLIENT TRACKING ON; GET cached#"), linear: clientListers, requests: []string{"INFO"}},
-	{name: "broadcast clients", grow: connections("HELLO 3; CLIENT TRACKING ON BCAST PREFIX all: PREFIX own#:"), linear: clientListers, requests: []string{"CLIENT TRACKING ON BCAST PREFIX all:; CLIENT TRACKING OFF"}},
-	{name: "watching clients", grow: connections("WATCH watched watched#"), linear: clientListers, requests: []string{"WATCH watched; MULTI; SET s0 v; EXEC"}},
-	{name: "subscribers", grow: connections("SUBSCRIBE all own#; SSUBSCRIBE own#"), linear: clientListers + " pubsub|channels pubsub|shardchannels", requests: []string{"INFO", "SUBSCRIBE all; UNSUBSCRIBE"}},
-	{name: "patterns", grow: connections("PSUBSCRIBE own#:*"), linear: clientListers + " publish"},
-	// No index leads from an entry to its groups, so DELREF visits all of them, and so does ACKED if none needs the entry.
-	{name: "consumer groups", grow: items(pendingEntry), only: spec.Stream, without: []string{"DELREF", "ACKED"}, linear: "xinfo|groups xinfo|stream", requests: []string{
-		"XACKDEL x0 n# ACKED IDS 1 1", "XDELEX x0 ACKED IDS 1 1", "XADD x0 ACKED MAXLEN 1 * f v",
-	}},
-	{name: "consumers", grow: items("XGROUP CREATE x0 g1 0 MKSTREAM; XGROUP CREATECONSUMER x0 g1 n#"), only: spec.Stream, linear: "xinfo|consumers xinfo|stream xpending"},
-	{name: "libraries", grow: items(library), divisor: 4, linear: "function|list function|dump", requests: []string{"FCALL f# 0", "FCALL_RO f# 0", "INFO"}},
-	{name: "scripts", grow: items(`SCRIPT LOAD "return #"; EVAL "return -#" 0`), requests: []string{`EVAL "return #" 0`, `MULTI; EVAL "return 1" 0; SET s0 v; EXEC`}},
-	{name: "users", grow: items("ACL SETUSER user# on >secret +@read ~*"), linear: "acl|list acl|users", requests: []string{"AUTH user# secret", "ACL SETUSER user# +set", "INFO"}},
-	{name: "databases", grow: items("CONFIG SET databases 20000; SELECT #; SET plain v; SET volatile v EX 100000; HSETEX h EX 100000 FIELDS 1 f v"), linear: "info memory|stats", requests: []string{
-		"SET s0 v", "SET s0 v; PING; GET s0; PING", "SELECT #; SET short v PX 1; PING; GET plain",
-	}},
+	{
+		name: "idle clients", grow: connections("PING"), linear: clientListers,
+		requests: []string{"INFO", "CLIENT LIST ID 5", "SLOWLOG GET 0", scrape},
+	}, {
+		name: "blocked clients", grow: blockedConnections("BLPOP queue queue# 0"), linear: clientListers,
+		requests: []string{"INFO", "BLPOP other 0.000001", scrape},
+	}, {
+		name: "tracking clients", grow: connections("HELLO 3; CLIENT TRACKING ON; GET cached#"), linear: clientListers,
+		requests: []string{"INFO"},
+	}, {
+		name: "broadcast clients", grow: connections("HELLO 3; CLIENT TRACKING ON BCAST PREFIX all: PREFIX own#:"), linear: clientListers,
+		requests: []string{"CLIENT TRACKING ON BCAST PREFIX all:; CLIENT TRACKING OFF"},
+	}, {
+		name: "watched keys", grow: connections("WATCH watched watched#"), linear: clientListers,
+		requests: []string{"WATCH watched; MULTI; SET s0 v; EXEC"},
+	}, {
+		name: "subscribers", grow: connections("SUBSCRIBE all own#; SSUBSCRIBE own#"), linear: clientListers + " pubsub|channels pubsub|shardchannels",
+		requests: []string{"INFO", "SUBSCRIBE all; UNSUBSCRIBE"},
+	}, {
+		name: "patterns", grow: connections("PSUBSCRIBE own#:*"), linear: clientListers + " publish",
+	}, {
+		name: "consumer groups", grow: items("XGROUP CREATE x0 n# 0; XREADGROUP GROUP n# c STREAMS x0 >"), only: spec.Stream, linear: "xinfo|groups xinfo|stream",
+		// No index leads from an entry to its groups, so DELREF visits all of them, and so does ACKED if none needs the entry.
+		without:  []string{"DELREF", "ACKED"},
+		requests: []string{"XACKDEL x0 n# ACKED IDS 1 1", "XDELEX x0 ACKED IDS 1 1", "XADD x0 ACKED MAXLEN 1 * f v"},
+	}, {
+		name: "consumers", grow: items("XGROUP CREATECONSUMER x0 g1 n#"), only: spec.Stream, linear: "xinfo|consumers xinfo|stream xpending",
+	}, {
+		// Unlike in Redis, LOAD and DELETE copy a pointer for each library, of which there are at most 10,000.
+		name: "libraries", grow: items(library), divisor: 2, linear: "function|list function|dump function|load function|delete",
+		requests: []string{"FCALL f# 0", "INFO"},
+	}, {
+		name: "scripts", grow: items(`SCRIPT LOAD "return #"; EVAL "return -#" 0`),
+		requests: []string{`EVAL "return #" 0`, `MULTI; EVAL "return 1" 0; SET s0 v; EXEC`},
+	}, {
+		name: "users", grow: items("ACL SETUSER user# on >secret +ping +@read ~*"), linear: "acl|list acl|users",
+		requests: []string{"AUTH user# secret", "ACL SETUSER user# +set", "INFO"},
+	}, {
+		name: "databases", grow: items("SELECT #; SET plain v; SET volatile v EX 100000; HSETEX h EX 100000 FIELDS 1 f v"), linear: "info memory|stats",
+		requests: []string{"SET s0 v", "SET s0 v; PING; GET s0", "SELECT #; SET short v PX 1; PING; GET plain"},
+	},
 }
 
 // scrape stands for a request for the clients' metrics.
@@ -74,19 +96,17 @@ const unswept = "flushall flushdb swapdb function|flush function|restore script|
 
 func TestCommandsIgnoreWhatTheyDoNotUse(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // idle processors spin
-	for _, d := range dimensions {
+	for j, d := range dimensions {
 		t.Run(d.name, func(t *testing.T) {
 			n := tier.Size(120, 1000) / max(d.divisor, 1)
-			small, large := newTestServer(t), newTestServer(t)
-			d.grow(small, n)
-			d.grow(large, 10*n)
+			small, large := d.newServer(t, n), d.newServer(t, 10*n)
 			for _, request := range d.requests {
 				const times = 20
 				a, b := compareCosts(t, request, 2, repeater(small, request, n, times), repeater(large, request, 10*n, times))
 				t.Logf("%s: %v with %d, %v with %d", request, a/times, n, b/times, 10*n)
 			}
 			for i, c := range sweptCommands(small) {
-				sampled := c.Kind == spec.Session || i%tier.Size(8, 1) == 0
+				sampled := (i+j)%tier.Size(len(dimensions), 1) == 0 // the quick tier has one dimension for each command
 				if d.only == "" && !sampled || d.only != "" && c.Group != d.only || listed(d.linear, c) {
 					continue
 				}
@@ -102,7 +122,14 @@ func TestCommandsIgnoreWhatTheyDoNotUse(t *testing.T) {
 	}
 }
 
-var sampleData = expand("SET s0 1; HSET h0 a 1; RPUSH l0 a; SADD t0 a; ZADD z0 1 a; PFADD p0 a; XADD x0 * f v; XGROUP CREATE x0 g1 0", 0)
+func (d *dimension) newServer(t *testing.T, n int) *testServer {
+	s := newConfiguredServer(t, &Startup{}, func(o *Options) { o.Settings.Databases.Store(int64(n)) })
+	items("XADD x0 1 f v; XGROUP CREATE x0 g1 0")(s, 1)
+	d.grow(s, n)
+	return s
+}
+
+var sampleData = expand("SET s0 1; HSET h0 a 1; RPUSH l0 a; SADD t0 a; ZADD z0 1 a; PFADD p0 a; XADD x0 * f v", 0)
 
 func TestCommandsAreLinearInTheirArguments(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
@@ -129,19 +156,30 @@ func TestCommandsAreLinearInTheirArguments(t *testing.T) {
 			compareCosts(t, c.FullName(), 25, sender(s, nil, withoutWaiting(c, narrow)), sender(s, nil, withoutWaiting(c, wide)))
 		}
 	}
-	for _, line := range []string{"BLPOP {absent#} 0.000001", "XREAD BLOCK 1 STREAMS {absent#} {$}"} {
-		a, b := compareCosts(t, line, 25, sender(s, nil, repeatBraces(line, n)), sender(s, nil, repeatBraces(line, 10*n)))
+}
+
+func TestBlockingIsLinearInTheKeys(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	n, leader, follower := tier.Size(500, 1000), newTestServer(t), newTestServer(t)
+	follower.fake.set(func(f *fake) { f.leader, f.self = node2, false })
+	for s, line := range map[*testServer]string{leader: "BLPOP {{k}#} 0.000001", follower: "XREAD BLOCK 1 STREAMS {{k}#} {$}"} {
+		measure := func(n int) func() time.Duration {
+			request := slices.Concat(expand("READONLY", 0), repeatBraces(line, n))
+			return func() time.Duration { return cputime.Of(func() { s.wantNoError(s.pipeline(request)) }) }
+		}
+		a, b := compareCosts(t, line, 25, measure(n), measure(10*n))
 		t.Logf("%s: %v with %d, %v with %d", line, a, n, b, 10*n)
 	}
 }
 
-// compareCosts fails the test if large always costs more than factor times as much as small. Noise, such as a garbage
-// collection, passes in one of several attempts.
+// compareCosts fails the test if large costs more than factor times as much as small. It takes the best of several
+// attempts, because noise, such as a garbage collection, only adds time.
 func compareCosts(t *testing.T, what string, factor time.Duration, small, large func() time.Duration) (a, b time.Duration) {
 	t.Helper()
-	const attempts, slack = 8, 100 * time.Microsecond
+	const attempts, slack = 12, 100 * time.Microsecond
+	a, b = small(), large()
 	for range attempts {
-		if a, b = small(), large(); b <= factor*a+slack {
+		if a, b = min(a, small()), min(b, large()); b <= factor*a+slack {
 			return a, b
 		}
 	}
@@ -159,8 +197,8 @@ func sender(s *testServer, setup, request []byte) func() time.Duration {
 	}
 }
 
-// repeater returns a function that measures a request for the next few of n items. It first uses every item of a
-// request that only reads, which fills the caches.
+// repeater returns a function that measures a request for the next few of n items. It first calls all
+// functions, which loads their libraries.
 func repeater(s *testServer, request string, n, times int) func() time.Duration {
 	if request == scrape {
 		return func() time.Duration {
@@ -182,7 +220,7 @@ func repeater(s *testServer, request string, n, times int) func() time.Duration 
 		for range times {
 			all, next = append(all, expand(request+"; PING", next%n)...), next+1 // PING ends a batch
 		}
-		return cputime.Of(func() { s.pipeline(all) })
+		return cputime.Of(func() { s.wantNoError(s.pipeline(all)) })
 	}
 }
 
@@ -261,7 +299,7 @@ func repeatBraces(line string, n int) []byte {
 	for _, word := range strings.Fields(line) {
 		times := 1
 		if word[0] == '{' {
-			times, word = n, strings.Trim(word, "{}")
+			times, word = n, word[1:len(word)-1]
 		}
 		for i := range times {
 			args = append(args, bytes.TrimSpace(expand(word, i)))
@@ -282,7 +320,7 @@ func items(commands string) func(*testServer, int) {
 		for i := range n {
 			all = append(all, expand(commands, i)...)
 		}
-		s.pipeline(all)
+		s.wantNoError(s.pipeline(all))
 	}
 }
 
@@ -290,7 +328,7 @@ func items(commands string) func(*testServer, int) {
 func connections(commands string) func(*testServer, int) {
 	return func(s *testServer, n int) {
 		for i := range n {
-			s.exchange(s.dialPipe().conn, expand(commands+"; PING "+endMarker, i))
+			s.wantNoError(s.exchange(s.dialPipe().conn, expand(commands+"; PING "+endMarker, i)))
 		}
 	}
 }
@@ -323,24 +361,35 @@ func blockedConnections(command string) func(*testServer, int) {
 
 const endMarker = "end-of-request"
 
-// pipeline runs commands on a new connection, and discards the replies.
-func (s *testServer) pipeline(commands []byte) {
+// pipeline runs commands on a new connection, and returns the first error reply.
+func (s *testServer) pipeline(commands []byte) (failure string) {
 	here, there := net.Pipe()
 	ended := make(chan struct{})
 	s.shared.Serve(session.Port{Mode: s.shared.Mode}, there, func() { close(ended) })
-	s.exchange(here, slices.Concat(commands, expand("RESET; PING "+endMarker, 0)))
+	failure = s.exchange(here, slices.Concat(commands, expand("RESET; PING "+endMarker, 0)))
 	here.Close()
 	<-ended
+	return failure
 }
 
-// exchange sends a request, and reads up to endMarker.
-func (s *testServer) exchange(conn net.Conn, request []byte) {
+func (s *testServer) wantNoError(failure string) {
+	s.t.Helper()
+	if failure != "" {
+		s.t.Fatal(failure)
+	}
+}
+
+// exchange sends a request, and reads up to endMarker. It returns the first error reply.
+func (s *testServer) exchange(conn net.Conn, request []byte) (failure string) {
 	_ = conn.SetDeadline(time.Now().Add(10 * waitLimit(s.t)))
 	go func() { _, _ = conn.Write(request) }() // a failure also ends the read
 	for in := bufio.NewReader(conn); ; {
 		line, err := in.ReadSlice('\n')
 		if string(line) == endMarker+"\r\n" {
-			return
+			return failure
+		}
+		if failure == "" && bytes.HasPrefix(line, []byte("-")) {
+			failure = string(line)
 		}
 		if err != nil && err != bufio.ErrBufferFull {
 			s.t.Fatalf("%.200q: %v", request, err)

@@ -28,7 +28,7 @@ func infoCommands() []command { return []command{declInfo} }
 var declInfo = command{
 	Command: spec.Command{
 		Name: "INFO", Syntax: "[section [section ...]]", Group: spec.Server, Flags: spec.Loading | spec.Stale,
-		Categories: spec.CatDangerous, Since: "1.0.0", Cost: "O(N), where N is the number of nodes and clients",
+		Categories: spec.CatDangerous, Since: "1.0.0", Cost: "O(N), where N is the number of nodes and databases",
 		Tips:    []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
 		Summary: "Returns information and statistics, in sections of name:value lines.",
 	},

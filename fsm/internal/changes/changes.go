@@ -107,6 +107,10 @@ func (c *Writer) AddLibraries(db int, before, after script.Libraries) {
 func subtractLibraries(a, b script.Libraries) (list []*script.Library) {
 	rest := b.List()
 	for _, l := range a.List() {
+		if len(rest) > 0 && rest[0] == l { // nearly all are shared, and need not be read
+			rest = rest[1:]
+			continue
+		}
 		for len(rest) > 0 && rest[0].Name < l.Name {
 			rest = rest[1:]
 		}

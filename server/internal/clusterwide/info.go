@@ -157,7 +157,7 @@ func (a *Activity) addCurrent(other *Activity) {
 
 // resetActivity implements CONFIG RESETSTAT for this node. It waits for the state machine's lock.
 func (s *Service) resetActivity() {
-	s.sh.Stats.Reset(keyspaceCounts(s.sh.Machine.Stats()))
+	s.sh.Stats.Reset(keyspaceCounts(s.sh.Machine.Totals()))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	clear(s.activity)
@@ -172,7 +172,7 @@ func keyspaceCounts(m fsm.Stats) stats.Keyspace {
 
 // keyspace returns the state machine's counters, or false if a slow entry holds its lock.
 func (s *Service) keyspace() (stats.Keyspace, bool) {
-	return stats.ReadUnlessStuck(s.stuck, func() stats.Keyspace { return keyspaceCounts(s.sh.Machine.Stats()) })
+	return stats.ReadUnlessStuck(s.stuck, func() stats.Keyspace { return keyspaceCounts(s.sh.Machine.Totals()) })
 }
 
 func gatherForInfo[A any](v View, t topic[bool, A]) gathered[A] {
