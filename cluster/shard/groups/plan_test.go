@@ -46,3 +46,18 @@ func TestRebalance(t *testing.T) {
 		d.Plan = plan
 	}
 }
+
+func TestAmendEditsOnlyItsRanges(t *testing.T) {
+	plan := shard.Initial("id").Plan.Set(shard.Span{Slots: shard.Range{First: 5, Last: 9}, Assignment: shard.Assignment{Group: "g", Pinned: true}})
+	ranges := []shard.Range{{First: 0, Last: 6}, {First: 7, Last: 7}, {First: 9, Last: 20}, {First: 100, Last: resp.Slots - 1}}
+	got := amend(plan, ranges, func(a *shard.Assignment) { a.Force = true })
+	if !got.Valid() || len(got) != 7 {
+		t.Fatalf("got %v, want 7 sorted spans", got)
+	}
+	for slot := range resp.Slots {
+		want := plan.At(slot)
+		if want.Force = slot != 8 && (slot <= 20 || slot >= 100); got.At(slot) != want {
+			t.Fatalf("slot %d: got %v, want %v", slot, got.At(slot), want)
+		}
+	}
+}
