@@ -121,7 +121,11 @@ func TestRequestsThatNeedFinalizing(t *testing.T) {
 	requests := [][]any{{"ACL", "SETUSER", "app", "+raft.upgrade"}}
 	for _, s := range system.Settings() {
 		if !s.Hidden && s.From > proc.PreviousVersion {
-			requests = append(requests, []any{"CONFIG", "SET", s.Name, s.Max})
+			var value any = s.Max
+			if s.Choices != nil {
+				value = s.Choices[s.Max]
+			}
+			requests = append(requests, []any{"CONFIG", "SET", s.Name, value})
 		}
 	}
 	for _, args := range requests {
