@@ -9,4 +9,6 @@ type Provenance struct {
 	User, Host string
 	Former     string
 	Index      uint64
+
+	ClientUser, ClientAddress string
 }

@@ -15,6 +15,9 @@ type Provenance struct {
 	Host      string    `json:"host"`
 	Former    string    `json:"former,omitempty"` // UUID of the cluster whose log the new cluster continues
 	Index     uint64    `json:"index"`            // log index of the new cluster's first state
+	// ClientUser and ClientAddress are set if a client has asked a node for the operation.
+	ClientUser    string `json:"client_user,omitempty"`
+	ClientAddress string `json:"client_address,omitempty"`
 }
 
 // NewProvenance describes an operation that this process performs now.

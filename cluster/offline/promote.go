@@ -63,6 +63,7 @@ func (s *Switcher) Promote(p *api.PromoteRequest, state *fsm.Machine) error {
 	r.machine.SkipLostTokens(time.Now().UnixMicro())
 	first := Position{r.machine.Applied().Index, r.Report.Last().Term}
 	id.Provenance = datadir.NewProvenance("promote", p.Cluster, first.Index)
+	id.Provenance.ClientUser, id.Provenance.ClientAddress = p.User, p.Address
 	return r.commit(id, max(r.Report.Term, first.Term), func(stores string) error {
 		return newStores{stores, id, s.Keys}.writeSnapshot(r.machine, first)
 	})

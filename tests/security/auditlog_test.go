@@ -241,3 +241,18 @@ func TestAuditLogOnAFullDisk(t *testing.T) {
 	n.Flags = []string{"--audit-log", "stdout"}
 	awaitLog(t, n.Start(), `"event":"gap"`, `"reason":"snapshot"`)
 }
+
+func TestAuditLogOfAPromotion(t *testing.T) {
+	t.Parallel()
+	old := proc.StartCluster(t, 1)
+	west := withAuditLog(proc.NewNode(t, "west", "--learner", "--join", old.Nodes[0].Raft)).Start()
+	old.WaitCaughtUp(west)
+	old.Nodes[0].Kill()
+	mustRun(t, "promote", "--isolated", west.RESP)
+	c := proc.ClusterOf(t, west, proc.NewNode(t, "east", "--join", west.Raft).Start())
+	c.WaitVoters(2)
+	follower := c.Follower()
+	awaitReply(t, follower, "OK", "RAFT.PROMOTE", "FORGET", "node1")
+	awaitReply(t, follower, "OK", "RAFT.DEMOTE", follower.ID)
+	awaitRecords(t, west, "event=promote user=default", "event=notice name=node1 user=default", "event=member learner=true user=default name="+follower.ID)
+}

@@ -48,7 +48,7 @@ func (m *Admin) HandleDemote(ctx context.Context, r DemoteRequest) error {
 	}
 	if !member.Learner {
 		member.Learner = true
-		if err := m.Proposer.ProposeSystem(ctx, system.MemberSet(member)); err != nil {
+		if err := m.Proposer.ProposeSystem(api.OnBehalfOf(ctx, r.Author), system.MemberSet(member)); err != nil {
 			return err
 		}
 	}

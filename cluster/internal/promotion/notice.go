@@ -159,5 +159,5 @@ func (n *Notifier) HandleForget(ctx context.Context, r ForgetRequest) error {
 	if err := n.State.CheckAuthor(r.Author); err != nil {
 		return err
 	}
-	return n.Proposer.ProposeSystem(ctx, cmds...)
+	return n.Proposer.ProposeSystem(api.OnBehalfOf(ctx, r.Author), cmds...)
 }

@@ -29,8 +29,8 @@ var (
 	descAuditFailing = metrics.NewGauge("audit_log_failing", "1 if writes to the audit log fail or are blocked.")
 )
 
-// openAuditLog starts the audit log, if one is configured. The node must be open, because the file may be in its data directory,
-// and must not have started.
+// openAuditLog starts the audit log, if one is configured. The node must be open, because the file may be in
+// its data directory, and must not have started.
 func (p *process) openAuditLog() error {
 	var out auditlog.Output
 	switch p.cfg.AuditLog {

@@ -135,6 +135,7 @@ func (d *describer) system(a *fsm.Action) {
 	d.users(before.Users(), after.Users())
 	d.settings(before, after)
 	d.members(before, after)
+	d.oldMembers(before.Promotion(), after.Promotion())
 	d.tokens(before, after)
 	d.groups(before.Shards(), after.Shards())
 	if !slices.Equal(a.Libraries[0].List(), a.Libraries[1].List()) {
@@ -216,6 +217,18 @@ func (d *describer) members(before, after *system.State) {
 	for _, m := range before.Members() {
 		if _, exists := after.Member(m.ID); !exists {
 			d.add("member", "action", "remove", "name", m.ID)
+		}
+	}
+}
+
+// oldMembers describes the members of a replaced cluster that have acknowledged the promotion, or were forgotten.
+func (d *describer) oldMembers(before, after *system.Promotion) {
+	if before == nil || after == nil || before == after {
+		return
+	}
+	for _, m := range before.Pending {
+		if !slices.Contains(after.Pending, m) {
+			d.add("notice", "name", m.ID, "former_cluster", m.Cluster, "retires", m.NewDir == "")
 		}
 	}
 }

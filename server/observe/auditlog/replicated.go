@@ -24,7 +24,7 @@ func (l *Log) Begin(cluster string, made *api.Provenance) {
 	if l.accepted = (position{cluster, last.Index, last.Seq}); known || made == nil {
 		return
 	}
-	r := Record{Time: made.Time, Event: made.Operation, Fields: []Field{{"os_user", made.User}, {"host", made.Host}}}
+	r := Record{Time: made.Time, Event: made.Operation, User: made.ClientUser, Address: made.ClientAddress, Fields: []Field{{"os_user", made.User}, {"host", made.Host}}}
 	if made.Former != "" {
 		r.Fields = append(r.Fields, Field{"former_cluster", made.Former})
 		if from := l.written[made.Former].next(); from <= made.Index {
