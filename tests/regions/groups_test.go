@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // twoGroups is a sharded cluster in which each group has one voter and one learner. The keys b and bar start in
@@ -49,7 +50,7 @@ func slotMap(t *testing.T, n *proc.Node) (ranges []string) {
 // A slot moves while one of the two learners is down, so their logs end on different sides of the move.
 func TestPromoteAllGroups(t *testing.T) {
 	t.Parallel()
-	for _, behind := range []string{"home", "g2"} { // the source and the target
+	for _, behind := range tier.Size([]string{"g2"}, []string{"g2", "home"}) { // the target and the source
 		t.Run(behind, func(t *testing.T) {
 			t.Parallel()
 			s := startTwoGroups(t)
@@ -88,7 +89,8 @@ func TestPromoteAllGroups(t *testing.T) {
 
 func TestPromoteOneGroup(t *testing.T) {
 	t.Parallel()
-	for lost, keys := range map[string][2]string{"home": {"b", "a"}, "g2": {"a", "b"}} {
+	for _, lost := range tier.Size([]string{"home"}, []string{"home", "g2"}) {
+		keys := map[string][2]string{"home": {"b", "a"}, "g2": {"a", "b"}}[lost]
 		t.Run(lost, func(t *testing.T) {
 			t.Parallel()
 			s := startTwoGroups(t)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -165,6 +166,12 @@ func TestOneClusterOnly(t *testing.T) {
 	wantReply(t, west[0], "must be JSON", "RAFT.PROMOTE", "COMMIT", "{")
 	wantReply(t, west[0], "is not retired", "RAFT.PROMOTE", "REJOIN", "x", "y")
 
+	// A learner that cannot rewrite its directory says why, and stays a learner.
+	obstacle := filepath.Join(west[0].Dir, "before-recover-"+status(t, west[0]).ClusterID)
+	proc.Must(t, os.Mkdir(obstacle, 0o700))
+	wantTool(t, 1, "west1 is still a learner: "+obstacle, west[:2], "promote", "--isolated", "--without", "west3")
+	proc.Must(t, os.Remove(obstacle))
+
 	var runs sync.WaitGroup
 	for range 3 {
 		runs.Go(func() { tool(t, west[:2], "promote", "--isolated", "--without", "west3", "--wait", "1m") })
@@ -198,6 +205,13 @@ func TestRehearsalRetiresNoOne(t *testing.T) {
 	west := addLearners(t, old, 2, "--audit-log", auditLog)
 	kill(old.Nodes...)
 	wantTool(t, 0, "", west, "promote", "--isolated")
+	var state struct{ Promotion struct{ Index int } }
+	proc.Must(t, json.Unmarshal([]byte(west[0].MustDo("RAFT.PROMOTE", "STATE").(string)), &state))
+	feed, err := http.Get(west[0].URL(fmt.Sprint("/changes?from=", state.Promotion.Index+1)))
+	proc.Must(t, err)
+	if feed.Body.Close(); feed.StatusCode != http.StatusGone {
+		t.Errorf("a feed from a lost index: got %s, want 410", feed.Status)
+	}
 	kill(west[0])
 	copied := proc.NewNode(t, "west1")
 	proc.Must(t, os.CopyFS(copied.Dir, os.DirFS(west[0].Dir)))

@@ -30,10 +30,10 @@ var callers = []string{"", "deleted", "rotated", "narrowed"}
 var (
 	connectionOrStatus = regexp.MustCompile(`^(acl whoami|asking|auth|client (capa|getname|id|info|no-touch|reply|setinfo|setname)|` +
 		`cluster (info|keyslot|links|myid|myshardid|nodes|replicas|shards|slaves|slots)|command.*|config get|discard|echo|exec|hello|info|lolwut|multi|` +
-		`ping|quit|raft\.(doctor|group list|help|inspect history|level|node|read|status)|readonly|readwrite|replconf|reset|role|select|` +
+		`ping|quit|raft\.(doctor|group list|help|inspect history|level|node|promote state|read|status)|readonly|readwrite|replconf|reset|role|select|` +
 		`sentinel (ckquorum|get-master.*|masters?|myid|replicas|sentinels|slaves)|time|[ps]?unsubscribe|unwatch)$`)
-	groupSetup   = regexp.MustCompile(`^(raft\.(audit|group add|join|leave|rebuild|snapshot|token .*|transfer|upgrade)|shutdown|/join|/leave)$`)
-	needsCluster = regexp.MustCompile(`^(acl (set|del)user|raft\.(audit|backup|group (add|move|remove)|join|leave|rebuild|token (create|off)|transfer|upgrade)|sync|/.*)$`)
+	groupSetup   = regexp.MustCompile(`^(raft\.(audit|demote|group add|join|leave|promote (commit|groups|prepare)|rebuild|snapshot|token .*|transfer|upgrade)|shutdown|/join|/leave)$`)
+	needsCluster = regexp.MustCompile(`^(acl (set|del)user|raft\.(audit|backup|demote|group (add|move|remove)|join|leave|promote (forget|groups)|rebuild|token (create|off)|transfer|upgrade)|sync|/.*)$`)
 )
 
 // refusal matches the replies of a command that did not start. Any other error shows that it got past the checks.

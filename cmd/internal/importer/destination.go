@@ -154,7 +154,7 @@ func (c *Cluster) updateMembers(from client.Address, status resp.Value) error {
 	if (from != c.seed || c.discovered) && (id != c.id || id == "") {
 		return fmt.Errorf("%s belongs to another cluster", from)
 	}
-	if slices.Contains([]string{"removed", "diverged"}, stringField(status, "role")) {
+	if slices.Contains([]string{"removed", "retired", "diverged"}, stringField(status, "role")) {
 		return fmt.Errorf("%s cannot serve data: its role is %s", from, stringField(status, "role"))
 	}
 	if version := intField(status, "cluster-version"); version > 0 && version < feature.Import {

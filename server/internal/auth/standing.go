@@ -48,7 +48,7 @@ func CheckStanding(t *users.Table, decl *spec.Command, args [][]byte) error {
 		_, keyed := spec.FirstKey(decl, args)
 		allowed = keyed || decl.Name == "CLUSTERSCAN" || decl.Name == "SHUTDOWN"
 	case users.Removed: // it can neither read nor propose, so it redirects
-		allowed = decl.Kind != spec.Session || decl.Name == "WATCH" || decl.Name == "SHUTDOWN" || decl.FullName() == "raft.promote|rejoin"
+		allowed = decl.Kind != spec.Session || decl.Name == "WATCH" || decl.Name == "SHUTDOWN" || t.IsRetired() && decl.FullName() == "raft.promote|rejoin"
 	}
 	if allowed {
 		return nil
