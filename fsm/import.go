@@ -6,9 +6,17 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/imports"
 	"github.com/raftkv/raftkv/fsm/internal/scripting"
 	"github.com/raftkv/raftkv/fsm/internal/unit"
+	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
+
+// KeyOrder returns the function by which a cluster without groups orders its keys. An empty database
+// takes keys fastest in that order.
+func KeyOrder(clusterID string) func(key []byte) uint64 {
+	state, _ := system.NewState(clusterID, feature.Newest, nil, nil) // nil is the state without a cluster
+	return keyspace.Order(state.HashKey())
+}
 
 // runImport implements RAFT.IMPORT.
 func (a *applier) runImport(sub string, args [][]byte, w *resp.Writer) (err error) {

@@ -55,6 +55,19 @@ func Valid(b []byte) bool {
 	return true
 }
 
+// First returns the encoded size of the first command in b, which must be Valid and not empty, and the
+// argument after the command's name, if there is one.
+func First(b []byte) (key []byte, size int) {
+	c := wire.NewCursor(b)
+	c.Uvarint()
+	for i := range c.Uvarint() {
+		if arg := c.Bytes(); i == 1 {
+			key = arg
+		}
+	}
+	return key, len(b) - c.Len()
+}
+
 // maxArgs caps the arguments of one command. At the cap, their slice headers take 400 MB.
 const maxArgs = 1 << 24
 

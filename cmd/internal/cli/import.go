@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/gctune"
 	"github.com/raftkv/raftkv/cmd/internal/importer"
 	"github.com/raftkv/raftkv/cmd/internal/importer/precheck"
 )
@@ -35,7 +36,7 @@ func runImport(args []string, env environment) error {
 	}
 	load := &importer.Load{
 		To: to, Out: env.stdout, Replace: cfg.Replace, Flush: cfg.Flush, DryRun: cfg.DryRun, DB: client.AllDatabases, Prefix: cfg.Prefix, Force: cfg.Force,
-		KeepExisting: cfg.KeepExisting, Keys: keys,
+		KeepExisting: cfg.KeepExisting, Keys: keys, Spare: gctune.Spare(os.DirFS("/")),
 	}
 	if cfg.DryRun && cfg.Node == "" && cfg.ConfigFile == "" {
 		load.To = nil

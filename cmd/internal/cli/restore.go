@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/gctune"
 	"github.com/raftkv/raftkv/cmd/internal/importer"
 	"github.com/raftkv/raftkv/cmd/internal/pitr"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
@@ -161,7 +162,7 @@ func (r *restorer) intoCluster(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.load.To = importer.NewCluster(node)
+		r.load.To, r.load.Spare = importer.NewCluster(node), gctune.Spare(os.DirFS("/"))
 	}
 	err := r.load.RDB(ctx, r.name, r.in, r.size)
 	if err != nil && !errors.Is(err, importer.ErrIncomplete) {

@@ -89,7 +89,8 @@ func (c *fileCheck) run() error {
 	sizes := newSizer()
 	c.size = sizes.bound
 	var sample sampleStep
-	err := c.eachKey(func(t *target, k sizedKey) error {
+	c.held = c.newHeldFile()
+	err := c.eachKey(c.held, func(t *target, k sizedKey) error {
 		t.adds, t.stored = t.adds+k.memory, t.stored+k.stored
 		sample.add(k.Command)
 		return nil
@@ -119,7 +120,7 @@ func (c *fileCheck) checkExactly() error {
 	for _, t := range c.targets {
 		t.adds = 0
 	}
-	err := c.eachKey(func(t *target, k sizedKey) error {
+	err := c.eachKey(nil, func(t *target, k sizedKey) error {
 		t.adds += k.memory
 		return nil
 	})
@@ -149,7 +150,8 @@ func (c *fileCheck) checkTarget(t *target, sample []byte) error {
 }
 
 // eachKey reads the file through to its checksum. Unless Force is set, it calls fn for each key to be loaded.
-func (c *fileCheck) eachKey(fn func(*target, sizedKey) error) error {
+// It adds the records to held, which may be nil.
+func (c *fileCheck) eachKey(held *heldFile, fn func(*target, sizedKey) error) error {
 	if _, err := c.file.Seek(c.start, io.SeekStart); err != nil {
 		return err
 	}
@@ -173,15 +175,31 @@ func (c *fileCheck) eachKey(fn func(*target, sizedKey) error) error {
 		if r.What == rdb.Library && c.unfiltered() {
 			c.libraries = append(c.libraries, slices.Clone(r.Value))
 		}
-		if !c.selects(r) || c.Force || r.Expires != 0 && r.Expires <= now {
-			continue
-		}
-		if cmd, ok := conv.key(r); ok {
+		if cmd, ok := c.convert(r, &conv, now, held); ok {
 			if err := fn(c.targets.ownerOf(r.Key), sizedKey{cmd, c.size(cmd), records.Offset() - offset}); err != nil {
 				return err
 			}
 		}
 	}
+}
+
+// convert returns the command for r, if r is a key to be loaded, and adds to held what the load needs of r.
+func (c *fileCheck) convert(r *rdb.Record, conv *converter, now int64, held *heldFile) (cmd importstep.Command, ok bool) {
+	switch {
+	case !isKey(r):
+		held.addRecord(r)
+	case !c.selects(r) || c.Force:
+	case r.Expires != 0 && r.Expires <= now:
+		held.addExpired()
+	default:
+		if cmd, ok = conv.key(r); ok {
+			cmd.IfAbsent = c.keepsKeys()
+			held.addKey(r, cmd)
+		} else {
+			held.addRecord(r)
+		}
+	}
+	return cmd, ok
 }
 
 // credit accounts for the cluster's keys that the load deletes, replaces or keeps.
@@ -242,7 +260,7 @@ func (c *fileCheck) askEachKey(command []string, fn func(t *target, reply, size 
 			return err
 		})
 	}
-	err := c.eachKey(func(t *target, k sizedKey) (err error) {
+	err := c.eachKey(nil, func(t *target, k sizedKey) (err error) {
 		if b := pending[t]; b.db != k.DB || len(b.keys) == usageBatch {
 			err = ask(t)
 		}

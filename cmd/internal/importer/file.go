@@ -47,16 +47,20 @@ type Load struct {
 	RejectTruncated bool
 	// Keys decrypts an RDB file that is encrypted. It may be nil.
 	Keys *keyring.Keyring
+	// Spare is the memory in bytes that the load may use to be faster. A running cluster loads an RDB
+	// file fastest if all of it fits.
+	Spare int64
 	// OnAux, if set, is called for each auxiliary field. Auxiliary fields precede the first key.
 	OnAux func(name, value string)
 
 	out       *reporter
 	w         *router
 	conv      converter
-	size      int64   // total size of the input, or 0 if unknown
-	targets   targets // set by the checks of a running cluster
-	exclusive bool    // the import blocks other writes
-	matched   bool    // a key has passed the filters
+	size      int64     // total size of the input, or 0 if unknown
+	targets   targets   // set by the checks of a running cluster
+	held      *heldFile // set by the same checks; may be nil
+	exclusive bool      // the import blocks other writes
+	matched   bool      // a key has passed the filters
 	expired   int64
 	commands  int64
 	memory    int64 // memory that the keys would use; dry run only
@@ -106,11 +110,14 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 	if l.Flush {
 		err = l.flush()
 	}
-	if err == nil {
-		err = l.sendRecords(records)
-	}
-	if err == nil {
-		err = rejectAOFTail(buffered)
+	switch {
+	case err != nil:
+	case l.held.complete() && !l.w.sharded(): // a group may have been added since the check
+		err = l.sendHeld(l.held, time.Now().UnixMilli())
+	default:
+		if err = l.sendRecords(records); err == nil {
+			err = rejectAOFTail(buffered)
+		}
 	}
 	if err != nil {
 		return l.partialError(name, err)
@@ -189,10 +196,13 @@ func (l *Load) scope() scope {
 	return s
 }
 
+// isKey reports whether r is data that the filters apply to.
+func isKey(r *rdb.Record) bool { return r.What == rdb.Value || r.What == rdb.Foreign }
+
 // selects reports whether r is a key that passes the filters.
 func (l *Load) selects(r *rdb.Record) bool {
 	switch {
-	case r.What != rdb.Value && r.What != rdb.Foreign, l.NoKeys:
+	case !isKey(r), l.NoKeys:
 		return false
 	case !l.unfiltered() && (r.Key == nil || l.DB != client.AllDatabases && r.DB != l.DB || !strings.HasPrefix(string(r.Key), l.Prefix)):
 		return false
@@ -270,9 +280,11 @@ func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 	if !ok {
 		return nil
 	}
-	c.IfAbsent = !l.Replace && !l.Flush
+	c.IfAbsent = l.keepsKeys()
 	return l.w.putKey(c)
 }
+
+func (l *Load) keepsKeys() bool { return !l.Replace && !l.Flush }
 
 // partialError wraps err with the state in which a failed load has left the cluster.
 func (l *Load) partialError(name string, err error) error {

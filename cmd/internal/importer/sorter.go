@@ -1,6 +1,8 @@
 package importer
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -25,6 +27,14 @@ type slotSorter struct {
 	size    int        // total length of the chunks
 	spare   [][]byte   // empty chunks
 	encoded []byte     // scratch space
+
+	allocated int // total capacity of the chunks that it has allocated
+
+	// position, if set, also orders the keys within a range. Set it after the last call to add.
+	position func(key []byte) uint64
+	sorted   bool     // the bucket that the sweep has reached holds single commands in that order
+	commands [][]byte // scratch space
+	order    []uint64 // scratch space
 }
 
 // add buffers c, whose first argument must be its only key.
@@ -47,16 +57,47 @@ func (s *slotSorter) moveTo(step []byte) []byte {
 	for len(s.buckets[s.next]) == 0 {
 		s.next = (s.next + 1) % sortBuckets
 	}
+	if s.position != nil && !s.sorted {
+		s.sortBucket()
+	}
 	bucket := s.buckets[s.next]
 	chunk := bucket[0]
 	bucket[0], s.buckets[s.next] = nil, bucket[1:]
 	if len(bucket) == 1 { // move on now, or new arrivals could hold up the sweep
-		s.next = (s.next + 1) % sortBuckets
+		s.next, s.sorted = (s.next+1)%sortBuckets, false
 	}
-	if s.size -= len(chunk); cap(chunk) == chunkSize {
+	if s.size -= len(chunk); cap(chunk) == chunkSize && s.position == nil {
 		s.spare = append(s.spare, chunk[:0])
 	}
 	return append(step, chunk...)
+}
+
+// indexBits is the width of a command's index in its bucket. It replaces the high bits of the key's
+// position, which are the same throughout the bucket.
+const indexBits = 20
+
+// sortBucket replaces the chunks of the sweep's bucket with single commands, in the order of their
+// positions. A bucket of too many commands, which takes a hash tag, stays as it is.
+func (s *slotSorter) sortBucket() {
+	s.sorted = true
+	defer func() { clear(s.commands) }()
+	s.commands, s.order = s.commands[:0], s.order[:0]
+	for _, chunk := range s.buckets[s.next] {
+		for len(chunk) > 0 {
+			if len(s.commands) == 1<<indexBits {
+				return
+			}
+			key, n := importstep.First(chunk)
+			s.order = append(s.order, s.position(key)<<indexBits|uint64(len(s.commands)))
+			s.commands, chunk = append(s.commands, chunk[:n:n]), chunk[n:]
+		}
+	}
+	slices.Sort(s.order)
+	bucket := make([][]byte, len(s.order))
+	for i, word := range s.order {
+		bucket[i] = s.commands[word&(1<<indexBits-1)]
+	}
+	s.buckets[s.next] = bucket
 }
 
 // newChunk returns an empty chunk for a command of the given size. A large command gets a chunk of
@@ -64,8 +105,10 @@ func (s *slotSorter) moveTo(step []byte) []byte {
 func (s *slotSorter) newChunk(size int) (chunk []byte) {
 	switch n := len(s.spare); {
 	case size > chunkSize/2:
+		s.allocated += size
 		return make([]byte, 0, size)
 	case n == 0:
+		s.allocated += chunkSize
 		return make([]byte, 0, chunkSize)
 	default:
 		chunk, s.spare = s.spare[n-1], s.spare[:n-1]

@@ -53,6 +53,30 @@ func TestSorterKeepsEachKeyInOrder(t *testing.T) {
 	}
 }
 
+func TestSorterOrdersByPosition(t *testing.T) {
+	const keys, commands = 3000, 9000
+	position := fsm.KeyOrder("cluster")
+	var s slotSorter
+	for i := range commands {
+		s.add(importstep.Command{Args: append(client.Args("SET", strconv.Itoa(i%keys), strconv.Itoa(i)), make([]byte, i%7*500))})
+	}
+	s.position = position
+	got, lastPos, lastCommand := 0, uint64(0), 0
+	for s.size > 0 {
+		eachCommand(t, s.moveTo(nil), func(args [][]byte) {
+			pos := position(args[1])
+			command, _ := strconv.Atoi(string(args[2]))
+			if pos < lastPos || pos == lastPos && command < lastCommand {
+				t.Fatalf("command %d at position %d follows command %d at %d", command, pos, lastCommand, lastPos)
+			}
+			got, lastPos, lastCommand = got+1, pos, command
+		})
+	}
+	if got != commands {
+		t.Errorf("got %d commands, want %d", got, commands)
+	}
+}
+
 // stringFile returns an RDB file of n keys with 100-byte values.
 func stringFile(t *testing.T, n int) *bytes.Reader {
 	var file bytes.Buffer

@@ -2,8 +2,8 @@ package importer
 
 import "github.com/raftkv/raftkv/fsm/importstep"
 
-// sortWindow is how many bytes of an RDB file's keys are buffered for sorting. Sorting a whole
-// file is no faster.
+// sortWindow is how many bytes of an RDB file's keys are buffered for sorting, unless the whole file
+// is held in memory (heldFile).
 const sortWindow = 32 << 20
 
 // keyTally sends keys and counts those that the cluster has stored. The cluster reports only the
@@ -39,6 +39,12 @@ func (t *keyTally) put(w *writer, c importstep.Command) error {
 	}
 	// Hold at most half of the input so far, so that the nodes are not idle while the window fills.
 	return t.release(w, int(min(int64(t.window), t.added/2)))
+}
+
+// adopt takes over the n commands in keys, as if they had been passed to put. t must hold none.
+func (t *keyTally) adopt(keys *slotSorter, n int64) {
+	t.held, *keys = *keys, slotSorter{}
+	t.sent += n
 }
 
 // flush ends the current run and waits until its keys are applied. It must be called before sending

@@ -18,6 +18,8 @@ const (
 	// stepSize is the target size in bytes of a step, a batch of commands sent in one RAFT.IMPORT
 	// call. A node applies a step of this size in a few milliseconds.
 	stepSize = 256 << 10
+	// stepCapacity leaves space for the command that fills a step.
+	stepCapacity = stepSize + stepSize/8
 	// Limits on the calls awaiting a reply. The most recent call may exceed maxInFlightBytes.
 	maxInFlight      = 8
 	maxInFlightBytes = 8 << 20
@@ -52,6 +54,7 @@ type writer struct {
 	calls        [][][]byte // calls awaiting a reply
 	size         int        // total bytes in calls
 	reply        resp.Value // the most recent reply
+	spare        []byte     // an empty buffer of stepCapacity, or nil
 	onStep       func()     // optional; called after each reply
 
 	// nextAtomic is set if the next step contains a transaction, and canAbort if the group can roll one back.
@@ -170,7 +173,9 @@ func (w *writer) commit(position string) error {
 	}
 	b := w.nextCommands
 	if w.nextCommands = nil; len(b) >= stepSize { // more full steps are likely
-		w.nextCommands = make([]byte, 0, stepSize+stepSize/8)
+		if w.nextCommands, w.spare = w.spare, nil; w.nextCommands == nil {
+			w.nextCommands = make([]byte, 0, stepCapacity)
+		}
 	}
 	if w.nextAtomic && w.canAbort {
 		b = importstep.Atomic(b)
@@ -286,11 +291,19 @@ func (w *writer) receive() (err error) {
 		return err
 	}
 	w.reply, w.size = reply, w.size-argsSize(w.calls[0])
+	w.recycle(w.calls[0])
 	w.calls = slices.Delete(w.calls, 0, 1)
 	if w.onStep != nil {
 		w.onStep()
 	}
 	return nil
+}
+
+// recycle keeps the buffer of an answered step. A Local may still refer to it.
+func (w *writer) recycle(call [][]byte) {
+	if _, local := w.to.(Local); !local && cap(call[len(call)-1]) == stepCapacity {
+		w.spare = call[len(call)-1][:0]
+	}
 }
 
 // inGroup adds the name of w's group, if it has one, to a non-nil error.

@@ -317,7 +317,11 @@ func (c *Cursor) insertInNewLeaf(key, head, data []byte, ref *Object) {
 	n := c.leaf
 	fresh := node{epoch: c.t.epochs.now}
 	size := recordSize(len(key), len(head)+len(data))
-	fresh.reserve(slotSize+size, size/8, &c.pages)
+	spare := size / 8
+	if c.depth > 1 && c.i > 0 && size <= maxPage/8 && c.rightmost() { // a long ascending load will fill the page
+		spare = maxPage
+	}
+	fresh.reserve(slotSize+size, spare, &c.pages)
 	fresh.insert(0, c.pos, fresh.write(key, head, data), ref)
 	c.t.size++
 	var pos uint64
