@@ -140,7 +140,7 @@ var rules = []rule{
 	{"cluster/internal/failover", with(nodeParts, "cluster/internal/peer")},
 	{"cluster/internal/membership", with(nodeParts, "cluster/internal/cloneguard", "cluster/internal/peer", "cluster/internal/quorum", "cluster/sys/ticker")},
 	{"cluster/internal/repair", with(nodeParts, "cluster/internal/audit", "cluster/internal/peer", "cluster/internal/rebuild", "cluster/logstore")},
-	{"cluster/internal/snapshot", with(nodeParts, "cluster/internal/disk", "cluster/internal/peer", "cluster/sys/throttle", "fsm/chunk")},
+	{"cluster/internal/snapshot", with(nodeParts, "cluster/internal/disk", "cluster/internal/peer", "cluster/sys/throttle", "fsm/chunk", "fsm/commands")},
 	{"cluster/internal/rekey", with(nodeParts, "cluster/sys/throttle")},
 	{"cluster/transport", []string{"cluster/sys/ticker", "resp/rawconn"}},
 	{"cluster/internal/blocking", []string{"cluster/api", "fsm"}},

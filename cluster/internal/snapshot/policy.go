@@ -41,11 +41,12 @@ func (c *Policy) threshold(size int64) int64 { return max(c.MinBytes, min(size/2
 
 // backlog describes the entries applied since the previous snapshot, in bytes.
 type backlog struct {
-	size   int64 // the previous snapshot's size
-	weight int64 // the entries, as computed by Policy.weight
-	live   int64 // the growth of the data, up to the size of the entries
-	large  int64 // the entries that consist of large values
-	chunks int64 // the buffered chunks of incomplete proposals
+	size     int64 // the previous snapshot's size
+	weight   int64 // the entries, as computed by Policy.weight
+	live     int64 // the growth of the data, up to the size of the entries
+	large    int64 // the entries that consist of large values
+	imported int64 // the entries that hold steps of an import
+	chunks   int64 // the buffered chunks of incomplete proposals
 }
 
 const (
@@ -57,12 +58,13 @@ const (
 
 // limit returns the weight at which a snapshot is due under load. It exceeds the threshold when a
 // snapshot would gain little: it cannot free live data or buffered chunks, and large values replay
-// at the speed of a copy.
+// at the speed of a copy. The data that an import adds does not count below MaxBytes: its keys are
+// sorted, so they replay quickly, and a snapshot follows anyway when the import ends.
 func (c *Policy) limit(b backlog) int64 {
 	threshold, cheap := c.threshold(b.size), cheapFactor*c.MinBytes
-	live := min(b.live, max(cheap, b.size)-threshold)
+	live := min(b.live, cheap-threshold)
 	large := min(b.large, cheap-threshold)
-	return min(threshold+max(live, large, 0)+b.chunks, max(threshold, c.MaxBytes))
+	return min(threshold+max(live, large, min(b.live, b.imported))+b.chunks, max(threshold, c.MaxBytes))
 }
 
 // due reports whether a snapshot is due.

@@ -40,24 +40,27 @@ func TestSnapshotIsDue(t *testing.T) {
 func TestLimit(t *testing.T) {
 	const mib = 1 << 20
 	tests := []struct {
-		name                      string
-		size, live, large, chunks int64
-		want                      int64
+		name                                string
+		size, live, large, imported, chunks int64
+		want                                int64
 	}{
 		{name: "overwrites", want: 32},
 		{name: "some growth", live: 10, want: 42},
 		{name: "growth of a small state", live: 900, want: 256},
-		{name: "growth of a large state", size: 600, live: 900, want: 600},
+		{name: "growth of a large state", size: 600, live: 900, want: 300},
 		{name: "growth of a huge state", size: 5000, live: 5000, want: 1024},
 		{name: "some large values", large: 10, want: 42},
 		{name: "large values in a small state", size: 100, large: 900, want: 256},
 		{name: "large values in a large state", size: 600, large: 900, want: 300},
 		{name: "growth by large values", live: 900, large: 900, want: 256},
+		{name: "an import", live: 800, large: 800, imported: 800, want: 832},
+		{name: "a huge import", size: 1000, live: 2000, large: 2000, imported: 2000, want: 1024},
+		{name: "an import that overwrites", size: 600, large: 800, imported: 800, want: 300},
 		{name: "chunks", large: 500, chunks: 500, want: 756},
 		{name: "many chunks", large: 1000, chunks: 1000, want: 1024},
 	}
 	for _, tt := range tests {
-		b := backlog{size: tt.size * mib, live: tt.live * mib, large: tt.large * mib, chunks: tt.chunks * mib}
+		b := backlog{size: tt.size * mib, live: tt.live * mib, large: tt.large * mib, imported: tt.imported * mib, chunks: tt.chunks * mib}
 		if got := defaultPolicy.limit(b); got != tt.want*mib {
 			t.Errorf("%s: got %d MiB, want %d", tt.name, got/mib, tt.want)
 		}

@@ -232,6 +232,9 @@ func (s *Snapshotter) AddEntry(l *raft.Log, b *entry.Batch, took time.Duration) 
 	if large {
 		applied.large.Add(int64(size))
 	}
+	if large && hasImport(b) {
+		applied.imported.Add(int64(size))
+	}
 	if large || s.Stats.chunks.Load() > 0 {
 		buffered, _ := s.State.Machine.PendingChunks()
 		s.Stats.chunks.Store(buffered)

@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/fsm/chunk"
+	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
@@ -37,25 +38,26 @@ type Stats struct {
 
 // counters accumulates applied log volume.
 type counters struct {
-	Bytes   atomic.Int64 // all entries, as computed by Policy.weight
-	logged  atomic.Int64 // size of all entries
-	large   atomic.Int64 // size of the entries that consist of large values
-	writes  atomic.Int64 // client writes
-	changes atomic.Int64 // those that changed data
-	data    atomic.Int64 // size of the data after the last entry
+	Bytes    atomic.Int64 // all entries, as computed by Policy.weight
+	logged   atomic.Int64 // size of all entries
+	large    atomic.Int64 // size of the entries that consist of large values
+	imported atomic.Int64 // size of the large entries that hold steps of an import
+	writes   atomic.Int64 // client writes
+	changes  atomic.Int64 // those that changed data
+	data     atomic.Int64 // size of the data after the last entry
 }
 
 // totals is a point-in-time copy of counters.
-type totals struct{ bytes, logged, large, changes, data int64 }
+type totals struct{ bytes, logged, large, imported, changes, data int64 }
 
 func (w *counters) load() totals {
-	return totals{w.Bytes.Load(), w.logged.Load(), w.large.Load(), w.changes.Load(), w.data.Load()}
+	return totals{w.Bytes.Load(), w.logged.Load(), w.large.Load(), w.imported.Load(), w.changes.Load(), w.data.Load()}
 }
 
 // since describes the entries between earlier and t. It leaves size and chunks zero.
 func (t totals) since(earlier totals) backlog {
 	live := max(0, min(t.data-earlier.data, t.logged-earlier.logged))
-	return backlog{weight: t.bytes - earlier.bytes, live: live, large: t.large - earlier.large}
+	return backlog{weight: t.bytes - earlier.bytes, live: live, large: t.large - earlier.large, imported: t.imported - earlier.imported}
 }
 
 // countWrites counts the client writes in an entry. A chunked write counts at its last chunk.
@@ -75,6 +77,18 @@ func countWrites(b *entry.Batch) (n int64) {
 		}
 	}
 	return n
+}
+
+// hasImport reports whether an entry holds a call of RAFT.IMPORT.
+func hasImport(b *entry.Batch) bool {
+	for i := range b.Proposals {
+		for _, c := range b.Proposals[i].Commands {
+			if len(c.Args) > 0 && string(c.Args[0]) == commands.NameImport {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // BytesSinceSnapshot returns the size of the entries applied since the snapshot, as computed by Policy.weight.
