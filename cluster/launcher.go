@@ -100,7 +100,7 @@ func (l *launcher) start() error {
 	backfillTap(machine.tap, reconciled, newestIndex(metas))
 	machine.startupSnapshotIndex, machine.restoreErr = newestIndex(metas), nil
 	paced := pacedLog{store, l.state, l.tasks.Ctx, uint64(conf.MaxAppendEntries)}
-	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps}, wakingLog{paced, l.trans}, stable, snaps, trans)
+	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps}, wakingLog{skipConfigScan(paced, logs, newestIndex(metas), last), l.trans}, stable, snaps, trans)
 	if err != nil && machine.restoreErr != nil {
 		return closeStores(machine.restoreErr)
 	}

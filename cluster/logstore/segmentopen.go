@@ -159,7 +159,7 @@ func openSegments(path, uuid string, o segmentOptions) (_ *Segments, err error) 
 	if err != nil {
 		return nil, err
 	}
-	r := &recovery{disk: o.disk, dir: path, keys: o.keys, marker: marker, writable: !o.readOnly}
+	r := &recovery{disk: o.disk, dir: path, keys: o.keys, marker: marker, writable: !o.readOnly, nonCommands: make(map[uint64]bool)}
 	if err = r.read(); err == nil && !o.readOnly {
 		err = asNoSpace(path, r.repair())
 	}
@@ -169,7 +169,7 @@ func openSegments(path, uuid string, o segmentOptions) (_ *Segments, err error) 
 	s := &Segments{
 		deleter: &deleter{disk: o.disk, step: o.step, inline: o.inline},
 		dir:     path, disk: o.disk, keys: o.keys, cache: newCache(), marker: marker, at: r.at,
-		segs: r.segs[:r.used:r.used], bounds: r.bounds,
+		segs: r.segs[:r.used:r.used], bounds: r.bounds, nonCommands: r.nonCommands,
 		spare: &preallocator{
 			disk: o.disk, dir: path, size: o.size, keys: o.keys, marker: marker, ticker: o.ticker,
 			ready: slices.Clone(r.segs[r.used:]), newest: r.segs[len(r.segs)-1].id,

@@ -81,6 +81,10 @@ func (p location) read(index uint64) (raft.Log, error) {
 	return decodeRecord(b, uint64(p.at), index, p.seg)
 }
 
+// NonCommands returns the indexes of the entries of other types than raft.LogCommand, as of when the
+// log was opened. It may include entries that were deleted. The caller must not change the map.
+func (s *Segments) NonCommands() map[uint64]bool { return s.nonCommands }
+
 // Verify implements Store. It only checks for a gap after the snapshot, because every entry was
 // verified when the log was opened.
 func (s *Segments) Verify(after uint64) error {

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftkv/raftkv/cluster/keyring"
 )
 
@@ -31,6 +33,8 @@ type recovery struct {
 	batchOffset int64      // segment offset of the last complete append
 	torn        []*segment // segments that end in a torn append
 	sawMarker   bool       // an append matching the tail marker was found
+
+	nonCommands map[uint64]bool // see Segments.NonCommands
 
 	buf      []byte
 	staged   []record // records of the append being read
@@ -268,6 +272,9 @@ func (r *recovery) apply(seg *segment, h *record) error {
 		r.bounds.last++
 	default:
 		return damaged(seg.path, fmt.Sprintf("non-consecutive entry %d after entry %d", h.index, r.bounds.last))
+	}
+	if raft.LogType(h.logType) != raft.LogCommand {
+		r.nonCommands[h.index] = true
 	}
 	seg.addOffset(h.index, h.at)
 	return nil

@@ -38,6 +38,8 @@ type Segments struct {
 	spare   *preallocator
 	deleter *deleter
 
+	nonCommands map[uint64]bool // immutable; see NonCommands
+
 	writeMu sync.Mutex // serializes appends
 	enc     encoder    // guarded by writeMu
 	offsets []uint32   // offsets of the entries being appended; guarded by writeMu
