@@ -30,6 +30,8 @@ var (
 	idleStall     = Comparison{What: "longest stall of a writer in as long a time without an audit, ms", Absolute: true}
 	installMemory = Comparison{What: "peak memory of a follower that receives a snapshot, relative to before", Goal: 1.15, Absolute: true}
 	restartTime   = Comparison{What: "restart of a follower until it answers reads, s", Goal: 1}
+	loadRestart   = Comparison{What: "restart of a follower right after the load, compared with Redis's restart, s", Goal: 1}
+	importRestart = Comparison{What: "restart of a follower right after an import, compared with Redis's restart, s", Goal: 1}
 	restartStall  = Comparison{What: "longest stall of a writer during that restart, ms", Goal: 50, Absolute: true}
 	importTime    = Comparison{What: "import FILE, compared with starting from it, s", Goal: 2.5}
 	hugeSET       = Comparison{What: "SET of one value of %d MB, s", Goal: 5, Absolute: true}
@@ -160,6 +162,9 @@ func (t *bulkTurn) loadData(ctx context.Context) error {
 		if err := t.stall(ctx, loadStall, func() error { return t.stream(ctx) }); err != nil {
 			return err
 		}
+		if err := t.restartEarly(ctx, loadRestart); err != nil {
+			return err
+		}
 		return t.rest(ctx)
 	})
 	if err != nil {
@@ -253,28 +258,41 @@ func (t *bulkTurn) audit(ctx context.Context) error {
 	return t.stall(ctx, idleStall, func() error { return pause(ctx, took) })
 }
 
-// restart kills a follower, or Redis, with the disk as the load left it.
+// restart kills a follower, or Redis, with the disk as the load left it. Redis's time is the
+// reference for the early restarts too.
 func (t *bulkTurn) restart(ctx context.Context) error {
-	restart := func() error {
-		exited := t.server.Signal(t.other, syscall.SIGKILL)
-		if exited == nil {
-			return errors.New("a process has exited")
-		}
-		<-exited
-		start := time.Now()
-		if err := t.server.Launch(t.other); err != nil {
-			return err
-		}
-		if err := t.server.AwaitKey(ctx, t.other, t.lastKey()); err != nil {
-			return err
-		}
-		t.record(restartTime, time.Since(start).Seconds())
+	if t.raft == nil {
+		return t.timeRestart(ctx, restartTime, loadRestart, importRestart)
+	}
+	return t.stall(ctx, restartStall, func() error { return t.timeRestart(ctx, restartTime) })
+}
+
+// restartEarly kills a follower as soon as the writes have ended, when it has much to replay.
+func (t *bulkTurn) restartEarly(ctx context.Context, row Comparison) error {
+	if t.raft == nil {
 		return nil
 	}
-	if t.raft == nil {
-		return restart()
+	return t.timeRestart(ctx, row)
+}
+
+func (t *bulkTurn) timeRestart(ctx context.Context, rows ...Comparison) error {
+	exited := t.server.Signal(t.other, syscall.SIGKILL)
+	if exited == nil {
+		return errors.New("a process has exited")
 	}
-	return t.stall(ctx, restartStall, restart)
+	<-exited
+	start := time.Now()
+	if err := t.server.Launch(t.other); err != nil {
+		return err
+	}
+	if err := t.server.AwaitKey(ctx, t.other, t.lastKey()); err != nil {
+		return err
+	}
+	took := time.Since(start)
+	for _, row := range rows {
+		t.record(row, took.Seconds())
+	}
+	return nil
 }
 
 // install makes a follower receive a snapshot while it holds its old state. It chooses the follower
@@ -329,7 +347,7 @@ func (t *bulkTurn) importFile(ctx context.Context) error {
 			return errors.Join(fmt.Errorf("%v keys after the import", keys), err)
 		}
 		t.record(importTime, took.Seconds())
-		return nil
+		return t.restartEarly(ctx, importRestart)
 	})
 }
 
