@@ -3,6 +3,7 @@ package script
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -26,7 +27,7 @@ func loadFunction(t *testing.T, name, locals, body string, api API) *Function {
 
 // outcome returns everything about a call that replicas must agree on.
 func outcome(r *Runner, f *Function) string {
-	r.limits.Limits = lua.Limits{Steps: 1_000_000, Memory: 256 << 10}
+	r.limits = Limits{Limits: lua.Limits{Steps: 1_000_000, Memory: 256 << 10}, Reply: 1 << 20}
 	w := resp.NewWriter(2, nil)
 	err := r.runFunction(seedHost{}, f, Call{Name: f.Name, Args: [][]byte{[]byte("a")}}, w)
 	return fmt.Sprintf("%q, %v, %d steps, %d bytes", w.Bytes(), err, r.Steps, r.Bytes)
@@ -58,6 +59,9 @@ func TestSharedInterpreterActsLikeAFreshOne(t *testing.T) {
 			f := loadFunction(t, fmt.Sprint("f", i, "_", api), f.locals, f.body, api)
 			functions, want = append(functions, f), append(want, outcome(new(Runner), f))
 		}
+	}
+	if reply := `"$1\r\na\r\n", <nil>`; !strings.HasPrefix(want[0], reply) {
+		t.Fatalf("the simplest function gives %s, want %s", want[0], reply)
 	}
 	for seed := range uint64(5) {
 		r, random := new(Runner), rand.New(rand.NewPCG(seed, 1))
