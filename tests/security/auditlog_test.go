@@ -77,7 +77,7 @@ func TestAuditLogOfChanges(t *testing.T) {
 	redirector := proc.NewNode(t, "redirector")
 	c := proc.StartClusterOf(t, proc.NewNode(t, "leader", "--leader-priority", "9"), keeper, forwarder, redirector)
 	leader := c.Node("leader")
-	awaitRecords(t, keeper, "event=setting name=audit-scripts value=yes", "event=member action=add name=redirector", "event=roles learners=[redirector]")
+	awaitRecords(t, keeper, "event=setting name=audit-scripts value=yes", "event=member action=add name=redirector")
 	for i, n := range []*proc.Node{leader, forwarder, redirector} {
 		user, other := fmt.Sprint("u", i), fmt.Sprint("v", i)
 		leader.MustDo("ACL", "SETUSER", user, "on", ">hush", "~*", "&*", "+@all")
@@ -175,6 +175,9 @@ func TestAuditLogAcrossRestarts(t *testing.T) {
 	if got := auditRecords(t, auditPath(n), "event=user user=default"); len(got) != 6 || len(auditRecords(t, auditPath(n), "event=gap")) > 0 {
 		t.Errorf("want 6 users and no gap, got %s", read(t, auditPath(n)))
 	}
+	if text := read(t, auditPath(n)); strings.Contains(text, `"time":"1970`) || strings.Contains(text, `"upgrade"`) {
+		t.Errorf("the bootstrap has no time, or counts as an upgrade: %s", text)
+	}
 
 	n.Start().WaitReady(proc.Timeout)
 	awaitRecords(t, n, "event=stop")
@@ -185,6 +188,7 @@ func TestAuditLogAcrossRestarts(t *testing.T) {
 	late := withAuditLog(proc.NewNode(t, "late", "--join", n.Raft)).Start()
 	proc.ClusterOf(t, n, late).WaitVoters(2)
 	awaitRecords(t, late, "event=gap reason=snapshot from=1")
+	awaitRecords(t, n, "event=roles voters=[node1] learners=[late]")
 
 	backup := filepath.Join(t.TempDir(), "backup.rdb")
 	mustRun(t, "backup", "--node", n.RESP, backup)

@@ -14,12 +14,13 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// A describer turns the actions of one entry into records. The result must be the same on all nodes and after a restart,
+// A describer turns the actions of one entry into records. Their order must be the same on all nodes and after a restart,
 // because Seq identifies a record.
 type describer struct {
-	time    time.Time
-	action  *fsm.Action // being described
-	records []Record
+	time       time.Time
+	action     *fsm.Action // being described
+	records    []Record
+	bootstraps bool // the entry creates the cluster, so its version is not an upgrade
 }
 
 // add appends a record of the current action. fields alternates between names and values.
@@ -128,8 +129,9 @@ func (d *describer) system(a *fsm.Action) {
 	}
 	if before.ClusterID() != after.ClusterID() {
 		d.add("bootstrap")
+		d.bootstraps = true
 	}
-	if before.Version() != after.Version() && before.Version() != 0 {
+	if before.Version() != after.Version() && !d.bootstraps {
 		d.add("upgrade", "from", before.Version(), "to", after.Version())
 	}
 	d.users(before.Users(), after.Users())

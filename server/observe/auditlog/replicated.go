@@ -36,7 +36,10 @@ func (l *Log) Begin(cluster string, made *api.Provenance) {
 
 // Applied is the callback for fsm.Machine.OnActions.
 func (l *Log) Applied(index uint64, wall int64, actions []fsm.Action) {
-	d := describer{time: time.UnixMilli(wall)}
+	var d describer
+	if wall > 0 { // the bootstrap entry has no timestamp
+		d.time = time.UnixMilli(wall)
+	}
 	for i := range actions {
 		d.describe(&actions[i])
 	}
