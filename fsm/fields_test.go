@@ -162,7 +162,7 @@ func TestFieldsMove(t *testing.T) {
 			t.Errorf("NextDue still reports a deadline, at %d", due-start)
 		}
 		other := newRig(t)
-		other.do("HSET copy stays v")
+		other.do("HSETEX copy PX 1000 FIELDS 1 stays v") // a hash that has had deadlines is not inline
 		if a, b := r.m.Bytes(), 3*other.m.Bytes(); a > 2*b {
 			t.Errorf("%d bytes are counted of what should take %d", a, b)
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/changes"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/memo"
@@ -105,6 +106,7 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	m.keys, m.scriptMark = keys, 0
 	m.group.Attach(keys, state.Shards())
 	m.keys.Configure(state)
+	m.keys.SetInlineSizes(state.Effective() >= feature.InlineSizes)
 	m.keys.SetAccessLog(m.access)
 	m.keys.OnCopy(m.pressure.CountWrite)
 	m.keys.OnShrink(m.pressure.CountShrink)

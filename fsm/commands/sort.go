@@ -251,7 +251,8 @@ func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sortResult, error) {
 	if !ok {
 		return s, nil
 	}
-	src, ok := sortable(e.Value())
+	value := e.Value()
+	src, ok := sortable(value)
 	if !ok {
 		return nil, resp.ErrWrongType
 	}
@@ -259,7 +260,7 @@ func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sortResult, error) {
 		o.noSort, o.alpha, o.by = false, true, nil
 	}
 	from, to := o.limits(src.len)
-	if z, is := e.Value().(*zset.Set); is {
+	if z, is := value.(*zset.Set); is {
 		v.Spend(zset.LookupSteps(z))
 	}
 	if o.noSort && src.ordered {

@@ -25,6 +25,7 @@ var changes = []struct {
 	{WorkingMemory, "counts the working memory of commands and scripts against the memory limit"},
 	{GroupSearch, "speeds up the ACKED option on streams with many consumer groups"},
 	{Overlap, "shortens writes when the nodes are far apart"},
+	{InlineSizes, "counts small collections at their real size, so that more of them fit in maxmemory"},
 	{RoundCursors, "lets scripts convert scan cursors to numbers"},
 	{ScriptStreams, "allows the BLOCK option of stream reads in scripts"},
 	{JSONArrays, "adds cjson.decode_array_with_array_mt"},

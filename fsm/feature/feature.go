@@ -114,6 +114,7 @@ const (
 	MoreDatabases = 13 // the setting databases
 	Encryption    = 13 // files can be encrypted
 	GroupSearch   = 13 // ACKED stops at the first consumer group that needs an entry, and is priced accordingly
+	InlineSizes   = 13 // a small collection counts as the size of its record
 )
 
 // Redis 8.8's behavior in version 13.

@@ -1,6 +1,8 @@
 package keyspace
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -14,31 +16,58 @@ func (s *Space) Adopt(c Collection) (Collection, error) {
 	return load.Done()
 }
 
-// Find returns the collection at key, for reading only. ok is false if the key is absent. The error
-// is resp.ErrWrongType if it holds another type. An Expiring collection may still hold expired
+// Find returns the collection at key, for reading until the next write or Find. ok is false if the key is absent.
+// The error is resp.ErrWrongType if it holds another type. An Expiring collection may still hold expired
 // members.
 func Find[C Collection](v *View, key []byte) (c C, ok bool, err error) {
 	e, ok := v.Get(key)
-	if !ok {
+	switch {
+	case !ok:
 		return c, false, nil
+	case e.obj != nil:
+		c, ok = e.obj.Value.(C)
+	default:
+		c, ok = v.openInline(e.data).(C)
 	}
-	if c, ok = e.Value().(C); !ok {
+	if !ok {
 		return c, false, resp.ErrWrongType
 	}
 	return c, true, nil
 }
 
+// openInline is like Space.inlineValue, but reuses its last result.
+func (v *View) openInline(data []byte) any {
+	kind := typeOf(data)
+	if kind == String {
+		return nil
+	}
+	if v.found == nil || v.found.Type() != kind {
+		v.found = v.space.newInlinable(kind)
+	}
+	openInline(v.found, slices.Clip(data[headSize(data):]))
+	return v.found
+}
+
 // Edit is like Find, but the collection may be modified in place. Call Txn.Changed after modifying
-// it; otherwise Edit has no effect.
+// it, and before reading the key again. Only the last two collections from Edit or Txn.Set may be modified.
 func Edit[C Collection](t *Txn, key []byte) (c C, ok bool, err error) {
 	e, ok := t.Get(key)
-	if !ok {
+	switch {
+	case !ok:
 		return c, false, nil
+	case e.obj != nil:
+		if _, ok = e.obj.Value.(C); ok {
+			c = t.edit(key, e.data, e.obj).Value.(C)
+		}
+	case typeOf(e.data) == String:
+		ok = false
+	default:
+		c, ok = t.data().draftOf(e.data).(C)
 	}
-	if _, ok = e.Value().(C); !ok {
+	if !ok {
 		return c, false, resp.ErrWrongType
 	}
-	return t.edit(e).obj.Value.(C), true, nil
+	return c, true, nil
 }
 
 // Workspace returns the workspace for a new collection that t will store.

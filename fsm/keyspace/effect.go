@@ -275,6 +275,3 @@ func (e *Effects) recordRemoval(key Written, cause backlog.Cause) {
 		e.hidden = slices.DeleteFunc(e.hidden, func(w Written) bool { return w.is(key.DB, key.Key) })
 	}
 }
-
-// kindOf returns the value's type. A nil object is an inline string.
-func kindOf(o *object) Type { return Entry{obj: o}.Type() }

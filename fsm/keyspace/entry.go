@@ -6,15 +6,16 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 )
 
-// Entry is a stored key with its value and deadline. A short string is inline in the table record;
-// any other value is behind a pointer. An Entry points into the table, so it is valid only until
+// Entry is a stored key with its value and deadline. A short string or a small collection is inline in the
+// table record; any other value is behind a pointer. An Entry points into the table, so it is valid only until
 // its database next changes. The zero Entry is not a key.
 type Entry struct {
 	key []byte
 	// data holds the stamp (8 bytes), the deadline (8 bytes, if hasExpiry), the first and last
-	// field deadlines (16 bytes, if hasFields), and the string value (if obj is nil).
-	data []byte
-	obj  *object
+	// field deadlines (16 bytes, if hasFields), and the inline value (if obj is nil).
+	data  []byte
+	obj   *object
+	space *Space
 }
 
 // object is a Value stored outside the table's pages. Its Epoch is the Space's, and its Size is the
@@ -25,12 +26,13 @@ func valueOf(o *object) Value { return o.Value.(Value) }
 
 // An entry's data starts with a stamp: one byte of flags followed by the version, little-endian.
 // The stamp has a fixed size so that a value can be overwritten in place by another of equal
-// length. Six of the flag bits are unused.
+// length. The flags' upper bits hold the Type.
 const (
 	stampSize  = 8
 	timeSize   = 8
 	hasExpiry  = 1
 	hasFields  = 2 // an Expiring collection that has deadlines
+	typeShift  = 2
 	flagBits   = 8
 	maxVersion = 1<<(64-flagBits) - 1
 )
@@ -77,8 +79,8 @@ type header struct {
 	n   int
 }
 
-func (h *header) set(m meta) []byte {
-	stamp := m.version << flagBits
+func (h *header) set(m meta, kind Type) []byte {
+	stamp := m.version<<flagBits | uint64(kind)<<typeShift
 	h.n = stampSize
 	if m.expireAt != 0 {
 		stamp |= hasExpiry
@@ -98,12 +100,14 @@ func (h *header) time(ms int64) {
 	h.n += timeSize
 }
 
-func entryOf(r dict.Record) Entry { return Entry{key: r.Key, data: r.Data, obj: r.Ref} }
+func (s *Space) entryOf(r dict.Record) Entry { return Entry{r.Key, r.Data, r.Ref, s} }
 
 func (e Entry) meta() meta { return metaOf(e.data) }
 
 // Version returns the value's version, which is never reused within the keyspace.
-func (e Entry) Version() uint64 { return e.meta().version }
+func (e Entry) Version() uint64 { return versionOf(e.data) }
+
+func versionOf(data []byte) uint64 { return binary.LittleEndian.Uint64(data) >> flagBits }
 
 func metaOf(data []byte) (m meta) {
 	stamp := binary.LittleEndian.Uint64(data)
@@ -140,49 +144,48 @@ func (e Entry) ExpireAt() Deadline {
 	return Deadline(binary.LittleEndian.Uint64(e.data[stampSize:]))
 }
 
-// inline returns the value of a short string.
-func (e Entry) inline() []byte {
-	if e.data[0]&hasExpiry != 0 {
-		return e.data[stampSize+timeSize:]
-	}
-	return e.data[stampSize:]
+// inline returns the value of a short string or an inline collection, or nothing for an object.
+func (e Entry) inline() []byte { return e.data[headSize(e.data):] }
+
+// headSize returns the length of the metadata at the start of an entry's data.
+func headSize(data []byte) int {
+	return stampSize + timeSize*int(data[0]&(hasExpiry|hasFields)) // each flag equals its number of times
 }
 
 // Type returns the value's type.
 func (e Entry) Type() Type {
-	if e.obj == nil {
+	if len(e.data) == 0 {
 		return String
 	}
-	return valueOf(e.obj).Type()
+	return typeOf(e.data)
 }
 
-// Value returns the value, or nil for an inline string.
+func typeOf(data []byte) Type { return Type(data[0] >> typeShift) }
+
+// Inline reports whether the value is a collection that is stored inline.
+func (e Entry) Inline() bool { return e.obj == nil && len(e.data) > 0 && typeOf(e.data) != String }
+
+// Value returns the value for reading, or nil for an inline string. It is valid as long as e. Each call
+// returns another Value for an inline collection.
 func (e Entry) Value() Value {
-	if e.obj == nil {
-		return nil
+	if e.obj != nil {
+		return valueOf(e.obj)
 	}
-	return valueOf(e.obj)
+	return e.space.inlineValue(e.data)
 }
 
 // Text returns the value of a string. ok is false for other types.
 func (e Entry) Text() (t Text, ok bool) {
-	if e.obj == nil {
+	switch {
+	case typeOf(e.data) != String:
+		return Text{}, false
+	case e.obj == nil:
 		return Text{short: e.inline()}, true
 	}
-	r, ok := e.obj.Value.(*rope)
-	return Text{long: r}, ok
+	return Text{long: e.obj.Value.(*rope)}, true
 }
 
 // Size estimates the memory used by the key and value, in bytes. It is equal on every replica.
-func (e Entry) Size() int { return sizeOf(len(e.key), len(e.data), e.obj) }
+func (e Entry) Size() int { return int(e.space.bytesOf(e.usage())) }
 
-func sizeOf(key, data int, obj *object) int {
-	n := key + data + dict.RecordCost(key, data)
-	if obj != nil {
-		n += objectCost + obj.Size
-	}
-	return n
-}
-
-// objectCost approximates the size of an object, its pointer and its value's header.
-const objectCost = 40
+func (e Entry) usage() usage { return recordUsage(len(e.key), e.data, e.obj) }

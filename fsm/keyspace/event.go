@@ -140,8 +140,8 @@ func (t *Txn) NotifyOverwrite(key []byte) {
 }
 
 // noteOverwrite records for NotifyOverwrite that a live value was replaced.
-func (s *Space) noteOverwrite(old, next *object) {
-	if s.lastStore = Overwrites; kindOf(old) != kindOf(next) {
+func (s *Space) noteOverwrite(old, next Type) {
+	if s.lastStore = Overwrites; old != next {
 		s.lastStore |= TypeChanges
 	}
 }
@@ -150,7 +150,7 @@ func (s *Space) noteOverwrite(old, next *object) {
 // fields all expired has no deadline of its own in Redis, so it gets "hexpired" and "del" instead. active
 // is false if a command came across the key.
 func (t *Txn) reportExpired(key []byte, m *meta, obj *object, active bool) {
-	h, isHash := Entry{obj: obj}.Value().(Expiring)
+	h, isHash := Entry{obj: obj}.Value().(Expiring) // an inline hash has no field deadlines
 	if own := m.expireAt.byLog(t.space.wallOffset); !isHash || own != 0 && own <= t.at.Logged {
 		t.space.counts.ExpiredKeys.add(1, active)
 		t.Notify(Expiries, "expired", key)

@@ -12,7 +12,7 @@ func (t *Txn) Evict(key []byte, version uint64) (existed bool) {
 	if !d.seek(at, key) {
 		return false
 	}
-	switch e := entryOf(d.cursor.Record()); {
+	switch e := t.space.entryOf(d.cursor.Record()); {
 	case e.Version() != version:
 		return false
 	case t.exists(e):
@@ -43,7 +43,7 @@ func (s *Space) Sample(db int, random uint64, n int, fn func(Entry)) {
 		return
 	}
 	take := func(_ uint64, r dict.Record) bool {
-		fn(entryOf(r))
+		fn(s.entryOf(r))
 		n--
 		return n > 0
 	}
@@ -99,7 +99,7 @@ func (s *Space) Soonest(db, n int, fn func(Entry)) {
 // Find returns the entry of a visible key, even if it has expired.
 func (s *Space) Find(db int, key []byte) (Entry, bool) {
 	r, ok := s.db(db).keys.Get(s.position(key), key)
-	return entryOf(r), ok && !s.mask.hides(key)
+	return s.entryOf(r), ok && !s.mask.hides(key)
 }
 
 // Expiry returns e's effective deadline in log time, or 0 for none.
@@ -114,7 +114,7 @@ func (s *Space) Scan(db int, cursor uint64, count int, fn func(Entry)) (next uin
 			return false
 		}
 		seen, last = seen+1, pos
-		fn(entryOf(r))
+		fn(s.entryOf(r))
 		return true
 	})
 	return next

@@ -65,7 +65,7 @@ func (t *Txn) removeFields(key []byte, limit int) (removed int) {
 	if !ok {
 		panic("keyspace: field deadline index refers to a missing hash")
 	}
-	e = t.edit(e)
+	e = t.editObject(key, e)
 	value := e.obj.Value.(Expiring)
 	removed, names := t.removeDueFields(key, value, limit)
 	if removed == 0 {
@@ -74,7 +74,7 @@ func (t *Txn) removeFields(key []byte, limit int) (removed int) {
 	t.emit(Expired, key) // the earlier event covered only the first field to expire
 	t.space.counts.ExpiredFields.add(removed, true)
 	t.notifyFields("hexpired", key, slices.Values(names))
-	t.recount(key, e, e.meta().version)
+	t.recount(key, &e, value, e.Version())
 	return removed
 }
 

@@ -41,6 +41,8 @@ type Export struct {
 	pass, leftInPass int
 	err              error
 
+	inlinables inlinables // for the Item of the current key
+
 	patches bool
 	// bases holds the values that Read last returned, for the keys that have since only been edited in place.
 	bases      dict.Table
@@ -148,7 +150,7 @@ func (b *exportReader) readChanged() {
 
 // visit returns a key or queues it for detaching, and reports whether the batch has space for more.
 func (b *exportReader) visit(db int, e Entry, base Value) bool {
-	b.out = Exported{Item: e.item(), DB: db}
+	b.out = Exported{Item: e.item(&b.inlinables), DB: db}
 	cost, busy := e.Size(), b.patches && b.pass > 0 && e.obj != nil && e.obj.Size >= minPatched && valueOf(e.obj).Patchable()
 	if busy && base != nil {
 		b.out.Base, cost = base, len(e.key)+patchEstimate
@@ -196,7 +198,7 @@ func (x *Export) detach(k *Exported) {
 	s, at := x.space, place{pos: x.space.position(k.Key)}
 	r, _ := s.open(k.DB).keys.Get(at.pos, k.Key)
 	clone := &object{Value: valueOf(r.Ref).Clone(), Epoch: s.epochs.Now(), Size: r.Ref.Size}
-	s.open(k.DB).put(at, k.Key, content{metaOf(r.Data), nil, clone})
+	s.open(k.DB).put(at, k.Key, content{metaOf(r.Data), body{nil, clone, typeOf(r.Data)}})
 	if !x.patches || s.frozen || !valueOf(r.Ref).Patchable() || x.baseMemory+keySetCost(k.Key) > maxChangedBytes {
 		return
 	}
@@ -226,7 +228,7 @@ func keyID(db int, pos uint64) uint64 { return uint64(db)<<idBits | pos>>(positi
 func (x *Export) find(id uint64, key []byte) (db int, e Entry, ok bool) {
 	db = int(id >> idBits)
 	r, ok := x.space.db(db).keys.Get(x.space.position(key), key)
-	return db, entryOf(r), ok
+	return db, x.space.entryOf(r), ok
 }
 
 // touch records that a key may change in the current entry.
@@ -263,7 +265,7 @@ type keySet struct {
 	memory int
 }
 
-func keySetCost(key []byte) int { return sizeOf(len(key), 8, nil) }
+func keySetCost(key []byte) int { return int(recordSize(len(key), 8)) }
 
 func (k *keySet) put(id uint64, key []byte, size int) {
 	if k.cursor.Seek(&k.table, id, key, nil) {

@@ -149,7 +149,7 @@ func (d *database) visibleDue(now int64) int {
 	}
 	for _, s := range m.hidden {
 		d.ascendSpan(s, func(_ uint64, r dict.Record) bool {
-			if at := entryOf(r).expiry(d.space.wallOffset); at != 0 && at <= now {
+			if at := d.space.entryOf(r).expiry(d.space.wallOffset); at != 0 && at <= now {
 				due--
 			}
 			return true
@@ -236,8 +236,8 @@ func (t *Txn) removeHiddenFields(key []byte, limit int) (removed int) {
 		t.data().remove(t.place(key), key)
 		return 1
 	}
-	e = t.edit(e)
+	e = t.editObject(key, e)
 	removed = e.obj.Value.(Expiring).RemoveDue(t.at.Logged, limit, nil)
-	t.recount(key, e, e.Version())
+	t.recount(key, &e, valueOf(e.obj), e.Version())
 	return removed
 }

@@ -31,12 +31,13 @@ type tableRun struct {
 	space   *Space
 	loaders [MaxTypes]Loader // created on first use
 	keys    dict.Builder
+	inline  []byte // buffer for an inline collection
 	runTotals
 }
 
 // runTotals holds the sums over a Run's keys.
 type runTotals struct {
-	bytes      int64
+	usage      usage
 	fieldsOnly int
 	indexed    [len(indexKinds)]int // records for each deadline index
 }
@@ -53,7 +54,7 @@ var indexKinds = [...]struct {
 }
 
 func wallDeadlineData(_ uint64, r dict.Record) []byte {
-	return binary.LittleEndian.AppendUint64(nil, uint64(-entryOf(r).ExpireAt()))
+	return binary.LittleEndian.AppendUint64(nil, uint64(-metaOf(r.Data).expireAt))
 }
 
 // indexPositions returns the key's position in each deadline index, or 0 where it has none. It must
@@ -81,17 +82,17 @@ func (r *tableRun) Loader(t Type) (Loader, error) {
 
 // Add implements Run.
 func (r *tableRun) Add(it *Item) error {
-	c, err := r.space.contentOf(it)
+	c, err := r.space.contentOf(it, &r.inline)
 	if err != nil {
 		return err
 	}
 	c.setFieldDeadlines()
 	var h header
-	head := h.set(c.meta)
+	head := h.set(c.meta, c.kind)
 	if !r.keys.Add(r.space.position(it.Key), head, dict.Record{Key: it.Key, Data: c.inline, Ref: c.obj}) {
 		return errDuplicateKey
 	}
-	r.bytes += c.size(it.Key, head)
+	r.usage = r.usage.plus(c.usage(len(it.Key), len(head)))
 	if c.expireAt == 0 && c.first == 0 {
 		return nil
 	}
@@ -112,7 +113,7 @@ func (r *tableRun) Join(next Run) error {
 	if !r.keys.Join(&other.keys) {
 		return errDuplicateKey
 	}
-	r.bytes += other.bytes
+	r.usage = r.usage.plus(other.usage)
 	r.fieldsOnly += other.fieldsOnly
 	for i, n := range other.indexed {
 		r.indexed[i] += n
@@ -125,7 +126,7 @@ func (r *tableRun) Join(next Run) error {
 func (r *tableRun) Finish(db int) int {
 	d := r.space.open(db)
 	d.keys, d.fieldsOnly = r.keys.Table(), r.fieldsOnly
-	d.grow(r.bytes - d.bytes)
+	d.grow(r.usage.minus(d.usage))
 	d.keys.Track(&r.space.log)
 	var indexer dict.Indexer
 	for i, kind := range indexKinds {

@@ -43,7 +43,7 @@ func (m *Mirror) Fill(s *Space) {
 	m.source, c.hasher, c.workspace.Hasher = s, s.hasher, s.workspace.Hasher
 	c.types, c.configs, c.databases = s.types, s.configs, s.databases
 	c.counter, c.offline, c.wallOffset, c.accessLog = s.counter, s.offline, s.wallOffset, s.accessLog
-	c.mask, c.bytes = s.mask, s.bytes
+	c.mask, c.usage, c.fullSizes = s.mask, s.usage, s.fullSizes
 	for db, d := range s.dbs[:BaseDatabases] {
 		if d.keys.Len() > 0 {
 			c.dbs[db] = m.copy(d)

@@ -26,13 +26,13 @@ type Footprint struct {
 // the deadline indexes and unused capacity. Copies count in full even while they share memory, because
 // they share none once they are loaded from a snapshot. The result differs between replicas.
 func (s *Space) Footprint() Footprint {
-	total := s.Bytes()
-	f := Footprint{Bytes: total}
+	total := s.usage.full
+	f := Footprint{Bytes: total - s.usage.saved}
 	for _, d := range s.dbs {
-		if d.bytes == 0 {
+		if d.usage.full == 0 {
 			continue
 		}
-		overhead, objects := d.sampleValues(max(int(keySamples*d.bytes/total), minKeySamples))
+		overhead, objects := d.sampleValues(max(int(keySamples*d.usage.full/total), minKeySamples))
 		f.Bytes += int64(d.keys.Overhead(tableSamples)) + int64(overhead)
 		f.Objects += int64(objects)
 		tables := d.tables()
@@ -46,9 +46,9 @@ func (s *Space) Footprint() Footprint {
 // sampleValues estimates the total Overhead and the number of the Values in a database that is not empty.
 func (d *database) sampleValues(samples int) (overhead, objects float64) {
 	var common, dominant struct{ size, overhead float64 }
-	total, weight := float64(d.bytes), max(float64(d.keys.Len())/float64(samples), 1)
+	total, weight := float64(d.usage.full), max(float64(d.keys.Len())/float64(samples), 1)
 	d.keys.Sample(samples, func(r dict.Record) {
-		size := weight * float64(entryOf(r).Size())
+		size := weight * float64(recordUsage(len(r.Key), r.Data, r.Ref).full)
 		sum, pages := &common, valueSamples
 		if size > total/dominantDivisor {
 			sum, pages = &dominant, tableSamples

@@ -39,7 +39,8 @@ func (s *Space) PatchArriving(db int, p *Patch, offset int64) error {
 		s.open(db).remove(at, p.Key)
 	} else {
 		m := meta{version: s.nextVersion(), expireAt: p.ExpireAt.shift(offset)}
-		s.open(db).put(at, p.Key, content{m, nil, &object{Value: v, Epoch: s.epochs.Now(), Size: v.Size()}})
+		inline, obj := s.inlineOrObject(v, &s.scratch)
+		s.open(db).put(at, p.Key, content{m, body{inline, obj, p.Type}})
 	}
 	_, expiring := v.(Expiring) // each group removes expired members by itself
 	if err == nil && p.Size != 0 && p.Size != v.Size() && !expiring {
@@ -51,8 +52,11 @@ func (s *Space) PatchArriving(db int, p *Patch, offset int64) error {
 // writable returns the value of a stored key or a clone of it, an empty collection for an absent key, or nil.
 func (d *database) writable(at place, key []byte, t Type) Value {
 	switch r, stored := d.keys.Get(at.pos, key); {
-	case stored && r.Ref == nil:
+	case stored && r.Ref == nil && typeOf(r.Data) == String:
 		return nil
+	case stored && r.Ref == nil:
+		r.Data = bytes.Clone(r.Data)
+		return d.space.entryOf(r).Value()
 	case stored && d.space.epochs.Owns(r.Ref.Epoch):
 		return valueOf(r.Ref)
 	case stored:

@@ -166,7 +166,7 @@ func (a *Prefetch) Warm(s *Space, writer bool) {
 // addDeadline adds a probe for the key's entry in its deadline index, if it has one.
 func (a *Prefetch) addDeadline(c *call) {
 	r, _ := c.key.Record()
-	switch at := entryOf(r).ExpireAt(); {
+	switch at := c.db.space.entryOf(r).ExpireAt(); {
 	case at > 0:
 		a.deadlines.add(c.db.logDeadlines.Table, uint64(at), c.args[1], dict.ToDelete)
 	case at < 0:

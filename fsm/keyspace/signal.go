@@ -52,4 +52,4 @@ func (t *Txn) Signal(key []byte) {
 }
 
 // canUnblock reports whether storing or overwriting o can unblock a client. o may be nil.
-func (s *Space) canUnblock(o *object) bool { return s.types.rows[kindOf(o)].Signals != NoSignals }
+func (s *Space) canUnblock(t Type) bool { return s.types.rows[t].Signals != NoSignals }

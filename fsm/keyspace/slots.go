@@ -97,10 +97,10 @@ func (d *database) purgePage(garbage span, budget int) int {
 		if budget <= 0 || !garbage.contains(pos) {
 			return false
 		}
-		e := entryOf(r)
+		e := d.space.entryOf(r)
 		size := e.Size()
 		budget -= min(max(size, minPurgeCost), maxPurgeCost)
-		d.grow(-int64(size))
+		d.grow(usage{}.minus(e.usage()))
 		d.reschedule(r.Key, e.meta(), meta{})
 		return true
 	})
@@ -116,7 +116,7 @@ func (s *Space) PutArriving(db int, it Item, offset int64) error {
 	if err != nil {
 		return err
 	}
-	c, err := s.contentOf(&it)
+	c, err := s.contentOf(&it, &s.scratch)
 	if err != nil {
 		return err
 	}
@@ -199,7 +199,7 @@ func (w *Walk) advance(s *Space, fn func(Entry) bool) {
 		if !more && pos >= w.pos {
 			return false
 		}
-		more, w.pos = fn(entryOf(r)) && more, pos+1
+		more, w.pos = fn(s.entryOf(r)) && more, pos+1
 		return true
 	}
 	for !w.Done() && s.db(w.db).ascendSpan(span{w.pos, w.slots.to}, visit) {

@@ -145,16 +145,17 @@ func (s *Snapshot) db(db int) *frozenDatabase {
 func (s *Snapshot) Len(db int) int { return s.db(db).keys.Len() }
 
 // Each calls fn for every key in db, in position order, and stops at the first error. The item's
-// slices are valid only during the call.
+// slices and members are valid only during the call.
 func (s *Snapshot) Each(db int, fn func(Item) error) error {
 	var err error
+	var reused inlinables
 	keys := s.db(db).keys
 	walk := keys.Ascend
 	if s.singlePass {
 		walk = keys.Drain
 	}
 	ok := walk(func(_ uint64, r dict.Record) bool {
-		err = fn(entryOf(r).item())
+		err = fn(s.space.entryOf(r).item(&reused))
 		return err == nil
 	})
 	if !ok {
@@ -163,7 +164,8 @@ func (s *Snapshot) Each(db int, fn func(Item) error) error {
 	return err
 }
 
-func (e Entry) item() Item {
+// item returns e as an Item. An inline collection is taken from reused.
+func (e Entry) item(reused *inlinables) Item {
 	m := e.meta()
 	it := Item{Key: e.key, Type: byte(e.Type()), ExpireAt: m.expireAt, Version: m.version}
 	text, isText := e.Text()
@@ -172,6 +174,8 @@ func (e Entry) item() Item {
 		it.Long = text
 	case isText:
 		it.Value = text.short
+	case e.obj == nil:
+		it.Members = reused.open(e.space, e.Type(), slices.Clip(e.inline()))
 	default:
 		it.Members = e.obj.Value.(Collection)
 	}
@@ -244,7 +248,7 @@ func (s *Space) LoadItem(db int, it Item) error {
 	if db < 0 || db >= MaxDatabases {
 		return fmt.Errorf("invalid database %d", db)
 	}
-	c, err := s.contentOf(&it)
+	c, err := s.contentOf(&it, &s.scratch)
 	if err != nil {
 		return err
 	}
@@ -255,18 +259,19 @@ func (s *Space) LoadItem(db int, it Item) error {
 	return nil
 }
 
-// contentOf checks an item and returns what to store for it, without copying its value.
-func (s *Space) contentOf(it *Item) (c content, err error) {
+// contentOf checks an item and returns what to store for it, without copying its value, except that an
+// inline collection is encoded in buf.
+func (s *Space) contentOf(it *Item, buf *[]byte) (c content, err error) {
 	if err := it.check(); err != nil {
 		return c, err
 	}
-	c.version, c.expireAt = it.Version, it.ExpireAt
+	c.version, c.expireAt, c.kind = it.Version, it.ExpireAt, Type(it.Type)
 	switch {
 	case Type(it.Type) != String:
 		if it.Members == nil || it.Members.Type() != Type(it.Type) {
 			return c, fmt.Errorf("unknown value type %d", it.Type)
 		}
-		c.obj = &object{Value: it.Members, Epoch: s.epochs.Now(), Size: it.Members.Size()}
+		c.inline, c.obj = s.inlineOrObject(it.Members, buf)
 	case it.Long.long != nil:
 		c.obj = &object{Value: it.Long.long, Epoch: s.epochs.Now(), Size: it.Long.long.Size()}
 	default:

@@ -33,9 +33,10 @@ type Space struct {
 	schedule  schedule
 	mirror    *Mirror // if the Space is a Mirror's copy, whose dbs has only the base databases
 	// created holds the creation buckets of each base database, and then those that all others share.
-	created [BaseDatabases + 1]creations
-	bytes   int64 // the sum over dbs
-	hasher  dict.Hasher
+	created   [BaseDatabases + 1]creations
+	usage     usage // the sum over dbs
+	fullSizes bool  // see SetInlineSizes
+	hasher    dict.Hasher
 	// counter is the last version assigned. It is always even; see version.go.
 	counter   uint64
 	epochs    dict.Epochs    // copy-on-write epochs of objects
@@ -54,6 +55,7 @@ type Space struct {
 	lastStore Class
 	// scratch holds a copy of a value that moves within a table.
 	scratch []byte
+	drafts  drafts
 	// log and savepoint hold the state for Undo; see undo.go.
 	log       dict.UndoLog
 	savepoint savepoint
@@ -100,8 +102,8 @@ type totals struct {
 	base uint64
 	// swapVersion is a lower bound on the versions of present keys: the version of the last SWAPDB.
 	swapVersion uint64
-	// bytes is the sum of Entry.Size over all keys.
-	bytes int64
+	// usage is the sum over all keys.
+	usage usage
 }
 
 // New returns an empty Space. hashKey is the secret for hashing keys, and must be equal on all
@@ -134,7 +136,13 @@ func (s *Space) View(db int, at Instant) *View {
 }
 
 // Reset reinitializes v as Space.View would.
-func (v *View) Reset(s *Space, db int, at Instant) { *v = View{space: s, index: db, at: at} }
+func (v *View) Reset(s *Space, db int, at Instant) {
+	found := v.found
+	if s != v.space {
+		found = nil
+	}
+	*v = View{space: s, index: db, at: at, found: found}
+}
 
 // Txn returns a Txn that writes to db at log time now. Its commands derive their random numbers
 // from seed.
@@ -230,20 +238,10 @@ func (d *database) liveExpiring(now int64, i int) Entry {
 			_, r, _ = d.wallDeadlines.At(byWall + n - logs)
 		}
 		r, _ = d.keys.Get(d.space.position(r.Key), r.Key)
-		if e := entryOf(r); e.expiry(d.space.wallOffset) > now { // skip keys that expired on the other clock
+		if e := d.space.entryOf(r); e.expiry(d.space.wallOffset) > now { // skip keys that expired on the other clock
 			return e
 		}
 	}
-}
-
-// Bytes estimates the memory used by keys and values, including overhead. It is equal on every
-// replica.
-func (s *Space) Bytes() int64 { return s.bytes }
-
-// grow adds n, which may be negative, to the size of d.
-func (d *database) grow(n int64) {
-	d.bytes += n
-	d.space.bytes += n
 }
 
 // firstByWall returns the key with the earliest wall-clock deadline, and that deadline in log time.
@@ -396,7 +394,7 @@ func (s *Space) ListSlot(db, slot, n int, now int64) [][]byte {
 		if pos >= end || len(keys) >= n {
 			return false
 		}
-		if at := entryOf(r).expiry(s.wallOffset); at == 0 || at > now {
+		if at := s.entryOf(r).expiry(s.wallOffset); at == 0 || at > now {
 			keys = append(keys, bytes.Clone(r.Key))
 		}
 		return true
@@ -441,11 +439,17 @@ func (d *database) seek(at place, key []byte) bool {
 	return d.cursor.Seek(d.keys, at.pos, key, at.probe)
 }
 
-// content is the data stored for a key. The value is inline if obj is nil.
+// content is the data stored for a key.
 type content struct {
 	meta
+	body
+}
+
+// body is the value of a key. It is inline if obj is nil.
+type body struct {
 	inline []byte
 	obj    *object
+	kind   Type
 }
 
 // setFieldDeadlines sets the earliest and latest hash field deadlines, c.first and c.last, from the
@@ -460,23 +464,18 @@ func (c *content) setFieldDeadlines() {
 	}
 }
 
-// size returns the accounted size of the content with its key and header.
-func (c *content) size(key, head []byte) int64 {
-	return int64(sizeOf(len(key), len(head)+len(c.inline), c.obj))
-}
-
 // put stores a key and updates the totals and indexes. c.inline must not alias the table. If the
-// key was already stored, put returns its old metadata and object.
-func (d *database) put(at place, key []byte, c content) (before meta, oldObj *object, replaced bool) {
+// key was already stored, put returns its old metadata, object and type.
+func (d *database) put(at place, key []byte, c content) (before meta, oldObj *object, was Type, replaced bool) {
 	c.setFieldDeadlines()
 	var h header
-	b := h.set(c.meta)
-	added := c.size(key, b)
+	b := h.set(c.meta, c.kind)
+	added := c.usage(len(key), len(b))
 	if replaced = d.seek(at, key); replaced {
 		var old []byte
 		old, oldObj = d.cursor.Data()
-		added -= int64(sizeOf(len(key), len(old), oldObj))
-		before = metaOf(old)
+		before, was = metaOf(old), typeOf(old)
+		added = added.minus(recordUsage(len(key), old, oldObj))
 	}
 	if s := d.space; s.log.Active() {
 		d.saveTotals()
@@ -490,15 +489,15 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 	if before.hasDeadline() || c.hasDeadline() {
 		d.reschedule(key, before, c.meta)
 	}
-	return before, oldObj, replaced
+	return before, oldObj, was, replaced
 }
 
-// putLogged stores a record at the cursor. A string that only gets a new deadline is not copied into the
+// putLogged stores a record at the cursor. An inline value that only gets a new deadline is not copied into the
 // undo log.
 func (d *database) putLogged(key, head []byte, c *content, exists bool) {
-	const minKept = 32 // copying a shorter string is cheaper than comparing it
+	const minKept = 32 // copying a shorter value is cheaper than comparing it
 	if exists && len(c.inline) >= minKept {
-		if old := entryOf(d.cursor.Record()); old.obj == nil && bytes.Equal(old.inline(), c.inline) {
+		if old := d.space.entryOf(d.cursor.Record()); old.obj == nil && bytes.Equal(old.inline(), c.inline) {
 			d.cursor.PutHead(key, head, c.inline, nil)
 			return
 		}
@@ -507,7 +506,7 @@ func (d *database) putLogged(key, head []byte, c *content, exists bool) {
 }
 
 // restamp changes only the version of e. The cursor must be at e.
-func (d *database) restamp(e Entry, version uint64) {
+func (d *database) restamp(e *Entry, version uint64) {
 	var stamp [stampSize]byte
 	binary.LittleEndian.PutUint64(stamp[:], version<<flagBits|uint64(e.data[0]))
 	paused := d.space.isNew(e.obj) && d.space.log.Pause() // see beforeReplace
@@ -521,14 +520,14 @@ func (d *database) extend(key []byte, m meta, more []byte) {
 	var h header
 	old, _ := d.cursor.Data()
 	d.saveTotals()
-	d.grow(int64(sizeOf(len(key), len(old)+len(more), nil) - sizeOf(len(key), len(old), nil)))
-	d.cursor.Append(key, h.set(m), more)
+	d.grow(usage{full: recordSize(len(key), len(old)+len(more)) - recordSize(len(key), len(old))})
+	d.cursor.Append(key, h.set(m, String), more)
 }
 
 // patch overwrites part of an inline string, with the same preconditions as extend.
 func (d *database) patch(m meta, offset int, part []byte) {
 	var h header
-	b := h.set(m)
+	b := h.set(m, String)
 	d.cursor.Patch(b, len(b)+offset, part)
 }
 
@@ -585,9 +584,9 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	if !d.seek(at, key) {
 		return meta{}, 0, false
 	}
-	old := entryOf(d.cursor.Record())
+	old := d.space.entryOf(d.cursor.Record())
 	d.saveTotals()
-	d.grow(-int64(old.Size()))
+	d.grow(usage{}.minus(old.usage()))
 	before, was = old.meta(), old.Type()
 	if s := d.space; s.signals != nil && s.types.rows[was].Signals == SignalStoresAndRemovals && !s.mask.hides(key) {
 		s.signals.add(d.number, key)

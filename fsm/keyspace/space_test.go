@@ -29,7 +29,7 @@ func checkSums(t *testing.T, s *Space) {
 		var size int64
 		ending, fading, fieldsOnly, both := 0, 0, 0, 0
 		d.keys.Ascend(0, func(pos uint64, r dict.Record) bool {
-			e := entryOf(r)
+			e := s.entryOf(r)
 			size += int64(e.Size())
 			if want := s.position(e.Key()); pos != want {
 				t.Errorf("db %d: %q at %d, want %d", i, e.Key(), pos, want)
@@ -68,7 +68,7 @@ func checkSums(t *testing.T, s *Space) {
 			}
 			return true
 		})
-		got := [...]int{int(d.bytes), d.expiring(), d.fieldDeadlines.Len(), d.fieldsOnly, d.dualDeadlines.Len()}
+		got := [...]int{int(s.bytesOf(d.usage)), d.expiring(), d.fieldDeadlines.Len(), d.fieldsOnly, d.dualDeadlines.Len()}
 		want := [...]int{int(size), ending, fading, fieldsOnly, both}
 		if got != want {
 			t.Errorf("db %d: bytes, ending, fading, by fields only, by both clocks are counted as %v, want %v", i, got, want)

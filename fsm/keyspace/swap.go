@@ -49,7 +49,7 @@ func (d *database) markSwapped(version uint64, now int64) {
 		return
 	}
 	d.keys.Ascend(0, func(pos uint64, r dict.Record) bool {
-		if end := entryOf(r).expiry(d.space.wallOffset); end == 0 || end > now {
+		if end := d.space.entryOf(r).expiry(d.space.wallOffset); end == 0 || end > now {
 			d.recordCreation(pos, version)
 		}
 		return true

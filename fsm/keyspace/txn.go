@@ -28,7 +28,7 @@ func (t *Txn) Get(key []byte) (Entry, bool) {
 	if d == t.space.unused || !d.seek(t.place(key), key) {
 		return Entry{}, false
 	}
-	e := entryOf(d.cursor.Record())
+	e := t.space.entryOf(d.cursor.Record())
 	if !t.exists(e) {
 		return Entry{}, false
 	}
@@ -65,7 +65,7 @@ func (t *Txn) SetString(key, value []byte, expireAt Deadline) {
 	default:
 		obj, value = t.newObject(newRope(value)), nil
 	}
-	t.store(key, value, obj, expireAt)
+	t.store(key, body{inline: value, obj: obj}, expireAt)
 }
 
 // SetInt is like SetString for the decimal text of n.
@@ -81,11 +81,11 @@ func (t *Txn) SetLong(key []byte, s *LongString) {
 		t.SetString(key, s.r.appendTo(nil, 0, s.r.size), 0)
 		return
 	}
-	t.store(key, nil, t.newObject(&s.r), 0)
+	t.store(key, body{obj: t.newObject(&s.r)}, 0)
 }
 
 // Set stores value with a deadline (0 for none), replacing any old value. The Space takes ownership
-// of value.
+// of value, but the caller may go on to modify it, as after Edit.
 func (t *Txn) Set(key []byte, value Value, expireAt Deadline) {
 	if t.Expired(expireAt) {
 		t.storeExpired(key)
@@ -94,7 +94,11 @@ func (t *Txn) Set(key []byte, value Value, expireAt Deadline) {
 	if h, is := value.(Expiring); is {
 		t.space.fieldExpiries += h.Expiring()
 	}
-	t.store(key, nil, t.newObject(value), expireAt)
+	s := t.space
+	inline, obj := s.inlineOrObject(value, &s.scratch)
+	s.written += value.Size()
+	t.store(key, body{inline, obj, value.Type()}, expireAt)
+	s.drafts.stored(t.data().cursor.Pos(), s.counter, value, obj == nil)
 }
 
 // Expired reports whether d has passed.
@@ -106,29 +110,31 @@ func (t *Txn) newObject(v Value) *object {
 	return o
 }
 
-func (t *Txn) store(key, inline []byte, obj *object, expireAt Deadline) {
+func (t *Txn) store(key []byte, b body, expireAt Deadline) {
 	t.space.beforeKeyWrite()
 	t.emit(Changed, key)
-	t.recordWrite(key, kindOf(obj))
-	t.space.written += len(inline)
+	t.recordWrite(key, b.kind)
+	if b.kind == String {
+		t.space.written += len(b.inline)
+	}
 	m := meta{version: t.space.nextVersion(), expireAt: expireAt}
 	at := t.place(key)
 	if x := t.space.export; x != nil {
 		x.takeBase(keyID(t.index, at.pos), key) // the new value does not descend from it
 	}
-	old, oldObj, replaced := t.data().put(at, key, content{m, inline, obj})
-	if t.space.signals != nil && (t.space.canUnblock(oldObj) || t.space.canUnblock(obj)) {
+	old, oldObj, was, replaced := t.data().put(at, key, content{m, b})
+	if t.space.signals != nil && (t.space.canUnblock(was) || t.space.canUnblock(b.kind)) {
 		t.Signal(key)
 	}
 	removed := replaced && t.Expired(Deadline(old.expiry(t.space.wallOffset)))
 	if t.space.lastStore = 0; replaced && !removed && t.space.classes&(Overwrites|TypeChanges) != 0 {
-		t.space.noteOverwrite(oldObj, obj)
+		t.space.noteOverwrite(was, b.kind)
 	}
 	if removed {
-		t.effects.recordRemoval(Written{t.index, key, kindOf(oldObj)}, backlog.Expired)
+		t.effects.recordRemoval(Written{t.index, key, was}, backlog.Expired)
 		t.reportExpired(key, &old, oldObj, false)
 	} else if replaced && t.effects != nil {
-		t.effects.recordType(kindOf(oldObj))
+		t.effects.recordType(was)
 	}
 	if !replaced || removed {
 		if t.space.layout.hidesSlot(int(at.pos >> hashBits)) { // a restored replica would find this garbage
@@ -162,34 +168,48 @@ func (t *Txn) storeExpired(key []byte) {
 // is absent or holds an inline string.
 func (t *Txn) Edit(key []byte) (v Value, ok bool) {
 	e, ok := t.Get(key)
-	if !ok || e.obj == nil {
+	if !ok || e.obj == nil && !e.Inline() {
 		return nil, false
 	}
-	return valueOf(t.edit(e).obj), true
+	return t.EditEntry(e), true
 }
 
-// EditEntry is Edit for an entry from Get that is not an inline string.
-func (t *Txn) EditEntry(e Entry) Value { return valueOf(t.edit(e).obj) }
-
-// edit makes e's object safe to modify in place, cloning it if a snapshot shares it.
-func (t *Txn) edit(e Entry) Entry {
-	s := t.space
-	if s.epochs.Owns(e.obj.Epoch) {
-		if s.log.Active() && e.obj.Epoch < s.attachedEpoch() {
-			s.track(e.obj)
-		}
-		return e
+// EditEntry is Edit for an entry from Get that is not an inline string. If e is Inline, it must come from the last
+// call of Get, and EditEntry only copies it.
+func (t *Txn) EditEntry(e Entry) Value {
+	if e.obj == nil {
+		return t.data().draftOf(e.data)
 	}
-	_, copied := valueOf(e.obj).CloneCost()
+	return valueOf(t.edit(e.key, e.data, e.obj))
+}
+
+// edit makes the object of a record safe to modify in place, cloning it if a snapshot shares it. That invalidates
+// key and data.
+func (t *Txn) edit(key, data []byte, old *object) *object {
+	s := t.space
+	if s.epochs.Owns(old.Epoch) {
+		if s.log.Active() && old.Epoch < s.attachedEpoch() {
+			s.track(old)
+		}
+		return old
+	}
+	_, copied := valueOf(old).CloneCost()
 	s.cloned += int64(copied)
-	key := s.copyToScratch(e.key)
-	obj := &object{Value: valueOf(e.obj).Clone(), Epoch: s.epochs.Now(), Size: e.obj.Size}
+	key = s.copyToScratch(key)
+	obj := &object{Value: valueOf(old).Clone(), Epoch: s.epochs.Now(), Size: old.Size}
 	paused := s.log.Pause() // not every replica clones, and Undo reverts the clone's contents
-	t.data().put(t.place(key), key, content{e.meta(), nil, obj})
+	t.data().put(t.place(key), key, content{metaOf(data), body{nil, obj, typeOf(data)}})
 	if s.log.Resume(paused); paused {
 		s.track(obj)
 	}
-	e, _ = t.Get(key)
+	return obj
+}
+
+// editObject is edit for an entry, and returns the entry afterwards.
+func (t *Txn) editObject(key []byte, e Entry) Entry {
+	if t.edit(key, e.data, e.obj) != e.obj {
+		e, _ = t.Get(key)
+	}
 	return e
 }
 
@@ -200,11 +220,14 @@ func (t *Txn) Changed(key []byte) (removed bool) {
 	if !ok {
 		return false
 	}
-	if c, is := e.obj.Value.(Collection); is && t.space.types.Discards(c) {
+	v := t.data().modified(e.data, e.obj)
+	if c, is := v.(Collection); is && t.space.types.Discards(c) {
 		t.drop(key)
 		return true
 	}
-	t.changed(key, e)
+	t.emit(Changed, key)
+	t.recordWrite(key, typeOf(e.data))
+	t.recount(key, &e, v, t.space.nextVersion())
 	return false
 }
 
@@ -212,28 +235,31 @@ func (t *Txn) Changed(key []byte) (removed bool) {
 func (t *Txn) ChangedSilently(key []byte) {
 	if e, ok := t.Get(key); ok {
 		t.emit(Changed, key)
-		t.recordWrite(key, e.Type())
-		t.recount(key, e, e.meta().version)
+		t.recordWrite(key, typeOf(e.data))
+		t.recount(key, &e, t.data().modified(e.data, e.obj), versionOf(e.data))
 		if l := t.space.accessLog; l != nil {
 			l.ChangedSilently(t.index, key)
 		}
 	}
 }
 
-// changed is like Changed for an entry that has already been looked up. e.obj must not be nil.
-func (t *Txn) changed(key []byte, e Entry) {
-	t.emit(Changed, key)
-	t.recordWrite(key, e.Type())
-	t.recount(key, e, t.space.nextVersion())
-}
-
-// recount updates the size and version of a key that was modified in place. e must come from the
+// recount stores v, the modified value of e, and updates the key's size and version. e must come from the
 // last call of Get.
-func (t *Txn) recount(key []byte, e Entry, version uint64) {
-	size := valueOf(e.obj).Size()
-	t.data().saveTotals()
-	t.data().grow(int64(size - e.obj.Size))
+func (t *Txn) recount(key []byte, e *Entry, v Value, version uint64) {
+	if e.obj == nil {
+		t.rewrite(key, e.data, v, version)
+		return
+	}
+	size := v.Size()
 	t.space.written += max(0, size-e.obj.Size)
+	if size <= MaxInlineSize {
+		if _, _, fits := t.space.types.inlineForm(v, typeOf(e.data), size); fits {
+			t.convert(key, e.data, v, version)
+			return
+		}
+	}
+	t.data().saveTotals()
+	t.data().grow(usage{full: int64(size - e.obj.Size)})
 	if t.space.isNew(e.obj) {
 		t.space.log.Charge(-t.space.newOverhead(e.obj))
 		e.obj.Size = size
@@ -245,7 +271,7 @@ func (t *Txn) recount(key []byte, e Entry, version uint64) {
 		return
 	}
 	m := meta{version: version, expireAt: e.ExpireAt()}
-	t.data().put(t.place(key), key, content{m, nil, e.obj})
+	t.data().put(t.place(key), key, content{m, body{nil, e.obj, typeOf(e.data)}})
 }
 
 // AtEnd is the offset that makes WriteString append.
@@ -272,13 +298,16 @@ func (t *Txn) WriteString(key []byte, offset int, data []byte) (n int, err error
 	n = max(old.Len(), offset+len(data))
 	switch {
 	case old.long != nil:
-		e = t.edit(e)
-		e.obj.Value.(*rope).write(offset, data)
-		t.changed(key, e)
+		e = t.editObject(key, e)
+		r := e.obj.Value.(*rope)
+		r.write(offset, data)
+		t.emit(Changed, key)
+		t.recordWrite(key, String)
+		t.recount(key, &e, r, t.space.nextVersion())
 	case n > InlineMax:
 		r := newRope(old.short)
 		r.write(offset, data)
-		t.store(key, nil, t.newObject(r), e.ExpireAt())
+		t.store(key, body{obj: t.newObject(r)}, e.ExpireAt())
 	case exists && offset == old.Len():
 		t.emit(Changed, key)
 		t.recordWrite(key, String)
@@ -292,7 +321,7 @@ func (t *Txn) WriteString(key []byte, offset int, data []byte) (n int, err error
 		buf := t.space.copyToScratch(old.short)
 		buf = append(buf, make([]byte, n-len(buf))...)
 		copy(buf[offset:], data)
-		t.store(key, buf, nil, e.ExpireAt())
+		t.store(key, body{inline: buf}, e.ExpireAt())
 	}
 	return n, nil
 }
@@ -335,11 +364,11 @@ func (t *Txn) SetExpiry(key []byte, expireAt Deadline) bool {
 	default:
 		t.emit(Changed, key)
 		t.recordWrite(key, e.Type())
-		if t.spendOnIndex(e.obj); e.obj == nil {
+		if t.spendOnIndex(e.obj); e.obj == nil && !e.Inline() {
 			t.Spend(len(e.inline()) / 16) // an inline string is rewritten
 		}
 		m := meta{version: t.space.nextVersion(), expireAt: expireAt}
-		t.data().put(t.place(key), key, content{m, t.space.copyInline(e), e.obj})
+		t.data().put(t.place(key), key, content{m, body{t.space.copyInline(e), e.obj, e.Type()}})
 	}
 	return true
 }
@@ -362,10 +391,10 @@ func (t *Txn) MoveTo(db int, from, to []byte) bool {
 	if !ok {
 		return false
 	}
-	inline, obj, expireAt := t.space.copyInline(e), e.obj, e.ExpireAt()
+	inline, obj, kind, expireAt := t.space.copyInline(e), e.obj, e.Type(), e.ExpireAt()
 	t.spendOnIndex(obj)
 	t.drop(from)
-	t.in(db).storeAsNew(to, inline, obj, expireAt)
+	t.in(db).storeAsNew(to, body{inline, obj, kind}, expireAt)
 	return true
 }
 
@@ -375,25 +404,28 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	if !ok {
 		return false
 	}
-	inline, obj, m := t.space.copyInline(e), e.obj, e.meta()
+	inline, obj, kind, m := t.space.copyInline(e), e.obj, e.Type(), e.meta()
+	if v := e.Value(); v != nil {
+		steps, _ := v.CloneCost()
+		t.Spend(2 * steps)
+		t.space.written += v.Size()
+		t.space.shared += v.Size()
+	}
 	if obj != nil {
 		// A value must not be modified once it has been cloned, so the source key gets a clone too.
-		t.data().put(t.place(from), from, content{m, nil, t.space.cloneSource(obj)})
-		obj = t.newObject(valueOf(obj).Clone())
-		t.space.shared += obj.Size
-		steps, _ := valueOf(obj).CloneCost()
-		t.Spend(2 * steps)
+		t.data().put(t.place(from), from, content{m, body{nil, t.space.cloneSource(obj), kind}})
+		obj = &object{Value: valueOf(obj).Clone(), Epoch: t.space.epochs.Now(), Size: obj.Size}
 		t.spendOnIndex(obj)
 	}
-	t.in(db).storeAsNew(to, inline, obj, m.expireAt)
+	t.in(db).storeAsNew(to, body{inline, obj, kind}, m.expireAt)
 	return true
 }
 
 // storeAsNew is like store but emits a "new" notification even if the key exists, for commands that
 // in Redis delete the destination first.
-func (t *Txn) storeAsNew(key, inline []byte, obj *object, expireAt Deadline) {
+func (t *Txn) storeAsNew(key []byte, b body, expireAt Deadline) {
 	replaces := t.space.classes&Creations != 0 && t.Exists(key)
-	t.store(key, inline, obj, expireAt)
+	t.store(key, b, expireAt)
 	if replaces {
 		t.Notify(Creations, "new", key)
 	}
@@ -436,8 +468,8 @@ func (s *Space) flush(db int) {
 	s.beforeReplacingDBs(func() { s.assign(db, old) })
 	fresh.base = old.base // absent keys keep their versions
 	s.assign(db, fresh)
-	s.bytes -= old.bytes
-	s.log.Charge(int(old.bytes))
+	s.usage = s.usage.minus(old.usage)
+	s.log.Charge(int(s.bytesOf(old.usage)))
 	s.recordDBWrite(old)
 	if s.events != nil {
 		s.events.addAll(Flushed, db)

@@ -14,8 +14,7 @@ type Type byte
 // String is the only type that the keyspace implements itself.
 const String Type = 0
 
-// MaxTypes bounds the numbers of types. A Type thus fits in a backlog.Types, and in the spare bits of a
-// record's stamp, where a collection that is stored inline would keep it.
+// MaxTypes bounds the numbers of types. A Type thus fits in a backlog.Types, and in a record's stamp.
 const MaxTypes = backlog.MaxTypes
 
 // Storage describes how the keyspace stores the values of one type. The row for String has only a name and
@@ -26,6 +25,8 @@ type Storage struct {
 	Name string
 	// KeepEmpty keeps a key whose collection has no members. Otherwise the key is removed.
 	KeepEmpty bool
+	// Inlines stores small collections inside their keys' records. They must implement Inlinable.
+	Inlines bool
 	// Signals selects the changes that can unblock a client.
 	Signals SignalMode
 	// Configure, if set, derives the result of View.Config from the cluster settings.

@@ -16,7 +16,7 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 // savepoint is the state that Undo needs in addition to the undo log.
 type savepoint struct {
 	counter       uint64
-	bytes         int64
+	usage         usage
 	fieldExpiries int
 	counts        Counts
 	// The lengths of the observers' lists.
@@ -30,7 +30,7 @@ func (s *Space) Begin() {
 	s.epochs.Next()
 	s.epochs.Next()
 	b := &s.savepoint
-	b.fieldExpiries, b.counter, b.bytes = s.fieldExpiries, s.counter, s.bytes
+	b.fieldExpiries, b.counter, b.usage = s.fieldExpiries, s.counter, s.usage
 	b.counts = s.counts
 	if s.signals != nil {
 		b.signals = len(s.signals.list)
@@ -53,8 +53,9 @@ func (s *Space) Commit() { s.log.Commit() }
 // counter is kept, because caches identify values by version.
 func (s *Space) Undo() {
 	s.log.Undo()
+	s.drafts = drafts{} // an interrupted command may have left a large value there
 	b := &s.savepoint
-	s.fieldExpiries, s.bytes = b.fieldExpiries, b.bytes
+	s.fieldExpiries, s.usage = b.fieldExpiries, b.usage
 	s.counts = b.counts
 	if s.signals != nil {
 		s.signals.list = truncate(s.signals.list, b.signals)

@@ -2,10 +2,10 @@ package keyspace
 
 import "github.com/raftkv/raftkv/fsm/internal/dict"
 
-// Value is a value stored outside the table: a Collection or a long string.
+// Value is a Collection or a long string.
 type Value interface {
 	Type() Type
-	// Size estimates the value's memory in bytes. It must be fast and equal on every replica.
+	// Size estimates the value's memory in bytes when it is not inline. It must be fast and equal on every replica.
 	Size() int
 	// Overhead estimates the value's real memory beyond Size, from about the given number of pages.
 	// It may be negative, and differs between replicas.

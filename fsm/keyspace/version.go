@@ -37,7 +37,7 @@ func (s *Space) Version(db int, key []byte, logged int64) uint64 {
 	d := s.db(db)
 	pos := s.position(key)
 	if r, ok := d.keys.Get(pos, key); ok {
-		e := entryOf(r)
+		e := s.entryOf(r)
 		if end := e.expiry(s.wallOffset); end == 0 || end > logged {
 			version := max(e.meta().version, d.base, d.swapVersion)
 			if e.obj != nil {

@@ -50,6 +50,8 @@ type View struct {
 	// effects is set only in a Txn, and only if the backlog is enabled.
 	effects *Effects
 
+	found Inlinable // the last inline collection that Find returned
+
 	expectedKey   []byte // the prefetched key; see Prefetch
 	expectedProbe *dict.Probe
 }
@@ -80,7 +82,7 @@ func (v *View) DB() int { return v.index }
 // Within calls fn with a View of another database at the same instant.
 func (v *View) Within(db int, fn func(v *View)) {
 	other := *v
-	other.index, other.expectedKey, other.expectedProbe = db, nil, nil
+	other.index, other.expectedKey, other.expectedProbe, other.found = db, nil, nil, nil
 	fn(&other)
 	v.tickNeeded, v.Hits, v.Misses = other.tickNeeded, other.Hits, other.Misses
 }
@@ -132,7 +134,7 @@ func (v *View) Peek(key []byte) (Entry, bool) {
 	if !ok {
 		return Entry{}, false
 	}
-	e := entryOf(r)
+	e := v.space.entryOf(r)
 	if !v.exists(e) {
 		return Entry{}, false
 	}
@@ -219,7 +221,7 @@ func (v *View) Each(fn func(Entry) bool) {
 	v.checkPendingExpiry()
 	v.Spend(keySteps * v.data().visibleLen())
 	v.data().ascendVisible(0, func(_ uint64, r dict.Record) bool {
-		e := entryOf(r)
+		e := v.space.entryOf(r)
 		return !v.exists(e) || fn(e)
 	})
 }
@@ -254,7 +256,7 @@ func (v *View) RandomKey() (key []byte, ok bool) {
 	for range tries {
 		var r dict.Record
 		pos, r, _ = d.keys.At(d.storedRank(int(rnd.Below(stored))))
-		if v.exists(entryOf(r)) {
+		if v.exists(v.space.entryOf(r)) {
 			return r.Key, true
 		}
 	}
@@ -263,7 +265,7 @@ func (v *View) RandomKey() (key []byte, ok bool) {
 		return d.liveExpiring(v.at.Logged, n).Key(), true
 	}
 	take := func(_ uint64, r dict.Record) bool {
-		if at := entryOf(r).expiry(v.space.wallOffset); at == 0 || !indexed && at > v.at.Logged {
+		if at := v.space.entryOf(r).expiry(v.space.wallOffset); at == 0 || !indexed && at > v.at.Logged {
 			key, ok = r.Key, true
 		}
 		return !ok

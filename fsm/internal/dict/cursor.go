@@ -136,25 +136,18 @@ func (c *Cursor) put(key, head, data []byte, ref *Object) {
 		n.setRef(c.i, ref)
 		return
 	}
-	switch size := recordSize(len(key), len(head)+len(data)); {
-	case n.n == 1 || n.used()-n.sizeOf(c.i)+size <= fullPage:
-		c.replace(key, head, data, ref)
+	switch delta := recordSize(len(key), len(head)+len(data)) - n.sizeOf(c.i); {
+	case n.n == 1 || n.used()+delta <= fullPage:
+		n.reserve(delta, (n.used()+delta)/8, &c.pages)
+		n.writeAt(n.shift(c.i, delta), key, head, data)
+		n.setRef(c.i, ref)
+		n.trim(&c.pages)
 	default: // the page must split
 		n.remove(c.i)
 		c.adjustCounts(-1)
 		c.found = false
 		c.insert(key, head, data, ref)
 	}
-}
-
-// replace rewrites the record with data of a different length.
-func (c *Cursor) replace(key, head, data []byte, ref *Object) {
-	n := c.leaf
-	delta := recordSize(len(key), len(head)+len(data)) - n.sizeOf(c.i)
-	n.reserve(delta, (n.used()+delta)/8, &c.pages)
-	n.writeAt(n.shift(c.i, delta), key, head, data)
-	n.setRef(c.i, ref)
-	n.trim(&c.pages)
 }
 
 // Append appends tail to the data of the record at the cursor and overwrites the start of the data

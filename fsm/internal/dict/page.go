@@ -208,15 +208,35 @@ func (n *node) writeAt(at int, key, head, data []byte) {
 // the slots. It returns the record's new offset. The page must have enough free space.
 func (n *node) shift(i, delta int) (at int) {
 	old := binary.LittleEndian.Uint32(n.page[i*slotSize+8:])
-	copy(n.page[int(n.low)-delta:], n.page[n.low:old])
-	n.low -= uint32(delta)
+	low, by := n.low, uint32(delta)
+	n.low -= by
+	if old == low { // the record was written last
+		binary.LittleEndian.PutUint32(n.page[i*slotSize+8:], old-by)
+		return int(old) - delta
+	}
+	copy(n.page[n.low:], n.page[low:old])
 	slots := n.page[:int(n.n)*slotSize]
+	for ; len(slots) >= 4*slotSize; slots = slots[4*slotSize:] {
+		four := (*[4 * slotSize]byte)(slots)
+		shiftOffset(four[8:], old, by)
+		shiftOffset(four[slotSize+8:], old, by)
+		shiftOffset(four[2*slotSize+8:], old, by)
+		shiftOffset(four[3*slotSize+8:], old, by)
+	}
 	for ; len(slots) >= slotSize; slots = slots[slotSize:] {
-		if from := binary.LittleEndian.Uint32(slots[8:]); from <= old {
-			binary.LittleEndian.PutUint32(slots[8:], from-uint32(delta))
-		}
+		shiftOffset(slots[8:], old, by)
 	}
 	return int(old) - delta
+}
+
+// shiftOffset lowers the offset at the start of b unless it is above last. The store is unconditional, because a
+// branch would be mispredicted for every other slot.
+func shiftOffset(b []byte, last, by uint32) {
+	offset := binary.LittleEndian.Uint32(b)
+	if offset <= last {
+		offset -= by
+	}
+	binary.LittleEndian.PutUint32(b, offset)
 }
 
 // extend appends tail to record i's data and overwrites the start of the data with head. delta is

@@ -14,7 +14,7 @@ const TypeID keyspace.Type = 4
 func Type() datatype.Type {
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: TypeID, Name: "hash", Configure: configure,
+			ID: TypeID, Name: "hash", Inlines: true, Configure: configure,
 			New:       func(ws *dict.Workspace) keyspace.Collection { return New(ws) },
 			NewLoader: func(ws *dict.Workspace) keyspace.Loader { return keyspace.AsLoader(NewLoader(ws)) },
 			NewArrivalLoader: func(ws *dict.Workspace, offset int64) keyspace.Loader {
@@ -37,6 +37,7 @@ func LimitsAt(v *keyspace.View) *Limits { return v.Config(TypeID).(*Limits) }
 var (
 	_ keyspace.Expiring     = (*Map)(nil)
 	_ keyspace.Packable     = (*Map)(nil)
+	_ keyspace.Inlinable    = (*Map)(nil)
 	_ keyspace.Prefetchable = (*Map)(nil)
 	_ datatype.Demanding    = (*Map)(nil)
 )
@@ -49,6 +50,14 @@ func (m *Map) Clone() keyspace.Value { return m.clone() }
 
 // CloneCost implements keyspace.Value.
 func (m *Map) CloneCost() (steps, bytes int) { return keyspace.PackedCloneCost(m) }
+
+// Inline implements keyspace.Inlinable. The tag is the number of fields.
+func (m *Map) Inline() (data []byte, tag int, ok bool) {
+	return m.small, m.n, m.Small() && !m.timed && m.lastExpiry == 0
+}
+
+// OpenInline implements keyspace.Inlinable.
+func (m *Map) OpenInline(data []byte, tag, _ int) { *m = Map{ws: m.ws, small: data, n: tag} }
 
 // TableHeaders implements keyspace.Packable.
 func (m *Map) TableHeaders(size int) int { return min(size*7/4, 768) }

@@ -80,11 +80,13 @@ func (h View) Pick() Picker {
 // Editor modifies or creates a hash. Call Done after the last change.
 type Editor struct {
 	View
-	t       *keyspace.Txn
-	key     []byte
-	entry   keyspace.Entry // the entry before the change; zero if the key was absent
-	changed bool
-	names   [][]byte // the changed fields, if notifications need them
+	t        *keyspace.Txn
+	key      []byte
+	entry    keyspace.Entry // the entry before the change; zero if the key was absent
+	existed  bool
+	writable bool // m may be modified
+	changed  bool
+	names    [][]byte // the changed fields, if notifications need them
 }
 
 // Edit opens the hash at key for writing. The first change creates it if it is absent. The
@@ -95,24 +97,26 @@ func Edit(t *keyspace.Txn, key []byte) (h Editor, err error) {
 	if !ok {
 		return h, nil
 	}
-	value, ok := e.Value().(*Map)
-	if !ok {
+	if e.Type() != TypeID {
 		return h, resp.ErrWrongType
 	}
-	h.entry, h.m = e, value
+	if h.entry, h.existed, h.writable = e, true, e.Inline(); h.writable { // a copy is cheaper than a read-only value
+		h.m = t.EditEntry(e).(*Map)
+	} else {
+		h.m = e.Value().(*Map)
+	}
 	return h, nil
 }
 
 func (h *Editor) makeWritable() {
 	switch {
-	case h.changed:
-		return
+	case h.writable:
 	case h.m == nil:
 		h.m = New(h.t.Workspace())
 	default:
 		h.m = h.t.EditEntry(h.entry).(*Map)
 	}
-	h.changed = true
+	h.writable, h.changed = true, true
 }
 
 // Set stores a field and reports whether it is new. f must not alias the hash, and its deadline, if
@@ -202,13 +206,13 @@ func (h *Editor) Done() (removed bool) {
 		return false
 	}
 	h.t.Spend(2 * h.m.DeadlineScanSteps())
-	live, existed := h.m.Count(h.t.Logged()) > 0, h.entry.Value() != nil
+	live := h.m.Count(h.t.Logged()) > 0
 	switch {
-	case live && existed:
+	case live && h.existed:
 		h.t.Changed(h.key)
 	case live:
 		h.t.Set(h.key, h.m, 0)
-	case existed:
+	case h.existed:
 		if h.m.Expiring() > 0 { // downstream replicas still have the expired fields
 			h.t.Effect("DEL", h.key, TypeID)
 		}

@@ -213,7 +213,7 @@ func (p *page) close(from, to int) int {
 // change in their offsets.
 func (p *page) slide(size int, front bool) (by int) {
 	used := p.used()
-	buf, lo := p.buf, 0
+	buf, lo := p.buf[:cap(p.buf)], 0
 	if free := len(buf) - used - size; free >= 0 {
 		lo = free / 2 // split the remaining slack between both ends
 		if front {

@@ -36,6 +36,17 @@ func (n *node) size() int {
 	return sum
 }
 
+// joined returns the encoded elements of a subtree that has only packed pages. It copies them unless n is a leaf.
+func (n *node) joined() (elements []byte) {
+	if n.in == nil {
+		return n.buf[n.lo:n.hi]
+	}
+	for i := range n.in.children {
+		elements = append(elements, n.in.children[i].joined()...)
+	}
+	return elements
+}
+
 // own makes n's page or inner node writable. n itself must already be writable: either the root or
 // a child of an owned node.
 func (l *List) own(n *node) {

@@ -18,7 +18,7 @@ const TypeID keyspace.Type = 1
 func Type() datatype.Type {
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: TypeID, Name: "list", Signals: keyspace.SignalStores,
+			ID: TypeID, Name: "list", Inlines: true, Signals: keyspace.SignalStores,
 			Configure:        func(s keyspace.Settings) any { return int(s.Setting("list-max-listpack-size")) },
 			New:              func(*dict.Workspace) keyspace.Collection { return new(List) },
 			NewLoader:        func(*dict.Workspace) keyspace.Loader { return keyspace.AsLoader(NewLoader()) },
@@ -42,6 +42,7 @@ func unblocked(c *command.Command, args command.Args) int {
 }
 
 var (
+	_ keyspace.Inlinable    = (*List)(nil)
 	_ keyspace.Prefetchable = (*List)(nil)
 	_ datatype.Describer    = (*List)(nil)
 )
@@ -54,6 +55,14 @@ func (l *List) Clone() keyspace.Value { return l.clone() }
 
 // CloneCost implements keyspace.Value.
 func (l *List) CloneCost() (steps, bytes int) { return keyspace.QueueCloneCost(l) }
+
+// Inline implements keyspace.Inlinable. The buffer is a packed page, and the tag is the number of elements.
+func (l *List) Inline() (data []byte, tag int, ok bool) { return l.root.joined(), l.n, true }
+
+// OpenInline implements keyspace.Inlinable.
+func (l *List) OpenInline(data []byte, tag, _ int) {
+	*l = List{root: node{page: page{buf: data, hi: int32(len(data)), n: int32(tag)}}, n: tag, bytes: len(data)}
+}
 
 // Patchable implements keyspace.Value.
 func (l *List) Patchable() bool { return true }

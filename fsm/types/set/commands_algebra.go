@@ -208,6 +208,12 @@ func lookUpSets(get func(key []byte) (keyspace.Entry, bool), keys command.Args) 
 	return sets, nil
 }
 
+// is reports whether two sets from lookUpSets belong to one key. Each lookup of an inline set returns another
+// Set for the same bytes.
+func (s *Set) is(other *Set) bool {
+	return s == other || len(s.small) > 0 && len(other.small) > 0 && &s.small[0] == &other.small[0]
+}
+
 // setLen is like s.Len but accepts nil.
 func setLen(s *Set) int {
 	if s == nil {
@@ -227,7 +233,7 @@ func intersect(v *keyspace.View, sets []*Set, fn func(member []byte) bool) {
 			return false
 		}
 		for _, s := range sets[1:] {
-			if s != sets[0] && !hasMember(v, s, member) {
+			if !s.is(sets[0]) && !hasMember(v, s, member) {
 				return true
 			}
 		}
@@ -284,7 +290,7 @@ func diffSets(sets []*Set, result *Set, v *keyspace.View) {
 	slices.SortStableFunc(others, func(a, b *Set) int { return b.Len() - a.Len() })
 	first.Each(func(member []byte) bool {
 		for _, s := range others {
-			if s == first {
+			if s.is(first) {
 				return false
 			}
 			if hasMember(v, s, member) {

@@ -16,7 +16,7 @@ const TypeID keyspace.Type = 2
 func Type() datatype.Type {
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: TypeID, Name: "set", Configure: configure,
+			ID: TypeID, Name: "set", Inlines: true, Configure: configure,
 			New:              func(ws *dict.Workspace) keyspace.Collection { return New(ws) },
 			NewLoader:        func(ws *dict.Workspace) keyspace.Loader { return keyspace.AsLoader(NewLoader(ws)) },
 			NewArrivalLoader: func(ws *dict.Workspace, _ int64) keyspace.Loader { return keyspace.AsLoader(NewLoader(ws)) },
@@ -40,6 +40,7 @@ func LimitsAt(v *keyspace.View) Limits { return *v.Config(TypeID).(*Limits) }
 
 var (
 	_ keyspace.Packable     = (*Set)(nil)
+	_ keyspace.Inlinable    = (*Set)(nil)
 	_ keyspace.Prefetchable = (*Set)(nil)
 )
 
@@ -51,6 +52,26 @@ func (s *Set) Clone() keyspace.Value { return s.clone() }
 
 // CloneCost implements keyspace.Value.
 func (s *Set) CloneCost() (steps, bytes int) { return keyspace.PackedCloneCost(s) }
+
+// An inline set's tag is the member count of a packed set, or the width of an intset plus intsetTag.
+const intsetTag = keyspace.MaxInlineSize
+
+// Inline implements keyspace.Inlinable.
+func (s *Set) Inline() (data []byte, tag int, ok bool) {
+	if s.Ints() {
+		return s.small, intsetTag + int(s.width), true
+	}
+	return s.small, s.n, s.Small()
+}
+
+// OpenInline implements keyspace.Inlinable.
+func (s *Set) OpenInline(data []byte, tag, _ int) {
+	if *s = (Set{ws: s.ws, small: data}); tag > intsetTag {
+		s.form, s.width = formInts, uint8(tag-intsetTag)
+	} else {
+		s.form, s.n = formPacked, tag
+	}
+}
 
 // TableHeaders implements keyspace.Packable.
 func (s *Set) TableHeaders(size int) int { return min(size*3/4, 384) }

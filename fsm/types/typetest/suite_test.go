@@ -60,6 +60,7 @@ var checks = []struct {
 	{"change feed", (*subject).changeFeed},
 	{"replica", (*subject).replica},
 	{"last member", (*subject).lastMember},
+	{"inline storage", (*subject).inlineStorage},
 }
 
 func conforms(t *testing.T, table *datatype.Table, row datatype.Type, s sample) {
@@ -304,6 +305,9 @@ func (s *subject) slotMoves() {
 	})
 	same("the moved value", to.content("k"), want)
 	to.sameAs(to.reloaded(), "the target after the move")
+	if s.row.Inlines && s.size == sizes[0] {
+		s.movesAcrossInlineLimit()
+	}
 }
 
 // A transaction that exceeds a limit leaves no trace, with and without an open snapshot.
@@ -312,15 +316,12 @@ func (s *subject) undo() {
 		if round%2 == 1 {
 			defer s.Snapshot().Release()
 		}
-		want, size := s.state("k"), s.Bytes()
+		want := s.state("k")
 		commands := slices.Concat(s.someEdits("k"), s.expand(s.add, "new", 1))
 		if round >= 2 {
 			commands = slices.Concat(commands, parse("COPY k copy"), s.someEdits("k"), s.someEdits("copy"), parse("DEL k"))
 		}
-		reply := s.apply(entry.Proposal{Atomic: true, Commands: append(commands, parse("SETRANGE huge 500000000 x")...)})
-		if !strings.HasPrefix(reply, "-") || s.Bytes() != size {
-			fail("the transaction replied %.100q and left %d bytes, want an error and %d", reply, s.Bytes(), size)
-		}
+		s.rollBack(commands)
 		same("after the rollback", s.state("k"), want)
 		s.edit("k")
 		s.sameAs(s.reloaded(), "after the rollback")

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/pack"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/types"
@@ -73,7 +74,7 @@ func stackType(d defect) datatype.Type {
 	}
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: stackID, Name: "stack", KeepEmpty: d == "last member",
+			ID: stackID, Name: "stack", KeepEmpty: d == "last member", Inlines: d == noDefect || d == "inline storage",
 			New:              func(*dict.Workspace) keyspace.Collection { return &stack{defect: d} },
 			NewLoader:        func(*dict.Workspace) keyspace.Loader { return &stackLoader{stack{defect: d}} },
 			NewArrivalLoader: func(*dict.Workspace, int64) keyspace.Loader { return &stackLoader{stack{defect: d}} },
@@ -166,6 +167,25 @@ func (s *stack) Clone() keyspace.Value {
 		return s
 	}
 	return &stack{items: slices.Clip(s.items), bytes: s.bytes, defect: s.defect}
+}
+
+func (s *stack) Inline() (data []byte, tag int, ok bool) {
+	for _, item := range s.items {
+		data = pack.Seq(data).Append([]byte(item))
+	}
+	return data, 0, true
+}
+
+func (s *stack) OpenInline(data []byte, _, _ int) {
+	*s = stack{defect: s.defect}
+	for at := 0; at < len(data); {
+		var item []byte
+		item, at = pack.Seq(data).Next(at)
+		s.push(item)
+	}
+	if s.defect == "inline storage" {
+		slices.Reverse(s.items)
+	}
 }
 
 // A snapshot part is pushPrefix and an item. An edit is the same, or popEdit.

@@ -249,10 +249,11 @@ func (c *combination) parse(v *keyspace.View, args command.Args) error {
 	for _, key := range args[1 : 1+n] {
 		in := weightedSource{source: &emptyZSet, weight: 1}
 		if e, ok := v.Get(key); ok {
-			if in.source, ok = sourceOf(e.Value()); !ok {
+			value := e.Value()
+			if in.source, ok = sourceOf(value); !ok {
 				return resp.ErrWrongType
 			}
-			in.lookupSteps = sourceLookupSteps(e.Value())
+			in.lookupSteps = sourceLookupSteps(value)
 		}
 		c.inputs = append(c.inputs, in)
 	}

@@ -39,8 +39,8 @@ func (s *Set) At(rank int) (member []byte, score float64, ok bool) {
 		return nil, 0, false
 	}
 	member, next := s.small.Next(s.offset(0, rank))
-	data, _ := s.small.Next(next)
-	return member, decode(data), true
+	score, _ = s.scoreAt(next)
+	return member, score, true
 }
 
 // Each calls fn for every member, in order, until fn returns false.
@@ -62,10 +62,9 @@ func (s *Set) Ascend(from, to int, fn func(member []byte, score float64) bool) {
 	}
 	at := s.offset(0, from)
 	for range to - from {
-		var member, data []byte
-		member, at = s.small.Next(at)
-		data, at = s.small.Next(at)
-		if !fn(member, decode(data)) {
+		member, next := s.small.Next(at)
+		score, next := s.scoreAt(next)
+		if at = next; !fn(member, score) {
 			return
 		}
 	}
@@ -93,8 +92,7 @@ func (s *Set) Descend(from, to int, fn func(member []byte, score float64) bool) 
 	}
 	for i := len(starts) - 1; i >= 0; i-- {
 		member, next := s.small.Next(starts[i])
-		data, _ := s.small.Next(next)
-		if !fn(member, decode(data)) {
+		if score, _ := s.scoreAt(next); !fn(member, score) {
 			return
 		}
 	}

@@ -25,7 +25,7 @@ func (s *Set) Parts(fn func(part []byte) error) error {
 		if err := fn([]byte{kindSmall}); err != nil {
 			return err
 		}
-		return fn(s.small)
+		return fn(s.untrimmed())
 	}
 	err := fn([]byte{kindLarge})
 	var part pack.Seq
@@ -67,7 +67,7 @@ func (l *Loader) Add(part []byte) error {
 		l.byScore.Add(sortableScore(score), nil, dict.Record{Key: member, Data: sign(score)})
 		l.s.bytes += memberCost(len(member)) + scoreCost(len(member), score)
 	default:
-		l.s.small, l.s.n = bytes.Clone(part), l.members
+		l.s.loadSmall(part)
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (l *IncrementalLoader) Add(part []byte) error {
 			s.convertToLarge()
 		}
 	case l.kind == kindSmall:
-		s.small, s.n = bytes.Clone(part), l.members
+		s.loadSmall(part)
 	case !s.put(s.ws.Position(member), member, score):
 		return errDuplicate
 	}
@@ -232,7 +232,7 @@ func (p *parser) small(part pack.Seq) error {
 			return err
 		}
 		if score == 0 && math.Signbit(score) {
-			return errors.New("small sorted set has a score of negative zero") // see smallScore
+			return errors.New("small sorted set has a score of negative zero") // see trimScore
 		}
 		at = next
 	}

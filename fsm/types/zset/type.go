@@ -18,7 +18,7 @@ const TypeID keyspace.Type = 3
 func Type() datatype.Type {
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: TypeID, Name: "zset", Signals: keyspace.SignalStores, Configure: configure,
+			ID: TypeID, Name: "zset", Inlines: true, Signals: keyspace.SignalStores, Configure: configure,
 			New:              func(ws *dict.Workspace) keyspace.Collection { return New(ws) },
 			NewLoader:        func(ws *dict.Workspace) keyspace.Loader { return keyspace.AsLoader(NewLoader(ws)) },
 			NewArrivalLoader: func(ws *dict.Workspace, _ int64) keyspace.Loader { return keyspace.AsLoader(NewIncrementalLoader(ws)) },
@@ -46,6 +46,7 @@ func unblocked(c *command.Command, args command.Args) int {
 
 var (
 	_ keyspace.Packable     = (*Set)(nil)
+	_ keyspace.Inlinable    = (*Set)(nil)
 	_ keyspace.Prefetchable = (*Set)(nil)
 	_ keyspace.Indexed      = (*Set)(nil)
 )
@@ -58,6 +59,14 @@ func (s *Set) Clone() keyspace.Value { return s.clone() }
 
 // CloneCost implements keyspace.Value.
 func (s *Set) CloneCost() (steps, bytes int) { return keyspace.PackedCloneCost(s) }
+
+// Inline implements keyspace.Inlinable. The tag is the number of members.
+func (s *Set) Inline() (data []byte, tag int, ok bool) { return s.small, s.n, s.Small() }
+
+// OpenInline implements keyspace.Inlinable.
+func (s *Set) OpenInline(data []byte, tag, size int) {
+	*s = Set{ws: s.ws, small: data, n: tag, bytes: size - emptySize - len(data)}
+}
 
 // TableHeaders implements keyspace.Packable.
 func (s *Set) TableHeaders(size int) int { return min(size*3/4, 640) }

@@ -28,7 +28,7 @@ type Set struct {
 	// The tables of a large set. byMember maps the member's hash to its score. byScore uses the
 	// score as the position and has no data, except for a marker that distinguishes -0 from 0.
 	byMember, byScore *dict.Table
-	bytes             int // memory of the records
+	bytes             int // memory of the records; in a small set, see small.go
 }
 
 // New returns an empty small sorted set.
@@ -63,8 +63,8 @@ func (s *Set) Score(member []byte) (score float64, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	data, _ := s.small.Next(at)
-	return decode(data), true
+	score, _ = s.scoreAt(at)
+	return score, true
 }
 
 // Set sets a member's score and reports whether the member is new. The score must not be NaN, and
@@ -76,19 +76,18 @@ func (s *Set) Set(member []byte, score float64, limits Limits) (created bool) {
 
 // Location is the result of Find. It is valid until the next write.
 type Location struct {
-	Score    float64 // valid if Found
-	Found    bool
-	from, to int    // small set: offsets of the member and score
-	pos      uint64 // large set: table position
+	Score float64 // valid if Found
+	Found bool
+	from  int    // small set: offset of the member
+	pos   uint64 // large set: table position
 }
 
 // Find locates a member that is about to be modified. Only the writer may call it.
 func (s *Set) Find(member []byte) (p Location) {
 	if s.byMember == nil {
-		if p.from, p.to, p.Found = s.small.Find(member, 2); p.Found {
-			var data []byte
-			data, p.to = s.small.Next(p.to)
-			p.Score = decode(data)
+		var at int
+		if p.from, at, p.Found = s.small.Find(member, 2); p.Found {
+			p.Score, _ = s.scoreAt(at)
 		}
 		return p
 	}
@@ -108,50 +107,14 @@ func (s *Set) SetAt(p Location, member []byte, score float64, limits Limits) (cr
 	case p.Found && p.Score == score:
 		return false
 	case p.Found:
-		s.small = s.small.Splice(p.from, p.to)
-	case s.n+1 > min(limits.Entries, pack.MaxMembers) || len(member) > limits.Value || len(s.small)+smallSize(len(member)) > pack.MaxBytes:
+		s.cut(p.from, 1)
+	case s.n+1 > min(limits.Entries, pack.MaxMembers) || len(member) > limits.Value || s.fullSize()+smallSize(len(member)) > pack.MaxBytes:
 		s.convertToLarge()
 		return s.put(s.ws.Position(member), member, score)
-	default:
-		s.n++
 	}
 	s.insert(member, score)
 	return !p.Found
 }
-
-// insert adds a new member to a small set.
-func (s *Set) insert(member []byte, score float64) {
-	at := 0
-	for at < len(s.small) {
-		m, next := s.small.Next(at)
-		data := s.small[next+1 : next+1+scoreSize] // skip the one-byte length
-		if other := decode(data); other > score || other == score && bytes.Compare(m, member) > 0 {
-			break
-		}
-		at = next + 1 + scoreSize
-	}
-	data := smallScore(score)
-	s.small = s.small.Splice(at, at, member, data[:])
-}
-
-// append adds a member that sorts after all others to a small set, and updates the count.
-func (s *Set) append(member []byte, score float64) {
-	data := smallScore(score)
-	s.small = s.small.Append(member, data[:])
-	s.n++
-}
-
-// smallScore encodes a score for a small set, turning -0 into 0. Redis's listpack does the same,
-// because it stores whole numbers as integers.
-func smallScore(score float64) [scoreSize]byte {
-	if score == 0 {
-		score = 0
-	}
-	return encode(score)
-}
-
-// smallSize returns the encoded size in a small set of a member of the given length.
-func smallSize(member int) int { return pack.Size(member) + pack.Size(scoreSize) }
 
 // put sets a member's score in a large set. pos is the member's position.
 func (s *Set) put(pos uint64, member []byte, score float64) (created bool) {
@@ -191,13 +154,13 @@ func (s *Set) dropScore(member []byte, score float64) {
 
 // convertToLarge converts a small set to the large encoding.
 func (s *Set) convertToLarge() {
-	small := s.small
+	old := Set{small: s.small}
 	s.byMember, s.byScore = dict.New(), dict.New()
-	s.small, s.n = nil, 0
-	for at := 0; at < len(small); {
-		member, next := small.Next(at)
-		data, next := small.Next(next)
-		s.put(s.ws.Position(member), member, decode(data))
+	s.small, s.n, s.bytes = nil, 0, 0
+	for at := 0; at < len(old.small); {
+		member, next := old.small.Next(at)
+		score, next := old.scoreAt(next)
+		s.put(s.ws.Position(member), member, score)
 		at = next
 	}
 }
@@ -216,11 +179,9 @@ func (s *Set) Delete(member []byte) bool {
 		s.dropScore(member, score)
 		return true
 	}
-	from, at, ok := s.small.Find(member, 2)
+	from, _, ok := s.small.Find(member, 2)
 	if ok {
-		_, to := s.small.Next(at)
-		s.small = s.small.Splice(from, to)
-		s.n--
+		s.cut(from, 1)
 	}
 	return ok
 }
@@ -232,9 +193,7 @@ func (s *Set) DeleteRange(from, to int) {
 		s.byMember, s.byScore, s.bytes = dict.New(), dict.New(), 0
 		return
 	case s.byMember == nil:
-		a := s.offset(0, from)
-		s.small = s.small.Splice(a, s.offset(a, to-from))
-		s.n -= to - from
+		s.cut(s.offset(0, from), to-from)
 		return
 	}
 	var member []byte // copy, because Delete moves the table's bytes
@@ -243,15 +202,6 @@ func (s *Set) DeleteRange(from, to int) {
 		member = bigcopy.Append(member[:0], r.Key)
 		s.Delete(member)
 	}
-}
-
-// offset returns the byte offset in a small set that is reached by skipping rank members from the
-// given offset.
-func (s *Set) offset(at, rank int) int {
-	for range 2 * rank {
-		_, at = s.small.Next(at)
-	}
-	return at
 }
 
 // clone returns a writable copy. s must not be modified afterwards. A large set is cloned in
@@ -279,7 +229,12 @@ func (s *Set) Track(log *dict.UndoLog) {
 }
 
 // ConversionGrowth bounds the increase in Size from converting to the large encoding.
-func (s *Set) ConversionGrowth() int { return max(0, Cost(s.n, len(s.small))-len(s.small)) }
+func (s *Set) ConversionGrowth() int {
+	if !s.Small() {
+		return 0
+	}
+	return max(0, Cost(s.n, s.fullSize())-s.fullSize())
+}
 
 // MaxCost bounds the memory of any sorted set with the same members.
 func (s *Set) MaxCost() int { return s.Size() + s.ConversionGrowth() }
