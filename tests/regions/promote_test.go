@@ -5,6 +5,7 @@ package regions
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -86,6 +87,12 @@ func TestPromoteAndFailBack(t *testing.T) {
 	wantReply(t, promoted.Leader(), "not-retired", "RAFT.DOCTOR", "JSON")
 	signal(syscall.SIGCONT, east...)
 	awaitRole(t, "retired", east...)
+	proc.Eventually(t, proc.Timeout, "the acknowledgments", func() error {
+		if state := promoted.Leader().MustDo("RAFT.PROMOTE", "STATE").(string); strings.Contains(state, "Pending") {
+			return errors.New(state)
+		}
+		return nil
+	})
 	west[1].Start()
 	east[0].Kill()
 	awaitRole(t, "retired", east[0].Start())

@@ -4,7 +4,6 @@
 package membership
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -334,31 +333,29 @@ func (l *Lifecycle) markRemoved(o replica.View, invitations uint64) error {
 	return nil
 }
 
-// Retire durably records that a promotion has replaced this node's cluster, and returns once Raft has
-// stopped. The node stops serving even if it cannot write the record. Retire is idempotent.
+// Retire durably records that a promotion has replaced this node's cluster, and stops Raft. The node stops
+// serving even if it cannot write the record. Retire is idempotent.
 func (l *Lifecycle) Retire(successor datadir.Successor) error {
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	if l.Tasks.Ctx.Err() != nil {
-		l.mu.Unlock()
 		return api.ErrShutdown
 	}
 	id := l.Dir.Identity()
-	isNews := id.Successor == nil
+	if id.Successor != nil {
+		return l.Dir.Save(id)
+	}
 	id.State, id.Successor = datadir.Left, &successor
 	l.Dir.SetUnsaved(id)
-	if isNews {
-		if l.logRetired(id); l.OnRetire != nil {
-			l.OnRetire(successor)
-		}
-		l.report(id)
-		l.State.Changed.Broadcast()
+	if l.logRetired(id); l.OnRetire != nil {
+		l.OnRetire(successor)
 	}
-	err := l.Dir.Save(id)
-	l.mu.Unlock()
+	l.report(id)
+	l.State.Changed.Broadcast()
 	if r := l.State.Raft.Load(); r != nil {
-		err = errors.Join(err, r.Stop())
+		l.Tasks.Go(func() { r.Stop() }) // it waits for a snapshot in progress
 	}
-	return err
+	return l.Dir.Save(id)
 }
 
 func (l *Lifecycle) logRetired(id datadir.Identity) {
