@@ -133,8 +133,8 @@ func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error)
 	default:
 		err = b.checkFile(b.File)
 	}
-	if !b.Plaintext {
-		b.inheritKeyFile()
+	if err == nil && !done && !b.Plaintext {
+		err = b.inheritKeyFile()
 	}
 	return b, done, err
 }
@@ -184,9 +184,8 @@ const restoreDescription = "Restores a backup, any RDB file from Redis or Valkey
 func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err error) {
 	r = &Restore{}
 	done, err = parseSubcommand(r, subcommand{name: "raftkv restore", description: restoreDescription, out: out}, args)
-	r.inheritKeyFile()
 	if err == nil && !done {
-		err = cmp.Or(r.checkFile(r.File), r.check())
+		err = cmp.Or(r.inheritKeyFile(), r.checkFile(r.File), r.check())
 	}
 	return r, done, err
 }
@@ -252,8 +251,7 @@ const verifyDescription = "Reads every file of the archive, and restores its lat
 func ParseVerify(args []string, out io.Writer) (v *Verify, done bool, err error) {
 	v = &Verify{}
 	if done, err = parseSubcommand(v, subcommand{name: "raftkv verify", description: verifyDescription, out: out}, args); err == nil && !done {
-		err = v.checkFile(v.File)
+		err = cmp.Or(v.inheritKeyFile(), v.checkFile(v.File))
 	}
-	v.inheritKeyFile()
 	return v, done, err
 }

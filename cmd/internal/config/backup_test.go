@@ -75,6 +75,7 @@ func TestSubcommandsInheritKeyFile(t *testing.T) {
 		{keyFile(ParseCheck(args("--data-dir d"), nil)), "inherited"},
 		{keyFile(ParseLog(args("--data-dir d"), nil)), "inherited"},
 		{keyFile(ParseMigrate(args("--data-dir d --log-store segments"), nil)), "inherited"},
+		{keyFile(ParseLocal(nil, nil)), "inherited"},
 		{keyFile(ParseImport(args("f.rdb"), nil)), "inherited"},
 		{keyFile(ParseImport(args("redis://127.0.0.1:1"), nil)), ""},
 	} {

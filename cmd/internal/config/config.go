@@ -188,7 +188,7 @@ func (c *Config) parse(in Invocation, src *resolver) (flags []*kong.Flag, done b
 
 // complete adds the settings that kong does not handle, and validates c.
 func (c *Config) complete(ctx *kong.Context, src *resolver) (err error) {
-	if err := rejectEmpty(ctx, "node-id"); err != nil {
+	if err := cmp.Or(rejectEmpty(ctx, "node-id"), c.checkKeyVariable(src.hasKeyVar)); err != nil {
 		return err
 	}
 	if c.Ignored, err = src.readInert(); err != nil {

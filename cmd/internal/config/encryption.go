@@ -9,6 +9,8 @@ import (
 	"github.com/raftkv/raftkv/server/textfile"
 )
 
+const keyFileSetting = "encryption-key-file"
+
 // Encryption holds the setting for encryption at rest.
 type Encryption struct {
 	EncryptionKeyFile string `group:"node" placeholder:"FILE" type:"plain" help:"File of keys for encryption at rest, made by raftkv keygen. The first key encrypts, and all decrypt."`
@@ -19,20 +21,39 @@ func (e Encryption) LoadKeys() (keys *keyring.Keyring, err error) {
 	if e.EncryptionKeyFile == "" {
 		return nil, nil
 	}
-	text, err := textfile.Read(e.EncryptionKeyFile)
-	if err == nil {
+	_, keys, err = ReadKeyFile(e.EncryptionKeyFile)
+	return keys, err
+}
+
+// ReadKeyFile returns the keys in a file, and its text as UTF-8 with LF line endings.
+func ReadKeyFile(path string) (text []byte, keys *keyring.Keyring, err error) {
+	if strings.Contains(path, "AGE-SECRET-KEY-") { // the error below would quote it
+		return nil, nil, Usagef("--encryption-key-file: the value is a key, but must be the name of a file that holds it")
+	}
+	if text, err = textfile.Read(path); err == nil {
 		keys, err = keyring.Parse(text)
 	}
 	if err != nil {
-		return nil, Usagef("--encryption-key-file: %q: %v", e.EncryptionKeyFile, err)
+		return nil, nil, Usagef("--encryption-key-file: %q: %v", path, err)
 	}
-	return keys, nil
+	return text, keys, nil
 }
 
 // inheritKeyFile defaults a subcommand's key file to the node's variable, so that the subcommand works in
 // the node's container.
-func (e *Encryption) inheritKeyFile() {
-	e.EncryptionKeyFile = cmp.Or(e.EncryptionKeyFile, strings.TrimSpace(os.Getenv(envName("encryption-key-file"))))
+func (e *Encryption) inheritKeyFile() error {
+	value, defined := os.LookupEnv(envName(keyFileSetting))
+	e.EncryptionKeyFile = cmp.Or(e.EncryptionKeyFile, strings.TrimSpace(value))
+	return e.checkKeyVariable(defined)
+}
+
+// checkKeyVariable rejects an empty variable unless another source names a key file. Other empty variables
+// count as unset, but this one would silently turn encryption off.
+func (e Encryption) checkKeyVariable(defined bool) error {
+	if defined && e.EncryptionKeyFile == "" {
+		return Usagef("%s in the environment is empty: name the key file, or unset the variable to run without encryption", envName(keyFileSetting))
+	}
+	return nil
 }
 
 // checkEncryptedLog rejects a log format that cannot be encrypted.

@@ -79,8 +79,8 @@ func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error)
 	case c.DB != nil && (*c.DB < 0 || *c.DB >= entry.MaxDatabases):
 		err = Usagef("--db must be between 0 and %d, not %d", entry.MaxDatabases-1, *c.DB)
 	}
-	if !c.Abort && !c.Live() {
-		c.inheritKeyFile()
+	if err == nil && !c.Abort && !c.Live() {
+		err = c.inheritKeyFile()
 	}
 	return c, false, err
 }

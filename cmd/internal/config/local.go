@@ -38,7 +38,7 @@ func ParseLocal(args []string, out io.Writer) (l *Local, done bool, err error) {
 	if err != nil || done {
 		return nil, done, err
 	}
-	if err := cmp.Or(l.checkGroups(), l.checkPorts()); err != nil {
+	if err := cmp.Or(l.inheritKeyFile(), l.checkGroups(), l.checkPorts()); err != nil {
 		return nil, false, err
 	}
 	return l, false, nil

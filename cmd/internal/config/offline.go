@@ -75,7 +75,9 @@ const recoverDescription = "Recovers a cluster that has permanently lost its quo
 func ParseCheck(args []string, out io.Writer) (c *Check, done bool, err error) {
 	c = &Check{}
 	done, err = parseSubcommand(c, subcommand{name: "raftkv check", description: checkDescription, out: out}, args)
-	c.inheritKeyFile()
+	if err == nil && !done {
+		err = c.inheritKeyFile()
+	}
 	return c, done, err
 }
 
@@ -83,7 +85,6 @@ func ParseCheck(args []string, out io.Writer) (c *Check, done bool, err error) {
 func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
 	l = &Log{}
 	done, err = parseSubcommand(l, subcommand{name: "raftkv log", description: logDescription, out: out}, args)
-	l.inheritKeyFile()
 	switch {
 	case err != nil || done:
 	case (l.DataDir == "") == (l.Archive == ""):
@@ -93,7 +94,7 @@ func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
 	case l.To > 0 && l.From > l.To:
 		err = Usagef("--from %d is after --to %d", l.From, l.To)
 	default:
-		err = l.checkArgument("--archive", l.Archive)
+		err = cmp.Or(l.inheritKeyFile(), l.checkArgument("--archive", l.Archive))
 	}
 	return l, done, err
 }
@@ -108,7 +109,7 @@ func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool,
 	r = &Recover{}
 	done, err = parseSubcommand(r, subcommand{"raftkv recover", recoverDescription, out, settings}, args)
 	if err == nil && !done {
-		err = settings.withOrigin(cmp.Or(r.checkPairs(), r.checkCA()))
+		err = settings.withOrigin(cmp.Or(r.checkKeyVariable(settings.hasKeyVar), r.checkPairs(), r.checkCA()))
 	}
 	if err == nil && r.Until != nil && *r.Until == 0 {
 		err = Usagef("--until must be at least 1")
@@ -120,9 +121,8 @@ func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool,
 func ParseMigrate(args []string, out io.Writer) (m *Migrate, done bool, err error) {
 	m = &Migrate{}
 	done, err = parseSubcommand(m, subcommand{name: "raftkv migrate", description: migrateDescription, out: out}, args)
-	m.inheritKeyFile()
 	if err == nil && !done {
-		err = cmp.Or(checkLogStore(&m.LogStore), m.checkEncryptedLog(m.LogStore))
+		err = cmp.Or(m.inheritKeyFile(), checkLogStore(&m.LogStore), m.checkEncryptedLog(m.LogStore))
 	}
 	return m, done, err
 }

@@ -23,6 +23,7 @@ import (
 type resolver struct {
 	nodeFlags   []*kong.Flag      // the node's flags when parsing a subcommand, otherwise nil
 	env         map[string]string // non-empty variables only
+	hasKeyVar   bool              // the environment defines the key file's variable, which may be empty
 	loaded      bool
 	parsed      []string // the flags that kong found on the command line
 	file        map[string]fileSetting
@@ -115,8 +116,10 @@ func (s fileSetting) position() string { return fmt.Sprintf("%s, line %d", s.pat
 func newResolver(environ []string) *resolver {
 	s := &resolver{env: make(map[string]string), origin: make(map[string]string), inert: make(map[string]string), secretFiles: make(map[string]string)}
 	for _, e := range environ {
+		name, value, _ := strings.Cut(e, "=")
+		s.hasKeyVar = s.hasKeyVar || name == envName(keyFileSetting)
 		// Treat empty variables as unset, because container tools often define them.
-		if name, value, _ := strings.Cut(e, "="); value != "" {
+		if value != "" {
 			s.env[name] = value
 		}
 	}
