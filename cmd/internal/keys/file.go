@@ -19,20 +19,17 @@ import (
 // A keyFile is a key file that is being edited.
 type keyFile struct {
 	path string // without symbolic links
-	text string
+	text string // as UTF-8 with LF line endings, whatever the file has
 	keys *keyring.Keyring
 }
 
 func readKeyFile(path string) (f *keyFile, err error) {
-	f = new(keyFile)
-	if f.keys, err = (config.Encryption{EncryptionKeyFile: path}).LoadKeys(); err != nil {
+	text, keys, err := config.ReadKeyFile(path)
+	if err != nil {
 		return nil, err
 	}
-	if f.path, err = filepath.EvalSymlinks(path); err != nil {
-		return nil, err
-	}
-	text, err := os.ReadFile(f.path)
-	f.text = strings.TrimSuffix(string(text), "\n") + "\n"
+	f = &keyFile{text: strings.TrimSuffix(string(text), "\n") + "\n", keys: keys}
+	f.path, err = filepath.EvalSymlinks(path)
 	return f, err
 }
 
@@ -67,8 +64,8 @@ func (f *keyFile) replace(text string) error {
 	} else if err != nil {
 		return err
 	}
-	now, err := os.ReadFile(f.path)
-	if err == nil && strings.TrimSuffix(string(now), "\n")+"\n" != f.text {
+	now, err := readKeyFile(f.path)
+	if err == nil && now.text != f.text {
 		err = fmt.Errorf("%s has changed meanwhile: run the command again", f.path)
 	}
 	if err == nil {

@@ -1,15 +1,18 @@
 package keys
 
 import (
+	"encoding/binary"
 	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf16"
 
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/server/observe/keyusage"
+	"github.com/raftkv/raftkv/tests/support/keys"
 )
 
 func must(t *testing.T, err error) {
@@ -92,5 +95,31 @@ func TestRotationSteps(t *testing.T) {
 	retired := path + ".retired-" + string(old)
 	if wantMode(t, retired, 0o600); read(t, retired).keys.Primary() != old || strings.Contains(read(t, path).text, string(old)) {
 		t.Error("the old key did not move with its comment")
+	}
+}
+
+// An edit accepts every file that a node accepts, and leaves plain UTF-8.
+func TestEditsOfOtherEncodings(t *testing.T) {
+	old, next := keys.New(t), keys.New(t)
+	text := string(old) + string(next)
+	crlf := strings.ReplaceAll(text, "\n", "\r\n")
+	wide, err := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+crlf)))
+	must(t, err)
+	oldID, nextID := keyring.ID(old.ID()), keyring.ID(next.ID())
+	report := &keyusage.Report{Keys: []keyusage.Key{{ID: nextID, Status: keyusage.Active}}}
+	for name, content := range map[string]string{"UTF-16": string(wide), "BOM": "\ufeff" + text, "CRLF": crlf, "CR": strings.ReplaceAll(text, "\n", "\r")} {
+		t.Run(name, func(t *testing.T) {
+			path := keys.File(t, keys.Key(content))
+			_, err := read(t, path).use(nextID, report)
+			must(t, err)
+			if got, _ := os.ReadFile(path); string(got) != string(next)+string(old) {
+				t.Fatalf("after --use: got %q", got)
+			}
+			path = keys.File(t, keys.Key(content))
+			must(t, (&KeygenFlags{File: path, Add: true}).Run(io.Discard))
+			if got := read(t, path).keys.IDs(); len(got) != 3 || got[0] != oldID {
+				t.Errorf("after --add: got %v", got)
+			}
+		})
 	}
 }
