@@ -6,10 +6,13 @@ type KeyReport struct {
 	Files []KeyFile `json:"files"` // every file that can hold keys, values or password hashes
 }
 
+// UnknownKey is the Key of a file that cannot be read, or that is encrypted but does not name its key.
+const UnknownKey = "unknown"
+
 // KeyFile is a file and the key that it needs.
 type KeyFile struct {
 	Path string `json:"path"` // relative to the data directory
-	Key  string `json:"key"`  // empty if the file is not known to be encrypted
+	Key  string `json:"key"`  // empty for plaintext and for a corrupt header, or UnknownKey
 	// Leftover is set if the node neither needs nor replaces the file.
 	Leftover bool `json:"leftover"`
 }

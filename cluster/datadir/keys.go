@@ -22,9 +22,6 @@ import (
 // have replaced.
 const ReplacedInfix = ".replaced-"
 
-// unnamedKey stands for the key of an age file that does not name it.
-const unnamedKey = "unknown"
-
 // CheckKeys returns an error that wraps logstore.ErrNoKey if a node cannot start on dir with keys,
 // which may be nil. It changes nothing, and leaves the reporting of damage to those who open the files.
 func CheckKeys(dir string, keys *keyring.Keyring) error {
@@ -39,7 +36,7 @@ func CheckKeys(dir string, keys *keyring.Keyring) error {
 			if !id.isLive(filepath.Join(sub, e.Name())) || isTemporary(path) {
 				continue
 			}
-			if key, err := keyOfFile(path); err == nil && key != unnamedKey {
+			if key, err := keyOfFile(path); err == nil && key != api.UnknownKey {
 				if err := logstore.CheckKey(keys, key, path); err != nil {
 					return fmt.Errorf("%w; nothing was changed", err)
 				}
@@ -125,6 +122,8 @@ func currentKey(path string) (key keyring.ID, ok bool) {
 		return currentKey(path + atomicfile.TempSuffix) // a file is renamed before it is deleted
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, errEmpty), err != nil && isTemporary(path):
 		return "", false
+	case errors.As(err, new(*fs.PathError)):
+		return api.UnknownKey, true
 	}
 	return key, true
 }
@@ -144,12 +143,14 @@ func keyOfFile(path string) (keyring.ID, error) {
 	prefix := make([]byte, keyring.MagicSize)
 	if n, err := f.ReadAt(prefix, 0); n == 0 && err == io.EOF {
 		return "", errEmpty
+	} else if err != nil && err != io.EOF {
+		return "", err
 	}
 	if !keyring.IsEncrypted(prefix) {
 		return "", nil
 	}
 	key, err := keyring.KeyOf(f)
-	return cmp.Or(key, unnamedKey), err
+	return cmp.Or(key, api.UnknownKey), err
 }
 
 // holdsData reports whether a file with this name can hold keys, values or password hashes.

@@ -116,6 +116,11 @@ func TestUncheckedIsNeverUnused(t *testing.T) {
 		},
 		"no such file":  func(c *Config) { c.Stores = []store.Store{store.Dir{Path: dir.Location("unmounted")}} },
 		errDown.Error(): func(c *Config) { c.Stores = []store.Store{&flakyStore{Dir: dir, err: errDown}} },
+		"cannot check dump.rdb": func(c *Config) {
+			c.DataFiles = func() (api.KeyReport, error) {
+				return api.KeyReport{Files: []api.KeyFile{{Path: "dump.rdb", Key: api.UnknownKey, Leftover: true}}}, nil
+			}
+		},
 		"cannot check /data": func(c *Config) {
 			c.DataDir, c.DataFiles = "/data", func() (api.KeyReport, error) { return api.KeyReport{}, errDown }
 		},

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/store"
@@ -102,7 +103,9 @@ func (s *scanner) run(ctx context.Context, r *nodeReport) {
 	data, err := s.cfg.DataFiles()
 	r.fail(s.cfg.DataDir, err)
 	for _, f := range data.Files {
-		if f.Leftover {
+		if f.Key == api.UnknownKey {
+			r.fail(filepath.Join(s.cfg.DataDir, f.Path), errors.New("it is unreadable, or does not name its key"))
+		} else if f.Leftover {
 			r.addOther(keyring.ID(f.Key), filepath.Join(s.cfg.DataDir, f.Path))
 		} else {
 			r.add(Use{Key: keyring.ID(f.Key), Kind: Data, Place: s.cfg.DataDir})
