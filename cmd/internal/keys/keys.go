@@ -125,6 +125,17 @@ func (f *Flags) edit(ctx context.Context, s *admin.Session, out *terminal.Output
 	return out.Print(terminal.Plain.Text(done), terminal.Plain.Text("Next: give the file to every node, and restart them one at a time."))
 }
 
+// checkComplete rejects a file that lacks a key that the nodes hold and need. Giving it to the nodes
+// could overwrite the last copy of that key.
+func (f *keyFile) checkComplete(r *keyusage.Report) error {
+	for _, k := range r.Keys {
+		if len(k.Holders) > 0 && k.Status != keyusage.Unused && !f.keys.Has(k.ID) {
+			return fmt.Errorf("%s lacks key %s, which is loaded on %s and may be needed: edit a copy of the nodes' current file", f.path, k.ID, strings.Join(k.Holders, ", "))
+		}
+	}
+	return nil
+}
+
 // use makes a key the first, unless a node could not read what the others then write.
 func (f *keyFile) use(id keyring.ID, r *keyusage.Report) (done string, err error) {
 	if len(r.Unknown) > 0 {
@@ -133,6 +144,9 @@ func (f *keyFile) use(id keyring.ID, r *keyusage.Report) (done string, err error
 	holders := r.Find(id).Holders
 	if lacking := slices.DeleteFunc(slices.Clone(r.Nodes), func(n string) bool { return slices.Contains(holders, n) }); len(lacking) > 0 {
 		return "", fmt.Errorf("key %s is not loaded on %s: give the file to every node, and restart them first", id, strings.Join(lacking, ", "))
+	}
+	if err := f.checkComplete(r); err != nil {
+		return "", err
 	}
 	key, rest := f.cut(id)
 	return fmt.Sprintf("Key %s is now the first in %s. After the restarts, raftkv keys shows when the other keys can be removed.", id, f.path), f.replace(key + rest)
@@ -149,6 +163,9 @@ func (f *keyFile) remove(id keyring.ID, r *keyusage.Report) (done string, err er
 		return "", fmt.Errorf("key %s is the first in %s, so a node that starts would encrypt with it: choose another with --use first", id, f.path)
 	case r.Find(f.keys.Primary()).Status != keyusage.Active:
 		return "", fmt.Errorf("no node encrypts with the first key in %s: finish the restarts, or check that --node is in that file's cluster", f.path)
+	}
+	if err := f.checkComplete(r); err != nil {
+		return "", err
 	}
 	key, rest := f.cut(id)
 	copied := f.path + ".retired-" + string(id)

@@ -69,6 +69,7 @@ func TestRotationSteps(t *testing.T) {
 	old, next, nodes, down := ids[0], ids[1], []string{"a", "b"}, []string{"c did not answer"}
 	active := keyusage.Key{ID: next, Status: keyusage.Active, Holders: nodes, Writers: nodes}
 	needed := keyusage.Key{ID: old, Status: keyusage.Needed, Uses: []keyusage.Use{{Kind: keyusage.Backups, Place: "/b", Files: 2}}}
+	absent := keyusage.Key{ID: "absent", Status: keyusage.Needed, Holders: nodes}
 	use, remove := (*keyFile).use, (*keyFile).remove
 	for i, tt := range []struct {
 		step    func(*keyFile, keyring.ID, *keyusage.Report) (string, error)
@@ -81,10 +82,12 @@ func TestRotationSteps(t *testing.T) {
 		{use, next, []keyusage.Key{{ID: next, Holders: nodes[:1]}}, nil, "not loaded on b", ids},
 		{use, next, []keyusage.Key{active}, down, down[0], ids},
 		{remove, old, []keyusage.Key{active}, nil, "is the first", ids},
+		{use, next, []keyusage.Key{active, absent}, nil, "lacks key absent", ids},
 		{use, next, []keyusage.Key{active}, nil, "", []keyring.ID{next, old}},
 		{remove, old, []keyusage.Key{active, needed}, nil, "2 files in /b", []keyring.ID{next, old}},
 		{remove, old, []keyusage.Key{active}, down, down[0], []keyring.ID{next, old}},
 		{remove, old, nil, nil, "that file's cluster", []keyring.ID{next, old}},
+		{remove, old, []keyusage.Key{active, absent}, nil, "lacks key absent", []keyring.ID{next, old}},
 		{remove, old, []keyusage.Key{active}, nil, "", []keyring.ID{next}},
 	} {
 		_, err := tt.step(read(t, path), tt.id, &keyusage.Report{Nodes: nodes, Keys: tt.keys, Unknown: tt.unknown})
