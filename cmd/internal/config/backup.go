@@ -134,7 +134,7 @@ func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error)
 		err = b.checkFile(b.File)
 	}
 	if err == nil && !done && !b.Plaintext {
-		err = b.inheritKeyFile()
+		err = cmp.Or(b.inheritKeyFile(), b.checkNotKeyFile(b.File))
 	}
 	return b, done, err
 }

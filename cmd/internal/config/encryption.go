@@ -56,6 +56,15 @@ func (e Encryption) checkKeyVariable(defined bool) error {
 	return nil
 }
 
+// checkNotKeyFile keeps a command's output from replacing the key file.
+func (e Encryption) checkNotKeyFile(output string) error {
+	key, keyErr := os.Stat(e.EncryptionKeyFile)
+	if out, err := os.Stat(output); keyErr == nil && err == nil && os.SameFile(key, out) {
+		return Usagef("%s is the key file: choose another name for the backup", output)
+	}
+	return nil
+}
+
 // checkEncryptedLog rejects a log format that cannot be encrypted.
 func (e Encryption) checkEncryptedLog(kind string) error {
 	if e.EncryptionKeyFile != "" && kind == "bolt" {

@@ -41,3 +41,13 @@ func TestKeyInPlaceOfItsFileIsNotQuoted(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestBackupNeverReplacesKeyFile(t *testing.T) {
+	key := keys.File(t, keys.New(t))
+	t.Setenv("RAFTKV_ENCRYPTION_KEY_FILE", key)
+	for _, args := range [][]string{{key}, {key, "--encryption-key-file", key}} {
+		if _, _, err := ParseBackup(args, nil); !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), "is the key file") {
+			t.Errorf("%q: got %v", args, err)
+		}
+	}
+}
