@@ -65,7 +65,9 @@ func TestPromoteAndFailBack(t *testing.T) {
 			Retiring      []string
 		}
 	}
+	proc.Must(t, os.Rename(keyFile, keyFile+".away")) // a node needs it only when its process starts
 	proc.Must(t, json.Unmarshal([]byte(wantTool(t, 0, "", west, "promote", "--isolated", "--json")), &result))
+	proc.Must(t, os.Rename(keyFile+".away", keyFile))
 	if g := result.Groups[0]; !result.Promoted || g.PromotedNode != "west2" || g.LastIndex >= lostIndex || len(g.Retiring) != 3 {
 		t.Fatalf("got %+v, want west2 with an index below %d", result, lostIndex)
 	}

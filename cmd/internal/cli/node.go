@@ -129,6 +129,10 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 			log.Error("exiting", "error", err)
 		}
 	}()
+	keys, err := cfg.LoadKeys() // once, because the file may be a pipe, or gone by the time of a restart
+	if err != nil {
+		return err
+	}
 	limiter := gctune.NewLimiter(os.DirFS("/"), log)
 	defer limiter.Stop()
 	defer gctune.Start(env.environ)()
@@ -143,7 +147,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 		p := &process{
 			cfg: cfg, log: log, settings: values, machine: fsm.New(), metrics: metrics.New(), switchFailure: last.failure,
 			failed: make(chan error, 1), stop: make(chan struct{}), latency: latency.NewMonitor(&values.LatencyThreshold), parent: parent,
-			stdout: env.stdout,
+			stdout: env.stdout, keys: keys,
 		}
 		err = p.run(env, limiter, signals, hangups)
 	}
@@ -177,9 +181,6 @@ func (p *process) run(env environment, limiter *gctune.Limiter, signals, hangups
 // start opens and starts all components. It binds the ports first, so that a port conflict leaves
 // the disk untouched. ctx is canceled when the process exits.
 func (p *process) start(ctx context.Context) (err error) {
-	if p.keys, err = p.cfg.LoadKeys(); err != nil {
-		return err
-	}
 	if err := datadir.CheckKeys(p.cfg.DataDir, p.keys); err != nil { // before the takeover can change anything
 		return err
 	}
