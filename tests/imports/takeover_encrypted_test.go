@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 const secretValue = "m4rk3r-v4lu3"
@@ -34,7 +35,7 @@ func (s *service) holdingSecret(pattern string) (paths []string) {
 
 func TestEncryptedSwapWithEveryServer(t *testing.T) {
 	t.Parallel()
-	for i, ref := range realredis.All {
+	for i, ref := range realredis.All[:tier.Size(2, len(realredis.All))] {
 		t.Run(ref.Name, func(t *testing.T) {
 			t.Parallel()
 			s, key := newService(t, "--appendonly", []string{"yes", "no"}[i%2]), keyFlags(t)
@@ -81,6 +82,10 @@ func TestKeyReplacesSavedFiles(t *testing.T) {
 		}
 		return nil
 	})
+	out, err := exec.Command(proc.Build(t), "import", s.glob("appendonly.aof")[0], "--dry-run", key[0], key[1]).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "RaftKV has newer writes") {
+		t.Errorf("import of a running node's AOF: got %v, %s", err, out)
+	}
 	s.do("SET last 1")
 	_, _ = try(s.Client, "SHUTDOWN NOSAVE") // only the AOF gets the last write
 	proc.Must(t, s.Wait(timeout))

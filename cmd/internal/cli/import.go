@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/gctune"
 	"github.com/raftkv/raftkv/cmd/internal/importer"
 	"github.com/raftkv/raftkv/cmd/internal/importer/precheck"
+	"github.com/raftkv/raftkv/cmd/internal/redisfiles"
 )
 
 func runImport(args []string, env environment) error {
@@ -46,6 +47,9 @@ func runImport(args []string, env environment) error {
 	}
 	if cfg.Source == "-" {
 		return adviseOnKey(load.RDB(ctx, "standard input", os.Stdin, 0))
+	}
+	if err := redisfiles.CheckEncryptedAOF(cfg.Source); err != nil {
+		return err
 	}
 	return adviseOnKey(load.Path(ctx, cfg.Source))
 }

@@ -1,6 +1,7 @@
 package redisfiles
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -33,6 +34,24 @@ func IsEncrypted(path string) bool {
 	defer in.Close()
 	h, _ := agefile.ReadHeader(in) // an unreadable file counts as plaintext
 	return h.Encrypted
+}
+
+// CheckEncryptedAOF returns an error if path is an encrypted file that ends in the guard, which decryption
+// would take for damage. It leaves all other errors to the reader of the file.
+func CheckEncryptedAOF(path string) error {
+	info, err := os.Stat(path)
+	if err != nil || !info.Mode().IsRegular() || !IsEncrypted(path) {
+		return nil
+	}
+	in, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer in.Close()
+	if endsInGuard(in, info.Size()) {
+		return fmt.Errorf("%s: %s", path, guardText)
+	}
+	return nil
 }
 
 // DataFiles returns the RDB and AOF files that hold data, including those that were set aside.

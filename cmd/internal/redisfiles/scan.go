@@ -114,15 +114,19 @@ func (s *Set) examine(path string) (*file, error) {
 		return nil, err
 	}
 	defer in.Close()
-	f, tail, sum := &file{path: path, info: info}, make([]byte, len(guard)), sha256.New()
-	_, _ = in.ReadAt(tail, info.Size()-int64(len(tail))) // a short file has no guard, and other errors recur below
-	f.guarded = string(tail) == guard
+	f, sum := &file{path: path, info: info, guarded: endsInGuard(in, info.Size())}, sha256.New()
 	f.header, _ = agefile.ReadHeader(in) // loading reports damage
 	if _, err := io.Copy(sum, io.NewSectionReader(in, 0, f.size())); err != nil {
 		return nil, err
 	}
 	f.fingerprint, s.known[path] = fingerprintOf(sum), f
 	return f, nil
+}
+
+func endsInGuard(in io.ReaderAt, size int64) bool {
+	tail := make([]byte, len(guard))
+	_, _ = in.ReadAt(tail, size-int64(len(tail))) // a short file has no guard, and other errors recur when the file is read
+	return string(tail) == guard
 }
 
 func fingerprintOf(sum hash.Hash) string { return hex.EncodeToString(sum.Sum(nil)) }
