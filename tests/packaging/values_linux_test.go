@@ -105,14 +105,15 @@ func TestChartRefusesValues(t *testing.T) {
 	t.Parallel()
 	const bucket, learners = "settings.backup-to=s3://b,", "learnersOf.home={a:1},"
 	for values, want := range map[string]string{
-		"s3.credentials=container":                          "needs settings.backup-to",
-		bucket + "s3.credentials=instance":                  "needs s3.credentialsEndpoint",
-		bucket + "s3.credentials=container,s3.secretName=s": "needs s3.credentials=static",
-		"s3.credentialsEndpoint=https://sts.test":           "cannot be combined",
-		"s3.roleArn=r":                   "need s3.credentials=web-identity",
-		"serviceAccount.annotations.a=b": "needs serviceAccount.create",
-		learners + "networkPolicy=true":  "needs networkPolicyPeers",
-		learners + "learnersOf.g2={b:1}": "raise groups",
+		"s3.credentials=container":                                           "needs settings.backup-to",
+		bucket + "s3.credentials=instance":                                   "needs s3.credentialsEndpoint",
+		bucket + "s3.credentials=container,s3.secretName=s":                  "needs s3.credentials=static",
+		"s3.credentialsEndpoint=https://sts.test":                            "cannot be combined",
+		"encryption.key=k":                                                   "needs encryption.secretName",
+		"s3.roleArn=r":                                                       "need s3.credentials=web-identity",
+		"serviceAccount.annotations.a=b":                                     "needs serviceAccount.create",
+		learners + "networkPolicy=true":                                      "needs networkPolicyPeers",
+		learners + "learnersOf.g2={b:1}":                                     "raise groups",
 		learners + "networkPolicy=false,groups=2,settings.cross-slot=refuse": "learnersOf.g2 must list",
 	} {
 		out, _ := exec.Command(tool(t, "helm"), "template", "kv", released(t, "raftkv-*.tgz"), "--set", values).CombinedOutput()

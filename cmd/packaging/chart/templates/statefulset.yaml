@@ -4,6 +4,9 @@
 {{- $host := include "raftkv.podHost" . }}
 {{- /* helm upgrade --reuse-values omits the defaults of values that the earlier chart lacks. */}}
 {{- $encryption := .Values.encryption | default dict }}
+{{- if and (not $encryption.secretName) (ne ($encryption.key | default "keys") "keys") }}
+  {{- fail "encryption.key needs encryption.secretName: it names an entry of that secret" }}
+{{- end }}
 {{- $settings := deepCopy (.Values.settings | default dict) }}
 {{- if gt (int .Values.groups) 1 }}
   {{- /* Also on install, because helm template cannot tell an install from an upgrade. */}}
