@@ -29,21 +29,23 @@ func useKeys(t *testing.T, ring ...keys.Key) {
 }
 
 // The crash and damage matrices hold for an encrypted log too. Unwrapping makes each state slower to
-// check, so fewer are tried.
+// check, so fewer are tried. Checksums cover the ciphertext, so damage is left to the nightly tier.
 func TestSegmentsCrashEncrypted(t *testing.T) {
 	useKeys(t, keys.New(t))
 	defer func(old int) { stride = old }(stride)
 	stride = tier.Size(83, 3)
 	for name, test := range map[string]func(*testing.T){
-		"crash": TestSegmentsCrashAtEveryStep, "recovery": TestSegmentsCrashInRecovery,
-		"failure": TestSegmentsFailAtEveryStep, "full": TestSegmentsFullAtEveryStep,
-		"flips": TestEveryBitFlipInSegmentsIsFound, "flips after power loss": TestBitFlipsAfterPowerLoss,
-		"torn": TestTruncationsAndTornWrites, "files": TestWrongSegmentFiles, "reads": TestSegmentsVerifyReads,
+		"crash": TestSegmentsCrashAtEveryStep, "failure": TestSegmentsFailAtEveryStep,
+		"full": TestSegmentsFullAtEveryStep, "reads": TestSegmentsVerifyReads,
 	} {
 		t.Run(name, test)
 	}
-	if tier.Size(false, true) { // it has no stride
-		t.Run("creation", TestSegmentsCrashInCreation)
+	for name, test := range tier.Size(nil, map[string]func(*testing.T){
+		"creation": TestSegmentsCrashInCreation, "recovery": TestSegmentsCrashInRecovery,
+		"flips": TestEveryBitFlipInSegmentsIsFound, "flips after power loss": TestBitFlipsAfterPowerLoss,
+		"torn": TestTruncationsAndTornWrites, "files": TestWrongSegmentFiles,
+	}) {
+		t.Run(name, test)
 	}
 }
 
@@ -162,7 +164,7 @@ func TestSegmentsCrashInRekey(t *testing.T) {
 		useKeys(t, c.before...)
 		base, stored := staleLog(t, c.entries)
 		useKeys(t, fresh, old)
-		for cut := 1; ; cut += tier.Size(3, 1) {
+		for cut := 1; ; cut += tier.Size(7, 1) {
 			d, l := base.killed(), &workload{rnd: rand.New(rand.NewPCG(1, uint64(cut))), done: stored, next: stored}
 			d.before = func(step int, _ string) error {
 				if step >= cut {
