@@ -2,6 +2,7 @@ package importer
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm"
@@ -15,8 +16,14 @@ import (
 type heldFile struct {
 	spare int64 // bytes that it may still take; negative once the content has been dropped
 
-	keys    slotSorter // the commands of ordinary keys
-	count   int64      // of those commands
+	// The commands of ordinary keys collect in batch. Another core moves the previous batch into keys,
+	// because the nodes are idle until the whole file is read.
+	batch, previous []byte
+	keys            slotSorter
+	moving          sync.WaitGroup // keys and previous are in use until it is done
+	charged         int            // the part of keys.allocated that spare reflects
+
+	count   int64 // of those commands
 	expired int64
 	// The records that Load.sendRecord must see: those without a key, and the keys that are large
 	// or may cause a message.
@@ -42,7 +49,8 @@ func (h *heldFile) complete() bool { return h != nil && h.spare >= 0 }
 func (h *heldFile) take(n int) bool {
 	if h.complete() {
 		if h.spare -= int64(n); h.spare < 0 {
-			*h = heldFile{spare: -1}
+			h.moving.Wait()
+			h.batch, h.previous, h.keys, h.head, h.tail = nil, nil, slotSorter{}, nil, nil
 		}
 	}
 	return h.complete()
@@ -57,10 +65,21 @@ func (h *heldFile) addKey(r *rdb.Record, c importstep.Command) {
 		h.addRecord(r)
 		return
 	}
-	before := h.keys.allocated
-	h.keys.add(c)
 	h.count++
-	h.take(h.keys.allocated - before)
+	if h.batch = importstep.Append(h.batch, c); len(h.batch) >= stepSize {
+		h.moveBatch()
+	}
+}
+
+// moveBatch starts to move the batch into keys, after the previous batch has arrived.
+func (h *heldFile) moveBatch() {
+	h.moving.Wait()
+	grown := h.keys.allocated - h.charged
+	if h.charged += grown; !h.take(grown) {
+		return
+	}
+	h.batch, h.previous = h.previous[:0], h.batch
+	h.moving.Go(func() { h.keys.addAll(h.previous) })
 }
 
 // addExpired counts a selected key that has expired.
@@ -86,6 +105,8 @@ func (h *heldFile) addRecord(r *rdb.Record) {
 
 // sendHeld is sendRecords for a file that is held in memory.
 func (l *Load) sendHeld(h *heldFile, now int64) error {
+	h.moving.Wait()
+	h.keys.addAll(h.batch)
 	l.expired += h.expired
 	if err := l.sendEach(h.head, now); err != nil {
 		return err

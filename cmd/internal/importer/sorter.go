@@ -39,17 +39,30 @@ type slotSorter struct {
 
 // add buffers c, whose first argument must be its only key.
 func (s *slotSorter) add(c importstep.Command) {
+	s.encoded = importstep.Append(s.encoded[:0], c)
+	s.addEncoded(c.Args[1], s.encoded)
+}
+
+// addAll is add for a sequence of encoded commands.
+func (s *slotSorter) addAll(commands []byte) {
+	for len(commands) > 0 {
+		key, n := importstep.First(commands)
+		s.addEncoded(key, commands[:n])
+		commands = commands[n:]
+	}
+}
+
+func (s *slotSorter) addEncoded(key, command []byte) {
 	if s.buckets == nil {
 		s.buckets = make([][][]byte, sortBuckets)
 	}
-	s.encoded = importstep.Append(s.encoded[:0], c)
-	s.size += len(s.encoded)
-	bucket := &s.buckets[resp.Slot(c.Args[1])/(resp.Slots/sortBuckets)]
-	if n := len(*bucket); n == 0 || len((*bucket)[n-1])+len(s.encoded) > chunkSize {
-		*bucket = append(*bucket, s.newChunk(len(s.encoded)))
+	s.size += len(command)
+	bucket := &s.buckets[resp.Slot(key)/(resp.Slots/sortBuckets)]
+	if n := len(*bucket); n == 0 || len((*bucket)[n-1])+len(command) > chunkSize {
+		*bucket = append(*bucket, s.newChunk(len(command)))
 	}
 	last := &(*bucket)[len(*bucket)-1]
-	*last = append(*last, s.encoded...)
+	*last = append(*last, command...)
 }
 
 // moveTo removes the sweep's next chunk and appends its commands to step. s must not be empty.
