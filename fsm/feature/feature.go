@@ -95,6 +95,7 @@ const (
 
 // Overlap is the version from which the leader may build an entry while earlier entries are in flight.
 const Overlap = 13
+
 // Promotion is the version from which learners can be promoted to a new cluster, and voters demoted.
 const Promotion = 13
 
