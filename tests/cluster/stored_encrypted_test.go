@@ -39,7 +39,7 @@ func TestEncryptedStoredData(t *testing.T) {
 	}
 	n.MustDo("ACL", "DRYRUN", "reader", "GET", "log")
 
-	verify := exec.Command(proc.Build(t), "verify", backups, "--encryption-key-file", key)
+	verify := exec.Command(proc.Build(t), "verify", backups, "--max-age", "0", "--encryption-key-file", key)
 	verify.Env = proc.Environ()
 	if out, err := verify.CombinedOutput(); err != nil || strings.Count(string(out), "Trial restore") != 2 || !strings.Contains(string(out), "has 2 keys") {
 		t.Errorf("raftkv verify: %v: %s", err, out)
