@@ -133,7 +133,9 @@ func Run(ctx context.Context, opts Options) (*Results, error) {
 	if r.turns = r.Rounds; r.Rounds == 0 {
 		r.Rounds, r.turns = defaultRounds, defaultTurns
 	}
-	if !slices.ContainsFunc(chosen, func(p part) bool { return !slices.Contains([]string{"requests", "bulk", "disks", "distance", "groups"}, p.name) }) {
+	if !slices.ContainsFunc(chosen, func(p part) bool {
+		return !slices.Contains([]string{"requests", "bulk", "disks", "distance", "groups"}, p.name)
+	}) {
 		r.Rounds = r.turns // for the report
 	}
 	if err := r.recordConditions(); err != nil {
