@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"errors"
+
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/imports"
@@ -23,8 +25,12 @@ func (a *applier) runImport(sub string, args [][]byte, w *resp.Writer) (err erro
 	call, next := imports.Call{Args: args, Now: a.now, Reply: w}, a.system
 	var step *imports.Step
 	if sub != "LIST" && sub != "RUN" {
+		before := a.system
 		defer func() {
-			a.progress.Actions.Add(a.progress.Command, Action{Kind: ImportAction, Name: sub, Args: args, Err: err})
+			// A repeated step has no effect, and importers check their permissions with an import that does not exist.
+			if a.system != before || err != nil && !errors.Is(err, resp.ErrNoImport) {
+				a.progress.Actions.Add(a.progress.Command, Action{Kind: ImportAction, Name: sub, Args: args, Err: err})
+			}
 		}()
 	}
 	switch sub {

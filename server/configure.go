@@ -62,6 +62,7 @@ func (s *Server) Configure(st Startup) error {
 		s.commands.ACLFile = &commands.ACLFile{Path: st.ACLFile, Read: st.ReadACLFile}
 	}
 	s.commands.Backups.LocalLogin.Store(slices.ContainsFunc(s.shared.Users.Unlogged(), s.restrictsDefault))
+	s.auditConfiguredUsers()
 	s.commands.Reported = st.Reported
 	s.configured.ignored.Store(&st.Ignored)
 	s.configured.set(slices.Concat(st.Settings, st.Fallbacks))

@@ -12,7 +12,7 @@ import (
 // auditedRequests are the session commands that the audit log records on the client's node, whatever their result.
 var auditedRequests = []string{
 	"acl|deluser", "acl|load", "acl|save", "acl|setuser", "config|set", "debug", "raft.join", "raft.leave",
-	"raft.rebuild", "raft.token|create", "raft.token|off", "raft.transfer", "raft.upgrade", "shutdown",
+	"raft.rebuild", "raft.token|create", "raft.token|off", "raft.transfer", "raft.upgrade", "sentinel|failover", "shutdown",
 	"raft.demote", "raft.promote|commit", "raft.promote|forget", "raft.promote|groups", "raft.promote|rejoin",
 }
 
@@ -27,8 +27,11 @@ func (s *Session) Stamp() system.Stamp {
 }
 
 // auditRequest records a session command that has run, if it is administrative.
-func (s *Session) auditRequest(decl *spec.Command, err error) {
-	if s.AuditLog == nil || decl.Flags&spec.Admin == 0 && decl.Group != spec.RaftGroup {
+func (s *Session) auditRequest(decl *spec.Command, args [][]byte, err error) {
+	if s.AuditLog == nil || decl.Flags&spec.Admin == 0 && decl.Group != spec.RaftGroup && decl.Container != "SENTINEL" {
+		return
+	}
+	if decl.Name == "RAFT.UPGRADE" && len(args) > 1 { // DRYRUN
 		return
 	}
 	changesGroups := decl.Container == "RAFT.GROUP" && decl.Name != "LIST" && decl.Name != "HELP"

@@ -210,7 +210,7 @@ func (s *Session) runCommand(cmd *Command, args [][]byte) {
 
 // record updates the statistics and the slow log for a session command that has run.
 func (s *Session) record(cmd *Command, args [][]byte, took time.Duration, err error) {
-	s.auditRequest(&cmd.Command, err)
+	s.auditRequest(&cmd.Command, args, err)
 	s.recorder.Call(&cmd.Command, took, err != nil)
 	s.recorder.ObserveLatency(&cmd.Command, took)
 	s.recorder.LogIfSlow(&s.Client, args, took)

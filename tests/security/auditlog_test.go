@@ -160,6 +160,44 @@ func TestAuditLogOfAccess(t *testing.T) {
 	}
 }
 
+func TestAuditLogOfConfiguredUsers(t *testing.T) {
+	t.Parallel()
+	n := withAuditLog(proc.NewNode(t, "node1"))
+	n.Start().WaitReady(proc.Timeout).Term()
+	awaitRecords(t, n, "event=configured-user name=default passwords=0")
+
+	n.Password = password
+	n.Start("--requirepass", password, "--aclfile", aclFile(t, "rescue")).WaitReady(proc.Timeout)
+	n.MustDo("ACL", "SETUSER", "default", "-keys")
+	n.MustDo("ACL", "SETUSER", "rescue", "-keys")
+	awaitRecords(t, n, "event=configured-user name=default passwords=1", "event=configured-user name=rescue",
+		"event=user name=default action=update passwords_changed=false", "event=user name=rescue action=update passwords_changed=false")
+	if text := read(t, auditPath(n)); strings.Contains(text, password) || strings.Contains(text, "#") {
+		t.Errorf("got a secret in %s", text)
+	}
+}
+
+func TestAuditLogOmitsRequestsWithoutEffect(t *testing.T) {
+	t.Parallel()
+	sentinel := &proc.Node{RESP: ports.Free(t)}
+	n := withAuditLog(proc.NewNode(t, "node1", "--sentinel-addr", sentinel.RESP)).Start().WaitReady(proc.Timeout)
+	n.MustDo("RAFT.UPGRADE", "DRYRUN")
+	step := `RAFT.IMPORT CLEAR job me 1 p 32 0 16383 ""`
+	dialAs(t, n, "", "").run(step, "RAFT.IMPORT OPEN job me SHARED", step, step, "RAFT.IMPORT CLEAR job other 2 p 32 0 16383 x", "RAFT.IMPORT CLOSE job", "RAFT.IMPORT CLOSE job")
+	dialAs(t, sentinel, "", "").run("SENTINEL FAILOVER unknown")
+	awaitRecords(t, n, "event=request command=sentinel|failover outcome=failed user=default")
+	if got := auditRecords(t, auditPath(n), "command=raft.upgrade"); len(got) > 0 {
+		t.Errorf("a dry run is recorded as an upgrade: %v", got)
+	}
+	var got []string
+	for _, r := range auditRecords(t, auditPath(n), "event=import") {
+		got = append(got, fmt.Sprint(r["action"], " ", r["outcome"]))
+	}
+	if want := []string{"open ok", "clear ok", "clear failed", "close ok"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestAuditLogAcrossRestarts(t *testing.T) {
 	t.Parallel()
 	n := withAuditLog(proc.NewNode(t, "node1")).Start().WaitReady(proc.Timeout)

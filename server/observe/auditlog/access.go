@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -64,6 +65,20 @@ func (l *Log) NodeSetting(user, address, name, value string) {
 		r.Fields = append(r.Fields, Field{"value", value})
 	}
 	l.Change(r)
+}
+
+// ConfiguredUsers records the users that the node's configuration puts into effect, because editing it changes them without
+// a log entry. Their first replicated change is compared with these definitions. It must be called before Applied.
+func (l *Log) ConfiguredUsers(list []system.User) {
+	if l == nil {
+		return
+	}
+	l.configured = make(map[string]string, len(list))
+	for _, u := range list {
+		l.configured[u.Name] = u.Rules
+		rules, passwords := splitRules(u.Rules)
+		l.Change(Record{Event: "configured-user", Fields: []Field{{"name", userName(u)}, {"rules", rules}, {"passwords", len(passwords)}}})
+	}
 }
 
 // Change records a change that only this node knows about. It has no rate limit.

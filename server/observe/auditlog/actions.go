@@ -20,7 +20,8 @@ type describer struct {
 	time       time.Time
 	action     *fsm.Action // being described
 	records    []Record
-	bootstraps bool // the entry creates the cluster, so its version is not an upgrade
+	configured map[string]string // see Log.configured
+	bootstraps bool              // the entry creates the cluster, so its version is not an upgrade
 }
 
 // add appends a record of the current action. fields alternates between names and values.
@@ -147,30 +148,39 @@ func (d *describer) system(a *fsm.Action) {
 
 func (d *describer) users(before, after *system.Users) {
 	for u := range before.Diff(after) {
-		name := u.Name
-		if isPasswordRule(name) { // ACL SETUSER without a name
-			name = "(redacted)"
-		}
+		name := userName(u)
 		if u.Rules == "" || u.Rules == users.Tombstone {
 			d.add("user", "action", "remove", "name", name)
 			continue
 		}
-		old, _ := before.Get(u.Name)
+		old, logged := before.Get(u.Name)
+		if !logged {
+			old.Rules = d.configured[u.Name]
+		}
 		_, oldPasswords := splitRules(old.Rules)
 		rules, passwords := splitRules(u.Rules)
 		action := "update"
 		if old.Rules == "" && u.Name != users.Default || old.Rules == users.Tombstone {
 			action = "add"
 		}
-		d.add("user", "action", action, "name", name, "rules", wholeText(strings.Join(rules, " ")),
+		d.add("user", "action", action, "name", name, "rules", rules,
 			"passwords", len(passwords), "passwords_changed", !slices.Equal(oldPasswords, passwords))
 	}
+}
+
+// userName hides the password that becomes the name if ACL SETUSER lacks one.
+func userName(u system.User) string {
+	if isPasswordRule(u.Name) {
+		return "(redacted)"
+	}
+	return u.Name
 }
 
 func isPasswordRule(rule string) bool { return rule != "" && strings.IndexByte("#!><", rule[0]) >= 0 }
 
 // splitRules separates the password hashes from a user's other stored rules.
-func splitRules(stored string) (rules, passwords []string) {
+func splitRules(stored string) (text wholeText, passwords []string) {
+	var rules []string
 	for rule := range strings.SplitSeq(strings.TrimPrefix(stored, "as-given\n"), "\n") { // the format's marker is not a rule
 		if isPasswordRule(rule) {
 			passwords = append(passwords, rule)
@@ -178,7 +188,7 @@ func splitRules(stored string) (rules, passwords []string) {
 			rules = append(rules, rule)
 		}
 	}
-	return rules, passwords
+	return wholeText(strings.Join(rules, " ")), passwords
 }
 
 // settings describes the replicated settings, none of which is secret.

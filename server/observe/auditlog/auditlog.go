@@ -66,6 +66,10 @@ type Log struct {
 	stop     context.CancelFunc
 	written  map[string]position // by cluster; what earlier processes wrote
 
+	// configured holds the stored rules of the users that the node's configuration defines, by name. It does not change
+	// once entries are applied.
+	configured map[string]string
+
 	warnUnsaved rate.Sometimes
 
 	mu       sync.Mutex

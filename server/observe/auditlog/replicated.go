@@ -36,7 +36,7 @@ func (l *Log) Begin(cluster string, made *api.Provenance) {
 
 // Applied is the callback for fsm.Machine.OnActions.
 func (l *Log) Applied(index uint64, wall int64, actions []fsm.Action) {
-	var d describer
+	d := describer{configured: l.configured}
 	if wall > 0 { // the bootstrap entry has no timestamp
 		d.time = time.UnixMilli(wall)
 	}
