@@ -74,23 +74,26 @@ func (s *Server) AuditLogin(method, user, client string, ok bool) {
 // about a connection, which records a failure. The error means that the node does not know its cluster's users.
 func (s *Server) CertificateUser(nc net.Conn, first bool) (user string, err error) {
 	sh := s.shared
-	names := sh.Auth.CertificateNames(nc, *sh.Settings.CertificateUser.Load())
-	if len(names) == 0 {
+	c := auth.ReadCertificate(nc, *sh.Settings.CertificateUser.Load())
+	if c == nil || sh.Auth.IsMemberCertificate(c) {
 		return "", nil
 	}
 	sh.AwaitUsers()
-	if t := sh.Users.Table(); first && (t.Standing() == users.Unknown || auth.CertificateAccount(t, names) == nil) {
+	if t := sh.Users.Table(); first && (t.Standing() == users.Unknown || auth.CertificateAccount(t, c.Names) == nil) {
 		sh.Auth.SyncUsers(sh.Stopping)
 	}
 	t := sh.Users.Table()
 	if t.Standing() == users.Unknown {
 		return "", auth.StandingError(t)
 	}
-	if a := auth.CertificateAccount(t, names); a != nil {
+	if sh.Auth.IsMemberCertificate(c) { // a joining node has just learned the members
+		return "", nil
+	}
+	if a := auth.CertificateAccount(t, c.Names); a != nil {
 		return a.Name, nil
 	}
 	if client := nc.RemoteAddr().String(); first {
-		sh.Auth.RejectCertificate(names, client, "addr="+client+" http")
+		sh.Auth.RejectCertificate(c.Names, client, "addr="+client+" http")
 	}
 	return "", nil
 }

@@ -10,8 +10,8 @@ import (
 
 // presentCertificate logs the client in as the user that its certificate names, if tls-auth-clients-user says so.
 func (s *Session) presentCertificate() {
-	if names := s.Auth.CertificateNames(s.nc, *s.Settings.CertificateUser.Load()); len(names) > 0 {
-		s.OfferCertificate(names)
+	if c := auth.ReadCertificate(s.nc, *s.Settings.CertificateUser.Load()); c != nil {
+		s.OfferCertificate(c)
 		s.TryCertificate(s.ctx)
 	}
 }

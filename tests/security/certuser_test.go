@@ -94,9 +94,12 @@ func TestCertificateUserOnAJoiningNode(t *testing.T) {
 	a := certs(t)
 	leader := proc.StartClusterOf(t, a.node(t, "node1")).Leader()
 	leader.MustDo("ACL", "SETUSER", "app", "on", "~app:*", "+@all")
+	leader.MustDo("ACL", "SETUSER", "peer", "on", "~*", "+@all")
+	a.sign(t, "peer", func(*x509.Certificate) {}) // a server certificate for only the leader's host
 	leader.Signal(syscall.SIGSTOP)
 	n := a.node(t, "node2", "--join", leader.Raft, "--tls-auth-clients-user", "CN", "--aclfile", aclFile(t, "app"), "--requirepass", password,
-		"--follower-mode", "forward", "--leader-wait", "1s").Start()
+		"--follower-mode", "forward", "--leader-wait", "1s")
+	n.Start("--raft-advertise", strings.Replace(n.Raft, "127.0.0.1", "localhost", 1))
 	awaitListening(t, n)
 	c := dialAs(t, n, "", "")
 	c.ask, c.end = line("AUTH", mark, mark, mark), "-ERR syntax error\r\n"
@@ -106,6 +109,9 @@ func TestCertificateUserOnAJoiningNode(t *testing.T) {
 	if code, body := httpDo(t, n, "GET", "/key/other", "", "", ""); code != http.StatusServiceUnavailable {
 		t.Errorf("got %d %s, want 503", code, body)
 	}
+	peer := dialAs(t, a.presenting(t, n, "peer"), "", "")
+	peer.ask, peer.end = c.ask, c.end
+	peer.run("PING")
 	leader.Signal(syscall.SIGCONT)
 	proc.Eventually(t, proc.Timeout, "the same connection is logged in", func() error {
 		if got := c.run("GET other"); !strings.HasPrefix(got, "-NOPERM") {
@@ -113,4 +119,7 @@ func TestCertificateUserOnAJoiningNode(t *testing.T) {
 		}
 		return nil
 	})
+	if got := peer.run("ACL WHOAMI"); strings.Contains(got, "peer") {
+		t.Errorf("a member's certificate has logged in: %q", got)
+	}
 }

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"context"
+	"crypto/x509"
 	"net"
 	"strings"
 
@@ -10,25 +11,37 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// CertificateNames returns the user names that the client certificate of nc offers, given the value of
-// tls-auth-clients-user. It waits for the TLS handshake. A node's certificate offers none.
-func (au *Authority) CertificateNames(nc net.Conn, field string) []string {
+// A Certificate is a verified client certificate that offers user names.
+type Certificate struct {
+	Names []string // not empty
+	leaf  *x509.Certificate
+}
+
+// ReadCertificate returns the client certificate of nc, given the value of tls-auth-clients-user. It waits for the TLS
+// handshake, and returns nil if the client offers no name.
+func ReadCertificate(nc net.Conn, field string) *Certificate {
 	c, isTLS := nc.(*certs.Conn)
 	if !isTLS || field == "off" {
 		return nil
 	}
-	cert := c.ClientCertificate()
-	if cert == nil {
+	leaf := c.ClientCertificate()
+	if leaf == nil || certs.NodeOf(leaf) != "" {
 		return nil
 	}
+	if names := certs.UserNames(leaf, field); len(names) > 0 {
+		return &Certificate{names, leaf}
+	}
+	return nil
+}
+
+// IsMemberCertificate reports whether c is a member's, and so names no user. A joining node cannot tell until it knows its
+// cluster's users.
+func (au *Authority) IsMemberCertificate(c *Certificate) bool {
 	var peers []string
 	for _, m := range au.Cluster.Members() {
 		peers = append(peers, m.Raft)
 	}
-	if certs.IsNode(cert, peers) {
-		return nil
-	}
-	return certs.UserNames(cert, field)
+	return certs.IsNode(c.leaf, peers)
 }
 
 // CertificateAccount returns the first of the named users that is enabled, or nil.
@@ -52,9 +65,9 @@ func (au *Authority) RejectCertificate(names []string, address, client string) {
 	au.AuditLog.FailedLogin("certificate", name, address, reason)
 }
 
-// OfferCertificate keeps the names in the client's certificate until TryCertificate has decided on them, or the client
+// OfferCertificate keeps the client's certificate until TryCertificate has decided on it, or the client
 // logs in otherwise.
-func (id *Identity) OfferCertificate(names []string) { id.offered = names }
+func (id *Identity) OfferCertificate(c *Certificate) { id.offered = c }
 
 // HasCertificateOffer reports whether TryCertificate has yet to decide.
 func (id *Identity) HasCertificateOffer() bool { return id.offered != nil }
@@ -62,14 +75,16 @@ func (id *Identity) HasCertificateOffer() bool { return id.offered != nil }
 // TryCertificate logs in as an offered user. If none is enabled, the session keeps the default user, as in Redis. It
 // returns false, and decides nothing, while the node does not know its cluster's users.
 func (id *Identity) TryCertificate(ctx context.Context) (decided bool) {
-	au, names := id.authority, id.offered
-	if t := au.Users.Table(); t.Standing() != users.Unknown && CertificateAccount(t, names) == nil {
+	au, c, names := id.authority, id.offered, id.offered.Names
+	if t := au.Users.Table(); t.Standing() != users.Unknown && CertificateAccount(t, names) == nil && !au.IsMemberCertificate(c) {
 		au.SyncUsers(ctx) // another node may have just created the user
 	}
 	if id.RefreshUser(); id.table.Standing() == users.Unknown {
 		return false
 	}
-	id.offered = nil
+	if id.offered = nil; au.IsMemberCertificate(c) {
+		return true
+	}
 	a := CertificateAccount(id.table, names)
 	if a == nil {
 		au.RejectCertificate(names, id.Address(), strings.TrimSuffix(id.session.Describe(), "\n"))

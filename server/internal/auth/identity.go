@@ -43,7 +43,7 @@ type Identity struct {
 	registered    bool                  // see Register
 	trusted       bool                  // see Trust
 	spared        atomic.Bool           // see Spare
-	offered       []string              // see OfferCertificate
+	offered       *Certificate          // see OfferCertificate
 }
 
 // Init binds id to a session and makes it the default user.
