@@ -49,6 +49,7 @@ type Tracker struct {
 type point struct {
 	cluster string
 	at      time.Duration // by Clock.Elapsed
+	wall    time.Time     // by Clock.Local
 	index   uint64
 }
 
@@ -60,7 +61,7 @@ func (t *Tracker) Load() {
 	}
 	r, age := t.State.Raft.Load(), t.Clock.Local().Sub(stored.Time)
 	if r != nil && stored.Holds(t.State.Identity().Cluster, r.LastIndex()) && age >= 0 { // else the clock was set back
-		t.store(point{stored.Cluster, t.Clock.Elapsed() - age, stored.Index})
+		t.store(point{stored.Cluster, t.Clock.Elapsed() - age, stored.Time, stored.Index})
 	}
 }
 
@@ -82,14 +83,20 @@ func (t *Tracker) RecoveryPoint() api.RecoveryPoint {
 	if p.cluster == "" || p.cluster != t.State.Identity().Cluster || !t.State.IsNonvoter(t.State.ID) {
 		return api.RecoveryPoint{}
 	}
-	return api.RecoveryPoint{Known: true, Age: t.Clock.Elapsed() - p.at}
+	return api.RecoveryPoint{Known: true, Age: t.age(p)}
+}
+
+// age returns the age of p by whichever clock shows more. The wall clock can be set back, and the monotonic
+// clock stops while the machine is suspended.
+func (t *Tracker) age(p point) time.Duration {
+	return max(t.Clock.Elapsed()-p.at, t.Clock.Local().Round(0).Sub(p.wall))
 }
 
 func (t *Tracker) keepAdvancing(ctx context.Context) {
 	for ctx.Err() == nil {
-		began := t.Clock.Elapsed()
+		began, wall := t.Clock.Elapsed(), t.Clock.Local()
 		if index, err := t.CatchUp(ctx); err == nil {
-			t.store(point{t.State.Identity().Cluster, began, index})
+			t.store(point{t.State.Identity().Cluster, began, wall, index})
 		}
 		t.Tasks.Ticker.Await(ctx, barrierInterval)
 	}
@@ -104,7 +111,7 @@ func (t *Tracker) keepSaving(ctx context.Context) {
 		if p == saved {
 			continue
 		}
-		at := t.Clock.Local().Add(p.at - t.Clock.Elapsed())
+		at := t.Clock.Local().Add(-t.age(p))
 		if err := t.State.Dir.SaveRecoveryPoint(datadir.RecoveryPoint{Cluster: p.cluster, Time: at.UTC(), Index: p.index}); err != nil {
 			warn.Do(func() { t.Log.Warn("cannot save the recovery point; a restart will report an older one", "error", err) })
 			continue
