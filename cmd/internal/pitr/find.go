@@ -105,13 +105,20 @@ func withoutGroups(ctx context.Context, all []*archive.Catalog) []*archive.Catal
 	return all
 }
 
-// successors maps the ID of each cluster or group that was recovered to an ID that it had later.
+// successors maps the ID of each cluster or group that was recovered to an ID that it had later. A cluster that
+// was still archiving after its recovered copy had stopped is not replaced: that recovery may have been a rehearsal.
 func successors(ctx context.Context, all []*archive.Catalog) map[string]string {
+	heads := make(map[string]archive.Head)
+	for _, c := range all {
+		heads[c.Cluster], _ = archive.ReadHead(ctx, c.Store, c.Cluster) // without it, the operator must choose
+	}
 	next := make(map[string]string)
 	for _, c := range all {
-		h, _ := archive.ReadHead(ctx, c.Store, c.Cluster) // without it, the operator must choose
+		h := heads[c.Cluster]
 		for _, id := range h.Replaces {
-			next[id] = c.Cluster
+			if h.Due == 0 || heads[id].Complete() <= h.Due {
+				next[id] = c.Cluster
+			}
 		}
 	}
 	return next
