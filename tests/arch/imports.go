@@ -190,7 +190,7 @@ var rules = []rule{
 	{"cmd/internal/admin", []string{"cluster/api", "cmd/internal/client", "resp", "server/observe/diagnosis"}},
 	{"cmd/internal/completion", []string{"cmd/internal/config"}},
 	{"cmd/internal/shard/group", []string{"cmd/internal/admin", "cmd/internal/config", "cmd/internal/status", "cmd/internal/terminal", "server/observe/diagnosis"}},
-	{"cmd/internal/promote", []string{"cluster/api", "cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal"}},
+	{"cmd/internal/promote", []string{"cluster/api", "cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal", "resp"}},
 	{"cmd/internal/upgrade", []string{"cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal"}},
 	{"cmd/internal/members", []string{"cluster/api", "cmd/internal/admin", "cmd/internal/config", "cmd/internal/status", "cmd/internal/terminal", "server/observe/diagnosis"}},
 	{"cmd/internal/keys", []string{"cluster/sys/atomicfile", "cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal", "server/observe/keyusage"}},

@@ -36,7 +36,17 @@ var (
 // A Notice tells an old member that the sender's cluster has replaced its own.
 type Notice struct {
 	To        system.OldMember
+	Promoted  string   // the learner that the new cluster was created from
 	Addresses []string // client addresses of the new cluster
+}
+
+// supersedes reports whether the sender's promotion was made without the receiver after own, the receiver's
+// promotion of the same cluster, was interrupted. The order is certain: own still waits for the sender's learner,
+// which cannot have taken part in own once it was promoted itself.
+func (n *Notice) supersedes(own *system.Promotion) bool {
+	return own != nil && n.To.NewDir == "" && slices.ContainsFunc(own.Pending, func(m system.OldMember) bool {
+		return m.ID == n.Promoted && m.Cluster == n.To.Cluster && m.NewDir != ""
+	})
 }
 
 // HandleNotice retires this node, or makes it follow the promoted learner. The transport has authenticated
@@ -45,7 +55,7 @@ type Notice struct {
 func (p *Promoter) HandleNotice(from transport.Peer, n Notice) (retired bool, err error) {
 	id := p.Replica.Identity()
 	switch {
-	case id.Cluster == "" || n.To.Cluster != id.Cluster || n.To.ID != id.NodeID:
+	case id.Cluster == "" || n.To.ID != id.NodeID || n.To.Cluster != id.Cluster && !n.supersedes(p.Machine.Promotion()):
 		return false, nil
 	case !isUUID(from.Cluster) || from.Cluster == id.Cluster || n.To.NewDir != "" && (!isUUID(n.To.NewDir) || !isAddress(from.Addr)),
 		len(n.Addresses) > maxAddresses, slices.ContainsFunc(n.Addresses, func(addr string) bool { return !isAddress(addr) }):
@@ -124,7 +134,7 @@ func (n *Notifier) noticeFor(m system.OldMember) Notice {
 	if member, _ := n.Machine.Member(m.ID); member.Dir != m.NewDir { // it was removed before it could follow
 		m.NewDir = ""
 	}
-	notice := Notice{To: m}
+	notice := Notice{To: m, Promoted: n.Machine.Promotion().Node}
 	for _, member := range n.Machine.Members() {
 		if isAddress(member.RESP) && len(notice.Addresses) < maxAddresses {
 			notice.Addresses = append(notice.Addresses, member.RESP)

@@ -6,6 +6,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/transport"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -32,12 +33,36 @@ func TestHandleNotice(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			d, l := new(datadir.Dir), new(lifecycle)
 			d.SetUnsaved(datadir.Identity{NodeID: "n1", Cluster: tt.own})
-			p := &Promoter{Replica: &replica.State{ID: "n1", Dir: d}, Lifecycle: l}
+			p := &Promoter{Replica: &replica.State{ID: "n1", Dir: d}, Machine: fsm.New(), Lifecycle: l}
 			p.Init()
 			acknowledged, err := p.HandleNotice(transport.Peer{ID: "n4", Cluster: tt.sender, Addr: "h:1"}, Notice{To: tt.to})
 			if follows := len(p.Switches()) > 0; l.retired != tt.retires || acknowledged != tt.retires || follows != tt.follows {
 				t.Errorf("got retired %t, acknowledged %t, follows %t (%v); want retired %t, follows %t", l.retired, acknowledged, follows, err, tt.retires, tt.follows)
 			}
 		})
+	}
+}
+
+func TestSupersedes(t *testing.T) {
+	waitsFor := func(m system.OldMember) *system.Promotion { return &system.Promotion{Pending: []system.OldMember{m}} }
+	follower := system.OldMember{ID: "n2", Cluster: "old", NewDir: "dir"}
+	for _, tt := range []struct {
+		name   string
+		own    *system.Promotion
+		newDir string
+		want   bool
+	}{
+		{"interrupted", waitsFor(follower), "", true},
+		{"not promoted", nil, "", false},
+		{"finished", &system.Promotion{}, "", false},
+		{"each left the other out", waitsFor(system.OldMember{ID: "n2", Cluster: "old"}), "", false},
+		{"another learner is missing", waitsFor(system.OldMember{ID: "n3", Cluster: "old", NewDir: "dir"}), "", false},
+		{"a later promotion", waitsFor(system.OldMember{ID: "n2", Cluster: "new", NewDir: "dir"}), "", false},
+		{"notice to follow", waitsFor(follower), "dir", false},
+	} {
+		n := Notice{To: system.OldMember{ID: "n1", Cluster: "old", NewDir: tt.newDir}, Promoted: "n2"}
+		if got := n.supersedes(tt.own); got != tt.want {
+			t.Errorf("%s: got %t, want %t", tt.name, got, tt.want)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -142,37 +143,43 @@ func (b *failback) findCluster(ctx context.Context) (*node, error) {
 	return nil, fmt.Errorf("%w; name a member of the running cluster with --via", failure)
 }
 
-// ownCluster returns a named node that is a member of the running cluster already.
+// ownCluster returns a named node that is a member of the running cluster already. An old voter that has yet to
+// retire also has a leader, but its cluster lacks the learner that was promoted, so all non-voters must answer.
 func (b *failback) ownCluster(ctx context.Context) (*node, error) {
 	for _, n := range b.group.nodes {
 		if n.Leader == "" {
 			continue
 		}
-		// An old voter that has yet to retire also has a leader, but only such voters are up.
-		up, err := caughtUp(ctx, n)
+		lag, err := lags(ctx, n)
 		if err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(n.Members, func(m api.PromotionMember) bool { return m.Learner && slices.Contains(up, m.ID) }) || isPromoted(n) {
+		isSilent := func(m api.PromotionMember) bool { _, answers := lag[m.ID]; return !m.Voter && !answers }
+		hasLearners := slices.ContainsFunc(n.Members, func(m api.PromotionMember) bool { return m.Learner })
+		if !slices.ContainsFunc(n.Members, isSilent) && (hasLearners || isPromoted(n)) {
 			return n, nil
 		}
 	}
-	return nil, waitingFor(b.group.nodes[0].name() + " to retire or to join the running cluster; --via can name a member of that cluster")
+	return nil, waitingFor(b.group.nodes[0].name() + " to retire, or to reach all learners of its cluster; --via can name a member of the running cluster")
 }
 
-// caughtUp returns the IDs of the members that have nearly all of the log, as n sees them.
-func caughtUp(ctx context.Context, n *node) (ids []string, err error) {
+// lags returns the number of log entries that each member lacks, or math.MaxInt64 if it has no data. It omits the
+// members that n cannot reach.
+func lags(ctx context.Context, n *node) (map[string]int64, error) {
 	status, err := n.session.Do(ctx, admin.QueryTimeout, "RAFT.STATUS")
+	byID := map[string]int64{}
 	for _, m := range admin.Field(status, "nodes").Elems {
-		if admin.Field(m, "match-index").Int > 0 && admin.Field(m, "lag").Int <= maxLag {
-			ids = append(ids, admin.Field(m, "id").Text())
+		switch id, match := admin.Field(m, "id").Text(), admin.Field(m, "match-index"); {
+		case match.Int > 0:
+			byID[id] = admin.Field(m, "lag").Int
+		case !match.IsNull():
+			byID[id] = math.MaxInt64
 		}
 	}
-	return ids, retryable(err, n.name()+" to answer")
+	return byID, retryable(err, n.name()+" to answer")
 }
 
-// addLearners adds the nodes that are not members yet, one at a time. A node knows no users between its REJOIN
-// and its first snapshot, so a later run may be unable to log in to it.
+// addLearners adds the nodes that are not members yet, one at a time.
 func (b *failback) addLearners(ctx context.Context) error {
 	for _, n := range b.group.nodes {
 		if b.cluster.member(n.Self.ID) != nil {
@@ -210,9 +217,9 @@ func (b *failback) invite(ctx context.Context, n *node) error {
 // awaitLearners waits for all nodes to catch up, so that the quorum spans both regions only briefly.
 func (b *failback) awaitLearners(ctx context.Context) error {
 	err := b.repeat(ctx, func() error {
-		up, err := caughtUp(ctx, b.cluster)
+		lag, err := lags(ctx, b.cluster)
 		for _, n := range b.group.nodes {
-			if err == nil && !slices.Contains(up, n.Self.ID) {
+			if entries, answers := lag[n.Self.ID]; err == nil && (!answers || entries > maxLag) {
 				return waitingFor(n.name() + " to receive the data")
 			}
 		}

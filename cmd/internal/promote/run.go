@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
 )
 
 const (
@@ -37,7 +38,7 @@ type node struct {
 
 // refresh replaces the node's state. options are passed to RAFT.PROMOTE STATE.
 func (n *node) refresh(ctx context.Context, options ...string) error {
-	reply, err := n.session.Do(ctx, requestTimeout, append([]string{"RAFT.PROMOTE", "STATE"}, options...)...)
+	reply, err := n.query(ctx, append([]string{"RAFT.PROMOTE", "STATE"}, options...))
 	var s api.PromotionState
 	switch {
 	case admin.IsUnknownCommand(err):
@@ -51,6 +52,23 @@ func (n *node) refresh(ctx context.Context, options ...string) error {
 	}
 	n.PromotionState = s
 	return nil
+}
+
+// query runs a command that a node accepts even before it has its cluster's users. Such a node refuses a login, and
+// stays that way if a failback was interrupted before it was added, so query then tries without one.
+func (n *node) query(ctx context.Context, words []string) (resp.Value, error) {
+	reply, err := n.session.Do(ctx, requestTimeout, words...)
+	if client.Code(err) != "CLUSTERDOWN" {
+		return reply, err
+	}
+	anonymous := n.addr
+	anonymous.User, anonymous.Password = "", ""
+	session := admin.NewSession(anonymous)
+	defer session.Close()
+	if reply, err := session.Do(ctx, requestTimeout, words...); err == nil {
+		return reply, nil
+	}
+	return reply, err
 }
 
 // change runs a command without a result.
@@ -142,6 +160,9 @@ func (r *run) inspect(ctx context.Context, addrs []client.Address, options ...st
 			err := n.refresh(ctx, options...)
 			if errors.Is(err, admin.ErrNoAnswer) && time.Since(began) > restartTimeout {
 				return err
+			}
+			if client.Code(err) == "CLUSTERDOWN" {
+				return waitingFor(n.addr.String() + " to receive its cluster's users; until then, give its own requirepass in a URL")
 			}
 			return retryable(err, n.addr.String()+" to start")
 		})
