@@ -61,7 +61,9 @@ type Options struct {
 	Untimed bool
 	// Encrypt runs the nodes with encryption, and makes each restart a key rotation.
 	Encrypt bool
-	Out     io.Writer
+	// RoundTrip is added between any two nodes. From a few milliseconds, log entries overlap.
+	RoundTrip time.Duration
+	Out       io.Writer
 
 	flags, env []string // extra flags and environment for the nodes
 	lifecycle  bool     // set by Lifecycle
@@ -127,6 +129,12 @@ func newRun(opts Options) (r *run, err error) {
 	r = &run{opts: opts, settle: settleTimeout, faults: map[string]int{}, began: time.Now()}
 	if r.net, err = network.New(opts.Nodes * max(opts.Groups, 1)); err != nil {
 		return nil, err
+	}
+	if opts.RoundTrip > 0 {
+		if err := r.net.Delay(opts.RoundTrip); err != nil {
+			r.close()
+			return nil, err
+		}
 	}
 	env := append(slices.Clone(opts.env), "RAFTKV_FAULT_BREAK="+r.file(breakpoints))
 	if opts.Planted != "" {

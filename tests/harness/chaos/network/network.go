@@ -29,6 +29,8 @@ type Network struct {
 	nl    *netlink.Handle // netlink handle in the hub's namespace
 	sides []*Side
 
+	reflector *os.File // the packet socket of Delay, or nil
+
 	mu      sync.Mutex
 	dropped map[Path]int // guarded by mu; outstanding cuts per path
 	refused map[Path]int // guarded by mu; the same for Refuse and Allow
@@ -190,6 +192,9 @@ func (n *Network) Close() error {
 		s.node.close()
 		s.client.close()
 	}
+	if n.reflector != nil {
+		n.reflector.Close()
+	}
 	if n.nl != nil {
 		n.nl.Close()
 	}
@@ -215,7 +220,7 @@ func (n *Network) addSide(number int) (err error) {
 	if s.client, err = newNamespace(); err != nil {
 		return err
 	}
-	if err := n.link(fmt.Sprintf("node%d", number), s.node, s.address(nodeHost)); err != nil {
+	if err := n.link(s.nodeLink(), s.node, s.address(nodeHost)); err != nil {
 		return err
 	}
 	return n.link(fmt.Sprintf("client%d", number), s.client, s.address(clientHost))
@@ -228,6 +233,9 @@ const (
 )
 
 func (s *Side) address(host byte) net.IP { return net.IPv4(10, 9, byte(s.number+1), host) }
+
+// nodeLink returns the name of the hub's link to the node.
+func (s *Side) nodeLink() string { return fmt.Sprintf("node%d", s.number) }
 
 func (s *Side) subnet() *net.IPNet {
 	return &net.IPNet{IP: s.address(0).To4(), Mask: net.CIDRMask(24, 32)}

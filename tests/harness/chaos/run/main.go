@@ -71,6 +71,7 @@ func parse() (*settings, error) {
 	flag.DurationVar(&s.Backups, "backups", 3*time.Second, "interval between backups, each of which is restored and checked; 0 for none")
 	flag.IntVar(&s.queueMB, "queue", 100, "size of the busy queue in the lifecycle run, in MB")
 	flag.BoolVar(&s.Encrypt, "encrypt", false, "encrypt the nodes' files, with another key after each restart")
+	flag.DurationVar(&s.RoundTrip, "rtt", 0, "round trip to add between the nodes, such as 10ms")
 	flag.BoolVar(&s.Short, "short", false, "use short faults")
 	flag.BoolVar(&s.Untimed, "untimed", false, "allow a minute for each recovery, on a busy machine")
 	flag.BoolVar(&s.keep, "keep", false, "keep all files, even on success")
@@ -166,6 +167,9 @@ func (s *settings) inside() (code int, err error) {
 	size := fmt.Sprint(s.Nodes, " nodes")
 	if s.Groups > 1 {
 		size = fmt.Sprint(s.Groups, " groups of ", size)
+	}
+	if s.RoundTrip > 0 {
+		size += fmt.Sprint(" with a round trip of ", s.RoundTrip)
 	}
 	fmt.Printf("chaos: %s, seed %d, %s\n", size, s.Seed, s.Duration)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
