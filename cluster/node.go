@@ -196,12 +196,13 @@ func (n *Node) Start() error {
 // log can no longer be trusted or read.
 func (n *Node) Fatal() <-chan error { return n.tasks.Fatal() }
 
-// Stop shuts the node down. Queued proposals fail with ErrShutdown. The outcome of the entry in
+// Stop shuts the node down. Queued proposals fail with ErrShutdown. The outcome of an entry in
 // flight is unknown unless it completes before ctx is done.
 func (n *Node) Stop(ctx context.Context) error {
 	var err error
 	n.stopOnce.Do(func() {
-		_ = n.outbox.Drain(ctx) // on timeout the entry's outcome is unknown
+		n.outbox.Seal() // otherwise overlapping entries would follow each other without a gap
+		_ = n.outbox.Drain(ctx)
 		n.lifecycle.Shutdown()
 		n.state.Changed.Broadcast()
 		n.state.Applied.Broadcast()

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -140,6 +142,31 @@ func testOverlapAcrossFailure(t *testing.T) {
 			t.Errorf("write %d: the counter is %q", i, got)
 		}
 	}
+}
+
+// A leader that stops under load finishes the entries in flight and proposes no more, so every outcome is known.
+func TestOverlapEndsAtShutdown(t *testing.T) { simulate(t, testOverlapEndsAtShutdown) }
+func testOverlapEndsAtShutdown(t *testing.T) {
+	leader := leaderOf(t, distantTrio(t, func(*testNode) {}))
+	var clients sync.WaitGroup
+	for c := range 10 {
+		clients.Go(func() {
+			var err error
+			for rnd := rand.New(rand.NewPCG(uint64(c), 1)); err == nil; time.Sleep(time.Duration(rnd.Int64N(int64(distance)))) {
+				err = leader.submitAll([]string{"INCR n"})[0].err
+			}
+			if !errors.Is(err, api.ErrShutdown) {
+				t.Errorf("got %v, want %v", err, api.ErrShutdown)
+			}
+		})
+	}
+	time.Sleep(10 * distance)
+	start := time.Now()
+	leader.stop(t)
+	if took := time.Since(start); took > 5*distance {
+		t.Errorf("Stop took %s with a round trip of %s", took, distance)
+	}
+	clients.Wait()
 }
 
 // A blocked client is served by the push's own entry, although a pop follows the push closely.
