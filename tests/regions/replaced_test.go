@@ -64,5 +64,6 @@ func TestFailbackResumesWithoutUsers(t *testing.T) {
 	awaitRole(t, "retired", east[0].Start())
 	_, _ = east[0].Do("RAFT.PROMOTE", "REJOIN", status(t, west[0]).ClusterID, west[0].Raft) // the restart can overtake the reply
 	awaitReply(t, east[0], "lacks its cluster's users", "AUTH", "secret")
+	wantTool(t, 1, "node1 has no data, and is waiting for the leader", east, "promote", "--isolated")
 	wantTool(t, 0, "the voters are node1", east, "failback", "--via", west[0].RESP, "--wait", "1m")
 }

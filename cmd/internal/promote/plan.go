@@ -45,6 +45,9 @@ func (g *group) plan(without []string) error {
 		if n.Role == api.Retired {
 			return errLeftBehind(n)
 		}
+		if n.Index == 0 && n.Cluster != "" && !n.IsLearner() && !n.Role.HasLeft() {
+			return fmt.Errorf("%s has no data, and is waiting for the leader of cluster %s: add that node's address or, if it is lost, run raftkv recover on a copy of before-recover-UUID in the data directory of %[1]s", n.name(), n.Cluster)
+		}
 		if err := n.CheckPromotion(g.ids(), without); err != nil {
 			return err
 		}
