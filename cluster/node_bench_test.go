@@ -13,7 +13,7 @@ import (
 // benchNode is a cluster of one that has been written to.
 func benchNode(b *testing.B) *testNode {
 	b.Helper()
-	uring.SetEnabled(true) // TestMain turns it off
+	uring.SetMode(uring.RingOrWorker) // TestMain turns it off
 	a := &testNode{dir: b.TempDir() + "/n1", addr: "127.0.0.1:0", wall: time.Now, wait: 5 * time.Second, production: true}
 	a.run(b, "n1")
 	a.write(b, "SET k v")

@@ -20,7 +20,7 @@ func TestMain(m *testing.M) {
 	_, _ = net.DefaultResolver.LookupNetIP(context.Background(), "ip", "localhost")
 	// The kernel's io_uring workers can keep a closed file locked for a moment of real time, and a
 	// restarting node would wait for that lock in simulated time.
-	uring.SetEnabled(false)
+	uring.SetMode(uring.NoQueues)
 	goleak.VerifyTestMain(m)
 }
 

@@ -11,17 +11,20 @@ import (
 	"testing"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/sys/uring"
 )
 
 // Interleave short appends, long appends and other writes on a zero-filled file. The content must
 // be correct through the open file and after reopening.
 func TestAppendsReadBack(t *testing.T) {
 	t.Parallel()
-	t.Run("as the kernel allows", func(t *testing.T) { appendsReadBack(t, true) })
-	t.Run("by ordinary calls", func(t *testing.T) { appendsReadBack(t, false) })
+	t.Run("as the kernel allows", func(t *testing.T) { appendsReadBack(t, uring.OpenQueue()) })
+	t.Run("by a worker thread", func(t *testing.T) { appendsReadBack(t, uring.OpenWorker()) })
+	t.Run("by ordinary calls", func(t *testing.T) { appendsReadBack(t, nil) })
 }
 
-func appendsReadBack(t *testing.T, ring bool) {
+func appendsReadBack(t *testing.T, queue uring.Queue) {
 	path := filepath.Join(t.TempDir(), "f")
 	f, err := osFS{}.create(path)
 	if err != nil {
@@ -29,7 +32,7 @@ func appendsReadBack(t *testing.T, ring bool) {
 	}
 	defer f.Close()
 	const size = 2*maxDirectWrite + 8<<20
-	f.(*osFile).ringTried = !ring
+	f.(*osFile).queue, f.(*osFile).queueTried = queue, true
 	if err := f.fill(size); err != nil {
 		t.Fatal(err)
 	}
@@ -193,7 +196,7 @@ func TestOnlyTheNewestSegmentKeepsABuffer(t *testing.T) {
 	}
 	kept := 0
 	for _, seg := range s.segs {
-		if d := &seg.file.(*osFile).direct; d.buf != nil || d.file != nil || seg.file.(*osFile).ring != nil {
+		if d := &seg.file.(*osFile).direct; d.buf != nil || d.file != nil || seg.file.(*osFile).queue != nil {
 			kept++
 		}
 	}

@@ -10,25 +10,25 @@ import (
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
-// osFile implements file on the real file system. Appends use io_uring where available, so that no
-// thread blocks on the disk.
+// osFile implements file on the real file system. Appends use a uring.Queue where available, so
+// that no goroutine blocks on the disk.
 type osFile struct {
 	*os.File
 	direct directWriter
 
-	mu        sync.Mutex
-	ring      *uring.Ring // nil if unavailable; guarded by mu
-	ringTried bool        // uring.Open has been attempted; guarded by mu
-	pending   []byte      // data of the writeAsync in flight; guarded by mu
+	mu         sync.Mutex
+	queue      uring.Queue // nil if unavailable; guarded by mu
+	queueTried bool        // uring.OpenQueue has been attempted; guarded by mu
+	pending    []byte      // data of the writeAsync in flight; guarded by mu
 }
 
-// hasRingLocked reports whether io_uring is available, opening the ring on first use.
-func (f *osFile) hasRingLocked() bool {
-	if !f.ringTried {
-		f.ringTried = true
-		f.ring, _ = uring.Open() // on failure, fall back to blocking system calls
+// hasQueueLocked reports whether a queue is available, opening it on first use.
+func (f *osFile) hasQueueLocked() bool {
+	if !f.queueTried {
+		f.queueTried = true
+		f.queue = uring.OpenQueue() // if nil, fall back to blocking system calls
 	}
-	return f.ring != nil
+	return f.queue != nil
 }
 
 // writeDurably writes b and waits until it is on disk. dst is either f.File or the same file opened
@@ -36,27 +36,24 @@ func (f *osFile) hasRingLocked() bool {
 func (f *osFile) writeDurably(dst *os.File, b []byte, at int64) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.hasRingLocked() {
+	if f.hasQueueLocked() {
 		if write := (uring.Op{FD: dst.Fd(), Data: b, At: at}); dst == f.File {
-			f.ring.Start(write, uring.Op{FD: write.FD})
+			f.queue.Start(write, uring.Op{FD: write.FD})
 		} else {
-			f.ring.Start(write)
+			f.queue.Start(write)
 		}
-		if err := f.ring.Wait(); !errors.Is(err, uring.ErrIncomplete) {
+		if err := f.queue.Wait(); !errors.Is(err, uring.ErrIncomplete) {
 			return f.pathError(err)
 		}
 	}
-	if dst != f.File {
-		return maxprocs.WriteAt(dst, b, at)
-	}
 	maxprocs.WillBlock()
-	if _, err := dst.WriteAt(b, at); err != nil {
+	if _, err := dst.WriteAt(b, at); err != nil || dst != f.File {
 		return err
 	}
 	return datasync(dst)
 }
 
-// pathError wraps an io_uring error the way package os would.
+// pathError wraps a queue's error the way package os would.
 func (f *osFile) pathError(err error) error {
 	if err == nil {
 		return nil
@@ -100,12 +97,12 @@ func (f *osFile) writeAsync(b []byte) error {
 	if err := f.waitAsyncLocked(); err != nil {
 		return err
 	}
-	if !f.hasRingLocked() {
+	if !f.hasQueueLocked() {
 		_, err := f.WriteAt(b, 0)
 		return err
 	}
 	f.pending = append(f.pending, b...)
-	f.ring.Start(uring.Op{FD: f.Fd(), Data: f.pending})
+	f.queue.Start(uring.Op{FD: f.Fd(), Data: f.pending})
 	return nil
 }
 
@@ -114,7 +111,7 @@ func (f *osFile) waitAsyncLocked() (err error) {
 	if len(f.pending) == 0 {
 		return nil
 	}
-	if err = f.pathError(f.ring.Wait()); errors.Is(err, uring.ErrIncomplete) {
+	if err = f.pathError(f.queue.Wait()); errors.Is(err, uring.ErrIncomplete) {
 		_, err = f.WriteAt(f.pending, 0)
 	}
 	f.pending = f.pending[:0]
@@ -135,21 +132,21 @@ func (f *osFile) Sync() error {
 // finishAppends ignores errors because all appends are already durable.
 func (f *osFile) finishAppends() {
 	f.direct.release()
-	_ = f.closeRing()
+	_ = f.closeQueue()
 }
 
-func (f *osFile) closeRing() error {
+func (f *osFile) closeQueue() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.ring == nil {
+	if f.queue == nil {
 		return nil
 	}
-	err := errors.Join(f.waitAsyncLocked(), f.ring.Close())
-	f.ring = nil
+	err := errors.Join(f.waitAsyncLocked(), f.queue.Close())
+	f.queue = nil
 	return err
 }
 
-func (f *osFile) Close() error { return errors.Join(f.closeRing(), f.direct.close(), f.File.Close()) }
+func (f *osFile) Close() error { return errors.Join(f.closeQueue(), f.direct.close(), f.File.Close()) }
 
 func (f *osFile) reserve(size int64) error {
 	maxprocs.WillBlock()

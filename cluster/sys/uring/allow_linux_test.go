@@ -3,8 +3,8 @@ package uring
 import "testing"
 
 func TestAllow(t *testing.T) {
-	SetEnabled(false)
-	defer SetEnabled(true)
+	SetMode(WorkerOnly)
+	defer SetMode(RingOrWorker)
 	if _, err := Open(); err == nil {
 		t.Error("a ring was opened")
 	}

@@ -23,7 +23,6 @@ const (
 	offsetSQEs        = 0x10000000
 	featSingleMmap    = 1 << 0
 	featNativeWorkers = 1 << 9 // added in Linux 5.12, which has every other feature used here
-	ringEntries       = 4
 )
 
 type params struct {
@@ -49,7 +48,7 @@ type cqe struct {
 	_        uint32
 }
 
-// Ring is an io_uring instance. It is not safe for concurrent use.
+// Ring is an io_uring instance. It implements Queue.
 type Ring struct {
 	file         *os.File
 	raw          syscall.RawConn
@@ -71,11 +70,11 @@ type Ring struct {
 
 // Open creates a ring. It fails if the kernel is too old or io_uring is disabled.
 func Open() (*Ring, error) {
-	if disabled.Load() {
+	if Mode(mode.Load()) != RingOrWorker {
 		return nil, errors.ErrUnsupported
 	}
 	var p params
-	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, ringEntries, uintptr(unsafe.Pointer(&p)), 0)
+	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, maxOps, uintptr(unsafe.Pointer(&p)), 0)
 	if errno != 0 {
 		return nil, os.NewSyscallError("io_uring_setup", errno)
 	}
@@ -116,7 +115,7 @@ func (r *Ring) mmap(fd int, p *params) (err error) {
 	return err
 }
 
-// Close destroys the ring. Call Wait first if operations are in flight.
+// Close implements Queue.
 func (r *Ring) Close() (err error) {
 	unregister(r)
 	for _, shared := range [][]byte{r.rings, r.slots} {
@@ -128,10 +127,8 @@ func (r *Ring) Close() (err error) {
 	return errors.Join(err, r.file.Close())
 }
 
-// Start submits up to four linked operations; each runs only if the previous one succeeded. It
-// never blocks on the disk, because IOSQE_ASYNC hands every operation to a kernel worker; an inline
-// write could wait for the file system's journal. The caller must call Wait before modifying the
-// data, closing the files, or calling Start again.
+// Start implements Queue. IOSQE_ASYNC hands every operation to a kernel worker, because an inline write
+// could wait for the file system's journal.
 func (r *Ring) Start(ops ...Op) {
 	if r.broken {
 		r.err = ErrIncomplete
@@ -162,8 +159,7 @@ func (r *Ring) Start(ops ...Op) {
 	}
 }
 
-// Wait waits for the submitted operations, if any. Any error other than ErrIncomplete is an I/O
-// error.
+// Wait implements Queue.
 func (r *Ring) Wait() error {
 	if !r.reap(r.fd) && r.raw.Read(r.reapFunc) != nil { // the netpoller rejected the ring
 		for !r.reap(r.fd) {

@@ -159,7 +159,9 @@ func (p *process) run(env environment, limiter *gctune.Limiter, signals, hangups
 	p.version, p.commit = config.Release()
 	p.machine.SetReadScheduler(maxprocs.NewReadScheduler())
 	p.limitWorkingMemory(limiter)
-	uring.SetEnabled(p.cfg.IOUring != "no")
+	if p.cfg.IOUring == "no" {
+		uring.SetMode(uring.WorkerOnly)
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	p.stopTasks = cancel
