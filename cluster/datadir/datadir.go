@@ -138,6 +138,9 @@ func (d *Dir) CheckLogKind(want logstore.Kind) error {
 // Identity returns the node's identity. It is safe for concurrent use.
 func (d *Dir) Identity() Identity { return *d.id.Load() }
 
+// State returns Identity().State without copying the identity.
+func (d *Dir) State() string { return d.id.Load().State }
+
 // Save writes id durably, after which Identity returns it. Callers must serialize their
 // read-modify-write cycles.
 func (d *Dir) Save(id Identity) error {

@@ -136,6 +136,12 @@ func WriteIdentity(path string, id Identity) (err error) {
 // DirName returns the name by which the cluster identifies this data directory.
 func (id Identity) DirName() string { return system.DirName(id.UUID, id.Incarnation) }
 
+// Name returns Identity().DirName() without copying the identity.
+func (d *Dir) Name() string {
+	id := d.id.Load()
+	return system.DirName(id.UUID, id.Incarnation)
+}
+
 // LogKind returns the format of the directory's log.
 func (id Identity) LogKind() logstore.Kind { return cmp.Or(id.LogStore, logstore.Bolt) }
 

@@ -63,7 +63,7 @@ func (t *Tracker) Settled() bool {
 func (t *Tracker) Leader() (m system.Member, self, ok bool) {
 	r := t.State.Raft.Load()
 	switch {
-	case t.State.Identity().State == datadir.Left:
+	case t.State.Dir.State() == datadir.Left:
 		m, ok = t.Former.leader()
 		return m, false, ok
 	case t.State.Loading.Load():

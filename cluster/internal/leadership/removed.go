@@ -47,10 +47,10 @@ func (f *FormerCluster) Observe(o replica.View) {
 // checkRemoved returns an error if this node was removed. The error names the leader if it is
 // known.
 func (f *FormerCluster) checkRemoved() error {
-	switch id := f.State.Identity(); {
-	case id.State != datadir.Left:
+	switch {
+	case f.State.Dir.State() != datadir.Left:
 		return nil
-	case id.Successor != nil:
+	case f.State.Identity().Successor != nil:
 		return api.ErrRetired
 	}
 	if leader, ok := f.leader(); ok {

@@ -137,6 +137,9 @@ func (l *Lifecycle) RequireVersion(version uint64) error {
 
 // Standalone reports whether this node is uninitialized and serving as a cluster of one.
 func (l *Lifecycle) Standalone() bool {
+	if l.State.Dir.State() != datadir.Uninitialized { // every read asks, so avoid copying the identity
+		return false
+	}
 	id := l.State.Identity()
 	return id.State == datadir.Uninitialized && !l.shouldJoin(id) && l.Discovery.Listened.Load()
 }

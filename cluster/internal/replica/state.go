@@ -97,7 +97,7 @@ func (s *State) Self() system.Member {
 func (s *State) SelfAsVoter() system.Member {
 	return system.Member{
 		ID: s.ID, Raft: s.RaftAddr, RESP: s.RESPAddr, HTTP: s.HTTPAddr,
-		Dir: s.Identity().DirName(),
+		Dir: s.Dir.Name(),
 	}
 }
 
