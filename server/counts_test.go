@@ -15,9 +15,9 @@ import (
 func TestCounts(t *testing.T) {
 	var wrote atomic.Int64
 	s := newTestServer(t, func(o *Options) {
-		o.OnWrite = func(took time.Duration) {
+		o.OnWrite = func(n int, took time.Duration) {
 			if took >= 0 {
-				wrote.Add(1)
+				wrote.Add(int64(n))
 			}
 		}
 	})

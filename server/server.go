@@ -78,9 +78,9 @@ type Options struct {
 	// DebugCommand is the enable-debug-command setting: "yes" or "local". Any other value disables
 	// DEBUG.
 	DebugCommand string
-	// OnWrite, if set, is called on the hot path with the latency of each write. Every write in a
+	// OnWrite, if set, is called on the hot path with the latency of n writes. Every write in a
 	// batch reports the latency of the whole batch.
-	OnWrite func(took time.Duration)
+	OnWrite func(n int, took time.Duration)
 	Logger  *slog.Logger     // nil means slog.Default()
 	Now     func() time.Time // nil means time.Now
 }

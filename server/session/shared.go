@@ -94,8 +94,8 @@ type Shared struct {
 	Debug string
 	// SentinelGuest, if set, replaces the default user on the Sentinel port.
 	SentinelGuest *users.Account
-	// OnWrite, if set, is called on the hot path with the latency of each write.
-	OnWrite func(time.Duration)
+	// OnWrite, if set, is called on the hot path with the latency of n writes.
+	OnWrite func(n int, took time.Duration)
 
 	Stopping context.Context // canceled when shutdown begins
 	Aborted  context.Context // canceled when shutdown kills the remaining connections

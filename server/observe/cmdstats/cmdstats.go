@@ -20,8 +20,8 @@ type Recorder struct {
 	Latency *latency.Monitor
 	Catalog *catalog.Catalog
 	Now     func() time.Time
-	// OnWrite, if set, is called with the client-observed latency of each write.
-	OnWrite func(time.Duration)
+	// OnWrite, if set, is called with the client-observed latency of n writes.
+	OnWrite func(n int, took time.Duration)
 }
 
 // Call records one call of a session command, or of a command issued by a script.
@@ -44,9 +44,7 @@ func (r *Recorder) DataCalls(decl *spec.Command, n int, each, total time.Duratio
 	}
 	r.Stats.Wrote(n, total)
 	if r.OnWrite != nil {
-		for range n {
-			r.OnWrite(total)
-		}
+		r.OnWrite(n, total)
 	}
 }
 

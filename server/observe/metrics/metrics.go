@@ -44,7 +44,7 @@ type Source struct {
 // Registry holds a node's metrics.
 type Registry struct {
 	registry *prometheus.Registry
-	writes   prometheus.Histogram
+	writes   *batchedHistogram
 	batches  prometheus.Histogram
 	groups   *Groups // nil until WatchGroups
 }
@@ -56,16 +56,13 @@ const scrapeTimeout = 500 * time.Millisecond
 func New() *Registry {
 	r := &Registry{
 		registry: prometheus.NewRegistry(),
-		writes: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: descWrites.Name, Help: descWrites.Help,
-			Buckets: prometheus.ExponentialBucketsRange(100e-6, 10, 21),
-		}),
+		writes: newBatchedHistogram(descWrites, prometheus.ExponentialBucketsRange(100e-6, 10, 21)),
 		batches: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: descBatches.Name, Help: descBatches.Help,
 			Buckets: prometheus.ExponentialBuckets(1, 2, 13),
 		}),
 	}
-	r.register(r.writes, r.batches, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	r.register(collector(r.writes.collect), r.batches, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return r
 }
 
@@ -90,8 +87,8 @@ func (r *Registry) register(list ...prometheus.Collector) {
 // Watch registers the metrics read from src. It must be called at most once.
 func (r *Registry) Watch(src Source) { r.Register(src.collect) }
 
-// Write records the latency of a write.
-func (r *Registry) Write(took time.Duration) { r.writes.Observe(took.Seconds()) }
+// Write records the latency of n writes that completed together.
+func (r *Registry) Write(n int, took time.Duration) { r.writes.observe(n, took.Seconds()) }
 
 // Batch records the number of proposals in a log entry.
 func (r *Registry) Batch(proposals int) { r.batches.Observe(float64(proposals)) }

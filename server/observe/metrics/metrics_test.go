@@ -53,11 +53,15 @@ func scrape(t *testing.T, r *Registry) string {
 func TestMetrics(t *testing.T) {
 	r := New()
 	r.Watch(source())
-	r.Write(2 * time.Millisecond)
+	r.Write(3, 100*time.Microsecond)
+	r.Write(2, time.Minute)
 	r.Batch(3)
 	got := scrape(t, r)
 	for _, want := range []string{
-		`raftkv_write_seconds_count 1`,
+		`raftkv_write_seconds_bucket{le="0.0001"} 3`,
+		`raftkv_write_seconds_bucket{le="+Inf"} 5`,
+		`raftkv_write_seconds_sum 120.0003`,
+		`raftkv_write_seconds_count 5`,
 		`raftkv_batch_proposals_bucket{le="2"} 0`,
 		`raftkv_batch_proposals_bucket{le="4"} 1`,
 		`raftkv_info{cluster_id="c",commit="abc",node_id="n1",version="v1"} 1`,
