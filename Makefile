@@ -58,10 +58,11 @@ integration: ## real Redis, frameworks, the manual's examples, upgrades, short c
 	@cd tests/harness && $(TEST) -vet=off ./...
 verify: ## make deps, test, lint, race and integration, as CI runs them
 	@bash .ci/run
-nightly: ## every test at full size, the cluster tests again on the bolt log, then make fuzz; needs root
+nightly: ## every test at full size, the cluster tests again on the bolt log, the disk tests without io_uring, then make fuzz; needs root
 	@$(TEST) -tags integration,nightly -count=1 -timeout 1h ./...
 	@cd tests/harness && $(TEST) -tags integration,nightly -count=1 -timeout 1h ./...
 	@RAFTKV_TEST_LOG_STORE=bolt $(TEST) -tags integration,nightly -count=1 -timeout 1h ./cluster ./tests/cluster
+	@RAFTKV_TEST_IO_URING=no $(TEST) -tags integration,nightly -count=1 -timeout 1h ./tests/disk
 	@$(MAKE) --no-print-directory fuzz FUZZTIME=$(or $(FUZZTIME),5s)
 test-release: release ## rebuild a release, install it, and check it with lintian, buildah and Kubernetes
 	RAFTKV_TEST_RELEASE="$(CURDIR)/.build/release" $(LONG_TEST) ./tests/packaging

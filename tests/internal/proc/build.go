@@ -28,12 +28,18 @@ const BinaryEnv = "RAFTKV_TEST_BINARY"
 // StoreEnv sets --log-store for all nodes.
 const StoreEnv = "RAFTKV_TEST_LOG_STORE"
 
-// StoreFlags returns the flags that select the log store named by StoreEnv.
-func StoreFlags() []string {
+// URingEnv sets --io-uring for all nodes.
+const URingEnv = "RAFTKV_TEST_IO_URING"
+
+// StoreFlags returns the flags that StoreEnv and URingEnv ask for.
+func StoreFlags() (flags []string) {
 	if kind := os.Getenv(StoreEnv); kind != "" {
-		return []string{"--log-store", kind}
+		flags = append(flags, "--log-store", kind)
 	}
-	return nil
+	if allowed := os.Getenv(URingEnv); allowed != "" {
+		flags = append(flags, "--io-uring", allowed)
+	}
+	return flags
 }
 
 // FaultsEnv names a binary that was built with the tag `faults`.
