@@ -188,12 +188,30 @@ func stopAndCopy(t *testing.T, nodes []*proc.Node, disks []*disk) {
 	for _, n := range nodes {
 		n.Signal(syscall.SIGSTOP)
 	}
+	// On a busy machine, a node can acknowledge writes for tens of milliseconds after the signal.
+	for _, n := range nodes {
+		proc.Eventually(t, proc.Timeout, n.ID+" has stopped", func() error { return checkStopped(n.PID()) })
+	}
 	for _, d := range disks {
 		d.copyImage(t)
 	}
 	for _, n := range nodes {
 		n.Kill()
 	}
+}
+
+// checkStopped returns nil if every thread of a process is stopped.
+func checkStopped(pid int) error {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
+	if len(threads) == 0 {
+		return errors.New("the process has exited")
+	}
+	for _, path := range threads {
+		if status, _ := os.ReadFile(path); !bytes.Contains(status, []byte("\nState:\tT")) {
+			return fmt.Errorf("%s: the thread has not stopped", path)
+		}
+	}
+	return nil
 }
 
 // disk is an ext4 file system on an image.
