@@ -56,7 +56,7 @@ const scrapeTimeout = 500 * time.Millisecond
 func New() *Registry {
 	r := &Registry{
 		registry: prometheus.NewRegistry(),
-		writes: newBatchedHistogram(descWrites, prometheus.ExponentialBucketsRange(100e-6, 10, 21)),
+		writes:   newBatchedHistogram(descWrites, prometheus.ExponentialBucketsRange(100e-6, 10, 21)),
 		batches: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: descBatches.Name, Help: descBatches.Help,
 			Buckets: prometheus.ExponentialBuckets(1, 2, 13),
