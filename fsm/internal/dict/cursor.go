@@ -235,7 +235,7 @@ func (c *Cursor) own() {
 	if t.frozen {
 		panic("dict: write to a snapshot")
 	}
-	if c.leaf.epoch == t.epochs.now { // a node's epoch is at least that of its children
+	if c.leaf.epoch == t.epochs.now && !c.leaf.dense { // a node's epoch is at least that of its children
 		return
 	}
 	if !t.epochs.Owns(c.leaf.epoch) {
@@ -296,9 +296,11 @@ func (c *Cursor) insert(key, head, data []byte, ref *Object) {
 }
 
 // split splits the cursor's leaf before record i.
-func (c *Cursor) split(i int) {
+func (c *Cursor) split(i int) { c.addRight(c.leaf.split(i, &c.pages)) }
+
+// addRight adds the leaf that was split off the cursor's leaf.
+func (c *Cursor) addRight(right node) {
 	left := c.leaf
-	right := left.split(i, &c.pages)
 	last := int(left.n) - 1
 	pos, sep := separator(left.pos(last), left.key(last), right.pos(0), right.key(0))
 	c.addSibling(right, pos, sep)
@@ -377,6 +379,7 @@ func (c *Cursor) addSibling(right node, pos uint64, sep string) {
 		}
 		pos, sep = n.pos[at], n.keys[at]
 		right = node{epoch: t.epochs.now, in: n.cutTail(at)}
+		*n = *n.clone() // its arrays would stay half empty
 	}
 	left := t.root
 	t.root = node{epoch: t.epochs.now, in: &inner{

@@ -145,7 +145,11 @@ func checkLeaf(tb testing.TB, n *node) {
 			records++
 		}
 	}
-	if free := int(n.low) - int(n.n)*slotSize; free < 0 {
+	slot := slotSize
+	if n.dense {
+		slot = denseSlotSize
+	}
+	if free := int(n.low) - int(n.n)*slot; free < 0 {
 		tb.Fatalf("slots and records overlap by %d", -free)
 	}
 	if dead := len(n.page) - int(n.low) - records; dead != int(n.dead) {

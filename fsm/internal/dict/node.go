@@ -48,20 +48,25 @@ func (n *node) size() int {
 func (n *node) own(epochs *Epochs) {
 	owned := epochs.Owns(n.epoch)
 	n.epoch = epochs.now // a node's epoch must not be older than its children's
+	if n.dense {
+		n.expand()
+		return
+	}
 	if owned {
 		return
 	}
 	if n.in != nil {
-		n.in = &inner{
-			children: slices.Clone(n.in.children), pos: slices.Clone(n.in.pos),
-			keys: slices.Clone(n.in.keys), counts: slices.Clone(n.in.counts),
-		}
+		n.in = n.in.clone()
 		return
 	}
 	n.page = bigcopy.Clone(n.page)
 	if n.refs != nil {
 		n.refs = &refs{ptrs: slices.Clone(n.refs.ptrs)}
 	}
+}
+
+func (n *inner) clone() *inner {
+	return &inner{children: slices.Clone(n.children), pos: slices.Clone(n.pos), keys: slices.Clone(n.keys), counts: slices.Clone(n.counts)}
 }
 
 // span is the inclusive range of positions that a node can hold, derived from the separators on its
@@ -94,7 +99,7 @@ func below(a, x uint64) int {
 // parallel. A binary search would incur the misses one after another.
 func (n *node) firstSlot(x uint64, s span) int {
 	lo, hi := 0, int(n.n)
-	if hi > window {
+	if hi > window && !n.dense {
 		at := s.guess(x, hi)
 		near := (*[window * slotSize]byte)(n.page[at*slotSize:])
 		is := func(i int) int { return below(binary.LittleEndian.Uint64(near[i*slotSize:i*slotSize+8]), x) }

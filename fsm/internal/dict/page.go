@@ -37,20 +37,29 @@ type node struct {
 	in    *inner
 	epoch uint64
 
-	page []byte // this and the following fields are for leaves only
-	refs *refs
-	n    uint32 // number of records
-	low  uint32 // records occupy page[low:]
-	dead uint32 // bytes of removed records in page[low:]
+	page  []byte // this and the following fields are for leaves only
+	refs  *refs
+	n     uint32 // number of records
+	low   uint32 // records occupy page[low:]
+	dead  uint32 // bytes of removed records in page[low:]
+	dense bool   // see dense.go
 }
 
 // refs holds one pointer per slot. It is nil in a leaf whose records have no pointers.
 type refs struct{ ptrs []*Object }
 
-func (n *node) pos(i int) uint64 { return binary.LittleEndian.Uint64(n.page[i*slotSize:]) }
+func (n *node) pos(i int) uint64 {
+	if n.dense {
+		return binary.LittleEndian.Uint64(n.page[len(n.page)-baseSize:]) + uint64(n.denseSlot(i)>>offsetBits)
+	}
+	return binary.LittleEndian.Uint64(n.page[i*slotSize:])
+}
 
 // raw returns the page starting at record i.
 func (n *node) raw(i int) []byte {
+	if n.dense {
+		return n.page[n.denseSlot(i)%(1<<offsetBits):]
+	}
 	return n.page[binary.LittleEndian.Uint32(n.page[i*slotSize+8:]):]
 }
 
@@ -184,7 +193,7 @@ func (n *node) pack(page []byte, src *node, from, to int) {
 		binary.LittleEndian.PutUint64(slot, src.pos(i))
 		binary.LittleEndian.PutUint32(slot[8:], uint32(low))
 	}
-	n.page, n.n, n.low, n.dead = page, uint32(to-from), uint32(low), 0
+	n.page, n.n, n.low, n.dead, n.dense = page, uint32(to-from), uint32(low), 0, false
 }
 
 // write stores a record in the free space, which must suffice, and returns its offset.

@@ -40,7 +40,7 @@ func Prefetch(l *Lines, probes []Probe) {
 	for descend(l, probes) {
 	}
 	for i := range probes {
-		if p := &probes[i]; p.node.n > 0 {
+		if p := &probes[i]; p.node.n > 0 && !p.node.dense {
 			n, at := p.node, 0
 			if n.n > window {
 				at = p.span.guess(p.Pos, int(n.n))
@@ -126,7 +126,7 @@ func bisect(l *Lines, probes []Probe) (more bool) {
 // addRecord adds the parts of the leaf that the caller will touch.
 func (p *Probe) addRecord(l *Lines) {
 	n := p.node
-	if n.n == 0 {
+	if n.n == 0 || n.dense {
 		return
 	}
 	found := p.i < int(n.n) && n.pos(p.i) == p.Pos

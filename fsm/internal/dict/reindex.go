@@ -129,7 +129,7 @@ func (x *Indexer) addEntries(index Index) bool {
 func (x *Indexer) touch(entries []indexEntry) {
 	var sum byte
 	for _, e := range entries {
-		sum += x.leaves[e.leaf].page[e.slot*slotSize+8]
+		sum += byte(x.leaves[e.leaf].pos(int(e.slot)))
 	}
 	for _, e := range entries {
 		sum += x.leaves[e.leaf].raw(int(e.slot))[0]

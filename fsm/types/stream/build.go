@@ -153,7 +153,7 @@ func (s *Stream) putEntry(id ID, data []byte) {
 	if !c.SeekEnd(s.entries, id.MS, key) {
 		panic("stream: entry appended out of order")
 	}
-	c.Put(key, nil, data, nil)
+	c.PutLast(key, data)
 	cost := entryCost(len(key), len(data))
 	s.tail.live++
 	s.tail.cost += cost
