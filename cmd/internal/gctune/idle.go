@@ -1,6 +1,7 @@
 package gctune
 
 import (
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -34,6 +35,7 @@ const (
 func newIdleReleaser(period time.Duration) *idleReleaser {
 	return &idleReleaser{period: period, allocated: allocated, releasable: releasableHeap, free: func() {
 		maxprocs.WillBlock()
+		runtime.GC() // pooled buffers survive one cycle
 		debug.FreeOSMemory()
 	}}
 }
