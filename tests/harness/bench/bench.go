@@ -76,6 +76,7 @@ var parts = []part{
 	{"costs", "CPU, bytes written and disk waits per write", allSystems, (*runner).costs},
 	{"disks", "the main loads on all systems, with per-request costs, for each fsync delay", ownServers, (*runner).disks},
 	{"idle", "resource usage while idle", ownServers, (*runner).idleUsage},
+	{"density", "resident memory of small hashes, sets, lists, counters and stream entries, compared with Redis 8.8", ownServers, (*runner).density},
 	{"memory", "resident memory per key", largeDataset, (*runner).memory},
 	{"cold", "time to the first write after a full restart", largeDataset, (*runner).cold},
 	{"snapshot", "latency of writes while a snapshot is written", largeDataset, (*runner).snapshot},
