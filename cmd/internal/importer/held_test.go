@@ -88,7 +88,7 @@ func mixedFile(t *testing.T) *bytes.Reader {
 	f.String(key("b:other"), []byte("new"))
 	f.String(rdb.Key{Name: []byte("a:expired"), Expires: 1}, []byte("new"))
 	f.String(key("a:large"), make([]byte, 2*stepSize))
-	f.Set(key("a:corrupt"), 2, func(fn func([]byte) bool) { _ = fn([]byte("twice")) && fn([]byte("twice")) })
+	f.Set(key("a:corrupt"), 2, slices.Values([][]byte{[]byte("twice"), []byte("twice")}))
 	s, id, text := f.Stream(key("a:stream"), 1), rdb.ID{MS: 1}, [][]byte{[]byte("x")}
 	s.Node(&rdb.StreamNode{First: id, Last: id, Total: 1, Fields: text, Entries: []rdb.StreamEntry{{ID: id, Same: true, Items: text}}})
 	s.Head(&rdb.StreamHead{Length: 5, Last: id, First: id, EntriesAdded: 5}, 0)
