@@ -457,6 +457,13 @@ func (q *Queue) Busy() {
 	q.busy = true
 }
 
+// IsBusy reports whether Busy is in effect.
+func (q *Queue) IsBusy() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.busy
+}
+
 // Idle undoes Busy. No proposal expires before the given time, because the time spent applying does
 // not count as time without a leader.
 func (q *Queue) Idle(until time.Time) {

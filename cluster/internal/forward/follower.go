@@ -38,6 +38,7 @@ type Follower struct {
 	linkChanged time.Time         // when link last changed
 	applied     uint64            // applied index at the last Sweep
 	appliedAt   time.Time         // when applied last changed
+	slowAt      time.Time         // when Sweep last found a slow entry being applied
 	closed      error             // error for new proposals after Close
 }
 
@@ -49,6 +50,8 @@ type Options struct {
 	Await func(ctx context.Context, index uint64) error
 	// Trace, if set, returns the trace of the entry being completed.
 	Trace func() *api.Trace
+	// Applying, if set, reports whether this node is applying an entry.
+	Applying func() bool
 	// Version returns the cluster version.
 	Version func() uint64
 	// LeaderWait is how long an unsent proposal waits for a leader. OutcomeWait is how long a sent
@@ -376,9 +379,16 @@ func (f *Follower) failIf(match func(*group) bool, err error) {
 // Sweep times out proposals and flushes key accesses. Call it several times a second with the
 // applied index.
 func (f *Follower) Sweep(now time.Time, applied uint64) {
+	applying := f.o.Applying != nil && f.o.Applying()
 	f.mu.Lock()
 	if applied != f.applied {
 		f.applied, f.appliedAt = applied, now
+	} else if applying {
+		f.slowAt = now
+	}
+	linkWait := f.o.LeaderWait
+	if now.Sub(f.slowAt) <= linkWait { // a new feed's fence waits behind the slow entry, although there is a leader
+		linkWait = max(linkWait, f.o.OutcomeWait)
 	}
 	unlinked, lost, uses := f.link == nil && len(f.queue)+len(f.sent) > 0, f.linkChanged, len(f.keyAccesses) > 0
 	stalled := f.numDue > 0 && now.Sub(f.appliedAt) > f.o.OutcomeWait
@@ -386,8 +396,8 @@ func (f *Follower) Sweep(now time.Time, applied uint64) {
 	if uses {
 		f.signal()
 	}
-	if unlinked && now.Sub(lost) > f.o.LeaderWait {
-		f.failIf(func(g *group) bool { return f.link == nil && !g.sent && now.Sub(g.since) > f.o.LeaderWait }, api.ErrNoLeader)
+	if unlinked && now.Sub(lost) > linkWait {
+		f.failIf(func(g *group) bool { return f.link == nil && !g.sent && now.Sub(g.since) > linkWait }, api.ErrNoLeader)
 	}
 	if unlinked && now.Sub(lost) > f.o.OutcomeWait {
 		f.failIf(func(g *group) bool { return f.link == nil && g.sent }, api.ErrUnknownOutcome)

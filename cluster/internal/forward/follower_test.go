@@ -203,3 +203,32 @@ func TestNothingFollowsAnUnservedCommand(t *testing.T) {
 		wantEmpty(t, f)
 	}
 }
+
+// A follower's first write needs a fence, which a long script delays.
+func TestUnsentProposalOutwaitsSlowEntry(t *testing.T) {
+	for _, tt := range []struct {
+		name            string
+		applying, fails int // seconds after the proposal
+	}{
+		{"no entry", 0, 3},
+		{"slow entry", 5, 8},
+		{"endless entry", 100, 10},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			second := 0
+			f := NewFollower(Options{
+				Applying:   func() bool { return second <= tt.applying },
+				LeaderWait: 2500 * time.Millisecond, OutcomeWait: 9500 * time.Millisecond,
+			})
+			var got error
+			f.Submit([]api.Proposal{{Done: func(_ []byte, err error) { got = err }}})
+			for start := time.Now(); got == nil && second < 20; {
+				second++
+				f.Sweep(start.Add(time.Duration(second)*time.Second), 0)
+			}
+			if !errors.Is(got, api.ErrNoLeader) || second != tt.fails {
+				t.Errorf("got %v after %d s, want %v after %d s", got, second, api.ErrNoLeader, tt.fails)
+			}
+		})
+	}
+}
