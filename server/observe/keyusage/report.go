@@ -37,7 +37,7 @@ type Key struct {
 	Uses    []Use    `json:"uses,omitempty"`
 }
 
-// Status says whether a key can be removed.
+// Status is the verdict on removing a key.
 type Status string
 
 // The statuses. Only Unused permits a removal.
