@@ -17,15 +17,12 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-// startLoading starts a stopped node and blocks its snapshot load until finish is called. It takes
-// a file lease, which blocks other processes in open; see fcntl(2).
+// startLoading starts a stopped node and blocks the loading of its stores until finish is called. It takes
+// a file lease, which blocks other processes in open; see fcntl(2). A snapshot would not do, because the
+// node checks its key before it listens.
 func startLoading(t *testing.T, n *proc.Node) (finish func()) {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*"))
-	if err != nil || len(paths) != 1 {
-		t.Fatalf("snapshots: %v, %v", paths, err)
-	}
-	file, err := os.Open(paths[0])
+	file, err := os.Open(filepath.Join(n.Dir, "vote.db"))
 	proc.Must(t, err)
 	t.Cleanup(func() { file.Close() })
 	fcntl := func(what, arg uintptr) uintptr {
@@ -37,7 +34,7 @@ func startLoading(t *testing.T, n *proc.Node) (finish func()) {
 	}
 	fcntl(syscall.F_SETLEASE, syscall.F_WRLCK)
 	n.Start()
-	proc.Eventually(t, proc.Timeout, "node opens its snapshot", func() error {
+	proc.Eventually(t, proc.Timeout, "node opens its stores", func() error {
 		if fcntl(syscall.F_GETLEASE, 0) == syscall.F_WRLCK {
 			return errors.New("the lease is not asked for")
 		}
