@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
+	"github.com/raftkv/raftkv/fsm/entry"
 )
 
 // Members take snapshots one after another, the leader last.
@@ -130,11 +131,16 @@ func TestSnapshotAfterSlowEntries(t *testing.T) {
 	tn.addr = "127.0.0.1:0"
 	tn.snapshotPolicy = &snapshot.Policy{MinBytes: 1 << 20, MaxBytes: 1 << 20, Idle: 1 << 20, Tick: time.Millisecond, BytesPerSecond: 100 << 20}
 	tn.run(t, "n1")
-	if _, err := tn.do(0, [][]byte{[]byte("EVAL"), []byte("for i = 1, 5e7 do end"), []byte("0")}); err != nil {
-		t.Fatal(err)
+	var script api.Trace // other entries can follow the script before its reply arrives
+	done := make(chan error, 1)
+	tn.Submit([]api.Proposal{{
+		Proposal: entry.Proposal{Commands: []entry.Command{{Args: [][]byte{[]byte("EVAL"), []byte("for i = 1, 5e7 do end"), []byte("0")}}}},
+		Proto:    2, Trace: &script, Done: func(_ []byte, err error) { done <- err },
+	}})
+	if err := <-done; err != nil || script.Index == 0 {
+		t.Fatalf("the script has index %d, %v", script.Index, err)
 	}
-	script := tn.machine.Applied().Index
-	eventually(t, "a snapshot after the script", func() bool { return tn.Status(t.Context()).SnapshotIndex >= script })
+	eventually(t, "a snapshot after the script", func() bool { return tn.Status(t.Context()).SnapshotIndex >= script.Index })
 }
 
 // The statistics that schedule the next snapshot are correct after an installed snapshot and after
