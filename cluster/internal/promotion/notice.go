@@ -119,8 +119,15 @@ func (n *Notifier) notify(m system.OldMember) {
 		peer, response, err = n.Trans.CallAddr(ctx, addr, rpc.KindNotice, request)
 		return response, err
 	}
-	retired, err := TopicNotice.Call(ctx, call, m.Raft, n.noticeFor(m))
-	if err == nil && peer.ID == m.ID && (retired || peer.Cluster == n.Machine.ClusterID()) {
+	var retired bool
+	var err error
+	self, _ := n.Machine.Member(n.State.ID)
+	done := hasBecome(m, self) // a node cannot call itself
+	if !done {
+		retired, err = TopicNotice.Call(ctx, call, m.Raft, n.noticeFor(m))
+		done = err == nil && peer.ID == m.ID && (retired || peer.Cluster == n.Machine.ClusterID())
+	}
+	if done {
 		if err = n.Proposer.ProposeSystem(ctx, system.NoticeDone(m)); err == nil {
 			n.Log.Info("a member of the old cluster has acknowledged the promotion", "member", m.ID, "retired", retired)
 		}
@@ -128,6 +135,11 @@ func (n *Notifier) notify(m system.OldMember) {
 	if err != nil {
 		n.Log.Debug("cannot notify a member of the old cluster; retrying", "member", m.ID, "error", err)
 	}
+}
+
+// hasBecome reports whether an old member has joined the new cluster as member. The ID alone may have been reused.
+func hasBecome(old system.OldMember, member system.Member) bool {
+	return old.ID == member.ID && (old.Raft == member.Raft || old.NewDir != "" && old.NewDir == member.Dir)
 }
 
 func (n *Notifier) noticeFor(m system.OldMember) Notice {

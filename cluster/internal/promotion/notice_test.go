@@ -66,3 +66,22 @@ func TestSupersedes(t *testing.T) {
 		}
 	}
 }
+
+// A leader may find itself among the pending members, if it was elected before its acknowledgment was logged.
+func TestHasBecome(t *testing.T) {
+	leader := system.Member{ID: "west3", Raft: "west3:8000", Dir: "new"}
+	for _, tt := range []struct {
+		name string
+		old  system.OldMember
+		want bool
+	}{
+		{"at the same address", system.OldMember{ID: "west3", Raft: "west3:8000"}, true},
+		{"a learner that has moved", system.OldMember{ID: "west3", Raft: "10.0.0.3:8000", NewDir: "new"}, true},
+		{"an old voter whose ID was reused", system.OldMember{ID: "west3", Raft: "east3:8000"}, false},
+		{"another member", system.OldMember{ID: "west1", Raft: "west3:8000"}, false},
+	} {
+		if got := hasBecome(tt.old, leader); got != tt.want {
+			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
