@@ -24,7 +24,9 @@ type realCopy struct {
 func (to *realCopy) ask(db int, args [][]byte) []byte {
 	if db != to.db {
 		to.db = db
-		to.ask(db, words("SELECT "+strconv.Itoa(db)))
+		if reply := to.ask(db, words("SELECT "+strconv.Itoa(db))); reply[0] == '-' {
+			to.t.Fatalf("SELECT %d: %s", db, reply)
+		}
 	}
 	reply, err := to.conn.Do(args)
 	if err != nil {
@@ -48,7 +50,8 @@ func (to *realCopy) apply(c *backlog.Change, args [][]byte) error {
 func TestEffectsMakeACopyOnRedis(t *testing.T) {
 	for i, ref := range []*realredis.Reference{realredis.Former, realredis.Followed, realredis.Redis74, realredis.Redis8} {
 		t.Run(ref.Name, func(t *testing.T) {
-			to := &realCopy{t: t, conn: ref.Run(t).Client(t), refs: ref == realredis.Redis8}
+			server := ref.Run(t, "--databases", "128") // a generated log may raise the setting
+			to := &realCopy{t: t, conn: server.Client(t), refs: ref == realredis.Redis8}
 			timed := to.refs || ref == realredis.Redis74
 			for seed := range effectSeeds(tier.Size(1, 5)) {
 				to.ask(0, words("FLUSHALL"))
