@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -151,25 +152,31 @@ func TestFinalizingEvictsNothing(t *testing.T) {
 	_, err := pipe.Exec(ctx)
 	proc.Must(t, err)
 	awaitReply(t, n, "expires=0,", "INFO", "keyspace")
-	dataset := func() string { return n.Client().InfoMap(ctx, "memory").Item("Memory", "used_memory_dataset") }
+	dataset := func() int {
+		size, err := strconv.Atoi(n.Client().InfoMap(ctx, "memory").Item("Memory", "used_memory_dataset"))
+		proc.Must(t, err)
+		return size
+	}
 	keys, size := n.MustDo("DBSIZE"), dataset()
-	n.MustDo("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", size)
+	limit := size
+	n.MustDo("CONFIG", "SET", "maxmemory-policy", "allkeys-lru", "maxmemory", limit)
 	check := func(when string) {
 		t.Helper()
 		n.MustDo("DEL", "absent") // an entry, in which the leader could evict
 		if gotKeys, gotSize := n.MustDo("DBSIZE"), dataset(); gotKeys != keys || gotSize != size {
-			t.Fatalf("%s: %d keys of %s bytes, want %d of %s", when, gotKeys, gotSize, keys, size)
+			t.Fatalf("%s: %d keys of %d bytes, want %d of %d", when, gotKeys, gotSize, keys, size)
 		}
 	}
 	restartWith(n, "")
 	check("with the new binary")
 	n.MustDo("RAFT.UPGRADE")
+	size = min(dataset(), limit) // small collections count for less
 	check("finalized")
 	n.MustDo("RAFT.SNAPSHOT")
 	restartWith(n, "")
 	check("reloaded")
 
-	n.MustDo("SET", "more", strings.Repeat("x", 1000))
+	n.MustDo("SET", "more", strings.Repeat("x", limit-size+1000))
 	n.MustDo("DEL", "absent")
 	if replyLacks(n, "evicted_keys:0", "INFO", "stats") == nil {
 		t.Error("the cache was not full")
