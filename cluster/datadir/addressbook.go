@@ -117,8 +117,8 @@ func (b *AddressBook) Learn(id, addr string) {
 	}
 }
 
-// Members returns the cached member list and reports whether it is newer than the state at the
-// given applied index.
+// Members returns the cached member list, which the caller must not change, and reports whether it is
+// newer than the state at the given applied index.
 func (b *AddressBook) Members(index uint64) (members []system.Member, newer bool) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()

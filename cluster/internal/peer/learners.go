@@ -92,7 +92,7 @@ func (p *Monitor) recordRecoveryAges(from string, began time.Time, ages map[stri
 	if len(ages) == 0 && !p.points.any() {
 		return
 	}
-	learners := slices.DeleteFunc(p.Members(), func(m system.Member) bool { return !m.Learner || m.ID == p.State.ID })
+	learners := slices.DeleteFunc(slices.Clone(p.Members()), func(m system.Member) bool { return !m.Learner || m.ID == p.State.ID })
 	p.points.mu.Lock()
 	defer p.points.mu.Unlock()
 	if p.points.byDir == nil {

@@ -44,7 +44,7 @@ type Monitor struct {
 	Lifecycle     Lifecycle
 	SnapshotState func() SnapshotState
 	CloneGuard    *cloneguard.Guard
-	Members       func() []system.Member   // the newest known, even while the log is replayed
+	Members       func() []system.Member   // the newest known, even while the log is replayed; read-only
 	RecoveryPoint func() api.RecoveryPoint // this node's own
 	// DropFeeds closes the leader's proposal and pub/sub streams to the nodes that match the
 	// predicate.
