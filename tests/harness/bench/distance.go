@@ -43,12 +43,16 @@ func (r *runner) distance(ctx context.Context) (err error) {
 			clusters = append(clusters, distantCluster{c, build, roundTrip})
 		}
 	}
-	for round := range r.turns {
-		near := map[string]float64{} // by build
+	for round := range r.turns { // first, because an idle node writes a snapshot seconds after a large load
 		for _, c := range clusters {
 			if err := r.measureLatencies(ctx, c, round); err != nil {
 				return err
 			}
+		}
+	}
+	for round := range r.turns {
+		near := map[string]float64{} // by build
+		for _, c := range clusters {
 			rate, err := r.measureStream(ctx, c)
 			if err != nil {
 				return err
