@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 
 	"github.com/google/uuid"
 
@@ -185,6 +186,8 @@ func (d *Dir) CheckLock() error { return logstore.CheckSameFile(d.File(LockFile)
 // Close releases the lock and closes the directory.
 func (d *Dir) Close() {
 	if d.lock != nil {
+		// Closing alone would keep the lock until a concurrent CheckLock returns.
+		_ = syscall.Flock(int(d.lock.Fd()), syscall.LOCK_UN)
 		d.lock.Close()
 	}
 	d.root.Close()
