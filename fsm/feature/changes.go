@@ -32,6 +32,9 @@ var changes = []struct {
 	{SubkeyEvents, "enables the notification classes of Redis 8.8"},
 	{Regions, "keeps clients away from the distant learners of other groups"},
 	{Origins, "lets every node's audit log name the client behind a change"},
+	{Documents, "enables JSON documents"},
+	{Probabilistic, "enables Bloom filters and the other probabilistic types"},
+	{Search, "enables search indexes"},
 }
 
 // Changes lists what a cluster gains by rising from one version to another.

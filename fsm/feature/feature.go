@@ -126,3 +126,11 @@ const (
 	SubkeyEvents  = 13 // notify-keyspace-events accepts the letters o, c, a, S, T, I and V
 	Regions       = 13 // the slot map marks learners in another region
 )
+
+// The features of Redis's modules in version 13.
+const (
+	Documents        = 13 // the JSON type
+	Probabilistic    = 13 // Bloom and cuckoo filters, count-min sketches, top-k lists and t-digests
+	Search           = 13 // the definitions of search indexes
+	ModuleCategories = 13 // ACL rules may name the categories of these commands
+)

@@ -6,7 +6,11 @@ import "strings"
 // redis/src/server.c:addReplyCommandDocs (7.0).
 func WriteDocs(w Reply, c *Command) {
 	args := c.Arguments()
-	texts := [][2]string{{"summary", c.Summary}, {"since", c.Since}, {"group", string(c.Group)}, {"complexity", c.Cost}}
+	group, module := string(c.Group), c.Group.Module()
+	if module != "" {
+		group = "module"
+	}
+	texts := [][2]string{{"summary", c.Summary}, {"since", c.Since}, {"group", group}, {"complexity", c.Cost}, {"module", module}}
 	n := 0
 	for _, t := range texts {
 		if t[1] != "" {

@@ -11,13 +11,6 @@ var families = []struct {
 	what  string
 	names []string
 }{
-	{"JSON documents", []string{"JSON."}},
-	{"search indexes", []string{"FT.", "_FT."}},
-	{"Bloom filters", []string{"BF."}},
-	{"cuckoo filters", []string{"CF."}},
-	{"count-min sketches", []string{"CMS."}},
-	{"top-k lists", []string{"TOPK."}},
-	{"t-digests", []string{"TDIGEST."}},
 	{"time series", []string{"TS."}},
 	{"vector sets", strings.Fields("VADD VCARD VDIM VEMB VGETATTR VINFO VISMEMBER VLINKS VRANDMEMBER VRANGE VREM VSETATTR VSIM")},
 	{"arrays", strings.Fields("ARCOUNT ARDEL ARDELRANGE ARGET ARGETRANGE ARGREP ARINFO ARINSERT ARLASTITEMS ARLEN ARMGET ARMSET " +

@@ -15,6 +15,7 @@ var keyFlagNames = [...]string{
 var categoryNames = [...]string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
 	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
+	"json", "bloom", "cuckoo", "cms", "topk", "tdigest", "search",
 }
 
 // groupCategories maps a group to its implied ACL category. The server, cluster and raft groups
@@ -23,10 +24,31 @@ var groupCategories = map[Group]Categories{
 	Bitmap: CatBitmap, Connection: CatConnection, Generic: CatKeyspace, Geo: CatGeo, Hash: CatHash,
 	HyperLogLog: CatHyperLogLog, List: CatList, PubSubGroup: CatPubSub, Scripting: CatScripting, SetGroup: CatSet,
 	SortedSet: CatSortedSet, Stream: CatStream, String: CatString, Transactions: CatTransaction,
+	JSON: CatJSON, Bloom: CatBloom, Cuckoo: CatCuckoo, CMS: CatCMS, TopK: CatTopK, TDigest: CatTDigest, Search: CatSearch,
+}
+
+// Names of Redis's modules, as MODULE LIST shows them.
+const (
+	JSONModule   = "ReJSON"
+	BloomModule  = "bf"
+	SearchModule = "search"
+)
+
+// Module returns the name of the module that implements the group in Redis, or "" for a core group.
+func (g Group) Module() string {
+	switch g {
+	case JSON:
+		return JSONModule
+	case Bloom, Cuckoo, CMS, TopK, TDigest:
+		return BloomModule
+	case Search:
+		return SearchModule
+	}
+	return ""
 }
 
 // FlagNames returns the flags as COMMAND INFO shows them, in Redis's order. They include
-// the derived ones: "write", "readonly" and "movablekeys".
+// the derived ones: "write", "readonly", "module" and "movablekeys".
 func (c *Command) FlagNames() []string {
 	var names []string
 	if !c.isContainer() && !c.Unmarked {
@@ -37,7 +59,11 @@ func (c *Command) FlagNames() []string {
 			names = append(names, "readonly")
 		}
 	}
-	names = appendBits(names, uint64(c.Flags), flagNames[:])
+	names = appendBits(names, uint64(c.Flags&DenyOOM), flagNames[:])
+	if c.Group.Module() != "" {
+		names = append(names, "module")
+	}
+	names = appendBits(names, uint64(c.Flags&^DenyOOM), flagNames[:])
 	if c.MovableKeys() {
 		names = append(names, "movablekeys")
 	}
@@ -73,6 +99,9 @@ func (c *Command) ACL() Categories {
 		case c.Kind == Read && cats&CatScripting == 0:
 			cats |= CatRead
 		}
+	}
+	if c.Group.Module() != "" {
+		return cats
 	}
 	for _, imply := range [...]struct {
 		flag Flags

@@ -101,6 +101,18 @@ const (
 	RaftGroup Group = "raft"
 )
 
+// Groups of the commands that Redis implements in modules; see Group.Module. As in Redis, their
+// flags imply no ACL category: a command is in @fast or @slow only if it declares so.
+const (
+	JSON    Group = "json"
+	Bloom   Group = "bf"
+	Cuckoo  Group = "cf"
+	CMS     Group = "cms"
+	TopK    Group = "topk"
+	TDigest Group = "tdigest"
+	Search  Group = "search"
+)
+
 // Flags are the command flags of COMMAND INFO, except "write", "readonly" and
 // "movablekeys", which are derived.
 type Flags uint32
@@ -203,4 +215,14 @@ const (
 	CatConnection
 	CatTransaction
 	CatScripting
+	CatJSON
+	CatBloom
+	CatCuckoo
+	CatCMS
+	CatTopK
+	CatTDigest
+	CatSearch
 )
+
+// ModuleCategories are the categories that Redis's modules add.
+const ModuleCategories = CatJSON | CatBloom | CatCuckoo | CatCMS | CatTopK | CatTDigest | CatSearch
