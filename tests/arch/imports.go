@@ -66,6 +66,8 @@ var rules = []rule{
 	{"fsm/keyspace", with(structures, "fsm/entry", "fsm/internal/dict", "fsm/backlog", "fsm/workmem", "resp")},
 	{"fsm/internal/geo", []string{"fsm/lua/libm"}},
 	{"fsm/workmem", nil},
+	{"fsm/schema/expr", nil},
+	{"fsm/schema", []string{"fsm/schema/expr", "resp"}},
 	{"fsm/rdb", []string{"fsm/workmem"}},
 	{"fsm/internal/cfloat", []string{"resp"}},
 	{"fsm/command", with(structures, "fsm/keyspace", "fsm/script", "resp", "resp/spec")},

@@ -1,0 +1,87 @@
+// Package schema holds the replicated part of search: index definitions, aliases and settings.
+//
+// It parses FT.CREATE and FT.ALTER into a [Definition], and keeps definitions in an immutable [Catalog]. It knows
+// nothing of keys, documents or the indexes that each node derives from the definitions.
+//
+// What the parser accepts is replicated behavior, so a new option needs a new cluster version.
+package schema
+
+import "strings"
+
+// KeyType is the type of the keys that an index covers.
+type KeyType uint8
+
+// The key types.
+const (
+	Hash KeyType = iota
+	JSON
+)
+
+var keyTypeNames = []string{Hash: "HASH", JSON: "JSON"}
+
+// String returns the argument of ON that selects t.
+func (t KeyType) String() string { return keyTypeNames[t] }
+
+// DefaultLanguage is the language of an index that names none.
+const DefaultLanguage = "english"
+
+// defaultStopWords is sorted.
+var defaultStopWords = []string{
+	"a", "an", "and", "are", "as", "at", "be", "but", "by", "for", "if", "in", "into", "is", "it", "no", "not", "of", "on",
+	"or", "such", "that", "the", "their", "then", "there", "these", "they", "this", "to", "was", "will", "with",
+}
+
+// A Definition describes one index. It is immutable once it is in a Catalog. Indexes cover database 0 only.
+type Definition struct {
+	Name string
+	// Revision changes with every change to the definition. Within the history of a catalog, no two different
+	// definitions have the same revision, unless one of them was rolled back.
+	Revision uint64
+
+	On       KeyType
+	Prefixes []string // never empty; the prefix "" matches every key
+	Filter   string   // an expression of package expr that documents must satisfy, or ""
+
+	Language      string  // in lowercase
+	LanguageField string  // the hash field or JSON path that overrides Language, or ""
+	Score         float64 // the documents' default score, from 0 to 1
+	ScoreField    string  // the hash field or JSON path that overrides Score, or ""
+
+	StopWords       []string // in lowercase and sorted; the default list unless CustomStopWords is set
+	CustomStopWords bool
+
+	NoOffsets     bool // no term positions, and thus no phrase queries; implies NoHighlight
+	NoHighlight   bool
+	NoFields      bool // text queries cannot name a field
+	NoFrequencies bool // a term counts once per document
+	MaxTextFields bool // FT.ALTER may go beyond 32 text fields
+
+	Fields   []Field   // FT.ALTER only appends
+	Synonyms []Synonym // sorted by term
+}
+
+// A Synonym lists the groups that a term belongs to. Terms that share a group match each other.
+type Synonym struct {
+	Term   string // in lowercase
+	Groups []string
+}
+
+// Field returns the position in Fields of the field that queries call name, or -1.
+func (d *Definition) Field(name string) int {
+	for i := range d.Fields {
+		if d.Fields[i].Name == name {
+			return i
+		}
+	}
+	return -1
+}
+
+// Covers reports whether key starts with one of the index's prefixes.
+func (d *Definition) Covers(key string) bool {
+	for _, prefix := range d.Prefixes {
+		if strings.HasPrefix(key, prefix) {
+			return true
+		}
+	}
+	return false
+}
