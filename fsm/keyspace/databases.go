@@ -117,6 +117,7 @@ func (s *Space) extraDB(db int, create bool) *database {
 func (s *Space) assign(db int, d *database) {
 	i, _ := s.search(db)
 	s.dbs[i], d.number = d, db
+	s.noteReplaced(db)
 }
 
 // exchange swaps two open databases.
@@ -125,4 +126,5 @@ func (s *Space) exchange(a, b int) {
 	j, _ := s.search(b)
 	s.dbs[i], s.dbs[j] = s.dbs[j], s.dbs[i]
 	s.dbs[i].number, s.dbs[j].number = a, b
+	s.noteReplaced(min(a, b))
 }

@@ -98,6 +98,7 @@ func (d *database) purgePage(garbage span, budget int) int {
 			return false
 		}
 		e := d.space.entryOf(r)
+		d.noteChange(r.Key, e.Type())
 		size := e.Size()
 		budget -= min(max(size, minPurgeCost), maxPurgeCost)
 		d.grow(usage{}.minus(e.usage()))

@@ -72,6 +72,7 @@ type Space struct {
 	classes   Class
 	effects   *Effects
 	accessLog AccessLog
+	watcher   Watcher
 }
 
 type database struct {
@@ -477,6 +478,7 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 		before, was = metaOf(old), typeOf(old)
 		added = added.minus(recordUsage(len(key), old, oldObj))
 	}
+	d.noteChange(key, max(was, c.kind))
 	if s := d.space; s.log.Active() {
 		d.saveTotals()
 		paused := s.beforeReplace(oldObj, c.obj)
@@ -588,6 +590,7 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	d.saveTotals()
 	d.grow(usage{}.minus(old.usage()))
 	before, was = old.meta(), old.Type()
+	d.noteChange(key, was)
 	if s := d.space; s.signals != nil && s.types.rows[was].Signals == SignalStoresAndRemovals && !s.mask.hides(key) {
 		s.signals.add(d.number, key)
 	}

@@ -246,6 +246,9 @@ func (t *Txn) ChangedSilently(key []byte) {
 // recount stores v, the modified value of e, and updates the key's size and version. e must come from the
 // last call of Get.
 func (t *Txn) recount(key []byte, e *Entry, v Value, version uint64) {
+	if t.space.watcher != nil {
+		t.data().noteChange(key, typeOf(e.data))
+	}
 	if e.obj == nil {
 		t.rewrite(key, e.data, v, version)
 		return

@@ -15,10 +15,12 @@ import (
 type Set struct {
 	OnUsers    []func(*system.Users)
 	OnSettings []func(*system.State)
+	OnSystem   []func(*system.State)
 	OnShards   []func(before, after *shard.State)
 	OnNotice   []func(*Notice)
-	OnActions  ActionFunc // may be nil
-	Waiters    Waiters    // may be nil
+	OnActions  ActionFunc       // may be nil
+	Waiters    Waiters          // may be nil
+	Watcher    keyspace.Watcher // may be nil
 
 	OnNotify func(keyspace.Class, []keyspace.Notification) // may be nil
 	Fallback keyspace.Class                                // used until notify-keyspace-events is set cluster-wide
@@ -46,6 +48,9 @@ type Waiters interface {
 // Replaced attaches the callbacks to a keyspace that replaces another, and wakes all blocked clients.
 func (o *Set) Replaced(keys *keyspace.Space, s *system.State) {
 	o.signalAll(s)
+	if keys.SetWatcher(o.Watcher); o.Watcher != nil {
+		o.Watcher.Replaced()
+	}
 	o.attachEvents(keys)
 	o.AttachNotifications(keys, s)
 }
@@ -53,6 +58,11 @@ func (o *Set) Replaced(keys *keyspace.Space, s *system.State) {
 // SystemChanged runs the callbacks that the change from old to next affects. settings is true if the
 // settings differ.
 func (o *Set) SystemChanged(old, next *system.State, settings bool) {
+	if next != old {
+		for _, fn := range o.OnSystem {
+			fn(next)
+		}
+	}
 	if next.Users() != old.Users() {
 		for _, fn := range o.OnUsers {
 			fn(next.Users())

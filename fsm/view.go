@@ -1,0 +1,50 @@
+package fsm
+
+import (
+	"github.com/raftkv/raftkv/fsm/internal/readlock"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+// A View is the state after one log entry, for code that derives node-local data from it. It is safe for concurrent
+// use. Like a read, it delays the next entry briefly and then pins memory, so it must be closed soon.
+type View struct {
+	Keys   *keyspace.Space // read-only
+	System *system.State
+	Index  uint64 // of the entry
+	Now    int64  // log time
+
+	m      *Machine
+	shared *readlock.View[readState]
+}
+
+// OpenView returns the current state. It calls atView, which must be fast, before any later entry is applied.
+// The Watcher has then been notified of exactly the changes that the View includes, and is not running.
+func (m *Machine) OpenView(atView func()) *View {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	atView()
+	shared := m.mu.Enter(m.keys, m.readState())
+	s := shared.State.published
+	return &View{Keys: shared.Keys.Space(), System: s.system, Index: s.at.Index, Now: s.now, m: m, shared: shared}
+}
+
+// Close releases v. Call it once.
+func (v *View) Close() { v.m.mu.Leave(v.shared) }
+
+// SetWatcher sets the Watcher of this keyspace and of those that replace it, or removes it if w is nil.
+func (m *Machine) SetWatcher(w keyspace.Watcher) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.observers.Watcher = w
+	m.keys.SetWatcher(w)
+}
+
+// OnSystem calls fn with the current system state, and again after each entry that changes it. fn must not block or
+// call the Machine.
+func (m *Machine) OnSystem(fn func(*system.State)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.observers.OnSystem = append(m.observers.OnSystem, fn)
+	fn(m.status.load().system)
+}
