@@ -114,6 +114,9 @@ func (n *Node) SetRequiresLogin(required bool) { n.state.RequiresLogin = require
 // Settled reports whether this leader has applied everything acknowledged before its term.
 func (n *Node) Settled() bool { return n.leadership.Settled() }
 
+// EntrySize returns the bytes of proposals that fit into one entry at present.
+func (n *Node) EntrySize() int { return n.proposer.EntrySize() }
+
 // Leader returns the leader and its advertised addresses. self reports whether it is this node; ok
 // is false if no live leader is known.
 func (n *Node) Leader() (m system.Member, self, ok bool) { return n.leadership.Leader() }

@@ -205,3 +205,25 @@ func testOverlapKeepsMaxMemory(t *testing.T) {
 	}
 	clients.Wait()
 }
+
+// One connection's bulk load does not pay a round trip for every MiB.
+func TestDistantEntriesGrow(t *testing.T) { simulate(t, testDistantEntriesGrow) }
+func testDistantEntriesGrow(t *testing.T) {
+	nodes := distantTrio(t, func(*testNode) {})
+	leader := leaderOf(t, nodes)
+	load := slices.Repeat([][]string{{"SET k " + strings.Repeat("x", 200<<10)}}, 40)
+	leader.submitAll(load...)
+	start := time.Now()
+	for _, got := range leader.submitAll(load...) {
+		if want := (outcomeOf{"+OK\r\n", nil}); got != want {
+			t.Fatalf("got %v, want %v", got, want)
+		}
+	}
+	if took := time.Since(start); took > 3*distance {
+		t.Errorf("8 MB took %v, want at most three round trips", took)
+	}
+	must(t, leader.Transfer(background(t), othersOf(nodes, leader)[0].cfg.NodeID))
+	if got := leader.EntrySize(); got != 1<<20 {
+		t.Errorf("a former leader's entry size is %d, want 1 MiB", got)
+	}
+}

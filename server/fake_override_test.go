@@ -38,6 +38,8 @@ func (o *overridable) ReadBarrier(ctx context.Context) (int64, error) {
 	return o.current().ReadBarrier(ctx)
 }
 
+func (o *overridable) EntrySize() int { return o.current().EntrySize() }
+
 func (o *overridable) Settled() bool { return o.current().Settled() }
 
 func (o *overridable) Submit(ps []api.Proposal) { o.current().Submit(ps) }

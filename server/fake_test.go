@@ -182,6 +182,8 @@ func (f *fake) ReadBarrier(context.Context) (int64, error) {
 
 func (f *fake) Settled() bool { return true }
 
+func (f *fake) EntrySize() int { return 1 << 20 }
+
 func (f *fake) FollowerBarrier(context.Context) (int64, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bufio"
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"io"
@@ -10,9 +11,11 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/server/certs"
 )
 
@@ -104,4 +107,59 @@ func TestPlaintextEndsATLSSession(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 	s.dial().roundTrip("EXISTS k\r\n", ":0\r\n")
+}
+
+// corkedConn collects writes while held is set.
+type corkedConn struct {
+	net.Conn
+	held *bytes.Buffer
+}
+
+func (c *corkedConn) Write(b []byte) (int, error) {
+	if c.held != nil {
+		return c.held.Write(b)
+	}
+	return c.Conn.Write(b)
+}
+
+// countingLog counts the calls of Submit.
+type countingLog struct {
+	*fake
+	submits *atomic.Int32
+}
+
+func (l countingLog) Submit(ps []api.Proposal) {
+	l.submits.Add(1)
+	l.fake.Submit(ps)
+}
+
+// Commands that arrive together share a commit even if each has its own TLS record, and an incomplete
+// record does not hold them up.
+func TestTLSRecordsShareACommit(t *testing.T) {
+	s := newTestServer(t)
+	var submits atomic.Int32
+	s.setReplicator(countingLog{s.shared.Replicator.(*overridable).fake, &submits})
+	addr, config := listenTLS(t, s)
+	socket := &corkedConn{Conn: dialTLS(t, addr, config).conn.(*tls.Conn).NetConn()}
+	c := &client{t: t, conn: tls.Client(socket, config)}
+	c.roundTrip("PING\r\n", "+PONG\r\n")
+
+	const commands = 200
+	socket.held = new(bytes.Buffer)
+	for range commands + 1 {
+		c.send("SET k v\r\n")
+	}
+	records := socket.held.Bytes()
+	last := len(records) - 1
+	if _, err := socket.Conn.Write(records[:last]); err != nil {
+		t.Fatal(err)
+	}
+	c.expect(strings.Repeat("+OK\r\n", commands))
+	if got := submits.Load(); got > 3 {
+		t.Errorf("%d commands took %d commits, want at most 3", commands, got)
+	}
+	if _, err := socket.Conn.Write(records[last:]); err != nil {
+		t.Fatal(err)
+	}
+	c.expect("+OK\r\n")
 }

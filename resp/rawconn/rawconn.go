@@ -19,6 +19,10 @@ type Conn struct {
 	*net.TCPConn
 	raw     syscall.RawConn
 	in, out transfer
+
+	// Used only by the reading goroutine.
+	noWait  bool
+	drained bool // the last Read did not fill its buffer
 }
 
 // transfer is the state of a Read or Write in progress.
@@ -54,9 +58,30 @@ func (c *Conn) Read(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
+	if c.noWait {
+		return c.readArrived(b)
+	}
 	n, err := c.in.run(b, c.raw, syscall.RawConn.Read)
-	if n == 0 && err == nil {
+	if c.drained = n < len(b); n == 0 && err == nil {
 		return 0, io.EOF
+	}
+	return n, c.opError("read", err)
+}
+
+// SetNoWait sets whether Read fails with syscall.EAGAIN instead of waiting for data. crypto/tls treats
+// that error as temporary. Only the reading goroutine may call SetNoWait.
+func (c *Conn) SetNoWait(noWait bool) { c.noWait = noWait }
+
+// readArrived is Read without waiting. It saves the system call if the last read emptied the socket.
+func (c *Conn) readArrived(b []byte) (int, error) {
+	if c.drained {
+		return 0, syscall.EAGAIN
+	}
+	n, err := c.in.run(b, c.raw, func(raw syscall.RawConn, try func(uintptr) bool) error {
+		return raw.Control(func(fd uintptr) { try(fd) })
+	})
+	if c.drained = n < len(b); n == 0 && err == nil { // the next Read finds an end of file again
+		return 0, syscall.EAGAIN
 	}
 	return n, c.opError("read", err)
 }

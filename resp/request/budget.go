@@ -92,6 +92,25 @@ func (p *Reservation) Resize(bytes int64) bool {
 	return true
 }
 
+// GrowIfSpare is like Resize, for memory that the caller can do without. It evicts no connection, and
+// leaves three quarters of the Budget to large commands.
+func (p *Reservation) GrowIfSpare(bytes int64) bool {
+	if p == nil {
+		return true
+	}
+	r := p.budget
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	u := r.usages[p]
+	if p.evicted || r.used-u.bytes+bytes > r.limit/4 {
+		return false
+	}
+	r.used += bytes - u.bytes
+	u.bytes = bytes
+	r.usages[p] = u
+	return true
+}
+
 // Oversized reports whether the Resize that has just failed would fail even without the other reservations.
 func (p *Reservation) Oversized() bool { return p != nil && p.oversized }
 

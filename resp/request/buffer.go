@@ -85,6 +85,8 @@ func (r *Reader) grow(keep bool) bool {
 		size = minBufferSize
 	case unread*2 > size:
 		size = r.largerSize(unread)
+	case charged && r.isStreaming():
+		size = r.streamingSize()
 	case size > maxRetainedBuffer && unread < size/4: // a large command was consumed or discarded
 		size = max(busyBufferSize, 2*unread)
 	case r.filled && size < r.maxBusySize():
@@ -108,6 +110,22 @@ func (r *Reader) grow(keep bool) bool {
 	r.start = 0
 	r.publishSize()
 	return true
+}
+
+// isStreaming reports whether the source makes good use of a buffer that only Limits.MaxPipeline allows.
+func (r *Reader) isStreaming() bool {
+	size := cap(r.buf)
+	return size >= maxPipelineBytes && size <= r.maxPipeline && len(r.buf) > size/4 && !r.skipping
+}
+
+// streamingSize returns the next size of such a buffer, which doubles while reads fill it.
+func (r *Reader) streamingSize() int {
+	size := min(2*cap(r.buf), r.maxPipeline)
+	if !r.filled || size == cap(r.buf) || !r.reservation.GrowIfSpare(int64(size-maxRetainedBuffer)) {
+		return cap(r.buf)
+	}
+	r.large = true
+	return size
 }
 
 // reserve charges a buffer of the given size to the reservation and reports whether it fits. The

@@ -51,6 +51,9 @@ type Limits struct {
 	// means no limit. Next fails as soon as the declared size exceeds it, whereas Redis waits for
 	// the bytes to arrive.
 	MaxQuery int64
+	// MaxPipeline, if above 1 MiB, lets Next return up to that many bytes of commands for a source that
+	// keeps the buffer full, as long as the Budget has memory to spare.
+	MaxPipeline int
 	// Unauthenticated applies Redis's lower limits for clients that have not authenticated.
 	Unauthenticated bool
 }
@@ -63,7 +66,7 @@ const (
 	minBufferSize       = 4 * 1024
 	busyBufferSize      = 64 * 1024   // a larger buffer is freed unless it was well used
 	maxRetainedBuffer   = 1024 * 1024 // a larger buffer is freed once it is empty
-	maxPipelineBytes    = 1024 * 1024
+	maxPipelineBytes    = 1024 * 1024 // unless Limits.MaxPipeline is higher
 	maxPipelineCommands = 4096
 	maxUnread           = 1024 * 1024 // bytes that Fill may buffer
 )
@@ -93,6 +96,7 @@ type Reader struct {
 	arena       *arena          // backs the frames; nil after Recycle
 	filled      bool            // the last read filled the buffer, so it should grow
 	lastUsed    int             // bytes in the buffer when it was last emptied
+	maxPipeline int             // Limits.MaxPipeline of the last Next
 	abandoned   bool            // buf must not be overwritten; see Abandon
 	reservation *Reservation    // accounts for buffer space above maxRetainedBuffer; nil means unlimited
 	large       bool            // the reservation is not empty
@@ -131,6 +135,7 @@ func (r *Reader) Next(lim Limits) ([]Frame, error) {
 	r.Recycle()
 	r.shrink()
 	r.reserve(cap(r.buf))
+	r.maxPipeline = lim.MaxPipeline
 	for {
 		frames, err := r.parseFrames(lim)
 		if len(frames) > 0 && r.large && !r.reservation.Pin() {
@@ -199,7 +204,7 @@ func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
 	}
 	a, size := arenas.Get().(*arena), 0
 	r.arena = a
-	for len(a.frames) < maxPipelineCommands && size < maxPipelineBytes {
+	for len(a.frames) < maxPipelineCommands && size < max(lim.MaxPipeline, maxPipelineBytes) {
 		var f Frame
 		if !r.parseWhole(&lim, &f) {
 			next, ok, err := r.parseFrame(lim)

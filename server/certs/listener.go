@@ -64,7 +64,8 @@ func (p *Port) Accept() (net.Conn, error) {
 	if p.tls == nil {
 		return &plainConn{Conn: rawconn.New(c), port: p}, nil
 	}
-	return &Conn{Conn: tls.Server(rawconn.New(c), p.tls), tcp: c, port: p}, nil
+	raw := rawconn.New(c)
+	return &Conn{Conn: tls.Server(raw, p.tls), raw: raw, tcp: c, port: p}, nil
 }
 
 // plainConn is a client connection without TLS.
@@ -102,6 +103,7 @@ var errWrongProtocol = errors.New("TLS on a plaintext port, or plaintext on a TL
 // Conn is a client connection with TLS.
 type Conn struct {
 	*tls.Conn
+	raw  *rawconn.Conn
 	tcp  *net.TCPConn
 	port *Port
 	once sync.Once
@@ -122,6 +124,20 @@ func (c *Conn) Read(b []byte) (int, error) {
 		return 0, err
 	}
 	return c.Conn.Read(b)
+}
+
+// ReadArrived reads the records that have arrived completely, without waiting. It must follow a
+// successful Read, which returns at most one record. An error is left for the next Read.
+func (c *Conn) ReadArrived(b []byte) (n int) {
+	c.raw.SetNoWait(true)
+	defer c.raw.SetNoWait(false)
+	for n < len(b) {
+		read, err := c.Conn.Read(b[n:])
+		if n += read; err != nil {
+			break
+		}
+	}
+	return n
 }
 
 // Write implements net.Conn.

@@ -31,6 +31,8 @@ type ReaderConfig struct {
 	Buffers  *Budget         // may be nil
 	Gate     *InputGate
 	Stopping context.Context // canceled when shutdown begins
+	// EntrySize returns the bytes that fit into one log entry, and so are worth reading at once. It may be nil.
+	EntrySize func() int
 }
 
 // A Reader reads commands from one client. Only the goroutine that serves the client may use it,
@@ -94,6 +96,7 @@ func (r *Reader) Next(unauthenticated bool) ([]request.Frame, error) {
 			MaxBulk:         r.cfg.Settings.MaxBulk.Load(),
 			MaxCommand:      r.cfg.Settings.MaxCommand.Load(),
 			MaxQuery:        r.cfg.Settings.MaxQuery.Load(),
+			MaxPipeline:     r.maxPipeline(),
 			Unauthenticated: unauthenticated,
 		})
 		r.inNext = false
@@ -108,6 +111,14 @@ func (r *Reader) Next(unauthenticated bool) ([]request.Frame, error) {
 		}
 		r.hasDeadline = true // woken, or the timeout setting changed
 	}
+}
+
+// maxPipeline returns request.Limits.MaxPipeline.
+func (r *Reader) maxPipeline() int {
+	if !r.wasLarge || r.cfg.EntrySize == nil || r.cfg.Gate.aboveThirds(1) {
+		return 0
+	}
+	return r.cfg.EntrySize()
 }
 
 // EndPipeline recycles the argument slices of the frames that Next returned.
@@ -209,57 +220,5 @@ func (r *Reader) received(n int) {
 		if r.cfg.Stopping.Err() != nil { // the new deadline may have overwritten the wake-up
 			r.Wake()
 		}
-	}
-}
-
-// source adapts a Reader's connection to request.LazyReader, for the parser to read from.
-type source Reader
-
-func (s *source) Read(b []byte) (int, error) {
-	n, err := s.nc.Read(b)
-	if s.encrypted && 2*n > s.tlsMemory.Bytes() { // a read returns at most one record
-		s.tlsMemory.Set(2 * n)
-	}
-	s.awaitMemory(n == len(b) && (s.parser.Buffered()+n > len(s.first) || s.wasLarge)) // see readFirstByte
-	(*Reader)(s).received(n)
-	return n, err
-}
-
-func (s *source) ReadLazy(buffers request.BufferSource) (n int, ok bool, err error) {
-	if s.encrypted {
-		n, err = s.readFirstByte(buffers)
-		return n, true, err
-	}
-	if s.socket == nil {
-		return 0, false, nil
-	}
-	if s.wasLarge && s.inNext {
-		buffers.Put()
-		if err := s.socket.awaitReadable(); err != nil {
-			return 0, true, err
-		}
-		s.awaitMemory(true)
-		(*Reader)(s).Touch() // the wait is not idle time
-	}
-	n, err = s.socket.read(buffers)
-	s.awaitMemory(n > 0 && !s.wasLarge && n == len(buffers.Get()))
-	(*Reader)(s).received(n)
-	return n, true, err
-}
-
-// readFirstByte waits for TLS input without a buffer. crypto/tls keeps the rest of the record, so the
-// next read needs no system call.
-func (s *source) readFirstByte(buffers request.BufferSource) (int, error) {
-	buffers.Put()
-	if n, err := s.Read(s.first[:]); n == 0 {
-		return 0, err
-	}
-	return copy(buffers.Get(), s.first[:]), nil
-}
-
-// awaitMemory waits at the InputGate if Next is about to take a larger buffer.
-func (s *source) awaitMemory(grows bool) {
-	if grows && s.inNext && s.leaveGate == nil {
-		s.leaveGate = s.cfg.Gate.enter(s.ctx)
 	}
 }

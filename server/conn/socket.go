@@ -69,6 +69,12 @@ func (s *socketReader) tryRead(fd uintptr) bool {
 	return true
 }
 
+// readArrived reads without waiting. It ignores errors, after which the next read fails too.
+func (s *socketReader) readArrived(b []byte) (n int) {
+	_ = s.raw.Control(func(fd uintptr) { n, _ = rawconn.Read(fd, b) })
+	return n
+}
+
 func (s *socketReader) awaitReadable() error { return s.raw.Read(readable) }
 
 func readable(fd uintptr) bool {

@@ -181,6 +181,7 @@ func (sh *Shared) SetReplicator(rep Replicator) {
 	sh.Replicator, sh.Auth.Cluster, sh.keyWatcher.Cluster, sh.routeConfig.Topology = rep, rep, rep, rep
 	c := &sh.batchConfig
 	c.Log, c.Barriers, c.Leader, c.Notifier = rep, rep, rep, rep
+	sh.readerConfig.EntrySize = func() int { return c.Log.EntrySize() }
 }
 
 // Deliver sends published messages to this node's subscribers and sets each message's Receivers.

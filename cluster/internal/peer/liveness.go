@@ -3,6 +3,7 @@ package peer
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -266,6 +267,23 @@ func (l *Liveness) RoundTrip(id string) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.info[id].roundTrip
+}
+
+// QuorumRoundTrip returns the round trip to the nearest quorum of responsive voters, or 0 if it is unknown.
+func (p *Monitor) QuorumRoundTrip() time.Duration {
+	others := p.State.OtherVoters()
+	var trips []time.Duration
+	for _, id := range others {
+		if _, recent := p.Liveness.LastContact(id); recent {
+			trips = append(trips, p.Liveness.RoundTrip(id))
+		}
+	}
+	needed := (len(others) + 1) / 2
+	if needed == 0 || len(trips) < needed {
+		return 0
+	}
+	slices.Sort(trips)
+	return trips[needed-1]
 }
 
 // Outranks reports whether any responsive member has a leader priority above the given one.

@@ -15,7 +15,7 @@ import (
 const (
 	// MaxCommand is the maximum size in bytes of a command or transaction below cluster version 4.
 	MaxCommand     = 16 << 20
-	maxEntryBytes  = 1 << 20   // bytes in one entry
+	maxEntryBytes  = 1 << 20   // bytes in one entry, unless the followers are distant
 	maxQueuedBytes = 256 << 20 // bytes of pending proposals
 	// MaxLarge is the maximum size in bytes of a command or transaction when chunking is available.
 	// It fits the longest string plus its key and options.

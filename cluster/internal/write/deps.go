@@ -2,6 +2,7 @@ package write
 
 import (
 	"context"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -42,7 +43,8 @@ type Audience interface {
 	BeginEntry(done <-chan struct{}) (subscribers bool)
 }
 
-// Followers reports the other voters' disk space. It is implemented by peer.Monitor.
+// Followers reports the other voters' disk space and distance. It is implemented by peer.Monitor.
 type Followers interface {
 	DeleteAllowance() int64
+	QuorumRoundTrip() time.Duration
 }

@@ -88,7 +88,7 @@ func (p *Proposer) proposeOverlapping() bool {
 		sleep.For(p.Tasks.Ctx, early)
 		return true
 	}
-	items := queue.Take(maxEntryBytes)
+	items := queue.Take(p.EntrySize())
 	if p.dependsOnState(items) {
 		queue.PutBack(items)
 		w.exclusive = true

@@ -54,6 +54,7 @@ type Proposer struct {
 	Evictor    Evictor // nil disables eviction
 
 	wantedLogClock atomic.Int64 // the log clock value that a reader is waiting for
+	entryScale     atomic.Int32 // see entrysize.go
 	tickC          chan struct{}
 	hold           atomic.Pointer[hold]
 
@@ -176,7 +177,7 @@ func (p *Proposer) mayPropose() bool {
 
 // proposeOne proposes the next entry and waits for its outcome.
 func (p *Proposer) proposeOne() {
-	items := p.rejectUnsupported(p.Outbox.Queue.Take(maxEntryBytes))
+	items := p.rejectUnsupported(p.Outbox.Queue.Take(p.EntrySize()))
 	if p.Disk.RejectsWrites() {
 		items = p.keepDeletes(items)
 	}
@@ -250,6 +251,7 @@ func (p *Proposer) commit(f *Inflight, submitted func()) {
 func (p *Proposer) learn(f *Inflight) {
 	if f.replied {
 		p.window.observe(f, p.State.Timings.RecentFsync)
+		p.resizeEntries(f)
 		p.recycleWriters(f)
 	}
 }

@@ -61,6 +61,8 @@ type Log interface {
 	// Settled reports whether the leader has applied everything acknowledged in earlier terms. It
 	// is cheap.
 	Settled() bool
+	// EntrySize returns the bytes of proposals that fit into one entry at present.
+	EntrySize() int
 }
 
 // Barriers provides the read barriers that wait until the local state is recent enough to read.

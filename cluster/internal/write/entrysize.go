@@ -1,0 +1,42 @@
+package write
+
+import "time"
+
+// A connection has one entry in flight, so its bulk load pays a round trip per entry. Entries therefore
+// grow until the round trip is a small part of their commit, and shrink again before they hold up other
+// clients for much longer than that.
+const (
+	maxEntryScale = 3 // entries have up to maxEntryBytes<<maxEntryScale bytes
+
+	// The range for the commit time of a full entry, in round trips.
+	minFullCommit, maxFullCommit = 5, 10
+)
+
+// EntrySize returns the bytes of proposals that fit into the next entry. It is safe for concurrent use.
+func (p *Proposer) EntrySize() int {
+	scale := p.entryScale.Load()
+	if scale == 0 {
+		return maxEntryBytes
+	}
+	if _, serving := p.Leadership.Serving(); !serving || p.Disk.RejectsWrites() || p.Evictor != nil && p.Evictor.WriteRate() > 0 {
+		return maxEntryBytes
+	}
+	return maxEntryBytes << scale
+}
+
+// resizeEntries adapts EntrySize to an entry that was applied.
+func (p *Proposer) resizeEntries(f *Inflight) {
+	if len(f.data) > maxEntryBytes/2 {
+		p.entryScale.Store(nextScale(p.entryScale.Load(), f, p.Followers.QuorumRoundTrip()))
+	}
+}
+
+func nextScale(scale int32, f *Inflight, roundTrip time.Duration) int32 {
+	switch took := f.committed.Sub(f.proposed); {
+	case f.cut || took > maxFullCommit*roundTrip: // what follows a cut is logged again
+		return max(scale-1, 0)
+	case len(f.data) > maxEntryBytes<<scale/2 && took < minFullCommit*roundTrip:
+		return min(scale+1, maxEntryScale)
+	}
+	return scale
+}

@@ -1,0 +1,82 @@
+package conn
+
+import "github.com/raftkv/raftkv/resp/request"
+
+const (
+	maxTLSRecord = 16 << 10
+	// minBulkRead is the size from which a read suggests that the sender waits for the socket to drain.
+	minBulkRead = 256 << 10
+)
+
+// A recordConn is a TLS connection, whose Read returns one record at a time.
+type recordConn interface {
+	// ReadArrived reads further records without waiting.
+	ReadArrived(b []byte) int
+}
+
+// source adapts a Reader's connection to request.LazyReader, for the parser to read from.
+type source Reader
+
+func (s *source) Read(b []byte) (int, error) {
+	n, err := s.nc.Read(b)
+	if err == nil {
+		n = s.topUp(b, n)
+	}
+	if record := min(n, maxTLSRecord); s.encrypted && 2*record > s.tlsMemory.Bytes() {
+		s.tlsMemory.Set(2 * record)
+	}
+	s.awaitMemory(n == len(b) && (s.parser.Buffered()+n > len(s.first) || s.wasLarge)) // see readFirstByte
+	(*Reader)(s).received(n)
+	return n, err
+}
+
+func (s *source) ReadLazy(buffers request.BufferSource) (n int, ok bool, err error) {
+	if s.encrypted {
+		n, err = s.readFirstByte(buffers)
+		return n, true, err
+	}
+	if s.socket == nil {
+		return 0, false, nil
+	}
+	if s.wasLarge && s.inNext {
+		buffers.Put()
+		if err := s.socket.awaitReadable(); err != nil {
+			return 0, true, err
+		}
+		s.awaitMemory(true)
+		(*Reader)(s).Touch() // the wait is not idle time
+	}
+	n, err = s.socket.read(buffers)
+	s.awaitMemory(n > 0 && !s.wasLarge && n == len(buffers.Get()))
+	(*Reader)(s).received(n)
+	return n, true, err
+}
+
+// topUp adds the input that has already arrived to the n bytes in b, and returns the total. A connection
+// commits one pipeline at a time, so whatever a read leaves behind waits for a whole commit.
+func (s *source) topUp(b []byte, n int) int {
+	if records, ok := s.nc.(recordConn); ok && n < len(b) {
+		return n + records.ReadArrived(b[n:])
+	}
+	for last := n; s.socket != nil && last >= minBulkRead && n < len(b); n += last {
+		last = s.socket.readArrived(b[n:])
+	}
+	return n
+}
+
+// readFirstByte waits for TLS input without a buffer. crypto/tls keeps the rest of the record, so the
+// next read needs no system call.
+func (s *source) readFirstByte(buffers request.BufferSource) (int, error) {
+	buffers.Put()
+	if n, err := s.Read(s.first[:]); n == 0 {
+		return 0, err
+	}
+	return copy(buffers.Get(), s.first[:]), nil
+}
+
+// awaitMemory waits at the InputGate if Next is about to take a larger buffer.
+func (s *source) awaitMemory(grows bool) {
+	if grows && s.inNext && s.leaveGate == nil {
+		s.leaveGate = s.cfg.Gate.enter(s.ctx)
+	}
+}
