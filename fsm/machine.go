@@ -139,7 +139,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	next := &published{
 		at: at, now: now, wallOffset: m.keys.WallOffset(), due: due, hasDue: ok,
 		bytes: m.keys.Bytes(), evictedBytes: m.evictedBytes, system: state, scripts: m.scripts.Cache.Catalog,
-		hasGarbage: m.keys.HasGarbage(), changes: int64(m.counts.Changes),
+		hasGarbage: m.keys.HasGarbage(), changes: int64(m.counts.Changes), catalog: m.keys.Catalog(),
 	}
 	old := m.status.current.system
 	m.status.mu.Lock()

@@ -6,12 +6,19 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // Setting returns the value of a cluster setting.
 func (m *Machine) Setting(name string) int64 { return m.status.load().system.Setting(name) }
+
+// SearchSettings returns the cluster's settings for search.
+func (m *Machine) SearchSettings() schema.Settings { return m.status.load().system.SearchSettings() }
+
+// Catalog returns the definitions of the search indexes. It never waits for Apply.
+func (m *Machine) Catalog() *schema.Catalog { return m.status.load().catalog }
 
 // Databases returns the number of databases, which never decreases.
 func (m *Machine) Databases() int { return int(m.Setting(system.Databases)) }

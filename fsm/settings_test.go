@@ -29,6 +29,9 @@ func TestSettingsAreLimits(t *testing.T) {
 		if s.From == feature.ClusterMemory || s.From == feature.Sharding || s.Name == system.MoveRetention || s.Name == system.AuditScripts || s.Name == system.Databases { // these do not affect encodings
 			continue
 		}
+		if strings.HasPrefix(s.Name, "search-") { // Apply does not read them
+			continue
+		}
 		if strings.HasPrefix(s.Name, "script-") || s.Name == system.TransactionMaxSteps { // see TestScriptLimitsAreSettings and TestTransactionMaxSteps
 			continue
 		}

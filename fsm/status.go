@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/prng"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -32,6 +33,7 @@ type published struct {
 	bytes      int64 // accounted size of the keyspace
 	system     *system.State
 	scripts    script.Catalog
+	catalog    *schema.Catalog
 
 	evictedBytes int64
 	changes      int64 // see Machine.Changes

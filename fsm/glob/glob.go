@@ -56,6 +56,18 @@ func MatchWithin[T ~string | ~[]byte](pattern string, s T, limit int) (matches b
 	return p == len(pattern), examined
 }
 
+// MatchesAllWithPrefix reports whether pattern ends with a star and matches prefix, and thus matches every string
+// that starts with prefix.
+func MatchesAllWithPrefix(pattern, prefix string) bool {
+	last, onlyStars := "", true
+	for rest := pattern; rest != ""; rest = rest[len(last):] {
+		n, _ := matchByte(rest, 0)
+		last = rest[:n]
+		onlyStars = onlyStars && last == "*"
+	}
+	return last == "*" && (onlyStars || Match(pattern, prefix))
+}
+
 // matchByte matches c against the first element of pattern, which is not a star, and returns the
 // element's length.
 func matchByte(pattern string, c byte) (n int, ok bool) {

@@ -41,7 +41,7 @@ func (m *Mirror) Fill(s *Space) {
 		c.dbs = slices.Repeat([]*database{c.unused}, BaseDatabases)
 	}
 	m.source, c.hasher, c.workspace.Hasher = s, s.hasher, s.workspace.Hasher
-	c.types, c.configs, c.databases = s.types, s.configs, s.databases
+	c.types, c.configs, c.databases, c.catalog = s.types, s.configs, s.databases, s.catalog
 	c.counter, c.offline, c.wallOffset, c.accessLog = s.counter, s.offline, s.wallOffset, s.accessLog
 	c.mask, c.usage, c.fullSizes = s.mask, s.usage, s.fullSizes
 	for db, d := range s.dbs[:BaseDatabases] {

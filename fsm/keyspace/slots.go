@@ -17,6 +17,7 @@ type slotState struct {
 	mask       *slotMask
 	hasGarbage bool // may remain set until the next PurgeGarbage
 	frozen     bool // the outgoing slots accept no writes
+	sharded    bool
 	export     *Export
 }
 
@@ -29,7 +30,7 @@ func (s *slotState) setGarbage(exists bool) {
 
 // AssignSlots hides the keys outside state.Held and reveals all others, without visiting them.
 func (s *Space) AssignSlots(state *shard.State) {
-	s.layout = newSlotMask(state)
+	s.layout, s.sharded = newSlotMask(state), state.Sharded()
 	s.frozen = state != nil && state.Out != nil && state.Out.Phase != shard.Copying
 	s.setGarbage(s.StoresGarbage())
 	for _, d := range s.dbs { // firstToExpire skips arriving keys

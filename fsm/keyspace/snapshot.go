@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/schema"
 )
 
 // Snapshot is a point-in-time view of a Space. Any goroutine may read it while the Space is
@@ -18,6 +19,7 @@ type Snapshot struct {
 	space      *Space // nil after Release
 	last       uint64 // newest object epoch in the snapshot
 	mask       *slotMask
+	catalog    *schema.Catalog
 	singlePass bool
 }
 
@@ -46,7 +48,7 @@ func (s *Space) Snapshot() *Snapshot { return s.SnapshotWith(nil) }
 // cost the writer far less time and memory. Snapshot.Each acquires the lock periodically, so its
 // caller must not hold it.
 func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
-	snap := &Snapshot{counter: s.counter, wallOffset: s.wallOffset, mask: s.mask, space: s, last: s.epochs.Copy()}
+	snap := &Snapshot{counter: s.counter, wallOffset: s.wallOffset, mask: s.mask, catalog: s.catalog, space: s, last: s.epochs.Copy()}
 	freeze := func(db int, d *database) {
 		f := frozenDatabase{number: db, keys: d.keys.Checkpoint(lock), base: d.base, swapVersion: d.swapVersion}
 		if db <= BaseDatabases { // the first database beyond the base has the buckets of all

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
@@ -43,6 +44,7 @@ type Space struct {
 	workspace dict.Workspace // shared by all collections
 	types     *Types
 	configs   *configs
+	catalog   *schema.Catalog
 	offline   bool
 	// wallOffset is wall-clock time minus log time, in milliseconds; see wall.go.
 	wallOffset int64

@@ -452,10 +452,12 @@ func (t *Txn) TxnIn(db int) *Txn {
 // In returns a View of another database at the same time.
 func (t *Txn) In(db int) *View { return &t.in(db).View }
 
-// FlushDB removes all keys of this database, in constant time.
+// FlushDB removes all keys of this database, in constant time. Flushing database 0 also drops its indexes.
 func (t *Txn) FlushDB() {
 	t.Spend(flushSteps)
-	t.space.flush(t.index)
+	if t.space.flush(t.index); t.index == 0 {
+		t.dropIndexes()
+	}
 }
 
 // FlushAll removes all keys of all databases, in constant time for each.
@@ -464,6 +466,7 @@ func (t *Txn) FlushAll() {
 		t.Spend(flushSteps)
 		t.space.flush(db)
 	}
+	t.dropIndexes()
 }
 
 func (s *Space) flush(db int) {

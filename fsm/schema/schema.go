@@ -1,4 +1,4 @@
-// Package schema holds the replicated part of search: index definitions, aliases and settings.
+// Package schema holds the replicated part of search: index definitions, their aliases and their synonyms.
 //
 // It parses FT.CREATE and FT.ALTER into a [Definition], and keeps definitions in an immutable [Catalog]. It knows
 // nothing of keys, documents or the indexes that each node derives from the definitions.
@@ -34,8 +34,7 @@ var defaultStopWords = []string{
 // A Definition describes one index. It is immutable once it is in a Catalog. Indexes cover database 0 only.
 type Definition struct {
 	Name string
-	// Revision changes with every change to the definition. Within the history of a catalog, no two different
-	// definitions have the same revision, unless one of them was rolled back.
+	// Revision is a hash of the other fields, so it identifies a definition across groups, rollbacks and restores.
 	Revision uint64
 
 	On       KeyType
@@ -58,6 +57,8 @@ type Definition struct {
 
 	Fields   []Field   // FT.ALTER only appends
 	Synonyms []Synonym // sorted by term
+
+	size int
 }
 
 // A Synonym lists the groups that a term belongs to. Terms that share a group match each other.

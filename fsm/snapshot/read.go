@@ -78,7 +78,7 @@ type loader struct {
 	jobs    parallel.Queue
 	idle    []*blockJob
 
-	sections      [secArriving + 1]bool // tags already read
+	sections      [secIndexes + 1]bool // tags already read
 	clusterID     string
 	version       uint64
 	counter       uint64
@@ -125,6 +125,8 @@ func (l *loader) section(tag byte) bool {
 		l.readLibraries()
 	case tag == secAPIs:
 		l.readAPIs()
+	case tag == secIndexes:
+		l.readIndexes()
 	case tag == secDedup:
 		l.readDedup()
 	case tag == secImports:

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
@@ -138,6 +139,33 @@ func (l *loader) readLibraries() {
 		var code []byte
 		l.stream(size, func(b []byte) { code = append(code, b...) })
 		l.Libraries = append(l.Libraries, code)
+	}
+}
+
+// indexes writes the definitions of the search indexes, if any, each with its length.
+func (c *chunkWriter) indexes(s *Frozen) {
+	catalog := s.Keys.Catalog()
+	if len(catalog.List()) == 0 {
+		return
+	}
+	c.begin(secIndexes)
+	for _, d := range catalog.List() {
+		put(c, catalog.Encode(d))
+	}
+	c.end()
+}
+
+func (l *loader) readIndexes() {
+	for l.err == nil && l.more() {
+		data := l.bytes(&l.text)
+		if l.err != nil {
+			return
+		}
+		catalog, err := l.Space.Catalog().Load(data)
+		if err != nil {
+			l.corrupt(fmt.Sprintf("%q", err))
+		}
+		l.Space.LoadCatalog(catalog)
 	}
 }
 

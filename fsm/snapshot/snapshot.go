@@ -49,6 +49,7 @@ const (
 	secShards    = 16 // the sharding state, as JSON; precedes all but secPromotion, because it determines the hash key
 	secArriving  = 17 // the chunks of a key that a slot move has delivered in part
 	secPromotion = 18 // the promotion that created the cluster, as JSON; directly follows the header, because it determines the hash key
+	secIndexes   = 19 // the definitions of search indexes (see sections.go)
 )
 
 // Chunk flags.

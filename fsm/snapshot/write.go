@@ -30,6 +30,7 @@ func Write(w io.Writer, s *Frozen) (int64, error) {
 	c.pending(s)
 	c.scripts(s)
 	c.libraries(s)
+	c.indexes(s)
 	c.dedup(s)
 	c.imports(s)
 	c.arriving(s)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/schema"
 )
 
 // Setting declares a numeric parameter, such as an encoding threshold, that affects the replicated
@@ -89,6 +90,12 @@ var settings = [...]Setting{
 	{Name: ScriptMaxReply, Default: defaultScriptReply, Min: 1 << 20, Max: 4 << 30, Bytes: true, From: feature.ScriptLimits},
 	{Name: ScriptMaxSteps, Default: defaultScriptSteps, Min: 100_000, Max: 100_000_000_000, From: feature.ScriptLimits},
 	{Name: ScriptMaxWritten, Default: defaultScriptWritten, Min: 1 << 20, Max: 64 << 30, Bytes: true, From: feature.ScriptLimits},
+	{Name: SearchDialect, Default: int64(schema.DefaultSettings.Dialect), Min: 1, Max: 4, From: feature.Search},
+	{Name: SearchMaxAggregateResults, Default: schema.DefaultSettings.MaxAggregateResults, Max: 1 << 31, From: feature.Search},
+	{Name: SearchMaxPrefixExpansions, Default: schema.DefaultSettings.MaxPrefixExpansions, Min: 1, Max: math.MaxUint32, From: feature.Search},
+	{Name: SearchMaxResults, Default: schema.DefaultSettings.MaxSearchResults, Max: 1 << 31, From: feature.Search},
+	{Name: SearchMinPrefix, Default: schema.DefaultSettings.MinPrefix, Min: 1, Max: math.MaxUint32, From: feature.Search},
+	{Name: SearchTimeout, Default: schema.DefaultSettings.Timeout, Max: math.MaxInt32, From: feature.Search},
 	{Name: "set-max-intset-entries", Default: 512, Max: math.MaxInt64},
 	{Name: "set-max-listpack-entries", Default: 128, Max: math.MaxInt64},           // since Redis 7.2
 	{Name: "set-max-listpack-value", Default: 64, Max: math.MaxInt64, Bytes: true}, // since Redis 7.2

@@ -35,7 +35,7 @@ type rule struct {
 }
 
 // shared lists the packages that any package may import.
-var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/shard", "fsm/wire"}
+var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/schema", "fsm/schema/expr", "fsm/shard", "fsm/wire"}
 
 // sharedOutsideFSM lists the packages that any package above the state machine may import.
 var sharedOutsideFSM = []string{"cluster/sys/sleep", "cluster/keyring"}
@@ -66,8 +66,8 @@ var rules = []rule{
 	{"fsm/keyspace", with(structures, "fsm/entry", "fsm/internal/dict", "fsm/backlog", "fsm/workmem", "resp")},
 	{"fsm/internal/geo", []string{"fsm/lua/libm"}},
 	{"fsm/workmem", nil},
-	{"fsm/schema/expr", nil},
-	{"fsm/schema", []string{"fsm/schema/expr", "resp"}},
+	{"fsm/schema/expr", []string{"fsm/internal/cfloat", "fsm/internal/geo", "fsm/lua/libm", "resp"}},
+	{"fsm/schema", []string{"fsm/internal/cfloat", "resp"}},
 	{"fsm/rdb", []string{"fsm/workmem"}},
 	{"fsm/internal/cfloat", []string{"resp"}},
 	{"fsm/command", with(structures, "fsm/keyspace", "fsm/script", "resp", "resp/spec")},

@@ -1,0 +1,60 @@
+package keyspace
+
+import (
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// The definitions of search indexes are kept with the keys, so that views, snapshots and the undo log cover both.
+
+// Catalog returns the definitions of the search indexes.
+func (s *Space) Catalog() *schema.Catalog { return s.catalog }
+
+// Catalog is like Space.Catalog.
+func (v *View) Catalog() *schema.Catalog { return v.space.catalog }
+
+// Catalog is like Space.Catalog.
+func (s *Snapshot) Catalog() *schema.Catalog { return s.catalog }
+
+// LoadCatalog replaces the definitions outside a command.
+func (s *Space) LoadCatalog(c *schema.Catalog) { s.catalog = c }
+
+// SetCatalog replaces the definitions.
+func (t *Txn) SetCatalog(c *schema.Catalog) {
+	s, old := t.space, t.space.catalog
+	if c == old {
+		return
+	}
+	if s.written += c.SizeBeyond(old); s.log.Active() {
+		s.log.Charge(c.SizeBeyond(old))
+		s.log.OnUndo(func() { s.catalog = old })
+	}
+	if s.catalog, s.changed = c, true; s.effects != nil {
+		s.effects.wholeDBChanged = true
+	}
+}
+
+// Sharded reports whether the keys are those of one among several groups, which share the definitions.
+func (t *Txn) Sharded() bool { return t.space.sharded }
+
+// dropIndexes follows a flush of database 0. One group cannot drop what all groups share.
+func (t *Txn) dropIndexes() {
+	if !t.Sharded() {
+		t.SetCatalog(nil)
+	}
+}
+
+// WritableUntil reports whether a command without keys may change the keys at a scan cursor. If so, end is the
+// cursor at which that stops, or 0 if it lasts to the end of the scan.
+func (t *Txn) WritableUntil(cursor uint64) (end uint64, ok bool) {
+	s := t.space
+	if s.frozen || s.layout == nil {
+		return 0, !s.frozen
+	}
+	for _, held := range s.layout.visible {
+		if held.contains(cursor) {
+			return held.to % slotStart(resp.Slots), true
+		}
+	}
+	return 0, false
+}

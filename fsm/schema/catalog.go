@@ -1,0 +1,240 @@
+package schema
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm/wire"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// Limits of a catalog. Snapshots are checked against them, so they may never be lowered.
+const (
+	MaxIndexes     = 1024
+	MaxAliases     = 64       // of one index
+	MaxCatalogSize = 16 << 20 // the sum of Definition.Size
+)
+
+// A Catalog is an immutable set of definitions and their aliases. A nil *Catalog is empty. A definition keeps its
+// address for as long as it is unchanged.
+type Catalog struct {
+	definitions []*Definition // sorted by name
+	aliases     [][]string    // of each definition, sorted
+}
+
+// List returns the definitions, sorted by name. The caller must not modify the slice.
+func (c *Catalog) List() []*Definition {
+	if c == nil {
+		return nil
+	}
+	return c.definitions
+}
+
+func (c *Catalog) search(name string) (int, bool) {
+	return slices.BinarySearchFunc(c.List(), name, func(d *Definition, name string) int { return strings.Compare(d.Name, name) })
+}
+
+// Get returns the definition with the given name, or nil.
+func (c *Catalog) Get(name string) *Definition {
+	if i, ok := c.search(name); ok {
+		return c.definitions[i]
+	}
+	return nil
+}
+
+// Resolve is like Get, but also accepts an alias. An index hides an alias of the same name.
+func (c *Catalog) Resolve(name string) *Definition {
+	if d := c.Get(name); d != nil {
+		return d
+	}
+	return c.Aliased(name)
+}
+
+// Aliased returns the definition that has the given alias, or nil.
+func (c *Catalog) Aliased(alias string) *Definition {
+	for i, d := range c.List() {
+		if _, ok := slices.BinarySearch(c.aliases[i], alias); ok {
+			return d
+		}
+	}
+	return nil
+}
+
+// Aliases returns the sorted aliases of an index. The caller must not modify the slice.
+func (c *Catalog) Aliases(name string) []string {
+	if i, ok := c.search(name); ok {
+		return c.aliases[i]
+	}
+	return nil
+}
+
+func (c *Catalog) clone() *Catalog {
+	if c == nil {
+		return new(Catalog)
+	}
+	return &Catalog{slices.Clone(c.definitions), slices.Clone(c.aliases)}
+}
+
+// With returns c with d, which replaces any definition of the same name and keeps its aliases.
+func (c *Catalog) With(d *Definition) (*Catalog, error) {
+	next := c.clone()
+	if i, ok := c.search(d.Name); ok {
+		next.definitions[i] = d
+	} else {
+		next.definitions, next.aliases = slices.Insert(next.definitions, i, d), slices.Insert(next.aliases, i, nil)
+	}
+	size := 0
+	for _, d := range next.definitions {
+		size += d.size
+	}
+	switch {
+	case len(next.definitions) > MaxIndexes:
+		return nil, resp.Errorf("ERR a cluster is limited to %d indexes", MaxIndexes)
+	case size > MaxCatalogSize:
+		return nil, resp.Errorf("ERR the definitions of all indexes are limited to %d bytes", MaxCatalogSize)
+	}
+	return next, nil
+}
+
+// SizeBeyond estimates the memory that c does not share with old.
+func (c *Catalog) SizeBeyond(old *Catalog) int {
+	const perIndex, perStoredByte = 32, 16
+	size, rest := perIndex*len(c.List()), old.List()
+	for _, d := range c.List() {
+		for len(rest) > 0 && rest[0] != d && rest[0].Name < d.Name {
+			rest = rest[1:]
+		}
+		if len(rest) == 0 || rest[0] != d {
+			size += perStoredByte * d.size
+		}
+	}
+	return size
+}
+
+// Without returns c without the named index and its aliases.
+func (c *Catalog) Without(name string) *Catalog {
+	i, ok := c.search(name)
+	switch {
+	case !ok:
+		return c
+	case len(c.definitions) == 1:
+		return nil
+	}
+	next := c.clone()
+	next.definitions, next.aliases = slices.Delete(next.definitions, i, i+1), slices.Delete(next.aliases, i, i+1)
+	return next
+}
+
+// WithAlias returns c with a new alias of the named index.
+func (c *Catalog) WithAlias(alias, name string) (*Catalog, error) {
+	i, ok := c.search(name)
+	switch {
+	case !ok:
+		return nil, resp.Error("Unknown index name (or name is an alias itself)")
+	case c.Aliased(alias) != nil:
+		return nil, resp.Error("Alias already exists")
+	case len(alias) > MaxName || len(c.aliases[i]) == MaxAliases:
+		return nil, resp.Errorf("ERR an index is limited to %d aliases of %d bytes", MaxAliases, MaxName)
+	}
+	next := c.clone()
+	at, _ := slices.BinarySearch(c.aliases[i], alias)
+	next.aliases[i] = slices.Insert(slices.Clone(c.aliases[i]), at, alias)
+	return next, nil
+}
+
+// WithoutAlias returns c without the given alias.
+func (c *Catalog) WithoutAlias(alias string) *Catalog {
+	d := c.Aliased(alias)
+	if d == nil {
+		return c
+	}
+	next := c.clone()
+	i, _ := c.search(d.Name)
+	next.aliases[i] = slices.DeleteFunc(slices.Clone(c.aliases[i]), func(a string) bool { return a == alias })
+	return next
+}
+
+// Commands returns the commands that recreate d, which must be in c, with its synonyms and aliases.
+func (c *Catalog) Commands(d *Definition) [][]string {
+	commands := d.Commands()
+	for _, alias := range c.Aliases(d.Name) {
+		commands = append(commands, []string{"FT.ALIASADD", alias, d.Name})
+	}
+	return commands
+}
+
+// Encode returns the stored form of d, which must be in c, with its aliases.
+func (c *Catalog) Encode(d *Definition) []byte { return encode(c.Commands(d)) }
+
+// Load returns c with a result of Encode, which replaces any index of the same name and takes over its aliases
+// from other indexes.
+func (c *Catalog) Load(data []byte) (*Catalog, error) {
+	d, aliases, err := decode(data)
+	if err == nil {
+		c, err = c.Without(d.Name).With(d)
+	}
+	for i := 0; i < len(aliases) && err == nil; i++ {
+		c, err = c.WithoutAlias(aliases[i]).WithAlias(aliases[i], d.Name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("invalid index definition: %w", err)
+	}
+	return c, nil
+}
+
+func decode(data []byte) (d *Definition, aliases []string, err error) {
+	var synonyms []membership
+	for c := wire.NewCursor(data); err == nil && (d == nil || c.Len() > 0); {
+		switch args := decodeCommand(&c); {
+		case c.Err() != nil:
+			err = c.Err()
+		case d == nil:
+			d, err = ParseCreate(args)
+		case string(args[0]) == "FT.ALTER" && len(args) > 4:
+			w := NewWords(args[4:])
+			d.parseFields(w)
+			err = w.Err()
+		case string(args[0]) == "FT.ALIASADD":
+			aliases = append(aliases, string(args[1]))
+		case string(args[0]) == "FT.SYNUPDATE":
+			var more []membership
+			more, err = parseSynonyms(args)
+			synonyms = append(synonyms, more...)
+		default:
+			err = errors.New("unknown command")
+		}
+	}
+	if err == nil {
+		d, err = d.withSynonyms(synonyms)
+	}
+	return d, aliases, err
+}
+
+// CommandsTo returns commands that turn c into next. They recreate an index that has changed.
+func (c *Catalog) CommandsTo(next *Catalog) (commands [][]string) {
+	for i, d := range c.List() {
+		if next.Get(d.Name) != d {
+			commands = append(commands, []string{"FT.DROPINDEX", d.Name})
+			continue
+		}
+		for _, alias := range c.aliases[i] {
+			if !slices.Contains(next.Aliases(d.Name), alias) {
+				commands = append(commands, []string{"FT.ALIASDEL", alias})
+			}
+		}
+	}
+	for i, d := range next.List() {
+		if c.Get(d.Name) != d {
+			commands = append(commands, next.Commands(d)...)
+			continue
+		}
+		for _, alias := range next.aliases[i] {
+			if !slices.Contains(c.Aliases(d.Name), alias) {
+				commands = append(commands, []string{"FT.ALIASADD", alias, d.Name})
+			}
+		}
+	}
+	return commands
+}
