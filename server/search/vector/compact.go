@@ -1,0 +1,59 @@
+package vector
+
+import "slices"
+
+// minCompaction is the number of free slots that never justifies a compaction.
+const minCompaction = 16
+
+// compact copies the nodes to a new store without free slots. Unless keepGraph is set, it drops all
+// links and dead nodes, and queues the other nodes. It runs exclusively, with the backlog's lock, and
+// not during a sweep.
+func (x *Index) compact(keepGraph bool) {
+	old, oldSets := x.store, x.backlog.nodeSets
+	x.store, x.backlog.nodeSets = newStore(x.config, x.codec), nodeSets{}
+	b := &x.backlog
+	moved := slices.Repeat([]uint32{none}, old.records.len)
+	for from := range uint32(old.records.len) {
+		r, inGraph := old.record(from), keepGraph && oldSets.graph.has(from)
+		if r.first == none && !inGraph {
+			continue
+		}
+		n := x.adopt(r)
+		moved[from] = n
+		if inGraph {
+			b.graph.add(n)
+		}
+		if r.first == none {
+			b.dead.add(n)
+		}
+		if old.m > 0 && (!inGraph || oldSets.waiting.has(from)) {
+			b.waiting.add(n)
+		}
+	}
+	if b.graph.len == 0 {
+		x.entry.Store(none)
+		return
+	}
+	x.entry.Store(moved[x.entry.Load()])
+	for from := range oldSets.graph.all() {
+		for level := range old.level(from) + 1 {
+			links := old.list(from, level).links()
+			for i, link := range links {
+				links[i] = moved[link]
+			}
+			x.store.list(moved[from], level).fill(links)
+		}
+	}
+}
+
+// adopt copies a record of another store, with its members, and returns the new node.
+func (x *Index) adopt(r *record) uint32 {
+	hash := x.codec.hash(r)
+	x.store.reserve(hash)
+	n := x.store.add(r, hash)
+	x.store.record(n).first = r.first
+	for id := r.first; id != none; id = x.members.at(id).next {
+		x.members.at(id).node = n
+	}
+	return n
+}
