@@ -68,6 +68,10 @@ var rules = []rule{
 	{"fsm/workmem", nil},
 	{"fsm/schema/expr", []string{"fsm/internal/cfloat", "fsm/internal/geo", "fsm/lua/libm", "resp"}},
 	{"fsm/schema", []string{"fsm/internal/cfloat", "resp"}},
+	{"fsm/document", []string{"fsm/workmem"}},
+	{"fsm/document/jsonpath", []string{"fsm/document"}},
+	{"fsm/schema/expr", nil},
+	{"fsm/schema", []string{"fsm/schema/expr", "resp"}},
 	{"fsm/rdb", []string{"fsm/workmem"}},
 	{"fsm/internal/cfloat", []string{"resp"}},
 	{"fsm/command", with(structures, "fsm/keyspace", "fsm/script", "resp", "resp/spec")},
@@ -75,6 +79,7 @@ var rules = []rule{
 	// Only the table, and the commands that are defined across types, may name a type.
 	{"fsm/types", []string{"fsm/datatype", "fsm/types/*"}},
 	{"fsm/types/zset", with(handlers, "fsm/internal/dict", "fsm/types/set")},
+	{"fsm/types/json", with(handlers, "fsm/internal/dict", "fsm/document", "fsm/document/jsonpath", "fsm/lua/libm")},
 	{"fsm/types/*", with(handlers, "fsm/internal/dict")},
 	{"fsm/commands", with(handlers, "fsm/script", "fsm/types/hash", "fsm/types/list", "fsm/types/set", "fsm/types/zset")}, // for SORT
 	{"fsm/lua/libm", nil},

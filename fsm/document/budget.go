@@ -1,0 +1,61 @@
+package document
+
+import (
+	"math/bits"
+
+	"github.com/raftkv/raftkv/fsm/workmem"
+)
+
+// Budget bounds the work and the temporary memory of operations on documents. An operation stops early once its
+// Budget is Exhausted, so the caller must check that before it uses a result. A nil Budget has no limits.
+//
+// A step is about 10 ns. Prices are replicated behavior, so changing one requires a new cluster version.
+type Budget struct {
+	Steps    int // spent so far
+	MaxSteps int
+	Memory   *workmem.Meter // may be nil
+}
+
+// Spend charges for work, and reports whether it may be done.
+func (b *Budget) Spend(steps int) bool {
+	if b == nil {
+		return true
+	}
+	b.Steps += steps
+	return !b.Exhausted()
+}
+
+// Reserve accounts for temporary memory, and reports whether it may be allocated.
+func (b *Budget) Reserve(bytes int) bool { return b == nil || b.Memory.Reserve(bytes) }
+
+// Exhausted reports whether steps or memory have been refused.
+func (b *Budget) Exhausted() bool { return b != nil && (b.Steps > b.MaxSteps || b.Memory.Exceeded()) }
+
+// LookupSteps returns the price of Index or Member.
+func (v Value) LookupSteps() int {
+	if v.tree != nil {
+		return 4 + min(v.Len()/4, 40)
+	}
+	return 2 + v.Len()/4
+}
+
+// EditSteps returns the price of replacing, adding or removing one child.
+func (v Value) EditSteps() int {
+	if v.tree != nil {
+		return 30 + min(v.Len()/2, 90)
+	}
+	return 8 + v.Len()/4 + len(v.data)/64
+}
+
+// ScanSteps returns the price of starting an iteration over the children.
+func (v Value) ScanSteps() int {
+	if v.tree != nil && v.tree.layout == indexedMembers {
+		return 8 + sortSteps(v.Len())
+	}
+	return 1
+}
+
+// PrintSteps returns the price of converting v to text.
+func (v Value) PrintSteps() int { return 2 + v.Size()/3 }
+
+func sortSteps(n int) int { return n * bits.Len(uint(n)) / 2 }

@@ -1,0 +1,130 @@
+// Package jsonpath selects values in a document, with Redis's dialect of JSONPath or with its legacy paths. It does
+// not change documents. ../DESIGN.md lists the differences from RFC 9535.
+package jsonpath
+
+import (
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/document"
+)
+
+// Limits on a path.
+const (
+	MaxLen     = 64 << 10
+	MaxNesting = 64 // of filters and parentheses
+)
+
+// Path is a compiled path. It is immutable.
+type Path struct {
+	segments []segment
+	legacy   bool
+}
+
+// segment maps a value to some of its children, or for descendants to itself and all its descendants.
+type segment struct {
+	kind   segmentKind
+	name   []byte    // for oneName
+	index  int       // for oneIndex
+	union  []segment // of oneName or oneIndex
+	slice  *slice
+	filter filter
+}
+
+type segmentKind uint8
+
+const (
+	oneName segmentKind = iota
+	oneIndex
+	union
+	sliced
+	wildcard
+	filtered
+	descendants
+)
+
+type slice struct{ start, end, step int }
+
+// IsLegacy reports whether text is a legacy path. Commands reply with one value for a legacy path, and with all
+// matches for a JSONPath.
+func IsLegacy(text []byte) bool {
+	return len(text) == 0 || text[0] != '$' || len(text) > 1 && text[1] != '.' && text[1] != '['
+}
+
+// IsRoot reports whether text is the path of the root in either syntax.
+func IsRoot(text []byte) bool { return len(text) == 1 && (text[0] == '$' || text[0] == '.') }
+
+var (
+	root       = &Path{}
+	legacyRoot = &Path{legacy: true}
+)
+
+// Compile parses a path in either syntax. The result may alias text. The error is document.ErrNotUTF8,
+// ErrTooComplex or a *SyntaxError.
+func Compile(text []byte) (*Path, error) {
+	legacy := IsLegacy(text)
+	switch {
+	case len(text) > MaxLen:
+		return nil, ErrTooComplex
+	case IsRoot(text) && legacy:
+		return legacyRoot, nil
+	case IsRoot(text):
+		return root, nil
+	case legacy && len(text) > 0 && text[0] == '.':
+		text = slices.Concat([]byte("$"), text)
+	case legacy:
+		text = slices.Concat([]byte("$."), text)
+	}
+	segments, err := parse(text)
+	if err != nil {
+		return nil, err
+	}
+	return &Path{segments, legacy}, nil
+}
+
+// CompileSteps returns the price of Compile.
+func CompileSteps(text []byte) int { return 2 * min(len(text), MaxLen) }
+
+// Legacy reports whether p was compiled from a legacy path.
+func (p *Path) Legacy() bool { return p.legacy }
+
+// Definite reports whether p consists of single names and indexes, and so has at most one match.
+func (p *Path) Definite() bool { return definite(p.segments) }
+
+func definite(segments []segment) bool {
+	for i := range segments {
+		if segments[i].kind > oneIndex {
+			return false
+		}
+	}
+	return true
+}
+
+// CutName splits a path that ends with a single name. ok is false for any other path.
+func (p *Path) CutName() (parent *Path, name []byte, ok bool) {
+	last := len(p.segments) - 1
+	if last < 0 || p.segments[last].kind != oneName {
+		return nil, nil, false
+	}
+	return &Path{p.segments[:last], p.legacy}, p.segments[last].name, true
+}
+
+// Each calls yield with each match in doc, until it returns false or b runs out.
+func (p *Path) Each(doc document.Value, b *document.Budget, yield func(document.Value) bool) {
+	w := walker{root: doc, budget: b}
+	w.walk(p.segments, doc, yield)
+}
+
+// Locate is like Each, but also passes the location of each match, which is valid only during the call.
+func (p *Path) Locate(doc document.Value, b *document.Budget, yield func(at []document.Step, match document.Value) bool) {
+	w := walker{root: doc, budget: b, tracking: true}
+	w.walk(p.segments, doc, func(match document.Value) bool { return yield(w.at, match) })
+}
+
+// First returns the first match in doc. ok is false if there is none, or if b runs out.
+func (p *Path) First(doc document.Value, b *document.Budget) (match document.Value, ok bool) {
+	p.Each(doc, b, func(v document.Value) bool {
+		match, ok = v, true
+		return false
+	})
+	return match, ok
+}

@@ -1,0 +1,186 @@
+package document
+
+import (
+	"encoding/binary"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
+)
+
+// AppendJSON appends the compact text of v to dst.
+func (v Value) AppendJSON(dst []byte) []byte {
+	p := Printer{buf: dst}
+	p.Value(v)
+	return p.buf
+}
+
+// Format is the white space of JSON text. The zero Format has none.
+type Format struct {
+	Indent  []byte // once for each level, after Newline
+	Newline []byte // before each element and member, and after the last
+	Space   []byte // after a colon
+}
+
+// Printer writes JSON text. The zero Printer is ready to use.
+type Printer struct {
+	Format
+	Budget *Budget // may be nil
+	MaxLen int     // of the text, or 0 for no limit
+
+	buf       []byte
+	reserved  int // on Budget, for buf
+	level     int
+	populated bool // the open container has an entry
+	named     bool // a name awaits its value
+	stopped   bool
+}
+
+// Text returns the text so far. ok is false if it exceeds MaxLen, or if the Budget has run out.
+func (p *Printer) Text() (text []byte, ok bool) { return p.buf, p.admit(0) }
+
+// Value writes v, which may be an element of an open array or follow a name.
+func (p *Printer) Value(v Value) {
+	if p.stopped = p.stopped || !p.Budget.Spend(v.PrintSteps()); p.admit(v.Size()) {
+		if n := v.Size() + v.Size()/3 + 16; len(p.buf)+n <= bigcopy.Chunk {
+			p.buf = slices.Grow(p.buf, n)
+		} else {
+			p.buf = bigcopy.Grow(p.buf, n)
+		}
+		p.value(v)
+	}
+}
+
+// Open starts an array or object with the given bracket.
+func (p *Printer) Open(bracket byte) {
+	p.separate()
+	p.buf = append(p.buf, bracket)
+	p.level++
+	p.populated = false
+}
+
+// Name starts a member of the open object.
+func (p *Printer) Name(name []byte) {
+	p.separate()
+	p.string(name)
+	p.buf, p.named = append(p.buf, ':'), true
+	if len(p.Space) > 0 {
+		p.pad(p.Space)
+	}
+}
+
+// Close ends the open array or object with the given bracket.
+func (p *Printer) Close(bracket byte) {
+	if p.level--; p.populated {
+		p.breakLine()
+	}
+	p.buf, p.populated = append(p.buf, bracket), true
+}
+
+func (p *Printer) value(v Value) {
+	switch v.Kind() {
+	case Array:
+		p.Open('[')
+		v.eachElement(0, func(e Value) bool {
+			p.value(e)
+			return p.admit(0)
+		})
+		p.Close(']')
+	case Object:
+		p.Open('{')
+		v.eachMember(func(name []byte, m Value) bool {
+			p.Name(name)
+			p.value(m)
+			return p.admit(0)
+		})
+		p.Close('}')
+	case String:
+		p.separate()
+		p.string(textOf(v.data))
+	default:
+		p.separate()
+		p.buf = appendScalarText(p.buf, v)
+	}
+}
+
+func appendScalarText(b []byte, v Value) []byte {
+	switch kind := v.Kind(); {
+	case kind == Null:
+		return append(b, "null"...)
+	case kind == Bool:
+		return strconv.AppendBool(b, v.Bool())
+	case kind == Float:
+		return appendFloatText(b, v)
+	case v.data[0] == tagUint:
+		return strconv.AppendUint(b, binary.LittleEndian.Uint64(v.data[1:]), 10)
+	}
+	n, _ := v.Int()
+	return strconv.AppendInt(b, n, 10)
+}
+
+func (p *Printer) string(text []byte) {
+	const hex = "0123456789abcdef"
+	p.buf = append(p.buf, '"')
+	for {
+		n := plainPrefix(text)
+		if p.buf = bigcopy.Append(p.buf, text[:n]); n == len(text) || !p.admit(0) {
+			break
+		}
+		if c, i := text[n], strings.IndexByte(escapedChars, text[n]); i >= 0 {
+			p.buf = append(p.buf, '\\', escapeLetters[i])
+		} else {
+			p.buf = append(p.buf, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
+		}
+		text = text[n+1:]
+	}
+	p.buf = append(p.buf, '"')
+}
+
+// separate writes what precedes a name or a value.
+func (p *Printer) separate() {
+	if p.named || p.level == 0 {
+		p.named = false
+		return
+	}
+	if p.populated {
+		p.buf = append(p.buf, ',')
+	}
+	p.populated = true
+	p.breakLine()
+}
+
+func (p *Printer) breakLine() {
+	if len(p.Newline)+len(p.Indent) > 0 {
+		p.indent()
+	}
+}
+
+func (p *Printer) indent() {
+	p.pad(p.Newline)
+	for i := 0; i < p.level && len(p.Indent) > 0; i++ {
+		p.pad(p.Indent)
+	}
+}
+
+func (p *Printer) pad(space []byte) {
+	if p.stopped = p.stopped || !p.Budget.Spend(1+len(space)/32); p.admit(len(space)) {
+		p.buf = bigcopy.Append(p.buf, space)
+	}
+}
+
+// admit reports whether the text may grow by about n bytes.
+func (p *Printer) admit(n int) bool {
+	return !p.stopped && (len(p.buf)+n <= p.reserved || p.reserve(n))
+}
+
+func (p *Printer) reserve(n int) bool {
+	size := len(p.buf) + n
+	next := size + size/2 + 1024
+	if p.MaxLen > 0 {
+		next = min(next, p.MaxLen)
+	}
+	p.stopped = size > next || !p.Budget.Reserve(next-p.reserved)
+	p.reserved = next
+	return !p.stopped
+}
