@@ -65,6 +65,7 @@ type part struct {
 // disk.
 var parts = []part{
 	{"requests", "CPU per request and throughput, compared with Redis 7.0, Redis 8.8 and Valkey 9.1", ownServers, (*runner).requests},
+	{"deployed", "CPU per request without io_uring, also with TLS and at a follower, compared with Redis 8.8", ownServers, (*runner).deployed},
 	{"bulk", "load, restart, stalls, memory, disk use and import of a large data set, compared with the same", ownServers, (*runner).bulk},
 	{"set", "SET of 64 B", allSystems, throughput("set")},
 	{"get", "GET of 64 B", allSystems, throughput("get")},
@@ -119,7 +120,7 @@ type runner struct {
 // Default numbers of rounds.
 const (
 	defaultRounds = 3
-	defaultTurns  = 7 // for the parts "requests", "bulk", "disks", "distance" and "groups"
+	defaultTurns  = 7 // for the parts "requests", "deployed", "bulk", "disks", "distance" and "groups"
 )
 
 // Run runs the selected parts. A failed part is recorded in the results and does not stop the
@@ -135,7 +136,7 @@ func Run(ctx context.Context, opts Options) (*Results, error) {
 		r.Rounds, r.turns = defaultRounds, defaultTurns
 	}
 	if !slices.ContainsFunc(chosen, func(p part) bool {
-		return !slices.Contains([]string{"requests", "bulk", "disks", "distance", "groups"}, p.name)
+		return !slices.Contains([]string{"requests", "deployed", "bulk", "disks", "distance", "groups"}, p.name)
 	}) {
 		r.Rounds = r.turns // for the report
 	}

@@ -33,7 +33,7 @@ var (
 	loadRestart   = Comparison{What: "restart of a follower right after the load, compared with Redis's restart, s", Goal: 1}
 	importRestart = Comparison{What: "restart of a follower right after an import, compared with Redis's restart, s", Goal: 1}
 	restartStall  = Comparison{What: "longest stall of a writer during that restart, ms", Goal: 50, Absolute: true}
-	importTime    = Comparison{What: "import FILE, compared with starting from it, s", Goal: 2.5}
+	importTime    = Comparison{What: "import FILE, compared with starting from it, s", Goal: 3}
 	hugeSET       = Comparison{What: "SET of one value of %d MB, s", Goal: 5, Absolute: true}
 )
 

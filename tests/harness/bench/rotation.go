@@ -27,6 +27,19 @@ type rotation struct {
 
 // add starts a system and stores the given number of keys. It returns nil if the system is skipped.
 func (st *rotation) add(ctx context.Context, name string, more startOptions, keys int) (peers.Server, error) {
+	s, err := st.addEmpty(ctx, name, more)
+	if err != nil || s == nil {
+		return nil, err
+	}
+	if err := fill(ctx, s, load.Keyspace{Keys: keys, Size: defaultValueSize}); err != nil {
+		return nil, err
+	}
+	_, err = st.load(ctx, s, st.Scale.shape(loneSET), 0) // one SET, whose WAIT lets replicas catch up
+	return s, err
+}
+
+// addEmpty is like add, but stores nothing.
+func (st *rotation) addEmpty(ctx context.Context, name string, more startOptions) (peers.Server, error) {
 	if err := st.suspend(ctx); err != nil {
 		return nil, err
 	}
@@ -35,11 +48,7 @@ func (st *rotation) add(ctx context.Context, name string, more startOptions, key
 		return nil, err
 	}
 	st.servers, st.running = append(st.servers, s), s
-	if err := fill(ctx, s, load.Keyspace{Keys: keys, Size: defaultValueSize}); err != nil {
-		return nil, err
-	}
-	_, err = st.load(ctx, s, st.Scale.shape(loneSET), 0) // one SET, whose WAIT lets replicas catch up
-	return s, err
+	return s, nil
 }
 
 // close stops all systems.

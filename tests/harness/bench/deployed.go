@@ -1,0 +1,115 @@
+//go:build linux
+
+package bench
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/raftkv/raftkv/tests/harness/bench/load"
+	"github.com/raftkv/raftkv/tests/harness/bench/peers"
+)
+
+// deployedLoads lists the shapes of the "deployed" part. The rate sizes a turn, in requests per second of
+// Scale.Brief.
+var deployedLoads = []struct {
+	shape string
+	rate  float64
+}{
+	{manySETs, 60_000},
+	{"GET c=50 P=1", 90_000},
+	{pipelinedSETs, 400_000},
+	{"GET c=50 P=16", 900_000},
+}
+
+// deployment is how clients reach the servers.
+type deployment struct {
+	name string
+	tls  bool
+	at   []target
+}
+
+var deployments = []deployment{
+	{name: "plaintext", at: []target{atLeader, atFollower}},
+	{name: "TLS", tls: true, at: []target{atLeader}},
+}
+
+// deployed measures the CPU time of the busiest node as containers run it: without io_uring. It uses
+// redis-benchmark, which can speak TLS.
+func (r *runner) deployed(ctx context.Context) (err error) {
+	dir, err := r.dir()
+	if err != nil {
+		return err
+	}
+	if r.certs, err = peers.MakeCerts(ctx, r.RaftKV, dir); err != nil {
+		return err
+	}
+	for _, d := range deployments {
+		if err := r.deployedAs(ctx, d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *runner) deployedAs(ctx context.Context, d deployment) error {
+	st := &rotation{runner: r}
+	defer st.close()
+	var all []contender
+	for _, column := range append([]string{peers.Redis8}, r.builds()...) {
+		s, err := st.addEmpty(ctx, column, startOptions{tls: d.tls, flags: []string{"--io-uring", "no", "--follower-mode", "forward"}})
+		if err != nil || s == nil {
+			return err
+		}
+		if _, err := r.redisBenchmark(ctx, s, r.Scale.shape(pipelinedSETs), 3*r.Scale.Keys); err != nil { // stores 95% of the keys
+			return err
+		}
+		all = append(all, contender{Server: s, column: column})
+	}
+	for _, l := range deployedLoads {
+		shape := r.Scale.shape(l.shape)
+		requests := max(shape.Conns*shape.Pipeline, int(l.rate*r.Scale.Brief.Seconds()))
+		for _, at := range d.at {
+			what := shape.Description() + ", " + d.name + ", at " + at.name
+			cpu := Comparison{Table: "CPU per request of the busiest node in µs, --io-uring no", What: what, Mean: true}
+			st.interleave(ctx, what, all, func(c contender, round int) error {
+				cost, err := st.busiestCost(ctx, c, shape, at, requests)
+				if err == nil {
+					st.res.record(cpu, c.column, round, cost)
+				}
+				return err
+			})
+		}
+	}
+	return ctx.Err()
+}
+
+// busiestCost runs one turn, and returns the highest CPU time per request of any process, in µs.
+func (st *rotation) busiestCost(ctx context.Context, c contender, shape Shape, at target, requests int) (float64, error) {
+	if err := st.activate(ctx, c.Server); err != nil {
+		return 0, err
+	}
+	addr, err := c.Addr(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if raft, ok := c.Server.(*peers.Raft); ok {
+		addr = raft.Addrs()[(slices.Index(raft.Addrs(), addr)+at.nodes[0])%raft.Size()]
+	}
+	b := load.RedisBenchmark{
+		Addr: addr, Test: strings.ToLower(shape.Command), Conns: st.Scale.conns(shape), Pipeline: shape.Pipeline, Over: shape.keyspace(),
+		TLS: encryption(c.Server),
+	}
+	used, err := usedBy(c.PIDs(), func() error {
+		if _, err := b.Run(ctx, requests); err != nil {
+			return err
+		}
+		return c.Settled(ctx)
+	})
+	var busiest float64
+	for _, u := range used {
+		busiest = max(busiest, microseconds(u.CPU+u.Children))
+	}
+	return busiest / float64(requests), err
+}
