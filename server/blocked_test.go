@@ -65,7 +65,7 @@ func TestBlockedClientTimesOut(t *testing.T) {
 		c := s.dial()
 		c.roundTrip(call+"\r\n", "*-1\r\n")
 		c.send("HELLO 3\r\n")
-		c.readUntil("modules\r\n*0\r\n")
+		c.readUntil(modules3)
 		c.roundTrip(call+"\r\n", "_\r\n")
 	}
 	c := s.dial()

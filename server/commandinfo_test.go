@@ -57,6 +57,10 @@ func TestCommandInfoIsRedis(t *testing.T) {
 	if len(got) < 100 {
 		t.Errorf("%d commands only", len(got))
 	}
+	got = slices.DeleteFunc(got, func(c golden.Command) bool { // the recorded server has no modules
+		decl, _ := s.shared.Catalog.ByName([]byte(c.Name))
+		return decl.Group.Module() != ""
+	})
 	for _, line := range golden.Compare(got, want, commandExceptions(t)) {
 		t.Error(line)
 	}

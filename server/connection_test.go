@@ -1,21 +1,35 @@
 package server
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/commands"
 )
 
-const hello2 = "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n" + commands.RedisVersion + "\r\n$5\r\nproto\r\n:2\r\n" +
-	"$2\r\nid\r\n:1\r\n$4\r\nmode\r\n$7\r\ncluster\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n"
+// modulesReply returns the list of modules that ends the reply of HELLO. header starts each module's map.
+func modulesReply(header string) string {
+	names := New(Options{}, nil, fsm.New()).shared.Catalog.Modules
+	reply := fmt.Sprintf("modules\r\n*%d\r\n", len(names))
+	for _, name := range names {
+		reply += fmt.Sprintf("%s\r\n$4\r\nname\r\n$%d\r\n%s\r\n$3\r\nver\r\n:80000\r\n$4\r\npath\r\n$0\r\n\r\n$4\r\nargs\r\n*0\r\n", header, len(name), name)
+	}
+	return reply
+}
 
-const hello3 = "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n" + commands.RedisVersion + "\r\n$5\r\nproto\r\n:3\r\n" +
-	"$2\r\nid\r\n:1\r\n$4\r\nmode\r\n$7\r\ncluster\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n"
+var modules2, modules3 = modulesReply("*8"), modulesReply("%4")
+
+var hello2 = "*14\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n" + commands.RedisVersion + "\r\n$5\r\nproto\r\n:2\r\n" +
+	"$2\r\nid\r\n:1\r\n$4\r\nmode\r\n$7\r\ncluster\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\n" + modules2
+
+var hello3 = "%7\r\n$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n" + commands.RedisVersion + "\r\n$5\r\nproto\r\n:3\r\n" +
+	"$2\r\nid\r\n:1\r\n$4\r\nmode\r\n$7\r\ncluster\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\n" + modules3
 
 // Texts recorded from redis-server 7.0.15, except for version and mode.
 func TestSessionCommands(t *testing.T) {

@@ -125,7 +125,7 @@ func TestPubSub(t *testing.T) {
 					clients[st.who] = c
 					if st.who == "3" {
 						c.send("HELLO 3\r\n")
-						c.readUntil("modules\r\n*0\r\n")
+						c.readUntil(modules3)
 					}
 				}
 				if st.send != "" {

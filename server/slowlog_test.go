@@ -47,7 +47,7 @@ func TestModule(t *testing.T) {
 	if got := localDo(t, s, "MODULE", "LIST"); got != "*0\r\n" {
 		t.Error(got)
 	}
-	if got := localDo(t, s, "MODULE", "LOAD", "x"); got != "-ERR MODULE LOAD is not available: this server has no modules\r\n" {
+	if got := localDo(t, s, "MODULE", "LOAD", "x"); got != "-ERR MODULE LOAD is not available: this server cannot load modules\r\n" {
 		t.Error(got)
 	}
 }

@@ -30,7 +30,7 @@ func (s *testServer) tracker(options string) *client {
 	s.t.Helper()
 	c := s.dial()
 	c.send("HELLO 3\r\n")
-	c.readUntil("modules\r\n*0\r\n")
+	c.readUntil(modules3)
 	c.roundTrip(strings.TrimSpace("CLIENT TRACKING ON "+options)+"\r\n", "+OK\r\n")
 	return c
 }
@@ -123,7 +123,7 @@ func testTrackingRedirected(t *testing.T) {
 	s := newTestServer(t)
 	b, c := s.dial(), s.dial()
 	b.send("HELLO 3\r\n")
-	b.readUntil("modules\r\n*0\r\n")
+	b.readUntil(modules3)
 	id := s.shared.Clients.All()[0].ID()
 	a := s.tracker(fmt.Sprintf("REDIRECT %d", id))
 	c.roundTrip("SET k 1\r\n", "+OK\r\n")

@@ -37,7 +37,7 @@ const (
 	Streams                         // t
 	Misses                          // m: a read missed a key
 	_                               // internal to Redis
-	Modules                         // d: module events; never emitted
+	Modules                         // d: the events of types that Redis implements in modules
 	Creations                       // n: a key was created
 	Overwrites                      // o: a key's value was replaced
 	TypeChanges                     // c: it was replaced by a value of another type

@@ -72,13 +72,20 @@ func cmdACLCat(s caller, args [][]byte, w *resp.Writer) error {
 	if len(args) > 3 {
 		return resp.SubcommandSyntax(args[0], args[1])
 	}
-	names := (^spec.Categories(0)).Names()
+	known := ^spec.Categories(0)
+	if !s.hasModules() {
+		known &^= spec.ModuleCategories
+	}
+	names := known.Names()
 	if len(args) == 3 {
 		category, ok := spec.CategoryByName(strings.ToLower(string(args[2])))
-		if !ok {
+		if !ok || category&known == 0 {
 			return resp.Error("ERR Unknown category '" + string(args[2][:min(len(args[2]), 128)]) + "'")
 		}
-		names = s.Users.Commands.In(category)
+		names = slices.DeleteFunc(s.Users.Commands.In(category), func(name string) bool {
+			_, visible := s.visibleCommand([]byte(name))
+			return !visible
+		})
 	}
 	writeStrings(w, names)
 	return nil

@@ -13,7 +13,7 @@ import (
 
 // commandReplies caches the full replies of COMMAND and COMMAND DOCS.
 type commandReplies struct {
-	info, docs [2]cachedReply // RESP2, RESP3
+	info, docs [2][2]cachedReply // without and with modules; RESP2 and RESP3
 }
 
 // cachedReply is a large constant reply, built on first use. Many clients request these on connect.
@@ -74,20 +74,25 @@ func declCommand() command {
 
 // cmdCommandInfo implements COMMAND and COMMAND INFO.
 func cmdCommandInfo(s caller, args [][]byte, w *resp.Writer) error {
-	c := s.Catalog
 	if len(args) <= 2 {
-		s.srv.replies.info[w.Proto()-2].write(w, func(w *resp.Writer) { writeInfo(w, c.All) })
+		s.writeAllCommands(w, &s.srv.replies.info, writeInfo)
 		return nil
 	}
 	w.Array(len(args) - 2)
 	for _, name := range args[2:] {
-		if cmd, ok := c.ByName(name); ok {
+		if cmd, ok := s.visibleCommand(name); ok {
 			spec.WriteInfo(w, cmd)
 		} else {
 			w.Null() // not NullArray, to match Redis
 		}
 	}
 	return nil
+}
+
+// writeAllCommands writes a reply about all visible commands from cache, which write fills.
+func (s caller) writeAllCommands(w *resp.Writer, cache *[2][2]cachedReply, write func(*resp.Writer, []spec.Command)) {
+	all := s.visibleCommands()
+	cache[boolToInt(len(all) == len(s.Catalog.All))][w.Proto()-2].write(w, func(w *resp.Writer) { write(w, all) })
 }
 
 func writeInfo(w *resp.Writer, all []spec.Command) {
@@ -98,27 +103,31 @@ func writeInfo(w *resp.Writer, all []spec.Command) {
 }
 
 func cmdCommandCount(s caller, _ [][]byte, w *resp.Writer) error {
-	w.Int(int64(len(s.Catalog.All)))
+	w.Int(int64(len(s.visibleCommands())))
 	return nil
 }
 
 func cmdCommandDocs(s caller, args [][]byte, w *resp.Writer) error {
-	c := s.Catalog
-	var list []*spec.Command
 	if len(args) == 2 {
-		for i := range c.All {
-			list = append(list, &c.All[i])
-		}
-		s.srv.replies.docs[w.Proto()-2].write(w, func(w *resp.Writer) { writeDocs(w, list) })
+		s.writeAllCommands(w, &s.srv.replies.docs, writeAllDocs)
 		return nil
 	}
+	var list []*spec.Command
 	for _, name := range args[2:] {
-		if cmd, ok := c.ByName(name); ok {
+		if cmd, ok := s.visibleCommand(name); ok {
 			list = append(list, cmd)
 		}
 	}
 	writeDocs(w, list)
 	return nil
+}
+
+func writeAllDocs(w *resp.Writer, all []spec.Command) {
+	list := make([]*spec.Command, len(all))
+	for i := range all {
+		list[i] = &all[i]
+	}
+	writeDocs(w, list)
 }
 
 func writeDocs(w *resp.Writer, list []*spec.Command) {
@@ -193,7 +202,7 @@ func cmdCommandList(s caller, args [][]byte, w *resp.Writer) error {
 			names = append(names, c.FullName())
 		}
 	}
-	all := s.Catalog.All
+	all := s.visibleCommands()
 	for i := range all {
 		take(&all[i])
 		for j := range all[i].Subcommands {
@@ -214,8 +223,8 @@ func listFilter(options [][]byte) (keep func(*spec.Command) bool, err error) {
 	}
 	value := strings.ToLower(string(options[2]))
 	switch spec.Upper(options[1]) {
-	case "MODULE": // there are no modules
-		return func(*spec.Command) bool { return false }, nil
+	case "MODULE":
+		return func(c *spec.Command) bool { return value != "" && strings.EqualFold(c.Group.Module(), value) }, nil
 	case "ACLCAT":
 		category, ok := spec.CategoryByName(value)
 		return func(c *spec.Command) bool { return ok && c.ACL()&category != 0 }, nil

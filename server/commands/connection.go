@@ -226,7 +226,11 @@ func (s caller) writeHello(w *resp.Writer) {
 		w.BulkString(role)
 	}
 	w.BulkString("modules")
-	w.Array(0)
+	if mode == session.Sentinel {
+		w.Array(0)
+	} else {
+		s.writeModules(w)
+	}
 	if zone != "" {
 		w.BulkString("availability_zone")
 		w.BulkString(zone)

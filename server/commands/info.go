@@ -46,7 +46,7 @@ var infoSections = []infoSection{
 	{"replication", "Replication", (*infoReport).replication},
 	{"cpu", "CPU", (*infoReport).cpu},
 	{"hotkeys", "Hotkeys", (*infoReport).hotkeys},
-	{"modules", "Modules", func(*infoReport) {}}, // there are no modules
+	{"modules", "Modules", (*infoReport).moduleSection},
 	{"commandstats", "Commandstats", (*infoReport).commandstats},
 	{"errorstats", "Errorstats", (*infoReport).errorstats},
 	{"latencystats", "Latencystats", (*infoReport).latencystats},

@@ -147,37 +147,3 @@ func writeSlowRequest(w *resp.Writer, q *slowlog.Request) {
 		number("round_trip", f.RoundTrip.Microseconds())
 	}
 }
-
-func declModule() command {
-	const insteadModules = "this server has no modules"
-	load := func(name, syntax, since string, arity int) spec.Command {
-		return spec.Command{
-			Name: name, Syntax: syntax, Arity: arity, Container: "MODULE", Group: spec.Server, Since: since,
-			Flags: spec.Admin | spec.NoScript | spec.NoAsyncLoading,
-		}
-	}
-	list := command{
-		Command: spec.Command{
-			Name: "LIST", Group: spec.Server, Flags: spec.Admin | spec.NoScript, Since: "4.0.0", Cost: "O(1)",
-			Tips: []string{"nondeterministic_output_order"}, Summary: "Returns the modules: there are none.",
-		},
-		run: func(_ caller, _ [][]byte, w *resp.Writer) error {
-			w.Array(0)
-			return nil
-		},
-		Ordering: early,
-	}
-	return command{
-		Command: spec.Command{
-			Name: "MODULE", Group: spec.Server, Since: "4.0.0", Cost: "Depends on subcommand.",
-			Summary: "A container for commands about modules.",
-		},
-		sub: []command{
-			helpCommand("MODULE", spec.Server, spec.Loading|spec.Stale, "5.0.0"),
-			list,
-			unsupported(load("LOAD", "path [arg [arg ...]]", "4.0.0", 0), insteadModules),
-			unsupported(load("LOADEX", "path [CONFIG name value [name value ...]] [ARGS args [args ...]]", "7.0.0", -3), insteadModules),
-			unsupported(load("UNLOAD", "name", "4.0.0", 0), insteadModules),
-		},
-	}
-}

@@ -30,6 +30,7 @@ type commandInfo struct {
 	name       string
 	id         uint32 // spec.Command.ID
 	categories spec.Categories
+	module     bool  // Redis implements it in a module
 	parent     int   // index of the parent command, or -1
 	subs       []int // indexes of the subcommands
 }
@@ -85,7 +86,7 @@ func (c *Commands) has(decl *spec.Command) bool {
 func (c *Commands) add(decl *spec.Command, parent int) int {
 	name := decl.FullName()
 	c.byName[name] = len(c.list)
-	c.list = append(c.list, commandInfo{name: name, id: decl.ID, categories: decl.ACL(), parent: parent})
+	c.list = append(c.list, commandInfo{name: name, id: decl.ID, categories: decl.ACL(), module: decl.Group.Module() != "", parent: parent})
 	return len(c.list) - 1
 }
 

@@ -5,11 +5,13 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // minVersions maps a command or subcommand to the lowest cluster version at which ACL rules may name
 // it. A command's entry also covers its subcommands. An entry with a sign covers only denials: older
-// binaries read the grant as a rule for a first argument, which has the same effect.
+// binaries read the grant as a rule for a first argument, which has the same effect. The commands
+// of modules need no entry; see moduleVersion.
 var minVersions = map[string]uint64{
 	"raft.fence": 6, "raft.level": 6, "raft.once": 6, "raft.read": 6, "raft.session": 6, "sentinel": 6,
 	"hgetdel": 7, "hgetex": 7, "hsetex": 7, "raft.backup": 7, "raft.import": 7, "raft.waitexport": 7,
@@ -33,7 +35,7 @@ func (u *User) CheckFor(version uint64) error {
 	for _, s := range u.selectors {
 		for _, rule := range s.rules {
 			command, _, _ := strings.Cut(rule[1:], "|")
-			switch needed := max(minVersions[command], minVersions[rule[1:]], minVersions[rule]); {
+			switch needed := max(minVersions[command], minVersions[rule[1:]], minVersions[rule], u.commands.moduleVersion(command)); {
 			case needed <= version:
 			case needed > feature.LastAutomatic:
 				return &RuleError{rule, redisError(feature.Unavailable(needed, version))}
@@ -43,4 +45,20 @@ func (u *User) CheckFor(version uint64) error {
 		}
 	}
 	return nil
+}
+
+// moduleVersion returns the cluster version that a rule needs to name a module's command or, after "@", its
+// category. It returns 0 for any other name.
+func (c *Commands) moduleVersion(name string) uint64 {
+	var isModule bool
+	if category, ok := strings.CutPrefix(name, "@"); ok {
+		named, _ := spec.CategoryByName(category)
+		isModule = named&spec.ModuleCategories != 0
+	} else if i, ok := c.byName[name]; ok {
+		isModule = c.list[i].module
+	}
+	if isModule {
+		return feature.ModuleCategories
+	}
+	return 0
 }

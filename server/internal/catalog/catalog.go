@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -17,6 +18,10 @@ const maxPrefixes = 2
 // A Catalog is an immutable index of the session and data commands.
 type Catalog struct {
 	All []spec.Command // sorted by name
+	// Core returns All without the commands that Redis implements in modules.
+	Core func() []spec.Command
+	// Modules holds the sorted names of those modules.
+	Modules []string
 	// Renames is nil unless rename-command is used. It must be set before the first session.
 	Renames *Renames
 	byName  *spec.Table[spec.Command]
@@ -40,11 +45,18 @@ func New(sessionCommands, dataCommands []spec.Command) *Catalog {
 	slices.SortFunc(list, compareNames)
 	c := &Catalog{byName: spec.NewTable(list, self), subs: make(map[string]*spec.Table[spec.Command])}
 	c.All = c.byName.All()
+	c.Core = sync.OnceValue(func() []spec.Command {
+		return slices.DeleteFunc(slices.Clone(c.All), func(cmd spec.Command) bool { return cmd.Group.Module() != "" })
+	})
 	for i := range c.All {
+		if module := c.All[i].Group.Module(); module != "" && !slices.Contains(c.Modules, module) {
+			c.Modules = append(c.Modules, module)
+		}
 		if cmd := &c.All[i]; len(cmd.Subcommands) > 0 {
 			c.subs[cmd.Name] = spec.NewTable(slices.Clone(cmd.Subcommands), self)
 		}
 	}
+	slices.Sort(c.Modules)
 	return c
 }
 
