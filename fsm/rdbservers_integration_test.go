@@ -179,16 +179,16 @@ func TestRDBFieldExpiryForOlderTargets(t *testing.T) {
 		ours.do("HPEXPIREAT", fmt.Sprint("h\n", i), farOff, "FIELDS", 1, "a")
 	}
 	ours.do("HSET", "plain", "a", 1)
-	_, _, err := ours.export(rdbfile.Options{For: rdb.Valkey8})
+	_, _, err := ours.export(rdbfile.Options{For: rdbfile.Target{Target: rdb.Valkey8}})
 	var refused *rdbfile.FieldExpiryError
 	if !errors.As(err, &refused) || refused.Hashes != 7 || len(refused.First) != 5 ||
 		!strings.HasPrefix(err.Error(), `7 hashes have fields that expire, which valkey-8 cannot hold: "h\n`) || !strings.HasSuffix(err.Error(), "and 2 more") {
 		t.Fatalf("got %v", err)
 	}
-	if _, file, err := ours.export(rdbfile.Options{For: rdb.Valkey9, DropFieldExpiry: true}); err != nil || file.Dropped() != nil {
+	if _, file, err := ours.export(rdbfile.Options{For: rdbfile.Target{Target: rdb.Valkey9}, DropFieldExpiry: true}); err != nil || file.Dropped() != nil {
 		t.Errorf("Valkey 9 holds them, but: %v", err)
 	}
-	b, file, err := ours.export(rdbfile.Options{For: rdb.Valkey8, DropFieldExpiry: true, Aux: []rdbfile.AuxField{{Name: "note", Value: "mine"}}})
+	b, file, err := ours.export(rdbfile.Options{For: rdbfile.Target{Target: rdb.Valkey8}, DropFieldExpiry: true, Aux: []rdbfile.AuxField{{Name: "note", Value: "mine"}}})
 	if err != nil || file.Dropped().Error() != refused.Error() {
 		t.Fatalf("allowed: %v", err)
 	}

@@ -22,6 +22,11 @@ type FileKeys struct {
 	EdgeStreams int
 	// RefStreams counts the streams with state that only Redis 8.8 can hold.
 	RefStreams int
+	// ByType counts the collections of each type.
+	ByType [keyspace.MaxTypes]struct {
+		Keys  int
+		First FileKey
+	}
 	// OmitEdgeStreams makes Write skip the streams counted in EdgeStreams; Replay then creates them
 	// with commands. Guard makes Write emit a guard key (see rdb.File.Guard).
 	OmitEdgeStreams, Guard bool
@@ -56,17 +61,8 @@ func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 			if it.ExpireAt != 0 {
 				count.expiring++
 			}
-			needs := k.needs(it)
-			if needs&datatype.EdgeItems != 0 {
-				k.EdgeStreams++
-			}
-			if needs&datatype.StreamRefs != 0 {
-				k.RefStreams++
-			}
-			if needs&datatype.FieldExpiry != 0 {
-				if k.TimedHashes++; k.TimedHashes <= maxFirstTimed {
-					k.FirstTimed = append(k.FirstTimed, FileKey{db, string(it.Key)})
-				}
+			if it.Members != nil {
+				k.countCollection(db, it)
 			}
 			return nil
 		})
@@ -75,6 +71,25 @@ func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 		}
 	}
 	return k
+}
+
+func (k *FileKeys) countCollection(db int, it keyspace.Item) {
+	of := &k.ByType[it.Members.Type()]
+	if of.Keys++; of.Keys == 1 {
+		of.First = FileKey{db, string(it.Key)}
+	}
+	needs := k.needs(it)
+	if needs&datatype.EdgeItems != 0 {
+		k.EdgeStreams++
+	}
+	if needs&datatype.StreamRefs != 0 {
+		k.RefStreams++
+	}
+	if needs&datatype.FieldExpiry != 0 {
+		if k.TimedHashes++; k.TimedHashes <= maxFirstTimed {
+			k.FirstTimed = append(k.FirstTimed, FileKey{db, string(it.Key)})
+		}
+	}
 }
 
 // Len returns the number of keys.

@@ -173,3 +173,11 @@ func (r *Reader) moduleContent(limit int) {
 	s.skipModule()
 	r.value, rec.Size = s.endCapture(), 1+s.offset()-start+footerSize
 }
+
+// describeAux describes the auxiliary data of a module type.
+func describeAux(name string) string {
+	if name == "ft_index0" {
+		return "the definitions of search indexes; run their FT.CREATE commands again"
+	}
+	return "auxiliary data of module type " + name
+}

@@ -39,8 +39,8 @@ func TestModulePayload(t *testing.T) {
 	if readTestModule(Seal(append(bytes.Clone(body), 0), Version)) {
 		t.Error("a trailing byte was accepted")
 	}
-	if _, err := Convert(payload, Redis8, false); err == nil {
-		t.Error("a module value was converted for a target that may lack its type")
+	if got, err := Convert(Seal(bytes.Clone(body), versionRedis88), Redis70, false); err != nil || !bytes.Equal(got, payload) {
+		t.Errorf("converted for Redis 7.0: got %q, %v, want %q", got, err, payload)
 	}
 }
 

@@ -178,7 +178,7 @@ func (r *Reader) step(code byte) {
 		// The first field says when the record loads. A module that is loaded but unused, as in Redis Stack,
 		// writes only counts of 0 after it.
 		if name := moduleTypeOf(s.length()).Name; s.skipModule() > 1 {
-			rec.What, rec.Why = Foreign, "auxiliary data of module type "+name
+			rec.What, rec.Why = Foreign, describeAux(name)
 		}
 	case codeEnd:
 		r.end()

@@ -124,14 +124,14 @@ var ErrFieldExpiry = errors.New("the target cannot hold fields that expire")
 // Convert re-encodes payload so that t's RESTORE accepts it, returning payload itself if no change
 // is needed. If t does not support field expiry, Convert returns ErrFieldExpiry unless drop is set,
 // in which case all fields, even expired fields, become persistent. It may also return ErrPayload
-// or ErrFormat.
+// or ErrFormat. Whether the server has the type of a module value is for the caller to know.
 func Convert(payload []byte, t Target, drop bool) ([]byte, error) {
 	if err := Check(payload); err != nil {
 		return nil, err
 	}
 	from := versionOf(payload)
 	form := formIn(payload[0], from)
-	if _, supported := kindOf(form); supported && t.canLoad(form) && !isNonPortable(payload, form) {
+	if _, supported := kindOf(form); form == formModule || supported && t.canLoad(form) && !isNonPortable(payload, form) {
 		to := t.version(isTimed(form))
 		if from == to || from <= min(to, versionRedis72) {
 			return payload, nil

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/snapshot"
@@ -46,7 +47,7 @@ type AuxField struct{ Name, Value string }
 // FieldExpiryError lists hashes with expiring fields, which the target does not support. It wraps
 // ErrFieldExpiry.
 type FieldExpiryError struct {
-	For    Target
+	For    rdb.Target
 	Hashes int
 	First  []commands.FileKey // the first few
 }
@@ -89,7 +90,7 @@ type File struct {
 }
 
 // New prepares an RDB file of a snapshot, omitting expired keys. It scans every key once. The
-// only errors are a *FieldExpiryError and ErrLibraries.
+// only errors are a *ModuleError, a *FieldExpiryError and ErrLibraries.
 func New(state *snapshot.Frozen, lease Lease, o Options) (*File, error) {
 	r := &File{state: state, lease: lease, options: o}
 	if o.Content&Keys != 0 {
@@ -99,14 +100,17 @@ func New(state *snapshot.Frozen, lease Lease, o Options) (*File, error) {
 		}
 		r.keys = commands.CountFileKeys(state.Keys, now)
 	}
+	if refused := o.For.refuseKeys(&r.keys); refused != nil {
+		return nil, refused
+	}
 	if r.RefStreams() > 0 {
-		o.For = o.For.WithStreamRefs()
+		o.For.Target = o.For.WithStreamRefs()
 		r.options = o
 	}
 	if o.Content&Libraries != 0 {
 		r.libraries = state.Libraries
 	}
-	if o.For == Redis62 {
+	if o.For.Target == rdb.Redis62 {
 		if len(r.libraries) > 0 {
 			return nil, ErrLibraries
 		}
@@ -129,7 +133,7 @@ func (r *File) Dropped() *FieldExpiryError {
 	if !r.keys.DropFieldExpiry || r.keys.TimedHashes == 0 {
 		return nil
 	}
-	return &FieldExpiryError{For: r.options.For, Hashes: r.keys.TimedHashes, First: r.keys.FirstTimed}
+	return &FieldExpiryError{For: r.options.For.Target, Hashes: r.keys.TimedHashes, First: r.keys.FirstTimed}
 }
 
 // Keys returns the number of keys in the file.
@@ -148,13 +152,24 @@ func (r *File) RefStreams() int { return r.keys.RefStreams }
 // depending on the target, but not both.
 func (r *File) EdgeStreams() int { return r.keys.EdgeStreams }
 
+// ModuleKeys returns the number of keys that only a server with modules can load.
+func (r *File) ModuleKeys() (n int) {
+	all := Target{}.WithoutModules().LackingTypes()
+	for id, of := range r.keys.ByType {
+		if all.Contains(backlog.Type(id)) {
+			n += of.Keys
+		}
+	}
+	return n
+}
+
 // Omitted reports whether the file omits streams that Replay must supply.
 func (r *File) Omitted() bool { return r.keys.OmitEdgeStreams }
 
 // Replay emits the commands that create the omitted streams. emit must not retain its arguments.
 // Replay cannot be combined with SinglePass.
 func (r *File) Replay(emit func(db int, args [][]byte) error) error {
-	return r.keys.Replay(r.options.For, emit)
+	return r.keys.Replay(r.options.For.Target, emit)
 }
 
 // SinglePass declares that the file will be written only once more; see fsm.Snapshot.SinglePass.
@@ -163,7 +178,7 @@ func (r *File) SinglePass() { r.state.Keys.SinglePass() }
 // WriteTo streams the file in constant memory. The bytes are the same on every call and every
 // replica.
 func (r *File) WriteTo(w io.Writer) (int64, error) {
-	f := rdb.NewFile(r.lease.Writer(w), r.options.For, r.TimedHashes() > 0)
+	f := rdb.NewFile(r.lease.Writer(w), r.options.For.Target, r.TimedHashes() > 0)
 	if s := r.state.System.Shards(); s.Sharded() {
 		f.Aux(AuxGroup, s.Self)
 	}
@@ -194,24 +209,27 @@ func (r *File) writePreamble(f *rdb.File, keys int) {
 const AuxGroup = "raftkv-group"
 
 // Totals holds the results of the File methods of the same names, summed over the parts of a file.
-type Totals struct{ Keys, TimedHashes, RefStreams, EdgeStreams int }
+type Totals struct {
+	Keys, TimedHashes, RefStreams, EdgeStreams int
+	ModuleKeys                                 int `json:",omitempty"`
+}
 
 // Totals returns the counts of r.
 func (r *File) Totals() Totals {
-	return Totals{r.Keys(), r.TimedHashes(), r.RefStreams(), r.EdgeStreams()}
+	return Totals{r.Keys(), r.TimedHashes(), r.RefStreams(), r.EdgeStreams(), r.ModuleKeys()}
 }
 
 // Add adds the counts of a part.
 func (t *Totals) Add(p Totals) {
-	*t = Totals{t.Keys + p.Keys, t.TimedHashes + p.TimedHashes, t.RefStreams + p.RefStreams, t.EdgeStreams + p.EdgeStreams}
+	*t = Totals{t.Keys + p.Keys, t.TimedHashes + p.TimedHashes, t.RefStreams + p.RefStreams, t.EdgeStreams + p.EdgeStreams, t.ModuleKeys + p.ModuleKeys}
 }
 
 // Target returns the target that the file uses in place of the requested target.
-func (t *Totals) Target(requested Target) Target {
+func (t *Totals) Target(requested Target) rdb.Target {
 	if t.RefStreams > 0 {
 		return requested.WithStreamRefs()
 	}
-	return requested
+	return requested.Target
 }
 
 // WritePart writes r as a part for Join. Only a part with Libraries has auxiliary fields, and it must

@@ -10,9 +10,6 @@ import (
 
 // Re-exports from package rdb, which the server layer does not import.
 type (
-	// Target is the server that a file or payload is written for. The zero value is the oldest
-	// Redis that supports the data.
-	Target = rdb.Target
 	// Reader reads an RDB file.
 	Reader = rdb.Reader
 	// Record is one record of an RDB file.
@@ -31,17 +28,8 @@ const (
 // ErrFieldExpiry means that the target does not support hash field expiry.
 var ErrFieldExpiry = rdb.ErrFieldExpiry
 
-// Redis62 is the target for Redis 5.0 to 6.2. It has no name, because it is for files only.
-const Redis62 = rdb.Redis62
-
 // ErrLibraries means that the target does not support functions.
 var ErrLibraries = errors.New("the target cannot hold functions")
-
-// ParseTarget parses one of TargetNames. The empty name gives the zero value.
-func ParseTarget(name string) (Target, error) { return rdb.ParseTarget(name) }
-
-// TargetNames returns the names of the targets, such as redis-7.0 and valkey-9.
-func TargetNames() []string { return rdb.TargetNames() }
 
 // NewReader reads the header of an RDB file.
 func NewReader(r io.Reader) (*Reader, error) { return rdb.NewReader(r, types.Table().Modules()...) }
@@ -52,15 +40,15 @@ func Inspect(payload []byte) (*Record, error) {
 }
 
 // ConvertPayload converts a DUMP payload for the target's RESTORE. Unless drop is set, it returns
-// ErrFieldExpiry if fields would lose their deadlines.
+// ErrFieldExpiry if fields would lose their deadlines. The caller must check Target.LackingTypes.
 func ConvertPayload(payload []byte, t Target, drop bool) ([]byte, error) {
-	return rdb.Convert(payload, t, drop)
+	return rdb.Convert(payload, t.Target, drop)
 }
 
 // ReplayRestore checks whether a RESTORE payload could crash a Redis or Valkey replica. If so, it
 // emits equivalent commands and returns true.
 func ReplayRestore(args [][]byte, t Target, emit func(args [][]byte)) (bool, error) {
-	return rdb.Replay(args, t, emit)
+	return rdb.Replay(args, t.Target, emit)
 }
 
 // StreamEffect adapts an effect to a server older than Redis 8.8. It returns nil if the server

@@ -103,6 +103,8 @@ type Summary struct {
 	// RefStreams counts the streams with idempotency state or released entries, which only RaftKV and
 	// Redis 8.8 can hold.
 	RefStreams int `json:"streams_needing_redis_8_8,omitempty"`
+	// ModuleKeys counts the keys that only a server with modules can load.
+	ModuleKeys int `json:"keys_needing_modules,omitempty"`
 	// Dropped describes the hashes whose field expiry times were dropped.
 	Dropped string `json:"dropped,omitempty"`
 	// NodeKey is the key with which the node encrypts its own files, if any.
@@ -178,7 +180,7 @@ func (s *Source) TakeSnapshot(ctx context.Context) (snap *fsm.Snapshot, now int6
 }
 
 // Take returns a backup that includes every write acknowledged before the call. It fails with
-// ErrBusy, a *rdbfile.FieldExpiryError, a *GroupsError, or the read barrier's error.
+// ErrBusy, an error for which rdbfile.IsRefusal holds, a *GroupsError, or the read barrier's error.
 func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	if err := s.acquireSlot(ctx, o.wait); err != nil {
 		return nil, err
@@ -225,7 +227,7 @@ func (s *Source) originFields(taken time.Time) []rdbfile.AuxField {
 }
 
 func (s *Summary) describe(c cut.Content, target rdbfile.Target) {
-	s.Keys, s.UsersWithheld, s.RefStreams = c.Keys, c.UsersWithheld, c.RefStreams
+	s.Keys, s.UsersWithheld, s.RefStreams, s.ModuleKeys = c.Keys, c.UsersWithheld, c.RefStreams, c.ModuleKeys
 	if c.Target(target).HasOldListpacks() {
 		s.EdgeStreams = c.EdgeStreams
 	}

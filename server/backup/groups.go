@@ -51,6 +51,9 @@ func (s *Source) takeGroups(ctx context.Context, o Options) (*Backup, error) {
 	case err != nil:
 		b.Release()
 		return nil, &GroupsError{err}
+	case content.Refused != nil:
+		b.Release()
+		return nil, content.Refused
 	case content.Dropped != nil && !o.DropFieldExpiry:
 		b.Release()
 		return nil, content.Dropped

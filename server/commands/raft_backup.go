@@ -49,6 +49,9 @@ func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 		if errors.Is(err, rdbfile.ErrFieldExpiry) {
 			return resp.Error("FIELDEXPIRY " + err.Error())
 		}
+		if errors.Is(err, rdbfile.ErrModules) {
+			return resp.Error("ERR " + err.Error())
+		}
 		if err != nil {
 			return err
 		}

@@ -223,7 +223,7 @@ func (h *handshakes) cmdSync(s caller, _ [][]byte, _ *resp.Writer) error {
 			return snap.Extras(s.mayRun("ACL", "LIST") == nil).Aux()
 		})
 	})
-	if errors.Is(err, export.ErrTooManyTransfers) || errors.Is(err, rdbfile.ErrFieldExpiry) {
+	if errors.Is(err, export.ErrTooManyTransfers) || rdbfile.IsRefusal(err) {
 		return replyError("ERR", err)
 	}
 	return err

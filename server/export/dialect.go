@@ -3,6 +3,7 @@ package export
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -18,7 +19,8 @@ import (
 // of a stream.
 type dialect struct {
 	target   rdbfile.Target
-	dropTTLs bool // hash field TTLs may be dropped
+	dropTTLs bool          // hash field TTLs may be dropped
+	lacking  backlog.Types // target.LackingTypes()
 }
 
 // defaultReplicaTarget is the server version assumed for a replica whose version is unknown.
@@ -29,20 +31,37 @@ const ttlLossHint = "name a later server with export-target, or allow the loss w
 // dialectOf returns the dialect for a client. The target server version comes from the client's
 // handshake if known, otherwise from the export-target setting, otherwise from fallback.
 func (x *Exports) dialectOf(announced rdbfile.Target, fallback string) dialect {
-	chosen := targetByName(*x.settings.ExportTarget.Load())
-	if announced == targetByName("redis-8.0") && chosen == targetByName("redis-8") { // all Redis 8 releases send the same handshake
-		announced = chosen
-	}
-	d := dialect{target: cmp.Or(announced, chosen, targetByName(fallback))}
+	d := dialect{target: chooseTarget(announced, targetByName(*x.settings.ExportTarget.Load()), targetByName(fallback))}
+	d.lacking = d.target.LackingTypes()
 	d.dropTTLs = !d.target.HoldsFieldExpiry() && x.settings.DropFieldExpiry.Load()
 	return d
+}
+
+// chooseTarget combines a handshake with the setting. No handshake names modules, and Redis 8 can be
+// built without them, so only a setting for the same product can vouch for a client's modules.
+func chooseTarget(announced, chosen, fallback rdbfile.Target) rdbfile.Target {
+	product := func(t rdbfile.Target) string { return strings.Split(t.String(), "-")[0] }
+	switch {
+	case announced == rdbfile.Target{}:
+		return cmp.Or(chosen, fallback)
+	case announced == targetByName("redis-8.0") && chosen == targetByName("redis-8"): // all Redis 8 releases send the same handshake
+		return chosen
+	case product(announced) == product(chosen):
+		return announced.WithModulesOf(chosen)
+	}
+	return announced.WithoutModules()
 }
 
 // CheckTarget validates a value of export-target and returns it in canonical form.
 func CheckTarget(value string) (string, error) {
 	names := append([]string{settings.AutoTarget}, rdbfile.TargetNames()...)
-	if value = strings.ToLower(value); !slices.Contains(names, value) {
+	value = strings.ToLower(value)
+	release, _, hasModules := strings.Cut(value, "+")
+	if !slices.Contains(names, release) {
 		return "", settings.Error("argument(s) must be one of the following: " + strings.Join(names, ", "))
+	}
+	if _, err := rdbfile.ParseTarget(value); err != nil && hasModules {
+		return "", settings.Error("only +json and +bloom may follow, and only after the name of a server")
 	}
 	return value, nil
 }
@@ -88,7 +107,11 @@ func (w *Handshake) SetCapability(name string) {
 // translate returns the command to send for c, or nil if the replica needs none. lost reports that
 // hash field TTLs were dropped. args is scratch space.
 func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lost bool, err error) {
-	switch string(commandName(c.RESP)) {
+	name := commandName(c.RESP)
+	if d.lacking.Contains(c.Type) && len(c.Keys) > 0 && string(name) != "DEL" { // a DEL may be for an expired key that the file omitted
+		return nil, false, withSettingHint(d.target.RefuseKey(c.Type, c.DB, c.Keys[0]))
+	}
+	switch string(name) {
 	case "HPEXPIREAT":
 		if !d.target.HoldsFieldExpiry() {
 			return nil, true, d.checkTTLLoss(c)
@@ -109,6 +132,14 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 		return d.restore(c, c.Args(args))
 	}
 	return c.RESP, false, nil
+}
+
+// withSettingHint adds the setting that resolves a refusal.
+func withSettingHint(refusal error) error {
+	if errors.Is(refusal, rdbfile.ErrModules) {
+		return fmt.Errorf("%w. The setting is export-target", refusal)
+	}
+	return fmt.Errorf("%w; %s", refusal, ttlLossHint)
 }
 
 // commandName returns the name of a RESP-encoded command.

@@ -2,7 +2,6 @@ package export
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -63,8 +62,11 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 	if err != nil {
 		return err
 	}
-	if n := file.TimedHashes(); n > 0 && d.target == 0 {
+	if n := file.TimedHashes(); n > 0 && d.target == (rdbfile.Target{}) {
 		c.Log.Warn("only Redis 7.4 and later can load this RDB file, because it contains hash field TTLs", "hashes", n)
+	}
+	if n := file.ModuleKeys(); n > 0 && d.target == (rdbfile.Target{}) {
+		c.Log.Warn("only a server with modules, such as Redis 8, can load this RDB file, because it contains JSON documents or probabilistic types", "keys", n)
 	}
 	if n := file.EdgeStreams(); n > 0 && d.target.HasOldListpacks() {
 		c.Log.Warn("RDB file is incompatible with Redis 8.8 and Valkey 9.1, which changed the encoding of stream values; see export-target", "streams", n)
@@ -112,8 +114,8 @@ func (x *Exports) acquireFile() (release func(), err error) {
 func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o rdbfile.Options) (*rdbfile.File, error) {
 	o.Content, o.For, o.DropFieldExpiry = c.Content, d.target, d.dropTTLs
 	file, err := snap.RDB(o)
-	if errors.Is(err, rdbfile.ErrFieldExpiry) {
-		err = fmt.Errorf("%w; %s", err, ttlLossHint)
+	if rdbfile.IsRefusal(err) {
+		err = withSettingHint(err)
 		c.Log.Warn("export rejected", "error", err)
 	}
 	if err != nil {

@@ -2,7 +2,6 @@ package export
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -109,7 +108,7 @@ func (x *Exports) cachedRejection(d dialect) error {
 func (x *Exports) recordRejection(d dialect, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if errors.Is(err, rdbfile.ErrFieldExpiry) {
+	if rdbfile.IsRefusal(err) {
 		x.rejection = rejection{d, err, time.Now()}
 	} else if x.rejection.dialect.target == d.target {
 		x.rejection = rejection{}

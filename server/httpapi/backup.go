@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/rdbfile"
@@ -58,7 +59,7 @@ func backupOptions(query string) (o backup.Options, err error) {
 		case len(given) > 1:
 			err = fmt.Errorf("%q is given twice", name)
 		case name == "for":
-			o.For, err = rdbfile.ParseTarget(given[0])
+			o.For, err = rdbfile.ParseTarget(strings.ReplaceAll(given[0], " ", "+")) // an unescaped + arrives as a space
 		case name == "drop-field-expiry":
 			if o.DropFieldExpiry, err = strconv.ParseBool(given[0]); err != nil {
 				err = errors.New("drop-field-expiry must be true or false")
@@ -74,6 +75,8 @@ func (s *Server) writeBackupError(w http.ResponseWriter, err error) {
 	switch {
 	case errors.Is(err, rdbfile.ErrFieldExpiry):
 		writeError(w, http.StatusConflict, err.Error()+"; with drop-field-expiry=true these fields stay for ever")
+	case errors.Is(err, rdbfile.ErrModules):
+		writeError(w, http.StatusConflict, err.Error())
 	case errors.Is(err, backup.ErrBusy), errors.As(err, new(*backup.GroupsError)):
 		unavailable(w, err.Error())
 	case isMoved(err):

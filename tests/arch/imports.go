@@ -105,7 +105,7 @@ var rules = []rule{
 	{"fsm/internal/scripting", with(machineParts, "fsm/internal/budget", "fsm/internal/observer", "fsm/internal/pressure", "fsm/internal/prng", "fsm/internal/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},
 	{"fsm/internal/unit", with(machineParts, "fsm/internal/budget")},
 	{"fsm/evict", machineParts},
-	{"fsm/rdbfile", []string{"fsm/types", "fsm/commands", "fsm/rdb", "fsm/snapshot", "fsm/system"}},
+	{"fsm/rdbfile", []string{"fsm/types", "fsm/backlog", "fsm/keyspace", "resp/spec", "fsm/commands", "fsm/rdb", "fsm/snapshot", "fsm/system"}},
 	{"fsm/shard/guard", with(machineParts, "fsm/commands", "fsm/faults", "fsm/internal/prng")},
 	{"fsm/shard/local", []string{"fsm/dedup", "fsm/internal/changes", "fsm/keyspace", "fsm/script", "fsm/shard/global", "fsm/shard/move", "fsm/system"}},
 	{"fsm", []string{"fsm/**", "resp", "resp/spec"}},

@@ -59,7 +59,7 @@ func openGroups(ctx context.Context, s *sharded, c *archive.Catalog, home *archi
 	// Only raftkv restore reads the file, so it can have the newest format whatever its content.
 	totals := rdbfile.Totals{TimedHashes: 1, RefStreams: 1}
 	return func(out io.Writer) (int64, error) {
-		return rdbfile.Join(out, 0, totals, func(w io.Writer) (err error) {
+		return rdbfile.Join(out, rdbfile.Target{}, totals, func(w io.Writer) (err error) {
 			for i := 0; i < len(parts) && err == nil; i++ {
 				err = s.write(ctx, w, parts[i], totals)
 			}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/redisfiles"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
 	"github.com/raftkv/raftkv/server/backup"
 )
 
@@ -189,9 +190,9 @@ func (s *Saver) take(ctx context.Context, o backup.Options) (*backup.Backup, err
 	targets := targetsFor(s.target, s.Files.Server(), s.AsValkey)
 	unknown := s.target == "" && s.Files.Server() == "" && !s.AsValkey
 	for i, target := range targets {
-		o.For = target
+		o.For = target.WithModules() // any release may have loaded them
 		b, err := s.Source.TakeOwn(ctx, o)
-		if isTooOld(err) || err == nil && b.RefStreams > 0 && !target.HoldsStreamRefs() {
+		if rdbfile.IsRefusal(err) || err == nil && b.RefStreams > 0 && !target.HoldsStreamRefs() {
 			if err == nil {
 				b.Release()
 			}
@@ -202,6 +203,9 @@ func (s *Saver) take(ctx context.Context, o backup.Options) (*backup.Backup, err
 		case i > 0:
 			s.warned = true
 			s.Log.Warn("the data uses a newer feature, so Redis's files need a newer server; export-target chooses between Redis and Valkey", "than", targets[0].String())
+		case b.ModuleKeys > 0:
+			s.warned = true
+			s.Log.Warn("Redis's files contain JSON documents or probabilistic types, so a server needs these modules to load them", "keys", b.ModuleKeys)
 		case unknown && b.TimedHashes+b.RefStreams > 0:
 			s.warned = true
 			s.Log.Warn("Redis's files have a format that only a recent Redis reads, because the data uses a newer feature and the server that they are for is unknown; for Valkey, set export-target to valkey-9")

@@ -2,7 +2,6 @@ package saver
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -45,9 +44,4 @@ func targetsFor(configured, server string, asValkey bool) []rdbfile.Target {
 	}
 	oldest, _ := rdbfile.ParseTarget("")
 	return append(targets, oldest)
-}
-
-// isTooOld reports whether err means that a target cannot hold the data.
-func isTooOld(err error) bool {
-	return errors.Is(err, rdbfile.ErrFieldExpiry) || errors.Is(err, rdbfile.ErrLibraries)
 }

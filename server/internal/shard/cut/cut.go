@@ -177,9 +177,10 @@ func (c *Cut) Prepare(ctx context.Context, target rdbfile.Target, users bool, au
 	})
 	for _, p := range parts {
 		all.Add(p.Totals)
+		all.Refused = all.Refused.Add(p.Refused)
 		all.UsersWithheld = all.UsersWithheld || p.UsersWithheld
 		if all.Dropped = cmp.Or(all.Dropped, p.Dropped); all.Dropped != nil {
-			all.Dropped.For, all.Dropped.Hashes = target, all.TimedHashes
+			all.Dropped.For, all.Dropped.Hashes = target.Target, all.TimedHashes
 		}
 	}
 	c.target, c.totals = target, all.Totals

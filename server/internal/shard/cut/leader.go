@@ -175,7 +175,11 @@ func (p *part) count(r *request) (_ any, err error) {
 		o.Content, o.Aux = rdbfile.All, append(r.Aux, extras.Aux()...)
 	}
 	p.snap.SelectSlots(r.Slots)
-	if p.file, err = p.snap.RDB(o); err != nil {
+	p.file, err = p.snap.RDB(o)
+	if refused, is := errors.AsType[*rdbfile.ModuleError](err); is {
+		return Content{Refused: refused}, nil
+	}
+	if err != nil {
 		return nil, err
 	}
 	c.Totals, c.Dropped = p.file.Totals(), p.file.Dropped()

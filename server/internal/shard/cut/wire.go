@@ -81,4 +81,6 @@ type Content struct {
 	UsersWithheld bool
 	// Dropped lists the hashes whose field deadlines the target cannot hold, or is nil.
 	Dropped *rdbfile.FieldExpiryError
+	// Refused lists the keys whose types the target lacks. Unless it is nil, there is no file.
+	Refused *rdbfile.ModuleError `json:",omitempty"`
 }

@@ -1,0 +1,35 @@
+package export
+
+import "testing"
+
+// A replica gets values of module types only if the setting says that its product has the modules.
+func TestChooseTarget(t *testing.T) {
+	for _, tt := range []struct {
+		announced, chosen, want string
+		modules                 bool
+	}{
+		{"", "", "redis-7.0", false},
+		{"", "redis-8", "redis-8", true},
+		{"", "redis-7.2+json+bloom", "redis-7.2+json+bloom", true},
+		{"redis-8.0", "", "redis-8.0", false},
+		{"redis-8.0", "redis-7.4", "redis-8.0", false},
+		{"redis-8.0", "redis-8.0", "redis-8.0", true},
+		{"redis-8.0", "redis-8", "redis-8", true},
+		{"redis-8.0", "valkey-9+json+bloom", "redis-8.0", false},
+		{"valkey-9", "redis-8", "valkey-9", false},
+		{"valkey-9", "valkey-8+json+bloom", "valkey-9+json+bloom", true},
+	} {
+		got := chooseTarget(targetByName(tt.announced), targetByName(tt.chosen), targetByName(defaultReplicaTarget))
+		if modules := got == got.WithModules(); got.String() != tt.want || modules != tt.modules {
+			t.Errorf("%+v: got %s, with modules: %t", tt, got, modules)
+		}
+	}
+}
+
+func TestCheckTarget(t *testing.T) {
+	for value, want := range map[string]string{"AUTO": "auto", "Valkey-9+JSON": "valkey-9+json", "auto+json": "", "redis-8+x": "", "oldest": "", "": ""} {
+		if got, err := CheckTarget(value); got != want || (err == nil) != (want != "") {
+			t.Errorf("%q: got %q, %v; want %q", value, got, err, want)
+		}
+	}
+}
