@@ -104,7 +104,7 @@ func (l *Load) checkAOF(ctx context.Context, cluster *Cluster, path string) (err
 		return err
 	}
 	defer files.Close()
-	conv, trial, sizes := converter{out: newReporter(io.Discard), databases: l.conv.databases}, newTrial(), newSizer()
+	conv, trial, sizes := converter{out: newReporter(io.Discard), support: l.conv.support}, newTrial(), newSizer()
 	var sample sampleStep
 	var peak, untried int64
 	for item, err := files.Next(); err != io.EOF; item, err = files.Next() {

@@ -162,7 +162,7 @@ func (c *fileCheck) eachKey(held *heldFile, fn func(*target, sizedKey) error) er
 	}
 	records.MaxValue, records.SkipValues = maxStepSize, c.Force
 	c.libraries = nil
-	conv, now := converter{out: newReporter(io.Discard), databases: c.conv.databases}, time.Now().UnixMilli()
+	conv, now := converter{out: newReporter(io.Discard), support: c.conv.support}, time.Now().UnixMilli()
 	for {
 		offset := records.Offset()
 		r, err := records.Next()

@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/rdbfile"
@@ -23,8 +24,7 @@ type converter struct {
 	out *reporter
 	// offline is true if commands bypass the Raft log, so that its entry size limit does not apply.
 	offline bool
-	// databases is the number of databases of a running cluster, or 0 if the destination takes any.
-	databases int
+	support
 	// skipped counts the keys and commands that could not be imported.
 	skipped int64
 	// The currently selected database, and whether a MULTI is open.
@@ -84,6 +84,8 @@ func (c *converter) accept(r *rdb.Record) bool {
 		c.skipKey(r.DB, r.Key, fmt.Sprintf("larger than %d MB; %s", maxStepSize>>20, offlineHint))
 	case r.What == rdb.Foreign:
 		c.skipKey(r.DB, r.Key, r.Why)
+	case r.Kind == rdb.Module && c.version != 0 && c.version < feature.Documents:
+		c.skipKey(r.DB, r.Key, feature.Unavailable(feature.Documents, c.version))
 	case !c.hasDB(r.DB):
 		c.skipKey(r.DB, r.Key, c.noSuchDatabase())
 	default:

@@ -42,6 +42,7 @@ type Cluster struct {
 
 	mu      sync.Mutex
 	id      string   // guarded by mu
+	version uint64   // guarded by mu
 	members []string // RESP addresses; guarded by mu
 }
 
@@ -53,6 +54,20 @@ func (c *Cluster) ID() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.id
+}
+
+// support describes what a running cluster can hold. The zero value is a destination that takes anything.
+type support struct {
+	databases int
+	version   uint64 // the cluster version, or 0 if the user may not ask
+}
+
+// support asks the cluster what it can hold.
+func (c *Cluster) support(ctx context.Context) (support, error) {
+	databases, err := c.Databases(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return support{databases, c.version}, err
 }
 
 // Databases returns the cluster's number of databases. If the user may not ask, it assumes the default.
@@ -160,7 +175,7 @@ func (c *Cluster) updateMembers(from client.Address, status resp.Value) error {
 	if version := intField(status, "cluster-version"); version > 0 && version < feature.Import {
 		return fmt.Errorf("import requires cluster version %d, but this cluster is at version %d: upgrade all its nodes first", feature.Import, version)
 	}
-	c.id, c.members = id, memberAddresses(status)
+	c.id, c.version, c.members = id, uint64(intField(status, "cluster-version")), memberAddresses(status)
 	return nil
 }
 

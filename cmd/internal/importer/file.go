@@ -158,7 +158,7 @@ func (l *Load) begin(size int64) (done func()) {
 func (l *Load) connect(ctx context.Context, name string) (err error) {
 	to := l.To
 	if cluster, running := to.(*Cluster); running {
-		if l.conv.databases, err = cluster.Databases(ctx); err != nil {
+		if l.conv.support, err = cluster.support(ctx); err != nil {
 			return err
 		}
 	}

@@ -31,10 +31,10 @@ type Live struct {
 	// cluster for writes. AllowLoss permits the cut-over even if data is missing.
 	CutOver, AllowLoss bool
 
-	out       *reporter
-	databases int    // of the cluster
-	opened    bool   // this import is blocking writes to the cluster
-	lost      string // description of the loss accepted under AllowLoss
+	out     *reporter
+	support        // of the cluster
+	opened  bool   // this import is blocking writes to the cluster
+	lost    string // description of the loss accepted under AllowLoss
 	// unused holds the routers of an import that this process started but that has not modified the
 	// cluster yet; see releaseUnused.
 	unused []*router
@@ -49,7 +49,7 @@ func (l *Live) Run(ctx context.Context) error {
 	defer l.out.done()
 	s, err := discover(ctx, l.Source)
 	if err == nil {
-		l.databases, err = l.To.Databases(ctx)
+		l.support, err = l.To.support(ctx)
 	}
 	if err == nil {
 		err = l.copy(ctx, s)
@@ -215,7 +215,7 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 	var running sync.WaitGroup
 	for i, w := range routers {
 		r := newReplica(s, s.masters[i], w, l.out)
-		r.databases = l.databases
+		r.support = l.support
 		g.followers = append(g.followers, &follower{replica: r})
 		running.Go(func() {
 			if err := r.run(following); !r.closing.Load() {

@@ -59,11 +59,11 @@ type replicaStatus struct {
 
 // replica replicates from one master. Source: valkey/src/replication.c:syncWithPrimary.
 type replica struct {
-	source    *source
-	w         *router
-	out       *reporter
-	acks      *acker
-	databases int // of the cluster
+	source  *source
+	w       *router
+	out     *reporter
+	acks    *acker
+	support // of the cluster
 
 	// Read by other goroutines.
 	master      atomic.Pointer[master]
@@ -170,7 +170,7 @@ func (r *replica) follow(ctx context.Context) error {
 	r.acks.received.Store(at.offset)
 	r.acks.requested.Store(0)
 	acks.Go(func() { r.acks.run(ctx, c, func() int64 { return r.stored(at.id) }) })
-	conv := &converter{out: r.out, databases: r.databases, db: at.db, skipped: at.skipped}
+	conv := &converter{out: r.out, support: r.support, db: at.db, skipped: at.skipped}
 	if full {
 		err = r.load(c, m, conv)
 	} else {

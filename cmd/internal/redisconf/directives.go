@@ -3,6 +3,7 @@ package redisconf
 import (
 	"cmp"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -26,10 +27,21 @@ type refusal struct {
 var refused = map[string]refusal{
 	"replicaof": {"a node cannot follow another server, and would accept writes of its own: " +
 		"use join to add it to a cluster, or raftkv import to copy a Redis server", []string{"no one"}},
-	"loadmodule": {why: "modules are not supported, so the module's commands would fail: remove the directive if the application does not use them"},
-	"sentinel":   {why: "RaftKV does not monitor other servers: nodes fail over by themselves, and answer Sentinel clients on sentinel-addr"},
+	"loadmodule": {why: "modules are not supported, apart from the built-in JSON, Bloom and search modules without arguments, " +
+		"so the module's commands would fail or behave differently: remove the directive if the application does not depend on it"},
+	"sentinel": {why: "RaftKV does not monitor other servers: nodes fail over by themselves, and answer Sentinel clients on sentinel-addr"},
 	"min-replicas-to-write": {"a write always waits for a majority of the nodes, whatever their number: " +
 		"remove the directive, and run enough nodes", []string{"0"}},
+}
+
+// builtInModules lists the files of the modules whose commands RaftKV has, as Redis 8, Redis Stack and
+// Valkey name them. rediscompat only reports a version.
+var builtInModules = strings.Fields(`
+	rejson.so librejson.so libjson.so redisbloom.so libvalkey_bloom.so redisearch.so libsearch.so rediscompat.so`)
+
+// loadsBuiltIn reports whether d only loads a built-in module with its default options.
+func (d Directive) loadsBuiltIn() bool {
+	return d.Name == "loadmodule" && len(d.Args) == 1 && slices.Contains(builtInModules, path.Base(d.Args[0]))
 }
 
 // Names returns the names of all directives of Redis and Valkey that this package knows, sorted.

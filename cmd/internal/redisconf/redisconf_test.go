@@ -107,33 +107,42 @@ func TestIncludes(t *testing.T) {
 	}
 }
 
+func TestBuiltInModulesMayBeLoaded(t *testing.T) {
+	const text = "loadmodule /usr/local/lib/redis/modules/rejson.so\nloadmodule ./modules/redisbloom/redisbloom.so"
+	if _, err := load(text, "--loadmodule", "/opt/redis-stack/lib/redisearch.so", "-"); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestErrors(t *testing.T) {
 	files := map[string]string{"a.conf": "include b.conf", "b.conf": "\ninclude ./a.conf", "empty.conf": "", "large.conf": strings.Repeat("#", maxBytes/2)}
 	inDir(t, files)
 	for text, want := range map[string]string{
-		"\n\nprot 1":            `standard input, line 3: unknown directive "prot"`,
-		"port\u00a01":           "a no-break space",
-		"port":                  "line 1: port: the value is missing",
-		"port 1 # the port":     "a comment needs a line of its own",
-		"bind ::1 # local":      "a comment needs a line of its own",
-		"port = 1":              "with a space only",
-		"port 65536":            "from 0 to 65535",
-		"bind 127.0.0.1:6379":   "omit the port",
-		"bind a,b":              "separate addresses with spaces",
-		"requirepass 1 hunter2": "requirepass: wrong number of arguments",
-		`requirepass "hunter2`:  "line 1: unbalanced quotes",
-		`requirepass "hunter"2`: "line 1: unbalanced quotes",
-		"requirepass a\x00b":    "zero byte",
-		"rename-command GET":    "wrong number of arguments",
-		"dbfilename a/b.rdb":    "without a directory",
-		"slaveof 10.0.0.1 6379": "replicaof: a node cannot follow another server",
-		"loadmodule x.so":       "modules are not supported",
-		"sentinel monitor a b":  "does not monitor other servers",
-		"min-slaves-to-write 1": "majority",
-		"include missing.conf":  `line 1: include: cannot read "missing.conf": no such file`,
-		"include .":             "is a directory",
-		"include [":             "syntax error in pattern",
-		"include a.conf":        `b.conf, line 2: include: cannot read "a.conf": the file includes itself`,
+		"\n\nprot 1":                              `standard input, line 3: unknown directive "prot"`,
+		"port\u00a01":                             "a no-break space",
+		"port":                                    "line 1: port: the value is missing",
+		"port 1 # the port":                       "a comment needs a line of its own",
+		"bind ::1 # local":                        "a comment needs a line of its own",
+		"port = 1":                                "with a space only",
+		"port 65536":                              "from 0 to 65535",
+		"bind 127.0.0.1:6379":                     "omit the port",
+		"bind a,b":                                "separate addresses with spaces",
+		"requirepass 1 hunter2":                   "requirepass: wrong number of arguments",
+		`requirepass "hunter2`:                    "line 1: unbalanced quotes",
+		`requirepass "hunter"2`:                   "line 1: unbalanced quotes",
+		"requirepass a\x00b":                      "zero byte",
+		"rename-command GET":                      "wrong number of arguments",
+		"dbfilename a/b.rdb":                      "without a directory",
+		"slaveof 10.0.0.1 6379":                   "replicaof: a node cannot follow another server",
+		"loadmodule x.so":                         "modules are not supported",
+		"loadmodule /lib/redistimeseries.so":      "modules are not supported",
+		"loadmodule redisbloom.so ERROR_RATE 0.1": "without arguments",
+		"sentinel monitor a b":                    "does not monitor other servers",
+		"min-slaves-to-write 1":                   "majority",
+		"include missing.conf":                    `line 1: include: cannot read "missing.conf": no such file`,
+		"include .":                               "is a directory",
+		"include [":                               "syntax error in pattern",
+		"include a.conf":                          `b.conf, line 2: include: cannot read "a.conf": the file includes itself`,
 
 		strings.Repeat("dir a\n", maxDirLen):               "the path is longer",
 		"include large.conf\ninclude large.conf":           "too large (limit 16 MiB)",

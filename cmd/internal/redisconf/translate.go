@@ -131,7 +131,7 @@ var sizeUnits = strings.Fields("b k kb ki kib m mb mi mib g gb gi gib t tb ti ti
 // add handles a directive that is not one of RaftKV's own settings.
 func (c *Config) add(d Directive) error {
 	if r, ok := refused[d.Name]; ok {
-		if !slices.Contains(r.harmless, strings.ToLower(d.Value())) {
+		if !slices.Contains(r.harmless, strings.ToLower(d.Value())) && !d.loadsBuiltIn() {
 			return d.errorf("%s", r.why)
 		}
 		c.Unused[d.Name] = d

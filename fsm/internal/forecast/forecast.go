@@ -135,7 +135,7 @@ func (f *forecast) add(c *call) {
 		}
 		f.net += rest
 	case c.growth == 0:
-	case c.Group == spec.Stream, c.Name == "HINCRBYFLOAT" && bytes.ContainsAny(c.args[3], "eExX"): // each call adds as much again
+	case c.Group == spec.Stream, c.Group == spec.JSON, c.Name == "HINCRBYFLOAT" && bytes.ContainsAny(c.args[3], "eExX"): // each call adds as much again
 		f.net += rest
 	case c.Name == "COPY" && len(c.args) > 4: // to another database
 		f.replace(c, &keySize{}, sources, rest)

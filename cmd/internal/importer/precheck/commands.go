@@ -89,20 +89,7 @@ func (s *checker) reportCommands() {
 }
 
 func (s *checker) checkCode(n *node) {
-	if modules, ok := n.try("MODULE", "LIST"); ok {
-		var names []string
-		for _, m := range modules.Elems {
-			if name := field(m, "name").Text(); name != "lua" && name != "vectorset" { // built-in modules
-				names = append(names, escape(name))
-			}
-		}
-		if len(names) > 0 {
-			s.add(action, "Modules are loaded: %s. RaftKV does not support modules, so their keys and indexes cannot be imported. "+
-				"raftkv import --dry-run on an RDB file lists every such key.", list(names))
-		}
-	} else if n.major() >= 4 || len(n.info) == 0 {
-		s.add(unchecked, "Modules: MODULE LIST is refused.")
-	}
+	s.checkModules(n)
 	if number(n.info["number_of_libraries"]) > 0 {
 		s.add(note, "Function libraries are imported with the data. RaftKV limits scripts by steps rather than time: see raftkv help scripts.")
 	}

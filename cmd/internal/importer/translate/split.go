@@ -24,7 +24,7 @@ const mixesSlots = "it uses keys of several slots, which a sharded cluster does 
 
 // Splittable reports whether Split accepts the named command whatever the slots of its keys.
 func Splittable(name []byte) bool {
-	return is(name, "DEL", "UNLINK", "MSET", "MSETNX", "MSETEX", "SMOVE") // Append has already split MSETEX
+	return is(name, "DEL", "UNLINK", "MSET", "MSETNX", "MSETEX", "SMOVE", "JSON.MSET") // Append has already split MSETEX
 }
 
 // Split appends to dst the parts that together have the effect of args, which is a result of Append.
@@ -54,6 +54,10 @@ func Split(dst []Part, args [][]byte) ([]Part, error) {
 	case is(args[0], "MSET", "MSETNX") && len(args)%2 == 1:
 		for pair := range slices.Chunk(args[1:], 2) {
 			add(newCommand("SET", pair...))
+		}
+	case is(args[0], "JSON.MSET") && len(args)%3 == 1:
+		for triple := range slices.Chunk(args[1:], 3) {
+			add(newCommand("JSON.MSET", triple...))
 		}
 	case is(args[0], "SMOVE"):
 		add(newCommand("SREM", args[1], args[3]))

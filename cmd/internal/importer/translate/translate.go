@@ -63,7 +63,7 @@ func appendDeclared(dst []command, args command) ([]command, error) {
 	c, err := declared.Lookup(args)
 	switch {
 	case err != nil && len(args) > 0 && bytes.ContainsRune(args[0], '.'):
-		return dst, refuse(args, "RaftKV does not support modules")
+		return dst, refuse(args, "RaftKV does not support this command of a module")
 	case err != nil:
 		return dst, refuse(args, "unknown command or wrong number of arguments")
 	case c.Group == spec.RaftGroup || c.Prefix != nil:

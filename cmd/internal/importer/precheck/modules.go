@@ -1,0 +1,83 @@
+package precheck
+
+import (
+	"strconv"
+
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// checkModules reports the source's modules whose data an import would not copy exactly.
+func (s *checker) checkModules(n *node) {
+	modules, ok := n.try("MODULE", "LIST")
+	if !ok && (n.major() >= 4 || len(n.info) == 0) {
+		s.add(unchecked, "Modules: MODULE LIST is refused.")
+	}
+	var foreign []string
+	for _, m := range modules.Elems {
+		switch name := field(m, "name").Text(); {
+		case name == "lua", name == "vectorset": // part of the server
+		case name == spec.JSONModule, name == "RedisCompat":
+		case name == "json":
+			s.add(note, "Valkey's JSON module is loaded. RaftKV imports its documents, but answers as RedisJSON does, which differs "+
+				"in some paths, replies and errors. A live import also runs the source's JSON commands that way.")
+		case name == spec.BloomModule && n.hasCommand("bf.load"):
+			s.add(action, "Valkey's Bloom module is loaded. It hashes differently from Redis's, so its filters cannot be imported: "+
+				"add their items again.")
+		case name == spec.BloomModule:
+			s.checkFilterDefaults(n)
+		case name == spec.SearchModule:
+			s.checkIndexes(n)
+		default:
+			foreign = append(foreign, escape(name))
+		}
+	}
+	if len(foreign) > 0 {
+		s.add(action, "Modules are loaded: %s. RaftKV does not support these modules, so their keys cannot be imported. "+
+			"raftkv import --dry-run on an RDB file lists every such key.", list(foreign))
+	}
+}
+
+func (n *node) hasCommand(name string) bool {
+	v, ok := n.try("COMMAND", "INFO", name)
+	return ok && len(v.Elems) > 0 && len(v.Elems[0].Elems) > 0
+}
+
+// filterDefaults holds the Bloom module's settings with the values that RaftKV always uses.
+var filterDefaults = [][2]string{
+	{"bf-error-rate", "0.01"}, {"bf-initial-size", "100"}, {"bf-expansion-factor", "2"}, {"cf-bucket-size", "2"},
+	{"cf-initial-size", "1024"}, {"cf-max-iterations", "20"}, {"cf-expansion-factor", "1"}, {"cf-max-expansions", "32"},
+}
+
+func (s *checker) checkFilterDefaults(n *node) {
+	var changed []string
+	for _, setting := range filterDefaults {
+		v, _ := n.try("CONFIG", "GET", setting[0])
+		if len(v.Elems) == 2 && !sameNumber(v.Elems[1].Text(), setting[1]) {
+			changed = append(changed, setting[0])
+		}
+	}
+	if len(changed) > 0 {
+		s.add(action, "The defaults of filters are changed: %s. RaftKV uses Redis's own defaults, so create new filters with "+
+			"BF.RESERVE or CF.RESERVE and explicit parameters.", list(changed))
+	}
+}
+
+func sameNumber(a, b string) bool {
+	x, _ := strconv.ParseFloat(a, 64) // anything else differs from every default
+	y, _ := strconv.ParseFloat(b, 64)
+	return x == y
+}
+
+func (s *checker) checkIndexes(n *node) {
+	indexes, ok := n.try("FT._LIST")
+	if !ok {
+		s.add(unchecked, "Search indexes: FT._LIST is refused. Their definitions are not imported.")
+	}
+	var names []string
+	for _, index := range indexes.Elems {
+		names = append(names, escape(index.Text()))
+	}
+	if len(names) > 0 {
+		s.add(action, "The definitions of search indexes are not imported: %s. Run their FT.CREATE commands in RaftKV.", list(names))
+	}
+}
