@@ -1,0 +1,170 @@
+package ftsearch
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// A Result is the outcome of a search on some or all documents. It shares no memory that changes, and
+// encoding/gob can carry it.
+type Result struct {
+	Total   int
+	Rows    []Row
+	Divisor float64 // see index.Matches
+}
+
+// A Row is one document of a Result.
+type Row struct {
+	Key      string
+	Version  uint64
+	Score    float64
+	Distance float64 // of a KNN query
+	SortKey  SortKey
+	Fields   []Field
+}
+
+// A SortKey is a document's value in the field of SORTBY. The field's type selects Number or Text.
+type SortKey struct {
+	Present bool
+	Number  float64
+	Text    string
+}
+
+// A Field is a name and a value in the reply.
+type Field struct{ Name, Value string }
+
+// Merge combines the results of RunPart on disjoint sets of documents into the result for all of them.
+func (r *Request) Merge(parts []*Result) *Result {
+	merged := new(Result)
+	for _, part := range parts {
+		merged.Total += part.Total
+		if slices.ContainsFunc(part.Rows, func(row Row) bool { return row.Score != 0 }) {
+			merged.Divisor = max(merged.Divisor, part.Divisor)
+		}
+	}
+	for _, part := range parts {
+		for _, row := range part.Rows {
+			if row.Score != 0 {
+				row.Score *= part.Divisor / merged.Divisor
+			}
+			merged.Rows = append(merged.Rows, row)
+		}
+	}
+	if k, ok := r.Query.KNN(); ok {
+		slices.SortFunc(merged.Rows, func(a, b Row) int { return cmp.Or(cmp.Compare(a.Distance, b.Distance), compareWrites(&a, &b)) })
+		merged.Total, merged.Rows = min(merged.Total, k), merged.Rows[:min(len(merged.Rows), k)]
+	}
+	slices.SortFunc(merged.Rows, func(a, b Row) int { return r.compare(&a, &b) })
+	merged.Rows = merged.Rows[min(r.offset, len(merged.Rows)):min(r.offset+r.limit, len(merged.Rows))]
+	return merged
+}
+
+// compare orders the rows of the reply. As in Redis, rows without a sort key come last in either
+// direction, and ties are in the order of their last writes, reversed by DESC.
+func (r *Request) compare(a, b *Row) int {
+	var order int
+	switch {
+	case r.sort == nil:
+		order = cmp.Compare(b.Score, a.Score)
+	case a.SortKey.Present && !b.SortKey.Present:
+		return -1
+	case b.SortKey.Present && !a.SortKey.Present:
+		return 1
+	default:
+		order = cmp.Or(cmp.Compare(a.SortKey.Number, b.SortKey.Number), cmp.Compare(a.SortKey.Text, b.SortKey.Text))
+	}
+	if order == 0 {
+		order = compareWrites(a, b)
+	}
+	if r.descending {
+		return -order
+	}
+	return order
+}
+
+func compareWrites(a, b *Row) int {
+	if a.Version != b.Version {
+		return cmp.Compare(a.Version, b.Version)
+	}
+	return cmp.Compare(a.Key, b.Key)
+}
+
+// Write writes the reply for a result of Run or Merge.
+func (r *Request) Write(w *resp.Writer, result *Result) {
+	if w.Proto() == 2 {
+		w.Array(1 + len(result.Rows)*r.rowLength())
+		w.Int(int64(result.Total))
+		for i := range result.Rows {
+			r.writeRow(w, &result.Rows[i], func(string) {})
+		}
+		return
+	}
+	w.Map(5)
+	w.Simple("attributes")
+	w.Array(0)
+	w.Simple("format")
+	w.Simple("STRING")
+	w.Simple("results")
+	w.Array(len(result.Rows))
+	for i := range result.Rows {
+		w.Map(r.rowLength() + 1)
+		r.writeRow(w, &result.Rows[i], w.Simple)
+		w.Simple("values")
+		w.Array(0)
+	}
+	w.Simple("total_results")
+	w.Int(int64(result.Total))
+	w.Simple("warning")
+	w.Array(0)
+}
+
+// rowLength returns the number of values that writeRow writes.
+func (r *Request) rowLength() int {
+	n := 1
+	for _, written := range [...]bool{r.withScores, r.withPayloads, r.withSortKeys, !r.noContent} {
+		if written {
+			n++
+		}
+	}
+	return n
+}
+
+// writeRow writes the values of a row, and calls label with the name of each before it.
+func (r *Request) writeRow(w *resp.Writer, row *Row, label func(string)) {
+	label("id")
+	w.BulkString(row.Key)
+	if r.withScores {
+		label("score")
+		w.Double(row.Score)
+	}
+	if r.withPayloads {
+		label("payload")
+		w.Null() // no definition has a PAYLOAD_FIELD
+	}
+	if r.withSortKeys {
+		label("sortkey")
+		r.writeSortKey(w, row.SortKey)
+	}
+	if !r.noContent {
+		label("extra_attributes")
+		w.Map(len(row.Fields))
+		for _, f := range row.Fields {
+			w.BulkString(f.Name)
+			w.BulkString(f.Value)
+		}
+	}
+}
+
+func (r *Request) writeSortKey(w *resp.Writer, key SortKey) {
+	switch {
+	case r.sort == nil || !key.Present:
+		w.Null()
+	case r.sort.distance >= 0 || r.def.Fields[r.sort.field].Type == schema.Numeric:
+		w.BulkString("#" + formatNumber(key.Number, 17))
+	default:
+		w.BulkString("$" + key.Text)
+	}
+}

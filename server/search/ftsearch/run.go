@@ -1,0 +1,205 @@
+package ftsearch
+
+import (
+	"context"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/search/index"
+)
+
+// maxResultBytes limits the fields and sort keys that one search loads for its rows.
+const maxResultBytes = 1 << 30
+
+const errTooLarge resp.Error = "The result exceeds 1 GiB: ask for fewer rows with LIMIT, or fewer fields with RETURN"
+
+// A Source reads the documents that the index holds. The caller may keep the strings that it returns.
+//
+// If multi is set, a JSON value is the text of the array of all matches. Otherwise it is the first
+// match, without quotes if it is a string.
+type Source interface {
+	index.VectorSource
+	// All returns the fields of a hash, or a JSON document as the field "$".
+	All(key string, multi bool) ([]Field, error)
+	// Load returns one hash field, or the value at a JSON path.
+	Load(key, identifier string, multi bool) (value string, ok bool, err error)
+}
+
+// A search is one execution of a Request.
+type search struct {
+	*Request
+	src    Source
+	loaded int // bytes
+}
+
+// A candidate is a row whose fields have not been loaded.
+type candidate struct {
+	Row
+	hit index.Hit
+}
+
+// Run executes r on an index that holds all documents. The caller must keep the index and the source
+// from changing. If ctx ends, Run returns its error.
+func (r *Request) Run(ctx context.Context, ix *index.Index, src Source) (*Result, error) {
+	s := search{Request: r, src: src}
+	result, best, err := s.find(ctx, ix, nil, r.offset+r.limit)
+	if err != nil {
+		return nil, err
+	}
+	return s.load(ctx, result, best[min(r.offset, len(best)):])
+}
+
+// RunPart is like Run for an index that holds some of the documents, and returns an input for Merge.
+// stats is the sum of all parts' statistics, or nil unless NeedsStatistics reports true.
+func (r *Request) RunPart(ctx context.Context, ix *index.Index, src Source, stats *index.Statistics) (*Result, error) {
+	keep := r.offset + r.limit
+	if k, ok := r.Query.KNN(); ok && r.limit > 0 && !r.sortsByNearest() {
+		keep = k // only the merge can tell which neighbors remain
+	}
+	s := search{Request: r, src: src}
+	result, best, err := s.find(ctx, ix, stats, keep)
+	if err != nil {
+		return nil, err
+	}
+	return s.load(ctx, result, best)
+}
+
+// sortsByNearest reports whether a KNN query returns its neighbors nearest first.
+func (r *Request) sortsByNearest() bool {
+	return r.sort != nil && r.sort.distance == 0 && !r.descending
+}
+
+// find counts the matches, and returns the first keep of them in order.
+func (s *search) find(ctx context.Context, ix *index.Index, stats *index.Statistics, keep int) (*Result, []*candidate, error) {
+	matches, err := ix.Match(ctx, s.Query, index.Options{Scorer: s.scorer, Statistics: stats, Vectors: s.src})
+	if err != nil {
+		return nil, nil, err
+	}
+	result := &Result{Total: matches.Len(), Divisor: matches.Divisor}
+	if s.limit == 0 {
+		return result, nil, nil
+	}
+	_, knn := s.Query.KNN()
+	best := topK{limit: keep, compare: s.compare}
+	var c candidate
+	err = matches.Each(func(hit *index.Hit) (err error) {
+		c = candidate{Row{Key: hit.Key, Version: hit.Version, Score: hit.Score}, *hit}
+		if knn {
+			c.Distance, _ = hit.Distance(0)
+		}
+		if s.sort != nil {
+			c.SortKey, err = s.sortKey(hit)
+		}
+		if best.offer(&c); best.sortKeyBytes > maxResultBytes {
+			return errTooLarge
+		}
+		return err
+	})
+	return result, best.sorted(), err
+}
+
+func (s *search) sortKey(hit *index.Hit) (SortKey, error) {
+	var key SortKey
+	var err error
+	switch c := s.sort; {
+	case c.distance >= 0:
+		key.Number, key.Present = hit.Distance(c.distance)
+	case s.def.Fields[c.field].Type == schema.Numeric:
+		key.Number, key.Present = hit.Number(c.field)
+	case s.def.Fields[c.field].Sortable:
+		key.Text, key.Present = hit.SortKey(c.field)
+	default:
+		key.Text, key.Present, err = s.src.Load(hit.Key, c.identifier, false)
+	}
+	return key, err
+}
+
+// load adds the rows to result, with their fields.
+func (s *search) load(ctx context.Context, result *Result, rows []*candidate) (*Result, error) {
+	result.Rows = make([]Row, len(rows))
+	for i, c := range rows {
+		result.Rows[i] = c.Row
+		if s.noContent {
+			continue
+		}
+		if err := s.loadFields(&result.Rows[i], &c.hit); err != nil {
+			return nil, err
+		}
+		if err := ctx.Err(); err != nil {
+			return nil, err
+		}
+	}
+	return result, nil
+}
+
+func (s *search) loadFields(row *Row, hit *index.Hit) error {
+	for _, c := range s.columns {
+		value, ok, err := s.value(c, hit)
+		if ok && err == nil {
+			err = s.addField(row, hit, Field{c.name, value})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if !s.allFields {
+		return nil
+	}
+	all, err := s.src.All(hit.Key, s.multi)
+	leading := len(row.Fields)
+	row.Fields = slices.Grow(row.Fields, len(all))
+	for _, f := range all {
+		hidden := f.Name != "" && (f.Name == s.def.LanguageField || f.Name == s.def.ScoreField)
+		if err == nil && !hidden && !slices.ContainsFunc(row.Fields[:leading], func(g Field) bool { return g.Name == f.Name }) {
+			err = s.addField(row, hit, f)
+		}
+	}
+	return err
+}
+
+func (s *search) value(c column, hit *index.Hit) (value string, ok bool, err error) {
+	switch {
+	case c.distance >= 0:
+		distance, ok := hit.Distance(c.distance)
+		return formatDistance(distance), ok, nil
+	case c.identifier == "":
+		return "", false, nil
+	}
+	return s.src.Load(hit.Key, c.identifier, s.multi)
+}
+
+func (s *search) addField(row *Row, hit *index.Hit, f Field) (err error) {
+	if m := s.highlights[f.Name]; m != nil {
+		f.Value, err = m.apply(f.Value, hit, s.def.StopWords)
+	}
+	const fieldSize = 32
+	if s.loaded += fieldSize + len(f.Name) + len(f.Value); s.loaded > maxResultBytes {
+		return errTooLarge
+	}
+	row.Fields = append(row.Fields, f)
+	return err
+}
+
+// formatDistance formats x as Redis formats a computed field: as an integer, or with 12 digits.
+func formatDistance(x float64) string {
+	if x == math.Trunc(x) && math.Abs(x) < 1<<63 {
+		return strconv.FormatInt(int64(x), 10)
+	}
+	return formatNumber(x, 12)
+}
+
+// formatNumber formats x as C's %g does with a precision of digits.
+func formatNumber(x float64, digits int) string {
+	switch {
+	case math.IsNaN(x):
+		return "nan"
+	case math.IsInf(x, 1):
+		return "inf"
+	case math.IsInf(x, -1):
+		return "-inf"
+	}
+	return strconv.FormatFloat(x, 'g', digits, 64)
+}

@@ -1,0 +1,204 @@
+// Package index holds the documents of one search index, and finds and scores those that match a
+// query. DESIGN.md describes the structures.
+//
+// An Index starts no goroutines and has no lock. Put and Delete need exclusive access, and the other
+// methods shared access, unless their comments say otherwise. The package knows nothing of the
+// keyspace, Raft or connections.
+package index
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"strings"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/server/search/query"
+	"github.com/raftkv/raftkv/server/search/text"
+)
+
+// An Index holds the documents that one definition covers.
+type Index struct {
+	// These never change, so Analyze needs no lock.
+	def     *schema.Definition
+	fields  []field   // parallel to def.Fields
+	weights []weights // of each text field, numbered as in a query.FieldSet
+	stemmer text.Stemmer
+
+	ids  map[string]uint32
+	docs table[document]
+	live *roaring.Bitmap // the IDs in use
+
+	vocabulary vocabulary
+	words      dictionary // the terms of all text fields
+
+	totalLength   float64 // the sum of the documents' lengths, which are whole numbers
+	documentBytes int64
+}
+
+// A field holds the structures of one field that its type needs.
+type field struct {
+	*schema.Field
+	nth     int // the number of text fields before this text field
+	tags    *dictionary
+	numbers *numberTree // for numbers and positions
+	vectors *vectorField
+	missing *roaring.Bitmap // the documents that lack the field, with INDEXMISSING
+}
+
+// New returns an empty Index.
+func New(def *schema.Definition) (*Index, error) {
+	ix := &Index{def: def, stemmer: text.StemmerFor(def.Language), ids: make(map[string]uint32), live: roaring.New()}
+	if ix.stemmer == nil {
+		return nil, fmt.Errorf("no stemmer for language %q", def.Language)
+	}
+	ix.words.field = textField
+	ix.fields = make([]field, len(def.Fields))
+	for i := range ix.fields {
+		f := &ix.fields[i]
+		f.Field = &def.Fields[i]
+		if f.IndexMissing {
+			f.missing = roaring.New()
+		}
+		switch f.Type {
+		case schema.Text:
+			f.nth = len(ix.weights)
+			ix.weights = append(ix.weights, weightsOf(f.Weight))
+		case schema.Tag:
+			f.tags = &dictionary{field: i}
+		case schema.Numeric, schema.Geo:
+			f.numbers = newNumberTree()
+		case schema.Vector:
+			var err error
+			if f.vectors, err = newVectorField(f.Vector); err != nil {
+				return nil, fmt.Errorf("field %q: %w", f.Name, err)
+			}
+		}
+	}
+	if len(ix.weights) > query.MaxTextFields {
+		return nil, fmt.Errorf("more than %d text fields", query.MaxTextFields)
+	}
+	return ix, nil
+}
+
+// Put adds the document e under key, or replaces the document there. It consumes e. After an error
+// the index has no document under key.
+func (ix *Index) Put(key string, e *Entry) error {
+	var oldVectors []vectorRef
+	d := e.doc
+	if old := ix.lookup(key); old != nil {
+		ix.unlink(old)
+		d.id, d.key, oldVectors = old.id, old.key, old.vectors
+		ix.docs.items[d.id] = d
+	} else {
+		d.id, d.key = ix.docs.add(d), strings.Clone(key)
+		ix.ids[d.key] = d.id
+		ix.live.Add(d.id)
+	}
+	err := ix.putVectors(d, e.blobs, oldVectors)
+	ix.link(d, e)
+	if err != nil {
+		ix.Delete(key)
+	}
+	return err
+}
+
+// Delete removes the document under key, and reports whether there was one.
+func (ix *Index) Delete(key string) bool {
+	d := ix.lookup(key)
+	if d == nil {
+		return false
+	}
+	ix.unlink(d)
+	for _, ref := range d.vectors {
+		ix.fields[ref.field].vectors.remove(ref.id)
+	}
+	delete(ix.ids, key)
+	ix.live.Remove(d.id)
+	ix.docs.remove(d.id)
+	return true
+}
+
+// Len returns the number of documents.
+func (ix *Index) Len() int { return len(ix.ids) }
+
+// Version returns the version of the document under key.
+func (ix *Index) Version(key string) (version uint64, ok bool) {
+	if d := ix.lookup(key); d != nil {
+		return d.version, true
+	}
+	return 0, false
+}
+
+// Keys returns the keys of the documents, in no particular order. The loop may call Delete.
+func (ix *Index) Keys() iter.Seq[string] { return maps.Keys(ix.ids) }
+
+// TagValues returns the distinct tags of a field in order, or nil unless it is a tag field.
+func (ix *Index) TagValues(field int) []string {
+	if tags := ix.fields[field].tags; tags != nil {
+		return tags.terms.Keys()
+	}
+	return nil
+}
+
+func (ix *Index) lookup(key string) *document {
+	if id, ok := ix.ids[key]; ok {
+		return ix.docs.items[id]
+	}
+	return nil
+}
+
+// link adds d, the document of e, to every structure but the vector indexes.
+func (ix *Index) link(d *document, e *Entry) {
+	ix.vocabulary.link(d, e.terms)
+	for field, key := range ix.treeKeys(d) {
+		ix.fields[field].numbers.Set(numberEntry{key, d.id})
+	}
+	for _, field := range e.missing {
+		ix.fields[field].missing.Add(d.id)
+	}
+	ix.totalLength += float64(d.length)
+	ix.documentBytes += d.bytes()
+}
+
+// unlink undoes link.
+func (ix *Index) unlink(d *document) {
+	ix.vocabulary.unlink(d)
+	for field, key := range ix.treeKeys(d) {
+		ix.fields[field].numbers.Delete(numberEntry{key, d.id})
+	}
+	for i := range ix.fields {
+		if missing := ix.fields[i].missing; missing != nil {
+			missing.Remove(d.id)
+		}
+	}
+	ix.totalLength -= float64(d.length)
+	ix.documentBytes -= d.bytes()
+}
+
+// A table assigns IDs to items. It reuses IDs, so they stay below the peak number of items.
+type table[T any] struct {
+	items []*T
+	free  []uint32
+}
+
+func (t *table[T]) add(item *T) uint32 {
+	if len(t.free) == 0 {
+		t.items = append(t.items, item)
+		return uint32(len(t.items) - 1)
+	}
+	id := t.free[len(t.free)-1]
+	t.free = t.free[:len(t.free)-1]
+	t.items[id] = item
+	return id
+}
+
+func (t *table[T]) remove(id uint32) {
+	t.items[id] = nil
+	t.free = append(t.free, id)
+}
+
+// bytes returns the size of the table without its items.
+func (t *table[T]) bytes() int64 { return int64(8*cap(t.items) + 4*cap(t.free)) }
