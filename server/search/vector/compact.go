@@ -5,16 +5,35 @@ import "slices"
 // minCompaction is the number of free slots that never justifies a compaction.
 const minCompaction = 16
 
-// compact copies the nodes to a new store without free slots. Unless keepGraph is set, it drops all
-// links and dead nodes, and queues the other nodes. It runs exclusively, with the backlog's lock, and
-// not during a sweep.
-func (x *Index) compact(keepGraph bool) {
+// dropGraph frees the dead nodes, queues the graph's other nodes, and ends any sweep. It runs
+// exclusively, with the backlog's lock.
+func (x *Index) dropGraph() {
+	s, b := &x.store, &x.backlog
+	for n := range b.graph.all() {
+		if b.dead.has(n) {
+			b.waiting.remove(n)
+			s.free(n)
+			continue
+		}
+		for level := range s.level(n) + 1 {
+			s.list(n, level).fill(nil)
+		}
+		b.waiting.add(n)
+	}
+	b.graph, b.dead, b.sweeping, b.sparse = bitset{}, bitset{}, false, s.sparse()
+	x.sweep, x.doomed = nil, bitset{}
+	x.entry.Store(none)
+}
+
+// compact copies the nodes to a new store without free slots. It runs exclusively, with the backlog's
+// lock, and not during a sweep.
+func (x *Index) compact() {
 	old, oldSets := x.store, x.backlog.nodeSets
 	x.store, x.backlog.nodeSets = newStore(x.config, x.codec), nodeSets{}
 	b := &x.backlog
 	moved := slices.Repeat([]uint32{none}, old.records.len)
 	for from := range uint32(old.records.len) {
-		r, inGraph := old.record(from), keepGraph && oldSets.graph.has(from)
+		r, inGraph := old.record(from), oldSets.graph.has(from)
 		if r.first == none && !inGraph {
 			continue
 		}
@@ -26,12 +45,11 @@ func (x *Index) compact(keepGraph bool) {
 		if r.first == none {
 			b.dead.add(n)
 		}
-		if old.m > 0 && (!inGraph || oldSets.waiting.has(from)) {
+		if oldSets.waiting.has(from) {
 			b.waiting.add(n)
 		}
 	}
 	if b.graph.len == 0 {
-		x.entry.Store(none)
 		return
 	}
 	x.entry.Store(moved[x.entry.Load()])

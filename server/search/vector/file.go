@@ -142,26 +142,17 @@ func (x *Index) restore(saved []savedNode) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var graph bitset
-	match := func(hash uint64) uint32 {
-		return s.find(hash, func(n uint32, r *record) bool { return r.first != none && !graph.has(n) && s.hash(r) == hash })
-	}
 	nodes := make([]uint32, len(saved))
-	matchAll := func() {
-		graph = bitset{}
-		for i := range saved {
-			if nodes[i] = match(saved[i].hash); nodes[i] != none {
-				graph.add(nodes[i])
-			}
+	for i, node := range saved {
+		matches := func(n uint32, r *record) bool { return r.first != none && !graph.has(n) && s.hash(r) == node.hash }
+		if nodes[i] = s.find(node.hash, matches); nodes[i] != none {
+			graph.add(nodes[i])
 		}
 	}
-	if matchAll(); graph.len <= len(saved)/2 { // too little is left to repair
+	if graph.len <= len(saved)/2 { // too little is left to repair
 		return
 	}
-	if b.graph.len > 0 {
-		x.sweep, x.doomed, b.sweeping = nil, bitset{}, false
-		x.compact(false)
-		matchAll()
-	}
+	x.dropGraph()
 	b.graph, b.waiting = graph, b.waiting.without(&graph)
 	lost, top := 0, -1
 	for i, n := range nodes {

@@ -38,14 +38,18 @@ func newFixture(t testing.TB, c Config) *fixture {
 		t.Fatal(err)
 	}
 	f := &fixture{Index: x, t: t, rng: rand.New(rand.NewPCG(1, 2)), blobs: map[uint32][]byte{}, spread: 0.5}
-	for range 8 {
-		center := make([]float64, c.Dim)
+	f.addCenters(8)
+	return f
+}
+
+func (f *fixture) addCenters(n int) {
+	for range n {
+		center := make([]float64, f.config.Dim)
 		for i := range center {
 			center[i] = f.rng.NormFloat64()
 		}
 		f.centers = append(f.centers, center)
 	}
-	return f
 }
 
 func (f *fixture) blob(elements ...float64) (blob []byte) {

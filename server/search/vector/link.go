@@ -3,6 +3,8 @@ package vector
 import (
 	"slices"
 	"sync"
+
+	"github.com/raftkv/raftkv/fsm/schema"
 )
 
 // stepBytes is roughly how many bytes of records one step of background work compares.
@@ -56,7 +58,7 @@ func (x *Index) findNeighbors(w *walker, n uint32) [][]uint32 {
 	top := min(w.level(n), w.level(entry))
 	neighbors := make([][]uint32, top+1)
 	w.target = w.record(n)
-	start := w.descend(entry, top)
+	start := w.descend(entry, top, linkDescentEF)
 	for level := top; level >= 0; level-- {
 		w.search(start, level, x.config.EFConstruction, nil)
 		start = w.nearest[0]
@@ -73,16 +75,19 @@ func (w *walker) diversify(chosen []uint32, candidates []candidate, limit int) [
 		if len(chosen) >= limit {
 			break
 		}
-		r := w.record(c.number())
-		covered := slices.ContainsFunc(chosen, func(n uint32) bool {
-			w.steps++
-			return newCandidate(w.gap(r, w.record(n)), none) < c
-		})
-		if !covered {
+		if !slices.ContainsFunc(chosen, func(n uint32) bool { return w.covers(w.record(n), c) }) {
 			chosen = append(chosen, c.number())
 		}
 	}
 	return chosen
+}
+
+// covers reports whether c is nearer to r than to the target. For IP that must also hold in Euclidean
+// distance, or else a few long vectors would cover all others, and leave them unreachable.
+func (w *walker) covers(r *record, c candidate) bool {
+	w.steps++
+	gap := w.gap(r, w.record(c.number()))
+	return newCandidate(gap, none) < c && (w.metric != schema.IP || r.norm+2*gap < w.target.norm+2*c.value())
 }
 
 // addLinks adds links to a list of n. If they do not fit, it keeps a diverse subset.

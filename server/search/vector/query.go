@@ -116,7 +116,7 @@ func (s *search) searchGraph() bool {
 		return false
 	}
 	s.maxSteps = matches
-	for start := w.descend(entry, 0); ; ef *= 2 {
+	for start := w.descend(entry, 0, queryDescentEF); ; ef *= 2 {
 		if !w.search(start, 0, ef, s) || len(w.nearest) < ef {
 			return false
 		}

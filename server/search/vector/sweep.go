@@ -44,12 +44,12 @@ func (x *Index) startMaintenance() {
 	defer b.mu.Unlock()
 	switch {
 	case 2*b.dead.len > b.graph.len: // too little is left to repair
-		x.compact(false)
+		x.dropGraph()
 	case b.needsSweep():
 		x.doomed = b.dead.without(&bitset{})
 		x.startSweep(x.doomed.len)
 	case x.store.sparse():
-		x.compact(true)
+		x.compact()
 	}
 	b.sparse = x.store.sparse()
 }

@@ -3,11 +3,16 @@ package vector
 import (
 	"slices"
 	"sync/atomic"
-	"unsafe"
 )
 
 // maxPrefetch bounds the bytes of a record that are prefetched. The CPU's own prefetcher does the rest.
 const maxPrefetch = 1024
+
+// The number of nodes that a descent keeps per level. A wrong turn while linking splits a cluster permanently.
+const (
+	queryDescentEF = 4
+	linkDescentEF  = 16
+)
 
 // walker searches the graph for a target, and holds the scratch space of one goroutine.
 type walker struct {
@@ -94,19 +99,13 @@ func (w *walker) expand(l *list) []uint32 {
 	return fresh
 }
 
-// descend walks greedily from the entry through the levels above level, and returns the nearest node.
-func (w *walker) descend(entry uint32, level int) candidate {
-	w.clearVisited()
-	w.visit(entry)
+// descend searches the levels above level, and returns the nearest node. It keeps ef nodes per level,
+// because a greedy walk often ends in the wrong cluster.
+func (w *walker) descend(entry uint32, level, ef int) candidate {
 	best := w.rate(entry)
-	for l := w.level(entry); l > level; {
-		from := best
-		for _, n := range w.expand(w.list(best.number(), l)) {
-			best = min(best, w.rate(n))
-		}
-		if best == from {
-			l--
-		}
+	for l := w.level(entry); l > level; l-- {
+		w.search(best, l, ef, nil)
+		best = w.nearest[0]
 	}
 	return best
 }
@@ -137,7 +136,7 @@ func (w *walker) search(start candidate, level, ef int, g guide) bool {
 			}
 		}
 		if len(w.frontier) > 0 {
-			prefetch(unsafe.Pointer(w.list(w.frontier[0].number(), 0)), w.base.stride)
+			prefetch(w.base.at(w.frontier[0].number()), w.base.stride)
 		}
 	}
 	for i, c := range w.nearest {
