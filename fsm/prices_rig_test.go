@@ -61,7 +61,7 @@ type priceRig struct {
 	version uint64
 }
 
-var priceKeys = strings.Fields("string zeros short number hll hash timed list set other ints one zset lex geo stream")
+var priceKeys = strings.Fields("string zeros short number hll hash timed list set other ints one zset lex geo stream json")
 
 func newPriceRig(t testing.TB, d priceData, version uint64) *priceRig {
 	p := &priceRig{rig: &rig{t: t}, priceData: d, version: version}
@@ -90,6 +90,21 @@ func (p *priceRig) fill() {
 			[]string{"XADD", "stream", n, "f", m})
 	}
 	p.must(1, strings.Fields("XGROUP CREATE stream g 0"), strings.Fields("XREADGROUP GROUP g c STREAMS stream >"))
+	if p.version >= feature.Documents {
+		p.must(1, []string{"JSON.SET", "json", "$", p.document()})
+	}
+}
+
+// document returns JSON text with a member of each kind.
+func (d priceData) document() string {
+	var members, items, floats []string
+	for i := 1; i <= d.members; i++ {
+		members = append(members, fmt.Sprintf(`"%s":%d`, d.member(i), i))
+		items = append(items, fmt.Sprintf(`{"id":%d,"name":"%s"}`, i, d.member(i)))
+		floats = append(floats, fmt.Sprint(float64(i)/7))
+	}
+	return fmt.Sprintf(`{"n":1,"flag":true,"text":"%s","map":{%s},"items":[%s],"floats":[%s]}`,
+		d.member(1), strings.Join(members, ","), strings.Join(items, ","), strings.Join(floats, ","))
 }
 
 func (p *priceRig) point(i int) []string {
@@ -146,6 +161,8 @@ func (p *priceRig) expand(word string) (args []string) {
 		return []string{m[:len(m)-1] + "x"}
 	case "$value":
 		return []string{strings.Repeat("v", 8+p.width)}
+	case "$document":
+		return []string{p.document()}
 	case "$decimals":
 		return []string{"0." + strings.Repeat("3", 5000)}
 	case "$half":

@@ -28,17 +28,17 @@ const (
 	trailingComma = "trailing comma"
 )
 
-// Parse decodes JSON text, which it does not retain. The error is ErrNotUTF8 or a *SyntaxError. Parse charges b, but
-// does not stop if b runs out.
+// Parse decodes JSON text, which it does not retain. The error is ErrNotUTF8 or a *SyntaxError, which is
+// meaningless if b has run out.
 func Parse(text []byte, b *Budget) (Parsed, error) { return ParseRounded(text, Precision{}, b) }
 
 // ParseRounded is like Parse, but converts the numbers that an array starts with to Floats of the given precision.
 func ParseRounded(text []byte, precision Precision, b *Budget) (Parsed, error) {
-	if b.Spend(10 + len(text)/4); !utf8.Valid(text) {
+	if !utf8.Valid(text) {
 		return Parsed{}, ErrNotUTF8
 	}
 	p := parser{builder: newBuilder(len(text), b), text: text, precision: precision}
-	if p.value() {
+	if p.spend(10+len(text)/4) && p.value() {
 		if p.peek(); p.at == len(text) {
 			return p.finish(), nil
 		}
@@ -63,6 +63,8 @@ func (p *parser) fail(problem string) bool {
 	p.problem = problem
 	return false
 }
+
+func (p *parser) spend(steps int) bool { return p.budget.Spend(steps) || p.fail("out of steps") }
 
 // reject reports a problem with the next byte, or atEOF if there is none.
 func (p *parser) reject(problem, atEOF string) bool {

@@ -166,23 +166,30 @@ func (p *parser) float(start int, d digitString) bool {
 		p.data = short.appendPacked(p.data)
 		return true
 	}
-	const slowSteps, tiny = 1000, 1e-300 // strconv may need arbitrary precision
 	f, err := strconv.ParseFloat(string(p.text[start:p.at]), 64)
-	if d.overflow || math.Abs(f) < tiny {
-		p.budget.Spend(slowSteps)
-	}
 	p.data = appendBinaryFloat(p.data, f)
-	return err == nil || p.fail("number out of range")
+	return (err == nil || p.fail("number out of range")) && p.spend(floatSteps(f, d))
+}
+
+// floatSteps returns the price of parsing f. strconv may need arbitrary precision for a tiny or long number.
+func floatSteps(f float64, d digitString) int {
+	const tiny = 1e-300
+	switch {
+	case math.Abs(f) < tiny:
+		return 1000
+	case d.overflow:
+		return 50
+	}
+	return 2
 }
 
 // roundLast rounds the number at p.data[start:] to p.precision.
 func (p *parser) roundLast(start int) bool {
 	const steps = 30
-	p.budget.Spend(steps)
 	f := p.precision.round(Value{data: p.data[start:]}.Float())
 	if !isFinite(f) {
 		return p.fail("value out of range for " + p.precision.name)
 	}
 	p.data = appendFloat(p.data[:start], p.precision.shorten(f))
-	return true
+	return p.spend(steps)
 }

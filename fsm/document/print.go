@@ -40,6 +40,14 @@ type Printer struct {
 // Text returns the text so far. ok is false if it exceeds MaxLen, or if the Budget has run out.
 func (p *Printer) Text() (text []byte, ok bool) { return p.buf, p.admit(0) }
 
+// Release returns the memory of the text to the Budget, once the caller has copied the text.
+func (p *Printer) Release() {
+	if p.Budget != nil {
+		p.Budget.Memory.Release(p.reserved)
+	}
+	p.buf, p.reserved = nil, 0
+}
+
 // Value writes v, which may be an element of an open array or follow a name.
 func (p *Printer) Value(v Value) {
 	if p.stopped = p.stopped || !p.Budget.Spend(v.PrintSteps()); p.admit(v.Size()) {

@@ -6,6 +6,7 @@ package types
 import (
 	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/types/hash"
+	"github.com/raftkv/raftkv/fsm/types/json"
 	"github.com/raftkv/raftkv/fsm/types/list"
 	"github.com/raftkv/raftkv/fsm/types/set"
 	"github.com/raftkv/raftkv/fsm/types/str"
@@ -23,4 +24,5 @@ var table = datatype.NewTable(
 	set.Type(),
 	zset.Type(),
 	stream.Type(),
+	json.Type(),
 )

@@ -70,8 +70,6 @@ var rules = []rule{
 	{"fsm/schema", []string{"fsm/internal/cfloat", "resp"}},
 	{"fsm/document", []string{"fsm/workmem"}},
 	{"fsm/document/jsonpath", []string{"fsm/document"}},
-	{"fsm/schema/expr", nil},
-	{"fsm/schema", []string{"fsm/schema/expr", "resp"}},
 	{"fsm/rdb", []string{"fsm/workmem"}},
 	{"fsm/internal/cfloat", []string{"resp"}},
 	{"fsm/command", with(structures, "fsm/keyspace", "fsm/script", "resp", "resp/spec")},

@@ -58,6 +58,7 @@
 //	@cluster    recorded from a Redis in cluster mode
 //	@former     recorded from Redis 7.0.15; the reason explains why RaftKV follows that version
 //	@since 7.4  recorded from a newer server: Redis 7.4, Redis 8.8 (8.x) or Valkey 9.1 (valkey-x)
+//	@module bf  recorded from a server with that module (ReJSON: valkey-json), given by -module bf=PATH
 //	@differs    not recorded, because RaftKV differs on purpose; the reason is required
 //
 // Each script starts with empty databases and new connections. The command

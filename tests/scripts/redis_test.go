@@ -4,16 +4,20 @@ package scripts
 
 import (
 	"errors"
+	"flag"
 	"os"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/internal/script"
 	"github.com/raftkv/raftkv/tests/support/ports"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
+
+var module = flag.String("module", "", "NAME=PATH: also run the scripts marked @module NAME, with that shared library")
 
 // realRedis is a redis-server on a Unix socket.
 type realRedis struct {
@@ -64,13 +68,19 @@ func TestRedis(t *testing.T) {
 	t.Parallel()
 	alone, former, cluster := startRedis(t, realredis.Followed), startRedis(t, realredis.Former), startRedisCluster(t)
 	redis74, redis8, valkey9 := startRedis(t, realredis.Redis74), startRedis(t, realredis.Redis8), startRedis(t, realredis.Valkey9)
+	moduleName, modulePath, _ := strings.Cut(*module, "=")
 	for _, s := range corpus(t) {
-		if s.Has("differs") {
-			continue // not recorded
+		needed, _, _ := strings.Cut(s.Marks["module"], " ")
+		if s.Has("differs") || needed != "" && needed != moduleName {
+			continue // not recorded, or from a module that the project does not install
 		}
 		t.Run(s.Path, func(t *testing.T) {
 			r := alone
 			switch since := s.Marks["since"]; {
+			case needed == spec.JSONModule:
+				r = startRedis(t, realredis.Valkey9, "--loadmodule", modulePath)
+			case needed != "":
+				r = startRedis(t, realredis.Redis8, "--loadmodule", modulePath)
 			case strings.HasPrefix(since, "7.4"):
 				r = redis74
 			case strings.HasPrefix(since, "8."):

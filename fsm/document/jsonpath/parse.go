@@ -189,12 +189,12 @@ func (p *parser) integer() []byte {
 	if c == '-' {
 		p.at++
 	}
-	switch first, digits := p.at, p.span(isDigit); {
+	switch digits := p.span(isDigit); {
 	case len(digits) == 0:
 		p.at = start
 		p.fail(wantNumber)
 	case digits[0] == '0':
-		p.at = first + 1
+		p.at -= len(digits) - 1
 	}
 	return p.text[start:p.at]
 }

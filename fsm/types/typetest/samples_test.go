@@ -36,6 +36,14 @@ var samples = map[string]sample{
 		edits: []string{"ZADD KEY -1N new-N", "ZINCRBY KEY 0.N member-N", "ZREM KEY member-1N"},
 		drain: "ZPOPMIN KEY",
 	},
+	"ReJSON-RL": {
+		add: `JSON.SET KEY $ {"list":[],"map":{},"text":""} NX; JSON.ARRAPPEND KEY $.list I.5; JSON.SET KEY $.map.field-I [I]`,
+		edits: []string{
+			"JSON.SET KEY $.map.field-N [N]", "JSON.DEL KEY $.map.field-1N", `JSON.STRAPPEND KEY $.text "N"`,
+			"JSON.ARRINSERT KEY $.list 0 N; JSON.NUMINCRBY KEY $.list[-1] 1", `JSON.MERGE KEY $ {"new-N":{"a":N}}`,
+		},
+		drain: "JSON.ARRPOP KEY $.list; JSON.CLEAR KEY",
+	},
 	"stream": {
 		add: "XADD KEY 1-I field value-I",
 		edits: []string{

@@ -43,7 +43,7 @@ type Step struct {
 
 var markLine = regexp.MustCompile(`^# @(\w+) ?(.*)$`)
 
-var knownMarks = []string{"session", "pinned", "timed", "live", "spread", "cluster", "former", "since", "differs"}
+var knownMarks = []string{"session", "pinned", "timed", "live", "spread", "cluster", "former", "since", "module", "differs"}
 
 // Parse parses a script. path is used in errors.
 func Parse(path, text string) (*Script, error) {

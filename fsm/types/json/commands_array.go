@@ -1,0 +1,162 @@
+package json
+
+import (
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/document"
+	"github.com/raftkv/raftkv/fsm/document/jsonpath"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// onArrays returns an operation on arrays.
+func onArrays(shifts bool, apply func(array document.Value, depth int) (result, error)) operation {
+	return operation{accepts: is(document.Array), mismatch: resp.ErrJSONNoArray, shifts: shifts, apply: apply}
+}
+
+var declArrAppend = command.Command{
+	Command: spec.Command{
+		Name: "JSON.ARRAPPEND", Syntax: "key path json [json ...]", Arity: -3,
+		Group: spec.JSON, Keys: writesKey, Flags: spec.DenyOOM, Since: "1.0.0", Cost: costOfValue,
+		Summary: "Appends values to the arrays at a path.",
+	},
+	Write: writer(cmdArrAppend), Grows: growsBy(3), Effects: command.ByHandler,
+}
+
+func cmdArrAppend(c *write) error {
+	if len(c.args) == 3 {
+		return c.wrongArity()
+	}
+	in, err := c.parseInsertion(c.args[3:])
+	if err != nil {
+		return err
+	}
+	return c.runForLengths(c.args[2], "json.arrappend", onArrays(false, func(array document.Value, depth int) (result, error) {
+		return c.insert(array, depth, array.Len(), in)
+	}))
+}
+
+var declArrInsert = command.Command{
+	Command: spec.Command{
+		Name: "JSON.ARRINSERT", Syntax: "key path index json [json ...]",
+		Group: spec.JSON, Keys: writesKey, Flags: spec.DenyOOM, Since: "1.0.0", Cost: costOfValue,
+		Summary: "Inserts values before an index of the arrays at a path.",
+	},
+	Write: writer(cmdArrInsert), Grows: growsBy(4), Effects: command.ByHandler,
+}
+
+func cmdArrInsert(c *write) error {
+	var index int
+	if err := parseInts(c.args[3:], &index); err != nil {
+		return err
+	}
+	in, err := c.parseInsertion(c.args[4:])
+	if err != nil {
+		return err
+	}
+	return c.runForLengths(c.args[2], "json.arrinsert", onArrays(true, func(array document.Value, depth int) (result, error) {
+		at := index
+		if at < 0 {
+			at += array.Len()
+		}
+		if at < 0 || at > array.Len() {
+			return result{}, resp.ErrJSONIndexBounds
+		}
+		return c.insert(array, depth, at, in)
+	}))
+}
+
+// insertion holds the new elements of an array.
+type insertion struct {
+	values []document.Value
+	depth  int // of the deepest value
+	steps  int // to copy them
+}
+
+func (c *write) parseInsertion(texts command.Args) (in insertion, err error) {
+	for _, text := range texts {
+		parsed, err := c.parse(text, document.Precision{})
+		if err != nil {
+			return in, err
+		}
+		in.values, in.depth = append(in.values, parsed.Value), max(in.depth, parsed.Depth)
+		in.steps += 3 + command.CopySteps(parsed.Size())
+	}
+	return in, nil
+}
+
+func (c *write) insert(array document.Value, depth, index int, in insertion) (result, error) {
+	if err := checkDepth(depth+1, in.depth); err != nil || !c.budget.Spend(array.EditSteps()+in.steps) {
+		return result{}, err
+	}
+	array = array.Splice(index, index, in.values...)
+	return withLength(array, array.Len()), nil
+}
+
+var declArrTrim = command.Command{
+	Command: spec.Command{
+		Name: "JSON.ARRTRIM", Syntax: "key path start stop",
+		Group: spec.JSON, Keys: writesKey, Since: "1.0.0", Cost: costOfPath,
+		Summary: "Keeps only a range of the arrays at a path.",
+	},
+	Write: writer(cmdArrTrim), Effects: command.ByHandler,
+}
+
+func cmdArrTrim(c *write) error {
+	var start, stop int
+	if err := parseInts(c.args[3:], &start, &stop); err != nil {
+		return err
+	}
+	return c.runForLengths(c.args[2], "json.arrtrim", onArrays(true, func(array document.Value, _ int) (result, error) {
+		n := array.Len()
+		from, last := clampIndex(start, n), clampIndex(stop, n)
+		if start >= n || from > last || n == 0 {
+			return withLength(document.NewArray(), 0), nil
+		}
+		c.budget.Spend(2 * array.EditSteps())
+		return withLength(array.Splice(last+1, n).Splice(0, from), last+1-from), nil
+	}))
+}
+
+var declArrPop = command.Command{
+	Command: spec.Command{
+		Name: "JSON.ARRPOP", Syntax: "key [FORMAT STRINGS | EXPAND1 | EXPAND] [path [index]]", Arity: -2,
+		Group: spec.JSON, Keys: writesKey, Since: "1.0.0", Cost: costOfValue,
+		Summary: "Removes and returns an element of the arrays at a path.",
+	},
+	Write: writer(cmdArrPop), Effects: command.ByHandler,
+}
+
+// cmdArrPop accepts FORMAT in RESP2 too, because the log does not record the client's protocol.
+func cmdArrPop(c *write) (err error) {
+	format, index := asStrings, -1
+	if len(c.args) > 3 && command.Is(c.args[2], "FORMAT") {
+		if format, err = parseReplyFormat(c.args[3]); err != nil || format == asString {
+			return resp.ErrJSONReplyFormat
+		}
+		c.args = slices.Concat(c.args[:2], c.args[4:]) // also for the effects
+	}
+	if len(c.args) > 3 {
+		_ = parseInts(c.args[3:], &index) // Redis ignores an invalid index
+	}
+	if format != asStrings && jsonpath.IsLegacy(c.pathAt(2)) {
+		return resp.ErrJSONLegacyFormat
+	}
+	r, err := c.run(c.pathAt(2), onArrays(true, func(array document.Value, _ int) (result, error) {
+		i := clampIndex(index, array.Len())
+		element, ok := array.Index(i)
+		if !ok || !c.budget.Spend(array.EditSteps()) {
+			return result{}, nil
+		}
+		return result{array.Splice(i, i+1), element, true}, nil
+	}))
+	if err == nil {
+		err = c.reply(&r, func(element document.Value) error { return c.writeAs(format, document.Format{}, element) })
+	}
+	if err != nil {
+		return err
+	}
+	command.ReserveReply(c.view, c.replied) // commit notices a refusal
+	return c.commit(&r.draft, "json.arrpop")
+}

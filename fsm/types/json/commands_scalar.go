@@ -1,0 +1,201 @@
+package json
+
+import (
+	"math"
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/document"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/lua/libm"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// arithmetic is an operator. It yields an integer if both operands are integers.
+type arithmetic struct {
+	onInts   func(a, b int64) (n int64, ok bool)
+	onFloats func(a, b float64) float64
+	steps    int
+}
+
+var (
+	declNumIncrBy = declareArithmetic("JSON.NUMINCRBY", "Adds to the numbers at a path.",
+		arithmetic{add, func(a, b float64) float64 { return a + b }, 20})
+	declNumMultBy = declareArithmetic("JSON.NUMMULTBY", "Multiplies the numbers at a path.",
+		arithmetic{multiply, func(a, b float64) float64 { return a * b }, 20})
+	declNumPowBy = declareArithmetic("JSON.NUMPOWBY", "Raises the numbers at a path to a power.",
+		arithmetic{power, libm.Pow, 80})
+)
+
+func declareArithmetic(name, summary string, op arithmetic) command.Command {
+	event := strings.ToLower(name)
+	return command.Command{
+		Command: spec.Command{
+			Name: name, Syntax: "key path number",
+			Group: spec.JSON, Keys: writesKey, Since: "1.0.0", Cost: costOfPath, Summary: summary,
+		},
+		Write: writer(func(c *write) error { return c.calculate(op, event) }), Effects: command.ByHandler,
+	}
+}
+
+func add(a, b int64) (int64, bool) { return a + b, (a+b > a) == (b > 0) }
+
+func multiply(a, b int64) (int64, bool) {
+	return a * b, a == 0 || a*b/a == b && (a != -1 || b != math.MinInt64)
+}
+
+func power(base, exponent int64) (n int64, ok bool) {
+	n, ok = 1, 0 <= exponent && exponent <= math.MaxUint32
+	for ; ok && exponent > 0; exponent >>= 1 {
+		if exponent&1 == 1 {
+			n, ok = multiply(n, base)
+		}
+		if ok && exponent > 1 {
+			base, ok = multiply(base, base)
+		}
+	}
+	return n, ok
+}
+
+func (op arithmetic) apply(x, y document.Value) (document.Value, error) {
+	a, isInt := x.Int()
+	if b, ok := y.Int(); ok && isInt {
+		if n, ok := op.onInts(a, b); ok {
+			return document.NewInt(n), nil
+		}
+		return x, resp.ErrJSONOverflow
+	}
+	f := op.onFloats(x.Float(), y.Float())
+	if math.IsInf(f, 0) || math.IsNaN(f) {
+		return x, resp.ErrJSONNotFinite
+	}
+	return document.NewFloat(f), nil
+}
+
+func (c *write) calculate(op arithmetic, event string) error {
+	c.unportable = true
+	operand, invalid := c.parseOperand(c.args[3]) // an error only if there is a match
+	if invalid == nil && !operand.IsNumber() {
+		invalid = resp.ErrJSONBadNumber
+	}
+	r, err := c.run(c.args[2], operation{
+		accepts: document.Value.IsNumber, mismatch: resp.ErrJSONNoNumber,
+		apply: func(v document.Value, _ int) (result, error) {
+			if c.budget.Spend(op.steps); invalid != nil {
+				return result{}, invalid
+			}
+			v, err := op.apply(v, operand)
+			return result{v, v, true}, err
+		},
+	})
+	if err != nil {
+		return err
+	}
+	c.writeNumbers(&r)
+	return c.commit(&r.draft, event)
+}
+
+// writeNumbers replies with JSON text in RESP2, and with an array for either kind of path in RESP3.
+func (c *write) writeNumbers(r *results) {
+	c.w.OnlyInProto(3).Array(len(r.all))
+	for i := range r.all {
+		if !r.all[i].done {
+			r.all[i].reply = null
+		}
+		writeScalar(c.w.OnlyInProto(3), r.all[i].reply)
+	}
+	switch w := c.w.OnlyInProto(2); {
+	case w == nil:
+	case r.mismatch != nil:
+		w.Error(resp.ErrJSONNoNumber)
+	case r.legacy:
+		w.Bulk(r.last.reply.AppendJSON(nil))
+	default:
+		var p document.Printer
+		p.Open('[')
+		for _, each := range r.all {
+			p.Value(each.reply)
+		}
+		p.Close(']')
+		text, _ := p.Text()
+		w.Bulk(text)
+	}
+}
+
+var null = document.NewNull()
+
+var declToggle = command.Command{
+	Command: spec.Command{
+		Name: "JSON.TOGGLE", Syntax: "key path",
+		Group: spec.JSON, Keys: writesKey, Since: "2.0.0", Cost: costOfPath,
+		Summary: "Negates the booleans at a path.",
+	},
+	Write: writer(cmdToggle), Effects: command.ByHandler,
+}
+
+func cmdToggle(c *write) error {
+	r, err := c.run(c.args[2], operation{
+		accepts: is(document.Bool), mismatch: resp.ErrJSONNoBool,
+		apply: func(v document.Value, _ int) (result, error) {
+			v = document.NewBool(!v.Bool())
+			return result{v, v, true}, nil
+		},
+	})
+	if err == nil {
+		err = c.reply(&r, func(v document.Value) error {
+			if r.legacy {
+				c.w.Bulk(v.AppendJSON(nil))
+			} else {
+				command.WriteBool(c.w, v.Bool())
+			}
+			return nil
+		})
+	}
+	if err != nil {
+		return err
+	}
+	return c.commit(&r.draft, "json.toggle")
+}
+
+var declStrAppend = command.Command{
+	Command: spec.Command{
+		Name: "JSON.STRAPPEND", Syntax: "key [path] json-string", Arity: -3,
+		Group: spec.JSON, Keys: writesKey, Flags: spec.DenyOOM, Since: "1.0.0",
+		Cost:    "O(N) with N the length of the strings, plus the cost of the path",
+		Summary: "Appends to the strings at a path.",
+	},
+	Write: writer(cmdStrAppend), Effects: command.ByHandler,
+	Grows: func(v *keyspace.View, args command.Args) int64 {
+		path, text := strAppendArgs(args)
+		return growth(v, args[1], path, text)
+	},
+}
+
+func strAppendArgs(args command.Args) (path, text []byte) {
+	if len(args) == 3 {
+		return legacyRoot, args[2]
+	}
+	return args[2], args[3]
+}
+
+func cmdStrAppend(c *write) error {
+	path, text := strAppendArgs(c.args)
+	suffix, invalid := c.parseOperand(text) // an error only if there is a match
+	if invalid == nil && suffix.Kind() != document.String {
+		invalid = resp.ErrJSONWantString
+	}
+	return c.runForLengths(path, "json.strappend", operation{
+		accepts: is(document.String), mismatch: resp.ErrJSONNoString,
+		apply: func(v document.Value, _ int) (result, error) {
+			if invalid != nil {
+				return result{}, invalid
+			}
+			n := len(v.Text()) + len(suffix.Text())
+			if !c.budget.Spend(command.CopySteps(n)) || !c.budget.Reserve(len(v.Text())) {
+				return result{}, nil
+			}
+			return withLength(document.NewString(v.Text(), suffix.Text()), n), nil
+		},
+	})
+}

@@ -1,0 +1,78 @@
+package json
+
+import (
+	"github.com/raftkv/raftkv/fsm/datatype"
+	"github.com/raftkv/raftkv/fsm/document"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/rdb"
+)
+
+const moduleName = "ReJSON-RL"
+
+// The versions of the module type. Each starts with the document in one string.
+const (
+	textWithIndex = 2 // then a number, and two more strings unless it is 0
+	textOnly      = 3 // which every later Redis reads, and Valkey too
+	cborOnly      = 4 // from Redis 8.8
+)
+
+var savedType = rdb.ModuleType{Name: moduleName, Version: textOnly}
+
+// Dump implements datatype.Value.
+func (d *Document) Dump(v *keyspace.View) []byte {
+	c := newCall(v, nil, nil)
+	c.allow(d.root.Size())
+	p := document.Printer{Budget: &c.budget}
+	p.Value(d.root)
+	v.Spend(c.budget.Steps)
+	text, _ := p.Text() // if it is incomplete, the View is exhausted too
+	return rdb.ModulePayload(v.Memory, savedType, func(w rdb.ModuleWriter) { w.Bytes(text) })
+}
+
+// Save implements datatype.Value.
+func (d *Document) Save(f *rdb.File, key rdb.Key, _ datatype.Saving) {
+	f.Module(key, savedType, func(w rdb.ModuleWriter) { w.Bytes(d.root.AppendJSON(nil)) })
+}
+
+// encoded returns the text or CBOR in a module value, and reports whether the fields are valid.
+func encoded(v *keyspace.View, m *rdb.ModuleValue) (data []byte, ok bool) {
+	r := m.Reader(v.Memory)
+	data = r.Bytes()
+	if m.Version == textWithIndex && r.Uint() > 0 {
+		r.Bytes()
+		r.Bytes()
+	}
+	return data, r.End() && textWithIndex <= m.Version && m.Version <= cborOnly
+}
+
+func estimate(v *keyspace.View, o *rdb.Object) datatype.Estimate {
+	data, _ := encoded(v, &o.Module)
+	e := datatype.Estimate{Steps: len(data) / 16, Max: maxSizeOf(data), Typical: 2 * len(data)}
+	if o.Module.Version == cborOnly { // the parser of text charges for itself
+		e.Steps = len(data)
+	}
+	return e
+}
+
+// maxSizeOf bounds the Size of a document by its text or CBOR, unless most of it is deeply nested.
+func maxSizeOf(encoded []byte) int64 { return 3*int64(len(encoded)) + 256 }
+
+func restore(t *keyspace.Txn, o *rdb.Object) datatype.Restorer {
+	var parsed document.Parsed
+	add := func() bool {
+		data, ok := encoded(&t.View, &o.Module)
+		var err error
+		switch {
+		case !ok:
+		case o.Module.Version == cborOnly:
+			parsed, err = document.ParseCBOR(data)
+		default:
+			c := newCall(&t.View, nil, nil)
+			c.allow(len(data))
+			parsed, err = document.Parse(data, &c.budget)
+			err = c.finish(err)
+		}
+		return ok && err == nil && parsed.Size() <= MaxSize
+	}
+	return datatype.Restorer{Add: add, Done: func() datatype.Value { return &Document{root: parsed.Value} }}
+}
