@@ -35,7 +35,8 @@ type parser struct {
 	maxResults  int64
 	sortBy      *string
 	returns     []returned // nil without RETURN
-	marked      []marked
+	highlight   perField[tags]
+	summarize   perField[summary]
 	emptyFilter bool
 }
 
@@ -57,6 +58,8 @@ func (p *parser) option() {
 		p.parseReturn()
 	case "HIGHLIGHT":
 		p.parseHighlight()
+	case "SUMMARIZE":
+		p.parseSummarize()
 	case "SCORER":
 		scorer, err := index.ParseScorer(p.take(name))
 		p.scorer = scorer
@@ -71,7 +74,7 @@ func (p *parser) option() {
 		}
 	case "ADDSCORES":
 		p.failf("ADDSCORES is not supported on FT.SEARCH")
-	case "SUMMARIZE", "EXPLAINSCORE", "PAYLOAD", "WITHCURSOR", "WITHRAWIDS", "BM25STD_TANH_FACTOR":
+	case "EXPLAINSCORE", "PAYLOAD", "WITHCURSOR", "WITHRAWIDS", "BM25STD_TANH_FACTOR":
 		p.failf("%s is not supported", name)
 	default:
 		p.failf("Unknown argument `%.128s` at position %d for <main>", p.args[p.next-1], p.next-1)
@@ -324,4 +327,7 @@ func badArguments(option, problem string) string {
 	return "Bad arguments for " + option + ": " + problem
 }
 
-func errorf(format string, args ...any) error { return resp.Error(fmt.Sprintf(format, args...)) }
+// errorf returns an error reply, truncated if it quotes a long argument.
+func errorf(format string, args ...any) error {
+	return resp.Error(fmt.Sprintf("%.2000s", fmt.Sprintf(format, args...)))
+}

@@ -94,6 +94,20 @@ func TestReplies(t *testing.T) {
 	}
 }
 
+func TestSummarize(t *testing.T) {
+	s := withHashes(t, "SCHEMA t TEXT u TEXT", []string{"k", "t", "0 1 fox 3 4 5 6 7 8 9 10 11 12 fox, the fox 16 17 fox", "u", "no match in here"})
+	for options, want := range map[string]string{
+		"SUMMARIZE FRAGS 2 LEN 3":                         "t 1 fox 3... fox, the fox...  u no match in here",
+		"SUMMARIZE FRAGS 1 LEN 3 SEPARATOR |":             "t fox, the fox| u no match in",
+		"SUMMARIZE FIELDS 1 t FRAGS 1 LEN 8 HIGHLIGHT":    "t 12 <b>fox</b>, the <b>fox</b> 16 17 <b>fox</b>...  u no match in here",
+		"SUMMARIZE FIELDS 1 t LEN 99 FRAGS 9 SEPARATOR |": "t 0 1 fox 3 4 5 6 7 8 9 10 11 12|fox, the fox 16 17 fox| u no match in here",
+	} {
+		if got := strings.TrimPrefix(s.reply(t, 2, "fox "+options), "*3 :1 k *4 "); got != want {
+			t.Errorf("%s:\n got %s\nwant %s", options, got, want)
+		}
+	}
+}
+
 func TestRESP3(t *testing.T) {
 	got := shop(t).reply(t, 3, "hat WITHSCORES SCORER DOCSCORE WITHSORTKEYS SORTBY price RETURN 1 color")
 	const want = "%5 +attributes *0 +format +STRING +results *1 %5 +id a +score ,1 +sortkey #5 +extra_attributes %1 color Blue +values *0 " +
@@ -250,7 +264,7 @@ func TestArgumentErrors(t *testing.T) {
 		"GEOFILTER at 1 91 1 m":     "Invalid GeoFilter lat/lon",
 		"HIGHLIGHT TAGS a":          "Bad arguments for HIGHLIGHT",
 		"HIGHLIGHT FIELDS 1 x":      "Property `x` is not in schema",
-		"SUMMARIZE":                 "SUMMARIZE is not supported",
+		"SUMMARIZE LEN x":           "Bad arguments for SUMMARIZE",
 		"WITHSCORES EXPLAINSCORE":   "EXPLAINSCORE is not supported",
 		"FORMAT EXPAND":             "FORMAT EXPAND is not supported",
 		"EXPANDER PHONETIC":         "EXPANDER PHONETIC is not supported",
@@ -264,7 +278,7 @@ func TestArgumentErrors(t *testing.T) {
 // FuzzSearch runs any arguments that parse. Line breaks separate them.
 func FuzzSearch(f *testing.F) {
 	for _, command := range []string{
-		"shoe*|%cat% WITHSCORES SCORER TFIDF HIGHLIGHT SLOP 1 INORDER",
+		"shoe*|%cat% WITHSCORES SCORER TFIDF SUMMARIZE LEN 3 FRAGS 1 HIGHLIGHT SLOP 1 INORDER",
 		"(-@color:{red|bl*}~@price>4)=>[KNN~2~@v~$q~AS~d] SORTBY d DESC RETURN 3 d AS e LIMIT 1 5 PARAMS 2 q ORIGIN DIALECT 2",
 		`"red~shoes"|@at:[2~48~100~km] FILTER price 0 inf INKEYS 1 c WITHSORTKEYS SORTBY about`,
 	} {

@@ -26,10 +26,10 @@ type Request struct {
 
 	noContent, withScores, withPayloads, withSortKeys bool
 
-	multi      bool     // a JSON field is the array of all its matches
-	columns    []column // the fields to return, before those of allFields
-	allFields  bool
-	highlights map[string]*markup // by the name of a returned field
+	multi     bool     // a JSON field is the array of all its matches
+	columns   []column // the fields to return, before those of allFields
+	allFields bool
+	markups   map[string]*markup // by the name of a returned field
 }
 
 // A column is a field of the reply, or the field to sort by.
@@ -63,7 +63,7 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 	r.multi = p.opts.Dialect >= 3 && def.On == schema.JSON
 	p.resolveSort()
 	p.resolveColumns()
-	p.resolveHighlights()
+	p.resolveMarkups()
 	if p.err != nil {
 		return nil, p.err
 	}

@@ -172,8 +172,8 @@ func (s *search) value(c column, hit *index.Hit) (value string, ok bool, err err
 }
 
 func (s *search) addField(row *Row, hit *index.Hit, f Field) (err error) {
-	if m := s.highlights[f.Name]; m != nil {
-		f.Value, err = m.apply(f.Value, hit, s.def.StopWords)
+	if m := s.markups[f.Name]; m != nil {
+		f.Value, err = m.apply(f.Value, hit.MatchedWords(m.field), s.def.StopWords)
 	}
 	const fieldSize = 32
 	if s.loaded += fieldSize + len(f.Name) + len(f.Value); s.loaded > maxResultBytes {

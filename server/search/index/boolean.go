@@ -72,7 +72,7 @@ func (c *intersection) visit(e *evaluation, d *document) (total float64, ok bool
 	if top {
 		e.spread = spread(e.lists(f), len(c.children))
 	}
-	return c.weight * total, e.leave(f, !near || closeEnough(e.lists(f), c.slop, c.inOrder))
+	return c.weight * total, e.leave(f, !near || e.closeEnough(e.lists(f), c.slop, c.inOrder))
 }
 
 // A union matches the documents that any of its children match.

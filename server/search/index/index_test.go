@@ -285,6 +285,16 @@ func TestCancellationStopsIteration(t *testing.T) {
 	}
 }
 
+// TestProximityCountsItsWork checks that cancellation can interrupt a quadratic comparison of positions.
+func TestProximityCountsItsWork(t *testing.T) {
+	const n = 400
+	ix := newIndex(t, "SCHEMA f TEXT NOSTEM")
+	put(t, ix, "k", hash(strings.Repeat("x ", n)+strings.Repeat("z ", 2*n)+"y"))
+	if keys, work := find(t, ix, "@f:(x "+strings.Repeat("y ", n)+")=>{$slop:0}"); len(keys) != 0 || work < n*n/16 {
+		t.Errorf("found %q in %d steps, want nothing in at least %d", keys, work, n*n/16)
+	}
+}
+
 // TestConcurrentReaders lets the race detector check that queries and Analyze change nothing.
 func TestConcurrentReaders(t *testing.T) {
 	ix, r := newIndex(t, mixed), rand.New(rand.NewPCG(1, 2))

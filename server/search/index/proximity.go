@@ -59,18 +59,18 @@ func (e *evaluation) leave(f frame, matched bool) bool {
 
 // closeEnough reports whether one position can be chosen from each list with at most slop other
 // positions between the first and the last. It consumes lists.
-func closeEnough(lists [][]uint32, slop int, inOrder bool) bool {
+func (e *evaluation) closeEnough(lists [][]uint32, slop int, inOrder bool) bool {
 	switch {
 	case len(lists) < 2:
 		return true
 	case inOrder:
-		return closeInOrder(lists, slop)
+		return e.closeInOrder(lists, slop)
 	}
 	highest := uint32(0)
 	for _, list := range lists {
 		highest = max(highest, list[0])
 	}
-	for {
+	for e.spend(1 + len(lists)/16) {
 		first := 0
 		for i := range lists {
 			if lists[i][0] < lists[first][0] {
@@ -85,11 +85,15 @@ func closeEnough(lists [][]uint32, slop int, inOrder bool) bool {
 		}
 		highest = max(highest, lists[first][0])
 	}
+	return false
 }
 
 // closeInOrder follows each position of the first list with the nearest later position of each other.
-func closeInOrder(lists [][]uint32, slop int) bool {
+func (e *evaluation) closeInOrder(lists [][]uint32, slop int) bool {
 	for _, start := range lists[0] {
+		if !e.spend(1 + len(lists)/16) {
+			break
+		}
 		last := start
 		for i := 1; i < len(lists); i++ {
 			for len(lists[i]) > 0 && lists[i][0] <= last {

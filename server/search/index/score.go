@@ -2,6 +2,7 @@ package index
 
 import (
 	"context"
+	"fmt"
 	"math"
 
 	"github.com/raftkv/raftkv/resp"
@@ -34,7 +35,7 @@ var scorers = map[string]Scorer{
 func ParseScorer(name string) (Scorer, error) {
 	scorer, ok := scorers[name]
 	if !ok {
-		return 0, resp.Error("No such scorer " + name)
+		return 0, resp.Error(fmt.Sprintf("No such scorer %.128s", name))
 	}
 	return scorer, nil
 }

@@ -257,7 +257,7 @@ func (p *parser) isKeyword(word string) bool {
 
 // failAt records an error about t.
 func (p *parser) failAt(t token, what string) {
-	p.failf("%s at offset %d near %.*s", what, t.offset, MaxPattern, t.near)
+	p.failf("%s at offset %d near %s", what, t.offset, t.near)
 }
 
 // failf records an error unless there is one already.

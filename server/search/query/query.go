@@ -23,7 +23,7 @@ const (
 	MaxPattern = 1024    // bytes of a prefix, suffix, infix, wildcard or fuzzy term
 
 	maxSubstituted = 64 << 20 // bytes that parameters add; each use counts
-	maxDistances   = 64       // vector clauses
+	maxDistances   = 16       // vector clauses
 )
 
 // Options holds the arguments of a command that affect its query.
@@ -117,4 +117,7 @@ func (q *Query) KNN() (k int, ok bool) {
 	return q.Root.Vector.K, true
 }
 
-func errorf(format string, args ...any) error { return resp.Error(fmt.Sprintf(format, args...)) }
+// errorf returns an error reply, truncated if it quotes a long part of the query or a parameter.
+func errorf(format string, args ...any) error {
+	return resp.Error(fmt.Sprintf("%.2000s", fmt.Sprintf(format, args...)))
+}
