@@ -221,6 +221,9 @@ func newGenerator(seed uint64) *generator {
 		if c.InMachine || c.Name == commands.NameImport { // see prefixed and importing
 			continue
 		}
+		if c.Group == spec.Search || c.Name == commands.NameDelDocs { // see TestRandomIndexCommandsAgree
+			continue
+		}
 		if c.Children == nil {
 			g.specs = append(g.specs, &c.Command.Command)
 			continue

@@ -59,14 +59,14 @@ func (a *applier) runImport(sub string, args [][]byte, w *resp.Writer) (err erro
 	return err
 }
 
-// isEmpty reports whether there are no keys and, in the home group, no functions.
+// isEmpty reports whether there are no keys and, in the home group, no functions or search indexes.
 func (a *applier) isEmpty() bool {
 	for db := range a.m.keys.EachDB {
 		if a.Txn(db).Len() > 0 {
 			return false
 		}
 	}
-	return len(a.m.scripts.Cache.Libraries.List()) == 0 || !a.system.Shards().IsHome()
+	return len(a.m.scripts.Cache.Libraries.List())+len(a.m.keys.Catalog().List()) == 0 || !a.system.Shards().IsHome()
 }
 
 // lockedByImport reports whether an exclusive import forbids changes to the data. A script may start, but

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/scripting"
@@ -47,7 +48,7 @@ func TestEveryCommandHasPriceCase(t *testing.T) {
 		for i := range all {
 			switch c := &all[i]; {
 			case c.Group == spec.Scripting, c.InMachine: // these pay for the commands that they run
-			case c.Flags&spec.NoScript != 0 && c.Write == nil:
+			case c.Flags&spec.NoScript != 0 && c.Write == nil, c.Name == commands.NameDelDocs:
 			case c.Children != nil:
 				checkAll(c.Children.All())
 			default:

@@ -10,6 +10,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/prng"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/permission"
+	"github.com/raftkv/raftkv/fsm/shard/global"
+	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -105,6 +108,31 @@ func (a *applier) chargedWrite(c *dispatch.Command, t *keyspace.Txn, args [][]by
 	if caller := a.progress.Command.Caller; caller != nil && caller.Abort {
 		return errAbortedBefore
 	}
+	if c.Prefixes != nil {
+		return a.writeIndexes(c, t, args, w)
+	}
+	return a.write(c, t, args, w)
+}
+
+// writeIndexes is write for a command that concerns search indexes, whose definitions all groups share.
+func (a *applier) writeIndexes(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
+	if a.changesCommon(c) && !a.system.Shards().IsHome() {
+		return guard.ErrNotHome
+	}
+	if caller := a.progress.Command.Caller; caller != nil {
+		if err := c.CheckPrefixes(&t.View, args, permission.Decode(caller.Permissions)); err != nil {
+			return err
+		}
+	}
+	before := t.Catalog()
+	err := a.write(c, t, args, w)
+	if a.changesCommon(c) && t.Catalog() != before {
+		a.system = global.Revise(a.system)
+	}
+	return err
+}
+
+func (a *applier) write(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
 	t.Steps = 0
 	err := a.unit.Write(c, t, args, w)
 	a.budget.Spend(t.Steps)

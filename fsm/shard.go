@@ -112,7 +112,7 @@ func (m *Machine) ReadSessions(fn func(s *dedup.Store, now int64)) {
 func (m *Machine) Common() *global.State {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := &global.State{Term: m.status.current.at.Term, System: m.status.current.system, Libraries: m.scripts.Cache.Libraries}
+	s := &global.State{Term: m.status.current.at.Term, System: m.status.current.system, Libraries: m.scripts.Cache.Libraries, Catalog: m.keys.Catalog()}
 	m.scripts.Cache.Each(func(sc *script.Script) {
 		if sc.Loaded {
 			s.Scripts = append(s.Scripts, sc)

@@ -109,7 +109,7 @@ func TestWritesWithoutKeys(t *testing.T) {
 	var got []string
 	for _, c := range table().All() {
 		for _, c := range append(slices.Clip(c.Sub), c.Command) {
-			if c.Write != nil && !c.HasKeys() {
+			if c.Write != nil && !c.HasKeys() && c.Prefixes == nil { // see TestGroupsShareIndexes
 				got = append(got, c.Name)
 			}
 		}

@@ -10,6 +10,7 @@ const (
 	ErrScriptCrossSlot Error = "ERR Script attempted to access keys that do not hash to the same slot"
 	ErrScriptNoSlot    Error = "ERR Script attempted to access a non local key in a cluster node: it must declare a key of the same slot"
 	ErrScriptFlush     Error = "ERR This Redis command is not allowed from script in cluster mode"
+	ErrScriptIndex     Error = "ERR a script cannot change search indexes, which all groups share"
 )
 
 // ErrSlotNotServed is the state machine's reply to a command whose slot it may not use now.

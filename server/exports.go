@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/export"
@@ -53,6 +54,7 @@ func (s *Server) OpenFeed(ctx context.Context, user string, q export.Query) (*ex
 		return export.Permissions{
 			Key: reads, Command: func(args [][]byte) bool { return a.All() || s.allKeys(args, reads) },
 			Functions: a.Check(declFunctions, functions).Reason == acl.Allowed,
+			Indexes:   a.Permissions().AllowsPrefixes(declDump, dump, []string{""}, permission.Reading),
 		}, nil
 	}
 	feed, err := s.Exports().OpenFeed(ctx, q)

@@ -9,6 +9,8 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/permission"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -50,6 +52,9 @@ type Command struct {
 	// OnlyDeletes marks a Write command that no limit can fail, and whose total work is bounded by its
 	// arguments and the data. A transaction in which only such commands remain needs no undo log.
 	OnlyDeletes bool
+	// Prefixes, if set, returns the key prefixes of the search indexes that a call of a Write command concerns, and
+	// the access to them that it needs. Apply checks them, because they depend on the state.
+	Prefixes func(*schema.Catalog, Args) ([]string, permission.Access)
 	// Steps is the fixed cost of a command with a Plain handler, which has no View to charge its
 	// work to.
 	Steps int

@@ -1,5 +1,5 @@
 // Package commands declares and implements the data commands that belong to no value type: those for keys of any
-// type, such as DEL, EXPIRE, SORT and DUMP, and those for databases, scripts, sessions and imports.
+// type, such as DEL, EXPIRE, SORT and DUMP, and those for databases, scripts, search indexes, sessions and imports.
 package commands
 
 import (
@@ -14,7 +14,7 @@ func All(types *datatype.Table) []command.Command {
 	anyKeys := slices.Concat(genericCommands(), restoreCommands(types), serverCommands())
 	all := slices.Concat(
 		types.Commands(), command.Unblocking(func(*command.Command, command.Args) int { return command.ManyClients }, anyKeys),
-		scriptingCommands(), functionCommands(), debugCommands(), dedupCommands(), importCommands(),
+		scriptingCommands(), functionCommands(), searchCommands(), debugCommands(), dedupCommands(), importCommands(),
 	)
 	for i := range all {
 		all[i].Complete()

@@ -171,6 +171,9 @@ func (e *Effects) Repeat(db int, args [][]byte) {
 	e.keys = s.Keys
 }
 
+// AddKeyless writes a command that concerns no key to the backlog.
+func (e *Effects) AddKeyless(db int, args [][]byte) { e.log.Add(&backlog.Subject{DB: db}, args) }
+
 // Flush writes the pending effects. Expirations must be written first, so a handler may call Flush
 // only when it can no longer encounter an expired key or field.
 func (e *Effects) Flush() {

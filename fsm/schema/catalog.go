@@ -17,8 +17,7 @@ const (
 	MaxCatalogSize = 16 << 20 // the sum of Definition.Size
 )
 
-// A Catalog is an immutable set of definitions and their aliases. A nil *Catalog is empty. A definition keeps its
-// address for as long as it is unchanged.
+// A Catalog is an immutable set of definitions and their aliases. A nil *Catalog is empty.
 type Catalog struct {
 	definitions []*Definition // sorted by name
 	aliases     [][]string    // of each definition, sorted
@@ -212,10 +211,15 @@ func decode(data []byte) (d *Definition, aliases []string, err error) {
 	return d, aliases, err
 }
 
+func (c *Catalog) has(d *Definition) bool {
+	same := c.Get(d.Name)
+	return same != nil && same.Revision == d.Revision
+}
+
 // CommandsTo returns commands that turn c into next. They recreate an index that has changed.
 func (c *Catalog) CommandsTo(next *Catalog) (commands [][]string) {
 	for i, d := range c.List() {
-		if next.Get(d.Name) != d {
+		if !next.has(d) {
 			commands = append(commands, []string{"FT.DROPINDEX", d.Name})
 			continue
 		}
@@ -226,7 +230,7 @@ func (c *Catalog) CommandsTo(next *Catalog) (commands [][]string) {
 		}
 	}
 	for i, d := range next.List() {
-		if c.Get(d.Name) != d {
+		if !c.has(d) {
 			commands = append(commands, next.Commands(d)...)
 			continue
 		}

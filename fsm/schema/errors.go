@@ -7,9 +7,10 @@ import (
 
 // Errors that client libraries recognize by their exact text. Redis's search errors have no code such as ERR.
 const (
-	ErrIndexExists  resp.Error = "Index already exists"
-	ErrUnknownIndex resp.Error = "Unknown index name"
-	ErrNoPermission resp.Error = "NOPERM User does not have the required permissions to query the index"
+	ErrIndexExists   resp.Error = "Index already exists"
+	ErrUnknownIndex  resp.Error = "Unknown index name"
+	ErrOtherDatabase resp.Error = "Cannot create index on db != 0"
+	ErrNoPermission  resp.Error = "NOPERM User does not have the required permissions to query the index"
 )
 
 // NoSuchIndex returns the error of a query for an index that does not exist.

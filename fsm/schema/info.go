@@ -116,3 +116,11 @@ func writeWords(w *resp.Writer, list []string) {
 		}
 	}
 }
+
+// WriteNames writes the reply of FT._LIST.
+func (c *Catalog) WriteNames(w *resp.Writer) {
+	w.Set(len(c.List()))
+	for _, d := range c.List() {
+		writeWords(w, words{d.Name})
+	}
+}

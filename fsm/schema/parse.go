@@ -83,6 +83,21 @@ func (d *Definition) Alter(args [][]byte) (*Definition, error) {
 	return next.seal(w.Err())
 }
 
+// Extends reports whether d is other, apart from added fields and synonyms.
+func (d *Definition) Extends(other *Definition) bool {
+	base := *d
+	base.Fields, base.Synonyms = d.Fields[:min(len(d.Fields), len(other.Fields))], other.Synonyms
+	_, err := base.seal(nil)
+	return err == nil && base.Revision == other.Revision
+}
+
+// HasFields reports whether d has all the fields that the given arguments of a schema declare.
+func (d *Definition) HasFields(declarations [][]byte) bool {
+	w, other := NewWords(declarations), Definition{On: d.On}
+	other.parseFields(w)
+	return w.Err() == nil && !slices.ContainsFunc(other.Fields, func(f Field) bool { return !slices.Contains(d.Fields, f) })
+}
+
 var errTooLarge = resp.Errorf("ERR the definition of an index is limited to %d bytes", MaxSize)
 
 func checkSize(args [][]byte) error {

@@ -69,6 +69,8 @@ func (s *Scope) CheckScriptCall(c *Command, args [][]byte) error {
 	switch {
 	case used.Flushes:
 		return resp.ErrScriptFlush
+	case c.DefinesIndex():
+		return resp.ErrScriptIndex
 	case used.Keyed && !s.Keyed:
 		return resp.ErrScriptNoSlot
 	case err == error(resp.ErrCrossSlot):
@@ -88,6 +90,9 @@ func (c *Command) HasOneKey() bool {
 
 // IsFlush reports whether c is FLUSHALL or FLUSHDB.
 func (c *Command) IsFlush() bool { return c.Name == "FLUSHALL" || c.Name == "FLUSHDB" }
+
+// DefinesIndex reports whether c changes the definitions of search indexes.
+func (c *Command) DefinesIndex() bool { return c.Kind == Write && c.Group == Search }
 
 // checkPatterns checks the BY and GET options of SORT.
 func (s *Scope) checkPatterns(options [][]byte) error {

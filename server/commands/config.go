@@ -5,7 +5,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-func configCommands() []command { return []command{declConfig()} }
+func configCommands() []command { return []command{declConfig(), declFTConfig()} }
 
 func declConfig() command {
 	sub := func(name, syntax, summary string, run handler) command {

@@ -120,6 +120,7 @@ func derivedParameters() []parameter {
 		{name: "dbfilename", get: func(caller) string { return DumpFile }, check: rejectProtected, fixed: true},
 		{name: "dir", get: func(s caller) string { return s.srv.DataDir }, check: rejectProtected, fixed: true},
 		startupOnly("port", "--resp-addr", func(s caller) string { return s.portOf(false) }),
+		{name: "search-on-timeout", get: func(caller) string { return onTimeout }, check: checkOnTimeout, fixed: true},
 		startupOnly("tls-cluster", "--tls-cert-file", hasTLS),
 		startupOnly("tls-port", "--tls-cert-file", func(s caller) string { return s.portOf(true) }),
 		startupOnly("tls-replication", "--tls-cert-file", hasTLS),

@@ -30,6 +30,7 @@ type Permissions struct {
 	// Command reports whether the user may read every key in a command, including its source keys.
 	Command   func(args [][]byte) bool
 	Functions bool
+	Indexes   bool // the user may read all keys, and thus the definitions of search indexes
 }
 
 // Change is a feed event. It is valid only during the call to Sink.Change.
@@ -247,6 +248,8 @@ func (f *Feed) filter(c *backlog.Change) bool {
 	f.args = c.Args(f.args[:0])
 	switch {
 	case string(f.args[0]) == "FUNCTION" && (!f.perms.Functions || len(f.Prefixes)+len(f.Types)+len(f.DBs) > 0):
+		return false
+	case bytes.HasPrefix(f.args[0], []byte("FT.")) && (!f.perms.Indexes || len(f.Prefixes)+len(f.Types)+len(f.DBs) > 0):
 		return false
 	case len(c.Keys) > 0 && len(f.DBs) > 0 && !slices.Contains(f.DBs, c.DB) && !slices.Contains(f.DBs, destination(f.args)):
 		return false

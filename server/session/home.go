@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -11,7 +12,10 @@ import (
 	"github.com/raftkv/raftkv/server/internal/shard/home"
 )
 
-const errHomeInMulti resp.Error = "ERR with several groups, a transaction cannot change functions or loaded scripts"
+const (
+	errHomeInMulti  resp.Error = "ERR with several groups, a transaction cannot change functions or loaded scripts"
+	errIndexInMulti resp.Error = "ERR with several groups, a transaction cannot change search indexes"
+)
 
 func (sh *Shared) newHomeLink() *home.Link {
 	return home.New(home.Config{
@@ -42,8 +46,14 @@ func (s *Session) involveHome(decl *spec.Command) (*Command, error) {
 		}
 	}
 	switch {
+	case s.dropsInStrides(decl):
+		return &Command{Command: *decl, Run: func(s *Session, args [][]byte, w *resp.Writer) error {
+			return s.batch.AtHome(func() error { return s.dropInStrides(decl, args, w) })
+		}}, nil
 	case !s.Home.Sharded():
 		return nil, nil
+	case s.txn != nil && decl.DefinesIndex():
+		return nil, errIndexInMulti
 	case s.txn != nil:
 		return nil, errHomeInMulti
 	}
@@ -57,7 +67,10 @@ func (s *Session) runAtHome(decl *spec.Command, args [][]byte, w *resp.Writer) e
 	if err != nil {
 		return err
 	}
-	change := home.Change{Args: cloneArgs(args), Prefix: pipeline.CallerPrefix(decl, s.Account().Name)}
+	if decl.Name == "FT.CREATE" && s.db() != 0 { // the home group runs every change in database 0
+		return schema.ErrOtherDatabase
+	}
+	change := home.Change{Args: cloneArgs(args), Prefix: pipeline.CallerPrefix(decl, s.Account())}
 	var reply []byte
 	s.Block(func(context.Context) {
 		reply, err = s.Home.Change(api.WithAuthor(s.Aborted, s.Stamp()), change)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
@@ -100,6 +101,16 @@ func (c *Writer) AddLibraries(db int, before, after script.Libraries) {
 	}
 	for _, l := range added {
 		function([]byte("LOAD"), []byte("REPLACE"), l.Code)
+	}
+}
+
+// AddIndexes records the difference between two catalogs.
+func (c *Writer) AddIndexes(before, after *schema.Catalog) {
+	if c.log == nil {
+		return
+	}
+	for _, command := range before.CommandsTo(after) {
+		c.log.Add(new(backlog.Subject), schema.Args(command))
 	}
 }
 

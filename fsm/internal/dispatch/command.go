@@ -6,6 +6,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/permission"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -91,6 +93,18 @@ func (c *Command) RunRead(v *keyspace.View, args [][]byte, w *resp.Writer) error
 		return c.Plain(args, w)
 	}
 	return ErrNotARead
+}
+
+// CheckPrefixes returns an error unless p grants the access to indexes that a call needs. c.Prefixes must be set.
+func (c *Command) CheckPrefixes(v *keyspace.View, args [][]byte, p *permission.Permissions) error {
+	if p == nil {
+		return nil
+	}
+	prefixes, need := c.Prefixes(v.Catalog(), args)
+	if !p.AllowsPrefixes(c.Spec(), args, prefixes, need) {
+		return schema.ErrNoPermission
+	}
+	return nil
 }
 
 // RunWrite runs a write command and records its effects.

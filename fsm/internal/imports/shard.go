@@ -50,7 +50,7 @@ func checkCommands(s *system.State, table *dispatch.Table, step []byte) error {
 			if err != nil {
 				continue // the command fails when the step runs, and is counted then
 			}
-			if !shards.IsHome() && (c.Container == "FUNCTION" || c.Container == "SCRIPT") {
+			if !shards.IsHome() && (c.Container == "FUNCTION" || c.Container == "SCRIPT" || c.DefinesIndex()) {
 				return errNotHome
 			}
 			keys, _ = spec.Keys(keys[:0], c.Spec(), cmd.Args)

@@ -170,6 +170,11 @@ func (h *host) checkAllowed(c *dispatch.Command, args [][]byte, f script.Flags) 
 			return h.perms.decoded.InScript(d, c.Spec(), args)
 		}
 	}
+	if c.Prefixes != nil {
+		if err := c.CheckPrefixes(h.view(), args, h.perms.decoded); err != nil {
+			return err
+		}
+	}
 	if f&script.NoWrites != 0 && (c.Kind == spec.Write || c.Name == "PFCOUNT") { // Redis treats PFCOUNT as a write
 		return errWriteInReadOnlyScript
 	}

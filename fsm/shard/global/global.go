@@ -1,6 +1,7 @@
 // Package global defines how the groups of a sharded cluster copy the state that they have in common: users,
-// settings, function libraries and loaded scripts. A group sends the home group a manifest of what it has, and
-// logs the Patch that it gets back. The package knows nothing of networks. See server/internal/shard/home/DESIGN.md.
+// settings, function libraries, loaded scripts and index definitions. A group sends the home group a manifest of what
+// it has, and logs the Patch that it gets back. The package knows nothing of networks.
+// See server/internal/shard/home/DESIGN.md.
 package global
 
 import (
@@ -12,6 +13,8 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -57,9 +60,10 @@ const (
 	User Kind = iota
 	Library
 	Script
+	Index
 )
 
-// Item is a user, a function library or a loaded script.
+// Item is a user, a function library, a loaded script or the definition of a search index.
 type Item struct {
 	Kind       Kind
 	Name, Text []byte
@@ -96,6 +100,7 @@ type State struct {
 	System    *system.State
 	Libraries script.Libraries
 	Scripts   []*script.Script // only the loaded scripts
+	Catalog   *schema.Catalog
 }
 
 // items yields every Item. The default user comes first, so that even a partial Patch sets its password.
@@ -116,17 +121,21 @@ func (s *State) items(yield func(Item)) {
 	for _, sc := range s.Scripts {
 		yield(Item{Script, []byte(sc.Name), sc.Text, 0, 0})
 	}
+	for _, d := range s.Catalog.List() {
+		yield(Item{Index, []byte(d.Name), s.Catalog.Encode(d), 0, 0})
+	}
 }
 
 // Manifest describes a group's State. At the limits for users, libraries and scripts, its JSON has 7 MiB.
 type Manifest struct {
 	Term    uint64
 	Entries []Entry // sorted by key
+	Indexes bool    `json:",omitempty"` // the group's cluster version has search indexes
 }
 
 // Manifest returns the description of s.
 func (s *State) Manifest() Manifest {
-	m := Manifest{Term: s.Term}
+	m := Manifest{Term: s.Term, Indexes: s.System.Effective() >= feature.Search}
 	s.items(func(it Item) { m.Entries = append(m.Entries, it.entry()) })
 	slices.SortFunc(m.Entries, compareKeys)
 	return m

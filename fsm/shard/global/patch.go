@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -114,6 +115,22 @@ func (p *Patch) libraries(l script.Libraries, newest script.API) (script.Librari
 		}
 	}
 	return l, nil
+}
+
+// ApplyTo returns c after the patch.
+func (p *Patch) ApplyTo(c *schema.Catalog) (next *schema.Catalog, err error) {
+	next = c
+	for _, d := range c.List() {
+		if p.removes(Index, d.Name) {
+			next = next.Without(d.Name)
+		}
+	}
+	for _, it := range p.added(Index) {
+		if next, err = next.Load(it.Text); err != nil {
+			return nil, err
+		}
+	}
+	return next, nil
 }
 
 func (p *Patch) added(k Kind) []Item {

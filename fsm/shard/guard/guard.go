@@ -160,7 +160,7 @@ func Serves(s *shard.State, scope spec.Scope, write bool) bool {
 
 // RunsAtHome reports whether a data command changes state that the home group keeps for all groups.
 func RunsAtHome(c *spec.Command) bool {
-	return c.Kind == spec.Write && (c.Container == "FUNCTION" || c.Container == "SCRIPT" || c.Name == commands.NameSession)
+	return c.Kind == spec.Write && (c.Container == "FUNCTION" || c.Container == "SCRIPT" || c.Name == commands.NameSession) || c.DefinesIndex()
 }
 
 // HasLeft reports whether the group no longer serves the slot of key. A client that is blocked on the key

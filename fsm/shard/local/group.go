@@ -137,12 +137,7 @@ func (g *Group) ApplyCommon(s *system.State, args [][]byte, env *Env) (*system.S
 	case step.Adopt != nil:
 		return step.Adopt.Apply(s)
 	case step.Patch != nil:
-		before := cache.Libraries
-		next, err := step.Patch.Apply(s, cache, env.Term)
-		g.Changes.BeginGroup()
-		g.Changes.AddLibraries(0, before, cache.Libraries)
-		g.Changes.EndGroup()
-		return next, err
+		return g.applyPatch(s, step.Patch, env)
 	}
 	for _, use := range step.Uses {
 		env.Dedup.Extend(use, env.Now)
@@ -151,6 +146,25 @@ func (g *Group) ApplyCommon(s *system.State, args [][]byte, env *Env) (*system.S
 		err = cmp.Or(err, env.Dedup.Borrow(loan, env.Now))
 	}
 	return s, err
+}
+
+func (g *Group) applyPatch(s *system.State, p *global.Patch, env *Env) (next *system.State, err error) {
+	libraries, catalog := env.Scripts.Libraries, g.keys.Catalog()
+	patched := catalog
+	if s.Effective() >= feature.Search {
+		if patched, err = p.ApplyTo(catalog); err != nil {
+			return nil, err
+		}
+	}
+	next, err = p.Apply(s, env.Scripts, env.Term)
+	g.Changes.BeginGroup()
+	g.Changes.AddLibraries(0, libraries, env.Scripts.Libraries)
+	if err == nil && patched != catalog {
+		g.keys.LoadCatalog(patched)
+		g.Changes.AddIndexes(catalog, patched)
+	}
+	g.Changes.EndGroup()
+	return next, err
 }
 
 // AfterFlush aborts the group's move and releases its kept copies, because a flush deletes hidden keys too.

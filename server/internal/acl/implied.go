@@ -119,7 +119,7 @@ func (u *User) checkLine(p *permission.Permissions, args [][]byte) Denial {
 	switch reason := p.Check(decl, args).Reason; {
 	case reason == DeniedCommand, decl.Group == spec.Scripting && decl.HasKeys() && !slices.ContainsFunc(p.Selectors, u.commands.coversData):
 		return Denial{Reason: DeniedCommand, Implied: decl}
-	case reason != Allowed:
+	case reason != Allowed, decl.DefinesIndex() && !p.AllowsPrefixes(decl, args, []string{""}, permission.Reading|permission.Writing):
 		return Denial{Reason: DeniedKey}
 	}
 	return Denial{}

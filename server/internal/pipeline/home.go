@@ -7,14 +7,19 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // CallerPrefix returns the arguments that precede a user's forwarded command, which must not run a script.
-func CallerPrefix(decl *spec.Command, user string) [][]byte {
-	if !needsUserName(decl) {
-		return nil
+func CallerPrefix(decl *spec.Command, a *users.Account) [][]byte {
+	var caller api.Script
+	if needsUserName(decl) {
+		caller.User = []byte(a.Name)
 	}
-	return encodeCommand(nil, &api.Script{User: []byte(user)})
+	if concernsIndexes(decl) {
+		caller.Permissions = a.Permissions().Encode()
+	}
+	return encodeCommand(nil, &caller)
 }
 
 // Prepare calls borrow for the session of a command that is about to be added, unless the command belongs to another

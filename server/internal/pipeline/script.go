@@ -38,7 +38,16 @@ func needsUserName(decl *spec.Command) bool {
 	return decl.Prefix != nil || decl.Group == spec.RaftGroup
 }
 
-// newCaller returns the caller information for a command that runs a script or needs the user name,
+// concernsIndexes reports whether Apply checks a command's permissions against the prefixes of search indexes.
+func concernsIndexes(decl *spec.Command) bool {
+	if decl.Kind != spec.Write {
+		return false
+	}
+	decl, _ = decl.Bare()
+	return decl.DefinesIndex() || decl.Categories&spec.CatSearch != 0
+}
+
+// newCaller returns the caller information for a command that needs the user's name or permissions,
 // and nil for other commands. credentials is set for a forwarded command.
 func (b *Batch) newCaller(decl *spec.Command, args [][]byte, a *users.Account, credentials []byte) *api.Script {
 	var user []byte
@@ -46,11 +55,16 @@ func (b *Batch) newCaller(decl *spec.Command, args [][]byte, a *users.Account, c
 		if user = []byte(a.Name); b.Identity.Trusted() {
 			user, credentials = decodeCredentials(credentials)
 		}
-		if !catalog.RunsScript(decl) {
-			return &api.Script{User: user}
-		}
 	}
-	if !catalog.RunsScript(decl) {
+	switch {
+	case catalog.RunsScript(decl):
+	case concernsIndexes(decl) && b.Identity.Trusted():
+		return &api.Script{User: user, Permissions: credentials}
+	case concernsIndexes(decl):
+		return &api.Script{User: user, Permissions: a.Permissions().Encode()}
+	case needsUserName(decl):
+		return &api.Script{User: user}
+	default:
 		return nil
 	}
 	_, skip := decl.Bare()

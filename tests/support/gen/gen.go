@@ -44,7 +44,8 @@ type Generator struct {
 func New(seed uint64, specs []spec.Command, allowed func(command, token string) bool) *Generator {
 	g := &Generator{Rand: rand.New(rand.NewPCG(seed, 1)), syntax: map[*spec.Command][]spec.Argument{}}
 	for i := range specs {
-		if specs[i].Group != spec.RaftGroup { // Redis has no RAFT commands
+		// Redis has no RAFT commands, and the declared syntax cannot express an index's definition.
+		if specs[i].Group != spec.RaftGroup && specs[i].Group != spec.Search {
 			g.add(&specs[i], allowed)
 		}
 	}

@@ -163,7 +163,11 @@ func (l *Link) handleDiff(ctx context.Context, m global.Manifest) (*global.Patch
 	if err := l.adoptOwnUsers(ctx); err != nil {
 		return nil, err
 	}
-	return l.Machine.Common().Diff(m), nil
+	common := l.Machine.Common()
+	if len(common.Catalog.List()) > 0 && !m.Indexes {
+		return nil, errors.New("search indexes need a newer cluster version")
+	}
+	return common.Diff(m), nil
 }
 
 // adoptOwnUsers waits for a read barrier, and commits the users that are defined only in this leader's

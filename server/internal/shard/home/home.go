@@ -1,5 +1,5 @@
 // Package home connects a node of a sharded cluster to the state that the home group keeps for all groups: users,
-// settings, functions, loaded scripts and exactly-once sessions. It knows nothing of connections. See DESIGN.md.
+// settings, functions, loaded scripts, search indexes and exactly-once sessions. It knows nothing of connections. See DESIGN.md.
 package home
 
 import (
@@ -101,6 +101,7 @@ func New(cfg Config) *Link {
 	handle(l, topicUsers, l.handleUsers)
 	handle(l, topicLend, l.handleLend)
 	handle(l, topicSync, l.handleSync)
+	handle(l, topicDelDocs, l.handleDelDocs)
 	handle(l, topicBorrow, l.handleBorrow)
 	return l
 }

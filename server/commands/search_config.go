@@ -1,0 +1,104 @@
+package commands
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm/glob"
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// searchOptions maps the options of FT.CONFIG to cluster settings. ON_TIMEOUT has none, because it is always onTimeout.
+var searchOptions = []struct{ name, setting string }{
+	{"DEFAULT_DIALECT", system.SearchDialect},
+	{"MAXAGGREGATERESULTS", system.SearchMaxAggregateResults},
+	{"MAXEXPANSIONS", system.SearchMaxPrefixExpansions},
+	{"MAXPREFIXEXPANSIONS", system.SearchMaxPrefixExpansions},
+	{"MAXSEARCHRESULTS", system.SearchMaxResults},
+	{"MINPREFIX", system.SearchMinPrefix},
+	{"ON_TIMEOUT", ""},
+	{"TIMEOUT", system.SearchTimeout},
+}
+
+// onTimeout is Redis's name for what a query does at its timeout: it fails, and never returns a partial result.
+const onTimeout = "fail"
+
+func checkOnTimeout(_ caller, value string) (func(), error) {
+	if !strings.EqualFold(value, onTimeout) {
+		return nil, settings.Error("only fail is supported")
+	}
+	return func() {}, nil
+}
+
+func declFTConfig() command {
+	sub := func(name, syntax, summary string, run handler) command {
+		return command{
+			Command: spec.Command{Name: name, Syntax: syntax, Group: spec.Search, Flags: adminClientFlags, Since: "8.0.0", Cost: "O(1)", Summary: summary},
+			run:     run,
+		}
+	}
+	return command{
+		Command: spec.Command{
+			Name: "FT.CONFIG", Group: spec.Search, Since: "8.0.0", Cost: "Depends on subcommand.", Differs: true,
+			Summary: "Reads and changes the search-* settings by their older names.",
+		},
+		sub: []command{
+			sub("GET", "option", "Returns the options that match a pattern.", cmdFTConfigGet),
+			helpCommand("FT.CONFIG", spec.Search, spec.Loading|spec.Stale, "8.0.0"),
+			sub("SET", "option value", "Changes an option for the whole cluster.", cmdFTConfigSet),
+		},
+	}
+}
+
+func cmdFTConfigGet(s caller, args [][]byte, w *resp.Writer) error {
+	s.catchUp()
+	var found [][2]string
+	for _, o := range searchOptions {
+		value := onTimeout
+		if o.setting != "" {
+			value = strconv.FormatInt(s.Machine.Setting(o.setting), 10)
+		}
+		if glob.Match(spec.Upper(args[2]), o.name) {
+			found = append(found, [2]string{o.name, value})
+		}
+	}
+	if w.Proto() == 2 {
+		w.Array(len(found))
+	} else {
+		w.Map(len(found))
+	}
+	for _, pair := range found {
+		if w.Proto() == 2 {
+			w.Array(2)
+		}
+		w.Simple(pair[0])
+		w.BulkString(pair[1])
+	}
+	return nil
+}
+
+func cmdFTConfigSet(s caller, args [][]byte, w *resp.Writer) error {
+	name, value := spec.Upper(args[2]), string(args[3])
+	for _, o := range searchOptions {
+		switch {
+		case o.name != name:
+			continue
+		case o.setting == "" && strings.EqualFold(value, onTimeout):
+			return replyOKOnSuccess(w, nil)
+		case o.setting == "":
+			return schema.Unsupported("ON_TIMEOUT other than FAIL")
+		case value == "-1" && strings.HasSuffix(name, "RESULTS"): // no limit
+			value = strconv.Itoa(1 << 31)
+		}
+		c, err := parseConfigSet(s, [][]byte{[]byte(o.setting), []byte(value)})
+		if err == nil {
+			err = c.replicate(s, args)
+		}
+		return replyOKOnSuccess(w, err)
+	}
+	return resp.Errorf("Invalid option: %.128s is unknown or not supported", name)
+}
