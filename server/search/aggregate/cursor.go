@@ -1,0 +1,180 @@
+package aggregate
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/binary"
+	"hash/crc32"
+	"math"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// Limits of a node's cursors.
+const (
+	MaxCursors     = 128 // of one user on one index
+	maxAllCursors  = 4096
+	maxCursorBytes = 512 << 20
+	maxIdle        = 5 * time.Minute
+
+	defaultCount = 1000
+)
+
+const (
+	errTooManyCursors resp.Error = "Too many cursors allocated for index"
+	errCursorsFull    resp.Error = "OOM the open cursors of this node hold too many rows: read or delete them"
+)
+
+// CursorOptions holds the arguments of WITHCURSOR.
+type CursorOptions struct {
+	count int
+	idle  time.Duration
+}
+
+func parseCursorOptions(w *schema.Words) *CursorOptions {
+	o := &CursorOptions{defaultCount, maxIdle}
+	for {
+		switch {
+		case w.Accept("COUNT"):
+			o.count = w.Int("COUNT", 1, math.MaxInt)
+		case w.Accept("MAXIDLE"):
+			o.idle = time.Duration(min(w.Int("MAXIDLE", 1, math.MaxInt), int(maxIdle.Milliseconds()))) * time.Millisecond
+		default:
+			return o
+		}
+	}
+}
+
+// A CursorID is a hash of the node's name, followed by random bits. It is below 2^53, so JavaScript and Lua keep it exact.
+type CursorID int64
+
+const (
+	randomBits = 32
+	nodeBits   = 21
+)
+
+func firstID(node string) CursorID {
+	return CursorID(crc32.ChecksumIEEE([]byte(node))%(1<<nodeBits)) << randomBits
+}
+
+// MayBeAt reports whether the named node may have issued id.
+func (id CursorID) MayBeAt(node string) bool { return id>>randomBits<<randomBits == firstID(node) }
+
+// An Owner identifies who may use a cursor, and for what.
+type Owner struct {
+	User     string
+	Revision uint64 // of the definition, against which each use is authorized
+}
+
+// Cursors holds the unread rows of a node's cursors, so a cursor shows the data as of its FT.AGGREGATE. It is safe for
+// concurrent use, and the zero value is empty.
+type Cursors struct {
+	mu    sync.Mutex
+	byID  map[CursorID]*cursor
+	bytes int
+}
+
+type cursor struct {
+	Result
+	CursorOptions
+	owner  Owner
+	expiry *time.Timer
+}
+
+// A Page is one reply of a cursor.
+type Page struct {
+	Result
+	next CursorID // 0 after the last row
+}
+
+// Write writes the reply.
+func (p *Page) Write(w *resp.Writer) {
+	w.Array(2)
+	p.Result.Write(w)
+	w.Int(int64(p.next))
+}
+
+// Open returns the first rows of a result, and keeps any others in a new cursor.
+func (t *Cursors) Open(node string, owner Owner, r *Result, o *CursorOptions) (*Page, error) {
+	if len(r.rows) <= o.count {
+		return &Page{Result: *r}, nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case len(t.byID) == maxAllCursors || t.count(func(o Owner) bool { return o == owner }) == MaxCursors:
+		return nil, errTooManyCursors
+	case t.bytes+r.bytes > maxCursorBytes:
+		return nil, errCursorsFull
+	case t.byID == nil:
+		t.byID = make(map[CursorID]*cursor)
+	}
+	var id CursorID
+	for id == 0 || t.byID[id] != nil {
+		var random [randomBits / 8]byte
+		rand.Read(random[:])
+		id = firstID(node) | CursorID(binary.BigEndian.Uint32(random[:]))
+	}
+	c := &cursor{*r, *o, owner, time.AfterFunc(o.idle, func() { t.Delete(id, owner) })}
+	t.byID[id], t.bytes = c, t.bytes+r.bytes
+	return t.next(id, c, 0), nil
+}
+
+// Read returns the next rows of a cursor, or nil if owner has no such cursor. A count of 0 keeps the previous one.
+func (t *Cursors) Read(id CursorID, owner Owner, count int) *Page {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := t.byID[id]
+	if c == nil || c.owner != owner {
+		return nil
+	}
+	c.expiry.Reset(c.idle)
+	return t.next(id, c, count)
+}
+
+// Delete deletes a cursor, and reports whether owner had it.
+func (t *Cursors) Delete(id CursorID, owner Owner) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := t.byID[id]
+	if c == nil || c.owner != owner {
+		return false
+	}
+	t.remove(id, c)
+	return true
+}
+
+// Count returns the number of all cursors, and of those on the definition with the given revision.
+func (t *Cursors) Count(revision uint64) (all, onIndex int) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.byID), t.count(func(o Owner) bool { return o.Revision == revision })
+}
+
+func (t *Cursors) count(selects func(Owner) bool) (n int) {
+	for _, c := range t.byID {
+		if selects(c.owner) {
+			n++
+		}
+	}
+	return n
+}
+
+func (t *Cursors) next(id CursorID, c *cursor, count int) *Page {
+	c.count = cmp.Or(count, c.count)
+	page, n := &Page{c.Result, id}, min(c.count, len(c.rows))
+	if page.rows, c.rows = c.rows[:n], c.rows[n:]; len(c.rows) == 0 {
+		t.remove(id, c)
+		page.next = 0
+	}
+	return page
+}
+
+func (t *Cursors) remove(id CursorID, c *cursor) {
+	c.expiry.Stop()
+	t.bytes -= c.bytes
+	delete(t.byID, id)
+}

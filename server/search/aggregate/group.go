@@ -1,0 +1,162 @@
+package aggregate
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm/schema/expr"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// A grouping is a GROUPBY step. Its rows have the keys in their first columns, followed by the reducers' results.
+type grouping struct {
+	keys     []int
+	reducers []reducer
+	output   *layout
+}
+
+// A Group is the state of one group. States of the same group can be merged.
+type Group struct {
+	Keys   []expr.Value
+	States []State // by reducer
+}
+
+func (p *parser) parseGrouping() {
+	g, names := &grouping{output: new(layout)}, p.List("GROUPBY")
+	for i, name := range names {
+		if !strings.HasPrefix(name, "@") {
+			p.Failf("Bad arguments for GROUPBY: Unknown property `%s`. Did you mean `@%[1]s`?", expr.Clip(name))
+		}
+		names[i] = strings.TrimPrefix(name, "@")
+	}
+	var calls []reducerCall
+	for p.Accept("REDUCE") {
+		calls = append(calls, p.parseReducerCall())
+	}
+	p.arranged = nil
+	p.later(func() {
+		if len(names)+len(calls) > maxColumns {
+			p.Failf("An aggregation is limited to %d properties", maxColumns)
+			return
+		}
+		for _, name := range names {
+			g.keys = append(g.keys, p.read(name, "No such property `%s`"))
+		}
+		for _, call := range calls {
+			g.reducers, names = append(g.reducers, p.compileReducer(call)), append(names, call.alias)
+		}
+		p.last = g.output
+		for _, name := range names {
+			if _, ok := p.last.byName[name]; ok {
+				p.Failf("Property `%s` specified more than once", expr.Clip(name))
+			}
+			p.addColumn(name, true)
+		}
+		p.steps = append(p.steps, step{group: g})
+	})
+}
+
+// A grouper collects the groups of one grouping, in the order of their first rows.
+type grouper struct {
+	*grouping
+	x      *execution
+	groups []*Group
+	byKeys map[string]*Group
+	chosen []expr.Value // scratch space for the keys of a group
+}
+
+func newGrouper(x *execution, g *grouping) *grouper {
+	return &grouper{grouping: g, x: x, byKeys: make(map[string]*Group)}
+}
+
+// add adds a row to its group. If keys are lists, it adds the row to the group of each combination of elements.
+func (g *grouper) add(row *Row) {
+	combinations := 1
+	for _, column := range g.keys {
+		if combinations *= max(1, len(row.Values[column].List)); combinations > maxCombinations {
+			g.x.fail(resp.Errorf("A row is limited to %d groups", maxCombinations))
+			return
+		}
+	}
+	for n := 0; n < combinations && g.x.spend(rowWork*(1+len(g.keys)+len(g.reducers))); n++ {
+		g.chosen = g.chosen[:0]
+		rest := n
+		for _, column := range g.keys {
+			v := row.Values[column]
+			if list := v.List; len(list) > 0 {
+				v, rest = list[rest%len(list)], rest/len(list)
+			} else if v.Kind == expr.Missing || v.Kind == expr.List {
+				v = expr.NullValue()
+			}
+			g.chosen = append(g.chosen, v)
+		}
+		group := g.find(g.chosen)
+		for i := range g.reducers {
+			g.reducers[i].add(g.x, &group.States[i], row)
+		}
+	}
+}
+
+// merge adds the state of a group from another part.
+func (g *grouper) merge(other *Group) {
+	group := g.find(other.Keys)
+	for i := range g.reducers {
+		g.reducers[i].merge(g.x, &group.States[i], &other.States[i])
+	}
+	g.x.spend(rowWork * (1 + len(g.reducers)))
+}
+
+func (g *grouper) find(keys []expr.Value) *Group {
+	id := g.x.key[:0]
+	for i := range keys {
+		id = appendIdentity(id, &keys[i])
+	}
+	g.x.key = id
+	group := g.byKeys[string(id)]
+	if group == nil {
+		const groupSize, stateSize = 128, 128
+		group = &Group{slices.Clone(keys), make([]State, len(g.reducers))}
+		g.groups, g.byKeys[string(id)] = append(g.groups, group), group
+		g.x.hold(groupSize + len(id) + expr.ListValue(keys).Size() + stateSize*len(g.reducers))
+	}
+	return group
+}
+
+// appendIdentity appends bytes that are equal exactly for equal values.
+func appendIdentity(b []byte, v *expr.Value) []byte {
+	b = append(b, byte(v.Kind))
+	switch {
+	case v.Kind != expr.Number:
+		b = append(binary.AppendUvarint(b, uint64(len(v.Text)+len(v.List))), v.Text...)
+		for i := range v.List {
+			b = appendIdentity(b, &v.List[i])
+		}
+		return b
+	case v.Number == 0: // of either sign
+		return binary.BigEndian.AppendUint64(b, 0)
+	case math.IsNaN(v.Number):
+		return binary.BigEndian.AppendUint64(b, math.MaxUint64)
+	}
+	return binary.BigEndian.AppendUint64(b, math.Float64bits(v.Number))
+}
+
+// rows returns a row for each group. They replace all that the execution has held.
+func (g *grouper) rows() []*Row {
+	rows := make([]*Row, 0, len(g.groups))
+	g.x.bytes, g.byKeys = 0, nil
+	for n, group := range g.groups {
+		if !g.x.spend(rowWork * len(g.output.columns)) {
+			break
+		}
+		row := &Row{Values: make([]expr.Value, len(g.output.columns)), Version: uint64(n)}
+		copy(row.Values, group.Keys)
+		for i := range g.reducers {
+			row.Values[len(g.keys)+i] = g.reducers[i].result(&group.States[i])
+		}
+		g.x.hold(row.size())
+		rows, g.groups[n] = append(rows, row), nil
+	}
+	return rows
+}

@@ -1,0 +1,199 @@
+package aggregate
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/schema/expr"
+	"github.com/raftkv/raftkv/server/search/ftsearch"
+	"github.com/raftkv/raftkv/server/search/index"
+)
+
+// A layout names the columns of the rows before the first GROUPBY, or after one.
+type layout struct {
+	columns []column
+	byName  map[string]int
+}
+
+type column struct {
+	name string
+	// shown is the column that the reply shows under this name. It is the column itself, or one with the array of all
+	// matches of a JSON path. It is -1 for a column that only another shows.
+	shown int
+}
+
+// A load fills one column of a document's row.
+type load struct {
+	column     int
+	source     source
+	identifier string // the hash field or JSON path
+	position   int    // in the definition's Fields or in Query.Distances, or -1
+}
+
+type source uint8
+
+const (
+	fromDocument source = iota
+	fromAllMatches
+	fromSortKey
+	fromKey
+	fromScore
+	fromDistance
+)
+
+// addColumn appends a column to the current layout, and returns its index.
+func (p *parser) addColumn(name string, visible bool) int {
+	l := p.last
+	i := len(l.columns)
+	if i == maxColumns {
+		p.Failf("An aggregation is limited to %d properties", maxColumns)
+	}
+	if !visible {
+		l.columns = append(l.columns, column{name, -1})
+		return i
+	}
+	if l.byName == nil {
+		l.byName = make(map[string]int)
+	}
+	l.columns, l.byName[name] = append(l.columns, column{name, i}), i
+	return i
+}
+
+// write returns the column for a computed property, which replaces any of the same name.
+func (p *parser) write(name string) int {
+	i, ok := p.last.byName[name]
+	if !ok {
+		return p.addColumn(name, true)
+	}
+	p.last.columns[i].shown = i
+	return i
+}
+
+// read returns the column of a property, or fails with the given format. An attribute of the index needs no LOAD,
+// and appears in the reply like a loaded property. As in Redis, it is then the sort key of a sortable field.
+func (p *parser) read(name string, missing string) int {
+	if i, ok := p.last.byName[name]; ok {
+		return i
+	}
+	field := p.def.Field(name)
+	if p.last != p.first || field < 0 && !p.loadAll && name != "__key" {
+		p.Failf(missing, expr.Clip(name))
+		return 0
+	}
+	i := p.addLoad(name, name)
+	if field >= 0 && p.def.On == schema.Hash && !p.loadAll {
+		if f := &p.def.Fields[field]; f.Sortable && f.Type != schema.Numeric {
+			p.loads[len(p.loads)-1].source = fromSortKey
+		}
+	}
+	return i
+}
+
+// addLoad loads an attribute, a hash field or a JSON path into a column, unless the name is taken.
+func (p *parser) addLoad(path, name string) int {
+	if i, ok := p.last.byName[name]; ok {
+		return i
+	}
+	l := load{column: p.addColumn(name, true), identifier: path, position: p.def.Field(path)}
+	switch distance := slices.Index(p.Query.Distances, path); {
+	case distance >= 0:
+		l.source, l.position = fromDistance, distance
+	case l.position >= 0:
+		l.identifier = p.def.Fields[l.position].Identifier
+	case path == "__key":
+		l.source = fromKey
+	}
+	if p.multi && l.source == fromDocument {
+		all := load{column: p.addColumn(name, false), source: fromAllMatches, identifier: l.identifier}
+		p.loads, p.last.columns[l.column].shown = append(p.loads, all), all.column
+	}
+	p.loads = append(p.loads, l)
+	return l.column
+}
+
+// addYields adds the columns of the distances and the score.
+func (p *parser) addYields() {
+	for _, name := range p.Query.Distances {
+		p.addLoad(name, name)
+	}
+	if !p.addScores {
+		p.scorer = index.NoScore
+		return
+	}
+	p.loads = append(p.loads, load{column: p.write(scoreProperty), source: fromScore})
+}
+
+const scoreProperty = "__score"
+
+// loadRow replaces the contents of row with those of a document.
+func (r *Request) loadRow(x *execution, row *Row, hit *index.Hit, src ftsearch.Source) {
+	clear(row.Values)
+	*row = Row{Values: row.Values, Key: hit.Key, Version: hit.Version}
+	if _, nearest := r.Query.KNN(); nearest {
+		row.Distance, _ = hit.Distance(0)
+	}
+	size := 0
+	for i := 0; i < len(r.loads) && x.err == nil; i++ {
+		v, err := r.value(&r.loads[i], hit, src)
+		row.Values[r.loads[i].column] = v
+		if x.fail(err); x.spend(rowWork + len(v.Text)) {
+			size += len(v.Text)
+		}
+		if size > maxBytes {
+			x.fail(errTooLarge)
+		}
+	}
+	if r.loadAll && r.last == r.first && x.err == nil {
+		all, err := src.All(hit.Key, r.multi)
+		x.fail(err)
+		row.Extra = slices.DeleteFunc(all, func(f ftsearch.Field) bool {
+			_, taken := r.first.byName[f.Name]
+			return taken || f.Name != "" && (f.Name == r.def.LanguageField || f.Name == r.def.ScoreField)
+		})
+		x.spend(rowWork * len(all))
+	}
+}
+
+func (r *Request) value(l *load, hit *index.Hit, src ftsearch.Source) (expr.Value, error) {
+	switch l.source {
+	case fromKey:
+		return expr.StringValue(hit.Key), nil
+	case fromScore:
+		return expr.NumberValue(hit.Score), nil
+	case fromDistance:
+		return present(expr.NumberValue)(hit.Distance(l.position)), nil
+	case fromSortKey:
+		return present(expr.StringValue)(hit.SortKey(l.position)), nil
+	case fromAllMatches:
+		text, ok, err := src.Load(hit.Key, l.identifier, true)
+		return present(expr.StringValue)(text, ok), err
+	}
+	numeric := l.position >= 0 && r.def.Fields[l.position].Type == schema.Numeric
+	if numeric {
+		if n, ok := hit.Number(l.position); ok {
+			return expr.NumberValue(n), nil
+		}
+	}
+	text, ok, err := src.Load(hit.Key, l.identifier, false)
+	v := present(expr.StringValue)(text, ok)
+	n, isNumber := v.Float()
+	if isNumber && !numeric && l.position < 0 && r.def.On == schema.JSON { // only the JSON text tells a number from a string
+		text, _, err = src.Load(hit.Key, l.identifier, true)
+		numeric = !strings.HasPrefix(text, `["`)
+	}
+	if isNumber && numeric {
+		v = expr.NumberValue(n)
+	}
+	return v, err
+}
+
+// present adapts a constructor to a result that may be missing.
+func present[T any](construct func(T) expr.Value) func(T, bool) expr.Value {
+	return func(v T, ok bool) expr.Value {
+		if !ok {
+			return expr.Value{}
+		}
+		return construct(v)
+	}
+}

@@ -1,0 +1,195 @@
+package aggregate
+
+import (
+	"math"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/schema/expr"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/search/index"
+	"github.com/raftkv/raftkv/server/search/query"
+)
+
+// parser reads the arguments. Steps may name what the query yields, and the query needs options that may come last,
+// so the steps are compiled afterwards.
+type parser struct {
+	*schema.Words
+	*Request
+	options   query.Options
+	addScores bool
+	compile   []func()     // one for each step
+	arranged  *arrangement // since the last GROUPBY
+}
+
+// Parse parses the arguments of FT.AGGREGATE that follow the index's name, and retains none of them. Its errors are
+// of type resp.Error.
+func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Request, error) {
+	if len(args) == 0 {
+		return nil, resp.Error("No query string provided")
+	}
+	r := &Request{
+		def: def, scorer: index.BM25Std, first: new(layout),
+		Timeout: time.Duration(settings.Timeout) * time.Millisecond, maxRows: int(min(settings.MaxAggregateResults, math.MaxInt32)),
+	}
+	p := parser{Words: schema.NewWords(args[1:]), Request: r, options: query.NewOptions(settings)}
+	for p.Len() > 0 {
+		if at := len(args) - p.Len(); !p.parseStep() && !p.parseOption() && !p.parseQueryOption() {
+			p.Failf("Unknown argument `%s` at position %d for <main>", expr.Clip(p.Text("")), at)
+		}
+		if len(p.compile) > maxSteps {
+			p.Failf("An aggregation is limited to %d steps", maxSteps)
+		}
+	}
+	if p.Err() != nil {
+		return nil, p.Err()
+	}
+	var err error
+	if r.Query, err = query.Parse(string(args[0]), def, p.options); err != nil {
+		return nil, err
+	}
+	r.multi, r.last = p.options.Dialect >= 3 && def.On == schema.JSON, r.first
+	p.addYields()
+	for i := 0; i < len(p.compile) && p.Err() == nil; i++ {
+		p.compile[i]()
+	}
+	if p.Err() != nil {
+		return nil, p.Err()
+	}
+	return r, nil
+}
+
+func (p *parser) parseOption() bool {
+	switch p.Refuse("WITHSCHEMA", "WITHSCORES", "WITHSORTKEYS", "WITHPAYLOADS", "EXPANDER", "BM25STD_TANH_FACTOR"); {
+	case p.Accept("ADDSCORES"):
+		p.addScores = true
+	case p.Accept("SCORER"):
+		scorer, err := index.ParseScorer(p.Text("SCORER"))
+		p.scorer = scorer
+		p.Fail(err)
+	case p.Accept("TIMEOUT"):
+		p.Timeout = time.Duration(min(p.Int("TIMEOUT", 0, math.MaxInt), math.MaxInt32)) * time.Millisecond
+	case p.Accept("WITHCURSOR"):
+		p.Cursor = parseCursorOptions(p.Words)
+	case p.Accept("FORMAT"):
+		if !p.Accept("STRING") {
+			p.Fail(schema.Unsupported("FORMAT " + expr.Clip(p.Text("FORMAT"))))
+		}
+	case p.Accept("WITHCOUNT"), p.Accept("WITHOUTCOUNT"): // the second only permits an inexact total
+	default:
+		return false
+	}
+	return true
+}
+
+func (p *parser) parseQueryOption() bool {
+	switch o := &p.options; {
+	case p.Accept("VERBATIM"):
+		o.Verbatim = true
+	case p.Accept("NOSTOPWORDS"):
+		o.NoStopWords = true
+	case p.Accept("INORDER"):
+		o.InOrder = true
+	case p.Accept("SLOP"):
+		o.HasSlop, o.Slop = true, p.Int("SLOP", math.MinInt32, math.MaxInt32)
+	case p.Accept("LANGUAGE"):
+		o.Language = p.Text("LANGUAGE")
+	case p.Accept("INFIELDS"):
+		o.InFields = p.List("INFIELDS")
+	case p.Accept("INKEYS"):
+		o.InKeys = append([]string{}, p.List("INKEYS")...)
+	case p.Accept("DIALECT"):
+		if o.Dialect = p.Int("DIALECT", 0, math.MaxInt); o.Dialect < 1 || o.Dialect > 4 {
+			p.Failf("DIALECT requires a non negative integer >=1 and <= 4")
+		}
+	case p.Accept("PARAMS"):
+		p.parseParams()
+	default:
+		return false
+	}
+	return true
+}
+
+func (p *parser) parseParams() {
+	words := p.List("PARAMS")
+	if p.options.Params != nil {
+		p.Failf("Multiple PARAMS are not allowed. Parameters can be defined only once")
+	}
+	if len(words) == 0 || len(words)%2 != 0 {
+		p.Failf("Parameters must be specified in PARAM VALUE pairs")
+	}
+	p.options.Params = make(map[string]string)
+	for ; len(words) >= 2; words = words[2:] {
+		if _, ok := p.options.Params[words[0]]; ok {
+			p.Failf("Duplicate parameter `%s`", expr.Clip(words[0]))
+		}
+		p.options.Params[words[0]] = words[1]
+	}
+}
+
+func (p *parser) parseStep() bool {
+	switch {
+	case p.Accept("LOAD"):
+		p.parseLoad()
+	case p.Accept("APPLY"):
+		p.parseComputation(true)
+	case p.Accept("FILTER"):
+		p.parseComputation(false)
+	case p.Accept("GROUPBY"):
+		p.parseGrouping()
+	case p.Accept("SORTBY"):
+		p.parseSort()
+	case p.Accept("LIMIT"):
+		p.parseLimit()
+	default:
+		return false
+	}
+	return true
+}
+
+// later queues the compilation of a step.
+func (p *parser) later(compile func()) { p.compile = append(p.compile, compile) }
+
+func (p *parser) parseComputation(applies bool) {
+	text := p.Text("APPLY/FILTER")
+	name := text
+	if applies && p.Accept("AS") {
+		name = p.Text("AS")
+	}
+	e, err := expr.Parse(text)
+	p.Fail(err)
+	p.later(func() {
+		c := &computation{expr: e, target: -1}
+		for _, property := range e.Properties {
+			c.columns = append(c.columns, p.read(property, "Property `%s` not loaded nor in pipeline"))
+		}
+		if applies {
+			c.target = p.write(name)
+		}
+		p.steps = append(p.steps, step{compute: c})
+	})
+}
+
+func (p *parser) parseLoad() {
+	var words *schema.Words
+	if !p.Accept("*") {
+		words = schema.NewWords(p.Counted("LOAD"))
+	}
+	p.later(func() {
+		if p.last != p.first {
+			p.Failf("LOAD cannot be applied after projectors or reducers")
+		}
+		p.loadAll = p.loadAll || words == nil
+		for words != nil && words.Len() > 0 && p.Err() == nil {
+			path := strings.TrimPrefix(words.Text("LOAD"), "@")
+			name := path
+			if words.Accept("AS") {
+				if name = words.Text("AS"); words.Err() != nil {
+					p.Failf("LOAD path AS name - must be accompanied with NAME")
+				}
+			}
+			p.addLoad(path, name)
+		}
+	})
+}
