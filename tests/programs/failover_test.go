@@ -134,6 +134,16 @@ func TestScriptsThroughFailover(t *testing.T) {
 	})
 }
 
+// Every object that Redis OM has saved as a JSON document survives the loss of the leader.
+func TestRedisOMThroughFailover(t *testing.T) {
+	t.Parallel()
+	need(t, "node", "-e", `require("redis-om")`)
+	lines := runWithKills(t, 30, "om_failover.js", "100")
+	if last := lines[len(lines)-1]; last != "fetched 100" {
+		t.Errorf("got %q, want all 100 objects", last)
+	}
+}
+
 // phpredis discovers the leader when a RedisCluster is constructed, so each web request finds the
 // current leader.
 func TestPHPThroughFailover(t *testing.T) {
