@@ -40,7 +40,6 @@ func (x *Exports) dialectOf(announced rdbfile.Target, fallback string) dialect {
 // chooseTarget combines a handshake with the setting. No handshake names modules, and Redis 8 can be
 // built without them, so only a setting for the same product can vouch for a client's modules.
 func chooseTarget(announced, chosen, fallback rdbfile.Target) rdbfile.Target {
-	product := func(t rdbfile.Target) string { return strings.Split(t.String(), "-")[0] }
 	switch {
 	case announced == rdbfile.Target{}:
 		return cmp.Or(chosen, fallback)
@@ -50,6 +49,12 @@ func chooseTarget(announced, chosen, fallback rdbfile.Target) rdbfile.Target {
 		return announced.WithModulesOf(chosen)
 	}
 	return announced.WithoutModules()
+}
+
+// product returns "redis" or "valkey" for a named target.
+func product(t rdbfile.Target) string {
+	name, _, _ := strings.Cut(t.String(), "-")
+	return name
 }
 
 // CheckTarget validates a value of export-target and returns it in canonical form.
@@ -130,6 +135,10 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 				writeCommand(w, older)
 			}
 			return w.Bytes(), false, nil
+		}
+	case "JSON.MERGE":
+		if product(d.target) == "valkey" {
+			return nil, false, fmt.Errorf("the JSON module of Valkey lacks JSON.MERGE, so the replica needs a full sync for %s", describeKey(c))
 		}
 	case "RESTORE":
 		return d.restore(c, c.Args(args))

@@ -1,6 +1,10 @@
 package export
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/backlog"
+)
 
 // A replica gets values of module types only if the setting says that its product has the modules.
 func TestChooseTarget(t *testing.T) {
@@ -30,6 +34,15 @@ func TestCheckTarget(t *testing.T) {
 	for value, want := range map[string]string{"AUTO": "auto", "Valkey-9+JSON": "valkey-9+json", "auto+json": "", "redis-8+x": "", "oldest": "", "": ""} {
 		if got, err := CheckTarget(value); got != want || (err == nil) != (want != "") {
 			t.Errorf("%q: got %q, %v; want %q", value, got, err, want)
+		}
+	}
+}
+
+func TestValkeyNeverGetsMerge(t *testing.T) {
+	c := &backlog.Change{Subject: backlog.Subject{Keys: [][]byte{[]byte("k")}}, RESP: []byte("*2\r\n$10\r\nJSON.MERGE\r\n$1\r\nk\r\n")}
+	for target, want := range map[string]bool{"valkey-9+json": false, "redis-8": true} {
+		if _, _, err := (dialect{target: targetByName(target)}).translate(c, nil); (err == nil) != want {
+			t.Errorf("%s: got %v, want success: %t", target, err, want)
 		}
 	}
 }
