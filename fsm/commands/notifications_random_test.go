@@ -32,7 +32,7 @@ func TestNotificationsRandom(t *testing.T) {
 	sequences, steps := tier.Size(1, 5), 400
 	var specs []spec.Command
 	for _, c := range All(types.Table()) {
-		if c.Since < "7.4" && c.Group != spec.Scripting { // the reference server is older, and scripts need a Machine
+		if c.Since < "7.4" && c.Group.Module() == "" && c.Group != spec.Scripting { // the reference server is older and has no modules, and scripts need a Machine
 			specs = append(specs, c.Command)
 		}
 	}

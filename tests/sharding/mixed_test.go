@@ -28,7 +28,7 @@ func TestMixedClusterAgrees(t *testing.T) {
 	r := &rollout{t: t, Sharded: proc.ShardedOf(t, c), nodes: c.Nodes}
 	restartWith(c.Nodes[1], current)
 	specs := slices.DeleteFunc(fsm.New().Specs(), func(c spec.Command) bool {
-		return c.Kind != spec.Write || c.Flags&spec.Blocking != 0 || c.Group == spec.Scripting
+		return c.Kind != spec.Write || c.Flags&spec.Blocking != 0 || c.Group == spec.Scripting || c.Group.Module() != ""
 	})
 	g := gen.New(1, specs, nil)
 	g.Near, g.Long = true, true

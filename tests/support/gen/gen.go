@@ -116,9 +116,13 @@ func (g *Generator) Command() (*spec.Command, [][]byte) {
 			c = g.choose()
 		}
 	}
+	previous := g.group
 	g.group, g.name, g.times = c.Group, c.FullName(), 1
 	if g.kind = kinds[c.Group]; g.kind == "" {
 		g.kind = g.pick("s", "h", "l", "t", "z", "x")
+		if previous.Module() != "" && kinds[previous] != "" { // only generators with such commands have such keys
+			g.kind = kinds[previous]
+		}
 	}
 	var args [][]byte
 	for word := range strings.SplitSeq(strings.ToUpper(g.name), "|") {

@@ -14,11 +14,12 @@ import (
 var kinds = map[spec.Group]string{
 	spec.String: "s", spec.Hash: "h", spec.List: "l", spec.SetGroup: "t", spec.SortedSet: "z", spec.Geo: "z",
 	spec.Bitmap: "s", spec.HyperLogLog: "p", spec.Stream: "x",
+	spec.JSON: "j", spec.Bloom: "b", spec.Cuckoo: "c", spec.CMS: "m", spec.TopK: "o", spec.TDigest: "d",
 }
 
 // Keys returns all keys that a Generator uses, except the edge cases.
 func Keys() (keys []string) {
-	for _, kind := range []string{"s", "h", "l", "t", "z", "p", "x"} {
+	for _, kind := range []string{"s", "h", "l", "t", "z", "p", "x", "j", "b", "c", "m", "o", "d"} {
 		keys = append(keys, kind+"0", kind+"1", kind+"2", "{a}"+kind, "{b}"+kind)
 	}
 	return append(keys, "", "k\x00")
@@ -28,6 +29,7 @@ func Keys() (keys []string) {
 var weights = map[string]int{
 	"xadd": 9, "xgroup|create": 3, "xreadgroup": 7, "xclaim": 2, "xautoclaim": 1, "xpending": 1, "xack": 1, "pfadd": 1, "setbit": 2,
 	"xackdel": 1, "xnack": 2, "zadd": 3, "geoadd": 3, "set": 2,
+	"json.set": 8, "cms.initbydim": 1, "topk.reserve": 1, "topk.add": 2, "tdigest.create": 2, "tdigest.add": 4,
 }
 
 // AnyKey returns a key that the next commands may use.
@@ -171,6 +173,10 @@ func (g *Generator) word(a *spec.Argument) []byte {
 		return strconv.AppendInt(nil, int64(g.times), 10)
 	case g.IntN(60) == 0:
 		return g.extreme()
+	case g.group == spec.JSON:
+		return []byte(g.documentWord(a))
+	case g.isSketch():
+		return []byte(g.sketchWord(a.Name))
 	case a.Type == spec.UnixTime:
 		return []byte(g.time(a.Name))
 	case g.name == "setbit" && a.Name == "value":
@@ -195,6 +201,9 @@ func (g *Generator) word(a *spec.Argument) []byte {
 
 // any returns an arbitrary word.
 func (g *Generator) any() []byte {
+	if g.isSketch() {
+		return g.extreme()
+	}
 	switch g.IntN(5) {
 	case 0:
 		return g.key()
@@ -211,6 +220,9 @@ func (g *Generator) extreme() []byte {
 	word := g.pick("", "-1", "0", "-0", "+1", "01", " 1", "1 ", "1.5", "1e3", "0x10", "nan", "inf", "-inf", "abc", "-", "+", "(", "[", "*", "$", "\x00", "\xff",
 		"2147483647", "2147483648", "-2147483649", "4294967296", "9223372036854775807", "-9223372036854775808", "9223372036854775808",
 		"18446744073709551615", "18446744073709551616", "1-1", "0-0", "1-", "1e400", "NX", "COUNT")
+	if g.isSketch() && len(word) == len("2147483647") {
+		return []byte("abc")
+	}
 	if strings.HasPrefix(strings.TrimPrefix(word, "-"), "21474836") && (g.group == spec.Bitmap || g.group == spec.String || strings.Contains(g.name, "rand")) {
 		return []byte("abc")
 	}

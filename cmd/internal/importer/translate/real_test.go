@@ -182,7 +182,7 @@ func TestStreamsOfRealServers(t *testing.T) {
 				f.compare("a", "b", "c", "d", "h", "x")
 			}
 			g := gen.New(1, declared.Specs(), func(name, token string) bool {
-				return token != "BLOCK" && !slices.Contains(notSent, name)
+				return token != "BLOCK" && !slices.Contains(notSent, name) && !strings.Contains(name, ".") // the servers have no modules
 			})
 			g.Now = f.start
 			for step := range 1500 {
