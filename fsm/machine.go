@@ -141,11 +141,14 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 		bytes: m.keys.Bytes(), evictedBytes: m.evictedBytes, system: state, scripts: m.scripts.Cache.Catalog,
 		hasGarbage: m.keys.HasGarbage(), changes: int64(m.counts.Changes), catalog: m.keys.Catalog(),
 	}
-	old := m.status.current.system
+	old, oldCatalog := m.status.current.system, m.status.current.catalog
 	m.status.mu.Lock()
 	m.status.current = next
 	m.status.mu.Unlock()
 	m.observers.SystemChanged(old, state, settingsDiffer(state, old))
+	if next.catalog != oldCatalog && m.observers.OnCatalog != nil {
+		m.observers.OnCatalog()
+	}
 	m.changes.Commit(at.Index) // last, so that feed readers are checked against this entry's ACL
 }
 

@@ -80,6 +80,7 @@ func (m *Machine) readState() readState {
 type reader struct {
 	m          *Machine
 	shared     *readlock.View[readState] // nil unless run is in progress
+	given      *readlock.View[readState] // the view to read, or nil for the current state
 	state      *readState                // of shared
 	at         keyspace.Instant
 	w          *resp.Writer
@@ -117,7 +118,7 @@ func newReader(m *Machine, w *resp.Writer) *reader {
 func (r *reader) release() {
 	r.w.SetGuard(nil)
 	r.memory.Finish()
-	r.m, r.w = nil, nil
+	r.m, r.w, r.given = nil, nil, nil
 	readers.Put(r)
 }
 
@@ -167,7 +168,9 @@ func (r *reader) run(p *entry.Proposal, now int64) error {
 // deadline. If it has not yet, the read fails with ErrTickNeeded.
 func (r *reader) enter(p *entry.Proposal, now int64) (unchanged bool) {
 	m, watching := r.m, p.Atomic && len(p.Watches) > 0
-	if !watching {
+	if r.given != nil {
+		r.shared, watching = m.mu.Join(r.given), false
+	} else if !watching {
 		r.shared = m.mu.EnterCurrent()
 	}
 	if r.shared == nil {

@@ -1,9 +1,12 @@
 package fsm
 
 import (
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/readlock"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/workmem"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // A View is the state after one log entry, for code that derives node-local data from it. It is safe for concurrent
@@ -29,6 +32,17 @@ func (m *Machine) OpenView(atView func()) *View {
 	return &View{Keys: shared.Keys.Space(), System: s.system, Index: s.at.Index, Now: s.now, m: m, shared: shared}
 }
 
+// Read is like Machine.Read for the state of v. It ignores the watches of p.
+func (v *View) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
+	r := newReader(v.m, w)
+	defer r.release()
+	r.given, r.mustBeShort = v.shared, false
+	return r.run(p, now)
+}
+
+// NewMeter returns a Meter for the working memory of a read.
+func (v *View) NewMeter() *workmem.Meter { return &workmem.Meter{Heap: v.m.pressure.Heap} }
+
 // Close releases v. Call it once.
 func (v *View) Close() { v.m.mu.Leave(v.shared) }
 
@@ -40,11 +54,22 @@ func (m *Machine) SetWatcher(w keyspace.Watcher) {
 	m.keys.SetWatcher(w)
 }
 
-// OnSystem calls fn with the current system state, and again after each entry that changes it. fn must not block or
-// call the Machine.
-func (m *Machine) OnSystem(fn func(*system.State)) {
+// OnCatalog sets the function that is called after each change to the index definitions, and now if there are any.
+// fn must not block or call the Machine.
+func (m *Machine) OnCatalog(fn func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.observers.OnSystem = append(m.observers.OnSystem, fn)
-	fn(m.status.load().system)
+	if m.observers.OnCatalog = fn; m.keys.Catalog() != nil {
+		fn()
+	}
+}
+
+// BeginLongRead waits until the ReadScheduler admits a read that takes milliseconds. The caller holds no View.
+func (m *Machine) BeginLongRead() (end func()) {
+	s := m.mu.Scheduler
+	if s == nil {
+		return func() {}
+	}
+	s.BeginLong()
+	return s.EndLong
 }

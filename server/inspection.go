@@ -51,6 +51,7 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 				}
 			}
 			s.describeSettings(n)
+			n.Search = s.describeSearch()
 			if n.Access = s.describeAccess(); o.Describe != nil {
 				o.Describe(n)
 			}

@@ -56,6 +56,7 @@ func (s *Server) CollectMetrics(out metrics.Scrape, stuck func() bool) {
 	s.collectDiagnosis(out)
 	s.collectClients(out)
 	s.collectCommands(out)
+	s.collectSearch(out)
 	out.Int(descBytes, s.shared.Machine.Bytes())
 	out.Int(descMaxMemory, s.shared.Settings.MaxMemory.Load())
 	if m := s.commands.Memory.Status(); m.Limit != 0 {

@@ -71,6 +71,8 @@ type Options struct {
 	SentinelNoPass bool
 	// UsersFile caches the most recent users across restarts. Empty disables the cache.
 	UsersFile string
+	// SearchDir holds the saved graphs of search indexes. Empty disables saving.
+	SearchDir string
 	// Keys encrypts the files that the server writes; nil means plaintext.
 	Keys *keyring.Keyring
 	// Mode is the kind of Redis server that the main port and the HTTP API imitate.
@@ -177,6 +179,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		s.shared.SentinelGuest = s.shared.Users.SentinelGuest(o.SentinelPass)
 	}
 	s.shared.Init(rep)
+	s.shared.Search = s.newSearch(&o, rep)
 	if o.Groups != nil {
 		s.commands.ServeOffsets(s.shared)
 	}

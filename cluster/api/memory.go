@@ -66,6 +66,7 @@ type MemoryUsage struct {
 	Clients       int64 `json:"client_buffers"` // including stacks
 	Snapshots     int64 `json:"snapshots"`      // old data kept for snapshots, backups and exports
 	Backlog       int64 `json:"backlog"`
+	Search        int64 `json:"search_indexes,omitempty"`
 	Fragmentation int64 `json:"fragmentation"`
 	Other         int64 `json:"other"` // running commands, log entries, stored replies and Go's runtime
 }
@@ -81,6 +82,9 @@ func (u MemoryUsage) Holders() []MemoryHolder {
 	all := []MemoryHolder{
 		{"data", u.Data}, {"data_overhead", u.Overhead}, {"scripts", u.Scripts}, {"client_buffers", u.Clients},
 		{"snapshots", u.Snapshots}, {"backlog", u.Backlog}, {"fragmentation", u.Fragmentation}, {"other", u.Other},
+	}
+	if u.Search > 0 {
+		all = append(all, MemoryHolder{"search_indexes", u.Search})
 	}
 	slices.SortStableFunc(all, func(a, b MemoryHolder) int { return cmp.Compare(b.Bytes, a.Bytes) })
 	return all

@@ -31,6 +31,7 @@ const (
 	CrashFile         = "crashes"
 	RecoveryPointFile = "recovery-point.json"
 	UsersFile         = "users.json" // written by server/users
+	SearchDir         = "search"     // written by server/search
 	VoteFile          = "vote.db"
 	SnapshotDir       = "snapshots"
 )

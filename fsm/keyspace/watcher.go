@@ -35,10 +35,10 @@ type Times struct{ Log, Wall int64 }
 // Times returns the given log time on both clocks.
 func (s *Space) Times(log int64) Times { return Times{log, log + s.wallOffset} }
 
-// EachExpiring calls fn for the stored keys of db that expire, or lose a member, in (after, until]. It may repeat a
+// EachExpiring calls fn for the stored keys of database 0 that expire, or lose a member, in (after, until]. It may repeat a
 // key, and stops when fn returns false.
-func (s *Space) EachExpiring(db int, after, until Times, fn func(key []byte) bool) {
-	d, more := s.db(db), true
+func (s *Space) EachExpiring(after, until Times, fn func(key []byte) bool) {
+	d, more := s.db(0), true
 	each := func(index *deadlineIndex, after, until int64, matches func(key []byte) bool) {
 		if !more || after >= until || index.Len() == 0 {
 			return
@@ -61,12 +61,12 @@ func (s *Space) EachExpiring(db int, after, until Times, fn func(key []byte) boo
 	}
 }
 
-// EachCollection visits about count stored keys of db with positions in [from, to), including hidden and expired
+// EachCollection visits about count stored keys of database 0 with positions in [from, to), including hidden and expired
 // keys, and calls fn for the collections. It returns the position at which to continue, which is to at the end.
-func (s *Space) EachCollection(db int, from, to uint64, count int, fn func(key []byte)) (next uint64) {
+func (s *Space) EachCollection(from, to uint64, count int, fn func(key []byte)) (next uint64) {
 	next = to
 	last := uint64(0)
-	s.db(db).ascendSpan(span{from, to}, func(pos uint64, r dict.Record) bool {
+	s.db(0).ascendSpan(span{from, to}, func(pos uint64, r dict.Record) bool {
 		if count <= 0 && pos != last {
 			next = pos
 			return false

@@ -47,6 +47,7 @@ var infoSections = []infoSection{
 	{"cpu", "CPU", (*infoReport).cpu},
 	{"hotkeys", "Hotkeys", (*infoReport).hotkeys},
 	{"modules", "Modules", (*infoReport).moduleSection},
+	{"search", "Search", (*infoReport).search},
 	{"commandstats", "Commandstats", (*infoReport).commandstats},
 	{"errorstats", "Errorstats", (*infoReport).errorstats},
 	{"latencystats", "Latencystats", (*infoReport).latencystats},
@@ -88,6 +89,9 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 		wanted := standard
 		if section.name == "commandstats" || section.name == "latencystats" { // as in Redis
 			wanted = all
+		}
+		if section.name == "search" && s.Machine.Catalog() == nil {
+			wanted = false
 		}
 		if !wanted && !requested[section.name] {
 			continue

@@ -46,7 +46,7 @@ const (
 )
 
 // unlimited is the Status of a node whose memory has not been measured.
-var unlimited = Status{Cluster: api.MemoryLimits{Capacity: math.MaxInt64}, Requests: MaxRequests, heapRoom: math.MaxInt64}
+var unlimited = Status{Cluster: api.MemoryLimits{Capacity: math.MaxInt64}, Requests: MaxRequests, heapRoom: math.MaxInt64, searchMemory: math.MaxInt64}
 
 // Heap is a measurement of the process's memory, in bytes.
 type Heap struct {
@@ -102,7 +102,7 @@ type Status struct {
 	Hurry bool
 
 	dataMemory, cacheMemory int64 // the footprints behind Own.MaxData and Own.CacheSize
-	heapRoom                int64
+	heapRoom, searchMemory  int64
 }
 
 // A Budget watches one process. Its methods, except Run and Check, are safe for concurrent use.
@@ -163,6 +163,9 @@ func (b *Budget) Limits() api.MemoryLimits { return b.status.Load().Cluster }
 // Free returns the bytes by which this node's heap may grow before it is full. It may be negative.
 func (b *Budget) Free() int64 { return b.status.Load().heapRoom }
 
+// SearchLimit returns the most that all search indexes together may take on this node.
+func (b *Budget) SearchLimit() int64 { return b.status.Load().searchMemory }
+
 // Refresh is like Limits, but first samples the keyspace if it has changed much: copies can fill a
 // node between two checks. The caller must not hold the keyspace's lock.
 func (b *Budget) Refresh() api.MemoryLimits {
@@ -222,7 +225,7 @@ func (b *Budget) Check(now time.Time) {
 	s := &Status{
 		Limit: b.cfg.Limit, Used: b.used(), Usage: b.usage(), Hurry: b.slow || b.snapshotting && 3*retained > room,
 		Requests:   min(max((b.percent(criticalPercent)-b.used())/requestCopies, b.percent(marginPercent)), MaxRequests),
-		dataMemory: b.dataMemory(), cacheMemory: b.cacheMemory(), heapRoom: room,
+		dataMemory: b.dataMemory(), cacheMemory: b.cacheMemory(), heapRoom: room, searchMemory: b.searchMemory(),
 	}
 	s.Own = api.Memory{
 		MaxData: b.sample.dataWithin(s.dataMemory), CacheSize: b.sample.dataWithin(s.cacheMemory),

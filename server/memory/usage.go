@@ -21,6 +21,7 @@ type Holders struct {
 	Clients     int64 // connection buffers
 	Backlog     int64 // the replication backlog, including changes kept for slow readers
 	BacklogSize int64 // its configured size
+	Search      int64 // search indexes
 	AccessStats int64 // for eviction and OBJECT IDLETIME
 	// AccessStatsPerKey is what the eviction policy needs AccessStats to grow to.
 	AccessStatsPerKey int64
@@ -34,7 +35,7 @@ func (b *Budget) footprint(data int64) int64 {
 // fixed returns the memory besides the keyspace that does not go away when clients leave and snapshots end.
 func (b *Budget) fixed() int64 {
 	h := b.holders
-	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + b.reserved() + b.sample.Scripts
+	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + h.Search + b.reserved() + b.sample.Scripts
 }
 
 // reserved returns the part of fixed that is kept free for the access statistics to grow into.
@@ -45,6 +46,11 @@ func (b *Budget) reserved() int64 {
 // dataMemory returns the largest footprint that the node can hold and load.
 func (b *Budget) dataMemory() int64 {
 	return max(b.percent(fullPercent)-b.fixed(), b.percent(minDataPercent))
+}
+
+// searchMemory returns the most that search indexes may take. Writes are rejected well before that.
+func (b *Budget) searchMemory() int64 {
+	return max(b.percent(criticalPercent)-b.fixed()+b.holders.Search-b.footprint(b.data), b.percent(marginPercent))
 }
 
 // cacheMemory returns the footprint at which a cache evicts. Buffers and snapshots have no part in it.
@@ -82,8 +88,8 @@ func (b *Budget) usage() api.MemoryUsage {
 	footprint, h := b.footprint(b.data), b.holders
 	u := api.MemoryUsage{
 		Data: min(b.data, footprint), Overhead: max(footprint-b.data, 0) + h.AccessStats, Scripts: b.sample.Scripts,
-		Clients: h.Clients + b.heap.Stacks, Snapshots: b.retained(), Backlog: h.Backlog, Fragmentation: b.heap.Holes,
+		Clients: h.Clients + b.heap.Stacks, Snapshots: b.retained(), Backlog: h.Backlog, Fragmentation: b.heap.Holes, Search: h.Search,
 	}
-	u.Other = max(b.used()-u.Data-u.Overhead-u.Scripts-u.Clients-u.Snapshots-u.Backlog, 0)
+	u.Other = max(b.used()-u.Data-u.Overhead-u.Scripts-u.Clients-u.Snapshots-u.Backlog-u.Search, 0)
 	return u
 }

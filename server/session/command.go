@@ -40,6 +40,8 @@ type Ordering struct {
 	// Deferred marks a command, such as EXEC, whose reply the batch writes later. Run receives a
 	// nil Writer. If Run returns an error, that error is the reply.
 	Deferred bool
+	// Searches marks a command that queries a search index; see RunSearch.
+	Searches bool
 	// Inline, if set, runs the command at its position among a transaction's writes. The state
 	// machine calls it on an arbitrary goroutine, so it must not block. The session later calls the
 	// result, which may wait, to write the reply.

@@ -91,6 +91,9 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 		s.dispatchDeclared(args) // start over: the users may have changed
 		return
 	}
+	if err == nil && cmd == nil && decl.Group == spec.Search {
+		err = s.admitIndex(decl)
+	}
 	if err == nil && cmd == nil && (s.ShardState() != nil || guard.RunsAtHome(decl)) {
 		cmd, err = s.involveHome(decl)
 	}

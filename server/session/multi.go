@@ -166,6 +166,9 @@ func (s *Session) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command
 		}
 		s.txnReserved = true
 	}
+	if err := s.queueSearch(decl, cmd); err != nil {
+		return err
+	}
 	if decl.Name == "SPUBLISH" {
 		return s.batch.CheckQueued(decl, args)
 	}
@@ -213,9 +216,10 @@ func (s *Session) authorizeQueue(t *pipeline.Transaction) {
 
 // queuedCommand is the pipeline.LocalCommand for a session command, or for a denied data command.
 type queuedCommand struct {
-	s      *Session
-	cmd    *Command // nil if denial is set
-	denial error
+	s        *Session
+	cmd      *Command // nil if denial is set
+	denial   error
+	prepared func(*resp.Writer) error // if set, writes the reply in place of cmd
 }
 
 func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) {
@@ -231,7 +235,11 @@ func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) {
 	}
 	if err == nil {
 		start, waited := s.Now(), s.waiter.Waited
-		err = c.cmd.Run(s, q.Args, w)
+		if c.prepared != nil {
+			err = c.prepared(w)
+		} else {
+			err = c.cmd.Run(s, q.Args, w)
+		}
 		s.record(c.cmd, q.Args, s.Now().Sub(start)-(s.waiter.Waited-waited), err)
 	} else {
 		s.recorder.Rejected(q.Decl)

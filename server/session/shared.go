@@ -35,6 +35,7 @@ import (
 	"github.com/raftkv/raftkv/server/observe/slowlog"
 	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/observe/topkeys"
+	"github.com/raftkv/raftkv/server/search"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/users"
 	"golang.org/x/time/rate"
@@ -76,6 +77,7 @@ type Shared struct {
 	Users    *users.Users
 	Tracking *tracking.Table
 	Evictor  *eviction.Evictor
+	Search   *search.Engine
 	Stats    *stats.Stats
 	Slowlog  *slowlog.Log
 	Events   *events.Timeline // may be nil

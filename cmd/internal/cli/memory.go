@@ -63,7 +63,7 @@ func (p *process) memoryHolders() memory.Holders {
 	backlog := p.machine.Backlog().Stats()
 	return memory.Holders{
 		Clients: p.server.ClientMemory(), Backlog: backlog.Bytes, BacklogSize: backlog.Size, AccessStats: p.server.Evictor().StatsMemory(),
-		AccessStatsPerKey: p.server.Evictor().StatsMemoryPerKey(),
+		AccessStatsPerKey: p.server.Evictor().StatsMemoryPerKey(), Search: p.server.SearchMemory(),
 	}
 }
 

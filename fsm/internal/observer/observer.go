@@ -15,7 +15,7 @@ import (
 type Set struct {
 	OnUsers    []func(*system.Users)
 	OnSettings []func(*system.State)
-	OnSystem   []func(*system.State)
+	OnCatalog  func() // may be nil
 	OnShards   []func(before, after *shard.State)
 	OnNotice   []func(*Notice)
 	OnActions  ActionFunc       // may be nil
@@ -58,11 +58,6 @@ func (o *Set) Replaced(keys *keyspace.Space, s *system.State) {
 // SystemChanged runs the callbacks that the change from old to next affects. settings is true if the
 // settings differ.
 func (o *Set) SystemChanged(old, next *system.State, settings bool) {
-	if next != old {
-		for _, fn := range o.OnSystem {
-			fn(next)
-		}
-	}
 	if next.Users() != old.Users() {
 		for _, fn := range o.OnUsers {
 			fn(next.Users())

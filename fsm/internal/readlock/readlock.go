@@ -180,6 +180,14 @@ func (l *Lock[S]) Enter(keys *keyspace.Space, state S) *View[S] {
 	return l.current
 }
 
+// Join begins another read of a view that the caller is reading, and returns it.
+func (l *Lock[S]) Join(v *View[S]) *View[S] {
+	l.views.Lock()
+	defer l.views.Unlock()
+	v.readers++
+	return v
+}
+
 // Leave ends a read of v, and reports whether a writer has overtaken it.
 func (l *Lock[S]) Leave(v *View[S]) (overtaken bool) {
 	l.views.Lock()

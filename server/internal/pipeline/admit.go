@@ -55,7 +55,7 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	if t.Dirty {
 		return resp.ErrExecAbort
 	}
-	scriptReads := t.scripts && !t.Writes // see Add
+	scriptReads := t.scripts && !t.Writes || t.Reader != nil // neither may share a log entry; see Add
 	if t.Writes && b.scriptReads || scriptReads && b.writes {
 		b.Flush()
 	}

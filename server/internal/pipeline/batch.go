@@ -47,6 +47,7 @@ type Batch struct {
 	memory    admission.Gate
 	reading   api.Reading   // how the last read was served
 	positions []spec.KeyPos // scratch space
+	reader    Reader        // of the read in progress, or nil
 	// refusedSlots holds the slots for which the pipeline in progress was redirected or refused.
 	refusedSlots map[int]error
 

@@ -66,7 +66,9 @@ func (b *Batch) readTransaction(it *item, p *api.Content, now int64) {
 		return
 	}
 	w := resp.NewWriter(it.proto, nil)
-	if err := b.readAtLevel(p, now, w); err != nil {
+	b.reader = it.txn.Reader
+	err := b.readAtLevel(p, now, w)
+	if b.reader = nil; err != nil {
 		b.refuse(it, err)
 		return
 	}
@@ -156,10 +158,10 @@ func (b *Batch) readAtLevel(p *api.Content, now int64, w *resp.Writer) error {
 	if b.Route.Level().Kind != api.Unbounded {
 		return b.readAt(p, now, w)
 	}
-	if b.cfg.Machine.Read(p, now, w) == nil {
-		return nil
+	if err := b.readMachine(p, now, w); !errors.Is(err, fsm.ErrTickNeeded) {
+		return err
 	}
-	return b.cfg.Machine.Read(p, 0, w)
+	return b.readMachine(p, 0, w)
 }
 
 // readAt reads at the time returned by a barrier. If a key has expired by then but the log has not
@@ -175,7 +177,7 @@ func (b *Batch) readAt(p *api.Content, now int64, w *resp.Writer) error {
 		}
 	}
 	for range 3 { // one Tick is enough unless a snapshot is installed in between
-		err := b.cfg.Machine.Read(p, now, w)
+		err := b.readMachine(p, now, w)
 		if !errors.Is(err, fsm.ErrTickNeeded) {
 			return err
 		}

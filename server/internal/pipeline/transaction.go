@@ -21,6 +21,8 @@ type Transaction struct {
 	Writes    bool     // some data command writes
 	Keyed     bool     // some data command, or WATCH, names a key
 	ExecArgs  [][]byte // the EXEC command, for MONITOR
+	// Reader, if set, runs the data commands. The transaction has session commands and no writes.
+	Reader Reader
 
 	db        int // database at MULTI
 	dataCount int
@@ -138,7 +140,7 @@ func (t *Transaction) SetWatches(watches []api.Watch) {
 func (t *Transaction) HasLocal() bool { return t.dataCount < len(t.Queue) }
 
 // empty reports whether the transaction does not touch the keyspace.
-func (t *Transaction) empty() bool { return t.dataCount == 0 && len(t.watches) == 0 }
+func (t *Transaction) empty() bool { return t.dataCount == 0 && len(t.watches) == 0 && t.Reader == nil }
 
 // dataCommands iterates over the data commands and their indexes in the proposal.
 func (t *Transaction) dataCommands(yield func(int, *Queued) bool) {

@@ -136,6 +136,7 @@ type Node struct {
 	Memory  Memory  `json:"memory"`
 	Clients Clients `json:"clients"`
 	Load    Load    `json:"load"`
+	Search  *Search `json:"search,omitempty"`
 
 	// Certificate is when the first of the node's certificates and CAs expires.
 	Certificate     time.Time `json:"certificate_expiry,omitzero"`
@@ -284,13 +285,15 @@ const (
 
 	PartlyEncrypted Code = "partly-encrypted"
 
+	SearchIndex Code = "search-index"
+
 	NodeRetired Code = "node-retired"
 	NotRetired  Code = "not-retired"
 )
 
 // Codes lists every code.
 var Codes = []Code{
-	UsersDiffer, UsersStale, SettingOverridden, SettingIgnored, PartlyEncrypted, AuditLogLoss,
+	UsersDiffer, UsersStale, SettingOverridden, SettingIgnored, PartlyEncrypted, AuditLogLoss, SearchIndex,
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
 	GroupUnreachable, GroupInactive, MovesBlocked, RecoveryPoint, LearnerMemory, UpgradePending, NodeRetired, NotRetired,

@@ -37,6 +37,7 @@ func checkResources(n *Node, now time.Time, add func(code Code, severity Severit
 			"Look for a connection leak with CLIENT LIST, or raise maxclients.")
 	}
 	n.AuditLog.check(now, add)
+	n.Search.check(add)
 	if n.SnapshotFailing {
 		add(Snapshots, Warning, " cannot write snapshots, so its log keeps growing", "Its log has the error.")
 	}

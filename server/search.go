@@ -1,0 +1,58 @@
+package server
+
+import (
+	"context"
+
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
+	"github.com/raftkv/raftkv/server/observe/metrics"
+	"github.com/raftkv/raftkv/server/search"
+)
+
+var (
+	descIndexes   = metrics.NewGauge("search_indexes", "Search indexes on this node that are ready, building or failed.", "state")
+	descDocuments = metrics.NewGauge("search_documents", "Documents in all search indexes.")
+	descInvalid   = metrics.NewGauge("search_rejected_documents", "Keys that an index omits because a value does not fit its field.")
+	descIndexSize = metrics.NewGauge("search_bytes", "Memory used by search indexes.")
+	descProgress  = metrics.NewGauge("search_build_ratio", "Progress of the slowest index build; 1 if there is none.")
+	descPending   = metrics.NewGauge("search_pending_keys", "Changed keys that await indexing.")
+	descUnlinked  = metrics.NewGauge("search_unlinked_vectors", "Vectors that await linking, and that queries scan meanwhile.")
+)
+
+// SearchMemory returns the memory that the search indexes take.
+func (s *Server) SearchMemory() int64 { return s.shared.Search.Bytes() }
+
+func (s *Server) newSearch(o *Options, rep Replicator) *search.Engine {
+	sh := s.shared
+	cfg := search.Config{
+		Machine: sh.Machine, Cluster: rep, Groups: o.Groups, Dir: o.SearchDir, Keys: o.Keys,
+		SyncHome: func(ctx context.Context) error { return sh.Home.Sync(ctx) },
+		Go:       s.background, Stopping: sh.Stopping, Log: o.Logger,
+	}
+	if budget := o.Memory; budget != nil {
+		cfg.MemoryLimit = budget.SearchLimit
+		cfg.Room = func() int64 { return budget.Limits().Capacity - sh.Machine.Bytes() }
+	}
+	return search.New(cfg)
+}
+
+// describeSearch returns nil if there are no indexes.
+func (s *Server) describeSearch() *diagnosis.Search {
+	t := diagnosis.Search(s.shared.Search.Totals())
+	if t.Indexes == 0 {
+		return nil
+	}
+	return &t
+}
+
+func (s *Server) collectSearch(out metrics.Scrape) {
+	t := s.shared.Search.Totals()
+	out.Int(descIndexes, t.Indexes-t.Building-t.Failed, "ready")
+	out.Int(descIndexes, t.Building, "building")
+	out.Int(descIndexes, t.Failed, "failed")
+	out.Int(descDocuments, t.Documents)
+	out.Int(descInvalid, t.Rejected)
+	out.Int(descIndexSize, t.Bytes)
+	out.Float(descProgress, t.Progress)
+	out.Int(descPending, t.Pending)
+	out.Int(descUnlinked, t.Unlinked)
+}

@@ -1,0 +1,128 @@
+package search
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/search/index"
+	"github.com/raftkv/raftkv/server/search/vector"
+)
+
+// An estimate indexes up to this many keys or bytes, and only counts the other keys.
+const maxSampleKeys, maxSampleBytes = 2048, 16 * strideBytes
+
+// Admit returns an error if the index that an FT.CREATE or FT.ALTER defines is unlikely to fit in memory. It leaves all
+// other errors to the command, as it does an index for which mayRead returns false.
+func (e *Engine) Admit(ctx context.Context, args [][]byte, mayRead func(*schema.Definition) bool) error {
+	def, replaced := e.definitionOf(args)
+	room := e.Room()
+	if def == nil || room >= unlimitedRoom || !mayRead(def) {
+		return nil
+	}
+	if needs := e.estimate(ctx, def) - replaced; needs > max(room, 0) {
+		return resp.Error(fmt.Sprintf("OOM the index would need about %d MiB, but the cluster has memory for %d MiB", needs>>20+1, max(room, 0)>>20))
+	}
+	return ctx.Err()
+}
+
+// unlimitedRoom is more than any machine has.
+const unlimitedRoom = 1 << 60
+
+// definitionOf returns the definition that a command would add, or nil, and the size of the index that it replaces.
+func (e *Engine) definitionOf(args [][]byte) (def *schema.Definition, replaced int64) {
+	t, err := e.current(), error(nil)
+	if spec.Upper(args[0]) == "FT.CREATE" {
+		if t.byName[string(args[1])] == nil {
+			def, err = schema.ParseCreate(args)
+		}
+	} else if old := t.catalog.Resolve(string(args[1])); old != nil {
+		def, err = old.Alter(args)
+		replaced = t.byName[old.Name].bytes.Load()
+	}
+	if err != nil {
+		return nil, 0
+	}
+	return def, replaced
+}
+
+// estimate returns the memory that an index of this group's keys would take.
+func (e *Engine) estimate(ctx context.Context, def *schema.Definition) int64 {
+	s := sample{extractor: newExtractor(def)}
+	for w := walkOf(shard.All()); w.from < w.to && ctx.Err() == nil; {
+		e.onWorker(ctx, func() {
+			v := e.Machine.OpenView(func() {})
+			defer v.Close()
+			s.visit(v, &w)
+		})
+	}
+	return s.extrapolate()
+}
+
+// A sample holds the first covered keys of a walk, which are in the order of their hashes.
+type sample struct {
+	extractor *extractor
+	changes   []change
+	bytes     int
+	keys      int // that have a prefix of the index
+}
+
+func (s *sample) full() bool { return len(s.changes) >= maxSampleKeys || s.bytes >= maxSampleBytes }
+
+// visit advances w by one stride.
+func (s *sample) visit(v *fsm.View, w *walk) {
+	view, count := openKeys(v), strideKeys
+	if s.full() {
+		count = strideVisits
+	}
+	w.from = v.Keys.EachCollection(w.from, w.to, count, func(key []byte) {
+		if !covers(s.extractor.def, key) {
+			return
+		}
+		if s.keys++; !s.full() {
+			c, size := s.extractor.extract(view, string(key))
+			s.changes, s.bytes = append(s.changes, c), s.bytes+size
+		}
+	})
+}
+
+func (s *sample) extrapolate() (bytes int64) {
+	if len(s.changes) == 0 {
+		return 0
+	}
+	def, scale := *s.extractor.def, float64(s.keys)/float64(len(s.changes))
+	def.Fields = slices.Clone(def.Fields)
+	for i := range def.Fields { // vector indexes grow in large steps, but know their own size
+		if f := &def.Fields[i]; f.Type == schema.Vector {
+			bytes += vector.Config(f.Vector).Estimate(int(scale * float64(s.takeVectors(i))))
+			*f = schema.Field{Type: schema.Numeric}
+		}
+	}
+	ix, err := index.New(&def)
+	if err != nil {
+		return bytes
+	}
+	// The first half of the sample pays for the common words, so the second half tells more about the other keys.
+	b, half := build{index: ix, rejected: make(map[string]struct{})}, len(s.changes)/2
+	b.apply(s.changes[:half])
+	first := b.bytes()
+	b.apply(s.changes[half:])
+	perKey := float64(b.bytes()-first) / float64(len(s.changes)-half)
+	return bytes + b.bytes() + int64(perKey*float64(s.keys-len(s.changes)))
+}
+
+// takeVectors removes the vectors of a field from the sample, and returns their number.
+func (s *sample) takeVectors(field int) (n int) {
+	for _, c := range s.changes {
+		if c.covered {
+			n += len(c.doc.Values[field].Vectors)
+			c.doc.Values[field] = index.Value{}
+		}
+	}
+	return n
+}

@@ -1,0 +1,84 @@
+package search
+
+import (
+	"fmt"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/server/search/index"
+)
+
+// A build is one instance of an index. Only the holder of its owner's gate may change it, while there are no readers.
+type build struct {
+	owner *indexer
+	def   *schema.Definition
+	index *index.Index
+
+	extractor *extractor
+	// rejected holds the covered keys whose values do not fit the schema.
+	rejected      map[string]struct{}
+	rejectedBytes int64
+	lastRejection rejection
+}
+
+// A rejection is why a key is not indexed.
+type rejection struct{ Key, Reason string }
+
+// A change is the state of a key, copied from a view.
+type change struct {
+	key     string
+	doc     index.Document
+	covered bool  // the key exists and belongs in the index
+	err     error // why doc could not be read
+}
+
+func newBuild(x *indexer) *build {
+	ix, err := index.New(x.def)
+	if err != nil { // package schema has validated the definition
+		panic(fmt.Errorf("search: %w", err))
+	}
+	return &build{owner: x, def: x.def, index: ix, extractor: newExtractor(x.def), rejected: make(map[string]struct{})}
+}
+
+// read takes one stride of keys from the set, and returns their state in v.
+func (b *build) read(v *fsm.View, keys *keySet) []change {
+	changes, bytes := make([]change, 0, min(len(keys.keys), strideKeys)), 0
+	view := openKeys(v)
+	for key := range keys.drain {
+		c, size := b.extractor.extract(view, key)
+		changes, bytes = append(changes, c), bytes+size
+		if len(changes) == strideKeys || bytes >= strideBytes {
+			break
+		}
+	}
+	return changes
+}
+
+func (b *build) apply(changes []change) {
+	for i := range changes {
+		c := &changes[i]
+		if c.covered && c.err == nil {
+			var e *index.Entry
+			if e, c.err = b.index.Analyze(c.doc); c.err == nil {
+				c.err = b.index.Put(c.key, e)
+			}
+		}
+		if !c.covered || c.err != nil {
+			b.index.Delete(c.key)
+		}
+		b.recordOutcome(c.key, c.err)
+	}
+}
+
+func (b *build) recordOutcome(key string, err error) {
+	if _, was := b.rejected[key]; was {
+		delete(b.rejected, key)
+		b.rejectedBytes -= int64(len(key) + keyOverhead)
+	}
+	if err != nil {
+		b.rejected[key], b.lastRejection = struct{}{}, rejection{key, err.Error()}
+		b.rejectedBytes += int64(len(key) + keyOverhead)
+	}
+}
+
+func (b *build) bytes() int64 { return b.index.Bytes() + b.rejectedBytes }

@@ -1,0 +1,265 @@
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/gob"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+)
+
+const (
+	// settleTimeout is how long a query is repeated while the groups' slots or definitions do not fit together.
+	settleTimeout = 5 * time.Second
+	maxBackoff    = 100 * time.Millisecond
+	// callMargin is the time that another group gets beyond its own limits.
+	callMargin = 10 * time.Second
+)
+
+const (
+	errUnsettled    resp.Error = "TRYAGAIN Some slots are moving or have no active group, or the index is changing"
+	errPartTooLarge resp.Error = "ERR the result of one group exceeds 31 MiB; ask for fewer rows or fields"
+)
+
+var topicSearch = api.NewTopic[groupRequest, groupResponse]("search", gobCodec{})
+
+// A groupRequest asks a group for its part of a command. The coordinator has authorized it for this revision.
+type groupRequest struct {
+	Args     [][]byte
+	Revision uint64
+	Scope    scope
+}
+
+// A groupResponse has one of its fields set.
+type groupResponse struct {
+	Part     *part
+	Error    resp.Error
+	Outdated bool // the index has another revision in this group
+}
+
+// gobCodec suits results, which hold arbitrary bytes and infinite numbers. It leaves errors to the transport.
+type gobCodec struct{}
+
+// EncodeRequest implements api.Codec.
+func (gobCodec) EncodeRequest(request any) ([]byte, error) {
+	var b bytes.Buffer
+	err := gob.NewEncoder(&b).Encode(request)
+	return b.Bytes(), err
+}
+
+// DecodeRequest implements api.Codec.
+func (gobCodec) DecodeRequest(body []byte, request any) error {
+	return gob.NewDecoder(bytes.NewReader(body)).Decode(request)
+}
+
+// EncodeResponse implements api.Codec.
+func (c gobCodec) EncodeResponse(response any, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	body, err := c.EncodeRequest(response)
+	if len(body) >= api.MaxQuery {
+		return nil, errPartTooLarge
+	}
+	return body, err
+}
+
+// DecodeResponse implements api.Codec.
+func (c gobCodec) DecodeResponse(body []byte, response any) error {
+	return c.DecodeRequest(body, response)
+}
+
+func (e *Engine) serveGroups() {
+	if e.Groups != nil {
+		topicSearch.HandleGroups(e.Groups, e.serveGroup)
+	}
+}
+
+// serveGroup answers the coordinator of another group.
+func (e *Engine) serveGroup(ctx context.Context, r groupRequest) (groupResponse, error) {
+	if len(r.Args) < 2 || len(r.Args) < 3 && !bytes.EqualFold(r.Args[0], []byte("FT.INFO")) {
+		return groupResponse{}, errors.New("malformed request")
+	}
+	now, err := e.Cluster.FollowerBarrier(ctx)
+	if err != nil {
+		return groupResponse{}, err
+	}
+	response, err := e.runPart(ctx, r, now)
+	if response.Outdated {
+		_ = e.SyncHome(ctx) // the coordinator asks again
+	}
+	return response, err
+}
+
+// runPart answers a request from this node's state.
+func (e *Engine) runPart(ctx context.Context, r groupRequest, now int64) (response groupResponse, err error) {
+	t := e.current()
+	if def := t.catalog.Resolve(string(r.Args[1])); def == nil || def.Revision != r.Revision {
+		return groupResponse{Outdated: true}, nil
+	}
+	j, err := e.parse(t, Call{Args: r.Args, Authorize: func(*schema.Definition) error { return nil }})
+	if err == nil {
+		err = e.awaitTicks(ctx, now, func() (err error) {
+			response.Part, err = e.runAlone(ctx, j, now, r.Scope)
+			return err
+		})
+	}
+	if reply, ok := errors.AsType[resp.Error](err); ok {
+		return groupResponse{Error: reply}, nil
+	}
+	if errors.Is(err, errOutdated) {
+		return groupResponse{Outdated: true}, nil
+	}
+	return response, err
+}
+
+// readGroups coordinates a call. It asks all groups again until their parts cover every slot exactly once.
+func (e *Engine) readGroups(ctx context.Context, c Call, now int64) (Reply, error) {
+	if e.Machine.Catalog().Resolve(string(c.Args[1])) == nil {
+		if err := e.syncDefinitions(ctx); err != nil {
+			return nil, err
+		}
+	}
+	var deadline time.Time
+	for backoff := time.Millisecond; ; backoff = min(2*backoff, maxBackoff) {
+		reply, err := e.tryGroups(ctx, c, now)
+		if !errors.Is(err, errOutdated) && !errors.Is(err, errUnsettled) {
+			return reply, err
+		}
+		if deadline = cmp.Or(deadline, time.Now().Add(settleTimeout)); time.Now().After(deadline) {
+			return nil, errUnsettled
+		}
+		if errors.Is(err, errUnsettled) {
+			e.Groups.HoldMoves(api.ScanHold)
+		} else if err := e.syncDefinitions(ctx); err != nil {
+			return nil, err
+		}
+		if sleep.For(ctx, backoff); ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// syncDefinitions waits until this node has the home group's definitions.
+func (e *Engine) syncDefinitions(ctx context.Context) error {
+	if err := e.SyncHome(ctx); err != nil {
+		return err
+	}
+	_, err := e.Cluster.FollowerBarrier(ctx)
+	return err
+}
+
+func (e *Engine) tryGroups(ctx context.Context, c Call, now int64) (Reply, error) {
+	j, err := e.parse(e.current(), c)
+	if err != nil {
+		return nil, err
+	}
+	if j.partial = true; !j.op.needsIndex() {
+		return j.op.reply(ctx, j, nil)
+	}
+	s := scope{Partial: true}
+	if j.op.needsStatistics() {
+		parts, err := e.gather(ctx, j, scope{Partial: true, Counting: true}, now)
+		if err != nil {
+			return nil, err
+		}
+		s.Statistics = parts[0].Statistics
+		for _, p := range parts[1:] {
+			s.Statistics.Add(p.Statistics)
+		}
+	}
+	parts, err := e.gather(ctx, j, s, now)
+	if err != nil {
+		return nil, err
+	}
+	return j.op.reply(ctx, j, parts)
+}
+
+// gather returns the parts of all groups, in the order of their names. This node answers for its own group.
+func (e *Engine) gather(ctx context.Context, j *job, s scope, now int64) ([]*part, error) {
+	state := e.Machine.Shards()
+	request := groupRequest{Args: j.Args, Revision: j.indexer.def.Revision, Scope: s}
+	responses, errs := make([]groupResponse, len(state.Groups)), make([]error, len(state.Groups))
+	var wg sync.WaitGroup
+	for i, g := range state.Groups {
+		wg.Go(func() {
+			if g.Name == state.Self {
+				responses[i], errs[i] = e.runPart(ctx, request, now)
+			} else {
+				responses[i], errs[i] = e.ask(ctx, g.Name, request, j.op.timeout())
+			}
+		})
+	}
+	wg.Wait()
+	var parts []*part
+	for _, r := range responses {
+		switch {
+		case r.Outdated:
+			return nil, errOutdated
+		case r.Error != "":
+			return nil, r.Error
+		case r.Part != nil:
+			parts = append(parts, r.Part)
+		}
+	}
+	if !coverAllSlotsOnce(parts) { // a group that does not answer matters only if it has slots
+		return nil, cmp.Or(cmp.Or(errs...), error(errUnsettled))
+	}
+	return parts, nil
+}
+
+func (e *Engine) ask(ctx context.Context, group string, r groupRequest, timeout time.Duration) (groupResponse, error) {
+	if timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, maxWait+timeout+callMargin)
+		defer cancel()
+	}
+	response, err := topicSearch.Call(ctx, e.Groups.Call, group, r)
+	if errors.Is(err, api.ErrUnknownOutcome) && ctx.Err() == nil { // its leader may have failed, and a read can be repeated
+		response, err = topicSearch.Call(ctx, e.Groups.Call, group, r)
+	}
+	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Reason == errPartTooLarge.Error() {
+		return groupResponse{Error: errPartTooLarge}, nil
+	} else if err != nil {
+		return groupResponse{}, &api.SlotDownError{Reason: "The query needs every group: " + err.Error()}
+	}
+	return response, nil
+}
+
+// readableSlots returns the slots that a group in the given state answers for.
+func readableSlots(s *shard.State) []shard.Range {
+	if !s.Sharded() {
+		return allSlots
+	}
+	if s.Status != shard.Active {
+		return nil
+	}
+	return s.Held().Ranges()
+}
+
+var allSlots = []shard.Range{shard.All()}
+
+func coverAllSlotsOnce(parts []*part) bool {
+	var ranges []shard.Range
+	for _, p := range parts {
+		ranges = append(ranges, p.Slots...)
+	}
+	slices.SortFunc(ranges, func(a, b shard.Range) int { return a.First - b.First })
+	next := 0
+	for _, r := range ranges {
+		if r.First != next {
+			return false
+		}
+		next = r.Last + 1
+	}
+	return next == resp.Slots
+}

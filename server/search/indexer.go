@@ -1,0 +1,181 @@
+package search
+
+import (
+	"context"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/schema"
+)
+
+const (
+	// linger is how long the worker lets changes accumulate, so that it does not open a view for every entry.
+	linger = 5 * time.Millisecond
+	// maxPoll is the longest interval at which a query checks on the worker.
+	maxPoll = 20 * time.Millisecond
+)
+
+// An indexer keeps the index of one definition current.
+type indexer struct {
+	e   *Engine
+	def *schema.Definition
+
+	wake, wakeLinker chan struct{}
+	stop             context.CancelFunc
+	stopped          chan struct{} // closed once the graphs are saved
+	dropped          atomic.Bool   // set before the watcher stops recording for the indexer
+
+	// journal holds the keys that changed since the last view. Apply writes it, so it may be used only in the
+	// callback of Machine.OpenView, by the holder of the gate.
+	journal keySet
+
+	gate    gate
+	backlog backlog     // guarded by gate
+	view    *sharedView // guarded by gate; a view, perhaps closed, that the index agrees with, or nil
+
+	// build is nil at first. It is replaced only by the holder of the gate, but cleared by whoever sets failure.
+	build   atomic.Pointer[build]
+	failure atomic.Pointer[failure]
+	bytes   atomic.Int64 // the indexer's part of Engine.bytes
+
+	slow atomic.Bool // the last query took milliseconds
+
+	// The remaining fields mirror the state behind the gate.
+	walking                     atomic.Bool
+	progress                    atomic.Uint64 // the bits of a float64
+	pending, indexed            atomic.Int64  // keys in the backlog, and taken from it so far
+	documents, documentFailures atomic.Int64
+}
+
+func newIndexer(e *Engine, def *schema.Definition) *indexer {
+	x := &indexer{e: e, def: def, wake: make(chan struct{}, 1), wakeLinker: make(chan struct{}, 1), stopped: make(chan struct{})}
+	x.gate.init()
+	x.backlog.lost = true
+	x.publish()
+	return x
+}
+
+// work indexes changes in the background until ctx is done, so that queries rarely have to.
+func (x *indexer) work(ctx context.Context) {
+	for ctx.Err() == nil {
+		if x.failure.Load() != nil {
+			x.awaitRetry(ctx)
+			continue
+		}
+		ran, more := false, false
+		x.e.onWorker(ctx, func() { ran, more = x.tryStride() })
+		if more {
+			continue
+		}
+		if ran {
+			select {
+			case <-x.wake:
+			case <-ctx.Done():
+			}
+		}
+		sleep.For(ctx, linger)
+	}
+}
+
+// tryStride indexes one stride unless a query is using the index, and reports whether work remains.
+func (x *indexer) tryStride() (ran, more bool) {
+	if !x.gate.tryLock() {
+		return false, false
+	}
+	defer x.gate.unlock()
+	if !x.gate.idle() || x.failure.Load() != nil {
+		return false, false
+	}
+	x.protect(func() {
+		if b, changes := x.readStride(); b != nil {
+			x.apply(b, changes)
+		}
+	})
+	return true, !x.backlog.empty()
+}
+
+// readStride copies the next documents out of the keyspace, so that Apply does not wait while they are indexed.
+func (x *indexer) readStride() (*build, []change) {
+	v := x.e.openView(x)
+	defer v.Close()
+	if x.backlog.lost {
+		x.backlog.restart()
+		x.view = nil
+		x.build.Store(newBuild(x))
+	}
+	b := x.build.Load()
+	if b == nil {
+		return nil, nil
+	}
+	x.backlog.walk(x.def, v)
+	return b, b.read(v, &x.backlog.keySet)
+}
+
+// finish indexes all changed keys at v, to which the backlog was last advanced. The backlog has no walks.
+func (x *indexer) finish(ctx context.Context, v *fsm.View) error {
+	for !x.backlog.empty() {
+		b := x.build.Load()
+		if err := x.unusable(); err != nil {
+			return err
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		x.protect(func() { x.apply(b, b.read(v, &x.backlog.keySet)) })
+	}
+	return nil
+}
+
+// apply updates the index. The caller holds the gate, and there are no readers.
+func (x *indexer) apply(b *build, changes []change) {
+	if len(changes) > 0 {
+		x.view = nil
+	}
+	b.apply(changes)
+	x.indexed.Add(int64(len(changes)))
+	x.documents.Store(int64(b.index.Len()))
+	x.documentFailures.Store(int64(len(b.rejected)))
+	x.account(b.bytes())
+	x.publish()
+	notify(x.wakeLinker)
+}
+
+// publish updates the mirrors of the backlog. The caller holds the gate.
+func (x *indexer) publish() {
+	x.progress.Store(math.Float64bits(x.backlog.progress()))
+	x.pending.Store(int64(len(x.backlog.keys)))
+	x.walking.Store(x.backlog.walking())
+}
+
+// awaitWorker waits until the worker has finished its walks, and has either nearly caught up or indexed as many keys
+// as are pending now.
+func (x *indexer) awaitWorker(ctx context.Context) error {
+	goal := x.indexed.Load() + x.pending.Load()
+	for poll := time.Millisecond; x.walking.Load() || x.pending.Load() > maxUnderView && x.indexed.Load() < goal; poll = min(2*poll, maxPoll) {
+		switch err := x.unusable(); {
+		case err != nil:
+			return err
+		case x.e.Stopping.Err() != nil:
+			return api.ErrShutdown
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		}
+		sleep.For(ctx, poll)
+	}
+	return nil
+}
+
+// unusable returns why the index cannot answer queries, or nil.
+func (x *indexer) unusable() error {
+	if x.dropped.Load() {
+		return errOutdated
+	}
+	if f := x.failure.Load(); f != nil {
+		return f.reply
+	}
+	return nil
+}

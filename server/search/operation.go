@@ -1,0 +1,172 @@
+package search
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/search/ftsearch"
+	"github.com/raftkv/raftkv/server/search/index"
+)
+
+// An operation is the parsed form of a command. Each group runs it, and one node combines the parts.
+type operation interface {
+	// needsIndex reports whether the operation must run. If not, reply receives no usable parts.
+	needsIndex() bool
+	// needsStatistics reports whether scores depend on the documents of all groups.
+	needsStatistics() bool
+	// timeout returns the limit for run, or 0.
+	timeout() time.Duration
+	run(ctx context.Context, t *target, p *part) error
+	reply(ctx context.Context, j *job, parts []*part) (Reply, error)
+}
+
+// A scope is the role of one run among several groups. The zero value is the only run of an unsharded cluster.
+type scope struct {
+	Partial bool
+	// Counting asks only for the statistics, whose sum the next run receives as Statistics.
+	Counting   bool
+	Statistics *index.Statistics
+}
+
+// A target is what an operation runs on.
+type target struct {
+	*build
+	scope
+	source *source
+}
+
+// A part is the result of one run. It travels between groups, so field names are part of the wire format.
+type part struct {
+	Slots []shard.Range // that the run covered
+
+	Statistics *index.Statistics
+	Search     *ftsearch.Result
+	Tags       []string
+	Info       *info
+}
+
+func parseOperation(args [][]byte, def *schema.Definition, settings schema.Settings) (operation, error) {
+	switch name := spec.Upper(args[0]); name {
+	case "FT.INFO":
+		return infoOperation{}, nil
+	case "FT.TAGVALS":
+		return parseTagValues(def, string(args[2]))
+	case "FT.SEARCH", "FT.EXPLAIN", "FT.EXPLAINCLI":
+		r, err := ftsearch.Parse(args[2:], def, settings)
+		if name == "FT.SEARCH" || err != nil {
+			return searchOperation{r}, err
+		}
+		return explainOperation{text: r.Query.Explain(), lines: name == "FT.EXPLAINCLI"}, nil
+	}
+	return nil, resp.UnknownCommand(args)
+}
+
+// unscored supplies the methods of an operation that has no scores and no timeout.
+type unscored struct{}
+
+func (unscored) needsIndex() bool       { return true }
+func (unscored) needsStatistics() bool  { return false }
+func (unscored) timeout() time.Duration { return 0 }
+
+// searchOperation is FT.SEARCH.
+type searchOperation struct{ *ftsearch.Request }
+
+func (searchOperation) needsIndex() bool         { return true }
+func (o searchOperation) needsStatistics() bool  { return o.NeedsStatistics() }
+func (o searchOperation) timeout() time.Duration { return o.Timeout }
+
+func (o searchOperation) run(ctx context.Context, t *target, p *part) (err error) {
+	switch {
+	case t.Counting:
+		p.Statistics, err = t.index.Statistics(ctx, o.Query)
+	case t.Partial:
+		p.Search, err = o.RunPart(ctx, t.index, t.source, t.Statistics)
+	default:
+		p.Search, err = o.Run(ctx, t.index, t.source)
+	}
+	return err
+}
+
+func (o searchOperation) reply(_ context.Context, j *job, parts []*part) (Reply, error) {
+	result := parts[0].Search
+	if j.partial {
+		results := make([]*ftsearch.Result, len(parts))
+		for i, p := range parts {
+			results[i] = p.Search
+		}
+		result = o.Merge(results)
+	}
+	return func(w *resp.Writer) error {
+		o.Write(w, result)
+		return nil
+	}, nil
+}
+
+// tagsOperation is FT.TAGVALS.
+type tagsOperation struct {
+	unscored
+	field int
+}
+
+func parseTagValues(def *schema.Definition, name string) (operation, error) {
+	switch i := def.Field(name); {
+	case i < 0:
+		return nil, resp.Error("No such field")
+	case def.Fields[i].Type != schema.Tag:
+		return nil, resp.Error("Not a tag field")
+	default:
+		return tagsOperation{field: i}, nil
+	}
+}
+
+func (o tagsOperation) run(_ context.Context, t *target, p *part) error {
+	p.Tags = t.index.TagValues(o.field)
+	return nil
+}
+
+func (tagsOperation) reply(_ context.Context, _ *job, parts []*part) (Reply, error) {
+	var tags []string
+	for _, p := range parts {
+		tags = append(tags, p.Tags...)
+	}
+	slices.Sort(tags)
+	tags = slices.Compact(tags)
+	return func(w *resp.Writer) error {
+		w.Set(len(tags))
+		for _, tag := range tags {
+			w.BulkString(tag)
+		}
+		return nil
+	}, nil
+}
+
+// explainOperation is FT.EXPLAIN, or with lines FT.EXPLAINCLI.
+type explainOperation struct {
+	unscored
+	text  string
+	lines bool
+}
+
+func (explainOperation) needsIndex() bool                          { return false }
+func (explainOperation) run(context.Context, *target, *part) error { return nil }
+
+func (o explainOperation) reply(context.Context, *job, []*part) (Reply, error) {
+	return func(w *resp.Writer) error {
+		if !o.lines {
+			w.BulkString(o.text)
+			return nil
+		}
+		lines := strings.Split(o.text, "\n")
+		w.Array(len(lines))
+		for _, line := range lines {
+			w.BulkString(line)
+		}
+		return nil
+	}, nil
+}

@@ -1,0 +1,247 @@
+// Package search keeps a node's search indexes current, and answers the FT.* commands that read them.
+//
+// Index definitions are replicated, but each node derives its own indexes from its keyspace. A query runs on a view of
+// the keyspace with which its index agrees exactly, so it is as consistent as any other read. The package knows nothing
+// of connections or Raft: the caller runs the read barrier. See DESIGN.md.
+package search
+
+import (
+	"context"
+	"log/slog"
+	"math"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/keyring"
+	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+)
+
+// cores is read at startup, because package maxprocs lowers GOMAXPROCS while the node is idle.
+var cores = runtime.GOMAXPROCS(0)
+
+// Cluster is what the Engine needs from the node.
+type Cluster interface {
+	// FollowerBarrier waits until this node has applied everything acknowledged before the call, and returns the
+	// leader's clock.
+	FollowerBarrier(ctx context.Context) (now int64, err error)
+	// Tick waits until log time has reached now.
+	Tick(ctx context.Context, now int64) error
+	Local() api.Local
+}
+
+// Config connects an Engine to its node.
+type Config struct {
+	Machine *fsm.Machine
+	Cluster Cluster
+	Groups  api.Groups // nil if the cluster cannot be sharded
+	// SyncHome waits until this node's group has the home group's definitions.
+	SyncHome func(context.Context) error
+
+	Dir  string           // for saved graphs; "" disables them
+	Keys *keyring.Keyring // encrypts them; nil means plaintext
+
+	// MemoryLimit returns the most that all indexes together may take, and Room how much more a new index may take.
+	// Both must be cheap. nil means no limit.
+	MemoryLimit, Room func() int64
+
+	// Go runs background work, which ends when Stopping is done. It reports false once the node is stopping.
+	Go       func(func()) bool
+	Stopping context.Context
+	Log      *slog.Logger
+}
+
+// An Engine holds the indexes of one node. It is safe for concurrent use, and runs no goroutine while there are none.
+type Engine struct {
+	Config
+	table    atomic.Pointer[table]
+	adopting sync.Mutex    // serializes changes to table
+	workers  chan struct{} // a semaphore for background work, which leaves a core to Raft and the clients
+	bytes    atomic.Int64  // of all indexes
+	files    graphFiles
+	replayed atomic.Bool // a read barrier has succeeded
+}
+
+// New returns an Engine that follows cfg.Machine.
+func New(cfg Config) *Engine {
+	e := &Engine{Config: cfg, workers: make(chan struct{}, max(cores-1, 1))}
+	if cfg.MemoryLimit == nil {
+		unlimited := func() int64 { return math.MaxInt64 }
+		e.MemoryLimit, e.Room = unlimited, unlimited
+	}
+	e.files = graphFiles{dir: cfg.Dir, keys: cfg.Keys, log: cfg.Log, diskFull: func() bool { return cfg.Cluster.Local().Disk.Low }}
+	e.table.Store(newTable(nil, nil))
+	if cfg.Dir != "" && len(e.files.list()) > 0 {
+		e.files.rekey()
+		e.Go(e.pruneFiles)
+	}
+	e.serveGroups()
+	cfg.Machine.OnShards(func(_, _ *shard.State) {
+		for _, x := range e.table.Load().byName {
+			notify(x.wake)
+		}
+	})
+	cfg.Machine.OnCatalog(func() { e.Go(func() { e.current() }) })
+	return e
+}
+
+// current returns the table of the latest catalog.
+func (e *Engine) current() *table {
+	if t := e.table.Load(); t.catalog == e.Machine.Catalog() {
+		return t
+	}
+	e.adopting.Lock()
+	defer e.adopting.Unlock()
+	old, catalog := e.table.Load(), e.Machine.Catalog()
+	if old.catalog == catalog {
+		return old
+	}
+	indexers := make(map[string]*indexer)
+	for _, def := range catalog.List() {
+		if x := old.byName[def.Name]; x != nil && x.def.Revision == def.Revision {
+			indexers[def.Name] = x
+		} else {
+			indexers[def.Name] = newIndexer(e, def)
+		}
+	}
+	next := newTable(catalog, indexers)
+	e.replace(old, next)
+	return next
+}
+
+// replace stops the indexers that only old has, and starts those that only next has.
+func (e *Engine) replace(old, next *table) {
+	hadGraphs := false
+	for name, x := range old.byName {
+		if next.byName[name] != x {
+			x.dropped.Store(true)
+			x.stop()
+			hadGraphs = hadGraphs || hasGraphs(x.def)
+		}
+	}
+	if len(old.byName) == 0 && len(next.byName) > 0 { // before any view of the new indexers
+		e.Machine.SetWatcher(watcher{e})
+	}
+	e.table.Store(next)
+	if len(old.byName) > 0 && len(next.byName) == 0 {
+		e.Machine.SetWatcher(nil)
+	}
+	for name, x := range next.byName {
+		if old.byName[name] != x {
+			e.start(x, old.byName[name])
+		}
+	}
+	if hadGraphs && e.Dir != "" {
+		e.Go(e.pruneFiles)
+	}
+}
+
+// start runs x in the background. previous is the stopped indexer of the same name, or nil.
+func (e *Engine) start(x, previous *indexer) {
+	ctx, stop := context.WithCancel(e.Stopping)
+	x.stop = stop
+	var saved <-chan struct{}
+	if previous != nil {
+		saved = previous.stopped
+	}
+	e.Go(func() {
+		defer close(x.stopped)
+		var wg sync.WaitGroup
+		wg.Go(func() { x.work(ctx) })
+		if saved != nil {
+			<-saved
+		}
+		if hasVectors(x.def) {
+			x.maintainGraphs(ctx)
+		}
+		if wg.Wait(); x.dropped.Load() {
+			x.discard()
+		}
+	})
+}
+
+// onWorker runs a short piece of background work, unless ctx is done first.
+func (e *Engine) onWorker(ctx context.Context, work func()) {
+	if ctx.Err() != nil {
+		return
+	}
+	select {
+	case e.workers <- struct{}{}:
+		defer func() { <-e.workers }()
+		maxprocs.WillBlock() // so that the work does not hold the only P
+		work()
+	case <-ctx.Done():
+	}
+}
+
+// awaitReplay waits until the node has caught up with its cluster for the first time, and reports whether it has.
+func (e *Engine) awaitReplay(ctx context.Context) bool {
+	const retryInterval = 100 * time.Millisecond
+	for ctx.Err() == nil && !e.replayed.Load() {
+		if _, err := e.Cluster.FollowerBarrier(ctx); err == nil {
+			e.replayed.Store(true)
+		} else {
+			sleep.For(ctx, retryInterval)
+		}
+	}
+	return e.replayed.Load()
+}
+
+// pruneFiles removes the graphs of dropped indexes.
+func (e *Engine) pruneFiles() {
+	if len(e.files.list()) == 0 || !e.awaitReplay(e.Stopping) { // the rest of the log may create an index again
+		return
+	}
+	e.files.prune(func() (names []string) {
+		for _, def := range e.Machine.Catalog().List() {
+			if hasGraphs(def) {
+				names = append(names, def.Name)
+			}
+		}
+		return names
+	})
+}
+
+// Bytes returns the memory that all indexes take.
+func (e *Engine) Bytes() int64 { return e.bytes.Load() }
+
+// Totals sums up the indexes of this node. Its figures may lag behind the keyspace.
+type Totals struct {
+	Indexes   int64
+	Documents int64
+	Bytes     int64
+	Building  int64   // indexes whose queries must wait
+	Progress  float64 // of the slowest build, from 0 to 1
+	Pending   int64   // keys that are known to await indexing
+	Unlinked  int64   // vectors that queries find by scanning
+	Rejected  int64   // keys whose values cannot be indexed
+	Failed    int64
+	Failure   string // why one of the failed indexes is unusable
+}
+
+// Totals does not wait for Apply or for queries.
+func (e *Engine) Totals() Totals {
+	t := Totals{Bytes: e.Bytes(), Progress: 1}
+	for _, x := range e.table.Load().byName {
+		t.Indexes++
+		if f := x.failure.Load(); f != nil {
+			t.Failed, t.Failure = t.Failed+1, max(t.Failure, f.reason)
+			continue
+		}
+		t.Documents += x.documents.Load()
+		t.Rejected += x.documentFailures.Load()
+		t.Pending += x.pending.Load()
+		if b := x.build.Load(); b != nil {
+			t.Unlinked += int64(b.index.Backlog())
+		}
+		if x.walking.Load() {
+			t.Building, t.Progress = t.Building+1, min(t.Progress, math.Float64frombits(x.progress.Load()))
+		}
+	}
+	return t
+}
