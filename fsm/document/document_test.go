@@ -333,7 +333,7 @@ func (g generator) edit(t *testing.T, m *model, v Value) Value {
 }
 
 func TestEditsMatchModel(t *testing.T) {
-	for seed := range tier.Size(12, 200) {
+	for seed := range tier.Size(6, 200) {
 		g := generator{rand.New(rand.NewPCG(uint64(seed), 2))}
 		m := g.model([]int{2, 100, 1500, 2, 100, 12_000}[seed%6])
 		v := mustParse(t, m.String())

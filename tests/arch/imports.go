@@ -227,6 +227,7 @@ var rules = []rule{
 	{"tests/support/peer", []string{"fsm", "fsm/entry", "fsm/system", "resp", "resp/spec"}},
 	{"tests/compat", []string{"tests/**", "fsm/entry", "fsm/rdb", "fsm/system", "resp", "resp/spec"}},
 	{"tests/regions", []string{"tests/**", "resp"}},
+	{"tests/compat/documents", []string{"tests/**", "resp"}},
 	{"tests/compat/forward", []string{"tests/**", "resp"}},
 	{"tests/support/keys", []string{"cluster/keyring"}},
 	{"tests/support/overrides", []string{"fsm/system"}},
