@@ -63,8 +63,8 @@ func TestNewerCommandInfo(t *testing.T) {
 	}
 }
 
-// newer reports whether c was added after Redis 7.0.
-func newer(c command.Command) bool { return c.Since > "7.1" }
+// newer reports whether c was added after Redis 7.0, or is in a module there.
+func newer(c command.Command) bool { return c.Since > "7.1" || c.Group.Module() != "" }
 
 func cutSubcommands(info string) string {
 	end := strings.Index(info[len("*1\r\n*10\r\n"):], "\r\n*10\r\n") + len("*1\r\n*10\r\n")

@@ -12,9 +12,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/types"
+	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
@@ -278,7 +280,9 @@ func recordAll(t *testing.T, file string) {
 // TestNotificationsOfEveryWrite checks that the recordings cover every write command.
 func TestNotificationsOfEveryWrite(t *testing.T) {
 	missing := map[string]bool{}
-	for _, c := range declared(All(types.Table())) {
+	// The reference servers have no modules, so those types test their own notifications.
+	core := slices.DeleteFunc(All(types.Table()), func(c command.Command) bool { return c.Group.Module() != "" && c.Group != spec.Search })
+	for _, c := range declared(core) {
 		if strings.Contains(c.since, "write") {
 			missing[c.name] = true
 		}

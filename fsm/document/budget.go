@@ -50,7 +50,7 @@ func (v Value) EditSteps() int {
 // ScanSteps returns the price of starting an iteration over the children.
 func (v Value) ScanSteps() int {
 	if v.tree != nil && v.tree.layout == indexedMembers {
-		return 8 + sortSteps(v.Len())
+		return 8 + 4*v.Len()
 	}
 	return 1
 }

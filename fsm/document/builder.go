@@ -63,7 +63,7 @@ func (b *builder) close(m mark, tag byte, count int) {
 	} else if b.budget.Spend(2 * sortSteps(count)); fits {
 		v = packedObject(body, sortMembers(body, count))
 	} else {
-		v = objectTree(body, sortMembers(body, count), count)
+		v = objectTree(body, sortMembers(body, count))
 	}
 	b.data, b.refs = b.data[:m.at], b.refs[:m.ref]
 	b.add(v)
@@ -103,7 +103,7 @@ func arrayTree(body run) Value {
 	for len(body.data) > 0 {
 		w.add(entry{value: body.take()})
 	}
-	return w.finish(0)
+	return w.finish()
 }
 
 // member locates an entry in a run of packedMembers.
@@ -133,14 +133,14 @@ func sortMembers(body run, count int) []member {
 	return distinct
 }
 
-func objectTree(body run, sorted []member, nextOrdinal int) Value {
+func objectTree(body run, sorted []member) Value {
 	w := newLeafWriter(indexedMembers)
 	for _, m := range sorted {
 		e := m.in(body).takeEntry(packedMembers)
 		e.ordinal = uint64(m.ordinal)
 		w.add(e)
 	}
-	return w.finish(uint64(nextOrdinal))
+	return w.finish()
 }
 
 func packedObject(body run, members []member) Value {

@@ -316,7 +316,9 @@ func (g generator) edit(t *testing.T, m *model, v Value) Value {
 		case from < n && g.IntN(2) == 0:
 			for i := g.IntN(40); i >= 0 && from < len(m.names); i-- {
 				c = c.Without([]byte(m.names[from]))
-				m.names, m.children = slices.Delete(m.names, from, from+1), slices.Delete(m.children, from, from+1)
+				last := len(m.names) - 1
+				m.names[from], m.children[from] = m.names[last], m.children[last]
+				m.names, m.children = m.names[:last], m.children[:last]
 			}
 			return c, true
 		case from < n && g.IntN(2) == 0:
@@ -372,7 +374,7 @@ func TestEditsAreLocal(t *testing.T) {
 		after, _ := v.Member([]byte(c.member))
 		shared := leavesOf(before.tree)
 		fresh := slices.DeleteFunc(leavesOf(after.tree), func(leaf *node) bool { return slices.Contains(shared, leaf) })
-		if _, size := patched(t, copied, base, v); size > 100 || len(fresh) > 4 {
+		if _, size := patched(t, copied, base, v); size > 100 || len(fresh) > 5 {
 			t.Errorf("an edit of the %s copies %d leaves, and moves as %d bytes", c.member, len(fresh), size)
 		}
 	}

@@ -53,7 +53,9 @@ func (v Value) With(name []byte, value Value) Value {
 	}
 	e.name = NewString(name)
 	if v.tree != nil {
-		e.ordinal = v.tree.nextOrdinal
+		if v.Len() > 0 {
+			e.ordinal = v.tree.root.last + 1
+		}
 		return v.tree.splice(rank, rank, e)
 	}
 	if result, fits := v.splicePacked(rank, rank, e); fits {
@@ -62,11 +64,25 @@ func (v Value) With(name []byte, value Value) Value {
 	return v.toTree().With(name, value)
 }
 
-// Without returns an Object without the named member.
+// Without returns an Object without the named member. As in Redis, the last member takes its place.
 func (v Value) Without(name []byte) Value {
-	if rank, _, exists := v.find(name); exists {
+	rank, e, exists := v.find(name)
+	switch {
+	case !exists:
+		return v
+	case v.tree != nil:
+		if lastRank, last := v.tree.lastMember(); lastRank != rank {
+			last.ordinal = e.ordinal
+			v = v.replace(lastRank, last)
+		}
 		return v.splice(rank, rank+1)
 	}
+	n, r := v.Len(), v.body()
+	if v = v.splice(n-1, n); rank == n-1 {
+		return v
+	}
+	r.skipEntries(packedMembers, n-1)
+	v, _ = v.splicePacked(rank, rank+1, r.takeEntry(packedMembers)) // fits, because it is smaller than before
 	return v
 }
 
@@ -79,7 +95,7 @@ func (v Value) Splice(from, to int, values ...Value) Value {
 	return v.splice(from, to, add...)
 }
 
-// replace gives the entry with the given rank a new value.
+// replace overwrites the entry with the given rank, and keeps its name.
 func (v Value) replace(rank int, e entry) Value {
 	if v.tree != nil || v.Kind() == Array {
 		return v.splice(rank, rank+1, e)
@@ -126,7 +142,7 @@ func (v Value) toTree() Value {
 	if v.Kind() == Array {
 		return arrayTree(v.body())
 	}
-	return objectTree(v.body(), sortMembers(v.body(), v.Len()), v.Len())
+	return objectTree(v.body(), sortMembers(v.body(), v.Len()))
 }
 
 // Merge returns the result of applying a JSON merge patch (RFC 7396) to v. It is incomplete if b runs out.

@@ -45,7 +45,7 @@ func AppendFloats[F float32 | float64](dst []F, v Value) (_ []F, ok bool) {
 	return dst, v.Kind() == Array
 }
 
-// Members yields the names and values of an Object in insertion order, and nothing for other kinds.
+// Members yields the names and values of an Object in order, and nothing for other kinds.
 func (v Value) Members() iter.Seq2[[]byte, Value] {
 	return func(yield func([]byte, Value) bool) { v.eachMember(yield) }
 }
@@ -57,7 +57,7 @@ func (v Value) eachMember(yield func([]byte, Value) bool) {
 		for r := v.body(); len(r.data) > 0 && yield(textOf(r.take().data), r.take()); {
 		}
 	default:
-		for _, p := range v.tree.insertionOrder() {
+		for _, p := range v.tree.membersInOrder() {
 			if e := p.entry(); !yield(textOf(e.name.data), e.value) {
 				return
 			}
@@ -77,7 +77,7 @@ func (p position) entry() entry {
 	return r.takeEntry(indexedMembers)
 }
 
-func (t *tree) insertionOrder() []position {
+func (t *tree) membersInOrder() []position {
 	all := make([]position, 0, t.root.count)
 	t.root.eachLeaf(0, func(leaf *node, _ int) bool {
 		for r := leaf.run; len(r.data) > 0; r.skip(2) {
@@ -86,6 +86,11 @@ func (t *tree) insertionOrder() []position {
 		}
 		return true
 	})
+	for i := range all { // ordinals rarely have gaps, so this leaves little to sort
+		for j := all[i].ordinal; j < uint64(len(all)) && all[j].ordinal != j; j = all[i].ordinal {
+			all[i], all[j] = all[j], all[i]
+		}
+	}
 	slices.SortFunc(all, func(a, b position) int {
 		if a.ordinal == b.ordinal { // loaders do not check that ordinals are unique
 			return compareNames(a.entry(), b.entry())

@@ -10,13 +10,13 @@ type layout uint8
 
 const (
 	elements       layout = iota // a value
-	packedMembers                // a name and a value, in insertion order
+	packedMembers                // a name and a value
 	indexedMembers               // a uvarint ordinal, a name and a value, sorted by name
 )
 
 // entry is an element or a member.
 type entry struct {
-	ordinal     uint64 // ascends in insertion order
+	ordinal     uint64 // ascends in the order that clients see
 	name, value Value
 }
 

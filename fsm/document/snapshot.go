@@ -11,15 +11,12 @@ import (
 
 // The snapshot form of a value is its packed form, or for a tree:
 //
-//	tagArrayTree                 (value)...               tagEndTree
-//	tagObjectTree  nextOrdinal   (name ordinal value)...  tagEndTree
+//	tagArrayTree   (value)...               tagEndTree
+//	tagObjectTree  (name ordinal value)...  tagEndTree
 //
 // Members are sorted by name, so loading needs no sort. A part may end after any tree's start, entry or end.
 
-const (
-	minPartSize = 16 << 10
-	maxOrdinal  = 1 << 62
-)
+const minPartSize = 16 << 10
 
 var errInvalid = errors.New("invalid JSON document")
 
@@ -80,7 +77,7 @@ func appendStart(b []byte, v Value) []byte {
 	case v.tree.layout == elements:
 		return append(b, tagArrayTree)
 	}
-	return binary.AppendUvarint(append(b, tagObjectTree), v.tree.nextOrdinal)
+	return append(b, tagObjectTree)
 }
 
 // readEntry is the inverse of appendKey and appendStart, for untrusted input. The entry is inside depth
@@ -88,7 +85,7 @@ func appendStart(b []byte, v Value) []byte {
 func readEntry(c *wire.Cursor, l layout, depth int) (e entry) {
 	if l == indexedMembers {
 		e.name, e.ordinal = readPacked(c, depth), c.Uvarint()
-		c.Require(c.Err() == nil && e.name.Kind() == String && e.ordinal < maxOrdinal)
+		c.Require(c.Err() == nil && e.name.Kind() == String)
 	}
 	if c.Len() == 0 || c.Rest()[0] != tagArrayTree && c.Rest()[0] != tagObjectTree {
 		e.value = readPacked(c, depth)
@@ -96,9 +93,9 @@ func readEntry(c *wire.Cursor, l layout, depth int) (e entry) {
 	}
 	t := emptyTree(elements)
 	if c.Byte() == tagObjectTree {
-		t.layout, t.nextOrdinal = indexedMembers, c.Uvarint()
+		t.layout = indexedMembers
 	}
-	c.Require(depth < MaxDepth && t.nextOrdinal <= maxOrdinal)
+	c.Require(depth < MaxDepth)
 	e.value.tree = t
 	return e
 }
@@ -176,7 +173,6 @@ type Loader struct {
 // openTree is a tree whose end has not been read.
 type openTree struct {
 	leafWriter
-	nextOrdinal uint64
 	// last is the latest entry, if started. Its name is a copy, and its value is not set.
 	last    entry
 	started bool
@@ -188,7 +184,7 @@ func (l *Loader) Add(part []byte) error {
 	for c.Len() > 0 {
 		if last := len(l.open) - 1; last >= 0 && c.Rest()[0] == tagEndTree {
 			c.Byte()
-			v := l.open[last].finish(l.open[last].nextOrdinal)
+			v := l.open[last].finish()
 			l.open[last], l.open = openTree{}, l.open[:last]
 			l.store(v)
 		} else if l.done || !l.addEntry(&c) {
@@ -208,14 +204,14 @@ func (l *Loader) addEntry(c *wire.Cursor) bool {
 		return false
 	}
 	if parent.layout == indexedMembers {
-		if e.ordinal >= parent.nextOrdinal || parent.started && compareNames(parent.last, e) >= 0 {
+		if parent.started && compareNames(parent.last, e) >= 0 {
 			return false
 		}
 		parent.last.ordinal, parent.started = e.ordinal, true
 		parent.last.name.data = bigcopy.Append(parent.last.name.data[:0], e.name.data)
 	}
 	if t := e.value.tree; t != nil {
-		l.open = append(l.open, openTree{leafWriter: newLeafWriter(t.layout), nextOrdinal: t.nextOrdinal})
+		l.open = append(l.open, openTree{leafWriter: newLeafWriter(t.layout)})
 	} else {
 		l.store(e.value)
 	}

@@ -8,9 +8,8 @@ import (
 // tree is a container that has outgrown its buffer: an immutable B-tree whose nodes count their entries. The
 // boundaries of its nodes differ between replicas, so nothing that clients can observe may depend on them.
 type tree struct {
-	root        *node
-	layout      layout // elements or indexedMembers
-	nextOrdinal uint64 // above the ordinal of every member
+	root   *node
+	layout layout // elements or indexedMembers
 }
 
 // node is a leaf, which has a run, or an inner node, which has children. Only a root may be empty.
@@ -18,6 +17,7 @@ type node struct {
 	run
 	children []*node
 	first    []byte // the lowest name below the node
+	last     uint64 // the highest ordinal below the node
 	count    int    // of the entries below the node
 	size     int    // of those entries, with their external values
 }
@@ -39,8 +39,10 @@ func newLeaf(l layout, r run, count int) *node {
 		n.size += referenceOverhead + v.Size()
 	}
 	if l == indexedMembers {
-		r.takeOrdinal()
-		n.first = textOf(r.take().data)
+		n.last, n.first = r.takeOrdinal(), textOf(r.take().data)
+		for r.skip(1); len(r.data) > 0; r.skip(2) {
+			n.last = max(n.last, r.takeOrdinal())
+		}
 	}
 	return n
 }
@@ -48,7 +50,7 @@ func newLeaf(l layout, r run, count int) *node {
 func newInner(children []*node) *node {
 	n := &node{children: children, first: children[0].first}
 	for _, c := range children {
-		n.count, n.size = n.count+c.count, n.size+c.size
+		n.count, n.size, n.last = n.count+c.count, n.size+c.size, max(n.last, c.last)
 	}
 	return n
 }
@@ -121,6 +123,23 @@ func (t *tree) find(name []byte) (rank int, e entry, ok bool) {
 	return rank, entry{}, false
 }
 
+// lastMember returns the member that is last in order, and its rank. The tree must not be empty.
+func (t *tree) lastMember() (rank int, e entry) {
+	n := t.root
+	for n.children != nil {
+		i := 0
+		for ; n.children[i].last != n.last; i++ {
+			rank += n.children[i].count
+		}
+		n = n.children[i]
+	}
+	for r := n.run; ; rank++ {
+		if e = r.takeEntry(indexedMembers); e.ordinal == n.last {
+			return rank, e
+		}
+	}
+}
+
 // eachLeaf calls yield with the leaves that hold the entries from the given rank on, and with the number of
 // entries to skip in each. It reports whether yield always returned true.
 func (n *node) eachLeaf(from int, yield func(leaf *node, skip int) bool) bool {
@@ -145,13 +164,11 @@ type splice struct {
 }
 
 func (t *tree) splice(from, to int, add ...entry) Value {
-	s, next := splice{layout: t.layout, from: from, to: to, count: len(add)}, t.nextOrdinal
+	s := splice{layout: t.layout, from: from, to: to, count: len(add)}
 	for _, e := range add {
-		if s.add.addEntry(t.layout, e); t.layout == indexedMembers {
-			next = max(next, e.ordinal+1)
-		}
+		s.add.addEntry(t.layout, e)
 	}
-	return Value{tree: &tree{rootOf(s.apply(nil, t.root)), t.layout, next}}
+	return Value{tree: &tree{rootOf(s.apply(nil, t.root)), t.layout}}
 }
 
 // apply appends the nodes that replace n to out.
@@ -239,6 +256,6 @@ func (w *leafWriter) flush() []*node {
 	return w.leaves
 }
 
-func (w *leafWriter) finish(nextOrdinal uint64) Value {
-	return Value{tree: &tree{rootOf(w.flush()), w.layout, nextOrdinal}}
+func (w *leafWriter) finish() Value {
+	return Value{tree: &tree{rootOf(w.flush()), w.layout}}
 }

@@ -56,7 +56,7 @@ func cmdDel(c *write) error {
 func (c *write) remove(d *draft, at []document.Step) error {
 	last := at[len(at)-1]
 	_, err := c.update(d, at[:len(at)-1], func(parent document.Value) (document.Value, bool) {
-		if c.budget.Spend(parent.EditSteps() + command.HashSteps(last.Name)); last.Index < 0 {
+		if c.budget.Spend(2*parent.EditSteps() + command.HashSteps(last.Name)); last.Index < 0 {
 			return parent.Without(last.Name), true
 		}
 		return parent.Splice(last.Index, last.Index+1), true

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/document/jsonpath"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/decimal"
 )
 
 // write is the state of a running command that changes documents. It builds new roots, and stores them only once
@@ -114,8 +115,19 @@ func (c *write) sortInnermostFirst(matches []match) bool {
 	return true
 }
 
+// compareSteps orders siblings as Redis does, which decides the order of members after several are deleted. It treats
+// a numeric name like an index.
 func compareSteps(a, b document.Step) int {
-	return cmp.Or(cmp.Compare(b.Index, a.Index), bytes.Compare(a.Name, b.Name))
+	return cmp.Or(cmp.Compare(b.Index, a.Index), compareNumbers(a.Name, b.Name), bytes.Compare(a.Name, b.Name))
+}
+
+func compareNumbers(a, b []byte) int {
+	x, aIsNumber := decimal.ParseInt(a)
+	y, bIsNumber := decimal.ParseInt(b)
+	if aIsNumber, bIsNumber = aIsNumber && x >= 0, bIsNumber && y >= 0; aIsNumber && bIsNumber {
+		return cmp.Compare(y, x)
+	}
+	return command.BoolInt(aIsNumber) - command.BoolInt(bIsNumber)
 }
 
 // outermost returns the distinct matches that are not inside another, in the order of sortInnermostFirst.

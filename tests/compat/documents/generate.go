@@ -148,7 +148,11 @@ func (g generator) command(doc string) []string {
 	if commandsFor[kind] == nil || g.IntN(20) == 0 {
 		kind = g.pick("", "array", "object", "string", "float64", "bool")
 	}
-	return g.arguments(g.pick(commandsFor[kind]...), path)
+	name := g.pick(commandsFor[kind]...)
+	if strings.HasSuffix(name, "SET") && (strings.Contains(path, "..") || indefinite(path) && endsWithName.MatchString(path)) {
+		return g.command(doc) // valkey-json corrupts its memory if it assigns to nested matches or to new members of several
+	}
+	return g.arguments(name, path)
 }
 
 func (g generator) arguments(name, path string) []string {

@@ -56,7 +56,7 @@ const (
 
 // add counts an outcome, and prints the first unexplained cases.
 func (t tally) add(outcome string, describe func() string) {
-	const maxPrinted = 25000
+	const maxPrinted = 25
 	if t[outcome]++; outcome == unexplained && t[outcome] <= maxPrinted {
 		fmt.Println(describe())
 	}

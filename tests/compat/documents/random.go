@@ -1,8 +1,10 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"regexp"
 	"strconv"
 	"strings"
@@ -130,6 +132,11 @@ func (s *step) indefinite() bool { return indefinite(s.args[2]) }
 
 func indefinite(path string) bool {
 	return strings.ContainsAny(path, "*?:,") || strings.Contains(path, "..")
+}
+
+func (s *step) sameButForOrder() bool {
+	var a, b any
+	return json.Unmarshal([]byte(s.ours.after), &a) == nil && json.Unmarshal([]byte(s.theirs.after), &b) == nil && reflect.DeepEqual(a, b)
 }
 
 // unchanged reports whether both servers have kept the document.

@@ -49,8 +49,11 @@ var rules = []struct {
 	{"Valkey checks NX and XX before the value", func(s *step) bool {
 		return (s.has("NX") || s.has("XX")) && s.unchanged() && strings.Contains(s.ours.reply.Text(), " at line ")
 	}},
-	{"Valkey also adds members through a wildcard", func(s *step) bool {
-		return s.is("SET", "MSET") && s.indefinite() && endsWithName.MatchString(s.args[2])
+	{"Redis moves the last member into the place of a deleted member", func(s *step) bool {
+		return s.is("DEL", "FORGET") && s.ours.reply.Int == s.theirs.reply.Int && s.sameButForOrder()
+	}},
+	{"Redis pops from inner arrays first", func(s *step) bool {
+		return s.is("ARRPOP") && strings.Contains(s.args[2], "..") && same(s.ours.after, s.theirs.after)
 	}},
 	{"Valkey's JSON.ARRTRIM does not count from the end", func(s *step) bool {
 		return s.is("ARRTRIM") && (s.args[3][0] == '-' || s.args[4][0] == '-')
@@ -67,13 +70,13 @@ var rules = []struct {
 		return s.is("ARRINSERT") && s.ours.reply.Text() == string(resp.ErrJSONIndexBounds) && (s.theirs.failed() ||
 			slices.ContainsFunc(s.query("JSON.ARRLEN", s.jsonPath()), func(n resp.Value) bool { return n.Kind == resp.KindInt && n.Int == 0 }))
 	}},
-	{"Valkey also counts and edits matches inside deleted or replaced matches", func(s *step) bool {
-		return strings.Contains(s.args[2], "..") && (s.is("SET", "MSET") || s.is("DEL", "FORGET", "CLEAR") && s.ours.reply.Int < s.theirs.reply.Int)
+	{"Valkey also counts matches inside deleted matches", func(s *step) bool {
+		return strings.Contains(s.args[2], "..") && s.is("DEL", "FORGET", "CLEAR") && s.ours.reply.Int < s.theirs.reply.Int
 	}},
 	{"Valkey loses matches if a path continues after a union", func(s *step) bool { return continuedUnion.MatchString(s.args[2]) }},
-	{"Valkey loses matches if it filters several arrays", func(s *step) bool {
+	{"Valkey loses matches if it filters the matches of a wildcard or slice", func(s *step) bool {
 		before, _, ok := strings.Cut(s.jsonPath(), "[?")
-		return ok && len(s.query("JSON.TYPE", before)) > 1
+		return ok && indefinite(before)
 	}},
 	{"Valkey orders matches by the side of || that holds", func(s *step) bool {
 		return strings.Contains(s.args[2], "||") && same(s.ours.after, s.theirs.after) && len(s.query("JSON.TYPE", s.args[2])) > 1
