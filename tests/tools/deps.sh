@@ -126,12 +126,12 @@ integration) integration ;;
 nightly)
 	integration
 	packaging
-	debian linux-perf
+	debian g++ libhnswlib-dev linux-perf
 	;;
 bench)
 	redis
 	servers redis-server=8.8.0 valkey-server=9.1.0
-	debian gcc libc6-dev linux-perf strace
+	debian g++ gcc libc6-dev libhnswlib-dev linux-perf strace
 	unpack etcd etcd-server usr/bin/etcd
 	;;
 release)

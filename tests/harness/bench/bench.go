@@ -78,6 +78,7 @@ var parts = []part{
 	{"disks", "the main loads on all systems, with per-request costs, for each fsync delay", ownServers, (*runner).disks},
 	{"idle", "resource usage while idle", ownServers, (*runner).idleUsage},
 	{"density", "resident memory of small hashes, sets, lists, counters and stream entries, compared with Redis 8.8", ownServers, (*runner).density},
+	{"search", "vector search compared with hnswlib and Redis 8.8's vector sets, and selective queries", ownServers, (*runner).search},
 	{"memory", "resident memory per key", largeDataset, (*runner).memory},
 	{"cold", "time to the first write after a full restart", largeDataset, (*runner).cold},
 	{"snapshot", "latency of writes while a snapshot is written", largeDataset, (*runner).snapshot},
@@ -120,7 +121,7 @@ type runner struct {
 // Default numbers of rounds.
 const (
 	defaultRounds = 3
-	defaultTurns  = 7 // for the parts "requests", "deployed", "bulk", "disks", "distance" and "groups"
+	defaultTurns  = 7 // for the parts "requests", "deployed", "bulk", "disks", "distance", "groups" and "search"
 )
 
 // Run runs the selected parts. A failed part is recorded in the results and does not stop the
