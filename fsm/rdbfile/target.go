@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/commands"
@@ -84,27 +83,17 @@ func (t Target) WithoutModules() Target { return Target{t.Target, allModules} }
 // WithModulesOf returns t with the modules of other.
 func (t Target) WithModulesOf(other Target) Target { return Target{t.Target, other.lacks} }
 
-// LackingTypes returns the value types that t cannot hold.
+// LackingTypes returns the value types that t cannot hold. A type belongs to the module of its commands.
 func (t Target) LackingTypes() (lacking backlog.Types) {
-	for i, held := range moduleTypes() {
-		if t.lacks&(1<<i) != 0 {
-			lacking |= held
+	for _, row := range types.Table().Rows() {
+		for i, m := range knownModules {
+			if t.lacks&(1<<i) != 0 && row.Kind == rdb.Module && row.Commands[0].Group.Module() == m.name {
+				lacking = lacking.With(backlog.Type(row.ID))
+			}
 		}
 	}
 	return lacking
 }
-
-// moduleTypes returns the value types of each known module. A type belongs to the module of its commands.
-var moduleTypes = sync.OnceValue(func() (all [len(knownModules)]backlog.Types) {
-	for _, row := range types.Table().Rows() {
-		for i, m := range knownModules {
-			if row.Kind == rdb.Module && row.Commands[0].Group.Module() == m.name {
-				all[i] = all[i].With(backlog.Type(row.ID))
-			}
-		}
-	}
-	return all
-})
 
 // ErrModules means that the target lacks the module of a value type.
 var ErrModules = errors.New("the target lacks a module")
