@@ -61,7 +61,7 @@ type priceRig struct {
 	version uint64
 }
 
-var priceKeys = strings.Fields("string zeros short number hll hash timed list set other ints one zset lex geo stream json")
+var priceKeys = strings.Fields("string zeros short number hll hash timed list set other ints one zset lex geo stream json bloom cuckoo cms topk tdigest")
 
 func newPriceRig(t testing.TB, d priceData, version uint64) *priceRig {
 	p := &priceRig{rig: &rig{t: t}, priceData: d, version: version}
@@ -92,6 +92,20 @@ func (p *priceRig) fill() {
 	p.must(1, strings.Fields("XGROUP CREATE stream g 0"), strings.Fields("XREADGROUP GROUP g c STREAMS stream >"))
 	if p.version >= feature.Documents {
 		p.must(1, []string{"JSON.SET", "json", "$", p.document()})
+	}
+	if p.version >= feature.Probabilistic {
+		p.fillSketches()
+	}
+}
+
+func (p *priceRig) fillSketches() {
+	size := strconv.Itoa(4 * p.members)
+	p.must(1, []string{"BF.RESERVE", "bloom", "0.01", size}, []string{"CF.RESERVE", "cuckoo", size}, []string{"CMS.INITBYDIM", "cms", size, "5"},
+		[]string{"TOPK.RESERVE", "topk", strconv.Itoa(min(p.members, 1000)), size, "5", "0.9"}, []string{"TDIGEST.CREATE", "tdigest"})
+	for i := 1; i <= p.members; i++ {
+		m := p.member(i)
+		p.must(1, []string{"BF.ADD", "bloom", m}, []string{"CF.ADD", "cuckoo", m}, []string{"CMS.INCRBY", "cms", m, "1"},
+			[]string{"TOPK.ADD", "topk", m}, []string{"TDIGEST.ADD", "tdigest", strconv.Itoa(i * 7919 % 10007)})
 	}
 }
 
@@ -175,6 +189,8 @@ func (p *priceRig) expand(word string) (args []string) {
 		return each(func(i int) []string { return []string{p.member(i)} })
 	case "$pairs":
 		return each(func(i int) []string { return []string{p.member(i), "value"} })
+	case "$counted":
+		return each(func(i int) []string { return []string{p.member(i), "1"} })
 	case "$scored":
 		return each(func(i int) []string { return []string{strconv.Itoa(i), p.member(i)} })
 	case "$rescored":

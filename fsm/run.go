@@ -211,6 +211,14 @@ func (a *applier) WorkingMemory() int64 {
 	return a.budget.WorkingMemory(a.unit.Open())
 }
 
+// MaxGrowth implements workmem.Limit.
+func (a *applier) MaxGrowth() int64 {
+	if !a.budget.HasCeiling() || a.step != nil {
+		return math.MaxInt64
+	}
+	return a.budget.GrowthLeft()
+}
+
 // noteRollback marks the client's command, which may be a prefix of the one that hit a limit. w receives
 // its reply.
 func (a *applier) noteRollback(w *resp.Writer) {

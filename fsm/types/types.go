@@ -5,12 +5,17 @@ package types
 
 import (
 	"github.com/raftkv/raftkv/fsm/datatype"
+	"github.com/raftkv/raftkv/fsm/types/bloom"
+	"github.com/raftkv/raftkv/fsm/types/cms"
+	"github.com/raftkv/raftkv/fsm/types/cuckoo"
 	"github.com/raftkv/raftkv/fsm/types/hash"
 	"github.com/raftkv/raftkv/fsm/types/json"
 	"github.com/raftkv/raftkv/fsm/types/list"
 	"github.com/raftkv/raftkv/fsm/types/set"
 	"github.com/raftkv/raftkv/fsm/types/str"
 	"github.com/raftkv/raftkv/fsm/types/stream"
+	"github.com/raftkv/raftkv/fsm/types/tdigest"
+	"github.com/raftkv/raftkv/fsm/types/topk"
 	"github.com/raftkv/raftkv/fsm/types/zset"
 )
 
@@ -25,4 +30,9 @@ var table = datatype.NewTable(
 	zset.Type(),
 	stream.Type(),
 	json.Type(),
+	bloom.Type(),
+	cuckoo.Type(),
+	cms.Type(),
+	topk.Type(),
+	tdigest.Type(),
 )

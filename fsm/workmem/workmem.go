@@ -26,6 +26,8 @@ type Limit interface {
 	// WorkingMemory returns the bytes that the running command may use. The result must be identical
 	// on all replicas.
 	WorkingMemory() int64
+	// MaxGrowth returns the bytes that maxmemory lets the running command add to the keyspace, under the same rule.
+	MaxGrowth() int64
 }
 
 // A Meter follows one command at a time. A nil Meter grants everything.
@@ -56,6 +58,12 @@ func (m *Meter) Reserve(n int) bool {
 	}
 	m.used += int64(n)
 	return m.used+m.replies <= Ordinary || m.check(int64(n))
+}
+
+// MayGrow reports whether the command may add n bytes to the keyspace. It is for a command that cannot predict its
+// growth, and must then revert its writes.
+func (m *Meter) MayGrow(n int) bool {
+	return m == nil || m.Limit == nil || int64(n) <= m.Limit.MaxGrowth()
 }
 
 // Release undoes a Reserve, for memory that the command no longer references.

@@ -9,6 +9,7 @@ import (
 // structures lists the packages that each implement one data structure or algorithm.
 var structures = []string{
 	"fsm/internal/pack", "fsm/internal/cfloat", "fsm/internal/hll", "fsm/internal/geo", "fsm/internal/bits", "fsm/glob", "fsm/internal/prng",
+	"fsm/internal/murmur", "fsm/internal/paged",
 }
 
 // machineParts lists the packages that every part of the state machine may import.
@@ -65,6 +66,8 @@ var rules = []rule{
 	{"fsm/backlog", []string{"resp"}},
 	{"fsm/keyspace", with(structures, "fsm/entry", "fsm/internal/dict", "fsm/backlog", "fsm/workmem", "resp")},
 	{"fsm/internal/geo", []string{"fsm/lua/libm"}},
+	{"fsm/internal/hll", []string{"fsm/internal/dict", "fsm/internal/pack", "fsm/internal/murmur"}},
+	{"fsm/internal/sketch", with(handlers, "fsm/internal/dict")},
 	{"fsm/workmem", nil},
 	{"fsm/schema/filter", []string{"fsm/datatype", "fsm/document", "fsm/document/jsonpath", "fsm/keyspace", "fsm/types/hash", "resp"}},
 	{"fsm/schema/expr", []string{"fsm/internal/cfloat", "fsm/internal/geo", "fsm/lua/libm", "resp"}},
@@ -79,8 +82,8 @@ var rules = []rule{
 	{"fsm/types", []string{"fsm/datatype", "fsm/types/*"}},
 	{"fsm/types/zset", with(handlers, "fsm/internal/dict", "fsm/types/set")},
 	{"fsm/types/json", with(handlers, "fsm/internal/dict", "fsm/document", "fsm/document/jsonpath", "fsm/lua/libm")},
-	{"fsm/types/*", with(handlers, "fsm/internal/dict")},
 	{"fsm/commands", with(handlers, "fsm/permission", "fsm/schema/filter", "fsm/script", "fsm/types/hash", "fsm/types/list", "fsm/types/set", "fsm/types/zset")}, // for SORT
+	{"fsm/types/*", with(handlers, "fsm/internal/dict", "fsm/internal/sketch", "fsm/lua/libm")},
 	{"fsm/lua/libm", nil},
 	{"fsm/lua", []string{"fsm/lua/libm", "fsm/lua/syntax"}},
 	{"fsm/lua/syntax", []string{"fsm/lua/libm"}},
@@ -228,6 +231,7 @@ var rules = []rule{
 	{"tests/compat", []string{"tests/**", "fsm/entry", "fsm/rdb", "fsm/system", "resp", "resp/spec"}},
 	{"tests/regions", []string{"tests/**", "resp"}},
 	{"tests/compat/documents", []string{"tests/**", "resp"}},
+	{"tests/compat/sketches", []string{"tests/**"}},
 	{"tests/compat/forward", []string{"tests/**", "resp"}},
 	{"tests/support/keys", []string{"cluster/keyring"}},
 	{"tests/support/overrides", []string{"fsm/system"}},

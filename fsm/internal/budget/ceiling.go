@@ -51,6 +51,9 @@ func (b *Budget) capacityAt(size int64) int64 {
 // HasCeiling reports whether the running work has a limit on its growth.
 func (b *Budget) HasCeiling() bool { return b.ceiling.growth != 0 }
 
+// GrowthLeft returns the bytes that maxmemory lets the running work still add, if HasCeiling is true.
+func (b *Budget) GrowthLeft() int64 { return b.ceiling.growth - b.keys.Bytes() }
+
 // Capacity returns the keyspace size that the members' memory allows the running work, or 0 for no limit.
 func (b *Budget) Capacity() int64 { return b.ceiling.capacity }
 

@@ -1,8 +1,9 @@
 package hll
 
 import (
-	"encoding/binary"
 	"math"
+
+	"github.com/raftkv/raftkv/fsm/internal/murmur"
 )
 
 // estimate computes the cardinality from a histogram of ranks (Ertl, "New cardinality estimation
@@ -54,25 +55,4 @@ func tau(x float64) float64 {
 }
 
 // hash is MurmurHash64A (Appleby) with Redis's seed.
-func hash(b []byte) uint64 {
-	const (
-		seed = 0xadc83b19
-		m    = 0xc6a4a7935bd1e995
-		r    = 47
-	)
-	h := seed ^ uint64(len(b))*m
-	for ; len(b) >= 8; b = b[8:] {
-		k := binary.LittleEndian.Uint64(b) * m
-		k = (k ^ k>>r) * m
-		h = (h ^ k) * m
-	}
-	if len(b) > 0 {
-		var rest uint64
-		for i, c := range b {
-			rest |= uint64(c) << (8 * i)
-		}
-		h = (h ^ rest) * m
-	}
-	h = (h ^ h>>r) * m
-	return h ^ h>>r
-}
+func hash(b []byte) uint64 { return murmur.Sum64(b, 0xadc83b19) }

@@ -36,6 +36,31 @@ var samples = map[string]sample{
 		edits: []string{"ZADD KEY -1N new-N", "ZINCRBY KEY 0.N member-N", "ZREM KEY member-1N"},
 		drain: "ZPOPMIN KEY",
 	},
+	"MBbloom--": {
+		add:   "BF.INSERT KEY CAPACITY 10 ERROR 1e-30 ITEMS item-I",
+		edits: []string{"BF.ADD KEY new-N-N", "BF.MADD KEY a-N b-N c-N"},
+		drain: "BF.ADD KEY item-I",
+	},
+	"MBbloomCF": {
+		add:   "CF.RESERVE KEY 8 BUCKETSIZE 3 EXPANSION 8; CF.ADD KEY item-I",
+		edits: []string{"CF.ADD KEY new-N", "CF.DEL KEY item-1N", "CF.INSERTNX KEY ITEMS a-N b-N c-N", "CF.COMPACT KEY"},
+		drain: "CF.DEL KEY item-I",
+	},
+	"CMSk-TYPE": {
+		add:   "CMS.INITBYDIM KEY 2000 5; CMS.INCRBY KEY item-I I",
+		edits: []string{"CMS.INCRBY KEY item-N 1N new-N 1", "CMS.MERGE KEY 2 KEY KEY WEIGHTS 3 -2"},
+		drain: "CMS.MERGE KEY 1 KEY WEIGHTS 0",
+	},
+	"TopK-TYPE": {
+		add:   "TOPK.RESERVE KEY 30 21 3 0.9; TOPK.ADD KEY item-I",
+		edits: []string{"TOPK.ADD KEY item-N new-N", "TOPK.INCRBY KEY a-longer-item-N 1N"},
+		drain: "TOPK.ADD KEY item-I",
+	},
+	"TDIS-TYPE": {
+		add:   "TDIGEST.CREATE KEY COMPRESSION 20; TDIGEST.ADD KEY I.5",
+		edits: []string{"TDIGEST.ADD KEY N -1N 0.N", "TDIGEST.ADD KEY N.N"},
+		drain: "TDIGEST.RESET KEY",
+	},
 	"ReJSON-RL": {
 		add: `JSON.SET KEY $ {"list":[],"map":{},"text":""} NX; JSON.ARRAPPEND KEY $.list I.5; JSON.SET KEY $.map.field-I [I]`,
 		edits: []string{

@@ -1,0 +1,61 @@
+package rdb
+
+import "slices"
+
+// Parts writes the concatenation of parts as one string. A long string is neither joined nor compressed.
+func (m ModuleWriter) Parts(parts [][]byte) {
+	size := totalLen(parts)
+	if size <= longString {
+		m.Bytes(slices.Concat(parts...))
+		return
+	}
+	if !m.begin(moduleString) || m.w.file == nil && !m.w.reserve(size) {
+		return
+	}
+	m.w.length(uint64(size))
+	for _, part := range parts {
+		if m.w.file != nil {
+			m.w.file.raw(part)
+		} else {
+			m.w.append(part)
+		}
+	}
+}
+
+// UnpackedLen returns the total length that the value's strings claim to have, and the number of its fields, without
+// decompressing anything. It stops at the first invalid field.
+func (v *ModuleValue) UnpackedLen() (bytes, fields int) {
+	r := reader{rest: v.fields}
+	for ; !r.bad && bytes <= partBudget; fields++ {
+		switch r.length() {
+		case moduleSigned, moduleUnsigned:
+			r.length()
+		case moduleFloat:
+			r.take(4)
+		case moduleDouble:
+			r.take(8)
+		case moduleString:
+			bytes += r.skipString()
+		default:
+			return bytes, fields
+		}
+	}
+	return bytes, fields
+}
+
+// skipString skips a string, and returns an upper bound on its length.
+func (r *reader) skipString() int {
+	n, encoded := r.lengthOrEncoding()
+	switch {
+	case !encoded:
+		return len(r.take(n))
+	case n == codeLZF:
+		packed, size := r.length(), r.length()
+		return int(min(size, uint64(len(r.take(packed)))*lzfMaxRatio))
+	case n <= codeInt32:
+		r.take(1 << n)
+		return len("-2147483648")
+	}
+	r.bad = true
+	return 0
+}
