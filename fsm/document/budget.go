@@ -56,6 +56,6 @@ func (v Value) ScanSteps() int {
 }
 
 // PrintSteps returns the price of converting v to text.
-func (v Value) PrintSteps() int { return 2 + v.Size()/3 }
+func (v Value) PrintSteps() int { return 2 + v.Size()*2/5 }
 
 func sortSteps(n int) int { return n * bits.Len(uint(n)) / 2 }

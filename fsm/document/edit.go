@@ -155,7 +155,7 @@ func (v Value) Merge(patch Value, b *Budget) Value {
 	}
 	b.Spend(patch.ScanSteps())
 	for name, value := range patch.Members() {
-		if !b.Spend(v.EditSteps() + len(name)/16) {
+		if !b.Spend(2*v.EditSteps() + len(name)/16) {
 			break
 		}
 		if value.Kind() == Null {

@@ -180,7 +180,7 @@ func floatSteps(f float64, d digitString) int {
 	case d.overflow:
 		return 50
 	}
-	return 2
+	return 12
 }
 
 // roundLast rounds the number at p.data[start:] to p.precision.

@@ -87,15 +87,18 @@ func (p *Printer) Close(bracket byte) {
 }
 
 func (p *Printer) value(v Value) {
-	switch v.Kind() {
-	case Array:
+	switch kind := v.Kind(); {
+	case !v.external() && (kind < Array || len(p.Indent)+len(p.Newline)+len(p.Space) == 0):
+		p.separate()
+		p.buf = appendCompact(p.buf, v.data)
+	case kind == Array:
 		p.Open('[')
 		v.eachElement(0, func(e Value) bool {
 			p.value(e)
 			return p.admit(0)
 		})
 		p.Close(']')
-	case Object:
+	case kind == Object:
 		p.Open('{')
 		v.eachMember(func(name []byte, m Value) bool {
 			p.Name(name)
@@ -103,13 +106,34 @@ func (p *Printer) value(v Value) {
 			return p.admit(0)
 		})
 		p.Close('}')
-	case String:
-		p.separate()
-		p.string(textOf(v.data))
 	default:
 		p.separate()
-		p.buf = appendScalarText(p.buf, v)
+		p.string(textOf(v.data))
 	}
+}
+
+// appendCompact appends the text of a packed value that is not external, and so is short.
+func appendCompact(b, data []byte) []byte {
+	tag := data[0]
+	if tags[tag].kind == String {
+		return append(appendEscaped(append(b, '"'), textOf(data)), '"')
+	}
+	if tag != tagArray && tag != tagObject {
+		return appendScalarText(b, Value{data: data})
+	}
+	punctuation := "[,,]" // the start, what precedes entries at even and odd positions, and the end
+	if tag == tagObject {
+		punctuation = "{,:}"
+	}
+	b = append(b, punctuation[0])
+	for i, body := 0, data[headerSize:]; len(body) > 0; i++ {
+		if i > 0 {
+			b = append(b, punctuation[1+i&1])
+		}
+		n := width(body)
+		b, body = appendCompact(b, body[:n]), body[n:]
+	}
+	return append(b, punctuation[3])
 }
 
 func appendScalarText(b []byte, v Value) []byte {
@@ -127,22 +151,36 @@ func appendScalarText(b []byte, v Value) []byte {
 	return strconv.AppendInt(b, n, 10)
 }
 
+// string writes a string of any length.
 func (p *Printer) string(text []byte) {
-	const hex = "0123456789abcdef"
+	const chunk = 64 << 10
 	p.buf = append(p.buf, '"')
+	for part := range slices.Chunk(text, chunk) {
+		if !p.admit(len(part)) {
+			return
+		}
+		if len(p.buf) > bigcopy.Chunk {
+			p.buf = bigcopy.Grow(p.buf, len(part))
+		}
+		p.buf = appendEscaped(p.buf, part)
+	}
+	p.buf = append(p.buf, '"')
+}
+
+func appendEscaped(b, text []byte) []byte {
+	const hex = "0123456789abcdef"
 	for {
 		n := plainPrefix(text)
-		if p.buf = bigcopy.Append(p.buf, text[:n]); n == len(text) || !p.admit(0) {
-			break
+		if b = append(b, text[:n]...); n == len(text) {
+			return b
 		}
 		if c, i := text[n], strings.IndexByte(escapedChars, text[n]); i >= 0 {
-			p.buf = append(p.buf, '\\', escapeLetters[i])
+			b = append(b, '\\', escapeLetters[i])
 		} else {
-			p.buf = append(p.buf, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
+			b = append(b, '\\', 'u', '0', '0', hex[c>>4], hex[c&15])
 		}
 		text = text[n+1:]
 	}
-	p.buf = append(p.buf, '"')
 }
 
 // separate writes what precedes a name or a value.

@@ -102,6 +102,9 @@ func isNameByte(c byte) bool {
 
 // segments reads what follows '$' or '@'. The first name needs no dot.
 func (p *parser) segments() (list []segment) {
+	if p.nesting == 0 {
+		list = make([]segment, 0, 4)
+	}
 	if c := p.peek(); c == '*' || isNameByte(c) {
 		list = append(list, p.selector())
 	}

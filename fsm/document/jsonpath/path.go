@@ -116,7 +116,7 @@ func (p *Path) Each(doc document.Value, b *document.Budget, yield func(document.
 
 // Locate is like Each, but also passes the location of each match, which is valid only during the call.
 func (p *Path) Locate(doc document.Value, b *document.Budget, yield func(at []document.Step, match document.Value) bool) {
-	w := walker{root: doc, budget: b, tracking: true}
+	w := walker{root: doc, budget: b, tracking: true, at: make([]document.Step, 0, min(len(p.segments), 8))}
 	w.walk(p.segments, doc, func(match document.Value) bool { return yield(w.at, match) })
 }
 

@@ -55,6 +55,7 @@ func cmdDel(c *write) error {
 // remove deletes a value other than the root.
 func (c *write) remove(d *draft, at []document.Step) error {
 	last := at[len(at)-1]
+	c.recordCall(d, at, "JSON.DEL", nil)
 	_, err := c.update(d, at[:len(at)-1], func(parent document.Value) (document.Value, bool) {
 		if c.budget.Spend(2*parent.EditSteps() + command.HashSteps(last.Name)); last.Index < 0 {
 			return parent.Without(last.Name), true
@@ -84,7 +85,13 @@ func cmdClear(c *write) error {
 	n := 0
 	c.unportable = true // Redis 8.8 cannot clear an element of an array of numbers
 	for _, m := range matches {
-		changed, err := c.update(&d, m.at, cleared)
+		changed, err := c.update(&d, m.at, func(v document.Value) (document.Value, bool) {
+			empty, differs := cleared(v)
+			if differs {
+				c.recordSet(&d, m.at, empty)
+			}
+			return empty, differs
+		})
 		if err != nil {
 			return err
 		}

@@ -80,7 +80,7 @@ func (c *write) calculate(op arithmetic, event string) error {
 		invalid = resp.ErrJSONBadNumber
 	}
 	r, err := c.run(c.args[2], operation{
-		accepts: document.Value.IsNumber, mismatch: resp.ErrJSONNoNumber,
+		accepts: document.Value.IsNumber, mismatch: resp.ErrJSONNoNumber, computes: true,
 		apply: func(v document.Value, _ int) (result, error) {
 			if c.budget.Spend(op.steps); invalid != nil {
 				return result{}, invalid

@@ -144,19 +144,17 @@ func (c *write) plan(a *assignment, d *draft, path []byte) error {
 // assign carries out the plan. It skips targets that an earlier change has removed.
 func (c *write) assign(a *assignment, d *draft) (changed bool, err error) {
 	if a.atRoot {
-		d.edited = nil
-	}
-	switch {
-	case a.atRoot && a.merge && d.doc != nil:
-		return true, c.setRoot(d, d.root.Merge(a.value.Value, &c.budget))
-	case a.atRoot:
-		return true, c.setRoot(d, a.value.Value)
+		root := a.value.Value
+		if a.merge && d.doc != nil {
+			root = d.root.Merge(root, &c.budget) // portable, so nothing is recorded
+		}
+		c.recordSet(d, nil, root)
+		return true, c.setRoot(d, root)
 	}
 	for _, target := range a.targets {
-		containers := len(target.at) + command.BoolInt(a.adds)
-		done, err := c.update(d, target.at, func(v document.Value) (document.Value, bool) { return c.assignTo(a, v) })
+		done, err := c.update(d, target.at, func(v document.Value) (document.Value, bool) { return c.assignTo(a, d, target.at, v) })
 		if done && err == nil {
-			changed, err = true, checkDepth(containers, a.value.Depth)
+			changed, err = true, checkDepth(len(target.at)+command.BoolInt(a.adds), a.value.Depth)
 		}
 		if err != nil {
 			return false, err
@@ -165,19 +163,26 @@ func (c *write) assign(a *assignment, d *draft) (changed bool, err error) {
 	return changed, nil
 }
 
-func (c *write) assignTo(a *assignment, target document.Value) (document.Value, bool) {
+// assignTo returns the new value of the target at a location.
+func (c *write) assignTo(a *assignment, d *draft, at []document.Step, target document.Value) (document.Value, bool) {
+	value := a.value.Value
 	switch {
 	case a.adds:
 		if _, exists := target.Member(a.name); exists || target.Kind() != document.Object {
 			return target, false
 		}
 		c.budget.Spend(target.EditSteps())
-		return target.With(a.name, a.value.Value), true
+		c.recordSet(d, append(slices.Clip(at), document.MemberStep(a.name)), value)
+		return target.With(a.name, value), true
+	case a.merge && target.Kind() == document.Object:
+		c.recordCall(d, at, "JSON.MERGE", c.args[3:4])
+		return target.Merge(value, &c.budget), true
 	case a.merge:
-		c.unportable = c.unportable || target.IsNumber() // Redis 8.8 cannot merge into an array of numbers
-		return target.Merge(a.value.Value, &c.budget), true
+		c.unportable = true // Redis 8.8 cannot merge into an element of an array of numbers
+		value = target.Merge(value, &c.budget)
 	}
-	return a.value.Value, true
+	c.recordSet(d, at, value)
+	return value, true
 }
 
 var declMSet = command.Command{
@@ -260,7 +265,7 @@ func (c *write) commitAll(drafts []draft, eventKeys [][]byte) error {
 	for _, key := range eventKeys {
 		c.txn.Notify(keyspace.Modules, "json.mset", key)
 	}
-	c.emit(drafts...)
+	c.emit()
 	c.w.OK()
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/document"
@@ -18,8 +19,11 @@ import (
 type write struct {
 	call
 	txn *keyspace.Txn
-	// unportable is set if another server might execute the command differently; see effects.go.
-	unportable bool
+
+	// See effects.go.
+	unportable  bool // another server might execute the command differently
+	effects     []effect
+	unspellable bool // an effect has no valid path
 }
 
 // writer returns the handler of such a command.
@@ -37,7 +41,6 @@ type draft struct {
 	root    document.Value // valid if doc is set or changed is true
 	peak    int            // the largest Size of root, up to which memory is reserved
 	changed bool
-	edited  []document.Step // contains all changes; set only if effects are recorded
 }
 
 // open returns the draft of the command's key.
@@ -155,9 +158,6 @@ func (c *write) update(d *draft, at []document.Step, edit func(document.Value) (
 	if !changed {
 		return false, c.check()
 	}
-	if c.txn.Effects() != nil {
-		d.noteEdit(at)
-	}
 	return true, c.setRoot(d, root)
 }
 
@@ -194,7 +194,7 @@ func (c *write) commit(d *draft, event string) error {
 	if err == nil && d.changed {
 		c.store(d, c.budget.Steps)
 		c.txn.Notify(keyspace.Modules, event, d.key)
-		c.emit(*d)
+		c.emit()
 	}
 	return err
 }
@@ -217,6 +217,8 @@ type operation struct {
 	mismatch resp.Error
 	// shifts is set if apply moves the elements of an array.
 	shifts bool
+	// computes is set if the effect is the new value, rather than the command.
+	computes bool
 	// apply handles a value inside depth containers.
 	apply func(v document.Value, depth int) (result, error)
 }
@@ -255,18 +257,28 @@ func (c *write) run(path []byte, op operation) (r results, err error) {
 		return r, c.check()
 	}
 	for _, m := range matches {
-		var failure error
-		_, err = c.update(&r.draft, m.at, func(v document.Value) (document.Value, bool) {
-			r.last, failure = op.apply(v, len(m.at))
-			return r.last.value, r.last.done && failure == nil
-		})
-		if err = cmp.Or(failure, err); err != nil {
+		if r.last, err = c.applyAt(&r.draft, m.at, op); err != nil {
 			return r, err
 		}
-		r.last.value = document.Value{} // a later edit may make it garbage
 		r.all[m.index] = r.last
 	}
 	return r, nil
+}
+
+func (c *write) applyAt(d *draft, at []document.Step, op operation) (r result, failure error) {
+	changed, err := c.update(d, at, func(v document.Value) (document.Value, bool) {
+		r, failure = op.apply(v, len(at))
+		return r.value, r.done && failure == nil
+	})
+	switch {
+	case !changed || !c.unportable:
+	case op.computes:
+		c.recordSet(d, at, r.value)
+	default:
+		c.recordCall(d, at, strings.ToUpper(string(c.args[0])), c.args[3:])
+	}
+	r.value = document.Value{} // a later edit may make it garbage
+	return r, cmp.Or(failure, err)
 }
 
 // reply writes the latest result for a legacy path, and otherwise all results.

@@ -1,63 +1,93 @@
 package json
 
 import (
-	"bytes"
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/document"
+	"github.com/raftkv/raftkv/fsm/document/jsonpath"
 )
 
 // Servers differ in their filters, regular expressions, repeated matches and arithmetic. A command that uses any of
-// these is therefore propagated as a JSON.SET of the innermost value that contains all its changes.
+// these is unportable: it is propagated as one command for each edit, with a definite path and a computed value.
 
-// noteEdit narrows d.edited to what it has in common with another edit's location.
-func (d *draft) noteEdit(at []document.Step) {
-	if !d.changed {
-		for _, s := range at {
-			d.edited = append(d.edited, document.Step{Name: bytes.Clone(s.Name), Index: s.Index})
-		}
+// effect is the command for one edit.
+type effect struct {
+	name      string
+	key, path []byte
+	args      command.Args
+}
+
+// recordSet records that the value at a location has become v.
+func (c *write) recordSet(d *draft, at []document.Step, v document.Value) {
+	if !c.unportable {
 		return
 	}
-	n := 0
-	for n < min(len(at), len(d.edited)) && compareSteps(at[n], d.edited[n]) == 0 {
-		n++
+	var text []byte
+	if c.budget.Spend(v.PrintSteps()) && c.txn.Effects() != nil {
+		text = v.AppendJSON(nil)
 	}
-	d.edited = d.edited[:n]
+	c.addEffect(effect{name: "JSON.SET", key: d.key, args: command.Args{text}}, at)
+}
+
+// recordCall records that a command with the given arguments after its path has been applied at a location.
+func (c *write) recordCall(d *draft, at []document.Step, name string, args command.Args) {
+	if !c.unportable {
+		return
+	}
+	for _, arg := range args {
+		c.budget.Spend(2 + len(arg)/8)
+	}
+	c.addEffect(effect{name: name, key: d.key, args: args}, at)
+}
+
+// addEffect charges every replica alike, although only some record effects.
+func (c *write) addEffect(e effect, at []document.Step) {
+	steps := 10 + len(e.key)/8
+	for _, s := range at {
+		steps += 2 + len(s.Name)/2
+	}
+	if !c.budget.Spend(steps) || c.txn.Effects() == nil {
+		return
+	}
+	var ok bool
+	e.path, ok = pathOf(at)
+	c.effects, c.unspellable = append(c.effects, e), c.unspellable || !ok
+}
+
+// pathOf returns the path of a location. ok is false if that is too long, or if Redis would drop a space in it.
+func pathOf(at []document.Step) (path []byte, ok bool) {
+	path = []byte("$")
+	for _, s := range at {
+		if s.Index >= 0 {
+			path = append(strconv.AppendInt(append(path, '['), int64(s.Index), 10), ']')
+			continue
+		}
+		if len(s.Name) > 0 && s.Name[0] == ' ' {
+			return nil, false
+		}
+		path = append(path, `["`...)
+		for _, b := range s.Name {
+			if b == '"' || b == '\\' {
+				path = append(path, '\\')
+			}
+			path = append(path, b)
+		}
+		path = append(path, `"]`...)
+	}
+	return path, len(path) <= jsonpath.MaxLen
 }
 
 // emit emits the effects of the command, after it has stored its drafts.
-func (c *write) emit(drafts ...draft) {
+func (c *write) emit() {
 	switch effects := c.txn.Effects(); {
 	case effects == nil || !effects.Changed():
-	case !c.unportable || effects.Hidden():
+	case !c.unportable || c.unspellable || effects.Hidden():
 		command.EmitVerbatim(c.txn, c.args)
 	default:
-		for _, d := range drafts {
-			if d.changed {
-				path, value := portablePath(d.root, d.edited)
-				c.txn.Effect("JSON.SET", d.key, TypeID).Arg(path, value.AppendJSON(nil))
-			}
+		for _, e := range c.effects {
+			c.txn.Effect(e.name, e.key, TypeID).Arg(e.path).Arg(e.args...)
+			effects.Flush()
 		}
 	}
-}
-
-// portablePath follows a location as far as every server reads its names alike.
-func portablePath(root document.Value, at []document.Step) (path []byte, value document.Value) {
-	const maxName = 256
-	needsCare := func(r rune) bool { return r <= ' ' || r == '"' || r == '\'' || r == '\\' }
-	path, value = []byte("$"), root
-	for _, s := range at {
-		child, exists := value.Child(s)
-		switch {
-		case exists && s.Index >= 0:
-			path = append(strconv.AppendInt(append(path, '['), int64(s.Index), 10), ']')
-		case !exists || len(s.Name) == 0 || len(s.Name) > maxName || bytes.ContainsFunc(s.Name, needsCare):
-			return path, value
-		default:
-			path = append(append(append(path, `["`...), s.Name...), `"]`...)
-		}
-		value = child
-	}
-	return path, value
 }

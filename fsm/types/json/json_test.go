@@ -87,7 +87,7 @@ func TestDepthOfResult(t *testing.T) {
 
 func TestLimitsChangeNothing(t *testing.T) {
 	n := newNode(t)
-	doc := `{"n":[` + strings.Repeat("1,", 300) + `1],"s":"` + strings.Repeat("a", 100_000) + `"}`
+	doc := `{"n":[` + strings.Repeat("[],", 300) + `1],"s":"` + strings.Repeat("a", 100_000) + `"}`
 	n.do("JSON.SET", "k", "$", doc)
 	expensive := `$[?(@=~"` + strings.Repeat("a{1000}", 10) + `")]`
 	for _, command := range []string{"JSON.GET", "JSON.MGET", "JSON.TYPE", "JSON.OBJLEN", "JSON.RESP", "JSON.DEL", "JSON.CLEAR", "JSON.ARRPOP"} {
@@ -95,7 +95,7 @@ func TestLimitsChangeNothing(t *testing.T) {
 		n.want(resp.ErrJSONPathLimit, command, "k", strings.Repeat("a", 70_000))
 	}
 	n.want(resp.ErrJSONTooMuchWork, "JSON.SET", "k", expensive, "1", "XX")
-	n.want(resp.ErrJSONTooLarge, "JSON.SET", "k", "$.n[*]", `"`+strings.Repeat("x", 1<<20)+`"`)
+	n.want(resp.ErrJSONTooLarge, "JSON.ARRAPPEND", "k", "$.n[*]", `"`+strings.Repeat("x", 1<<20)+`"`)
 	n.apply(entry.Proposal{Atomic: true, Commands: []entry.Command{call("JSON.DEL", "k", "$.n"), call("JSON.DEL", "k", expensive)}})
 	n.want(doc, "JSON.GET", "k")
 }
@@ -144,9 +144,12 @@ func TestNotificationsAndEffects(t *testing.T) {
 		{`JSON.NUMINCRBY k $.absent 1`, ``},
 		{`JSON.NUMINCRBY k .a[-1].n 0.5`, `json.numincrby JSON.SET k $["a"][1]["n"] 2.5`},
 		{`JSON.SET k $.a[?(@.n==1)].n 0`, `json.set JSON.SET k $["a"][0]["n"] 0`},
-		{`JSON.DEL k $..n`, `json.del JSON.SET k $["a"] [{},{}]`},
+		{`JSON.DEL k $..n`, `json.del JSON.DEL k $["a"][1]["n"] JSON.DEL k $["a"][0]["n"]`},
 		{`JSON.ARRPOP k FORMAT EXPAND $.a 0`, `json.arrpop JSON.ARRPOP k $.a 0`},
-		{`JSON.TOGGLE k $.*[0]`, `json.toggle JSON.SET k $ {"a":[{}],"it's":[false]}`},
+		{`JSON.TOGGLE k $.*[0]`, `json.toggle JSON.TOGGLE k $["it's"][0]`},
+		{`JSON.MERGE k $.a[*] {"\"\\":[]}`, `json.merge JSON.MERGE k $["a"][0] {"\"\\":[]}`},
+		{`JSON.ARRAPPEND k $.a[0].* 1 2`, `json.arrappend JSON.ARRAPPEND k $["a"][0]["\"\\"] 1 2`},
+		{`JSON.SET k $.a[0].v [0.33333333333] FPHA FP16`, `json.set JSON.SET k $["a"][0]["v"] [0.3333]`},
 		{`JSON.MSET k $.a[*] 1 j $ 2 k $.no.x 3`, `json.mset json.mset JSON.SET k $["a"][0] 1 JSON.SET j $ 2`},
 		{`JSON.ARRAPPEND k .a "s"`, `json.arrappend JSON.ARRAPPEND k .a "s"`},
 		{`JSON.STRAPPEND k .a[1] "s"`, `json.strappend JSON.STRAPPEND k .a[1] "s"`},
