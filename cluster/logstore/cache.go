@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -16,6 +17,9 @@ const (
 	// cacheMinEntries entries. It is about 100 ms of small writes at peak load.
 	cacheMinEntries = 16
 	cacheSoftBytes  = 4 << 20
+	// Entries older than one to two times cacheAge are dropped until cacheIdleBytes remain.
+	cacheAge       = 500 * time.Millisecond
+	cacheIdleBytes = 256 << 10
 )
 
 // cache holds the newest log entries, which replication and Apply read next.
@@ -24,7 +28,8 @@ type cache struct {
 	// ring holds entries [first, next), each at its index modulo len(ring). Guarded by mu.
 	ring        []raft.Log
 	first, next uint64
-	bytes       int // memory held by the entries; guarded by mu
+	bytes       int  // memory held by the entries; guarded by mu
+	expiring    bool // a call of expire is scheduled; guarded by mu
 }
 
 func newCache() *cache { return &cache{ring: make([]raft.Log, cacheEntries)} }
@@ -59,6 +64,31 @@ func (c *cache) add(logs []*raft.Log) {
 			c.dropFirst()
 		}
 	}
+	c.scheduleExpiry()
+}
+
+// shrinkable reports whether the cache is too large for an idle node. The newest entry always stays, because an idle
+// leader keeps reading it.
+func (c *cache) shrinkable() bool { return c.bytes > cacheIdleBytes && c.next-c.first > 1 }
+
+// scheduleExpiry arranges for the current entries to expire. No timer runs while the cache is small.
+func (c *cache) scheduleExpiry() {
+	if !c.expiring && c.shrinkable() {
+		next := c.next
+		c.expiring = true
+		time.AfterFunc(cacheAge, func() { c.expire(next) })
+	}
+}
+
+// expire drops entries below the given index.
+func (c *cache) expire(below uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for c.first < below && c.shrinkable() {
+		c.dropFirst()
+	}
+	c.expiring = false
+	c.scheduleExpiry()
 }
 
 // remove drops entries min through max, and any earlier entries if that would leave a hole.
