@@ -201,6 +201,22 @@ func (m *Machine) RelocatePages(move func(page []byte) []byte) (step func() bool
 	}
 }
 
+// Compact starts a pass that compresses the backlog and runs a keyspace.Compaction. Each call of step holds a
+// lock briefly, and returns the bytes that it has freed and whether work remains.
+func (m *Machine) Compact() (step func() (freed int, more bool)) {
+	var keys keyspace.Compaction
+	compress, compressing := m.Backlog().Compress(), true
+	return func() (freed int, more bool) {
+		if compressing {
+			freed, compressing = compress()
+			return freed, true
+		}
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		return keys.Step(m.keys)
+	}
+}
+
 // PendingChunks returns the bytes buffered for incomplete chunked proposals, and whether there are
 // any.
 func (m *Machine) PendingChunks() (bytes int64, pending bool) {

@@ -23,6 +23,10 @@ type Backlog struct {
 	begin   boundary // where the backlog started; available as long as begin.pos >= first
 	end     boundary // end of the last committed entry; readers see nothing beyond it
 	readers []*Reader
+
+	cold     int64    // position up to which Compress has visited the chunks
+	saved    int64    // bytes by which the compressed chunks are smaller
+	expanded expanded // the compressed chunk that was read last
 }
 
 // Locker is a mutex. The Machine supplies it, because only package fsm may import sync.
@@ -32,7 +36,9 @@ type Locker interface {
 }
 
 type chunk struct {
-	data *[chunkSize]byte
+	// Exactly one of data and compressed is set. Only a chunk that is full and committed is compressed.
+	data       *[chunkSize]byte
+	compressed []byte
 	// boundary is the first entry boundary in this chunk. Its index is 0 if there is none.
 	boundary boundary
 }
@@ -70,9 +76,10 @@ func (j *Backlog) Stats() Stats {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	return Stats{Cursor{Index: j.oldestLocked().index}, j.end.index - 1, j.end.offset, j.size, j.bytesLocked(), len(j.readers)}
+	return Stats{Cursor{Index: j.oldestLocked().index}, j.end.index - 1, j.end.offset, j.size, j.bytesLocked() - j.saved, len(j.readers)}
 }
 
+// bytesLocked returns the size of the chunks without compression.
 func (j *Backlog) bytesLocked() int64 { return int64(len(j.chunks)) * chunkSize }
 
 func (j *Backlog) oldestLocked() boundary {
@@ -100,10 +107,14 @@ func (j *Backlog) seekLocked(index uint64) (b boundary, ok bool) {
 	return j.begin, j.begin.pos >= j.first && j.begin.index <= index
 }
 
-// bytesAtLocked returns the bytes from pos to the end of its chunk.
+// bytesAtLocked returns the bytes from pos to the end of its chunk. They are valid until the next call.
 func (j *Backlog) bytesAtLocked(pos int64) []byte {
 	pos -= j.first
-	return j.chunks[pos/chunkSize].data[pos%chunkSize:]
+	c := j.chunks[pos/chunkSize]
+	if c.data == nil {
+		return j.expanded.of(c)[pos%chunkSize:]
+	}
+	return c.data[pos%chunkSize:]
 }
 
 // trimLocked makes space for extra bytes by dropping the oldest chunks that no reader needs. It
@@ -116,6 +127,9 @@ func (j *Backlog) trimLocked(extra int64) (free *chunk) {
 	for j.bytesLocked()+extra > j.size && j.first+chunkSize <= needed {
 		free, j.chunks[0] = j.chunks[0], nil
 		j.chunks, j.first = j.chunks[1:], j.first+chunkSize
+		if free.data == nil {
+			j.saved, free = j.saved-int64(chunkSize-cap(free.compressed)), nil
+		}
 	}
 	return free
 }

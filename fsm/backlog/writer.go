@@ -246,5 +246,5 @@ func (w *Writer) Reset(index uint64) {
 	defer j.mu.Unlock()
 	j.failReadersLocked(func(*Reader) error { return &GoneError{After(index)} })
 	j.chunks, j.first, j.end = nil, w.at.pos, boundary{w.at.pos, index + 1, w.at.offset}
-	j.begin, w.free, w.at.discard = j.end, nil, false
+	j.begin, j.saved, w.free, w.at.discard = j.end, 0, nil, false
 }

@@ -257,7 +257,7 @@ var owners = []struct {
 	{"github.com/hashicorp/go-msgpack", []string{"cluster/**"}},
 	{"github.com/hashicorp/go-hclog", []string{"cluster/**"}},
 	{"go.etcd.io/bbolt", []string{"cluster/**"}},
-	{"github.com/klauspost/compress", []string{"fsm/snapshot"}},
+	{"github.com/klauspost/compress", []string{"fsm/snapshot", "fsm/backlog"}},
 	{"filippo.io/age", []string{"cluster/keyring"}},
 	{"github.com/klauspost/cpuid", []string{"server/search/vector"}},
 	{"github.com/RoaringBitmap/roaring", []string{"server/search/index"}},

@@ -173,9 +173,7 @@ func (p *process) run(env environment, limiter *gctune.Limiter, signals, hangups
 	p.runSaveRules(ctx)
 	go maxprocs.Govern(ctx)
 	go p.server.Inspector().Run(ctx)
-	go gctune.CollectAfterDeletes(ctx, env.environ, p.machine.Bytes, func(move func([]byte) []byte) func() bool {
-		return p.machine.RelocatePages(move)
-	})
+	go gctune.Reclaim(ctx, env.environ, gctune.Data{Bytes: p.machine.Bytes, Relocate: p.machine.RelocatePages, Compact: p.machine.Compact})
 	go p.reloadCertsOnSIGHUP(hangups, ctx.Done())
 	return p.wait(signals)
 }

@@ -14,7 +14,7 @@ import (
 type Relocator func(move func(page []byte) []byte) (step func() bool)
 
 const (
-	// A heap is defragmented if its holes exceed minHoles and a fraction of its objects.
+	// After a deletion, a heap is defragmented if its holes exceed minHoles and a fraction of its objects.
 	minHoles     = 32 << 20
 	holesDivisor = 8
 	// maxDefragPercent is how much of the memory limit a pass may fill, which is too little to reject writes.
@@ -48,21 +48,32 @@ func (d *shrinkDetector) finished(data int64) bool {
 }
 
 // defragment moves pages into the holes between other pages, so that whole spans become free.
-func defragment(ctx context.Context, relocate Relocator) {
+// It does nothing unless the holes exceed minBytes and the given fraction of the objects.
+func defragment(ctx context.Context, relocate Relocator, minBytes, divisor int64) {
 	Collect()
 	heap := Measure()
 	budget := min(heap.Holes, debug.SetMemoryLimit(-1)/100*maxDefragPercent-heap.Objects-heap.Runtime)
-	if budget < max(minHoles, heap.Objects/holesDivisor) {
+	if budget < max(minBytes, heap.Objects/divisor) {
 		return
 	}
 	e := &evacuation{seed: maphash.MakeSeed(), budget: budget, share: min(float64(budget)/float64(heap.Objects+heap.Holes), maxEvacuated)}
 	step := relocate(e.move)
-	for start := time.Now(); ctx.Err() == nil && e.budget > 0 && step(); start = time.Now() {
-		time.Sleep(3 * time.Since(start))
-	}
+	throttle(ctx, func() bool { return e.budget > 0 && step() })
 	e.reserved = nil
 	Collect()
 	runtime.GC() // lowers the heap goal; see forceGC
+}
+
+// throttle calls step for a quarter of the time, until it returns false or ctx is done.
+func throttle(ctx context.Context, step func() bool) {
+	const minSleep = time.Millisecond // a shorter sleep takes as long
+	var owed time.Duration
+	for start := time.Now(); ctx.Err() == nil && step(); start = time.Now() {
+		if owed += 3 * time.Since(start); owed >= minSleep {
+			time.Sleep(owed)
+			owed = 0
+		}
+	}
 }
 
 // evacuation moves pages out of a random share of the heap's regions.

@@ -41,7 +41,7 @@ func TestDefragmentFreesSpans(t *testing.T) {
 			}
 			return false
 		}
-	})
+	}, minHoles, holesDivisor)
 	if after := Measure(); after.Holes > before.Holes/2 || after.Objects > before.Objects+1<<20 {
 		t.Errorf("got %+v after %+v, want the same objects and at most half the holes", after, before)
 	}

@@ -27,21 +27,33 @@ const (
 	removedDivisor  = 4 // a GC is forced only after at least a quarter of the data is deleted
 )
 
-// CollectAfterDeletes polls the data callback, which returns the size of the data set, and collects and
-// defragments the heap after large deletions. It runs until ctx is canceled, or returns at once if
-// environ sets GOGC or GOMEMLIMIT.
-func CollectAfterDeletes(ctx context.Context, environ []string, data func() int64, relocate Relocator) {
+// Data is the data set.
+type Data struct {
+	Bytes    func() int64
+	Relocate Relocator
+	Compact  Compactor
+}
+
+// Reclaim collects and defragments the heap after large deletions, and compacts the data when the process becomes
+// idle. It runs until ctx is canceled, or returns at once if environ sets GOGC or GOMEMLIMIT.
+func Reclaim(ctx context.Context, environ []string, data Data) {
 	if overridden(environ) {
 		return
 	}
-	r := &reclaimer{data: data, used: heapObjectBytes, run: forceGC}
+	r := &reclaimer{data: data.Bytes, used: heapObjectBytes, run: forceGC}
 	var shrink shrinkDetector
+	var idle idleDetector
 	for {
 		select {
 		case <-ticker.Next(reclaimInterval):
 			r.check(time.Now())
-			if shrink.finished(data()) {
-				defragment(ctx, relocate)
+			size := data.Bytes()
+			if shrink.finished(size) {
+				defragment(ctx, data.Relocate, minHoles, holesDivisor)
+			}
+			if idle.due(allocated(), size) {
+				compact(ctx, data)
+				idle.compacted = allocated()
 			}
 		case <-ctx.Done():
 			return

@@ -52,7 +52,7 @@ func (b *Builder) Add(pos uint64, head []byte, r Record) bool {
 	}
 	slot := n.page[n.n*slotSize:][:slotSize]
 	binary.LittleEndian.PutUint64(slot, pos)
-	binary.LittleEndian.PutUint32(slot[8:], n.write(r.Key, head, r.Data))
+	setOffset(slot, n.write(r.Key, head, r.Data))
 	if r.Ref != nil {
 		b.ptrs = append(append(b.ptrs, make([]*Object, int(n.n)-len(b.ptrs))...), r.Ref)
 	}

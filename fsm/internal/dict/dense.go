@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// A dense leaf is a leaf whose positions are close together, with slots a third of the usual size:
+// A dense leaf is a leaf whose positions are close together, with slots of 4 bytes:
 //
 //	| slot 0 | slot 1 | ... | record | ... | record | base |
 //

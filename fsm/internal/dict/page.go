@@ -11,13 +11,14 @@ import (
 //
 //	| slot 0 | slot 1 | ... ->   free   <- ... | record | record |
 //
-//	slot:   position (8 bytes), record offset (4 bytes), little-endian
+//	slot:   position (8 bytes), record offset (2 bytes), little-endian
 //	record: key length (varint), data length (varint), key, data
 //
 // Slots are sorted; records are in any order. Removed records leave dead bytes until the page is
-// repacked.
+// repacked. A slot holds only the low bits of the offset, which suffices because no record starts more
+// than maxPage bytes after the first.
 const (
-	slotSize = 12
+	slotSize = 10
 	// maxPage is the size at which a page splits. Only a single-record page may be larger.
 	maxPage = 4096
 	// fullPage is the fill limit for inserts. The slack lets a record grow without forcing a split.
@@ -60,8 +61,17 @@ func (n *node) raw(i int) []byte {
 	if n.dense {
 		return n.page[n.denseSlot(i)%(1<<offsetBits):]
 	}
-	return n.page[binary.LittleEndian.Uint32(n.page[i*slotSize+8:]):]
+	return n.page[n.offset(i):]
 }
+
+// offset returns where record i starts in a leaf that is not dense.
+func (n *node) offset(i int) uint32 {
+	at := i*slotSize + 8
+	return n.low + uint32(binary.LittleEndian.Uint16(n.page[at:at+2])-uint16(n.low))
+}
+
+// setOffset stores a record's offset in the slot at the start of b.
+func setOffset(b []byte, at uint32) { binary.LittleEndian.PutUint16(b[8:slotSize], uint16(at)) }
 
 func (n *node) record(i int) Record {
 	b := n.raw(i)
@@ -152,10 +162,7 @@ func (n *node) reserve(need, spare int, pages *pool) {
 		return
 	}
 	if total := n.used() + need; total <= len(n.page)-len(n.page)/16 {
-		pages.scratch = bigcopy.Append(pages.scratch[:0], n.page)
-		old := *n
-		old.page = pages.scratch
-		n.pack(n.page, &old, 0, int(n.n))
+		n.repack(pages)
 	} else {
 		old := *n
 		page := pages.page(total+spare, total)
@@ -168,6 +175,14 @@ func (n *node) reserve(need, spare int, pages *pool) {
 	}
 }
 
+// repack removes the dead bytes in place.
+func (n *node) repack(pages *pool) {
+	pages.scratch = bigcopy.Append(pages.scratch[:0], n.page)
+	old := *n
+	old.page = pages.scratch
+	n.pack(n.page, &old, 0, int(n.n))
+}
+
 // move copies a page with no dead bytes into a larger page.
 func (n *node) move(page []byte) {
 	delta := len(page) - len(n.page)
@@ -175,7 +190,7 @@ func (n *node) move(page []byte) {
 	bigcopy.Copy(page[int(n.low)+delta:], n.page[n.low:])
 	for ; len(slots) >= slotSize; slots = slots[slotSize:] {
 		at := slots[8:slotSize]
-		binary.LittleEndian.PutUint32(at, binary.LittleEndian.Uint32(at)+uint32(delta))
+		binary.LittleEndian.PutUint16(at, binary.LittleEndian.Uint16(at)+uint16(delta))
 	}
 	n.page, n.low = page, n.low+uint32(delta)
 }
@@ -191,7 +206,7 @@ func (n *node) pack(page []byte, src *node, from, to int) {
 		bigcopy.Copy(page[low:], b[:size])
 		slot := page[(i-from)*slotSize : (i-from+1)*slotSize]
 		binary.LittleEndian.PutUint64(slot, src.pos(i))
-		binary.LittleEndian.PutUint32(slot[8:], uint32(low))
+		setOffset(slot, uint32(low))
 	}
 	n.page, n.n, n.low, n.dead, n.dense = page, uint32(to-from), uint32(low), 0, false
 }
@@ -216,11 +231,11 @@ func (n *node) writeAt(at int, key, head, data []byte) {
 // shift grows record i by delta bytes at its front, by moving the records stored before it toward
 // the slots. It returns the record's new offset. The page must have enough free space.
 func (n *node) shift(i, delta int) (at int) {
-	old := binary.LittleEndian.Uint32(n.page[i*slotSize+8:])
+	old := n.offset(i)
 	low, by := n.low, uint32(delta)
 	n.low -= by
 	if old == low { // the record was written last
-		binary.LittleEndian.PutUint32(n.page[i*slotSize+8:], old-by)
+		setOffset(n.page[i*slotSize:], old-by)
 		return int(old) - delta
 	}
 	copy(n.page[n.low:], n.page[low:old])
@@ -241,11 +256,11 @@ func (n *node) shift(i, delta int) (at int) {
 // shiftOffset lowers the offset at the start of b unless it is above last. The store is unconditional, because a
 // branch would be mispredicted for every other slot.
 func shiftOffset(b []byte, last, by uint32) {
-	offset := binary.LittleEndian.Uint32(b)
+	offset := uint32(binary.LittleEndian.Uint16(b))
 	if offset <= last {
 		offset -= by
 	}
-	binary.LittleEndian.PutUint32(b, offset)
+	binary.LittleEndian.PutUint16(b, uint16(offset))
 }
 
 // extend appends tail to record i's data and overwrites the start of the data with head. delta is
@@ -266,7 +281,7 @@ func (n *node) insert(i int, pos uint64, at uint32, ref *Object) {
 	end := int(n.n) * slotSize
 	copy(n.page[(i+1)*slotSize:end+slotSize], n.page[i*slotSize:end])
 	binary.LittleEndian.PutUint64(n.page[i*slotSize:], pos)
-	binary.LittleEndian.PutUint32(n.page[i*slotSize+8:], at)
+	setOffset(n.page[i*slotSize:], at)
 	n.n++
 	if ref != nil && n.refs == nil {
 		n.refs = &refs{ptrs: make([]*Object, n.n-1)}
@@ -299,7 +314,7 @@ func (n *node) setRef(i int, ref *Object) {
 
 func (n *node) remove(i int) {
 	size := uint32(n.sizeOf(i))
-	if binary.LittleEndian.Uint32(n.page[i*slotSize+8:]) == n.low {
+	if n.offset(i) == n.low {
 		n.low += size
 	} else {
 		n.dead += size
@@ -368,8 +383,7 @@ func (n *node) join(right *node, pages *pool) {
 	// Pack right's records next to the existing records, then fix their offsets.
 	moved.pack(page[int(left.n)*slotSize:n.low], right, 0, int(right.n))
 	for i := range int(right.n) {
-		slot := page[(int(left.n)+i)*slotSize+8:]
-		binary.LittleEndian.PutUint32(slot, binary.LittleEndian.Uint32(slot)+left.n*slotSize)
+		setOffset(page[(int(left.n)+i)*slotSize:], moved.offset(i)+left.n*slotSize)
 	}
 	n.low = left.n*slotSize + moved.low
 	n.n += right.n

@@ -151,7 +151,7 @@ func (e *leafCopy) add(n *node) {
 	if leaf.page == nil {
 		leaf.page = make([]byte, 0, maxPage)
 	}
-	leaf.page, leaf.n, leaf.dense = bigcopy.Append(leaf.page[:0], n.page), n.n, n.dense
+	leaf.page, leaf.n, leaf.low, leaf.dense = bigcopy.Append(leaf.page[:0], n.page), n.n, n.low, n.dense
 	switch {
 	case n.refs == nil:
 		leaf.refs = nil

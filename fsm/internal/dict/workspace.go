@@ -63,7 +63,7 @@ func (k *Workspace) DeleteAt(t *Table, pos uint64, key []byte) {
 	k.Cursor.Delete()
 }
 
-// RecordCost returns a record's memory overhead: 14 bytes for the slot and lengths, 4 for inner
+// RecordCost returns a record's memory overhead: 18 bytes for the slot, the lengths and inner
 // nodes, and 10% for free space in pages. It depends only on the given lengths.
 func RecordCost(key, data int) int {
 	const fixed = 18

@@ -1,0 +1,52 @@
+package gctune
+
+import "context"
+
+// Compactor starts a pass that moves the data into less memory. Each call of step does a little of the work, and
+// returns the bytes that it has freed and whether work remains.
+type Compactor func() (step func() (freed int, more bool))
+
+const (
+	// A compaction is due once the process has allocated minChurn bytes and a fraction of the data's size since the
+	// last, which bounds its cost per write.
+	minChurn     = 16 << 20
+	churnDivisor = 4
+	// What a compaction has freed is collected at once if it exceeds minCompacted and a fraction of the heap. The
+	// same limits apply to the holes that it leaves.
+	minCompacted     = 2 << 20
+	compactedDivisor = 32
+
+	idleChecks = int(idlePeriod / reclaimInterval)
+)
+
+// idleDetector decides when to compact. Its fields are totals of allocated bytes.
+type idleDetector struct {
+	recent    [idleChecks]uint64 // at the last checks, oldest first
+	compacted uint64             // at the end of the last compaction
+}
+
+// due takes the total of allocated bytes and the size of the data set at every check, and reports whether to compact.
+func (d *idleDetector) due(allocated uint64, data int64) bool {
+	idle := allocated-d.recent[0] <= maxIdleAlloc
+	copy(d.recent[:], d.recent[1:])
+	d.recent[idleChecks-1] = allocated
+	return idle && int64(allocated-d.compacted) >= max(minChurn, data/churnDivisor)
+}
+
+// compact runs a compaction, and returns the memory that it frees to the OS.
+func compact(ctx context.Context, data Data) {
+	var total int64
+	step := data.Compact()
+	throttle(ctx, func() bool {
+		freed, more := step()
+		total += int64(freed)
+		return more
+	})
+	if ctx.Err() != nil || total < max(minCompacted, Measure().Live/compactedDivisor) {
+		return
+	}
+	defragment(ctx, data.Relocate, minCompacted, compactedDivisor)
+	if releasableHeap() <= maxRelease {
+		Release()
+	}
+}
