@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"math"
-	"slices"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/dispatch"
@@ -74,18 +73,18 @@ func (a *applier) callScript(c *dispatch.Command, db int, cmd *entry.Command, w 
 	cache := m.scripts.Cache
 	libraries, pinned := cache.Libraries, cache.PinnedBytes()
 	err := m.scripts.Apply(&call, &in, w)
-	if in.Repeatable && (pinned != cache.PinnedBytes() || !slices.Equal(libraries.List(), cache.Libraries.List())) {
+	if in.Repeatable && (pinned != cache.PinnedBytes() || !libraries.Same(cache.Libraries)) {
 		a.system = global.Revise(a.system)
 	}
 	if c.ChangesLibraries() {
-		if !slices.Equal(libraries.List(), cache.Libraries.List()) {
+		if !libraries.Same(cache.Libraries) {
 			t.CountLibraryChange()
 		}
 		m.changes.AddLibraries(db, libraries, cache.Libraries)
 		a.progress.Actions.Add(a.progress.Command, Action{
 			Kind: FunctionAction, Name: c.Name, Imported: a.step != nil, Err: err, Libraries: [2]script.Libraries{libraries, cache.Libraries},
 		})
-		if err == nil && len(libraries.List()) > 0 {
+		if err == nil && libraries.Len() > 0 {
 			a.progress.NoteFunctions(c, cmd.Args)
 		}
 	}

@@ -88,7 +88,7 @@ func (m *Machine) Scripts() ScriptStats {
 	libraries := cache.Libraries
 	return ScriptStats{
 		Known: cache.Len(), Bytes: int64(cache.Bytes()), Evicted: cache.Evicted(),
-		Libraries: len(libraries.List()), Functions: libraries.Count(), LibraryBytes: int64(libraries.Bytes()),
+		Libraries: libraries.Len(), Functions: libraries.Count(), LibraryBytes: int64(libraries.Bytes()),
 	}
 }
 

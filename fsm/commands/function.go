@@ -333,7 +333,7 @@ var declFunctionStats = command.Command{
 		w.BulkString("LUA")
 		w.Map(2)
 		w.BulkString("libraries_count")
-		w.Int(int64(len(c.Cache.Libraries.List())))
+		w.Int(int64(c.Cache.Libraries.Len()))
 		w.BulkString("functions_count")
 		w.Int(int64(c.Cache.Libraries.Count()))
 		return nil

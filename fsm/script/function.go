@@ -44,19 +44,16 @@ type Function struct {
 // Libraries is an immutable set of function libraries, and part of the replicated state. The zero
 // value is empty.
 type Libraries struct {
-	list      []*Library  // sorted by name
-	functions []*Function // sorted by folded name
+	list      sortedList[*Library]  // sorted by name
+	functions sortedList[*Function] // sorted by folded name
 	bytes     int
 	steps     int
 }
 
 // Function returns the named function, or nil.
 func (l Libraries) Function(name []byte) *Function {
-	i, ok := slices.BinarySearchFunc(l.functions, name, func(f *Function, name []byte) int { return compareFold(f.folded, name) })
-	if !ok {
-		return nil
-	}
-	return l.functions[i]
+	f, _, _ := l.functions.find(func(f *Function) int { return compareFold(f.folded, name) })
+	return f
 }
 
 // compareFold compares folded, which must be lower case, with name, ignoring name's case.
@@ -77,12 +74,24 @@ func lower(c byte) byte {
 }
 
 // List returns the libraries, sorted by name. The caller must not modify them.
-func (l Libraries) List() []*Library { return l.list }
+func (l Libraries) List() []*Library { return flatten(l.list.runs) }
+
+// Len returns the number of libraries.
+func (l Libraries) Len() int { return l.list.len }
+
+// Unshared is like calling List on both sets, but may omit libraries that both have. If one set derives from the
+// other by a single change, it omits nearly all.
+func (l Libraries) Unshared(other Libraries) (own, others []*Library) {
+	return l.list.unshared(other.list)
+}
+
+// Same reports whether both sets hold the same libraries. A library that was loaded again is not the same.
+func (l Libraries) Same(other Libraries) bool { return slices.Equal(l.Unshared(other)) }
 
 // Codes returns the source of each library, sorted by library name.
 func (l Libraries) Codes() [][]byte {
-	codes := make([][]byte, len(l.list))
-	for i, lib := range l.list {
+	codes := make([][]byte, l.Len())
+	for i, lib := range l.List() {
 		codes[i] = lib.Code
 	}
 	return codes
@@ -90,8 +99,8 @@ func (l Libraries) Codes() [][]byte {
 
 // APIs returns the API of each library, in the order of Codes.
 func (l Libraries) APIs() []byte {
-	apis := make([]byte, len(l.list))
-	for i, lib := range l.list {
+	apis := make([]byte, l.Len())
+	for i, lib := range l.List() {
 		apis[i] = byte(lib.API)
 	}
 	return apis
@@ -101,33 +110,36 @@ func (l Libraries) APIs() []byte {
 func (l Libraries) Has(codes ...[]byte) bool {
 	return !slices.ContainsFunc(codes, func(code []byte) bool {
 		name, _, _ := parseLibraryHeader(code)
-		at, ok := l.find(name)
-		return !ok || string(l.list[at].Code) != string(code)
+		lib, _, ok := l.find(name)
+		return !ok || string(lib.Code) != string(code)
 	})
 }
 
 // Count returns the number of functions.
-func (l Libraries) Count() int { return len(l.functions) }
+func (l Libraries) Count() int { return l.functions.len }
 
 // Bytes returns the total source size.
 func (l Libraries) Bytes() int { return l.bytes }
 
-func (l Libraries) find(name string) (at int, ok bool) {
-	return slices.BinarySearchFunc(l.list, name, func(lib *Library, name string) int { return cmp.Compare(lib.Name, name) })
+func (l Libraries) find(name string) (lib *Library, at place, ok bool) {
+	return l.list.find(func(lib *Library) int { return cmp.Compare(lib.Name, name) })
+}
+
+func (l Libraries) findFunction(folded string) (at place, ok bool) {
+	_, at, ok = l.functions.find(func(f *Function) int { return cmp.Compare(f.folded, folded) })
+	return at, ok
 }
 
 // Without returns l without the named library. ok is false if there is no such library.
 func (l Libraries) Without(name string) (rest Libraries, ok bool) {
-	at, ok := l.find(name)
+	removed, at, ok := l.find(name)
 	if !ok {
 		return l, false
 	}
-	removed := l.list[at]
-	rest = Libraries{list: slices.Concat(l.list[:at], l.list[at+1:]), bytes: l.bytes - len(removed.Code), steps: l.steps - removed.steps}
-	for _, f := range l.functions {
-		if f.library != removed {
-			rest.functions = append(rest.functions, f)
-		}
+	rest = Libraries{l.list.without(at), l.functions, l.bytes - len(removed.Code), l.steps - removed.steps}
+	for _, f := range removed.Functions {
+		at, _ := rest.findFunction(f.folded)
+		rest.functions = rest.functions.without(at)
 	}
 	return rest, true
 }
@@ -156,7 +168,7 @@ func (l *Libraries) Load(code []byte, api API, replace bool) (*Library, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, exists := l.find(name); exists && !replace {
+	if _, _, exists := l.find(name); exists && !replace {
 		return nil, resp.Error("ERR Library '" + name + "' already exists")
 	}
 	lib, err := load(name, code, rest, api)
@@ -176,33 +188,32 @@ func (l Libraries) with(lib *Library) (Libraries, error) {
 	switch {
 	case l.bytes+len(lib.Code) > MaxLibraryBytes:
 		return l, resp.LimitError("ERR the libraries of functions would take more than 64 MB")
-	case len(l.functions)+len(lib.Functions) > maxFunctions:
+	case l.functions.len+len(lib.Functions) > maxFunctions:
 		return l, resp.LimitError("ERR there would be more than 10,000 functions")
 	case l.steps+lib.steps > maxLoadSteps:
 		return l, resp.LimitError("ERR the libraries of functions would take more than 200,000,000 steps to load")
 	}
-	functions := slices.Clone(l.functions)
+	_, at, _ := l.find(lib.Name)
+	next := Libraries{l.list.with(at, lib), l.functions, l.bytes + len(lib.Code), l.steps + lib.steps}
 	for _, f := range lib.Functions {
-		at, taken := slices.BinarySearchFunc(functions, f.folded, func(f *Function, name string) int { return cmp.Compare(f.folded, name) })
+		at, taken := next.findFunction(f.folded)
 		if taken {
 			return l, resp.Error("ERR Function " + f.Name + " already exists")
 		}
-		functions = slices.Insert(functions, at, f)
+		next.functions = next.functions.with(at, f)
 	}
-	at, _ := l.find(lib.Name)
-	list := slices.Insert(slices.Clone(l.list), at, lib)
-	return Libraries{list: list, functions: functions, bytes: l.bytes + len(lib.Code), steps: l.steps + lib.steps}, nil
+	return next, nil
 }
 
 // Join returns the union of l and others. A name conflict is an error unless replace is set.
 func (l Libraries) Join(others Libraries, replace bool) (Libraries, error) {
-	for _, lib := range others.list {
-		if _, exists := l.find(lib.Name); exists && !replace {
+	for _, lib := range others.List() {
+		if _, _, exists := l.find(lib.Name); exists && !replace {
 			return l, resp.Error("ERR Library " + lib.Name + " already exists")
 		}
 		l, _ = l.Without(lib.Name) // remove all first: a function may have moved between libraries
 	}
-	for _, lib := range others.list {
+	for _, lib := range others.List() {
 		var err error
 		if l, err = l.with(lib); err != nil {
 			return l, err

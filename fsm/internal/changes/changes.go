@@ -89,9 +89,10 @@ func (c *Writer) AddLibraries(db int, before, after script.Libraries) {
 	function := func(words ...[]byte) {
 		c.log.Add(&backlog.Subject{DB: db}, append([][]byte{[]byte("FUNCTION")}, words...))
 	}
-	removed, added := subtractLibraries(before, after), subtractLibraries(after, before)
+	old, next := before.Unshared(after)
+	removed, added := subtractLibraries(old, next), subtractLibraries(next, old)
 	switch {
-	case len(removed) > 1 && len(after.List()) == 0:
+	case len(removed) > 1 && after.Len() == 0:
 		function([]byte("FLUSH"))
 	case len(removed) == 1 && len(added) == 1 && removed[0].Name == added[0].Name:
 	default: // delete first: a function may move to another library
@@ -115,9 +116,9 @@ func (c *Writer) AddIndexes(before, after *schema.Catalog) {
 }
 
 // subtractLibraries returns the libraries in a that are absent from b or have different code there.
-func subtractLibraries(a, b script.Libraries) (list []*script.Library) {
-	rest := b.List()
-	for _, l := range a.List() {
+func subtractLibraries(a, b []*script.Library) (list []*script.Library) {
+	rest := b
+	for _, l := range a {
 		if len(rest) > 0 && rest[0] == l { // nearly all are shared, and need not be read
 			rest = rest[1:]
 			continue

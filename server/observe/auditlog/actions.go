@@ -99,13 +99,14 @@ func (d *describer) importStep(a *fsm.Action) {
 
 func (d *describer) libraries(change [2]script.Libraries, fields ...any) {
 	before := make(map[string][]byte)
-	for _, l := range change[0].List() {
+	old, next := change[0].Unshared(change[1])
+	for _, l := range old {
 		before[l.Name] = l.Code
 	}
 	add := func(action, name string) {
 		d.add("function", slices.Concat(fields, []any{"action", action, "library", name})...)
 	}
-	for _, l := range change[1].List() {
+	for _, l := range next {
 		if code, existed := before[l.Name]; !existed {
 			add("add", l.Name)
 		} else if !bytes.Equal(code, l.Code) {
@@ -113,7 +114,7 @@ func (d *describer) libraries(change [2]script.Libraries, fields ...any) {
 		}
 		delete(before, l.Name)
 	}
-	for _, l := range change[0].List() {
+	for _, l := range old {
 		if _, gone := before[l.Name]; gone {
 			add("remove", l.Name)
 		}
@@ -141,7 +142,7 @@ func (d *describer) system(a *fsm.Action) {
 	d.oldMembers(before.Promotion(), after.Promotion())
 	d.tokens(before, after)
 	d.groups(before.Shards(), after.Shards())
-	if !slices.Equal(a.Libraries[0].List(), a.Libraries[1].List()) {
+	if !a.Libraries[0].Same(a.Libraries[1]) {
 		d.libraries(a.Libraries)
 	}
 }
