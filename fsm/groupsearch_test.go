@@ -36,6 +36,11 @@ func TestGroupSearchChangesNoReply(t *testing.T) {
 			}
 			for _, g := range random.Perm(groups) {
 				do("XDELEX s ACKED %s", ids())
+				if random.IntN(groups) == 0 {
+					do([]string{"XDELEX s DELREF %s", "XACKDEL s g0 DELREF %s"}[random.IntN(2)], ids())
+					do("XTRIM s DELREF MAXLEN %d", 1+random.IntN(3))
+				}
+				do("XPENDING s g%d", g)
 				do("XACKDEL s g%d ACKED IDS 3 %d %d %d", g, last, last-1, last-2)
 			}
 			do("XRANGE s - +")

@@ -23,7 +23,7 @@ var changes = []struct {
 	{MoveOrigins, "lists the finished moves of a change to the groups"},
 	{ExactLimits, "bases limits on the work that a command really does"},
 	{WorkingMemory, "counts the working memory of commands and scripts against the memory limit"},
-	{GroupSearch, "speeds up the ACKED option on streams with many consumer groups"},
+	{GroupSearch, "speeds up the ACKED and DELREF options on streams with many consumer groups"},
 	{Overlap, "shortens writes when the nodes are far apart"},
 	{InlineSizes, "counts small collections at their real size, so that more of them fit in maxmemory"},
 	{RoundCursors, "lets scripts convert scan cursors to numbers"},

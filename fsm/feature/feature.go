@@ -88,9 +88,10 @@ const LastAutomatic = 12
 
 // Slot moves in version 13.
 const (
-	MoveEdits   = 13 // a move sends the edits to a key that changes, instead of the whole key
-	KeptCopies  = 13 // a source keeps the slots that it gave away, and hidden keys give way to clients' writes
-	MoveOrigins = 13 // the directory records where the slots of a change were
+	MoveEdits    = 13 // a move sends the edits to a key that changes, instead of the whole key
+	KeptCopies   = 13 // a source keeps the slots that it gave away, and hidden keys give way to clients' writes
+	PackedTables = 13 // steps and messages hold slot tables in a compact form
+	MoveOrigins  = 13 // the directory records where the slots of a change were
 )
 
 // Overlap is the version from which the leader may build an entry while earlier entries are in flight.
@@ -114,7 +115,7 @@ const (
 	WorkingMemory = 13 // the undo log and a command's temporary memory count against the capacity
 	MoreDatabases = 13 // the setting databases
 	Encryption    = 13 // files can be encrypted
-	GroupSearch   = 13 // ACKED stops at the first consumer group that needs an entry, and is priced accordingly
+	GroupSearch   = 13 // ACKED and DELREF visit only the consumer groups that may hold an entry, and are priced accordingly
 	InlineSizes   = 13 // a small collection counts as the size of its record
 )
 

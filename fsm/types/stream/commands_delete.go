@@ -49,7 +49,7 @@ var declXAckDel = command.Command{
 	Command: spec.Command{
 		Name: "XACKDEL", Syntax: "key group [KEEPREF | DELREF | ACKED] IDS numids id [id ...]",
 		Group: spec.Stream, Keys: spec.OneKey(spec.RW | spec.Update | spec.Delete), Flags: spec.Fast,
-		Since: "8.2.0", Cost: "O(log N) for each ID with N the number of entries; DELREF and ACKED also visit every group",
+		Since: "8.2.0", Cost: "O(log N) for each ID with N the number of entries; DELREF and ACKED also visit the groups whose pending entries span it",
 		Summary: "Acknowledges entries for a consumer group and deletes them; with ACKED, only once all groups have acknowledged them.",
 	},
 	Write:   func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return deleteEntries(t, args, w, true) },
@@ -60,7 +60,7 @@ var declXDelEx = command.Command{
 	Command: spec.Command{
 		Name: "XDELEX", Syntax: "key [KEEPREF | DELREF | ACKED] IDS numids id [id ...]",
 		Group: spec.Stream, Keys: spec.OneKey(spec.RW | spec.Delete), Flags: spec.Fast,
-		Since: "8.2.0", Cost: "O(log N) for each ID with N the number of entries; DELREF and ACKED also visit every group",
+		Since: "8.2.0", Cost: "O(log N) for each ID with N the number of entries; DELREF and ACKED also visit the groups whose pending entries span it",
 		Summary: "Deletes entries of a stream. DELREF also removes them from all groups; ACKED keeps those that a group still needs.",
 	},
 	Write: func(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
@@ -125,9 +125,10 @@ func deleteEntries(t *keyspace.Txn, args command.Args, w *resp.Writer, acks bool
 	if d.mode = mode; mode.checksGroups() {
 		d.ids = slices.Compact(slices.SortedFunc(slices.Values(ids), ID.Compare))
 		t.Spend(command.SortSteps(len(ids)))
-		if !d.searchesGroups() || !d.findNeeded() {
+		if d.findGroups(); !d.searchesGroups() || !d.findNeeded() {
 			d.findHolders()
 		}
+		t.Spend(d.refs.Seeks * command.RankSteps)
 	}
 	var g Editor
 	if acks {
@@ -168,23 +169,29 @@ type deleter struct {
 	acked, deleted bool // what has changed
 }
 
-// findHolders sets holders and needed, in one pass over all groups.
+// findHolders sets holders and needed, in one pass over the groups.
 func (d *deleter) findHolders() {
-	d.refs, d.holders, d.needed = d.s.References(), make([][]GroupIndex, len(d.ids)), make([]bool, len(d.ids))
+	d.holders, d.needed = make([][]GroupIndex, len(d.ids)), make([]bool, len(d.ids))
 	for i, id := range d.ids {
 		d.holders[i] = d.refs.AppendHolders(nil, id)
 		d.needed[i] = d.refs.Unread(id) || len(d.holders[i]) > int(command.BoolInt(d.acks)) // XACKDEL's own group is a holder
 	}
-	d.t.Spend(d.refs.Seeks * command.RankSteps)
 }
 
-// fewGroups is the number of groups up to which a pass over all of them is as cheap as a search.
+// fewGroups is the number of groups up to which a pass over all of them is as cheap as an index.
 const fewGroups = 8
 
-// searchesGroups reports whether the command may stop at the first group that needs an entry.
-func (d *deleter) searchesGroups() bool {
-	return d.mode == acked && d.s.Groups() > fewGroups && d.t.ClusterVersion >= feature.GroupSearch
+// findGroups sets refs.
+func (d *deleter) findGroups() {
+	if d.s.Groups() > fewGroups && d.t.ClusterVersion >= feature.GroupSearch {
+		d.refs = d.s.IndexedReferences()
+	} else {
+		d.refs = d.s.References()
+	}
 }
+
+// searchesGroups reports whether the command may stop at the first group that needs an entry.
+func (d *deleter) searchesGroups() bool { return d.mode == acked && d.refs.index != nil }
 
 // findNeeded sets needed by searching for a group for each ID. It gives up and returns false once findHolders
 // would have been cheaper.
@@ -193,15 +200,13 @@ func (d *deleter) findNeeded() bool {
 	if d.acks {
 		own, _ = d.s.Group(d.group)
 	}
-	search := groupSearch{s: d.s}
-	defer func() { d.t.Spend(search.tries * command.RankSteps) }()
 	d.needed = make([]bool, len(d.ids))
 	for i, id := range d.ids {
-		if search.tries >= d.s.Groups()+i {
+		if d.refs.Seeks >= d.s.Groups()+i {
 			return false
 		}
 		if own == nil || own.holds(id) {
-			d.needed[i] = search.find(func(g *Group) bool { return g.last.Less(id) || g != own && g.holds(id) }) != nil
+			d.needed[i] = d.refs.Unread(id) || d.refs.IsHeld(id, own)
 		}
 	}
 	return true
@@ -282,24 +287,18 @@ func (d *deleter) ack(g Editor, name []byte, id ID) bool {
 func (d *deleter) trim(how Trim) int {
 	var holders []GroupIndex
 	kept, gaps, size := false, false, d.s.Size()
-	search, visited := groupSearch{s: d.s}, 0
+	visited := 0
 	removed, nodes := d.s.TrimEach(how, func(id ID) Verdict {
 		d.t.Spend(command.VisitSteps)
-		if visited++; d.refs == nil && d.searchesGroups() && search.tries < d.s.Groups()+visited {
-			switch g := search.find(func(g *Group) bool { return g.last.Less(id) || g.holds(id) }); {
-			case g == nil:
-			case g.last.Less(id):
-				return KeepRest
-			default:
-				kept = true
-				return Keep
-			}
-		}
 		if d.refs == nil { // most calls of XADD have nothing to trim
-			d.refs = d.s.References()
+			d.findGroups()
 		}
 		if d.mode == acked && d.refs.Unread(id) {
 			return KeepRest
+		}
+		if visited++; d.searchesGroups() && d.refs.Seeks < d.s.Groups()+visited && d.refs.IsHeld(id, nil) {
+			kept = true
+			return Keep
 		}
 		holders = d.refs.AppendHolders(holders[:0], id)
 		if d.mode == acked && len(holders) > 0 {
@@ -312,7 +311,7 @@ func (d *deleter) trim(how Trim) int {
 		}
 		return Remove
 	})
-	d.t.Spend((nodes*3+search.tries)*command.RankSteps + removed*command.ChangeSteps + command.CopySteps(size-d.s.Size()))
+	d.t.Spend(nodes*3*command.RankSteps + removed*command.ChangeSteps + command.CopySteps(size-d.s.Size()))
 	if d.refs != nil {
 		d.t.Spend(d.refs.Seeks * command.RankSteps)
 	}

@@ -19,6 +19,7 @@ func (s *Stream) Edit(name []byte) (e Editor, ok bool) {
 	if !ok {
 		return e, false
 	}
+	s.unindex(name, g)
 	if g.epoch != s.epoch { // shared with a clone
 		own := *g
 		own.epoch = s.epoch

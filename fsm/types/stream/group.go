@@ -240,6 +240,7 @@ func (s *Stream) Create(name []byte, last ID, read int64) bool {
 		consumers: dict.New(), names: dict.New(), pending: dict.New(),
 	}
 	put(s.groups, namePosition(name), bytes.Clone(name), g)
+	s.unindex(name, nil)
 	s.bytes += g.bytes
 	return true
 }
@@ -249,6 +250,7 @@ func (s *Stream) Create(name []byte, last ID, read int64) bool {
 func (s *Stream) Destroy(name []byte) bool {
 	g, ok := s.Group(name)
 	if ok {
+		s.unindex(name, g)
 		s.bytes -= g.bytes
 		s.log.Charge(g.bytes)
 		remove(s.groups, namePosition(name), name)

@@ -12,11 +12,17 @@ func (s *Stream) Overhead(samples int) int {
 		n += idempotencyStruct - IdempotencySize +
 			m.producers.Overhead(samples) + m.byNewest.Overhead(samples) + m.byIID.Overhead(samples) + m.byAge.Overhead(samples)
 	}
+	if s.index != nil {
+		n += s.Groups() * indexedGroupSize
+	}
 	return n + nestedOverhead(s.groups, samples, groupOverhead)
 }
 
 // Heap sizes of the structs, without their tables.
-const streamStruct, groupStruct, consumerStruct, queueStruct, idempotencyStruct = 208, 80, 80, 24, 96
+const streamStruct, groupStruct, consumerStruct, queueStruct, idempotencyStruct = 224, 80, 80, 24, 96
+
+// indexedGroupSize is the heap size of an indexedGroup with a short name.
+const indexedGroupSize = 144
 
 // objectStruct is the heap size of a dict.Object.
 const objectStruct = 32

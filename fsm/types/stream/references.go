@@ -17,6 +17,10 @@ type References struct {
 	s       *Stream
 	next    referenceHeap
 	minLast ID // lowest last delivered ID of any group
+
+	// If index is set, next lacks the groups whose first pending ID is at or after from.
+	index *groupIndex
+	from  ID
 }
 
 // GroupIndex is a group's rank in the order of names.
@@ -59,11 +63,27 @@ func (s *Stream) References() *References {
 	return r
 }
 
+// IndexedReferences is like References, but visits only the groups whose range of pending IDs includes an ID
+// of the pass. The stream must have a group.
+func (s *Stream) IndexedReferences() *References {
+	x := s.indexGroups()
+	return &References{s: s, minLast: x.root.minDelivered, index: x}
+}
+
 // Unread reports whether some group has yet to read id.
 func (r *References) Unread(id ID) bool { return r.minLast.Less(id) }
 
 // AppendHolders appends the groups in which id is pending. IDs must increase from call to call.
 func (r *References) AppendHolders(dst []GroupIndex, id ID) []GroupIndex {
+	if r.index != nil {
+		r.index.root.eachSpanning(r.from, id, func(n *indexedGroup) bool {
+			group, _ := r.s.groups.Rank(namePosition(n.name), n.name)
+			r.Seeks++
+			heap.Push(&r.next, reference{n.first, GroupIndex(group)})
+			return true
+		})
+		r.from, _ = id.Next()
+	}
 	for len(r.next) > 0 && !id.Less(r.next[0].id) {
 		top, from, more := &r.next[0], id, true
 		if top.id == id {
@@ -83,40 +103,14 @@ func (r *References) AppendHolders(dst []GroupIndex, id ID) []GroupIndex {
 	return dst
 }
 
-// A groupSearch looks for any one group with some property. It tries the groups in a scattered order, so if k of n
-// groups have the property, it takes about n/k tries, in whichever order the groups consume the stream.
-type groupSearch struct {
-	s     *Stream
-	rank  int // of the next group to try
-	tries int // so far
-}
-
-// find returns a group for which match returns true, or nil. It starts with the last match.
-func (f *groupSearch) find(match func(*Group) bool) *Group {
-	n := f.s.Groups()
-	stride := scatteringStride(n)
-	for range n {
-		f.tries++
-		if _, r, _ := f.s.groups.At(f.rank); match(groupOf(r)) {
-			return groupOf(r)
-		}
-		f.rank = (f.rank + stride) % n
-	}
-	return nil
-}
-
-// scatteringStride returns a number near n divided by the golden ratio that has no factor in common with n. Its
-// multiples modulo n are evenly spread, and reach every rank.
-func scatteringStride(n int) int {
-	for stride := int(int64(n) * 618_034 / 1_000_000); ; stride++ {
-		a, b := n, stride
-		for b != 0 {
-			a, b = b, a%b
-		}
-		if a == 1 {
-			return stride
-		}
-	}
+// IsHeld reports whether id is pending in a group other than the given one. It stops at the first such group. r must
+// be from IndexedReferences, and no group may have been edited since.
+func (r *References) IsHeld(id ID, except *Group) bool {
+	return !r.index.root.eachSpanning(ID{}, id, func(n *indexedGroup) bool {
+		r.Seeks++
+		g, _ := r.s.Group(n.name)
+		return g == except || !g.holds(id)
+	})
 }
 
 // GroupName returns a copy of a group's name.

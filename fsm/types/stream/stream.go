@@ -36,7 +36,8 @@ type Stream struct {
 
 	idempotency *Idempotency // nil until it is first needed
 
-	log *dict.UndoLog // may be nil
+	log   *dict.UndoLog // may be nil
+	index *groupIndex   // nil unless DELREF or ACKED has needed it
 }
 
 // New returns an empty stream.
@@ -176,7 +177,7 @@ func (s *Stream) clone() *Stream {
 		c.groups = s.groups.Fork()
 	}
 	c.epoch++
-	c.log = nil
+	c.log, c.index = nil, nil
 	return &c
 }
 

@@ -5,7 +5,9 @@ import "github.com/raftkv/raftkv/fsm/internal/dict"
 // Track records all further changes in log, which must be active. Groups, consumers and the idempotency
 // state join the log when they are first edited.
 func (s *Stream) Track(log *dict.UndoLog) {
-	saveHeader(log, s)
+	before := *s
+	before.index = nil // it is modified in place
+	log.OnUndo(func() { *s = before })
 	s.entries.Track(log)
 	s.nodes.Track(log)
 	s.groups.Track(log)
