@@ -1,6 +1,9 @@
 package keyspace
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/raftkv/raftkv/fsm/internal/dict"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
@@ -39,8 +42,9 @@ func newSlotMask(state *shard.State) *slotMask {
 	if state.In != nil {
 		m.arriving = spanOf(state.In.Slots)
 	}
-	gap := spanOf(shard.All())
-	for _, r := range held.Ranges() {
+	gap, ranges := spanOf(shard.All()), held.Ranges()
+	m.visible, m.hidden = make([]span, 0, len(ranges)), make([]span, 0, len(ranges)+1)
+	for _, r := range ranges {
 		for slot := r.First; slot <= r.Last; slot++ {
 			m.held[slot/64] |= 1 << (slot % 64)
 		}
@@ -50,17 +54,24 @@ func newSlotMask(state *shard.State) *slotMask {
 		gap.from = s.to
 	}
 	m.hidden = appendSpan(m.hidden, gap)
-	m.garbage, m.keeps = subtractSpan(m.hidden, m.arriving), len(state.Kept) > 0
+	used := appendSpan(make([]span, 0, len(state.Kept)+1), m.arriving)
 	for _, k := range state.Kept {
-		m.garbage = subtractSpan(m.garbage, spanOf(k.Slots))
+		used = append(used, spanOf(k.Slots))
 	}
+	slices.SortFunc(used, func(a, b span) int { return cmp.Compare(a.from, b.from) })
+	m.garbage, m.keeps = subtractSpans(m.hidden, used), len(state.Kept) > 0
 	return m
 }
 
-func subtractSpan(spans []span, gap span) (rest []span) {
+// subtractSpans returns what spans covers and gaps does not. Both are sorted by their start, and gaps may overlap.
+func subtractSpans(spans, gaps []span) (rest []span) {
+	covered := uint64(0) // the highest end of the gaps so far
 	for _, s := range spans {
-		rest = appendSpan(rest, span{s.from, min(s.to, gap.from)})
-		rest = appendSpan(rest, span{max(s.from, gap.to), s.to})
+		for ; len(gaps) > 0 && gaps[0].from < s.to; gaps = gaps[1:] {
+			rest = appendSpan(rest, span{max(s.from, covered), gaps[0].from})
+			covered = max(covered, gaps[0].to)
+		}
+		rest = appendSpan(rest, span{max(s.from, covered), s.to})
 	}
 	return rest
 }

@@ -55,6 +55,8 @@ type Step struct {
 	Missing Table `json:",omitempty"`
 	// Keys and Replies are the payloads of Copy and Seal. Each comes from a Stream, and may be empty.
 	Keys, Replies []byte `json:"-"`
+	// Packed makes Command use a PackedMap.
+	Packed bool `json:"-"`
 }
 
 // Env holds the other replicated state that steps depend on.
@@ -84,7 +86,14 @@ type Stream interface {
 
 // Command returns the system command for st.
 func (st *Step) Command() entry.Command {
-	return entry.Command{Args: [][]byte{[]byte(CommandName), []byte(st.Op), encode(st), st.Keys, st.Replies}}
+	var body any = st
+	if st.Packed {
+		body = struct {
+			*Step
+			Map PackedMap `json:",omitzero"`
+		}{st, st.Map.Packed()}
+	}
+	return entry.Command{Args: [][]byte{[]byte(CommandName), []byte(st.Op), encode(body), st.Keys, st.Replies}}
 }
 
 // ParseStep is the inverse of Command. The payloads alias args.

@@ -85,9 +85,12 @@ func (t Table) Within(r Range) iter.Seq[Span] {
 
 // Of returns the spans of one group.
 func (t Table) Of(group string) (own Table) {
-	for _, s := range t {
-		if s.Group == group {
-			own = append(own, s)
+	for i := range t {
+		if s := &t[i]; s.Group == group {
+			if own == nil {
+				own = make(Table, 0, (len(t)-i+1)/2) // enough if another group separates its spans
+			}
+			own = append(own, *s)
 		}
 	}
 	return own
@@ -185,8 +188,8 @@ func (s *slotSet) has(slot int) bool { return s[uint(slot)/64]>>(uint(slot)%64)&
 
 func (t Table) setOf(group string) *slotSet {
 	set := new(slotSet)
-	for _, s := range t.Of(group) {
-		for slot := s.Slots.First; slot <= s.Slots.Last; {
+	for _, s := range t {
+		for slot := s.Slots.First; slot <= s.Slots.Last && s.Group == group; {
 			n := min(s.Slots.Last+1-slot, 64-slot%64)
 			set[slot/64] |= (1<<n - 1) << (slot % 64)
 			slot += n

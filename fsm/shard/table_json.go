@@ -6,9 +6,13 @@ import (
 	"strings"
 )
 
-// UnmarshalJSON has the same result as the default decoding. Every change to a plan decodes it several times, and
-// pinned slots make it long, so the exact form that encoding/json writes is parsed without reflection.
-func (t *Table) UnmarshalJSON(data []byte) error {
+// UnmarshalJSON decodes a PackedTable, and otherwise has the same result as the default decoding. Pinned slots make a
+// table long, so the exact form that encoding/json writes is parsed without reflection.
+func (t *Table) UnmarshalJSON(data []byte) (err error) {
+	if packed, ok := bytes.CutPrefix(data, []byte(`"`+packedPrefix)); ok {
+		*t, err = unpack(bytes.TrimSuffix(packed, []byte(`"`)))
+		return err
+	}
 	if *t == nil {
 		if parsed, ok := parseTable(data); ok {
 			*t = parsed

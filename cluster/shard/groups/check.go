@@ -51,7 +51,11 @@ func (a *admin) checkPlan(ctx context.Context, c api.GroupChange, next *shard.Di
 		if !s.Has(g.Name, g.ID) {
 			call = a.at(c.Raft)
 		}
-		answer, err := surveyGroup(ctx, call, g.Name, next.Plan)
+		ask := surveyGroup
+		if a.unpacks(g.ID) {
+			ask = surveyPacked
+		}
+		answer, err := ask(ctx, call, g.Name, next.Plan)
 		if err == nil {
 			surveys[i] = answer
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -93,6 +94,33 @@ func TestDistantIsStoredOnlyFromItsVersion(t *testing.T) {
 			}
 			if got, _ := home.state().Peer("g2"); len(got.Nodes) != 1 || got.Nodes[0].Distant != want {
 				t.Errorf("version %d stores %+v, want Distant = %v", version, got.Nodes, want)
+			}
+		})
+	}
+}
+
+// Pinning a slot sends the plan several times, so its spans must be small. Older binaries cannot read that form.
+func TestPinSendsPackedTables(t *testing.T) {
+	const pinned, maxBytesPerPinned = 1000, 60
+	for version, want := range map[uint64]bool{feature.Sharding: false, feature.PackedTables: true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSimAt(t, 1, version)
+			s.preset(2)
+			home := s.group(shard.Home)
+			next := shard.Map{Directory: home.state().Directory}
+			for i := range pinned {
+				next.Plan = next.Plan.Set(shard.Span{Slots: shard.Range{First: 2 * i, Last: 2 * i}, Assignment: shard.Assignment{Group: shard.Home, Pinned: true}})
+			}
+			next.Plan = rebalance(&next.Directory)
+			s.eventually(func() error { return home.admin.configure(t.Context(), next) })
+			s.eventually(s.balanced)
+			time.Sleep(5 * gossipInterval)
+			sent, logged := s.bytes.Load(), s.logged.Load()
+			s.change(api.GroupChange{Op: api.PinSlots, Name: "g2", Slots: shard.Range{First: 1, Last: 1}})
+			s.eventually(s.balanced)
+			sent, logged = s.bytes.Load()-sent, s.logged.Load()-logged
+			if limit := int64(pinned * maxBytesPerPinned); (sent <= limit) != want || (logged <= limit) != want {
+				t.Errorf("version %d sends %d bytes and logs %d, want packed = %v", version, sent, logged, want)
 			}
 		})
 	}

@@ -2,6 +2,7 @@ package groups
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -38,6 +39,20 @@ type mapMessage struct {
 	// Map is complete if the receiver's directory is known to be older. Otherwise it describes only the
 	// sender's group.
 	Map shard.Map
+
+	packed bool // selects the encoding
+}
+
+// MarshalJSON implements json.Marshaler.
+func (m mapMessage) MarshalJSON() ([]byte, error) {
+	var body any = m.Map
+	if m.packed {
+		body = m.Map.Packed()
+	}
+	return json.Marshal(struct {
+		Revision uint64
+		Map      any
+	}{m.Revision, body})
 }
 
 // run keeps one goroutine per other group, so that a hung group does not delay the rest. It wakes them all
@@ -72,7 +87,8 @@ func (g *gossip) run(ctx context.Context) {
 
 // gained reports whether the group has taken slots. Its losses are announced by the new owners.
 func gained(before, after *shard.State) bool {
-	return before != after && slices.ContainsFunc(after.Owners, func(s shard.Span) bool {
+	shared := len(before.Owners) == len(after.Owners) && len(after.Owners) > 0 && &before.Owners[0] == &after.Owners[0]
+	return !shared && slices.ContainsFunc(after.Owners, func(s shard.Span) bool {
 		return s.Group == after.Self && (before.Owners.At(s.Slots.First) != s.Assignment || before.Owners.At(s.Slots.Last) != s.Assignment)
 	})
 }
@@ -113,10 +129,10 @@ func (g *gossip) exchange(ctx context.Context, group string) error {
 func (g *gossip) exchangeBy(ctx context.Context, call api.CallFunc, group string) error {
 	s := g.state()
 	other, _ := s.Group(group)
-	answer, err := topicMap.Call(ctx, call, group, g.message(s.Revision))
+	answer, err := topicMap.Call(ctx, call, group, g.message(other.ID, s.Revision))
 	g.liveness.record(group, !errors.Is(err, api.ErrNoLeader) && !errors.Is(err, api.ErrUnknownOutcome))
 	if err == nil && answer.Revision < s.Revision {
-		answer, err = topicMap.Call(ctx, call, group, g.message(answer.Revision))
+		answer, err = topicMap.Call(ctx, call, group, g.message(other.ID, answer.Revision))
 	}
 	if err != nil {
 		return err
@@ -139,7 +155,7 @@ func (g *gossip) handleMap(ctx context.Context, h header, m mapMessage) (mapMess
 		g.liveness.record(h.From, true)
 	}
 	err := g.learn(ctx, shard.Group{Name: h.From, ID: h.FromID}, &m)
-	return g.message(m.Revision), err
+	return g.message(h.FromID, m.Revision), err
 }
 
 // learn commits a message to this group's log if it contains anything new.
@@ -163,15 +179,15 @@ func (g *gossip) learn(ctx context.Context, from shard.Group, m *mapMessage) err
 	return nil
 }
 
-// message returns the message for a group whose directory has the given revision.
-func (g *gossip) message(revision uint64) mapMessage {
+// message returns the message for the group with a UUID, whose directory has the given revision.
+func (g *gossip) message(id string, revision uint64) mapMessage {
 	s := g.state()
 	m := shard.Map{Cluster: s.Cluster, Owners: s.Owners.Of(s.Self)}
 	if revision < s.Revision {
 		m = s.Map
 	}
 	m.Peers = append(slices.Clip(m.Peers), g.announcement())
-	return mapMessage{s.Revision, m}
+	return mapMessage{s.Revision, m, g.unpacks(id)}
 }
 
 // announcement describes this group's members. Its Seq increases whenever the description changes. A

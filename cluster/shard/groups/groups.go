@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -155,7 +156,7 @@ func (l *local) state() *shard.State {
 }
 
 func (l *local) commit(ctx context.Context, step shard.Step) error {
-	step.Map.Peers = l.storablePeers(step.Map.Peers)
+	step.Map.Peers, step.Packed = l.storablePeers(step.Map.Peers), l.Machine.Version() >= feature.PackedTables
 	if faults.Enabled {
 		return l.commitWithFaults(ctx, step)
 	}

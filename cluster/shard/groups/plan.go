@@ -80,11 +80,15 @@ func amend(plan shard.Table, ranges []shard.Range, edit func(*shard.Assignment))
 
 // leaving returns the slots that a group owns and the plan assigns to other groups.
 func leaving(m *shard.Map, group string) (spans shard.Table) {
-	for _, owned := range m.Owners.Of(group).Ranges() {
-		for s := range m.Plan.Within(owned) {
-			if s.Group != group {
-				spans = append(spans, s)
-			}
+	for owners, plan := m.Owners, m.Plan; len(owners) > 0 && len(plan) > 0; {
+		owned, planned := &owners[0], &plan[0]
+		if owned.Group == group && planned.Group != group {
+			spans = spans.Append(shard.Span{Slots: owned.Slots.Intersect(planned.Slots), Assignment: planned.Assignment})
+		}
+		if owned.Slots.Last < planned.Slots.Last {
+			owners = owners[1:]
+		} else {
+			plan = plan[1:]
 		}
 	}
 	return spans

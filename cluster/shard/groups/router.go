@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -50,8 +51,9 @@ type handler struct {
 // router finds the leaders of groups and dispatches their requests.
 type router struct {
 	*local
-	handlers sync.Map // topic to handler
-	hints    sync.Map // group name to leaderHint
+	handlers  sync.Map // topic to handler
+	hints     sync.Map // group name to leaderHint
+	unpackers sync.Map // the UUIDs of the groups that are known to be at feature.PackedTables
 }
 
 // leaderHint is the address at which a group last answered. Calls try it first, until the group announces
@@ -230,6 +232,9 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 	default:
 		if s.Has(h.From, h.FromID) { // follow any listed group that has upgraded
 			r.Upgrader.Allow(h.Version)
+			if h.Version >= feature.PackedTables {
+				r.unpackers.LoadOrStore(h.FromID, true)
+			}
 		}
 		if h.Author != nil {
 			if err := r.CheckAuthor(h.Author); err != nil {
@@ -239,6 +244,12 @@ func (r *router) dispatch(ctx context.Context, message []byte) ([]byte, error) {
 		}
 		return topic.serve(ctx, h, request)
 	}
+}
+
+// unpacks reports whether the group with a UUID is known to accept a shard.PackedTable.
+func (r *router) unpacks(id string) bool {
+	_, ok := r.unpackers.Load(id)
+	return ok || id == r.Machine.ClusterID() && r.Machine.Version() >= feature.PackedTables
 }
 
 // errOlderBinary is the error for an unknown topic. Other nodes match on its text, so it must not change.

@@ -39,6 +39,7 @@ type sim struct {
 	version                  uint64      // of new groups
 	lossy                    atomic.Bool // messages are lost, or delivered again later
 	messages, bytes, entries atomic.Int64
+	logged                   atomic.Int64 // bytes of system commands
 	// copyDelay is added to each message with a full payload, in nanoseconds.
 	copyDelay atomic.Int64
 
@@ -257,6 +258,7 @@ func (g *simGroup) apply(p entry.Proposal) string {
 
 // applySystem applies a system command. The caller holds sim.mu.
 func (g *simGroup) applySystem(cmd api.Command) error {
+	g.sim.logged.Add(int64(len(slices.Concat(cmd.Args...))))
 	home, op := g.sim.groups[0], shard.Op(cmd.Args[1])
 	if (op == shard.Expect || op == shard.Reinstate) && g.state().Common < home.state().Common { // as the server does
 		patch := home.Machine.Common().Diff(g.Machine.Common().Manifest())

@@ -107,6 +107,12 @@ func (l *local) volatileBytes() (total int64) {
 	return total
 }
 
+// surveyPacked is surveyGroup for a group that accepts packed tables.
+func surveyPacked(ctx context.Context, call api.CallFunc, group string, plan shard.Table) (*survey, error) {
+	s, err := topicPackedSurvey.Call(ctx, call, group, shard.PackedTable(plan))
+	return &s, err
+}
+
 // surveyGroup asks one group. For a leader with an older binary, it estimates the sizes from its report.
 func surveyGroup(ctx context.Context, call api.CallFunc, group string, plan shard.Table) (*survey, error) {
 	s, err := topicSurvey.Call(ctx, call, group, plan)

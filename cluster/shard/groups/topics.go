@@ -27,6 +27,9 @@ var (
 	topicUpgrade = newTopic[bool, api.Upgrade]("upgrade")      // true for a dry run
 )
 
+// topicPackedSurvey is topicSurvey for a group that accepts packed tables.
+var topicPackedSurvey = newTopic[shard.PackedTable, survey](topicSurvey.Name)
+
 // topicStep carries a step of a move to its target. It is binary, because it holds keys; see encodeStep.
 const topicStep = "step"
 
