@@ -19,6 +19,7 @@ type mesh struct {
 	servers []*testServer
 	members []*meshMember
 	faults  sync.Map // node ID to the error of its queries; context.DeadlineExceeded makes it hang
+	unknown sync.Map // the topics that node3 does not know
 }
 
 type meshMember struct {
@@ -43,6 +44,9 @@ func (m *meshMember) Ask(ctx context.Context, node, topic string, request []byte
 			<-ctx.Done()
 		}
 		return api.Answer{Node: node, Err: err.(error)}
+	}
+	if _, ok := m.mesh.unknown.Load(topic); ok && node == "node3" {
+		return api.Answer{Node: node, Err: api.ErrUnknownTopic}
 	}
 	return m.mesh.members[node[len(node)-1]-'1'].soleMember.Ask(ctx, node, topic, request)
 }
@@ -85,6 +89,27 @@ func (c *client) wantCount(command, pattern string, want int) {
 	reply := c.call(command)
 	if got := len(regexp.MustCompile(pattern).FindAllString(reply, -1)); got != want {
 		c.t.Errorf("%s: %q occurs %d times, want %d, in %q", command, pattern, got, want, reply)
+	}
+}
+
+func TestPatternCountFollowsChanges(t *testing.T) {
+	for _, older := range []bool{false, true} {
+		m := newMesh(t, session.Standalone)
+		if older {
+			m.unknown.Store("pubsub.patterns", true)
+		}
+		subscribers, c := m.dialAll("PING"), m.servers[0].dial()
+		for _, step := range []struct {
+			node    int
+			command string
+			want    int
+		}{
+			{2, "PSUBSCRIBE a", 1}, {1, "PSUBSCRIBE a", 1}, {0, "PSUBSCRIBE b", 2}, {2, "PSUBSCRIBE c", 3}, {2, "PUNSUBSCRIBE a", 3},
+			{1, "PSUBSCRIBE b", 3}, {1, "PUNSUBSCRIBE a", 2}, {2, "PUNSUBSCRIBE c", 1}, {0, "PUNSUBSCRIBE b", 1}, {1, "PUNSUBSCRIBE b", 0},
+		} {
+			subscribers[step.node].call(step.command)
+			c.roundTrip("PUBSUB NUMPAT\r\nPUBSUB NUMPAT\r\n", fmt.Sprintf(":%d\r\n:%[1]d\r\n", step.want))
+		}
 	}
 }
 

@@ -66,15 +66,20 @@ var dimensions = []dimension{
 		name: "patterns", grow: connections("PSUBSCRIBE own#:*"), linear: clientListers + " publish",
 	}, {
 		name: "consumer groups", grow: items("XGROUP CREATE x0 n# 0; XREADGROUP GROUP n# c STREAMS x0 >"), only: spec.Stream, linear: "xinfo|groups xinfo|stream",
-		// No index leads from an entry to its groups, so DELREF visits all of them, and so does ACKED if none needs the entry.
-		without:  []string{"DELREF", "ACKED"},
+		// Every group holds the first entry, so DELREF of it has to visit all of them.
+		without:  []string{"DELREF"},
 		requests: []string{"XACKDEL x0 n# ACKED IDS 1 1", "XDELEX x0 ACKED IDS 1 1", "XADD x0 ACKED MAXLEN 1 * f v"},
+	}, {
+		name: "unrelated consumer groups", grow: unrelatedGroups, only: spec.Stream, linear: "xinfo|groups xinfo|stream",
+		requests: []string{
+			"XDELEX x0 ACKED IDS 1 5", "XDELEX x0 DELREF IDS 1 5", "XADD x0 ACKED MAXLEN 1 * f v", "XADD x0 DELREF MAXLEN 1 * f v",
+			"XACKDEL x0 n# ACKED IDS 1 5; XACKDEL x0 m# DELREF IDS 1 5",
+		},
 	}, {
 		name: "consumers", grow: items("XGROUP CREATECONSUMER x0 g1 n#"), only: spec.Stream, linear: "xinfo|consumers xinfo|stream xpending",
 	}, {
-		// Unlike in Redis, LOAD and DELETE copy a pointer for each library, of which there are at most 10,000.
-		name: "libraries", grow: items(library), divisor: 2, linear: "function|list function|dump function|load function|delete",
-		requests: []string{"FCALL f# 0", "INFO"},
+		name: "libraries", grow: items(library), divisor: 2, linear: "function|list function|dump",
+		requests: []string{"FCALL f# 0", "INFO", "FUNCTION DELETE lib#; " + library},
 	}, {
 		name: "scripts", grow: items(`SCRIPT LOAD "return #"; EVAL "return -#" 0`),
 		requests: []string{`EVAL "return #" 0`, `MULTI; EVAL "return 1" 0; SET s0 v; EXEC`},
@@ -85,6 +90,13 @@ var dimensions = []dimension{
 		name: "databases", grow: items("SELECT #; SET plain v; SET volatile v EX 100000; HSETEX h EX 100000 FIELDS 1 f v"), linear: "info memory|stats",
 		requests: []string{"SET s0 v", "SET s0 v; PING; GET s0", "SELECT #; SET short v PX 1; PING; GET plain"},
 	},
+}
+
+// unrelatedGroups adds groups that need no entry. Their pending IDs are those of deleted entries, before or after ID 5.
+func unrelatedGroups(s *testServer, n int) {
+	items("XADD x0 5 f v; XADD x0 9 f v; XGROUP SETID x0 g1 9999999999999")(s, 1)
+	items("XGROUP CREATE x0 n# 9999999999999; XGROUP CREATE x0 m# 9999999999999; XCLAIM x0 n# c 0 1 FORCE; XCLAIM x0 m# c 0 9 FORCE")(s, n)
+	items("XTRIM x0 MAXLEN 0")(s, 1)
 }
 
 // scrape stands for a request for the clients' metrics.
@@ -170,6 +182,18 @@ func TestBlockingIsLinearInTheKeys(t *testing.T) {
 		a, b := compareCosts(t, line, 25, measure(n), measure(10*n))
 		t.Logf("%s: %v with %d, %v with %d", line, a, n, b, 10*n)
 	}
+}
+
+func TestPatternCountIgnoresThePatternsOfAllNodes(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	measure := func(n int) func() time.Duration {
+		m := newMesh(t, session.Standalone)
+		for _, s := range m.servers {
+			s.wantNoError(s.exchange(s.dialPipe().conn, slices.Concat(repeatBraces("PSUBSCRIBE {p#}", n), expand("PING "+endMarker, 0))))
+		}
+		return repeater(m.servers[0], "PUBSUB NUMPAT", n, 5)
+	}
+	compareCosts(t, "PUBSUB NUMPAT", 2, measure(500), measure(5000))
 }
 
 // compareCosts fails the test if large costs more than factor times as much as small. It takes the best of several

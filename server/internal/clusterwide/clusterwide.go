@@ -10,6 +10,7 @@ package clusterwide
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/raftkv/raftkv/server/session"
 )
@@ -19,7 +20,8 @@ type Service struct {
 	sh    *session.Shared
 	stuck func() bool
 
-	config configState
+	config   configState
+	patterns atomic.Pointer[patternCount] // the last result of View.Patterns that needed the names
 
 	mu       sync.Mutex
 	activity map[string]Activity      // guarded by mu; each other member's last answer
@@ -35,7 +37,7 @@ func New(sh *session.Shared, stuck func() bool, prepare PrepareFunc) *Service {
 	for _, t := range []interface{ register(*Service) }{
 		checkConfigTopic, applyConfigTopic,
 		listTopic, killTopic, unblockTopic, pauseTopic, locateTopic, invalidateTopic,
-		channelsTopic, subscribersTopic, monitorTopic, monitorLinesTopic,
+		channelsTopic, patternsTopic, subscribersTopic, monitorTopic, monitorLinesTopic,
 		slowlogTopic, denialsTopic, connectionsTopic, activityTopic, resetTopic, syncUsersTopic, fileUsersTopic,
 		hotKeysTopic, startHotKeysTopic, stopHotKeysTopic, resetHotKeysTopic,
 	} {

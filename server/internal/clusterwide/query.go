@@ -59,6 +59,7 @@ type gathered[A any] struct {
 	nodes       []string // the source of each answer
 	absent      []string // the members without an answer
 	unconfirmed error    // an *UnconfirmedError if an absent member may have clients
+	older       bool     // an absent member does not know the topic
 	err         error    // the answers are unusable
 }
 
@@ -112,7 +113,7 @@ func (g *gathered[A]) add(a api.Reply[response[A]]) {
 	case errors.Is(err, errDecode), errors.Is(err, errTooLarge):
 		g.err = err
 	case errors.Is(err, api.ErrUnknownTopic), errors.Is(err, api.ErrQueryRefused):
-		g.unconfirmed = &UnconfirmedError{a.Node, err}
+		g.unconfirmed, g.older = &UnconfirmedError{a.Node, err}, true
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, context.Canceled):
 		g.unconfirmed = &UnconfirmedError{a.Node, errTimeout}
 	} // otherwise the connection was refused or closed, so the process is gone

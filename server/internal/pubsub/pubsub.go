@@ -4,6 +4,7 @@ package pubsub
 
 import (
 	"hash/fnv"
+	"hash/maphash"
 	"maps"
 	"slices"
 	"sync"
@@ -79,6 +80,7 @@ type Table struct {
 	patterns []*topic                    // guarded by mu; scanned for each message
 	buf      []byte                      // guarded by mu; encoding buffer
 	watcher  api.SubscriptionWatcher     // guarded by mu; may be nil
+	digest   Digest                      // guarded by mu; of patterns
 }
 
 // Clients returns the number of subscribed clients. It is lock-free, so callers can cheaply skip
@@ -120,6 +122,7 @@ func (t *Table) addLocked(k Kind, name string) *topic {
 	if k == Pattern {
 		tp.index = len(t.patterns)
 		t.patterns = append(t.patterns, tp)
+		t.digest.toggle(name)
 	}
 	return tp
 }
@@ -154,6 +157,7 @@ func (t *Table) removeLocked(c *Client, k Kind, name string) {
 			t.patterns[tp.index].index = tp.index
 			t.patterns[end] = nil
 			t.patterns = t.patterns[:end]
+			t.digest.toggle(name)
 		}
 	}
 	delete(c.names[k], name)
@@ -205,6 +209,28 @@ func (t *Table) Hashes(k Kind) []uint64 {
 		hashes = append(hashes, h.Sum64())
 	}
 	return hashes
+}
+
+// A Digest identifies a set of patterns among those of one process. The zero Digest is that of the empty set.
+type Digest [2]uint64
+
+var digestSeeds = [len(Digest{})]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}
+
+// toggle adds a pattern to the set, or removes it.
+func (d *Digest) toggle(pattern string) {
+	for i, seed := range digestSeeds {
+		d[i] ^= maphash.String(seed, pattern)
+	}
+}
+
+// Patterns returns the number and the Digest of the patterns that have subscribers, and optionally their names.
+func (t *Table) Patterns(withNames bool) (count int, digest Digest, names []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if withNames {
+		names = slices.Collect(maps.Keys(t.topics[Pattern]))
+	}
+	return len(t.patterns), t.digest, names
 }
 
 // Size returns the number of names of kind k that have subscribers.
