@@ -66,7 +66,8 @@ type part struct {
 var parts = []part{
 	{"requests", "CPU per request and throughput, compared with Redis 7.0, Redis 8.8 and Valkey 9.1", ownServers, (*runner).requests},
 	{"deployed", "CPU per request without io_uring, also with TLS and at a follower, compared with Redis 8.8", ownServers, (*runner).deployed},
-	{"bulk", "load, restart, stalls, memory, disk use and import of a large data set, compared with the same", ownServers, (*runner).bulk},
+	{"bulk", "load, restart, stalls, memory and disk use of a large data set, compared with the peers of requests", ownServers, (*runner).bulk},
+	{"import", "import of that data set from a file, and a restart right afterwards", ownServers, (*runner).imports},
 	{"set", "SET of 64 B", allSystems, throughput("set")},
 	{"get", "GET of 64 B", allSystems, throughput("get")},
 	{"mix", "90 % GET, 10 % SET", allSystems, throughput("mix")},
@@ -121,7 +122,7 @@ type runner struct {
 // Default numbers of rounds.
 const (
 	defaultRounds = 3
-	defaultTurns  = 7 // for the parts "requests", "deployed", "bulk", "disks", "distance", "groups" and "search"
+	defaultTurns  = 7 // for the parts "requests", "deployed", "bulk", "import", "disks", "distance", "groups" and "search"
 )
 
 // Run runs the selected parts. A failed part is recorded in the results and does not stop the
@@ -137,7 +138,7 @@ func Run(ctx context.Context, opts Options) (*Results, error) {
 		r.Rounds, r.turns = defaultRounds, defaultTurns
 	}
 	if !slices.ContainsFunc(chosen, func(p part) bool {
-		return !slices.Contains([]string{"requests", "deployed", "bulk", "disks", "distance", "groups"}, p.name)
+		return !slices.Contains([]string{"requests", "deployed", "bulk", "import", "disks", "distance", "groups", "search"}, p.name)
 	}) {
 		r.Rounds = r.turns // for the report
 	}

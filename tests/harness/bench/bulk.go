@@ -7,10 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -19,7 +16,7 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-// The rows of the "bulk" part, with their goals.
+// The rows of the "bulk" and "import" parts, with their goals.
 var (
 	bulkLoad      = Comparison{What: "bulk load over one connection, s", Goal: 1.25}
 	loadStall     = Comparison{What: "longest stall of a writer during that load, ms"}
@@ -31,7 +28,7 @@ var (
 	installMemory = Comparison{What: "peak memory of a follower that receives a snapshot, relative to before", Goal: 1.15, Absolute: true}
 	restartTime   = Comparison{What: "restart of a follower until it answers reads, s", Goal: 1}
 	loadRestart   = Comparison{What: "restart of a follower right after the load, compared with Redis's restart, s", Goal: 1}
-	importRestart = Comparison{What: "restart of a follower right after an import, compared with Redis's restart, s", Goal: 1}
+	importRestart = Comparison{What: "restart of a follower right after an import, compared with Redis's start from the file, s", Goal: 1}
 	restartStall  = Comparison{What: "longest stall of a writer during that restart, ms", Goal: 50, Absolute: true}
 	importTime    = Comparison{What: "import FILE, compared with starting from it, s", Goal: 3}
 	hugeSET       = Comparison{What: "SET of one value of %d MB, s", Goal: 5, Absolute: true}
@@ -63,13 +60,11 @@ type bulkTurn struct {
 
 // bulk measures operations on a large data set. Each turn loads the data once for all its rows.
 func (r *runner) bulk(ctx context.Context) error {
-	defer os.Remove(r.dumpFile())
-	// Redis 7.0 is first, because it writes the file that all systems import.
 	columns := slices.Concat([]string{peers.RedisAlways}, r.builds(), newerPeers)
 	for round := range r.turns {
 		for _, column := range inTurn(columns, round) {
 			t := &bulkTurn{runner: r, column: column, round: round}
-			t.attempt(ctx, t.withData, t.importFile, t.setHuge)
+			t.attempt(ctx, t.withData, t.setHuge)
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -93,8 +88,6 @@ func (t *bulkTurn) attempt(ctx context.Context, steps ...step) {
 		t.save()
 	}
 }
-
-func (r *runner) dumpFile() string { return filepath.Join(r.Work, "dump.rdb") }
 
 func (t *bulkTurn) data() load.Keyspace {
 	return load.Keyspace{Keys: t.Scale.Bulk, Size: bulkValueSize}
@@ -142,7 +135,7 @@ func (t *bulkTurn) atLeader(next step) step {
 }
 
 func (t *bulkTurn) withData(ctx context.Context) error {
-	return t.onNewServer(ctx, t.loadData, t.keys, t.audit, t.restart, t.install, t.dump)
+	return t.onNewServer(ctx, t.loadData, t.keys, t.audit, t.restart, t.install)
 }
 
 // rest waits until the system has finished its background work.
@@ -259,10 +252,10 @@ func (t *bulkTurn) audit(ctx context.Context) error {
 }
 
 // restart kills a follower, or Redis, with the disk as the load left it. Redis's time is the
-// reference for the early restarts too.
+// reference for the early restart too.
 func (t *bulkTurn) restart(ctx context.Context) error {
 	if t.raft == nil {
-		return t.timeRestart(ctx, restartTime, loadRestart, importRestart)
+		return t.timeRestart(ctx, restartTime, loadRestart)
 	}
 	return t.stall(ctx, restartStall, func() error { return t.timeRestart(ctx, restartTime) })
 }
@@ -321,48 +314,6 @@ func (t *bulkTurn) install(ctx context.Context) error {
 		t.record(installMemory, float64(after.Peak)/float64(before.Resident))
 	}
 	return err
-}
-
-// dump makes Redis 7.0 write the file for importFile, once.
-func (t *bulkTurn) dump(ctx context.Context) error {
-	if _, err := os.Stat(t.dumpFile()); err == nil || t.column != peers.RedisAlways {
-		return nil
-	}
-	return t.server.(*peers.Redis).Save(ctx, t.dumpFile())
-}
-
-func (t *bulkTurn) importFile(ctx context.Context) error {
-	if _, err := os.Stat(t.dumpFile()); err != nil {
-		t.noteSkipped("import FILE: Redis 7.0 has written no file")
-		return nil
-	}
-	return t.onNewServer(ctx, func(ctx context.Context) error {
-		start := time.Now()
-		if err := t.loadFile(ctx); err != nil {
-			return fmt.Errorf("import: %w", err)
-		}
-		took := time.Since(start)
-		keys, err := peers.Do(ctx, t.addr, "DBSIZE")
-		if n, _ := keys.(int64); n < int64(t.Scale.Bulk) {
-			return errors.Join(fmt.Errorf("%v keys after the import", keys), err)
-		}
-		t.record(importTime, took.Seconds())
-		return t.restartEarly(ctx, importRestart)
-	})
-}
-
-// loadFile imports the file into RaftKV, or restarts Redis from it.
-func (t *bulkTurn) loadFile(ctx context.Context) error {
-	if redis, ok := t.server.(*peers.Redis); ok {
-		if err := redis.RestartFrom(t.dumpFile()); err != nil {
-			return err
-		}
-		return redis.AwaitKey(ctx, 0, t.lastKey())
-	}
-	if out, err := exec.CommandContext(ctx, t.binary(t.column), "import", "--node", t.addr, t.dumpFile()).CombinedOutput(); err != nil {
-		return fmt.Errorf("%w: %s", err, strings.TrimSpace(string(out)))
-	}
-	return nil
 }
 
 func (t *bulkTurn) setHuge(ctx context.Context) error {

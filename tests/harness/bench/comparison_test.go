@@ -115,7 +115,7 @@ SET c=50 P=16 ZADD big %r m:%r 0.9 0
 SET c=50 P=16 LPUSH list %v 0.9 0
 SET 4 KB c=50 P=1  1.25 0
 SET 1 MB c=4 P=1  1.25 0
-1.25 false;1 false;2.5 false;1.15 true;50 true;50 true;50 true;5 true;`
+1.25 false;1 false;3 false;1.15 true;50 true;50 true;50 true;5 true;`
 	if got.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got.String(), want)
 	}

@@ -74,7 +74,7 @@ func (r *runner) deployedAs(ctx context.Context, d deployment) error {
 			what := shape.Description() + ", " + d.name + ", at " + at.name
 			cpu := Comparison{Table: "CPU per request of the busiest node in µs, --io-uring no", What: what, Mean: true}
 			st.interleave(ctx, what, all, func(c contender, round int) error {
-				cost, err := st.busiestCost(ctx, c, shape, at, requests)
+				cost, err := st.busiestCost(ctx, c, deployedTurn{shape, at, requests})
 				if err == nil {
 					st.res.record(cpu, c.column, round, cost)
 				}
@@ -85,8 +85,15 @@ func (r *runner) deployedAs(ctx context.Context, d deployment) error {
 	return ctx.Err()
 }
 
+// deployedTurn is the load of one turn.
+type deployedTurn struct {
+	shape    Shape
+	at       target
+	requests int
+}
+
 // busiestCost runs one turn, and returns the highest CPU time per request of any process, in µs.
-func (st *rotation) busiestCost(ctx context.Context, c contender, shape Shape, at target, requests int) (float64, error) {
+func (st *rotation) busiestCost(ctx context.Context, c contender, turn deployedTurn) (float64, error) {
 	if err := st.activate(ctx, c.Server); err != nil {
 		return 0, err
 	}
@@ -95,14 +102,15 @@ func (st *rotation) busiestCost(ctx context.Context, c contender, shape Shape, a
 		return 0, err
 	}
 	if raft, ok := c.Server.(*peers.Raft); ok {
-		addr = raft.Addrs()[(slices.Index(raft.Addrs(), addr)+at.nodes[0])%raft.Size()]
+		addr = raft.Addrs()[(slices.Index(raft.Addrs(), addr)+turn.at.nodes[0])%raft.Size()]
 	}
+	shape := turn.shape
 	b := load.RedisBenchmark{
 		Addr: addr, Test: strings.ToLower(shape.Command), Conns: st.Scale.conns(shape), Pipeline: shape.Pipeline, Over: shape.keyspace(),
 		TLS: encryption(c.Server),
 	}
 	used, err := usedBy(c.PIDs(), func() error {
-		if _, err := b.Run(ctx, requests); err != nil {
+		if _, err := b.Run(ctx, turn.requests); err != nil {
 			return err
 		}
 		return c.Settled(ctx)
@@ -111,5 +119,5 @@ func (st *rotation) busiestCost(ctx context.Context, c contender, shape Shape, a
 	for _, u := range used {
 		busiest = max(busiest, microseconds(u.CPU+u.Children))
 	}
-	return busiest / float64(requests), err
+	return busiest / float64(turn.requests), err
 }

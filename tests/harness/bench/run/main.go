@@ -58,7 +58,7 @@ func parse() (*settings, error) {
 	var quick bool
 	var keys int
 	flag.StringVar(&s.RaftKV, "raftkv", "./raftkv", "the binary to measure")
-	flag.StringVar(&s.Baseline, "baseline", "", "another binary to measure in the parts requests, deployed, bulk and distance, such as an older build")
+	flag.StringVar(&s.Baseline, "baseline", "", "another binary to measure in the parts requests, deployed, bulk, import and distance, such as an older build")
 	flag.StringVar(&flags, "flags", "", "extra flags for all RaftKV nodes, such as \"--io-uring no\"")
 	flag.IntVar(&keys, "keys", 0, "number of keys in the bulk part (default: 3000000)")
 	flag.StringVar(&s.Slow, "slow", "", "the same binary, built with the tag slowdisk")
@@ -66,7 +66,7 @@ func parse() (*settings, error) {
 	flag.DurationVar(&long, "long", 0, "duration of each load (default: 350ms for requests, 1s for disks, otherwise 1.5s)")
 	flag.StringVar(&only, "only", "", "comma-separated parts to run:\n"+list())
 	flag.StringVar(&without, "without", "", "comma-separated systems to leave out: redis,redis everysec,redis wait,valkey,redis 8.8,valkey 9.1,echo,etcd")
-	flag.IntVar(&s.Rounds, "rounds", 0, "number of rounds (default: 7 for requests, deployed, bulk, disks, distance, groups and search, otherwise 3)")
+	flag.IntVar(&s.Rounds, "rounds", 0, "number of rounds (default: 7 for requests, deployed, bulk, import, disks, distance, groups and search, otherwise 3)")
 	flag.BoolVar(&quick, "quick", false, "small sizes, for development")
 	flag.StringVar(&s.results, "results", "tests/harness/bench/results", "parent directory for the results")
 	flag.StringVar(&s.data, "data", "", "directory on a disk for the servers' data (default: that of the results)")
