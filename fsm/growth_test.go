@@ -23,6 +23,8 @@ func TestGrowthIsABound(t *testing.T) {
 	rare := writes("XADD rare 1-1 f v", "XGROUP CREATE rare g 0", "XREADGROUP GROUP g c STREAMS rare >") // the generator may miss these
 	rare = append(rare, writes("GEOADD from 1 1 a 1 1 b 1 1 c", "ZRANGESTORE to from 0 -1", "GEORADIUS from 1 1 1 km STORE around",
 		"GEOSEARCHSTORE near from BYPOLYGON 3 0 0 0 5 5 0")...)
+	long := strings.Repeat("x", 2*few)
+	rare = append(rare, writes("RPUSH items a b", "LSET items 0 "+long, "LINSERT items AFTER b "+long)...)
 	for i := range tier.Size(40_000, 100_000) {
 		cmd := g.command()
 		if i < len(rare) {

@@ -50,6 +50,9 @@ type page = [PageSize]byte
 // zeros stands for absent pages. It is never written.
 var zeros page
 
+// Over returns an array that aliases b, which must be at most a page long.
+func Over(b []byte) Array { return Array{flat: b} }
+
 // Len returns the number of bytes.
 func (a *Array) Len() int {
 	if a.tree == nil {

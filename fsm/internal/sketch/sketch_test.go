@@ -2,6 +2,7 @@ package sketch_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -10,10 +11,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/sketch"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/tests/support/peer"
 )
+
+const now = 1_700_000_000_000
 
 // node runs the commands of the five types.
 type node struct {
@@ -32,7 +36,7 @@ func newNode(t testing.TB) node {
 // do runs the words of line followed by more, and returns the reply without its last line break.
 func (n node) do(line string, more ...string) string {
 	n.Helper()
-	call := peer.Call{Proto: 2, Now: 1_700_000_000_000}
+	call := peer.Call{Proto: 2, Now: now}
 	for _, word := range append(strings.Fields(line), more...) {
 		call.Args = append(call.Args, []byte(word))
 	}
@@ -282,4 +286,27 @@ func FuzzLoadChunk(f *testing.F) {
 		}
 		n.exercise()
 	})
+}
+
+func BenchmarkBloom(b *testing.B) {
+	for _, capacity := range []int{100, 10_000_000} {
+		for _, name := range []string{"BF.ADD", "BF.EXISTS"} {
+			b.Run(fmt.Sprint(name, "/", capacity), func(b *testing.B) {
+				n := newNode(b)
+				n.want("+OK", "BF.RESERVE k 0.01", strconv.Itoa(capacity))
+				p := entry.Proposal{Commands: make([]entry.Command, 100)}
+				for i := range p.Commands {
+					p.Commands[i].Args = [][]byte{[]byte(name), []byte("k"), make([]byte, 8)}
+				}
+				for i := 0; i < b.N; i += len(p.Commands) {
+					for j, c := range p.Commands {
+						binary.LittleEndian.PutUint64(c.Args[2], uint64((i+j)%capacity))
+					}
+					if _, err := n.m.Run(2, now, &p); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+	}
 }

@@ -51,15 +51,31 @@ func (f *filter) add(v *keyspace.View, p probe) bool {
 		v.Spend(layerSteps + len(f.Head.layers))
 	}
 	l := f.Head.last()
-	offset, modulus := f.Data.Len()-l.bytes, l.modulus()
-	for n, hash := l.hashes, p.start; n > 0; n, hash = n-1, hash+p.step {
-		bit := hash % modulus
-		at := offset + int(bit/8)
-		f.Data.SetByte(at, f.Data.Byte(at)|1<<(bit%8))
-	}
+	f.setBits(l, p)
 	l.count++
 	v.Spend(int(l.hashes))
 	return true
+}
+
+// setBits sets the bits of p in l, which is the last layer. It reads a batch of them before it writes any, so that their
+// cache misses overlap.
+func (f *filter) setBits(l *layer, p probe) {
+	const batch = 16
+	first, modulus := 8*uint64(f.Data.Len()-l.bytes), l.modulus()
+	for left := int(l.hashes); left > 0; left -= batch {
+		var bits [batch]uint64
+		var old [batch]byte
+		n := min(left, batch)
+		for i := range n {
+			bits[i], p.start = first+p.start%modulus, p.start+p.step
+			old[i] = f.Data.Byte(int(bits[i] / 8))
+		}
+		for i, bit := range bits[:n] {
+			if at, mask := int(bit/8), byte(1)<<(bit%8); old[i]&mask == 0 {
+				f.Data.SetByte(at, f.Data.Byte(at)|mask)
+			}
+		}
+	}
 }
 
 // layerSteps is the price of computing the parameters of a layer.

@@ -14,9 +14,11 @@ const TypeID keyspace.Type = 7
 
 // Type returns the row of Bloom filters in the table of types.
 func Type() datatype.Type {
-	return sketch.Type([]command.Command{
+	t := sketch.Type([]command.Command{
 		declReserve, declAdd, declMAdd, declInsert, // commands_add.go
 		declExists, declMExists, declCard, declInfo, declDebug, // commands_read.go
 		declScanDump, declLoadChunk, // commands_chunk.go
 	}, decode)
+	t.Inlines = true // a filter of the default capacity fits
+	return t
 }

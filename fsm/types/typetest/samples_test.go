@@ -39,7 +39,7 @@ var samples = map[string]sample{
 	"MBbloom--": {
 		add:   "BF.INSERT KEY CAPACITY 10 ERROR 1e-30 ITEMS item-I",
 		edits: []string{"BF.ADD KEY new-N-N", "BF.MADD KEY a-N b-N c-N"},
-		drain: "BF.ADD KEY item-I",
+		drain: "DEL KEY; BF.ADD KEY item-I", // a filter never shrinks
 	},
 	"MBbloomCF": {
 		add:   "CF.RESERVE KEY 8 BUCKETSIZE 3 EXPANSION 8; CF.ADD KEY item-I",
