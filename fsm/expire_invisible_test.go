@@ -29,7 +29,15 @@ func TestExpiredDataIsInvisible(t *testing.T) {
 	p.clear()
 	g := gen.New(3, New().Specs(), func(command, _ string) bool { return command != "pfselftest" }) // slow
 	g.Near = true
-	for i := range commands {
+	unmet := func() (names []string) {
+		for _, c := range g.Commands() {
+			if name := c.FullName(); c.Kind == spec.Read && p.met[name] < least && name != "debug" && c.Group != spec.Scripting { // DEBUG names no keys, but its replies are compared too
+				names = append(names, name)
+			}
+		}
+		return names
+	}
+	for i := 0; i < commands || i < 4*commands && (i%500 != 0 || len(unmet()) > 0); i++ { // a rare command may need more
 		if i%500 == 0 {
 			g.Theme()
 		}
@@ -48,10 +56,8 @@ func TestExpiredDataIsInvisible(t *testing.T) {
 			t.Fatalf("after %d commands", i)
 		}
 	}
-	for _, c := range g.Commands() {
-		if name := c.FullName(); c.Kind == spec.Read && p.met[name] < least && name != "debug" && c.Group != spec.Scripting { // DEBUG names no keys, but its replies are compared too
-			t.Errorf("%s ran %d times while what it names was due", name, p.met[name])
-		}
+	for _, name := range unmet() {
+		t.Errorf("%s ran %d times while what it names was due", name, p.met[name])
 	}
 }
 
