@@ -40,6 +40,9 @@ func (v *View) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 	return r.run(p, now)
 }
 
+// StallsApply reports whether an entry is waiting because open views pin too much memory.
+func (v *View) StallsApply() bool { return v.m.mu.Stalled() }
+
 // NewMeter returns a Meter for the working memory of a read.
 func (v *View) NewMeter() *workmem.Meter { return &workmem.Meter{Heap: v.m.pressure.Heap} }
 

@@ -262,7 +262,9 @@ func sweptCommands(s *testServer) (list []*spec.Command) {
 			list = append(list, &c.Subcommands[j])
 		}
 	}
-	return slices.DeleteFunc(list, func(c *spec.Command) bool { return c.Group == spec.RaftGroup || listed(unswept, c) })
+	return slices.DeleteFunc(list, func(c *spec.Command) bool {
+		return c.Group == spec.RaftGroup || c.Group == spec.Search || listed(unswept, c) // package gen omits these groups
+	})
 }
 
 // withoutWaiting encodes a command, inside a transaction if it could block.

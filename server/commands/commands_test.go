@@ -24,7 +24,7 @@ func TestDeclarations(t *testing.T) {
 		if c.Summary == "" || c.Since == "" || c.Group == "" || c.Cost == "" {
 			t.Errorf("%s is not fully declared", c.Name)
 		}
-		if c.Kind != spec.Session && c.Name != "MIGRATE" && c.Name != "LOLWUT" && c.Name != "CLUSTERSCAN" { // Redis and Valkey classify these as data commands
+		if c.Kind != spec.Session && c.Group != spec.Search && c.Name != "MIGRATE" && c.Name != "LOLWUT" && c.Name != "CLUSTERSCAN" { // Redis and Valkey classify these as data commands
 			t.Errorf("%s is a data command", c.Name)
 		}
 		for _, sub := range c.sub {

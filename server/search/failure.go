@@ -13,8 +13,8 @@ import (
 const (
 	// memoryPoll is how often an index that did not fit checks for free memory.
 	memoryPoll = time.Second
-	// panicBackoff is how long an index stays failed after a panic.
-	panicBackoff = 10 * time.Minute
+	// retryDelay is how long an index stays failed otherwise. Its documents may have changed meanwhile.
+	retryDelay = 10 * time.Minute
 )
 
 // A failure is why an index was discarded on this node.
@@ -74,11 +74,8 @@ func (x *indexer) awaitRetry(ctx context.Context) {
 	x.publish()
 	x.discard()
 	x.gate.unlock()
-	needs := x.failure.Load().needs
-	if needs == 0 {
-		sleep.For(ctx, panicBackoff)
-	}
-	for ctx.Err() == nil && x.e.MemoryLimit()-x.e.bytes.Load() < needs {
+	needs, end := x.failure.Load().needs, time.Now().Add(retryDelay)
+	for ctx.Err() == nil && time.Now().Before(end) && (needs == 0 || x.e.MemoryLimit()-x.e.bytes.Load() < needs) {
 		sleep.For(ctx, memoryPoll)
 	}
 	if ctx.Err() == nil {

@@ -115,9 +115,10 @@ func (x *indexer) readStride() (*build, []change) {
 	return b, b.read(v, &x.backlog.keySet)
 }
 
-// finish indexes all changed keys at v, to which the backlog was last advanced. The backlog has no walks.
+// finish indexes all changed keys at v, to which the backlog was last advanced. The backlog has no walks. finish
+// leaves the remaining keys in the backlog once Apply waits for the view.
 func (x *indexer) finish(ctx context.Context, v *fsm.View) error {
-	for !x.backlog.empty() {
+	for !x.backlog.empty() && !v.StallsApply() {
 		b := x.build.Load()
 		if err := x.unusable(); err != nil {
 			return err

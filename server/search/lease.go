@@ -102,34 +102,38 @@ func newLease(v *sharedView, list []*indexer) (*lease, error) {
 func (e *Engine) exactView(ctx context.Context, list []*indexer, limit int) (_ *fsm.View, behind *indexer, err error) {
 	for {
 		v := e.openView(list...)
-		var busy *indexer
-		for _, x := range list {
-			if err := x.unusable(); err != nil {
-				v.Close()
-				return nil, nil, err
+		busy := slices.IndexFunc(list, func(x *indexer) bool { return !x.backlog.empty() && !x.gate.idle() })
+		if busy < 0 {
+			if behind, err = finishAll(ctx, v, list, limit); behind == nil && err == nil {
+				return v, nil, nil
 			}
-			if x.backlog.walking() || len(x.backlog.keys) > limit {
-				v.Close()
-				return nil, x, nil
-			}
-			if !x.backlog.empty() && !x.gate.idle() {
-				busy = x
-			}
-		}
-		if busy == nil {
-			for _, x := range list {
-				if err := x.finish(ctx, v); err != nil {
-					v.Close()
-					return nil, nil, err
-				}
-			}
-			return v, nil, nil
+			v.Close()
+			return nil, behind, err
 		}
 		v.Close()
-		if err := busy.gate.awaitIdle(ctx); err != nil {
+		if err := list[busy].gate.awaitIdle(ctx); err != nil {
 			return nil, nil, err
 		}
 	}
+}
+
+// finishAll updates the indexes to v, or returns the first that has too much left to do.
+func finishAll(ctx context.Context, v *fsm.View, list []*indexer, limit int) (behind *indexer, _ error) {
+	for _, x := range list {
+		if err := x.unusable(); err != nil {
+			return nil, err
+		}
+		if x.backlog.walking() || len(x.backlog.keys) > limit {
+			return x, nil
+		}
+		if err := x.finish(ctx, v); err != nil {
+			return nil, err
+		}
+		if !x.backlog.empty() {
+			return x, nil
+		}
+	}
+	return nil, nil
 }
 
 // openView opens a view and advances the backlogs to it. The caller holds the gates.

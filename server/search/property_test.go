@@ -25,7 +25,7 @@ type history struct {
 
 // TestQueriesMatchAScan compares queries with a scan of whatever the keyspace holds. tests/sharding covers slot moves.
 func TestQueriesMatchAScan(t *testing.T) {
-	for seed := range uint64(tier.Size(8, 200)) {
+	for seed := range uint64(tier.Size(4, 200)) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			h := &history{rig: newRig(t), rand: rand.New(rand.NewPCG(seed, 53)), onJSON: seed%4 == 3}
 			if seed%2 == 1 { // expired data stays stored

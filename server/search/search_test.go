@@ -1,6 +1,7 @@
 package search
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -116,6 +118,34 @@ func TestOverflowRebuilds(t *testing.T) {
 	x.gate.unlock()
 	if got := r.count("idx", "*"); got != 499 {
 		t.Errorf("found %d documents, want 499", got)
+	}
+}
+
+func TestIndexingYieldsToApply(t *testing.T) {
+	r := newRig(t)
+	r.line("FT.CREATE idx PREFIX 1 doc: SCHEMA n NUMERIC")
+	r.count("idx", "*")
+	x := r.current().byName["idx"]
+	if err := x.gate.lock(context.Background()); err != nil {
+		t.Fatal(err)
+	}
+	r.fill(0, 10)
+	same := fsm.New()
+	if err := same.Restore(bytes.NewReader(r.snapshot())); err != nil {
+		t.Fatal(err)
+	}
+	v := r.openView(x)
+	var wg sync.WaitGroup
+	wg.Go(func() { _ = r.m.Reload(func() (*fsm.Machine, error) { return same, nil }) }) // waits for all views
+	r.await("a stalled writer", func(Totals) bool { return v.StallsApply() })
+	behind, err := finishAll(context.Background(), v, []*indexer{x}, math.MaxInt)
+	v.Close()
+	x.gate.unlock()
+	if wg.Wait(); behind != x || err != nil {
+		t.Errorf("the query went on indexing: %v", err)
+	}
+	if got := r.count("idx", "*"); got != 10 {
+		t.Errorf("found %d documents, want 10", got)
 	}
 }
 

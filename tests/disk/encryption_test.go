@@ -108,6 +108,34 @@ func TestNoPlaintext(t *testing.T) {
 	proc.WantKeys(t, []*proc.Node{n.Start().WaitReady(proc.Timeout)}, written)
 }
 
+func TestSearchGraphFollowsKeyRotation(t *testing.T) {
+	t.Parallel()
+	old, next := keys.New(t), keys.New(t)
+	n := proc.NewNode(t, "node1")
+	n.Start(keyFlags(t, old)...).WaitReady(proc.Timeout)
+	n.MustDo("FT.CREATE", marker, "SCHEMA", "v", "VECTOR", "HNSW", 6, "TYPE", "FLOAT32", "DIM", 1, "DISTANCE_METRIC", "L2")
+	n.MustDo("HSET", marker, "v", "1234")
+	n.MustDo("FT.INFO", marker)
+	proc.Eventually(t, proc.Timeout, "the link", func() error {
+		if info := fmt.Sprint(n.MustDo("INFO", "search")); !strings.Contains(info, "search_unlinked_vectors:0") {
+			return errors.New(info)
+		}
+		return nil
+	})
+	n.Term()
+	n.Start(keyFlags(t, next, old)...).WaitReady(proc.Timeout).WaitRekeyed()
+	n.Term()
+	from := proc.LogSize(n.LogPath)
+	n.Start(keyFlags(t, next)...).WaitReady(proc.Timeout)
+	proc.Eventually(t, proc.Timeout, "the saved graph", func() error {
+		if log, _ := os.ReadFile(n.LogPath); !strings.Contains(string(log[from:]), "loaded the saved graph") {
+			return errors.New(string(log[from:]))
+		}
+		return nil
+	})
+	wantNoMarker(t, n.Dir)
+}
+
 // wantRefusal starts a node, which must exit with one line that contains all the texts.
 func wantRefusal(t *testing.T, n *proc.Node, flags []string, texts ...string) {
 	t.Helper()

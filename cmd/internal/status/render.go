@@ -117,6 +117,10 @@ func nodeTable(r *admin.Report) *terminal.Table {
 	if encrypts {
 		t.Columns = append(t.Columns, terminal.Column{Title: "KEY"})
 	}
+	searches := slices.ContainsFunc(r.Members, func(m diagnosis.Member) bool { return m.Node != nil && m.Node.Search != nil })
+	if searches {
+		t.Columns = append(t.Columns, terminal.Column{Title: "SEARCH", Right: true})
+	}
 	const pointColumn = 4
 	hasLearners := slices.ContainsFunc(r.Members, func(m diagnosis.Member) bool { return m.Learner })
 	if hasLearners {
@@ -146,12 +150,28 @@ func nodeTable(r *admin.Report) *terminal.Table {
 		if encrypts {
 			row = append(row, encryptionKey(m.Node))
 		}
+		if searches {
+			row = append(row, figure(searchIndexes(m.Node), diagnosis.SearchIndex))
+		}
 		if hasLearners {
 			row = slices.Insert(row, pointColumn, recoveryPoint(r, &m))
 		}
 		t.Add(row...)
 	}
 	return t
+}
+
+// searchIndexes returns the state of a node's search indexes, or their size if all are ready. n may be nil.
+func searchIndexes(n *diagnosis.Node) string {
+	switch {
+	case n == nil || n.Search == nil:
+		return "-"
+	case n.Search.Failed > 0:
+		return fmt.Sprint(n.Search.Failed, " failed")
+	case n.Search.Building > 0:
+		return fmt.Sprintf("%.0f%% built", 100*n.Search.Progress)
+	}
+	return Bytes(n.Search.Bytes)
 }
 
 // encryptionKey returns the start of the ID of the key with which n encrypts. n may be nil.

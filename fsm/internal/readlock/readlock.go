@@ -36,6 +36,7 @@ type Lock[S any] struct {
 	spare      *View[S]   // an empty view, or nil
 	pinned     []*View[S] // oldest first
 	locking    bool       // a writer is in lock, and will call unpin before it returns
+	stalled    bool       // that writer waits for overtaken reads
 }
 
 // View is everything that a read needs, as of one log position. It is immutable while it has readers.
@@ -79,9 +80,10 @@ func (l *Lock[S]) lock(drain bool) {
 		}
 	}
 	for l.unpin(); len(l.pinned) > 0 && (drain || l.pinsTooMuch()); l.unpin() {
+		l.stalled = true
 		l.readerLeft.Wait()
 	}
-	l.locking = false
+	l.locking, l.stalled = false, false
 }
 
 // HasOvertaken reports whether a view is pinned. The caller holds the exclusive lock.
@@ -93,9 +95,17 @@ func (l *Lock[S]) AwaitOvertaken() {
 	defer l.views.Unlock()
 	l.locking = true
 	for l.unpin(); len(l.pinned) > 0; l.unpin() {
+		l.stalled = true
 		l.readerLeft.Wait()
 	}
-	l.locking = false
+	l.locking, l.stalled = false, false
+}
+
+// Stalled reports whether a writer is waiting for overtaken reads to end. It needs no lock.
+func (l *Lock[S]) Stalled() bool {
+	l.views.Lock()
+	defer l.views.Unlock()
+	return l.stalled
 }
 
 // Pinned estimates the memory that only the overtaken views keep alive, and returns its limit. There must be
