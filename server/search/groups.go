@@ -138,10 +138,12 @@ func (e *Engine) readGroups(ctx context.Context, c Call, now int64) (Reply, erro
 		if deadline = cmp.Or(deadline, time.Now().Add(settleTimeout)); time.Now().After(deadline) {
 			return nil, errUnsettled
 		}
-		if errors.Is(err, errUnsettled) {
-			e.Groups.HoldMoves(api.ScanHold)
-		} else if err := e.syncDefinitions(ctx); err != nil {
-			return nil, err
+		if errors.Is(err, errOutdated) {
+			if err := e.syncDefinitions(ctx); err != nil {
+				return nil, err
+			}
+		} else if time.Until(deadline) < settleTimeout/2 { // a hold lasts seconds, so it is the last resort
+			e.Groups.HoldMoves(api.CountHold)
 		}
 		if sleep.For(ctx, backoff); ctx.Err() != nil {
 			return nil, ctx.Err()

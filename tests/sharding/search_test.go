@@ -38,7 +38,7 @@ func resp2Client(t *testing.T, n *proc.Node) *redis.Client {
 func TestSearchWhileSlotsMove(t *testing.T) {
 	t.Parallel()
 	const keys, colors = 300, 5
-	s := proc.ShardedOf(t, proc.StartCluster(t, 2, "--move-rate", "100kb"))
+	s := proc.ShardedOf(t, proc.StartCluster(t, 2, "--move-rate", "50kb"))
 	s.Home.Leader().MustDo("FT.CREATE", "idx", "PREFIX", 1, "doc:", "SCHEMA", "color", "TAG", "n", "NUMERIC", "text", "TEXT")
 	writer, rng, model := s.Client(), rand.New(rand.NewPCG(1, 2)), map[int]int{}
 	write := func(i int) {
