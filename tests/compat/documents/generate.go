@@ -10,19 +10,23 @@ import (
 )
 
 // generator makes commands that both modules have, with few enough names that paths often match.
-type generator struct{ *rand.Rand }
+type generator struct {
+	*rand.Rand
+	doc     string // the latest document
+	decoded any
+}
 
-func (g generator) pick(choices ...string) string { return choices[g.IntN(len(choices))] }
+func (g *generator) pick(choices ...string) string { return choices[g.IntN(len(choices))] }
 
-func (g generator) name() string { return g.pick("a", "a", "b", "b", "c", "d") }
+func (g *generator) name() string { return g.pick("a", "a", "b", "b", "c", "d") }
 
-func (g generator) index() string { return strconv.Itoa(g.IntN(6) - 2) }
+func (g *generator) index() string { return strconv.Itoa(g.IntN(6) - 2) }
 
-func (g generator) number() string {
+func (g *generator) number() string {
 	return g.pick("0", "1", "2", "3", "-1", "40", "1000", "0.5", "-2.25", "0.1", "1.5e-3")
 }
 
-func (g generator) scalar() string {
+func (g *generator) scalar() string {
 	if g.IntN(2) == 0 {
 		return g.number()
 	}
@@ -30,7 +34,7 @@ func (g generator) scalar() string {
 }
 
 // value returns JSON text. A few values are too large for one buffer.
-func (g generator) value(depth int) string {
+func (g *generator) value(depth int) string {
 	kind, n := g.IntN(5), g.IntN(5)
 	if depth == 0 || kind == 0 && depth < 3 {
 		return g.scalar()
@@ -57,7 +61,7 @@ func (g generator) value(depth int) string {
 }
 
 // argument returns a value that is sometimes invalid.
-func (g generator) argument() string {
+func (g *generator) argument() string {
 	text := g.value(g.IntN(3))
 	if g.IntN(50) == 0 {
 		return text + g.pick(",", "]", " x")
@@ -65,7 +69,7 @@ func (g generator) argument() string {
 	return text
 }
 
-func (g generator) condition() string {
+func (g *generator) condition() string {
 	left := g.pick("@", "@."+g.name(), "@."+g.name())
 	switch g.IntN(8) {
 	case 0:
@@ -79,7 +83,7 @@ func (g generator) condition() string {
 }
 
 // child returns a selector for children of v, and one of those children. Some selectors do not suit v.
-func (g generator) child(v any) (selector string, child any) {
+func (g *generator) child(v any) (selector string, child any) {
 	list, isArray := v.([]any)
 	if g.IntN(20) == 0 {
 		isArray = !isArray
@@ -103,7 +107,7 @@ func (g generator) child(v any) (selector string, child any) {
 }
 
 // path returns a path into doc, and a value that it probably matches.
-func (g generator) path(doc any) (path string, match any) {
+func (g *generator) path(doc any) (path string, match any) {
 	path, match = "$", doc
 	for range g.IntN(4) {
 		if kindOf(match) != "array" && kindOf(match) != "object" && g.IntN(10) > 0 {
@@ -140,10 +144,12 @@ var commandsFor = map[string][]string{
 }
 
 // command returns a command on the key k, which holds doc. Its path is at position 2.
-func (g generator) command(doc string) []string {
-	var decoded any
-	_ = json.Unmarshal([]byte(doc), &decoded) // fails only if the key is absent
-	path, match := g.path(decoded)
+func (g *generator) command(doc string) []string {
+	if doc != g.doc {
+		g.doc, g.decoded = doc, nil
+		_ = json.Unmarshal([]byte(doc), &g.decoded) // fails only if the key is absent
+	}
+	path, match := g.path(g.decoded)
 	kind := g.pick("", kindOf(match))
 	if commandsFor[kind] == nil || g.IntN(20) == 0 {
 		kind = g.pick("", "array", "object", "string", "float64", "bool")
@@ -155,7 +161,7 @@ func (g generator) command(doc string) []string {
 	return g.arguments(name, path)
 }
 
-func (g generator) arguments(name, path string) []string {
+func (g *generator) arguments(name, path string) []string {
 	args := []string{"JSON." + name, "k", path}
 	var optional []string
 	switch name {

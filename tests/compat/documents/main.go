@@ -76,18 +76,25 @@ func (m machine) Do(args [][]byte) ([]byte, error) {
 
 // call returns the reply to a command. It exits if the server fails.
 func call(s server, words ...string) resp.Value {
-	args := make([][]byte, len(words))
-	for i, word := range words {
-		args[i] = []byte(word)
-	}
-	raw, err := s.Do(args)
-	var reply resp.Value
-	if err == nil {
-		reply, err = resp.Parse(raw)
-	}
+	reply, err := parse(s.Do(argsOf(words)))
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "documents: %q: %v\n", words, err)
 		os.Exit(2)
 	}
 	return reply
+}
+
+func argsOf(words []string) [][]byte {
+	args := make([][]byte, len(words))
+	for i, word := range words {
+		args[i] = []byte(word)
+	}
+	return args
+}
+
+func parse(raw []byte, err error) (resp.Value, error) {
+	if err != nil {
+		return resp.Value{}, err
+	}
+	return resp.Parse(raw)
 }

@@ -35,7 +35,7 @@ type step struct {
 
 // compareRandom runs each command on the same document in both servers, and compares replies and results.
 func compareRandom(ours server, run randomRun, counts tally) error {
-	const commandsPerDocument = 12
+	const commandsPerDocument, batchSize = 12, 600
 	valkey, err := realredis.Valkey9.Start("--loadmodule", run.module)
 	if err != nil {
 		return err
@@ -46,28 +46,52 @@ func compareRandom(ours server, run randomRun, counts tally) error {
 		return err
 	}
 	defer theirs.Close()
-	g, doc := generator{rand.New(rand.NewPCG(run.seed, 0))}, ""
-	for i := range run.commands {
-		s := step{args: g.command(doc), before: doc, server: ours}
-		if i%commandsPerDocument == 0 || doc == "" && g.IntN(2) == 0 {
-			s.args = []string{"JSON.SET", "k", "$", g.value(3)}
+	g, doc := &generator{Rand: rand.New(rand.NewPCG(run.seed, 0))}, ""
+	for left := run.commands; left > 0; left -= batchSize {
+		steps := make([]step, min(left, batchSize))
+		for i := range steps {
+			args := []string{"JSON.SET", "k", "$", ""}
+			if i%commandsPerDocument == 0 || doc == "" && g.IntN(2) == 0 {
+				args[3] = g.value(3)
+			} else {
+				args = g.command(doc)
+			}
+			reply := call(ours, args...)
+			steps[i] = step{args: args, before: doc, ours: outcome{reply, call(ours, "JSON.GET", "k").Text()}, server: ours}
+			doc = steps[i].ours.after
 		}
-		s.ours, s.theirs = execute(ours, s.args), execute(theirs, s.args)
-		counts.add(s.judge(), s.String)
-		switch doc = s.ours.after; {
-		case doc == s.theirs.after:
-		case doc == "":
-			call(theirs, "DEL", "k")
-		default:
-			call(theirs, "JSON.SET", "k", "$", doc)
+		if err := replay(theirs, steps); err != nil {
+			return err
+		}
+		for i := range steps {
+			counts.add(steps[i].judge(), steps[i].String)
 		}
 	}
 	return nil
 }
 
-func execute(s server, args []string) outcome {
-	reply := call(s, args...)
-	return outcome{reply, call(s, "JSON.GET", "k").Text()}
+// replay runs the steps on Valkey in one pipeline, each on the document that we had before it.
+func replay(conn *realredis.Conn, steps []step) error {
+	for _, s := range steps {
+		reset := []string{"JSON.SET", "k", "$", s.before}
+		if s.before == "" {
+			reset = []string{"DEL", "k"}
+		}
+		for _, words := range [][]string{reset, s.args, {"JSON.GET", "k"}} {
+			if err := conn.Send(argsOf(words)...); err != nil {
+				return err
+			}
+		}
+	}
+	err := conn.Flush()
+	for i := 0; i < len(steps) && err == nil; i++ {
+		var replies [3]resp.Value
+		for j := 0; j < len(replies) && err == nil; j++ {
+			replies[j], err = parse(conn.Receive())
+		}
+		steps[i].theirs = outcome{replies[1], replies[2].Text()}
+	}
+	return err
 }
 
 func (s *step) String() string {

@@ -61,6 +61,12 @@ var rules = []struct {
 	{"Valkey's JSON.ARRINDEX does not count from the end alike", func(s *step) bool {
 		return s.is("ARRINDEX") && len(s.args) > 4 && (s.args[4][0] == '-' || s.args[5][0] == '-')
 	}},
+	{"Redis's JSON.ARRINDEX starts at the last element if the start is beyond it", func(s *step) bool {
+		return s.is("ARRINDEX") && len(s.args) > 4 && slices.ContainsFunc(s.query("JSON.ARRLEN", s.jsonPath()), func(n resp.Value) bool {
+			start, _ := strconv.ParseInt(s.args[4], 10, 64)
+			return n.Kind == resp.KindInt && n.Int <= start
+		})
+	}},
 	{"Valkey's JSON.CLEAR also clears strings and booleans", func(s *step) bool {
 		return s.is("CLEAR") && slices.ContainsFunc(s.query("JSON.TYPE", s.jsonPath()), func(kind resp.Value) bool {
 			return kind.Text() == "string" || kind.Text() == "boolean"
