@@ -20,6 +20,7 @@ import (
 type dialect struct {
 	target   rdbfile.Target
 	dropTTLs bool          // hash field TTLs may be dropped
+	builtIn  bool          // the client is raftkv import, which has the modules and all of their commands
 	lacking  backlog.Types // target.LackingTypes()
 }
 
@@ -30,14 +31,17 @@ const ttlLossHint = "name a later server with export-target, or allow the loss w
 
 // dialectOf returns the dialect for a client. The target server version comes from the client's
 // handshake if known, otherwise from the export-target setting, otherwise from fallback.
-func (x *Exports) dialectOf(announced rdbfile.Target, fallback string) dialect {
-	d := dialect{target: chooseTarget(announced, targetByName(*x.settings.ExportTarget.Load()), targetByName(fallback))}
+func (x *Exports) dialectOf(h *Handshake, fallback string) dialect {
+	d := dialect{target: chooseTarget(h.MinTarget, targetByName(*x.settings.ExportTarget.Load()), targetByName(fallback))}
+	if d.builtIn = h.Modules; d.builtIn {
+		d.target = d.target.WithModules()
+	}
 	d.lacking = d.target.LackingTypes()
 	d.dropTTLs = !d.target.HoldsFieldExpiry() && x.settings.DropFieldExpiry.Load()
 	return d
 }
 
-// chooseTarget combines a handshake with the setting. No handshake names modules, and Redis 8 can be
+// chooseTarget combines a handshake with the setting. No server announces its modules, and Redis 8 can be
 // built without them, so only a setting for the same product can vouch for a client's modules.
 func chooseTarget(announced, chosen, fallback rdbfile.Target) rdbfile.Target {
 	switch {
@@ -104,6 +108,8 @@ func (w *Handshake) SetCapability(name string) {
 		w.EOF = true
 	case "psync2":
 		w.Psync2 = true
+	case "raftkv-modules":
+		w.Modules = true
 	case "rdb-channel-repl": // only Redis 8 offers this; we decline the second connection
 		w.MinTarget = cmp.Or(w.MinTarget, targetByName("redis-8.0"))
 	}
@@ -137,7 +143,7 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 			return w.Bytes(), false, nil
 		}
 	case "JSON.MERGE":
-		if product(d.target) == "valkey" {
+		if product(d.target) == "valkey" && !d.builtIn {
 			return nil, false, fmt.Errorf("the JSON module of Valkey lacks JSON.MERGE, so the replica needs a full sync for %s", describeKey(c))
 		}
 	case "RESTORE":

@@ -17,6 +17,7 @@ import (
 type Handshake struct {
 	EOF     bool // accepts an EOF marker instead of a length prefix
 	Psync2  bool // accepts an ID in +CONTINUE
+	Modules bool // has all module types; only raftkv import announces this
 	RDBOnly bool // wants no commands after the file
 	Content rdbfile.Content
 	// MinTarget is the oldest server version that the client can be; zero if unknown.
@@ -57,7 +58,7 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 	snap := x.machine.Snapshot()
 	defer snap.Release()
 	defer x.trackTransfer(c)()
-	d := x.dialectOf(c.MinTarget, "")
+	d := x.dialectOf(&c.Handshake, "")
 	file, err := c.prepareRDB(snap, d, rdbfile.Options{Aux: aux(snap)})
 	if err != nil {
 		return err

@@ -64,7 +64,7 @@ func (r *Replica) Serve(ctx context.Context, w io.Writer) error {
 	if _, err := r.x.barrier(ctx); err != nil {
 		return err
 	}
-	d := r.x.dialectOf(r.MinTarget, defaultReplicaTarget)
+	d := r.x.dialectOf(&r.Handshake, defaultReplicaTarget)
 	r.closePrevious()
 	if !r.register() {
 		return errTooManyReplicas

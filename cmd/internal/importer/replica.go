@@ -188,7 +188,8 @@ func (r *replica) handshake(c *client.Conn, at position) (_ position, full bool,
 	if err := r.source.checkNotSharded(c); err != nil {
 		return at, false, err
 	}
-	if _, err := c.Do("REPLCONF", "capa", "eof", "capa", "psync2"); err != nil && client.Code(err) == "" {
+	// The last capability is for a source that is RaftKV. Redis ignores it.
+	if _, err := c.Do("REPLCONF", "capa", "eof", "capa", "psync2", "capa", "raftkv-modules"); err != nil && client.Code(err) == "" {
 		return at, false, retryableError{err}
 	}
 	// Valkey picks the RDB format from the replica's version; without it, a master with hash field
