@@ -94,6 +94,12 @@ func TestEditsAndRestore(t *testing.T) {
 	restores(" key", "restore", archive, "--node-id", "restored", "--until", shown)
 }
 
+func TestDocumentsAndSketches(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
+	browse(t, "documents.js", map[string]any{"url": n.URL("/")})
+}
+
 // The script kills the leader, then the other follower, and then its own node.
 func TestFailover(t *testing.T) {
 	t.Parallel()

@@ -8,7 +8,12 @@ import * as format from '../format.js';
 import { icon } from '../icons.js';
 import { badge, button, bytesText, copy, empty, failure, iconButton, keyLink, loading, toast } from '../ui.js';
 import { collections, collectionValue } from './collections.js';
+import { documentType, documentValue } from './document.js';
+import { sketches, sketchValue } from './sketches.js';
 import { stringValue } from './string.js';
+
+/** typeLabel returns a readable name for a reply of TYPE. */
+export const typeLabel = (type) => (type === documentType ? 'json' : sketches[type]?.label ?? type);
 
 export function keyDetail({ db, key, onListChange }) {
   const head = h('header.key-head');
@@ -37,6 +42,8 @@ export function keyDetail({ db, key, onListChange }) {
     const facts = await refreshHead();
     if (facts?.type === 'string') fill(body, stringValue({ db, key, onChange: refreshHead }));
     else if (collections[facts?.type]) fill(body, collectionValue({ db, key, type: facts.type, onChange: refreshHead }));
+    else if (facts?.type === documentType) fill(body, documentValue({ db, key, onChange: refreshHead }));
+    else if (sketches[facts?.type]) fill(body, sketchValue({ db, key, type: facts.type }));
     else if (facts) fill(body, h('p', `The console cannot show a value of the type ${facts.type}.`));
   }
 
@@ -77,12 +84,13 @@ async function loadFacts(db, key) {
   const [typeReply, ttl, memory] = await pipeline([['TYPE', key], ['TTL', key], ['MEMORY', 'USAGE', key]], { db });
   const type = value(typeReply);
   if (type === 'none') return null;
-  const [length] = await pipeline([[collections[type]?.length ?? 'STRLEN', key]], { db });
-  return { type, ttl: optional(ttl), memory: optional(memory), length: optional(length) };
+  const measure = type === 'string' ? 'STRLEN' : collections[type]?.length;
+  const length = measure && optional((await pipeline([[measure, key]], { db }))[0]);
+  return { type, ttl: optional(ttl), memory: optional(memory), length };
 }
 
 function describe({ type, ttl, memory, length }) {
-  return h('ul', h('li', badge(type, 'accent')),
+  return h('ul', h('li', badge(typeLabel(type), 'accent')),
     length !== undefined && h('li', format.plural(length, ...collections[type]?.noun ?? ['byte'])),
     memory > 0 && h('li', `${format.size(memory)} in memory`),
     ttl !== undefined && h('li', ttl < 0 ? 'No expiry' : `Expires in ${format.duration(ttl)}`));

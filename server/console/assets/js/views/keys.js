@@ -8,11 +8,14 @@ import * as format from '../format.js';
 import { icon } from '../icons.js';
 import { button, bytesText, empty, failure, iconButton, keyLink, loading, page, toast } from '../ui.js';
 import { collections } from './collections.js';
+import { documentType, jsonField } from './document.js';
 import { bytesField } from './editor.js';
-import { keyDetail } from './key.js';
+import { keyDetail, typeLabel } from './key.js';
 import { isLiteral, pager, scanPage } from './pager.js';
+import { sketches } from './sketches.js';
 
-const types = ['string', 'hash', 'list', 'set', 'zset', 'stream'];
+const types = ['string', 'hash', 'list', 'set', 'zset', 'stream', documentType]; // those that the console can create
+const typeOption = (type) => h('option', { value: type }, typeLabel(type));
 const baseDatabases = 16;
 
 export function keys({ state, onQuery }) {
@@ -22,7 +25,7 @@ export function keys({ state, onQuery }) {
   const rows = h('.key-rows', { onkeydown: moveFocus });
   const footer = h('div');
   const pattern = input(state.pattern, { type: 'search', placeholder: 'Pattern, such as user:*', 'aria-label': 'Key pattern' });
-  const type = h('select.input', { 'aria-label': 'Type', onchange: () => search() }, h('option', { value: '' }, 'All types'), types.map((t) => h('option', t)));
+  const type = h('select.input', { 'aria-label': 'Type', onchange: () => search() }, h('option', { value: '' }, 'All types'), [...types, ...Object.keys(sketches)].map(typeOption));
   const db = h('select.input', { 'aria-label': 'Database', onchange: () => { location.hash = `#/keys?db=${db.value}`; } });
 
   // The list has the databases of every cluster, and those others that have keys or that the address names.
@@ -104,7 +107,7 @@ async function listKeys({ db, pattern, type }, start) {
 
 function keyRow(db, { key, type, ttl }) {
   return h('li', h('a', { href: keyLink(db, key), title: escape(key.slice(0, 512)) },
-    h('span.type', type ?? [icon('lock'), h('span.sr-only', 'no access')]), bytesText(key, 200), ttl >= 0 && h('small.muted', format.duration(ttl))));
+    h('span.type', typeLabel(type) ?? [icon('lock'), h('span.sr-only', 'no access')]), bytesText(key, 200), ttl >= 0 && h('small.muted', format.duration(ttl))));
 }
 
 function noKeys({ db, pattern, type }, next, first) {
@@ -130,6 +133,10 @@ async function createKey(db) {
       const editor = bytesField('Value');
       commands = (key) => [['SET', key, editor.read(), 'NX']];
       fill(fields, editor.el);
+    } else if (type.value === documentType) {
+      const editor = jsonField('{}');
+      commands = (key) => [['JSON.SET', key, '$', editor.read(), 'NX']];
+      fill(fields, editor.el);
     } else {
       const { inputs, add } = collections[type.value];
       const controls = inputs.map((label) => bytesField(label, '', { short: label !== 'Value' }));
@@ -137,7 +144,7 @@ async function createKey(db) {
       fill(fields, controls.map((c) => c.el));
     }
   };
-  const type = h('select.input', { onchange: choose }, types.map((t) => h('option', t)));
+  const type = h('select.input', { onchange: choose }, types.map(typeOption));
   choose();
   const submit = async () => {
     const key = unescape(name.value);

@@ -5,6 +5,7 @@ import { escape, hexDump, isText, toArray, toText } from '../bytes.js';
 import { form } from '../dialog.js';
 import { fill, h } from '../dom.js';
 import * as format from '../format.js';
+import { indent } from '../json.js';
 import { button, copy, failure, loading, segmented, toast } from '../ui.js';
 import { conflict } from './conditional.js';
 import { bytesField } from './editor.js';
@@ -86,17 +87,4 @@ function isJSON(text) {
   } catch {
     return false;
   }
-}
-
-/** indent formats valid JSON by its tokens, because parsing would round large numbers. */
-function indent(json) {
-  let depth = 0;
-  const newline = () => `\n${'  '.repeat(Math.min(depth, 32))}`;
-  return json.replace(/"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|\s+/g, (token) => {
-    if (token === '{' || token === '[') depth++;
-    if (token === '}' || token === ']') depth--;
-    if ('{[,'.includes(token)) return token + newline();
-    if ('}]'.includes(token)) return newline() + token;
-    return token === ':' ? ': ' : token.trim();
-  });
 }
