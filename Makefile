@@ -103,10 +103,11 @@ clients: ## run real clients through faults of the leader, compared with Redis; 
 	@$(call HARNESS,clients/run) -only "$(ONLY)" $(RATE:%=-move-rate %)
 
 ##@ Benchmarks, for a quiet machine
-bench: build ## compare with Redis, Valkey and etcd; ONLY=requests,bulk ROUNDS=7 KEYS=3000000 BASELINE=FILE FLAGS="--io-uring no" DELAY=0,1ms LONG=1s QUICK=1 WITHOUT=etcd DATA=DIR
+bench: build ## compare with Redis, Valkey and etcd; ONLY=requests,bulk ROUNDS=7 KEYS=3000000 BASELINE=FILE FLAGS="--io-uring no" DELAY=0,1ms LONG=1s QUICK=1 WITHOUT=etcd DATA=DIR JSON_MODULE=FILE BLOOM_MODULE=FILE
 	$(if $(DELAY)$(findstring groups,$(or $(ONLY),groups)),$(GO) build -tags slowdisk -ldflags "$(LDFLAGS)" -o .build/raftkv-slowdisk ./cmd/raftkv)
 	export PATH="$(CURDIR)/.build/etcd/usr/bin:$$PATH:$(CURDIR)/.build/valkey/usr/bin" && $(call HARNESS,bench/run) \
 		-rounds $(or $(ROUNDS),0) -long $(or $(LONG),0) -only "$(ONLY)" -without "$(WITHOUT)" -data "$(DATA)" \
+		-json-module "$(abspath $(JSON_MODULE))" -bloom-module "$(abspath $(BLOOM_MODULE))" \
 		-keys $(or $(KEYS),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) -delay "$(DELAY)" -slow .build/raftkv-slowdisk
 bench-limits: ## check the limits on wall time, such as that of a failover, one test at a time
 	@for module in . tests/harness; do (cd $$module && tests=$$($(TAGGED) timing) && $(TEST) -count=1 -p 1 -parallel 1 -timeout 1h $$tests) || exit; done

@@ -33,6 +33,8 @@ type Options struct {
 	Work     string   // an empty directory for data, on a real disk
 	Flags    []string // extra flags for all RaftKV nodes
 	Only     []string // names of parts; all if empty
+	// JSONModule and BloomModule are the paths of valkey-json and RedisBloom for the part "documents", or empty.
+	JSONModule, BloomModule string
 	// Without names systems to leave out.
 	Without []string
 	// Delays are the extra fsync latencies that the "disks" part measures, in order. If empty, it
@@ -79,6 +81,7 @@ var parts = []part{
 	{"disks", "the main loads on all systems, with per-request costs, for each fsync delay", ownServers, (*runner).disks},
 	{"idle", "resource usage while idle", ownServers, (*runner).idleUsage},
 	{"density", "resident memory of small hashes, sets, lists, counters and stream entries, compared with Redis 8.8", ownServers, (*runner).density},
+	{"documents", "JSON documents and Bloom filters on one node, compared with valkey-json and RedisBloom", ownServers, (*runner).documents},
 	{"search", "vector search compared with hnswlib and Redis 8.8's vector sets, and selective queries", ownServers, (*runner).search},
 	{"memory", "resident memory per key", largeDataset, (*runner).memory},
 	{"cold", "time to the first write after a full restart", largeDataset, (*runner).cold},
@@ -273,6 +276,7 @@ type startOptions struct {
 	nodes, clients int
 	diskRate       int
 	flags          []string
+	module         string
 }
 
 func (r *runner) startWith(ctx context.Context, name string, more startOptions) (peers.Server, error) {
@@ -284,7 +288,7 @@ func (r *runner) startWith(ctx context.Context, name string, more startOptions) 
 	if err != nil {
 		return nil, err
 	}
-	opts := peers.Options{Dir: dir, Trace: more.trace, Delay: more.delay, DiskRate: more.diskRate, Nodes: more.nodes, Clients: more.clients}
+	opts := peers.Options{Dir: dir, Trace: more.trace, Delay: more.delay, DiskRate: more.diskRate, Nodes: more.nodes, Clients: more.clients, Module: more.module}
 	if more.tls {
 		opts.Certs = r.certs
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"net"
@@ -79,13 +78,17 @@ func parseSummary(text string) (*Summary, error) {
 	if at < 0 {
 		return nil, fmt.Errorf("redis-benchmark printed no table: %s", lastLine(text))
 	}
-	rows, err := csv.NewReader(strings.NewReader(text[at:])).ReadAll()
-	if err != nil {
-		return nil, fmt.Errorf("redis-benchmark's table: %w", err)
+	var rows [][]string
+	for line := range strings.Lines(strings.TrimSpace(text[at:])) {
+		rows = append(rows, strings.Split(strings.Trim(line, "\"\r\n"), `","`))
 	}
 	if len(rows) != 2 {
 		return nil, fmt.Errorf("redis-benchmark printed %d rows, not 2", len(rows))
 	}
+	if len(rows[1]) < len(rows[0]) {
+		return nil, errors.New("redis-benchmark's row lacks columns")
+	}
+	rows[1] = rows[1][len(rows[1])-len(rows[0]):] // the first column is the command, whose quotes are not escaped
 	s := &Summary{}
 	into := map[string]*float64{
 		"rps": &s.PerSecond, "avg_latency_ms": &s.Average, "p50_latency_ms": &s.P50, "p95_latency_ms": &s.P95,
@@ -93,6 +96,7 @@ func parseSummary(text string) (*Summary, error) {
 	}
 	for i, name := range rows[0] {
 		if field, known := into[name]; known {
+			var err error
 			if *field, err = strconv.ParseFloat(rows[1][i], 64); err != nil {
 				return nil, fmt.Errorf("redis-benchmark's %s: %w", name, err)
 			}

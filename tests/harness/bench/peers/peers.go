@@ -61,6 +61,8 @@ type Options struct {
 	Trace bool
 	// Flags are extra flags for RaftKV nodes.
 	Flags []string
+	// Module is the path of a module that Redis or Valkey loads, or empty.
+	Module string
 	// Delay is added to each disk sync. For RaftKV, Binary must be built with the slowdisk tag.
 	Delay time.Duration
 	// DiskRate limits each RaftKV node's log writes, in bytes per second. It needs the slowdisk tag too.

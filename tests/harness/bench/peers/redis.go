@@ -96,6 +96,9 @@ func (r *Redis) prepare(name, binary, fsync string) (*node, error) {
 		binary, "--bind", host, "--dir", data, "--save", "", "--appendonly", "yes", "--appendfsync", fsync,
 		"--repl-diskless-sync-delay", "0", "--repl-timeout", "3600", // the server is paused while others are measured
 	}
+	if r.opts.Module != "" {
+		n.args = append(n.args, "--loadmodule", r.opts.Module)
+	}
 	if r.opts.Certs == nil {
 		n.args = append(n.args, "--port", port)
 	} else {

@@ -15,7 +15,7 @@ var comparisonNotes = []string{
 	"CPU time includes all threads, io_uring's workers, snapshots and the child that rewrites Redis's AOF. It excludes the client and the kernel's journal and writeback threads.",
 }
 
-// comparisons returns the tables of the parts "requests", "bulk", "density" and "search".
+// comparisons returns the tables of the parts "requests", "bulk", "density", "documents" and "search".
 func comparisons(res *bench.Results) (all []*table) {
 	header := []string{"", "RaftKV", "Redis 7.0", "ratio", "second peer", "ratio", "goal", "met"}
 	baseline := slices.ContainsFunc(res.Comparisons, func(c bench.Comparison) bool { return c.Rounds[bench.Baseline] != nil })

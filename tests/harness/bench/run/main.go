@@ -62,6 +62,8 @@ func parse() (*settings, error) {
 	flag.StringVar(&flags, "flags", "", "extra flags for all RaftKV nodes, such as \"--io-uring no\"")
 	flag.IntVar(&keys, "keys", 0, "number of keys in the bulk part (default: 3000000)")
 	flag.StringVar(&s.Slow, "slow", "", "the same binary, built with the tag slowdisk")
+	flag.StringVar(&s.JSONModule, "json-module", "", "absolute path of valkey-json's library, for the part documents")
+	flag.StringVar(&s.BloomModule, "bloom-module", "", "absolute path of RedisBloom's library, for the part documents")
 	flag.StringVar(&delays, "delay", "", "comma-separated fsync delays for the disks part, such as 0,200us,1ms")
 	flag.DurationVar(&long, "long", 0, "duration of each load (default: 350ms for requests, 1s for disks, otherwise 1.5s)")
 	flag.StringVar(&only, "only", "", "comma-separated parts to run:\n"+list())
