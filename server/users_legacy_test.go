@@ -1,12 +1,10 @@
 package server
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -17,17 +15,6 @@ import (
 // verbatim.
 func TestRulesOfAnOldCluster(t *testing.T) {
 	s := newTestServer(t)
-	log := func(c api.Command) {
-		t.Helper()
-		p := api.Proposal{Proto: 2}
-		p.System, p.Commands = true, []api.Command{c}
-		done := make(chan string, 1)
-		p.Done = func(reply []byte, err error) { done <- fmt.Sprint(string(reply), err) }
-		s.fake.Submit([]api.Proposal{p})
-		if got := <-done; got != ok+"<nil>" {
-			t.Fatalf("%s: %s", c.Args[0], got)
-		}
-	}
 	rules := func() (stored string) {
 		s.shared.Machine.OnUsers(func(all *system.Users) {
 			u, _ := all.Get("app")
@@ -35,8 +22,8 @@ func TestRulesOfAnOldCluster(t *testing.T) {
 		})
 		return stored
 	}
-	log(system.ClusterInit("old"))
-	log(system.ClusterVersion(feature.VerbatimRules - 1))
+	s.logSystem(t, system.ClusterInit("old"))
+	s.logSystem(t, system.ClusterVersion(feature.VerbatimRules - 1))
 	c := s.dial()
 	c.roundTrip("ACL SETUSER app on +@all -eval\r\n", "-ERR Error in ACL SETUSER modifier '-eval': A rule can name a command that is not here yet "+
 		"once all nodes run a version of raftkv that knows cluster version 4: upgrade the nodes that know less in RAFT.STATUS\r\n")
@@ -44,7 +31,7 @@ func TestRulesOfAnOldCluster(t *testing.T) {
 	if got := rules(); got != "on sanitize-payload ~* resetchannels -@all +@read" {
 		t.Errorf("stored as %s", got)
 	}
-	log(system.ClusterVersion(feature.VerbatimRules))
+	s.logSystem(t, system.ClusterVersion(feature.VerbatimRules))
 	c.roundTrip("ACL SETUSER app -@admin -eval\r\n", ok)
 	if got := rules(); got != "as-given on sanitize-payload ~* resetchannels -@all +@read -@admin -eval" {
 		t.Errorf("stored as %s", got)

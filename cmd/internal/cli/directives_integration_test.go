@@ -96,9 +96,9 @@ func TestAdministrativeCommands(t *testing.T) {
 	}
 	node.expect(
 		"ROLE", "master", "WAITAOF 1 0 1", "1 0", "CONFIG REWRITE", "change the file by hand", "REPLICAOF 127.0.0.1 1", "run raftkv import",
-		"FAILOVER", "use RAFT.TRANSFER", "MODULE LOAD x.so", "no modules", "COMMANDLOG RESET slow", "use SLOWLOG", "DEBUG LOADAOF", "use DEBUG RELOAD")
-	if got := node.reply("MODULE LIST"); got != "" {
-		t.Errorf("MODULE LIST: got %q, want an empty list", got)
+		"FAILOVER", "use RAFT.TRANSFER", "MODULE LOAD x.so", "cannot load modules", "COMMANDLOG RESET slow", "use SLOWLOG", "DEBUG LOADAOF", "use DEBUG RELOAD")
+	if got := node.reply("MODULE LIST"); !strings.Contains(got, "ReJSON") {
+		t.Errorf("MODULE LIST: got %q, want the built-in modules", got)
 	}
 }
 
