@@ -22,7 +22,7 @@ var minVersions = map[string]uint64{
 	"cluster|cancelslotmigrations": 9, "cluster|flushslot": 9, "cluster|getslotmigrations": 9, "cluster|migrateslots": 9,
 	"cluster|migration": 9, "cluster|slot-stats": 9, "cluster|syncslots": 9,
 	"raft.group": 12, "raft.group|cancel": 13, "raft.inspect|encryption": 13, "raft.upgrade": 13,
-	"raft.demote": 13, "raft.promote": 13,
+	"raft.deldocs": 13, "raft.demote": 13, "raft.promote": 13,
 	"-hotkeys|get": 13, "-hotkeys|help": 13, "-hotkeys|reset": 13, "-hotkeys|start": 13, "-hotkeys|stop": 13,
 }
 
