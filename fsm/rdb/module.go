@@ -174,10 +174,35 @@ func (r *Reader) moduleContent(limit int) {
 	r.value, rec.Size = s.endCapture(), 1+s.offset()-start+footerSize
 }
 
-// describeAux describes the auxiliary data of a module type.
-func describeAux(name string) string {
-	if name == "ft_index0" {
-		return "the definitions of search indexes; run their FT.CREATE commands again"
+// AuxIndexes is the name of the module type whose auxiliary data holds the definitions of search indexes. A Reader
+// returns that data as an auxiliary field of this name; see ModuleAux.
+const AuxIndexes = "ft_index0"
+
+// moduleAux reads the auxiliary data of a module type.
+func (r *Reader) moduleAux() {
+	const maxIndexesSize = 64 << 20
+	s, rec := &r.s, &r.record
+	id, limit := s.length(), 0
+	name := moduleTypeOf(id).Name
+	if name == AuxIndexes {
+		limit = maxIndexesSize
 	}
-	return "auxiliary data of module type " + name
+	start := s.offset()
+	s.capture(appendLength(r.value[:0], id), limit)
+	nonzero := s.skipModule()
+	r.value = s.endCapture()
+	switch {
+	case nonzero <= 1: // a module that is loaded but unused writes only when the record loads, and counts of 0
+	case s.offset()-start+footerSize < int64(limit):
+		rec.What, rec.Key, rec.Value = Aux, []byte(name), r.value
+	default:
+		rec.What, rec.Why = Foreign, "auxiliary data of module type "+name
+	}
+}
+
+// ModuleAux interprets the value of the auxiliary field AuxIndexes. Its first field says when Redis loads it.
+func ModuleAux(value []byte) ModuleValue {
+	var o Object
+	(&reader{rest: value}).module(&o)
+	return o.Module
 }

@@ -175,11 +175,7 @@ func (r *Reader) step(code byte) {
 		s.skipString()
 		rec.What, rec.Why = Foreign, "a function library from a Redis 7.0 release candidate"
 	case codeModuleAux:
-		// The first field says when the record loads. A module that is loaded but unused, as in Redis Stack,
-		// writes only counts of 0 after it.
-		if name := moduleTypeOf(s.length()).Name; s.skipModule() > 1 {
-			rec.What, rec.Why = Foreign, describeAux(name)
-		}
+		r.moduleAux()
 	case codeEnd:
 		r.end()
 	default:

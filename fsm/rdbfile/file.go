@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/fsm/snapshot"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -200,9 +201,27 @@ func (r *File) writePreamble(f *rdb.File, keys int) {
 	for _, field := range r.options.Aux {
 		f.Aux(field.Name, field.Value)
 	}
+	if catalog := state.Keys.Catalog(); r.options.Content&Libraries != 0 {
+		for _, d := range catalog.List() {
+			f.Aux(AuxIndex, string(catalog.Encode(d)))
+		}
+	}
 	for _, code := range r.libraries {
 		f.Library(code)
 	}
+}
+
+// AuxIndex is the auxiliary field that holds the definition of one search index. Redis skips it. Redis's own form
+// would keep a server without the module from loading the file.
+const AuxIndex = "raftkv-search-index"
+
+// IndexCommands returns the commands that give Redis the search indexes that it does not load from r.
+func (r *File) IndexCommands() (lines []string) {
+	catalog := r.state.Keys.Catalog()
+	for _, d := range catalog.List() {
+		lines = append(lines, schema.Quote(catalog.Commands(d))...)
+	}
+	return lines
 }
 
 // AuxGroup is the auxiliary field that names the group if a file holds only one of several.

@@ -183,6 +183,12 @@ func (c *Catalog) Load(data []byte) (*Catalog, error) {
 	return c, nil
 }
 
+// FromCommands returns the catalog of the one index that an FT.CREATE and the commands after it define.
+func FromCommands(commands [][]string) (*Catalog, error) {
+	c, err := (*Catalog)(nil).Load(encode(commands))
+	return c, errors.Unwrap(err)
+}
+
 func decode(data []byte) (d *Definition, aliases []string, err error) {
 	var synonyms []membership
 	for c := wire.NewCursor(data); err == nil && (d == nil || c.Len() > 0); {
@@ -206,6 +212,7 @@ func decode(data []byte) (d *Definition, aliases []string, err error) {
 		}
 	}
 	if err == nil {
+		d.MaxTextFields = d.MaxTextFields || d.textFields() > narrowTextFields && !d.NoFields
 		d, err = d.withSynonyms(synonyms)
 	}
 	return d, aliases, err

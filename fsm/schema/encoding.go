@@ -5,8 +5,10 @@ import (
 	"encoding/binary"
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/raftkv/raftkv/fsm/wire"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // A definition is stored as the commands that recreate it, so the parser validates what a snapshot loads:
@@ -96,6 +98,22 @@ func Args(command []string) [][]byte {
 		args[i] = []byte(word)
 	}
 	return args
+}
+
+// Quote returns each command as a line for redis-cli, in printable ASCII.
+func Quote(commands [][]string) (lines []string) {
+	for _, c := range commands {
+		var line []byte
+		for _, word := range c {
+			quoted := resp.AppendQuoted(nil, []byte(word))
+			if word != "" && len(quoted) == len(word)+2 && !strings.ContainsAny(word, " '") {
+				quoted = []byte(word)
+			}
+			line = append(append(line, ' '), quoted...)
+		}
+		lines = append(lines, string(line[1:]))
+	}
+	return lines
 }
 
 func encode(commands [][]string) (b []byte) {

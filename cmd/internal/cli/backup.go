@@ -15,8 +15,10 @@ import (
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/importer/indexes"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/store"
@@ -55,7 +57,8 @@ func runBackup(args []string, env environment) error {
 		return err
 	}
 	defer out.Abort()
-	sum, size, err := fetchBackup(ctx, address, cfg, backupSink{out, progress.New(env.stderr)})
+	sink := backupSink{out, progress.New(env.stderr), new([]string)}
+	sum, size, err := fetchBackup(ctx, address, cfg, sink)
 	if err == nil {
 		err = out.Commit()
 	}
@@ -67,6 +70,7 @@ func runBackup(args []string, env environment) error {
 	}
 	if err == nil {
 		printBackupSummary(env, cfg, sum, describeFile(size, keys))
+		printIndexCommands(env.stderr, cfg, *sink.indexCommands)
 	}
 	return err
 }
@@ -184,8 +188,9 @@ func fetchBackup(ctx context.Context, a client.Address, cfg *config.Backup, to b
 
 // backupSink writes a backup to its destination and reports progress.
 type backupSink struct {
-	out  io.Writer
-	line *progress.Line
+	out           io.Writer
+	line          *progress.Line
+	indexCommands *[]string // receives the commands that recreate the file's search indexes
 }
 
 // copyAndVerify copies an RDB file while validating its structure, checksum and key count.
@@ -199,6 +204,11 @@ func (c backupSink) copyAndVerify(in io.Reader, want int) (size int64, err error
 		file.SkipValues, file.MaxValue = true, 1<<62
 		if rec, err = file.Next(); err == nil && rec.What == rdbfile.RecordValue {
 			keys++
+		} else if err == nil {
+			list, _ := indexes.FromRecord(rec) // a newer node's definition is still part of the backup
+			for _, x := range list {
+				*c.indexCommands = append(*c.indexCommands, schema.Quote(x.Commands)...)
+			}
 		}
 		if file.Offset()-shown >= progressStep {
 			shown = file.Offset()
@@ -239,6 +249,16 @@ func describeFile(size int64, keys *keyring.Keyring) string {
 		return progress.Size(size)
 	}
 	return fmt.Sprintf("%s, encrypted with key %s", progress.Size(size), keys.Primary())
+}
+
+func printIndexCommands(out io.Writer, cfg *config.Backup, lines []string) {
+	switch {
+	case len(lines) == 0:
+	case cfg.For == "":
+		fmt.Fprintln(out, "Only RaftKV loads the backup's search indexes. With --for, this command prints how to create them in Redis.")
+	default:
+		fmt.Fprintf(out, "Warning: only RaftKV loads the backup's search indexes. Create them with:\n%s\n", strings.Join(lines, "\n"))
+	}
 }
 
 func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary, file string) {

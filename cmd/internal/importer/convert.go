@@ -221,7 +221,10 @@ func isNoOp(args [][]byte) bool {
 	return is(args[0], "PING") || is(args[0], "REPLCONF") || is(args[0], "PUBLISH") || is(args[0], "SPUBLISH")
 }
 
-func isCodeCommand(args [][]byte) bool { return is(args[0], "FUNCTION") || is(args[0], "SCRIPT") }
+// isCodeCommand reports whether a command changes what all masters of a cluster have in common.
+func isCodeCommand(args [][]byte) bool {
+	return is(args[0], "FUNCTION") || is(args[0], "SCRIPT") || translate.IsSearch(args[0])
+}
 
 func is(word []byte, name string) bool {
 	return len(word) == len(name) && bytes.EqualFold(word, []byte(name))

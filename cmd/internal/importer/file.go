@@ -263,6 +263,11 @@ func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 	if r.What == rdb.Aux && l.OnAux != nil {
 		l.OnAux(string(r.Key), string(r.Value))
 	}
+	if r.What == rdb.Aux && l.unfiltered() {
+		if err := l.conv.sendIndexes(l.w, r, l.Replace || l.Flush); err != nil {
+			return err
+		}
+	}
 	if c, is := loadCodeCommand(r, l.Replace || l.Flush); is && l.unfiltered() && !slices.Contains(l.keptLibraries, string(r.Value)) {
 		if err := l.w.flushKeys(); err != nil {
 			return err

@@ -76,3 +76,53 @@ func TestAbortedTransactionStopsTheImport(t *testing.T) {
 		t.Errorf("DBSIZE is %q", got)
 	}
 }
+
+func TestSearchIndexesSurviveABackup(t *testing.T) {
+	source, restored := fsm.New(), fsm.New()
+	for _, line := range []string{"FT.CREATE i SCHEMA t TEXT", "FT.ALTER i SCHEMA ADD weight NUMERIC", "FT.ALIASADD a i", "FT.SYNUPDATE i g x y"} {
+		NewLocal(source)(client.Args(strings.Fields(line)...))
+	}
+	var file bytes.Buffer
+	backup, err := source.Snapshot().RDB(rdbfile.Options{Content: rdbfile.All})
+	if err == nil {
+		_, err = backup.WriteTo(&file)
+	}
+	const want = `FT.CREATE i ON HASH PREFIX 1 "" SCHEMA t TEXT; FT.ALTER i SCHEMA ADD weight NUMERIC; FT.SYNUPDATE i g x y; FT.ALIASADD a i`
+	if got := strings.Join(backup.IndexCommands(), "; "); err != nil || got != want {
+		t.Fatalf("got %s, %v, want %s", got, err, want)
+	}
+	run := NewLocal(restored)
+	run(client.Args(strings.Fields("FT.CREATE i SCHEMA other TAG")...))
+	for i, replace := range []bool{false, true, false} { // only the first load conflicts
+		var out strings.Builder
+		load := Load{Out: &out, To: run, DB: client.AllDatabases, Replace: replace}
+		err := load.RDB(t.Context(), "file", bytes.NewReader(file.Bytes()), 0)
+		if missing := restored.Catalog().CommandsTo(source.Catalog()); (err != nil) != (i == 0) || i > 0 && missing != nil {
+			t.Errorf("load %d: %v, lacks %q\n%s", i, err, missing, &out)
+		}
+	}
+}
+
+func TestSearchCommandsOfAStreamAreImported(t *testing.T) {
+	var file []byte
+	for _, line := range []string{
+		"FT._CREATEIFNX i SCHEMA t TEXT", "FT._CREATEIFNX j SCHEMA t TEXT", "FT._ALTERIFNX i SCHEMA ADD n TAG", "_FT._CREATEIFNX i SCHEMA t TEXT",
+		"_FT._ALTERIFNX i SCHEMA ADD n TAG", "FT._ALIASADDIFNX a i", "FT._ALIASADDIFNX a i", "FT._ALIASDELIFX b", "HSET d t x",
+		"FT._DROPIFX j", "FT._DROPINDEXIFX j _FORCEKEEPDOCS",
+	} {
+		words := strings.Fields(line)
+		file = fmt.Appendf(file, "*%d\r\n", len(words))
+		for _, word := range words {
+			file = fmt.Appendf(file, "$%d\r\n%s\r\n", len(word), word)
+		}
+	}
+	path, m := filepath.Join(t.TempDir(), "appendonly.aof"), fsm.New()
+	var out strings.Builder
+	load := Load{Out: &out, To: NewLocal(m), DB: client.AllDatabases}
+	if err := errors.Join(os.WriteFile(path, file, 0o600), load.Path(t.Context(), path)); err != nil {
+		t.Fatal(err, &out)
+	}
+	if c := m.Catalog(); len(c.List()) != 1 || len(c.Resolve("a").Fields) != 2 || string(load.To(client.Args("DBSIZE"))) != ":1\r\n" {
+		t.Errorf("got the indexes %+v, or lost the document", c.List())
+	}
+}

@@ -275,6 +275,11 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 }
 
 func (r *replica) sendRecord(record *rdb.Record, m master, conv *converter) error {
+	if record.What == rdb.Aux && m.ownsSlotZero() {
+		if err := conv.sendIndexes(r.w, record, true); err != nil {
+			return err
+		}
+	}
 	if c, is := loadCodeCommand(record, true); is && m.ownsSlotZero() {
 		if err := r.w.flushKeys(); err != nil {
 			return err

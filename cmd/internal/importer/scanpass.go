@@ -45,6 +45,9 @@ func (p *scanPass) run(ctx context.Context) error {
 				p.conv.skip(0, "the functions, because this user may not run FUNCTION DUMP")
 				err = nil
 			}
+			if err == nil {
+				err = p.copyIndexes(c)
+			}
 		}
 		for _, db := range databases {
 			if err == nil {

@@ -3,6 +3,8 @@ package precheck
 import (
 	"strconv"
 
+	"github.com/raftkv/raftkv/cmd/internal/importer/indexes"
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -69,15 +71,17 @@ func sameNumber(a, b string) bool {
 }
 
 func (s *checker) checkIndexes(n *node) {
-	indexes, ok := n.try("FT._LIST")
+	names, ok := n.try("FT._LIST")
 	if !ok {
-		s.add(unchecked, "Search indexes: FT._LIST is refused. Their definitions are not imported.")
+		s.add(unchecked, "Search indexes: FT._LIST is refused.")
 	}
-	var names []string
-	for _, index := range indexes.Elems {
-		names = append(names, escape(index.Text()))
-	}
-	if len(names) > 0 {
-		s.add(action, "The definitions of search indexes are not imported: %s. Run their FT.CREATE commands in RaftKV.", list(names))
+	for _, name := range names.Elems {
+		info, _ := n.try("FT.INFO", name.Text())
+		x, err := indexes.FromInfo(name.Text(), info, resp.Value{})
+		if err != nil {
+			s.add(unchecked, "The search index %s: %v.", escape(name.Text()), err)
+		} else if _, err := x.Normalize(); err != nil {
+			s.add(action, "The search index %s cannot be imported: %s.", escape(name.Text()), escape(err.Error()))
+		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 // The values of Part.Slot for commands without keys.
 const (
 	EveryGroup = -1 // it changes whole databases
-	HomeGroup  = -2 // it changes functions or scripts
+	HomeGroup  = -2 // it changes functions, scripts or search indexes
 )
 
 // Part is a command that stays within one slot.
@@ -35,7 +35,7 @@ func Split(dst []Part, args [][]byte) ([]Part, error) {
 	switch {
 	case is(args[0], "FLUSHALL", "FLUSHDB", "SWAPDB"):
 		return append(dst, Part{EveryGroup, args}), nil
-	case is(args[0], "FUNCTION", "SCRIPT"):
+	case is(args[0], "FUNCTION", "SCRIPT"), IsSearch(args[0]):
 		return append(dst, Part{HomeGroup, args}), nil
 	case len(keys) == 0:
 		return dst, refuse(args, "it declares no keys, so its group in a sharded cluster is unknown")

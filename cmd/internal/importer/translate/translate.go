@@ -40,6 +40,9 @@ func (e *Error) Error() string {
 // A non-nil error is an *Error; any commands appended along with it are a partial translation. The
 // caller must handle SELECT, MULTI, EXEC, PING, REPLCONF and pub/sub messages itself.
 func Append(dst [][][]byte, args [][]byte, now int64) ([][][]byte, error) {
+	if len(args) > 0 && IsSearch(args[0]) {
+		return appendDeclared(dst, plainSearch(args))
+	}
 	r, special := ruleFor(args)
 	if !special || len(args) < r.minArgs {
 		return appendDeclared(dst, args)
@@ -79,6 +82,9 @@ func appendDeclared(dst []command, args command) ([]command, error) {
 func Keys(dst [][]byte, args [][]byte) [][]byte {
 	c, err := declared.Lookup(args)
 	if err != nil {
+		if len(args) > 0 && IsSearch(args[0]) {
+			return dst
+		}
 		if r, _ := ruleFor(args); r.keys != nil {
 			return r.keys(dst, args)
 		}

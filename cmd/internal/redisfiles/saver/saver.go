@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -47,6 +48,7 @@ type Saver struct {
 	saving   sync.Mutex // held during a save
 	index    uint64     // guarded by saving; the log index that all files have, or 0
 	target   string     // guarded by saving; Target as of the last save
+	indexes  []string   // guarded by saving; the commands that take has last logged
 	warned   bool       // guarded by saving; see take
 	orphaned bool       // guarded by saving; see reportOrphan
 
@@ -197,6 +199,10 @@ func (s *Saver) take(ctx context.Context, o backup.Options) (*backup.Backup, err
 				b.Release()
 			}
 			continue
+		}
+		if err == nil && len(b.SearchCommands) > 0 && !slices.Equal(b.SearchCommands, s.indexes) {
+			s.indexes = b.SearchCommands
+			s.Log.Warn("Redis does not load the search indexes from its files; after a return to Redis, run these commands", "commands", strings.Join(s.indexes, "\n"))
 		}
 		switch {
 		case err != nil || s.warned:

@@ -1,0 +1,260 @@
+package indexes
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/schema"
+)
+
+// Redis stores all definitions in the auxiliary data of the module type ft_index0. Strings end with a NUL, except for
+// stop words and separators. Source: RediSearch/src/spec.c:IndexSpec_RdbSave (2.0 to 8.10).
+//
+//	data:  when it loads, count, index...
+//	index: name, flags, count, field..., rule, [stop words], [synonyms], timeout, count, alias...
+
+// The encoding versions that change the layout.
+const (
+	firstVersion    = 17
+	withPaths       = 18
+	withBlobSize    = 20
+	withMultiValues = 21
+	withShapes      = 23
+	withIndexAll    = 24
+	withoutHints    = 25 // vector fields have no allocation hints, and have their epsilon
+	withRerank      = 27
+	lastVersion     = 27
+)
+
+// Flags of an index.
+const (
+	hasOffsets     = 0x1
+	hasFieldFlags  = 0x2
+	hasStopWords   = 0x8
+	hasFrequencies = 0x10
+	hasHighlights  = 0x40
+	isWide         = 0x80
+	hasSynonyms    = 0x100
+	isTemporary    = 0x200
+)
+
+// The types of fields.
+const (
+	textField = 1 << iota
+	numericField
+	geoField
+	tagField
+	vectorField
+	shapeField
+)
+
+// fieldOptions lists the bits of a field's options, in an order that FT.CREATE accepts.
+var fieldOptions = []struct {
+	bit   uint64
+	words string
+}{
+	{0x2, "NOSTEM"}, {0x8, "PHONETIC dm:en"}, {0x40, "WITHSUFFIXTRIE"}, {0x100, "INDEXEMPTY"}, {0x200, "INDEXMISSING"},
+	{0x1, "SORTABLE"}, {0x1 | 0x20, "UNF"}, {0x4, "NOINDEX"},
+}
+
+// The algorithms of vector fields. A tiered index wraps a graph.
+const (
+	flat = iota
+	hnsw
+	tiered
+	vamana
+)
+
+// These lists are in the order of Redis's enumerations.
+var (
+	elementTypes = strings.Fields("FLOAT32 FLOAT64 BFLOAT16 FLOAT16 INT8 UINT8")
+	metrics      = strings.Fields("L2 IP COSINE")
+	languages    = strings.Fields(`english arabic basque catalan chinese danish dutch finnish french german greek hindi hungarian italian
+		indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish armenian serbian yiddish`)
+)
+
+var errMalformed = errors.New("they are malformed")
+
+// FromRecord returns the definitions in a record of an RDB file from Redis or RaftKV. Most records have none.
+func FromRecord(r *rdb.Record) ([]Index, error) {
+	switch {
+	case r.What != rdb.Aux:
+	case string(r.Key) == rdb.AuxIndexes:
+		return fromModule(rdb.ModuleAux(r.Value))
+	case string(r.Key) == rdbfile.AuxIndex:
+		c, err := (*schema.Catalog)(nil).Load(r.Value)
+		if err != nil {
+			return nil, err
+		}
+		d := c.List()[0]
+		return []Index{{d.Name, c.Commands(d)}}, nil
+	}
+	return nil, nil
+}
+
+func fromModule(v rdb.ModuleValue) (list []Index, err error) {
+	if v.Version < firstVersion || v.Version > lastVersion {
+		return nil, fmt.Errorf("their encoding version is %d, and only %d to %d are supported", v.Version, firstVersion, lastVersion)
+	}
+	d := decoder{ModuleReader: v.Reader(nil), version: v.Version}
+	d.Uint()
+	d.repeat(func() { list = append(list, d.index()) })
+	if d.unknown || !d.End() {
+		return nil, errMalformed
+	}
+	return list, nil
+}
+
+type decoder struct {
+	rdb.ModuleReader
+	version int
+	unknown bool // a number has no known meaning
+}
+
+func (d *decoder) repeat(read func()) {
+	for n := d.Uint(); n > 0 && d.OK(); n-- {
+		read()
+	}
+}
+
+func (d *decoder) text() string   { return strings.TrimSuffix(string(d.Bytes()), "\x00") }
+func (d *decoder) number() string { return strconv.FormatUint(d.Uint(), 10) }
+
+func (d *decoder) texts() (list []string) {
+	d.repeat(func() { list = append(list, d.text()) })
+	return list
+}
+
+func (d *decoder) oneOf(names []string) string {
+	if i := d.Uint(); i < uint64(len(names)) {
+		return names[i]
+	}
+	d.unknown = true
+	return ""
+}
+
+// skipIf skips an integer that only some versions have.
+func (d *decoder) skipIf(present bool) {
+	if present {
+		d.Uint()
+	}
+}
+
+// index reads a definition. It omits SKIPINITIALSCAN, because Redis too indexes all keys of a file.
+func (d *decoder) index() Index {
+	b, flags := builder{name: d.text()}, d.Uint()
+	d.repeat(func() { b.fields = append(b.fields, d.field()) })
+	d.rule(&b)
+	for i, option := range []string{"NOOFFSETS", "NOFIELDS", "NOFREQS", "NOHL"} {
+		if flags&[]uint64{hasOffsets, hasFieldFlags, hasFrequencies, hasHighlights}[i] == 0 {
+			b.option(option)
+		}
+	}
+	if flags&isWide != 0 {
+		b.option("MAXTEXTFIELDS")
+	}
+	if flags&hasStopWords != 0 {
+		b.list("STOPWORDS", d.texts())
+	}
+	if flags&hasSynonyms != 0 {
+		d.repeat(func() {
+			term := d.text()
+			d.repeat(func() { b.synonym(term, d.text()) })
+		})
+	}
+	if timeout := d.Uint(); flags&isTemporary != 0 {
+		b.option("TEMPORARY", strconv.FormatUint(timeout/1000, 10))
+	}
+	d.repeat(func() { b.rest = append(b.rest, []string{"FT.ALIASADD", d.text(), b.name}) })
+	return b.index()
+}
+
+func (d *decoder) rule(b *builder) {
+	b.option("ON", d.text())
+	b.list("PREFIX", d.texts())
+	for _, option := range []string{"FILTER", "LANGUAGE_FIELD", "SCORE_FIELD", "PAYLOAD_FIELD"} {
+		if d.Uint() != 0 {
+			if value := d.text(); value != "__payload" { // older versions store this default
+				b.option(option, value)
+			}
+		}
+	}
+	b.option("SCORE", formatFloat(d.Double()), "LANGUAGE", d.oneOf(languages))
+	d.skipIf(d.version >= withIndexAll) // it affects only speed
+}
+
+func (d *decoder) field() []string {
+	words := []string{d.text()}
+	if d.version >= withPaths && d.Uint() == 1 {
+		words = []string{d.text(), "AS", words[0]}
+	}
+	kind, options := d.Uint(), d.Uint()
+	d.Uint() // the position among the sortable fields
+	switch kind {
+	case textField:
+		d.Uint() // the position among the text fields
+		words = append(words, "TEXT", "WEIGHT", formatFloat(d.Double()))
+	case numericField:
+		words = append(words, "NUMERIC")
+	case geoField:
+		words = append(words, "GEO")
+	case tagField:
+		if words = append(words, "TAG"); d.Uint()&1 != 0 {
+			words = append(words, "CASESENSITIVE")
+		}
+		if separator := d.text(); separator != "" {
+			words = append(words, "SEPARATOR", separator)
+		}
+	case vectorField:
+		words = append(words, d.vector()...)
+	case shapeField:
+		d.skipIf(d.version >= withShapes)
+		words = append(words, "GEOSHAPE")
+	default:
+		d.unknown = true
+	}
+	for _, o := range fieldOptions {
+		if options&o.bit == o.bit {
+			words = append(words, strings.Fields(o.words)...)
+		}
+	}
+	return words
+}
+
+func (d *decoder) vector() []string {
+	d.skipIf(d.version >= withBlobSize)
+	algorithm, hints := d.Uint(), d.version < withoutHints
+	if algorithm == tiered {
+		algorithm = d.Uint()
+		d.Uint() // a threshold for background work
+	}
+	name, parameters := "FLAT", []string{"TYPE", d.oneOf(elementTypes), "DIM", d.number(), "DISTANCE_METRIC", d.oneOf(metrics)}
+	d.skipIf(d.version >= withMultiValues)
+	d.skipIf(hints) // INITIAL_CAP
+	switch algorithm {
+	case flat:
+		d.skipIf(hints) // BLOCK_SIZE
+	case hnsw:
+		name, parameters = "HNSW", append(parameters, "M", d.number(), "EF_CONSTRUCTION", d.number(), "EF_RUNTIME", d.number())
+		if !hints {
+			if epsilon := d.Double(); epsilon != 0 { // 0 stands for the default
+				parameters = append(parameters, "EPSILON", formatFloat(epsilon))
+			}
+		}
+		d.skipIf(d.version >= withRerank)
+	case vamana:
+		const integers = 5
+		for range integers {
+			d.Uint()
+		}
+		d.Double()
+		name = "SVS-VAMANA"
+	default:
+		d.unknown = true
+	}
+	return append([]string{"VECTOR", name, strconv.Itoa(len(parameters))}, parameters...)
+}
