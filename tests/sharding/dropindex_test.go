@@ -1,0 +1,82 @@
+//go:build integration
+
+package sharding
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+)
+
+// storeDocuments writes the hashes d:0 to d:n-1, and a hash under another prefix.
+func storeDocuments(t *testing.T, client redis.Cmdable, n int, value string) {
+	t.Helper()
+	pipe := client.Pipeline()
+	for i := range n {
+		pipe.HSet(ctx, fmt.Sprint("d:", i), "n", i, "value", value)
+	}
+	pipe.HSet(ctx, "other", "n", 1)
+	if _, err := pipe.Exec(ctx); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestIndexIsSharedAndDroppedWithItsDocuments(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 1, 1)
+	home := s.Home.Leader()
+	home.MustDo("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "n", "NUMERIC")
+	storeDocuments(t, s.Client(), 2000, "x")
+	g2 := s.Add("g2", 2).Follower()
+	s.WaitBalanced()
+	g2.MustDo("FT.ALIASADD", "a", "i")
+	replyHas(t, home, "Alias already exists", "FT.ALIASADD", "a", "i")
+	replyHas(t, g2, "[i]", "FT._LIST")
+
+	home.MustDo("ACL", "SETUSER", "reader", "on", ">secret", "%R~d:*", "+@all")
+	reader := redis.NewClient(&redis.Options{Addr: g2.RESP, Username: "reader", Password: "secret"})
+	defer reader.Close()
+	for _, args := range [][]any{{"FT.DROPINDEX", "a", "DD"}, {"FT.CREATE", "all", "SCHEMA", "n", "TAG"}} {
+		if err := reader.Do(ctx, args...).Err(); !strings.HasPrefix(fmt.Sprint(err), "NOPERM") {
+			t.Errorf("%v: got %v, want NOPERM", args, err)
+		}
+	}
+
+	s.Move(0, 4000, "g2")
+	replyHas(t, g2, "OK", "FT.DROPINDEX", "a", "DD")
+	s.WaitBalanced()
+	if n, err := s.Client().DBSize(ctx).Result(); n != 1 || err != nil {
+		t.Errorf("%d keys remain, want 1: %v", n, err)
+	}
+	replyHas(t, home, "[]", "FT._LIST")
+	replyHas(t, g2, "[]", "FT._LIST")
+}
+
+func TestDropOfDocumentsSurvivesAFailover(t *testing.T) {
+	t.Parallel()
+	const documents = 60_000 // several strides
+	c := proc.StartCluster(t, 3)
+	leader, follower := c.Leader(), c.Follower()
+	storeDocuments(t, leader.Client(), documents, strings.Repeat("x", 200))
+	leader.MustDo("FT.CREATE", "i", "PREFIX", 1, "d:", "FILTER", "exp(1) + log(2) > 0", "SCHEMA", "n", "NUMERIC", "NOINDEX")
+	c.WaitCaughtUp(follower)
+
+	patient := redis.NewClient(&redis.Options{Addr: follower.RESP, ReadTimeout: -1, MaxRetries: -1})
+	defer patient.Close()
+	done := make(chan error, 1)
+	go func() { done <- patient.Do(ctx, "FT.DROPINDEX", "i", "DD").Err() }()
+	for len(done) == 0 && leader.MustDo("DBSIZE").(int64) > documents {
+	}
+	leader.Kill()
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+	awaitReply(t, follower, "[]", "FT._LIST")
+	if n := follower.MustDo("DBSIZE"); n != int64(1) {
+		t.Errorf("%v keys remain, want 1", n)
+	}
+}
