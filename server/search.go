@@ -24,7 +24,7 @@ func (s *Server) SearchMemory() int64 { return s.shared.Search.Bytes() }
 func (s *Server) newSearch(o *Options, rep Replicator) *search.Engine {
 	sh := s.shared
 	cfg := search.Config{
-		Machine: sh.Machine, Cluster: rep, Groups: o.Groups, Dir: o.SearchDir, Keys: o.Keys,
+		Machine: sh.Machine, Cluster: rep, Node: sh.NodeID, Queries: o.Queries, Groups: o.Groups, Dir: o.SearchDir, Keys: o.Keys,
 		SyncHome: func(ctx context.Context) error { return sh.Home.Sync(ctx) },
 		Go:       s.background, Stopping: sh.Stopping, Log: o.Logger,
 	}

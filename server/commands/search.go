@@ -9,7 +9,7 @@ import (
 // searchCommands returns the commands that read search indexes. They are session commands because an index is
 // node-local, but count as reads. The state machine has those that change definitions.
 func searchCommands() []command {
-	return []command{declFTSearch, declFTInfo, declFTTagVals, declFTExplain, declFTExplainCLI}
+	return []command{declFTSearch, declFTAggregate, declFTCursor, declFTInfo, declFTTagVals, declFTExplain, declFTExplainCLI}
 }
 
 // indexRead declares a command whose first argument is an index.
@@ -24,6 +24,10 @@ var (
 	declFTSearch = indexRead(spec.Command{
 		Name: "FT.SEARCH", Syntax: "index query [option [option ...]]", Since: "1.0.0", Cost: "O(N), where N is the number of matches",
 		Summary: "Returns the documents that match a query.",
+	})
+	declFTAggregate = indexRead(spec.Command{
+		Name: "FT.AGGREGATE", Syntax: "index query [option [option ...]]", Since: "1.1.0", Cost: "O(N), where N is the number of matches",
+		Summary: "Groups, transforms and sorts the documents that match a query.",
 	})
 	declFTInfo = indexRead(spec.Command{
 		Name: "FT.INFO", Syntax: "index", Since: "1.0.0", Cost: "O(1)", Tips: []string{"nondeterministic_output"},
@@ -42,6 +46,26 @@ var (
 		Summary: "Returns the parsed form of a query, as an array of lines.",
 	})
 )
+
+var declFTCursor = command{
+	Command: spec.Command{
+		Name: "FT.CURSOR", Group: spec.Search, Since: "1.1.0", Cost: "Depends on the subcommand",
+		Summary: "Reads or deletes a cursor of FT.AGGREGATE.",
+	},
+	sub: []command{
+		cursorSubcommand(spec.Command{Name: "DEL", Syntax: "index cursor", Cost: "O(1)", Summary: "Deletes a cursor."}),
+		helpCommand("FT.CURSOR", spec.Search, spec.Loading|spec.Stale, "1.1.0"),
+		cursorSubcommand(spec.Command{
+			Name: "READ", Syntax: "index cursor [COUNT count]", Cost: "O(N), where N is the count", Summary: "Returns the next rows of a cursor.",
+		}),
+	},
+}
+
+// cursorSubcommand declares a command that may wait for another node, which a transaction must not.
+func cursorSubcommand(c spec.Command) command {
+	c.Group, c.Kind, c.Flags, c.Since = spec.Search, spec.Read, spec.NoScript|spec.NoMulti, "1.1.0"
+	return command{Command: c, run: func(s caller, args [][]byte, w *resp.Writer) error { return s.RunCursor(args, w) }}
+}
 
 // search describes this node's indexes, without their names.
 func (r *infoReport) search() {

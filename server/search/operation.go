@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/search/aggregate"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
 )
@@ -47,6 +48,7 @@ type part struct {
 
 	Statistics *index.Statistics
 	Search     *ftsearch.Result
+	Aggregate  *aggregate.Part
 	Tags       []string
 	Info       *info
 }
@@ -57,6 +59,9 @@ func parseOperation(args [][]byte, def *schema.Definition, settings schema.Setti
 		return infoOperation{}, nil
 	case "FT.TAGVALS":
 		return parseTagValues(def, string(args[2]))
+	case "FT.AGGREGATE":
+		r, err := aggregate.Parse(args[2:], def, settings)
+		return aggregateOperation{r}, err
 	case "FT.SEARCH", "FT.EXPLAIN", "FT.EXPLAINCLI":
 		r, err := ftsearch.Parse(args[2:], def, settings)
 		if name == "FT.SEARCH" || err != nil {

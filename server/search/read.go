@@ -36,6 +36,7 @@ const (
 // A Call is one command whose first argument is an index or alias. Its arity is checked.
 type Call struct {
 	Args [][]byte
+	User string // owns the cursor that the call opens or uses
 	// Authorize returns an error unless the user may read all keys that the index covers.
 	Authorize func(*schema.Definition) error
 }
@@ -49,6 +50,7 @@ type job struct {
 	table   *table // in which its index was found
 	indexer *indexer
 	op      operation
+	cursors *cursors
 	partial bool // the parts come from several groups
 }
 
@@ -165,7 +167,7 @@ func (e *Engine) parse(t *table, c Call) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &job{Call: c, table: t, indexer: t.byName[def.Name]}
+	j := &job{Call: c, table: t, indexer: t.byName[def.Name], cursors: e.cursors}
 	j.op, err = parseOperation(c.Args, def, e.Machine.SearchSettings())
 	return j, err
 }

@@ -39,7 +39,9 @@ type Cluster interface {
 type Config struct {
 	Machine *fsm.Machine
 	Cluster Cluster
-	Groups  api.Groups // nil if the cluster cannot be sharded
+	Node    string      // this node's ID
+	Queries api.Queries // reaches the cursors of other members; may be nil
+	Groups  api.Groups  // nil if the cluster cannot be sharded
 	// SyncHome waits until this node's group has the home group's definitions.
 	SyncHome func(context.Context) error
 
@@ -64,6 +66,7 @@ type Engine struct {
 	workers  chan struct{} // a semaphore for background work, which leaves a core to Raft and the clients
 	bytes    atomic.Int64  // of all indexes
 	files    graphFiles
+	cursors  *cursors
 	replayed atomic.Bool // a read barrier has succeeded
 }
 
@@ -81,6 +84,7 @@ func New(cfg Config) *Engine {
 		e.Go(e.pruneFiles)
 	}
 	e.serveGroups()
+	e.cursors = newCursors(cfg)
 	cfg.Machine.OnShards(func(_, _ *shard.State) {
 		for _, x := range e.table.Load().byName {
 			notify(x.wake)

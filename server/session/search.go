@@ -37,9 +37,14 @@ func (s *Session) RunSearch(args [][]byte, w *resp.Writer) error {
 	return reply(w)
 }
 
+// RunCursor runs FT.CURSOR READ or DEL.
+func (s *Session) RunCursor(args [][]byte, w *resp.Writer) error {
+	return s.Search.Cursor(s.ctx, s.searchCall(s.Account(), s.Catalog.Find(args), args), w)
+}
+
 // searchCall describes a command that account a runs. A query can reveal any key that its index covers.
 func (s *Session) searchCall(a *users.Account, decl *spec.Command, args [][]byte) search.Call {
-	return search.Call{Args: args, Authorize: func(def *schema.Definition) error {
+	return search.Call{Args: args, User: a.Name, Authorize: func(def *schema.Definition) error {
 		if a.Permissions().AllowsPrefixes(decl, args, def.Prefixes, permission.Reading) {
 			return nil
 		}

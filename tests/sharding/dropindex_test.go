@@ -46,6 +46,17 @@ func TestIndexIsSharedAndDroppedWithItsDocuments(t *testing.T) {
 		}
 	}
 
+	replyHas(t, g2, "map[sum:1999000]", "FT.AGGREGATE", "a", "*", "GROUPBY", 0, "REDUCE", "SUM", 1, "@n", "AS", "sum")
+	cursor := g2.MustDo("FT.AGGREGATE", "a", "*", "SORTBY", 1, "@n", "MAX", 5, "WITHCURSOR", "COUNT", 1).([]any)[1]
+	for i, n := range []*proc.Node{home, s.Groups["g2"].Leader(), g2} {
+		replyHas(t, n, fmt.Sprintf("map[n:%d]", i+1), "FT.CURSOR", "READ", "i", cursor)
+	}
+	if err := reader.Do(ctx, "FT.CURSOR", "READ", "i", cursor).Err(); !strings.HasPrefix(fmt.Sprint(err), "Cursor not found") {
+		t.Errorf("another user's cursor: got %v", err)
+	}
+	replyHas(t, home, "OK", "FT.CURSOR", "DEL", "i", cursor)
+	replyHas(t, g2, "Cursor does not exist", "FT.CURSOR", "DEL", "i", cursor)
+
 	s.Move(0, 4000, "g2")
 	replyHas(t, g2, "OK", "FT.DROPINDEX", "a", "DD")
 	s.WaitBalanced()

@@ -122,7 +122,7 @@ func TestSearchCommandsOfAStreamAreImported(t *testing.T) {
 	if err := errors.Join(os.WriteFile(path, file, 0o600), load.Path(t.Context(), path)); err != nil {
 		t.Fatal(err, &out)
 	}
-	if c := m.Catalog(); len(c.List()) != 1 || len(c.Resolve("a").Fields) != 2 || string(load.To(client.Args("DBSIZE"))) != ":1\r\n" {
+	if c := m.Catalog(); len(c.List()) != 1 || len(c.Resolve("a").Fields) != 2 || string(NewLocal(m)(client.Args("DBSIZE"))) != ":1\r\n" {
 		t.Errorf("got the indexes %+v, or lost the document", c.List())
 	}
 }

@@ -251,14 +251,14 @@ func TestCursors(t *testing.T) {
 		if want := fmt.Sprintf("[[4 [__key d0]] %d][[4 [__key d1] [__key d2]] %[1]d][[4 [__key d3]] 0]", id); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
-		for i := range MaxCursors + 1 {
-			if _, err := table.Open("n1", owner, result, r.Cursor); (err != nil) != (i == MaxCursors) {
+		for i := range maxCursors + 1 {
+			if _, err := table.Open("n1", owner, result, r.Cursor); (err != nil) != (i == maxCursors) {
 				t.Fatalf("cursor %d: %v", i, err)
 			}
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if all, _ := table.Count(7); all != 0 || table.bytes != 0 {
+		if all := len(table.byID); all != 0 || table.bytes != 0 {
 			t.Errorf("%d idle cursors hold %d bytes", all, table.bytes)
 		}
 	})

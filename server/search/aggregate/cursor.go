@@ -15,7 +15,7 @@ import (
 
 // Limits of a node's cursors.
 const (
-	MaxCursors     = 128 // of one user on one index
+	maxCursors     = 128 // of one user on one index
 	maxAllCursors  = 4096
 	maxCursorBytes = 512 << 20
 	maxIdle        = 5 * time.Minute
@@ -105,7 +105,7 @@ func (t *Cursors) Open(node string, owner Owner, r *Result, o *CursorOptions) (*
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
-	case len(t.byID) == maxAllCursors || t.count(func(o Owner) bool { return o == owner }) == MaxCursors:
+	case len(t.byID) == maxAllCursors || t.count(owner) == maxCursors:
 		return nil, errTooManyCursors
 	case t.bytes+r.bytes > maxCursorBytes:
 		return nil, errCursorsFull
@@ -147,16 +147,9 @@ func (t *Cursors) Delete(id CursorID, owner Owner) bool {
 	return true
 }
 
-// Count returns the number of all cursors, and of those on the definition with the given revision.
-func (t *Cursors) Count(revision uint64) (all, onIndex int) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.byID), t.count(func(o Owner) bool { return o.Revision == revision })
-}
-
-func (t *Cursors) count(selects func(Owner) bool) (n int) {
+func (t *Cursors) count(owner Owner) (n int) {
 	for _, c := range t.byID {
-		if selects(c.owner) {
+		if c.owner == owner {
 			n++
 		}
 	}

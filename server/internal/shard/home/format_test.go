@@ -39,7 +39,7 @@ func TestWireFormat(t *testing.T) {
 		{func() { _ = l.Sync(ctx) }, `g2 common.sync {"Revision":0}`},
 		{func() { _ = l.Borrow(ctx, 7) }, `g2 session.borrow {"ID":7,"Left":9223372036854775807}`},
 		{func() { _, _ = l.report(ctx, []dedup.Use{{ID: 7}}) }, `home session.lend [{"ID":7}]`},
-		{func() { _, _ = l.nextPatch(ctx) }, `home common.users {"Term":1,"Common":0,"Users":0}; home common.diff {"Term":1,"Entries":null}`},
+		{func() { _, _ = l.nextPatch(ctx) }, `home common.users {"Term":1,"Common":0,"Users":0}; home common.diff {"Term":1,"Entries":null,"Indexes":true}`},
 	} {
 		g.calls = nil
 		if tt.call(); strings.Join(g.calls, "; ") != tt.want {
