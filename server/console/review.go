@@ -77,6 +77,8 @@ func danger(name string, decl *spec.Command) (effect string, severe bool) {
 		return "deletes every key in every database, on all nodes", true
 	case "FLUSHDB":
 		return "deletes every key in the database, on all nodes", true
+	case "FT.DROPINDEX", "FT.DROP":
+		return "drops a search index, and may delete its documents", true
 	case "SWAPDB":
 		return "exchanges two databases for all clients", true
 	case "SHUTDOWN":
