@@ -31,7 +31,12 @@ func record(version int, fields ...any) *rdb.Record {
 		write(fields)
 	})
 	const footer = 10
-	return &rdb.Record{What: rdb.Aux, Key: []byte(rdb.AuxIndexes), Value: payload[1 : len(payload)-footer]}
+	reader, _ := rdb.NewReader(strings.NewReader("REDIS0011\xf7" + string(payload[1:len(payload)-footer])))
+	r, err := reader.Next()
+	if err != nil {
+		panic(err)
+	}
+	return r
 }
 
 func describe(list []Index, err error) string {
