@@ -29,8 +29,7 @@ func (s *Server) newSearch(o *Options, rep Replicator) *search.Engine {
 		Go:       s.background, Stopping: sh.Stopping, Log: o.Logger,
 	}
 	if budget := o.Memory; budget != nil {
-		cfg.MemoryLimit = budget.SearchLimit
-		cfg.Room = func() int64 { return budget.Limits().Capacity - sh.Machine.Bytes() }
+		cfg.MemoryLimit, cfg.Capacity = budget.SearchLimit, budget.SearchCapacity
 	}
 	return search.New(cfg)
 }

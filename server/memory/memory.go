@@ -46,7 +46,7 @@ const (
 )
 
 // unlimited is the Status of a node whose memory has not been measured.
-var unlimited = Status{Cluster: api.MemoryLimits{Capacity: math.MaxInt64}, Requests: MaxRequests, heapRoom: math.MaxInt64, searchMemory: math.MaxInt64}
+var unlimited = Status{Cluster: api.MemoryLimits{Capacity: math.MaxInt64}, Requests: MaxRequests, heapRoom: math.MaxInt64, searchMemory: math.MaxInt64, searchCapacity: math.MaxInt64}
 
 // Heap is a measurement of the process's memory, in bytes.
 type Heap struct {
@@ -101,8 +101,8 @@ type Status struct {
 	// Hurry is set if snapshots and backups must not be throttled.
 	Hurry bool
 
-	dataMemory, cacheMemory int64 // the footprints behind Own.MaxData and Own.CacheSize
-	heapRoom, searchMemory  int64
+	dataMemory, cacheMemory                int64 // the footprints behind Own.MaxData and Own.CacheSize
+	heapRoom, searchMemory, searchCapacity int64
 }
 
 // A Budget watches one process. Its methods, except Run and Check, are safe for concurrent use.
@@ -166,6 +166,9 @@ func (b *Budget) Free() int64 { return b.status.Load().heapRoom }
 // SearchLimit returns the most that all search indexes together may take on this node.
 func (b *Budget) SearchLimit() int64 { return b.status.Load().searchMemory }
 
+// SearchCapacity returns the size of all search indexes from which a voter would reject writes.
+func (b *Budget) SearchCapacity() int64 { return b.status.Load().searchCapacity }
+
 // Refresh is like Limits, but first samples the keyspace if it has changed much: copies can fill a
 // node between two checks. The caller must not hold the keyspace's lock.
 func (b *Budget) Refresh() api.MemoryLimits {
@@ -228,14 +231,15 @@ func (b *Budget) Check(now time.Time) {
 		dataMemory: b.dataMemory(), cacheMemory: b.cacheMemory(), heapRoom: room, searchMemory: b.searchMemory(),
 	}
 	s.Own = api.Memory{
-		MaxData: b.sample.dataWithin(s.dataMemory), CacheSize: b.sample.dataWithin(s.cacheMemory),
+		MaxData: b.withSearchCost(b.sample.dataWithin(s.dataMemory)), CacheSize: b.withSearchCost(b.sample.dataWithin(s.cacheMemory)),
 		Critical: b.used() > min(b.percent(criticalPercent), b.cfg.Usable-b.heap.Holes),
 	}
 	s.Own.Room = min(room, s.Own.MaxData-b.data)
 	if b.slow {
 		s.Own.WriteRate = max(room/drainSeconds, minWriteRate)
 	}
-	s.Cluster = s.Own.Limits("", b.data).Combine(b.cfg.Peers())
+	peers := b.cfg.Peers()
+	s.Cluster, s.searchCapacity = s.Own.Limits("", b.data).Combine(peers), b.searchCapacity(peers)
 	b.status.Store(s)
 	b.cfg.OnStatus(*s)
 	b.logChange(s)

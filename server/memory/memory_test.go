@@ -16,6 +16,7 @@ const mb = 1_000_000
 
 // process simulates a node with 1,000 MB of usable memory, so that 10 MB is one percent.
 type process struct {
+	search int64 // indexes; part of other
 	*Budget
 	t   *testing.T
 	now time.Time
@@ -48,7 +49,7 @@ func newProcess(t *testing.T, data, other int64) *process {
 			return Sample{Data: p.data * mb, Footprint: (p.data + p.overhead) * mb, Objects: p.objects, Keys: p.keys}
 		},
 		Holders: func() Holders {
-			return Holders{Clients: p.clients * mb, AccessStats: p.stats * mb, AccessStatsPerKey: 16}
+			return Holders{Clients: p.clients * mb, AccessStats: p.stats * mb, AccessStatsPerKey: 16, Search: p.search * mb}
 		},
 		Evicts:           func() bool { return false },
 		Snapshotting:     func() bool { return p.snapshotting },
@@ -329,5 +330,19 @@ func TestAccessStatsAreReserved(t *testing.T) {
 		if got := p.cycle().Own.CacheSize / mb; got != want || p.Free() != (210-stats)*mb || p.unaccounted() != 10*mb-baseOverhead {
 			t.Errorf("table of %d MB: cache size %d MB, want %d; %d bytes free, %d unaccounted", stats, got, want, p.Free(), p.unaccounted())
 		}
+	}
+}
+
+// Writes must be refused before the indexes that they enlarge reach their own limit.
+func TestSearchIndexesGrowWithTheData(t *testing.T) {
+	p := newProcess(t, 80, 810)
+	p.search = 800
+	s := p.cycle()
+	growth := 10 * (s.Own.MaxData - 80*mb)
+	if growth <= 0 || 800*mb+growth > p.SearchLimit() {
+		t.Errorf("the indexes may grow by %d MB, and have a limit of %d MB", growth/mb, p.SearchLimit()/mb)
+	}
+	if got := p.SearchCapacity() / mb; got < 826 || got > 828 || s.Usage.Search != 800*mb {
+		t.Errorf("the capacity for indexes is %d MB, want 828; usage %+v", got, s.Usage)
 	}
 }

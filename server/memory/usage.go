@@ -53,6 +53,27 @@ func (b *Budget) searchMemory() int64 {
 	return max(b.percent(criticalPercent)-b.fixed()+b.holders.Search-b.footprint(b.data), b.percent(marginPercent))
 }
 
+// searchCapacity does not depend on this node's heap, which holds a dropped index until the next collection.
+func (b *Budget) searchCapacity(peers api.MemoryLimits) int64 {
+	own := float64(b.dataMemory() - b.footprint(b.data))
+	return b.holders.Search + int64(min(own, float64(peers.Capacity-b.data)*b.searchCost()))
+}
+
+// searchCost returns the factor by which search indexes are expected to multiply the memory of further data. As in
+// Sample.growthCost, small indexes say little about the data to come.
+func (b *Budget) searchCost() float64 {
+	search, footprint := float64(b.holders.Search), float64(max(b.footprint(b.data), b.percent(marginPercent), 1))
+	return 1 + search/footprint*min((search+footprint)/float64(max(b.cfg.Usable, 1)), 1)
+}
+
+// withSearchCost lowers a limit on the keyspace by what search indexes are expected to grow until it is reached.
+func (b *Budget) withSearchCost(limit int64) int64 {
+	if limit <= b.data || b.holders.Search == 0 {
+		return limit
+	}
+	return b.data + int64(float64(limit-b.data)/b.searchCost())
+}
+
 // cacheMemory returns the footprint at which a cache evicts. Buffers and snapshots have no part in it.
 func (b *Budget) cacheMemory() int64 {
 	memory := b.percent(cachePercent) - b.fixed()

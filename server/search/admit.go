@@ -21,7 +21,10 @@ const maxSampleKeys, maxSampleBytes = 2048, 16 * strideBytes
 // other errors to the command, as it does an index for which mayRead returns false.
 func (e *Engine) Admit(ctx context.Context, args [][]byte, mayRead func(*schema.Definition) bool) error {
 	def, replaced := e.definitionOf(args)
-	room := e.Room()
+	room := e.Capacity()
+	for _, x := range e.current().byName { // unlike Bytes, this omits an index that was just dropped
+		room -= x.bytes.Load()
+	}
 	if def == nil || room >= unlimitedRoom || !mayRead(def) {
 		return nil
 	}

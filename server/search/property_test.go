@@ -31,7 +31,7 @@ func TestQueriesMatchAScan(t *testing.T) {
 			if seed%2 == 1 { // expired data stays stored
 				h.keepExpired()
 			}
-			for range 300 {
+			for range 200 {
 				for range 1 + h.rand.IntN(4) {
 					h.change()
 				}

@@ -48,9 +48,9 @@ type Config struct {
 	Dir  string           // for saved graphs; "" disables them
 	Keys *keyring.Keyring // encrypts them; nil means plaintext
 
-	// MemoryLimit returns the most that all indexes together may take, and Room how much more a new index may take.
-	// Both must be cheap. nil means no limit.
-	MemoryLimit, Room func() int64
+	// MemoryLimit returns the size of all indexes at which one is discarded, and Capacity the lower size up to which
+	// new ones are admitted. Both must be cheap. nil means no limit.
+	MemoryLimit, Capacity func() int64
 
 	// Go runs background work, which ends when Stopping is done. It reports false once the node is stopping.
 	Go       func(func()) bool
@@ -75,7 +75,7 @@ func New(cfg Config) *Engine {
 	e := &Engine{Config: cfg, workers: make(chan struct{}, max(cores-1, 1))}
 	if cfg.MemoryLimit == nil {
 		unlimited := func() int64 { return math.MaxInt64 }
-		e.MemoryLimit, e.Room = unlimited, unlimited
+		e.MemoryLimit, e.Capacity = unlimited, unlimited
 	}
 	e.files = graphFiles{dir: cfg.Dir, keys: cfg.Keys, log: cfg.Log, diskFull: func() bool { return cfg.Cluster.Local().Disk.Low }}
 	e.table.Store(newTable(nil, nil))

@@ -174,7 +174,7 @@ func TestPanicFailsOnlyItsIndex(t *testing.T) {
 func TestMemoryLimit(t *testing.T) {
 	var limit atomic.Int64
 	limit.Store(100 << 10)
-	r := newRig(t, func(c *Config) { c.MemoryLimit, c.Room = limit.Load, limit.Load })
+	r := newRig(t, func(c *Config) { c.MemoryLimit, c.Capacity = limit.Load, limit.Load })
 	r.line("FT.CREATE idx SCHEMA t TAG")
 	r.fill(0, 3000)
 	if _, err := r.try("FT.INFO", "idx"); err == nil || !strings.Contains(err.Error(), "does not fit in memory") {
@@ -192,9 +192,9 @@ func TestMemoryLimit(t *testing.T) {
 func TestAdmit(t *testing.T) {
 	var room int64
 	r := newRig(t, func(c *Config) {
-		c.MemoryLimit, c.Room = func() int64 { return math.MaxInt64 }, func() int64 { return room }
+		c.MemoryLimit, c.Capacity = func() int64 { return math.MaxInt64 }, func() int64 { return room }
 	})
-	r.fill(0, 6000)
+	r.fill(0, 4000)
 	const fields = " SCHEMA t TAG n NUMERIC v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"
 	r.line("FT.CREATE idx" + fields)
 	r.count("idx", "*")
@@ -211,11 +211,16 @@ func TestAdmit(t *testing.T) {
 		{"FT.ALTER idx SCHEMA ADD t AS text TEXT", size, true},
 		{"FT.ALTER idx SCHEMA ADD t AS text TEXT", 0, false},
 	} {
-		room = c.room
+		room = size + c.room
 		err := r.Admit(context.Background(), argsOf(strings.Fields(c.line)), func(*schema.Definition) bool { return true })
 		if (err == nil) != c.fits {
-			t.Errorf("%s with %d bytes free, for an index of %d: %v", c.line, room, size, err)
+			t.Errorf("%s with %d bytes free, for an index of %d: %v", c.line, c.room, size, err)
 		}
+	}
+	room = size * 3 / 2
+	r.line("FT.DROPINDEX idx")
+	if err := r.Admit(context.Background(), argsOf(strings.Fields("FT.CREATE idx"+fields)), func(*schema.Definition) bool { return true }); err != nil {
+		t.Errorf("right after the drop: %v", err)
 	}
 }
 
