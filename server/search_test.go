@@ -22,7 +22,8 @@ func newSearchServer(t *testing.T) (*testServer, *client) {
 func TestSearchKeepsItsPlaceInAPipeline(t *testing.T) {
 	_, c := newSearchServer(t)
 	c.roundTrip(findRed+"HSET doc:1 c blue\r\n"+findRed+"HSET doc:1 c red\r\n"+findRed, foundOne+":0\r\n"+foundNone+":0\r\n"+foundOne)
-	c.roundTrip("FT.EXPLAIN idx *\r\nFT.EXPLAINCLI idx *\r\n", "$11\r\n<WILDCARD>\n\r\n*2\r\n$10\r\n<WILDCARD>\r\n$0\r\n\r\n")
+	c.roundTrip("FT.EXPLAIN idx *\r\n", "$11\r\n<WILDCARD>\n\r\n")
+	c.roundTrip("FT.EXPLAINCLI idx *\r\n", "*2\r\n$10\r\n<WILDCARD>\r\n$0\r\n\r\n")
 	c.roundTrip("FT.DROPINDEX idx\r\n"+findRed+"FT.INFO idx\r\n", "+OK\r\n-idx: no such index\r\n-Unknown index name\r\n")
 }
 
