@@ -43,49 +43,44 @@ func (n *info) add(o *info) {
 	n.Unlinked, n.Rejected, n.LastRejection = n.Unlinked+o.Unlinked, n.Rejected+o.Rejected, cmp.Or(n.LastRejection, o.LastRejection)
 }
 
-// write omits the figures of Redis that have no counterpart here.
+// write keeps the order of RediSearch 2.4 up to stopwords_list, because node-redis 4 reads the reply by position. Figures
+// of structures that do not exist here are zero or empty, and those that Redis added later are omitted.
 func (n *info) write(w *resp.Writer, def *schema.Definition) {
 	const mb = 1 << 20
-	counts := [...]struct {
+	type pair struct {
 		name  string
-		value int
-	}{
-		{"num_docs", n.Documents}, {"max_doc_id", n.MaxID}, {"num_terms", n.Terms}, {"num_records", n.Records},
-		{"hash_indexing_failures", n.Rejected}, {"unlinked_vectors", n.Unlinked}, {"indexing", 0},
+		write func()
 	}
-	numbers := [...]struct {
-		name  string
-		value float64
-	}{
-		{"percent_indexed", 1}, {"inverted_sz_mb", float64(n.InvertedBytes) / mb}, {"vector_index_sz_mb", float64(n.VectorBytes) / mb},
-		{"doc_table_size_mb", float64(n.DocumentBytes) / mb},
-		{"total_index_memory_sz_mb", float64(n.InvertedBytes+n.VectorBytes+n.DocumentBytes) / mb},
-		{"records_per_doc_avg", float64(n.Records) / float64(max(n.Documents, 1))},
+	count := func(name string, v int) pair { return pair{name, func() { w.Int(int64(v)) }} }
+	number := func(name string, v float64) pair { return pair{name, func() { w.Double(v) }} }
+	empty := func() { w.Map(0) }
+	pairs := []pair{
+		count("num_docs", n.Documents), count("max_doc_id", n.MaxID), count("num_terms", n.Terms), count("num_records", n.Records),
+		number("inverted_sz_mb", float64(n.InvertedBytes)/mb), number("vector_index_sz_mb", float64(n.VectorBytes)/mb),
+		count("total_inverted_index_blocks", 0), number("offset_vectors_sz_mb", 0),
+		number("doc_table_size_mb", float64(n.DocumentBytes)/mb), number("sortable_values_size_mb", 0), number("key_table_size_mb", 0),
+		number("records_per_doc_avg", float64(n.Records)/float64(max(n.Documents, 1))),
+		number("bytes_per_record_avg", float64(n.InvertedBytes)/float64(max(n.Records, 1))),
+		number("offsets_per_term_avg", 0), number("offset_bits_per_record_avg", 0),
+		count("hash_indexing_failures", n.Rejected), count("indexing", 0), number("percent_indexed", 1),
+		{"gc_stats", empty}, {"cursor_stats", empty},
 	}
-	pairs := schema.InfoPairs + len(counts) + len(numbers) + 1
 	if def.CustomStopWords {
-		pairs++
+		pairs = append(pairs, pair{"stopwords_list", func() { def.WriteStopWords(w) }})
 	}
-	w.Map(pairs)
+	pairs = append(pairs,
+		number("total_index_memory_sz_mb", float64(n.InvertedBytes+n.VectorBytes+n.DocumentBytes)/mb),
+		count("unlinked_vectors", n.Unlinked), pair{"Index Errors", func() { n.writeErrors(w) }})
+	w.Map(schema.InfoPairs + len(pairs))
 	def.WriteInfo(w)
-	for _, c := range counts {
-		w.Simple(c.name)
-		w.Int(int64(c.value))
+	for _, p := range pairs {
+		w.Simple(p.name)
+		p.write()
 	}
-	for _, c := range numbers {
-		w.Simple(c.name)
-		w.Double(c.value)
-	}
-	if def.CustomStopWords {
-		w.Simple("stopwords_list")
-		def.WriteStopWords(w)
-	}
-	n.writeErrors(w)
 }
 
 func (n *info) writeErrors(w *resp.Writer) {
 	last := cmp.Or(n.LastRejection, rejection{"N/A", "N/A"})
-	w.Simple("Index Errors")
 	w.Map(3)
 	w.Simple("indexing failures")
 	w.Int(int64(n.Rejected))
