@@ -46,6 +46,14 @@ const (
 	Poison Switch = "poison"
 )
 
+// Bugs in search.
+const (
+	// StaleIndex often leaves a write out of the search indexes.
+	StaleIndex Switch = "stale-index"
+	// UncheckedSlots merges the groups' search results even if they omit or repeat slots.
+	UncheckedSlots Switch = "unchecked-slots"
+)
+
 // Bugs in the move of slots between groups.
 const (
 	// UncheckedReads skips the ownership check for reads.

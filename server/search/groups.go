@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -212,6 +213,9 @@ func (e *Engine) gather(ctx context.Context, j *job, s scope, now int64) ([]*par
 		case r.Part != nil:
 			parts = append(parts, r.Part)
 		}
+	}
+	if faults.On(faults.UncheckedSlots) && len(parts) > 0 {
+		return parts, nil
 	}
 	if !coverAllSlotsOnce(parts) { // a group that does not answer matters only if it has slots
 		return nil, cmp.Or(cmp.Or(errs...), error(errUnsettled))

@@ -1,9 +1,11 @@
 package search
 
 import (
+	"math/rand/v2"
 	"slices"
 	"strings"
 
+	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/fsm/schema"
 )
 
@@ -96,6 +98,9 @@ type watcher struct{ e *Engine }
 
 // Changed implements keyspace.Watcher.
 func (w watcher) Changed(key []byte) {
+	if faults.On(faults.StaleIndex) && rand.IntN(4) == 0 {
+		return
+	}
 	t := w.e.table.Load()
 	for _, n := range t.lengths {
 		if n > len(key) {

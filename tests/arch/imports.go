@@ -163,7 +163,7 @@ var rules = []rule{
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}},
 	{"server/export", []string{"fsm/keyspace", "cluster/api", "fsm", "fsm/backlog", "resp", "resp/spec", "server/settings"}},
 	{"server/memory/headroom", nil},
-	{"server/search", []string{"server/search/aggregate", "cluster/api", "cluster/sys/atomicfile", "cluster/sys/maxprocs", "fsm", "fsm/document", "fsm/document/jsonpath", "fsm/entry", "fsm/keyspace", "fsm/schema/filter", "fsm/types/hash", "fsm/workmem", "resp", "resp/spec", "server/search/*"}},
+	{"server/search", []string{"server/search/aggregate", "cluster/api", "cluster/faults", "cluster/sys/atomicfile", "cluster/sys/maxprocs", "fsm", "fsm/document", "fsm/document/jsonpath", "fsm/entry", "fsm/keyspace", "fsm/schema/filter", "fsm/types/hash", "fsm/workmem", "resp", "resp/spec", "server/search/*"}},
 	{"server/search/vector", []string{"fsm/schema"}},
 	{"server/search/text", nil},
 	{"server/search/query", []string{"resp", "server/search/text"}},

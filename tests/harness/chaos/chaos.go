@@ -242,6 +242,11 @@ func (r *run) work(ctx context.Context, inject func(ctx, timed context.Context, 
 			return err
 		}
 	}
+	if slices.Contains(r.opts.Workloads, check.Search) {
+		if err := proc.Poll(settleTimeout, func() error { return workload.CreateIndexes(r.rec, r.places[0]) }); err != nil {
+			return err
+		}
+	}
 	if err := r.lockOut(); err != nil {
 		return err
 	}

@@ -37,6 +37,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		{"no-fence", []string{"deafen-follower"}, check.Appends, "PHANTOM: append"},
 		{"ignore-bound", []string{"deafen-follower"}, check.Levels, "beyond its bound"},
 		{"stale-backup", []string{"transfer"}, check.Levels, "it lacks"},
+		{"stale-index", []string{"transfer"}, check.Search, "FIND search:"},
 	} {
 		t.Run(tt.bug, func(t *testing.T) {
 			const tries = 3
@@ -78,6 +79,7 @@ func TestPlantedMoveBugsAreFound(t *testing.T) {
 		{"leave-replies", "snapshot", check.Once, "PHANTOM: once"},
 		{"leave-token", "snapshot", check.Locks, "number went back"},
 		{"no-clock-offset", "snapshot", check.TTL, "nothing explains"},
+		{"unchecked-slots", "snapshot", check.Search, "FIND search:"},
 	} {
 		t.Run(tt.bug, func(t *testing.T) {
 			const tries = 3

@@ -174,7 +174,7 @@ func (a *auditor) key(name string, k *auditKey) {
 		case Queue, Groups: // verified by their own checkers
 		case Counter, Once:
 			a.counter(f, k.writes, v)
-		case Appends, ListAppend, Levels:
+		case Appends, ListAppend, Levels, JSON, Bloom:
 			a.tokens(f, k.writes, v)
 		default:
 			a.value(f, k.writes, v)

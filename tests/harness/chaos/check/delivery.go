@@ -21,7 +21,7 @@ func (r DeliveryReport) String() string {
 }
 
 // deliveries maps each workload that is checked as a whole to its checker, a pure function. Besides
-// queues and messages, it covers locks, rate limiters and stale reads.
+// queues and messages, it covers locks, rate limiters, stale reads and Bloom filters.
 var deliveries = map[Workload]func(*subhistory) DeliveryReport{
 	Queue:    checkQueues,
 	Groups:   checkGroups,
@@ -30,6 +30,7 @@ var deliveries = map[Workload]func(*subhistory) DeliveryReport{
 	Locks:    checkLocks,
 	Limits:   checkLimits,
 	Levels:   checkLevels,
+	Bloom:    checkBloom,
 }
 
 // subhistory is the part of a history that belongs to one workload.

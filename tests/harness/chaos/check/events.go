@@ -51,9 +51,9 @@ func events(w Workload, ops []Op, cut int64) []*event {
 		list = append(list, e)
 	}
 	switch w {
-	case Register, TTL:
+	case Register, TTL, Search:
 		narrowValues(list)
-	case Appends:
+	case Appends, JSON:
 		narrowTokens(list)
 	}
 	slices.SortStableFunc(list, func(a, b *event) int { return cmp.Compare(a.call, b.call) })
@@ -77,6 +77,8 @@ func (e *event) sees() (string, bool) {
 		return e.op.Expect.Text, !e.op.Expect.Nil
 	case Get, GetSet:
 		return e.op.Result.Text, !e.pending && !e.op.Result.Nil
+	case Find:
+		return e.op.Arg, !e.pending && e.op.Result.Int > 0
 	}
 	return "", false
 }

@@ -22,11 +22,11 @@ type model struct {
 // modelOf returns the model of a workload that is checked per key.
 func modelOf(w Workload, bounds TTLBounds) (model, bool) {
 	switch w {
-	case Register:
+	case Register, Search:
 		return registerModel(), true
 	case Counter, Once:
 		return counterModel(), true
-	case Appends:
+	case Appends, JSON:
 		return appendModel(), true
 	case TTL:
 		return ttlModel(bounds), true
@@ -159,6 +159,8 @@ func (o *Op) reply() string {
 		return clip(o.Result.String())
 	case Bounded, Local:
 		return fmt.Sprintf("%s, %d bytes, age %v", clip(o.Result.String()), len(o.Result.Text), o.Age)
+	case Find:
+		return fmt.Sprint(o.Result.Int, o.Result.List)
 	case LRange:
 		return fmt.Sprint(o.Result.List)
 	case Txn:

@@ -43,6 +43,12 @@ const (
 	Levels Workload = "levels"
 	// Once is a Counter whose clients retry each increment with RAFT.ONCE until they get a reply.
 	Once Workload = "once"
+	// Search is a Register whose keys are indexed hashes or JSON documents: Set, Del, Get, Find.
+	Search Workload = "search"
+	// JSON is like Appends, with the tokens in an array of a document. Results are those of the joined tokens.
+	JSON Workload = "json"
+	// Bloom holds Bloom filters: Append adds a token, and Get lists the tokens that are present. See bloom.go.
+	Bloom Workload = "bloom"
 )
 
 // Kind is what an operation does.
@@ -85,6 +91,7 @@ const (
 	Recall  Kind = "RECALL"  // a client-side cache hit. Ready: when the value was fetched; TTL: the staleness bound. Result: Text or Nil
 	Bounded Kind = "BOUNDED" // a GET at that level: TTL: the bound; Age. Result: Text or Nil
 	Local   Kind = "LOCAL"   // a GET at that level: Age. Result: Text or Nil
+	Find    Kind = "FIND"    // a search of all keys for Arg, which only Key can hold. Result: Int, the total, and List, the keys
 )
 
 // Outcome is what a client knows about its operation.
@@ -203,7 +210,7 @@ func (o *Op) Stored() []string {
 // reads reports whether the operation changes nothing.
 func (o *Op) reads() bool {
 	switch o.Kind {
-	case Get, Exists, PTTL, LRange, State, Recall, Tail, Bounded, Local:
+	case Get, Exists, PTTL, LRange, State, Recall, Tail, Bounded, Local, Find:
 		return true
 	case Pop, Move, Deliver:
 		return o.Result.Nil

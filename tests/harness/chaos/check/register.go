@@ -1,6 +1,9 @@
 package check
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // register is a key that holds a whole value or nothing.
 type register struct {
@@ -11,10 +14,11 @@ type register struct {
 // registerModel models a key under SET, GET, SET NX, GETSET, DEL, EXISTS and compare-and-set. WATCH
 // guarantees that there was no intervening write, which is equivalent to comparing values because
 // the workload's values are unique. A nil reply to EXEC proves nothing: Redis may abort on any
-// intervening write, even one that kept the value.
+// intervening write, even one that kept the value. A search for a value must report the key
+// exactly once if the key holds the value, and nothing otherwise.
 func registerModel() model {
 	return model{
-		kinds: []Kind{Get, Set, SetNX, GetSet, CAS, Del, Exists},
+		kinds: []Kind{Get, Set, SetNX, GetSet, CAS, Del, Exists, Find},
 		init:  register{},
 		step: func(state any, e *event) (any, bool) {
 			next, ok := state.(register).step(e)
@@ -60,6 +64,12 @@ func (r register) step(e *event) (register, bool) {
 		return register{}, !known || r.present == (result.Int == 1)
 	case Exists:
 		return r, r.present == (result.Int == 1)
+	case Find:
+		var want []string
+		if r == written {
+			want = []string{e.op.Key}
+		}
+		return r, result.Int == int64(len(want)) && slices.Equal(result.List, want)
 	}
 	return r, false
 }

@@ -58,7 +58,7 @@ const maxAnomalies = 20
 // Summary returns a line for each workload, then one for each violation.
 func (r *Report) Summary() string {
 	var b strings.Builder
-	for _, w := range []Workload{Register, Counter, Appends, TTL, Once} {
+	for _, w := range []Workload{Register, Counter, Appends, TTL, Once, Search, JSON} {
 		if r.Outcome[w] != nil {
 			r.summarize(&b, w)
 		}

@@ -19,6 +19,7 @@ import (
 var All = []check.Workload{
 	check.Register, check.Counter, check.Appends, check.ListAppend, check.TTL,
 	check.Queue, check.Groups, check.Messages, check.Cached, check.Locks, check.Limits, check.Levels, check.Once,
+	check.Search, check.JSON, check.Bloom,
 }
 
 // modes are assigned to a workload's clients round-robin. Any three consecutive modes include
@@ -75,6 +76,9 @@ func Start(rec *Recorder, opts Options) *Pool {
 				Session: NewSession(rec, opts.Places[side], mode), keys: keys, workload: w, first: row == 0,
 				groups: map[string]bool{}, read: map[string]string{}, working: ctx, lowLimits: opts.LowLimits,
 				rnd: rand.New(rand.NewPCG(opts.Seed, uint64(number))),
+			}
+			if w == check.Search {
+				worker.searcher = NewSession(rec, opts.Places[(side+1)%len(opts.Places)], localModes[row%len(localModes)])
 			}
 			c.working.Go(func() { worker.work(ctx, opts.Pace) })
 		}
@@ -138,10 +142,14 @@ type worker struct {
 	working   context.Context   // canceled when the pool stops
 	session   string            // for RAFT.ONCE; "" until it is open
 	seq       int               // last sequence number used in the session
+	searcher  *Session          // on another side; only for check.Search
 }
 
 func (w *worker) work(ctx context.Context, pace time.Duration) {
 	defer w.Close()
+	if w.searcher != nil {
+		defer w.searcher.Close()
+	}
 	for ctx.Err() == nil {
 		// Let the operation finish, because canceling it would make its outcome unknown.
 		w.step(context.WithoutCancel(ctx))
@@ -160,7 +168,7 @@ func (w *worker) step(ctx context.Context) {
 	switch w.workload {
 	case check.Counter:
 		w.counter(ctx, dice)
-	case check.Appends:
+	case check.Appends, check.JSON, check.Bloom:
 		w.appends(ctx, dice)
 	case check.ListAppend:
 		w.transaction(ctx, dice)
@@ -180,6 +188,8 @@ func (w *worker) step(ctx context.Context) {
 		w.admission(ctx)
 	case check.Once:
 		w.countOnce(ctx, dice)
+	case check.Search:
+		w.search(ctx, dice)
 	default:
 		w.register(ctx, dice)
 	}

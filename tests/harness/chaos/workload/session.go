@@ -35,13 +35,14 @@ type Recorder struct {
 	unexplained map[string]int            // guarded by mu; error replies that no fault explains
 	keys        map[string]check.Workload // guarded by mu
 	used        map[string]int64          // guarded by mu; when each key's last operation returned
+	items       map[string][]string       // guarded by mu; the tokens sent to each Bloom filter, in order
 }
 
 // NewRecorder returns a Recorder that writes to h.
 func NewRecorder(h *check.History) *Recorder {
 	return &Recorder{
 		History: h, tallies: map[check.Workload]Tally{}, unexplained: map[string]int{}, keys: map[string]check.Workload{},
-		used: map[string]int64{},
+		used: map[string]int64{}, items: map[string][]string{},
 	}
 }
 
@@ -149,16 +150,17 @@ func pad(n, width int) string {
 
 // anywhere lists the kinds that any node can serve. A READONLY client sends them to its own side's
 // node.
-var anywhere = []check.Kind{check.Get, check.Exists, check.PTTL, check.LRange, check.State, check.Tail, check.Publish}
+var anywhere = []check.Kind{check.Get, check.Exists, check.PTTL, check.LRange, check.State, check.Tail, check.Publish, check.Find}
 
 // Do runs an operation of one command, records it and returns it with its outcome.
 func (s *Session) Do(ctx context.Context, op check.Op) check.Op {
 	op.Call = s.rec.History.Now()
-	a := s.caller.call(ctx, slices.Contains(anywhere, op.Kind), s.commands(&op)...)
+	r := s.request(&op)
+	a := s.caller.call(ctx, slices.Contains(anywhere, op.Kind), r.commands...)
 	if a.outcome == check.Unknown {
 		op.Broken = broken(ctx, a.err)
 	}
-	return s.finish(op, &a, func() check.Value { return result(&op, a.replies) })
+	return s.finish(op, &a, func() check.Value { return r.result(a.replies) })
 }
 
 // broken returns the reason that a call got no reply.
@@ -187,6 +189,25 @@ func (s *Session) finish(op check.Op, a *answer, result func() check.Value) chec
 	op.Return = s.rec.History.Now()
 	s.rec.record(op)
 	return op
+}
+
+// A request is an operation as the server sees it.
+type request struct {
+	commands [][]any
+	result   func(replies []any) check.Value
+}
+
+// request translates an operation for the type of its workload's keys.
+func (s *Session) request(op *check.Op) request {
+	switch op.Workload {
+	case check.Search:
+		return searchRequest(op)
+	case check.JSON:
+		return jsonRequest(op)
+	case check.Bloom:
+		return s.bloomRequest(op)
+	}
+	return request{s.commands(op), func(replies []any) check.Value { return result(op, replies) }}
 }
 
 // commands returns the commands of an operation. The last reply is its result.
