@@ -13,6 +13,7 @@ import { commands } from './views/commands.js';
 import { groupScope } from './views/groups.js';
 import { keys } from './views/keys.js';
 import { overview } from './views/overview.js';
+import { search } from './views/search.js';
 import { slow } from './views/slow.js';
 import { topKeys } from './views/topkeys.js';
 
@@ -21,6 +22,7 @@ import { topKeys } from './views/topkeys.js';
 const routes = [
   { path: '', title: 'Overview', icon: 'overview', view: overview },
   { path: 'keys', title: 'Keys', icon: 'key', view: keys },
+  { path: 'search', title: 'Search', icon: 'search', view: search },
   { path: 'commands', title: 'Commands', icon: 'terminal', view: commands },
   { path: 'slow', title: 'Slow requests', icon: 'clock', view: slow },
   { path: 'top', title: 'Top keys', icon: 'ranking', view: topKeys },

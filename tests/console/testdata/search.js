@@ -1,0 +1,63 @@
+const assert = require('node:assert/strict');
+const { browse, settings } = require('./browser.js');
+
+browse(settings.url, async ({ page, see, press, go, step }) => {
+  const [indexes, nodes] = ['[aria-label="Indexes"]', '[aria-label="Indexes by node"]'];
+  const fill = (label, text) => page.getByLabel(label, { exact: true }).fill(text);
+  const search = async (index, query, options = '') => {
+    await page.getByLabel('Index', { exact: true }).selectOption(index);
+    await fill('Query', query);
+    await fill('Options', options);
+    await press('Search');
+  };
+
+  await step('indexes have their sizes and rejected keys', async () => {
+    await go('#/search');
+    await see('1 key rejected', indexes);
+    assert.match(await page.locator(`${indexes} tr`).last().innerText(), /^books\s+HASH\s+book:\*\s+2\s+[1-9][\d.,]* \w*B\s+1 key rejected\s+book:3/);
+    await see('ready', nodes);
+  });
+
+  await step('queries', async () => {
+    await search('books', 'größte @genre:{sci\\-fi}');
+    await see('1 of 1 match', '.results');
+    await see('Größte Reisen', '.results');
+    await search('books', '@year:[$from +inf]', 'PARAMS 2 from 1990 SORTBY year DESC WITHSCORES LIMIT 0 1');
+    await see('1 of 2 matches', '.results');
+    assert.deepEqual(await page.locator('.results a').allInnerTexts(), ['book:2']);
+    await search('books', '@year:[1');
+    await see(/Syntax error/i, '.results');
+  });
+
+  await step('markup stays text', async () => {
+    await search(`${settings.markup}\\xff`, '');
+    await see(`"html":"${settings.markup}"`, '.results');
+    await see(settings.markup, indexes);
+    assert.equal(await page.locator('main img').count(), 0);
+  });
+
+  await step('a node shows its builds and failures', async () => {
+    await page.route('**/api/run', async (route) => {
+      if (route.request().postDataJSON().commands[0][0] !== btoa('RAFT.DOCTOR')) return route.fallback();
+      const json = await (await route.fetch()).json();
+      const report = JSON.parse(atob(json.replies[0].bytes));
+      Object.assign(report.members[0].node.search, { building: 1, progress: 0.25, failed: 1, failure: 'it does not fit in memory' });
+      json.replies[0].bytes = btoa(JSON.stringify(report));
+      return route.fulfill({ json });
+    });
+    await see('25%', nodes);
+    await see('it does not fit in memory', nodes);
+    await page.unrouteAll({ behavior: 'wait' });
+  });
+
+  await step('a restricted user searches only its own keys', async () => {
+    await press('Log in as another user');
+    await fill('User', 'reader');
+    await fill('Password', 'reader');
+    await page.keyboard.press('Enter');
+    await see('Your user may not see this');
+    await search('books', '*');
+    await see('2 of 2 matches', '.results');
+    assert.doesNotMatch(await page.innerText('main'), /JSON/);
+  });
+});
