@@ -120,28 +120,31 @@ func TestScriptsThroughFailover(t *testing.T) {
 	t.Parallel()
 	t.Run("BullMQ", func(t *testing.T) {
 		need(t, "node", "-e", `require("bullmq")`)
-		lines := runWithKills(t, 100, "bullmq_failover.js", "300")
+		lines := runWithKills(t, proc.StartCluster(t, 3), 100, "bullmq_failover.js", "300")
 		if last := lines[len(lines)-1]; last != "300" {
 			t.Errorf("%s of 300 jobs were done", last)
 		}
 	})
 	t.Run("rate-limiter-flexible", func(t *testing.T) {
 		need(t, "node", "-e", `require("rate-limiter-flexible")`)
-		lines := runWithKills(t, 200, "limiter_failover.js")
+		lines := runWithKills(t, proc.StartCluster(t, 3), 200, "limiter_failover.js")
 		if allowed := len(lines) - 1; allowed > 1000 || allowed < 900 { // some replies are lost
 			t.Errorf("%d were allowed, and the limit is 1000", allowed)
 		}
 	})
 }
 
-// Every object that Redis OM has saved as a JSON document survives the loss of the leader.
+// Every object that Redis OM has saved as a JSON document survives the loss of the leader, and searches find it at once.
+// They still do after a second start has replaced the index.
 func TestRedisOMThroughFailover(t *testing.T) {
 	t.Parallel()
 	need(t, "node", "-e", `require("redis-om")`)
-	lines := runWithKills(t, 30, "om_failover.js", "100")
+	c := proc.StartCluster(t, 3)
+	lines := runWithKills(t, c, 30, "om_failover.js", "100", "0")
 	if last := lines[len(lines)-1]; last != "fetched 100" {
 		t.Errorf("got %q, want all 100 objects", last)
 	}
+	expectOutput(t, program(c, "node", "om_failover.js", "101", "100"), "100\nfetched 101")
 }
 
 // phpredis discovers the leader when a RedisCluster is constructed, so each web request finds the
@@ -166,9 +169,8 @@ func TestPHPThroughFailover(t *testing.T) {
 
 // runWithKills runs a Node.js application and returns its output. It kills the leader after each
 // lines, and a follower after as many more.
-func runWithKills(t *testing.T, each int, args ...string) (lines []string) {
+func runWithKills(t *testing.T, c *proc.Cluster, each int, args ...string) (lines []string) {
 	t.Helper()
-	c := proc.StartCluster(t, 3)
 	cmd := program(c, "node", args...)
 	cmd.Env = append(cmd.Env, "CLUSTER=1")
 	cmd.Stderr = os.Stderr

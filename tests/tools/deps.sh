@@ -100,6 +100,8 @@ integration() {
 		ruby-sidekiq
 	# Without a Python in the prefix, the module lands at its top, for Debian's Python to import.
 	conda redis-py --no-deps redis-py=7.4.0
+	# RedisVL needs an older redis-py, and has a Python of its own.
+	conda redisvl redisvl=0.16.0 redis-py=7.1 python=3.12 nomkl
 	node_packages tests/programs/testdata node
 	# Client libraries, for tests/harness/clients.
 	debian libredis-perl lua-redis lua5.1 php-predis python3-redis ruby ruby-redis
