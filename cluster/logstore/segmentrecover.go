@@ -153,8 +153,31 @@ func (r *recovery) load(seg *segment) ([]byte, error) {
 	return b, nil
 }
 
+// isBlank reports whether only zeros follow a segment's header. It needs little memory, unlike load.
+func isBlank(seg *segment) (bool, error) {
+	buf := make([]byte, 64<<10)
+	rest := io.NewSectionReader(seg.file, segmentStart, seg.size-segmentStart)
+	for left := rest.Size(); left > 0; left -= int64(len(buf)) {
+		part := buf[:min(left, int64(len(buf)))]
+		if _, err := io.ReadFull(rest, part); err != nil {
+			return false, fmt.Errorf("%s: %w", seg.path, stripPath(err))
+		}
+		if !allZero(part) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+func allZero(b []byte) bool { return bytes.Count(b, []byte{0}) == len(b) }
+
 // scanSegment applies a segment's complete appends and checks the remainder.
 func (r *recovery) scanSegment(seg *segment) error {
+	if !r.awaitsMarker(seg) {
+		if blank, err := isBlank(seg); blank || err != nil {
+			return err
+		}
+	}
 	b, err := r.load(seg)
 	if err != nil {
 		return err
@@ -284,10 +307,10 @@ func (r *recovery) apply(seg *segment, h *record) error {
 // normally a torn, unacknowledged append. If a later append or the tail marker proves that the
 // append was acknowledged, the log is corrupt, and reason becomes the cause in the returned error.
 func (r *recovery) checkRemainder(b []byte, seg *segment, reason error) error {
-	if r.marker.at.segment == seg.id && !r.sawMarker {
+	if r.awaitsMarker(seg) {
 		return r.entryError(seg, reason)
 	}
-	if rest := b[seg.end:]; bytes.Count(rest, []byte{0}) == len(rest) {
+	if allZero(b[seg.end:]) {
 		return nil
 	}
 	if r.hasLaterAppend(b, seg) {
@@ -295,6 +318,11 @@ func (r *recovery) checkRemainder(b []byte, seg *segment, reason error) error {
 	}
 	r.torn = append(r.torn, seg)
 	return nil
+}
+
+// awaitsMarker reports whether the tail marker names an append in seg that has not been found.
+func (r *recovery) awaitsMarker(seg *segment) bool {
+	return r.marker.at.segment == seg.id && !r.sawMarker
 }
 
 // hasLaterAppend reports whether a valid record of another append follows the incomplete append.

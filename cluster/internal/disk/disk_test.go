@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 	"time"
@@ -190,3 +191,17 @@ func TestCopyOnWrite(t *testing.T) {
 
 // typeOf converts a magic number to the platform's type for Statfs_t.Type.
 func typeOf[T ~int32 | ~int64 | ~uint32](_ T, kind uint32) T { return T(kind) }
+
+func TestBallastTakesLittleMemory(t *testing.T) {
+	d := newTestDisk(t)
+	d.cfg.Ballast = defaultBallast
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	must(t, d.createBallast())
+	runtime.ReadMemStats(&after)
+	info, err := d.cfg.Dir.Root().Stat(ballastFile)
+	must(t, err)
+	if got := after.TotalAlloc - before.TotalAlloc; info.Size() != defaultBallast || got > defaultBallast/4 {
+		t.Errorf("a ballast of %d bytes allocates %d, want %d and at most a quarter", info.Size(), got, defaultBallast)
+	}
+}

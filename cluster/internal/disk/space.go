@@ -3,6 +3,7 @@ package disk
 import (
 	"cmp"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"os"
 	"time"
@@ -210,9 +211,7 @@ func (d *Disk) allocate(name string, size int64) error {
 	if err != nil {
 		return err
 	}
-	data := make([]byte, size)
-	rand.NewChaCha8([32]byte{}).Read(data)
-	_, err = f.Write(data)
+	_, err = io.CopyN(f, rand.NewChaCha8([32]byte{}), size)
 	if err = errors.Join(err, f.Close()); err != nil {
 		d.cfg.Dir.Root().Remove(name)
 	}

@@ -75,6 +75,7 @@ func Start(environ []string) (stop func()) {
 	c := &tuner{lastCycle: time.Now(), allocated: allocated(), releaser: newIdleReleaser(idlePeriod)}
 	prev := c.adjust()
 	c.arm()
+	c.releaser.watch() // the garbage of startup may be too little for a first cycle
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()

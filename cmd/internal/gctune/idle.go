@@ -10,7 +10,7 @@ import (
 )
 
 // idleReleaser returns the GC headroom to the OS once the node is idle; the runtime would keep it
-// forever. Only a GC cycle arms the timer, so an idle node is not woken repeatedly.
+// forever. Only startup and GC cycles arm the timer, so an idle node is not woken repeatedly.
 type idleReleaser struct {
 	period     time.Duration
 	allocated  func() uint64 // total bytes allocated so far

@@ -54,3 +54,18 @@ func TestIdleReleaserFreesGarbage(t *testing.T) {
 		t.Errorf("%d bytes were not released", releasableHeap())
 	}
 }
+
+// A process that never fills its headroom has no GC cycle.
+func TestStartupGarbageIsReleased(t *testing.T) {
+	debug.FreeOSMemory()
+	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	dropped = make([]byte, 2*minRelease)
+	dropped = nil
+	defer Start(nil)()
+	forced := func() uint64 { return readMetric("/gc/cycles/forced:gc-cycles") }
+	for before, end := forced(), time.Now().Add(time.Minute); forced() == before; time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("%d bytes were not released", releasableHeap())
+		}
+	}
+}
