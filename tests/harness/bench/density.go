@@ -84,7 +84,7 @@ func (r *runner) memoryOfItems(ctx context.Context, system, command string) (res
 	if err != nil {
 		return 0, 0, err
 	}
-	empty, err := largest(s)
+	empty, err := r.memoryWhenEmpty(ctx, s, addr)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -107,6 +107,20 @@ func (r *runner) memoryOfItems(ctx context.Context, system, command string) (res
 	}
 	counted, err = usedMemory(ctx, addr)
 	return float64(max(full-empty, 1)), counted, err
+}
+
+// memoryWhenEmpty returns the resident memory of a new server. RaftKV first releases its garbage, because the items
+// could reuse that memory and would seem smaller.
+func (r *runner) memoryWhenEmpty(ctx context.Context, s peers.Server, addr string) (int64, error) {
+	if err := r.awaitIdle(ctx, s); err != nil {
+		return 0, err
+	}
+	if _, ours := s.(*peers.Raft); ours {
+		if _, err := peers.Do(ctx, addr, "MEMORY", "PURGE"); err != nil {
+			return 0, err
+		}
+	}
+	return largest(s)
 }
 
 func usedMemory(ctx context.Context, addr string) (float64, error) {
