@@ -92,6 +92,13 @@ func TestDebugPopulate(t *testing.T) {
 	c.roundTrip("DEBUG POPULATE 3000 other\r\n", "-MOVED 0 127.0.0.1:6380\r\n")
 }
 
+// A forwarding port forwards the writes, whichever mode the node's main port has.
+func TestDebugPopulateOnForwardingPort(t *testing.T) {
+	s := newTestServer(t, allowDebug)
+	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
+	s.dialPort(forwardPort).roundTrip("DEBUG POPULATE 3\r\nDBSIZE\r\n", "+OK\r\n:3\r\n")
+}
+
 // The reloaded state equals the old state, and replaces it only if nothing was applied in between.
 func TestDebugReload(t *testing.T) {
 	s := newTestServer(t, allowDebug)

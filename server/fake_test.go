@@ -388,10 +388,13 @@ func (s *testServer) dial() *client {
 }
 
 // dialPipe is dial for a server that does not listen.
-func (s *testServer) dialPipe() *client {
+func (s *testServer) dialPipe() *client { return s.dialPort(session.Port{Mode: s.shared.Mode}) }
+
+// dialPort is like dialPipe, for any kind of port.
+func (s *testServer) dialPort(port session.Port) *client {
 	here, there := net.Pipe()
 	ended := make(chan struct{})
-	s.shared.Serve(session.Port{Mode: s.shared.Mode}, there, func() { close(ended) })
+	s.shared.Serve(port, there, func() { close(ended) })
 	s.t.Cleanup(func() {
 		here.Close()
 		<-ended

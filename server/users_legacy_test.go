@@ -23,7 +23,7 @@ func TestRulesOfAnOldCluster(t *testing.T) {
 		return stored
 	}
 	s.logSystem(t, system.ClusterInit("old"))
-	s.logSystem(t, system.ClusterVersion(feature.VerbatimRules - 1))
+	s.logSystem(t, system.ClusterVersion(feature.VerbatimRules-1))
 	c := s.dial()
 	c.roundTrip("ACL SETUSER app on +@all -eval\r\n", "-ERR Error in ACL SETUSER modifier '-eval': A rule can name a command that is not here yet "+
 		"once all nodes run a version of raftkv that knows cluster version 4: upgrade the nodes that know less in RAFT.STATUS\r\n")

@@ -56,9 +56,13 @@ func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte)
 }
 
 // RunAll runs data commands in the session's database without permission checks, and returns their
-// RESP2 replies.
+// RESP2 replies. A follower forwards them if it forwards the session's own commands.
 func (s *Session) RunAll(ctx context.Context, lines [][][]byte) ([]byte, error) {
-	worker := newSession(s.Shared, Port{Mode: s.Mode}, nil)
+	port := Port{Mode: s.Mode}
+	if s.Forwards() {
+		port.Mode = Standalone
+	}
+	worker := newSession(s.Shared, port, nil)
 	defer worker.cancel()
 	worker.Trust()
 	worker.SetDB(s.db())
