@@ -227,3 +227,31 @@ func testDistantEntriesGrow(t *testing.T) {
 		t.Errorf("a former leader's entry size is %d, want 1 MiB", got)
 	}
 }
+
+// roomEvictor reports the given free memory.
+type roomEvictor struct {
+	Evictor
+	room *atomic.Int64
+}
+
+func (e roomEvictor) Room() int64 { return e.room.Load() }
+
+// Raft reads entries in batches of a fixed number, which a member must be able to hold.
+func TestLargeEntriesNeedMemory(t *testing.T) { simulate(t, testLargeEntriesNeedMemory) }
+func testLargeEntriesNeedMemory(t *testing.T) {
+	var room atomic.Int64
+	room.Store(1 << 40)
+	leader := leaderOf(t, distantTrio(t, func(tn *testNode) {
+		tn.evicting(0)
+		newEvictor := tn.evictor
+		tn.evictor = func() Evictor { return roomEvictor{newEvictor(), &room} }
+	}))
+	leader.submitAll(slices.Repeat([][]string{{"SET k " + strings.Repeat("x", 200<<10)}}, 10)...)
+	if got := leader.EntrySize(); got <= 1<<20 {
+		t.Errorf("with free memory, the entry size is %d, want more than 1 MiB", got)
+	}
+	room.Store(100 << 20)
+	if got := leader.EntrySize(); got != 1<<20 {
+		t.Errorf("with little free memory, the entry size is %d, want 1 MiB", got)
+	}
+}

@@ -22,8 +22,8 @@ const (
 )
 
 // entriesPerBatch returns raft.Config.MaxAppendEntries for a memory limit. hashicorp/raft reads that many
-// entries at once, for a follower or for the applier, and each may take 1 MiB. A replay holds a little over two
-// batches, which must fit into the memory that a full node keeps free.
+// entries at once, for a follower or for the applier, and each may take 1 MiB unless much memory is free. A replay
+// holds a little over two batches, which must fit into the memory that a full node keeps free.
 func entriesPerBatch(memory int64) int {
 	return int(min(max(memory/memoryPerEntry, minBatch), maxBatch))
 }

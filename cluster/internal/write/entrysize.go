@@ -1,6 +1,9 @@
 package write
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // A connection has one entry in flight, so its bulk load pays a round trip per entry. Entries therefore
 // grow until the round trip is a small part of their commit, and shrink again before they hold up other
@@ -10,6 +13,13 @@ const (
 
 	// The range for the commit time of a full entry, in round trips.
 	minFullCommit, maxFullCommit = 5, 10
+
+	// memoryPerByte is the free memory that each byte of a larger entry needs. hashicorp/raft reads up to 64
+	// entries at once, whatever their size, and a node that restarts or catches up holds several such batches.
+	memoryPerByte = 4 * 64
+	// diskPerByte is the same for the disk, whose reserve covers only entries of the usual size in flight. A byte
+	// is stored in the log and in the next snapshot.
+	diskPerByte = 2 * maxOverlapping
 )
 
 // EntrySize returns the bytes of proposals that fit into the next entry. It is safe for concurrent use.
@@ -21,7 +31,24 @@ func (p *Proposer) EntrySize() int {
 	if _, serving := p.Leadership.Serving(); !serving || p.Disk.RejectsWrites() || p.Evictor != nil && p.Evictor.WriteRate() > 0 {
 		return maxEntryBytes
 	}
-	return maxEntryBytes << scale
+	return maxEntryBytes << min(scale, p.scaleLimit())
+}
+
+// scaleLimit returns the highest scale that the members' memory and this node's disk allow.
+func (p *Proposer) scaleLimit() int32 {
+	memory := int64(math.MaxInt64)
+	if p.Evictor != nil {
+		memory = p.Evictor.Room()
+	}
+	return affordableScale(memory, p.Disk.Headroom())
+}
+
+// affordableScale returns the highest scale for the given free bytes.
+func affordableScale(memory, disk int64) (scale int32) {
+	for scale < maxEntryScale && 2*maxEntryBytes<<scale <= min(memory/memoryPerByte, disk/diskPerByte) {
+		scale++
+	}
+	return scale
 }
 
 // resizeEntries adapts EntrySize to an entry that was applied.

@@ -32,3 +32,23 @@ func TestNextScale(t *testing.T) {
 		}
 	}
 }
+
+func TestAffordableScale(t *testing.T) {
+	const plenty = 1 << 40
+	for _, tt := range []struct {
+		memory, disk int64
+		want         int32
+	}{
+		{plenty, plenty, 3},
+		{2 << 30, 256 << 20, 3},
+		{1 << 30, plenty, 2},
+		{400 << 20, plenty, 0},
+		{plenty, 100 << 20, 1},
+		{-1, plenty, 0},
+		{plenty, -1, 0},
+	} {
+		if got := affordableScale(tt.memory, tt.disk); got != tt.want {
+			t.Errorf("%d bytes of memory and %d of disk: got %d, want %d", tt.memory, tt.disk, got, tt.want)
+		}
+	}
+}
