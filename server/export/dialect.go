@@ -22,6 +22,8 @@ type dialect struct {
 	dropTTLs bool          // hash field TTLs may be dropped
 	builtIn  bool          // the client is raftkv import, which has the modules and all of their commands
 	lacking  backlog.Types // target.LackingTypes()
+
+	uncopyable backlog.Types // the types for which the replica's COPY fails
 }
 
 // defaultReplicaTarget is the server version assumed for a replica whose version is unknown.
@@ -35,6 +37,8 @@ func (x *Exports) dialectOf(h *Handshake, fallback string) dialect {
 	d := dialect{target: chooseTarget(h.MinTarget, targetByName(*x.settings.ExportTarget.Load()), targetByName(fallback))}
 	if d.builtIn = h.Modules; d.builtIn {
 		d.target = d.target.WithModules()
+	} else {
+		d.uncopyable = targetByName("redis-7.0+json").LackingTypes() // those of the Bloom module
 	}
 	d.lacking = d.target.LackingTypes()
 	d.dropTTLs = !d.target.HoldsFieldExpiry() && x.settings.DropFieldExpiry.Load()
@@ -145,6 +149,10 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 	case "JSON.MERGE":
 		if product(d.target) == "valkey" && !d.builtIn {
 			return nil, false, fmt.Errorf("the JSON module of Valkey lacks JSON.MERGE, so the replica needs a full sync for %s", describeKey(c))
+		}
+	case "COPY":
+		if d.uncopyable.Contains(c.Type) {
+			return nil, false, fmt.Errorf("the Bloom module cannot COPY its types, so the replica needs a full sync for %s", describeKey(c))
 		}
 	case "RESTORE":
 		return d.restore(c, c.Args(args))

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
+	"github.com/raftkv/raftkv/fsm/types"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // A replica gets values of module types only if the setting says that its product has the modules.
@@ -43,6 +45,23 @@ func TestValkeyNeverGetsMerge(t *testing.T) {
 	for target, want := range map[string]bool{"valkey-9+json": false, "redis-8": true} {
 		if _, _, err := (dialect{target: targetByName(target)}).translate(c, nil); (err == nil) != want {
 			t.Errorf("%s: got %v, want success: %t", target, err, want)
+		}
+	}
+}
+
+func TestRedisNeverGetsCopyOfFilter(t *testing.T) {
+	x := &Exports{settings: new(settings.Settings)}
+	x.settings.ExportTarget.Store(new("redis-8"))
+	for _, row := range types.Table().Rows() {
+		c := &backlog.Change{
+			Subject: backlog.Subject{Type: backlog.Type(row.ID), Keys: [][]byte{[]byte("b")}},
+			RESP:    []byte("*3\r\n$4\r\nCOPY\r\n$1\r\na\r\n$1\r\nb\r\n"),
+		}
+		for _, importer := range []bool{false, true} {
+			want := importer || row.Module == "" || row.Module == "ReJSON-RL"
+			if _, _, err := x.dialectOf(&Handshake{Modules: importer}, defaultReplicaTarget).translate(c, nil); (err == nil) != want {
+				t.Errorf("%s, importer %v: got %v, want success %v", row.Name, importer, err, want)
+			}
 		}
 	}
 }
