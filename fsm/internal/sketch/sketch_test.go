@@ -215,6 +215,26 @@ func TestTDigestExtremes(t *testing.T) {
 	n.reload()
 }
 
+// A digest whose tail does not fuse must not compress for every observation.
+func TestTDigestAmortizesCompression(t *testing.T) {
+	n := newNode(t)
+	n.do("TDIGEST.CREATE heavy COMPRESSION 1")
+	n.do("TDIGEST.ADD heavy -1 -1")
+	for range 60 {
+		n.want("+OK", "TDIGEST.MERGE heavy 1 heavy")
+	}
+	compressions := func() int {
+		_, rest, _ := strings.Cut(n.do("TDIGEST.INFO heavy"), "Total compressions\r\n:")
+		count, _ := strconv.Atoi(strings.Fields(rest)[0])
+		return count
+	}
+	before := compressions()
+	n.want("+OK", "TDIGEST.ADD heavy", numbered(200)...)
+	if got := compressions() - before; got > 40 {
+		t.Errorf("200 observations took %d compressions, want at most 40", got)
+	}
+}
+
 // uses creates a value of each type, and then runs its other commands.
 var uses = [][]string{
 	{"BF.INSERT k CAPACITY 2 ITEMS a b c", "BF.MADD k d e f g h i j", "BF.MEXISTS k a z", "BF.INFO k", "BF.DEBUG k", "BF.SCANDUMP k 2"},

@@ -91,7 +91,8 @@ func (h header) compressed(data *paged.Array) (header, []centroid) {
 	}
 	slices.SortFunc(list, compare)
 	list = fuse(list, float64(h.weight()), float64(h.compression))
-	for n := len(list); n > h.capacity()-2; n-- { // above a weight of 2^53, rounding keeps the upper tail from fusing
+	// Above a weight of 2^53, rounding keeps the upper tail from fusing. The free half amortizes the next compression.
+	for n := len(list); n > h.capacity()/2; n-- {
 		list[n-2].absorb(list[n-1])
 		list = list[:n-1]
 	}
