@@ -356,13 +356,13 @@ func TestIsLongRead(t *testing.T) {
 	r.do(numbered("MSET", "k# v", n), numbered("RPUSH l", "#", n), numbered("SADD s", "m#", n), numbered("HSET h", "f# v", n),
 		numbered("ZADD z", "# m#", n), numbered("GEOADD g", "13 52 m#", n), "SADD few a", "SETBIT bits 40000000 1", "SETRANGE text 5000 x")
 	r.do(strings.Split(numbered("XADD x 1-0 a b", ",XADD x 2-# a b", n), ",")...)
-	r.do("XGROUP CREATE x g 0", "XREADGROUP GROUP g c STREAMS x >")
+	r.do("XGROUP CREATE x g 0", "XREADGROUP GROUP g c STREAMS x >", "CMS.INITBYDIM deep 1 1000000", "CMS.INITBYDIM wide 1000000 5")
 	for want, lines := range map[bool][]string{
 		true: {
 			"KEYS nothing*", "SCAN 0 COUNT 1000000", "LRANGE l 0 -1", "LPOS l x", "SORT_RO l", "SMEMBERS s", "SSCAN s 0 COUNT 99999", "SUNION few s",
 			"SINTER s s", "SRANDMEMBER few -50000", "HGETALL h", "DUMP h", "ZRANGE z 0 -1", "ZREVRANGEBYSCORE z +inf -inf", "ZUNION 2 z few",
 			"GEOSEARCH g FROMLONLAT 13 52 BYRADIUS 1 km", "XRANGE x - +", "XREVRANGE x + -", "XREAD STREAMS x 0", "XPENDING x g - + 99999",
-			"XINFO STREAM x FULL COUNT 0", "BITCOUNT bits", "LCS text text", "DEBUG DIGEST", numbered("MGET", "k#", n),
+			"XINFO STREAM x FULL COUNT 0", "BITCOUNT bits", "LCS text text", "DEBUG DIGEST", numbered("MGET", "k#", n), "CMS.QUERY deep a",
 		},
 		false: {
 			"GET k1", "SCAN 0", "LRANGE l 0 99", "LRANGE l -10 -1", "LINDEX l 5", "LLEN l", "SMEMBERS few", "SSCAN s 0", "SINTER few s", "SDIFF few s",
@@ -370,6 +370,7 @@ func TestIsLongRead(t *testing.T) {
 			"ZRANGE z 10 20 BYSCORE", "ZRANGEBYSCORE z -inf +inf LIMIT 0 10", "GEOSEARCH g FROMLONLAT 50 10 BYRADIUS 1 km", "GEOPOS g m1",
 			"XRANGE x - + COUNT 10", "XRANGE x 2-5 2-9", "XREAD STREAMS x $", "XREAD COUNT 10 STREAMS x 0", "XPENDING x g", "XPENDING x g - + 10",
 			"XINFO STREAM x", "XINFO GROUPS x", "GETRANGE bits 0 10", "MEMORY USAGE h", "OBJECT ENCODING h", "RANDOMKEY", "DEBUG", "NOSUCH", "LRANGE l x y",
+			"CMS.QUERY wide a",
 		},
 	} {
 		for _, line := range lines {

@@ -149,7 +149,14 @@ var declQuery = command.Command{
 		Since: "2.0.0", Cost: "O(N*D) with N the number of items and D the depth",
 		Summary: "Returns upper bounds on the counts of items in a count-min sketch.",
 	},
-	Read: cmdQuery, CountVisits: sketch.ArgumentVisits,
+	Read: cmdQuery, CountVisits: queryVisits,
+}
+
+func queryVisits(_ *command.Command, v *keyspace.View, args command.Args) int {
+	if c, _ := sketch.Peek[header](v, args[1]); c != nil {
+		return len(args) * (1 + c.Head.depth/8)
+	}
+	return 0
 }
 
 func cmdQuery(v *keyspace.View, args command.Args, w *resp.Writer) error {
