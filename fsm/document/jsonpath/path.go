@@ -3,6 +3,7 @@
 package jsonpath
 
 import (
+	"bytes"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/document"
@@ -18,6 +19,7 @@ const (
 type Path struct {
 	segments []segment
 	legacy   bool
+	unusual  bool // the text has a space, or is a legacy path that starts with '$'
 }
 
 // segment maps a value to some of its children, or for descendants to itself and all its descendants.
@@ -62,6 +64,7 @@ var (
 // ErrTooComplex or a *SyntaxError.
 func Compile(text []byte) (*Path, error) {
 	legacy := IsLegacy(text)
+	unusual := bytes.IndexByte(text, ' ') >= 0 || legacy && bytes.HasPrefix(text, []byte("$"))
 	switch {
 	case len(text) > MaxLen:
 		return nil, ErrTooComplex
@@ -78,7 +81,7 @@ func Compile(text []byte) (*Path, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Path{segments, legacy}, nil
+	return &Path{segments, legacy, unusual}, nil
 }
 
 // CompileSteps returns the price of Compile.
@@ -99,13 +102,19 @@ func definite(segments []segment) bool {
 	return true
 }
 
+// Plain reports whether p means the same to every server: it is definite, is spelled in the usual way, and has no
+// negative index, which might be out of range.
+func (p *Path) Plain() bool {
+	return !p.unusual && p.Definite() && !slices.ContainsFunc(p.segments, func(s segment) bool { return s.index < 0 })
+}
+
 // CutName splits a path that ends with a single name. ok is false for any other path.
 func (p *Path) CutName() (parent *Path, name []byte, ok bool) {
 	last := len(p.segments) - 1
 	if last < 0 || p.segments[last].kind != oneName {
 		return nil, nil, false
 	}
-	return &Path{p.segments[:last], p.legacy}, p.segments[last].name, true
+	return &Path{p.segments[:last], p.legacy, p.unusual}, p.segments[last].name, true
 }
 
 // Each calls yield with each match in doc, until it returns false or b runs out.

@@ -141,3 +141,13 @@ func FuzzPath(f *testing.F) {
 		}
 	})
 }
+
+func TestPlain(t *testing.T) {
+	for text, want := range map[string]bool{
+		"$": true, ".": true, "a.b[0]": true, `$["a"][1]`: true, "$.*": false, "$.a[-1]": false, "$. a": false, "$a": false,
+	} {
+		if p, err := Compile([]byte(text)); err != nil || p.Plain() != want {
+			t.Errorf("%s: got error %v or the wrong result, want %v", text, err, want)
+		}
+	}
+}

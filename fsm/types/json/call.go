@@ -30,8 +30,9 @@ type call struct {
 	w    *resp.Writer
 
 	budget    document.Budget
-	allowance int // the limit on steps, unless a script has fewer left
-	replied   int // about how many bytes of values are in the reply
+	allowance int   // the limit on steps, unless a script has fewer left
+	replied   int   // about how many bytes of values are in the reply
+	given     int64 // bounds the Size of the values that have been parsed
 }
 
 func newCall(v *keyspace.View, args command.Args, w *resp.Writer) call {
@@ -107,6 +108,7 @@ func (c *call) compile(text []byte) (*jsonpath.Path, error) {
 // parse decodes a value to store.
 func (c *call) parse(text []byte, precision document.Precision) (document.Parsed, error) {
 	c.allow(len(text))
+	c.given += maxSizeOf(text)
 	parsed, err := document.ParseRounded(text, precision, &c.budget)
 	return parsed, replyError("", err)
 }
@@ -114,6 +116,7 @@ func (c *call) parse(text []byte, precision document.Precision) (document.Parsed
 // parseOperand decodes a value that is not stored as it is. Only such a value's errors have a code in Redis.
 func (c *call) parseOperand(text []byte) (document.Value, error) {
 	c.allow(len(text))
+	c.given += maxSizeOf(text)
 	parsed, err := document.Parse(text, &c.budget)
 	return parsed.Value, replyError("ERR ", err)
 }

@@ -2,6 +2,7 @@ package json
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/document"
@@ -108,15 +109,25 @@ func cmdArrTrim(c *write) error {
 	if err := parseInts(c.args[3:], &start, &stop); err != nil {
 		return err
 	}
+	c.unportable = start < 0 || stop < 0 // Valkey does not count from the end
 	return c.runForLengths(c.args[2], "json.arrtrim", onArrays(true, func(array document.Value, _ int) (result, error) {
 		n := array.Len()
 		from, last := clampIndex(start, n), clampIndex(stop, n)
 		if start >= n || from > last || n == 0 {
-			return withLength(document.NewArray(), 0), nil
+			return c.trimmed(document.NewArray(), 1, 0), nil
 		}
 		c.budget.Spend(2 * array.EditSteps())
-		return withLength(array.Splice(last+1, n).Splice(0, from), last+1-from), nil
+		return c.trimmed(array.Splice(last+1, n).Splice(0, from), from, last), nil
 	}))
+}
+
+// trimmed returns the result of keeping the elements in [from, last].
+func (c *write) trimmed(array document.Value, from, last int) result {
+	r := withLength(array, array.Len())
+	if c.unportable {
+		r.args = command.Args{strconv.AppendInt(nil, int64(from), 10), strconv.AppendInt(nil, int64(last), 10)}
+	}
+	return r
 }
 
 var declArrPop = command.Command{
@@ -137,8 +148,8 @@ func cmdArrPop(c *write) (err error) {
 		}
 		c.args = slices.Concat(c.args[:2], c.args[4:]) // also for the effects
 	}
-	if len(c.args) > 3 {
-		_ = parseInts(c.args[3:], &index) // Redis ignores an invalid index
+	if c.ignoreArgsAfter(3); len(c.args) > 3 && parseInts(c.args[3:], &index) != nil {
+		c.ignoreArgsAfter(2) // as Redis does
 	}
 	if format != asStrings && jsonpath.IsLegacy(c.pathAt(2)) {
 		return resp.ErrJSONLegacyFormat
@@ -149,7 +160,7 @@ func cmdArrPop(c *write) (err error) {
 		if !ok || !c.budget.Spend(array.EditSteps()) {
 			return result{}, nil
 		}
-		return result{array.Splice(i, i+1), element, true}, nil
+		return result{value: array.Splice(i, i+1), reply: element, done: true}, nil
 	}))
 	if err == nil {
 		err = c.reply(&r, func(element document.Value) error { return c.writeAs(format, document.Format{}, element) })

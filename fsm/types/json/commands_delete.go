@@ -26,6 +26,7 @@ func declareDel(name, summary string) command.Command {
 
 func cmdDel(c *write) error {
 	const event = "json.del"
+	c.ignoreArgsAfter(2)
 	d, matches, err := c.openExisting(c.pathAt(2))
 	switch {
 	case err == resp.ErrJSONNoKey:

@@ -86,7 +86,7 @@ func (c *write) calculate(op arithmetic, event string) error {
 				return result{}, invalid
 			}
 			v, err := op.apply(v, operand)
-			return result{v, v, true}, err
+			return result{value: v, reply: v, done: true}, err
 		},
 	})
 	if err != nil {
@@ -139,7 +139,7 @@ func cmdToggle(c *write) error {
 		accepts: is(document.Bool), mismatch: resp.ErrJSONNoBool,
 		apply: func(v document.Value, _ int) (result, error) {
 			v = document.NewBool(!v.Bool())
-			return result{v, v, true}, nil
+			return result{value: v, reply: v, done: true}, nil
 		},
 	})
 	if err == nil {
@@ -180,6 +180,7 @@ func strAppendArgs(args command.Args) (path, text []byte) {
 }
 
 func cmdStrAppend(c *write) error {
+	c.ignoreArgsAfter(3)
 	path, text := strAppendArgs(c.args)
 	suffix, invalid := c.parseOperand(text) // an error only if there is a match
 	if invalid == nil && suffix.Kind() != document.String {

@@ -88,6 +88,7 @@ func (c *write) parseSetOptions(a *assignment) error {
 			if rest = rest[1:]; string(rest[0]) != "JSON" && string(rest[0]) != "STRING" {
 				return resp.ErrJSONFormat
 			}
+			c.unportable = true
 		default:
 			rest = rest[1:]
 			i := slices.IndexFunc(precisionNames, func(name string) bool { return command.Is(rest[0], name) })
@@ -146,7 +147,7 @@ func (c *write) assign(a *assignment, d *draft) (changed bool, err error) {
 	if a.atRoot {
 		root := a.value.Value
 		if a.merge && d.doc != nil {
-			root = d.root.Merge(root, &c.budget) // portable, so nothing is recorded
+			root = d.root.Merge(root, &c.budget)
 		}
 		c.recordSet(d, nil, root)
 		return true, c.setRoot(d, root)
@@ -210,6 +211,7 @@ func cmdMSet(c *write) error {
 	var keys [][]byte
 	for i := 1; i < len(c.args); i += 3 {
 		keys = append(keys, c.args[i])
+		c.unportable = c.unportable || !jsonpath.IsRoot(c.args[i+1]) // Redis skips a path without a target; Valkey fails
 	}
 	c.budget.Spend(tripleSteps*len(keys) + command.SortSteps(len(keys)))
 	first, drafts, plans := repeated(keys), make([]draft, len(keys)), make([]assignment, len(keys))

@@ -20,6 +20,8 @@ type write struct {
 	call
 	txn *keyspace.Txn
 
+	grown int // bytes that the drafts have gained
+
 	// See effects.go.
 	unportable  bool // another server might execute the command differently
 	effects     []effect
@@ -84,7 +86,7 @@ type match struct {
 
 func (c *write) locate(root document.Value, p *jsonpath.Path) (matches []match) {
 	const matchBytes = 64
-	c.unportable = c.unportable || !p.Definite()
+	c.unportable = c.unportable || !p.Plain()
 	p.Locate(root, &c.budget, func(at []document.Step, v document.Value) bool {
 		matches = command.AppendReserved(c.view, matches, match{slices.Clone(at), v, len(matches)}, matchBytes)
 		return c.budget.Reserve(valueBytes*len(at)) && c.budget.Spend(4*matchSteps+4*len(at))
@@ -166,7 +168,11 @@ func (c *write) setRoot(d *draft, root document.Value) error {
 	if size > max(MaxSize, d.peak) {
 		return resp.ErrJSONTooLarge
 	}
-	c.budget.Reserve(max(size-d.peak, 0))
+	added := max(size-d.peak, 0)
+	if c.grown += added; int64(c.grown) > c.given && !c.view.Memory.MayGrow(c.grown) { // a path has multiplied a value
+		return resp.LimitError(resp.ErrGrowth)
+	}
+	c.budget.Reserve(added)
 	d.root, d.peak, d.changed = root, max(size, d.peak), true
 	return c.check()
 }
@@ -227,6 +233,7 @@ type operation struct {
 type result struct {
 	value, reply document.Value
 	done         bool
+	args         command.Args // if set, they replace those after the path in the effect
 }
 
 // results holds a result for each match, and the latest.
@@ -241,7 +248,7 @@ type results struct {
 
 // run applies op to the matches of a path in the command's key.
 func (c *write) run(path []byte, op operation) (r results, err error) {
-	const resultBytes = 72
+	const resultBytes = 96
 	var matches []match
 	if r.draft, matches, err = c.openExisting(path); err != nil {
 		return r, err
@@ -274,10 +281,12 @@ func (c *write) applyAt(d *draft, at []document.Step, op operation) (r result, f
 	case !changed || !c.unportable:
 	case op.computes:
 		c.recordSet(d, at, r.value)
+	case r.args != nil:
+		c.recordCall(d, at, strings.ToUpper(string(c.args[0])), r.args)
 	default:
 		c.recordCall(d, at, strings.ToUpper(string(c.args[0])), c.args[3:])
 	}
-	r.value = document.Value{} // a later edit may make it garbage
+	r.value, r.args = document.Value{}, nil // a later edit may make the value garbage
 	return r, cmp.Or(failure, err)
 }
 
@@ -318,7 +327,9 @@ func (c *write) runForLengths(path []byte, event string, op operation) error {
 	return c.commit(&r.draft, event)
 }
 
-func withLength(v document.Value, n int) result { return result{v, document.NewInt(int64(n)), true} }
+func withLength(v document.Value, n int) result {
+	return result{value: v, reply: document.NewInt(int64(n)), done: true}
+}
 
 func is(kind document.Kind) func(document.Value) bool {
 	return func(v document.Value) bool { return v.Kind() == kind }

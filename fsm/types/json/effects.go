@@ -8,8 +8,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/document/jsonpath"
 )
 
-// Servers differ in their filters, regular expressions, repeated matches and arithmetic. A command that uses any of
-// these is unportable: it is propagated as one command for each edit, with a definite path and a computed value.
+// Servers differ in their filters, regular expressions, repeated matches, negative indexes and arithmetic. A command
+// that uses any of these is unportable: it is propagated as one command for each edit, with a plain path and a
+// computed value.
 
 // effect is the command for one edit.
 type effect struct {
@@ -17,6 +18,9 @@ type effect struct {
 	key, path []byte
 	args      command.Args
 }
+
+// ignoreArgsAfter drops the arguments after position i from the effects. Redis ignores them, but Valkey rejects them.
+func (c *write) ignoreArgsAfter(i int) { c.args = c.args[:min(len(c.args), i+1)] }
 
 // recordSet records that the value at a location has become v.
 func (c *write) recordSet(d *draft, at []document.Step, v document.Value) {

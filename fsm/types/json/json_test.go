@@ -22,10 +22,12 @@ type node struct {
 	*fsm.Machine
 	t testing.TB
 	w *resp.Writer
+
+	budget entry.Budget
 }
 
 func newNode(t testing.TB) *node {
-	n := &node{fsm.New(), t, resp.NewWriter(2, nil)}
+	n := &node{Machine: fsm.New(), t: t, w: resp.NewWriter(2, nil)}
 	n.apply(entry.Proposal{System: true, Commands: []entry.Command{system.ClusterInit("json"), system.ClusterVersion(feature.Newest)}})
 	return n
 }
@@ -40,7 +42,8 @@ func call(words ...string) (c entry.Command) {
 func (n *node) apply(p entry.Proposal) {
 	index := n.Applied().Index + 1
 	n.w.Reset(2)
-	n.Apply(fsm.Position{Index: index, Term: 1}, &entry.Batch{Version: feature.Newest, ID: index, Now: 1, Proposals: []entry.Proposal{p}}, []*resp.Writer{n.w})
+	batch := &entry.Batch{Version: feature.Newest, ID: index, Now: 1, Budget: n.budget, Proposals: []entry.Proposal{p}}
+	n.Apply(fsm.Position{Index: index, Term: 1}, batch, []*resp.Writer{n.w})
 }
 
 // do returns the text of the reply, or else its redis-cli form.
@@ -100,6 +103,18 @@ func TestLimitsChangeNothing(t *testing.T) {
 	n.want(doc, "JSON.GET", "k")
 }
 
+func TestMaxMemoryLimitsMultipliedValues(t *testing.T) {
+	const maxMemory = 1 << 20
+	n := newNode(t)
+	doc := "[" + strings.Repeat("[],", 99) + "[]]"
+	n.do("JSON.SET", "k", "$", doc)
+	n.budget = entry.Budget{Steps: 1 << 40, MaxMemory: maxMemory, Threshold: maxMemory}
+	value := `"` + strings.Repeat("x", 1<<20) + `"`
+	n.want(resp.ErrGrowth, "JSON.ARRAPPEND", "k", "$[*]", value)
+	n.want(doc, "JSON.GET", "k")
+	n.want("OK", "JSON.SET", "k", "$[:10]", value)
+}
+
 func TestIntegerArithmetic(t *testing.T) {
 	n := newNode(t)
 	numbers := []int64{0, 1, -1, 2, -2, 3, 62, 63, 64, 3037000500, -1 << 63, 1<<63 - 1}
@@ -155,6 +170,15 @@ func TestNotificationsAndEffects(t *testing.T) {
 		{`JSON.STRAPPEND k .a[1] "s"`, `json.strappend JSON.STRAPPEND k .a[1] "s"`},
 		{`JSON.ARRINSERT k .a 0 3`, `json.arrinsert JSON.ARRINSERT k .a 0 3`},
 		{`JSON.ARRTRIM k .a 0 0`, `json.arrtrim JSON.ARRTRIM k .a 0 0`},
+		{`JSON.ARRAPPEND k .a 4 [] "s" 7 8`, `json.arrappend JSON.ARRAPPEND k .a 4 [] "s" 7 8`},
+		{`JSON.ARRTRIM k .a 0 -2`, `json.arrtrim JSON.ARRTRIM k $["a"] 0 4`},
+		{`JSON.ARRPOP k .a invalid`, `json.arrpop JSON.ARRPOP k .a`},
+		{`JSON.STRAPPEND k .a[3] "s" surplus`, `json.strappend JSON.STRAPPEND k .a[3] "s"`},
+		{`JSON.DEL k .a[2] surplus`, `json.del JSON.DEL k .a[2]`},
+		{`JSON.SET k $.a[-9] 5`, `json.set JSON.SET k $["a"][0] 5`},
+		{`JSON.SET k $.a[0] 6 FORMAT JSON`, `json.set JSON.SET k $["a"][0] 6`},
+		{`JSON.MSET k $.a[0].x 1 k $.a[1] 2`, `json.mset JSON.SET k $["a"][1] 2`},
+		{`JSON.ARRTRIM k .a -1 0`, `json.arrtrim JSON.ARRTRIM k $["a"] 1 0`},
 		{`JSON.NUMMULTBY j . 2`, `json.nummultby JSON.SET j $ 4`},
 		{`JSON.NUMPOWBY j . 2`, `json.numpowby JSON.SET j $ 16`},
 		{`JSON.CLEAR j`, `json.clear JSON.SET j $ 0`},
