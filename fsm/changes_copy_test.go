@@ -379,6 +379,7 @@ func TestEffectsMakeACopyOnAMachine(t *testing.T) {
 	names := map[string]bool{}
 	for seed := range effectSeeds(tier.Size(2, 14)) {
 		r := newRig(t)
+		r.set(system.Databases, 128) // a generated log may raise the setting
 		r.do("RAFT.IMPORT OPEN i me REPLICA")
 		newHistory(t, seed, true, names).run(&replica{stored: stored{r.m}, r: r}, detail{fieldTimes: true, deliveries: true, refs: true})
 	}
