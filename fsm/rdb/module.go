@@ -112,22 +112,29 @@ func (m ModuleWriter) begin(opcode uint64) bool {
 // ModuleValue is a module value whose fields have not been read.
 type ModuleValue struct {
 	ModuleType
-	fields []byte
+	fields    []byte
+	unlimited bool // from DecodeUnlimited
 }
 
 func (r *reader) module(o *Object) {
 	o.Kind, o.Module.ModuleType = Module, moduleTypeOf(r.length())
-	o.Module.fields = r.take(uint64(len(r.rest)))
+	o.Module.fields, o.Module.unlimited = r.take(uint64(len(r.rest))), r.parts.perPart == math.MaxInt
 }
 
 // Reader returns a reader of the fields. It reserves the memory of decompressed strings on m, which may be nil.
 func (v *ModuleValue) Reader(m *workmem.Meter) ModuleReader {
-	return ModuleReader{&reader{rest: v.fields, budget: partBudget, memory: m}}
+	if v.unlimited { // the text of a document can be six times its size
+		return ModuleReader{&reader{rest: v.fields, budget: math.MaxInt, memory: m}, math.MaxInt32}
+	}
+	return ModuleReader{&reader{rest: v.fields, budget: partBudget, memory: m}, MaxValue}
 }
 
 // ModuleReader reads the fields of a module value, which are untrusted. Once a field is missing or of another
 // kind, all results are zero.
-type ModuleReader struct{ r *reader }
+type ModuleReader struct {
+	r         *reader
+	maxString uint64
+}
 
 // Uint reads an integer.
 func (m ModuleReader) Uint() uint64 {
@@ -150,7 +157,7 @@ func (m ModuleReader) Double() float64 {
 // Bytes reads a string, which may alias the payload.
 func (m ModuleReader) Bytes() []byte {
 	m.r.failIf(m.r.length() != moduleString)
-	return m.r.string()
+	return m.r.stringUpTo(m.maxString)
 }
 
 // OK reports whether all fields so far were valid.

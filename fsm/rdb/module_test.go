@@ -81,3 +81,20 @@ func TestModuleValuesAreForeignUnlessNamed(t *testing.T) {
 		}
 	}
 }
+
+// A backup may hold a document whose text is longer than any command.
+func TestLongModuleStringDecodesOffline(t *testing.T) {
+	head := appendLength(appendLength(appendLength([]byte{formModule}, ModuleType{Name: "ReJSON-RL", Version: 3}.id()), moduleString), MaxValue+1)
+	payload := make([]byte, len(head)+MaxValue+1+1+footerSize) // its pages stay untouched
+	copy(payload, head)
+	read := func(o *Object) bool {
+		r := o.Module.Reader(nil)
+		return len(r.Bytes()) == MaxValue+1 && r.End()
+	}
+	if err := DecodeUnlimited(payload, read); err != nil {
+		t.Errorf("offline: %v", err)
+	}
+	if err := DecodeParts(nil, payload, read); err == nil {
+		t.Error("a command's payload may hold a string above MaxValue")
+	}
+}

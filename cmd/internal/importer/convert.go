@@ -85,7 +85,7 @@ func (c *converter) accept(r *rdb.Record) bool {
 	case r.What == rdb.Foreign:
 		c.skipKey(r.DB, r.Key, r.Why)
 	case r.Kind == rdb.Module && c.version != 0 && c.version < feature.Documents:
-		c.skipKey(r.DB, r.Key, feature.Unavailable(feature.Documents, c.version))
+		c.skipKey(r.DB, r.Key, fmt.Sprintf("its type needs cluster version %d; finalize with raftkv upgrade", feature.Documents))
 	case !c.hasDB(r.DB):
 		c.skipKey(r.DB, r.Key, c.noSuchDatabase())
 	default:

@@ -19,7 +19,7 @@ const maxCachedPatterns = 8
 // search reports whether text contains a match of expr. As in Redis, an invalid expression matches nothing.
 func (w *walker) search(expr, text []byte) bool {
 	p := w.compile(expr)
-	return p.compiled != nil && w.budget.Spend(8+len(expr)/32+(1+len(text))*(2+p.weight)/4) && p.compiled.Match(text)
+	return p.compiled != nil && w.budget.Spend(8+len(expr)/32+(1+len(text))*(2+p.weight)/2) && p.compiled.Match(text)
 }
 
 // compile pays for each stage before it runs, because a short expression can be expensive to compile.

@@ -72,7 +72,7 @@ func restore(t *keyspace.Txn, o *rdb.Object) datatype.Restorer {
 			parsed, err = document.Parse(data, &c.budget)
 			err = c.finish(err)
 		}
-		return ok && err == nil && parsed.Size() <= MaxSize
+		return ok && err == nil && (parsed.Size() <= MaxSize || t.Offline()) // a backup must load whole
 	}
 	return datatype.Restorer{Add: add, Done: func() datatype.Value { return &Document{root: parsed.Value} }}
 }
