@@ -44,14 +44,14 @@ test: ## the quick tier, the same as go test ./...; needs only Go
 	@$(TEST) -vet=off $(MIN_JOBS) $(SLOWEST) ./...
 cover: ## statement coverage of the quick tier; writes cover.out
 	@sh tests/tools/cover.sh
-lint: ## gofmt, go vet, staticcheck and go mod tidy
+lint: ## gofmt, go vet, staticcheck, go mod tidy, Biome and Ruff
 	@sh tests/tools/lint.sh
 race: ## the race detector on the quick tests of server and cluster (no crash matrices), and the concurrent ones of fsm
 	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race -skip '^($(CRASH_MATRICES))$$' ./server/... ./cluster/...
 	@tests=$$(sh tests/tools/concurrent.sh) && $(TEST) -vet=off -race $$tests
 vuln: ## check the dependencies against Go's vulnerability database; needs the network
 	$(GO) tool -modfile=tests/tools/go.mod govulncheck ./...
-deps: ## install what the targets below need, with apt-get, npm and micromamba; FOR=nightly, bench or release
+deps: ## install what the targets below need, with apt-get, npm and micromamba; FOR=lint, nightly, bench or release
 	@sh tests/tools/deps.sh $(or $(FOR),integration)
 integration: ## real Redis, frameworks, the manual's examples, upgrades, short chaos; needs root
 	@tests=$$($(TAGGED) integration) && $(TEST) -vet=off -timeout 20m $$tests

@@ -3,7 +3,7 @@
 # for Debian 12, whose Redis 7.0.15 the tests compare with. Debian packages are installed with
 # apt-get, through sudo unless this runs as root. Everything else goes into .build.
 #
-# usage: deps.sh integration|nightly|bench|release
+# usage: deps.sh lint|integration|nightly|bench|release
 set -eu
 cd "$(dirname "$0")/../.."
 
@@ -86,7 +86,12 @@ unpack() {
 	)
 }
 
+linters() {
+	conda linters --no-deps biome=2.4.8 ruff=0.16.9
+}
+
 integration() {
+	linters
 	unpack debian-redis redis-server etc/redis/redis.conf
 	unpack prometheus prometheus usr/bin/promtool
 	redis
@@ -124,6 +129,7 @@ packaging() {
 }
 
 case ${1-} in
+lint) linters ;;
 integration) integration ;;
 nightly)
 	integration
@@ -143,5 +149,5 @@ release)
 	debian buildah jq lintian openssl
 	conda packaging/kubernetes kubernetes-server=1.34 kubernetes-client=1.34 etcd
 	;;
-*) fail "FOR must be integration, nightly, bench or release, not '${1-}'" ;;
+*) fail "FOR must be lint, integration, nightly, bench or release, not '${1-}'" ;;
 esac

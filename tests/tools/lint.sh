@@ -1,6 +1,6 @@
 #!/bin/sh
-# Checks the format of all Go files, vets every module with every build tag, and checks that each
-# go.mod is tidy.
+# Checks the format of all Go files, vets every module with every build tag, checks that each
+# go.mod is tidy, and lints the JavaScript and Python.
 set -eu
 cd "$(dirname "$0")/../.."
 go=${GO:-go}
@@ -22,3 +22,9 @@ echo go mod tidy
 for module in . tests/harness tests/tools cmd/packaging; do
 	"$go" mod tidy -C "$module" -diff
 done
+
+echo biome and ruff
+linters=.build/linters/bin
+[ -x "$linters/biome" ] || { echo "run make deps FOR=lint" && exit 1; }
+git ls-files -z '*.js' | xargs -0 "$linters/biome" lint --config-path tests/tools/biome.json --error-on-warnings
+git ls-files -z '*.py' | xargs -0 "$linters/ruff" check --quiet --no-cache --isolated --select E9,F,B

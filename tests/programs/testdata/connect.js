@@ -2,7 +2,7 @@
 // set. There, all keys of a queue need a common hash tag.
 const { Cluster, Redis } = require("ioredis");
 
-module.exports = function () {
+module.exports = () => {
   const redisOptions = { maxRetriesPerRequest: null };
   if (!process.env.CLUSTER) {
     return { connection: new Redis(process.env.REDIS_URL, redisOptions), prefix: "bull" };

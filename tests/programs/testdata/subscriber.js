@@ -6,5 +6,5 @@ const nodes = process.env.REDIS_NODES.split(" ").map((address) => {
   return { host, port: Number(port) };
 });
 const client = new Cluster(nodes);
-client.on("message", (channel, message) => console.log(message));
+client.on("message", (_channel, message) => console.log(message));
 client.subscribe("news").then(() => console.log("subscribed"));
