@@ -55,6 +55,9 @@ type Command struct {
 	// Prefixes, if set, returns the key prefixes of the search indexes that a call of a Write command concerns, and
 	// the access to them that it needs. Apply checks them, because they depend on the state.
 	Prefixes func(*schema.Catalog, Args) ([]string, permission.Access)
+	// DropsDocuments, if set, reports whether a call that has succeeded began to delete the documents of the index
+	// in its first argument. The command must be in the category dangerous.
+	DropsDocuments func(*keyspace.Txn, Args) bool
 	// Steps is the fixed cost of a command with a Plain handler, which has no View to charge its
 	// work to.
 	Steps int

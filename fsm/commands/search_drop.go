@@ -45,7 +45,7 @@ var declFTDropIndex = command.Command{
 		Since: "8.0.0", Cost: "O(N) with DD, with N the number of keys in the database.",
 		Summary: "Drops an index. DD also deletes the keys that match its type, prefixes and filter.",
 	},
-	Write: dropIndex, Effects: asDrop, Prefixes: droppedPrefixes,
+	Write: dropIndex, Effects: asDrop, Prefixes: droppedPrefixes, DropsDocuments: dropsDocuments,
 }
 
 var declFTDrop = command.Command{
@@ -55,7 +55,7 @@ var declFTDrop = command.Command{
 		Since: "8.0.0", Cost: "O(N) without KEEPDOCS, with N the number of keys in the database.", Deprecated: "8.0.0; `FT.DROPINDEX`",
 		Summary: "Drops an index and, without KEEPDOCS, deletes its documents.",
 	},
-	Write: dropIndex, Effects: asDrop, Prefixes: droppedPrefixes,
+	Write: dropIndex, Effects: asDrop, Prefixes: droppedPrefixes, DropsDocuments: dropsDocuments,
 }
 
 var asDrop = command.Effect{Emit: func(t *keyspace.Txn, args command.Args) {
@@ -75,6 +75,11 @@ func DeletesDocuments(args command.Args) (bool, error) {
 		return !legacy, nil
 	}
 	return false, resp.Error("Unknown argument")
+}
+
+func dropsDocuments(_ *keyspace.Txn, args command.Args) bool {
+	deletes, _ := DeletesDocuments(args)
+	return deletes
 }
 
 func droppedPrefixes(c *schema.Catalog, args command.Args) ([]string, permission.Access) {
@@ -117,7 +122,7 @@ func dropIndex(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 var declDelDocs = command.Command{
 	Command: spec.Command{
 		Name: NameDelDocs, Syntax: "index revision cursor",
-		Group: spec.RaftGroup, Flags: spec.NoScript | spec.Admin, Categories: spec.CatSearch,
+		Group: spec.RaftGroup, Flags: spec.NoScript | spec.Admin, Categories: spec.CatSearch | spec.CatDangerous,
 		Since: "8.0.0", Cost: "O(1)",
 		Summary: "Deletes the next documents of an index, and returns the next cursor. Nodes send it for FT.DROPINDEX DD.",
 	},
@@ -127,6 +132,17 @@ var declDelDocs = command.Command{
 		prefixes, need := readsIndexAt(1)(c, args)
 		return prefixes, need | permission.Writing
 	},
+	DropsDocuments: isFirstStride,
+}
+
+// isFirstStride reports whether the cursor of a RAFT.DELDOCS is at the start of a range of this group's slots.
+func isFirstStride(t *keyspace.Txn, args command.Args) bool {
+	cursor, _ := command.ParseIntMin(args[3], 0, resp.ErrSyntax)
+	if cursor == 0 {
+		return true
+	}
+	_, continues := t.WritableUntil(uint64(cursor) - 1)
+	return !continues
 }
 
 // DelDocs returns a RAFT.DELDOCS command. The first cursor is 0, and so is the reply for the last stride.

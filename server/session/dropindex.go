@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/shard/home"
+	"github.com/raftkv/raftkv/server/observe/events"
 )
 
 const (
@@ -64,10 +65,12 @@ func (s *Session) dropInStrides(decl *spec.Command, args [][]byte, w *resp.Write
 
 func (s *Session) runDrop(ctx context.Context, d *schema.Definition) error {
 	for cursor, first := int64(0), true; first || cursor != 0; first = false {
-		reply, err := s.retryDropStep(ctx, commands.DelDocs(d, cursor))
+		stride, before := commands.DelDocs(d, cursor), s.Events.LastFlush()
+		reply, err := s.retryDropStep(ctx, stride)
 		if err != nil {
 			return err
 		}
+		s.attributeStride(ctx, stride, before)
 		cursor = reply.Int
 	}
 	_, err := s.retryDropStep(ctx, schema.Args([]string{"FT.DROPINDEX", d.Name}))
@@ -75,6 +78,15 @@ func (s *Session) runDrop(ctx context.Context, d *schema.Definition) error {
 		return nil
 	}
 	return err
+}
+
+// attributeStride names the client in the event of a stride, if it has one in this group.
+func (s *Session) attributeStride(ctx context.Context, stride [][]byte, after uint64) {
+	if _, err := s.Replicator.FollowerBarrier(ctx); err == nil && s.Events.LastFlush() > after {
+		s.Events.Attribute(events.Claim{
+			Kind: events.Destructive, Subject: events.Command(stride), After: after, User: s.Account().Name, Address: s.ClientAddress(),
+		})
+	}
 }
 
 // retryDropStep runs an idempotent command until it has a definite reply.
@@ -109,9 +121,11 @@ func (s *Session) runDropStep(ctx context.Context, args [][]byte) ([]byte, error
 		worker := newSession(s.Shared, Port{Mode: Standalone}, nil) // this mode forwards to any new leader
 		defer worker.cancel()
 		worker.Trust()
+		worker.SetOrigin(s.ClientAddress(), "")
+		worker.batch.ForwardedUsers = []string{s.Account().Name}
 		return worker.capture(ctx, func() { worker.dispatchDeclared(args) })
 	case string(args[0]) == commands.NameDelDocs:
-		return s.Home.DeleteDocuments(ctx, args)
+		return s.Home.DeleteDocuments(api.WithAuthor(ctx, s.Stamp()), args)
 	}
 	return s.Home.Change(api.WithAuthor(ctx, s.Stamp()), home.Change{Args: args})
 }

@@ -250,6 +250,27 @@ func TestAuditLogOfGroups(t *testing.T) {
 		"event=user name=ann user=default", "event=function library=lib user=default", "event=token action=add user=default")
 }
 
+func TestAuditLogOfDroppedDocuments(t *testing.T) {
+	t.Parallel()
+	c := proc.StartClusterOf(t, withAuditLog(proc.NewNode(t, "node1")), withAuditLog(proc.NewNode(t, "node2")))
+	c.Leader().MustDo("ACL", "SETUSER", "ann", "on", ">pw", "~*", "+@all")
+	ann := dialAs(t, c.Follower(), "ann", "pw")
+	for _, name := range []string{"atomic", "strides"} {
+		if got := ann.run("FT.CREATE "+name+" SCHEMA t TAG", "FT.DROPINDEX "+name+" DD"); got != "+OK\r\n+OK\r\n" {
+			t.Fatalf("%s: got %q", name, got)
+		}
+		for _, n := range c.Nodes {
+			awaitRecords(t, n, "event=flush command=ft.dropindex user=ann name="+name)
+			awaitLog(t, n, `\"`+name+`\" DD" index=`)
+		}
+		c.Leader().MustDo("SETRANGE", "large", 9<<20, "x") // too much data for one entry
+		c.WaitCaughtUp(c.Follower())
+	}
+	if got := strings.Count(fmt.Sprint(c.Follower().MustDo("RAFT.INSPECT", "EVENTS")), "ann"); got < 3 {
+		t.Errorf("%d events name the user, want one for its creation and one for each drop", got)
+	}
+}
+
 // Below cluster version 13, the entries must stay readable for the previous release.
 func TestAuditLogDuringAnUpgrade(t *testing.T) {
 	t.Parallel()

@@ -65,6 +65,9 @@ func TestIndexIsSharedAndDroppedWithItsDocuments(t *testing.T) {
 	}
 	replyHas(t, home, "[]", "FT._LIST")
 	replyHas(t, g2, "[]", "FT._LIST")
+	for _, n := range []*proc.Node{home, g2} { // each group's archive needs a mark before its first deletion
+		awaitReply(t, n, `"kind":"destructive","text":"FT.DROPINDEX`, "RAFT.INSPECT", "EVENTS")
+	}
 }
 
 func TestDropOfDocumentsSurvivesAFailover(t *testing.T) {

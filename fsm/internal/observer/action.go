@@ -2,9 +2,9 @@ package observer
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -16,7 +16,7 @@ type ActionKind uint8
 // The kinds of actions.
 const (
 	SystemAction   ActionKind = iota // a system command
-	FlushAction                      // FLUSHALL, FLUSHDB or SWAPDB
+	FlushAction                      // FLUSHALL, FLUSHDB, SWAPDB or FT.DROPINDEX DD
 	FunctionAction                   // a FUNCTION command that writes
 	ImportAction                     // RAFT.IMPORT OPEN, CLEAR or CLOSE
 	OmittedAction                    // stands for a command's flushes beyond maxFlushActions
@@ -26,7 +26,7 @@ const (
 type Action struct {
 	Kind   ActionKind
 	Origin *entry.Origin // nil if the entry does not name the client
-	// Name is the declared name of a data command or subcommand. Args is set for system commands, imports and SWAPDB.
+	// Name is the declared name of a data command or subcommand. Args is set for system commands, imports, SWAPDB and FT.DROPINDEX.
 	Name string
 	Args [][]byte
 	DB   int
@@ -82,18 +82,16 @@ func (l *Actions) RollBack(mark int) {
 	}
 }
 
-// addFlush records a flush that has succeeded. Its cost is bounded, because a script can flush in a loop.
-func (l *Actions) addFlush(client *entry.Command, c *dispatch.Command, t *keyspace.Txn, args [][]byte) {
+// addFlush records a flush that has succeeded, whose Name and Args are in a. Its cost is bounded, because a script
+// can flush in a loop.
+func (l *Actions) addFlush(client *entry.Command, t *keyspace.Txn, a Action) {
 	if !l.enabled {
 		return
 	}
 	if l.owner != client || !t.Scripted {
 		l.owner, l.first = client, len(l.List)
 	}
-	a := Action{Kind: FlushAction, Name: c.Name, DB: t.DB(), Count: 1, Scripted: t.Scripted, Imported: t.Imported}
-	if c.Name == "SWAPDB" { // a script reuses the memory of its arguments
-		a.Args = [][]byte{nil, bytes.Clone(args[1]), bytes.Clone(args[2])}
-	}
+	a.Kind, a.DB, a.Count, a.Scripted, a.Imported = FlushAction, t.DB(), 1, t.Scripted, t.Imported
 	for i := l.first; i < len(l.List); i++ {
 		if old := &l.List[i]; old.Kind == OmittedAction || old.sameFlush(&a) {
 			old.Count++
@@ -108,5 +106,5 @@ func (l *Actions) addFlush(client *entry.Command, c *dispatch.Command, t *keyspa
 
 func (a *Action) sameFlush(b *Action) bool {
 	return a.Kind == FlushAction && a.Name == b.Name && a.DB == b.DB && a.Scripted == b.Scripted &&
-		(a.Args == nil || bytes.Equal(a.Args[1], b.Args[1]) && bytes.Equal(a.Args[2], b.Args[2]))
+		slices.EqualFunc(a.Args, b.Args, bytes.Equal)
 }

@@ -1,6 +1,7 @@
 package observer
 
 import (
+	"bytes"
 	"fmt"
 	"strconv"
 
@@ -21,7 +22,7 @@ type Notice struct {
 }
 
 // Flush is a FLUSHALL, FLUSHDB or SWAPDB that took effect, a command that removed functions, or the start
-// of an import's deletions.
+// of the deletions of an import or of an index's documents.
 type Flush struct {
 	Text string
 	// Args is the client's command, which may be a script or a prefix such as RAFT.ONCE.
@@ -74,21 +75,26 @@ func (p *Progress) NoteWrite(c *dispatch.Command, t *keyspace.Txn, args [][]byte
 }
 
 func (p *Progress) noteDangerous(c *dispatch.Command, t *keyspace.Txn, args [][]byte) {
-	text := c.Name
+	text, a := c.Name, Action{Name: c.Name}
 	switch c.Name {
 	case "FLUSHALL":
 	case "FLUSHDB":
 		text += " of database " + strconv.Itoa(t.DB())
 	case "SWAPDB":
 		text += " " + string(args[1]) + " " + string(args[2])
+		a.Args = [][]byte{nil, bytes.Clone(args[1]), bytes.Clone(args[2])} // a script reuses the memory of its arguments
 	default:
-		return
+		if c.DropsDocuments == nil || !c.DropsDocuments(t, args) {
+			return
+		}
+		text = fmt.Sprintf("FT.DROPINDEX %.64q DD", args[1])
+		a = Action{Name: "FT.DROPINDEX", Args: [][]byte{nil, bytes.Clone(args[1])}}
 	}
 	if t.Scripted {
 		text += " in a script"
 	}
 	p.NoteFlush(text)
-	p.Actions.addFlush(p.Command, c, t, args)
+	p.Actions.addFlush(p.Command, t, a)
 }
 
 // NoteFunctions records a FUNCTION command that has changed existing libraries, if it is destructive.

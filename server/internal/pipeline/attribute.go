@@ -50,7 +50,7 @@ func (b *Batch) awaitFlushes(it *item) {
 func mayFlush(decl *spec.Command) bool {
 	bare, _ := decl.Bare()
 	switch bare.Name {
-	case "FLUSHALL", "FLUSHDB", "SWAPDB":
+	case "FLUSHALL", "FLUSHDB", "SWAPDB", "FT.DROPINDEX", "FT.DROP", "RAFT.DELDOCS":
 		return true
 	case "FLUSH", "DELETE", "RESTORE":
 		return bare.Container == "FUNCTION"

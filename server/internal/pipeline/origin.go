@@ -24,7 +24,9 @@ func (b *Batch) needsOrigin(decl *spec.Command) bool {
 	case spec.Scripting:
 		return bare.Container == "FUNCTION" || b.cfg.auditScripts.Load() && catalog.RunsScript(bare) && catalog.Modifies(bare)
 	case spec.RaftGroup:
-		return bare.Container == "RAFT.IMPORT"
+		return bare.Container == "RAFT.IMPORT" || bare.Name == "RAFT.DELDOCS"
+	case spec.Search:
+		return bare.Name == "FT.DROPINDEX" || bare.Name == "FT.DROP"
 	case spec.Server:
 		return bare.IsFlush() || bare.Name == "SWAPDB"
 	}
@@ -36,18 +38,23 @@ func (b *Batch) withOrigin(c *api.Script, a *users.Account, k int) *api.Script {
 	if c == nil {
 		c = new(api.Script)
 	}
-	c.Origin = &entry.Origin{User: a.Name, Address: b.Identity.Address()}
-	if k < len(b.ForwardedUsers) {
-		c.Origin.User = b.ForwardedUsers[k]
-	}
+	c.Origin = &entry.Origin{User: b.originUser(a, k), Address: b.Identity.Address()}
 	return c
+}
+
+// originUser returns the user on whose behalf a runs data command k.
+func (b *Batch) originUser(a *users.Account, k int) string {
+	if k < len(b.ForwardedUsers) {
+		return b.ForwardedUsers[k]
+	}
+	return a.Name
 }
 
 // originUsers returns the user of each of an item's data commands, and the name of the first command that needs an origin.
 // The name is empty if none does.
 func (b *Batch) originUsers(it *item) (names []string, command string) {
 	add := func(decl *spec.Command, a *users.Account) {
-		if names = append(names, a.Name); command == "" && b.needsOrigin(decl) {
+		if names = append(names, b.originUser(a, len(names))); command == "" && b.needsOrigin(decl) {
 			bare, _ := decl.Bare()
 			command = bare.FullName()
 		}

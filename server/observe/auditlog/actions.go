@@ -77,6 +77,8 @@ func (d *describer) flush(a *fsm.Action) {
 		first, _ := strconv.Atoi(string(a.Args[1])) // the command has succeeded
 		second, _ := strconv.Atoi(string(a.Args[2]))
 		d.add("flush", "command", "swapdb", "db", first, "other_db", second)
+	case "FT.DROPINDEX":
+		d.add("flush", "command", "ft.dropindex", "name", string(a.Args[1]))
 	default:
 		d.add("flush", "command", strings.ToLower(a.Name))
 	}

@@ -82,6 +82,27 @@ func TestDestructiveCommands(t *testing.T) {
 	}
 }
 
+func TestDroppedDocumentsAreDestructive(t *testing.T) {
+	const event = `3 destructive FT.DROPINDEX "i" DD`
+	for line, want := range map[string][]string{
+		"FT.DROPINDEX|i|DD":       {event},
+		"FT.DROP|i":               {event},
+		"RAFT.DELDOCS|i|$rev|0":   {event},
+		"RAFT.DELDOCS|i|$rev|100": nil,
+		"FT.DROPINDEX|i":          nil,
+		"FT.DROP|i|KEEPDOCS":      nil,
+		"FT.DROPINDEX|none|DD":    nil,
+	} {
+		t.Run(line, func(t *testing.T) {
+			r := newRig(t)
+			r.apply(entry.Proposal{Commands: []entry.Command{{Args: words("FT.CREATE|i|SCHEMA|t|TAG")}}})
+			line := strings.Replace(line, "$rev", fmt.Sprint(r.m.Catalog().Get("i").Revision), 1)
+			r.apply(entry.Proposal{Commands: []entry.Command{{Args: words(line)}}})
+			r.want(t, want...)
+		})
+	}
+}
+
 func TestAttribute(t *testing.T) {
 	r := newRig(t)
 	r.run("FLUSHALL")
