@@ -126,7 +126,7 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 	if d.lacking.Contains(c.Type) && len(c.Keys) > 0 && string(name) != "DEL" { // a DEL may be for an expired key that the file omitted
 		return nil, false, withSettingHint(d.target.RefuseKey(c.Type, c.DB, c.Keys[0]))
 	}
-	if bytes.HasPrefix(name, []byte("FT.")) { // the replica's file had no definitions, and it may lack the module
+	if bytes.HasPrefix(name, []byte("FT.")) && !d.builtIn { // Redis skips the file's definitions, and may lack the module
 		return nil, false, nil
 	}
 	switch string(name) {

@@ -126,7 +126,7 @@ func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o rdbfile.Options) (*
 	if lost := file.Dropped(); lost != nil {
 		c.Log.Warn("dropping hash field TTLs from export", "hashes", lost.Hashes, "which", lost.Error())
 	}
-	if lines := file.IndexCommands(); len(lines) > 0 {
+	if lines := file.IndexCommands(); len(lines) > 0 && !d.builtIn {
 		c.Log.Warn("Redis does not load the search indexes of an export; run these commands there", "commands", strings.Join(lines, "\n"))
 	}
 	return file, nil
