@@ -188,3 +188,17 @@ func TestRandomIndexCommandsAgree(t *testing.T) {
 		}
 	}
 }
+
+func TestScriptDefinesAnIndexOnlyWithRoom(t *testing.T) {
+	r := newRig(t)
+	r.do("SETRANGE large 4000000 x")
+	for _, call := range []string{"'FT.CREATE','i','SCHEMA','t','TAG'", "'FT.ALTER','i','SCHEMA','ADD','n','TAG'"} {
+		script := pipelineOf("EVAL return(redis.pcall(" + call + ")) 0")
+		got, _ := r.within(r.withRoom(2e6), script)
+		if !strings.HasPrefix(got[0], "-OOM a script may") {
+			t.Errorf("%s without room: got %q", call, got[0])
+		}
+		got, _ = r.within(r.withRoom(8e6), script)
+		r.want(call, got[0], "+OK")
+	}
+}

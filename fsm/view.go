@@ -43,11 +43,11 @@ func (v *View) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 // StallsApply reports whether an entry is waiting because open views pin too much memory.
 func (v *View) StallsApply() bool { return v.m.mu.Stalled() }
 
-// NewMeter returns a Meter for the working memory of a read.
-func (v *View) NewMeter() *workmem.Meter { return &workmem.Meter{Heap: v.m.pressure.Heap} }
-
 // Close releases v. Call it once.
 func (v *View) Close() { v.m.mu.Leave(v.shared) }
+
+// NewMeter returns a Meter for the working memory of a read.
+func (m *Machine) NewMeter() *workmem.Meter { return &workmem.Meter{Heap: m.pressure.Heap} }
 
 // SetWatcher sets the Watcher of this keyspace and of those that replace it, or removes it if w is nil.
 func (m *Machine) SetWatcher(w keyspace.Watcher) {

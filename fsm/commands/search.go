@@ -82,6 +82,8 @@ func createIndex(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 		return nil, schema.ErrOtherDatabase
 	case existing != nil && !t.Imported:
 		return nil, schema.ErrIndexExists
+	case !admitsIndex(t):
+		return nil, errIndexUnmeasured
 	}
 	t.Spend(parseSteps(args))
 	d, err := schema.ParseCreate(args)
@@ -97,6 +99,17 @@ func createIndex(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 		return t.Catalog(), nil
 	}
 	return nil, schema.ErrIndexExists
+}
+
+const errIndexUnmeasured resp.Error = "OOM a script may define an index only while the data would fit in memory twice: send the command on its own"
+
+// admitsIndex reports whether a definition may be added or extended. The client's node estimates the size of an index
+// before it logs the command, but cannot look into a script, whose index is assumed to be as large as the data.
+func admitsIndex(t *keyspace.Txn) bool {
+	if !t.Scripted || t.Memory == nil || t.Memory.Limit == nil {
+		return true
+	}
+	return t.Bytes() <= t.Memory.Limit.WorkingMemory()
 }
 
 // parseSteps returns the cost of parsing a definition, whose fields are compared with each other.
@@ -117,6 +130,9 @@ func redefine(change func(*schema.Definition, [][]byte) (*schema.Definition, err
 		t.Spend(parseSteps(args) + definitionByteSteps*d.Size())
 		if t.Imported && command.Is(args[0], "FT.ALTER") && d.HasFields(args[4:]) {
 			return t.Catalog(), nil
+		}
+		if command.Is(args[0], "FT.ALTER") && !admitsIndex(t) {
+			return nil, errIndexUnmeasured
 		}
 		d, err := change(d, args)
 		if err == nil {

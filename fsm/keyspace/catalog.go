@@ -37,6 +37,9 @@ func (t *Txn) SetCatalog(c *schema.Catalog) {
 // Sharded reports whether the keys are those of one among several groups, which share the definitions.
 func (t *Txn) Sharded() bool { return t.space.sharded }
 
+// Bytes returns the size of the keyspace, as maxmemory counts it.
+func (t *Txn) Bytes() int64 { return t.space.Bytes() }
+
 // dropIndexes follows a flush of database 0. One group cannot drop what all groups share.
 func (t *Txn) dropIndexes() {
 	if !t.Sharded() {

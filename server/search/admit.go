@@ -2,7 +2,6 @@ package search
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm"
@@ -28,8 +27,12 @@ func (e *Engine) Admit(ctx context.Context, args [][]byte, mayRead func(*schema.
 	if def == nil || room >= unlimitedRoom || !mayRead(def) {
 		return nil
 	}
-	if needs := e.estimate(ctx, def) - replaced; needs > max(room, 0) {
-		return resp.Error(fmt.Sprintf("OOM the index would need about %d MiB, but the cluster has memory for %d MiB", needs>>20+1, max(room, 0)>>20))
+	room = max(room, 0)
+	switch bytes, ok := e.estimate(ctx, def, room+replaced); {
+	case !ok:
+		return resp.Errorf("OOM the index would need more than the %d MiB for which the cluster has memory", room>>20)
+	case bytes-replaced > room:
+		return resp.Errorf("OOM the index would need about %d MiB, but the cluster has memory for %d MiB", (bytes-replaced)>>20+1, room>>20)
 	}
 	return ctx.Err()
 }
@@ -54,9 +57,10 @@ func (e *Engine) definitionOf(args [][]byte) (def *schema.Definition, replaced i
 	return def, replaced
 }
 
-// estimate returns the memory that an index of this group's keys would take.
-func (e *Engine) estimate(ctx context.Context, def *schema.Definition) int64 {
+// estimate returns the memory that an index of this group's keys would take. ok is false if even the sample exceeds room.
+func (e *Engine) estimate(ctx context.Context, def *schema.Definition, room int64) (bytes int64, ok bool) {
 	s := sample{extractor: newExtractor(def)}
+	s.extractor.maxBytes = maxDocumentBytes(room)
 	for w := walkOf(shard.All()); w.from < w.to && ctx.Err() == nil; {
 		e.onWorker(ctx, func() {
 			v := e.Machine.OpenView(func() {})
@@ -64,7 +68,7 @@ func (e *Engine) estimate(ctx context.Context, def *schema.Definition) int64 {
 			s.visit(v, &w)
 		})
 	}
-	return s.extrapolate()
+	return s.extrapolate(room)
 }
 
 // A sample holds the first covered keys of a walk, which are in the order of their hashes.
@@ -94,9 +98,9 @@ func (s *sample) visit(v *fsm.View, w *walk) {
 	})
 }
 
-func (s *sample) extrapolate() (bytes int64) {
+func (s *sample) extrapolate(room int64) (bytes int64, ok bool) {
 	if len(s.changes) == 0 {
-		return 0
+		return 0, true
 	}
 	def, scale := *s.extractor.def, float64(s.keys)/float64(len(s.changes))
 	def.Fields = slices.Clone(def.Fields)
@@ -108,15 +112,21 @@ func (s *sample) extrapolate() (bytes int64) {
 	}
 	ix, err := index.New(&def)
 	if err != nil {
-		return bytes
+		return bytes, true
 	}
 	// The first half of the sample pays for the common words, so the second half tells more about the other keys.
 	b, half := build{index: ix, rejected: make(map[string]struct{})}, len(s.changes)/2
-	b.apply(s.changes[:half])
-	first := b.bytes()
-	b.apply(s.changes[half:])
+	var first int64
+	for i := range s.changes {
+		if i == half {
+			first = b.bytes()
+		}
+		if !b.apply(s.changes[i:i+1]) || b.bytes() > max(room, maxDocumentBytes(0)) {
+			return 0, false
+		}
+	}
 	perKey := float64(b.bytes()-first) / float64(len(s.changes)-half)
-	return bytes + b.bytes() + int64(perKey*float64(s.keys-len(s.changes)))
+	return bytes + b.bytes() + int64(perKey*float64(s.keys-len(s.changes))), true
 }
 
 // takeVectors removes the vectors of a field from the sample, and returns their number.

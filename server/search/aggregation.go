@@ -16,7 +16,6 @@ func (o aggregateOperation) needsStatistics() bool  { return o.NeedsStatistics()
 func (o aggregateOperation) timeout() time.Duration { return o.Timeout }
 
 func (o aggregateOperation) run(ctx context.Context, t *target, p *part) (err error) {
-	t.source.memory = nil // it would count every value that streams by; the aggregation limits what it keeps
 	if t.Counting {
 		p.Statistics, err = t.index.Statistics(ctx, o.Query)
 	} else {
@@ -35,7 +34,9 @@ func (o aggregateOperation) reply(ctx context.Context, j *job, parts []*part) (R
 	for i, p := range parts {
 		inputs[i] = p.Aggregate
 	}
-	result, err := o.Merge(ctx, inputs)
+	meter := j.engine.Machine.NewMeter()
+	defer meter.Finish()
+	result, err := o.Merge(ctx, inputs, memory{meter})
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
@@ -47,6 +48,6 @@ func (o aggregateOperation) reply(ctx context.Context, j *job, parts []*part) (R
 			result.Write(w)
 			return nil
 		}
-		return j.cursors.open(aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision}, result, o.Cursor, w)
+		return j.engine.cursors.open(aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision}, result, o.Cursor, w)
 	}, nil
 }

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/raftkv/raftkv/fsm"
@@ -44,17 +45,23 @@ func newBuild(x *indexer) *build {
 func (b *build) read(v *fsm.View, keys *keySet) []change {
 	changes, bytes := make([]change, 0, min(len(keys.keys), strideKeys)), 0
 	view := openKeys(v)
+	b.extractor.maxBytes = maxDocumentBytes(b.owner.e.room())
 	for key := range keys.drain {
 		c, size := b.extractor.extract(view, key)
 		changes, bytes = append(changes, c), bytes+size
-		if len(changes) == strideKeys || bytes >= strideBytes {
+		if len(changes) == strideKeys || errors.Is(c.err, index.ErrTooLarge) || bytes >= strideBytes {
 			break
 		}
 	}
 	return changes
 }
 
-func (b *build) apply(changes []change) {
+// maxDocumentBytes returns the memory that one document may take while it is indexed, given the room for all indexes.
+// Smaller documents matter only in sum, which the indexer checks after each stride.
+func maxDocumentBytes(room int64) int64 { return max(room/2, 1<<20) }
+
+// apply updates the index. It reports false if a document does not fit in memory, which leaves the index incomplete.
+func (b *build) apply(changes []change) (fits bool) {
 	for i := range changes {
 		c := &changes[i]
 		if c.covered && c.err == nil {
@@ -63,11 +70,15 @@ func (b *build) apply(changes []change) {
 				c.err = b.index.Put(c.key, e)
 			}
 		}
+		if errors.Is(c.err, index.ErrTooLarge) {
+			return false
+		}
 		if !c.covered || c.err != nil {
 			b.index.Delete(c.key)
 		}
 		b.recordOutcome(c.key, c.err)
 	}
+	return true
 }
 
 func (b *build) recordOutcome(key string, err error) {

@@ -45,8 +45,9 @@ type cursors struct {
 	groups  api.Groups  // may be nil
 }
 
-func newCursors(cfg Config) *cursors {
+func newCursors(cfg Config, room func() int64) *cursors {
 	c := &cursors{node: cfg.Node, machine: cfg.Machine, queries: cfg.Queries, groups: cfg.Groups}
+	c.table.Limit = func() int64 { return room() / 4 } // cursors outlive their requests, so they leave most of the room to writes
 	if c.queries != nil {
 		topicCursor.Handle(c.queries, func(_ context.Context, r cursorRequest) ([]byte, error) { return c.relay(r), nil })
 	}
@@ -96,10 +97,23 @@ func (c *cursors) qualify(node string) string { return c.machine.ClusterID() + "
 
 func (c *cursors) open(owner aggregate.Owner, result *aggregate.Result, o *aggregate.CursorOptions, w *resp.Writer) error {
 	page, err := c.table.Open(c.qualify(c.node), owner, result, o)
-	if err == nil {
-		page.Write(w)
+	if err != nil {
+		return err
 	}
-	return err
+	c.write(page, owner, w)
+	return nil
+}
+
+// write writes a page. If there is no memory for it, it writes an error and deletes the cursor, which has passed the rows.
+func (c *cursors) write(page *aggregate.Page, owner aggregate.Owner, w *resp.Writer) {
+	err := writeGuarded(c.machine, w, func(w *resp.Writer) error {
+		page.Write(w)
+		return nil
+	})
+	if err != nil {
+		c.table.Delete(page.Next, owner)
+		w.Error(resp.Error(err.Error()))
+	}
 }
 
 // use writes the reply to r, and reports whether this node has the cursor.
@@ -113,7 +127,7 @@ func (c *cursors) use(r cursorRequest, w *resp.Writer) bool {
 	}
 	page := c.table.Read(r.ID, r.Owner, r.Count)
 	if page != nil {
-		page.Write(w)
+		c.write(page, r.Owner, w)
 	}
 	return page != nil
 }

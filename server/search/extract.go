@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm"
@@ -92,10 +93,12 @@ func (r *reader) appendVector(dst []byte, f *schema.Field, array document.Value)
 type extractor struct {
 	reader
 	filter *filter.Filter
+	// maxBytes limits the memory of one document. Fields may share a value, so even its copies can exceed that.
+	maxBytes int64
 }
 
 func newExtractor(def *schema.Definition) *extractor {
-	return &extractor{reader: reader{def: def}, filter: filter.New(def)}
+	return &extractor{reader: reader{def: def}, filter: filter.New(def), maxBytes: math.MaxInt64}
 }
 
 // extract returns the state of a key, and about how many bytes it has copied.
@@ -105,9 +108,9 @@ func (x *extractor) extract(v *keyspace.View, key string) (c change, size int) {
 	if !ok || !x.filter.Accepts(v, e) {
 		return c, 0
 	}
-	c.covered, c.doc = true, index.Document{Version: e.Version(), Values: make([]index.Value, len(x.def.Fields))}
+	c.covered, c.doc = true, index.Document{Version: e.Version(), Values: make([]index.Value, len(x.def.Fields)), MaxBytes: x.maxBytes}
 	if x.def.On == schema.Hash {
-		x.fromHash(&c.doc, x.hash(v, key))
+		c.err = x.fromHash(&c.doc, x.hash(v, key))
 	} else if root, ok := x.root(v, key); ok {
 		c.err = x.fromJSON(&c.doc, root)
 	}
@@ -118,19 +121,24 @@ func (x *extractor) extract(v *keyspace.View, key string) (c change, size int) {
 func documentSize(d *index.Document) (size int) {
 	const textWeight = 16
 	for i := range d.Values {
-		v := &d.Values[i]
-		size += 8 * textWeight * len(v.Numbers)
-		for _, s := range v.Strings {
-			size += textWeight * len(s)
-		}
-		for _, blob := range v.Vectors {
-			size += len(blob)
-		}
+		size += valueSize(&d.Values[i], textWeight)
 	}
 	return size
 }
 
-func (x *extractor) fromHash(d *index.Document, h hash.View) {
+// valueSize returns the bytes of v, with all but its vectors multiplied by weight.
+func valueSize(v *index.Value, weight int) int {
+	size := 8 * weight * len(v.Numbers)
+	for _, s := range v.Strings {
+		size += weight * len(s)
+	}
+	for _, blob := range v.Vectors {
+		size += len(blob)
+	}
+	return size
+}
+
+func (x *extractor) fromHash(d *index.Document, h hash.View) error {
 	text := func(name string) string {
 		if name == "" {
 			return ""
@@ -141,7 +149,10 @@ func (x *extractor) fromHash(d *index.Document, h hash.View) {
 	d.Language, d.Score = text(x.def.LanguageField), text(x.def.ScoreField)
 	for i := range x.def.Fields {
 		field := &x.def.Fields[i]
-		switch f, ok := h.Get([]byte(field.Identifier)); {
+		f, ok := h.Get([]byte(field.Identifier))
+		switch d.MaxBytes -= int64(len(f.Value)); {
+		case d.MaxBytes <= 0:
+			return index.ErrTooLarge
 		case !ok:
 		case field.Type == schema.Vector:
 			d.Values[i] = index.Value{Present: true, Vectors: [][]byte{bytes.Clone(f.Value)}}
@@ -149,6 +160,7 @@ func (x *extractor) fromHash(d *index.Document, h hash.View) {
 			d.Values[i] = index.Value{Present: true, Strings: []string{string(f.Value)}}
 		}
 	}
+	return nil
 }
 
 func (x *extractor) fromJSON(d *index.Document, root document.Value) error {
@@ -170,6 +182,10 @@ func (x *extractor) fromJSON(d *index.Document, root document.Value) error {
 		}
 		if !fits {
 			return fmt.Errorf("field %q: the JSON value does not fit the type %v", f.Name, f.Type)
+		}
+		const stringHeader = 16
+		if d.MaxBytes -= int64(valueSize(v, 1) + stringHeader*len(v.Strings)); d.MaxBytes <= 0 {
+			return index.ErrTooLarge
 		}
 	}
 	return nil

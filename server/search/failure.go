@@ -75,7 +75,7 @@ func (x *indexer) awaitRetry(ctx context.Context) {
 	x.discard()
 	x.gate.unlock()
 	needs, end := x.failure.Load().needs, time.Now().Add(retryDelay)
-	for ctx.Err() == nil && time.Now().Before(end) && (needs == 0 || x.e.MemoryLimit()-x.e.bytes.Load() < needs) {
+	for ctx.Err() == nil && time.Now().Before(end) && (needs == 0 || x.e.room() < needs) {
 		sleep.For(ctx, memoryPoll)
 	}
 	if ctx.Err() == nil {

@@ -167,7 +167,7 @@ func (e *Engine) tryGroups(ctx context.Context, c Call, now int64) (Reply, error
 		return nil, err
 	}
 	if j.partial = true; !j.op.needsIndex() {
-		return j.op.reply(ctx, j, nil)
+		return j.reply(ctx, nil)
 	}
 	s := scope{Partial: true}
 	if j.op.needsStatistics() {
@@ -184,7 +184,7 @@ func (e *Engine) tryGroups(ctx context.Context, c Call, now int64) (Reply, error
 	if err != nil {
 		return nil, err
 	}
-	return j.op.reply(ctx, j, parts)
+	return j.reply(ctx, parts)
 }
 
 // gather returns the parts of all groups, in the order of their names. This node answers for its own group.

@@ -136,7 +136,10 @@ func (x *indexer) apply(b *build, changes []change) {
 	if len(changes) > 0 {
 		x.view = nil
 	}
-	b.apply(changes)
+	if !b.apply(changes) {
+		x.fail("a document does not fit in memory", b.bytes()+4*b.extractor.maxBytes)
+		return
+	}
 	x.indexed.Add(int64(len(changes)))
 	x.documents.Store(int64(b.index.Len()))
 	x.documentFailures.Store(int64(len(b.rejected)))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/search/aggregate"
 	"github.com/raftkv/raftkv/server/search/index"
 )
 
@@ -31,7 +32,8 @@ func (infoOperation) reply(_ context.Context, j *job, parts []*part) (Reply, err
 		sum.add(p.Info)
 	}
 	return func(w *resp.Writer) error {
-		sum.write(w, j.indexer.def)
+		owner := aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision}
+		sum.write(w, j.indexer.def, j.engine.cursors.table.Stats(owner))
 		return nil
 	}, nil
 }
@@ -45,7 +47,7 @@ func (n *info) add(o *info) {
 
 // write keeps the order of RediSearch 2.4 up to stopwords_list, because node-redis 4 reads the reply by position. Figures
 // of structures that do not exist here are zero or empty, and those that Redis added later are omitted.
-func (n *info) write(w *resp.Writer, def *schema.Definition) {
+func (n *info) write(w *resp.Writer, def *schema.Definition, cursors aggregate.CursorStats) {
 	const mb = 1 << 20
 	type pair struct {
 		name  string
@@ -63,7 +65,7 @@ func (n *info) write(w *resp.Writer, def *schema.Definition) {
 		number("bytes_per_record_avg", float64(n.InvertedBytes)/float64(max(n.Records, 1))),
 		number("offsets_per_term_avg", 0), number("offset_bits_per_record_avg", 0),
 		count("hash_indexing_failures", n.Rejected), count("indexing", 0), number("percent_indexed", 1),
-		{"gc_stats", empty}, {"cursor_stats", empty},
+		{"gc_stats", empty}, {"cursor_stats", func() { cursors.Write(w) }},
 	}
 	if def.CustomStopWords {
 		pairs = append(pairs, pair{"stopwords_list", func() { def.WriteStopWords(w) }})

@@ -131,8 +131,9 @@ func parseTagValues(def *schema.Definition, name string) (operation, error) {
 }
 
 func (o tagsOperation) run(_ context.Context, t *target, p *part) error {
+	const headerBytes = 16 // the index holds the text
 	p.Tags = t.index.TagValues(o.field)
-	return nil
+	return t.source.Reserve(2 * headerBytes * len(p.Tags))
 }
 
 func (tagsOperation) reply(_ context.Context, _ *job, parts []*part) (Reply, error) {

@@ -50,7 +50,7 @@ type job struct {
 	table   *table // in which its index was found
 	indexer *indexer
 	op      operation
-	cursors *cursors
+	engine  *Engine
 	partial bool // the parts come from several groups
 }
 
@@ -74,7 +74,7 @@ func (e *Engine) Read(ctx context.Context, c Call, now int64) (Reply, error) {
 		case err != nil:
 			return nil, err
 		case e.Groups == nil || !e.Machine.Shards().Sharded(): // else the view may lack slots
-			return j.op.reply(ctx, j, []*part{p})
+			return j.reply(ctx, []*part{p})
 		}
 	}
 }
@@ -126,6 +126,8 @@ func (e *Engine) tryTransaction(ctx context.Context, txn Transaction, now int64,
 		return nil, err
 	}
 	defer l.release()
+	ctx, stop := yieldToApply(ctx, l.View)
+	defer stop()
 	if l.System.Shards().Sharded() {
 		return nil, ErrShardedTransaction
 	}
@@ -142,6 +144,9 @@ func (e *Engine) tryTransaction(ctx context.Context, txn Transaction, now int64,
 
 // answer runs one job of a transaction.
 func (e *Engine) answer(ctx context.Context, l *lease, j *job) Reply {
+	if ctx.Err() != nil { // a short job would not notice
+		return failedReply(context.Cause(ctx))
+	}
 	var p *part
 	var err error
 	if j.op.needsIndex() {
@@ -149,11 +154,20 @@ func (e *Engine) answer(ctx context.Context, l *lease, j *job) Reply {
 			return failedReply(err)
 		}
 	}
-	reply, err := j.op.reply(ctx, j, []*part{p})
+	reply, err := j.reply(ctx, []*part{p})
 	if err != nil {
 		return failedReply(err)
 	}
 	return reply
+}
+
+// reply combines the parts of a job.
+func (j *job) reply(ctx context.Context, parts []*part) (Reply, error) {
+	reply, err := j.op.reply(ctx, j, parts)
+	if err != nil {
+		return nil, err
+	}
+	return func(w *resp.Writer) error { return writeGuarded(j.engine.Machine, w, reply) }, nil
 }
 
 func failedReply(err error) Reply { return func(*resp.Writer) error { return err } }
@@ -167,7 +181,7 @@ func (e *Engine) parse(t *table, c Call) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
-	j := &job{Call: c, table: t, indexer: t.byName[def.Name], cursors: e.cursors}
+	j := &job{Call: c, table: t, indexer: t.byName[def.Name], engine: e}
 	j.op, err = parseOperation(c.Args, def, e.Machine.SearchSettings())
 	return j, err
 }
@@ -211,6 +225,8 @@ func (e *Engine) runAlone(ctx context.Context, j *job, now int64, s scope) (*par
 		return nil, err
 	}
 	defer l.release()
+	ctx, stop := yieldToApply(ctx, l.View)
+	defer stop()
 	start := time.Now()
 	p, err := e.run(ctx, l, j, s)
 	j.indexer.slow.Store(time.Since(start) >= slowQuery)
@@ -225,8 +241,8 @@ func (e *Engine) run(ctx context.Context, l *lease, j *job, s scope) (p *part, e
 		defer cancel()
 	}
 	b := l.buildOf(j.indexer)
-	t := &target{build: b, scope: s, source: &source{reader: reader{def: b.def}, view: openKeys(l.View), memory: l.NewMeter()}}
-	defer t.source.memory.Finish()
+	t := &target{build: b, scope: s, source: &source{reader: reader{def: b.def}, view: openKeys(l.View), memory: memory{e.Machine.NewMeter()}}}
+	defer t.source.meter.Finish()
 	defer func() {
 		if v := recover(); v != nil { // a query changes nothing, so the index stays usable
 			e.Log.Error("a search query panicked", "index", b.def.Name, "panic", fmt.Sprint(v), "stack", string(debug.Stack()))

@@ -84,7 +84,7 @@ func New(cfg Config) *Engine {
 		e.Go(e.pruneFiles)
 	}
 	e.serveGroups()
-	e.cursors = newCursors(cfg)
+	e.cursors = newCursors(cfg, e.room)
 	cfg.Machine.OnShards(func(_, _ *shard.State) {
 		for _, x := range e.table.Load().byName {
 			notify(x.wake)
@@ -213,6 +213,9 @@ func (e *Engine) pruneFiles() {
 
 // Bytes returns the memory that all indexes take.
 func (e *Engine) Bytes() int64 { return e.bytes.Load() }
+
+// room returns the memory that the data and the indexes leave.
+func (e *Engine) room() int64 { return e.MemoryLimit() - e.Bytes() }
 
 // Totals sums up the indexes of this node. Its figures may lag behind the keyspace.
 type Totals struct {

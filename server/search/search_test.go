@@ -149,6 +149,32 @@ func TestIndexingYieldsToApply(t *testing.T) {
 	}
 }
 
+func TestLongQueryYieldsToApply(t *testing.T) {
+	r := newRig(t)
+	r.line("FT.CREATE idx SCHEMA n NUMERIC")
+	for i := range 200 {
+		r.do("HSET", strconv.Itoa(i), "n", "1", "text", strings.Repeat("é", 5000))
+	}
+	r.count("idx", "*")
+	same := fsm.New()
+	if err := same.Restore(bytes.NewReader(r.snapshot())); err != nil {
+		t.Fatal(err)
+	}
+	query := strings.Fields("FT.AGGREGATE idx * TIMEOUT 0 LOAD 1 text" + strings.Repeat(" FILTER strlen(upper(@text))>0", 250))
+	done, x := make(chan error, 1), r.current().byName["idx"]
+	go func() {
+		_, err := r.try(query...)
+		done <- err
+	}()
+	r.await("the query", func(Totals) bool { return !x.gate.idle() || len(done) > 0 })
+	if err := r.m.Reload(func() (*fsm.Machine, error) { return same, nil }); err != nil { // waits for all views
+		t.Fatal(err)
+	}
+	if err := <-done; err != errStallsApply {
+		t.Errorf("got %v, want %v", err, errStallsApply)
+	}
+}
+
 func TestPanicFailsOnlyItsIndex(t *testing.T) {
 	r := newRig(t)
 	r.line("FT.CREATE bad SCHEMA n NUMERIC")
@@ -221,6 +247,25 @@ func TestAdmit(t *testing.T) {
 	r.line("FT.DROPINDEX idx")
 	if err := r.Admit(context.Background(), argsOf(strings.Fields("FT.CREATE idx"+fields)), func(*schema.Definition) bool { return true }); err != nil {
 		t.Errorf("right after the drop: %v", err)
+	}
+}
+
+func TestCursorsAreCountedAndLimited(t *testing.T) {
+	var limit atomic.Int64
+	limit.Store(1 << 30)
+	r := newRig(t, func(c *Config) { c.MemoryLimit, c.Capacity = limit.Load, limit.Load })
+	r.fill(0, 100)
+	for _, name := range []string{"idx", "other"} {
+		r.line("FT.CREATE " + name + " SCHEMA n NUMERIC")
+		r.query("FT.AGGREGATE", name, "*", "WITHCURSOR", "COUNT", "1")
+	}
+	stats := r.info("idx", "cursor_stats").Elems
+	if len(stats) != 8 || stats[3].Int != 2 || stats[7].Int != 1 {
+		t.Errorf("got %v, want 2 cursors, 1 of them on the index", stats)
+	}
+	limit.Store(r.Bytes() + 1000)
+	if _, err := r.try("FT.AGGREGATE", "idx", "*", "WITHCURSOR", "COUNT", "1"); !strings.HasPrefix(fmt.Sprint(err), "OOM") {
+		t.Errorf("without room: got %v, want OOM", err)
 	}
 }
 

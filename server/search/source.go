@@ -14,8 +14,8 @@ import (
 type source struct {
 	reader
 	view   *keyspace.View
-	memory *workmem.Meter // is charged for all that is loaded; may be nil
-	blob   []byte         // the last result of Vector
+	memory        // is charged for all that is loaded
+	blob   []byte // the last result of Vector
 }
 
 // Vector implements index.VectorSource.
@@ -113,8 +113,5 @@ func (s *source) allText(root document.Value, path string) (text string, ok bool
 // reserve accounts for a loaded value and its copies in the reply.
 func (s *source) reserve(size int) error {
 	const perValue = 32
-	if !s.memory.Reserve(workmem.ReplyCopies * (size + perValue)) {
-		return resp.ErrWorkingMemory
-	}
-	return nil
+	return s.Reserve(workmem.ReplyCopies * (size + perValue))
 }

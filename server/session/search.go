@@ -85,13 +85,15 @@ func (s *Session) readWithSearches(t *pipeline.Transaction, p *api.Content, now 
 
 // admitIndex refuses a data command that defines an index for which there is no memory.
 func (s *Session) admitIndex(decl *spec.Command) error {
-	if decl.Name != "FT.CREATE" && decl.Name != "FT.ALTER" || decl.Prefix != nil || s.Trusted() {
+	if decl.Name != "FT.CREATE" && decl.Name != "FT.ALTER" || s.Trusted() {
 		return nil
 	}
 	if s.txn == nil {
 		s.batch.Flush() // the pipeline may have written the documents
 	}
-	return s.Search.Admit(s.ctx, s.args, func(def *schema.Definition) bool {
-		return s.Account().Permissions().AllowsPrefixes(decl, s.args, def.Prefixes, permission.Reading)
+	bare, skip := decl.Bare()
+	args := s.args[skip:]
+	return s.Search.Admit(s.ctx, args, func(def *schema.Definition) bool {
+		return s.Account().Permissions().AllowsPrefixes(bare, args, def.Prefixes, permission.Reading)
 	})
 }

@@ -51,6 +51,10 @@ func TestEveryCommand(t *testing.T) {
 			t.Run(fmt.Sprintf("%s/%d%%", s.name, percent), func(t *testing.T) {
 				node := proc.StartClusterOf(t, limitedNode(t, "node1", limit, "--enable-debug-command", "yes")).Leader()
 				node.MustDo("FUNCTION", "LOAD", keysLibrary)
+				if s.name == "search" {
+					node.MustDo("FT.CREATE", "docs", "PREFIX", 1, "doc:", "SCHEMA", "n", "NUMERIC", "tag", "TAG")
+					node.MustDo("FT.CONFIG", "SET", "TIMEOUT", 0)
+				}
 				r := &commandRun{t: t, node: node, section: s, limit: limit, target: limit * percent / 100}
 				r.session = fmt.Sprint(node.MustDo("RAFT.SESSION", "EX", 3600))
 				r.run()

@@ -89,6 +89,7 @@ func (r *Request) NeedsStatistics() bool {
 // An execution holds the state and enforces the limits of one phase. Its first error ends the phase.
 type execution struct {
 	ctx        context.Context
+	memory     ftsearch.Memory
 	err        error
 	bytes      int
 	work       int // since ctx was last checked
@@ -114,6 +115,8 @@ func (x *execution) spend(work int) bool {
 func (x *execution) hold(bytes int) {
 	if x.bytes += bytes; x.bytes > maxBytes {
 		x.fail(errTooLarge)
+	} else if bytes > 0 {
+		x.fail(x.memory.Reserve(bytes))
 	}
 }
 
@@ -139,6 +142,7 @@ func (c *computation) run(x *execution, row *Row) bool {
 	v, err := x.evaluator.Eval(c.expr, x.properties)
 	if x.fail(err); c.target >= 0 {
 		row.Values[c.target] = v
+		x.fail(x.memory.Reserve(v.Size())) // a row may grow large before it is held
 	}
 	return x.spend(x.evaluator.Work) && (c.target >= 0 || v.True())
 }

@@ -39,6 +39,8 @@ type shard struct {
 
 func (s shard) Vector(key string, _, _ int) []byte { return []byte(s.hashes[key]["v"]) }
 
+func (shard) Reserve(int) error { return nil }
+
 func (s shard) Load(key, identifier string, _ bool) (string, bool, error) {
 	value, ok := s.hashes[key][identifier]
 	return value, ok, nil
@@ -101,7 +103,7 @@ func execute(ctx context.Context, shards []shard, line string) (*Request, *Resul
 		}
 		parts = append(parts, part)
 	}
-	result, err := r.Merge(ctx, parts)
+	result, err := r.Merge(ctx, parts, shard{})
 	return r, result, err
 }
 
@@ -228,7 +230,7 @@ func TestTimeoutIsAnError(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	part, _ := r.Run(ctx, s.Index, s, nil)
 	cancel()
-	if result, err := r.Merge(ctx, []*Part{part}); !errors.Is(err, context.Canceled) {
+	if result, err := r.Merge(ctx, []*Part{part}, s); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, %v", result, err)
 	}
 }
@@ -239,7 +241,7 @@ func TestCursors(t *testing.T) {
 		var table Cursors
 		owner := Owner{"u", 7}
 		first, _ := table.Open("n1", owner, result, r.Cursor)
-		id := first.next
+		id := first.Next
 		if !id.MayBeAt("n1") || id.MayBeAt("n2") || id >= 1<<53 || table.Read(id, Owner{"other", 7}, 0) != nil || table.Delete(id, Owner{"u", 8}) {
 			t.Errorf("cursor %d does not belong to its node and its owner alone", id)
 		}

@@ -72,6 +72,9 @@ type Owner struct {
 // Cursors holds the unread rows of a node's cursors, so a cursor shows the data as of its FT.AGGREGATE. It is safe for
 // concurrent use, and the zero value is empty.
 type Cursors struct {
+	// Limit, if set, returns the bytes that all cursors may hold now, if that is less than the fixed limit.
+	Limit func() int64
+
 	mu    sync.Mutex
 	byID  map[CursorID]*cursor
 	bytes int
@@ -87,14 +90,14 @@ type cursor struct {
 // A Page is one reply of a cursor.
 type Page struct {
 	Result
-	next CursorID // 0 after the last row
+	Next CursorID // 0 after the last row
 }
 
 // Write writes the reply.
 func (p *Page) Write(w *resp.Writer) {
 	w.Array(2)
 	p.Result.Write(w)
-	w.Int(int64(p.next))
+	w.Int(int64(p.Next))
 }
 
 // Open returns the first rows of a result, and keeps any others in a new cursor.
@@ -107,7 +110,7 @@ func (t *Cursors) Open(node string, owner Owner, r *Result, o *CursorOptions) (*
 	switch {
 	case len(t.byID) == maxAllCursors || t.count(owner) == maxCursors:
 		return nil, errTooManyCursors
-	case t.bytes+r.bytes > maxCursorBytes:
+	case t.bytes+r.bytes > maxCursorBytes, t.Limit != nil && int64(t.bytes+r.bytes) > t.Limit():
 		return nil, errCursorsFull
 	case t.byID == nil:
 		t.byID = make(map[CursorID]*cursor)
@@ -147,6 +150,35 @@ func (t *Cursors) Delete(id CursorID, owner Owner) bool {
 	return true
 }
 
+// CursorStats counts one user's cursors. Those of other users would reveal their activity.
+type CursorStats struct{ all, onIndex int }
+
+// Stats returns the cursor_stats of FT.INFO for owner.
+func (t *Cursors) Stats(owner Owner) CursorStats {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := CursorStats{onIndex: t.count(owner)}
+	for _, c := range t.byID {
+		if c.owner.User == owner.User {
+			s.all++
+		}
+	}
+	return s
+}
+
+// Write writes s as Redis does. A cursor holds finished rows, so it is always idle.
+func (s CursorStats) Write(w *resp.Writer) {
+	w.Map(4)
+	w.Simple("global_idle")
+	w.Int(int64(s.all))
+	w.Simple("global_total")
+	w.Int(int64(s.all))
+	w.Simple("index_capacity")
+	w.Int(maxCursors)
+	w.Simple("index_total")
+	w.Int(int64(s.onIndex))
+}
+
 func (t *Cursors) count(owner Owner) (n int) {
 	for _, c := range t.byID {
 		if c.owner == owner {
@@ -161,7 +193,7 @@ func (t *Cursors) next(id CursorID, c *cursor, count int) *Page {
 	page, n := &Page{c.Result, id}, min(c.count, len(c.rows))
 	if page.rows, c.rows = c.rows[:n], c.rows[n:]; len(c.rows) == 0 {
 		t.remove(id, c)
-		page.next = 0
+		page.Next = 0
 	}
 	return page
 }

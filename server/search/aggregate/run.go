@@ -44,7 +44,7 @@ func (r *Request) Run(ctx context.Context, ix *index.Index, src ftsearch.Source,
 	if err != nil || matches.Len() == 0 {
 		return new(Part), err
 	}
-	c := collector{x: &execution{ctx: ctx}, Part: &Part{Divisor: matches.Divisor}}
+	c := collector{x: &execution{ctx: ctx, memory: src}, Part: &Part{Divisor: matches.Divisor}}
 	c.streamed, c.step = r.split()
 	if c.group != nil {
 		c.grouper = newGrouper(c.x, c.group)
@@ -118,8 +118,8 @@ func (c *collector) add(row *Row) {
 }
 
 // Merge runs the second phase on the parts of disjoint sets of documents, which it consumes.
-func (r *Request) Merge(ctx context.Context, parts []*Part) (*Result, error) {
-	x, result := &execution{ctx: ctx}, &Result{layout: r.last}
+func (r *Request) Merge(ctx context.Context, parts []*Part, memory ftsearch.Memory) (*Result, error) {
+	x, result := &execution{ctx: ctx, memory: memory}, &Result{layout: r.last}
 	streamed, collecting := r.split()
 	rest := r.steps[len(streamed):]
 	if collecting.group != nil {

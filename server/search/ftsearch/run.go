@@ -16,12 +16,19 @@ const maxResultBytes = 1 << 30
 
 const errTooLarge resp.Error = "The result exceeds 1 GiB: ask for fewer rows with LIMIT, or fewer fields with RETURN"
 
+// Memory is the free memory of the node.
+type Memory interface {
+	// Reserve accounts for bytes that a query keeps, and returns an error if they do not fit.
+	Reserve(bytes int) error
+}
+
 // A Source reads the documents that the index holds. The caller may keep the strings that it returns.
 //
 // If multi is set, a JSON value is the text of the array of all matches. Otherwise it is the first
 // match, without quotes if it is a string.
 type Source interface {
 	index.VectorSource
+	Memory
 	// All returns the fields of a hash, or a JSON document as the field "$".
 	All(key string, multi bool) ([]Field, error)
 	// Load returns one hash field, or the value at a JSON path.
@@ -40,6 +47,9 @@ type candidate struct {
 	Row
 	hit index.Hit
 }
+
+// candidateBytes is about the memory of a candidate and of its row in the Result.
+const candidateBytes = 320
 
 // Run executes r on an index that holds all documents. The caller must keep the index and the source
 // from changing. If ctx ends, Run returns its error.
@@ -92,6 +102,9 @@ func (s *search) find(ctx context.Context, ix *index.Index, stats *index.Statist
 		}
 		if s.sort != nil {
 			c.SortKey, err = s.sortKey(hit)
+		}
+		if err == nil && best.Len() < keep {
+			err = s.src.Reserve(candidateBytes)
 		}
 		if best.offer(&c); best.sortKeyBytes > maxResultBytes {
 			return errTooLarge

@@ -160,3 +160,5 @@ func keysOf(result *Result) []string {
 	}
 	return keys
 }
+
+func (*store) Reserve(int) error { return nil }

@@ -1,6 +1,8 @@
 package index
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -23,7 +25,19 @@ type Document struct {
 	// replace values that are empty or invalid.
 	Language, Score string
 	Values          []Value // parallel to the definition's Fields
+	// MaxBytes limits the memory that analyzing and adding the document may take. 0 means no limit.
+	MaxBytes int64
 }
+
+// ErrTooLarge reports that a document needs more than its MaxBytes.
+var ErrTooLarge = errors.New("a document does not fit in memory")
+
+// The peak memory of a document's parts in the analyzer, whose slices and map grow in steps, and in the index.
+const (
+	termPeak       = 240 + termSize + postingsSize
+	occurrencePeak = 32
+	numberPeak     = 48 + numberSize
+)
 
 // A Value is the content of one field. Only JSON yields more than one element.
 type Value struct {
@@ -61,6 +75,7 @@ type analyzer struct {
 	counts   []termCount // parallel to terms
 	position int
 	length   float64
+	room     int64 // what remains of MaxBytes; negative once it is exceeded
 }
 
 type termCount struct {
@@ -75,13 +90,16 @@ func (ix *Index) Analyze(d Document) (*Entry, error) {
 	if score, ok := query.ParseNumber(d.Score); ok {
 		e.doc.score = float32(score)
 	}
-	a := analyzer{Entry: e, ix: ix, stemmer: text.StemmerFor(d.Language), known: make(map[termKey]uint32)}
+	a := analyzer{Entry: e, ix: ix, stemmer: text.StemmerFor(d.Language), known: make(map[termKey]uint32), room: cmp.Or(d.MaxBytes, math.MaxInt64)}
 	if a.stemmer == nil {
 		a.stemmer = ix.stemmer
 	}
 	for i := range d.Values {
 		if err := a.addValue(i, &d.Values[i]); err != nil {
 			return nil, err
+		}
+		if a.room < 0 {
+			return nil, ErrTooLarge
 		}
 	}
 	maxFreq := 0.0
@@ -100,6 +118,11 @@ func (a *analyzer) addValue(i int, v *Value) error {
 			a.missing = append(a.missing, i)
 		}
 		return nil
+	}
+	if f.Type == schema.Numeric || f.Type == schema.Geo {
+		if a.room -= int64(numberPeak * (len(v.Numbers) + 2*len(v.Strings))); a.room < 0 {
+			return ErrTooLarge
+		}
 	}
 	if f.Sortable && f.Type != schema.Numeric && len(v.Strings) > 0 {
 		key := v.Strings[0]
@@ -133,7 +156,7 @@ func (a *analyzer) addTexts(f *field, values []string) error {
 			a.addWord(f, "")
 		}
 		for word := range text.Words(s) {
-			if a.position > maxPosition {
+			if a.position > maxPosition || a.room < 0 {
 				break
 			}
 			if !text.StopWords(a.ix.def.StopWords).Contains(word.Term) {
@@ -172,11 +195,15 @@ func (a *analyzer) addWord(f *field, word string) {
 func (a *analyzer) occur(term uint32, nthText int, weight float64) {
 	a.doc.occurrences = append(a.doc.occurrences, newOccurrence(term, nthText, a.position))
 	a.counts[term].freq += weight
+	a.room -= occurrencePeak
 }
 
 func (a *analyzer) addTags(f *field, values []string) {
 	for _, s := range values {
 		for tag := range text.Tags(s, f.Separator) {
+			if a.room < 0 {
+				return
+			}
 			if tag == "" && !f.IndexEmpty {
 				continue
 			}
@@ -197,6 +224,7 @@ func (a *analyzer) term(d *dictionary, s string) uint32 {
 	if !ok {
 		n = uint32(len(a.terms))
 		a.known[key] = n
+		a.room -= int64(termPeak + 2*len(s))
 		a.terms, a.counts = append(a.terms, key), append(a.counts, termCount{})
 	}
 	return n

@@ -1,0 +1,54 @@
+//go:build integration
+
+package memory
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+)
+
+// copiesOfField returns a schema that indexes the field t many times.
+func copiesOfField(n int) []any {
+	schema := []any{"SCHEMA"}
+	for i := range n {
+		schema = append(schema, "t", "AS", fmt.Sprint("t", i), "TAG")
+	}
+	return schema
+}
+
+func TestIndexThatCannotFitIsRefused(t *testing.T) {
+	node := proc.StartClusterOf(t, limitedNode(t, "node1", 160*mib)).Leader()
+	node.MustDo("EVAL", "for i = 1, 10000 do redis.call('HSET', i, 't', i .. ARGV[1]) end return 1", 0, strings.Repeat("x", 60))
+	create := append([]any{"FT.CREATE", "i"}, copiesOfField(200)...)
+	for _, prefix := range [][]any{nil, {"RAFT.FENCE"}, {"RAFT.ONCE", node.MustDo("RAFT.SESSION"), 1}} {
+		if _, err := node.Do(append(prefix, create...)...); !strings.HasPrefix(fmt.Sprint(err), "OOM the index would need") {
+			t.Fatalf("with the prefix %v: got %v, want OOM", prefix, err)
+		}
+	}
+}
+
+// One document can take far more memory in an index than in the keyspace.
+func TestLargeDocumentFailsOnlyItsIndex(t *testing.T) {
+	var words strings.Builder
+	for i := int64(0); words.Len() < 4*mib; i++ {
+		words.WriteString(strconv.FormatInt(i, 36) + ",")
+	}
+	const limit = 160 * mib
+	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
+	for name, schema := range map[string][]any{"text": {"SCHEMA", "t", "TEXT"}, "tags": {"SCHEMA", "t", "TAG"}, "copies": copiesOfField(200)} {
+		node.MustDo(append([]any{"FT.CREATE", name, "PREFIX", 1, name}, schema...)...)
+		node.MustDo("HSET", name, "t", words.String())
+		if _, err := node.Do("FT.SEARCH", name, "*"); !strings.Contains(fmt.Sprint(err), "does not fit in memory") {
+			t.Fatalf("%s: got %v, want a failed index", name, err)
+		}
+		node.MustDo("FT.DROPINDEX", name)
+		if _, err := node.Do(append([]any{"FT.CREATE", name, "PREFIX", 1, name}, schema...)...); !strings.HasPrefix(fmt.Sprint(err), "OOM") {
+			t.Fatalf("%s: got %v for a new index, want OOM", name, err)
+		}
+		node.MustDo("DEL", name)
+	}
+}
