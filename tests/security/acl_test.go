@@ -130,6 +130,7 @@ func TestRestrictedUser(t *testing.T) {
 	w.everyKey(t)
 	w.readWriteKeys(t)
 	w.otherKeys(t)
+	w.indexes(t)
 	w.aroundTheKeys(t)
 	w.restrictedHTTP(t)
 	w.concurrentACLChanges(t)

@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/searchmodel"
 )
 
 // searchAt runs a query until it is not refused for the moment, and returns the reply in RESP2's shape.
@@ -36,6 +37,39 @@ func resp2Client(t *testing.T, n *proc.Node) *redis.Client {
 	return c
 }
 
+// randomQueries creates an index with fields of every type. The function that it returns replaces a document, and then
+// compares a random query with a scan.
+func randomQueries(t *testing.T, s *proc.Sharded, rng *rand.Rand) (check func(*redis.Client)) {
+	const keys = 60
+	writer, docs := s.Client(), map[string]searchmodel.Document{}
+	write := func(i int) {
+		key := fmt.Sprint("random:", i)
+		docs[key] = searchmodel.NewDocument(rng, true)
+		proc.Must(t, writer.JSONSet(ctx, key, "$", docs[key].JSON()).Err())
+	}
+	s.Home.Leader().MustDo(anys(searchmodel.Create("random", "random:", true))...)
+	for i := range keys {
+		write(i)
+	}
+	return func(reader *redis.Client) {
+		write(rng.IntN(keys))
+		q := searchmodel.NewQuery(rng)
+		reply := searchAt(t, reader, append([]any{"FT.SEARCH", "random"}, anys(q.Args)...)...)
+		var found []string
+		for _, key := range reply[1:] {
+			found = append(found, key.(string))
+		}
+		proc.Must(t, q.Check(docs, int(reply[0].(int64)), found))
+	}
+}
+
+func anys(words []string) (args []any) {
+	for _, word := range words {
+		args = append(args, word)
+	}
+	return args
+}
+
 // Every write is followed by a search at a random node, while slots move there and back.
 func TestSearchWhileSlotsMove(t *testing.T) {
 	t.Parallel()
@@ -56,6 +90,7 @@ func TestSearchWhileSlotsMove(t *testing.T) {
 	for i := range keys {
 		write(i)
 	}
+	checkRandomQuery := randomQueries(t, s, rng)
 	nodes := append(slices.Clone(s.Home.Nodes), s.Add("g2", 1).Nodes...)
 	var readers []*redis.Client
 	for _, n := range nodes {
@@ -77,6 +112,7 @@ func TestSearchWhileSlotsMove(t *testing.T) {
 				if !reflect.DeepEqual(got, want) {
 					t.Fatalf("got %v, want %v", got, want)
 				}
+				checkRandomQuery(readers[rng.IntN(len(readers))])
 			}
 			groups, err := nodes[0].Groups()
 			if err != nil {

@@ -162,6 +162,13 @@ func TestDiagnose(t *testing.T) {
 		}, Degraded, 1, []Code{Backups}, "cannot get S3 credentials"},
 		{"old backup", 3, func(c *Cluster) { c.node(1).Backup = &Backup{Every: 60, Last: now.Add(-time.Hour)} }, Degraded, 1, []Code{Backups}, "1h0m0s old"},
 		{"archive", 3, func(c *Cluster) { c.node(1).Archive = &Archive{Error: "denied"} }, Degraded, 1, []Code{Archiving}, "denied"},
+		{"ready index", 3, func(c *Cluster) { c.node(2).Search = &Search{Indexes: 1} }, Healthy, 1, nil, ""},
+		{"index build", 3, func(c *Cluster) {
+			c.node(2).Search = &Search{Indexes: 2, Building: 1, Progress: 0.4}
+		}, Healthy, 1, []Code{SearchIndex}, "n2 is building 1 of 2 search indexes (40% done)"},
+		{"failed index", 3, func(c *Cluster) {
+			c.node(2).Search = &Search{Indexes: 2, Building: 1, Failed: 1, Failure: "no room"}
+		}, Degraded, 1, []Code{SearchIndex}, "n2 cannot serve 1 of 2 search indexes: no room"},
 		{"snapshots", 3, func(c *Cluster) { c.node(3).SnapshotFailing = true }, Degraded, 1, []Code{Snapshots}, ""},
 		{"import", 3, func(c *Cluster) { c.node(1).ImportOpen = true }, Degraded, 0, []Code{ImportOpen}, "the cluster rejects writes"},
 		{"older leader", 3, func(c *Cluster) { c.Members[0].Node, c.Members[0].Role = nil, "leader" }, Healthy, 1, []Code{MixedVersion}, "older release"},
