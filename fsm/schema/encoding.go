@@ -62,6 +62,7 @@ func (f *Field) declaration() words {
 		parameters := words{"TYPE", v.Type.String(), "DIM", strconv.Itoa(v.Dim), "DISTANCE_METRIC", v.Metric.String()}
 		parameters.addIf(v.Algorithm == HNSW, "M", strconv.Itoa(v.M), "EF_CONSTRUCTION", strconv.Itoa(v.EFConstruction),
 			"EF_RUNTIME", strconv.Itoa(v.EFRuntime), "EPSILON", formatFloat(v.Epsilon))
+		parameters.addIf(v.Algorithm == Vamana, v.vamanaParameters()...)
 		c.addList(v.Algorithm.String(), parameters)
 	}
 	c.addIf(f.Type == Text && f.Weight != 1, "WEIGHT", formatFloat(f.Weight))

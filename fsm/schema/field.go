@@ -11,7 +11,7 @@ type Field struct {
 	NoIndex      bool // queries do not match the field
 	IndexMissing bool // ismissing() may name the field
 	IndexEmpty   bool // text and tags: the empty string is a value
-	SuffixTrie   bool // text and tags: WITHSUFFIXTRIE, which affects only the speed of suffix queries
+	SuffixTrie   bool // text and tags: WITHSUFFIXTRIE, which suffix and infix queries do not need
 
 	Weight float64 // text
 	NoStem bool    // text
@@ -51,6 +51,8 @@ type VectorOptions struct {
 	EFConstruction int
 	EFRuntime      int
 	Epsilon        float64
+
+	Vamana VamanaOptions
 }
 
 // BlobSize returns the length of one vector in bytes.
@@ -63,12 +65,16 @@ type Algorithm uint8
 const (
 	Flat Algorithm = iota
 	HNSW
+	Vamana
 )
 
-var algorithmNames = []string{Flat: "FLAT", HNSW: "HNSW"}
+var algorithmNames = []string{Flat: "FLAT", HNSW: "HNSW", Vamana: "SVS-VAMANA"}
 
 // String returns the keyword that selects a.
 func (a Algorithm) String() string { return algorithmNames[a] }
+
+// HasGraph reports whether an HNSW graph serves a.
+func (a Algorithm) HasGraph() bool { return a != Flat }
 
 // ElementType is the encoding of a vector's elements, which are little-endian.
 type ElementType uint8
@@ -79,16 +85,18 @@ const (
 	Float64
 	Float16
 	BFloat16
+	Int8
+	Uint8
 )
 
-var elementTypeNames = []string{Float32: "FLOAT32", Float64: "FLOAT64", Float16: "FLOAT16", BFloat16: "BFLOAT16"}
+var elementTypeNames = []string{Float32: "FLOAT32", Float64: "FLOAT64", Float16: "FLOAT16", BFloat16: "BFLOAT16", Int8: "INT8", Uint8: "UINT8"}
 
 // String returns the argument of TYPE that selects t.
 func (t ElementType) String() string { return elementTypeNames[t] }
 
 // Size returns the length of one element in bytes.
 func (t ElementType) Size() int {
-	return [...]int{Float32: 4, Float64: 8, Float16: 2, BFloat16: 2}[t]
+	return [...]int{Float32: 4, Float64: 8, Float16: 2, BFloat16: 2, Int8: 1, Uint8: 1}[t]
 }
 
 // Metric is a distance function.

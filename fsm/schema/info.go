@@ -51,6 +51,8 @@ func (f *Field) writeInfo(w *resp.Writer) {
 		pairs++
 	case f.Type == Vector && f.Vector.Algorithm == HNSW:
 		pairs += 6
+	case f.Type == Vector && f.Vector.Algorithm == Vamana:
+		pairs += 4 + f.Vector.vamanaPairs()
 	case f.Type == Vector:
 		pairs += 4
 	}
@@ -96,6 +98,8 @@ func (v *VectorOptions) writeInfo(w *resp.Writer) {
 		w.Int(int64(v.M))
 		w.Simple("ef_construction")
 		w.Int(int64(v.EFConstruction))
+	} else if v.Algorithm == Vamana {
+		v.writeVamanaInfo(w)
 	}
 }
 

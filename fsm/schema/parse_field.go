@@ -116,8 +116,7 @@ func (f *Field) parseStorage(w *Words, on KeyType) bool {
 }
 
 func (v *VectorOptions) parse(w *Words) {
-	w.Refuse("SVS-VAMANA")
-	if v.Algorithm = Algorithm(w.choice("vector similarity algorithm", algorithmNames)); v.Algorithm == HNSW {
+	if v.Algorithm = Algorithm(w.choice("vector similarity algorithm", algorithmNames)); v.Algorithm.HasGraph() {
 		v.M, v.EFConstruction, v.EFRuntime, v.Epsilon = defaultM, defaultEFConstruction, defaultEFRuntime, defaultEpsilon
 	}
 	want, got := w.Int("vector similarity number of parameters", 0, math.MaxInt), 0
@@ -129,7 +128,6 @@ func (v *VectorOptions) parse(w *Words) {
 	for ; got < want && w.Len() > 0; got += 2 {
 		switch {
 		case w.Accept("TYPE"):
-			w.Refuse("INT8", "UINT8")
 			v.Type, hasType = ElementType(w.choice(v.describe("TYPE"), elementTypeNames)), true
 		case w.Accept("DISTANCE_METRIC"):
 			v.Metric, hasMetric = Metric(w.choice(v.describe("DISTANCE_METRIC"), metricNames)), true
@@ -147,31 +145,35 @@ func (v *VectorOptions) parse(w *Words) {
 		w.Failf(missing, v.Algorithm, "DIM")
 	case !hasMetric:
 		w.Failf(missing, v.Algorithm, "DISTANCE_METRIC")
+	case v.Algorithm == Vamana:
+		v.completeVamana(w)
 	}
 }
 
-func (v *VectorOptions) parseNumber(w *Words) {
-	limited := func(name string, lo, hi int) int {
-		n := w.Int(v.describe(name), 1, math.MaxInt)
-		if n < lo || n > hi {
-			w.Failf("ERR %s must be between %d and %d", name, lo, hi)
-		}
-		return n
+func (v *VectorOptions) parseLimited(w *Words, name string, lo, hi int) int {
+	n := w.Int(v.describe(name), 1, math.MaxInt)
+	if n < lo || n > hi {
+		w.Failf("ERR %s must be between %d and %d", name, lo, hi)
 	}
-	switch graph := v.Algorithm == HNSW; {
+	return n
+}
+
+func (v *VectorOptions) parseNumber(w *Words) {
+	switch hnsw := v.Algorithm == HNSW; {
+	case v.Algorithm == Vamana && v.parseVamana(w):
 	case w.Accept("DIM"):
-		v.Dim = limited("DIM", 1, MaxDim)
+		v.Dim = v.parseLimited(w, "DIM", 1, MaxDim)
 	case w.Accept("INITIAL_CAP"): // an allocation hint, which Redis does not use either
 		w.Int(v.describe("INITIAL_CAP"), 0, math.MaxInt)
-	case !graph && w.Accept("BLOCK_SIZE"): // likewise
+	case v.Algorithm == Flat && w.Accept("BLOCK_SIZE"): // likewise
 		w.Int(v.describe("BLOCK_SIZE"), 1, math.MaxInt)
-	case graph && w.Accept("M"):
-		v.M = limited("M", 2, MaxM)
-	case graph && w.Accept("EF_CONSTRUCTION"):
-		v.EFConstruction = limited("EF_CONSTRUCTION", 1, MaxEF)
-	case graph && w.Accept("EF_RUNTIME"):
-		v.EFRuntime = limited("EF_RUNTIME", 1, MaxEF)
-	case graph && w.Accept("EPSILON"):
+	case hnsw && w.Accept("M"):
+		v.M = v.parseLimited(w, "M", 2, MaxM)
+	case hnsw && w.Accept("EF_CONSTRUCTION"):
+		v.EFConstruction = v.parseLimited(w, "EF_CONSTRUCTION", 1, MaxEF)
+	case hnsw && w.Accept("EF_RUNTIME"):
+		v.EFRuntime = v.parseLimited(w, "EF_RUNTIME", 1, MaxEF)
+	case v.Algorithm.HasGraph() && w.Accept("EPSILON"):
 		v.Epsilon = w.Float(v.describe("EPSILON"))
 	default:
 		w.Failf("Bad arguments for algorithm %s: %s", v.Algorithm, expr.Clip(w.Text("")))

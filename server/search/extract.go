@@ -84,7 +84,9 @@ func (r *reader) appendVector(dst []byte, f *schema.Field, array document.Value)
 	}
 	r.numbers, ok = document.AppendFloats(r.numbers[:0], array)
 	for _, n := range r.numbers {
-		dst = vector.Config(f.Vector).AppendElement(dst, n)
+		if ok = ok && vector.Config(f.Vector).Accepts(n); ok {
+			dst = vector.Config(f.Vector).AppendElement(dst, n)
+		}
 	}
 	return dst, ok
 }

@@ -34,7 +34,7 @@ func hasVectors(def *schema.Definition) bool {
 }
 
 func hasGraphs(def *schema.Definition) bool {
-	return slices.ContainsFunc(def.Fields, func(f schema.Field) bool { return f.Type == schema.Vector && f.Vector.Algorithm == schema.HNSW })
+	return slices.ContainsFunc(def.Fields, func(f schema.Field) bool { return f.Type == schema.Vector && f.Vector.Algorithm.HasGraph() })
 }
 
 // maintainGraphs runs a linker until ctx is done.

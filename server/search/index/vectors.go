@@ -89,7 +89,7 @@ func (ix *Index) Backlog() int {
 // series of chunks, each with its length as a varint, and ends with an empty chunk.
 func (ix *Index) SaveGraphs(w io.Writer) error {
 	for _, f := range ix.fields {
-		if f.vectors == nil || f.Vector.Algorithm != schema.HNSW {
+		if f.vectors == nil || !f.Vector.Algorithm.HasGraph() {
 			continue
 		}
 		name := func(w io.Writer) error {

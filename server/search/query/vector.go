@@ -90,7 +90,9 @@ func (p *parser) vector() *Vector {
 }
 
 func isVectorOption(lower string) bool {
-	return lower == "ef_runtime" || lower == "epsilon" || lower == "hybrid_policy" || lower == "batch_size"
+	return slices.Contains([]string{
+		"ef_runtime", "epsilon", "hybrid_policy", "batch_size", "search_window_size", "use_search_history", "search_buffer_capacity",
+	}, lower)
 }
 
 func (p *parser) addOption(v *Vector, name, value string) {
@@ -114,7 +116,7 @@ func (p *parser) checkVector(n *Node) {
 		p.failf(badVector+"query vector blob size (%d) does not match index's expected size (%d).", len(v.Blob), field.BlobSize())
 	}
 	for _, o := range v.options {
-		if problem := setOption(n, o, field.Algorithm == schema.HNSW); problem != "" {
+		if problem := setOption(n, o, field.Algorithm); problem != "" {
 			p.failVector(problem)
 		}
 	}
@@ -127,12 +129,16 @@ func (p *parser) checkVector(n *Node) {
 }
 
 // setOption interprets one option of a vector clause, and returns what is wrong with it, or "".
-func setOption(n *Node, o option, graph bool) string {
+func setOption(n *Node, o option, algorithm schema.Algorithm) string {
 	const badValue = "Invalid value was given"
 	v, name := n.Vector, strings.ToLower(o.name)
 	count, err := strconv.Atoi(o.value)
+	graph, breadth := algorithm.HasGraph(), name == "ef_runtime" || name == "search_window_size"
 	switch {
-	case !graph && (name == "epsilon" || name == "ef_runtime"), name == "ef_runtime" && n.Kind == Within:
+	case name == "use_search_history", name == "search_buffer_capacity":
+		return strings.ToUpper(name) + " is not supported"
+	case !graph && name == "epsilon", name == "ef_runtime" && (algorithm != schema.HNSW || n.Kind == Within),
+		name == "search_window_size" && algorithm != schema.Vamana:
 		return "Invalid option"
 	case name == "epsilon" && n.Kind != Within:
 		return "range query attributes were sent for a non-range query"
@@ -141,7 +147,7 @@ func setOption(n *Node, o option, graph bool) string {
 		if v.Epsilon, ok = ParseNumber(o.value); !ok || v.Epsilon <= 0 {
 			return badValue
 		}
-	case name != "ef_runtime" && len(n.Children) == 0:
+	case !breadth && len(n.Children) == 0:
 		return "hybrid query attributes were sent for a non-hybrid query"
 	case name == "hybrid_policy":
 		if v.Exact = strings.EqualFold(o.value, "ADHOC_BF"); !v.Exact && !strings.EqualFold(o.value, "BATCHES") {
@@ -149,7 +155,7 @@ func setOption(n *Node, o option, graph bool) string {
 		}
 	case err != nil || count <= 0:
 		return badValue
-	case name == "ef_runtime" || graph && !v.has("ef_runtime"):
+	case breadth || graph && !v.has("ef_runtime") && !v.has("search_window_size"):
 		// The graph is searched once with the filter, so a batch is the list of candidates.
 		v.EF = count
 	}

@@ -23,6 +23,8 @@ const (
 )
 
 const (
+	// maxTrainingThreshold caps the effect of TRAINING_THRESHOLD, as in Redis.
+	maxTrainingThreshold = 100 << 10
 	// maxDim keeps the inner product of two codes within an int32.
 	maxDim = 1 << 17
 	// maxSquaredNorm keeps every distance within a float64. Only FLOAT64 elements can exceed it.
@@ -54,7 +56,7 @@ func (c Config) Distance(a, b []byte) (float64, error) {
 func (c Config) Estimate(n int) int64 {
 	c = c.withDefaults()
 	each := headerSize + c.codeSize() + memberSize + 6 // a hash bucket takes 4 to 8 bytes per node
-	if c.Algorithm == schema.HNSW {
+	if c.Algorithm.HasGraph() {
 		each += listSize(2*c.M) + listSize(c.M)/(c.M-1)
 	}
 	return int64(n) * int64(each)

@@ -13,13 +13,26 @@ const (
 	bfloat16Fraction = 7
 )
 
-// AppendElement appends the element that is nearest to v. A value out of range becomes infinite.
+// Accepts reports whether AppendElement may receive v. An integer type needs an integer in its range.
+func (c Config) Accepts(v float64) bool {
+	switch c.Type {
+	case schema.Int8:
+		return v == math.Trunc(v) && math.MinInt8 <= v && v <= math.MaxInt8
+	case schema.Uint8:
+		return v == math.Trunc(v) && 0 <= v && v <= math.MaxUint8
+	}
+	return true
+}
+
+// AppendElement appends the element that is nearest to v. A float out of range becomes infinite.
 func (c Config) AppendElement(dst []byte, v float64) []byte {
 	switch c.Type {
 	case schema.Float32:
 		return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(v)))
 	case schema.Float64:
 		return binary.LittleEndian.AppendUint64(dst, math.Float64bits(v))
+	case schema.Int8, schema.Uint8:
+		return append(dst, byte(int(v)))
 	case schema.Float16:
 		return binary.LittleEndian.AppendUint16(dst, narrow(v, float16Fraction))
 	default:

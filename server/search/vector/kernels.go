@@ -30,6 +30,14 @@ func widenPortable(dst []float64, src []byte, kind schema.ElementType) {
 		for i := range dst {
 			dst[i] = float64(math.Float32frombits(uint32(binary.LittleEndian.Uint16(src[2*i:])) << 16))
 		}
+	case schema.Int8:
+		for i := range dst {
+			dst[i] = float64(int8(src[i]))
+		}
+	case schema.Uint8:
+		for i := range dst {
+			dst[i] = float64(src[i])
+		}
 	}
 }
 

@@ -26,6 +26,8 @@ func widen(dst []float64, src []byte, kind schema.ElementType) {
 		widenFloat16AVX2(&dst[0], &src[0], n)
 	case schema.BFloat16:
 		widenBFloat16AVX2(&dst[0], &src[0], n)
+	default:
+		n = 0
 	}
 	widenPortable(dst[n:], src[n*kind.Size():], kind)
 }

@@ -112,7 +112,8 @@ func (s *search) searchGraph() bool {
 	}
 	// A search visits about M nodes for each one that it accepts.
 	steps := float64(ef) * float64(w.m) * float64(x.members.len) / float64(matches)
-	if s.Exact || entry == none || matches < minGraphMatches || steps > float64(matches) || 2*w.unlinked.len > matches {
+	exact := s.Exact || x.members.len < min(x.config.Vamana.TrainingThreshold, maxTrainingThreshold)
+	if exact || entry == none || matches < minGraphMatches || steps > float64(matches) || 2*w.unlinked.len > matches {
 		return false
 	}
 	s.maxSteps = matches

@@ -8,8 +8,6 @@ import (
 	"slices"
 	"sync/atomic"
 	"unsafe"
-
-	"github.com/raftkv/raftkv/fsm/schema"
 )
 
 const (
@@ -38,7 +36,7 @@ type store struct {
 func newStore(c Config, codec *codec) store {
 	s := store{codec: codec, freeRecords: none, freeLists: none, buckets: []uint32{none, none}, multiplier: rand.Uint64() | 1}
 	s.records = newRows(headerSize + s.size)
-	if c.Algorithm == schema.HNSW {
+	if c.Algorithm.HasGraph() {
 		s.m, s.base, s.upper = c.M, newRows(listSize(2*c.M)), newRows(listSize(c.M))
 	}
 	return s

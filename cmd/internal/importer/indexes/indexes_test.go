@@ -59,6 +59,8 @@ func describe(list []Index, err error) string {
 func TestRDB(t *testing.T) {
 	const plain = hasOffsets | hasFieldFlags | hasFrequencies | hasHighlights
 	const graph = "FT.CREATE i ON JSON PREFIX 1 d: SCHEMA $.v AS v VECTOR HNSW 14 TYPE BFLOAT16 DIM 4 DISTANCE_METRIC COSINE M 8 EF_CONSTRUCTION 100 EF_RUNTIME 20 EPSILON "
+	const vamanaGraph = "FT.CREATE i ON JSON PREFIX 1 d: SCHEMA $.v AS v VECTOR SVS-VAMANA "
+	const windows = "GRAPH_MAX_DEGREE 32 CONSTRUCTION_WINDOW_SIZE 200 SEARCH_WINDOW_SIZE 10 EPSILON 0.01"
 	vector := func(version int, parameters ...any) *rdb.Record {
 		rule := []any{"JSON", 1, "d:", 0, 0, 0, 0, 1.0, 0}
 		if version >= withIndexAll {
@@ -83,7 +85,11 @@ func TestRDB(t *testing.T) {
 		{vector(26, 8, tiered, hnsw, 0, 2, 4, 2, 0, 8, 100, 20, 0.0), graph + "0.01"},
 		{vector(27, 8, tiered, hnsw, 0, 2, 4, 2, 0, 8, 100, 20, 0.5, 1), graph + "0.5"},
 		{vector(23, 16, flat, 0, 4, 1, 0, 1024, 1024), "FT.CREATE i ON JSON PREFIX 1 d: SCHEMA $.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 4 DISTANCE_METRIC IP"},
-		{vector(25, 16, tiered, vamana, 0, 0, 4, 0, 0, 0, 32, 200, 0, 10, 0.01), "ERR SVS-VAMANA is not supported"},
+		{vector(25, 16, tiered, vamana, 0, 0, 4, 0, 0, 0, 32, 200, 0, 10, 0.01), vamanaGraph + "14 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2 " + windows},
+		{
+			vector(25, 16, tiered, vamana, 2048, 0, 4, 0, 0, 0x10804, 32, 200, 3, 0, 0.0),
+			vamanaGraph + "20 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2 " + windows + " COMPRESSION LeanVec4x8 TRAINING_THRESHOLD 2048 REDUCE 3",
+		},
 		{vector(25, 16, flat, 0, 4), errMalformed.Error()},
 		{record(26, 1, 1<<60), errMalformed.Error()},
 		{record(28, 1, 1), "their encoding version is 28, and only 17 to 27 are supported"},
@@ -96,7 +102,10 @@ func TestRDB(t *testing.T) {
 
 func TestInfoReproducesTheDefinition(t *testing.T) {
 	const line = "FT.CREATE i ON JSON PREFIX 2 a: b: FILTER @n>1 LANGUAGE german SCORE 0.5 NOHL SCHEMA $.t AS t TEXT WEIGHT 2 NOSTEM INDEXEMPTY SORTABLE UNF " +
-		"$.g AS g TAG CASESENSITIVE $.v AS v VECTOR HNSW 14 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2 M 8 EF_CONSTRUCTION 99 EF_RUNTIME 10 EPSILON 0.01 INDEXMISSING"
+		"$.g AS g TAG CASESENSITIVE $.v AS v VECTOR HNSW 14 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2 M 8 EF_CONSTRUCTION 99 EF_RUNTIME 10 EPSILON 0.01 INDEXMISSING " +
+		"$.w AS w VECTOR SVS-VAMANA 14 TYPE FLOAT16 DIM 4 DISTANCE_METRIC IP GRAPH_MAX_DEGREE 9 CONSTRUCTION_WINDOW_SIZE 50 SEARCH_WINDOW_SIZE 7 EPSILON 0.5 " +
+		"$.x AS x VECTOR SVS-VAMANA 20 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2 GRAPH_MAX_DEGREE 32 CONSTRUCTION_WINDOW_SIZE 200 SEARCH_WINDOW_SIZE 10 EPSILON 0.01 " +
+		"COMPRESSION LeanVec8x8 TRAINING_THRESHOLD 2000 REDUCE 3"
 	d, err := schema.ParseCreate(schema.Args(strings.Fields(line)))
 	if err != nil {
 		t.Fatal(err)

@@ -84,11 +84,24 @@ func fieldOf(a []string) ([]string, error) {
 		algorithm := rest[1]
 		var parameters []string
 		for rest = rest[2:]; len(rest) >= 2 && rest[0] != "INDEXMISSING"; rest = rest[2:] {
-			parameters = append(parameters, strings.ToUpper(strings.TrimPrefix(rest[0], "data_")), rest[1])
+			parameters = append(parameters, vectorParameter(rest[0], rest[1])...)
 		}
 		words = append(append(words, algorithm, strconv.Itoa(len(parameters))), parameters...)
 	}
 	storage := func(flag string) bool { return flag == "SORTABLE" || flag == "UNF" || flag == "NOINDEX" } // these must come last
 	words = append(words, slices.DeleteFunc(slices.Clone(rest), storage)...)
 	return append(words, slices.DeleteFunc(rest, func(flag string) bool { return !storage(flag) })...), nil
+}
+
+// vectorParameter converts one pair of a vector field.
+func vectorParameter(name, value string) []string {
+	switch {
+	case name == "compression" && value == "NO_COMPRESSION":
+		return nil
+	case name == "compression" && value == "GlobalSQ8": // what any choice becomes without Intel's code
+		value = "LVQ8"
+	case name == "reduced_dim":
+		name = "REDUCE"
+	}
+	return []string{strings.ToUpper(strings.TrimPrefix(name, "data_")), value}
 }

@@ -1,6 +1,7 @@
 package indexes
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strconv"
@@ -228,9 +229,10 @@ func (d *decoder) field() []string {
 func (d *decoder) vector() []string {
 	d.skipIf(d.version >= withBlobSize)
 	algorithm, hints := d.Uint(), d.version < withoutHints
+	threshold := "0"
 	if algorithm == tiered {
 		algorithm = d.Uint()
-		d.Uint() // a threshold for background work
+		threshold = d.number() // for background work, or for training
 	}
 	name, parameters := "FLAT", []string{"TYPE", d.oneOf(elementTypes), "DIM", d.number(), "DISTANCE_METRIC", d.oneOf(metrics)}
 	d.skipIf(d.version >= withMultiValues)
@@ -247,14 +249,30 @@ func (d *decoder) vector() []string {
 		}
 		d.skipIf(d.version >= withRerank)
 	case vamana:
-		const integers = 5
-		for range integers {
-			d.Uint()
-		}
-		d.Double()
-		name = "SVS-VAMANA"
+		name, parameters = "SVS-VAMANA", append(parameters, d.vamana(threshold)...)
 	default:
 		d.unknown = true
 	}
 	return append([]string{"VECTOR", name, strconv.Itoa(len(parameters))}, parameters...)
+}
+
+// compressions maps the stored values of COMPRESSION, which hold two widths in bits and a flag for LeanVec.
+var compressions = map[uint64]string{4: "LVQ4", 8: "LVQ8", 0x404: "LVQ4x4", 0x804: "LVQ4x8", 0x10804: "LeanVec4x8", 0x10808: "LeanVec8x8"}
+
+// vamana returns the parameters of an SVS-VAMANA field. A stored 0 stands for the default.
+func (d *decoder) vamana(threshold string) (parameters []string) {
+	add := func(name, value string) {
+		if value != "0" {
+			parameters = append(parameters, name, value)
+		}
+	}
+	if stored := d.Uint(); stored != 0 {
+		add("COMPRESSION", cmp.Or(compressions[stored], "unknown"))
+		add("TRAINING_THRESHOLD", threshold)
+	}
+	for _, name := range []string{"GRAPH_MAX_DEGREE", "CONSTRUCTION_WINDOW_SIZE", "REDUCE", "SEARCH_WINDOW_SIZE"} {
+		add(name, d.number())
+	}
+	add("EPSILON", formatFloat(d.Double()))
+	return parameters
 }
