@@ -73,7 +73,8 @@ func TestSearchNeedsAllPrefixes(t *testing.T) {
 	c := s.dial()
 	for _, user := range []string{"some", "writer"} {
 		c.roundTrip("AUTH "+user+" x\r\n", "+OK\r\n")
-		for _, line := range []string{findRed, "FT.SEARCH doc:1x *\r\n", "FT.INFO doc:1x\r\n", "FT.TAGVALS idx c\r\n", "FT.EXPLAIN idx @none:x\r\n"} {
+		for _, line := range []string{findRed, "FT.SEARCH doc:1x *\r\n", "FT.INFO doc:1x\r\n", "FT.TAGVALS idx c\r\n", "FT.EXPLAIN idx @none:x\r\n",
+			"FT.HYBRID idx SEARCH * VSIM @none $q\r\n"} {
 			c.roundTrip(line+"MULTI\r\n"+line+"EXEC\r\n", denied+"+OK\r\n+QUEUED\r\n*1\r\n"+denied)
 		}
 	}

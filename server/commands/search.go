@@ -9,7 +9,7 @@ import (
 // searchCommands returns the commands that read search indexes. They are session commands because an index is
 // node-local, but count as reads. The state machine has those that change definitions.
 func searchCommands() []command {
-	return []command{declFTSearch, declFTAggregate, declFTCursor, declFTInfo, declFTTagVals, declFTExplain, declFTExplainCLI}
+	return []command{declFTSearch, declFTAggregate, declFTHybrid, declFTCursor, declFTInfo, declFTTagVals, declFTExplain, declFTExplainCLI}
 }
 
 // indexRead declares a command whose first argument is an index.
@@ -28,6 +28,11 @@ var (
 	declFTAggregate = indexRead(spec.Command{
 		Name: "FT.AGGREGATE", Syntax: "index query [option [option ...]]", Since: "1.1.0", Cost: "O(N), where N is the number of matches",
 		Summary: "Groups, transforms and sorts the documents that match a query.",
+	})
+	declFTHybrid = indexRead(spec.Command{
+		Name: "FT.HYBRID", Syntax: "index SEARCH query VSIM field vector [option [option ...]]", Since: "8.4.0",
+		Cost: "O(N), where N is the number of matches", Tips: []string{"nondeterministic_output"},
+		Summary: "Combines the rankings of a text search and a vector search.",
 	})
 	declFTInfo = indexRead(spec.Command{
 		Name: "FT.INFO", Syntax: "index", Since: "1.0.0", Cost: "O(1)", Tips: []string{"nondeterministic_output"},

@@ -49,6 +49,7 @@ type part struct {
 	Statistics *index.Statistics
 	Search     *ftsearch.Result
 	Aggregate  *aggregate.Part
+	Hybrid     *aggregate.HybridPart
 	Tags       []string
 	Info       *info
 }
@@ -62,6 +63,9 @@ func parseOperation(args [][]byte, def *schema.Definition, settings schema.Setti
 	case "FT.AGGREGATE":
 		r, err := aggregate.Parse(args[2:], def, settings)
 		return aggregateOperation{r}, err
+	case "FT.HYBRID":
+		h, err := aggregate.ParseHybrid(args[2:], def, settings)
+		return hybridOperation{h, time.Now()}, err
 	case "FT.SEARCH", "FT.EXPLAIN", "FT.EXPLAINCLI":
 		r, err := ftsearch.Parse(args[2:], def, settings)
 		if name == "FT.SEARCH" || err != nil {

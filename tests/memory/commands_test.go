@@ -52,7 +52,8 @@ func TestEveryCommand(t *testing.T) {
 				node := proc.StartClusterOf(t, limitedNode(t, "node1", limit, "--enable-debug-command", "yes")).Leader()
 				node.MustDo("FUNCTION", "LOAD", keysLibrary)
 				if s.name == "search" {
-					node.MustDo("FT.CREATE", "docs", "PREFIX", 1, "doc:", "SCHEMA", "n", "NUMERIC", "tag", "TAG")
+					node.MustDo("FT.CREATE", "docs", "PREFIX", 1, "doc:", "SCHEMA", "n", "NUMERIC", "tag", "TAG",
+						"v", "VECTOR", "FLAT", 6, "TYPE", "UINT8", "DIM", 1, "DISTANCE_METRIC", "L2")
 					node.MustDo("FT.CONFIG", "SET", "TIMEOUT", 0)
 				}
 				r := &commandRun{t: t, node: node, section: s, limit: limit, target: limit * percent / 100}

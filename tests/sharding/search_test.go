@@ -75,7 +75,8 @@ func TestSearchWhileSlotsMove(t *testing.T) {
 	t.Parallel()
 	const keys, colors = 300, 5
 	s := proc.ShardedOf(t, proc.StartCluster(t, 2, "--move-rate", "50kb"))
-	s.Home.Leader().MustDo("FT.CREATE", "idx", "PREFIX", 1, "doc:", "SCHEMA", "color", "TAG", "n", "NUMERIC", "text", "TEXT")
+	s.Home.Leader().MustDo("FT.CREATE", "idx", "PREFIX", 1, "doc:", "SCHEMA", "color", "TAG", "n", "NUMERIC", "text", "TEXT",
+		"v", "VECTOR", "FLAT", 6, "TYPE", "UINT8", "DIM", 1, "DISTANCE_METRIC", "L2")
 	writer, rng, model := s.Client(), rand.New(rand.NewPCG(1, 2)), map[int]int{}
 	write := func(i int) {
 		key := fmt.Sprint("doc:", i)
@@ -85,7 +86,8 @@ func TestSearchWhileSlotsMove(t *testing.T) {
 			return
 		}
 		model[i] = rng.IntN(colors)
-		proc.Must(t, writer.HSet(ctx, key, "color", fmt.Sprint("c", model[i]), "n", i, "text", strings.Repeat("word ", 1+i%9)).Err())
+		proc.Must(t, writer.HSet(ctx, key, "color", fmt.Sprint("c", model[i]), "n", i, "text", strings.Repeat("word ", 1+i%9),
+			"v", []byte{byte(i / 2)}).Err())
 	}
 	for i := range keys {
 		write(i)
@@ -126,6 +128,15 @@ func TestSearchWhileSlotsMove(t *testing.T) {
 		reply, byKey := searchAt(t, readers[2], "FT.SEARCH", "idx", "word", "NOCONTENT", "WITHSCORES", "LIMIT", 0, keys), map[any]any{}
 		for pair := range slices.Chunk(reply[1:], 2) {
 			byKey[pair[0]] = pair[1]
+		}
+		fused := searchAt(t, readers[2], "FT.HYBRID", "idx", "SEARCH", "word", "VSIM", "@v", "$q", "RANGE", 2, "RADIUS", 900,
+			"COMBINE", "LINEAR", 2, "WINDOW", keys, "LIMIT", 0, keys, "PARAMS", 2, "q", "a")
+		for _, row := range fused[3].([]any) {
+			key, score := row.([]any)[1], row.([]any)[3]
+			byKey[key] = [2]any{byKey[key], score}
+		}
+		if fused[1] != int64(len(model)) {
+			t.Errorf("FT.HYBRID found %v documents, want %d", fused[1], len(model))
 		}
 		return byKey
 	}

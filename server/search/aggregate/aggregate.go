@@ -1,5 +1,6 @@
 // Package aggregate implements FT.AGGREGATE on one index: its arguments, its pipeline, the merging of several groups'
-// results, its reply and its cursors. It knows nothing of the keyspace, Raft or connections.
+// results, its reply and its cursors. It knows nothing of the keyspace, Raft or connections. FT.HYBRID shares the
+// pipeline; see [Hybrid].
 //
 // A request runs in two phases. The first holds the index: it loads a row from each matching document, and streams
 // the rows through the leading APPLY and FILTER steps into the first GROUPBY, SORTBY or LIMIT. Its result is a [Part].

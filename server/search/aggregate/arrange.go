@@ -41,6 +41,8 @@ func (p *parser) parseSort() {
 			names, a.keys = append(names, word[1:]), append(a.keys, sortKey{})
 		case len(names) > 0 && (descending || strings.EqualFold(word, "ASC")):
 			a.keys[len(a.keys)-1].descending = descending
+		case p.hybrid:
+			names, a.keys = append(names, word), append(a.keys, sortKey{})
 		default:
 			p.Failf("MISSING ASC or DESC after sort field (%s)", expr.Clip(word))
 		}

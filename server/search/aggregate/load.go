@@ -77,7 +77,7 @@ func (p *parser) read(name string, missing string) int {
 		return i
 	}
 	field := p.def.Field(name)
-	if p.last != p.first || field < 0 && !p.loadAll && name != "__key" {
+	if p.last != p.first || field < 0 && !p.loadAll && name != "__key" && (!p.hybrid || name != scoreProperty) {
 		p.Failf(missing, expr.Clip(name))
 		return 0
 	}
@@ -103,6 +103,8 @@ func (p *parser) addLoad(path, name string) int {
 		l.identifier = p.def.Fields[l.position].Identifier
 	case path == "__key":
 		l.source = fromKey
+	case p.hybrid && path == scoreProperty:
+		l.source = fromScore
 	}
 	if p.multi && l.source == fromDocument {
 		all := load{column: p.addColumn(name, false), source: fromAllMatches, identifier: l.identifier}

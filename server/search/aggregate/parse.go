@@ -19,6 +19,7 @@ type parser struct {
 	*Request
 	options   query.Options
 	addScores bool
+	hybrid    bool         // the steps are those of FT.HYBRID
 	compile   []func()     // one for each step
 	arranged  *arrangement // since the last GROUPBY
 }

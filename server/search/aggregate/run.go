@@ -1,7 +1,6 @@
 package aggregate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -157,7 +156,7 @@ func (r *Request) mergeRows(x *execution, parts []*Part) (rows []*Row, total int
 		}
 		rows, total = append(rows, part.Rows...), total+part.Total
 	}
-	slices.SortFunc(rows, func(a, b *Row) int { return cmp.Or(cmp.Compare(a.Distance, b.Distance), compareWrites(a, b)) })
+	slices.SortFunc(rows, compareDistances)
 	if k, nearest := r.Query.KNN(); nearest {
 		return rows[:min(len(rows), k)], min(total, k)
 	}
