@@ -152,7 +152,7 @@ func TestMalformedKeysAbortTheMove(t *testing.T) {
 	for _, tc := range []struct{ payload, want string }{
 		{"\x00", "malformed key header"},
 		{"\x06\x00\x80\x80\x04\x00a\x00", "malformed key header"},
-		{"\x04\x09\x00\x00a\x00", "unknown value type"},
+		{"\x04\x7f\x00\x00a\x00", "unknown value type"},
 		{"\x04\x00\x00\x00b\x00", "not in an arriving slot"},
 		{"\x04\xff\x00\x00b\x00", "not in an arriving slot"},
 		{"\x04\xff\x00\x00a\x01v\x00", "a deleted key has a value"},

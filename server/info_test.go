@@ -23,7 +23,7 @@ func infoFields(t *testing.T, s *testServer, sections ...string) map[string]stri
 			t.Errorf("a bare line feed in %q", line)
 		}
 		if name, value, ok := strings.Cut(line, ":"); ok {
-			if _, twice := fields[name]; twice {
+			if _, twice := fields[name]; twice && name != "module" { // as in Redis, each module has a line
 				t.Errorf("%s appears twice", name)
 			}
 			fields[name] = value

@@ -69,3 +69,9 @@ func (s *testServer) logSystem(t *testing.T, c api.Command) {
 		t.Fatalf("%s: %s", c.Args[0], got)
 	}
 }
+
+func TestModuleLoadIsRefused(t *testing.T) {
+	if got := localDo(t, newTestServer(t), "MODULE", "LOAD", "x"); got != "-ERR MODULE LOAD is not available: this server cannot load modules\r\n" {
+		t.Error(got)
+	}
+}

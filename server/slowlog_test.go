@@ -41,13 +41,3 @@ func TestSlowlog(t *testing.T) {
 	c.send("CONFIG SET slowlog-log-slower-than -1\r\nPING\r\nSLOWLOG RESET\r\nSLOWLOG LEN\r\n")
 	c.expect("+OK\r\n+PONG\r\n+OK\r\n:0\r\n")
 }
-
-func TestModule(t *testing.T) {
-	s := newTestServer(t)
-	if got := localDo(t, s, "MODULE", "LIST"); got != "*0\r\n" {
-		t.Error(got)
-	}
-	if got := localDo(t, s, "MODULE", "LOAD", "x"); got != "-ERR MODULE LOAD is not available: this server cannot load modules\r\n" {
-		t.Error(got)
-	}
-}

@@ -19,18 +19,7 @@ var declGet = command.Command{
 		Group: spec.JSON, Keys: readsKey, Since: "1.0.0", Cost: costOfValue,
 		Summary: "Returns the values at one or more paths as JSON text.",
 	},
-	Read: readGet, CountVisits: visits(1, true), Unbounded: mayRepeat,
-}
-
-var runGet = reader(cmdGet)
-
-// readGet keeps a limit from aborting a transaction if the work depends on the protocol, which replicas do not know.
-func readGet(v *keyspace.View, args command.Args, w *resp.Writer) error {
-	err := runGet(v, args, w)
-	if isLimit(err) && !v.Scripted && slices.ContainsFunc(args[2:], func(arg []byte) bool { return command.Is(arg, "FORMAT") }) {
-		return resp.Error(err.Error())
-	}
-	return err
+	Read: reader(cmdGet), CountVisits: visits(1, true), Unbounded: mayRepeat,
 }
 
 type getOptions struct {
@@ -39,8 +28,8 @@ type getOptions struct {
 	paths  [][]byte
 }
 
+// parseGet accepts FORMAT in RESP2 too, unlike Redis, because a stored reply must suit both protocols.
 func (c *call) parseGet() (o getOptions, err error) {
-	resp2 := c.w.Proto() == 2
 	for rest := c.args[2:]; len(rest) > 0; rest = rest[1:] {
 		var text *[]byte
 		switch arg := rest[0]; {
@@ -55,8 +44,6 @@ func (c *call) parseGet() (o getOptions, err error) {
 		case !command.Is(arg, "FORMAT"):
 			o.paths = append(o.paths, arg)
 			continue
-		case resp2 && len(o.paths) == 0:
-			return o, resp.ErrJSONFormatInRESP2
 		}
 		if rest = rest[1:]; len(rest) == 0 {
 			return o, c.wrongArity()
@@ -67,7 +54,7 @@ func (c *call) parseGet() (o getOptions, err error) {
 			return o, resp.ErrJSONReplyFormat
 		}
 	}
-	if resp2 || o.format == "" {
+	if o.format == "" {
 		o.format = asString
 	}
 	if len(o.paths) == 0 {
