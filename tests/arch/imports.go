@@ -239,7 +239,7 @@ var rules = []rule{
 	{"tests/support/gen", []string{"resp/spec"}},
 	{"tests/compat/scripts", []string{"tests/**", "resp/spec"}},
 	{"tests/harness/bench/ann", []string{"tests/**", "fsm/schema", "server/search/vector"}}, // measures the index in process
-	{"tests/harness/bench", []string{"tests/**", "resp"}}, // these need the hash slots
+	{"tests/harness/bench", []string{"tests/**", "resp"}},                                   // these need the hash slots
 	{"tests/harness/clients", []string{"tests/**", "resp"}},
 	{"tests/harness/chaos/workload", []string{"tests/**", "resp"}},
 	{"tests/harness/hashtag", []string{"resp"}},

@@ -155,7 +155,9 @@ func checkGenericCommands(t *testing.T, n *proc.Node, k *moduleKey) {
 
 func checkAtomicWrites(t *testing.T, n *proc.Node, k *moduleKey) {
 	c := dialRaw(t, n)
-	script := func(command string) string { return `EVAL "return redis.call(unpack(ARGV))" 1 ` + k.key + " " + k.line(command) }
+	script := func(command string) string {
+		return `EVAL "return redis.call(unpack(ARGV))" 1 ` + k.key + " " + k.line(command)
+	}
 	changes := func(what string, want bool, run func()) {
 		t.Helper()
 		before := k.do(n, k.read)
