@@ -59,7 +59,7 @@ func TestRDBRoundTrips(t *testing.T) {
 			byDump.do("FUNCTION", "RESTORE", server.do("FUNCTION", "DUMP")[0])
 			streams := server.do("XINFO", "STREAM", "stream5x30", "FULL")
 
-			file, _, err := ours.export(rdbfile.Options{For: target})
+			file, _, err := ours.export(rdbfile.Options{For: rdbfile.Target{Target: target}})
 			realredis.Must(t, err)
 			server.reload(file)
 			sameContent(t, "from our file", server.content(true), want)

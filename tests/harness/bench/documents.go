@@ -184,7 +184,7 @@ func (st *rotation) addFilled(ctx context.Context, system, module string, comman
 	if err != nil {
 		return 0, err
 	}
-	empty, err := largest(s)
+	empty, err := st.memoryWhenEmpty(ctx, s, addr)
 	err = errors.Join(err, load.Feed(ctx, addr, 0, commands))
 	for i := 0; i < 2 && err == nil; i++ { // memory is released only after the files are written
 		err = st.settle(ctx, s)

@@ -137,7 +137,11 @@ func (v *vectorRun) buildOne(ctx context.Context, e *namedEngine) (time.Duration
 	if !isServer {
 		return e.Build(ctx)
 	}
-	empty, err := largest(s)
+	addr, err := s.Addr(ctx)
+	if err != nil {
+		return 0, err
+	}
+	empty, err := v.memoryWhenEmpty(ctx, s.Server, addr)
 	if err != nil {
 		return 0, err
 	}
