@@ -4,11 +4,13 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
@@ -56,7 +58,9 @@ func TestEffectsMakeACopyOnRedis(t *testing.T) {
 			for seed := range effectSeeds(tier.Size(1, 5)) {
 				to.ask(0, words("FLUSHALL"))
 				to.ask(0, words("FUNCTION FLUSH"))
-				newHistory(t, uint64(1000*(i+1))+seed, timed, map[string]bool{}).run(to, detail{fieldTimes: timed, refs: to.refs})
+				h := newHistory(t, uint64(1000*(i+1))+seed, timed, map[string]bool{})
+				h.g.specs = slices.DeleteFunc(h.g.specs, func(c *spec.Command) bool { return c.Group.Module() != "" }) // these servers have none
+				h.run(to, detail{fieldTimes: timed, refs: to.refs})
 			}
 		})
 	}

@@ -156,12 +156,12 @@ func TestConvertForServers(t *testing.T) {
 	for ref, target := range serverTargets {
 		s := serverStore(t, ref)
 		for key, d := range all {
-			payload, err := rdbfile.ConvertPayload(d.payload, target, false)
+			payload, err := rdbfile.ConvertPayload(d.payload, rdbfile.Target{Target: target}, false)
 			if strings.HasPrefix(key, "timed") && !target.HoldsFieldExpiry() {
 				if !errors.Is(err, rdbfile.ErrFieldExpiry) {
 					t.Errorf("%s for %s: %v", key, target, err)
 				}
-				payload, err = rdbfile.ConvertPayload(d.payload, target, true)
+				payload, err = rdbfile.ConvertPayload(d.payload, rdbfile.Target{Target: target}, true)
 				d.value = d.value[:len(d.value)-3]
 			}
 			realredis.Must(t, err)
