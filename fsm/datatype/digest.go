@@ -40,9 +40,12 @@ func (d *Digest) Mix(b []byte) {
 }
 
 // MixText is Mix for a chunked string.
-func (d *Digest) MixText(t keyspace.Text) {
+func (d *Digest) MixText(t keyspace.Text) { d.MixChunks(t.Each) }
+
+// MixChunks is Mix for the concatenation of the chunks that each yields.
+func (d *Digest) MixChunks(each func(func(chunk []byte))) {
 	h := sha1.New()
-	t.Each(func(chunk []byte) { h.Write(chunk) })
+	each(func(chunk []byte) { h.Write(chunk) })
 	d.xorSum([sha1.Size]byte(h.Sum(nil)))
 	*d = sha1.Sum(d[:])
 }

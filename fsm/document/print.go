@@ -16,6 +16,13 @@ func (v Value) AppendJSON(dst []byte) []byte {
 	return p.buf
 }
 
+// EachChunk passes the compact text of v to fn in chunks, so it needs little memory. fn must not retain a chunk.
+func (v Value) EachChunk(fn func(chunk []byte)) {
+	p := Printer{flush: fn}
+	p.value(v)
+	fn(p.buf)
+}
+
 // Format is the white space of JSON text. The zero Format has none.
 type Format struct {
 	Indent  []byte // once for each level, after Newline
@@ -30,7 +37,8 @@ type Printer struct {
 	MaxLen int     // of the text, or 0 for no limit
 
 	buf       []byte
-	reserved  int // on Budget, for buf
+	flush     func([]byte) // if set, it receives buf whenever that is long
+	reserved  int          // on Budget, for buf
 	level     int
 	populated bool // the open container has an entry
 	named     bool // a name awaits its value
@@ -217,6 +225,11 @@ func (p *Printer) pad(space []byte) {
 
 // admit reports whether the text may grow by about n bytes.
 func (p *Printer) admit(n int) bool {
+	const flushSize = 64 << 10
+	if p.flush != nil && len(p.buf) >= flushSize {
+		p.flush(p.buf)
+		p.buf = p.buf[:0]
+	}
 	return !p.stopped && (len(p.buf)+n <= p.reserved || p.reserve(n))
 }
 

@@ -118,7 +118,7 @@ type ModuleValue struct {
 
 func (r *reader) module(o *Object) {
 	o.Kind, o.Module.ModuleType = Module, moduleTypeOf(r.length())
-	o.Module.fields, o.Module.unlimited = r.take(uint64(len(r.rest))), r.parts.perPart == math.MaxInt
+	o.Module.fields, o.Module.unlimited = r.take(uint64(len(r.rest))), r.parts != nil && r.parts.perPart == math.MaxInt
 }
 
 // Reader returns a reader of the fields. It reserves the memory of decompressed strings on m, which may be nil.

@@ -9,17 +9,26 @@ func (m ModuleWriter) Parts(parts [][]byte) {
 		m.Bytes(slices.Concat(parts...))
 		return
 	}
+	m.Chunks(size, func(write func([]byte)) {
+		for _, part := range parts {
+			write(part)
+		}
+	})
+}
+
+// Chunks writes the chunks that each yields, which must total size bytes, as one uncompressed string.
+func (m ModuleWriter) Chunks(size int, each func(func(chunk []byte))) {
 	if !m.begin(moduleString) || m.w.file == nil && !m.w.reserve(size) {
 		return
 	}
 	m.w.length(uint64(size))
-	for _, part := range parts {
+	each(func(chunk []byte) {
 		if m.w.file != nil {
-			m.w.file.raw(part)
+			m.w.file.raw(chunk)
 		} else {
-			m.w.append(part)
+			m.w.append(chunk)
 		}
-	}
+	})
 }
 
 // UnpackedLen returns the total length that the value's strings claim to have, and the number of its fields, without

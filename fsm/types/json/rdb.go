@@ -31,7 +31,16 @@ func (d *Document) Dump(v *keyspace.View) []byte {
 
 // Save implements datatype.Value.
 func (d *Document) Save(f *rdb.File, key rdb.Key, _ datatype.Saving) {
-	f.Module(key, savedType, func(w rdb.ModuleWriter) { w.Bytes(d.root.AppendJSON(nil)) })
+	const maxBuffered = 1 << 20 // a larger document is printed twice, first for its length
+	f.Module(key, savedType, func(w rdb.ModuleWriter) {
+		if d.root.Size() <= maxBuffered {
+			w.Bytes(d.root.AppendJSON(nil))
+			return
+		}
+		size := 0
+		d.root.EachChunk(func(chunk []byte) { size += len(chunk) })
+		w.Chunks(size, d.root.EachChunk)
+	})
 }
 
 // encoded returns the text or CBOR in a module value, and reports whether the fields are valid.

@@ -146,7 +146,7 @@ func (d *Document) Encoding(*keyspace.View) string { return "raw" }
 func (d *Document) Digest(_ *keyspace.View, digest *datatype.Digest) {
 	const objModule = 5
 	digest.MixNumber(objModule)
-	digest.Mix(d.root.AppendJSON(nil))
+	digest.MixChunks(d.root.EachChunk)
 }
 
 // Rewrite implements command.Rewriter.
