@@ -73,6 +73,7 @@ var undefinedCases = []struct {
 	{"sort sort_ro", "elements that are equal by the text of other keys, or up to a zero byte, have no defined order in Redis", sortsTexts},
 	{"sort sort_ro", "Redis never resets errno, so it blames this command for an earlier number that was too large", staleErrno},
 	{"xread", "an empty stream has no last entry; Valkey returns an error", errorContains("last element ID is")},
+	{"xread", "Valkey 8.0 finds no last entry once the newest was deleted; Redis 8 does", missesLastEntry},
 	{"exec", "for WATCH, a change of a stream's groups or last id changes the key here, and not in Redis", groupsChanged},
 	{showScores, "a small sorted set stores -0 as 0 and a large one does not, and in Redis SORT, a read, converts it to a large one", sortedZero},
 	{showScores + " dump", "the last bit of a stored distance from a polygon's center depends on the C library", storedPolygonDistance},
@@ -251,6 +252,10 @@ func absentChanged(x *exchange) bool {
 }
 
 func isNull(reply []byte) bool { return string(reply) == "*-1\r\n" || string(reply) == "_\r\n" }
+
+func missesLastEntry(x *exchange) bool {
+	return x.player.ref == redis72 && has(x.args, "+") && isNull(x.theirs)
+}
 
 func staleErrno(x *exchange) bool {
 	return string(x.theirs) == "-ERR One or more scores can't be converted into double\r\n"
