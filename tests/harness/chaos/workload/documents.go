@@ -5,6 +5,7 @@ package workload
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -38,6 +39,19 @@ func joinedStrings(replies []any) check.Value {
 	return v
 }
 
+// itemsPerToken is how many items stand for a token in a filter. Whatever its error rate, a small filter confuses one
+// item in some ten thousand with another, because all positions derive from two hashes.
+const itemsPerToken = 3
+
+func withItems(command []any, tokens ...string) [][]any {
+	for _, token := range tokens {
+		for i := range itemsPerToken {
+			command = append(command, token+strconv.Itoa(i))
+		}
+	}
+	return [][]any{command}
+}
+
 // bloomRequest translates an operation of check.Bloom. A filter cannot list its items, so a read asks for every token that
 // has been sent to it. The capacity is small, so that filters keep growing.
 func (s *Session) bloomRequest(op *check.Op) request {
@@ -45,14 +59,14 @@ func (s *Session) bloomRequest(op *check.Op) request {
 	defer s.rec.mu.Unlock()
 	if op.Kind == check.Append {
 		s.rec.items[op.Key] = append(s.rec.items[op.Key], op.Arg)
-		return request{[][]any{{"BF.INSERT", op.Key, "CAPACITY", 8, "ERROR", "1e-15", "ITEMS", op.Arg}}, noResult}
+		return request{withItems([]any{"BF.INSERT", op.Key, "CAPACITY", 8 * itemsPerToken, "ERROR", "1e-15", "ITEMS"}, op.Arg), noResult}
 	}
 	tokens := append([]string{"never added"}, s.rec.items[op.Key]...)
-	return request{[][]any{append([]any{"BF.MEXISTS", op.Key}, list(tokens)...)}, func(replies []any) check.Value {
+	return request{withItems([]any{"BF.MEXISTS", op.Key}, tokens...), func(replies []any) check.Value {
 		var present []string
 		answers, _ := replies[0].([]any)
-		for i, answer := range answers {
-			if fmt.Sprint(answer) == "1" {
+		for i := range len(answers) / itemsPerToken {
+			if !slices.ContainsFunc(answers[i*itemsPerToken:][:itemsPerToken], func(a any) bool { return fmt.Sprint(a) != "1" }) {
 				present = append(present, tokens[i])
 			}
 		}
