@@ -27,8 +27,10 @@ func Copy(dst io.Writer, src io.Reader, oneWay time.Duration) {
 			packets <- packet{bytes.Clone(buf[:n]), time.Now().Add(oneWay)}
 		}
 	}()
+	sleep := newSleeper()
+	defer sleep.close()
 	for p := range packets {
-		sleepUntil(p.due)
+		sleep.until(p.due)
 		_, _ = dst.Write(p.data)
 	}
 }

@@ -4,4 +4,10 @@ package delay
 
 import "time"
 
-func sleepUntil(due time.Time) { time.Sleep(time.Until(due)) }
+type sleeper struct{}
+
+func newSleeper() sleeper { return sleeper{} }
+
+func (sleeper) until(due time.Time) { time.Sleep(time.Until(due)) }
+
+func (sleeper) close() {}
