@@ -44,7 +44,6 @@ const entryTime = time.Millisecond
 //   - Blocking on a sync.Mutex stops the clock, so a lock held across a timer or an RPC must be a
 //     task.Mutex.
 //   - A loop that never blocks also stops the clock, and the test hangs.
-//   - The process-wide ticker uses real time. Pass logstore.WithTicker when opening a log directly.
 //   - A test that depends on the duration of a computation must run in real time.
 func simulate(t *testing.T, test func(*testing.T)) {
 	t.Parallel()

@@ -15,8 +15,8 @@ const MinPeriod = 60 * time.Millisecond
 // Ticker drives all periods from one timer. It has no goroutine, and the timer runs only while a
 // tick is pending, so it need not be stopped.
 //
-// A nil *Ticker is the process-wide ticker, which uses real time. Code in a testing/synctest bubble
-// needs a Ticker created inside the bubble.
+// A nil *Ticker is the process-wide ticker. In a testing/synctest bubble, only a Ticker created
+// inside the bubble coalesces ticks.
 type Ticker struct {
 	epoch time.Time // the first tick of every period
 
@@ -59,6 +59,12 @@ func (t *Ticker) Next(d time.Duration) <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Since(t.epoch)
+	if now < 0 {
+		// Only simulated time precedes the epoch. Arming the timer with it would stop all ticks.
+		c := make(chan struct{})
+		time.AfterFunc(p, func() { close(c) })
+		return c
+	}
 	at := now.Truncate(p) + p
 	c := t.next[at]
 	if c != nil {

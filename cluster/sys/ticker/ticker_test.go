@@ -61,3 +61,15 @@ func TestNilTickerIsTheProcessTicker(t *testing.T) {
 	}
 	Await(t.Context(), MinPeriod)
 }
+
+// Simulated tests share the process-wide ticker with tests that run in real time.
+func TestSimulatedTimeDoesNotStopRealTicks(t *testing.T) {
+	ticker := NewTicker()
+	<-ticker.Next(MinPeriod)
+	synctest.Test(t, func(t *testing.T) { ticker.Next(MinPeriod) })
+	select {
+	case <-ticker.Next(MinPeriod):
+	case <-time.After(10 * time.Second):
+		t.Error("no tick after a call in simulated time")
+	}
+}
