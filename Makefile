@@ -17,7 +17,7 @@ RUN_GROUPS := $(if $(filter command,$(origin GROUPS)),$(GROUPS:%=--groups %))
 
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
-.PHONY: $(MAKECMDGOALS) build release
+.PHONY: $(shell awk -F : '/^[a-z-]+:/ { print $$1 }' Makefile)
 
 help: ## print this list
 	@awk -F ':.*## ' '/^##@/ { print substr($$0, 5) } /^[a-z-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' Makefile
