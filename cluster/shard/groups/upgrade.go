@@ -39,7 +39,10 @@ func (c *Coordinator) Upgrade(ctx context.Context, dryRun bool) (u api.Upgrade, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.LeaderWait+2*callTimeout+raiseTimeout)
 	defer cancel()
-	return topicUpgrade.Call(ctx, c.Call, shard.Home, dryRun)
+	if u, err = topicUpgrade.Call(ctx, c.Call, shard.Home, dryRun); isRefusal(err, errOlderBinary(shard.Home)) {
+		return u, api.Refusef("the leader runs an older binary: start all nodes with the new binary first; raftkv status shows their versions")
+	}
+	return u, err
 }
 
 // handleUpgrade runs on the home group's leader. It holds mu, so no group is added between the check and

@@ -106,3 +106,14 @@ func TestNewGroupMustMatchTheVersion(t *testing.T) {
 		}
 	})
 }
+
+func TestUpgradeUnderOlderLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		home := newSim(t, 1).groups[0]
+		home.handlers.Delete(topicUpgrade.Name)
+		const want = "the leader runs an older binary: start all nodes with the new binary"
+		if _, err := home.Upgrade(t.Context(), true); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	})
+}
