@@ -85,5 +85,8 @@ func (s *Server) paths() string {
 	for _, to := range s.routes[:last] {
 		text += ", " + to.path
 	}
-	return text + " and " + s.routes[last].path
+	if text += " and " + s.routes[last].path; s.Console != nil {
+		text += "; a browser gets the console at /"
+	}
+	return text
 }

@@ -58,10 +58,14 @@ func TestInstallRemovePurge(t *testing.T) {
 	m.until("ls /var/backups/raftkv/*.rdb")
 	m.want("redis-cli SAVE >/dev/null; ls /var/lib/raftkv/data/*.rdb", "/var/lib/raftkv/data/dump.rdb")
 
-	m.run(`systemctl stop raftkv; cp -p /var/lib/raftkv/data/dump.rdb /var/backups/raftkv/saved; rm -r /var/lib/raftkv/data
-		runuser -u raftkv -- raftkv restore /var/backups/raftkv/saved --node-id kv1 --data-dir /var/lib/raftkv/data
-		systemctl start raftkv`)
-	m.awaitVoter()
+	m.run("cp -p /var/lib/raftkv/data/dump.rdb /var/backups/raftkv/saved")
+	m.want("raftkv keygen /etc/raftkv/key >/dev/null; stat -c '%a %U:%G' /etc/raftkv/key; rm /etc/raftkv/key", "640 root:raftkv")
+	for _, as := range []string{"runuser -u raftkv --", ""} {
+		m.run(`systemctl stop raftkv; rm -r /var/lib/raftkv/data
+			` + as + ` raftkv restore /var/backups/raftkv/saved --node-id kv1 --data-dir /var/lib/raftkv/data
+			systemctl start raftkv`)
+		m.awaitVoter()
+	}
 
 	m.run("dpkg -r raftkv; test -f /etc/raftkv/node.yaml; ! redis-cli PING")
 	m.until("journalctl -u raftkv -o cat | tail -4 | grep -w stopped")

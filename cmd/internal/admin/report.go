@@ -33,6 +33,19 @@ func (r *Report) Member(id string) *diagnosis.Member {
 	return nil
 }
 
+// Roles is like Report for a caller that needs only the members' roles and addresses. It makes the node
+// run no diagnosis, unless the node refuses RAFT.STATUS.
+func (s *Session) Roles(ctx context.Context) (*Report, error) {
+	v, err := s.Do(ctx, QueryTimeout, "RAFT.STATUS")
+	switch {
+	case client.Code(err) != "" && s.conn != nil:
+		return s.Report(ctx)
+	case err != nil:
+		return nil, err
+	}
+	return &Report{Report: diagnosis.Diagnose(parseStatus(v)), Limited: true}, nil
+}
+
 func (s *Session) fetch(ctx context.Context) (*Report, error) {
 	v, err := s.Do(ctx, QueryTimeout, "RAFT.DOCTOR", "JSON")
 	r := &Report{JSON: v.Str, Limited: IsUnknownCommand(err)}

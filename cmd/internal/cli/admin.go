@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -86,7 +87,11 @@ func withSession(r config.Remote, env environment, run func(context.Context, *ad
 	defer cancel()
 	session := admin.NewSession(node)
 	defer session.Close()
-	return run(ctx, session, terminal.NewOutput(env.stdout, env.get))
+	err = run(ctx, session, terminal.NewOutput(env.stdout, env.get))
+	if errors.Is(err, admin.ErrNoAnswer) && r.Node == "" && r.ConfigFile == "" {
+		return fmt.Errorf("%w; to ask another node, pass --node HOST:PORT or a node's --config FILE", err)
+	}
+	return err
 }
 
 func runCompletion(args []string, env environment) error {

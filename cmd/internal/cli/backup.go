@@ -90,7 +90,11 @@ func createBackup(ctx context.Context, cfg *config.Backup, env environment) (sto
 			if err != nil {
 				return nil, err
 			}
-			return location.Create(ctx, name, backupSizeHint)
+			file, err := location.Create(ctx, name, backupSizeHint)
+			if errors.Is(err, os.ErrNotExist) && !store.IsS3(path) {
+				err = fmt.Errorf("cannot write %s: the directory %s does not exist", path, filepath.Dir(path))
+			}
+			return file, err
 		case info.IsDir():
 			return nil, config.Usagef("%s is a directory: specify a file", path)
 		}

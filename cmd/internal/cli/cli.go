@@ -72,7 +72,7 @@ func run(args []string, env environment) int {
 	if code, ok := errors.AsType[exitStatus](err); ok {
 		return int(code)
 	}
-	fmt.Fprintln(env.stderr, "raftkv: "+client.Printable(err.Error()))
+	fmt.Fprintln(env.stderr, "raftkv: "+client.Printable(err.Error()+nameUser(err)))
 	if errors.Is(err, admin.ErrNoAnswer) {
 		return exitNoAnswer
 	}
@@ -134,8 +134,11 @@ func dispatch(args []string, env environment) error {
 		fmt.Fprintf(env.stdout, "Redis server v=%s (RaftKV)\n", commands.RedisVersion)
 		args = []string{"--version"}
 	}
+	if len(args) == 1 && args[0] == "-v" {
+		args = []string{"--version"}
+	}
 	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
-		return runNode(args, env)
+		return adviseOnOrder(runNode(args, env), args)
 	}
 	for _, s := range subcommands() {
 		if s.name == args[0] {
@@ -156,5 +159,5 @@ func dispatch(args []string, env environment) error {
 	if startsLikeRedis(args[0]) {
 		return runNode(args, env)
 	}
-	return config.Usagef("unknown command %q: the commands are %s and help (see raftkv --help)", args[0], strings.Join(subcommandNames(), ", "))
+	return errUnknownCommand(args[0])
 }

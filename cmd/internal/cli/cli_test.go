@@ -314,6 +314,11 @@ func TestNode(t *testing.T) {
 	if got := request(t, "GET", url+"/status", ""); !strings.Contains(got, `"leader":"`+resp+`"`) {
 		t.Errorf("the chosen port is not advertised: %s", got)
 	}
+	if res, err := http.Get(url); err != nil {
+		t.Error(err)
+	} else if body, _ := io.ReadAll(res.Body); res.Body.Close() != nil || !strings.Contains(string(body), "a browser gets the console at /") {
+		t.Errorf("GET / does not mention the console: %s", body)
+	}
 	metrics := request(t, "GET", url+"/metrics", "")
 	for _, want := range []string{`raftkv_keys{db="0"} 1`, `raftkv_commands_total{command="set"} 1`, "raftkv_write_seconds_count 1", `raftkv_batch_proposals_bucket{le="1"}`} {
 		if !strings.Contains(metrics, want) {

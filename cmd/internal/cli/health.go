@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 	"unicode"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/server/certs"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
 )
 
 const (
@@ -39,7 +41,7 @@ func runHealth(args []string, env environment) error {
 	}
 	var node client.Address
 	name := cfg.HTTPAddr
-	if cfg.Node != "" {
+	if cfg.AsksNode() {
 		node, err = nodeAddress(cfg.Remote, env)
 		name = node.Host
 	} else {
@@ -55,7 +57,10 @@ func runHealth(args []string, env environment) error {
 			return err
 		}
 		if !time.Now().Before(end) || errors.As(err, new(permanentError)) {
-			if strings.Contains(err.Error(), name) && cfg.Node != "" {
+			if errors.Is(err, syscall.ECONNREFUSED) && !cfg.AsksNode() && cfg.ConfigFile == "" {
+				return fmt.Errorf("%s: connection refused; if the node has another HTTP port, as one started like redis-server does, pass --node HOST:PORT or its --config FILE", name)
+			}
+			if strings.Contains(err.Error(), name) {
 				return err
 			}
 			return fmt.Errorf("%s: %w", name, err)
@@ -67,9 +72,9 @@ func runHealth(args []string, env environment) error {
 // holds the address from --node, if any, and the client's TLS configuration.
 func probeHealth(cfg *config.Health, node client.Address) (_ string, err error) {
 	to, want := url.URL{Scheme: "http", Host: cfg.HTTPAddr, Path: "/healthz"}, "ok"
-	if cfg.Node != "" {
-		to.Host, err = httpAddress(node)
-		if client.Code(err) == "NOAUTH" && cfg.NodeIsImplied && !cfg.Ready && !cfg.Voter && !cfg.SafeToStop {
+	if cfg.AsksNode() {
+		to.Host, err = httpAddress(node, cfg.IsLiveness())
+		if client.Code(err) == "NOAUTH" && cfg.NodeIsImplied && cfg.IsLiveness() {
 			return want, nil // the refusal proves that the node is alive
 		} else if err != nil {
 			return "", errors.New(err.Error()) // drop ErrNoAnswer: a failed check always exits with 1
@@ -88,7 +93,7 @@ func probeHealth(cfg *config.Health, node client.Address) (_ string, err error) 
 	var certRequested atomic.Bool
 	if node.TLS != nil {
 		to.Scheme, transport.TLSClientConfig = "https", node.TLS
-	} else if cfg.TLSCertFile != "" && cfg.Node == "" {
+	} else if cfg.TLSCertFile != "" && !cfg.AsksNode() {
 		to.Scheme, transport.TLSClientConfig = "https", healthTLS(cfg, &certRequested)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), healthTimeout)
@@ -115,15 +120,23 @@ func probeHealth(cfg *config.Health, node client.Address) (_ string, err error) 
 	return "", err
 }
 
-// httpAddress asks a node for its HTTP address.
-func httpAddress(node client.Address) (string, error) {
+// httpAddress asks a node for its HTTP address. A node reuses a diagnosis briefly, so a check that waits for
+// a change avoids one: a raftkv status that follows would describe the cluster before that change. A
+// liveness check needs the diagnosis, which a loading node gives at once.
+func httpAddress(node client.Address, isLiveness bool) (string, error) {
 	session := admin.NewSession(node)
 	defer session.Close()
-	report, err := session.Report(context.Background())
+	fetch := session.Roles
+	if isLiveness {
+		fetch = session.Report
+	}
+	report, err := fetch(context.Background())
 	if err != nil {
 		return "", err
 	}
-	if self := report.Member(report.Reporter); self != nil && self.HTTP != "" {
+	if self := report.Member(report.Reporter); self != nil && diagnosis.IsClosedPort(self.HTTP) {
+		return "", errors.New("the node has no HTTP port: start it with --http-addr HOST:PORT")
+	} else if self != nil && self.HTTP != "" {
 		return self.HTTP, nil
 	}
 	return "", errors.New("the node reports no HTTP address: use --http-addr")

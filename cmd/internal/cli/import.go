@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"regexp"
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
@@ -12,6 +13,8 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/importer/precheck"
 	"github.com/raftkv/raftkv/cmd/internal/redisfiles"
 )
+
+var hostPortPattern = regexp.MustCompile(`^[^/@]+:[0-9]{1,5}$`)
 
 func runImport(args []string, env environment) error {
 	cfg, done, err := config.ParseImport(args, env.stdout)
@@ -47,6 +50,9 @@ func runImport(args []string, env environment) error {
 	}
 	if cfg.Source == "-" {
 		return adviseOnKey(load.RDB(ctx, "standard input", os.Stdin, 0))
+	}
+	if _, err := os.Stat(cfg.Source); err != nil && hostPortPattern.MatchString(cfg.Source) {
+		return config.Usagef("there is no file %s: to import from a running server, write redis://%[1]s", cfg.Source)
 	}
 	if err := redisfiles.CheckEncryptedAOF(cfg.Source); err != nil {
 		return err

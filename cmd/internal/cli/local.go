@@ -345,7 +345,10 @@ func (r *localCluster) printUsage(st *localStatus) {
 		}
 	}
 	table.Flush()
-	port := r.cfg.Port
+	port, survivor := r.cfg.Port, r.nodes[1]
+	if survivor == leader {
+		survivor = r.nodes[0]
+	}
 	fmt.Fprintf(r.out, `
 Try, in another shell:
 
@@ -356,12 +359,12 @@ Try, in another shell:
   curl -L http://%s/key/greeting
   curl http://%s/status
 %s
-Kill the leader, then read again from another node:
+The console is at http://%s/. Kill the leader, then read again from another node:
 
   kill -9 %d
 
 Killed nodes are not restarted; the command to restart one will be printed here. Ctrl-C stops all nodes.
-`, port, port+1, port, r.nodes[1].HTTPAddr, r.nodes[2].HTTPAddr, r.nodes[0].HTTPAddr, r.extraPortExamples(), leader.cmd.Process.Pid)
+`, port, port+1, port, r.nodes[1].HTTPAddr, r.nodes[2].HTTPAddr, r.nodes[0].HTTPAddr, r.extraPortExamples(), survivor.HTTPAddr, leader.cmd.Process.Pid)
 }
 
 // extraPortExamples returns example commands for the optional ports that are enabled.

@@ -30,7 +30,7 @@ func TestRunLocalOnNewPorts(t *testing.T) {
 		base := ports.Row(t, 13) // reserve together, so that the ranges do not overlap
 		resp, web, raft := base, base+3, base+6
 		run := start(t, dir, "run-local", "--port", strconv.Itoa(resp), "--http-port", strconv.Itoa(web), "--raft-port", strconv.Itoa(raft))
-		run.waitFor("Ctrl-C stops all")
+		run.waitFor(`(?s)The console is at http://.*Ctrl-C stops all`)
 		printed, _ := run.output()
 		for asked := range 3 {
 			forward := fmt.Sprintf("127.0.0.1:%d", resp+10+asked)

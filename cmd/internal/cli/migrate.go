@@ -18,6 +18,7 @@ func runMigrate(args []string, env environment) error {
 	if err != nil {
 		return err
 	}
+	defer keepOwner(cfg.DataDir, env)()
 	m, err := offline.Migrate(cfg.DataDir, logstore.Kind(cfg.LogStore), keys)
 	if err != nil {
 		return err

@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
+
+	"github.com/raftkv/raftkv/cmd/internal/service"
 )
 
 // warnWorldAccessible logs a warning if files holding secrets or data are accessible to all local
@@ -54,3 +57,17 @@ func (p *process) secretFiles() (paths []string) {
 }
 
 func worldAccessible(info fs.FileInfo) bool { return info.Mode().Perm()&0o007 != 0 }
+
+// keepOwner returns a function to call after a subcommand has written to dataDir. Under sudo, it gives the
+// new files to the node's user, who could otherwise not start the node.
+func keepOwner(dataDir string, env environment) (restore func()) {
+	owner := service.FindOwner(dataDir)
+	if owner == nil {
+		return func() {}
+	}
+	return func() {
+		if err := owner.Restore(); err != nil {
+			fmt.Fprintf(env.stderr, "Warning: cannot give %s to user %s, who may need it to start the node: %v.\n", dataDir, userName(owner.ID), err)
+		}
+	}
+}

@@ -33,6 +33,7 @@ func runRecover(args []string, env environment) error {
 	if peers.TLS, err = recoveryTLS(cfg); err != nil {
 		return err
 	}
+	defer keepOwner(cfg.DataDir, env)()
 	r, err := offline.OpenRecovery(context.Background(), cfg.DataDir, peers, plan)
 	if err != nil {
 		return err

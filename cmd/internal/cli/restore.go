@@ -63,6 +63,9 @@ func runRestore(args []string, env environment) error {
 	if cfg.List {
 		return adviseOnKey(pitr.List(ctx, cfg, env.stdout, env.stderr))
 	}
+	if cfg.NodeID != "" && !cfg.DryRun {
+		defer keepOwner(cfg.DataDir, env)()
+	}
 	return adviseOnKey(newRestorer(cfg, env).run(ctx))
 }
 

@@ -36,9 +36,12 @@ type Aliases struct {
 const AllDatabases = -1
 
 // Parse parses redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], rediss:// for TLS, unix:///PATH or
-// HOST[:PORT]. As in redis-cli, a single word before the @ is a password. Errors never include the
-// password.
+// HOST[:PORT]. A number alone is a port of this machine. As in redis-cli, a single word before the @ is
+// a password. Errors never include the password.
 func Parse(text string) (Address, error) {
+	if _, err := strconv.ParseUint(text, 10, 16); err == nil {
+		text = ":" + text
+	}
 	if !strings.Contains(text, "://") {
 		text = "redis://" + text
 	}

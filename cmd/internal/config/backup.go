@@ -134,7 +134,7 @@ func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error)
 		err = b.checkFile(b.File)
 	}
 	if err == nil && !done && !b.Plaintext {
-		err = cmp.Or(b.inheritKeyFile(), b.checkNotKeyFile(b.File))
+		err = cmp.Or(b.inheritKeyFileOf(b.ConfigFile), b.checkNotKeyFile(b.File))
 	}
 	return b, done, err
 }
@@ -157,7 +157,7 @@ type Restore struct {
 	// Keys holds the content of EncryptionKeyFile, once the caller has loaded it.
 	Keys *keyring.Keyring `kong:"-"`
 	ClientTLS
-	ConfigFile string `group:"addresses" name:"config" placeholder:"FILE" type:"plain" help:"With --node: a node's YAML file or redis.conf, which supplies the password and certificates. It never selects the destination."`
+	ConfigFile string `group:"addresses" name:"config" placeholder:"FILE" type:"plain" help:"With --node: a node's YAML file or redis.conf, which supplies the password, certificates and key file. It never selects the destination."`
 
 	Until        *string  `group:"backups" placeholder:"TIME|INDEX" help:"Restore a directory's archive up to this log index, or to just before this time, such as '2026-03-01 14:05:30', 14:05Z or '10m ago' (default: its latest state). If the entry at the index has a destructive command, such as FLUSHALL, the restore stops just before that command."`
 	List         bool     `group:"backups" help:"Verify the archive's files, list its restorable ranges and destructive commands, and exit."`
@@ -185,7 +185,7 @@ func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err erro
 	r = &Restore{}
 	done, err = parseSubcommand(r, subcommand{name: "raftkv restore", description: restoreDescription, out: out}, args)
 	if err == nil && !done {
-		err = cmp.Or(r.inheritKeyFile(), r.checkFile(r.File), r.check())
+		err = cmp.Or(r.inheritKeyFileOf(r.ConfigFile), r.checkFile(r.File), r.check())
 	}
 	return r, done, err
 }

@@ -23,7 +23,7 @@ import (
 // flag that only this process reads, when it starts. The settings that Redis or CONFIG also know are
 // declared in package settings. They are flags too, and a field with a setting tag receives the value.
 type Config struct {
-	NodeID        string        `group:"node" placeholder:"ID" help:"Name of this node, unique in its cluster: letters, digits, dots, dashes and underscores. Required unless the node is started like redis-server."`
+	NodeID        string        `group:"node" placeholder:"ID" help:"Name of this node, unique in its cluster: letters, digits, dots, dashes and underscores. Required unless the node is started like redis-server, without --join."`
 	DataDir       string        `group:"node" placeholder:"DIR" type:"plain" help:"Directory for this node's log, vote and snapshots (default: ./data/NODE-ID)."`
 	DiskReserve   Bytes         `group:"node" default:"0" help:"Minimum free space on the data disk. Below it, a leader transfers leadership to a node with more space, or accepts only deletes if there is none. 0 means the size of the next snapshot plus 64mb, or plus a sixteenth of a volume below 1gb."`
 	AuditInterval time.Duration `group:"node" default:"1h" help:"How often the leader compares the data of all nodes, with 10% jitter; 0 disables audits."`
@@ -296,8 +296,11 @@ func printHelp(parser *kong.Kong) error {
 
 // check validates c and fills in derived values.
 func (c *Config) check(flags []*kong.Flag) error {
-	if c.NodeID == "" {
-		return Usagef("--node-id is missing: give this node a name that is unique in the cluster, for example --node-id node1")
+	switch {
+	case c.NodeID == "" && len(c.Join) > 0:
+		return Usagef("--node-id is missing: a node with --join needs a name that no other member has, for example --node-id node2")
+	case c.NodeID == "":
+		return Usagef("--node-id is missing: give this node a name that is unique in the cluster, for example --node-id node1 (see raftkv --help)")
 	}
 	if err := CheckNodeID(c.NodeID); err != nil {
 		return Usagef("--node-id: %v", err)

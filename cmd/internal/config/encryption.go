@@ -47,6 +47,20 @@ func (e *Encryption) inheritKeyFile() error {
 	return e.checkKeyVariable(defined)
 }
 
+// inheritKeyFileOf is like inheritKeyFile, and then defaults to the key file in a node's config file, if any.
+func (e *Encryption) inheritKeyFileOf(configFile string) error {
+	if err := e.inheritKeyFile(); err != nil || e.EncryptionKeyFile != "" {
+		return err
+	}
+	if info, err := os.Stat(configFile); err != nil || !info.Mode().IsRegular() {
+		return nil // ReadAccess reports an error, and a pipe can be read only once
+	}
+	var node Config
+	_, err := node.readSettings(configFile, newResolver(nil))
+	*e = node.Encryption
+	return err
+}
+
 // checkKeyVariable rejects an empty variable unless another source names a key file. Other empty variables
 // count as unset, but this one would silently turn encryption off.
 func (e Encryption) checkKeyVariable(defined bool) error {

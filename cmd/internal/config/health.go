@@ -20,13 +20,14 @@ type Health struct {
 	Remote
 	Help bool `group:"other" short:"h" help:"Print this help."`
 
-	// NodeIsImplied is set if Node is the drop-in image's own node rather than the value of --node.
+	// NodeIsImplied is set if the local node must be asked for its HTTP address, without --node. Node is
+	// then empty, unless it is the drop-in image's.
 	NodeIsImplied bool `kong:"-"`
 }
 
 const healthDescription = "Checks whether the node on this machine is alive. A node that is loading its data or has no quorum counts as alive, " +
 	"because a restart would not help. The address and certificate come from --config or the node's environment variables, and no password is needed. " +
-	"With --node, it logs in to that node to ask for its HTTP address, as do --ready, --voter and --safe-to-stop in the drop-in image. " +
+	"With --node, it logs in to that node to ask for its HTTP address, as do --ready, --voter and --safe-to-stop in the drop-in image, or with a redis.conf that sets no http-addr. " +
 	"Exit status: 0 if the check passes, 1 if it fails, 2 for a usage error."
 
 // ParseHealth parses the arguments of raftkv health, taking defaults from the node's environment
@@ -49,13 +50,19 @@ func ParseHealth(args, environ []string, out io.Writer) (h *Health, done bool, e
 	} else if err == nil && !done && settings.rank("drop-in") > fromDefault && settings.rank("http-addr") == fromDefault {
 		h.Node, h.NodeIsImplied = "127.0.0.1:6379", true // the kernel chose the HTTP port, so ask the node
 	} else if err == nil && !done && settings.asServer && settings.rank("http-addr") == fromDefault && settings.rank("node-id") == fromDefault {
-		return h, false, Usagef("%s sets no http-addr, so the node's HTTP port changes with each start: add http-addr HOST:PORT", settings.path)
+		h.NodeIsImplied = true
 	}
 	if err == nil && !done {
 		err = settings.withOrigin(h.check())
 	}
 	return h, done, err
 }
+
+// AsksNode reports whether the HTTP address must be fetched from the node's Redis port.
+func (h *Health) AsksNode() bool { return h.Node != "" || h.NodeIsImplied }
+
+// IsLiveness reports whether the check is only that the node responds.
+func (h *Health) IsLiveness() bool { return !h.Ready && !h.Voter && !h.SafeToStop }
 
 func (h *Health) check() error {
 	host, port, err := splitAddress(h.HTTPAddr)

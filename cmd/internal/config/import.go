@@ -80,7 +80,7 @@ func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error)
 		err = Usagef("--db must be between 0 and %d, not %d", entry.MaxDatabases-1, *c.DB)
 	}
 	if err == nil && !c.Abort && !c.Live() {
-		err = c.inheritKeyFile()
+		err = c.inheritKeyFileOf(c.ConfigFile)
 	}
 	return c, false, err
 }

@@ -161,6 +161,9 @@ func parseSubcommand(into any, o subcommand, args []string) (done bool, err erro
 	if err != nil {
 		return false, err
 	}
+	if err := rejectHostFlag(args, parser.Model.Flags); err != nil {
+		return false, err
+	}
 	if done, err := printHelpOrVersion(parser, args, o.out); done || err != nil {
 		return done, err
 	}
@@ -177,7 +180,7 @@ func parseSubcommand(into any, o subcommand, args []string) (done bool, err erro
 	case o.settings != nil && errors.As(err, &usage): // an error in the config file
 		return false, o.settings.withOrigin(usage)
 	default:
-		return false, Usagef("%v (see %s --help)", err, o.name)
+		return false, Usagef("%s (see %s --help)", explainSubcommand(err.Error(), parser.Model.Flags), o.name)
 	}
 	return false, nil
 }

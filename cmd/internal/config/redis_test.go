@@ -161,9 +161,6 @@ func TestRedisUsageErrors(t *testing.T) {
 			t.Errorf("%s: got %v, want %s", line, err, want)
 		}
 	}
-	if _, _, err := ParseHealth([]string{"--config", "redis.conf"}, nil, nil); err == nil || !strings.Contains(err.Error(), "add http-addr") {
-		t.Errorf("health without a fixed port: %v", err)
-	}
 }
 
 func TestSecretSources(t *testing.T) {

@@ -43,16 +43,9 @@ type Access struct {
 // are read only if needPassword is set.
 func ReadAccess(path string, environ []string, needPassword bool) (Access, error) {
 	c, src := &Config{}, newResolver(environ)
-	parser, err := kong.New(c, append(parserOptions("raftkv", "", io.Discard), kong.Resolvers(src))...)
+	parser, err := c.readSettings(path, src)
 	if err != nil {
 		return Access{}, err
-	}
-	var args []string
-	if path != "" {
-		args = []string{"--config=" + path}
-	}
-	if _, err := parser.Parse(args); err != nil {
-		return Access{}, src.explain(err)
 	}
 	if err := c.applyListeners(src, false); err != nil {
 		return Access{}, src.withOrigin(err)
@@ -79,6 +72,22 @@ func ReadAccess(path string, environ []string, needPassword bool) (Access, error
 		a.Password, err = c.defaultPassword(src, parser.Model.Flags)
 	}
 	return a, src.withOrigin(err)
+}
+
+// readSettings fills in c from src and the config file at path, if any, without validating it.
+func (c *Config) readSettings(path string, src *resolver) (*kong.Kong, error) {
+	parser, err := kong.New(c, append(parserOptions("raftkv", "", io.Discard), kong.Resolvers(src))...)
+	if err != nil {
+		return nil, err
+	}
+	var args []string
+	if path != "" {
+		args = []string{"--config=" + path}
+	}
+	if _, err := parser.Parse(args); err != nil {
+		return nil, src.explain(err)
+	}
+	return parser, nil
 }
 
 // defaultPassword returns the default user's password, or "" if there is none or only its hash.

@@ -201,6 +201,11 @@ func (s *resolver) explain(err error) error {
 		return usage // drop kong's prefix, which names an unrelated flag
 	}
 	text := strings.ReplaceAll(err.Error(), "\n", " ")
+	return s.withOrigin(Usagef("%s (see raftkv --help)", explainNodeFlag(explainValue(text))))
+}
+
+// explainValue rewrites kong's error for a missing or malformed value. It returns any other text unchanged.
+func explainValue(text string) string {
 	if name, _, missing := strings.Cut(text, `: expected`); missing && strings.HasSuffix(text, `but got "EOL" (<EOL>)`) {
 		text = name + ": the value is missing"
 	}
@@ -210,12 +215,7 @@ func (s *resolver) explain(err error) error {
 	if m := wrongTypePattern.FindStringSubmatch(text); m != nil {
 		text = m[1] + ": " + m[3] + " is not a " + valueKinds[m[2]]
 	}
-	if name, unknown := strings.CutPrefix(text, "unknown flag --"); unknown && !strings.Contains(name, " ") {
-		if near := Nearest(name, redisconf.Names()); near != "" { // kong knows only RaftKV's flags
-			text += `, did you mean "--` + near + `"?`
-		}
-	}
-	return s.withOrigin(Usagef("%s (see raftkv --help)", text))
+	return text
 }
 
 // withOrigin adds the origin of a setting (an environment variable or a file and line) to an error
@@ -419,8 +419,14 @@ func Nearest(name string, known []string) string {
 	return best
 }
 
-// distance returns the Levenshtein distance between a and b.
+// distance returns the Levenshtein distance between a and b, except that it is 1 if they differ only by
+// two swapped neighbors.
 func distance(a, b string) int {
+	for i := 1; i < len(a) && len(a) == len(b); i++ {
+		if a[i-1] != a[i] && a[:i-1]+a[i:i+1]+a[i-1:i]+a[i+1:] == b {
+			return 1
+		}
+	}
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

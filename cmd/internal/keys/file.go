@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/user"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -94,4 +96,23 @@ func create(path string, text []byte, model fs.FileInfo) error {
 		_ = os.Remove(path) // the error says that it is unusable
 	}
 	return err
+}
+
+// shareWithGroup lets the named group read a new file, if the file's directory belongs to that group.
+func shareWithGroup(path, group string) error {
+	dir, err := os.Stat(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	owner, ok := dir.Sys().(*syscall.Stat_t)
+	if !ok || int(owner.Uid) != os.Geteuid() || dir.Mode().Perm()&0o022 != 0 { // another user could replace the file
+		return nil
+	}
+	if g, err := user.LookupGroupId(strconv.Itoa(int(owner.Gid))); err != nil || g.Name != group {
+		return nil
+	}
+	if err := os.Chown(path, -1, int(owner.Gid)); err != nil {
+		return err
+	}
+	return os.Chmod(path, 0o640)
 }

@@ -5,10 +5,14 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 )
+
+// serviceGroup is the group of the Debian package's node, and of its directory in /etc.
+const serviceGroup = "raftkv"
 
 // KeygenFlags is the command line of raftkv keygen.
 type KeygenFlags struct {
@@ -43,6 +47,11 @@ func (f *KeygenFlags) Run(out io.Writer) error {
 		return fmt.Errorf("%s exists, and is never overwritten: to rotate its key, add --add", f.File)
 	} else if err != nil {
 		return err
+	}
+	if os.Geteuid() == 0 {
+		if err := shareWithGroup(f.File, serviceGroup); err != nil {
+			return fmt.Errorf("%s was written, but the group %s cannot read it: %w", f.File, serviceGroup, err)
+		}
 	}
 	_, err = fmt.Fprintf(out, "Wrote key %s to %s. Keep a copy in a safe place: without it, the data and the backups are lost.\n"+
 		"Next: give the file to every node, and restart them one at a time with --encryption-key-file %[2]s.\n", id, f.File)

@@ -4,8 +4,10 @@ import (
 	"encoding/binary"
 	"io"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -124,5 +126,26 @@ func TestEditsOfOtherEncodings(t *testing.T) {
 				t.Errorf("after --add: got %v", got)
 			}
 		})
+	}
+}
+
+func TestShareWithGroup(t *testing.T) {
+	own, err := user.LookupGroupId(strconv.Itoa(os.Getegid()))
+	must(t, err)
+	for _, tt := range []struct {
+		group     string
+		dir, want os.FileMode
+	}{{own.Name, 0o750, 0o640}, {own.Name, 0o770, 0o600}, {"another-group", 0o750, 0o600}} {
+		dir := t.TempDir()
+		path := filepath.Join(dir, "key")
+		must(t, os.Chown(dir, -1, os.Getegid()))
+		must(t, os.Chmod(dir, tt.dir))
+		must(t, create(path, nil, nil))
+		must(t, shareWithGroup(path, tt.group))
+		info, err := os.Stat(path)
+		must(t, err)
+		if got := info.Mode().Perm(); got != tt.want {
+			t.Errorf("group %s, directory %v: got %v, want %v", tt.group, tt.dir, got, tt.want)
+		}
 	}
 }

@@ -84,6 +84,9 @@ func (c *change) replace(ctx context.Context, id string, next newNode) error {
 }
 
 func (c *change) add(ctx context.Context, n newNode) error {
+	if m := c.report.Member(c.report.Reporter); m != nil && diagnosis.IsClosedPort(m.Raft) {
+		return fmt.Errorf("%s has no Raft port, so no node can join it: first restart it with --raft-addr HOST:PORT, or RAFTKV_RAFT_ADDR in a container", m.ID)
+	}
 	request, role := []string{"RAFT.JOIN", n.id, n.raft}, "voter"
 	if n.learner {
 		request, role = append(request, "LEARNER"), "learner"

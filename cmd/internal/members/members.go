@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/status"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
+	"github.com/raftkv/raftkv/server/observe/diagnosis"
 )
 
 // Flags is the command line of raftkv members.
@@ -140,12 +141,18 @@ func table(r *admin.Report, columns int) []terminal.Line {
 		{Title: "NODE"}, {Title: "ROLE"}, {Title: "VOTES"}, {Title: "RAFT"}, {Title: "REDIS", Optional: 1}, {Title: "HTTP", Optional: 2},
 	}}
 	text := terminal.Plain.Text
+	address := func(addr string) terminal.Line {
+		if diagnosis.IsClosedPort(addr) {
+			return text("none")
+		}
+		return text(addr)
+	}
 	for _, m := range r.Members {
 		votes := "no"
 		if m.Voter {
 			votes = "yes"
 		}
-		t.Add(terminal.Bold.Text(m.ID), status.Role(&m), text(votes), text(m.Raft), text(m.RESP), text(m.HTTP))
+		t.Add(terminal.Bold.Text(m.ID), status.Role(&m), text(votes), address(m.Raft), address(m.RESP), address(m.HTTP))
 	}
 	return t.Lines(columns)
 }

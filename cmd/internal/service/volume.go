@@ -35,7 +35,7 @@ func (v Volume) GiveTo(id int) error {
 }
 
 // giveTree changes the owner of dir, of the entries that selects accepts, and of all below those.
-func giveTree(dir string, id int, selects func(name string) bool) (first error) {
+func giveTree(dir string, id int, selects func(name string) bool) error {
 	root, err := os.OpenRoot(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -43,6 +43,11 @@ func giveTree(dir string, id int, selects func(name string) bool) (first error) 
 		return err
 	}
 	defer root.Close()
+	return giveRoot(root, id, selects)
+}
+
+// giveRoot is like giveTree for an open directory.
+func giveRoot(root *os.Root, id int, selects func(name string) bool) (first error) {
 	_ = fs.WalkDir(root.FS(), ".", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:

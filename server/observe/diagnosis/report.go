@@ -7,6 +7,7 @@
 package diagnosis
 
 import (
+	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -76,6 +77,10 @@ type Finding struct {
 	// out of logs and /status.
 	Key string `json:"key,omitempty"`
 }
+
+// IsClosedPort reports whether a member's address stands for a port that the member does not open, as
+// one that was started like redis-server does with its Raft port.
+func IsClosedPort(addr string) bool { return strings.HasSuffix(addr, ":0") }
 
 // A Member is a node as the cluster's configuration lists it, together with its own report.
 type Member struct {

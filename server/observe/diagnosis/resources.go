@@ -284,10 +284,11 @@ func (r *Report) checkCluster() {
 		})
 	}
 	if voters := newTopology(r.Members).voters; voters == 1 || voters == 2 {
-		r.add(Finding{
-			Code: FewVoters, Severity: Notice, Cause: "With fewer than three voters, the cluster stops if one fails.",
-			Next: "Add nodes with raftkv members add.",
-		})
+		next := "Add nodes with raftkv members add."
+		if m := r.Members[0]; IsClosedPort(m.Raft) {
+			next = "Restart " + m.ID + " with --raft-addr HOST:PORT, and start two more nodes with --join HOST:PORT."
+		}
+		r.add(Finding{Code: FewVoters, Severity: Notice, Cause: "With fewer than three voters, the cluster stops if one fails.", Next: next})
 	}
 }
 

@@ -137,6 +137,13 @@ func TestMembersAndUsers(t *testing.T) {
 	}
 }
 
+func TestClosedRaftPortIsNotAnAddress(t *testing.T) {
+	r := newRig(t)
+	r.system(system.MemberSet(system.Member{ID: "b", Raft: "h:2"}))
+	r.system(system.MemberSet(system.Member{ID: "b", Raft: "127.0.0.1:0"}))
+	r.want(t, "2 membership b added at h:2", "3 membership b runs without a Raft port")
+}
+
 func TestLimits(t *testing.T) {
 	r := newRig(t)
 	r.Add(Event{Kind: Election, Text: strings.Repeat("x", 10*maxText)})

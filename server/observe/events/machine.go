@@ -72,6 +72,8 @@ func diffMembers(before, after *system.State, report func(id, text string)) {
 		switch old, existed := before.Member(m.ID); {
 		case !existed:
 			report(m.ID, fmt.Sprintf("%s added at %s%s", m.ID, m.Raft, role))
+		case old.Raft != m.Raft && strings.HasSuffix(m.Raft, ":0"):
+			report(m.ID, m.ID+" runs without a Raft port")
 		case old.Raft != m.Raft || old.Learner != m.Learner:
 			report(m.ID, fmt.Sprintf("%s is now at %s%s", m.ID, m.Raft, role))
 		}
