@@ -275,7 +275,7 @@ func (c *Cursor) insert(key, head, data []byte, ref *Object) {
 			if atEnd {
 				spare = total
 			}
-			n.reserve(slotSize+size, spare, &c.pages)
+			n.reserve(slotSize+size, c.limitSpare(spare, total), &c.pages)
 			n.insert(c.i, c.pos, n.write(key, head, data), ref)
 			c.adjustCounts(1)
 			c.found, c.posUnused, c.writes = true, false, c.t.writes
@@ -293,6 +293,16 @@ func (c *Cursor) insert(key, head, data []byte, ref *Object) {
 		}
 		c.seek(c.pos, key)
 	}
+}
+
+// limitSpare returns the spare bytes for a page that needs the given size. A table of a few large records gets none,
+// because most such tables never grow: a hash with a vector or a text is one.
+func (c *Cursor) limitSpare(spare, size int) int {
+	const fewRecords, largePage = 16, 256
+	if c.t.size <= fewRecords && size >= largePage {
+		return 0
+	}
+	return spare
 }
 
 // split splits the cursor's leaf before record i.
@@ -316,7 +326,7 @@ func (c *Cursor) insertInNewLeaf(key, head, data []byte, ref *Object) {
 	if c.depth > 1 && c.i > 0 && size <= maxPage/8 && c.rightmost() { // a long ascending load will fill the page
 		spare = maxPage
 	}
-	fresh.reserve(slotSize+size, spare, &c.pages)
+	fresh.reserve(slotSize+size, c.limitSpare(spare, size), &c.pages)
 	fresh.insert(0, c.pos, fresh.write(key, head, data), ref)
 	c.t.size++
 	var pos uint64

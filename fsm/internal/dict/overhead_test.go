@@ -44,3 +44,17 @@ func TestFootprintMatchesRecordCost(t *testing.T) {
 		}
 	}
 }
+
+func TestFewLargeRecordsFitTheirPage(t *testing.T) {
+	for _, sizes := range [][]int{{512}, {1536}, {3072}, {10, 512}, {512, 10, 10}, {20, 300, 1536, 10}} {
+		var table Table
+		var c Cursor
+		for i, size := range sizes {
+			c.Seek(&table, uint64(i), nil, nil)
+			c.Put(nil, nil, make([]byte, size), nil)
+		}
+		if got, want := footprint(&table.root), len(newPage(table.root.used())); got != want {
+			t.Errorf("records of %v bytes take %d, want %d", sizes, got, want)
+		}
+	}
+}

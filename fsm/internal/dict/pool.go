@@ -29,7 +29,7 @@ func (p *pool) page(size, minSize int) []byte {
 	if size > maxPage {
 		size = max(minSize, maxPage)
 	}
-	if size > maxPage || size < minPage { // one large record, or a small table
+	if size > maxPage || size < minPage || size == minSize && size < maxPage { // a large record, a small table, or a tight fit
 		return newPage(size)
 	}
 	i := max(size/grain, (minSize+grain-1)/grain)
