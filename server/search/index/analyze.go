@@ -49,7 +49,9 @@ type Value struct {
 
 // An Entry is a Document that is ready for Put. It refers to the Document's strings and vectors.
 type Entry struct {
-	doc     *document // its occurrences number the terms by their position in terms
+	version uint64
+	score   float32
+	doc     *content // its occurrences number the terms by their position in terms
 	terms   []termKey
 	missing []int
 	blobs   []blob // by field
@@ -86,9 +88,9 @@ type termCount struct {
 
 // Analyze tokenizes and validates d. It needs no lock. An error means that d cannot be indexed.
 func (ix *Index) Analyze(d Document) (*Entry, error) {
-	e := &Entry{doc: &document{version: d.Version, score: float32(ix.def.Score)}}
+	e := &Entry{version: d.Version, score: float32(ix.def.Score), doc: new(content)}
 	if score, ok := query.ParseNumber(d.Score); ok {
-		e.doc.score = float32(score)
+		e.score = float32(score)
 	}
 	a := analyzer{Entry: e, ix: ix, stemmer: text.StemmerFor(d.Language), known: make(map[termKey]uint32), room: cmp.Or(d.MaxBytes, math.MaxInt64)}
 	if a.stemmer == nil {
@@ -108,6 +110,9 @@ func (ix *Index) Analyze(d Document) (*Entry, error) {
 	}
 	e.doc.length, e.doc.maxFreq = uint32(min(a.length, math.MaxUint32)), uint32(min(maxFreq, math.MaxUint32))
 	e.doc.occurrences = slices.Clone(e.doc.occurrences) // without the spare capacity
+	if len(e.doc.occurrences)+len(e.doc.numbers)+len(e.doc.sortKeys) == 0 {
+		e.doc = noContent
+	}
 	return e, nil
 }
 

@@ -13,14 +13,22 @@ type document struct {
 	version uint64
 	id      uint32
 	score   float32
+	vector  vectorRef // the first in a list that is ordered by field, or noVector
+	*content
+}
+
+// content holds the values of a document other than its vectors.
+type content struct {
 	length  uint32 // the weighted number of words
 	maxFreq uint32 // the weighted count of the most frequent term
 
 	occurrences []occurrence // sorted
 	numbers     []number     // by field; a position is a longitude followed by a latitude
 	sortKeys    []sortKey
-	vectors     []vectorRef // by field
 }
+
+// noContent is shared by the documents that have only vectors. It never changes.
+var noContent = new(content)
 
 // An occurrence is one appearance of a term in a document. A tag has field and position 0.
 //
@@ -71,8 +79,12 @@ func (d *document) numbersOf(field int) []number {
 	return rest[:sort.Search(len(rest), func(i int) bool { return rest[i].field > field })]
 }
 
+// bytes returns the memory that d points to.
 func (d *document) bytes() int64 {
-	n := documentSize + len(d.key) + 8*cap(d.occurrences) + 16*cap(d.numbers) + 24*cap(d.sortKeys) + 8*cap(d.vectors)
+	n := (len(d.key) + 7) &^ 7
+	if d.content != noContent {
+		n += contentSize + 8*cap(d.occurrences) + 16*cap(d.numbers) + 24*cap(d.sortKeys)
+	}
 	for _, k := range d.sortKeys {
 		n += len(k.value)
 	}

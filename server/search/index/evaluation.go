@@ -131,8 +131,8 @@ func (e *evaluation) compileEach(nodes []*query.Node) []clause {
 func (e *evaluation) compileKeys(keys []string) clause {
 	var ids []uint32
 	for _, key := range keys {
-		if id, ok := e.ix.ids[key]; ok {
-			ids = append(ids, id)
+		if d := e.ix.docs.find(key); d != nil {
+			ids = append(ids, d.id)
 		}
 	}
 	e.spend(len(keys))
@@ -155,7 +155,7 @@ func (e *evaluation) keep(docs *roaring.Bitmap, c clause) *roaring.Bitmap {
 	kept := roaring.New()
 	for it := docs.Iterator(); it.HasNext() && e.spend(1); {
 		id := it.Next()
-		if _, ok := c.visit(e, e.ix.docs.items[id]); ok {
+		if _, ok := c.visit(e, e.ix.docs.at(id)); ok {
 			kept.Add(id)
 		}
 	}

@@ -9,7 +9,6 @@ package index
 import (
 	"fmt"
 	"iter"
-	"maps"
 	"strings"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -27,8 +26,7 @@ type Index struct {
 	weights []weights // of each text field, numbered as in a query.FieldSet
 	stemmer text.Stemmer
 
-	ids  map[string]uint32
-	docs table[document]
+	docs documentTable
 	live *roaring.Bitmap // the IDs in use
 
 	vocabulary vocabulary
@@ -50,7 +48,7 @@ type field struct {
 
 // New returns an empty Index.
 func New(def *schema.Definition) (*Index, error) {
-	ix := &Index{def: def, stemmer: text.StemmerFor(def.Language), ids: make(map[string]uint32), live: roaring.New()}
+	ix := &Index{def: def, stemmer: text.StemmerFor(def.Language), docs: newDocumentTable(), live: roaring.New()}
 	if ix.stemmer == nil {
 		return nil, fmt.Errorf("no stemmer for language %q", def.Language)
 	}
@@ -86,18 +84,15 @@ func New(def *schema.Definition) (*Index, error) {
 // Put adds the document e under key, or replaces the document there. It consumes e. After an error
 // the index has no document under key.
 func (ix *Index) Put(key string, e *Entry) error {
-	var oldVectors []vectorRef
-	d := e.doc
-	if old := ix.lookup(key); old != nil {
-		ix.unlink(old)
-		d.id, d.key, oldVectors = old.id, old.key, old.vectors
-		ix.docs.items[d.id] = d
+	d := ix.docs.find(key)
+	if d != nil {
+		ix.unlink(d)
 	} else {
-		d.id, d.key = ix.docs.add(d), strings.Clone(key)
-		ix.ids[d.key] = d.id
+		d = ix.docs.insert(strings.Clone(key))
 		ix.live.Add(d.id)
 	}
-	err := ix.putVectors(d, e.blobs, oldVectors)
+	d.version, d.score, d.content = e.version, e.score, e.doc
+	err := ix.putVectors(d, e.blobs)
 	ix.link(d, e)
 	if err != nil {
 		ix.Delete(key)
@@ -107,45 +102,41 @@ func (ix *Index) Put(key string, e *Entry) error {
 
 // Delete removes the document under key, and reports whether there was one.
 func (ix *Index) Delete(key string) bool {
-	d := ix.lookup(key)
+	d := ix.docs.find(key)
 	if d == nil {
 		return false
 	}
 	ix.unlink(d)
-	for _, ref := range d.vectors {
-		ix.fields[ref.field].vectors.remove(ref.id)
+	for ref := d.vector; ref != noVector; {
+		ref = ix.fields[ref.field].vectors.remove(ref.id)
 	}
-	delete(ix.ids, key)
 	ix.live.Remove(d.id)
-	ix.docs.remove(d.id)
+	ix.docs.delete(d)
 	return true
 }
 
 // Len returns the number of documents.
-func (ix *Index) Len() int { return len(ix.ids) }
+func (ix *Index) Len() int { return ix.docs.len() }
 
 // Version returns the version of the document under key.
 func (ix *Index) Version(key string) (version uint64, ok bool) {
-	if d := ix.lookup(key); d != nil {
+	if d := ix.docs.find(key); d != nil {
 		return d.version, true
 	}
 	return 0, false
 }
 
 // Keys returns the keys of the documents, in no particular order. The loop may call Delete.
-func (ix *Index) Keys() iter.Seq[string] { return maps.Keys(ix.ids) }
+func (ix *Index) Keys() iter.Seq[string] {
+	return func(yield func(string) bool) {
+		ix.live.Clone().Iterate(func(id uint32) bool { return !ix.live.Contains(id) || yield(ix.docs.at(id).key) })
+	}
+}
 
 // TagValues returns the distinct tags of a field in order, or nil unless it is a tag field.
 func (ix *Index) TagValues(field int) []string {
 	if tags := ix.fields[field].tags; tags != nil {
 		return tags.terms.Keys()
-	}
-	return nil
-}
-
-func (ix *Index) lookup(key string) *document {
-	if id, ok := ix.ids[key]; ok {
-		return ix.docs.items[id]
 	}
 	return nil
 }
@@ -177,28 +168,3 @@ func (ix *Index) unlink(d *document) {
 	ix.totalLength -= float64(d.length)
 	ix.documentBytes -= d.bytes()
 }
-
-// A table assigns IDs to items. It reuses IDs, so they stay below the peak number of items.
-type table[T any] struct {
-	items []*T
-	free  []uint32
-}
-
-func (t *table[T]) add(item *T) uint32 {
-	if len(t.free) == 0 {
-		t.items = append(t.items, item)
-		return uint32(len(t.items) - 1)
-	}
-	id := t.free[len(t.free)-1]
-	t.free = t.free[:len(t.free)-1]
-	t.items[id] = item
-	return id
-}
-
-func (t *table[T]) remove(id uint32) {
-	t.items[id] = nil
-	t.free = append(t.free, id)
-}
-
-// bytes returns the size of the table without its items.
-func (t *table[T]) bytes() int64 { return int64(8*cap(t.items) + 4*cap(t.free)) }

@@ -146,13 +146,86 @@ func TestOverwritesLeaveNothingBehind(t *testing.T) {
 	}
 }
 
-func TestBytesMatchesHeap(t *testing.T) {
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
+func heap() int64 {
+	var m runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&m)
+	return int64(m.HeapAlloc)
+}
+
+func TestVectorDocumentsAreSmall(t *testing.T) {
+	const n, maxOverhead = 16 << 10, 100
+	before := heap()
+	ix := newIndex(t, "SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2")
+	for i := range n {
+		put(t, ix, strconv.Itoa(i), hash(searchmodel.Blob([2]float32{float32(i), 1})))
 	}
+	used := heap() - before
+	if got := (used - ix.fields[0].vectors.index.Bytes()) / n; got > maxOverhead {
+		t.Errorf("a document takes %d bytes besides its node, want at most %d", got, maxOverhead)
+	}
+	if estimate := ix.Bytes(); estimate < used*9/10 || estimate > used*11/10 {
+		t.Errorf("Bytes = %d, but the heap grew by %d", estimate, used)
+	}
+}
+
+func TestKeysWithEqualHashes(t *testing.T) {
+	ix := newIndex(t, "SCHEMA f TAG")
+	var keys [2]string
+	for i, seen := 0, map[uint32]string{}; keys[0] == ""; i++ {
+		keys[1] = strconv.Itoa(i)
+		h := ix.docs.hash(keys[1])
+		keys[0], seen[h] = seen[h], keys[1]
+	}
+	var stored [2]bool
+	for step, i := range []int{0, 1, 0, 0, 1, 1, 1, 0, 1, 0, 1, 0} {
+		if stored[i] = !stored[i]; stored[i] {
+			put(t, ix, keys[i], Document{Version: uint64(i)})
+		} else {
+			ix.Delete(keys[i])
+		}
+		for j, key := range keys {
+			if version, ok := ix.Version(key); ok != stored[j] || ok && version != uint64(j) {
+				t.Fatalf("step %d: Version of key %d = %d, %t; want %d, %t", step, j, version, ok, j, stored[j])
+			}
+		}
+	}
+}
+
+// TestVectorsOfReplacedDocuments changes how many vectors the documents have in each field.
+func TestVectorsOfReplacedDocuments(t *testing.T) {
+	const flat = " VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"
+	ix, r := newIndex(t, "SCHEMA a"+flat+" b"+flat+" c"+flat), rand.New(rand.NewPCG(1, 2))
+	var counts [4][3]int
+	for step := range 300 {
+		i, d := r.IntN(len(counts)), Document{Values: make([]Value, 3)}
+		for f := range d.Values {
+			counts[i][f] = r.IntN(4)
+			d.Values[f] = Value{Present: true, Vectors: slices.Repeat([][]byte{make([]byte, 8)}, counts[i][f])}
+		}
+		if put(t, ix, strconv.Itoa(i), d); r.IntN(4) == 0 {
+			ix.Delete(strconv.Itoa(i))
+			counts[i] = [3]int{}
+		}
+		for f := range d.Values {
+			var got [4]int
+			v, total := ix.fields[f].vectors, 0
+			(&vectorSet{ix, f, ix.live}).Iterate(func(id uint32) bool {
+				o := v.owners.at(id)
+				if j, _ := strconv.Atoi(ix.docs.at(o.doc).key); int(o.nth) == got[j] && v.index.Has(id) {
+					got[j]++
+				}
+				total++
+				return true
+			})
+			if want := [4]int{counts[0][f], counts[1][f], counts[2][f], counts[3][f]}; got != want || total != v.index.Len() || total != v.owners.len() {
+				t.Fatalf("step %d, field %d: vectors by document = %v, want %v; %d listed, %d indexed", step, f, got, want, total, v.index.Len())
+			}
+		}
+	}
+}
+
+func TestBytesMatchesHeap(t *testing.T) {
 	before := heap()
 	ix, r := newIndex(t, mixed), rand.New(rand.NewPCG(1, 2))
 	for i := range 5000 {

@@ -77,7 +77,7 @@ func (m *Matches) Len() int { return int(m.docs.GetCardinality()) }
 func (m *Matches) Each(f func(*Hit) error) error {
 	var hit Hit
 	for it := m.docs.Iterator(); it.HasNext(); {
-		if err := m.yield(&hit, m.e.ix.docs.items[it.Next()], f); err != nil {
+		if err := m.yield(&hit, m.e.ix.docs.at(it.Next()), f); err != nil {
 			return err
 		}
 	}
@@ -88,7 +88,7 @@ func (m *Matches) Each(f func(*Hit) error) error {
 func (m *Matches) EachInOrder(f func(*Hit) error) error {
 	docs := make([]*document, 0, m.Len())
 	for it := m.docs.Iterator(); it.HasNext(); {
-		docs = append(docs, m.e.ix.docs.items[it.Next()])
+		docs = append(docs, m.e.ix.docs.at(it.Next()))
 	}
 	slices.SortFunc(docs, compareDocuments)
 	var hit Hit

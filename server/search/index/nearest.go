@@ -37,22 +37,23 @@ func (e *evaluation) vectorQuery(n *query.Node) vector.Query {
 	if err := vector.Config(e.ix.fields[n.Field].Vector).Check(v.Blob); err != nil {
 		e.failf("Error parsing vector similarity query: %v", err)
 	}
-	owners, docs := e.ix.fields[n.Field].vectors.owners.items, e.ix.docs.items
+	owners, docs := &e.ix.fields[n.Field].vectors.owners, &e.ix.docs
 	return vector.Query{
 		Vector: v.Blob, EF: v.EF, Epsilon: v.Epsilon, Exact: v.Exact,
 		Load: func(id uint32) []byte {
-			return e.opts.Vectors.Vector(docs[owners[id].doc].key, n.Field, int(owners[id].nth))
+			o := owners.at(id)
+			return e.opts.Vectors.Vector(docs.at(o.doc).key, n.Field, int(o.nth))
 		},
-		Tie: func(a, b uint32) int { return compareDocuments(docs[owners[a].doc], docs[owners[b].doc]) },
+		Tie: func(a, b uint32) int { return compareDocuments(docs.at(owners.at(a).doc), docs.at(owners.at(b).doc)) },
 	}
 }
 
 // record returns the first limit documents among hits, and keeps their distances if n yields them.
 func (e *evaluation) record(n *query.Node, hits []vector.Hit, limit int) *roaring.Bitmap {
-	owners := e.ix.fields[n.Field].vectors.owners.items
+	owners := &e.ix.fields[n.Field].vectors.owners
 	docs, distances := roaring.New(), make(map[uint32]float64, min(len(hits), limit))
 	for _, hit := range hits {
-		if doc := owners[hit.ID].doc; len(distances) < limit && docs.CheckedAdd(doc) {
+		if doc := owners.at(hit.ID).doc; len(distances) < limit && docs.CheckedAdd(doc) {
 			distances[doc] = hit.Distance
 		}
 	}
@@ -69,9 +70,9 @@ type vectorSet struct {
 	docs  *roaring.Bitmap
 }
 
+// Contains expects an ID that is in use.
 func (s *vectorSet) Contains(id uint32) bool {
-	owners := s.ix.fields[s.field].vectors.owners.items
-	return int(id) < len(owners) && owners[id] != nil && s.docs.Contains(owners[id].doc)
+	return s.docs.Contains(s.ix.fields[s.field].vectors.owners.at(id).doc)
 }
 
 // GetCardinality is exact only if each document has one vector. It selects the search strategy.
@@ -79,7 +80,7 @@ func (s *vectorSet) GetCardinality() uint64 { return s.docs.GetCardinality() }
 
 func (s *vectorSet) Iterate(yield func(id uint32) bool) {
 	s.docs.Iterate(func(doc uint32) bool {
-		for _, ref := range s.ix.docs.items[doc].vectors {
+		for ref := s.ix.docs.at(doc).vector; ref != noVector && int(ref.field) <= s.field; ref = s.ix.owner(ref).next {
 			if int(ref.field) == s.field && !yield(ref.id) {
 				return false
 			}

@@ -100,7 +100,7 @@ func (c *rangeClause) visit(e *evaluation, d *document) (float64, bool) {
 
 // bitmapOf returns the set of ids, which may repeat. It reorders ids.
 func (e *evaluation) bitmapOf(ids []uint32) *roaring.Bitmap {
-	words := len(e.ix.docs.items)/64 + 1
+	words := e.ix.docs.peak/64 + 1
 	if len(ids) < words {
 		slices.Sort(ids)
 		return roaring.BitmapOf(ids...)

@@ -3,12 +3,12 @@ package index
 // Estimates of what the structures occupy on the heap, including the allocator's rounding and the
 // unused parts of maps and tree nodes.
 const (
-	documentSize = 144 + 48 // the document and its entry in the map of keys
-	termSize     = 64 + 56  // the term and its entry in the dictionary
-	postingsSize = 56       // the documents of one term in one field, without the records
-	recordSize   = 5        // one document among the postings
-	numberSize   = 32       // an entry of a numberTree
-	ownerSize    = 8        // the link from a vector to its document
+	contentSize   = 80      // the content of a document, without its slices
+	hashEntrySize = 16      // an entry in the map of the keys' hashes
+	termSize      = 64 + 56 // the term and its entry in the dictionary
+	postingsSize  = 56      // the documents of one term in one field, without the records
+	recordSize    = 5       // one document among the postings
+	numberSize    = 32      // an entry of a numberTree
 )
 
 // Stats describes the size of an Index. Sizes in bytes are estimates.
@@ -28,7 +28,7 @@ type Stats struct {
 // Stats returns the size of the index. Its cost depends only on the number of fields.
 func (ix *Index) Stats() Stats {
 	s := Stats{
-		Documents: len(ix.ids), MaxID: len(ix.docs.items), Terms: ix.words.terms.Len(), Records: ix.vocabulary.records,
+		Documents: ix.docs.len(), MaxID: ix.docs.peak, Terms: ix.words.terms.Len(), Records: ix.vocabulary.records,
 		TotalLength: ix.totalLength, DocumentBytes: ix.documentBytes + ix.docs.bytes(),
 		InvertedBytes: ix.vocabulary.bytes + int64(ix.vocabulary.records)*recordSize + ix.vocabulary.terms.bytes(),
 	}
@@ -39,11 +39,11 @@ func (ix *Index) Stats() Stats {
 			s.InvertedBytes += int64(f.numbers.Len()) * numberSize
 		}
 		if f.missing != nil {
-			s.InvertedBytes += int64(len(ix.docs.items) / 8)
+			s.InvertedBytes += int64(ix.docs.peak / 8)
 		}
 		if v := f.vectors; v != nil {
 			s.Vectors += v.index.Len()
-			s.VectorBytes += v.index.Bytes() + v.owners.bytes() + int64(v.index.Len())*ownerSize
+			s.VectorBytes += v.index.Bytes() + v.owners.bytes()
 		}
 	}
 	return s

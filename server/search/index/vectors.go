@@ -20,7 +20,10 @@ type vectorField struct {
 }
 
 // An owner identifies the nth vector that a document has in a field.
-type owner struct{ doc, nth uint32 }
+type owner struct {
+	doc, nth uint32
+	next     vectorRef // the document's next vector, or noVector
+}
 
 // A vectorRef is the ID of one of a document's vectors.
 type vectorRef struct {
@@ -28,25 +31,35 @@ type vectorRef struct {
 	id    uint32
 }
 
+// noVector ends the list of a document's vectors.
+var noVector = vectorRef{field: -1}
+
 func newVectorField(options schema.VectorOptions) (*vectorField, error) {
 	index, err := vector.New(vector.Config(options))
 	return &vectorField{index: index}, err
 }
 
-func (v *vectorField) remove(id uint32) {
+// remove removes a vector, and returns the next one of its document.
+func (v *vectorField) remove(id uint32) vectorRef {
+	next := v.owners.at(id).next
 	v.index.Remove(id)
 	v.owners.remove(id)
+	return next
 }
 
-// putVectors gives d its vectors. They take over the IDs in old, the vectors of the document that d
-// replaces, so an unchanged vector keeps its place in the graph.
-func (ix *Index) putVectors(d *document, blobs []blob, old []vectorRef) error {
+func (ix *Index) owner(ref vectorRef) *owner { return ix.fields[ref.field].vectors.owners.at(ref.id) }
+
+// putVectors replaces the vectors of d. The new ones take over the IDs of the old ones, so an unchanged
+// vector keeps its place in the graph.
+func (ix *Index) putVectors(d *document, blobs []blob) error {
 	var failed error
+	old, last := d.vector, noVector
 	drop := func(beforeField int) {
-		for ; len(old) > 0 && int(old[0].field) < beforeField; old = old[1:] {
-			ix.fields[old[0].field].vectors.remove(old[0].id)
+		for old != noVector && int(old.field) < beforeField {
+			old = ix.fields[old.field].vectors.remove(old.id)
 		}
 	}
+	d.vector = noVector
 	nth := uint32(0)
 	for i, b := range blobs {
 		if nth++; i == 0 || blobs[i-1].field != b.field {
@@ -54,13 +67,18 @@ func (ix *Index) putVectors(d *document, blobs []blob, old []vectorRef) error {
 		}
 		drop(b.field)
 		v, ref := ix.fields[b.field].vectors, vectorRef{field: int32(b.field)}
-		if len(old) > 0 && old[0].field == ref.field {
-			ref, old = old[0], old[1:]
+		if old.field == ref.field {
+			ref, old = old, ix.owner(old).next
+			ix.owner(ref).next = noVector
 		} else {
-			ref.id = v.owners.add(&owner{d.id, nth})
+			ref.id = v.owners.add(owner{d.id, nth, noVector})
 		}
-		d.vectors = append(d.vectors, ref)
-		failed = errors.Join(failed, v.index.Add(ref.id, b.data))
+		if last == noVector {
+			d.vector = ref
+		} else {
+			ix.owner(last).next = ref
+		}
+		last, failed = ref, errors.Join(failed, v.index.Add(ref.id, b.data))
 	}
 	drop(len(ix.fields))
 	return failed

@@ -11,7 +11,7 @@ import (
 // A vocabulary holds the words and tags of all fields, and their postings. A term exists only while
 // a document contains it.
 type vocabulary struct {
-	terms   table[term]
+	terms   table[*term]
 	records int   // in all postings
 	bytes   int64 // without the records
 }
@@ -49,7 +49,7 @@ func (v *vocabulary) link(d *document, keys []termKey) {
 		if i > 0 && o>>positionBits == d.occurrences[i-1]>>positionBits {
 			continue
 		}
-		t := v.terms.items[o.term()]
+		t := *v.terms.at(o.term())
 		at := slices.IndexFunc(t.postings, func(p postings) bool { return int(p.field) == o.field() })
 		if at < 0 {
 			at, t.postings = len(t.postings), append(t.postings, postings{field: int32(o.field())})
@@ -63,7 +63,7 @@ func (v *vocabulary) link(d *document, keys []termKey) {
 // unlink removes d from the postings, and drops the terms that only d contains.
 func (v *vocabulary) unlink(d *document) {
 	for rest := d.occurrences; len(rest) > 0; {
-		t := v.terms.items[rest[0].term()]
+		t := *v.terms.at(rest[0].term())
 		rest = rest[len(leadingRun(rest, t.id)):]
 		for i := len(t.postings) - 1; i >= 0; i-- {
 			if t.postings[i].remove(d.id) {
