@@ -202,8 +202,10 @@ func (s *blockSum) add(length, payload []byte) []byte {
 
 func (s *blockSum) write(w io.Writer, payload []byte) error {
 	length := binary.LittleEndian.AppendUint32(nil, uint32(len(payload)))
-	if _, err := w.Write(slices.Concat(length, payload, s.add(length, payload))); err != nil {
-		return fmt.Errorf("saving vector graph: %w", err)
+	for _, part := range [...][]byte{length, payload, s.add(length, payload)} {
+		if _, err := w.Write(part); err != nil {
+			return fmt.Errorf("saving vector graph: %w", err)
+		}
 	}
 	return nil
 }
