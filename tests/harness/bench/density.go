@@ -105,7 +105,7 @@ func (r *runner) memoryOfItems(ctx context.Context, system, command string) (res
 	if err != nil {
 		return 0, 0, err
 	}
-	counted, err = usedMemory(ctx, addr)
+	counted, err = infoNumber(ctx, addr, "memory", "used_memory")
 	return float64(max(full-empty, 1)), counted, err
 }
 
@@ -123,12 +123,12 @@ func (r *runner) memoryWhenEmpty(ctx context.Context, s peers.Server, addr strin
 	return largest(s)
 }
 
-func usedMemory(ctx context.Context, addr string) (float64, error) {
-	reply, err := peers.Do(ctx, addr, "INFO", "memory")
+func infoNumber(ctx context.Context, addr, section, field string) (float64, error) {
+	reply, err := peers.Do(ctx, addr, "INFO", section)
 	if err != nil {
 		return 0, err
 	}
-	_, rest, _ := strings.Cut(fmt.Sprint(reply), "used_memory:")
+	_, rest, _ := strings.Cut(fmt.Sprint(reply), field+":")
 	number, _, _ := strings.Cut(rest, "\r")
 	return strconv.ParseFloat(number, 64)
 }

@@ -115,8 +115,9 @@ func (v *vectorRun) build(ctx context.Context, exact []int) error {
 	rates := map[string]float64{}
 	for _, e := range v.engines {
 		cpu, err := v.buildOne(ctx, e)
+		var recall float64
 		if err == nil {
-			e.ef, err = ann.Calibrate(ctx, e, exact)
+			e.ef, recall, err = ann.Calibrate(ctx, e, exact)
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", e.name, err)
@@ -124,6 +125,7 @@ func (v *vectorRun) build(ctx context.Context, exact []int) error {
 		rates[e.name] = float64(len(v.data.Vectors)) / cpu.Seconds()
 		v.logf("  %d dimensions, %s: %.0f vectors per CPU second, EF %d", v.data.Dim, e.name, rates[e.name], e.ef)
 		v.record(Comparison{What: "EF"}, e.name, 0, float64(e.ef))
+		v.record(Comparison{What: "recall at that EF, %", Higher: true}, e.name, 0, 100*recall)
 		v.record(Comparison{What: "vectors added per CPU second", Higher: true}, e.name, 0, rates[e.name])
 	}
 	row := Comparison{What: "build rate of the server relative to hnswlib", Higher: true, Goal: minVersusHnswlib}
@@ -131,7 +133,7 @@ func (v *vectorRun) build(ctx context.Context, exact []int) error {
 	return nil
 }
 
-// buildOne also records the memory of a server, relative to the vectors and their links at level 0.
+// buildOne also records the memory of a server.
 func (v *vectorRun) buildOne(ctx context.Context, e *namedEngine) (time.Duration, error) {
 	s, isServer := e.Engine.(*ann.Server)
 	if !isServer {
@@ -152,10 +154,26 @@ func (v *vectorRun) buildOne(ctx context.Context, e *namedEngine) (time.Duration
 	if err != nil {
 		return 0, err
 	}
+	return cpu, v.recordMemory(ctx, s, addr, empty)
+}
+
+// recordMemory records what a server at rest takes beyond the empty one. The goal is relative to the vectors and
+// their links at level 0.
+func (v *vectorRun) recordMemory(ctx context.Context, s *ann.Server, addr string, empty int64) error {
 	full, err := largest(s)
-	raw := len(v.data.Vectors) * 4 * (v.data.Dim + 2*ann.M)
-	v.record(Comparison{What: "resident memory relative to vectors and links", Goal: maxVersusRawVectors}, e.name, 0, float64(max(full-empty, 1))/float64(raw))
-	return cpu, err
+	if err != nil {
+		return err
+	}
+	n := float64(len(v.data.Vectors))
+	each, raw := float64(max(full-empty, 1))/n, float64(4*(v.data.Dim+2*ann.M))
+	v.record(Comparison{What: "resident memory relative to vectors and links", Goal: maxVersusRawVectors}, s.Name(), 0, each/raw)
+	v.record(Comparison{What: "resident bytes per vector"}, s.Name(), 0, each)
+	if s.Name() != peers.RaftKV {
+		return nil
+	}
+	bytes, err := infoNumber(ctx, addr, "search", "search_used_memory_indexes")
+	v.record(Comparison{What: "bytes per vector that the index reports"}, s.Name(), 0, bytes/n)
+	return err
 }
 
 func (v *vectorRun) queries(ctx context.Context) error {

@@ -94,8 +94,8 @@ func TestSmoke(t *testing.T) {
 
 // checkComparisons expects every row, and a verdict and a second peer where they apply.
 func checkComparisons(t *testing.T, res *bench.Results) {
-	if len(res.Comparisons) != 207 {
-		t.Errorf("%d comparisons, want 207", len(res.Comparisons))
+	if len(res.Comparisons) != 217 {
+		t.Errorf("%d comparisons, want 217", len(res.Comparisons))
 	}
 	for _, c := range res.Comparisons {
 		if _, judged := c.Met(); judged != (c.Goal != 0) || !c.Absolute && c.SecondPeer() == "" {

@@ -65,20 +65,21 @@ type Engine interface {
 	Search(ctx context.Context, ef int) (ids []int, cpu time.Duration, err error)
 }
 
-// Calibrate returns the smallest EF, to within 3%, at which e finds MinRecall of the exact IDs.
-func Calibrate(ctx context.Context, e Engine, exact []int) (ef int, err error) {
+// Calibrate returns the smallest EF, to within 3%, at which e finds MinRecall of the exact IDs, and the
+// share that it finds there.
+func Calibrate(ctx context.Context, e Engine, exact []int) (ef int, found float64, err error) {
 	low, high := K-1, 0 // low falls short, and high suffices if it is set
 	for ef = K; high == 0 || high-low > max(1, high/32); {
 		ids, _, err := e.Search(ctx, ef)
 		switch {
 		case err != nil:
-			return 0, err
+			return 0, 0, err
 		case len(ids) != len(exact):
-			return 0, fmt.Errorf("the queries returned %d IDs, want %d", len(ids), len(exact))
+			return 0, 0, fmt.Errorf("the queries returned %d IDs, want %d", len(ids), len(exact))
 		case recall(ids, exact) >= MinRecall:
-			high = ef
+			high, found = ef, recall(ids, exact)
 		case ef >= maxEF:
-			return 0, fmt.Errorf("the recall is only %.3f at EF %d", recall(ids, exact), ef)
+			return 0, 0, fmt.Errorf("the recall is only %.3f at EF %d", recall(ids, exact), ef)
 		default:
 			low = ef
 		}
@@ -86,7 +87,7 @@ func Calibrate(ctx context.Context, e Engine, exact []int) (ef int, err error) {
 			ef = 2 * low
 		}
 	}
-	return high, nil
+	return high, found, nil
 }
 
 func recall(ids, exact []int) float64 {
