@@ -62,5 +62,5 @@ func Unavailable(needs, have uint64) string {
 	if needs <= LastAutomatic {
 		return fmt.Sprintf("this needs all nodes to run a version of raftkv that knows cluster version %d, and the cluster is at %d: upgrade the nodes that know less in RAFT.STATUS", needs, have)
 	}
-	return fmt.Sprintf("this needs cluster version %d, and the cluster is at %d: once all nodes run the new binary, finalize with raftkv upgrade. %s", needs, have, Summary(have, needs))
+	return fmt.Sprintf("this needs cluster version %d, and the cluster is at %d: once all nodes run the new binary, finalize with raftkv upgrade; --dry-run lists the changes", needs, have)
 }

@@ -132,7 +132,7 @@ func TestRequestsThatNeedFinalizing(t *testing.T) {
 		}
 	}
 	for _, args := range requests {
-		proc.Must(t, replyLacks(n, "finalize with raftkv upgrade. Finalizing makes", args...))
+		proc.Must(t, replyLacks(n, "finalize with raftkv upgrade; --dry-run lists", args...))
 	}
 	n.MustDo("RAFT.UPGRADE")
 	for _, args := range requests {

@@ -164,11 +164,15 @@ func (s *checker) summary(n *node) string {
 	if n.info["cluster_enabled"] == "1" {
 		what += fmt.Sprintf(", a cluster of %d masters", s.masters)
 	}
+	noun := "keys"
+	if s.keys == 1 {
+		noun = "key"
+	}
 	holder, memory := s.largestNode()
 	// These factors match the sizing advice in the manual.
-	return fmt.Sprintf("%s is %s, with %s keys in %s of memory. Keys sampled: %s. "+
+	return fmt.Sprintf("%s is %s, with %s %s in %s of memory. Keys sampled: %s. "+
 		"%s and needs roughly %s for it. Plan machines with %s of memory and %s of disk.",
-		n.Address, escape(what), progress.Count(s.keys), progress.Size(s.memory), progress.Count(s.sampled),
+		n.Address, escape(what), progress.Count(s.keys), noun, progress.Size(s.memory), progress.Count(s.sampled),
 		holder, progress.Size(memory*5/2), progress.Size(max(4*memory, 1<<30)), progress.Size(3*memory+2<<30))
 }
 
