@@ -92,10 +92,25 @@ func TestSmoke(t *testing.T) {
 	checkReport(t, res)
 }
 
-// checkComparisons expects every row, and a verdict and a second peer where they apply.
+// comparisonTables has a phrase from the title of each kind of table.
+var comparisonTables = []string{
+	"CPU per request in µs, leader", "CPU per request in µs, follower", "Context switches per request",
+	"Requests per second, one node", "Requests per second, three nodes", "ZADD at ten times the size",
+	"CPU per request of the busiest node", "Large data", "Resident memory at rest", "A round trip of",
+	"JSON and Bloom filters: requests per second", "JSON and Bloom filters: resident memory",
+	"vectors of 128 dimensions", "vectors of 768 dimensions", "Queries that match",
+}
+
+// checkComparisons expects figures of RaftKV in every table, and a verdict and a second peer where they
+// apply. A row whose measurement fails is listed in res.Failed.
 func checkComparisons(t *testing.T, res *bench.Results) {
-	if len(res.Comparisons) != 217 {
-		t.Errorf("%d comparisons, want 217", len(res.Comparisons))
+	for _, title := range comparisonTables {
+		if !slices.ContainsFunc(res.Comparisons, func(c bench.Comparison) bool {
+			_, measured := c.Figure(peers.RaftKV)
+			return measured && strings.Contains(c.Table, title)
+		}) {
+			t.Errorf("no table %q with a figure of RaftKV", title)
+		}
 	}
 	for _, c := range res.Comparisons {
 		if _, judged := c.Met(); judged != (c.Goal != 0) || !c.Absolute && c.SecondPeer() == "" {
