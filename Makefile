@@ -7,8 +7,9 @@ LONG_TEST := $(GO) test -tags integration,nightly -count=1 -timeout 2h -v
 TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
 # These repeat one sequence of file operations for each point of failure; make test runs them.
 CRASH_MATRICES := TestMigrate|TestRecoverCrashes|TestSegmentsCrashAtEveryStep|TestSegmentsCrashEncrypted|TestSegmentsCrashInRekey|TestEveryBitFlipIsFound|TestDamagedPages
+RACE_SKIP = $(CRASH_MATRICES)|$(shell grep '^Test' tests/tools/slow-in-race.txt | paste -sd '|' -)
 # Tests of real nodes mostly wait. The slowest start first, and a small machine gets extra jobs to use that time.
-SLOWEST := ./tests/sharding ./tests/cluster
+SLOWEST := ./tests/sharding ./cluster ./fsm ./tests/cluster
 MIN_JOBS := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4)
 # The programs of the harness module run in the repository's root, so that relative paths work.
 HARNESS = $(GO) build -C tests/harness -o ../../.build/bin/$@ ./$(1) && .build/bin/$@
@@ -46,9 +47,9 @@ cover: ## statement coverage of the quick tier; writes cover.out
 	@sh tests/tools/cover.sh
 lint: ## gofmt, go vet, staticcheck, go mod tidy, Biome and Ruff
 	@sh tests/tools/lint.sh
-race: ## the race detector on the quick tests of server and cluster (no crash matrices), and the concurrent ones of fsm
-	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race -skip '^($(CRASH_MATRICES))$$' ./server/... ./cluster/...
-	@tests=$$(sh tests/tools/concurrent.sh) && $(TEST) -vet=off -race $$tests
+race: ## the race detector on most quick tests of server and cluster, and the concurrent ones of fsm
+	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race -timeout 20m -skip '^($(RACE_SKIP))$$' ./cluster/... ./server/...
+	@tests=$$(sh tests/tools/concurrent.sh) && GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race $$tests
 vuln: ## check the dependencies against Go's vulnerability database; needs the network
 	$(GO) tool -modfile=tests/tools/go.mod govulncheck ./...
 deps: ## install what the targets below need, with apt-get, npm and micromamba; FOR=lint, nightly, bench or release
@@ -58,11 +59,12 @@ integration: ## real Redis, frameworks, the manual's examples, upgrades, short c
 	@cd tests/harness && $(TEST) -vet=off ./...
 verify: ## make deps, test, lint, race and integration, as CI runs them
 	@bash .ci/run
-nightly: ## every test at full size, the cluster tests again on the bolt log, the disk tests without io_uring, then make fuzz; needs root
+nightly: ## every test at full size, the cluster tests again on the bolt log, the disk tests without io_uring, then all of make race, and make fuzz; needs root
 	@$(TEST) -tags integration,nightly -count=1 -timeout 1h ./...
 	@cd tests/harness && $(TEST) -tags integration,nightly -count=1 -timeout 1h ./...
 	@RAFTKV_TEST_LOG_STORE=bolt $(TEST) -tags integration,nightly -count=1 -timeout 1h ./cluster ./tests/cluster
 	@RAFTKV_TEST_IO_URING=no $(TEST) -tags integration,nightly -count=1 -timeout 1h ./tests/disk
+	@$(MAKE) --no-print-directory race RACE_SKIP='$(CRASH_MATRICES)'
 	@$(MAKE) --no-print-directory fuzz FUZZTIME=$(or $(FUZZTIME),5s)
 test-release: release ## rebuild a release, install it, and check it with lintian, buildah and Kubernetes
 	RAFTKV_TEST_RELEASE="$(CURDIR)/.build/release" $(LONG_TEST) ./tests/packaging

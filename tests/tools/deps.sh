@@ -114,8 +114,6 @@ integration() {
 	# The browser and its driver, for tests/console.
 	debian chromium
 	node_packages tests/console/testdata console
-	# A real S3 server, for tests/harness/s3.
-	conda seaweedfs seaweedfs=4.18
 	conda actionlint actionlint
 	# The shells of the drop-in image, for tests/packaging.
 	sh cmd/packaging/image-drop-in/fetch.sh "$(dpkg --print-architecture)"
@@ -135,6 +133,8 @@ nightly)
 	integration
 	packaging
 	debian g++ libhnswlib-dev linux-perf
+	# A real S3 server, for tests/harness/s3.
+	conda seaweedfs seaweedfs=4.18
 	;;
 bench)
 	redis

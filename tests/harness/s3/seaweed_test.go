@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && nightly
 
 package s3
 
@@ -46,7 +46,7 @@ func startSeaweed(t *testing.T) *seaweed {
 	}
 	cmd, host := exec.Command(filepath.Join(root, ".build/seaweedfs/bin/weed"), append([]string{"-logtostderr"}, args...)...), fmt.Sprint("127.0.0.1:", port)
 	cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "TMPDIR=" + dir}
-	p := &proc.Process{Name: "SeaweedFS (see make deps)", LogPath: filepath.Join(dir, "log")}
+	p := &proc.Process{Name: "SeaweedFS (see make deps FOR=nightly)", LogPath: filepath.Join(dir, "log")}
 	proc.Must(t, p.Launch(cmd))
 	t.Cleanup(p.KillProcess)
 	useEndpoint(t, "http://"+host)
