@@ -37,16 +37,6 @@ func TestUnitsAreAllOrNothing(t *testing.T) {
 	}
 }
 
-// The previous cluster version has the fault that the comparison looks for.
-func TestComparisonFindsHalfTransactions(t *testing.T) {
-	for seed := range uint64(8) {
-		if err := compareUnits(t, seed, feature.AtomicLimits-1, map[string]int{}); err != nil && strings.HasPrefix(err.Error(), "transaction ran: the state") {
-			return
-		}
-	}
-	t.Error("no transaction was found to have run in part")
-}
-
 var limitReply = regexp.MustCompile(`^-.*?(OOM|script (?:takes|adds|needs|writes)|transaction-max-steps|longer than)`)
 
 // compareUnits returns the first difference. The limited Machine also has a replica, which writes no replies

@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // wantLimit checks that a command's handler returns a resp.LimitError and changes nothing, with and
@@ -88,10 +89,10 @@ func TestScriptsKeepTheirOldAllowance(t *testing.T) {
 		return p
 	}
 	old, strict, p := scaled(feature.FullStepCosts-1), scaled(feature.ExactLimits-1), scaled(feature.Newest)
-	for _, line := range []string{
+	for _, line := range tier.Sample(3, []string{
 		"ZINCRBY zset 1 $member", "ZUNIONSTORE k 2 zset lex", "SUNIONSTORE k set other", "ZADD zset $rescored ; ZADD zset $scored",
 		"GEOSEARCH geo FROMLONLAT 0 0 BYBOX 9000 9000 km COUNT 1",
-	} {
+	}) {
 		c := p.parse(line)
 		rounds := 9 * (legacyScriptSteps / scale) / old.scriptSteps(line, c.eval(10))
 		old.scriptSteps(line, c.eval(rounds))

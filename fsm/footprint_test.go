@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // Footprint is close to the heap that the data takes, and covers the heap that it takes after a reload.
@@ -12,7 +14,7 @@ func TestFootprint(t *testing.T) {
 	const size, tolerance = 4 << 20, 0.04
 	const pools, tables = 400 << 10, 256 << 10 // fixed memory of a Machine that was written to, and of a new one
 	text := func(n int) string { return strings.Repeat("x", n) }
-	for _, tt := range []struct {
+	for _, tt := range tier.Sample(6, []struct {
 		name, commands string // # is a counter, and @ a hundredth of it
 		shares         bool
 	}{
@@ -35,7 +37,7 @@ func TestFootprint(t *testing.T) {
 		{name: "small streams", commands: "XADD k:# * a " + text(70)},
 		{name: "consumer groups", commands: "XADD k:# * a 1;XGROUP CREATE k:# g 0;XREADGROUP GROUP g c STREAMS k:# >"},
 		{name: "copies", commands: "SETNX s " + text(33000) + ";COPY s k:#", shares: true},
-	} {
+	}) {
 		r := newRig(t)
 		r.do("SET first 1")
 		empty := heapAfterGC()

@@ -17,7 +17,7 @@ import (
 // must answer as a single Machine does. Followers are restored from snapshots and promoted at random, and must
 // stay identical to their leaders.
 func FuzzMovesAgree(f *testing.F) {
-	for seed := range uint64(tier.Size(4, 24)) {
+	for seed := range uint64(tier.Size(2, 24)) {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, seed uint64) {

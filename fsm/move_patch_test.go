@@ -89,7 +89,7 @@ func (v *slotMove) finishAndCompare() {
 }
 
 func TestOnlyEditsAreSentAgain(t *testing.T) {
-	for _, value := range busyValues {
+	for _, value := range tier.Sample(3, busyValues) {
 		t.Run(value.name, func(t *testing.T) {
 			r, random := newMoveRig(t), rand.New(rand.NewPCG(1, 1))
 			r.groups[0].repeat(40_000, value.fill) // three levels of a table

@@ -8,16 +8,17 @@ import (
 	"testing/synctest"
 
 	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // An abandoned snapshot keeps no old data, and no way of writing it succeeds.
 func TestLongWorkAbandonsSnapshots(t *testing.T) {
-	for _, line := range []string{
+	for _, line := range tier.Sample(3, []string{
 		"EVAL for\ti=1,9999\tdo\tredis.call('EXPIRE',i,100)end 0",
 		numbered("HSET h", "#0 v", 999),
 		numbered("DEL", "#", 9999),
 		numbered("MSET", "# v", 9999),
-	} {
+	}) {
 		for _, free := range []int64{0, 1 << 30} {
 			r := newRig(t)
 			r.m.SetHeap(&fixedHeap{free: free})

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 const tooManyRepeats = "-ERR repeated arguments would make this command read more than 100,000 elements again"
@@ -79,7 +80,7 @@ func TestHarmlessRepeatsRun(t *testing.T) {
 		lines = append(lines, numbered("BITOP "+op+" d c", "b", 60), numbered("BITOP "+op+" d b c", "b", 60))
 	}
 	r, strict, old := repeatsRig(t, feature.Newest), repeatsRig(t, feature.ExactLimits-1), repeatsRig(t, feature.RepeatedStreams-1)
-	for _, line := range lines {
+	for _, line := range tier.Sample(5, lines) {
 		name := fmt.Sprintf("%.40s", line)
 		strict.want(name, strict.do(line), tooManyRepeats)
 		calls := []string{line, "DEBUG DIGEST-VALUE d", "DEL d"}

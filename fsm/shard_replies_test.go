@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 func (r *moveRig) openSession() (id uint64) {
@@ -52,7 +53,7 @@ func (g *moveGroup) openWithReplies(to *moveGroup, tag string, during func()) *s
 
 // Commands are retried while slots move, sessions end, and the home group's answers are lost, late or repeated.
 func TestRepliesNeverRunTwice(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range tier.Size[uint64](3, 8) {
 		r, random := newMoveRig(t), rand.New(rand.NewPCG(seed, 0))
 		owner, id, replayed := r.groups[0], r.openSession(), 0
 		loans, first := []global.Step{r.lend(dedup.Use{ID: id})}, make(map[string]string)

@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/unit"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // expandLine replaces # with i, and $ with a value of 400 bytes.
@@ -43,7 +44,7 @@ func untilInterrupted(run func()) {
 // reverts an interrupted command.
 func TestUndoLogSize(t *testing.T) {
 	const n, slack = 10_000, 2 << 20
-	for _, tt := range []struct {
+	for _, tt := range tier.Sample(4, []struct {
 		fill, change string // commands, for each number up to n
 		maxCopies    int64  // of the data, that the change may need
 	}{
@@ -61,7 +62,7 @@ func TestUndoLogSize(t *testing.T) {
 		{"RPUSH l $", "LTRIM l 500 -1; LREM l 50 $; LREM l -50 $; LREM l 1 $", 0},
 		{"XADD x # f $", "XADD x MINID # * f v; XDEL x #", 0},
 		{"XADD x # f $; XGROUP CREATE x g 0; XREADGROUP GROUP g c STREAMS x >", "XCLAIM x g d 0 #; XACK x g #", 0},
-	} {
+	}) {
 		t.Run(tt.change, func(t *testing.T) {
 			r := newRig(t)
 			for i := range n {
@@ -149,7 +150,7 @@ func TestMassDeletionInAUnit(t *testing.T) {
 	}
 	const sweep = "for _, k in ipairs(redis.call('KEYS', '*')) do redis.call('DEL', k) end "
 	delAll := "DEL " + strings.Join(keys, " ")
-	for _, tt := range []struct {
+	for _, tt := range tier.Sample(3, []struct {
 		name string
 		unit entry.Proposal
 		left int // n means that the unit is rolled back
@@ -163,7 +164,7 @@ func TestMassDeletionInAUnit(t *testing.T) {
 		{"one deletion last", execOf("SET k v", delAll), 1},
 		{"deletions first", execOf(append(dels[:n:n], "SET k v")...), n},
 		{"one deletion first", execOf(delAll, "SET k v"), n},
-	} {
+	}) {
 		t.Run(tt.name, func(t *testing.T) {
 			r := newRig(t)
 			r.eval("for i = 1, 10000 do redis.call('SET', i, ('x'):rep(1000), 'EX', 1000 + i) end")
@@ -181,7 +182,7 @@ func TestMassDeletionInAUnit(t *testing.T) {
 
 // New values are charged about the memory that they take.
 func TestNewValuesInAUnit(t *testing.T) {
-	for _, line := range []string{"HSET k# a 1 b #", "HSET k# a $", "SADD k# a b", "SADD k# $", "ZADD k# 1 a", "ZADD k# 1 $"} {
+	for _, line := range tier.Sample(3, []string{"HSET k# a 1 b #", "HSET k# a $", "SADD k# a b", "SADD k# $", "ZADD k# 1 a", "ZADD k# 1 $"}) {
 		keys := newRig(t).m.keys
 		heap := heapAfterGC()
 		keys.Begin()

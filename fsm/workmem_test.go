@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // fixedHeap grants claims up to a total size.
@@ -40,7 +41,7 @@ func withLargeValues(r *rig) *rig {
 // node's own heap.
 func TestWorkingMemoryOfWrites(t *testing.T) {
 	base := withLargeValues(newRig(t))
-	for _, line := range []string{
+	for _, line := range tier.Sample(3, []string{
 		"GETDEL string", "GETSET string v", "SET string v GET", "GETEX string EX 5", "COPY string out", "BITOP NOT out string",
 		"LPOP list 200", "BLMPOP 0 1 list RIGHT COUNT 200", "SORT list ALPHA", "SORT list ALPHA STORE string",
 		"SPOP set 150", "SUNIONSTORE string set", "SINTERSTORE out set set", "SDIFFSTORE out set missing",
@@ -49,7 +50,7 @@ func TestWorkingMemoryOfWrites(t *testing.T) {
 		numbered("HGETDEL hash FIELDS 100", "#", 100), "HGETEX hash EX 5 FIELDS 100" + strings.Repeat(" 1", 100),
 		"XREADGROUP GROUP g d STREAMS stream >", "XREADGROUP GROUP g c STREAMS stream 0", "XREADGROUP GROUP g d COUNT 90 CLAIM 0 STREAMS stream >",
 		"XAUTOCLAIM stream g d 0 0", numbered("XCLAIM stream g d 0", "#-1", 90), "HGETALL hash",
-	} {
+	}) {
 		leader := &rig{t: t, m: base.copy(), index: base.index, now: base.now}
 		follower, heap := base.copy(), new(fixedHeap)
 		leader.m.SetHeap(heap)

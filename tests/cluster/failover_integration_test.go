@@ -74,13 +74,6 @@ func TestRollingRestart(t *testing.T) {
 	fmt.Printf("rolling restart: %d commands, %d errors\n", 2*done.Load(), failed.Load())
 }
 
-// A CPU-starved host stalls repeatedly. Its nodes must still detect a hung leader and elect a new
-// leader.
-func TestLeaderHangsWhileOthersStutter(t *testing.T) {
-	t.Parallel()
-	testLeaderHangsWhileOthersStutter(t, relaxed)
-}
-
 func testLeaderHangsWhileOthersStutter(t *testing.T, lim limits) {
 	c := proc.StartCluster(t, 3)
 	nodes := leaderFirst(c)

@@ -47,13 +47,6 @@ func linesOf(t *testing.T, n *proc.Node) (lines []logLine) {
 	return lines
 }
 
-// Routine operations must not log warnings: joins, leadership transfers, individual and full
-// restarts, and removals.
-func TestRoutineOperationsLogNoWarnings(t *testing.T) {
-	t.Parallel()
-	testRoutineOperationsLogNoWarnings(t, relaxed)
-}
-
 func testRoutineOperationsLogNoWarnings(t *testing.T, lim limits) {
 	c := proc.StartCluster(t, 4, lim.network(), "--log-format", "json")
 	for range 3 {

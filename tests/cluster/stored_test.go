@@ -18,8 +18,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // testdata/stored holds data directories written by older binaries, one per cluster version and log
@@ -119,9 +121,14 @@ func TestStoredData(t *testing.T) {
 		}
 		return
 	}
-	answers, err := filepath.Glob("testdata/stored/*.txt")
-	if err != nil || len(answers) == 0 {
-		t.Fatal("no data directories", err)
+	// The short tier has the versions of the releases, and the newest.
+	var answers []string
+	for _, version := range tier.Size([]any{3, 7, proc.PreviousVersion, feature.Newest}, []any{"*"}) {
+		files, err := filepath.Glob(fmt.Sprintf("testdata/stored/%v-*.txt", version))
+		if err != nil || len(files) == 0 {
+			t.Fatalf("no data directories of version %v: %v", version, err)
+		}
+		answers = append(answers, files...)
 	}
 	for _, file := range answers {
 		name := strings.TrimSuffix(filepath.Base(file), ".txt")

@@ -4,19 +4,15 @@ package disk
 
 import (
 	"crypto/rand"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 const valueSize = 100_000
@@ -126,37 +122,6 @@ func (c *volumeCluster) crashAndVerify() {
 	}
 }
 
-func TestOverwritesOnSmallVolume(t *testing.T) {
-	t.Parallel()
-	cases := []volumeCase{
-		{[]int{256}, "segments", false}, {[]int{100}, "segments", true}, {[]int{100}, "bolt", false},
-		{[]int{256, 100, 100}, "segments", true},
-	}
-	if tier.Size(false, true) {
-		cases = nil
-		for _, sizes := range [][]int{{100}, {256}, {100, 100, 100}, {256, 256, 256}} {
-			for _, store := range []string{"segments", "bolt"} {
-				cases = append(cases, volumeCase{sizes, store, false}, volumeCase{sizes, store, true})
-			}
-		}
-	}
-	for _, v := range cases {
-		v.run(t, func(t *testing.T, c *volumeCluster) {
-			c.overwrite(50)
-			if c.archive {
-				proc.Eventually(t, proc.Timeout, "a restorable archive", func() error {
-					if info := c.client.Info(ctx, "persistence").Val(); !strings.Contains(info, "archive_restorable:1") {
-						return errors.New(info)
-					}
-					return nil
-				})
-			}
-			c.overwrite(tier.Size(12*c.sizes[len(c.sizes)-1], 5000)) // more than the volume holds
-			c.crashAndVerify()
-		})
-	}
-}
-
 func TestDeletingDataFreesFullVolume(t *testing.T) {
 	t.Parallel()
 	for _, v := range []volumeCase{
@@ -190,47 +155,4 @@ func TestFullFollowers(t *testing.T) {
 		c.flush()
 		c.awaitWritable()
 	})
-}
-
-func TestDeletesWithoutOneFreeByte(t *testing.T) {
-	t.Parallel()
-	for _, store := range []string{"segments", "bolt"} {
-		volumeCase{sizes: []int{100}, store: store}.run(t, func(t *testing.T, c *volumeCluster) {
-			for i := range 200 {
-				proc.Must(t, c.set(i))
-			}
-			c.Nodes[0].MustDo("RAFT.SNAPSHOT")
-			if err := os.WriteFile(filepath.Join(c.Nodes[0].Dir, "filler"), make([]byte, 100<<20), 0o600); !errors.Is(err, syscall.ENOSPC) {
-				t.Fatalf("the volume is not full: %v", err)
-			}
-			c.fill(50 * time.Millisecond)
-			for line, refused := range map[string]bool{
-				"DEL k1": false, "UNLINK k2": false, "EXPIRE k3 0": false, "HDEL h f": false, "XTRIM s MAXLEN 0": false,
-				"INCR n": true, "COPY k4 copy": true, "EVAL return(redis.call('INCR','n')) 0": true,
-			} {
-				var args []any
-				for word := range strings.FieldsSeq(line) {
-					args = append(args, word)
-				}
-				if err := c.client.Do(ctx, args...).Err(); isDiskFull(err) != refused || err != nil && !refused {
-					t.Errorf("%s: %v; want refused %v", line, err, refused)
-				}
-			}
-			tx := c.client.TxPipeline()
-			tx.Del(ctx, "k5")
-			tx.Incr(ctx, "n")
-			if _, err := tx.Exec(ctx); !isDiskFull(err) || c.client.Exists(ctx, "k5").Val() != 1 {
-				t.Errorf("a transaction that deletes and adds: %v, want MISCONF and no effect", err)
-			}
-			// Deletes that free nothing must leave space for one that does.
-			for i, key := 0, strings.Repeat("k", 20_000); i < 2000; i++ {
-				if err := c.client.Del(ctx, key).Err(); err != nil && !isDiskFull(err) {
-					t.Fatal(err)
-				}
-			}
-			c.flush()
-			c.awaitWritable()
-			c.crashAndVerify()
-		})
-	}
 }

@@ -22,7 +22,7 @@ var diskless = []string{"--repl-diskless-sync", "yes", "--repl-diskless-sync-del
 
 func TestMoveFromEveryServer(t *testing.T) {
 	t.Parallel()
-	for i, ref := range realredis.All {
+	for i, ref := range realredis.Sampled {
 		t.Run(ref.Name, func(t *testing.T) {
 			t.Parallel()
 			source, n := ref.Listen(t, diskless...), node(t)

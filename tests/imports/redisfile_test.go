@@ -12,7 +12,7 @@ import (
 func TestFilesOfEveryServer(t *testing.T) {
 	t.Parallel()
 	n := node(t)
-	for i, ref := range realredis.All {
+	for i, ref := range realredis.Sampled {
 		source := ref.Listen(t, "--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", []string{"yes", "no"}[i%2])
 		old := client(t, source.Addr, 0)
 		fill(t, old, ref.Name)

@@ -173,7 +173,7 @@ func TestSwapWithEveryServer(t *testing.T) {
 		{"--dbfilename", "my.rdb"},
 		{"--appendonly", "yes", "--aof-use-rdb-preamble", "no", "--appendfilename", "log"},
 	}
-	for i, ref := range realredis.All {
+	for i, ref := range realredis.Sampled {
 		t.Run(ref.Name, func(t *testing.T) {
 			t.Parallel()
 			s := newService(t, configs[i%len(configs)]...)

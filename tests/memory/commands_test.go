@@ -38,11 +38,19 @@ func TestEveryCommandHasACall(t *testing.T) {
 	}
 }
 
+// shortSections are the sections that TestEveryCommand runs outside the nightly tier.
+var shortSections = []string{"hash", "list", "more arguments"}
+
 // TestEveryCommand runs each data command on as much data as a node accepts, and with the largest count
 // that it accepts. The nightly tier also fills the node partly, which leaves room for the largest results.
 func TestEveryCommand(t *testing.T) {
 	limit := tier.Size[int64](160*mib, 512*mib)
-	for _, s := range readSections(t) {
+	sections := readSections(t)
+	short := slices.DeleteFunc(slices.Clone(sections), func(s section) bool { return !slices.Contains(shortSections, s.name) })
+	if len(short) != len(shortSections) {
+		t.Fatalf("%s lacks one of the sections %q", callsFile, shortSections)
+	}
+	for _, s := range tier.Size(short, sections) {
 		percents := tier.Size([]int64{100}, []int64{100, 30})
 		if s.fill == "" {
 			percents = []int64{0}

@@ -4,6 +4,7 @@ package memory
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -159,3 +160,28 @@ func TestFollowerRestartKeepsTheCache(t *testing.T) {
 		t.Error("the restart has evicted over a tenth of the keys")
 	}
 }
+
+// A cache evicts at the memory of its smallest voter, and status names that voter and its data.
+func TestCacheWithSmallFollower(t *testing.T) {
+	const limit = 160 * mib
+	node := func(id string, limit int64) *proc.Node {
+		return limitedNode(t, id, limit, "--network", "wan", "--maxmemory", "90mb", "--maxmemory-policy", "allkeys-lru")
+	}
+	c := proc.StartClusterOf(t, node("node1", 4*limit), node("small", limit))
+	leader := c.Leader()
+	l := newLoad(t, leader)
+	proc.Eventually(t, 5*proc.Timeout, "eviction", func() error {
+		for range 10 {
+			if l.addShape(t, smallHash); l.rejected.Load() > 0 {
+				t.Fatal("the cache answers OOM")
+			}
+		}
+		takePeak(t, c.Node("small"))
+		if s := statusText(t, leader); !strings.Contains(s, "small is near") || !strings.Contains(s, "of data overhead") || !strings.Contains(s, "is evicting") {
+			return fmt.Errorf("the status is %s", s)
+		}
+		return nil
+	})
+}
+
+func smallHash(l *load, key string) []any { return []any{"HSET", key, "a", 1, "b", l.slice(70)} }

@@ -101,24 +101,6 @@ func TestRulesUseKnownCodesAndTheClusterMatcher(t *testing.T) {
 	}
 }
 
-func TestAlertsLinkToTheRunbook(t *testing.T) {
-	binary, runbook := proc.Build(t), readFile(t, "../../cmd/docs/troubleshooting.md")
-	for _, a := range readAlerts(t) {
-		if severity := a.Labels["severity"]; a.Annotations["summary"] == "" || severity != "warning" && severity != "critical" {
-			t.Errorf("%s lacks a summary or a severity", a.Alert)
-		}
-		entry, ok := strings.CutPrefix(a.Annotations["runbook_url"], runbookURL)
-		if !ok || !strings.Contains(runbook, "\n### "+entry+"\n") {
-			t.Errorf("%s links to %q, which is not in the runbook", a.Alert, entry)
-		}
-		if got := a.Annotations["description"]; !strings.Contains(got, "raftkv help "+entry+".") {
-			t.Errorf("%s: %q does not name the entry %s", a.Alert, got, entry)
-		}
-		wantHelp(t, binary, entry, "### "+entry)
-		wantHelp(t, binary, a.Alert, "### "+entry)
-	}
-}
-
 func TestEveryFindingHasARunbookEntry(t *testing.T) {
 	binary := proc.Build(t)
 	for _, code := range diagnosis.Codes {

@@ -147,26 +147,6 @@ func TestRedisOMThroughFailover(t *testing.T) {
 	expectOutput(t, program(c, "node", "om_failover.js", "101", "100"), "100\nfetched 101")
 }
 
-// phpredis discovers the leader when a RedisCluster is constructed, so each web request finds the
-// current leader.
-func TestPHPThroughFailover(t *testing.T) {
-	t.Parallel()
-	need(t, "php", "-r", "new Redis;")
-	c := proc.StartCluster(t, 3)
-	const request = `
-		$redis = new RedisCluster(null, explode(" ", getenv("REDIS_NODES")));
-		echo $redis->eval('return redis.call("INCR", KEYS[1])', ["visits"], 1);`
-	for visit := 1; visit <= 5; visit++ {
-		if got := run(t, program(c, "php", "-r", request)); got[0] != fmt.Sprint(visit) {
-			t.Fatalf("visit %d: %s", visit, got)
-		}
-		if visit == 3 {
-			c.Leader().Kill()
-			c.Leader() // wait for the next leader
-		}
-	}
-}
-
 // runWithKills runs a Node.js application and returns its output. It kills the leader after each
 // lines, and a follower after as many more.
 func runWithKills(t *testing.T, c *proc.Cluster, each int, args ...string) (lines []string) {

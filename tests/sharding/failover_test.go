@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
-	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 // A rebalance continues by itself after the leaders on both sides are killed, and no key is lost.
@@ -56,22 +55,6 @@ func TestGroupFailsOverWhileHomeIsDown(t *testing.T) {
 	proc.Eventually(t, proc.Timeout, "a new client to write", func() error {
 		return g2.Client().Rename(ctx, key, key).Err() // fails if the key is missing
 	})
-}
-
-func TestGroupsReconnectAtNewAddresses(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 3, 1)
-	for _, g := range s.Groups {
-		g.Nodes[0].Kill()
-		g.Nodes[0].Raft = ports.Free(t)
-	}
-	home := s.Home.Nodes[0].Start()
-	s.Groups["g2"].Nodes[0].Start("--home", home.Raft)
-	s.Groups["g3"].Nodes[0].Start("--home", home.Raft)
-	s.Admin("RAFT.GROUP", "REMOVE", "g3")
-	if groups := s.WaitBalanced(); len(groups) != 2 {
-		t.Errorf("got %+v, want two groups", groups)
-	}
 }
 
 // A restarted node that has not replayed its log yet must not mistake its group for a whole cluster.

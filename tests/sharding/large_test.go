@@ -45,7 +45,7 @@ var largeValues = []largeValue{
 func TestLargeSlotsMove(t *testing.T) {
 	t.Parallel()
 	pages := proc.EnvInt(t, "PAGES", tier.Size(40, 2048))
-	for _, v := range largeValues {
+	for _, v := range tier.Sample(6, largeValues) {
 		t.Run(v.name, func(t *testing.T) {
 			s := proc.StartSharded(t, 2, 1)
 			s.Admin("CONFIG", "SET", "move-rate", "1gb")

@@ -13,3 +13,8 @@ import (
 var ctx = context.Background()
 
 func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
+
+func awaitReply(t *testing.T, n *proc.Node, want string, args ...any) {
+	t.Helper()
+	proc.Eventually(t, proc.Timeout, want, func() error { return replyLacks(n, want, args...) })
+}

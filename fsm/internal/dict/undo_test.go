@@ -109,7 +109,7 @@ func TestMassDeletionMemory(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return int(stats.HeapInuse)
 	}
-	for _, tt := range []struct {
+	for _, tt := range tier.Sample(3, []struct {
 		order                         string
 		size, percent, chargedPercent int
 	}{
@@ -119,7 +119,7 @@ func TestMassDeletionMemory(t *testing.T) {
 		{"random", 1000, 100, 100},
 		{"random", 200, 100, 100},
 		{"random", 200, 40, 40},
-	} {
+	}) {
 		rnd := rand.New(rand.NewPCG(4, 4))
 		tb, log, value, size := New(), &UndoLog{}, make([]byte, tt.size), recordMemory(0, tt.size)
 		tb.Track(log)

@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -43,8 +44,8 @@ type node struct {
 	log   [][]byte
 }
 
-func newNode(types *datatype.Table, name string, ahead int64, version uint64) *node {
-	n := &node{Machine: fsm.NewWith(types), name: name, ahead: ahead}
+func newNode(table *datatype.Table, name string, ahead int64, version uint64) *node {
+	n := &node{Machine: newMachine(table), name: name, ahead: ahead}
 	n.system(system.ClusterInit(name), system.ClusterVersion(version))
 	return n
 }
@@ -120,7 +121,7 @@ func encode(s *fsm.Snapshot) string {
 
 // reloaded returns a node that has loaded a snapshot of n.
 func (n *node) reloaded() *node {
-	r := &node{Machine: fsm.NewWith(n.Types()), name: n.name, ahead: n.ahead}
+	r := &node{Machine: newMachine(n.Types()), name: n.name, ahead: n.ahead}
 	must(r.Restore(strings.NewReader(encode(n.Snapshot()))))
 	return r
 }
@@ -182,4 +183,12 @@ func (n *node) moveAll(to *node, between func()) {
 	to.step(shard.Step{Op: shard.Seal, Move: move, Seq: seq})
 	n.step(shard.Step{Op: shard.Give, Move: move})
 	to.step(shard.Step{Op: shard.Take, Move: move, Stamp: n.Shards().Out.Stamp})
+}
+
+// newMachine shares the command table where it can. Building one takes longer than most checks.
+func newMachine(table *datatype.Table) *fsm.Machine {
+	if table == types.Table() {
+		return fsm.New()
+	}
+	return fsm.NewWith(table)
 }

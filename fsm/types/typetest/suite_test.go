@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/datatype"
@@ -415,7 +414,7 @@ func (s *subject) changeFeed() {
 // A replica without clients or a backlog, which restarts from its snapshots, stays equal to the leader.
 func (s *subject) replica() {
 	s.EnableBacklog(1 << 20)
-	replica := &node{Machine: fsm.NewWith(s.Types())}
+	replica := &node{Machine: newMachine(s.Types())}
 	for range 4 {
 		s.do(s.someEdits("k")...)
 		s.anyCommands(100)

@@ -11,12 +11,13 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // Pods start before DNS lists any of them. Then one pod changes its IP address, then all do, and
 // finally they swap addresses.
 func TestPodsFindEachOther(t *testing.T) {
-	for _, tt := range []struct {
+	for _, tt := range tier.Sample(3, []struct {
 		name, join, asked string
 		named             bool
 	}{
@@ -24,7 +25,7 @@ func TestPodsFindEachOther(t *testing.T) {
 		{"one name, names advertised", headless + ":8000,expect=3", headless, true},
 		{"one name, IPs advertised", headless + ":8000,expect=3", headless, false},
 		{"SRV, IPs advertised", "srv=" + service + ",expect=3", service, false},
-	} {
+	}) {
 		t.Run(tt.name, func(t *testing.T) {
 			pods, c := newPods(t, 3, tt.named, tt.join)
 			for _, p := range pods {

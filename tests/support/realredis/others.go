@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/raftkv/raftkv/tests/support/repo"
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // Additional servers for import and export tests. make deps installs them from conda-forge.
@@ -18,6 +19,8 @@ var (
 
 	// All lists every server, including Debian's Redis 7.0 and Valkey 8.
 	All = []*Reference{Redis6, Former, Redis72, Followed, Redis74, Redis8, Valkey9}
+	// Sampled is All in the nightly tier. In the others it has Redis 7.0 and the newest of each kind.
+	Sampled = tier.Size([]*Reference{Former, Redis8, Valkey9}, All)
 )
 
 // installed locates a server installed by make deps.

@@ -15,3 +15,13 @@ func Size[T any](short, full T) T {
 	}
 	return short
 }
+
+// Sample returns all cases in the nightly tier. In the others it returns the first and every nth
+// after it. Use it for costly cases that differ only in their data.
+func Sample[T any](n int, cases []T) []T {
+	var sample []T
+	for i := 0; i < len(cases); i += Size(n, 1) {
+		sample = append(sample, cases[i])
+	}
+	return sample
+}

@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && nightly
 
 package cluster
 
@@ -14,80 +14,6 @@ import (
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
-
-// versions returns each node's cluster version, and the newest version each node supports as
-// reported by the first node.
-func versions(nodes []*proc.Node) (at, knows []int64, err error) {
-	for _, n := range nodes {
-		s, err := n.Status()
-		if err != nil {
-			return nil, nil, err
-		}
-		at = append(at, s.ClusterVersion)
-		if knows == nil {
-			for _, m := range s.Nodes {
-				knows = append(knows, m.Knows)
-			}
-		}
-	}
-	return at, knows, nil
-}
-
-// awaitVersions waits until versions returns at and knows.
-func awaitVersions(t *testing.T, nodes []*proc.Node, at, knows []int64) {
-	t.Helper()
-	proc.Eventually(t, proc.Timeout, fmt.Sprintf("cluster versions %d with binaries that support %d", at, knows), func() error {
-		gotAt, gotKnows, err := versions(nodes)
-		if err == nil && (fmt.Sprint(gotAt) != fmt.Sprint(at) || fmt.Sprint(gotKnows) != fmt.Sprint(knows)) {
-			err = fmt.Errorf("%d and %d", gotAt, gotKnows)
-		}
-		return err
-	})
-}
-
-// counters increments keys in turn until end is called. end returns the expected values.
-func counters(t *testing.T, client redis.UniversalClient) (end func() map[string]int64) {
-	t.Helper()
-	var (
-		done  = make(chan struct{})
-		wg    sync.WaitGroup
-		total = map[string]int64{}
-	)
-	wg.Go(func() {
-		for i := 0; ; i++ {
-			select {
-			case <-done:
-				return
-			default:
-			}
-			key := fmt.Sprint("counter", i%10)
-			if _, err := client.Incr(ctx, key).Result(); err == nil {
-				total[key]++
-			}
-		}
-	})
-	return func() map[string]int64 {
-		close(done)
-		wg.Wait()
-		return total
-	}
-}
-
-// checkCounters fails the test if a counter on a node is lower than what was acknowledged.
-func checkCounters(t *testing.T, nodes []*proc.Node, want map[string]int64) {
-	t.Helper()
-	if len(want) == 0 {
-		t.Error("nothing was written")
-	}
-	for _, n := range nodes {
-		client := n.ReadOnly()
-		for key, minValue := range want {
-			if got, err := client.Get(ctx, key).Int64(); err != nil || got < minValue {
-				t.Errorf("%s: %s is %d, %v, want at least %d", n.ID, key, got, err, minValue)
-			}
-		}
-	}
-}
 
 // A cluster is upgraded node by node, under writes, to a binary with one more cluster version. The
 // version does not advance until the upgrade is finalized, and until then any node can be
@@ -139,6 +65,50 @@ func TestRollingUpgrade(t *testing.T) {
 		c.Leader().MustDo("RAFT.TRANSFER", n.ID)
 		if got, err := c.Client().Do(ctx, "FCALL", "double", 0, 21).Int(); err != nil || got != 42 {
 			t.Errorf("leader %s: function loaded before the upgrade returned %d, %v", n.ID, got, err)
+		}
+	}
+}
+
+// counters increments keys in turn until end is called. end returns the expected values.
+func counters(t *testing.T, client redis.UniversalClient) (end func() map[string]int64) {
+	t.Helper()
+	var (
+		done  = make(chan struct{})
+		wg    sync.WaitGroup
+		total = map[string]int64{}
+	)
+	wg.Go(func() {
+		for i := 0; ; i++ {
+			select {
+			case <-done:
+				return
+			default:
+			}
+			key := fmt.Sprint("counter", i%10)
+			if _, err := client.Incr(ctx, key).Result(); err == nil {
+				total[key]++
+			}
+		}
+	})
+	return func() map[string]int64 {
+		close(done)
+		wg.Wait()
+		return total
+	}
+}
+
+// checkCounters fails the test if a counter on a node is lower than what was acknowledged.
+func checkCounters(t *testing.T, nodes []*proc.Node, want map[string]int64) {
+	t.Helper()
+	if len(want) == 0 {
+		t.Error("nothing was written")
+	}
+	for _, n := range nodes {
+		client := n.ReadOnly()
+		for key, minValue := range want {
+			if got, err := client.Get(ctx, key).Int64(); err != nil || got < minValue {
+				t.Errorf("%s: %s is %d, %v, want at least %d", n.ID, key, got, err, minValue)
+			}
 		}
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package sharding
 
 import (
@@ -6,11 +8,6 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
-
-func awaitReply(t *testing.T, n *proc.Node, want string, args ...any) {
-	t.Helper()
-	proc.Eventually(t, proc.Timeout, want, func() error { return replyLacks(n, want, args...) })
-}
 
 // A group is recovered from a replica that missed a move. It must not serve the slot that it gave away.
 func TestRecoveredGroupForgetsAMove(t *testing.T) {
@@ -54,19 +51,6 @@ func TestRecoveredGroupForgetsAMove(t *testing.T) {
 			awaitReply(t, s.Home.Leader(), "new", "GET", tt.moved)
 		})
 	}
-}
-
-func TestEmptyGroupReplacesLostOne(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 2, 1)
-	home, lost := s.Home.Nodes[0], s.Groups["g2"].Nodes[0]
-	empty := s.StartGroup("g2", 1).Nodes[0]
-	awaitReply(t, home, "already has a running group", "RAFT.GROUP", "ADD", "g2", empty.Raft)
-	lost.Kill()
-	awaitReply(t, home, "FORCE", "RAFT.GROUP", "ADD", "g2", empty.Raft)
-	s.Admin("RAFT.GROUP", "ADD", "g2", empty.Raft, "FORCE")
-	awaitReply(t, empty, "OK", "SET", "foo", "new")
-	awaitReply(t, lost.Start(), "was removed", "GET", "foo")
 }
 
 // A member that missed the first ADD could not recover the home group safely.

@@ -1,4 +1,4 @@
-//go:build integration
+//go:build integration && nightly
 
 package cluster
 
@@ -13,26 +13,6 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
-
-// awaitMetrics waits until n's metrics match all lines, which are regular expressions without the
-// raftkv_ prefix.
-func awaitMetrics(t *testing.T, n *proc.Node, lines ...string) {
-	t.Helper()
-	proc.Eventually(t, proc.Timeout, "the metrics", func() error {
-		res, err := http.Get(n.URL("/metrics"))
-		if err != nil {
-			return err
-		}
-		defer res.Body.Close()
-		text, err := io.ReadAll(res.Body)
-		for _, line := range lines {
-			if !regexp.MustCompile("(?m)^raftkv_" + line + "$").Match(text) {
-				return fmt.Errorf("no %s in %q", line, regexp.MustCompile(`(?m)^raftkv_(export|changes)_.*`).FindAll(text, -1))
-			}
-		}
-		return err
-	})
-}
 
 func TestExportFlagsAndMetrics(t *testing.T) {
 	t.Parallel()
@@ -65,4 +45,24 @@ func TestExportFlagsAndMetrics(t *testing.T) {
 	n.Term()
 	wantOutput(t, 2, "--export-target: argument(s) must be one of", "--export-target", "redis-5",
 		"--node-id", n.ID, "--data-dir", n.Dir, "--raft-addr", n.Raft, "--resp-addr", n.RESP, "--http-addr", n.HTTP)
+}
+
+// awaitMetrics waits until n's metrics match all lines, which are regular expressions without the
+// raftkv_ prefix.
+func awaitMetrics(t *testing.T, n *proc.Node, lines ...string) {
+	t.Helper()
+	proc.Eventually(t, proc.Timeout, "the metrics", func() error {
+		res, err := http.Get(n.URL("/metrics"))
+		if err != nil {
+			return err
+		}
+		defer res.Body.Close()
+		text, err := io.ReadAll(res.Body)
+		for _, line := range lines {
+			if !regexp.MustCompile("(?m)^raftkv_" + line + "$").Match(text) {
+				return fmt.Errorf("no %s in %q", line, regexp.MustCompile(`(?m)^raftkv_(export|changes)_.*`).FindAll(text, -1))
+			}
+		}
+		return err
+	})
 }

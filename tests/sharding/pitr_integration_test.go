@@ -1,3 +1,5 @@
+//go:build integration
+
 package sharding
 
 import (
@@ -10,16 +12,6 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
-
-// archived waits until the nodes have archived what they have applied, and returns a later time.
-func archived(t *testing.T, nodes ...*proc.Node) time.Time {
-	t.Helper()
-	for _, n := range nodes {
-		awaitReply(t, n, "archive_restorable:1", "INFO", "persistence")
-		awaitReply(t, n, "archive_lag_ms:0", "INFO", "persistence")
-	}
-	return time.Now()
-}
 
 // Every moment of growing and shrinking restores each key exactly once.
 func TestPointInTimeAcrossMoves(t *testing.T) {
@@ -70,4 +62,14 @@ func TestPointInTimeAcrossMoves(t *testing.T) {
 	}
 	wantAt(times[1], "has no archive with ID")
 	wantAt(times[4], "has 500 keys")
+}
+
+// archived waits until the nodes have archived what they have applied, and returns a later time.
+func archived(t *testing.T, nodes ...*proc.Node) time.Time {
+	t.Helper()
+	for _, n := range nodes {
+		awaitReply(t, n, "archive_restorable:1", "INFO", "persistence")
+		awaitReply(t, n, "archive_lag_ms:0", "INFO", "persistence")
+	}
+	return time.Now()
 }
