@@ -32,6 +32,9 @@ func review(e Executor, commands [][][]byte) (warnings []warning, err error) {
 			}
 		}
 		name := strings.TrimSpace(decl.Container + " " + decl.Name)
+		if name == "HELLO" && len(args) == 1 {
+			continue // changes nothing, and names the node's group to a user without permissions
+		}
 		if why := unsupported(name); why != "" {
 			return nil, unsupportedError(name, why)
 		}

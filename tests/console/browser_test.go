@@ -127,6 +127,7 @@ func TestGroups(t *testing.T) {
 	for i := range 64 {
 		home.MustDo("SET", fmt.Sprint("{b}", i), strings.Repeat("x", 64<<10)) // slot 3300
 	}
+	s.Admin("ACL", "SETUSER", "reader", "on", ">reader", "~*", "+@read")
 	s.Admin("CONFIG", "SET", "move-rate", "16kb")
 	s.Admin("RAFT.GROUP", "MOVE", 3300, 3499, "g2")
 	control := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { other.Kill() }))

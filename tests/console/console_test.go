@@ -116,6 +116,8 @@ func TestCommandsAtARedirectingFollower(t *testing.T) {
 		{admin, 0, true, "DEL k; BLPOP list 0", "[:1 _]"},
 		{admin, 99, false, "SET k v", "409 ERR DB index is out of range"},
 		{app, 0, false, "SET app:1 v; SET other v", "[+OK -NOPERM"},
+		{app, 0, false, "HELLO", "[[$server"},
+		{app, 0, false, "HELLO 2", "422 HELLO does not apply"},
 		{app, 0, false, "RAFT.INSPECT EVENTS", "[-NOPERM"},
 		{app, 1, false, "SET app:1 v", "409 NOPERM"},
 		{admin, 2, true, "FLUSHDB", "[+OK]"},

@@ -141,6 +141,11 @@ export async function poll({ signal, interval, load, fail }) {
       if (error.kind === 'denied') return;
     }
     await new Promise((resolve) => setTimeout(resolve, interval));
-    if (document.hidden) await new Promise((resolve) => document.addEventListener('visibilitychange', resolve, { once: true }));
+    await whenVisible();
   }
+}
+
+/** whenVisible waits while the tab is hidden. */
+export async function whenVisible() {
+  if (document.hidden) await new Promise((resolve) => document.addEventListener('visibilitychange', resolve, { once: true }));
 }

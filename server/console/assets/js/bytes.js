@@ -93,13 +93,13 @@ export function fromGoString(quoted) {
   });
 }
 
-/** hexDump formats bytes like hexdump -C, with addresses from offset. */
-export function hexDump(bytes, offset) {
+/** hexDump formats bytes like hexdump -C, with addresses from offset and width bytes in a line. */
+export function hexDump(bytes, offset, width) {
   const lines = [];
-  for (let i = 0; i < bytes.length; i += 16) {
-    const row = bytes.slice(i, i + 16);
+  for (let i = 0; i < bytes.length; i += width) {
+    const row = bytes.slice(i, i + width);
     const address = (offset + i).toString(16).padStart(8, '0');
-    lines.push(`${address}  ${[...row].map(hex).join(' ').padEnd(47)}  ${row.replace(/[^ -~]/g, '.')}`);
+    lines.push(`${address}  ${[...row].map(hex).join(' ').padEnd(3 * width - 1)}  ${row.replace(/[^ -~]/g, '.')}`);
   }
   return lines.join('\n');
 }

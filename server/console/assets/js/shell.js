@@ -10,18 +10,22 @@ import { iconButton } from './ui.js';
 import { backups } from './views/backups.js';
 import { clients } from './views/clients.js';
 import { commands } from './views/commands.js';
+import { consumers } from './views/consumers.js';
 import { groupScope } from './views/groups.js';
 import { keys } from './views/keys.js';
 import { overview } from './views/overview.js';
 import { search } from './views/search.js';
 import { slow } from './views/slow.js';
 import { topKeys } from './views/topkeys.js';
+import { tree } from './views/tree.js';
 
 // A view gets {signal, cluster, identity, state, onQuery} and returns its elements. signal is aborted
 // when the user leaves the view. state lasts until the user logs out.
 const routes = [
   { path: '', title: 'Overview', icon: 'overview', view: overview },
   { path: 'keys', title: 'Keys', icon: 'key', view: keys },
+  { path: 'tree', title: 'Key tree', icon: 'tree', view: tree },
+  { path: 'consumers', title: 'Consumer groups', icon: 'stream', view: consumers },
   { path: 'search', title: 'Search', icon: 'search', view: search },
   { path: 'commands', title: 'Commands', icon: 'terminal', view: commands },
   { path: 'slow', title: 'Slow requests', icon: 'clock', view: slow },
@@ -67,7 +71,6 @@ function route({ main, nav, signal, context }) {
       fill(main, scope, next.view({ ...context, signal: view.signal, state: states.get(next), onQuery: (fn) => { onQuery = fn; } }));
       if (event) (main.querySelector('[autofocus]') ?? main).focus({ preventScroll: true });
       scrollTo(0, 0);
-      requestAnimationFrame(() => nav.scrollTo({ left: nav.children[routes.indexOf(next)].offsetLeft - nav.clientWidth / 3 }));
     }
     onQuery?.(new URLSearchParams(query));
   };

@@ -46,11 +46,14 @@ export function segmented(label, options, selected, onchange) {
 }
 
 /** table renders rows. A column is {title, cell(row), class, hidden}; hidden hides only its title. */
-export function table(label, columns, rows) {
-  return h('.table-scroll', { tabindex: 0, role: 'group', 'aria-label': label }, h('table',
+export function table(label, columns, rows, kind) {
+  return h('.table-scroll', { class: kind, tabindex: 0, role: 'group', 'aria-label': label }, h('table',
     h('thead', h('tr', columns.map((c) => h('th', { scope: 'col', class: c.class }, c.hidden ? h('span.sr-only', c.title) : c.title)))),
-    h('tbody', rows.map((row) => h('tr', columns.map((c) => h('td', { class: c.class }, c.cell(row))))))));
+    h('tbody', rows.map((row) => h('tr', columns.map((c) => h('td', { class: c.class, 'data-title': !c.hidden && c.title }, c.cell(row))))))));
 }
+
+/** wideTable is like table, for more columns than fit on a phone. There, each row becomes a block of labelled values. */
+export const wideTable = (label, columns, rows) => table(label, columns, rows, 'wide');
 
 /** meter draws a fraction as a bar. The number must also appear as text. */
 export function meter(fraction, tone) {

@@ -2,7 +2,7 @@ import { callJSON, change, poll } from '../api.js';
 import { h, patch } from '../dom.js';
 import * as format from '../format.js';
 import { icon } from '../icons.js';
-import { badge, button, card, copy, empty, iconButton, loading, page, showFailure, stat, table, toast } from '../ui.js';
+import { badge, button, card, copy, empty, iconButton, loading, page, showFailure, stat, toast, wideTable } from '../ui.js';
 
 export function backups({ signal, identity }) {
   const body = h('.stack', h('.card', loading()));
@@ -35,7 +35,7 @@ function render(report) {
       stat('Keeps', report.keep ? format.plural(report.keep, 'backup') : 'all'),
       stat('Archive lag', archive ? format.millis(Math.round(archive.lag_seconds * 1000)) : 'Off')),
     archive && card({ title: 'Point-in-time recovery', note: archive.writer && `archived by ${archive.writer}` }, recovery(report)),
-    card({ title: 'Backup files', note: report.location }, files.length ? table('Backup files', fileColumns, files) : empty('archive', 'No backups yet'))];
+    card({ title: 'Backup files', note: report.location }, files.length ? wideTable('Backup files', fileColumns, files) : empty('archive', 'No backups yet'))];
 }
 
 export const shellQuote = (text) => (/^[\w/.:@%+=-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`);
@@ -45,7 +45,7 @@ function recovery({ location, archive }) {
   const command = `raftkv restore ${shellQuote(location)} --list`;
   const point = (p) => [format.date(p.time), ' ', h('span.muted', `index ${p.index}`)];
   return [
-    table('Restorable periods', [
+    wideTable('Restorable periods', [
       { title: 'Restorable from', cell: (r) => point(r.from) },
       { title: 'To', cell: (r) => point(r.to) },
       { title: 'Length', class: 'number', cell: (r) => format.duration((new Date(r.to.time) - new Date(r.from.time)) / 1000) },

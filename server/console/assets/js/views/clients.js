@@ -3,7 +3,7 @@ import { input } from '../dialog.js';
 import { h, patch } from '../dom.js';
 import * as format from '../format.js';
 import { icon } from '../icons.js';
-import { badge, button, empty, loading, page, segmented, showFailure, stat, table, toast } from '../ui.js';
+import { badge, button, empty, loading, page, segmented, showFailure, stat, toast, wideTable } from '../ui.js';
 
 const maxRows = 200;
 const flagNames = { b: 'blocked', P: 'subscriber', O: 'monitor', S: 'replica', x: 'in MULTI', t: 'tracking' };
@@ -39,7 +39,7 @@ export function clients({ signal, cluster }) {
     const having = (flag) => format.count(all.filter((c) => c.flags.includes(flag)).length);
     patch(totals, stat('Connected', format.count(all.length)), stat('Blocked', having('b')), stat('Subscribers', having('P')),
       stat('Buffers', format.size(format.sum(all, (c) => Number(c['tot-mem'])))));
-    patch(list, matching.length ? table('Clients', columns(node, kill), matching.slice(0, maxRows)) : empty('plug', all.length ? 'No client matches' : 'No clients are connected'),
+    patch(list, matching.length ? wideTable('Clients', columns(node, kill), matching.slice(0, maxRows)) : empty('plug', all.length ? 'No client matches' : 'No clients are connected'),
       matching.length > maxRows && h('.pager', h('span.muted', `The first ${maxRows} of ${format.count(matching.length)}. Use the filter to find the others.`)));
   }
 

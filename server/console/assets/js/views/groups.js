@@ -1,8 +1,9 @@
 // The groups of a sharded cluster: a map of the slots, a row for each group, and the moves in progress.
 
+import { call, pairs } from '../api.js';
 import { h, patch } from '../dom.js';
 import * as format from '../format.js';
-import { badge, card, meter, stat, table } from '../ui.js';
+import { badge, card, meter, stat, wideTable } from '../ui.js';
 
 const slotCount = 16384;
 const colours = 5;
@@ -16,7 +17,7 @@ export function groups(report) {
   const list = report.groups.map((g, i) => ({ ...g, tone: g.status === 'active' ? `series${i % colours}` : 'bad' }));
   const left = format.sum(list, (g) => g.leaving_slots);
   const note = left > 0 && `${format.plural(left, 'slot')} to move${report.moves_paused ? ' · paused' : ''}`;
-  return card({ title: 'Groups', note }, slotMap(list), table('Groups', columns(report), list));
+  return card({ title: 'Groups', note }, slotMap(list), wideTable('Groups', columns(report), list));
 }
 
 /** groupTotals sums up all groups. The size is unknown while a group is unreachable. */
@@ -32,12 +33,19 @@ export function groupTotals(list) {
 /** groupScope says that what follows it covers only this node's group, and links to the other groups. */
 export function groupScope({ cluster, signal }) {
   const el = h('p.muted');
-  cluster.watch(signal, () => {
+  let own; // from HELLO, for a user who may not run RAFT.DOCTOR
+  const render = () => {
     const { report } = cluster;
+    if (cluster.error?.kind === 'denied' && own === undefined) {
+      own = null;
+      call(['HELLO']).then((reply) => { own = new Map(pairs(reply)).get('raft_group') ?? null; }).then(render, () => {}); // the view reports a failure
+    }
+    const group = report?.group ?? own;
     const others = report?.groups?.filter((g) => g.name !== report.group) ?? [];
-    el.hidden = !report?.group;
-    patch(el, report?.group && ['Showing group ', h('strong', report.group), '.', others.map((g, i) => [i ? ', ' : ' Other groups: ', consoleLink(g)])]);
-  });
+    el.hidden = !group;
+    patch(el, group && ['Showing group ', h('strong', group), ' only.', others.map((g, i) => [i ? ', ' : ' Other groups: ', consoleLink(g)])]);
+  };
+  cluster.watch(signal, render);
   return el;
 }
 

@@ -8,6 +8,7 @@ import * as format from '../format.js';
 import { icon } from '../icons.js';
 import { button, bytesText, empty, failure, iconButton, keyLink, loading, page, toast } from '../ui.js';
 import { collections } from './collections.js';
+import { databaseSelect, queriedDatabase } from './databases.js';
 import { documentType, jsonField } from './document.js';
 import { bytesField } from './editor.js';
 import { keyDetail, typeLabel } from './key.js';
@@ -16,7 +17,6 @@ import { sketches } from './sketches.js';
 
 const types = ['string', 'hash', 'list', 'set', 'zset', 'stream', documentType]; // those that the console can create
 const typeOption = (type) => h('option', { value: type }, typeLabel(type));
-const baseDatabases = 16;
 
 export function keys({ state, onQuery }) {
   state.db ??= 0;
@@ -24,22 +24,9 @@ export function keys({ state, onQuery }) {
   const detail = h('section.card.key-detail', { tabindex: -1, 'aria-label': 'Selected key' });
   const rows = h('.key-rows', { onkeydown: moveFocus });
   const footer = h('div');
-  const pattern = input(state.pattern, { type: 'search', placeholder: 'Pattern, such as user:*', 'aria-label': 'Key pattern' });
+  const pattern = input(state.pattern, { type: 'search', placeholder: 'Pattern: user:*', 'aria-label': 'Key pattern' });
   const type = h('select.input', { 'aria-label': 'Type', onchange: () => search() }, h('option', { value: '' }, 'All types'), [...types, ...Object.keys(sketches)].map(typeOption));
-  const db = h('select.input', { 'aria-label': 'Database', onchange: () => { location.hash = `#/keys?db=${db.value}`; } });
-
-  // The list has the databases of every cluster, and those others that have keys or that the address names.
-  const listed = new Set();
-  function listDatabases(numbers) {
-    if (numbers.every((n) => listed.has(n))) return;
-    for (const n of numbers) listed.add(n);
-    fill(db, [...listed].sort((a, b) => a - b).map((n) => h('option', { value: n }, `Database ${n}`)));
-    db.value = state.db;
-  }
-  listDatabases([...Array(baseDatabases).keys()]);
-  pipeline([['INFO', 'keyspace']])
-    .then(([reply]) => listDatabases([...String(optional(reply) ?? '').matchAll(/^db(\d+):/gm)].map((match) => Number(match[1]))))
-    .catch(() => {}); // the list of keys reports a lost connection
+  const database = databaseSelect((db) => { location.hash = `#/keys?db=${db}`; });
 
   const highlight = () => {
     for (const a of rows.querySelectorAll('a')) a.ariaCurrent = selected !== null && a.hash === keyLink(state.db, selected) ? 'true' : null;
@@ -72,10 +59,10 @@ export function keys({ state, onQuery }) {
     detail);
 
   onQuery((query) => {
-    const wanted = query.has('db') ? Math.max(0, parseInt(query.get('db'), 10) || 0) : state.db;
+    const wanted = queriedDatabase(query, state.db);
     const stale = !list || wanted !== state.db;
-    listDatabases([wanted]);
-    db.value = state.db = wanted;
+    state.db = wanted;
+    database.select(wanted);
     if (stale) search();
     selected = query.has('key') ? unescape(query.get('key')) : null;
     browser.classList.toggle('has-selection', selected !== null);
@@ -87,7 +74,7 @@ export function keys({ state, onQuery }) {
   });
 
   const create = async () => { if (await createKey(state.db)) list.reload(); };
-  return page({ title: 'Keys', actions: [db, iconButton('refresh', 'Refresh the list', () => list.reload()), button('New key', create, { icon: 'plus', kind: 'primary' })] }, browser);
+  return page({ title: 'Keys', actions: [database.el, iconButton('refresh', 'Refresh the list', () => list.reload()), button('New key', create, { icon: 'plus', kind: 'primary' })] }, browser);
 }
 
 async function listKeys({ db, pattern, type }, start) {

@@ -2,7 +2,7 @@ import { memberRole, memberTone, verdicts } from '../cluster.js';
 import { h, patch } from '../dom.js';
 import * as format from '../format.js';
 import { icon } from '../icons.js';
-import { badge, card, failure, loading, meter, page, stat, table } from '../ui.js';
+import { badge, card, failure, loading, meter, page, stat, wideTable } from '../ui.js';
 import { charts } from './charts.js';
 import { groups, groupScope, groupTotals } from './groups.js';
 import { timeline } from './timeline.js';
@@ -23,7 +23,7 @@ export function overview(context) {
     details.hidden = !report;
     if (report) {
       patch(summary, headline(report, Boolean(error)), findings(report), groups(report));
-      patch(nodes, table('Nodes', nodeColumns(report), report.members));
+      patch(nodes, wideTable('Nodes', nodeColumns(report), report.members));
     } else {
       patch(summary, page({ title: 'Overview' }, h('.card', error ? failure(error) : loading())));
     }

@@ -4,7 +4,7 @@ import { act, call, pairs, poll, value } from '../api.js';
 import { escape, fromText, split, toText, unescape } from '../bytes.js';
 import { fill, h, patch } from '../dom.js';
 import * as format from '../format.js';
-import { badge, bytesText, card, empty, failure, keyLink, loading, meter, page, showFailure, table } from '../ui.js';
+import { badge, bytesText, card, empty, failure, keyLink, loading, meter, page, showFailure, table, wideTable } from '../ui.js';
 
 const infoTimeout = 60_000; // FT.INFO waits for a build
 const infoRequests = 3; // at a time, which leaves the browser connections for other requests
@@ -41,7 +41,7 @@ export function search({ signal, cluster, state }) {
 function indexTable(rows) {
   if (!rows.length) return empty('search', 'No indexes', 'Create one with ', h('code', 'FT.CREATE'), '.');
   const known = (cell) => ({ info }) => info instanceof Map && cell(info);
-  return table('Indexes', [
+  return wideTable('Indexes', [
     { title: 'Index', cell: ({ name }) => h('span.clip', bytesText(name)) },
     { title: 'Covers', cell: known(coverage) },
     { title: 'Documents', class: 'number', cell: known((info) => format.count(info.get('num_docs'))) },
@@ -70,7 +70,7 @@ function indexState(info) {
 
 function nodeTable(members) {
   const figure = (title, get) => ({ title, class: 'number', cell: (m) => m.node?.search && get(m.node.search) });
-  return table('Indexes by node', [
+  return wideTable('Indexes by node', [
     { title: 'Node', cell: (m) => m.id },
     figure('Documents', (s) => format.count(s.documents)),
     figure('Size', (s) => format.size(s.bytes)),
@@ -95,7 +95,7 @@ function queryCard(state) {
   });
   const index = h('select.input', { 'aria-label': 'Index', onchange: () => { state.index = index.value; } });
   const text = field('query', 'Query', 'Query, such as @year:[2000 +inf]');
-  const options = field('options', 'Options', 'Options, such as SORTBY year LIMIT 50 50');
+  const options = field('options', 'Options', 'Options, such as SORTBY year');
   const results = h('.results');
   let latest = 0;
 

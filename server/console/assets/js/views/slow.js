@@ -4,7 +4,7 @@ import { callJSON, poll } from '../api.js';
 import { quote } from '../bytes.js';
 import { h, patch } from '../dom.js';
 import * as format from '../format.js';
-import { badge, card, empty, loading, page, showFailure, table } from '../ui.js';
+import { badge, card, empty, loading, page, showFailure, wideTable } from '../ui.js';
 
 const stages = ['queue', 'forward', 'disk', 'replication', 'quorum', 'apply', 'reply', 'other'];
 const maxRows = 100;
@@ -29,7 +29,7 @@ function render(nodes) {
   return [
     h('.causes', nodes.filter(([, report]) => report.causes.length).map(([node, report]) => (
       card({ title: node, note: 'share of slow time, last 5 minutes' }, h('ul', report.causes.map(cause)))))),
-    card({ title: 'Requests', actions: legend }, table('Slow requests', columns(requests[0].usec), requests))];
+    card({ title: 'Requests', actions: legend }, wideTable('Slow requests', columns(requests[0].usec), requests))];
 }
 
 function cause({ stage, percent, advice }) {

@@ -32,7 +32,7 @@ export function stringValue({ db, key, onChange }) {
     const formats = new Map();
     if (isText(bytes) && bytes.length === length && isJSON(toText(bytes))) formats.set('JSON', () => indent(toText(bytes)));
     if (isText(bytes)) formats.set('Text', () => toText(bytes));
-    formats.set('Hex', () => hexDump(bytes, offset)).set('Escaped', () => escape(bytes));
+    formats.set('Hex', () => hexDump(bytes, offset, matchMedia('(width < 760px)').matches ? 8 : 16)).set('Escaped', () => escape(bytes));
     const choose = (name) => {
       mode = name;
       text.classList.toggle('nowrap', mode === 'Hex');

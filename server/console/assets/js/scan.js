@@ -1,0 +1,158 @@
+// Walks a whole database in bounded steps, for views that summarize it.
+
+import { isError, optional, partial, pipeline, Truncated, value, whenVisible } from './api.js';
+import { sum } from './format.js';
+
+// A step aims at this many keys and bytes of names, and examines at most maxCount keys.
+const stepKeys = 1000;
+const stepBytes = 1 << 20;
+const firstCount = 32;
+const maxCount = 10_000;
+
+const maxNameBytes = 64 << 10;
+const shownNameBytes = 2048;
+
+/**
+ * toName converts a result of partial to {bytes, whole}. A name that is not whole is only shown, never
+ * sent. The copy keeps the engine from retaining a huge string behind its slice.
+ */
+export function toName(name) {
+  if (!(name instanceof Truncated) && name.length <= maxNameBytes) return { bytes: name, whole: true };
+  return { bytes: structuredClone((name.bytes ?? name).slice(0, shownNameBytes)), whole: false };
+}
+
+/** A Scan passes the names of the keys with a prefix to visit. It emits "change" after every step. */
+export class Scan extends EventTarget {
+  running = false;
+  finished = null; // when the last step ended
+  error = null; // why the scan stopped; run repeats the failed step
+  examined = 0; // approximate, and includes the keys that did not match
+  total; // the keys of the database, if the user may run DBSIZE
+  #cursor = '0';
+  #count = firstCount;
+  #stepsLeft = 0;
+  #looping = false;
+
+  /** visit(names) must change nothing if it throws. type is optional. */
+  constructor({ db, prefix, type, visit }) {
+    super();
+    Object.assign(this, { db, visit });
+    this.options = [...prefix ? ['MATCH', `${prefix.replace(/[*?[\]\\]/g, '\\$&')}*`] : [], ...type ? ['TYPE', type] : []];
+  }
+
+  /** run continues the scan for a number of steps, by default those left when it was paused. */
+  run(steps = this.#stepsLeft) {
+    this.#stepsLeft = steps;
+    this.running = !this.finished && steps > 0;
+    this.error = null;
+    this.#notify();
+    if (!this.#looping) this.#loop();
+  }
+
+  /** pause stops the scan after the step in flight. */
+  pause() {
+    this.running = false;
+    this.#notify();
+  }
+
+  async #loop() {
+    this.#looping = true;
+    while (this.running) {
+      const start = performance.now();
+      try {
+        await this.#step();
+      } catch (error) {
+        this.error = error;
+      }
+      if (this.error || this.finished || --this.#stepsLeft <= 0) this.running = false;
+      this.#notify();
+      // Idle for half of the time, so that a busy node or browser slows the scan down.
+      await new Promise((resolve) => setTimeout(resolve, Math.min(performance.now() - start, 2000)));
+      await whenVisible();
+    }
+    this.#looping = false;
+  }
+
+  async #step() {
+    const commands = [['SCAN', this.#cursor, 'COUNT', this.#count, ...this.options], ...this.examined ? [] : [['DBSIZE']]];
+    const [page, size] = await pipeline(commands, { db: this.db });
+    const [cursor, names] = partial(page);
+    if (size) this.total = optional(size);
+    await this.visit(names.map(toName));
+    this.#cursor = cursor;
+    this.examined += this.#count;
+    if (cursor === '0') this.finished = Date.now();
+    const bytes = sum(page.items[1].items, (name) => name.bytes.length + name.omitted);
+    this.#count = Math.min(maxCount, Math.ceil(this.#count * Math.min(2, stepKeys / names.length, stepBytes / bytes)));
+  }
+
+  #notify() {
+    this.dispatchEvent(new Event('change'));
+  }
+}
+
+// SCAN also lists the keys that a user may not read, and each denial goes to ACL LOG and the audit log.
+// After fewDenials, a Reader skips the prefixes in which it was denied; after maxDenials, all keys.
+const fewDenials = 100;
+const maxDenials = 500;
+
+/** A Reader runs a command on many keys below a prefix, in bounded requests. */
+export class Reader {
+  #denials = 0;
+  #deniedCommands = new Set();
+  #deniedPrefixes = new Set();
+
+  constructor(db, prefix) {
+    Object.assign(this, { db, prefix });
+  }
+
+  /** denied reports whether a permission was missing. */
+  get denied() {
+    return this.#denials > 0 || this.#deniedCommands.size > 0;
+  }
+
+  /**
+   * read runs command, such as "MEMORY USAGE", with each list of names and other arguments, of which the
+   * first is the key. A reply is undefined if the call was denied or skipped, and null if the key or its
+   * consumer group is gone. Any other error is thrown.
+   */
+  async read(command, calls, perRequest = stepKeys) {
+    const replies = calls.map(() => undefined);
+    for (let next = 0; next < calls.length;) {
+      const batch = [];
+      for (let bytes = 0; next < calls.length && batch.length < perRequest && bytes < stepBytes; next++) {
+        if (this.#skips(command, calls[next])) continue;
+        batch.push(next);
+        bytes += sum(calls[next], (arg) => arg.bytes?.length ?? 0);
+      }
+      if (batch.length === 0) break;
+      const commands = batch.map((i) => [...command.split(' '), ...calls[i].map((arg) => arg.bytes ?? arg)]);
+      (await pipeline(commands, { db: this.db })).forEach((reply, i) => {
+        replies[batch[i]] = this.#check(command, calls[batch[i]][0], reply);
+      });
+    }
+    return replies;
+  }
+
+  #skips(command, args) {
+    return args.some((arg) => arg.whole === false) || this.#deniedCommands.has(command) || this.#denials >= maxDenials
+      || this.#denials >= fewDenials && this.#deniedPrefixes.has(this.#prefixOf(args[0]));
+  }
+
+  #check(command, key, reply) {
+    if (!isError(reply)) return reply.type === '_' ? null : reply;
+    if (/^(MOVED|WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.bytes)) return null;
+    if (!reply.bytes.startsWith('NOPERM')) return value(reply);
+    if (/^NOPERM User \S+ has no permissions to run /.test(reply.bytes)) {
+      this.#deniedCommands.add(command);
+    } else {
+      this.#denials++;
+      this.#deniedPrefixes.add(this.#prefixOf(key));
+    }
+    return undefined;
+  }
+
+  #prefixOf({ bytes }) {
+    return bytes.slice(0, bytes.indexOf(':', this.prefix.length) + 1) || bytes;
+  }
+}
