@@ -118,6 +118,32 @@ func TestArchiveAcrossRecovery(t *testing.T) {
 	proc.Must(t, match(wantTool(t, "0:.*replaced by", "restore", dir, "--list"), "\n  current\n"))
 }
 
+// A recovered copy that archives beside the original is not taken for its successor.
+func TestArchiveOfRehearsal(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	c := proc.StartCluster(t, 1, "--backup-to", dir)
+	n := c.Leader()
+	rehearsal := proc.NewNode(t, "copy", "--learner", "--join", n.Raft).Start()
+	n.MustDo("SET", "a", "1")
+	c.WaitCaughtUp(rehearsal)
+	awaitArchived(t, n)
+	original, err := n.Status()
+	proc.Must(t, err)
+	rehearsal.Term()
+	n.Term()
+	wantTool(t, "0:", "recover", "--data-dir", rehearsal.Dir, "--yes")
+	rehearsal.Start("--backup-to", dir).WaitReady(proc.Timeout).MustDo("SET", "b", "1")
+	awaitArchived(t, rehearsal)
+	n.Start().WaitReady(proc.Timeout).MustDo("MSET", "c", "1", "d", "1")
+	awaitArchived(t, n)
+	n.Kill()
+	rehearsal.MustDo("SET", "b", "2")
+	awaitArchived(t, rehearsal)
+	wantTool(t, "1:.*choose one with --cluster", "restore", dir, "--dry-run")
+	wantTool(t, "0:.*has 3 keys", "restore", dir, "--dry-run", "--cluster", original.ClusterID)
+}
+
 func TestRecordOfChanges(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

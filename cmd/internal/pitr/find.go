@@ -1,6 +1,7 @@
 package pitr
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,7 +107,7 @@ func withoutGroups(ctx context.Context, all []*archive.Catalog) []*archive.Catal
 }
 
 // successors maps the ID of each cluster or group that was recovered to an ID that it had later. A cluster that
-// was still archiving after its recovered copy had stopped is not replaced: that recovery may have been a rehearsal.
+// was still archiving after its recovered copy had started is not replaced: that recovery may be a rehearsal.
 func successors(ctx context.Context, all []*archive.Catalog) map[string]string {
 	heads := make(map[string]archive.Head)
 	for _, c := range all {
@@ -116,7 +117,7 @@ func successors(ctx context.Context, all []*archive.Catalog) map[string]string {
 	for _, c := range all {
 		h := heads[c.Cluster]
 		for _, id := range h.Replaces {
-			if h.Due == 0 || heads[id].Complete() <= h.Due {
+			if h.Due == 0 || heads[id].Complete() <= cmp.Or(h.Recovered, h.Due) {
 				next[id] = c.Cluster
 			}
 		}

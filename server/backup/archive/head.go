@@ -57,6 +57,9 @@ type History struct {
 	UsersChanged uint64 `json:"users_changed,omitempty"`
 	// Replaces lists the IDs that the cluster had before raftkv recover.
 	Replaces []string `json:"replaces,omitempty"`
+	// Recovered is when the cluster began to archive after raftkv recover. It is 0 after a promotion, which replaces
+	// even a cluster that is still running.
+	Recovered int64 `json:"recovered_ms,omitempty"`
 }
 
 // Owner is a group and the period in which it owned slots.

@@ -45,6 +45,9 @@ func (a *Archiver) save(ctx context.Context, h archive.Head, closing bool) error
 	h.Due, h.Stopped = now.Add(pause).UnixMilli(), closing && a.Tail.backlog().since.IsZero()
 	h.Group, h.LocalLogin, h.Groups = a.group(), a.Source.LocalLogin.Load(), a.owners(h.History, now.UnixMilli())
 	h.Replaces = slices.Compact(slices.Sorted(slices.Values(slices.Concat(h.Replaces, a.Replaces))))
+	if h.Recovered == 0 && len(h.Replaces) > 0 && a.Source.Machine.Promotion() == nil {
+		h.Recovered = now.UnixMilli()
+	}
 	h.UsersChanged = max(h.UsersChanged, a.Tail.usersChanged.Load())
 	err := h.Write(ctx, a.Store)
 	if c.savedAt = time.Now(); err != nil {
