@@ -15,8 +15,8 @@ func (echoPromoter) State(_ context.Context, probe bool) api.PromotionState {
 	return api.PromotionState{HasLeader: probe}
 }
 
-func (echoPromoter) Prepare(attempt, id string) error {
-	return api.Refusef("prepare %s %s", attempt, id)
+func (echoPromoter) Prepare(attempt, id string, without []string) error {
+	return api.Refusef("prepare %s %s %v", attempt, id, without)
 }
 func (echoPromoter) Rejoin(cluster, seed string) error {
 	return api.Refusef("rejoin %s %s", cluster, seed)
@@ -32,7 +32,8 @@ func TestPromotionCommands(t *testing.T) {
 	c := newTestServer(t, func(o *Options) { o.Promoter = echoPromoter{} }).dial()
 	for _, tt := range [][2]string{
 		{"RAFT.DEMOTE n2", "demote n2"},
-		{"RAFT.PROMOTE PREPARE a n4", "prepare a n4"},
+		{"RAFT.PROMOTE PREPARE a n4", "prepare a n4 []"},
+		{"RAFT.PROMOTE PREPARE a n4 n5 n6", "prepare a n4 [n5 n6]"},
 		{`RAFT.PROMOTE COMMIT '{"Attempt":"a","User":"forged"}'`, "commit a by default"},
 		{"RAFT.PROMOTE COMMIT {", "the request must be JSON of at most 64 KiB; use raftkv promote"},
 		{"RAFT.PROMOTE REJOIN c h:1", "rejoin c h:1"},

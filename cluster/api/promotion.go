@@ -16,7 +16,8 @@ type Promoter interface {
 	// State describes the node. If probe is set, a learner first checks which other nodes answer.
 	State(ctx context.Context, probe bool) PromotionState
 	// Prepare makes attempt the only one that this node will commit. candidate is the learner that it promotes.
-	Prepare(attempt, candidate string) error
+	// It fails if a recent attempt chose one of the learners in without.
+	Prepare(attempt, candidate string, without []string) error
 	// Commit starts the promotion of this node, which then restarts as the only voter of a new cluster.
 	Commit(ctx context.Context, r PromoteRequest) error
 	// Rejoin makes a retired node restart without data, and wait to be added to the given cluster. seed is
@@ -81,6 +82,8 @@ type PromoteRequest struct {
 	// Learners lists the other learners, which become voters. Without names the learners that are gone.
 	Learners []system.Member
 	Without  []string
+	// Minority reports that the operator accepts a promotion without a majority of the learners.
+	Minority bool
 	// HasGroups reports that other groups exist, and NoGroups that the operator has confirmed the opposite.
 	HasGroups, NoGroups bool
 	// The receiving node sets the remaining fields.
@@ -116,8 +119,8 @@ func (s *PromotionState) Voters() (answering, silent []string) {
 }
 
 // CheckPromotion returns a refusal unless this probed state allows a promotion in which the named learners
-// take part, and those in without are gone.
-func (s *PromotionState) CheckPromotion(named, without []string) error {
+// take part, and those in without are gone. Unless minority is set, most learners must take part.
+func (s *PromotionState) CheckPromotion(named, without []string, minority bool) error {
 	switch answering, silent := s.Voters(); {
 	case !s.IsLearner():
 		return Refusef("%s is not a permanent learner", s.Self.ID)
@@ -128,9 +131,12 @@ func (s *PromotionState) CheckPromotion(named, without []string) error {
 	case s.HasLeader:
 		return Refusef("the old quorum still answers: %s is in contact with its leader", s.Self.ID)
 	}
+	var present, gone []string
 	for _, m := range s.Members {
 		switch {
-		case m.Voter || !m.Learner || slices.Contains(named, m.ID):
+		case m.Voter || !m.Learner:
+		case slices.Contains(named, m.ID):
+			present = append(present, m.ID)
 		case m.Answers:
 			return Refusef("the learner %s is running, so it must take part: add its address (%s), or stop it", m.ID, m.RESP)
 		case m.ID == s.Candidate:
@@ -138,7 +144,13 @@ func (s *PromotionState) CheckPromotion(named, without []string) error {
 				m.ID, m.RESP, s.Self.ID)
 		case !slices.Contains(without, m.ID):
 			return Refusef("the learner %s does not take part: add its address (%s), or confirm with --without that it is gone", m.ID, m.RESP)
+		default:
+			gone = append(gone, m.ID)
 		}
+	}
+	if len(gone) > 0 && len(present) <= len(gone) && !minority {
+		return Refusef("the named learners are no majority, so another operator could promote %s too, and both clusters would accept writes: "+
+			"if you have ruled that out, add --accept minority", strings.Join(gone, ", "))
 	}
 	return nil
 }

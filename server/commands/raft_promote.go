@@ -51,7 +51,7 @@ func declRaftPromote() command {
 			sub("FORGET", "node-id", "Stops telling a member of the old cluster to retire. Use it only if that node's data is destroyed.", clusterWide(cmdPromoteForget)),
 			sub("GROUPS", "[FORCE] [name raft-address [name raft-address ...]]", "Adds promoted groups to their cluster again; with FORCE, even if another group is down. Use raftkv promote instead.", clusterWide(cmdPromoteGroups)),
 			helpCommand("RAFT.PROMOTE", spec.RaftGroup, spec.Stale, "7.2.0"),
-			sub("PREPARE", "attempt node-id", "Cancels all other attempts to promote this learner. Use raftkv promote instead.", cmdPromotePrepare),
+			sub("PREPARE", "attempt node-id [gone-id [gone-id ...]]", "Cancels all other attempts to promote this learner. Use raftkv promote instead.", cmdPromotePrepare),
 			sub("REJOIN", "cluster-id raft-address", "Moves this retired node's data aside, so that it can join the new cluster. Use raftkv failback instead.", cmdPromoteRejoin),
 			sub("STATE", "[PROBE]", "Describes this node's log and members as JSON. With PROBE, a learner checks which members answer.", cmdPromoteState),
 		},
@@ -80,7 +80,11 @@ func cmdPromoteState(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 func cmdPromotePrepare(s caller, args [][]byte, w *resp.Writer) error {
-	return replyOKOnSuccess(w, s.srv.Promoter.Prepare(string(args[2]), string(args[3])))
+	var without []string
+	for _, id := range args[4:] {
+		without = append(without, string(id))
+	}
+	return replyOKOnSuccess(w, s.srv.Promoter.Prepare(string(args[2]), string(args[3]), without))
 }
 
 func cmdPromoteCommit(s caller, args [][]byte, w *resp.Writer) error {

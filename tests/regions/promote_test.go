@@ -169,6 +169,7 @@ func TestOneClusterOnly(t *testing.T) {
 	west[0].MustDo("RAFT.PROMOTE", "PREPARE", "first", "west1")
 	west[0].MustDo("RAFT.PROMOTE", "PREPARE", "second", "west3")
 	wantTool(t, 1, "another run has chosen the learner west3", west[:2], "promote", "--isolated", "--without", "west3")
+	wantReply(t, west[0], "which this run leaves out", "RAFT.PROMOTE", "PREPARE", "planned-earlier", "west1", "west3")
 	west[0].MustDo("RAFT.PROMOTE", "PREPARE", "third", "west1")
 	request := fmt.Sprintf(`{"Attempt":"first","Cluster":%q,"Learners":[{"ID":"west2","Raft":%q}],"Without":["west3"]}`, status(t, west[0]).ClusterID, west[1].Raft)
 	wantReply(t, west[0], "another run", "RAFT.PROMOTE", "COMMIT", request)

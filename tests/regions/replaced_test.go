@@ -23,7 +23,7 @@ func TestSupersededPromotionRetires(t *testing.T) {
 	kill(west[0])
 
 	awaitRole(t, "learner", west[1].Start())
-	wantTool(t, 0, "is replaced by", west[1:], "promote", "--isolated", "--without", "west1", "--wait", "1m")
+	wantTool(t, 0, "is replaced by", west[1:], "promote", "--isolated", "--without", "west1", "--accept", "minority", "--wait", "1m")
 	awaitReply(t, west[1], "OK", "SET", "later", "yes")
 	awaitRole(t, "retired", west[0].Start())
 	wantTool(t, 0, "have the data: west1", west[:1], "failback", "--learners-only", "--wait", "1m")
@@ -37,7 +37,8 @@ func TestFailbackIgnoresReplacedCluster(t *testing.T) {
 	east, learners := old.Nodes, addLearners(t, old, 2)
 	promoted, leftOut := learners[0], learners[1]
 	kill(east[0], leftOut)
-	wantTool(t, 0, "is replaced by", learners[:1], "promote", "--isolated", "--without", leftOut.ID, "--wait", "1m")
+	wantTool(t, 1, "add --accept minority; nothing was changed", learners[:1], "promote", "--isolated", "--without", leftOut.ID)
+	wantTool(t, 0, "is replaced by", learners[:1], "promote", "--isolated", "--without", leftOut.ID, "--accept", "minority", "--wait", "1m")
 	awaitReply(t, promoted, "OK", "SET", "later", "yes")
 	kill(promoted)
 

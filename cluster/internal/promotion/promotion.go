@@ -152,7 +152,7 @@ func (p *Promoter) problem(s *api.PromotionState) string {
 }
 
 // Prepare implements api.Promoter.
-func (p *Promoter) Prepare(attempt, candidate string) error {
+func (p *Promoter) Prepare(attempt, candidate string, without []string) error {
 	if s := p.describe(); !s.IsLearner() {
 		return api.Refusef("%s is not a permanent learner", s.Self.ID)
 	}
@@ -163,6 +163,9 @@ func (p *Promoter) Prepare(attempt, candidate string) error {
 	defer p.mu.Unlock()
 	if p.switching {
 		return p.errSwitching()
+	}
+	if time.Since(p.preparedAt) < candidateLifetime && slices.Contains(without, p.candidate) {
+		return api.Refusef("another run has just chosen the learner %s, which this run leaves out", p.candidate)
 	}
 	p.attempt, p.candidate, p.preparedAt = attempt, candidate, time.Now()
 	return nil
@@ -178,7 +181,7 @@ func (p *Promoter) Commit(ctx context.Context, r api.PromoteRequest) error {
 		}
 		named = append(named, m.ID)
 	}
-	switch err := cmp.Or(ctx.Err(), s.CheckPromotion(named, r.Without)); {
+	switch err := cmp.Or(ctx.Err(), s.CheckPromotion(named, r.Without, r.Minority)); {
 	case err != nil:
 		return err
 	case r.Cluster != s.Cluster:

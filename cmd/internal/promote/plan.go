@@ -14,7 +14,7 @@ import (
 // plan chooses the learner to promote in each group, or returns the reason to refuse. It contacts no node.
 func (f *Flags) plan(groups []*group) error {
 	for _, g := range groups {
-		if err := g.plan(f.without(g)); err != nil && g.nodes[0].isSharded() {
+		if err := g.plan(f.without(g), f.acceptsMinority()); err != nil && g.nodes[0].isSharded() {
 			return fmt.Errorf("group %s: %w", g.name, err)
 		} else if err != nil {
 			return err
@@ -35,7 +35,9 @@ func (f *Flags) without(g *group) (ids []string) {
 	return ids
 }
 
-func (g *group) plan(without []string) error {
+func (f *Flags) acceptsMinority() bool { return slices.Contains(f.Accept, "minority") }
+
+func (g *group) plan(without []string, minority bool) error {
 	if i := slices.IndexFunc(g.nodes, isPromoted); i >= 0 {
 		return g.resume(g.nodes[i])
 	}
@@ -48,7 +50,7 @@ func (g *group) plan(without []string) error {
 		if n.Index == 0 && n.Cluster != "" && !n.IsLearner() && !n.Role.HasLeft() {
 			return fmt.Errorf("%s has no data, and is waiting for the leader of cluster %s: add that node's address or, if it is lost, run raftkv recover on a copy of before-recover-UUID in the data directory of %[1]s", n.name(), n.Cluster)
 		}
-		if err := n.CheckPromotion(g.ids(), without); err != nil {
+		if err := n.CheckPromotion(g.ids(), without, minority); err != nil {
 			return err
 		}
 		if n.Cluster != g.old {

@@ -26,7 +26,8 @@ type Flags struct {
 	config.ClientTLS
 	ConfigFile    string        `group:"addresses" name:"config" placeholder:"FILE" type:"plain" help:"A node's YAML file or redis.conf, which supplies the password and certificates that are not given otherwise."`
 	Isolated      bool          `group:"other" help:"Confirm that no client can write to the old voters. Without it, only the plan is printed."`
-	Without       []string      `group:"other" placeholder:"[GROUP/]ID" help:"Confirm that this learner is gone, and that no one else promotes it. It retires if it returns."`
+	Without       []string      `group:"other" placeholder:"[GROUP/]ID" help:"Confirm that this learner is gone. It retires if it returns."`
+	Accept        []string      `group:"other" placeholder:"RISK" enum:"minority" help:"Proceed despite a risk: minority if --without leaves no majority of a group's learners, so that someone else could promote the others."`
 	WithoutGroup  []string      `group:"other" placeholder:"NAME" help:"Proceed although this group is down and has no learners. The promoted groups serve once you have replaced it."`
 	NoOtherGroups bool          `group:"other" help:"Confirm that the cluster has one group, although cross-slot is refuse."`
 	DryRun        bool          `group:"other" help:"Check everything and print the plan, but change nothing."`
@@ -89,7 +90,7 @@ func (f *Flags) Run(ctx context.Context, addrs []client.Address, out *terminal.O
 func (f *Flags) promote(ctx context.Context, r *run, groups []*group) error {
 	attempt := rand.Text()
 	for _, step := range []func(*group) error{
-		func(g *group) error { return g.prepare(ctx, attempt) },
+		func(g *group) error { return g.prepare(ctx, attempt, f.without(g)) },
 		func(g *group) error { return g.commit(ctx, f.request(g, attempt, len(groups) > 1)) },
 		func(g *group) error { return r.awaitLeader(ctx, g) },
 	} {
@@ -111,7 +112,9 @@ func (f *Flags) promote(ctx context.Context, r *run, groups []*group) error {
 }
 
 func (f *Flags) request(g *group, attempt string, hasGroups bool) api.PromoteRequest {
-	r := api.PromoteRequest{Attempt: attempt, Cluster: g.first.Cluster, Without: f.without(g), HasGroups: hasGroups, NoGroups: f.NoOtherGroups}
+	r := api.PromoteRequest{
+		Attempt: attempt, Cluster: g.first.Cluster, Without: f.without(g), Minority: f.acceptsMinority(), HasGroups: hasGroups, NoGroups: f.NoOtherGroups,
+	}
 	for _, n := range g.nodes {
 		if n != g.first {
 			r.Learners = append(r.Learners, n.Self)
@@ -122,13 +125,14 @@ func (f *Flags) request(g *group, attempt string, hasGroups bool) api.PromoteReq
 
 // prepare cancels all other attempts. The chosen learner comes first: of two runs that choose different learners,
 // at least one then cancels the other, or finds it committed.
-func (g *group) prepare(ctx context.Context, attempt string) error {
+func (g *group) prepare(ctx context.Context, attempt string, without []string) error {
 	if g.isPromoted {
 		return nil
 	}
 	others := slices.DeleteFunc(slices.Clone(g.nodes), func(n *node) bool { return n == g.first })
+	args := append([]string{"RAFT.PROMOTE", "PREPARE", attempt, g.first.Self.ID}, without...)
 	for _, n := range slices.Insert(others, 0, g.first) {
-		if err := n.change(ctx, "RAFT.PROMOTE", "PREPARE", attempt, g.first.Self.ID); err != nil {
+		if err := n.change(ctx, args...); err != nil {
 			return err
 		}
 	}
