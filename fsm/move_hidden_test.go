@@ -206,3 +206,27 @@ func TestEvictionPrefersKeptCopies(t *testing.T) {
 	}
 	g.restart()
 }
+
+func TestExpiryInEachPhaseIsCountedOnce(t *testing.T) {
+	r := newMoveRig(t)
+	from, to := r.groups[0], r.groups[1]
+	from.do("HSET {a}hash kept v", "HSETEX {a}hash PX 10 FIELDS 1 copying v", "HSETEX {a}hash PX 20 FIELDS 1 frozen v",
+		"SET {a}copying v PX 10", "SET {a}frozen v PX 20", "SET {b}stays v PX 20")
+	v := from.open(to, slotsOfTag("a"))
+	v.catchUp()
+	r.wall += 10
+	from.idle()
+	v.freeze()
+	v.seal()
+	r.wall += 10
+	from.idle()
+	v.give()
+	v.take()
+	to.idle()
+	a, b := from.m.Stats(), to.m.Stats()
+	if got := fmt.Sprint(a.Expired, a.ExpiredFields, b.Expired, b.ExpiredFields); got != "2 1 1 1" {
+		t.Errorf("expired keys and fields in the source and the target: got %s, want 2 1 1 1", got)
+	}
+	from.restart()
+	to.restart()
+}

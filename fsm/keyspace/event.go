@@ -150,6 +150,9 @@ func (s *Space) noteOverwrite(old, next Type) {
 // fields all expired has no deadline of its own in Redis, so it gets "hexpired" and "del" instead. active
 // is false if a command came across the key.
 func (t *Txn) reportExpired(key []byte, m *meta, obj *object, active bool) {
+	if active && t.space.isLeaving(key) {
+		return
+	}
 	h, isHash := Entry{obj: obj}.Value().(Expiring) // an inline hash has no field deadlines
 	if own := m.expireAt.byLog(t.space.wallOffset); !isHash || own != 0 && own <= t.at.Logged {
 		t.space.counts.ExpiredKeys.add(1, active)
@@ -172,7 +175,7 @@ func (s *Space) EmitReplaced() {
 func (t *Txn) emit(kind Kind, key []byte) {
 	t.space.written += len(key)
 	t.space.changed = true
-	if x := t.space.export; x != nil && kind != Expired { // the fields of a copy expire by themselves
+	if x := t.space.export; x != nil && kind != Expired { // removeFields decides for expired fields
 		x.touch(t.index, key)
 	}
 	if t.space.events != nil {

@@ -72,8 +72,13 @@ func (t *Txn) removeFields(key []byte, limit int) (removed int) {
 		panic("keyspace: field deadline index refers to a hash with no expired field")
 	}
 	t.emit(Expired, key) // the earlier event covered only the first field to expire
-	t.space.counts.ExpiredFields.add(removed, true)
-	t.notifyFields("hexpired", key, slices.Values(names))
+	if x := t.space.export; x != nil && x.patches { // otherwise each expiry would resend the whole hash
+		x.touchExpired(t.index, key)
+	}
+	if !t.space.isLeaving(key) {
+		t.space.counts.ExpiredFields.add(removed, true)
+		t.notifyFields("hexpired", key, slices.Values(names))
+	}
 	t.recount(key, &e, value, e.Version())
 	return removed
 }

@@ -17,6 +17,7 @@ type slotState struct {
 	mask       *slotMask
 	hasGarbage bool // may remain set until the next PurgeGarbage
 	frozen     bool // the outgoing slots accept no writes
+	outgoing   span // empty unless frozen
 	sharded    bool
 	export     *Export
 }
@@ -28,10 +29,17 @@ func (s *slotState) setGarbage(exists bool) {
 	}
 }
 
+// isLeaving reports whether key is in a frozen slot. The target no longer learns of its removal, and so reports
+// its expiry. Reporting it here too would notify subscribers twice.
+func (s *slotState) isLeaving(key []byte) bool { return s.frozen && s.outgoing.containsKey(key) }
+
 // AssignSlots hides the keys outside state.Held and reveals all others, without visiting them.
 func (s *Space) AssignSlots(state *shard.State) {
 	s.layout, s.sharded = newSlotMask(state), state.Sharded()
 	s.frozen = state != nil && state.Out != nil && state.Out.Phase != shard.Copying
+	if s.outgoing = (span{}); s.frozen {
+		s.outgoing = spanOf(state.Out.Slots)
+	}
 	s.setGarbage(s.StoresGarbage())
 	for _, d := range s.dbs { // firstToExpire skips arriving keys
 		s.schedule.invalidate(d.number)
