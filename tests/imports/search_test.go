@@ -97,3 +97,36 @@ func TestIndexesTravelWithTheData(t *testing.T) {
 		wantIndexes(t, s.raftkv().addr)
 	})
 }
+
+func TestRestoreObservesItsFlagsForIndexes(t *testing.T) {
+	t.Parallel()
+	n, file := node(t), filepath.Join(t.TempDir(), "dump.rdb")
+	c := client(t, n.RESP, 0)
+	restore := func(args ...string) string {
+		return runProgram(t, append([]string{"restore", file, "--node", n.RESP}, args...)...)
+	}
+	want := func(line, want string) {
+		t.Helper()
+		if got, err := try(c, line); fmt.Sprint(got) != want {
+			t.Errorf("%s: got %v, %v, want %s", line, got, err, want)
+		}
+	}
+	do(t, c, "FT.CREATE v1 PREFIX 1 old: SCHEMA t TEXT", "FT.SYNUPDATE v1 g car auto", "FT.ALIASADD live v1", "FT.ALIASADD spare v1",
+		"HSET old:1 t car", "HSET new:1 t car")
+	runProgram(t, "backup", file, "--node", n.RESP)
+
+	do(t, c, "FT.CREATE v2 PREFIX 1 new: SCHEMA t TEXT", "FT.ALIASUPDATE live v2", "FT.DROPINDEX v1 DD")
+	if out := restore("--prefix", "old:"); !strings.Contains(out, `leaves out the search index "v1"`) {
+		t.Errorf("--prefix does not mention the index: %s", out)
+	}
+	restore("--keep-existing")
+	want("FT.SEARCH live car NOCONTENT", "[1 new:1]")
+	want("FT.SEARCH spare auto NOCONTENT", "[1 old:1]")
+
+	do(t, c, "FT.DROPINDEX v1", "FT.CREATE v1 PREFIX 1 new: SCHEMA t TEXT")
+	restore("--keep-existing")
+	want("FT.SEARCH v1 auto NOCONTENT", "[0]")
+
+	restore("--flush", "--db", "0")
+	want("FT.SEARCH live auto NOCONTENT", "[1 old:1]")
+}

@@ -2,6 +2,8 @@ package importer
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/importer/indexes"
@@ -9,24 +11,29 @@ import (
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/resp"
 )
 
-// sendIndexes sends the definitions of search indexes in r, if it has any.
-func (c *converter) sendIndexes(w *router, r *rdb.Record, replace bool) error {
-	list, err := indexes.FromRecord(r)
-	if err != nil {
-		c.skip(0, "the definitions of search indexes: "+err.Error())
-	}
-	for _, x := range list {
-		if err := c.sendIndex(w, x, replace); err != nil {
+// sendIndexes sends the definitions of search indexes in r, if it has any. They replace those of the same names.
+func (c *converter) sendIndexes(w *router, r *rdb.Record) error {
+	for _, x := range c.indexesIn(r) {
+		if err := w.putDefinition(c.defineIndex(x, true)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// sendIndex sends a definition, or skips it if the cluster cannot hold it.
-func (c *converter) sendIndex(w *router, x indexes.Index, replace bool) error {
+func (c *converter) indexesIn(r *rdb.Record) []indexes.Index {
+	list, err := indexes.FromRecord(r)
+	if err != nil {
+		c.skip(0, "the definitions of search indexes: "+err.Error())
+	}
+	return list
+}
+
+// defineIndex returns the commands that define x, or skips it if the cluster cannot hold it.
+func (c *converter) defineIndex(x indexes.Index, replace bool) [][]string {
 	commands, err := x.Normalize()
 	switch {
 	case err != nil:
@@ -36,13 +43,89 @@ func (c *converter) sendIndex(w *router, x indexes.Index, replace bool) error {
 		c.skip(0, fmt.Sprintf("the search index %.200q: %s", x.Name, feature.Unavailable(feature.Search, c.version)))
 		return nil
 	case replace:
-		commands = append([][]string{{"FT.DROPINDEX", x.Name}}, commands...)
+		return append([][]string{{"FT.DROPINDEX", x.Name}}, commands...)
 	}
-	err = w.flushKeys()
+	return commands
+}
+
+func (w *router) putDefinition(commands [][]string) error {
+	err := w.flushKeys()
 	for i := 0; i < len(commands) && err == nil; i++ {
 		err = w.home().put(importstep.Command{Args: schema.Args(commands[i])})
 	}
 	return err
+}
+
+// loadIndexes is like sendIndexes, but observes the options of l.
+func (l *Load) loadIndexes(r *rdb.Record) (err error) {
+	if l.Prefix != "" {
+		list, _ := indexes.FromRecord(r) // an unreadable definition is filtered out too
+		for _, x := range list {
+			l.out.printf("--prefix leaves out the search index %.200q.", x.Name)
+		}
+		return nil
+	}
+	for _, x := range l.conv.indexesIn(r) {
+		commands := l.conv.defineIndex(x, !l.keepsKeys())
+		if commands != nil && l.keepsKeys() && len(l.targets) > 0 {
+			commands, err = l.withoutExisting(x.Name, commands)
+		}
+		if err == nil {
+			err = l.w.putDefinition(commands)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withoutExisting returns those of an index's commands that change no index or alias of the running cluster.
+func (l *Load) withoutExisting(name string, commands [][]string) ([][]string, error) {
+	exists, aliases, err := l.findExisting(name, commands)
+	switch {
+	case isUnavailable(err):
+		l.conv.skip(0, fmt.Sprintf("the search index %.200q: cannot check whether it exists, so it needs --replace: %v", name, err))
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case exists:
+		if l.out.printf("Kept the search index %.200q, which already existed.", name); l.KeepExisting {
+			return nil, nil
+		}
+		return commands[:1], nil // this FT.CREATE changes nothing, and fails if the indexes conflict
+	}
+	for _, alias := range aliases {
+		if l.KeepExisting {
+			l.out.printf("Kept the alias %.200q, which already existed.", alias)
+		} else {
+			l.conv.skip(0, fmt.Sprintf("the alias %.200q: it belongs to another search index (use --replace to move it)", alias))
+		}
+	}
+	return slices.DeleteFunc(commands, func(c []string) bool { return c[0] == "FT.ALIASADD" && slices.Contains(aliases, c[1]) }), nil
+}
+
+// findExisting reports whether the cluster has an index, and else returns those of its aliases that are taken.
+func (l *Load) findExisting(name string, commands [][]string) (exists bool, aliases []string, err error) {
+	err = l.targets[0].with(l.w.home().ctx, func(conn *client.Conn) error {
+		names, err := conn.Do("FT._LIST")
+		exists, aliases = slices.ContainsFunc(names.Elems, func(v resp.Value) bool { return v.Text() == name }), nil
+		if err != nil || exists {
+			return err
+		}
+		for _, c := range commands {
+			if c[0] != "FT.ALIASADD" {
+				continue
+			}
+			if _, err := conn.Do("FT.SYNDUMP", c[1]); err == nil { // unlike FT.INFO, it never waits for an index
+				aliases = append(aliases, c[1])
+			} else if !strings.HasSuffix(err.Error(), string(schema.NoSuchIndex(""))) {
+				return err
+			}
+		}
+		return nil
+	})
+	return exists, aliases, err
 }
 
 // copyIndexes copies the definitions that a server describes in FT.INFO.
@@ -68,7 +151,7 @@ func (p *scanPass) copyIndexes(c *client.Conn) error {
 			continue
 		}
 		p.conv.out.printf("Warning: FT.INFO does not show aliases, PHONETIC, TEMPORARY, EF_RUNTIME or EPSILON, so the index %.200q is copied without them.", name)
-		if err := p.conv.sendIndex(p.w, x, true); err != nil {
+		if err := p.w.putDefinition(p.conv.defineIndex(x, true)); err != nil {
 			return err
 		}
 	}

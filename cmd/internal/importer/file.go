@@ -38,7 +38,8 @@ type Load struct {
 	// Force skips the checks that the data fits into a running cluster, and has no conflicts with its data.
 	Force bool
 	// DB restricts the import to one database unless it is client.AllDatabases. Prefix restricts it
-	// to keys with that prefix. With either filter, functions are not imported.
+	// to keys with that prefix. With either filter, functions are not imported. Search indexes belong to
+	// database 0, and are not imported with a Prefix.
 	DB     int
 	Prefix string
 	// NoKeys skips all keys of an RDB file.
@@ -263,8 +264,8 @@ func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 	if r.What == rdb.Aux && l.OnAux != nil {
 		l.OnAux(string(r.Key), string(r.Value))
 	}
-	if r.What == rdb.Aux && l.unfiltered() {
-		if err := l.conv.sendIndexes(l.w, r, l.Replace || l.Flush); err != nil {
+	if r.What == rdb.Aux && (l.DB == client.AllDatabases || l.DB == 0) { // indexes belong to database 0
+		if err := l.loadIndexes(r); err != nil {
 			return err
 		}
 	}

@@ -276,7 +276,7 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 
 func (r *replica) sendRecord(record *rdb.Record, m master, conv *converter) error {
 	if record.What == rdb.Aux && m.ownsSlotZero() {
-		if err := conv.sendIndexes(r.w, record, true); err != nil {
+		if err := conv.sendIndexes(r.w, record); err != nil {
 			return err
 		}
 	}
