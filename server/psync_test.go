@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"io"
+	"log/slog"
 	"strconv"
 	"strings"
 	"testing"
@@ -316,5 +317,16 @@ func TestSyncHasUsers(t *testing.T) {
 	}
 	if r, _ := s.psync(s.dial(), "", "?", -2); strings.Contains(r.sizedFile(), "copier") {
 		t.Error("a replica gets the users")
+	}
+}
+
+func TestIndexChangesThatAReplicaMissesAreLogged(t *testing.T) {
+	var log logBuffer
+	s := newTestServer(t, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	r := s.follow(s.dial())
+	s.dial().roundTrip("FT.CREATE idx PREFIX 1 \"a b\" SCHEMA c TAG\r\nSET k v\r\n", "+OK\r\n+OK\r\n")
+	r.gets("SELECT 0", "SET k v")
+	if want := `commands="FT.CREATE idx PREFIX 1 \"a b\" SCHEMA c TAG"`; !strings.Contains(log.String(), want) {
+		t.Errorf("the log lacks %s:\n%s", want, log.String())
 	}
 }

@@ -126,7 +126,7 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 	if d.lacking.Contains(c.Type) && len(c.Keys) > 0 && string(name) != "DEL" { // a DEL may be for an expired key that the file omitted
 		return nil, false, withSettingHint(d.target.RefuseKey(c.Type, c.DB, c.Keys[0]))
 	}
-	if bytes.HasPrefix(name, []byte("FT.")) && !d.builtIn { // Redis skips the file's definitions, and may lack the module
+	if d.omitsDefinition(name) {
 		return nil, false, nil
 	}
 	switch string(name) {
@@ -158,6 +158,12 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 		return d.restore(c, c.Args(args))
 	}
 	return c.RESP, false, nil
+}
+
+// omitsDefinition reports whether the named command changes a search index that the replica does not have. Redis skips
+// the file's definitions, and may lack the module.
+func (d dialect) omitsDefinition(name []byte) bool {
+	return !d.builtIn && bytes.HasPrefix(name, []byte("FT."))
 }
 
 // withSettingHint adds the setting that resolves a refusal.

@@ -112,6 +112,8 @@ func (x *Exports) acquireFile() (release func(), err error) {
 	}
 }
 
+const indexesOmitted = "Redis does not load the search indexes of an export; run these commands there"
+
 // prepareRDB prepares the RDB file for snap and logs any data loss.
 func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o rdbfile.Options) (*rdbfile.File, error) {
 	o.Content, o.For, o.DropFieldExpiry = c.Content, d.target, d.dropTTLs
@@ -127,7 +129,7 @@ func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o rdbfile.Options) (*
 		c.Log.Warn("dropping hash field TTLs from export", "hashes", lost.Hashes, "which", lost.Error())
 	}
 	if lines := file.IndexCommands(); len(lines) > 0 && !d.builtIn {
-		c.Log.Warn("Redis does not load the search indexes of an export; run these commands there", "commands", strings.Join(lines, "\n"))
+		c.Log.Warn(indexesOmitted, "commands", strings.Join(lines, "\n"))
 	}
 	return file, nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -130,6 +131,13 @@ func (s *sender) add(c *backlog.Change, words [][]byte) error {
 			s.warned = true
 			s.Log.Warn("dropping hash field TTLs from export; further drops are counted in INFO replication", "which", describeKey(c))
 		}
+	}
+	if command == nil && s.stream.dialect.omitsDefinition(commandName(c.RESP)) {
+		var line []string
+		for _, word := range c.Args(words) {
+			line = append(line, string(word))
+		}
+		s.Log.Warn(indexesOmitted, "commands", schema.Quote([][]string{line})[0])
 	}
 	s.selectDB(c.DB)
 	if c.Begins {
