@@ -119,12 +119,20 @@ type TypeKeys struct {
 // RefuseKey returns the error for one key of a type that t lacks.
 func (t Target) RefuseKey(typ backlog.Type, db int, key []byte) error {
 	first := commands.FileKey{DB: db, Key: string(key)}
-	return &ModuleError{t.String(), []TypeKeys{{keyspace.Type(typ), 1, first}}}
+	return &ModuleError{t.nameInRefusal(), []TypeKeys{{keyspace.Type(typ), 1, first}}}
+}
+
+// nameInRefusal distinguishes a replica's release from the target of the same name, which has the modules.
+func (t Target) nameInRefusal() string {
+	if t.includesModules() {
+		return "this build of " + t.String() + ", whose modules are unknown,"
+	}
+	return t.String()
 }
 
 // refuseKeys returns the error for the keys that t cannot hold, or nil.
 func (t Target) refuseKeys(keys *commands.FileKeys) *ModuleError {
-	e, lacking := &ModuleError{For: t.String()}, t.LackingTypes()
+	e, lacking := &ModuleError{For: t.nameInRefusal()}, t.LackingTypes()
 	for id, of := range keys.ByType {
 		if of.Keys > 0 && lacking.Contains(backlog.Type(id)) {
 			e.Types = append(e.Types, TypeKeys{keyspace.Type(id), of.Keys, of.First})

@@ -44,3 +44,11 @@ func TestModuleErrorsAdd(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusalDistinguishesAReplicaFromItsTarget(t *testing.T) {
+	target, _ := ParseTarget("redis-8.0")
+	const want = "this build of redis-8.0, whose modules are unknown, needs modules"
+	if got := target.WithoutModules().RefuseKey(0, 0, []byte("k")).Error(); !strings.HasPrefix(got, want) {
+		t.Errorf("got %q, want the prefix %q", got, want)
+	}
+}
