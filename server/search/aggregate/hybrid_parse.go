@@ -340,8 +340,10 @@ func (p *hybridParser) compileSteps() {
 }
 
 func (p *hybridParser) addScore(alias string) int {
-	if _, taken := p.first.byName[alias]; taken {
+	if _, taken := p.first.byName[alias]; taken || alias == scoreProperty && alias != p.combinedAlias {
 		p.Failf("Could not create score alias, name already exists in query, score alias: %s", expr.Clip(alias))
+	} else if alias == p.aliases[vectorSearch] && p.def.Field(alias) >= 0 { // as for a distance in FT.SEARCH
+		p.Failf("Property `%s` already exists in schema", expr.Clip(alias))
 	}
 	return p.addColumn(alias, true)
 }
