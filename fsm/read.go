@@ -236,6 +236,9 @@ func (r *reader) runCommands(p *entry.Proposal, start int) error {
 				return err
 			}
 		}
+		if err == nil && c.Prefixes != nil {
+			err = c.CheckCaller(v, &p.Commands[i])
+		}
 		if err == nil {
 			// The commands so far were all fast. They have no side effects, so they may run again.
 			if check && (!c.Fast || len(p.Commands)+len(p.Commands[i].Args) > command.LongRead) {

@@ -151,6 +151,11 @@ func (a *applier) runRead(c *dispatch.Command, t *keyspace.Txn, cmd *entry.Comma
 	if cmd.Caller != nil && cmd.Caller.Abort {
 		return errAbortedBefore
 	}
+	if c.Prefixes != nil {
+		if err := c.CheckCaller(&t.View, cmd); err != nil {
+			return err
+		}
+	}
 	if cmd.Read || !a.limitsMemory() {
 		return c.RunRead(&t.View, cmd.Args, w)
 	}

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -74,10 +76,44 @@ func TestSearchNeedsAllPrefixes(t *testing.T) {
 	for _, user := range []string{"some", "writer"} {
 		c.roundTrip("AUTH "+user+" x\r\n", "+OK\r\n")
 		for _, line := range []string{findRed, "FT.SEARCH doc:1x *\r\n", "FT.INFO doc:1x\r\n", "FT.TAGVALS idx c\r\n", "FT.EXPLAIN idx @none:x\r\n",
-			"FT.HYBRID idx SEARCH * VSIM @none $q\r\n"} {
+			"FT.HYBRID idx SEARCH * VSIM @none $q\r\n", "FT.SYNDUMP doc:1x\r\n"} {
 			c.roundTrip(line+"MULTI\r\n"+line+"EXEC\r\n", denied+"+OK\r\n+QUEUED\r\n*1\r\n"+denied)
 		}
 	}
 	c.roundTrip("AUTH reader x\r\n"+findRed, "+OK\r\n"+foundOne)
 	c.roundTrip("MULTI\r\n"+findRed+"AUTH some x\r\n"+findRed+"EXEC\r\n", "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n*3\r\n"+foundOne+"+OK\r\n"+denied)
+}
+
+func TestSearchSettingsNeedAnAdministrator(t *testing.T) {
+	s, admin := newSearchServer(t)
+	for _, rule := range []string{"-@admin", "-@dangerous"} {
+		admin.roundTrip("ACL SETUSER app on nopass ~* +@all "+rule+"\r\n", "+OK\r\n")
+		s.dial().roundTrip("AUTH app x\r\nFT.CONFIG SET MAXSEARCHRESULTS 1\r\n",
+			"+OK\r\n-NOPERM User app has no permissions to run the 'ft.config|set' command\r\n")
+	}
+}
+
+func TestIndexDenialsAreLogged(t *testing.T) {
+	s, admin := newSearchServer(t)
+	admin.roundTrip("ACL SETUSER some on nopass +@all ~doc:1*\r\n", "+OK\r\n")
+	c := s.dial()
+	c.roundTrip("AUTH some x\r\n", "+OK\r\n")
+	for _, tt := range []struct{ lines, context string }{
+		{"FT.DROPINDEX idx DD", "toplevel"},
+		{"FT.SYNDUMP idx", "toplevel"},
+		{"RAFT.FENCE FT.ALTER idx SCHEMA ADD n TAG", "toplevel"},
+		{"MULTI\r\nSET doc:10 x\r\nFT.SYNDUMP idx\r\nEXEC", "multi"},
+		{`EVAL "return redis.pcall('FT.DROPINDEX', 'idx')" 0`, "lua"},
+	} {
+		admin.roundTrip("ACL LOG RESET\r\n", "+OK\r\n")
+		c.send(tt.lines + "\r\nPING\r\n")
+		c.readUntil("+PONG\r\n")
+		admin.seen.Reset()
+		admin.send("ACL LOG\r\nPING\r\n")
+		admin.readUntil("+PONG\r\n")
+		want := fmt.Sprintf(":1 $6 reason $3 key $7 context $%d %s $6 object $3 idx $8 username $4 some", len(tt.context), tt.context)
+		if got := strings.Join(strings.Fields(admin.seen.String()), " "); !strings.HasPrefix(got, "*1 ") || !strings.Contains(got, want) {
+			t.Errorf("%q: got %s, want one entry with %s", tt.lines, got, want)
+		}
+	}
 }

@@ -52,7 +52,7 @@ type Command struct {
 	// OnlyDeletes marks a Write command that no limit can fail, and whose total work is bounded by its
 	// arguments and the data. A transaction in which only such commands remain needs no undo log.
 	OnlyDeletes bool
-	// Prefixes, if set, returns the key prefixes of the search indexes that a call of a Write command concerns, and
+	// Prefixes, if set, returns the key prefixes of the search indexes that a call concerns, and
 	// the access to them that it needs. Apply checks them, because they depend on the state.
 	Prefixes func(*schema.Catalog, Args) ([]string, permission.Access)
 	// DropsDocuments, if set, reports whether a call that has succeeded began to delete the documents of the index

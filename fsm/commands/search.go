@@ -171,6 +171,7 @@ var declFTSynDump = command.Command{
 		Since: "8.0.0", Cost: "O(N) with N the number of synonyms.",
 		Summary: "Returns the synonyms of an index with their groups.",
 	},
+	Prefixes: readsIndexAt(1),
 	Read: func(v *keyspace.View, args command.Args, w *resp.Writer) error {
 		d := v.Catalog().Resolve(string(args[1]))
 		if d == nil {

@@ -37,8 +37,11 @@ func checkOnTimeout(_ caller, value string) (func(), error) {
 func declFTConfig() command {
 	sub := func(name, syntax, summary string, run handler) command {
 		return command{
-			Command: spec.Command{Name: name, Syntax: syntax, Group: spec.Search, Flags: adminClientFlags, Since: "8.0.0", Cost: "O(1)", Summary: summary},
-			run:     run,
+			Command: spec.Command{
+				Name: name, Syntax: syntax, Group: spec.Search, Flags: adminClientFlags, Since: "8.0.0", Cost: "O(1)", Summary: summary,
+				Categories: spec.CatAdmin | spec.CatDangerous, // the flags of a module's command imply no categories
+			},
+			run: run,
 		}
 	}
 	return command{

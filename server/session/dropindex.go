@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/shard/home"
 	"github.com/raftkv/raftkv/server/observe/events"
 )
@@ -52,6 +53,7 @@ func (s *Session) dropInStrides(decl *spec.Command, args [][]byte, w *resp.Write
 		return schema.ErrUnknownIndex
 	}
 	if !s.Account().Permissions().AllowsPrefixes(decl, args, d.Prefixes, permission.Reading|permission.Writing) {
+		s.LogDenial(acl.Entry{Reason: acl.DeniedKey, User: s.Account().Name, Object: d.Name})
 		return schema.ErrNoPermission
 	}
 	var err error

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/fsm/schema"
@@ -105,6 +106,14 @@ func (c *Command) CheckPrefixes(v *keyspace.View, args [][]byte, p *permission.P
 		return schema.ErrNoPermission
 	}
 	return nil
+}
+
+// CheckCaller is like CheckPrefixes for the permissions that accompany cmd.
+func (c *Command) CheckCaller(v *keyspace.View, cmd *entry.Command) error {
+	if cmd.Caller == nil {
+		return nil
+	}
+	return c.CheckPrefixes(v, cmd.Args, permission.Decode(cmd.Caller.Permissions))
 }
 
 // RunWrite runs a write command and records its effects.

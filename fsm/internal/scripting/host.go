@@ -172,6 +172,9 @@ func (h *host) checkAllowed(c *dispatch.Command, args [][]byte, f script.Flags) 
 	}
 	if c.Prefixes != nil {
 		if err := c.CheckPrefixes(h.view(), args, h.perms.decoded); err != nil {
+			if o := h.observer(); o != nil {
+				o.Refused(args)
+			}
 			return err
 		}
 	}

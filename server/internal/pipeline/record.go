@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/permission"
+	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/observe/monitor"
 )
 
@@ -83,7 +86,10 @@ func (b *Batch) recordErrors(items []item, it *item, reply []byte) {
 		return
 	}
 	if it.txn == nil {
-		forProposal(items, it.proposal, func(it *item) { reply = b.recordError(it.decl, it.observer(0), reply) })
+		forProposal(items, it.proposal, func(it *item) {
+			b.logIndexDenial(it, 0, it.decl, reply)
+			reply = b.recordError(it.decl, it.observer(0), reply)
+		})
 		return
 	}
 	n, rest, ok := resp.ArrayHeader(reply)
@@ -92,8 +98,27 @@ func (b *Batch) recordErrors(items []item, it *item, reply []byte) {
 		return
 	}
 	for k, q := range it.txn.dataCommands {
+		b.logIndexDenial(it, k, q.Decl, rest)
 		rest = b.recordError(q.Decl, it.observer(k), rest)
 	}
+}
+
+// logIndexDenial logs the denial if reply begins with the state machine's refusal to let the item's kth data command use
+// an index. As for scripts, the node that has proposed the command logs it.
+func (b *Batch) logIndexDenial(it *item, k int, decl *spec.Command, reply []byte) {
+	if !bytes.HasPrefix(reply, []byte("-"+schema.ErrNoPermission)) || k >= len(it.proposed) || !concernsIndexes(decl) {
+		return
+	}
+	cmd := &it.proposed[k]
+	_, skip := decl.Bare()
+	e := acl.Entry{Reason: acl.DeniedKey, User: b.Identity.Account().Name, Object: string(cmd.Args[skip+1])}
+	if p := permission.Decode(cmd.Caller.Permissions); p != nil { // the command may be forwarded, or follow a queued AUTH
+		e.User = p.User
+	}
+	if it.txn != nil {
+		e.Context = "multi"
+	}
+	b.Identity.LogDenial(e)
 }
 
 // recordError counts the first value in reply if it is an error, and returns the rest. o is nil

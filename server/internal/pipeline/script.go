@@ -38,13 +38,12 @@ func needsUserName(decl *spec.Command) bool {
 	return decl.Prefix != nil || decl.Group == spec.RaftGroup
 }
 
-// concernsIndexes reports whether Apply checks a command's permissions against the prefixes of search indexes.
+// concernsIndexes reports whether the state machine checks a command's permissions against the prefixes of search indexes.
 func concernsIndexes(decl *spec.Command) bool {
-	if decl.Kind != spec.Write {
-		return false
+	if decl.Prefix != nil {
+		decl, _ = decl.Bare()
 	}
-	decl, _ = decl.Bare()
-	return decl.DefinesIndex() || decl.Categories&spec.CatSearch != 0
+	return decl.Group == spec.Search || decl.Categories&spec.CatSearch != 0
 }
 
 // newCaller returns the caller information for a command that needs the user's name or permissions,
@@ -180,6 +179,9 @@ func (o *scriptObserver) Refused(args [][]byte) {
 	if o.batch.Identity.Trusted() { // the permissions came with the forwarded script
 		p := permission.Decode(o.caller.Permissions)
 		user, d = p.User, p.Check(decl, args)
+	}
+	if d.Reason == acl.Allowed && concernsIndexes(decl) { // an index covers keys that the user may not access
+		d = acl.Denial{Reason: acl.DeniedKey, Arg: 1}
 	}
 	if d.Reason != acl.Allowed {
 		o.denials = append(o.denials, acl.Entry{Reason: d.Reason, Context: "lua", User: user, Object: d.Object(decl, args)})
