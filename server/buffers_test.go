@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
 // retainedHeap returns the live heap without the contents of pools.
@@ -50,7 +52,7 @@ func TestIdleClientsReturnBuffers(t *testing.T) {
 		{name: "inside MULTI", request: "MULTI\r\n" + rep("DEL a\r\n", 1000), reply: "+OK\r\n" + rep("+QUEUED\r\n", 1000), holds: true},
 		{name: "TLS", request: set + "GET large\r\n", reply: "+OK\r\n" + value, tls: true},
 	}
-	for _, tt := range tests {
+	for _, tt := range tier.Sample(3, tests) {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newTestServer(t)
 			admin, dial, allowed, kept := s.dial(), s.dial, session, 1<<10

@@ -119,13 +119,6 @@ func TestModuleKeysAreReported(t *testing.T) {
 	start(t, n, path).wantExit(1, `"doc:1"`, "skipped keys or commands: 2", "Loaded 1 key")
 }
 
-// A full cluster reports the error, keeps no partial values, and accepts the file once it has
-// capacity.
-func TestFileThatDoesNotFit(t *testing.T) {
-	t.Parallel()
-	testFileThatDoesNotFit(t, nodeOrigin(t))
-}
-
 func testFileThatDoesNotFit(t *testing.T, source origin) {
 	n := node(t, "--maxmemory", "2mb")
 	do(t, client(t, source.Addr, 0), "DEBUG POPULATE 20000 key 300")

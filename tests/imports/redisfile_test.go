@@ -23,7 +23,7 @@ func TestFilesOfEveryServer(t *testing.T) {
 		fill(t, client(t, source.Addr, 5), "later")
 		start(t, n, "--flush", saved(t, origin{source.Addr, source.Dir})).wantExit(0, "Loaded")
 		wantSameKeys(t, n, source.Addr)
-		if i == 0 {
+		if ref == realredis.Former {
 			time.Sleep(2 * time.Second) // let the key's original deadline pass
 		}
 		start(t, n, source.Dir).wantExit(1, "--flush")

@@ -4,7 +4,9 @@ package sharding
 
 import (
 	"context"
+	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -17,4 +19,9 @@ func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 func awaitReply(t *testing.T, n *proc.Node, want string, args ...any) {
 	t.Helper()
 	proc.Eventually(t, proc.Timeout, want, func() error { return replyLacks(n, want, args...) })
+}
+
+// slotsNode returns the text of a node in CLUSTER SLOTS.
+func slotsNode(addr string, name any) string {
+	return fmt.Sprintf("[%s %s []]", strings.Replace(addr, ":", " :", 1), name)
 }

@@ -381,7 +381,7 @@ func emptyOut(t *testing.T, r *rand.Rand, tab *Table, want model) {
 		if !remove(tab, want[i].pos, want[i].key) {
 			t.Fatalf("Delete of (%d, %q) found nothing", want[i].pos, want[i].key)
 		}
-		if i%64 == 0 {
+		if i%tier.Size(256, 64) == 0 {
 			check(t, tab)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os/exec"
 	"path/filepath"
+	"slices"
 
 	"github.com/raftkv/raftkv/tests/support/repo"
 	"github.com/raftkv/raftkv/tests/support/tier"
@@ -19,9 +20,18 @@ var (
 
 	// All lists every server, including Debian's Redis 7.0 and Valkey 8.
 	All = []*Reference{Redis6, Former, Redis72, Followed, Redis74, Redis8, Valkey9}
-	// Sampled is All in the nightly tier. In the others it has Redis 7.0 and the newest of each kind.
-	Sampled = tier.Size([]*Reference{Former, Redis8, Valkey9}, All)
 )
+
+// Sampled yields servers with their indexes in All: every server in the nightly tier, and otherwise
+// Redis 7.0 and the newest Redis and Valkey.
+func Sampled(yield func(int, *Reference) bool) {
+	wanted := tier.Size([]*Reference{Former, Redis8, Valkey9}, All)
+	for i, ref := range All {
+		if slices.Contains(wanted, ref) && !yield(i, ref) {
+			return
+		}
+	}
+}
 
 // installed locates a server installed by make deps.
 func installed(name string) func() (string, error) {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package sharding
 
 import (
@@ -10,11 +12,6 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
 )
-
-// slotsNode returns the text of a node in CLUSTER SLOTS.
-func slotsNode(addr string, name any) string {
-	return fmt.Sprintf("[%s %s []]", strings.Replace(addr, ":", " :", 1), name)
-}
 
 func TestTopologyFromAddToRemove(t *testing.T) {
 	t.Parallel()

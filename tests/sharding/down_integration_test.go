@@ -1,3 +1,5 @@
+//go:build integration
+
 package sharding
 
 import (
@@ -9,6 +11,27 @@ import (
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
+
+// To a leader, followers that hang look the same as a partition.
+func TestIsolatedFormerLeaderNamesAnotherMaster(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 1, 1)
+	g2 := s.Add("g2", 3)
+	s.WaitBalanced()
+	former := g2.Leader()
+	for _, n := range g2.Nodes {
+		if n != former {
+			n.Signal(syscall.SIGSTOP)
+			defer n.Signal(syscall.SIGCONT)
+		}
+	}
+	c := dialText(t, former.RESP).await("CLUSTER INFO", "cluster_slots_pfail:8192")
+	_, master, listed := strings.Cut(c.send("CLUSTER SLOTS").next(), ":8192 :16383 ")
+	if !listed || strings.HasPrefix(master, slotsNode(former.RESP, former.MustDo("CLUSTER", "MYID"))) {
+		t.Errorf("got %q, want another node than %s first", master, former.RESP)
+	}
+	c.send("CLUSTER NODES").want("myself,slave")
+}
 
 func TestApplicationStartsWhileAGroupIsDown(t *testing.T) {
 	t.Parallel()
@@ -31,25 +54,4 @@ func TestApplicationStartsWhileAGroupIsDown(t *testing.T) {
 	awaitReply(t, g3, "new", "EVALSHA", redis.NewScript("return 'new'").Hash(), 0)
 	home.Kill()
 	load(g2, "return 'old'")
-}
-
-// To a leader, followers that hang look the same as a partition.
-func TestIsolatedFormerLeaderNamesAnotherMaster(t *testing.T) {
-	t.Parallel()
-	s := proc.StartSharded(t, 1, 1)
-	g2 := s.Add("g2", 3)
-	s.WaitBalanced()
-	former := g2.Leader()
-	for _, n := range g2.Nodes {
-		if n != former {
-			n.Signal(syscall.SIGSTOP)
-			defer n.Signal(syscall.SIGCONT)
-		}
-	}
-	c := dialText(t, former.RESP).await("CLUSTER INFO", "cluster_slots_pfail:8192")
-	_, master, listed := strings.Cut(c.send("CLUSTER SLOTS").next(), ":8192 :16383 ")
-	if !listed || strings.HasPrefix(master, slotsNode(former.RESP, former.MustDo("CLUSTER", "MYID"))) {
-		t.Errorf("got %q, want another node than %s first", master, former.RESP)
-	}
-	c.send("CLUSTER NODES").want("myself,slave")
 }
