@@ -41,6 +41,11 @@ func (m *Machine) Lookup(args [][]byte) (*spec.Command, error) {
 	return c.Spec(), nil
 }
 
+// NeedsUpgrade reports whether a command line is valid, but needs an upgrade that is not finalized in this state.
+func (m *Machine) NeedsUpgrade(args [][]byte) bool {
+	return m.commands.PendingVersion(args, m.status.version()) != 0
+}
+
 // Specs returns the resolved declarations of all data commands, including those too new for the
 // cluster version.
 func (m *Machine) Specs() []spec.Command {

@@ -1,6 +1,8 @@
 package session
 
 import (
+	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -59,7 +61,12 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 	var decl *spec.Command
 	cmd, isSession, err := s.commands.find(args)
 	if !isSession {
-		decl, err = s.Machine.Lookup(args)
+		if decl, err = s.Machine.Lookup(args); err != nil {
+			if err = s.lookupLatest(args); err == nil {
+				s.dispatchDeclared(args) // start over: the users may have changed
+				return
+			}
+		}
 	} else if cmd != nil {
 		decl = &cmd.Command
 	}
@@ -116,6 +123,23 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 	if s.Caching() && s.txn == nil && (decl == nil || decl.Container != "CLIENT") {
 		s.SetCaching(false)
 	}
+}
+
+// lookupLatest repeats a failed lookup. A node that lags or replays its log may not have applied a finalized upgrade,
+// and a client takes an unknown command for a permanent error, so the node catches up first.
+func (s *Session) lookupLatest(args [][]byte) (err error) {
+	if s.Machine.NeedsUpgrade(args) && !s.NeedsPassword() {
+		if errors.Is(s.batch.Refusal, api.ErrNoLeader) { // a pipeline waits for a leader only once
+			return api.ErrNoLeader
+		}
+		s.Block(func(ctx context.Context) { _, err = s.Replicator.FollowerBarrier(ctx) })
+		if err != nil {
+			s.batch.Refusal = err
+			return err
+		}
+	}
+	_, err = s.Machine.Lookup(args)
+	return err
 }
 
 // authorize returns an error if the session's state or its user's permissions forbid the current

@@ -126,14 +126,20 @@ func (t *Table) Explain(args [][]byte, version uint64, err error) error {
 			return resp.UnsupportedFamily(args[0], family)
 		}
 	}
-	c, _, newestErr := t.Resolve(args, feature.Newest)
-	if newestErr != nil {
-		return err
-	}
-	if needs := max(c.From, c.Changed); needs > max(version, feature.LastAutomatic) {
+	if needs := t.PendingVersion(args, version); needs != 0 {
 		return resp.Error(strings.TrimSpace(err.Error()) + " (" + feature.Unavailable(needs, version) + ")")
 	}
 	return err
+}
+
+// PendingVersion returns the cluster version that a command needs, if only finalizing an upgrade can reach it from
+// the given version. Otherwise it returns 0.
+func (t *Table) PendingVersion(args [][]byte, version uint64) uint64 {
+	c, _, err := t.Resolve(args, feature.Newest)
+	if err != nil || max(c.From, c.Changed) <= max(version, feature.LastAutomatic) {
+		return 0
+	}
+	return max(c.From, c.Changed)
 }
 
 // Finder looks up commands through a one-entry cache, since consecutive commands usually have the
