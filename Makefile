@@ -94,8 +94,9 @@ model: ## visit every state of large models of the commit rule and of slot moves
 	RAFTKV_MODEL=large $(LONG_TEST) -p 1 ./tests/model/...
 compat: ## compare random commands with a real Redis; COMMANDS=1000000 AGAINST=7.0|8.8|valkey-9.1 SEED=n ONLY=hash|clients|scripts VIA=forward
 	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA),8.8,7.2)) -via "$(VIA)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)"
-chaos: ## inject faults and check what clients saw; NODES=3 GROUPS=1 DURATION=4m SEED=n ONLY=flap,swap|lifecycle ENCRYPT=1 RTT=10ms
-	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),4m) -faults "$(ONLY)" $(if $(ENCRYPT),-encrypt) $(RTT:%=-rtt %)
+chaos: ## inject faults and check what clients saw; NODES=3 GROUPS=1 DURATION=4m SEED=n ONLY=flap,swap|lifecycle ENCRYPT=1 RTT=10ms UNTIMED=1 PROFILE=combined SEEDS=20
+	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),$(if $(PROFILE),40s,4m)) -faults "$(ONLY)" \
+		$(if $(ENCRYPT),-encrypt) $(RTT:%=-rtt %) $(if $(UNTIMED),-untimed) $(PROFILE:%=-profile %) $(SEEDS:%=-seeds %)
 regions: ## lose a region under load, promote its learners and fail back; GROUPS=1 RATE=5000 RTT_MS=70 PERIOD_S=10
 	RAFTKV_REGION_GOALS=1 RAFTKV_REGION_GROUPS=$(or $(lastword $(RUN_GROUPS)),1) RAFTKV_REGION_RATE=$(or $(RATE),5000) RAFTKV_REGION_RTT_MS=$(or $(RTT_MS),70) \
 		RAFTKV_REGION_SECONDS=$(or $(PERIOD_S),10) $(LONG_TEST) -run '^TestRegionDrill$$' ./tests/drills

@@ -49,7 +49,7 @@ func (l *lifecycle) checkRestore() string {
 	for gaps := 0; err == nil; gaps++ {
 		at := l.from.Add(time.Duration(l.rnd.Int64N(int64(l.to.Sub(l.from)))))
 		var reads int
-		if reads, err = l.restoreAt(at); err == nil {
+		if reads, err = l.restoreAt(at, l.queue.Check); err == nil {
 			return fmt.Sprintf("restore: the queue and %d values were checked as of %.3f s; %d other moments were in gaps\n", reads, at.Sub(l.began).Seconds(), gaps)
 		}
 		if l.logf("restoring %s: %v", at, err); gaps+1 < maxMoments && strings.Contains(err.Error(), "has a gap") {
@@ -60,18 +60,22 @@ func (l *lifecycle) checkRestore() string {
 	return ""
 }
 
-// restoreAt starts a node from the archive, and records its contents in the history.
-func (l *lifecycle) restoreAt(at time.Time) (reads int, err error) {
-	n, err := l.fleet.Nodes[0].Restored(l.file(archiveDir), restoreTimeout, "--until", at.Format(time.RFC3339Nano))
+// restoreAt starts a node from the archive, and records its contents in the history. The checks get the moment's
+// bounds in history time.
+func (r *run) restoreAt(at time.Time, checks ...func(ask workload.Asker, from, to int64) error) (reads int, err error) {
+	n, err := r.fleet.Nodes[0].Restored(r.file(archiveDir), restoreTimeout, append(r.restoreFlags(), "--until", at.Format(time.RFC3339Nano))...)
 	if err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), l.settle)
+	ctx, cancel := context.WithTimeout(context.Background(), r.settle)
 	defer cancel()
 	ask := func(args ...any) (any, error) { return n.Do(ctx, args...) }
-	from, to := l.rec.History.At(at.Add(-clockError)), l.rec.History.At(at.Add(clockError))
+	from, to := r.rec.History.At(at.Add(-clockError)), r.rec.History.At(at.Add(clockError))
 	if _, err = ask("CONFIG", "SET", "cross-slot", "allow"); err == nil { // for the reader's MGET
-		reads, err = workload.NewBackupReader(l.rec).Read(workload.Backup{Node: l.fleet.Nodes[0].Name, Call: from, Return: to, Archived: true}, ask)
+		reads, err = workload.NewBackupReader(r.rec).Read(workload.Backup{Node: r.fleet.Nodes[0].Name, Call: from, Return: to, Archived: true}, ask)
 	}
-	return reads, errors.Join(err, l.queue.Check(ask, from, to), n.Stop(), n.Wipe())
+	for _, check := range checks {
+		err = errors.Join(err, check(ask, from, to))
+	}
+	return reads, errors.Join(err, n.Stop(), n.Wipe())
 }

@@ -78,7 +78,7 @@ func (r *run) startBackups() (stop func()) {
 func (r *run) backUp(n *fleet.Node, number int) (b backup, ok bool) {
 	b = backup{from: n, file: r.file(fmt.Sprintf("backup%d.rdb", number))}
 	b.Node, b.Call = n.Name, r.rec.History.Now()
-	err := n.Run(backupTimeout, "backup", b.file, "--node", n.RESPAddr())
+	err := n.Backup(b.file, backupTimeout)
 	b.Return = r.rec.History.Now()
 	if err != nil {
 		r.logf("%s: %v", n.Name, err)
@@ -93,7 +93,7 @@ func (r *run) backUp(n *fleet.Node, number int) (b backup, ok bool) {
 
 // restore starts a node from a backup and records its contents in the history.
 func (r *run) restore(b backup, reader *workload.BackupReader) error {
-	n, err := b.from.Restored(b.file, r.settle)
+	n, err := b.from.Restored(b.file, r.settle, r.restoreFlags()...)
 	if err != nil {
 		return err
 	}
@@ -113,6 +113,19 @@ func (r *run) restore(b backup, reader *workload.BackupReader) error {
 		return err
 	}
 	return os.RemoveAll(b.file)
+}
+
+// restoreFlags returns the flags for raftkv restore. One node cannot hold a full cache without evicting.
+func (r *run) restoreFlags() []string {
+	if r.evicts() {
+		return []string{"--force"}
+	}
+	return nil
+}
+
+// evicts reports whether the home group is a full cache.
+func (r *run) evicts() bool {
+	return r.opts.lifecycle || r.opts.profile != nil && r.opts.profile.Eviction
 }
 
 // checkBackups checks that backups succeeded and returns a line for the summary.

@@ -67,6 +67,8 @@ type Options struct {
 
 	flags, env []string // extra flags and environment for the nodes
 	lifecycle  bool     // set by Lifecycle
+	profile    *Profile // set by Combined
+	release    string   // the binary that the nodes run first, if not Binary
 }
 
 // Result is the result of a run.
@@ -82,14 +84,17 @@ type run struct {
 	settle     time.Duration // settleTimeout, unless a test overrides it
 	net        *network.Network
 	fleet      *fleet.Fleet   // all nodes
-	groups     []*fleet.Fleet // the home group first; only fleet, unless the cluster is sharded
+	groups     []*fleet.Fleet // the home group first
 	rec        *workload.Recorder
 	places     []workload.Place // by node
+	serving    int              // the number of places whose nodes have joined; learners come last
 	envs       []*nemesis.Env   // by group
 	began      time.Time
 	setupMoves int // the moves that distributed the slots before the clients started
 
 	refusedIntrusions atomic.Int64
+	lowLimits         atomic.Bool // the limits of workload.LowerLimits are in force
+	finalized         atomic.Bool // the cluster has the version of Options.Binary
 
 	mu         sync.Mutex
 	violations []string         // guarded by mu
@@ -127,7 +132,9 @@ func Run(ctx context.Context, opts Options) (*Result, error) {
 func newRun(opts Options) (r *run, err error) {
 	logging.Disable() // go-redis logs each node that is cut off or killed
 	r = &run{opts: opts, settle: settleTimeout, faults: map[string]int{}, began: time.Now()}
-	if r.net, err = network.New(opts.Nodes * max(opts.Groups, 1)); err != nil {
+	r.finalized.Store(opts.release == "")
+	r.serving = opts.Nodes * max(opts.Groups, 1)
+	if r.net, err = network.New(r.serving + r.learners()); err != nil {
 		return nil, err
 	}
 	if opts.RoundTrip > 0 {
@@ -136,14 +143,7 @@ func newRun(opts Options) (r *run, err error) {
 			return nil, err
 		}
 	}
-	env := append(slices.Clone(opts.env), "RAFTKV_FAULT_BREAK="+r.file(breakpoints))
-	if opts.Planted != "" {
-		env = append(env, "RAFTKV_FAULT="+opts.Planted)
-	}
-	nodes := fleet.Options{Binary: opts.Binary, Dir: opts.Dir, Env: env, Flags: opts.flags, Password: password}
-	if opts.Encrypt {
-		nodes.Keys, err = proc.NewKeyRotation(opts.Binary, opts.Dir)
-	}
+	nodes, err := r.fleetOptions()
 	if err == nil {
 		r.fleet, err = fleet.New(r.net, nodes)
 	}
@@ -160,7 +160,7 @@ func newRun(opts Options) (r *run, err error) {
 		meta.Nodes = append(meta.Nodes, n.Name)
 	}
 	r.rec = workload.NewRecorder(check.NewHistory(meta))
-	r.places = r.newPlaces()
+	r.places = r.newPlaces(nodes)
 	for i, g := range r.groups {
 		e := &nemesis.Env{Fleet: g, Recorder: r.rec, Places: r.places}
 		if r.sharded() {
@@ -172,16 +172,43 @@ func newRun(opts Options) (r *run, err error) {
 	return r, nil
 }
 
-// start starts the cluster.
+// fleetOptions returns the nodes' first options, and creates the keys and certificates that they name.
+func (r *run) fleetOptions() (nodes fleet.Options, err error) {
+	o := r.opts
+	nodes = fleet.Options{Binary: o.Binary, Release: o.release, Dir: o.Dir, Flags: o.flags, Password: password, Forward: !r.sharded()}
+	nodes.Env = append(slices.Clone(o.env), "RAFTKV_FAULT_BREAK="+r.file(breakpoints))
+	if o.Planted != "" {
+		nodes.Env = append(nodes.Env, "RAFTKV_FAULT="+o.Planted)
+	}
+	if p := o.profile; p != nil {
+		if nodes.Forward = nodes.Forward && p.Forwarding; !p.Users {
+			nodes.Password = ""
+		}
+		if p.TLS {
+			nodes.Certs, err = fleet.NewCerts(o.Binary, r.file("certs"))
+		}
+	}
+	if o.Encrypt && err == nil {
+		nodes.Keys, err = proc.NewKeyRotation(o.Binary, o.Dir)
+	}
+	return nodes, err
+}
+
+// start starts the cluster's voters.
 func (r *run) start() error {
 	if r.sharded() {
 		return r.startGroups()
 	}
-	r.groups = []*fleet.Fleet{r.fleet}
-	if err := r.skewClocks(r.fleet); err != nil {
+	r.groups = []*fleet.Fleet{r.voters()}
+	if err := r.skewClocks(r.groups[0]); err != nil {
 		return err
 	}
-	return r.fleet.Start(settleTimeout)
+	return r.groups[0].Start(settleTimeout)
+}
+
+// voters returns the nodes that start the cluster. No learner may have joined yet.
+func (r *run) voters() *fleet.Fleet {
+	return &fleet.Fleet{Nodes: r.fleet.Nodes[:r.serving], Net: r.net}
 }
 
 // skewClocks moves the clocks of a minority of nodes, chosen by the seed, a day forward or back for
@@ -216,13 +243,22 @@ func (r *run) close() {
 }
 
 // newPlaces returns the clients' location on each side.
-func (r *run) newPlaces() (all []workload.Place) {
+func (r *run) newPlaces(nodes fleet.Options) (all []workload.Place) {
 	f, names := r.fleet, map[string]string{}
 	for _, n := range f.Nodes {
 		names[n.RESPAddr()], names[n.ForwardAddr()] = n.Name, n.Name
 	}
 	for _, n := range f.Nodes {
-		all = append(all, workload.Place{Side: n.Side, Own: n.RESPAddr(), Forward: n.ForwardAddr(), Names: names, Addrs: f.RESPAddrs(), Sharded: r.sharded(), Password: password})
+		p := workload.Place{
+			Side: n.Side, Own: n.RESPAddr(), Names: names, Addrs: f.RESPAddrs(), Sharded: r.sharded(), Password: nodes.Password, TLS: nodes.Certs.Client(),
+		}
+		if nodes.Forward {
+			p.Forward = n.ForwardAddr()
+		}
+		if r.opts.profile != nil && r.opts.profile.Users {
+			p.User = appUser
+		}
+		all = append(all, p)
 	}
 	return all
 }
@@ -238,12 +274,12 @@ func (r *run) work(ctx context.Context, inject func(ctx, timed context.Context, 
 		return err
 	}
 	if r.testsLimits() {
-		if err := r.groups[0].Admin(workload.LowerLimits...); err != nil {
+		if err := r.lowerLimits(400 << 20); err != nil {
 			return err
 		}
 	}
 	if slices.Contains(r.opts.Workloads, check.Search) {
-		if err := proc.Poll(settleTimeout, func() error { return workload.CreateIndexes(r.rec, r.places[0]) }); err != nil {
+		if err := r.createIndexes(); err != nil {
 			return err
 		}
 	}
@@ -253,29 +289,48 @@ func (r *run) work(ctx context.Context, inject func(ctx, timed context.Context, 
 	defer r.startIntruders()()
 	timed, cancel := context.WithTimeout(ctx, r.opts.Duration)
 	defer cancel()
-	watching, unwatch := context.WithCancel(context.Background())
-	var watchers sync.WaitGroup
-	for _, g := range r.groups {
-		watchers.Go(func() { r.watch(watching, g) })
-	}
-	if r.sharded() {
-		watchers.Go(func() { r.moveSlots(watching) })
-	}
-	defer watchers.Wait()
-	defer unwatch()
-	places := r.places
-	if r.opts.lifecycle { // the last group comes and goes
-		places = places[:len(places)-r.opts.Nodes]
-	}
-	pool := workload.Start(r.rec, workload.Options{
-		Seed: r.opts.Seed, Places: places, Workloads: r.opts.Workloads, Each: 2, Pace: time.Duration(len(r.places)) * 14 * time.Millisecond,
-		LowLimits: r.testsLimits(),
-	})
-	defer pool.Stop()
+	defer r.startWatchers()()
+	defer r.startClients(r.opts.Workloads).Stop()
 	defer r.startBackups()()
 	r.awaitService(nemesis.Step{Kinds: []string{"start"}})
 	defer r.setNow("")
 	return inject(ctx, timed, schedule)
+}
+
+func (r *run) lowerLimits(maxMemory int) error {
+	err := r.groups[0].Admin(workload.LowerLimits(maxMemory)...)
+	r.lowLimits.Store(err == nil)
+	return err
+}
+
+func (r *run) createIndexes() error {
+	admin := r.places[0]
+	admin.User = ""
+	return proc.Poll(settleTimeout, func() error { return workload.CreateIndexes(r.rec, admin) })
+}
+
+// startWatchers records the leaders and moves slots until stop is called.
+func (r *run) startWatchers() (stop func()) {
+	var tasks []func(context.Context)
+	for _, g := range r.groups {
+		tasks = append(tasks, func(ctx context.Context) { r.watch(ctx, g) })
+	}
+	if r.sharded() {
+		tasks = append(tasks, r.moveSlots)
+	}
+	return background(tasks...)
+}
+
+func (r *run) startClients(workloads []check.Workload) *workload.Pool {
+	places := r.places
+	if r.opts.lifecycle { // the last group comes and goes
+		places = places[:len(places)-r.opts.Nodes]
+	}
+	each, pace := 2, time.Duration(len(r.places))*14*time.Millisecond
+	if r.opts.Untimed && r.opts.profile != nil { // its features need much of a busy machine's CPU
+		each = 1
+	}
+	return workload.Start(r.rec, workload.Options{Seed: r.opts.Seed, Places: places, Workloads: workloads, Each: each, Pace: pace, LowLimits: &r.lowLimits})
 }
 
 // injectFaults follows the schedule until timed is done.
@@ -340,7 +395,7 @@ func (r *run) finish() {
 // quiesce heals the remaining faults and waits until every node has caught up.
 func (r *run) quiesce() error {
 	errs := []error{r.fleet.Net.RestoreAll()}
-	for _, n := range r.fleet.Nodes {
+	for _, n := range r.fleet.Nodes[:r.serving] {
 		n.Resume()
 		errs = append(errs, n.SetClock(0), n.Start())
 	}

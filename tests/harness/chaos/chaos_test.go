@@ -46,11 +46,15 @@ func (o output) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestChaos is a short run of all workloads under all kinds of faults. make chaos runs longer.
-func TestChaos(t *testing.T) { shortRun(t, true) }
+// TestCombined is a short run of make chaos PROFILE=combined. Its seed has no upgrade.
+func TestCombined(t *testing.T) {
+	shortRun(t, Options{Duration: 12 * time.Second, Untimed: true}, func(ctx context.Context, opts Options) (*Result, error) {
+		return Combined(ctx, opts, os.Getenv(proc.PreviousEnv))
+	})
+}
 
-// shortRun runs a short chaos test and keeps its files on failure.
-func shortRun(t *testing.T, untimed bool) {
+// shortRun runs all workloads under short faults, and keeps the run's files on failure.
+func shortRun(t *testing.T, opts Options, run func(context.Context, Options) (*Result, error)) {
 	if _, err := proc.NoteSources(); err != nil {
 		t.Fatal(err)
 	}
@@ -65,10 +69,9 @@ func shortRun(t *testing.T, untimed bool) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	res, err := Run(context.Background(), Options{
-		Binary: os.Getenv(proc.FaultsEnv), Dir: dir, Nodes: 3, Seed: seed, Duration: 25 * time.Second,
-		Workloads: workload.All, Short: true, Untimed: untimed, Out: output{t},
-	})
+	opts.Binary, opts.Dir, opts.Nodes, opts.Seed = os.Getenv(proc.FaultsEnv), dir, 3, seed
+	opts.Workloads, opts.Short, opts.Out = workload.All, true, output{t}
+	res, err := run(context.Background(), opts)
 	if err != nil {
 		t.Fatalf("%s=%d, see %s: %v", seedEnv, seed, dir, err)
 	}

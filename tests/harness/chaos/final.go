@@ -40,7 +40,7 @@ func (r *run) readAll() error {
 
 // readNodes reads keys from all nodes at once.
 func (r *run) readNodes(keys map[string]check.Workload) error {
-	errs := make([]error, r.opts.Nodes)
+	errs := make([]error, len(r.groups[0].Members()))
 	var reading sync.WaitGroup
 	for i := range errs {
 		reading.Go(func() { errs[i] = r.readReplica(i, keys) })
@@ -55,7 +55,7 @@ func (r *run) readReplica(i int, keys map[string]check.Workload) error {
 	final := check.Final{}
 	var names []string
 	for _, g := range r.groups {
-		n := g.Nodes[i]
+		n := g.Members()[i]
 		names = append(names, n.Name)
 		s := workload.NewSession(r.rec, r.places[n.Index], workload.Follower)
 		defer s.Close()
@@ -95,7 +95,7 @@ func (r *run) compareDigests(group *fleet.Fleet) error {
 		}
 		top := pairs(reply)
 		nodes, _ := top["nodes"].([]any)
-		if len(nodes) != len(group.Nodes) {
+		if len(nodes) != len(group.Members()) {
 			return fmt.Errorf("RAFT.AUDIT: %d nodes: %v", len(nodes), reply)
 		}
 		for _, n := range nodes {
@@ -123,7 +123,7 @@ func pairs(reply any) map[string]any {
 // ever named. Keys that expire may disappear from one node a little earlier.
 func (r *run) compareKeys(group *fleet.Fleet) error {
 	var first []string
-	for i, n := range group.Nodes {
+	for i, n := range group.Members() {
 		keys, err := allKeys(n, r.settle)
 		if err != nil {
 			return fmt.Errorf("KEYS on %s: %w", n.Name, err)
@@ -222,7 +222,7 @@ func (r *run) evaluate() (*Result, error) {
 
 // checkAborts checks that each limit was hit, and returns a line for the summary.
 func (r *run) checkAborts() string {
-	if !r.testsLimits() {
+	if !r.lowLimits.Load() {
 		return ""
 	}
 	summary, err := check.Aborts(r.rec.History.Ops(), workload.LimitNames())

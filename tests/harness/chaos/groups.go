@@ -35,10 +35,17 @@ func fixedSlot(i int) int { return workload.Slots + i }
 
 // startGroups starts a sharded cluster, and waits until its slots are distributed.
 func (r *run) startGroups() error {
-	r.groups = r.fleet.Split(r.opts.Nodes)
+	r.groups = r.voters().Split(r.opts.Nodes)
 	home := r.groups[0]
+	refused := r.opts.profile != nil && r.opts.profile.Forwarding
+	setForwarding(home, refused)
 	if err := r.eachGroup(r.startGroup); err != nil {
 		return err
+	}
+	if refused {
+		if err := r.refuseForwarding(); err != nil {
+			return err
+		}
 	}
 	if err := home.AddGroups(r.groups[1:]); err != nil {
 		return err
@@ -56,7 +63,7 @@ func (r *run) startGroups() error {
 // startGroup starts a group with wrong clocks and then corrects them. Log time never jumps, so the groups'
 // log times stay hours apart, and every move must convert its deadlines.
 func (r *run) startGroup(g *fleet.Fleet) error {
-	if r.opts.lifecycle { // the archive needs the right time
+	if r.opts.lifecycle || r.opts.profile != nil { // the archive needs the right time
 		return g.Start(settleTimeout)
 	}
 	setClocks := func(offset time.Duration) (err error) {
@@ -74,14 +81,18 @@ func (r *run) startGroup(g *fleet.Fleet) error {
 func (r *run) moveSlots(ctx context.Context) {
 	const maxSlots, timeout = 3, time.Second
 	rnd := rand.New(rand.NewPCG(r.opts.Seed, 0x510f))
-	pace, options := movePace, []any(nil)
+	pace := movePace
 	if r.opts.lifecycle {
-		pace, options = lifecycleMovePace, []any{"FORCE"} // the home group is full
+		pace = lifecycleMovePace
 	}
 	for wait(ctx, time.Duration(rnd.Int64N(int64(2*pace)))) {
 		first := rnd.IntN(workload.Slots)
 		last := min(first+rnd.IntN(maxSlots), workload.Slots-1)
 		n, to := r.fleet.Nodes[rnd.IntN(len(r.fleet.Nodes))], r.groups[rnd.IntN(len(r.groups))]
+		var options []any
+		if r.evicts() && r.finalized.Load() { // the home group is full
+			options = []any{"FORCE"}
+		}
 		// Let the request finish, so that the plan does not change during the final reads.
 		request, cancel := context.WithTimeout(context.Background(), timeout)
 		_, _ = n.Do(request, append([]any{"RAFT.GROUP", "MOVE", first, last, to.Group}, options...)...) // may fail during a fault; see checkMoves

@@ -51,5 +51,8 @@ func (r *run) startIntruders() (stop func()) {
 }
 
 func (r *run) intruderSummary() string {
+	if r.refusedIntrusions.Load() == 0 {
+		return ""
+	}
 	return fmt.Sprintf("intruders: %d commands without a password or by a deleted user were refused\n", r.refusedIntrusions.Load())
 }

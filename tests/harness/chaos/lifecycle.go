@@ -86,13 +86,6 @@ type lifecycle struct {
 
 func (l *lifecycle) queueSlot() int { return fixedSlot(len(l.groups) - 1) }
 
-// ask uses new connections, because faults break idle ones.
-func (l *lifecycle) ask(args ...any) (any, error) {
-	session := workload.NewSession(l.rec, l.places[0], workload.Plain)
-	defer session.Close()
-	return session.Ask(args...)
-}
-
 // prepare creates the queue in the last group, fills the home group, and waits for the archives.
 func (l *lifecycle) prepare(queueBytes, maxMemory int) (err error) {
 	l.queue, err = workload.NewBusyQueue("busy:"+hashtag.For(l.queueSlot()), queueBytes, l.ask)

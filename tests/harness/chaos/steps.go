@@ -87,9 +87,9 @@ const (
 // a linearizable read, and messages reach all nodes. It reports whether service recovered.
 func (r *run) awaitService(s nemesis.Step) bool {
 	start := time.Now()
-	errs := make([]error, len(r.places)+1) // the last is for pub/sub
+	errs := make([]error, r.serving+1) // the last is for pub/sub
 	var asking sync.WaitGroup
-	for i, place := range r.places {
+	for i, place := range r.places[:r.serving] {
 		if r.opts.lifecycle && i >= len(r.places)-r.opts.Nodes { // the last group may have been removed
 			continue
 		}
@@ -101,7 +101,7 @@ func (r *run) awaitService(s nemesis.Step) bool {
 			var last error
 			errs[i] = proc.Poll(r.settle, func() (err error) {
 				defer func() { last = cmp.Or(err, last) }()
-				ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
+				ctx, cancel := context.WithTimeout(context.Background(), r.attemptTimeout())
 				defer cancel()
 				if err := session.Works(ctx, "probe:"+workload.Tag(i)); err != nil {
 					return fmt.Errorf("clients next to %s: %w", r.fleet.Nodes[i].Name, err)
@@ -120,7 +120,7 @@ func (r *run) awaitService(s nemesis.Step) bool {
 		})
 	}
 	if slices.Contains(r.opts.Workloads, check.Messages) {
-		asking.Go(func() { errs[len(r.places)] = proc.Poll(r.settle, r.messagesArrive) })
+		asking.Go(func() { errs[r.serving] = proc.Poll(r.settle, r.messagesArrive) })
 	}
 	asking.Wait()
 	took := time.Since(start)
@@ -136,11 +136,19 @@ func (r *run) awaitService(s nemesis.Step) bool {
 	return true
 }
 
+// attemptTimeout returns the time for one probe, which on a busy machine may be spent on its connections and logins.
+func (r *run) attemptTimeout() time.Duration {
+	if r.opts.Untimed {
+		return RecoveryTimeout
+	}
+	return attemptTimeout
+}
+
 // messagesArrive checks once that messages flow between all nodes.
 func (r *run) messagesArrive() error {
-	ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), r.attemptTimeout())
 	defer cancel()
-	err := workload.MessagesArrive(ctx, r.places)
+	err := workload.MessagesArrive(ctx, r.places[:r.serving])
 	if ctx.Err() != nil {
 		r.logf("messages do not arrive yet: %v", err)
 	}
@@ -216,6 +224,19 @@ func (r *run) logf(format string, args ...any) {
 	r.locked(func() {
 		fmt.Fprintf(&r.log, "%8.3f  %s\n", time.Since(r.began).Seconds(), fmt.Sprintf(format, args...))
 	})
+}
+
+// background runs tasks until stop is called, which waits for them.
+func background(tasks ...func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	for _, task := range tasks {
+		running.Go(func() { task(ctx) })
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }
 
 // wait sleeps for d and reports whether ctx is still active.

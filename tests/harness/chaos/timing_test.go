@@ -12,7 +12,7 @@ import (
 )
 
 // Service recovers within RecoveryTimeout after each fault of TestChaos.
-func TestChaosRecoversInTime(t *testing.T) { shortRun(t, false) }
+func TestChaosRecoversInTime(t *testing.T) { shortRun(t, Options{Duration: 25 * time.Second}, Run) }
 
 // leaderAndTerm waits for a leader and returns its name and term.
 func (r *run) leaderAndTerm(t *testing.T) string {

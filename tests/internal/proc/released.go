@@ -21,8 +21,8 @@ const (
 const PreviousVersion = 12
 
 var (
-	released = lazyRelease(ReleasedEnv, "3b36c6f")
-	previous = lazyRelease(PreviousEnv, "e7173e3")
+	released = lazy(ReleasedEnv, func() (string, error) { return buildRelease(ReleasedEnv, "3b36c6f") })
+	previous = lazy(PreviousEnv, PreviousBinary)
 )
 
 // BuildReleased returns the path of the oldest supported release's binary, which has cluster version 3.
@@ -38,9 +38,8 @@ func BuildPrevious(tb testing.TB) string {
 	return previous(tb)
 }
 
-func lazyRelease(env, commit string) func(testing.TB) string {
-	return lazy(env, func() (string, error) { return buildRelease(env, commit) })
-}
+// PreviousBinary builds the latest release for a program that is not a test. It ignores PreviousEnv.
+func PreviousBinary() (string, error) { return buildRelease(PreviousEnv, "e7173e3") }
 
 // buildRelease builds in the user's cache directory. A commit never changes, so all clones can
 // share the result.

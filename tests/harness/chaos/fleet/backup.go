@@ -18,15 +18,44 @@ const restoredPortOffset = 200
 
 // Run runs a raftkv subcommand on the node's host, with a timeout and the fleet's keys, if any.
 func (n *Node) Run(limit time.Duration, args ...string) error {
+	cmd := exec.Command(n.opts.Binary, append(args, n.options().Keys.Flags()...)...)
+	cmd.Env = proc.Environ()
+	if n.opts.Password != "" {
+		cmd.Env = append(cmd.Env, "REDISCLI_AUTH="+n.opts.Password)
+	}
+	if err := n.run(cmd, limit); err != nil {
+		return fmt.Errorf("raftkv %s: %w", args[0], err)
+	}
+	return nil
+}
+
+// Backup writes a backup of the cluster through this node.
+func (n *Node) Backup(file string, limit time.Duration) error {
+	return n.Run(limit, append([]string{"backup", file, "--node", n.RESPAddr()}, n.opts.Certs.clientFlags()...)...)
+}
+
+// StartFailure runs a stopped node with extra flags that it should refuse, and returns an error with its output. A node
+// that accepts them is killed after the limit.
+func (n *Node) StartFailure(limit time.Duration, extra ...string) error {
+	n.mu.Lock()
+	cmd, err := n.command(extra)
+	n.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return n.run(cmd, limit)
+}
+
+// run runs a process on the node's host. An error includes its output.
+func (n *Node) run(cmd *exec.Cmd, limit time.Duration) error {
 	var out bytes.Buffer
-	cmd := exec.Command(n.opts.Binary, append(args, n.opts.Keys.Flags()...)...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = &out, &out, append(proc.Environ(), "REDISCLI_AUTH="+n.opts.Password)
+	cmd.Stdout, cmd.Stderr = &out, &out
 	if err := n.Side.Start(cmd); err != nil {
 		return err
 	}
 	defer time.AfterFunc(limit, func() { cmd.Process.Kill() }).Stop()
 	if err := cmd.Wait(); err != nil {
-		return fmt.Errorf("raftkv %s: %w: %s", args[0], err, out.Bytes())
+		return fmt.Errorf("%w: %s", err, out.Bytes())
 	}
 	return nil
 }
@@ -34,10 +63,10 @@ func (n *Node) Run(limit time.Duration, args ...string) error {
 // Restored starts a single-node cluster from a backup on this node's host and waits until it
 // serves. Only one may run at a time. The flags are for raftkv restore.
 func (n *Node) Restored(file string, limit time.Duration, flags ...string) (*Node, error) {
-	opts := n.opts
-	opts.Env, opts.Flags = nil, nil // planted bugs and limits apply only to the cluster under test
+	opts := n.options()
+	opts.Env, opts.Flags, opts.Release = nil, nil, "" // planted bugs and limits apply only to the cluster under test
 	restored := &Node{
-		Name: "restored", Index: n.Index, Side: n.Side, opts: opts, id: "restored", dir: file + ".data", portOffset: restoredPortOffset,
+		Name: "restored", Index: n.Index, Side: n.Side, opts: opts, id: "restored-" + n.Name, dir: file + ".data", portOffset: restoredPortOffset,
 		log: filepath.Join(opts.Dir, "restored.log"),
 	}
 	if err := n.Run(limit, append([]string{"restore", file, "--node-id", restored.id, "--data-dir", restored.dir}, flags...)...); err != nil {

@@ -72,7 +72,7 @@ func (n *Node) Rejoin(seeds []string) error {
 // ports.
 func (n *Node) Clone(copied string) *Node {
 	return &Node{
-		Name: n.Name + "-twin", Index: n.Index, Side: n.Side, opts: n.opts, id: n.ID(), dir: copied, portOffset: n.portOffset + clonePortOffset,
+		Name: n.Name + "-twin", Index: n.Index, Side: n.Side, opts: n.options(), id: n.ID(), dir: copied, portOffset: n.portOffset + clonePortOffset,
 		log: filepath.Join(n.opts.Dir, n.Name+"-twin.log"), clock: n.clock, group: n.group,
 	}
 }

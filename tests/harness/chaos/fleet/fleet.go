@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -27,13 +28,18 @@ type Options struct {
 	// Password is what the fleet's clients log in with. A node without a password accepts it too.
 	Password string
 	Keys     *proc.KeyRotation // nil for no encryption
+	Certs    *Certs            // nil for no TLS
+	Forward  bool              // the nodes have forwarding ports
+	// Release, if set, is a released binary that the nodes run. Binary still runs the subcommands.
+	Release string
 }
 
 // Fleet is a cluster's nodes, one on each side of the network.
 type Fleet struct {
-	Nodes []*Node
-	Net   *network.Network
-	Group string // the group's name, if the fleet is a result of Split
+	Nodes    []*Node
+	Learners []*Node // the results of AddLearner, which are not in Nodes
+	Net      *network.Network
+	Group    string // the group's name, if the fleet is a result of Split
 }
 
 // New returns a fleet of unstarted nodes.
@@ -44,7 +50,7 @@ func New(net *network.Network, opts Options) (*Fleet, error) {
 		n := &Node{Name: name, Index: i, Side: net.Side(i), opts: opts, id: name}
 		n.log = filepath.Join(opts.Dir, name+".log")
 		n.clock = filepath.Join(opts.Dir, name+".clock")
-		if err := n.SetClock(0); err != nil {
+		if err := errors.Join(n.SetClock(0), os.WriteFile(n.log, nil, 0o600)); err != nil {
 			return nil, err
 		}
 		f.Nodes = append(f.Nodes, n)
@@ -72,6 +78,21 @@ func (f *Fleet) Start(limit time.Duration) error {
 	return proc.Poll(limit, f.CheckVoters)
 }
 
+// AddLearner starts an unstarted node as a learner, and waits until it serves.
+func (f *Fleet) AddLearner(n *Node, limit time.Duration) error {
+	n.Reconfigure(func(o *Options) {
+		n.group, o.Flags = f.Group, slices.Concat(o.Flags, []string{"--learner"}, joinFlags(f.Others(nil)))
+	})
+	f.Learners = append(f.Learners, n)
+	if err := n.Start(); err != nil {
+		return err
+	}
+	return proc.Poll(limit, n.Ready)
+}
+
+// Members returns the voters and then the learners.
+func (f *Fleet) Members() []*Node { return slices.Concat(f.Nodes, f.Learners) }
+
 // CheckVoters returns nil if a leader lists every node as a voter under its current ID.
 func (f *Fleet) CheckVoters() error {
 	_, s := f.Leader()
@@ -83,8 +104,8 @@ func (f *Fleet) CheckVoters() error {
 			return fmt.Errorf("%s is not a voter", n.ID())
 		}
 	}
-	if len(s.Nodes) != len(f.Nodes) {
-		return fmt.Errorf("%d members, not %d", len(s.Nodes), len(f.Nodes))
+	if want := len(f.Members()); len(s.Nodes) != want {
+		return fmt.Errorf("%d members, not %d", len(s.Nodes), want)
 	}
 	return nil
 }
@@ -92,7 +113,7 @@ func (f *Fleet) CheckVoters() error {
 // Leader returns the leader and its status, or nil. A partitioned node may still claim leadership,
 // so the highest term wins.
 func (f *Fleet) Leader() (leader *Node, status *proc.Status) {
-	for i, s := range f.statuses() {
+	for i, s := range statuses(f.Nodes) {
 		if s != nil && s.Role == "leader" && (status == nil || s.Term > status.Term) {
 			leader, status = f.Nodes[i], s
 		}
@@ -112,10 +133,10 @@ func (f *Fleet) AwaitLeader(limit time.Duration) (leader *Node) {
 }
 
 // statuses queries all nodes concurrently. An unreachable node's status is nil.
-func (f *Fleet) statuses() []*proc.Status {
-	all := make([]*proc.Status, len(f.Nodes))
+func statuses(nodes []*Node) []*proc.Status {
+	all := make([]*proc.Status, len(nodes))
 	var asked sync.WaitGroup
-	for i, n := range f.Nodes {
+	for i, n := range nodes {
 		if n.Running() && !n.Paused() {
 			asked.Go(func() { all[i], _ = n.Status() })
 		}
@@ -124,9 +145,10 @@ func (f *Fleet) statuses() []*proc.Status {
 	return all
 }
 
-// AwaitCaughtUp waits until every node has applied the leader's current commit index.
+// AwaitCaughtUp waits until every member has applied the leader's current commit index.
 func (f *Fleet) AwaitCaughtUp(limit time.Duration) error {
 	var want int64 = -1
+	members := f.Members()
 	return proc.Poll(limit, func() error {
 		if want < 0 {
 			_, s := f.Leader()
@@ -135,12 +157,12 @@ func (f *Fleet) AwaitCaughtUp(limit time.Duration) error {
 			}
 			want = s.CommitIndex
 		}
-		for i, s := range f.statuses() {
+		for i, s := range statuses(members) {
 			if s == nil {
-				return fmt.Errorf("%s does not answer", f.Nodes[i].Name)
+				return fmt.Errorf("%s does not answer", members[i].Name)
 			}
 			if s.AppliedIndex < want {
-				return fmt.Errorf("%s has applied %d of %d", f.Nodes[i].Name, s.AppliedIndex, want)
+				return fmt.Errorf("%s has applied %d of %d", members[i].Name, s.AppliedIndex, want)
 			}
 		}
 		return nil
@@ -151,7 +173,7 @@ func (f *Fleet) AwaitCaughtUp(limit time.Duration) error {
 func (f *Fleet) AwaitRekeyed(limit time.Duration) error {
 	return proc.Poll(limit, func() (err error) {
 		for _, n := range f.Nodes {
-			if n.opts.Keys != nil {
+			if n.options().Keys != nil {
 				err = errors.Join(err, proc.CheckRekeyed(n.log, n.logStart.Load()))
 			}
 		}
@@ -206,7 +228,7 @@ const requestTimeout = 3 * time.Second
 
 // ask runs a command on a node over a new connection from the node's own host.
 func ask(ctx context.Context, n *Node, args ...any) (any, error) {
-	client := n.control()
+	client := n.Client()
 	defer client.Close()
 	return client.Do(ctx, args...).Result()
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // Split divides the unstarted nodes into groups of the given size, named home, g2, g3 and so on.
-// They have no forwarding ports. Methods that involve a leader then work only on the groups.
+// Methods that involve a leader then work only on the groups.
 func (f *Fleet) Split(size int) (groups []*Fleet) {
 	for nodes := range slices.Chunk(f.Nodes, size) {
 		g := &Fleet{Nodes: nodes, Net: f.Net, Group: shard.Home}
@@ -34,7 +34,7 @@ func (f *Fleet) Split(size int) (groups []*Fleet) {
 func (n *Node) groupFlags() []string {
 	switch n.group {
 	case "":
-		return []string{"--forward-addr", n.ForwardAddr()}
+		return nil
 	case shard.Home:
 		return []string{"--log-level", "debug"}
 	}

@@ -4,6 +4,7 @@ package fleet
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +34,6 @@ type Node struct {
 	Index int    // of its side in the network
 	Side  *network.Side
 
-	opts       Options
 	group      string        // "" unless the cluster is sharded
 	log, clock string        // files
 	portOffset int           // offset from the default ports
@@ -43,6 +43,7 @@ type Node struct {
 	logStart atomic.Int64 // the offset at which the latest process began its output
 
 	mu              sync.Mutex
+	opts            Options       // guarded by mu, except for the constant Binary, Dir, Password and Certs
 	id              string        // guarded by mu
 	dir             string        // guarded by mu; the data directory, if its name is not the id
 	generation      int           // guarded by mu; how often it was replaced
@@ -97,6 +98,19 @@ func (n *Node) dataDir() string {
 	return filepath.Join(n.opts.Dir, n.id)
 }
 
+// Reconfigure changes the options for the node's next start.
+func (n *Node) Reconfigure(change func(*Options)) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	change(&n.opts)
+}
+
+func (n *Node) options() Options {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.opts
+}
+
 // Start starts the process unless it is already running. The extra flags apply to this start only.
 func (n *Node) Start(extra ...string) error {
 	n.startMu.Lock()
@@ -115,18 +129,12 @@ func (n *Node) start(extra []string) error {
 		return err
 	}
 	defer log.Close() // the child has its own descriptor
-	args := []string{
-		"--node-id", n.id, "--data-dir", n.dataDir(), "--protected-mode", "no", "--insecure-raft", "yes",
-		"--raft-addr", n.RaftAddr(), "--resp-addr", n.RESPAddr(), "--http-addr", n.HTTPAddr(),
+	cmd, err := n.command(extra)
+	if err != nil {
+		return err
 	}
-	args = append(args, n.groupFlags()...)
-	args = slices.Concat(args, proc.StoreFlags(), n.opts.Keys.Flags())
 	n.logStart.Store(proc.LogSize(n.log))
-	cmd := exec.Command(n.opts.Binary, append(append(args, n.opts.Flags...), extra...)...)
 	cmd.Stdout, cmd.Stderr = log, log
-	// Drop the tests' RAFTKV_ variables, which a node would reject as unknown settings.
-	cmd.Env = slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "RAFTKV_") })
-	cmd.Env = append(append(cmd.Env, "RAFTKV_FAULT_CLOCK="+n.clock), n.opts.Env...)
 	if err := n.Side.Start(cmd); err != nil {
 		return fmt.Errorf("%s: %w", n.id, err)
 	}
@@ -134,6 +142,29 @@ func (n *Node) start(extra []string) error {
 	n.cmd, n.exited, n.paused, n.expected = cmd, exited, false, false
 	go n.await(cmd, exited)
 	return nil
+}
+
+// command returns the node's command line and environment. The caller holds mu.
+func (n *Node) command(extra []string) (*exec.Cmd, error) {
+	args, err := n.opts.Certs.nodeFlags(n.id, n.Side.Host())
+	if err != nil {
+		return nil, err
+	}
+	args = append(args,
+		"--node-id", n.id, "--data-dir", n.dataDir(), "--protected-mode", "no",
+		"--raft-addr", n.RaftAddr(), "--resp-addr", n.RESPAddr(), "--http-addr", n.HTTPAddr(),
+	)
+	if n.opts.Forward {
+		args = append(args, "--forward-addr", n.ForwardAddr())
+	}
+	args = slices.Concat(args, n.groupFlags(), proc.StoreFlags(), n.opts.Keys.Flags(), n.opts.Flags, extra)
+	env := append([]string{"RAFTKV_FAULT_CLOCK=" + n.clock}, n.opts.Env...)
+	if n.opts.Release != "" { // it has no faults, and would reject their variables as unknown settings
+		env = slices.DeleteFunc(env, func(e string) bool { return strings.HasPrefix(e, "RAFTKV_FAULT") })
+	}
+	cmd := exec.Command(cmp.Or(n.opts.Release, n.opts.Binary), args...)
+	cmd.Env = append(proc.Environ(), env...)
+	return cmd, nil
 }
 
 // await waits for the process to exit and records the exit.
@@ -245,18 +276,19 @@ func (n *Node) SetClock(offset time.Duration) error {
 	return writeAtomically(n.clock, strconv.FormatInt((n.baseSkew+offset).Milliseconds(), 10))
 }
 
-// control returns a client on the node's own host.
-func (n *Node) control() *redis.Client { return n.client(n.RESPAddr(), "") }
+// Client returns a client of the default user on the node's own host. The caller must close it.
+func (n *Node) Client() *redis.Client { return n.client(n.RESPAddr(), "") }
 
 // Forwarding returns a client of the forwarding port, dialing from the node's own host, with the
 // given connection name. The caller must close it.
 func (n *Node) Forwarding(name string) *redis.Client { return n.client(n.ForwardAddr(), name) }
 
 func (n *Node) client(addr, name string) *redis.Client {
+	dial := network.Secure(n.Side.DialLocal, n.opts.Certs.Client())
 	return redis.NewClient(&redis.Options{
 		Addr: addr, ClientName: name, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, ContextTimeoutEnabled: true,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-		Dialer:                   func(ctx context.Context, _, addr string) (net.Conn, error) { return n.Side.DialLocal(ctx, addr) },
+		Dialer:                   func(ctx context.Context, _, addr string) (net.Conn, error) { return dial(ctx, addr) },
 		Password:                 n.opts.Password,
 		ReadTimeout:              -1, // bounded by the context
 	})
@@ -283,7 +315,7 @@ func (n *Node) Ready() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	client := n.control()
+	client := n.Client()
 	defer client.Close()
 	conn := client.Conn()
 	defer conn.Close()

@@ -78,7 +78,7 @@ func SendsCommands(name string) bool {
 }
 
 func find(name string) *kind {
-	for _, k := range slices.Concat(kinds, groupKinds, moveKills) {
+	for _, k := range slices.Concat(kinds, groupKinds, moveKills, learnerKinds) {
 		if k.name == name {
 			return k
 		}

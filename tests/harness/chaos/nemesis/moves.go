@@ -75,16 +75,16 @@ func isolateGroup(e *Env, _ *rand.Rand) (*Fault, error) {
 	var others []*fleet.Node
 	for _, g := range e.Groups {
 		if g != e.Fleet {
-			others = append(others, g.Nodes...)
+			others = append(others, g.Members()...)
 		}
 	}
-	return e.cut(e.Fleet.Nodes, bothWays(e.Fleet.Nodes, others))
+	return e.cut(e.Fleet.Members(), bothWays(e.Fleet.Members(), others))
 }
 
 // splitMove separates the two groups of a move at a random step.
 func splitMove(e *Env, r *rand.Rand) (*Fault, error) {
 	return e.atStep(MoveSteps[r.IntN(len(MoveSteps))], func(groups map[Role]*fleet.Fleet) (*Fault, error) {
-		source, target := groups[Source].Nodes, groups[Target].Nodes
+		source, target := groups[Source].Members(), groups[Target].Members()
 		return e.cut(slices.Concat(source, target), bothWays(source, target))
 	})
 }

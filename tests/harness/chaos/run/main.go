@@ -38,7 +38,9 @@ const (
 // settings holds the command-line flags.
 type settings struct {
 	chaos.Options
-	keep bool
+	keep    bool
+	profile string
+	seeds   int
 	// Without -faults there are two runs: one with faults, then one with expensive commands or, from
 	// three groups on, with changing groups.
 	withFaults, withPressure, withLifecycle bool
@@ -75,6 +77,8 @@ func parse() (*settings, error) {
 	flag.BoolVar(&s.Short, "short", false, "use short faults")
 	flag.BoolVar(&s.Untimed, "untimed", false, "allow a minute for each recovery, on a busy machine")
 	flag.BoolVar(&s.keep, "keep", false, "keep all files, even on success")
+	flag.StringVar(&s.profile, "profile", "", combined+" draws the cluster's features from the seed")
+	flag.IntVar(&s.seeds, "seeds", 1, "number of consecutive seeds to run with -profile, from -seed or 1")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		return nil, fmt.Errorf("unknown argument %q", flag.Arg(0))
@@ -83,7 +87,7 @@ func parse() (*settings, error) {
 		return nil, fmt.Errorf("-nodes must be 3, 5, 7 or 9, not %d", s.Nodes)
 	}
 	s.Faults = list(faults)
-	if err := s.checkGroupsAndFaults(); err != nil {
+	if err := errors.Join(s.checkProfile(), s.checkGroupsAndFaults()); err != nil {
 		return nil, err
 	}
 	s.withPressure = faults == "" && s.Groups == 1 || slices.Contains(s.Faults, pressure)
@@ -149,7 +153,11 @@ func (s *settings) run() (code int, err error) {
 	if binary, err = filepath.Abs(binary); err != nil {
 		return 0, err
 	}
-	code, err = network.Isolate(dirEnv+"="+s.Dir, proc.FaultsEnv+"="+binary)
+	previous, err := s.previousBinary()
+	if err != nil {
+		return 0, errors.Join(err, os.RemoveAll(s.Dir))
+	}
+	code, err = network.Isolate(dirEnv+"="+s.Dir, proc.FaultsEnv+"="+binary, proc.PreviousEnv+"="+previous)
 	if err == nil && code == 0 && !s.keep {
 		return code, os.RemoveAll(s.Dir)
 	}
@@ -164,6 +172,11 @@ func (s *settings) inside() (code int, err error) {
 	if s.Seed == 0 {
 		s.Seed = rand.Uint64N(1 << 32)
 	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if s.profile == combined {
+		return s.runCombined(ctx)
+	}
 	size := fmt.Sprint(s.Nodes, " nodes")
 	if s.Groups > 1 {
 		size = fmt.Sprint(s.Groups, " groups of ", size)
@@ -172,8 +185,6 @@ func (s *settings) inside() (code int, err error) {
 		size += fmt.Sprint(" with a round trip of ", s.RoundTrip)
 	}
 	fmt.Printf("chaos: %s, seed %d, %s\n", size, s.Seed, s.Duration)
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
 	if s.withFaults {
 		if code, err = s.report(chaos.Run(ctx, s.Options)); code != 0 || err != nil {
 			return code, err

@@ -4,6 +4,7 @@ package workload
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"slices"
@@ -45,16 +46,30 @@ const (
 type Place struct {
 	Side     *network.Side
 	Own      string            // RESP address of the side's node
-	Forward  string            // that node's forwarding address
+	Forward  string            // that node's forwarding address, if it has one
 	Names    map[string]string // of the nodes, by either address
 	Addrs    []string          // all RESP addresses
-	Sharded  bool              // the cluster has several groups, and no forwarding ports
-	Password string            // of the default user, if any
+	Sharded  bool              // the cluster has several groups
+	User     string            // "" for the default user
+	Password string            // "" for no login
+	TLS      *tls.Config       // nil for plaintext
+}
+
+// dial connects from the clients' host. A handshake may take as long as a reply, because clients that abandon
+// handshakes keep a busy machine overloaded.
+func (p Place) dial(ctx context.Context, addr string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, replyTime)
+	defer cancel()
+	return network.Secure(func(ctx context.Context, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTime)
+		defer cancel()
+		return p.Side.Dial(ctx, addr)
+	}, p.TLS)(ctx, addr)
 }
 
 // supported returns mode, or Follower if the place does not have that mode.
 func (p Place) supported(mode Mode) Mode {
-	if p.Sharded && mode == Forwarded {
+	if p.Forward == "" && mode == Forwarded {
 		return Follower
 	}
 	return mode
@@ -84,9 +99,9 @@ func newCaller(p Place, mode Mode) *caller {
 	c := &caller{place: p, mode: p.supported(mode), clients: map[string]*redis.Client{}}
 	if mode == Cluster {
 		c.cluster = redis.NewClusterClient(&redis.ClusterOptions{
-			Addrs: p.Addrs, Password: p.Password, MaxRedirects: -1, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true,
+			Addrs: p.Addrs, Username: p.User, Password: p.Password, MaxRedirects: -1, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true,
 			MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-			Dialer:                   c.dial, DialTimeout: dialTime, ReadTimeout: replyTime, ContextTimeoutEnabled: true, PoolSize: 4,
+			Dialer:                   c.dial, DialTimeout: replyTime, ReadTimeout: replyTime, ContextTimeoutEnabled: true, PoolSize: 4,
 			ClusterStateReloadInterval: 500 * time.Millisecond,
 		})
 	}
@@ -102,11 +117,9 @@ func (c *caller) close() {
 	}
 }
 
-// dial connects from the clients' host.
+// dial returns a connection that counts the bytes written after its handshake.
 func (c *caller) dial(ctx context.Context, _, addr string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTime)
-	defer cancel()
-	conn, err := c.place.Side.Dial(ctx, addr)
+	conn, err := c.place.dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -133,9 +146,9 @@ func (c *caller) client(addr string) *redis.Client {
 		return have
 	}
 	opts := &redis.Options{
-		Addr: addr, Password: c.place.Password, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, PoolSize: 2,
+		Addr: addr, Username: c.place.User, Password: c.place.Password, MaxRetries: -1, DialerRetries: 1, Protocol: 2, DisableIdentity: true, PoolSize: 2,
 		MaintNotificationsConfig: &maintnotifications.Config{Mode: maintnotifications.ModeDisabled},
-		Dialer:                   c.dial, DialTimeout: dialTime, ReadTimeout: replyTime, ContextTimeoutEnabled: true,
+		Dialer:                   c.dial, DialTimeout: replyTime, ReadTimeout: replyTime, ContextTimeoutEnabled: true,
 	}
 	if c.mode == Follower {
 		opts.OnConnect = func(ctx context.Context, cn *redis.Conn) error { return cn.ReadOnly(ctx).Err() }

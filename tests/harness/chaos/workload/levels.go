@@ -39,7 +39,7 @@ var profiles = []profile{
 type reader struct {
 	*Session
 	wire   *wire
-	writer *Session // repeats the writes that the node redirects; nil unless the cluster is sharded
+	writer *Session // repeats the writes that the node redirects; nil if the node forwards
 	profile
 	keys  *keys
 	rnd   *rand.Rand
@@ -59,7 +59,7 @@ func (c *Pool) startReaders(ctx context.Context) {
 
 // work keeps reconnecting and reading until ctx is done.
 func (r *reader) work(ctx context.Context, rec *Recorder, p Place, pace time.Duration) {
-	if p.Sharded {
+	if p.Forward == "" {
 		r.writer = NewSession(rec, p, Plain)
 		defer r.writer.Close()
 	}

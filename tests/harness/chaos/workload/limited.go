@@ -11,9 +11,11 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 )
 
-// LowerLimits is the command that a cluster needs for Options.LowLimits. All other work stays far
-// below these limits.
-var LowerLimits = []any{"CONFIG", "SET", "script-max-steps", 100_000, "transaction-max-steps", 200_000, "maxmemory", "400mb"}
+// LowerLimits returns the command that a cluster needs for Options.LowLimits. All other work stays far
+// below these step limits. maxMemory must not exceed 400 MB.
+func LowerLimits(maxMemory int) []any {
+	return []any{"CONFIG", "SET", "script-max-steps", 100_000, "transaction-max-steps", 200_000, "maxmemory", maxMemory}
+}
 
 // A limit is a way for a transaction to fail between two of its writes.
 type limit struct {

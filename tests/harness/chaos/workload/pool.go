@@ -22,6 +22,16 @@ var All = []check.Workload{
 	check.Search, check.JSON, check.Bloom,
 }
 
+// Permissions returns ACL rules that allow the work of all clients in this package, but no other keys and no
+// administration.
+func Permissions() []any {
+	rules := []any{"+@all", "-@admin", "-@dangerous", "&probe", "&" + newsPrefix + "*", "&" + shardPrefix + "*"}
+	for _, prefix := range append([]check.Workload{"probe", "stale", "scratch", "chain", "filler"}, All...) {
+		rules = append(rules, fmt.Sprintf("~%s:*", prefix))
+	}
+	return rules
+}
+
 // modes are assigned to a workload's clients round-robin. Any three consecutive modes include
 // Forwarded.
 var modes = []Mode{Plain, Forwarded, Follower, Forwarded, Cluster}
@@ -38,8 +48,9 @@ type Options struct {
 	Each int
 	// Pace is the mean think time between operations. It keeps histories short enough to check.
 	Pace time.Duration
-	// LowLimits adds transactions that often exceed the limits of LowerLimits to check.ListAppend.
-	LowLimits bool
+	// LowLimits, while true, adds transactions that often exceed the limits of LowerLimits to check.ListAppend.
+	// It may be nil.
+	LowLimits *atomic.Bool
 }
 
 // contenders is the number of clients competing for a lock.
@@ -135,7 +146,7 @@ type worker struct {
 	workload  check.Workload
 	keys      *keys
 	rnd       *rand.Rand
-	lowLimits bool
+	lowLimits *atomic.Bool
 	first     bool              // first of its workload on its side
 	groups    map[string]bool   // streams whose group is known to exist
 	read      map[string]string // last ID read from each stream
@@ -251,7 +262,7 @@ func (w *worker) transaction(ctx context.Context, dice int) {
 		w.do(ctx, check.Append, check.Op{Key: group[0], Arg: w.Token()})
 	case dice < 25:
 		w.do(ctx, check.Get, check.Op{Key: group[0]})
-	case dice < 50 && w.lowLimits:
+	case dice < 50 && w.lowLimits != nil && w.lowLimits.Load():
 		w.nearLimit(ctx, group[0], group[1])
 	default:
 		var steps []check.Step

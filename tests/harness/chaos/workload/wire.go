@@ -4,6 +4,7 @@ package workload
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,9 +37,7 @@ type wire struct {
 
 // openWire connects to p's node in the given mode and reads frames until close is called.
 func openWire(ctx context.Context, p Place, mode Mode) (*wire, error) {
-	dialing, cancel := context.WithTimeout(ctx, dialTime)
-	defer cancel()
-	conn, err := p.Side.Dial(dialing, p.home(mode))
+	conn, err := p.dial(ctx, p.home(mode))
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +54,7 @@ func openWire(ctx context.Context, p Place, mode Mode) (*wire, error) {
 		}
 	}()
 	if p.Password != "" {
-		if reply, _ := w.roundTrip(ctx, "AUTH", "default", p.Password); reply != "OK" {
+		if reply, _ := w.roundTrip(ctx, "AUTH", cmp.Or(p.User, "default"), p.Password); reply != "OK" {
 			w.close()
 			return nil, fmt.Errorf("AUTH: got %v", reply)
 		}

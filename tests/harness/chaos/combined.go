@@ -1,0 +1,251 @@
+//go:build linux
+
+package chaos
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/harness/chaos/check"
+	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
+	"github.com/raftkv/raftkv/tests/harness/chaos/nemesis"
+	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
+	"github.com/raftkv/raftkv/tests/harness/hashtag"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+)
+
+const (
+	// appUser is the restricted user of the clients.
+	appUser = "app"
+	// tightMemory is the maxmemory of Profile.Limits and Profile.Eviction. A full cache holds the filler keys of about
+	// ten seconds, so under volatile-lrm they go before any key of a workload, whose TTLs are under five.
+	tightMemory = 32 << 20
+	// tightHeap is the GOMEMLIMIT of Profile.Limits.
+	tightHeap = "256MiB"
+)
+
+// Combined is like Run, for a cluster with the features of DrawProfile(opts.Seed). previous is the binary of the previous
+// release, which only Profile.Upgrade needs. At the end, it also restores the archive and a backup, and checks the
+// status that it has sampled. Options.Groups and Encrypt do not apply.
+func Combined(ctx context.Context, opts Options, previous string) (*Result, error) {
+	c := &combined{Profile: DrawProfile(opts.Seed)}
+	fmt.Fprintf(opts.Out, "configuration: %s\n", c.Profile)
+	if c.Upgrade && previous == "" {
+		return nil, errors.New("an upgrade needs the binary of the previous release in " + proc.PreviousEnv)
+	}
+	bothStores := c.Bolt && c.Encryption
+	if bothStores {
+		c.Bolt = opts.Seed%2 == 0
+		c.Encryption = !c.Bolt
+	}
+	var err error
+	if c.run, err = newRun(c.configure(opts, previous)); err != nil {
+		return nil, err
+	}
+	defer c.close()
+	c.status = newStatusLog(c.run)
+	if bothStores {
+		c.refuseEncryptedBolt()
+	}
+	if err := c.prepare(); err != nil {
+		return nil, err
+	}
+	if err := c.work(ctx); err != nil {
+		c.violate("%v", err)
+	}
+	summary := c.conclude()
+	res, err := c.evaluate()
+	res.Summary += summary
+	return res, err
+}
+
+// combined is a run of Combined.
+type combined struct {
+	*run
+	Profile
+	filler workload.Filler
+	status *statusLog
+}
+
+// configure returns the options with which the cluster starts.
+func (c *combined) configure(opts Options, previous string) Options {
+	opts.profile, opts.RightClocks, opts.Short = &c.Profile, true, true
+	opts.Groups, opts.Encrypt = 1, c.Encryption && !c.Upgrade
+	if c.Groups {
+		opts.Groups = 2 + int(opts.Seed/4%2)
+	}
+	if c.Upgrade {
+		opts.release = previous
+	}
+	if opts.Untimed { // a stall is no reason for an election
+		opts.flags = append(opts.flags, "--network", "wan")
+	}
+	if c.Bolt {
+		opts.flags = append(opts.flags, "--log-store", "bolt")
+	}
+	if c.Archive {
+		opts.flags = append(opts.flags, "--backup-to", filepath.Join(opts.Dir, archiveDir))
+	}
+	if c.Limits {
+		opts.env = append(opts.env, "GOMEMLIMIT="+tightHeap)
+	}
+	return opts
+}
+
+// learners returns the number of nodes that join as learners.
+func (r *run) learners() int {
+	if r.opts.profile == nil || !r.opts.profile.Learner {
+		return 0
+	}
+	return r.opts.Groups
+}
+
+// prepare creates the users, fills the cache and waits for the archive.
+func (c *combined) prepare() error {
+	home := c.groups[0]
+	var errs []error
+	if c.Users {
+		errs = append(errs, home.Admin(append([]any{"ACL", "SETUSER", appUser, "on", ">" + password}, workload.Permissions()...)...), c.lockOut())
+	}
+	if c.Eviction {
+		errs = append(errs, home.Admin("CONFIG", "SET", "maxmemory", tightMemory, "maxmemory-policy", "volatile-lru"), c.fill())
+	}
+	if c.Archive {
+		errs = append(errs, c.eachGroup(c.awaitArchive))
+	}
+	return errors.Join(errs...)
+}
+
+func (c *combined) fill() (err error) {
+	c.filler.Tag = hashtag.For(fixedSlot(0))
+	for i := 0; i < tightMemory/workload.FillerSize && err == nil; i++ {
+		err = proc.Poll(c.settle, func() error { return c.filler.Add(c.ask) })
+	}
+	return err
+}
+
+// work runs the clients and the faults. The workloads that the previous release lacks start after the upgrade.
+func (c *combined) work(ctx context.Context) error {
+	defer c.setNow("")
+	defer c.startWatchers()()
+	defer c.status.start(c.Archive)()
+	defer c.startBackups()()
+	if c.Eviction {
+		defer background(func(ctx context.Context) { c.filler.Run(ctx, c.rec, c.places[1]) })()
+	}
+	late, duration := c.opts.Workloads, c.opts.Duration
+	if c.Upgrade {
+		late = slices.DeleteFunc(slices.Clone(late), c.releaseRuns)
+		defer c.startClients(slices.DeleteFunc(slices.Clone(c.opts.Workloads), func(w check.Workload) bool { return !c.releaseRuns(w) })).Stop()
+		if err := c.upgrade(ctx, duration/2); err != nil {
+			return fmt.Errorf("the upgrade: %w", err)
+		}
+		duration /= 2
+	}
+	if err := c.enableNewFeatures(); err != nil {
+		return err
+	}
+	if c.Users {
+		defer c.startIntruders()()
+	}
+	defer c.startClients(late).Stop()
+	kinds := c.opts.Faults
+	if len(kinds) == 0 {
+		kinds = nemesis.CombinedNames(c.Groups, c.Forwarding && !c.Groups, c.Learner)
+	}
+	schedule, err := nemesis.NewSchedule(c.opts.Seed, kinds, c.opts.Short)
+	if err != nil {
+		return err
+	}
+	defer c.awaitAborts()
+	return c.inject(ctx, schedule, duration)
+}
+
+// awaitAborts gives the clients of a short run the time to test each limit. evaluate reports those that they miss.
+func (c *combined) awaitAborts() {
+	for start := time.Now(); c.lowLimits.Load() && time.Since(start) < c.settle; time.Sleep(watchPause) {
+		if _, err := check.Aborts(c.rec.History.Ops(), workload.LimitNames()); err == nil {
+			return
+		}
+	}
+}
+
+// releaseRuns reports whether a workload can run before the upgrade. Without volatile-lrm, a cache may evict any key
+// with a TTL.
+func (c *combined) releaseRuns(w check.Workload) bool {
+	return w != check.Search && w != check.JSON && w != check.Bloom && !(c.Eviction && expires(string(w)+":"))
+}
+
+var errNoService = errors.New("the run ended early, because service did not recover")
+
+// inject follows a schedule for a time.
+func (c *combined) inject(ctx context.Context, schedule *nemesis.Schedule, duration time.Duration) error {
+	c.setNow("")
+	ok := c.awaitService(nemesis.Step{Kinds: []string{"start"}})
+	timed, cancel := context.WithTimeout(ctx, duration)
+	defer cancel()
+	for ok && timed.Err() == nil {
+		ok = c.step(timed, schedule.Next())
+	}
+	if !ok {
+		return errNoService
+	}
+	return nil
+}
+
+// enableNewFeatures turns on the options that need this release's cluster version, apart from encryption.
+func (c *combined) enableNewFeatures() error {
+	c.setNow("starting the new features")
+	errs := []error{c.createIndexes()}
+	if c.Eviction {
+		errs = append(errs, c.groups[0].Admin("CONFIG", "SET", "maxmemory-policy", "volatile-lrm"))
+	}
+	if c.Limits && c.testsLimits() {
+		errs = append(errs, c.lowerLimits(tightMemory))
+	}
+	if c.Learner {
+		errs = append(errs, c.eachGroup(func(g *fleet.Fleet) error {
+			return g.AddLearner(c.fleet.Nodes[c.serving+slices.Index(c.groups, g)], c.settle)
+		}))
+		c.serving = len(c.fleet.Nodes)
+	}
+	return errors.Join(errs...)
+}
+
+// conclude makes the final checks, and returns lines for the summary.
+func (c *combined) conclude() string {
+	if !c.Archive {
+		c.reconfigure(func(o *fleet.Options) {
+			o.Flags = slices.Concat(o.Flags, []string{"--backup-to", c.file(archiveDir)})
+		})
+		if err := c.restartAll(); err != nil {
+			c.violate("turning on the archive: %v", err)
+		}
+	}
+	c.finish()
+	summary := c.checkEvictions()
+	if err := c.eachGroup(c.awaitArchive); err != nil {
+		c.violate("at the end: %v", err)
+	}
+	summary += c.status.check()
+	summary += c.checkCopy("archive", c.restoreArchive) + c.checkCopy("backup", c.restoreBackup)
+	if c.Archive {
+		summary += c.checkHealthyMoment()
+	}
+	return summary
+}
+
+func (c *combined) checkEvictions() string {
+	if !c.Eviction {
+		return ""
+	}
+	evicted, err := c.filler.Evicted(c.ask)
+	if err != nil || evicted == 0 {
+		c.violate("%d keys were evicted (error: %v)", evicted, err)
+	}
+	return fmt.Sprintf("eviction: %d keys were evicted\n", evicted)
+}

@@ -1,0 +1,32 @@
+//go:build linux && nightly
+
+package chaos
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+)
+
+// TestChaos is a short run of make chaos, which includes the clock faults that TestCombined lacks.
+func TestChaos(t *testing.T) { shortRun(t, Options{Duration: 25 * time.Second, Untimed: true}, Run) }
+
+// A run must notice a healthy status while writes fail. The status knows nothing of the clients' permissions.
+func TestFalseHealthIsNoticed(t *testing.T) {
+	r := started(t)
+	proc.Must(t, r.groups[0].Admin("ACL", "SETUSER", "default", "-set"))
+	proc.Eventually(t, settleTimeout, "a violation", func() error {
+		status := newStatusLog(r)
+		stop := status.start(false)
+		time.Sleep(2 * writeGrace) // the check is defined over a period
+		stop()
+		status.check()
+		if all := strings.Join(r.violations, "\n"); !strings.Contains(all, "was healthy while writes to group 1 failed") {
+			return fmt.Errorf("violations %q", all)
+		}
+		return nil
+	})
+}
