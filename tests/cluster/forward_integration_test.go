@@ -48,7 +48,7 @@ func TestForwardedWaitsThroughFailovers(t *testing.T) {
 	}()
 	awaitBlocked(t, node, 7)
 	steps, stopPushing := traffic(t, 2, func(int) error { return client.RPush(ctx, "jobs", pushed.Add(1)).Err() })
-	for round := range proc.EnvInt(t, "RAFTKV_FORWARD_ROUNDS", tier.Size(2, 8)) {
+	for round := range proc.EnvInt(t, "RAFTKV_FORWARD_ROUNDS", tier.Size(4, 8)) {
 		awaitSteps(t, steps, 100)
 		replaceLeader(t, c, node, round)
 	}
@@ -122,7 +122,7 @@ func TestForwardingThroughFailovers(t *testing.T) {
 		}
 		return nil
 	})
-	for round := range proc.EnvInt(t, "RAFTKV_FORWARD_ROUNDS", tier.Size(3, 10)) {
+	for round := range proc.EnvInt(t, "RAFTKV_FORWARD_ROUNDS", tier.Size(5, 10)) {
 		awaitSteps(t, steps, 100)
 		replaceLeader(t, c, node, round)
 	}

@@ -200,7 +200,7 @@ func TestLargeSlotDoesNotBlockOthers(t *testing.T) {
 
 // The target is lost after the commit point, and its replacement gets the keys that the source still has.
 func TestLostCopyIsSentAgain(t *testing.T) {
-	for seed := range uint64(tier.Size(2, 40)) {
+	for seed := range uint64(tier.Size(4, 40)) {
 		synctest.Test(t, func(t *testing.T) {
 			s, lostAt := newSim(t, seed), []shard.Op{shard.Give, shard.Take}[seed%2]
 			const keys, key = 200, "{tag}%d"
