@@ -11,7 +11,7 @@ type Field struct {
 	NoIndex      bool // queries do not match the field
 	IndexMissing bool // ismissing() may name the field
 	IndexEmpty   bool // text and tags: the empty string is a value
-	SuffixTrie   bool // text and tags: WITHSUFFIXTRIE, which suffix and infix queries do not need
+	SuffixTrie   bool // text and tags: WITHSUFFIXTRIE, which speeds up suffix, infix and wildcard queries
 
 	Weight float64 // text
 	NoStem bool    // text

@@ -230,6 +230,9 @@ func (a *analyzer) term(d *dictionary, s string) uint32 {
 		n = uint32(len(a.terms))
 		a.known[key] = n
 		a.room -= int64(termPeak + 2*len(s))
+		if d.substrings != nil {
+			a.room -= int64(min(len(s), maxSplitLength)) * (trigramSize + recordSize)
+		}
 		a.terms, a.counts = append(a.terms, key), append(a.counts, termCount{})
 	}
 	return n

@@ -64,8 +64,14 @@ func New(def *schema.Definition) (*Index, error) {
 		case schema.Text:
 			f.nth = len(ix.weights)
 			ix.weights = append(ix.weights, weightsOf(f.Weight))
+			if f.SuffixTrie {
+				ix.words.substrings = newSubstringIndex()
+			}
 		case schema.Tag:
 			f.tags = &dictionary{field: i}
+			if f.SuffixTrie {
+				f.tags.substrings = newSubstringIndex()
+			}
 		case schema.Numeric, schema.Geo:
 			f.numbers = newNumberTree()
 		case schema.Vector:

@@ -13,7 +13,7 @@ import (
 
 // Limits on the patterns of one query.
 const (
-	maxScans    = 256       // patterns without a fixed prefix, each of which reads a whole dictionary
+	maxScans    = 256       // patterns without a fixed prefix, each of which may read a whole dictionary
 	maxExpanded = 1_000_000 // terms that all patterns match
 )
 
@@ -88,20 +88,18 @@ func (e *evaluation) expand(c *termsClause, d *dictionary, n *query.Node) {
 			e.failf("Query is too complex: the limit is %d suffix, infix, wildcard and fuzzy terms", maxScans)
 		}
 	}
-	d.terms.Ascend(prefix, func(s string, t *term) bool {
-		if !strings.HasPrefix(s, prefix) || !e.spend(1+len(s)/16) {
-			return false
-		}
-		if !t.isStem() && matches(s) && c.add(e, t) {
+	for t := range e.matching(d, n, prefix, matches) {
+		if c.add(e, t) {
 			e.expanded++
 		}
 		if limit := e.query.MaxExpansions; limit > 0 && len(c.terms) > limit {
 			e.failf("Max prefix expansions limit was reached: `%s` matches more than %d terms (search-max-prefix-expansions)", n.Text, limit)
+			return
 		} else if e.expanded > maxExpanded {
 			e.failf("Query is too complex: its patterns match more than %d terms", maxExpanded)
+			return
 		}
-		return true
-	})
+	}
 }
 
 // matcher returns a prefix of every term that matches a pattern, and a test for the terms with it.

@@ -20,6 +20,8 @@ type vocabulary struct {
 type dictionary struct {
 	field int // a position in the definition's Fields, or textField
 	terms btree.Map[string, *term]
+	// substrings is nil unless one of the fields has WITHSUFFIXTRIE. It omits stems.
+	substrings *substringIndex
 }
 
 const textField = -1
@@ -78,6 +80,9 @@ func (v *vocabulary) unlink(d *document) {
 			t.dictionary.terms.Delete(t.text)
 			v.terms.remove(t.id)
 			v.bytes -= int64(termSize + len(t.text))
+			if x := t.dictionary.substrings; x != nil && !t.isStem() {
+				v.bytes -= x.remove(t)
+			}
 		}
 	}
 }
@@ -89,6 +94,9 @@ func (v *vocabulary) intern(key termKey) *term {
 		t.id = v.terms.add(t)
 		key.dictionary.terms.Set(t.text, t)
 		v.bytes += int64(termSize + len(t.text))
+		if x := t.dictionary.substrings; x != nil && !t.isStem() {
+			v.bytes += x.add(t)
+		}
 	}
 	return t
 }
