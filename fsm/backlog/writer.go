@@ -28,13 +28,17 @@ type Mark struct {
 func (w *Writer) Begin(index uint64, time int64) { w.index, w.time, w.at.place = index, time, 0 }
 
 // Add appends a copy of a change, with the command name in upper case.
-func (w *Writer) Add(s *Subject, args [][]byte) { w.AddChunked(s, args, nil) }
+func (w *Writer) Add(s *Subject, args [][]byte) { w.AddStreamed(s, args, nil) }
 
-// valueIndex is the position of the value in a SET.
-const valueIndex = 2
+// A Stream is an argument that is too long to hold in one piece.
+type Stream struct {
+	At   int // its position among the arguments, where an empty one stands for it
+	Len  int
+	Each func(func(chunk []byte)) // produces Len bytes
+}
 
-// AddChunked is like Add. If there are chunks, their concatenation replaces args[2], which must be empty.
-func (w *Writer) AddChunked(s *Subject, args, chunks [][]byte) {
+// AddStreamed is like Add, for a command with a Stream. value may be nil.
+func (w *Writer) AddStreamed(s *Subject, args [][]byte, value *Stream) {
 	keys, command := 0, lineSize(len(args))
 	for _, key := range s.Keys {
 		keys += 4 + len(key)
@@ -42,9 +46,8 @@ func (w *Writer) AddChunked(s *Subject, args, chunks [][]byte) {
 	for _, arg := range args {
 		command += lineSize(len(arg)) + len(arg) + 2
 	}
-	if chunks != nil {
-		n := totalLen(chunks)
-		command += lineSize(n) - lineSize(0) + n
+	if value != nil {
+		command += lineSize(value.Len) - lineSize(0) + value.Len
 	}
 	var head [headerSize]byte
 	le.PutUint16(head[offDB:], uint16(s.DB))
@@ -58,21 +61,14 @@ func (w *Writer) AddChunked(s *Subject, args, chunks [][]byte) {
 	w.at.last, w.at.offset, w.at.place = w.at.pos, w.at.offset+int64(command), w.at.place+1
 
 	all := headerSize + keys + command
-	if all <= len(w.free) && chunks == nil {
+	if all <= len(w.free) && value == nil {
 		encode(append(w.free[:0], head[:]...), s.Keys, args)
 		w.free, w.at.pos = w.free[all:], w.at.pos+int64(all)
 		return
 	}
 	w.reserve(int64(all))
 	w.write(head[:])
-	w.encodeSplit(s.Keys, args, chunks)
-}
-
-func totalLen(chunks [][]byte) (n int) {
-	for _, c := range chunks {
-		n += len(c)
-	}
-	return n
+	w.encodeSplit(s.Keys, args, value)
 }
 
 // encode appends the keys and the command to b, which must have enough capacity.
@@ -88,7 +84,7 @@ func encode(b []byte, keys, args [][]byte) {
 }
 
 // encodeSplit is encode for a change that spans chunks.
-func (w *Writer) encodeSplit(keys, args, value [][]byte) {
+func (w *Writer) encodeSplit(keys, args [][]byte, value *Stream) {
 	line := w.line[:0]
 	for _, key := range keys {
 		w.write(le.AppendUint32(line, uint32(len(key))))
@@ -96,10 +92,9 @@ func (w *Writer) encodeSplit(keys, args, value [][]byte) {
 	}
 	w.write(appendLine(line, '*', len(args)))
 	for i, arg := range args {
-		if i == valueIndex && value != nil {
-			w.write(appendLine(line, '$', totalLen(value)))
-			for _, part := range value {
-				w.write(part)
+		if value != nil && i == value.At {
+			if w.write(appendLine(line, '$', value.Len)); !w.at.discard {
+				value.Each(w.write)
 			}
 		} else {
 			w.write(appendLine(line, '$', len(arg)))

@@ -48,7 +48,7 @@ type ChangedField struct {
 type pendingEffect struct {
 	subject Written
 	from    int
-	chunks  [][]byte // see Value
+	stream  *backlog.Stream // may be nil
 }
 
 // NewEffects returns an Effects that writes to log.
@@ -105,13 +105,26 @@ func (e *Effects) Arg(words ...[]byte) *Effects {
 	return e
 }
 
-// Value appends a stored string, without joining its chunks. It must directly follow the key.
+// Value appends a stored string, without joining its chunks.
 func (e *Effects) Value(text Text) *Effects {
 	if e == nil || text.Len() <= ChunkSize {
 		return e.Arg(text.Chunk(0))
 	}
-	p := &e.pending[len(e.pending)-1]
-	text.Each(func(chunk []byte) { p.chunks = append(p.chunks, chunk) })
+	var chunks [][]byte
+	text.Each(func(chunk []byte) { chunks = append(chunks, chunk) })
+	return e.Stream(text.Len(), func(write func([]byte)) {
+		for _, chunk := range chunks {
+			write(chunk)
+		}
+	})
+}
+
+// Stream appends an argument of n bytes, which each produces when the effect is flushed. An effect may have only one.
+func (e *Effects) Stream(n int, each func(write func(chunk []byte))) *Effects {
+	if e != nil {
+		p := &e.pending[len(e.pending)-1]
+		p.stream = &backlog.Stream{At: len(e.words) - p.from, Len: n, Each: each}
+	}
 	return e.Arg(nil)
 }
 
@@ -188,7 +201,7 @@ func (e *Effects) flush(cause backlog.Cause) {
 		if i+1 < len(e.pending) {
 			end = e.pending[i+1].from
 		}
-		e.add(s.subject, cause, e.words[s.from:end], s.chunks...)
+		e.add(s.subject, cause, e.words[s.from:end], s.stream)
 	}
 	e.Retract()
 }
@@ -211,12 +224,12 @@ func (e *Effects) End() {
 	*e = Effects{log: e.log, wantFields: e.wantFields}
 }
 
-func (e *Effects) add(about Written, cause backlog.Cause, args [][]byte, chunks ...[]byte) {
+func (e *Effects) add(about Written, cause backlog.Cause, args [][]byte, stream *backlog.Stream) {
 	s := backlog.Subject{DB: about.DB, Keys: [][]byte{about.Key}, Type: backlog.Type(about.Type), Cause: cause}
 	if cause == backlog.Command {
 		s.Affected = e.affected
 	}
-	e.log.AddChunked(&s, args, chunks)
+	e.log.AddStreamed(&s, args, stream)
 }
 
 func (w *Written) is(db int, key []byte) bool { return w.DB == db && bytes.Equal(w.Key, key) }
@@ -273,7 +286,7 @@ func (e *Effects) recordRemoval(key Written, cause backlog.Cause) {
 	if e == nil {
 		return
 	}
-	e.add(key, cause, [][]byte{wordDel, key.Key})
+	e.add(key, cause, [][]byte{wordDel, key.Key}, nil)
 	if len(e.hidden) <= maxHiddenScan {
 		e.hidden = slices.DeleteFunc(e.hidden, func(w Written) bool { return w.is(key.DB, key.Key) })
 	}

@@ -52,7 +52,7 @@ func (t *Txn) CountMemberDeadline() { t.space.fieldExpiries++ }
 // RecordExpiredMember writes the removal of an expired member to the backlog, before a command overwrites it.
 // t must have Effects.
 func (t *Txn) RecordExpiredMember(key []byte, of Type, name []byte) {
-	t.effects.add(Written{t.index, key, of}, backlog.Expired, [][]byte{wordHDel, key, name})
+	t.effects.add(Written{t.index, key, of}, backlog.Expired, [][]byte{wordHDel, key, name}, nil)
 }
 
 // removeFields removes up to limit expired fields from a hash. Clients cannot observe this, so the

@@ -6,17 +6,22 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/document"
 	"github.com/raftkv/raftkv/fsm/document/jsonpath"
+	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
 // Servers differ in their filters, regular expressions, repeated matches, negative indexes and arithmetic. A command
 // that uses any of these is unportable: it is propagated as one command for each edit, with a plain path and a
 // computed value.
 
+// maxHeldSize is the size of the largest value whose text an effect holds in memory.
+const maxHeldSize = 64 << 10
+
 // effect is the command for one edit.
 type effect struct {
 	name      string
 	key, path []byte
 	args      command.Args
+	long      *document.Value // if set, it takes the place of args
 }
 
 // ignoreArgsAfter drops the arguments after position i from the effects. Redis ignores them, but Valkey rejects them.
@@ -27,11 +32,16 @@ func (c *write) recordSet(d *draft, at []document.Step, v document.Value) {
 	if !c.unportable {
 		return
 	}
-	var text []byte
-	if c.budget.Spend(v.PrintSteps()) && c.txn.Effects() != nil {
-		text = v.AppendJSON(nil)
+	e := effect{name: "JSON.SET", key: d.key}
+	switch {
+	case !c.budget.Spend(v.PrintSteps()) || c.txn.Effects() == nil:
+	case v.Size() > maxHeldSize:
+		long := v // only this copy is allocated
+		e.long = &long
+	default: // a small value may be part of a record that the command overwrites
+		e.args = command.Args{v.AppendJSON(nil)}
 	}
-	c.addEffect(effect{name: "JSON.SET", key: d.key, args: command.Args{text}}, at)
+	c.addEffect(e, at)
 }
 
 // recordCall records that a command with the given arguments after its path has been applied at a location.
@@ -90,8 +100,22 @@ func (c *write) emit() {
 		command.EmitVerbatim(c.txn, c.args)
 	default:
 		for _, e := range c.effects {
-			c.txn.Effect(e.name, e.key, TypeID).Arg(e.path).Arg(e.args...)
+			if c.txn.Effect(e.name, e.key, TypeID).Arg(e.path).Arg(e.args...); e.long != nil {
+				appendText(effects, *e.long)
+			}
 			effects.Flush()
 		}
 	}
+}
+
+// appendText appends the text of v to an effect. The text can be six times the size of v, so a long one is printed
+// twice instead of being held: to measure it, and into the backlog.
+func appendText(e *keyspace.Effects, v document.Value) {
+	if v.Size() <= maxHeldSize {
+		e.Arg(v.AppendJSON(nil))
+		return
+	}
+	n := 0
+	v.EachChunk(func(chunk []byte) { n += len(chunk) })
+	e.Stream(n, v.EachChunk)
 }

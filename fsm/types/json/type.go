@@ -152,7 +152,7 @@ func (d *Document) Digest(_ *keyspace.View, digest *datatype.Digest) {
 // Rewrite implements command.Rewriter.
 func (d *Document) Rewrite(t *keyspace.Txn, e keyspace.Entry) {
 	t.Effect("DEL", e.Key(), TypeID)
-	t.Effect("JSON.SET", e.Key(), TypeID).Word("$").Arg(d.root.AppendJSON(nil))
+	appendText(t.Effect("JSON.SET", e.Key(), TypeID).Word("$"), d.root)
 	if e.ExpireAt() != 0 {
 		t.Effect("PEXPIREAT", e.Key(), TypeID).Int(t.ByWall(e.ExpireAt()))
 	}
