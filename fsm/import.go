@@ -66,7 +66,7 @@ func (a *applier) isEmpty() bool {
 			return false
 		}
 	}
-	return a.m.scripts.Cache.Libraries.Len()+len(a.m.keys.Catalog().List()) == 0 || !a.system.Shards().IsHome()
+	return a.m.scripts.Cache.Libraries.Len() == 0 && a.m.keys.Catalog() == nil || !a.system.Shards().IsHome()
 }
 
 // lockedByImport reports whether an exclusive import forbids changes to the data. A script may start, but

@@ -124,18 +124,17 @@ func (a *applier) writeIndexes(c *dispatch.Command, t *keyspace.Txn, args [][]by
 			return err
 		}
 	}
-	before := t.Catalog()
-	err := a.write(c, t, args, w)
-	if a.changesCommon(c) && t.Catalog() != before {
-		a.system = global.Revise(a.system)
-	}
-	return err
+	return a.write(c, t, args, w)
 }
 
 func (a *applier) write(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
 	t.Steps = 0
+	catalog := t.Catalog()
 	err := a.unit.Write(c, t, args, w)
 	a.budget.Spend(t.Steps)
+	if t.Catalog() != catalog && t.Sharded() {
+		a.system = global.Revise(a.system)
+	}
 	if err == nil {
 		a.progress.NoteWrite(c, t, args)
 		if a.guard.Enabled() && c.IsFlush() {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -81,19 +82,32 @@ func TestDocumentsAreDeletedInStrides(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("HSET d:%d t x", i))
 	}
 	r.do(lines...)
-	d, strides := r.m.Catalog().Get("i"), 0
-	stride := func(d *schema.Definition, cursor int64) string {
-		return r.apply(entry.Proposal{Commands: []entry.Command{{Args: commands.DelDocs(d, cursor)}}})[0]
-	}
-	r.want("another revision", stride(&schema.Definition{Name: "i"}, 0), "-"+string(commands.ErrIndexChanged))
+	r.want("another revision", r.runArgs(commands.BeginDrop(&schema.Definition{Name: "i"})), "-"+string(commands.ErrIndexChanged))
+	r.runArgs(commands.BeginDrop(r.m.Catalog().Get("i")))
+	r.want("a dropped index", r.do("FT._LIST", "FT.CREATE i SCHEMA t TAG", "HSET d:7 t later"), "*0 -"+string(schema.ErrStillDropping)+" :0")
+	r.m = r.copy() // a snapshot keeps the drop
+	d, _ := r.m.Catalog().Dropping("i")
+	r.want("another drop", r.runArgs(commands.DelDocs(schema.Drop{Definition: d.Definition, ID: d.ID + 2}, 0)), "-"+string(commands.ErrIndexChanged))
+	strides := 0
 	for cursor := int64(0); cursor != 0 || strides == 0; strides++ {
-		if _, err := fmt.Sscanf(stride(d, cursor), ":%d", &cursor); err != nil {
+		if _, err := fmt.Sscanf(r.runArgs(commands.DelDocs(d, cursor)), ":%d", &cursor); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := r.do("KEYS *"); got != "*1 $5 other" || strides < 3 {
-		t.Errorf("after %d strides, the keys are %.100s", strides, got)
+	if got := r.do("DBSIZE", "EXISTS other d:7"); got != ":2 :2" || strides < 3 {
+		t.Errorf("after %d strides: got %s, want only the other key and the later write", strides, got)
 	}
+	if r.runArgs(commands.EndDrop(d)); r.m.Catalog() != nil {
+		t.Error("the drop has not ended")
+	}
+	r.want("a new index", r.do("FT.CREATE i PREFIX 1 d: SCHEMA t TAG"), "+OK")
+	for _, stale := range [][][]byte{commands.DelDocs(d, 0), commands.EndDrop(d)} {
+		r.want("a step of the old drop", r.runArgs(stale), "-"+string(commands.ErrIndexChanged))
+	}
+}
+
+func (r *rig) runArgs(args [][]byte) string {
+	return r.apply(entry.Proposal{Commands: []entry.Command{{Args: args}}})[0]
 }
 
 func TestIndexCommandsNeedPrefixPermissions(t *testing.T) {
@@ -137,7 +151,7 @@ func TestGroupsShareIndexes(t *testing.T) {
 	home, b := r.groups[0], r.groups[1]
 	for _, line := range []string{
 		"FT.CREATE i SCHEMA t TEXT", "FT.CREATE j SCHEMA t TAG", "FT.ALIASADD a i", "FT.ALIASUPDATE a j", "FT.ALTER i SCHEMA ADD weight NUMERIC",
-		"FT.SYNUPDATE i g x y", "FT.DROPINDEX j", "FLUSHALL",
+		"FT.SYNUPDATE i g x y", "FT.DROPINDEX j", "FLUSHALL", "FT.CREATE i SCHEMA t TEXT",
 	} {
 		r.wantPrefix(home.do(line), "+OK")
 		if b.pull(); b.m.Catalog().CommandsTo(home.m.Catalog()) != nil {
@@ -149,7 +163,28 @@ func TestGroupsShareIndexes(t *testing.T) {
 	r.wantPrefix(b.do("FT.DROPINDEX i"), "-ERR only the home group")
 	r.wantPrefix(home.do("FT.DROPINDEX i DD"), "-ERR with several groups")
 	r.wantPrefix(home.do("EVAL return(redis.pcall('FT.DROPINDEX','i')) 0"), "-"+string(resp.ErrScriptIndex))
-	r.wantPrefix(b.apply(entry.Proposal{Commands: []entry.Command{{Args: commands.DelDocs(b.m.Catalog().Get("i"), 0)}}}), "-"+string(commands.ErrOtherGroup))
+
+	line := func(args [][]byte) string { return string(bytes.Join(args, []byte(" "))) }
+	begin := line(commands.BeginDrop(home.m.Catalog().Get("i")))
+	r.wantPrefix(b.do(begin), "-ERR only the home group")
+	r.wantPrefix(home.do(begin), ":")
+	b.pull()
+	b.restart()
+	d, copied := b.m.Catalog().Dropping("i")
+	if !copied {
+		t.Fatal("the group lacks the drop")
+	}
+	r.wantPrefix(b.do(line(commands.DelDocs(d, 0))), "-"+string(commands.ErrOtherGroup))
+	r.wantPrefix(home.do(line(commands.EndDrop(d))), ":")
+	if b.pull(); b.m.Catalog() != nil {
+		t.Error("the group keeps a drop that has ended")
+	}
+	home.do("FT.CREATE i SCHEMA t TEXT")
+	b.pull()
+	home.do("FLUSHDB")
+	if b.pull(); b.m.Catalog() != nil {
+		t.Error("the group keeps an index after a flush of the home group")
+	}
 }
 
 // A follower that is restored at every step, and a copy that replays the effects, end up with the same definitions.
@@ -172,8 +207,14 @@ func TestRandomIndexCommandsAgree(t *testing.T) {
 		p := entry.Proposal{Atomic: rnd.IntN(2) == 0}
 		for range 3 {
 			line := fmt.Sprintf(templates[rnd.IntN(len(templates))], 'a'+rnd.IntN(4), 'a'+rnd.IntN(4))
-			if rnd.IntN(100) == 0 {
+			switch c := r.m.Catalog(); {
+			case rnd.IntN(100) == 0:
 				line = "FLUSHALL"
+			case len(c.Drops()) > 0 && rnd.IntN(4) == 0:
+				d := c.Drops()[0]
+				p.Commands = append(p.Commands, entry.Command{Args: commands.DelDocs(d, 0)}, entry.Command{Args: commands.EndDrop(d)})
+			case len(c.List()) > 0 && rnd.IntN(20) == 0:
+				p.Commands = append(p.Commands, entry.Command{Args: commands.BeginDrop(c.List()[0])})
 			}
 			p.Commands = append(p.Commands, writes(line)...)
 		}

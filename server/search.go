@@ -25,8 +25,9 @@ func (s *Server) newSearch(o *Options, rep Replicator) *search.Engine {
 	sh := s.shared
 	cfg := search.Config{
 		Machine: sh.Machine, Cluster: rep, Node: sh.NodeID, Queries: o.Queries, Groups: o.Groups, Dir: o.SearchDir, Keys: o.Keys,
-		SyncHome: func(ctx context.Context) error { return sh.Home.Sync(ctx) },
-		Go:       s.background, Stopping: sh.Stopping, Log: o.Logger,
+		SyncHome:  func(ctx context.Context) error { return sh.Home.Sync(ctx) },
+		OnCatalog: sh.Drops.Notify,
+		Go:        s.background, Stopping: sh.Stopping, Log: o.Logger,
 	}
 	if budget := o.Memory; budget != nil {
 		cfg.MemoryLimit, cfg.Capacity = budget.SearchLimit, budget.SearchCapacity

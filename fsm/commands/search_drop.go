@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bytes"
+	"math"
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/command"
@@ -14,12 +15,18 @@ import (
 )
 
 // Apply may not consult an index, so it finds an index's documents by scanning the keys. FT.DROPINDEX DD scans them
-// all at once, up to a limit. For more keys, or with several groups, the client's node logs a RAFT.DELDOCS for each
-// stride, and drops the index last. An interrupted drop thus leaves the index with its remaining documents, and
-// deletes nothing after its client has gone.
+// all at once, up to a limit. For more keys, or with several groups, the nodes log these steps instead:
+//
+//	RAFT.DELDOCS index revision BEGIN   replaces the index by a schema.Drop, and returns its ID
+//	RAFT.DELDOCS index id cursor        deletes one stride of documents, and returns the next cursor
+//	RAFT.DELDOCS index id END           removes the Drop
+//
+// The client's node logs the first, and whichever node leads logs the others; see server/search/drop.
 
-// NameDelDocs is the command that deletes one stride of an index's documents.
+// NameDelDocs is the command that runs one step of a long drop.
 const NameDelDocs = "RAFT.DELDOCS"
+
+const stepBegin, stepEnd = "BEGIN", "END"
 
 // The work that a scan for documents may take, including their deletion.
 const (
@@ -31,9 +38,10 @@ const (
 	errDropTooLong resp.LimitError = "ERR too many keys to delete the documents atomically: send the command on its own"
 	errDropSharded resp.Error      = "ERR with several groups, the documents cannot be deleted atomically: send the command on its own"
 	errDropOtherDB resp.Error      = "ERR the documents of an index can be deleted only in database 0"
+	errDropNotHome resp.Error      = "ERR only the home group can begin or end the drop of an index"
 
-	// ErrIndexChanged is the error of a RAFT.DELDOCS whose definition no longer exists.
-	ErrIndexChanged resp.Error = "ERR the index was changed or dropped while its documents were being deleted"
+	// ErrIndexChanged is the error of a RAFT.DELDOCS whose definition or drop no longer exists.
+	ErrIndexChanged resp.Error = "ERR the index was changed or dropped by another command"
 	// ErrOtherGroup is the error of a RAFT.DELDOCS whose cursor is in a slot that the group does not serve now.
 	ErrOtherGroup resp.Error = "TRYAGAIN this group does not serve the slot of the cursor"
 )
@@ -108,7 +116,7 @@ func dropIndex(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	case t.Sharded():
 		return errDropSharded
 	default:
-		keys, next := findDocuments(t, d, 0, maxDropSteps)
+		keys, next := findDocuments(t, schema.Drop{Definition: d, ID: anyVersion}, 0, maxDropSteps)
 		if next != 0 {
 			return errDropTooLong
 		}
@@ -121,22 +129,35 @@ func dropIndex(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 
 var declDelDocs = command.Command{
 	Command: spec.Command{
-		Name: NameDelDocs, Syntax: "index revision cursor",
+		Name: NameDelDocs, Syntax: "index id step",
 		Group: spec.RaftGroup, Flags: spec.NoScript | spec.Admin, Categories: spec.CatSearch | spec.CatDangerous,
 		Since: "8.0.0", Cost: "O(1)",
-		Summary: "Deletes the next documents of an index, and returns the next cursor. Nodes send it for FT.DROPINDEX DD.",
+		Summary: "Runs one step of a long FT.DROPINDEX DD. Only nodes send it.",
 	},
-	Write:   cmdDelDocs,
-	Effects: command.AsValues,
+	Write: cmdDelDocs,
+	Effects: command.Effect{Emit: func(t *keyspace.Txn, args command.Args) {
+		if command.Is(args[3], stepBegin) {
+			asDrop.Emit(t, args)
+		} else {
+			command.EmitValues(t, args)
+		}
+	}},
 	Prefixes: func(c *schema.Catalog, args command.Args) ([]string, permission.Access) {
 		prefixes, need := readsIndexAt(1)(c, args)
+		if d, ok := c.Dropping(string(args[1])); ok {
+			prefixes = append(prefixes, d.Prefixes...)
+		}
 		return prefixes, need | permission.Writing
 	},
-	DropsDocuments: isFirstStride,
+	DropsDocuments: isFirstStep,
 }
 
-// isFirstStride reports whether the cursor of a RAFT.DELDOCS is at the start of a range of this group's slots.
-func isFirstStride(t *keyspace.Txn, args command.Args) bool {
+// isFirstStep reports whether a RAFT.DELDOCS starts a drop in this group. In a group that only copies the catalog, that
+// is a stride at the start of a range of its slots.
+func isFirstStep(t *keyspace.Txn, args command.Args) bool {
+	if t.OwnsCatalog() {
+		return command.Is(args[3], stepBegin)
+	}
 	cursor, _ := command.ParseIntMin(args[3], 0, resp.ErrSyntax)
 	if cursor == 0 {
 		return true
@@ -145,24 +166,60 @@ func isFirstStride(t *keyspace.Txn, args command.Args) bool {
 	return !continues
 }
 
-// DelDocs returns a RAFT.DELDOCS command. The first cursor is 0, and so is the reply for the last stride.
-func DelDocs(d *schema.Definition, cursor int64) [][]byte {
-	return schema.Args([]string{NameDelDocs, d.Name, strconv.FormatUint(d.Revision, 10), strconv.FormatInt(cursor, 10)})
+// BeginDrop returns the command that marks an index as dropped. Its reply is the ID of the drop.
+func BeginDrop(d *schema.Definition) [][]byte { return dropStep(d.Name, d.Revision, stepBegin) }
+
+// DelDocs returns the command for one stride. The first cursor is 0, and so is the reply for the last stride.
+func DelDocs(d schema.Drop, cursor int64) [][]byte {
+	return dropStep(d.Name, d.ID, strconv.FormatInt(cursor, 10))
+}
+
+// EndDrop returns the command that follows the last stride.
+func EndDrop(d schema.Drop) [][]byte { return dropStep(d.Name, d.ID, stepEnd) }
+
+func dropStep(name string, id uint64, step string) [][]byte {
+	return schema.Args([]string{NameDelDocs, name, strconv.FormatUint(id, 10), step})
 }
 
 func cmdDelDocs(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
-	cursor, err := command.ParseIntMin(args[3], 0, resp.ErrSyntax)
-	end, writable := t.WritableUntil(uint64(cursor))
-	d := t.Catalog().Get(string(args[1]))
+	c, name, begins, ends := t.Catalog(), string(args[1]), command.Is(args[3], stepBegin), command.Is(args[3], stepEnd)
+	d, _ := c.Dropping(name)
+	if def := c.Get(name); begins && def != nil {
+		d = schema.Drop{Definition: def, ID: def.Revision}
+	} else if begins {
+		return ErrIndexChanged
+	}
+	t.Spend(catalogEntrySteps * (len(c.List()) + len(c.Drops())))
 	switch {
-	case err != nil:
-		return err
 	case t.DB() != 0:
 		return errDropOtherDB
-	case !writable:
-		return ErrOtherGroup
-	case d == nil || strconv.FormatUint(d.Revision, 10) != string(args[2]):
+	case (begins || ends) && !t.OwnsCatalog():
+		return errDropNotHome
+	case d.Definition == nil || strconv.FormatUint(d.ID, 10) != string(args[2]):
 		return ErrIndexChanged
+	case begins:
+		d.ID = t.NewVersion()
+		t.SetCatalog(c.WithDrop(d))
+	case ends:
+		t.SetCatalog(c.Without(name))
+	default:
+		return deleteStride(t, d, args[3], w)
+	}
+	w.Int(int64(d.ID))
+	return nil
+}
+
+func deleteStride(t *keyspace.Txn, d schema.Drop, at []byte, w *resp.Writer) error {
+	cursor, err := command.ParseIntMin(at, 0, resp.ErrSyntax)
+	if err != nil {
+		return err
+	}
+	end, writable := t.WritableUntil(uint64(cursor))
+	if !writable {
+		return ErrOtherGroup
+	}
+	if t.Sharded() { // each group has its own versions, and a key gets a new one when it moves
+		d.ID = anyVersion
 	}
 	keys, next := findDocuments(t, d, uint64(cursor), maxStrideSteps)
 	if deleteKeys(t, keys); end != 0 && (next == 0 || next > end) { // the scan has skipped the slots of another group
@@ -172,17 +229,20 @@ func cmdDelDocs(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	return nil
 }
 
+// anyVersion is the ID of a drop that spares no key.
+const anyVersion = math.MaxUint64
+
 // findDocuments scans from a cursor until it has spent the given steps, and returns copies of the documents' keys.
-// next is 0 if it has reached the end.
-func findDocuments(t *keyspace.Txn, d *schema.Definition, cursor uint64, steps int) (keys [][]byte, next uint64) {
-	count, f, limit := 64, filter.New(d), t.Steps+steps
+// It skips the keys that were written after the version d.ID. next is 0 if it has reached the end.
+func findDocuments(t *keyspace.Txn, d schema.Drop, cursor uint64, steps int) (keys [][]byte, next uint64) {
+	count, f, limit := 64, filter.New(d.Definition), t.Steps+steps
 	if d.Filter != "" { // a single key can take long
 		count = 1
 	}
 	t.Spend(definitionByteSteps * len(d.Filter))
 	for {
 		cursor = t.Scan(cursor, count, func(e keyspace.Entry) {
-			if f.Accepts(&t.View, e) {
+			if t.WriteVersion(e) <= d.ID && f.Accepts(&t.View, e) {
 				t.Spend(2*command.ChangeSteps + len(e.Key())/2)
 				keys = append(keys, bytes.Clone(e.Key()))
 			}

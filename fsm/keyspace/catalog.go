@@ -37,12 +37,18 @@ func (t *Txn) SetCatalog(c *schema.Catalog) {
 // Sharded reports whether the keys are those of one among several groups, which share the definitions.
 func (t *Txn) Sharded() bool { return t.space.sharded }
 
+// OwnsCatalog reports whether this group may change the definitions. The other groups copy them from the home group.
+func (t *Txn) OwnsCatalog() bool { return !t.space.guest }
+
+// NewVersion returns a version between those of all earlier and all later writes.
+func (t *Txn) NewVersion() uint64 { return t.space.nextVersion() }
+
 // Bytes returns the size of the keyspace, as maxmemory counts it.
 func (t *Txn) Bytes() int64 { return t.space.Bytes() }
 
-// dropIndexes follows a flush of database 0. One group cannot drop what all groups share.
+// dropIndexes follows a flush of database 0. It also ends unfinished drops, which would otherwise meet new documents.
 func (t *Txn) dropIndexes() {
-	if !t.Sharded() {
+	if t.OwnsCatalog() {
 		t.SetCatalog(nil)
 	}
 }

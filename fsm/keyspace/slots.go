@@ -19,6 +19,7 @@ type slotState struct {
 	frozen     bool // the outgoing slots accept no writes
 	outgoing   span // empty unless frozen
 	sharded    bool
+	guest      bool // another group owns the catalog
 	export     *Export
 }
 
@@ -36,6 +37,7 @@ func (s *slotState) isLeaving(key []byte) bool { return s.frozen && s.outgoing.c
 // AssignSlots hides the keys outside state.Held and reveals all others, without visiting them.
 func (s *Space) AssignSlots(state *shard.State) {
 	s.layout, s.sharded = newSlotMask(state), state.Sharded()
+	s.guest = s.sharded && !state.IsHome()
 	s.frozen = state != nil && state.Out != nil && state.Out.Phase != shard.Copying
 	if s.outgoing = (span{}); s.frozen {
 		s.outgoing = spanOf(state.Out.Slots)

@@ -3,7 +3,9 @@ package schema
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/wire"
@@ -21,6 +23,7 @@ const (
 type Catalog struct {
 	definitions []*Definition // sorted by name
 	aliases     [][]string    // of each definition, sorted
+	drops       []Drop        // sorted by name; no definition has one of these names
 }
 
 // List returns the definitions, sorted by name. The caller must not modify the slice.
@@ -73,11 +76,14 @@ func (c *Catalog) clone() *Catalog {
 	if c == nil {
 		return new(Catalog)
 	}
-	return &Catalog{slices.Clone(c.definitions), slices.Clone(c.aliases)}
+	return &Catalog{slices.Clone(c.definitions), slices.Clone(c.aliases), slices.Clone(c.drops)}
 }
 
 // With returns c with d, which replaces any definition of the same name and keeps its aliases.
 func (c *Catalog) With(d *Definition) (*Catalog, error) {
+	if _, taken := c.Dropping(d.Name); taken {
+		return nil, ErrStillDropping
+	}
 	next := c.clone()
 	if i, ok := c.search(d.Name); ok {
 		next.definitions[i] = d
@@ -88,8 +94,11 @@ func (c *Catalog) With(d *Definition) (*Catalog, error) {
 	for _, d := range next.definitions {
 		size += d.size
 	}
+	for _, d := range next.drops {
+		size += d.size
+	}
 	switch {
-	case len(next.definitions) > MaxIndexes:
+	case len(next.definitions)+len(next.drops) > MaxIndexes:
 		return nil, resp.Errorf("ERR a cluster is limited to %d indexes", MaxIndexes)
 	case size > MaxCatalogSize:
 		return nil, resp.Errorf("ERR the definitions of all indexes are limited to %d bytes", MaxCatalogSize)
@@ -100,7 +109,7 @@ func (c *Catalog) With(d *Definition) (*Catalog, error) {
 // SizeBeyond estimates the memory that c does not share with old.
 func (c *Catalog) SizeBeyond(old *Catalog) int {
 	const perIndex, perStoredByte = 32, 16
-	size, rest := perIndex*len(c.List()), old.List()
+	size, rest := perIndex*(len(c.List())+len(c.Drops())), old.List()
 	for _, d := range c.List() {
 		for len(rest) > 0 && rest[0] != d && rest[0].Name < d.Name {
 			rest = rest[1:]
@@ -112,17 +121,22 @@ func (c *Catalog) SizeBeyond(old *Catalog) int {
 	return size
 }
 
-// Without returns c without the named index and its aliases.
+// Without returns c without the named index and its aliases, or without the unfinished drop of that name.
 func (c *Catalog) Without(name string) *Catalog {
-	i, ok := c.search(name)
+	i, defined := c.search(name)
+	j, dropping := c.searchDrop(name)
 	switch {
-	case !ok:
+	case !defined && !dropping:
 		return c
-	case len(c.definitions) == 1:
+	case len(c.definitions)+len(c.drops) == 1:
 		return nil
 	}
 	next := c.clone()
-	next.definitions, next.aliases = slices.Delete(next.definitions, i, i+1), slices.Delete(next.aliases, i, i+1)
+	if dropping {
+		next.drops = slices.Delete(next.drops, j, j+1)
+	} else {
+		next.definitions, next.aliases = slices.Delete(next.definitions, i, i+1), slices.Delete(next.aliases, i, i+1)
+	}
 	return next
 }
 
@@ -167,18 +181,37 @@ func (c *Catalog) Commands(d *Definition) [][]string {
 // Encode returns the stored form of d, which must be in c, with its aliases.
 func (c *Catalog) Encode(d *Definition) []byte { return encode(c.Commands(d)) }
 
-// Load returns c with a result of Encode, which replaces any index of the same name and takes over its aliases
+// Stored yields the name and stored form of each index, and then of each unfinished drop.
+func (c *Catalog) Stored() iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		for _, d := range c.List() {
+			if !yield(d.Name, c.Encode(d)) {
+				return
+			}
+		}
+		for _, d := range c.Drops() {
+			if !yield(d.Name, d.encode()) {
+				return
+			}
+		}
+	}
+}
+
+// Load returns c with a stored form, which replaces any index of the same name and takes over its aliases
 // from other indexes.
 func (c *Catalog) Load(data []byte) (*Catalog, error) {
 	d, aliases, err := decode(data)
 	if err == nil {
-		c, err = c.Without(d.Name).With(d)
+		c, err = c.Without(d.Name).With(d.Definition)
 	}
 	for i := 0; i < len(aliases) && err == nil; i++ {
 		c, err = c.WithoutAlias(aliases[i]).WithAlias(aliases[i], d.Name)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("invalid index definition: %w", err)
+	}
+	if d.ID != 0 {
+		c = c.WithDrop(d)
 	}
 	return c, nil
 }
@@ -189,14 +222,15 @@ func FromCommands(commands [][]string) (*Catalog, error) {
 	return c, errors.Unwrap(err)
 }
 
-func decode(data []byte) (d *Definition, aliases []string, err error) {
+// decode parses a stored form. The ID is 0 unless it is that of a drop.
+func decode(data []byte) (d Drop, aliases []string, err error) {
 	var synonyms []membership
-	for c := wire.NewCursor(data); err == nil && (d == nil || c.Len() > 0); {
+	for c := wire.NewCursor(data); err == nil && (d.Definition == nil || c.Len() > 0); {
 		switch args := decodeCommand(&c); {
 		case c.Err() != nil:
 			err = c.Err()
-		case d == nil:
-			d, err = ParseCreate(args)
+		case d.Definition == nil:
+			d.Definition, err = ParseCreate(args)
 		case string(args[0]) == "FT.ALTER" && len(args) > 4:
 			w := NewWords(args[4:])
 			d.parseFields(w)
@@ -207,13 +241,15 @@ func decode(data []byte) (d *Definition, aliases []string, err error) {
 			var more []membership
 			more, err = parseSynonyms(args)
 			synonyms = append(synonyms, more...)
+		case string(args[0]) == dropMarker:
+			d.ID, err = strconv.ParseUint(string(args[2]), 10, 64)
 		default:
 			err = errors.New("unknown command")
 		}
 	}
 	if err == nil {
 		d.MaxTextFields = d.MaxTextFields || d.textFields() > narrowTextFields && !d.NoFields
-		d, err = d.withSynonyms(synonyms)
+		d.Definition, err = d.withSynonyms(synonyms)
 	}
 	return d, aliases, err
 }

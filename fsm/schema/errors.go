@@ -13,6 +13,9 @@ const (
 	ErrNoPermission  resp.Error = "NOPERM User does not have the required permissions to query the index"
 )
 
+// ErrStillDropping refuses a new index whose name an unfinished Drop holds.
+const ErrStillDropping resp.Error = "ERR the documents of a dropped index with this name are still being deleted"
+
 // NoSuchIndex returns the error of a query for an index that does not exist.
 func NoSuchIndex(name string) resp.Error { return resp.Error(expr.Clip(name) + ": no such index") }
 

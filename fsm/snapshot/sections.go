@@ -145,12 +145,12 @@ func (l *loader) readLibraries() {
 // indexes writes the definitions of the search indexes, if any, each with its length.
 func (c *chunkWriter) indexes(s *Frozen) {
 	catalog := s.Keys.Catalog()
-	if len(catalog.List()) == 0 {
+	if catalog == nil {
 		return
 	}
 	c.begin(secIndexes)
-	for _, d := range catalog.List() {
-		put(c, catalog.Encode(d))
+	for _, data := range catalog.Stored() {
+		put(c, data)
 	}
 	c.end()
 }

@@ -1,9 +1,14 @@
 package search
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"sync"
+	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/schema"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -16,15 +21,72 @@ import (
 // An estimate indexes up to this many keys or bytes, and only counts the other keys.
 const maxSampleKeys, maxSampleBytes = 2048, 16 * strideBytes
 
-// Admit returns an error if the index that an FT.CREATE or FT.ALTER defines is unlikely to fit in memory. It leaves all
-// other errors to the command, as it does an index for which mayRead returns false.
+// admitTimeout is how long Admit waits for the estimates of other groups.
+const admitTimeout = 10 * time.Second
+
+// topicAdmit asks a group's leader whether the index that a command defines fits there. The response is the refusal, or "".
+var topicAdmit = api.NewTopic[[][]byte, string]("search.admit", api.GroupJSON{})
+
+// Admit returns an error if the index that an FT.CREATE or FT.ALTER defines is unlikely to fit in the memory of any
+// group that answers. It leaves all other errors to the command, as it does an index for which mayRead returns false.
 func (e *Engine) Admit(ctx context.Context, args [][]byte, mayRead func(*schema.Definition) bool) error {
 	def, replaced := e.definitionOf(args)
+	if def == nil || !mayRead(def) {
+		return nil
+	}
+	state := e.Machine.Shards()
+	if e.Groups == nil || !state.Sharded() {
+		return e.admitHere(ctx, def, replaced)
+	}
+	errs := make([]error, len(state.Groups))
+	var wg sync.WaitGroup
+	for i, g := range state.Groups {
+		if g.Name == state.Self {
+			wg.Go(func() { errs[i] = e.admitHere(ctx, def, replaced) })
+		} else {
+			wg.Go(func() { errs[i] = e.admitIn(ctx, g.Name, args) })
+		}
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
+// admitIn returns the refusal of another group. A group that is down does not prevent definitions.
+func (e *Engine) admitIn(ctx context.Context, group string, args [][]byte) error {
+	ctx, cancel := context.WithTimeout(ctx, admitTimeout)
+	defer cancel()
+	if slices.Contains(e.Groups.Down(ctx), group) {
+		return nil
+	}
+	if refusal, err := topicAdmit.Call(ctx, e.Groups.Call, group, args); err == nil && refusal != "" {
+		return resp.Error(refusal + " in group " + group)
+	}
+	return nil
+}
+
+func (e *Engine) serveAdmit(ctx context.Context, args [][]byte) (refusal string, err error) {
+	if len(args) < 3 {
+		return "", errors.New("malformed request")
+	}
+	if err := e.SyncHome(ctx); err != nil {
+		return "", err
+	}
+	if def, replaced := e.definitionOf(args); def != nil {
+		err = e.admitHere(ctx, def, replaced)
+	}
+	if reply, ok := errors.AsType[resp.Error](err); ok {
+		return string(reply), nil
+	}
+	return "", err
+}
+
+// admitHere is Admit for this node's keys. replaced is the size of the index that def replaces.
+func (e *Engine) admitHere(ctx context.Context, def *schema.Definition, replaced int64) error {
 	room := e.Capacity()
 	for _, x := range e.current().byName { // unlike Bytes, this omits an index that was just dropped
 		room -= x.bytes.Load()
 	}
-	if def == nil || room >= unlimitedRoom || !mayRead(def) {
+	if room >= unlimitedRoom {
 		return nil
 	}
 	room = max(room, 0)

@@ -82,6 +82,7 @@ func (c gobCodec) DecodeResponse(body []byte, response any) error {
 func (e *Engine) serveGroups() {
 	if e.Groups != nil {
 		topicSearch.HandleGroups(e.Groups, e.serveGroup)
+		topicAdmit.HandleGroups(e.Groups, e.serveAdmit)
 	}
 }
 

@@ -44,6 +44,8 @@ type Config struct {
 	Groups  api.Groups  // nil if the cluster cannot be sharded
 	// SyncHome waits until this node's group has the home group's definitions.
 	SyncHome func(context.Context) error
+	// OnCatalog, if set, is called after each change to the definitions. It must not block.
+	OnCatalog func()
 
 	Dir  string           // for saved graphs; "" disables them
 	Keys *keyring.Keyring // encrypts them; nil means plaintext
@@ -90,7 +92,11 @@ func New(cfg Config) *Engine {
 			notify(x.wake)
 		}
 	})
-	cfg.Machine.OnCatalog(func() { e.Go(func() { e.current() }) })
+	cfg.Machine.OnCatalog(func() {
+		if e.Go(func() { e.current() }); cfg.OnCatalog != nil {
+			cfg.OnCatalog()
+		}
+	})
 	return e
 }
 

@@ -99,7 +99,7 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 		return
 	}
 	if err == nil && cmd == nil && decl.Group == spec.Search {
-		err = s.admitIndex(decl)
+		err = s.prepareIndexCommand(decl)
 	}
 	if err == nil && cmd == nil && (s.ShardState() != nil || guard.RunsAtHome(decl)) {
 		cmd, err = s.involveHome(decl)

@@ -2,8 +2,6 @@ package session
 
 import (
 	"context"
-	"errors"
-	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -16,14 +14,21 @@ import (
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/shard/home"
 	"github.com/raftkv/raftkv/server/observe/events"
+	"github.com/raftkv/raftkv/server/search/drop"
 )
 
 const (
 	// maxAtomicDropBytes is the size of the keyspace up to which FT.DROPINDEX DD is a single entry.
 	maxAtomicDropBytes = 8 << 20
-	// dropStepTimeout is how long one step of a longer drop is retried, which covers a failover or a slot move.
-	dropStepTimeout = 30 * time.Second
-	dropRetryDelay  = 50 * time.Millisecond
+	// dropTimeout is how long FT.DROPINDEX DD waits for the deletions, and createTimeout how long FT.CREATE waits for them.
+	dropTimeout   = 5 * time.Minute
+	createTimeout = 30 * time.Second
+	dropPoll      = 5 * time.Millisecond
+)
+
+const (
+	errDropUnfinished resp.Error = "UNKNOWN the index is dropped, but its documents are still being deleted; repeat the command to wait for that"
+	errCreateTooEarly resp.Error = "TRYAGAIN the documents of a dropped index with this name are still being deleted"
 )
 
 // dropsInStrides reports whether the current command deletes an index's documents, and needs several entries for it.
@@ -35,11 +40,12 @@ func (s *Session) dropsInStrides(decl *spec.Command) bool {
 		return false
 	}
 	_, leads, _ := s.Replicator.Leader()
+	_, begun := s.Machine.Catalog().Dropping(string(s.args[1]))
 	acceptsWrites := leads || s.Forwards() || s.Mode == Cluster
-	return s.Home.Sharded() || acceptsWrites && s.Machine.Bytes() > maxAtomicDropBytes
+	return s.Home.Sharded() || acceptsWrites && (begun || s.Machine.Bytes() > maxAtomicDropBytes)
 }
 
-// dropInStrides deletes the documents of an index and then drops it; see fsm/commands/search_drop.go.
+// dropInStrides marks an index as dropped, and waits until the leader has deleted its documents.
 func (s *Session) dropInStrides(decl *spec.Command, args [][]byte, w *resp.Writer) error {
 	args = cloneArgs(args)
 	if err := s.AuthorizeLatest(args); err != nil {
@@ -48,8 +54,12 @@ func (s *Session) dropInStrides(decl *spec.Command, args [][]byte, w *resp.Write
 	if _, err := s.Replicator.FollowerBarrier(s.ctx); err != nil {
 		return err
 	}
-	d := s.Machine.Catalog().Resolve(string(args[1]))
-	if d == nil {
+	catalog := s.Machine.Catalog()
+	d, begun := catalog.Dropping(string(args[1]))
+	if !begun {
+		d.Definition = catalog.Resolve(string(args[1]))
+	}
+	if d.Definition == nil {
 		return schema.ErrUnknownIndex
 	}
 	if !s.Account().Permissions().AllowsPrefixes(decl, args, d.Prefixes, permission.Reading|permission.Writing) {
@@ -57,77 +67,111 @@ func (s *Session) dropInStrides(decl *spec.Command, args [][]byte, w *resp.Write
 		return schema.ErrNoPermission
 	}
 	var err error
-	s.Block(func(ctx context.Context) { err = s.runDrop(ctx, d) })
-	if err != nil {
-		return resp.Error("UNKNOWN only some documents may have been deleted; repeat the command: " + s.WireError(err, nil))
-	}
-	w.OK()
-	return nil
-}
-
-func (s *Session) runDrop(ctx context.Context, d *schema.Definition) error {
-	for cursor, first := int64(0), true; first || cursor != 0; first = false {
-		stride, before := commands.DelDocs(d, cursor), s.Events.LastFlush()
-		reply, err := s.retryDropStep(ctx, stride)
-		if err != nil {
-			return err
+	s.Block(func(ctx context.Context) {
+		if !begun {
+			d.ID, err = s.beginDrop(d.Definition)
 		}
-		s.attributeStride(ctx, stride, before)
-		cursor = reply.Int
-	}
-	_, err := s.retryDropStep(ctx, schema.Args([]string{"FT.DROPINDEX", d.Name}))
-	if errors.Is(err, schema.ErrUnknownIndex) { // an earlier attempt has succeeded
-		return nil
+		if err == nil && !s.awaitDrop(ctx, d, dropTimeout) {
+			err = errDropUnfinished
+		}
+	})
+	if err == nil {
+		w.OK()
 	}
 	return err
 }
 
-// attributeStride names the client in the event of a stride, if it has one in this group.
-func (s *Session) attributeStride(ctx context.Context, stride [][]byte, after uint64) {
-	if _, err := s.Replicator.FollowerBarrier(ctx); err == nil && s.Events.LastFlush() > after {
+// beginDrop returns the ID of the new drop.
+func (s *Session) beginDrop(d *schema.Definition) (uint64, error) {
+	ctx, args, before := api.WithAuthor(s.Aborted, s.Stamp()), commands.BeginDrop(d), s.Events.LastFlush()
+	var id int64
+	var err error
+	if s.Home.Sharded() {
+		id, err = intReply(s.Home.Change(ctx, home.Change{Args: args}))
+	} else {
+		id, err = intReply(s.runTrusted(s.Aborted, args, s.ClientAddress(), s.Account().Name))
+	}
+	if err != nil {
+		return 0, err
+	}
+	if _, err := s.Replicator.FollowerBarrier(s.Aborted); err == nil && s.Events.LastFlush() > before {
 		s.Events.Attribute(events.Claim{
-			Kind: events.Destructive, Subject: events.Command(stride), After: after, User: s.Account().Name, Address: s.ClientAddress(),
+			Kind: events.Destructive, Subject: events.Command(args), After: before, User: s.Account().Name, Address: s.ClientAddress(),
 		})
 	}
+	return uint64(id), nil
 }
 
-// retryDropStep runs an idempotent command until it has a definite reply.
-func (s *Session) retryDropStep(ctx context.Context, args [][]byte) (resp.Value, error) {
-	ctx, cancel := context.WithTimeout(ctx, dropStepTimeout)
+// awaitDrop waits until a drop that this node's group has committed has ended, and reports whether it has.
+func (sh *Shared) awaitDrop(ctx context.Context, d schema.Drop, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for {
-		var reply resp.Value
-		raw, err := s.runDropStep(ctx, args)
-		if err == nil {
-			reply, err = resp.Parse(raw)
+	for caughtUp := false; ; {
+		if !caughtUp {
+			_, err := sh.Replicator.FollowerBarrier(ctx)
+			caughtUp = err == nil
 		}
-		if err == nil {
-			err = reply.Err()
+		if current, _ := sh.Machine.Catalog().Dropping(d.Name); caughtUp && current.ID != d.ID {
+			return true
 		}
-		if err == nil {
-			return reply, nil
+		if !sleep.For(ctx, dropPoll) {
+			return false
 		}
-		switch code, _, _ := strings.Cut(string(s.WireError(err, nil)), " "); code {
-		case "UNKNOWN", "TRYAGAIN", "CLUSTERDOWN":
-			if sleep.For(ctx, dropRetryDelay) {
-				continue
-			}
-		}
-		return reply, err
 	}
 }
 
-func (s *Session) runDropStep(ctx context.Context, args [][]byte) ([]byte, error) {
-	switch {
-	case !s.Home.Sharded():
-		worker := newSession(s.Shared, Port{Mode: Standalone}, nil) // this mode forwards to any new leader
-		defer worker.cancel()
-		worker.Trust()
-		worker.SetOrigin(s.ClientAddress(), "")
-		worker.batch.ForwardedUsers = []string{s.Account().Name}
-		return worker.capture(ctx, func() { worker.dispatchDeclared(args) })
-	case string(args[0]) == commands.NameDelDocs:
-		return s.Home.DeleteDocuments(api.WithAuthor(ctx, s.Stamp()), args)
+// awaitName waits until no unfinished drop holds the name of a new index.
+func (s *Session) awaitName(name string) error {
+	ctx, cancel := context.WithCancel(s.ctx)
+	defer cancel()
+	defer context.AfterFunc(s.Stopping, cancel)()
+	if d, taken := s.Machine.Catalog().Dropping(name); taken && !s.awaitDrop(ctx, d, createTimeout) {
+		return errCreateTooEarly
 	}
-	return s.Home.Change(api.WithAuthor(ctx, s.Stamp()), home.Change{Args: args})
+	return nil
+}
+
+func (sh *Shared) newDropWorker() *drop.Worker {
+	return drop.New(drop.Config{
+		Catalog: sh.Machine.Catalog, Log: sh.Log,
+		Leads: func() bool {
+			_, leads, _ := sh.Replicator.Leader()
+			return leads && (!sh.Home.Sharded() || sh.Machine.Shards().IsHome())
+		},
+		Stride: func(ctx context.Context, args [][]byte) (int64, error) {
+			if sh.Home.Sharded() {
+				return intReply(sh.Home.DeleteDocuments(ctx, args))
+			}
+			return intReply(sh.runTrusted(ctx, args, "", ""))
+		},
+		Finish: func(ctx context.Context, args [][]byte) (err error) {
+			if sh.Home.Sharded() {
+				_, err = sh.Home.Change(ctx, home.Change{Args: args})
+			} else {
+				_, err = intReply(sh.runTrusted(ctx, args, "", ""))
+			}
+			return err
+		},
+	})
+}
+
+// runTrusted runs a data command at the leader, without permission checks. The audit log names the given client.
+func (sh *Shared) runTrusted(ctx context.Context, args [][]byte, address, user string) ([]byte, error) {
+	worker := newSession(sh, Port{Mode: Standalone}, nil) // this mode forwards
+	defer worker.cancel()
+	worker.Trust()
+	worker.SetOrigin(address, "")
+	worker.batch.ForwardedUsers = []string{user}
+	return worker.capture(ctx, func() { worker.dispatchDeclared(args) })
+}
+
+func intReply(raw []byte, err error) (int64, error) {
+	if err != nil {
+		return 0, err
+	}
+	reply, err := resp.Parse(raw)
+	if err != nil {
+		return 0, err
+	}
+	return reply.Int, reply.Err()
 }

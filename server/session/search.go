@@ -83,16 +83,31 @@ func (s *Session) readWithSearches(t *pipeline.Transaction, p *api.Content, now 
 	return err
 }
 
-// admitIndex refuses a data command that defines an index for which there is no memory.
-func (s *Session) admitIndex(decl *spec.Command) error {
-	if decl.Name != "FT.CREATE" && decl.Name != "FT.ALTER" || s.Trusted() {
+// prepareIndexCommand runs before a data command on the definitions. It refuses an index for which there is no memory.
+func (s *Session) prepareIndexCommand(decl *spec.Command) error {
+	if s.Trusted() {
 		return nil
 	}
-	if s.txn == nil {
-		s.batch.Flush() // the pipeline may have written the documents
+	if shards := s.ShardState(); s.txn == nil && shards.Sharded() && !shards.IsHome() && s.Home.Silence() == 0 {
+		// A flush of the home group drops the indexes without waiting for the other groups. If the home group is down,
+		// a read uses this group's copy, and a write fails later.
+		if s.batch.Flush(); s.Home.TrySync(s.ctx) == nil {
+			_, _ = s.Replicator.FollowerBarrier(s.ctx)
+		}
+	}
+	if decl.Name != "FT.CREATE" && decl.Name != "FT.ALTER" {
+		return nil
 	}
 	bare, skip := decl.Bare()
 	args := s.args[skip:]
+	if s.txn == nil {
+		s.batch.Flush() // the pipeline may have written the documents
+	}
+	if s.txn == nil && decl.Name == "FT.CREATE" {
+		if err := s.awaitName(string(args[1])); err != nil {
+			return err
+		}
+	}
 	return s.Search.Admit(s.ctx, args, func(def *schema.Definition) bool {
 		return s.Account().Permissions().AllowsPrefixes(bare, args, def.Prefixes, permission.Reading)
 	})

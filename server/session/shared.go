@@ -36,6 +36,7 @@ import (
 	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/observe/topkeys"
 	"github.com/raftkv/raftkv/server/search"
+	"github.com/raftkv/raftkv/server/search/drop"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/users"
 	"golang.org/x/time/rate"
@@ -105,6 +106,7 @@ type Shared struct {
 	Catalog    *catalog.Catalog // set by Declare
 	Replicator Replicator       // set by SetReplicator
 	Home       *home.Link       // set by Init
+	Drops      *drop.Worker     // set by Init
 	Auth       auth.Authority
 	Admission  admission.Controller
 	Clients    clients.Registry[*Session]
@@ -173,7 +175,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.Machine.OnSettings(sh.batchConfig.UseSettings)
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
 	sh.SetReplicator(rep)
-	sh.Home = sh.newHomeLink()
+	sh.Home, sh.Drops = sh.newHomeLink(), sh.newDropWorker()
 	sh.Auth.SyncHome = sh.Home.TrySync
 	sh.LimitClients()
 }

@@ -31,6 +31,19 @@ func TestIndexThatCannotFitIsRefused(t *testing.T) {
 	}
 }
 
+func TestIndexMustFitInEveryGroup(t *testing.T) {
+	s := proc.ShardedOf(t, proc.StartCluster(t, 1))
+	s.Groups["g2"] = proc.StartClusterOf(t, limitedNode(t, "node1", 160*mib, "--group", "g2"))
+	g2 := s.Groups["g2"].Leader()
+	s.Admin("RAFT.GROUP", "ADD", "g2", g2.Raft)
+	s.WaitBalanced()
+	g2.MustDo("EVAL", "for i = 1, 10000 do redis.call('HSET', '{a}' .. i, 't', i .. ARGV[1]) end return 1", 1, "a", strings.Repeat("x", 60))
+	_, err := s.Home.Leader().Do(append([]any{"FT.CREATE", "i"}, copiesOfField(200)...)...)
+	if got := fmt.Sprint(err); !strings.HasPrefix(got, "OOM the index would need") || !strings.HasSuffix(got, "in group g2") {
+		t.Errorf("got %s, want OOM for g2", got)
+	}
+}
+
 // One document can take far more memory in an index than in the keyspace.
 func TestLargeDocumentFailsOnlyItsIndex(t *testing.T) {
 	var words strings.Builder

@@ -68,6 +68,10 @@ func TestIndexIsSharedAndDroppedWithItsDocuments(t *testing.T) {
 	for _, n := range []*proc.Node{home, g2} { // each group's archive needs a mark before its first deletion
 		awaitReply(t, n, `"kind":"destructive","text":"FT.DROPINDEX`, "RAFT.INSPECT", "EVENTS")
 	}
+
+	g2.MustDo("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+	home.MustDo("FLUSHALL")
+	replyHas(t, g2, "[]", "FT._LIST")
 }
 
 func TestDropOfDocumentsSurvivesAFailover(t *testing.T) {
@@ -92,5 +96,30 @@ func TestDropOfDocumentsSurvivesAFailover(t *testing.T) {
 	awaitReply(t, follower, "[]", "FT._LIST")
 	if n := follower.MustDo("DBSIZE"); n != int64(1) {
 		t.Errorf("%v keys remain, want 1", n)
+	}
+}
+
+func TestDropOfDocumentsOutlivesItsNode(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 2, 1)
+	home, g2 := s.Home.Leader(), s.Groups["g2"].Leader()
+	storeDocuments(t, s.Client(), 1000, "x")
+	home.MustDo("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "n", "NUMERIC")
+	g2.Kill() // so that the drop cannot finish yet
+	patient := redis.NewClient(&redis.Options{Addr: home.RESP, ReadTimeout: -1, MaxRetries: -1})
+	defer patient.Close()
+	done := make(chan error, 1)
+	go func() { done <- patient.Do(ctx, "FT.DROPINDEX", "i", "DD").Err() }()
+	awaitReply(t, home, "[]", "FT._LIST")
+	home.Kill()
+	if err := <-done; err == nil {
+		t.Fatal("the drop reports success while a group is down")
+	}
+	home.Start()
+	g2.Start().WaitReady(proc.Timeout)
+	home.WaitReady(proc.Timeout)
+	awaitReply(t, home, "OK", "FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "n", "NUMERIC") // waits for the drop
+	if n := home.MustDo("DBSIZE").(int64) + g2.MustDo("DBSIZE").(int64); n != 1 {
+		t.Errorf("%d keys remain, want 1", n)
 	}
 }

@@ -245,6 +245,9 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 		for _, g := range r.w.routes {
 			g.clearFirst = g.share(scope{databases: importstep.AllDatabases, slots: m.slots})
 		}
+		if home := r.w.home(); !m.ownsSlotZero() { // a flush of the home group would drop the indexes that another master sends
+			home.clearFirst.slots = intersect(m.slots, home.slots)
+		}
 	}
 	if err == nil && m.ownsSlotZero() {
 		r.w.home().add(flushFunctions)

@@ -104,8 +104,8 @@ func (st *Step) Clear(x Executor, keys *keyspace.Space, shards *shard.State, pro
 	st.noteClear(progress, shards.Held(), slots, prefix)
 	st.imp.Kept, st.imp.Failed, st.imp.Failure = 0, 0, ""
 	for db := range keys.EachDB {
-		switch {
-		case !importstep.Databases(databases).Contains(db) || keys.Stored(db) == 0:
+		switch empty := keys.Stored(db) == 0 && (db != 0 || keys.Catalog() == nil); {
+		case !importstep.Databases(databases).Contains(db) || empty:
 		case slots == shard.All() && len(prefix) == 0:
 			st.run(x, db, &entry.Command{Args: [][]byte{[]byte("FLUSHDB")}}, -1)
 		default:

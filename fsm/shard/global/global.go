@@ -121,8 +121,8 @@ func (s *State) items(yield func(Item)) {
 	for _, sc := range s.Scripts {
 		yield(Item{Script, []byte(sc.Name), sc.Text, 0, 0})
 	}
-	for _, d := range s.Catalog.List() {
-		yield(Item{Index, []byte(d.Name), s.Catalog.Encode(d), 0, 0})
+	for name, data := range s.Catalog.Stored() {
+		yield(Item{Index, []byte(name), data, 0, 0})
 	}
 }
 

@@ -125,6 +125,11 @@ func (p *Patch) ApplyTo(c *schema.Catalog) (next *schema.Catalog, err error) {
 			next = next.Without(d.Name)
 		}
 	}
+	for _, d := range c.Drops() {
+		if p.removes(Index, d.Name) {
+			next = next.Without(d.Name)
+		}
+	}
 	for _, it := range p.added(Index) {
 		if next, err = next.Load(it.Text); err != nil {
 			return nil, err

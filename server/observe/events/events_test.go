@@ -85,13 +85,13 @@ func TestDestructiveCommands(t *testing.T) {
 func TestDroppedDocumentsAreDestructive(t *testing.T) {
 	const event = `3 destructive FT.DROPINDEX "i" DD`
 	for line, want := range map[string][]string{
-		"FT.DROPINDEX|i|DD":       {event},
-		"FT.DROP|i":               {event},
-		"RAFT.DELDOCS|i|$rev|0":   {event},
-		"RAFT.DELDOCS|i|$rev|100": nil,
-		"FT.DROPINDEX|i":          nil,
-		"FT.DROP|i|KEEPDOCS":      nil,
-		"FT.DROPINDEX|none|DD":    nil,
+		"FT.DROPINDEX|i|DD":         {event},
+		"FT.DROP|i":                 {event},
+		"RAFT.DELDOCS|i|$rev|BEGIN": {event},
+		"RAFT.DELDOCS|i|$rev|0":     nil,
+		"FT.DROPINDEX|i":            nil,
+		"FT.DROP|i|KEEPDOCS":        nil,
+		"FT.DROPINDEX|none|DD":      nil,
 	} {
 		t.Run(line, func(t *testing.T) {
 			r := newRig(t)

@@ -88,7 +88,7 @@ func FromRecord(r *rdb.Record) ([]Index, error) {
 		return fromModule(rdb.ModuleAux(r.Value))
 	case string(r.Key) == rdbfile.AuxIndex:
 		c, err := (*schema.Catalog)(nil).Load(r.Value)
-		if err != nil {
+		if err != nil || len(c.List()) == 0 {
 			return nil, err
 		}
 		d := c.List()[0]
