@@ -64,6 +64,7 @@ browse(settings.url, async ({ page, see, press, go, step }) => {
     await seeKeys(keys);
     assert.equal(await page.locator('.prefixes tbody tr').count(), 201);
     assert.equal((await cells(page.getByText('Others')))[0], count(keys - 200));
+    await see('Others', '.prefixes tbody tr:first-child');
   });
 
   await step('scans and trees are bounded', async () => {
@@ -115,6 +116,8 @@ browse(settings.url, async ({ page, see, press, go, step }) => {
     await see('11 streams with groups');
     await press('Next page');
     await see('Showing 100 of 101 groups');
+    const early = 'app:{06S}'; // in slot 0, so a scan meets it before the keys that the reader is denied
+    await pipeline([...create(600, (i) => [`denied${i}`, 'g']), ...create(1, () => [early, 'g']), ['XGROUP', 'CREATECONSUMER', early, 'g', 'bob']], 3);
   });
 
   await step('nothing is out of reach on a phone', async () => {
@@ -136,6 +139,10 @@ browse(settings.url, async ({ page, see, press, go, step }) => {
     await see('The groups of 1 stream are unknown');
     await group('workers').getByText('unknown').waitFor(); // without XPENDING
     assert.doesNotMatch(await page.innerText('main'), /hidden|secret/);
+    await go('#/consumers?db=3');
+    await see('The groups of 600 streams are unknown');
+    await page.locator('.consumer-groups button').click();
+    await see('bob', '.consumer-list');
     await go('#/tree');
     await see('The size or TTL of 8 keys is unknown');
     await see('Complete');

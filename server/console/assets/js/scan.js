@@ -63,6 +63,7 @@ export class Scan extends EventTarget {
         await this.#step();
       } catch (error) {
         this.error = error;
+        this.#count = Math.ceil(this.#count / 8); // the step may have been too large
       }
       if (this.error || this.finished || --this.#stepsLeft <= 0) this.running = false;
       this.#notify();

@@ -29,7 +29,7 @@ export function consumers(context) {
     const due = () => !signal.aborted && visible(state.survey).find((stream) => stream.due);
     for (let stream = due(); stream; stream = due()) {
       stream.due = false;
-      stream.info = await describeStream(state.survey.reader, stream).catch((error) => (error.kind === 'offline' && stream.info) || error);
+      stream.info = await describeStream(state.survey.pageReader, stream).catch((error) => (error.kind === 'offline' && stream.info) || error);
       render();
     }
     busy = false;
@@ -78,7 +78,8 @@ function create(db, prefix) {
     });
     streams.sort((a, b) => (a.name.bytes < b.name.bytes ? -1 : 1));
   }
-  return { scan: new Scan({ db, prefix, type: 'stream', visit }), reader, streams, counts, first: 0 };
+  const pageReader = new Reader(db, prefix); // the scan's denials must not hide the streams that it found
+  return { scan: new Scan({ db, prefix, type: 'stream', visit }), reader, pageReader, streams, counts, first: 0 };
 }
 
 const length = (reply) => reply.items.length + reply.omitted;
@@ -92,7 +93,7 @@ function ranking(reply, weight) {
 
 async function describeStream(reader, { name, open }) {
   const [reply] = await reader.read('XINFO GROUPS', [[name]]);
-  if (!reply) throw new Error(reply === null ? 'The stream was deleted, or has moved.' : 'The console stopped asking after repeated denials. Enter a prefix that you may read.');
+  if (!reply) throw new Error(reply === null ? 'The stream was deleted, or has moved.' : 'Your user may not run XINFO GROUPS on this stream.');
   const groups = ranking(reply, (group) => group.lag + group.pending);
   const [entries] = await reader.read('XLEN', [[name]]);
   const waiting = groups.rows.filter((group) => group.pending > 0);

@@ -9,6 +9,7 @@ import { badge, button, bytesText, iconButton, keyLink, meter } from '../ui.js';
 import { databaseSelect, queriedDatabase } from './databases.js';
 
 const unaskedSteps = 100; // opening a view must not scan ten million keys
+const renderInterval = 500; // rendering costs more than a step
 
 /** surveyLink returns the URL of a view for the keys with a prefix. */
 export const surveyLink = (path, db, prefix) => `#/${path}?${new URLSearchParams({ db, prefix: escape(prefix) })}`;
@@ -27,7 +28,7 @@ export function nameLink(db, name, from) {
 
 /**
  * survey keeps state.survey, which is {db, prefix, ...create(db, prefix)} and includes a Scan as scan. It
- * outlasts the view, but scans only while the view is open. survey calls render after every change, and
+ * outlasts the view, but scans only while the view is open. survey calls render as the scan proceeds, and
  * returns {actions, filter, progress} for the view to place.
  */
 export function survey({ signal, state, onQuery }, { path, create, render }) {
@@ -35,9 +36,13 @@ export function survey({ signal, state, onQuery }, { path, create, render }) {
   const database = databaseSelect((db) => go(db, state.survey.prefix));
   const prefixInput = input('', { type: 'search', placeholder: 'Key prefix', 'aria-label': 'Key prefix' });
   const progress = h('.progress');
+  let nextRender = 0;
   const update = () => {
-    patch(progress, describe(state.survey.scan));
+    const { scan } = state.survey;
+    patch(progress, describe(scan));
+    if (scan.running && performance.now() < nextRender) return;
     render();
+    nextRender = performance.now() + renderInterval;
   };
 
   function show(db, prefix, reuse) {
@@ -49,6 +54,7 @@ export function survey({ signal, state, onQuery }, { path, create, render }) {
       state.survey = { db, prefix, ...create(db, prefix) };
     }
     const { scan } = state.survey;
+    nextRender = 0;
     database.select(db);
     prefixInput.value = escape(prefix);
     scan.addEventListener('change', update, { signal });
@@ -90,7 +96,7 @@ function describe(scan) {
   const extent = scan.total > 0 ? `about ${Math.floor(100 * fraction)}% of ${format.plural(scan.total, 'key')}` : `about ${format.plural(scan.examined, 'key')}`;
   return [
     scan.running ? status('Scanning', 'accent') : scan.error ? status('Stopped', 'bad') : status('Paused', 'warn'),
-    h('p', h('strong', 'Partial figures: '), `${extent} scanned.`, scan.total > 0 && meter(fraction, 'accent'),
+    h('p', h('strong', 'Partial figures: '), scan.examined ? `${extent} scanned.` : 'nothing scanned yet.', scan.total > 0 && meter(fraction, 'accent'),
       scan.error && scan.examined > 0 && h('span.reply-error', ` ${scan.error.kind === 'offline' ? 'The node does not answer.' : scan.error.message}`)),
     scan.running ? button('Pause', () => scan.pause()) : button('Continue', () => scan.run(Infinity))];
 }

@@ -10,6 +10,7 @@ import { Reader, Scan } from '../scan.js';
 import { bytesText, empty, failure, loading, meter, page, segmented, stat, table } from '../ui.js';
 import { nameLink, survey, surveyLink } from './survey.js';
 
+const afterAllNames = '\u0100'; // a byte string has no such character
 const byName = (a, b) => (a.bytes < b.bytes ? -1 : 1);
 const orders = {
   Size: (a, b) => b.totals.size - a.totals.size || orders.Keys(a, b),
@@ -43,7 +44,9 @@ export function tree(context) {
     render();
   });
   // Return to the row of the key that the user opened.
-  requestAnimationFrame(() => [...rows.querySelectorAll('a.clip')].find((a) => a.hash === state.opened)?.focus());
+  const { opened } = state;
+  state.opened = null;
+  requestAnimationFrame(() => [...rows.querySelectorAll('a.clip')].find((a) => a.hash === opened)?.focus());
   return page({ title: 'Key tree', summary: 'Keys by prefix, split at each colon.', actions },
     totals, h('section.card', h('.toolbar', filter, h('.actions', sorter)), progress, notes, rows));
 }
@@ -84,9 +87,9 @@ function gaps({ keys, sized, timed }, reader) {
 function flatten(parent, open, order, depth = 0) {
   const children = [
     ...[...parent.branches.values()].map((branch) => ({ branch, bytes: branch.prefix, totals: branch.totals })),
-    ...parent.keys.map((key) => ({ key, bytes: key.name.bytes, totals: new Totals().add(key) }))].sort(order);
-  if (parent.rest.keys > 0) children.push({ totals: parent.rest });
-  return children.flatMap((row) => [{ ...row, parent, depth }, ...open.has(row.branch) ? flatten(row.branch, open, order, depth + 1) : []]);
+    ...parent.keys.map((key) => ({ key, bytes: key.name.bytes, totals: new Totals().add(key) }))];
+  if (parent.rest.keys > 0) children.push({ bytes: afterAllNames, totals: parent.rest });
+  return children.sort(order).flatMap((row) => [{ ...row, parent, depth }, ...open.has(row.branch) ? flatten(row.branch, open, order, depth + 1) : []]);
 }
 
 function columns({ db, root, open, toggle }) {
