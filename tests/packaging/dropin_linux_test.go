@@ -124,7 +124,7 @@ func TestDropInReplacesRedis(t *testing.T) {
 	}
 }
 
-// The steps are the README's.
+// The steps are those of the README and install.md.
 func TestDropInGrowsToThree(t *testing.T) {
 	t.Parallel()
 	p, h := newProject(t), new(history)
