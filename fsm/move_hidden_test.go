@@ -230,3 +230,28 @@ func TestExpiryInEachPhaseIsCountedOnce(t *testing.T) {
 	from.restart()
 	to.restart()
 }
+
+func TestCanceledFreezeNotifiesExpiries(t *testing.T) {
+	r := newMoveRig(t)
+	from, to := r.groups[0], r.groups[1]
+	var got []string
+	from.m.OnNotifications(keyspace.ByEvent|keyspace.Expiries|keyspace.Hashes, func(_ Class, list []Notification) {
+		for _, n := range list {
+			got = append(got, n.Event+" "+string(n.Key))
+		}
+	})
+	from.do("HSET {a}hash kept v", "HSETEX {a}hash PX 10 FIELDS 1 f v", "SET {a}key v PX 10")
+	v := from.open(to, slotsOfTag("a"))
+	v.catchUp()
+	v.freeze()
+	got = nil
+	r.wall += 10
+	if from.idle(); len(got) > 0 {
+		t.Errorf("got %q during the freeze", got)
+	}
+	v.cancel()
+	if want := "[expired {a}key hexpired {a}hash]"; fmt.Sprint(got) != want {
+		t.Errorf("got %v, want %s", got, want)
+	}
+	from.restart()
+}

@@ -150,18 +150,28 @@ func (s *Space) noteOverwrite(old, next Type) {
 // fields all expired has no deadline of its own in Redis, so it gets "hexpired" and "del" instead. active
 // is false if a command came across the key.
 func (t *Txn) reportExpired(key []byte, m *meta, obj *object, active bool) {
-	if active && t.space.isLeaving(key) {
-		return
-	}
 	h, isHash := Entry{obj: obj}.Value().(Expiring) // an inline hash has no field deadlines
 	if own := m.expireAt.byLog(t.space.wallOffset); !isHash || own != 0 && own <= t.at.Logged {
+		t.announceExpiry(key, expiry{}, active)
+	} else {
+		t.announceExpiry(key, expiry{h.Len(), h.Names, true}, active) // nothing modifies a removed value, so a large one need not be copied
+	}
+}
+
+// announceExpiry counts and notifies an expiry, or withholds it.
+func (t *Txn) announceExpiry(key []byte, x expiry, active bool) {
+	switch {
+	case active && t.space.isLeaving(key):
+		t.withhold(key, x)
+	case x.fields == 0:
 		t.space.counts.ExpiredKeys.add(1, active)
 		t.Notify(Expiries, "expired", key)
-		return
+	default:
+		t.space.counts.ExpiredFields.add(x.fields, active)
+		if t.notifyFields("hexpired", key, x.names); x.emptied {
+			t.Notify(Generic, "del", key)
+		}
 	}
-	t.space.counts.ExpiredFields.add(h.Len(), active)
-	t.notifyFields("hexpired", key, h.Names) // nothing modifies a removed value, so a large one need not be copied
-	t.Notify(Generic, "del", key)
 }
 
 // EmitReplaced emits a Replaced event.

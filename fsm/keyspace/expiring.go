@@ -71,14 +71,11 @@ func (t *Txn) removeFields(key []byte, limit int) (removed int) {
 	if removed == 0 {
 		panic("keyspace: field deadline index refers to a hash with no expired field")
 	}
-	t.emit(Expired, key) // the earlier event covered only the first field to expire
+	t.emit(Expired, key)                            // the earlier event covered only the first field to expire
 	if x := t.space.export; x != nil && x.patches { // otherwise each expiry would resend the whole hash
 		x.touchExpired(t.index, key)
 	}
-	if !t.space.isLeaving(key) {
-		t.space.counts.ExpiredFields.add(removed, true)
-		t.notifyFields("hexpired", key, slices.Values(names))
-	}
+	t.announceExpiry(key, expiry{fields: removed, names: slices.Values(names)}, true)
 	t.recount(key, &e, value, e.Version())
 	return removed
 }

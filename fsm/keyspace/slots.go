@@ -21,6 +21,9 @@ type slotState struct {
 	sharded    bool
 	guest      bool // another group owns the catalog
 	export     *Export
+
+	withheld      []withheldExpiry // in the outgoing slots, since the freeze
+	withheldBytes int
 }
 
 func (s *slotState) setGarbage(exists bool) {
@@ -30,10 +33,6 @@ func (s *slotState) setGarbage(exists bool) {
 	}
 }
 
-// isLeaving reports whether key is in a frozen slot. The target no longer learns of its removal, and so reports
-// its expiry. Reporting it here too would notify subscribers twice.
-func (s *slotState) isLeaving(key []byte) bool { return s.frozen && s.outgoing.containsKey(key) }
-
 // AssignSlots hides the keys outside state.Held and reveals all others, without visiting them.
 func (s *Space) AssignSlots(state *shard.State) {
 	s.layout, s.sharded = newSlotMask(state), state.Sharded()
@@ -41,6 +40,8 @@ func (s *Space) AssignSlots(state *shard.State) {
 	s.frozen = state != nil && state.Out != nil && state.Out.Phase != shard.Copying
 	if s.outgoing = (span{}); s.frozen {
 		s.outgoing = spanOf(state.Out.Slots)
+	} else {
+		s.releaseWithheld()
 	}
 	s.setGarbage(s.StoresGarbage())
 	for _, d := range s.dbs { // firstToExpire skips arriving keys
