@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cmd/internal/service"
 )
 
@@ -61,7 +62,7 @@ func worldAccessible(info fs.FileInfo) bool { return info.Mode().Perm()&0o007 !=
 // keepOwner returns a function to call after a subcommand has written to dataDir. Under sudo, it gives the
 // new files to the node's user, who could otherwise not start the node.
 func keepOwner(dataDir string, env environment) (restore func()) {
-	owner := service.FindOwner(dataDir)
+	owner := service.FindOwner(dataDir, datadir.IdentityFile)
 	if owner == nil {
 		return func() {}
 	}

@@ -42,3 +42,14 @@ func TestRootKeepsTheOwner(t *testing.T) {
 	}
 	wantOwner(file, 0)
 }
+
+func TestRootKeepsTheOwnerOfOtherFiles(t *testing.T) {
+	home := dirWith(t, map[string]string{"roots": ""})
+	if err := os.Chown(home, 12345, -1); err != nil {
+		t.Fatalf("this test needs root: %v", err)
+	}
+	keepOwner(home, environment{})()
+	if info, err := os.Stat(filepath.Join(home, "roots")); err != nil || info.Sys().(*syscall.Stat_t).Uid != 0 {
+		t.Errorf("root's file in a directory without a node's data has changed its owner (%v)", err)
+	}
+}
