@@ -141,7 +141,7 @@ func (j *job) reach(ctx context.Context, c *archive.Catalog) (*archive.Result, a
 	}
 	if !j.acceptsEnd && r.Machine.Version() >= feature.ProvenArchive {
 		err := fmt.Errorf("the archive has nothing after %s, and later changes may be missing: restore what it has with --accept archive-end, or without --until", end)
-		if !head.Stopped {
+		if !head.Halted(ctx, c.Store, r.Machine.Members(), r.At.Index) {
 			return nil, head, err
 		}
 		if len(s.Held()) > 0 {

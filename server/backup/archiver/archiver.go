@@ -150,6 +150,9 @@ func (a *Archiver) run(ctx context.Context) {
 	for backoff := time.Duration(0); ctx.Err() == nil; {
 		limited, cancel := context.WithTimeout(ctx, stepTimeout)
 		wait, err := a.step(limited, false)
+		if err == nil {
+			err = a.revokeStop(limited)
+		}
 		if cancel(); ctx.Err() != nil {
 			break
 		}
@@ -170,6 +173,8 @@ func (a *Archiver) run(ctx context.Context) {
 	defer cancel()
 	if _, err := a.step(limited, true); err != nil {
 		a.Log.Warn("cannot archive the last changes before stopping", "error", err)
+	} else if err := a.recordStop(limited); err != nil {
+		a.Log.Warn("cannot record the shutdown in the archive", "error", err)
 	}
 	for a.jobs.writingBase || a.jobs.checking {
 		(<-a.jobs.done)()

@@ -38,6 +38,8 @@ type chain struct {
 	appended   bool
 	forked     bool // the head is not part of this node's history
 	unreadable bool // the last attempt to read the head failed
+	// stopRevoked is set once the store is known not to list this node as stopped.
+	stopRevoked bool
 }
 
 // step reads the head and, if it is this node's turn, writes a segment. It returns how long to wait

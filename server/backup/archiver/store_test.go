@@ -59,7 +59,7 @@ func (l *link) Put(_ context.Context, name string, content []byte) error {
 func (l *link) Open(_ context.Context, name string) (io.ReadCloser, int64, error) {
 	var content []byte
 	err := l.do(func() {
-		if content = l.files[name]; !strings.HasSuffix(name, ".head") {
+		if content = l.files[name]; !strings.HasSuffix(name, ".head") && !strings.HasSuffix(name, ".stop") {
 			l.reads++
 		}
 	})

@@ -211,6 +211,21 @@ func (t *Tail) backlog() backlog {
 	return b
 }
 
+// lastChange returns the index up to which the archive must reach to hold every change, or 0 if it does.
+func (t *Tail) lastChange() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i := len(t.items) - 1; i >= 0; i-- {
+		if !t.items[i].due.IsZero() {
+			return t.items[i].Index
+		}
+	}
+	if t.lost.IsZero() {
+		return 0
+	}
+	return t.after.Index
+}
+
 // segment returns the next segment after the given point, or nil if there are no entries or some
 // were dropped.
 func (t *Tail) segment(cluster string, after archive.Point) *archive.Segment {
