@@ -91,6 +91,9 @@ type applier struct {
 	unit     unit.Unit
 	blocked  blocking.Queues
 
+	capture         func(*BlockedRead) []byte // nil unless a read is blocked on this follower
+	capturedSignals int                       // how many signals Machine.captures has seen
+
 	txn *keyspace.Txn // for the last database used; nil at first
 	// logged and local count the replicated commands and the node-local reads run so far. They are
 	// separate because a logged command's random seed must not depend on reads, which other nodes
@@ -115,6 +118,7 @@ func (m *Machine) newApplier(at Position, b *entry.Batch, replies []*resp.Writer
 func (a *applier) begin(before *published) {
 	m := a.m
 	m.observers.CollectSignals(m.keys)
+	a.beginCaptures()
 	m.chunks.Expire(a.now)
 	m.changes.Attach(m.keys)
 	if a.hasWallClock() {

@@ -125,6 +125,9 @@ func (a *applier) serveWaiters() {
 		a.blocked.Serve(a)
 		a.m.observers.SetClient(client)
 	}
+	if a.capture != nil {
+		a.serveCaptures()
+	}
 }
 
 // MayRetry implements blocking.Runner.

@@ -50,6 +50,7 @@ type Machine struct {
 	cache      *memo.Cache // belongs to keys; has its own lock
 	observers  observer.Set
 	changes    changes.Writer
+	captures   Captures            // may be nil
 	access     AccessTracker       // may be nil
 	prefetch   dispatch.Prefetcher // empty between entries
 	once       once.Runner

@@ -79,3 +79,16 @@ func TestServedXReadStopsWatching(t *testing.T) {
 		})
 	})
 }
+
+// As in Redis, a reader gets an entry that the next command deletes, but not one that its own command trims.
+func TestXReadOnFollowerSeesEachCommand(t *testing.T) {
+	s := newTestServer(t)
+	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
+	c := s.dial()
+	c.roundTrip("READONLY\r\n", "+OK\r\n")
+	s.blocks(c, "XREAD BLOCK 0 STREAMS k k $ $\r\nECHO after\r\n")
+	s.fake.applyAsFollower("XADD k MAXLEN 0 1-1 f v")
+	s.fake.applyAsFollower("XADD k 2-1 f v", "XDEL k 2-1") // in one log entry
+	const stream = "*2\r\n$1\r\nk\r\n*1\r\n*2\r\n$3\r\n2-1\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n"
+	c.expect("*2\r\n" + stream + stream + "$5\r\nafter\r\n")
+}

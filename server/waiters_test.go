@@ -118,15 +118,17 @@ func (f *fake) AwaitReplicaAcks(index uint64, want int, tell func()) (stop func(
 }
 
 // applyAsFollower applies a command without waking blocked clients.
-func (f *fake) applyAsFollower(line string) {
-	var args [][]byte
-	for _, word := range strings.Fields(line) {
-		args = append(args, []byte(word))
+func (f *fake) applyAsFollower(lines ...string) {
+	commands := make([]api.Command, len(lines))
+	for i, line := range lines {
+		for _, word := range strings.Fields(line) {
+			commands[i].Args = append(commands[i].Args, []byte(word))
+		}
 	}
 	f.mu.Lock()
 	f.index++
 	at := fsm.Position{Index: f.index, Term: 1}
 	f.mu.Unlock()
-	b := &entry.Batch{Version: feature.Newest, ID: batchIDs.Add(1), Now: f.now, Proposals: []api.Content{{Commands: []api.Command{{Args: args}}}}}
+	b := &entry.Batch{Version: feature.Newest, ID: batchIDs.Add(1), Now: f.now, Proposals: []api.Content{{Commands: commands}}}
 	f.machine.Apply(at, b, []*resp.Writer{nil})
 }

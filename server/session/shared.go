@@ -158,6 +158,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.monitors = monitor.Hub{Now: sh.Now}
 	sh.recorder = cmdstats.Recorder{Stats: sh.Stats, Slowlog: sh.Slowlog, Latency: sh.Latency, Catalog: sh.Catalog, Now: sh.Now, OnWrite: sh.OnWrite}
 	sh.keyWatcher = block.KeyWatcher{Machine: sh.Machine, Context: sh.Aborted}
+	sh.Machine.SetCaptures(&sh.keyWatcher.Captures)
 	sh.readerConfig = conn.ReaderConfig{Settings: sh.Settings, Budget: request.NewBudget(largeCommandBudget, sh.Now), Stopping: sh.Stopping}
 	sh.readerConfig.Buffers, sh.buffers.Largest, sh.buffers.Shed = &sh.buffers, sh.largestClient, sh.ShedClients
 	sh.readerConfig.Gate = conn.NewInputGate(&sh.buffers, sh.buffersAwaitLog)

@@ -102,7 +102,6 @@ var rules = []rule{
 	{"fsm/internal/imports", with(machineParts, "fsm/commands", "fsm/importstep", "fsm/internal/observer")},
 	{"fsm/internal/observer", with(machineParts, "fsm/script", "fsm/shard/guard")},
 	{"fsm/internal/once", with(machineParts, "fsm/commands", "fsm/dedup", "fsm/shard/guard", "fsm/workmem")},
-	{"fsm/internal/capture", []string{"fsm/internal/blocking", "fsm/command", "fsm/entry", "fsm/keyspace", "resp"}},
 	{"fsm/internal/pressure", []string{"fsm/keyspace", "fsm/workmem"}},
 	{"fsm/internal/readlock", []string{"fsm/keyspace"}},
 	{"fsm/internal/scripting", with(machineParts, "fsm/internal/budget", "fsm/internal/observer", "fsm/internal/pressure", "fsm/internal/prng", "fsm/internal/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},

@@ -24,6 +24,8 @@ type KeyWatcher struct {
 	Machine *fsm.Machine
 	Cluster Barrier
 	Context context.Context // bounds the background goroutine
+	// Captures must be passed to Machine.SetCaptures.
+	Captures Captures
 
 	// subMu guards count and unsubscribe. It is never acquired under the state machine's lock.
 	subMu       sync.Mutex

@@ -195,8 +195,8 @@ func (b *Batch) redirectParked() {
 	b.drop(&b.items[0])
 }
 
-// blockOnFollower waits until a blocking read has data on this follower. If it returns false, the
-// command has been answered or dropped.
+// blockOnFollower waits until a blocking read has data on this follower. It reports whether the caller
+// must run the read. Otherwise the command has been answered or dropped.
 func (b *Batch) blockOnFollower(it *item, p *api.Content) (ready bool) {
 	if b.Session.FlushOutput() != nil {
 		b.drop(it)
@@ -205,40 +205,55 @@ func (b *Batch) blockOnFollower(it *item, p *api.Content) (ready bool) {
 	b.mark = 0
 	deadline := time.Now().Add(b.blocking.timeout)
 	keys, ready := b.probe(p)
+	if ready {
+		return true
+	}
+	capture := b.cfg.KeyWatcher.Captures.Add(b.cfg.Machine.NewBlockedRead(p, b.Out.Replies.Proto()))
+	defer capture.Stop()
+	hasData := func() bool {
+		captured := capture.Reply() != nil
+		return b.canServe(p) || captured // canServe waits until the entry with that reply is visible
+	}
 	for !ready {
 		b.showBlocked(it)
-		timeout := b.blocking.timeout
-		if timeout > 0 {
-			timeout = max(time.Until(deadline), 1)
-		}
 		var reason block.Reason
-		b.waitBetweenReplies(func() {
-			wait := it.newWait()
-			var stop func()
-			reason = b.Waiter.Block(wait, timeout, func(served func()) (cancel func()) {
-				stop = sync.OnceFunc(b.cfg.KeyWatcher.Watch(wait, keys))
-				if b.canServe(p) { // the data arrived before Watch
-					served()
-				}
-				return stop
-			})
-			stop() // Block does not cancel a wait that was served
-
-			if reason == block.TimedOut { // writes acknowledged before the timeout still count
-				if _, err := b.readBarrier(true); err != nil {
-					reason = block.Aborted
-				}
-			}
-		})
-		if reason == block.Served || reason == block.TimedOut {
-			ready = b.canServe(p)
-		}
-		if !ready && reason != block.Served {
+		b.waitBetweenReplies(func() { reason = b.awaitKeys(it, keys, deadline, hasData) })
+		if ready = (reason == block.Served || reason == block.TimedOut) && hasData(); !ready && reason != block.Served {
 			b.replyUnserved(it, reason)
 			return false
 		}
 	}
-	return true
+	reply := capture.Reply()
+	if reply != nil {
+		b.Out.Replies.Raw(reply)
+		b.chargeRead(it, reply)
+	}
+	return reply == nil
+}
+
+// awaitKeys blocks the client on this follower until one of the keys changes, unless hasData reports true.
+func (b *Batch) awaitKeys(it *item, keys [][]byte, deadline time.Time, hasData func() bool) block.Reason {
+	timeout := b.blocking.timeout
+	if timeout > 0 {
+		timeout = max(time.Until(deadline), 1)
+	}
+	wait := it.newWait()
+	var stop func()
+	reason := b.Waiter.Block(wait, timeout, func(served func()) (cancel func()) {
+		stop = sync.OnceFunc(b.cfg.KeyWatcher.Watch(wait, keys))
+		if hasData() { // the data arrived before Watch
+			served()
+		}
+		return stop
+	})
+	stop() // Block does not cancel a wait that was served
+
+	if reason == block.TimedOut { // writes acknowledged before the timeout still count
+		if _, err := b.readBarrier(true); err != nil {
+			return block.Aborted
+		}
+	}
+	return reason
 }
 
 // replyUnserved answers a blocking command that consumed nothing.
