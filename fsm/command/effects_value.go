@@ -39,11 +39,23 @@ func AddDeadline(t *keyspace.Txn, e keyspace.Entry, set *keyspace.Effects) {
 
 // EmitRestore emits a RESTORE of payload with e's key and deadline.
 func EmitRestore(t *keyspace.Txn, e keyspace.Entry, payload []byte) {
+	beginRestore(t, e).Arg(payload).Word("REPLACE").Word("ABSTTL")
+}
+
+// EmitLongRestore is like EmitRestore for a payload that is too long to hold. It calls each twice: to measure the
+// payload, and to copy it into the backlog.
+func EmitLongRestore(t *keyspace.Txn, e keyspace.Entry, each func(emit func(chunk []byte))) {
+	n := 0
+	each(func(chunk []byte) { n += len(chunk) })
+	beginRestore(t, e).Stream(n, each).Word("REPLACE").Word("ABSTTL")
+}
+
+func beginRestore(t *keyspace.Txn, e keyspace.Entry) *keyspace.Effects {
 	at := int64(0)
 	if e.ExpireAt() != 0 {
 		at = t.ByWall(e.ExpireAt())
 	}
-	t.Effect("RESTORE", e.Key(), e.Type()).Int(at).Arg(payload).Word("REPLACE").Word("ABSTTL")
+	return t.Effect("RESTORE", e.Key(), e.Type()).Int(at)
 }
 
 // EmitMembers emits a DEL of e's key, the named command for the members that fill adds, and e's deadline.

@@ -1,6 +1,26 @@
 package rdb
 
-import "slices"
+import (
+	"encoding/binary"
+	"slices"
+)
+
+// StreamModulePayload is like ModulePayload, but passes the payload to emit in chunks instead of holding it.
+func StreamModulePayload(t ModuleType, write func(ModuleWriter), emit func(chunk []byte)) {
+	f := &File{out: emitter(emit)}
+	f.w = writer{b: []byte{formModule}, file: f}
+	f.w.module(t, write)
+	f.w.b = binary.LittleEndian.AppendUint16(f.w.b, Version)
+	f.w.b = binary.LittleEndian.AppendUint64(f.w.b, updateChecksum(f.sum, f.w.b))
+	f.flush()
+}
+
+type emitter func(chunk []byte)
+
+func (emit emitter) Write(b []byte) (int, error) {
+	emit(b)
+	return len(b), nil
+}
 
 // Parts writes the concatenation of parts as one string. A long string is neither joined nor compressed.
 func (m ModuleWriter) Parts(parts [][]byte) {

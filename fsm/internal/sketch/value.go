@@ -15,6 +15,9 @@ import (
 // MaxBytes limits the array of a value, so that its DUMP payload always fits in a RESTORE.
 const MaxBytes = 500 << 20
 
+// maxHeldBytes is the length of the longest array whose payload an effect holds in memory.
+const maxHeldBytes = 1 << 20
+
 // Header holds the parameters and totals of a value. Given a valid header, the type's commands must cope with any
 // bytes in the array.
 type Header[H any] interface {
@@ -116,7 +119,11 @@ func (v *Value[H]) Save(f *rdb.File, key rdb.Key, _ datatype.Saving) {
 
 // Rewrite implements command.Rewriter.
 func (v *Value[H]) Rewrite(t *keyspace.Txn, e keyspace.Entry) {
-	command.EmitRestore(t, e, rdb.ModulePayload(nil, v.Head.Module(), v.saveFields))
+	if v.Data.Len() <= maxHeldBytes {
+		command.EmitRestore(t, e, rdb.ModulePayload(nil, v.Head.Module(), v.saveFields))
+		return
+	}
+	command.EmitLongRestore(t, e, func(emit func([]byte)) { rdb.StreamModulePayload(v.Head.Module(), v.saveFields, emit) })
 }
 
 func (v *Value[H]) saveFields(w rdb.ModuleWriter) { v.Head.Save(w, &v.Data) }
