@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
@@ -36,6 +37,13 @@ func Combined(ctx context.Context, opts Options, previous string) (*Result, erro
 	fmt.Fprintf(opts.Out, "configuration: %s\n", c.Profile)
 	if c.Upgrade && previous == "" {
 		return nil, errors.New("an upgrade needs the binary of the previous release in " + proc.PreviousEnv)
+	}
+	known := nemesis.CombinedNames(c.Groups, c.Forwarding && !c.Groups, c.Learner)
+	if i := slices.IndexFunc(opts.Faults, func(name string) bool { return !slices.Contains(known, name) }); i >= 0 {
+		return nil, fmt.Errorf("this configuration has no fault %q; choose from %s", opts.Faults[i], strings.Join(known, ", "))
+	}
+	if len(opts.Faults) == 0 {
+		opts.Faults = known
 	}
 	bothStores := c.Bolt && c.Encryption
 	if bothStores {
@@ -153,11 +161,7 @@ func (c *combined) work(ctx context.Context) error {
 		defer c.startIntruders()()
 	}
 	defer c.startClients(late).Stop()
-	kinds := c.opts.Faults
-	if len(kinds) == 0 {
-		kinds = nemesis.CombinedNames(c.Groups, c.Forwarding && !c.Groups, c.Learner)
-	}
-	schedule, err := nemesis.NewSchedule(c.opts.Seed, kinds, c.opts.Short)
+	schedule, err := nemesis.NewSchedule(c.opts.Seed, c.opts.Faults, c.opts.Short)
 	if err != nil {
 		return err
 	}

@@ -31,8 +31,8 @@ func (s *settings) checkProfile() (err error) {
 	}
 	given := map[string]bool{}
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	if given["groups"] || given["encrypt"] || len(s.Faults) > 0 {
-		return errors.New("-profile draws the groups, the encryption and the faults from the seed")
+	if given["groups"] || given["encrypt"] {
+		return errors.New("-profile draws the groups and the encryption from the seed")
 	}
 	if !given["backups"] {
 		s.Backups = 10 * time.Second

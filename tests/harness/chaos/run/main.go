@@ -90,10 +90,6 @@ func parse() (*settings, error) {
 	if err := errors.Join(s.checkProfile(), s.checkGroupsAndFaults()); err != nil {
 		return nil, err
 	}
-	s.withPressure = faults == "" && s.Groups == 1 || slices.Contains(s.Faults, pressure)
-	s.withLifecycle = faults == "" && s.Groups > 2 || slices.Contains(s.Faults, lifecycle)
-	s.Faults = slices.DeleteFunc(s.Faults, func(name string) bool { return name == pressure || name == lifecycle })
-	s.withFaults = faults == "" || len(s.Faults) > 0 && !s.withLifecycle
 	s.Workloads = workload.All
 	if workloads != "" {
 		s.Workloads = nil
@@ -101,6 +97,13 @@ func parse() (*settings, error) {
 			s.Workloads = append(s.Workloads, check.Workload(name))
 		}
 	}
+	if s.profile != "" {
+		return s, workload.Known(s.Workloads)
+	}
+	s.withPressure = faults == "" && s.Groups == 1 || slices.Contains(s.Faults, pressure)
+	s.withLifecycle = faults == "" && s.Groups > 2 || slices.Contains(s.Faults, lifecycle)
+	s.Faults = slices.DeleteFunc(s.Faults, func(name string) bool { return name == pressure || name == lifecycle })
+	s.withFaults = faults == "" || len(s.Faults) > 0 && !s.withLifecycle
 	return s, workload.Known(s.Workloads)
 }
 
@@ -108,6 +111,9 @@ func (s *settings) checkGroupsAndFaults() error {
 	const maxGroups = 9
 	if s.Groups < 1 || s.Groups > maxGroups {
 		return fmt.Errorf("-groups must be from 1 to %d, not %d", maxGroups, s.Groups)
+	}
+	if s.profile != "" { // its faults depend on the seed
+		return nil
 	}
 	known := append(nemesis.Names(), pressure)
 	if s.Groups > 1 {
