@@ -327,7 +327,7 @@ func (r *run) startClients(workloads []check.Workload) *workload.Pool {
 		places = places[:len(places)-r.opts.Nodes]
 	}
 	each, pace := 2, time.Duration(len(r.places))*14*time.Millisecond
-	if r.opts.Untimed && r.opts.profile != nil { // its features need much of a busy machine's CPU
+	if r.opts.profile != nil && (r.opts.Untimed || r.sharded()) { // more clients saturate two cores, and every probe times out
 		each = 1
 	}
 	return workload.Start(r.rec, workload.Options{Seed: r.opts.Seed, Places: places, Workloads: workloads, Each: each, Pace: pace, LowLimits: &r.lowLimits})
