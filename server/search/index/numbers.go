@@ -26,8 +26,17 @@ func newNumberTree() *numberTree {
 	return &numberTree{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
 }
 
-// count returns the number of entries in r, in logarithmic time.
+// maxWalkedCount is the number of entries up to which walking a range is cheaper than searching for the ranks of its
+// bounds, which visits thousands of nodes of a large tree.
+const maxWalkedCount = 256
+
+// count returns the number of entries in r, in polylogarithmic time.
 func (t *numberTree) count(r query.Range) int {
+	n := 0
+	t.ascend(r, func(uint32) bool { n++; return n <= maxWalkedCount })
+	if n <= maxWalkedCount {
+		return n
+	}
 	below := func(key float64, orEqual bool) int {
 		return sort.Search(t.Len(), func(i int) bool {
 			e, _ := t.GetAt(i)
@@ -39,18 +48,20 @@ func (t *numberTree) count(r query.Range) int {
 
 // appendDocs appends the document of each entry in r to ids.
 func (t *numberTree) appendDocs(ids []uint32, r query.Range, e *evaluation) []uint32 {
+	t.ascend(r, func(doc uint32) bool {
+		ids = append(ids, doc)
+		return e.spend(1)
+	})
+	return ids
+}
+
+// ascend calls yield with the document of each entry in r, until it returns false.
+func (t *numberTree) ascend(r query.Range, yield func(doc uint32) bool) {
 	first := numberEntry{key: r.Min}
 	if r.ExcludeMin {
 		first.doc = math.MaxUint32
 	}
-	t.Ascend(first, func(entry numberEntry) bool {
-		if !r.Contains(entry.key) {
-			return false
-		}
-		ids = append(ids, entry.doc)
-		return e.spend(1)
-	})
-	return ids
+	t.Ascend(first, func(entry numberEntry) bool { return r.Contains(entry.key) && yield(entry.doc) })
 }
 
 // treeKeys returns the fields and keys under which the number trees hold d.
