@@ -66,16 +66,17 @@ func (x *Index) Load(r io.Reader) error {
 	if !bytes.Equal(data.Bytes(), x.fileHeader()) {
 		return ErrDamaged
 	}
-	data.Reset()
-	for more := true; more; {
+	var nodes []savedNode
+	for layout, more := newStore(x.config, x.codec), true; more; {
+		block := bytes.NewBuffer(make([]byte, 0, blockBytes+blockBytes/8)) // the last node exceeds blockBytes
 		var err error
-		if more, err = sum.read(&data, r); err != nil {
+		if more, err = sum.read(block, r); err != nil {
 			return err
 		}
-	}
-	nodes, ok := parseNodes(data.Bytes(), newStore(x.config, x.codec))
-	if !ok {
-		return ErrDamaged
+		var ok bool
+		if nodes, ok = appendNodes(nodes, block.Bytes(), &layout); !ok {
+			return ErrDamaged
+		}
 	}
 	x.sweepMu.Lock()
 	defer x.sweepMu.Unlock()
@@ -115,8 +116,8 @@ type savedNode struct {
 	lists []byte
 }
 
-// parseNodes splits data into nodes whose lists fit those of s.
-func parseNodes(data []byte, s store) (nodes []savedNode, ok bool) {
+// appendNodes splits a block into nodes whose lists fit those of s.
+func appendNodes(nodes []savedNode, data []byte, s *store) (_ []savedNode, ok bool) {
 	for len(data) > 0 {
 		if len(data) < 8 || s.m == 0 {
 			return nil, false
