@@ -91,8 +91,8 @@ type applier struct {
 	unit     unit.Unit
 	blocked  blocking.Queues
 
-	capture         func(*BlockedRead) []byte // nil unless a read is blocked on this follower
-	capturedSignals int                       // how many signals Machine.captures has seen
+	capture         ReadFunc // nil unless a read is blocked on this follower
+	capturedSignals int      // how many signals Machine.captures has seen
 
 	txn *keyspace.Txn // for the last database used; nil at first
 	// logged and local count the replicated commands and the node-local reads run so far. They are

@@ -11,9 +11,13 @@ import (
 type Captures interface {
 	// BeginEntry reports whether any read is waiting. If none is, the entry does not call Serve.
 	BeginEntry() (waiting bool)
-	// Serve calls run for the reads that wait for a key. run returns the reply, or nil if there is none yet.
-	Serve(signal Signal, run func(*BlockedRead) []byte)
+	// Serve calls run for the reads that wait for a key.
+	Serve(signal Signal, run ReadFunc)
 }
+
+// A ReadFunc runs a read, and stops once the reply exceeds maxBytes, which must be positive. The reply is nil if it is
+// too long, or if there is none yet.
+type ReadFunc func(r *BlockedRead, maxBytes int) (reply []byte, tooLong bool)
 
 // A BlockedRead is a blocking command that consumes nothing. Its fields must not be modified.
 type BlockedRead struct {
@@ -56,19 +60,20 @@ func (a *applier) serveCaptures() {
 	a.m.observers.SetClient(client)
 }
 
-// runCaptured returns the reply of r. It returns nil if r finds no data or fails, so that its client runs it later.
-func (a *applier) runCaptured(r *BlockedRead) []byte {
+// runCaptured is a ReadFunc. A read that fails has no reply, so that its client runs it later.
+func (a *applier) runCaptured(r *BlockedRead, maxBytes int) (reply []byte, tooLong bool) {
 	if !a.MayRetry(&r.proposal) {
-		return nil
+		return nil, false
 	}
 	for i := range r.Keys {
 		if r.Serves(&a.Txn(r.DB).View, i) > 0 {
 			w := resp.NewWriter(r.proto, nil)
-			if empty := a.Retry(&r.proposal, w); empty || w.Bytes()[0] == '-' {
-				return nil
+			w.Limit(maxBytes)
+			if empty := a.Retry(&r.proposal, w); empty || w.Over() || w.Bytes()[0] == '-' {
+				return nil, w.Over()
 			}
-			return w.Bytes()
+			return w.Bytes(), false
 		}
 	}
-	return nil
+	return nil, false
 }

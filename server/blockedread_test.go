@@ -92,3 +92,21 @@ func TestXReadOnFollowerSeesEachCommand(t *testing.T) {
 	const stream = "*2\r\n$1\r\nk\r\n*1\r\n*2\r\n$3\r\n2-1\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n"
 	c.expect("*2\r\n" + stream + stream + "$5\r\nafter\r\n")
 }
+
+// Apply does not build a long reply. The client reads after the entry, and finds what is there by then.
+func TestLongXReadOnFollowerRunsAfterTheEntry(t *testing.T) {
+	s := newTestServer(t)
+	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
+	for range 5 {
+		s.fake.applyAsFollower("XADD long * f " + strings.Repeat("v", 1<<20))
+	}
+	c := s.dial()
+	c.roundTrip("READONLY\r\n", "+OK\r\n")
+	s.blocks(c, "XREAD BLOCK 0 STREAMS k 0\r\n")
+	s.fake.applyAsFollower("RENAME long k", "RENAME k long", "XADD k 1-1 f v")
+	c.expect("*1\r\n*2\r\n$1\r\nk\r\n*1\r\n*2\r\n$3\r\n1-1\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n")
+
+	s.blocks(c, "XREAD BLOCK 0 STREAMS k $\r\n")
+	s.fake.applyAsFollower("RENAME long k")
+	c.expect("*1\r\n*2\r\n$1\r\nk\r\n*5\r\n")
+}

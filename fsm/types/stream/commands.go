@@ -340,7 +340,7 @@ func writeRange(w *resp.Writer, s *Stream, r idRange, count int64) {
 	each := func(e Entry) bool {
 		writeEntry(w, e)
 		n--
-		return n > 0
+		return n > 0 && !w.Over()
 	}
 	if r.reverse {
 		s.Descend(r.end, each)

@@ -57,7 +57,7 @@ func (s *Captures) BeginEntry() (waiting bool) {
 }
 
 // Serve implements fsm.Captures.
-func (s *Captures) Serve(signal fsm.Signal, run func(*fsm.BlockedRead) []byte) {
+func (s *Captures) Serve(signal fsm.Signal, run fsm.ReadFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	waiting := s.byKey[dbKey{signal.DB, string(signal.Key)}]
@@ -68,8 +68,11 @@ func (s *Captures) Serve(signal fsm.Signal, run func(*fsm.BlockedRead) []byte) {
 	for e := waiting.Front(); e != nil && s.keys < maxCaptureKeys && s.bytes < maxCaptureBytes; e = e.Next() {
 		if c := e.Value.(*Capture); c.reply == nil { // a command may name a key twice
 			s.keys += len(c.read.Keys)
-			if c.reply = run(c.read); c.reply != nil {
-				served, s.bytes = append(served, c), s.bytes+len(c.reply)
+			switch reply, tooLong := run(c.read, maxCaptureBytes-s.bytes); {
+			case tooLong:
+				s.bytes = maxCaptureBytes
+			case reply != nil:
+				c.reply, served, s.bytes = reply, append(served, c), s.bytes+len(reply)
 			}
 		}
 	}
