@@ -79,7 +79,23 @@ var (
 		"EVAL return␣server.call('SET',KEYS[1],server.call('PUBLISH','nobody','m')) 1 receivers",
 	}, 10: { // each of these values fills a block of compressed chunks
 		"SETRANGE block1 250000 one", "SETRANGE block2 250000 two", "SETRANGE block3 250000 three", "RAFT.SNAPSHOT", "APPEND block2 s",
+	}, 13: {
+		`JSON.SET note:1 $ {"title":"first␣note","v":[0.9,0.1],"more":{"n":9007199254740993,"list":[null,true,"é"]}}`,
+		`JSON.SET note:2 $ {"title":"second␣note","v":[0.1,0.9]}`, "HSET book:1 title Time␣Machines genre fiction year 1895 at 13.36,38.11",
+		"FT.CREATE notes ON JSON PREFIX 1 note: SCHEMA $.title AS title TEXT $.v AS v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC COSINE",
+		"FT.CREATE books PREFIX 1 book: FILTER @year<2000 STOPWORDS 1 the SCHEMA title TEXT genre TAG year NUMERIC SORTABLE at GEO",
+		"FT.ALIASADD library books", "FT.SYNUPDATE books 1 machines engines",
+		"BF.RESERVE bloom 0.001 2", "BF.MADD bloom a b c", "CF.RESERVE cuckoo 8", "CF.INSERT cuckoo ITEMS a a b", "CMS.INITBYDIM sketch 20 3", "CMS.INCRBY sketch a 5 b 2",
+		"TOPK.RESERVE top 2", "TOPK.ADD top a a a b b c", "TDIGEST.CREATE digest", "TDIGEST.ADD digest 1 2 3 4",
+		"ACL SETUSER documents on nopass ~note:* +@json +@search", "CONFIG SET audit-scripts yes",
 	}}
+	// loggedAt13 follow the last snapshot, so the log has them.
+	loggedAt13 = []string{
+		"JSON.ARRAPPEND note:1 $.more.list 1.5", `JSON.MERGE note:2 $ {"title":"changed␣note"}`, "HSET book:2 title Engines genre science year 1949 author Babbage",
+		"FT.ALTER books SCHEMA ADD author TAG", "FT.CREATE dropped PREFIX 1 none: SCHEMA t TEXT", "FT.DROPINDEX dropped",
+		"BF.ADD bloom d", "CF.DEL cuckoo a", "CMS.INCRBY sketch a 1", "TOPK.INCRBY top c 9", "TDIGEST.ADD digest 5",
+		"COPY note:1 note:1 DB 20",
+	}
 	readsOf = map[int][]string{5: {
 		"CONFIG GET notify-keyspace-events", "CONFIG GET maxmemory-policy", "LRANGE queue 0 -1", "LRANGE served 0 -1",
 		"FUNCTION LIST WITHCODE", "FCALL double 0 21", "EVALSHA bfbf458525d6a0b19200bfd6db3af481156b367b 1 k a", "GET scripted", "LRANGE scripts 0 -1",
@@ -98,7 +114,12 @@ var (
 	}, 11: {
 		"EXISTS copy",
 	}, 13: {
-		"CONFIG GET transaction-max-steps", "EXISTS {bits}undone",
+		"CONFIG GET transaction-max-steps", "EXISTS {bits}undone", "CONFIG GET audit-scripts", "ACL GETUSER documents",
+		"JSON.GET note:1", "JSON.GET note:2", "FT._LIST", "FT.SYNDUMP books", "FT.SEARCH library engines SORTBY year NOCONTENT",
+		"FT.SEARCH books @author:{babbage} NOCONTENT", "FT.SEARCH books '@at:[13 38 100 km]' NOCONTENT", "FT.SEARCH notes changed NOCONTENT",
+		`FT.SEARCH notes '*=>[KNN 1 @v $q]' NOCONTENT DIALECT 2 PARAMS 2 q "\x00\x00\x80\x3f\x00\x00\x00\x00"`,
+		"BF.MEXISTS bloom a c d e", "BF.INFO bloom FILTERS", "CF.COUNT cuckoo a", "CMS.QUERY sketch a b", "TOPK.LIST top WITHCOUNT", "TDIGEST.QUANTILE digest 0 0.5 1",
+		"SELECT 20", "JSON.GET note:1 $.more.n",
 	}}
 )
 
@@ -159,7 +180,13 @@ var asToday = strings.NewReplacer("1) \"on\"\n 3)", "1) \"on\"\n    2) \"sanitiz
 
 // recordStored records a data directory and its node's replies.
 func recordStored(t *testing.T, kind string) {
-	n := proc.NewNode(t, "node1", "--log-store", kind)
+	version, err := strconv.Atoi(*record)
+	proc.Must(t, err)
+	flags := []string{"--log-store", kind}
+	if version >= 13 {
+		flags = append(flags, "--databases", "32")
+	}
+	n := proc.NewNode(t, "node1", flags...)
 	n.Binary, n.Env = *by, append(n.Env, "GOMEMLIMIT=140MiB")
 	n.Start().WaitReady(proc.Timeout)
 	session := "" // most recently opened
@@ -175,8 +202,6 @@ func recordStored(t *testing.T, kind string) {
 		do(fmt.Sprintf("SADD bigset m%d", i))
 	}
 	do("RPUSH biglist " + strings.Repeat("x", 10000) + " " + strings.Repeat("x ", 200) + "end")
-	version, err := strconv.Atoi(*record)
-	proc.Must(t, err)
 	served := make(chan error, 1)
 	if version >= 5 { // block a client, so that the log records serving it
 		go func() { served <- n.Client().BLMove(ctx, "queue", "served", "left", "left", 0).Err() }()
@@ -218,6 +243,9 @@ func recordStored(t *testing.T, kind string) {
 		s.WaitBalanced()
 	}
 	if version >= 13 { // the log has a transaction that is rolled back
+		for _, line := range loggedAt13 {
+			do(line)
+		}
 		do("CONFIG SET transaction-max-steps 1000")
 		do("SETBIT {bits}large 10000000 1")
 		pipe := n.Client().TxPipeline()
