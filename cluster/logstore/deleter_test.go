@@ -146,8 +146,13 @@ func TestSegmentsAreRenamedBeforeTruncation(t *testing.T) {
 	}
 }
 
-// On a full disk, creating a segment first flushes pending deletions.
+// On a full disk, creating or growing a segment first flushes pending deletions.
 func TestFullDiskFlushesDeletions(t *testing.T) {
+	t.Run("create", func(t *testing.T) { testFullDiskFlushesDeletions(t, 20<<10) })
+	t.Run("grow", func(t *testing.T) { testFullDiskFlushesDeletions(t, 100<<10) })
+}
+
+func testFullDiskFlushesDeletions(t *testing.T, entrySize int) {
 	o := smallSegments()
 	full := &fullDisk{osFS: osFS{}}
 	o.disk, o.step = full, 1
@@ -155,7 +160,7 @@ func TestFullDiskFlushesDeletions(t *testing.T) {
 	last := uint64(0)
 	add := func() error {
 		logs := testEntries(last+1, last+1)
-		logs[0].Data = make([]byte, 20<<10)
+		logs[0].Data = make([]byte, entrySize)
 		err := s.StoreLogs(logs)
 		if err == nil {
 			last++
@@ -166,6 +171,7 @@ func TestFullDiskFlushesDeletions(t *testing.T) {
 		check(t, add())
 	}
 	check(t, s.DeleteRange(1, last-1))
+	check(t, s.spare.prepare())
 	full.until.Store(s.deleter)
 	for range 8 {
 		check(t, add())
@@ -183,15 +189,34 @@ type fullDisk struct {
 	until atomic.Pointer[deleter] // read by the goroutine that prepares segments
 }
 
-func (d *fullDisk) create(path string) (file, error) {
-	if until := d.until.Load(); until != nil {
-		until.mu.Lock()
-		defer until.mu.Unlock()
-		if until.worker != nil {
-			return nil, errFull
-		}
+func (d *fullDisk) isFull() bool {
+	until := d.until.Load()
+	if until == nil {
+		return false
 	}
-	return d.osFS.create(path)
+	until.mu.Lock()
+	defer until.mu.Unlock()
+	return until.worker != nil
+}
+
+func (d *fullDisk) create(path string) (file, error) {
+	f, err := d.osFS.create(path)
+	if err != nil {
+		return nil, err
+	}
+	return fullDiskFile{f, d}, nil
+}
+
+type fullDiskFile struct {
+	file
+	disk *fullDisk
+}
+
+func (f fullDiskFile) reserve(size int64) error {
+	if f.disk.isFull() {
+		return errFull
+	}
+	return f.file.reserve(size)
 }
 
 // A snapshot with an open reader is not truncated.

@@ -160,9 +160,18 @@ func (p *preallocator) createSized(size int64) error {
 	return nil
 }
 
-// grow enlarges a spare segment. The caller holds p.mu.
+// grow enlarges a spare segment. If the disk is full, it flushes pending deletions and tries again.
+// The caller holds p.mu.
 func (p *preallocator) grow(seg *segment, minSize int64) error {
-	err, indeterminate := seg.grow(p.marker.owner, roundUp(minSize))
+	err := p.growTo(seg, roundUp(minSize))
+	if errors.Is(err, ErrNoSpace) && p.deleter.flush() {
+		err = p.growTo(seg, roundUp(minSize))
+	}
+	return err
+}
+
+func (p *preallocator) growTo(seg *segment, size int64) error {
+	err, indeterminate := seg.grow(p.marker.owner, size)
 	if indeterminate {
 		return fmt.Errorf("%s: %w", seg.path, stripPath(err))
 	}
