@@ -75,6 +75,9 @@ func TestStoredRepliesMatchOriginals(t *testing.T) {
 		if _, err := kept.m.Lookup(prefixed); err != nil {
 			continue
 		}
+		// A script that is rolled back runs again on a retry, which advances TIME within a millisecond.
+		kept.now++
+		plain2.now, plain3.now = kept.now, kept.now
 		want := [...][]byte{2: run(plain2, 2, args), 3: run(plain3, 3, args)}
 		for _, proto := range []int{2 + seq%2, 3 - seq%2} {
 			if got := run(kept, proto, prefixed); !bytes.Equal(got, want[proto]) && len(want[3]) < 200_000 {

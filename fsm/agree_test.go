@@ -370,7 +370,9 @@ func (g *generator) command() entry.Command {
 	switch c.Name {
 	case "FLUSHALL", "FLUSHDB", "SWAPDB", // otherwise there would be few keys
 		"PFSELFTEST": // otherwise it would take most of the time
-		c = g.specs[g.IntN(len(g.specs))]
+		if g.IntN(30) > 0 {
+			c = g.specs[g.IntN(len(g.specs))]
+		}
 	}
 	if g.memory != nil && g.IntN(5) == 0 {
 		return g.prefixed(g.call(c))

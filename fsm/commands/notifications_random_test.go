@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/support/gen"
 	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/supported"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -45,12 +46,19 @@ func TestNotificationsRandom(t *testing.T) {
 	}
 	places = append(places, dbKey{1, "s0"}, dbKey{1, "l0"}, dbKey{1, "x0"})
 	real := observeRedis(t, "An", places)
+	known, err := supported.Query(real.conn)
+	if err != nil {
+		t.Fatal(err)
+	}
 	for seed := range sequences {
 		our := observeOurs(keyspace.AllClasses|keyspace.Creations, places)
 		real.do("FLUSHALL")
 		g := gen.New(uint64(seed), specs, func(command, token string) bool {
 			_, out := notCompared[command]
-			return !out && token != "*" && (token != "" || !blocking(command) || command == "xread" || command == "xreadgroup") && token != "BLOCK" && token != "BYLEX"
+			if token == "FAIL" { // Redis does not break a WATCH if BITFIELD only creates the key
+				return false
+			}
+			return !out && known.Has(command, token) && token != "*" && (token != "" || !blocking(command) || command == "xread" || command == "xreadgroup") && token != "BLOCK" && token != "BYLEX"
 		})
 		g.Now = our.now
 		var last []string

@@ -228,6 +228,7 @@ var rules = []rule{
 	// the command declarations.
 	{"tests/scripts", []string{"tests/**", "resp"}},
 	{"tests/support/golden", []string{"resp"}},
+	{"tests/support/supported", []string{"resp", "tests/support/realredis"}},
 	{"tests/internal/script", []string{"tests/**", "resp"}},
 	{"tests/support/peer", []string{"fsm", "fsm/entry", "fsm/system", "resp", "resp/spec"}},
 	{"tests/compat", []string{"tests/**", "fsm/entry", "fsm/rdb", "fsm/system", "resp", "resp/spec"}},

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/tests/support/gen"
 	"github.com/raftkv/raftkv/tests/support/peer"
 	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/supported"
 )
 
 // Options configures Run.
@@ -58,7 +58,7 @@ type rig struct {
 	conn     *realredis.Conn
 	ours     *peer.Machine
 	specs    []spec.Command
-	known    *known
+	known    *supported.Commands
 	settings []string // settings that both sides support
 	result   Result
 	gen      *gen.Generator
@@ -73,7 +73,7 @@ func newRig(ref *realredis.Reference) (*rig, error) {
 	}
 	r := &rig{ref: ref, redis: server}
 	if r.conn, err = server.Dial(); err == nil {
-		r.known, err = queryKnown(r.conn)
+		r.known, err = supported.Query(r.conn)
 	}
 	if err == nil {
 		r.settings, err = settingsOf(r.conn)
@@ -133,9 +133,9 @@ func (r *rig) run(o Options) (*Result, error) {
 func (r *rig) generator(o Options) error {
 	r.gen = gen.New(o.Seed, r.specs, func(command, token string) bool {
 		if token != "" {
-			return r.known.has(command, token)
+			return r.known.Has(command, token)
 		}
-		if leftOut[command] != "" || !r.known.has(command, "") {
+		if leftOut[command] != "" || !r.known.Has(command, "") {
 			r.result.LeftOut = append(r.result.LeftOut, command)
 			return false
 		}
@@ -150,71 +150,6 @@ type difference struct {
 	name         string // command name
 	ours, theirs []byte
 	log          []exchange // all exchanges up to the difference
-}
-
-// known lists the commands and options that Redis supports.
-type known struct {
-	commands map[string]bool            // "get", "object|encoding"
-	tokens   map[string]map[string]bool // by command
-}
-
-// Known returns a predicate for gen.New that reports which commands and options the server
-// supports.
-func Known(c *realredis.Conn) (has func(command, token string) bool, err error) {
-	k, err := queryKnown(c)
-	if err != nil {
-		return nil, err
-	}
-	return k.has, nil
-}
-
-func (k *known) has(command, token string) bool {
-	return k.commands[command] && (token == "" || k.tokens[command][strings.ToUpper(token)])
-}
-
-// queryKnown fetches the commands and options that Redis supports.
-func queryKnown(c *realredis.Conn) (*known, error) {
-	raw, err := c.Do(words("COMMAND", "DOCS"))
-	if err != nil {
-		return nil, err
-	}
-	docs, err := resp.Parse(raw)
-	if err != nil {
-		return nil, err
-	}
-	if docs.Err() != nil || len(docs.Elems) == 0 {
-		return nil, fmt.Errorf("COMMAND DOCS: %.200q", raw)
-	}
-	k := &known{map[string]bool{}, map[string]map[string]bool{}}
-	k.add(docs)
-	for _, op := range []string{"AND", "OR", "XOR", "NOT"} { // 7.0 does not list them
-		k.tokens["bitop"][op] = true
-	}
-	return k, nil
-}
-
-func (k *known) add(docs resp.Value) {
-	for i := 0; i+1 < len(docs.Elems); i += 2 {
-		name := docs.Elems[i].Text()
-		k.commands[name], k.tokens[name] = true, map[string]bool{}
-		if args, ok := docs.Elems[i+1].Lookup("arguments"); ok {
-			collect(args, k.tokens[name])
-		}
-		if subs, ok := docs.Elems[i+1].Lookup("subcommands"); ok {
-			k.add(subs)
-		}
-	}
-}
-
-func collect(args resp.Value, tokens map[string]bool) {
-	for _, a := range args.Elems {
-		if token, ok := a.Lookup("token"); ok {
-			tokens[strings.ToUpper(token.Text())] = true
-		}
-		if inner, ok := a.Lookup("arguments"); ok {
-			collect(inner, tokens)
-		}
-	}
 }
 
 // Summary formats the result.

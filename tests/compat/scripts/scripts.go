@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/tests/compat"
 	"github.com/raftkv/raftkv/tests/support/peer"
 	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/supported"
 )
 
 // Options configures Run.
@@ -90,9 +90,11 @@ func run(o Options, ours server, specs []spec.Command) (*Result, error) {
 	}
 	defer c.Close()
 	p := pair{ours: ours, theirs: c, specs: specs}
-	if p.has, err = compat.Known(c); err != nil {
+	known, err := supported.Query(c)
+	if err != nil {
 		return nil, err
 	}
+	p.has = known.Has
 	info, err := c.Do([][]byte{[]byte("INFO"), []byte("server")})
 	if err != nil {
 		return nil, err
