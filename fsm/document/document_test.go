@@ -264,7 +264,7 @@ func (g generator) name() string {
 	if g.IntN(300) == 0 {
 		return strings.Repeat("n", 2000+g.IntN(100))
 	}
-	return "n" + strconv.Itoa(g.IntN(1e9))
+	return "n" + strconv.FormatUint(g.Uint64(), 36) // too many values for a repeat
 }
 
 func (g generator) model(size int) *model {
