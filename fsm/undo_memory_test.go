@@ -180,7 +180,8 @@ func TestMassDeletionInAUnit(t *testing.T) {
 	}
 }
 
-// New values are charged about the memory that they take.
+// New values are charged about the memory that they take. A large hash is charged for the tables of
+// deadlines even if it has none, which nearly doubles the smallest.
 func TestNewValuesInAUnit(t *testing.T) {
 	for _, line := range tier.Sample(3, []string{"HSET k# a 1 b #", "HSET k# a $", "SADD k# a b", "SADD k# $", "ZADD k# 1 a", "ZADD k# 1 $"}) {
 		keys := newRig(t).m.keys
@@ -190,7 +191,7 @@ func TestNewValuesInAUnit(t *testing.T) {
 			reply(keys, start, 1, expandLine(line, i))
 		}
 		used := heapAfterGC() - heap
-		if counted := keys.Bytes() + int64(keys.UndoLog().Size()); counted > used*7/4 || used > counted*5/4 {
+		if counted := keys.Bytes() + int64(keys.UndoLog().Size()); counted > used*2 || used > counted*5/4 {
 			t.Errorf("%s: counted %d bytes, used %d", line, counted, used)
 		}
 	}

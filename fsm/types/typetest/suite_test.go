@@ -347,8 +347,9 @@ func (s *subject) memoryAccounting() {
 	s.edit("k")
 	s.sameAs(s.reloaded(), "after edits")
 	if s.size == slices.Max(sizes) {
-		const copies = 30
-		restore := call("RESTORE", "", "0", s.dump("k"))
+		payload := s.dump("k")
+		copies := max(30, 1<<20/len(payload)) // enough to outweigh the noise in the heap's size
+		restore := call("RESTORE", "", "0", payload)
 		to := s.other()
 		to.do(parse("SET first key")...) // allocates what a database needs only once
 		counted, real := to.Bytes(), heapBytes()
@@ -369,6 +370,7 @@ func (s *subject) memoryAccounting() {
 
 func heapBytes() int64 {
 	runtime.GC()
+	runtime.GC() // a sync.Pool survives one collection
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
