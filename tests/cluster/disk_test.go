@@ -54,7 +54,7 @@ type writers struct {
 
 func startWriters(t *testing.T, c *proc.Cluster, count int) *writers {
 	// A client timeout would hide the error that the node sends.
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ReadTimeout: proc.Timeout})
+	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), ClusterStateReloadInterval: 250 * time.Millisecond, ReadTimeout: proc.Timeout})
 	t.Cleanup(func() { client.Close() })
 	w := &writers{client: client, codes: map[string]time.Time{}}
 	ctx, cancel := context.WithCancel(ctx)

@@ -23,13 +23,23 @@ type writers struct {
 	keys []string // acknowledged; guarded by mu
 }
 
-func (w *writers) run(nodes []*proc.Node, prefix string) {
-	o := &redis.UniversalOptions{ReadTimeout: 30 * time.Second, DialTimeout: time.Second, MaxRetries: -1, MaxRedirects: 3, IsClusterMode: len(nodes) > 1}
+func newWriterClient(nodes []*proc.Node) redis.UniversalClient {
+	o := &redis.UniversalOptions{ReadTimeout: 30 * time.Second, DialTimeout: time.Second, MaxRetries: -1, MaxRedirects: 3}
 	for _, n := range nodes {
 		o.Addrs = append(o.Addrs, n.RESP)
 	}
+	if len(nodes) == 1 {
+		return redis.NewClient(o.Simple())
+	}
+	cluster := o.Cluster()
+	// Before 9.24, go-redis keeps dialing a dead leader until it reloads the slots, by default after a minute.
+	cluster.ClusterStateReloadInterval, cluster.DialerRetries = 250*time.Millisecond, 1
+	return redis.NewClusterClient(cluster)
+}
+
+func (w *writers) run(nodes []*proc.Node, prefix string) {
 	w.wg.Go(func() {
-		client := redis.NewUniversalClient(o)
+		client := newWriterClient(nodes)
 		defer client.Close()
 		for i := 0; ; i++ {
 			select {
