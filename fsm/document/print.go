@@ -61,7 +61,7 @@ func (p *Printer) Value(v Value) {
 	if p.stopped = p.stopped || !p.Budget.Spend(v.PrintSteps()); p.admit(v.Size()) {
 		if n := v.Size() + v.Size()/3 + 16; len(p.buf)+n <= bigcopy.Chunk {
 			p.buf = slices.Grow(p.buf, n)
-		} else {
+		} else if p.Budget == nil { // otherwise reserve allocates
 			p.buf = bigcopy.Grow(p.buf, n)
 		}
 		p.value(v)
@@ -159,11 +159,13 @@ func appendScalarText(b []byte, v Value) []byte {
 	return strconv.AppendInt(b, n, 10)
 }
 
+// stringChunk is the number of bytes of a string that are escaped at a time.
+const stringChunk = 64 << 10
+
 // string writes a string of any length.
 func (p *Printer) string(text []byte) {
-	const chunk = 64 << 10
 	p.buf = append(p.buf, '"')
-	for part := range slices.Chunk(text, chunk) {
+	for part := range slices.Chunk(text, stringChunk) {
 		if !p.admit(len(part)) {
 			return
 		}
@@ -233,13 +235,25 @@ func (p *Printer) admit(n int) bool {
 	return !p.stopped && (len(p.buf)+n <= p.reserved || p.reserve(n))
 }
 
+// maxUnadmitted bounds the bytes written between two calls of admit: a chunk of a string, all in escapes, and
+// a packed value.
+const maxUnadmitted = 6*stringChunk + 8*maxPacked
+
+// reserve enlarges the reservation. A long text gets its buffer here, so that no append allocates one that the Budget
+// has not granted. The old buffer stays reserved until it is copied.
 func (p *Printer) reserve(n int) bool {
 	size := len(p.buf) + n
 	next := size + size/2 + 1024
 	if p.MaxLen > 0 {
 		next = min(next, p.MaxLen)
 	}
-	p.stopped = size > next || !p.Budget.Reserve(next-p.reserved)
+	p.stopped = size > next || !p.Budget.Reserve(next)
+	if !p.stopped && p.Budget != nil {
+		if next > bigcopy.Chunk {
+			p.buf = bigcopy.Append(bigcopy.Buffer(next+maxUnadmitted), p.buf)
+		}
+		p.Budget.Memory.Release(p.reserved)
+	}
 	p.reserved = next
 	return !p.stopped
 }

@@ -2,8 +2,11 @@ package document
 
 import (
 	"bytes"
+	"math"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/fsm/workmem"
 )
 
 // The chunks of a large document are short, and add up to its text.
@@ -21,5 +24,30 @@ func TestEachChunk(t *testing.T) {
 	})
 	if !bytes.Equal(got, []byte(text)) {
 		t.Errorf("got %d bytes that differ from the %d of the text", len(got), len(text))
+	}
+}
+
+// largestClaim is a workmem.Heap that grants everything.
+type largestClaim struct{ bytes int64 }
+
+func (h *largestClaim) Claim(n int64) bool { h.bytes = max(h.bytes, n); return true }
+func (h *largestClaim) Unclaim(int64)      {}
+func (h *largestClaim) Pace()              {}
+
+// The old and the new buffer exist together, so claiming their difference could exhaust a node.
+func TestPrinterClaimsWholeBuffers(t *testing.T) {
+	for name, c := range map[string]struct {
+		text   string
+		format Format
+	}{
+		"indented": {"[" + strings.Repeat("1,", 200) + "1]", Format{Indent: make([]byte, 100_000)}},
+		"escaped":  {`"` + strings.Repeat(`\u0001`, 2_000_000) + `"`, Format{}},
+	} {
+		heap := &largestClaim{}
+		p := Printer{Format: c.format, Budget: &Budget{MaxSteps: math.MaxInt, Memory: &workmem.Meter{Heap: heap}}}
+		p.Value(mustParse(t, c.text))
+		if text, ok := p.Text(); !ok || int64(cap(text)) > heap.bytes+workmem.Ordinary {
+			t.Errorf("%s: got a buffer of %d bytes and ok = %v, but the largest claim is %d", name, cap(text), ok, heap.bytes)
+		}
 	}
 }
