@@ -62,7 +62,9 @@ func output(t *testing.T, cmd *exec.Cmd) string {
 
 // pack packages a binary for the host architecture.
 func pack(binary, version string, flags ...string) (dir string, err error) {
-	dir = filepath.Join(scratch, version)
+	if dir, err = os.MkdirTemp(scratch, version+"-"); err != nil {
+		return "", err
+	}
 	cmd := exec.Command("go", "run", "-C", "../../cmd/packaging", ".", "-out", dir, "-arch", runtime.GOARCH, "-version", version, "-binary", binary)
 	cmd.Args = append(cmd.Args, flags...)
 	if out, err := cmd.CombinedOutput(); err != nil {
