@@ -3,6 +3,8 @@ package server
 import (
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/cluster/api"
 )
 
 func TestAggregate(t *testing.T) {
@@ -34,6 +36,11 @@ func TestCursorBelongsToItsUser(t *testing.T) {
 	read, del := "FT.CURSOR READ idx "+id+"\r\n", "FT.CURSOR DEL idx "+id+"\r\n"
 	gone := "-Cursor not found, id: " + id + "\r\n-Cursor does not exist\r\n"
 	s.dial().roundTrip("AUTH other x\r\n"+read+del, "+OK\r\n"+gone)
+	s.fake.set(func(f *fake) { f.barrierErr = api.ErrNoLeader }) // the user may have been deleted
+	c.send(read)
+	c.expect("-CLUSTERDOWN ")
+	c.readUntil("\r\n")
+	s.fake.set(func(f *fake) { f.barrierErr = nil })
 	c.roundTrip(read+del+read+del, page+id+"\r\n+OK\r\n"+gone)
 }
 

@@ -37,9 +37,14 @@ func (s *Session) RunSearch(args [][]byte, w *resp.Writer) error {
 	return reply(w)
 }
 
-// RunCursor runs FT.CURSOR READ or DEL.
+// RunCursor runs FT.CURSOR READ or DEL. The rows need no barrier, but the permissions do: a node that was removed or
+// is cut off has outdated users.
 func (s *Session) RunCursor(args [][]byte, w *resp.Writer) error {
-	return s.Search.Cursor(s.ctx, s.searchCall(s.Account(), s.Catalog.Find(args), args), w)
+	decl := s.Catalog.Find(args)
+	if err := s.batch.ReadDerived(func(int64) error { return s.Reauthorize(decl, args) }); err != nil {
+		return err
+	}
+	return s.Search.Cursor(s.ctx, s.searchCall(s.Account(), decl, args), w)
 }
 
 // searchCall describes a command that account a runs. A query can reveal any key that its index covers.
