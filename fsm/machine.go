@@ -86,7 +86,7 @@ func newMachine(t *datatype.Table, commands *dispatch.Table) *Machine {
 	m.mu.Init()
 	m.status.current = new(published)
 	m.nextSeed = m.status.nextSeed
-	m.pressure.Reads = &m.mu
+	m.pressure.Reads, m.memory.Relieve = &m.mu, m.pressure.Relieve
 	m.scripts.Cache = new(script.Cache)
 	m.group.Changes = &m.changes
 	m.group.Attach(m.keys, nil)

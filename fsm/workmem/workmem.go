@@ -40,6 +40,9 @@ type Meter struct {
 	InApply bool
 	// Required keeps the Heap from refusing a local command.
 	Required bool
+	// Relieve, if set, frees memory that only this node holds, and reports whether there was any. It is called when
+	// the Heap lacks n bytes for a command that must run, but not for a reply, which may grow during a write.
+	Relieve func(n int64) bool
 
 	used     int64 // reserved by the running command
 	replies  int64 // reserved for replies since ResetReplies
@@ -91,7 +94,7 @@ func (m *Meter) Exceeded() bool { return m != nil && m.exceeded }
 
 // Allocate reports whether the node has n bytes for memory that has a limit of its own, such as a
 // script's heap. It never refuses a logged command.
-func (m *Meter) Allocate(n int) bool { return m == nil || m.claim(int64(n)) || m.mustRun() }
+func (m *Meter) Allocate(n int) bool { return m == nil || m.claimOrRelieve(int64(n)) || m.mustRun() }
 
 // GrowReply implements resp.Guard.
 func (m *Meter) GrowReply(size int) bool {
@@ -133,7 +136,7 @@ func (m *Meter) check(n int64) bool {
 	}
 	if m.credit < n {
 		size := max(n, Ordinary)
-		granted := m.claim(size)
+		granted := m.claimOrRelieve(size)
 		if !granted {
 			size = max(size, m.used) // do not collect in vain for every megabyte
 		}
@@ -141,6 +144,10 @@ func (m *Meter) check(n int64) bool {
 	}
 	m.credit -= n
 	return !m.exceeded
+}
+
+func (m *Meter) claimOrRelieve(n int64) bool {
+	return m.claim(n) || m.mustRun() && m.Relieve != nil && m.Relieve(n) && m.claim(n)
 }
 
 // claim replaces the open claim, whose bytes are part of the heap by now.

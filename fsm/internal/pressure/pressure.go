@@ -50,32 +50,37 @@ type Monitor struct {
 func (m *Monitor) CountWrite() {
 	if m.writes++; m.writes >= writesPerCheck {
 		m.writes = 0
-		m.relieve()
+		m.Relieve(minHeadroom)
 	}
 }
 
 // ResetWrites restarts the count, so that only long work checks the heap.
 func (m *Monitor) ResetWrites() { m.writes = 0 }
 
-func (m *Monitor) relieve() {
-	if m.Reads.HasOvertaken() && m.shortOfMemory() {
+// Relieve waits for the overtaken reads and then abandons the open snapshots, each only if the heap has no
+// room for n bytes. It reports whether it did either. See CountWrite for when it may be called.
+func (m *Monitor) Relieve(n int64) (relieved bool) {
+	if m.Reads.HasOvertaken() && m.lacks(n) {
 		m.Reads.AwaitOvertaken()
+		relieved = true
 	}
-	if slices.ContainsFunc(m.leases, (*Lease).holdsData) && m.shortOfMemory() {
+	if slices.ContainsFunc(m.leases, (*Lease).holdsData) && m.lacks(n) {
 		for _, l := range m.leases {
 			l.abandon()
 		}
+		relieved = true
 	}
+	return relieved
 }
 
-func (m *Monitor) shortOfMemory() bool {
+func (m *Monitor) lacks(n int64) bool {
 	if m.Heap == nil {
 		return false
 	}
-	if !m.Heap.Claim(minHeadroom) {
+	if !m.Heap.Claim(n) {
 		return true
 	}
-	m.Heap.Unclaim(minHeadroom)
+	m.Heap.Unclaim(n)
 	return false
 }
 
