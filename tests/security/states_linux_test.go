@@ -76,13 +76,17 @@ func (m *matrix) loading() {
 	n.Term()
 	m.revoke(m.Leader())
 	paths, _ := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*"))
-	snapshot, err := os.Open(paths[0])
-	proc.Must(m.t, err)
-	defer snapshot.Close()
-	if _, _, errno := syscall.Syscall(syscall.SYS_FCNTL, snapshot.Fd(), syscall.F_SETLEASE, syscall.F_WRLCK); errno != 0 { // blocks the node's open
-		m.t.Fatal(errno)
-	}
-	during := m.dial(n.Start())
+	vote := m.blockOpens(filepath.Join(n.Dir, "vote.db"))
+	n.Start()
+	proc.Eventually(m.t, proc.Timeout, "the node is past checking the snapshot's key", func() error {
+		if lease, _, _ := syscall.Syscall(syscall.SYS_FCNTL, vote.Fd(), syscall.F_GETLEASE, 0); lease == syscall.F_WRLCK {
+			return fmt.Errorf("it has not opened %s", vote.Name())
+		}
+		return nil
+	})
+	snapshot := m.blockOpens(paths[0])
+	vote.Close()
+	during := m.dial(n)
 	var trying sync.WaitGroup
 	trying.Go(func() { m.try("while loading", during) })
 	early := m.dial(n)
@@ -95,6 +99,17 @@ func (m *matrix) loading() {
 	trying.Wait()
 	m.settle(n)
 	m.try("connected while loading", early)
+}
+
+// blockOpens makes other processes wait when they open path, until the result is closed.
+func (m *matrix) blockOpens(path string) *os.File {
+	f, err := os.Open(path)
+	proc.Must(m.t, err)
+	m.t.Cleanup(func() { f.Close() })
+	if _, _, errno := syscall.Syscall(syscall.SYS_FCNTL, f.Fd(), syscall.F_SETLEASE, syscall.F_WRLCK); errno != 0 {
+		m.t.Fatal(errno)
+	}
+	return f
 }
 
 func (m *matrix) cutOff() {

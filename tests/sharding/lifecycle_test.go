@@ -93,7 +93,7 @@ func (l *lifecycle) waitRemoved() {
 		l.t.Fatalf("got %+v, want one group", groups)
 	}
 	proc.Eventually(l.t, proc.Timeout, "g2 to retire", func() error {
-		return replyLacks(l.Groups["g2"].Leader(), "group g2 is retired", "RAFT.INSPECT", "EVENTS")
+		return replyLacks(l.Groups["g2"].Leader(), "Group g2 was removed from the cluster", "DBSIZE")
 	})
 	for _, n := range l.Groups["g2"].Nodes {
 		n.Kill()
