@@ -200,10 +200,14 @@ const (
 	errSlotOrCount resp.Error = "ERR Invalid slot or number of keys"
 )
 
-// slotBarrier waits until a local read of a slot's keys is linearizable. It works on any node.
+// slotBarrier waits until a local read of a slot's keys is linearizable, and authorizes the command again because
+// the users may have changed. It works on any node.
 func (s caller) slotBarrier() error {
 	for range 3 { // retried only if leadership changes
 		now, err := s.Replicator.FollowerBarrier(s.Context())
+		if err == nil {
+			_, err = s.Author()
+		}
 		if err != nil {
 			return err
 		}

@@ -64,9 +64,6 @@ func cmdClusterScan(s caller, args [][]byte, w *resp.Writer) error {
 	if err := s.slotBarrier(); err != nil {
 		return err
 	}
-	if _, err := s.Author(); err != nil { // the barrier may have changed the users
-		return err
-	}
 	scan := [][]byte{[]byte("SCAN"), []byte("0")} // users who were denied SCAN must not see key names either
 	if err := s.Authorize(s.Catalog.Find(scan), scan); err != nil {
 		return err

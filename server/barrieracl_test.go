@@ -1,0 +1,41 @@
+package server
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+)
+
+// heldBarrier holds the first follower barrier between two receives from step.
+type heldBarrier struct {
+	*fake
+	used atomic.Bool
+	step chan struct{}
+}
+
+func (b *heldBarrier) FollowerBarrier(ctx context.Context) (int64, error) {
+	if !b.used.Swap(true) {
+		b.step <- struct{}{}
+		b.step <- struct{}{}
+	}
+	return b.fake.FollowerBarrier(ctx)
+}
+
+// A lagging node may learn of a revocation only from the barrier of the command that it forbids.
+func TestPermissionsAreCheckedAfterTheBarrier(t *testing.T) {
+	for _, line := range []string{"CLUSTER GETKEYSINSLOT 0 1", "CLUSTER COUNTKEYSINSLOT 0", "FT.CURSOR READ idx 1"} {
+		t.Run(line, func(t *testing.T) {
+			s := newTestServer(t)
+			admin, app := s.dial(), s.dial()
+			admin.roundTrip("ACL SETUSER app on nopass +@all ~*\r\n", "+OK\r\n")
+			app.roundTrip("AUTH app x\r\n", "+OK\r\n")
+			barrier := &heldBarrier{fake: s.fake, step: make(chan struct{})}
+			s.setReplicator(barrier)
+			app.send(line + "\r\n")
+			<-barrier.step
+			admin.roundTrip("ACL SETUSER app -@all\r\n", "+OK\r\n")
+			<-barrier.step
+			app.expect("-NOPERM")
+		})
+	}
+}
