@@ -50,13 +50,15 @@ func TestLongWorkAbandonsSnapshots(t *testing.T) {
 
 // A snapshot may hold deleted values, for which the limit of a logged command does not allow.
 func TestLargeResultAbandonsSnapshots(t *testing.T) {
-	for _, line := range []string{"SORT set ALPHA STORE out", "SUNIONSTORE out set", "EVAL return#('x'):rep(1e7) 0"} {
+	for _, line := range []string{
+		"SORT set ALPHA STORE out", "SUNIONSTORE out set", "EVAL return#('x'):rep(1e7) 0", "SETRANGE out 9000000 x", "LPOP list 200",
+	} {
 		for free, want := range map[int64]error{0: ErrAbandoned, 1 << 30: nil} {
 			r := withLargeValues(newRig(t))
 			r.m.SetHeap(&fixedHeap{free: free})
 			s := r.m.Snapshot()
-			if got := r.do(line); !strings.HasPrefix(got, ":") {
-				t.Errorf("%s: got %.100q", line, got)
+			if got, _ := r.within(r.withRoom(1<<30), pipelineOf(line)); strings.HasPrefix(got[0], "-") {
+				t.Errorf("%s: got %.100q", line, got[0])
 			}
 			if _, err := s.WriteTo(io.Discard); !errors.Is(err, want) {
 				t.Errorf("%s with %d bytes free: got %v, want %v", line, free, err, want)

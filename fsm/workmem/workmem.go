@@ -40,8 +40,8 @@ type Meter struct {
 	InApply bool
 	// Required keeps the Heap from refusing a local command.
 	Required bool
-	// Relieve, if set, frees memory that only this node holds, and reports whether there was any. It is called when
-	// the Heap lacks n bytes for a command that must run, but not for a reply, which may grow during a write.
+	// Relieve, if set, frees memory that only this node holds, and reports whether there was any. It does so only
+	// if the Heap lacks n bytes. GrowReply does not call it, because a reply may grow during a write.
 	Relieve func(n int64) bool
 
 	used     int64 // reserved by the running command
@@ -82,8 +82,25 @@ func (m *Meter) ReserveReply(n int) bool {
 	if m == nil || m.Limit == nil {
 		return true
 	}
-	m.replies += ReplyCopies * int64(n)
-	return m.used+m.replies <= Ordinary || m.check(0)
+	size := ReplyCopies * int64(n)
+	if m.replies += size; m.used+m.replies <= Ordinary {
+		return true
+	}
+	if !m.check(0) {
+		return false
+	}
+	if m.replies%Ordinary < size { // once for each megabyte
+		m.MakeRoom(max(size, Ordinary))
+	}
+	return true
+}
+
+// MakeRoom prepares for n bytes that a logged command is about to allocate, and that its limits allow. Like Reserve,
+// it must precede the command's first write.
+func (m *Meter) MakeRoom(n int64) {
+	if m != nil && n >= Ordinary && m.mustRun() && m.Relieve != nil {
+		m.Relieve(n)
+	}
 }
 
 // ResetReplies begins a transaction, or a command outside one.

@@ -105,12 +105,22 @@ func (b *Budget) CheckScriptCall(c *dispatch.Command, v *keyspace.View, args [][
 }
 
 func (b *Budget) check(c *dispatch.Command, v *keyspace.View, args [][]byte, size int64) error {
-	limit, added := b.ceiling, int64(0)
+	added := int64(0)
 	if v.Steps = 0; c.Expands != nil {
 		if added = c.Expands(v, args); !v.Memory.Finish() {
 			return resp.ErrOOM
 		}
 	}
+	err := b.checkGrowth(c, v, args, size, added)
+	if err == nil {
+		v.Memory.MakeRoom(added)
+	}
+	return err
+}
+
+// checkGrowth decides whether a command that expands by added bytes may run on a keyspace of the given size.
+func (b *Budget) checkGrowth(c *dispatch.Command, v *keyspace.View, args [][]byte, size, added int64) error {
+	limit := b.ceiling
 	switch {
 	case c.Flags&spec.DenyOOM == 0:
 		return nil
