@@ -149,7 +149,8 @@ func TestFloodDoesNotDisplaceChanges(t *testing.T) {
 		}
 		l.Denied(Denial{User: "ann", Address: "a:1", Reason: "key", Object: "k", Context: "toplevel"})
 		flushes(l, 5, 1)
-		l.Sync(t.Context(), 5) // must give up
+		l.Sync(t.Context(), 5)    // must give up
+		time.Sleep(batchInterval) // the write may have started that much later
 		if s := l.Status(); !strings.Contains(s.Problem, "blocked") || s.Dropped["failed_logins"] != 4000 {
 			t.Errorf("got %+v, want a blocked write and 4000 drops", s)
 		}
@@ -176,6 +177,7 @@ func TestFullDisk(t *testing.T) {
 		out := &memory{err: errors.New("no space")}
 		l := open(out, t.TempDir())
 		flushes(l, 1, 1)
+		time.Sleep(2 * batchInterval) // the writer may be between batches
 		synctest.Wait()
 		l.mu.Lock()
 		l.queued[changes] += limits[changes].queued // as if the disk had been full for long
