@@ -105,30 +105,18 @@ func (b *Budget) CheckScriptCall(c *dispatch.Command, v *keyspace.View, args [][
 }
 
 func (b *Budget) check(c *dispatch.Command, v *keyspace.View, args [][]byte, size int64) error {
-	added := int64(0)
+	limit, added := b.ceiling, int64(0)
 	if v.Steps = 0; c.Expands != nil {
 		if added = c.Expands(v, args); !v.Memory.Finish() {
 			return resp.ErrOOM
 		}
 	}
-	err := b.checkGrowth(c, v, args, size, added)
-	if err == nil {
-		v.Memory.MakeRoom(added)
-	}
-	return err
-}
-
-// checkGrowth decides whether a command that expands by added bytes may run on a keyspace of the given size.
-func (b *Budget) checkGrowth(c *dispatch.Command, v *keyspace.View, args [][]byte, size, added int64) error {
-	limit := b.ceiling
 	switch {
 	case c.Flags&spec.DenyOOM == 0:
 		return nil
 	case size+added > limit.growth && size+added-b.replacedBytes(c, v, args) > limit.growth:
 		return resp.ErrGrowth
-	case limit.capacity == 0:
-		return nil
-	case b.MetersMemory(): // a handler that copies keys meters its result
+	case limit.capacity == 0, b.MetersMemory(): // a handler that copies keys meters its result
 	case added == 0 && c.Grows != nil && c.ReadsSourceKey() && !v.Exhausted():
 		// A separate view keeps the estimate out of the hit counts, the notifications and a script's steps.
 		estimate := b.keys.View(v.DB(), keyspace.Instant{Logged: b.now, Now: b.now})
@@ -138,9 +126,10 @@ func (b *Budget) checkGrowth(c *dispatch.Command, v *keyspace.View, args [][]byt
 		}
 		b.Spend(estimate.Steps)
 	}
-	if size+added > limit.capacity {
+	if limit.capacity != 0 && size+added > limit.capacity {
 		return resp.ErrOOM
 	}
+	v.Memory.MakeRoom(added)
 	return nil
 }
 
