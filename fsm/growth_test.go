@@ -25,6 +25,8 @@ func TestGrowthIsABound(t *testing.T) {
 		"GEOSEARCHSTORE near from BYPOLYGON 3 0 0 0 5 5 0")...)
 	long := strings.Repeat("x", 2*few)
 	rare = append(rare, writes("RPUSH items a b", "LSET items 0 "+long, "LINSERT items AFTER b "+long)...)
+	rare = append(rare, writes("LMOVE items "+long+" LEFT LEFT", "SADD members "+long, "SDIFFSTORE difference members none",
+		"ZADD scored 1 "+long, "ZINTERSTORE common 1 scored", "ZDIFFSTORE remaining 2 scored none")...)
 	for i := range tier.Size(40_000, 100_000) {
 		cmd := g.command()
 		if i < len(rare) {
