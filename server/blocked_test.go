@@ -176,6 +176,28 @@ func TestDisconnectedClientConsumesNothing(t *testing.T) {
 	}
 }
 
+// slowWithdrawal takes a while to withdraw a wait, as a busy node may.
+type slowWithdrawal struct{ *fake }
+
+func (s slowWithdrawal) Wait(p api.Proposal) (takeBack func()) {
+	withdraw := s.fake.Wait(p)
+	return func() {
+		time.Sleep(100 * time.Millisecond)
+		withdraw()
+	}
+}
+
+// The wait of a killed client is withdrawn before CLIENT KILL replies.
+func TestKilledClientConsumesNothing(t *testing.T) {
+	s := newTestServer(t)
+	s.setReplicator(slowWithdrawal{s.fake})
+	c, other := s.dial(), s.dial()
+	id := c.id()
+	s.blocks(c, "BLPOP k 0\r\n")
+	other.roundTrip("CLIENT KILL ID "+id+"\r\nRPUSH k a\r\n", ":1\r\n:1\r\n")
+	other.roundTrip("DEL k\r\n", ":1\r\n")
+}
+
 // CLIENT REPLY also suppresses the reply of a blocking command.
 func TestBlockedClientWithoutReplies(t *testing.T) {
 	s := newTestServer(t)

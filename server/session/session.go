@@ -199,6 +199,9 @@ func (s *Session) Wake() { s.in.Wake() }
 // Kill closes the connection immediately. It is safe for concurrent use.
 func (s *Session) Kill() {
 	s.PubSub.Leave(&s.subscriber) // unsubscribe before the client can observe the disconnect
+	if w := s.waiter.Current(); w != nil {
+		w.Abort()
+	}
 	s.cancel()
 	s.nc.Close()
 }

@@ -204,6 +204,14 @@ func (b *Wait) Recheck() {
 	}
 }
 
+// Abort cancels the blocked command of a client that is being disconnected, so that the command cannot
+// consume an element after Abort returns. It is safe for concurrent use.
+func (b *Wait) Abort() {
+	if b.Decl != nil && b.End(Aborted) {
+		b.cancel()
+	}
+}
+
 // Allowed reports whether the current users allow the blocked data command.
 func (b *Wait) Allowed() bool {
 	t := b.waiter.cfg.Users.Table()
