@@ -45,6 +45,8 @@ func TestEncryptedBackups(t *testing.T) {
 	id := keygen(t, key)
 	keygen(t, other)
 	n := start(t, keyFlag, key, "--backup-to", dir, "--backup-every", "1s")
+	n.MustDo("SET", "k", "first") // starts the archive, so it may be only in the base snapshot
+	awaitArchived(t, n)
 	wantReply(t, n, "encryption_enabled:1.*encryption_key:"+id, "SET k "+marker, "SAVE", "INFO persistence")
 	awaitArchived(t, n)
 
