@@ -156,6 +156,7 @@ func TestClientUnblock(t *testing.T) {
 // An element pushed after a blocked client disconnects stays in the list.
 func TestDisconnectedClientConsumesNothing(t *testing.T) {
 	s := newTestServer(t)
+	s.setReplicator(slowWithdrawal{s.fake})
 	other := s.dial()
 	for name, leave := range map[string]func(c *client, id string){
 		"closed": func(c *client, _ string) { c.conn.Close() },

@@ -149,13 +149,13 @@ func (b *Wait) Await() Reason {
 			b.End(Aborted)
 		}
 	}
+	reason := Reason(b.reason.Load())
+	if reason != Served {
+		b.cancel() // first, so that a client that is no longer listed as blocked consumes nothing
+	}
 	w.current.Store(nil)
 	w.OnChange()
 	w.in.EndWait()
-	reason := Reason(b.reason.Load())
-	if reason != Served {
-		b.cancel()
-	}
 	w.Waited += w.cfg.Now().Sub(b.Start)
 	return reason
 }
