@@ -25,7 +25,7 @@ debian() {
 
 image() {
 	b="buildah --root $work/store --runroot $work/run --storage-driver vfs"
-	settings='.Docker.config | {Env, User: (.User // ""), WorkingDir, Volumes, ExposedPorts, Healthcheck, Entrypoint, Cmd}'
+	settings='.Docker.config | {Env, User: (.User // ""), WorkingDir, Volumes, ExposedPorts, Healthcheck, Entrypoint, Cmd: (.Cmd // [])}'
 	for suffix in "" -drop-in; do
 		echo "== the Dockerfile makes the image raftkv$suffix that is in the archives"
 		$b build -q --isolation chroot --format docker -t "built$suffix" "$release/image$suffix" >/dev/null
