@@ -177,15 +177,12 @@ func TestDisconnectedClientConsumesNothing(t *testing.T) {
 	}
 }
 
-// slowWithdrawal takes a while to withdraw a wait, as a busy node may.
+// slowWithdrawal withdraws a wait some time after it was canceled, as a forwarding follower does.
 type slowWithdrawal struct{ *fake }
 
 func (s slowWithdrawal) Wait(p api.Proposal) (takeBack func()) {
 	withdraw := s.fake.Wait(p)
-	return func() {
-		time.Sleep(100 * time.Millisecond)
-		withdraw()
-	}
+	return func() { time.AfterFunc(100*time.Millisecond, withdraw) }
 }
 
 // The wait of a killed client is withdrawn before CLIENT KILL replies.

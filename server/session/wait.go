@@ -62,6 +62,17 @@ func (s *Session) Blocked() bool {
 	return s.blocked.Load() && !s.IsReplica() || s.waiter.Current() != nil
 }
 
+// AwaitSettled waits until the blocked command of a killed client can no longer consume an element, or ctx is done. It
+// is safe for concurrent use.
+func (s *Session) AwaitSettled(ctx context.Context) {
+	if w := s.waiter.Current(); w != nil && w.Settled != nil {
+		select {
+		case <-w.Settled:
+		case <-ctx.Done():
+		}
+	}
+}
+
 // Unblock implements CLIENT UNBLOCK and reports whether the client was blocked. It is safe for
 // concurrent use.
 func (s *Session) Unblock(withError bool) bool {

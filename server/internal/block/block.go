@@ -106,6 +106,9 @@ type Wait struct {
 	// Keys is set by Begin to hashes of the awaited keys, each with its database. Unlike Args, it stays valid
 	// after the wait.
 	Keys []uint64
+	// Settled is closed once the command can no longer consume an element. On a forwarding follower, that is a
+	// round trip after its cancellation. It is nil if the command waits outside the log.
+	Settled <-chan struct{}
 
 	waiter *Waiter
 	reason atomic.Int32
@@ -151,7 +154,10 @@ func (b *Wait) Await() Reason {
 	}
 	reason := Reason(b.reason.Load())
 	if reason != Served {
-		b.cancel() // first, so that a client that is no longer listed as blocked consumes nothing
+		b.cancel()
+	}
+	if b.Settled != nil {
+		<-b.Settled // a client that is no longer listed as blocked must consume nothing
 	}
 	w.current.Store(nil)
 	w.OnChange()
@@ -204,8 +210,8 @@ func (b *Wait) Recheck() {
 	}
 }
 
-// Abort cancels the blocked command of a client that is being disconnected, so that the command cannot
-// consume an element after Abort returns. It is safe for concurrent use.
+// Abort cancels the blocked command of a client that is being disconnected. It does not wait for Settled. It is safe
+// for concurrent use.
 func (b *Wait) Abort() {
 	if b.Decl != nil && b.End(Aborted) {
 		b.cancel()

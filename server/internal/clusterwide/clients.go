@@ -2,6 +2,7 @@ package clusterwide
 
 import (
 	"cmp"
+	"context"
 	"slices"
 	"time"
 
@@ -68,6 +69,11 @@ var killTopic = topic[clients.Filter, int]{"clients.kill", func(s *Service, f cl
 		c.Unlist() // its goroutine may still be busy when the next report is made
 	}
 	s.sh.PubSub.Sync(s.sh.Aborted) // a PUBLISH after the reply must not count them
+	ctx, cancel := context.WithTimeout(s.sh.Aborted, queryTimeout)
+	defer cancel()
+	for _, c := range list {
+		c.AwaitSettled(ctx) // an element pushed after the reply must not be popped for them
+	}
 	return len(list)
 }}
 

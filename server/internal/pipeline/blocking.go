@@ -55,12 +55,15 @@ func (b *Batch) showBlocked(it *item) {
 
 // BeginWait registers the parked command with the leader.
 func (b *Batch) BeginWait() {
-	b.Waiter.Begin(b.items[0].newWait(), b.blocking.timeout, func(served func()) (cancel func()) {
+	wait, settled := b.items[0].newWait(), make(chan struct{})
+	wait.Settled = settled
+	b.Waiter.Begin(wait, b.blocking.timeout, func(served func()) (cancel func()) {
 		b.results.expect(b.blocking.parked, 0)
 		p := b.blocking.parked[0]
 		done := p.Done
 		p.Done = func(reply []byte, err error) {
 			done(reply, err)
+			close(settled)
 			served()
 		}
 		return b.cfg.Log.Wait(p)
