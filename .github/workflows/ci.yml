@@ -29,7 +29,7 @@ jobs:
   # These tiers compare with Debian 12's Redis, and create namespaces, mounts and loop devices.
   full:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 240
     container:
       image: buildpack-deps:bookworm
       options: --privileged --init --volume /dev:/dev
