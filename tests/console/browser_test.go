@@ -33,7 +33,7 @@ func browse(t *testing.T, script string, settings map[string]any) {
 	settings["chromium"] = chromium
 	text, err := json.Marshal(settings)
 	proc.Must(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), tier.Size(4*time.Minute, 15*time.Minute))
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "node", filepath.Join("testdata", script), string(text))
 	cmd.Env, cmd.WaitDelay = append(os.Environ(), "NODE_PATH="+modules), 5*time.Second

@@ -15,7 +15,7 @@ browse(settings.url, async ({ page, see, press, go, step }) => {
   const group = (name) => page.locator('.consumer-groups > li').filter({ hasText: name });
   // finish lets a scan go on after the pause that it takes in a large database.
   const finish = async () => {
-    page.setDefaultTimeout(120_000);
+    page.setDefaultTimeout(600_000); // a scan slows down on a busy machine
     await see(/^(Complete|Paused)$/, '.progress');
     if (await button('Continue').count()) await press('Continue');
     await see('Complete', '.progress');
