@@ -10,6 +10,8 @@ import (
 	"encoding/binary"
 	"iter"
 	"slices"
+
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // PageSize is the unit of copying. It is a multiple of 16, so aligned records of up to that size never span pages.
@@ -154,9 +156,11 @@ func (a *Array) Slices(from, to int) [][]byte {
 
 // AppendTo appends the bytes in [from, to) to dst.
 func (a *Array) AppendTo(dst []byte, from, to int) []byte {
-	dst = slices.Grow(dst, to-from)
+	if to-from > bigcopy.Chunk {
+		dst = bigcopy.Grow(dst, to-from)
+	}
 	for _, s := range a.Spans(from, to) {
-		dst = append(dst, s...)
+		dst = bigcopy.Append(dst, s)
 	}
 	return dst
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/paged"
 	"github.com/raftkv/raftkv/fsm/internal/sketch"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // The RDB form holds the heap as Redis's structs on a 64-bit machine, followed by the items as C strings:
@@ -90,7 +91,7 @@ func decode(r rdb.ModuleReader, _ int) *sketch.Value[header] {
 		s.size = int(min(uint64(le.Uint32(record[lengthAt:])), uint64(len(text)-1))) // Redis saves an item only up to a NUL
 		s.occupied = len(text) > 1 || s.count > 0 || le.Uint64(record[pointerAt:]) != 0
 		(*ranking)(value).setSlot(i, s)
-		items, i = append(items, text[:s.size]...), i+1
+		items, i = bigcopy.Append(items, text[:s.size]), i+1
 	}
 	if len(items) > h.maxArena() {
 		return nil
