@@ -26,6 +26,10 @@ const (
 	maxPriceError = 10
 )
 
+// maySkipWork matches the cases that can cost far less than their price: LCS reads neither string if one is empty, and
+// memory that comes fresh from the kernel is not cleared.
+var maySkipWork = regexp.MustCompile(`^LCS .*missing|SETRANGE k 1000000`)
+
 // TestPricesMatchCosts compares the price of each case with its CPU time: in a script, and for writes
 // also as the budget of an entry sees them. With -v it prints cost divided by price.
 func TestPricesMatchCosts(t *testing.T) {
@@ -57,7 +61,7 @@ func TestPricesMatchCosts(t *testing.T) {
 					})
 				}
 				report := t.Logf
-				if inScript > maxPriceError || inScript < 1.0/maxPriceError || inEntry > maxPriceError {
+				if inScript > maxPriceError || inScript < 1.0/maxPriceError && !maySkipWork.MatchString(line) || inEntry > maxPriceError {
 					report = t.Errorf
 				}
 				report("%s: script %.2f, entry %.2f: %s", data.name, inScript, inEntry, line)
