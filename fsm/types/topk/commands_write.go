@@ -102,6 +102,9 @@ var asVerbatimUnlessEmitted = command.Effect{Emit: func(t *keyspace.Txn, args co
 // propagated as the new value. For a larger sketch that would cost too much, so a replica draws its own numbers.
 const maxExactCopy = 4 << 10
 
+// rewriteSteps is the fixed price of encoding that value.
+const rewriteSteps = 1000
+
 // batch is a call of TOPK.ADD or TOPK.INCRBY.
 type batch struct {
 	args   command.Args
@@ -184,7 +187,7 @@ func (b batch) run(t *keyspace.Txn, w *resp.Writer) error {
 	}
 	t.Changed(args[1])
 	if k.random != nil && value.Data.Len() <= maxExactCopy {
-		t.Spend(value.Data.Len() / 8) // whether or not this node records effects
+		t.Spend(rewriteSteps + value.Data.Len()) // whether or not this node records effects
 		if e, _ := t.Get(args[1]); t.Effects() != nil {
 			value.Rewrite(t, e)
 		}
