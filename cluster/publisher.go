@@ -102,6 +102,12 @@ func (p *publisher) exited(id string) bool {
 	return p.peers.Liveness.ConnRefused(id) && !p.trans.HasInbound(id)
 }
 
+// alive implements broadcast.Options.Alive. It includes a diverged member, which still relays messages.
+func (p *publisher) alive(id string) bool {
+	_, recent := p.peers.Liveness.LastContact(id)
+	return recent || p.router.ForeignAlive(id)
+}
+
 // backoff waits before reconnecting to the leader.
 func (p *publisher) backoff(why error) {
 	changed, d := p.state.Changed.C(), replica.RetryInterval
@@ -151,7 +157,6 @@ func (p *publisher) follow(leader replica.LeaderTerm) {
 		}
 		break
 	}
-	late := time.AfterFunc(broadcast.DrainTimeout, f.Close)
+	p.hub.Drain(p.tasks.Ctx, f)
 	<-ended
-	late.Stop()
 }

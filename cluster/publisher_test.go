@@ -22,6 +22,10 @@ func testPublisherAwaitsFollowers(t *testing.T) {
 			t.Errorf("after %v it waits for %q, and not for %s", why, others, id)
 		}
 	}
+	eventually(t, "the member counts as alive", func() bool { return leader.publisher.hub.Alive(id) })
 	member.stop(t)
 	eventually(t, "it waits for one member", func() bool { return len(leader.publisher.followers()) == 1 })
+	if leader.publisher.hub.Alive(id) {
+		t.Error("a member that has exited would get a grace period")
+	}
 }

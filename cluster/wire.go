@@ -181,7 +181,8 @@ func (n *Node) wireRequests() {
 		lifecycle: n.lifecycle, peers: n.peers,
 	}
 	n.publisher.hub = broadcast.New(broadcast.Options{
-		Deliver: func([]api.Message) {}, Listening: func() bool { return false }, Timeout: n.cfg.LeaderWait, Log: n.log,
+		Deliver: func([]api.Message) {}, Listening: func() bool { return false }, Alive: n.publisher.alive,
+		Timeout: n.cfg.LeaderWait, Log: n.log,
 	})
 	n.publisher.initRouter(n.machine, n.cfg.Group)
 	n.proposer.Audience = n.publisher.router

@@ -43,6 +43,9 @@ type Options struct {
 	// Watch, if set, reports this node's subscriptions to w, and then every change to them, until
 	// it is called with nil.
 	Watch func(w api.SubscriptionWatcher)
+	// Alive reports whether the node at the other end of a feed has responded recently. It must not
+	// block or call the Hub.
+	Alive func(id string) bool
 	// Timeout is how long a message waits for a leader.
 	Timeout time.Duration
 	Log     *slog.Logger
@@ -61,7 +64,7 @@ type Hub struct {
 	held      []*publication // publications waiting for a leader, in order
 	heldBytes int            // total size of the message copies in held
 	body      []byte         // encoding buffer
-	followers int            // number of open follower feeds, including feeds from earlier terms
+	followers []Feed         // open follower feeds, including feeds from earlier terms
 }
 
 // New returns a Hub that is waiting for a leader.
@@ -140,7 +143,7 @@ const (
 // forwardLocked sends p to the leader, or holds it until there is one.
 func (h *Hub) forwardLocked(p *publication) {
 	switch {
-	case h.uplink != nil && len(h.held) == 0:
+	case h.uplink != nil && !h.uplink.draining && len(h.held) == 0:
 		h.uplink.send(p)
 	case len(h.held) >= maxHeld || p.size > 0 && h.heldBytes+p.size > maxHeldBytes:
 		p.finish(api.ErrOverloaded)

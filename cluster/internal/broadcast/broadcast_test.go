@@ -75,6 +75,9 @@ type node struct {
 	*Hub
 	t  *testing.T
 	id string
+	// othersAlive makes every other node count as alive.
+	othersAlive atomic.Bool
+
 	mu sync.Mutex
 	// got records each delivered message: channel, payload and publishing client.
 	got []string // guarded by mu
@@ -91,6 +94,7 @@ func newNode(t *testing.T, id string) *node {
 			m.Receivers = len(m.Payload)
 		}
 	}})
+	n.Alive = func(string) bool { return n.othersAlive.Load() }
 	return n
 }
 

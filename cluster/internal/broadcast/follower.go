@@ -18,6 +18,7 @@ type uplink struct {
 	requested  bool           // the leader was asked to send all messages
 	subscribed bool           // the leader has acknowledged that request
 	unwanted   int            // consecutive messages received without a local subscriber
+	draining   bool           // the leader has been replaced, so new messages wait for the next one
 	broken     bool           // no further sends are possible
 	sent       []*publication // sent to the leader but not yet echoed, in order
 	unsent     []*publication // published after the feed broke
@@ -96,6 +97,20 @@ func (h *Hub) Follow(f Feed, term uint64) error {
 	}
 	h.held = append(u.unsent, h.held...)
 	return nil
+}
+
+// Drain makes Follow return for a feed whose leader has been replaced. It closes the feed unless the
+// former leader ends it in time, after the messages that it had already sequenced. There is no grace period once
+// ctx is done. Drain does not block.
+func (h *Hub) Drain(ctx context.Context, f Feed) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.uplink != nil && h.uplink.feed == f {
+		h.uplink.draining = true
+	}
+	h.afterGrace(drainTimeout, func() bool {
+		return ctx.Err() == nil && h.uplink != nil && h.uplink.feed == f && h.Alive(f.ID())
+	}, f.Close)
 }
 
 // receive delivers messages until the feed closes. It reports whether the leader closed it cleanly,

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
-	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 )
@@ -18,10 +17,6 @@ type leaderState struct {
 	awaited  []string    // followers that have not joined yet
 	feeds    map[Feed]*follower
 }
-
-// joinTimeout is how long a new leader waits for followers. Live followers join within
-// milliseconds.
-const joinTimeout = 300 * time.Millisecond
 
 // Lead makes this node the sequencer for term while isLeader returns true. others lists the nodes
 // expected to join.
@@ -36,11 +31,7 @@ func (h *Hub) Lead(term uint64, isLeader func() bool, others []string) {
 		h.openLocked(l)
 		return
 	}
-	time.AfterFunc(joinTimeout, func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		h.openLocked(l)
-	})
+	h.afterGrace(joinTimeout, func() bool { return h.lead == l && slices.ContainsFunc(l.awaited, h.Alive) }, func() { h.openLocked(l) })
 }
 
 // openLocked starts sequencing messages.
@@ -59,15 +50,18 @@ func (h *Hub) StepDown() {
 	h.stepDownLocked()
 }
 
-// Leave is StepDown for a node that is shutting down. It waits briefly for the followers to close
+// Leave is StepDown for a node that is shutting down. It waits for the followers to close
 // their feeds, because messages still in flight would be lost when the process exits.
 func (h *Hub) Leave() {
-	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
+	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
+	h.afterGrace(joinTimeout, func() bool {
+		return slices.ContainsFunc(h.followers, func(f Feed) bool { return h.Alive(f.ID()) })
+	}, cancel)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.stepDownLocked()
-	h.awaitLocked(ctx, func() bool { return h.followers == 0 })
+	h.awaitLocked(ctx, func() bool { return len(h.followers) == 0 })
 }
 
 func (h *Hub) stepDownLocked() {
@@ -218,7 +212,7 @@ func (h *Hub) Accept(f Feed) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(l.feeds, f)
-	h.followers--
+	h.followers = slices.DeleteFunc(h.followers, func(other Feed) bool { return other == f })
 	h.notifyLocked()
 }
 
@@ -237,7 +231,7 @@ func (h *Hub) join(f Feed, term uint64, listens bool) *leaderState {
 		return nil
 	}
 	l.feeds[f] = &follower{listens: listens}
-	h.followers++
+	h.followers = append(h.followers, f)
 	h.refreshAudienceLocked()
 	// Wait for a member to report its subscriptions, or the first counts would be too low.
 	if !listens || isForeign(f) {

@@ -11,10 +11,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
-// DrainTimeout is how long a node keeps reading from a former leader, to receive the messages that it
-// had already sequenced. The new leader waits slightly longer than this for the node to connect.
-const DrainTimeout = 200 * time.Millisecond
-
 // The delay between attempts to join the same leader of the home group doubles within these bounds.
 const (
 	minRejoinDelay = 10 * time.Millisecond
@@ -43,11 +39,14 @@ type Router struct {
 // NewRouter returns a Router whose second Hub shares the callbacks of local. shards returns the
 // current sharding state, which may be nil, without blocking.
 func NewRouter(local *Hub, shards func() *shard.State) *Router {
-	return &Router{Local: local, shards: shards, home: New(Options{
+	r := &Router{Local: local, shards: shards}
+	r.home = New(Options{
 		Deliver:   func(ms []api.Message) { local.Deliver(ms) },
 		Listening: func() bool { return local.Listening() },
+		Alive:     func(id string) bool { return r.ForeignAlive(foreignID(shard.Home, id)) },
 		Timeout:   local.Timeout, Log: local.Log,
-	})}
+	})
+	return r
 }
 
 // ShardsChanged must be called after each change to the sharding state. It never blocks.
@@ -85,17 +84,27 @@ func (r *Router) BeginEntry(done <-chan struct{}) (subscribers bool) {
 
 // Lead is like Hub.Lead. The leader of the home group also expects the live nodes of the other groups.
 func (r *Router) Lead(term uint64, isLeader func() bool, members []string) {
-	expected := slices.Clone(members)
-	if s := r.shards(); s.Sharded() && s.IsHome() {
+	if r.shards().IsHome() {
+		members = slices.Concat(members, r.liveForeignNodes())
+	}
+	r.Local.Lead(term, isLeader, members)
+}
+
+// ForeignAlive implements Options.Alive for the nodes of other groups.
+func (r *Router) ForeignAlive(id string) bool { return slices.Contains(r.liveForeignNodes(), id) }
+
+// liveForeignNodes returns the nodes of other groups that their leaders have not reported as down.
+func (r *Router) liveForeignNodes() (ids []string) {
+	if s := r.shards(); s.Sharded() {
 		for _, p := range s.Peers {
 			for _, n := range p.Nodes {
 				if !n.Down {
-					expected = append(expected, foreignID(p.Name, n.ID))
+					ids = append(ids, foreignID(p.Name, n.ID))
 				}
 			}
 		}
 	}
-	r.Local.Lead(term, isLeader, expected)
+	return ids
 }
 
 // foreignFeed is the feed of a follower in another group.
@@ -157,7 +166,7 @@ func (r *Router) FollowHome(ctx context.Context, dial Dialer) {
 		go func() {
 			defer close(ended)
 			if leader.Addr != "" {
-				r.follow(termCtx, leader, dial)
+				r.follow(termCtx, leader, dial, func(f Feed) { r.drain(ctx, f) })
 			}
 		}()
 		_ = r.changed.Until(ctx, func() bool { return r.homeLeader() != leader })
@@ -177,12 +186,12 @@ func (r *Router) homeLeader() HomeLeader {
 	return HomeLeader{Cluster: p.ID, ID: n.ID, Addr: n.Raft, Term: p.Term}
 }
 
-// follow joins leader, and rejoins after every failure, until ctx is done.
-func (r *Router) follow(ctx context.Context, leader HomeLeader, dial Dialer) {
+// follow joins leader, and rejoins after every failure, until ctx is done. It then passes an open feed to drain.
+func (r *Router) follow(ctx context.Context, leader HomeLeader, dial Dialer, drain func(Feed)) {
 	for delay := minRejoinDelay; ctx.Err() == nil; delay = min(2*delay, maxRejoinDelay) {
 		f, err := dial(ctx, leader)
 		if err == nil {
-			stop := context.AfterFunc(ctx, func() { r.home.closeWhenDrained(f) })
+			stop := context.AfterFunc(ctx, func() { drain(f) })
 			err = r.home.Follow(f, leader.Term)
 			stop()
 		}
@@ -195,14 +204,14 @@ func (r *Router) follow(ctx context.Context, leader HomeLeader, dial Dialer) {
 	}
 }
 
-// closeWhenDrained closes a feed to a former leader. A feed that has not joined has nothing to drain,
-// and waiting could make this node miss the new leader's first messages.
-func (h *Hub) closeWhenDrained(f Feed) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.uplink == nil {
-		f.Close()
+// drain is like Hub.Drain, but closes a feed that has not joined at once, because it has nothing to drain.
+func (r *Router) drain(ctx context.Context, f Feed) {
+	r.home.mu.Lock()
+	joined := r.home.uplink != nil
+	r.home.mu.Unlock()
+	if joined {
+		r.home.Drain(ctx, f)
 	} else {
-		time.AfterFunc(DrainTimeout, f.Close)
+		f.Close()
 	}
 }

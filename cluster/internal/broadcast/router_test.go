@@ -43,6 +43,7 @@ func newGroupNode(t *testing.T, group, id, otherGroup string) *groupNode {
 	s.Groups, s.Peers = []shard.Group{{Name: "b", ID: "b"}, {Name: shard.Home, ID: shard.Home}}, announce(otherGroup, "node1", 1)
 	n.state.Store(s)
 	n.router = NewRouter(n.Hub, n.state.Load)
+	n.Alive = n.router.ForeignAlive
 	return n
 }
 
@@ -98,7 +99,7 @@ func TestOtherGroupsMissNothingWhenTheHomeLeaderChanges(t *testing.T) {
 		b.router.Post(api.Message{Channel: []byte("2")})
 		next.router.Lead(2, always, nil)
 		next.router.Post(api.Message{Channel: []byte("1")})
-		time.Sleep(joinTimeout / 2)
+		time.Sleep(maxGrace / 2)
 		b.update(func(s *shard.State) { s.Peers = announce(shard.Home, "node2", 2) })
 		next.want(t, "1=/0", "2=/0")
 		b.want(t, "1=/0", "2=/0")
