@@ -148,7 +148,7 @@ func (n *Node) wireRequests() {
 	n.proposer = &write.Proposer{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, EntrySteps: n.cfg.entrySteps,
 		LeaderWait: n.cfg.LeaderWait, OnBatch: n.cfg.OnBatch, Clock: n.clock, Disk: n.disk, Leadership: n.leadership,
-		Lifecycle: n.lifecycle, Outbox: n.outbox, Followers: n.peers,
+		Lifecycle: n.lifecycle, Outbox: n.outbox, Peers: n.peers,
 	}
 	n.proposer.Init()
 	n.reader = &read.Reader{

@@ -50,12 +50,10 @@ type Options struct {
 	Await func(ctx context.Context, index uint64) error
 	// Trace, if set, returns the trace of the entry being completed.
 	Trace func() *api.Trace
-	// Applying, if set, reports whether this node is applying an entry.
-	Applying func() bool
 	// Version returns the cluster version.
 	Version func() uint64
 	// LeaderWait is how long an unsent proposal waits for a leader. OutcomeWait is how long a sent
-	// proposal waits for its outcome after the link fails or the log stalls.
+	// proposal waits for its outcome after the link fails or the log stalls, not counting a slow entry.
 	LeaderWait, OutcomeWait time.Duration
 }
 
@@ -377,9 +375,8 @@ func (f *Follower) failIf(match func(*group) bool, err error) {
 }
 
 // Sweep times out proposals and flushes key accesses. Call it several times a second with the
-// applied index.
-func (f *Follower) Sweep(now time.Time, applied uint64) {
-	applying := f.o.Applying != nil && f.o.Applying()
+// applied index, and with whether this node or the leader is applying an entry.
+func (f *Follower) Sweep(now time.Time, applied uint64, applying bool) {
 	f.mu.Lock()
 	if applied != f.applied {
 		f.applied, f.appliedAt = applied, now
@@ -391,7 +388,8 @@ func (f *Follower) Sweep(now time.Time, applied uint64) {
 		linkWait = max(linkWait, f.o.OutcomeWait)
 	}
 	unlinked, lost, uses := f.link == nil && len(f.queue)+len(f.sent) > 0, f.linkChanged, len(f.keyAccesses) > 0
-	stalled := f.numDue > 0 && now.Sub(f.appliedAt) > f.o.OutcomeWait
+	slow := now.Sub(f.slowAt) <= f.o.OutcomeWait // the outcome is only late, as it is for the leader's own clients
+	stalled := !slow && f.numDue > 0 && now.Sub(f.appliedAt) > f.o.OutcomeWait
 	f.mu.Unlock()
 	if uses {
 		f.signal()
@@ -399,7 +397,7 @@ func (f *Follower) Sweep(now time.Time, applied uint64) {
 	if unlinked && now.Sub(lost) > linkWait {
 		f.failIf(func(g *group) bool { return f.link == nil && !g.sent && now.Sub(g.since) > linkWait }, api.ErrNoLeader)
 	}
-	if unlinked && now.Sub(lost) > f.o.OutcomeWait {
+	if unlinked && !slow && now.Sub(lost) > f.o.OutcomeWait {
 		f.failIf(func(g *group) bool { return f.link == nil && g.sent }, api.ErrUnknownOutcome)
 	}
 	if stalled {

@@ -100,7 +100,7 @@ func TestSweep(t *testing.T) {
 				if len(outcome) > 0 {
 					t.Fatalf("%v before %v", <-outcome, d)
 				}
-				if f.Sweep(time.Now().Add(d), applied); tt.applies {
+				if f.Sweep(time.Now().Add(d), applied, false); tt.applies {
 					applied++
 				}
 			}
@@ -204,6 +204,31 @@ func TestNothingFollowsAnUnservedCommand(t *testing.T) {
 	}
 }
 
+// A slow entry delays the outcome of a sent proposal but does not make it unknown.
+func TestSentProposalOutwaitsSlowEntry(t *testing.T) {
+	for _, unlinks := range []bool{false, true} {
+		f := newFollower(nil)
+		p, outcome := proposal(1)
+		f.Submit([]api.Proposal{p})
+		leader, failed := connect(t, f)
+		if leader.expect(t, codeGroups); unlinks {
+			leader.Close()
+			<-failed
+		}
+		now := time.Now()
+		for range 10 {
+			now = now.Add(outcomeWait / 2)
+			f.Sweep(now, 1, true)
+		}
+		if f.Sweep(now.Add(outcomeWait/2), 1, false); len(outcome) > 0 {
+			t.Fatalf("unlinked = %t: got %v during or just after the slow entry", unlinks, <-outcome)
+		}
+		if f.Sweep(now.Add(2*outcomeWait), 1, false); len(outcome) != 1 || !errors.Is(<-outcome, api.ErrUnknownOutcome) {
+			t.Errorf("unlinked = %t: want %v once the log has stalled without a slow entry", unlinks, api.ErrUnknownOutcome)
+		}
+	}
+}
+
 // A follower's first write needs a fence, which a long script delays.
 func TestUnsentProposalOutwaitsSlowEntry(t *testing.T) {
 	for _, tt := range []struct {
@@ -216,15 +241,12 @@ func TestUnsentProposalOutwaitsSlowEntry(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			second := 0
-			f := NewFollower(Options{
-				Applying:   func() bool { return second <= tt.applying },
-				LeaderWait: 2500 * time.Millisecond, OutcomeWait: 9500 * time.Millisecond,
-			})
+			f := NewFollower(Options{LeaderWait: 2500 * time.Millisecond, OutcomeWait: 9500 * time.Millisecond})
 			var got error
 			f.Submit([]api.Proposal{{Done: func(_ []byte, err error) { got = err }}})
 			for start := time.Now(); got == nil && second < 20; {
 				second++
-				f.Sweep(start.Add(time.Duration(second)*time.Second), 0)
+				f.Sweep(start.Add(time.Duration(second)*time.Second), 0, second <= tt.applying)
 			}
 			if !errors.Is(got, api.ErrNoLeader) || second != tt.fails {
 				t.Errorf("got %v after %d s, want %v after %d s", got, second, api.ErrNoLeader, tt.fails)

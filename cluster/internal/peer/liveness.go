@@ -269,6 +269,12 @@ func (l *Liveness) RoundTrip(id string) time.Duration {
 	return l.info[id].roundTrip
 }
 
+// Busy reports whether a member responded recently, with Progress.Busy set.
+func (p *Monitor) Busy(id string) bool {
+	c, recent := p.Liveness.LastContact(id)
+	return recent && c.progress.Busy
+}
+
 // QuorumRoundTrip returns the round trip to the nearest quorum of responsive voters, or 0 if it is unknown.
 func (p *Monitor) QuorumRoundTrip() time.Duration {
 	others := p.State.OtherVoters()

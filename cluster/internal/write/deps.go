@@ -43,8 +43,9 @@ type Audience interface {
 	BeginEntry(done <-chan struct{}) (subscribers bool)
 }
 
-// Followers reports the other voters' disk space and distance. It is implemented by peer.Monitor.
-type Followers interface {
+// Peers reports the other members' load, disk space and distance. It is implemented by peer.Monitor.
+type Peers interface {
+	Busy(id string) bool
 	DeleteAllowance() int64
 	QuorumRoundTrip() time.Duration
 }

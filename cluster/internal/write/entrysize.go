@@ -54,7 +54,7 @@ func affordableScale(memory, disk int64) (scale int32) {
 // resizeEntries adapts EntrySize to an entry that was applied.
 func (p *Proposer) resizeEntries(f *Inflight) {
 	if len(f.data) > maxEntryBytes/2 {
-		p.entryScale.Store(nextScale(p.entryScale.Load(), f, p.Followers.QuorumRoundTrip()))
+		p.entryScale.Store(nextScale(p.entryScale.Load(), f, p.Peers.QuorumRoundTrip()))
 	}
 }
 

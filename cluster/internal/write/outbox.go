@@ -47,7 +47,6 @@ func NewOutbox(c *replica.State, m *fsm.Machine, t *transport.Transport, leaderW
 	o.Forwarded = forward.NewFollower(forward.Options{
 		Committed: func(ctx context.Context, term, index uint64) { t.Committed(ctx, term, index) },
 		Trace:     o.fillTrace,
-		Applying:  o.Queue.IsBusy,
 		Await:     c.AwaitApplied, Version: m.Version, LeaderWait: leaderWait, OutcomeWait: replica.OutcomeTimeout,
 	})
 	return o

@@ -46,7 +46,7 @@ type Proposer struct {
 
 	Clock      *clock.Clock
 	Disk       *replica.DiskHealth
-	Followers  Followers
+	Peers      Peers
 	Leadership Leadership
 	Lifecycle  Lifecycle
 	Outbox     *Outbox

@@ -47,7 +47,7 @@ func (p *Proposer) awaitSpace() {
 // ErrDiskFull.
 func (p *Proposer) keepDeletes(items []*batch.Item) []*batch.Item {
 	claimed, unused := 0, p.State.Raft.Load().Logs.Unused()
-	allowance := p.Followers.DeleteAllowance()
+	allowance := p.Peers.DeleteAllowance()
 	return p.Outbox.Queue.RefuseIf(items, api.ErrDiskFull, func(it *batch.Item) bool {
 		if it.System {
 			return false

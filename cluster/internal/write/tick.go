@@ -16,12 +16,13 @@ func (p *Proposer) Sweep() {
 	for known := false; p.Tasks.Ctx.Err() == nil; {
 		p.Tasks.AwaitTick(!known || p.Outbox.Queue.Len() > 0 || p.Outbox.Waiters.Due() || p.Disk.Hung(), replica.SweepInterval)
 		knew := known
-		if _, _, known = p.Leadership.Leader(); known || knew {
+		leader, _, ok := p.Leadership.Leader()
+		if known = ok; known || knew {
 			lastLeaderAt = time.Now()
 		} else if p.Outbox.Waiters.Any() && time.Since(lastLeaderAt) > p.LeaderWait {
 			p.Outbox.Waiters.Refuse(api.ErrNoLeader, p.LeaderWait)
 		}
-		p.Outbox.Forwarded.Sweep(time.Now(), p.State.Applied.Index.Load())
+		p.Outbox.Forwarded.Sweep(time.Now(), p.State.Applied.Index.Load(), p.Outbox.Queue.IsBusy() || p.Peers.Busy(leader.ID))
 		if late := p.Outbox.Queue.TakeExpired(time.Now()); len(late) > 0 {
 			p.Outbox.Queue.Refuse(late, api.ErrNoLeader)
 		}

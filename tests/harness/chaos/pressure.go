@@ -26,9 +26,6 @@ const (
 	// pressureCap is the resident memory that a node must never exceed. The kernel does not enforce
 	// it, because that would need a cgroup; exceeding it is a violation.
 	pressureCap = 2*pressureMaxMemory + 200<<20
-	// outcomeWait is how long a follower waits for a stalled log before it answers UNKNOWN. On a busy machine, one entry
-	// of endless scripts takes longer.
-	outcomeWait = 10 * time.Second
 )
 
 var pressurePolicies = []string{"allkeys-lru", "noeviction", "volatile-lru", "allkeys-random", "volatile-ttl", "allkeys-lfu"}
@@ -120,9 +117,6 @@ func (p *pressure) send(ctx context.Context, n *fleet.Node, g *costly.Generator)
 			if err := skippedCommand(result); err != nil {
 				p.violate("%s: only a part of %s ran: %v", n.Name, kind, err)
 				return
-			}
-			if p.opts.Untimed && took > outcomeWait && redis.HasErrorPrefix(result.Err(), "UNKNOWN ") {
-				break // the rest of the pipeline fails with it
 			}
 			if err := result.Err(); !expected(err) {
 				p.violate("%s: %s in a pipeline of %s: %v", n.Name, result.Name(), kind, err)
