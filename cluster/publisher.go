@@ -102,10 +102,9 @@ func (p *publisher) exited(id string) bool {
 	return p.peers.Liveness.ConnRefused(id) && !p.trans.HasInbound(id)
 }
 
-// alive implements broadcast.Options.Alive. It includes a diverged member, which still relays messages.
+// alive implements broadcast.Options.Alive.
 func (p *publisher) alive(id string) bool {
-	_, recent := p.peers.Liveness.LastContact(id)
-	return recent || p.router.ForeignAlive(id)
+	return p.peers.Liveness.MayBeAlive(id) || p.router.ForeignAlive(id)
 }
 
 // backoff waits before reconnecting to the leader.

@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-// A node that stalls for a second while leadership moves misses no message. A busy machine would stretch
+// A node that stalls for 1.5 s while leadership moves misses no message. A busy machine would stretch
 // the stall past the 2 s that nodes wait.
 func TestMessagesOutlastAStall(t *testing.T) {
 	c := proc.StartCluster(t, 5, strict.network())
@@ -40,7 +40,7 @@ func TestMessagesOutlastAStall(t *testing.T) {
 		p := publish(stay, channel)
 		p.more(t)
 		stalled := move(leader, follower)
-		time.Sleep(1200 * time.Millisecond)
+		time.Sleep(1500 * time.Millisecond)
 		stalled.Signal(syscall.SIGCONT)
 		p.more(t)
 		p.wantAllDelivered(t, listeners)

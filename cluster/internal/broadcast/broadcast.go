@@ -43,7 +43,7 @@ type Options struct {
 	// Watch, if set, reports this node's subscriptions to w, and then every change to them, until
 	// it is called with nil.
 	Watch func(w api.SubscriptionWatcher)
-	// Alive reports whether the node at the other end of a feed has responded recently. It must not
+	// Alive reports whether the node at the other end of a feed may still respond. It must not
 	// block or call the Hub.
 	Alive func(id string) bool
 	// Timeout is how long a message waits for a leader.

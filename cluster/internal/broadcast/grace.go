@@ -3,7 +3,7 @@ package broadcast
 import "time"
 
 // When leadership moves, nodes wait for each other so that no message is lost. Each wait has a short
-// timeout, which a grace period extends while the other node counts as alive. A node that has exited or
+// timeout, which a grace period extends while the other node counts as alive. A member that has exited or
 // has been unreachable for some time therefore delays messages only briefly.
 const (
 	// drainTimeout is how long a node keeps reading from a former leader.

@@ -90,7 +90,8 @@ func (r *Router) Lead(term uint64, isLeader func() bool, members []string) {
 	r.Local.Lead(term, isLeader, members)
 }
 
-// ForeignAlive implements Options.Alive for the nodes of other groups.
+// ForeignAlive implements Options.Alive for the nodes of other groups. A group without a leader cannot
+// report that its nodes are down, so they get the full grace period.
 func (r *Router) ForeignAlive(id string) bool { return slices.Contains(r.liveForeignNodes(), id) }
 
 // liveForeignNodes returns the nodes of other groups that their leaders have not reported as down.

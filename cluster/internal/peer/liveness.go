@@ -48,6 +48,7 @@ type contact struct {
 	diskFull    bool
 	deleteLimit int64 // the local Disk.Appended at which a full member has no space for deletes
 	progress    Progress
+	missedAt    time.Time // when the first unanswered poll since then was sent; zero if there was none
 }
 
 const (
@@ -68,7 +69,7 @@ func (l *Liveness) recordResponse(id string, p Progress) {
 	}
 	delete(l.errs, id)
 	delete(l.timeouts, id)
-	l.contacts[id] = contact{time.Now(), !p.Diverged, p.DiskFull, p.appended + p.DeleteAllowance, p}
+	l.contacts[id] = contact{time.Now(), !p.Diverged, p.DiskFull, p.appended + p.DeleteAllowance, p, time.Time{}}
 	l.stopping[id] = p.Ending
 	t := peerInfo{at: time.Now(), lastIndex: p.Last, priority: p.Priority, oldBinary: p.Ports == nil}
 	if t.roundTrip = l.info[id].roundTrip; p.roundTrip > 0 { // the estimate rises slowly and falls immediately
@@ -127,9 +128,23 @@ func (l *Liveness) RecordFailure(id string, why error, down bool) {
 	if down {
 		delete(l.contacts, id)
 		delete(l.timeouts, id)
-	} else {
-		l.timeouts[id]++
+		return
 	}
+	l.timeouts[id]++
+	if c, ok := l.contacts[id]; ok && c.missedAt.IsZero() {
+		c.missedAt = time.Now().Add(-PollTimeout)
+		l.contacts[id] = c
+	}
+}
+
+// MayBeAlive reports whether a member has responded before, and has since neither exited nor left polls
+// unanswered for livenessTTL. Unlike Alive, it does not count the time between the rare polls of an idle
+// cluster as silence, and it includes a diverged member.
+func (l *Liveness) MayBeAlive(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	c, ok := l.contacts[id]
+	return ok && (c.missedAt.IsZero() || time.Since(c.missedAt) < livenessTTL)
 }
 
 // recordInbound records a poll by a member. It counts only while the member does not respond, so that

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"io"
 	"reflect"
 	"testing"
@@ -59,6 +60,32 @@ func testLiveness(t *testing.T) {
 	l.recordResponse("n2", Progress{})
 	l.RecordFailure("n2", io.EOF, true)
 	want("refused", false)
+}
+
+// Silence counts from the first unanswered poll, however old the last response is.
+func TestMayBeAlive(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l Liveness
+		want := func(alive bool, when string) {
+			t.Helper()
+			if l.MayBeAlive("a") != alive {
+				t.Errorf("MayBeAlive = %t %s", !alive, when)
+			}
+		}
+		want(false, "before any response")
+		l.recordResponse("a", Progress{Diverged: true})
+		time.Sleep(livenessTTL)
+		for range livenessTTL / PollTimeout {
+			want(true, "during a stall")
+			time.Sleep(PollTimeout)
+			l.RecordFailure("a", context.DeadlineExceeded, false)
+		}
+		want(false, "after a long stall")
+		l.recordResponse("a", Progress{})
+		want(true, "after a response")
+		l.RecordFailure("a", io.EOF, true)
+		want(false, "after an exit")
+	})
 }
 
 func TestNetworkMismatchIsReportedOnce(t *testing.T) {
