@@ -25,7 +25,7 @@ const (
 
 // topicCursor uses a cursor at another node. A member answers for itself, and a group's leader for its members. The
 // response is the reply, or empty if the cursor is not there.
-var topicCursor = api.NewTopic[cursorRequest, []byte]("search.cursor", gobCodec{})
+var topicCursor = api.NewTopic[cursorRequest, []byte]("search.cursor", replyCodec{})
 
 // A cursorRequest is an authorized FT.CURSOR command.
 type cursorRequest struct {

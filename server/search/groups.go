@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/gob"
 	"errors"
 	"slices"
 	"sync"
@@ -29,9 +28,13 @@ const (
 const (
 	errUnsettled    resp.Error = "TRYAGAIN Some slots are moving or have no active group, or the index is changing"
 	errPartTooLarge resp.Error = "ERR the result of one group exceeds 31 MiB; ask for fewer rows or fields"
+	errNoMemory                = resp.Error(resp.ErrWorkingMemory) // as a groupResponse carries it
 )
 
-var topicSearch = api.NewTopic[groupRequest, groupResponse]("search", gobCodec{})
+// searchTopic asks a group's leader for its part of a command.
+func (e *Engine) searchTopic() api.Topic[groupRequest, groupResponse] {
+	return api.NewTopic[groupRequest, groupResponse]("search", partCodec{machine: e.Machine})
+}
 
 // A groupRequest asks a group for its part of a command. The coordinator has authorized it for this revision.
 type groupRequest struct {
@@ -47,41 +50,9 @@ type groupResponse struct {
 	Outdated bool // the index has another revision in this group
 }
 
-// gobCodec suits results, which hold arbitrary bytes and infinite numbers. It leaves errors to the transport.
-type gobCodec struct{}
-
-// EncodeRequest implements api.Codec.
-func (gobCodec) EncodeRequest(request any) ([]byte, error) {
-	var b bytes.Buffer
-	err := gob.NewEncoder(&b).Encode(request)
-	return b.Bytes(), err
-}
-
-// DecodeRequest implements api.Codec.
-func (gobCodec) DecodeRequest(body []byte, request any) error {
-	return gob.NewDecoder(bytes.NewReader(body)).Decode(request)
-}
-
-// EncodeResponse implements api.Codec.
-func (c gobCodec) EncodeResponse(response any, err error) ([]byte, error) {
-	if err != nil {
-		return nil, err
-	}
-	body, err := c.EncodeRequest(response)
-	if len(body) >= api.MaxQuery {
-		return nil, errPartTooLarge
-	}
-	return body, err
-}
-
-// DecodeResponse implements api.Codec.
-func (c gobCodec) DecodeResponse(body []byte, response any) error {
-	return c.DecodeRequest(body, response)
-}
-
 func (e *Engine) serveGroups() {
 	if e.Groups != nil {
-		topicSearch.HandleGroups(e.Groups, e.serveGroup)
+		e.searchTopic().HandleGroups(e.Groups, e.serveGroup)
 		topicAdmit.HandleGroups(e.Groups, e.serveAdmit)
 	}
 }
@@ -230,9 +201,9 @@ func (e *Engine) ask(ctx context.Context, group string, r groupRequest, timeout 
 		ctx, cancel = context.WithTimeout(ctx, maxWait+timeout+callMargin)
 		defer cancel()
 	}
-	response, err := topicSearch.Call(ctx, e.Groups.Call, group, r)
+	response, err := e.searchTopic().Call(ctx, e.Groups.Call, group, r)
 	if errors.Is(err, api.ErrUnknownOutcome) && ctx.Err() == nil { // its leader may have failed, and a read can be repeated
-		response, err = topicSearch.Call(ctx, e.Groups.Call, group, r)
+		response, err = e.searchTopic().Call(ctx, e.Groups.Call, group, r)
 	}
 	if refused, ok := errors.AsType[*api.RefusedError](err); ok && refused.Reason == errPartTooLarge.Error() {
 		return groupResponse{Error: errPartTooLarge}, nil

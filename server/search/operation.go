@@ -54,6 +54,26 @@ type part struct {
 	Info       *info
 }
 
+const stringHeaderBytes = 16
+
+// size returns the approximate memory of p in bytes, once it is decoded on another node.
+func (p *part) size() (n int) {
+	switch {
+	case p == nil:
+		return 0
+	case p.Search != nil:
+		return p.Search.Size()
+	case p.Aggregate != nil:
+		return p.Aggregate.Size()
+	case p.Hybrid != nil:
+		return p.Hybrid.Size()
+	}
+	for _, tag := range p.Tags {
+		n += stringHeaderBytes + len(tag)
+	}
+	return n
+}
+
 func parseOperation(args [][]byte, def *schema.Definition, settings schema.Settings) (operation, error) {
 	switch name := spec.Upper(args[0]); name {
 	case "FT.INFO":
@@ -109,7 +129,12 @@ func (o searchOperation) reply(_ context.Context, j *job, parts []*part) (Reply,
 		for i, p := range parts {
 			results[i] = p.Search
 		}
-		result = o.Merge(results)
+		meter := j.engine.Machine.NewMeter()
+		defer meter.Finish()
+		var err error
+		if result, err = o.Merge(results, memory{meter}); err != nil {
+			return nil, err
+		}
 	}
 	return func(w *resp.Writer) error {
 		o.Write(w, result)
@@ -135,14 +160,21 @@ func parseTagValues(def *schema.Definition, name string) (operation, error) {
 }
 
 func (o tagsOperation) run(_ context.Context, t *target, p *part) error {
-	const headerBytes = 16 // the index holds the text
+	if err := t.source.Reserve(stringHeaderBytes * t.index.NumTagValues(o.field)); err != nil { // the index holds the text
+		return err
+	}
 	p.Tags = t.index.TagValues(o.field)
-	return t.source.Reserve(2 * headerBytes * len(p.Tags))
+	return nil
 }
 
-func (tagsOperation) reply(_ context.Context, _ *job, parts []*part) (Reply, error) {
-	var tags []string
-	for _, p := range parts {
+func (tagsOperation) reply(_ context.Context, j *job, parts []*part) (_ Reply, err error) {
+	meter := j.engine.Machine.NewMeter()
+	defer meter.Finish()
+	tags := parts[0].Tags
+	for _, p := range parts[1:] {
+		if tags, err = ftsearch.Grow(memory{meter}, tags, len(p.Tags)); err != nil {
+			return nil, err
+		}
 		tags = append(tags, p.Tags...)
 	}
 	slices.Sort(tags)

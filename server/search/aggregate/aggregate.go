@@ -121,6 +121,15 @@ func (x *execution) hold(bytes int) {
 	}
 }
 
+// appendReserved is append for a slice whose length depends on the data. It appends nothing if x runs out of memory.
+func appendReserved[T any](x *execution, s []T, values ...T) []T {
+	s, err := ftsearch.Grow(x.memory, s, len(values))
+	if x.fail(err); err != nil {
+		return s
+	}
+	return append(s, values...)
+}
+
 func (x *execution) fail(err error) {
 	if x.err == nil {
 		x.err = err

@@ -118,7 +118,7 @@ func (g *grouper) find(keys []expr.Value) *Group {
 	if group == nil {
 		const groupSize, stateSize = 128, 128
 		group = &Group{slices.Clone(keys), make([]State, len(g.reducers))}
-		g.groups, g.byKeys[string(id)] = append(g.groups, group), group
+		g.groups, g.byKeys[string(id)] = appendReserved(g.x, g.groups, group), group
 		g.x.hold(groupSize + len(id) + expr.ListValue(keys).Size() + stateSize*len(g.reducers))
 	}
 	return group

@@ -48,6 +48,16 @@ type ranking struct {
 // text search, so both rankings ascend.
 type HybridPart [2][]*Row
 
+// Size is like Part.Size.
+func (p *HybridPart) Size() (n int) {
+	for _, rows := range p {
+		for _, row := range rows {
+			n += row.size()
+		}
+	}
+	return n
+}
+
 // Run is like Request.Run.
 func (h *Hybrid) Run(ctx context.Context, ix *index.Index, src ftsearch.Source, stats *index.Statistics) (*HybridPart, error) {
 	x, part := &execution{ctx: ctx, memory: src}, new(HybridPart)
@@ -59,7 +69,7 @@ func (h *Hybrid) Run(ctx context.Context, ix *index.Index, src ftsearch.Source, 
 		for _, c := range bestHits(x, matches, s.window, i == vectorSearch) {
 			row := &Row{Values: make([]expr.Value, len(h.first.columns))}
 			h.loadRow(x, row, &c.Hit, src)
-			row.Distance, part[i] = c.distance, append(part[i], row)
+			row.Distance, part[i] = c.distance, appendReserved(x, part[i], row)
 			if x.hold(row.size()); !x.spend(rowWork) {
 				break
 			}
@@ -76,9 +86,6 @@ type candidate struct {
 	index.Hit
 	distance float64
 }
-
-// candidateBytes is about the memory of a candidate in a growing list.
-const candidateBytes = 128
 
 // bestHits returns the first window matches in order.
 func bestHits(x *execution, matches *index.Matches, window int, byDistance bool) (best []candidate) {
@@ -97,10 +104,7 @@ func bestHits(x *execution, matches *index.Matches, window int, byDistance bool)
 		if trimmed && compare(c, best[window-1]) > 0 {
 			return x.err
 		}
-		if !trimmed { // afterwards the list does not grow
-			x.fail(x.memory.Reserve(candidateBytes))
-		}
-		if best = append(best, c); len(best)/2 >= window {
+		if best = appendReserved(x, best, c); len(best)/2 >= window {
 			slices.SortFunc(best, compare)
 			best, trimmed = best[:window], true
 		}
@@ -112,6 +116,13 @@ func bestHits(x *execution, matches *index.Matches, window int, byDistance bool)
 
 // Merge is like Request.Merge.
 func (h *Hybrid) Merge(ctx context.Context, parts []*HybridPart, memory ftsearch.Memory) (*Result, error) {
+	found := 0
+	for _, part := range parts {
+		found += len(part[0]) + len(part[1])
+	}
+	if err := memory.Reserve(fuseBytes * found); err != nil {
+		return nil, err
+	}
 	x, result := &execution{ctx: ctx, memory: memory}, &Result{layout: h.last, rows: h.fuse(parts)}
 	result.total = len(result.rows)
 	for _, row := range result.rows {
@@ -126,6 +137,9 @@ func (h *Hybrid) Merge(ctx context.Context, parts []*HybridPart, memory ftsearch
 	result.rows = result.rows[:min(len(result.rows), h.maxRows)]
 	return result, nil
 }
+
+// fuseBytes is about what fuse allocates for each row, as its maps and lists grow.
+const fuseBytes = 256
 
 // fuse returns one row for each document in either window, with its scores, by descending combined score.
 func (h *Hybrid) fuse(parts []*HybridPart) (rows []*Row) {

@@ -161,7 +161,7 @@ func (s *State) addDistinct(x *execution, v expr.Value) {
 		s.seen = make(map[string]bool)
 		x.hold(emptyMapSize)
 	}
-	s.seen[string(x.key)], s.Values = true, append(s.Values, v)
+	s.seen[string(x.key)], s.Values = true, appendReserved(x, s.Values, v)
 	x.hold(2 * v.Size())
 }
 
@@ -205,7 +205,7 @@ func (r *reducer) merge(x *execution, s, other *State) {
 	}
 	switch n, m := float64(s.N), float64(other.N); {
 	case r.kind == quantile:
-		s.Numbers = append(s.Numbers, other.Numbers...)
+		s.Numbers = appendReserved(x, s.Numbers, other.Numbers...)
 		x.hold(16 * len(other.Numbers)) // including spare capacity
 	case m == 0:
 	case n == 0:

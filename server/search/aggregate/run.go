@@ -17,7 +17,15 @@ type Part struct {
 	Rows    []*Row
 	Groups  []*Group // instead of Rows, if the phase ends with a GROUPBY
 	Divisor float64  // see index.Matches; 0 if nothing matches
+
+	bytes int
 }
+
+// Size returns the approximate memory in bytes of a Part that Run has returned.
+func (p *Part) Size() int { return p.bytes }
+
+// pointerBytes is what Matches.EachInOrder allocates for each match.
+const pointerBytes = 8
 
 // split returns the steps through which the first phase streams its rows, and the step that collects them, which is
 // zero if there is none. The nearest neighbors and the highest score are known only once all parts are merged, so
@@ -51,6 +59,8 @@ func (r *Request) Run(ctx context.Context, ix *index.Index, src ftsearch.Source,
 	each := matches.EachInOrder
 	if c.arrange != nil && len(c.arrange.keys) > 0 {
 		each = matches.Each
+	} else if err := src.Reserve(pointerBytes * matches.Len()); err != nil {
+		return nil, err
 	}
 	filters := slices.ContainsFunc(c.streamed, func(s step) bool { return s.compute.target < 0 })
 	row := &Row{Values: make([]expr.Value, len(r.first.columns))}
@@ -71,6 +81,7 @@ func (r *Request) Run(ctx context.Context, ix *index.Index, src ftsearch.Source,
 	} else if c.arrange != nil {
 		c.Rows = c.arrange.top(c.x, c.Rows)
 	}
+	c.bytes = c.x.bytes
 	return c.Part, c.x.err
 }
 
@@ -107,7 +118,7 @@ func (c *collector) add(row *Row) {
 	case c.worst == nil || c.arrange.compare(row, c.worst) < 0:
 		kept := *row
 		kept.Values = slices.Clone(row.Values)
-		c.Rows = append(c.Rows, &kept)
+		c.Rows = appendReserved(c.x, c.Rows, &kept)
 		c.x.hold(kept.size())
 		if a := c.arrange; a != nil && len(c.Rows) > 2*(a.offset+a.limit) {
 			c.Rows = a.top(c.x, c.Rows)
@@ -154,7 +165,7 @@ func (r *Request) mergeRows(x *execution, parts []*Part) (rows []*Row, total int
 				row.Values[r.first.byName[scoreProperty]].Number *= part.Divisor / divisor
 			}
 		}
-		rows, total = append(rows, part.Rows...), total+part.Total
+		rows, total = appendReserved(x, rows, part.Rows...), total+part.Total
 	}
 	slices.SortFunc(rows, compareDistances)
 	if k, nearest := r.Query.KNN(); nearest {

@@ -36,14 +36,31 @@ type SortKey struct {
 // A Field is a name and a value in the reply.
 type Field struct{ Name, Value string }
 
+func (f Field) size() int { return sizeOf[Field]() + len(f.Name) + len(f.Value) }
+
+// Size returns the approximate memory of r in bytes.
+func (r *Result) Size() (n int) {
+	for i := range r.Rows {
+		row := &r.Rows[i]
+		n += sizeOf[Row]() + len(row.Key) + len(row.SortKey.Text)
+		for _, f := range row.Fields {
+			n += f.size()
+		}
+	}
+	return n
+}
+
 // Merge combines the results of RunPart on disjoint sets of documents into the result for all of them.
-func (r *Request) Merge(parts []*Result) *Result {
-	merged := new(Result)
+func (r *Request) Merge(parts []*Result, memory Memory) (_ *Result, err error) {
+	merged, rows := new(Result), 0
 	for _, part := range parts {
-		merged.Total += part.Total
+		merged.Total, rows = merged.Total+part.Total, rows+len(part.Rows)
 		if slices.ContainsFunc(part.Rows, func(row Row) bool { return row.Score != 0 }) {
 			merged.Divisor = max(merged.Divisor, part.Divisor)
 		}
+	}
+	if merged.Rows, err = Grow(memory, merged.Rows, rows); err != nil {
+		return nil, err
 	}
 	for _, part := range parts {
 		for _, row := range part.Rows {
@@ -59,7 +76,7 @@ func (r *Request) Merge(parts []*Result) *Result {
 	}
 	slices.SortFunc(merged.Rows, func(a, b Row) int { return r.compare(&a, &b) })
 	merged.Rows = merged.Rows[min(r.offset, len(merged.Rows)):min(r.offset+r.limit, len(merged.Rows))]
-	return merged
+	return merged, nil
 }
 
 // compare orders the rows of the reply. As in Redis, rows without a sort key come last in either

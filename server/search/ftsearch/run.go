@@ -16,12 +16,6 @@ const maxResultBytes = 1 << 30
 
 const errTooLarge resp.Error = "The result exceeds 1 GiB: ask for fewer rows with LIMIT, or fewer fields with RETURN"
 
-// Memory is the free memory of the node.
-type Memory interface {
-	// Reserve accounts for bytes that a query keeps, and returns an error if they do not fit.
-	Reserve(bytes int) error
-}
-
 // A Source reads the documents that the index holds. The caller may keep the strings that it returns.
 //
 // If multi is set, a JSON value is the text of the array of all matches. Otherwise it is the first
@@ -47,9 +41,6 @@ type candidate struct {
 	Row
 	hit index.Hit
 }
-
-// candidateBytes is about the memory of a candidate and of its row in the Result.
-const candidateBytes = 320
 
 // Run executes r on an index that holds all documents. The caller must keep the index and the source
 // from changing. If ctx ends, Run returns its error.
@@ -94,6 +85,9 @@ func (s *search) find(ctx context.Context, ix *index.Index, stats *index.Statist
 	}
 	_, knn := s.Query.KNN()
 	best := topK{limit: keep, compare: s.compare}
+	if best.kept, err = Grow(s.src, best.kept, min(keep, matches.Len())); err != nil {
+		return nil, nil, err
+	}
 	var c candidate
 	err = matches.Each(func(hit *index.Hit) (err error) {
 		c = candidate{Row{Key: hit.Key, Version: hit.Version, Score: hit.Score}, *hit}
@@ -104,7 +98,7 @@ func (s *search) find(ctx context.Context, ix *index.Index, stats *index.Statist
 			c.SortKey, err = s.sortKey(hit)
 		}
 		if err == nil && best.Len() < keep {
-			err = s.src.Reserve(candidateBytes)
+			err = s.src.Reserve(sizeOf[candidate]())
 		}
 		if best.offer(&c); best.sortKeyBytes > maxResultBytes {
 			return errTooLarge
@@ -131,10 +125,12 @@ func (s *search) sortKey(hit *index.Hit) (SortKey, error) {
 }
 
 // load adds the rows to result, with their fields.
-func (s *search) load(ctx context.Context, result *Result, rows []*candidate) (*Result, error) {
-	result.Rows = make([]Row, len(rows))
+func (s *search) load(ctx context.Context, result *Result, rows []*candidate) (_ *Result, err error) {
+	if result.Rows, err = Grow(s.src, result.Rows, len(rows)); err != nil {
+		return nil, err
+	}
 	for i, c := range rows {
-		result.Rows[i] = c.Row
+		result.Rows = append(result.Rows, c.Row)
 		if s.noContent {
 			continue
 		}
@@ -188,8 +184,7 @@ func (s *search) addField(row *Row, hit *index.Hit, f Field) (err error) {
 	if m := s.markups[f.Name]; m != nil {
 		f.Value, err = m.apply(f.Value, hit.MatchedWords(m.field), s.def.StopWords)
 	}
-	const fieldSize = 32
-	if s.loaded += fieldSize + len(f.Name) + len(f.Value); s.loaded > maxResultBytes {
+	if s.loaded += f.size(); s.loaded > maxResultBytes {
 		return errTooLarge
 	}
 	row.Fields = append(row.Fields, f)

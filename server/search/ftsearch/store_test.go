@@ -134,7 +134,11 @@ func searchParts(t *testing.T, r *Request, groups []*store) *Result {
 		part, err := r.RunPart(t.Context(), g.ix, g, stats)
 		parts = append(parts, transmit(t, part, err))
 	}
-	return r.Merge(parts)
+	result, err := r.Merge(parts, groups[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	return result
 }
 
 func transmit[T any](t *testing.T, sent *T, err error) *T {

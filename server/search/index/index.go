@@ -147,6 +147,14 @@ func (ix *Index) TagValues(field int) []string {
 	return nil
 }
 
+// NumTagValues returns the length of the result of TagValues.
+func (ix *Index) NumTagValues(field int) int {
+	if tags := ix.fields[field].tags; tags != nil {
+		return tags.terms.Len()
+	}
+	return 0
+}
+
 // link adds d, the document of e, to every structure but the vector indexes.
 func (ix *Index) link(d *document, e *Entry) {
 	ix.vocabulary.link(d, e.terms)

@@ -1,0 +1,86 @@
+package search
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/gob"
+	"errors"
+	"math"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+)
+
+// gobRequests implements the request half of api.Codec. The codecs in this file leave errors to the transport.
+type gobRequests struct{}
+
+// EncodeRequest implements api.Codec.
+func (gobRequests) EncodeRequest(request any) ([]byte, error) { return appendGob(nil, request) }
+
+func appendGob(prefix []byte, v any) ([]byte, error) {
+	b := bytes.NewBuffer(prefix)
+	err := gob.NewEncoder(b).Encode(v)
+	return b.Bytes(), err
+}
+
+// DecodeRequest implements api.Codec.
+func (gobRequests) DecodeRequest(body []byte, request any) error {
+	return gob.NewDecoder(bytes.NewReader(body)).Decode(request)
+}
+
+// replyCodec carries a RESP reply without copying it.
+type replyCodec struct{ gobRequests }
+
+// EncodeResponse implements api.Codec.
+func (replyCodec) EncodeResponse(response any, err error) ([]byte, error) {
+	return response.([]byte), err
+}
+
+// DecodeResponse implements api.Codec.
+func (replyCodec) DecodeResponse(body []byte, response any) error {
+	*response.(*[]byte) = body
+	return nil
+}
+
+// partCodec carries a groupResponse in gob, which suits arbitrary bytes and infinite numbers. The body starts with
+// the memory of the part (uvarint), so that the receiver can reserve it. If either node has no memory for the part,
+// the response becomes an OOM error.
+type partCodec struct {
+	gobRequests
+	machine *fsm.Machine
+}
+
+// How many times its size a part may take while gob grows and copies its buffers and slices.
+const encodingCopies, decodingCopies = 4, 2
+
+// EncodeResponse implements api.Codec.
+func (c partCodec) EncodeResponse(response any, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	meter, size := c.machine.NewMeter(), response.(groupResponse).Part.size()
+	defer meter.Finish()
+	if !meter.Reserve(encodingCopies * size) {
+		response, size = groupResponse{Error: errNoMemory}, 0
+	}
+	body, err := appendGob(binary.AppendUvarint(nil, uint64(size)), response)
+	if len(body) >= api.MaxQuery {
+		return nil, errPartTooLarge
+	}
+	return body, err
+}
+
+// DecodeResponse implements api.Codec.
+func (c partCodec) DecodeResponse(body []byte, response any) error {
+	size, n := binary.Uvarint(body)
+	if n <= 0 || size > math.MaxInt32 {
+		return errors.New("malformed response")
+	}
+	meter := c.machine.NewMeter()
+	defer meter.Finish()
+	if !meter.Reserve(decodingCopies * (int(size) + len(body))) {
+		*response.(*groupResponse) = groupResponse{Error: errNoMemory}
+		return nil
+	}
+	return c.DecodeRequest(body[n:], response)
+}

@@ -1,0 +1,102 @@
+package search
+
+import (
+	"errors"
+	"fmt"
+	"runtime/metrics"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/workmem"
+)
+
+// watchedHeap finds the most that the process allocates beyond the latest claim.
+type watchedHeap struct {
+	allocated, claim int64 // at the latest claim
+	unclaimed        int64
+	full             bool
+}
+
+func (h *watchedHeap) Claim(n int64) bool {
+	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(sample)
+	now := int64(sample[0].Value.Uint64())
+	h.unclaimed = max(h.unclaimed, now-h.allocated-h.claim)
+	h.allocated, h.claim = now, n
+	return !h.full
+}
+
+func (*watchedHeap) Unclaim(int64) {}
+func (*watchedHeap) Pace()         {}
+
+// measure returns the most that f allocates beyond a claim.
+func (h *watchedHeap) measure(f func()) int64 {
+	h.Claim(0)
+	h.unclaimed = 0
+	f()
+	h.Claim(0)
+	return h.unclaimed
+}
+
+// A claim protects a full node only from what is allocated before the next one.
+func TestQueriesClaimMemoryJustBeforeUse(t *testing.T) {
+	const documents = 60_000
+	r, heap := newRig(t), new(watchedHeap)
+	r.m.SetHeap(heap)
+	var writes []entry.Command
+	for i := range documents {
+		writes = append(writes, command("HSET", fmt.Sprint(i), "n", fmt.Sprint(i)))
+	}
+	for chunk := range slices.Chunk(writes, 1000) {
+		r.apply(proposal(chunk...))
+	}
+	r.line("FT.CREATE i SCHEMA n NUMERIC v VECTOR FLAT 6 TYPE UINT8 DIM 1 DISTANCE_METRIC L2")
+	r.query("FT.SEARCH", "i", "*")
+	for _, line := range []string{
+		"FT.SEARCH i * NOCONTENT LIMIT 0 60000 TIMEOUT 0",
+		"FT.AGGREGATE i * GROUPBY 0 REDUCE TOLIST 1 n TIMEOUT 0",
+		"FT.HYBRID i SEARCH * VSIM @v $q COMBINE RRF 2 WINDOW 60000 PARAMS 2 q a TIMEOUT 0",
+	} {
+		j, err := r.parse(r.current(), Call{Args: argsOf(strings.Fields(line)), Authorize: func(*schema.Definition) error { return nil }})
+		if err != nil {
+			t.Fatalf("%s: %v", line, err)
+		}
+		j.partial = true
+		var sent, received groupResponse
+		var body []byte
+		codec := r.searchTopic().Codec
+		for _, phase := range []struct {
+			name string
+			run  func()
+		}{
+			{"run", func() { sent.Part, err = r.runAlone(t.Context(), j, r.clock(0), scope{Partial: true}) }},
+			{"encoding", func() { body, err = codec.EncodeResponse(sent, nil) }},
+			{"decoding", func() { err = codec.DecodeResponse(body, &received) }},
+			{"merge", func() { _, err = j.reply(t.Context(), []*part{received.Part}) }},
+		} {
+			if unclaimed := heap.measure(phase.run); err != nil {
+				t.Fatalf("%s: %s: %v", line, phase.name, err)
+			} else if unclaimed > 4*workmem.Ordinary {
+				t.Errorf("%s: the %s allocated %d bytes without a claim", line, phase.name, unclaimed)
+			}
+		}
+	}
+}
+
+func TestFullNodeRefusesALargePart(t *testing.T) {
+	r, heap := newRig(t), new(watchedHeap)
+	r.m.SetHeap(heap)
+	codec := r.searchTopic().Codec
+	for _, full := range []struct{ sender, receiver bool }{{true, false}, {false, true}} {
+		var got groupResponse
+		heap.full = full.sender
+		body, err := codec.EncodeResponse(groupResponse{Part: &part{Tags: []string{strings.Repeat("x", workmem.Ordinary)}}}, nil)
+		heap.full = full.receiver
+		if err = errors.Join(err, codec.DecodeResponse(body, &got)); err != nil || got.Part != nil || got.Error != errNoMemory {
+			t.Errorf("%+v: got %q and %v, want OOM", full, got.Error, err)
+		}
+	}
+}
