@@ -54,7 +54,7 @@ var scenarios = []scenario{
 		{showsVerdict("2", "few-voters", "few-voters", "group-unreachable"), []string{"RaftKVGroupDown g2"}},
 		{(*cluster).moveToDeadGroup, []string{"RaftKVGroupDown g2", "RaftKVMovesBlocked home"}},
 	}},
-	{name: "gap", nightly: true, start: startPlain, steps: []step{
+	{name: "gap", nightly: true, start: startWithOneBase, steps: []step{
 		{(*cluster).deleteSegments, []string{"RaftKVArchiveGap"}},
 	}},
 	{name: "hung-disk", nightly: true, start: startStallable, steps: []step{
@@ -102,6 +102,15 @@ func startExpiring(t *testing.T) *cluster {
 	c := fromDrill(d)
 	c.job = job{"scheme": "https", "tls_config": job{"ca_file": d.ClientFlags[1]}}
 	return c
+}
+
+// startWithOneBase starts a cluster in which no new base snapshot repairs a broken chain before it is noticed.
+func startWithOneBase(t *testing.T) *cluster {
+	return startWith(t, func(_ *cluster, nodes []*proc.Node) {
+		for _, n := range nodes {
+			n.Flags = append(n.Flags, "--backup-every=1h")
+		}
+	})
 }
 
 func kill(node int) func(*cluster) { return func(c *cluster) { c.Nodes[node].Kill() } }
