@@ -44,7 +44,7 @@ func tool(t *testing.T, name string) string {
 			return found
 		}
 	}
-	t.Fatalf("%s is not installed: run make deps", name)
+	t.Fatalf("%s is not installed: run make deps FOR=nightly", name)
 	return ""
 }
 
