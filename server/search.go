@@ -18,8 +18,10 @@ var (
 	descUnlinked  = metrics.NewGauge("search_unlinked_vectors", "Vectors that await linking, and that queries scan meanwhile.")
 )
 
-// SearchMemory returns the memory that the search indexes take.
-func (s *Server) SearchMemory() int64 { return s.shared.Search.Bytes() }
+// SearchMemory returns the memory of the search indexes, and what they are expected to grow by until they are current.
+func (s *Server) SearchMemory() (used, pending int64) {
+	return s.shared.Search.Bytes(), s.shared.Search.PendingBytes()
+}
 
 func (s *Server) newSearch(o *Options, rep Replicator) *search.Engine {
 	sh := s.shared

@@ -16,7 +16,8 @@ const mb = 1_000_000
 
 // process simulates a node with 1,000 MB of usable memory, so that 10 MB is one percent.
 type process struct {
-	search int64 // indexes; part of other
+	search        int64 // indexes; part of other
+	searchPending int64
 	*Budget
 	t   *testing.T
 	now time.Time
@@ -49,7 +50,7 @@ func newProcess(t *testing.T, data, other int64) *process {
 			return Sample{Data: p.data * mb, Footprint: (p.data + p.overhead) * mb, Objects: p.objects, Keys: p.keys}
 		},
 		Holders: func() Holders {
-			return Holders{Clients: p.clients * mb, AccessStats: p.stats * mb, AccessStatsPerKey: 16, Search: p.search * mb}
+			return Holders{Clients: p.clients * mb, AccessStats: p.stats * mb, AccessStatsPerKey: 16, Search: p.search * mb, SearchPending: p.searchPending * mb}
 		},
 		Evicts:           func() bool { return false },
 		Snapshotting:     func() bool { return p.snapshotting },
@@ -334,6 +335,17 @@ func TestAccessStatsAreReserved(t *testing.T) {
 }
 
 // Writes must be refused before the indexes that they enlarge reach their own limit.
+// Otherwise a bulk load that outruns the indexer would be accepted, and its index then discarded.
+func TestPendingIndexGrowthLimitsTheData(t *testing.T) {
+	p := newProcess(t, 300, 210)
+	p.search = 200
+	current, limit := p.cycle().Own.MaxData, p.SearchLimit()
+	p.search, p.searchPending = 100, 100
+	if got := p.cycle().Own.MaxData; got != current || p.SearchLimit() != limit {
+		t.Errorf("with half of the index pending, data and indexes may take %d and %d bytes, want %d and %d", got, p.SearchLimit(), current, limit)
+	}
+}
+
 func TestSearchIndexesGrowWithTheData(t *testing.T) {
 	p := newProcess(t, 80, 810)
 	p.search = 800

@@ -23,6 +23,8 @@ type Holders struct {
 	BacklogSize int64 // its configured size
 	Search      int64 // search indexes
 	AccessStats int64 // for eviction and OBJECT IDLETIME
+	// SearchPending is what the indexes will grow by for the keys that await indexing.
+	SearchPending int64
 	// AccessStatsPerKey is what the eviction policy needs AccessStats to grow to.
 	AccessStatsPerKey int64
 }
@@ -38,9 +40,9 @@ func (b *Budget) fixed() int64 {
 	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + h.Search + b.reserved() + b.sample.Scripts
 }
 
-// reserved returns the part of fixed that is kept free for the access statistics to grow into.
+// reserved returns the part of fixed that is kept free for the access statistics and search indexes to grow into.
 func (b *Budget) reserved() int64 {
-	return max(b.sample.Keys*b.holders.AccessStatsPerKey-b.holders.AccessStats, 0)
+	return max(b.sample.Keys*b.holders.AccessStatsPerKey-b.holders.AccessStats, 0) + b.holders.SearchPending
 }
 
 // dataMemory returns the largest footprint that the node can hold and load.
@@ -50,7 +52,7 @@ func (b *Budget) dataMemory() int64 {
 
 // searchMemory returns the most that search indexes may take. Writes are rejected well before that.
 func (b *Budget) searchMemory() int64 {
-	return max(b.percent(criticalPercent)-b.fixed()+b.holders.Search-b.footprint(b.data), b.percent(marginPercent))
+	return max(b.percent(criticalPercent)-b.fixed()+b.holders.Search+b.holders.SearchPending-b.footprint(b.data), b.percent(marginPercent))
 }
 
 // searchCapacity does not depend on this node's heap, which holds a dropped index until the next collection.
@@ -62,7 +64,7 @@ func (b *Budget) searchCapacity(peers api.MemoryLimits) int64 {
 // searchCost returns the factor by which search indexes are expected to multiply the memory of further data. As in
 // Sample.growthCost, small indexes say little about the data to come.
 func (b *Budget) searchCost() float64 {
-	search, footprint := float64(b.holders.Search), float64(max(b.footprint(b.data), b.percent(marginPercent), 1))
+	search, footprint := float64(b.holders.Search+b.holders.SearchPending), float64(max(b.footprint(b.data), b.percent(marginPercent), 1))
 	return 1 + search/footprint*min((search+footprint)/float64(max(b.cfg.Usable, 1)), 1)
 }
 

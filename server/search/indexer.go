@@ -42,12 +42,16 @@ type indexer struct {
 	failure atomic.Pointer[failure]
 	bytes   atomic.Int64 // the indexer's part of Engine.bytes
 
+	// newShare is a moving average of the share of changes that add a document. It is guarded by gate.
+	newShare float64
+
 	slow atomic.Bool // the last query took milliseconds
 
 	// The remaining fields mirror the state behind the gate.
 	walking                     atomic.Bool
 	progress                    atomic.Uint64 // the bits of a float64
 	pending, indexed            atomic.Int64  // keys in the backlog, and taken from it so far
+	pendingBytes                atomic.Int64  // what the pending keys are expected to add to bytes
 	documents, documentFailures atomic.Int64
 }
 
@@ -136,16 +140,20 @@ func (x *indexer) apply(b *build, changes []change) {
 	if len(changes) > 0 {
 		x.view = nil
 	}
+	before := b.index.Len()
 	if !b.apply(changes) {
 		x.fail("a document does not fit in memory", b.bytes()+4*b.extractor.maxBytes)
 		return
 	}
+	const window = 16 * strideKeys
+	x.newShare += (float64(max(b.index.Len()-before, 0)) - x.newShare*float64(len(changes))) / window
 	x.indexed.Add(int64(len(changes)))
 	x.documents.Store(int64(b.index.Len()))
 	x.documentFailures.Store(int64(len(b.rejected)))
 	x.account(b.bytes())
 	x.publish()
 	notify(x.wakeLinker)
+	x.e.Machine.PaceAllocations() // no commit slows the indexing of a backlog
 }
 
 // publish updates the mirrors of the backlog. The caller holds the gate.
@@ -153,6 +161,9 @@ func (x *indexer) publish() {
 	x.progress.Store(math.Float64bits(x.backlog.progress()))
 	x.pending.Store(int64(len(x.backlog.keys)))
 	x.walking.Store(x.backlog.walking())
+	// A small index says little about the cost of a document, so it is expected to double at most.
+	growth := min(x.newShare*float64(len(x.backlog.keys))/float64(max(x.documents.Load(), 1)), 1)
+	x.pendingBytes.Store(int64(growth * float64(x.bytes.Load())))
 }
 
 // awaitWorker waits until the worker has finished its walks, and has either nearly caught up or indexed as many keys

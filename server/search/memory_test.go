@@ -4,8 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"runtime/metrics"
-	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -18,6 +18,7 @@ type watchedHeap struct {
 	allocated, claim int64 // at the latest claim
 	unclaimed        int64
 	full             bool
+	pace             func() // may be nil
 }
 
 func (h *watchedHeap) Claim(n int64) bool {
@@ -30,7 +31,12 @@ func (h *watchedHeap) Claim(n int64) bool {
 }
 
 func (*watchedHeap) Unclaim(int64) {}
-func (*watchedHeap) Pace()         {}
+
+func (h *watchedHeap) Pace() {
+	if h.pace != nil {
+		h.pace()
+	}
+}
 
 // measure returns the most that f allocates beyond a claim.
 func (h *watchedHeap) measure(f func()) int64 {
@@ -41,18 +47,46 @@ func (h *watchedHeap) measure(f func()) int64 {
 	return h.unclaimed
 }
 
+// writeNumbers writes hashes with the keys [from, to) in one entry.
+func (r *rig) writeNumbers(from, to int) {
+	var writes []entry.Command
+	for i := from; i < to; i++ {
+		writes = append(writes, command("HSET", fmt.Sprint(i), "n", fmt.Sprint(i)))
+	}
+	r.apply(proposal(writes...))
+}
+
+// While it works off a backlog, the indexer lets the collector keep up, and predicts growth only for new documents.
+func TestBacklogIsPacedAndPredicted(t *testing.T) {
+	const n = 20_000
+	r := newRig(t)
+	var pauses, predicted atomic.Int64
+	r.m.SetHeap(&watchedHeap{pace: func() {
+		pauses.Add(1)
+		if pending := r.Totals().Pending; pending > n/2 {
+			predicted.Store(r.Bytes() + r.PendingBytes())
+		}
+	}})
+	r.line("FT.CREATE i SCHEMA n TAG")
+	for round, keys := range [][2]int{{0, n}, {n, 2 * n}, {0, n}} {
+		r.query("FT.SEARCH", "i", "*")
+		r.writeNumbers(keys[0], keys[1])
+		r.query("FT.SEARCH", "i", "*")
+		if got, want := predicted.Load(), r.Bytes(); round > 0 && (got < want*9/10 || got > want*11/10) {
+			t.Errorf("round %d: halfway through the backlog, it predicted %d bytes for an index of %d", round, got, want)
+		}
+	}
+	if pauses.Load() < n/strideKeys || r.PendingBytes() != 0 {
+		t.Errorf("it paced %d times, and %d bytes are still pending", pauses.Load(), r.PendingBytes())
+	}
+}
+
 // A claim protects a full node only from what is allocated before the next one.
 func TestQueriesClaimMemoryJustBeforeUse(t *testing.T) {
 	const documents = 60_000
 	r, heap := newRig(t), new(watchedHeap)
 	r.m.SetHeap(heap)
-	var writes []entry.Command
-	for i := range documents {
-		writes = append(writes, command("HSET", fmt.Sprint(i), "n", fmt.Sprint(i)))
-	}
-	for chunk := range slices.Chunk(writes, 1000) {
-		r.apply(proposal(chunk...))
-	}
+	r.writeNumbers(0, documents)
 	r.line("FT.CREATE i SCHEMA n NUMERIC v VECTOR FLAT 6 TYPE UINT8 DIM 1 DISTANCE_METRIC L2")
 	r.query("FT.SEARCH", "i", "*")
 	for _, line := range []string{

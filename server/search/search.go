@@ -220,6 +220,14 @@ func (e *Engine) pruneFiles() {
 // Bytes returns the memory that all indexes take.
 func (e *Engine) Bytes() int64 { return e.bytes.Load() }
 
+// PendingBytes returns the memory by which the indexes are expected to grow for keys that are already written.
+func (e *Engine) PendingBytes() (n int64) {
+	for _, x := range e.table.Load().byName {
+		n += x.pendingBytes.Load()
+	}
+	return n
+}
+
 // room returns the memory that the data and the indexes leave.
 func (e *Engine) room() int64 { return e.MemoryLimit() - e.Bytes() }
 

@@ -184,6 +184,12 @@ return 1`, batch, r.fill)
 		}
 	}
 	r.filled = cmp.Or(r.filled, r.dataSize())
+	if r.name == "search" { // on a busy machine, indexing takes longer than a query waits
+		proc.Eventually(r.t, 5*proc.Timeout, "the index is current", func() error {
+			_, err := r.node.Do("FT.SEARCH", "docs", "*", "LIMIT", 0, 0)
+			return err
+		})
+	}
 }
 
 func (r *commandRun) dataSize() int64 { return memoryField(r.t, r.node, "used_memory_dataset") }

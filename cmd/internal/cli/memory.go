@@ -61,9 +61,10 @@ func (p *process) sampleMemory() memory.Sample {
 
 func (p *process) memoryHolders() memory.Holders {
 	backlog := p.machine.Backlog().Stats()
+	search, pending := p.server.SearchMemory()
 	return memory.Holders{
 		Clients: p.server.ClientMemory(), Backlog: backlog.Bytes, BacklogSize: backlog.Size, AccessStats: p.server.Evictor().StatsMemory(),
-		AccessStatsPerKey: p.server.Evictor().StatsMemoryPerKey(), Search: p.server.SearchMemory(),
+		AccessStatsPerKey: p.server.Evictor().StatsMemoryPerKey(), Search: search, SearchPending: pending,
 	}
 }
 
