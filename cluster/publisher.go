@@ -107,6 +107,10 @@ func (p *publisher) alive(id string) bool {
 	return p.peers.Liveness.MayBeAlive(id) || p.router.ForeignAlive(id)
 }
 
+// inGrace reports whether a member that counts as hung keeps its feed. In an idle cluster, its last
+// response can be a second older than its stall.
+func (p *publisher) inGrace(id string) bool { return p.state.InConfig(id) && p.alive(id) }
+
 // backoff waits before reconnecting to the leader.
 func (p *publisher) backoff(why error) {
 	changed, d := p.state.Changed.C(), replica.RetryInterval

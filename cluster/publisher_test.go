@@ -22,7 +22,7 @@ func testPublisherAwaitsFollowers(t *testing.T) {
 			t.Errorf("after %v it waits for %q, and not for %s", why, others, id)
 		}
 	}
-	eventually(t, "the member counts as alive", func() bool { return leader.publisher.hub.Alive(id) })
+	eventually(t, "the member counts as alive", func() bool { return leader.publisher.hub.Alive(id) && leader.publisher.inGrace(id) })
 	member.stop(t)
 	eventually(t, "it waits for one member", func() bool { return len(leader.publisher.followers()) == 1 })
 	if leader.publisher.hub.Alive(id) {

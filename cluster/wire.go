@@ -123,7 +123,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 		Members: func() []system.Member { all, _ := n.book.Members(0); return all }, RecoveryPoint: n.RecoveryPoint,
 		DropFeeds: func(gone func(id string) bool) {
 			n.proposalForwarder.Leader.Drop(gone)
-			n.publisher.hub.Drop(gone)
+			n.publisher.hub.Drop(func(id string) bool { return gone(id) && !n.publisher.inGrace(id) })
 		},
 	}
 	n.peers.Priority.Store(int64(n.cfg.LeaderPriority))
