@@ -92,7 +92,10 @@ func (p *priceRig) entryPrice(cmds []entry.Command, rounds int) (price int) {
 func (p *priceRig) costPerPrice(line string, prepare func(rounds int) (run func() (steps int))) float64 {
 	const minTime, maxSteps, maxTries = time.Millisecond, 10_000_000, 4
 	best := math.Inf(1)
-	for rounds, tries := 1, 0; tries < maxTries && best > maxPriceError/3; {
+	for rounds, tries := 1, 0; tries < maxTries && best > maxPriceError/3 || tries < 2*maxTries && best > maxPriceError; {
+		if tries >= maxTries { // a burst of noise can outlast the first runs
+			time.Sleep(250 * time.Millisecond)
+		}
 		if line != "FLUSHALL" { // filling takes long, and its cost does not depend on the keys
 			p.reset()
 		}
