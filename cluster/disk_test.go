@@ -42,7 +42,13 @@ func testFullDiskRejectsJoin(t *testing.T) {
 // A leader with free space refuses the deletes that its full followers cannot store.
 func TestFullFollowersLimitDeletes(t *testing.T) { simulate(t, testFullFollowersLimitDeletes) }
 func testFullFollowersLimitDeletes(t *testing.T) {
-	nodes := trio(t)
+	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
+	for _, n := range nodes {
+		// Half the ballast's size is kept for FLUSHALL. fillDisk leaves 64 KiB, and a bolt log may have
+		// no unused space besides, so a large ballast would leave nothing for DEL.
+		n.ballast = 4 << 10
+	}
+	startTrio(t, nodes)
 	leader := leaderOf(t, nodes)
 	fillFollowers := func() {
 		for _, n := range nodes {

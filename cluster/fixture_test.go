@@ -52,6 +52,7 @@ type testNode struct {
 	hold           *writeHold           // delays disk writes; nil for none
 	diskLatency    time.Duration        // added to each write to the log or the vote
 	logStore       logstore.Kind        // empty for testKind
+	ballast        int64                // size of the ballast file; 0 for testBallast
 	keys           *keyring.Keyring     // nil for plaintext
 	onDial         func(addr string)    // called before each outgoing connection; may be nil
 	onBatch        func()               // called before each entry; may be nil
@@ -119,7 +120,7 @@ func (tn *testNode) config(id string, join []string) Config {
 	}
 	if !tn.production {
 		cfg.Listen, cfg.Dial, cfg.Ticker = network.Listen, network.Dial, ticker.NewTicker()
-		cfg.elapsed, cfg.segmentSize, cfg.ballast = clock.Monotonic(), testSegmentSize, testBallast
+		cfg.elapsed, cfg.segmentSize, cfg.ballast = clock.Monotonic(), testSegmentSize, cmp.Or(tn.ballast, testBallast)
 		cfg.OnBatch = func(int) {
 			if tn.onBatch != nil {
 				tn.onBatch()
