@@ -48,7 +48,7 @@ func TestSentinelLogin(t *testing.T) {
 			expect(guest, "NOPERM", "ACL LIST", "ACL LOG", "ACL SETUSER u on", "CLIENT LIST", "CLIENT KILL ID 1", "CLIENT PAUSE 1",
 				"CLIENT TRACKING ON BCAST", "SHUTDOWN", "SENTINEL FAILOVER mymaster")
 			expect(guest, "unknown command", "GET k", "KEYS *", "MONITOR", "CONFIG GET *", "PUBSUB CHANNELS", "RESET")
-			if info := guest.Info(ctx, "everything").Val(); !strings.Contains(info, "# Sentinel") || strings.Contains(info, "db0") {
+			if info := guest.Info(ctx, "everything").Val(); !strings.Contains(info, "# Sentinel") || strings.Contains(info, "db0:") {
 				t.Errorf("INFO: %s", info)
 			}
 			if err := login(n.RESP, password).Get(ctx, "k").Err(); err == nil {
