@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
@@ -175,6 +177,40 @@ func testSnapshotStats(t *testing.T) {
 	leader.stop(t)
 	leader.run(t, "n1")
 	check("after a start", leader)
+}
+
+// observedSink discards a snapshot, and calls onWrite before each write.
+type observedSink struct {
+	raft.DiscardSnapshotSink
+	onWrite func()
+}
+
+func (s *observedSink) Write(p []byte) (int, error) {
+	s.onWrite()
+	return len(p), nil
+}
+
+// A snapshot in progress still writes the keys that were deleted after it began. If their space
+// counted as free, a full node would accept writes, and refuse them again as the file grows.
+func TestSnapshotKeepsItsSpace(t *testing.T) { simulate(t, testSnapshotKeepsItsSpace) }
+func testSnapshotKeepsItsSpace(t *testing.T) {
+	const size = 1_000_000
+	tn := newNode(t, "n1")
+	tn.run(t, "n1")
+	tn.write(t, "SET k "+strings.Repeat("v", size))
+	s := tn.snapshotter.Capture(tn.machine.Snapshot())
+	defer s.Release()
+	tn.write(t, "FLUSHALL")
+	var needs int64
+	if err := s.Persist(&observedSink{onWrite: func() { needs = tn.snapshotter.SnapshotNeeds() }}); err != nil {
+		t.Fatal(err)
+	}
+	if needs < size {
+		t.Errorf("during the snapshot: %d bytes are needed, want at least %d", needs, size)
+	}
+	if needs = tn.snapshotter.SnapshotNeeds(); needs >= size {
+		t.Errorf("after the snapshot: %d bytes are needed, want less than %d", needs, size)
+	}
 }
 
 // If a member's snapshot fails, the others need not wait until it tries again.

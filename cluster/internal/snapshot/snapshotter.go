@@ -48,6 +48,7 @@ type Snapshotter struct {
 	holding        atomic.Bool   // the log has entries that are kept only for a lagging member
 	revoked        atomic.Bool   // the snapshot in progress was abandoned for a newer state from the leader
 	compacting     atomic.Bool   // Write is running
+	writingFile    atomic.Int64  // estimated final size of the file being written, or 0
 	wake           chan struct{} // makes Run check before the next tick
 
 	// Owned by Run.
@@ -257,7 +258,7 @@ func (s *Snapshotter) Restored(size int64) {
 
 // Capture wraps a view of the state for hashicorp/raft. It must be called from the applier.
 func (s *Snapshotter) Capture(view *fsm.Snapshot) *FSMSnapshot {
-	return &FSMSnapshot{s: s, state: view, covers: s.Stats.Applied.load()}
+	return &FSMSnapshot{s: s, state: view, covers: s.Stats.Applied.load(), file: s.Stats.usage().nextFile()}
 }
 
 // FSMSnapshot is a point-in-time view of the state. It implements raft.FSMSnapshot.
@@ -265,6 +266,7 @@ type FSMSnapshot struct {
 	s      *Snapshotter
 	state  *fsm.Snapshot
 	covers totals // applied totals when the snapshot was taken
+	file   int64  // estimated size on disk
 	writes quietDetector
 }
 
@@ -272,6 +274,8 @@ type FSMSnapshot struct {
 // grows so fast that the next snapshot is nearly due. If validation fails, hashicorp/raft keeps the
 // log and the previous snapshot.
 func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
+	s.s.writingFile.Store(s.file)
+	defer s.s.writingFile.Store(0)
 	s.s.Stats.Writing.Add(1)
 	defer s.s.Stats.Writing.Add(-1)
 	defer s.s.Stats.begin()()

@@ -37,7 +37,7 @@ func (u usage) nextFile() int64 {
 func (u usage) obsolete() int64 { return u.logged + u.file - u.surviving() }
 
 // SnapshotNeeds implements disk.Compactor. Every file but the newest snapshot either is part of the
-// next, or can be deleted for it.
+// next, or can be deleted for it. Deletes do not shrink a snapshot that has already begun.
 func (s *Snapshotter) SnapshotNeeds() int64 {
 	r := s.State.Raft.Load()
 	if r == nil {
@@ -45,7 +45,7 @@ func (s *Snapshotter) SnapshotNeeds() int64 {
 	}
 	u := s.Stats.usage()
 	files, _ := r.Snaps.Bytes() // repair.DirMonitor reports a missing directory
-	return max(0, u.nextFile()-max(0, files-u.file))
+	return max(0, max(u.nextFile(), s.writingFile.Load())-max(0, files-u.file))
 }
 
 // Compacting implements disk.Compactor. After a failed snapshot, writes do not wait for the next.
