@@ -153,6 +153,7 @@ func (s *service) saved(line string) string {
 	return fmt.Sprint(copied.redis(realredis.Former).do(line))
 }
 
+// filesIn returns the content of every file below dir. No server may be writing there.
 func filesIn(t *testing.T, dir string) map[string]string {
 	files := map[string]string{}
 	proc.Must(t, fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
@@ -298,7 +299,10 @@ func TestSavesReachRedisFile(t *testing.T) {
 	awaitReply(t, s.Client, "INFO persistence", "rdb_saves:1")
 	s.do("ACL SETUSER app on >password", "SET k save", "SAVE", "SET k bgsave", "RAFT.SNAPSHOT")
 	awaitReply(t, s.Client, "INFO persistence", "rdb_changes_since_last_save:1")
-	if info, err := os.Stat(s.glob("dump.rdb")[0]); err != nil || info.Mode() != 0o644 || strings.Contains(filesIn(t, s.dir)["dump.rdb"], `"app"`) {
+	dump := filepath.Join(s.dir, "dump.rdb")
+	data, err := os.ReadFile(dump)
+	proc.Must(t, err)
+	if info, err := os.Stat(dump); err != nil || info.Mode() != 0o644 || strings.Contains(string(data), `"app"`) {
 		t.Errorf("the file has another mode, or a password hash: %v", err)
 	}
 	for i, step := range []struct{ line, want string }{{"PING", "save"}, {"BGSAVE", "bgsave"}, {"SET k rule", "rule"}} {
