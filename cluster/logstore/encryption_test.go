@@ -285,6 +285,7 @@ func TestEncryptedSnapshot(t *testing.T) {
 			t.Errorf("%d bytes: read %d of %d, %v", size, len(got), newest(t, s).Size, err)
 		}
 	}
+	s.FinishDeletes() // a second store would remove the same files
 	if found := keys.FilesWith(t, dir, marker); found != nil {
 		t.Errorf("plaintext in %q", found)
 	}
