@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
@@ -43,7 +43,7 @@ func (g *generator) session() string {
 	defer f.Release()
 	f.Parts(func(part []byte) bool {
 		if part[0] == 2 {
-			names = append(names, commands.SessionName(binary.BigEndian.Uint64(part[1:])))
+			names = append(names, generic.SessionName(binary.BigEndian.Uint64(part[1:])))
 		}
 		return part[0] <= 2
 	})

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/commands"
-	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
@@ -209,19 +209,19 @@ type generator struct {
 	now        int64
 	wallOffset int64
 	specs      []*spec.Command
-	group      spec.Group      // of the command being generated
-	byRank     bool            // the command's ranges are ranks
-	memory     *dedup.Store    // the proposer's store, for session ids; nil disables prefixes
-	sent       []entry.Command // prefixed commands, for resending
+	group      spec.Group        // of the command being generated
+	byRank     bool              // the command's ranges are ranks
+	memory     *replycache.Store // the proposer's store, for session ids; nil disables prefixes
+	sent       []entry.Command   // prefixed commands, for resending
 }
 
 func newGenerator(seed uint64) *generator {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), now: start}
 	for _, c := range table().All() {
-		if c.InMachine || c.Name == commands.NameImport { // see prefixed and importing
+		if c.InMachine || c.Name == generic.NameImport { // see prefixed and importing
 			continue
 		}
-		if c.Group == spec.Search || c.Name == commands.NameDelDocs { // see TestRandomIndexCommandsAgree
+		if c.Group == spec.Search || c.Name == generic.NameDelDocs { // see TestRandomIndexCommandsAgree
 			continue
 		}
 		if c.Children == nil {

@@ -7,14 +7,14 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/blocking"
-	"github.com/raftkv/raftkv/fsm/internal/budget"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
-	"github.com/raftkv/raftkv/fsm/internal/imports"
-	"github.com/raftkv/raftkv/fsm/internal/observer"
-	"github.com/raftkv/raftkv/fsm/internal/prng"
-	"github.com/raftkv/raftkv/fsm/internal/scripting"
-	"github.com/raftkv/raftkv/fsm/internal/unit"
+	"github.com/raftkv/raftkv/fsm/internal/base/prng"
+	"github.com/raftkv/raftkv/fsm/internal/machine/blocking"
+	"github.com/raftkv/raftkv/fsm/internal/machine/budget"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
+	"github.com/raftkv/raftkv/fsm/internal/machine/ingest"
+	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
+	"github.com/raftkv/raftkv/fsm/internal/machine/observer"
+	"github.com/raftkv/raftkv/fsm/internal/machine/unit"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -103,8 +103,8 @@ type applier struct {
 	// The remaining fields describe the current proposal.
 	atomic     bool // it is an EXEC
 	ownedBytes int  // see keyspace.View.OwnedBytes
-	breakers   struct{ logged, local scripting.Breaker }
-	step       *imports.Step // the import step that is running, or nil
+	breakers   struct{ logged, local luahost.Breaker }
+	step       *ingest.Step // the import step that is running, or nil
 }
 
 func (m *Machine) newApplier(at Position, b *entry.Batch, replies []*resp.Writer, before *published) *applier {
@@ -222,7 +222,7 @@ func (a *applier) applyChunk(i int, p chunk.Chunk, w *resp.Writer) {
 // runProposal runs client proposal p, which is at index i in the batch.
 func (a *applier) runProposal(i int, p *entry.Proposal, w *resp.Writer) {
 	a.atomic = p.Atomic
-	a.breakers.logged, a.breakers.local = scripting.Breaker{Armed: p.Atomic}, scripting.Breaker{Armed: p.Atomic}
+	a.breakers.logged, a.breakers.local = luahost.Breaker{Armed: p.Atomic}, luahost.Breaker{Armed: p.Atomic}
 	switch {
 	case !a.m.keys.HasDB(p.DB):
 		w.Error(resp.ErrDBRange)

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/internal/budget"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
+	"github.com/raftkv/raftkv/fsm/internal/machine/budget"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 )
 
 // admit checks the budget for p.Commands[from:to], which is one command or a whole transaction, and

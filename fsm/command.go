@@ -3,10 +3,10 @@ package fsm
 import (
 	"sync"
 
-	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
+	"github.com/raftkv/raftkv/fsm/generic"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -16,7 +16,7 @@ import (
 var table = sync.OnceValue(func() *dispatch.Table { return newTable(types.Table()) })
 
 func newTable(t *datatype.Table) *dispatch.Table {
-	return dispatch.NewTable(append(commands.All(t), commands.Idempotent()))
+	return dispatch.NewTable(append(generic.All(t), generic.Idempotent()))
 }
 
 // Lookup returns the declaration of the data command or subcommand named by args, and checks its

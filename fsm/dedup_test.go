@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -61,7 +61,7 @@ func TestSessionsExpire(t *testing.T) {
 // A follower stops recording a long reply, but still applies the whole command.
 func TestReplyTooLongToKeep(t *testing.T) {
 	r := newRig(t)
-	long := strings.Repeat("x", dedup.MaxReply)
+	long := strings.Repeat("x", replycache.MaxReply)
 	r.do("XADD a 1-1 f "+long, "XADD b 1-1 f v", "XGROUP CREATE a g 0", "XGROUP CREATE b g 0")
 	line := "RAFT.ONCE " + r.open("") + " 1 XREADGROUP GROUP g c STREAMS a b > >"
 	other := follower{Machine: r.copy()}
@@ -88,7 +88,7 @@ func TestTransactionOnce(t *testing.T) {
 	r.want("two have one number", exec(s+" 3 INCR a", s+" 3 INCR b"), refusal(resp.ErrSeqReused))
 
 	// The transaction's replies evict sequence numbers higher than that of its last command.
-	r.do("SET long " + strings.Repeat("x", dedup.MaxReply-100))
+	r.do("SET long " + strings.Repeat("x", replycache.MaxReply-100))
 	var lines []string
 	for seq := range 70 {
 		lines = append(lines, fmt.Sprint(s, " ", 10+seq, " GET long"))
@@ -103,7 +103,7 @@ func TestTransactionOnce(t *testing.T) {
 func TestTransactionKeepsWithinBounds(t *testing.T) {
 	r := newRig(t)
 	s := "RAFT.ONCE " + r.open("")
-	r.do("SET long " + strings.Repeat("x", dedup.MaxReply-100))
+	r.do("SET long " + strings.Repeat("x", replycache.MaxReply-100))
 	p := entry.Proposal{Atomic: true}
 	for seq := range 200 {
 		p.Commands = append(p.Commands, writes(fmt.Sprint(s, " ", 1+seq, " GET long"))...)
@@ -118,7 +118,7 @@ func TestTransactionKeepsWithinBounds(t *testing.T) {
 	}
 	r.index++
 	r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: feature.Newest, Now: r.now, Proposals: []entry.Proposal{p}}, nil)
-	if held == 0 || held > dedup.MaxSessionBytes+2*dedup.MaxReply {
+	if held == 0 || held > replycache.MaxSessionBytes+2*replycache.MaxReply {
 		t.Errorf("at its end %d MiB were kept", held>>20)
 	}
 	r.want("its last command", r.do(s+" 200 GET long"), refusal(resp.ErrReplyNotKept))
@@ -164,7 +164,7 @@ func TestIdempotencyKeys(t *testing.T) {
 	r.do("SET k v")
 	r.want("first", r.as("ann", del), "*2 :0 :1")
 	r.m = r.copy()
-	r.now += dedup.RequestLifetime - 1
+	r.now += replycache.RequestLifetime - 1
 	r.want("again", r.as("ann", del), "*2 :1 :1")
 	r.want("another request", r.as("ann", del+"2"), refusal(resp.ErrKeyReused))
 	r.want("another user", r.as("bob", del), "*2 :0 :0")

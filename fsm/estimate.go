@@ -2,9 +2,9 @@ package fsm
 
 import (
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/internal/budget"
-	"github.com/raftkv/raftkv/fsm/internal/forecast"
-	"github.com/raftkv/raftkv/fsm/internal/imports"
+	"github.com/raftkv/raftkv/fsm/internal/machine/budget"
+	"github.com/raftkv/raftkv/fsm/internal/machine/forecast"
+	"github.com/raftkv/raftkv/fsm/internal/machine/ingest"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
@@ -19,7 +19,7 @@ func (m *Machine) Growth(db int, args [][]byte) int64 {
 	n := forecast.Arguments(args)
 	c, args, err := m.resolve(args)
 	switch {
-	case err == nil && imports.IsRun(c):
+	case err == nil && ingest.IsRun(c):
 		return m.forecastSource().ImportStep(args[6])
 	case err != nil || c.Grows == nil || !keyspace.IsDBNumber(db):
 		return n

@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/unit"
+	"github.com/raftkv/raftkv/fsm/internal/machine/unit"
 )
 
 // withRoom returns the budget that a leader logs if its members have room for that many more bytes.

@@ -5,9 +5,9 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/imports"
-	"github.com/raftkv/raftkv/fsm/internal/scripting"
-	"github.com/raftkv/raftkv/fsm/internal/unit"
+	"github.com/raftkv/raftkv/fsm/internal/machine/ingest"
+	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
+	"github.com/raftkv/raftkv/fsm/internal/machine/unit"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -22,8 +22,8 @@ func KeyOrder(clusterID string) func(key []byte) uint64 {
 
 // runImport implements RAFT.IMPORT.
 func (a *applier) runImport(sub string, args [][]byte, w *resp.Writer) (err error) {
-	call, next := imports.Call{Args: args, Now: a.now, Reply: w}, a.system
-	var step *imports.Step
+	call, next := ingest.Call{Args: args, Now: a.now, Reply: w}, a.system
+	var step *ingest.Step
 	if sub != "LIST" && sub != "RUN" {
 		before := a.system
 		defer func() {
@@ -84,7 +84,7 @@ func (a *applier) runImportStep() error {
 	}
 	saved := a.breakers
 	defer func() { a.breakers = saved }()
-	a.breakers.logged = scripting.Breaker{Armed: true}
+	a.breakers.logged = luahost.Breaker{Armed: true}
 	if !atomic || a.version() < feature.AtomicLimits || a.unit.Open() {
 		a.step.Run(a, a.m.keys, &a.m.prefetch, false)
 		return nil
@@ -98,11 +98,11 @@ func (a *applier) runImportStep() error {
 	return nil
 }
 
-// RunImported implements imports.Executor.
+// RunImported implements ingest.Executor.
 func (a *applier) RunImported(db int, cmd *entry.Command, hint int) error {
 	c, err := a.finder.Find(cmd.Args, a.version())
 	if err == nil {
-		err = imports.Importable(c, a.m.keys, db)
+		err = ingest.Importable(c, a.m.keys, db)
 	}
 	if err != nil {
 		return err
@@ -117,5 +117,5 @@ func (a *applier) RunImported(db int, cmd *entry.Command, hint int) error {
 	return err
 }
 
-// Aborted implements imports.Executor.
+// Aborted implements ingest.Executor.
 func (a *applier) Aborted() bool { return a.unit.Aborted() }

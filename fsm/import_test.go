@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/importstep"
-	"github.com/raftkv/raftkv/fsm/internal/imports"
+	"github.com/raftkv/raftkv/fsm/internal/machine/ingest"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/support/tier"
@@ -145,12 +145,12 @@ func TestClearTakesDatabasesSlotsAndAPrefix(t *testing.T) {
 
 func TestImportsHaveLimits(t *testing.T) {
 	r := newRig(t)
-	r.want("a long name", r.do("RAFT.IMPORT OPEN "+strings.Repeat("n", 513)+" me SHARED"), refusal(imports.ErrTextTooLong))
+	r.want("a long name", r.do("RAFT.IMPORT OPEN "+strings.Repeat("n", 513)+" me SHARED"), refusal(ingest.ErrTextTooLong))
 	for i := range system.MaxImports {
 		r.do(fmt.Sprint("RAFT.IMPORT OPEN ", i, " me SHARED"))
 	}
-	r.want("one too many", r.do("RAFT.IMPORT OPEN i me SHARED"), refusal(imports.ErrTooMany))
-	r.now += imports.Lifetime + 1
+	r.want("one too many", r.do("RAFT.IMPORT OPEN i me SHARED"), refusal(ingest.ErrTooMany))
+	r.now += ingest.Lifetime + 1
 	if r.do("RAFT.IMPORT OPEN i me SHARED"); len(r.m.status.load().system.Imports()) != 1 {
 		t.Error("abandoned imports are kept")
 	}
@@ -202,7 +202,7 @@ func (g *generator) importing(m *Machine) entry.Command {
 		return entry.Command{Args: words(fmt.Sprint("RAFT.IMPORT CLEAR i me ", one.Step+1, " p 3 0 ", g.IntN(resp.Slots), ` ""`))}
 	}
 	var b []byte
-	for range g.IntN(2 * imports.BatchSize) {
+	for range g.IntN(2 * ingest.BatchSize) {
 		args := g.command().Args
 		b = importstep.Append(b, importstep.Command{DB: max(0, g.IntN(6)-3), IfAbsent: len(args) > 1 && g.IntN(9) == 0, Args: args})
 	}

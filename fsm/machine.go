@@ -6,18 +6,18 @@ package fsm
 import (
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/datatype"
-	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/changes"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
-	"github.com/raftkv/raftkv/fsm/internal/memo"
-	"github.com/raftkv/raftkv/fsm/internal/observer"
-	"github.com/raftkv/raftkv/fsm/internal/once"
-	"github.com/raftkv/raftkv/fsm/internal/pressure"
-	"github.com/raftkv/raftkv/fsm/internal/readlock"
-	"github.com/raftkv/raftkv/fsm/internal/scripting"
+	"github.com/raftkv/raftkv/fsm/internal/base/memo"
+	"github.com/raftkv/raftkv/fsm/internal/machine/changes"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
+	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
+	"github.com/raftkv/raftkv/fsm/internal/machine/observer"
+	"github.com/raftkv/raftkv/fsm/internal/machine/once"
+	"github.com/raftkv/raftkv/fsm/internal/machine/pressure"
+	"github.com/raftkv/raftkv/fsm/internal/machine/readlock"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/fsm/shard/local"
@@ -42,8 +42,8 @@ type Machine struct {
 	// Replicated state, together with status.current.
 	keys    *keyspace.Space
 	chunks  chunk.Buffer // incomplete chunked proposals
-	dedup   *dedup.Store
-	scripts scripting.Engine
+	dedup   *replycache.Store
+	scripts luahost.Engine
 	group   local.Group
 
 	// Node-local state.
@@ -82,7 +82,7 @@ func New() *Machine { return newMachine(types.Table(), table()) }
 func NewWith(t *datatype.Table) *Machine { return newMachine(t, newTable(t)) }
 
 func newMachine(t *datatype.Table, commands *dispatch.Table) *Machine {
-	m := &Machine{types: t, commands: commands, keys: keyspace.New(t.Storage(), [16]byte{}), dedup: new(dedup.Store), cache: new(memo.Cache)}
+	m := &Machine{types: t, commands: commands, keys: keyspace.New(t.Storage(), [16]byte{}), dedup: new(replycache.Store), cache: new(memo.Cache)}
 	m.mu.Init()
 	m.status.current = new(published)
 	m.nextSeed = m.status.nextSeed

@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
-	"github.com/raftkv/raftkv/fsm/internal/changes"
-	"github.com/raftkv/raftkv/fsm/internal/observer"
+	"github.com/raftkv/raftkv/fsm/internal/machine/changes"
+	"github.com/raftkv/raftkv/fsm/internal/machine/observer"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"

@@ -1,11 +1,11 @@
 package fsm
 
 import (
-	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
-	"github.com/raftkv/raftkv/fsm/internal/once"
+	"github.com/raftkv/raftkv/fsm/generic"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
+	"github.com/raftkv/raftkv/fsm/internal/machine/once"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -28,11 +28,11 @@ func (a *applier) runBuiltin(c *dispatch.Command, db int, cmd *entry.Command, w 
 	if cmd.Read {
 		return dispatch.ErrNotARead
 	}
-	if c.Container == commands.NameImport {
+	if c.Container == generic.NameImport {
 		return a.runImport(c.Name, cmd.Args, w)
 	}
 	a.m.dedup.Track(a.m.keys.UndoLog())
-	if c.Name == commands.NameSession {
+	if c.Name == generic.NameSession {
 		call := a.onceCall(db, cmd)
 		return call.Session(a.Txn(db).Seed, w)
 	}
@@ -43,11 +43,11 @@ func (a *applier) runBuiltin(c *dispatch.Command, db int, cmd *entry.Command, w 
 	run := func(w *resp.Writer) error {
 		return a.runInner(inner, db, &entry.Command{Args: args, Caller: cmd.Caller}, w)
 	}
-	if c.Name == commands.NameFence {
+	if c.Name == generic.NameFence {
 		return a.fence(run, w)
 	}
 	call := a.onceCall(db, cmd)
-	if c.Name == commands.NameOnce {
+	if c.Name == generic.NameOnce {
 		return a.m.once.Once(&call, a.atomic, run, w)
 	}
 	return a.m.once.Idempotent(&call, args, run, w)

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
-	"github.com/raftkv/raftkv/fsm/internal/scripting"
+	"github.com/raftkv/raftkv/fsm/generic"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
+	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -31,7 +31,7 @@ func TestEveryCommandHasPriceCase(t *testing.T) {
 			measured[c.FullName()] = true
 			continue
 		}
-		conn := scripting.ConnCommands()
+		conn := luahost.ConnCommands()
 		i := slices.IndexFunc(conn, func(c *spec.Command) bool { return dispatch.IsKeyword(args[0], c.Name) && c.Accepts(len(args)) })
 		if i < 0 {
 			t.Fatalf("%s: %v", line, err)
@@ -48,7 +48,7 @@ func TestEveryCommandHasPriceCase(t *testing.T) {
 		for i := range all {
 			switch c := &all[i]; {
 			case c.Group == spec.Scripting, c.InMachine: // these pay for the commands that they run
-			case c.Flags&spec.NoScript != 0 && c.Write == nil, c.Name == commands.NameDelDocs:
+			case c.Flags&spec.NoScript != 0 && c.Write == nil, c.Name == generic.NameDelDocs:
 			case c.Children != nil:
 				checkAll(c.Children.All())
 			default:
@@ -57,7 +57,7 @@ func TestEveryCommandHasPriceCase(t *testing.T) {
 		}
 	}
 	checkAll(table().All())
-	for _, c := range scripting.ConnCommands() {
+	for _, c := range luahost.ConnCommands() {
 		check(c)
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
-	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -56,7 +56,7 @@ func (m *Machine) Detach() *Machine {
 		next = newMachine(m.types, m.commands)
 		next.Replace(m)
 	}
-	m.keys, m.chunks, m.dedup = keyspace.New(m.types.Storage(), [16]byte{}), chunk.Buffer{}, new(dedup.Store)
+	m.keys, m.chunks, m.dedup = keyspace.New(m.types.Storage(), [16]byte{}), chunk.Buffer{}, new(replycache.Store)
 	m.group.Attach(m.keys, nil)
 	return next
 }

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/tests/support/ports"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )

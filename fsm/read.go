@@ -7,10 +7,10 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
-	"github.com/raftkv/raftkv/fsm/internal/memo"
-	"github.com/raftkv/raftkv/fsm/internal/readlock"
-	"github.com/raftkv/raftkv/fsm/internal/scripting"
+	"github.com/raftkv/raftkv/fsm/internal/base/memo"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
+	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
+	"github.com/raftkv/raftkv/fsm/internal/machine/readlock"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
@@ -99,8 +99,8 @@ type reader struct {
 	finder   dispatch.Finder
 	prefetch dispatch.Prefetcher
 	memory   workmem.Meter
-	scripts  *scripting.Engine // nil until the first script
-	breaker  scripting.Breaker
+	scripts  *luahost.Engine // nil until the first script
+	breaker  luahost.Breaker
 }
 
 var readers = sync.Pool{New: func() any { return new(reader) }}
@@ -210,7 +210,7 @@ func (r *reader) leave(p *entry.Proposal) {
 func (r *reader) runCommands(p *entry.Proposal, start int) error {
 	v, keys := &r.view, r.shared.Keys.Space()
 	r.openView(p.DB)
-	r.breaker = scripting.Breaker{Armed: p.Atomic}
+	r.breaker = luahost.Breaker{Armed: p.Atomic}
 	check, proto := r.mustBeShort, r.w.Proto()
 	for i := range p.Commands {
 		if p.Commands[i].Proto != 0 {
@@ -335,12 +335,12 @@ func (r *reader) runScript(c *dispatch.Command, cmd *entry.Command) error {
 		return dispatch.ErrNotARead
 	}
 	if r.breaker.Rejects(c) {
-		return scripting.ErrSkipped
+		return luahost.ErrSkipped
 	}
 	if r.scripts == nil {
-		r.scripts = &scripting.Engine{Cache: new(script.Cache)}
+		r.scripts = &luahost.Engine{Cache: new(script.Cache)}
 	}
-	call := scripting.Call{
+	call := luahost.Call{
 		Command: c, Client: cmd, DB: r.view.DB(), Databases: r.shared.Keys.Space().Databases(),
 		Version: r.version(), Seed: r.m.status.nextSeed(), Now: r.view.Wall() * 1000,
 		Scope: r.guard.ScriptScope(c, cmd.Args), Limits: scriptLimits(r.state.system), Table: r.m.commands, Timer: r.m.timer,
@@ -354,7 +354,7 @@ func (r *reader) runScript(c *dispatch.Command, cmd *entry.Command) error {
 	return err
 }
 
-// View points the view at db, and returns it. It implements scripting.Viewer.
+// View points the view at db, and returns it. It implements luahost.Viewer.
 func (r *reader) View(db int) *keyspace.View {
 	if r.view.DB() != db {
 		r.closeView()

@@ -11,7 +11,7 @@ import (
 	"weak"
 
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/internal/readlock"
+	"github.com/raftkv/raftkv/fsm/internal/machine/readlock"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"weak"
 
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 )
 
 func TestReloadFreesTheOldStateFirst(t *testing.T) {

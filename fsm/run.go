@@ -6,9 +6,9 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/budget"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
-	"github.com/raftkv/raftkv/fsm/internal/prng"
+	"github.com/raftkv/raftkv/fsm/internal/base/prng"
+	"github.com/raftkv/raftkv/fsm/internal/machine/budget"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/fsm/shard/global"

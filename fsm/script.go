@@ -4,9 +4,9 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
-	"github.com/raftkv/raftkv/fsm/internal/prng"
-	"github.com/raftkv/raftkv/fsm/internal/scripting"
+	"github.com/raftkv/raftkv/fsm/internal/base/prng"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
+	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
@@ -28,7 +28,7 @@ func (a *applier) runScript(c *dispatch.Command, db int, cmd *entry.Command, w *
 	}
 	if breaker.Rejects(c) {
 		a.noteRollback(w)
-		return scripting.ErrSkipped
+		return luahost.ErrSkipped
 	}
 	var start savepoint
 	isUnit := !cmd.Read && !a.unit.Open()
@@ -60,11 +60,11 @@ func (a *applier) runScript(c *dispatch.Command, db int, cmd *entry.Command, w *
 // callScript passes a scripting command to the engine, and records its changes to the scripts and libraries.
 func (a *applier) callScript(c *dispatch.Command, db int, cmd *entry.Command, w *resp.Writer) error {
 	m, t := a.m, a.Txn(db)
-	call := scripting.Call{
+	call := luahost.Call{
 		Command: c, Client: cmd, DB: db, Databases: m.keys.Databases(), Version: a.version(), Seed: t.Seed, Now: t.Wall() * 1000,
 		Scope: a.guard.ScriptScope(c, cmd.Args), Limits: scriptLimits(a.system), Table: m.commands, Timer: m.timer,
 	}
-	in := scripting.Entry{
+	in := luahost.Entry{
 		Writer: a, Keys: m.keys, Budget: &a.budget, Unit: &a.unit, Pressure: &m.pressure, Progress: &a.progress, Index: a.at.Index,
 		Subscribers: a.batch.MayHaveSubscribers(), Imported: a.step != nil, Locked: a.lockedByImport(), Repeatable: a.changesCommon(c),
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/scripting"
+	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
 	"github.com/raftkv/raftkv/fsm/lua"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/resp"
@@ -51,7 +51,7 @@ func TestScriptsEnd(t *testing.T) {
 // A transaction that cannot be aborted hits a limit only once, however many scripts it has.
 func TestLimitInTransaction(t *testing.T) {
 	r := rigAt(t, feature.AtomicLimits-1)
-	const greedy, limit, stopped = "EVAL return('x'):rep(2^29) 0", "-ERR script takes more than 256 MB of memory (see the setting script-max-memory) ", "-" + string(scripting.ErrSkipped)
+	const greedy, limit, stopped = "EVAL return('x'):rep(2^29) 0", "-ERR script takes more than 256 MB of memory (see the setting script-max-memory) ", "-" + string(luahost.ErrSkipped)
 	lines := []string{greedy, "EVAL return(1) 0", "PERSIST k"}
 	got := r.apply(entry.Proposal{Atomic: true, Commands: writes(lines...)}, entry.Proposal{Commands: writes(lines...)})
 	r.want("a transaction", got[0], "*3 "+limit+stopped+" :0")

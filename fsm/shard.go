@@ -1,10 +1,10 @@
 package fsm
 
 import (
-	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/global"
@@ -87,14 +87,14 @@ func (m *Machine) ExportKeys(r shard.Range) *move.Sender {
 
 // ExportReplies returns a stream of the stored exactly-once replies that belong to the slots in r.
 func (m *Machine) ExportReplies(r shard.Range) shard.Stream {
-	sel := dedup.Selection{Slots: r, Untagged: true}
+	sel := replycache.Selection{Slots: r, Untagged: true}
 	if s := m.Shards(); s != nil && s.Out != nil && s.Out.Slots == r {
 		// Replies stored before the cluster was sharded have no slot, so each group receives all of them
 		// with its first slots.
 		target, _ := s.Group(s.Out.Target)
 		sel.Untagged = target.Replacement || len(s.Owners.Of(target.Name)) == 0
 	}
-	return dedup.NewSender(func(fn func(*dedup.Store, int64)) {
+	return replycache.NewSender(func(fn func(*replycache.Store, int64)) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		fn(m.dedup, m.status.current.now)
@@ -102,7 +102,7 @@ func (m *Machine) ExportReplies(r shard.Range) shard.Stream {
 }
 
 // ReadSessions calls fn with the sessions and the log time. fn must be brief and must change nothing.
-func (m *Machine) ReadSessions(fn func(s *dedup.Store, now int64)) {
+func (m *Machine) ReadSessions(fn func(s *replycache.Store, now int64)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	fn(m.dedup, m.status.current.now)

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/commands"
-	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/generic"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/resp"
@@ -19,7 +19,7 @@ func (r *moveRig) openSession() (id uint64) {
 	r.t.Helper()
 	r.seed++
 	reply := r.groups[0].do("RAFT.SESSION EX 200")
-	id, ok := commands.SessionID([]byte(reply[max(len(reply)-16, 0):]))
+	id, ok := generic.SessionID([]byte(reply[max(len(reply)-16, 0):]))
 	if !ok {
 		r.t.Fatal(reply)
 	}
@@ -27,10 +27,10 @@ func (r *moveRig) openSession() (id uint64) {
 }
 
 // lend returns the home group's answer to a report.
-func (r *moveRig) lend(use dedup.Use) global.Step {
+func (r *moveRig) lend(use replycache.Use) global.Step {
 	home := r.groups[0]
-	r.wantPrefix(home.common(global.Step{Uses: []dedup.Use{use}}), "+OK")
-	return global.Step{Loans: []dedup.Loan{home.m.dedup.Lend(use, home.m.Now())}}
+	r.wantPrefix(home.common(global.Step{Uses: []replycache.Use{use}}), "+OK")
+	return global.Step{Loans: []replycache.Loan{home.m.dedup.Lend(use, home.m.Now())}}
 }
 
 // openWithReplies opens a move and copies its replies. during runs after the first payload.
@@ -56,9 +56,9 @@ func TestRepliesNeverRunTwice(t *testing.T) {
 	for seed := range tier.Size[uint64](3, 8) {
 		r, random := newMoveRig(t), rand.New(rand.NewPCG(seed, 0))
 		owner, id, replayed := r.groups[0], r.openSession(), 0
-		loans, first := []global.Step{r.lend(dedup.Use{ID: id})}, make(map[string]string)
+		loans, first := []global.Step{r.lend(replycache.Use{ID: id})}, make(map[string]string)
 		attempt := func() {
-			line := fmt.Sprintf("RAFT.ONCE %s %d INCR {a}", commands.SessionName(id), 1+random.IntN(6))
+			line := fmt.Sprintf("RAFT.ONCE %s %d INCR {a}", generic.SessionName(id), 1+random.IntN(6))
 			switch got, want := owner.do(line), first[line]; {
 			case strings.HasPrefix(got, "-NOSESSION"), strings.HasPrefix(got, "-TRYAGAIN"):
 			case want == "" && got[0] == ':':
@@ -74,14 +74,14 @@ func TestRepliesNeverRunTwice(t *testing.T) {
 			case step%60 == 0:
 				id = r.openSession()
 			case n < 3:
-				r.groups[0].do("RAFT.SESSION CLOSE " + commands.SessionName(id))
+				r.groups[0].do("RAFT.SESSION CLOSE " + generic.SessionName(id))
 			case n < 4:
 				g.restart()
 			case n < 14:
 				r.wall += random.Int64N(100_000)
 				g.idle()
 			case n < 24:
-				loans = append(loans, r.lend(dedup.Use{ID: id, Left: math.MaxInt64}))
+				loans = append(loans, r.lend(replycache.Use{ID: id, Left: math.MaxInt64}))
 			case n < 45 && g.name != shard.Home:
 				r.wantPrefix(g.common(loans[max(0, len(loans)-1-random.IntN(5))]), "+OK")
 			case n < 50 && g != owner:
@@ -103,7 +103,7 @@ func TestRepliesMoveWithFloorsAndDeadlines(t *testing.T) {
 	r := newMoveRig(t)
 	home, b, id := r.groups[0], r.groups[1], r.openSession()
 	once := func(g *moveGroup, seq int, line string) string {
-		return g.do(fmt.Sprint("RAFT.ONCE ", commands.SessionName(id), " ", seq, " ", line))
+		return g.do(fmt.Sprint("RAFT.ONCE ", generic.SessionName(id), " ", seq, " ", line))
 	}
 	r.wantPrefix(once(home, 1, "FLUSHALL"), "-ERR with several groups")
 	once(home, 1, "INCR {b}")
@@ -121,7 +121,7 @@ func TestRepliesMoveWithFloorsAndDeadlines(t *testing.T) {
 	r.wantPrefix(once(b, 1, "INCR {b}"), ":1")
 	r.wantPrefix(once(b, 2, "INCR {a}"), "-SEQTOOOLD")
 	r.wantPrefix(b.do(resp.Idempotent+" late INCR {a}m"), stored)
-	r.wall += dedup.RequestLifetime - 1
+	r.wall += replycache.RequestLifetime - 1
 	r.wantPrefix(b.do(request), stored)
 	r.wall++
 	if b.idle(); b.do(request) == stored {
@@ -133,12 +133,12 @@ func TestRepliesLastWhileUseIsReported(t *testing.T) {
 	r := newMoveRig(t)
 	home, b, id := r.groups[0], r.groups[1], r.openSession()
 	home.openWithReplies(b, "a", func() {}).finish()
-	b.common(r.lend(dedup.Use{ID: id, Left: math.MaxInt64}))
+	b.common(r.lend(replycache.Use{ID: id, Left: math.MaxInt64}))
 	for round := range 100 {
 		if round < 60 && round%19 == 0 { // just within its lifetime
-			r.wantPrefix(b.do("RAFT.ONCE "+commands.SessionName(id)+" 1 INCR {a}"), ":1")
+			r.wantPrefix(b.do("RAFT.ONCE "+generic.SessionName(id)+" 1 INCR {a}"), ":1")
 		}
-		r.wall += dedup.ReportInterval
+		r.wall += replycache.ReportInterval
 		for _, use := range b.m.dedup.Uses(0, 10, b.m.Now()) {
 			b.common(r.lend(use))
 		}

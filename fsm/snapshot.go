@@ -9,12 +9,12 @@ import (
 	"iter"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
-	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/internal/pressure"
-	"github.com/raftkv/raftkv/fsm/internal/scripting"
+	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
+	"github.com/raftkv/raftkv/fsm/internal/machine/pressure"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/snapshot"
 	"github.com/raftkv/raftkv/fsm/types"
 )
@@ -56,7 +56,7 @@ func (m *Machine) snapshotLocked() *Snapshot {
 		Keys:      m.keys.SnapshotWith(m.mu.RLocker()),
 		Arriving:  m.group.Receiver.Unfinished(),
 		Pending:   m.chunks.Parts(),
-		Scripts:   scripting.Freeze(m.scripts.Cache),
+		Scripts:   luahost.Freeze(m.scripts.Cache),
 		Libraries: m.scripts.Cache.Libraries.Codes(),
 		APIs:      m.scripts.Cache.Libraries.APIs(),
 		Dedup:     m.dedup.Freeze(),
@@ -137,7 +137,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	if err != nil {
 		return err
 	}
-	cache, err := scripting.Load(loaded)
+	cache, err := luahost.Load(loaded)
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	defer m.mu.Unlock()
 	m.replace(loaded.Space, loaded.System)
 	m.chunks, m.group.Receiver = chunk.Load(loaded.Pending), loaded.Receiver
-	m.scripts.Cache, m.dedup = cache, cmp.Or(loaded.Dedup, new(dedup.Store))
+	m.scripts.Cache, m.dedup = cache, cmp.Or(loaded.Dedup, new(replycache.Store))
 	m.changes.Reset(loaded.Index)
 	m.publish(Position{Index: loaded.Index, Term: loaded.Term}, loaded.Now, loaded.System)
 	return nil
@@ -158,7 +158,7 @@ func ValidateSnapshot(r io.Reader) (Position, error) {
 	if err != nil {
 		return Position{}, err
 	}
-	_, err = scripting.Load(loaded)
+	_, err = luahost.Load(loaded)
 	return Position{Index: loaded.Index, Term: loaded.Term}, err
 }
 
@@ -172,7 +172,7 @@ func (m *Machine) Reload(load func() (*Machine, error)) error {
 	m.mu.LockDrained()
 	empty := keyspace.New(m.types.Storage(), [16]byte{})
 	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners
-	m.keys, m.chunks, m.dedup = empty, chunk.Buffer{}, new(dedup.Store)
+	m.keys, m.chunks, m.dedup = empty, chunk.Buffer{}, new(replycache.Store)
 	m.group.Attach(empty, nil)
 	fresh, err := load()
 	if err != nil {
@@ -236,7 +236,7 @@ func (s *Snapshot) WriteValidated(w io.Writer) (n int64, err error) {
 	defer stop()
 	loaded, invalid := snapshot.ValidateSerially(&pullReader{next: next}, s.m.types.Storage())
 	if invalid == nil {
-		_, invalid = scripting.Load(loaded)
+		_, invalid = luahost.Load(loaded)
 	}
 	stop()
 	if invalid != nil && (err == nil || errors.Is(err, errValidationStopped)) {

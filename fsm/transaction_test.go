@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
-	"github.com/raftkv/raftkv/fsm/commands"
-	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/unit"
+	"github.com/raftkv/raftkv/fsm/generic"
+	"github.com/raftkv/raftkv/fsm/internal/machine/unit"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -76,9 +76,9 @@ func TestAbortKeepsTheBacklog(t *testing.T) {
 func TestAbortedReplyDoesNotMove(t *testing.T) {
 	r := newMoveRig(t)
 	id, from, to := r.openSession(), r.groups[0], r.groups[1]
-	once := "RAFT.ONCE " + commands.SessionName(id) + " 1 INCR {a}"
+	once := "RAFT.ONCE " + generic.SessionName(id) + " 1 INCR {a}"
 	from.openWithReplies(to, "a", func() { r.wantPrefix(from.apply(execOf(once, greedyScript)), abortedByScript) }).finish()
-	r.wantPrefix(to.common(r.lend(dedup.Use{ID: id})), "+OK")
+	r.wantPrefix(to.common(r.lend(replycache.Use{ID: id})), "+OK")
 	r.wantPrefix(to.do(once, "GET {a}"), ":1 $1 1")
 }
 

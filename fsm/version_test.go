@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/command"
-	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
+	"github.com/raftkv/raftkv/fsm/generic"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/fsm/types"
@@ -59,7 +59,7 @@ func withNewCommands(t testing.TB) {
 	late := mark
 	late.Name, late.From = "LATE", feature.Newest
 	before := table
-	extended := dispatch.NewTable(append(commands.All(types.Table()), mark, marked, which, marks, all, late))
+	extended := dispatch.NewTable(append(generic.All(types.Table()), mark, marked, which, marks, all, late))
 	table = func() *dispatch.Table { return extended }
 	t.Cleanup(func() { table = before })
 }
@@ -168,7 +168,7 @@ func TestNoCommandExceedsNewestVersion(t *testing.T) {
 			check(list[i].Sub)
 		}
 	}
-	check(commands.All(types.Table()))
+	check(generic.All(types.Table()))
 }
 
 // Early binaries logged users at version 1. Replaying such a log must give the same state as their

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/internal/readlock"
+	"github.com/raftkv/raftkv/fsm/internal/machine/readlock"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/fsm/workmem"

@@ -3,7 +3,7 @@ package command
 import (
 	"bytes"
 
-	"github.com/raftkv/raftkv/fsm/internal/cfloat"
+	"github.com/raftkv/raftkv/fsm/internal/base/cfloat"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"

@@ -3,7 +3,7 @@ package keyspace
 import (
 	"encoding/binary"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
 // Entry is a stored key with its value and deadline. A short string or a small collection is inline in the

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 

@@ -2,7 +2,7 @@ package keyspace
 
 import (
 	"github.com/raftkv/raftkv/fsm/backlog"
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
 // Evict removes key if it still has the given version, and reports whether it was live. An expired

@@ -3,7 +3,7 @@ package keyspace
 import (
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
 // A Mirror is a read-only copy of a Space that shares all of its data. Filling it copies only the

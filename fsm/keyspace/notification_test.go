@@ -33,7 +33,7 @@ func TestClasses(t *testing.T) {
 }
 
 // This test covers the expiry notifications, which the keyspace emits itself. Those of command
-// handlers are tested in fsm/commands.
+// handlers are tested in fsm/generic.
 func TestExpiriesNotify(t *testing.T) {
 	s := newSpace()
 	var events Events

@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // Order returns the function that gives each key its position in a Space with the given hash key.
 func Order(hashKey [16]byte) func(key []byte) uint64 {

@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 const (
 	// The databases share keySamples by size. Each sampled key stands for many, so a few pages of

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
 // PrefetchSize is the capacity of a Prefetch: large enough to overlap cache misses, small enough

@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // A Relocation is one pass over the pages that hold the keys and their deadlines. It changes nothing that a
 // command or snapshot can observe. Writes between its steps may make it miss or repeat some pages.

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
 // A schedule orders the databases beyond the base by their next deadlines, so that a log entry does not visit

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // Snapshot is a point-in-time view of a Space. Any goroutine may read it while the Space is

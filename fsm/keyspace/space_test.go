@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )

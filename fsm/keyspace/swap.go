@@ -2,7 +2,7 @@ package keyspace
 
 import (
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
 // SwapDB exchanges the contents of two databases in bounded time. It counts as a change to every

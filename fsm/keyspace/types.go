@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
 // Type identifies a value type. Its number is stored in snapshots, so it never changes and is never reused.

@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // A transaction or script that hits a limit must leave no writes behind. Between Begin and Undo or
 // Commit, tables and values therefore save their old contents in an undo log. A database's tables are

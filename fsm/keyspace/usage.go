@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // usage is the accounted size of some keys, in bytes. Before feature.InlineSizes, an inline collection counts
 // as if it were an object. Both sizes are always kept, so raising the cluster version visits no key.

@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // Versions tell WATCH whether a key changed between two log positions. Every write assigns its key
 // the next even number.

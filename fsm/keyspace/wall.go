@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // There are two clocks (see Deadline). Log time is monotonic and never adjusted. The wall clock's
 // offset from it is replicated, and changes when the leader's clock is corrected or a new leader's

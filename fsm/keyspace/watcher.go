@@ -1,6 +1,6 @@
 package keyspace
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // A Watcher learns which collections of database 0 are physically stored, modified or removed, including hidden and
 // expired keys. It may be notified of a key that ends up unchanged, as after a rollback. The writer calls it, so

@@ -4,7 +4,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/raftkv/raftkv/fsm/lua/libm"
+	"github.com/raftkv/raftkv/fsm/libm"
 	"github.com/raftkv/raftkv/fsm/lua/syntax"
 )
 

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -17,11 +17,11 @@ func TestSessionEncoding(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, name := new(dedup.Store), dedup.NameOf([]byte("u"), []byte("k"))
+	m, name := new(replycache.Store), replycache.NameOf([]byte("u"), []byte("k"))
 	m.Fence(5)
 	m.Open(7, []byte("u"), 2, 1)
-	m.Put(7, 4, dedup.Reply{Checksum: 9, Text: []byte("r")})
-	m.PutRequest(name, dedup.Reply{Checksum: 8, Text: []byte("s")}, 0)
+	m.Put(7, 4, replycache.Reply{Checksum: 9, Text: []byte("r")})
+	m.PutRequest(name, replycache.Reply{Checksum: 8, Text: []byte("s")}, 0)
 	s := &Frozen{System: state, Keys: keyspace.New(allTypes, state.HashKey()).Snapshot(), Dedup: m.Freeze()}
 	checkForm(t, s, []string{
 		"01 01 07000000 06 0175 00 00 00 00",

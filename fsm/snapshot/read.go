@@ -6,7 +6,7 @@ import (
 	"math/big"
 
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/parallel"
+	"github.com/raftkv/raftkv/fsm/internal/base/parallel"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"

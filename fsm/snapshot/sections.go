@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
-	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/move"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -183,9 +183,9 @@ func (c *chunkWriter) dedup(s *Frozen) {
 }
 
 func (l *loader) readDedup() {
-	load := new(dedup.Validator).Load
+	load := new(replycache.Validator).Load
 	if !l.discard {
-		l.Dedup = new(dedup.Store)
+		l.Dedup = new(replycache.Store)
 		load = l.Dedup.Load
 	}
 	for l.err == nil && l.more() {

@@ -13,8 +13,8 @@ import (
 	"errors"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
-	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/shard/move"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -106,9 +106,9 @@ type Frozen struct {
 	Arriving  [][]byte // see move.Receiver.Unfinished
 	Pending   []chunk.Part
 	Scripts   Scripts
-	Libraries [][]byte      // source of each function library
-	APIs      []byte        // script API of each library
-	Dedup     *dedup.Frozen // may be nil
+	Libraries [][]byte           // source of each function library
+	APIs      []byte             // script API of each library
+	Dedup     *replycache.Frozen // may be nil
 
 	// Compress asks Write to compress, if the cluster version allows it. The output then depends on
 	// the compression library, so it must not be hashed for comparison with other replicas.
@@ -123,7 +123,7 @@ type Loaded struct {
 	Receiver  *move.Receiver // nil unless a key has arrived in part
 	Pending   []chunk.Part
 	Scripts   Scripts
-	Libraries [][]byte     // source of each function library
-	APIs      []byte       // script API of each library; nil if all are 0
-	Dedup     *dedup.Store // nil if empty
+	Libraries [][]byte          // source of each function library
+	APIs      []byte            // script API of each library; nil if all are 0
+	Dedup     *replycache.Store // nil if empty
 }

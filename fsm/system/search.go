@@ -1,6 +1,6 @@
 package system
 
-import "github.com/raftkv/raftkv/fsm/schema"
+import "github.com/raftkv/raftkv/fsm/search/schema"
 
 // The settings of search, which have Redis's names. Apply does not read them.
 const (

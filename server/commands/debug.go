@@ -36,7 +36,7 @@ var declDebug = command{
 // command.
 type debugSubcommand struct {
 	spec.Command
-	// run is nil for subcommands that inspect keys; see fsm/commands/debug.go.
+	// run is nil for subcommands that inspect keys; see fsm/generic/debug.go.
 	run func(s caller, args [][]byte, w *resp.Writer) error
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/clusterwide"
-	"github.com/raftkv/raftkv/server/observe/hotkeys"
+	"github.com/raftkv/raftkv/server/observe/keycost"
 	"github.com/raftkv/raftkv/server/session"
 )
 
@@ -57,7 +57,7 @@ func cmdHotkeysStart(s caller, args [][]byte, w *resp.Writer) error {
 		if last.Active {
 			return errHotkeysRunning
 		}
-		o := hotkeys.Options{Start: max(s.Now().UnixMicro(), last.Start+1), Count: 10, Sample: 1}
+		o := keycost.Options{Start: max(s.Now().UnixMicro(), last.Start+1), Count: 10, Sample: 1}
 		rest, err := parseHotkeysMetrics(&o, args[2:])
 		for err == nil && len(rest) > 0 {
 			rest, err = s.parseHotkeysOption(&o, rest)
@@ -71,7 +71,7 @@ func cmdHotkeysStart(s caller, args [][]byte, w *resp.Writer) error {
 
 // parseHotkeysMetrics parses the METRICS clause and returns the arguments after it. Like Redis, it
 // ignores an unknown metric beside a known one.
-func parseHotkeysMetrics(o *hotkeys.Options, args [][]byte) (rest [][]byte, err error) {
+func parseHotkeysMetrics(o *keycost.Options, args [][]byte) (rest [][]byte, err error) {
 	if len(args) < 2 || spec.Upper(args[0]) != "METRICS" {
 		return nil, resp.Error("ERR METRICS parameter is required")
 	}
@@ -96,13 +96,13 @@ func parseHotkeysMetrics(o *hotkeys.Options, args [][]byte) (rest [][]byte, err 
 }
 
 // parseHotkeysOption parses one option and returns the arguments after it.
-func (s caller) parseHotkeysOption(o *hotkeys.Options, args [][]byte) (rest [][]byte, err error) {
+func (s caller) parseHotkeysOption(o *keycost.Options, args [][]byte) (rest [][]byte, err error) {
 	if len(args) < 2 {
 		return nil, resp.ErrSyntax
 	}
 	switch spec.Upper(args[0]) {
 	case "COUNT":
-		o.Count, err = parseUpTo(args[1], hotkeys.MaxCount, "ERR COUNT must be between 1 and 64")
+		o.Count, err = parseUpTo(args[1], keycost.MaxCount, "ERR COUNT must be between 1 and 64")
 	case "DURATION":
 		var seconds int
 		seconds, err = parseUpTo(args[1], 1_000_000, "ERR DURATION must be between 1 and 1000000")
@@ -117,7 +117,7 @@ func (s caller) parseHotkeysOption(o *hotkeys.Options, args [][]byte) (rest [][]
 	return args[2:], err
 }
 
-func (s caller) parseHotkeysSlots(o *hotkeys.Options, args [][]byte) (rest [][]byte, err error) {
+func (s caller) parseHotkeysSlots(o *keycost.Options, args [][]byte) (rest [][]byte, err error) {
 	switch {
 	case s.Port().Mode != session.Cluster:
 		return nil, resp.Error("ERR SLOTS parameter cannot be used in non-cluster mode")
@@ -243,7 +243,7 @@ func cmdHotkeysGet(s caller, _ [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-func writeHotKeys(w *resp.Writer, keys []hotkeys.Key, unit int64) {
+func writeHotKeys(w *resp.Writer, keys []keycost.Key, unit int64) {
 	w.Array(2 * len(keys))
 	for _, k := range keys {
 		w.BulkString(k.Name)

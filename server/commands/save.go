@@ -11,7 +11,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/backup"
-	"github.com/raftkv/raftkv/server/backup/archiver"
+	"github.com/raftkv/raftkv/server/backup/shipper"
 	"github.com/raftkv/raftkv/server/session"
 )
 
@@ -140,7 +140,7 @@ func (r *infoReport) backups() {
 }
 
 // archive writes the archive fields of INFO persistence.
-func (r *infoReport) archive(st archiver.Status) {
+func (r *infoReport) archive(st shipper.Status) {
 	if r.field("archive_enabled", boolToInt(st.Enabled)); !st.Enabled {
 		return
 	}

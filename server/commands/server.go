@@ -13,12 +13,12 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
-	"github.com/raftkv/raftkv/server/backup/archiver"
+	"github.com/raftkv/raftkv/server/backup/shipper"
 	"github.com/raftkv/raftkv/server/export"
 	"github.com/raftkv/raftkv/server/internal/clusterwide"
 	"github.com/raftkv/raftkv/server/memory"
+	"github.com/raftkv/raftkv/server/observe/encryption"
 	"github.com/raftkv/raftkv/server/observe/inspect"
-	"github.com/raftkv/raftkv/server/observe/keyusage"
 	"github.com/raftkv/raftkv/server/observe/topkeys"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -86,9 +86,9 @@ type Process struct {
 	// Schedule is the backup schedule, or nil.
 	Schedule *backup.Schedule
 	// Archiver keeps the archive for point-in-time recovery. It is nil if there is none.
-	Archiver *archiver.Archiver
+	Archiver *shipper.Archiver
 	// KeyUsage reports what needs each encryption key. It may be nil.
-	KeyUsage *keyusage.Service
+	KeyUsage *encryption.Service
 	// Memory keeps the process within its memory limit. It may be nil.
 	Memory *memory.Budget
 	// SentinelName is the master name for SENTINEL. It defaults to settings.DefaultSentinelName.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/settings"
 )

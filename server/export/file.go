@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 )
 
 // Handshake holds the options that a client has set with REPLCONF.

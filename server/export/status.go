@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 )
 
 // Status describes a replica for INFO and ROLE.

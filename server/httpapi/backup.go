@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/server/backup"
 )
 

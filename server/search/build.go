@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/server/search/index"
 )
 

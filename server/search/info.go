@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/aggregate"
 	"github.com/raftkv/raftkv/server/search/index"

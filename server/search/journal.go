@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/faults"
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // maxUnderView is how many changed keys a query indexes while it holds its view, unless writers outpace it.

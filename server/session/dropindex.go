@@ -6,9 +6,9 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
-	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/permission"
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
@@ -36,7 +36,7 @@ func (s *Session) dropsInStrides(decl *spec.Command) bool {
 	if decl.Inner != nil || decl.Name != "FT.DROPINDEX" && decl.Name != "FT.DROP" || s.txn != nil || s.db() != 0 {
 		return false
 	}
-	if deletes, _ := commands.DeletesDocuments(s.args); !deletes {
+	if deletes, _ := generic.DeletesDocuments(s.args); !deletes {
 		return false
 	}
 	_, leads, _ := s.Replicator.Leader()
@@ -83,7 +83,7 @@ func (s *Session) dropInStrides(decl *spec.Command, args [][]byte, w *resp.Write
 
 // beginDrop returns the ID of the new drop.
 func (s *Session) beginDrop(d *schema.Definition) (uint64, error) {
-	ctx, args, before := api.WithAuthor(s.Aborted, s.Stamp()), commands.BeginDrop(d), s.Events.LastFlush()
+	ctx, args, before := api.WithAuthor(s.Aborted, s.Stamp()), generic.BeginDrop(d), s.Events.LastFlush()
 	var id int64
 	var err error
 	if s.Home.Sharded() {

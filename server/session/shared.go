@@ -29,7 +29,7 @@ import (
 	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/cmdstats"
 	"github.com/raftkv/raftkv/server/observe/events"
-	"github.com/raftkv/raftkv/server/observe/hotkeys"
+	"github.com/raftkv/raftkv/server/observe/keycost"
 	"github.com/raftkv/raftkv/server/observe/latency"
 	"github.com/raftkv/raftkv/server/observe/monitor"
 	"github.com/raftkv/raftkv/server/observe/slowlog"
@@ -116,7 +116,7 @@ type Shared struct {
 	Pause      pause.Gate
 	Sleep      pause.Sleep
 	HotKeys    topkeys.Hot     // always on, for RAFT.INSPECT HOTKEYS
-	KeyCosts   hotkeys.Tracker // for HOTKEYS
+	KeyCosts   keycost.Tracker // for HOTKEYS
 
 	commands     *commandTable
 	monitors     monitor.Hub

@@ -15,16 +15,16 @@ var nondeterministic = []string{
 
 // exempt lists the allowed exceptions to nondeterministic.
 var exempt = []struct{ dir, name string }{
-	{"fsm", "sync"},                    // for the status and the pool of readers
-	{"fsm/internal/dispatch", "sync"},  // for a constant that is built once
-	{"fsm/internal/scripting", "sync"}, // likewise
-	{"fsm/internal/readlock", "sync"},  // the Machine's lock
-	{"fsm/internal/pressure", "sync"},  // open snapshots are not replicated
-	{"fsm/internal/memo", "sync"},      // its contents are not replicated
+	{"fsm", "sync"}, // for the status and the pool of readers
+	{"fsm/internal/machine/dispatch", "sync"}, // for a constant that is built once
+	{"fsm/internal/machine/luahost", "sync"},  // likewise
+	{"fsm/internal/machine/readlock", "sync"}, // the Machine's lock
+	{"fsm/internal/machine/pressure", "sync"}, // open snapshots are not replicated
+	{"fsm/internal/base/memo", "sync"},        // its contents are not replicated
 }
 
 // concurrent is the one package in fsm/** that may use goroutines. It returns results in order.
-const concurrent = "fsm/internal/parallel"
+const concurrent = "fsm/internal/base/parallel"
 
 // Determinism checks that replicated code (fsm/**) depends only on the log.
 func Determinism(t *Tree) []Violation {
@@ -63,8 +63,8 @@ func isExempt(f *File, name string) bool {
 func forbiddenConstruct(f *File, n ast.Node) string {
 	switch n := n.(type) {
 	case *ast.MapType:
-		if f.Package != "fsm/internal/dict" {
-			return "a map outside fsm/internal/dict"
+		if f.Package != "fsm/internal/base/dict" {
+			return "a map outside fsm/internal/base/dict"
 		}
 	case *ast.GoStmt:
 		return "a goroutine"

@@ -8,12 +8,12 @@ import (
 
 // structures lists the packages that each implement one data structure or algorithm.
 var structures = []string{
-	"fsm/internal/pack", "fsm/internal/cfloat", "fsm/internal/hll", "fsm/internal/geo", "fsm/internal/bits", "fsm/glob", "fsm/internal/prng",
-	"fsm/internal/murmur", "fsm/internal/paged",
+	"fsm/internal/base/pack", "fsm/internal/base/cfloat", "fsm/internal/base/hll", "fsm/internal/base/geo", "fsm/internal/base/bits", "fsm/glob", "fsm/internal/base/prng",
+	"fsm/internal/base/murmur", "fsm/internal/base/paged",
 }
 
 // machineParts lists the packages that every part of the state machine may import.
-var machineParts = []string{"fsm/command", "fsm/entry", "fsm/internal/dispatch", "fsm/keyspace", "fsm/system", "resp", "resp/spec"}
+var machineParts = []string{"fsm/command", "fsm/entry", "fsm/internal/machine/dispatch", "fsm/keyspace", "fsm/system", "resp", "resp/spec"}
 
 // handlers lists the packages that the commands of any type may import.
 var handlers = with(structures, "fsm/command", "fsm/datatype", "fsm/keyspace", "fsm/rdb", "fsm/workmem", "resp", "resp/spec")
@@ -36,13 +36,13 @@ type rule struct {
 }
 
 // shared lists the packages that any package may import.
-var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/schema", "fsm/schema/expr", "fsm/shard", "fsm/wire"}
+var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/search/schema", "fsm/search/schema/expr", "fsm/shard", "fsm/wire"}
 
 // sharedOutsideFSM lists the packages that any package above the state machine may import.
 var sharedOutsideFSM = []string{"cluster/sys/sleep", "cluster/keyring"}
 
 // machineAPI lists the packages that complete the API of fsm. A package that may import fsm may import them too.
-var machineAPI = []string{"fsm/evict", "fsm/rdbfile", "fsm/shard/guard"}
+var machineAPI = []string{"fsm/evict", "fsm/rdb/rdbfile", "fsm/shard/guard"}
 
 // rules is the dependency table; the first matching pattern applies. The packages in structures are
 // not listed: they may import dict and pack.
@@ -52,64 +52,64 @@ var rules = []rule{
 	{"resp/decimal", nil},
 	{"resp/spec", []string{"resp"}},
 	{"resp/request", []string{"resp"}},
-	{"fsm/internal/dict", nil},
+	{"fsm/internal/base/dict", nil},
 	{"fsm/entry", nil},
 	{"fsm/feature", nil},
 	{"fsm/wire", nil},
 	{"fsm/system", []string{"fsm/entry"}},
 	{"fsm/faults", nil},
 	{"fsm/shard", []string{"fsm/entry", "resp"}},
-	{"fsm/internal/memo", nil},
+	{"fsm/internal/base/memo", nil},
 	{"fsm/chunk", []string{"fsm/entry"}},
 	{"fsm/importstep", []string{"fsm/entry"}},
-	{"fsm/dedup", []string{"fsm/internal/dict"}},
+	{"fsm/replycache", []string{"fsm/internal/base/dict"}},
 	{"fsm/backlog", []string{"resp"}},
-	{"fsm/keyspace", with(structures, "fsm/entry", "fsm/internal/dict", "fsm/backlog", "fsm/workmem", "resp")},
-	{"fsm/internal/geo", []string{"fsm/lua/libm"}},
-	{"fsm/internal/hll", []string{"fsm/internal/dict", "fsm/internal/pack", "fsm/internal/murmur"}},
-	{"fsm/internal/sketch", with(handlers, "fsm/internal/dict")},
+	{"fsm/keyspace", with(structures, "fsm/entry", "fsm/internal/base/dict", "fsm/backlog", "fsm/workmem", "resp")},
+	{"fsm/internal/base/geo", []string{"fsm/libm"}},
+	{"fsm/internal/base/hll", []string{"fsm/internal/base/dict", "fsm/internal/base/pack", "fsm/internal/base/murmur"}},
+	{"fsm/types/internal/sketch", with(handlers, "fsm/internal/base/dict")},
 	{"fsm/workmem", nil},
-	{"fsm/schema/filter", []string{"fsm/datatype", "fsm/document", "fsm/document/jsonpath", "fsm/keyspace", "fsm/types/hash", "resp"}},
-	{"fsm/schema/expr", []string{"fsm/internal/cfloat", "fsm/internal/geo", "fsm/lua/libm", "resp"}},
-	{"fsm/schema", []string{"fsm/internal/cfloat", "resp"}},
+	{"fsm/search/schema/filter", []string{"fsm/datatype", "fsm/document", "fsm/document/jsonpath", "fsm/keyspace", "fsm/types/hash", "resp"}},
+	{"fsm/search/schema/expr", []string{"fsm/internal/base/cfloat", "fsm/internal/base/geo", "fsm/libm", "resp"}},
+	{"fsm/search/schema", []string{"fsm/internal/base/cfloat", "resp"}},
 	{"fsm/document", []string{"fsm/workmem"}},
 	{"fsm/document/jsonpath", []string{"fsm/document"}},
 	{"fsm/rdb", []string{"fsm/workmem"}},
-	{"fsm/internal/cfloat", []string{"resp"}},
+	{"fsm/internal/base/cfloat", []string{"resp"}},
 	{"fsm/command", with(structures, "fsm/keyspace", "fsm/permission", "fsm/script", "resp", "resp/spec")},
 	{"fsm/datatype", []string{"fsm/command", "fsm/keyspace", "fsm/rdb", "fsm/system"}},
 	// Only the table, and the commands that are defined across types, may name a type.
 	{"fsm/types", []string{"fsm/datatype", "fsm/types/*"}},
-	{"fsm/types/zset", with(handlers, "fsm/internal/dict", "fsm/types/set")},
-	{"fsm/types/json", with(handlers, "fsm/internal/dict", "fsm/document", "fsm/document/jsonpath", "fsm/lua/libm")},
-	{"fsm/commands", with(handlers, "fsm/permission", "fsm/schema/filter", "fsm/script", "fsm/types/hash", "fsm/types/list", "fsm/types/set", "fsm/types/zset")}, // for SORT
-	{"fsm/types/*", with(handlers, "fsm/internal/dict", "fsm/internal/sketch", "fsm/lua/libm")},
-	{"fsm/lua/libm", nil},
-	{"fsm/lua", []string{"fsm/lua/libm", "fsm/lua/syntax"}},
-	{"fsm/lua/syntax", []string{"fsm/lua/libm"}},
-	{"fsm/lua/*", []string{"fsm/lua/libm", "fsm/lua"}}, // Lua's standard libraries
+	{"fsm/types/zset", with(handlers, "fsm/internal/base/dict", "fsm/types/set")},
+	{"fsm/types/json", with(handlers, "fsm/internal/base/dict", "fsm/document", "fsm/document/jsonpath", "fsm/libm")},
+	{"fsm/generic", with(handlers, "fsm/permission", "fsm/search/schema/filter", "fsm/script", "fsm/types/hash", "fsm/types/list", "fsm/types/set", "fsm/types/zset")}, // for SORT
+	{"fsm/types/*", with(handlers, "fsm/internal/base/dict", "fsm/types/internal/sketch", "fsm/libm")},
+	{"fsm/libm", nil},
+	{"fsm/lua", []string{"fsm/libm", "fsm/lua/syntax"}},
+	{"fsm/lua/syntax", []string{"fsm/libm"}},
+	{"fsm/lua/*", []string{"fsm/libm", "fsm/lua"}}, // Lua's standard libraries
 	{"fsm/permission", []string{"fsm/glob", "resp", "resp/spec"}},
 	{"fsm/script", []string{"fsm/lua", "fsm/lua/*", "fsm/workmem", "resp"}},
-	{"fsm/shard/global", []string{"fsm/dedup", "fsm/script", "fsm/system"}},
+	{"fsm/shard/global", []string{"fsm/replycache", "fsm/script", "fsm/system"}},
 	{"fsm/shard/move", []string{"fsm/keyspace"}},
-	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/shard/move", "fsm/dedup", "fsm/chunk", "fsm/system", "fsm/internal/parallel")},
-	{"fsm/internal/parallel", nil},
-	{"fsm/internal/dispatch", []string{"fsm/command", "fsm/commands", "fsm/entry", "fsm/keyspace", "fsm/lua", "fsm/permission", "resp", "resp/spec"}},
-	{"fsm/internal/blocking", with(machineParts, "fsm/commands")},
-	{"fsm/internal/budget", machineParts},
-	{"fsm/internal/changes", []string{"fsm/backlog", "fsm/keyspace", "fsm/script"}},
-	{"fsm/internal/forecast", with(machineParts, "fsm/importstep", "fsm/internal/budget")},
-	{"fsm/internal/imports", with(machineParts, "fsm/commands", "fsm/importstep", "fsm/internal/observer")},
-	{"fsm/internal/observer", with(machineParts, "fsm/script", "fsm/shard/guard")},
-	{"fsm/internal/once", with(machineParts, "fsm/commands", "fsm/dedup", "fsm/shard/guard", "fsm/workmem")},
-	{"fsm/internal/pressure", []string{"fsm/keyspace", "fsm/workmem"}},
-	{"fsm/internal/readlock", []string{"fsm/keyspace"}},
-	{"fsm/internal/scripting", with(machineParts, "fsm/internal/budget", "fsm/internal/observer", "fsm/internal/pressure", "fsm/internal/prng", "fsm/internal/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},
-	{"fsm/internal/unit", with(machineParts, "fsm/internal/budget")},
+	{"fsm/snapshot", with(structures, "fsm/keyspace", "fsm/shard/move", "fsm/replycache", "fsm/chunk", "fsm/system", "fsm/internal/base/parallel")},
+	{"fsm/internal/base/parallel", nil},
+	{"fsm/internal/machine/dispatch", []string{"fsm/command", "fsm/generic", "fsm/entry", "fsm/keyspace", "fsm/lua", "fsm/permission", "resp", "resp/spec"}},
+	{"fsm/internal/machine/blocking", with(machineParts, "fsm/generic")},
+	{"fsm/internal/machine/budget", machineParts},
+	{"fsm/internal/machine/changes", []string{"fsm/backlog", "fsm/keyspace", "fsm/script"}},
+	{"fsm/internal/machine/forecast", with(machineParts, "fsm/importstep", "fsm/internal/machine/budget")},
+	{"fsm/internal/machine/ingest", with(machineParts, "fsm/generic", "fsm/importstep", "fsm/internal/machine/observer")},
+	{"fsm/internal/machine/observer", with(machineParts, "fsm/script", "fsm/shard/guard")},
+	{"fsm/internal/machine/once", with(machineParts, "fsm/generic", "fsm/replycache", "fsm/shard/guard", "fsm/workmem")},
+	{"fsm/internal/machine/pressure", []string{"fsm/keyspace", "fsm/workmem"}},
+	{"fsm/internal/machine/readlock", []string{"fsm/keyspace"}},
+	{"fsm/internal/machine/luahost", with(machineParts, "fsm/internal/machine/budget", "fsm/internal/machine/observer", "fsm/internal/machine/pressure", "fsm/internal/base/prng", "fsm/internal/machine/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},
+	{"fsm/internal/machine/unit", with(machineParts, "fsm/internal/machine/budget")},
 	{"fsm/evict", machineParts},
-	{"fsm/rdbfile", []string{"fsm/types", "fsm/backlog", "fsm/keyspace", "resp/spec", "fsm/commands", "fsm/rdb", "fsm/snapshot", "fsm/system"}},
-	{"fsm/shard/guard", with(machineParts, "fsm/commands", "fsm/faults", "fsm/internal/prng")},
-	{"fsm/shard/local", []string{"fsm/dedup", "fsm/internal/changes", "fsm/keyspace", "fsm/script", "fsm/shard/global", "fsm/shard/move", "fsm/system"}},
+	{"fsm/rdb/rdbfile", []string{"fsm/types", "fsm/backlog", "fsm/keyspace", "resp/spec", "fsm/generic", "fsm/rdb", "fsm/snapshot", "fsm/system"}},
+	{"fsm/shard/guard", with(machineParts, "fsm/generic", "fsm/faults", "fsm/internal/base/prng")},
+	{"fsm/shard/local", []string{"fsm/replycache", "fsm/internal/machine/changes", "fsm/keyspace", "fsm/script", "fsm/shard/global", "fsm/shard/move", "fsm/system"}},
 	{"fsm", []string{"fsm/**", "resp", "resp/spec"}},
 	{"cluster", []string{"fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp", "cluster/**"}},
 	{"cluster/api", []string{"resp", "fsm/entry", "fsm/system"}},
@@ -149,23 +149,23 @@ var rules = []rule{
 	{"cluster/internal/failover", with(nodeParts, "cluster/internal/peer")},
 	{"cluster/internal/membership", with(nodeParts, "cluster/internal/cloneguard", "cluster/internal/peer", "cluster/internal/quorum", "cluster/sys/ticker")},
 	{"cluster/internal/repair", with(nodeParts, "cluster/internal/audit", "cluster/internal/peer", "cluster/internal/rebuild", "cluster/logstore")},
-	{"cluster/internal/snapshot", with(nodeParts, "cluster/internal/disk", "cluster/internal/peer", "cluster/sys/throttle", "fsm/chunk", "fsm/commands")},
+	{"cluster/internal/snapshot", with(nodeParts, "cluster/internal/disk", "cluster/internal/peer", "cluster/sys/throttle", "fsm/chunk", "fsm/generic")},
 	{"cluster/internal/rekey", with(nodeParts, "cluster/sys/throttle")},
 	{"cluster/transport", []string{"cluster/sys/ticker", "resp/rawconn"}},
 	{"cluster/internal/blocking", []string{"cluster/api", "fsm"}},
 	{"server/conn", []string{"resp", "resp/rawconn", "resp/request", "server/settings", "server/observe/stats"}},
-	{"server/internal/pipeline", with(requestPath, "fsm/entry", "fsm/permission", "server/observe/auditlog", "resp/request", "server/observe/cmdstats", "server/observe/monitor", "server/internal/*", "server/observe/hotkeys", "server/observe/slowlog", "server/observe/topkeys", "server/internal/tracking", "server/observe/events")},
-	{"server/internal/shard/home", with(requestPath, "fsm/commands", "fsm/shard/global", "fsm/dedup")},
+	{"server/internal/pipeline", with(requestPath, "fsm/entry", "fsm/permission", "server/observe/auditlog", "resp/request", "server/observe/cmdstats", "server/observe/monitor", "server/internal/*", "server/observe/keycost", "server/observe/slowlog", "server/observe/topkeys", "server/internal/tracking", "server/observe/events")},
+	{"server/internal/shard/home", with(requestPath, "fsm/generic", "fsm/shard/global", "fsm/replycache")},
 	{"server", []string{"cluster/api", "fsm", "fsm/permission", "fsm/system", "resp", "resp/spec", "server/*", "server/observe/*", "server/internal/acl", "server/internal/auth", "server/internal/catalog", "server/internal/clusterwide", "server/internal/tracking"}},
-	{"server/commands", []string{"server/observe/auditlog", "server/internal/*", "cluster/sys/atomicfile", "server/textfile", "cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/internal/acl", "server/backup", "server/internal/pubsub", "server/observe/latency", "server/session", "server/settings", "server/observe/hotkeys", "server/observe/slowlog", "server/observe/stats", "server/internal/tracking", "server/users", "server/export", "server/observe/inspect", "server/observe/keyusage", "server/observe/topkeys", "server/backup/archiver", "server/internal/clusterwide", "server/observe/events", "server/memory"}},
+	{"server/commands", []string{"server/observe/auditlog", "server/internal/*", "cluster/sys/atomicfile", "server/textfile", "cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/internal/acl", "server/backup", "server/internal/pubsub", "server/observe/latency", "server/session", "server/settings", "server/observe/keycost", "server/observe/slowlog", "server/observe/stats", "server/internal/tracking", "server/users", "server/export", "server/observe/inspect", "server/observe/encryption", "server/observe/topkeys", "server/backup/shipper", "server/internal/clusterwide", "server/observe/events", "server/memory"}},
 	{"server/certs", []string{"cluster/sys/atomicfile", "resp/rawconn", "cluster/sys/uring", "server/textfile"}},
-	{"server/session", with(requestPath, "server/search", "server/search/drop", "server/observe/auditlog", "server/internal/shard/home", "server/observe/cmdstats", "server/observe/monitor", "resp/request", "server/internal/*", "server/observe/latency", "server/internal/notify", "server/internal/pipeline", "server/internal/pubsub", "server/observe/hotkeys", "server/observe/slowlog", "server/observe/stats", "server/observe/topkeys", "server/internal/tracking", "fsm/script", "fsm/commands", "fsm/permission", "server/observe/events")},
+	{"server/session", with(requestPath, "server/search", "server/search/drop", "server/observe/auditlog", "server/internal/shard/home", "server/observe/cmdstats", "server/observe/monitor", "resp/request", "server/internal/*", "server/observe/latency", "server/internal/notify", "server/internal/pipeline", "server/internal/pubsub", "server/observe/keycost", "server/observe/slowlog", "server/observe/stats", "server/observe/topkeys", "server/internal/tracking", "fsm/script", "fsm/generic", "fsm/permission", "server/observe/events")},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}},
 	{"server/export", []string{"fsm/keyspace", "cluster/api", "fsm", "fsm/backlog", "resp", "resp/spec", "server/settings"}},
 	{"server/memory/headroom", nil},
-	{"server/search", []string{"server/search/aggregate", "cluster/api", "cluster/faults", "cluster/sys/atomicfile", "cluster/sys/maxprocs", "fsm", "fsm/document", "fsm/document/jsonpath", "fsm/entry", "fsm/keyspace", "fsm/schema/filter", "fsm/types/hash", "fsm/workmem", "resp", "resp/spec", "server/search/*"}},
-	{"server/search/vector", []string{"fsm/schema"}},
-	{"server/search/drop", []string{"cluster/sys/sleep", "fsm/commands", "fsm/schema"}},
+	{"server/search", []string{"server/search/aggregate", "cluster/api", "cluster/faults", "cluster/sys/atomicfile", "cluster/sys/maxprocs", "fsm", "fsm/document", "fsm/document/jsonpath", "fsm/entry", "fsm/keyspace", "fsm/search/schema/filter", "fsm/types/hash", "fsm/workmem", "resp", "resp/spec", "server/search/*"}},
+	{"server/search/vector", []string{"fsm/search/schema"}},
+	{"server/search/drop", []string{"cluster/sys/sleep", "fsm/generic", "fsm/search/schema"}},
 	{"server/search/text", nil},
 	{"server/search/query", []string{"resp", "server/search/text"}},
 	{"server/search/index", []string{"resp", "server/search/query", "server/search/text", "server/search/vector"}},
@@ -182,14 +182,14 @@ var rules = []rule{
 	{"server/internal/shard/cut", []string{"cluster/api", "fsm"}},
 	{"server/backup/store", []string{"cluster/sys/atomicfile", "cluster/sys/statfs", "cluster/sys/uring", "server/textfile"}},
 	{"server/backup/archive", []string{"server/backup/agefile", "fsm", "fsm/entry", "fsm/system", "server/backup/store"}},
-	{"server/backup/archiver", []string{"server/backup/agefile", "cluster/api", "fsm", "fsm/entry", "fsm/system", "server/backup", "server/backup/archive", "server/backup/store", "server/observe/events", "server/observe/metrics"}},
-	{"server/internal/clusterwide", []string{"cluster/api", "fsm", "fsm/glob", "resp", "server/internal/acl", "server/internal/block", "server/internal/clients", "server/internal/pubsub", "server/session", "server/observe/hotkeys", "server/observe/slowlog", "server/observe/stats", "server/internal/tracking"}},
+	{"server/backup/shipper", []string{"server/backup/agefile", "cluster/api", "fsm", "fsm/entry", "fsm/system", "server/backup", "server/backup/archive", "server/backup/store", "server/observe/events", "server/observe/metrics"}},
+	{"server/internal/clusterwide", []string{"cluster/api", "fsm", "fsm/glob", "resp", "server/internal/acl", "server/internal/block", "server/internal/clients", "server/internal/pubsub", "server/session", "server/observe/keycost", "server/observe/slowlog", "server/observe/stats", "server/internal/tracking"}},
 	{"server/observe/auditlog", []string{"cluster/api", "cluster/sys/atomicfile", "fsm", "fsm/script", "fsm/system", "resp", "server/settings", "server/users"}},
 	{"server/observe/events", []string{"server/users", "server/settings", "cluster/api", "fsm", "fsm/system"}},
 	{"server/httpapi", []string{"server/observe/auditlog", "cluster/api", "fsm", "fsm/types", "fsm/system", "resp", "resp/request", "resp/spec", "server/backup", "server/textfile", "server/export", "server/observe/diagnosis", "server/observe/events"}},
 	{"server/observe/diagnosis", []string{"cluster/api"}},
-	{"server/observe/inspect", []string{"cluster/api", "fsm/system", "server/backup", "server/backup/archive", "server/backup/archiver", "server/observe/events", "server/observe/slowlog", "server/observe/diagnosis", "server/observe/stats", "server/observe/topkeys"}},
-	{"server/observe/keyusage", []string{"cluster/api", "server/backup/agefile", "server/backup/store"}},
+	{"server/observe/inspect", []string{"cluster/api", "fsm/system", "server/backup", "server/backup/archive", "server/backup/shipper", "server/observe/events", "server/observe/slowlog", "server/observe/diagnosis", "server/observe/stats", "server/observe/topkeys"}},
+	{"server/observe/encryption", []string{"cluster/api", "server/backup/agefile", "server/backup/store"}},
 	{"server/observe/topkeys", []string{"fsm", "fsm/keyspace"}},
 	{"cmd/internal/config", []string{"fsm/entry", "cluster/api", "resp", "resp/spec", "fsm/system", "server/settings", "server/textfile", "cluster/datadir", "cmd/internal/redisconf", "cmd/internal/redisfiles"}},
 	{"server/internal/auth", with(requestPath, "server/certs", "server/internal/*", "server/observe/auditlog")},
@@ -198,12 +198,12 @@ var rules = []rule{
 	{"server/*", []string{"fsm/entry", "cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}},
 	{"cmd/internal/cli", []string{"server/**", "cluster/**", "fsm", "fsm/system", "cmd/**"}},
 	{"cmd/internal/importer/precheck", []string{"fsm/types", "cmd/internal/importer", "cmd/internal/importer/indexes", "cmd/internal/importer/translate", "cmd/internal/client", "cmd/internal/progress", "fsm", "fsm/rdb", "fsm/system", "resp", "resp/spec", "server", "cmd/internal/config", "server/settings", "fsm/script"}},
-	{"cmd/internal/importer/indexes", []string{"fsm/rdb", "fsm/rdbfile", "resp"}},
+	{"cmd/internal/importer/indexes", []string{"fsm/rdb", "fsm/rdb/rdbfile", "resp"}},
 	{"cmd/internal/importer/translate", []string{"fsm", "resp", "resp/spec"}},
-	{"cmd/internal/importer", []string{"server/backup/agefile", "cluster/api", "server/observe/diagnosis", "cmd/internal/importer/aof", "cmd/internal/importer/indexes", "cmd/internal/importer/translate", "cmd/internal/progress", "cmd/internal/client", "fsm", "fsm/commands", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/importstep", "resp"}},
+	{"cmd/internal/importer", []string{"server/backup/agefile", "cluster/api", "server/observe/diagnosis", "cmd/internal/importer/aof", "cmd/internal/importer/indexes", "cmd/internal/importer/translate", "cmd/internal/progress", "cmd/internal/client", "fsm", "fsm/generic", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/importstep", "resp"}},
 	{"cmd/internal/progress", nil},
-	{"cmd/internal/gctune", []string{"cluster/sys/maxprocs", "cluster/sys/ticker"}},
-	{"cmd/internal/importer/aof", []string{"fsm/rdbfile", "fsm/rdb", "resp", "server/textfile"}},
+	{"server/memory/gctune", []string{"cluster/sys/maxprocs", "cluster/sys/ticker"}},
+	{"cmd/internal/importer/aof", []string{"fsm/rdb/rdbfile", "fsm/rdb", "resp", "server/textfile"}},
 	{"cmd/internal/client", []string{"resp"}},
 	{"cmd/internal/admin", []string{"cluster/api", "cmd/internal/client", "resp", "server/observe/diagnosis"}},
 	{"cmd/internal/completion", []string{"cmd/internal/config"}},
@@ -211,11 +211,11 @@ var rules = []rule{
 	{"cmd/internal/promote", []string{"cluster/api", "cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal", "resp"}},
 	{"cmd/internal/upgrade", []string{"cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal"}},
 	{"cmd/internal/members", []string{"cluster/api", "cmd/internal/admin", "cmd/internal/config", "cmd/internal/status", "cmd/internal/terminal", "server/observe/diagnosis"}},
-	{"cmd/internal/keys", []string{"cluster/sys/atomicfile", "cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal", "server/observe/keyusage"}},
+	{"cmd/internal/keys", []string{"cluster/sys/atomicfile", "cmd/internal/admin", "cmd/internal/client", "cmd/internal/config", "cmd/internal/terminal", "server/observe/encryption"}},
 	{"cmd/internal/pitr", []string{"server/backup/agefile", "cmd/internal/client", "cmd/internal/config", "cmd/internal/progress", "fsm", "server/backup/archive", "server/backup/store"}},
 	{"cmd/internal/redisconf", []string{"fsm/system", "resp/request", "server/settings", "server/textfile"}},
 	{"cmd/internal/redisfiles", []string{"server/backup/agefile", "cluster/sys/atomicfile", "cluster/sys/uring", "cmd/internal/importer/aof", "server/backup/store"}},
-	{"cmd/internal/redisfiles/saver", []string{"cmd/internal/redisfiles", "fsm/rdbfile", "server/backup"}},
+	{"cmd/internal/redisfiles/saver", []string{"cmd/internal/redisfiles", "fsm/rdb/rdbfile", "server/backup"}},
 	{"cmd/internal/rediscli", []string{"resp", "resp/request"}},
 	{"cmd/internal/service", []string{"cluster/sys/atomicfile"}},
 	{"cmd/internal/status", []string{"cluster/api", "cmd/internal/admin", "cmd/internal/config", "cmd/internal/terminal", "server/observe/diagnosis"}},
@@ -240,8 +240,8 @@ var rules = []rule{
 	{"tests/support/overrides", []string{"fsm/system"}},
 	{"tests/support/gen", []string{"resp/spec"}},
 	{"tests/compat/scripts", []string{"tests/**", "resp/spec"}},
-	{"tests/harness/bench/ann", []string{"tests/**", "fsm/schema", "server/search/vector"}}, // measures the index in process
-	{"tests/harness/bench", []string{"tests/**", "resp"}},                                   // these need the hash slots
+	{"tests/harness/bench/ann", []string{"tests/**", "fsm/search/schema", "server/search/vector"}}, // measures the index in process
+	{"tests/harness/bench", []string{"tests/**", "resp"}},                                          // these need the hash slots
 	{"tests/harness/clients", []string{"tests/**", "resp"}},
 	{"tests/harness/chaos/workload", []string{"tests/**", "resp"}},
 	{"tests/harness/hashtag", []string{"resp"}},
@@ -273,7 +273,7 @@ var owners = []struct {
 	{"golang.org/x/sys", []string{"cluster/**", "cmd/internal/terminal", "tests/internal/delay"}},
 	{"github.com/alecthomas/kong", []string{"cmd/internal/config"}},
 	{"github.com/goccy/go-yaml", []string{"cmd/internal/config", "tests/monitoring", "tests/packaging"}},
-	{"github.com/KimMachineGun/automemlimit", []string{"cmd/internal/gctune"}},
+	{"github.com/KimMachineGun/automemlimit", []string{"server/memory/gctune"}},
 	{"github.com/dustin/go-humanize", []string{"cmd/**", "cluster/shard/groups", "server/observe/diagnosis"}},
 	{"github.com/mattn/go-isatty", []string{"cmd/internal/progress"}},
 	{"golang.org/x/time", []string{"cluster/**", "server/**", "cmd/**"}},
@@ -369,7 +369,7 @@ func findRule(dir string) (rule, bool) {
 		}
 	}
 	if matchesAny(structures, dir) {
-		return rule{dir, []string{"fsm/internal/dict", "fsm/internal/pack"}}, true
+		return rule{dir, []string{"fsm/internal/base/dict", "fsm/internal/base/pack"}}, true
 	}
 	return rule{}, false
 }

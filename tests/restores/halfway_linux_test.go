@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 

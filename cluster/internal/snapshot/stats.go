@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/fsm/chunk"
-	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/generic"
 )
 
 // Stats describes the newest snapshot, whether taken locally or received from a leader, and the
@@ -83,7 +83,7 @@ func countWrites(b *entry.Batch) (n int64) {
 func hasImport(b *entry.Batch) bool {
 	for i := range b.Proposals {
 		for _, c := range b.Proposals[i].Commands {
-			if len(c.Args) > 0 && string(c.Args[0]) == commands.NameImport {
+			if len(c.Args) > 0 && string(c.Args[0]) == generic.NameImport {
 				return true
 			}
 		}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
-	"github.com/raftkv/raftkv/cmd/internal/gctune"
 	"github.com/raftkv/raftkv/cmd/internal/importer"
 	"github.com/raftkv/raftkv/cmd/internal/importer/precheck"
 	"github.com/raftkv/raftkv/cmd/internal/redisfiles"
+	"github.com/raftkv/raftkv/server/memory/gctune"
 )
 
 var hostPortPattern = regexp.MustCompile(`^[^/@]+:[0-9]{1,5}$`)

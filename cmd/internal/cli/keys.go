@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/store"
-	"github.com/raftkv/raftkv/server/observe/keyusage"
+	"github.com/raftkv/raftkv/server/observe/encryption"
 )
 
 func runKeygen(args []string, env environment) error {
@@ -41,8 +41,8 @@ func adviseOnKey(err error) error {
 }
 
 // newKeyUsage returns the value of commands.Process.KeyUsage.
-func (p *process) newKeyUsage() *keyusage.Service {
-	c := keyusage.Config{
+func (p *process) newKeyUsage() *encryption.Service {
+	c := encryption.Config{
 		Keys: p.keys, Queries: p.node.Queries, Groups: p.node.Groups, Barrier: p.node.FollowerBarrier,
 		Shards:  func() *shard.State { return p.machine.ShardsOrWaiting(p.cfg.Group) },
 		DataDir: absPath(p.cfg.DataDir), DataFiles: p.node.KeyReport, OtherFiles: p.redisDataFiles,
@@ -53,7 +53,7 @@ func (p *process) newKeyUsage() *keyusage.Service {
 		}
 		c.Stores = []store.Store{top, p.backups.archive}
 	}
-	return keyusage.New(c)
+	return encryption.New(c)
 }
 
 // redisDataFiles returns the files with data that the replaced Redis, or this node in its place, has written.

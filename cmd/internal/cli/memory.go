@@ -8,9 +8,9 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/sys/throttle"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
-	"github.com/raftkv/raftkv/cmd/internal/gctune"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/memory"
+	"github.com/raftkv/raftkv/server/memory/gctune"
 	"github.com/raftkv/raftkv/server/memory/headroom"
 )
 

@@ -16,14 +16,14 @@ import (
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
-	"github.com/raftkv/raftkv/cmd/internal/gctune"
 	"github.com/raftkv/raftkv/cmd/internal/importer"
 	"github.com/raftkv/raftkv/cmd/internal/pitr"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/memory/gctune"
 	"github.com/raftkv/raftkv/server/users"
 )
 

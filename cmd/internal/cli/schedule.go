@@ -18,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/backup/archive"
-	"github.com/raftkv/raftkv/server/backup/archiver"
+	"github.com/raftkv/raftkv/server/backup/shipper"
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/server/commands"
 )
@@ -36,8 +36,8 @@ type backups struct {
 
 	// These are nil unless changes are archived.
 	archive  store.Store
-	tail     *archiver.Tail
-	archiver *archiver.Archiver
+	tail     *shipper.Tail
+	archiver *shipper.Archiver
 }
 
 // archiveHeadroom is the disk space that the archive leaves for the Raft log and snapshots, in
@@ -74,7 +74,7 @@ func (b *backups) open(cfg *config.Config, m *fsm.Machine, log *slog.Logger) err
 		b.archive = dir
 	}
 	if b.store != nil && cfg.BackupArchive != "no" {
-		b.tail = archiver.NewTail(m)
+		b.tail = shipper.NewTail(m)
 	}
 	return nil
 }
@@ -112,9 +112,9 @@ func (p *process) initBackups() {
 	if b.tail != nil {
 		var spacing time.Duration
 		if store.IsS3(p.cfg.BackupTo) {
-			spacing = archiver.S3HeadSpacing
+			spacing = shipper.S3HeadSpacing
 		}
-		b.archiver = archiver.Start(archiver.Config{
+		b.archiver = shipper.Start(shipper.Config{
 			Interval: p.cfg.BackupArchiveEvery, HeadSpacing: spacing, Group: p.cfg.Group, Replaces: offline.FormerClusters(p.cfg.DataDir),
 			Tail: b.tail, Source: b.source, Store: b.archive, Every: p.cfg.BackupEvery, KeepFor: time.Duration(p.cfg.BackupKeepFor),
 			NodeID: p.cfg.NodeID, Members: p.node.Members, Wall: p.node.Wall, Log: p.log, Events: p.events,

@@ -18,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
-	"github.com/raftkv/raftkv/server/observe/keyusage"
+	"github.com/raftkv/raftkv/server/observe/encryption"
 )
 
 // ErrIncomplete means that the report was printed, but some nodes or files could not be checked.
@@ -75,7 +75,7 @@ func (f *Flags) Run(ctx context.Context, s *admin.Session, out *terminal.Output)
 }
 
 // fetch polls until all nodes have finished their scans, or until f.Wait is over.
-func (f *Flags) fetch(ctx context.Context, s *admin.Session, out *terminal.Output) (*keyusage.Report, error) {
+func (f *Flags) fetch(ctx context.Context, s *admin.Session, out *terminal.Output) (*encryption.Report, error) {
 	status := func(l terminal.Line) {
 		if !f.JSON {
 			_ = out.SetStatus(l) // printing the result reports a broken output
@@ -84,8 +84,8 @@ func (f *Flags) fetch(ctx context.Context, s *admin.Session, out *terminal.Outpu
 	defer status(nil)
 	for began := time.Now(); ; {
 		maxAge := strconv.FormatInt(time.Since(began).Milliseconds(), 10)
-		reply, err := s.Do(ctx, keyusage.Timeout+admin.QueryTimeout, "RAFT.INSPECT", "ENCRYPTION", maxAge)
-		r := new(keyusage.Report)
+		reply, err := s.Do(ctx, encryption.Timeout+admin.QueryTimeout, "RAFT.INSPECT", "ENCRYPTION", maxAge)
+		r := new(encryption.Report)
 		switch {
 		case admin.IsUnknownCommand(err), client.Code(err) == "ERR" && strings.Contains(err.Error(), "unknown subcommand"):
 			return nil, errors.New("this node does not support encryption: start all nodes with the new binary first")
@@ -127,9 +127,9 @@ func (f *Flags) edit(ctx context.Context, s *admin.Session, out *terminal.Output
 
 // checkComplete rejects a file that lacks a key that the nodes hold and need. Giving it to the nodes
 // could overwrite the last copy of that key.
-func (f *keyFile) checkComplete(r *keyusage.Report) error {
+func (f *keyFile) checkComplete(r *encryption.Report) error {
 	for _, k := range r.Keys {
-		if len(k.Holders) > 0 && k.Status != keyusage.Unused && !f.keys.Has(k.ID) {
+		if len(k.Holders) > 0 && k.Status != encryption.Unused && !f.keys.Has(k.ID) {
 			return fmt.Errorf("%s lacks key %s, which is loaded on %s and may be needed: edit a copy of the nodes' current file", f.path, k.ID, strings.Join(k.Holders, ", "))
 		}
 	}
@@ -137,7 +137,7 @@ func (f *keyFile) checkComplete(r *keyusage.Report) error {
 }
 
 // use makes a key the first, unless a node could not read what the others then write.
-func (f *keyFile) use(id keyring.ID, r *keyusage.Report) (done string, err error) {
+func (f *keyFile) use(id keyring.ID, r *encryption.Report) (done string, err error) {
 	if len(r.Unknown) > 0 {
 		return "", fmt.Errorf("cannot confirm that every node has key %s: %s", id, strings.Join(r.Unknown, "; "))
 	}
@@ -153,15 +153,15 @@ func (f *keyFile) use(id keyring.ID, r *keyusage.Report) (done string, err error
 }
 
 // remove retires a key that nothing needs. It keeps a copy, because the cluster cannot know of all backups.
-func (f *keyFile) remove(id keyring.ID, r *keyusage.Report) (done string, err error) {
+func (f *keyFile) remove(id keyring.ID, r *encryption.Report) (done string, err error) {
 	switch k := r.Find(id); {
-	case k.Status == keyusage.Unknown:
+	case k.Status == encryption.Unknown:
 		return "", fmt.Errorf("key %s may still be needed: %s", id, strings.Join(r.Unknown, "; "))
-	case k.Status != keyusage.Unused:
+	case k.Status != encryption.Unused:
 		return "", fmt.Errorf("key %s is still needed: %s", id, strings.Join(details(k), "; "))
 	case f.keys.Primary() == id:
 		return "", fmt.Errorf("key %s is the first in %s, so a node that starts would encrypt with it: choose another with --use first", id, f.path)
-	case r.Find(f.keys.Primary()).Status != keyusage.Active:
+	case r.Find(f.keys.Primary()).Status != encryption.Active:
 		return "", fmt.Errorf("no node encrypts with the first key in %s: finish the restarts, or check that --node is in that file's cluster", f.path)
 	}
 	if err := f.checkComplete(r); err != nil {

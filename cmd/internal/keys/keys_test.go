@@ -13,7 +13,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/raftkv/raftkv/cluster/keyring"
-	"github.com/raftkv/raftkv/server/observe/keyusage"
+	"github.com/raftkv/raftkv/server/observe/encryption"
 	"github.com/raftkv/raftkv/tests/support/keys"
 )
 
@@ -69,30 +69,30 @@ func TestRotationSteps(t *testing.T) {
 	must(t, (&KeygenFlags{File: path, Add: true}).Run(io.Discard))
 	ids := read(t, path).keys.IDs()
 	old, next, nodes, down := ids[0], ids[1], []string{"a", "b"}, []string{"c did not answer"}
-	active := keyusage.Key{ID: next, Status: keyusage.Active, Holders: nodes, Writers: nodes}
-	needed := keyusage.Key{ID: old, Status: keyusage.Needed, Uses: []keyusage.Use{{Kind: keyusage.Backups, Place: "/b", Files: 2}}}
-	absent := keyusage.Key{ID: "absent", Status: keyusage.Needed, Holders: nodes}
+	active := encryption.Key{ID: next, Status: encryption.Active, Holders: nodes, Writers: nodes}
+	needed := encryption.Key{ID: old, Status: encryption.Needed, Uses: []encryption.Use{{Kind: encryption.Backups, Place: "/b", Files: 2}}}
+	absent := encryption.Key{ID: "absent", Status: encryption.Needed, Holders: nodes}
 	use, remove := (*keyFile).use, (*keyFile).remove
 	for i, tt := range []struct {
-		step    func(*keyFile, keyring.ID, *keyusage.Report) (string, error)
+		step    func(*keyFile, keyring.ID, *encryption.Report) (string, error)
 		id      keyring.ID
-		keys    []keyusage.Key
+		keys    []encryption.Key
 		unknown []string
 		refusal string
 		want    []keyring.ID
 	}{
-		{use, next, []keyusage.Key{{ID: next, Holders: nodes[:1]}}, nil, "not loaded on b", ids},
-		{use, next, []keyusage.Key{active}, down, down[0], ids},
-		{remove, old, []keyusage.Key{active}, nil, "is the first", ids},
-		{use, next, []keyusage.Key{active, absent}, nil, "lacks key absent", ids},
-		{use, next, []keyusage.Key{active}, nil, "", []keyring.ID{next, old}},
-		{remove, old, []keyusage.Key{active, needed}, nil, "2 files in /b", []keyring.ID{next, old}},
-		{remove, old, []keyusage.Key{active}, down, down[0], []keyring.ID{next, old}},
+		{use, next, []encryption.Key{{ID: next, Holders: nodes[:1]}}, nil, "not loaded on b", ids},
+		{use, next, []encryption.Key{active}, down, down[0], ids},
+		{remove, old, []encryption.Key{active}, nil, "is the first", ids},
+		{use, next, []encryption.Key{active, absent}, nil, "lacks key absent", ids},
+		{use, next, []encryption.Key{active}, nil, "", []keyring.ID{next, old}},
+		{remove, old, []encryption.Key{active, needed}, nil, "2 files in /b", []keyring.ID{next, old}},
+		{remove, old, []encryption.Key{active}, down, down[0], []keyring.ID{next, old}},
 		{remove, old, nil, nil, "that file's cluster", []keyring.ID{next, old}},
-		{remove, old, []keyusage.Key{active, absent}, nil, "lacks key absent", []keyring.ID{next, old}},
-		{remove, old, []keyusage.Key{active}, nil, "", []keyring.ID{next}},
+		{remove, old, []encryption.Key{active, absent}, nil, "lacks key absent", []keyring.ID{next, old}},
+		{remove, old, []encryption.Key{active}, nil, "", []keyring.ID{next}},
 	} {
-		_, err := tt.step(read(t, path), tt.id, &keyusage.Report{Nodes: nodes, Keys: tt.keys, Unknown: tt.unknown})
+		_, err := tt.step(read(t, path), tt.id, &encryption.Report{Nodes: nodes, Keys: tt.keys, Unknown: tt.unknown})
 		if got := read(t, path).keys.IDs(); (err == nil) != (tt.refusal == "") || err != nil && !strings.Contains(err.Error(), tt.refusal) || !slices.Equal(got, tt.want) {
 			t.Fatalf("step %d: got %v and %v, want %q and %v", i, err, got, tt.refusal, tt.want)
 		}
@@ -111,7 +111,7 @@ func TestEditsOfOtherEncodings(t *testing.T) {
 	wide, err := binary.Append(nil, binary.LittleEndian, utf16.Encode([]rune("\ufeff"+crlf)))
 	must(t, err)
 	oldID, nextID := keyring.ID(old.ID()), keyring.ID(next.ID())
-	report := &keyusage.Report{Keys: []keyusage.Key{{ID: nextID, Status: keyusage.Active}}}
+	report := &encryption.Report{Keys: []encryption.Key{{ID: nextID, Status: encryption.Active}}}
 	for name, content := range map[string]string{"UTF-16": string(wide), "BOM": "\ufeff" + text, "CRLF": crlf, "CR": strings.ReplaceAll(text, "\n", "\r")} {
 		t.Run(name, func(t *testing.T) {
 			path := keys.File(t, keys.Key(content))

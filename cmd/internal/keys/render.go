@@ -8,36 +8,36 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/raftkv/raftkv/cmd/internal/terminal"
-	"github.com/raftkv/raftkv/server/observe/keyusage"
+	"github.com/raftkv/raftkv/server/observe/encryption"
 )
 
 var (
-	keyVerdicts = map[keyusage.Status]string{
-		keyusage.Active: "in use", keyusage.Needed: "still needed", keyusage.Unknown: "unknown, so keep it", keyusage.Unused: "not needed, and can be removed",
+	keyVerdicts = map[encryption.Status]string{
+		encryption.Active: "in use", encryption.Needed: "still needed", encryption.Unknown: "unknown, so keep it", encryption.Unused: "not needed, and can be removed",
 	}
-	plaintextVerdicts = map[keyusage.Status]string{
-		keyusage.Active: "in use", keyusage.Needed: "remains", keyusage.Unknown: "unknown", keyusage.Unused: "none",
+	plaintextVerdicts = map[encryption.Status]string{
+		encryption.Active: "in use", encryption.Needed: "remains", encryption.Unknown: "unknown", encryption.Unused: "none",
 	}
 	// remedies says how the files of a key that no node writes with go away.
-	remedies = map[keyusage.Kind]string{
-		keyusage.Data:    "The nodes are rewriting their data.",
-		keyusage.Other:   "Delete the other files when you no longer need them. SAVE rewrites dump.rdb.",
-		keyusage.Backups: "Backups and the archive expire by --backup-keep and --backup-keep-for. Delete those of former clusters, and your own files, yourself.",
+	remedies = map[encryption.Kind]string{
+		encryption.Data:    "The nodes are rewriting their data.",
+		encryption.Other:   "Delete the other files when you no longer need them. SAVE rewrites dump.rdb.",
+		encryption.Backups: "Backups and the archive expire by --backup-keep and --backup-keep-for. Delete those of former clusters, and your own files, yourself.",
 	}
 )
 
-func render(r *keyusage.Report, columns int) (lines []terminal.Line) {
+func render(r *encryption.Report, columns int) (lines []terminal.Line) {
 	item := func(text string) {
 		lines = append(lines, terminal.Wrap(terminal.Space(2), terminal.Plain.Text(text), columns)...)
 	}
-	section := func(title, verdict string, k keyusage.Key) {
+	section := func(title, verdict string, k encryption.Key) {
 		lines = append(lines, terminal.Join(terminal.Bold.Text(title+": "), terminal.Plain.Text(verdict)))
 		for _, text := range details(k) {
 			item(text)
 		}
-		advised := map[keyusage.Kind]bool{}
+		advised := map[encryption.Kind]bool{}
 		for _, u := range k.Uses {
-			if k.Status == keyusage.Needed && !advised[u.Kind] {
+			if k.Status == encryption.Needed && !advised[u.Kind] {
 				advised[u.Kind] = true
 				item(remedies[u.Kind])
 			}
@@ -62,7 +62,7 @@ func render(r *keyusage.Report, columns int) (lines []terminal.Line) {
 }
 
 // details describes what needs a key.
-func details(k keyusage.Key) (texts []string) {
+func details(k encryption.Key) (texts []string) {
 	if len(k.Writers) > 0 {
 		texts = append(texts, "new files on "+strings.Join(k.Writers, ", "))
 	}
@@ -72,7 +72,7 @@ func details(k keyusage.Key) (texts []string) {
 			files = "1 file"
 		}
 		text := fmt.Sprintf("%s: %s in %s on %s", u.Kind, files, u.Place, strings.Join(u.Nodes, ", "))
-		if u.Kind == keyusage.Other && u.Files == 1 {
+		if u.Kind == encryption.Other && u.Files == 1 {
 			text = fmt.Sprintf("%s: %s on %s", u.Kind, u.Place, strings.Join(u.Nodes, ", "))
 		}
 		if !u.Newest.IsZero() {

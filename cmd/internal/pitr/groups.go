@@ -10,7 +10,7 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/archive"
 	"github.com/raftkv/raftkv/server/backup/store"

@@ -3,8 +3,8 @@ package stdlib
 import (
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/libm"
 	"github.com/raftkv/raftkv/fsm/lua"
-	"github.com/raftkv/raftkv/fsm/lua/libm"
 )
 
 // Math returns the math library. random and randomseed produce the same sequence as Redis for a

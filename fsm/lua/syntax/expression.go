@@ -3,7 +3,7 @@ package syntax
 import (
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/lua/libm"
+	"github.com/raftkv/raftkv/fsm/libm"
 )
 
 // markRead sets the line of a Name or Index to the line on which Lua would load it. That is the

@@ -12,10 +12,10 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/script"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -30,12 +30,12 @@ const (
 // part of the format.
 type Step struct {
 	// In the home group:
-	Adopt *Adoption   `json:",omitempty"`
-	Uses  []dedup.Use `json:",omitempty"`
+	Adopt *Adoption        `json:",omitempty"`
+	Uses  []replycache.Use `json:",omitempty"`
 	// In the other groups:
-	Patch     *Patch       `json:",omitempty"`
-	Loans     []dedup.Loan `json:",omitempty"`
-	FlushEval bool         `json:",omitempty"` // removes the scripts that EVAL has cached
+	Patch     *Patch            `json:",omitempty"`
+	Loans     []replycache.Loan `json:",omitempty"`
+	FlushEval bool              `json:",omitempty"` // removes the scripts that EVAL has cached
 }
 
 // Args returns the system command for st.

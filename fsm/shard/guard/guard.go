@@ -7,10 +7,10 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/commands"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/faults"
-	"github.com/raftkv/raftkv/fsm/internal/dispatch"
+	"github.com/raftkv/raftkv/fsm/generic"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -160,7 +160,7 @@ func Serves(s *shard.State, scope spec.Scope, write bool) bool {
 
 // RunsAtHome reports whether a data command changes state that the home group keeps for all groups.
 func RunsAtHome(c *spec.Command) bool {
-	return c.Kind == spec.Write && (c.Container == "FUNCTION" || c.Container == "SCRIPT" || c.Name == commands.NameSession) || c.DefinesIndex()
+	return c.Kind == spec.Write && (c.Container == "FUNCTION" || c.Container == "SCRIPT" || c.Name == generic.NameSession) || c.DefinesIndex()
 }
 
 // HasLeft reports whether the group no longer serves the slot of key. A client that is blocked on the key

@@ -11,10 +11,10 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/dedup"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/changes"
+	"github.com/raftkv/raftkv/fsm/internal/machine/changes"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/script"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/global"
@@ -40,7 +40,7 @@ type Group struct {
 type Env struct {
 	Term    uint64
 	Now     int64 // log time
-	Dedup   *dedup.Store
+	Dedup   *replycache.Store
 	Scripts *script.Cache
 	// ResetKeys installs an empty keyspace with the hash key of the given state, and calls Attach with it.
 	ResetKeys func(*system.State)

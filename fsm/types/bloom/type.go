@@ -5,8 +5,8 @@ package bloom
 import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/datatype"
-	"github.com/raftkv/raftkv/fsm/internal/sketch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types/internal/sketch"
 )
 
 // TypeID is the number of the type.

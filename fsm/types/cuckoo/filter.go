@@ -4,10 +4,10 @@ import (
 	"bytes"
 
 	"github.com/raftkv/raftkv/fsm/command"
-	"github.com/raftkv/raftkv/fsm/internal/murmur"
-	"github.com/raftkv/raftkv/fsm/internal/paged"
-	"github.com/raftkv/raftkv/fsm/internal/sketch"
+	"github.com/raftkv/raftkv/fsm/internal/base/murmur"
+	"github.com/raftkv/raftkv/fsm/internal/base/paged"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types/internal/sketch"
 )
 
 // filter is a cuckoo filter during one call, whose view it charges.

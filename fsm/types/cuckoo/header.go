@@ -5,8 +5,8 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/raftkv/raftkv/fsm/internal/sketch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types/internal/sketch"
 	"github.com/raftkv/raftkv/fsm/wire"
 )
 

@@ -1,8 +1,8 @@
 package cuckoo
 
 import (
-	"github.com/raftkv/raftkv/fsm/internal/paged"
-	"github.com/raftkv/raftkv/fsm/internal/sketch"
+	"github.com/raftkv/raftkv/fsm/internal/base/paged"
+	"github.com/raftkv/raftkv/fsm/types/internal/sketch"
 	"github.com/raftkv/raftkv/resp"
 )
 

@@ -2,9 +2,9 @@ package cuckoo
 
 import (
 	"github.com/raftkv/raftkv/fsm/datatype"
-	"github.com/raftkv/raftkv/fsm/internal/paged"
-	"github.com/raftkv/raftkv/fsm/internal/sketch"
+	"github.com/raftkv/raftkv/fsm/internal/base/paged"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/types/internal/sketch"
 )
 
 // withParameters is the first version of the RDB form that does not imply the default parameters.

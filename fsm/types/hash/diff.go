@@ -3,8 +3,8 @@ package hash
 import (
 	"errors"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 

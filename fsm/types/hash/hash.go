@@ -10,8 +10,8 @@ package hash
 import (
 	"bytes"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 )
 
 // Limits bound a small hash: hash-max-listpack-entries, and hash-max-listpack-value in bytes. They

@@ -1,6 +1,6 @@
 package hash
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // Overhead estimates the hash's memory beyond Size; see dict.Table.Overhead.
 func (m *Map) Overhead(samples int) int {

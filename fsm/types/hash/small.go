@@ -3,7 +3,7 @@ package hash
 import (
 	"encoding/binary"
 
-	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 )
 
 // timeSize is the size of an encoded expiry time.

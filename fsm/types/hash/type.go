@@ -2,7 +2,7 @@ package hash
 
 import (
 	"github.com/raftkv/raftkv/fsm/datatype"
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
 )

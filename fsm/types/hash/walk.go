@@ -1,6 +1,6 @@
 package hash
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // Each calls fn for every live field in order until fn returns false.
 func (m *Map) Each(now int64, fn func(Field) bool) {

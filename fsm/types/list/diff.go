@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )

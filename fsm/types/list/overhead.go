@@ -1,6 +1,6 @@
 package list
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // Overhead estimates the list's memory beyond Size; see dict.Table.Overhead.
 func (l *List) Overhead(samples int) int {

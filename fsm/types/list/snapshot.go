@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 

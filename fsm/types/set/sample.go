@@ -1,6 +1,6 @@
 package set
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // Sample calls fn for n distinct random members, in set order. n must not exceed Len. below(k) must
 // return a uniform value in [0, k).

@@ -2,7 +2,7 @@ package str
 
 import (
 	"github.com/raftkv/raftkv/fsm/command"
-	"github.com/raftkv/raftkv/fsm/internal/hll"
+	"github.com/raftkv/raftkv/fsm/internal/base/hll"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"

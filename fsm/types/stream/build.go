@@ -3,7 +3,7 @@ package stream
 import (
 	"errors"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
 // Node is a run of entries that Redis would store in one listpack.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
 func changeGroup(s *Stream, r *rand.Rand) {

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/wire"
 	"github.com/raftkv/raftkv/resp/bigcopy"

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/decimal"
 )

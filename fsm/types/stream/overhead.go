@@ -1,6 +1,6 @@
 package stream
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // Overhead estimates the stream's memory beyond Size; see dict.Table.Overhead.
 func (s *Stream) Overhead(samples int) int {

@@ -11,8 +11,8 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 )
 
 // Limits bound a node: stream-node-max-bytes and stream-node-max-entries. 0 means no limit.

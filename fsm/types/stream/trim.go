@@ -1,7 +1,7 @@
 package stream
 
 import (
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 

@@ -1,6 +1,6 @@
 package stream
 
-import "github.com/raftkv/raftkv/fsm/internal/dict"
+import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // Track records all further changes in log, which must be active. Groups, consumers and the idempotency
 // state join the log when they are first edited.

@@ -5,9 +5,9 @@ import (
 	"math/bits"
 
 	"github.com/raftkv/raftkv/fsm/command"
-	"github.com/raftkv/raftkv/fsm/internal/cfloat"
-	"github.com/raftkv/raftkv/fsm/internal/sketch"
+	"github.com/raftkv/raftkv/fsm/internal/base/cfloat"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types/internal/sketch"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/command"
-	"github.com/raftkv/raftkv/fsm/internal/paged"
-	"github.com/raftkv/raftkv/fsm/internal/sketch"
-	"github.com/raftkv/raftkv/fsm/lua/libm"
+	"github.com/raftkv/raftkv/fsm/internal/base/paged"
+	"github.com/raftkv/raftkv/fsm/libm"
+	"github.com/raftkv/raftkv/fsm/types/internal/sketch"
 )
 
 // digest is a t-digest.

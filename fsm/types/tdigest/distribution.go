@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/internal/paged"
+	"github.com/raftkv/raftkv/fsm/internal/base/paged"
 )
 
 // distribution answers queries about a compressed copy of a digest. It assumes that half of a centroid's observations

@@ -4,10 +4,10 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/datatype"
-	"github.com/raftkv/raftkv/fsm/internal/paged"
-	"github.com/raftkv/raftkv/fsm/internal/sketch"
+	"github.com/raftkv/raftkv/fsm/internal/base/paged"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/types/internal/sketch"
 )
 
 // The RDB form has counts of unmerged centroids, but holds only merged ones.

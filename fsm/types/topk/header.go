@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/internal/sketch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types/internal/sketch"
 	"github.com/raftkv/raftkv/fsm/wire"
 )
 

@@ -4,8 +4,8 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/command"
-	"github.com/raftkv/raftkv/fsm/internal/murmur"
-	"github.com/raftkv/raftkv/fsm/internal/prng"
+	"github.com/raftkv/raftkv/fsm/internal/base/murmur"
+	"github.com/raftkv/raftkv/fsm/internal/base/prng"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 

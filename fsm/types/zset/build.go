@@ -3,8 +3,8 @@ package zset
 import (
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
-	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 )
 
 // Builder constructs a set from unordered members whose scores may still change, as in a union.

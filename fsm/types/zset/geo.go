@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/command"
-	"github.com/raftkv/raftkv/fsm/internal/cfloat"
-	"github.com/raftkv/raftkv/fsm/internal/geo"
+	"github.com/raftkv/raftkv/fsm/internal/base/cfloat"
+	"github.com/raftkv/raftkv/fsm/internal/base/geo"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"

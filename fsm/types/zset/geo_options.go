@@ -3,8 +3,8 @@ package zset
 import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/cfloat"
-	"github.com/raftkv/raftkv/fsm/internal/geo"
+	"github.com/raftkv/raftkv/fsm/internal/base/cfloat"
+	"github.com/raftkv/raftkv/fsm/internal/base/geo"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 )

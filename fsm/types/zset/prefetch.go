@@ -3,7 +3,7 @@ package zset
 import (
 	"strconv"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 

@@ -3,7 +3,7 @@ package zset
 import (
 	"bytes"
 
-	"github.com/raftkv/raftkv/fsm/internal/dict"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
 // Rank returns a member's zero-based rank and its score.

@@ -6,7 +6,7 @@ import (
 	"math"
 	"math/bits"
 
-	"github.com/raftkv/raftkv/fsm/internal/pack"
+	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 )
 
 // A small set stores a score as a little-endian float64 without its leading zero bytes, so an integer below 8,192

@@ -34,7 +34,7 @@ import (
 	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/cmdstats"
 	"github.com/raftkv/raftkv/server/observe/events"
-	"github.com/raftkv/raftkv/server/observe/hotkeys"
+	"github.com/raftkv/raftkv/server/observe/keycost"
 	"github.com/raftkv/raftkv/server/observe/monitor"
 	"github.com/raftkv/raftkv/server/observe/topkeys"
 	"github.com/raftkv/raftkv/server/users"
@@ -106,7 +106,7 @@ type Config struct {
 	Recorder   *cmdstats.Recorder
 	Monitors   *monitor.Hub
 	HotKeys    *topkeys.Hot
-	KeyCosts   *hotkeys.Tracker
+	KeyCosts   *keycost.Tracker
 	Events     *events.Timeline // may be nil
 	AuditLog   *auditlog.Log    // may be nil
 	Buffers    *conn.Budget

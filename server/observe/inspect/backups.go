@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/backup/archive"
-	"github.com/raftkv/raftkv/server/backup/archiver"
+	"github.com/raftkv/raftkv/server/backup/shipper"
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
 )
 
@@ -53,7 +53,7 @@ type LogPoint struct {
 }
 
 // Backups lists the stores of a schedule and an archiver. Either may be nil.
-func Backups(ctx context.Context, s *backup.Schedule, a *archiver.Archiver) BackupReport {
+func Backups(ctx context.Context, s *backup.Schedule, a *shipper.Archiver) BackupReport {
 	r := BackupReport{Time: time.Now(), Files: []backup.Entry{}}
 	if s == nil {
 		return r
@@ -75,7 +75,7 @@ func Backups(ctx context.Context, s *backup.Schedule, a *archiver.Archiver) Back
 	return r
 }
 
-func (r *ArchiveReport) listRanges(ctx context.Context, a *archiver.Archiver) error {
+func (r *ArchiveReport) listRanges(ctx context.Context, a *shipper.Archiver) error {
 	cluster := a.Source.Machine.ClusterID()
 	catalogs, err := archive.List(ctx, a.Store, cluster)
 	point := func(p archive.Point) LogPoint { return LogPoint{p.Index, time.UnixMilli(p.Time)} }
@@ -92,7 +92,7 @@ func (r *ArchiveReport) listRanges(ctx context.Context, a *archiver.Archiver) er
 }
 
 // verifiedRanges returns the ranges of c, without what the writer has found to be lost.
-func verifiedRanges(c *archive.Catalog, st archiver.Status) []archive.Range {
+func verifiedRanges(c *archive.Catalog, st shipper.Status) []archive.Range {
 	if !st.Restorable { // only raftkv restore --list can tell how much is left
 		return nil
 	}
@@ -130,7 +130,7 @@ func withoutPeriod(ranges []archive.Range, g archive.Gap) (rest []archive.Range)
 }
 
 // ArchiveCheck converts the status of the archive's writer.
-func ArchiveCheck(st archiver.Status) diagnosis.ArchiveCheck {
+func ArchiveCheck(st shipper.Status) diagnosis.ArchiveCheck {
 	c := diagnosis.ArchiveCheck{Broken: !st.HasBase && st.History.Oldest.Index != 0, Absent: st.History.Absent, Upkeep: st.Upkeep}
 	for _, g := range st.History.Gaps {
 		c.Gaps = append(c.Gaps, [2]time.Time{time.UnixMilli(g.From.Time), time.UnixMilli(g.To.Time)})

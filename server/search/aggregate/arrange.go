@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm/schema/expr"
+	"github.com/raftkv/raftkv/fsm/search/schema/expr"
 )
 
 // defaultSortLimit is the number of rows that SORTBY keeps without MAX or LIMIT, as in Redis.

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm/schema"
-	"github.com/raftkv/raftkv/fsm/schema/expr"
+	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema/expr"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"

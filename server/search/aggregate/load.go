@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm/schema"
-	"github.com/raftkv/raftkv/fsm/schema/expr"
+	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema/expr"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
 )

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm/schema"
-	"github.com/raftkv/raftkv/fsm/schema/expr"
+	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema/expr"
 )
 
 // maxSampleSize limits RANDOM_SAMPLE, as in Redis.

@@ -1,7 +1,7 @@
 package aggregate
 
 import (
-	"github.com/raftkv/raftkv/fsm/schema/expr"
+	"github.com/raftkv/raftkv/fsm/search/schema/expr"
 	"github.com/raftkv/raftkv/resp"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/schema/expr"
+	"github.com/raftkv/raftkv/fsm/search/schema/expr"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/index"
 )

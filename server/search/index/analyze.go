@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/server/search/query"
 	"github.com/raftkv/raftkv/server/search/text"
 	"github.com/raftkv/raftkv/server/search/vector"

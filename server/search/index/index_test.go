@@ -13,7 +13,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/server/search/query"
 	"github.com/raftkv/raftkv/tests/support/searchmodel"
 	"github.com/raftkv/raftkv/tests/support/tier"

@@ -8,7 +8,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/server/search/vector"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 var kindNames = map[Kind]string{Prefix: "PREFIX", Suffix: "SUFFIX", Infix: "INFIX", Wildcard: "WILDCARD", Fuzzy: "FUZZY"}

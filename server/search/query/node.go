@@ -4,7 +4,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // Kind is the type of a Node.

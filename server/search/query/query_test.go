@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/support/cputime"
 )

@@ -3,7 +3,7 @@ package query
 import (
 	"slices"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // A Similarity is a vector clause that arrives as separate arguments, like the VSIM of FT.HYBRID.

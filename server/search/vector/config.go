@@ -5,7 +5,7 @@ import (
 	"errors"
 	"math"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // Errors for vectors that can be neither indexed nor searched for.

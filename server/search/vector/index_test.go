@@ -12,7 +12,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 var (

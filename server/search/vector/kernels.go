@@ -5,7 +5,7 @@ import (
 	"math"
 	"unsafe"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // The portable kernels. Their counterparts in assembly need lengths that are multiples of block:

@@ -5,7 +5,7 @@ package vector
 import (
 	"unsafe"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 func widen(dst []float64, src []byte, kind schema.ElementType) { widenPortable(dst, src, kind) }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // stepBytes is roughly how many bytes of records one step of background work compares.

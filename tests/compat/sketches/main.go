@@ -4,7 +4,7 @@
 //	go run ./tests/compat/sketches -module /path/to/redisbloom.so
 //
 // The servers also exchange DUMP payloads and SCANDUMP chunks. The generator avoids the differences that
-// fsm/internal/sketch/DESIGN.md lists.
+// fsm/types/internal/sketch/DESIGN.md lists.
 package main
 
 import (

@@ -9,7 +9,7 @@ import (
 	"os"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 )
 
 // Reader reads append-only files in Redis's load order, up to the size they had when they were

@@ -5,7 +5,7 @@ package indexes
 import (
 	"strconv"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // An Index is a source's definition, which may use options that RaftKV lacks.

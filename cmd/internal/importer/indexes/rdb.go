@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/rdbfile"
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // Redis stores all definitions in the auxiliary data of the module type ft_index0. Strings end with a NUL, except for

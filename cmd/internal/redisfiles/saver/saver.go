@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/redisfiles"
-	"github.com/raftkv/raftkv/fsm/rdbfile"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/server/backup"
 )
 

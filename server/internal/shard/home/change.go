@@ -8,7 +8,7 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm/commands"
+	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -83,7 +83,7 @@ func (l *Link) handleRun(ctx context.Context, c Change) ([]byte, error) {
 		return reply, err
 	}
 	name := spec.Upper(c.Args[0])
-	if name == commands.NameSession {
+	if name == generic.NameSession {
 		l.announceClose(ctx, c.Args)
 		return reply, nil
 	}

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/server/users"
 )
 
@@ -38,7 +38,7 @@ func TestWireFormat(t *testing.T) {
 		{func() { _, _ = l.Change(ctx, Change{Args: [][]byte{[]byte("PING")}}) }, `home common.run {"Args":["UElORw=="]}`},
 		{func() { _ = l.Sync(ctx) }, `g2 common.sync {"Revision":0}`},
 		{func() { _ = l.Borrow(ctx, 7) }, `g2 session.borrow {"ID":7,"Left":9223372036854775807}`},
-		{func() { _, _ = l.report(ctx, []dedup.Use{{ID: 7}}) }, `home session.lend [{"ID":7}]`},
+		{func() { _, _ = l.report(ctx, []replycache.Use{{ID: 7}}) }, `home session.lend [{"ID":7}]`},
 		{func() { _, _ = l.nextPatch(ctx) }, `home common.users {"Term":1,"Common":0,"Users":0}; home common.diff {"Term":1,"Entries":null,"Indexes":true}`},
 	} {
 		g.calls = nil

@@ -15,7 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/dedup"
+	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/global"
 	"github.com/raftkv/raftkv/resp"
@@ -38,13 +38,13 @@ var (
 	topicRun      = api.NewTopic[Change, []byte]("common.run", api.GroupJSON{})
 	topicRevision = api.NewTopic[confirmation, uint64]("common.revision", api.GroupJSON{})
 	topicDiff     = api.NewTopic[global.Manifest, *global.Patch]("common.diff", api.GroupJSON{})
-	topicLend     = api.NewTopic[[]dedup.Use, []dedup.Loan]("session.lend", api.GroupJSON{})
+	topicLend     = api.NewTopic[[]replycache.Use, []replycache.Loan]("session.lend", api.GroupJSON{})
 )
 
 // The topics that the other groups answer.
 var (
 	topicSync   = api.NewTopic[syncRequest, none]("common.sync", api.GroupJSON{})
-	topicBorrow = api.NewTopic[dedup.Use, bool]("session.borrow", api.GroupJSON{})
+	topicBorrow = api.NewTopic[replycache.Use, bool]("session.borrow", api.GroupJSON{})
 )
 
 // Replica is this node as a member of its own group.
@@ -119,7 +119,7 @@ func (l *Link) Run(ctx context.Context) {
 		}
 	}
 	var wg sync.WaitGroup
-	wg.Go(func() { l.repeat(ctx, dedup.ReportInterval*time.Millisecond, l.reportSessions) })
+	wg.Go(func() { l.repeat(ctx, replycache.ReportInterval*time.Millisecond, l.reportSessions) })
 	l.repeat(ctx, pollInterval, l.refresh)
 	wg.Wait()
 }

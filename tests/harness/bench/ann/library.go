@@ -6,7 +6,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/raftkv/raftkv/fsm/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/server/search/vector"
 	"github.com/raftkv/raftkv/tests/support/cputime"
 )

@@ -1,0 +1,256 @@
+package generic
+
+import (
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/permission"
+	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema/filter"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// searchCommands returns the commands that change or list the definitions of search indexes. The commands that read
+// an index belong to the server, because indexes are derived state.
+//
+// An import may receive each change from several masters, so it succeeds if a change is already in place.
+func searchCommands() []command.Command {
+	return command.WithMinVersion(feature.Search, []command.Command{
+		declFTAliasAdd, declFTAliasDel, declFTAliasUpdate, declFTAlter, declFTCreate, declFTDrop, declFTDropIndex, declFTList,
+		declFTSynDump, declFTSynUpdate, declDelDocs,
+	})
+}
+
+// Prices of the commands that change definitions.
+const (
+	definitionByteSteps = 3 // parsing, encoding and hashing a byte
+	catalogEntrySteps   = 2 // copying or searching the entry of one index
+)
+
+// changeCatalog returns the handler of a command that only changes the catalog.
+func changeCatalog(change func(*keyspace.Txn, command.Args) (*schema.Catalog, error)) func(*keyspace.Txn, command.Args, *resp.Writer) error {
+	return func(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
+		t.Spend(catalogEntrySteps * len(t.Catalog().List()))
+		next, err := change(t, args)
+		if err == nil {
+			t.SetCatalog(next)
+			w.OK()
+		}
+		return err
+	}
+}
+
+// asKeyless is the effect of a command that changes definitions.
+var asKeyless = command.Effect{Emit: func(t *keyspace.Txn, args command.Args) { t.Effects().AddKeyless(t.DB(), args) }}
+
+// readsIndexAt returns the Prefixes function of a command whose arguments at the given positions name indexes.
+func readsIndexAt(positions ...int) func(*schema.Catalog, command.Args) ([]string, permission.Access) {
+	return func(c *schema.Catalog, args command.Args) (prefixes []string, need permission.Access) {
+		for _, at := range positions {
+			for _, d := range []*schema.Definition{c.Get(string(args[at])), c.Aliased(string(args[at]))} {
+				if d != nil {
+					prefixes = append(prefixes, d.Prefixes...)
+				}
+			}
+		}
+		return prefixes, permission.Reading
+	}
+}
+
+var declFTCreate = command.Command{
+	Command: spec.Command{
+		Name: "FT.CREATE", Syntax: "index [option [option ...]] SCHEMA field type [argument [argument ...]]",
+		Group: spec.Search, Flags: spec.DenyOOM, Differs: true,
+		Since: "8.0.0", Cost: "O(N) with N the length of the definition.",
+		Summary: "Defines a search index on hashes or JSON documents.",
+	},
+	Write:   changeCatalog(createIndex),
+	Effects: asKeyless,
+	Prefixes: func(_ *schema.Catalog, args command.Args) ([]string, permission.Access) {
+		if d, err := schema.ParseCreate(args); err == nil {
+			return d.Prefixes, permission.Reading
+		}
+		return nil, 0
+	},
+}
+
+func createIndex(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
+	existing := t.Catalog().Get(string(args[1]))
+	switch {
+	case t.DB() != 0:
+		return nil, schema.ErrOtherDatabase
+	case existing != nil && !t.Imported:
+		return nil, schema.ErrIndexExists
+	case !admitsIndex(t):
+		return nil, errIndexUnmeasured
+	}
+	t.Spend(parseSteps(args))
+	d, err := schema.ParseCreate(args)
+	if err == nil {
+		err = filter.CheckPaths(d)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case existing == nil:
+		return t.Catalog().With(d)
+	case existing.Extends(d):
+		return t.Catalog(), nil
+	}
+	return nil, schema.ErrIndexExists
+}
+
+const errIndexUnmeasured resp.Error = "OOM a script may define an index only while the data would fit in memory twice: send the command on its own"
+
+// admitsIndex reports whether a definition may be added or extended. The client's node estimates the size of an index
+// before it logs the command, but cannot look into a script, whose index is assumed to be as large as the data.
+func admitsIndex(t *keyspace.Txn) bool {
+	if !t.Scripted || t.Memory == nil || t.Memory.Limit == nil {
+		return true
+	}
+	return t.Bytes() <= t.Memory.Limit.WorkingMemory()
+}
+
+// parseSteps returns the cost of parsing a definition, whose fields are compared with each other.
+func parseSteps(args command.Args) (steps int) {
+	for _, arg := range args {
+		steps += definitionByteSteps*len(arg) + min(len(args), schema.MaxFields)/16
+	}
+	return steps
+}
+
+// redefine returns the handler of a command that extends the definition that its first argument names.
+func redefine(change func(*schema.Definition, [][]byte) (*schema.Definition, error)) func(*keyspace.Txn, command.Args, *resp.Writer) error {
+	return changeCatalog(func(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
+		d := t.Catalog().Resolve(string(args[1]))
+		if d == nil {
+			return nil, schema.ErrUnknownIndex
+		}
+		t.Spend(parseSteps(args) + definitionByteSteps*d.Size())
+		if t.Imported && command.Is(args[0], "FT.ALTER") && d.HasFields(args[4:]) {
+			return t.Catalog(), nil
+		}
+		if command.Is(args[0], "FT.ALTER") && !admitsIndex(t) {
+			return nil, errIndexUnmeasured
+		}
+		d, err := change(d, args)
+		if err == nil {
+			err = filter.CheckPaths(d)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return t.Catalog().With(d)
+	})
+}
+
+var declFTAlter = command.Command{
+	Command: spec.Command{
+		Name: "FT.ALTER", Syntax: "index SCHEMA ADD field [argument [argument ...]]",
+		Group: spec.Search, Flags: spec.DenyOOM,
+		Since: "8.0.0", Cost: "O(N) with N the length of the definition.",
+		Summary: "Adds fields to an index.",
+	},
+	Write: redefine((*schema.Definition).Alter), Effects: asKeyless, Prefixes: readsIndexAt(1),
+}
+
+var declFTSynUpdate = command.Command{
+	Command: spec.Command{
+		Name: "FT.SYNUPDATE", Syntax: "index group [SKIPINITIALSCAN] term [term ...]",
+		Group: spec.Search, Flags: spec.DenyOOM,
+		Since: "8.0.0", Cost: "O(N) with N the length of the definition.",
+		Summary: "Adds terms to a group of synonyms, which applies to all documents.",
+	},
+	Write: redefine((*schema.Definition).UpdateSynonyms), Effects: asKeyless, Prefixes: readsIndexAt(1),
+}
+
+var declFTSynDump = command.Command{
+	Command: spec.Command{
+		Name: "FT.SYNDUMP", Syntax: "index", Group: spec.Search,
+		Since: "8.0.0", Cost: "O(N) with N the number of synonyms.",
+		Summary: "Returns the synonyms of an index with their groups.",
+	},
+	Prefixes: readsIndexAt(1),
+	Read: func(v *keyspace.View, args command.Args, w *resp.Writer) error {
+		d := v.Catalog().Resolve(string(args[1]))
+		if d == nil {
+			return schema.NoSuchIndex(string(args[1]))
+		}
+		v.Spend(command.VisitSteps * len(d.Synonyms))
+		w.Map(len(d.Synonyms))
+		for _, s := range d.Synonyms {
+			w.BulkString(s.Term)
+			w.Array(len(s.Groups))
+			for _, group := range s.Groups {
+				w.BulkString(group)
+			}
+		}
+		return nil
+	},
+}
+
+var declFTList = command.Command{
+	Command: spec.Command{
+		Name: "FT._LIST", Group: spec.Search,
+		Since: "8.0.0", Cost: "O(N) with N the number of indexes.",
+		Summary: "Returns the names of all indexes.",
+	},
+	Read: func(v *keyspace.View, _ command.Args, w *resp.Writer) error {
+		v.Spend(command.VisitSteps * len(v.Catalog().List()))
+		v.Catalog().WriteNames(w)
+		return nil
+	},
+}
+
+var declFTAliasAdd = command.Command{
+	Command: spec.Command{
+		Name: "FT.ALIASADD", Syntax: "alias index", Group: spec.Search, Flags: spec.DenyOOM,
+		Since: "8.0.0", Cost: "O(N) with N the number of indexes.",
+		Summary: "Gives an index another name.",
+	},
+	Write: changeCatalog(func(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
+		if t.Imported {
+			return moveAlias(t, args)
+		}
+		return addAlias(t, t.Catalog(), args)
+	}),
+	Effects: asKeyless, Prefixes: readsIndexAt(2),
+}
+
+var declFTAliasUpdate = command.Command{
+	Command: spec.Command{
+		Name: "FT.ALIASUPDATE", Syntax: "alias index", Group: spec.Search, Flags: spec.DenyOOM,
+		Since: "8.0.0", Cost: "O(N) with N the number of indexes.",
+		Summary: "Adds an alias, or moves it to another index.",
+	},
+	Write: changeCatalog(moveAlias), Effects: asKeyless, Prefixes: readsIndexAt(1, 2),
+}
+
+func moveAlias(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
+	return addAlias(t, t.Catalog().WithoutAlias(string(args[1])), args)
+}
+
+func addAlias(t *keyspace.Txn, c *schema.Catalog, args command.Args) (*schema.Catalog, error) {
+	next, err := c.WithAlias(string(args[1]), string(args[2]))
+	if err == nil && c.Get(string(args[1])) != nil && !t.Imported { // in the source, the index may be the newer one
+		return nil, resp.Error("Alias conflicts with an existing index name")
+	}
+	return next, err
+}
+
+var declFTAliasDel = command.Command{
+	Command: spec.Command{
+		Name: "FT.ALIASDEL", Syntax: "alias", Group: spec.Search,
+		Since: "8.0.0", Cost: "O(N) with N the number of indexes.",
+		Summary: "Removes an alias.",
+	},
+	Write: changeCatalog(func(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
+		c, alias := t.Catalog(), string(args[1])
+		if c.Aliased(alias) == nil && !t.Imported {
+			return nil, resp.Error("Alias does not exist")
+		}
+		return c.WithoutAlias(alias), nil
+	}),
+	Effects: asKeyless, Prefixes: readsIndexAt(1),
+}

@@ -1,0 +1,190 @@
+// Package budget enforces the entry.Budget of a log entry: how much work its commands may do, and how
+// far they may grow the keyspace. It decides, but neither runs commands nor removes keys.
+//
+// Every replica must stop at the same command. Only logged commands count, therefore, and nothing may
+// depend on whether this node writes replies.
+package budget
+
+import (
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// BytesPerStep is how many bytes of keyspace growth count as one step of work.
+const BytesPerStep = 16
+
+// Budget tracks what one entry has spent. Without limits, it only counts steps.
+type Budget struct {
+	limits  entry.Budget
+	version uint16 // of the entry's encoding
+	keys    *keyspace.Space
+	now     int64
+
+	steps         int64 // spent so far
+	startBytes    int64 // keyspace size before the first command
+	bytes         int64 // keyspace size at the last measurement
+	hadCandidates bool  // the entry came with keys to evict
+
+	// The remaining fields describe the running command or transaction.
+	full    bool
+	ceiling ceiling
+	spent   transactionSteps
+}
+
+// transactionSteps tracks the steps of a transaction, which needs its own limit because it cannot be
+// split across entries.
+type transactionSteps struct {
+	start    int64 // Budget.steps when the transaction began
+	previous int64 // Budget.steps when its previous command began
+	largest  int64 // the steps of its most expensive command
+}
+
+// New returns the budget of a batch that is about to change keys at log time now. hasCandidates is
+// true if the batch lists keys to evict.
+func New(batch *entry.Batch, keys *keyspace.Space, now int64, hasCandidates bool) Budget {
+	b := Budget{version: batch.Version, keys: keys, now: now}
+	if batch.Version >= feature.Budgets && batch.Budget.Steps != 0 {
+		b.limits, b.hadCandidates = batch.Budget, hasCandidates
+		b.startBytes = keys.Bytes()
+		b.bytes = b.startBytes
+	}
+	return b
+}
+
+// SetKeys follows a replacement of the keyspace in the middle of the entry.
+func (b *Budget) SetKeys(keys *keyspace.Space) { b.keys = keys }
+
+// Enabled reports whether the entry has limits.
+func (b *Budget) Enabled() bool { return b.limits.Steps != 0 }
+
+// MaxMemory returns the entry's maxmemory, or 0 for none.
+func (b *Budget) MaxMemory() int64 { return b.limits.MaxMemory }
+
+// Spend charges the entry for work.
+func (b *Budget) Spend(steps int) { b.steps += int64(steps) }
+
+// Steps returns the work charged so far.
+func (b *Budget) Steps() int64 { return b.steps }
+
+// chargeGrowth charges the entry for the growth of the keyspace since the last measurement.
+func (b *Budget) chargeGrowth() {
+	now := b.keys.Bytes()
+	b.steps += max(now-b.bytes, 0) / BytesPerStep
+	b.bytes = now
+}
+
+// Begin starts the accounts of a command or transaction. It returns false if the steps are spent and
+// the work is deferrable to a later entry. Otherwise Admit must follow.
+func (b *Budget) Begin(deferrable bool) bool {
+	b.chargeGrowth()
+	if b.steps >= b.limits.Steps && deferrable {
+		return false
+	}
+	b.spent = transactionSteps{start: b.steps, previous: b.steps}
+	return true
+}
+
+// Need classifies commands by what happens to them when the keyspace is full.
+type Need uint8
+
+// The needs, in ascending order.
+const (
+	NeedsNothing  Need = iota
+	MayNeedMemory      // a script: it runs, but its DenyOOM commands fail
+	NeedsMemory
+)
+
+// NeedOf returns the need of a command that has no prefix.
+func NeedOf(c *dispatch.Command) Need {
+	switch {
+	case c.Flags&spec.DenyOOM != 0:
+		return NeedsMemory
+	case c.Script != nil && c.HasKeys():
+		return MayNeedMemory
+	}
+	return NeedsNothing
+}
+
+// A Reclaimer shrinks the keyspace toward a size. Each method reports whether it has left hidden keys
+// for a later entry to delete.
+type Reclaimer interface {
+	// EvictTo deletes hidden keys, and then the entry's eviction candidates.
+	EvictTo(size int64) (unfinished bool)
+	// DropArriving aborts an incoming slot move and deletes its keys.
+	DropArriving(size int64) (unfinished bool)
+}
+
+// AboveThreshold reports whether commands that need memory must evict first.
+func (b *Budget) AboveThreshold() bool {
+	return b.limits.MaxMemory != 0 && b.bytes > b.limits.Threshold
+}
+
+// Admit evicts keys for the work that has just begun, as Redis does, and sets its ceiling. need matters
+// only if AboveThreshold is true. If fits is false, the work is deferred to a later entry. If err is set,
+// it is rejected.
+func (b *Budget) Admit(need Need, deferrable bool, r Reclaimer) (fits bool, err error) {
+	if b.limits.MaxMemory == 0 {
+		return true, nil
+	}
+	threshold, reclaiming := b.limits.Threshold, false
+	if need != NeedsNothing {
+		grown := b.bytes > b.startBytes || b.limits.Overlaps
+		reclaiming = r.EvictTo(threshold)
+		b.bytes = b.keys.Bytes()
+		// The leader chose the eviction candidates before this entry ran, so a later entry may
+		// bring more. It is certain that no key can be evicted only if the leader found none and
+		// the keyspace has not grown since, in this entry or in one that it overlaps.
+		if !reclaiming && b.bytes > threshold && b.limits.Evicts && (b.hadCandidates || grown) && deferrable {
+			return false, nil
+		}
+		reclaiming = reclaiming || r.DropArriving(threshold)
+		b.bytes = b.keys.Bytes()
+	}
+	b.full, b.ceiling = !reclaiming && b.bytes > threshold, b.newCeiling()
+	switch {
+	case reclaiming: // the memory will be free soon, so work that cannot wait runs now
+		return !deferrable, nil
+	case b.full && need == NeedsMemory:
+		return true, resp.ErrOOM
+	}
+	return true, nil
+}
+
+// Full reports whether the running work began above maxmemory, with nothing left to evict.
+func (b *Budget) Full() bool { return b.full }
+
+// Evict shrinks the keyspace to maxmemory, which must be set.
+func (b *Budget) Evict(r Reclaimer) {
+	b.chargeGrowth()
+	r.EvictTo(b.limits.MaxMemory)
+	b.bytes = b.keys.Bytes()
+}
+
+// Exempt raises the memory limits by the bytes that a slot move has stored after the leader set them.
+func (b *Budget) Exempt(bytes int64) {
+	if l := &b.limits; l.MaxMemory > 0 && bytes > 0 {
+		l.MaxMemory = max(l.MaxMemory, l.MaxMemory+bytes) // unless it overflows
+		l.Threshold = max(l.Threshold, l.Threshold+bytes)
+	}
+}
+
+// ShortOfMemory reports whether the keyspace exceeds maxmemory, or leaves less than a quarter of the
+// capacity to large commands.
+func (b *Budget) ShortOfMemory() bool {
+	l, size := &b.limits, b.keys.Bytes()
+	return l.MaxMemory > 0 && size > l.Threshold || l.Capacity > 0 && size > l.Capacity/4*3
+}
+
+// TransactionSteps returns the steps that the running transaction has taken. Call it before each of its
+// commands. The most expensive command does not count, so that the commands after one long script or
+// SUNIONSTORE still run.
+func (b *Budget) TransactionSteps() int64 {
+	b.chargeGrowth()
+	b.spent.largest = max(b.spent.largest, b.steps-b.spent.previous)
+	b.spent.previous = b.steps
+	return b.steps - b.spent.start - b.spent.largest
+}

@@ -1,0 +1,143 @@
+package dispatch
+
+import (
+	"strings"
+
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/generic"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/permission"
+	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// Command is a data command's declaration together with properties precomputed from it.
+type Command struct {
+	command.Command
+	Children      *spec.Table[Command] // nil unless the command is a container
+	EstimateSteps command.Walk         // the steps to charge a script before the call; may be nil
+	OppositeKind  *spec.Command        // the declaration with the other Kind, if the Kind depends on the call
+	Fast          bool                 // reading the clock would add noticeable overhead
+
+	table    *Table
+	effect   command.Effect // how a write is recorded in the backlog
+	keyFirst bool           // argument 1 is a key
+	fallback *Command       // the implementation for cluster versions below From, or nil
+}
+
+func isFast(c *spec.Command) bool { return c.Flags&spec.Fast != 0 || c.Cost == "O(1)" }
+
+func keyIsFirstArg(c *spec.Command) bool {
+	return len(c.Keys) > 0 && c.Keys[0].Index == 1 && !c.Keys[0].KeyCount
+}
+
+// Spec returns the part of the declaration that clients see.
+func (c *Command) Spec() *spec.Command { return &c.Command.Command }
+
+// CanRead reports whether a scripting command may run as a read.
+func (c *Command) CanRead() bool { return c.Kind != spec.Write || c.FlipsKind != nil }
+
+// ChangesLibraries reports whether c is a subcommand of FUNCTION that writes.
+func (c *Command) ChangesLibraries() bool { return c.Container == "FUNCTION" && !c.CanRead() }
+
+// ChangesData reports whether c itself changes keys, stored replies or functions. It is false for a
+// script, whose commands are judged one by one.
+func (c *Command) ChangesData() bool { return c.Write != nil || c.Words > 0 || c.ChangesLibraries() }
+
+// Wrapped resolves the command that follows the prefix c, such as RAFT.ONCE, and returns it with its
+// arguments.
+func (c *Command) Wrapped(args [][]byte, version uint64) (*Command, [][]byte, error) {
+	args = args[c.Words:]
+	inner, err := c.table.Find(args, version)
+	if inner == nil && IsRedisCommand(args[0]) {
+		err = generic.NotPrefixable(c.Name, strings.ToLower(string(args[0])))
+	}
+	if err == nil {
+		err = generic.Prefixable(&inner.Command, c.Name, args, version)
+	}
+	return inner, args, err
+}
+
+// Innermost repeats Wrapped until no prefix is left.
+func (c *Command) Innermost(args [][]byte, version uint64) (_ *Command, _ [][]byte, err error) {
+	for err == nil && c.Words > 0 {
+		c, args, err = c.Wrapped(args, version)
+	}
+	return c, args, err
+}
+
+// Declare returns the declaration for a call of c. If c is a prefix, the declaration covers the
+// command that it wraps.
+func (c *Command) Declare(args [][]byte, version uint64) (*spec.Command, error) {
+	if c.Words == 0 {
+		return c.Spec(), nil
+	}
+	inner, args, err := c.Wrapped(args, version)
+	if err != nil {
+		return nil, err
+	}
+	decl, err := inner.Declare(args, version)
+	if err != nil {
+		return nil, err
+	}
+	return spec.Prefixed(c.Spec(), decl), nil
+}
+
+// RunRead runs a read-only command.
+func (c *Command) RunRead(v *keyspace.View, args [][]byte, w *resp.Writer) error {
+	switch {
+	case c.Read != nil:
+		return c.CheckMemory(v, w, c.Read(v, args, w))
+	case c.Plain != nil:
+		return c.Plain(args, w)
+	}
+	return ErrNotARead
+}
+
+// CheckPrefixes returns an error unless p grants the access to indexes that a call needs. c.Prefixes must be set.
+func (c *Command) CheckPrefixes(v *keyspace.View, args [][]byte, p *permission.Permissions) error {
+	if p == nil {
+		return nil
+	}
+	prefixes, need := c.Prefixes(v.Catalog(), args)
+	if !p.AllowsPrefixes(c.Spec(), args, prefixes, need) {
+		return schema.ErrNoPermission
+	}
+	return nil
+}
+
+// CheckCaller is like CheckPrefixes for the permissions that accompany cmd.
+func (c *Command) CheckCaller(v *keyspace.View, cmd *entry.Command) error {
+	if cmd.Caller == nil {
+		return nil
+	}
+	return c.CheckPrefixes(v, cmd.Args, permission.Decode(cmd.Caller.Permissions))
+}
+
+// RunWrite runs a write command and records its effects.
+func (c *Command) RunWrite(t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
+	t.IgnoreChanges()
+	defer t.CountChange()
+	if t.Effects() == nil {
+		return c.CheckMemory(&t.View, w, c.Write(t, args, w))
+	}
+	c.effect.Begin(t)
+	err := c.CheckMemory(&t.View, w, c.Write(t, args, w))
+	spent := t.Steps // recording effects is not charged, because not every replica does it
+	c.effect.End(t, args, err)
+	t.Steps = spent
+	return err
+}
+
+// CheckMemory ends the metering of a handler, and replaces its result err if it was refused memory.
+func (c *Command) CheckMemory(v *keyspace.View, w *resp.Writer, err error) error {
+	switch {
+	case v.Memory.Finish() && !w.Refused():
+		return err
+	case c.Flags&spec.DenyOOM != 0:
+		return errNoCapacity
+	}
+	return resp.ErrWorkingMemory
+}

@@ -1,0 +1,145 @@
+// Package filter decides which keys are documents of a search index, by their type, their prefix and the index's
+// FILTER. Apply and the indexers share it, so that FT.DROPINDEX DD deletes what an index covers. It knows nothing
+// of indexes' contents.
+package filter
+
+import (
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/document"
+	"github.com/raftkv/raftkv/fsm/document/jsonpath"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/search/schema/expr"
+	"github.com/raftkv/raftkv/fsm/types/hash"
+	"github.com/raftkv/raftkv/resp"
+)
+
+const (
+	// maxLoadSteps limits the work of loading one document's properties. Those beyond it count as missing.
+	maxLoadSteps = 10_000_000
+	bytesPerStep = 16
+)
+
+// A Filter selects the documents of one index. It is not safe for concurrent use.
+type Filter struct {
+	def        *schema.Definition
+	condition  *expr.Expr // nil if there is no FILTER
+	properties []property // of condition
+
+	evaluator expr.Evaluator
+	values    []expr.Value
+}
+
+// property locates a property in a document.
+type property struct {
+	isKey bool
+	field []byte         // in a hash
+	path  *jsonpath.Path // in JSON; nil if it is invalid
+}
+
+// New returns the Filter of d.
+func New(d *schema.Definition) *Filter {
+	f := &Filter{def: d}
+	if d.Filter == "" {
+		return f
+	}
+	f.condition, _ = expr.Parse(d.Filter) // the definition's parser has checked it
+	for _, name := range f.condition.Properties {
+		p := property{isKey: name == "__key", field: []byte(name)}
+		if i := d.Field(name); i >= 0 {
+			p.field = []byte(d.Fields[i].Identifier)
+		}
+		if d.On == schema.JSON {
+			p.path, _ = jsonpath.Compile(p.field)
+		}
+		f.properties = append(f.properties, p)
+	}
+	return f
+}
+
+// Accepts reports whether e, a live key of v, is a document of the index. As in Redis, a document for which the
+// FILTER fails with an error is not. Accepts charges its work to v.
+func (f *Filter) Accepts(v *keyspace.View, e keyspace.Entry) bool {
+	v.Spend(len(f.def.Prefixes) / 2)
+	if !f.def.Covers(string(e.Key()[:min(len(e.Key()), schema.MaxName)])) || (f.def.On == schema.Hash) != (e.Type() == hash.TypeID) {
+		return false
+	}
+	var holder document.Holder
+	if f.def.On == schema.JSON {
+		if holder, _ = e.Value().(document.Holder); holder == nil {
+			return false
+		}
+	}
+	if f.condition == nil {
+		return true
+	}
+	v.Spend(f.load(v, e.Key(), holder))
+	result, err := f.evaluator.Eval(f.condition, f.values)
+	v.Spend(f.evaluator.Work / bytesPerStep)
+	clear(f.values)
+	return err == nil && result.True()
+}
+
+// load fills f.values from a JSON document or, if holder is nil, from a hash. It returns its steps.
+func (f *Filter) load(v *keyspace.View, key []byte, holder document.Holder) int {
+	var fields hash.View
+	if hits := v.Hits; holder == nil {
+		fields, _ = hash.Find(v, key)
+		v.Hits = hits
+	}
+	budget := document.Budget{MaxSteps: maxLoadSteps}
+	f.values = f.values[:0]
+	for _, p := range f.properties {
+		var value expr.Value
+		switch {
+		case budget.Exhausted():
+		case p.isKey:
+			value = expr.StringValue(string(key))
+		case holder == nil:
+			if field, ok := fields.Get(p.field); ok {
+				value = expr.StringValue(string(field.Value))
+			}
+		case p.path != nil:
+			if match, ok := p.path.First(holder.Root(), &budget); ok {
+				value = valueOf(match)
+			}
+		}
+		budget.Spend(value.Size() / bytesPerStep)
+		f.values = append(f.values, value)
+	}
+	return budget.Steps
+}
+
+func valueOf(v document.Value) expr.Value {
+	switch {
+	case v.IsNumber():
+		return expr.NumberValue(v.Float())
+	case v.IsContainer():
+		return expr.StringValue(string(v.AppendJSON(nil)))
+	case v.Kind() == document.String:
+		return expr.StringValue(string(v.Text()))
+	case v.Kind() == document.Null:
+		return expr.NullValue()
+	case v.Bool():
+		return expr.NumberValue(1)
+	}
+	return expr.NumberValue(0)
+}
+
+// CheckPaths returns an error if d is an index on JSON and has an invalid path.
+func CheckPaths(d *schema.Definition) error {
+	if d.On != schema.JSON {
+		return nil
+	}
+	paths := slices.DeleteFunc([]string{d.LanguageField, d.ScoreField}, func(path string) bool { return path == "" })
+	for i := range d.Fields {
+		paths = append(paths, d.Fields[i].Identifier)
+	}
+	for _, path := range paths {
+		if _, err := jsonpath.Compile([]byte(path)); err != nil {
+			return resp.Errorf("Invalid JSONPath '%s' in index '%s'", path, d.Name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,244 @@
+package shipper
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/backup/archive"
+)
+
+const (
+	// MaxTailBytes limits the memory for unarchived entries. Beyond it the oldest are dropped, and
+	// this node can no longer continue the chain.
+	MaxTailBytes = 128 << 20
+	// maxHeldBytes limits the entries without changes that wait for an entry with changes.
+	maxHeldBytes = 1 << 20
+	// A segment ends with the entry that takes it past maxSegmentBytes or maxSegmentMarks.
+	maxSegmentBytes = 16 << 20
+	maxSegmentMarks = 4096
+	// itemOverhead and markOverhead approximate the memory that an item and a mark need.
+	itemOverhead = 128
+	markOverhead = 96
+)
+
+// Tail holds the applied entries that are not yet known to be archived. It implements cluster.LogTap.
+// It is safe for concurrent use, and never makes the applier wait for I/O.
+type Tail struct {
+	limit int           // MaxTailBytes, except in tests
+	wake  chan struct{} // signaled by an entry that must be archived
+	full  chan struct{} // signaled while there is enough for a segment
+
+	usersChanged atomic.Uint64 // see archive.History
+
+	mu sync.Mutex // guards the fields below
+	// items holds every entry with commands after the point called after.
+	after archive.Point
+	items []item
+	bytes int
+	held  int            // bytes appended since the last item with a due time
+	marks []archive.Mark // of the entry being applied
+	lost  time.Time      // since when changes up to after may be unarchived, or zero
+	// owners holds the time at which a group got its first slots, by ID.
+	owners map[string]int64
+}
+
+type item struct {
+	archive.Entry
+	marks []archive.Mark
+	// due is when the entry was applied. It is zero for an entry without changes, such as an audit or
+	// the first entry of a term, which is archived only with a later entry.
+	due time.Time
+}
+
+func (it *item) size() int { return cap(it.Data) + itemOverhead + len(it.marks)*markOverhead }
+
+// NewTail returns an empty Tail for the entries that m applies.
+func NewTail(m *fsm.Machine) *Tail {
+	t := &Tail{limit: MaxTailBytes, wake: make(chan struct{}, 1), full: make(chan struct{}, 1), owners: make(map[string]int64)}
+	m.OnNotice(func(n *fsm.Notice) {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		for _, f := range n.Flushes {
+			t.marks = append(t.marks, archive.Mark{Point: archive.Point{Index: n.Index, Time: n.Time}, Text: f.Text, Position: f.Position})
+		}
+		if altersUser(n.Before.Users(), n.After.Users()) {
+			t.usersChanged.Store(n.Index)
+		}
+		if n.Before.Shards() != n.After.Shards() {
+			before := otherOwners(n.Before.Shards())
+			for _, o := range otherOwners(n.After.Shards()) {
+				if t.owners[o.ID] == 0 && !slices.Contains(before, o) {
+					t.owners[o.ID] = n.Time
+				}
+			}
+		}
+	})
+	return t
+}
+
+// altersUser reports whether an existing user was changed or deleted. The default user always exists.
+func altersUser(before, after *system.Users) bool {
+	for u := range before.Diff(after) {
+		if old, existed := before.Get(u.Name); old.Rules != u.Rules && (existed || u.Name == "default") {
+			return true
+		}
+	}
+	return false
+}
+
+// ownerSince returns when a group got its first slots, or 0 if this process did not see that.
+func (t *Tail) ownerSince(id string) int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.owners[id]
+}
+
+// Append adds an entry. It retains data, which is the encoding of b.
+func (t *Tail) Append(at fsm.Position, b *entry.Batch, data []byte) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	it := item{Entry: archive.Entry{Point: archive.Point{Index: at.Index, ID: b.ID, Time: b.Now + b.WallOffset}, Term: at.Term, Data: data}}
+	if b.Now == 0 { // the first entry of a term may have no timestamp
+		it.Time = t.lastLocked().Time
+	}
+	it.marks, t.marks = t.marks, nil
+	if t.held += it.size(); t.held > maxHeldBytes || slices.ContainsFunc(b.Proposals, changesState) {
+		it.due, t.held = time.Now(), 0
+		signal(t.wake)
+	}
+	t.items, t.bytes = append(t.items, it), t.bytes+it.size()
+	for t.bytes > t.limit {
+		t.lost = cmp.Or(t.lost, t.items[0].due)
+		t.dropLocked(1)
+	}
+	if t.bytes >= maxSegmentBytes {
+		signal(t.full)
+	}
+}
+
+func changesState(p entry.Proposal) bool {
+	for i := range p.Commands {
+		if _, _, isAudit := system.AuditMark(&p.Commands[i]); !p.Commands[i].Read && !(p.System && isAudit) {
+			return true
+		}
+	}
+	return false
+}
+
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Skip reports that the next entry follows the given index, because a snapshot replaced the state.
+// now is the wall-clock time of that state, or 0.
+func (t *Tail) Skip(index uint64, now int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if index != t.lastLocked().Index {
+		t.dropLocked(len(t.items))
+		t.after, t.lost = archive.Point{Index: index, Time: now}, cmp.Or(t.lost, time.Now())
+	}
+	signal(t.wake) // the cluster ID may have been unknown when the earlier entries arrived
+}
+
+func (t *Tail) lastLocked() archive.Point {
+	if len(t.items) == 0 {
+		return t.after
+	}
+	return t.items[len(t.items)-1].Point
+}
+
+// dropLocked removes the n oldest items.
+func (t *Tail) dropLocked(n int) {
+	for i := range n {
+		t.after, t.bytes = t.items[i].Point, t.bytes-t.items[i].size()
+	}
+	clear(t.items[:n])
+	t.items = t.items[n:]
+}
+
+// countLocked returns the number of items up to index.
+func (t *Tail) countLocked(index uint64) int {
+	n, _ := slices.BinarySearchFunc(t.items, index+1, func(it item, index uint64) int { return cmp.Compare(it.Index, index) })
+	return n
+}
+
+// id returns the ID of the entry at index, or 0 if it is unknown.
+func (t *Tail) id(index uint64) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if n := t.countLocked(index); n > 0 && t.items[n-1].Index == index {
+		return t.items[n-1].ID
+	}
+	if t.after.Index == index {
+		return t.after.ID
+	}
+	return 0
+}
+
+// trim drops the entries up to index, which are archived.
+func (t *Tail) trim(index uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.dropLocked(t.countLocked(index)); index >= t.after.Index {
+		t.lost = time.Time{}
+	}
+}
+
+// backlog summarizes a Tail.
+type backlog struct {
+	after, last archive.Point
+	since       time.Time // when the oldest change was applied; zero if there is none
+	bytes       int
+}
+
+func (t *Tail) backlog() backlog {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	b := backlog{after: t.after, last: t.lastLocked(), since: t.lost, bytes: t.bytes}
+	for i := 0; i < len(t.items) && b.since.IsZero(); i++ {
+		b.since = t.items[i].due
+	}
+	return b
+}
+
+// lastChange returns the index up to which the archive must reach to hold every change, or 0 if it does.
+func (t *Tail) lastChange() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i := len(t.items) - 1; i >= 0; i-- {
+		if !t.items[i].due.IsZero() {
+			return t.items[i].Index
+		}
+	}
+	if t.lost.IsZero() {
+		return 0
+	}
+	return t.after.Index
+}
+
+// segment returns the next segment after the given point, or nil if there are no entries or some
+// were dropped.
+func (t *Tail) segment(cluster string, after archive.Point) *archive.Segment {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	items := t.items[t.countLocked(after.Index):]
+	if after.Index < t.after.Index || len(items) == 0 {
+		return nil
+	}
+	s := &archive.Segment{Cluster: cluster, After: after}
+	for i, size := 0, 0; i < len(items) && size < maxSegmentBytes && len(s.Marks) < maxSegmentMarks; i++ {
+		s.Entries, s.Marks = append(s.Entries, items[i].Entry), append(s.Marks, items[i].marks...)
+		size += items[i].size()
+	}
+	return s
+}
