@@ -170,7 +170,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.commands.Exports.ShareFiles(o.Backups.Slots())
 	s.commands.Listening, s.commands.Background = s.mainAddr, s.background
 	s.commands.Inspect, s.commands.LargeKeys.Machine = s.newInspector(&o, rep), m
-	s.shared.Declare(s.commands.Commands())
+	s.shared.Declare(s.commands.Commands(s.shared))
 	s.shared.Users = users.New(users.Options{
 		Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Keys: o.Keys, Group: o.Group,
 		LogLen: int(o.Settings.ACLLogLen.Load()), Logger: o.Logger,

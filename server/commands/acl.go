@@ -42,7 +42,7 @@ func declACL() command {
 		return c
 	}
 	setuser := logged(sub("SETUSER", "username [rule [rule ...]]", "Creates or changes a user on all nodes.", cmdACLSetuser))
-	setuser.Predict = predictSetuser
+	setuser.predict = predictSetuser
 	dryrun := sub("DRYRUN", "username command [arg [arg ...]]", "Checks whether a user may run a command, without running it.", cmdACLDryrun)
 	dryrun.Since = "7.0.0"
 	return command{
@@ -82,7 +82,7 @@ func cmdACLCat(s caller, args [][]byte, w *resp.Writer) error {
 		if !ok || category&known == 0 {
 			return resp.Error("ERR Unknown category '" + string(args[2][:min(len(args[2]), 128)]) + "'")
 		}
-		names = slices.DeleteFunc(s.Users.Commands.In(category), func(name string) bool {
+		names = slices.DeleteFunc(s.shared.Users.Commands.In(category), func(name string) bool {
 			_, visible := s.visibleCommand([]byte(name))
 			return !visible
 		})
@@ -104,7 +104,7 @@ func cmdACLDeluser(s caller, args [][]byte, w *resp.Writer) error {
 		if string(a) == users.Default {
 			return resp.Error("ERR The 'default' user cannot be removed")
 		}
-		if s.Users.Table().Get(string(a)).Defined() && s.Users.SourceOf(string(a)) == users.Directive {
+		if s.shared.Users.Table().Get(string(a)).Defined() && s.shared.Users.SourceOf(string(a)) == users.Directive {
 			return resp.Error("ERR The user '" + string(a) + "' is defined in this node's configuration: remove it there first, or disable it with ACL SETUSER")
 		}
 		names = append(names, string(a))
@@ -138,12 +138,12 @@ func countNames(changes []system.UserChange) int {
 }
 
 func cmdACLDryrun(s caller, args [][]byte, w *resp.Writer) error {
-	a := s.Users.Table().Get(string(args[2]))
+	a := s.shared.Users.Table().Get(string(args[2]))
 	if a == nil {
 		return resp.Error("ERR User '" + string(args[2]) + "' not found")
 	}
 	line := args[3:]
-	decl, ok := s.Catalog.Lookup(line)
+	decl, ok := s.shared.Catalog.Lookup(line)
 	switch {
 	case !ok:
 		return resp.Error("ERR Command '" + string(line[0]) + "' not found")
@@ -184,7 +184,7 @@ func cmdACLGenpass(_ caller, args [][]byte, w *resp.Writer) error {
 }
 
 func cmdACLGetuser(s caller, args [][]byte, w *resp.Writer) error {
-	a := s.Users.Table().Get(string(args[2]))
+	a := s.shared.Users.Table().Get(string(args[2]))
 	if a == nil {
 		w.Null()
 		return nil
@@ -219,7 +219,7 @@ func writeSelector(w *resp.Writer, d acl.SelectorText) {
 }
 
 func cmdACLList(s caller, _ [][]byte, w *resp.Writer) error {
-	t := s.Users.Table()
+	t := s.shared.Users.Table()
 	names := t.Names()
 	w.Array(len(names))
 	for _, name := range names {
@@ -245,7 +245,7 @@ func cmdACLLog(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	now := s.Now()
+	now := s.shared.Now()
 	w.Array(len(entries))
 	for i := range entries {
 		e := &entries[i]
@@ -287,11 +287,11 @@ func (s caller) setUser(name string, rules []string) error {
 		return resp.Error("ERR " + err.Error())
 	}
 	return s.changeUsers(func(t *users.Table) ([]system.UserChange, error) {
-		user := s.Users.Commands.NewUserWith(name, s.RuleOptions())
+		user := s.shared.Users.Commands.NewUserWith(name, s.shared.RuleOptions())
 		if a := t.Get(name); a != nil {
 			user = a.User
 		}
-		_, stored, err := applyRules(s.Session, user, rules)
+		_, stored, err := applyRules(s, user, rules)
 		if err != nil {
 			return nil, resp.Error("ERR " + err.Error())
 		}
@@ -310,9 +310,9 @@ func putUser(t *users.Table, name string, stored []string) (changes []system.Use
 
 // applyRules applies ACL SETUSER rules to user. It returns the resulting user and the rules to
 // store in the log.
-func applyRules(s *session.Session, user *acl.User, rules []string) (next *acl.User, stored []string, err error) {
-	version := cmp.Or(s.Machine.Version(), feature.Newest) // an uninitialized node will bootstrap at the newest version
-	options := s.RuleOptions()
+func applyRules(s caller, user *acl.User, rules []string) (next *acl.User, stored []string, err error) {
+	version := cmp.Or(s.shared.Machine.Version(), feature.Newest) // an uninitialized node will bootstrap at the newest version
+	options := s.shared.RuleOptions()
 	if next, err = user.ModifyWith(rules, options); err == nil {
 		err = next.CheckFor(version)
 	}
@@ -331,7 +331,7 @@ func applyRules(s *session.Session, user *acl.User, rules []string) (next *acl.U
 
 // predictSetuser returns the effect that a queued ACL SETUSER will have on the calling user's own
 // account.
-func predictSetuser(s *session.Session, account *users.Account, args [][]byte) (f session.Effects) {
+func predictSetuser(s caller, account *users.Account, args [][]byte) (f session.Effects) {
 	if string(args[2]) != account.Name {
 		return f
 	}
@@ -342,7 +342,7 @@ func predictSetuser(s *session.Session, account *users.Account, args [][]byte) (
 }
 
 func cmdACLUsers(s caller, _ [][]byte, w *resp.Writer) error {
-	writeStrings(w, s.Users.Table().Names())
+	writeStrings(w, s.shared.Users.Table().Names())
 	return nil
 }
 
@@ -357,19 +357,19 @@ func (s caller) changeUsers(edit func(t *users.Table) ([]system.UserChange, erro
 	if err := s.awaitUsers(); err != nil { // a client must see its own earlier changes
 		return err
 	}
-	if s.Auth.HasProvisional() { // the logins so far should outlive their passwords
-		_ = s.Auth.Confirm(s.Context()) // otherwise they end, which is safe
+	if s.shared.Auth.HasProvisional() { // the logins so far should outlive their passwords
+		_ = s.shared.Auth.Confirm(s.Context()) // otherwise they end, which is safe
 	}
 	err := s.Spare(func() error { return s.retryConflicts(func() error { return s.commitUserChanges(edit) }) })
 	if err == nil {
-		s.EnforceUsers()
+		s.shared.EnforceUsers()
 		s.view().SyncUsers()
 	}
 	return err
 }
 
 func (s caller) commitUserChanges(edit func(t *users.Table) ([]system.UserChange, error)) error {
-	t := s.Users.Table()
+	t := s.shared.Users.Table()
 	changes, err := edit(t)
 	if err != nil || len(changes) == 0 {
 		return err
@@ -379,18 +379,18 @@ func (s caller) commitUserChanges(edit func(t *users.Table) ([]system.UserChange
 		stamps = append(stamps, t.Record(c.Name).Stamp(t.Logged(c.Name)))
 	}
 	claim := s.claim("") // now, because the change may delete the caller
-	claim.Kind, claim.After = events.ACL, s.Machine.Applied().Index
+	claim.Kind, claim.After = events.ACL, s.shared.Machine.Applied().Index
 	if err := s.replicate(system.UsersSet(t.Revision(), changes...), stamps...); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(changes, func(c system.UserChange) bool { return s.Users.Table().Record(c.Name).Rules != c.Rules }) {
-		if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {
+	if slices.ContainsFunc(changes, func(c system.UserChange) bool { return s.shared.Users.Table().Record(c.Name).Rules != c.Rules }) {
+		if _, err := s.shared.Replicator.FollowerBarrier(s.Context()); err != nil {
 			return api.ErrUnknownOutcome // committed, but not applied here yet
 		}
 	}
 	for _, c := range changes {
 		claim.Subject = c.Name
-		s.Events.Attribute(claim)
+		s.shared.Events.Attribute(claim)
 	}
 	return nil
 }

@@ -68,10 +68,10 @@ func (s caller) readACLFile() (map[string][]string, error) {
 	for _, d := range lines {
 		switch err = acl.CheckName(d.Name); {
 		case err != nil:
-		case loaded[d.Name] != nil, s.Users.SourceOf(d.Name) == users.Directive:
+		case loaded[d.Name] != nil, s.shared.Users.SourceOf(d.Name) == users.Directive:
 			err = resp.Error("Duplicate user '" + d.Name + "' found")
 		default:
-			_, loaded[d.Name], err = applyRules(s.Session, s.Users.Commands.NewUserWith(d.Name, s.RuleOptions()), d.Args)
+			_, loaded[d.Name], err = applyRules(s, s.shared.Users.Commands.NewUserWith(d.Name, s.shared.RuleOptions()), d.Args)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", d.Source, err)
@@ -89,7 +89,7 @@ func (s caller) replaceUsers(t *users.Table, loaded map[string][]string, elsewhe
 	}
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		switch source := s.Users.SourceOf(name); {
+		switch source := s.shared.Users.SourceOf(name); {
 		case loaded[name] != nil:
 			changes = append(changes, putUser(t, name, loaded[name])...)
 		case name != users.Default && source != users.Directive:
@@ -116,7 +116,7 @@ func cmdACLSave(s caller, _ [][]byte, w *resp.Writer) error {
 		err = atomicfile.Write(file.Path, text)
 	}
 	if err != nil {
-		s.Log.Warn("cannot write the ACL file", "file", file.Path, "error", err)
+		s.shared.Log.Warn("cannot write the ACL file", "file", file.Path, "error", err)
 		return errACLSave
 	}
 	w.OK()
@@ -125,9 +125,9 @@ func cmdACLSave(s caller, _ [][]byte, w *resp.Writer) error {
 
 // formatACLFile omits the users of directives, because a node that has a user twice does not start.
 func (s caller) formatACLFile() (text []byte, err error) {
-	t := s.Users.Table()
+	t := s.shared.Users.Table()
 	for _, name := range t.Names() {
-		if s.Users.SourceOf(name) == users.Directive {
+		if s.shared.Users.SourceOf(name) == users.Directive {
 			continue
 		}
 		line := t.Get(name).String()
@@ -143,7 +143,7 @@ func (s caller) formatACLFile() (text []byte, err error) {
 // That happens with an empty name, or with a pattern that ends a selector early.
 func (s caller) checkACLLine(line string) error {
 	words := strings.FieldsFunc(string(textfile.Decode([]byte(line))), func(r rune) bool { return r == ' ' })
-	user, err := s.Users.Commands.NewUser(words[1]).Modify(words[2:])
+	user, err := s.shared.Users.Commands.NewUser(words[1]).Modify(words[2:])
 	if err != nil || user.String() != line {
 		return errors.New("an ACL file cannot express its name or patterns")
 	}

@@ -12,12 +12,15 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// caller is the client running a command. The embedded Session holds the client's state and the
-// state shared by all sessions; srv holds the state that only command handlers use.
+// caller is the client running a command. The embedded Session holds only the client's own state.
 type caller struct {
 	*session.Session
-	srv *Server
+	shared *session.Shared // the node-wide state that sessions use too
+	srv    *Server         // the node-wide state that only command handlers use
 }
+
+// noClient returns the caller of a change that no client of this node has asked for.
+func (srv *Server) noClient(sh *session.Shared) caller { return caller{new(session.Session), sh, srv} }
 
 // raftTimeout bounds a cluster operation. It is long because a joining node must catch up first.
 const raftTimeout = 2 * time.Minute
@@ -28,12 +31,12 @@ func (s caller) await(do func(ctx context.Context) error) error { return s.await
 
 // awaitBulk is like await for an operation whose duration grows with the data.
 func (s caller) awaitBulk(do func(ctx context.Context) error) error {
-	return s.awaitFor(api.BulkTimeout(s.Machine.Bytes()), do)
+	return s.awaitFor(api.BulkTimeout(s.shared.Machine.Bytes()), do)
 }
 
 func (s caller) awaitFor(timeout time.Duration, do func(ctx context.Context) error) (err error) {
 	s.Block(func(context.Context) {
-		ctx, cancel := context.WithTimeout(api.WithAuthor(s.Aborted, s.Stamp()), timeout)
+		ctx, cancel := context.WithTimeout(api.WithAuthor(s.shared.Aborted, s.Stamp()), timeout)
 		defer cancel()
 		err = do(ctx)
 	})
@@ -75,9 +78,9 @@ func (s caller) retryConflicts(attempt func() error) error {
 
 // awaitUsers waits until this node has the users that the committing leader has.
 func (s caller) awaitUsers() error {
-	err := s.Home.Sync(s.Context())
-	if err == nil && !s.Auth.UsersCurrent() {
-		_, err = s.Replicator.FollowerBarrier(s.Context())
+	err := s.shared.Home.Sync(s.Context())
+	if err == nil && !s.shared.Auth.UsersCurrent() {
+		_, err = s.shared.Replicator.FollowerBarrier(s.Context())
 	}
 	return err
 }
@@ -89,7 +92,7 @@ func (s caller) replicate(change api.Command, stamps ...system.Stamp) error {
 	if err != nil {
 		return err
 	}
-	reply, err := s.CommitCommon(s.Context(), change, append(stamps, author)...)
+	reply, err := s.shared.CommitCommon(s.Context(), change, append(stamps, author)...)
 	if err != nil {
 		return err
 	}
@@ -117,7 +120,7 @@ func helpCommand(container string, group spec.Group, flags spec.Flags, since str
 			Summary: "Lists the subcommands.",
 		},
 		run: func(s caller, _ [][]byte, w *resp.Writer) error {
-			c, _ := s.Catalog.ByName([]byte(container))
+			c, _ := s.shared.Catalog.ByName([]byte(container))
 			spec.WriteHelp(w, c)
 			return nil
 		},

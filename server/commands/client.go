@@ -158,9 +158,9 @@ func cmdClientImportSource(_ caller, args [][]byte, w *resp.Writer) error {
 // parseFilter parses the options of CLIENT LIST or CLIENT KILL.
 func (s caller) parseFilter(options [][]byte, kill bool) (*clients.Filter, error) {
 	p := clients.Parser{
-		Kill: kill, Caller: s.ID(), Databases: s.Machine.Databases(),
+		Kill: kill, Caller: s.ID(), Databases: s.shared.Machine.Databases(),
 		UserExists: func(name string) bool {
-			return s.Users.Table().Get(name) != nil || s.SyncUsers() && s.Users.Table().Get(name) != nil
+			return s.shared.Users.Table().Get(name) != nil || s.SyncUsers() && s.shared.Users.Table().Get(name) != nil
 		},
 	}
 	return p.Parse(options)

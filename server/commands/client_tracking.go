@@ -146,7 +146,7 @@ func redirectID(m tracking.Mode, on bool) int64 {
 
 func cmdClientTrackinginfo(s caller, _ [][]byte, w *resp.Writer) error {
 	m, on := s.TrackingMode()
-	info, _ := s.Tracking.Info(s.ID())
+	info, _ := s.shared.Tracking.Info(s.ID())
 	var flags []string
 	for _, f := range []struct {
 		set  bool

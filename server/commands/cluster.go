@@ -129,7 +129,7 @@ var declClusterMyID = command{
 }
 
 func cmdClusterMyID(s caller, _ [][]byte, w *resp.Writer) error {
-	w.BulkString(groupNodeName(groupName(s.reportedShards()), s.NodeID))
+	w.BulkString(groupNodeName(groupName(s.reportedShards()), s.shared.NodeID))
 	return nil
 }
 

@@ -58,7 +58,7 @@ func clusterNodeCommands() []command {
 // clusterName returns the cluster ID as 40 hex digits. It is the same on every node of a group, and
 // serves as both shard ID and replication ID.
 func (s caller) clusterName() string {
-	sum := sha1.Sum([]byte("raftkv cluster " + s.Machine.ClusterID()))
+	sum := sha1.Sum([]byte("raftkv cluster " + s.shared.Machine.ClusterID()))
 	return hex.EncodeToString(sum[:])
 }
 
@@ -204,18 +204,18 @@ const (
 // the users may have changed. It works on any node.
 func (s caller) slotBarrier() error {
 	for range 3 { // retried only if leadership changes
-		now, err := s.Replicator.FollowerBarrier(s.Context())
+		now, err := s.shared.Replicator.FollowerBarrier(s.Context())
 		if err == nil {
 			_, err = s.Author()
 		}
 		if err != nil {
 			return err
 		}
-		if due, ok := s.Machine.NextDue(); !ok || due > now {
+		if due, ok := s.shared.Machine.NextDue(); !ok || due > now {
 			return nil
 		}
 		var other *api.NotLeaderError
-		if err = s.Replicator.Tick(s.Context(), now); !errors.As(err, &other) {
+		if err = s.shared.Replicator.Tick(s.Context(), now); !errors.As(err, &other) {
 			return err
 		}
 	}
@@ -234,7 +234,7 @@ func cmdClusterCountkeysinslot(s caller, args [][]byte, w *resp.Writer) error {
 	if err := s.slotBarrier(); err != nil {
 		return err
 	}
-	w.Int(int64(s.Machine.CountKeysInSlot(int(slot))))
+	w.Int(int64(s.shared.Machine.CountKeysInSlot(int(slot))))
 	return nil
 }
 
@@ -250,8 +250,8 @@ func cmdClusterGetkeysinslot(s caller, args [][]byte, w *resp.Writer) error {
 	if err := s.slotBarrier(); err != nil {
 		return err
 	}
-	total := s.Machine.CountKeysInSlot(int(slot))
-	keys := s.Machine.KeysInSlot(int(slot), int(min(count, int64(total))))
+	total := s.shared.Machine.CountKeysInSlot(int(slot))
+	keys := s.shared.Machine.KeysInSlot(int(slot), int(min(count, int64(total))))
 	w.Array(len(keys))
 	for _, k := range keys {
 		w.Bulk(k)

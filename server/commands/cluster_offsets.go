@@ -49,10 +49,10 @@ func (srv *Server) ownOffsets(ctx context.Context, sh *session.Shared) map[strin
 // answer keeps its last known indexes.
 func (s caller) offsets(v *layout) map[string]map[string]uint64 {
 	all := make(map[string]map[string]uint64)
-	if v.sharded && s.Groups != nil {
-		maps.Copy(all, s.srv.peerOffsets.get(s.Aborted, s.Groups, v))
+	if v.sharded && s.shared.Groups != nil {
+		maps.Copy(all, s.srv.peerOffsets.get(s.shared.Aborted, s.shared.Groups, v))
 	}
-	all[v.own.group] = s.srv.ownOffsets(s.Context(), s.Shared)
+	all[v.own.group] = s.srv.ownOffsets(s.Context(), s.shared)
 	return all
 }
 

@@ -65,7 +65,7 @@ func cmdClusterScan(s caller, args [][]byte, w *resp.Writer) error {
 		return err
 	}
 	scan := [][]byte{[]byte("SCAN"), []byte("0")} // users who were denied SCAN must not see key names either
-	if err := s.Authorize(s.Catalog.Find(scan), scan); err != nil {
+	if err := s.Authorize(s.shared.Catalog.Find(scan), scan); err != nil {
 		return err
 	}
 	if err := s.AwaitSlot(s.Context(), c.slots.First); err != nil {
@@ -137,15 +137,15 @@ func (c *clusterScan) parseCursor(cursor string) error {
 
 // read runs SCAN, and truncates its result at the first slot that the group did not hold during the read.
 func (c *clusterScan) read(s caller, w *resp.Writer) error {
-	cluster := s.Machine.ClusterID()
-	if state := s.Machine.Shards(); state != nil {
+	cluster := s.shared.Machine.ClusterID()
+	if state := s.shared.Machine.Shards(); state != nil {
 		cluster = state.Cluster
 	}
 	if own := strconv.FormatUint(uint64(crc32.ChecksumIEEE([]byte(cluster))), 36); c.fingerprint != own {
 		c.fingerprint, c.offset = own, 0
 	}
 	from, out := uint64(c.slots.First)*fsm.CursorsPerSlot+c.offset, resp.NewWriter(2, nil)
-	held, err := s.Machine.ReadHeld(int(s.DB.Load()), append([][]byte{[]byte("SCAN"), strconv.AppendUint(nil, from, 10)}, c.options...), out)
+	held, err := s.shared.Machine.ReadHeld(int(s.DB.Load()), append([][]byte{[]byte("SCAN"), strconv.AppendUint(nil, from, 10)}, c.options...), out)
 	if err != nil {
 		return err
 	}

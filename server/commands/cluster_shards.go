@@ -55,7 +55,7 @@ func (s caller) awaitLayout() *layout {
 	switch {
 	case !s.reportedShards().Sharded():
 		return s.newLayout(s.awaitTopology())
-	case hasLiveQuorum(s.Replicator.Members()):
+	case hasLiveQuorum(s.shared.Replicator.Members()):
 		return s.newLayout(s.awaitLeader(shardedElectionWait))
 	}
 	return s.currentLayout()
@@ -86,8 +86,8 @@ func (s caller) newLayout(t topology) *layout {
 		v.own.setMaster(v.own.likelyMaster())
 	}
 	var down []string
-	if s.Groups != nil {
-		down = s.Groups.Down(s.Context())
+	if s.shared.Groups != nil {
+		down = s.shared.Groups.Down(s.Context())
 	}
 	for _, p := range state.Peers {
 		if !t.atLearner && slices.ContainsFunc(p.Nodes, isDistant) {
@@ -115,9 +115,9 @@ func configEpoch(state *shard.State, group string, term uint64) uint64 {
 }
 
 func (s caller) ownShard(t *topology, group string) *shardView {
-	v := &shardView{group: group, epoch: s.Machine.Applied().Term, leaderless: !t.leaderKnown}
+	v := &shardView{group: group, epoch: s.shared.Machine.Applied().Term, leaderless: !t.leaderKnown}
 	for _, m := range s.nodes(t) {
-		n := nodeView{MemberStatus: m, name: groupNodeName(group, m.ID), myself: m.ID == s.NodeID}
+		n := nodeView{MemberStatus: m, name: groupNodeName(group, m.ID), myself: m.ID == s.shared.NodeID}
 		n.host, n.port = s.Endpoint(m.Member)
 		n.placeholder = m.ID != t.master.ID && !slices.ContainsFunc(t.others, func(o api.MemberStatus) bool { return o.ID == m.ID })
 		v.nodes = append(v.nodes, n)
@@ -182,7 +182,9 @@ func (v *layout) shardOf(name string) (*shardView, error) {
 	return nil, resp.Error("ERR Unknown node " + name)
 }
 
-func (s caller) reportedShards() *shard.State { return s.Machine.ShardsOrWaiting(s.Group) }
+func (s caller) reportedShards() *shard.State {
+	return s.shared.Machine.ShardsOrWaiting(s.shared.Group)
+}
 
 func groupName(s *shard.State) string {
 	if s.IsHome() {

@@ -40,7 +40,7 @@ func (l *lastLeader) record(leader system.Member, self bool) {
 
 func (s caller) topology() topology {
 	var t topology
-	leader, self, known := s.Replicator.Leader()
+	leader, self, known := s.shared.Replicator.Leader()
 	switch last := s.srv.leader.Load(); {
 	case known:
 		t.master.Member, t.leaderKnown = leader, true
@@ -48,8 +48,8 @@ func (s caller) topology() topology {
 	case last != nil:
 		t.master.Member = *last
 	}
-	for _, m := range s.Replicator.Members() {
-		t.atLearner = t.atLearner || m.ID == s.NodeID && m.IsLearner()
+	for _, m := range s.shared.Replicator.Members() {
+		t.atLearner = t.atLearner || m.ID == s.shared.NodeID && m.IsLearner()
 		if m.ID == t.master.ID {
 			m.Member = t.master.Member
 			t.master = m
@@ -109,10 +109,10 @@ func (s caller) nodes(t *topology) []api.MemberStatus {
 	}
 	all = append(all, t.others...)
 	for i := range all {
-		if all[i].ID == s.NodeID {
+		if all[i].ID == s.shared.NodeID {
 			return all
 		}
 	}
-	me := system.Member{ID: s.NodeID, RESP: net.JoinHostPort("", strconv.Itoa(s.srv.Listening().Port))}
+	me := system.Member{ID: s.shared.NodeID, RESP: net.JoinHostPort("", strconv.Itoa(s.srv.Listening().Port))}
 	return append(all, api.MemberStatus{Member: me, Alive: true}) // not yet a member
 }

@@ -92,7 +92,7 @@ func cmdCommandInfo(s caller, args [][]byte, w *resp.Writer) error {
 // writeAllCommands writes a reply about all visible commands from cache, which write fills.
 func (s caller) writeAllCommands(w *resp.Writer, cache *[2][2]cachedReply, write func(*resp.Writer, []spec.Command)) {
 	all := s.visibleCommands()
-	cache[boolToInt(len(all) == len(s.Catalog.All))][w.Proto()-2].write(w, func(w *resp.Writer) { write(w, all) })
+	cache[boolToInt(len(all) == len(s.shared.Catalog.All))][w.Proto()-2].write(w, func(w *resp.Writer) { write(w, all) })
 }
 
 func writeInfo(w *resp.Writer, all []spec.Command) {
@@ -165,7 +165,7 @@ func keysOf(c *catalog.Catalog, line [][]byte) ([]spec.KeyPos, error) {
 
 func cmdCommandGetkeys(s caller, args [][]byte, w *resp.Writer) error {
 	line := args[2:]
-	keys, err := keysOf(s.Catalog, line)
+	keys, err := keysOf(s.shared.Catalog, line)
 	if err != nil {
 		return err
 	}
@@ -178,7 +178,7 @@ func cmdCommandGetkeys(s caller, args [][]byte, w *resp.Writer) error {
 
 func cmdCommandGetkeysandflags(s caller, args [][]byte, w *resp.Writer) error {
 	line := args[2:]
-	keys, err := keysOf(s.Catalog, line)
+	keys, err := keysOf(s.shared.Catalog, line)
 	if err != nil {
 		return err
 	}

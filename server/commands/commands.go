@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/session"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // A handler executes a command and writes the reply to w. If it returns an error, anything it wrote
@@ -21,6 +22,9 @@ type command struct {
 	spec.Command
 	session.Ordering
 	run handler
+	// inline and predict are optional. See session.Command.
+	inline  func(s caller, args [][]byte) (reply func(w *resp.Writer))
+	predict func(s caller, account *users.Account, args [][]byte) session.Effects
 	// sub lists the subcommands of a container command, such as CLIENT. A container has a handler
 	// only if it can be called without a subcommand.
 	sub []command
@@ -39,19 +43,27 @@ func allCommands() []command {
 	)
 }
 
-// Commands returns all session commands, bound to srv.
-func (srv *Server) Commands() []session.Command { return srv.bind(allCommands()) }
+// Commands returns all session commands, bound to srv and sh.
+func (srv *Server) Commands(sh *session.Shared) []session.Command { return srv.bind(sh, allCommands()) }
 
-func (srv *Server) bind(list []command) []session.Command {
+func (srv *Server) bind(sh *session.Shared, list []command) []session.Command {
 	bound := make([]session.Command, len(list))
 	for i, c := range list {
-		bound[i] = session.Command{Command: c.Command, Ordering: c.Ordering, Sub: srv.bind(c.sub)}
+		bound[i] = session.Command{Command: c.Command, Ordering: c.Ordering, Sub: srv.bind(sh, c.sub)}
 		if c.Group == spec.Cluster && c.run != nil && c.Name != "READONLY" && c.Name != "READWRITE" { // Valkey allows both outside cluster mode
 			c.run = inCluster(c.run)
 		}
 		if c.run != nil {
 			bound[i].Run = func(s *session.Session, args [][]byte, w *resp.Writer) error {
-				return c.run(caller{s, srv}, args, w)
+				return c.run(caller{s, sh, srv}, args, w)
+			}
+		}
+		if c.inline != nil {
+			bound[i].Inline = func(s *session.Session, args [][]byte) func(*resp.Writer) { return c.inline(caller{s, sh, srv}, args) }
+		}
+		if c.predict != nil {
+			bound[i].Predict = func(s *session.Session, a *users.Account, args [][]byte) session.Effects {
+				return c.predict(caller{s, sh, srv}, a, args)
 			}
 		}
 	}

@@ -56,7 +56,7 @@ func TestReloadFails(t *testing.T) {
 		p.Commands = append(p.Commands, entry.Command{Args: [][]byte{[]byte("SET"), fmt.Append(nil, i), []byte("v")}})
 	}
 	m.Apply(fsm.Position{Index: 1, Term: 1}, &entry.Batch{Version: feature.Newest, Now: 1, Proposals: []entry.Proposal{p}}, nil)
-	s := caller{&session.Session{Shared: &session.Shared{Machine: m}}, &Server{}}
+	s := new(Server).noClient(&session.Shared{Machine: m})
 	failed := errors.New("no")
 	for range 300 {
 		if done, err := s.reload(func(*fsm.Machine, io.Reader) error { return failed }); done || !errors.Is(err, failed) {

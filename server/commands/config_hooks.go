@@ -39,17 +39,17 @@ func (h settingHook) meaning(value string) string {
 
 // settingHooks is keyed by the name of the setting.
 var settingHooks = map[string]settingHook{
-	"acllog-max-len":        {changed: func(s caller) { s.Users.Log.SetMax(int(s.Settings.ACLLogLen.Load())) }},
+	"acllog-max-len":        {changed: func(s caller) { s.shared.Users.Log.SetMax(int(s.shared.Settings.ACLLogLen.Load())) }},
 	"appendonly":            {check: checkAppendOnly},
-	"databases":             {get: func(s caller) string { return strconv.Itoa(s.Databases()) }},
-	"enable-debug-command":  {get: func(s caller) string { return cmp.Or(s.Debug, "no") }},
+	"databases":             {get: func(s caller) string { return strconv.Itoa(s.shared.Databases()) }},
+	"enable-debug-command":  {get: func(s caller) string { return cmp.Or(s.shared.Debug, "no") }},
 	"export-target":         {check: func(_ caller, name string) (string, error) { return export.CheckTarget(name) }},
-	"leader-priority":       {changed: func(s caller) { s.srv.LeaderPriority.Store(s.Settings.LeaderPriority.Load()) }},
+	"leader-priority":       {changed: func(s caller) { s.srv.LeaderPriority.Store(s.shared.Settings.LeaderPriority.Load()) }},
 	"log-format":            {synonyms: map[string]string{"legacy": "text", "logfmt": "text"}},
 	"maxclients":            {check: checkMaxClients},
-	"maxmemory-clients":     {changed: func(s caller) { s.LimitClients() }},
+	"maxmemory-clients":     {changed: func(s caller) { s.shared.LimitClients() }},
 	"min-replicas-to-write": {check: checkMinReplicas},
-	"repl-backlog-size":     {changed: func(s caller) { s.srv.Exports.SetBacklog(s.Settings.Backlog.Load()) }},
+	"repl-backlog-size":     {changed: func(s caller) { s.srv.Exports.SetBacklog(s.shared.Settings.Backlog.Load()) }},
 	"requirepass":           {get: getPassword, replicate: setPassword},
 	"timeout":               {changed: recheckIdleClients},
 	"tls-auth-clients":      {get: func(s caller) string { return s.tls().AuthClients }},
@@ -58,14 +58,14 @@ var settingHooks = map[string]settingHook{
 	"tls-key-file":          {get: func(s caller) string { return s.tls().KeyFile }},
 	"tls-protocols":         {synonyms: map[string]string{"TLSv1.2 TLSv1.3": "", "TLSv1.3 TLSv1.2": ""}},
 
-	system.MaxMemoryPolicy:      {get: func(s caller) string { return s.Evictor.Policy() }},
-	system.NotifyKeyspaceEvents: {get: func(s caller) string { return s.Machine.NotifyClasses().String() }, encode: encodeClasses},
+	system.MaxMemoryPolicy:      {get: func(s caller) string { return s.shared.Evictor.Policy() }},
+	system.NotifyKeyspaceEvents: {get: func(s caller) string { return s.shared.Machine.NotifyClasses().String() }, encode: encodeClasses},
 }
 
 // checkAppendOnly rejects a change on a node that keeps Redis's files, because the node decides at
 // its start whether it leaves an AOF.
 func checkAppendOnly(s caller, canonical string) (string, error) {
-	if s.srv.Files != nil && canonical != s.Settings.Get(settings.Find("appendonly")) {
+	if s.srv.Files != nil && canonical != s.shared.Settings.Get(settings.Find("appendonly")) {
 		return "", settings.Error("it cannot be changed while the node keeps Redis's files: restart the node with appendonly " + canonical)
 	}
 	return canonical, nil
@@ -86,7 +86,7 @@ func checkMaxClients(s caller, canonical string) (string, error) {
 // checkMinReplicas accepts only as many replicas as a quorum already guarantees.
 func checkMinReplicas(s caller, canonical string) (string, error) {
 	voters := 0
-	for _, m := range s.Machine.Members() {
+	for _, m := range s.shared.Machine.Members() {
 		if !m.Learner {
 			voters++
 		}
@@ -99,7 +99,7 @@ func checkMinReplicas(s caller, canonical string) (string, error) {
 
 // recheckIdleClients applies a new timeout to the clients that are already idle.
 func recheckIdleClients(s caller) {
-	for _, c := range s.Clients.All() {
+	for _, c := range s.shared.Clients.All() {
 		c.Wake()
 	}
 }
@@ -123,7 +123,7 @@ func (s caller) tls() TLSSettings {
 // getPassword reveals only whether the default user has a password, because only its hash is
 // stored.
 func getPassword(s caller) string {
-	if len(s.Users.Table().Default().Passwords()) == 0 {
+	if len(s.shared.Users.Table().Default().Passwords()) == 0 {
 		return ""
 	}
 	return "(hidden)"

@@ -46,7 +46,7 @@ func allParameters() []parameter {
 // declaredParameter returns the parameter for a setting, without a name.
 func declaredParameter(d *settings.Setting) parameter {
 	h := settingHooks[d.Name]
-	p := parameter{get: func(s caller) string { return s.Settings.Get(d) }}
+	p := parameter{get: func(s caller) string { return s.shared.Settings.Get(d) }}
 	switch d.Scope {
 	case settings.Node, settings.PerNode:
 		p.check, p.perNode = nodeCheck(d, h), d.Scope == settings.PerNode
@@ -62,7 +62,7 @@ func declaredParameter(d *settings.Setting) parameter {
 			if err == nil && h.check != nil {
 				canonical, err = h.check(s, canonical)
 			}
-			return func() { s.Settings.SetInert(d, canonical, s.Log) }, err
+			return func() { s.shared.Settings.SetInert(d, canonical, s.shared.Log) }, err
 		}
 	}
 	if h.get != nil {
@@ -86,7 +86,7 @@ func nodeCheck(d *settings.Setting, h settingHook) func(caller, string) (func(),
 		return func() {
 			s.srv.settingMu.Lock()
 			defer s.srv.settingMu.Unlock()
-			s.Settings.Set(d, canonical)
+			s.shared.Settings.Set(d, canonical)
 			if h.changed != nil {
 				h.changed(s)
 			}
@@ -99,10 +99,10 @@ func nodeCheck(d *settings.Setting, h settingHook) func(caller, string) (func(),
 func translatedCheck(d *settings.Setting, h settingHook) func(caller, string) (func(), error) {
 	return func(s caller, value string) (func(), error) {
 		canonical, err := d.Parse(value)
-		if err == nil && h.meaning(canonical) != h.meaning(s.Settings.Get(d)) {
+		if err == nil && h.meaning(canonical) != h.meaning(s.shared.Settings.Get(d)) {
 			err = errNeedsRestart("--" + d.Name)
 		}
-		return func() { s.Settings.Set(d, canonical) }, err
+		return func() { s.shared.Settings.Set(d, canonical) }, err
 	}
 }
 

@@ -20,7 +20,7 @@ func cmdConfigSet(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	if v := s.Machine.Version(); !s.SeesCluster() || len(c.everywhere) == 0 || v != 0 && v < feature.ClusterMemory {
+	if v := s.shared.Machine.Version(); !s.SeesCluster() || len(c.everywhere) == 0 || v != 0 && v < feature.ClusterMemory {
 		if err := c.replicate(s, args); err != nil {
 			return err
 		}
@@ -89,7 +89,7 @@ func (srv *Server) PrepareSetting(sh *session.Shared) clusterwide.PrepareFunc {
 		if !ok || !p.spreads() && !p.fixed { // earlier releases spread the defaults of some settings that are now fixed
 			return nil, settings.Error("not a node setting in this release")
 		}
-		return p.check(caller{&session.Session{Shared: sh}, srv}, setting.Value)
+		return p.check(srv.noClient(sh), setting.Value)
 	}
 }
 
@@ -133,12 +133,12 @@ func (c *configChange) add(s caller, p *parameter, value string) error {
 
 // audited returns apply, followed by a record in the audit log if a client asks for the change.
 func (s caller) audited(name, value string, apply func()) func() {
-	if s.AuditLog == nil || s.Account() == nil {
+	if s.shared.AuditLog == nil || s.Account() == nil {
 		return apply
 	}
 	return func() {
 		apply()
-		s.AuditLog.NodeSetting(s.Account().Name, s.ClientAddress(), name, value)
+		s.shared.AuditLog.NodeSetting(s.Account().Name, s.ClientAddress(), name, value)
 	}
 }
 
@@ -152,13 +152,13 @@ func (c *configChange) replicate(s caller, args [][]byte) error {
 	}
 	if len(c.shared) > 0 {
 		claim := s.claim("")
-		claim.Kind, claim.After = events.Setting, s.Machine.Applied().Index
+		claim.Kind, claim.After = events.Setting, s.shared.Machine.Applied().Index
 		if err := s.changeSettings(c.shared); err != nil {
 			return err
 		}
 		for _, v := range c.shared {
 			claim.Subject = v.Name
-			s.Events.Attribute(claim)
+			s.shared.Events.Attribute(claim)
 		}
 	}
 	for _, change := range c.replicated {

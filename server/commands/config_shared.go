@@ -23,9 +23,9 @@ func sharedParameter(d *settings.Setting, h settingHook) parameter {
 	p := parameter{
 		get: func(s caller) string {
 			if d.HasNodeValue() {
-				return s.Settings.Get(d)
+				return s.shared.Settings.Get(d)
 			}
-			return d.Decode(s.Machine.Setting(d.Name))
+			return d.Decode(s.shared.Machine.Setting(d.Name))
 		},
 		parseShared: func(value string) (system.Value, error) {
 			n, err := encode(value)
@@ -40,7 +40,7 @@ func sharedParameter(d *settings.Setting, h settingHook) parameter {
 
 // isShared reports whether a change of p goes through the log as a cluster-wide setting.
 func (p *parameter) isShared(s caller) bool {
-	version := s.Machine.Version()
+	version := s.shared.Machine.Version()
 	return p.parseShared != nil && (version == 0 || version >= p.sharedFrom)
 }
 
@@ -63,7 +63,7 @@ func (s caller) needsCatchUp(args [][]byte) bool {
 	if requestsSharedSetting(args) {
 		return true
 	}
-	_, self, known := s.Replicator.Leader()
+	_, self, known := s.shared.Replicator.Leader()
 	return known && !self && matchesSharedSetting(args)
 }
 
@@ -76,8 +76,8 @@ func (s caller) catchUp() {
 	s.Block(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 		defer cancel()
-		if _, err := s.Replicator.FollowerBarrier(ctx); err != nil {
-			s.Log.Debug("cannot catch up; using the local state", "error", err)
+		if _, err := s.shared.Replicator.FollowerBarrier(ctx); err != nil {
+			s.shared.Log.Debug("cannot catch up; using the local state", "error", err)
 		}
 	})
 }
@@ -85,15 +85,15 @@ func (s caller) catchUp() {
 // changeSettings replicates cluster-wide settings. It returns once this node has applied them.
 func (s caller) changeSettings(values []system.Value) error {
 	values = slices.DeleteFunc(values, func(v system.Value) bool {
-		return s.Machine.CheckSupported(system.SettingsSet(v).Args) != nil && s.Machine.Setting(v.Name) == v.N // skip an unchanged setting that the cluster version does not support yet
+		return s.shared.Machine.CheckSupported(system.SettingsSet(v).Args) != nil && s.shared.Machine.Setting(v.Name) == v.N // skip an unchanged setting that the cluster version does not support yet
 	})
 	if len(values) == 0 {
 		return nil
 	}
 	change := system.SettingsSet(values...)
-	if s.Machine.CheckSupported(change.Args) != nil { // a leader with an older binary could not name the remedy
+	if s.shared.Machine.CheckSupported(change.Args) != nil { // a leader with an older binary could not name the remedy
 		s.catchUp()
-		if err := s.Machine.CheckSupported(change.Args); err != nil {
+		if err := s.shared.Machine.CheckSupported(change.Args); err != nil {
 			return api.Refusef("%v", err)
 		}
 	}
@@ -102,10 +102,10 @@ func (s caller) changeSettings(values []system.Value) error {
 	}
 	// If this node became leader in the meantime, it may not have applied the change yet.
 	for _, v := range values {
-		if s.Machine.Setting(v.Name) == v.N {
+		if s.shared.Machine.Setting(v.Name) == v.N {
 			continue
 		}
-		if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {
+		if _, err := s.shared.Replicator.FollowerBarrier(s.Context()); err != nil {
 			return api.ErrUnknownOutcome // committed, but not applied here yet
 		}
 		break

@@ -42,7 +42,7 @@ var declAuth = command{
 		Flags: handshakeFlags, Since: "1.0.0", Cost: "O(1)",
 		Summary: "Authenticates the connection.",
 	},
-	run: cmdAuth, Ordering: session.Ordering{Predict: predictAuth}, // not early: preceding commands run as the previous user
+	run: cmdAuth, predict: predictAuth, // not early: preceding commands run as the previous user
 }
 
 func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
@@ -50,10 +50,10 @@ func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
 	case len(args) > 3:
 		return resp.ErrSyntax
 	case len(args) == 2 && s.Passwordless() && (!s.SyncUsers() || s.Passwordless()): // another node may have just set one
-		if t := s.Users.Table(); t.Standing() == users.Unknown {
+		if t := s.shared.Users.Table(); t.Standing() == users.Unknown {
 			return auth.StandingError(t)
 		}
-		s.AuditLog.FailedLogin("auth", users.Default, s.ClientAddress(), "no-password")
+		s.shared.AuditLog.FailedLogin("auth", users.Default, s.ClientAddress(), "no-password")
 		return resp.ErrNoPassSet
 	}
 	user := []byte(users.Default)
@@ -69,7 +69,7 @@ func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-func predictAuth(s *session.Session, _ *users.Account, args [][]byte) (f session.Effects) {
+func predictAuth(s caller, _ *users.Account, args [][]byte) (f session.Effects) {
 	if len(args) != 2 && len(args) != 3 {
 		return f
 	}
@@ -103,10 +103,10 @@ var declHello = command{
 		Summary: "Selects the protocol version, and optionally authenticates and names the client.",
 	},
 	run: cmdHello, Ordering: session.Ordering{
-		Early:   true,
-		Late:    func(args [][]byte) bool { return len(args) > 3 }, // may contain AUTH
-		Predict: predictHello,
+		Early: true,
+		Late:  func(args [][]byte) bool { return len(args) > 3 }, // may contain AUTH
 	},
+	predict: predictHello,
 }
 
 const (
@@ -116,9 +116,9 @@ const (
 )
 
 func cmdHello(s caller, args [][]byte, w *resp.Writer) error {
-	h, err := parseHello(s.Session, args)
+	h, err := parseHello(s, args)
 	if h.failedUser != nil && s.SyncUsers() {
-		h, err = parseHello(s.Session, args)
+		h, err = parseHello(s, args)
 	}
 	if h.failedUser != nil {
 		return s.WrongPassword(h.failedUser, args[0])
@@ -151,7 +151,7 @@ type hello struct {
 
 // parseHello parses a HELLO command without side effects. Like Redis, it checks the password only
 // after it has parsed all options.
-func parseHello(s *session.Session, args [][]byte) (h hello, err error) {
+func parseHello(s caller, args [][]byte) (h hello, err error) {
 	if len(args) > 1 {
 		n, ok := decimal.ParseInt(args[1])
 		switch {
@@ -193,7 +193,7 @@ func parseHello(s *session.Session, args [][]byte) (h hello, err error) {
 	return h, nil
 }
 
-func predictHello(s *session.Session, _ *users.Account, args [][]byte) session.Effects {
+func predictHello(s caller, _ *users.Account, args [][]byte) session.Effects {
 	h, err := parseHello(s, args)
 	if err != nil {
 		return session.Effects{}
@@ -205,11 +205,11 @@ func predictHello(s *session.Session, _ *users.Account, args [][]byte) session.E
 // fields. In Sentinel mode the role is omitted.
 func (s caller) writeHello(w *resp.Writer) {
 	role := "replica"
-	if _, self, ok := s.Replicator.Leader(); ok && self || s.PosesAsMaster() {
+	if _, self, ok := s.shared.Replicator.Leader(); ok && self || s.PosesAsMaster() {
 		role = "master"
 	}
 	mode, shards := s.Port().Mode, s.reportedShards()
-	zone := *s.Settings.Zone.Load()
+	zone := *s.shared.Settings.Zone.Load()
 	w.Map(6 + boolToInt(mode != session.Sentinel) + boolToInt(zone != "") + boolToInt(shards.Sharded()))
 	w.BulkString("server")
 	w.BulkString("redis")
@@ -339,7 +339,7 @@ var declSelect = command{
 		Name: "SELECT", Syntax: "index", Group: spec.Connection, Flags: spec.Loading | spec.Stale | spec.Fast,
 		Since: "1.0.0", Cost: "O(1)", Summary: "Selects the database for this connection.",
 	},
-	run: cmdSelect, Ordering: session.Ordering{Early: true, Predict: predictSelect},
+	run: cmdSelect, Ordering: early, predict: predictSelect,
 }
 
 func cmdSelect(s caller, args [][]byte, w *resp.Writer) error {
@@ -350,7 +350,7 @@ func cmdSelect(s caller, args [][]byte, w *resp.Writer) error {
 	return replyOKOnSuccess(w, err)
 }
 
-func predictSelect(s *session.Session, _ *users.Account, args [][]byte) session.Effects {
+func predictSelect(s caller, _ *users.Account, args [][]byte) session.Effects {
 	db, err := parseDB(args[1])
 	return session.Effects{Selects: err == nil && s.KnowsDB(db), DB: db}
 }

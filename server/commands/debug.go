@@ -143,12 +143,12 @@ func debugHelp(w *resp.Writer) {
 
 // debugClientEviction reports the evictable clients by their memory, in Redis's size classes.
 func debugClientEviction(s caller, _ [][]byte, w *resp.Writer) error {
-	if *s.Settings.MaxClientMemory.Load() == "0" {
+	if *s.shared.Settings.MaxClientMemory.Load() == "0" {
 		return resp.Error("ERR maxmemory-clients is disabled.")
 	}
 	const firstBits, last = 15, 18
 	var buckets [last + 1]struct{ bytes, clients int }
-	for _, c := range s.Clients.All() {
+	for _, c := range s.shared.Clients.All() {
 		if n := c.Buffers().Total(); !c.NoEvict.Load() && !c.IsReplica() {
 			b := &buckets[min(bits.Len(uint(n)>>firstBits), last)]
 			b.bytes, b.clients = b.bytes+n, b.clients+1
@@ -169,7 +169,7 @@ func debugClientEviction(s caller, _ [][]byte, w *resp.Writer) error {
 func debugError(_ caller, args [][]byte, _ *resp.Writer) error { return resp.Error(args[2]) }
 
 func debugLog(s caller, args [][]byte, w *resp.Writer) error {
-	s.Log.Warn("DEBUG LOG: "+string(args[2]), "client", s.Addr())
+	s.shared.Log.Warn("DEBUG LOG: "+string(args[2]), "client", s.Addr())
 	w.OK()
 	return nil
 }
@@ -279,7 +279,7 @@ func debugCrash(s caller, args [][]byte, _ *resp.Writer) error {
 		return resp.Error("ERR a command cannot end this process")
 	}
 	how := spec.Upper(args[1])
-	s.Log.Error("crashing as requested by DEBUG", "command", "DEBUG "+how, "client", s.Addr())
+	s.shared.Log.Error("crashing as requested by DEBUG", "command", "DEBUG "+how, "client", s.Addr())
 	s.srv.Crash(how)
 	return resp.Error("ERR the node did not end")
 }

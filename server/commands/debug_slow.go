@@ -25,8 +25,8 @@ import (
 // RAFT.TRANSFER to force a failover.
 func debugSleep(s caller, args [][]byte, w *resp.Writer) error {
 	if d := leadingSeconds(args[2]); d > 0 {
-		s.Sleep.For(d)
-		s.Sleep.Wait(s.Context(), s.Stopping)
+		s.shared.Sleep.For(d)
+		s.shared.Sleep.Wait(s.Context(), s.shared.Stopping)
 	}
 	w.OK()
 	return nil
@@ -92,11 +92,11 @@ func debugReload(s caller, args [][]byte, w *resp.Writer) error {
 	for range tries {
 		done, err := s.reload((*fsm.Machine).Restore)
 		if err != nil {
-			s.Log.Error("DEBUG RELOAD failed", "error", err)
+			s.shared.Log.Error("DEBUG RELOAD failed", "error", err)
 			return resp.Error("ERR " + strings.ReplaceAll(err.Error(), "\n", " "))
 		}
 		if done {
-			s.Log.Info("reloaded state from snapshot", "command", "DEBUG RELOAD")
+			s.shared.Log.Info("reloaded state from snapshot", "command", "DEBUG RELOAD")
 			w.OK()
 			return nil
 		}
@@ -110,7 +110,7 @@ func debugReload(s caller, args [][]byte, w *resp.Writer) error {
 func (s caller) reload(restore func(*fsm.Machine, io.Reader) error) (done bool, err error) {
 	s.srv.reloadMu.Lock()
 	defer s.srv.reloadMu.Unlock()
-	snap := s.Machine.Snapshot()
+	snap := s.shared.Machine.Snapshot()
 	defer snap.Release()
 	out, in := io.Pipe()
 	sum := sha256.New()
@@ -134,7 +134,7 @@ func (s caller) reload(restore func(*fsm.Machine, io.Reader) error) (done bool, 
 	if fresh.Digest() != [sha256.Size]byte(sum.Sum(nil)) {
 		return false, errors.New(errReloadMismatch)
 	}
-	return s.Machine.ReplaceAt(fresh, snap.Position()), nil
+	return s.shared.Machine.ReplaceAt(fresh, snap.Position()), nil
 }
 
 const errPopulateQueued resp.Error = "ERR DEBUG POPULATE is not available inside a transaction: it writes separate log entries, which the transaction would not see"
@@ -162,7 +162,7 @@ func debugPopulate(s caller, args [][]byte, w *resp.Writer) error {
 			return resp.ErrNotPositive
 		}
 	}
-	if limit := s.Settings.MaxCommand.Load(); p.size > limit-1024-int64(len(p.prefix)) { // subtract to avoid overflow
+	if limit := s.shared.Settings.MaxCommand.Load(); p.size > limit-1024-int64(len(p.prefix)) { // subtract to avoid overflow
 		return route.TooLarge(limit)
 	}
 	var err error

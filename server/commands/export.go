@@ -32,7 +32,7 @@ func cmdRaftWaitExport(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	var have int64
 	s.Block(func(ctx context.Context) {
-		if _, err = s.Replicator.FollowerBarrier(ctx); err != nil {
+		if _, err = s.shared.Replicator.FollowerBarrier(ctx); err != nil {
 			return
 		}
 		if timeout > 0 {
@@ -40,7 +40,7 @@ func cmdRaftWaitExport(s caller, args [][]byte, w *resp.Writer) error {
 			ctx, cancel = context.WithTimeout(ctx, timeout)
 			defer cancel()
 		}
-		have = s.srv.Exports.Await(ctx, s.Machine.Applied().Index, want)
+		have = s.srv.Exports.Await(ctx, s.shared.Machine.Applied().Index, want)
 	})
 	if err == nil {
 		w.Int(have)

@@ -57,7 +57,7 @@ func cmdHotkeysStart(s caller, args [][]byte, w *resp.Writer) error {
 		if last.Active {
 			return errHotkeysRunning
 		}
-		o := keycost.Options{Start: max(s.Now().UnixMicro(), last.Start+1), Count: 10, Sample: 1}
+		o := keycost.Options{Start: max(s.shared.Now().UnixMicro(), last.Start+1), Count: 10, Sample: 1}
 		rest, err := parseHotkeysMetrics(&o, args[2:])
 		for err == nil && len(rest) > 0 {
 			rest, err = s.parseHotkeysOption(&o, rest)
@@ -165,7 +165,7 @@ func (s caller) ownSlots() (slots []int) {
 			slots = append(slots, slot)
 		}
 	}
-	if state := s.Machine.Shards(); !state.Sharded() {
+	if state := s.shared.Machine.Shards(); !state.Sharded() {
 		add(0, resp.Slots-1)
 	} else {
 		for _, r := range state.Owners.Of(state.Self).Ranges() {
@@ -272,7 +272,7 @@ func writeSlotRuns(w *resp.Writer, slots []int) {
 
 // hotkeys writes the INFO section. It asks no other node, because a run starts and stops on all.
 func (r *infoReport) hotkeys() {
-	if report := r.KeyCosts.Report(0); report.Start != 0 {
+	if report := r.shared.KeyCosts.Report(0); report.Start != 0 {
 		r.field("hotkeys-tracking-active", boolToInt(report.Active))
 	}
 }

@@ -90,7 +90,7 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 		if section.name == "commandstats" || section.name == "latencystats" { // as in Redis
 			wanted = all
 		}
-		if section.name == "search" && s.Machine.Catalog() == nil {
+		if section.name == "search" && s.shared.Machine.Catalog() == nil {
 			wanted = false
 		}
 		if !wanted && !requested[section.name] {
@@ -142,9 +142,9 @@ func (r *infoReport) status() *api.Status {
 // dataStats loads the Machine's statistics once per report.
 func (r *infoReport) dataStats() *dataStats {
 	if r.data == nil {
-		m, cluster := r.Machine, r.srv.inspector
+		m, cluster := r.shared.Machine, r.srv.inspector
 		data, _ := stats.ReadUnlessStuck(
-			func() bool { return cluster.SlowEntry().Index != 0 || r.Loading() },
+			func() bool { return cluster.SlowEntry().Index != 0 || r.shared.Loading() },
 			func() dataStats { return dataStats{m.Stats(), m.Scripts(), true} })
 		r.data = &data
 	}
@@ -168,8 +168,8 @@ func (r *infoReport) dataField(name string, value any) {
 }
 
 func (r *infoReport) server() {
-	now := r.Now()
-	up := int64(now.Sub(r.Started) / time.Second)
+	now := r.shared.Now()
+	up := int64(now.Sub(r.shared.Started) / time.Second)
 	_, port := route.HostPort(r.LocalAddr())
 	executable, _ := os.Executable()
 	r.field("redis_version", r.redisVersion())
@@ -188,7 +188,7 @@ func (r *infoReport) server() {
 	r.field("uptime_in_days", up/(24*3600))
 	r.field("executable", executable)
 	r.field("config_file", r.srv.ConfigFile)
-	if zone := *r.Settings.Zone.Load(); zone != "" {
+	if zone := *r.shared.Settings.Zone.Load(); zone != "" {
 		r.field("availability_zone", strings.NewReplacer("\r", " ", "\n", " ").Replace(zone))
 	}
 }
@@ -218,7 +218,7 @@ func (r *infoReport) persistence() {
 	if saves.Writing < 0 && r.srv.saver.running.Load() {
 		saves.Writing = 0 // about to start
 	}
-	loading := r.Loading()
+	loading := r.shared.Loading()
 	redirects := loading && r.RedirectsWhileLoading() // ioredis sends no commands while loading is 1
 	r.field("loading", boolToInt(loading && !redirects))
 	r.field("async_loading", boolToInt(redirects))
@@ -303,8 +303,8 @@ func (r *infoReport) stats() {
 }
 
 func (r *infoReport) replication() {
-	applied := r.Machine.Applied().Index
-	leader, self, known := r.Replicator.Leader()
+	applied := r.shared.Machine.Applied().Index
+	leader, self, known := r.shared.Replicator.Leader()
 	local := r.srv.inspector.Local()
 	switch {
 	case self:
@@ -358,7 +358,7 @@ func (r *infoReport) replication() {
 // learners lists the permanent learners with their recovery points, which are -1 if unknown.
 func (r *infoReport) learners() {
 	count := 0
-	for _, m := range r.Replicator.Members() {
+	for _, m := range r.shared.Replicator.Members() {
 		if !m.IsLearner() {
 			continue
 		}
@@ -375,7 +375,7 @@ func (r *infoReport) learners() {
 func (r *infoReport) replicas(applied uint64) {
 	var online []api.MemberStatus
 	for _, m := range r.status().Nodes {
-		if _, port := r.Endpoint(m.Member); m.Reachable && !m.Distant && m.ID != r.NodeID && port != 0 {
+		if _, port := r.Endpoint(m.Member); m.Reachable && !m.Distant && m.ID != r.shared.NodeID && port != 0 {
 			online = append(online, m)
 		}
 	}
@@ -409,11 +409,11 @@ func (r *infoReport) commandstats() {
 
 // latencystats reports latency percentiles. The histogram overestimates them by at most 6%.
 func (r *infoReport) latencystats() {
-	percentiles := strings.Fields(*r.Settings.Percentiles.Load())
-	if !r.Settings.LatencyTracking.Load() || len(percentiles) == 0 {
+	percentiles := strings.Fields(*r.shared.Settings.Percentiles.Load())
+	if !r.shared.Settings.LatencyTracking.Load() || len(percentiles) == 0 {
 		return
 	}
-	for _, u := range r.Stats.Usage() {
+	for _, u := range r.shared.Stats.Usage() {
 		if u.Calls == 0 {
 			continue
 		}

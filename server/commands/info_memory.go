@@ -32,7 +32,7 @@ import (
 // runtime and total_system_memory is omitted.
 func (r *infoReport) memory() {
 	m := measureMemory()
-	data := uint64(r.Machine.Bytes())
+	data := uint64(r.shared.Machine.Bytes())
 	peak := r.srv.dataPeak.observe(data)
 	r.size("used_memory", data)
 	r.size("used_memory_rss", m.rss)
@@ -49,8 +49,8 @@ func (r *infoReport) memory() {
 		r.size("total_system_memory", m.systemTotal)
 	}
 	r.scripts()
-	r.size("maxmemory", uint64(r.Settings.MaxMemory.Load()))
-	r.field("maxmemory_policy", r.Evictor.Policy())
+	r.size("maxmemory", uint64(r.shared.Settings.MaxMemory.Load()))
+	r.field("maxmemory_policy", r.shared.Evictor.Policy())
 	r.memoryBudget()
 	r.ratio("allocator_frag", m.active, m.used)
 	r.ratio("allocator_rss", m.heap, m.active)
@@ -76,7 +76,7 @@ func (r *infoReport) memoryBudget() {
 	r.size("memory_limit_used", uint64(s.Used))
 	r.size("memory_capacity", uint64(max(s.Cluster.Capacity, 0)))
 	short := 0
-	if s.Cluster.Capacity < r.Machine.Bytes() && !r.Evictor.EvictsAny() { // Evictor.Room may wait for a slow entry
+	if s.Cluster.Capacity < r.shared.Machine.Bytes() && !r.shared.Evictor.EvictsAny() { // Evictor.Room may wait for a slow entry
 		short = 1
 	}
 	r.field("memory_short", short)

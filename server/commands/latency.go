@@ -48,7 +48,7 @@ func declLatency() command {
 
 // event looks up a latency event by name.
 func (s caller) event(name []byte) (latency.Event, error) {
-	e, ok := s.Latency.Event(string(name))
+	e, ok := s.shared.Latency.Event(string(name))
 	if !ok {
 		return e, resp.Error("ERR No samples available for event '" + string(name) + "'")
 	}
@@ -60,12 +60,12 @@ func cmdLatencyGraph(s caller, args [][]byte, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	w.Verbatim("txt", e.Graph(s.Now()))
+	w.Verbatim("txt", e.Graph(s.shared.Now()))
 	return nil
 }
 
 func cmdLatencyHistory(s caller, args [][]byte, w *resp.Writer) error {
-	e, _ := s.Latency.Event(string(args[2]))
+	e, _ := s.shared.Latency.Event(string(args[2]))
 	w.Array(len(e.Spikes))
 	for _, spike := range e.Spikes {
 		w.Array(2)
@@ -76,7 +76,7 @@ func cmdLatencyHistory(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 func cmdLatencyLatest(s caller, _ [][]byte, w *resp.Writer) error {
-	all := s.Latency.Events()
+	all := s.shared.Latency.Events()
 	w.Array(len(all))
 	for _, e := range all {
 		last := e.Spikes[len(e.Spikes)-1]
@@ -90,7 +90,7 @@ func cmdLatencyLatest(s caller, _ [][]byte, w *resp.Writer) error {
 }
 
 func cmdLatencyReset(s caller, args [][]byte, w *resp.Writer) error {
-	w.Int(int64(s.Latency.Reset(toStrings(args[2:])...)))
+	w.Int(int64(s.shared.Latency.Reset(toStrings(args[2:])...)))
 	return nil
 }
 
@@ -98,8 +98,8 @@ func cmdLatencyReset(s caller, args [][]byte, w *resp.Writer) error {
 // command, such as CLIENT, selects all its subcommands.
 func cmdLatencyHistogram(s caller, args [][]byte, w *resp.Writer) error {
 	var shown []stats.Usage
-	if s.Settings.LatencyTracking.Load() {
-		shown = s.Stats.Usage()
+	if s.shared.Settings.LatencyTracking.Load() {
+		shown = s.shared.Stats.Usage()
 	}
 	shown = slices.DeleteFunc(shown, func(u stats.Usage) bool {
 		container, _, _ := strings.Cut(u.Name, "|")
@@ -141,9 +141,9 @@ var latencyAdvice = map[string]string{
 // cmdLatencyDoctor explains the slowest requests, which needs no latency-monitor-threshold, and then
 // lists the events as Redis does.
 func cmdLatencyDoctor(s caller, _ [][]byte, w *resp.Writer) error {
-	all := s.Latency.Events()
+	all := s.shared.Latency.Events()
 	var b strings.Builder
-	causes := slowlog.Explain(s.Slowlog.Requests.Slowest(), s.srv.inspector.Local().Timings.Peers, s.Now())
+	causes := slowlog.Explain(s.shared.Slowlog.Requests.Slowest(), s.srv.inspector.Local().Timings.Peers, s.shared.Now())
 	if len(causes) > 0 {
 		fmt.Fprintf(&b, "The slowest requests of the last %.0f minutes (RAFT.SLOWLOG) spent their time in:\n", slowlog.ExplainPeriod.Minutes())
 		for _, c := range causes {
@@ -152,12 +152,12 @@ func cmdLatencyDoctor(s caller, _ [][]byte, w *resp.Writer) error {
 		b.WriteByte('\n')
 	}
 	switch {
-	case len(all) == 0 && s.Latency.Threshold.Load() == 0:
+	case len(all) == 0 && s.shared.Latency.Threshold.Load() == 0:
 		b.WriteString("Latency spikes are not recorded. Enable that with CONFIG SET latency-monitor-threshold <milliseconds>.\n")
 	case len(all) == 0:
 		b.WriteString("No latency spikes were recorded.\n")
 	}
-	now := s.Now().Unix()
+	now := s.shared.Now().Unix()
 	for i := range all {
 		e := &all[i]
 		n, sum, deviation := int64(len(e.Spikes)), int64(0), int64(0)

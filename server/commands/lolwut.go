@@ -33,7 +33,7 @@ func cmdLolwut(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	var b strings.Builder
 	if drawing == 1 {
-		drawRaft(&b, s.Replicator.Members())
+		drawRaft(&b, s.shared.Replicator.Members())
 	}
 	fmt.Fprintf(&b, "Redis ver. %s\n", s.redisVersion())
 	w.Verbatim("txt", b.String())

@@ -37,7 +37,7 @@ func declMemory() command {
 }
 
 // clientBytes returns the total size of all client buffers.
-func (s caller) clientBytes() int { return s.Census.Totals().Memory }
+func (s caller) clientBytes() int { return s.shared.Census.Totals().Memory }
 
 // memoryStats accumulates the fields of MEMORY STATS.
 type memoryStats struct {
@@ -65,7 +65,7 @@ func (f *memoryStats) ratioAndDiff(ratio, bytes string, n, of uint64) {
 // cmdMemoryStats reports the values of INFO memory (see infoReport.memory) under Redis's names.
 // Per-database overhead is not measured and is omitted.
 func cmdMemoryStats(s caller, _ [][]byte, w *resp.Writer) error {
-	m, stats := measureMemory(), s.Machine.Stats()
+	m, stats := measureMemory(), s.shared.Machine.Stats()
 	data, keys := uint64(max(stats.Bytes, 0)), 0
 	for _, db := range stats.Databases {
 		keys += db.Keys
@@ -80,7 +80,7 @@ func cmdMemoryStats(s caller, _ [][]byte, w *resp.Writer) error {
 	f.count("clients.normal", int64(s.clientBytes()))
 	f.count("cluster.links", 0)
 	f.count("aof.buffer", 0)
-	scripts := s.Machine.Scripts()
+	scripts := s.shared.Machine.Scripts()
 	f.count("lua.caches", scripts.Bytes)
 	f.count("functions.caches", scripts.LibraryBytes)
 	f.count("overhead.total", 0)
@@ -116,7 +116,7 @@ const (
 // cmdMemoryDoctor checks the peak, off-heap memory, heap fragmentation and client buffers.
 func cmdMemoryDoctor(s caller, _ [][]byte, w *resp.Writer) error {
 	m := measureMemory()
-	w.Verbatim("txt", diagnose(m, s.srv.heapPeak.observe(m.used), s.clientBytes()/max(s.Clients.Len(), 1)))
+	w.Verbatim("txt", diagnose(m, s.srv.heapPeak.observe(m.used), s.clientBytes()/max(s.shared.Clients.Len(), 1)))
 	return nil
 }
 

@@ -121,7 +121,7 @@ func TestNotAvailable(t *testing.T) {
 		for _, word := range words {
 			args = append(args, []byte(word))
 		}
-		if err := c.run(caller{Session: &session.Session{Shared: &session.Shared{Machine: fsm.New()}}, srv: &Server{}}, args, nil); err == nil || !strings.HasPrefix(err.Error(), "ERR ") {
+		if err := c.run(new(Server).noClient(&session.Shared{Machine: fsm.New()}), args, nil); err == nil || !strings.HasPrefix(err.Error(), "ERR ") {
 			t.Errorf("%v: %v", words, err)
 		}
 	}

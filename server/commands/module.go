@@ -52,7 +52,7 @@ func declModule() command {
 // hasModules reports whether the cluster version allows the commands of modules. An uninitialized node
 // will bootstrap at the newest version.
 func (s caller) hasModules() bool {
-	return cmp.Or(s.Machine.Version(), feature.Newest) >= max(feature.Documents, feature.Probabilistic, feature.Search)
+	return cmp.Or(s.shared.Machine.Version(), feature.Newest) >= max(feature.Documents, feature.Probabilistic, feature.Search)
 }
 
 // modules returns the names of the modules to report.
@@ -60,20 +60,20 @@ func (s caller) modules() []string {
 	if !s.hasModules() {
 		return nil
 	}
-	return s.Catalog.Modules
+	return s.shared.Catalog.Modules
 }
 
 // visibleCommands returns the commands that COMMAND describes.
 func (s caller) visibleCommands() []spec.Command {
 	if s.hasModules() {
-		return s.Catalog.All
+		return s.shared.Catalog.All
 	}
-	return s.Catalog.Core()
+	return s.shared.Catalog.Core()
 }
 
 // visibleCommand finds one of visibleCommands, or a subcommand, by its full name.
 func (s caller) visibleCommand(name []byte) (*spec.Command, bool) {
-	c, ok := s.Catalog.ByName(name)
+	c, ok := s.shared.Catalog.ByName(name)
 	return c, ok && (c.Group.Module() == "" || s.hasModules())
 }
 

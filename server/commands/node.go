@@ -26,8 +26,8 @@ var declRole = command{
 
 // cmdRole replies like a replicated Redis, with log indexes as offsets.
 func cmdRole(s caller, _ [][]byte, w *resp.Writer) error {
-	applied := s.Machine.Applied().Index
-	leader, self, known := s.Replicator.Leader()
+	applied := s.shared.Machine.Applied().Index
+	leader, self, known := s.shared.Replicator.Leader()
 	switch {
 	case s.Port().Mode == session.Sentinel:
 		w.Array(2)

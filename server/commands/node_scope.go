@@ -69,13 +69,13 @@ var scopedCommands = []string{
 
 func cmdRaftNode(s caller, args [][]byte, _ *resp.Writer) error {
 	line := args[1:]
-	if renames := s.Catalog.Renames; renames != nil && !s.Trusted() {
+	if renames := s.shared.Catalog.Renames; renames != nil && !s.Trusted() {
 		var err error
 		if line, err = renames.Resolve(line); err != nil {
 			return err
 		}
 	}
-	if decl := s.Catalog.Find(line); decl != nil && !slices.Contains(scopedCommands, decl.FullName()) {
+	if decl := s.shared.Catalog.Find(line); decl != nil && !slices.Contains(scopedCommands, decl.FullName()) {
 		return resp.Error("ERR RAFT.NODE cannot run '" + decl.FullName() + "'")
 	}
 	s.RunOnNode(args[1:])

@@ -7,7 +7,6 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
-	"github.com/raftkv/raftkv/server/session"
 )
 
 func pubsubCommands() []command {
@@ -117,7 +116,7 @@ var declPublish = command{
 		Since: "2.0.0", Cost: "O(N+M), where N is the number of clients that get the message and M that of all patterns",
 		Summary: "Sends a message to a channel's subscribers on all nodes. Returns the number of receivers; in cluster mode, on this node.",
 	},
-	run: publish(false), Ordering: session.Ordering{Inline: publishInline(false)},
+	run: publish(false), inline: publishInline(false),
 }
 
 var declSpublish = command{
@@ -126,7 +125,7 @@ var declSpublish = command{
 		Keys: spec.OneKey(spec.NotKey), Since: "7.0.0", Cost: "O(N), where N is the number of clients that get the message",
 		Summary: "Like PUBLISH, for a shard channel.",
 	},
-	run: publish(true), Ordering: session.Ordering{Inline: publishInline(true)},
+	run: publish(true), inline: publishInline(true),
 }
 
 func publish(shard bool) handler {
@@ -148,17 +147,17 @@ const inlineCountTimeout = time.Second
 // while the transaction is applied, so all clients see messages and writes in the same order. The
 // reply may be sent before subscribers receive the message. If the leader's count does not arrive,
 // the reply covers only this node.
-func publishInline(shard bool) func(s *session.Session, args [][]byte) func(w *resp.Writer) {
-	return func(s *session.Session, args [][]byte) func(w *resp.Writer) {
+func publishInline(shard bool) func(s caller, args [][]byte) func(w *resp.Writer) {
+	return func(s caller, args [][]byte) func(w *resp.Writer) {
 		m := s.NewMessage(args, shard)
-		n := s.PubSub.Receivers(shard, m.Channel)
+		n := s.shared.PubSub.Receivers(shard, m.Channel)
 		if !m.CountRemote {
-			s.Replicator.Post(m)
+			s.shared.Replicator.Post(m)
 			return func(w *resp.Writer) { w.Int(int64(n)) }
 		}
 		counted, deadline := make(chan int, 1), time.Now().Add(inlineCountTimeout)
 		m.OnDelivery = func(receivers int) { counted <- receivers }
-		s.Replicator.Post(m)
+		s.shared.Replicator.Post(m)
 		return func(w *resp.Writer) { w.Int(int64(awaitCount(counted, deadline, n))) }
 	}
 }

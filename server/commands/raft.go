@@ -34,7 +34,7 @@ var declRaftHelp = command{
 
 func cmdRaftHelp(s caller, _ [][]byte, w *resp.Writer) error {
 	lines := []string{"RAFT.<command> [<arg> ...], on any node. Commands are:"}
-	for _, c := range s.Catalog.All {
+	for _, c := range s.shared.Catalog.All {
 		if strings.HasPrefix(c.Name, "RAFT.") {
 			lines = append(lines, strings.TrimSpace(c.Name+" "+c.Syntax), "    "+c.Summary)
 		}
@@ -70,7 +70,7 @@ func cmdRaftJoin(s caller, args [][]byte, w *resp.Writer) error {
 		return resp.Error("ERR '" + r.Raft + "' is not a Raft address; use host:port")
 	}
 	return s.awaitOK(w, func(ctx context.Context) error {
-		return s.Events.ChangeMember(ctx, s.claim(r.ID), func() error { return s.srv.membership.Join(ctx, r) })
+		return s.shared.Events.ChangeMember(ctx, s.claim(r.ID), func() error { return s.srv.membership.Join(ctx, r) })
 	})
 }
 
@@ -92,7 +92,7 @@ func cmdRaftLeave(s caller, args [][]byte, w *resp.Writer) error {
 		return err
 	}
 	return s.awaitOK(w, func(ctx context.Context) error {
-		return s.Events.ChangeMember(ctx, s.claim(id), func() error { return leave(ctx, id) })
+		return s.shared.Events.ChangeMember(ctx, s.claim(id), func() error { return leave(ctx, id) })
 	})
 }
 
@@ -157,11 +157,11 @@ func cmdRaftUpgrade(s caller, args [][]byte, w *resp.Writer) error {
 	switch {
 	case len(args) > 1 && !dryRun:
 		return resp.ErrSyntax
-	case s.Groups == nil:
+	case s.shared.Groups == nil:
 		return errNoGroups
 	}
 	var u api.Upgrade
-	switch err := s.await(func(ctx context.Context) (err error) { u, err = s.Groups.Upgrade(ctx, dryRun); return err }); {
+	switch err := s.await(func(ctx context.Context) (err error) { u, err = s.shared.Groups.Upgrade(ctx, dryRun); return err }); {
 	case err != nil:
 		return err
 	case u.Unfinished != "":

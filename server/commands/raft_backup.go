@@ -36,11 +36,11 @@ func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 		return errBackupConnection
 	}
 	user := s.Account().Name
-	if err := s.Auth.Check(user, [][]byte{[]byte("SYNC")}); err != nil {
-		s.Auth.AuditDenial(err, auditlog.Denial{User: user, Address: s.ClientAddress(), Reason: "command", Object: "sync", Context: "toplevel"})
+	if err := s.shared.Auth.Check(user, [][]byte{[]byte("SYNC")}); err != nil {
+		s.shared.Auth.AuditDenial(err, auditlog.Denial{User: user, Address: s.ClientAddress(), Reason: "command", Object: "sync", Context: "toplevel"})
 		return err
 	}
-	o.Users = s.Auth.Check(user, [][]byte{[]byte("ACL"), []byte("LIST")}) == nil
+	o.Users = s.shared.Auth.Check(user, [][]byte{[]byte("ACL"), []byte("LIST")}) == nil
 	return s.Download(func(ctx context.Context, w io.Writer) error {
 		b, err := s.srv.Backups.Take(ctx, o)
 		if partial, is := errors.AsType[*backup.GroupsError](err); is {
@@ -63,7 +63,7 @@ func cmdRaftBackup(s caller, args [][]byte, _ *resp.Writer) error {
 		if _, err := fmt.Fprintf(w, "+%s\r\n", line); err != nil {
 			return err
 		}
-		return b.Write(ctx, w, s.Log.With("client", s.Addr(), "user", user))
+		return b.Write(ctx, w, s.shared.Log.With("client", s.Addr(), "user", user))
 	})
 }
 

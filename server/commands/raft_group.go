@@ -76,18 +76,18 @@ func (s caller) changeGroups(c api.GroupChange, options [][]byte, w *resp.Writer
 		return resp.ErrSyntax
 	case err != nil && c.Op != api.UnpinSlots && c.Op != api.CancelChanges && c.Op != api.AddPromoted:
 		return resp.Error("ERR " + err.Error())
-	case s.Groups == nil:
+	case s.shared.Groups == nil:
 		return errNoGroups
 	}
-	return s.awaitOK(w, func(ctx context.Context) error { return s.Groups.Change(ctx, c) })
+	return s.awaitOK(w, func(ctx context.Context) error { return s.shared.Groups.Change(ctx, c) })
 }
 
 func cmdGroupList(s caller, _ [][]byte, w *resp.Writer) error {
-	if s.Groups == nil {
+	if s.shared.Groups == nil {
 		return errNoGroups
 	}
 	var list []api.GroupStatus
-	s.Block(func(ctx context.Context) { list = s.Groups.List(ctx) })
+	s.Block(func(ctx context.Context) { list = s.shared.Groups.List(ctx) })
 	w.Array(len(list))
 	for i := range list {
 		writeGroup(w, &list[i])

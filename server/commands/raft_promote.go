@@ -25,7 +25,7 @@ var declRaftDemote = command{
 func cmdRaftDemote(s caller, args [][]byte, w *resp.Writer) error {
 	id := string(args[1])
 	return s.awaitOK(w, func(ctx context.Context) error {
-		return s.Events.ChangeMember(ctx, s.claim(id), func() error { return s.srv.Promoter.Demote(ctx, id) })
+		return s.shared.Events.ChangeMember(ctx, s.claim(id), func() error { return s.srv.Promoter.Demote(ctx, id) })
 	})
 }
 

@@ -25,7 +25,7 @@ func declReplicaOf(name, since, deprecated string) command {
 }
 
 func cmdReplicaOf(s caller, args [][]byte, w *resp.Writer) error {
-	_, self, _ := s.Replicator.Leader()
+	_, self, _ := s.shared.Replicator.Leader()
 	isMaster := s.Port().Mode == session.Standalone && (self || s.PosesAsMaster())
 	if !isMaster || spec.Upper(args[1]) != "NO" || spec.Upper(args[2]) != "ONE" {
 		return resp.Error("ERR " + spec.Upper(args[0]) + " is not available: " + hintImport)

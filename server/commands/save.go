@@ -53,7 +53,7 @@ func (s caller) lastSave() int64 {
 	if at != 0 && (saver.running.Load() || saver.failed.Load()) {
 		return at
 	}
-	return cmp.Or(max(snapshot, at), s.Started.Unix())
+	return cmp.Or(max(snapshot, at), s.shared.Started.Unix())
 }
 
 // beginSave marks a save as running, or returns false if one already is. After a true result the
@@ -180,7 +180,7 @@ func cmdBgsave(s caller, args [][]byte, w *resp.Writer) error {
 	if len(args) > 2 || len(args) == 2 && !strings.EqualFold(string(args[1]), "SCHEDULE") {
 		return resp.ErrSyntax
 	}
-	srv, shared := s.srv, s.Shared
+	srv, shared := s.srv, s.shared
 	if !s.beginSave() {
 		return errSaving
 	}
@@ -223,7 +223,7 @@ func cmdSave(s caller, _ [][]byte, w *resp.Writer) error {
 	if !s.beginSave() {
 		return errSaving
 	}
-	return s.awaitOK(w, func(context.Context) error { return s.srv.saveFile(s.Shared) })
+	return s.awaitOK(w, func(context.Context) error { return s.srv.saveFile(s.shared) })
 }
 
 var declShutdown = command{
@@ -276,9 +276,9 @@ func cmdShutdown(s caller, args [][]byte, _ *resp.Writer) error {
 	switch files := s.srv.Files; {
 	case files != nil && options["NOSAVE"]:
 		files.SkipDumpOnStop()
-	case files != nil && s.Loading():
+	case files != nil && s.shared.Loading():
 	case files != nil: // the shutdown saves again only if more writes arrive, but can no longer refuse
-		err = s.awaitBulk(func(context.Context) error { return files.Save(s.Stopping) })
+		err = s.awaitBulk(func(context.Context) error { return files.Save(s.shared.Stopping) })
 	case options["SAVE"]:
 		if !s.beginSave() {
 			return errSaving
@@ -286,7 +286,7 @@ func cmdShutdown(s caller, args [][]byte, _ *resp.Writer) error {
 		err = s.awaitBulk(s.srv.save)
 	}
 	if err != nil {
-		s.Log.Error("cannot write snapshot before SHUTDOWN", "error", err)
+		s.shared.Log.Error("cannot write snapshot before SHUTDOWN", "error", err)
 		if !options["FORCE"] {
 			return errShutdown
 		}

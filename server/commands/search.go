@@ -74,7 +74,7 @@ func cursorSubcommand(c spec.Command) command {
 
 // search describes this node's indexes, without their names.
 func (r *infoReport) search() {
-	t := r.Search.Totals()
+	t := r.shared.Search.Totals()
 	r.field("search_number_of_indexes", t.Indexes)
 	r.field("search_indexes_building", t.Building)
 	r.field("search_indexes_failed", t.Failed)

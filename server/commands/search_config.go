@@ -63,7 +63,7 @@ func cmdFTConfigGet(s caller, args [][]byte, w *resp.Writer) error {
 	for _, o := range searchOptions {
 		value := onTimeout
 		if o.setting != "" {
-			value = strconv.FormatInt(s.Machine.Setting(o.setting), 10)
+			value = strconv.FormatInt(s.shared.Machine.Setting(o.setting), 10)
 		}
 		if glob.Match(spec.Upper(args[2]), o.name) {
 			found = append(found, [2]string{o.name, value})

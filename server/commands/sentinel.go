@@ -80,7 +80,7 @@ func (s caller) sentinelTopology() topology {
 		return t
 	}
 	i := slices.IndexFunc(t.others, func(m api.MemberStatus) bool {
-		return m.ID != s.NodeID && m.Voter && s.Port().ForwardsAt(m.Ports)
+		return m.ID != s.shared.NodeID && m.Voter && s.Port().ForwardsAt(m.Ports)
 	})
 	if i >= 0 {
 		t.master, t.reachable = t.others[i], true
@@ -116,7 +116,7 @@ const leaderReplyDelay = 30 * time.Millisecond
 // go-redis queries all Sentinels at once and keeps the fastest. If that node is also the master and
 // dies, go-redis spends 3.5s redialing it.
 func (s caller) delayIfLeader() {
-	if _, isLeader, _ := s.Replicator.Leader(); !isLeader || s.IsSentinelClient() || s.InExec() || len(s.sentinels()) == 0 {
+	if _, isLeader, _ := s.shared.Replicator.Leader(); !isLeader || s.IsSentinelClient() || s.InExec() || len(s.sentinels()) == 0 {
 		return
 	}
 	s.Block(func(ctx context.Context) {
@@ -137,7 +137,7 @@ func cmdSentinelCkquorum(s caller, _ [][]byte, w *resp.Writer) error {
 // voters returns the number of responsive voters and the quorum size.
 func (s caller) voters() (usable, quorum int) {
 	all := 0
-	for _, m := range s.Replicator.Members() {
+	for _, m := range s.shared.Replicator.Members() {
 		all += boolToInt(m.Voter)
 		usable += boolToInt(m.Voter && !isDown(&m))
 	}
@@ -194,8 +194,8 @@ func cmdSentinelSentinels(s caller, _ [][]byte, w *resp.Writer) error {
 
 // sentinels returns the other members that this client can use as Sentinels.
 func (s caller) sentinels() (others []api.MemberStatus) {
-	for _, m := range s.Replicator.Members() {
-		if _, port := s.sentinelAddr(&m); m.ID != s.NodeID && !m.Older && port != 0 {
+	for _, m := range s.shared.Replicator.Members() {
+		if _, port := s.sentinelAddr(&m); m.ID != s.shared.NodeID && !m.Older && port != 0 {
 			others = append(others, m)
 		}
 	}

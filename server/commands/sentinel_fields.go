@@ -71,12 +71,12 @@ func (in instance) fields() fields {
 // roleFields returns the fields common to masters and replicas. The role's age is the time since
 // the last leader change.
 func (s caller) roleFields(in instance) fields {
-	since := s.Started
+	since := s.shared.Started
 	if at := s.srv.leaderChangedAt.Load(); at != nil {
 		since = *at
 	}
 	return append(in.fields(), "info-refresh", in.Heard.Ago.Milliseconds(),
-		"role-reported", in.kind, "role-reported-time", s.Now().Sub(since).Milliseconds())
+		"role-reported", in.kind, "role-reported-time", s.shared.Now().Sub(since).Milliseconds())
 }
 
 // failoverTimeout is Sentinel's default failover-timeout. It is reported but not enforced;
@@ -87,7 +87,7 @@ func (s caller) masterFields(t *topology) fields {
 	host, port := s.dataAddr(&t.master)
 	_, quorum := s.voters()
 	return append(s.roleFields(instance{&t.master, s.srv.SentinelName, "master", host, port, !t.leaderKnown}),
-		"config-epoch", s.Machine.Applied().Term, "num-slaves", len(t.others), "num-other-sentinels", len(s.sentinels()),
+		"config-epoch", s.shared.Machine.Applied().Term, "num-slaves", len(t.others), "num-other-sentinels", len(s.sentinels()),
 		"quorum", quorum, "failover-timeout", failoverTimeout.Milliseconds(), "parallel-syncs", max(1, len(t.others)))
 }
 

@@ -102,7 +102,7 @@ func cmdRaftSlowlog(s caller, args [][]byte, w *resp.Writer) error {
 			return errSlowlogCount
 		}
 	}
-	list := s.Slowlog.Requests.Slowest()
+	list := s.shared.Slowlog.Requests.Slowest()
 	if count >= 0 && count < int64(len(list)) {
 		list = list[:count]
 	}

@@ -15,7 +15,7 @@ func (srv *Server) SetAtStartup(sh *session.Shared, name, value string) error {
 		return settings.Error("unknown setting")
 	}
 	var c configChange
-	if err := c.add(caller{&session.Session{Shared: sh}, srv}, p, value); err != nil {
+	if err := c.add(srv.noClient(sh), p, value); err != nil {
 		return err
 	}
 	for _, apply := range c.local {

@@ -239,7 +239,7 @@ func (s caller) exportClient(w replconf, command ...string) (*export.Client, err
 		return nil, errSyncFilter
 	}
 	return &export.Client{
-		Handshake: w.Handshake, Log: s.Log.With("client", s.Addr(), "user", s.Account().Name),
+		Handshake: w.Handshake, Log: s.shared.Log.With("client", s.Addr(), "user", s.Account().Name),
 		Permitted: func() error { return s.mayRun(command...) }, Disconnect: s.Kill,
 	}, nil
 }
@@ -250,7 +250,7 @@ func (s caller) mayRun(words ...string) error {
 	for i, word := range words {
 		args[i] = []byte(word)
 	}
-	return s.Auth.Check(s.Account().Name, args)
+	return s.shared.Auth.Check(s.Account().Name, args)
 }
 
 // replyError converts err to a RESP error with the given code, unless it already is a RESP error.

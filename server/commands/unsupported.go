@@ -25,7 +25,7 @@ func unsupported(c spec.Command, instead string) command {
 				name += " " + spec.Upper(args[1])
 			}
 			hint, differs := shardedHints[instead]
-			if !differs || !s.Machine.Shards().Sharded() {
+			if !differs || !s.shared.Machine.Shards().Sharded() {
 				hint = instead
 			}
 			return resp.Error("ERR " + name + " is not available: " + hint)

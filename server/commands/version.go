@@ -14,7 +14,7 @@ func (s caller) redisVersion() string {
 	if s.srv.RedisVersion != "" {
 		return s.srv.RedisVersion
 	}
-	if v := s.Machine.Version(); v != 0 && v < feature.Redis88 {
+	if v := s.shared.Machine.Version(); v != 0 && v < feature.Redis88 {
 		return formerRedisVersion
 	}
 	return RedisVersion

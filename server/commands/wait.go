@@ -94,7 +94,7 @@ func cmdWaitAOF(s caller, args [][]byte, w *resp.Writer) error {
 // mustRedirect reports whether another node is the leader and this client's writes are not
 // forwarded to it.
 func (s caller) mustRedirect() bool {
-	_, self, known := s.Replicator.Leader()
+	_, self, known := s.shared.Replicator.Leader()
 	return known && !self && !s.ForwardsWrites()
 }
 
@@ -106,7 +106,7 @@ func (s caller) waitTimeout(arg []byte) (time.Duration, error) {
 		return 0, errTimeoutInteger
 	case ms < 0:
 		return 0, resp.ErrTimeoutBelow0
-	case ms > block.MaxTimeout(s.Now()):
+	case ms > block.MaxTimeout(s.shared.Now()):
 		return 0, resp.ErrTimeoutRange
 	}
 	return block.Timeout(ms), nil

@@ -45,9 +45,9 @@ func (n *newClients) remove(s *Session) {
 // AwaitEarlierInput lets other clients run the commands that arrived before the current command, as
 // far as that is cheap. The wait does not count toward the command's duration.
 func (s *Session) AwaitEarlierInput() {
-	start, began := time.Now(), s.Now()
-	for i := range s.newClients.slots {
-		c := s.newClients.slots[i].Load()
+	start, began := time.Now(), s.shared.Now()
+	for i := range s.shared.newClients.slots {
+		c := s.shared.newClients.slots[i].Load()
 		if c == nil || c.session == s || start.Sub(c.since) > newClientAge {
 			continue
 		}
@@ -58,7 +58,7 @@ func (s *Session) AwaitEarlierInput() {
 		}
 	}
 	runtime.Gosched()
-	s.waiter.Waited += s.Now().Sub(began)
+	s.waiter.Waited += s.shared.Now().Sub(began)
 }
 
 // AwaitUnblocked waits briefly until the commands that are no longer blocked are in the slow log.

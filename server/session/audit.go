@@ -28,7 +28,7 @@ func (s *Session) Stamp() system.Stamp {
 
 // auditRequest records a session command that has run, if it is administrative.
 func (s *Session) auditRequest(decl *spec.Command, args [][]byte, err error) {
-	if s.AuditLog == nil || decl.Flags&spec.Admin == 0 && decl.Group != spec.RaftGroup && decl.Container != "SENTINEL" {
+	if s.shared.AuditLog == nil || decl.Flags&spec.Admin == 0 && decl.Group != spec.RaftGroup && decl.Container != "SENTINEL" {
 		return
 	}
 	if decl.Name == "RAFT.UPGRADE" && len(args) > 1 { // DRYRUN
@@ -36,14 +36,14 @@ func (s *Session) auditRequest(decl *spec.Command, args [][]byte, err error) {
 	}
 	changesGroups := decl.Container == "RAFT.GROUP" && decl.Name != "LIST" && decl.Name != "HELP"
 	if name := decl.FullName(); changesGroups || slices.Contains(auditedRequests, name) {
-		s.AuditLog.Request(s.Account().Name, s.ClientAddress(), name, err)
+		s.shared.AuditLog.Request(s.Account().Name, s.ClientAddress(), name, err)
 	}
 }
 
 // auditMissingLogin records a command that needs a login, once per connection.
 func (s *Session) auditMissingLogin(decl *spec.Command) {
-	if s.AuditLog != nil && !s.loginMissed {
+	if s.shared.AuditLog != nil && !s.loginMissed {
 		s.loginMissed = true
-		s.AuditLog.Denied(auditlog.Denial{Address: s.ClientAddress(), Reason: "login", Object: decl.FullName(), Context: "toplevel"})
+		s.shared.AuditLog.Denied(auditlog.Denial{Address: s.ClientAddress(), Reason: "login", Object: decl.FullName(), Context: "toplevel"})
 	}
 }

@@ -17,10 +17,10 @@ func (sh *Shared) RuleOptions() acl.Options {
 // SyncUsers is like [auth.Authority.SyncUsers] but stops waiting if the client leaves. It does
 // nothing inside EXEC, where blocking is not allowed.
 func (s *Session) SyncUsers() (waited bool) {
-	if s.Trusted() || s.executing || s.Auth.UsersCurrent() {
+	if s.Trusted() || s.executing || s.shared.Auth.UsersCurrent() {
 		return false
 	}
-	s.Block(func(ctx context.Context) { waited = s.Auth.SyncUsers(ctx) })
+	s.Block(func(ctx context.Context) { waited = s.shared.Auth.SyncUsers(ctx) })
 	return waited
 }
 
@@ -51,7 +51,7 @@ func (s *Session) Author() (system.Stamp, error) {
 }
 
 func (s *Session) reauthorizeLine(args [][]byte) error {
-	decl, ok := s.Catalog.Lookup(args)
+	decl, ok := s.shared.Catalog.Lookup(args)
 	if !ok {
 		return resp.UnknownCommand(args)
 	}
@@ -60,8 +60,8 @@ func (s *Session) reauthorizeLine(args [][]byte) error {
 
 // awaitLatest waits until this node has applied every acknowledged change.
 func (s *Session) awaitLatest() (err error) {
-	if !s.Auth.IsLatest() {
-		s.Block(func(ctx context.Context) { err = s.Auth.AwaitLatest(ctx) })
+	if !s.shared.Auth.IsLatest() {
+		s.Block(func(ctx context.Context) { err = s.shared.Auth.AwaitLatest(ctx) })
 	}
 	return err
 }

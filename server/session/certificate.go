@@ -10,7 +10,7 @@ import (
 
 // presentCertificate logs the client in as the user that its certificate names, if tls-auth-clients-user says so.
 func (s *Session) presentCertificate() {
-	if c := auth.ReadCertificate(s.nc, *s.Settings.CertificateUser.Load()); c != nil {
+	if c := auth.ReadCertificate(s.nc, *s.shared.Settings.CertificateUser.Load()); c != nil {
 		s.OfferCertificate(c)
 		s.TryCertificate(s.ctx)
 	}
@@ -21,7 +21,7 @@ func (s *Session) presentCertificate() {
 func (s *Session) retryCertificate(decl *spec.Command) (proceed bool) {
 	s.batch.Flush()
 	if s.UserTable().Standing() == users.Unknown && s.batch.Refusal == nil && !auth.IsHarmless(decl) && s.NeedsPassword() {
-		s.Block(func(ctx context.Context) { _ = s.Auth.Confirm(ctx) }) // the standing shows the result
+		s.Block(func(ctx context.Context) { _ = s.shared.Auth.Confirm(ctx) }) // the standing shows the result
 	}
 	if s.TryCertificate(s.ctx) || decl.Flags&spec.NoAuth != 0 || !s.NeedsPassword() {
 		return true // checkStanding refuses what the default user must not do

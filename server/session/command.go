@@ -14,6 +14,14 @@ type Command struct {
 	// Run writes the reply to w. If it returns an error, its output is discarded. args[0] is the
 	// command name, and the arity has been checked. Run must copy any argument that it retains.
 	Run func(s *Session, args [][]byte, w *resp.Writer) error
+	// Inline, if set, runs the command at its position among a transaction's writes. The state
+	// machine calls it on an arbitrary goroutine, so it must not block. The session later calls the
+	// result, which may wait, to write the reply.
+	Inline func(s *Session, args [][]byte) (reply func(w *resp.Writer))
+	// Predict, if set, returns the effects that the call will have when it runs as the given
+	// account. They are needed in advance because a transaction's data commands run before its
+	// session commands.
+	Predict func(s *Session, account *users.Account, args [][]byte) Effects
 	// Sub lists the subcommands of a container command, such as CLIENT. A container has a Run only
 	// if it can be called without a subcommand.
 	Sub []Command
@@ -42,14 +50,6 @@ type Ordering struct {
 	Deferred bool
 	// Searches marks a command that queries a search index; see RunSearch.
 	Searches bool
-	// Inline, if set, runs the command at its position among a transaction's writes. The state
-	// machine calls it on an arbitrary goroutine, so it must not block. The session later calls the
-	// result, which may wait, to write the reply.
-	Inline func(s *Session, args [][]byte) (reply func(w *resp.Writer))
-	// Predict, if set, returns the effects that the call will have when it runs as the given
-	// account. They are needed in advance because a transaction's data commands run before its
-	// session commands.
-	Predict func(s *Session, account *users.Account, args [][]byte) Effects
 }
 
 // Effects describes how a queued session command affects the data commands after it.

@@ -41,16 +41,16 @@ func (s *Session) Select(db int) error {
 // a client takes resp.ErrDBRange for a permanent error.
 func (s *Session) awaitDB(db int) error {
 	const timeout, interval = 5 * time.Second, 5 * time.Millisecond
-	m := s.Machine
+	m := s.shared.Machine
 	if db < m.Databases() {
 		return nil
 	}
-	if _, err := s.Replicator.FollowerBarrier(s.Context()); err != nil {
+	if _, err := s.shared.Replicator.FollowerBarrier(s.Context()); err != nil {
 		return err
 	}
 	for deadline := time.Now().Add(timeout); db >= m.Databases(); {
 		switch {
-		case db >= s.ConfiguredDatabases():
+		case db >= s.shared.ConfiguredDatabases():
 			return resp.ErrDBRange
 		case m.Version() < feature.MoreDatabases:
 			return resp.Error(string(resp.ErrDBRange) + " (" + feature.Unavailable(feature.MoreDatabases, m.Version()) + ")")

@@ -15,12 +15,12 @@ import (
 // the size of pending replies, and omem that of pending push messages. The rbs and rbp fields are
 // omitted because there is no fixed reply buffer.
 func (s *Session) Describe() string {
-	now := s.Now()
+	now := s.shared.Now()
 	cmd := "NULL"
 	if decl := s.LastCommand.Load(); decl != nil {
 		cmd = decl.FullName()
 	}
-	t, tracked := s.Tracking.Info(s.ID())
+	t, tracked := s.shared.Tracking.Info(s.ID())
 	redirect := int64(-1)
 	if tracked {
 		redirect = t.Redirect
@@ -40,7 +40,7 @@ func (s *Session) Describe() string {
 // Attributes returns the properties that CLIENT LIST and CLIENT KILL filter by. It is safe for
 // concurrent use.
 func (s *Session) Attributes() clients.Attributes {
-	now := s.Now()
+	now := s.shared.Now()
 	a := clients.Attributes{
 		ID: s.ID(), Type: "NORMAL", Addr: s.Addr(), LocalAddr: s.LocalAddr(), User: s.Account().Name, Name: s.Name(),
 		Flags: s.flags(), DB: s.db(), Age: s.Age(now), Idle: s.Idle(now),
@@ -73,7 +73,7 @@ func (s *Session) Figures() clients.Figures {
 
 // flags returns the flags field of CLIENT LIST.
 func (s *Session) flags() string {
-	t, tracked := s.Tracking.Info(s.ID())
+	t, tracked := s.shared.Tracking.Info(s.ID())
 	var flags []byte
 	for _, f := range []struct {
 		on     bool

@@ -32,7 +32,7 @@ const (
 // dispatch looks up and authorizes one command. It then queues the command in the open transaction,
 // runs it as a session command, or adds it to the batch.
 func (s *Session) dispatch(args [][]byte) {
-	if renames := s.Catalog.Renames; renames != nil && !s.Trusted() {
+	if renames := s.shared.Catalog.Renames; renames != nil && !s.Trusted() {
 		declared, err := renames.Resolve(args)
 		if err != nil {
 			s.args = args
@@ -47,11 +47,11 @@ func (s *Session) dispatch(args [][]byte) {
 // dispatchDeclared is dispatch after rename-command has been applied.
 func (s *Session) dispatchDeclared(args [][]byte) {
 	s.args = args
-	s.Sleep.Wait(s.ctx, s.Stopping)
+	s.shared.Sleep.Wait(s.ctx, s.shared.Stopping)
 	if s.nc != nil && looksLikeHTTP(args[0]) {
 		// Close without a reply before any more input runs, like Redis's securityWarningCommand.
 		s.closing = true
-		s.warnCrossProtocol(s.Addr())
+		s.shared.warnCrossProtocol(s.Addr())
 		return
 	}
 	if !s.RefreshUser() {
@@ -59,9 +59,9 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 		return
 	}
 	var decl *spec.Command
-	cmd, isSession, err := s.commands.find(args)
+	cmd, isSession, err := s.shared.commands.find(args)
 	if !isSession {
-		if decl, err = s.Machine.Lookup(args); err != nil {
+		if decl, err = s.shared.Machine.Lookup(args); err != nil {
 			if err = s.lookupLatest(args); err == nil {
 				s.dispatchDeclared(args) // start over: the users may have changed
 				return
@@ -79,7 +79,7 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 		}
 		err = s.authorize(decl, cmd)
 	} else if s.nc != nil {
-		s.LastCommand.Store(s.Catalog.Find(args))
+		s.LastCommand.Store(s.shared.Catalog.Find(args))
 	}
 	if err == nil && s.mustAwaitLoading(decl) {
 		if err = s.awaitLoading(decl); err == nil {
@@ -104,8 +104,8 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 	if err == nil && cmd == nil && (s.ShardState() != nil || guard.RunsAtHome(decl)) {
 		cmd, err = s.involveHome(decl)
 	}
-	if err == nil && visitsEachGroup(decl) && s.ChecksSlots() && s.Groups != nil {
-		s.Groups.HoldMoves(holdKind(decl))
+	if err == nil && visitsEachGroup(decl) && s.ChecksSlots() && s.shared.Groups != nil {
+		s.shared.Groups.HoldMoves(holdKind(decl))
 	}
 	switch {
 	case err != nil:
@@ -128,17 +128,17 @@ func (s *Session) dispatchDeclared(args [][]byte) {
 // lookupLatest repeats a failed lookup. A node that lags or replays its log may not have applied a finalized upgrade,
 // and a client takes an unknown command for a permanent error, so the node catches up first.
 func (s *Session) lookupLatest(args [][]byte) (err error) {
-	if s.Machine.NeedsUpgrade(args) && !s.NeedsPassword() {
+	if s.shared.Machine.NeedsUpgrade(args) && !s.NeedsPassword() {
 		if errors.Is(s.batch.Refusal, api.ErrNoLeader) { // a pipeline waits for a leader only once
 			return api.ErrNoLeader
 		}
-		s.Block(func(ctx context.Context) { _, err = s.Replicator.FollowerBarrier(ctx) })
+		s.Block(func(ctx context.Context) { _, err = s.shared.Replicator.FollowerBarrier(ctx) })
 		if err != nil {
 			s.batch.Refusal = err
 			return err
 		}
 	}
-	_, err = s.Machine.Lookup(args)
+	_, err = s.shared.Machine.Lookup(args)
 	return err
 }
 
@@ -151,8 +151,8 @@ func (s *Session) authorize(decl *spec.Command, cmd *Command) error {
 		return resp.ErrNoAuth
 	case decl.Prefix != nil && decl.Prefix.Name == resp.Idempotent && s.nc != nil: // reserved for HTTP
 		return resp.UnknownCommand(s.args)
-	case decl.Flags&spec.Admin != 0 && decl.Name == "DEBUG" && !debugAllowed(s.Debug, s.Addr()):
-		s.AuditLog.Denied(auditlog.Denial{User: s.Account().Name, Address: s.ClientAddress(), Reason: "command", Object: "debug", Context: "toplevel"})
+	case decl.Flags&spec.Admin != 0 && decl.Name == "DEBUG" && !debugAllowed(s.shared.Debug, s.Addr()):
+		s.shared.AuditLog.Denied(auditlog.Denial{User: s.Account().Name, Address: s.ClientAddress(), Reason: "command", Object: "debug", Context: "toplevel"})
 		return errDebugDenied
 	case s.txn != nil && decl.Flags&spec.NoMulti != 0 && (cmd == nil || !cmd.Immediate):
 		return resp.ErrNoMultiCommand
@@ -191,7 +191,7 @@ func (s *Session) add(args [][]byte, decl *spec.Command) bool {
 // addBlocking is like add, for a command that may block. Such a command runs in a batch of its own,
 // after the earlier commands have been answered.
 func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
-	ms, blocks := s.Machine.BlockTimeout(args)
+	ms, blocks := s.shared.Machine.BlockTimeout(args)
 	if !blocks {
 		s.add(args, decl)
 		return
@@ -211,12 +211,12 @@ func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 
 // runCommand runs a session command, after the batched commands unless it is independent of them.
 func (s *Session) runCommand(cmd *Command, args [][]byte) {
-	start := s.Now()
-	if !cmd.Early || cmd.Late != nil && cmd.Late(args) || s.monitors.Active() {
+	start := s.shared.Now()
+	if !cmd.Early || cmd.Late != nil && cmd.Late(args) || s.shared.monitors.Active() {
 		s.batch.Flush()
 	}
 	s.waiter.Waited = 0
-	shown := s.monitors.Active() && (cmd.Name == "WAIT" || cmd.Name == "WAITAOF")
+	shown := s.shared.monitors.Active() && (cmd.Name == "WAIT" || cmd.Name == "WAITAOF")
 	if shown { // Redis shows a command before it blocks
 		s.batch.FeedMonitors(s.db(), &cmd.Command, args)
 	}
@@ -229,8 +229,8 @@ func (s *Session) runCommand(cmd *Command, args [][]byte) {
 	} else if err = cmd.Run(s, args, nil); err != nil {
 		s.replyError(err)
 	}
-	s.record(cmd, args, s.Now().Sub(start)-s.waiter.Waited, err)
-	if s.monitors.Active() && !shown && (!cmd.Deferred || err != nil) { // the batch sends a successful EXEC to the monitors
+	s.record(cmd, args, s.shared.Now().Sub(start)-s.waiter.Waited, err)
+	if s.shared.monitors.Active() && !shown && (!cmd.Deferred || err != nil) { // the batch sends a successful EXEC to the monitors
 		s.batch.FeedMonitors(s.db(), &cmd.Command, args)
 	}
 }
@@ -238,14 +238,14 @@ func (s *Session) runCommand(cmd *Command, args [][]byte) {
 // record updates the statistics and the slow log for a session command that has run.
 func (s *Session) record(cmd *Command, args [][]byte, took time.Duration, err error) {
 	s.auditRequest(&cmd.Command, args, err)
-	s.recorder.Call(&cmd.Command, took, err != nil)
-	s.recorder.ObserveLatency(&cmd.Command, took)
-	s.recorder.LogIfSlow(&s.Client, args, took)
+	s.shared.recorder.Call(&cmd.Command, took, err != nil)
+	s.shared.recorder.ObserveLatency(&cmd.Command, took)
+	s.shared.recorder.LogIfSlow(&s.Client, args, took)
 }
 
 // ReadAt runs one read command at level l instead of the session's level. The batch writes the reply.
 func (s *Session) ReadAt(l api.Level, args [][]byte) error {
-	if decl := s.Catalog.Find(args); decl != nil && decl.Kind != spec.Read && !catalog.IsReadOnlyScript(decl) {
+	if decl := s.shared.Catalog.Find(args); decl != nil && decl.Kind != spec.Read && !catalog.IsReadOnlyScript(decl) {
 		return errNotARead
 	}
 	defer s.SetLevel(s.Level())
@@ -298,9 +298,9 @@ func (s *Session) consumeSkip() {
 func (s *Session) reject(decl *spec.Command, err error) {
 	s.markDirty()
 	if decl == nil {
-		s.recorder.Rejected(s.Catalog.Find(s.args))
+		s.shared.recorder.Rejected(s.shared.Catalog.Find(s.args))
 	} else {
-		s.recorder.Rejected(decl)
+		s.shared.recorder.Rejected(decl)
 	}
 	if decl != nil && decl.Name == "EXEC" {
 		if s.txn != nil {

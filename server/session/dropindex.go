@@ -39,10 +39,10 @@ func (s *Session) dropsInStrides(decl *spec.Command) bool {
 	if deletes, _ := generic.DeletesDocuments(s.args); !deletes {
 		return false
 	}
-	_, leads, _ := s.Replicator.Leader()
-	_, begun := s.Machine.Catalog().Dropping(string(s.args[1]))
-	acceptsWrites := leads || s.Forwards() || s.Mode == Cluster
-	return s.Home.Sharded() || acceptsWrites && (begun || s.Machine.Bytes() > maxAtomicDropBytes)
+	_, leads, _ := s.shared.Replicator.Leader()
+	_, begun := s.shared.Machine.Catalog().Dropping(string(s.args[1]))
+	acceptsWrites := leads || s.Forwards() || s.shared.Mode == Cluster
+	return s.shared.Home.Sharded() || acceptsWrites && (begun || s.shared.Machine.Bytes() > maxAtomicDropBytes)
 }
 
 // dropInStrides marks an index as dropped, and waits until the leader has deleted its documents.
@@ -51,10 +51,10 @@ func (s *Session) dropInStrides(decl *spec.Command, args [][]byte, w *resp.Write
 	if err := s.AuthorizeLatest(args); err != nil {
 		return err
 	}
-	if _, err := s.Replicator.FollowerBarrier(s.ctx); err != nil {
+	if _, err := s.shared.Replicator.FollowerBarrier(s.ctx); err != nil {
 		return err
 	}
-	catalog := s.Machine.Catalog()
+	catalog := s.shared.Machine.Catalog()
 	d, begun := catalog.Dropping(string(args[1]))
 	if !begun {
 		d.Definition = catalog.Resolve(string(args[1]))
@@ -71,7 +71,7 @@ func (s *Session) dropInStrides(decl *spec.Command, args [][]byte, w *resp.Write
 		if !begun {
 			d.ID, err = s.beginDrop(d.Definition)
 		}
-		if err == nil && !s.awaitDrop(ctx, d, dropTimeout) {
+		if err == nil && !s.shared.awaitDrop(ctx, d, dropTimeout) {
 			err = errDropUnfinished
 		}
 	})
@@ -83,19 +83,19 @@ func (s *Session) dropInStrides(decl *spec.Command, args [][]byte, w *resp.Write
 
 // beginDrop returns the ID of the new drop.
 func (s *Session) beginDrop(d *schema.Definition) (uint64, error) {
-	ctx, args, before := api.WithAuthor(s.Aborted, s.Stamp()), generic.BeginDrop(d), s.Events.LastFlush()
+	ctx, args, before := api.WithAuthor(s.shared.Aborted, s.Stamp()), generic.BeginDrop(d), s.shared.Events.LastFlush()
 	var id int64
 	var err error
-	if s.Home.Sharded() {
-		id, err = intReply(s.Home.Change(ctx, home.Change{Args: args}))
+	if s.shared.Home.Sharded() {
+		id, err = intReply(s.shared.Home.Change(ctx, home.Change{Args: args}))
 	} else {
-		id, err = intReply(s.runTrusted(s.Aborted, args, s.ClientAddress(), s.Account().Name))
+		id, err = intReply(s.shared.runTrusted(s.shared.Aborted, args, s.ClientAddress(), s.Account().Name))
 	}
 	if err != nil {
 		return 0, err
 	}
-	if _, err := s.Replicator.FollowerBarrier(s.Aborted); err == nil && s.Events.LastFlush() > before {
-		s.Events.Attribute(events.Claim{
+	if _, err := s.shared.Replicator.FollowerBarrier(s.shared.Aborted); err == nil && s.shared.Events.LastFlush() > before {
+		s.shared.Events.Attribute(events.Claim{
 			Kind: events.Destructive, Subject: events.Command(args), After: before, User: s.Account().Name, Address: s.ClientAddress(),
 		})
 	}
@@ -124,8 +124,8 @@ func (sh *Shared) awaitDrop(ctx context.Context, d schema.Drop, timeout time.Dur
 func (s *Session) awaitName(name string) error {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
-	defer context.AfterFunc(s.Stopping, cancel)()
-	if d, taken := s.Machine.Catalog().Dropping(name); taken && !s.awaitDrop(ctx, d, createTimeout) {
+	defer context.AfterFunc(s.shared.Stopping, cancel)()
+	if d, taken := s.shared.Machine.Catalog().Dropping(name); taken && !s.shared.awaitDrop(ctx, d, createTimeout) {
 		return errCreateTooEarly
 	}
 	return nil

@@ -35,11 +35,11 @@ func (s *Session) mayStay() bool {
 	if a == nil {
 		return false
 	}
-	serving := s.Users.Table().Standing() == users.Serving
+	serving := s.shared.Users.Table().Standing() == users.Serving
 	if loggedIn && serving && a.All() {
 		return true
 	}
-	_, tracks := s.Tracking.Info(s.ID())
+	_, tracks := s.shared.Tracking.Info(s.ID())
 	if !tracks && !s.awaitsMessages() && !s.Replicating.Load() {
 		return true
 	}
@@ -48,7 +48,7 @@ func (s *Session) mayStay() bool {
 	}
 	denies := func(line string) bool {
 		args := bytes.Fields([]byte(line))
-		return a.Check(s.Catalog.Find(args), args).Reason != acl.Allowed
+		return a.Check(s.shared.Catalog.Find(args), args).Reason != acl.Allowed
 	}
 	if s.Monitoring.Load() && denies("MONITOR") || tracks && denies("CLIENT TRACKING ON") {
 		return false
@@ -66,7 +66,7 @@ func (s *Session) mayStay() bool {
 // recheckMessages follows a command that has made the client receive messages. EnforceUsers may have run between
 // its authorization and now.
 func (s *Session) recheckMessages() {
-	if !s.Users.IsCurrent(s.UserTable()) && !s.mayStay() {
+	if !s.shared.Users.IsCurrent(s.UserTable()) && !s.mayStay() {
 		s.Quit()
 	}
 }

@@ -91,7 +91,7 @@ func (sh *Shared) evictClients(last map[*Session]clientUsage) map[*Session]clien
 // measure returns the bytes that count toward maxmemory-clients. It is safe for concurrent use.
 func (s *Session) measure(last clientUsage) (bytes int64, now clientUsage) {
 	b := s.Buffers()
-	tracking, _ := s.Tracking.Info(s.ID())
+	tracking, _ := s.shared.Tracking.Info(s.ID())
 	subscriptions := s.Subscriptions(pubsub.Channel) + s.Subscriptions(pubsub.Pattern) + s.Subscriptions(pubsub.Shard) + len(tracking.Prefixes)
 	n := b.Multi + b.Messages + subscriptionOverhead*subscriptions
 	awaitsServer := s.batch.AwaitsLog() || b.Commands > 0 && b.Replies == 0 && !s.Blocked()
@@ -115,7 +115,7 @@ func (s *Session) disconnect() {
 		wait.End(block.Aborted)
 	default:
 		s.recordEviction()
-		s.PubSub.Leave(&s.subscriber)
+		s.shared.PubSub.Leave(&s.subscriber)
 		go s.nc.Close() // closing a TLS connection may block
 	}
 }
@@ -127,7 +127,7 @@ func (s *Session) evictIfTooLarge(bytes int) bool {
 }
 
 func (s *Session) evictAbove(bytes int64) bool {
-	if limit := s.Settings.ClientMemoryLimit(); limit == 0 || bytes < limit || s.nc == nil || s.NoEvict.Load() {
+	if limit := s.shared.Settings.ClientMemoryLimit(); limit == 0 || bytes < limit || s.nc == nil || s.NoEvict.Load() {
 		return false
 	}
 	s.recordEviction()
@@ -138,7 +138,7 @@ func (s *Session) evictAbove(bytes int64) bool {
 
 func (s *Session) recordEviction() {
 	if !s.evicted.Swap(true) {
-		s.Stats.EvictedClients.Add(1)
-		s.Log.Info("Evicting client", "client", strings.TrimSpace(s.Describe()))
+		s.shared.Stats.EvictedClients.Add(1)
+		s.shared.Log.Info("Evicting client", "client", strings.TrimSpace(s.Describe()))
 	}
 }

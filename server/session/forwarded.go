@@ -58,11 +58,11 @@ func (sh *Shared) RunForwarded(ctx context.Context, c api.Caller, args [][]byte)
 // RunAll runs data commands in the session's database without permission checks, and returns their
 // RESP2 replies. A follower forwards them if it forwards the session's own commands.
 func (s *Session) RunAll(ctx context.Context, lines [][][]byte) ([]byte, error) {
-	port := Port{Mode: s.Mode}
+	port := Port{Mode: s.shared.Mode}
 	if s.Forwards() {
 		port.Mode = Standalone
 	}
-	worker := newSession(s.Shared, port, nil)
+	worker := newSession(s.shared, port, nil)
 	defer worker.cancel()
 	worker.Trust()
 	worker.SetDB(s.db())
@@ -81,14 +81,14 @@ func (s *Session) capture(ctx context.Context, run func()) (reply []byte, err er
 	s.batch.NewPipeline()
 	s.out.Replies.Reset(s.Proto())
 	defer func() {
-		s.ctx = s.Aborted
+		s.ctx = s.shared.Aborted
 		if cause := recover(); cause != nil {
 			s.closing = true // prevent reuse
 			s.batch.Abort()
 			panic(cause)
 		}
 	}()
-	s.Stats.Commands.Add(1)
+	s.shared.Stats.Commands.Add(1)
 	run()
 	s.batch.Flush()
 	if s.batch.Failure != nil {

@@ -32,13 +32,13 @@ func (sh *Shared) newHomeLink() *home.Link {
 // involveHome does what an authorized data command needs from the home group of a sharded cluster. It returns the
 // session command that must run in its place, if any.
 func (s *Session) involveHome(decl *spec.Command) (*Command, error) {
-	if id, needed := s.Home.NeedsLoan(decl, s.args); needed {
-		return nil, s.batch.Prepare(decl, s.args, func() error { return s.Home.Borrow(s.ctx, id) })
+	if id, needed := s.shared.Home.NeedsLoan(decl, s.args); needed {
+		return nil, s.batch.Prepare(decl, s.args, func() error { return s.shared.Home.Borrow(s.ctx, id) })
 	}
 	if !guard.RunsAtHome(decl) {
 		return nil, nil
 	}
-	mayHaveGroups := s.ShardState() == nil && (s.Group != "" || !s.Users.CaughtUp()) // in entries that are not applied yet
+	mayHaveGroups := s.ShardState() == nil && (s.shared.Group != "" || !s.shared.Users.CaughtUp()) // in entries that are not applied yet
 	if mayHaveGroups {
 		if err := s.batch.AtHome(func() error { return s.AuthorizeLatest(s.args) }); err != nil {
 			s.batch.Refusal = err
@@ -50,7 +50,7 @@ func (s *Session) involveHome(decl *spec.Command) (*Command, error) {
 		return &Command{Command: *decl, Run: func(s *Session, args [][]byte, w *resp.Writer) error {
 			return s.batch.AtHome(func() error { return s.dropInStrides(decl, args, w) })
 		}}, nil
-	case !s.Home.Sharded():
+	case !s.shared.Home.Sharded():
 		return nil, nil
 	case s.txn != nil && decl.DefinesIndex():
 		return nil, errIndexInMulti
@@ -73,7 +73,7 @@ func (s *Session) runAtHome(decl *spec.Command, args [][]byte, w *resp.Writer) e
 	change := home.Change{Args: cloneArgs(args), Prefix: pipeline.CallerPrefix(decl, s.Account())}
 	var reply []byte
 	s.Block(func(context.Context) {
-		reply, err = s.Home.Change(api.WithAuthor(s.Aborted, s.Stamp()), change)
+		reply, err = s.shared.Home.Change(api.WithAuthor(s.shared.Aborted, s.Stamp()), change)
 	})
 	if err == nil {
 		w.Raw(reply)

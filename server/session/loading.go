@@ -81,7 +81,7 @@ func (sh *Shared) compareLeaderUsers() (known, match bool) {
 
 // RedirectsWhileLoading reports whether a loading node sends this client to the leader.
 func (s *Session) RedirectsWhileLoading() bool {
-	_, _, known := s.Replicator.Leader()
+	_, _, known := s.shared.Replicator.Leader()
 	return known && !s.Forwards()
 }
 
@@ -89,16 +89,16 @@ func (s *Session) RedirectsWhileLoading() bool {
 // node knows that its ACL is stale. After one LOADING error it also returns true for the rest of
 // the pipeline.
 func (s *Session) mustAwaitLoading(decl *spec.Command) bool {
-	if s.Loader == nil || s.Trusted() {
+	if s.shared.Loader == nil || s.Trusted() {
 		return false
 	}
-	refused, caughtUp := s.batch.Refusal == error(errLoading), s.Users.CaughtUp()
+	refused, caughtUp := s.batch.Refusal == error(errLoading), s.shared.Users.CaughtUp()
 	if !caughtUp {
-		if known, match := s.compareLeaderUsers(); known && !match {
+		if known, match := s.shared.compareLeaderUsers(); known && !match {
 			return decl.Name != "MULTI" // if MULTI failed, the commands after it would run individually
 		}
 	}
-	if !refused && !s.Loading() {
+	if !refused && !s.shared.Loading() {
 		return false
 	}
 	if slices.Contains(statelessCommands, decl.FullName()) || decl.Name == "COMMAND" || decl.Container == "COMMAND" {

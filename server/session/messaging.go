@@ -29,7 +29,9 @@ func (s *Session) Subscribed() bool { return s.subscriber.Subscribed() }
 func (s *Session) Subscriptions(k pubsub.Kind) int { return s.subscriber.Count(k) }
 
 // SubscribedTo returns the sorted names of the client's subscriptions of one kind.
-func (s *Session) SubscribedTo(k pubsub.Kind) []string { return s.PubSub.Names(&s.subscriber, k) }
+func (s *Session) SubscribedTo(k pubsub.Kind) []string {
+	return s.shared.PubSub.Names(&s.subscriber, k)
+}
 
 // Subscribe adds a subscription. Its messages follow the replies of the current pipeline.
 func (s *Session) Subscribe(k pubsub.Kind, name []byte) {
@@ -37,7 +39,7 @@ func (s *Session) Subscribe(k pubsub.Kind, name []byte) {
 		s.out.BeginPipeline()
 	}
 	s.out.FollowReply()
-	s.PubSub.Subscribe(&s.subscriber, k, name)
+	s.shared.PubSub.Subscribe(&s.subscriber, k, name)
 	s.recheckSubscription(k, name)
 	s.recheckMessages()
 }
@@ -50,20 +52,20 @@ func (s *Session) AwaitSubscribed(k pubsub.Kind) {
 	if s.executing {
 		cancel()
 	}
-	s.Replicator.Listen(ctx, k)
+	s.shared.Replicator.Listen(ctx, k)
 }
 
 // syncSubscriptions waits until the leader knows of the pipeline's changes to the client's
 // subscriptions, so that a PUBLISH after the replies counts them on any node.
 func (s *Session) syncSubscriptions() {
 	if s.subscriber.TakeChanged() {
-		s.PubSub.Sync(s.ctx)
+		s.shared.PubSub.Sync(s.ctx)
 	}
 }
 
 // Unsubscribe removes a subscription.
 func (s *Session) Unsubscribe(k pubsub.Kind, name []byte) {
-	s.PubSub.Unsubscribe(&s.subscriber, k, name)
+	s.shared.PubSub.Unsubscribe(&s.subscriber, k, name)
 }
 
 // MarkSentinelClient records that the client has sent SENTINEL, so its patterns match Sentinel events.
@@ -78,14 +80,14 @@ func (s *Session) Monitor() bool {
 		return false
 	}
 	s.out.HoldPushes() // the reply comes first
-	s.monitors.Add(s.out, s.SeesCluster())
+	s.shared.monitors.Add(s.out, s.SeesCluster())
 	s.recheckMessages()
 	return true
 }
 
 func (s *Session) stopMonitoring() {
 	if s.Monitoring.Swap(false) {
-		s.monitors.Remove(s.out)
+		s.shared.monitors.Remove(s.out)
 	}
 }
 
@@ -123,7 +125,7 @@ func (s *Session) ForceReply() { s.forceReply = !s.executing }
 // bufferNotifications moves pending keyspace notifications into the output, so that, as in Redis,
 // they precede the replies to later commands.
 func (s *Session) bufferNotifications() {
-	s.Notify.Send()
+	s.shared.Notify.Send()
 	s.out.MovePushes(s.out.Replies)
 }
 
@@ -186,7 +188,7 @@ func (s *Session) Publish(args [][]byte, shard bool) (receivers int, err error) 
 // the first command that has a different name, is not authorized or may belong to another group.
 func (s *Session) batchFollowing(args [][]byte, shard bool) {
 	p := &s.published
-	decl, a := s.Catalog.Find(args), s.Account()
+	decl, a := s.shared.Catalog.Find(args), s.Account()
 	for _, f := range s.frames[s.index+1:] {
 		next := f.Args
 		if len(next) != 3 || len(p.messages) == maxPublishBatch || shard && !s.servesShardChannel(next[1]) {
@@ -204,5 +206,5 @@ func (s *Session) broadcast(ms []api.Message) error {
 	// runs them in arrival order, but Go's scheduler favors the goroutine that became ready last.
 	// Yield so that the SUBSCRIBE runs first.
 	runtime.Gosched()
-	return s.Replicator.Publish(s.ctx, ms)
+	return s.shared.Replicator.Publish(s.ctx, ms)
 }

@@ -31,7 +31,7 @@ func (s *Session) Multi() error {
 	if s.txn != nil {
 		return resp.ErrNestedMulti
 	}
-	s.txn, s.databases = pipeline.NewTransaction(s.db()), s.Machine.Databases()
+	s.txn, s.databases = pipeline.NewTransaction(s.db()), s.shared.Machine.Databases()
 	s.Queued.Store(0)
 	return nil
 }
@@ -86,14 +86,14 @@ func (s *Session) Watch(args [][]byte) error {
 			added = append(added, bytes.Clone(key))
 		}
 	}
-	for i, version := range s.Machine.Versions(db, added) {
+	for i, version := range s.shared.Machine.Versions(db, added) {
 		s.watches = append(s.watches, api.Watch{DB: db, Key: added[i], Version: version})
 		s.watchMemory.Set(s.watchMemory.Bytes() + watchOverhead + len(added[i]))
 	}
 	s.WatchedKeys.Store(int32(len(s.watches)))
 	s.member.Invalidate()
-	if run := s.KeyCosts.Active(); run != nil {
-		run.Record(s.Catalog.Find(args), args, 0, len("+OK\r\n"))
+	if run := s.shared.KeyCosts.Active(); run != nil {
+		run.Record(s.shared.Catalog.Find(args), args, 0, len("+OK\r\n"))
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (s *Session) enqueue(args [][]byte, decl *spec.Command, cmd *Command) {
 // is queued rather than at EXEC.
 func (s *Session) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command) error {
 	size := int64(s.txn.Size + admission.Size(args))
-	if limit := s.Settings.MaxCommand.Load(); size > limit {
+	if limit := s.shared.Settings.MaxCommand.Load(); size > limit {
 		return route.TooLarge(limit)
 	}
 	if size > largeTransactionBytes {
@@ -234,15 +234,15 @@ func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) {
 		err = s.AuthorizeQueued(s.Account(), q.Decl, q.Args)
 	}
 	if err == nil {
-		start, waited := s.Now(), s.waiter.Waited
+		start, waited := s.shared.Now(), s.waiter.Waited
 		if c.prepared != nil {
 			err = c.prepared(w)
 		} else {
 			err = c.cmd.Run(s, q.Args, w)
 		}
-		s.record(c.cmd, q.Args, s.Now().Sub(start)-(s.waiter.Waited-waited), err)
+		s.record(c.cmd, q.Args, s.shared.Now().Sub(start)-(s.waiter.Waited-waited), err)
 	} else {
-		s.recorder.Rejected(q.Decl)
+		s.shared.recorder.Rejected(q.Decl)
 	}
 	if err != nil {
 		w.Truncate(mark)

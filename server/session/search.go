@@ -23,11 +23,11 @@ func (s *Session) RunSearch(args [][]byte, w *resp.Writer) error {
 	if s.executing { // readWithSearches has not run, because the leader ran the data commands
 		return errSearchForwarded
 	}
-	decl := s.Catalog.Find(args)
+	decl := s.shared.Catalog.Find(args)
 	var reply search.Reply
 	err := s.batch.ReadDerived(func(now int64) (err error) {
 		if err = s.Reauthorize(decl, args); err == nil { // the barrier may have changed the users
-			reply, err = s.Search.Read(s.ctx, s.searchCall(s.Account(), decl, args), now)
+			reply, err = s.shared.Search.Read(s.ctx, s.searchCall(s.Account(), decl, args), now)
 		}
 		return err
 	})
@@ -40,11 +40,11 @@ func (s *Session) RunSearch(args [][]byte, w *resp.Writer) error {
 // RunCursor runs FT.CURSOR READ or DEL. The rows need no barrier, but the permissions do: a node that was removed or
 // is cut off has outdated users.
 func (s *Session) RunCursor(args [][]byte, w *resp.Writer) error {
-	decl := s.Catalog.Find(args)
+	decl := s.shared.Catalog.Find(args)
 	if err := s.batch.ReadDerived(func(int64) error { return s.Reauthorize(decl, args) }); err != nil {
 		return err
 	}
-	return s.Search.Cursor(s.ctx, s.searchCall(s.Account(), decl, args), w)
+	return s.shared.Search.Cursor(s.ctx, s.searchCall(s.Account(), decl, args), w)
 }
 
 // searchCall describes a command that account a runs. A query can reveal any key that its index covers.
@@ -64,7 +64,7 @@ func (s *Session) queueSearch(decl *spec.Command, cmd *Command) error {
 	switch {
 	case searches && t.Writes, t.Reader != nil && cmd == nil && decl.Kind == spec.Write:
 		return errSearchWithWrites
-	case searches && s.Machine.Shards().Sharded():
+	case searches && s.shared.Machine.Shards().Sharded():
 		return search.ErrShardedTransaction
 	case searches:
 		t.Reader = func(p *api.Content, now int64, w *resp.Writer) error { return s.readWithSearches(t, p, now, w) }
@@ -81,7 +81,7 @@ func (s *Session) readWithSearches(t *pipeline.Transaction, p *api.Content, now 
 			calls, queued = append(calls, s.searchCall(a, q.Decl, q.Args)), append(queued, c)
 		}
 	})
-	replies, err := s.Search.ReadTransaction(s.ctx, search.Transaction{Data: p, Calls: calls}, now, w)
+	replies, err := s.shared.Search.ReadTransaction(s.ctx, search.Transaction{Data: p, Calls: calls}, now, w)
 	for i, reply := range replies {
 		queued[i].prepared = reply
 	}
@@ -93,11 +93,11 @@ func (s *Session) prepareIndexCommand(decl *spec.Command) error {
 	if s.Trusted() {
 		return nil
 	}
-	if shards := s.ShardState(); s.txn == nil && shards.Sharded() && !shards.IsHome() && s.Home.Silence() == 0 {
+	if shards := s.ShardState(); s.txn == nil && shards.Sharded() && !shards.IsHome() && s.shared.Home.Silence() == 0 {
 		// A flush of the home group drops the indexes without waiting for the other groups. If the home group is down,
 		// a read uses this group's copy, and a write fails later.
-		if s.batch.Flush(); s.Home.TrySync(s.ctx) == nil {
-			_, _ = s.Replicator.FollowerBarrier(s.ctx)
+		if s.batch.Flush(); s.shared.Home.TrySync(s.ctx) == nil {
+			_, _ = s.shared.Replicator.FollowerBarrier(s.ctx)
 		}
 	}
 	if decl.Name != "FT.CREATE" && decl.Name != "FT.ALTER" {
@@ -113,7 +113,7 @@ func (s *Session) prepareIndexCommand(decl *spec.Command) error {
 			return err
 		}
 	}
-	return s.Search.Admit(s.ctx, args, func(def *schema.Definition) bool {
+	return s.shared.Search.Admit(s.ctx, args, func(def *schema.Definition) bool {
 		return s.Account().Permissions().AllowsPrefixes(bare, args, def.Prefixes, permission.Reading)
 	})
 }

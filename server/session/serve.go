@@ -48,7 +48,7 @@ func (sh *Shared) Serve(p Port, nc net.Conn, onEnd func()) {
 // start prepares the session for its first command. It always returns true, so that it can be
 // passed to serve.
 func (s *Session) start() bool {
-	s.AwaitUsers()
+	s.shared.AwaitUsers()
 	s.Register()
 	s.presentCertificate()
 	return true
@@ -86,13 +86,13 @@ func (s *Session) readPipeline() bool {
 		_ = s.out.Flush()
 	case errors.Is(err, request.ErrQuery):
 		// Unlike Redis, do not log the start of the command, which may contain a password.
-		s.Stats.QueryDisconnects.Add(1)
-		s.Log.Warn("Closing client that reached max query buffer length", "client", strings.TrimSpace(s.Describe()))
+		s.shared.Stats.QueryDisconnects.Add(1)
+		s.shared.Log.Warn("Closing client that reached max query buffer length", "client", strings.TrimSpace(s.Describe()))
 	case errors.Is(err, os.ErrDeadlineExceeded):
-		s.Log.Debug("Closing idle client", "client", s.Addr())
+		s.shared.Log.Debug("Closing idle client", "client", s.Addr())
 	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, conn.ErrStopping):
 	default:
-		s.Log.Debug("client disconnected", "client", s.Addr(), "error", err)
+		s.shared.Log.Debug("client disconnected", "client", s.Addr(), "error", err)
 	}
 	return false
 }
@@ -104,7 +104,7 @@ func (s *Session) runPipeline() {
 		s.bufferNotifications()
 		s.out.BeginPipeline()
 	}
-	s.LastActive.Store(s.Now().UnixMilli())
+	s.LastActive.Store(s.shared.Now().UnixMilli())
 	s.in.Touch()
 	s.homeChecked = false
 	size, argc, last := 0, 0, len(s.frames)-1
@@ -113,14 +113,14 @@ func (s *Session) runPipeline() {
 		argc += len(s.frames[i].Args)
 	}
 	s.pipelineMemory.Set((commandOverhead*len(s.frames) + argumentOverhead*argc) &^ 1023) // whole KiB, so a short pipeline stores nothing
-	s.Stats.BytesIn.Add(int64(size))                                                      // once per pipeline, because all connections share the counters
-	s.Stats.Commands.Add(int64(len(s.frames)))
+	s.shared.Stats.BytesIn.Add(int64(size))                                               // once per pipeline, because all connections share the counters
+	s.shared.Stats.Commands.Add(int64(len(s.frames)))
 	for i := range s.frames {
 		s.index = i
 		switch f := &s.frames[i]; {
 		case f.TooLarge:
 			s.markDirty()
-			s.replyError(route.TooLarge(s.Settings.MaxCommand.Load()))
+			s.replyError(route.TooLarge(s.shared.Settings.MaxCommand.Load()))
 			continue
 		case f.NoMemory:
 			s.batch.Refusal = api.ErrOverloaded
@@ -207,7 +207,7 @@ func (s *Session) recoverPanic() {
 	if len(s.args) > 0 {
 		name = string(s.args[0][:min(len(s.args[0]), 64)])
 	}
-	s.Log.Error("panic while serving a command; closing the connection",
+	s.shared.Log.Error("panic while serving a command; closing the connection",
 		"client", s.Addr(), "command", name, "panic", cause, "stack", string(debug.Stack()))
 	s.batch.Abort()
 	s.out.Replies.Error(errPanic)
@@ -218,11 +218,11 @@ func (s *Session) recoverPanic() {
 func (s *Session) end() {
 	// Unregister before the client can observe the disconnect and query CLIENT LIST or PUBSUB.
 	s.stopMonitoring()
-	s.PubSub.Leave(&s.subscriber)
+	s.shared.PubSub.Leave(&s.subscriber)
 	s.Tracker.Close()
 	s.Unregister()
 	s.Unlist()
-	s.newClients.remove(s)
+	s.shared.newClients.remove(s)
 	if s.ctx.Err() == nil && s.out.Err() == nil {
 		s.in.Linger()
 	}
@@ -234,7 +234,7 @@ func (s *Session) end() {
 	for _, g := range s.gauges() {
 		g.Set(0)
 	}
-	s.Clients.SocketClosed()
+	s.shared.Clients.SocketClosed()
 	s.onEnd()
 }
 

@@ -41,14 +41,14 @@ const (
 // A Session is the server's state for one client. One goroutine at a time serves it, and only that
 // goroutine may use it unless a method says otherwise.
 //
-// The embedded components provide most of the methods that command handlers call.
+// The embedded components hold only this client's state, and provide most of the methods that command handlers call.
 type Session struct {
-	*Shared
 	clients.Client
 	auth.Identity
 	route.Route
 	pipeline.Tracker
 
+	shared *Shared
 	nc     net.Conn     // nil for HTTP and forwarded commands
 	in     *conn.Reader // nil if nc is nil
 	out    *conn.Writer
@@ -97,7 +97,7 @@ type Session struct {
 
 // newSession returns a session for nc, which may be nil.
 func newSession(sh *Shared, p Port, nc net.Conn) *Session {
-	s := &Session{Shared: sh, nc: nc}
+	s := &Session{shared: sh, nc: nc}
 	s.ctx, s.cancel = context.WithCancel(sh.Aborted)
 	s.out = conn.NewWriter(nc, &sh.pushWriter, sh.Stats, sh.Settings.Output.Load)
 	var id int64
@@ -184,7 +184,7 @@ func (s *Session) Reset() {
 	s.NoEvict.Store(false)
 	s.NoTouch.Store(false)
 	s.StopTracking()
-	s.PubSub.Leave(&s.subscriber)
+	s.shared.PubSub.Leave(&s.subscriber)
 	s.stopMonitoring()
 	s.out.MovePushes(s.out.Replies) // the client expects no messages after the reply
 	s.ResetUser()
@@ -198,7 +198,7 @@ func (s *Session) Wake() { s.in.Wake() }
 
 // Kill closes the connection immediately. It is safe for concurrent use.
 func (s *Session) Kill() {
-	s.PubSub.Leave(&s.subscriber) // unsubscribe before the client can observe the disconnect
+	s.shared.PubSub.Leave(&s.subscriber) // unsubscribe before the client can observe the disconnect
 	if w := s.waiter.Current(); w != nil {
 		w.Abort()
 	}
@@ -208,12 +208,12 @@ func (s *Session) Kill() {
 
 // Unlist removes the client from CLIENT LIST and INFO. It is safe for concurrent use.
 func (s *Session) Unlist() {
-	s.Clients.Remove(s)
+	s.shared.Clients.Remove(s)
 	s.member.Leave()
 }
 
 // evict disconnects a client whose large command is arriving slowly while others need the memory.
 func (s *Session) evict() {
-	s.Log.Warn("Closing client that is sending a large command too slowly; other clients need the memory", "client", s.Addr())
+	s.shared.Log.Warn("Closing client that is sending a large command too slowly; other clients need the memory", "client", s.Addr())
 	s.nc.Close()
 }

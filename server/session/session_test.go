@@ -63,9 +63,9 @@ func TestMessagesComeBeforeReset(t *testing.T) {
 	sh := newShared(t)
 	s := newSession(sh, Port{}, local)
 	defer s.cancel()
-	s.PubSub.Subscribe(&s.subscriber, pubsub.Channel, []byte("x"))
+	s.shared.PubSub.Subscribe(&s.subscriber, pubsub.Channel, []byte("x"))
 	s.out.HoldPushes() // keep the message queued
-	s.PubSub.Deliver([]byte("x"), []byte("first"), 0)
+	s.shared.PubSub.Deliver([]byte("x"), []byte("first"), 0)
 	s.Reset()
 	if got := string(s.out.Replies.Bytes()); !strings.HasSuffix(got, "first\r\n") {
 		t.Errorf("output before the reply = %q, want the message", got)
@@ -116,7 +116,7 @@ func TestWireError(t *testing.T) {
 		{"no leader", api.ErrNoLeader, resp.ErrClusterDown},
 		{"unknown", api.ErrUnknownOutcome, resp.ErrUnknown},
 		{"overloaded", api.ErrOverloaded, "TRYAGAIN Too many commands are waiting"},
-		{"too large", api.ErrTooLarge, route.TooLarge(session.Settings.MaxCommand.Load())},
+		{"too large", api.ErrTooLarge, route.TooLarge(session.shared.Settings.MaxCommand.Load())},
 		{"shutdown", api.ErrShutdown, "CLUSTERDOWN This node is shutting down"},
 		{"refused", &api.RefusedError{Reason: "no"}, "ERR no"},
 		{"canceled", context.Canceled, "ERR The command was given up before it ended"},

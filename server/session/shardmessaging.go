@@ -21,7 +21,7 @@ func (s *Session) CheckSubscribe(k pubsub.Kind, args [][]byte) error {
 	slot := resp.Slot(args[1])
 	for _, channel := range args[2:] {
 		if resp.Slot(channel) != slot {
-			return s.CrossSlot(s.Catalog.Find(args), resp.ErrCrossSlot)
+			return s.CrossSlot(s.shared.Catalog.Find(args), resp.ErrCrossSlot)
 		}
 	}
 	return s.AwaitSlot(s.ctx, slot)
@@ -30,12 +30,12 @@ func (s *Session) CheckSubscribe(k pubsub.Kind, args [][]byte) error {
 // recheckSubscription ends a new subscription that notifyOfMoves may have missed, because the sharding
 // state changed after CheckSubscribe.
 func (s *Session) recheckSubscription(k pubsub.Kind, name []byte) {
-	switch state := s.Machine.Shards(); {
+	switch state := s.shared.Machine.Shards(); {
 	case isRetired(state):
 		s.Quit()
 	case k == pubsub.Shard && isElsewhere(state, resp.Slot(name)):
 		slot := resp.Slot(name)
-		s.PubSub.DropShardChannels(func(other int) bool { return other == slot })
+		s.shared.PubSub.DropShardChannels(func(other int) bool { return other == slot })
 	}
 }
 

@@ -19,7 +19,7 @@ func (s *Session) checkStanding(decl *spec.Command) (proceed bool) {
 	case s.Trusted(), s.txn != nil && decl.Name != "EXEC":
 		return true
 	case t.Standing() == users.Serving:
-		if s.awaitHome(decl); s.Users.IsCurrent(t) {
+		if s.awaitHome(decl); s.shared.Users.IsCurrent(t) {
 			return true
 		}
 		s.dispatchDeclared(s.args)
@@ -34,8 +34,8 @@ func (s *Session) checkStanding(decl *spec.Command) (proceed bool) {
 		if leader, ok := s.RedirectTarget(decl, s.args); ok && t.Standing() == users.Unknown && decl.Kind != spec.Session {
 			err = &api.NotLeaderError{Leader: leader}
 		} else if s.batch.Refusal == nil { // a pipeline waits only once
-			s.Block(func(ctx context.Context) { _ = s.Auth.Confirm(ctx) }) // the standing shows the result
-			if s.Users.Table().Standing() != t.Standing() {
+			s.Block(func(ctx context.Context) { _ = s.shared.Auth.Confirm(ctx) }) // the standing shows the result
+			if s.shared.Users.Table().Standing() != t.Standing() {
 				s.dispatchDeclared(s.args)
 				return false
 			}
@@ -48,12 +48,12 @@ func (s *Session) checkStanding(decl *spec.Command) (proceed bool) {
 
 // awaitHome lets a group update its users before the first command of a pipeline that depends on them.
 func (s *Session) awaitHome(decl *spec.Command) {
-	if s.Auth.ShouldAwaitHome() {
-		firstLogins := decl.Flags&spec.NoAuth != 0 && !s.Auth.HasAskedHome() // later ones are only provisional
-		if s.Loading() || auth.IsHarmless(decl) && !firstLogins && decl.Name != "EXEC" {
+	if s.shared.Auth.ShouldAwaitHome() {
+		firstLogins := decl.Flags&spec.NoAuth != 0 && !s.shared.Auth.HasAskedHome() // later ones are only provisional
+		if s.shared.Loading() || auth.IsHarmless(decl) && !firstLogins && decl.Name != "EXEC" {
 			return
 		}
-		_ = s.Auth.AwaitHome(s.Aborted) // without a leader, the node uses the users that it has
+		_ = s.shared.Auth.AwaitHome(s.shared.Aborted) // without a leader, the node uses the users that it has
 	}
 	s.homeChecked = s.nc != nil
 }
@@ -87,6 +87,6 @@ func (s *Session) refuse(decl *spec.Command, err error) {
 	if decl.Name == "PSYNC" { // after any other error, a replica discards its offset
 		reply = "NOMASTERLINK " + resp.Error(err.Error())
 	}
-	s.recorder.Rejected(decl)
+	s.shared.recorder.Rejected(decl)
 	s.replyError(reply)
 }

@@ -37,7 +37,7 @@ func (s *Session) blockReading(wait func(ctx context.Context), onInput func(args
 		return
 	}
 	s.flushed = true
-	defer context.AfterFunc(s.Stopping, cancel)()
+	defer context.AfterFunc(s.shared.Stopping, cancel)()
 	stop := s.in.Watch(onInput, cancel)
 	s.blocked.Store(true)
 	s.member.Invalidate()
@@ -112,21 +112,21 @@ func (s *Session) Replicate(r Replica) error {
 	defer s.Replicating.Store(false)
 	return s.download(r.Serve, func(args [][]byte) {
 		if args == nil {
-			s.LastActive.Store(s.Now().UnixMilli())
+			s.LastActive.Store(s.shared.Now().UnixMilli())
 		}
 		r.Hear(args)
 	})
 }
 
 func (s *Session) download(send func(ctx context.Context, w io.Writer) error, onInput func(args [][]byte)) (err error) {
-	start, started := s.Now(), false
+	start, started := s.shared.Now(), false
 	s.blockReading(func(ctx context.Context) {
 		d := conn.NewDownload(ctx, s.out)
 		defer d.Close()
 		err = send(ctx, d)
 		started = d.Started()
 	}, onInput)
-	s.waiter.Waited += s.Now().Sub(start)
+	s.waiter.Waited += s.shared.Now().Sub(start)
 	if !started {
 		return err
 	}
@@ -138,7 +138,7 @@ func (s *Session) download(send func(ctx context.Context, w io.Writer) error, on
 // commands and commands that will be redirected are never paused. CLIENT UNPAUSE is not paused
 // either, although it is in Redis.
 func (s *Session) activePause(decl *spec.Command) *pause.Pause {
-	p := s.Pause.Current()
+	p := s.shared.Pause.Current()
 	if p == nil || s.Trusted() || !p.All && !pausedAsWrite(decl, s.args, s.txn) || decl.FullName() == "client|unpause" {
 		return nil
 	}
@@ -160,13 +160,13 @@ func (s *Session) awaitUnpause(decl *spec.Command) error {
 		return err
 	}
 	if catalog.RunsScript(decl) { // an earlier command may have loaded the script, with its flags
-		if current, err := s.Machine.Lookup(s.args); err == nil {
+		if current, err := s.shared.Machine.Lookup(s.args); err == nil {
 			decl = current
 		}
 	}
 	for p := s.activePause(decl); p != nil; p = s.activePause(decl) {
 		if s.nc == nil {
-			if err := p.Wait(s.ctx, s.Stopping); err != nil {
+			if err := p.Wait(s.ctx, s.shared.Stopping); err != nil {
 				return err
 			}
 			continue
