@@ -16,10 +16,14 @@ import (
 //
 // An import may receive each change from several masters, so it succeeds if a change is already in place.
 func searchCommands() []command.Command {
-	return command.WithMinVersion(feature.Search, []command.Command{
+	list := []command.Command{
 		declFTAliasAdd, declFTAliasDel, declFTAliasUpdate, declFTAlter, declFTCreate, declFTDrop, declFTDropIndex, declFTList,
 		declFTSynDump, declFTSynUpdate, declDelDocs,
-	})
+	}
+	for i := range list {
+		list[i].ChecksPrefixes, list[i].Prepared = true, list[i].Group == spec.Search
+	}
+	return command.WithMinVersion(feature.Search, list)
 }
 
 // Prices of the commands that change definitions.

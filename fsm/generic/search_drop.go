@@ -49,7 +49,7 @@ const (
 var declFTDropIndex = command.Command{
 	Command: spec.Command{
 		Name: "FT.DROPINDEX", Syntax: "index [DD]",
-		Group: spec.Search, Categories: spec.CatSlow | spec.CatDangerous, Differs: true,
+		Group: spec.Search, Categories: spec.CatSlow | spec.CatDangerous, Differs: true, Purges: true,
 		Since: "8.0.0", Cost: "O(N) with DD, with N the number of keys in the database.",
 		Summary: "Drops an index. DD also deletes the keys that match its type, prefixes and filter.",
 	},
@@ -59,7 +59,7 @@ var declFTDropIndex = command.Command{
 var declFTDrop = command.Command{
 	Command: spec.Command{
 		Name: "FT.DROP", Syntax: "index [KEEPDOCS]",
-		Group: spec.Search, Categories: spec.CatSlow | spec.CatDangerous, Differs: true,
+		Group: spec.Search, Categories: spec.CatSlow | spec.CatDangerous, Differs: true, Purges: true,
 		Since: "8.0.0", Cost: "O(N) without KEEPDOCS, with N the number of keys in the database.", Deprecated: "8.0.0; `FT.DROPINDEX`",
 		Summary: "Drops an index and, without KEEPDOCS, deletes its documents.",
 	},
@@ -130,7 +130,7 @@ func dropIndex(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 var declDelDocs = command.Command{
 	Command: spec.Command{
 		Name: NameDelDocs, Syntax: "index id step",
-		Group: spec.RaftGroup, Flags: spec.NoScript | spec.Admin, Categories: spec.CatSearch | spec.CatDangerous,
+		Group: spec.RaftGroup, Flags: spec.NoScript | spec.Admin, Categories: spec.CatSearch | spec.CatDangerous, Purges: true,
 		Since: "8.0.0", Cost: "O(1)",
 		Summary: "Runs one step of a long FT.DROPINDEX DD. Only nodes send it.",
 	},

@@ -35,6 +35,15 @@ type Command struct {
 	// Unmarked omits the "write" and "readonly" flags regardless of Kind. It is for scripts, whose
 	// effects are not known in advance.
 	Unmarked bool
+	// Prepared marks a data command that needs work on the client's node before it runs. The server
+	// must declare that work as a session.Preparation.
+	Prepared bool
+	// Purges marks a command, other than a flush, that may delete keys that it does not name. The
+	// timeline and the audit log report who ran it.
+	Purges bool
+	// ChecksPrefixes marks a data command whose user's permissions must reach the state machine,
+	// which may check them against stored key prefixes.
+	ChecksPrefixes bool
 	// BlockNames renames blocks and tokens in COMMAND DOCS. Each pair is the name derived from
 	// Syntax and the name that Redis uses.
 	BlockNames [][2]string

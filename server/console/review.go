@@ -80,8 +80,6 @@ func danger(name string, decl *spec.Command) (effect string, severe bool) {
 		return "deletes every key in every database, on all nodes", true
 	case "FLUSHDB":
 		return "deletes every key in the database, on all nodes", true
-	case "FT.DROPINDEX", "FT.DROP":
-		return "drops a search index, and may delete its documents", true
 	case "SWAPDB":
 		return "exchanges two databases for all clients", true
 	case "SHUTDOWN":
@@ -132,6 +130,9 @@ func danger(name string, decl *spec.Command) (effect string, severe bool) {
 		return "can replace an existing key", false
 	case "DEBUG":
 		return "can stall or crash the node", false
+	}
+	if decl.DefinesIndex() && decl.Purges {
+		return "drops a search index, and may delete its documents", true
 	}
 	removes := func(k spec.KeySpec) bool { return k.Flags&(spec.RM|spec.Delete) != 0 }
 	if slices.ContainsFunc(decl.Keys, removes) && !decl.Unavailable {

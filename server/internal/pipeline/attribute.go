@@ -50,10 +50,10 @@ func (b *Batch) awaitFlushes(it *item) {
 func mayFlush(decl *spec.Command) bool {
 	bare, _ := decl.Bare()
 	switch bare.Name {
-	case "FLUSHALL", "FLUSHDB", "SWAPDB", "FT.DROPINDEX", "FT.DROP", "RAFT.DELDOCS":
+	case "FLUSHALL", "FLUSHDB", "SWAPDB":
 		return true
 	case "FLUSH", "DELETE", "RESTORE":
 		return bare.Container == "FUNCTION"
 	}
-	return bare.Container == "RAFT.IMPORT" || catalog.RunsScript(decl)
+	return bare.Purges || bare.Container == "RAFT.IMPORT" || catalog.RunsScript(decl)
 }

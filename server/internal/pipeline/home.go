@@ -16,7 +16,7 @@ func CallerPrefix(decl *spec.Command, a *users.Account) [][]byte {
 	if needsUserName(decl) {
 		caller.User = []byte(a.Name)
 	}
-	if concernsIndexes(decl) {
+	if decl.ChecksPrefixes {
 		caller.Permissions = a.Permissions().Encode()
 	}
 	return encodeCommand(nil, &caller)

@@ -20,17 +20,16 @@ func (b *Batch) needsOrigin(decl *spec.Command) bool {
 	if decl.Kind != spec.Write {
 		return false
 	}
-	switch bare, _ := decl.Bare(); bare.Group {
+	bare, _ := decl.Bare()
+	switch bare.Group {
 	case spec.Scripting:
 		return bare.Container == "FUNCTION" || b.cfg.auditScripts.Load() && catalog.RunsScript(bare) && catalog.Modifies(bare)
 	case spec.RaftGroup:
-		return bare.Container == "RAFT.IMPORT" || bare.Name == "RAFT.DELDOCS"
-	case spec.Search:
-		return bare.Name == "FT.DROPINDEX" || bare.Name == "FT.DROP"
+		return bare.Container == "RAFT.IMPORT" || bare.Purges
 	case spec.Server:
 		return bare.IsFlush() || bare.Name == "SWAPDB"
 	}
-	return false
+	return bare.Purges
 }
 
 // withOrigin adds the client to c, which may be nil. a runs the command, which is data command k of a forwarded request.

@@ -106,7 +106,7 @@ func (b *Batch) recordErrors(items []item, it *item, reply []byte) {
 // logIndexDenial logs the denial if reply begins with the state machine's refusal to let the item's kth data command use
 // an index. As for scripts, the node that has proposed the command logs it.
 func (b *Batch) logIndexDenial(it *item, k int, decl *spec.Command, reply []byte) {
-	if !bytes.HasPrefix(reply, []byte("-"+schema.ErrNoPermission)) || k >= len(it.proposed) || !concernsIndexes(decl) {
+	if !bytes.HasPrefix(reply, []byte("-"+schema.ErrNoPermission)) || k >= len(it.proposed) || !decl.ChecksPrefixes {
 		return
 	}
 	cmd := &it.proposed[k]

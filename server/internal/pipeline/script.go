@@ -38,14 +38,6 @@ func needsUserName(decl *spec.Command) bool {
 	return decl.Prefix != nil || decl.Group == spec.RaftGroup
 }
 
-// concernsIndexes reports whether the state machine checks a command's permissions against the prefixes of search indexes.
-func concernsIndexes(decl *spec.Command) bool {
-	if decl.Prefix != nil {
-		decl, _ = decl.Bare()
-	}
-	return decl.Group == spec.Search || decl.Categories&spec.CatSearch != 0
-}
-
 // newCaller returns the caller information for a command that needs the user's name or permissions,
 // and nil for other commands. credentials is set for a forwarded command.
 func (b *Batch) newCaller(decl *spec.Command, args [][]byte, a *users.Account, credentials []byte) *api.Script {
@@ -57,9 +49,9 @@ func (b *Batch) newCaller(decl *spec.Command, args [][]byte, a *users.Account, c
 	}
 	switch {
 	case catalog.RunsScript(decl):
-	case concernsIndexes(decl) && b.Identity.Trusted():
+	case decl.ChecksPrefixes && b.Identity.Trusted():
 		return &api.Script{User: user, Permissions: credentials}
-	case concernsIndexes(decl):
+	case decl.ChecksPrefixes:
 		return &api.Script{User: user, Permissions: a.Permissions().Encode()}
 	case needsUserName(decl):
 		return &api.Script{User: user}
@@ -180,7 +172,7 @@ func (o *scriptObserver) Refused(args [][]byte) {
 		p := permission.Decode(o.caller.Permissions)
 		user, d = p.User, p.Check(decl, args)
 	}
-	if d.Reason == acl.Allowed && concernsIndexes(decl) { // an index covers keys that the user may not access
+	if d.Reason == acl.Allowed && decl.ChecksPrefixes { // an index covers keys that the user may not access
 		d = acl.Denial{Reason: acl.DeniedKey, Arg: 1}
 	}
 	if d.Reason != acl.Allowed {

@@ -198,7 +198,7 @@ func (b *Batch) transactionProposal(it *item) api.Proposal {
 			cmd.In(q.DB)
 		}
 		p.Commands = append(p.Commands, cmd)
-		needsCallers = needsCallers || needsUserName(q.Decl) || concernsIndexes(q.Decl) || b.needsOrigin(q.Decl)
+		needsCallers = needsCallers || needsUserName(q.Decl) || q.Decl.ChecksPrefixes || b.needsOrigin(q.Decl)
 	}
 	b.logLargeReads(t, p.Commands)
 	if needsCallers {
