@@ -1,7 +1,9 @@
 package api
 
 import (
+	"bytes"
 	"context"
+	"encoding/gob"
 	"encoding/json"
 	"fmt"
 )
@@ -151,4 +153,34 @@ func unmarshal(body []byte, v any) error {
 		return nil
 	}
 	return json.Unmarshal(body, v)
+}
+
+// Gob is the Codec that sends requests and responses in gob, and leaves errors to the transport.
+// Unlike JSON, gob keeps arbitrary bytes and infinite numbers intact. Other codecs embed it.
+type Gob struct{}
+
+// EncodeRequest implements Codec.
+func (Gob) EncodeRequest(request any) ([]byte, error) { return AppendGob(nil, request) }
+
+// DecodeRequest implements Codec.
+func (Gob) DecodeRequest(body []byte, request any) error {
+	return gob.NewDecoder(bytes.NewReader(body)).Decode(request)
+}
+
+// EncodeResponse implements Codec.
+func (Gob) EncodeResponse(response any, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	return AppendGob(nil, response)
+}
+
+// DecodeResponse implements Codec.
+func (g Gob) DecodeResponse(body []byte, response any) error { return g.DecodeRequest(body, response) }
+
+// AppendGob appends the message that Gob sends for v, for a codec that puts a header before it.
+func AppendGob(header []byte, v any) ([]byte, error) {
+	b := bytes.NewBuffer(header)
+	err := gob.NewEncoder(b).Encode(v)
+	return b.Bytes(), err
 }

@@ -1,9 +1,7 @@
 package search
 
 import (
-	"bytes"
 	"encoding/binary"
-	"encoding/gob"
 	"errors"
 	"math"
 
@@ -11,25 +9,8 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 )
 
-// gobRequests implements the request half of api.Codec. The codecs in this file leave errors to the transport.
-type gobRequests struct{}
-
-// EncodeRequest implements api.Codec.
-func (gobRequests) EncodeRequest(request any) ([]byte, error) { return appendGob(nil, request) }
-
-func appendGob(prefix []byte, v any) ([]byte, error) {
-	b := bytes.NewBuffer(prefix)
-	err := gob.NewEncoder(b).Encode(v)
-	return b.Bytes(), err
-}
-
-// DecodeRequest implements api.Codec.
-func (gobRequests) DecodeRequest(body []byte, request any) error {
-	return gob.NewDecoder(bytes.NewReader(body)).Decode(request)
-}
-
 // replyCodec carries a RESP reply without copying it.
-type replyCodec struct{ gobRequests }
+type replyCodec struct{ api.Gob }
 
 // EncodeResponse implements api.Codec.
 func (replyCodec) EncodeResponse(response any, err error) ([]byte, error) {
@@ -42,11 +23,10 @@ func (replyCodec) DecodeResponse(body []byte, response any) error {
 	return nil
 }
 
-// partCodec carries a groupResponse in gob, which suits arbitrary bytes and infinite numbers. The body starts with
-// the memory of the part (uvarint), so that the receiver can reserve it. If either node has no memory for the part,
-// the response becomes an OOM error.
+// partCodec carries a groupResponse in gob. The body starts with the memory of the part (uvarint), so that
+// the receiver can reserve it. If either node has no memory for the part, the response becomes an OOM error.
 type partCodec struct {
-	gobRequests
+	api.Gob
 	machine *fsm.Machine
 }
 
@@ -63,7 +43,7 @@ func (c partCodec) EncodeResponse(response any, err error) ([]byte, error) {
 	if !meter.Reserve(encodingCopies * size) {
 		response, size = groupResponse{Error: errNoMemory}, 0
 	}
-	body, err := appendGob(binary.AppendUvarint(nil, uint64(size)), response)
+	body, err := api.AppendGob(binary.AppendUvarint(nil, uint64(size)), response)
 	if len(body) >= api.MaxQuery {
 		return nil, errPartTooLarge
 	}
@@ -82,5 +62,5 @@ func (c partCodec) DecodeResponse(body []byte, response any) error {
 		*response.(*groupResponse) = groupResponse{Error: errNoMemory}
 		return nil
 	}
-	return c.DecodeRequest(body[n:], response)
+	return c.Gob.DecodeResponse(body[n:], response)
 }

@@ -1,9 +1,7 @@
 package clusterwide
 
 import (
-	"bytes"
 	"context"
-	"encoding/gob"
 	"errors"
 	"fmt"
 	"os"
@@ -73,7 +71,7 @@ func (g *gathered[A]) failure() error {
 
 // rpc returns the remote procedure that carries t.
 func (t topic[Q, A]) rpc() api.Topic[request[Q], response[A]] {
-	return api.NewTopic[request[Q], response[A]](t.name, gobCodec[A]{})
+	return api.NewTopic[request[Q], response[A]](t.name, limitedGob[A]{})
 }
 
 func (t topic[Q, A]) register(s *Service) {
@@ -127,14 +125,14 @@ func (t topic[Q, A]) ask(s *Service, node string, q Q) (A, error) {
 	return r.Body, err
 }
 
-// gobCodec is the api.Codec of the topics that answer with an A. Unlike JSON, gob keeps binary
-// strings intact. It also ignores unknown fields.
-type gobCodec[A any] struct{}
+// limitedGob is the api.Codec of the topics that answer with an A. It is api.Gob, but reports a
+// message above api.MaxQuery as errTooLarge on the node that asked.
+type limitedGob[A any] struct{}
 
-func (gobCodec[A]) EncodeRequest(v any) ([]byte, error) { return encode(v) }
-func (gobCodec[A]) DecodeRequest(b []byte, v any) error { return decode(b, v) }
+func (limitedGob[A]) EncodeRequest(v any) ([]byte, error) { return encode(v) }
+func (limitedGob[A]) DecodeRequest(b []byte, v any) error { return decode(b, v) }
 
-func (gobCodec[A]) EncodeResponse(v any, err error) ([]byte, error) {
+func (limitedGob[A]) EncodeResponse(v any, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +143,7 @@ func (gobCodec[A]) EncodeResponse(v any, err error) ([]byte, error) {
 	return b, err
 }
 
-func (gobCodec[A]) DecodeResponse(b []byte, v any) error {
+func (limitedGob[A]) DecodeResponse(b []byte, v any) error {
 	err := decode(b, v)
 	if v.(*response[A]).TooLarge {
 		return errTooLarge
@@ -154,18 +152,18 @@ func (gobCodec[A]) DecodeResponse(b []byte, v any) error {
 }
 
 func encode(v any) ([]byte, error) {
-	var b bytes.Buffer
-	if err := gob.NewEncoder(&b).Encode(v); err != nil {
+	b, err := api.AppendGob(nil, v)
+	switch {
+	case err != nil:
 		return nil, fmt.Errorf("encode a query: %w", err)
-	}
-	if b.Len() > api.MaxQuery {
+	case len(b) > api.MaxQuery:
 		return nil, errTooLarge
 	}
-	return b.Bytes(), nil
+	return b, nil
 }
 
 func decode(b []byte, v any) error {
-	if err := gob.NewDecoder(bytes.NewReader(b)).Decode(v); err != nil {
+	if err := (api.Gob{}).DecodeRequest(b, v); err != nil {
 		return fmt.Errorf("%w: %w", errDecode, err)
 	}
 	return nil
