@@ -4,21 +4,29 @@ import (
 	"context"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/aggregate"
 )
 
-// aggregateOperation is FT.AGGREGATE.
-type aggregateOperation struct{ *aggregate.Request }
+// aggregateOperation is FT.AGGREGATE, or FT.HYBRID, which runs the same steps on the rows of two searches.
+type aggregateOperation struct {
+	*aggregate.Request
+	hybrid *aggregate.Hybrid // nil for FT.AGGREGATE
+	start  time.Time         // of FT.HYBRID, whose reply includes its duration
+}
 
 func (aggregateOperation) needsIndex() bool         { return true }
 func (o aggregateOperation) needsStatistics() bool  { return o.NeedsStatistics() }
 func (o aggregateOperation) timeout() time.Duration { return o.Timeout }
 
 func (o aggregateOperation) run(ctx context.Context, t *target, p *part) (err error) {
-	if t.Counting {
+	switch {
+	case t.Counting:
 		p.Statistics, err = t.index.Statistics(ctx, o.Query)
-	} else {
+	case o.hybrid != nil:
+		p.Hybrid, err = o.hybrid.Run(ctx, t.index, t.source, t.Statistics)
+	default:
 		p.Aggregate, err = o.Run(ctx, t.index, t.source, t.Statistics)
 	}
 	return err
@@ -30,24 +38,36 @@ func (o aggregateOperation) reply(ctx context.Context, j *job, parts []*part) (R
 		ctx, cancel = context.WithTimeoutCause(ctx, o.Timeout, errTimeout)
 		defer cancel()
 	}
-	inputs := make([]*aggregate.Part, len(parts))
-	for i, p := range parts {
-		inputs[i] = p.Aggregate
-	}
 	meter := j.engine.Machine.NewMeter()
 	defer meter.Finish()
-	result, err := o.Merge(ctx, inputs, memory{meter})
+	result, err := o.merge(ctx, parts, meter)
 	switch {
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case err != nil:
 		return nil, err
 	}
+	elapsed := time.Since(o.start)
 	return func(w *resp.Writer) error {
-		if o.Cursor == nil {
+		switch {
+		case o.hybrid != nil:
+			result.WriteHybrid(w, elapsed)
+		case o.Cursor != nil:
+			return j.engine.cursors.open(aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision}, result, o.Cursor, w)
+		default:
 			result.Write(w)
-			return nil
 		}
-		return j.engine.cursors.open(aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision}, result, o.Cursor, w)
+		return nil
 	}, nil
+}
+
+func (o aggregateOperation) merge(ctx context.Context, parts []*part, meter *workmem.Meter) (*aggregate.Result, error) {
+	plain, hybrid := make([]*aggregate.Part, len(parts)), make([]*aggregate.HybridPart, len(parts))
+	for i, p := range parts {
+		plain[i], hybrid[i] = p.Aggregate, p.Hybrid
+	}
+	if o.hybrid != nil {
+		return o.hybrid.Merge(ctx, hybrid, meter)
+	}
+	return o.Merge(ctx, plain, meter)
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -36,17 +35,6 @@ func yieldToApply(ctx context.Context, v *fsm.View) (_ context.Context, stop fun
 		timer.Stop()
 		cancel(nil)
 	}
-}
-
-// memory meters one phase of a query. The caller must call meter.Finish.
-type memory struct{ meter *workmem.Meter }
-
-// Reserve implements ftsearch.Memory.
-func (m memory) Reserve(bytes int) error {
-	if !m.meter.Reserve(bytes) {
-		return resp.ErrWorkingMemory
-	}
-	return nil
 }
 
 // writeGuarded writes a reply, unless the node has no memory for it.

@@ -82,10 +82,13 @@ func parseOperation(args [][]byte, def *schema.Definition, settings schema.Setti
 		return parseTagValues(def, string(args[2]))
 	case "FT.AGGREGATE":
 		r, err := aggregate.Parse(args[2:], def, settings)
-		return aggregateOperation{r}, err
+		return aggregateOperation{Request: r}, err
 	case "FT.HYBRID":
 		h, err := aggregate.ParseHybrid(args[2:], def, settings)
-		return hybridOperation{h, time.Now()}, err
+		if err != nil {
+			return nil, err
+		}
+		return aggregateOperation{h.Request, h, time.Now()}, nil
 	case "FT.SEARCH", "FT.EXPLAIN", "FT.EXPLAINCLI":
 		r, err := ftsearch.Parse(args[2:], def, settings)
 		if name == "FT.SEARCH" || err != nil {
@@ -132,7 +135,7 @@ func (o searchOperation) reply(_ context.Context, j *job, parts []*part) (Reply,
 		meter := j.engine.Machine.NewMeter()
 		defer meter.Finish()
 		var err error
-		if result, err = o.Merge(results, memory{meter}); err != nil {
+		if result, err = o.Merge(results, meter); err != nil {
 			return nil, err
 		}
 	}
@@ -160,22 +163,26 @@ func parseTagValues(def *schema.Definition, name string) (operation, error) {
 }
 
 func (o tagsOperation) run(_ context.Context, t *target, p *part) error {
-	if err := t.source.Reserve(stringHeaderBytes * t.index.NumTagValues(o.field)); err != nil { // the index holds the text
-		return err
+	if !t.source.meter.Reserve(stringHeaderBytes * t.index.NumTagValues(o.field)) { // the index holds the text
+		return resp.ErrWorkingMemory
 	}
 	p.Tags = t.index.TagValues(o.field)
 	return nil
 }
 
-func (tagsOperation) reply(_ context.Context, j *job, parts []*part) (_ Reply, err error) {
-	meter := j.engine.Machine.NewMeter()
-	defer meter.Finish()
+func (tagsOperation) reply(_ context.Context, j *job, parts []*part) (Reply, error) {
 	tags := parts[0].Tags
-	for _, p := range parts[1:] {
-		if tags, err = ftsearch.Grow(memory{meter}, tags, len(p.Tags)); err != nil {
-			return nil, err
+	if len(parts) > 1 {
+		lists, count := make([][]string, len(parts)), 0
+		for i, p := range parts {
+			lists[i], count = p.Tags, count+len(p.Tags)
 		}
-		tags = append(tags, p.Tags...)
+		meter := j.engine.Machine.NewMeter()
+		defer meter.Finish()
+		if !meter.Reserve(stringHeaderBytes * count) {
+			return nil, resp.ErrWorkingMemory
+		}
+		tags = slices.Concat(lists...)
 	}
 	slices.Sort(tags)
 	tags = slices.Compact(tags)

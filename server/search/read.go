@@ -241,7 +241,7 @@ func (e *Engine) run(ctx context.Context, l *lease, j *job, s scope) (p *part, e
 		defer cancel()
 	}
 	b := l.buildOf(j.indexer)
-	t := &target{build: b, scope: s, source: &source{reader: reader{def: b.def}, view: openKeys(l.View), memory: memory{e.Machine.NewMeter()}}}
+	t := &target{build: b, scope: s, source: &source{reader: reader{def: b.def}, view: openKeys(l.View), meter: e.Machine.NewMeter()}}
 	defer t.source.meter.Finish()
 	defer func() {
 		if v := recover(); v != nil { // a query changes nothing, so the index stays usable

@@ -13,10 +13,13 @@ import (
 // A source loads the values of a query's matches from its view. It implements ftsearch.Source.
 type source struct {
 	reader
-	view   *keyspace.View
-	memory        // is charged for all that is loaded
-	blob   []byte // the last result of Vector
+	view  *keyspace.View
+	meter *workmem.Meter // is charged for all that is loaded
+	blob  []byte         // the last result of Vector
 }
+
+// Meter implements ftsearch.Source.
+func (s *source) Meter() *workmem.Meter { return s.meter }
 
 // Vector implements index.VectorSource.
 func (s *source) Vector(key string, field, nth int) []byte {
@@ -113,5 +116,8 @@ func (s *source) allText(root document.Value, path string) (text string, ok bool
 // reserve accounts for a loaded value and its copies in the reply.
 func (s *source) reserve(size int) error {
 	const perValue = 32
-	return s.Reserve(workmem.ReplyCopies * (size + perValue))
+	if !s.meter.Reserve(workmem.ReplyCopies * (size + perValue)) {
+		return resp.ErrWorkingMemory
+	}
+	return nil
 }

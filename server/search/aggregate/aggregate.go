@@ -12,10 +12,12 @@ package aggregate
 
 import (
 	"context"
+	"reflect"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/search/schema/expr"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
@@ -90,7 +92,7 @@ func (r *Request) NeedsStatistics() bool {
 // An execution holds the state and enforces the limits of one phase. Its first error ends the phase.
 type execution struct {
 	ctx        context.Context
-	memory     ftsearch.Memory
+	meter      *workmem.Meter
 	err        error
 	bytes      int
 	work       int // since ctx was last checked
@@ -117,15 +119,27 @@ func (x *execution) hold(bytes int) {
 	if x.bytes += bytes; x.bytes > maxBytes {
 		x.fail(errTooLarge)
 	} else if bytes > 0 {
-		x.fail(x.memory.Reserve(bytes))
+		x.reserve(bytes)
 	}
+}
+
+// reserve accounts for bytes that x is about to allocate, and reports whether they fit.
+func (x *execution) reserve(bytes int) bool {
+	ok := x.meter.Reserve(bytes)
+	if !ok {
+		x.fail(resp.ErrWorkingMemory)
+	}
+	return ok
 }
 
 // appendReserved is append for a slice whose length depends on the data. It appends nothing if x runs out of memory.
 func appendReserved[T any](x *execution, s []T, values ...T) []T {
-	s, err := ftsearch.Grow(x.memory, s, len(values))
-	if x.fail(err); err != nil {
-		return s
+	if cap(s)-len(s) < len(values) {
+		size := max(len(s)+len(values), cap(s)+cap(s)/2)
+		if !x.reserve(size * int(reflect.TypeFor[T]().Size())) {
+			return s
+		}
+		s = append(make([]T, 0, size), s...)
 	}
 	return append(s, values...)
 }
@@ -152,7 +166,7 @@ func (c *computation) run(x *execution, row *Row) bool {
 	v, err := x.evaluator.Eval(c.expr, x.properties)
 	if x.fail(err); c.target >= 0 {
 		row.Values[c.target] = v
-		x.fail(x.memory.Reserve(v.Size())) // a row may grow large before it is held
+		x.reserve(v.Size()) // a row may grow large before it is held
 	}
 	return x.spend(x.evaluator.Work) && (c.target >= 0 || v.True())
 }

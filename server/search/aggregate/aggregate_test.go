@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
@@ -39,7 +40,7 @@ type shard struct {
 
 func (s shard) Vector(key string, _, _ int) []byte { return []byte(s.hashes[key]["v"]) }
 
-func (shard) Reserve(int) error { return nil }
+func (shard) Meter() *workmem.Meter { return nil }
 
 func (s shard) Load(key, identifier string, _ bool) (string, bool, error) {
 	value, ok := s.hashes[key][identifier]
@@ -103,7 +104,7 @@ func execute(ctx context.Context, shards []shard, line string) (*Request, *Resul
 		}
 		parts = append(parts, part)
 	}
-	result, err := r.Merge(ctx, parts, shard{})
+	result, err := r.Merge(ctx, parts, nil)
 	return r, result, err
 }
 
@@ -230,7 +231,7 @@ func TestTimeoutIsAnError(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	part, _ := r.Run(ctx, s.Index, s, nil)
 	cancel()
-	if result, err := r.Merge(ctx, []*Part{part}, s); !errors.Is(err, context.Canceled) {
+	if result, err := r.Merge(ctx, []*Part{part}, nil); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, %v", result, err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/search/schema/expr"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
@@ -60,7 +61,7 @@ func (p *HybridPart) Size() (n int) {
 
 // Run is like Request.Run.
 func (h *Hybrid) Run(ctx context.Context, ix *index.Index, src ftsearch.Source, stats *index.Statistics) (*HybridPart, error) {
-	x, part := &execution{ctx: ctx, memory: src}, new(HybridPart)
+	x, part := &execution{ctx: ctx, meter: src.Meter()}, new(HybridPart)
 	for i, s := range h.searches {
 		matches, err := ix.Match(ctx, s.query, index.Options{Scorer: s.scorer, Statistics: stats, Vectors: src})
 		if err != nil {
@@ -115,15 +116,15 @@ func bestHits(x *execution, matches *index.Matches, window int, byDistance bool)
 }
 
 // Merge is like Request.Merge.
-func (h *Hybrid) Merge(ctx context.Context, parts []*HybridPart, memory ftsearch.Memory) (*Result, error) {
+func (h *Hybrid) Merge(ctx context.Context, parts []*HybridPart, meter *workmem.Meter) (*Result, error) {
 	found := 0
 	for _, part := range parts {
 		found += len(part[0]) + len(part[1])
 	}
-	if err := memory.Reserve(fuseBytes * found); err != nil {
-		return nil, err
+	if !meter.Reserve(fuseBytes * found) {
+		return nil, resp.ErrWorkingMemory
 	}
-	x, result := &execution{ctx: ctx, memory: memory}, &Result{layout: h.last, rows: h.fuse(parts)}
+	x, result := &execution{ctx: ctx, meter: meter}, &Result{layout: h.last, rows: h.fuse(parts)}
 	result.total = len(result.rows)
 	for _, row := range result.rows {
 		x.hold(row.size())

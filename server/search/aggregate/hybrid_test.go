@@ -52,7 +52,7 @@ func executeHybrid(ctx context.Context, shards []shard, line string) (*Result, e
 		}
 		parts = append(parts, part)
 	}
-	return h.Merge(ctx, parts, shard{})
+	return h.Merge(ctx, parts, nil)
 }
 
 func hybridReply(shards []shard, line string) string {

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/search/schema/expr"
+	"github.com/raftkv/raftkv/fsm/workmem"
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
 )
@@ -51,7 +53,7 @@ func (r *Request) Run(ctx context.Context, ix *index.Index, src ftsearch.Source,
 	if err != nil || matches.Len() == 0 {
 		return new(Part), err
 	}
-	c := collector{x: &execution{ctx: ctx, memory: src}, Part: &Part{Divisor: matches.Divisor}}
+	c := collector{x: &execution{ctx: ctx, meter: src.Meter()}, Part: &Part{Divisor: matches.Divisor}}
 	c.streamed, c.step = r.split()
 	if c.group != nil {
 		c.grouper = newGrouper(c.x, c.group)
@@ -59,8 +61,8 @@ func (r *Request) Run(ctx context.Context, ix *index.Index, src ftsearch.Source,
 	each := matches.EachInOrder
 	if c.arrange != nil && len(c.arrange.keys) > 0 {
 		each = matches.Each
-	} else if err := src.Reserve(pointerBytes * matches.Len()); err != nil {
-		return nil, err
+	} else if !src.Meter().Reserve(pointerBytes * matches.Len()) {
+		return nil, resp.ErrWorkingMemory
 	}
 	filters := slices.ContainsFunc(c.streamed, func(s step) bool { return s.compute.target < 0 })
 	row := &Row{Values: make([]expr.Value, len(r.first.columns))}
@@ -128,8 +130,8 @@ func (c *collector) add(row *Row) {
 }
 
 // Merge runs the second phase on the parts of disjoint sets of documents, which it consumes.
-func (r *Request) Merge(ctx context.Context, parts []*Part, memory ftsearch.Memory) (*Result, error) {
-	x, result := &execution{ctx: ctx, memory: memory}, &Result{layout: r.last}
+func (r *Request) Merge(ctx context.Context, parts []*Part, meter *workmem.Meter) (*Result, error) {
+	x, result := &execution{ctx: ctx, meter: meter}, &Result{layout: r.last}
 	streamed, collecting := r.split()
 	rest := r.steps[len(streamed):]
 	if collecting.group != nil {

@@ -2,9 +2,11 @@ package ftsearch
 
 import (
 	"cmp"
+	"reflect"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -36,6 +38,8 @@ type SortKey struct {
 // A Field is a name and a value in the reply.
 type Field struct{ Name, Value string }
 
+func sizeOf[T any]() int { return int(reflect.TypeFor[T]().Size()) }
+
 func (f Field) size() int { return sizeOf[Field]() + len(f.Name) + len(f.Value) }
 
 // Size returns the approximate memory of r in bytes.
@@ -51,7 +55,7 @@ func (r *Result) Size() (n int) {
 }
 
 // Merge combines the results of RunPart on disjoint sets of documents into the result for all of them.
-func (r *Request) Merge(parts []*Result, memory Memory) (_ *Result, err error) {
+func (r *Request) Merge(parts []*Result, meter *workmem.Meter) (*Result, error) {
 	merged, rows := new(Result), 0
 	for _, part := range parts {
 		merged.Total, rows = merged.Total+part.Total, rows+len(part.Rows)
@@ -59,9 +63,10 @@ func (r *Request) Merge(parts []*Result, memory Memory) (_ *Result, err error) {
 			merged.Divisor = max(merged.Divisor, part.Divisor)
 		}
 	}
-	if merged.Rows, err = Grow(memory, merged.Rows, rows); err != nil {
-		return nil, err
+	if !meter.Reserve(rows * sizeOf[Row]()) {
+		return nil, resp.ErrWorkingMemory
 	}
+	merged.Rows = slices.Grow(merged.Rows, rows)
 	for _, part := range parts {
 		for _, row := range part.Rows {
 			if row.Score != 0 {

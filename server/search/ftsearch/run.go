@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/index"
 )
@@ -22,7 +23,8 @@ const errTooLarge resp.Error = "The result exceeds 1 GiB: ask for fewer rows wit
 // match, without quotes if it is a string.
 type Source interface {
 	index.VectorSource
-	Memory
+	// Meter returns the meter that is charged for the query's memory. A nil meter grants everything.
+	Meter() *workmem.Meter
 	// All returns the fields of a hash, or a JSON document as the field "$".
 	All(key string, multi bool) ([]Field, error)
 	// Load returns one hash field, or the value at a JSON path.
@@ -84,10 +86,11 @@ func (s *search) find(ctx context.Context, ix *index.Index, stats *index.Statist
 		return result, nil, nil
 	}
 	_, knn := s.Query.KNN()
-	best := topK{limit: keep, compare: s.compare}
-	if best.kept, err = Grow(s.src, best.kept, min(keep, matches.Len())); err != nil {
-		return nil, nil, err
+	size := min(keep, matches.Len())
+	if !s.src.Meter().Reserve(size * sizeOf[*candidate]()) {
+		return nil, nil, resp.ErrWorkingMemory
 	}
+	best := topK{limit: keep, compare: s.compare, kept: make([]*candidate, 0, size)}
 	var c candidate
 	err = matches.Each(func(hit *index.Hit) (err error) {
 		c = candidate{Row{Key: hit.Key, Version: hit.Version, Score: hit.Score}, *hit}
@@ -97,8 +100,8 @@ func (s *search) find(ctx context.Context, ix *index.Index, stats *index.Statist
 		if s.sort != nil {
 			c.SortKey, err = s.sortKey(hit)
 		}
-		if err == nil && best.Len() < keep {
-			err = s.src.Reserve(sizeOf[candidate]())
+		if err == nil && best.Len() < keep && !s.src.Meter().Reserve(sizeOf[candidate]()) {
+			err = resp.ErrWorkingMemory
 		}
 		if best.offer(&c); best.sortKeyBytes > maxResultBytes {
 			return errTooLarge
@@ -125,10 +128,11 @@ func (s *search) sortKey(hit *index.Hit) (SortKey, error) {
 }
 
 // load adds the rows to result, with their fields.
-func (s *search) load(ctx context.Context, result *Result, rows []*candidate) (_ *Result, err error) {
-	if result.Rows, err = Grow(s.src, result.Rows, len(rows)); err != nil {
-		return nil, err
+func (s *search) load(ctx context.Context, result *Result, rows []*candidate) (*Result, error) {
+	if !s.src.Meter().Reserve(len(rows) * sizeOf[Row]()) {
+		return nil, resp.ErrWorkingMemory
 	}
+	result.Rows = slices.Grow(result.Rows, len(rows))
 	for i, c := range rows {
 		result.Rows = append(result.Rows, c.Row)
 		if s.noContent {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/server/search/index"
 )
 
@@ -134,7 +135,7 @@ func searchParts(t *testing.T, r *Request, groups []*store) *Result {
 		part, err := r.RunPart(t.Context(), g.ix, g, stats)
 		parts = append(parts, transmit(t, part, err))
 	}
-	result, err := r.Merge(parts, groups[0])
+	result, err := r.Merge(parts, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -165,4 +166,4 @@ func keysOf(result *Result) []string {
 	return keys
 }
 
-func (*store) Reserve(int) error { return nil }
+func (*store) Meter() *workmem.Meter { return nil }
