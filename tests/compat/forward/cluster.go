@@ -66,7 +66,7 @@ func (c *cluster) add(binary string) (err error) {
 	if err := n.Launch(cmd); err != nil {
 		return err
 	}
-	return proc.Poll(proc.Timeout, func() error {
+	return n.Await(proc.Timeout, func() error {
 		conn, err := dial("tcp", n.resp)
 		if err != nil {
 			return err

@@ -50,7 +50,7 @@ func (n *Node) start() error {
 	if err := n.Launch(cmd); err != nil {
 		return err
 	}
-	return proc.Poll(proc.Timeout, func() error {
+	return n.Await(proc.Timeout, func() error {
 		c, err := n.Dial("")
 		if err != nil {
 			return err

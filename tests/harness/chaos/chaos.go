@@ -386,8 +386,8 @@ func (r *run) finish() {
 	}
 	h := r.rec.History
 	for _, n := range r.fleet.Nodes {
-		for _, end := range n.ExitTimes() {
-			h.AddFault(check.Fault{Node: n.Name, Kind: check.Ended, From: h.At(end), To: h.At(end)})
+		for _, exit := range n.Exits() {
+			h.AddFault(check.Fault{Node: n.Name, Kind: check.Ended, From: h.At(exit.Time), To: h.At(exit.Time)})
 		}
 	}
 }

@@ -1,11 +1,9 @@
 package proc
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
@@ -38,8 +36,7 @@ type Node struct {
 
 	Process
 
-	tb       testing.TB
-	logStart int64 // the offset at which the latest process began its output
+	tb testing.TB
 
 	mu     sync.Mutex
 	client *redis.Client // guarded by mu
@@ -58,7 +55,9 @@ func NewNode(tb testing.TB, id string, flags ...string) *Node {
 	}
 	tb.Cleanup(func() {
 		n.Kill()
-		n.checkLog()
+		if err := n.CheckLog(); err != nil && !errors.Is(err, os.ErrNotExist) { // it may never have started
+			tb.Error(err)
+		}
 		if tb.Failed() {
 			tb.Logf("the end of %s's log:\n%s", n.ID, n.LogTail(15))
 		}
@@ -82,7 +81,6 @@ func (n *Node) start(extra []string) error {
 		binary = Build(n.tb)
 	}
 	args = slices.Concat(args, StoreFlags(), n.Keys.Flags())
-	n.logStart = LogSize(n.LogPath)
 	cmd := exec.Command(binary, append(append(args, n.Flags...), extra...)...)
 	cmd.Env = append(Environ(), n.Env...)
 	return n.Launch(cmd)
@@ -117,20 +115,22 @@ func (n *Node) Term() {
 // WaitReady waits until the node serves linearizable reads.
 func (n *Node) WaitReady(limit time.Duration) *Node {
 	n.tb.Helper()
-	Eventually(n.tb, limit, n.ID+" is ready", n.Ready)
+	if err := n.Await(limit, n.Ready); err != nil {
+		n.tb.Fatalf("%s is not ready within %s: %v", n.ID, limit, err)
+	}
 	return n
 }
 
 // WaitRekeyed waits until the files of a node with encryption need only its first key.
 func (n *Node) WaitRekeyed() {
 	n.tb.Helper()
-	Eventually(n.tb, Timeout, n.ID+" has replaced its files", func() error { return CheckRekeyed(n.LogPath, n.logStart) })
+	Eventually(n.tb, Timeout, n.ID+" has replaced its files", n.Rekeyed)
 }
 
 // Ready returns nil if the node currently serves linearizable reads.
 func (n *Node) Ready() error {
-	if !n.Running() {
-		return fmt.Errorf("process exited: %s", n.LogTail(3))
+	if err := n.Exited(); err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -167,22 +167,6 @@ func (n *Node) HTTPClient() (client *http.Client, done func()) {
 	}
 	trans := &http.Transport{TLSClientConfig: n.TLS}
 	return &http.Client{Transport: trans}, trans.CloseIdleConnections
-}
-
-// checkLog fails the test if the node's log contains a panic or a race report.
-func (n *Node) checkLog() {
-	text, err := os.ReadFile(n.LogPath)
-	if errors.Is(err, os.ErrNotExist) {
-		return // never started
-	}
-	if err != nil {
-		n.tb.Error(err)
-	}
-	for _, sign := range []string{"DATA RACE", "panic: ", "fatal error: "} {
-		if at := bytes.Index(text, []byte(sign)); at >= 0 {
-			n.tb.Errorf("%s: %s", n.ID, text[at:min(len(text), at+4000)])
-		}
-	}
 }
 
 // Client returns a plain client of this node. It does not follow redirects or retry. It is

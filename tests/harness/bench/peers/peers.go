@@ -108,10 +108,7 @@ func (p *processes) launch(n *node) error {
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = n.env
-	if err := n.Launch(cmd); err != nil {
-		return fmt.Errorf("%s: %w", n.Name, err)
-	}
-	return nil
+	return n.Launch(cmd)
 }
 
 // add registers a process and creates its data directory, without starting it.
@@ -203,8 +200,8 @@ func (p *processes) await(ctx context.Context, limit time.Duration, check func()
 // Exited returns an error with the log tail of a process that has exited, if any.
 func (p *processes) Exited() error {
 	for _, n := range p.nodes {
-		if !n.Running() {
-			return fmt.Errorf("%s has ended: %s", n.Name, n.LogTail(3))
+		if err := n.Exited(); err != nil {
+			return err
 		}
 	}
 	return nil

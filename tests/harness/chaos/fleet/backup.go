@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"path/filepath"
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -37,9 +36,7 @@ func (n *Node) Backup(file string, limit time.Duration) error {
 // StartFailure runs a stopped node with extra flags that it should refuse, and returns an error with its output. A node
 // that accepts them is killed after the limit.
 func (n *Node) StartFailure(limit time.Duration, extra ...string) error {
-	n.mu.Lock()
 	cmd, err := n.command(extra)
-	n.mu.Unlock()
 	if err != nil {
 		return err
 	}
@@ -66,15 +63,15 @@ func (n *Node) Restored(file string, limit time.Duration, flags ...string) (*Nod
 	opts := n.options()
 	opts.Env, opts.Flags, opts.Release = nil, nil, "" // planted bugs and limits apply only to the cluster under test
 	restored := &Node{
-		Name: "restored", Index: n.Index, Side: n.Side, opts: opts, id: "restored-" + n.Name, dir: file + ".data", portOffset: restoredPortOffset,
-		log: filepath.Join(opts.Dir, "restored.log"),
+		Process: newProcess("restored", opts.Dir, n.Side),
+		Index:   n.Index, Side: n.Side, opts: opts, id: "restored-" + n.Name, dir: file + ".data", portOffset: restoredPortOffset,
 	}
 	if err := n.Run(limit, append([]string{"restore", file, "--node-id", restored.id, "--data-dir", restored.dir}, flags...)...); err != nil {
 		return nil, err
 	}
 	err := restored.Start()
 	if err == nil {
-		err = proc.Poll(limit, restored.Ready)
+		err = restored.Await(limit, restored.Ready)
 	}
 	if err != nil {
 		return nil, errors.Join(err, restored.Stop())

@@ -13,13 +13,6 @@ import (
 // Disk faults: a data directory is wiped, cloned, rolled back to an older copy, or removed while
 // the node runs.
 
-// ExpectExit allows the process to exit on its own, as the next fault should make it do.
-func (n *Node) ExpectExit() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.expected = true
-}
-
 // Wipe removes the data directory of a stopped node.
 func (n *Node) Wipe() error {
 	if n.Running() {
@@ -72,8 +65,8 @@ func (n *Node) Rejoin(seeds []string) error {
 // ports.
 func (n *Node) Clone(copied string) *Node {
 	return &Node{
-		Name: n.Name + "-twin", Index: n.Index, Side: n.Side, opts: n.options(), id: n.ID(), dir: copied, portOffset: n.portOffset + clonePortOffset,
-		log: filepath.Join(n.opts.Dir, n.Name+"-twin.log"), clock: n.clock, group: n.group,
+		Process: newProcess(n.Name+"-twin", n.opts.Dir, n.Side), clock: n.clock, group: n.group,
+		Index: n.Index, Side: n.Side, opts: n.options(), id: n.ID(), dir: copied, portOffset: n.portOffset + clonePortOffset,
 	}
 }
 

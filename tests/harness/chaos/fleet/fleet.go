@@ -47,10 +47,9 @@ func New(net *network.Network, opts Options) (*Fleet, error) {
 	f := &Fleet{Net: net}
 	for i := range net.Len() {
 		name := fmt.Sprintf("node%d", i+1)
-		n := &Node{Name: name, Index: i, Side: net.Side(i), opts: opts, id: name}
-		n.log = filepath.Join(opts.Dir, name+".log")
+		n := &Node{Process: newProcess(name, opts.Dir, net.Side(i)), Index: i, Side: net.Side(i), opts: opts, id: name}
 		n.clock = filepath.Join(opts.Dir, name+".clock")
-		if err := errors.Join(n.SetClock(0), os.WriteFile(n.log, nil, 0o600)); err != nil {
+		if err := errors.Join(n.SetClock(0), os.WriteFile(n.LogPath, nil, 0o600)); err != nil {
 			return nil, err
 		}
 		f.Nodes = append(f.Nodes, n)
@@ -174,7 +173,7 @@ func (f *Fleet) AwaitRekeyed(limit time.Duration) error {
 	return proc.Poll(limit, func() (err error) {
 		for _, n := range f.Nodes {
 			if n.options().Keys != nil {
-				err = errors.Join(err, proc.CheckRekeyed(n.log, n.logStart.Load()))
+				err = errors.Join(err, n.Rekeyed())
 			}
 		}
 		return err

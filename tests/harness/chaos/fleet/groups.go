@@ -102,14 +102,14 @@ var movedLine = regexp.MustCompile(`moved slots.* pause="?([^\s"]+)`)
 // The pause is 0 if the source's leader changed during the move.
 func (f *Fleet) MovePauses() (pauses []time.Duration, err error) {
 	for _, n := range f.Nodes {
-		text, err := os.ReadFile(n.log)
+		text, err := os.ReadFile(n.LogPath)
 		if err != nil {
 			return nil, err
 		}
 		for _, match := range movedLine.FindAllSubmatch(text, -1) {
 			pause, err := time.ParseDuration(string(match[1]))
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w", n.log, err)
+				return nil, fmt.Errorf("%s: %w", n.LogPath, err)
 			}
 			pauses = append(pauses, pause)
 		}

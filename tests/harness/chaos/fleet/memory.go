@@ -10,12 +10,11 @@ import (
 
 // PeakMemory returns the largest resident size that the running process has had, in bytes.
 func (n *Node) PeakMemory() (int64, error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd == nil {
+	pid := n.PID()
+	if pid == 0 {
 		return 0, fmt.Errorf("%s is not running", n.Name)
 	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0, err
 	}

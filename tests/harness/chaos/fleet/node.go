@@ -3,20 +3,17 @@
 package fleet
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -30,29 +27,28 @@ import (
 // Node is a slot in the cluster: a host and the process that runs on it. Replace installs a node
 // with a new ID at the same addresses.
 type Node struct {
-	Name  string // of the slot; never changes
-	Index int    // of its side in the network
+	proc.Process // its Name is the slot's, and never changes
+
+	Index int // of its side in the network
 	Side  *network.Side
 
 	group      string        // "" unless the cluster is sharded
-	log, clock string        // files
+	clock      string        // the file that holds the wall clock offset
 	portOffset int           // offset from the default ports
 	baseSkew   time.Duration // wall clock offset for the whole run
 
-	startMu  sync.Mutex   // held while the process is started or replaced
-	logStart atomic.Int64 // the offset at which the latest process began its output
+	startMu sync.Mutex // held while the process is started or replaced
 
-	mu              sync.Mutex
-	opts            Options       // guarded by mu, except for the constant Binary, Dir, Password and Certs
-	id              string        // guarded by mu
-	dir             string        // guarded by mu; the data directory, if its name is not the id
-	generation      int           // guarded by mu; how often it was replaced
-	cmd             *exec.Cmd     // guarded by mu; nil while none runs
-	exited          chan struct{} // guarded by mu; closed when cmd has ended
-	paused          bool          // guarded by mu
-	expected        bool          // guarded by mu; the process is expected to exit
-	unexpectedExits []string      // guarded by mu; unexpected exits
-	exitTimes       []time.Time   // guarded by mu; exit times
+	mu         sync.Mutex
+	opts       Options // guarded by mu, except for the constant Binary, Dir, Password and Certs
+	id         string  // guarded by mu
+	dir        string  // guarded by mu; the data directory, if its name is not the id
+	generation int     // guarded by mu; how often it was replaced
+}
+
+// newProcess returns the process of a slot, which runs on the given side and logs to a file in dir.
+func newProcess(name, dir string, side *network.Side) proc.Process {
+	return proc.Process{Name: name, LogPath: filepath.Join(dir, name+".log"), Spawn: side.Start}
 }
 
 // ID returns the current node ID.
@@ -75,13 +71,6 @@ func (n *Node) ForwardAddr() string { return n.addr(6380) }
 func (n *Node) HTTPAddr() string { return n.addr(8080) }
 
 func (n *Node) addr(port int) string { return fmt.Sprintf("%s:%d", n.Side.Host(), port+n.portOffset) }
-
-// ExitTimes returns the times at which this slot's processes exited.
-func (n *Node) ExitTimes() []time.Time {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return slices.Clone(n.exitTimes)
-}
 
 // DataDir returns the current data directory.
 func (n *Node) DataDir() string {
@@ -119,33 +108,20 @@ func (n *Node) Start(extra ...string) error {
 }
 
 func (n *Node) start(extra []string) error {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd != nil {
+	if n.Running() {
 		return nil
 	}
-	log, err := os.OpenFile(n.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	defer log.Close() // the child has its own descriptor
 	cmd, err := n.command(extra)
 	if err != nil {
 		return err
 	}
-	n.logStart.Store(proc.LogSize(n.log))
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := n.Side.Start(cmd); err != nil {
-		return fmt.Errorf("%s: %w", n.id, err)
-	}
-	exited := make(chan struct{})
-	n.cmd, n.exited, n.paused, n.expected = cmd, exited, false, false
-	go n.await(cmd, exited)
-	return nil
+	return n.Launch(cmd)
 }
 
-// command returns the node's command line and environment. The caller holds mu.
+// command returns the node's command line and environment.
 func (n *Node) command(extra []string) (*exec.Cmd, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
 	args, err := n.opts.Certs.nodeFlags(n.id, n.Side.Host())
 	if err != nil {
 		return nil, err
@@ -167,51 +143,14 @@ func (n *Node) command(extra []string) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// await waits for the process to exit and records the exit.
-func (n *Node) await(cmd *exec.Cmd, exited chan struct{}) {
-	err := cmd.Wait()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if !n.expected {
-		n.unexpectedExits = append(n.unexpectedExits, fmt.Sprintf("%s exited unexpectedly: %v", n.id, err))
-	}
-	n.exitTimes = append(n.exitTimes, time.Now())
-	n.cmd, n.paused = nil, false
-	close(exited)
-}
-
-// signal signals the process. It returns a channel that is closed on exit, or nil if no process is
-// running.
-func (n *Node) signal(sig syscall.Signal) <-chan struct{} {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.cmd == nil {
-		return nil
-	}
-	switch sig {
-	case syscall.SIGKILL, syscall.SIGTERM:
-		n.expected = true
-	case syscall.SIGSTOP:
-		n.paused = true
-	case syscall.SIGCONT:
-		n.paused = false
-	}
-	n.cmd.Process.Signal(sig) // fails only if the process has already exited
-	return n.exited
-}
-
 // Kill sends SIGKILL and waits for the process to exit.
-func (n *Node) Kill() {
-	if exited := n.signal(syscall.SIGKILL); exited != nil {
-		<-exited
-	}
-}
+func (n *Node) Kill() { n.KillProcess() }
 
 // Term sends SIGTERM. If shutdown exceeds the documented limit, Term kills the process and returns
 // an error.
 func (n *Node) Term() error {
 	const promised = 10 * time.Second
-	exited := n.signal(syscall.SIGTERM)
+	exited := n.Signal(syscall.SIGTERM)
 	if exited == nil {
 		return nil
 	}
@@ -225,24 +164,10 @@ func (n *Node) Term() error {
 }
 
 // Pause sends SIGSTOP.
-func (n *Node) Pause() { n.signal(syscall.SIGSTOP) }
+func (n *Node) Pause() { n.Signal(syscall.SIGSTOP) }
 
 // Resume sends SIGCONT.
-func (n *Node) Resume() { n.signal(syscall.SIGCONT) }
-
-// Running reports whether a process runs, paused or not.
-func (n *Node) Running() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.cmd != nil
-}
-
-// Paused reports whether the process is stopped.
-func (n *Node) Paused() bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.paused
-}
+func (n *Node) Resume() { n.Signal(syscall.SIGCONT) }
 
 // Replace kills the process and starts a fresh node with a new ID and data directory, joining
 // through seeds. The old node must already have been removed from the cluster.
@@ -329,18 +254,14 @@ func (n *Node) Ready() error {
 }
 
 // faults returns the failures of the processes that ran here.
-func (n *Node) faults() []string {
-	n.mu.Lock()
-	found := append([]string(nil), n.unexpectedExits...)
-	n.mu.Unlock()
-	text, err := os.ReadFile(n.log)
-	if err != nil {
-		return append(found, err.Error())
-	}
-	for _, sign := range []string{"DATA RACE", "panic: ", "fatal error: "} {
-		if at := bytes.Index(text, []byte(sign)); at >= 0 {
-			found = append(found, fmt.Sprintf("%s: %s", n.log, text[at:min(len(text), at+1000)]))
+func (n *Node) faults() (found []string) {
+	for _, exit := range n.Exits() {
+		if !exit.Expected {
+			found = append(found, fmt.Sprintf("%s exited unexpectedly: %v", n.Name, exit.Err))
 		}
+	}
+	if err := n.CheckLog(); err != nil {
+		found = append(found, err.Error())
 	}
 	return found
 }
