@@ -1,6 +1,6 @@
 //go:build integration
 
-package decimal
+package decimal_test
 
 import (
 	"bytes"
@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
 
@@ -23,7 +24,7 @@ func TestDoublesAsRedis(t *testing.T) {
 		for i := range batch {
 			f, member := anyDouble(r), []byte(strconv.Itoa(i))
 			add, ask = append(add, strconv.AppendFloat(nil, f, 'g', -1, 64), member), append(ask, member)
-			text := AppendDouble(nil, f)
+			text := decimal.AppendDouble(nil, f)
 			want = fmt.Appendf(want, "$%d\r\n%s\r\n", len(text), text)
 			if back, err := strconv.ParseFloat(string(text), 64); back != f || err != nil {
 				t.Errorf("%s reads back as %v", text, back)

@@ -227,6 +227,7 @@ var rules = []rule{
 	// Test support code sees the product from outside, except for the in-memory state machine and
 	// the command declarations.
 	{"tests/scripts", []string{"tests/**", "resp"}},
+	{"tests/support/respclient", []string{"resp"}},
 	{"tests/support/golden", []string{"resp"}},
 	{"tests/support/supported", []string{"resp", "tests/support/realredis"}},
 	{"tests/internal/script", []string{"tests/**", "resp"}},

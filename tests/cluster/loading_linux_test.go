@@ -1,20 +1,17 @@
 package cluster
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // startLoading starts a stopped node and blocks the loading of its stores until finish is called. It takes
@@ -46,26 +43,20 @@ func startLoading(t *testing.T, n *proc.Node) (finish func()) {
 // inlineConn sends inline commands and reads single-line replies.
 type inlineConn struct {
 	t *testing.T
-	net.Conn
-	in *bufio.Reader
+	*respclient.Conn
 }
 
 func dialInline(t *testing.T, n *proc.Node) inlineConn {
 	t.Helper()
-	conn, err := net.Dial("tcp", n.RESP)
-	proc.Must(t, err)
-	t.Cleanup(func() { conn.Close() })
-	proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Timeout)))
-	return inlineConn{t, conn, bufio.NewReader(conn)}
+	return inlineConn{t, respclient.Open(t, n.RESP, proc.Timeout)}
 }
 
 // send sends text and checks the prefix of each reply.
 func (c inlineConn) send(text string, want ...string) {
 	c.t.Helper()
-	_, err := io.WriteString(c, text)
-	proc.Must(c.t, err)
+	proc.Must(c.t, c.Send(text))
 	for _, begins := range want {
-		if line, err := c.in.ReadString('\n'); !strings.HasPrefix(line, begins) {
+		if line, err := c.ReadLine(); !strings.HasPrefix(line, begins) {
 			c.t.Fatalf("%q: got %q, %v, want %q", text, line, err, begins)
 		}
 	}

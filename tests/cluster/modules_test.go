@@ -3,10 +3,8 @@
 package cluster
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"path/filepath"
 	"reflect"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // A moduleType is a type that Redis implements in a module. In its commands, k stands for the key. Each
@@ -76,15 +75,11 @@ func wantEqual(t *testing.T, what string, got, want any) {
 // rawClient sends inline commands, and looks for text in everything that it receives.
 type rawClient struct {
 	t *testing.T
-	net.Conn
-	in *bufio.Reader
+	*respclient.Conn
 }
 
 func dialRaw(t *testing.T, n *proc.Node) *rawClient {
-	conn, err := net.Dial("tcp", n.RESP)
-	proc.Must(t, err)
-	t.Cleanup(func() { conn.Close() })
-	return &rawClient{t, conn, bufio.NewReader(conn)}
+	return &rawClient{t, respclient.Open(t, n.RESP, 0)} // expect sets the deadline
 }
 
 // expect sends lines, and then skips replies and pushes up to a line that starts with want.
@@ -96,7 +91,7 @@ func (c *rawClient) expect(want string, lines ...string) {
 	}
 	for got, skipped := "", ""; !strings.HasPrefix(got, want); skipped += got {
 		var err error
-		if got, err = c.in.ReadString('\n'); err != nil {
+		if got, err = c.ReadLine(); err != nil {
 			c.t.Fatalf("%q: %v after %q, want %q", lines, err, skipped, want)
 		}
 	}

@@ -3,10 +3,8 @@
 package cluster
 
 import (
-	"bufio"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -18,6 +16,7 @@ import (
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // These tests mimic RedisShake 4, based on its internal/reader, internal/writer and
@@ -84,14 +83,13 @@ func TestRedisShakeWritesAndScans(t *testing.T) {
 // shakeLink is the connection of sync_reader.
 type shakeLink struct {
 	t *testing.T
-	net.Conn
-	*bufio.Reader
+	*respclient.Conn
 }
 
 func (l shakeLink) line() string {
 	l.t.Helper()
 	for {
-		line, err := l.ReadString('\n')
+		line, err := l.ReadLine()
 		proc.Must(l.t, err)
 		if line != "\n" {
 			return strings.TrimSpace(line)
@@ -105,7 +103,7 @@ func (l shakeLink) bulk(head string, end int) []byte {
 	size, err := strconv.Atoi(head[1:])
 	proc.Must(l.t, err)
 	b := make([]byte, size+end)
-	_, err = io.ReadFull(l.Reader, b)
+	_, err = io.ReadFull(l, b)
 	proc.Must(l.t, err)
 	return b[:size]
 }
@@ -126,7 +124,7 @@ func (l shakeLink) ask(command, want string) string {
 // marked reads a file up to its EOF marker.
 func (l shakeLink) marked(mark string) (file []byte) {
 	for part := make([]byte, 1<<20); !strings.HasSuffix(string(file), mark); {
-		n, err := l.Reader.Read(part)
+		n, err := l.Read(part)
 		proc.Must(l.t, err)
 		file = append(file, part[:n]...)
 	}
@@ -138,11 +136,10 @@ func TestRedisShakeSyncs(t *testing.T) {
 	n := proc.NewNode(t, "node1", exporting...).Start().WaitReady(proc.Timeout)
 	shakeWrites(t, n.Client(), shakeData)
 	for _, diskless := range []bool{false, true} {
-		conn, err := net.Dial("tcp", n.RESP)
-		proc.Must(t, err)
+		conn := respclient.Open(t, n.RESP, 0)
 		defer conn.Close()
 		proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Timeout)))
-		l := shakeLink{t, conn, bufio.NewReader(conn)}
+		l := shakeLink{t, conn}
 		l.ask("ping", "+PONG")
 		l.ask("info server", "redis_version:7.")
 		l.ask("replconf listening-port 0", "+OK")

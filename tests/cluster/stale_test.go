@@ -3,15 +3,14 @@
 package cluster
 
 import (
-	"bufio"
 	"fmt"
-	"net"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // staleEnv sets the number of stale-read probe rounds.
@@ -181,46 +180,39 @@ func overwrite(t *testing.T, nodes []*proc.Node, value string) {
 	})
 }
 
-func dialMany(t *testing.T, n *proc.Node, count int) (conns []net.Conn) {
+func dialMany(t *testing.T, n *proc.Node, count int) (conns []*respclient.Conn) {
 	t.Helper()
 	for range count {
-		conn, err := net.Dial("tcp", n.RESP)
-		proc.Must(t, err)
-		conns = append(conns, conn)
+		conns = append(conns, respclient.Open(t, n.RESP, proc.Timeout))
 	}
 	return conns
 }
 
-func send(t *testing.T, conns []net.Conn, command string) {
+func send(t *testing.T, conns []*respclient.Conn, command string) {
 	t.Helper()
 	for _, conn := range conns {
-		_, err := conn.Write([]byte(command + "\r\n"))
-		proc.Must(t, err)
+		proc.Must(t, conn.Send(command+"\r\n"))
 	}
 }
 
 // count reads one reply from each connection, an error or a bulk string, and closes it.
-func (p *staleProbe) count(t *testing.T, conns []net.Conn, before, after string) {
+func (p *staleProbe) count(t *testing.T, conns []*respclient.Conn, before, after string) {
 	t.Helper()
 	for _, conn := range conns {
 		defer conn.Close()
-		proc.Must(t, conn.SetReadDeadline(time.Now().Add(proc.Timeout)))
-		in := bufio.NewReader(conn)
-		line, err := in.ReadString('\n')
+		reply, err := conn.Receive()
 		proc.Must(t, err)
-		if strings.HasPrefix(line, "-") {
+		if reply.Err() != nil {
 			p.refused++
 			continue
 		}
-		value, err := in.ReadString('\n')
-		proc.Must(t, err)
-		switch strings.TrimSpace(value) {
+		switch reply.Text() {
 		case before:
 			p.stale++
 		case after:
 			p.fresh++
 		default:
-			t.Errorf("a read was answered with %q", value)
+			t.Errorf("a read was answered with %s", resp.FormatCLI(reply))
 		}
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,11 +15,11 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -305,16 +304,11 @@ func unpack(t *testing.T, archive, dir string) {
 // transcript has the node's replies to all reads, as redis-cli shows them.
 func transcript(t *testing.T, n *proc.Node, version int) string {
 	t.Helper()
-	conn, err := net.Dial("tcp", n.RESP)
-	proc.Must(t, err)
+	conn := respclient.Open(t, n.RESP, proc.Timeout)
 	defer conn.Close()
-	proc.Must(t, conn.SetDeadline(time.Now().Add(proc.Timeout)))
-	replies := resp.NewReader(conn)
 	var b strings.Builder
 	for _, line := range upTo(version, reads, readsOf) {
-		_, err := io.WriteString(conn, line+"\r\n")
-		proc.Must(t, err)
-		reply, err := replies.Read()
+		reply, err := conn.Do(line + "\r\n")
 		if err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}

@@ -3,7 +3,6 @@
 package drills
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // ack is an acknowledged write. Its value is its key.
@@ -166,7 +166,5 @@ func acceptsWrite(ctx context.Context, n *proc.Node, key string) bool {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	fmt.Fprintf(conn, "SET %s 1\r\n", key)
-	reply, _ := bufio.NewReader(conn).ReadString('\n')
-	return reply == "+OK\r\n"
+	return respclient.New(conn, 0).RoundTrip("SET "+key+" 1\r\n", "+OK\r\n") == nil
 }

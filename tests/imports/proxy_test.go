@@ -1,7 +1,6 @@
 package imports
 
 import (
-	"bufio"
 	"fmt"
 	"net"
 	"strings"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // newProxy returns the URL of a fake managed service. It replies itself if answer returns RESP for
@@ -27,12 +27,12 @@ func newProxy(t *testing.T, to string, answer func(line string) string) string {
 
 func serveProxy(near net.Conn, to string, answer func(line string) string) {
 	defer near.Close()
-	far, err := net.Dial("tcp", to)
+	far, err := respclient.Dial("tcp", to, 0)
 	if err != nil {
 		return
 	}
 	defer far.Close()
-	commands, replies := resp.NewReader(bufio.NewReader(near)), resp.NewReader(bufio.NewReader(far))
+	commands := resp.NewReader(near)
 	for command, err := commands.Read(); err == nil; command, err = commands.Read() {
 		var words []string
 		for _, word := range command.Elems {
@@ -40,8 +40,7 @@ func serveProxy(near net.Conn, to string, answer func(line string) string) {
 		}
 		out := answer(strings.Join(words, " "))
 		if out == "" {
-			fmt.Fprint(far, encode(command))
-			reply, err := replies.Read()
+			reply, err := far.Do(encode(command))
 			if err != nil {
 				return
 			}

@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
 	"github.com/raftkv/raftkv/tests/support/realredis"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 func TestFailoverOfTheSourceSkipsTheImporter(t *testing.T) {
@@ -63,11 +64,7 @@ func TestStreamFromNewerServer(t *testing.T) {
 	payload := rdb.Seal([]byte("\x1f\x01\x01\x01g\x012"), 17)
 	clear(payload[len(payload)-8:]) // HIMPORT SET has no checksum
 	for _, line := range []string{"RESTORE stream 0 " + string(payload) + " REPLACE", "RPUSH a 1 2 3", "LMOVEM a b LEFT RIGHT COUNT 2 BULK", "SADDEX s PXAT 99999999999999 MEMBERS 1 m"} {
-		words := strings.Split(line, " ")
-		sync += fmt.Sprintf("*%d\r\n", len(words))
-		for _, word := range words {
-			sync += bulk(word)
-		}
+		sync += respclient.Encode(strings.Split(line, " ")...)
 	}
 	ping := "*1\r\n" + bulk("PING")
 	url := newProxy(t, source.Addr, func(line string) string {

@@ -3,66 +3,44 @@
 package limits
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
-	"io"
 	"net"
 	"testing"
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/attack"
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // client is a plain connection that sends raw bytes.
 type client struct {
-	net.Conn
+	*respclient.Conn
 	t *testing.T
 }
 
 // dial opens a connection that is closed when the test ends.
 func dial(t *testing.T, addr string) *client {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", addr, attack.Timeout)
-	if err != nil {
-		t.Fatal(err)
-	}
+	conn := respclient.Open(t, addr, attack.Timeout)
 	// Avoid TIME_WAIT, which would tie up thousands of ports that other tests need.
-	_ = conn.(*net.TCPConn).SetLinger(0)
-	t.Cleanup(func() { conn.Close() })
+	_ = conn.Conn.(*net.TCPConn).SetLinger(0)
 	return &client{conn, t}
 }
 
-// try sends raw and checks the exact reply.
-func (c *client) try(raw, want string) error {
-	_ = c.SetDeadline(time.Now().Add(attack.Timeout))
-	if _, err := io.WriteString(c, raw); err != nil {
-		return err
-	}
-	got := make([]byte, len(want))
-	if n, err := io.ReadFull(c, got); err != nil || string(got) != want {
-		return fmt.Errorf("%.40q: got %.200q (%v), want %.200q", raw, got[:n], err, want)
-	}
-	return nil
-}
-
-// roundTrip is like try but fails the test on error.
+// roundTrip is like RoundTrip but fails the test on error.
 func (c *client) roundTrip(raw, want string) {
 	c.t.Helper()
-	if err := c.try(raw, want); err != nil {
-		c.t.Fatal(err)
-	}
+	proc.Must(c.t, c.RoundTrip(raw, want))
 }
 
 // rest reads until EOF.
 func (c *client) rest() (string, error) {
-	_ = c.SetReadDeadline(time.Now().Add(attack.Timeout))
-	var got bytes.Buffer
-	_, err := io.Copy(&got, io.LimitReader(c, 1<<20))
-	if err != nil && !errors.Is(err, net.ErrClosed) && !isReset(err) {
-		return got.String(), err
+	got, err := c.ReadAll()
+	if errors.Is(err, net.ErrClosed) || isReset(err) {
+		err = nil
 	}
-	return got.String(), nil
+	return got, err
 }
 
 // isReset reports whether the peer closed the connection with unread input.

@@ -116,7 +116,7 @@ func memory(t *testing.T, tg *target) {
 			go func() {
 				for j := 0; ; j++ {
 					key := fmt.Sprintf("fill:%d:%d", i, j)
-					err := c.try(fmt.Sprintf("*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n", len(key), key, length, value), "+OK\r\n")
+					err := c.RoundTrip(fmt.Sprintf("*3\r\n$3\r\nSET\r\n$%d\r\n%s\r\n$%d\r\n%s\r\n", len(key), key, length, value), "+OK\r\n")
 					if err != nil {
 						ended <- err
 						return
@@ -131,7 +131,7 @@ func memory(t *testing.T, tg *target) {
 		}
 		const oom = "-OOM command not allowed when used memory > 'maxmemory'.\r\n"
 		// In-flight commands may have left some space.
-		proc.Eventually(t, attack.Timeout, "memory is full", func() error { return admin.try("APPEND fill:0:0 "+strings.Repeat("x", 50_000)+"\r\n", oom) })
+		proc.Eventually(t, attack.Timeout, "memory is full", func() error { return admin.RoundTrip("APPEND fill:0:0 "+strings.Repeat("x", 50_000)+"\r\n", oom) })
 		used := dataset(t, tg.leader)
 		if used <= limit || used > limit+2*length {
 			t.Errorf("%d bytes are used at a limit of %d", used, limit)

@@ -46,7 +46,7 @@ func testDescriptors(t *testing.T, timed bool) {
 		kept := 0
 		for i := range idle {
 			c := dial(t, tg.leader.RESP)
-			err := c.try("PING\r\n", "+PONG\r\n")
+			err := c.RoundTrip("PING\r\n", "+PONG\r\n")
 			switch {
 			case err == nil:
 				kept++

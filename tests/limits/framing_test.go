@@ -78,7 +78,7 @@ func framing(t *testing.T, tg *target) {
 						return
 					}
 				}
-				if err := c.try(command[len(command)-1:], "+OK\r\n"); err != nil {
+				if err := c.RoundTrip(command[len(command)-1:], "+OK\r\n"); err != nil {
 					t.Error(err)
 				}
 			})

@@ -3,11 +3,10 @@
 package memory
 
 import (
-	"bufio"
 	"cmp"
 	"crypto/sha1"
 	"fmt"
-	"net"
+	"io"
 	"os"
 	"slices"
 	"strconv"
@@ -18,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -117,27 +117,26 @@ func (c call) encode(n, all int, session string) []byte {
 // firstError sends a request on a new connection and discards its replies. It returns the first error in
 // them or on the connection, or "".
 func firstError(addr string, request []byte, replies int) (failure string) {
-	conn, err := net.Dial("tcp", addr)
+	conn, err := respclient.Dial("tcp", addr, 0)
 	if err != nil {
 		return err.Error()
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(longTimeout))
 	go conn.Write(request) // the node may reject it before its end
-	in := bufio.NewReaderSize(conn, 64<<10)
 	for ; replies > 0; replies-- {
-		line, err := in.ReadSlice('\n')
+		line, err := conn.ReadLine()
 		if err != nil {
 			return cmp.Or(failure, err.Error())
 		}
-		text := string(line[1 : len(line)-2])
+		text := line[1 : len(line)-2]
 		switch n, _ := strconv.Atoi(text); {
 		case line[0] == '-':
 			failure = cmp.Or(failure, text)
 		case line[0] == '*':
 			replies += max(n, 0)
 		case line[0] == '$' && n >= 0:
-			if _, err := in.Discard(n + 2); err != nil {
+			if _, err := io.CopyN(io.Discard, conn, int64(n)+2); err != nil {
 				return cmp.Or(failure, err.Error())
 			}
 		}

@@ -3,30 +3,23 @@
 package memory
 
 import (
-	"bufio"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // The effect of a JSON command can be far larger than the document, and than the node's memory.
 func TestLargeJSONEffectWithAReplica(t *testing.T) {
 	const limit, elements = 160 * mib, 32
 	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
-	replica, err := net.Dial("tcp", node.RESP)
+	replica := respclient.Open(t, node.RESP, proc.Timeout)
+	proc.Must(t, replica.Send("PSYNC ? -1\r\n"))
+	_, err := replica.ReadUntil("\n$") // the start of the RDB file
 	proc.Must(t, err)
-	defer replica.Close()
-	fmt.Fprint(replica, "PSYNC ? -1\r\n")
-	proc.Must(t, replica.SetReadDeadline(time.Now().Add(proc.Timeout)))
-	for in, line := bufio.NewReader(replica), ""; !strings.HasPrefix(line, "$"); { // the start of the RDB file
-		line, err = in.ReadString('\n')
-		proc.Must(t, err)
-	}
 	go func() { _, _ = io.Copy(io.Discard, replica) }()
 	node.MustDo("JSON.SET", "k", "$", "[1"+strings.Repeat(",1", elements-1)+"]")
 	node.MustDo("JSON.SET", "k", "$[?(@==1)]", `"`+strings.Repeat(`\u0001`, 900_000)+`"`)

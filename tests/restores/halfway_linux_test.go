@@ -3,12 +3,10 @@
 package restores
 
 import (
-	"bufio"
 	"bytes"
 	"crypto/rand"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -16,6 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // fill stores incompressible values of 1 MiB.
@@ -97,15 +96,12 @@ func TestSourceStopsHalfway(t *testing.T) {
 	proc.Must(t, err)
 	defer response.Body.Close()
 	for _, command := range []string{"RAFT.BACKUP", "SYNC"} {
-		conn, err := net.Dial("tcp", n.RESP)
-		proc.Must(t, err)
-		defer conn.Close()
-		fmt.Fprintf(conn, "%s\r\n", command)
-		in := bufio.NewReader(conn)
+		conn := respclient.Open(t, n.RESP, 0) // a timeout would pass for the expected error
+		err := conn.Send(command + "\r\n")
 		for line := "\n"; line == "\n" && err == nil; {
-			line, err = in.ReadString('\n')
+			line, err = conn.ReadLine()
 		}
-		records, err := rdbfile.NewReader(in)
+		records, err := rdbfile.NewReader(conn)
 		proc.Must(t, err)
 		for n.Term(); err == nil; {
 			_, err = records.Next()

@@ -3,7 +3,6 @@
 package security
 
 import (
-	"bufio"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -15,13 +14,13 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // client is a raw connection to a node's RESP port.
 type client struct {
-	net.Conn
+	*respclient.Conn
 	t    *testing.T
-	in   *bufio.Reader
 	all  strings.Builder // all received bytes
 	gone bool            // the node closed the connection
 
@@ -41,7 +40,7 @@ func dialAs(t *testing.T, n *proc.Node, user, password string) *client {
 		config.ServerName = "127.0.0.1"
 		conn = tls.Client(conn, config)
 	}
-	c := &client{Conn: conn, t: t, in: bufio.NewReader(conn)}
+	c := &client{Conn: respclient.New(conn, 0), t: t}
 	if password != "" {
 		if got := c.send(line("AUTH", user, password)); got != "+OK\r\n" {
 			t.Fatalf("AUTH %s: %q", user, got)
@@ -49,9 +48,6 @@ func dialAs(t *testing.T, n *proc.Node, user, password string) *client {
 	}
 	return c
 }
-
-// Read implements net.Conn, continuing after the data consumed by send.
-func (c *client) Read(b []byte) (int, error) { return c.in.Read(b) }
 
 // dialUnauthenticated connects to a password-protected node without authenticating.
 func dialUnauthenticated(t *testing.T, n *proc.Node) *client {
@@ -76,10 +72,10 @@ func (c *client) send(raw string) string {
 		text := fmt.Sprint(mark, marks.Add(1)) // unique, because a reply may quote the previous mark
 		ask, end = line("PING", text), fmt.Sprintf("$%d\r\n%s\r\n", len(text), text)
 	}
-	_, _ = c.Write([]byte(raw + ask)) // the node may close the connection mid-write
+	_ = c.Send(raw + ask) // the node may close the connection mid-write
 	var got strings.Builder
 	for {
-		text, err := c.in.ReadString('\n')
+		text, err := c.ReadLine()
 		got.WriteString(text)
 		c.all.WriteString(text)
 		if before, ok := strings.CutSuffix(got.String(), end); ok {
@@ -97,14 +93,7 @@ func (c *client) send(raw string) string {
 }
 
 // line encodes a command as a RESP array.
-func line(words ...string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(words))
-	for _, w := range words {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(w), w)
-	}
-	return b.String()
-}
+var line = respclient.Encode[string]
 
 // inline encodes an inline command.
 func inline(words ...string) string {

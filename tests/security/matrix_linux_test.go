@@ -4,19 +4,20 @@ package security
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -55,7 +56,7 @@ type cell struct {
 	row
 	user    string
 	node    *proc.Node
-	conn    net.Conn
+	conn    *respclient.Conn
 	session string // of the console
 }
 
@@ -161,13 +162,12 @@ func (m *matrix) dial(n *proc.Node) (cells []*cell) {
 			if cells = append(cells, c); r.path != "" {
 				continue
 			}
-			c.conn = connect(m.t, n.RESP)
-			m.t.Cleanup(func() { c.conn.Close() })
+			c.conn = respclient.Open(m.t, n.RESP, proc.Timeout)
 			login := line("AUTH", user, "pw")
 			if user == "" {
 				login = line("PING")
 			}
-			_, _ = io.WriteString(c.conn, login+r.stream)
+			_ = c.conn.Send(login + r.stream)
 		}
 	}
 	return cells
@@ -200,12 +200,7 @@ func (c *cell) logIn() {
 		}
 	}
 	if c.conn != nil {
-		_ = c.conn.SetDeadline(time.Now().Add(proc.Timeout))
-		for b := []byte{0}; b[0] != '\n'; {
-			if _, err := c.conn.Read(b); err != nil {
-				return
-			}
-		}
+		_, _ = c.conn.ReadLine()
 	}
 }
 
@@ -245,13 +240,12 @@ func (c *cell) try(stale bool) (got string, refused bool) {
 			requests = slices.Insert(requests, 1, line(append([]string{"RAFT.READ", "LOCAL"}, c.words...)...))
 		}
 	}
-	_ = c.conn.SetDeadline(time.Now().Add(proc.Timeout))
-	_, _ = io.WriteString(c.conn, strings.Join(requests, "")+line("QUIT"))
-	rest, err := io.ReadAll(c.conn) // the node may have closed the connection
-	if late, ok := err.(net.Error); ok && late.Timeout() {
-		return string(rest) + " and no end", false
+	_ = c.conn.Send(strings.Join(requests, "") + line("QUIT"))
+	got, err := c.conn.ReadAll() // the node may have closed the connection
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return got + " and no end", false
 	}
-	got = string(rest)
+	rest := []byte(got)
 	for i := 0; i < len(requests) && len(rest) > 0 && !connectionOrStatus.MatchString(c.name); i++ {
 		n := resp.Len(rest)
 		if n <= 0 {

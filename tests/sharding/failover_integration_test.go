@@ -3,12 +3,10 @@
 package sharding
 
 import (
-	"bufio"
-	"fmt"
-	"net"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // A restarted node that has not replayed its log yet must not mistake its group for a whole cluster.
@@ -22,13 +20,10 @@ func TestRestartedNodeFindsTheHomeGroup(t *testing.T) {
 	}
 	first := g2.Nodes[0].Start()
 	awaitReply(t, first, "PONG", "PING")
-	conn, err := net.Dial("tcp", first.RESP)
-	proc.Must(t, err)
-	defer conn.Close()
-	_, err = fmt.Fprint(conn, "SCRIPT LOAD 'return 1'\r\n")
-	proc.Must(t, err)
+	conn := respclient.Open(t, first.RESP, proc.Timeout)
+	proc.Must(t, conn.Send("SCRIPT LOAD 'return 1'\r\n"))
 	g2.Nodes[1].Start()
-	if got, err := bufio.NewReader(conn).ReadString('\n'); got != "$40\r\n" {
+	if got, err := conn.ReadLine(); got != "$40\r\n" {
 		t.Errorf("SCRIPT LOAD = %q, %v; want a digest", got, err)
 	}
 }

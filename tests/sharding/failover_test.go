@@ -1,13 +1,12 @@
 package sharding
 
 import (
-	"bufio"
 	"fmt"
-	"net"
 	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // A rebalance continues by itself after the leaders on both sides are killed, and no key is lost.
@@ -64,14 +63,10 @@ func TestHomeCommandsKeepTheirOrder(t *testing.T) {
 	home, g2 := s.Home.Nodes[0], s.Groups["g2"].Nodes[0]
 	home.Kill()
 	awaitReply(t, g2, "CLUSTERDOWN", "SCRIPT", "FLUSH")
-	conn, err := net.Dial("tcp", g2.RESP)
-	proc.Must(t, err)
-	defer conn.Close()
-	_, err = fmt.Fprint(conn, "SCRIPT FLUSH\r\nSCRIPT LOAD 'return 1'\r\nSET foo 1\r\n")
-	proc.Must(t, err)
-	replies := bufio.NewReader(conn)
+	conn := respclient.Open(t, g2.RESP, proc.Timeout)
+	proc.Must(t, conn.Send("SCRIPT FLUSH\r\nSCRIPT LOAD 'return 1'\r\nSET foo 1\r\n"))
 	for i, want := range []string{"-CLUSTERDOWN", "-CLUSTERDOWN", "+OK"} {
-		if got, err := replies.ReadString('\n'); !strings.HasPrefix(got, want) {
+		if got, err := conn.ReadLine(); !strings.HasPrefix(got, want) {
 			t.Fatalf("reply %d = %q, %v; want %s", i, got, err, want)
 		}
 		if i == 0 {

@@ -2,41 +2,34 @@ package sharding
 
 import (
 	"fmt"
-	"net"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // textConn sends inline commands, and renders replies and push messages as text.
 type textConn struct {
-	t  *testing.T
-	nc net.Conn
-	r  *resp.Reader
+	t *testing.T
+	*respclient.Conn
 }
 
 func dialText(t *testing.T, addr string) *textConn {
 	t.Helper()
-	nc, err := net.Dial("tcp", addr)
-	proc.Must(t, err)
-	t.Cleanup(func() { nc.Close() })
-	return &textConn{t, nc, resp.NewReader(nc)}
+	return &textConn{t, respclient.Open(t, addr, proc.Timeout)}
 }
 
 func (c *textConn) send(lines ...string) *textConn {
 	c.t.Helper()
-	_, err := fmt.Fprint(c.nc, strings.Join(lines, "\r\n"), "\r\n")
-	proc.Must(c.t, err)
+	proc.Must(c.t, c.Send(strings.Join(lines, "\r\n")+"\r\n"))
 	return c
 }
 
 // next returns the next value, or the text of the read error.
 func (c *textConn) next() string {
-	proc.Must(c.t, c.nc.SetReadDeadline(time.Now().Add(proc.Timeout)))
-	v, err := c.r.Read()
+	v, err := c.Receive()
 	if err != nil {
 		return err.Error()
 	}
@@ -48,7 +41,7 @@ func (c *textConn) want(texts ...string) *textConn {
 	c.t.Helper()
 	for _, want := range texts {
 		if got := c.next(); !strings.Contains(got, want) {
-			c.t.Fatalf("%s: got %q, want %q", c.nc.RemoteAddr(), got, want)
+			c.t.Fatalf("%s: got %q, want %q", c.RemoteAddr(), got, want)
 		}
 	}
 	return c
@@ -59,7 +52,7 @@ func (c *textConn) await(line, want string) *textConn {
 	c.t.Helper()
 	proc.Eventually(c.t, proc.Timeout, line, func() error {
 		if got := c.send(line).next(); !strings.Contains(got, want) {
-			return fmt.Errorf("%s: got %q, want %q", c.nc.RemoteAddr(), got, want)
+			return fmt.Errorf("%s: got %q, want %q", c.RemoteAddr(), got, want)
 		}
 		return nil
 	})

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -21,6 +20,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/support/ports"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // runMainVar is the environment variable that makes the test binary act as raftkv. It has no
@@ -334,13 +334,9 @@ func TestNode(t *testing.T) {
 	if got := request(t, "GET", url+"/key/k", ""); got != `{"key":"k","value":"v"}` {
 		t.Errorf("after a restart: %s", got)
 	}
-	conn, err := net.Dial("tcp", resp)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	_, _ = io.WriteString(conn, "SHUTDOWN\r\n")
-	line, err := bufio.NewReader(conn).ReadString('\n')
+	conn := respclient.Open(t, resp, 0) // a timeout would pass for the disconnect
+	_ = conn.Send("SHUTDOWN\r\n")
+	line, err := conn.ReadLine()
 	if err == nil {
 		t.Errorf("SHUTDOWN answered %q", line)
 	}
@@ -354,16 +350,10 @@ func TestSlowlogSettings(t *testing.T) {
 	t.Parallel()
 	p := start(t, t.TempDir(), "--node-id", "n1", "--resp-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0",
 		"--raft-addr", ports.Free(t), "--slowlog-log-slower-than", "0", "--slowlog-max-len", "2")
-	conn, err := net.Dial("tcp", p.waitFor(`node started.* resp=(\S+)`)[1])
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := respclient.Open(t, p.waitFor(`node started.* resp=(\S+)`)[1], waitTimeout)
 	want := "*4\r\n$23\r\nslowlog-log-slower-than\r\n$1\r\n0\r\n$15\r\nslowlog-max-len\r\n$1\r\n2\r\n+PONG\r\n+PONG\r\n:2\r\n"
-	got := make([]byte, len(want))
-	_, _ = io.WriteString(conn, "CONFIG GET slowlog-[lm]*\r\nPING\r\nPING\r\nSLOWLOG LEN\r\n")
-	if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {
-		t.Errorf("got %q, %v; want %q", got, err, want)
+	if err := conn.RoundTrip("CONFIG GET slowlog-[lm]*\r\nPING\r\nPING\r\nSLOWLOG LEN\r\n", want); err != nil {
+		t.Error(err)
 	}
 }
 

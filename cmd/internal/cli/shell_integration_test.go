@@ -4,8 +4,6 @@ package cli
 
 import (
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/support/ports"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // TestRunLocal follows a new user's first session: start three nodes, write, kill the leader and
@@ -120,15 +119,9 @@ func TestDescriptorLimit(t *testing.T) {
 	} else if stderr[2] != maxClients {
 		t.Errorf("%s: maxclients %s, want %s", stderr[1], stderr[2], maxClients)
 	}
-	conn, err := net.Dial("tcp", p.waitFor(`node started.* resp=(\S+)`)[1])
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
+	conn := respclient.Open(t, p.waitFor(`node started.* resp=(\S+)`)[1], waitTimeout)
 	want := fmt.Sprintf("*2\r\n$10\r\nmaxclients\r\n$%d\r\n%s\r\n", len(maxClients), maxClients)
-	got := make([]byte, len(want))
-	_, _ = io.WriteString(conn, "CONFIG GET maxclients\r\n")
-	if _, err := io.ReadFull(conn, got); err != nil || string(got) != want {
-		t.Errorf("got %q, %v; want %q", got, err, want)
+	if err := conn.RoundTrip("CONFIG GET maxclients\r\n", want); err != nil {
+		t.Error(err)
 	}
 }

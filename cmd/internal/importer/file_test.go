@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 func TestOnlyLocalAcceptsOversizedValues(t *testing.T) {
@@ -58,10 +59,7 @@ func TestOversizedStringIsSkipped(t *testing.T) {
 func TestAbortedTransactionStopsTheImport(t *testing.T) {
 	var file []byte
 	for _, line := range []string{"MULTI", "SET first 1", "EVAL return('x'):rep(2^29) 0", "EXEC", "SET later 1"} {
-		file = fmt.Appendf(file, "*%d\r\n", len(strings.Fields(line)))
-		for word := range strings.FieldsSeq(line) {
-			file = fmt.Appendf(file, "$%d\r\n%s\r\n", len(word), word)
-		}
+		file = append(file, respclient.Encode(strings.Fields(line)...)...)
 	}
 	path := filepath.Join(t.TempDir(), "appendonly.aof")
 	if err := os.WriteFile(path, file, 0o600); err != nil {
@@ -110,11 +108,7 @@ func TestSearchCommandsOfAStreamAreImported(t *testing.T) {
 		"_FT._ALTERIFNX i SCHEMA ADD n TAG", "FT._ALIASADDIFNX a i", "FT._ALIASADDIFNX a i", "FT._ALIASDELIFX b", "HSET d t x",
 		"FT._DROPIFX j", "FT._DROPINDEXIFX j _FORCEKEEPDOCS",
 	} {
-		words := strings.Fields(line)
-		file = fmt.Appendf(file, "*%d\r\n", len(words))
-		for _, word := range words {
-			file = fmt.Appendf(file, "$%d\r\n%s\r\n", len(word), word)
-		}
+		file = append(file, respclient.Encode(strings.Fields(line)...)...)
 	}
 	path, m := filepath.Join(t.TempDir(), "appendonly.aof"), fsm.New()
 	var out strings.Builder

@@ -71,7 +71,7 @@ func (c *cluster) add(binary string) (err error) {
 		if err != nil {
 			return err
 		}
-		defer conn.close()
+		defer conn.Close()
 		v, err := conn.do("FLUSHALL")
 		return errors.Join(err, v.Err())
 	})

@@ -1,15 +1,14 @@
 package forward
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // ioTimeout is how long a reply or an expected message may take.
@@ -17,8 +16,7 @@ const ioTimeout = 10 * time.Second
 
 // conn is a connection that separates messages from replies.
 type conn struct {
-	net   net.Conn
-	in    *resp.Reader
+	*respclient.Conn
 	id    int64
 	inbox []resp.Value // messages that have not been compared yet
 	// lastInvalidation suppresses repeats: RaftKV resends an invalidation that may have overtaken a
@@ -27,14 +25,12 @@ type conn struct {
 }
 
 func dial(network, addr string) (*conn, error) {
-	c, err := net.DialTimeout(network, addr, ioTimeout)
+	c, err := respclient.Dial(network, addr, ioTimeout)
 	if err != nil {
 		return nil, err
 	}
-	return &conn{net: c, in: resp.NewReader(bufio.NewReader(c))}, nil
+	return &conn{Conn: c}, nil
 }
-
-func (c *conn) close() { c.net.Close() }
 
 // do sends a command and returns its reply.
 func (c *conn) do(line string) (resp.Value, error) {
@@ -45,13 +41,7 @@ func (c *conn) do(line string) (resp.Value, error) {
 }
 
 // send pipelines inline commands.
-func (c *conn) send(lines ...string) error {
-	if err := c.net.SetDeadline(time.Now().Add(ioTimeout)); err != nil {
-		return err
-	}
-	_, err := c.net.Write([]byte(strings.Join(lines, "\r\n") + "\r\n"))
-	return err
-}
+func (c *conn) send(lines ...string) error { return c.Send(strings.Join(lines, "\r\n") + "\r\n") }
 
 // reply returns the next value that is not a message.
 func (c *conn) reply() (resp.Value, error) {
@@ -103,10 +93,7 @@ func (c *conn) awaitClose() error {
 
 // read returns the next value, and adds it to the inbox if it is a message.
 func (c *conn) read() (v resp.Value, isReply bool, err error) {
-	if err := c.net.SetDeadline(time.Now().Add(ioTimeout)); err != nil {
-		return v, false, err
-	}
-	if v, err = c.in.Read(); err != nil || !isMessage(v) {
+	if v, err = c.Receive(); err != nil || !isMessage(v) {
 		return v, true, err
 	}
 	if isMonitorLine(v) && strings.HasSuffix(v.Text(), `"PING"`) { // settle pings only Redis

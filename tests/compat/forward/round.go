@@ -93,7 +93,7 @@ func (r *round) play() {
 func (c *client) close() {
 	for _, conn := range c.conns {
 		if conn != nil {
-			conn.close()
+			conn.Close()
 		}
 	}
 }

@@ -2,7 +2,6 @@ package attack
 
 import (
 	"fmt"
-	"io"
 	"net"
 	"slices"
 	"sync"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // Key is the key that the Bystander writes and reads.
@@ -22,7 +22,7 @@ const Timeout = 30 * time.Second
 // byte for byte.
 type Bystander struct {
 	tb     testing.TB
-	conn   net.Conn
+	conn   *respclient.Conn
 	ended  chan struct{}
 	ending chan struct{}
 	end    func() // idempotent
@@ -36,8 +36,8 @@ type Bystander struct {
 // writes are refused.
 func StartBystander(tb testing.TB, conn net.Conn, reads bool) *Bystander {
 	tb.Helper()
-	o := &Bystander{tb: tb, conn: conn, ended: make(chan struct{}), ending: make(chan struct{})}
-	if err := o.try("SET "+Key+" 12345678\r\n", "+OK\r\n"); err != nil {
+	o := &Bystander{tb: tb, conn: respclient.New(conn, Timeout), ended: make(chan struct{}), ending: make(chan struct{})}
+	if err := o.conn.RoundTrip("SET "+Key+" 12345678\r\n", "+OK\r\n"); err != nil {
 		tb.Fatal(err)
 	}
 	o.end = sync.OnceFunc(func() { close(o.ending) })
@@ -62,13 +62,13 @@ func (o *Bystander) run(reads bool) {
 		if !reads {
 			first, want = "SET "+Key+" "+value+"\r\n", "+OK\r\n"
 		}
-		err := o.try(first, want)
+		err := o.conn.RoundTrip(first, want)
 		wrote := time.Now()
 		if err == nil && !reads {
 			want = "$8\r\n" + value + "\r\n"
 		}
 		if err == nil {
-			err = o.try("GET "+Key+"\r\n", want)
+			err = o.conn.RoundTrip("GET "+Key+"\r\n", want)
 		}
 		if err != nil {
 			o.tb.Errorf("bystander client: %v", err)
@@ -78,19 +78,6 @@ func (o *Bystander) run(reads bool) {
 		o.waits = append(o.waits, wrote.Sub(begin), time.Since(wrote))
 		o.mu.Unlock()
 	}
-}
-
-// try sends a command and checks the exact reply.
-func (o *Bystander) try(raw, want string) error {
-	_ = o.conn.SetDeadline(time.Now().Add(Timeout))
-	if _, err := io.WriteString(o.conn, raw); err != nil {
-		return err
-	}
-	got := make([]byte, len(want))
-	if n, err := io.ReadFull(o.conn, got); err != nil || string(got) != want {
-		return fmt.Errorf("%.40q: got %.200q (%v), want %.200q", raw, got[:n], err, want)
-	}
-	return nil
 }
 
 // Replies returns the number of replies so far.

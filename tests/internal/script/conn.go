@@ -1,34 +1,36 @@
 package script
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
-	"net"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
-// Conn is a client connection.
+// ioTimeout limits connecting, writing, and waiting for a reply that is not part of a script.
+const ioTimeout = 30 * time.Second
+
+// Conn is a client connection that remembers its RESP version.
 type Conn struct {
-	net   net.Conn
-	in    *resp.Reader
+	raw   *respclient.Conn
 	proto int
 }
 
 // Dial opens a connection, initially in RESP2.
 func Dial(network, addr string) (*Conn, error) {
-	c, err := net.DialTimeout(network, addr, 30*time.Second)
+	c, err := respclient.Dial(network, addr, ioTimeout)
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{net: c, in: resp.NewReader(bufio.NewReader(c)), proto: 2}, nil
+	return &Conn{raw: c, proto: 2}, nil
 }
 
 // Close closes the connection.
-func (c *Conn) Close() { c.net.Close() }
+func (c *Conn) Close() { c.raw.Close() }
 
 // Do sends a command using RESP version proto and returns the reply.
 func (c *Conn) Do(proto int, args []string) (resp.Value, error) {
@@ -53,35 +55,23 @@ func (c *Conn) setProto(proto int) error {
 	return err
 }
 
-func (c *Conn) do(args []string) (resp.Value, error) {
-	if err := c.write(args); err != nil {
-		return resp.Value{}, err
-	}
-	return c.in.Read()
-}
+func (c *Conn) do(args []string) (resp.Value, error) { return c.raw.Do(respclient.Encode(args...)) }
 
 // write pipelines commands without waiting for replies.
 func (c *Conn) write(commands ...[]string) error {
-	w := resp.NewWriter(2, nil)
+	var b strings.Builder
 	for _, args := range commands {
-		w.Array(len(args))
-		for _, a := range args {
-			w.BulkString(a)
-		}
+		b.WriteString(respclient.Encode(args...))
 	}
-	if err := c.net.SetDeadline(time.Now().Add(30 * time.Second)); err != nil {
-		return err
-	}
-	_, err := c.net.Write(w.Bytes())
-	return err
+	return c.raw.Send(b.String())
 }
 
 // arrived reports, without blocking, whether data or EOF is pending.
 func (c *Conn) arrived() bool {
-	if c.in.Buffered() > 0 {
+	if c.raw.Buffered() > 0 {
 		return true
 	}
-	raw, err := c.net.(syscall.Conn).SyscallConn()
+	raw, err := c.raw.Conn.(syscall.Conn).SyscallConn()
 	if err != nil {
 		return true
 	}

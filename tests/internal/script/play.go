@@ -154,7 +154,7 @@ func (p *play) observer(name string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	addr := c.net.RemoteAddr().String()
+	addr := c.raw.RemoteAddr().String()
 	if known := p.observers[addr]; known != nil {
 		c.Close()
 		return known, nil
@@ -317,10 +317,9 @@ func (p *play) receive(c *listener, st *Step) (string, error) {
 
 // next reads one reply.
 func (p *play) next(c *listener, st *Step) string {
-	if err := c.net.SetReadDeadline(time.Now().Add(p.Timeout)); err != nil {
-		return Closed
-	}
-	v, err := c.in.Read()
+	c.raw.Timeout = p.Timeout
+	v, err := c.raw.Receive()
+	c.raw.Timeout = ioTimeout
 	var late interface{ Timeout() bool }
 	switch {
 	case err == nil:

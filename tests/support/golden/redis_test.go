@@ -5,7 +5,6 @@ package golden
 import (
 	"bytes"
 	"flag"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 var rewrite = flag.Bool("rewrite", false, "record the golden file from a real redis-server 7.0.15")
@@ -47,7 +47,7 @@ func TestCommandInfoIsRedis(t *testing.T) {
 }
 
 // startRedis runs a real Redis until the test ends, and returns a connection to it and its version.
-func startRedis(t *testing.T) (net.Conn, string) {
+func startRedis(t *testing.T) (*respclient.Conn, string) {
 	t.Helper()
 	dir := t.TempDir()
 	binary, err := exec.LookPath("redis-server")
@@ -74,10 +74,9 @@ func startRedis(t *testing.T) (net.Conn, string) {
 	})
 	deadline := time.Now().Add(30 * time.Second)
 	for {
-		conn, err := net.Dial("unix", socket)
+		conn, err := respclient.Dial("unix", socket, 30*time.Second)
 		if err == nil {
 			t.Cleanup(func() { _ = conn.Close() })
-			_ = conn.SetDeadline(time.Now().Add(30 * time.Second))
 			return conn, serverVersion(t, conn)
 		}
 		if time.Now().After(deadline) {
@@ -87,18 +86,15 @@ func startRedis(t *testing.T) (net.Conn, string) {
 	}
 }
 
-func serverVersion(t *testing.T, conn net.Conn) string {
+func serverVersion(t *testing.T, conn *respclient.Conn) string {
 	t.Helper()
 	version, _ := call(t, conn, "HELLO").Lookup("version")
 	return version.Text()
 }
 
-func call(t *testing.T, conn net.Conn, line string) resp.Value {
+func call(t *testing.T, conn *respclient.Conn, line string) resp.Value {
 	t.Helper()
-	if _, err := conn.Write([]byte(line + "\r\n")); err != nil {
-		t.Fatal(err)
-	}
-	reply, err := resp.NewReader(conn).Read()
+	reply, err := conn.Do(line + "\r\n")
 	if err != nil {
 		t.Fatal(err)
 	}

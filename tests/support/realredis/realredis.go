@@ -6,14 +6,15 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
+
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // ErrUnavailable indicates that the requested Redis version is not installed.
@@ -140,47 +141,45 @@ func (r *Server) Stop() {
 	os.RemoveAll(r.Dir)
 }
 
-// Conn is a connection that returns replies as raw bytes.
+// Conn is a connection that batches its commands and returns replies as raw bytes.
 type Conn struct {
-	net net.Conn
-	in  *bufio.Reader
-	out *bufio.Writer
+	conn   *respclient.Conn
+	unsent strings.Builder
 }
 
 // Dial connects to the server.
 func (r *Server) Dial() (*Conn, error) {
-	c, err := net.DialTimeout("unix", r.Socket, 5*time.Second)
+	c, err := respclient.Dial("unix", r.Socket, 5*time.Minute) // a random BITOP of many long strings can take over a minute
 	if err != nil {
 		return nil, err
 	}
-	return &Conn{net: c, in: bufio.NewReaderSize(c, 64<<10), out: bufio.NewWriterSize(c, 64<<10)}, nil
+	return &Conn{conn: c}, nil
 }
 
 // Close closes the connection.
-func (c *Conn) Close() { c.net.Close() }
+func (c *Conn) Close() { c.conn.Close() }
 
 // Send buffers a command. Receive flushes the buffer.
 func (c *Conn) Send(args ...[]byte) error {
-	fmt.Fprintf(c.out, "*%d\r\n", len(args))
-	for _, a := range args {
-		fmt.Fprintf(c.out, "$%d\r\n", len(a))
-		c.out.Write(a)
-		c.out.WriteString("\r\n")
-	}
-	return c.net.SetDeadline(time.Now().Add(5 * time.Minute)) // a random BITOP of many long strings can take over a minute
+	_, err := c.unsent.WriteString(respclient.Encode(args...))
+	return err
 }
 
 // Flush writes buffered commands.
-func (c *Conn) Flush() error { return c.out.Flush() }
+func (c *Conn) Flush() error {
+	if c.unsent.Len() == 0 {
+		return nil
+	}
+	defer c.unsent.Reset()
+	return c.conn.Send(c.unsent.String())
+}
 
 // Receive returns the next reply verbatim.
 func (c *Conn) Receive() ([]byte, error) {
-	if err := c.out.Flush(); err != nil {
+	if err := c.Flush(); err != nil {
 		return nil, err
 	}
-	var reply bytes.Buffer
-	err := readReply(c.in, &reply)
-	return reply.Bytes(), err
+	return c.conn.ReceiveRaw()
 }
 
 // Do sends a command and returns its reply.
@@ -204,39 +203,10 @@ func Elements(raw []byte) (elements [][]byte, ok bool) {
 	n, err := strconv.Atoi(string(bytes.TrimSpace(line[1:])))
 	for range n {
 		var e bytes.Buffer
-		if err != nil || readReply(in, &e) != nil {
+		if err != nil || respclient.CopyValue(&e, in) != nil {
 			return nil, false
 		}
 		elements = append(elements, e.Bytes())
 	}
 	return elements, err == nil
-}
-
-// readReply copies one reply.
-func readReply(in *bufio.Reader, out *bytes.Buffer) error {
-	line, err := in.ReadBytes('\n')
-	if err != nil {
-		return err
-	}
-	out.Write(line)
-	if len(line) < 3 {
-		return fmt.Errorf("reply %q", line)
-	}
-	n, _ := strconv.Atoi(string(line[1 : len(line)-2]))
-	switch line[0] {
-	case '$', '=':
-		if n >= 0 {
-			_, err = io.CopyN(out, in, int64(n)+2)
-		}
-	case '%':
-		n *= 2
-		fallthrough
-	case '*', '~', '>':
-		for range n {
-			if err := readReply(in, out); err != nil {
-				return err
-			}
-		}
-	}
-	return err
 }

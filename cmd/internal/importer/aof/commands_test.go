@@ -2,30 +2,22 @@ package aof
 
 import (
 	"bufio"
-	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"runtime"
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // wire encodes lines of space-separated words as RESP commands.
 func wire(lines ...string) (s string) {
 	for _, line := range lines {
-		s += wireArgs(bytes.Fields([]byte(line)))
+		s += respclient.Encode(strings.Fields(line)...)
 	}
 	return s
-}
-
-func wireArgs(args [][]byte) string {
-	b := fmt.Appendf(nil, "*%d\r\n", len(args))
-	for _, arg := range args {
-		b = fmt.Appendf(b, "$%d\r\n%s\r\n", len(arg), arg)
-	}
-	return string(b)
 }
 
 func TestCommands(t *testing.T) {
@@ -34,7 +26,7 @@ func TestCommands(t *testing.T) {
 	c := NewCommandReader(in)
 	for _, part := range parts {
 		args, n, err := c.Next()
-		if err != nil || n != len(part) || wireArgs(args) != strings.TrimLeft(part, "\r\n") || in.Buffered() != 0 {
+		if err != nil || n != len(part) || respclient.Encode(args...) != strings.TrimLeft(part, "\r\n") || in.Buffered() != 0 {
 			t.Fatalf("got %.20q in %d bytes, %v; want %.40q", args, n, err, part)
 		}
 	}
@@ -79,7 +71,7 @@ func FuzzCommands(f *testing.F) {
 			if err != nil {
 				return
 			}
-			if wireArgs(args) != strings.TrimLeft(text[:n], "\r\n") {
+			if respclient.Encode(args...) != strings.TrimLeft(text[:n], "\r\n") {
 				t.Fatalf("%q was read as %q", text[:n], args)
 			}
 			text = text[n:]

@@ -3,7 +3,6 @@
 package workload
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
 )
@@ -54,11 +54,15 @@ func serve(t *testing.T, addr string, s *server) {
 
 func (s *server) talk(c net.Conn) {
 	defer c.Close()
-	in := bufio.NewReader(c)
+	in := resp.NewReader(c)
 	for {
-		args, err := readCommand(in)
+		command, err := in.Read()
 		if err != nil {
 			return
+		}
+		var args []string
+		for _, arg := range command.Elems {
+			args = append(args, arg.Text())
 		}
 		reply := "-ERR unknown command\r\n"
 		if name := strings.ToUpper(args[0]); name != "HELLO" && name != "CLIENT" {
@@ -70,24 +74,6 @@ func (s *server) talk(c net.Conn) {
 			return
 		}
 	}
-}
-
-func readCommand(in *bufio.Reader) (args []string, err error) {
-	var count, size int
-	if _, err := fmt.Fscanf(in, "*%d\r\n", &count); err != nil {
-		return nil, err
-	}
-	for range count {
-		if _, err := fmt.Fscanf(in, "$%d\r\n", &size); err != nil {
-			return nil, err
-		}
-		line, err := in.ReadString('\n')
-		if err != nil {
-			return nil, err
-		}
-		args = append(args, strings.TrimSuffix(line, "\r\n"))
-	}
-	return args, nil
 }
 
 // twoSides is the network that all tests here share, because it takes a second to come up.

@@ -3,12 +3,11 @@
 package workload
 
 import (
-	"bufio"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
 )
 
@@ -30,11 +29,11 @@ func TestReportedAge(t *testing.T) {
 		{check.Local, "linearizable", 0, true},
 	} {
 		reply := fmt.Sprintf("*4\r\n+last_read_level\r\n+%s\r\n+last_read_age_ms\r\n:%d\r\n", tt.level, tt.ms)
-		f, err := readFrame(bufio.NewReader(strings.NewReader(reply)))
+		v, err := resp.Parse([]byte(reply))
 		if err != nil {
 			t.Fatal(err)
 		}
-		age, err := reportedAge(&check.Op{Kind: tt.asked}, f.reply)
+		age, err := reportedAge(&check.Op{Kind: tt.asked}, plain(v))
 		if unexpected(err) != tt.wrong || !tt.wrong && age != time.Duration(tt.ms)*time.Millisecond {
 			t.Errorf("%+v: %v, %v", tt, age, err)
 		}

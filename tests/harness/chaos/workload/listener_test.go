@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // An expired subscription still counts the messages that had already arrived.
@@ -13,7 +15,7 @@ func TestUnreadMessagesCount(t *testing.T) {
 	conn, other := net.Pipe()
 	other.Close()
 	for _, end := range []any{"PONG", []any{"pong", ""}, nil} {
-		w := &wire{conn: conn, frames: make(chan frame, 4)}
+		w := &wire{conn: respclient.New(conn, 0), frames: make(chan frame, 4)}
 		for _, reply := range []any{[]any{"smessage", "c", "one"}, []any{"message", "c", "two"}, end, []any{"message", "c", "late"}} {
 			w.frames <- frame{reply: reply}
 		}

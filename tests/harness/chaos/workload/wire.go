@@ -3,15 +3,12 @@
 package workload
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"net"
-	"strconv"
-	"strings"
+
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // frame is a whole message from a node.
@@ -31,7 +28,7 @@ func (e errorReply) RedisError() {}
 // wire is a raw connection that can receive pushes. Unlike go-redis, it preserves the order of
 // replies and messages.
 type wire struct {
-	conn   net.Conn
+	conn   *respclient.Conn
 	frames chan frame // closed when the connection closes
 }
 
@@ -41,16 +38,15 @@ func openWire(ctx context.Context, p Place, mode Mode) (*wire, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &wire{conn: conn, frames: make(chan frame, 1000)}
+	w := &wire{conn: respclient.New(conn, 0), frames: make(chan frame, 1000)}
 	go func() {
 		defer close(w.frames)
-		in := bufio.NewReader(conn)
 		for {
-			f, err := readFrame(in)
+			v, err := w.conn.Receive()
 			if err != nil {
 				return
 			}
-			w.frames <- f
+			w.frames <- frame{reply: plain(v), push: v.Kind == resp.KindPush}
 		}
 	}()
 	if p.Password != "" {
@@ -69,58 +65,23 @@ func (w *wire) close() {
 	}
 }
 
-func (w *wire) send(args ...string) error {
-	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(args))
-	for _, arg := range args {
-		fmt.Fprintf(&b, "$%d\r\n%s\r\n", len(arg), arg)
-	}
-	_, err := w.conn.Write([]byte(b.String()))
-	return err
-}
+func (w *wire) send(args ...string) error { return w.conn.Send(respclient.Encode(args...)) }
 
-// readFrame reads a message in RESP2 or RESP3.
-func readFrame(in *bufio.Reader) (frame, error) {
-	line, err := in.ReadString('\n')
-	if err != nil {
-		return frame{}, err
-	}
-	if line = strings.TrimSuffix(line, "\r\n"); line == "" {
-		return frame{}, errors.New("an empty line")
-	}
-	kind, text := line[0], line[1:]
-	switch kind {
-	case '+', '#', ',', '(':
-		return frame{reply: text}, nil
-	case '-':
-		return frame{reply: errorReply(text)}, nil
-	case '_':
-		return frame{}, nil
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 && kind != ':' { // a negative length is nil
-		return frame{}, err
-	}
-	switch kind {
-	case ':':
-		return frame{reply: int64(n)}, nil
-	case '$':
-		body := make([]byte, n+2)
-		_, err := io.ReadFull(in, body)
-		return frame{reply: string(body[:n])}, err
-	case '%':
-		n *= 2
-	case '*', '~', '>':
-	default:
-		return frame{}, fmt.Errorf("unknown kind of message %q", line)
-	}
-	list := make([]any, n)
-	for i := range list {
-		part, err := readFrame(in)
-		if err != nil {
-			return frame{}, err
+// plain converts a value to the types that go-redis returns in RESP2.
+func plain(v resp.Value) any {
+	switch v.Kind {
+	case resp.KindNull:
+		return nil
+	case resp.KindError, resp.KindBulkError:
+		return errorReply(v.Text())
+	case resp.KindInt, resp.KindBool:
+		return v.Int
+	case resp.KindArray, resp.KindMap, resp.KindSet, resp.KindPush:
+		list := make([]any, len(v.Elems))
+		for i, e := range v.Elems {
+			list[i] = plain(e)
 		}
-		list[i] = part.reply
+		return list
 	}
-	return frame{reply: list, push: kind == '>'}, nil
+	return v.Text()
 }
