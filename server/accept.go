@@ -100,7 +100,7 @@ func (s *Server) addListener(ln net.Listener) bool {
 		s.work.Go(func() { s.commands.PublishSentinelEvents(s.shared) })
 		s.work.Go(s.watchUsers)
 		s.work.Go(func() { s.shared.Home.Run(s.shared.Stopping) })
-		s.work.Go(func() { s.shared.Drops.Run(s.shared.Stopping) })
+		s.work.Go(func() { s.search.FinishDrops(s.shared.Stopping) })
 		if schedule := s.commands.Schedule; schedule != nil {
 			s.work.Go(func() { schedule.Run(s.shared.Stopping) })
 		}

@@ -216,7 +216,7 @@ func TestReplyModes(t *testing.T) {
 func TestPanic(t *testing.T) {
 	f := newFake(t)
 	s := &testServer{Server: New(Options{Logger: slog.New(slog.DiscardHandler)}, f, f.machine), fake: f, t: t}
-	s.shared.Declare(append(s.commands.Commands(s.shared), session.Command{
+	s.shared.Declare(append(s.sessionCommands(), session.Command{
 		Command: spec.Command{Name: "PANIC", Since: "1.0.0", Group: spec.Server, Cost: "O(1)", Summary: "Panics."},
 		Run:     func(*session.Session, [][]byte, *resp.Writer) error { panic("planted") },
 	}))

@@ -1,8 +1,6 @@
 package server
 
 import (
-	"context"
-
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
 	"github.com/raftkv/raftkv/server/observe/metrics"
 	"github.com/raftkv/raftkv/server/search"
@@ -20,26 +18,24 @@ var (
 
 // SearchMemory returns the memory of the search indexes, and what they are expected to grow by until they are current.
 func (s *Server) SearchMemory() (used, pending int64) {
-	return s.shared.Search.Bytes(), s.shared.Search.PendingBytes()
+	return s.commands.Search.Bytes(), s.commands.Search.PendingBytes()
 }
 
-func (s *Server) newSearch(o *Options, rep Replicator) *search.Engine {
+func (s *Server) startSearch(o *Options, rep Replicator) *search.Engine {
 	sh := s.shared
 	cfg := search.Config{
 		Machine: sh.Machine, Cluster: rep, Node: sh.NodeID, Queries: o.Queries, Groups: o.Groups, Dir: o.SearchDir, Keys: o.Keys,
-		SyncHome:  func(ctx context.Context) error { return sh.Home.Sync(ctx) },
-		OnCatalog: sh.Drops.Notify,
-		Go:        s.background, Stopping: sh.Stopping, Log: o.Logger,
+		Go: s.background, Stopping: sh.Stopping, Log: o.Logger,
 	}
 	if budget := o.Memory; budget != nil {
 		cfg.MemoryLimit, cfg.Capacity = budget.SearchLimit, budget.SearchCapacity
 	}
-	return search.New(cfg)
+	return s.search.Start(cfg)
 }
 
 // describeSearch returns nil if there are no indexes.
 func (s *Server) describeSearch() *diagnosis.Search {
-	t := diagnosis.Search(s.shared.Search.Totals())
+	t := diagnosis.Search(s.commands.Search.Totals())
 	if t.Indexes == 0 {
 		return nil
 	}
@@ -47,7 +43,7 @@ func (s *Server) describeSearch() *diagnosis.Search {
 }
 
 func (s *Server) collectSearch(out metrics.Scrape) {
-	t := s.shared.Search.Totals()
+	t := s.commands.Search.Totals()
 	out.Int(descIndexes, t.Indexes-t.Building-t.Failed, "ready")
 	out.Int(descIndexes, t.Building, "building")
 	out.Int(descIndexes, t.Failed, "failed")

@@ -27,6 +27,7 @@ import (
 	"github.com/raftkv/raftkv/server/observe/latency"
 	"github.com/raftkv/raftkv/server/observe/slowlog"
 	"github.com/raftkv/raftkv/server/observe/stats"
+	"github.com/raftkv/raftkv/server/search/ftcommands"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/users"
@@ -91,6 +92,7 @@ type Options struct {
 type Server struct {
 	shared   *session.Shared
 	commands *commands.Server
+	search   *ftcommands.Commands
 	abort    context.CancelFunc // cancels shared.Aborted
 	stop     context.CancelFunc // cancels shared.Stopping
 	work     sync.WaitGroup     // sessions and background goroutines
@@ -170,7 +172,9 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.commands.Exports.ShareFiles(o.Backups.Slots())
 	s.commands.Listening, s.commands.Background = s.mainAddr, s.background
 	s.commands.Inspect, s.commands.LargeKeys.Machine = s.newInspector(&o, rep), m
-	s.shared.Declare(s.commands.Commands(s.shared))
+	s.search = ftcommands.New(s.shared)
+	s.shared.Declare(s.sessionCommands())
+	s.shared.Prepare(s.search.Preparations())
 	s.shared.Users = users.New(users.Options{
 		Commands: s.shared.Catalog.All, Password: o.RequirePass, File: o.UsersFile, Keys: o.Keys, Group: o.Group,
 		LogLen: int(o.Settings.ACLLogLen.Load()), Logger: o.Logger,
@@ -179,7 +183,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		s.shared.SentinelGuest = s.shared.Users.SentinelGuest(o.SentinelPass)
 	}
 	s.shared.Init(rep)
-	s.shared.Search = s.newSearch(&o, rep)
+	s.commands.Search = s.startSearch(&o, rep)
 	if o.Groups != nil {
 		s.commands.ServeOffsets(s.shared)
 	}
@@ -193,6 +197,10 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	started := time.Now()
 	m.SetClock(func() int64 { return int64(time.Since(started)) })
 	return s
+}
+
+func (s *Server) sessionCommands() []session.Command {
+	return append(s.commands.Commands(s.shared), s.search.Reads()...)
 }
 
 // mainAddr returns the address of the main port, or the zero value if it is not TCP.

@@ -111,21 +111,12 @@ func replyOKOnSuccess(w *resp.Writer, err error) error {
 	return err
 }
 
-// helpCommand declares the HELP subcommand of a container command such as CLIENT. It lists the
-// subcommands and their summaries.
+// helpCommand is session.Help as a command.
 func helpCommand(container string, group spec.Group, flags spec.Flags, since string) command {
-	return command{
-		Command: spec.Command{
-			Name: "HELP", Group: group, Flags: flags, Since: since, Cost: "O(1)",
-			Summary: "Lists the subcommands.",
-		},
-		run: func(s caller, _ [][]byte, w *resp.Writer) error {
-			c, _ := s.shared.Catalog.ByName([]byte(container))
-			spec.WriteHelp(w, c)
-			return nil
-		},
-		Ordering: early,
-	}
+	help := session.Help(container, group, flags, since)
+	return command{Command: help.Command, Ordering: help.Ordering, run: func(s caller, args [][]byte, w *resp.Writer) error {
+		return help.Run(s.Session, args, w)
+	}}
 }
 
 func parseOnOff(word []byte) (bool, error) {

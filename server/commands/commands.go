@@ -39,7 +39,7 @@ func allCommands() []command {
 		connectionCommands(), transactionCommands(), clientCommands(), aclCommands(), commandCommands(),
 		nodeCommands(), waitCommands(), levelCommands(), infoCommands(), configCommands(), memoryCommands(), slowlogCommands(), latencyCommands(), monitorCommands(), lolwutCommands(), saveCommands(), debugCommands(),
 		clusterCommands(), sentinelCommands(), raftCommands(), pubsubCommands(), unsupportedCommands(),
-		hotkeysCommands(), syncCommands(), roleCommands(), scopeCommands(), searchCommands(),
+		hotkeysCommands(), syncCommands(), roleCommands(), scopeCommands(),
 	)
 }
 

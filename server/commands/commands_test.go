@@ -12,13 +12,19 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/search/ftcommands"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
+// sessionCommands returns the declarations of this package and of search.
+func sessionCommands() []session.Command {
+	return append(new(Server).Commands(nil), ftcommands.New(nil).Reads()...)
+}
+
 func TestDeclarations(t *testing.T) {
-	for _, c := range allCommands() {
-		if len(c.sub) == 0 && c.run == nil {
+	for _, c := range sessionCommands() {
+		if len(c.Sub) == 0 && c.Run == nil {
 			t.Errorf("%s has no handler", c.Name)
 		}
 		if c.Summary == "" || c.Since == "" || c.Group == "" || c.Cost == "" {
@@ -27,8 +33,8 @@ func TestDeclarations(t *testing.T) {
 		if c.Kind != spec.Session && c.Group != spec.Search && c.Name != "MIGRATE" && c.Name != "LOLWUT" && c.Name != "CLUSTERSCAN" { // Redis and Valkey classify these as data commands
 			t.Errorf("%s is a data command", c.Name)
 		}
-		for _, sub := range c.sub {
-			if sub.run == nil || sub.Summary == "" {
+		for _, sub := range c.Sub {
+			if sub.Run == nil || sub.Summary == "" {
 				t.Errorf("%s %s is not fully declared", c.Name, sub.Name)
 			}
 		}

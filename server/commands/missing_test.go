@@ -88,9 +88,9 @@ func TestEveryCommandIsTested(t *testing.T) {
 			t.Errorf("nothing tests %s: write a script in tests/scripts, or a test in server", line)
 		}
 	}
-	for _, c := range allCommands() {
+	for _, c := range sessionCommands() {
 		check(c.Command, c.Name)
-		for _, sub := range c.sub {
+		for _, sub := range c.Sub {
 			check(sub.Command, c.Name+" "+sub.Name)
 		}
 	}

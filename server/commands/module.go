@@ -99,3 +99,16 @@ func (r *infoReport) moduleSection() {
 		r.field("module", fmt.Sprintf("name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]", name, moduleVersion))
 	}
 }
+
+// search describes this node's indexes, without their names.
+func (r *infoReport) search() {
+	t := r.srv.Search.Totals()
+	r.field("search_number_of_indexes", t.Indexes)
+	r.field("search_indexes_building", t.Building)
+	r.field("search_indexes_failed", t.Failed)
+	r.field("search_total_num_docs", t.Documents)
+	r.field("search_errors_indexing_failures", t.Rejected)
+	r.field("search_pending_keys", t.Pending)
+	r.field("search_unlinked_vectors", t.Unlinked)
+	r.field("search_used_memory_indexes", t.Bytes)
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/server/observe/encryption"
 	"github.com/raftkv/raftkv/server/observe/inspect"
 	"github.com/raftkv/raftkv/server/observe/topkeys"
+	"github.com/raftkv/raftkv/server/search"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -30,6 +31,7 @@ type Server struct {
 	Exports   *export.Exports
 	Nodes     *clusterwide.Service
 	Inspect   *inspect.Inspector
+	Search    *search.Engine
 	LargeKeys topkeys.Large
 	// Listening returns the address of the first listener, or zero if it is not TCP.
 	Listening func() net.TCPAddr

@@ -42,7 +42,7 @@ type Call struct {
 }
 
 // A Reply writes the result of a Call. It holds no view and no lock.
-type Reply func(*resp.Writer) error
+type Reply = func(*resp.Writer) error
 
 // A job is a parsed Call.
 type job struct {

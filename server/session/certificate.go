@@ -18,7 +18,7 @@ func (s *Session) presentCertificate() {
 
 // retryCertificate continues a login that waits for the node to learn its users. It reports whether the current command
 // may proceed, and has answered it otherwise.
-func (s *Session) retryCertificate(decl *spec.Command) (proceed bool) {
+func (s *Session) retryCertificate(decl *spec.Command) bool {
 	s.batch.Flush()
 	if s.UserTable().Standing() == users.Unknown && s.batch.Refusal == nil && !auth.IsHarmless(decl) && s.NeedsPassword() {
 		s.Block(func(ctx context.Context) { _ = s.shared.Auth.Confirm(ctx) }) // the standing shows the result

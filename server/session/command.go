@@ -11,9 +11,9 @@ import (
 type Command struct {
 	spec.Command
 	Ordering
-	// Run writes the reply to w. If it returns an error, its output is discarded. args[0] is the
-	// command name, and the arity has been checked. Run must copy any argument that it retains.
-	Run func(s *Session, args [][]byte, w *resp.Writer) error
+	Run Handler
+	// Reader, if set, runs the command in place of Run inside a transaction.
+	Reader ViewReader
 	// Inline, if set, runs the command at its position among a transaction's writes. The state
 	// machine calls it on an arbitrary goroutine, so it must not block. The session later calls the
 	// result, which may wait, to write the reply.
@@ -26,6 +26,10 @@ type Command struct {
 	// if it can be called without a subcommand.
 	Sub []Command
 }
+
+// A Handler runs a command and writes the reply to w. If it returns an error, its output is discarded.
+// args[0] is the command name, and the arity has been checked. It must copy any argument that it retains.
+type Handler func(s *Session, args [][]byte, w *resp.Writer) error
 
 // Ordering controls when a session command runs relative to the rest of its pipeline or
 // transaction. By default, a command runs after the preceding data commands have completed, and is
@@ -48,8 +52,6 @@ type Ordering struct {
 	// Deferred marks a command, such as EXEC, whose reply the batch writes later. Run receives a
 	// nil Writer. If Run returns an error, that error is the reply.
 	Deferred bool
-	// Searches marks a command that queries a search index; see RunSearch.
-	Searches bool
 }
 
 // Effects describes how a queued session command affects the data commands after it.
@@ -58,6 +60,20 @@ type Effects struct {
 	DB      int
 	Proto   int            // 0 means unchanged
 	Account *users.Account // nil means unchanged
+}
+
+// Help declares the HELP subcommand of a container command such as CLIENT. It lists the subcommands
+// and their summaries.
+func Help(container string, group spec.Group, flags spec.Flags, since string) Command {
+	return Command{
+		Command:  spec.Command{Name: "HELP", Group: group, Flags: flags, Since: since, Cost: "O(1)", Summary: "Lists the subcommands."},
+		Ordering: Ordering{Early: true},
+		Run: func(s *Session, _ [][]byte, w *resp.Writer) error {
+			c, _ := s.shared.Catalog.ByName([]byte(container))
+			spec.WriteHelp(w, c)
+			return nil
+		},
+	}
 }
 
 // commandTable indexes session commands and their subcommands.

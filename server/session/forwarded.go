@@ -73,6 +73,16 @@ func (s *Session) RunAll(ctx context.Context, lines [][][]byte) ([]byte, error) 
 	})
 }
 
+// RunTrusted runs a data command at the leader, without permission checks. The audit log names the given client.
+func (sh *Shared) RunTrusted(ctx context.Context, args [][]byte, address, user string) ([]byte, error) {
+	worker := newSession(sh, Port{Mode: Standalone}, nil) // this mode forwards
+	defer worker.cancel()
+	worker.Trust()
+	worker.SetOrigin(address, "")
+	worker.batch.ForwardedUsers = []string{user}
+	return worker.capture(ctx, func() { worker.dispatchDeclared(args) })
+}
+
 // capture calls run on a session without a connection. It returns a copy of the replies, or the
 // error if the cluster refused a command.
 func (s *Session) capture(ctx context.Context, run func()) (reply []byte, err error) {

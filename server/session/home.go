@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -12,10 +11,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/shard/home"
 )
 
-const (
-	errHomeInMulti  resp.Error = "ERR with several groups, a transaction cannot change functions or loaded scripts"
-	errIndexInMulti resp.Error = "ERR with several groups, a transaction cannot change search indexes"
-)
+const errHomeInMulti resp.Error = "ERR with several groups, a transaction cannot change functions or loaded scripts"
 
 func (sh *Shared) newHomeLink() *home.Link {
 	return home.New(home.Config{
@@ -30,8 +26,8 @@ func (sh *Shared) newHomeLink() *home.Link {
 }
 
 // involveHome does what an authorized data command needs from the home group of a sharded cluster. It returns the
-// session command that must run in its place, if any.
-func (s *Session) involveHome(decl *spec.Command) (*Command, error) {
+// handler that must run in its place, if any.
+func (s *Session) involveHome(decl *spec.Command) (Handler, error) {
 	if id, needed := s.shared.Home.NeedsLoan(decl, s.args); needed {
 		return nil, s.batch.Prepare(decl, s.args, func() error { return s.shared.Home.Borrow(s.ctx, id) })
 	}
@@ -45,21 +41,26 @@ func (s *Session) involveHome(decl *spec.Command) (*Command, error) {
 			return nil, s.WireError(err, nil)
 		}
 	}
+	if p := s.shared.preparations[decl.Name]; decl.Prepared && p.AtHome != nil {
+		if run, err := p.AtHome(s, decl, s.args); run != nil || err != nil {
+			return run, err
+		}
+	}
 	switch {
-	case s.dropsInStrides(decl):
-		return &Command{Command: *decl, Run: func(s *Session, args [][]byte, w *resp.Writer) error {
-			return s.batch.AtHome(func() error { return s.dropInStrides(decl, args, w) })
-		}}, nil
 	case !s.shared.Home.Sharded():
 		return nil, nil
-	case s.txn != nil && decl.DefinesIndex():
-		return nil, errIndexInMulti
 	case s.txn != nil:
 		return nil, errHomeInMulti
 	}
+	return func(s *Session, args [][]byte, w *resp.Writer) error { return s.runAtHome(decl, args, w) }, nil
+}
+
+// atHome returns the session command that calls run in place of a data command, in order with the pipeline's other
+// commands for the home group.
+func atHome(decl *spec.Command, run Handler) *Command {
 	return &Command{Command: *decl, Run: func(s *Session, args [][]byte, w *resp.Writer) error {
-		return s.batch.AtHome(func() error { return s.runAtHome(decl, args, w) })
-	}}, nil
+		return s.batch.AtHome(func() error { return run(s, args, w) })
+	}}
 }
 
 func (s *Session) runAtHome(decl *spec.Command, args [][]byte, w *resp.Writer) error {
@@ -67,10 +68,7 @@ func (s *Session) runAtHome(decl *spec.Command, args [][]byte, w *resp.Writer) e
 	if err != nil {
 		return err
 	}
-	if decl.Name == "FT.CREATE" && s.db() != 0 { // the home group runs every change in database 0
-		return schema.ErrOtherDatabase
-	}
-	change := home.Change{Args: cloneArgs(args), Prefix: pipeline.CallerPrefix(decl, s.Account())}
+	change := home.Change{Args: CloneArgs(args), Prefix: pipeline.CallerPrefix(decl, s.Account())}
 	var reply []byte
 	s.Block(func(context.Context) {
 		reply, err = s.shared.Home.Change(api.WithAuthor(s.shared.Aborted, s.Stamp()), change)

@@ -166,7 +166,7 @@ func (s *Session) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command
 		}
 		s.txnReserved = true
 	}
-	if err := s.queueSearch(decl, cmd); err != nil {
+	if err := s.queueDerived(decl, cmd); err != nil {
 		return err
 	}
 	if decl.Name == "SPUBLISH" {

@@ -71,9 +71,10 @@ type Session struct {
 	// The open transaction and the watched keys.
 	txn            *pipeline.Transaction // nil outside MULTI
 	txnReservation *request.Reservation
-	txnReserved    bool // txn is charged to txnReservation
-	executing      bool // see InExec
-	databases      int  // see KnowsDB
+	txnReserved    bool       // txn is charged to txnReservation
+	viewReader     ViewReader // of the last transaction that had one
+	executing      bool       // see InExec
+	databases      int        // see KnowsDB
 	watches        []api.Watch
 	queueMemory    conn.Gauge
 	watchMemory    conn.Gauge

@@ -35,8 +35,6 @@ import (
 	"github.com/raftkv/raftkv/server/observe/slowlog"
 	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/observe/topkeys"
-	"github.com/raftkv/raftkv/server/search"
-	"github.com/raftkv/raftkv/server/search/drop"
 	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/server/users"
 	"golang.org/x/time/rate"
@@ -78,7 +76,6 @@ type Shared struct {
 	Users    *users.Users
 	Tracking *tracking.Table
 	Evictor  *eviction.Evictor
-	Search   *search.Engine
 	Stats    *stats.Stats
 	Slowlog  *slowlog.Log
 	Events   *events.Timeline // may be nil
@@ -106,7 +103,6 @@ type Shared struct {
 	Catalog    *catalog.Catalog // set by Declare
 	Replicator Replicator       // set by SetReplicator
 	Home       *home.Link       // set by Init
-	Drops      *drop.Worker     // set by Init
 	Auth       auth.Authority
 	Admission  admission.Controller
 	Clients    clients.Registry[*Session]
@@ -119,6 +115,7 @@ type Shared struct {
 	KeyCosts   keycost.Tracker // for HOTKEYS
 
 	commands     *commandTable
+	preparations map[string]Preparation
 	monitors     monitor.Hub
 	recorder     cmdstats.Recorder
 	keyWatcher   block.KeyWatcher
@@ -176,7 +173,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.Machine.OnSettings(sh.batchConfig.UseSettings)
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
 	sh.SetReplicator(rep)
-	sh.Home, sh.Drops = sh.newHomeLink(), sh.newDropWorker()
+	sh.Home = sh.newHomeLink()
 	sh.Auth.SyncHome = sh.Home.TrySync
 	sh.LimitClients()
 }

@@ -11,23 +11,22 @@ import (
 	"github.com/raftkv/raftkv/server/users"
 )
 
-// checkStanding reports whether the node knows its cluster's users well enough to run the current command. If it
-// returns false, it has answered the command, or has dispatched it again under newer users.
-func (s *Session) checkStanding(decl *spec.Command) (proceed bool) {
+// checkStanding lets the current command proceed if the node knows its cluster's users well enough. Otherwise it
+// refuses the command, or restarts it under newer users.
+func (s *Session) checkStanding(decl *spec.Command) outcome {
 	t := s.UserTable()
 	switch {
 	case s.Trusted(), s.txn != nil && decl.Name != "EXEC":
-		return true
+		return proceed
 	case t.Standing() == users.Serving:
 		if s.awaitHome(decl); s.shared.Users.IsCurrent(t) {
-			return true
+			return proceed
 		}
-		s.dispatchDeclared(s.args)
-		return false
+		return restart
 	}
 	err := s.standingError(decl)
 	if err == nil {
-		return true
+		return proceed
 	}
 	if t.Standing() != users.Removed && t.Standing() != users.Retired {
 		s.batch.Flush()
@@ -36,14 +35,13 @@ func (s *Session) checkStanding(decl *spec.Command) (proceed bool) {
 		} else if s.batch.Refusal == nil { // a pipeline waits only once
 			s.Block(func(ctx context.Context) { _ = s.shared.Auth.Confirm(ctx) }) // the standing shows the result
 			if s.shared.Users.Table().Standing() != t.Standing() {
-				s.dispatchDeclared(s.args)
-				return false
+				return restart
 			}
 		}
 		s.batch.Refusal = cmp.Or(s.batch.Refusal, err)
 	}
 	s.refuse(decl, err)
-	return false
+	return done
 }
 
 // awaitHome lets a group update its users before the first command of a pipeline that depends on them.
@@ -75,18 +73,4 @@ func (s *Session) standingError(decl *spec.Command) error {
 		return cmp.Or(s.CheckSlot(resp.Slot(key)), err)
 	}
 	return err
-}
-
-// refuse is like reject for an error after which clients retry, even a whole transaction.
-func (s *Session) refuse(decl *spec.Command, err error) {
-	if s.txn != nil {
-		s.endTransaction()
-	}
-	key, _ := spec.FirstKey(decl, s.args)
-	reply := s.WireError(err, key)
-	if decl.Name == "PSYNC" { // after any other error, a replica discards its offset
-		reply = "NOMASTERLINK " + resp.Error(err.Error())
-	}
-	s.shared.recorder.Rejected(decl)
-	s.replyError(reply)
 }

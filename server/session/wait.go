@@ -16,6 +16,9 @@ import (
 	"github.com/raftkv/raftkv/server/internal/pipeline"
 )
 
+// FlushBatch runs the earlier commands of the pipeline.
+func (s *Session) FlushBatch() { s.batch.Flush() }
+
 // Block flushes the pending replies and calls wait, which may take arbitrarily long. The context
 // passed to wait is canceled if the client disconnects or is killed, or the server shuts down.
 // Handlers must not block inside EXEC; see InExec.

@@ -27,7 +27,7 @@ func (l *Link) Sync(ctx context.Context) error {
 	if err := l.checkEnrolled(); err != nil {
 		return err
 	}
-	if _, err := topicSync.Call(ctx, l.callIdempotent, l.state().Self, syncRequest{}); err != nil {
+	if _, err := topicSync.Call(ctx, l.CallIdempotent, l.state().Self, syncRequest{}); err != nil {
 		return resp.ErrHomeDown
 	}
 	return nil
@@ -95,7 +95,7 @@ func (l *Link) refresh(ctx context.Context) (err error) {
 
 // poll copies the changes that this group has missed. If there are none, it does not wake an idle group.
 func (l *Link) poll(ctx context.Context) error {
-	revision, err := topicRevision.Call(ctx, l.callIdempotent, shard.Home, confirmation{l.state().Self, l.Machine.ClusterID(), l.state().Common})
+	revision, err := topicRevision.Call(ctx, l.CallIdempotent, shard.Home, confirmation{l.state().Self, l.Machine.ClusterID(), l.state().Common})
 	if err != nil {
 		return err
 	}
@@ -156,7 +156,7 @@ func (l *Link) nextPatch(ctx context.Context) (*global.Patch, error) {
 	if _, olderBinary := errors.AsType[*api.RefusedError](err); patch != nil || err != nil && !olderBinary {
 		return patch, err
 	}
-	return topicDiff.Call(ctx, l.callIdempotent, shard.Home, l.Machine.Common().Manifest())
+	return topicDiff.Call(ctx, l.CallIdempotent, shard.Home, l.Machine.Common().Manifest())
 }
 
 func (l *Link) handleDiff(ctx context.Context, m global.Manifest) (*global.Patch, error) {

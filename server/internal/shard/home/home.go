@@ -95,14 +95,13 @@ func New(cfg Config) *Link {
 		default:
 		}
 	})
-	handle(l, topicRun, l.handleRun)
-	handle(l, topicRevision, l.handleRevision)
-	handle(l, topicDiff, l.handleDiff)
-	handle(l, topicUsers, l.handleUsers)
-	handle(l, topicLend, l.handleLend)
-	handle(l, topicSync, l.handleSync)
-	handle(l, topicDelDocs, l.handleDelDocs)
-	handle(l, topicBorrow, l.handleBorrow)
+	Handle(l, topicRun, l.handleRun)
+	Handle(l, topicRevision, l.handleRevision)
+	Handle(l, topicDiff, l.handleDiff)
+	Handle(l, topicUsers, l.handleUsers)
+	Handle(l, topicLend, l.handleLend)
+	Handle(l, topicSync, l.handleSync)
+	Handle(l, topicBorrow, l.handleBorrow)
 	return l
 }
 
@@ -177,8 +176,8 @@ func replyError(reply []byte) error {
 
 type none struct{}
 
-// callIdempotent is like Groups.Call, but retries after any error, for up to groupTimeout.
-func (l *Link) callIdempotent(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
+// CallIdempotent is like Groups.Call, but retries after any error, for up to groupTimeout.
+func (l *Link) CallIdempotent(ctx context.Context, group, topic string, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, groupTimeout)
 	defer cancel()
 	for {
@@ -188,8 +187,8 @@ func (l *Link) callIdempotent(ctx context.Context, group, topic string, request 
 	}
 }
 
-// handle makes serve answer a topic in a sharded cluster, within workTimeout.
-func handle[Q, A any](l *Link, topic api.Topic[Q, A], serve func(context.Context, Q) (A, error)) {
+// Handle makes serve answer a topic in a sharded cluster, within workTimeout.
+func Handle[Q, A any](l *Link, topic api.Topic[Q, A], serve func(context.Context, Q) (A, error)) {
 	topic.HandleGroups(l.Groups, func(ctx context.Context, request Q) (response A, err error) {
 		if l.state() == nil {
 			return response, errors.New("this cluster has no groups")

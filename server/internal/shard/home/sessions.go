@@ -36,7 +36,7 @@ func (l *Link) Borrow(ctx context.Context, id uint64) error {
 	if at := l.borrowFailed.Load(); at != nil && time.Since(*at) < retryInterval { // a pipeline waits only once
 		return resp.ErrHomeDown
 	}
-	switch alive, err := topicBorrow.Call(ctx, l.callIdempotent, l.state().Self, replycache.Use{ID: id, Left: math.MaxInt64}); {
+	switch alive, err := topicBorrow.Call(ctx, l.CallIdempotent, l.state().Self, replycache.Use{ID: id, Left: math.MaxInt64}); {
 	case err != nil:
 		if now := time.Now(); ctx.Err() == nil {
 			l.borrowFailed.Store(&now)
@@ -91,7 +91,7 @@ func (l *Link) reportSessions(ctx context.Context) error {
 
 // report sends uses to the home group, and commits the loans that it returns.
 func (l *Link) report(ctx context.Context, uses []replycache.Use) ([]replycache.Loan, error) {
-	loans, err := topicLend.Call(ctx, l.callIdempotent, shard.Home, uses)
+	loans, err := topicLend.Call(ctx, l.CallIdempotent, shard.Home, uses)
 	if err != nil {
 		return nil, err
 	}

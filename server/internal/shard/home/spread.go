@@ -45,7 +45,7 @@ func (l *Link) spread(ctx context.Context, request syncRequest, optional bool) (
 		if !request.FlushEval && l.isConfirmed(c) || optional && slices.Contains(l.Groups.Down(ctx), group) {
 			return nil
 		}
-		_, err := topicSync.Call(ctx, l.callIdempotent, group, request)
+		_, err := topicSync.Call(ctx, l.CallIdempotent, group, request)
 		if err == nil {
 			l.confirmed.Store(group, c)
 		}
