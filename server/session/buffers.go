@@ -36,7 +36,7 @@ func (s *Session) Buffers() (b Buffers) {
 		b.TLS = s.in.TLSMemory()
 	}
 	b.Commands = s.pipelineMemory.Bytes() + s.batch.Held.Bytes()
-	b.Multi = s.queueMemory.Bytes() + s.watchMemory.Bytes()
+	b.Multi = s.queueMemory.Bytes() + s.watches.memory.Bytes()
 	b.Output = s.out.Memory()
 	b.Replies, b.Messages = s.out.Pending()
 	return b
@@ -44,7 +44,7 @@ func (s *Session) Buffers() (b Buffers) {
 
 // gauges returns the session's gauges, except those of its Reader and Writer.
 func (s *Session) gauges() [4]*conn.Gauge {
-	return [...]*conn.Gauge{&s.pipelineMemory, &s.batch.Held, &s.queueMemory, &s.watchMemory}
+	return [...]*conn.Gauge{&s.pipelineMemory, &s.batch.Held, &s.queueMemory.Gauge, &s.watches.memory}
 }
 
 // BufferBudget returns the budget that all clients' buffers share.

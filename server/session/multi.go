@@ -1,11 +1,8 @@
 package session
 
 import (
-	"bytes"
 	"cmp"
-	"slices"
 
-	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
@@ -16,9 +13,6 @@ import (
 )
 
 // This file implements MULTI, EXEC, DISCARD and WATCH.
-
-// largeTransactionBytes is the size above which a transaction counts against largeCommandBudget.
-const largeTransactionBytes = 1 << 20
 
 // InExec reports whether a queued command is running inside EXEC, where it must not block.
 func (s *Session) InExec() bool { return s.executing }
@@ -47,11 +41,11 @@ func (s *Session) Discard() error {
 
 // Exec adds the transaction to the batch, which writes the reply.
 func (s *Session) Exec() error {
-	t, watches := s.txn, s.watches
+	t, watches := s.txn, s.watches.keys
 	if t == nil {
 		return resp.ErrExecWithoutMulti
 	}
-	if s.txnReserved && !s.txnReservation.Pin() { // the client was evicted and would never learn the outcome
+	if !s.queueMemory.pin() { // the client was evicted and would never learn the outcome
 		return errNoMemory
 	}
 	s.endTransaction()
@@ -79,18 +73,8 @@ func (s *Session) Watch(args [][]byte) error {
 	if err := s.batch.SyncKeys(args[1:]); err != nil {
 		return err
 	}
-	db := s.db()
-	var added [][]byte
-	for _, key := range args[1:] {
-		if !slices.ContainsFunc(s.watches, func(w api.Watch) bool { return w.DB == db && bytes.Equal(w.Key, key) }) {
-			added = append(added, bytes.Clone(key))
-		}
-	}
-	for i, version := range s.shared.Machine.Versions(db, added) {
-		s.watches = append(s.watches, api.Watch{DB: db, Key: added[i], Version: version})
-		s.watchMemory.Set(s.watchMemory.Bytes() + watchOverhead + len(added[i]))
-	}
-	s.WatchedKeys.Store(int32(len(s.watches)))
+	s.watches.add(s.shared.Machine, s.db(), args[1:])
+	s.WatchedKeys.Store(int32(len(s.watches.keys)))
 	s.member.Invalidate()
 	if run := s.shared.KeyCosts.Active(); run != nil {
 		run.Record(s.shared.Catalog.Find(args), args, 0, len("+OK\r\n"))
@@ -100,18 +84,14 @@ func (s *Session) Watch(args [][]byte) error {
 
 // Unwatch forgets the watched keys.
 func (s *Session) Unwatch() {
-	s.watches = nil
+	s.watches.clear()
 	s.WatchedKeys.Store(0)
-	s.watchMemory.Set(0)
 }
 
 func (s *Session) endTransaction() {
-	if s.txnReserved {
-		s.txnReservation.Resize(0)
-	}
-	s.txn, s.txnReserved = nil, false
+	s.txn = nil
 	s.Queued.Store(-1)
-	s.queueMemory.Set(0)
+	s.queueMemory.release()
 	s.Unwatch()
 }
 
@@ -160,11 +140,8 @@ func (s *Session) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command
 	if limit := s.shared.Settings.MaxCommand.Load(); size > limit {
 		return route.TooLarge(limit)
 	}
-	if size > largeTransactionBytes {
-		if !s.txnReservation.Resize(size) {
-			return memoryRefusal(s.txnReservation.Oversized())
-		}
-		s.txnReserved = true
+	if err := s.queueMemory.reserve(size); err != nil {
+		return err
 	}
 	if err := s.queueDerived(decl, cmd); err != nil {
 		return err

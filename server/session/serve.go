@@ -230,7 +230,7 @@ func (s *Session) end() {
 	s.cancel()
 	s.out.Close()
 	s.in.Close()
-	s.txnReservation.Resize(0)
+	s.queueMemory.reservation.Resize(0)
 	for _, g := range s.gauges() {
 		g.Set(0)
 	}

@@ -2,8 +2,8 @@
 // and holds the state that the client can change.
 //
 // A request starts in serve.go and continues in dispatch.go. Data commands then go to
-// package pipeline. Session commands run here, with handlers declared by package commands. The
-// package knows nothing about Raft.
+// package pipeline. Session commands run here, with handlers that other packages declare. The
+// package knows nothing about Raft or search.
 package session
 
 import (
@@ -69,15 +69,12 @@ type Session struct {
 	loginMissed    bool        // see auditMissingLogin
 
 	// The open transaction and the watched keys.
-	txn            *pipeline.Transaction // nil outside MULTI
-	txnReservation *request.Reservation
-	txnReserved    bool       // txn is charged to txnReservation
-	viewReader     ViewReader // of the last transaction that had one
-	executing      bool       // see InExec
-	databases      int        // see KnowsDB
-	watches        []api.Watch
-	queueMemory    conn.Gauge
-	watchMemory    conn.Gauge
+	txn         *pipeline.Transaction // nil outside MULTI
+	viewReader  ViewReader            // of the last transaction that had one
+	executing   bool                  // see InExec
+	databases   int                   // see KnowsDB
+	queueMemory queueMemory
+	watches     watchSet
 
 	// Pub/sub.
 	subscriber       pubsub.Client
@@ -106,7 +103,7 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 	if nc != nil {
 		id = sh.Clients.NextID()
 		s.in = conn.NewReader(s.ctx, nc, &sh.readerConfig, conn.ReaderHooks{IdleExempt: s.awaitsMessages, Evict: s.evict, Resized: changed})
-		s.txnReservation = sh.readerConfig.Budget.NewReservation(s.evict)
+		s.queueMemory.reservation = sh.readerConfig.Budget.NewReservation(s.evict)
 		s.out.OnSlowClient = func(reason string) { sh.Log.Warn(reason, "client", strings.TrimSpace(s.Describe())) }
 		s.out.SetBudget(&sh.buffers)
 		s.out.OnResize(changed)

@@ -70,15 +70,15 @@ func (d *describer) describe(a *fsm.Action) {
 }
 
 func (d *describer) flush(a *fsm.Action) {
-	switch a.Name {
-	case "FLUSHDB":
+	switch {
+	case a.Name == "FLUSHDB":
 		d.add("flush", "command", "flushdb", "db", a.DB)
-	case "SWAPDB":
+	case a.Name == "SWAPDB":
 		first, _ := strconv.Atoi(string(a.Args[1])) // the command has succeeded
 		second, _ := strconv.Atoi(string(a.Args[2]))
 		d.add("flush", "command", "swapdb", "db", first, "other_db", second)
-	case "FT.DROPINDEX":
-		d.add("flush", "command", "ft.dropindex", "name", string(a.Args[1]))
+	case len(a.Args) > 1: // names what it has dropped
+		d.add("flush", "command", strings.ToLower(a.Name), "name", string(a.Args[1]))
 	default:
 		d.add("flush", "command", strings.ToLower(a.Name))
 	}

@@ -1,0 +1,69 @@
+package session
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/server/conn"
+)
+
+// largeTransactionBytes is the size above which a transaction counts against largeCommandBudget.
+const largeTransactionBytes = 1 << 20
+
+// queueMemory accounts for the commands that a client has queued since MULTI.
+type queueMemory struct {
+	conn.Gauge                       // counts them among the client's buffers
+	reservation *request.Reservation // in largeCommandBudget; nil without a connection
+	reserved    bool                 // the transaction is large, and is charged to reservation
+}
+
+// reserve returns an error unless the transaction may grow to size bytes.
+func (q *queueMemory) reserve(size int64) error {
+	if size <= largeTransactionBytes {
+		return nil
+	}
+	if !q.reservation.Resize(size) {
+		return memoryRefusal(q.reservation.Oversized())
+	}
+	q.reserved = true
+	return nil
+}
+
+// pin protects a complete transaction from eviction. It returns false if the client was evicted already.
+func (q *queueMemory) pin() bool { return !q.reserved || q.reservation.Pin() }
+
+func (q *queueMemory) release() {
+	if q.reserved {
+		q.reservation.Resize(0)
+	}
+	q.reserved = false
+	q.Set(0)
+}
+
+// A watchSet holds the keys that a client watches, each with the version that it had then.
+type watchSet struct {
+	keys   []api.Watch
+	memory conn.Gauge
+}
+
+// add watches the keys of database db that are not watched yet.
+func (ws *watchSet) add(m *fsm.Machine, db int, keys [][]byte) {
+	var added [][]byte
+	for _, key := range keys {
+		if !slices.ContainsFunc(ws.keys, func(w api.Watch) bool { return w.DB == db && bytes.Equal(w.Key, key) }) {
+			added = append(added, bytes.Clone(key))
+		}
+	}
+	for i, version := range m.Versions(db, added) {
+		ws.keys = append(ws.keys, api.Watch{DB: db, Key: added[i], Version: version})
+		ws.memory.Set(ws.memory.Bytes() + watchOverhead + len(added[i]))
+	}
+}
+
+func (ws *watchSet) clear() {
+	ws.keys = nil
+	ws.memory.Set(0)
+}
