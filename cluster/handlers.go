@@ -30,8 +30,8 @@ func (n *Node) registerHandlers() {
 	n.trans.HandleInline(rpc.KindFastReadIndex, n.reader.HandleFastReadIndex)
 	n.trans.HandleInline(rpc.KindTerm, n.reader.HandleTerm)
 	n.trans.HandleInline(rpc.KindClock, n.clockMonitor.HandleClock)
-	n.trans.Handle(rpc.KindLeaderHint, false, n.handleLeaderHint)
-	n.trans.Handle(rpc.KindRestart, true, n.elector.HandleRestart)
+	rpc.HandleFrom(n.trans, leadership.TopicLeaderHint, false, n.handleLeaderHint)
+	rpc.HandleFrom(n.trans, failover.TopicRestart, true, n.elector.HandleRestart)
 	n.trans.Handle(rpc.KindReadIndex, false, func(ctx context.Context, _ transport.Peer, req []byte) ([]byte, error) {
 		return n.reader.HandleReadIndex(ctx, req)
 	})

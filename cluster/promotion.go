@@ -51,10 +51,8 @@ func (n *Node) wirePromotion() {
 			log.Event("retire", map[string]string{"successor": s.Cluster, "last_kept_index": strconv.FormatUint(s.Index, 10)})
 		}
 	}
-	n.trans.Handle(rpc.KindNotice, true, func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
-		return promotion.TopicNotice.Serve(ctx, request, func(_ context.Context, notice promotion.Notice) (bool, error) {
-			return p.HandleNotice(from, notice)
-		})
+	rpc.HandleFrom(n.trans, promotion.TopicNotice, true, func(_ context.Context, from transport.Peer, notice promotion.Notice) (bool, error) {
+		return p.HandleNotice(from, notice)
 	})
 	rpc.HandleAction(n.trans, promotion.TopicForget, false, p.HandleForget)
 	rpc.HandleAction(n.trans, membership.TopicDemote, false, n.admin.HandleDemote)

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 	"sync"
 	"time"
 
@@ -47,12 +46,12 @@ func (n *Node) pollHints(ctx context.Context, id string) {
 }
 
 // handleLeaderHint returns a hint if this node is the leader and the caller is a member.
-func (n *Node) handleLeaderHint(ctx context.Context, from transport.Peer, _ []byte) ([]byte, error) {
+func (n *Node) handleLeaderHint(ctx context.Context, from transport.Peer, _ api.Empty) (hint leadership.LeaderHint, err error) {
 	if _, ok := n.leadership.Serving(); !ok || !n.state.InConfig(from.ID) {
-		return nil, api.ErrNoLeader
+		return hint, api.ErrNoLeader
 	}
 	if _, err := n.reader.LeaderBarrier(ctx); err != nil {
-		return nil, err
+		return hint, err
 	}
-	return json.Marshal(leadership.LeaderHint{Leader: n.state.Self(), Members: n.status.members(), Users: n.machine.UsersRevision()})
+	return leadership.LeaderHint{Leader: n.state.Self(), Members: n.status.members(), Users: n.machine.UsersRevision()}, nil
 }

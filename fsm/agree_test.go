@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/replycache"
+	"github.com/raftkv/raftkv/fsm/search/ddl"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
@@ -45,7 +46,7 @@ func FuzzReplicasAgree(f *testing.F) {
 			at := Position{Index: uint64(i + 1), Term: uint64(i/10 + 1)}
 			b := found
 			if i > 0 {
-				g.memory = whole.dedup
+				g.memory = whole.replies
 				b = g.batch(whole)
 				g.limit(b, whole)
 			}
@@ -221,7 +222,7 @@ func newGenerator(seed uint64) *generator {
 		if c.InMachine || c.Name == generic.NameImport { // see prefixed and importing
 			continue
 		}
-		if c.Group == spec.Search || c.Name == generic.NameDelDocs { // see TestRandomIndexCommandsAgree
+		if c.Group == spec.Search || c.Name == ddl.NameDelDocs { // see TestRandomIndexCommandsAgree
 			continue
 		}
 		if c.Children == nil {

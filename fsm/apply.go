@@ -86,7 +86,7 @@ type applier struct {
 	finder   dispatch.Finder
 	guard    guard.Guard
 	progress observer.Progress
-	budget   budget.Budget
+	budget   budget.EntryUsage
 	victims  evict.Queue // the entry's eviction candidates that are not yet used
 	unit     unit.Unit
 	blocked  blocking.Queues

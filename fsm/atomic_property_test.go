@@ -51,7 +51,7 @@ func compareUnits(t *testing.T, seed, version uint64, outcomes map[string]int) e
 		free.set(name, int64(seed%3*8))
 	}
 	replica := follower{Machine: limited.copy()}
-	for g.memory = limited.m.dedup; limited.index < 120; {
+	for g.memory = limited.m.replies; limited.index < 120; {
 		p, before := g.unit(), limited.m.usageHash
 		g.now += g.Int64N(20)
 		b := entry.Batch{Version: uint16(version), ID: g.Uint64(), Now: g.now, Budget: limited.withRoom(1 << 20), Proposals: []entry.Proposal{p}}
@@ -67,7 +67,7 @@ func compareUnits(t *testing.T, seed, version uint64, outcomes map[string]int) e
 
 		outcome := map[bool]string{false: "single ", true: "transaction "}[p.Atomic]
 		limit := limitReply.FindStringSubmatch(reply)
-		if b.Budget = (entry.Budget{}); limit == nil {
+		if b.Budget = (entry.Limits{}); limit == nil {
 			outcome += "ran"
 		} else {
 			outcome, b.Proposals = outcome+limit[1], nil

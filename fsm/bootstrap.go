@@ -41,7 +41,7 @@ func (m *Machine) Inherit(e rdbfile.Extras, now int64) error {
 		return err
 	}
 	m.keys.Configure(state)
-	m.dedup.Fence(max(e.Fence, uint64(now)))
+	m.replies.Fence(max(e.Fence, uint64(now)))
 	m.publish(before.at, before.now, state)
 	return nil
 }
@@ -95,7 +95,7 @@ func (m *Machine) SkipLostTokens(now int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if s := m.status.load(); s.system.Version() >= feature.Dedup {
-		m.dedup.Fence(uint64(max(now, (s.now+s.wallOffset)*1000)))
+		m.replies.Fence(uint64(max(now, (s.now+s.wallOffset)*1000)))
 	}
 }
 

@@ -21,7 +21,7 @@ const (
 )
 
 // within applies one entry with a budget, and returns the replies and where the budget ran out.
-func (r *rig) within(budget entry.Budget, ps ...entry.Proposal) ([]string, entry.Cut) {
+func (r *rig) within(budget entry.Limits, ps ...entry.Proposal) ([]string, entry.Cut) {
 	r.index++
 	b := &entry.Batch{Version: uint16(r.m.Version()), ID: r.index * 7919, Now: r.now, Budget: budget, Proposals: ps}
 	ws := make([]*resp.Writer, len(ps))
@@ -42,8 +42,8 @@ func execOf(lines ...string) entry.Proposal {
 	return entry.Proposal{Atomic: true, Commands: writes(lines...)}
 }
 
-func memoryBudget(maxMemory int64, evicts bool) entry.Budget {
-	return entry.Budget{Steps: unlimitedSteps, MaxMemory: maxMemory, Threshold: maxMemory, Evicts: evicts}
+func memoryBudget(maxMemory int64, evicts bool) entry.Limits {
+	return entry.Limits{Steps: unlimitedSteps, MaxMemory: maxMemory, Threshold: maxMemory, Evicts: evicts}
 }
 
 func wantEntry(t *testing.T, got []string, cut entry.Cut, wantCut entry.Cut, want ...string) {
@@ -71,7 +71,7 @@ func TestBudgetEndsTheEntry(t *testing.T) {
 			r.do("SADD set"+members.String(), "SADD out"+members.String(), "RPUSH list"+members.String())
 			p := pipelineOf("INCR n", tt.command, "INCR n")
 			member := entry.Proposal{System: true, Commands: []entry.Command{system.MemberSet(system.Member{ID: "n1"})}}
-			got, cut := r.within(entry.Budget{Steps: 1000}, p, execOf("INCR n"), member)
+			got, cut := r.within(entry.Limits{Steps: 1000}, p, execOf("INCR n"), member)
 			wantEntry(t, got, cut, entry.Cut{Set: true, Command: 2}, ":1 "+tt.reply, "", "+OK")
 			r.want("the deferred commands had no effect", r.do("GET n"), "$1 1")
 		})
@@ -80,7 +80,7 @@ func TestBudgetEndsTheEntry(t *testing.T) {
 
 func TestBudgetNeverSplitsATransaction(t *testing.T) {
 	r := newRig(t)
-	got, cut := r.within(entry.Budget{Steps: 1000}, execOf("SETRANGE long 1000000 x", "INCR n"), execOf("INCR n"))
+	got, cut := r.within(entry.Limits{Steps: 1000}, execOf("SETRANGE long 1000000 x", "INCR n"), execOf("INCR n"))
 	wantEntry(t, got, cut, entry.Cut{Set: true, Proposal: 1}, "*2 :1000001 :1", "")
 }
 
@@ -90,7 +90,7 @@ func TestTransactionStepLimitWithoutRollback(t *testing.T) {
 	r := rigAt(t, feature.AtomicLimits-1)
 	r.system(system.SettingsSet(system.Value{Name: system.ScriptMaxSteps, N: 1_000_000}))
 	const grow, stopped = "SETRANGE %s 20000000 x", "-" + string(resp.ErrTransactionSteps)
-	budget := entry.Budget{Steps: unlimitedSteps}
+	budget := entry.Limits{Steps: unlimitedSteps}
 	got, cut := r.within(budget, execOf(fmt.Sprintf(grow, "a"), "INCR n", fmt.Sprintf(grow, "b"), "INCR n"), pipelineOf("INCR n"))
 	wantEntry(t, got, cut, entry.Cut{}, "*4 :20000001 :1 :20000001 "+stopped, ":2")
 }

@@ -101,7 +101,7 @@ func (h *history) step(to dataCopy) {
 	if h.steady() {
 		g.wallOffset = h.wallOffset()
 	}
-	g.memory = h.proposer.dedup
+	g.memory = h.proposer.replies
 	b := g.batch(h.proposer)
 	if h.steady() {
 		b.WallOffset = h.wallOffset()

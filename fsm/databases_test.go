@@ -82,7 +82,7 @@ func TestHighDatabasesActLikeLowOnes(t *testing.T) {
 				}
 				r.index++
 				w := resp.NewWriter(2, nil)
-				budget := entry.Budget{Steps: 1 << 40, MaxMemory: 32 << 20, Threshold: 32 << 20}
+				budget := entry.Limits{Steps: 1 << 40, MaxMemory: 32 << 20, Threshold: 32 << 20}
 				r.m.Apply(Position{r.index, 1}, &entry.Batch{Version: feature.Newest, ID: r.index, Now: g.Now, Budget: budget, Proposals: []entry.Proposal{p}}, []*resp.Writer{w})
 				if err := r.m.Read(&entry.Proposal{DB: to, Commands: writes("DBSIZE", "DEBUG DIGEST-VALUE "+key)}, g.Now, w); err != nil {
 					t.Fatal(err)

@@ -111,7 +111,7 @@ func TestTransactionKeepsWithinBounds(t *testing.T) {
 	held := 0
 	p.Between = func(next int) {
 		if next == len(p.Commands) {
-			f := r.m.dedup.Freeze()
+			f := r.m.replies.Freeze()
 			defer f.Release()
 			f.Parts(func(part []byte) bool { held += len(part); return true })
 		}

@@ -29,7 +29,7 @@ func (a *applier) removeExpired(limit int) {
 // expireAfterCommands removes more expired data after the entry's commands have run. One command
 // can set a deadline on any number of hash fields, so each such field raises the limit by one.
 func (a *applier) expireAfterCommands() {
-	a.m.dedup.Expire(a.now, expireBeforeCommands+expireWhenIdle+expirePerCommand*int(a.logged), a.system.Shards().Sharded())
+	a.m.replies.Expire(a.now, expireBeforeCommands+expireWhenIdle+expirePerCommand*int(a.logged), a.system.Shards().Sharded())
 	a.system = a.m.group.EndEntry(a.system, a.budget.ShortOfMemory())
 	fieldExpiries := a.m.keys.TakeFieldExpiries()
 	switch {

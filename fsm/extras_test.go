@@ -15,7 +15,7 @@ func TestExtrasHaveUsersOnlyIfAsked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.dedup.Fence(90)
+	m.replies.Fence(90)
 	m.publish(Position{Index: 7, Term: 1}, 0, state)
 	snap := m.Snapshot()
 	defer snap.Release()

@@ -11,9 +11,9 @@ import (
 )
 
 // withRoom returns the budget that a leader logs if its members have room for that many more bytes.
-func (r *rig) withRoom(room int64) entry.Budget {
+func (r *rig) withRoom(room int64) entry.Limits {
 	capacity := r.m.Bytes() + room
-	return entry.Budget{Steps: unlimitedSteps, MaxMemory: room, Threshold: capacity, Capacity: capacity}
+	return entry.Limits{Steps: unlimitedSteps, MaxMemory: room, Threshold: capacity, Capacity: capacity}
 }
 
 func TestCapacityLimitsCopies(t *testing.T) {

@@ -40,7 +40,7 @@ func TestInliningIsInvisibleInOldVersions(t *testing.T) {
 			if got != want || index%50 == 0 && !bytes.Equal(stream(t, inlining), stream(t, plain)) {
 				t.Fatalf("seed %d, entry %d: the snapshots or outcomes differ:\n got %.2000q\nwant %.2000q", seed, index, got, want)
 			}
-			g.memory = plain.dedup
+			g.memory = plain.replies
 			b = g.batch(plain)
 			g.limit(b, plain)
 		}

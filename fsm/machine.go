@@ -33,16 +33,16 @@ type Machine struct {
 	types    *datatype.Table
 	commands *dispatch.Table
 	timer    dispatch.Timer
-	status   status           // has its own lock
-	nextSeed func() uint64    // status.nextSeed, bound once to avoid an allocation per read
-	pressure pressure.Monitor // its methods say which lock they need
+	status   status                 // has its own lock
+	nextSeed func() uint64          // status.nextSeed, bound once to avoid an allocation per read
+	pressure pressure.SnapshotGuard // its methods say which lock they need
 
 	mu readlock.Lock[readState] // guards the fields below
 
 	// Replicated state, together with status.current.
 	keys    *keyspace.Space
 	chunks  chunk.Buffer // incomplete chunked proposals
-	dedup   *replycache.Store
+	replies *replycache.Store
 	scripts luahost.Engine
 	group   local.Group
 
@@ -82,7 +82,7 @@ func New() *Machine { return newMachine(types.Table(), table()) }
 func NewWith(t *datatype.Table) *Machine { return newMachine(t, newTable(t)) }
 
 func newMachine(t *datatype.Table, commands *dispatch.Table) *Machine {
-	m := &Machine{types: t, commands: commands, keys: keyspace.New(t.Storage(), [16]byte{}), dedup: new(replycache.Store), cache: new(memo.Cache)}
+	m := &Machine{types: t, commands: commands, keys: keyspace.New(t.Storage(), [16]byte{}), replies: new(replycache.Store), cache: new(memo.Cache)}
 	m.mu.Init()
 	m.status.current = new(published)
 	m.nextSeed = m.status.nextSeed
@@ -126,7 +126,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	if end, hasDue := m.chunks.Due(); hasDue && (!ok || end < due) {
 		due, ok = end, true
 	}
-	if end, hasDue := m.dedup.Due(); hasDue && (!ok || end < due) {
+	if end, hasDue := m.replies.Due(); hasDue && (!ok || end < due) {
 		due, ok = end, true
 	}
 	if m.group.PurgeDue(state.Shards()) && (!ok || now < due) {
@@ -139,7 +139,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	m.observers.DeliverEvents(at.Index, state)
 	next := &published{
 		at: at, now: now, wallOffset: m.keys.WallOffset(), due: due, hasDue: ok,
-		bytes: m.keys.Bytes(), evictedBytes: m.evictedBytes, system: state, scripts: m.scripts.Cache.Catalog,
+		bytes: m.keys.Bytes(), evictedBytes: m.evictedBytes, system: state, scripts: m.scripts.Cache.Registry,
 		hasGarbage: m.keys.HasGarbage(), changes: int64(m.counts.Changes), catalog: m.keys.Catalog(),
 	}
 	old, oldCatalog := m.status.current.system, m.status.current.catalog

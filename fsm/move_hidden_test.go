@@ -200,7 +200,7 @@ func TestEvictionPrefersKeptCopies(t *testing.T) {
 	v, _ := hideInBoth(t, 100)
 	v.take()
 	g, limit := v.from, v.from.m.Bytes()-500
-	g.budget = entry.Budget{Steps: 1 << 20, MaxMemory: limit, Threshold: limit, Evicts: true}
+	g.budget = entry.Limits{Steps: 1 << 20, MaxMemory: limit, Threshold: limit, Evicts: true}
 	if g.apply(evict.Proposal(g.candidates())); g.m.Stats().Evicted != 0 || g.m.Bytes() > limit {
 		t.Errorf("%d keys evicted, %d bytes used of %d", g.m.Stats().Evicted, g.m.Bytes(), limit)
 	}

@@ -67,7 +67,7 @@ func randomLines(r *rand.Rand, choices []string) []string {
 
 // rollBack runs commands in a transaction that then exceeds the growth limit.
 func (g *moveGroup) rollBack(lines []string) {
-	g.budget = entry.Budget{Steps: 1 << 40, MaxMemory: 32 << 20, Threshold: 32 << 20}
+	g.budget = entry.Limits{Steps: 1 << 40, MaxMemory: 32 << 20, Threshold: 32 << 20}
 	if got := g.apply(entry.Proposal{Atomic: true, Commands: writes(append(lines, "SETRANGE {a}huge 500000000 x")...)}); got[0] != '-' {
 		g.t.Fatalf("got %.100q, want the transaction to fail", got)
 	}

@@ -29,7 +29,7 @@ type moveGroup struct {
 	follower follower
 	at       Position
 	ahead    int64 // log time minus wall-clock time
-	budget   entry.Budget
+	budget   entry.Limits
 }
 
 // newMoveRig returns three groups. The first has all slots.

@@ -18,7 +18,7 @@ func (m *Machine) IsDuplicate(user string, db int, args [][]byte) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	s := m.status.current
-	call := once.Call{Store: m.dedup, System: s.system, Table: m.commands, Now: s.now, Owner: once.Owner([]byte(user), s.system), DB: db, Args: args}
+	call := once.Call{Store: m.replies, System: s.system, Table: m.commands, Now: s.now, Owner: once.Owner([]byte(user), s.system), DB: db, Args: args}
 	return call.IsDuplicate()
 }
 
@@ -31,7 +31,7 @@ func (a *applier) runBuiltin(c *dispatch.Command, db int, cmd *entry.Command, w 
 	if c.Container == generic.NameImport {
 		return a.runImport(c.Name, cmd.Args, w)
 	}
-	a.m.dedup.Track(a.m.keys.UndoLog())
+	a.m.replies.Track(a.m.keys.UndoLog())
 	if c.Name == generic.NameSession {
 		call := a.onceCall(db, cmd)
 		return call.Session(a.Txn(db).Seed, w)
@@ -78,7 +78,7 @@ func (a *applier) fence(run once.Command, w *resp.Writer) error {
 	w.Array(2)
 	err := run(w)
 	if !dispatch.Aborts(err, a.version()) {
-		w.Int(int64(a.m.dedup.Fence(a.at.Index)))
+		w.Int(int64(a.m.replies.Fence(a.at.Index)))
 	}
 	return err
 }
@@ -89,7 +89,7 @@ func (a *applier) onceCall(db int, cmd *entry.Command) once.Call {
 	if cmd.Caller != nil && a.batch.Version >= feature.Dedup {
 		user = cmd.Caller.User
 	}
-	return once.Call{Store: a.m.dedup, System: a.system, Table: a.m.commands, Now: a.now, Owner: once.Owner(user, a.system), DB: db, Args: cmd.Args}
+	return once.Call{Store: a.m.replies, System: a.system, Table: a.m.commands, Now: a.now, Owner: once.Owner(user, a.system), DB: db, Args: cmd.Args}
 }
 
 // isDuplicate reports whether a deduplicated command was already applied. Such a command only

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
+	"github.com/raftkv/raftkv/fsm/search/ddl"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -48,7 +48,7 @@ func TestEveryCommandHasPriceCase(t *testing.T) {
 		for i := range all {
 			switch c := &all[i]; {
 			case c.Group == spec.Scripting, c.InMachine: // these pay for the commands that they run
-			case c.Flags&spec.NoScript != 0 && c.Write == nil, c.Name == generic.NameDelDocs:
+			case c.Flags&spec.NoScript != 0 && c.Write == nil, c.Name == ddl.NameDelDocs:
 			case c.Children != nil:
 				checkAll(c.Children.All())
 			default:

@@ -56,7 +56,7 @@ func (m *Machine) Detach() *Machine {
 		next = newMachine(m.types, m.commands)
 		next.Replace(m)
 	}
-	m.keys, m.chunks, m.dedup = keyspace.New(m.types.Storage(), [16]byte{}), chunk.Buffer{}, new(replycache.Store)
+	m.keys, m.chunks, m.replies = keyspace.New(m.types.Storage(), [16]byte{}), chunk.Buffer{}, new(replycache.Store)
 	m.group.Attach(m.keys, nil)
 	return next
 }

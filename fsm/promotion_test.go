@@ -76,8 +76,8 @@ func TestSkipLostTokens(t *testing.T) {
 	r.do("RAFT.FENCE SET a 1")
 	logTime := r.m.Now() * 1000
 	for _, tt := range []struct{ now, want int64 }{{0, logTime}, {2 * logTime, 2 * logTime}, {0, 2*logTime + 1}} {
-		if r.m.SkipLostTokens(tt.now); r.m.dedup.LastFence() != uint64(tt.want) {
-			t.Errorf("at %d: got %d, want %d", tt.now, r.m.dedup.LastFence(), tt.want)
+		if r.m.SkipLostTokens(tt.now); r.m.replies.LastFence() != uint64(tt.want) {
+			t.Errorf("at %d: got %d, want %d", tt.now, r.m.replies.LastFence(), tt.want)
 		}
 	}
 }

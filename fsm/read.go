@@ -346,9 +346,9 @@ func (r *reader) runScript(c *dispatch.Command, cmd *entry.Command) error {
 		Scope: r.guard.ScriptScope(c, cmd.Args), Limits: scriptLimits(r.state.system), Table: r.m.commands, Timer: r.m.timer,
 	}
 	call.Limits.Meter = &r.memory
-	r.scripts.Cache.Catalog = r.state.scripts
+	r.scripts.Cache.Registry = r.state.scripts
 	err := c.CheckMemory(&r.view, r.w, r.scripts.Read(&call, r, r.w))
-	r.scripts.Cache.Catalog = script.Catalog{}
+	r.scripts.Cache.Registry = script.Registry{}
 	r.breaker.Observe(err)
 	r.View(call.DB) // the script may have selected another database
 	return err

@@ -9,8 +9,8 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/permission"
+	"github.com/raftkv/raftkv/fsm/search/ddl"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -59,7 +59,7 @@ func TestRollbackRestoresIndexes(t *testing.T) {
 	before := r.m.Catalog()
 	r.set(system.TransactionMaxSteps, 1)
 	for _, first := range []string{"FT.DROPINDEX old DD", "FLUSHALL", "FT.ALIASADD a old"} {
-		got, _ := r.within(entry.Budget{Steps: unlimitedSteps}, execOf(first, "FT.CREATE new SCHEMA t TAG", "FT.CREATE newer SCHEMA t TAG", "SET a b"))
+		got, _ := r.within(entry.Limits{Steps: unlimitedSteps}, execOf(first, "FT.CREATE new SCHEMA t TAG", "FT.CREATE newer SCHEMA t TAG", "SET a b"))
 		if !strings.HasPrefix(got[0], "-EXECABORT") || r.m.Catalog() != before || r.do("EXISTS d") != ":1" {
 			t.Errorf("%s: got %q and the indexes %s", first, got, r.do("FT._LIST"))
 		}
@@ -82,27 +82,27 @@ func TestDocumentsAreDeletedInStrides(t *testing.T) {
 		lines = append(lines, fmt.Sprintf("HSET d:%d t x", i))
 	}
 	r.do(lines...)
-	r.want("another revision", r.runArgs(generic.BeginDrop(&schema.Definition{Name: "i"})), "-"+string(generic.ErrIndexChanged))
-	r.runArgs(generic.BeginDrop(r.m.Catalog().Get("i")))
+	r.want("another revision", r.runArgs(ddl.BeginDrop(&schema.Definition{Name: "i"})), "-"+string(ddl.ErrIndexChanged))
+	r.runArgs(ddl.BeginDrop(r.m.Catalog().Get("i")))
 	r.want("a dropped index", r.do("FT._LIST", "FT.CREATE i SCHEMA t TAG", "HSET d:7 t later"), "*0 -"+string(schema.ErrStillDropping)+" :0")
 	r.m = r.copy() // a snapshot keeps the drop
 	d, _ := r.m.Catalog().Dropping("i")
-	r.want("another drop", r.runArgs(generic.DelDocs(schema.Drop{Definition: d.Definition, ID: d.ID + 2}, 0)), "-"+string(generic.ErrIndexChanged))
+	r.want("another drop", r.runArgs(ddl.DelDocs(schema.Drop{Definition: d.Definition, ID: d.ID + 2}, 0)), "-"+string(ddl.ErrIndexChanged))
 	strides := 0
 	for cursor := int64(0); cursor != 0 || strides == 0; strides++ {
-		if _, err := fmt.Sscanf(r.runArgs(generic.DelDocs(d, cursor)), ":%d", &cursor); err != nil {
+		if _, err := fmt.Sscanf(r.runArgs(ddl.DelDocs(d, cursor)), ":%d", &cursor); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got := r.do("DBSIZE", "EXISTS other d:7"); got != ":2 :2" || strides < 3 {
 		t.Errorf("after %d strides: got %s, want only the other key and the later write", strides, got)
 	}
-	if r.runArgs(generic.EndDrop(d)); r.m.Catalog() != nil {
+	if r.runArgs(ddl.EndDrop(d)); r.m.Catalog() != nil {
 		t.Error("the drop has not ended")
 	}
 	r.want("a new index", r.do("FT.CREATE i PREFIX 1 d: SCHEMA t TAG"), "+OK")
-	for _, stale := range [][][]byte{generic.DelDocs(d, 0), generic.EndDrop(d)} {
-		r.want("a step of the old drop", r.runArgs(stale), "-"+string(generic.ErrIndexChanged))
+	for _, stale := range [][][]byte{ddl.DelDocs(d, 0), ddl.EndDrop(d)} {
+		r.want("a step of the old drop", r.runArgs(stale), "-"+string(ddl.ErrIndexChanged))
 	}
 }
 
@@ -165,7 +165,7 @@ func TestGroupsShareIndexes(t *testing.T) {
 	r.wantPrefix(home.do("EVAL return(redis.pcall('FT.DROPINDEX','i')) 0"), "-"+string(resp.ErrScriptIndex))
 
 	line := func(args [][]byte) string { return string(bytes.Join(args, []byte(" "))) }
-	begin := line(generic.BeginDrop(home.m.Catalog().Get("i")))
+	begin := line(ddl.BeginDrop(home.m.Catalog().Get("i")))
 	r.wantPrefix(b.do(begin), "-ERR only the home group")
 	r.wantPrefix(home.do(begin), ":")
 	b.pull()
@@ -174,8 +174,8 @@ func TestGroupsShareIndexes(t *testing.T) {
 	if !copied {
 		t.Fatal("the group lacks the drop")
 	}
-	r.wantPrefix(b.do(line(generic.DelDocs(d, 0))), "-"+string(generic.ErrOtherGroup))
-	r.wantPrefix(home.do(line(generic.EndDrop(d))), ":")
+	r.wantPrefix(b.do(line(ddl.DelDocs(d, 0))), "-"+string(ddl.ErrOtherGroup))
+	r.wantPrefix(home.do(line(ddl.EndDrop(d))), ":")
 	if b.pull(); b.m.Catalog() != nil {
 		t.Error("the group keeps a drop that has ended")
 	}
@@ -212,9 +212,9 @@ func TestRandomIndexCommandsAgree(t *testing.T) {
 				line = "FLUSHALL"
 			case len(c.Drops()) > 0 && rnd.IntN(4) == 0:
 				d := c.Drops()[0]
-				p.Commands = append(p.Commands, entry.Command{Args: generic.DelDocs(d, 0)}, entry.Command{Args: generic.EndDrop(d)})
+				p.Commands = append(p.Commands, entry.Command{Args: ddl.DelDocs(d, 0)}, entry.Command{Args: ddl.EndDrop(d)})
 			case len(c.List()) > 0 && rnd.IntN(20) == 0:
-				p.Commands = append(p.Commands, entry.Command{Args: generic.BeginDrop(c.List()[0])})
+				p.Commands = append(p.Commands, entry.Command{Args: ddl.BeginDrop(c.List()[0])})
 			}
 			p.Commands = append(p.Commands, writes(line)...)
 		}

@@ -97,7 +97,7 @@ func (m *Machine) ExportReplies(r shard.Range) shard.Stream {
 	return replycache.NewSender(func(fn func(*replycache.Store, int64)) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		fn(m.dedup, m.status.current.now)
+		fn(m.replies, m.status.current.now)
 	}, sel)
 }
 
@@ -105,7 +105,7 @@ func (m *Machine) ExportReplies(r shard.Range) shard.Stream {
 func (m *Machine) ReadSessions(fn func(s *replycache.Store, now int64)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	fn(m.dedup, m.status.current.now)
+	fn(m.replies, m.status.current.now)
 }
 
 // Common returns the state that this group has in common with the other groups.

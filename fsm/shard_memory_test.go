@@ -30,7 +30,7 @@ func TestHiddenKeysGiveWayToWrites(t *testing.T) {
 		if !g.m.HidesKeys() {
 			t.Errorf("%s: HidesKeys = false", name)
 		}
-		g.budget = entry.Budget{Steps: 1 << 20, MaxMemory: 1000, Threshold: 1000}
+		g.budget = entry.Limits{Steps: 1 << 20, MaxMemory: 1000, Threshold: 1000}
 		got := ""
 		for i := 0; i < 10 && got == ""; i++ { // a deferred command has no reply
 			got = g.do("SET " + key + " " + strings.Repeat("v", 2000))
@@ -50,7 +50,7 @@ func TestArrivingKeysRaiseTheLimitOfTheirEntry(t *testing.T) {
 	v.from.do("SETRANGE {a} 100000 x")
 	payload, _ := v.keys.Next(1 << 20)
 	step, limit := shard.Step{Op: shard.Copy, Move: v.Move, Seq: v.seq + 1, Keys: payload}, v.to.m.Bytes()+1000
-	v.to.budget = entry.Budget{Steps: 1 << 20, MaxMemory: limit, Threshold: limit}
+	v.to.budget = entry.Limits{Steps: 1 << 20, MaxMemory: limit, Threshold: limit}
 	got := v.to.apply(entry.Proposal{System: true, Commands: []entry.Command{step.Command()}}, entry.Proposal{Commands: writes("SET {b} v")})
 	if got != "+OK +OK" || v.to.m.Shards().In == nil {
 		t.Errorf("got %q, with the move %v", got, v.to.m.Shards().In)
@@ -61,7 +61,7 @@ func TestUndoneFlushRevealsNoKeys(t *testing.T) {
 	v := copyToOwnerOfB(t)
 	g := v.to
 	g.system(system.SettingsSet(system.Value{Name: system.TransactionMaxSteps, N: 1}))
-	g.budget = entry.Budget{Steps: 1 << 20}
+	g.budget = entry.Limits{Steps: 1 << 20}
 	if got := g.apply(entry.Proposal{Atomic: true, Commands: writes("FLUSHALL", "FLUSHALL", "FLUSHALL")}); !strings.Contains(got, system.TransactionMaxSteps) {
 		t.Fatalf("got %q, want the transaction to exceed its limit", got)
 	}

@@ -30,7 +30,7 @@ func (r *moveRig) openSession() (id uint64) {
 func (r *moveRig) lend(use replycache.Use) global.Step {
 	home := r.groups[0]
 	r.wantPrefix(home.common(global.Step{Uses: []replycache.Use{use}}), "+OK")
-	return global.Step{Loans: []replycache.Loan{home.m.dedup.Lend(use, home.m.Now())}}
+	return global.Step{Loans: []replycache.Loan{home.m.replies.Lend(use, home.m.Now())}}
 }
 
 // openWithReplies opens a move and copies its replies. during runs after the first payload.
@@ -139,13 +139,13 @@ func TestRepliesLastWhileUseIsReported(t *testing.T) {
 			r.wantPrefix(b.do("RAFT.ONCE "+generic.SessionName(id)+" 1 INCR {a}"), ":1")
 		}
 		r.wall += replycache.ReportInterval
-		for _, use := range b.m.dedup.Uses(0, 10, b.m.Now()) {
+		for _, use := range b.m.replies.Uses(0, 10, b.m.Now()) {
 			b.common(r.lend(use))
 		}
 		home.idle()
 		b.idle()
 	}
-	if !home.m.dedup.Unconfirmed(id) || !b.m.dedup.Unconfirmed(id) {
+	if !home.m.replies.Unconfirmed(id) || !b.m.replies.Unconfirmed(id) {
 		t.Error("the idle session is still stored")
 	}
 }

@@ -51,15 +51,15 @@ func (m *Machine) Snapshot() *Snapshot {
 func (m *Machine) snapshotLocked() *Snapshot {
 	s := m.status.load()
 	snap := &Snapshot{m: m, state: snapshot.Frozen{
-		Meta:      snapshot.Meta{Index: s.at.Index, Term: s.at.Term, Now: s.now},
-		System:    s.system,
-		Keys:      m.keys.SnapshotWith(m.mu.RLocker()),
-		Arriving:  m.group.Receiver.Unfinished(),
-		Pending:   m.chunks.Parts(),
-		Scripts:   luahost.Freeze(m.scripts.Cache),
-		Libraries: m.scripts.Cache.Libraries.Codes(),
-		APIs:      m.scripts.Cache.Libraries.APIs(),
-		Dedup:     m.dedup.Freeze(),
+		Meta:       snapshot.Meta{Index: s.at.Index, Term: s.at.Term, Now: s.now},
+		System:     s.system,
+		Keys:       m.keys.SnapshotWith(m.mu.RLocker()),
+		Arriving:   m.group.Receiver.Unfinished(),
+		Pending:    m.chunks.Parts(),
+		Scripts:    luahost.Freeze(m.scripts.Cache),
+		Libraries:  m.scripts.Cache.Libraries.Codes(),
+		APIs:       m.scripts.Cache.Libraries.APIs(),
+		ReplyCache: m.replies.Freeze(),
 	}}
 	snap.lease = m.pressure.Lease(snap.state.Keys)
 	return snap
@@ -76,7 +76,7 @@ func (s *Snapshot) Release() {
 	s.m.mu.Lock()
 	defer s.m.mu.Unlock()
 	s.state.Keys.Release()
-	s.state.Dedup.Release()
+	s.state.ReplyCache.Release()
 	s.lease.Release()
 }
 
@@ -145,7 +145,7 @@ func (m *Machine) Restore(r io.Reader) error {
 	defer m.mu.Unlock()
 	m.replace(loaded.Space, loaded.System)
 	m.chunks, m.group.Receiver = chunk.Load(loaded.Pending), loaded.Receiver
-	m.scripts.Cache, m.dedup = cache, cmp.Or(loaded.Dedup, new(replycache.Store))
+	m.scripts.Cache, m.replies = cache, cmp.Or(loaded.ReplyCache, new(replycache.Store))
 	m.changes.Reset(loaded.Index)
 	m.publish(Position{Index: loaded.Index, Term: loaded.Term}, loaded.Now, loaded.System)
 	return nil
@@ -172,7 +172,7 @@ func (m *Machine) Reload(load func() (*Machine, error)) error {
 	m.mu.LockDrained()
 	empty := keyspace.New(m.types.Storage(), [16]byte{})
 	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners
-	m.keys, m.chunks, m.dedup = empty, chunk.Buffer{}, new(replycache.Store)
+	m.keys, m.chunks, m.replies = empty, chunk.Buffer{}, new(replycache.Store)
 	m.group.Attach(empty, nil)
 	fresh, err := load()
 	if err != nil {
@@ -211,7 +211,7 @@ func (m *Machine) ReplaceAt(other *Machine, at Position) bool {
 func (m *Machine) replaceLocked(other *Machine) {
 	s := other.status.load()
 	m.replace(other.keys, s.system)
-	m.chunks, m.scripts.Cache, m.dedup = other.chunks, other.scripts.Cache, other.dedup
+	m.chunks, m.scripts.Cache, m.replies = other.chunks, other.scripts.Cache, other.replies
 	m.group.Receiver = other.group.Receiver
 	m.changes.Reset(s.at.Index)
 	m.publish(s.at, s.now, s.system)

@@ -46,7 +46,7 @@ func TestValidationRejectsWhatRestoreRejects(t *testing.T) {
 		{"XADD k 1 f v", stutter, "out of order"},
 		{"PING", func(r *rig) { txn := r.m.keys.Txn(3, r.now, 0); txn.Set([]byte("a\n"), new(list.List), 0) }, `key "a\n" in database 3: list is truncated`},
 		{"SET k v", func(r *rig) { r.m.keys.SetCounter(0) }, "exceeds the version counter"},
-		{"PING", func(r *rig) { r.m.dedup.Open(1, nil, 5, r.now); r.m.dedup.Put(1, 0, replycache.Reply{}) }, replycache.ErrPart.Error()},
+		{"PING", func(r *rig) { r.m.replies.Open(1, nil, 5, r.now); r.m.replies.Put(1, 0, replycache.Reply{}) }, replycache.ErrPart.Error()},
 		{"PING", func(r *rig) {
 			r.system(system.UsersSet(0, system.UserChange{Name: "u", Rules: "on"}))
 			r.m.status.load().system.Users().List()[0].Rules = ""
@@ -105,7 +105,7 @@ func TestValidationBuildsNoSecondState(t *testing.T) {
 	for i := range 500 {
 		r.do(fmt.Sprintf("SET k%d %s", i, value), fmt.Sprintf("HSET h %d %s", i, value), fmt.Sprintf("SADD s %d%s", i, value),
 			fmt.Sprintf("ZADD z 1 %d%s", i, value), "RPUSH l "+value, "XADD x * f "+value, "APPEND long "+value)
-		r.m.dedup.PutRequest(replycache.NameOf(nil, fmt.Append(nil, i)), replycache.Reply{Text: []byte(value)}, r.now)
+		r.m.replies.PutRequest(replycache.NameOf(nil, fmt.Append(nil, i)), replycache.Reply{Text: []byte(value)}, r.now)
 	}
 	allocated := func(write func(io.Writer) (int64, error)) int64 {
 		var before, after runtime.MemStats

@@ -32,7 +32,7 @@ type published struct {
 	hasDue     bool
 	bytes      int64 // accounted size of the keyspace
 	system     *system.State
-	scripts    script.Catalog
+	scripts    script.Registry
 	catalog    *schema.Catalog
 
 	evictedBytes int64

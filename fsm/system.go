@@ -44,7 +44,7 @@ func (a *applier) runSystemCommand(cmd *entry.Command, w *resp.Writer) {
 }
 
 func (a *applier) groupEnv() *local.Env {
-	return &local.Env{Term: a.at.Term, Now: a.now, Dedup: a.m.dedup, Scripts: a.m.scripts.Cache, ResetKeys: a.resetKeyspace}
+	return &local.Env{Term: a.at.Term, Now: a.now, ReplyCache: a.m.replies, Scripts: a.m.scripts.Cache, ResetKeys: a.resetKeyspace}
 }
 
 // changeSystem takes the results of a system command. It adopts the next state, or returns the error reply.

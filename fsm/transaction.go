@@ -42,7 +42,7 @@ func (a *applier) runTransaction(i int, p *entry.Proposal, w *resp.Writer) {
 		a.runWithoutRollback(i, p, w)
 	}
 	a.m.changes.EndGroup()
-	a.m.once.EndTransaction(a.m.dedup)
+	a.m.once.EndTransaction(a.m.replies)
 	a.serveWaiters()
 }
 

@@ -27,7 +27,7 @@ func TestTransactionMaxSteps(t *testing.T) {
 	r := newRig(t)
 	r.set(system.TransactionMaxSteps, 1000)
 	const a, b = "SETRANGE a 99999 x", "SETRANGE b 99999 x"
-	got, cut := r.within(entry.Budget{Steps: unlimitedSteps}, execOf(a, "INCR n", b, "INCR n"), execOf(a, "INCR n", b))
+	got, cut := r.within(entry.Limits{Steps: unlimitedSteps}, execOf(a, "INCR n", b, "INCR n"), execOf(a, "INCR n", b))
 	wantEntry(t, got, cut, entry.Cut{}, aborted(unit.ErrSteps), "*3 :100000 :1 :100000")
 }
 

@@ -107,7 +107,7 @@ type loadNumber struct {
 func newLoadGenerator(line string) *loadGenerator {
 	const width = 12
 	limits := map[byte]int{'k': 5000, 'K': 100_000, 'm': 5000, 'b': *benchMembers}
-	g := &loadGenerator{batch: entry.Batch{Version: feature.Newest, Now: start, Budget: entry.Budget{Steps: 1 << 40}}}
+	g := &loadGenerator{batch: entry.Batch{Version: feature.Newest, Now: start, Budget: entry.Limits{Steps: 1 << 40}}}
 	line = strings.ReplaceAll(line, "%v", string(benchValue))
 	buf := make([]byte, 0, loadEntrySize*len(line)*width)
 	for i := range loadEntrySize {

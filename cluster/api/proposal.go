@@ -17,7 +17,7 @@ type (
 	// Content is the part of a proposal that goes into the log.
 	Content = entry.Proposal
 	// Budget limits the cost of an entry.
-	Budget = entry.Budget
+	Budget = entry.Limits
 )
 
 // Proposal wraps an entry.Proposal with the RESP version of its reply and a callback that receives

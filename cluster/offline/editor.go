@@ -103,9 +103,9 @@ func (e *editor) ignoreWatches(index uint64, b *entry.Batch) {
 func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 	var out outcome
 	if e.known != nil {
-		out, b.Budget = e.known.entries[index], entry.Budget{}
+		out, b.Budget = e.known.entries[index], entry.Limits{}
 	} else {
-		b.Budget = entry.Budget{Steps: b.Budget.Steps} // keep the step limit, which most likely stops scripts at the same point
+		b.Budget = entry.Limits{Steps: b.Budget.Steps} // keep the step limit, which most likely stops scripts at the same point
 	}
 	for _, c := range out.outOfMemory {
 		c.caller(b).Full = true

@@ -196,9 +196,9 @@ func TestSkipInSharedEntry(t *testing.T) {
 func TestSkipKeepsBudgetOutcomes(t *testing.T) {
 	t.Parallel()
 	h := newHistory(t, true)
-	bad := h.logBatch(entry.Batch{Budget: entry.Budget{Steps: 1000}, Proposals: []entry.Proposal{commands("SETRANGE bad 1000000 x", "INCR n")}})
+	bad := h.logBatch(entry.Batch{Budget: entry.Limits{Steps: 1000}, Proposals: []entry.Proposal{commands("SETRANGE bad 1000000 x", "INCR n")}})
 	h.log(commands("INCR n")) // the deferred command
-	full := entry.Budget{Steps: 1 << 20, MaxMemory: 500_000, Threshold: 500_000}
+	full := entry.Limits{Steps: 1 << 20, MaxMemory: 500_000, Threshold: 500_000}
 	h.logBatch(entry.Batch{Budget: full, Proposals: []entry.Proposal{commands("SET rejected 1", "DEL k1", "EVAL redis.call('SET',KEYS[1],1) 1 script")}})
 	h.recovers(Plan{Skip: []Skip{{bad, 1, 1}}}, "bad= n=1 rejected= k1= script=")
 
@@ -215,7 +215,7 @@ func TestSkipKeepsRollbacks(t *testing.T) {
 	const script = "EVAL redis.call('SET',KEYS[1],1);redis.call('SETRANGE','large',70000000,'x') 1 "
 	exec := commands(script+"queued", "EVAL redis.call('SET','skipped',1) 0", "SET later 1")
 	exec.Atomic = true
-	budget := entry.Budget{Steps: 1 << 30, MaxMemory: 500_000, Threshold: 500_000}
+	budget := entry.Limits{Steps: 1 << 30, MaxMemory: 500_000, Threshold: 500_000}
 	h.logBatch(entry.Batch{Budget: budget, Proposals: []entry.Proposal{commands(script+"plain", "RAFT.FENCE "+script+"fenced"), exec, commands("SET kept 1")}})
 	h.recovers(skip(bad), "bad= plain= fenced= queued= skipped= later= kept=1")
 }

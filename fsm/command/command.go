@@ -41,6 +41,12 @@ type Command struct {
 	// Machine.Growth). For a command with a source key, Apply also compares it with the entry's
 	// capacity, so it must be identical on every replica and may change only with the cluster version.
 	Grows func(*keyspace.View, Args) int64
+	// GrowsAgain, if set, reports whether repeating a call adds the result of Grows each time. By default a forecast
+	// counts the growth of a key once, as befits padding or a change of encoding.
+	GrowsAgain func(Args) bool
+	// Bytewise marks a command that combines its source keys byte by byte. A forecast expects its result to be as long
+	// as the longest source, and to cost far less per byte than a collection does.
+	Bytewise bool
 	// Expands is set for commands whose result can be far larger than both the arguments and the
 	// keyspace. It estimates the bytes that a call adds. A call whose estimate exceeds
 	// fsm.MaxGrowth is rejected, so the estimate must be tight and identical on every replica. The
@@ -70,6 +76,10 @@ type Command struct {
 	Selects func(*Command, *keyspace.View, keyspace.Entry, Args) int
 	// Unbounded, if set, reports whether ReplySize must assume the worst for a call of a Read command.
 	Unbounded func(Args) bool
+	// RepliesWhole marks a Read command whose reply can be as large as its values, however few members it visits.
+	RepliesWhole bool
+	// WritesInRedis marks a Read command that Redis treats as a write. A read-only script may not call it.
+	WritesInRedis bool
 	// Use predicts what a call does with argument 1, for prefetching. Complete adds keyspace.Writes, and the
 	// table of types adds keyspace.InCollection.
 	Use keyspace.Use
@@ -89,7 +99,7 @@ type Command struct {
 	// FlipsKind, if set, reports whether a particular call of a Script command must be treated as
 	// the opposite of its declared Kind. A write becomes a read if its script is read-only, and a
 	// read becomes a write if it must first add a new script to the cache.
-	FlipsKind func(script.Catalog, Args) bool
+	FlipsKind func(script.Registry, Args) bool
 	// InMachine marks a command that goes through the Raft log but has no handler here, because
 	// fsm.Machine executes it directly.
 	InMachine bool
@@ -109,6 +119,19 @@ func WithMinVersion(version uint64, list []Command) []Command {
 	}
 	return list
 }
+
+// WithEach returns a copy of list in which set has changed every command and subcommand.
+func WithEach(list []Command, set func(*Command)) []Command {
+	list = slices.Clone(list)
+	for i := range list {
+		set(&list[i])
+		list[i].Sub = WithEach(list[i].Sub, set)
+	}
+	return list
+}
+
+// Always is Command.GrowsAgain for a command of which every call adds data.
+func Always(Args) bool { return true }
 
 // HelpSubcommand declares the HELP subcommand of a container command. Its reply quotes the Syntax
 // and Summary of every subcommand, and scripts can call it, so changing those texts requires a new

@@ -58,7 +58,7 @@ func (c *Command) ReplySize(v *keyspace.View, args Args) int64 {
 		return math.MaxInt32
 	case c.Unbounded != nil && c.Unbounded(args):
 		return math.MaxInt32
-	case c.Group == spec.JSON: // a path may select a whole document, whatever its members
+	case c.RepliesWhole:
 		return size
 	case c.Group == spec.String || c.Group == spec.Bitmap:
 	case c.Flags&spec.Fast != 0:

@@ -15,16 +15,16 @@ type Parsed struct {
 // builder assembles a value from its scalars and the boundaries of its containers, in document order.
 type builder struct {
 	run
-	budget          *Budget // is charged, but does not stop the builder
+	meter           *WorkMeter // is charged, but does not stop the builder
 	depth, maxDepth int
 }
 
 // mark is where a container starts in a builder.
 type mark struct{ at, ref int }
 
-func newBuilder(inputLen int, b *Budget) builder {
+func newBuilder(inputLen int, b *WorkMeter) builder {
 	const maxInitial = 64 << 10
-	return builder{run: run{data: make([]byte, 0, min(inputLen+headerSize, maxInitial))}, budget: b}
+	return builder{run: run{data: make([]byte, 0, min(inputLen+headerSize, maxInitial))}, meter: b}
 }
 
 func (b *builder) addString(text []byte) {
@@ -60,7 +60,7 @@ func (b *builder) close(m mark, tag byte, count int) {
 	var v Value
 	if tag == tagArray {
 		v = arrayTree(body)
-	} else if b.budget.Spend(2 * sortSteps(count)); fits {
+	} else if b.meter.Spend(2 * sortSteps(count)); fits {
 		v = packedObject(body, sortMembers(body, count))
 	} else {
 		v = objectTree(body, sortMembers(body, count))

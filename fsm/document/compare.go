@@ -36,7 +36,7 @@ const (
 )
 
 // Equal reports whether x equals y.
-func (q Equality) Equal(x, y Value, b *Budget) bool {
+func (q Equality) Equal(x, y Value, b *WorkMeter) bool {
 	switch {
 	case !b.Spend(CompareSteps(x, y)), x.Kind() != y.Kind() && (q == Strict || x.IsContainer()), x.Len() != y.Len():
 		return false

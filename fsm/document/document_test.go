@@ -290,14 +290,14 @@ func (g generator) model(size int) *model {
 
 // edit makes the same random change to m and v.
 func (g generator) edit(t *testing.T, m *model, v Value) Value {
-	var at []Step
+	var at []PathElement
 	for len(m.children) > 0 {
 		i := g.IntN(len(m.children))
 		if c := m.children[i]; c.text != "[" && c.text != "{" {
 			break
 		}
-		if at = append(at, Step{Index: i}); m.text == "{" {
-			at[len(at)-1] = MemberStep([]byte(m.names[i]))
+		if at = append(at, PathElement{Index: i}); m.text == "{" {
+			at[len(at)-1] = PathToMember([]byte(m.names[i]))
 		}
 		m = m.children[i]
 	}
@@ -369,7 +369,7 @@ func TestEditsAreLocal(t *testing.T) {
 		{"array", func(v Value) Value { return v.Splice(0, 1).Splice(n, n, NewInt(1)) }},
 		{"array", func(v Value) Value { return v.Splice(n/2, n/2, NewInt(1)) }},
 	} {
-		v, _ := base.Update([]Step{MemberStep([]byte(c.member))}, nil, func(v Value) (Value, bool) { return c.edit(v), true })
+		v, _ := base.Update([]PathElement{PathToMember([]byte(c.member))}, nil, func(v Value) (Value, bool) { return c.edit(v), true })
 		before, _ := base.Member([]byte(c.member))
 		after, _ := v.Member([]byte(c.member))
 		shared := leavesOf(before.tree)

@@ -1,16 +1,16 @@
 package document
 
-// Step selects a child of a container: the member Name if Index is negative, or else an element.
-type Step struct {
+// PathElement selects a child of a container: the member Name if Index is negative, or else an element.
+type PathElement struct {
 	Name  []byte
 	Index int
 }
 
-// MemberStep returns the Step to a member.
-func MemberStep(name []byte) Step { return Step{name, -1} }
+// PathToMember returns the PathElement that selects a member.
+func PathToMember(name []byte) PathElement { return PathElement{name, -1} }
 
 // Child returns the child that s selects. ok is false if there is none.
-func (v Value) Child(s Step) (child Value, ok bool) {
+func (v Value) Child(s PathElement) (child Value, ok bool) {
 	if s.Index < 0 {
 		return v.Member(s.Name)
 	}
@@ -19,7 +19,7 @@ func (v Value) Child(s Step) (child Value, ok bool) {
 
 // Update returns v with the descendant at the given location replaced by the result of edit. changed is false if
 // there is no such descendant, or if edit returns false. The caller must keep the result within MaxDepth.
-func (v Value) Update(at []Step, b *Budget, edit func(Value) (Value, bool)) (result Value, changed bool) {
+func (v Value) Update(at []PathElement, b *WorkMeter, edit func(Value) (Value, bool)) (result Value, changed bool) {
 	if len(at) == 0 {
 		if result, changed = edit(v); !changed {
 			return v, false
@@ -146,7 +146,7 @@ func (v Value) toTree() Value {
 }
 
 // Merge returns the result of applying a JSON merge patch (RFC 7396) to v. It is incomplete if b runs out.
-func (v Value) Merge(patch Value, b *Budget) Value {
+func (v Value) Merge(patch Value, b *WorkMeter) Value {
 	if patch.Kind() != Object {
 		return patch
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"math"
 	"strconv"
+
+	"github.com/raftkv/raftkv/fsm/libm"
 )
 
 // decimal is the Float nearest to digits / 10^scale. It holds the shortest text of most float32 values, and thus
@@ -148,12 +150,7 @@ var (
 
 // round returns the number of the format that is nearest to f, or an infinity.
 func (p Precision) round(f float64) float64 {
-	_, exponent := math.Frexp(f)
-	unit := max(exponent-1, 1-p.maxExponent) - p.fractionBits
-	if f = math.Ldexp(math.RoundToEven(math.Ldexp(f, -unit)), unit); math.Abs(f) >= math.Ldexp(2, p.maxExponent) {
-		return math.Inf(1)
-	}
-	return f
+	return libm.RoundToFormat(f, p.fractionBits, p.maxExponent)
 }
 
 // shorten returns the number with the fewest digits that rounds to f, which is a number of the format.

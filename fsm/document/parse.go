@@ -30,10 +30,10 @@ const (
 
 // Parse decodes JSON text, which it does not retain. The error is ErrNotUTF8 or a *SyntaxError, which is
 // meaningless if b has run out.
-func Parse(text []byte, b *Budget) (Parsed, error) { return ParseRounded(text, Precision{}, b) }
+func Parse(text []byte, b *WorkMeter) (Parsed, error) { return ParseRounded(text, Precision{}, b) }
 
 // ParseRounded is like Parse, but converts the numbers that an array starts with to Floats of the given precision.
-func ParseRounded(text []byte, precision Precision, b *Budget) (Parsed, error) {
+func ParseRounded(text []byte, precision Precision, b *WorkMeter) (Parsed, error) {
 	if !utf8.Valid(text) {
 		return Parsed{}, ErrNotUTF8
 	}
@@ -64,7 +64,7 @@ func (p *parser) fail(problem string) bool {
 	return false
 }
 
-func (p *parser) spend(steps int) bool { return p.budget.Spend(steps) || p.fail("out of steps") }
+func (p *parser) spend(steps int) bool { return p.meter.Spend(steps) || p.fail("out of steps") }
 
 // reject reports a problem with the next byte, or atEOF if there is none.
 func (p *parser) reject(problem, atEOF string) bool {

@@ -33,35 +33,35 @@ type Format struct {
 // Printer writes JSON text. The zero Printer is ready to use.
 type Printer struct {
 	Format
-	Budget *Budget // may be nil
-	MaxLen int     // of the text, or 0 for no limit
+	Meter  *WorkMeter // may be nil
+	MaxLen int        // of the text, or 0 for no limit
 
 	buf       []byte
 	flush     func([]byte) // if set, it receives buf whenever that is long
-	reserved  int          // on Budget, for buf
+	reserved  int          // on Meter, for buf
 	level     int
 	populated bool // the open container has an entry
 	named     bool // a name awaits its value
 	stopped   bool
 }
 
-// Text returns the text so far. ok is false if it exceeds MaxLen, or if the Budget has run out.
+// Text returns the text so far. ok is false if it exceeds MaxLen, or if the WorkMeter has run out.
 func (p *Printer) Text() (text []byte, ok bool) { return p.buf, p.admit(0) }
 
-// Release returns the memory of the text to the Budget, once the caller has copied the text.
+// Release returns the memory of the text to the WorkMeter, once the caller has copied the text.
 func (p *Printer) Release() {
-	if p.Budget != nil {
-		p.Budget.Memory.Release(p.reserved)
+	if p.Meter != nil {
+		p.Meter.Memory.Release(p.reserved)
 	}
 	p.buf, p.reserved = nil, 0
 }
 
 // Value writes v, which may be an element of an open array or follow a name.
 func (p *Printer) Value(v Value) {
-	if p.stopped = p.stopped || !p.Budget.Spend(v.PrintSteps()); p.admit(v.Size()) {
+	if p.stopped = p.stopped || !p.Meter.Spend(v.PrintSteps()); p.admit(v.Size()) {
 		if n := v.Size() + v.Size()/3 + 16; len(p.buf)+n <= bigcopy.Chunk {
 			p.buf = slices.Grow(p.buf, n)
-		} else if p.Budget == nil { // otherwise reserve allocates
+		} else if p.Meter == nil { // otherwise reserve allocates
 			p.buf = bigcopy.Grow(p.buf, n)
 		}
 		p.value(v)
@@ -220,7 +220,7 @@ func (p *Printer) indent() {
 }
 
 func (p *Printer) pad(space []byte) {
-	if p.stopped = p.stopped || !p.Budget.Spend(1+len(space)/32); p.admit(len(space)) {
+	if p.stopped = p.stopped || !p.Meter.Spend(1+len(space)/32); p.admit(len(space)) {
 		p.buf = bigcopy.Append(p.buf, space)
 	}
 }
@@ -239,7 +239,7 @@ func (p *Printer) admit(n int) bool {
 // a packed value.
 const maxUnadmitted = 6*stringChunk + 8*maxPacked
 
-// reserve enlarges the reservation. A long text gets its buffer here, so that no append allocates one that the Budget
+// reserve enlarges the reservation. A long text gets its buffer here, so that no append allocates one that the WorkMeter
 // has not granted. The old buffer stays reserved until it is copied.
 func (p *Printer) reserve(n int) bool {
 	size := len(p.buf) + n
@@ -247,12 +247,12 @@ func (p *Printer) reserve(n int) bool {
 	if p.MaxLen > 0 {
 		next = min(next, p.MaxLen)
 	}
-	p.stopped = size > next || !p.Budget.Reserve(next)
-	if !p.stopped && p.Budget != nil {
+	p.stopped = size > next || !p.Meter.Reserve(next)
+	if !p.stopped && p.Meter != nil {
 		if next > bigcopy.Chunk {
 			p.buf = bigcopy.Append(bigcopy.Buffer(next+maxUnadmitted), p.buf)
 		}
-		p.Budget.Memory.Release(p.reserved)
+		p.Meter.Memory.Release(p.reserved)
 	}
 	p.reserved = next
 	return !p.stopped

@@ -44,7 +44,7 @@ func TestPrinterClaimsWholeBuffers(t *testing.T) {
 		"escaped":  {`"` + strings.Repeat(`\u0001`, 2_000_000) + `"`, Format{}},
 	} {
 		heap := &largestClaim{}
-		p := Printer{Format: c.format, Budget: &Budget{MaxSteps: math.MaxInt, Memory: &workmem.Meter{Heap: heap}}}
+		p := Printer{Format: c.format, Meter: &WorkMeter{MaxSteps: math.MaxInt, Memory: &workmem.Meter{Heap: heap}}}
 		p.Value(mustParse(t, c.text))
 		if text, ok := p.Text(); !ok || int64(cap(text)) > heap.bytes+workmem.Ordinary {
 			t.Errorf("%s: got a buffer of %d bytes and ok = %v, but the largest claim is %d", name, cap(text), ok, heap.bytes)

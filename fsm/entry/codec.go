@@ -362,8 +362,8 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	return b
 }
 
-func (d *decoder) budget(flags uint64) Budget {
-	b := Budget{Evicts: flags&flagEvicts != 0, Overlaps: flags&flagOverlaps != 0}
+func (d *decoder) budget(flags uint64) Limits {
+	b := Limits{Evicts: flags&flagEvicts != 0, Overlaps: flags&flagOverlaps != 0}
 	if flags&flagSteps != 0 {
 		b.Steps = d.Varint()
 	}

@@ -381,8 +381,8 @@ func TestDecoderReleasesOldBatches(t *testing.T) {
 }
 
 func TestBudgetHasItsVersion(t *testing.T) {
-	budget := Budget{Steps: 300, MaxMemory: 64, Threshold: 65, Evicts: true}
-	for version, want := range map[uint16]Budget{feature.Budgets - 1: {}, feature.Budgets: budget} {
+	budget := Limits{Steps: 300, MaxMemory: 64, Threshold: 65, Evicts: true}
+	for version, want := range map[uint16]Limits{feature.Budgets - 1: {}, feature.Budgets: budget} {
 		data := Append(nil, &Batch{Version: version, ID: 1, Now: 2, Budget: budget})
 		if got, err := Decode(data); err != nil || got.Budget != want {
 			t.Errorf("version %d: got %+v, %v; want %+v", version, got, err, want)
@@ -396,7 +396,7 @@ func TestBudgetHasItsVersion(t *testing.T) {
 
 func TestCapacityHasItsVersion(t *testing.T) {
 	for version, want := range map[uint16]int64{feature.Capacity - 1: 0, feature.Capacity: 300} {
-		data := Append(nil, &Batch{Version: version, ID: 1, Now: 2, Budget: Budget{MaxMemory: 1, Threshold: 1, Capacity: 300}})
+		data := Append(nil, &Batch{Version: version, ID: 1, Now: 2, Budget: Limits{MaxMemory: 1, Threshold: 1, Capacity: 300}})
 		if got, err := Decode(data); err != nil || got.Budget.Capacity != want {
 			t.Errorf("version %d: got %+v, %v; want capacity %d", version, got, err, want)
 		}
@@ -409,7 +409,7 @@ func TestCapacityHasItsVersion(t *testing.T) {
 
 func TestOverlapsHasItsVersion(t *testing.T) {
 	for version, want := range map[uint16]bool{feature.Overlap - 1: false, feature.Overlap: true} {
-		got, err := Decode(Append(nil, &Batch{Version: version, ID: 1, Now: 2, Budget: Budget{Overlaps: true}}))
+		got, err := Decode(Append(nil, &Batch{Version: version, ID: 1, Now: 2, Budget: Limits{Overlaps: true}}))
 		if err != nil || got.Budget.Overlaps != want {
 			t.Errorf("version %d: got %+v, %v; want %v", version, got, err, want)
 		}

@@ -28,7 +28,7 @@ type Batch struct {
 	// the reply to PUBLISH in a script. It is not encoded below feature.ScriptPublish.
 	Subscribers bool
 	// Budget limits the cost of applying the entry.
-	Budget    Budget
+	Budget    Limits
 	Proposals []Proposal
 }
 

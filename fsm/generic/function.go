@@ -26,7 +26,7 @@ var declFCall = command.Command{
 	},
 	From:   feature.Blocking,
 	Script: fcall(0),
-	FlipsKind: func(c script.Catalog, args command.Args) bool {
+	FlipsKind: func(c script.Registry, args command.Args) bool {
 		f := c.Libraries.Function(args[1]) // an unknown function may be loaded before this call is applied
 		return f != nil && f.Flags&script.NoWrites != 0
 	},

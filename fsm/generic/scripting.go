@@ -34,7 +34,7 @@ var declEval = command.Command{
 	},
 	From:      feature.Blocking,
 	Script:    evalHandler((*script.Context).Eval, 0),
-	FlipsKind: func(c script.Catalog, args command.Args) bool { return c.FindText(args[1]).OnlyReads() },
+	FlipsKind: func(c script.Registry, args command.Args) bool { return c.FindText(args[1]).OnlyReads() },
 }
 
 var declEvalRO = command.Command{
@@ -46,7 +46,7 @@ var declEvalRO = command.Command{
 	},
 	From: feature.Blocking, Reads: true,
 	Script:    evalHandler((*script.Context).Eval, script.NoWrites),
-	FlipsKind: func(c script.Catalog, args command.Args) bool { return c.FindText(args[1]) == nil },
+	FlipsKind: func(c script.Registry, args command.Args) bool { return c.FindText(args[1]) == nil },
 }
 
 var declEvalSHA = command.Command{
@@ -58,7 +58,7 @@ var declEvalSHA = command.Command{
 	},
 	From:      feature.Blocking,
 	Script:    evalSHAHandler(0),
-	FlipsKind: func(c script.Catalog, args command.Args) bool { return c.Find(args[1]).OnlyReads() },
+	FlipsKind: func(c script.Registry, args command.Args) bool { return c.Find(args[1]).OnlyReads() },
 }
 
 var declEvalSHARO = command.Command{

@@ -79,8 +79,8 @@ func (s *Script) OnlyReads() bool { return s != nil && s.Flags&NoWrites != 0 }
 
 func (s *Script) cost() int { return len(s.Text) + scriptOverhead }
 
-// Catalog is an immutable index of the cached scripts and the function libraries.
-type Catalog struct {
+// Registry is an immutable index of the cached scripts and the function libraries.
+type Registry struct {
 	byName, byText *index
 	count          int
 	Libraries      Libraries
@@ -117,7 +117,7 @@ func textKey(text []byte) uint64 {
 }
 
 // Find returns the script with the given SHA-1, or nil.
-func (k Catalog) Find(name []byte) *Script {
+func (k Registry) Find(name []byte) *Script {
 	key, ok := nameKey(name)
 	if !ok {
 		return nil
@@ -131,7 +131,7 @@ func (k Catalog) Find(name []byte) *Script {
 }
 
 // FindText returns the script with the given source, or nil.
-func (k Catalog) FindText(text []byte) *Script {
+func (k Registry) FindText(text []byte) *Script {
 	for _, s := range k.byText.find(textKey(text)) {
 		if bytes.Equal(text, s.script.Text) {
 			return s.script
@@ -142,7 +142,7 @@ func (k Catalog) FindText(text []byte) *Script {
 
 // Cache is the replicated script cache.
 type Cache struct {
-	Catalog
+	Registry
 	evictable                   []*Script // scripts that are not Loaded
 	evictableBytes, pinnedBytes int
 	evicted                     int64 // evictions since the process started
@@ -265,7 +265,7 @@ func (k *Cache) drop(s *Script) {
 
 // Flush removes all scripts.
 func (k *Cache) Flush() {
-	*k = Cache{Catalog: Catalog{Libraries: k.Libraries}, evicted: k.evicted, lastTime: k.lastTime}
+	*k = Cache{Registry: Registry{Libraries: k.Libraries}, evicted: k.evicted, lastTime: k.lastTime}
 }
 
 // NextTime returns the result of TIME for the next script, in microseconds, given the entry's time.
@@ -283,7 +283,7 @@ func (k *Cache) NextTime(now int64) int64 {
 func (k *Cache) LastTime() int64 { return k.lastTime }
 
 // Len returns the number of cached scripts.
-func (k Catalog) Len() int { return k.count }
+func (k Registry) Len() int { return k.count }
 
 // Bytes returns the accounted size of the cached scripts.
 func (k *Cache) Bytes() int { return k.evictableBytes + k.pinnedBytes }

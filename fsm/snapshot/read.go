@@ -19,7 +19,7 @@ func Read(r io.Reader, types *keyspace.Types) (*Loaded, error) {
 }
 
 // Validate runs the same checks as Read on the output of Write, but discards the keys, Pending,
-// Receiver and Dedup. Its memory use depends on the longest key and member, not on the data size.
+// Receiver and ReplyCache. Its memory use depends on the longest key and member, not on the data size.
 func Validate(r io.Reader, types *keyspace.Types) (*Loaded, error) {
 	return (&loader{types: types, discard: true}).read(r)
 }

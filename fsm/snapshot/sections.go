@@ -169,13 +169,13 @@ func (l *loader) readIndexes() {
 	}
 }
 
-// dedup writes the deduplication store, unless it is empty, as a sequence of length-prefixed parts.
-func (c *chunkWriter) dedup(s *Frozen) {
-	if s.Dedup.Empty() {
+// replyCache writes the reply cache, unless it is empty, as a sequence of length-prefixed parts.
+func (c *chunkWriter) replyCache(s *Frozen) {
+	if s.ReplyCache.Empty() {
 		return
 	}
 	c.begin(secDedup)
-	s.Dedup.Parts(func(part []byte) bool {
+	s.ReplyCache.Parts(func(part []byte) bool {
 		put(c, part)
 		return c.err == nil
 	})
@@ -185,8 +185,8 @@ func (c *chunkWriter) dedup(s *Frozen) {
 func (l *loader) readDedup() {
 	load := new(replycache.Validator).Load
 	if !l.discard {
-		l.Dedup = new(replycache.Store)
-		load = l.Dedup.Load
+		l.ReplyCache = new(replycache.Store)
+		load = l.ReplyCache.Load
 	}
 	for l.err == nil && l.more() {
 		part := l.bytes(&l.text)

@@ -101,14 +101,14 @@ type Meta struct {
 // Frozen is a point-in-time state, ready to be written.
 type Frozen struct {
 	Meta
-	System    *system.State
-	Keys      *keyspace.Snapshot
-	Arriving  [][]byte // see move.Receiver.Unfinished
-	Pending   []chunk.Part
-	Scripts   Scripts
-	Libraries [][]byte           // source of each function library
-	APIs      []byte             // script API of each library
-	Dedup     *replycache.Frozen // may be nil
+	System     *system.State
+	Keys       *keyspace.Snapshot
+	Arriving   [][]byte // see move.Receiver.Unfinished
+	Pending    []chunk.Part
+	Scripts    Scripts
+	Libraries  [][]byte           // source of each function library
+	APIs       []byte             // script API of each library
+	ReplyCache *replycache.Frozen // may be nil
 
 	// Compress asks Write to compress, if the cluster version allows it. The output then depends on
 	// the compression library, so it must not be hashed for comparison with other replicas.
@@ -118,12 +118,12 @@ type Frozen struct {
 // Loaded is a state read from a snapshot.
 type Loaded struct {
 	Meta
-	System    *system.State
-	Space     *keyspace.Space
-	Receiver  *move.Receiver // nil unless a key has arrived in part
-	Pending   []chunk.Part
-	Scripts   Scripts
-	Libraries [][]byte          // source of each function library
-	APIs      []byte            // script API of each library; nil if all are 0
-	Dedup     *replycache.Store // nil if empty
+	System     *system.State
+	Space      *keyspace.Space
+	Receiver   *move.Receiver // nil unless a key has arrived in part
+	Pending    []chunk.Part
+	Scripts    Scripts
+	Libraries  [][]byte          // source of each function library
+	APIs       []byte            // script API of each library; nil if all are 0
+	ReplyCache *replycache.Store // nil if empty
 }

@@ -31,7 +31,7 @@ func Write(w io.Writer, s *Frozen) (int64, error) {
 	c.scripts(s)
 	c.libraries(s)
 	c.indexes(s)
-	c.dedup(s)
+	c.replyCache(s)
 	c.imports(s)
 	c.arriving(s)
 	c.wall(s)

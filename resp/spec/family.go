@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 )
@@ -33,4 +34,11 @@ func UnsupportedFamily(command []byte) string {
 		}
 	}
 	return ""
+}
+
+// IsSearchName reports whether a command name has the prefix of the search module, in any case. It is for callers
+// that have no declaration of the command.
+func IsSearchName(name []byte) bool {
+	const prefix = "FT."
+	return len(name) >= len(prefix) && bytes.EqualFold(name[:len(prefix)], []byte(prefix))
 }

@@ -30,6 +30,12 @@ type Command struct {
 	// Differs marks a command that behaves observably differently from Redis. raftkv import --check
 	// reports these commands.
 	Differs bool
+	// NotInValkey marks a module's write command that Valkey's version of the module lacks, so that it cannot be
+	// sent to a Valkey replica.
+	NotInValkey bool
+	// SplitsByKey marks a write command whose arguments are groups of Keys[0].Step words, each starting with a key.
+	// One call per group has the same effect, so an import into several groups may split the command.
+	SplitsByKey bool
 	// NoGroupCategory omits the ACL category implied by Group, as Redis does for a few commands.
 	NoGroupCategory bool
 	// Unmarked omits the "write" and "readonly" flags regardless of Kind. It is for scripts, whose

@@ -92,7 +92,7 @@ type Process struct {
 	// KeyUsage reports what needs each encryption key. It may be nil.
 	KeyUsage *encryption.Service
 	// Memory keeps the process within its memory limit. It may be nil.
-	Memory *memory.Budget
+	Memory *memory.HeapWatcher
 	// SentinelName is the master name for SENTINEL. It defaults to settings.DefaultSentinelName.
 	SentinelName string
 	// RedisVersion, if set, overrides the Redis version reported to clients.

@@ -78,7 +78,7 @@ type reply struct {
 
 // encodeReplies converts values, and truncates those that exceed the limits of a response.
 func encodeReplies(values []resp.Value) []reply {
-	left := budget{bytes: maxReplyBytes, values: maxReplyValues}
+	left := replyLimit{bytes: maxReplyBytes, values: maxReplyValues}
 	replies := make([]reply, len(values))
 	for i := range values {
 		replies[i] = left.encode(&values[i])
@@ -86,9 +86,9 @@ func encodeReplies(values []resp.Value) []reply {
 	return replies
 }
 
-type budget struct{ bytes, values int }
+type replyLimit struct{ bytes, values int }
 
-func (b *budget) encode(v *resp.Value) reply {
+func (b *replyLimit) encode(v *resp.Value) reply {
 	b.values--
 	out := reply{Type: string(rune(v.Kind))}
 	switch v.Kind {

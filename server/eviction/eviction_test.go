@@ -56,7 +56,7 @@ func (r *rig) policy(name string) {
 }
 
 func (r *rig) system(c entry.Command) {
-	r.apply(entry.Budget{}, entry.Proposal{System: true, Commands: []entry.Command{c}})
+	r.apply(entry.Limits{}, entry.Proposal{System: true, Commands: []entry.Command{c}})
 }
 
 // do applies a command with its planned eviction, and records the key access.
@@ -78,7 +78,7 @@ func (r *rig) log(ps ...api.Content) entry.Cut {
 	return r.apply(budget, ps...)
 }
 
-func (r *rig) apply(budget entry.Budget, ps ...entry.Proposal) entry.Cut {
+func (r *rig) apply(budget entry.Limits, ps ...entry.Proposal) entry.Cut {
 	r.t.Helper()
 	r.index++
 	replies := make([]*resp.Writer, len(ps))

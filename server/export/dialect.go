@@ -8,10 +8,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -129,6 +132,9 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 	if d.omitsDefinition(name) {
 		return nil, false, nil
 	}
+	if module, lacks := notInValkey()[string(name)]; lacks && product(d.target) == "valkey" && !d.builtIn {
+		return nil, false, fmt.Errorf("the %s module of Valkey lacks %s, so the replica needs a full sync for %s", module, name, describeKey(c))
+	}
 	switch string(name) {
 	case "HPEXPIREAT":
 		if !d.target.HoldsFieldExpiry() {
@@ -146,10 +152,6 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 			}
 			return w.Bytes(), false, nil
 		}
-	case "JSON.MERGE":
-		if product(d.target) == "valkey" && !d.builtIn {
-			return nil, false, fmt.Errorf("the JSON module of Valkey lacks JSON.MERGE, so the replica needs a full sync for %s", describeKey(c))
-		}
 	case "COPY":
 		if d.uncopyable.Contains(c.Type) {
 			return nil, false, fmt.Errorf("the Bloom module cannot COPY its types, so the replica needs a full sync for %s", describeKey(c))
@@ -160,10 +162,21 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 	return c.RESP, false, nil
 }
 
+// notInValkey maps the name of each command that is declared NotInValkey to its group, in upper case.
+var notInValkey = sync.OnceValue(func() map[string]string {
+	groups := map[string]string{}
+	for _, c := range types.Table().Commands() {
+		if c.NotInValkey {
+			groups[c.Name] = strings.ToUpper(string(c.Group))
+		}
+	}
+	return groups
+})
+
 // omitsDefinition reports whether the named command changes a search index that the replica does not have. Redis skips
 // the file's definitions, and may lack the module.
 func (d dialect) omitsDefinition(name []byte) bool {
-	return !d.builtIn && bytes.HasPrefix(name, []byte("FT."))
+	return !d.builtIn && spec.IsSearchName(name)
 }
 
 // withSettingHint adds the setting that resolves a refusal.

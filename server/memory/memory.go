@@ -59,7 +59,7 @@ type Heap struct {
 	Stacks  int64  // part of Runtime
 }
 
-// Config connects a Budget to the node. All fields are required.
+// Config connects a HeapWatcher to the node. All fields are required.
 type Config struct {
 	// Limit is the memory of the cgroup or machine, and Usable the part of it that Go may use.
 	Limit, Usable int64
@@ -105,8 +105,8 @@ type Status struct {
 	heapRoom, searchMemory, searchCapacity int64
 }
 
-// A Budget watches one process. Its methods, except Run and Check, are safe for concurrent use.
-type Budget struct {
+// A HeapWatcher watches one process. Its methods, except Run and Check, are safe for concurrent use.
+type HeapWatcher struct {
 	cfg     Config
 	status  atomic.Pointer[Status]
 	sampler sampler
@@ -135,9 +135,9 @@ type Budget struct {
 
 type limits struct{ limit, usable int64 }
 
-// New returns a Budget that imposes no limits until its first Check.
-func New(cfg Config) *Budget {
-	b := &Budget{cfg: cfg}
+// New returns a HeapWatcher that imposes no limits until its first Check.
+func New(cfg Config) *HeapWatcher {
+	b := &HeapWatcher{cfg: cfg}
 	b.sampler.take = cfg.Sample
 	b.sampler.drift.Store(b.percent(driftPercent))
 	b.sampler.latest.Store(new(Sample))
@@ -147,10 +147,10 @@ func New(cfg Config) *Budget {
 }
 
 // SetLimit changes Config.Limit and Config.Usable from the next check on.
-func (b *Budget) SetLimit(limit, usable int64) { b.resized.Store(&limits{limit, usable}) }
+func (b *HeapWatcher) SetLimit(limit, usable int64) { b.resized.Store(&limits{limit, usable}) }
 
-// Status returns the result of the latest check. A nil Budget has no limits.
-func (b *Budget) Status() Status {
+// Status returns the result of the latest check. A nil HeapWatcher has no limits.
+func (b *HeapWatcher) Status() Status {
 	if b == nil {
 		return unlimited
 	}
@@ -158,20 +158,20 @@ func (b *Budget) Status() Status {
 }
 
 // Limits returns Status().Cluster.
-func (b *Budget) Limits() api.MemoryLimits { return b.status.Load().Cluster }
+func (b *HeapWatcher) Limits() api.MemoryLimits { return b.status.Load().Cluster }
 
 // Free returns the bytes by which this node's heap may grow before it is full. It may be negative.
-func (b *Budget) Free() int64 { return b.status.Load().heapRoom }
+func (b *HeapWatcher) Free() int64 { return b.status.Load().heapRoom }
 
 // SearchLimit returns the most that all search indexes together may take on this node.
-func (b *Budget) SearchLimit() int64 { return b.status.Load().searchMemory }
+func (b *HeapWatcher) SearchLimit() int64 { return b.status.Load().searchMemory }
 
 // SearchCapacity returns the size of all search indexes from which a voter would reject writes.
-func (b *Budget) SearchCapacity() int64 { return b.status.Load().searchCapacity }
+func (b *HeapWatcher) SearchCapacity() int64 { return b.status.Load().searchCapacity }
 
 // Refresh is like Limits, but first samples the keyspace if it has changed much: copies can fill a
 // node between two checks. The caller must not hold the keyspace's lock.
-func (b *Budget) Refresh() api.MemoryLimits {
+func (b *HeapWatcher) Refresh() api.MemoryLimits {
 	if b.sampler.outdated(b.cfg.Data()) {
 		b.sampler.update()
 	}
@@ -190,7 +190,7 @@ func SafeMaxMemory(limit int64) int64 {
 
 // Run calls Check periodically and after every garbage collection, until ctx is done. tick returns a
 // channel that is closed within the given time.
-func (b *Budget) Run(ctx context.Context, tick func(time.Duration) <-chan struct{}, collected <-chan struct{}) {
+func (b *HeapWatcher) Run(ctx context.Context, tick func(time.Duration) <-chan struct{}, collected <-chan struct{}) {
 	for {
 		b.Check(time.Now())
 		b.sampler.updateInBackground(b.data, time.Now())
@@ -208,7 +208,7 @@ func (b *Budget) Run(ctx context.Context, tick func(time.Duration) <-chan struct
 }
 
 // Check measures the process, publishes a new Status and frees memory if it is short.
-func (b *Budget) Check(now time.Time) {
+func (b *HeapWatcher) Check(now time.Time) {
 	if l := b.resized.Swap(nil); l != nil {
 		b.cfg.Limit, b.cfg.Usable = l.limit, l.usable
 		b.sampler.drift.Store(b.percent(driftPercent))
@@ -247,7 +247,7 @@ func (b *Budget) Check(now time.Time) {
 }
 
 // measure samples the process and reports whether a collection has finished since the last sample.
-func (b *Budget) measure() (fresh bool) {
+func (b *HeapWatcher) measure() (fresh bool) {
 	heap, snapshotting := b.cfg.Measure(), b.cfg.Snapshotting()
 	fresh = heap.Cycles != b.heap.Cycles
 	b.heap, b.data = heap, b.cfg.Data()
@@ -266,7 +266,7 @@ func (b *Budget) measure() (fresh bool) {
 }
 
 // shouldCollect reports whether the last collection is too old to rely on.
-func (b *Budget) shouldCollect(now time.Time) bool {
+func (b *HeapWatcher) shouldCollect(now time.Time) bool {
 	switch room := b.heapRoom(); {
 	case now.Before(b.nextCollect):
 		return false
@@ -278,18 +278,18 @@ func (b *Budget) shouldCollect(now time.Time) bool {
 	return b.released || b.snapshotting || b.data != b.dataAtCycle || now.Sub(b.collectedAt) >= gracePeriod/4
 }
 
-func (b *Budget) percent(n int64) int64 { return b.cfg.Usable / 100 * n }
+func (b *HeapWatcher) percent(n int64) int64 { return b.cfg.Usable / 100 * n }
 
 // used estimates the memory in use from the last collection and the keyspace's growth since.
-func (b *Budget) used() int64 {
+func (b *HeapWatcher) used() int64 {
 	return min(b.heap.Live+max(b.footprint(b.data)-b.footprint(b.dataAtCycle), 0), b.heap.Objects) + b.heap.Runtime
 }
 
 // overhead returns the live bytes beyond the keyspace's footprint at the last collection.
-func (b *Budget) overhead() int64 { return b.heap.Live - b.footprint(b.dataAtCycle) }
+func (b *HeapWatcher) overhead() int64 { return b.heap.Live - b.footprint(b.dataAtCycle) }
 
 // retained estimates the memory that the open snapshots keep alive.
-func (b *Budget) retained() int64 {
+func (b *HeapWatcher) retained() int64 {
 	if !b.snapshotting {
 		return 0
 	}
@@ -297,7 +297,7 @@ func (b *Budget) retained() int64 {
 }
 
 // heapRoom returns the bytes by which the heap may still grow, or a negative number.
-func (b *Budget) heapRoom() int64 {
+func (b *HeapWatcher) heapRoom() int64 {
 	// A deleted key leaves space in its page that no measurement shows, but that a new key can use.
 	refill := min(b.peakData-b.data, b.percent(refillPercent))
 	return min(b.percent(fullPercent)+refill, b.cfg.Usable-b.heap.Holes) - b.used()
@@ -305,7 +305,7 @@ func (b *Budget) heapRoom() int64 {
 
 // shed frees the memory that snapshots and clients hold, once they have kept the node full for the
 // grace period or are about to get it killed.
-func (b *Budget) shed(now time.Time, fresh bool) {
+func (b *HeapWatcher) shed(now time.Time, fresh bool) {
 	if b.heapRoom() >= 0 {
 		b.fullSince, b.hasShed = time.Time{}, false
 		return
@@ -329,7 +329,7 @@ func (b *Budget) shed(now time.Time, fresh bool) {
 }
 
 // logChange logs when a shortage begins to affect writes, and when there is clearly room again.
-func (b *Budget) logChange(s *Status) {
+func (b *HeapWatcher) logChange(s *Status) {
 	room := s.Cluster.Capacity - b.data
 	short, effect := room < 0, "writes that need memory are rejected with OOM"
 	if b.cfg.Evicts() {

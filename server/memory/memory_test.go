@@ -18,7 +18,7 @@ const mb = 1_000_000
 type process struct {
 	search        int64 // indexes; part of other
 	searchPending int64
-	*Budget
+	*HeapWatcher
 	t   *testing.T
 	now time.Time
 	log strings.Builder
@@ -38,7 +38,7 @@ type process struct {
 
 func newProcess(t *testing.T, data, other int64) *process {
 	p := &process{t: t, now: time.Unix(1e9, 0), data: data, other: other, peers: api.MemoryLimits{Capacity: math.MaxInt64}}
-	p.Budget = New(Config{
+	p.HeapWatcher = New(Config{
 		Limit: 1100 * mb, Usable: 1000 * mb, Log: slog.New(slog.NewTextHandler(&p.log, nil)),
 		Measure: func() Heap {
 			p.heap.Objects, p.heap.Holes = (p.data-p.shared+p.other+p.garbage)*mb, p.holes*mb

@@ -30,46 +30,46 @@ type Holders struct {
 }
 
 // footprint estimates the keyspace's memory at the given size.
-func (b *Budget) footprint(data int64) int64 {
+func (b *HeapWatcher) footprint(data int64) int64 {
 	return b.sample.footprintAt(data, b.percent(cachePercent))
 }
 
 // fixed returns the memory besides the keyspace that does not go away when clients leave and snapshots end.
-func (b *Budget) fixed() int64 {
+func (b *HeapWatcher) fixed() int64 {
 	h := b.holders
 	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + h.Search + b.reserved() + b.sample.Scripts
 }
 
 // reserved returns the part of fixed that is kept free for the access statistics and search indexes to grow into.
-func (b *Budget) reserved() int64 {
+func (b *HeapWatcher) reserved() int64 {
 	return max(b.sample.Keys*b.holders.AccessStatsPerKey-b.holders.AccessStats, 0) + b.holders.SearchPending
 }
 
 // dataMemory returns the largest footprint that the node can hold and load.
-func (b *Budget) dataMemory() int64 {
+func (b *HeapWatcher) dataMemory() int64 {
 	return max(b.percent(fullPercent)-b.fixed(), b.percent(minDataPercent))
 }
 
 // searchMemory returns the most that search indexes may take. Writes are rejected well before that.
-func (b *Budget) searchMemory() int64 {
+func (b *HeapWatcher) searchMemory() int64 {
 	return max(b.percent(criticalPercent)-b.fixed()+b.holders.Search+b.holders.SearchPending-b.footprint(b.data), b.percent(marginPercent))
 }
 
 // searchCapacity does not depend on this node's heap, which holds a dropped index until the next collection.
-func (b *Budget) searchCapacity(peers api.MemoryLimits) int64 {
+func (b *HeapWatcher) searchCapacity(peers api.MemoryLimits) int64 {
 	own := float64(b.dataMemory() - b.footprint(b.data))
 	return b.holders.Search + int64(min(own, float64(peers.Capacity-b.data)*b.searchCost()))
 }
 
 // searchCost returns the factor by which search indexes are expected to multiply the memory of further data. As in
 // Sample.growthCost, small indexes say little about the data to come.
-func (b *Budget) searchCost() float64 {
+func (b *HeapWatcher) searchCost() float64 {
 	search, footprint := float64(b.holders.Search+b.holders.SearchPending), float64(max(b.footprint(b.data), b.percent(marginPercent), 1))
 	return 1 + search/footprint*min((search+footprint)/float64(max(b.cfg.Usable, 1)), 1)
 }
 
 // withSearchCost lowers a limit on the keyspace by what search indexes are expected to grow until it is reached.
-func (b *Budget) withSearchCost(limit int64) int64 {
+func (b *HeapWatcher) withSearchCost(limit int64) int64 {
 	if limit <= b.data || b.holders.Search == 0 {
 		return limit
 	}
@@ -77,7 +77,7 @@ func (b *Budget) withSearchCost(limit int64) int64 {
 }
 
 // cacheMemory returns the footprint at which a cache evicts. Buffers and snapshots have no part in it.
-func (b *Budget) cacheMemory() int64 {
+func (b *HeapWatcher) cacheMemory() int64 {
 	memory := b.percent(cachePercent) - b.fixed()
 	// A cache stays at its limit, and the collector would never rest if it had to mark millions of objects
 	// to free a few percent.
@@ -89,7 +89,7 @@ func (b *Budget) cacheMemory() int64 {
 }
 
 // unaccounted returns the memory in use that no known holder explains. It may be negative.
-func (b *Budget) unaccounted() int64 {
+func (b *HeapWatcher) unaccounted() int64 {
 	held := b.fixed() - b.reserved() + b.holders.Clients + b.heap.Stacks + b.retained()
 	// Deleted keys stay in used until the next collection.
 	return b.used() - b.footprint(max(b.data, b.dataAtCycle)) - held
@@ -97,7 +97,7 @@ func (b *Budget) unaccounted() int64 {
 
 // trackUnexplained updates b.unexplained after a collection. Memory of unknown origin counts against a
 // cache only once a shortage has outlasted shedding and unexplainedDelay, and only while it stays in use.
-func (b *Budget) trackUnexplained(now time.Time) {
+func (b *HeapWatcher) trackUnexplained(now time.Time) {
 	n := max(b.unaccounted(), 0)
 	// A node that is loading a snapshot has no keyspace yet that would explain its heap.
 	mostlyData := b.footprint(b.data)+b.heap.Holes > n
@@ -107,7 +107,7 @@ func (b *Budget) trackUnexplained(now time.Time) {
 }
 
 // usage attributes the memory in use.
-func (b *Budget) usage() api.MemoryUsage {
+func (b *HeapWatcher) usage() api.MemoryUsage {
 	footprint, h := b.footprint(b.data), b.holders
 	u := api.MemoryUsage{
 		Data: min(b.data, footprint), Overhead: max(footprint-b.data, 0) + h.AccessStats, Scripts: b.sample.Scripts,

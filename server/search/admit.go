@@ -125,7 +125,7 @@ func (e *Engine) estimate(ctx context.Context, def *schema.Definition, room int6
 	s.extractor.maxBytes = maxDocumentBytes(room)
 	for w := walkOf(shard.All()); w.from < w.to && ctx.Err() == nil; {
 		e.onWorker(ctx, func() {
-			v := e.Machine.OpenView(func() {})
+			v := e.Machine.PinState(func() {})
 			defer v.Close()
 			s.visit(v, &w)
 		})
@@ -144,7 +144,7 @@ type sample struct {
 func (s *sample) full() bool { return len(s.changes) >= maxSampleKeys || s.bytes >= maxSampleBytes }
 
 // visit advances w by one stride.
-func (s *sample) visit(v *fsm.View, w *walk) {
+func (s *sample) visit(v *fsm.PinnedState, w *walk) {
 	view, count := openKeys(v), strideKeys
 	if s.full() {
 		count = strideVisits

@@ -37,7 +37,7 @@ func (b *backlog) walking() bool { return b.lost || len(b.walks) > 0 }
 
 // advance adds what differs between the previous view and v: the keys in changed, the keys and fields that have
 // expired since, and the slots that have arrived or left. If b.lost is set afterwards, the caller must call restart.
-func (b *backlog) advance(def *schema.Definition, v *fsm.View, changed keySet) {
+func (b *backlog) advance(def *schema.Definition, v *fsm.PinnedState, changed keySet) {
 	b.merge(changed)
 	times, shards := v.Keys.Times(v.Now), v.System.Shards()
 	if !b.lost {
@@ -60,7 +60,7 @@ func (b *backlog) advance(def *schema.Definition, v *fsm.View, changed keySet) {
 func (b *backlog) restart() { b.keySet, b.walks = keySet{}, []walk{walkOf(shard.All())} }
 
 // walk moves the next covered keys from the walks into the set, which it fills up to about one stride.
-func (b *backlog) walk(def *schema.Definition, v *fsm.View) {
+func (b *backlog) walk(def *schema.Definition, v *fsm.PinnedState) {
 	const step = 32
 	for visits := 0; len(b.walks) > 0 && (visits == 0 || visits < strideVisits && len(b.keys) < strideKeys); visits += step {
 		w := &b.walks[0]

@@ -42,7 +42,7 @@ func newBuild(x *indexer) *build {
 }
 
 // read takes one stride of keys from the set, and returns their state in v.
-func (b *build) read(v *fsm.View, keys *keySet) []change {
+func (b *build) read(v *fsm.PinnedState, keys *keySet) []change {
 	changes, bytes := make([]change, 0, min(len(keys.keys), strideKeys)), 0
 	view := openKeys(v)
 	b.extractor.maxBytes = maxDocumentBytes(b.owner.e.room())

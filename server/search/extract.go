@@ -24,7 +24,7 @@ const minPathSteps, pathStepsPerByte = 100_000, 16
 var errPathTooCostly = errors.New("the path takes too much work on this document")
 
 // openKeys returns the database that indexes cover, at v's log time.
-func openKeys(v *fsm.View) *keyspace.View {
+func openKeys(v *fsm.PinnedState) *keyspace.View {
 	view := v.Keys.View(0, keyspace.Instant{Logged: v.Now, Now: v.Now})
 	view.ClusterVersion = v.System.Effective()
 	return view
@@ -69,7 +69,7 @@ func (r *reader) eachMatch(root document.Value, text string, fn func(document.Va
 	if path == nil {
 		return nil
 	}
-	budget := document.Budget{MaxSteps: minPathSteps + pathStepsPerByte*root.Size()}
+	budget := document.WorkMeter{MaxSteps: minPathSteps + pathStepsPerByte*root.Size()}
 	path.Each(root, &budget, func(match document.Value) bool { return budget.Spend(match.PrintSteps()) && fn(match) })
 	if budget.Exhausted() {
 		return errPathTooCostly

@@ -30,7 +30,7 @@ type indexer struct {
 	dropped          atomic.Bool   // set before the watcher stops recording for the indexer
 
 	// journal holds the keys that changed since the last view. Apply writes it, so it may be used only in the
-	// callback of Machine.OpenView, by the holder of the gate.
+	// callback of Machine.PinState, by the holder of the gate.
 	journal keySet
 
 	gate    gate
@@ -121,7 +121,7 @@ func (x *indexer) readStride() (*build, []change) {
 
 // finish indexes all changed keys at v, to which the backlog was last advanced. The backlog has no walks. finish
 // leaves the remaining keys in the backlog once Apply waits for the view.
-func (x *indexer) finish(ctx context.Context, v *fsm.View) error {
+func (x *indexer) finish(ctx context.Context, v *fsm.PinnedState) error {
 	for !x.backlog.empty() && !v.StallsApply() {
 		b := x.build.Load()
 		if err := x.unusable(); err != nil {

@@ -25,7 +25,7 @@ type lease struct {
 
 // A sharedView closes when its last user leaves.
 type sharedView struct {
-	*fsm.View
+	*fsm.PinnedState
 	users atomic.Int64
 }
 
@@ -77,7 +77,7 @@ func (e *Engine) tryAcquire(ctx context.Context, list []*indexer, applied uint64
 	if v == nil {
 		return nil, behind, err
 	}
-	shared := &sharedView{View: v}
+	shared := &sharedView{PinnedState: v}
 	shared.users.Store(1)
 	l, err := newLease(shared, list)
 	return l, nil, err
@@ -99,7 +99,7 @@ func newLease(v *sharedView, list []*indexer) (*lease, error) {
 }
 
 // exactView opens a view and updates the indexes to it. The caller holds their gates.
-func (e *Engine) exactView(ctx context.Context, list []*indexer, limit int) (_ *fsm.View, behind *indexer, err error) {
+func (e *Engine) exactView(ctx context.Context, list []*indexer, limit int) (_ *fsm.PinnedState, behind *indexer, err error) {
 	for {
 		v := e.openView(list...)
 		busy := slices.IndexFunc(list, func(x *indexer) bool { return !x.backlog.empty() && !x.gate.idle() })
@@ -118,7 +118,7 @@ func (e *Engine) exactView(ctx context.Context, list []*indexer, limit int) (_ *
 }
 
 // finishAll updates the indexes to v, or returns the first that has too much left to do.
-func finishAll(ctx context.Context, v *fsm.View, list []*indexer, limit int) (behind *indexer, _ error) {
+func finishAll(ctx context.Context, v *fsm.PinnedState, list []*indexer, limit int) (behind *indexer, _ error) {
 	for _, x := range list {
 		if err := x.unusable(); err != nil {
 			return nil, err
@@ -137,9 +137,9 @@ func finishAll(ctx context.Context, v *fsm.View, list []*indexer, limit int) (be
 }
 
 // openView opens a view and advances the backlogs to it. The caller holds the gates.
-func (e *Engine) openView(list ...*indexer) *fsm.View {
+func (e *Engine) openView(list ...*indexer) *fsm.PinnedState {
 	changed := make([]keySet, len(list))
-	v := e.Machine.OpenView(func() {
+	v := e.Machine.PinState(func() {
 		for i, x := range list {
 			changed[i], x.journal = x.journal, keySet{}
 		}

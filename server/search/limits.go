@@ -14,7 +14,7 @@ const stallPoll = 50 * time.Millisecond
 const errStallsApply resp.Error = "TRYAGAIN The query was canceled because writes were waiting for it; narrow it if this recurs"
 
 // yieldToApply returns a context that ends once v has held up Apply for a while. Call stop before closing v.
-func yieldToApply(ctx context.Context, v *fsm.View) (_ context.Context, stop func()) {
+func yieldToApply(ctx context.Context, v *fsm.PinnedState) (_ context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	timer := time.AfterFunc(stallPoll, func() { // most queries end before they need a goroutine
 		ticker := time.NewTicker(stallPoll)

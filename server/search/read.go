@@ -126,7 +126,7 @@ func (e *Engine) tryTransaction(ctx context.Context, txn Transaction, now int64,
 		return nil, err
 	}
 	defer l.release()
-	ctx, stop := yieldToApply(ctx, l.View)
+	ctx, stop := yieldToApply(ctx, l.PinnedState)
 	defer stop()
 	if l.System.Shards().Sharded() {
 		return nil, ErrShardedTransaction
@@ -225,7 +225,7 @@ func (e *Engine) runAlone(ctx context.Context, j *job, now int64, s scope) (*par
 		return nil, err
 	}
 	defer l.release()
-	ctx, stop := yieldToApply(ctx, l.View)
+	ctx, stop := yieldToApply(ctx, l.PinnedState)
 	defer stop()
 	start := time.Now()
 	p, err := e.run(ctx, l, j, s)
@@ -241,7 +241,7 @@ func (e *Engine) run(ctx context.Context, l *lease, j *job, s scope) (p *part, e
 		defer cancel()
 	}
 	b := l.buildOf(j.indexer)
-	t := &target{build: b, scope: s, source: &source{reader: reader{def: b.def}, view: openKeys(l.View), meter: e.Machine.NewMeter()}}
+	t := &target{build: b, scope: s, source: &source{reader: reader{def: b.def}, view: openKeys(l.PinnedState), meter: e.Machine.NewMeter()}}
 	defer t.source.meter.Finish()
 	defer func() {
 		if v := recover(); v != nil { // a query changes nothing, so the index stays usable

@@ -107,10 +107,10 @@ func TestOverflowRebuilds(t *testing.T) {
 	if err := x.gate.lock(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	r.m.OpenView(func() { x.journal.bytes = maxPendingBytes }).Close()
+	r.m.PinState(func() { x.journal.bytes = maxPendingBytes }).Close()
 	r.line("DEL doc:0")
 	r.fill(10, 500)
-	r.m.OpenView(func() {
+	r.m.PinState(func() {
 		if !x.journal.lost || x.journal.keys != nil {
 			t.Errorf("the journal holds %d keys beyond its limit", len(x.journal.keys))
 		}

@@ -35,6 +35,7 @@ func TestDeterminism(t *testing.T) { report(t, Determinism(source(t))) }
 func TestSizes(t *testing.T)       { report(t, Sizes(source(t))) }
 func TestNames(t *testing.T)       { report(t, Names(source(t))) }
 func TestSkips(t *testing.T)       { report(t, Skips(source(t))) }
+func TestModuleTypes(t *testing.T) { report(t, ModuleTypes(source(t))) }
 func TestDocs(t *testing.T)        { report(t, Docs(source(t))) }
 
 func TestSmallFunctions(t *testing.T) {

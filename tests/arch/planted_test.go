@@ -76,6 +76,13 @@ func TestPlanted(t *testing.T) {
 		{"leak checks in tests", Imports, "cluster/x_test.go", imports("cluster", "go.uber.org/goleak"), ""},
 		{"no log below", Imports, "resp/x.go", imports("resp", "log/slog"), "must not log"},
 
+		{"a module's command", ModuleTypes, "server/export/x.go", body("export", `_ = name == "JSON.MERGE"`), "JSON.MERGE belongs to fsm/types/json"},
+		{"a module's prefix", ModuleTypes, "fsm/types/json/x.go", body("json", `_ = has(name, "BF.")`), "belongs to fsm/types/bloom"},
+		{"a module's group", ModuleTypes, "fsm/command/x.go", body("command", `_ = c.Group == spec.TopK`), "spec.TopK belongs to fsm/types/topk"},
+		{"a type names its commands", ModuleTypes, "fsm/types/json/x.go", body("json", `_ = "JSON.SET"`), ""},
+		{"so do tests", ModuleTypes, "server/x_test.go", body("server", `_ = "JSON.SET"`), ""},
+		{"and messages", ModuleTypes, "cmd/x.go", body("main", `_ = "Use BF.RESERVE."`), ""},
+
 		{"no clock", Determinism, "fsm/x.go", imports("fsm", "time"), "must not import time"},
 		{"no randomness", Determinism, "fsm/generic/x.go", imports("commands", "math/rand/v2"), "must not import math/rand/v2"},
 		{"no secrets", Determinism, "fsm/internal/base/prng/x.go", imports("prng", "crypto/rand"), "must not import crypto/rand"},

@@ -2,7 +2,6 @@ package cloneguard
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,7 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -54,19 +55,13 @@ func newArbiter(sh *shared) *arbiter {
 }
 
 func (a *arbiter) handleCalls() {
-	a.trans.Handle(kindClaim, false, func(ctx context.Context, from transport.Peer, text []byte) ([]byte, error) {
-		var c claim
-		if err := json.Unmarshal(text, &c); err != nil {
-			return nil, err
-		}
+	rpc.HandleFrom(a.trans, topicClaim, false, func(ctx context.Context, from transport.Peer, c claim) (verdict, error) {
 		if a.Node.Identity().State == datadir.Left || !a.ownsDir(from.ID, c.Dir) {
-			return nil, fmt.Errorf("%s is not a known member", from.ID)
+			return verdict{}, fmt.Errorf("%s is not a known member", from.ID)
 		}
-		return json.Marshal(a.judge(ctx, from.ID, c))
+		return a.judge(ctx, from.ID, c), nil
 	})
-	a.trans.Handle(kindWho, true, func(context.Context, transport.Peer, []byte) ([]byte, error) {
-		return json.Marshal(a.self())
-	})
+	rpc.Handle(a.trans, topicWho, true, func(context.Context, api.Empty) (Process, error) { return a.self(), nil })
 }
 
 // self describes this process.

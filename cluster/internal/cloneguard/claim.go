@@ -2,9 +2,10 @@ package cloneguard
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -16,6 +17,11 @@ import (
 const (
 	kindClaim transport.Kind = 64 + iota
 	kindWho                  // identifies the process at an address; open to non-members
+)
+
+var (
+	topicClaim = rpc.NewPlainTopic[claim, verdict](kindClaim)
+	topicWho   = rpc.NewPlainTopic[api.Empty, Process](kindWho)
 )
 
 // claimTimeout bounds a claim call, including the arbiter's search for a rival.
@@ -66,9 +72,6 @@ type verdict struct {
 
 // Who returns the identity of the process listening at addr.
 func Who(ctx context.Context, t *transport.Transport, addr string) (peer transport.Peer, p Process, err error) {
-	peer, text, err := t.CallAddr(ctx, addr, kindWho, nil)
-	if err == nil {
-		err = json.Unmarshal(text, &p)
-	}
+	p, err = topicWho.Call(ctx, rpc.ByAddrInto(t, &peer), addr, api.Empty{})
 	return peer, p, err
 }

@@ -2,7 +2,6 @@ package cloneguard
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
@@ -15,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -289,22 +289,15 @@ func (c *claimant) sendClaims(me claim, ids []string, enough func(map[string]ver
 // sendClaim sends a claim to one member. Connecting is limited to one heartbeat timeout, so that an
 // absent member does not use up the whole claim timeout.
 func (c *claimant) sendClaim(ctx context.Context, id string, me claim) (v verdict, err error) {
-	text, err := json.Marshal(me)
-	if err != nil {
-		return v, err
-	}
 	dialCtx, cancel := context.WithTimeout(ctx, c.Heartbeat)
 	err = c.trans.Connect(dialCtx, id)
 	cancel()
 	if err != nil {
 		return v, err
 	}
-	text, err = c.trans.Call(ctx, id, kindClaim, text)
+	v, err = topicClaim.Call(ctx, rpc.ByID(c.trans), id, me)
 	if errors.Is(err, transport.ErrUnknownKind) { // older versions do not check claims
 		return verdict{Persisted: true}, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(text, &v)
 	}
 	return v, err
 }

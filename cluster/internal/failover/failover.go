@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
@@ -272,6 +273,9 @@ func rankOf(me string, reports map[string]LeaderReport) (rank int, agreed bool) 
 	return rank, gone > len(reports)/2
 }
 
+// TopicRestart announces that the sender has restarted.
+var TopicRestart = rpc.NewPlainTopic[api.Empty, api.Empty](rpc.KindRestart)
+
 // AnnounceRestart tells the members at addrs that this node has restarted. A killed leader may
 // rebind its port before any follower sees a refused connection, so the announcement is another way
 // for followers to learn that the old process is dead.
@@ -284,7 +288,7 @@ func (e *Elector) AnnounceRestart(addrs []string) (wait func()) {
 	late := time.AfterFunc(e.Timing.Heartbeat, cancel) // election timeouts take over after this
 	var wg sync.WaitGroup
 	for _, addr := range addrs {
-		wg.Go(func() { _, _, _ = e.Trans.CallAddr(ctx, addr, rpc.KindRestart, nil) }) // older binaries reject this RPC
+		wg.Go(func() { _, _ = TopicRestart.Call(ctx, rpc.ByAddr(e.Trans), addr, api.Empty{}) }) // older binaries reject this RPC
 	}
 	return func() {
 		wg.Wait()
@@ -295,10 +299,10 @@ func (e *Elector) AnnounceRestart(addrs []string) (wait func()) {
 
 // HandleRestart handles a restart announcement. If the sender is a clone of a live leader, the
 // leader's connections stay open and nothing happens.
-func (e *Elector) HandleRestart(ctx context.Context, from transport.Peer, _ []byte) ([]byte, error) {
+func (e *Elector) HandleRestart(ctx context.Context, from transport.Peer, _ api.Empty) (api.Empty, error) {
 	gone, ok := e.State.LeaderTerm()
 	if !ok || gone.Leader != from.ID || from.Cluster != e.State.Identity().Cluster {
-		return nil, nil
+		return api.Empty{}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.Timing.Stagger)
 	defer cancel()
@@ -309,5 +313,5 @@ func (e *Elector) HandleRestart(ctx context.Context, from transport.Peer, _ []by
 		}
 		sleep.For(ctx, time.Millisecond)
 	}
-	return nil, nil
+	return api.Empty{}, nil
 }

@@ -2,7 +2,6 @@ package leadership
 
 import (
 	"context"
-	"encoding/json"
 	"sync/atomic"
 	"time"
 
@@ -38,18 +37,21 @@ type HintCache struct {
 	last    atomic.Pointer[LeaderHint] // never cleared
 }
 
+// TopicLeaderHint requests a hint. Only the leader responds.
+var TopicLeaderHint = rpc.NewPlainTopic[api.Empty, LeaderHint](rpc.KindLeaderHint)
+
 // Refresh requests a hint from the given member. On success, it passes the hint's member list to
 // the observe callback and then caches the hint. On failure, it drops any current hint from that
 // member.
 func (h *HintCache) Refresh(ctx context.Context, t *transport.Transport, id string, observe func([]api.MemberStatus)) {
-	hint := &LeaderHint{requested: time.Now()}
+	requested := time.Now()
 	callCtx, cancel := context.WithTimeout(ctx, hintTTL)
 	defer cancel()
-	text, err := t.Call(callCtx, id, rpc.KindLeaderHint, nil)
-	if err == nil && json.Unmarshal(text, hint) == nil {
+	if hint, err := TopicLeaderHint.Call(callCtx, rpc.ByID(t), id, api.Empty{}); err == nil {
+		hint.requested = requested
 		observe(hint.Members)
-		h.last.Store(hint)
-		h.current.Store(hint)
+		h.last.Store(&hint)
+		h.current.Store(&hint)
 	} else if old := h.current.Load(); old != nil && old.Leader.ID == id && ctx.Err() == nil {
 		h.current.CompareAndSwap(old, nil)
 	}

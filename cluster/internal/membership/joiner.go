@@ -163,11 +163,7 @@ func finalRefusal(id datadir.Identity, seed string, err error) error {
 func (j *Joiner) requestJoin(id datadir.Identity, addr string) (peer transport.Peer, err error) {
 	ctx, cancel := context.WithTimeout(j.Tasks.Ctx, 3*replica.AdminTimeout)
 	defer cancel()
-	call := func(ctx context.Context, addr, _ string, request []byte) (response []byte, err error) {
-		peer, response, err = j.Trans.CallAddr(ctx, addr, rpc.KindJoin, request)
-		return response, err
-	}
-	_, err = TopicJoin.Call(ctx, call, addr, api.JoinRequest{ID: j.State.ID, Raft: j.Trans.Addr(), Learner: id.Learner || j.Lifecycle.Learner, Token: j.JoinToken})
+	_, err = TopicJoin.Call(ctx, rpc.ByAddrInto(j.Trans, &peer), addr, api.JoinRequest{ID: j.State.ID, Raft: j.Trans.Addr(), Learner: id.Learner || j.Lifecycle.Learner, Token: j.JoinToken})
 	return peer, err
 }
 

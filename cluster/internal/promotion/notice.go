@@ -115,16 +115,12 @@ func (n *Notifier) notify(m system.OldMember) {
 	ctx, cancel := context.WithTimeout(n.Tasks.Ctx, probeTimeout)
 	defer cancel()
 	var peer transport.Peer
-	call := func(ctx context.Context, addr, _ string, request []byte) (response []byte, err error) {
-		peer, response, err = n.Trans.CallAddr(ctx, addr, rpc.KindNotice, request)
-		return response, err
-	}
 	var retired bool
 	var err error
 	self, _ := n.Machine.Member(n.State.ID)
 	done := hasBecome(m, self) // a node cannot call itself
 	if !done {
-		retired, err = TopicNotice.Call(ctx, call, m.Raft, n.noticeFor(m))
+		retired, err = TopicNotice.Call(ctx, rpc.ByAddrInto(n.Trans, &peer), m.Raft, n.noticeFor(m))
 		done = err == nil && peer.ID == m.ID && (retired || peer.Cluster == n.Machine.ClusterID())
 	}
 	if done {

@@ -57,7 +57,13 @@ func NewTopic[Q, A any](k transport.Kind) api.Topic[Q, A] {
 	return api.NewTopic[Q, A](string([]byte{byte(k)}), codec{})
 }
 
-// kindOf returns the kind of a topic from NewTopic, given its name.
+// NewPlainTopic is like NewTopic for a kind whose response is bare JSON, so that its errors travel by the rules of the
+// transport. A topic without a request or result uses api.Empty.
+func NewPlainTopic[Q, A any](k transport.Kind) api.Topic[Q, A] {
+	return api.NewTopic[Q, A](string([]byte{byte(k)}), api.JSON{})
+}
+
+// kindOf returns the kind of a topic from NewTopic or NewPlainTopic, given its name.
 func kindOf(topic string) transport.Kind { return transport.Kind(topic[0]) }
 
 // ByID returns a function that calls the member with a given ID.
@@ -71,6 +77,14 @@ func ByID(t *transport.Transport) api.CallFunc {
 func ByAddr(t *transport.Transport) api.CallFunc {
 	return func(ctx context.Context, addr, topic string, request []byte) ([]byte, error) {
 		_, response, err := t.CallAddr(ctx, addr, kindOf(topic), request)
+		return response, err
+	}
+}
+
+// ByAddrInto is like ByAddr, and stores the identity of the node that it has reached in *peer.
+func ByAddrInto(t *transport.Transport, peer *transport.Peer) api.CallFunc {
+	return func(ctx context.Context, addr, topic string, request []byte) (response []byte, err error) {
+		*peer, response, err = t.CallAddr(ctx, addr, kindOf(topic), request)
 		return response, err
 	}
 }
@@ -93,6 +107,13 @@ func NewRequest[Q, A any](topic api.Topic[Q, A], request Q, result *A) Request {
 func Handle[Q, A any](t *transport.Transport, topic api.Topic[Q, A], open bool, serve func(context.Context, Q) (A, error)) {
 	t.Handle(kindOf(topic.Name), open, func(ctx context.Context, _ transport.Peer, request []byte) ([]byte, error) {
 		return topic.Serve(ctx, request, serve)
+	})
+}
+
+// HandleFrom is Handle for a handler that needs to know its caller.
+func HandleFrom[Q, A any](t *transport.Transport, topic api.Topic[Q, A], open bool, serve func(context.Context, transport.Peer, Q) (A, error)) {
+	t.Handle(kindOf(topic.Name), open, func(ctx context.Context, from transport.Peer, request []byte) ([]byte, error) {
+		return topic.Serve(ctx, request, func(ctx context.Context, q Q) (A, error) { return serve(ctx, from, q) })
 	})
 }
 

@@ -39,8 +39,8 @@ func (c *Policy) weight(size int, took time.Duration) int64 {
 // snapshot's size.
 func (c *Policy) threshold(size int64) int64 { return max(c.MinBytes, min(size/2, c.MaxBytes)) }
 
-// backlog describes the entries applied since the previous snapshot, in bytes.
-type backlog struct {
+// logGrowth describes the entries applied since the previous snapshot, in bytes.
+type logGrowth struct {
 	size     int64 // the previous snapshot's size
 	weight   int64 // the entries, as computed by Policy.weight
 	live     int64 // the growth of the data, up to the size of the entries
@@ -60,7 +60,7 @@ const (
 // snapshot would gain little: it cannot free live data or buffered chunks, and large values replay
 // at the speed of a copy. The data that an import adds does not count below MaxBytes: its keys are
 // sorted, so they replay quickly, and a snapshot follows anyway when the import ends.
-func (c *Policy) limit(b backlog) int64 {
+func (c *Policy) limit(b logGrowth) int64 {
 	threshold, cheap := c.threshold(b.size), cheapFactor*c.MinBytes
 	live := min(b.live, cheap-threshold)
 	large := min(b.large, cheap-threshold)
@@ -68,12 +68,12 @@ func (c *Policy) limit(b backlog) int64 {
 }
 
 // due reports whether a snapshot is due.
-func (c *Policy) due(b backlog, idleTicks int) bool {
+func (c *Policy) due(b logGrowth, idleTicks int) bool {
 	return b.weight >= c.limit(b) || idleTicks >= c.Ticks && b.weight >= max(c.Idle, b.size/16)
 }
 
 // urgent reports whether a snapshot is due even while another member is writing its own.
-func (c *Policy) urgent(b backlog) bool { return b.weight >= c.limit(b)*3/2 }
+func (c *Policy) urgent(b logGrowth) bool { return b.weight >= c.limit(b)*3/2 }
 
 // quietPeriod is how long there must be no writes before clients are considered to have stopped
 // writing. Clients under steady load write more often than this.

@@ -29,7 +29,7 @@ func TestSnapshotIsDue(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			b := backlog{size: tt.size, weight: tt.behind}
+			b := logGrowth{size: tt.size, weight: tt.behind}
 			if due, pressing := c.due(b, tt.idle), c.urgent(b); due != tt.due || pressing != tt.pressing {
 				t.Errorf("got due %v, pressing %v; want %v, %v", due, pressing, tt.due, tt.pressing)
 			}
@@ -60,7 +60,7 @@ func TestLimit(t *testing.T) {
 		{name: "many chunks", large: 1000, chunks: 1000, want: 1024},
 	}
 	for _, tt := range tests {
-		b := backlog{size: tt.size * mib, live: tt.live * mib, large: tt.large * mib, imported: tt.imported * mib, chunks: tt.chunks * mib}
+		b := logGrowth{size: tt.size * mib, live: tt.live * mib, large: tt.large * mib, imported: tt.imported * mib, chunks: tt.chunks * mib}
 		if got := defaultPolicy.limit(b); got != tt.want*mib {
 			t.Errorf("%s: got %d MiB, want %d", tt.name, got/mib, tt.want)
 		}

@@ -69,7 +69,7 @@ func (s *Snapshotter) Run() {
 	for s.Tasks.Ctx.Err() == nil {
 		select {
 		case <-s.Tasks.Ticker.Next(s.Policy.Tick):
-			pending := s.Stats.backlog()
+			pending := s.Stats.sinceSnapshot()
 			if idle++; pending.weight-before > idleBytes(pending.size+pending.live) || pending.weight < before {
 				idle = 0
 			}
@@ -86,7 +86,7 @@ func (s *Snapshotter) Run() {
 
 // writeIfDue writes a snapshot if the policy or the free space calls for one.
 func (s *Snapshotter) writeIfDue(idleTicks int) {
-	pending, forSpace := s.Stats.backlog(), s.dueForSpace()
+	pending, forSpace := s.Stats.sinceSnapshot(), s.dueForSpace()
 	if !forSpace && !s.Policy.due(pending, idleTicks) || !s.Allowed() {
 		return
 	}
@@ -314,7 +314,7 @@ func (s *FSMSnapshot) Urgency() float64 {
 	if s.s.waitingClients.Load() > 0 && s.writes.quiet(r.Applied.writes.Load(), time.Now(), quietPeriod) {
 		return 1
 	}
-	if r.backlog().live >= bulkBytes && s.writes.quiet(r.Applied.writes.Load(), time.Now(), bulkQuietPeriod) {
+	if r.sinceSnapshot().live >= bulkBytes && s.writes.quiet(r.Applied.writes.Load(), time.Now(), bulkQuietPeriod) {
 		return 1
 	}
 	next := r.Applied.load().since(s.covers)

@@ -55,9 +55,9 @@ func (w *counters) load() totals {
 }
 
 // since describes the entries between earlier and t. It leaves size and chunks zero.
-func (t totals) since(earlier totals) backlog {
+func (t totals) since(earlier totals) logGrowth {
 	live := max(0, min(t.data-earlier.data, t.logged-earlier.logged))
-	return backlog{weight: t.bytes - earlier.bytes, live: live, large: t.large - earlier.large, imported: t.imported - earlier.imported}
+	return logGrowth{weight: t.bytes - earlier.bytes, live: live, large: t.large - earlier.large, imported: t.imported - earlier.imported}
 }
 
 // countWrites counts the client writes in an entry. A chunked write counts at its last chunk.
@@ -92,10 +92,10 @@ func hasImport(b *entry.Batch) bool {
 }
 
 // BytesSinceSnapshot returns the size of the entries applied since the snapshot, as computed by Policy.weight.
-func (s *Stats) BytesSinceSnapshot() int64 { return s.backlog().weight }
+func (s *Stats) BytesSinceSnapshot() int64 { return s.sinceSnapshot().weight }
 
-// backlog describes the entries applied since the snapshot.
-func (s *Stats) backlog() backlog {
+// sinceSnapshot describes the entries applied since the snapshot.
+func (s *Stats) sinceSnapshot() logGrowth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.Applied.load().since(s.covered)

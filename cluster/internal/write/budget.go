@@ -38,7 +38,7 @@ type Evictor interface {
 	WriteRate() int64
 	// Plan returns the memory budget and the keys to evict for an entry with these proposals.
 	// Only the leader calls it, and not again until an entry with victims is applied.
-	Plan(ps []entry.Proposal) (entry.Budget, []evict.Victim)
+	Plan(ps []entry.Proposal) (entry.Limits, []evict.Victim)
 }
 
 // setBudget sets an entry's budget and appends the keys to evict as its last proposal.

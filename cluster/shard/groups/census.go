@@ -11,8 +11,11 @@ import (
 // census holds the slot owners as the reachable groups report them, which may be newer than this group's
 // hints.
 type census struct {
-	owners  shard.Table        // a move past its commit point counts as complete
-	taken   shard.Table        // like owners, but without those moves, so it is safe to gossip
+	// owners has the owner of each slot, counting a move as soon as it has passed its commit point.
+	owners shard.Table
+	// taken has the owner of each slot, counting a move only once its target has taken the slots. Only this table is
+	// safe to gossip.
+	taken   shard.Table
 	reports map[string]*report // of the active groups that answered
 }
 

@@ -13,7 +13,7 @@ func TestRunLocalPassesModeFlags(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, _, err := config.Parse((&localNode{Config: l.Node(2)}).arguments(), nil, nil)
+	c, _, err := config.ParseInvocation(config.Invocation{Args: (&localNode{Config: l.Node(2)}).arguments()})
 	if err != nil {
 		t.Fatal(err)
 	}

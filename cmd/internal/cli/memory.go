@@ -19,7 +19,7 @@ const replicaLagDivisor = 16
 
 // newMemoryBudget returns the process's memory budget, or nil if the limit is unknown. The budget
 // must not run before newServers has returned.
-func (p *process) newMemoryBudget() *memory.Budget {
+func (p *process) newMemoryBudget() *memory.HeapWatcher {
 	limit := p.limiter.Limit()
 	if limit.Total == 0 {
 		return nil // the limiter has logged the error
@@ -93,7 +93,7 @@ func (p *process) adaptToLimit(limit, maxMemory int64) {
 }
 
 // limitWorkingMemory makes large reads and replies respect the memory limit, if it is known.
-func (p *process) limitWorkingMemory(limiter *gctune.Limiter) {
+func (p *process) limitWorkingMemory(limiter *gctune.SoftLimiter) {
 	p.limiter = limiter
 	used := func() int64 {
 		heap := gctune.Measure()

@@ -62,9 +62,9 @@ type process struct {
 	events          *events.Timeline
 	auditLog        *auditlog.Log // nil without --audit-log
 	stdout          io.Writer
-	limiter         *gctune.Limiter
-	memory          *memory.Budget // nil if the limit is unknown
-	heap            *headroom.Heap // likewise
+	limiter         *gctune.SoftLimiter
+	memory          *memory.HeapWatcher // nil if the limit is unknown
+	heap            *headroom.Claims    // likewise
 	serving         sync.WaitGroup
 	failed          chan error    // receives the first listener failure
 	stop            chan struct{} // closed by SHUTDOWN
@@ -133,7 +133,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 	if err != nil {
 		return err
 	}
-	limiter := gctune.NewLimiter(os.DirFS("/"), log)
+	limiter := gctune.NewSoftLimiter(os.DirFS("/"), log)
 	defer limiter.Stop()
 	defer gctune.Start(env.environ)()
 	// Catch signals before starting, so that even an early signal causes a graceful shutdown.
@@ -155,7 +155,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 }
 
 // run starts the node, and returns when it has stopped.
-func (p *process) run(env environment, limiter *gctune.Limiter, signals, hangups chan os.Signal) error {
+func (p *process) run(env environment, limiter *gctune.SoftLimiter, signals, hangups chan os.Signal) error {
 	p.version, p.commit = config.Release()
 	p.machine.SetReadScheduler(maxprocs.NewReadScheduler())
 	p.limitWorkingMemory(limiter)

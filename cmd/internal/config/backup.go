@@ -120,7 +120,7 @@ type Backup struct {
 const backupDescription = "Writes a running cluster's data to an RDB file that includes every write acknowledged before the backup started. " +
 	"The file is verified as it is written, and replaces an existing file only once it is complete. See raftkv help backup."
 
-// ParseBackup parses the arguments of raftkv backup. Its results are as for Parse.
+// ParseBackup parses the arguments of raftkv backup. Its results are as for ParseInvocation.
 func ParseBackup(args []string, out io.Writer) (b *Backup, done bool, err error) {
 	b = &Backup{}
 	done, err = parseSubcommand(b, subcommand{name: "raftkv backup", description: backupDescription, out: out}, args)
@@ -180,7 +180,7 @@ type Restore struct {
 const restoreDescription = "Restores a backup, any RDB file from Redis or Valkey, or any moment in the archive that --backup-to keeps. With --node-id it creates the data directory of a new cluster's first node, " +
 	"including users and settings. With --node it writes keys and functions into a running cluster. See raftkv help backup."
 
-// ParseRestore parses the arguments of raftkv restore. Its results are as for Parse.
+// ParseRestore parses the arguments of raftkv restore. Its results are as for ParseInvocation.
 func ParseRestore(args []string, out io.Writer) (r *Restore, done bool, err error) {
 	r = &Restore{}
 	done, err = parseSubcommand(r, subcommand{name: "raftkv restore", description: restoreDescription, out: out}, args)
@@ -247,7 +247,7 @@ type Verify struct {
 const verifyDescription = "Reads every file of the archive, and restores its latest state and the newest scheduled backup in memory. It changes nothing, " +
 	"and needs as much memory as a node. Exit status: 0 if everything can be restored, 1 if not, 2 for a usage error. See raftkv help backup."
 
-// ParseVerify parses the arguments of raftkv verify. Its results are as for Parse.
+// ParseVerify parses the arguments of raftkv verify. Its results are as for ParseInvocation.
 func ParseVerify(args []string, out io.Writer) (v *Verify, done bool, err error) {
 	v = &Verify{}
 	if done, err = parseSubcommand(v, subcommand{name: "raftkv verify", description: verifyDescription, out: out}, args); err == nil && !done {

@@ -37,7 +37,7 @@ func TestBackupUsageErrors(t *testing.T) {
 		var err error
 		switch words := strings.Fields(line); words[0] {
 		case "node":
-			_, _, err = Parse(append(words[1:], "--node-id", "a"), nil, nil)
+			_, _, err = parseArgs(append(words[1:], "--node-id", "a"), nil, nil)
 		case "backup":
 			_, _, err = ParseBackup(words[1:], nil)
 		default:

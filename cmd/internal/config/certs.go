@@ -21,7 +21,7 @@ type Certs struct {
 const certsDescription = "Generates a CA and TLS certificates for nodes and clients. " +
 	"Copy NAME.crt, NAME.key and ca.crt to each node's machine. Keep ca.key elsewhere: anyone who has it can add nodes. Only --renew, --rotate-ca and --retire-ca replace files. See raftkv help security."
 
-// ParseCerts parses the arguments of raftkv certs. Its results are as for Parse.
+// ParseCerts parses the arguments of raftkv certs. Its results are as for ParseInvocation.
 func ParseCerts(args []string, out io.Writer) (c *Certs, done bool, err error) {
 	c = &Certs{}
 	done, err = parseSubcommand(c, subcommand{name: "raftkv certs", description: certsDescription, out: out}, args)

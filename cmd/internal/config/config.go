@@ -135,22 +135,18 @@ const description = "A Redis-compatible server that keeps every acknowledged wri
 	"Every flag can also be set in the environment (--resp-addr as RAFTKV_RESP_ADDR) or in a YAML file (resp-addr: ...). Flags override the environment, and the environment overrides the file. " +
 	"A password or token can be read from a file instead: --requirepass-file FILE, or RAFTKV_REQUIREPASS_FILE."
 
-// Parse builds a node's configuration from args (without the binary name), environ (in the format
-// of os.Environ) and the config file they name. done is true if it wrote the help or version text
-// to out instead. Errors are single lines that match ErrUsage.
-func Parse(args, environ []string, out io.Writer) (cfg *Config, done bool, err error) {
-	return ParseInvocation(Invocation{Args: args, Environ: environ, Stdout: out})
-}
-
 // Invocation describes how a node's process was started.
 type Invocation struct {
-	Binary        string // the name under which the binary was run
-	Args, Environ []string
-	Stdin         io.Reader // read only if an argument is "-"
-	Stdout        io.Writer
+	Binary  string    // the name under which the binary was run
+	Args    []string  // without the name of the binary
+	Environ []string  // in the format of os.Environ
+	Stdin   io.Reader // read only if an argument is "-"
+	Stdout  io.Writer
 }
 
-// ParseInvocation is like Parse, and also considers the binary's name and standard input.
+// ParseInvocation builds a node's configuration from the arguments, the environment and the config file that they
+// name. done is true if it wrote the help or version text to in.Stdout instead. Errors are single lines that match
+// ErrUsage.
 func ParseInvocation(in Invocation) (cfg *Config, done bool, err error) {
 	cfg = &Config{}
 	if _, done, err = cfg.parse(in, newResolver(in.Environ)); done || err != nil {

@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"errors"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -12,6 +13,10 @@ import (
 	"testing"
 	"time"
 )
+
+func parseArgs(args, environ []string, out io.Writer) (cfg *Config, done bool, err error) {
+	return ParseInvocation(Invocation{Args: args, Environ: environ, Stdout: out})
+}
 
 func environ(pairs ...string) []string { return pairs }
 
@@ -25,7 +30,7 @@ func yamlFile(t *testing.T, text string) string {
 }
 
 func TestDefaults(t *testing.T) {
-	got, done, err := Parse([]string{"--node-id", "node1"}, environ(), nil)
+	got, done, err := parseArgs([]string{"--node-id", "node1"}, environ(), nil)
 	if err != nil || done {
 		t.Fatalf("Parse: done %v, error %v", done, err)
 	}
@@ -58,7 +63,7 @@ func TestPrecedence(t *testing.T) {
 	file := yamlFile(t, "# a comment\nnode-id: fromfile\ntimeout: 1\nmaxclients: 11\nrequirepass: 0123\n"+
 		"protected-mode: no\nresp-addr: \":7000\"\nresp-advertise: db.example:7000\njoin: [a:1, \"b:2\"]\nleader-wait: 5s\n")
 	env := environ("RAFTKV_CONFIG="+file, "RAFTKV_TIMEOUT=2", "RAFTKV_MAXCLIENTS=12", "RAFTKV_LEADER_WAIT=")
-	got, _, err := Parse([]string{"--timeout=3"}, env, nil)
+	got, _, err := parseArgs([]string{"--timeout=3"}, env, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +93,7 @@ func TestLeaderWaitFollowsTheNetwork(t *testing.T) {
 		{[]string{"--network", "wan"}, []string{"RAFTKV_LEADER_WAIT=4s"}, 4 * time.Second},
 		{nil, []string{"RAFTKV_CONFIG=" + yamlFile(t, "network: wan\nleader-wait: 5s\n")}, 5 * time.Second},
 	} {
-		got, _, err := Parse(append([]string{"--node-id", "n"}, tt.args...), tt.env, nil)
+		got, _, err := parseArgs(append([]string{"--node-id", "n"}, tt.args...), tt.env, nil)
 		if err != nil || got.LeaderWait != tt.want {
 			t.Errorf("%v %v: %+v, %v, want leader-wait %s", tt.args, tt.env, got, err, tt.want)
 		}
@@ -97,7 +102,7 @@ func TestLeaderWaitFollowsTheNetwork(t *testing.T) {
 
 func TestConfigFlagOverridesEnvironment(t *testing.T) {
 	env := environ("RAFTKV_CONFIG=" + yamlFile(t, "node-id: one"))
-	got, _, err := Parse([]string{"--config", yamlFile(t, "node-id: two")}, env, nil)
+	got, _, err := parseArgs([]string{"--config", yamlFile(t, "node-id: two")}, env, nil)
 	if err != nil || got.NodeID != "two" {
 		t.Errorf("got %+v, %v", got, err)
 	}
@@ -192,7 +197,7 @@ func TestUsageErrors(t *testing.T) {
 			if tt.file != "" {
 				args = append(args[:len(args):len(args)], "--config", yamlFile(t, tt.file))
 			}
-			_, done, err := Parse(args, environ(tt.env), nil)
+			_, done, err := parseArgs(args, environ(tt.env), nil)
 			if err == nil || done || !errors.Is(err, ErrUsage) {
 				t.Fatalf("done %v, error %v; want a usage error", done, err)
 			}
@@ -223,7 +228,7 @@ func TestAccepted(t *testing.T) {
 		{"--log-store", "segments"},
 		{"--log-store", "bolt"},
 	} {
-		if _, _, err := Parse(append([]string{"--node-id", "n"}, args...), environ(), nil); err != nil {
+		if _, _, err := parseArgs(append([]string{"--node-id", "n"}, args...), environ(), nil); err != nil {
 			t.Errorf("%v: %v", args, err)
 		}
 	}
@@ -241,7 +246,7 @@ func TestSlowlog(t *testing.T) {
 		{[]string{"--config", file}, nil, "-1", "7"},
 		{[]string{"--config", file, "--slowlog-max-len=3"}, []string{"RAFTKV_SLOWLOG_LOG_SLOWER_THAN=5"}, "5", "3"},
 	} {
-		got, _, err := Parse(append([]string{"--node-id", "n"}, tt.args...), tt.env, nil)
+		got, _, err := parseArgs(append([]string{"--node-id", "n"}, tt.args...), tt.env, nil)
 		if err != nil || got.Values["slowlog-log-slower-than"] != tt.slower || got.Values["slowlog-max-len"] != tt.len {
 			t.Errorf("%v %v: got %+v, %v; want %s and %s", tt.args, tt.env, got, err, tt.slower, tt.len)
 		}
@@ -251,7 +256,7 @@ func TestSlowlog(t *testing.T) {
 // Inert Redis settings are accepted as flags, variables and file entries.
 func TestInertSettings(t *testing.T) {
 	file := yamlFile(t, "appendonly: true\nsave: \"\"\nactive-defrag-ignore-bytes: 2mb\nslave-priority: 10\n")
-	got, _, err := Parse([]string{"--appendfsync", "everysec", "--node-id", "n", "--save", "3600", "1", "--hz=20", "--maxmemory-policy", "ALLKEYS-LRU", "--config", file},
+	got, _, err := parseArgs([]string{"--appendfsync", "everysec", "--node-id", "n", "--save", "3600", "1", "--hz=20", "--maxmemory-policy", "ALLKEYS-LRU", "--config", file},
 		environ("RAFTKV_ACTIVE_DEFRAG_IGNORE_BYTES=1mb", "RAFTKV_HZ=5"), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -268,7 +273,7 @@ func TestInertSettings(t *testing.T) {
 		{nil, []string{"RAFTKV_APPENDFSYNC=daily"}, "RAFTKV_APPENDFSYNC in the environment: appendfsync: argument(s) must be"},
 		{[]string{"--config", yamlFile(t, "node-id: n\nlocale-collate: de_DE\n")}, nil, "line 2: locale-collate: SORT ALPHA compares bytes"},
 	} {
-		_, _, err := Parse(append([]string{"--node-id", "n"}, tt.args...), environ(tt.env...), nil)
+		_, _, err := parseArgs(append([]string{"--node-id", "n"}, tt.args...), environ(tt.env...), nil)
 		if err == nil || !strings.Contains(err.Error(), tt.want) || !errors.Is(err, ErrUsage) {
 			t.Errorf("%v %v: got %v, want %s", tt.args, tt.env, err, tt.want)
 		}
@@ -284,10 +289,10 @@ func TestForeignVariables(t *testing.T) {
 		"RAFTKV_PORT_6379_TCP_ADDR=10.0.0.1", "RAFTKV_HTTP_SERVICE_HOST=10.0.0.2", "RAFTKV_HTTP_PORT=tcp://10.0.0.2:8080",
 		"RAFTKV_SOMETHING=", "RAFTKV=1", "XRAFTKV_A=1", "PATH=/bin",
 	)
-	if _, _, err := Parse([]string{"--node-id", "n"}, env, nil); err != nil {
+	if _, _, err := parseArgs([]string{"--node-id", "n"}, env, nil); err != nil {
 		t.Error(err)
 	}
-	if _, _, err := Parse([]string{"--node-id", "n"}, environ("RAFTKV_FAULT=drop-tail"), nil); (err == nil) != faultVariables {
+	if _, _, err := parseArgs([]string{"--node-id", "n"}, environ("RAFTKV_FAULT=drop-tail"), nil); (err == nil) != faultVariables {
 		t.Errorf("fault injection variable: %v", err)
 	}
 }
@@ -319,7 +324,7 @@ func FuzzYAML(f *testing.F) {
 
 func TestEmptyFile(t *testing.T) {
 	for _, text := range []string{"", "# nothing\n", "---\n"} {
-		if _, _, err := Parse([]string{"--node-id", "n", "--config", yamlFile(t, text)}, environ(), nil); err != nil {
+		if _, _, err := parseArgs([]string{"--node-id", "n", "--config", yamlFile(t, text)}, environ(), nil); err != nil {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
@@ -328,7 +333,7 @@ func TestEmptyFile(t *testing.T) {
 // --help lists every flag with its group, even if other arguments are invalid.
 func TestHelp(t *testing.T) {
 	var out bytes.Buffer
-	_, done, err := Parse([]string{"--nonsense", "--help"}, environ(), &out)
+	_, done, err := parseArgs([]string{"--nonsense", "--help"}, environ(), &out)
 	if err != nil || !done {
 		t.Fatalf("done %v, error %v", done, err)
 	}
@@ -345,7 +350,7 @@ func TestHelp(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	var out bytes.Buffer
-	if _, done, err := Parse([]string{"--version"}, environ(), &out); err != nil || !done {
+	if _, done, err := parseArgs([]string{"--version"}, environ(), &out); err != nil || !done {
 		t.Fatalf("done %v, error %v", done, err)
 	}
 	for _, want := range []string{"raftkv ", "commit ", "go1."} {

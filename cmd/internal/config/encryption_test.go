@@ -14,8 +14,8 @@ func TestEmptyKeyVariableIsRefused(t *testing.T) {
 	args, environ := strings.Fields, []string{name + "="}
 	errOf := func(_ any, _ bool, err error) error { return err }
 	for command, err := range map[string]error{
-		"node":         errOf(Parse(args("--node-id n"), environ, nil)),
-		"redis-server": errOf(Parse(args("redis-server --dir "+t.TempDir()), environ, nil)),
+		"node":         errOf(parseArgs(args("--node-id n"), environ, nil)),
+		"redis-server": errOf(parseArgs(args("redis-server --dir "+t.TempDir()), environ, nil)),
 		"recover":      errOf(ParseRecover(args("--data-dir d"), environ, nil)),
 		"run-local":    errOf(ParseLocal(nil, nil)),
 		"backup":       errOf(ParseBackup(args("f"), nil)),
@@ -27,7 +27,7 @@ func TestEmptyKeyVariableIsRefused(t *testing.T) {
 		}
 	}
 	err := errors.Join(
-		errOf(Parse(args("--node-id n --encryption-key-file k"), environ, nil)),
+		errOf(parseArgs(args("--node-id n --encryption-key-file k"), environ, nil)),
 		errOf(ParseBackup(args("f --encryption-key-file k"), nil)),
 		errOf(ParseBackup(args("f --plaintext"), nil)))
 	if err != nil {

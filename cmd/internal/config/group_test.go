@@ -22,7 +22,7 @@ func TestGroupUsageErrors(t *testing.T) {
 		"--cross-slot split":                                     "allow, count or refuse",
 		"--move-rate fast":                                       "not a size",
 	} {
-		_, _, err := Parse(strings.Fields("--node-id n1 "+args), nil, nil)
+		_, _, err := parseArgs(strings.Fields("--node-id n1 "+args), nil, nil)
 		if !errors.Is(err, ErrUsage) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", args, err, want)
 		}
@@ -36,7 +36,7 @@ func TestGroupSettings(t *testing.T) {
 		"redis-server --cluster-enabled yes " + flags: "",
 		"--node-id n1": "RAFTKV_GROUP=g2 RAFTKV_HOME=127.0.0.1:9000 RAFTKV_CROSS_SLOT=refuse RAFTKV_MOVE_RATE=1mb",
 	} {
-		c, _, err := Parse(strings.Fields(args), strings.Fields(environ), nil)
+		c, _, err := parseArgs(strings.Fields(args), strings.Fields(environ), nil)
 		if err != nil {
 			t.Fatalf("%s: %v", args, err)
 		}

@@ -46,7 +46,7 @@ func (c *Import) SourceTLS() ClientTLS {
 	return ClientTLS{CACert: c.SourceCACert, Cert: c.SourceCert, Key: c.SourceKey}
 }
 
-// ParseImport parses the arguments of raftkv import. Its results are as for Parse.
+// ParseImport parses the arguments of raftkv import. Its results are as for ParseInvocation.
 func ParseImport(args []string, out io.Writer) (c *Import, done bool, err error) {
 	c = &Import{}
 	if done, err = parseSubcommand(c, subcommand{name: "raftkv import", description: importDescription, out: out}, args); err != nil || done {

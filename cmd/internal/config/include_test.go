@@ -17,7 +17,7 @@ func TestInclude(t *testing.T) {
 		if err := errors.Join(os.WriteFile(first, []byte(all), 0o600), os.WriteFile(second, []byte(own), 0o600)); err != nil {
 			t.Fatal(err)
 		}
-		cfg, _, err := Parse([]string{"--config", first}, nil, io.Discard)
+		cfg, _, err := parseArgs([]string{"--config", first}, nil, io.Discard)
 		return cfg, err
 	}
 	cfg, err := parse("include: own.yaml\ntimeout: 7\n", "node-id: a\nrequirepass: secret\n")

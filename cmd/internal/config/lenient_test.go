@@ -10,7 +10,7 @@ import (
 // The same settings parse identically as written by people, Windows editors and templates.
 func TestLenientFileSyntax(t *testing.T) {
 	const plain = "# grün\nnode-id: n\nrequirepass: geheim\nprotected-mode: no\nmaxmemory: 1000000000\ntls-auth-clients: yes\nlog-level: warn\nmaxclients: 300\n"
-	want, _, err := Parse(nil, []string{"RAFTKV_CONFIG=" + yamlFile(t, plain)}, nil)
+	want, _, err := parseArgs(nil, []string{"RAFTKV_CONFIG=" + yamlFile(t, plain)}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -35,7 +35,7 @@ func TestLenientFileSyntax(t *testing.T) {
 		"a block": change("n\nrequirepass", "|\n  n\nrequirepass"),
 	} {
 		file := yamlFile(t, text)
-		got, _, err := Parse([]string{"--config", file}, nil, nil)
+		got, _, err := parseArgs([]string{"--config", file}, nil, nil)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -62,7 +62,7 @@ func TestFileErrorsReportLine(t *testing.T) {
 		"\n\nmaxclients: 0":                      "line 3: maxclients must be between 1 and",
 		"resp-addr: 10.1.2.3:6379":               "line 1: resp-addr 10.1.2.3:6379 can be reached from other machines",
 	} {
-		_, _, err := Parse([]string{"--node-id", "n", "--config", yamlFile(t, text)}, nil, nil)
+		_, _, err := parseArgs([]string{"--node-id", "n", "--config", yamlFile(t, text)}, nil, nil)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
@@ -76,7 +76,7 @@ func TestSecretsWithTrailingNewline(t *testing.T) {
 		"flags":       {[]string{"--requirepass", "abc\r\n", "--join-token=abc\n"}, nil},
 		"file":        {[]string{"--config", yamlFile(t, "requirepass: |\n  abc\njoin-token: \"abc\\n\"\n")}, nil},
 	} {
-		got, _, err := Parse(append([]string{"--node-id", "n", "--join", "a:1"}, source.args...), source.env, nil)
+		got, _, err := parseArgs(append([]string{"--node-id", "n", "--join", "a:1"}, source.args...), source.env, nil)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -85,14 +85,14 @@ func TestSecretsWithTrailingNewline(t *testing.T) {
 			t.Errorf("%s: %q and %q, with %q", name, string(got.RequirePass), string(got.JoinToken), got.Warnings)
 		}
 	}
-	if _, _, err := Parse([]string{"--node-id", "n"}, []string{"RAFTKV_REQUIREPASS=\n"}, nil); err == nil || !strings.Contains(err.Error(), "requirepass: the value contains only a line break") {
+	if _, _, err := parseArgs([]string{"--node-id", "n"}, []string{"RAFTKV_REQUIREPASS=\n"}, nil); err == nil || !strings.Contains(err.Error(), "requirepass: the value contains only a line break") {
 		t.Errorf("only a newline: %v", err)
 	}
-	got, _, err := Parse([]string{"--node-id", "n"}, []string{"RAFTKV_REQUIREPASS= a b "}, nil)
+	got, _, err := parseArgs([]string{"--node-id", "n"}, []string{"RAFTKV_REQUIREPASS= a b "}, nil)
 	if err != nil || got.RequirePass != " a b " || len(got.Warnings) > 0 {
 		t.Errorf("a password with spaces: %v, %v", got, err)
 	}
-	got, _, err = Parse([]string{"--node-id", "n"}, []string{`RAFTKV_REQUIREPASS="abc"`}, nil)
+	got, _, err = parseArgs([]string{"--node-id", "n"}, []string{`RAFTKV_REQUIREPASS="abc"`}, nil)
 	if err != nil || got.RequirePass != `"abc"` || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], "quotation mark") {
 		t.Errorf("a password in quotation marks: %v, %v", got, err)
 	}
@@ -100,7 +100,7 @@ func TestSecretsWithTrailingNewline(t *testing.T) {
 
 // Flags and the environment accept the same forms as the file, for all commands.
 func TestLenientFlagSyntax(t *testing.T) {
-	got, _, err := Parse([]string{"--node-id", "n\n", "--protected-mode=FALSE", "--join", " a:1 , b:2\n", "--log-store", "Segments"}, []string{"RAFTKV_MAXMEMORY=2e+09\n", "RAFTKV_TIMEOUT=1e+06"}, nil)
+	got, _, err := parseArgs([]string{"--node-id", "n\n", "--protected-mode=FALSE", "--join", " a:1 , b:2\n", "--log-store", "Segments"}, []string{"RAFTKV_MAXMEMORY=2e+09\n", "RAFTKV_TIMEOUT=1e+06"}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

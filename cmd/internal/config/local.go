@@ -31,7 +31,7 @@ const MaxLocalGroups = 16
 const localDescription = "Runs a cluster of three nodes on this machine, each in its own process, until Ctrl-C. " +
 	"The next run continues with the same data."
 
-// ParseLocal parses the arguments of raftkv run-local. Its results are as for Parse.
+// ParseLocal parses the arguments of raftkv run-local. Its results are as for ParseInvocation.
 func ParseLocal(args []string, out io.Writer) (l *Local, done bool, err error) {
 	l = &Local{}
 	done, err = parseSubcommand(l, subcommand{name: "raftkv run-local", description: localDescription, out: out}, args)

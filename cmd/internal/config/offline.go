@@ -71,7 +71,7 @@ const recoverDescription = "Recovers a cluster that has permanently lost its quo
 	"This command checks whether the other members are still running; if they use TLS, it needs this node's certificate. " +
 	"New nodes can join afterwards. Other nodes of the old cluster can never rejoin with their old data."
 
-// ParseCheck parses the arguments of raftkv check. Its results are as for Parse.
+// ParseCheck parses the arguments of raftkv check. Its results are as for ParseInvocation.
 func ParseCheck(args []string, out io.Writer) (c *Check, done bool, err error) {
 	c = &Check{}
 	done, err = parseSubcommand(c, subcommand{name: "raftkv check", description: checkDescription, out: out}, args)
@@ -81,7 +81,7 @@ func ParseCheck(args []string, out io.Writer) (c *Check, done bool, err error) {
 	return c, done, err
 }
 
-// ParseLog parses the arguments of raftkv log. Its results are as for Parse.
+// ParseLog parses the arguments of raftkv log. Its results are as for ParseInvocation.
 func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
 	l = &Log{}
 	done, err = parseSubcommand(l, subcommand{name: "raftkv log", description: logDescription, out: out}, args)
@@ -100,7 +100,7 @@ func ParseLog(args []string, out io.Writer) (l *Log, done bool, err error) {
 }
 
 // ParseRecover parses the arguments of raftkv recover, taking defaults from the node's environment
-// and config file. Its results are as for Parse.
+// and config file. Its results are as for ParseInvocation.
 func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool, err error) {
 	settings, err := newNodeResolver(environ)
 	if err != nil {
@@ -117,7 +117,7 @@ func ParseRecover(args, environ []string, out io.Writer) (r *Recover, done bool,
 	return r, done, err
 }
 
-// ParseMigrate parses the arguments of raftkv migrate. Its results are as for Parse.
+// ParseMigrate parses the arguments of raftkv migrate. Its results are as for ParseInvocation.
 func ParseMigrate(args []string, out io.Writer) (m *Migrate, done bool, err error) {
 	m = &Migrate{}
 	done, err = parseSubcommand(m, subcommand{name: "raftkv migrate", description: migrateDescription, out: out}, args)
@@ -128,7 +128,7 @@ func ParseMigrate(args []string, out io.Writer) (m *Migrate, done bool, err erro
 }
 
 // ParseFlags parses the arguments of a subcommand whose flags another package declares, as the
-// struct that into points to. Its results are as for Parse.
+// struct that into points to. Its results are as for ParseInvocation.
 func ParseFlags(into Declaration, args []string, out io.Writer) (done bool, err error) {
 	name, description := into.Describe()
 	if done, err = parseSubcommand(into, subcommand{name: "raftkv " + name, description: description, out: out}, args); err != nil || done {

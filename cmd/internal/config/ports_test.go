@@ -8,7 +8,7 @@ import (
 
 func TestExtraPorts(t *testing.T) {
 	parse := func(args string) (*Config, error) {
-		c, _, err := Parse(strings.Split("--node-id n "+args, " "), environ(), nil)
+		c, _, err := parseArgs(strings.Split("--node-id n "+args, " "), environ(), nil)
 		return c, err
 	}
 	c, err := parse("--forward-addr 127.0.0.1:7379 --outside-addr 127.0.0.1:7000 --outside-advertise db.example:31000")

@@ -191,7 +191,7 @@ func TestSecretSources(t *testing.T) {
 
 func TestDays(t *testing.T) {
 	for text, want := range map[string]time.Duration{"1d": 24 * time.Hour, " 0.5d ": 12 * time.Hour, "2d30m": 48*time.Hour + 30*time.Minute, "1dx": 0, "1d5": 0} {
-		cfg, _, err := Parse([]string{"--node-id", "n", "--audit-interval", text}, nil, nil)
+		cfg, _, err := parseArgs([]string{"--node-id", "n", "--audit-interval", text}, nil, nil)
 		if (err != nil) != (want == 0) || err == nil && cfg.AuditInterval != want {
 			t.Errorf("%q: got %+v, %v; want %s", text, cfg, err, want)
 		}

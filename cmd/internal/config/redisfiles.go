@@ -57,7 +57,8 @@ func (c *Config) applyRedisFiles(r *redisconf.Config, chosen bool) error {
 	if chosen && !isDataDir(dir) && len(c.Join) == 0 { // a joining node's data comes from the cluster
 		ignored = files.Source()
 	}
-	// The node reports a record that it cannot read. Other commands, which may run as another user, do not need it.
+	// A record beside Redis's files names the node that keeps them. If it is unreadable, assume that this node does, so
+	// that its startup reports the error. Do not fail here: other commands may run as a user who cannot read the record.
 	_, unreadable := files.DataDir()
 	auto := files.IsKeptBy(dir) || chosen && unreadable != nil || ignored != "" && c.Group == ""
 	c.Redis.KeepsFiles = c.RedisFiles == "yes" || c.RedisFiles == "auto" && auto

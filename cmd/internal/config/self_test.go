@@ -27,7 +27,7 @@ func TestJoinDropsOwnAddress(t *testing.T) {
 		{"kv-0.kv:8001,kv-0.other:8000", wildcard, []string{"kv-0.kv:8001", "kv-0.other:8000"}},
 	} {
 		args := append([]string{"--node-id", "n", "--join", tt.join}, tt.flags...)
-		c, _, err := Parse(args, nil, io.Discard)
+		c, _, err := parseArgs(args, nil, io.Discard)
 		if err != nil {
 			t.Errorf("%s: %v", strings.Join(args, " "), err)
 			continue

@@ -26,7 +26,7 @@ func TestTLSSettings(t *testing.T) {
 		{"on a network", append([]string{"--raft-addr", "10.1.2.3:8000"}, all...), TLSFiles{Cert: "c", Key: "k", CA: "a"}, TLSFiles{Cert: "c", Key: "k", CA: "a"}},
 		{"on a network, nodes only", append([]string{"--raft-addr", "10.1.2.3:8000"}, nodes...), TLSFiles{}, TLSFiles{Cert: "rc", Key: "rk", CA: "ra"}},
 	} {
-		cfg, _, err := Parse(append([]string{"--node-id", "n"}, c.args...), environ(), nil)
+		cfg, _, err := parseArgs(append([]string{"--node-id", "n"}, c.args...), environ(), nil)
 		if err != nil {
 			t.Errorf("%s: %v", c.name, err)
 			continue
@@ -57,12 +57,12 @@ func TestTLSUsageErrors(t *testing.T) {
 		{"--raft-addr 0.0.0.0:8000 --raft-advertise h:8000", "--insecure-raft yes"},
 		{"--join-token x", "--join is missing"},
 	} {
-		_, _, err := Parse(append([]string{"--node-id", "n"}, strings.Fields(c.args)...), environ(), nil)
+		_, _, err := parseArgs(append([]string{"--node-id", "n"}, strings.Fields(c.args)...), environ(), nil)
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.args, err, c.want)
 		}
 	}
-	cfg, _, err := Parse([]string{"--node-id", "n", "--raft-addr", "10.1.2.3:8000", "--insecure-raft", "yes"}, environ(), nil)
+	cfg, _, err := parseArgs([]string{"--node-id", "n", "--raft-addr", "10.1.2.3:8000", "--insecure-raft", "yes"}, environ(), nil)
 	if err != nil || !cfg.RaftIsExposed() {
 		t.Errorf("--insecure-raft yes: %v, want an open Raft port", err)
 	}
@@ -111,7 +111,7 @@ func TestParseRecover(t *testing.T) {
 }
 
 func TestJoinTokenIsRedacted(t *testing.T) {
-	cfg, _, err := Parse([]string{"--node-id", "n", "--join", "h:1"}, environ("RAFTKV_JOIN_TOKEN=s3cret"), nil)
+	cfg, _, err := parseArgs([]string{"--node-id", "n", "--join", "h:1"}, environ("RAFTKV_JOIN_TOKEN=s3cret"), nil)
 	if err != nil || string(cfg.JoinToken) != "s3cret" || cfg.JoinToken.String() != "(set)" {
 		t.Errorf("%v: %q shows as %q", err, string(cfg.JoinToken), cfg.JoinToken)
 	}

@@ -18,7 +18,8 @@ var (
 	plaintextVerdicts = map[encryption.Status]string{
 		encryption.Active: "in use", encryption.Needed: "remains", encryption.Unknown: "unknown", encryption.Unused: "none",
 	}
-	// remedies says how the files of a key that no node writes with go away.
+	// remedies applies to a key that no node uses for new files. For each kind of file, it tells the operator how to
+	// get rid of the old files that still need the key.
 	remedies = map[encryption.Kind]string{
 		encryption.Data:    "The nodes are rewriting their data.",
 		encryption.Other:   "Delete the other files when you no longer need them. SAVE rewrites dump.rdb.",

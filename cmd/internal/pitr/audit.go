@@ -19,11 +19,11 @@ import (
 // Verify reads every file of the selected cluster and its groups, and describes them on out. It returns the
 // cluster's ID and the number of problems. Unless maxAge is 0, an older archive is a problem.
 func Verify(ctx context.Context, cfg *config.Restore, maxAge time.Duration, out io.Writer) (cluster string, problems int, err error) {
-	catalogs, err := find(ctx, cfg)
+	listings, err := find(ctx, cfg)
 	if err != nil {
 		return "", 0, err
 	}
-	c, err := choose(ctx, catalogs, archive.Target{})
+	c, err := choose(ctx, listings, archive.Target{})
 	if err != nil {
 		return "", 0, err
 	}
@@ -54,7 +54,7 @@ type auditor struct {
 
 // audit is the archive of one group, without its lost files.
 type audit struct {
-	*archive.Catalog
+	*archive.Listing
 	group   string
 	head    archive.Head // read before the listing; zero if there is none
 	age     time.Duration
@@ -80,7 +80,7 @@ func (a *auditor) load(ctx context.Context, s store.Store, id string) (*audit, e
 	if err != nil {
 		return nil, err
 	}
-	d := &audit{Catalog: archive.NewCatalog(s, id, names), head: head, age: time.Since(time.UnixMilli(head.Complete()))}
+	d := &audit{Listing: archive.NewListing(s, id, names), head: head, age: time.Since(time.UnixMilli(head.Complete()))}
 	d.group, d.end = d.Group(ctx), d.End(ctx)
 	if head.Due != 0 && head.Base.Index != 0 && head.Overdue(time.Now()) < headGrace { // later files are still being joined up
 		d.end = head.Last
@@ -97,7 +97,7 @@ func (a *auditor) load(ctx context.Context, s store.Store, id string) (*audit, e
 }
 
 // report describes c and, for a home group, the periods that all groups cover.
-func (a *auditor) report(ctx context.Context, c *archive.Catalog) (*audit, error) {
+func (a *auditor) report(ctx context.Context, c *archive.Listing) (*audit, error) {
 	d, err := a.load(ctx, c.Store, c.Cluster)
 	if err != nil {
 		return nil, err

@@ -43,9 +43,9 @@ func IsArchive(ctx context.Context, cfg *config.Restore) bool {
 	return errors.Is(err, fs.ErrNotExist) || err == nil && size == 0 // some servers show a prefix as an empty object
 }
 
-// find returns the catalogs that cfg selects, of which there is at least one. cfg.File may be the
+// find returns the listings that cfg selects, of which there is at least one. cfg.File may be the
 // --backup-to location or its archive subdirectory.
-func find(ctx context.Context, cfg *config.Restore) ([]*archive.Catalog, error) {
+func find(ctx context.Context, cfg *config.Restore) ([]*archive.Listing, error) {
 	if !store.IsS3(cfg.File) {
 		if info, err := os.Stat(cfg.File); cfg.File == "-" || err == nil && !info.IsDir() {
 			return nil, config.Usagef("--until, --list and --cluster need the directory given to --backup-to, not a single file")
@@ -59,12 +59,12 @@ func find(ctx context.Context, cfg *config.Restore) ([]*archive.Catalog, error) 
 		if s, err = openStore(location, cfg.S3); err != nil {
 			return nil, err
 		}
-		catalogs, err := archive.List(ctx, agefile.NewStore(s, cfg.Keys), cfg.Cluster)
+		listings, err := archive.List(ctx, agefile.NewStore(s, cfg.Keys), cfg.Cluster)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("cannot read the archive: %w", err)
 		}
-		if len(catalogs) > 0 {
-			return catalogs, checkKeys(ctx, catalogs)
+		if len(listings) > 0 {
+			return listings, checkKeys(ctx, listings)
 		}
 	}
 	if cfg.Cluster != "" {
@@ -78,8 +78,8 @@ func find(ctx context.Context, cfg *config.Restore) ([]*archive.Catalog, error) 
 }
 
 // checkKeys fails if the key of a head is missing. Later steps would take such a head for a lost one.
-func checkKeys(ctx context.Context, catalogs []*archive.Catalog) error {
-	for _, c := range catalogs {
+func checkKeys(ctx context.Context, listings []*archive.Listing) error {
+	for _, c := range listings {
 		if _, err := archive.ReadHead(ctx, c.Store, c.Cluster); agefile.IsMissingKey(err) {
 			return err
 		}
@@ -99,8 +99,8 @@ func openStore(location string, s3 config.S3) (store.Store, error) {
 }
 
 // withoutGroups omits the archives of groups other than the home group, unless there are no others.
-func withoutGroups(ctx context.Context, all []*archive.Catalog) []*archive.Catalog {
-	if homes := slices.DeleteFunc(slices.Clone(all), func(c *archive.Catalog) bool { return c.Group(ctx) != "" }); len(homes) > 0 {
+func withoutGroups(ctx context.Context, all []*archive.Listing) []*archive.Listing {
+	if homes := slices.DeleteFunc(slices.Clone(all), func(c *archive.Listing) bool { return c.Group(ctx) != "" }); len(homes) > 0 {
 		return homes
 	}
 	return all
@@ -108,7 +108,7 @@ func withoutGroups(ctx context.Context, all []*archive.Catalog) []*archive.Catal
 
 // successors maps the ID of each cluster or group that was recovered to an ID that it had later. A cluster that
 // was still archiving after its recovered copy had started is not replaced: that recovery may be a rehearsal.
-func successors(ctx context.Context, all []*archive.Catalog) map[string]string {
+func successors(ctx context.Context, all []*archive.Listing) map[string]string {
 	heads := make(map[string]archive.Head)
 	for _, c := range all {
 		heads[c.Cluster], _ = archive.ReadHead(ctx, c.Store, c.Cluster) // without it, the operator must choose
@@ -127,12 +127,12 @@ func successors(ctx context.Context, all []*archive.Catalog) map[string]string {
 
 // choose returns the archive that holds t. The archives from before and after a recovery count as one
 // cluster's, except for an index that both contain.
-func choose(ctx context.Context, all []*archive.Catalog, t archive.Target) (*archive.Catalog, error) {
+func choose(ctx context.Context, all []*archive.Listing, t archive.Target) (*archive.Listing, error) {
 	if all = withoutGroups(ctx, all); len(all) == 1 {
 		return all[0], nil
 	}
 	var ids []string
-	var current, matching []*archive.Catalog
+	var current, matching []*archive.Listing
 	next := successors(ctx, all)
 	for _, c := range all {
 		if ids = append(ids, c.Cluster); next[c.Cluster] == "" {
@@ -149,11 +149,11 @@ func choose(ctx context.Context, all []*archive.Catalog, t archive.Target) (*arc
 	case len(matching) == 0 || slices.Contains(matching, current[0]):
 		return current[0], nil
 	}
-	return slices.MaxFunc(matching, func(a, b *archive.Catalog) int { return int(a.Bases[0].Last.Time - b.Bases[0].Last.Time) }), nil
+	return slices.MaxFunc(matching, func(a, b *archive.Listing) int { return int(a.Bases[0].Last.Time - b.Bases[0].Last.Time) }), nil
 }
 
 // Log returns the archive whose entries raftkv log lists. Each group has its own log.
-func Log(ctx context.Context, cfg *config.Log, keys *keyring.Keyring) (*archive.Catalog, error) {
+func Log(ctx context.Context, cfg *config.Log, keys *keyring.Keyring) (*archive.Listing, error) {
 	all, err := find(ctx, &config.Restore{File: cfg.Archive, Cluster: cfg.Cluster, S3: cfg.S3, Keys: keys})
 	if err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ func TestChooseAfterRecovery(t *testing.T) {
 		{"an older binary wrote the head", 300, 0, 0, "new"},
 	} {
 		s := store.Dir{Path: t.TempDir()}
-		var all []*archive.Catalog
+		var all []*archive.Listing
 		for _, h := range []archive.Head{
 			{Cluster: "old", Through: tt.oldThrough},
 			{Cluster: "new", Due: tt.newDue, History: archive.History{Replaces: []string{"old"}, Recovered: tt.recovered}},
@@ -28,7 +28,7 @@ func TestChooseAfterRecovery(t *testing.T) {
 			if err := h.Write(t.Context(), s); err != nil {
 				t.Fatal(err)
 			}
-			all = append(all, &archive.Catalog{Store: s, Cluster: h.Cluster})
+			all = append(all, &archive.Listing{Store: s, Cluster: h.Cluster})
 		}
 		got := ""
 		c, err := choose(t.Context(), all, archive.Target{})

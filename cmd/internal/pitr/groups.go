@@ -29,14 +29,14 @@ type sharded struct {
 type group struct {
 	id       string
 	err      error // why it cannot be replayed; the fields below are then unset
-	catalog  *archive.Catalog
+	listing  *archive.Listing
 	state    *shard.State
 	base, at uint64 // where the replay started and ended
 	gives    []archive.Give
 }
 
 // openGroups returns the function that writes a sharded cluster, given the replayed home group.
-func openGroups(ctx context.Context, s *sharded, c *archive.Catalog, home *archive.Result) (func(io.Writer) (int64, error), error) {
+func openGroups(ctx context.Context, s *sharded, c *archive.Listing, home *archive.Result) (func(io.Writer) (int64, error), error) {
 	if s.target.Index != 0 {
 		return nil, fmt.Errorf("each group has its own log, so --until needs a time instead of an index; the home group's entry %d is from %s",
 			home.At.Index, archive.FormatTime(home.At.Time))
@@ -69,12 +69,12 @@ func openGroups(ctx context.Context, s *sharded, c *archive.Catalog, home *archi
 }
 
 // summarize describes r, and drops its data.
-func (s *sharded) summarize(c *archive.Catalog, r *archive.Result) *group {
+func (s *sharded) summarize(c *archive.Listing, r *archive.Result) *group {
 	s.describe(r, true)
 	snap := r.Machine.Snapshot()
 	defer snap.Release()
 	s.fence, r.Machine = max(s.fence, snap.Extras(false).Fence), nil
-	return &group{id: c.Cluster, catalog: c, state: snap.Shards(), base: r.Base.Index, at: r.At.Index, gives: r.Gives}
+	return &group{id: c.Cluster, listing: c, state: snap.Shards(), base: r.Base.Index, at: r.At.Index, gives: r.Gives}
 }
 
 // survey replays each group in the directory. If a group has a newer directory, survey continues with that.
@@ -105,34 +105,34 @@ func (s *sharded) survey(ctx context.Context) error {
 }
 
 func (s *sharded) replayGroup(ctx context.Context, id string) (*group, error) {
-	catalogs, err := archive.List(ctx, s.store, id)
-	if err != nil || len(catalogs) != 1 {
+	listings, err := archive.List(ctx, s.store, id)
+	if err != nil || len(listings) != 1 {
 		return nil, cmp.Or(err, fmt.Errorf("%s has no archive with ID %q; copy the archive files of all groups there", s.store.Location(""), id))
 	}
 	runtime.GC() // free the previous group
-	r, _, err := s.reach(ctx, catalogs[0])
+	r, _, err := s.reach(ctx, listings[0])
 	if errors.Is(err, archive.ErrTooEarly) {
-		if g := beforeFirstSlots(ctx, catalogs[0]); g != nil {
+		if g := beforeFirstSlots(ctx, listings[0]); g != nil {
 			return g, nil
 		}
 	}
 	if err != nil || r.Machine.Shards() == nil {
 		return nil, cmp.Or(err, errors.New("its archive ends before it became a group"))
 	}
-	return s.summarize(catalogs[0], r), nil
+	return s.summarize(listings[0], r), nil
 }
 
 // beforeFirstSlots returns a group as of its first base snapshot, or nil if it held slots by then. It
 // covers a target time before that snapshot: the groups' clocks differ, so a source may already have given
 // it slots at that time.
-func beforeFirstSlots(ctx context.Context, c *archive.Catalog) *group {
+func beforeFirstSlots(ctx context.Context, c *archive.Listing) *group {
 	r, err := c.Replay(ctx, archive.Target{Index: c.Bases[0].Last.Index}, func(archive.Point) {})
 	if err != nil || len(r.Machine.Shards().Held()) > 0 {
 		return nil
 	}
 	state := *r.Machine.Shards()
 	state.Revision = 0 // its directory is from after the target
-	return &group{id: c.Cluster, catalog: c, state: &state}
+	return &group{id: c.Cluster, listing: c, state: &state}
 }
 
 // findEarlierGives replays each group from its previous base, in case a base was taken during a move.
@@ -141,7 +141,7 @@ func (s *sharded) findEarlierGives(ctx context.Context) {
 		if g.err != nil {
 			continue
 		}
-		earlier := *g.catalog
+		earlier := *g.listing
 		earlier.Bases = slices.DeleteFunc(slices.Clone(earlier.Bases), func(f archive.File) bool { return f.Last.Index >= g.base })
 		runtime.GC()
 		if r, err := s.replay(ctx, &earlier); err == nil { // divide reports what is still missing
@@ -156,7 +156,7 @@ func (s *sharded) write(ctx context.Context, w io.Writer, p part, totals rdbfile
 		target = archive.Target{Index: p.before - 1}
 	}
 	runtime.GC() // free the previous part
-	r, err := g.catalog.Replay(ctx, target, func(archive.Point) {})
+	r, err := g.listing.Replay(ctx, target, func(archive.Point) {})
 	if err != nil || p.before == 0 && r.At.Index != g.at {
 		return fmt.Errorf("group %s: %w", p.group, cmp.Or(err, errors.New("its archive changed during the restore")))
 	}

@@ -17,16 +17,16 @@ import (
 // List prints the restorable ranges and the destructive commands of each cluster that cfg selects. Unless
 // cfg.Quick is set, it reads every file.
 func List(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) error {
-	catalogs, err := find(ctx, cfg)
+	listings, err := find(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	hint := "--until INDEX restores the state just before the command."
-	if slices.ContainsFunc(catalogs, func(c *archive.Catalog) bool { return c.Group(ctx) != "" }) {
+	if slices.ContainsFunc(listings, func(c *archive.Listing) bool { return c.Group(ctx) != "" }) {
 		hint = "--until TIME restores the state before the command. If several groups ran it, use the earliest time."
 	}
-	a, next := newAuditor(out, warnings, cfg.Quick), successors(ctx, catalogs)
-	for i, c := range catalogs {
+	a, next := newAuditor(out, warnings, cfg.Quick), successors(ctx, listings)
+	for i, c := range listings {
 		if i > 0 {
 			fmt.Fprintln(out)
 		}
@@ -39,12 +39,12 @@ func List(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) err
 		} else if h := found.head; len(h.Replaces) > 0 || h.Due != 0 && !h.Stopped && h.Overdue(time.Now()) < headGrace {
 			fmt.Fprintln(out, "  current")
 		}
-		err = cmp.Or(err, listMarks(ctx, found.Catalog, out, hint))
+		err = cmp.Or(err, listMarks(ctx, found.Listing, out, hint))
 	}
 	return err
 }
 
-func listMarks(ctx context.Context, c *archive.Catalog, out io.Writer, hint string) error {
+func listMarks(ctx context.Context, c *archive.Listing, out io.Writer, hint string) error {
 	marks, err := c.Marks(ctx)
 	if len(marks) == 0 {
 		if err == nil {

@@ -28,11 +28,11 @@ func Open(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) (*S
 			return nil, config.Usagef("--until: %v", err)
 		}
 	}
-	catalogs, err := find(ctx, cfg)
+	listings, err := find(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
-	c, err := choose(ctx, catalogs, target)
+	c, err := choose(ctx, listings, target)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func Open(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) (*S
 }
 
 // restore replays c and, if it turns out to be a home group, the other groups.
-func restore(ctx context.Context, cfg *config.Restore, c *archive.Catalog, j *job) (*State, error) {
+func restore(ctx context.Context, cfg *config.Restore, c *archive.Listing, j *job) (*State, error) {
 	r, head, err := j.reach(ctx, c)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ type job struct {
 	running bool
 }
 
-func (j *job) replay(ctx context.Context, c *archive.Catalog) (*archive.Result, error) {
+func (j *job) replay(ctx context.Context, c *archive.Listing) (*archive.Result, error) {
 	line := progress.New(j.warnings)
 	defer line.Clear()
 	return c.Replay(ctx, j.target, func(p archive.Point) { line.Set("Replaying the archive: " + p.String()) })
@@ -124,7 +124,7 @@ const (
 )
 
 // reach replays c, and checks that it covers a target after its last entry. It may update c.
-func (j *job) reach(ctx context.Context, c *archive.Catalog) (*archive.Result, archive.Head, error) {
+func (j *job) reach(ctx context.Context, c *archive.Listing) (*archive.Result, archive.Head, error) {
 	head, err := j.awaitHead(ctx, c)
 	if err != nil {
 		return nil, head, err
@@ -157,7 +157,7 @@ func (j *job) reach(ctx context.Context, c *archive.Catalog) (*archive.Result, a
 }
 
 // awaitHead waits until a running cluster has archived the target time, and lists any new files into c.
-func (j *job) awaitHead(ctx context.Context, c *archive.Catalog) (h archive.Head, err error) {
+func (j *job) awaitHead(ctx context.Context, c *archive.Listing) (h archive.Head, err error) {
 	line := progress.New(j.warnings)
 	defer line.Clear()
 	for began := time.Now(); ctx.Err() == nil; time.Sleep(headPoll) {
@@ -174,7 +174,7 @@ func (j *job) awaitHead(ctx context.Context, c *archive.Catalog) (h archive.Head
 		if err != nil {
 			return h, err
 		}
-		*c = *archive.NewCatalog(c.Store, c.Cluster, names)
+		*c = *archive.NewListing(c.Store, c.Cluster, names)
 	}
 	return h, ctx.Err()
 }

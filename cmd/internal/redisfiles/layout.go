@@ -28,9 +28,6 @@ type Layout struct {
 	AppendOnly                                     bool
 }
 
-// Find returns the path of Redis's data under a default name in dir, or "" if there is none.
-func Find(dir string) string { return Layout{Dir: dir, AppendOnly: true}.Source() }
-
 // Source returns the path of the data that a first start loads, or "" if there is none.
 func (l Layout) Source() string {
 	if path := l.AOF(); path != "" && l.AppendOnly {

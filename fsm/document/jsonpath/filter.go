@@ -43,7 +43,7 @@ func (w *walker) passes(f filter, current document.Value) bool {
 	for i := 0; i < len(f) && !passed; i++ {
 		passed = true
 		for j := 0; j < len(f[i]) && passed; j++ {
-			passed = w.budget.Spend(visitSteps) && w.holds(&f[i][j], current)
+			passed = w.meter.Spend(visitSteps) && w.holds(&f[i][j], current)
 		}
 	}
 	w.tracking = tracking
@@ -79,13 +79,13 @@ func (w *walker) some(o *operand, current document.Value, test func(document.Val
 func (w *walker) compare(c *condition, x, y document.Value) bool {
 	switch c.operator {
 	case equal, unequal:
-		return document.Numeric.Equal(x, y, w.budget)
+		return document.Numeric.Equal(x, y, w.meter)
 	case matches:
 		return c.left.origin != 0 && x.Kind() == document.String && y.Kind() == document.String && w.search(y.Text(), x.Text())
 	}
 	order, ok := document.Compare(x, y)
 	switch {
-	case !w.budget.Spend(document.CompareSteps(x, y)) || !ok:
+	case !w.meter.Spend(document.CompareSteps(x, y)) || !ok:
 		return false
 	case order == 0:
 		return c.operator == atLeast || c.operator == atMost

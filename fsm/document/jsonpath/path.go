@@ -118,19 +118,19 @@ func (p *Path) CutName() (parent *Path, name []byte, ok bool) {
 }
 
 // Each calls yield with each match in doc, until it returns false or b runs out.
-func (p *Path) Each(doc document.Value, b *document.Budget, yield func(document.Value) bool) {
-	w := walker{root: doc, budget: b}
+func (p *Path) Each(doc document.Value, b *document.WorkMeter, yield func(document.Value) bool) {
+	w := walker{root: doc, meter: b}
 	w.walk(p.segments, doc, yield)
 }
 
 // Locate is like Each, but also passes the location of each match, which is valid only during the call.
-func (p *Path) Locate(doc document.Value, b *document.Budget, yield func(at []document.Step, match document.Value) bool) {
-	w := walker{root: doc, budget: b, tracking: true, at: make([]document.Step, 0, min(len(p.segments), 8))}
+func (p *Path) Locate(doc document.Value, b *document.WorkMeter, yield func(at []document.PathElement, match document.Value) bool) {
+	w := walker{root: doc, meter: b, tracking: true, at: make([]document.PathElement, 0, min(len(p.segments), 8))}
 	w.walk(p.segments, doc, func(match document.Value) bool { return yield(w.at, match) })
 }
 
 // First returns the first match in doc. ok is false if there is none, or if b runs out.
-func (p *Path) First(doc document.Value, b *document.Budget) (match document.Value, ok bool) {
+func (p *Path) First(doc document.Value, b *document.WorkMeter) (match document.Value, ok bool) {
 	p.Each(doc, b, func(v document.Value) bool {
 		match, ok = v, true
 		return false

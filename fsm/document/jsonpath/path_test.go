@@ -69,9 +69,9 @@ var cases = []struct{ path, want string }{
 }
 
 // evaluate returns the matches of p, and checks that their locations lead to them.
-func evaluate(t *testing.T, p *Path, doc document.Value, b *document.Budget) string {
+func evaluate(t *testing.T, p *Path, doc document.Value, b *document.WorkMeter) string {
 	var matches []string
-	p.Locate(doc, b, func(at []document.Step, match document.Value) bool {
+	p.Locate(doc, b, func(at []document.PathElement, match document.Value) bool {
 		v := doc
 		for _, step := range at {
 			v, _ = v.Child(step)
@@ -123,7 +123,7 @@ func TestBudgetStopsExpensivePaths(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := document.Budget{MaxSteps: 1_000_000}
+		b := document.WorkMeter{MaxSteps: 1_000_000}
 		if _, ok := p.First(doc, &b); ok || !b.Exhausted() {
 			t.Errorf("%.40s: %d steps, found %v", path, b.Steps, ok)
 		}
@@ -137,7 +137,7 @@ func FuzzPath(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		if p, err := Compile(text); err == nil {
-			evaluate(t, p, doc, &document.Budget{MaxSteps: 1_000_000})
+			evaluate(t, p, doc, &document.WorkMeter{MaxSteps: 1_000_000})
 		}
 	})
 }

@@ -19,7 +19,7 @@ const maxCachedPatterns = 8
 // search reports whether text contains a match of expr. As in Redis, an invalid expression matches nothing.
 func (w *walker) search(expr, text []byte) bool {
 	p := w.compile(expr)
-	return p.compiled != nil && w.budget.Spend(8+len(expr)/32+(1+len(text))*(2+p.weight)/2) && p.compiled.Match(text)
+	return p.compiled != nil && w.meter.Spend(8+len(expr)/32+(1+len(text))*(2+p.weight)/2) && p.compiled.Match(text)
 }
 
 // compile pays for each stage before it runs, because a short expression can be expensive to compile.
@@ -34,7 +34,7 @@ func (w *walker) compile(expr []byte) *pattern {
 	if len(w.patterns) == maxCachedPatterns {
 		w.patterns = w.patterns[1:]
 	}
-	if w.patterns = append(w.patterns, p); !w.budget.Spend(parseSteps(expr)) {
+	if w.patterns = append(w.patterns, p); !w.meter.Spend(parseSteps(expr)) {
 		return p
 	}
 	tree, err := syntax.Parse(string(expr), syntax.Perl)
@@ -42,7 +42,7 @@ func (w *walker) compile(expr []byte) *pattern {
 		return p
 	}
 	p.weight = weight(tree)
-	if p.weight > 1000 && !w.budget.Reserve(p.weight*bytesPerInstruction) || !w.budget.Spend(p.weight*stepsPerInstruction) {
+	if p.weight > 1000 && !w.meter.Reserve(p.weight*bytesPerInstruction) || !w.meter.Spend(p.weight*stepsPerInstruction) {
 		return p
 	}
 	p.compiled, _ = regexp.Compile(string(expr)) // nil if it is too large

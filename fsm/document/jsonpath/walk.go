@@ -4,13 +4,13 @@ import "github.com/raftkv/raftkv/fsm/document"
 
 const visitSteps = 2
 
-// walker evaluates a path. Its methods return false once yield has, or once the budget has run out.
+// walker evaluates a path. Its methods return false once yield has, or once the meter has run out.
 type walker struct {
-	root   document.Value
-	budget *document.Budget
+	root  document.Value
+	meter *document.WorkMeter
 
 	tracking bool
-	at       []document.Step // the current location, if tracking
+	at       []document.PathElement // the current location, if tracking
 
 	patterns []*pattern // recently compiled
 }
@@ -20,7 +20,7 @@ type yieldFunc = func(document.Value) bool
 // walk yields the matches of path in v.
 func (w *walker) walk(path []segment, v document.Value, yield yieldFunc) bool {
 	switch {
-	case !w.budget.Spend(visitSteps):
+	case !w.meter.Spend(visitSteps):
 		return false
 	case len(path) == 0:
 		return yield(v)
@@ -47,7 +47,7 @@ func (w *walker) walk(path []segment, v document.Value, yield yieldFunc) bool {
 }
 
 // descend is walk for the child that step leads to.
-func (w *walker) descend(step document.Step, rest []segment, child document.Value, yield yieldFunc) bool {
+func (w *walker) descend(step document.PathElement, rest []segment, child document.Value, yield yieldFunc) bool {
 	if !w.tracking {
 		return w.walk(rest, child, yield)
 	}
@@ -58,12 +58,12 @@ func (w *walker) descend(step document.Step, rest []segment, child document.Valu
 }
 
 func (w *walker) lookUp(s *segment, rest []segment, v document.Value, yield yieldFunc) bool {
-	if !w.budget.Spend(v.LookupSteps() + len(s.name)/32) {
+	if !w.meter.Spend(v.LookupSteps() + len(s.name)/32) {
 		return false
 	}
-	step := document.MemberStep(s.name)
+	step := document.PathToMember(s.name)
 	if s.kind == oneIndex {
-		step = document.Step{Index: clamp(s.index, v.Len())}
+		step = document.PathElement{Index: clamp(s.index, v.Len())}
 	}
 	child, ok := v.Child(step)
 	return !ok || w.descend(step, rest, child, yield)
@@ -79,7 +79,7 @@ func clamp(index, n int) int {
 
 func (w *walker) slice(s *slice, rest []segment, v document.Value, yield yieldFunc) bool {
 	start, end := clamp(s.start, v.Len()), clamp(s.end, v.Len())
-	if !w.budget.Spend(v.LookupSteps()) {
+	if !w.meter.Spend(v.LookupSteps()) {
 		return false
 	}
 	i := start
@@ -87,7 +87,7 @@ func (w *walker) slice(s *slice, rest []segment, v document.Value, yield yieldFu
 		if i >= end {
 			break
 		}
-		if !w.budget.Spend(1) || (i-start)%s.step == 0 && !w.descend(document.Step{Index: i}, rest, e, yield) {
+		if !w.meter.Spend(1) || (i-start)%s.step == 0 && !w.descend(document.PathElement{Index: i}, rest, e, yield) {
 			return false
 		}
 		i++
@@ -97,24 +97,24 @@ func (w *walker) slice(s *slice, rest []segment, v document.Value, yield yieldFu
 
 // children walks the children of v that pass f, which may be nil.
 func (w *walker) children(f filter, rest []segment, v document.Value, yield yieldFunc) bool {
-	if !w.budget.Spend(v.ScanSteps()) {
+	if !w.meter.Spend(v.ScanSteps()) {
 		return false
 	}
-	visit := func(step document.Step, child document.Value) bool {
+	visit := func(step document.PathElement, child document.Value) bool {
 		if f != nil && !w.passes(f, child) {
-			return !w.budget.Exhausted()
+			return !w.meter.Exhausted()
 		}
 		return w.descend(step, rest, child, yield)
 	}
 	i := 0
 	for e := range v.Elements() {
-		if !visit(document.Step{Index: i}, e) {
+		if !visit(document.PathElement{Index: i}, e) {
 			return false
 		}
 		i++
 	}
 	for name, m := range v.Members() {
-		if !visit(document.MemberStep(name), m) {
+		if !visit(document.PathToMember(name), m) {
 			return false
 		}
 	}

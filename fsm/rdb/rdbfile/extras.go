@@ -40,7 +40,7 @@ const (
 // for a caller who may run ACL LIST.
 func ExtrasOf(s *snapshot.Frozen, withUsers bool) Extras {
 	state := s.System
-	e := Extras{Settings: state.Overrides(), Fence: max(s.Dedup.Fence(), s.Index)}
+	e := Extras{Settings: state.Overrides(), Fence: max(s.ReplyCache.Fence(), s.Index)}
 	_, e.NeedsToken = state.Tokens()
 	if users := state.Users(); users != nil && withUsers {
 		e.Users = users.List()

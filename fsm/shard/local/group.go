@@ -38,10 +38,10 @@ type Group struct {
 
 // Env is the rest of the state that a step reads or changes.
 type Env struct {
-	Term    uint64
-	Now     int64 // log time
-	Dedup   *replycache.Store
-	Scripts *script.Cache
+	Term       uint64
+	Now        int64 // log time
+	ReplyCache *replycache.Store
+	Scripts    *script.Cache
 	// ResetKeys installs an empty keyspace with the hash key of the given state, and calls Attach with it.
 	ResetKeys func(*system.State)
 }
@@ -80,14 +80,14 @@ func (g *Group) Apply(s *system.State, args [][]byte, env *Env) (next *system.St
 	case shard.Copy, shard.Seal:
 		if after.In.Seq != before.In.Seq {
 			if arrived, err = g.storeKeys(after.In, step.Keys, s.Effective()); err == nil {
-				err = env.Dedup.Receive(step.Replies, after.In, env.Now)
+				err = env.ReplyCache.Receive(step.Replies, after.In, env.Now)
 			}
 		}
 		if err != nil { // part of the payload may be stored, so the move cannot continue
 			after = before.AbortMove()
 		}
 	case shard.Take, shard.Reinstate:
-		env.Dedup.Fence(step.Stamp.Fence)
+		env.ReplyCache.Fence(step.Stamp.Fence)
 		env.Scripts.SetLastTime(max(env.Scripts.LastTime(), step.Stamp.ScriptTime))
 	}
 	if next = g.set(s, after); step.Op == shard.Configure {
@@ -99,7 +99,7 @@ func (g *Group) Apply(s *system.State, args [][]byte, env *Env) (next *system.St
 func (g *Group) stepEnv(s *system.State, env *Env) *shard.Env {
 	return &shard.Env{
 		ID: s.ClusterID(), HashID: s.HashID(), Version: s.Effective(), Term: env.Term, Used: g.keys.Counter() != 0,
-		Stamp:   shard.Stamp{Now: env.Now, Wall: env.Now + g.keys.WallOffset(), Fence: env.Dedup.LastFence(), ScriptTime: env.Scripts.LastTime()},
+		Stamp:   shard.Stamp{Now: env.Now, Wall: env.Now + g.keys.WallOffset(), Fence: env.ReplyCache.LastFence(), ScriptTime: env.Scripts.LastTime()},
 		OneSlot: s.Setting(system.CrossSlot) == system.CrossSlotRefuse,
 		Importing: slices.ContainsFunc(s.Imports(), func(imp system.Import) bool {
 			return imp.Mode != system.SharedImport || env.Now < imp.Seen+ImportIdleTime
@@ -140,10 +140,10 @@ func (g *Group) ApplyCommon(s *system.State, args [][]byte, env *Env) (*system.S
 		return g.applyPatch(s, step.Patch, env)
 	}
 	for _, use := range step.Uses {
-		env.Dedup.Extend(use, env.Now)
+		env.ReplyCache.Extend(use, env.Now)
 	}
 	for _, loan := range step.Loans {
-		err = cmp.Or(err, env.Dedup.Borrow(loan, env.Now))
+		err = cmp.Or(err, env.ReplyCache.Borrow(loan, env.Now))
 	}
 	return s, err
 }

@@ -69,7 +69,7 @@ func cmdHPersist(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	names, err := parseFields(args[2:], resp.ErrFieldsPositive)
+	names, err := parseFields(args[2:], errFieldsPositive)
 	if err != nil {
 		return err
 	}
@@ -176,7 +176,7 @@ func writeFieldTimes(v *keyspace.View, args command.Args, w *resp.Writer, conver
 	if err != nil {
 		return err
 	}
-	names, err := parseFields(args[2:], resp.ErrFieldsPositive)
+	names, err := parseFields(args[2:], errFieldsPositive)
 	if err != nil {
 		return err
 	}
@@ -199,14 +199,14 @@ func writeFieldTimes(v *keyspace.View, args command.Args, w *resp.Writer, conver
 // a positive integer.
 func parseFields(args command.Args, errCount resp.Error) (names command.Args, err error) {
 	if len(args) < 2 || !command.Is(args[0], "FIELDS") {
-		return nil, resp.ErrNoFields
+		return nil, errNoFields
 	}
 	n, err := command.ParseInt(args[1])
 	switch {
 	case err != nil || n < 1:
 		return nil, errCount
 	case n != int64(len(args)-2):
-		return nil, resp.ErrFieldCount
+		return nil, errFieldCount
 	}
 	return args[2:], nil
 }
@@ -261,19 +261,19 @@ func parseExpiringFields(args command.Args) (cond command.ExpireCondition, names
 		if !command.Is(args[0], "FIELDS") {
 			c, err := command.ParseExpireCondition(args[:1])
 			if err != nil {
-				return cond, nil, resp.UnknownFieldOption(args[0])
+				return cond, nil, errUnknownFieldOption(args[0])
 			}
 			cond = command.ExpireCondition{NX: cond.NX || c.NX, XX: cond.XX || c.XX, GT: cond.GT || c.GT, LT: cond.LT || c.LT}
 			continue
 		}
 		switch {
 		case names != nil:
-			return cond, nil, resp.ErrFieldsTwice
+			return cond, nil, errFieldsTwice
 		case len(args) < 3:
-			return cond, nil, resp.ErrFieldsTooShort
+			return cond, nil, errFieldsTooShort
 		}
-		if names, err = countedFields(args[1:], 1); errors.Is(err, resp.ErrFieldsInvalid) {
-			err = resp.ErrFieldsAboveZero
+		if names, err = countedFields(args[1:], 1); errors.Is(err, errFieldsInvalid) {
+			err = errFieldsAboveZero
 		}
 		if err != nil {
 			return cond, nil, err
@@ -282,9 +282,9 @@ func parseExpiringFields(args command.Args) (cond command.ExpireCondition, names
 	}
 	switch {
 	case names == nil:
-		err = resp.ErrFieldsMissing
+		err = errFieldsMissing
 	case cond.NX && (cond.XX || cond.GT || cond.LT), cond.GT && cond.LT:
-		err = resp.ErrFieldConditions
+		err = errFieldConditions
 	}
 	return cond, names, err
 }
@@ -295,7 +295,7 @@ func parseExpiringFields74(args command.Args) (cond command.ExpireCondition, nam
 	if c, err := command.ParseExpireCondition(args[:1]); err == nil {
 		cond, args = c, args[1:]
 	}
-	names, err = parseFields(args, resp.ErrFieldsAboveZero)
+	names, err = parseFields(args, errFieldsAboveZero)
 	return cond, names, err
 }
 
@@ -312,7 +312,7 @@ func fieldExpiry(t *keyspace.Txn, name, time []byte, expiry command.ExpiryArg) (
 	case err != nil:
 		return 0, err
 	case n < 0:
-		return 0, resp.ErrExpireNegative
+		return 0, errExpireNegative
 	case n > maxFieldTime/expiry.Unit:
 		return 0, resp.InvalidExpire(string(name))
 	}

@@ -31,7 +31,7 @@ func cmdHGetDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
-	names, err := parseFields(args[2:], resp.ErrFieldsPositive)
+	names, err := parseFields(args[2:], errFieldsPositive)
 	if err != nil {
 		return err
 	}
@@ -208,9 +208,9 @@ type fieldOptions struct {
 // parseFieldOptions parses the arguments of HGETEX, or of HSETEX if isSet is true. Options may
 // follow the fields.
 func parseFieldOptions(t *keyspace.Txn, args command.Args, isSet bool) (o fieldOptions, err error) {
-	width, errConflict := 1, resp.ErrOneTimeOrPersist
+	width, errConflict := 1, errOneTimeOrPersist
 	if isSet {
-		width, errConflict = 2, resp.ErrOneTimeOrKeep
+		width, errConflict = 2, errOneTimeOrKeep
 	}
 	for i := 2; i < len(args); i++ {
 		word := args[i]
@@ -219,7 +219,7 @@ func parseFieldOptions(t *keyspace.Txn, args command.Args, isSet bool) (o fieldO
 		switch {
 		case command.Is(word, "FIELDS"):
 			if o.fields != nil {
-				return o, resp.ErrFieldsTwice
+				return o, errFieldsTwice
 			}
 			if i+1 == len(args) {
 				return o, resp.WrongArity(string(args[0]))
@@ -232,7 +232,7 @@ func parseFieldOptions(t *keyspace.Txn, args command.Args, isSet bool) (o fieldO
 			return o, errConflict
 		case timed:
 			if i++; i == len(args) {
-				return o, resp.ErrNoExpireTime
+				return o, errNoExpireTime
 			}
 			if o.at, err = fieldExpiry(t, args[0], args[i], expiry); err != nil {
 				return o, err
@@ -242,7 +242,7 @@ func parseFieldOptions(t *keyspace.Txn, args command.Args, isSet bool) (o fieldO
 			o.keep, o.persist = keep, persist
 		case isSet && (command.Is(word, "FNX") || command.Is(word, "FXX")):
 			if o.ifNone || o.ifAll {
-				return o, resp.ErrOneFieldCondition
+				return o, errOneFieldCondition
 			}
 			o.ifNone, o.ifAll = command.Is(word, "FNX"), command.Is(word, "FXX")
 		case isSet && (command.Is(word, "NX") || command.Is(word, "XX")) && t.ClusterVersion >= feature.Redis88:
@@ -250,11 +250,11 @@ func parseFieldOptions(t *keyspace.Txn, args command.Args, isSet bool) (o fieldO
 				return o, resp.ErrSyntax
 			}
 		default:
-			return o, resp.UnknownFieldOption(word)
+			return o, errUnknownFieldOption(word)
 		}
 	}
 	if o.fields == nil {
-		return o, resp.ErrFieldsMissing
+		return o, errFieldsMissing
 	}
 	return o, nil
 }
@@ -264,9 +264,9 @@ func countedFields(rest command.Args, width int) (command.Args, error) {
 	n, err := command.ParseInt(rest[0])
 	switch {
 	case err != nil || n < 1 || n > math.MaxInt32:
-		return nil, resp.ErrFieldsInvalid
+		return nil, errFieldsInvalid
 	case n > int64((len(rest)-1)/width):
-		return nil, resp.ErrFewFields
+		return nil, errFewFields
 	}
 	return rest[1 : 1+int(n)*width], nil
 }

@@ -1,6 +1,7 @@
 package hash
 
 import (
+	"bytes"
 	"math"
 	"strconv"
 
@@ -38,7 +39,7 @@ func cmdHIncrBy(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	if found {
 		var ok bool
 		if old, ok = decimal.ParseInt(f.Value); !ok {
-			return resp.ErrHashNotInteger
+			return errHashNotInteger
 		}
 	}
 	if delta > 0 && old > math.MaxInt64-delta || delta < 0 && old < math.MinInt64-delta {
@@ -68,7 +69,9 @@ var declHIncrByFloat = command.Command{
 		old, _ := h.Get(args[2])
 		return hashConversionGrowth(v, args) + command.SumGrowth(old.Value, args[3])
 	},
-	Effects: asFields,
+	// With an exponent or hexadecimal digits, a short increment can stand for a long number.
+	GrowsAgain: func(args command.Args) bool { return bytes.ContainsAny(args[3], "eExX") },
+	Effects:    asFields,
 }
 
 func cmdHIncrByFloat(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
@@ -77,7 +80,7 @@ func cmdHIncrByFloat(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	case err != nil:
 		return err
 	case delta.Inf:
-		return resp.ErrValueNaNOrInf
+		return errValueNaNOrInf
 	}
 	h, err := Edit(t, args[1])
 	if err != nil {
@@ -87,7 +90,7 @@ func cmdHIncrByFloat(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	f, found := h.Get(args[2])
 	if found {
 		if old, err = command.LongDoubleArg(&t.View, f.Value); err != nil {
-			return resp.ErrHashNotFloat
+			return errHashNotFloat
 		}
 	}
 	sum, err := old.Plus(delta)

@@ -20,7 +20,7 @@ const (
 	maxSteps     = baseSteps + stepsPerByte*MaxSize
 
 	matchSteps = 8  // to keep a match and reply about it
-	valueBytes = 32 // of a document.Value or document.Step
+	valueBytes = 32 // of a document.Value or document.PathElement
 )
 
 // call is the state of a running command.
@@ -29,14 +29,14 @@ type call struct {
 	args command.Args
 	w    *resp.Writer
 
-	budget    document.Budget
+	meter     document.WorkMeter
 	allowance int   // the limit on steps, unless a script has fewer left
 	replied   int   // about how many bytes of values are in the reply
 	given     int64 // bounds the Size of the values that have been parsed
 }
 
 func newCall(v *keyspace.View, args command.Args, w *resp.Writer) call {
-	c := call{view: v, args: args, w: w, budget: document.Budget{Memory: v.Memory}, allowance: baseSteps}
+	c := call{view: v, args: args, w: w, meter: document.WorkMeter{Memory: v.Memory}, allowance: baseSteps}
 	if v.Imported || v.Offline() { // the source has accepted the work
 		c.allowance = math.MaxInt / 2
 	}
@@ -55,30 +55,30 @@ func reader(run func(*call) error) func(*keyspace.View, command.Args, *resp.Writ
 // allow raises the limit on steps for input of the given size.
 func (c *call) allow(bytes int) {
 	c.allowance = max(c.allowance, min(c.allowance+stepsPerByte*bytes, maxSteps))
-	if c.budget.MaxSteps = c.allowance; c.view.Scripted {
-		c.budget.MaxSteps = min(c.allowance, c.view.StepsLeft-c.view.Steps)
+	if c.meter.MaxSteps = c.allowance; c.view.Scripted {
+		c.meter.MaxSteps = min(c.allowance, c.view.StepsLeft-c.view.Steps)
 	}
 }
 
 // finish charges for the command, and replaces its result if it has run out of steps or memory.
 func (c *call) finish(err error) error {
-	c.view.Spend(max(min(c.budget.Steps, c.budget.MaxSteps+1), 0))
+	c.view.Spend(max(min(c.meter.Steps, c.meter.MaxSteps+1), 0))
 	switch {
-	case !c.budget.Exhausted():
+	case !c.meter.Exhausted():
 		return err
 	case c.view.Memory.Exceeded():
 		return resp.ErrWorkingMemory
 	case c.view.Exhausted():
 		return command.ErrOutOfSteps
 	}
-	return resp.ErrJSONTooMuchWork
+	return errTooMuchWork
 }
 
 // find returns the document at key, which is valid until the next call.
 func (c *call) find(key []byte) (root document.Value, exists bool, err error) {
 	d, exists, err := keyspace.Find[*Document](c.view, key)
 	if err != nil {
-		return root, false, resp.ErrJSONWrongType
+		return root, false, errWrongType
 	}
 	if exists {
 		root = d.root
@@ -98,8 +98,8 @@ func (c *call) pathAt(i int) []byte {
 }
 
 func (c *call) compile(text []byte) (*jsonpath.Path, error) {
-	if !c.budget.Spend(jsonpath.CompileSteps(text)) {
-		return nil, resp.ErrJSONTooMuchWork
+	if !c.meter.Spend(jsonpath.CompileSteps(text)) {
+		return nil, errTooMuchWork
 	}
 	p, err := jsonpath.Compile(text)
 	return p, replyError("", err)
@@ -109,7 +109,7 @@ func (c *call) compile(text []byte) (*jsonpath.Path, error) {
 func (c *call) parse(text []byte, precision document.Precision) (document.Parsed, error) {
 	c.allow(len(text))
 	c.given += maxSizeOf(text)
-	parsed, err := document.ParseRounded(text, precision, &c.budget)
+	parsed, err := document.ParseRounded(text, precision, &c.meter)
 	return parsed, replyError("", err)
 }
 
@@ -117,7 +117,7 @@ func (c *call) parse(text []byte, precision document.Precision) (document.Parsed
 func (c *call) parseOperand(text []byte) (document.Value, error) {
 	c.allow(len(text))
 	c.given += maxSizeOf(text)
-	parsed, err := document.Parse(text, &c.budget)
+	parsed, err := document.Parse(text, &c.meter)
 	return parsed.Value, replyError("ERR ", err)
 }
 
@@ -127,9 +127,9 @@ func replyError(code string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, document.ErrNotUTF8):
-		return resp.ErrJSONNotUTF8
+		return errNotUTF8
 	case errors.Is(err, jsonpath.ErrTooComplex):
-		return resp.ErrJSONPathLimit
+		return errPathLimit
 	}
 	return resp.Error(code + err.Error())
 }
@@ -140,15 +140,15 @@ func isLimit(err error) bool {
 	return is
 }
 
-// first returns the first match of a path. The error is resp.ErrJSONNoPath if there is none.
+// first returns the first match of a path. The error is errNoPath if there is none.
 func (c *call) first(root document.Value, path []byte) (match document.Value, err error) {
 	p, err := c.compile(path)
 	if err != nil {
 		return match, err
 	}
-	match, ok := p.First(root, &c.budget)
+	match, ok := p.First(root, &c.meter)
 	if !ok {
-		return match, resp.ErrJSONNoPath
+		return match, errNoPath
 	}
 	return match, nil
 }
@@ -159,9 +159,9 @@ func (c *call) all(root document.Value, path []byte) (matches []document.Value, 
 	if err != nil {
 		return nil, err
 	}
-	p.Each(root, &c.budget, func(match document.Value) bool {
+	p.Each(root, &c.meter, func(match document.Value) bool {
 		matches = command.AppendReserved(c.view, matches, match, valueBytes)
-		return c.budget.Spend(matchSteps)
+		return c.meter.Spend(matchSteps)
 	})
 	return matches, nil
 }
@@ -171,7 +171,7 @@ func parseInts(args command.Args, into ...*int) error {
 	for i, arg := range args[:min(len(args), len(into))] {
 		n, ok := decimal.ParseInt(arg)
 		if !ok {
-			return resp.ErrJSONNotInteger
+			return errNotInteger
 		}
 		*into[i] = int(n)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func commands() []command.Command {
-	return []command.Command{
+	all := []command.Command{
 		// commands_get.go
 		declGet, declMGet, declResp,
 		// commands_inspect.go
@@ -25,6 +25,8 @@ func commands() []command.Command {
 		// commands_scalar.go
 		declNumIncrBy, declNumMultBy, declNumPowBy, declStrAppend, declToggle,
 	}
+	// A path may select a whole document, and a write may add a value at each match of its path.
+	return command.WithEach(all, func(c *command.Command) { c.RepliesWhole, c.GrowsAgain = true, command.Always })
 }
 
 // The keys of most commands.
@@ -106,7 +108,7 @@ func growth(v *keyspace.View, key, path []byte, values ...[]byte) (n int64) {
 	if !ok || err != nil || p.Definite() {
 		return n
 	}
-	matches, b := int64(0), document.Budget{MaxSteps: maxEstimateSteps}
+	matches, b := int64(0), document.WorkMeter{MaxSteps: maxEstimateSteps}
 	p.Each(d.root, &b, func(document.Value) bool {
 		matches++
 		return true

@@ -7,13 +7,12 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/document"
 	"github.com/raftkv/raftkv/fsm/document/jsonpath"
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // onArrays returns an operation on arrays.
 func onArrays(shifts bool, apply func(array document.Value, depth int) (result, error)) operation {
-	return operation{accepts: is(document.Array), mismatch: resp.ErrJSONNoArray, shifts: shifts, apply: apply}
+	return operation{accepts: is(document.Array), mismatch: errNoArray, shifts: shifts, apply: apply}
 }
 
 var declArrAppend = command.Command{
@@ -62,7 +61,7 @@ func cmdArrInsert(c *write) error {
 			at += array.Len()
 		}
 		if at < 0 || at > array.Len() {
-			return result{}, resp.ErrJSONIndexBounds
+			return result{}, errIndexBounds
 		}
 		return c.insert(array, depth, at, in)
 	}))
@@ -88,7 +87,7 @@ func (c *write) parseInsertion(texts command.Args) (in insertion, err error) {
 }
 
 func (c *write) insert(array document.Value, depth, index int, in insertion) (result, error) {
-	if err := checkDepth(depth+1, in.depth); err != nil || !c.budget.Spend(array.EditSteps()+in.steps) {
+	if err := checkDepth(depth+1, in.depth); err != nil || !c.meter.Spend(array.EditSteps()+in.steps) {
 		return result{}, err
 	}
 	array = array.Splice(index, index, in.values...)
@@ -116,7 +115,7 @@ func cmdArrTrim(c *write) error {
 		if start >= n || from > last || n == 0 {
 			return c.trimmed(document.NewArray(), 1, 0), nil
 		}
-		c.budget.Spend(2 * array.EditSteps())
+		c.meter.Spend(2 * array.EditSteps())
 		return c.trimmed(array.Splice(last+1, n).Splice(0, from), from, last), nil
 	}))
 }
@@ -144,7 +143,7 @@ func cmdArrPop(c *write) (err error) {
 	format, index := asStrings, -1
 	if len(c.args) > 3 && command.Is(c.args[2], "FORMAT") {
 		if format, err = parseReplyFormat(c.args[3]); err != nil || format == asString {
-			return resp.ErrJSONReplyFormat
+			return errReplyFormat
 		}
 		c.args = slices.Concat(c.args[:2], c.args[4:]) // also for the effects
 	}
@@ -152,12 +151,12 @@ func cmdArrPop(c *write) (err error) {
 		c.ignoreArgsAfter(2) // as Redis does
 	}
 	if format != asStrings && jsonpath.IsLegacy(c.pathAt(2)) {
-		return resp.ErrJSONLegacyFormat
+		return errLegacyFormat
 	}
 	r, err := c.run(c.pathAt(2), onArrays(true, func(array document.Value, _ int) (result, error) {
 		i := clampIndex(index, array.Len())
 		element, ok := array.Index(i)
-		if !ok || !c.budget.Spend(array.EditSteps()) {
+		if !ok || !c.meter.Spend(array.EditSteps()) {
 			return result{}, nil
 		}
 		return result{value: array.Splice(i, i+1), reply: element, done: true}, nil

@@ -5,7 +5,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/document"
 	"github.com/raftkv/raftkv/fsm/document/jsonpath"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -29,7 +28,7 @@ func cmdDel(c *write) error {
 	c.ignoreArgsAfter(2)
 	d, matches, err := c.openExisting(c.pathAt(2))
 	switch {
-	case err == resp.ErrJSONNoKey:
+	case err == errNoKey:
 		c.w.Int(0)
 		return nil
 	case err != nil:
@@ -54,11 +53,11 @@ func cmdDel(c *write) error {
 }
 
 // remove deletes a value other than the root.
-func (c *write) remove(d *draft, at []document.Step) error {
+func (c *write) remove(d *draft, at []document.PathElement) error {
 	last := at[len(at)-1]
 	c.recordCall(d, at, "JSON.DEL", nil)
 	_, err := c.update(d, at[:len(at)-1], func(parent document.Value) (document.Value, bool) {
-		if c.budget.Spend(2*parent.EditSteps() + command.HashSteps(last.Name)); last.Index < 0 {
+		if c.meter.Spend(2*parent.EditSteps() + command.HashSteps(last.Name)); last.Index < 0 {
 			return parent.Without(last.Name), true
 		}
 		return parent.Splice(last.Index, last.Index+1), true

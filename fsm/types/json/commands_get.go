@@ -9,7 +9,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/document"
 	"github.com/raftkv/raftkv/fsm/document/jsonpath"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -51,7 +50,7 @@ func (c *call) parseGet() (o getOptions, err error) {
 		if text != nil {
 			*text = rest[0]
 		} else if o.format, err = parseReplyFormat(rest[0]); err != nil || o.format == asStrings {
-			return o, resp.ErrJSONReplyFormat
+			return o, errReplyFormat
 		}
 	}
 	if o.format == "" {
@@ -99,15 +98,15 @@ func (c *call) printPath(p *document.Printer, root document.Value, text []byte) 
 // printMatches prints the first match, or an array of all matches.
 func (c *call) printMatches(p *document.Printer, root document.Value, path *jsonpath.Path, onlyFirst bool) error {
 	if onlyFirst {
-		match, ok := path.First(root, &c.budget)
+		match, ok := path.First(root, &c.meter)
 		if !ok {
-			return resp.ErrJSONNoPath
+			return errNoPath
 		}
 		p.Value(match)
 		return nil
 	}
 	p.Open('[')
-	path.Each(root, &c.budget, func(match document.Value) bool {
+	path.Each(root, &c.meter, func(match document.Value) bool {
 		p.Value(match)
 		_, ok := p.Text()
 		return ok
@@ -119,7 +118,7 @@ func (c *call) printMatches(p *document.Printer, root document.Value, path *json
 // printPaths prints an object with a member for each path. As in Redis, it omits invalid paths.
 func (c *call) printPaths(p *document.Printer, root document.Value, paths [][]byte) error {
 	legacy := !slices.ContainsFunc(paths, func(text []byte) bool { return !jsonpath.IsLegacy(text) })
-	c.budget.Spend(2 * command.SortSteps(len(paths)))
+	c.meter.Spend(2 * command.SortSteps(len(paths)))
 	repeats := repeated(paths)
 	p.Open('{')
 	for i, text := range paths {

@@ -76,7 +76,7 @@ var declArrLen = command.Command{
 		Group: spec.JSON, Keys: readsKey, Since: "1.0.0", Cost: costOfPath,
 		Summary: "Returns the length of the arrays at a path.",
 	},
-	Read:        reader(inspection{kind: document.Array, describe: writeLen, noKey: resp.ErrJSONNoKey, mismatch: resp.ErrJSONNoArray}.run),
+	Read:        reader(inspection{kind: document.Array, describe: writeLen, noKey: errNoKey, mismatch: errNoArray}.run),
 	CountVisits: visits(1, false),
 }
 
@@ -86,7 +86,7 @@ var declStrLen = command.Command{
 		Group: spec.JSON, Keys: readsKey, Since: "1.0.0", Cost: costOfPath,
 		Summary: "Returns the length in bytes of the strings at a path.",
 	},
-	Read:        reader(inspection{kind: document.String, describe: writeLen, noKey: resp.ErrJSONNoKey, mismatch: resp.ErrJSONWantString}.run),
+	Read:        reader(inspection{kind: document.String, describe: writeLen, noKey: errNoKey, mismatch: errWantString}.run),
 	CountVisits: visits(1, false),
 }
 
@@ -97,7 +97,7 @@ var declObjLen = command.Command{
 		Summary: "Returns the number of members of the objects at a path.",
 	},
 	Read: reader(inspection{
-		kind: document.Object, describe: writeLen, noKey: resp.ErrJSONNoObject, mismatch: resp.ErrJSONWantObject, lenient: true,
+		kind: document.Object, describe: writeLen, noKey: errNoObject, mismatch: errWantObject, lenient: true,
 	}.run),
 	CountVisits: visits(1, false),
 }
@@ -109,14 +109,14 @@ var declObjKeys = command.Command{
 		Summary: "Returns the member names of the objects at a path.",
 	},
 	Read: reader(inspection{
-		kind: document.Object, describe: writeNames, noKey: resp.ErrJSONNoKey, mismatch: resp.ErrJSONNoObject, lenient: true,
+		kind: document.Object, describe: writeNames, noKey: errNoKey, mismatch: errNoObject, lenient: true,
 	}.run),
 	CountVisits: visits(1, true), Unbounded: mayRepeat,
 }
 
 func writeNames(c *call, object document.Value) error {
-	if !c.budget.Spend(object.ScanSteps() + command.VisitSteps*object.Len()) {
-		return resp.ErrJSONTooMuchWork
+	if !c.meter.Spend(object.ScanSteps() + command.VisitSteps*object.Len()) {
+		return errTooMuchWork
 	}
 	c.w.Array(object.Len())
 	for name := range object.Members() {
@@ -185,14 +185,14 @@ func cmdArrIndex(c *call) error {
 	case err != nil:
 		return err
 	case !exists:
-		return resp.ErrJSONNoPath
+		return errNoPath
 	}
 	return c.inspect(root, c.args[2], func(v document.Value) error {
 		switch {
 		case v.Kind() == document.Array:
 			c.w.Int(int64(c.indexOf(v, wanted, start, stop)))
 		case jsonpath.IsLegacy(c.args[2]):
-			return resp.ErrJSONWantArray
+			return errWantArray
 		default:
 			c.w.Null()
 		}
@@ -206,12 +206,12 @@ func (c *call) indexOf(array, wanted document.Value, start, stop int) int {
 	if stop <= 0 {
 		stop += array.Len()
 	}
-	c.budget.Spend(array.LookupSteps())
+	c.meter.Spend(array.LookupSteps())
 	for e := range array.ElementsFrom(i) {
-		if i >= stop || c.budget.Exhausted() {
+		if i >= stop || c.meter.Exhausted() {
 			break
 		}
-		if document.Strict.Equal(e, wanted, &c.budget) {
+		if document.Strict.Equal(e, wanted, &c.meter) {
 			return i
 		}
 		i++

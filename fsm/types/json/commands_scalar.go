@@ -8,7 +8,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/document"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/libm"
-	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -64,11 +63,11 @@ func (op arithmetic) apply(x, y document.Value) (document.Value, error) {
 		if n, ok := op.onInts(a, b); ok {
 			return document.NewInt(n), nil
 		}
-		return x, resp.ErrJSONOverflow
+		return x, errOverflow
 	}
 	f := op.onFloats(x.Float(), y.Float())
 	if math.IsInf(f, 0) || math.IsNaN(f) {
-		return x, resp.ErrJSONNotFinite
+		return x, errNotFinite
 	}
 	return document.NewFloat(f), nil
 }
@@ -77,12 +76,12 @@ func (c *write) calculate(op arithmetic, event string) error {
 	c.unportable = true
 	operand, invalid := c.parseOperand(c.args[3]) // an error only if there is a match
 	if invalid == nil && !operand.IsNumber() {
-		invalid = resp.ErrJSONBadNumber
+		invalid = errBadNumber
 	}
 	r, err := c.run(c.args[2], operation{
-		accepts: document.Value.IsNumber, mismatch: resp.ErrJSONNoNumber, computes: true,
+		accepts: document.Value.IsNumber, mismatch: errNoNumber, computes: true,
 		apply: func(v document.Value, _ int) (result, error) {
-			if c.budget.Spend(op.steps); invalid != nil {
+			if c.meter.Spend(op.steps); invalid != nil {
 				return result{}, invalid
 			}
 			v, err := op.apply(v, operand)
@@ -108,7 +107,7 @@ func (c *write) writeNumbers(r *results) {
 	switch w := c.w.OnlyInProto(2); {
 	case w == nil:
 	case r.mismatch != nil:
-		w.Error(resp.ErrJSONNoNumber)
+		w.Error(errNoNumber)
 	case r.legacy:
 		w.Bulk(r.last.reply.AppendJSON(nil))
 	default:
@@ -136,7 +135,7 @@ var declToggle = command.Command{
 
 func cmdToggle(c *write) error {
 	r, err := c.run(c.args[2], operation{
-		accepts: is(document.Bool), mismatch: resp.ErrJSONNoBool,
+		accepts: is(document.Bool), mismatch: errNoBool,
 		apply: func(v document.Value, _ int) (result, error) {
 			v = document.NewBool(!v.Bool())
 			return result{value: v, reply: v, done: true}, nil
@@ -184,16 +183,16 @@ func cmdStrAppend(c *write) error {
 	path, text := strAppendArgs(c.args)
 	suffix, invalid := c.parseOperand(text) // an error only if there is a match
 	if invalid == nil && suffix.Kind() != document.String {
-		invalid = resp.ErrJSONWantString
+		invalid = errWantString
 	}
 	return c.runForLengths(path, "json.strappend", operation{
-		accepts: is(document.String), mismatch: resp.ErrJSONNoString,
+		accepts: is(document.String), mismatch: errNoString,
 		apply: func(v document.Value, _ int) (result, error) {
 			if invalid != nil {
 				return result{}, invalid
 			}
 			n := len(v.Text()) + len(suffix.Text())
-			if !c.budget.Spend(command.CopySteps(n)) || !c.budget.Reserve(len(v.Text())) {
+			if !c.meter.Spend(command.CopySteps(n)) || !c.meter.Reserve(len(v.Text())) {
 				return result{}, nil
 			}
 			return withLength(document.NewString(v.Text(), suffix.Text()), n), nil

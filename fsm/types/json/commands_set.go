@@ -23,7 +23,7 @@ var declSet = command.Command{
 
 var declMerge = command.Command{
 	Command: spec.Command{
-		Name: "JSON.MERGE", Syntax: "key path json", Arity: -4,
+		Name: "JSON.MERGE", Syntax: "key path json", Arity: -4, NotInValkey: true,
 		Group: spec.JSON, Keys: writesKey, Flags: spec.DenyOOM, Since: "2.6.0", Cost: costOfValue,
 		Summary: "Applies a JSON merge patch to the values at a path.",
 	},
@@ -86,14 +86,14 @@ func (c *write) parseSetOptions(a *assignment) error {
 			return c.wrongArity()
 		case isFormat:
 			if rest = rest[1:]; string(rest[0]) != "JSON" && string(rest[0]) != "STRING" {
-				return resp.ErrJSONFormat
+				return errFormat
 			}
 			c.unportable = true
 		default:
 			rest = rest[1:]
 			i := slices.IndexFunc(precisionNames, func(name string) bool { return command.Is(rest[0], name) })
 			if i < 0 {
-				return resp.ErrJSONPrecision
+				return errPrecision
 			}
 			a.precision, c.unportable = precisions[i], true
 		}
@@ -115,14 +115,14 @@ func (c *write) plan(a *assignment, d *draft, path []byte) error {
 		a.atRoot = !exists || !a.ifAbsent
 		return nil
 	case !exists:
-		return resp.ErrJSONNotAtRoot
+		return errNotAtRoot
 	}
 	p, err := c.compile(path)
 	if err != nil {
 		return err
 	}
 	if a.ifAbsent && !p.Definite() {
-		return resp.ErrJSONStaticPath
+		return errStaticPath
 	}
 	matches := c.locate(d.doc.root, p)
 	parent, name, endsWithName := p.CutName()
@@ -133,9 +133,9 @@ func (c *write) plan(a *assignment, d *draft, path []byte) error {
 	case a.ifPresent || len(matches) > 0:
 		a.targets = c.outermost(matches)
 	case !p.Definite():
-		return resp.ErrJSONStaticPath
+		return errStaticPath
 	case !endsWithName:
-		return resp.ErrJSONIndexRange
+		return errIndexRange
 	default:
 		a.targets, a.adds, a.name = c.locate(d.doc.root, parent), true, name
 	}
@@ -147,7 +147,7 @@ func (c *write) assign(a *assignment, d *draft) (changed bool, err error) {
 	if a.atRoot {
 		root := a.value.Value
 		if a.merge && d.doc != nil {
-			root = d.root.Merge(root, &c.budget)
+			root = d.root.Merge(root, &c.meter)
 		}
 		c.recordSet(d, nil, root)
 		return true, c.setRoot(d, root)
@@ -165,22 +165,22 @@ func (c *write) assign(a *assignment, d *draft) (changed bool, err error) {
 }
 
 // assignTo returns the new value of the target at a location.
-func (c *write) assignTo(a *assignment, d *draft, at []document.Step, target document.Value) (document.Value, bool) {
+func (c *write) assignTo(a *assignment, d *draft, at []document.PathElement, target document.Value) (document.Value, bool) {
 	value := a.value.Value
 	switch {
 	case a.adds:
 		if _, exists := target.Member(a.name); exists || target.Kind() != document.Object {
 			return target, false
 		}
-		c.budget.Spend(target.EditSteps())
-		c.recordSet(d, append(slices.Clip(at), document.MemberStep(a.name)), value)
+		c.meter.Spend(target.EditSteps())
+		c.recordSet(d, append(slices.Clip(at), document.PathToMember(a.name)), value)
 		return target.With(a.name, value), true
 	case a.merge && target.Kind() == document.Object:
 		c.recordCall(d, at, "JSON.MERGE", c.args[3:4])
-		return target.Merge(value, &c.budget), true
+		return target.Merge(value, &c.meter), true
 	case a.merge:
 		c.unportable = true // Redis 8.8 cannot merge into an element of an array of numbers
-		value = target.Merge(value, &c.budget)
+		value = target.Merge(value, &c.meter)
 	}
 	c.recordSet(d, at, value)
 	return value, true
@@ -188,7 +188,7 @@ func (c *write) assignTo(a *assignment, d *draft, at []document.Step, target doc
 
 var declMSet = command.Command{
 	Command: spec.Command{
-		Name: "JSON.MSET", Syntax: "key path json [key path json ...]",
+		Name: "JSON.MSET", Syntax: "key path json [key path json ...]", SplitsByKey: true,
 		Group: spec.JSON, Keys: []spec.KeySpec{{Flags: spec.RW | spec.Access | spec.Update, Index: 1, Last: -1, Step: 3}},
 		Flags: spec.DenyOOM, Since: "2.6.0", Cost: costOfValue,
 		Summary: "Sets the values at paths in one or more documents, atomically.",
@@ -213,7 +213,7 @@ func cmdMSet(c *write) error {
 		keys = append(keys, c.args[i])
 		c.unportable = c.unportable || !jsonpath.IsRoot(c.args[i+1]) // Redis skips a path without a target; Valkey fails
 	}
-	c.budget.Spend(tripleSteps*len(keys) + command.SortSteps(len(keys)))
+	c.meter.Spend(tripleSteps*len(keys) + command.SortSteps(len(keys)))
 	first, drafts, plans := repeated(keys), make([]draft, len(keys)), make([]assignment, len(keys))
 	for i, key := range keys {
 		var err error
@@ -246,7 +246,7 @@ func (c *write) peek(key []byte) (d draft, err error) {
 	d.key = key
 	if e, exists := c.txn.Get(key); exists {
 		if d.doc, exists = e.Value().(*Document); !exists {
-			return d, resp.ErrJSONWrongType
+			return d, errWrongType
 		}
 	}
 	c.begin(&d)
@@ -261,7 +261,7 @@ func (c *write) commitAll(drafts []draft, eventKeys [][]byte) error {
 	for i := range drafts {
 		if d := &drafts[i]; d.changed {
 			d.doc, _, _ = keyspace.Edit[*Document](c.txn, d.key)
-			c.store(d, c.budget.Steps/len(eventKeys))
+			c.store(d, c.meter.Steps/len(eventKeys))
 		}
 	}
 	for _, key := range eventKeys {

@@ -49,7 +49,7 @@ type draft struct {
 func (c *write) open() (d draft, err error) {
 	d.key = c.args[1]
 	if d.doc, _, err = keyspace.Edit[*Document](c.txn, d.key); err != nil {
-		return d, resp.ErrJSONWrongType
+		return d, errWrongType
 	}
 	c.begin(&d)
 	return d, nil
@@ -68,7 +68,7 @@ func (c *write) openExisting(path []byte) (d draft, matches []match, err error) 
 		return d, nil, err
 	}
 	if d.doc == nil {
-		return d, nil, resp.ErrJSONNoKey
+		return d, nil, errNoKey
 	}
 	p, err := c.compile(path)
 	if err != nil {
@@ -79,7 +79,7 @@ func (c *write) openExisting(path []byte) (d draft, matches []match, err error) 
 
 // match is a value in the document as it was before the command.
 type match struct {
-	at    []document.Step
+	at    []document.PathElement
 	value document.Value
 	index int // among the matches
 }
@@ -87,15 +87,15 @@ type match struct {
 func (c *write) locate(root document.Value, p *jsonpath.Path) (matches []match) {
 	const matchBytes = 64
 	c.unportable = c.unportable || !p.Plain()
-	p.Locate(root, &c.budget, func(at []document.Step, v document.Value) bool {
+	p.Locate(root, &c.meter, func(at []document.PathElement, v document.Value) bool {
 		matches = command.AppendReserved(c.view, matches, match{slices.Clone(at), v, len(matches)}, matchBytes)
-		return c.budget.Reserve(valueBytes*len(at)) && c.budget.Spend(4*matchSteps+4*len(at))
+		return c.meter.Reserve(valueBytes*len(at)) && c.meter.Spend(4*matchSteps+4*len(at))
 	})
 	return matches
 }
 
 // sortInnermostFirst orders matches so that editing one does not move a later one: descendants come before their
-// ancestors, and higher indexes first. It returns false if the budget has run out.
+// ancestors, and higher indexes first. It returns false if the meter has run out.
 func (c *write) sortInnermostFirst(matches []match) bool {
 	if len(matches) < 2 {
 		return true
@@ -106,12 +106,12 @@ func (c *write) sortInnermostFirst(matches []match) bool {
 			weight += 1 + len(s.Name)/128
 		}
 	}
-	if !c.budget.Spend(command.SortSteps(len(matches)) * (1 + weight/len(matches)/2)) {
+	if !c.meter.Spend(command.SortSteps(len(matches)) * (1 + weight/len(matches)/2)) {
 		return false
 	}
 	slices.SortFunc(matches, func(a, b match) int {
 		for i := range min(len(a.at), len(b.at)) {
-			if order := compareSteps(a.at[i], b.at[i]); order != 0 {
+			if order := compareElements(a.at[i], b.at[i]); order != 0 {
 				return order
 			}
 		}
@@ -120,9 +120,9 @@ func (c *write) sortInnermostFirst(matches []match) bool {
 	return true
 }
 
-// compareSteps orders siblings as Redis does, which decides the order of members after several are deleted. It treats
+// compareElements orders siblings as Redis does, which decides the order of members after several are deleted. It treats
 // a numeric name like an index.
-func compareSteps(a, b document.Step) int {
+func compareElements(a, b document.PathElement) int {
 	return cmp.Or(cmp.Compare(b.Index, a.Index), compareNumbers(a.Name, b.Name), bytes.Compare(a.Name, b.Name))
 }
 
@@ -150,13 +150,13 @@ func (c *write) outermost(matches []match) []match {
 	return matches[kept:]
 }
 
-func contains(outer, inner []document.Step) bool {
-	return len(outer) <= len(inner) && slices.EqualFunc(outer, inner[:len(outer)], func(a, b document.Step) bool { return compareSteps(a, b) == 0 })
+func contains(outer, inner []document.PathElement) bool {
+	return len(outer) <= len(inner) && slices.EqualFunc(outer, inner[:len(outer)], func(a, b document.PathElement) bool { return compareElements(a, b) == 0 })
 }
 
 // update replaces the value at a location, if there is one, by the result of edit, unless that returns false.
-func (c *write) update(d *draft, at []document.Step, edit func(document.Value) (document.Value, bool)) (changed bool, err error) {
-	root, changed := d.root.Update(at, &c.budget, edit)
+func (c *write) update(d *draft, at []document.PathElement, edit func(document.Value) (document.Value, bool)) (changed bool, err error) {
+	root, changed := d.root.Update(at, &c.meter, edit)
 	if !changed {
 		return false, c.check()
 	}
@@ -166,21 +166,21 @@ func (c *write) update(d *draft, at []document.Step, edit func(document.Value) (
 func (c *write) setRoot(d *draft, root document.Value) error {
 	size := root.Size()
 	if size > max(MaxSize, d.peak) {
-		return resp.ErrJSONTooLarge
+		return errTooLarge
 	}
 	added := max(size-d.peak, 0)
 	if c.grown += added; int64(c.grown) > c.given && !c.view.Memory.MayGrow(c.grown) { // a path has multiplied a value
 		return resp.LimitError(resp.ErrGrowth)
 	}
-	c.budget.Reserve(added)
+	c.meter.Reserve(added)
 	d.root, d.peak, d.changed = root, max(size, d.peak), true
 	return c.check()
 }
 
-// check returns an error if the budget has run out.
+// check returns an error if the meter has run out.
 func (c *write) check() error {
-	if c.budget.Exhausted() {
-		return resp.ErrJSONTooMuchWork
+	if c.meter.Exhausted() {
+		return errTooMuchWork
 	}
 	return nil
 }
@@ -188,7 +188,7 @@ func (c *write) check() error {
 // checkDepth returns an error if a value of the given depth does not fit inside so many containers.
 func checkDepth(containers, depth int) error {
 	if containers+depth > document.MaxDepth {
-		return resp.ErrJSONDepth
+		return errDepth
 	}
 	return nil
 }
@@ -198,7 +198,7 @@ func checkDepth(containers, depth int) error {
 func (c *write) commit(d *draft, event string) error {
 	err := c.check()
 	if err == nil && d.changed {
-		c.store(d, c.budget.Steps)
+		c.store(d, c.meter.Steps)
 		c.txn.Notify(keyspace.Modules, event, d.key)
 		c.emit()
 	}
@@ -253,7 +253,7 @@ func (c *write) run(path []byte, op operation) (r results, err error) {
 	if r.draft, matches, err = c.openExisting(path); err != nil {
 		return r, err
 	}
-	if !c.budget.Reserve(resultBytes*len(matches)) || !command.ReserveReply(c.view, command.NumberReply*len(matches)) {
+	if !c.meter.Reserve(resultBytes*len(matches)) || !command.ReserveReply(c.view, command.NumberReply*len(matches)) {
 		return r, resp.ErrWorkingMemory
 	}
 	r.legacy, r.all = jsonpath.IsLegacy(path), make([]result, len(matches))
@@ -272,7 +272,7 @@ func (c *write) run(path []byte, op operation) (r results, err error) {
 	return r, nil
 }
 
-func (c *write) applyAt(d *draft, at []document.Step, op operation) (r result, failure error) {
+func (c *write) applyAt(d *draft, at []document.PathElement, op operation) (r result, failure error) {
 	changed, err := c.update(d, at, func(v document.Value) (document.Value, bool) {
 		r, failure = op.apply(v, len(at))
 		return r.value, r.done && failure == nil

@@ -28,13 +28,13 @@ type effect struct {
 func (c *write) ignoreArgsAfter(i int) { c.args = c.args[:min(len(c.args), i+1)] }
 
 // recordSet records that the value at a location has become v.
-func (c *write) recordSet(d *draft, at []document.Step, v document.Value) {
+func (c *write) recordSet(d *draft, at []document.PathElement, v document.Value) {
 	if !c.unportable {
 		return
 	}
 	e := effect{name: "JSON.SET", key: d.key}
 	switch {
-	case !c.budget.Spend(v.PrintSteps()) || c.txn.Effects() == nil:
+	case !c.meter.Spend(v.PrintSteps()) || c.txn.Effects() == nil:
 	case v.Size() > maxHeldSize:
 		long := v // only this copy is allocated
 		e.long = &long
@@ -45,23 +45,23 @@ func (c *write) recordSet(d *draft, at []document.Step, v document.Value) {
 }
 
 // recordCall records that a command with the given arguments after its path has been applied at a location.
-func (c *write) recordCall(d *draft, at []document.Step, name string, args command.Args) {
+func (c *write) recordCall(d *draft, at []document.PathElement, name string, args command.Args) {
 	if !c.unportable {
 		return
 	}
 	for _, arg := range args {
-		c.budget.Spend(2 + len(arg)/8)
+		c.meter.Spend(2 + len(arg)/8)
 	}
 	c.addEffect(effect{name: name, key: d.key, args: args}, at)
 }
 
 // addEffect charges every replica alike, although only some record effects.
-func (c *write) addEffect(e effect, at []document.Step) {
+func (c *write) addEffect(e effect, at []document.PathElement) {
 	steps := 10 + len(e.key)/8
 	for _, s := range at {
 		steps += 2 + len(s.Name)/2
 	}
-	if !c.budget.Spend(steps) || c.txn.Effects() == nil {
+	if !c.meter.Spend(steps) || c.txn.Effects() == nil {
 		return
 	}
 	var ok bool
@@ -70,7 +70,7 @@ func (c *write) addEffect(e effect, at []document.Step) {
 }
 
 // pathOf returns the path of a location. ok is false if that is too long, or if Redis would drop a space in it.
-func pathOf(at []document.Step) (path []byte, ok bool) {
+func pathOf(at []document.PathElement) (path []byte, ok bool) {
 	path = []byte("$")
 	for _, s := range at {
 		if s.Index >= 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/types/json"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -23,7 +24,7 @@ type node struct {
 	t testing.TB
 	w *resp.Writer
 
-	budget entry.Budget
+	budget entry.Limits
 }
 
 func newNode(t testing.TB) *node {
@@ -79,7 +80,7 @@ func TestDepthOfResult(t *testing.T) {
 	} {
 		n := newNode(t)
 		n.do("JSON.SET", "k", "$", doc)
-		n.want(resp.ErrJSONDepth, strings.Fields(fmt.Sprintf(c.command, nested(c.fits+1)))...)
+		n.want(json.ErrDepth, strings.Fields(fmt.Sprintf(c.command, nested(c.fits+1)))...)
 		n.want(doc, "JSON.GET", "k")
 		if n.do(strings.Fields(fmt.Sprintf(c.command, nested(c.fits)))...); !strings.Contains(n.do("JSON.GET", "k"), nested(c.fits)) {
 			t.Errorf("%s does not store %d levels", c.command, c.fits)
@@ -94,11 +95,11 @@ func TestLimitsChangeNothing(t *testing.T) {
 	n.do("JSON.SET", "k", "$", doc)
 	expensive := `$[?(@=~"` + strings.Repeat("a{1000}", 10) + `")]`
 	for _, command := range []string{"JSON.GET", "JSON.MGET", "JSON.TYPE", "JSON.OBJLEN", "JSON.RESP", "JSON.DEL", "JSON.CLEAR", "JSON.ARRPOP"} {
-		n.want(resp.ErrJSONTooMuchWork, command, "k", expensive)
-		n.want(resp.ErrJSONPathLimit, command, "k", strings.Repeat("a", 70_000))
+		n.want(json.ErrTooMuchWork, command, "k", expensive)
+		n.want(json.ErrPathLimit, command, "k", strings.Repeat("a", 70_000))
 	}
-	n.want(resp.ErrJSONTooMuchWork, "JSON.SET", "k", expensive, "1", "XX")
-	n.want(resp.ErrJSONTooLarge, "JSON.ARRAPPEND", "k", "$.n[*]", `"`+strings.Repeat("x", 1<<20)+`"`)
+	n.want(json.ErrTooMuchWork, "JSON.SET", "k", expensive, "1", "XX")
+	n.want(json.ErrTooLarge, "JSON.ARRAPPEND", "k", "$.n[*]", `"`+strings.Repeat("x", 1<<20)+`"`)
 	n.apply(entry.Proposal{Atomic: true, Commands: []entry.Command{call("JSON.DEL", "k", "$.n"), call("JSON.DEL", "k", expensive)}})
 	n.want(doc, "JSON.GET", "k")
 }
@@ -108,7 +109,7 @@ func TestMaxMemoryLimitsMultipliedValues(t *testing.T) {
 	n := newNode(t)
 	doc := "[" + strings.Repeat("[],", 99) + "[]]"
 	n.do("JSON.SET", "k", "$", doc)
-	n.budget = entry.Budget{Steps: 1 << 40, MaxMemory: maxMemory, Threshold: maxMemory}
+	n.budget = entry.Limits{Steps: 1 << 40, MaxMemory: maxMemory, Threshold: maxMemory}
 	value := `"` + strings.Repeat("x", 1<<20) + `"`
 	n.want(resp.ErrGrowth, "JSON.ARRAPPEND", "k", "$[*]", value)
 	n.want(doc, "JSON.GET", "k")
@@ -126,7 +127,7 @@ func TestIntegerArithmetic(t *testing.T) {
 				if exact.IsInt64() {
 					n.want(exact, command, "k", ".", y.String())
 				} else {
-					n.want(resp.ErrJSONOverflow, command, "k", ".", y.String())
+					n.want(json.ErrOverflow, command, "k", ".", y.String())
 				}
 			}
 			check("JSON.NUMINCRBY", new(big.Int).Add(x, y))

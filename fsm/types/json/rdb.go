@@ -11,9 +11,9 @@ const moduleName = "ReJSON-RL"
 
 // The versions of the module type. Each starts with the document in one string.
 const (
-	textWithIndex = 2 // then a number, and two more strings unless it is 0
-	textOnly      = 3 // which every later Redis reads, and Valkey too
-	cborOnly      = 4 // from Redis 8.8
+	textWithIndex = 2 // JSON text, followed by a number and, unless that is 0, two more strings
+	textOnly      = 3 // JSON text; RaftKV writes this version, because Valkey and newer versions of Redis all read it
+	cborOnly      = 4 // CBOR, which Redis writes from 8.8 on
 )
 
 var savedType = rdb.ModuleType{Name: moduleName, Version: textOnly}
@@ -22,9 +22,9 @@ var savedType = rdb.ModuleType{Name: moduleName, Version: textOnly}
 func (d *Document) Dump(v *keyspace.View) []byte {
 	c := newCall(v, nil, nil)
 	c.allow(d.root.Size())
-	p := document.Printer{Budget: &c.budget}
+	p := document.Printer{Meter: &c.meter}
 	p.Value(d.root)
-	v.Spend(c.budget.Steps)
+	v.Spend(c.meter.Steps)
 	text, _ := p.Text() // if it is incomplete, the View is exhausted too
 	return rdb.ModulePayload(v.Memory, savedType, func(w rdb.ModuleWriter) { w.Bytes(text) })
 }
@@ -78,7 +78,7 @@ func restore(t *keyspace.Txn, o *rdb.Object) datatype.Restorer {
 		default:
 			c := newCall(&t.View, nil, nil)
 			c.allow(len(data))
-			parsed, err = document.Parse(data, &c.budget)
+			parsed, err = document.Parse(data, &c.meter)
 			err = c.finish(err)
 		}
 		return ok && err == nil && (parsed.Size() <= MaxSize || t.Offline()) // a backup must load whole

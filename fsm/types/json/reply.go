@@ -21,12 +21,12 @@ func parseReplyFormat(arg []byte) (replyFormat, error) {
 	case asString, asStrings, expandedTop, expanded:
 		return f, nil
 	}
-	return "", resp.ErrJSONReplyFormat
+	return "", errReplyFormat
 }
 
 // printer returns a Printer for a reply.
 func (c *call) printer(f document.Format) document.Printer {
-	return document.Printer{Format: f, Budget: &c.budget, MaxLen: command.MaxReply}
+	return document.Printer{Format: f, Meter: &c.meter, MaxLen: command.MaxReply}
 }
 
 // writeText replies with the text of p.
@@ -44,8 +44,8 @@ func (c *call) countReply(bytes int) error {
 	if c.replied += bytes + command.BulkOverhead; c.replied > command.MaxReply {
 		return resp.ErrReplyTooLong
 	}
-	if !c.budget.Spend(1 + command.CopySteps(bytes)) {
-		return resp.ErrJSONTooMuchWork
+	if !c.meter.Spend(1 + command.CopySteps(bytes)) {
+		return errTooMuchWork
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func (c *call) writeAs(format replyFormat, space document.Format, v document.Val
 
 // writeTree replies with the structure of v. If bracketed is set, it uses only the types of RESP2, as JSON.RESP does.
 func (c *call) writeTree(v document.Value, bracketed bool) error {
-	c.budget.Spend(2 + v.ScanSteps())
+	c.meter.Spend(2 + v.ScanSteps())
 	if err := c.countReply(len(v.Text())); err != nil {
 		return err
 	}

@@ -177,17 +177,17 @@ func parseLPosOptions(args command.Args) (o lposOptions, err error) {
 			}
 			switch o.rank {
 			case 0:
-				return o, resp.ErrRankZero
+				return o, errRankZero
 			case math.MinInt64: // cannot be negated
-				return o, resp.ErrCountRange
+				return o, errCountRange
 			}
 		case len(args) > 1 && command.Is(args[0], "COUNT"):
 			o.many = true
-			if o.count, err = command.ParseIntMin(args[1], 0, resp.ErrCountBelow0); err != nil {
+			if o.count, err = command.ParseIntMin(args[1], 0, errCountBelow0); err != nil {
 				return o, err
 			}
 		case len(args) > 1 && command.Is(args[0], "MAXLEN"):
-			if o.maxLen, err = command.ParseIntMin(args[1], 0, resp.ErrMaxLenBelow0); err != nil {
+			if o.maxLen, err = command.ParseIntMin(args[1], 0, errMaxLenBelow0); err != nil {
 				return o, err
 			}
 		default:
@@ -337,7 +337,7 @@ func cmdLSet(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		i += int64(l.Len())
 	}
 	if i < 0 || i >= int64(l.Len()) {
-		return resp.ErrOutOfRange
+		return errOutOfRange
 	}
 	t.Spend(min(int(i), l.Len()-int(i), 500) / 4) // a page is searched from the nearer end
 	l.Set(int(i), args[3])

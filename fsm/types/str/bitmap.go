@@ -94,7 +94,7 @@ func cmdBitPos(v *keyspace.View, args command.Args, w *resp.Writer) error {
 		return err
 	}
 	if bit != 0 && bit != 1 {
-		return resp.ErrBitArgument
+		return errBitArgument
 	}
 	if v.ClusterVersion >= feature.Redis88 {
 		if err := checkBitRange(args[3:]); err != nil {
@@ -197,7 +197,7 @@ func cmdSetBit(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	}
 	on, ok := decimal.ParseInt(args[3])
 	if !ok || on != 0 && on != 1 {
-		return resp.ErrBitValue
+		return errBitValue
 	}
 	text, _, err := t.String(args[1])
 	if err != nil {

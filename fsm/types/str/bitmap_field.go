@@ -63,7 +63,7 @@ func cmdBitFieldRO(v *keyspace.View, args command.Args, w *resp.Writer) error {
 		return err
 	}
 	if requiredLength(ops) > 0 {
-		return resp.ErrBitfieldRO
+		return errBitfieldRO
 	}
 	text, _, err := v.String(args[1])
 	if err != nil {
@@ -151,7 +151,7 @@ func parseOverflow(arg []byte) (bits.Overflow, error) {
 	case command.Is(arg, "FAIL"):
 		return bits.Fail, nil
 	}
-	return 0, resp.ErrOverflowType
+	return 0, errOverflowType
 }
 
 // parse parses the operation's encoding, offset and value.
@@ -171,7 +171,7 @@ func (op *fieldOp) parse(args command.Args) (err error) {
 // parseField parses a type such as "i16" or "u8". Like Redis, it stops at a NUL.
 func parseField(arg []byte) (f bits.Field, err error) {
 	if len(arg) == 0 || arg[0] != 'i' && arg[0] != 'u' {
-		return f, resp.ErrBitfieldType
+		return f, errBitfieldType
 	}
 	f.Signed = arg[0] == 'i'
 	maxWidth := int64(63)
@@ -180,7 +180,7 @@ func parseField(arg []byte) (f bits.Field, err error) {
 	}
 	width, ok := decimal.ParseInt(command.CutNUL(arg[1:]))
 	if !ok || width < 1 || width > maxWidth {
-		return f, resp.ErrBitfieldType
+		return f, errBitfieldType
 	}
 	f.Width = int(width)
 	return f, nil

@@ -17,8 +17,9 @@ var declBitOp = command.Command{
 		Since: "2.6.0", Cost: "O(N) with N the length of all strings together",
 		Summary: "Stores the result of a bitwise operation on strings.",
 	},
-	Write:   cmdBitOp,
-	Repeats: command.RedundantKeys,
+	Write:    cmdBitOp,
+	Repeats:  command.RedundantKeys,
+	Bytewise: true,
 	Grows: func(v *keyspace.View, args command.Args) int64 {
 		longest := 0
 		for _, key := range args[3:] {
@@ -89,9 +90,9 @@ func parseBitOp(args command.Args, version uint64) (*bitOperator, error) {
 		switch op, sources := &bitOperators[i], len(args)-3; {
 		case !command.Is(args[1], op.name) || version < op.from:
 		case op.name == "NOT" && sources != 1:
-			return nil, resp.ErrBitOpNot
+			return nil, errBitOpNot
 		case sources < op.minSources:
-			return nil, resp.BitOpSources(op.name)
+			return nil, errBitOpSources(op.name)
 		default:
 			return op, nil
 		}

@@ -279,7 +279,7 @@ func cmdSetRange(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return err
 	}
 	if offset < 0 {
-		return resp.ErrOffsetRange
+		return errOffsetRange
 	}
 	old, _, err := t.String(args[1])
 	if err != nil {

@@ -50,12 +50,12 @@ func cmdDelEx(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	c := comparison{comparisonOf(args[2]), args[3]}
 	switch {
 	case err != nil:
-		return resp.ErrDelExType
+		return errDelExType
 	case !found: // like Redis, check the condition only if the key exists
 		w.Int(0)
 		return nil
 	case c.kind == noComparison:
-		return resp.ErrDelExCondition
+		return errDelExCondition
 	}
 	holds, err := c.holds(&t.View, text)
 	if err != nil {
@@ -160,7 +160,7 @@ func (c comparison) holds(v *keyspace.View, text keyspace.Text) (bool, error) {
 		return equalText(text, c.operand) != c.negated(), nil
 	}
 	if len(c.operand) != textDigestLen {
-		return false, resp.ErrDigestLength
+		return false, errDigestLength
 	}
 	sum := textDigest(v, text)
 	return bytes.EqualFold(sum[:], c.operand) != c.negated(), nil

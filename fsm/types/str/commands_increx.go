@@ -128,7 +128,7 @@ func parseIncrEx(v *keyspace.View, args command.Args) (o incrExOptions, err erro
 		o.sum = &integerSum{delta: 1}
 	}
 	if err = o.sum.limit(v, l); err == nil && o.enx && !o.expiry.Given() {
-		err = resp.ErrENXWithoutExpiry
+		err = errENXWithoutExpiry
 	}
 	return o, err
 }
@@ -151,7 +151,7 @@ func integerOr(arg *[]byte, fallback int64, name string) (int64, error) {
 	}
 	n, ok := decimal.ParseInt(*arg)
 	if !ok {
-		return 0, resp.NotInteger(name)
+		return 0, errNotInteger(name)
 	}
 	return n, nil
 }
@@ -164,7 +164,7 @@ func (s *integerSum) limit(_ *keyspace.View, l sumLimits) (err error) {
 		return err
 	}
 	if s.upper, err = integerOr(l.upper, math.MaxInt64, "UBOUND"); err == nil && s.lower > s.upper {
-		err = resp.ErrBoundsOrder
+		err = errBoundsOrder
 	}
 	return err
 }
@@ -190,7 +190,7 @@ func (s *integerSum) add(_ *keyspace.View, text keyspace.Text, found bool, w *re
 	}
 	applied := result - old
 	if (applied > 0) != (result > old) || (applied < 0) != (result < old) {
-		return nil, resp.ErrAppliedOverflow
+		return nil, errAppliedOverflow
 	}
 	w.Array(2)
 	w.Int(result)
@@ -208,9 +208,9 @@ func newFloatSum(v *keyspace.View, delta []byte) (*floatSum, error) {
 	f, ok := parseBigFloat(v, delta)
 	switch {
 	case !ok:
-		return nil, resp.NotFloat("Increment")
+		return nil, errNotFloat("Increment")
 	case f.IsInf():
-		return nil, resp.ErrIncrementInfinite
+		return nil, errIncrementInfinite
 	}
 	return &floatSum{delta: f}, nil
 }
@@ -237,16 +237,16 @@ func (s *floatSum) limit(v *keyspace.View, l sumLimits) error {
 	var ok bool
 	if l.lower != nil {
 		if s.lower, ok = parseBigFloat(v, *l.lower); !ok {
-			return resp.NotFloat("LBOUND")
+			return errNotFloat("LBOUND")
 		}
 	}
 	if l.upper != nil {
 		if s.upper, ok = parseBigFloat(v, *l.upper); !ok {
-			return resp.NotFloat("UBOUND")
+			return errNotFloat("UBOUND")
 		}
 	}
 	if s.lower.Cmp(s.upper) > 0 {
-		return resp.ErrBoundsOrder
+		return errBoundsOrder
 	}
 	return nil
 }
@@ -260,7 +260,7 @@ func (s *floatSum) add(v *keyspace.View, text keyspace.Text, found bool, w *resp
 	case !ok:
 		return nil, resp.ErrNotFloat
 	case old.IsInf():
-		return nil, resp.ErrValueInfinite
+		return nil, errValueInfinite
 	}
 	result, inBounds := overflowToInf(new(big.Float).SetPrec(cfloat.Precision).Add(old, s.delta)), false
 	switch {
@@ -276,7 +276,7 @@ func (s *floatSum) add(v *keyspace.View, text keyspace.Text, found bool, w *resp
 	}
 	applied := overflowToInf(new(big.Float).SetPrec(cfloat.Precision).Sub(result, old))
 	if applied.IsInf() {
-		return nil, resp.ErrAppliedInfinite
+		return nil, errAppliedInfinite
 	}
 	value := formatBigFloat(v, result)
 	w.Array(2)

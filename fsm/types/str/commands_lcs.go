@@ -23,7 +23,7 @@ func cmdLCS(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	a, _, errA := v.String(args[1])
 	b, _, errB := v.String(args[2])
 	if errA != nil || errB != nil {
-		return resp.ErrLCSNotStrings
+		return errLCSNotStrings
 	}
 	o, err := parseLCSOptions(args[3:])
 	if err != nil {
@@ -77,7 +77,7 @@ func parseLCSOptions(args command.Args) (o lcsOptions, err error) {
 		}
 	}
 	if o.idx && o.length {
-		return o, resp.ErrLCSLenAndIdx
+		return o, errLCSLenAndIdx
 	}
 	return o, nil
 }

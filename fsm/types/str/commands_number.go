@@ -38,7 +38,7 @@ func cmdDecrBy(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return err
 	}
 	if n == math.MinInt64 { // cannot be negated
-		return resp.ErrDecrOverflow
+		return errDecrOverflow
 	}
 	return increment(t, args[1], -n, w)
 }

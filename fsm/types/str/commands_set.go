@@ -61,12 +61,12 @@ var declMSetEx = command.Command{
 }
 
 func cmdMSetEx(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
-	n, err := command.ParseIntMin(args[1], 1, resp.ErrMSetExNumKeys)
+	n, err := command.ParseIntMin(args[1], 1, errMSetExNumKeys)
 	switch {
 	case err != nil || n > math.MaxInt32:
-		return resp.ErrMSetExNumKeys
+		return errMSetExNumKeys
 	case n > int64(len(args)-2)/2:
-		return resp.ErrMSetExPairCount
+		return errMSetExPairCount
 	}
 	pairs := args[2 : 2+2*n]
 	o, err := parseSetOptions(args[2+2*n:], ofMSetEx)

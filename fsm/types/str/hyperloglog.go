@@ -58,7 +58,7 @@ func cmdPFAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		case !isText:
 			return resp.ErrWrongType
 		case !isHLL(text):
-			return resp.ErrNotHLL
+			return errNotHLL
 		case hll.Dense(text.Chunk(0)):
 			return addToDense(t, args, w)
 		}
@@ -76,7 +76,7 @@ func cmdPFAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 			return err
 		}
 		if b, raised, err = hll.Add(b, element, sparseLimit(&t.View)); err != nil {
-			return resp.ErrCorruptHLL
+			return errCorruptHLL
 		}
 		changed = changed || raised
 	}
@@ -134,8 +134,9 @@ var declPFCount = command.Command{
 		Since: "2.8.9", Cost: "O(N) with N the number of keys, some tens of microseconds for each",
 		Summary: "Estimates how many distinct elements were added to one or more HyperLogLogs.",
 	},
-	Read:        cmdPFCount,
-	LegacySteps: command.LegacyTotal,
+	Read:          cmdPFCount,
+	WritesInRedis: true,
+	LegacySteps:   command.LegacyTotal,
 }
 
 func cmdPFCount(v *keyspace.View, args command.Args, w *resp.Writer) error {
@@ -153,7 +154,7 @@ func cmdPFCount(v *keyspace.View, args command.Args, w *resp.Writer) error {
 		case err != nil:
 			return err
 		case b != nil && union.Merge(b) != nil:
-			return resp.ErrCorruptHLL
+			return errCorruptHLL
 		}
 		v.Spend(registersSteps(b))
 	}
@@ -185,7 +186,7 @@ func countOne(v *keyspace.View, key []byte) (n uint64, err error) {
 	}
 	v.Spend(registersSteps(b))
 	if n, err = hll.Count(b); err != nil {
-		return 0, resp.ErrCorruptHLL
+		return 0, errCorruptHLL
 	}
 	if v.Cache != nil {
 		v.Cache.Put(e.Version(), n)
@@ -211,7 +212,7 @@ func cmdPFDebug(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return err
 	}
 	if !ok {
-		return resp.ErrNoSuchHLL
+		return errNoSuchHLL
 	}
 	b, err := hllBytes(&t.View, text)
 	if err != nil {
@@ -227,12 +228,12 @@ func cmdPFDebug(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return writeRegisters(b, w)
 	case command.Is(args[1], "DECODE"):
 		if dense {
-			return resp.ErrHLLNotSparse
+			return errHLLNotSparse
 		}
 		t.Spend(2 * len(b))
 		runs, err := hll.Decode(b)
 		if err != nil {
-			return resp.ErrCorruptHLL
+			return errCorruptHLL
 		}
 		w.BulkString(runs)
 	case command.Is(args[1], "ENCODING") && dense:
@@ -245,7 +246,7 @@ func cmdPFDebug(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		}
 		command.WriteBool(w, !dense)
 	default:
-		return resp.UnknownPFDebug(args[1])
+		return errUnknownPFDebug(args[1])
 	}
 	return nil
 }
@@ -258,7 +259,7 @@ func makeDense(t *keyspace.Txn, key, b []byte) ([]byte, error) {
 	t.Spend(registersSteps(b))
 	b, err := hll.ToDense(b)
 	if err != nil {
-		return nil, resp.ErrCorruptHLL
+		return nil, errCorruptHLL
 	}
 	storeHLL(t, key, b)
 	return b, nil
@@ -267,7 +268,7 @@ func makeDense(t *keyspace.Txn, key, b []byte) ([]byte, error) {
 func writeRegisters(b []byte, w *resp.Writer) error {
 	ranks, err := hll.Registers(b)
 	if err != nil {
-		return resp.ErrCorruptHLL
+		return errCorruptHLL
 	}
 	w.Array(len(ranks))
 	for _, rank := range ranks {
@@ -302,7 +303,7 @@ func cmdPFMerge(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		case b == nil:
 			continue
 		case union.Merge(b) != nil:
-			return resp.ErrCorruptHLL
+			return errCorruptHLL
 		case i == 0:
 			result = append([]byte(nil), b...)
 		}
@@ -312,7 +313,7 @@ func cmdPFMerge(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	t.Spend(denseSteps + min(2*longest, 5*denseSteps))
 	result, err := union.Into(result, sparseLimit(&t.View))
 	if err != nil {
-		return resp.ErrCorruptHLL
+		return errCorruptHLL
 	}
 	storeHLL(t, args[1], result)
 	t.Notify(keyspace.Strings, "pfadd", args[1])
@@ -366,7 +367,7 @@ func findHLL(v *keyspace.View, key []byte) ([]byte, error) {
 // written.
 func hllBytes(v *keyspace.View, text keyspace.Text) ([]byte, error) {
 	if !isHLL(text) {
-		return nil, resp.ErrNotHLL
+		return nil, errNotHLL
 	}
 	if text.Len() > hll.DenseSize { // oversized values are probably corrupt, and flatten must copy them
 		v.Spend(command.CopySteps(text.Len()))

@@ -21,7 +21,7 @@ func commands() []command.Command {
 		// commands_read.go
 		declXRead, declXReadGroup,
 	}
-	return append(first, command.WithMinVersion(feature.StreamRefs, []command.Command{
+	all := append(first, command.WithMinVersion(feature.StreamRefs, []command.Command{
 		// commands_delete.go
 		declXAckDel, declXDelEx,
 		// commands_idempotent.go
@@ -29,6 +29,7 @@ func commands() []command.Command {
 		// commands_nack.go
 		declXNack,
 	})...)
+	return command.WithEach(all, func(c *command.Command) { c.GrowsAgain = command.Always })
 }
 
 var declXAdd = command.Command{
@@ -56,7 +57,7 @@ func cmdXAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return resp.WrongArity(string(args[0]))
 	}
 	if o.hasID && o.hasSeq && o.id == (ID{}) {
-		return resp.ErrStreamIDZero
+		return errStreamIDZero
 	}
 	s, ok, err := keyspace.Edit[*Stream](t, args[1])
 	if err != nil {
@@ -160,7 +161,7 @@ func (o *addOptions) newID(v *keyspace.View, last ID) (id ID, err error) {
 	next, ok := last.Next()
 	switch {
 	case !ok:
-		return id, resp.ErrStreamExhausted
+		return id, errStreamExhausted
 	case !o.hasID && now > last.MS:
 		return ID{MS: now}, nil
 	case !o.hasID:
@@ -170,11 +171,11 @@ func (o *addOptions) newID(v *keyspace.View, last ID) (id ID, err error) {
 			return next, nil
 		}
 		if v.ClusterVersion < feature.StreamRefs {
-			return id, resp.ErrStreamTooLarge // the error that Redis 7.0 returns here
+			return id, errStreamTooLarge // the error that Redis 7.0 returns here
 		}
-		return id, resp.ErrStreamIDSmall
+		return id, errStreamIDSmall
 	case !last.Less(o.id):
-		return id, resp.ErrStreamIDSmall
+		return id, errStreamIDSmall
 	}
 	return o.id, nil
 }
@@ -370,11 +371,11 @@ func cmdXSetID(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		switch {
 		case len(more) > 1 && command.Is(more[0], "ENTRIESADDED"):
 			if added, err = command.ParseInt(more[1]); err == nil && added < 0 {
-				err = resp.ErrXSetIDAdded
+				err = errXSetIDAdded
 			}
 		case len(more) > 1 && command.Is(more[0], "MAXDELETEDID"):
 			if deleted, err = parseStrictID(more[1], 0); err == nil && last.Less(deleted) {
-				err = resp.ErrXSetIDDeleted
+				err = errXSetIDDeleted
 			}
 		default:
 			err = resp.ErrSyntax
@@ -390,11 +391,11 @@ func cmdXSetID(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	case !ok:
 		return resp.ErrNoSuchKey
 	case last.Less(s.MaxDeleted()) && t.ClusterVersion >= feature.Redis72:
-		return resp.ErrXSetIDNow
+		return errXSetIDNow
 	case s.Len() > 0 && last.Less(s.Top()):
-		return resp.ErrXSetIDTop
+		return errXSetIDTop
 	case s.Len() > 0 && added >= 0 && int64(s.Len()) > added:
-		return resp.ErrXSetIDLength
+		return errXSetIDLength
 	}
 	s.SetLast(last)
 	if added >= 0 {

@@ -98,7 +98,7 @@ func parseStartID(arg []byte) (ID, error) {
 	}
 	id, ok := id.Next()
 	if !ok {
-		return id, resp.ErrStreamStart
+		return id, errStreamStart
 	}
 	return id, nil
 }
@@ -115,7 +115,7 @@ func parseEndID(arg []byte) (ID, error) {
 	}
 	id, ok := id.Prev()
 	if !ok {
-		return id, resp.ErrStreamEnd
+		return id, errStreamEnd
 	}
 	return id, nil
 }
@@ -165,7 +165,7 @@ func parseAddOptions(v *keyspace.View, args command.Args, xadd bool) (o addOptio
 				return o, n, err
 			}
 			if o.limit < 0 {
-				return o, n, resp.ErrTrimLimit
+				return o, n, errTrimLimit
 			}
 			o.hasLimit = true
 		case xadd && command.Is(word, "NOMKSTREAM"):
@@ -185,7 +185,7 @@ func parseAddOptions(v *keyspace.View, args command.Args, xadd bool) (o addOptio
 				return o, n, err
 			}
 			if o.once.producer != nil && !v.Imported { // a master propagates the option with the ID
-				return o, n, resp.ErrIdmpExplicitID
+				return o, n, errIdmpExplicitID
 			}
 			return o, n, o.complete(v, xadd)
 		default:
@@ -199,7 +199,7 @@ func parseAddOptions(v *keyspace.View, args command.Args, xadd bool) (o addOptio
 // keyword.
 func (o *addOptions) parseStrategy(args command.Args) (used int, err error) {
 	if o.trims {
-		return 0, resp.ErrTrimBoth
+		return 0, errTrimBoth
 	}
 	used = 1
 	if len(args) > 2 && (command.Is(args[1], "~") || command.Is(args[1], "=")) {
@@ -213,7 +213,7 @@ func (o *addOptions) parseStrategy(args command.Args) (used int, err error) {
 	}
 	n, err := command.ParseInt(args[used])
 	if err == nil && n < 0 {
-		err = resp.ErrTrimMaxLen
+		err = errTrimMaxLen
 	}
 	o.trim.MaxLen = uint64(n)
 	return used, err
@@ -236,11 +236,11 @@ func (o *addOptions) parseID(arg []byte) (err error) {
 func (o *addOptions) complete(v *keyspace.View, xadd bool) error {
 	switch {
 	case o.limit > 0 && !o.trims:
-		return resp.ErrTrimLimitAlone
+		return errTrimLimitAlone
 	case !xadd && !o.trims:
-		return resp.ErrTrimNothing
+		return errTrimNothing
 	case o.hasLimit && !o.trim.Whole:
-		return resp.ErrTrimLimitExact
+		return errTrimLimitExact
 	case !o.hasLimit && o.trim.Whole:
 		o.limit = int64(100 * configAt(v).node.Entries)
 		if o.limit <= 0 {

@@ -81,7 +81,7 @@ type autoClaimOptions struct {
 func parseAutoClaim(args command.Args) (o autoClaimOptions, err error) {
 	var ok bool
 	if o.idle, ok = decimal.ParseInt(args[0]); !ok {
-		return o, resp.ErrAutoClaimIdle
+		return o, errAutoClaimIdle
 	}
 	if o.start, err = parseStartID(args[1]); err != nil {
 		return o, err
@@ -92,7 +92,7 @@ func parseAutoClaim(args command.Args) (o autoClaimOptions, err error) {
 		case command.Is(args[0], "COUNT") && len(args) > 1:
 			const maxCount = 1<<63/16 - 1 // Redis's limit, which avoids overflow
 			if o.count, ok = decimal.ParseInt(args[1]); !ok || o.count < 1 || o.count > maxCount {
-				return o, resp.ErrAutoClaimCount
+				return o, errAutoClaimCount
 			}
 			args = args[1:]
 		case command.Is(args[0], "JUSTID"):
@@ -114,9 +114,9 @@ func cmdXAutoClaim(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	case err != nil:
 		return err
 	case !ok:
-		return resp.NoGroup(args[1], args[2])
+		return errNoGroup(args[1], args[2])
 	case o.count >= 1<<43: // Redis would fail to allocate this many IDs
-		return resp.ErrAutoClaimTooLarge
+		return errAutoClaimTooLarge
 	}
 	op := consumerOp{t, args[1], args[2], args[3]}
 	c := claimer{consumerOp: op, s: s, g: g, idle: o.idle, at: t.Now(), justID: o.justID, retries: -1}
@@ -282,11 +282,11 @@ func cmdXClaim(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	case err != nil:
 		return err
 	case !ok:
-		return resp.NoGroup(args[1], args[2])
+		return errNoGroup(args[1], args[2])
 	}
 	c := claimer{consumerOp: consumerOp{t, args[1], args[2], args[3]}, s: s, g: g, at: t.Now(), retries: -1}
 	if c.idle, ok = decimal.ParseInt(args[4]); !ok {
-		return resp.ErrClaimIdle
+		return errClaimIdle
 	}
 	var ids []ID
 	rest := args[5:]
@@ -330,28 +330,28 @@ func (c *claimer) parseOptions(args command.Args) (last ID, err error) {
 			c.justID = true
 			continue
 		case len(args) < 2:
-			return last, resp.UnknownClaimOption(args[0])
+			return last, errUnknownClaimOption(args[0])
 		}
 		n, ok := decimal.ParseInt(args[1])
 		switch {
 		case command.Is(args[0], "IDLE"):
 			if c.at = c.t.Now() - n; !ok {
-				return last, resp.ErrClaimIdleOption
+				return last, errClaimIdleOption
 			}
 		case command.Is(args[0], "TIME"):
 			if c.at = fromWall(&c.t.View, n); !ok {
-				return last, resp.ErrClaimTimeOption
+				return last, errClaimTimeOption
 			}
 		case command.Is(args[0], "RETRYCOUNT"):
 			if c.retries = n; !ok {
-				return last, resp.ErrClaimRetryOption
+				return last, errClaimRetryOption
 			}
 		case command.Is(args[0], "LASTID"):
 			if last, err = parseStrictID(args[1], 0); err != nil {
 				return last, err
 			}
 		default:
-			return last, resp.UnknownClaimOption(args[0])
+			return last, errUnknownClaimOption(args[0])
 		}
 		args = args[1:]
 	}
@@ -428,7 +428,7 @@ func cmdXPending(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	}
 	switch {
 	case !ok:
-		return resp.NoGroup(args[1], args[2])
+		return errNoGroup(args[1], args[2])
 	case len(args) == 3:
 		v.Steps += command.MemberSteps * g.Consumers()
 		writePendingSummary(w, g)

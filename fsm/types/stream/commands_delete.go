@@ -78,10 +78,10 @@ func parseDeleteOptions(args command.Args) (mode refMode, ids command.Args, err 
 		case command.Is(args[0], "IDS") && len(args) > 1:
 			n, ok := decimal.ParseInt(args[1])
 			if !ok || n < 1 {
-				return mode, nil, resp.ErrNumIDs
+				return mode, nil, errNumIDs
 			}
 			if n > int64(len(args)-2) {
-				return mode, nil, resp.ErrNumIDsMismatch
+				return mode, nil, errNumIDsMismatch
 			}
 			ids, args = args[2:2+n], args[2+n:]
 		default:
@@ -89,7 +89,7 @@ func parseDeleteOptions(args command.Args) (mode refMode, ids command.Args, err 
 		}
 	}
 	if ids == nil {
-		return mode, nil, resp.ErrNoIDs
+		return mode, nil, errNoIDs
 	}
 	return mode, ids, nil
 }

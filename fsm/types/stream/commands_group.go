@@ -46,7 +46,7 @@ func parseGroupOptions(args command.Args, create bool) (o groupOptions, err erro
 				return o, err
 			}
 			if o.read < Unknown {
-				return o, resp.ErrGroupRead
+				return o, errGroupRead
 			}
 			more = more[1:]
 		default:
@@ -83,7 +83,7 @@ func cmdXGroupCreate(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return err
 	}
 	if !ok && !o.create {
-		return resp.ErrGroupNoKey
+		return errGroupNoKey
 	}
 	const maxArgs = 8 // Redis checks the argument count only at this point
 	if len(args) > maxArgs {
@@ -101,7 +101,7 @@ func cmdXGroupCreate(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		s = createStream(t, args[2])
 	}
 	if !s.Create(args[3], last, o.entriesRead(t, s)) {
-		return resp.ErrGroupBusy
+		return errGroupBusy
 	}
 	markMetaChanged(t, args[2], "xgroup-create")
 	w.OK()
@@ -142,10 +142,10 @@ func requireGroup(t *keyspace.Txn, args command.Args) (s *Stream, g Editor, err 
 	case err != nil:
 		return s, g, err
 	case !ok:
-		return s, g, resp.ErrGroupNoKey
+		return s, g, errGroupNoKey
 	}
 	if g, ok = s.Edit(args[3]); !ok {
-		return s, g, resp.NoGroupInKey(args[2], args[3])
+		return s, g, errNoGroupInKey(args[2], args[3])
 	}
 	return s, g, nil
 }
@@ -198,7 +198,7 @@ func cmdXGroupDestroy(t *keyspace.Txn, args command.Args, w *resp.Writer) error 
 	case err != nil:
 		return err
 	case !ok:
-		return resp.ErrGroupNoKey
+		return errGroupNoKey
 	}
 	gone := s.Destroy(args[3])
 	if gone {

@@ -34,13 +34,13 @@ func (o *idempotentAdd) parse(args command.Args) error {
 	auto := len(args) == 1
 	switch {
 	case o.producer != nil:
-		return resp.ErrIdmpTwice
+		return errIdmpTwice
 	case len(args[0]) == 0 && auto:
-		return resp.ErrIdmpAutoProducer
+		return errIdmpAutoProducer
 	case len(args[0]) == 0:
-		return resp.ErrIdmpProducer
+		return errIdmpProducer
 	case !auto && len(args[1]) == 0:
-		return resp.ErrIdmpIID
+		return errIdmpIID
 	case !auto:
 		o.iid = args[1]
 	}
@@ -179,15 +179,15 @@ func streamToEdit(t *keyspace.Txn, key []byte) (*Stream, error) {
 // parseRetention parses the options of XCFGSET. Fields that are not given are 0.
 func parseRetention(args command.Args) (r Retention, err error) {
 	if len(args) == 0 {
-		return r, resp.ErrIdmpNoParameter
+		return r, errIdmpNoParameter
 	}
 	for ; len(args) > 0; args = args[2:] {
-		field, limit, errTwice, errRange := &r.Seconds, MaxRetentionSeconds, resp.ErrIdmpDurationTwice, resp.ErrIdmpDurationRange
+		field, limit, errTwice, errRange := &r.Seconds, MaxRetentionSeconds, errIdmpDurationTwice, errIdmpDurationRange
 		switch {
 		case len(args) < 2:
 			return r, resp.ErrSyntax
 		case command.Is(args[0], "IDMP-MAXSIZE"):
-			field, limit, errTwice, errRange = &r.Size, MaxRetentionSize, resp.ErrIdmpSizeTwice, resp.ErrIdmpSizeRange
+			field, limit, errTwice, errRange = &r.Size, MaxRetentionSize, errIdmpSizeTwice, errIdmpSizeRange
 		case !command.Is(args[0], "IDMP-DURATION"):
 			return r, resp.ErrSyntax
 		}
@@ -228,13 +228,13 @@ func cmdXIdmpRecord(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	s, err := streamToEdit(t, args[1])
 	switch {
 	case len(o.producer) == 0:
-		return resp.ErrRecordProducer
+		return errRecordProducer
 	case len(o.iid) == 0:
-		return resp.ErrRecordIID
+		return errRecordIID
 	case err != nil:
 		return err
 	case !s.Has(id):
-		return resp.ErrRecordNoEntry
+		return errRecordNoEntry
 	}
 	if err := o.checkLength(); err != nil {
 		return err
@@ -245,7 +245,7 @@ func cmdXIdmpRecord(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		o.record(t, args[1], s, id)
 		markMetaChanged(t, args[1], "")
 	case earlier != id:
-		return resp.ErrRecordConflict
+		return errRecordConflict
 	}
 	w.OK()
 	return nil

@@ -44,7 +44,7 @@ func cmdXInfoConsumers(v *keyspace.View, args command.Args, w *resp.Writer) erro
 	}
 	g, ok := s.Group(args[3])
 	if !ok {
-		return resp.NoGroupInKey(args[2], args[3])
+		return errNoGroupInKey(args[2], args[3])
 	}
 	w.Array(g.Consumers())
 	g.EachConsumer(func(c *Consumer) bool {

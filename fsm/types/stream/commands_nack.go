@@ -36,7 +36,7 @@ func parseNackOptions(args command.Args) (o nackOptions, err error) {
 	case command.Is(args[0], "FATAL"):
 		o.retries = math.MaxInt64
 	case !o.silent && !command.Is(args[0], "FAIL"):
-		return o, resp.ErrNackMode
+		return o, errNackMode
 	}
 	var ids command.Args
 	for args = args[1:]; len(args) > 0; args = args[1:] {
@@ -44,10 +44,10 @@ func parseNackOptions(args command.Args) (o nackOptions, err error) {
 		case command.Is(args[0], "IDS") && len(args) > 1:
 			n, ok := decimal.ParseInt(args[1])
 			if !ok || n < 1 || n > math.MaxInt32 {
-				return o, resp.ErrNackNumIDs
+				return o, errNackNumIDs
 			}
 			if n > int64(len(args)-2) {
-				return o, resp.ErrNackMismatch
+				return o, errNackMismatch
 			}
 			ids, args = args[2:2+n], args[1+n:]
 		case command.Is(args[0], "RETRYCOUNT") && len(args) > 1:
@@ -55,17 +55,17 @@ func parseNackOptions(args command.Args) (o nackOptions, err error) {
 				return o, err
 			}
 			if o.retries < 0 {
-				return o, resp.ErrNackRetryCount
+				return o, errNackRetryCount
 			}
 			args = args[1:]
 		case command.Is(args[0], "FORCE"):
 			o.force = true
 		default:
-			return o, resp.UnknownNackOption(args[0])
+			return o, errUnknownNackOption(args[0])
 		}
 	}
 	if ids == nil {
-		return o, resp.ErrNackNoIDs
+		return o, errNackNoIDs
 	}
 	o.ids, err = parseStrictIDs(ids)
 	return o, err
@@ -77,7 +77,7 @@ func cmdXNack(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	case err != nil:
 		return err
 	case !ok:
-		return resp.NoGroup(args[1], args[2])
+		return errNoGroup(args[1], args[2])
 	}
 	o, err := parseNackOptions(args[3:])
 	if err != nil {

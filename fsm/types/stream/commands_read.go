@@ -47,7 +47,7 @@ func parseReadOptions(args command.Args, group bool, maxTimeout int64, version u
 			i++
 			ms, ok := decimal.ParseInt(args[i])
 			if !ok {
-				return o, resp.ErrTimeoutInt
+				return o, errTimeoutInt
 			}
 			switch {
 			case ms < 0:
@@ -71,22 +71,22 @@ func parseReadOptions(args command.Args, group bool, maxTimeout int64, version u
 		case command.Is(word, "STREAMS") && more > 0:
 			switch {
 			case more%2 != 0 && group:
-				return o, resp.ErrGroupUnbalanced
+				return o, errGroupUnbalanced
 			case more%2 != 0 && version >= feature.StreamRefs:
-				return o, resp.ErrReadUnbalanced74
+				return o, errReadUnbalanced74
 			case more%2 != 0:
-				return o, resp.ErrReadUnbalanced
+				return o, errReadUnbalanced
 			}
 			o.keys, o.ids = args[i+1:i+1+more/2], args[i+1+more/2:]
 		case command.Is(word, "GROUP") && more > 1:
 			if !group {
-				return o, resp.ErrReadGroup
+				return o, errReadGroup
 			}
 			o.group, o.consumer = args[i+1], args[i+2]
 			i += 2
 		case command.Is(word, "NOACK"):
 			if !group {
-				return o, resp.ErrReadNoAck
+				return o, errReadNoAck
 			}
 			o.noAck = true
 		default:
@@ -97,7 +97,7 @@ func parseReadOptions(args command.Args, group bool, maxTimeout int64, version u
 	case o.keys == nil:
 		return o, resp.ErrSyntax
 	case group && o.group == nil:
-		return o, resp.ErrReadNoGroup
+		return o, errReadNoGroup
 	}
 	return o, nil
 }
@@ -106,11 +106,11 @@ func parseReadOptions(args command.Args, group bool, maxTimeout int64, version u
 func parseMinIdle(arg []byte, group bool) (int64, error) {
 	switch ms, ok := decimal.ParseInt(arg); {
 	case !group:
-		return 0, resp.ErrReadClaim
+		return 0, errReadClaim
 	case !ok:
-		return 0, resp.ErrReadIdleInt
+		return 0, errReadIdleInt
 	case ms < 0:
-		return 0, resp.ErrReadIdleBelow0
+		return 0, errReadIdleBelow0
 	default:
 		return ms, nil
 	}
@@ -171,7 +171,7 @@ func writeReadKey(w *resp.Writer, key []byte) {
 func readAfter(s *Stream, exists bool, arg []byte) (id ID, err error) {
 	switch {
 	case command.Is(arg, ">"):
-		return id, resp.ErrReadNew
+		return id, errReadNew
 	case !command.Is(arg, "$") && !command.Is(arg, "+"):
 		return parseStrictID(arg, 0)
 	case !exists:
@@ -237,11 +237,11 @@ func cmdXReadGroup(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		}
 		switch {
 		case !ok:
-			return resp.NoGroupToRead(key, o.group)
+			return errNoGroupToRead(key, o.group)
 		case command.Is(o.ids[i], "$"):
-			return resp.ErrReadLast
+			return errReadLast
 		case command.Is(o.ids[i], "+") && t.ClusterVersion >= feature.StreamRefs:
-			return resp.ErrReadPlus
+			return errReadPlus
 		case command.Is(o.ids[i], ">"):
 			after[i] = MaxID // Redis also treats MaxID as ">"
 		default:

@@ -56,7 +56,7 @@ func (n *node) apply(p entry.Proposal) string {
 	index := n.Applied().Index + 1
 	b := &entry.Batch{
 		Version: feature.Newest, ID: index, Now: wall + n.ahead, WallOffset: -n.ahead, Proposals: []entry.Proposal{p},
-		Budget: entry.Budget{Steps: 1 << 40, MaxMemory: maxMemory, Threshold: maxMemory},
+		Budget: entry.Limits{Steps: 1 << 40, MaxMemory: maxMemory, Threshold: maxMemory},
 	}
 	n.log = append(n.log, entry.Append(nil, b))
 	w := resp.NewWriter(2, nil)

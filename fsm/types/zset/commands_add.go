@@ -49,11 +49,11 @@ func parseZAdd(args command.Args) (o zadd, err error) {
 	case len(args) == 0 || len(args)%2 != 0:
 		return o, resp.ErrSyntax
 	case o.nx && o.xx:
-		return o, resp.ErrZAddNXXX
+		return o, errZAddNXXX
 	case o.gt && o.nx, o.lt && o.nx, o.gt && o.lt:
-		return o, resp.ErrZAddGTLTNX
+		return o, errZAddGTLTNX
 	case o.incr && len(args) > 2:
-		return o, resp.ErrZAddIncr
+		return o, errZAddIncr
 	}
 	o.words, o.stride = args, 2
 	return o, nil
@@ -178,7 +178,7 @@ func (o *zadd) apply(z *Set, member []byte, score float64, limits Limits) (r zad
 	}
 	if o.incr {
 		if score += old; math.IsNaN(score) {
-			return r, resp.ErrScoreNaN
+			return r, errScoreNaN
 		}
 	}
 	if o.lt && score >= old || o.gt && score <= old {

@@ -242,7 +242,7 @@ func (c *combination) parse(v *keyspace.View, args command.Args) error {
 	case err != nil:
 		return err
 	case n < 1:
-		return resp.NoInputKeys(string(c.name))
+		return errNoInputKeys(string(c.name))
 	case n > int64(len(args)-1):
 		return resp.ErrSyntax
 	}
@@ -278,7 +278,7 @@ func (c *combination) parseOption(args command.Args) (consumed int, err error) {
 	case scored && len(args) > len(c.inputs) && command.Is(args[0], "WEIGHTS"):
 		command.SpendOnNumbers(c.view, args[1:1+len(c.inputs)]...)
 		for i := range c.inputs {
-			if c.inputs[i].weight, err = cfloat.ParseDoubleOr(args[1+i], resp.ErrWeight); err != nil {
+			if c.inputs[i].weight, err = cfloat.ParseDoubleOr(args[1+i], errWeight); err != nil {
 				return 0, err
 			}
 		}

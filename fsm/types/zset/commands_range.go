@@ -247,9 +247,9 @@ func (r *zrange) parse(args command.Args) error {
 	}
 	switch {
 	case r.count != -1 && r.by == byRank:
-		return resp.ErrRangeLimit
+		return errRangeLimit
 	case r.withScores && r.by == byLex:
-		return resp.ErrLexScores
+		return errLexScores
 	case r.reverse && r.by != byRank:
 		return r.parseBounds(args[1], args[0])
 	}
@@ -283,7 +283,7 @@ func parseBound(arg []byte) (b Bound, err error) {
 	}
 	f, n, _ := cfloat.Strtod(string(arg))
 	if n < len(arg) && arg[n] != 0 || math.IsNaN(f) {
-		return b, resp.ErrScoreRange
+		return b, errScoreRange
 	}
 	b.Score = f
 	return b, nil
@@ -303,7 +303,7 @@ func parseLexBound(arg []byte) (b LexBound, err error) {
 	case arg[0] == '(' || arg[0] == '[':
 		return LexBound{Member: arg[1:], Open: arg[0] == '('}, nil
 	}
-	return b, resp.ErrLexRange
+	return b, errLexRange
 }
 
 // searchSteps returns the cost of locating a range of n members, excluding the one lookup that is

@@ -133,7 +133,7 @@ func parseUnit(arg []byte) (meters float64, err error) {
 	case command.Is(arg, "MI"):
 		return 1609.34, nil
 	}
-	return 0, resp.ErrGeoUnit
+	return 0, errGeoUnit
 }
 
 var declGeoHash = command.Command{

@@ -86,17 +86,17 @@ func (s *geoSearch) check() error {
 	stores := s.storeKey != nil
 	switch {
 	case stores && (s.withDist || s.withHash || s.withCoord) && s.form == byOptions:
-		return resp.ErrGeoSearchStoreWith
+		return errGeoSearchStoreWith
 	case stores && (s.withDist || s.withHash || s.withCoord):
-		return resp.ErrGeoStoreWith
+		return errGeoStoreWith
 	case s.area.Vertices != nil: // a polygon is its own center and shape
 	case s.form == byOptions && !s.fromMember && !s.fromPoint:
-		return resp.ExactlyOne("FROMMEMBER or FROMLONLAT", s.name)
+		return errExactlyOne("FROMMEMBER or FROMLONLAT", s.name)
 	case s.form == byOptions && !s.byRadius && !s.area.Box:
-		return resp.ExactlyOne("BYRADIUS and BYBOX", s.name)
+		return errExactlyOne("BYRADIUS and BYBOX", s.name)
 	}
 	if s.any && s.count == 0 {
-		return resp.ErrGeoAny
+		return errGeoAny
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (s *geoSearch) parseOption(args command.Args) (consumed int, err error) {
 		s.sort = -1
 	case command.Is(args[0], "COUNT") && more >= 1:
 		if s.count, err = command.ParseInt(args[1]); err == nil && s.count <= 0 {
-			err = resp.ErrGeoCount
+			err = errGeoCount
 		}
 		return 2, err
 	case command.Is(args[0], "STORE") && more >= 1 && isRadiusForm && !s.readOnly:
@@ -168,7 +168,7 @@ func (s *geoSearch) parseAreaOption(args command.Args) (consumed int, err error)
 func (s *geoSearch) centerOnMember(member []byte) error {
 	score, ok := s.z.Score(member)
 	if !ok {
-		return resp.ErrGeoMember
+		return errGeoMember
 	}
 	s.area.Center = geo.FromScore(score)
 	return nil
@@ -176,11 +176,11 @@ func (s *geoSearch) centerOnMember(member []byte) error {
 
 // parseRadius parses a radius and its unit.
 func (s *geoSearch) parseRadius(args command.Args) (err error) {
-	if s.area.Radius, err = cfloat.ParseDoubleOr(args[0], resp.ErrGeoRadius); err != nil {
+	if s.area.Radius, err = cfloat.ParseDoubleOr(args[0], errGeoRadius); err != nil {
 		return err
 	}
 	if s.area.Radius < 0 {
-		return resp.ErrGeoNegative
+		return errGeoNegative
 	}
 	s.area.Unit, err = parseUnit(args[1])
 	return err
@@ -188,14 +188,14 @@ func (s *geoSearch) parseRadius(args command.Args) (err error) {
 
 // parseBox parses a width, a height and their unit.
 func (s *geoSearch) parseBox(args command.Args) (err error) {
-	if s.area.Width, err = cfloat.ParseDoubleOr(args[0], resp.ErrGeoWidth); err != nil {
+	if s.area.Width, err = cfloat.ParseDoubleOr(args[0], errGeoWidth); err != nil {
 		return err
 	}
-	if s.area.Height, err = cfloat.ParseDoubleOr(args[1], resp.ErrGeoHeight); err != nil {
+	if s.area.Height, err = cfloat.ParseDoubleOr(args[1], errGeoHeight); err != nil {
 		return err
 	}
 	if s.area.Width < 0 || s.area.Height < 0 {
-		return resp.ErrGeoBox
+		return errGeoBox
 	}
 	s.area.Unit, err = parseUnit(args[2])
 	return err

@@ -29,9 +29,9 @@ func (s *geoSearch) parsePolygon(args command.Args) (consumed int, err error) {
 	n, ok := decimal.ParseInt(args[0])
 	switch {
 	case !ok || n < math.MinInt32 || n > math.MaxInt32:
-		return 0, resp.ErrGeoVertexCount
+		return 0, errGeoVertexCount
 	case n < 3 || n > int64(len(args)-1)/2:
-		return 0, resp.ErrGeoFewVertices
+		return 0, errGeoFewVertices
 	case n > maxVertices:
 		return 0, errVertices
 	}

@@ -90,7 +90,7 @@ func (h *history) segment(after, last uint64) *Segment {
 
 // write creates files from a description such as "b2 2-5 h5": a base, a segment and the head. A
 // trailing ! damages a file, and a trailing < truncates it.
-func (h *history) write(files string) *Catalog {
+func (h *history) write(files string) *Listing {
 	for _, word := range strings.Fields(files) {
 		var name string
 		var data []byte
@@ -112,17 +112,17 @@ func (h *history) write(files string) *Catalog {
 		}
 		must(h.t, os.WriteFile(h.dir.Location(name), data, 0o600))
 	}
-	return h.catalog()
+	return h.listing()
 }
 
-func (h *history) catalog() *Catalog {
-	catalogs, err := List(h.t.Context(), h.dir, "")
+func (h *history) listing() *Listing {
+	listings, err := List(h.t.Context(), h.dir, "")
 	must(h.t, err)
-	return catalogs[0]
+	return listings[0]
 }
 
 // counter returns the value of n at the target, or the error's text.
-func counter(t *testing.T, c *Catalog, target Target) string {
+func counter(t *testing.T, c *Listing, target Target) string {
 	r, err := c.Replay(t.Context(), target, func(Point) {})
 	if err != nil {
 		return err.Error()
@@ -206,7 +206,7 @@ func TestForeignFilesAreRejected(t *testing.T) {
 		t.Errorf("a fork: %s", got)
 	}
 	must(t, os.WriteFile(h.dir.Location(h.segment(5, 9).File().Name()), h.segment(5, 8).Encode(), 0o600))
-	if got := counter(t, h.catalog(), Target{}); !strings.Contains(got, "does not match the file name") {
+	if got := counter(t, h.listing(), Target{}); !strings.Contains(got, "does not match the file name") {
 		t.Errorf("a renamed file: %s", got)
 	}
 }
@@ -247,8 +247,8 @@ func TestPruneKeepsEveryMomentSinceCutoff(t *testing.T) {
 		h := newHistory(t)
 		h.write("b2 1-3 3-4 b5 4-6 6-8 b8 8-10")
 		must(t, os.WriteFile(h.dir.Location(h.segment(3, 5).File().Name()+store.Unfinished), nil, 0o600))
-		must(t, h.catalog().Prune(t.Context(), time.UnixMilli(timeOf(cutoff))))
-		c := h.catalog()
+		must(t, h.listing().Prune(t.Context(), time.UnixMilli(timeOf(cutoff))))
+		c := h.listing()
 		from, segments := uint64(2), 5
 		if cutoff >= 8 {
 			from, segments = 8, 1
@@ -263,9 +263,9 @@ func TestPruneKeepsEveryMomentSinceCutoff(t *testing.T) {
 
 // The files in testdata were written by the first build with an archive. Never regenerate them.
 func TestStoredArchive(t *testing.T) {
-	catalogs, err := List(t.Context(), store.Dir{Path: "testdata/format1"}, "")
+	listings, err := List(t.Context(), store.Dir{Path: "testdata/format1"}, "")
 	must(t, err)
-	c := catalogs[0]
+	c := listings[0]
 	if got := counter(t, c, Target{Index: 11}); got != "n=11." {
 		t.Errorf("got %q, want n=11", got)
 	}

@@ -1,6 +1,6 @@
 // Package archive defines the files of the point-in-time recovery archive, and rebuilds a state from
 // them. An archive holds snapshots of the state machine (bases) and the committed log entries that
-// follow them (segments). Package archiver decides who writes what, and when. See DESIGN.md.
+// follow them (segments). Package shipper decides who writes what, and when. See DESIGN.md.
 package archive
 
 import (

@@ -47,7 +47,7 @@ type Give struct {
 // Replay returns the state at t. It verifies every file that it uses, and never returns a state
 // short of t, except for a time after the archive's end. progress receives the position from time to
 // time.
-func (c *Catalog) Replay(ctx context.Context, t Target, progress func(Point)) (*Result, error) {
+func (c *Listing) Replay(ctx context.Context, t Target, progress func(Point)) (*Result, error) {
 	span, err := c.resolve(ctx, t)
 	if err != nil {
 		return nil, err

@@ -34,7 +34,7 @@ func (p Point) until(sharded bool) string {
 }
 
 // sharded reports whether the archive is known to belong to one of several groups.
-func (c *Catalog) sharded(ctx context.Context) bool {
+func (c *Listing) sharded(ctx context.Context) bool {
 	h, _ := ReadHead(ctx, c.Store, c.Cluster) // it only affects advice
 	return len(h.Groups) > 0 || c.Group(ctx) != ""
 }
@@ -43,7 +43,7 @@ func (c *Catalog) sharded(ctx context.Context) bool {
 var ErrTooEarly = errors.New("the requested point is before the oldest state in the archive")
 
 // resolve returns the range that holds t, with only the bases that can be used, best first.
-func (c *Catalog) resolve(ctx context.Context, t Target) (Range, error) {
+func (c *Listing) resolve(ctx context.Context, t Target) (Range, error) {
 	ranges := c.Ranges()
 	if len(ranges) == 0 {
 		return Range{}, errors.New("the archive has no base snapshot: the first is still being written, or it was deleted")

@@ -75,7 +75,7 @@ func (r *recordingReader) Read(b []byte) (int, error) {
 
 // VerifyAll verifies every file, and excludes those that are lost. It returns the errors of the damaged
 // files, and fails if a file cannot be read.
-func (c *Catalog) VerifyAll(ctx context.Context, progress func(done, total int)) (damaged []error, err error) {
+func (c *Listing) VerifyAll(ctx context.Context, progress func(done, total int)) (damaged []error, err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	files := slices.Concat(c.Bases, c.Segments)
@@ -105,7 +105,7 @@ func (c *Catalog) VerifyAll(ctx context.Context, progress func(done, total int))
 }
 
 // Exclude stops relying on the files that are lost. They still count for End and Prune.
-func (c *Catalog) Exclude(lost func(File) bool) {
+func (c *Listing) Exclude(lost func(File) bool) {
 	exclude := func(f File) bool {
 		if !lost(f) {
 			return false
@@ -123,7 +123,7 @@ type Gap struct {
 }
 
 // Gaps returns the gaps between the point oldest and the last range.
-func (c *Catalog) Gaps(oldest Point) (gaps []Gap) {
+func (c *Listing) Gaps(oldest Point) (gaps []Gap) {
 	reached := oldest
 	for _, r := range c.Ranges() {
 		if reached.Index != 0 && reached.Index < r.From.Index {

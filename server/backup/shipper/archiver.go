@@ -117,7 +117,7 @@ func (a *Archiver) Status() Status {
 	a.mu.Lock()
 	st := a.status
 	a.mu.Unlock()
-	b := a.Tail.backlog()
+	b := a.Tail.summary()
 	if st.Pending = int64(b.bytes); !b.since.IsZero() {
 		st.Lag = max(time.Since(b.since), time.Millisecond) // INFO must not round it to 0
 	}

@@ -164,17 +164,17 @@ func (s *sim) writeInTime(d time.Duration) {
 	s.t.Helper()
 	for range d / (100 * time.Millisecond) {
 		s.write(1)
-		r := s.catalog(s.nodes[0]).Ranges()
+		r := s.listing(s.nodes[0]).Ranges()
 		if next := int(r[len(r)-1].To.Index) - 1; next < len(s.log) && time.Since(time.UnixMilli(s.log[next].Now)) > maxLag {
 			s.t.Fatalf("entry %d is still not archived", next+2)
 		}
 	}
 }
 
-func (s *sim) catalog(n *node) *archive.Catalog {
-	catalogs, err := archive.List(s.t.Context(), agefile.NewStore(&link{bucket: n.link.bucket}, s.keys), s.id)
+func (s *sim) listing(n *node) *archive.Listing {
+	listings, err := archive.List(s.t.Context(), agefile.NewStore(&link{bucket: n.link.bucket}, s.keys), s.id)
 	must(s.t, err)
-	return catalogs[0]
+	return listings[0]
 }
 
 func (s *sim) writer() *node {
@@ -188,7 +188,7 @@ func (s *sim) check(ranges, overlaps int) {
 	s.t.Helper()
 	time.Sleep(maxLag)
 	for _, n := range s.nodes {
-		c, got := s.catalog(n), 0
+		c, got := s.listing(n), 0
 		for i := 1; i < len(c.Segments); i++ {
 			if c.Segments[i].After < c.Segments[i-1].Last.Index {
 				got++
@@ -407,7 +407,7 @@ func TestRetention(t *testing.T) {
 		s.keepFor = 3 * time.Minute
 		s.start().write(10 * time.Minute)
 		s.check(1, 0)
-		c := s.catalog(s.nodes[0])
+		c := s.listing(s.nodes[0])
 		if age := time.Since(time.UnixMilli(c.Ranges()[0].From.Time)); age < s.keepFor || age > 6*time.Minute || len(c.Segments) > 6*60 {
 			t.Errorf("the archive reaches back %v, with %d segments", age, len(c.Segments))
 		}

@@ -85,7 +85,7 @@ func (a *Archiver) update(ctx context.Context, began time.Time, closing bool) (w
 	if through != 0 {
 		c.head.Through, c.unsaved = through, true
 	}
-	if closing || !began.Before(c.segmentAt) || a.Tail.backlog().bytes >= maxSegmentBytes {
+	if closing || !began.Before(c.segmentAt) || a.Tail.summary().bytes >= maxSegmentBytes {
 		if err := a.write(ctx, closing); err != nil {
 			return 0, err
 		}
@@ -99,7 +99,7 @@ func (a *Archiver) update(ctx context.Context, began time.Time, closing bool) (w
 		}
 	}
 	switch {
-	case a.Tail.backlog().bytes >= maxSegmentBytes:
+	case a.Tail.summary().bytes >= maxSegmentBytes:
 		return 0, nil
 	case !c.appended && !a.hasWork(closing):
 		return idle, nil
@@ -115,7 +115,7 @@ func (a *Archiver) hasWork(closing bool) bool {
 
 // hasChanges reports whether there is more to do than to confirm that the cluster is idle.
 func (a *Archiver) hasChanges(closing bool) bool {
-	h, b := &a.chain.head, a.Tail.backlog()
+	h, b := &a.chain.head, a.Tail.summary()
 	if h.Node == a.NodeID && (closing || a.chain.unsaved || h.Base.Index > h.Last.Index && b.last.Index > h.Last.Index) {
 		return true
 	}
@@ -171,17 +171,17 @@ func (a *Archiver) refresh(ctx context.Context, cluster string) (current bool, e
 // rebuildHead derives a head without a writer from the names of the files.
 func (a *Archiver) rebuildHead(ctx context.Context, cluster string) (archive.Head, error) {
 	h := archive.Head{Cluster: cluster}
-	catalogs, err := archive.List(ctx, a.Store, cluster)
-	if err != nil || len(catalogs) == 0 {
+	listings, err := archive.List(ctx, a.Store, cluster)
+	if err != nil || len(listings) == 0 {
 		return h, err
 	}
-	if files := slices.Concat(catalogs[0].Segments, catalogs[0].Bases); len(files) > 0 {
+	if files := slices.Concat(listings[0].Segments, listings[0].Bases); len(files) > 0 {
 		newest := slices.MaxFunc(files, func(a, b archive.File) int { return cmp.Compare(a.Last.Index, b.Last.Index) })
 		if err := a.checkKey(ctx, newest); err != nil {
 			return h, err
 		}
 	}
-	if ranges := catalogs[0].Ranges(); len(ranges) > 0 {
+	if ranges := listings[0].Ranges(); len(ranges) > 0 {
 		r := ranges[len(ranges)-1]
 		h.Start, h.Last, h.Base = r.From.Index, r.To, r.Bases[len(r.Bases)-1].Last
 	}
@@ -190,7 +190,7 @@ func (a *Archiver) rebuildHead(ctx context.Context, cluster string) (archive.Hea
 
 // standby returns how much longer this node must leave the work to others.
 func (a *Archiver) standby(closing bool) time.Duration {
-	c, b := &a.chain, a.Tail.backlog()
+	c, b := &a.chain, a.Tail.summary()
 	if c.writing {
 		return 0
 	}
@@ -270,7 +270,7 @@ func (a *Archiver) claim(ctx context.Context) error {
 
 // newChain returns the head of a chain that starts at the last applied entry and awaits its base.
 func (a *Archiver) newChain() archive.Head {
-	last := a.Tail.backlog().last
+	last := a.Tail.summary().last
 	return archive.Head{
 		Cluster: a.chain.head.Cluster, Node: a.NodeID, Last: last, Start: last.Index, Key: a.Source.Keys.Primary(), History: a.chain.head.History,
 	}
@@ -288,7 +288,7 @@ func (a *Archiver) checkKey(ctx context.Context, f archive.File) error {
 // write stores the next segment, or starts a new chain. The caller saves the head.
 func (a *Archiver) write(ctx context.Context, closing bool) error {
 	c := &a.chain
-	h, b := c.head, a.Tail.backlog()
+	h, b := c.head, a.Tail.summary()
 	if h.Last.Index < b.after.Index {
 		a.advance(a.newChain())
 		a.reportGap(h.Last, "the next entries are no longer available, because the store was unreachable or too slow, or this node was down")

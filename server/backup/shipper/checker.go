@@ -85,7 +85,7 @@ func (k *checker) readBack(ctx context.Context, f archive.File, pace io.Writer) 
 
 // survey is the outcome of a check.
 type survey struct {
-	*archive.Catalog                // without the files that are known to be lost
+	*archive.Listing                // without the files that are known to be lost
 	first            archive.Point  // the first base, even if it is lost
 	verified         []archive.File // bases, by index
 	damage           []error        // what this check discovered
@@ -104,7 +104,7 @@ func (k *checker) check(ctx context.Context, cluster string, last uint64) (*surv
 	for _, f := range listed {
 		infos[f.Name] = f
 	}
-	s := &survey{Catalog: archive.NewCatalog(k.store, cluster, slices.Collect(maps.Keys(infos))), complete: true}
+	s := &survey{Listing: archive.NewListing(k.store, cluster, slices.Collect(maps.Keys(infos))), complete: true}
 	// The listing may show only some of the files that were written meanwhile.
 	if s.Exclude(func(f archive.File) bool { return f.Base && f.Last.Index > last || !f.Base && f.After >= last }); len(s.Bases) > 0 {
 		s.first = s.Bases[0].Last

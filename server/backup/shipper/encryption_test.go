@@ -93,7 +93,7 @@ func TestIdleArchiveGetsANewBase(t *testing.T) {
 			s.restartWith(n, keys)
 		}
 		s.check(1, 0)
-		bases := s.catalog(s.nodes[0]).Bases
+		bases := s.listing(s.nodes[0]).Bases
 		if got := s.storedKeys(".base-")[bases[len(bases)-1].Name()]; got != keys.Primary() {
 			t.Errorf("the newest base has key %q", got)
 		}
@@ -162,7 +162,7 @@ func TestMissingOldKeyIsNoDamage(t *testing.T) {
 			}
 		}
 		s.check(1, 0)
-		c := archive.NewCatalog(n.Store, s.id, slices.Collect(maps.Keys(before)))
+		c := archive.NewListing(n.Store, s.id, slices.Collect(maps.Keys(before)))
 		if _, err := c.Replay(t.Context(), archive.Target{Index: 30}, func(archive.Point) {}); !agefile.IsMissingKey(err) || archive.IsLost(err) {
 			t.Errorf("replay without the old key: got %v", err)
 		}
@@ -179,7 +179,7 @@ func TestDamagedEncryptedFileIsRepaired(t *testing.T) {
 		s := newSim(t, "c1", b)
 		s.keys, s.nodes[0].keys = keys, keys
 		s.start().write(5 * time.Second)
-		s.alter(s.catalog(s.nodes[0]).Segments[2], func(b []byte) []byte { return b[:len(b)-1] })
+		s.alter(s.listing(s.nodes[0]).Segments[2], func(b []byte) []byte { return b[:len(b)-1] })
 		time.Sleep(time.Minute)
 		s.wantRepaired(1)
 	})

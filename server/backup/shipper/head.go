@@ -19,13 +19,13 @@ const (
 // confirmIdle returns the current time if the head is due, and a leader confirms that it covers every change.
 // Otherwise it returns 0.
 func (a *Archiver) confirmIdle(ctx context.Context, closing bool) (through int64) {
-	if closing || time.Until(a.chain.dueAt) > 0 || !a.Tail.backlog().since.IsZero() {
+	if closing || time.Until(a.chain.dueAt) > 0 || !a.Tail.summary().since.IsZero() {
 		return 0
 	}
 	ctx, cancel := context.WithTimeout(ctx, interval)
 	defer cancel()
 	through = a.Wall().UnixMilli()
-	if _, err := a.Source.Cluster.FollowerBarrier(ctx); err != nil || !a.Tail.backlog().since.IsZero() {
+	if _, err := a.Source.Cluster.FollowerBarrier(ctx); err != nil || !a.Tail.summary().since.IsZero() {
 		return 0
 	}
 	return through
@@ -42,7 +42,7 @@ func (a *Archiver) save(ctx context.Context, h archive.Head, closing bool) error
 	if pause = min(pause, time.UnixMilli(h.Complete()).Add(pause).Sub(now)); closing || pause < a.Interval {
 		pause = a.Interval
 	}
-	h.Due, h.Stopped = now.Add(pause).UnixMilli(), closing && a.Tail.backlog().since.IsZero()
+	h.Due, h.Stopped = now.Add(pause).UnixMilli(), closing && a.Tail.summary().since.IsZero()
 	h.Group, h.LocalLogin, h.Groups = a.group(), a.Source.LocalLogin.Load(), a.owners(h.History, now.UnixMilli())
 	h.Replaces = slices.Compact(slices.Sorted(slices.Values(slices.Concat(h.Replaces, a.Replaces))))
 	if h.Recovered == 0 && len(h.Replaces) > 0 && a.Source.Machine.Promotion() == nil {

@@ -54,7 +54,7 @@ func TestHalted(t *testing.T) {
 				w := s.writer()
 				i := int(w.id[0] - 'a')
 				tt.run(s, w, s.nodes[(i+1)%3], s.nodes[(i+2)%3])
-				c := s.catalog(w)
+				c := s.listing(w)
 				h, err := archive.ReadHead(t.Context(), c.Store, s.id)
 				must(t, err)
 				members := []system.Member{{ID: "a"}, {ID: "b"}, {ID: "c"}, {ID: "d", Learner: true}, {ID: "e", Learner: true}}

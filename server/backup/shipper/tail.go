@@ -194,17 +194,17 @@ func (t *Tail) trim(index uint64) {
 	}
 }
 
-// backlog summarizes a Tail.
-type backlog struct {
+// tailSummary summarizes a Tail.
+type tailSummary struct {
 	after, last archive.Point
 	since       time.Time // when the oldest change was applied; zero if there is none
 	bytes       int
 }
 
-func (t *Tail) backlog() backlog {
+func (t *Tail) summary() tailSummary {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	b := backlog{after: t.after, last: t.lastLocked(), since: t.lost, bytes: t.bytes}
+	b := tailSummary{after: t.after, last: t.lastLocked(), since: t.lost, bytes: t.bytes}
 	for i := 0; i < len(t.items) && b.since.IsZero(); i++ {
 		b.since = t.items[i].due
 	}

@@ -34,7 +34,7 @@ func emptied(b []byte) []byte { return b[:0] }
 
 func (s *sim) wantRepaired(gaps int) {
 	s.t.Helper()
-	r, err := s.catalog(s.nodes[0]).Replay(s.t.Context(), archive.Target{}, func(archive.Point) {})
+	r, err := s.listing(s.nodes[0]).Replay(s.t.Context(), archive.Target{}, func(archive.Point) {})
 	if must(s.t, err); r.Machine.Digest() != s.state.Digest() || len(r.Skipped) > 0 {
 		s.t.Errorf("restored index %d, past %v", r.At.Index, r.Skipped)
 	}
@@ -60,7 +60,7 @@ func TestDamageIsRepairedAndNamed(t *testing.T) {
 				simulate(t, func(s *sim) {
 					s.write(3 * time.Second)
 					time.Sleep(time.Minute)
-					c := s.catalog(s.nodes[0])
+					c := s.listing(s.nodes[0])
 					s.alter(map[bool]archive.File{true: c.Bases[0], false: c.Segments[1]}[base], tt.change)
 					tt.then(s)
 					time.Sleep(2 * time.Minute)
@@ -76,13 +76,13 @@ func TestDamagedBaseDisplacesNothing(t *testing.T) {
 		s := newSim(t, "c1", newBucket())
 		s.keepFor = 3 * time.Minute
 		s.start().write(115 * time.Second)
-		bases := s.catalog(s.nodes[0]).Bases
+		bases := s.listing(s.nodes[0]).Bases
 		s.alter(bases[1], emptied)
 		s.write(30 * time.Second)
 		for range 10 {
 			time.Sleep(20 * time.Second)
 			oldest := max(time.Now().Add(-s.keepFor).UnixMilli(), bases[0].Last.Time) + 1
-			_, err := s.catalog(s.nodes[0]).Replay(t.Context(), archive.Target{Time: oldest}, func(archive.Point) {})
+			_, err := s.listing(s.nodes[0]).Replay(t.Context(), archive.Target{Time: oldest}, func(archive.Point) {})
 			must(t, err)
 		}
 		s.wantRepaired(0)
@@ -94,7 +94,7 @@ func TestFailedRepairIsNotRestorable(t *testing.T) {
 		s.write(3 * time.Second)
 		refuse := func(name string) error { return map[bool]error{true: errUnreachable}[strings.Contains(name, ".base-")] }
 		s.writer().link.beforePut.Store(&refuse)
-		s.alter(s.catalog(s.nodes[0]).Bases[0], emptied)
+		s.alter(s.listing(s.nodes[0]).Bases[0], emptied)
 		s.write(15 * time.Second)
 		for _, n := range s.nodes {
 			if st := n.Status(); st.Restorable {

@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// A Limiter sets a soft limit below the machine's memory.
+// A SoftLimiter sets a soft limit below the machine's memory.
 func TestMemoryLimit(t *testing.T) {
 	before := debug.SetMemoryLimit(-1)
-	l := NewLimiter(os.DirFS("/"), slog.New(slog.DiscardHandler))
+	l := NewSoftLimiter(os.DirFS("/"), slog.New(slog.DiscardHandler))
 	got, total := debug.SetMemoryLimit(-1), machineMemory(t)
 	l.Stop()
 	if after := debug.SetMemoryLimit(-1); after != before {

@@ -31,9 +31,9 @@ const limitInterval = time.Second
 // lower GOMEMLIMIT replaces both. They are 0 if unknown.
 type Limit struct{ Total, Usable int64 }
 
-// A Limiter keeps the runtime's soft memory limit at the usable memory. Near that limit the GC may
+// A SoftLimiter keeps the runtime's soft memory limit at the usable memory. Near that limit the GC may
 // use half the CPUs, which is preferable to an OOM kill caused by garbage.
-type Limiter struct {
+type SoftLimiter struct {
 	cgroup     cgroup
 	machine    memlimit.Provider
 	configured int64 // the soft limit that the process started with
@@ -44,9 +44,9 @@ type Limiter struct {
 	stopped bool  // guarded by mu
 }
 
-// NewLimiter reads the limit and applies it. root is the file system's root directory.
-func NewLimiter(root fs.FS, log *slog.Logger) *Limiter {
-	l := &Limiter{cgroup: cgroup{root: root}, machine: memlimit.FromSystem, configured: debug.SetMemoryLimit(-1), log: log}
+// NewSoftLimiter reads the limit and applies it. root is the file system's root directory.
+func NewSoftLimiter(root fs.FS, log *slog.Logger) *SoftLimiter {
+	l := &SoftLimiter{cgroup: cgroup{root: root}, machine: memlimit.FromSystem, configured: debug.SetMemoryLimit(-1), log: log}
 	limit, err := l.read()
 	switch {
 	case limit.Total == 0:
@@ -61,7 +61,7 @@ func NewLimiter(root fs.FS, log *slog.Logger) *Limiter {
 }
 
 // Limit returns the limit in force.
-func (l *Limiter) Limit() Limit {
+func (l *SoftLimiter) Limit() Limit {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.current
@@ -69,7 +69,7 @@ func (l *Limiter) Limit() Limit {
 
 // Watch applies each change of the limit and passes it to changed, until ctx is done. tick returns
 // a channel that is closed within the given time. The limit stays while it cannot be read.
-func (l *Limiter) Watch(ctx context.Context, tick func(time.Duration) <-chan struct{}, changed func(Limit)) {
+func (l *SoftLimiter) Watch(ctx context.Context, tick func(time.Duration) <-chan struct{}, changed func(Limit)) {
 	for {
 		select {
 		case <-tick(limitInterval):
@@ -86,14 +86,14 @@ func (l *Limiter) Watch(ctx context.Context, tick func(time.Duration) <-chan str
 }
 
 // Stop restores the soft limit that the process started with.
-func (l *Limiter) Stop() {
+func (l *SoftLimiter) Stop() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.stopped = true
 	debug.SetMemoryLimit(l.configured)
 }
 
-func (l *Limiter) apply(limit Limit) {
+func (l *SoftLimiter) apply(limit Limit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.current = limit; !l.stopped {
@@ -102,7 +102,7 @@ func (l *Limiter) apply(limit Limit) {
 }
 
 // read returns the lowest of the limits that it can read, and the errors of the others.
-func (l *Limiter) read() (Limit, error) {
+func (l *SoftLimiter) read() (Limit, error) {
 	limit := Limit{noLimit, noLimit}
 	total, machineErr := l.machine()
 	if machineErr == nil {

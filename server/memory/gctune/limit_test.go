@@ -65,7 +65,7 @@ func TestLowestLimitCounts(t *testing.T) {
 		{990, 1000, 990, 900},
 		{8000, 1000, 1000, 900},
 	} {
-		l := Limiter{cgroup: cgroup{root: cgroupFiles("0::/", v2Mount, "memory.max", fmt.Sprint(tt.cgroup*mib))}, configured: noLimit}
+		l := SoftLimiter{cgroup: cgroup{root: cgroupFiles("0::/", v2Mount, "memory.max", fmt.Sprint(tt.cgroup*mib))}, configured: noLimit}
 		l.machine = func() (uint64, error) {
 			if tt.machine == 0 {
 				return 0, errors.New("unknown")
@@ -83,7 +83,7 @@ func TestLimitFollowsTheCgroup(t *testing.T) {
 		const soft = 600 * mib
 		defer debug.SetMemoryLimit(debug.SetMemoryLimit(soft))
 		root := cgroupFiles("0::/a", v2Mount, "a/memory.max", fmt.Sprint(400*mib), "b/memory.max", fmt.Sprint(300*mib))
-		l := NewLimiter(root, slog.New(slog.DiscardHandler))
+		l := NewSoftLimiter(root, slog.New(slog.DiscardHandler))
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		ticks, reported := make(chan struct{}), l.Limit()

@@ -19,7 +19,7 @@ const (
 // pacePercent is the share of Process.Usable by which the process may grow before Pace waits.
 const pacePercent = 2
 
-// Process connects a Heap to the runtime. Sizes are in bytes.
+// Process connects Claims to the runtime. Sizes are in bytes.
 type Process struct {
 	Usable   int64        // the part of the memory limit that Go may use
 	Used     func() int64 // including garbage
@@ -28,8 +28,8 @@ type Process struct {
 	Release  func()       // also returns free memory to the OS
 }
 
-// A Heap grants claims on the free memory. It is safe for concurrent use.
-type Heap struct {
+// Claims grants claims on the free memory, and counts those that are open. It is safe for concurrent use.
+type Claims struct {
 	p      Process
 	usable atomic.Int64 // replaces p.Usable
 
@@ -39,19 +39,19 @@ type Heap struct {
 	remaining   atomic.Int64  // resident after the last collection by Pace
 }
 
-// New returns a Heap without claims.
-func New(p Process) *Heap {
-	h := &Heap{p: p}
+// New returns Claims of which none is open.
+func New(p Process) *Claims {
+	h := &Claims{p: p}
 	h.SetUsable(p.Usable)
 	return h
 }
 
 // SetUsable changes Process.Usable. Claims that were granted stay valid.
-func (h *Heap) SetUsable(bytes int64) { h.usable.Store(bytes) }
+func (h *Claims) SetUsable(bytes int64) { h.usable.Store(bytes) }
 
 // Claim reports whether n more bytes fit, if necessary after a garbage collection. If so, they count
 // as in use until Unclaim.
-func (h *Heap) Claim(n int64) bool {
+func (h *Claims) Claim(n int64) bool {
 	if n > h.percent(usedPercent) {
 		return false
 	}
@@ -76,12 +76,12 @@ func (h *Heap) Claim(n int64) bool {
 }
 
 // Unclaim ends a claim.
-func (h *Heap) Unclaim(n int64) { h.claimed.Add(-n) }
+func (h *Claims) Unclaim(n int64) { h.claimed.Add(-n) }
 
 // Pace waits for a collection if the process has grown past its limit. Whoever produces much garbage must call it
 // regularly: once the collector takes half of the CPU, as it does on a full node, the runtime no longer slows
 // allocations.
-func (h *Heap) Pace() {
+func (h *Claims) Pace() {
 	if !h.overrun() {
 		return
 	}
@@ -95,7 +95,7 @@ func (h *Heap) Pace() {
 }
 
 // overrun allows for what the last collection could not free, so that collections do not follow each other.
-func (h *Heap) overrun() bool {
+func (h *Claims) overrun() bool {
 	resident := h.p.Resident()
 	if resident < h.remaining.Load() {
 		h.remaining.Store(resident)
@@ -103,9 +103,9 @@ func (h *Heap) overrun() bool {
 	return resident > max(h.usable.Load(), h.remaining.Load())+h.percent(pacePercent)
 }
 
-func (h *Heap) percent(n int64) int64 { return h.usable.Load() / 100 * n }
+func (h *Claims) percent(n int64) int64 { return h.usable.Load() / 100 * n }
 
-func (h *Heap) try(n int64) bool {
+func (h *Claims) try(n int64) bool {
 	for {
 		claimed := h.claimed.Load()
 		if h.p.Used()+claimed+n > h.percent(usedPercent) || h.p.Resident()+claimed+n > h.percent(residentPercent) {

@@ -77,9 +77,9 @@ func Backups(ctx context.Context, s *backup.Schedule, a *shipper.Archiver) Backu
 
 func (r *ArchiveReport) listRanges(ctx context.Context, a *shipper.Archiver) error {
 	cluster := a.Source.Machine.ClusterID()
-	catalogs, err := archive.List(ctx, a.Store, cluster)
+	listings, err := archive.List(ctx, a.Store, cluster)
 	point := func(p archive.Point) LogPoint { return LogPoint{p.Index, time.UnixMilli(p.Time)} }
-	for _, c := range catalogs {
+	for _, c := range listings {
 		if c.Cluster != cluster {
 			continue
 		}
@@ -92,7 +92,7 @@ func (r *ArchiveReport) listRanges(ctx context.Context, a *shipper.Archiver) err
 }
 
 // verifiedRanges returns the ranges of c, without what the writer has found to be lost.
-func verifiedRanges(c *archive.Catalog, st shipper.Status) []archive.Range {
+func verifiedRanges(c *archive.Listing, st shipper.Status) []archive.Range {
 	if !st.Restorable { // only raftkv restore --list can tell how much is left
 		return nil
 	}

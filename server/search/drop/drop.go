@@ -12,7 +12,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
-	"github.com/raftkv/raftkv/fsm/generic"
+	"github.com/raftkv/raftkv/fsm/search/ddl"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
@@ -27,9 +27,9 @@ type Config struct {
 	Catalog func() *schema.Catalog
 	// Leads reports whether this node leads the group that owns the catalog.
 	Leads func() bool
-	// Stride runs a result of generic.DelDocs in the group that serves its cursor, and returns the next cursor.
+	// Stride runs a result of ddl.DelDocs in the group that serves its cursor, and returns the next cursor.
 	Stride func(ctx context.Context, args [][]byte) (next int64, err error)
-	// Finish runs a result of generic.EndDrop.
+	// Finish runs a result of ddl.EndDrop.
 	Finish func(ctx context.Context, args [][]byte) error
 	Log    *slog.Logger
 }
@@ -98,9 +98,9 @@ func (w *Worker) step(ctx context.Context, d schema.Drop, p progress) (progress,
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if p.scanned {
-		return p, w.Finish(ctx, generic.EndDrop(d))
+		return p, w.Finish(ctx, ddl.EndDrop(d))
 	}
-	next, err := w.Stride(ctx, generic.DelDocs(d, p.cursor))
+	next, err := w.Stride(ctx, ddl.DelDocs(d, p.cursor))
 	if err != nil {
 		return p, err
 	}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
-	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/permission"
+	"github.com/raftkv/raftkv/fsm/search/ddl"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -43,7 +43,7 @@ func (c *Commands) needsStrides(s *session.Session, decl *spec.Command, args [][
 	if decl.Inner != nil || s.InTransaction() || s.DB.Load() != 0 {
 		return false
 	}
-	if deletes, _ := generic.DeletesDocuments(args); !deletes {
+	if deletes, _ := ddl.DeletesDocuments(args); !deletes {
 		return false
 	}
 	_, leads, _ := c.shared.Replicator.Leader()
@@ -90,7 +90,7 @@ func (c *Commands) dropInStrides(s *session.Session, decl *spec.Command, args []
 
 // beginDrop returns the ID of the new drop.
 func (c *Commands) beginDrop(s *session.Session, d *schema.Definition) (uint64, error) {
-	ctx, args, before := api.WithAuthor(c.shared.Aborted, s.Stamp()), generic.BeginDrop(d), c.shared.Events.LastFlush()
+	ctx, args, before := api.WithAuthor(c.shared.Aborted, s.Stamp()), ddl.BeginDrop(d), c.shared.Events.LastFlush()
 	var id int64
 	var err error
 	if c.shared.Home.Sharded() {

@@ -6,9 +6,9 @@ import "slices"
 const minCompaction = 16
 
 // dropGraph frees the dead nodes, queues the graph's other nodes, and ends any sweep. It runs
-// exclusively, with the backlog's lock.
+// exclusively, with the workQueue's lock.
 func (x *Index) dropGraph() {
-	s, b := &x.store, &x.backlog
+	s, b := &x.store, &x.workQueue
 	for n := range b.graph.all() {
 		if b.dead.has(n) {
 			b.waiting.remove(n)
@@ -25,12 +25,12 @@ func (x *Index) dropGraph() {
 	x.entry.Store(none)
 }
 
-// compact copies the nodes to a new store without free slots. It runs exclusively, with the backlog's
+// compact copies the nodes to a new store without free slots. It runs exclusively, with the workQueue's
 // lock, and not during a sweep.
 func (x *Index) compact() {
-	old, oldSets := x.store, x.backlog.nodeSets
-	x.store, x.backlog.nodeSets = newStore(x.config, x.codec), nodeSets{}
-	b := &x.backlog
+	old, oldSets := x.store, x.workQueue.nodeSets
+	x.store, x.workQueue.nodeSets = newStore(x.config, x.codec), nodeSets{}
+	b := &x.workQueue
 	moved := slices.Repeat([]uint32{none}, old.records.len)
 	for from := range uint32(old.records.len) {
 		r, inGraph := old.record(from), oldSets.graph.has(from)

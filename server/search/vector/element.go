@@ -4,13 +4,13 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/libm"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
-// The widths of the fractions of the 16-bit formats. The exponent takes the rest, except for the sign.
 const (
-	float16Fraction  = 10
-	bfloat16Fraction = 7
+	nan16        = 0x7fff  // in both 16-bit formats
+	float16Scale = 0x1p112 // makes up for the different exponent biases of float16 and float32
 )
 
 // Accepts reports whether AppendElement may receive v. An integer type needs an integer in its range.
@@ -34,27 +34,25 @@ func (c Config) AppendElement(dst []byte, v float64) []byte {
 	case schema.Int8, schema.Uint8:
 		return append(dst, byte(int(v)))
 	case schema.Float16:
-		return binary.LittleEndian.AppendUint16(dst, narrow(v, float16Fraction))
+		return binary.LittleEndian.AppendUint16(dst, toFloat16(v))
 	default:
-		return binary.LittleEndian.AppendUint16(dst, narrow(v, bfloat16Fraction))
+		return binary.LittleEndian.AppendUint16(dst, toBFloat16(v))
 	}
 }
 
-// narrow rounds v to a 16-bit format, with ties to even.
-func narrow(v float64, fraction int) uint16 {
-	sign := uint16(math.Float64bits(v)>>48) & 0x8000
-	infinity := 0x7fff >> fraction << fraction
-	switch {
-	case math.IsNaN(v):
-		return 0x7fff
-	case math.IsInf(v, 0):
-		return sign | uint16(infinity)
+func toFloat16(v float64) uint16 {
+	if math.IsNaN(v) {
+		return nan16
 	}
-	minExponent := 2 - 1<<(14-fraction)
-	exponent := max(math.Ilogb(v), minExponent)
-	// The significand's leading bit carries into the exponent, which also covers subnormal numbers.
-	significand := int(math.RoundToEven(math.Ldexp(math.Abs(v), fraction-exponent)))
-	return sign | uint16(min((exponent-minExponent)<<fraction+significand, infinity))
+	bits := math.Float32bits(float32(libm.RoundToFormat(v, 10, 15) / float16Scale))
+	return uint16(bits>>16&0x8000 | bits>>13&0x7fff)
+}
+
+func toBFloat16(v float64) uint16 {
+	if math.IsNaN(v) {
+		return nan16
+	}
+	return uint16(math.Float32bits(float32(libm.RoundToFormat(v, 7, 127))) >> 16)
 }
 
 func fromFloat16(h uint16) float64 {
@@ -62,5 +60,5 @@ func fromFloat16(h uint16) float64 {
 	if h&0x7c00 == 0x7c00 {
 		return float64(math.Float32frombits(bits | 0x7f800000))
 	}
-	return float64(math.Float32frombits(bits)) * 0x1p112 // the difference between the exponents' biases
+	return float64(math.Float32frombits(bits)) * float16Scale
 }

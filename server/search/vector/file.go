@@ -30,12 +30,12 @@ var ErrDamaged = errors.New("saved vector graph is damaged or belongs to another
 func (x *Index) Save(w io.Writer) error {
 	x.sweepMu.Lock()
 	defer x.sweepMu.Unlock()
-	x.backlog.mu.Lock()
-	nodes := x.backlog.graph.without(&x.backlog.dead)
-	for _, n := range x.backlog.linking {
+	x.workQueue.mu.Lock()
+	nodes := x.workQueue.graph.without(&x.workQueue.dead)
+	for _, n := range x.workQueue.linking {
 		nodes.remove(n)
 	}
-	x.backlog.mu.Unlock()
+	x.workQueue.mu.Unlock()
 	ordinals, count := slices.Repeat([]uint32{none}, 64*len(nodes.words)), uint32(0)
 	for n := range nodes.all() {
 		ordinals[n] = count
@@ -139,7 +139,7 @@ func appendNodes(nodes []savedNode, data []byte, s *store) (_ []savedNode, ok bo
 
 // restore runs exclusively.
 func (x *Index) restore(saved []savedNode) {
-	s, b := &x.store, &x.backlog
+	s, b := &x.store, &x.workQueue
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var graph bitset
@@ -184,7 +184,7 @@ func (x *Index) restoreLists(n uint32, lists []byte, nodes []uint32) (lost int) 
 			}
 		}
 		if s.list(n, level).fill(links); 3*len(links) < 2*count {
-			x.backlog.waiting.add(n)
+			x.workQueue.waiting.add(n)
 		}
 		lost += count - len(links)
 		lists = lists[4+4*count:]

@@ -33,7 +33,7 @@ type Index struct {
 	store     store
 	doomed    bitset          // dead nodes that the sweep is removing; they get no new links or members
 	listLocks [256]sync.Mutex // by node, for writers of its lists
-	backlog   backlog
+	workQueue workQueue
 }
 
 // New returns an empty index.
@@ -72,7 +72,7 @@ func (x *Index) Add(id uint32, blob []byte) error {
 	}
 	r := s.record(n)
 	if r.first == none && s.m > 0 {
-		x.backlog.added(n)
+		x.workQueue.added(n)
 	}
 	r.noise = max(r.noise, w.target.noise)
 	x.members.attach(id, n, r)
@@ -104,12 +104,12 @@ func (x *Index) Len() int {
 func (x *Index) Bytes() int64 {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	return int64(int(unsafe.Sizeof(*x)) + x.store.bytes() + x.members.bytes() + x.doomed.bytes() + x.backlog.bytes())
+	return int64(int(unsafe.Sizeof(*x)) + x.store.bytes() + x.members.bytes() + x.doomed.bytes() + x.workQueue.bytes())
 }
 
 // Backlog returns the number of vectors that wait to be linked, plus one if other background work is due.
 func (x *Index) Backlog() int {
-	n, maintenance := x.backlog.size()
+	n, maintenance := x.workQueue.size()
 	if maintenance {
 		n++
 	}
@@ -123,9 +123,9 @@ func (x *Index) remove(id uint32) {
 		return
 	}
 	r := x.store.record(n)
-	if x.members.detach(id, r); r.first == none && x.backlog.emptied(n) {
+	if x.members.detach(id, r); r.first == none && x.workQueue.emptied(n) {
 		x.store.free(n)
-		x.backlog.setSparse(x.store.sparse())
+		x.workQueue.setSparse(x.store.sparse())
 	}
 }
 

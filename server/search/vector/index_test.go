@@ -129,7 +129,7 @@ func (f *fixture) bruteForce(q Query) (hits []Hit) {
 // checkStructure checks that links lead only to nodes of the graph, and that no node has leaked.
 func (f *fixture) checkStructure() {
 	f.t.Helper()
-	s, b := &f.store, &f.backlog
+	s, b := &f.store, &f.workQueue
 	used := 0
 	for n := range uint32(s.records.len) {
 		empty := s.record(n).first == none

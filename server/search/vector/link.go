@@ -29,11 +29,11 @@ func (w *walker) hasTime() bool { return w.steps*(headerSize+w.size) < stepBytes
 func (x *Index) linkNext(w *walker) bool {
 	x.layoutMu.RLock()
 	defer x.layoutMu.RUnlock()
-	n := x.backlog.claim(&x.doomed)
+	n := x.workQueue.claim(&x.doomed)
 	if n == none {
 		return false
 	}
-	defer x.backlog.linked(n)
+	defer x.workQueue.linked(n)
 	if x.entry.CompareAndSwap(none, n) {
 		return true
 	}

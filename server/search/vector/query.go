@@ -100,7 +100,7 @@ type search struct {
 func (s *search) searchGraph() bool {
 	x, w := s.x, s.w
 	// The entry is read second, so that it leads to every node that is not unlinked.
-	x.backlog.unlinked(&w.unlinked)
+	x.workQueue.unlinked(&w.unlinked)
 	entry := x.entry.Load()
 	matches := x.members.len
 	if s.Only != nil {

@@ -20,7 +20,7 @@ type sweep struct {
 
 // maintain does a step of the sweep or compacts the store, and reports whether it did either.
 func (x *Index) maintain(w *walker) bool {
-	if _, due := x.backlog.size(); !due || !x.sweepMu.TryLock() {
+	if _, due := x.workQueue.size(); !due || !x.sweepMu.TryLock() {
 		return false
 	}
 	defer x.sweepMu.Unlock()
@@ -39,7 +39,7 @@ func (x *Index) maintain(w *walker) bool {
 
 // startMaintenance runs exclusively.
 func (x *Index) startMaintenance() {
-	b := &x.backlog
+	b := &x.workQueue
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
@@ -54,13 +54,13 @@ func (x *Index) startMaintenance() {
 	b.sparse = x.store.sparse()
 }
 
-// startSweep runs exclusively, with the backlog's lock.
+// startSweep runs exclusively, with the workQueue's lock.
 func (x *Index) startSweep(maxRelinks int) {
-	s := &sweep{survivors: x.backlog.graph.without(&x.doomed), cursor: none, highest: none, maxRelinks: maxRelinks}
+	s := &sweep{survivors: x.workQueue.graph.without(&x.doomed), cursor: none, highest: none, maxRelinks: maxRelinks}
 	if x.doomed.len > 0 {
 		s.cursor = s.survivors.next(0)
 	}
-	x.sweep, x.backlog.sweeping = s, true
+	x.sweep, x.workQueue.sweeping = s, true
 }
 
 func (x *Index) repairSome(w *walker, s *sweep) {
@@ -107,7 +107,7 @@ func (x *Index) repair(w *walker, n uint32, level int) {
 		}
 	}
 	if l.set(w.links); 2*len(w.links) < count {
-		x.backlog.relink(n)
+		x.workQueue.relink(n)
 	}
 }
 
@@ -116,7 +116,7 @@ func (x *Index) freeSome(s *sweep) {
 	if x.doomed.has(x.entry.Load()) {
 		x.entry.Store(s.highest)
 	}
-	b := &x.backlog
+	b := &x.workQueue
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, n := 0, x.doomed.next(0); i < freeBatch && n != none; i, n = i+1, x.doomed.next(n) {
@@ -149,7 +149,7 @@ func (x *Index) traceSome(w *walker, s *sweep) {
 	if len(s.stack) > 0 {
 		return
 	}
-	b := &x.backlog
+	b := &x.workQueue
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	lost := s.survivors.without(&s.reached)

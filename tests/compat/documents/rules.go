@@ -41,7 +41,7 @@ var rules = []struct {
 		return s.is("OBJKEYS") && strings.ReplaceAll(resp.FormatCLI(s.ours.reply), "(nil)", "(empty array)") == resp.FormatCLI(s.theirs.reply)
 	}},
 	{"Redis rejects NX, or a lack of matches, unless the path is definite", func(s *step) bool {
-		return s.ours.reply.Text() == string(resp.ErrJSONStaticPath) && s.indefinite() && (s.has("NX") || len(s.query("JSON.TYPE", s.args[2])) == 0)
+		return s.ours.reply.Text() == "Err wrong static path" && s.indefinite() && (s.has("NX") || len(s.query("JSON.TYPE", s.args[2])) == 0)
 	}},
 	{"Valkey replies OK to XX without a match", func(s *step) bool {
 		return s.has("XX") && s.ours.reply.IsNull() && s.indefinite() && len(s.query("JSON.TYPE", s.args[2])) == 0
@@ -73,7 +73,7 @@ var rules = []struct {
 		})
 	}},
 	{"Valkey's JSON.ARRINSERT ignores a negative index in an empty array, and keeps changes after an error", func(s *step) bool {
-		return s.is("ARRINSERT") && s.ours.reply.Text() == string(resp.ErrJSONIndexBounds) && (s.theirs.failed() ||
+		return s.is("ARRINSERT") && s.ours.reply.Text() == "ERR index out of bounds" && (s.theirs.failed() ||
 			slices.ContainsFunc(s.query("JSON.ARRLEN", s.jsonPath()), func(n resp.Value) bool { return n.Kind == resp.KindInt && n.Int == 0 }))
 	}},
 	{"Valkey also counts matches inside deleted matches", func(s *step) bool {

@@ -63,7 +63,7 @@ func (s *checker) reportCrossSlot() {
 			}
 		}
 		switch {
-		case required > 1 && c.Kind == spec.Write && !translate.Splittable([]byte(name)):
+		case required > 1 && c.Kind == spec.Write && !translate.Splittable(&c):
 			stopping = append(stopping, shown)
 		case name == "exec" || name == "swapdb" || len(c.Keys) > 1 || slices.ContainsFunc(c.Keys, isKeyList):
 			other = append(other, shown)

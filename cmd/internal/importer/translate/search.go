@@ -19,7 +19,7 @@ var searchNames = map[string]string{
 // puts an underscore before the names.
 func IsSearch(name []byte) bool {
 	name = bytes.TrimPrefix(name, []byte("_"))
-	return len(name) > 3 && is(name[:3], "FT.")
+	return len(name) > 3 && spec.IsSearchName(name)
 }
 
 // plainSearch returns a command of the search module in the form that clients send.

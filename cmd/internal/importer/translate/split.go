@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // The values of Part.Slot for commands without keys.
@@ -22,9 +23,9 @@ type Part struct {
 const mixesSlots = "it uses keys of several slots, which a sharded cluster does not allow; " +
 	"give such keys a common hash tag, or import into a cluster of one group"
 
-// Splittable reports whether Split accepts the named command whatever the slots of its keys.
-func Splittable(name []byte) bool {
-	return is(name, "DEL", "UNLINK", "MSET", "MSETNX", "MSETEX", "SMOVE", "JSON.MSET") // Append has already split MSETEX
+// Splittable reports whether Split accepts a command whatever the slots of its keys.
+func Splittable(c *spec.Command) bool {
+	return c.SplitsByKey || is([]byte(c.Name), "DEL", "UNLINK", "MSET", "MSETNX", "MSETEX", "SMOVE") // Append has already split MSETEX
 }
 
 // Split appends to dst the parts that together have the effect of args, which is a result of Append.
@@ -55,15 +56,17 @@ func Split(dst []Part, args [][]byte) ([]Part, error) {
 		for pair := range slices.Chunk(args[1:], 2) {
 			add(newCommand("SET", pair...))
 		}
-	case is(args[0], "JSON.MSET") && len(args)%3 == 1:
-		for triple := range slices.Chunk(args[1:], 3) {
-			add(newCommand("JSON.MSET", triple...))
-		}
 	case is(args[0], "SMOVE"):
 		add(newCommand("SREM", args[1], args[3]))
 		add(newCommand("SADD", args[2], args[3]))
 	default:
-		return dst, refuse(args, mixesSlots)
+		c, err := declared.Lookup(args)
+		if err != nil || !c.SplitsByKey || (len(args)-1)%c.Keys[0].Step != 0 {
+			return dst, refuse(args, mixesSlots)
+		}
+		for group := range slices.Chunk(args[1:], c.Keys[0].Step) {
+			add(newCommand(c.Name, group...))
+		}
 	}
 	return dst, nil
 }

@@ -96,7 +96,9 @@ func (t *Table) bulkLog() Undoer {
 	return t.log.changes[t.oldAt].Target
 }
 
-// tableUndoer restores one record. Bytes holds N bytes of key and then the data, and M is the kept length.
+// tableUndoer restores one record from a Change. The first Change.N bytes of Change.Bytes are the key, and the rest is
+// the record's old data. Change.M is the length of a suffix of that data which was not logged, because the current
+// record still ends with it. M is absent if the record did not exist.
 type tableUndoer Table
 
 func (t *tableUndoer) Undo(was *Change) {

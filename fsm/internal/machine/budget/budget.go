@@ -1,4 +1,4 @@
-// Package budget enforces the entry.Budget of a log entry: how much work its commands may do, and how
+// Package budget enforces the entry.Limits of a log entry: how much work its commands may do, and how
 // far they may grow the keyspace. It decides, but neither runs commands nor removes keys.
 //
 // Every replica must stop at the same command. Only logged commands count, therefore, and nothing may
@@ -17,9 +17,9 @@ import (
 // BytesPerStep is how many bytes of keyspace growth count as one step of work.
 const BytesPerStep = 16
 
-// Budget tracks what one entry has spent. Without limits, it only counts steps.
-type Budget struct {
-	limits  entry.Budget
+// EntryUsage counts the steps and the keyspace growth of one entry. Without limits, it only counts steps.
+type EntryUsage struct {
+	limits  entry.Limits
 	version uint16 // of the entry's encoding
 	keys    *keyspace.Space
 	now     int64
@@ -38,15 +38,15 @@ type Budget struct {
 // transactionSteps tracks the steps of a transaction, which needs its own limit because it cannot be
 // split across entries.
 type transactionSteps struct {
-	start    int64 // Budget.steps when the transaction began
-	previous int64 // Budget.steps when its previous command began
+	start    int64 // EntryUsage.steps when the transaction began
+	previous int64 // EntryUsage.steps when its previous command began
 	largest  int64 // the steps of its most expensive command
 }
 
-// New returns the budget of a batch that is about to change keys at log time now. hasCandidates is
+// New returns the EntryUsage of a batch that is about to change keys at log time now. hasCandidates is
 // true if the batch lists keys to evict.
-func New(batch *entry.Batch, keys *keyspace.Space, now int64, hasCandidates bool) Budget {
-	b := Budget{version: batch.Version, keys: keys, now: now}
+func New(batch *entry.Batch, keys *keyspace.Space, now int64, hasCandidates bool) EntryUsage {
+	b := EntryUsage{version: batch.Version, keys: keys, now: now}
 	if batch.Version >= feature.Budgets && batch.Budget.Steps != 0 {
 		b.limits, b.hadCandidates = batch.Budget, hasCandidates
 		b.startBytes = keys.Bytes()
@@ -56,22 +56,22 @@ func New(batch *entry.Batch, keys *keyspace.Space, now int64, hasCandidates bool
 }
 
 // SetKeys follows a replacement of the keyspace in the middle of the entry.
-func (b *Budget) SetKeys(keys *keyspace.Space) { b.keys = keys }
+func (b *EntryUsage) SetKeys(keys *keyspace.Space) { b.keys = keys }
 
 // Enabled reports whether the entry has limits.
-func (b *Budget) Enabled() bool { return b.limits.Steps != 0 }
+func (b *EntryUsage) Enabled() bool { return b.limits.Steps != 0 }
 
 // MaxMemory returns the entry's maxmemory, or 0 for none.
-func (b *Budget) MaxMemory() int64 { return b.limits.MaxMemory }
+func (b *EntryUsage) MaxMemory() int64 { return b.limits.MaxMemory }
 
 // Spend charges the entry for work.
-func (b *Budget) Spend(steps int) { b.steps += int64(steps) }
+func (b *EntryUsage) Spend(steps int) { b.steps += int64(steps) }
 
 // Steps returns the work charged so far.
-func (b *Budget) Steps() int64 { return b.steps }
+func (b *EntryUsage) Steps() int64 { return b.steps }
 
 // chargeGrowth charges the entry for the growth of the keyspace since the last measurement.
-func (b *Budget) chargeGrowth() {
+func (b *EntryUsage) chargeGrowth() {
 	now := b.keys.Bytes()
 	b.steps += max(now-b.bytes, 0) / BytesPerStep
 	b.bytes = now
@@ -79,7 +79,7 @@ func (b *Budget) chargeGrowth() {
 
 // Begin starts the accounts of a command or transaction. It returns false if the steps are spent and
 // the work is deferrable to a later entry. Otherwise Admit must follow.
-func (b *Budget) Begin(deferrable bool) bool {
+func (b *EntryUsage) Begin(deferrable bool) bool {
 	b.chargeGrowth()
 	if b.steps >= b.limits.Steps && deferrable {
 		return false
@@ -119,14 +119,14 @@ type Reclaimer interface {
 }
 
 // AboveThreshold reports whether commands that need memory must evict first.
-func (b *Budget) AboveThreshold() bool {
+func (b *EntryUsage) AboveThreshold() bool {
 	return b.limits.MaxMemory != 0 && b.bytes > b.limits.Threshold
 }
 
 // Admit evicts keys for the work that has just begun, as Redis does, and sets its ceiling. need matters
 // only if AboveThreshold is true. If fits is false, the work is deferred to a later entry. If err is set,
 // it is rejected.
-func (b *Budget) Admit(need Need, deferrable bool, r Reclaimer) (fits bool, err error) {
+func (b *EntryUsage) Admit(need Need, deferrable bool, r Reclaimer) (fits bool, err error) {
 	if b.limits.MaxMemory == 0 {
 		return true, nil
 	}
@@ -155,17 +155,17 @@ func (b *Budget) Admit(need Need, deferrable bool, r Reclaimer) (fits bool, err 
 }
 
 // Full reports whether the running work began above maxmemory, with nothing left to evict.
-func (b *Budget) Full() bool { return b.full }
+func (b *EntryUsage) Full() bool { return b.full }
 
 // Evict shrinks the keyspace to maxmemory, which must be set.
-func (b *Budget) Evict(r Reclaimer) {
+func (b *EntryUsage) Evict(r Reclaimer) {
 	b.chargeGrowth()
 	r.EvictTo(b.limits.MaxMemory)
 	b.bytes = b.keys.Bytes()
 }
 
 // Exempt raises the memory limits by the bytes that a slot move has stored after the leader set them.
-func (b *Budget) Exempt(bytes int64) {
+func (b *EntryUsage) Exempt(bytes int64) {
 	if l := &b.limits; l.MaxMemory > 0 && bytes > 0 {
 		l.MaxMemory = max(l.MaxMemory, l.MaxMemory+bytes) // unless it overflows
 		l.Threshold = max(l.Threshold, l.Threshold+bytes)
@@ -174,7 +174,7 @@ func (b *Budget) Exempt(bytes int64) {
 
 // ShortOfMemory reports whether the keyspace exceeds maxmemory, or leaves less than a quarter of the
 // capacity to large commands.
-func (b *Budget) ShortOfMemory() bool {
+func (b *EntryUsage) ShortOfMemory() bool {
 	l, size := &b.limits, b.keys.Bytes()
 	return l.MaxMemory > 0 && size > l.Threshold || l.Capacity > 0 && size > l.Capacity/4*3
 }
@@ -182,7 +182,7 @@ func (b *Budget) ShortOfMemory() bool {
 // TransactionSteps returns the steps that the running transaction has taken. Call it before each of its
 // commands. The most expensive command does not count, so that the commands after one long script or
 // SUNIONSTORE still run.
-func (b *Budget) TransactionSteps() int64 {
+func (b *EntryUsage) TransactionSteps() int64 {
 	b.chargeGrowth()
 	b.spent.largest = max(b.spent.largest, b.steps-b.spent.previous)
 	b.spent.previous = b.steps

@@ -28,7 +28,7 @@ type ceiling struct {
 }
 
 // newCeiling returns the ceiling for work that starts at the last measured keyspace size.
-func (b *Budget) newCeiling() ceiling {
+func (b *EntryUsage) newCeiling() ceiling {
 	c := ceiling{growth: b.bytes + MaxGrowth(b.limits.MaxMemory)}
 	if b.limits.Capacity != 0 && b.version >= feature.Capacity {
 		c.capacity = b.capacityAt(b.bytes)
@@ -39,7 +39,7 @@ func (b *Budget) newCeiling() ceiling {
 // capacityAt returns the size to which work may grow a keyspace of the given size. However little of the
 // capacity is left, work gets an allowance. It comes out of the memory that a full node keeps free,
 // which is proportional to the node's size.
-func (b *Budget) capacityAt(size int64) int64 {
+func (b *EntryUsage) capacityAt(size int64) int64 {
 	const divisor, minAllowance = 16, 1 << 20
 	allowance := int64(minGrowthLimit)
 	if b.MetersMemory() {
@@ -49,40 +49,40 @@ func (b *Budget) capacityAt(size int64) int64 {
 }
 
 // HasCeiling reports whether the running work has a limit on its growth.
-func (b *Budget) HasCeiling() bool { return b.ceiling.growth != 0 }
+func (b *EntryUsage) HasCeiling() bool { return b.ceiling.growth != 0 }
 
 // GrowthLeft returns the bytes that maxmemory lets the running work still add, if HasCeiling is true.
-func (b *Budget) GrowthLeft() int64 { return b.ceiling.growth - b.keys.Bytes() }
+func (b *EntryUsage) GrowthLeft() int64 { return b.ceiling.growth - b.keys.Bytes() }
 
 // Capacity returns the keyspace size that the members' memory allows the running work, or 0 for no limit.
-func (b *Budget) Capacity() int64 { return b.ceiling.capacity }
+func (b *EntryUsage) Capacity() int64 { return b.ceiling.capacity }
 
 // SetCapacity changes Capacity, to account for memory that the running work holds outside the keyspace.
-func (b *Budget) SetCapacity(size int64) { b.ceiling.capacity = size }
+func (b *EntryUsage) SetCapacity(size int64) { b.ceiling.capacity = size }
 
 // ExceedsCapacity reports whether the entry meters memory and the keyspace has outgrown Capacity.
-func (b *Budget) ExceedsCapacity() bool {
+func (b *EntryUsage) ExceedsCapacity() bool {
 	return b.MetersMemory() && b.ceiling.capacity != 0 && b.keys.Bytes() > b.ceiling.capacity
 }
 
 // FollowsCapacity reports whether raising maxmemory would gain the running work next to nothing. The leader
 // caps the growth limit at the memory that was free before the entry.
-func (b *Budget) FollowsCapacity() bool {
+func (b *EntryUsage) FollowsCapacity() bool {
 	c := b.ceiling
 	return c.capacity != 0 && c.capacity <= c.growth+c.growth/16
 }
 
 // MetersMemory reports whether the entry's version counts working memory against the capacity.
-func (b *Budget) MetersMemory() bool { return b.version >= feature.WorkingMemory }
+func (b *EntryUsage) MetersMemory() bool { return b.version >= feature.WorkingMemory }
 
 // LimitsMemory reports whether logged commands have a limit on their working memory.
-func (b *Budget) LimitsMemory() bool {
+func (b *EntryUsage) LimitsMemory() bool {
 	return b.MetersMemory() && b.limits.Capacity != 0 && b.limits.MaxMemory != 0
 }
 
 // WorkingMemory returns the bytes that the running command may use, if LimitsMemory is true. The
 // commands of a unit share its Capacity.
-func (b *Budget) WorkingMemory(inUnit bool) int64 {
+func (b *EntryUsage) WorkingMemory(inUnit bool) int64 {
 	size := b.keys.Bytes()
 	if inUnit {
 		return b.ceiling.capacity - size
@@ -92,7 +92,7 @@ func (b *Budget) WorkingMemory(inUnit bool) int64 {
 
 // CheckCommand returns an error if a client's command would grow the keyspace past the ceiling, which
 // must be set. It charges the entry for the estimate.
-func (b *Budget) CheckCommand(c *dispatch.Command, v *keyspace.View, args [][]byte) error {
+func (b *EntryUsage) CheckCommand(c *dispatch.Command, v *keyspace.View, args [][]byte) error {
 	err := b.check(c, v, args, b.bytes)
 	b.Spend(v.Steps)
 	return err
@@ -100,11 +100,11 @@ func (b *Budget) CheckCommand(c *dispatch.Command, v *keyspace.View, args [][]by
 
 // CheckScriptCall is like CheckCommand for a command that a script calls, but leaves the cost of the
 // estimate in v.Steps.
-func (b *Budget) CheckScriptCall(c *dispatch.Command, v *keyspace.View, args [][]byte) error {
+func (b *EntryUsage) CheckScriptCall(c *dispatch.Command, v *keyspace.View, args [][]byte) error {
 	return b.check(c, v, args, b.keys.Bytes())
 }
 
-func (b *Budget) check(c *dispatch.Command, v *keyspace.View, args [][]byte, size int64) error {
+func (b *EntryUsage) check(c *dispatch.Command, v *keyspace.View, args [][]byte, size int64) error {
 	limit, added := b.ceiling, int64(0)
 	if v.Steps = 0; c.Expands != nil {
 		if added = c.Expands(v, args); !v.Memory.Finish() {
@@ -134,7 +134,7 @@ func (b *Budget) check(c *dispatch.Command, v *keyspace.View, args [][]byte, siz
 }
 
 // replacedBytes returns the size of the values that a command with Expands overwrites.
-func (b *Budget) replacedBytes(c *dispatch.Command, v *keyspace.View, args [][]byte) int64 {
+func (b *EntryUsage) replacedBytes(c *dispatch.Command, v *keyspace.View, args [][]byte) int64 {
 	if b.version < feature.ExactLimits || c.Expands == nil {
 		return 0
 	}

@@ -135,7 +135,7 @@ func (f *forecast) add(c *call) {
 		}
 		f.net += rest
 	case c.growth == 0:
-	case c.Group == spec.Stream, c.Group == spec.JSON, c.Name == "HINCRBYFLOAT" && bytes.ContainsAny(c.args[3], "eExX"): // each call adds as much again
+	case c.GrowsAgain != nil && c.GrowsAgain(c.args):
 		f.net += rest
 	case c.Name == "COPY" && len(c.args) > 4: // to another database
 		f.replace(c, &keySize{}, sources, rest)
@@ -164,10 +164,10 @@ func (f *forecast) replace(c *call, k *keySize, sources []*keySize, size int64) 
 		n := max(source.initial, source.counted)
 		total, largest = total+n, max(largest, n)
 	}
-	switch c.Name {
-	case "COPY":
+	switch {
+	case c.Name == "COPY":
 		size = max(size, largest)
-	case "BITOP":
+	case c.Bytewise:
 		size = max(size, largest)
 		f.steps += size * int64(len(sources)) / bitmapBytesPerStep
 	default:

@@ -56,7 +56,8 @@ func (s Source) ImportStep(step []byte) (n int64) {
 	}
 	rejected := func(cmd entry.Command) bool {
 		c, args, err := s.Resolve(cmd.Args)
-		return err != nil || c.InMachine || len(args) < len(cmd.Args) // a step may not contain a prefix
+		// An import rejects a command that is wrapped in a prefix command, such as RAFT.ONCE, so it adds nothing.
+		return err != nil || c.InMachine || len(args) < len(cmd.Args)
 	}
 	for r := importstep.NewReader(step); r.Next(window); {
 		n += s.forecast(&entry.Proposal{Commands: slices.DeleteFunc(r.Commands, rejected)}).peak

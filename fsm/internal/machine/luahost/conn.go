@@ -62,7 +62,7 @@ func ConnCommands() (list []*spec.Command) {
 // new for the cluster version, from unknown commands.
 func findConn(args [][]byte, version uint64) (*dispatch.Command, connHandler, error) {
 	switch c, ok := connTable().Get(args[0]); {
-	case !ok && version >= feature.Search && bytes.EqualFold(args[0][:min(len(args[0]), 3)], []byte("FT.")): // indexes are node-local
+	case !ok && version >= feature.Search && spec.IsSearchName(args[0]): // indexes are node-local
 		return nil, nil, errForbiddenInScript
 	case !ok && !dispatch.IsRedisCommand(args[0]):
 		return nil, nil, errUnknownScriptCommand

@@ -53,9 +53,9 @@ type Writer interface {
 type Entry struct {
 	Writer   Writer
 	Keys     *keyspace.Space
-	Budget   *budget.Budget
+	Budget   *budget.EntryUsage
 	Unit     *unit.Unit
-	Pressure *pressure.Monitor
+	Pressure *pressure.SnapshotGuard
 	Progress *observer.Progress
 
 	Index       uint64

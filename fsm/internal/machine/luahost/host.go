@@ -178,7 +178,7 @@ func (h *host) checkAllowed(c *dispatch.Command, args [][]byte, f script.Flags) 
 			return err
 		}
 	}
-	if f&script.NoWrites != 0 && (c.Kind == spec.Write || c.Name == "PFCOUNT") { // Redis treats PFCOUNT as a write
+	if f&script.NoWrites != 0 && (c.Kind == spec.Write || c.WritesInRedis) {
 		return errWriteInReadOnlyScript
 	}
 	if h.entry.Locked && c.ChangesData() {

@@ -2,7 +2,7 @@
 //
 // While they are open, writes preserve the old data for them. That memory differs between replicas, so no
 // limit in the log can count it, and the node's memory watcher cannot release it while Apply holds the
-// lock. Long work therefore checks the heap itself, through a Monitor. Nothing here affects the state.
+// lock. Long work therefore checks the heap itself, through a SnapshotGuard. Nothing here affects the state.
 package pressure
 
 import (
@@ -32,9 +32,9 @@ type Reads interface {
 	AwaitOvertaken()
 }
 
-// Monitor watches the heap and tracks the open snapshots. Its methods need the Machine's exclusive lock,
+// SnapshotGuard watches the heap and tracks the open snapshots. Its methods need the Machine's exclusive lock,
 // unless they say otherwise.
-type Monitor struct {
+type SnapshotGuard struct {
 	Heap  workmem.Heap // may be nil
 	Reads Reads
 
@@ -47,7 +47,7 @@ type Monitor struct {
 
 // CountWrite counts a command or a copied page. If memory is short, it waits for the overtaken reads and
 // then abandons the open snapshots. The caller must not be in the middle of changing a database's tables.
-func (m *Monitor) CountWrite() {
+func (m *SnapshotGuard) CountWrite() {
 	if m.writes++; m.writes >= writesPerCheck {
 		m.writes = 0
 		m.Relieve(minHeadroom)
@@ -55,11 +55,11 @@ func (m *Monitor) CountWrite() {
 }
 
 // ResetWrites restarts the count, so that only long work checks the heap.
-func (m *Monitor) ResetWrites() { m.writes = 0 }
+func (m *SnapshotGuard) ResetWrites() { m.writes = 0 }
 
 // Relieve waits for the overtaken reads and then abandons the open snapshots, each only if the heap has no
 // room for n bytes. It reports whether it did either. See CountWrite for when it may be called.
-func (m *Monitor) Relieve(n int64) (relieved bool) {
+func (m *SnapshotGuard) Relieve(n int64) (relieved bool) {
 	if m.Reads.HasOvertaken() && m.lacks(n) {
 		m.Reads.AwaitOvertaken()
 		relieved = true
@@ -73,7 +73,7 @@ func (m *Monitor) Relieve(n int64) (relieved bool) {
 	return relieved
 }
 
-func (m *Monitor) lacks(n int64) bool {
+func (m *SnapshotGuard) lacks(n int64) bool {
 	if m.Heap == nil {
 		return false
 	}
@@ -86,21 +86,21 @@ func (m *Monitor) lacks(n int64) bool {
 
 // CountShrink counts a page that a deletion has replaced. A long deletion produces garbage faster than the
 // collector of a full node frees it.
-func (m *Monitor) CountShrink() {
+func (m *SnapshotGuard) CountShrink() {
 	if m.shrunk++; m.shrunk%writesPerCheck == 0 {
 		m.Pace()
 	}
 }
 
 // Pace waits for a collection if garbage has taken the process over its limit. It needs no lock.
-func (m *Monitor) Pace() {
+func (m *SnapshotGuard) Pace() {
 	if m.Heap != nil {
 		m.Heap.Pace()
 	}
 }
 
 // Lease registers an open snapshot.
-func (m *Monitor) Lease(keys *keyspace.Snapshot) *Lease {
+func (m *SnapshotGuard) Lease(keys *keyspace.Snapshot) *Lease {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	l := &Lease{monitor: m, keys: keys}
@@ -109,7 +109,7 @@ func (m *Monitor) Lease(keys *keyspace.Snapshot) *Lease {
 }
 
 // Revoke fails every open Lease with ErrRevoked.
-func (m *Monitor) Revoke() {
+func (m *SnapshotGuard) Revoke() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, l := range m.leases {
@@ -118,15 +118,15 @@ func (m *Monitor) Revoke() {
 }
 
 // Leases returns the number of open snapshots. It needs no lock.
-func (m *Monitor) Leases() int {
+func (m *SnapshotGuard) Leases() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return len(m.leases)
 }
 
-// A Lease is a snapshot's permission to keep old data alive. The Monitor may withdraw it at any time.
+// A Lease is a snapshot's permission to keep old data alive. The SnapshotGuard may withdraw it at any time.
 type Lease struct {
-	monitor *Monitor
+	monitor *SnapshotGuard
 	keys    *keyspace.Snapshot // nil once abandoned; guarded by the Machine's lock
 	err     error              // guarded by monitor.mu
 }

@@ -38,7 +38,7 @@ type Unit struct {
 // state is reset by Begin.
 type state struct {
 	keys   *keyspace.Space
-	budget *budget.Budget
+	budget *budget.EntryUsage
 
 	open     bool
 	readOnly bool
@@ -56,7 +56,7 @@ type state struct {
 }
 
 // Begin opens a unit that changes keys within the current ceiling of b.
-func (u *Unit) Begin(keys *keyspace.Space, b *budget.Budget) {
+func (u *Unit) Begin(keys *keyspace.Space, b *budget.EntryUsage) {
 	keys.Begin()
 	u.state = state{keys: keys, budget: b, open: true, capacity: b.Capacity()}
 	u.metered = u.capacity != 0 && b.MetersMemory()

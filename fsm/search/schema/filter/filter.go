@@ -88,12 +88,12 @@ func (f *Filter) load(v *keyspace.View, key []byte, holder document.Holder) int 
 		fields, _ = hash.Find(v, key)
 		v.Hits = hits
 	}
-	budget := document.Budget{MaxSteps: maxLoadSteps}
+	meter := document.WorkMeter{MaxSteps: maxLoadSteps}
 	f.values = f.values[:0]
 	for _, p := range f.properties {
 		var value expr.Value
 		switch {
-		case budget.Exhausted():
+		case meter.Exhausted():
 		case p.isKey:
 			value = expr.StringValue(string(key))
 		case holder == nil:
@@ -101,14 +101,14 @@ func (f *Filter) load(v *keyspace.View, key []byte, holder document.Holder) int 
 				value = expr.StringValue(string(field.Value))
 			}
 		case p.path != nil:
-			if match, ok := p.path.First(holder.Root(), &budget); ok {
+			if match, ok := p.path.First(holder.Root(), &meter); ok {
 				value = valueOf(match)
 			}
 		}
-		budget.Spend(value.Size() / bytesPerStep)
+		meter.Spend(value.Size() / bytesPerStep)
 		f.values = append(f.values, value)
 	}
-	return budget.Steps
+	return meter.Steps
 }
 
 func valueOf(v document.Value) expr.Value {

@@ -1,9 +1,9 @@
 package entry
 
-// Budget limits the cost of one entry. The leader logs it with the entry, so every replica stops at
+// Limits bounds the cost of one entry. The leader logs it with the entry, so every replica stops at
 // the same command. The zero value means no limit, and is used in cluster versions below
 // feature.Budgets.
-type Budget struct {
+type Limits struct {
 	// Steps is the work limit, in units of about 10 ns. Once it is reached, the entry starts no
 	// more commands.
 	Steps int64

@@ -1,4 +1,4 @@
-package generic
+package ddl
 
 import (
 	"bytes"

@@ -8,8 +8,8 @@ import (
 // sweepShare is the inverse of the share of dead nodes at which a sweep starts.
 const sweepShare = 16
 
-// backlog records which nodes need background work. Its lock is taken last.
-type backlog struct {
+// workQueue records which nodes need background work. Its lock is taken last.
+type workQueue struct {
 	mu sync.Mutex
 	nodeSets
 	linking  []uint32 // nodes that workers are linking
@@ -26,7 +26,7 @@ type nodeSets struct {
 }
 
 // added notes that n has got its first member.
-func (b *backlog) added(n uint32) {
+func (b *workQueue) added(n uint32) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.dead.has(n) {
@@ -37,7 +37,7 @@ func (b *backlog) added(n uint32) {
 }
 
 // emptied notes that n has lost its last member, and reports whether it can be freed at once.
-func (b *backlog) emptied(n uint32) bool {
+func (b *workQueue) emptied(n uint32) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.graph.has(n) {
@@ -49,14 +49,14 @@ func (b *backlog) emptied(n uint32) bool {
 }
 
 // relink queues a node of the graph that is poorly connected.
-func (b *backlog) relink(n uint32) {
+func (b *workQueue) relink(n uint32) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.waiting.add(n)
 }
 
 // claim returns a node that the caller must link and pass to linked, or none.
-func (b *backlog) claim(doomed *bitset) uint32 {
+func (b *workQueue) claim(doomed *bitset) uint32 {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for b.waiting.len > 0 {
@@ -74,7 +74,7 @@ func (b *backlog) claim(doomed *bitset) uint32 {
 	return none
 }
 
-func (b *backlog) linked(n uint32) {
+func (b *workQueue) linked(n uint32) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	i := slices.Index(b.linking, n)
@@ -82,7 +82,7 @@ func (b *backlog) linked(n uint32) {
 }
 
 // unlinked sets dst to the nodes that a graph search may miss.
-func (b *backlog) unlinked(dst *bitset) {
+func (b *workQueue) unlinked(dst *bitset) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if dst.words, dst.len = dst.words[:0], b.waiting.len; dst.len > 0 {
@@ -94,23 +94,23 @@ func (b *backlog) unlinked(dst *bitset) {
 }
 
 // setSparse notes whether the store should be compacted.
-func (b *backlog) setSparse(sparse bool) {
+func (b *workQueue) setSparse(sparse bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.sparse = sparse
 }
 
 // size returns the number of nodes to link, and whether maintenance is due.
-func (b *backlog) size() (unlinked int, maintenance bool) {
+func (b *workQueue) size() (unlinked int, maintenance bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.waiting.len + len(b.linking), b.sweeping || b.sparse || b.needsSweep()
 }
 
 // needsSweep reports whether enough nodes are dead. The caller holds mu.
-func (b *backlog) needsSweep() bool { return b.dead.len*sweepShare > b.graph.len }
+func (b *workQueue) needsSweep() bool { return b.dead.len*sweepShare > b.graph.len }
 
-func (b *backlog) bytes() int {
+func (b *workQueue) bytes() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.waiting.bytes() + b.graph.bytes() + b.dead.bytes()

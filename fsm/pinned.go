@@ -9,9 +9,9 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// A View is the state after one log entry, for code that derives node-local data from it. It is safe for concurrent
+// A PinnedState is the state after one log entry, for code that derives node-local data from it. It is safe for concurrent
 // use. Like a read, it delays the next entry briefly and then pins memory, so it must be closed soon.
-type View struct {
+type PinnedState struct {
 	Keys   *keyspace.Space // read-only
 	System *system.State
 	Index  uint64 // of the entry
@@ -21,30 +21,30 @@ type View struct {
 	shared *readlock.View[readState]
 }
 
-// OpenView returns the current state. It calls atView, which must be fast, before any later entry is applied.
-// The Watcher has then been notified of exactly the changes that the View includes, and is not running.
-func (m *Machine) OpenView(atView func()) *View {
+// PinState returns the current state. It calls atPin, which must be fast, before any later entry is applied.
+// The Watcher has then been notified of exactly the changes that the PinnedState includes, and is not running.
+func (m *Machine) PinState(atPin func()) *PinnedState {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	atView()
+	atPin()
 	shared := m.mu.Enter(m.keys, m.readState())
 	s := shared.State.published
-	return &View{Keys: shared.Keys.Space(), System: s.system, Index: s.at.Index, Now: s.now, m: m, shared: shared}
+	return &PinnedState{Keys: shared.Keys.Space(), System: s.system, Index: s.at.Index, Now: s.now, m: m, shared: shared}
 }
 
 // Read is like Machine.Read for the state of v. It ignores the watches of p.
-func (v *View) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
+func (v *PinnedState) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 	r := newReader(v.m, w)
 	defer r.release()
 	r.given, r.mustBeShort = v.shared, false
 	return r.run(p, now)
 }
 
-// StallsApply reports whether an entry is waiting because open views pin too much memory.
-func (v *View) StallsApply() bool { return v.m.mu.Stalled() }
+// StallsApply reports whether an entry is waiting because reads and PinnedStates pin too much memory.
+func (v *PinnedState) StallsApply() bool { return v.m.mu.Stalled() }
 
 // Close releases v. Call it once.
-func (v *View) Close() { v.m.mu.Leave(v.shared) }
+func (v *PinnedState) Close() { v.m.mu.Leave(v.shared) }
 
 // NewMeter returns a Meter for the working memory of a read.
 func (m *Machine) NewMeter() *workmem.Meter { return &workmem.Meter{Heap: m.pressure.Heap} }
@@ -67,7 +67,7 @@ func (m *Machine) OnCatalog(fn func()) {
 	}
 }
 
-// BeginLongRead waits until the ReadScheduler admits a read that takes milliseconds. The caller holds no View.
+// BeginLongRead waits until the ReadScheduler admits a read that takes milliseconds. The caller holds no PinnedState.
 func (m *Machine) BeginLongRead() (end func()) {
 	s := m.mu.Scheduler
 	if s == nil {

@@ -22,7 +22,7 @@ func TestSessionEncoding(t *testing.T) {
 	m.Open(7, []byte("u"), 2, 1)
 	m.Put(7, 4, replycache.Reply{Checksum: 9, Text: []byte("r")})
 	m.PutRequest(name, replycache.Reply{Checksum: 8, Text: []byte("s")}, 0)
-	s := &Frozen{System: state, Keys: keyspace.New(allTypes, state.HashKey()).Snapshot(), Dedup: m.Freeze()}
+	s := &Frozen{System: state, Keys: keyspace.New(allTypes, state.HashKey()).Snapshot(), ReplyCache: m.Freeze()}
 	checkForm(t, s, []string{
 		"01 01 07000000 06 0175 00 00 00 00",
 		"02 01 01000000 00",
@@ -37,7 +37,7 @@ func TestSessionEncoding(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.Dedup = l.Dedup.Freeze(); !bytes.Equal(write(t, s), data) {
+	if s.ReplyCache = l.ReplyCache.Freeze(); !bytes.Equal(write(t, s), data) {
 		t.Error("the snapshot does not round-trip")
 	}
 }

@@ -6,18 +6,21 @@ import (
 	"github.com/raftkv/raftkv/fsm/workmem"
 )
 
-// Budget bounds the work and the temporary memory of operations on documents. An operation stops early once its
-// Budget is Exhausted, so the caller must check that before it uses a result. A nil Budget has no limits.
+// WorkMeter bounds the work and the temporary memory of operations on documents. An operation stops early once its
+// WorkMeter is Exhausted, so the caller must check that before it uses a result. A nil WorkMeter has no limits.
+//
+// It counts only the work on documents, which has its own limit. A command adds the total to the steps of its
+// keyspace.View, which also include the work of the keyspace.
 //
 // A step is about 10 ns. Prices are replicated behavior, so changing one requires a new cluster version.
-type Budget struct {
+type WorkMeter struct {
 	Steps    int // spent so far
 	MaxSteps int
 	Memory   *workmem.Meter // may be nil
 }
 
 // Spend charges for work, and reports whether it may be done.
-func (b *Budget) Spend(steps int) bool {
+func (b *WorkMeter) Spend(steps int) bool {
 	if b == nil {
 		return true
 	}
@@ -26,10 +29,12 @@ func (b *Budget) Spend(steps int) bool {
 }
 
 // Reserve accounts for temporary memory, and reports whether it may be allocated.
-func (b *Budget) Reserve(bytes int) bool { return b == nil || b.Memory.Reserve(bytes) }
+func (b *WorkMeter) Reserve(bytes int) bool { return b == nil || b.Memory.Reserve(bytes) }
 
 // Exhausted reports whether steps or memory have been refused.
-func (b *Budget) Exhausted() bool { return b != nil && (b.Steps > b.MaxSteps || b.Memory.Exceeded()) }
+func (b *WorkMeter) Exhausted() bool {
+	return b != nil && (b.Steps > b.MaxSteps || b.Memory.Exceeded())
+}
 
 // LookupSteps returns the price of Index or Member.
 func (v Value) LookupSteps() int {

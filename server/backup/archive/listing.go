@@ -73,8 +73,8 @@ func Next(ctx context.Context, s store.Store, cluster string, after uint64) (nex
 	return next, ok, err
 }
 
-// Catalog lists one cluster's files.
-type Catalog struct {
+// Listing lists one cluster's files.
+type Listing struct {
 	Store    store.Store
 	Cluster  string
 	Bases    []File // by index
@@ -84,28 +84,28 @@ type Catalog struct {
 	excluded   []File // see Exclude
 }
 
-// List returns the catalogs of the clusters whose ID starts with prefix, sorted by ID. It reads no
+// List returns the listings of the clusters whose ID starts with prefix, sorted by ID. It reads no
 // files, and ignores names that are not part of an archive.
-func List(ctx context.Context, s store.Store, prefix string) ([]*Catalog, error) {
+func List(ctx context.Context, s store.Store, prefix string) ([]*Listing, error) {
 	names, err := s.List(ctx, prefix)
 	if err != nil {
 		return nil, err
 	}
-	return catalogs(s, names), nil
+	return listings(s, names), nil
 }
 
-// NewCatalog returns the catalog of one cluster, given the names of the files.
-func NewCatalog(s store.Store, cluster string, names []string) *Catalog {
-	for _, c := range catalogs(s, names) {
+// NewListing returns the listing of one cluster, given the names of the files.
+func NewListing(s store.Store, cluster string, names []string) *Listing {
+	for _, c := range listings(s, names) {
 		if c.Cluster == cluster {
 			return c
 		}
 	}
-	return &Catalog{Store: s, Cluster: cluster}
+	return &Listing{Store: s, Cluster: cluster}
 }
 
-func catalogs(s store.Store, names []string) []*Catalog {
-	byID := make(map[string]*Catalog)
+func listings(s store.Store, names []string) []*Listing {
+	byID := make(map[string]*Listing)
 	for _, name := range names {
 		name, unfinished := strings.CutSuffix(name, store.Unfinished)
 		f, ok := parseName(name)
@@ -114,7 +114,7 @@ func catalogs(s store.Store, names []string) []*Catalog {
 		}
 		c := byID[f.Cluster]
 		if c == nil {
-			c = &Catalog{Store: s, Cluster: f.Cluster}
+			c = &Listing{Store: s, Cluster: f.Cluster}
 			byID[f.Cluster] = c
 		}
 		switch {
@@ -130,11 +130,11 @@ func catalogs(s store.Store, names []string) []*Catalog {
 		slices.SortFunc(c.Bases, func(a, b File) int { return cmp.Compare(a.Last.Index, b.Last.Index) })
 		slices.SortFunc(c.Segments, func(a, b File) int { return cmp.Compare(a.After, b.After) })
 	}
-	return slices.SortedFunc(maps.Values(byID), func(a, b *Catalog) int { return cmp.Compare(a.Cluster, b.Cluster) })
+	return slices.SortedFunc(maps.Values(byID), func(a, b *Listing) int { return cmp.Compare(a.Cluster, b.Cluster) })
 }
 
 // Group returns the name of the group, or "" for a home group or if no file says.
-func (c *Catalog) Group(ctx context.Context) string {
+func (c *Listing) Group(ctx context.Context) string {
 	if h, err := ReadHead(ctx, c.Store, c.Cluster); err == nil && h.Group != "" {
 		return h.Group
 	}
@@ -158,7 +158,7 @@ type Range struct {
 }
 
 // Ranges returns the restorable ranges, oldest first.
-func (c *Catalog) Ranges() (ranges []Range) {
+func (c *Listing) Ranges() (ranges []Range) {
 	rest := c.Segments
 	for _, b := range c.Bases {
 		if n := len(ranges); n == 0 || b.Last.Index > ranges[n-1].To.Index {
@@ -177,7 +177,7 @@ func (c *Catalog) Ranges() (ranges []Range) {
 
 // End returns the newest point that the archive is known to have reached, restorable or not. The
 // head reveals that the last segments are missing. It is only a hint, so End works without it.
-func (c *Catalog) End(ctx context.Context) (end Point) {
+func (c *Listing) End(ctx context.Context) (end Point) {
 	for _, f := range slices.Concat(c.Bases, c.Segments, c.excluded) {
 		if f.Last.Index > end.Index {
 			end = f.Last
@@ -194,7 +194,7 @@ func (c *Catalog) End(ctx context.Context) (end Point) {
 
 // Marks returns the destructive commands, oldest first. It reads only the segments that have any,
 // and continues past unreadable segments.
-func (c *Catalog) Marks(ctx context.Context) (marks []Mark, err error) {
+func (c *Listing) Marks(ctx context.Context) (marks []Mark, err error) {
 	seen := uint64(0)
 	marked := slices.DeleteFunc(slices.Clone(c.Segments), func(f File) bool { return !f.Marked })
 	for s, readErr := range readAhead(ctx, c.Store, marked) {
@@ -214,7 +214,7 @@ func (c *Catalog) Marks(ctx context.Context) (marks []Mark, err error) {
 
 // Entries yields the entries in the given range of indexes, each once. 0 means no bound. It yields an error
 // for an unreadable file or a gap, and continues.
-func (c *Catalog) Entries(ctx context.Context, from, to uint64) iter.Seq2[*Entry, error] {
+func (c *Listing) Entries(ctx context.Context, from, to uint64) iter.Seq2[*Entry, error] {
 	files := slices.DeleteFunc(slices.Clone(c.Segments), func(f File) bool { return f.Last.Index < from || to != 0 && f.After >= to })
 	return func(yield func(*Entry, error) bool) {
 		seen := uint64(0)
@@ -238,8 +238,8 @@ func (c *Catalog) Entries(ctx context.Context, from, to uint64) iter.Seq2[*Entry
 
 // Prune removes the files that are not needed to restore any moment since cutoff, and unfinished
 // files that have been superseded. Bases go first, so an interrupted Prune leaves no base without
-// its segments. The Catalog is stale afterwards.
-func (c *Catalog) Prune(ctx context.Context, cutoff time.Time) error {
+// its segments. The Listing is stale afterwards.
+func (c *Listing) Prune(ctx context.Context, cutoff time.Time) error {
 	var keep, newestBase, newestSegment uint64
 	var old []string
 	for _, b := range c.Bases {

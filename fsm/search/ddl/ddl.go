@@ -1,4 +1,7 @@
-package generic
+// Package ddl declares and implements the commands that change or list the definitions of search indexes, such as
+// FT.CREATE and FT.DROPINDEX. It never consults an index: indexes are derived state, so the commands that read them
+// belong to the server.
+package ddl
 
 import (
 	"github.com/raftkv/raftkv/fsm/command"
@@ -11,11 +14,10 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// searchCommands returns the commands that change or list the definitions of search indexes. The commands that read
-// an index belong to the server, because indexes are derived state.
+// Commands returns the declarations, before Command.Complete.
 //
 // An import may receive each change from several masters, so it succeeds if a change is already in place.
-func searchCommands() []command.Command {
+func Commands() []command.Command {
 	list := []command.Command{
 		declFTAliasAdd, declFTAliasDel, declFTAliasUpdate, declFTAlter, declFTCreate, declFTDrop, declFTDropIndex, declFTList,
 		declFTSynDump, declFTSynUpdate, declDelDocs,
