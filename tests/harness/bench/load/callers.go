@@ -91,7 +91,7 @@ func Fill(ctx context.Context, addr string, over Keyspace) error {
 	var wg sync.WaitGroup
 	for i, c := range conns {
 		wg.Go(func() {
-			value := over.value()
+			value := over.Value()
 			var key []byte
 			for from := i * pipeline; from < over.Keys && errs[i] == nil; from += callers * pipeline {
 				to := min(from+pipeline, over.Keys)

@@ -55,7 +55,7 @@ func (l Closed) Connect(ctx context.Context) (*Loop, error) {
 		return nil, err
 	}
 	key := []byte("key:" + randomMark)
-	write := [][]byte{wordSet, key, l.Over.value()}
+	write := [][]byte{wordSet, key, l.Over.Value()}
 	if l.Command != nil {
 		write = wordsOf(l.Command)
 	}

@@ -57,7 +57,7 @@ func (l Etcd) Run(ctx context.Context, duration time.Duration) (*Outcome, error)
 
 func (l Etcd) call(ctx context.Context, c *clientv3.Client, caller int, end time.Time) (out Outcome, err error) {
 	var key []byte
-	value, random := string(l.Over.value()), l.Over.random(caller)
+	value, random := string(l.Over.Value()), l.Over.random(caller)
 	for now := time.Now(); now.Before(end); {
 		key = AppendKey(key, random.IntN(l.Over.Keys))
 		if l.Reads {

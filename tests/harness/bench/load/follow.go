@@ -66,7 +66,7 @@ func (l *Follow) Run(ctx context.Context) ([]Sample, error) {
 
 // request retries one SET until it is acknowledged or end passes.
 func (l *Follow) request(key []byte, end time.Time) error {
-	value := l.Over.value()
+	value := l.Over.Value()
 	for {
 		node := int(l.leader.Load())
 		err := l.try(node, end, key, value)

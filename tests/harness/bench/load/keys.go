@@ -26,9 +26,9 @@ type Keyspace struct {
 	Size int // of each value, in bytes
 }
 
-// value returns random printable bytes, like redis-benchmark's. A repeated byte would make
+// Value returns random printable bytes, like redis-benchmark's. A repeated byte would make
 // compressed snapshots of large values nearly free.
-func (k Keyspace) value() []byte {
+func (k Keyspace) Value() []byte {
 	value := make([]byte, k.Size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails
 	for i, b := range value {

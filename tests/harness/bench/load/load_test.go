@@ -83,7 +83,7 @@ func TestSkip(t *testing.T) {
 // Values larger than the socket buffers need partial reads and writes.
 func TestClosedWithLargeValues(t *testing.T) {
 	const size = 8 << 20
-	value := string(Keyspace{Size: size}.value())
+	value := string(Keyspace{Size: size}.Value())
 	addr := serve(t, func(args []string) string {
 		if args[0] == "GET" {
 			return "$8388608\r\n" + strings.Repeat("\n", size) + "\r\n"
@@ -167,7 +167,7 @@ func TestFillStoresEveryKeyOnce(t *testing.T) {
 		t.Errorf("%d different commands, want %d", len(stored), keys)
 	}
 	for number := range keys {
-		if want := fmt.Sprintf("SET key:%012d %s", number, Keyspace{Size: 2}.value()); stored[want] != 1 {
+		if want := fmt.Sprintf("SET key:%012d %s", number, Keyspace{Size: 2}.Value()); stored[want] != 1 {
 			t.Fatalf("%s came %d times", want, stored[want])
 		}
 	}

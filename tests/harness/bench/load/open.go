@@ -59,7 +59,7 @@ func (l Open) Run(ctx context.Context) ([]Sample, error) {
 
 func (l Open) call(c *Conn, caller int, due <-chan time.Time) (samples []Sample, err error) {
 	var key []byte
-	value, random := l.Over.value(), l.Over.random(caller)
+	value, random := l.Over.Value(), l.Over.random(caller)
 	for at := range due {
 		if err := c.Deadline(time.Now().Add(replyTimeout)); err != nil {
 			return samples, err

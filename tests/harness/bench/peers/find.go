@@ -23,6 +23,7 @@ var sources = map[string]struct {
 	"perf":            {[]string{"perf"}, "linux-perf", "--version"},
 	"cc":              {[]string{"cc"}, "gcc", "--version"},
 	"etcd":            {[]string{"etcd"}, "etcd-server", "--version"},
+	"valgrind":        {[]string{"valgrind"}, "valgrind", "--version"},
 	"strace":          {[]string{"strace"}, "strace", "--version"},
 }
 

@@ -61,6 +61,8 @@ type Options struct {
 	Trace bool
 	// Flags are extra flags for RaftKV nodes.
 	Flags []string
+	// Wrapper is a command that runs each RaftKV node in its own process, such as valgrind with its flags.
+	Wrapper []string
 	// Module is the path of a module that Redis or Valkey loads, or empty.
 	Module string
 	// Delay is added to each disk sync. For RaftKV, Binary must be built with the slowdisk tag.

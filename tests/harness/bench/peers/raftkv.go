@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -99,7 +100,7 @@ func (r *Raft) prepare(name string) (err error) {
 		r.opts.Binary, "--node-id", name, "--data-dir", data,
 		"--raft-addr", a.raft, "--resp-addr", a.resp, "--http-addr", a.http,
 	}
-	n.args = append(append(n.args, proc.StoreFlags()...), r.opts.Flags...)
+	n.args = slices.Concat(r.opts.Wrapper, n.args, proc.StoreFlags(), r.opts.Flags)
 	if r.opts.Certs != nil {
 		n.args = append(n.args, r.opts.Certs.flags(name)...)
 	}
