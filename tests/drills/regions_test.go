@@ -19,7 +19,7 @@ import (
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-// The goals of the region drill. Only make regions enforces them, because they need a quiet machine.
+// The goals of the region drill. They need a quiet machine, so only make long NAME=regions enforces them.
 const (
 	goalsEnv          = "RAFTKV_REGION_GOALS"
 	goalRecoveryPoint = time.Second

@@ -3,5 +3,5 @@
 // The tests require the integration build tag. Without permission to create memory cgroups below the
 // test's own, they use GOMEMLIMIT, which the kernel does not enforce. RAFTKV_TEST_DATA_MB sets the
 // size of the data in TestSeventyPercent, and RAFTKV_TEST_LIMIT_MB the limit in TestShapes. Either
-// makes cgroups mandatory; see make memory.
+// makes cgroups mandatory; see make long NAME=memory.
 package memory

@@ -9,7 +9,7 @@ import (
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-// sizeEnv is "large" in make model.
+// sizeEnv is "large" in make long NAME=model.
 const sizeEnv = "RAFTKV_MODEL"
 
 var (

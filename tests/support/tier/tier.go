@@ -4,7 +4,7 @@
 //	(no tag)      make test          needs only Go, and runs as any user
 //	integration   make integration   needs what make deps installs, and root
 //	nightly       make nightly       takes long; always built together with integration
-//	timing        make bench-limits  asserts a limit on wall time, so it needs a quiet machine
+//	timing        make timing        asserts a limit on wall time, so it needs a quiet machine
 package tier
 
 // Size returns full in the nightly tier and short in all others. Use it for the number of rounds,

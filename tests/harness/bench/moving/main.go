@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command moving benchmarks backups, restores and imports against the equivalent Redis operations
-// on the same data. It is run by make moving.
+// on the same data. It is run by make bench-backup.
 package main
 
 import (
