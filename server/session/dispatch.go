@@ -228,6 +228,10 @@ func holdKind(decl *spec.Command) api.HoldKind {
 // looksLikeHTTP reports whether a command name is part of an HTTP request. A web page or proxy can
 // be tricked into sending one with Redis commands in its body.
 func looksLikeHTTP(name []byte) bool {
+	return len(name) >= len("POST") && isHTTPWord(name) // inlined, so that GET and SET skip the call
+}
+
+func isHTTPWord(name []byte) bool {
 	switch len(name) {
 	case len("POST"), len("HOST:"):
 		return strings.EqualFold(string(name), "POST") || strings.EqualFold(string(name), "HOST:")

@@ -47,6 +47,13 @@ func (g *Gate) End() { g.lift(g.current.Load()) }
 
 // Current returns the pause in effect, or nil.
 func (g *Gate) Current() *Pause {
+	if g.current.Load() == nil { // inlined, because every command checks
+		return nil
+	}
+	return g.unexpired()
+}
+
+func (g *Gate) unexpired() *Pause {
 	for {
 		p := g.current.Load()
 		if p == nil || time.Now().Before(p.Until) {
@@ -98,6 +105,12 @@ func (s *Sleep) Active() bool { return s.until.Load() != nil }
 
 // Wait blocks until the sleep ends or either context is canceled.
 func (s *Sleep) Wait(ctx, stopping context.Context) {
+	if s.until.Load() != nil { // inlined, because every command checks
+		s.wait(ctx, stopping)
+	}
+}
+
+func (s *Sleep) wait(ctx, stopping context.Context) {
 	for until := s.until.Load(); until != nil; until = s.until.Load() {
 		left := time.Until(*until)
 		if left <= 0 {
