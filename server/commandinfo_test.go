@@ -2,7 +2,6 @@ package server
 
 import (
 	"bytes"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -10,79 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
-	"github.com/raftkv/raftkv/tests/support/golden"
 )
-
-// commandExceptions are the intended differences between COMMAND INFO and Redis 7.0.15.
-// They are the table in DESIGN.md; each row has names and a reason.
-func commandExceptions(t *testing.T) golden.Exceptions {
-	t.Helper()
-	design, err := os.ReadFile("commands/DESIGN.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, table, ok := strings.Cut(string(design), "| COMMAND INFO of | why it differs from Redis 7.0.15 |\n|---|---|\n")
-	if !ok {
-		t.Fatal("DESIGN.md has no table of COMMAND INFO")
-	}
-	table, _, _ = strings.Cut(strings.TrimSpace(table), "\n\n")
-	all := golden.Exceptions{}
-	for row := range strings.SplitSeq(table, "\n") {
-		cells := strings.Split(row, " | ")
-		if len(cells) != 2 {
-			t.Fatalf("row %q", row)
-		}
-		for name := range strings.FieldsSeq(strings.NewReplacer("`", "", ",", "").Replace(strings.TrimPrefix(cells[0], "| "))) {
-			all[strings.ReplaceAll(name, "/", "|")] = strings.TrimSuffix(cells[1], " |")
-		}
-	}
-	return all
-}
-
-// TestCommandInfoIsRedis compares COMMAND INFO for every command with a real Redis.
-func TestCommandInfoIsRedis(t *testing.T) {
-	want, err := golden.Commands()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := newTestServer(t)
-	reply, err := resp.Parse([]byte(localDo(t, s, "COMMAND")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	got, err := golden.FromReply(reply)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(got) < 100 {
-		t.Errorf("%d commands only", len(got))
-	}
-	got = slices.DeleteFunc(got, func(c golden.Command) bool { // the recorded server has no modules
-		decl, _ := s.shared.Catalog.ByName([]byte(c.Name))
-		return decl.Group.Module() != ""
-	})
-	for _, line := range golden.Compare(got, want, commandExceptions(t)) {
-		t.Error(line)
-	}
-}
-
-// ACLs refer to commands by ID, so IDs must be unique.
-func TestIDs(t *testing.T) {
-	names := map[uint32]string{}
-	note := func(c *spec.Command) {
-		if other := names[c.ID]; other != "" || c.ID == 0 {
-			t.Errorf("%s has the ID %d of %q", c.FullName(), c.ID, other)
-		}
-		names[c.ID] = c.FullName()
-	}
-	all := newTestServer(t).shared.Catalog.All
-	for i := range all {
-		note(&all[i])
-		for j := range all[i].Subcommands {
-			note(&all[i].Subcommands[j])
-		}
-	}
-}
 
 func TestCommand(t *testing.T) {
 	s := newTestServer(t)

@@ -1,6 +1,6 @@
 //go:build integration
 
-package server
+package commands
 
 import (
 	"slices"
@@ -58,12 +58,11 @@ func docsOf(t *testing.T, raw []byte) map[string]docs {
 
 // TestHistoryIsRedis compares command history and deprecation with a real server.
 func TestHistoryIsRedis(t *testing.T) {
-	raw, err := realredis.Followed.Run(t).Client(t).Do(words("COMMAND DOCS"))
+	raw, err := realredis.Followed.Run(t).Client(t).Do([][]byte{[]byte("COMMAND"), []byte("DOCS")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newTestServer(t)
-	ours, theirs := docsOf(t, []byte(localDo(t, s, "COMMAND", "DOCS"))), docsOf(t, raw)
+	ours, theirs := docsOf(t, describeAll(t, cmdCommandDocs, "COMMAND", "DOCS")), docsOf(t, raw)
 	compared := 0
 	for name, want := range theirs {
 		got, ok := ours[name]
