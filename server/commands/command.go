@@ -146,7 +146,7 @@ const (
 )
 
 // keysOf returns the key positions in a command line.
-func keysOf(c *catalog.Catalog, line [][]byte) ([]spec.KeyPos, error) {
+func keysOf(c *catalog.Commands, line [][]byte) ([]spec.KeyPos, error) {
 	cmd, ok := c.Lookup(line)
 	switch {
 	case !ok:

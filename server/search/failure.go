@@ -70,7 +70,7 @@ func (x *indexer) awaitRetry(ctx context.Context) {
 	if x.gate.lock(ctx) != nil {
 		return
 	}
-	x.backlog.keySet, x.backlog.walks, x.view = keySet{lost: true}, nil, nil
+	x.stale.keySet, x.stale.walks, x.view = keySet{lost: true}, nil, nil
 	x.publish()
 	x.discard()
 	x.gate.unlock()

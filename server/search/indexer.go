@@ -33,9 +33,9 @@ type indexer struct {
 	// callback of Machine.PinState, by the holder of the gate.
 	journal keySet
 
-	gate    gate
-	backlog backlog     // guarded by gate
-	view    *sharedView // guarded by gate; a view, perhaps closed, that the index agrees with, or nil
+	gate  gate
+	stale staleSet    // guarded by gate
+	view  *sharedView // guarded by gate; a view, perhaps closed, that the index agrees with, or nil
 
 	// build is nil at first. It is replaced only by the holder of the gate, but cleared by whoever sets failure.
 	build   atomic.Pointer[build]
@@ -50,7 +50,7 @@ type indexer struct {
 	// The remaining fields mirror the state behind the gate.
 	walking                     atomic.Bool
 	progress                    atomic.Uint64 // the bits of a float64
-	pending, indexed            atomic.Int64  // keys in the backlog, and taken from it so far
+	pending, indexed            atomic.Int64  // keys in the stale set, and taken from it so far
 	pendingBytes                atomic.Int64  // what the pending keys are expected to add to bytes
 	documents, documentFailures atomic.Int64
 }
@@ -58,7 +58,7 @@ type indexer struct {
 func newIndexer(e *Engine, def *schema.Definition) *indexer {
 	x := &indexer{e: e, def: def, wake: make(chan struct{}, 1), wakeLinker: make(chan struct{}, 1), stopped: make(chan struct{})}
 	x.gate.init()
-	x.backlog.lost = true
+	x.stale.lost = true
 	x.publish()
 	return x
 }
@@ -99,15 +99,15 @@ func (x *indexer) tryStride() (ran, more bool) {
 			x.apply(b, changes)
 		}
 	})
-	return true, !x.backlog.empty()
+	return true, !x.stale.empty()
 }
 
 // readStride copies the next documents out of the keyspace, so that Apply does not wait while they are indexed.
 func (x *indexer) readStride() (*build, []change) {
 	v := x.e.openView(x)
 	defer v.Close()
-	if x.backlog.lost {
-		x.backlog.restart()
+	if x.stale.lost {
+		x.stale.restart()
 		x.view = nil
 		x.build.Store(newBuild(x))
 	}
@@ -115,14 +115,14 @@ func (x *indexer) readStride() (*build, []change) {
 	if b == nil {
 		return nil, nil
 	}
-	x.backlog.walk(x.def, v)
-	return b, b.read(v, &x.backlog.keySet)
+	x.stale.walk(x.def, v)
+	return b, b.read(v, &x.stale.keySet)
 }
 
-// finish indexes all changed keys at v, to which the backlog was last advanced. The backlog has no walks. finish
-// leaves the remaining keys in the backlog once Apply waits for the view.
+// finish indexes all changed keys at v, to which the stale set was last advanced. The stale set has no walks. finish
+// leaves the remaining keys in the stale set once Apply waits for the view.
 func (x *indexer) finish(ctx context.Context, v *fsm.PinnedState) error {
-	for !x.backlog.empty() && !v.StallsApply() {
+	for !x.stale.empty() && !v.StallsApply() {
 		b := x.build.Load()
 		if err := x.unusable(); err != nil {
 			return err
@@ -130,7 +130,7 @@ func (x *indexer) finish(ctx context.Context, v *fsm.PinnedState) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		x.protect(func() { x.apply(b, b.read(v, &x.backlog.keySet)) })
+		x.protect(func() { x.apply(b, b.read(v, &x.stale.keySet)) })
 	}
 	return nil
 }
@@ -156,13 +156,13 @@ func (x *indexer) apply(b *build, changes []change) {
 	x.e.Machine.PaceAllocations() // no commit slows the indexing of a backlog
 }
 
-// publish updates the mirrors of the backlog. The caller holds the gate.
+// publish updates the mirrors of the stale set. The caller holds the gate.
 func (x *indexer) publish() {
-	x.progress.Store(math.Float64bits(x.backlog.progress()))
-	x.pending.Store(int64(len(x.backlog.keys)))
-	x.walking.Store(x.backlog.walking())
+	x.progress.Store(math.Float64bits(x.stale.progress()))
+	x.pending.Store(int64(len(x.stale.keys)))
+	x.walking.Store(x.stale.walking())
 	// A small index says little about the cost of a document, so it is expected to double at most.
-	growth := min(x.newShare*float64(len(x.backlog.keys))/float64(max(x.documents.Load(), 1)), 1)
+	growth := min(x.newShare*float64(len(x.stale.keys))/float64(max(x.documents.Load(), 1)), 1)
 	x.pendingBytes.Store(int64(growth * float64(x.bytes.Load())))
 }
 

@@ -102,7 +102,7 @@ func newLease(v *sharedView, list []*indexer) (*lease, error) {
 func (e *Engine) exactView(ctx context.Context, list []*indexer, limit int) (_ *fsm.PinnedState, behind *indexer, err error) {
 	for {
 		v := e.openView(list...)
-		busy := slices.IndexFunc(list, func(x *indexer) bool { return !x.backlog.empty() && !x.gate.idle() })
+		busy := slices.IndexFunc(list, func(x *indexer) bool { return !x.stale.empty() && !x.gate.idle() })
 		if busy < 0 {
 			if behind, err = finishAll(ctx, v, list, limit); behind == nil && err == nil {
 				return v, nil, nil
@@ -123,13 +123,13 @@ func finishAll(ctx context.Context, v *fsm.PinnedState, list []*indexer, limit i
 		if err := x.unusable(); err != nil {
 			return nil, err
 		}
-		if x.backlog.walking() || len(x.backlog.keys) > limit {
+		if x.stale.walking() || len(x.stale.keys) > limit {
 			return x, nil
 		}
 		if err := x.finish(ctx, v); err != nil {
 			return nil, err
 		}
-		if !x.backlog.empty() {
+		if !x.stale.empty() {
 			return x, nil
 		}
 	}
@@ -145,7 +145,7 @@ func (e *Engine) openView(list ...*indexer) *fsm.PinnedState {
 		}
 	})
 	for i, x := range list {
-		if x.backlog.advance(x.def, v, changed[i]); !x.backlog.empty() {
+		if x.stale.advance(x.def, v, changed[i]); !x.stale.empty() {
 			notify(x.wake) // the caller may give up
 		}
 		x.publish()

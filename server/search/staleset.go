@@ -15,8 +15,8 @@ const (
 	strideVisits = 4096 // keys of any prefix that a walk may pass
 )
 
-// A backlog lists where an index may differ from the view that advance last received. Everywhere else, the two agree.
-type backlog struct {
+// A staleSet lists where an index may differ from the view that advance last received. Everywhere else, the two agree.
+type staleSet struct {
 	keySet
 	walks  []walk
 	times  keyspace.Times // of that view
@@ -30,14 +30,14 @@ func walkOf(r shard.Range) walk {
 	return walk{uint64(r.First) * keyspace.PositionsPerSlot, uint64(r.Last+1) * keyspace.PositionsPerSlot}
 }
 
-func (b *backlog) empty() bool { return b.keySet.empty() && len(b.walks) == 0 }
+func (b *staleSet) empty() bool { return b.keySet.empty() && len(b.walks) == 0 }
 
-// walking reports whether the backlog has keys that it cannot name yet.
-func (b *backlog) walking() bool { return b.lost || len(b.walks) > 0 }
+// walking reports whether the stale set has keys that it cannot name yet.
+func (b *staleSet) walking() bool { return b.lost || len(b.walks) > 0 }
 
 // advance adds what differs between the previous view and v: the keys in changed, the keys and fields that have
 // expired since, and the slots that have arrived or left. If b.lost is set afterwards, the caller must call restart.
-func (b *backlog) advance(def *schema.Definition, v *fsm.PinnedState, changed keySet) {
+func (b *staleSet) advance(def *schema.Definition, v *fsm.PinnedState, changed keySet) {
 	b.merge(changed)
 	times, shards := v.Keys.Times(v.Now), v.System.Shards()
 	if !b.lost {
@@ -56,11 +56,11 @@ func (b *backlog) advance(def *schema.Definition, v *fsm.PinnedState, changed ke
 	b.times, b.shards = times, shards
 }
 
-// restart makes b the backlog of an empty index.
-func (b *backlog) restart() { b.keySet, b.walks = keySet{}, []walk{walkOf(shard.All())} }
+// restart makes b the stale set of an empty index.
+func (b *staleSet) restart() { b.keySet, b.walks = keySet{}, []walk{walkOf(shard.All())} }
 
 // walk moves the next covered keys from the walks into the set, which it fills up to about one stride.
-func (b *backlog) walk(def *schema.Definition, v *fsm.PinnedState) {
+func (b *staleSet) walk(def *schema.Definition, v *fsm.PinnedState) {
 	const step = 32
 	for visits := 0; len(b.walks) > 0 && (visits == 0 || visits < strideVisits && len(b.keys) < strideKeys); visits += step {
 		w := &b.walks[0]
@@ -76,7 +76,7 @@ func (b *backlog) walk(def *schema.Definition, v *fsm.PinnedState) {
 }
 
 // progress estimates the fraction of the keyspace that needs no walk.
-func (b *backlog) progress() float64 {
+func (b *staleSet) progress() float64 {
 	if b.lost {
 		return 0
 	}

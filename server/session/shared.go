@@ -100,9 +100,9 @@ type Shared struct {
 	Stopping context.Context // canceled when shutdown begins
 	Aborted  context.Context // canceled when shutdown kills the remaining connections
 
-	Catalog    *catalog.Catalog // set by Declare
-	Replicator Replicator       // set by SetReplicator
-	Home       *home.Link       // set by Init
+	Catalog    *catalog.Commands // set by Declare
+	Replicator Replicator        // set by SetReplicator
+	Home       *home.Link        // set by Init
 	Auth       auth.Authority
 	Admission  admission.Controller
 	Clients    clients.Registry[*Session]

@@ -39,7 +39,7 @@ type Cluster interface {
 type Authority struct {
 	NodeID   string
 	Users    *users.Users
-	Catalog  *catalog.Catalog
+	Catalog  *catalog.Commands
 	Cluster  Cluster
 	Now      func() time.Time
 	Stopping context.Context // canceled when shutdown begins

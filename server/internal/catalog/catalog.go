@@ -15,8 +15,8 @@ import (
 // RAFT.FENCE.
 const maxPrefixes = 2
 
-// A Catalog is an immutable index of the session and data commands.
-type Catalog struct {
+// Commands is an immutable index of the session and data commands.
+type Commands struct {
 	All []spec.Command // sorted by name
 	// Core returns All without the commands that Redis implements in modules.
 	Core func() []spec.Command
@@ -28,8 +28,8 @@ type Catalog struct {
 	subs    map[string]*spec.Table[spec.Command] // by upper-case container name
 }
 
-// New returns the Catalog of the given session and data commands.
-func New(sessionCommands, dataCommands []spec.Command) *Catalog {
+// New returns the index of the given session and data commands.
+func New(sessionCommands, dataCommands []spec.Command) *Commands {
 	self := func(c *spec.Command) *spec.Command { return c }
 	list := slices.Clone(dataCommands)
 	for i := range list { // copy the subcommands: NewTable modifies them, and all state machines share the originals
@@ -43,7 +43,7 @@ func New(sessionCommands, dataCommands []spec.Command) *Catalog {
 		}
 	}
 	slices.SortFunc(list, compareNames)
-	c := &Catalog{byName: spec.NewTable(list, self), subs: make(map[string]*spec.Table[spec.Command])}
+	c := &Commands{byName: spec.NewTable(list, self), subs: make(map[string]*spec.Table[spec.Command])}
 	c.All = c.byName.All()
 	c.Core = sync.OnceValue(func() []spec.Command {
 		return slices.DeleteFunc(slices.Clone(c.All), func(cmd spec.Command) bool { return cmd.Group.Module() != "" })
@@ -76,7 +76,7 @@ func merge(cmd spec.Command, data *spec.Command) spec.Command {
 func compareNames(a, b spec.Command) int { return cmp.Compare(a.Name, b.Name) }
 
 // ByName finds a command by its full name, such as "get" or "client|kill".
-func (c *Catalog) ByName(name []byte) (*spec.Command, bool) {
+func (c *Commands) ByName(name []byte) (*spec.Command, bool) {
 	container, sub, isSub := strings.Cut(string(name), "|")
 	cmd, ok := c.byName.Get([]byte(container))
 	if !ok || !isSub {
@@ -90,15 +90,15 @@ func (c *Catalog) ByName(name []byte) (*spec.Command, bool) {
 
 // Lookup finds the declaration for a command line. For a command wrapped in RAFT.ONCE or
 // RAFT.FENCE, see spec.Prefixed.
-func (c *Catalog) Lookup(args [][]byte) (*spec.Command, bool) { return c.lookup(args, maxPrefixes) }
+func (c *Commands) Lookup(args [][]byte) (*spec.Command, bool) { return c.lookup(args, maxPrefixes) }
 
 // Find is like Lookup but returns nil for an unknown command.
-func (c *Catalog) Find(args [][]byte) *spec.Command {
+func (c *Commands) Find(args [][]byte) *spec.Command {
 	decl, _ := c.Lookup(args)
 	return decl
 }
 
-func (c *Catalog) lookup(args [][]byte, prefixes int) (*spec.Command, bool) {
+func (c *Commands) lookup(args [][]byte, prefixes int) (*spec.Command, bool) {
 	cmd, ok := c.byName.Get(args[0])
 	if !ok || len(args) == 1 {
 		return cmd, ok

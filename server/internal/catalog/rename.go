@@ -18,7 +18,7 @@ var (
 // Renames holds the effect of Redis's rename-command directive. It translates the names that
 // clients send into declared names, so the log and all other nodes see only declared names.
 type Renames struct {
-	catalog *Catalog
+	catalog *Commands
 	// declared maps an upper-case name to the command it now stands for, or to nil if the name is
 	// no longer a command.
 	declared map[string][]byte
@@ -26,7 +26,7 @@ type Renames struct {
 }
 
 // NewRenames returns a Renames that changes no name.
-func NewRenames(c *Catalog) *Renames {
+func NewRenames(c *Commands) *Renames {
 	return &Renames{catalog: c, declared: make(map[string][]byte)}
 }
 

@@ -18,7 +18,7 @@ type Recorder struct {
 	Stats   *stats.Stats
 	Slowlog *slowlog.Log
 	Latency *latency.Monitor
-	Catalog *catalog.Catalog
+	Catalog *catalog.Commands
 	Now     func() time.Time
 	// OnWrite, if set, is called with the client-observed latency of n writes.
 	OnWrite func(n int, took time.Duration)
