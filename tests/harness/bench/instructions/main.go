@@ -47,7 +47,8 @@ func run(ctx context.Context, binary, baseline, profiles string) error {
 		return err
 	}
 	writeTable(os.Stdout, ours, theirs)
-	fmt.Printf("\nTo see where they go: callgrind_annotate --auto=no %s/raftkv/get.out\n", profiles)
+	fmt.Println("\nThe spread is that of the middle samples. Above 5%, the machine was too busy to trust the row.")
+	fmt.Printf("To see where the instructions go: callgrind_annotate --auto=no %s/raftkv/get.out\n", profiles)
 	return nil
 }
 

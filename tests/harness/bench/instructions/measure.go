@@ -87,10 +87,13 @@ func measure(ctx context.Context, binary, profiles string, workloads []workload)
 	if err := load.Fill(ctx, n.addr, load.Keyspace{Keys: keys, Size: valueSize}); err != nil {
 		return nil, err
 	}
-	if err := n.server.Snapshot(ctx); err != nil { // or the node would write one during the reads
-		return nil, err
-	}
-	for _, w := range workloads {
+	for i, w := range workloads {
+		// A snapshot would otherwise become due during the samples, and sooner on a slow machine.
+		if i == 0 || w.size > 0 {
+			if err := errors.Join(n.server.Steady(ctx), n.server.Snapshot(ctx)); err != nil {
+				return nil, err
+			}
+		}
 		c, err := d.count(ctx, w, filepath.Join(profiles, w.id+".out"))
 		if err != nil {
 			return nil, fmt.Errorf("%s, %s: %w", binary, w.name, err)
