@@ -122,11 +122,11 @@ long-regions: #: lose a region under load, promote its learners and fail back
 
 # Benchmarks
 bench: build ## compare speed and memory with Redis, Valkey and etcd; needs a quiet machine
-	$(if $(DELAY)$(findstring groups,$(or $(ONLY),groups)),$(GO) build -tags slowdisk -ldflags "$(LDFLAGS)" -o .build/raftkv-slowdisk ./cmd/raftkv)
-	export PATH="$(CURDIR)/.build/etcd/usr/bin:$$PATH:$(CURDIR)/.build/valkey/usr/bin" && $(call HARNESS,bench/run) \
+	$(if $(findstring groups,$(or $(ONLY),groups)),$(GO) build -tags slowdisk -ldflags "$(LDFLAGS)" -o .build/raftkv-slowdisk ./cmd/raftkv)
+	export PATH="$(CURDIR)/.build/etcd/usr/bin:$$PATH" && $(call HARNESS,bench/run) \
 		-rounds $(or $(ROUNDS),0) -long $(or $(LONG),0) -only "$(ONLY)" -without "$(WITHOUT)" -data "$(DATA)" \
 		-json-module "$(abspath $(JSON_MODULE))" -bloom-module "$(abspath $(BLOOM_MODULE))" \
-		-keys $(or $(KEYS),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) -delay "$(DELAY)" -slow .build/raftkv-slowdisk
+		-keys $(or $(KEYS),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) -slow .build/raftkv-slowdisk
 instructions: build ## count instructions per request, compared with BASELINE=FILE if given
 	@$(call HARNESS,bench/instructions) -baseline "$(BASELINE)"
 bench-backup:

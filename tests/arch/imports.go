@@ -297,10 +297,9 @@ var owners = []struct {
 	{"github.com/redis/rueidis", []string{"tests/cluster"}}, // tests client-side caching
 	{"github.com/anishathalye/porcupine", []string{"tests/**"}},
 	{"github.com/vishvananda", []string{"tests/harness/chaos/network"}},
-	// The benchmark needs etcd's client, which logs through zap, and a plotting library.
+	// The benchmark needs etcd's client, which logs through zap.
 	{"go.etcd.io/etcd/client", []string{"tests/harness/bench/**"}},
 	{"go.uber.org/zap", []string{"tests/harness/bench/**"}},
-	{"gonum.org/v1/plot", []string{"tests/harness/bench/report"}},
 }
 
 // testOnly lists the modules that only test files may import.

@@ -132,14 +132,14 @@ integration) integration ;;
 nightly)
 	integration
 	packaging
-	debian g++ libhnswlib-dev linux-perf valgrind
+	debian g++ libhnswlib-dev valgrind
 	# A real S3 server, for tests/harness/s3.
 	conda seaweedfs seaweedfs=4.18
 	;;
 bench)
 	redis
 	servers redis-server=8.8.0 valkey-server=9.1.0
-	debian g++ gcc libc6-dev libhnswlib-dev linux-perf strace valgrind
+	debian g++ libhnswlib-dev valgrind
 	unpack etcd etcd-server usr/bin/etcd
 	;;
 release)

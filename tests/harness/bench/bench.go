@@ -26,9 +26,9 @@ import (
 type Options struct {
 	Out    io.Writer // receives progress lines
 	RaftKV string    // the binary under test
-	// Baseline is another RaftKV binary that "requests", "bulk" and "distance" measure too, or empty.
+	// Baseline is another RaftKV binary that most parts measure too, or empty.
 	Baseline string
-	Slow     string   // RaftKV built with the slowdisk tag; required for nonzero Delays and the part "groups"
+	Slow     string   // RaftKV built with the slowdisk tag; required for the part "groups"
 	Self     string   // a binary that runs package echo when peers.EchoEnv is set
 	Work     string   // an empty directory for data, on a real disk
 	Flags    []string // extra flags for all RaftKV nodes
@@ -37,64 +37,36 @@ type Options struct {
 	JSONModule, BloomModule string
 	// Without names systems to leave out.
 	Without []string
-	// Delays are the extra fsync latencies that the "disks" part measures, in order. If empty, it
-	// measures the disk without added latency.
-	Delays []time.Duration
-	Rounds int // 0 selects each part's default
-	Scale  Scale
+	Rounds  int // 0 selects each part's default
+	Scale   Scale
 	// Save, if set, receives the results so far at points where no measurement is running. It must
 	// not keep them.
 	Save func(*Results)
 }
 
-// fixture identifies the servers that a part needs.
-type fixture int
-
-const (
-	ownServers   fixture = iota // the part starts its own servers
-	allSystems                  // one of each system, with Scale.Keys keys
-	largeDataset                // RaftKV and Redis, with Scale.Million keys
-)
-
-// part is a group of measurements that can run alone.
+// part is a group of measurements that can run alone. It starts and stops its own servers.
 type part struct {
 	name, what string
-	stand      fixture
 	run        func(*runner, context.Context) error
 }
 
-// parts lists the parts in execution order. Cold start precedes snapshot, which changes the data on
-// disk.
+// parts lists the parts in execution order.
 var parts = []part{
-	{"requests", "CPU per request and throughput, compared with Redis 7.0, Redis 8.8 and Valkey 9.1", ownServers, (*runner).requests},
-	{"deployed", "CPU per request without io_uring, also with TLS and at a follower, compared with Redis 8.8", ownServers, (*runner).deployed},
-	{"bulk", "load, restart, stalls, memory and disk use of a large data set, compared with the peers of requests", ownServers, (*runner).bulk},
-	{"import", "import of that data set from a file, and a restart right afterwards", ownServers, (*runner).imports},
-	{"set", "SET of 64 B", allSystems, throughput("set")},
-	{"get", "GET of 64 B", allSystems, throughput("get")},
-	{"mix", "90 % GET, 10 % SET", allSystems, throughput("mix")},
-	{"types", "the main commands of each type", allSystems, (*runner).types},
-	{"scripts", "scripts compared with single commands", allSystems, (*runner).scripts},
-	{"waiting", "blocked clients, subscribers and client-side caching", allSystems, (*runner).waiting},
-	{"large", "SET of 4 KB and 1 MB", allSystems, throughput("large")},
-	{"costs", "CPU, bytes written and disk waits per write", allSystems, (*runner).costs},
-	{"disks", "the main loads on all systems, with per-request costs, for each fsync delay", ownServers, (*runner).disks},
-	{"idle", "resource usage while idle", ownServers, (*runner).idleUsage},
-	{"density", "resident memory of small hashes, sets, lists, counters and stream entries, compared with Redis 8.8", ownServers, (*runner).density},
-	{"documents", "JSON documents and Bloom filters on one node, compared with valkey-json and RedisBloom", ownServers, (*runner).documents},
-	{"search", "vector search compared with hnswlib and Redis 8.8's vector sets, and selective queries", ownServers, (*runner).search},
-	{"memory", "resident memory per key", largeDataset, (*runner).memory},
-	{"cold", "time to the first write after a full restart", largeDataset, (*runner).cold},
-	{"snapshot", "latency of writes while a snapshot is written", largeDataset, (*runner).snapshot},
-	{"overwrites", "resident memory under steady overwrites, and after a restart", ownServers, (*runner).overwrites},
-	{"blocked", "idle blocked clients", ownServers, (*runner).blocked},
-	{"kill", "kill -9 of the leader", ownServers, (*runner).kill},
-	{"term", "SIGTERM of the leader", ownServers, (*runner).term},
-	{"growth", "ten times the keys, connections and members, and five nodes", ownServers, (*runner).growth},
-	{"followers", "SET and GET at a follower, and reads on all nodes", ownServers, (*runner).followers},
-	{"distance", "latency and throughput with 1, 4 and 20 ms between the nodes", ownServers, (*runner).distance},
-	{"tls", "throughput with and without TLS and ACLs", ownServers, (*runner).tls},
-	{"groups", "CPU per request, writes to slow disks and memory with 1, 2 and 4 groups", ownServers, (*runner).groups},
+	{"throughput", "requests per second, compared with Redis, Redis with replicas and etcd", (*runner).throughput},
+	{"requests", "CPU per request, compared with Redis and a bare redcon server", (*runner).requests},
+	{"deployed", "CPU per request without io_uring, also with TLS and at a follower, compared with Redis 8.8", (*runner).deployed},
+	{"connections", "resident memory per idle and per blocked client", (*runner).connections},
+	{"bulk", "load, restart, stalls, memory and disk use of a large data set", (*runner).bulk},
+	{"import", "import of that data set from a file, and a restart right afterwards", (*runner).imports},
+	{"density", "resident memory of small hashes, sets, lists, counters and stream entries, compared with Redis 8.8", (*runner).density},
+	{"documents", "JSON documents and Bloom filters on one node, compared with valkey-json and RedisBloom", (*runner).documents},
+	{"search", "vector search compared with hnswlib and Redis 8.8's vector sets, and selective queries", (*runner).search},
+	{"cold", "time to the first write after a full restart", (*runner).cold},
+	{"snapshot", "latency of writes while a snapshot is written", (*runner).snapshot},
+	{"overwrites", "resident memory under steady overwrites, and after a restart", (*runner).overwrites},
+	{"kill", "time to the next write after kill -9 of the leader", (*runner).kill},
+	{"distance", "latency and throughput with 1, 4 and 20 ms between the nodes", (*runner).distance},
+	{"groups", "writes to slow disks with 1, 2 and 4 groups", (*runner).groups},
 }
 
 // PartNames returns the name and description of each part.
@@ -110,22 +82,16 @@ type runner struct {
 	Options
 	res     *Results
 	started time.Time
-	ticks   ticks // at the start
-	turns   int   // rounds of the parts that run one system at a time
-	dirs    int   // number of directories created by dir
-
-	allServers []peers.Server // nil unless running
-	loaded     *loadedServers
-	rates      map[string]float64  // last throughput, by shape and system
-	filled     map[string]*dataset // data last stored for the typed loads, by system
-	noPerf     bool                // system calls cannot be counted here
-	certs      *peers.Certs        // created on first use
+	ticks   ticks        // at the start
+	turns   int          // rounds of the parts that run one system at a time
+	dirs    int          // number of directories created by dir
+	certs   *peers.Certs // for servers with TLS
 }
 
 // Default numbers of rounds.
 const (
 	defaultRounds = 3
-	defaultTurns  = 7 // for the parts "requests", "deployed", "bulk", "import", "disks", "distance", "groups" and "search"
+	defaultTurns  = 7 // for the parts "throughput", "requests", "deployed", "bulk", "import", "distance" and "search"
 )
 
 // Run runs the selected parts. A failed part is recorded in the results and does not stop the
@@ -136,74 +102,34 @@ func Run(ctx context.Context, opts Options) (*Results, error) {
 	if err = errors.Join(err, opts.check()); err != nil {
 		return nil, err
 	}
-	r := &runner{Options: opts, res: &Results{}, started: time.Now(), rates: map[string]float64{}}
+	r := &runner{Options: opts, res: &Results{}, started: time.Now()}
 	if r.turns = r.Rounds; r.Rounds == 0 {
 		r.Rounds, r.turns = defaultRounds, defaultTurns
-	}
-	if !slices.ContainsFunc(chosen, func(p part) bool {
-		return !slices.Contains([]string{"requests", "deployed", "bulk", "import", "disks", "distance", "groups", "search"}, p.name)
-	}) {
-		r.Rounds = r.turns // for the report
 	}
 	if err := r.recordConditions(); err != nil {
 		return nil, err
 	}
-	defer r.closeFixtures()
 	for _, p := range chosen {
 		r.res.Conditions.Parts = append(r.res.Conditions.Parts, p.name)
 		r.logf("%s: %s", p.name, p.what)
-		if err := r.runPart(ctx, p); err != nil {
+		if err := p.run(r, ctx); err != nil {
 			if ctx.Err() != nil {
 				r.res.Failed = append(r.res.Failed, p.name+": interrupted")
 				break
 			}
 			r.noteFailed(ctx, p.name, err)
-			r.closeFixtures()
 		}
 		r.save()
 	}
-	r.closeFixtures()
 	return r.res, r.finishConditions()
 }
 
-// runPart stops the servers that p does not need, starts its fixture and runs p.
-func (r *runner) runPart(ctx context.Context, p part) (err error) {
-	if p.stand != allSystems {
-		r.closeAllSystems()
-	}
-	if p.stand != largeDataset {
-		r.closeLoaded()
-	}
-	switch {
-	case p.stand == allSystems && r.allServers == nil:
-		err = r.startAllSystems(ctx)
-	case p.stand == largeDataset && r.loaded == nil:
-		err = r.startLoaded(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	return p.run(r, ctx)
-}
-
-// check rejects unknown systems, a run without RaftKV, and delays that cannot be injected.
+// check rejects unknown systems and a run without RaftKV.
 func (o *Options) check() error {
-	others := append(slices.Clone(systems[1:]), peers.RedisWait, peers.Valkey, peers.Redis8, peers.Valkey9)
+	others := Systems[2:]
 	for _, name := range o.Without {
 		if !slices.Contains(others, name) {
 			return fmt.Errorf("%q cannot be left out, only some of %s", name, strings.Join(others, ","))
-		}
-	}
-	for i, delay := range o.Delays {
-		switch {
-		case delay < 0 || delay > maxDelay:
-			return fmt.Errorf("a delay must be from 0 to %s, not %s", maxDelay, delay)
-		case slices.Contains(o.Delays[:i], delay):
-			return fmt.Errorf("the delay %s is there twice", delay)
-		case delay > 0 && len(o.Only) > 0 && !slices.Contains(o.Only, "disks"):
-			return errors.New("only the part disks adds delays, and it is not among those to run")
-		case delay > 0 && o.Slow == "":
-			return errors.New("a delay needs a RaftKV that was built with the tag slowdisk")
 		}
 	}
 	return nil
@@ -263,23 +189,18 @@ func (r *runner) dir() (string, error) {
 	return dir, os.Mkdir(dir, 0o700)
 }
 
-// start starts a system in its own directory, which discard removes. If the system is not
-// installed, start records that and returns nil.
-func (r *runner) start(ctx context.Context, name string, trace bool) (peers.Server, error) {
-	return r.startWith(ctx, name, startOptions{trace: trace})
-}
-
 // startOptions overrides a system's defaults.
 type startOptions struct {
-	trace, tls     bool
-	delay          time.Duration
+	tls            bool
 	nodes, clients int
 	diskRate       int
 	flags          []string
 	module         string
 }
 
-func (r *runner) startWith(ctx context.Context, name string, more startOptions) (peers.Server, error) {
+// start starts a system in its own directory, which discard removes. If the system is left out or
+// not installed, start records that and returns nil.
+func (r *runner) start(ctx context.Context, name string, more startOptions) (peers.Server, error) {
 	if slices.Contains(r.Without, name) {
 		r.noteSkipped("%s: as asked", name)
 		return nil, nil
@@ -288,14 +209,14 @@ func (r *runner) startWith(ctx context.Context, name string, more startOptions) 
 	if err != nil {
 		return nil, err
 	}
-	opts := peers.Options{Dir: dir, Trace: more.trace, Delay: more.delay, DiskRate: more.diskRate, Nodes: more.nodes, Clients: more.clients, Module: more.module}
+	opts := peers.Options{Dir: dir, DiskRate: more.diskRate, Nodes: more.nodes, Clients: more.clients, Module: more.module}
 	if more.tls {
 		opts.Certs = r.certs
 	}
 	switch name {
 	case peers.RaftKV, Baseline:
 		opts.Flags = slices.Concat(r.Flags, more.flags)
-		if opts.Binary = r.binary(name); more.delay > 0 || more.diskRate > 0 {
+		if opts.Binary = r.binary(name); more.diskRate > 0 {
 			opts.Binary = r.Slow
 		}
 		return asServer(peers.StartRaftKV(ctx, opts))
@@ -342,10 +263,24 @@ func (r *runner) discard(servers ...peers.Server) error {
 	return errors.Join(errs...)
 }
 
-// closeFixtures stops any fixture that is still running.
-func (r *runner) closeFixtures() {
-	r.closeAllSystems()
-	r.closeLoaded()
+// withEach starts the systems one after the other, and calls measure with each that is available.
+func (r *runner) withEach(ctx context.Context, systems []string, opts startOptions, measure func(system string, s peers.Server) error) error {
+	for _, system := range systems {
+		s, err := r.start(ctx, system, opts)
+		if err == nil && s != nil {
+			err = errors.Join(measure(system, s), r.discard(s))
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", system, err)
+		}
+	}
+	return nil
+}
+
+// record stores a value in the results and logs it.
+func (r *runner) record(row Comparison, system string, round int, value float64) {
+	r.res.record(row, system, round, value)
+	r.logf("  round %d, %s, %s: %.2f", round+1, system, row.What, value)
 }
 
 // awaitIdle waits until the servers are nearly idle, so background work from the last load does not

@@ -60,7 +60,7 @@ type bulkTurn struct {
 
 // bulk measures operations on a large data set. Each turn loads the data once for all its rows.
 func (r *runner) bulk(ctx context.Context) error {
-	columns := slices.Concat([]string{peers.RedisAlways}, r.builds(), newerPeers)
+	columns := slices.Concat([]string{peers.RedisAlways}, r.builds(), []string{peers.Redis8})
 	for round := range r.turns {
 		for _, column := range inTurn(columns, round) {
 			t := &bulkTurn{runner: r, column: column, round: round}
@@ -97,15 +97,14 @@ func (t *bulkTurn) lastKey() string { return string(load.AppendKey(nil, t.Scale.
 
 func (t *bulkTurn) record(row Comparison, value float64) {
 	row.Table = fmt.Sprintf("Large data: %d values of %d B, three nodes", t.Scale.Bulk, bulkValueSize)
-	t.res.record(row, t.column, t.round, value)
-	t.logf("  round %d, %s, %s: %.2f", t.round+1, t.column, row.What, value)
+	t.runner.record(row, t.column, t.round, value)
 }
 
 // onNewServer starts the system, runs the first step and, if that succeeds, attempts the others.
 // Then it discards the system.
 func (t *bulkTurn) onNewServer(ctx context.Context, first step, others ...step) (err error) {
 	syscall.Sync() // keep earlier writeback from slowing this server
-	s, err := t.start(ctx, t.column, false)
+	s, err := t.start(ctx, t.column, startOptions{})
 	if err != nil || s == nil {
 		return err
 	}
@@ -197,10 +196,8 @@ func sampling(interval time.Duration, sample func(), during func() error) error 
 // stall records the longest time that a sequential writer at the leader goes without an
 // acknowledgement while during runs.
 func (t *bulkTurn) stall(ctx context.Context, row Comparison, during func() error) error {
-	probe := load.NewProbe(t.addr)
-	defer probe.Close()
 	writing, stop := context.WithCancel(ctx)
-	acks := load.Watch(writing, []load.Prober{probe})
+	acks := load.Watch(writing, t.addr)
 	awaitWrite := func() error {
 		now := time.Now()
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
@@ -327,4 +324,16 @@ func (t *bulkTurn) setHuge(ctx context.Context) error {
 		t.record(row, took.Seconds())
 		return nil
 	})
+}
+
+// longestGap returns the longest interval without an acknowledgement after from.
+func longestGap(acks []load.Ack, from time.Time) (longest time.Duration) {
+	last := from
+	for _, a := range acks {
+		if a.At.After(last) {
+			longest = max(longest, a.At.Sub(last))
+			last = a.At
+		}
+	}
+	return longest
 }

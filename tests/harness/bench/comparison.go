@@ -13,8 +13,8 @@ import (
 // Baseline names a second RaftKV binary, such as an older build, in results.
 const Baseline = "baseline"
 
-// newerPeers lists the candidates for a Comparison's second peer.
-var newerPeers = []string{peers.Redis8, peers.Valkey9}
+// Systems lists the systems in the order of the tables' columns.
+var Systems = []string{peers.RaftKV, Baseline, peers.RedisAlways, peers.RedisWait, peers.Redis8, peers.Valkey9, peers.Etcd, peers.Echo}
 
 // Comparison is one figure, measured on several systems in interleaved rounds.
 type Comparison struct {
@@ -83,18 +83,6 @@ func (c *Comparison) Ratio(system string) (e Estimate, ok bool) {
 	return e, true
 }
 
-// SecondPeer returns Redis 8.8 or Valkey 9.1, whichever is better in this row, or "" if neither was
-// measured.
-func (c *Comparison) SecondPeer() (system string) {
-	var best float64
-	for _, peer := range newerPeers {
-		if e, ok := c.Figure(peer); ok && (system == "" || (e.Value > best) == c.Higher) {
-			system, best = peer, e.Value
-		}
-	}
-	return system
-}
-
 // Met reports whether the goal is met. ok is false if there is no goal or no result to judge.
 func (c *Comparison) Met() (met, ok bool) {
 	e, ok := c.Ratio(peers.RedisAlways)
@@ -110,13 +98,10 @@ func (c *Comparison) Met() (met, ok bool) {
 // progress formats the results so far on one line.
 func (c *Comparison) progress() string {
 	var words []string
-	for _, system := range append([]string{peers.RaftKV, Baseline, peers.RedisAlways}, newerPeers...) {
+	for _, system := range Systems {
 		if e, ok := c.Figure(system); ok {
 			words = append(words, fmt.Sprintf("%s %.2f", system, e.Value))
 		}
-	}
-	if e, ok := c.Ratio(peers.RedisAlways); ok {
-		words = append(words, fmt.Sprintf("ratio %.2f (%.2f–%.2f)", e.Value, e.Low, e.High))
 	}
 	return fmt.Sprintf("%s; %s: %s", c.Table, c.What, strings.Join(words, ", "))
 }

@@ -50,11 +50,6 @@ func TestRecordKeepsRoundsAligned(t *testing.T) {
 	if _, ok := c.Met(); ok {
 		t.Error("a ratio was judged without Redis 7.0")
 	}
-	for higher, want := range map[bool]string{false: peers.Redis8, true: peers.Valkey9} {
-		if c.Higher = higher; c.SecondPeer() != want {
-			t.Errorf("higher is better: %t; got the second peer %q, want %q", higher, c.SecondPeer(), want)
-		}
-	}
 }
 
 func TestAFailedTurnKeepsTheOtherResults(t *testing.T) {
@@ -76,45 +71,32 @@ func TestAFailedTurnKeepsTheOtherResults(t *testing.T) {
 	}
 }
 
-func TestRequestRows(t *testing.T) {
-	cluster := turnCost{1000, []Cost{{CPU: 9, Switches: 7}, {CPU: 2, Switches: 3}, {CPU: 4, Switches: 5}}}
-	redis := turnCost{2000, []Cost{{CPU: 5, Switches: 2}}}
-	for _, test := range []struct {
-		setup setup
-		got   turnCost
-		want  []float64
-	}{
-		{setup{}, cluster, []float64{9, 3, 1000, 7, 4}},
-		{setup{}, redis, []float64{5, 5, 2000, 2, 2}},
-		{setup{single: true}, redis, []float64{2000}},
-	} {
-		rows := requestLoad{}.rows(FullScale.shape(loneSET), test.setup, test.got)
-		if got := each(rows, func(m measured) float64 { return m.value }); !slices.Equal(got, test.want) {
-			t.Errorf("%+v, %+v: got %v, want %v", test.setup, test.got, got, test.want)
-		}
-	}
-}
-
-// TestComparisonGoals pins the goals of the parts "requests" and "bulk".
+// TestComparisonGoals pins the goals of the parts "throughput", "requests" and "bulk".
 func TestComparisonGoals(t *testing.T) {
 	var got strings.Builder
+	for _, l := range throughputLoads {
+		fmt.Fprintf(&got, "%s ≥ %g\n", l.shape, l.goal)
+	}
 	for _, l := range requestLoads {
-		fmt.Fprintln(&got, FullScale.shape(l.shape).Name, l.command, l.cpu, l.three)
+		fmt.Fprintf(&got, "%s ≤ %g\n", l.shape, l.goal)
 	}
 	for _, c := range []Comparison{bulkLoad, restartTime, importTime, installMemory, restartStall, auditStall, keysStall, hugeSET} {
 		fmt.Fprint(&got, c.Goal, " ", c.Absolute, ";")
 	}
-	const want = `GET c=50 P=1  1.15 0
-GET c=50 P=16  0.9 0
-SET c=1 P=1  0 0.5
-SET c=50 P=1  1.15 0.8
-SET c=50 P=16  0.9 0.9
-SET c=50 P=16 INCR counter:%r 0.9 0
-SET c=50 P=16 HSET big f:%r %v 0.9 0
-SET c=50 P=16 ZADD big %r m:%r 0.9 0
-SET c=50 P=16 LPUSH list %v 0.9 0
-SET 4 KB c=50 P=1  1.25 0
-SET 1 MB c=4 P=1  1.25 0
+	const want = `SET, 1 client ≥ 0.5
+SET, 50 clients ≥ 0.8
+SET, 50 clients, pipelines of 16 ≥ 0.9
+GET, 50 clients ≥ 0.8
+GET, 50 clients, pipelines of 16 ≥ 1
+SET of 4 KB, 50 clients ≥ 0.75
+GET, 50 clients ≤ 1.15
+GET, 50 clients, pipelines of 16 ≤ 0.9
+SET, 50 clients ≤ 1.15
+SET, 50 clients, pipelines of 16 ≤ 0.9
+HSET, 50 clients ≤ 1.15
+HSET, 50 clients, pipelines of 16 ≤ 0.9
+LPUSH, 50 clients ≤ 1.15
+LPUSH, 50 clients, pipelines of 16 ≤ 0.9
 1.25 false;1 false;3 false;1.15 true;50 true;50 true;50 true;5 true;`
 	if got.String() != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got.String(), want)

@@ -35,13 +35,10 @@ func (r *runner) recordConditions() (err error) {
 	if c.Fdatasync[0], err = fdatasync(r.Work); err != nil {
 		return err
 	}
-	if c.WakeUp, err = wakeUps(); err != nil {
-		return err
-	}
 	if r.ticks, err = cpuTimes(); err != nil {
 		return err
 	}
-	c.Hypervisor = hypervisor()
+	c.Hypervisor = hypervisorIn(output("env", "LC_ALL=C", "lscpu"))
 	c.Commit = output("git", "describe", "--always", "--dirty", "--abbrev=12")
 	c.Kernel = output("uname", "-sr")
 	c.CPU, c.MemoryGB = processor(), memoryGB()
@@ -132,7 +129,7 @@ func fdatasync(dir string) (micros float64, err error) {
 		if err := syscall.Fdatasync(int(f.Fd())); err != nil {
 			return 0, err
 		}
-		all = append(all, float64(time.Since(start))/float64(time.Microsecond))
+		all = append(all, microseconds(time.Since(start)))
 	}
 	return Median(all), nil
 }
@@ -217,6 +214,19 @@ func infoLine(file, name string) string {
 	return "unknown"
 }
 
+// hypervisorIn returns the name of the hypervisor in the output of lscpu, or "none".
+func hypervisorIn(lscpu string) string {
+	_, rest, virtual := strings.Cut(lscpu, "Hypervisor vendor:")
+	switch {
+	case virtual:
+		name, _, _ := strings.Cut(rest, "\n")
+		return strings.TrimSpace(name)
+	case strings.Contains(lscpu, " GenuineIntel"), strings.Contains(lscpu, " AuthenticAMD"):
+		return "none"
+	}
+	return "unknown" // other architectures do not report it
+}
+
 func processor() string { return infoLine("/proc/cpuinfo", "model name") }
 
 func memoryGB() (gb float64) {
@@ -230,7 +240,7 @@ func memoryGB() (gb float64) {
 // versions returns the versions of the binaries under comparison.
 func versions() map[string]string {
 	found := map[string]string{}
-	for _, program := range []string{"redis-benchmark", "etcd", "strace"} {
+	for _, program := range []string{"redis-benchmark", "etcd"} {
 		path, err := peers.Find(program)
 		if err != nil {
 			continue
@@ -239,7 +249,7 @@ func versions() map[string]string {
 			found[program] = v
 		}
 	}
-	for _, program := range []string{"redis-server", "valkey-server", peers.Redis8, peers.Valkey9} {
+	for _, program := range []string{"redis-server", peers.Redis8, peers.Valkey9} {
 		if path, err := peers.Find(program); err == nil {
 			found[program] = output(path, "--version")
 		}

@@ -75,7 +75,7 @@ func (r *runner) density(ctx context.Context) error {
 // memoryOfItems returns the growth of a new server's resident memory, and what maxmemory counts afterwards.
 // Both are 0 if the system is skipped, and positive otherwise.
 func (r *runner) memoryOfItems(ctx context.Context, system, command string) (resident, counted float64, err error) {
-	s, err := r.startWith(ctx, system, startOptions{nodes: 1})
+	s, err := r.start(ctx, system, startOptions{nodes: 1})
 	if err != nil || s == nil {
 		return 0, 0, err
 	}
@@ -84,7 +84,7 @@ func (r *runner) memoryOfItems(ctx context.Context, system, command string) (res
 	if err != nil {
 		return 0, 0, err
 	}
-	empty, err := r.memoryWhenEmpty(ctx, s, addr)
+	empty, err := r.purgedMemory(ctx, s, addr)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -109,9 +109,9 @@ func (r *runner) memoryOfItems(ctx context.Context, system, command string) (res
 	return float64(max(full-empty, 1)), counted, err
 }
 
-// memoryWhenEmpty returns the resident memory of a new server. RaftKV first releases its garbage, because the items
-// could reuse that memory and would seem smaller.
-func (r *runner) memoryWhenEmpty(ctx context.Context, s peers.Server, addr string) (int64, error) {
+// purgedMemory returns the resident memory of an idle server. RaftKV first releases its garbage, which later data
+// could otherwise reuse and so seem smaller.
+func (r *runner) purgedMemory(ctx context.Context, s peers.Server, addr string) (int64, error) {
 	if err := r.awaitIdle(ctx, s); err != nil {
 		return 0, err
 	}

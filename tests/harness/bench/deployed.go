@@ -14,14 +14,25 @@ import (
 // deployedLoads lists the shapes of the "deployed" part. The rate sizes a turn, in requests per second of
 // Scale.Brief.
 var deployedLoads = []struct {
-	shape string
+	shape shape
 	rate  float64
 }{
 	{manySETs, 60_000},
-	{"GET c=50 P=1", 90_000},
+	{manyGETs, 90_000},
 	{pipelinedSETs, 400_000},
-	{"GET c=50 P=16", 900_000},
+	{pipelinedGETs, 900_000},
 }
+
+// A target is the node that receives a load.
+type target struct {
+	name   string
+	offset int // from the leader
+}
+
+var (
+	atLeader   = target{"the leader", 0}
+	atFollower = target{"a follower", 1}
+)
 
 // deployment is how clients reach the servers.
 type deployment struct {
@@ -58,23 +69,26 @@ func (r *runner) deployedAs(ctx context.Context, d deployment) error {
 	defer st.close()
 	var all []contender
 	for _, column := range append([]string{peers.Redis8}, r.builds()...) {
-		s, err := st.addEmpty(ctx, column, startOptions{tls: d.tls, flags: []string{"--io-uring", "no", "--follower-mode", "forward"}})
-		if err != nil || s == nil {
+		s, err := st.add(ctx, column, startOptions{tls: d.tls, flags: []string{"--io-uring", "no", "--follower-mode", "forward"}})
+		if err != nil {
 			return err
 		}
-		if _, err := r.redisBenchmark(ctx, s, r.Scale.shape(pipelinedSETs), 3*r.Scale.Keys); err != nil { // stores 95% of the keys
+		if s == nil {
+			continue
+		}
+		c := contender{s, column}
+		if _, err := st.busiestCost(ctx, c, deployedTurn{pipelinedSETs, atLeader, 3 * r.Scale.Keys}); err != nil { // stores 95% of the keys
 			return err
 		}
-		all = append(all, contender{Server: s, column: column})
+		all = append(all, c)
 	}
 	for _, l := range deployedLoads {
-		shape := r.Scale.shape(l.shape)
-		requests := max(shape.Conns*shape.Pipeline, int(l.rate*r.Scale.Brief.Seconds()))
+		requests := max(l.shape.conns*l.shape.pipeline, int(l.rate*r.Scale.Brief.Seconds()))
 		for _, at := range d.at {
-			what := shape.Description() + ", " + d.name + ", at " + at.name
+			what := l.shape.String() + ", " + d.name + ", at " + at.name
 			cpu := Comparison{Table: "CPU per request of the busiest node in µs, --io-uring no", What: what, Mean: true}
 			st.interleave(ctx, what, all, func(c contender, round int) error {
-				cost, err := st.busiestCost(ctx, c, deployedTurn{shape, at, requests})
+				cost, err := st.busiestCost(ctx, c, deployedTurn{l.shape, at, requests})
 				if err == nil {
 					st.res.record(cpu, c.column, round, cost)
 				}
@@ -87,7 +101,7 @@ func (r *runner) deployedAs(ctx context.Context, d deployment) error {
 
 // deployedTurn is the load of one turn.
 type deployedTurn struct {
-	shape    Shape
+	shape    shape
 	at       target
 	requests int
 }
@@ -102,12 +116,12 @@ func (st *rotation) busiestCost(ctx context.Context, c contender, turn deployedT
 		return 0, err
 	}
 	if raft, ok := c.Server.(*peers.Raft); ok {
-		addr = raft.Addrs()[(slices.Index(raft.Addrs(), addr)+turn.at.nodes[0])%raft.Size()]
+		addr = raft.Addrs()[(slices.Index(raft.Addrs(), addr)+turn.at.offset)%raft.Size()]
 	}
 	shape := turn.shape
 	b := load.RedisBenchmark{
-		Addr: addr, Test: strings.ToLower(shape.Command), Conns: st.Scale.conns(shape), Pipeline: shape.Pipeline, Over: shape.keyspace(),
-		TLS: encryption(c.Server),
+		Addr: addr, Test: strings.ToLower(shape.command), Conns: st.Scale.conns(shape), Pipeline: shape.pipeline, Over: st.Scale.keyspace(shape),
+		TLS: c.TLS(),
 	}
 	used, err := usedBy(c.PIDs(), func() error {
 		if _, err := b.Run(ctx, turn.requests); err != nil {

@@ -99,7 +99,7 @@ func (r *runner) measureLatencies(ctx context.Context, c distantCluster, round i
 		target
 		p50, p99 float64 // the goals
 	}{{atLeader, 1.25, 1.5}, {atFollower, 2.3, 2.6}} {
-		l := load.Pausing{Addr: c.Addrs()[(leader+at.nodes[0])%c.Size()], Conns: pausingClients, MaxPause: max(4*c.roundTrip, 20*time.Millisecond)}
+		l := load.Pausing{Addr: c.Addrs()[(leader+at.offset)%c.Size()], Conns: pausingClients, MaxPause: max(4*c.roundTrip, 20*time.Millisecond)}
 		if _, err := l.Run(ctx, r.Scale.Long/2); err != nil { // the leader adapts to the load
 			return err
 		}

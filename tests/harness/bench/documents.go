@@ -48,6 +48,9 @@ func jsonDocument(members int) string {
 	return "{" + strings.Join(list, ",") + "}"
 }
 
+// digits appends a number to a prefix, in the format of redis-benchmark's __rand_int__.
+func digits(prefix string, number int) string { return fmt.Sprintf("%s%012d", prefix, number) }
+
 // repeated returns the commands that command returns for the numbers below n.
 func repeated(n int, command func(i int) []string) iter.Seq[[]string] {
 	return func(yield func([]string) bool) {
@@ -172,19 +175,15 @@ func (r *runner) recordWithRatio(row Comparison, round int, values map[string]fl
 // addFilled starts a lone server, runs commands on it, and returns the growth of its resident memory. The
 // growth is 0 if the system is skipped.
 func (st *rotation) addFilled(ctx context.Context, system, module string, commands iter.Seq[[]string]) (grown float64, err error) {
-	if err := st.suspend(ctx); err != nil {
-		return 0, err
-	}
-	s, err := st.startWith(ctx, system, startOptions{nodes: 1, module: module})
+	s, err := st.add(ctx, system, startOptions{nodes: 1, module: module})
 	if err != nil || s == nil {
 		return 0, err
 	}
-	st.servers, st.running = append(st.servers, s), s
 	addr, err := s.Addr(ctx)
 	if err != nil {
 		return 0, err
 	}
-	empty, err := st.memoryWhenEmpty(ctx, s, addr)
+	empty, err := st.purgedMemory(ctx, s, addr)
 	err = errors.Join(err, load.Feed(ctx, addr, 0, commands))
 	for i := 0; i < 2 && err == nil; i++ { // memory is released only after the files are written
 		err = st.settle(ctx, s)
@@ -207,7 +206,7 @@ func (st *rotation) moduleRound(ctx context.Context, l moduleLoad, pipeline, rou
 		if err != nil {
 			return nil, err
 		}
-		b := load.RedisBenchmark{Addr: addr, Command: l.command, Conns: st.Scale.conns(Shape{Conns: 50}), Pipeline: pipeline, Over: load.Keyspace{Keys: l.over, Size: 1}}
+		b := load.RedisBenchmark{Addr: addr, Command: l.command, Conns: st.Scale.conns(manyGETs), Pipeline: pipeline, Over: load.Keyspace{Keys: l.over, Size: 1}}
 		const minRequests = 4000 // fewer could end within one tick of redis-benchmark's clock
 		sum, err := b.Run(ctx, minRequests)
 		if err == nil {

@@ -23,7 +23,7 @@ func (r *runner) imports(ctx context.Context) error {
 		return err
 	}
 	defer os.Remove(r.dumpFile())
-	columns := slices.Concat([]string{peers.RedisAlways}, r.builds(), newerPeers)
+	columns := slices.Concat([]string{peers.RedisAlways}, r.builds(), []string{peers.Redis8})
 	for round := range r.turns {
 		for _, column := range inTurn(columns, round) {
 			t := &bulkTurn{runner: r, column: column, round: round}

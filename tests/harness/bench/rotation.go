@@ -10,7 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/raftkv/raftkv/tests/harness/bench/load"
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
@@ -21,29 +20,45 @@ type rotation struct {
 	duration time.Duration // duration of one load
 	servers  []peers.Server
 	running  peers.Server // nil if all are paused
-	// backwards is the direction of the next round.
-	backwards bool
 }
 
-// add starts a system and stores the given number of keys. It returns nil if the system is skipped.
-func (st *rotation) add(ctx context.Context, name string, more startOptions, keys int) (peers.Server, error) {
-	s, err := st.addEmpty(ctx, name, more)
-	if err != nil || s == nil {
-		return nil, err
-	}
-	if err := fill(ctx, s, load.Keyspace{Keys: keys, Size: defaultValueSize}); err != nil {
-		return nil, err
-	}
-	_, err = st.load(ctx, s, st.Scale.shape(loneSET), 0) // one SET, whose WAIT lets replicas catch up
-	return s, err
+// A contender is a server with its column in the results, which tells RaftKV from the Baseline.
+type contender struct {
+	peers.Server
+	column string
 }
 
-// addEmpty is like add, but stores nothing.
-func (st *rotation) addEmpty(ctx context.Context, name string, more startOptions) (peers.Server, error) {
+// able returns the contenders to which a shape applies.
+func able(all []contender, to shape) []contender {
+	return slices.DeleteFunc(slices.Clone(all), func(c contender) bool { return !to.appliesTo(c.column) })
+}
+
+// addContenders starts systems with Scale.Keys keys each, and returns those that came up.
+func (st *rotation) addContenders(ctx context.Context, systems []string) (all []contender) {
+	over := st.Scale.keyspace(loneSET)
+	for _, system := range systems {
+		s, err := st.add(ctx, system, startOptions{})
+		if err == nil && s != nil {
+			if err = fill(ctx, s, over); err == nil {
+				_, err = loneSET.run(ctx, s, over, 0) // one SET, whose WAIT lets replicas catch up
+			}
+		}
+		if err != nil {
+			st.abandon()
+			st.noteFailed(ctx, system, err)
+		} else if s != nil {
+			all = append(all, contender{s, system})
+		}
+	}
+	return all
+}
+
+// add starts a system as the running one. It returns nil if the system is skipped.
+func (st *rotation) add(ctx context.Context, name string, more startOptions) (peers.Server, error) {
 	if err := st.suspend(ctx); err != nil {
 		return nil, err
 	}
-	s, err := st.startWith(ctx, name, more)
+	s, err := st.start(ctx, name, more)
 	if err != nil || s == nil {
 		return nil, err
 	}
@@ -93,80 +108,45 @@ func (st *rotation) activate(ctx context.Context, s peers.Server) error {
 	return nil
 }
 
-// compare measures a shape on every system it applies to. Rounds alternate direction to cancel
-// drift in the machine's speed.
-func (st *rotation) compare(ctx context.Context, shape Shape, rounds int) ([]ShapeResult, error) {
-	able := slices.DeleteFunc(slices.Clone(st.servers), func(s peers.Server) bool { return !shape.appliesTo(s.Name()) })
-	results := make([]ShapeResult, len(able))
-	for range rounds {
-		for i := range able {
-			if st.backwards {
-				i = len(able) - 1 - i
+// interleave gives each contender a turn in each round, then logs and saves the new rows. A
+// contender whose turn fails is left out of the remaining rounds.
+func (st *rotation) interleave(ctx context.Context, what string, all []contender, turn func(c contender, round int) error) {
+	first, failed := len(st.res.Comparisons), map[contender]bool{}
+	for round := range st.turns {
+		for _, c := range inTurn(all, round) {
+			if failed[c] || ctx.Err() != nil {
+				continue
 			}
-			round, err := st.turn(ctx, able[i], shape)
-			if err != nil {
-				return nil, err
+			if err := turn(c, round); err != nil {
+				failed[c] = true
+				st.abandon()
+				st.noteFailed(ctx, fmt.Sprintf("%s, %s, round %d", c.column, what, round+1), err)
 			}
-			results[i] = ShapeResult{Shape: shape, System: able[i].Name(), Rounds: append(results[i].Rounds, round)}
 		}
-		st.backwards = !st.backwards
 	}
-	return results, nil
+	for _, c := range st.res.Comparisons[first:] {
+		st.logf("  %s", c.progress())
+	}
+	st.save()
 }
 
-// turn activates a system and measures one round.
-func (st *rotation) turn(ctx context.Context, s peers.Server, shape Shape) (round Round, err error) {
-	if err = st.activate(ctx, s); err == nil {
-		round, err = st.measureWithCosts(ctx, s, shape)
-	}
-	if err != nil && ctx.Err() == nil {
-		st.logf("  once more, %s %s: %v", s.Name(), shape.Name, err) // the leader may have changed
-		round, err = st.measureWithCosts(ctx, s, shape)
-	}
-	if err != nil {
-		return round, fmt.Errorf("%s, %s: %w", s.Name(), shape.Name, err)
-	}
-	return round, nil
-}
-
-// measureWithCosts warms up a system, measures one round and records each process's usage.
-func (st *rotation) measureWithCosts(ctx context.Context, s peers.Server, shape Shape) (round Round, err error) {
-	pids, err := st.warm(ctx, s, shape)
-	if err != nil {
-		return round, err
-	}
-	var out *load.Outcome
-	used, err := usedBy(pids, func() (err error) {
-		out, err = st.load(ctx, s, shape, st.duration)
+// turn activates a contender and calls measure. It retries once, because the leader may have changed.
+func (st *rotation) turn(ctx context.Context, c contender, measure func() error) error {
+	if err := st.activate(ctx, c.Server); err != nil {
 		return err
-	})
-	if err != nil {
-		return round, err
 	}
-	round = roundOf(out)
-	requests := float64(out.Requests)
-	for _, u := range used {
-		round.CPU += u.CPU.Seconds() / requests * 100_000
-		round.Written += float64(u.Written) / requests
-		round.Costs = append(round.Costs, Cost{
-			CPU: microseconds(u.CPU) / requests, User: microseconds(u.User()) / requests, Switches: float64(u.Switches) / requests,
-		})
+	err := measure()
+	if err != nil && ctx.Err() == nil {
+		st.logf("  once more, %s: %v", c.column, err)
+		err = measure()
 	}
-	return round, nil
-}
-
-// warm runs a load for a moment, and returns the system's processes, leader first.
-func (st *rotation) warm(ctx context.Context, s peers.Server, shape Shape) ([]int, error) {
-	if _, err := st.load(ctx, s, shape, st.duration/10); err != nil {
-		return nil, err
-	}
-	return leaderFirst(ctx, s)
+	return err
 }
 
 // leaderFirst returns a system's PIDs, starting with the process that clients connect to.
 func leaderFirst(ctx context.Context, s peers.Server) ([]int, error) {
 	pids := s.PIDs()
-	c, ok := s.(peers.Cluster)
+	c, ok := s.(*peers.Raft)
 	if !ok {
 		return pids, nil
 	}

@@ -78,7 +78,7 @@ func (v *vectorRun) run(ctx context.Context) (err error) {
 	v.engines = []*namedEngine{{Engine: reference, name: hnswlib}, {Engine: library, name: inProcess}}
 	var raftkv *ann.Server
 	for _, system := range []string{peers.RaftKV, peers.Redis8} {
-		s, startErr := v.startWith(ctx, system, startOptions{nodes: 1})
+		s, startErr := v.start(ctx, system, startOptions{nodes: 1})
 		if startErr != nil {
 			return startErr
 		} else if s == nil {
@@ -143,7 +143,7 @@ func (v *vectorRun) buildOne(ctx context.Context, e *namedEngine) (time.Duration
 	if err != nil {
 		return 0, err
 	}
-	empty, err := v.memoryWhenEmpty(ctx, s.Server, addr)
+	empty, err := v.purgedMemory(ctx, s.Server, addr)
 	if err != nil {
 		return 0, err
 	}
@@ -275,7 +275,7 @@ func (r *runner) selectiveQueries(ctx context.Context) (err error) {
 	var nodes []peers.Server
 	defer func() { err = errors.Join(err, r.discard(nodes...)) }()
 	for _, size := range sizes {
-		s, err := r.startWith(ctx, peers.RaftKV, startOptions{nodes: 1})
+		s, err := r.start(ctx, peers.RaftKV, startOptions{nodes: 1})
 		if err != nil {
 			return err
 		}

@@ -3,8 +3,10 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raftkv/raftkv/tests/harness/bench/load"
@@ -25,30 +27,22 @@ type snapshotter interface {
 // snapshot measures write latency at a fixed rate, with and without a snapshot in progress. For
 // Redis, the snapshot is an AOF rewrite.
 func (r *runner) snapshot(ctx context.Context) error {
-	able := []snapshotter{r.loaded.raftkv}
-	if r.loaded.redis != nil {
-		able = append(able, r.loaded.redis)
-	}
-	results := make([]SnapshotLoad, len(able))
-	for i, s := range able {
-		results[i] = SnapshotLoad{System: s.Name(), Keys: r.Scale.Million, Rate: r.Scale.Rate}
-	}
-	for range r.Rounds {
-		for i, s := range able {
-			if err := r.snapshotRound(ctx, s, &results[i]); err != nil {
-				return err
+	table := fmt.Sprintf("p99.9 in ms of %d SETs per second, with %d keys", r.Scale.Rate, r.Scale.Million)
+	return r.withLoaded(ctx, func(all []snapshotter) error {
+		for round := range r.Rounds {
+			for _, s := range all {
+				without, with, err := r.snapshotRound(ctx, s)
+				if err != nil {
+					return err
+				}
+				r.record(Comparison{Table: table, What: "without a snapshot"}, s.Name(), round, without)
+				r.record(Comparison{Table: table, What: "during a snapshot"}, s.Name(), round, with)
+				r.record(Comparison{Table: table, What: "during, relative to without", Goal: 2, Absolute: true}, s.Name(), round, with/without)
 			}
 		}
-	}
-	for _, l := range results {
-		r.logf("  %s: p99.9 of SETs %.2f ms, with a snapshot %.2f ms", l.System,
-			Median(each(l.Without, p999)), Median(each(l.With, p999)))
-	}
-	r.res.Snapshots = results
-	return nil
+		return nil
+	})
 }
-
-func p999(d Distribution) float64 { return d.P999 }
 
 // span is a period of time.
 type span struct{ from, to time.Time }
@@ -56,14 +50,14 @@ type span struct{ from, to time.Time }
 func (s span) contains(t time.Time) bool { return !t.Before(s.from) && t.Before(s.to) }
 
 // snapshotRound writes for one window without a snapshot, then until snapshots have run for as
-// long.
-func (r *runner) snapshotRound(ctx context.Context, s snapshotter, result *SnapshotLoad) error {
+// long. It returns the p99.9 of both, in milliseconds.
+func (r *runner) snapshotRound(ctx context.Context, s snapshotter) (without, with float64, err error) {
 	if err := r.awaitIdle(ctx, s); err != nil {
-		return err
+		return 0, 0, err
 	}
 	addr, err := s.Addr(ctx)
 	if err != nil {
-		return err
+		return 0, 0, err
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -77,21 +71,13 @@ func (r *runner) snapshotRound(ctx context.Context, s snapshotter, result *Snaps
 		open := load.Open{Addr: addr, Conns: snapshotConns, Rate: r.Scale.Rate, Over: load.Keyspace{Keys: r.Scale.Million, Size: defaultValueSize}}
 		samples, failed = open.Run(ctx)
 	}()
-	without, with, err := r.snapshotSpans(ctx, s, ended)
+	quiet, snapshots, err := r.snapshotSpans(ctx, s, ended)
 	stop()
 	<-ended
-	if failed != nil {
-		return failed
+	if err = cmp.Or(failed, err); err != nil {
+		return 0, 0, err
 	}
-	if err != nil {
-		return err
-	}
-	for _, w := range with {
-		result.Took = append(result.Took, w.to.Sub(w.from).Seconds())
-	}
-	result.Without = append(result.Without, distribution(samples, []span{without}))
-	result.With = append(result.With, distribution(samples, with))
-	return nil
+	return p999(samples, []span{quiet}), p999(samples, snapshots), nil
 }
 
 // snapshotSpans waits for a snapshot-free window and then triggers snapshots. It excludes the
@@ -141,21 +127,13 @@ func wait(ended <-chan struct{}, duration time.Duration) {
 	}
 }
 
-// distribution summarizes the samples that were due within the spans.
-func distribution(samples []load.Sample, spans []span) (d Distribution) {
+// p999 returns the 99.9th percentile of the samples that were due within the spans, in milliseconds.
+func p999(samples []load.Sample, spans []span) float64 {
 	var latencies load.Latencies
 	for _, sample := range samples {
-		for _, s := range spans {
-			if s.contains(sample.Due) {
-				latencies = append(latencies, sample.Latency)
-				break
-			}
+		if slices.ContainsFunc(spans, func(s span) bool { return s.contains(sample.Due) }) {
+			latencies = append(latencies, sample.Latency)
 		}
 	}
-	at := func(q float64) float64 { return load.Milliseconds(latencies.Quantile(q)) }
-	d = Distribution{Count: len(latencies), P50: at(0.5), P99: at(0.99), P999: at(0.999), Max: at(1)}
-	for _, q := range Quantiles {
-		d.Curve = append(d.Curve, at(q))
-	}
-	return d
+	return load.Milliseconds(latencies.Quantile(0.999))
 }

@@ -3,9 +3,6 @@
 package bench
 
 import (
-	"context"
-	"io"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -42,87 +39,29 @@ func TestMedianAndPercentile(t *testing.T) {
 	}
 }
 
-func rounds(perSecond ...float64) (all []Round) {
-	for _, p := range perSecond {
-		all = append(all, Round{PerSecond: p})
-	}
-	return all
-}
-
-// Ratios compare adjacent rounds, so a machine that slows down mid-run must not change them.
-func TestRatioComparesAdjacentRounds(t *testing.T) {
-	ours := &ShapeResult{Rounds: rounds(100, 50, 10)}
-	theirs := &ShapeResult{Rounds: rounds(200, 100, 20)}
-	if got, ok := ours.Ratio(theirs); got != 0.5 || !ok {
-		t.Errorf("%v, %t, want 0.5", got, ok)
-	}
-	for name, other := range map[string]*ShapeResult{"missing": nil, "without rounds": {}} {
-		if _, ok := ours.Ratio(other); ok {
-			t.Errorf("got a ratio to a result that is %s", name)
-		}
-	}
-}
-
-func TestShapes(t *testing.T) {
-	scale := FullScale
-	seen := map[string]bool{}
-	parts := map[string]int{}
-	for _, s := range scale.shapes() {
-		if seen[s.Name] {
-			t.Errorf("two shapes are called %s", s.Name)
-		}
-		seen[s.Name] = true
-		parts[s.Part]++
-	}
-	for _, want := range []struct {
-		part  string
-		count int
-	}{{"set", 5}, {"get", 5}, {"mix", 2}, {"types", len(typedLoads)}, {"large", 2}} {
-		if parts[want.part] != want.count {
-			t.Errorf("%s has %d shapes, want %d", want.part, parts[want.part], want.count)
-		}
-	}
+func TestShapeAppliesTo(t *testing.T) {
 	for _, tt := range []struct {
-		system, shape string
-		want          bool
+		system string
+		shape  shape
+		want   bool
 	}{
-		{peers.RaftKV, "ZADD c=50 P=16", true},
-		{peers.Echo, "GET c=50 P=128", true},
-		{peers.Echo, "INCR c=50 P=16", false},
-		{peers.RedisEverysec, "HSET c=50 P=16", false},
-		{peers.Etcd, "SET c=200 P=1", true},
-		{peers.Etcd, "SET 1 MB c=4 P=1", true},
-		{peers.Etcd, "SET c=50 P=16", false},
-		{peers.Etcd, "MIX c=50 P=1", false},
-		{peers.RedisEverysec, "GET c=50 P=1", false},
-		{peers.RedisEverysec, "MIX c=50 P=1", true},
+		{peers.RaftKV, shape{"HSET", 50, 16, defaultValueSize}, true},
+		{peers.Echo, pipelinedGETs, true},
+		{peers.Echo, shape{"HSET", 50, 16, defaultValueSize}, false},
+		{peers.Etcd, largeSETs, true},
+		{peers.Etcd, pipelinedSETs, false},
+		{peers.RedisWait, manyGETs, false},
+		{peers.RedisWait, pipelinedSETs, true},
 	} {
-		for _, s := range scale.shapes() {
-			if s.Name == tt.shape && s.appliesTo(tt.system) != tt.want {
-				t.Errorf("%s for %s: %t", tt.shape, tt.system, !tt.want)
-			}
-		}
-		if !seen[tt.shape] {
-			t.Errorf("there is no shape %s", tt.shape)
-		}
-	}
-}
-
-func TestShapeDescription(t *testing.T) {
-	for want, s := range map[string]Shape{
-		"SET, 1 client": {Command: "SET", Conns: 1, Pipeline: 1, Size: 64},
-		"90 % GET, 10 % SET, 50 clients, pipelines of 16": {Command: mix, Conns: 50, Pipeline: 16, Size: 64},
-		"SET of 1 MB, 4 clients":                          {Command: "SET", Conns: 4, Pipeline: 1, Size: 1 << 20},
-	} {
-		if got := s.Description(); got != want {
-			t.Errorf("%q, want %q", got, want)
+		if got := tt.shape.appliesTo(tt.system); got != tt.want {
+			t.Errorf("%s for %s: got %t, want %t", tt.shape, tt.system, got, tt.want)
 		}
 	}
 }
 
 func TestChoose(t *testing.T) {
-	chosen, err := choose([]string{"term", "set"})
-	if err != nil || len(chosen) != 2 || chosen[0].name != "set" || chosen[1].name != "term" {
+	chosen, err := choose([]string{"kill", "bulk"})
+	if err != nil || len(chosen) != 2 || chosen[0].name != "bulk" || chosen[1].name != "kill" {
 		t.Errorf("%v, %v", chosen, err)
 	}
 	if chosen, err = choose(nil); err != nil || len(chosen) != len(parts) {
@@ -162,7 +101,7 @@ func TestLongestGap(t *testing.T) {
 	}
 }
 
-func TestDistributionFiltersBySpan(t *testing.T) {
+func TestP999FiltersBySpan(t *testing.T) {
 	from := time.Unix(100, 0)
 	var samples []load.Sample
 	for i := range 1000 {
@@ -172,12 +111,11 @@ func TestDistributionFiltersBySpan(t *testing.T) {
 		}
 		samples = append(samples, load.Sample{Due: from.Add(time.Duration(i) * time.Millisecond), Latency: latency})
 	}
-	d := distribution(samples, []span{{from, from.Add(150 * time.Millisecond)}, {from.Add(500 * time.Millisecond), from.Add(550 * time.Millisecond)}})
-	if d.Count != 200 || d.P50 != 1 || d.P99 != 1 || d.P999 != 9 || d.Max != 9 || len(d.Curve) != len(Quantiles) {
-		t.Errorf("%+v", d)
-	}
-	if none := distribution(samples, nil); none.Count != 0 || none.Max != 0 {
-		t.Errorf("of no span: %+v", none)
+	at := func(ms int) time.Time { return from.Add(time.Duration(ms) * time.Millisecond) }
+	for want, spans := range map[float64][]span{0: nil, 1: {{at(0), at(99)}, {at(500), at(550)}}, 9: {{at(0), at(50)}, {at(599), at(600)}}} {
+		if got := p999(samples, spans); got != want {
+			t.Errorf("got %v ms, want %v", got, want)
+		}
 	}
 }
 
@@ -237,48 +175,5 @@ func TestHypervisor(t *testing.T) {
 		if got := hypervisorIn(lscpu); got != want {
 			t.Errorf("%q: %s, want %s", lscpu, got, want)
 		}
-	}
-}
-
-func TestDelaysThatCannotBeAdded(t *testing.T) {
-	one := []time.Duration{time.Millisecond}
-	for want, o := range map[string]Options{
-		"from 0 to 50ms":      {Slow: "x", Delays: []time.Duration{time.Second}},
-		"twice":               {Slow: "x", Delays: []time.Duration{0, 0}},
-		"only the part disks": {Slow: "x", Delays: one, Only: []string{"set"}},
-		"the tag slowdisk":    {Delays: one},
-	} {
-		if err := o.check(); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%v, want %q", err, want)
-		}
-	}
-}
-
-// instant is a system whose disk was not slowed down.
-type instant struct {
-	peers.Server
-	addr string
-}
-
-func (instant) Name() string                           { return peers.RedisAlways }
-func (s instant) Addr(context.Context) (string, error) { return s.addr, nil }
-
-func TestDelayWithoutEffectFails(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer ln.Close()
-	go func() {
-		conn, err := ln.Accept()
-		for request := make([]byte, 4096); err == nil; {
-			if _, err = conn.Read(request); err == nil {
-				_, err = io.WriteString(conn, "+OK\r\n")
-			}
-		}
-	}()
-	r := &runner{Options: Options{Out: io.Discard, Scale: QuickScale}}
-	if err := r.verifyDelay(t.Context(), instant{addr: ln.Addr().String()}, maxDelay); err == nil || !strings.Contains(err.Error(), "has not taken effect") {
-		t.Errorf("got %v", err)
 	}
 }

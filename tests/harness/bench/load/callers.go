@@ -64,15 +64,6 @@ func dialAll(ctx context.Context, addr string, count int) (conns []*Conn, err er
 	return conns, nil
 }
 
-// dialFor opens connections for a load of the given duration.
-func dialFor(ctx context.Context, duration time.Duration, addr string, count int) ([]*Conn, error) {
-	conns, err := dialAll(ctx, addr, count)
-	for _, c := range conns {
-		err = errors.Join(err, c.Deadline(time.Now().Add(duration+replyTimeout)))
-	}
-	return conns, err
-}
-
 func closeAll(conns []*Conn) {
 	for _, c := range conns {
 		c.Close()

@@ -21,8 +21,6 @@ import (
 // connections and each pipeline costs one write and one read.
 type Closed struct {
 	Addr     string
-	Others   []string // additional nodes to spread the connections over
-	First    []string // optional command sent first on each connection
 	Conns    int
 	Pipeline int
 	Reads    float64 // share of GETs, from 0 to 1; the rest are SETs
@@ -64,9 +62,8 @@ func (l Closed) Connect(ctx context.Context) (*Loop, error) {
 		get: newTemplate(encode(wordGet, key)), set: newTemplate(encode(write...)),
 		wait: encode([]byte("WAIT"), []byte(strconv.Itoa(l.Replicas)), []byte("0")),
 	}
-	addrs := append([]string{l.Addr}, l.Others...)
-	for i := range l.Conns {
-		if err := p.dial(ctx, addrs[i%len(addrs)]); err != nil {
+	for range l.Conns {
+		if err := p.dial(ctx, l.Addr); err != nil {
 			p.Close()
 			return nil, err
 		}
@@ -137,11 +134,6 @@ func (p *Loop) dial(ctx context.Context, addr string) error {
 		return err
 	}
 	defer c.Close()
-	if p.First != nil {
-		if err := errors.Join(c.Deadline(time.Now().Add(replyTimeout)), c.Do(wordsOf(p.First)...)); err != nil {
-			return err
-		}
-	}
 	tcp := c.conn.(*net.TCPConn)
 	raw, err := tcp.SyscallConn()
 	// Disable linger so closing frees the port immediately. Loads with thousands of connections

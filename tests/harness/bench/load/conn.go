@@ -1,6 +1,6 @@
 // Package load generates load and measures the result. It provides closed loops over raw sockets, a
-// fixed-rate open loop, a redis-benchmark wrapper, etcd clients, and a client that follows a
-// cluster's leader. It does not start servers.
+// fixed-rate open loop, a redis-benchmark wrapper, etcd clients, and probes that detect
+// outages. It does not start servers.
 package load
 
 import (

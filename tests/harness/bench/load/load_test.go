@@ -198,10 +198,9 @@ func TestFeedSendsInOrderAndStopsAtAnError(t *testing.T) {
 func TestWatchRecordsAckingNode(t *testing.T) {
 	refuses := serve(t, func([]string) string { return "-CLUSTERDOWN no leader\r\n" })
 	serves := serve(t, func([]string) string { return "+OK\r\n" })
-	probers := []Prober{NewProbe(refuses), NewProbe(serves)}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	acks := Watch(ctx, probers)
+	acks := Watch(ctx, refuses, serves)
 	begun := time.Now()
 	a, err := acks.First(ctx, func(a Ack) bool { return a.Sent.After(begun) })
 	if err != nil || a.Node != 1 || a.At.Before(a.Sent) {
@@ -213,9 +212,6 @@ func TestWatchRecordsAckingNode(t *testing.T) {
 	cancel()
 	if all := acks.Done(); len(all) == 0 {
 		t.Error("no acknowledgements are left")
-	}
-	for _, p := range probers {
-		p.Close()
 	}
 }
 

@@ -4,26 +4,19 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Prober tries one small write at one node.
-type Prober interface {
-	// Write returns nil once the write is acknowledged.
-	Write(ctx context.Context) error
-	Close()
-}
+// NewProbe returns a Probe of a node. It connects lazily and reconnects after an error.
+func NewProbe(addr string) *Probe { return &Probe{addr: addr} }
 
-// NewProbe returns a Prober for a RESP node. It connects lazily and reconnects after an error.
-func NewProbe(addr string) Prober { return &probe{addr: addr} }
-
-type probe struct {
+// A Probe tries small writes at one node.
+type Probe struct {
 	addr string
 	conn *Conn
 }
 
-func (p *probe) Write(ctx context.Context) (err error) {
+// Write returns nil once a write is acknowledged.
+func (p *Probe) Write(ctx context.Context) (err error) {
 	if p.conn == nil {
 		if p.conn, err = Dial(ctx, p.addr); err != nil {
 			p.conn = nil
@@ -41,33 +34,13 @@ func (p *probe) Write(ctx context.Context) (err error) {
 	return err
 }
 
-func (p *probe) Close() {
+// Close closes the connection.
+func (p *Probe) Close() {
 	if p.conn != nil {
 		p.conn.Close()
 		p.conn = nil
 	}
 }
-
-// NewEtcdProbe returns a Prober for an etcd node.
-func NewEtcdProbe(endpoint string) (Prober, error) {
-	c, err := EtcdClient(endpoint)
-	return &etcdProbe{c}, err
-}
-
-type etcdProbe struct{ client *clientv3.Client }
-
-// etcdAttemptTimeout bounds one attempt. Without a leader, etcd drops requests and takes seven
-// seconds to report it.
-const etcdAttemptTimeout = 50 * time.Millisecond
-
-func (p *etcdProbe) Write(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, etcdAttemptTimeout)
-	defer cancel()
-	_, err := p.client.Put(ctx, "probe", "1")
-	return err
-}
-
-func (p *etcdProbe) Close() { p.client.Close() }
 
 // Ack is an acknowledged write of a Watch.
 type Ack struct {
@@ -75,12 +48,14 @@ type Ack struct {
 	Sent, At time.Time
 }
 
-// Watch writes through all probers concurrently until ctx is done. Each prober writes sequentially
+// Watch writes to all nodes concurrently until ctx is done. Each probe writes sequentially
 // and backs off briefly after a failure, so recovery is detected within one backoff.
-func Watch(ctx context.Context, probers []Prober) *Acks {
+func Watch(ctx context.Context, addrs ...string) *Acks {
 	w := &Acks{changed: make(chan struct{}, 1)}
-	for node, p := range probers {
+	for node, addr := range addrs {
 		w.probing.Go(func() {
+			p := NewProbe(addr)
+			defer p.Close()
 			for ctx.Err() == nil {
 				sent := time.Now()
 				pause := time.Millisecond

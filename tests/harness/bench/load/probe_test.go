@@ -22,7 +22,7 @@ func TestProbeCanceled(t *testing.T) {
 			t.Fatal(err)
 		}
 		conn.Close()
-		p := &probe{conn: conn}
+		p := &Probe{conn: conn}
 		if err := p.Write(ended); err == nil || p.conn != nil {
 			t.Fatalf("got %v, and the connection %v is kept", err, p.conn)
 		}

@@ -19,16 +19,11 @@ type RedisBenchmark struct {
 	Test string // a value for -t: set, get, incr …
 	// Command, if set, is sent instead. __rand_int__ in it stands for a number below Over.Keys.
 	Command  []string
-	DB       int // the database
 	Conns    int
 	Pipeline int
 	Over     Keyspace
 	TLS      *TLSFiles // nil for plaintext
-	As       *User     // nil for the default user
 }
-
-// User holds the credentials that clients authenticate with.
-type User struct{ Name, Password string }
 
 // TLSFiles are PEM files: the CA to check the server by, and the client's certificate.
 type TLSFiles struct{ CA, Cert, Key string }
@@ -49,13 +44,9 @@ func (b RedisBenchmark) Run(ctx context.Context, requests int) (*Summary, error)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "redis-benchmark", "-h", host, "-p", port, "--csv",
 		"-c", strconv.Itoa(b.Conns), "-P", strconv.Itoa(b.Pipeline), "-n", strconv.Itoa(requests),
-		"-r", strconv.Itoa(b.Over.Keys), "-d", strconv.Itoa(b.Over.Size),
-		"--dbnum", strconv.Itoa(b.DB))
+		"-r", strconv.Itoa(b.Over.Keys), "-d", strconv.Itoa(b.Over.Size))
 	if b.TLS != nil {
 		cmd.Args = append(cmd.Args, "--tls", "--cacert", b.TLS.CA, "--cert", b.TLS.Cert, "--key", b.TLS.Key)
-	}
-	if b.As != nil {
-		cmd.Args = append(cmd.Args, "--user", b.As.Name, "-a", b.As.Password)
 	}
 	if len(b.Command) == 0 {
 		cmd.Args = append(cmd.Args, "-t", b.Test)

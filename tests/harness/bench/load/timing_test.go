@@ -4,7 +4,6 @@ package load
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -77,29 +76,5 @@ func TestOpenCountsQueueingDelay(t *testing.T) {
 	}
 	if len(samples) < rate*8/10 || len(samples) > rate*11/10 {
 		t.Errorf("%d requests in a second, want %d", len(samples), rate)
-	}
-}
-
-func TestFollowGoesToTheLeader(t *testing.T) {
-	leader := serve(t, func([]string) string { return "+OK\r\n" })
-	var asked atomic.Int64
-	follower := serve(t, func([]string) string {
-		asked.Add(1)
-		return "-MOVED 7 " + leader + "\r\n"
-	})
-	gone := serve(t, func([]string) string { return "" }) // closes every connection
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-	defer cancel()
-	f := &Follow{Addrs: []string{gone, follower, leader}, Rate: 100, Over: Keyspace{Keys: 10, Size: 3}}
-	samples, err := f.Run(ctx)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(samples) < 20 || asked.Load() == 0 {
-		t.Errorf("%d writes acknowledged, %d by way of the follower", len(samples), asked.Load())
-	}
-	slices.SortFunc(samples, func(a, b Sample) int { return a.Due.Compare(b.Due) })
-	if first := samples[0].Latency; first < 2*retryDelay {
-		t.Errorf("the first write was rejected twice but took only %s", first)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"time"
 
@@ -37,14 +36,6 @@ func StartEtcd(ctx context.Context, opts Options) (*EtcdCluster, error) {
 }
 
 func (e *EtcdCluster) start(ctx context.Context) error {
-	program := []string{e.opts.Binary}
-	if e.opts.Delay > 0 {
-		wrapper, err := e.wrapper(ctx)
-		if err != nil {
-			return err
-		}
-		program = []string{wrapper, e.opts.Binary}
-	}
 	var peers, initial []string
 	for i := range clusterSize {
 		peer, err := ports.Find()
@@ -65,13 +56,13 @@ func (e *EtcdCluster) start(ctx context.Context) error {
 			return err
 		}
 		client, peer := "http://"+e.endpoints[i], "http://"+peers[i]
-		n.args = slices.Concat(program, []string{
-			"--name", name, "--data-dir", filepath.Join(data, "data"),
+		n.args = []string{
+			e.opts.Binary, "--name", name, "--data-dir", filepath.Join(data, "data"),
 			"--listen-client-urls", client, "--advertise-client-urls", client,
 			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
 			"--initial-cluster", strings.Join(initial, ","), "--initial-cluster-state", "new",
 			"--quota-backend-bytes", fmt.Sprint(etcdQuota), "--logger", "zap", "--log-level", "warn",
-		})
+		}
 		if runtime.GOARCH != "amd64" { // 3.4 needs a confirmation for other architectures
 			n.env = append(os.Environ(), "ETCD_UNSUPPORTED_ARCH="+runtime.GOARCH)
 		}
@@ -81,9 +72,6 @@ func (e *EtcdCluster) start(ctx context.Context) error {
 	}
 	return e.AwaitHealthy(ctx)
 }
-
-// Size returns the number of nodes.
-func (e *EtcdCluster) Size() int { return len(e.nodes) }
 
 // Addr returns the leader's address.
 func (e *EtcdCluster) Addr(ctx context.Context) (string, error) {
@@ -122,14 +110,6 @@ func (e *EtcdCluster) status(ctx context.Context, node int) (*clientv3.StatusRes
 	return c.Status(ctx, e.endpoints[node])
 }
 
-// Restart restarts a node and waits until it has caught up.
-func (e *EtcdCluster) Restart(ctx context.Context, node int) error {
-	if err := e.launch(e.nodes[node]); err != nil {
-		return err
-	}
-	return e.AwaitHealthy(ctx)
-}
-
 // AwaitHealthy waits until every node has applied the leader's current commit index.
 func (e *EtcdCluster) AwaitHealthy(ctx context.Context) error {
 	return e.await(ctx, 2*startTimeout, func() error {
@@ -152,15 +132,4 @@ func (e *EtcdCluster) AwaitHealthy(ctx context.Context) error {
 		}
 		return nil
 	})
-}
-
-// Probe returns a client of one node.
-func (e *EtcdCluster) Probe(node int) (load.Prober, error) {
-	return load.NewEtcdProbe(e.endpoints[node])
-}
-
-// Served reports whether another node acknowledged a write sent after the signal. The write may
-// have been forwarded to the old leader if it was still serving; a client cannot tell.
-func (e *EtcdCluster) Served(a load.Ack, old int, signalled time.Time) bool {
-	return a.Node != old && a.Sent.After(signalled)
 }

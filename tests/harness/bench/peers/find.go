@@ -19,12 +19,8 @@ var sources = map[string]struct {
 }{
 	"redis-server":    {[]string{"redis-server", "redis-check-rdb"}, "redis-tools", ""},
 	"redis-benchmark": {[]string{"redis-benchmark"}, "redis-tools", "--version"},
-	"valkey-server":   {[]string{"valkey-server", "valkey-check-rdb"}, "valkey-tools", ""},
-	"perf":            {[]string{"perf"}, "linux-perf", "--version"},
-	"cc":              {[]string{"cc"}, "gcc", "--version"},
 	"etcd":            {[]string{"etcd"}, "etcd-server", "--version"},
 	"valgrind":        {[]string{"valgrind"}, "valgrind", "--version"},
-	"strace":          {[]string{"strace"}, "strace", "--version"},
 }
 
 // unpacked lists the servers that make deps puts under .build.
@@ -32,11 +28,8 @@ var unpacked = map[string]*realredis.Reference{Redis8: realredis.Redis8, Valkey9
 
 // Program returns the name under which Find knows the binary of a Redis or Valkey system.
 func Program(system string) string {
-	switch {
-	case unpacked[system] != nil:
+	if unpacked[system] != nil {
 		return system
-	case system == Valkey:
-		return "valkey-server"
 	}
 	return "redis-server"
 }

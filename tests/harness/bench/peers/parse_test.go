@@ -48,36 +48,6 @@ func TestUsageOfThisProcess(t *testing.T) {
 	}
 }
 
-func TestSyncs(t *testing.T) {
-	const trace = `101 1000.100000 fdatasync(5)                 = 0
-102 1000.200000 fsync(6 <unfinished ...>
-101 1000.250000 fdatasync(5)                 = 0
-102 1000.300000 <... fsync resumed>)         = 0
-102 1000.350000 +++ exited with 0 +++
-101 1001.000000 fdatasync(5)                 = 0
-`
-	p := &processes{opts: Options{Dir: t.TempDir()}}
-	n, _, err := p.add("node1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if want := filepath.Join(p.opts.Dir, "node1.trace"); p.traceFile(n) != want {
-		t.Fatalf("%s, want %s", p.traceFile(n), want)
-	}
-	if err := os.WriteFile(p.traceFile(n), []byte(trace), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	for _, tt := range []struct {
-		from, to float64
-		want     int
-	}{{1000, 1002, 4}, {1000.15, 1001, 2}, {1000.26, 1000.9, 0}, {1001, 1001, 0}} {
-		at := func(s float64) time.Time { return time.UnixMicro(int64(s * 1e6)) }
-		if got, err := p.Syncs(at(tt.from), at(tt.to)); got != tt.want || err != nil {
-			t.Errorf("from %.2f to %.2f: %d, %v, want %d", tt.from, tt.to, got, err, tt.want)
-		}
-	}
-}
-
 func TestFindKnowsOtherNames(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir)

@@ -2,7 +2,7 @@
 
 // Package peers runs the benchmarked systems as local processes: a RaftKV cluster, Redis with and
 // without replicas, Valkey, an etcd cluster, and a bare redcon echo server. It starts, kills and
-// restarts them, adds disk latency, and measures their CPU, memory and disk usage. It does not
+// restarts them, and measures their CPU, memory and disk usage. It does not
 // generate load.
 package peers
 
@@ -29,7 +29,6 @@ const (
 	RedisAlways   = "redis"
 	RedisEverysec = "redis everysec"
 	RedisWait     = "redis wait" // appendfsync always, with two replicas that clients WAIT for
-	Valkey        = "valkey"     // appendfsync always
 	Redis8        = "redis 8.8"  // appendfsync always
 	Valkey9       = "valkey 9.1" // appendfsync always
 	Etcd          = "etcd"
@@ -49,6 +48,8 @@ type Server interface {
 	Settled(ctx context.Context) error
 	// SignalAll sends all processes a signal.
 	SignalAll(sig os.Signal)
+	// TLS returns the files that a client needs, or nil for plaintext.
+	TLS() *load.TLSFiles
 	// Close kills all processes.
 	Close()
 }
@@ -57,17 +58,13 @@ type Server interface {
 type Options struct {
 	Binary string // of raftkv, etcd or the echo; the others are looked up
 	Dir    string // for data and logs; must exist and be empty
-	// Trace runs each process under strace, logging its disk syncs to a file in Dir. See Syncs.
-	Trace bool
 	// Flags are extra flags for RaftKV nodes.
 	Flags []string
 	// Wrapper is a command that runs each RaftKV node in its own process, such as valgrind with its flags.
 	Wrapper []string
 	// Module is the path of a module that Redis or Valkey loads, or empty.
 	Module string
-	// Delay is added to each disk sync. For RaftKV, Binary must be built with the slowdisk tag.
-	Delay time.Duration
-	// DiskRate limits each RaftKV node's log writes, in bytes per second. It needs the slowdisk tag too.
+	// DiskRate limits each RaftKV node's log writes, in bytes per second. Binary must have the slowdisk tag.
 	DiskRate int
 	// Relayed makes RaftKV's nodes reach each other through relays, which add RoundTrip.
 	Relayed   bool
@@ -89,7 +86,6 @@ type processes struct {
 	opts      Options
 	nodes     []*node
 	clientTLS *tls.Config // client TLS config; nil for plaintext
-	user      *load.User  // the user of the load; nil for the default user
 }
 
 // node is a process and how it is started.
@@ -99,14 +95,11 @@ type node struct {
 	env  []string // the environment, the parent's if nil
 }
 
-// launch starts the process, under strace if the options ask for it.
+// launch starts the process.
 func (p *processes) launch(n *node) error {
 	args := n.args
 	if p.opts.Clients > 0 {
 		args = append(slices.Clone(args), "--maxclients", strconv.Itoa(p.opts.Clients))
-	}
-	if p.opts.Trace {
-		args = append(traced(p.traceFile(n)), args...)
 	}
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = n.env

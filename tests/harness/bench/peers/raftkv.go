@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,23 +22,6 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
 )
-
-// Cluster is a Server that tolerates the loss of one node.
-type Cluster interface {
-	Server
-	Size() int
-	// Leader returns the index of the leader.
-	Leader(ctx context.Context) (int, error)
-	// Signal signals a node's process and returns a channel that is closed when it exits.
-	Signal(node int, sig os.Signal) <-chan struct{}
-	// Restart restarts a node and waits until it has caught up.
-	Restart(ctx context.Context, node int) error
-	// Probe returns a client of one node.
-	Probe(node int) (load.Prober, error)
-	// Served reports whether a write proves that the cluster is serving without the old leader,
-	// which was signalled at the given time.
-	Served(a load.Ack, old int, signalled time.Time) bool
-}
 
 // Raft is a cluster of RaftKV with its default flags.
 type Raft struct {
@@ -117,9 +99,6 @@ func (r *Raft) prepare(name string) (err error) {
 		n.args = append(n.args, "--join", r.addrs[0].raft)
 	}
 	n.env = proc.Environ()
-	if r.opts.Delay > 0 {
-		n.env = append(n.env, slowDiskEnv+"="+r.opts.Delay.String())
-	}
 	if r.opts.DiskRate > 0 {
 		n.env = append(n.env, "RAFTKV_DISK_RATE="+strconv.Itoa(r.opts.DiskRate))
 	}
@@ -235,12 +214,6 @@ func (r *Raft) Steady(ctx context.Context) error {
 		})
 	})
 }
-
-// Probe returns a client of one node.
-func (r *Raft) Probe(node int) (load.Prober, error) { return load.NewProbe(r.addrs[node].resp), nil }
-
-// Served reports whether another node acknowledged the write, because only a leader does.
-func (r *Raft) Served(a load.Ack, old int, _ time.Time) bool { return a.Node != old }
 
 // Snapshot makes the leader write a snapshot of its state.
 func (r *Raft) Snapshot(ctx context.Context) error {

@@ -25,7 +25,7 @@ type Redis struct {
 // Replicas is how many replicas the system RedisWait has.
 const Replicas = 2
 
-// StartRedis starts the system RedisAlways, RedisEverysec, RedisWait, Redis8, Valkey or Valkey9,
+// StartRedis starts the system RedisAlways, RedisEverysec, RedisWait, Redis8 or Valkey9,
 // with appendonly yes. RDB files are off, because the append-only file has everything. All other
 // settings that bear on speed are the defaults.
 func StartRedis(ctx context.Context, system string, opts Options) (*Redis, error) {
@@ -48,20 +48,11 @@ func (r *Redis) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	env := os.Environ()
-	if r.opts.Delay > 0 {
-		preload, err := r.preload(ctx)
-		if err != nil {
-			return err
-		}
-		env = append(env, preload)
-	}
 	for i := range count {
 		n, err := r.prepare(fmt.Sprintf("%s%d", filepath.Base(binary), i+1), binary, fsync)
 		if err != nil {
 			return err
 		}
-		n.env = env
 		if err := r.launch(n); err != nil {
 			return err
 		}
@@ -126,6 +117,9 @@ func serverNamed(name, dir string) (string, error) {
 // Addr returns the server's address.
 func (r *Redis) Addr(context.Context) (string, error) { return r.addr, nil }
 
+// Addrs returns the addresses of the server and its replicas.
+func (r *Redis) Addrs() []string { return r.addrs }
+
 // AwaitKey waits until a server has loaded its data and returns a value for a key.
 func (r *Redis) AwaitKey(ctx context.Context, node int, key string) error {
 	return r.awaitKey(ctx, r.addrs[node], key)
@@ -150,9 +144,6 @@ func (r *Redis) RestartFrom(file string) error {
 }
 
 func (r *Redis) rdb() string { return filepath.Join(r.opts.Dir, r.NodeName(0), "dump.rdb") }
-
-// Probe returns a client.
-func (r *Redis) Probe() load.Prober { return load.NewProbe(r.addr) }
 
 // Snapshot runs an AOF rewrite, Redis's equivalent of a snapshot, and waits for it to finish.
 func (r *Redis) Snapshot(ctx context.Context) error {

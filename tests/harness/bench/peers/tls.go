@@ -80,17 +80,6 @@ func (p *processes) TLS() *load.TLSFiles {
 	return &load.TLSFiles{CA: c.file("ca.crt"), Cert: c.file("client-bench.crt"), Key: c.file("client-bench.key")}
 }
 
-// Restrict creates a user on the server at addr, limited to redis-benchmark's keys and to
-// non-dangerous commands. Later loads authenticate as that user.
-func (p *processes) Restrict(ctx context.Context, addr string) error {
-	p.user = &load.User{Name: "bench", Password: "of-the-bench"}
-	rules := []any{"ACL", "SETUSER", p.user.Name, "on", ">" + p.user.Password, "~key:*", "+@all", "-@dangerous", "-@admin"}
-	return p.do(ctx, addr, rules...).Err()
-}
-
-// User returns the user of redis-benchmark, or nil for the default user.
-func (p *processes) User() *load.User { return p.user }
-
 // do runs one command on a server of the system.
 func (p *processes) do(ctx context.Context, addr string, args ...any) *redis.Cmd {
 	client := p.client(addr)

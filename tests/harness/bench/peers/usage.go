@@ -3,7 +3,6 @@
 package peers
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,19 +13,12 @@ import (
 	"unsafe"
 )
 
-// Usage is the resource usage of processes since they started or over an interval. It covers all their
+// Usage is the CPU time of processes since they started or over an interval. It covers all their
 // threads, which include io_uring's workers.
 type Usage struct {
 	CPU time.Duration // as the scheduler measures it, to the nanosecond
-	// The kernel samples user and system time at each tick, so these give the split of CPU but do
-	// not add up to it.
-	UserTicks, SystemTicks time.Duration
-	Switches               int64 // voluntary and involuntary, over all live threads
-	Written                int64 // bytes sent to the block layer
 	// Children is the CPU time of child processes that have exited. CPU does not include it.
 	Children time.Duration
-
-	threads map[string]int64 // switches since each live thread started, by thread ID
 }
 
 // Memory is the memory of processes, in bytes. Resident includes mapped pages of files, and
@@ -35,19 +27,8 @@ type Memory struct{ Resident, Anonymous, Peak int64 }
 
 // UsageOf adds up what these processes have used.
 func UsageOf(pids []int) (sum Usage, err error) {
-	sum.threads = map[string]int64{}
 	for _, pid := range pids {
-		var clocks [3]time.Duration
-		for kind := range clocks {
-			if clocks[kind], err = cpuClock(pid, kind); err != nil {
-				return sum, err
-			}
-		}
-		io, err := procFile(pid, "io")
-		if err != nil {
-			return sum, err
-		}
-		written, err := field(io, "write_bytes")
+		cpu, err := cpuClock(pid)
 		if err != nil {
 			return sum, err
 		}
@@ -56,49 +37,22 @@ func UsageOf(pids []int) (sum Usage, err error) {
 			return sum, err
 		}
 		children, err := childrenTime(stat)
-		if err = errors.Join(err, countSwitches(pid, sum.threads)); err != nil {
+		if err != nil {
 			return sum, err
 		}
-		sum.CPU += clocks[exactClock]
-		sum.UserTicks += clocks[userClock]
-		sum.SystemTicks += clocks[tickClock] - clocks[userClock]
-		sum.Children += children
-		sum.Written += written
+		sum.CPU, sum.Children = sum.CPU+cpu, sum.Children+children
 	}
-	return sum.Since(Usage{}), nil
+	return sum, nil
 }
 
-// Since returns the usage accumulated after before. Switches omits threads that have exited
-// meanwhile, as idle workers of io_uring do.
+// Since returns the usage accumulated after before.
 func (u Usage) Since(before Usage) Usage {
-	var switches int64
-	for thread, count := range u.threads {
-		switches += count - before.threads[thread]
-	}
-	return Usage{
-		CPU: u.CPU - before.CPU, UserTicks: u.UserTicks - before.UserTicks, SystemTicks: u.SystemTicks - before.SystemTicks,
-		Switches: switches, Written: u.Written - before.Written, Children: u.Children - before.Children, threads: u.threads,
-	}
+	return Usage{CPU: u.CPU - before.CPU, Children: u.Children - before.Children}
 }
 
-// User returns the part of CPU that was spent in user mode.
-func (u Usage) User() time.Duration {
-	ticks := u.UserTicks + u.SystemTicks
-	if ticks <= 0 {
-		return 0
-	}
-	return time.Duration(float64(u.CPU) * min(1, float64(u.UserTicks)/float64(ticks)))
-}
-
-// The kernel's three clocks of a process: CPUCLOCK_PROF, CPUCLOCK_VIRT and CPUCLOCK_SCHED.
-const (
-	tickClock = iota
-	userClock
-	exactClock
-)
-
-// cpuClock reads a clock of all threads of a process. Its id is made as clock_getcpuclockid(3) does.
-func cpuClock(pid, kind int) (time.Duration, error) {
+// cpuClock reads the clock of all threads of a process. Its ID is made as clock_getcpuclockid(3) does.
+func cpuClock(pid int) (time.Duration, error) {
+	const kind = 2 // CPUCLOCK_SCHED
 	var t syscall.Timespec
 	if _, _, errno := syscall.Syscall(syscall.SYS_CLOCK_GETTIME, uintptr(^pid<<3|kind), uintptr(unsafe.Pointer(&t)), 0); errno != 0 {
 		return 0, fmt.Errorf("cannot read the CPU clock of process %d: %w", pid, errno)
@@ -116,29 +70,6 @@ func childrenTime(stat string) (time.Duration, error) {
 	var user, system int64
 	_, err := fmt.Sscan(fields[cutime]+" "+fields[cutime+1], &user, &system)
 	return time.Duration(user+system) * tick, err
-}
-
-// countSwitches stores the context switches of each thread. /proc/PID/status covers only the main
-// thread.
-func countSwitches(pid int, into map[string]int64) error {
-	threads, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(pid), "task"))
-	if err != nil {
-		return err
-	}
-	for _, thread := range threads {
-		status, err := procFile(pid, filepath.Join("task", thread.Name(), "status"))
-		if err != nil {
-			continue // the thread just exited
-		}
-		for _, name := range []string{"voluntary_ctxt_switches", "nonvoluntary_ctxt_switches"} {
-			count, err := field(status, name)
-			if err != nil {
-				return err
-			}
-			into[thread.Name()] += count
-		}
-	}
-	return nil
 }
 
 // MemoryOf returns the memory of one process.

@@ -18,14 +18,6 @@ func TestChildrenTime(t *testing.T) {
 	}
 }
 
-func TestSwitchesIgnoreExitedThreads(t *testing.T) {
-	before := Usage{threads: map[string]int64{"1": 10, "2": 1000}}
-	after := Usage{threads: map[string]int64{"1": 15, "3": 2}}
-	if got := after.Since(before).Switches; got != 7 {
-		t.Errorf("got %d switches, want 7", got)
-	}
-}
-
 func TestParseMetrics(t *testing.T) {
 	got := parseMetrics("# TYPE a gauge\na 1.5e+06\nb{c=\"d\"} 2\n# 3\ne 4\n")
 	if want := map[string]float64{"a": 1.5e6, "e": 4}; !maps.Equal(got, want) {

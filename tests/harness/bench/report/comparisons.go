@@ -10,72 +10,82 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/bench/peers"
 )
 
-var comparisonNotes = []string{
-	"All peers sync every write. The second peer is Redis 8.8 or Valkey 9.1, whichever is better in the row. Goals marked × are ratios to Redis 7.0.",
-	"CPU time includes all threads, io_uring's workers, snapshots and the child that rewrites Redis's AOF. It excludes the client and the kernel's journal and writeback threads.",
+// names are the names of the systems in tables.
+var names = map[string]string{
+	peers.RaftKV: "RaftKV", bench.Baseline: "baseline", peers.RedisAlways: "Redis 7.0", peers.RedisWait: "Redis with WAIT 2",
+	peers.Redis8: "Redis 8.8", peers.Valkey9: "Valkey 9.1", peers.Etcd: "etcd", peers.Echo: "bare redcon",
 }
 
-// comparisons returns the tables of the parts "requests", "bulk", "density", "documents" and "search".
-func comparisons(res *bench.Results) (all []*table) {
-	header := []string{"", "RaftKV", "Redis 7.0", "ratio", "second peer", "ratio", "goal", "met"}
-	baseline := slices.ContainsFunc(res.Comparisons, func(c bench.Comparison) bool { return c.Rounds[bench.Baseline] != nil })
-	if baseline {
-		header = append(header, "baseline", "ratio")
-	}
+const legend = "Medians of the rounds, except for CPU per request, which is a mean; in parentheses, the lowest and the highest round. " +
+	"A ratio is RaftKV's figure relative to the column before it. Goals marked × are ratios to Redis 7.0."
+
+// tables groups the comparisons by their titles.
+func tables(res *bench.Results) (all []*table) {
 	for _, c := range res.Comparisons {
-		i := slices.IndexFunc(all, func(t *table) bool { return t.title == c.Table })
-		if i < 0 {
-			i, all = len(all), append(all, &table{title: c.Table, header: header})
+		if !slices.ContainsFunc(all, func(t *table) bool { return t.title == c.Table }) {
+			all = append(all, tableOf(slices.DeleteFunc(slices.Clone(res.Comparisons), func(other bench.Comparison) bool { return other.Table != c.Table })))
 		}
-		all[i].add(comparisonRow(&c)[:len(header)]...)
 	}
 	if len(all) > 0 {
-		rounds := fmt.Sprintf("Medians of %d rounds, except for CPU times, which are means; in parentheses, the lowest and the highest round.",
-			maxRounds(res.Comparisons))
-		all[len(all)-1].notes = append([]string{rounds}, comparisonNotes...)
+		all[len(all)-1].notes = []string{legend}
 	}
 	return all
 }
 
-func maxRounds(rows []bench.Comparison) (rounds int) {
+// tableOf returns a table with columns for the systems that the rows have measured.
+func tableOf(rows []bench.Comparison) *table {
+	t := &table{title: rows[0].Table, header: []string{"", "rounds", names[peers.RaftKV]}}
+	var others []string
+	for _, system := range bench.Systems[1:] {
+		if slices.ContainsFunc(rows, func(c bench.Comparison) bool { return c.Rounds[system] != nil }) {
+			others, t.header = append(others, system), append(t.header, names[system], "ratio")
+		}
+	}
+	t.header = append(t.header, "goal", "met")
 	for _, c := range rows {
-		rounds = max(rounds, len(c.Rounds[peers.RaftKV]))
+		cells := []string{c.What, fmt.Sprint(len(c.Rounds[peers.RaftKV])), withRange(c.Figure(peers.RaftKV))}
+		for _, system := range others {
+			figure := none
+			if e, ok := c.Figure(system); ok {
+				figure = short(e.Value)
+			}
+			cells = append(cells, figure, withRange(c.Ratio(system)))
+		}
+		t.add(append(cells, goal(&c), verdict(&c))...)
 	}
-	return rounds
+	return t
 }
 
-func comparisonRow(c *bench.Comparison) []string {
-	figure := func(system string) string {
-		if e, ok := c.Figure(system); ok {
-			return short(e.Value)
-		}
+func withRange(e bench.Estimate, ok bool) string {
+	switch {
+	case !ok:
 		return none
-	}
-	ours, second, goal, met := figure(peers.RaftKV), none, none, none
-	if c.Absolute {
-		ours = estimate(c.Figure(peers.RaftKV))
-	}
-	if peer := c.SecondPeer(); peer != "" {
-		second = fmt.Sprintf("%s (%s)", figure(peer), names[peer])
-	}
-	if c.Goal != 0 {
-		goal = fmt.Sprintf("%s %g", map[bool]string{true: "≥", false: "≤"}[c.Higher], c.Goal)
-		if !c.Absolute {
-			goal += "×"
-		}
-	}
-	if yes, ok := c.Met(); ok {
-		met = yesOrNo(yes)
-	}
-	return []string{
-		c.What, ours, figure(peers.RedisAlways), estimate(c.Ratio(peers.RedisAlways)), second, estimate(c.Ratio(c.SecondPeer())), goal, met,
-		figure(bench.Baseline), estimate(c.Ratio(bench.Baseline)),
-	}
-}
-
-func estimate(e bench.Estimate, ok bool) string {
-	if !ok {
-		return none
+	case e.Low == e.High:
+		return short(e.Value)
 	}
 	return fmt.Sprintf("%s (%s–%s)", short(e.Value), short(e.Low), short(e.High))
+}
+
+func goal(c *bench.Comparison) string {
+	if c.Goal == 0 {
+		return none
+	}
+	sign, unit := "≤", "×"
+	if c.Higher {
+		sign = "≥"
+	}
+	if c.Absolute {
+		unit = ""
+	}
+	return fmt.Sprintf("%s %g%s", sign, c.Goal, unit)
+}
+
+func verdict(c *bench.Comparison) string {
+	switch met, ok := c.Met(); {
+	case !ok:
+		return none
+	case met:
+		return "yes"
+	}
+	return "NO"
 }

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Package report shows the results of a bench: tables as text and as Markdown, the main
-// figures as pictures, and everything as JSON.
+// Package report formats the results of a benchmark run as text, Markdown and JSON. It does not know
+// what was measured.
 package report
 
 import (
@@ -88,13 +88,3 @@ func short(value float64) string {
 	}
 	return fmt.Sprintf("%.2f", value)
 }
-
-// ratio formats a ratio, or returns none.
-func ratio(value float64, ok bool) string {
-	if !ok {
-		return none
-	}
-	return fmt.Sprintf("%.2f", value)
-}
-
-func megabytes(bytes int64) string { return fmt.Sprintf("%.0f", float64(bytes)/(1<<20)) }

@@ -53,22 +53,21 @@ func fail(err error) {
 
 func parse() (*settings, error) {
 	s := &settings{Options: bench.Options{Out: os.Stdout}}
-	var only, without, delays, flags string
+	var only, without, flags string
 	var long time.Duration
 	var quick bool
 	var keys int
 	flag.StringVar(&s.RaftKV, "raftkv", "./raftkv", "the binary to measure")
-	flag.StringVar(&s.Baseline, "baseline", "", "another binary to measure in the parts requests, deployed, bulk, import and distance, such as an older build")
+	flag.StringVar(&s.Baseline, "baseline", "", "another binary to measure, such as an older build")
 	flag.StringVar(&flags, "flags", "", "extra flags for all RaftKV nodes, such as \"--io-uring no\"")
 	flag.IntVar(&keys, "keys", 0, "number of keys in the bulk part (default: 3000000)")
 	flag.StringVar(&s.Slow, "slow", "", "the same binary, built with the tag slowdisk")
 	flag.StringVar(&s.JSONModule, "json-module", "", "absolute path of valkey-json's library, for the part documents")
 	flag.StringVar(&s.BloomModule, "bloom-module", "", "absolute path of RedisBloom's library, for the part documents")
-	flag.StringVar(&delays, "delay", "", "comma-separated fsync delays for the disks part, such as 0,200us,1ms")
-	flag.DurationVar(&long, "long", 0, "duration of each load (default: 350ms for requests, 1s for disks, otherwise 1.5s)")
+	flag.DurationVar(&long, "long", 0, "duration of each load (default: 350ms for requests, 1s for throughput, otherwise 1.5s)")
 	flag.StringVar(&only, "only", "", "comma-separated parts to run:\n"+list())
-	flag.StringVar(&without, "without", "", "comma-separated systems to leave out: redis,redis everysec,redis wait,valkey,redis 8.8,valkey 9.1,echo,etcd")
-	flag.IntVar(&s.Rounds, "rounds", 0, "number of rounds (default: 7 for requests, deployed, bulk, import, disks, distance, groups and search, otherwise 3)")
+	flag.StringVar(&without, "without", "", "comma-separated systems to leave out: "+strings.Join(bench.Systems[2:], ","))
+	flag.IntVar(&s.Rounds, "rounds", 0, "number of rounds (default: 7 for throughput, requests, deployed, bulk, import, distance and search, otherwise 3)")
 	flag.BoolVar(&quick, "quick", false, "small sizes, for development")
 	flag.StringVar(&s.results, "results", "tests/harness/bench/results", "parent directory for the results")
 	flag.StringVar(&s.data, "data", "", "directory on a disk for the servers' data (default: that of the results)")
@@ -91,20 +90,13 @@ func parse() (*settings, error) {
 	if keys > 0 {
 		s.Scale.Bulk = keys
 	}
-	for _, word := range strings.FieldsFunc(delays, comma) {
-		delay, err := time.ParseDuration(strings.TrimSpace(word))
-		if err != nil {
-			return nil, fmt.Errorf("-delay takes times such as 0,200us,1ms: %w", err)
-		}
-		s.Delays = append(s.Delays, delay)
-	}
 	return s, nil
 }
 
 func list() string {
 	var text strings.Builder
 	for _, p := range bench.PartNames() {
-		fmt.Fprintf(&text, "%-9s %s\n", p[0], p[1])
+		fmt.Fprintf(&text, "%-12s %s\n", p[0], p[1])
 	}
 	return text.String()
 }
@@ -116,7 +108,7 @@ func (s *settings) run() (code int, err error) {
 		return 0, err
 	}
 	s.Save = func(res *bench.Results) {
-		if err := report.WriteTables(s.dirOf(res), res); err != nil {
+		if err := report.Write(s.dirOf(res), res); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 		}
 	}
@@ -129,8 +121,6 @@ func (s *settings) run() (code int, err error) {
 		return 0, err
 	}
 	report.Text(s.Out, res)
-	fmt.Fprintf(s.Out, "\nSummary:\n\n")
-	report.Speed(s.Out, res)
 	fmt.Fprintf(s.Out, "\nwritten to %s\n", dir)
 	if len(res.Failed) > 0 {
 		return 1, nil
