@@ -49,6 +49,7 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	if w != nil && err == nil {
 		began = a.m.timer.Start(c, cmd)
 	}
+	a.m.observers.SetPosition(cmd.Position)
 	a.m.changes.BeginGroup()
 	switch {
 	case err != nil:
@@ -67,6 +68,7 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 		err = a.chargedWrite(c, t, cmd.Args, w)
 	}
 	a.m.changes.EndGroup()
+	a.m.observers.SetPosition(0)
 	err = a.endMetering(w, err)
 	a.m.timer.Stop(cmd, began)
 	if a.unit.Open() {

@@ -103,6 +103,9 @@ type Command struct {
 	// Unserved is set by the Machine if the command had no effect because its slot is moving or belongs
 	// to another group. A transaction has it on its first command. It is not encoded.
 	Unserved bool
+	// Position is the command's place among its client's pending commands, from 1, or 0 if the client
+	// does not need it. The Machine copies it to the command's events. It is not encoded.
+	Position uint16
 	OwnDB    int32
 	// Took is the command's run time on the proposing node in microseconds, or 0 if it was too
 	// short to measure. The Machine sets it. It is not encoded.

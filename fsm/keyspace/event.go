@@ -11,8 +11,10 @@ import (
 // Event describes a change to one key or to many. Events are node-local and not part of the state.
 type Event struct {
 	Kind Kind
-	DB   int
-	Key  []byte // valid only during the callback; nil if many keys are affected
+	// Position identifies the command of Client that caused the event, or is 0; see entry.Command.
+	Position uint16
+	DB       int
+	Key      []byte // valid only during the callback; nil if many keys are affected
 	// Client is the local connection that caused the event, or 0.
 	Client int64
 }
@@ -39,6 +41,8 @@ const (
 type Events struct {
 	// Client is the connection whose commands are running.
 	Client int64
+	// Position identifies the running command, or is 0.
+	Position uint16
 
 	list     []Event
 	notified []Notification
@@ -64,7 +68,7 @@ func (e *Events) Take(fn func([]Event, []Notification)) {
 }
 
 func (e *Events) add(kind Kind, db int, key []byte) {
-	e.list = append(e.list, Event{kind, db, e.clone(key), e.Client})
+	e.list = append(e.list, Event{kind, e.Position, db, e.clone(key), e.Client})
 }
 
 func (e *Events) notify(class Class, event string, db int, key []byte) {
@@ -80,7 +84,7 @@ func (e *Events) clone(key []byte) []byte {
 
 // addAll adds an event that affects many keys.
 func (e *Events) addAll(kind Kind, db int) {
-	e.list = append(e.list, Event{Kind: kind, DB: db, Client: e.Client})
+	e.list = append(e.list, Event{Kind: kind, Position: e.Position, DB: db, Client: e.Client})
 }
 
 // SetEvents makes s collect events in e. A nil e stops collection.

@@ -6,6 +6,8 @@ package conn
 import (
 	"net"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // TCP returns the TCP connection underneath nc, which may use TLS.
@@ -43,6 +45,16 @@ func control(nc net.Conn, f func(fd uintptr)) error {
 		return err
 	}
 	return raw.Control(f)
+}
+
+// isWritable reports whether nc has a socket with free space in its send buffer.
+func isWritable(nc net.Conn) (writable bool) {
+	_ = control(nc, func(fd uintptr) {
+		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLOUT}}
+		_, err := unix.Poll(fds, 0)
+		writable = err == nil && fds[0].Revents == unix.POLLOUT
+	})
+	return writable
 }
 
 // plaintextSocket returns the raw socket of nc, or nil if I/O must go through nc, as with TLS.

@@ -7,8 +7,15 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-// maxPooledPushBytes is the capacity above which a message buffer is freed after use.
-const maxPooledPushBytes = 16 << 10
+const (
+	// maxPooledPushBytes is the capacity above which a message buffer is freed after use.
+	maxPooledPushBytes = 16 << 10
+
+	// AwaitPushes checks every slowPollInterval whether the client's socket has filled up. maxAwait
+	// ends the wait if the kernel reports free space but accepts no data, as it may under memory pressure.
+	slowPollInterval = time.Millisecond
+	maxAwait         = time.Second
+)
 
 // Push queues one complete RESP message, or disconnects the client if its queue would exceed the
 // limit. Push never blocks and is safe for concurrent use.
@@ -28,10 +35,77 @@ func (w *Writer) Push(message []byte) {
 			w.pushes = w.pushPool.get()
 		}
 		w.pushes = resp.AppendInSteps(w.pushes, message)
-		w.measurePushesLocked()
+		w.pushed += int64(len(message))
+		w.pushesChangedLocked()
 		w.scheduleLocked()
 	}
 	w.mu.Unlock()
+}
+
+// AwaitPushes returns once the messages queued so far are written to the socket. It does not wait for
+// a client that is slow to read, or for messages that are held behind a command that is still running.
+// It is safe for concurrent use.
+func (w *Writer) AwaitPushes() {
+	w.mu.Lock()
+	target := w.pushed
+	w.mu.Unlock()
+	for start := time.Now(); time.Since(start) < maxAwait; {
+		w.tryDeliver()
+		progress := w.progressToward(target)
+		if progress == nil || w.isSlow() {
+			return
+		}
+		select {
+		case <-progress:
+		case <-time.After(slowPollInterval):
+		}
+	}
+}
+
+// tryDeliver writes the queued messages if it can do so at once, which is faster than waiting for the
+// PushWriter.
+func (w *Writer) tryDeliver() {
+	w.mu.Lock()
+	if w.socket == nil || !w.readyLocked() || !w.wmu.TryLock() {
+		w.mu.Unlock()
+		return
+	}
+	w.background.Add(1)
+	w.mu.Unlock()
+	w.deliverLocked()
+}
+
+// progressToward returns a channel that is closed when the queue changes, or nil if there is no
+// reason to wait for the first target bytes of messages.
+func (w *Writer) progressToward(target int64) <-chan struct{} {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err != nil || w.held && !w.flushing.Load() || w.pushed-int64(len(w.pushes)+w.sending) >= target {
+		return nil
+	}
+	if w.progress == nil {
+		w.progress = make(chan struct{})
+	}
+	return w.progress
+}
+
+// isSlow reports whether a new message would have to wait for the client to read earlier output.
+func (w *Writer) isSlow() bool { return w.replyBytes.Load() > writeChunk || !isWritable(w.nc) }
+
+// PausePushes delays messages until ResumePushes. Unlike HoldPushes it keeps AwaitPushes waiting, so
+// the caller must do nothing in between that can block, other than write its replies.
+func (w *Writer) PausePushes() {
+	w.mu.Lock()
+	w.paused = true
+	w.mu.Unlock()
+}
+
+// ResumePushes undoes PausePushes.
+func (w *Writer) ResumePushes() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.paused = false
+	w.scheduleLocked()
 }
 
 // HoldPushes delays messages until the next Flush, so that the current reply precedes them.
@@ -70,12 +144,24 @@ func (w *Writer) MovePushes(dst *resp.Writer) {
 	w.mu.Lock()
 	b := w.pushes
 	w.pushes, w.held = nil, w.held || len(b) > 0
-	w.measurePushesLocked()
+	w.pushesChangedLocked()
 	w.mu.Unlock()
 	dst.Raw(b)
 }
 
-func (w *Writer) measurePushesLocked() { w.pushMemory.Set(cap(w.pushes) + cap(w.spare) + w.sending) }
+// pushesChangedLocked updates the memory gauge and wakes the callers of AwaitPushes.
+func (w *Writer) pushesChangedLocked() {
+	w.pushMemory.Set(cap(w.pushes) + cap(w.spare) + w.sending)
+	if w.progress != nil {
+		close(w.progress)
+		w.progress = nil
+	}
+}
+
+// readyLocked reports whether there are messages that may be written now.
+func (w *Writer) readyLocked() bool {
+	return len(w.pushes) > 0 && !w.held && !w.paused && w.err == nil
+}
 
 func (w *Writer) isHeld() bool {
 	w.mu.Lock()
@@ -87,6 +173,7 @@ func (w *Writer) releasePushes() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.held = false
+	w.flushing.Store(false)
 	w.scheduleLocked()
 	return w.err
 }
@@ -111,7 +198,7 @@ func (w *Writer) exceedsLocked(limit *settings.OutputLimit, n int) bool {
 
 // scheduleLocked starts writing the queued messages unless a write is already scheduled.
 func (w *Writer) scheduleLocked() {
-	if w.writing || w.held || len(w.pushes) == 0 || w.err != nil {
+	if w.writing || !w.readyLocked() {
 		return
 	}
 	w.writing = true
@@ -135,6 +222,11 @@ func (w *Writer) deliver() {
 		go w.drain()
 		return
 	}
+	w.deliverLocked()
+}
+
+// deliverLocked is deliver for a caller that holds wmu and a count of w.background. It releases both.
+func (w *Writer) deliverLocked() {
 	b := w.takePushes()
 	if b == nil {
 		w.wmu.Unlock()
@@ -156,8 +248,8 @@ func (w *Writer) deliver() {
 	}
 }
 
-// finishDelivery completes a partial write. deliver hands it wmu still locked, so no other write
-// can split the message.
+// finishDelivery completes a partial write. deliverLocked hands it wmu still locked, so no other
+// write can split the message.
 func (w *Writer) finishDelivery(rest []byte) {
 	if w.writeLocked(rest, &w.limits().PubSub) != nil {
 		w.nc.Close()
@@ -184,9 +276,9 @@ func (w *Writer) drain() {
 func (w *Writer) takePushes() []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	defer w.measurePushesLocked()
+	defer w.pushesChangedLocked()
 	w.sending = 0
-	if w.held || len(w.pushes) == 0 || w.err != nil {
+	if !w.readyLocked() {
 		w.writing = false
 		return nil
 	}
@@ -203,7 +295,7 @@ func (w *Writer) recycle(b []byte) (more bool) {
 	if cap(b) <= maxPooledPushBytes {
 		w.spare = w.pushPool.put(b)
 	}
-	w.measurePushesLocked()
-	w.writing = len(w.pushes) > 0 && !w.held && w.err == nil
+	w.pushesChangedLocked()
+	w.writing = w.readyLocked()
 	return w.writing
 }

@@ -48,6 +48,7 @@ type Writer struct {
 	stats                   *stats.Stats
 	limits                  func() *settings.OutputLimits
 	disconnected            atomic.Bool
+	flushing                atomic.Bool  // Flush is about to release the held messages
 	replyBytes              atomic.Int64 // size of the reply write in progress
 	replyPool               Recycler
 	replyMemory, pushMemory Gauge
@@ -61,13 +62,16 @@ type Writer struct {
 	pushes     []byte        // queued messages
 	spare      []byte        // recycled buffer for pushes
 	pushPool   Recycler
-	sending    int       // size of the message write in progress
-	softSince  time.Time // when messages exceeded the soft limit; zero if they are below it
-	muted      bool      // new messages are dropped
-	held       bool      // messages wait for the next Flush
-	inPipeline bool      // see BeginPipeline
-	writing    bool      // the PushWriter or a goroutine is scheduled to write the queued messages
-	err        error     // the first failure; nothing is written after it
+	pushed     int64         // total size of the messages ever queued
+	progress   chan struct{} // if not nil, closed when the queue changes; see AwaitPushes
+	sending    int           // size of the message write in progress
+	softSince  time.Time     // when messages exceeded the soft limit; zero if they are below it
+	muted      bool          // new messages are dropped
+	held       bool          // messages wait for the next Flush
+	paused     bool          // see PausePushes
+	inPipeline bool          // see BeginPipeline
+	writing    bool          // the PushWriter or a goroutine is scheduled to write the queued messages
+	err        error         // the first failure; nothing is written after it
 
 	background sync.WaitGroup
 }
@@ -91,6 +95,7 @@ func (w *Writer) Flush() error {
 	if w.nc == nil || w.Replies.Mark() == 0 && !w.isHeld() {
 		return w.WriteReplies()
 	}
+	w.flushing.Store(true)
 	return errors.Join(w.WriteReplies(), w.releasePushes())
 }
 
@@ -228,6 +233,6 @@ func (w *Writer) fail(err error) {
 	defer w.mu.Unlock()
 	if w.err == nil {
 		w.err, w.pushes = err, nil
-		w.measurePushesLocked()
+		w.pushesChangedLocked()
 	}
 }

@@ -104,6 +104,10 @@ func (s *Session) Track(mode tracking.Mode) {
 // Push sends a complete RESP message. It never blocks and is safe for concurrent use.
 func (s *Session) Push(message []byte) { s.out.Push(message) }
 
+// AwaitPushes waits until the pushed messages are written, unless the client is slow to read. It is
+// safe for concurrent use.
+func (s *Session) AwaitPushes() { s.out.AwaitPushes() }
+
 // PushProto returns the RESP version for messages. It is safe for concurrent use.
 func (s *Session) PushProto() int { return int(s.subscriber.Proto.Load()) }
 

@@ -17,6 +17,7 @@ type pushRecorder struct{ strings.Builder }
 
 func (r *pushRecorder) Push(message []byte) { r.Write(message) }
 func (*pushRecorder) ID() int64             { return 1 }
+func (*pushRecorder) AwaitPushes()          {}
 func (*pushRecorder) PushProto() int        { return 3 }
 func (*pushRecorder) Subscribed() bool      { return false }
 func (*pushRecorder) FollowReply()          {}

@@ -49,6 +49,12 @@ func TestThreeNodesActAsOneRedis(t *testing.T) {
 			run:  []string{python, "client_cache.py"},
 			want: "read 1\nagain 1\nmostly cached True\nafter SET 2\nafter a script 3\nafter FLUSHALL None",
 		},
+		{
+			name: "redis-py's cache reads its own writes",
+			env:  []string{"PYTHONPATH=" + redisPy},
+			run:  []string{python, "own_writes.py"},
+			want: strings.Repeat("one connection: 0 of 300 stale\npool: 0 of 300 stale\nanother writer: 0 of 300 stale\n", 2),
+		},
 	} {
 		check := func(t *testing.T, addrs ...string) {
 			cmd := programAt(addrs[len(addrs)-1], addrs, tt.run[0], tt.run[1:]...)

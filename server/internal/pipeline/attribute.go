@@ -32,18 +32,17 @@ func (b *Batch) attributeFlushes() {
 	}
 }
 
-// awaitFlushes waits until this node has applied an item that the leader ran, if the item may have
-// been destructive. If the wait fails, the command is logged without its user.
-func (b *Batch) awaitFlushes(it *item) {
-	may := it.decl != nil && mayFlush(it.decl)
-	if it.txn != nil {
-		for _, q := range it.txn.dataCommands {
-			may = may || mayFlush(q.Decl)
+// mayFlush reports whether the item can cause an fsm.Flush.
+func (it *item) mayFlush() bool {
+	if it.txn == nil {
+		return it.decl != nil && mayFlush(it.decl)
+	}
+	for _, q := range it.txn.dataCommands {
+		if mayFlush(q.Decl) {
+			return true
 		}
 	}
-	if may && b.cfg.Events != nil {
-		_, _ = b.readBarrier(true)
-	}
+	return false
 }
 
 // mayFlush reports whether a command can cause an fsm.Flush.

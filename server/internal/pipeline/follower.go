@@ -105,7 +105,7 @@ func (b *Batch) forward(it *item) {
 	b.waitBetweenReplies(func() {
 		reply, err = b.cfg.Log.Forward(b.Session.Context(), api.Caller{DB: it.db, Proto: it.proto}, args)
 		if err == nil {
-			b.awaitFlushes(it)
+			b.awaitForwarded(it)
 		}
 	})
 	if audited != "" && version < feature.Origins { // no other node learns the user
@@ -129,19 +129,26 @@ func (b *Batch) forward(it *item) {
 	}
 }
 
-// waitBetweenReplies calls wait from within writeReplies. Invalidation messages are delivered in
-// the meantime, so that the client's cache does not go stale during a long wait.
+// awaitForwarded waits until this node has applied an item that the leader ran, if the item's effects
+// must be visible here before its reply: as invalidations, or as events to attribute to its user. If the
+// wait fails, the invalidations are late and the command is logged without its user.
+func (b *Batch) awaitForwarded(it *item) {
+	if b.Tracker.table.Active() || b.cfg.Events != nil && it.mayFlush() {
+		_, _ = b.readBarrier(true)
+	}
+}
+
+// waitBetweenReplies calls wait from within writeReplies. A tracking client gets the replies so far
+// first, so that the invalidations that follow them are not delayed by a long wait.
 func (b *Batch) waitBetweenReplies(wait func()) {
 	t := b.Tracker
-	if !t.enabled() {
-		wait()
-		return
+	if t.enabled() {
+		t.flush()
+		b.mark = 0
+		t.table.Begin(t.client, t.reads)
 	}
-	_ = b.Out.Flush()
-	b.mark = 0
-	t.table.Begin(t.client, t.keys)
 	wait()
-	t.settleReads()
+	t.settle(b.writes)
 }
 
 // replyError returns reply as an error, if it is one.

@@ -108,6 +108,7 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 	for i := range ps {
 		ps[i].Forward, ps[i].Users, ps[i].UserTag = b.forwarded, b.revision, tag
 	}
+	b.Tracker.numberCommands(b.items, from)
 	return ps
 }
 

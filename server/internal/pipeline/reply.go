@@ -24,6 +24,7 @@ func (b *Batch) replyWithResults() {
 	if n := b.results.size(); n >= conn.LargeBuffer {
 		b.Held.Set(b.Held.Bytes() + n)
 	}
+	written := 0 // bytes of the current proposal's reply
 	b.writeReplies(func(it *item) {
 		if it.proposal < 0 {
 			b.replyUnproposed(it)
@@ -37,7 +38,13 @@ func (b *Batch) replyWithResults() {
 			it.txn.writeReply(b.Out.Replies, r.reply)
 		case it.last: // r.reply covers every command of the proposal
 			b.recordErrors(b.items, it, r.reply)
-			b.Out.Replies.Raw(r.reply)
+			b.Out.Replies.Raw(r.reply[written:])
+			written = 0
+		case len(b.Tracker.own) > 0: // an invalidation may have to follow this command's reply
+			rest := r.reply[written:]
+			n := resp.Len(rest)
+			b.Out.Replies.Raw(rest[:n])
+			written += n
 		}
 	})
 	b.results.reset()
@@ -46,7 +53,7 @@ func (b *Batch) replyWithResults() {
 // writeReplies answers all items in order. It copies buffered replies and calls reply for the rest.
 func (b *Batch) writeReplies(reply func(it *item)) {
 	w := b.Out.Replies
-	b.Tracker.settleReads()
+	b.Tracker.settle(b.writes)
 	for i := range b.items {
 		it := &b.items[i]
 		var slot chan struct{}
@@ -78,7 +85,9 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 		if it.silent {
 			w.Truncate(b.mark)
 		}
-		if w.Mark() >= conn.FlushSize && b.In != nil {
+		b.Tracker.writeOwn(i + 1)
+		// The last reply of a tracking client is left to endReads, which adds invalidations to it.
+		if w.Mark() >= conn.FlushSize && b.In != nil && (i+1 < len(b.items) || !b.Tracker.enabled()) {
 			if b.Out.WriteReplies() != nil && !b.writes {
 				return // the client is gone and nothing was proposed
 			}

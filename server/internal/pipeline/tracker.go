@@ -1,6 +1,8 @@
 package pipeline
 
 import (
+	"math"
+
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/catalog"
@@ -8,14 +10,15 @@ import (
 )
 
 // A Tracker is a session's CLIENT TRACKING state. It registers the keys that a batch reads and
-// orders invalidation messages after the replies they invalidate.
+// places invalidation messages among the replies.
 type Tracker struct {
 	table   *tracking.Table
 	out     *conn.Writer
-	client  *tracking.Client // nil until tracking is first enabled
-	caching bool             // CLIENT CACHING applies to the next command
-	keys    [][]byte         // keys read by the current batch
-	scripts bool             // the batch runs a tracked script, whose observer reports its keys
+	client  *tracking.Client   // nil until tracking is first enabled
+	caching bool               // CLIENT CACHING applies to the next command
+	reads   []tracking.Read    // keys read by the current batch
+	own     []tracking.Message // invalidations for the batch's own writes that are not among the replies yet
+	scripts bool               // the batch runs a tracked script, whose observer reports its keys
 }
 
 // Init binds t to a session's output.
@@ -25,7 +28,6 @@ func (t *Tracker) Init(table *tracking.Table, out *conn.Writer) { t.table, t.out
 func (t *Tracker) StartTracking(c tracking.Conn, m tracking.Mode, inExec bool) {
 	t.client = t.table.Enable(t.client, c, m)
 	if inExec { // the transaction's later reads have already run untracked, so invalidate everything
-		t.out.HoldPushes()
 		t.table.Flush(t.client)
 	}
 }
@@ -76,7 +78,7 @@ func (t *Tracker) beginReads(items []item, positions *[]spec.KeyPos) {
 	if !t.enabled() {
 		return
 	}
-	t.keys = t.keys[:0]
+	t.reads = t.reads[:0]
 	for i := range items {
 		switch it := &items[i]; {
 		case it.txn != nil:
@@ -84,18 +86,18 @@ func (t *Tracker) beginReads(items []item, positions *[]spec.KeyPos) {
 			for j := range it.txn.Queue {
 				q := &it.txn.Queue[j]
 				if q.Local == nil && tracked {
-					t.addKeys(q.Decl, q.Args, positions)
+					t.addKeys(i+1, q.Decl, q.Args, positions)
 				}
 				tracked = tracked || q.Local != nil && q.Decl.Name == "CACHING" // tracking extra keys is harmless
 			}
 		case it.decl != nil && it.tracked:
-			t.addKeys(it.decl, it.args, positions)
+			t.addKeys(i+1, it.decl, it.args, positions)
 		}
 	}
-	t.table.Begin(t.client, t.keys)
+	t.table.Begin(t.client, t.reads)
 }
 
-func (t *Tracker) addKeys(decl *spec.Command, args [][]byte, positions *[]spec.KeyPos) {
+func (t *Tracker) addKeys(position int, decl *spec.Command, args [][]byte, positions *[]spec.KeyPos) {
 	if catalog.RunsScript(decl) {
 		t.scripts = true
 		return
@@ -105,21 +107,61 @@ func (t *Tracker) addKeys(decl *spec.Command, args [][]byte, positions *[]spec.K
 	}
 	*positions, _ = spec.Keys((*positions)[:0], decl, args)
 	for _, p := range *positions {
-		t.keys = append(t.keys, args[p.Pos])
+		t.reads = append(t.reads, tracking.Read{Key: args[p.Pos], Position: position})
 	}
 }
 
-// settleReads holds further invalidation messages until the replies are written.
-func (t *Tracker) settleReads() {
-	if t.enabled() {
-		t.out.HoldPushes()
-		t.table.End(t.client)
+// numberCommands gives the proposed commands their positions, which tell the table which reply an
+// invalidation belongs to.
+func (t *Tracker) numberCommands(items []item, from int) {
+	if !t.enabled() {
+		return
+	}
+	for i := from; i < min(len(items), math.MaxUint16); i++ {
+		for j := range items[i].proposed {
+			items[i].proposed[j].Position = uint16(i + 1)
+		}
 	}
 }
 
-// endReads flushes the replies now, because the next command may block and delay the held messages.
+// settle runs between a batch's wait and its replies. It writes the invalidations for the changes so
+// far to the node's clients, and collects those that belong among the replies. wrote reports whether
+// the batch may have changed keys.
+func (t *Tracker) settle(wrote bool) {
+	switch {
+	case t.enabled():
+		t.table.Sync()
+		t.own = append(t.own, t.table.Applied(t.client)...)
+	case wrote && t.table.Active():
+		t.table.Sync()
+	}
+}
+
+// writeOwn appends the invalidations for the writes of the first n items to the replies.
+func (t *Tracker) writeOwn(n int) {
+	for len(t.own) > 0 && t.own[0].Position <= n {
+		t.out.Replies.Raw(t.own[0].Data)
+		t.own = t.own[1:]
+	}
+}
+
+// endReads writes the replies and their remaining invalidations in one socket write. It does not leave
+// that to the end of the pipeline, because a later invalidation could overtake the replies.
 func (t *Tracker) endReads() {
-	if t.enabled() {
-		_ = t.out.Flush() // a write error resurfaces at the end of the pipeline
+	if !t.enabled() && t.own == nil {
+		return
 	}
+	t.writeOwn(math.MaxInt)
+	t.own = nil
+	t.flush()
+}
+
+// flush writes the replies so far, followed by the invalidations that may have overtaken them.
+func (t *Tracker) flush() {
+	t.out.PausePushes()
+	defer t.out.ResumePushes()
+	for _, message := range t.table.End(t.client) {
+		t.out.Replies.Raw(message)
+	}
+	_ = t.out.Flush() // a write error resurfaces at the end of the pipeline
 }

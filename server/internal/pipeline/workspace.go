@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/tracking"
 )
 
 const (
@@ -22,8 +23,8 @@ type workspace struct {
 	scratch   scratch
 	results   results
 	positions []spec.KeyPos
-	tracked   [][]byte // Tracker.keys
-	large     bool     // it has served a batch that was not small
+	tracked   []tracking.Read // Tracker.reads
+	large     bool            // it has served a batch that was not small
 }
 
 // workspacePools holds free workspaces. Separate pools keep clients with small batches, and above all
@@ -45,18 +46,18 @@ func (b *Batch) borrow(decl *spec.Command) {
 		ws = &workspace{large: large, results: results{ready: make(chan struct{}, 1)}}
 	}
 	b.workspace, b.items, b.scratch, b.results = ws, ws.items, &ws.scratch, &ws.results
-	b.positions, b.Tracker.keys = ws.positions, ws.tracked
+	b.positions, b.Tracker.reads = ws.positions, ws.tracked
 }
 
 // release empties the batch and returns its workspace.
 func (b *Batch) release() {
 	ws := b.workspace
-	b.wasLarge = len(b.items) > smallItems || ws.results.used > smallReplies || len(b.positions)+len(b.Tracker.keys) > smallKeys
-	ws.items, ws.positions, ws.tracked = emptied(b.items), emptied(b.positions), emptied(b.Tracker.keys)
+	b.wasLarge = len(b.items) > smallItems || ws.results.used > smallReplies || len(b.positions)+len(b.Tracker.reads) > smallKeys
+	ws.items, ws.positions, ws.tracked = emptied(b.items), emptied(b.positions), emptied(b.Tracker.reads)
 	ws.large, ws.results.used = ws.large || b.wasLarge, 0
 	ws.scratch.reset()
 	b.workspace, b.items, b.scratch, b.results = nil, nil, nil, nil
-	b.positions, b.Tracker.keys = nil, nil
+	b.positions, b.Tracker.reads = nil, nil
 	b.cfg.workspaces.of(ws.large).Put(ws)
 	if cap(b.buffered.Bytes()) > 0 {
 		b.bufferedPool.Return(b.buffered)

@@ -19,10 +19,16 @@ type inbox struct {
 
 // event records that a key was changed, or was read by a script.
 type event struct {
-	length int   // length of the key
-	all    bool  // invalidates all keys
-	read   bool  // the key was read, not changed
-	client int64 // the client that caused it
+	length int  // length of the key
+	all    bool // invalidates all keys
+	read   bool // the key was read, not changed
+	cause
+}
+
+// cause identifies the command behind an event. It is zero if no client of this node caused the event.
+type cause struct {
+	position uint16 // in the client's batch; 0 if unknown
+	client   int64
 }
 
 // maxQueuedBytes limits the inbox. On overflow, all client caches are flushed.
@@ -36,7 +42,7 @@ func (in *inbox) add(events []fsm.Event) {
 	in.mu.Lock()
 	for i := range events {
 		e := &events[i]
-		in.addLocked(event{all: e.Kind == fsm.Flushed || e.Kind == fsm.Replaced, client: e.Client}, e.Key)
+		in.addLocked(event{all: e.Kind == fsm.Flushed || e.Kind == fsm.Replaced, cause: cause{e.Position, e.Client}}, e.Key)
 	}
 	in.mu.Unlock()
 	in.signal()
@@ -44,9 +50,9 @@ func (in *inbox) add(events []fsm.Event) {
 
 func (in *inbox) addLocked(n event, key []byte) {
 	if len(in.keys) > maxQueuedBytes || len(in.events) > maxQueuedBytes/32 {
-		in.events, in.keys, key, n.all = nil, nil, nil, true
+		in.events, in.keys, key, n = nil, nil, nil, event{all: true}
 	}
-	if n.all && len(in.events) > 0 && in.events[len(in.events)-1].all { // FLUSHALL reports each database separately
+	if n.all && len(in.events) > 0 && in.events[len(in.events)-1] == n { // FLUSHALL reports each database separately
 		return
 	}
 	n.length = len(key)
@@ -75,17 +81,33 @@ func (t *Table) deliver(ctx context.Context) {
 	for {
 		select {
 		case <-t.inbox.wake:
-			t.drain()
+			t.Sync()
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// drain sends the invalidations for all queued events.
-func (t *Table) drain() {
+// Sync returns once the invalidations for all changes applied so far are written to their clients'
+// sockets. It does not wait for slow clients, for a Relay, or for the messages that a running batch
+// sends with its replies. Concurrent calls share the work.
+func (t *Table) Sync() {
+	t.syncMu.Lock()
+	defer t.syncMu.Unlock()
 	t.drainMu.Lock()
-	defer t.drainMu.Unlock()
+	t.drainLocked()
+	t.mu.Lock()
+	recipients := t.unsynced
+	t.unsynced = nil
+	t.mu.Unlock()
+	t.drainMu.Unlock()
+	for conn := range recipients {
+		conn.AwaitPushes()
+	}
+}
+
+// drainLocked pushes the invalidations for all queued events. The caller holds drainMu.
+func (t *Table) drainLocked() {
 	events, keys := t.inbox.take(t.spareEvents, t.spareKeys)
 	t.spareEvents, t.spareKeys = events, keys
 	if cap(keys) > maxSpareBytes || cap(events) > maxSpareBytes/32 {
@@ -98,7 +120,7 @@ func (t *Table) drain() {
 	defer t.unlock()
 	for _, n := range events {
 		if n.all {
-			t.invalidateAll(n.client)
+			t.invalidateAll(n.cause)
 			continue
 		}
 		key := keys[:n.length]
@@ -107,8 +129,9 @@ func (t *Table) drain() {
 			t.scriptRead(t.clients[n.client], key)
 			continue
 		}
+		t.notifyFlushers(n.client)
 		if _, tracked := t.keys[string(key)]; tracked {
-			t.invalidate(string(key), n.client)
+			t.invalidate(string(key), n.cause)
 		}
 		t.queueBroadcast(key, n.client)
 	}
@@ -126,42 +149,54 @@ func (t *Table) unlock() {
 	}
 }
 
-// invalidate notifies the clients that have read key, and stops tracking it for them. by is the ID
-// of the client that changed the key. If that client uses NOLOOP, the key stays tracked for it,
-// because it may have reread the key in the same pipeline. The caller holds mu.
-func (t *Table) invalidate(key string, by int64) {
+// invalidate notifies the clients that have read key, and stops tracking it for them. If the client
+// that changed the key uses NOLOOP, the key stays tracked for it, because it may have reread the key
+// in the same pipeline. The caller holds mu.
+func (t *Table) invalidate(key string, by cause) {
 	list := t.keys[key]
 	p := &payload{keys: []string{key}}
 	var stay []*Client
 	for _, c := range list {
 		switch {
 		case !c.on || c.mode.Broadcast:
-		case c.mode.NoLoop && c.id == by:
+		case c.mode.NoLoop && c.id == by.client:
 			stay = append(stay, c)
+		case c.repliesTo(by.client):
+			stay = append(stay, c) // until End
+			c.ownChange(p, by.position)
 		default:
 			if c.mode.Redirect != 0 && c.mustResend(p) { // keep tracking: the pending reply may already contain the new value
 				stay = append(stay, c)
 			}
-			t.send(c, p, c.id == by)
+			t.send(c, p)
 		}
 	}
-	t.items -= len(list) - len(stay)
-	if stay == nil {
+	t.setReaders(key, stay, len(list))
+}
+
+// setReaders replaces the readers of key, of which there were before. The caller holds mu.
+func (t *Table) setReaders(key string, readers []*Client, before int) {
+	t.items += len(readers) - before
+	if len(readers) == 0 {
 		delete(t.keys, key)
 	} else {
-		t.keys[key] = stay
+		t.keys[key] = readers
 	}
 }
 
 // invalidateAll flushes the caches of all clients. The caller holds mu.
-func (t *Table) invalidateAll(by int64) {
+func (t *Table) invalidateAll(by cause) {
+	t.broadcast()
+	clear(t.keys)
+	t.items, t.cached = 0, false
 	p := &payload{all: true}
 	for _, c := range t.clients {
-		t.send(c, p, c.id == by)
+		if c.repliesTo(by.client) {
+			t.ownFlush(c, p, by.position)
+		} else {
+			t.send(c, p)
+		}
 	}
-	clear(t.keys)
-	t.prefixes.clearPending()
-	t.items, t.cached = 0, false
 }
 
 // FlushAll invalidates the caches of all clients, in order with the Machine's events. It never blocks,
@@ -172,49 +207,52 @@ func (t *Table) FlushAll() {
 	}
 }
 
-// Flush invalidates the client's entire cache.
+// Flush invalidates the client's entire cache after the replies of its current batch. The caller must
+// call End.
 func (t *Table) Flush(c *Client) {
 	t.mu.Lock()
 	defer t.unlock()
-	t.send(c, &payload{all: true}, false)
+	if p := (&payload{all: true}); c.isOwnTarget() {
+		c.sendAfter(lastPosition, p)
+	} else {
+		t.send(c, p)
+	}
 }
 
-// send queues p for c or its redirect target. As in Redis, an invalidation for the client's own
-// change follows the reply. The caller holds mu.
-func (t *Table) send(c *Client, p *payload, own bool) {
+// send queues p for c or its redirect target at once, and again after c's replies if p may concern
+// one of them. The caller holds mu.
+func (t *Table) send(c *Client, p *payload) {
 	if c.mode.Relay != nil {
 		t.outgoing = append(t.outgoing, delivery{c.mode.Relay, p.push()})
 		return
 	}
 	to := c.conn
-	if r := c.mode.Redirect; r != 0 && r != c.id {
-		other, ok := t.Find(r)
+	if !c.isOwnTarget() {
+		other, ok := t.Find(c.mode.Redirect)
 		if !ok {
 			t.breakRedirect(c)
 			return
 		}
 		to = other
+	} else if c.mustResend(p) {
+		c.sendAfter(lastPosition, p)
 	}
-	form := (*payload).push
-	if to.PushProto() <= 2 {
-		if c.mode.Redirect == 0 || !to.Subscribed() {
-			return
-		}
-		form = (*payload).publication
-	}
-	message := form(p)
-	own = own && c.busy && to == c.conn
-	if own || to == c.conn && c.mustResend(p) {
-		c.resend = append(c.resend, message)
-		if c.resendBytes += len(message); c.resendBytes > maxResendBytes {
-			c.resend = [][]byte{form(&payload{all: true})}
-			c.resendBytes = len(c.resend[0])
-		}
-	}
-	if !own {
-		t.outgoing = append(t.outgoing, delivery{to, message})
+	if message := p.encode(to, c.mode.Redirect != 0); message != nil {
+		t.push(to, message)
 	}
 }
+
+// push queues a message for unlock to push and for Sync to await. The caller holds mu.
+func (t *Table) push(to Conn, message []byte) {
+	t.outgoing = append(t.outgoing, delivery{to, message})
+	if t.unsynced == nil {
+		t.unsynced = make(map[Conn]struct{})
+	}
+	t.unsynced[to] = struct{}{}
+}
+
+// isOwnTarget reports whether c's invalidations go to its own connection.
+func (c *Client) isOwnTarget() bool { return c.mode.Redirect == 0 || c.mode.Redirect == c.id }
 
 // payload is an invalidation of some keys or of all keys.
 type payload struct {
@@ -226,6 +264,18 @@ type payload struct {
 
 // Channel is the pub/sub channel that carries invalidations to RESP2 clients.
 const Channel = "__redis__:invalidate"
+
+// encode returns the message for a connection, or nil if the connection cannot receive one. RESP2
+// has invalidations only for a subscriber that is a redirect target.
+func (p *payload) encode(to Conn, redirected bool) []byte {
+	switch {
+	case to.PushProto() > 2:
+		return p.push()
+	case redirected && to.Subscribed():
+		return p.publication()
+	}
+	return nil
+}
 
 func (p *payload) push() []byte {
 	if p.asPush == nil {

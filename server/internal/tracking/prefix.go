@@ -103,11 +103,13 @@ func (t *Table) broadcastKeys(p *prefix) {
 	}
 	for c := range p.clients {
 		switch n := own[c.id]; {
+		case n == len(all.keys) && !c.mode.NoLoop && c.repliesTo(c.id):
+			c.sendAfter(lastPosition, all) // Redis also broadcasts at the end of a pipeline
 		case n == 0 || !c.mode.NoLoop:
-			t.send(c, all, n == len(all.keys))
+			t.send(c, all)
 		case n < len(all.keys):
 			others := slices.DeleteFunc(slices.Clone(all.keys), func(key string) bool { return p.keys[key] == c.id })
-			t.send(c, &payload{keys: others}, false)
+			t.send(c, &payload{keys: others})
 		}
 	}
 }

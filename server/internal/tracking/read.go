@@ -3,6 +3,7 @@ package tracking
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"slices"
 )
 
@@ -10,30 +11,59 @@ import (
 // its key is tracked. The client would then cache the stale value forever. Invalidations for keys
 // being read are therefore sent again after the reply.
 
-// maxResendBytes limits the invalidations held for resending, since a blocking command may wait for
-// days. Above the limit, they are replaced by one message that invalidates all keys.
-const maxResendBytes = 4 << 20
+const (
+	// maxDeferredBytes limits the invalidations that wait for a batch's replies, since a blocking
+	// command may wait for days. Above the limit, they are replaced by one message that invalidates
+	// all keys.
+	maxDeferredBytes = 4 << 20
+	// maxComparisons limits the search among a batch's reads for one invalidation. Above the limit,
+	// sending the invalidation after all replies is cheaper.
+	maxComparisons = 1024
+	// lastPosition follows every command of a batch.
+	lastPosition = math.MaxInt
+)
+
+// A Read is a key that a command of a batch reads.
+type Read struct {
+	Key      []byte
+	Position int // of the command in the batch, from 1; 0 if a script has read the key
+
+	first bool // the client cannot have the key cached before this read
+}
+
+// batch is the state of the commands that a client runs between Begin and End.
+type batch struct {
+	reads   []Read // sorted by position, except for those of scripts
+	writing bool   // between Begin and Applied: the client's own changes belong to this batch
+
+	own           []Message           // invalidations that follow a particular reply
+	trailer       [][]byte            // invalidations that follow all replies
+	deferredBytes int                 // total size of own and trailer
+	changed       map[string]struct{} // keys that the batch changed after its last read of them
+}
 
 // Begin starts tracking the keys that the client's next commands will read. It must be called
-// before the commands read or wait for anything. keys must not be modified until End.
-func (t *Table) Begin(c *Client, keys [][]byte) {
-	t.drain() // else an invalidation for the client's own earlier write could be held until End
+// before the commands read or wait for anything. The keys must not be modified until End.
+func (t *Table) Begin(c *Client, reads []Read) {
+	t.drainMu.Lock()
+	defer t.drainMu.Unlock()
+	t.drainLocked() // earlier changes do not concern these reads
 	t.mu.Lock()
 	defer t.unlock()
 	if !c.on {
 		return
 	}
-	c.busy = true
-	c.reading = append(c.reading[:0], keys...)
-	if len(keys) == 0 {
+	b := &c.batch
+	b.writing, b.reads = true, append(b.reads[:0], reads...)
+	if len(reads) == 0 {
 		return
 	}
 	t.cached = true
 	if c.mode.Broadcast {
 		return
 	}
-	for _, key := range keys {
-		t.track(c, key)
+	for i := range b.reads {
+		b.reads[i].first = t.track(c, b.reads[i].Key)
 	}
 	t.evict()
 }
@@ -44,7 +74,7 @@ func (t *Table) Begin(c *Client, keys [][]byte) {
 func (t *Table) ScriptRead(c *Client, key []byte) {
 	c.scriptHasRead.Store(true)
 	t.inbox.mu.Lock()
-	t.inbox.addLocked(event{read: true, client: c.id}, key)
+	t.inbox.addLocked(event{read: true, cause: cause{client: c.id}}, key)
 	t.inbox.mu.Unlock()
 	t.inbox.signal()
 }
@@ -56,56 +86,82 @@ func (t *Table) scriptRead(c *Client, key []byte) {
 		return
 	}
 	t.cached = true
-	if c.busy {
-		c.reading = append(c.reading, bytes.Clone(key))
+	if c.scriptHasRead.Load() { // otherwise the batch has ended
+		c.batch.reads = append(c.batch.reads, Read{Key: bytes.Clone(key)})
+		delete(c.batch.changed, string(key))
 	}
 	if !c.mode.Broadcast {
 		t.track(c, key)
 	}
 }
 
-// End finishes the reads started by Begin. Call it just before writing the client's replies. The
-// caller must pause push messages before calling End, and resume them after the replies are
-// written.
-func (t *Table) End(c *Client) {
+// End finishes the batch started by Begin, and returns the messages to write after its replies. The
+// caller must pause push messages before calling End, and resume them after that write.
+func (t *Table) End(c *Client) (trailer [][]byte) {
 	t.mu.Lock()
-	defer t.unlock()
-	for _, message := range c.resend {
-		t.outgoing = append(t.outgoing, delivery{c.conn, message})
+	defer t.mu.Unlock()
+	trailer = c.batch.trailer
+	t.endBatch(c)
+	return trailer
+}
+
+// endBatch resets c's batch. The caller holds mu.
+func (t *Table) endBatch(c *Client) {
+	for key := range c.batch.changed {
+		list := t.keys[key]
+		t.setReaders(key, slices.DeleteFunc(list, func(one *Client) bool { return one == c }), len(list))
 	}
-	clear(c.reading)
+	t.flushers = slices.DeleteFunc(t.flushers, func(one *Client) bool { return one == c })
 	c.scriptHasRead.Store(false)
-	c.busy, c.reading, c.resend, c.resendBytes = false, c.reading[:0], nil, 0
-	const maxKeptKeys = 32 // so that an idle client holds little
-	if cap(c.reading) > maxKeptKeys {
-		c.reading = nil
+	reads := c.batch.reads
+	clear(reads)
+	const maxKeptReads = 16 // so that an idle client holds little
+	if cap(reads) > maxKeptReads {
+		reads = nil
 	}
+	c.batch = batch{reads: reads[:0]}
 }
 
 // mustResend reports whether p may invalidate a read that the client has in flight.
 func (c *Client) mustResend(p *payload) bool {
-	if !c.busy || len(c.reading) == 0 && !c.scriptHasRead.Load() { // script reads are lost if the inbox overflows
+	reads := c.batch.reads
+	if len(reads) == 0 && !c.scriptHasRead.Load() { // script reads are lost if the inbox overflows
 		return false
 	}
-	const limit = 1024 // above this many comparisons, resending is cheaper than checking
-	if p.all || len(p.keys)*len(c.reading) > limit {
+	if p.all || len(p.keys)*len(reads) > maxComparisons {
 		return true
 	}
 	for _, key := range p.keys {
-		if slices.ContainsFunc(c.reading, func(b []byte) bool { return string(b) == key }) {
+		if slices.ContainsFunc(reads, func(r Read) bool { return string(r.Key) == key }) {
 			return true
 		}
 	}
 	return false
 }
 
-// track records that c reads key. The caller holds mu.
-func (t *Table) track(c *Client, key []byte) {
+// sendAfter makes p follow the reply at the given position of c's batch. The caller holds mu.
+func (c *Client) sendAfter(position int, p *payload) {
+	b, redirected := &c.batch, c.mode.Redirect != 0
+	message := p.encode(c.conn, redirected)
+	switch b.deferredBytes += len(message); {
+	case message == nil:
+	case b.deferredBytes > maxDeferredBytes:
+		message = (&payload{all: true}).encode(c.conn, redirected)
+		b.own, b.trailer, b.deferredBytes = nil, [][]byte{message}, len(message)
+	case position == lastPosition:
+		b.trailer = append(b.trailer, message)
+	default:
+		b.own = append(b.own, Message{position, message})
+	}
+}
+
+// track records that c reads key, and reports whether that is new. The caller holds mu.
+func (t *Table) track(c *Client, key []byte) (added bool) {
 	list := t.keys[string(key)]
 	byID := func(c *Client, id int64) int { return cmp.Compare(c.id, id) }
 	at, found := slices.BinarySearchFunc(list, c.id, byID)
 	if found {
-		return
+		return false
 	}
 	if len(list) == cap(list) && len(list) > 0 { // prune departed clients before growing
 		before := len(list)
@@ -115,6 +171,7 @@ func (t *Table) track(c *Client, key []byte) {
 	}
 	t.keys[string(key)] = slices.Insert(list, at, c)
 	t.items++
+	return true
 }
 
 // evict invalidates arbitrary keys until the table is within MaxKeys. The caller holds mu.
@@ -127,6 +184,6 @@ func (t *Table) evict() {
 		if int64(len(t.keys)) <= limit {
 			return
 		}
-		t.invalidate(key, 0)
+		t.invalidate(key, cause{})
 	}
 }

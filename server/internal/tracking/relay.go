@@ -46,6 +46,6 @@ func (t *Table) BreakRedirect(id, target int64) {
 func (t *Table) breakRedirect(c *Client) {
 	c.redirectBroken = true
 	if c.conn.PushProto() > 2 {
-		t.outgoing = append(t.outgoing, delivery{c.conn, redirectBroken(c.mode.Redirect)})
+		t.push(c.conn, redirectBroken(c.mode.Redirect))
 	}
 }

@@ -58,7 +58,9 @@ func (t *Table) check(ctx context.Context, began time.Time, done chan<- time.Tim
 	if t.Barrier(limited) != nil {
 		return
 	}
-	t.drain()
+	t.drainMu.Lock()
+	t.drainLocked()
+	t.drainMu.Unlock()
 	t.mu.Lock()
 	t.cached = t.cached || t.prefixes.Len() > 0 // a broadcast client may cache values read on other connections
 	t.mu.Unlock()
@@ -75,7 +77,7 @@ func (t *Table) flushStale() {
 	t.mu.Lock()
 	defer t.unlock()
 	if t.cached {
-		t.invalidateAll(0)
+		t.invalidateAll(cause{})
 	}
 }
 

@@ -50,7 +50,7 @@ func TestStalenessWithSlowChecks(t *testing.T) {
 				c := &conn{id: 7}
 				client := table.Enable(nil, c, Mode{})
 				read := func() {
-					table.Begin(client, [][]byte{[]byte("k")})
+					table.Begin(client, []Read{{Key: []byte("k"), Position: 1}})
 					table.End(client)
 				}
 				read()
@@ -92,7 +92,7 @@ func testOwnChangeComesBeforeTheNextReplies(t *testing.T) {
 	defer table.Leave(client)
 	for i := range 100 { // races with deliver
 		key := fmt.Appendf(nil, "k%d", i)
-		table.Begin(client, [][]byte{key})
+		table.Begin(client, []Read{{Key: key, Position: 1}})
 		table.End(client)
 		notify([]fsm.Event{{Kind: fsm.Changed, Key: key, Client: 7}})
 		table.Begin(client, nil)
@@ -122,7 +122,7 @@ func testPrefixes(t *testing.T) {
 			events = append(events, fsm.Event{Kind: fsm.Changed, Key: []byte(k), Client: by})
 		}
 		notify(events)
-		table.drain()
+		table.Sync()
 	}
 	want := func(what string, each ...[]string) {
 		t.Helper()

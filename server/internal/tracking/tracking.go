@@ -19,6 +19,8 @@ type Conn interface {
 	ID() int64
 	// Push queues a complete message without blocking.
 	Push(message []byte)
+	// AwaitPushes waits until the queued messages are written, unless the client is slow to read.
+	AwaitPushes()
 	// PushProto returns the RESP version for messages: 2 or 3.
 	PushProto() int
 	// Subscribed reports whether the client is in pub/sub mode and so accepts messages in RESP2.
@@ -63,10 +65,7 @@ type Client struct {
 	mode           Mode
 	redirectBroken bool // the redirect target has disconnected
 
-	busy        bool     // between Begin and End
-	reading     [][]byte // keys being read while busy
-	resend      [][]byte // messages to send after the replies
-	resendBytes int      // total size of resend
+	batch batch // reset by End
 }
 
 // Mode returns the client's options and whether tracking is on. c may be nil.
@@ -83,7 +82,9 @@ type Table struct {
 	inbox   inbox
 	running atomic.Bool // a client has tracking on
 
-	drainMu     sync.Mutex // serializes event handling; acquired before mu
+	syncMu sync.Mutex // serializes Sync; acquired before drainMu
+
+	drainMu     sync.Mutex // serializes event handling, up to the pushes; acquired before mu
 	spareEvents []event    // guarded by drainMu; recycled inbox buffer
 	spareKeys   []byte     // guarded by drainMu; recycled inbox buffer
 
@@ -94,6 +95,8 @@ type Table struct {
 	prefixes prefixes             // guarded by mu
 	cached   bool                 // guarded by mu; a key was read since the last flush
 	outgoing []delivery           // guarded by mu; pushed by unlock
+	unsynced map[Conn]struct{}    // guarded by mu; recipients of messages since the last Sync
+	flushers []*Client            // guarded by mu; see notifyFlushers
 	stop     func()               // guarded by mu; stops what start began
 }
 
@@ -150,11 +153,11 @@ func (t *Table) Disable(c *Client) {
 		t.unsubscribe(c, p)
 	}
 	c.on, c.mode, c.redirectBroken = false, Mode{}, false
-	c.busy, c.reading, c.resend, c.resendBytes = false, nil, nil, 0
+	t.endBatch(c)
 	delete(t.clients, c.id)
 	if len(t.clients) == 0 {
 		t.stop()
-		t.keys, t.items, t.cached = nil, 0, false
+		t.keys, t.items, t.cached, t.unsynced = nil, 0, false, nil
 	}
 }
 
@@ -183,6 +186,9 @@ func (t *Table) start() {
 	go t.deliver(ctx)
 	go t.watchStaleness(ctx)
 }
+
+// Active reports whether any client has tracking on.
+func (t *Table) Active() bool { return t.running.Load() }
 
 // Info is a snapshot of a client's tracking state.
 type Info struct {

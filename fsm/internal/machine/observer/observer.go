@@ -121,6 +121,9 @@ func (o *Set) Classes(s *system.State) keyspace.Class {
 // SetClient attributes the following events to a client, or to none if id is 0.
 func (o *Set) SetClient(id int64) { o.events.Client = id }
 
+// SetPosition attributes the following events to one of the client's commands, or to none if p is 0.
+func (o *Set) SetPosition(p uint16) { o.events.Position = p }
+
 // Client returns the client to which events are attributed.
 func (o *Set) Client() int64 { return o.events.Client }
 
