@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"io"
@@ -24,6 +23,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // fake is an in-memory, single-node Replicator over a real Machine. Tests control its role and its
@@ -409,30 +409,25 @@ func (c *client) send(raw string) {
 	}
 }
 
+// reader returns a reader for one call that does not read ahead, so a test can still read from conn.
+func (c *client) reader() *respclient.Conn { return respclient.New(c.conn, waitLimit(c.t)) }
+
 // expect reads as many bytes as want has, and compares them.
 func (c *client) expect(want string) {
 	c.t.Helper()
-	got := make([]byte, len(want))
-	_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
-	n, err := io.ReadFull(c.conn, got)
-	if err != nil || string(got) != want {
-		c.t.Fatalf("got  %q (%v)\nwant %q", got[:n], err, want)
+	if err := c.reader().Expect(want); err != nil {
+		c.t.Fatal(err)
 	}
 }
 
 // readUntil reads up to and including a text.
 func (c *client) readUntil(end string) {
 	c.t.Helper()
-	var got []byte
-	b := make([]byte, 1)
-	_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
-	for !bytes.HasSuffix(got, []byte(end)) {
-		if _, err := c.conn.Read(b); err != nil {
-			c.t.Fatalf("%v after %d bytes, the last are %q; want %q", err, len(got), got[max(0, len(got)-200):], end)
-		}
-		got = append(got, b[0])
+	got, err := c.reader().ReadUntil(end)
+	if err != nil {
+		c.t.Fatal(err)
 	}
-	c.seen.Write(got)
+	c.seen.WriteString(got)
 }
 
 // roundTrip sends a command and expects a reply. Then it checks that nothing else came.
@@ -447,10 +442,8 @@ func (c *client) roundTrip(raw, want string) {
 // expectEOF expects the server to close the connection.
 func (c *client) expectEOF() {
 	c.t.Helper()
-	_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
-	b := make([]byte, 100)
-	if n, err := c.conn.Read(b); err != io.EOF {
-		c.t.Fatalf("got %q, %v, want the end", b[:n], err)
+	if got, err := c.reader().ReadAll(); got != "" || err != nil {
+		c.t.Fatalf("got %.100q, %v, want the end", got, err)
 	}
 }
 

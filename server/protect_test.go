@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 	"context"
-	"io"
 	"log/slog"
 	"net"
 	"strings"
@@ -121,8 +120,7 @@ func TestCrossProtocol(t *testing.T) {
 	} {
 		c := s.dial()
 		c.send(tt.in)
-		_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
-		if got, err := io.ReadAll(c.conn); err != nil || string(got) != tt.want {
+		if got, err := c.reader().ReadAll(); err != nil || got != tt.want {
 			t.Errorf("%q: got %q, %v, want %q", tt.in, got, err, tt.want)
 		}
 	}

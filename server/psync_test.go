@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"log/slog"
@@ -12,12 +11,13 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/server/export"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // replica emulates a Redis replica.
 type replica struct {
 	*client
-	in     *bufio.Reader
+	in     *respclient.Conn
 	id     string
 	offset int // offset of the last byte read
 }
@@ -25,7 +25,7 @@ type replica struct {
 // psync returns a replica and the first line of the PSYNC reply.
 func (s *testServer) psync(c *client, options, id string, offset int) (*replica, string) {
 	s.t.Helper()
-	r := &replica{client: c, in: bufio.NewReader(c.conn), id: id, offset: offset}
+	r := &replica{client: c, in: respclient.New(c.conn, time.Minute), id: id, offset: offset}
 	c.roundTrip("REPLCONF listening-port 7000 capa psync2 "+options+"\r\n", "+OK\r\n")
 	c.send(fmt.Sprintf("PSYNC %s %d\r\n", id, offset+1))
 	return r, r.line()
@@ -44,8 +44,7 @@ func (s *testServer) follow(c *client) *replica {
 
 func (r *replica) line() string {
 	r.t.Helper()
-	_ = r.conn.SetReadDeadline(time.Now().Add(time.Minute))
-	line, err := r.in.ReadString('\n')
+	line, err := r.in.ReadLine()
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -167,14 +166,11 @@ func testPsyncWaitsForAck(t *testing.T) {
 	r, _ := s.psync(s.dial(), "capa eof", "?", -2)
 	s.dial().roundTrip("SET k v\r\n", "+OK\r\n")
 	mark := strings.TrimPrefix(r.line(), "$EOF:")
-	for file := ""; !strings.HasSuffix(file, mark); {
-		b, err := r.in.ReadByte()
-		if file += string([]byte{b}); err != nil {
-			t.Fatal(err)
-		}
+	if _, err := r.in.ReadUntil(mark); err != nil {
+		t.Fatal(err)
 	}
 	_ = r.conn.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
-	if b, err := r.in.Peek(1); err == nil {
+	if b, _ := io.ReadAll(r.in); len(b) > 0 {
 		t.Fatalf("%q follows the mark", b)
 	}
 	r.send("\nREPLCONF ACK 1\r\n")
@@ -193,7 +189,7 @@ func TestPsyncForTheFileOnly(t *testing.T) {
 func TestSyncReplica(t *testing.T) {
 	s := newTestServer(t)
 	c := s.dial()
-	r := &replica{client: c, in: bufio.NewReader(c.conn)}
+	r := &replica{client: c, in: respclient.New(c.conn, time.Minute)}
 	c.send("REPLCONF listening-port 7000\r\nSYNC\r\n")
 	c.expect("+OK\r\n")
 	r.sizedFile()

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // answer encodes a subscription confirmation in RESP2. RESP3 differs only in the first byte.
@@ -14,14 +16,7 @@ func answer(kind, name string, count int) string {
 }
 
 // message encodes a pub/sub message in RESP2.
-func message(words ...string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "*%d\r\n", len(words))
-	for _, w := range words {
-		b.WriteString(bulk(w))
-	}
-	return b.String()
-}
+func message(words ...string) string { return respclient.Encode(words...) }
 
 // push converts confirmations and messages to RESP3.
 func push(messages ...string) string {

@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/tests/support/cputime"
 	"github.com/raftkv/raftkv/tests/support/gen"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -269,10 +270,7 @@ func sweptCommands(s *testServer) (list []*spec.Command) {
 
 // withoutWaiting encodes a command, inside a transaction if it could block.
 func withoutWaiting(c *spec.Command, args [][]byte) []byte {
-	b := fmt.Appendf(nil, "*%d\r\n", len(args))
-	for _, arg := range args {
-		b = fmt.Appendf(b, "$%d\r\n%s\r\n", len(arg), arg)
-	}
+	b := []byte(respclient.Encode(args...))
 	if c.Flags&spec.Blocking != 0 || strings.HasPrefix(c.Name, "WAIT") {
 		return fmt.Appendf(nil, "MULTI\r\n%sEXEC\r\n", b)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 const (
@@ -21,12 +22,11 @@ const (
 // rest reads until the server closes the connection.
 func (c *client) rest() string {
 	c.t.Helper()
-	_ = c.conn.SetReadDeadline(time.Now().Add(time.Minute))
-	b, err := io.ReadAll(c.conn)
+	got, err := respclient.New(c.conn, time.Minute).ReadAll()
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	return string(b)
+	return got
 }
 
 // markedFile reads the file that follows "$EOF:".

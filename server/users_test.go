@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -215,8 +214,7 @@ func TestFollowerBehind(t *testing.T) {
 			armed = true
 			c.send(inline(tt.in))
 			if tt.rules == "" {
-				_ = c.conn.SetReadDeadline(time.Now().Add(waitLimit(c.t)))
-				if got, _ := io.ReadAll(c.conn); len(got) > 0 && string(got) != "-"+string(resp.ErrNoAuth)+"\r\n" {
+				if got, _ := c.reader().ReadAll(); len(got) > 0 && got != "-"+string(resp.ErrNoAuth)+"\r\n" {
 					t.Errorf("got %q", got)
 				}
 			}
