@@ -1,16 +1,17 @@
 package server
 
 import (
-	"cmp"
+	"context"
 	"errors"
+	"io"
+	"log/slog"
 	"net"
 	"time"
-
-	"github.com/tidwall/redcon"
 
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/listener"
 	"github.com/raftkv/raftkv/server/session"
 )
 
@@ -32,60 +33,45 @@ func (s *Server) Serve(ln net.Listener) error {
 }
 
 // ServeAt is like Serve for an additional port. All ports share the same users and limits.
-//
-// A redcon.Server runs the accept loop, and hands each connection over in its accept callback,
-// before it has read anything. DESIGN.md gives the reasons.
 func (s *Server) ServeAt(p session.Port, ln net.Listener) error {
 	if !s.addListener(ln) {
 		ln.Close()
 		return ErrClosed
 	}
-	failures := 0 // consecutive accept errors; redcon runs both callbacks on this goroutine
-	accept := func(c redcon.Conn) bool {
-		if failures > 0 {
-			s.shared.Log.Info("accepting connections again", "failures", failures)
-			failures = 0
-		}
-		s.admit(p, c.NetConn().(lentConn).Conn)
-		return false // the connection is no longer redcon's
-	}
-	srv := redcon.NewServer(ln.Addr().String(), func(redcon.Conn, redcon.Command) {}, accept, nil)
-	srv.AcceptError = func(err error) {
-		// The process has probably run out of file descriptors. Back off, because redcon retries
-		// immediately, and log only the first failure.
-		if failures++; failures == 1 && s.shared.Stopping.Err() == nil {
-			s.shared.Log.Warn("cannot accept a connection; retrying", "error", err)
-		}
-		if !sleep.For(s.shared.Stopping, min(5*time.Millisecond<<min(failures-1, 8), time.Second)) {
-			srv.Close()
-		}
-	}
-	err := srv.Serve(lendingListener{ln})
+	err := listener.Serve(retryingListener{ln, s.shared.Stopping, s.shared.Log}, func(nc net.Conn, replies io.Writer) listener.Client {
+		return s.admit(p, nc, replies)
+	})
 	if s.shared.Stopping.Err() != nil {
 		return ErrClosed
 	}
-	return cmp.Or(err, net.ErrClosed) // redcon returns nil when the listener is closed
+	return err
 }
 
-// lendingListener gives redcon connections that it cannot write to or close. redcon does both when
-// its accept callback returns false, and by then a session owns the connection.
-type lendingListener struct{ net.Listener }
+// A retryingListener fails only when it is closed or the server stops. Any other error usually means that the process
+// has run out of file descriptors.
+type retryingListener struct {
+	net.Listener
+	stopping context.Context
+	log      *slog.Logger
+}
 
-func (ln lendingListener) Accept() (net.Conn, error) {
-	nc, err := ln.Listener.Accept()
-	if err != nil {
-		return nil, err
+func (ln retryingListener) Accept() (net.Conn, error) {
+	for failures := 0; ; failures++ {
+		nc, err := ln.Listener.Accept()
+		switch {
+		case err == nil && failures > 0:
+			ln.log.Info("accepting connections again", "failures", failures)
+			return nc, nil
+		case err == nil, errors.Is(err, net.ErrClosed), ln.stopping.Err() != nil:
+			return nc, err
+		case failures == 0:
+			ln.log.Warn("cannot accept a connection; retrying", "error", err)
+		}
+		if !sleep.For(ln.stopping, min(5*time.Millisecond<<min(failures, 8), time.Second)) {
+			return nil, err
+		}
 	}
-	return lentConn{nc}, nil
 }
-
-type lentConn struct{ net.Conn }
-
-// Write discards redcon's output, which is always empty. Even an empty write would make the accept
-// loop wait for a TLS handshake.
-func (lentConn) Write(b []byte) (int, error) { return len(b), nil }
-
-func (lentConn) Close() error { return nil }
 
 // addListener registers ln for Shutdown, and starts the background tasks with the first listener.
 // It returns false once Shutdown has begun.
@@ -108,27 +94,27 @@ func (s *Server) addListener(ln net.Listener) bool {
 	return true
 }
 
-// admit starts a session for an accepted connection, or rejects it as Redis would.
-func (s *Server) admit(p session.Port, nc net.Conn) {
+// admit starts a session for an accepted connection, or rejects it as Redis would and returns nil.
+func (s *Server) admit(p session.Port, nc net.Conn, replies io.Writer) listener.Client {
 	switch {
 	case s.shared.Clients.Open() >= s.shared.Settings.MaxClients.Load():
 		s.reject(nc, errMaxClients)
-		return
+		return nil
 	case s.ProtectedModeRejects(nc.RemoteAddr().String()):
 		s.reject(nc, errDenied)
-		return
+		return nil
 	}
 	s.setKeepAlive(nc)
 	s.mu.Lock()
 	if s.closed {
 		s.mu.Unlock()
 		nc.Close()
-		return
+		return nil
 	}
 	s.work.Add(1)
 	s.mu.Unlock()
 	s.shared.Stats.Connections.Add(1)
-	s.shared.Serve(p, nc, s.work.Done)
+	return s.shared.Connect(p, nc, replies, s.work.Done)
 }
 
 // reject sends an error reply and closes the connection, without blocking the accept loop.

@@ -45,8 +45,7 @@ func benchSession(b *testing.B, cmd string, depth int) {
 	m.Apply(fsm.Position{Index: 1, Term: 1}, &entry.Batch{Version: feature.Newest, Now: 1, Proposals: []entry.Proposal{{Commands: []entry.Command{set}}}}, nil)
 	s := New(Options{NodeID: "node1", Logger: slog.New(slog.NewTextHandler(io.Discard, nil))}, rep, m)
 	here, there := net.Pipe()
-	ended := make(chan struct{})
-	s.shared.Serve(session.Port{Mode: s.shared.Mode}, here, func() { close(ended) })
+	ended := s.serveConn(session.Port{Mode: s.shared.Mode}, here)
 	one, replyLen := "*2\r\n$3\r\nGET\r\n$16\r\nkey:000000000001\r\n", len("$64\r\n")+64+2
 	if cmd == "SET" {
 		one, replyLen = "*3\r\n$3\r\nSET\r\n$16\r\nkey:000000000001\r\n$64\r\n"+string(value)+"\r\n", 5

@@ -74,6 +74,7 @@ func TestIdleClientsReturnBuffers(t *testing.T) {
 				}
 			}
 			until(t, "the return of the buffers", func() bool { return tt.holds || s.bufferBytes() < clients*kept })
+			awaitParked(t)
 			connected, reported := retainedHeap(), s.bufferBytes()/clients
 			for _, c := range all {
 				c.conn.Close()

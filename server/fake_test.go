@@ -21,8 +21,10 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/internal/listener"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/tests/support/memnet"
 	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
@@ -393,13 +395,24 @@ func (s *testServer) dialPipe() *client { return s.dialPort(session.Port{Mode: s
 // dialPort is like dialPipe, for any kind of port.
 func (s *testServer) dialPort(port session.Port) *client {
 	here, there := net.Pipe()
-	ended := make(chan struct{})
-	s.shared.Serve(port, there, func() { close(ended) })
+	ended := s.serveConn(port, there)
 	s.t.Cleanup(func() {
 		here.Close()
 		<-ended
 	})
 	return &client{t: s.t, conn: here}
+}
+
+// serveConn serves nc through redcon, without the checks and background tasks of a listening server. The session exists
+// when it returns, and the channel is closed after the session has ended.
+func (s *Server) serveConn(port session.Port, nc net.Conn) <-chan struct{} {
+	connected, ended := make(chan struct{}), make(chan struct{})
+	_ = listener.Serve(memnet.Single(nc), func(nc net.Conn, replies io.Writer) listener.Client {
+		defer close(connected)
+		return s.shared.Connect(port, nc, replies, func() { close(ended) })
+	})
+	<-connected
+	return ended
 }
 
 func (c *client) send(raw string) {

@@ -85,8 +85,8 @@ func TestLoadingRefusesAPipelineToItsEnd(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.work.Add(1)
-	s.shared.Serve(session.Port{Mode: s.shared.Mode}, conn, s.work.Done)
+	ended := s.serveConn(session.Port{Mode: s.shared.Mode}, conn)
+	s.work.Go(func() { <-ended })
 	c.send(inline("DBSIZE", "PUBLISH news x"))
 	until(t, "the client waits", waited.Load)
 	c.send(inline("INCR n", "PING"))

@@ -2,70 +2,214 @@ package server
 
 import (
 	"bytes"
-	"io"
-	"slices"
+	"net"
+	"runtime"
+	"runtime/debug"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
-	"github.com/raftkv/raftkv/resp/request"
-	"github.com/tidwall/redcon"
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/server/certs"
 )
 
-// redcon's parser, as an independent one, accepts every frame of a request.Reader and splits it the
-// same way.
-func FuzzParserAgreesWithRedcon(f *testing.F) {
-	for _, seed := range []string{"*1\r\n$4\r\nPING\r\n", "SET a 'b'\r\nGET \"\\x00\"\r\n", "*2\r\n$0\r\n\r\n$1\r\n\n\r\n", "$3\r\nabc\r\n"} {
-		f.Add([]byte(seed))
-	}
-	f.Fuzz(func(t *testing.T, in []byte) {
-		r := request.NewReader(strings.NewReader(string(in)))
-		for {
-			frames, err := r.Next(request.Limits{MaxBulk: 1 << 20, MaxCommand: 1 << 20})
-			if err != nil {
-				return
-			}
-			for _, frame := range frames {
-				if c, err := redcon.Parse(frame.Raw); err != nil || !slices.EqualFunc(c.Args, frame.Args, bytes.Equal) {
-					t.Fatalf("%q: redcon got %q, %v; the Reader got %q", frame.Raw, c.Args, err, frame.Args)
-				}
-			}
-		}
+// Functions as they appear in a stack trace.
+const (
+	redconLoop    = "github.com/tidwall/redcon.handle("
+	redconFlush   = "github.com/tidwall/redcon.(*Writer).Flush("
+	redconHandler = "/listener.handle("
+)
+
+func calledBy(function string) bool { return bytes.Contains(debug.Stack(), []byte(function)) }
+
+// awaitParked waits until redcon serves no connection.
+func awaitParked(t *testing.T) {
+	t.Helper()
+	stacks := make([]byte, 4<<20)
+	until(t, "all clients to be parked", func() bool {
+		time.Sleep(10 * time.Millisecond) // Stack stops the world
+		return !bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte(redconLoop))
 	})
 }
 
-// repeatReader returns the same bytes on every read.
-type repeatReader []byte
+// pathObserver records the commands that reach the log from redcon's handler, and the bytes that reach a socket from
+// redcon's writer.
+type pathObserver struct {
+	*fake
+	mu               sync.Mutex
+	handled, written string
+}
 
-func (r repeatReader) Read(b []byte) (int, error) { return copy(b, r), nil }
+func (o *pathObserver) Submit(ps []api.Proposal) {
+	if calledBy(redconLoop) && calledBy(redconHandler) {
+		o.mu.Lock()
+		for _, p := range ps {
+			for _, c := range p.Commands {
+				o.handled += string(c.Args[0]) + " "
+			}
+		}
+		o.mu.Unlock()
+	}
+	o.fake.Submit(ps)
+}
 
-// sink makes benchmark allocations escape to the heap.
-var sink [2]any
+func (o *pathObserver) observeWrite(b []byte) {
+	if calledBy(redconFlush) {
+		o.mu.Lock()
+		o.written += string(b)
+		o.mu.Unlock()
+	}
+}
 
-// BenchmarkRedcon measures why connections leave redcon: its buffers per connection, and its work
-// per command compared with parsing in place.
-func BenchmarkRedcon(b *testing.B) {
-	const depth = 16
-	input := repeatReader(strings.Repeat("*2\r\n$3\r\nGET\r\n$16\r\nkey:000000000001\r\n", depth))
-	b.Run("buffers", func(b *testing.B) {
-		b.ReportAllocs()
-		for b.Loop() {
-			sink = [2]any{redcon.NewReader(input), redcon.NewWriter(io.Discard)}
+func (o *pathObserver) take() (handled, written string) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	handled, written, o.handled, o.written = o.handled, o.written, "", ""
+	return handled, written
+}
+
+// observedListener keeps each connection's type embedded, so that the server treats it as it would the original.
+type observedListener struct {
+	net.Listener
+	observer *pathObserver
+}
+
+type observedTCP struct {
+	*net.TCPConn
+	observer *pathObserver
+}
+
+type observedTLS struct {
+	*certs.Conn
+	observer *pathObserver
+}
+
+func (ln observedListener) Accept() (net.Conn, error) {
+	nc, err := ln.Listener.Accept()
+	switch c := nc.(type) {
+	case *net.TCPConn:
+		return observedTCP{c, ln.observer}, nil
+	case *certs.Conn:
+		return observedTLS{c, ln.observer}, nil
+	}
+	return nc, err
+}
+
+func (c observedTCP) TCP() *net.TCPConn { return c.TCPConn }
+
+func (c observedTCP) Write(b []byte) (int, error) {
+	c.observer.observeWrite(b)
+	return c.TCPConn.Write(b)
+}
+
+func (c observedTLS) Write(b []byte) (int, error) {
+	c.observer.observeWrite(b)
+	return c.Conn.Write(b)
+}
+
+// Whatever state a socket client is in, its commands arrive through redcon's handler, and its replies leave through
+// redcon's writer.
+func TestEveryCommandPassesThroughRedcon(t *testing.T) {
+	s := newTestServer(t)
+	o := &pathObserver{fake: s.fake}
+	s.setReplicator(o)
+	observe := func(ln net.Listener) net.Listener { return observedListener{ln, o} }
+	plain := listen(t)
+	go s.Serve(observe(plain))
+	tlsAddr, config := listenTLS(t, s, observe)
+	clients := map[string]*client{
+		"plaintext": (&testServer{addr: plain.Addr().String(), t: t}).dial(),
+		"TLS":       dialTLS(t, tlsAddr, config),
+	}
+	large := bulk(strings.Repeat("v", 1<<20))
+	check := func(state string) {
+		for name, c := range clients {
+			for _, tt := range []struct{ request, reply, handled string }{
+				{"*3\r\n" + bulk("SET") + bulk("k") + bulk("v"), "+OK\r\n", "SET "},
+				{"SET k inline\r\nDEL k\r\n", "+OK\r\n:1\r\n", "SET DEL "},
+				{"*3\r\n" + bulk("SET") + bulk("k") + large, "+OK\r\n", "SET "},
+				{"GETDEL k\r\n", large, "GETDEL "},
+			} {
+				o.take()
+				c.send(tt.request)
+				c.expect(tt.reply)
+				if handled, written := o.take(); handled != tt.handled || written != tt.reply {
+					t.Errorf("%s, %s: redcon handled %q and wrote %.20q; want %q and %.20q", name, state, handled, written, tt.handled, tt.reply)
+				}
+			}
 		}
-	})
-	b.Run("redcon", func(b *testing.B) {
-		b.ReportAllocs()
-		r := redcon.NewReader(input)
-		for n := 0; n < b.N; {
-			cmds, _ := r.ReadCommands()
-			n += len(cmds)
-		}
-	})
-	b.Run("request", func(b *testing.B) {
-		b.ReportAllocs()
-		r := request.NewReader(input)
-		for n := 0; n < b.N; {
-			frames, _ := r.Next(request.Limits{MaxBulk: 1 << 20, MaxCommand: 1 << 20})
-			n += len(frames)
-		}
-	})
+	}
+
+	check("new")
+
+	awaitParked(t)
+	check("after idling")
+
+	for _, c := range clients {
+		s.blocks(c, "BLPOP queue 0\r\n")
+	}
+	awaitParked(t)
+	s.dial().roundTrip("RPUSH queue x x\r\n", ":2\r\n")
+	popped := "*2\r\n" + bulk("queue") + bulk("x")
+	for _, c := range clients {
+		c.expect(popped)
+	}
+	if _, written := o.take(); written != popped+popped {
+		t.Errorf("redcon wrote %q to the blocked clients, want %q to each", written, popped)
+	}
+	check("after blocking")
+
+	for _, c := range clients {
+		c.send("HELLO 3\r\nSUBSCRIBE news\r\n")
+		c.readUntil(bulk("news") + ":1\r\n")
+	}
+	check("subscribed")
+	awaitParked(t)
+	check("subscribed, after idling")
+}
+
+// The inputs that crash redcon's parser or make it spin get Redis's errors, also from a parked client.
+func TestInputThatWouldCrashRedcon(t *testing.T) {
+	s := newTestServer(t)
+	tests := []struct{ request, reply string }{
+		{"*1\r\n$9223372036854775807\r\nx\r\n", "-ERR Protocol error: invalid bulk length\r\n"},
+		{"*1\r\n$-2\r\n", "-ERR Protocol error: invalid bulk length\r\n"},
+		{"*4611686018427387904\r\n", "-ERR Protocol error: invalid multibulk length\r\n"},
+		{"*0\r\nECHO\t\"\\x41\"\r\n*1\r\nx", bulk("A") + "-ERR Protocol error: expected '$', got 'x'\r\n"},
+	}
+	var parked []*client
+	for _, tt := range tests {
+		fresh, c := s.dial(), s.dial()
+		fresh.send(tt.request)
+		fresh.expect(tt.reply)
+		c.roundTrip("PING\r\n", "+PONG\r\n")
+		parked = append(parked, c)
+	}
+	awaitParked(t)
+	for i, tt := range tests {
+		parked[i].send(tt.request)
+		parked[i].expect(tt.reply)
+	}
+	until(t, "the disconnects", func() bool { return s.shared.Clients.Len() == 0 })
+}
+
+// An expired read deadline would end a TLS handshake, so a client that is slow to start one is parked without a deadline.
+func TestSlowHandshakeSurvivesParking(t *testing.T) {
+	s := newTestServer(t)
+	addr, config := listenTLS(t, s)
+	slow, other := dialTLS(t, addr, config), s.dial()
+	other.roundTrip("PING\r\n", "+PONG\r\n")
+	awaitParked(t)
+	slow.roundTrip("PING\r\n", "+PONG\r\n")
+}
+
+// A client may be parked in the middle of a command.
+func TestCommandSpansParking(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	c.send("PING\r\n*2\r\n$4\r\nECHO\r\n$4\r\nab")
+	c.expect("+PONG\r\n")
+	awaitParked(t)
+	c.roundTrip("cd\r\n", bulk("abcd"))
 }

@@ -388,8 +388,7 @@ const endMarker = "end-of-request"
 // pipeline runs commands on a new connection, and returns the first error reply.
 func (s *testServer) pipeline(commands []byte) (failure string) {
 	here, there := net.Pipe()
-	ended := make(chan struct{})
-	s.shared.Serve(session.Port{Mode: s.shared.Mode}, there, func() { close(ended) })
+	ended := s.serveConn(session.Port{Mode: s.shared.Mode}, there)
 	failure = s.exchange(here, slices.Concat(commands, expand("RESET; PING "+endMarker, 0)))
 	here.Close()
 	<-ended

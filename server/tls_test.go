@@ -20,7 +20,7 @@ import (
 )
 
 // listenTLS adds a TLS listener to s and returns its address and a client configuration.
-func listenTLS(t *testing.T, s *testServer) (addr string, config *tls.Config) {
+func listenTLS(t *testing.T, s *testServer, wrap ...func(net.Listener) net.Listener) (addr string, config *tls.Config) {
 	t.Helper()
 	dir := t.TempDir()
 	if _, err := certs.Generate(certs.GenerateOptions{Dir: dir, Nodes: []string{"node1"}, Hosts: []string{"127.0.0.1"}, Days: 1}); err != nil {
@@ -37,9 +37,11 @@ func listenTLS(t *testing.T, s *testServer) (addr string, config *tls.Config) {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 1)
-	go func() {
-		ended <- s.Serve(certs.NewPort(ln.(*net.TCPListener), store.Clients(), certs.RESPRejections, log))
-	}()
+	var port net.Listener = certs.NewPort(ln.(*net.TCPListener), store.Clients(), certs.RESPRejections, log)
+	for _, w := range wrap {
+		port = w(port)
+	}
+	go func() { ended <- s.Serve(port) }()
 	t.Cleanup(func() {
 		ln.Close() // Shutdown may have closed it already
 		<-ended

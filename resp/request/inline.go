@@ -27,7 +27,7 @@ func (r *Reader) inline(lim Limits) (f Frame, ok bool, err error) {
 	r.pos = r.start
 	if len(args) > 0 {
 		raw := multibulk(args)
-		f = Frame{Raw: raw[:len(raw):len(raw)], Args: r.splitValid(raw)}
+		f = Frame{Raw: raw[:len(raw):len(raw)], Argc: len(args)}
 	}
 	return f, true, nil
 }

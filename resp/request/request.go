@@ -1,7 +1,6 @@
-// Package request parses what clients send. It splits the stream into commands and their arguments
-// without copying them, checks every length against Redis's limits, and allocates only for bytes that
-// have arrived. Inline commands are converted to multibulk form. The package does not interpret
-// commands.
+// Package request validates what clients send, before redcon parses it. It finds where each command
+// ends, checks every length against Redis's limits, and allocates only for bytes that have arrived.
+// Inline commands are converted to multibulk form. The package does not interpret commands.
 //
 // It is stricter than Redis 7 in three ways: an argument must end in CRLF, a command has at most
 // 1,048,576 arguments, and a zero byte in place of $ is an error.
@@ -76,8 +75,9 @@ type Frame struct {
 	// Raw is the command in multibulk form. Its capacity equals its length. It is valid
 	// until the next call of Next.
 	Raw []byte
-	// Args holds the name and the arguments, which point into Raw and have no spare capacity. It is
-	// nil if Raw is nil, and valid until the next call of Next or Recycle.
+	// Argc is the number of arguments in Raw, including the name.
+	Argc int
+	// Args is nil when Next returns. The caller stores the parsed name and arguments here.
 	Args [][]byte
 	// TooLarge marks a command that was discarded for exceeding Limits.MaxCommand. Raw is nil.
 	TooLarge bool
@@ -93,7 +93,7 @@ type Reader struct {
 	lazy        LazyReader      // src, if it supports lazy reads
 	buf         []byte          // received bytes; buf[start:] has not been returned yet
 	start       int             // offset of the current command
-	arena       *arena          // backs the frames; nil after Recycle
+	frames      *[]Frame        // the result of the last Next; nil after Recycle
 	filled      bool            // the last read filled the buffer, so it should grow
 	lastUsed    int             // bytes in the buffer when it was last emptied
 	maxPipeline int             // Limits.MaxPipeline of the last Next
@@ -192,9 +192,9 @@ func (r *Reader) publishSize() {
 	}
 }
 
-// Abandon gives up ownership of the memory behind the frames of the last Next, so the caller may
-// retain them indefinitely.
-func (r *Reader) Abandon() { r.abandoned, r.arena = true, nil }
+// Abandon gives up ownership of the bytes behind the frames of the last Next, so the caller may
+// retain their Raw indefinitely.
+func (r *Reader) Abandon() { r.abandoned = true }
 
 // parseFrames splits the buffered input into commands. It reports an error only after the preceding
 // commands have been returned.
@@ -202,13 +202,13 @@ func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
 	if r.Buffered() == 0 {
 		return nil, nil
 	}
-	a, size := arenas.Get().(*arena), 0
-	r.arena = a
-	for len(a.frames) < maxPipelineCommands && size < max(lim.MaxPipeline, maxPipelineBytes) {
+	r.frames = framePool.Get().(*[]Frame)
+	frames, size := *r.frames, 0
+	for len(frames) < maxPipelineCommands && size < max(lim.MaxPipeline, maxPipelineBytes) {
 		var f Frame
 		if !r.parseWhole(&lim, &f) {
 			next, ok, err := r.parseFrame(lim)
-			if err != nil && len(a.frames) == 0 {
+			if err != nil && len(frames) == 0 {
 				return nil, err
 			}
 			if err != nil || !ok {
@@ -217,9 +217,10 @@ func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
 			f = next
 		}
 		size += len(f.Raw)
-		a.frames = append(a.frames, f)
+		frames = append(frames, f)
 	}
-	return a.frames, nil
+	*r.frames = frames
+	return frames, nil
 }
 
 // parseFrame is the incremental parser. It returns the next command; ok is false if it is
@@ -250,8 +251,7 @@ func (r *Reader) parseFrame(lim Limits) (f Frame, ok bool, err error) {
 	}
 	f = Frame{TooLarge: r.skipping && !r.noMemory, NoMemory: r.noMemory, Oversized: r.noMemory && r.reservation.Oversized()}
 	if !r.skipping {
-		f.Raw = r.buf[r.start:r.pos:r.pos]
-		f.Args = r.splitValid(f.Raw)
+		f.Raw, f.Argc = r.buf[r.start:r.pos:r.pos], r.argc
 	}
 	r.start = r.pos
 	r.parser = parser{pos: r.pos}

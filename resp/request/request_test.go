@@ -31,7 +31,7 @@ func collect(src io.Reader, lim Limits) (frames []string, err error) {
 			if cap(f.Raw) != len(f.Raw) {
 				return frames, errors.New("a frame whose capacity runs on")
 			}
-			frames = append(frames, fmt.Sprintf("%q/%d", f.Raw, len(f.Args)))
+			frames = append(frames, fmt.Sprintf("%q/%d", f.Raw, f.Argc))
 		}
 	}
 }

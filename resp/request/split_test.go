@@ -10,8 +10,8 @@ import (
 	"testing/iotest"
 )
 
-// readArgs returns the arguments of every command in src, and the error that ends it.
-func readArgs(src io.Reader, lim Limits) string {
+// describeFrames describes every command in src, and the error that ends it.
+func describeFrames(src io.Reader, lim Limits) string {
 	var got strings.Builder
 	for r := NewReader(src); ; {
 		frames, err := r.Next(lim)
@@ -19,7 +19,7 @@ func readArgs(src io.Reader, lim Limits) string {
 			return got.String() + err.Error()
 		}
 		for _, f := range frames {
-			fmt.Fprintf(&got, "%q %v\n", f.Args, f.TooLarge)
+			fmt.Fprintf(&got, "%q %d %v\n", f.Raw, f.Argc, f.TooLarge)
 		}
 	}
 }
@@ -36,25 +36,10 @@ func TestBothParsersAgree(t *testing.T) {
 			in[rng.IntN(len(in))] = alphabet[rng.IntN(len(alphabet))]
 		}
 		lim := Limits{MaxBulk: 9 + rng.Int64N(9), MaxCommand: 28 + rng.Int64N(20), MaxQuery: rng.Int64N(2) * (28 + rng.Int64N(20))}
-		whole, single := readArgs(bytes.NewReader(in), lim), readArgs(iotest.OneByteReader(bytes.NewReader(in)), lim)
+		whole, single := describeFrames(bytes.NewReader(in), lim), describeFrames(iotest.OneByteReader(bytes.NewReader(in)), lim)
 		if whole != single {
 			t.Fatalf("%q with %+v:\nat once: %s\nbyte by byte: %s", in, lim, whole, single)
 		}
-	}
-}
-
-// Appending to one argument or command must not overwrite the next.
-func TestArgumentsAreClipped(t *testing.T) {
-	frames, err := NewReader(strings.NewReader("*2\r\n$1\r\na\r\n$1\r\nb\r\nc d\r\n")).Next(wide)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range frames {
-		_ = append(f.Args[0], "overwritten"...)
-		_ = append(f.Args, []byte("overwritten"))
-	}
-	if got, want := fmt.Sprintf("%s %s", frames[0].Args, frames[1].Args), "[a b] [c d]"; got != want {
-		t.Errorf("got %s, want %s", got, want)
 	}
 }
 

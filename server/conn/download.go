@@ -43,7 +43,7 @@ func (d *Download) Write(b []byte) (int, error) {
 	defer w.wmu.Unlock()
 	deadline := time.Now().Add(d.slack + time.Duration(len(b))*time.Second/minDownloadRate)
 	_ = w.nc.SetWriteDeadline(deadline)
-	if err := w.send(b, reasonSlowDownload); err != nil {
+	if err := w.send(w.replySink, b, reasonSlowDownload); err != nil {
 		return 0, err
 	}
 	d.slack = min(d.maxSlack, time.Until(deadline))

@@ -251,7 +251,7 @@ func (w *Writer) deliverLocked() {
 // finishDelivery completes a partial write. deliverLocked hands it wmu still locked, so no other
 // write can split the message.
 func (w *Writer) finishDelivery(rest []byte) {
-	if w.writeLocked(rest, &w.limits().PubSub) != nil {
+	if w.writeLocked(w.nc, rest, &w.limits().PubSub) != nil {
 		w.nc.Close()
 	}
 	w.wmu.Unlock()
@@ -264,7 +264,7 @@ func (w *Writer) drain() {
 	for more := true; more; {
 		w.wmu.Lock() // before takePushes, so that later output cannot overtake these messages
 		b := w.takePushes()
-		if more = b != nil; more && w.writeLocked(b, &w.limits().PubSub) != nil {
+		if more = b != nil; more && w.writeLocked(w.nc, b, &w.limits().PubSub) != nil {
 			w.nc.Close()
 		}
 		w.wmu.Unlock()

@@ -21,8 +21,12 @@ const (
 	maxLingerBytes = 1 << 20
 )
 
-// ErrStopping is returned by Next when the server is shutting down.
-var ErrStopping = errors.New("server is shutting down")
+var (
+	// ErrStopping is returned by Next when the server is shutting down.
+	ErrStopping = errors.New("server is shutting down")
+	// ErrQuiet is returned by Next when no pipeline has arrived for a while. Next may be called again.
+	ErrQuiet = errors.New("client is quiet")
+)
 
 // ReaderConfig is the configuration shared by all Readers of a server.
 type ReaderConfig struct {
@@ -47,7 +51,9 @@ type Reader struct {
 	idleExempt    func() bool  // reports whether the client is exempt from the idle timeout
 	lastActive    atomic.Int64 // Unix milliseconds, by the system clock
 	drainDeadline time.Time    // set once shutdown is noticed
-	hasDeadline   bool         // a read deadline may be set
+	quietAt       time.Time    // when Next checks whether the client is quiet; zero if it does not
+	deadline      time.Time    // the read deadline that Next has set
+	deadlineMoved bool         // the socket's read deadline may differ from deadline
 	inNext        bool
 	wasLarge      bool   // the last pipeline was large, so the next starts with a large buffer
 	leaveGate     func() // set once this call of Next has had a turn
@@ -82,16 +88,40 @@ func NewReader(ctx context.Context, nc net.Conn, cfg *ReaderConfig, hooks Reader
 	return r
 }
 
-// Next waits for the client's next pipeline. It returns os.ErrDeadlineExceeded when the idle
-// timeout expires.
-func (r *Reader) Next(unauthenticated bool) ([]request.Frame, error) {
+// Next waits for the client's next pipeline. It returns os.ErrDeadlineExceeded when the idle timeout expires. Unless
+// quietAfter is 0, it returns ErrQuiet once the client has been inactive for that long.
+func (r *Reader) Next(unauthenticated bool, quietAfter time.Duration) ([]request.Frame, error) {
+	switch {
+	case quietAfter == 0:
+		r.quietAt = time.Time{}
+	case r.awaitsHandshake(): // a handshake does not survive an expired deadline
+		return nil, ErrQuiet
+	case r.quietAt.IsZero():
+		r.quietAt = r.inactiveSince().Add(quietAfter)
+	}
+	r.inNext = true
+	frames, err := r.read(unauthenticated, quietAfter)
+	r.inNext = false
+	if r.leaveGate != nil {
+		r.leaveGate()
+		r.leaveGate = nil
+	}
+	if len(frames) > 0 {
+		used, _ := r.parser.Held()
+		r.wasLarge = used >= LargeBuffer
+	}
+	return frames, err
+}
+
+// read is the loop of Next. For a busy client, it moves the read deadline only once per quietAfter, because setting a
+// deadline costs as much as a command.
+func (r *Reader) read(unauthenticated bool, quietAfter time.Duration) ([]request.Frame, error) {
 	for {
-		r.setIdleDeadline()
+		r.armDeadline()
 		// Check after setting the deadline, which may have overwritten the one set by Wake.
 		if r.ShouldStop() {
 			return nil, ErrStopping
 		}
-		r.inNext = true
 		frames, err := r.parser.Next(request.Limits{
 			MaxBulk:         r.cfg.Settings.MaxBulk.Load(),
 			MaxCommand:      r.cfg.Settings.MaxCommand.Load(),
@@ -99,18 +129,28 @@ func (r *Reader) Next(unauthenticated bool) ([]request.Frame, error) {
 			MaxPipeline:     r.maxPipeline(),
 			Unauthenticated: unauthenticated,
 		})
-		r.inNext = false
-		if r.leaveGate != nil {
-			r.leaveGate()
-			r.leaveGate = nil
-		}
-		if !errors.Is(err, os.ErrDeadlineExceeded) || r.timedOut() {
-			used, _ := r.parser.Held()
-			r.wasLarge = used >= LargeBuffer
+		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || r.timedOut() {
 			return frames, err
 		}
-		r.hasDeadline = true // woken, or the timeout setting changed
+		r.deadlineMoved = true // possibly by Wake
+		if quietAfter == 0 {
+			continue
+		}
+		r.quietAt = r.inactiveSince().Add(quietAfter)
+		if r.leaveGate != nil { // keep the turn at the InputGate, which may have taken long to get
+			r.quietAt = time.Now().Add(quietAfter)
+		} else if !time.Now().Before(r.quietAt) {
+			return nil, ErrQuiet
+		}
 	}
+}
+
+func (r *Reader) awaitsHandshake() bool {
+	if !r.encrypted {
+		return false
+	}
+	c, ok := r.nc.(interface{ HandshakeComplete() bool })
+	return ok && !c.HandshakeComplete()
 }
 
 // maxPipeline returns request.Limits.MaxPipeline.
@@ -121,7 +161,7 @@ func (r *Reader) maxPipeline() int {
 	return r.cfg.EntrySize()
 }
 
-// EndPipeline recycles the argument slices of the frames that Next returned.
+// EndPipeline recycles the frames that Next returned.
 func (r *Reader) EndPipeline() { r.parser.Recycle() }
 
 // ReleaseBuffer is like EndPipeline but also frees the input buffer, ahead of a long wait.
@@ -203,12 +243,19 @@ func (r *Reader) timedOut() bool {
 	return t > 0 && time.Now().UnixMilli()-r.lastActive.Load() >= t*1000
 }
 
-func (r *Reader) setIdleDeadline() {
+func (r *Reader) inactiveSince() time.Time { return time.UnixMilli(r.lastActive.Load()) }
+
+// armDeadline sets the read deadline to the end of the idle timeout or to quietAt, whichever is earlier.
+func (r *Reader) armDeadline() {
+	deadline := r.quietAt
 	if t := r.idleTimeout(); t > 0 {
-		r.SetDeadline(time.UnixMilli(r.lastActive.Load()).Add(time.Duration(t) * time.Second))
-	} else if r.hasDeadline {
-		_ = r.nc.SetReadDeadline(time.Time{})
-		r.hasDeadline = false
+		if end := r.inactiveSince().Add(time.Duration(t) * time.Second); deadline.IsZero() || end.Before(deadline) {
+			deadline = end
+		}
+	}
+	if r.deadlineMoved || !deadline.Equal(r.deadline) {
+		_ = r.nc.SetReadDeadline(deadline)
+		r.deadline, r.deadlineMoved = deadline, false
 	}
 }
 
@@ -216,7 +263,7 @@ func (r *Reader) setIdleDeadline() {
 func (r *Reader) received(n int) {
 	if n > 0 && r.inNext && r.idleTimeout() > 0 {
 		r.Touch()
-		r.setIdleDeadline()
+		r.armDeadline()
 		if r.cfg.Stopping.Err() != nil { // the new deadline may have overwritten the wake-up
 			r.Wake()
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/server/internal/listener"
 )
 
 // This file detects disconnects while a command is blocked.
@@ -16,7 +17,7 @@ import (
 // SetDeadline sets the deadline for AwaitReadable and ReadAhead. The zero value means none.
 func (r *Reader) SetDeadline(t time.Time) {
 	_ = r.nc.SetReadDeadline(t)
-	r.hasDeadline = true
+	r.deadlineMoved = true
 }
 
 // AwaitReadable waits for input, a disconnect or the deadline. It needs less stack than a read.
@@ -60,7 +61,7 @@ func (r *Reader) awaitHangup() error {
 // EndWait restarts the idle timeout after a blocked command. It also makes Next reset the read
 // deadline, which Wake may have changed.
 func (r *Reader) EndWait() {
-	r.hasDeadline = true
+	r.deadlineMoved = true
 	r.Touch()
 }
 
@@ -119,8 +120,8 @@ func (w *watcher) fill(parser *request.Reader) bool {
 // replicaLimits are just large enough for REPLCONF ACK.
 var replicaLimits = request.Limits{MaxBulk: 1 << 10, MaxCommand: 4 << 10, MaxQuery: 64 << 10}
 
-// readReplica passes a replica's commands to onInput. It uses its own request.Reader, because the
-// connection's reader still holds the running command.
+// readReplica passes a replica's commands to onInput. They are acknowledgments that arrive while SYNC or
+// PSYNC is still running in redcon's handler, so they get a request.Reader of their own.
 func (w *watcher) readReplica() {
 	parser := request.NewReader(w)
 	for {
@@ -129,8 +130,8 @@ func (w *watcher) readReplica() {
 			return
 		}
 		for _, f := range frames {
-			if f.Args != nil {
-				w.onInput(f.Args)
+			if f.Raw != nil {
+				w.onInput(listener.Parse(&f))
 			}
 		}
 	}

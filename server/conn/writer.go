@@ -2,6 +2,7 @@ package conn
 
 import (
 	"errors"
+	"io"
 	"net"
 	"os"
 	"sync"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/internal/listener"
 	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -44,7 +46,8 @@ type Writer struct {
 	// OnSlowClient, if set, is called with a log message before a slow client is disconnected.
 	OnSlowClient func(reason string)
 
-	nc                      net.Conn // nil if replies are only buffered
+	nc                      net.Conn  // nil if replies are only buffered
+	replySink               io.Writer // writes replies to nc; used under wmu
 	stats                   *stats.Stats
 	limits                  func() *settings.OutputLimits
 	disconnected            atomic.Bool
@@ -79,8 +82,12 @@ type Writer struct {
 // NewWriter returns a Writer for nc. If nc is nil, replies stay in Replies and messages are
 // dropped. pw may be nil.
 func NewWriter(nc net.Conn, pw *PushWriter, st *stats.Stats, limits func() *settings.OutputLimits) *Writer {
-	return &Writer{Replies: resp.NewWriter(2, nil), nc: nc, pushWriter: pw, stats: st, limits: limits}
+	return &Writer{Replies: resp.NewWriter(2, nil), nc: nc, replySink: nc, pushWriter: pw, stats: st, limits: limits}
 }
+
+// SendRepliesTo makes replies and downloads reach the connection through sink. Push messages are still written
+// directly, because they come from other goroutines. Call it before w is shared.
+func (w *Writer) SendRepliesTo(sink io.Writer) { w.replySink = sink }
 
 // SetBudget charges the buffers to b. Call it before any other method.
 func (w *Writer) SetBudget(b *Budget) { w.replyMemory.Budget, w.pushMemory.Budget = b, b }
@@ -119,14 +126,14 @@ func (w *Writer) WriteReplies() error {
 		return nil
 	}
 	w.replyBytes.Store(int64(len(b)))
-	w.replyMemory.Set(cap(b))
+	w.replyMemory.Set(cap(b) + listener.CopySize(len(b)))
 	limit := &w.limits().Normal
 	var err error
 	if limit.Reached(len(b)) {
 		err = w.disconnect(reasonOverLimit)
 	} else {
 		w.wmu.Lock()
-		err = w.writeLocked(b, limit)
+		err = w.writeLocked(w.replySink, b, limit)
 		w.wmu.Unlock()
 	}
 	w.replyBytes.Store(0)
@@ -172,7 +179,7 @@ func (w *Writer) Close() {
 
 // writeLocked writes complete replies or messages. It disconnects a client that stalls, or that
 // stays above the soft limit for too long. The caller holds wmu.
-func (w *Writer) writeLocked(b []byte, limit *settings.OutputLimit) error {
+func (w *Writer) writeLocked(dst io.Writer, b []byte, limit *settings.OutputLimit) error {
 	if err := w.Err(); err != nil {
 		return err
 	}
@@ -180,7 +187,7 @@ func (w *Writer) writeLocked(b []byte, limit *settings.OutputLimit) error {
 		excess := len(b) - int(limit.Soft) + 1 // the remainder is below the soft limit
 		w.renewAt = time.Time{}
 		_ = w.nc.SetWriteDeadline(time.Now().Add(d))
-		if err := w.send(b[:excess], reasonOverLimit); err != nil {
+		if err := w.send(dst, b[:excess], reasonOverLimit); err != nil {
 			return err
 		}
 		b = b[excess:]
@@ -192,7 +199,7 @@ func (w *Writer) writeLocked(b []byte, limit *settings.OutputLimit) error {
 			w.renewAt = now.Add(writeTimeout / 4)
 		}
 		n := min(len(b), writeChunk)
-		if err := w.send(b[:n], reasonStalled); err != nil {
+		if err := w.send(dst, b[:n], reasonStalled); err != nil {
 			return err
 		}
 		b = b[n:]
@@ -201,8 +208,8 @@ func (w *Writer) writeLocked(b []byte, limit *settings.OutputLimit) error {
 }
 
 // send writes b, and disconnects the client with timeoutReason if the deadline expires.
-func (w *Writer) send(b []byte, timeoutReason string) error {
-	n, err := w.nc.Write(b)
+func (w *Writer) send(dst io.Writer, b []byte, timeoutReason string) error {
+	n, err := dst.Write(b)
 	w.stats.BytesOut.Add(int64(n))
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return w.disconnect(timeoutReason)

@@ -42,6 +42,23 @@ func (n *newClients) remove(s *Session) {
 	}
 }
 
+// wakeups counts the parked clients that have read a pipeline. On its way back to redcon, such a client passes through
+// two more goroutines, so a client that is not parked would overtake it.
+type wakeups struct{ begun, finished atomic.Uint64 }
+
+// yield lets the clients whose input the Go runtime has noticed start their pipelines.
+func (w *wakeups) yield() {
+	runtime.Gosched()
+	begun := w.begun.Load()
+	if w.finished.Load() >= begun {
+		return
+	}
+	for start := time.Now(); w.finished.Load() < begun && time.Since(start) < overtakeWait; {
+		runtime.Gosched()
+	}
+	runtime.Gosched()
+}
+
 // AwaitEarlierInput lets other clients run the commands that arrived before the current command, as
 // far as that is cheap. The wait does not count toward the command's duration.
 func (s *Session) AwaitEarlierInput() {
@@ -57,7 +74,7 @@ func (s *Session) AwaitEarlierInput() {
 			}
 		}
 	}
-	runtime.Gosched()
+	s.shared.wakeups.yield()
 	s.waiter.Waited += s.shared.Now().Sub(began)
 }
 

@@ -3,7 +3,6 @@ package session
 import (
 	"bytes"
 	"context"
-	"runtime"
 	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -209,6 +208,6 @@ func (s *Session) broadcast(ms []api.Message) error {
 	// Applications send SUBSCRIBE on one connection and PUBLISH on another without waiting. Redis
 	// runs them in arrival order, but Go's scheduler favors the goroutine that became ready last.
 	// Yield so that the SUBSCRIBE runs first.
-	runtime.Gosched()
+	s.shared.wakeups.yield()
 	return s.shared.Replicator.Publish(s.ctx, ms)
 }

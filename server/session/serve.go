@@ -1,26 +1,23 @@
 package session
 
 import (
-	"errors"
-	"io"
-	"net"
-	"os"
 	"runtime"
 	"runtime/debug"
-	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/request"
-	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/listener"
 	"github.com/raftkv/raftkv/server/internal/route"
 )
 
-// shortWaitThreshold separates short waits from long ones. A client whose last wait was short
-// blocks on its current goroutine rather than moving to a new one (see idle), because growing a new
-// stack after every wait would cost a busy leader a tenth of its CPU time.
-const shortWaitThreshold = 50 * time.Millisecond
+// A client is parked when it has waited this long; see package listener. Parking frees about 20 KiB of buffers and stack,
+// and coming back costs about as much as one request.
+const (
+	parkIdleAfter    = time.Second
+	parkBlockedAfter = 50 * time.Millisecond
+)
 
 const (
 	// errNoMemory refuses a large command while the budget for large commands is exhausted.
@@ -31,75 +28,10 @@ const (
 	errPanic resp.Error = "ERR internal error, see the server's log"
 )
 
-// Serve starts a session for a connection to port p, and takes ownership of nc. The session is
-// registered when Serve returns, and onEnd is called after it has ended.
-func (sh *Shared) Serve(p Port, nc net.Conn, onEnd func()) {
-	s := newSession(sh, p, nc)
-	s.onEnd = onEnd
-	if s.Connected(); p.Mode == Sentinel && sh.SentinelGuest != nil {
-		s.SetGuest(sh.SentinelGuest)
-	}
-	s.member.Join(&sh.Census, s)
-	sh.Clients.Add(s)
-	sh.newClients.add(s)
-	go s.serve((*Session).start)
-}
-
-// start prepares the session for its first command. It always returns true, so that it can be
-// passed to serve.
-func (s *Session) start() bool {
-	s.shared.AwaitUsers()
-	s.Register()
-	s.presentCertificate()
-	return true
-}
-
-// serve calls firstStep and then runs pipelines until the connection closes or a pipeline ends in a
-// blocked command. If firstStep returns false, the connection is closed.
-func (s *Session) serve(firstStep func(*Session) bool) {
-	parked := false
-	defer func() {
-		if parked {
-			go s.idle()
-		} else {
-			s.end()
-		}
-	}()
-	defer s.recoverPanic()
-	ok := firstStep(s)
-	for ok && !s.batch.Parked() && s.readPipeline() {
-		s.runPipeline()
-		ok = s.batch.Parked() || s.endPipeline()
-	}
-	parked = ok && s.batch.Parked()
-}
-
-// readPipeline waits for the next pipeline. It returns false if the connection must close.
-func (s *Session) readPipeline() bool {
-	var err error
-	if s.frames, err = s.in.Next(s.NeedsPassword()); err == nil {
-		return true
-	}
-	switch _, malformed := errors.AsType[request.ProtocolError](err); {
-	case malformed:
-		s.protocolError(err)
-		_ = s.out.Flush()
-	case errors.Is(err, request.ErrQuery):
-		// Unlike Redis, do not log the start of the command, which may contain a password.
-		s.shared.Stats.QueryDisconnects.Add(1)
-		s.shared.Log.Warn("Closing client that reached max query buffer length", "client", strings.TrimSpace(s.Describe()))
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		s.shared.Log.Debug("Closing idle client", "client", s.Addr())
-	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, conn.ErrStopping):
-	default:
-		s.shared.Log.Debug("client disconnected", "client", s.Addr(), "error", err)
-	}
-	return false
-}
-
-// runPipeline dispatches s.frames in order. If the last command blocks, runPipeline may return with
-// the batch parked.
-func (s *Session) runPipeline() {
+// runPipeline dispatches the commands in order. If the last one stays blocked for parkBlockedAfter, runPipeline returns
+// with the batch parked.
+func (s *Session) runPipeline(frames []request.Frame) {
+	s.frames = frames
 	if s.Subscribed() {
 		s.bufferNotifications()
 		s.out.BeginPipeline()
@@ -107,14 +39,8 @@ func (s *Session) runPipeline() {
 	s.LastActive.Store(s.shared.Now().UnixMilli())
 	s.in.Touch()
 	s.homeChecked = false
-	size, argc, last := 0, 0, len(s.frames)-1
-	for i := range s.frames {
-		size += len(s.frames[i].Raw)
-		argc += len(s.frames[i].Args)
-	}
-	s.pipelineMemory.Set((commandOverhead*len(s.frames) + argumentOverhead*argc) &^ 1023) // whole KiB, so a short pipeline stores nothing
-	s.shared.Stats.BytesIn.Add(int64(size))                                               // once per pipeline, because all connections share the counters
-	s.shared.Stats.Commands.Add(int64(len(s.frames)))
+	s.measurePipeline()
+	last := len(s.frames) - 1
 	for i := range s.frames {
 		s.index = i
 		switch f := &s.frames[i]; {
@@ -136,15 +62,32 @@ func (s *Session) runPipeline() {
 		}
 		if s.batch.Parked() {
 			s.batch.BeginWait()
-			if i == last && !s.lastWaitShort {
+			if i == last && !s.waiter.Current().Idle(time.Now().Add(parkBlockedAfter)) {
 				return
 			}
-			s.lastWaitShort = s.batch.FinishWait() < shortWaitThreshold
+			s.batch.FinishWait()
 		}
 		if s.closing || s.out.FlushIfLarge() != nil {
 			return
 		}
 	}
+}
+
+// measurePipeline charges the pipeline's memory to the client. It also updates the statistics, once per pipeline because
+// all connections share the counters.
+func (s *Session) measurePipeline() {
+	size, memory := 0, 0
+	for i := range s.frames {
+		f := &s.frames[i]
+		size += len(f.Raw)
+		memory += commandOverhead + argumentOverhead*f.Argc
+		if len(f.Raw) <= listener.MaxCopied {
+			memory += len(f.Raw)
+		}
+	}
+	s.pipelineMemory.Set(memory &^ 1023) // whole KiB, so a short pipeline stores nothing
+	s.shared.Stats.BytesIn.Add(int64(size))
+	s.shared.Stats.Commands.Add(int64(len(s.frames)))
 }
 
 // endPipeline runs the remaining batch and writes the replies. It returns false if the connection
@@ -177,32 +120,19 @@ func (s *Session) endPipeline() bool {
 	return !s.closing && !s.Misrouted()
 }
 
-// idle waits on behalf of a blocked client. It runs on a new goroutine with a small stack, because
-// the stack that ran the command has grown fourfold and would account for half of a blocked
-// client's memory.
-func (s *Session) idle() {
-	s.waiter.Current().Idle()
-	s.serve((*Session).resume)
-}
-
-// resume completes a pipeline that ended in a parked command.
-func (s *Session) resume() bool {
-	s.lastWaitShort = s.batch.FinishWait() < shortWaitThreshold
-	return s.endPipeline()
-}
-
 func (s *Session) protocolError(err error) {
 	s.batch.Flush()
 	s.batch.WriteError(s.out.Replies, resp.Error("ERR "+err.Error()))
 	s.closing = true
 }
 
-// recoverPanic confines a panic to this session, which the caller must then end. Call it with defer.
-func (s *Session) recoverPanic() {
+// recoverPanic confines a panic to this session, and sets *err so that the session ends. Call it with defer.
+func (s *Session) recoverPanic(err *error) {
 	cause := recover()
 	if cause == nil {
 		return
 	}
+	*err = errPanic
 	var name string
 	if len(s.args) > 0 {
 		name = string(s.args[0][:min(len(s.args[0]), 64)])
@@ -235,7 +165,6 @@ func (s *Session) end() {
 		g.Set(0)
 	}
 	s.shared.Clients.SocketClosed()
-	s.onEnd()
 }
 
 func memoryRefusal(oversized bool) resp.Error {

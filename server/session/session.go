@@ -1,7 +1,7 @@
 // Package session serves one client: it reads pipelines, authorizes and dispatches their commands,
 // and holds the state that the client can change.
 //
-// A request starts in serve.go and continues in dispatch.go. Data commands then go to
+// A request starts in socket.go, and continues in serve.go and dispatch.go. Data commands then go to
 // package pipeline. Session commands run here, with handlers that other packages declare. The
 // package knows nothing about Raft or search.
 package session
@@ -58,13 +58,11 @@ type Session struct {
 
 	ctx    context.Context
 	cancel context.CancelFunc
-	onEnd  func()
 
 	replyMode      ReplyMode
 	closing        bool        // close the connection after the pending replies
 	blocked        atomic.Bool // inside Block
 	evicted        atomic.Bool // by maxmemory-clients
-	lastWaitShort  bool        // the last blocking command waited less than shortWaitThreshold
 	loadingErrorAt time.Time   // when a command last failed with LOADING
 	loginMissed    bool        // see auditMissingLogin
 

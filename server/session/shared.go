@@ -128,6 +128,7 @@ type Shared struct {
 
 	enforceMu        sync.Mutex // makes EnforceUsers wait for the changes that another call has taken
 	newClients       newClients
+	wakeups          wakeups
 	committing       chan struct{} // a lock; see commitChange
 	staleUsers       atomic.Bool   // during loading, the leader reported a different ACL revision
 	limitingClients  atomic.Bool   // the goroutine of LimitClients is running

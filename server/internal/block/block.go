@@ -147,7 +147,7 @@ func (w *Waiter) Block(b *Wait, timeout time.Duration, register RegisterFunc) Re
 // Await blocks until the wait ends. Input that arrives in the meantime is buffered.
 func (b *Wait) Await() Reason {
 	w := b.waiter
-	for b.arm() {
+	for b.arm(b.Deadline) {
 		if !w.in.ReadAhead() {
 			b.End(Aborted)
 		}
@@ -166,23 +166,33 @@ func (b *Wait) Await() Reason {
 	return reason
 }
 
-// Idle blocks, using very little stack, until the wait ends or input arrives. The caller must
-// still call Await.
-func (b *Wait) Idle() {
-	if b.arm() {
-		b.waiter.in.AwaitReadable()
+// Idle blocks, using little stack, until the wait of a data command ends or the time limit has passed, and reports
+// whether the wait has ended. The zero limit means none. The caller must still call Await.
+func (b *Wait) Idle(limit time.Time) (ended bool) {
+	deadline := b.Deadline
+	if deadline.IsZero() || !limit.IsZero() && limit.Before(deadline) {
+		deadline = limit
 	}
+	for b.arm(deadline) {
+		if !limit.IsZero() && !time.Now().Before(limit) {
+			return false
+		}
+		if b.waiter.in.AwaitReadable(); !b.waiter.in.ReadAhead() {
+			b.Abort()
+		}
+	}
+	return true
 }
 
 // arm sets the read deadline and reports whether the wait is still pending.
-func (b *Wait) arm() bool {
+func (b *Wait) arm(deadline time.Time) bool {
 	w := b.waiter
 	if Reason(b.reason.Load()) != pending {
 		return false
 	}
 	// End stores the reason and then moves the deadline. Use the opposite order here, so that a
 	// wake-up cannot be lost.
-	w.in.SetDeadline(b.Deadline)
+	w.in.SetDeadline(deadline)
 	switch {
 	case w.cfg.Stopping.Err() != nil, w.ctx.Err() != nil:
 		b.End(Aborted)

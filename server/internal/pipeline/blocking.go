@@ -72,9 +72,8 @@ func (b *Batch) BeginWait() {
 
 func (it *item) newWait() *block.Wait { return &block.Wait{Decl: it.decl, Args: it.args, DB: it.db} }
 
-// FinishWait blocks until the parked command's wait ends, answers the command, and returns how long
-// it waited.
-func (b *Batch) FinishWait() time.Duration {
+// FinishWait blocks until the parked command's wait ends, and answers the command.
+func (b *Batch) FinishWait() {
 	var reason block.Reason
 	for waiting := true; waiting; {
 		wait := b.Waiter.Current()
@@ -89,13 +88,11 @@ func (b *Batch) FinishWait() time.Duration {
 			waiting = b.retryWait(wait, &reason)
 		}
 	}
-	waited := b.Waiter.Waited
 	if b.Parked() {
 		b.unpark(reason)
 	}
 	b.finish()
 	b.Waiter.Recorded()
-	return waited
 }
 
 // retryWait restarts a wait that failed because the leader or the ACL changed, for the rest of its

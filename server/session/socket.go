@@ -1,0 +1,122 @@
+package session
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/listener"
+)
+
+// A socketClient is a session as the listener drives it. It implements [listener.Client].
+type socketClient struct {
+	session *Session
+	onEnd   func()
+	started bool
+	failure error // set by a panic in Wait
+
+	// What Wait has read while the client was parked, for the following Next.
+	hasInput bool
+	input    []request.Frame
+	inputErr error
+}
+
+// Connect starts a session for a connection to port p, and takes ownership of nc. Replies are written to replies, and
+// push messages to nc. The session is registered when Connect returns, and onEnd is called after it has ended.
+func (sh *Shared) Connect(p Port, nc net.Conn, replies io.Writer, onEnd func()) listener.Client {
+	s := newSession(sh, p, nc)
+	s.out.SendRepliesTo(replies)
+	if s.Connected(); p.Mode == Sentinel && sh.SentinelGuest != nil {
+		s.SetGuest(sh.SentinelGuest)
+	}
+	s.member.Join(&sh.Census, s)
+	sh.Clients.Add(s)
+	sh.newClients.add(s)
+	return &socketClient{session: s, onEnd: onEnd}
+}
+
+// Next first completes a pipeline that ended in a blocked command.
+func (c *socketClient) Next() (frames []request.Frame, err error) {
+	s := c.session
+	if c.failure != nil {
+		return nil, c.failure
+	}
+	defer s.recoverPanic(&err)
+	if !c.started {
+		c.started = true
+		s.shared.AwaitUsers()
+		s.Register()
+		s.presentCertificate()
+	}
+	if s.batch.Parked() {
+		if s.batch.FinishWait(); !s.endPipeline() {
+			return nil, io.EOF
+		}
+	}
+	if c.hasInput {
+		frames, err = c.input, c.inputErr
+		c.hasInput, c.input, c.inputErr = false, nil, nil
+		s.shared.wakeups.finished.Add(1)
+	} else {
+		frames, err = s.in.Next(s.NeedsPassword(), parkIdleAfter)
+	}
+	if err != nil {
+		return nil, s.readFailed(err)
+	}
+	return frames, nil
+}
+
+func (c *socketClient) Run(pipeline []request.Frame) (err error) {
+	s := c.session
+	defer s.recoverPanic(&err)
+	if s.runPipeline(pipeline); s.batch.Parked() {
+		return listener.ErrIdle
+	}
+	if !s.endPipeline() {
+		return io.EOF
+	}
+	return nil
+}
+
+func (c *socketClient) Wait() {
+	s := c.session
+	defer s.recoverPanic(&c.failure)
+	if s.batch.Parked() {
+		s.waiter.Current().Idle(time.Time{})
+		return
+	}
+	c.input, c.inputErr = s.in.Next(s.NeedsPassword(), 0)
+	c.hasInput = true
+	s.shared.wakeups.begun.Add(1)
+}
+
+func (c *socketClient) Close() {
+	c.session.end()
+	c.onEnd()
+}
+
+// readFailed reports why no pipeline could be read, and returns the error for the listener.
+func (s *Session) readFailed(err error) error {
+	switch _, malformed := errors.AsType[request.ProtocolError](err); {
+	case errors.Is(err, conn.ErrQuiet):
+		return listener.ErrIdle
+	case malformed:
+		s.protocolError(err)
+		_ = s.out.Flush()
+	case errors.Is(err, request.ErrQuery):
+		// Unlike Redis, do not log the start of the command, which may contain a password.
+		s.shared.Stats.QueryDisconnects.Add(1)
+		s.shared.Log.Warn("Closing client that reached max query buffer length", "client", strings.TrimSpace(s.Describe()))
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		s.shared.Log.Debug("Closing idle client", "client", s.Addr())
+	case errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, conn.ErrStopping):
+	default:
+		s.shared.Log.Debug("client disconnected", "client", s.Addr(), "error", err)
+	}
+	return err
+}
