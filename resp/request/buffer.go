@@ -70,7 +70,7 @@ func (r *Reader) shrink() {
 	r.publishSize()
 }
 
-// grow makes space in the buffer for the next read and reports whether the Budget allowed it. If
+// grow makes space in the buffer for the next read and reports whether the budget allowed it. If
 // keep is set or the buffer was abandoned, existing bytes are not overwritten.
 func (r *Reader) grow(keep bool) bool {
 	unread, charged := len(r.buf)-r.start, !keep

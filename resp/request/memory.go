@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// A Budget limits the total memory used by large commands across all connections. When it is
+// A LargeCommandMemory limits the total memory used by large commands across all connections. When it is
 // exhausted, new large commands are refused. Connections whose commands have been trickling in for
 // a long time are evicted first, so that slow clients cannot hog the budget.
-type Budget struct {
+type LargeCommandMemory struct {
 	now func() time.Time
 
 	mu     sync.Mutex
@@ -26,29 +26,29 @@ type usage struct {
 // slowAfter is how long a command may take to arrive before its connection can be evicted.
 const slowAfter = 10 * time.Second
 
-// NewBudget returns a Budget of limit bytes that uses now as its clock.
-func NewBudget(limit int64, now func() time.Time) *Budget {
-	return &Budget{limit: limit, now: now, usages: map[*Reservation]usage{}}
+// NewLargeCommandMemory returns a LargeCommandMemory of limit bytes that uses now as its clock.
+func NewLargeCommandMemory(limit int64, now func() time.Time) *LargeCommandMemory {
+	return &LargeCommandMemory{limit: limit, now: now, usages: map[*Reservation]usage{}}
 }
 
 // Used returns the total size of the reservations.
-func (r *Budget) Used() int64 {
+func (r *LargeCommandMemory) Used() int64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.used
 }
 
 // SetLimit changes the limit. Reservations above it keep their memory, but cannot grow.
-func (r *Budget) SetLimit(limit int64) {
+func (r *LargeCommandMemory) SetLimit(limit int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.limit = limit
 }
 
-// A Reservation is one connection's share of a Budget. It is not safe for concurrent use. A nil
+// A Reservation is one connection's share of a LargeCommandMemory. It is not safe for concurrent use. A nil
 // Reservation is unlimited.
 type Reservation struct {
-	budget    *Budget
+	budget    *LargeCommandMemory
 	evict     func()
 	evicted   bool // guarded by budget.mu
 	oversized bool
@@ -56,7 +56,7 @@ type Reservation struct {
 
 // NewReservation returns an empty Reservation. On eviction, evict is called in a new goroutine and
 // must close the connection. If evict is nil, the Reservation is never evicted.
-func (r *Budget) NewReservation(evict func()) *Reservation {
+func (r *LargeCommandMemory) NewReservation(evict func()) *Reservation {
 	return &Reservation{budget: r, evict: evict}
 }
 
@@ -93,7 +93,7 @@ func (p *Reservation) Resize(bytes int64) bool {
 }
 
 // GrowIfSpare is like Resize, for memory that the caller can do without. It evicts no connection, and
-// leaves three quarters of the Budget to large commands.
+// leaves three quarters of the budget to large commands.
 func (p *Reservation) GrowIfSpare(bytes int64) bool {
 	if p == nil {
 		return true
@@ -132,7 +132,7 @@ func (p *Reservation) Pin() bool {
 
 // evictSlowestLocked evicts the slowest reservation other than p. It returns false if no command
 // has been arriving for slowAfter.
-func (r *Budget) evictSlowestLocked(p *Reservation) bool {
+func (r *LargeCommandMemory) evictSlowestLocked(p *Reservation) bool {
 	var slowest *Reservation
 	var minRate float64
 	now := r.now()

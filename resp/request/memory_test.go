@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// A full Budget refuses new commands. It evicts slow commands, slowest first, but never a complete
+// A full budget refuses new commands. It evicts slow commands, slowest first, but never a complete
 // command.
-func TestBudget(t *testing.T) {
+func TestLargeCommandMemory(t *testing.T) {
 	now := time.Unix(1000, 0)
-	r := NewBudget(100, func() time.Time { return now })
+	r := NewLargeCommandMemory(100, func() time.Time { return now })
 	cut := make(chan string, 4)
 	place := func(name string) *Reservation { return r.NewReservation(func() { cut <- name }) }
 	whole, slow, slower, late := place("whole"), place("slow"), place("slower"), place("late")
@@ -53,7 +53,7 @@ func TestBudget(t *testing.T) {
 
 func TestReservationWithoutEvictIsKept(t *testing.T) {
 	now := time.Unix(1000, 0)
-	r := NewBudget(100, func() time.Time { return now })
+	r := NewLargeCommandMemory(100, func() time.Time { return now })
 	r.NewReservation(nil).Resize(60)
 	now = now.Add(slowAfter)
 	if ok := r.NewReservation(nil).Resize(60); ok || r.Used() != 60 {
@@ -61,7 +61,7 @@ func TestReservationWithoutEvictIsKept(t *testing.T) {
 	}
 }
 
-// A large command is charged to the Budget until the next call of Next. If it does not fit, it is
+// A large command is charged to the budget until the next call of Next. If it does not fit, it is
 // discarded without affecting its neighbors.
 func TestLargeCommandsShareBudget(t *testing.T) {
 	const size = 8 << 20
@@ -73,7 +73,7 @@ func TestLargeCommandsShareBudget(t *testing.T) {
 		want   string
 	}{{size, "whole"}, {size / 2, "no budget"}} {
 		r := NewReader(strings.NewReader(ping + large + ping + large + ping))
-		budget := NewBudget(tt.budget, time.Now)
+		budget := NewLargeCommandMemory(tt.budget, time.Now)
 		r.SetReservation(budget.NewReservation(nil))
 		var got []string
 		for {

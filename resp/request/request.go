@@ -51,7 +51,7 @@ type Limits struct {
 	// the bytes to arrive.
 	MaxQuery int64
 	// MaxPipeline, if above 1 MiB, lets Next return up to that many bytes of commands for a source that
-	// keeps the buffer full, as long as the Budget has memory to spare.
+	// keeps the buffer full, as long as the budget has memory to spare.
 	MaxPipeline int
 	// Unauthenticated applies Redis's lower limits for clients that have not authenticated.
 	Unauthenticated bool
@@ -81,9 +81,9 @@ type Frame struct {
 	Args [][]byte
 	// TooLarge marks a command that was discarded for exceeding Limits.MaxCommand. Raw is nil.
 	TooLarge bool
-	// NoMemory marks a command that was discarded because the Budget was exhausted. Raw is nil.
+	// NoMemory marks a command that was discarded because the budget was exhausted. Raw is nil.
 	NoMemory bool
-	// Oversized is set with NoMemory if the command alone exceeds the Budget.
+	// Oversized is set with NoMemory if the command alone exceeds the budget.
 	Oversized bool
 }
 
@@ -114,7 +114,7 @@ type parser struct {
 	bulk     int64 // bytes remaining in the current argument, including CRLF; 0 before a length header
 	declared int64 // size of the command according to the headers seen so far
 	skipping bool  // the command is discarded as it arrives
-	noMemory bool  // the reason for skipping is an exhausted Budget
+	noMemory bool  // the reason for skipping is an exhausted budget
 }
 
 // NewReader returns a Reader that reads from src.
@@ -173,7 +173,7 @@ func (r *Reader) Fill() error {
 	if ok, err := r.readLazy(); ok || err != nil {
 		return err
 	}
-	r.grow(true) // bounded by maxUnread, so not charged to the Budget
+	r.grow(true) // bounded by maxUnread, so not charged to the budget
 	return r.read()
 }
 

@@ -55,7 +55,7 @@ func TestMaxPipeline(t *testing.T) {
 		budget int64
 		want   int // size of the largest pipeline
 	}{{1 << 30, 8 << 20}, {16 << 20, 4 << 20}, {1 << 20, 1 << 20}} {
-		budget := NewBudget(tt.budget, time.Now)
+		budget := NewLargeCommandMemory(tt.budget, time.Now)
 		r, lim := NewReader(&lazySource{parts: []string{input}}), largeLimits
 		r.SetReservation(budget.NewReservation(nil))
 		lim.MaxPipeline = maxPipeline

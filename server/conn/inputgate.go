@@ -12,17 +12,17 @@ const (
 	maxDrainWait = time.Second
 )
 
-// An InputGate slows senders before their input exceeds a Budget. Above a third of the limit, clients
+// An InputGate slows senders before their input exceeds a BufferMemory. Above a third of the limit, clients
 // take turns to enlarge their input buffers, so that incomplete commands do not take all the memory.
 // Above two thirds, each turn also waits for the commands in the log. It is safe for concurrent use.
 type InputGate struct {
-	budget   *Budget
+	budget   *BufferMemory
 	draining func() bool
 	turn     chan struct{} // holds a value during a turn
 }
 
 // NewInputGate returns a gate for budget. draining reports whether any large buffer awaits the log.
-func NewInputGate(budget *Budget, draining func() bool) *InputGate {
+func NewInputGate(budget *BufferMemory, draining func() bool) *InputGate {
 	return &InputGate{budget: budget, draining: draining, turn: make(chan struct{}, 1)}
 }
 

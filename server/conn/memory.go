@@ -7,20 +7,20 @@ import (
 )
 
 const (
-	// LargeBuffer is the size from which a buffer counts toward a Budget. Smaller buffers are bounded by
+	// LargeBuffer is the size from which a buffer counts toward a BufferMemory. Smaller buffers are bounded by
 	// maxclients, and never touch the counter that all connections share.
 	LargeBuffer = 16 << 10
-	// shedAfter is how long a Budget may be exceeded without interruption before clients are shed.
+	// shedAfter is how long a BufferMemory may be exceeded without interruption before clients are shed.
 	shedAfter    = 500 * time.Millisecond
 	budgetPeriod = 5 * time.Millisecond
 )
 
-// A Budget bounds the total size of all clients' large buffers. While it is exceeded, reads wait, which
+// A BufferMemory bounds the total size of all clients' large buffers. While it is exceeded, reads wait, which
 // lets clients accept their replies. If that does not help, clients are shed.
 //
 // The client with the most memory is not counted, because a single huge reply is already allocated
-// and harms no other client. A Budget is safe for concurrent use, and has no limit before SetLimit.
-type Budget struct {
+// and harms no other client. A BufferMemory is safe for concurrent use, and has no limit before SetLimit.
+type BufferMemory struct {
 	// Largest returns the memory of the client that has the most.
 	Largest func() int64
 	// Shed disconnects the largest clients, until the others hold at most keep bytes.
@@ -33,7 +33,7 @@ type Budget struct {
 }
 
 // SetLimit sets the limit in bytes; 0 means none.
-func (b *Budget) SetLimit(limit int64) {
+func (b *BufferMemory) SetLimit(limit int64) {
 	if b.exempt.Load() > 0 {
 		b.exempt.Store(min(b.exempt.Load(), b.Largest()))
 	}
@@ -42,23 +42,23 @@ func (b *Budget) SetLimit(limit int64) {
 }
 
 // Used returns the total size of the large buffers.
-func (b *Budget) Used() int64 { return b.used.Load() }
+func (b *BufferMemory) Used() int64 { return b.used.Load() }
 
 // Exceeded reports whether the buffers are over the limit.
-func (b *Budget) Exceeded() bool {
+func (b *BufferMemory) Exceeded() bool {
 	limit := b.limit.Load()
 	return limit != 0 && b.used.Load()-b.exempt.Load() > limit
 }
 
 // Await waits until the buffers are within the limit or ctx is done.
-func (b *Budget) Await(ctx context.Context) {
+func (b *BufferMemory) Await(ctx context.Context) {
 	for pause := budgetPeriod; b.Exceeded() && ctx.Err() == nil; pause = min(2*pause, shedAfter/8) {
 		time.Sleep(pause)
 	}
 }
 
 // add does not block, and may be called with any lock held.
-func (b *Budget) add(bytes int64) {
+func (b *BufferMemory) add(bytes int64) {
 	b.used.Add(bytes)
 	switch exceeded := b.Exceeded(); {
 	case exceeded && !b.enforcing.Swap(true):
@@ -70,7 +70,7 @@ func (b *Budget) add(bytes int64) {
 
 // enforce runs while the limit is exceeded. Messages cannot wait, so it sheds at once if the
 // excess reaches a quarter.
-func (b *Budget) enforce() {
+func (b *BufferMemory) enforce() {
 	for since := time.Now(); b.Exceeded(); time.Sleep(budgetPeriod) {
 		largest, limit := b.Largest(), b.limit.Load()
 		if b.exempt.Store(largest); b.relieved.Swap(false) {
@@ -87,7 +87,7 @@ func (b *Budget) enforce() {
 // A Gauge is the size of one of a client's buffers. It is safe for concurrent use, and must be set to 0
 // when the client leaves.
 type Gauge struct {
-	Budget *Budget // may be nil
+	Budget *BufferMemory // may be nil
 	// OnSet, if set, is called after every Set, even if the size is the same. It must not block.
 	OnSet func()
 	bytes atomic.Int64

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestBudget(t *testing.T) {
+func TestBufferMemory(t *testing.T) {
 	const unit = LargeBuffer
 	tests := []struct {
 		name    string
@@ -22,7 +22,7 @@ func TestBudget(t *testing.T) {
 	}
 	for _, tt := range tests {
 		synctest.Test(t, func(t *testing.T) {
-			b, sheds := new(Budget), make(chan int64, 1)
+			b, sheds := new(BufferMemory), make(chan int64, 1)
 			largest, others := Gauge{Budget: b}, Gauge{Budget: b}
 			b.Largest = func() int64 { return int64(largest.Bytes()) }
 			b.Shed = func(keep int64) {

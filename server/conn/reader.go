@@ -30,11 +30,11 @@ var (
 
 // ReaderConfig is the configuration shared by all Readers of a server.
 type ReaderConfig struct {
-	Settings *settings.Settings
-	Budget   *request.Budget // memory for large commands
-	Buffers  *Budget         // may be nil
-	Gate     *InputGate
-	Stopping context.Context // canceled when shutdown begins
+	Settings      *settings.Settings
+	LargeCommands *request.LargeCommandMemory // memory for large commands
+	Buffers       *BufferMemory               // may be nil
+	Gate          *InputGate
+	Stopping      context.Context // canceled when shutdown begins
 	// EntrySize returns the bytes that fit into one log entry, and so are worth reading at once. It may be nil.
 	EntrySize func() int
 }
@@ -76,7 +76,7 @@ type ReaderHooks struct {
 
 // NewReader returns a Reader for nc. Canceling ctx ends its waits for memory.
 func NewReader(ctx context.Context, nc net.Conn, cfg *ReaderConfig, hooks ReaderHooks) *Reader {
-	r := &Reader{cfg: cfg, ctx: ctx, nc: nc, socket: newSocketReader(nc), reservation: cfg.Budget.NewReservation(hooks.Evict), idleExempt: hooks.IdleExempt}
+	r := &Reader{cfg: cfg, ctx: ctx, nc: nc, socket: newSocketReader(nc), reservation: cfg.LargeCommands.NewReservation(hooks.Evict), idleExempt: hooks.IdleExempt}
 	r.parser = request.NewReader((*source)(r))
 	r.parser.SetReservation(r.reservation)
 	r.memory.Budget, r.tlsMemory.Budget = cfg.Buffers, cfg.Buffers

@@ -17,7 +17,7 @@ const (
 )
 
 // A ReadGate limits how many replies are built at once while replies are large. A reply counts toward a
-// Budget only when it is complete, so thousands of reads could otherwise pass the limit together. It is
+// BufferMemory only when it is complete, so thousands of reads could otherwise pass the limit together. It is
 // safe for concurrent use.
 type ReadGate struct {
 	engaged atomic.Int64  // reads left until the gate disengages

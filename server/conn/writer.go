@@ -90,7 +90,7 @@ func NewWriter(nc net.Conn, pw *PushWriter, st *stats.Stats, limits func() *sett
 func (w *Writer) SendRepliesTo(sink io.Writer) { w.replySink = sink }
 
 // SetBudget charges the buffers to b. Call it before any other method.
-func (w *Writer) SetBudget(b *Budget) { w.replyMemory.Budget, w.pushMemory.Budget = b, b }
+func (w *Writer) SetBudget(b *BufferMemory) { w.replyMemory.Budget, w.pushMemory.Budget = b, b }
 
 // OnResize sets a function that is called after Memory or Pending may have changed. It must not block or use w. Call
 // OnResize before w is shared.

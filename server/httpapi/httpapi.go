@@ -107,7 +107,7 @@ const maxHeaderBytes = 64 << 10
 type Server struct {
 	Options
 	http    http.Server
-	bodies  *request.Budget
+	bodies  *request.LargeCommandMemory
 	handler http.Handler
 	routes  []route
 	// stopping is canceled by Shutdown, to end streaming responses.
@@ -116,7 +116,7 @@ type Server struct {
 
 // New returns a Server. Call Serve to accept requests.
 func New(o Options) *Server {
-	s := &Server{Options: o, bodies: request.NewBudget(o.MaxBodies, time.Now)}
+	s := &Server{Options: o, bodies: request.NewLargeCommandMemory(o.MaxBodies, time.Now)}
 	s.routes = s.makeRoutes()
 	// Prevent CSRF against a node on the user's machine. Only browsers send origin headers, so
 	// other clients are unaffected.

@@ -118,7 +118,7 @@ var errBusy = errors.New("too many large requests at once; nothing was done")
 // errBusy if they do not fit.
 type budgetedBody struct {
 	io.ReadCloser
-	budget      *request.Budget
+	budget      *request.LargeCommandMemory
 	reservation *request.Reservation // nil until the first byte
 	size        int64
 }

@@ -48,7 +48,7 @@ func (s *Session) gauges() [4]*conn.Gauge {
 }
 
 // BufferBudget returns the budget that all clients' buffers share.
-func (sh *Shared) BufferBudget() *conn.Budget { return &sh.buffers }
+func (sh *Shared) BufferBudget() *conn.BufferMemory { return &sh.buffers }
 
 // ShedClients disconnects the clients with the largest buffers, until the other large buffers total
 // at most keep bytes. It ignores clients that await the log: their commands may be applied, and

@@ -101,7 +101,7 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 	if nc != nil {
 		id = sh.Clients.NextID()
 		s.in = conn.NewReader(s.ctx, nc, &sh.readerConfig, conn.ReaderHooks{IdleExempt: s.awaitsMessages, Evict: s.evict, Resized: changed})
-		s.queueMemory.reservation = sh.readerConfig.Budget.NewReservation(s.evict)
+		s.queueMemory.reservation = sh.readerConfig.LargeCommands.NewReservation(s.evict)
 		s.out.OnSlowClient = func(reason string) { sh.Log.Warn(reason, "client", strings.TrimSpace(s.Describe())) }
 		s.out.SetBudget(&sh.buffers)
 		s.out.OnResize(changed)

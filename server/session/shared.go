@@ -120,7 +120,7 @@ type Shared struct {
 	recorder     cmdstats.Recorder
 	keyWatcher   block.KeyWatcher
 	pushWriter   conn.PushWriter
-	buffers      conn.Budget
+	buffers      conn.BufferMemory
 	readerConfig conn.ReaderConfig
 	routeConfig  route.Config
 	blockConfig  block.Config
@@ -157,7 +157,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.recorder = cmdstats.Recorder{Stats: sh.Stats, Slowlog: sh.Slowlog, Latency: sh.Latency, Catalog: sh.Catalog, Now: sh.Now, OnWrite: sh.OnWrite}
 	sh.keyWatcher = block.KeyWatcher{Machine: sh.Machine, Context: sh.Aborted}
 	sh.Machine.SetCaptures(&sh.keyWatcher.Captures)
-	sh.readerConfig = conn.ReaderConfig{Settings: sh.Settings, Budget: request.NewBudget(largeCommandBudget, sh.Now), Stopping: sh.Stopping}
+	sh.readerConfig = conn.ReaderConfig{Settings: sh.Settings, LargeCommands: request.NewLargeCommandMemory(largeCommandBudget, sh.Now), Stopping: sh.Stopping}
 	sh.readerConfig.Buffers, sh.buffers.Largest, sh.buffers.Shed = &sh.buffers, sh.largestClient, sh.ShedClients
 	sh.readerConfig.Gate = conn.NewInputGate(&sh.buffers, sh.buffersAwaitLog)
 	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log, LeaderWait: sh.LeaderWait}
@@ -208,7 +208,7 @@ func (sh *Shared) Deliver(ms []api.Message) {
 }
 
 // LargeCommands returns the memory budget of large commands.
-func (sh *Shared) LargeCommands() *request.Budget { return sh.readerConfig.Budget }
+func (sh *Shared) LargeCommands() *request.LargeCommandMemory { return sh.readerConfig.LargeCommands }
 
 // Monitors returns the set of clients that have sent MONITOR.
 func (sh *Shared) Monitors() *monitor.Hub { return &sh.monitors }

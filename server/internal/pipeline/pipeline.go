@@ -109,7 +109,7 @@ type Config struct {
 	KeyCosts   *keycost.Tracker
 	Events     *events.Timeline // may be nil
 	AuditLog   *auditlog.Log    // may be nil
-	Buffers    *conn.Budget
+	Buffers    *conn.BufferMemory
 	ReadGate   *conn.ReadGate
 	Logger     *slog.Logger
 	Now        func() time.Time
