@@ -53,7 +53,7 @@ func TestThreeNodesActAsOneRedis(t *testing.T) {
 			name: "redis-py's cache reads its own writes",
 			env:  []string{"PYTHONPATH=" + redisPy},
 			run:  []string{python, "own_writes.py"},
-			want: strings.Repeat("one connection: 0 of 300 stale\npool: 0 of 300 stale\nanother writer: 0 of 300 stale\n", 2),
+			want: strings.Repeat("one connection: 0 of 300 stale\npool: 0 of 300 stale\n", 2),
 		},
 	} {
 		check := func(t *testing.T, addrs ...string) {
@@ -72,6 +72,18 @@ func TestThreeNodesActAsOneRedis(t *testing.T) {
 			check(t, c.Addrs()...) // the last node is a follower
 		})
 	}
+}
+
+// A cache also sees the writes of the node's other connections at once. Redis does not promise that: it
+// may write to the writer's socket first.
+func TestCacheSeesAnotherConnection(t *testing.T) {
+	t.Parallel()
+	redisPy, err := filepath.Abs("../../.build/redis-py")
+	proc.Must(t, err)
+	addrs := proc.StartCluster(t, 3, "--follower-mode", "forward").Addrs()
+	cmd := programAt(addrs[0], addrs, python, "own_writes.py")
+	cmd.Env = append(cmd.Env, "PYTHONPATH="+redisPy, "ANOTHER_WRITER=1")
+	expectOutput(t, cmd, strings.Repeat("another writer: 0 of 300 stale\n", 2))
 }
 
 // GLIDE's standalone client requires exactly one master among its addresses.

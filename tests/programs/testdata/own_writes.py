@@ -24,12 +24,14 @@ def count_stale(name, reader, write):
 
 
 def check(address):
+    if "ANOTHER_WRITER" in os.environ:
+        writer = redis.Redis.from_url(f"redis://{address}")
+        count_stale("another writer", caching(address), lambda value: writer.set("price", value))
+        return
     single = caching(address, single_connection_client=True)
     count_stale("one connection", single, lambda value: single.set("price", value))
     pooled = caching(address)
     count_stale("pool", pooled, lambda value: pooled.set("price", value))
-    writer = redis.Redis.from_url(f"redis://{address}")
-    count_stale("another writer", caching(address), lambda value: writer.set("price", value))
 
 
 nodes = os.environ["REDIS_NODES"].split()
