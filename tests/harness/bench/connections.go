@@ -42,7 +42,7 @@ func (r *runner) connections(ctx context.Context) error {
 				}
 				table, count := fmt.Sprintf("Resident bytes per client, with %d of them", r.Scale.Clients), float64(r.Scale.Clients)
 				r.record(Comparison{Table: table, What: state.name}, system, round, float64(settled)/count)
-				r.record(Comparison{Table: table, What: state.name + ", after MEMORY PURGE"}, system, round, float64(purged)/count)
+				r.record(Comparison{Table: table, What: state.name + ", without garbage"}, system, round, float64(purged)/count)
 				return nil
 			})
 			if err != nil {
