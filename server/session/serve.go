@@ -12,8 +12,8 @@ import (
 	"github.com/raftkv/raftkv/server/internal/route"
 )
 
-// A client is parked when it has waited this long; see package listener. Parking frees about 20 KiB of buffers and stack,
-// and coming back costs about as much as one request.
+// A client is parked when it has waited this long; see package listener. Parking frees redcon's buffers and a grown stack,
+// which the client must allocate again when it returns.
 const (
 	parkIdleAfter    = time.Second
 	parkBlockedAfter = 50 * time.Millisecond
