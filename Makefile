@@ -82,7 +82,7 @@ ifneq ($(filter $(LONG_NAMES),$(NAME)),)
 else
 	@echo "$(if $(NAME),There is no long run '$(NAME)'. )Run make long NAME=... with one of these names:"
 	@awk -F ':.*#: ' '/^long-[a-z-]+:/ { printf "  %-16s %s\n", substr($$1, 6), $$2 }' Makefile
-	@exit 2
+	@test -z "$(NAME)"
 endif
 fuzz: ## run each fuzz target
 	@sh tests/tools/fuzz.sh $(or $(FUZZTIME),20s)
