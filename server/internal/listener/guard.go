@@ -29,8 +29,8 @@ type guard struct {
 	err      error           // of the last Client.Run; the next Read returns it
 }
 
-// Read gives redcon the next commands. It never splits one: redcon's reader recurses, and may double its buffer, for
-// each read that ends inside a command.
+// Read gives redcon the next commands. It never splits one, because redcon's reader recurses for each read that ends
+// inside a command. The reader's own 4 KiB buffer may still split a command once, and is then doubled for that command.
 func (g *guard) Read(b []byte) (n int, err error) {
 	if g.err != nil {
 		return 0, g.err
@@ -50,7 +50,7 @@ func (g *guard) Read(b []byte) (n int, err error) {
 		}
 		n += copy(b[n:], raw)
 	}
-	if n == 0 { // redcon always offers 4 KiB
+	if n == 0 { // the bufio.Reader that redcon reads through always offers 4 KiB
 		return 0, io.ErrShortBuffer
 	}
 	return n, nil
