@@ -18,8 +18,9 @@ func serverCommands() []command.Command {
 var declDBSize = command.Command{
 	Command: spec.Command{
 		Name: "DBSIZE", Differs: true, Group: spec.Server, Flags: spec.Fast, Categories: spec.CatKeyspace,
-		Tips:  []string{"request_policy:all_shards", "response_policy:agg_sum"},
-		Since: "1.0.0", Cost: "O(log N) with N the number of keys that expire",
+		CountsKeys: true,
+		Tips:       []string{"request_policy:all_shards", "response_policy:agg_sum"},
+		Since:      "1.0.0", Cost: "O(log N) with N the number of keys that expire",
 		Summary: "Counts the keys of the database.",
 	},
 	Read: func(v *keyspace.View, _ command.Args, w *resp.Writer) error {

@@ -50,6 +50,20 @@ type Command struct {
 	// ChecksPrefixes marks a data command whose user's permissions must reach the state machine,
 	// which may check them against stored key prefixes.
 	ChecksPrefixes bool
+	// ListsKeys and CountsKeys mark a command that covers a group's whole keyspace. A cluster client
+	// sends it to every group in turn, so slots must not move meanwhile.
+	ListsKeys, CountsKeys bool
+	// AwaitsFirstKey marks a blocking command that does not wait for its other keys.
+	AwaitsFirstKey bool
+	// EndsOnDeletion marks a blocking command whose wait ends when one of its keys is deleted.
+	EndsOnDeletion bool
+	// ReturnsValue marks a write command whose reply is its key's whole value.
+	ReturnsValue bool
+	// PausedAsWrite marks a read that CLIENT PAUSE WRITE holds, because Redis may propagate it.
+	PausedAsWrite bool
+	// Overwrites, if set, reports whether a call writes its keys whatever they hold. It may report
+	// false when in doubt.
+	Overwrites func(args [][]byte) bool
 	// BlockNames renames blocks and tokens in COMMAND DOCS. Each pair is the name derived from
 	// Syntax and the name that Redis uses.
 	BlockNames [][2]string

@@ -215,11 +215,11 @@ func (s *Session) lookupLatest(args [][]byte) (err error) {
 
 // visitsEachGroup reports whether clients send a command to every master in turn, to cover all keys.
 func visitsEachGroup(decl *spec.Command) bool {
-	return len(decl.Keys) == 0 && (decl.Name == "SCAN" || decl.Name == "KEYS" || decl.Name == "DBSIZE" || decl.IsFlush())
+	return len(decl.Keys) == 0 && (decl.ListsKeys || decl.CountsKeys || decl.IsFlush())
 }
 
 func holdKind(decl *spec.Command) api.HoldKind {
-	if decl.Name == "DBSIZE" {
+	if decl.CountsKeys {
 		return api.CountHold
 	}
 	return api.ScanHold

@@ -191,12 +191,12 @@ func pausedAsWrite(decl *spec.Command, args [][]byte, txn *pipeline.Transaction)
 	switch decl.Name {
 	case "EXEC":
 		return txn != nil && slices.ContainsFunc(txn.Queue, func(q pipeline.Queued) bool { return pausedAsWrite(q.Decl, q.Args, nil) })
-	case "PFCOUNT", "PUBLISH", "SPUBLISH":
+	case "PUBLISH", "SPUBLISH":
 		return true
 	case "EVAL": // a script that is not cached yet is logged even if it only reads
 		if decl.Prefix == nil && script.DeclaresNoWrites(args[1]) {
 			return false
 		}
 	}
-	return catalog.Modifies(decl) && decl.Container != "SCRIPT"
+	return decl.PausedAsWrite || catalog.Modifies(decl) && decl.Container != "SCRIPT"
 }

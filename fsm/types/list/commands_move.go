@@ -16,7 +16,8 @@ import (
 var declBLMove = command.Command{
 	Command: spec.Command{
 		Name: "BLMOVE", Syntax: "source destination <LEFT | RIGHT> <LEFT | RIGHT> timeout",
-		Group: spec.List, Keys: moveKeys(), Flags: spec.DenyOOM | spec.NoScript | spec.Blocking,
+		AwaitsFirstKey: true,
+		Group:          spec.List, Keys: moveKeys(), Flags: spec.DenyOOM | spec.NoScript | spec.Blocking,
 		Since: "6.2.0", Cost: "O(1)",
 		Summary: "Moves an element from one end of a list to one end of another list. Blocks until data is available.",
 	},
@@ -101,7 +102,8 @@ var declBRPop = command.Command{
 var declBRPopLPush = command.Command{
 	Command: spec.Command{
 		Name: "BRPOPLPUSH", Syntax: "source destination timeout",
-		Group: spec.List, Keys: moveKeys(), Flags: spec.DenyOOM | spec.NoScript | spec.Blocking,
+		AwaitsFirstKey: true,
+		Group:          spec.List, Keys: moveKeys(), Flags: spec.DenyOOM | spec.NoScript | spec.Blocking,
 		Since: "2.2.0", Cost: "O(1)",
 		Deprecated: "since 6.2.0; `BLMOVE` with the `RIGHT` and `LEFT` arguments",
 		Summary:    "Moves the last element of a list to the front of another list. Blocks until data is available.",

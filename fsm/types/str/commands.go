@@ -66,7 +66,8 @@ func cmdGet(v *keyspace.View, args command.Args, w *resp.Writer) error {
 var declGetDel = command.Command{
 	Command: spec.Command{
 		Name: "GETDEL", Syntax: "key",
-		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Delete), Flags: spec.Fast,
+		ReturnsValue: true,
+		Group:        spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Delete), Flags: spec.Fast,
 		Since: "6.2.0", Cost: "O(1)",
 		Summary: "Returns the string stored under a key and deletes the key.",
 	},
@@ -131,7 +132,8 @@ func cmdGetRange(v *keyspace.View, args command.Args, w *resp.Writer) error {
 var declGetSet = command.Command{
 	Command: spec.Command{
 		Name: "GETSET", Syntax: "key value",
-		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		ReturnsValue: true,
+		Group:        spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast,
 		Since: "1.0.0", Cost: "O(1)", Deprecated: "6.2.0; `SET` with the `!GET` argument",
 		Summary: "Stores a string under a key and returns the old one.",
 	},
@@ -174,7 +176,8 @@ func cmdMGet(v *keyspace.View, args command.Args, w *resp.Writer) error {
 var declMSet = command.Command{
 	Command: spec.Command{
 		Name: "MSET", Syntax: "key value [key value ...]",
-		Group: spec.String, Keys: keyValuePairs(spec.OW | spec.Update), Flags: spec.DenyOOM,
+		Overwrites: always,
+		Group:      spec.String, Keys: keyValuePairs(spec.OW | spec.Update), Flags: spec.DenyOOM,
 		Tips:  []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 		Since: "1.0.1", Cost: "O(N) with N the number of keys",
 		Summary: "Stores strings under several keys atomically, replacing any old values.",

@@ -13,7 +13,8 @@ import (
 var declGetEx = command.Command{
 	Command: spec.Command{
 		Name: "GETEX", Syntax: "key [EX seconds | PX milliseconds | EXAT unix-time-seconds | PXAT unix-time-milliseconds | PERSIST]",
-		Group: spec.String, Flags: spec.Fast,
+		ReturnsValue: true,
+		Group:        spec.String, Flags: spec.Fast,
 		Keys:  withNotes(spec.OneKey(spec.RW|spec.Access|spec.Update), "RW and UPDATE because it changes the TTL"),
 		Since: "6.2.0", Cost: "O(1)",
 		Summary: "Returns the string stored under a key and sets or removes the key's expiry.",
@@ -99,7 +100,8 @@ func cmdMSetEx(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 var declPSetEx = command.Command{
 	Command: spec.Command{
 		Name: "PSETEX", Syntax: "key milliseconds value",
-		Group: spec.String, Keys: spec.OneKey(spec.OW | spec.Update), Flags: spec.DenyOOM,
+		Overwrites: always,
+		Group:      spec.String, Keys: spec.OneKey(spec.OW | spec.Update), Flags: spec.DenyOOM,
 		Since: "2.6.0", Cost: "O(1)",
 		Summary: "Stores a string under a key, with a time to live in milliseconds.", Deprecated: "2.6.12; `SET` with the `PX` argument",
 	},
@@ -113,7 +115,8 @@ var declPSetEx = command.Command{
 var declSet = command.Command{
 	Command: spec.Command{
 		Name: "SET", Syntax: "key value [NX | XX | " + comparisons + "] [GET] " + command.SetExpiryOptions,
-		Group: spec.String, Flags: spec.DenyOOM,
+		Overwrites: isUnconditionalSet,
+		Group:      spec.String, Flags: spec.DenyOOM,
 		Keys: withNotes(spec.OneKey(spec.RW|spec.Access|spec.Update|spec.VariableFlags),
 			"RW and ACCESS due to the optional `GET` argument"),
 		CallFlags: setKeyFlags,
@@ -191,7 +194,8 @@ func cmdSet(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 var declSetEx = command.Command{
 	Command: spec.Command{
 		Name: "SETEX", Syntax: "key seconds value",
-		Group: spec.String, Keys: spec.OneKey(spec.OW | spec.Update), Flags: spec.DenyOOM,
+		Overwrites: always,
+		Group:      spec.String, Keys: spec.OneKey(spec.OW | spec.Update), Flags: spec.DenyOOM,
 		Since: "2.0.0", Cost: "O(1)",
 		Summary: "Stores a string under a key, with a time to live in seconds.", Deprecated: "2.6.12; `SET` with the `EX` argument",
 	},
@@ -200,6 +204,13 @@ var declSetEx = command.Command{
 	},
 	Effects: asSet(3),
 	Use:     keyspace.MovesDeadline,
+}
+
+func always([][]byte) bool { return true }
+
+// isUnconditionalSet reports whether args is one of the common forms of SET that always write.
+func isUnconditionalSet(args [][]byte) bool {
+	return len(args) == 3 || len(args) == 5 && (command.Is(args[3], "EX") || command.Is(args[3], "PX"))
 }
 
 // setEx implements SETEX and PSETEX.

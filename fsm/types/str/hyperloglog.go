@@ -126,7 +126,8 @@ func denseHLL(t *keyspace.Txn, key []byte) []byte {
 var declPFCount = command.Command{
 	Command: spec.Command{
 		Name: "PFCOUNT", Syntax: "key [key ...]",
-		Group: spec.HyperLogLog,
+		PausedAsWrite: true,
+		Group:         spec.HyperLogLog,
 		Keys: []spec.KeySpec{{
 			Flags: spec.RW | spec.Access, Index: 1, Last: -1, Step: 1,
 			Notes: "RW because it may change the internal representation of the key, and propagate to replicas",

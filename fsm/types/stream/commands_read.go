@@ -188,8 +188,9 @@ func readAfter(s *Stream, exists bool, arg []byte) (id ID, err error) {
 var declXReadGroup = command.Command{
 	Command: spec.Command{
 		Name: "XREADGROUP", Syntax: "GROUP group consumer [COUNT count] [BLOCK milliseconds] [CLAIM min-idle-time] [NOACK] STREAMS key [key ...] id [id ...]",
-		BlockNames: [][2]string{{"key_id", "streams"}},
-		Group:      spec.Stream, Flags: spec.Blocking,
+		EndsOnDeletion: true,
+		BlockNames:     [][2]string{{"key_id", "streams"}},
+		Group:          spec.Stream, Flags: spec.Blocking,
 		Keys:     []spec.KeySpec{{Flags: spec.RO | spec.Access, Keyword: "STREAMS", StartFrom: 4, Last: -1, Step: 1, Limit: 2}},
 		CallKeys: readGroupKeys,
 		Since:    "5.0.0", Cost: "O(log N + M log P) for each stream with N the number of its entries, M of those returned, P of the pending ones",

@@ -236,12 +236,12 @@ func (b *Wait) Allowed() bool {
 }
 
 // EndsOnDeletion reports whether deleting one of the keys ends the wait.
-func (b *Wait) EndsOnDeletion() bool { return b.Decl != nil && b.Decl.Name == "XREADGROUP" }
+func (b *Wait) EndsOnDeletion() bool { return b.Decl != nil && b.Decl.EndsOnDeletion }
 
 // hashKeys computes Keys. Nodes compare these hashes, so the function must not change.
 func (b *Wait) hashKeys() []uint64 {
 	positions, _ := spec.Keys(make([]spec.KeyPos, 0, 4), b.Decl, b.Args)
-	if b.Decl.Name == "BLMOVE" || b.Decl.Name == "BRPOPLPUSH" { // they do not wait on the destination
+	if b.Decl.AwaitsFirstKey {
 		positions = positions[:1]
 	}
 	hashes, db := make([]uint64, len(positions)), utf8.AppendRune(make([]byte, 0, utf8.UTFMax), rune(b.DB))

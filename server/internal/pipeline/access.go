@@ -59,9 +59,9 @@ func (b *Batch) leaderNotifier() Notifier {
 func (t *toucher) touch(db int, decl *spec.Command, args [][]byte) {
 	switch {
 	case t.noTouch && decl.Name != "TOUCH":
-	case decl.Name == "GET" && decl.Prefix == nil && decl.Container == "":
+	case len(args) == 2 && decl.Kind == spec.Read && decl.Group == spec.String: // a shortcut for GET and the like
 		t.add(db, args[1])
-	case !t.ranked && (isOverwrite(decl, args) || catalog.RunsScript(decl)):
+	case !t.ranked && (decl.Overwrites != nil && decl.Overwrites(args) || catalog.RunsScript(decl)):
 		// The key's version tells the time of a write, and a script reports its own accesses. For
 		// eviction, that would be too late to protect the keys from the entry that uses them.
 	case countsAsAccess(decl):
@@ -137,12 +137,4 @@ func setsUsage(decl *spec.Command, args [][]byte) bool {
 		}
 	}
 	return false
-}
-
-// isOverwrite reports whether a command is one of the common forms of SET that always write.
-func isOverwrite(decl *spec.Command, args [][]byte) bool {
-	if decl.Name == "SET" && len(args) == 5 {
-		return bytes.EqualFold(args[3], []byte("EX")) || bytes.EqualFold(args[3], []byte("PX"))
-	}
-	return decl.Name == "SET" && len(args) == 3 || decl.Name == "SETEX" || decl.Name == "PSETEX" || decl.Name == "MSET"
 }

@@ -63,7 +63,7 @@ func (b *Batch) separateLargeReplies(db int, decl *spec.Command, args [][]byte) 
 	switch {
 	case len(b.items) == 0:
 		b.replyBytes = 0
-	case decl.Name == "GETEX", decl.Name == "GETSET", decl.Name == "GETDEL":
+	case decl.ReturnsValue:
 		if b.replyBytes += b.cfg.Machine.ReplySize(db, args); b.replyBytes > b.largeReply() {
 			b.Flush()
 			b.replyBytes = 0
