@@ -6,6 +6,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/disk"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
@@ -121,6 +123,8 @@ type Config struct {
 	// segmentSize and ballast are the sizes in bytes of a log segment and of the ballast file,
 	// which reserves disk space. A new node preallocates both. 0 means the default.
 	segmentSize, ballast int64
+	// wrapLog, if set, wraps the log that disk.Disk guards.
+	wrapLog func(raft.LogStore) raft.LogStore
 }
 
 // initialVersion returns the cluster version to bootstrap with. A new group does not know its cluster's

@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
@@ -63,6 +65,8 @@ type testNode struct {
 	production     bool                  // use TCP and the default clock, ticker and file sizes
 	refusal        atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
 	refused        atomic.Int64          // how many got that error
+
+	wrapLog func(raft.LogStore) raft.LogStore // may be nil
 }
 
 // freeAddr returns an address of the in-memory network that no other node uses.
@@ -115,7 +119,7 @@ func (tn *testNode) config(id string, join []string) Config {
 		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
 		LeaderPriority: tn.priority, Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
 		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, maxVersion: tn.maxVersion, entrySteps: tn.entrySteps,
-		AutoUpgrade: !tn.manualUpgrade, Learner: tn.isLearner,
+		AutoUpgrade: !tn.manualUpgrade, Learner: tn.isLearner, wrapLog: tn.wrapLog,
 		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
 	}
 	if !tn.production {

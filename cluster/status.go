@@ -210,10 +210,10 @@ func connectProblem(id string, members []api.MemberStatus, answers []peer.Progre
 // local returns this node's local statistics.
 func (s *statusReporter) local() api.Local {
 	l := api.Local{LeaderSilence: -1, Snapshots: s.stats.Info(time.Now()), Timings: s.state.MemberTimings()}
-	space := s.disk.Space()
+	space, logFull := s.disk.Space(), s.disk.LogFull.Load()
 	l.Disk = api.DiskSpace{
 		Free: space.Free, Total: space.Total, Reserve: space.Reserve,
-		Low: s.disk.Low(), Exhausted: s.disk.Exhausted(), RejectsWrites: s.disk.RejectsWrites(),
+		Low: s.disk.Low() || logFull, Exhausted: s.disk.Exhausted() || logFull, RejectsWrites: s.disk.RejectsWrites(),
 	}
 	l.DiskHung = s.disk.Hung()
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()

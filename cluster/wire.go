@@ -48,7 +48,7 @@ func (n *Node) wire() error {
 	n.snapshotter = new(snapshot.Snapshotter) // see wireRepair
 	n.disk = replica.NewDiskHealth(n.state, disk.Config{
 		Dir: n.dir, Reserve: n.cfg.DiskReserve, Ballast: n.cfg.ballast, Log: n.log, Now: stalls.Awake,
-		Compactor: n.snapshotter, OnWrite: n.cfg.OnDiskWrite, Fail: n.tasks.Fail, Stopped: n.tasks.Ctx.Done(),
+		Compactor: n.snapshotter, OnWrite: n.cfg.OnDiskWrite, Fail: n.tasks.Fail, Stopped: n.tasks.Ctx.Done(), WrapLog: n.cfg.wrapLog,
 	})
 	spools, err := rebuild.Open(rebuild.Config{
 		Node: n.cfg.NodeID, Dir: n.dir, Free: n.disk.Unreserved, Log: n.log, Ctx: n.tasks.Ctx, Spawn: n.tasks.Go,

@@ -20,6 +20,11 @@ var (
 	ErrOverloaded = errors.New("too many commands waiting")
 	// ErrDiskFull means that no quorum has disk space for more entries.
 	ErrDiskFull = errors.New("no space left on disk")
+	// ErrLogFull is the form of ErrDiskFull for a follower that cannot forward a write, because it could
+	// not store the entry from which it builds the reply.
+	ErrLogFull = fmt.Errorf("%w of this node", ErrDiskFull)
+	// ErrUnknownNoSpace is the form of ErrUnknownOutcome for a command whose entry waits for disk space.
+	ErrUnknownNoSpace = fmt.Errorf("%w: no space left on disk", ErrUnknownOutcome)
 	// ErrOutdated means that a forwarded proposal was not applied, because this node has become the
 	// leader, this node has not yet applied an ACL change, or the leader canceled the blocking
 	// command. The proposal may be retried after a read barrier.

@@ -25,6 +25,8 @@ type ReconciledLog struct {
 	// history, and all later entries certainly differ.
 	conflict atomic.Uint64
 	mu       sync.Mutex // serializes changes to conflict
+
+	compacted atomic.Uint64 // the entries up to this index are in a snapshot, and no longer in the log
 }
 
 // Reconcile wraps logs at startup, emptying the log if it conflicts with the newest snapshot. Call
@@ -34,7 +36,10 @@ func Reconcile(logs Store, snaps *Snapshots) (*ReconciledLog, error) {
 	if err := r.SnapshotInstalled(); err != nil {
 		return nil, err
 	}
-	return r, r.dropConflicting()
+	if err := r.dropConflicting(); err != nil {
+		return nil, err
+	}
+	return r, r.recordCompaction()
 }
 
 // SnapshotInstalled must be called after the state machine is restored from the newest snapshot and
@@ -60,6 +65,9 @@ func (r *ReconciledLog) SnapshotInstalled() error {
 	defer r.mu.Unlock()
 	r.conflict.Store(conflict)
 	r.base.Store(&at)
+	if first, err := r.Store.FirstIndex(); err == nil && (first == 0 || !matches) {
+		r.compacted.Store(at.Index)
+	}
 	return nil
 }
 
@@ -91,7 +99,7 @@ func matchesSnapshot(logs Store, snapshot EntryID) (bool, error) {
 	return err == nil && e.Term == snapshot.Term, err
 }
 
-// AdjustRequest rewrites an incoming request to work around two hashicorp/raft bugs. It must be
+// AdjustRequest rewrites an incoming request to work around three hashicorp/raft bugs. It must be
 // called on every request before hashicorp/raft sees it.
 func (r *ReconciledLog) AdjustRequest(req *raft.AppendEntriesRequest) {
 	// hashicorp/raft applies everything up to the leader's commit index, but local entries beyond
@@ -102,6 +110,23 @@ func (r *ReconciledLog) AdjustRequest(req *raft.AppendEntriesRequest) {
 		// would compare against a superseded or missing entry.
 		req.PrevLogEntry, req.PrevLogTerm = 0, 0
 	}
+	if compacted := r.compacted.Load(); compacted > 0 && req.PrevLogEntry <= compacted {
+		// hashicorp/raft rejects a request that starts before the log does, and the leader would move
+		// back forever. Compacted entries are committed, so they match those of any current leader.
+		for len(req.Entries) > 0 && req.Entries[0].Index <= compacted {
+			req.Entries = req.Entries[1:]
+		}
+		req.PrevLogEntry, req.PrevLogTerm = 0, 0
+	}
+}
+
+// recordCompaction updates compacted from the start of the log.
+func (r *ReconciledLog) recordCompaction() error {
+	first, err := r.Store.FirstIndex()
+	if err == nil && first > 0 {
+		r.compacted.Store(first - 1)
+	}
+	return err
 }
 
 // GetLog hides entries that the snapshot has superseded, so that they are never replicated.
@@ -143,7 +168,10 @@ func (r *ReconciledLog) StoreLogsEarly(logs []*raft.Log, started func()) error {
 // because a partial deletion could remove the evidence of the conflict.
 func (r *ReconciledLog) DeleteRange(from, to uint64) error {
 	if r.conflict.Load() == 0 {
-		return r.Store.DeleteRange(from, to)
+		if err := r.Store.DeleteRange(from, to); err != nil {
+			return err
+		}
+		return r.recordCompaction()
 	}
 	if last, err := r.Store.LastIndex(); err != nil || to < last {
 		return err

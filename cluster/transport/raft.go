@@ -87,7 +87,7 @@ func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	}
 	r.fill(string(id), req)
 	first := nextPart(req, 0)
-	if err := r.appendWhenReachable(string(id), first, resp); err != nil || !resp.Success {
+	if err := r.appendWhenStored(string(id), first, resp); err != nil || !resp.Success {
 		return err
 	}
 	stored := len(first.Entries)

@@ -47,6 +47,8 @@ type Config struct {
 	OnTruncate func(from uint64)
 	// OnWrite, if set, is called with the latency of each durable write.
 	OnWrite func(took time.Duration)
+	// WrapLog, if set, lets a test make the log fail.
+	WrapLog func(raft.LogStore) raft.LogStore
 	// Fail makes the process exit with an error. Stopped is closed when the node has stopped.
 	Fail    func(error)
 	Stopped <-chan struct{}
@@ -61,6 +63,8 @@ type Disk struct {
 	truncated   atomic.Bool  // the tail was truncated and nothing has been appended since
 
 	pending atomic.Pointer[pendingAppend] // the overlapped append in flight, or nil
+
+	rejected atomic.Pointer[rejection] // nil if the last append succeeded
 
 	measured    atomic.Pointer[Space] // at the last Measure, or nil
 	appended    atomic.Int64          // bytes that this process has added to the log
@@ -87,7 +91,9 @@ func New(cfg Config) *Disk {
 
 // Guard wraps the stores for use by hashicorp/raft.
 func (d *Disk) Guard(logs raft.LogStore, votes raft.StableStore) (raft.LogStore, raft.StableStore) {
-	logs = faults.Log(logs)
+	if logs = faults.Log(logs); d.cfg.WrapLog != nil {
+		logs = d.cfg.WrapLog(logs)
+	}
 	g := &guardedLog{LogStore: logs, early: asEarlyStore(logs), d: d, idleWriter: make(chan *pendingAppend)}
 	return g, &guardedVote{StableStore: votes, d: d}
 }
@@ -183,9 +189,11 @@ func (g *guardedLog) StoreLogs(es []*raft.Log) error {
 	switch {
 	case err == nil:
 		g.d.truncated.Store(false)
+		g.d.rejected.Store(nil)
 		g.d.appended.Add(int64(totalSize(es) + len(es)*entryOverhead))
 		return nil
 	case errors.Is(err, logstore.ErrNoSpace) && !g.d.truncated.Load() && !g.d.hasOwnConfiguration(es):
+		g.d.recordRejection(es[0].Index)
 		return err
 	}
 	return g.d.fatal(fmt.Errorf("cannot write the Raft log: %w", err))

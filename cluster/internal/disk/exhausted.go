@@ -1,4 +1,37 @@
 package disk
 
+import "time"
+
+// rejectionTimeout is how long appends must fail before the log counts as full. A compaction often
+// frees space sooner.
+const rejectionTimeout = time.Second
+
+// rejection describes the appends that have failed for lack of space since the last one succeeded.
+type rejection struct {
+	index       uint64        // of the first entry in the latest append
+	first, last time.Duration // by Config.Now
+}
+
 // Exhausted reports whether a write has found no space, and would still find none.
 func (d *Disk) Exhausted() bool { return d.deniedBytes.Load() > 0 }
+
+// RejectsEntries reports whether the log keeps rejecting the entry after lastIndex for lack of space.
+// The leader's retries are the evidence, because a probe file may fit where a log segment does not.
+func (d *Disk) RejectsEntries(lastIndex uint64) bool {
+	r := d.rejected.Load()
+	if r == nil || r.index <= lastIndex { // a snapshot has replaced the entry
+		return false
+	}
+	now := d.cfg.Now()
+	return now-r.first >= rejectionTimeout && (d.Low() || now-r.last < probeInterval)
+}
+
+// recordRejection records that the append which starts at index has failed for lack of space.
+func (d *Disk) recordRejection(index uint64) {
+	now := d.cfg.Now()
+	next := &rejection{index: index, first: now, last: now}
+	if r := d.rejected.Load(); r != nil && r.index == index {
+		next.first = r.first
+	}
+	d.rejected.Store(next)
+}

@@ -10,6 +10,7 @@ import (
 // Outbox controls this node's pending proposals. It is implemented by write.Outbox.
 type Outbox interface {
 	AbortInflight()
+	FailForSpace()
 }
 
 // Peers reports the progress of the other members. It is implemented by peer.Monitor.
@@ -17,6 +18,7 @@ type Peers interface {
 	BestSuccessor(ctx context.Context) (id string, its peer.Progress)
 	PollVoters(ctx context.Context) map[string]peer.Progress
 	QuorumLacksSpace() bool
+	QuorumRejectsEntries() bool
 }
 
 // Leadership reports who leads and whether this node may serve.

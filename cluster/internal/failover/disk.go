@@ -92,6 +92,7 @@ func (mon *DiskMonitor) WatchSpace() {
 		if mon.Disk.Low() || !quiet.Skip(mon.State, mon.Tasks.Ticker) {
 			mon.Disk.Measure()
 		}
+		mon.checkRejections()
 		if _, _, ok := mon.Leadership.Leader(); ok {
 			lastLeaderAt = mon.Disk.Now()
 		}

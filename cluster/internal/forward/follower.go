@@ -330,8 +330,11 @@ func (f *Follower) Requeue() {
 }
 
 // Abandon fails all sent proposals with ErrUnknownOutcome.
-func (f *Follower) Abandon() {
-	f.failIf(func(g *group) bool { return g.sent }, api.ErrUnknownOutcome)
+func (f *Follower) Abandon() { f.AbandonWith(api.ErrUnknownOutcome) }
+
+// AbandonWith is like Abandon, with a form of ErrUnknownOutcome that names the cause.
+func (f *Follower) AbandonWith(err error) {
+	f.failIf(func(g *group) bool { return g.sent }, err)
 }
 
 // Refuse fails all unsent proposals with err and drops the pending key accesses.

@@ -82,6 +82,8 @@ type Progress struct {
 	Memory *api.Memory `json:",omitempty"`
 	// DeleteAllowance is the bytes of deletes that the node can still store, if DiskFull is set.
 	DeleteAllowance int64 `json:",omitempty"`
+	// LogFull indicates that the node rejects the leader's entries for lack of space.
+	LogFull bool `json:",omitempty"`
 	// RecoveryAges holds the age of each recovery point that the node knows, by system.Member.Dir.
 	RecoveryAges map[string]time.Duration `json:",omitempty"`
 
@@ -101,7 +103,9 @@ func (p *Monitor) Progress() Progress {
 		Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex()),
 	}
 	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
-	if own.DiskFull = p.Disk.Low(); own.DiskFull {
+	own.LogFull = p.Disk.RejectsEntries(own.Last)
+	own.Short = own.Short || own.LogFull
+	if own.DiskFull = p.Disk.Low() || own.LogFull; own.DiskFull {
 		own.DeleteAllowance = p.Disk.DeleteAllowance(r.Logs.Unused())
 	}
 	own.SlowDisk = p.State.Timings.RecentFsync(time.Now()).IsSlowDisk()

@@ -6,10 +6,15 @@ import (
 	"time"
 )
 
-// QuorumLacksSpace reports whether every quorum includes another voter whose disk is nearly full.
+// QuorumLacksSpace reports whether every quorum of running voters includes another voter whose disk is
+// nearly full.
 func (p *Monitor) QuorumLacksSpace() bool {
-	others := p.State.OtherVoters()
-	return p.Liveness.countFull(others) > len(others)/2
+	return p.Liveness.blocksQuorum(p.State.OtherVoters(), func(its Progress) bool { return its.DiskFull })
+}
+
+// QuorumRejectsEntries is like QuorumLacksSpace for voters that have no space even for the next entry.
+func (p *Monitor) QuorumRejectsEntries() bool {
+	return p.Liveness.blocksQuorum(p.State.OtherVoters(), func(its Progress) bool { return its.LogFull })
 }
 
 // DeleteAllowance returns the bytes of deletes that enough other voters for a quorum can store.
@@ -36,13 +41,21 @@ func (l *Liveness) deleteLimit(others []string) int64 {
 	return limits[len(limits)-needed]
 }
 
-func (l *Liveness) countFull(ids []string) (n int) {
+// blocksQuorum reports whether the other voters that are not down could complete a quorum, but not without
+// one that matches. A voter that has not been polled yet counts as healthy.
+func (l *Liveness) blocksQuorum(others []string, matches func(Progress) bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, id := range ids {
-		if c := l.contacts[id]; c.diskFull && time.Since(c.at) < livenessTTL {
-			n++
+	up, matching := 0, 0
+	for _, id := range others {
+		c, ok := l.contacts[id]
+		if l.errs[id] != nil && (!ok || time.Since(c.missedAt) >= livenessTTL) {
+			continue
+		}
+		if up++; matches(c.progress) {
+			matching++
 		}
 	}
-	return n
+	needed := (len(others) + 1) / 2
+	return up >= needed && up-matching < needed
 }

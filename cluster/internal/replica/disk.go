@@ -33,6 +33,9 @@ type DiskHealth struct {
 	Hanging   atomic.Bool
 	Next      atomic.Pointer[system.Member] // the leader while the disk is hung, if known
 	Rejecting atomic.Bool                   // no quorum has disk space
+
+	LogFull    atomic.Bool // this node's log rejects entries for lack of space
+	QuorumFull atomic.Bool // so does another log in every quorum, and nothing can commit
 }
 
 // NewDiskHealth returns a DiskHealth for cfg, filling in the fields of cfg that depend on Raft's
@@ -80,7 +83,7 @@ func (d *DiskHealth) Successor() (m system.Member, ok bool) {
 }
 
 // RejectsWrites reports whether client writes are rejected for lack of space.
-func (d *DiskHealth) RejectsWrites() bool { return d.Rejecting.Load() }
+func (d *DiskHealth) RejectsWrites() bool { return d.Rejecting.Load() || d.QuorumFull.Load() }
 
 // StoringFor returns the leader and term whose entries this follower is writing to disk. It reports
 // false once the write has taken longer than maxStoreTime. The leader and term cannot change during

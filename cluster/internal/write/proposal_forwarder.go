@@ -54,6 +54,12 @@ func (pf *ProposalForwarder) checkForwardable() error {
 	if err := pf.Leadership.CheckReadable(); err != nil {
 		return err
 	}
+	if pf.Disk.QuorumFull.Load() {
+		return api.ErrDiskFull
+	}
+	if pf.Disk.LogFull.Load() {
+		return api.ErrLogFull
+	}
 	if pf.Machine.Version() >= feature.Forwarding && !pf.Divergence.IsDiverged() && !pf.Disk.Deposed() {
 		return nil
 	}
@@ -93,6 +99,9 @@ func (pf *ProposalForwarder) Run() {
 		case leads: // all earlier terms are applied locally
 			f.Requeue()
 			f.Refuse(api.ErrOutdated)
+		case errors.Is(refusal, api.ErrDiskFull):
+			f.AbandonWith(api.ErrUnknownNoSpace)
+			f.Refuse(refusal)
 		case refusal != nil:
 			f.Abandon()
 			f.Refuse(refusal)

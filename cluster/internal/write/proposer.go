@@ -96,7 +96,7 @@ func (p *Proposer) checkWritable(ps []api.Proposal) error {
 	if err := p.Leadership.CheckLeader(); err != nil {
 		return err
 	}
-	if p.Disk.RejectsWrites() && (len(ps) == 0 || p.effectOf(&ps[0].Proposal) == mayAdd || p.State.Raft.Load() == nil) {
+	if p.Disk.RejectsWrites() && (len(ps) == 0 || p.Disk.QuorumFull.Load() || p.effectOf(&ps[0].Proposal) == mayAdd || p.State.Raft.Load() == nil) {
 		return api.ErrDiskFull
 	}
 	return nil

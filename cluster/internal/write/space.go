@@ -93,3 +93,12 @@ func commandEffect(decl *spec.Command) effect {
 	}
 	return deletes
 }
+
+// FailForSpace fails the queued proposals and the entries in flight, because no quorum can store them.
+// The entries are in the local log, and may commit once there is space.
+func (o *Outbox) FailForSpace() {
+	o.Queue.Refuse(o.Queue.TakeAll(), api.ErrDiskFull)
+	for _, f := range o.entries() {
+		o.abort(f, api.ErrUnknownNoSpace)
+	}
+}

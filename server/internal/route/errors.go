@@ -57,6 +57,8 @@ func (r *Route) WireError(err error, key []byte) resp.Error {
 		return r.Redirect(notLeader.Leader, key)
 	case errors.As(err, &refused):
 		return resp.Error("ERR " + refused.Reason)
+	case errors.Is(err, api.ErrUnknownNoSpace):
+		return resp.ErrUnknown + ", because a disk is full"
 	case errors.Is(err, api.ErrUnknownOutcome):
 		return resp.ErrUnknown
 	case errors.Is(err, api.ErrNoLeader):
@@ -74,6 +76,9 @@ func (r *Route) WireError(err error, key []byte) resp.Error {
 		return "TRYAGAIN Too many commands are waiting"
 	case errors.Is(err, api.ErrOutdated):
 		return "TRYAGAIN The leader or the users change too often"
+	case errors.Is(err, api.ErrLogFull):
+		r.misrouted = true // another node may have space
+		return "MISCONF No space is left on the disk of this node, so it cannot forward writes"
 	case errors.Is(err, api.ErrDiskFull):
 		return resp.ErrDiskFull
 	case errors.Is(err, api.ErrTooLarge):
