@@ -60,6 +60,7 @@ type testNode struct {
 	onBatch        func()               // called before each entry; may be nil
 	entrySteps     int64                // work budget of an entry; 0 for the default
 	priority       int
+	wrapConn       connWrapper // applied to each outgoing connection; may be nil
 	isLearner      bool
 	region         *region               // nil for a node without delayed links
 	production     bool                  // use TCP and the default clock, ticker and file sizes
@@ -68,6 +69,9 @@ type testNode struct {
 
 	wrapLog func(raft.LogStore) raft.LogStore // may be nil
 }
+
+// connWrapper decorates a connection that was dialed to addr.
+type connWrapper func(addr string, c net.Conn) net.Conn
 
 // freeAddr returns an address of the in-memory network that no other node uses.
 func freeAddr() string { return network.FreeAddr() }
@@ -136,6 +140,15 @@ func (tn *testNode) config(id string, join []string) Config {
 		cfg.Dial = func(ctx context.Context, proto, addr string) (net.Conn, error) {
 			onDial(addr)
 			return network.Dial(ctx, proto, addr)
+		}
+	}
+	if wrap := tn.wrapConn; wrap != nil {
+		cfg.Dial = func(ctx context.Context, proto, addr string) (net.Conn, error) {
+			c, err := network.Dial(ctx, proto, addr)
+			if err != nil {
+				return nil, err
+			}
+			return wrap(addr, c), nil
 		}
 	}
 	if tn.region != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hashicorp/raft abandons a transfer after one election timeout. A target that was only waiting for
-// its disk still takes over, and the transfer must report success.
+// A target that waits for its disk for longer than an election timeout still takes over, and the
+// transfer must report success.
 func TestTransferToSlowDisk(t *testing.T) { simulate(t, testTransferToSlowDisk) }
 func testTransferToSlowDisk(t *testing.T) {
 	nodes := heldTrio(t)

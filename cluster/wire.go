@@ -132,10 +132,14 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	}
 	n.eventLog.Init()
 	n.reconnectMonitor = &peer.ReconnectMonitor{State: n.state, Tasks: n.tasks, Log: n.log, Peers: n.peers}
-	n.transferer = &leadership.Transferer{
-		State: n.state, Trans: n.trans, Timing: n.timing, LeaderWait: n.cfg.LeaderWait, Leadership: n.leadership,
-		Outbox: n.outbox, Peers: n.peers, ChangeMu: changeMu,
+	n.acks = &write.AckTracker{
+		State: n.state, Tasks: n.tasks, Machine: n.machine, Leadership: n.leadership, Lifecycle: n.lifecycle,
 	}
+	n.transferer = &leadership.Transferer{
+		State: n.state, Trans: n.trans, LeaderWait: n.cfg.LeaderWait, Leadership: n.leadership,
+		Acks: n.acks, Outbox: n.outbox, Peers: n.peers, ChangeMu: changeMu,
+	}
+	n.peers.Unfit = n.transferer.Unfit
 	n.yielder = &leadership.Yielder{
 		State: n.state, Tasks: n.tasks, Log: n.log, Leadership: n.leadership,
 		Transferer: n.transferer, Peers: n.peers,
@@ -172,9 +176,6 @@ func (n *Node) wireRequests() {
 	n.proposalForwarder.Init()
 	n.commandForwarder = &write.CommandForwarder{
 		State: n.state, Trans: n.trans, LeaderWait: n.cfg.LeaderWait, Leadership: n.leadership,
-	}
-	n.acks = &write.AckTracker{
-		State: n.state, Tasks: n.tasks, Machine: n.machine, Leadership: n.leadership, Lifecycle: n.lifecycle,
 	}
 	n.publisher = &publisher{
 		state: n.state, tasks: n.tasks, trans: n.trans, timing: n.timing, leadership: n.leadership,

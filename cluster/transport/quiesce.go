@@ -22,7 +22,6 @@ var errDeposed = errors.New("no longer replicating to this peer")
 type quiesceSet struct {
 	last  atomic.Uint64 // last log index; see Appending
 	count atomic.Int32  // len(wake), so that Appending need not lock
-	awake atomic.Int32  // unreleased KeepAwake calls
 
 	mu   sync.Mutex               // guards the fields below
 	wake map[string]chan struct{} // by node ID; closed and removed when the pipeline wakes
@@ -48,14 +47,6 @@ func (t *Transport) Wake() {
 	}
 	clear(s.wake)
 	s.count.Store(0)
-}
-
-// KeepAwake disables quiescing until release is called. A leadership transfer needs this, because
-// Raft may ask the pipeline of a caught-up follower to send, and waits until it does.
-func (t *Transport) KeepAwake() (release func()) {
-	t.quiesced.awake.Add(1)
-	t.Wake()
-	return func() { t.quiesced.awake.Add(-1) }
 }
 
 // begin marks the pipeline to node id as quiesced and returns its wake channel. It returns nil if a
@@ -111,7 +102,7 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appe
 // marked the end of the log as committed, and Raft has consumed that response.
 func (p *pipeline) upToDate(req *raft.AppendEntriesRequest) bool {
 	t, f := p.c.r.t, p.last
-	if f == nil || t.cfg.IdleInterval == nil || t.cfg.Replicates == nil || t.quiesced.awake.Load() > 0 {
+	if f == nil || t.cfg.IdleInterval == nil || t.cfg.Replicates == nil {
 		return false
 	}
 	p.mu.Lock()

@@ -111,22 +111,6 @@ func TestQuiescedPipelineWakes(t *testing.T) {
 	}
 }
 
-// During a leadership transfer, Raft waits for redundant requests to be sent.
-func TestKeepAwake(t *testing.T) {
-	r := newQuiesceRig(t, longInterval)
-	follow(t, r.to)
-	held := r.quiesce(t)
-	release := r.from.KeepAwake()
-	if err := returned(t, held); err != nil {
-		t.Fatal(err)
-	}
-	r.mustSend(t, 5, 5)
-	release()
-	r.offer(5, 5)
-	wait(t, "the pipeline quiesces", func() bool { return r.from.quiesced.count.Load() == 1 })
-	r.from.Wake()
-}
-
 // A heartbeat is held until the pipeline wakes, and dropped if the term has ended by then.
 func TestHeartbeatsHeldWhileQuiesced(t *testing.T) {
 	for _, leads := range []bool{true, false} {

@@ -6,6 +6,12 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 )
 
+// Acks reports how much of the leader's log the followers have stored.
+// It is implemented by write.AckTracker.
+type Acks interface {
+	StoredBy(id string, term uint64) (index uint64)
+}
+
 // Divergence reports whether this node's state has diverged.
 // It is implemented by repair.Divergence.
 type Divergence interface {

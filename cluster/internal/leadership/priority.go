@@ -31,6 +31,8 @@ type Yielder struct {
 	Peers      Peers
 	// Outranked reports, from cached state, whether any member has a higher priority.
 	Outranked func() bool
+
+	committed uint64 // the commit index at the previous check; owned by Run
 }
 
 // Run yields leadership whenever a preferred voter is ready for it.
@@ -67,7 +69,8 @@ func (y *Yielder) preferred() (best string) {
 	if _, leading := y.Leadership.Serving(); !leading || !y.Outranked() {
 		return ""
 	}
-	committed := y.State.Raft.Load().CommitIndex()
+	committed := y.committed
+	y.committed = y.State.Raft.Load().CommitIndex()
 	ctx, cancel := context.WithTimeout(y.Tasks.Ctx, replica.RoundTimeout)
 	defer cancel()
 	voters := y.Peers.PollVoters(ctx)
@@ -81,14 +84,13 @@ func (y *Yielder) preferred() (best string) {
 	return best
 }
 
-// fitToLead reports whether a voter is healthy, has caught up, and reaches the responsive voters.
+// fitToLead reports whether a voter is healthy, reaches the responsive voters, and has stored what
+// was committed at the previous check.
 func fitToLead(p peer.Progress, responsive map[string]peer.Progress, committed uint64) bool {
 	for id := range p.Unreachable {
 		if _, ok := responsive[id]; ok {
 			return false
 		}
 	}
-	// Under load, a healthy follower outside the fastest majority trails by a few entries.
-	const maxLag = 64
-	return !p.Short && !p.Diverged && !p.Ending && !p.Busy && !p.Waits && p.Last+maxLag >= committed
+	return !p.Short && !p.Diverged && !p.Ending && !p.Busy && !p.Waits && p.Last >= committed
 }

@@ -24,15 +24,16 @@ import (
 type Transferer struct {
 	State      *replica.State
 	Trans      *transport.Transport
-	Timing     replica.Timing
 	LeaderWait time.Duration
 
 	Leadership *Tracker
+	Acks       Acks
 	Outbox     Outbox
 	Peers      Peers
 	ChangeMu   task.Mutex // serializes membership changes, transfers and upgrades
 
 	LastTransferTerm atomic.Uint64 // last term in which this node started a transfer
+	backoff          targetBackoff
 }
 
 // Transfer asks the leader to transfer leadership to the given voter, or to the best candidate if
@@ -87,7 +88,7 @@ func (t *Transferer) HandleTransfer(ctx context.Context, r TransferRequest) erro
 var errNoSuccessor = api.Refusef("leadership not transferred: no voter that may lead answers")
 
 // checkTarget refuses a voter that would stall the cluster, or give leadership back at once. A voter
-// that is busy, as after a restart, gets LeaderWait to finish.
+// that is busy or not yet connected, as after a restart, gets LeaderWait to recover.
 func (t *Transferer) checkTarget(ctx context.Context, id string) error {
 	if id == "" {
 		return errNoSuccessor
@@ -105,10 +106,13 @@ func (t *Transferer) checkTarget(ctx context.Context, id string) error {
 			return api.Refusef("leadership not transferred: %s is shutting down", id)
 		case p.Short && !t.Peers.Progress().Short:
 			return api.Refusef("leadership not transferred: %s has a full or stalled disk", id)
-		case !p.Busy:
+		case !p.Busy && reachesQuorum(p, t.State.Voters()):
 			return nil
-		case time.Now().After(end):
+		case time.Now().Before(end):
+		case p.Busy:
 			return api.Refusef("leadership not transferred: %s is busy applying the log", id)
+		default:
+			return api.Refusef("leadership not transferred: %s cannot connect to a majority of the voters", id)
 		}
 	}
 }
@@ -122,19 +126,25 @@ func (t *Transferer) StepDown(ctx context.Context) (attempted bool, err error) {
 	return true, t.TransferTo(ctx, "")
 }
 
-// TransferTo transfers leadership to id, or to the best candidate if id is empty. It pauses
-// proposals and drains the entries in flight first, so no outcome becomes unknown. It returns once
-// the new leader is known; queued proposals are then redirected.
+// TransferTo transfers leadership to id, or to the best candidate if id is empty. Writes continue
+// until the target keeps pace with the log. TransferTo then pauses proposals and drains the entries
+// in flight, so no outcome becomes unknown. It returns once the new leader is known; queued proposals
+// are then redirected.
 func (t *Transferer) TransferTo(ctx context.Context, id string) error {
 	if err := t.ChangeMu.Lock(ctx); err != nil {
 		return err
 	}
 	defer t.ChangeMu.Unlock()
-	if id == "" { // choose before pausing proposals, because a voter may be slow to respond
+	if id == "" {
 		id = t.Successor(ctx)
 	}
 	if id == "" {
 		return errNoSuccessor
+	}
+	r := t.State.Raft.Load()
+	term := r.CurrentTerm()
+	if err := t.awaitPace(ctx, id, term); err != nil {
+		return err
 	}
 	t.Outbox.SetPaused(true)
 	defer func() {
@@ -144,29 +154,47 @@ func (t *Transferer) TransferTo(ctx context.Context, id string) error {
 	if err := t.Outbox.Drain(ctx); err != nil {
 		return err
 	}
-	defer t.Trans.KeepAwake()()
+	if !t.awaitStored(ctx, id, term, r.LastIndex()) {
+		t.backoff.record(id, false)
+		return errBehind(id)
+	}
+	return t.offer(ctx, id, term)
+}
+
+// offer asks the target to campaign, and waits for the next leader.
+//
+// It does not use hashicorp/raft's own transfer, which refuses all entries until its goroutine returns,
+// even after its timeout and in later terms. That goroutine waits for the network, and can block
+// forever on a channel (hashicorp/raft#696).
+func (t *Transferer) offer(ctx context.Context, id string, term uint64) error {
 	r := t.State.Raft.Load()
-	term := r.CurrentTerm()
 	t.LastTransferTerm.Store(term)
-	if err := r.Do(func() raft.Future {
-		return r.LeadershipTransferToServer(raft.ServerID(id), raft.ServerAddress(id))
-	}); err != nil && !t.awaitTakeover(ctx, id, term) {
-		return api.Refusef("leadership not transferred: %v", err)
+	deposed := func() bool { return r.State() != raft.Leader || r.CurrentTerm() != term }
+	campaign, cancel := context.WithTimeout(ctx, t.electionTimeout())
+	defer cancel()
+	err := t.Trans.AskToCampaign(campaign, id)
+	if err == nil {
+		err = t.State.Changed.Until(campaign, deposed)
+	}
+	if err != nil && !deposed() && !t.awaitTakeover(ctx, id, term) && !deposed() {
+		t.backoff.record(id, false)
+		return api.Refusef("leadership not transferred: %s did not take over: %v", id, err)
 	}
 	wait, cancel := context.WithTimeout(ctx, t.LeaderWait)
 	defer cancel()
 	_ = t.State.Changed.Until(wait, func() bool { // this node has stepped down even if this times out
-		_, _, ok := t.Leadership.Leader()
-		return ok && r.State() != raft.Leader
+		_, self, ok := t.Leadership.Leader()
+		return ok && !self || r.CurrentTerm() != term && r.State() == raft.Leader
 	})
+	_, leader := r.LeaderWithID()
+	t.backoff.record(id, string(leader) == id)
 	return nil
 }
 
-// awaitTakeover reports whether the target wins a later term even though hashicorp/raft has
-// abandoned the transfer. hashicorp/raft gives up after one election timeout, which a target with a
-// slow disk can exceed.
+// awaitTakeover reports whether the target wins a later term although it has not done so within one
+// election timeout, which a target with a slow disk can exceed.
 func (t *Transferer) awaitTakeover(ctx context.Context, id string, term uint64) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*t.Timing.Heartbeat)
+	ctx, cancel := context.WithTimeout(ctx, 2*t.electionTimeout())
 	defer cancel()
 	for ; ctx.Err() == nil; sleep.For(ctx, replica.RetryInterval) {
 		if p, err := t.Peers.FetchProgress(ctx, id); err != nil || p.Role != api.Candidate {

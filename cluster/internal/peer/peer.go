@@ -49,6 +49,8 @@ type Monitor struct {
 	// DropFeeds closes the leader's proposal and pub/sub streams to the nodes that match the
 	// predicate.
 	DropFeeds func(gone func(id string) bool)
+	// Unfit reports whether a voter is unlikely to take over from this node promptly.
+	Unfit func(id string, p Progress) bool
 
 	Liveness Liveness
 	points   recoveryPoints
@@ -89,6 +91,7 @@ type Progress struct {
 
 	appended  int64         // the polling node's Disk.Appended before the poll
 	roundTrip time.Duration // how long the poll took; 0 if it had to connect first
+	unfit     bool          // see Monitor.Unfit; set by PollVoters
 }
 
 // Progress returns this node's own progress.
@@ -196,6 +199,7 @@ func (p *Monitor) PollVoters(ctx context.Context) map[string]Progress {
 	answered := map[string]Progress{}
 	for i, id := range ids {
 		if errs[i] == nil {
+			all[i].unfit = p.Unfit(id, all[i])
 			answered[id] = all[i]
 		}
 	}
@@ -228,7 +232,7 @@ func (p *Progress) health() int {
 	switch {
 	case p.Short:
 		return 0
-	case p.Busy, p.Waits:
+	case p.Busy, p.Waits, p.unfit:
 		return 1
 	case p.SlowDisk:
 		return 2

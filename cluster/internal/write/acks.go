@@ -102,6 +102,16 @@ func (a *AckTracker) countLocked(index uint64) (n int) {
 	return n
 }
 
+// StoredBy returns the last index that a follower has acknowledged in the given term, or 0.
+func (a *AckTracker) StoredBy(id string, term uint64) (index uint64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.term != term {
+		return 0
+	}
+	return a.last[id]
+}
+
 // Count returns the number of followers that have stored index durably. It fails on a follower.
 func (a *AckTracker) Count(index uint64) (int, error) {
 	if a.State.Identity().State == datadir.Uninitialized {

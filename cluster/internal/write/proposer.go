@@ -228,6 +228,10 @@ func (p *Proposer) commit(f *Inflight, submitted func()) {
 	r := p.State.Raft.Load()
 	f.proposed = time.Now()
 	p.Outbox.add(f)
+	if p.Outbox.paused.Load() { // checked after add, so that no entry is appended once Drain has returned
+		p.Outbox.requeue(f)
+		return
+	}
 	var future raft.ApplyFuture
 	err := r.Do(func() raft.Future {
 		future = r.Apply(f.data, p.LeaderWait)

@@ -1,0 +1,155 @@
+package leadership
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
+)
+
+const (
+	// paceRounds is how many times in a row a target must catch up before proposals are paused.
+	paceRounds = 3
+	// A voter that lacks more than maxBacklog bytes of committed entries is a last choice. Each entry
+	// counts as at least minEntryCost, which bounds the number of entries read to find out.
+	maxBacklog   = 256 << 10
+	minEntryCost = 256
+	// After a failed transfer, its target is not tried for minBackoff, doubling up to maxBackoff.
+	minBackoff, maxBackoff = 2 * time.Second, time.Minute
+)
+
+// Unfit reports whether a voter is unlikely to take over from this leader promptly. It only ranks
+// candidates; awaitPace decides.
+func (t *Transferer) Unfit(id string, p peer.Progress) bool {
+	r := t.State.Raft.Load()
+	if r == nil || r.State() != raft.Leader || t.Leadership.Disk.Hung() { // reading the log might block
+		return false
+	}
+	if t.backoff.remaining(id) > 0 || !reachesQuorum(p, t.State.Voters()) {
+		return true
+	}
+	committed, backlog := r.CommitIndex(), 0
+	for index := max(p.Last, t.Acks.StoredBy(id, r.CurrentTerm())) + 1; index <= committed; index++ {
+		var e raft.Log
+		if !t.State.ReadLog(index, &e) { // compacted, so the voter needs a snapshot
+			return true
+		}
+		if backlog += max(len(e.Data), minEntryCost); backlog > maxBacklog {
+			return true
+		}
+	}
+	return false
+}
+
+// reachesQuorum reports whether the voter that sent p can connect to enough voters to be elected.
+func reachesQuorum(p peer.Progress, voters []string) bool {
+	reached := 0
+	for _, id := range voters {
+		if _, cut := p.Unreachable[id]; !cut {
+			reached++
+		}
+	}
+	return reached > len(voters)/2
+}
+
+// awaitPace waits up to LeaderWait until the target keeps pace with the majority. Writes continue
+// meanwhile. In each round the target must store, within catchUpTimeout, what was committed when the
+// round began. That measures its backlog in time, whatever the size of the entries and the speed of
+// its link and disk.
+func (t *Transferer) awaitPace(ctx context.Context, id string, term uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, t.LeaderWait)
+	defer cancel()
+	_, serving := t.Leadership.Serving() // otherwise there are no writes for the backoff to protect
+	if rest := t.backoff.remaining(id); serving && rest > 0 && (rest >= t.LeaderWait || !sleep.For(ctx, rest)) {
+		return api.Refusef("leadership not transferred: the last transfer to %s failed; try again in %v", id, rest.Truncate(time.Second)+time.Second)
+	}
+	for passed := 0; passed < paceRounds; {
+		switch {
+		case t.awaitStored(ctx, id, term, t.State.Raft.Load().CommitIndex()):
+			passed++
+		case !t.State.ReplicatesTo(id, term):
+			return errNotLeading
+		case ctx.Err() != nil:
+			return errBehind(id)
+		default:
+			passed = 0
+		}
+	}
+	return nil
+}
+
+var errNotLeading = api.Refusef("leadership not transferred: the leader or the membership has changed")
+
+func errBehind(id string) error {
+	return api.Refusef("leadership not transferred: %s has not caught up with the log", id)
+}
+
+// awaitStored reports whether a voter acknowledges the log up to index within catchUpTimeout.
+func (t *Transferer) awaitStored(ctx context.Context, id string, term, index uint64) bool {
+	ctx, cancel := context.WithTimeout(ctx, t.catchUpTimeout())
+	defer cancel()
+	for t.State.ReplicatesTo(id, term) {
+		if t.Acks.StoredBy(id, term) >= index {
+			return true
+		}
+		if !sleep.For(ctx, time.Millisecond) {
+			break
+		}
+	}
+	return false
+}
+
+// catchUpTimeout is the longest that proposals stay paused for a target that lacks entries.
+func (t *Transferer) catchUpTimeout() time.Duration { return 2 * t.electionTimeout() }
+
+func (t *Transferer) electionTimeout() time.Duration {
+	return t.State.Raft.Load().ReloadableConfig().ElectionTimeout
+}
+
+// targetBackoff spaces out the transfers to targets that have failed. The zero value is ready to use.
+type targetBackoff struct {
+	mu     sync.Mutex
+	failed map[string]backoff // guarded by mu; by target
+}
+
+func (b *targetBackoff) remaining(id string) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.failed[id].remaining()
+}
+
+// record records the outcome of a transfer that paused proposals.
+func (b *targetBackoff) record(id string, succeeded bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if succeeded {
+		delete(b.failed, id)
+		return
+	}
+	if b.failed == nil {
+		b.failed = make(map[string]backoff)
+	}
+	b.failed[id] = b.failed[id].next(minBackoff, maxBackoff)
+}
+
+// backoff is the waiting period after a failure. The zero value means no failure.
+type backoff struct {
+	length time.Duration
+	end    time.Time
+}
+
+func (b backoff) remaining() time.Duration { return max(time.Until(b.end), 0) }
+
+// next returns the period after another failure. It is twice as long as b, unless b ended long ago.
+func (b backoff) next(shortest, longest time.Duration) backoff {
+	length := shortest
+	if time.Since(b.end) < longest {
+		length = min(2*b.length, longest)
+	}
+	return backoff{length, time.Now().Add(length)}
+}

@@ -1,0 +1,26 @@
+package transport
+
+import (
+	"context"
+
+	"github.com/hashicorp/raft"
+)
+
+// AskToCampaign sends TimeoutNow to node id, which then starts an election without a pre-vote. If
+// ctx is done first, the request may still arrive.
+func (t *Transport) AskToCampaign(ctx context.Context, id string) error {
+	r, done := t.currentRaft(), make(chan error, 1)
+	send := func() {
+		req := &raft.TimeoutNowRequest{RPCHeader: t.header()}
+		done <- r.TimeoutNow(raft.ServerID(id), raft.ServerAddress(id), req, new(raft.TimeoutNowResponse))
+	}
+	if r == nil || !t.spawn(send) {
+		return notSent{ErrClosed}
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
