@@ -222,6 +222,9 @@ func (n *Node) KeyReport() (api.KeyReport, error) { return n.dir.KeyReport(n.cfg
 // Local returns this node's local statistics without contacting peers.
 func (n *Node) Local() api.Local { return n.status.local() }
 
+// CommitsStalled reports whether the leader is known to be unable to commit. It never blocks.
+func (n *Node) CommitsStalled() bool { return n.peers.LeaderStalled() }
+
 // SlowEntry reports whether this node is stuck applying an entry. It never blocks.
 func (n *Node) SlowEntry() api.SlowEntry { return n.watchdog.Slow() }
 

@@ -84,6 +84,8 @@ type Node struct {
 	clockMonitor *failover.ClockMonitor
 	diskMonitor  *failover.DiskMonitor
 
+	commitMonitor *leadership.CommitMonitor
+
 	// Membership and peers.
 	lifecycle        *membership.Lifecycle
 	joiner           *membership.Joiner
@@ -179,7 +181,7 @@ func (n *Node) Start() error {
 	for _, loop := range []func(){
 		n.proposer.Run, n.proposer.Sweep, n.proposer.Expire,
 		n.reader.ServeLeading, n.reader.ServeFollowing, n.publisher.run, n.proposalForwarder.Run,
-		n.elector.Run, n.yielder.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
+		n.elector.Run, n.yielder.Run, n.commitMonitor.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
 		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run, n.promoter.Run,
 		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.clockMonitor.Run,
 		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run, n.rekeyer.Run, n.learner.Run,

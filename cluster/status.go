@@ -35,6 +35,7 @@ type statusReporter struct {
 	stats      *snapshot.Stats
 	auditor    *repair.Auditor
 	book       *datadir.AddressBook
+	commits    *leadership.CommitMonitor
 	disk       *replica.DiskHealth
 	divergence *repair.Divergence
 	former     *leadership.FormerCluster
@@ -216,6 +217,7 @@ func (s *statusReporter) local() api.Local {
 		Low: s.disk.Low() || logFull, Exhausted: s.disk.Exhausted() || logFull, RejectsWrites: s.disk.RejectsWrites(),
 	}
 	l.DiskHung = s.disk.Hung()
+	l.Commits = api.Commits{Stalled: s.peers.LeaderStalled(), Stuck: s.commits.Stuck()}
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()
 	r := s.state.Raft.Load()
 	if r == nil {

@@ -140,6 +140,10 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 		Acks: n.acks, Outbox: n.outbox, Peers: n.peers, ChangeMu: changeMu,
 	}
 	n.peers.Unfit = n.transferer.Unfit
+	n.commitMonitor = &leadership.CommitMonitor{
+		State: n.state, Tasks: n.tasks, Log: n.log, Acks: n.acks, Candidacy: n.candidacy, Health: &n.peers.Commits,
+		Peers: n.peers, Transferer: n.transferer,
+	}
 	n.yielder = &leadership.Yielder{
 		State: n.state, Tasks: n.tasks, Log: n.log, Leadership: n.leadership,
 		Transferer: n.transferer, Peers: n.peers,
@@ -248,7 +252,7 @@ func (n *Node) wireRepair(spools *rebuild.Spools) {
 	n.status = &statusReporter{
 		state: n.state, machine: n.machine, trans: n.trans, watchdog: n.watchdog, ports: n.cfg.Ports,
 		auditor: n.auditor, book: n.book, divergence: n.divergence, former: n.former, hints: n.hints,
-		leadership: n.leadership, peers: n.peers, stats: n.stats, disk: n.disk,
+		leadership: n.leadership, peers: n.peers, stats: n.stats, disk: n.disk, commits: n.commitMonitor,
 	}
 }
 

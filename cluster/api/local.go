@@ -13,7 +13,17 @@ type Local struct {
 	Syncs         Syncs
 	Disk          DiskSpace
 	DiskHung      bool // a write has not returned for seconds
+	Commits       Commits
 	Timings       Timings
+}
+
+// Commits describes whether the leader's entries reach the voters. It is zero while no entry is pending.
+type Commits struct {
+	// Stalled is set if a majority stores none of the entries that it lacks. A follower learns it from the leader.
+	Stalled bool
+	// Stuck lists the voters that respond and report no trouble, but store none of the entries that they
+	// lack. Only the leader sets it.
+	Stuck []string
 }
 
 // DiskSpace describes the file system of the data directory at its last periodic measurement. The

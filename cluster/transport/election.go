@@ -8,7 +8,7 @@ import (
 
 var (
 	errMuted   = errors.New("not sending Raft messages: disk is not responding")
-	errAbstain = errors.New("not campaigning: disk is nearly full, state has diverged, or data directory is an older copy")
+	errAbstain = errors.New("not campaigning: disk is nearly full, state has diverged, data directory is an older copy, or entries did not commit")
 )
 
 // Mute controls whether outgoing Raft RPCs are dropped. A muted leader sends no heartbeats, so the

@@ -12,10 +12,12 @@ import (
 // serve handles the requests of an inbound Raft stream one at a time, until it closes.
 func (r *raftTransport) serve(l *link) {
 	defer l.Close()
-	in := raftReader{r: bufio.NewReaderSize(l, requestBufferSize)}
+	metered := &meteredReader{Reader: l, meter: &r.t.intake}
+	in := raftReader{r: bufio.NewReaderSize(metered, requestBufferSize)}
 	out := raftWriter{conn: l.Conn}
 	for {
 		var req any
+		metered.partial = false
 		kind, err := in.next(maxRaftMessage)
 		if err == nil {
 			req, err = in.dec.request(kind)
@@ -27,31 +29,41 @@ func (r *raftTransport) serve(l *link) {
 			return
 		}
 		in.release()
-		answers := make(chan raft.RPCResponse, 1)
-		rpc := raft.RPC{Command: req, RespChan: answers}
+		rpc := raft.RPC{Command: req}
 		snapshot, _ := req.(*raft.InstallSnapshotRequest)
 		if snapshot != nil {
 			rpc.Reader = &snapshotReader{r: in.r, link: l, left: snapshot.Size}
 		}
-		if !r.inbox.deliver(rpc) {
+		a, ok := r.handle(rpc)
+		if !ok || out.send(out.begin().response(a.Response, a.Error)) != nil {
 			return
 		}
-		select {
-		case a := <-answers:
-			if err := out.send(out.begin().response(a.Response, a.Error)); err != nil {
-				return
-			}
-			if stored, ok := a.Response.(*raft.AppendEntriesResponse); ok && stored.Success {
-				r.commits.stored(req.(*raft.AppendEntriesRequest))
-				r.commit(nil)
-			}
-		case <-r.done:
-			return
+		if stored, ok := a.Response.(*raft.AppendEntriesResponse); ok && stored.Success {
+			r.commits.stored(req.(*raft.AppendEntriesRequest))
+			r.commit(nil)
 		}
 		if snapshot != nil {
 			drain(l)
 			return
 		}
+	}
+}
+
+// handle passes rpc to Raft and waits for the response. ok is false if Raft has shut down.
+func (r *raftTransport) handle(rpc raft.RPC) (a raft.RPCResponse, ok bool) {
+	if r.t.intake.begin(rpc.Command) {
+		defer r.t.intake.end()
+	}
+	answers := make(chan raft.RPCResponse, 1)
+	rpc.RespChan = answers
+	if !r.inbox.deliver(rpc) {
+		return a, false
+	}
+	select {
+	case a = <-answers:
+		return a, true
+	case <-r.done:
+		return a, false
 	}
 }
 

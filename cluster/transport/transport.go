@@ -148,6 +148,7 @@ type Transport struct {
 	abstains     atomic.Bool // see Abstain
 	start        sync.Once
 	quiesced     quiesceSet
+	intake       intakeMeter
 	fullSyncs    atomic.Int64 // see Syncs
 	partialSyncs atomic.Int64
 	warnedDirs   map[string]bool // guarded by mu; data directories reported by warnDuplicateID

@@ -20,8 +20,9 @@ func (s *Server) health(w http.ResponseWriter, _ *http.Request) {
 }
 
 // ready handles /readyz. It succeeds if this node can serve a linearizable read: it reaches the
-// leader, the leader reaches a quorum, and all earlier writes are applied. With ?voter the node
-// must also be a voter, since a learner serves reads but does not count toward the quorum.
+// leader, the leader reaches a quorum, and all earlier writes are applied. The leader must also be
+// committing its pending entries, if it has any. With ?voter the node must be a voter, since a learner
+// serves reads but does not count toward the quorum.
 func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
 	defer cancel()
@@ -31,6 +32,10 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 	}
 	if _, err := s.Cluster.FollowerBarrier(ctx); err != nil {
 		unavailable(w, "not ready: "+s.notReadyReason(r.Context(), err))
+		return
+	}
+	if s.Cluster.CommitsStalled() {
+		unavailable(w, "not ready: the leader cannot commit: a majority of the voters stores none of its entries")
 		return
 	}
 	if r.URL.Query().Has("voter") && !s.isVoter(r.Context()) {

@@ -39,6 +39,8 @@ type Cluster interface {
 	Status(ctx context.Context) api.Status
 	// SlowEntry returns the log entry that is stalling this node, if any. It never blocks.
 	SlowEntry() api.SlowEntry
+	// CommitsStalled reports whether the leader is known to be unable to commit. It never blocks.
+	CommitsStalled() bool
 	// Members returns all members, from local state.
 	Members() []api.MemberStatus
 	Join(ctx context.Context, r api.JoinRequest) error

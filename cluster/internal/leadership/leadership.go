@@ -1,5 +1,6 @@
 // Package leadership tracks who the leader is and whether this node may serve, routes requests to
-// the leader, and transfers leadership. It does not start elections; see package failover.
+// the leader, and transfers leadership, also when the leader cannot commit. It does not start elections
+// on this node; see package failover.
 package leadership
 
 import (

@@ -92,5 +92,5 @@ func fitToLead(p peer.Progress, responsive map[string]peer.Progress, committed u
 			return false
 		}
 	}
-	return !p.Short && !p.Diverged && !p.Ending && !p.Busy && !p.Waits && p.Last >= committed
+	return !p.Short && !p.Diverged && !p.Ending && !p.Busy && !p.Waits && !p.GaveWay && p.Last >= committed
 }

@@ -53,6 +53,7 @@ type Monitor struct {
 	Unfit func(id string, p Progress) bool
 
 	Liveness Liveness
+	Commits  CommitHealth
 	points   recoveryPoints
 	memory   atomic.Pointer[api.Memory] // see ReportMemory
 }
@@ -88,6 +89,11 @@ type Progress struct {
 	LogFull bool `json:",omitempty"`
 	// RecoveryAges holds the age of each recovery point that the node knows, by system.Member.Dir.
 	RecoveryAges map[string]time.Duration `json:",omitempty"`
+	// Stalled and GaveWay are described in CommitHealth.
+	Stalled bool `json:",omitempty"`
+	GaveWay bool `json:",omitempty"`
+	// Intake is nil from older binaries.
+	Intake *transport.Intake `json:",omitempty"`
 
 	appended  int64         // the polling node's Disk.Appended before the poll
 	roundTrip time.Duration // how long the poll took; 0 if it had to connect first
@@ -112,6 +118,7 @@ func (p *Monitor) Progress() Progress {
 		own.DeleteAllowance = p.Disk.DeleteAllowance(r.Logs.Unused())
 	}
 	own.SlowDisk = p.State.Timings.RecentFsync(time.Now()).IsSlowDisk()
+	own.Stalled, own.GaveWay, own.Intake = p.Commits.Stalled.Load(), p.Commits.GaveWay.Load(), new(p.Trans.Intake())
 	own.Memory, own.RecoveryAges = p.memory.Load(), p.recoveryAges()
 	own.Unreachable = p.Liveness.unreachable(p.State.Servers())
 	if own.Role != api.Leader {
@@ -232,7 +239,7 @@ func (p *Progress) health() int {
 	switch {
 	case p.Short:
 		return 0
-	case p.Busy, p.Waits, p.unfit:
+	case p.Busy, p.Waits, p.GaveWay, p.unfit:
 		return 1
 	case p.SlowDisk:
 		return 2

@@ -11,7 +11,7 @@ type Candidacy struct {
 	Trans *transport.Transport
 
 	mu      sync.Mutex
-	reasons [3]bool // guarded by mu; indexed by reason
+	reasons [numAbstainReasons]bool // guarded by mu; indexed by reason
 }
 
 // AbstainReason is a reason not to start an election.
@@ -22,6 +22,8 @@ const (
 	LacksSpace AbstainReason = iota
 	HasDiverged
 	IsBehind // the node restarted from an older copy of its data
+	GaveWay  // the node recently could not commit as the leader
+	numAbstainReasons
 )
 
 // Abstain sets or clears one reason.
@@ -29,14 +31,14 @@ func (c *Candidacy) Abstain(why AbstainReason, on bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reasons[why] = on
-	c.Trans.Abstain(c.reasons != [3]bool{})
+	c.Trans.Abstain(c.reasons != [numAbstainReasons]bool{})
 }
 
 // Abstains reports whether this node must not start an election.
-func (c *Candidacy) Abstains() bool { return c.Active() != [3]bool{} }
+func (c *Candidacy) Abstains() bool { return c.Active() != [numAbstainReasons]bool{} }
 
 // Active reports, for each reason, whether it is set.
-func (c *Candidacy) Active() [3]bool {
+func (c *Candidacy) Active() [numAbstainReasons]bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.reasons

@@ -78,6 +78,31 @@ func (r *Report) checkDiskSpace(t topology) {
 	}
 }
 
+// checkCommits reports voters that the leader reaches, but that store none of its entries. It must
+// follow the checks that may find a more specific cause.
+func (r *Report) checkCommits(t topology) {
+	if t.leader == nil || t.leader.Node == nil {
+		return
+	}
+	const next = "Check the network from the leader for loss of large packets (MTU), and the voters' logs."
+	if t.leader.Node.CommitsStalled && !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Severity == Critical }) {
+		r.add(Finding{
+			Code: NoQuorum, Severity: Critical, Nodes: []string{t.leader.ID},
+			Cause: t.leader.ID + " leads, but a majority of the voters stores none of its entries.", Next: next,
+		})
+	}
+	for _, m := range t.working {
+		if t.isStuck(m) && !slices.ContainsFunc(r.Findings, func(f Finding) bool {
+			return f.Severity != Notice && slices.Contains(f.Nodes, m.ID) && (f.Code == Lagging || f.Code == Partition)
+		}) {
+			r.add(Finding{
+				Code: Lagging, Severity: Warning, Nodes: []string{m.ID},
+				Cause: m.ID + " responds, but stores none of the leader's entries.", Next: next,
+			})
+		}
+	}
+}
+
 // checkLinks reports running members that cannot reach each other.
 func (r *Report) checkLinks() {
 	for i := range r.Members {

@@ -21,6 +21,7 @@ func Diagnose(c Cluster) Report {
 	for i := range r.Members {
 		r.checkMember(&r.Members[i])
 	}
+	r.checkCommits(t)
 	r.checkLearners()
 	r.checkDiskLatency()
 	r.checkAccess()

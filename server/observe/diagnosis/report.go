@@ -123,6 +123,9 @@ type Node struct {
 	Priority     int64  `json:"leader_priority,omitempty"`
 	// SlowEntry is how long the entry being applied has been running, if that is over a second.
 	SlowEntry float64 `json:"slow_entry_seconds,omitempty"`
+	// CommitsStalled and StuckVoters are described in api.Commits.
+	CommitsStalled bool     `json:"commits_stalled,omitempty"`
+	StuckVoters    []string `json:"stuck_voters,omitempty"`
 	// Links describes the node's connections to the other members, by their IDs.
 	Links map[string]Link `json:"links"`
 

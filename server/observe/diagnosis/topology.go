@@ -59,7 +59,7 @@ func (t topology) tolerates(now time.Time) int {
 // countFlawless counts the sound voters that reach all working voters.
 func (t topology) countFlawless() (n int) {
 	for _, m := range t.working {
-		if m.isSound() && !slices.ContainsFunc(t.working, func(v *Member) bool { return m.linkError(v.ID) != "" }) {
+		if t.isSound(m) && !slices.ContainsFunc(t.working, func(v *Member) bool { return m.linkError(v.ID) != "" }) {
 			n++
 		}
 	}
@@ -68,8 +68,13 @@ func (t topology) countFlawless() (n int) {
 
 // isSound reports whether a working voter is known to store new entries promptly, and to be able to
 // lead. Storing is not enough: a voter that never campaigns still refuses its vote to shorter logs.
-func (m *Member) isSound() bool {
-	return m.Error == "" && m.Lag <= maxLag && !m.is(api.Diverged) && (m.Node == nil || !m.Node.Disk.Low)
+func (t topology) isSound(m *Member) bool {
+	return m.Error == "" && m.Lag <= maxLag && !t.isStuck(m) && !m.is(api.Diverged) && (m.Node == nil || !m.Node.Disk.Low)
+}
+
+// isStuck reports whether the leader finds that m stores none of the entries that it lacks.
+func (t topology) isStuck(m *Member) bool {
+	return t.leader != nil && t.leader.Node != nil && slices.Contains(t.leader.Node.StuckVoters, m.ID)
 }
 
 // wouldStallClients reports whether m would keep leadership, but not serve new clients.
@@ -96,7 +101,7 @@ type graph struct {
 func (t topology) graph() graph {
 	g := graph{reach: make([]voterSet, len(t.working)), quorum: t.quorum()}
 	for i, m := range t.working {
-		if m.isSound() {
+		if t.isSound(m) {
 			g.sound |= 1 << i
 		}
 		if m == t.leader {

@@ -1,0 +1,258 @@
+package leadership
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/transport"
+)
+
+const (
+	// A voter that lacks entries is stuck once nothing has reached it for stuckTimeouts election
+	// timeouts. That time must span minStuckChecks, so that a pause of this process does not count.
+	stuckTimeouts  = 5
+	minStuckChecks = 4
+	// maxAckDelay is how long a voter may receive data without storing an entry. By then, several
+	// requests have timed out.
+	maxAckDelay = 30 * time.Second
+	// A node that gave way avoids leading for minProbation, doubling up to maxProbation.
+	minProbation, maxProbation = time.Minute, 16 * time.Minute
+)
+
+// A CommitMonitor makes a leader give way if its heartbeats reach a majority but its entries do not.
+// Raft would keep such a leader forever. See DESIGN.md.
+type CommitMonitor struct {
+	State *replica.State
+	Tasks *task.Group
+	Log   *slog.Logger
+
+	Acks       Acks
+	Candidacy  *replica.Candidacy
+	Health     *peer.CommitHealth
+	Peers      Peers
+	Transferer *Transferer
+
+	stuck atomic.Pointer[[]string] // see Stuck
+
+	// Owned by Run.
+	term         uint64                    // in which voters was recorded
+	voters       map[string]*voterProgress // the voters that lack entries
+	stalledSince time.Time                 // zero unless Health.Stalled is set
+	probation    backoff
+	gaveWayIn    uint64    // the term in which probation began
+	lastLeaderAt time.Time // when a leader was last known during probation
+}
+
+// voterProgress is the leader's record of a voter that lacks entries.
+type voterProgress struct {
+	stored     uint64
+	storedAt   time.Time // when the voter was last seen to store entries
+	intake     transport.Intake
+	receivedAt time.Time // when the voter was last seen to receive or store entries
+	idleChecks int       // checks since receivedAt
+	checks     int       // checks since stored changed
+}
+
+// Run checks the voters' progress while this node leads. It sends nothing while they have the whole log.
+func (m *CommitMonitor) Run() {
+	for m.Tasks.Ctx.Err() == nil {
+		m.Tasks.Ticker.Await(m.Tasks.Ctx, task.IdleInterval)
+		r := m.State.Raft.Load()
+		if r == nil {
+			continue
+		}
+		term := r.CurrentTerm()
+		leads := r.State() == raft.Leader
+		if !leads || term != m.term {
+			m.term, m.voters = term, nil
+		}
+		var stuck []string
+		stalled := false
+		if leads {
+			stuck, stalled = m.check(r.LastIndex())
+		}
+		m.publish(stuck, stalled)
+		if stalled {
+			m.giveWay()
+		}
+		m.updateProbation()
+	}
+}
+
+// Stuck returns the voters that respond to this leader and report no trouble, but store none of the
+// entries that they lack. The caller must not modify the result.
+func (m *CommitMonitor) Stuck() []string {
+	if ids := m.stuck.Load(); ids != nil {
+		return *ids
+	}
+	return nil
+}
+
+// check returns the result for Stuck, and reports whether too few voters make progress to commit the
+// log up to last.
+func (m *CommitMonitor) check(last uint64) (stuck []string, stalled bool) {
+	voters := m.State.Voters()
+	silent := m.updateAcks(voters, last)
+	if len(silent) == 0 {
+		return nil, false
+	}
+	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, peer.PollTimeout)
+	defer cancel()
+	answers, errs := m.Peers.FetchAll(ctx, silent)
+	working := len(voters)
+	for i, id := range silent {
+		v := m.voters[id]
+		v.checks++
+		if v.idleChecks++; errs[i] == nil {
+			v.observe(answers[i].Intake)
+		}
+		if !v.isStuck(m.stuckTimeout()) {
+			continue
+		}
+		if working--; errs[i] == nil && canStore(answers[i]) {
+			stuck = append(stuck, id)
+		}
+	}
+	return stuck, working <= len(voters)/2
+}
+
+// updateAcks returns the other voters that lack entries and have acknowledged none since the previous check.
+func (m *CommitMonitor) updateAcks(voters []string, last uint64) (silent []string) {
+	var lacking map[string]*voterProgress
+	for _, id := range voters {
+		stored := m.Acks.StoredBy(id, m.term)
+		if id == m.State.ID || stored >= last {
+			continue
+		}
+		v := m.voters[id]
+		if v != nil && v.stored == stored {
+			silent = append(silent, id)
+		} else {
+			v = &voterProgress{stored: stored, storedAt: time.Now(), receivedAt: time.Now()}
+		}
+		if lacking == nil {
+			lacking = make(map[string]*voterProgress)
+		}
+		lacking[id] = v
+	}
+	m.voters = lacking
+	return silent
+}
+
+// observe records the voter's intake. An older binary reports none, and is assumed to be receiving.
+func (v *voterProgress) observe(intake *transport.Intake) {
+	if intake == nil || intake.Storing || *intake != v.intake {
+		v.receivedAt, v.idleChecks = time.Now(), 0
+	}
+	if intake == nil {
+		return
+	}
+	if v.intake = *intake; intake.Storing {
+		v.storedAt = time.Now()
+	}
+}
+
+func (v *voterProgress) isStuck(timeout time.Duration) bool {
+	return v.idleChecks >= minStuckChecks && time.Since(v.receivedAt) >= timeout ||
+		v.checks >= minStuckChecks && time.Since(v.storedAt) >= max(maxAckDelay, timeout)
+}
+
+func (m *CommitMonitor) stuckTimeout() time.Duration {
+	return stuckTimeouts * m.Transferer.electionTimeout()
+}
+
+// canStore reports whether a voter knows of no reason why it would not store entries.
+func canStore(p peer.Progress) bool { return !p.Short && !p.Busy && !p.Waits && !p.Ending }
+
+func (m *CommitMonitor) publish(stuck []string, stalled bool) {
+	if !slices.Equal(stuck, m.Stuck()) {
+		m.stuck.Store(new(stuck))
+	}
+	switch was := m.Health.Stalled.Swap(stalled); {
+	case !stalled:
+		m.stalledSince = time.Time{}
+	case !was:
+		m.stalledSince = time.Now()
+		m.Log.Warn("cannot commit: a majority of the voters stores no entries; check their disks, and the network for loss of large packets (MTU)")
+	}
+}
+
+// giveWay asks a voter to take over, if there is one that the others can elect without this node.
+func (m *CommitMonitor) giveWay() {
+	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, replica.RoundTimeout)
+	voters := m.Peers.PollVoters(ctx)
+	cancel()
+	id := m.pickCandidate(voters)
+	if id == "" || !m.State.ReplicatesTo(id, m.term) || m.hasRecovered() {
+		return
+	}
+	m.Log.Warn("giving up leadership, because this node cannot commit", "to", id)
+	if m.gaveWayIn != m.term {
+		m.gaveWayIn, m.probation = m.term, m.probation.next(minProbation, maxProbation)
+	}
+	m.lastLeaderAt = time.Now()
+	m.updateProbation()
+	ctx, cancel = context.WithTimeout(m.Tasks.Ctx, m.stuckTimeout())
+	defer cancel()
+	if err := m.Transferer.offer(ctx, id, m.term); err != nil && m.Tasks.Ctx.Err() == nil {
+		m.Log.Warn("cannot transfer leadership", "to", id, "error", err)
+	}
+}
+
+// hasRecovered reports whether the whole log has been committed since the last check.
+func (m *CommitMonitor) hasRecovered() bool {
+	r := m.State.Raft.Load()
+	return r.CommitIndex() >= r.LastIndex()
+}
+
+// pickCandidate returns the best of the given voters that can win an election among them, or "". A
+// voter that has itself given way is chosen only once the stall has lasted.
+func (m *CommitMonitor) pickCandidate(voters map[string]peer.Progress) string {
+	quorum := len(m.State.Voters())/2 + 1
+	lastResort := time.Since(m.stalledSince) >= 2*m.stuckTimeout()
+	candidates := map[string]peer.Progress{}
+	for id, p := range voters {
+		if p.Term > m.term { // an election has already begun
+			return ""
+		}
+		if !canStore(p) || p.GaveWay && !lastResort || m.Transferer.backoff.remaining(id) > 0 {
+			continue
+		}
+		votes := 0
+		for other, q := range voters {
+			if _, cut := p.Unreachable[other]; !cut && canStore(q) && q.Last <= p.Last {
+				votes++
+			}
+		}
+		if votes >= quorum {
+			candidates[id] = p
+		}
+	}
+	id, _ := peer.PickSuccessor(candidates)
+	return id
+}
+
+// updateProbation keeps a node that gave way from campaigning, unless the others fail to elect a
+// leader: it may have entries that they lack. Probation ends if the node becomes the leader again.
+func (m *CommitMonitor) updateProbation() {
+	if m.probation.remaining() == 0 && !m.Health.GaveWay.Load() {
+		return
+	}
+	if now, known := m.State.LeaderTerm(); known {
+		m.lastLeaderAt = time.Now()
+		if now.Leader == m.State.ID && now.Term != m.gaveWayIn {
+			m.probation.end = time.Now()
+		}
+	}
+	on := m.probation.remaining() > 0
+	m.Health.GaveWay.Store(on)
+	m.Candidacy.Abstain(replica.GaveWay, on && time.Since(m.lastLeaderAt) < m.stuckTimeout())
+}

@@ -1,0 +1,24 @@
+package peer
+
+import "sync/atomic"
+
+// CommitHealth is what a node reports about its ability to commit entries as the leader.
+// leadership.CommitMonitor keeps it up to date.
+type CommitHealth struct {
+	Stalled atomic.Bool // the node leads, but a majority stores none of its pending entries
+	GaveWay atomic.Bool // the node recently gave up leadership for that reason
+}
+
+// LeaderStalled reports whether the current leader cannot commit. A follower knows that from its last
+// poll of the leader.
+func (p *Monitor) LeaderStalled() bool {
+	now, known := p.State.LeaderTerm()
+	if !known {
+		return false
+	}
+	if now.Leader == p.State.ID {
+		return p.Commits.Stalled.Load()
+	}
+	c, recent := p.Liveness.LastContact(now.Leader)
+	return recent && c.progress.Term == now.Term && c.progress.Stalled
+}

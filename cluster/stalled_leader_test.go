@@ -1,0 +1,123 @@
+package cluster
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+)
+
+// limitPackets makes all links from and to a node lose large writes. A size of 0 repairs them.
+func (links badLinks) limitPackets(node int, size int64) {
+	for other := range links {
+		links[node][other].maxSize.Store(size)
+		links[other][node].maxSize.Store(size)
+	}
+}
+
+func termOf(tn *testNode) uint64 { return tn.state.Raft.Load().CurrentTerm() }
+
+func TestLeaderThatLosesLargePacketsGivesWay(t *testing.T) {
+	for name, size := range map[string]int{"three voters": 3, "five voters": 5} {
+		t.Run(name, simulated(func(t *testing.T) {
+			nodes := append(threeNodes(t), newNode(t, "n4"), newNode(t, "n5"))[:size]
+			nodes[0].priority = 10
+			links := clusterWithLinks(t, nodes...)
+			term := termOf(nodes[0])
+			links.limitPackets(0, 1400)
+			stop := watchWrites(t, nodes, setOfSize(1500))
+			time.Sleep(20 * time.Second) // simulated; a priority takes effect in 8 s
+			if got := stop(); got > 3*time.Second {
+				t.Fatalf("no write for %v, want at most 3 s", got)
+			}
+			leader := leaderOf(t, nodes)
+			if leader == nodes[0] || termOf(leader) != term+1 {
+				t.Errorf("%s leads in term %d, want another node in term %d", leader.cfg.NodeID, termOf(leader), term+1)
+			}
+			if got := leader.Local().Commits; got.Stalled || !slices.Equal(got.Stuck, []string{"n1"}) {
+				t.Errorf("the leader reports %+v, want only n1 stuck", got)
+			}
+			links.limitPackets(0, 0)
+			time.Sleep(30 * time.Second)
+			eventually(t, "the repaired node leads again", func() bool { return leaderOf(t, nodes) == nodes[0] })
+		}))
+	}
+}
+
+// The priority must not return leadership to a node that has caught up but still cannot send entries.
+func TestLeaderThatGaveWayStaysFollower(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := threeNodes(t)
+		nodes[0].priority = 10
+		links := clusterWithLinks(t, nodes...)
+		term := termOf(nodes[0])
+		links[0][1].maxSize.Store(1400)
+		links[0][2].maxSize.Store(1400)
+		nodes[0].do(0, words(setOfSize(1500))) // ends with a redirect
+		time.Sleep(30 * time.Second)           // simulated
+		leader := leaderOf(t, nodes)
+		if leader == nodes[0] || termOf(leader) != term+1 {
+			t.Fatalf("%s leads in term %d, want another node in term %d", leader.cfg.NodeID, termOf(leader), term+1)
+		}
+
+		// It does campaign if it alone has the whole log.
+		other := slices.Index(nodes, othersOf(nodes[1:], leader)[0])
+		links.limitPackets(0, 0)
+		links[slices.Index(nodes, leader)][other].maxSize.Store(1400)
+		leader.write(t, setOfSize(1500))
+		leader.stop(t)
+		began := time.Now()
+		if got := leaderOf(t, othersOf(nodes, leader)); got != nodes[0] || time.Since(began) > 5*time.Second {
+			t.Errorf("%s leads after %v, want n1 within 5 s", got.cfg.NodeID, time.Since(began))
+		}
+	})
+}
+
+// Without a majority that could do better, the leader stays and every node reports the stall.
+func TestStalledLeaderWithoutSuccessor(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := threeNodes(t)
+		links := clusterWithLinks(t, nodes...)
+		term := termOf(nodes[0])
+		nodes[2].stop(t)
+		links.limitPackets(0, 1400)
+		go nodes[0].do(0, words(setOfSize(1500)))
+		for _, want := range []bool{true, false} {
+			eventually(t, "both nodes know whether entries commit", func() bool {
+				return nodes[0].Local().Commits.Stalled == want && nodes[1].Local().Commits.Stalled == want
+			})
+			time.Sleep(5 * time.Second) // simulated
+			links.limitPackets(0, 0)
+		}
+		if got := termOf(nodes[0]); got != term {
+			t.Errorf("term %d, want %d", got, term)
+		}
+	})
+}
+
+func TestSlowCommitKeepsLeader(t *testing.T) {
+	slowLinks := func(_ []*testNode, links badLinks) {
+		links[0][1].rate.Store(30 << 10)
+		links[0][2].rate.Store(30 << 10)
+	}
+	for name, slowDown := range map[string]func([]*testNode, badLinks){
+		"slow links": slowLinks,
+		"slow links to older binaries": func(nodes []*testNode, links badLinks) {
+			slowLinks(nodes, links)
+			for _, tn := range nodes[1:] {
+				tn.misreport(func(p *peer.Progress) { p.Intake = nil })
+			}
+		},
+	} {
+		t.Run(name, simulated(func(t *testing.T) {
+			nodes := threeNodes(t)
+			slowDown(nodes, clusterWithLinks(t, nodes...))
+			term, began := termOf(nodes[0]), time.Now()
+			nodes[0].write(t, setOfSize(180<<10))
+			if took := time.Since(began); took < 5*time.Second || termOf(nodes[0]) != term {
+				t.Errorf("the write took %v and ended in term %d, want at least 5 s and term %d", took, termOf(nodes[0]), term)
+			}
+		}))
+	}
+}

@@ -1,0 +1,9 @@
+package httpapi
+
+import "testing"
+
+// A read barrier succeeds on heartbeats alone.
+func TestNotReadyWhileCommitsStall(t *testing.T) {
+	url := start(t, &node{stalled: true})
+	expect(t, "GET", url+"/readyz", "", 503, `{"error":"not ready: the leader cannot commit: a majority of the voters stores none of its entries"}`)
+}
