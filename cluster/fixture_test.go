@@ -58,6 +58,7 @@ type testNode struct {
 	keys           *keyring.Keyring     // nil for plaintext
 	onDial         func(addr string)    // called before each outgoing connection; may be nil
 	onBatch        func()               // called before each entry; may be nil
+	onDiskWrite    func()               // called after each write to the log or the vote; may be nil
 	entrySteps     int64                // work budget of an entry; 0 for the default
 	priority       int
 	wrapConn       connWrapper // applied to each outgoing connection; may be nil
@@ -156,6 +157,9 @@ func (tn *testNode) config(id string, join []string) Config {
 	}
 	if latency := tn.diskLatency; latency > 0 {
 		cfg.OnDiskWrite = func(time.Duration) { time.Sleep(latency) }
+	}
+	if onWrite := tn.onDiskWrite; onWrite != nil {
+		cfg.OnDiskWrite = func(time.Duration) { onWrite() }
 	}
 	if tn.keys != nil {
 		cfg.Keys, cfg.LogStore = tn.keys, logstore.Segmented

@@ -100,7 +100,7 @@ func (l *launcher) start() error {
 	backfillTap(machine.tap, reconciled, newestIndex(metas))
 	machine.startupSnapshotIndex, machine.restoreErr = newestIndex(metas), nil
 	paced := pacedLog{store, l.state, l.tasks.Ctx, uint64(conf.MaxAppendEntries)}
-	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps}, wakingLog{skipConfigScan(paced, logs, newestIndex(metas), last), l.trans}, stable, snaps, trans)
+	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps}, wakingLog{skipConfigScan(paced, logs, newestIndex(metas), last), l.trans}, l.elector.Ballot.Watch(stable), snaps, trans)
 	if err != nil && machine.restoreErr != nil {
 		return closeStores(machine.restoreErr)
 	}
@@ -138,7 +138,7 @@ func (l *launcher) requestFilter(reconciled *logstore.ReconciledLog) transport.F
 				return &raft.RequestVoteResponse{RPCHeader: req.RPCHeader}
 			}
 		case *raft.RequestPreVoteRequest:
-			if !l.cloneGuard.VotesFor(string(req.ID)) || l.elector.DelaysPreVote(req) {
+			if !l.cloneGuard.VotesFor(string(req.ID)) || l.elector.DelaysPreVote(req) || l.elector.Ballot.InProgress() {
 				return &raft.RequestPreVoteResponse{Term: req.Term}
 			}
 		}

@@ -87,6 +87,9 @@ func (n *Node) bind() (err error) {
 		OnStored:     func(id string, term, index uint64) { n.acks.Stored(id, term, index) },
 		OnAck:        n.state.Timings.Ack,
 		OnClaimed:    func(by transport.Peer) { n.lifecycle.Claimed(by) },
+
+		OnPreVoteGranted: func() { n.elector.Ballot.PreVoteGranted() },
+		OnVoteRequest:    func(id string, term uint64) func() { return n.elector.Ballot.Requesting(id, term) },
 	})
 	if err != nil {
 		return err
@@ -261,6 +264,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	n.elector = &failover.Elector{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing, Disk: n.disk, Stalls: stalls,
 		Candidacy: n.candidacy, Transferer: n.transferer,
+		Ballot: &failover.Ballot{State: n.state, Tasks: n.tasks, Timing: n.timing, Peers: n.peers},
 	}
 	n.elector.Init()
 	n.clockMonitor = &failover.ClockMonitor{

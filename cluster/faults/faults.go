@@ -8,7 +8,7 @@
 //	RAFTKV_FAULT_CLOCK  a file containing a signed wall clock offset in milliseconds
 //	RAFTKV_FAULT_DISK   a file; log and vote writes block while it exists
 //	RAFTKV_FAULT_BREAK  a directory of breakpoints; see Breakpoint
-//	RAFTKV_SLOW_DISK    a delay for log and vote writes, on Linux
+//	RAFTKV_SLOW_DISK    a delay for each log write and for both syncs of a term or vote, on Linux
 //	RAFTKV_DISK_RATE    a limit for log writes in bytes per second, on Linux
 //
 // The "slowdisk" tag enables only the last two.

@@ -104,6 +104,9 @@ func (v *VoteStore) check() error {
 // Close closes the file.
 func (v *VoteStore) Close() error { return v.file.Close() }
 
+// IsStaged reports whether SetUint64 keeps the value of key in memory instead of writing it.
+func IsStaged(key []byte) bool { return string(key) == string(keyLastVoteTerm) }
+
 // SetUint64 stores a number. LastVoteTerm is only kept in memory until LastVoteCand is set.
 func (v *VoteStore) SetUint64(key []byte, val uint64) error {
 	switch string(key) {

@@ -39,13 +39,21 @@ func (r *raftTransport) RequestPreVote(id raft.ServerID, _ raft.ServerAddress, r
 		*resp = *refusal
 		return nil
 	}
-	return r.roundTrip(string(id), req, resp)
+	err := r.roundTrip(string(id), req, resp)
+	if err == nil && resp.Granted && r.t.cfg.OnPreVoteGranted != nil {
+		r.t.cfg.OnPreVoteGranted()
+		r.inbox.awaitIdle() // Raft picks among pending events at random
+	}
+	return err
 }
 
 // RequestVote implements raft.Transport.
 func (r *raftTransport) RequestVote(id raft.ServerID, _ raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	if err := r.checkCampaign(req.LeadershipTransfer); err != nil {
 		return err
+	}
+	if r.t.cfg.OnVoteRequest != nil {
+		defer r.t.cfg.OnVoteRequest(string(id), req.Term)()
 	}
 	return r.roundTrip(string(id), req, resp)
 }

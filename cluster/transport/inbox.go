@@ -103,15 +103,26 @@ func (t *Transport) header() raft.RPCHeader {
 // attempt. It delivers the RPC only while the main loop is idle, so the loop cannot be processing
 // an event that the check missed. Campaign returns false if the check fails or ctx is done first.
 func (t *Transport) Campaign(ctx context.Context, allowed func() bool) bool {
-	const again = time.Millisecond
 	r := t.currentRaft()
-	if r == nil {
-		return false
-	}
-	rpc := raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: t.header()}, RespChan: make(chan raft.RPCResponse, 1)}
+	return r != nil && r.inbox.injectWhenIdle(ctx, &raft.TimeoutNowRequest{RPCHeader: t.header()}, allowed)
+}
+
+// awaitIdle waits briefly until the main loop has handled all events that are pending.
+func (b *inbox) awaitIdle() {
+	const timeout = 50 * time.Millisecond
+	ctx, cancel := context.WithTimeout(b.t.ctx, timeout)
+	defer cancel()
+	b.injectWhenIdle(ctx, noOp(), func() bool { return true })
+}
+
+// injectWhenIdle passes req to the main loop at a moment when the loop is waiting for events. It
+// returns false if allowed does or ctx is done first.
+func (b *inbox) injectWhenIdle(ctx context.Context, req any, allowed func() bool) bool {
+	const again = time.Millisecond
+	rpc := raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)}
 	for allowed() {
 		select {
-		case r.inbox.out <- rpc:
+		case b.out <- rpc:
 			return true
 		default:
 		}
@@ -120,4 +131,9 @@ func (t *Transport) Campaign(ctx context.Context, allowed func() bool) bool {
 		}
 	}
 	return false
+}
+
+// noOp returns a request that hashicorp/raft ignores, because its term is out of date.
+func noOp() *raft.AppendEntriesRequest {
+	return &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
 }

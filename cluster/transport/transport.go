@@ -107,6 +107,12 @@ type Config struct {
 	// OnAck is called before OnStored if the acknowledged request carried entries. It receives the
 	// times at which the request was sent and answered.
 	OnAck func(id string, index uint64, sent, answered time.Time)
+	// OnPreVoteGranted is called when a peer has granted a pre-vote. Raft handles the events that the
+	// callback causes before it receives the pre-vote.
+	OnPreVoteGranted func()
+	// OnVoteRequest is called before this node asks voter id for its vote. The returned function is called
+	// when the request has ended.
+	OnVoteRequest func(id string, term uint64) (done func())
 	// OnDisconnect is called when the last inbound connection from a member closes; see HasInbound.
 	OnDisconnect func(id string)
 	// TLS secures all connections. Without it, anyone who can reach the port and knows the cluster

@@ -259,13 +259,28 @@ type guardedVote struct {
 }
 
 func (g *guardedVote) Set(key, val []byte) error {
-	g.d.ensureSpace()
-	return g.checkWrite(g.d.write(func() error { return g.StableStore.Set(key, val) }))
+	return g.commit(func() error { return g.StableStore.Set(key, val) })
 }
 
+// SetUint64 does not write a value that is already stored. hashicorp/raft sets the same term again when
+// a candidate hears from the leader, and on a slow disk the leader would lose its lease meanwhile.
 func (g *guardedVote) SetUint64(key []byte, val uint64) error {
+	if logstore.IsStaged(key) {
+		return g.checkWrite(g.StableStore.SetUint64(key, val))
+	}
+	if stored, err := g.GetUint64(key); err == nil && stored == val {
+		return g.checkWrite(g.d.awaitPending())
+	}
+	return g.commit(func() error { return g.StableStore.SetUint64(key, val) })
+}
+
+// commit runs fn, which commits one bbolt transaction.
+func (g *guardedVote) commit(fn func() error) error {
 	g.d.ensureSpace()
-	return g.checkWrite(g.d.write(func() error { return g.StableStore.SetUint64(key, val) }))
+	return g.checkWrite(g.d.write(func() error {
+		faults.SlowDisk() // a second time, because bbolt syncs its data and then its meta page
+		return fn()
+	}))
 }
 
 func (g *guardedVote) checkWrite(err error) error {

@@ -16,6 +16,7 @@ type Outbox interface {
 // Peers reports the progress of the other members. It is implemented by peer.Monitor.
 type Peers interface {
 	BestSuccessor(ctx context.Context) (id string, its peer.Progress)
+	FetchProgress(ctx context.Context, id string) (peer.Progress, error)
 	PollVoters(ctx context.Context) map[string]peer.Progress
 	QuorumLacksSpace() bool
 	QuorumRejectsEntries() bool

@@ -1,6 +1,6 @@
 // Package failover replaces a leader sooner than Raft's timeouts would: when its process exits, its
-// disk fills or hangs, or its clock is wrong. It also keeps a briefly stalled leader in place. It
-// affects only when elections happen, never their safety.
+// disk fills or hangs, or its clock is wrong. It also keeps a briefly stalled leader in place, and
+// gives slow elections the time that they need. It affects only when elections happen, never their safety.
 package failover
 
 import (
@@ -31,6 +31,8 @@ type LeaderReport struct {
 	// Last are the term and index of its last log entry.
 	Able           bool
 	LastTerm, Last uint64
+	// Electing indicates that the voter takes part in an election that is still in progress.
+	Electing bool `json:",omitempty"`
 }
 
 // Elector starts an election without waiting for a timeout. When the leader's process exits, its
@@ -46,6 +48,7 @@ type Elector struct {
 	Disk       *replica.DiskHealth
 	Stalls     *clock.StallDetector
 	Candidacy  *replica.Candidacy
+	Ballot     *Ballot
 	Transferer Transferer
 
 	leaderLost chan struct{}                      // signals that the last connection from the leader has closed
@@ -75,6 +78,7 @@ func (e *Elector) Disconnected(id string) {
 
 // Run attempts a fast failover each time the leader disconnects.
 func (e *Elector) Run() {
+	e.Tasks.Go(e.Ballot.Run)
 	e.Tasks.Go(func() { e.Stalls.Watch(e.Tasks.Ctx, e.Tasks.Ticker, e.stallCheckInterval) })
 	for {
 		select {
@@ -250,16 +254,20 @@ func (e *Elector) Report(ctx context.Context, gone replica.LeaderTerm) LeaderRep
 	if !e.ConfirmDead(ctx, gone) {
 		return LeaderReport{}
 	}
-	t := LeaderReport{Gone: true, Able: e.eligible()}
+	t := LeaderReport{Gone: true, Able: e.eligible(), Electing: e.Ballot.InProgress()}
 	t.LastTerm, t.Last = e.State.Raft.Load().LastEntry()
 	return t
 }
 
 // rankOf returns a node's position in the campaign order, and whether a majority considers the
 // leader dead. The node with the most up-to-date log goes first, because no voter can reject it.
+// No node's turn comes while an election is in progress, however long that takes.
 func rankOf(me string, reports map[string]LeaderReport) (rank int, agreed bool) {
 	gone := 0
 	for id, t := range reports {
+		if t.Electing {
+			return 0, false
+		}
 		if !t.Gone {
 			continue
 		}
