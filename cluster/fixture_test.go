@@ -68,7 +68,8 @@ type testNode struct {
 	refusal        atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
 	refused        atomic.Int64          // how many got that error
 
-	wrapLog func(raft.LogStore) raft.LogStore // may be nil
+	wrapLog func(raft.LogStore) raft.LogStore                               // may be nil
+	dial    func(ctx context.Context, proto, addr string) (net.Conn, error) // opens connections; nil for the default
 }
 
 // connWrapper decorates a connection that was dialed to addr.
@@ -151,6 +152,9 @@ func (tn *testNode) config(id string, join []string) Config {
 			}
 			return wrap(addr, c), nil
 		}
+	}
+	if tn.dial != nil {
+		cfg.Dial = tn.dial
 	}
 	if tn.region != nil {
 		cfg.Dial = tn.region.dial

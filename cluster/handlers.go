@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/audit"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
+	"github.com/raftkv/raftkv/cluster/internal/logcopy"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/query"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
@@ -46,6 +47,8 @@ func (n *Node) registerHandlers() {
 	rpc.Handle(n.trans, leadership.TopicMembers, false, func(context.Context, *struct{}) (replica.View, error) {
 		return n.leadership.View(), nil
 	})
+	rpc.Handle(n.trans, logcopy.TopicEntries, false, n.logSource.HandleEntries)
+	rpc.HandleFrom(n.trans, logcopy.TopicSnapshot, false, n.logSource.HandleSnapshot)
 	rpc.Handle(n.trans, failover.TopicLeaderReport, false, func(ctx context.Context, gone replica.LeaderTerm) (failover.LeaderReport, error) {
 		return n.elector.Report(ctx, gone), nil
 	})

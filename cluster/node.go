@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/failover"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
 	"github.com/raftkv/raftkv/cluster/internal/learner"
+	"github.com/raftkv/raftkv/cluster/internal/logcopy"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/read"
@@ -81,6 +82,8 @@ type Node struct {
 	transferer   *leadership.Transferer
 	yielder      *leadership.Yielder
 	elector      *failover.Elector
+	logCopier    *logcopy.Copier
+	logSource    *logcopy.Source
 	clockMonitor *failover.ClockMonitor
 	diskMonitor  *failover.DiskMonitor
 
@@ -181,7 +184,7 @@ func (n *Node) Start() error {
 	for _, loop := range []func(){
 		n.proposer.Run, n.proposer.Sweep, n.proposer.Expire,
 		n.reader.ServeLeading, n.reader.ServeFollowing, n.publisher.run, n.proposalForwarder.Run,
-		n.elector.Run, n.yielder.Run, n.commitMonitor.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
+		n.elector.Run, n.logCopier.Run, n.yielder.Run, n.commitMonitor.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
 		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run, n.promoter.Run,
 		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.clockMonitor.Run,
 		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run, n.rekeyer.Run, n.learner.Run,

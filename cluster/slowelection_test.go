@@ -10,11 +10,6 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// without returns the nodes other than tn.
-func without(nodes []*testNode, tn *testNode) []*testNode {
-	return slices.DeleteFunc(slices.Clone(nodes), func(other *testNode) bool { return other == tn })
-}
-
 // variableDisks starts a cluster. Each write of node i takes as long as latency[i] says, at first no time.
 func variableDisks(t *testing.T, size int) (nodes []*testNode, latency []atomic.Int64) {
 	t.Helper()
@@ -132,6 +127,6 @@ func testElectionOverDistantLinks(t *testing.T) {
 	leader.region.cut.Store(true)
 	defer leader.region.cut.Store(false)
 	start := time.Now()
-	leaderOf(t, without(nodes, leader)).write(t, "SET k w")
+	leaderOf(t, othersOf(nodes, leader)).write(t, "SET k w")
 	t.Logf("no writes for %v", time.Since(start))
 }

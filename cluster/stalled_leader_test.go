@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
 )
 
 // limitPackets makes all links from and to a node lose large writes. A size of 0 repairs them.
@@ -61,8 +62,9 @@ func TestLeaderThatGaveWayStaysFollower(t *testing.T) {
 			t.Fatalf("%s leads in term %d, want another node in term %d", leader.cfg.NodeID, termOf(leader), term+1)
 		}
 
-		// It does campaign if it alone has the whole log.
+		// It does campaign if it alone has the whole log, and the other voter may not copy it and lead.
 		other := slices.Index(nodes, othersOf(nodes[1:], leader)[0])
+		nodes[other].candidacy.Abstain(replica.HasDiverged, true)
 		links.limitPackets(0, 0)
 		links[slices.Index(nodes, leader)][other].maxSize.Store(1400)
 		leader.write(t, setOfSize(1500))

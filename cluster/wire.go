@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
 	"github.com/raftkv/raftkv/cluster/internal/learner"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
+	"github.com/raftkv/raftkv/cluster/internal/logcopy"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/read"
@@ -267,6 +268,11 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 		Ballot: &failover.Ballot{State: n.state, Tasks: n.tasks, Timing: n.timing, Peers: n.peers},
 	}
 	n.elector.Init()
+	n.logCopier = &logcopy.Copier{
+		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing,
+		Eligible: n.elector.Eligible, Electing: n.elector.Ballot.InProgress,
+	}
+	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, Diverged: n.divergence.IsDiverged, Electing: n.elector.Ballot.InProgress}
 	n.clockMonitor = &failover.ClockMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Clock: n.clock, Leadership: n.leadership,
 		Peers: n.peers, Transferer: n.transferer,

@@ -129,6 +129,9 @@ func (r *ReconciledLog) recordCompaction() error {
 	return err
 }
 
+// Conflicts reports whether the newest snapshot has superseded the whole log.
+func (r *ReconciledLog) Conflicts() bool { return r.conflict.Load() > 0 }
+
 // GetLog hides entries that the snapshot has superseded, so that they are never replicated.
 func (r *ReconciledLog) GetLog(index uint64, log *raft.Log) error {
 	if index <= r.conflict.Load() {

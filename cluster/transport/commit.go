@@ -66,6 +66,10 @@ func (r *raftTransport) commit(cancel <-chan struct{}) {
 	if !r.t.HasInbound(string(req.ID)) { // Raft would count the request as contact from a dead leader
 		return
 	}
+	if !r.inbox.held.TryRLock() { // see HoldLog; the leader's next request repeats the index
+		return
+	}
+	defer r.inbox.held.RUnlock()
 	select {
 	case r.inbox.out <- raft.RPC{Command: &req, RespChan: make(chan raft.RPCResponse, 1)}:
 	case <-cancel:

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,6 +17,9 @@ type inbox struct {
 	out    chan raft.RPC // unbuffered: a completed send means the main loop has the RPC
 	done   <-chan struct{}
 	filter Filter // may be nil
+	// held is read-locked while a peer's request other than a heartbeat waits for the main loop, and
+	// locked by HoldLog.
+	held sync.RWMutex
 }
 
 // Filter intercepts incoming Raft RPCs other than heartbeats, and this node's outgoing pre-vote
@@ -40,6 +44,10 @@ func (b *inbox) deliver(rpc raft.RPC) bool {
 			rpc.Respond(answer, nil)
 			return true
 		}
+		if !b.awaitRelease() {
+			return false
+		}
+		defer b.held.RUnlock()
 		select {
 		case b.out <- rpc:
 			return true

@@ -98,6 +98,8 @@ func (s *Server) notReadyReason(ctx context.Context, err error) string {
 		return api.ErrRetired.Error()
 	case status.Role == api.Removed:
 		return "this node was removed from its cluster; stop it, and use a member"
+	case status.Role == api.Diverged && !known:
+		return "this node's state differs from the others', and " + noLeaderKnown
 	case status.Role == api.Diverged:
 		return "this node's state differs from the others': repair it with RAFT.REBUILD"
 	case !known:

@@ -103,6 +103,9 @@ func TestHealth(t *testing.T) {
 	}
 	n.barrier, n.role = &api.NotLeaderError{Leader: system.Member{ID: "n2"}}, api.Diverged
 	expect(t, "GET", url+"/readyz", "", 503, `{"error":"not ready: this node's state differs from the others': repair it with RAFT.REBUILD"}`)
+	n.known = false
+	expect(t, "GET", url+"/readyz", "", 503, `{"error":"not ready: this node's state differs from the others', and `+noLeaderKnown+`"}`)
+	n.known = true
 	n.role = api.Removed // the leader is known, and lag is not the cause
 	expect(t, "GET", url+"/readyz", "", 503, `{"error":"not ready: this node was removed from its cluster; stop it, and use a member"}`)
 	n.barrier = nil

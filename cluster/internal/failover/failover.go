@@ -126,7 +126,7 @@ func (e *Elector) FailOver(gone replica.LeaderTerm) {
 			}
 			continue // the leader may still be closing its sockets
 		}
-		if !e.eligible() {
+		if !e.Eligible() {
 			return
 		}
 		rank, agreed := e.PollVoters(ctx, gone)
@@ -134,7 +134,7 @@ func (e *Elector) FailOver(gone replica.LeaderTerm) {
 			continue
 		}
 		if e.Trans.Campaign(ctx, func() bool {
-			return e.LeaderKnownDead(gone) && e.eligible() && e.State.Raft.Load().State() == raft.Follower
+			return e.LeaderKnownDead(gone) && e.Eligible() && e.State.Raft.Load().State() == raft.Follower
 		}) {
 			e.Log.Info("leader process has exited; starting an election immediately", "leader", gone.Leader, "term", gone.Term)
 		}
@@ -206,8 +206,8 @@ func (e *Elector) LeaderKnownDead(gone replica.LeaderTerm) bool {
 	return !known || now == gone
 }
 
-// eligible reports whether this node may campaign.
-func (e *Elector) eligible() bool {
+// Eligible reports whether this node may campaign.
+func (e *Elector) Eligible() bool {
 	return !e.Candidacy.Abstains() && !e.Disk.Hung() && e.State.Identity().State != datadir.Left && slices.Contains(e.State.Voters(), e.State.ID)
 }
 
@@ -254,7 +254,7 @@ func (e *Elector) Report(ctx context.Context, gone replica.LeaderTerm) LeaderRep
 	if !e.ConfirmDead(ctx, gone) {
 		return LeaderReport{}
 	}
-	t := LeaderReport{Gone: true, Able: e.eligible(), Electing: e.Ballot.InProgress()}
+	t := LeaderReport{Gone: true, Able: e.Eligible(), Electing: e.Ballot.InProgress()}
 	t.LastTerm, t.Last = e.State.Raft.Load().LastEntry()
 	return t
 }

@@ -84,7 +84,7 @@ func (e *Elector) RegainLeadership(term uint64) {
 // leader, and may campaign.
 func (e *Elector) canRegainLeadership(term uint64) bool {
 	r := e.State.Raft.Load()
-	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term || e.Disk.Low() || !e.eligible() {
+	if r == nil || r.State() != raft.Follower || r.CurrentTerm() != term || e.Disk.Low() || !e.Eligible() {
 		return false
 	}
 	_, leader := r.LeaderWithID()

@@ -105,6 +105,27 @@ func (r *RaftNode) LastEntry() (term, index uint64) {
 	return term, index
 }
 
+// ReadEntry reads the entry at index. It reports false if the entry is missing, or is left over from a
+// history that the snapshot has superseded.
+func (r *RaftNode) ReadEntry(index uint64, e *raft.Log) bool {
+	if reconciled, ok := r.Logs.(*logstore.ReconciledLog); ok && reconciled.Conflicts() {
+		return false
+	}
+	return index <= r.LastIndex() && r.Guarded.GetLog(index, e) == nil
+}
+
+// TermAt returns the term of the entry at index, if it is in the log or is the snapshot's last entry.
+// Index 0 has term 0.
+func (r *RaftNode) TermAt(index uint64) (term uint64, ok bool) {
+	var e raft.Log
+	if index == 0 || r.ReadEntry(index, &e) {
+		return e.Term, true
+	}
+	stats := r.Stats()
+	term, _ = strconv.ParseUint(stats["last_snapshot_term"], 10, 64) // always decimal
+	return term, stats["last_snapshot_index"] == strconv.FormatUint(index, 10)
+}
+
 // HasNoState reports whether r's Raft state is still empty, so that no peer can have relied on it.
 func (r *RaftNode) HasNoState() bool {
 	return r.CurrentTerm() == 0 && r.LastIndex() == 0

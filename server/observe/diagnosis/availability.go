@@ -158,7 +158,11 @@ func (r *Report) checkMember(m *Member) {
 		return
 	}
 	if m.is(api.Diverged) {
-		add(Diverged, Warning, " holds different data from the other members, so it serves no reads", "Run RAFT.REBUILD "+m.ID+", and report the bug.")
+		next := "Run RAFT.REBUILD " + m.ID + ", and report the bug."
+		if r.Leader == "" {
+			next = "It cannot lead, or be repaired without a leader. If none is elected, bring back the other voters."
+		}
+		add(Diverged, Warning, " holds different data from the other members, so it serves no reads", next)
 	}
 	n := m.Node
 	if m.Suspended && (n == nil || !n.Loading) {

@@ -285,6 +285,9 @@ func (r *Report) checkCluster() {
 	}
 	if voters := newTopology(r.Members).voters; voters == 1 || voters == 2 {
 		next := "Add nodes with raftkv members add."
+		if r.Leader == "" {
+			next = "Once there is a leader, add nodes with raftkv members add."
+		}
 		if m := r.Members[0]; IsClosedPort(m.Raft) {
 			next = "Restart " + m.ID + " with --raft-addr HOST:PORT, and start two more nodes with --join HOST:PORT."
 		}

@@ -1,0 +1,112 @@
+package logcopy
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/transport"
+)
+
+// TopicSnapshot calls HandleSnapshot on another voter.
+var TopicSnapshot = rpc.NewTopic[ChunkRequest, []byte](rpc.KindSnapshotChunk)
+
+// ChunkRequest asks for the chunk of a snapshot at an offset. Chunks must be requested in order.
+type ChunkRequest struct {
+	ID     string
+	Offset int64
+}
+
+var (
+	errUntrusted  = errors.New("this node has no snapshot that can be trusted")
+	errOutOfOrder = errors.New("snapshot chunk requested out of order")
+)
+
+// stream is an open snapshot, which can only be read in sequence.
+type stream struct {
+	io.ReadCloser
+	next   ChunkRequest
+	size   int64
+	expiry *time.Timer // closes the stream if the receiver has given up
+}
+
+// HandleSnapshot returns the next chunk of a snapshot.
+func (s *Source) HandleSnapshot(_ context.Context, from transport.Peer, req ChunkRequest) ([]byte, error) {
+	st, err := s.takeStream(from.ID, req)
+	if err != nil {
+		return nil, err
+	}
+	chunk := make([]byte, min(maxPartBytes, st.size-req.Offset))
+	if _, err = io.ReadFull(st, chunk); err == nil && s.Diverged() {
+		err = errUntrusted
+	}
+	if st.next.Offset += int64(len(chunk)); err != nil || st.next.Offset == st.size {
+		return chunk, errors.Join(err, st.Close())
+	}
+	st.expiry = time.AfterFunc(replica.AdminTimeout, func() { st.Close() })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.streams == nil {
+		s.streams = map[string]*stream{}
+	}
+	s.streams[from.ID] = st
+	return chunk, nil
+}
+
+// takeStream returns a stream that is positioned at req. The caller owns it.
+func (s *Source) takeStream(receiver string, req ChunkRequest) (*stream, error) {
+	s.mu.Lock()
+	st := s.streams[receiver]
+	delete(s.streams, receiver)
+	s.mu.Unlock()
+	if st != nil && st.next == req && st.expiry.Stop() {
+		return st, nil
+	}
+	r := s.State.Raft.Load()
+	if r == nil || req.Offset != 0 {
+		return nil, errOutOfOrder
+	}
+	meta, data, err := r.Snaps.Open(req.ID)
+	if err != nil {
+		return nil, err
+	}
+	return &stream{ReadCloser: data, next: req, size: meta.Size}, nil
+}
+
+// snapshotReader reads a snapshot from another voter.
+type snapshotReader struct {
+	ctx      context.Context
+	trans    *transport.Transport
+	from, id string
+	size     int64
+
+	fetched int64
+	unread  []byte
+	err     error // returned by all further reads, because hashicorp/raft drains the reader after an error
+}
+
+func (r *snapshotReader) Read(b []byte) (int, error) {
+	if len(r.unread) == 0 && r.err == nil {
+		r.err = r.fetch()
+	}
+	n := copy(b, r.unread)
+	r.unread = r.unread[n:]
+	return n, r.err
+}
+
+func (r *snapshotReader) fetch() error {
+	if r.fetched >= r.size {
+		return io.EOF
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, replica.AdminTimeout)
+	defer cancel()
+	chunk, err := TopicSnapshot.Call(ctx, rpc.ByID(r.trans), r.from, ChunkRequest{r.id, r.fetched})
+	if err != nil {
+		return err
+	}
+	r.unread, r.fetched = chunk, r.fetched+int64(len(chunk))
+	return nil
+}
