@@ -48,7 +48,6 @@ func (n *Node) registerHandlers() {
 		return n.leadership.View(), nil
 	})
 	rpc.Handle(n.trans, logcopy.TopicEntries, false, n.logSource.HandleEntries)
-	rpc.HandleFrom(n.trans, logcopy.TopicSnapshot, false, n.logSource.HandleSnapshot)
 	rpc.Handle(n.trans, failover.TopicLeaderReport, false, func(ctx context.Context, gone replica.LeaderTerm) (failover.LeaderReport, error) {
 		return n.elector.Report(ctx, gone), nil
 	})

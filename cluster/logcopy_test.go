@@ -88,10 +88,6 @@ func TestLongestLogCannotLead(t *testing.T) {
 	tests := map[string]func(*unevenTrio, *testing.T){
 		"diverged":        (*unevenTrio).diverge,
 		"cannot dial out": func(c *unevenTrio, _ *testing.T) { c.firewall.block() },
-		"cannot dial out and has compacted its log": func(c *unevenTrio, t *testing.T) {
-			c.compact(t)
-			c.firewall.block()
-		},
 	}
 	for name, disable := range tests {
 		t.Run(name, simulated(func(t *testing.T) {
@@ -109,11 +105,7 @@ func TestLongestLogCannotLead(t *testing.T) {
 				return ok
 			})
 			c.behind.write(t, "SET after 1")
-			limit := 3 * time.Second
-			if c.behind.state.Applied.Restored.Load() > 0 {
-				limit += c.behind.timing.Leaderless
-			}
-			if took := time.Since(start); took > limit {
+			if took := time.Since(start); took > 3*time.Second {
 				t.Errorf("no writes for %v", took)
 			}
 			t.Logf("no writes for %v", time.Since(start))

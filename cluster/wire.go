@@ -272,7 +272,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing,
 		Eligible: n.elector.Eligible, Electing: n.elector.Ballot.InProgress,
 	}
-	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, Diverged: n.divergence.IsDiverged, Electing: n.elector.Ballot.InProgress}
+	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, Electing: n.elector.Ballot.InProgress}
 	n.clockMonitor = &failover.ClockMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Clock: n.clock, Leadership: n.leadership,
 		Peers: n.peers, Transferer: n.transferer,

@@ -51,7 +51,7 @@ func leaderless(s *replica.State) bool {
 }
 
 var (
-	errNoSource   = errors.New("it has no entry in common with this node, and no snapshot that can be trusted")
+	errCompacted  = errors.New("it has compacted the entries that this node lacks")
 	errSuperseded = errors.New("the copy is no longer needed")
 )
 
@@ -86,13 +86,13 @@ func (c *Copier) Run() {
 
 // follow keeps this node's log as up to date as that of voter id, until ctx is done.
 func (c *Copier) follow(ctx context.Context, id string) {
-	start, warned := time.Now(), false
+	warned := false
 	for wait := 2 * c.Timing.Heartbeat; sleep.For(ctx, wait); wait = c.Timing.Heartbeat {
 		if !c.wanted() {
 			continue
 		}
-		switch err := c.copyFrom(ctx, id, time.Since(start) >= c.Timing.Leaderless); {
-		case errors.Is(err, errNoSource) && !warned:
+		switch err := c.copyFrom(ctx, id); {
+		case errors.Is(err, errCompacted) && !warned:
 			warned = true
 			c.Log.Warn("cannot catch up with a voter that has a longer log but does not lead; start the missing voters", "member", id, "error", err)
 		case err != nil:
@@ -103,9 +103,8 @@ func (c *Copier) follow(ctx context.Context, id string) {
 
 func (c *Copier) wanted() bool { return leaderless(c.State) && c.Eligible() && !c.Electing() }
 
-// copyFrom copies the log of voter id, part by part, as long as it is more up to date. A snapshot is
-// copied only as a last resort, because this node cannot vote meanwhile.
-func (c *Copier) copyFrom(ctx context.Context, id string, lastResort bool) error {
+// copyFrom copies the log of voter id, part by part, as long as it is more up to date.
+func (c *Copier) copyFrom(ctx context.Context, id string) error {
 	r := c.State.Raft.Load()
 	for known := sampleLog(r); ; {
 		call, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
@@ -114,17 +113,10 @@ func (c *Copier) copyFrom(ctx context.Context, id string, lastResort bool) error
 		if err != nil || part.Last == (EntryID{}) {
 			return err
 		}
-		var reached EntryID
-		switch {
-		case len(part.Entries) > 0:
-			reached, err = c.appendEntries(ctx, part)
-		case !lastResort:
-			return nil
-		case part.Snapshot == nil:
-			return errNoSource
-		default:
-			reached, err = c.installSnapshot(ctx, id, part)
+		if len(part.Entries) == 0 {
+			return errCompacted
 		}
+		reached, err := c.appendEntries(ctx, part)
 		if err != nil || slices.Contains(known, reached) {
 			return err
 		}
@@ -164,22 +156,6 @@ func (c *Copier) appendEntries(ctx context.Context, part Part) (reached EntryID,
 			return errSuperseded
 		}
 		return log.Append(ctx, term, raft.Log{Index: part.Prev.Index, Term: part.Prev.Term}, entries)
-	})
-}
-
-// installSnapshot replaces this node's state with the snapshot of voter id, unless the log already leads
-// to the same state. It returns the snapshot's last entry.
-func (c *Copier) installSnapshot(ctx context.Context, id string, part Part) (EntryID, error) {
-	meta := part.Snapshot
-	reached := EntryID{meta.Term, meta.Index}
-	return reached, c.modifyLog(ctx, part.Last, func(r *replica.RaftNode, log *transport.HeldLog, term uint64) error {
-		switch {
-		case meta.Index <= committed(r):
-			return errSuperseded
-		case contains(r, reached):
-			return nil
-		}
-		return log.Install(ctx, term, meta, &snapshotReader{ctx: ctx, trans: c.Trans, from: id, id: meta.ID, size: meta.Size})
 	})
 }
 

@@ -3,7 +3,6 @@ package logcopy
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/hashicorp/raft"
 
@@ -32,10 +31,7 @@ type Request struct {
 type Part struct {
 	Last    EntryID // the voter's last entry
 	Prev    EntryID // the entry before Entries; one of Request.Known
-	Entries []Entry `json:",omitempty"`
-	// Snapshot replaces Entries if the voter's log continues none of the known entries. It is nil if the
-	// voter has diverged.
-	Snapshot *raft.SnapshotMeta `json:",omitempty"`
+	Entries []Entry `json:",omitempty"` // empty if the voter's log continues none of the known entries
 }
 
 // Entry is a log entry without its index.
@@ -45,17 +41,13 @@ type Entry struct {
 	Data, Extensions []byte
 }
 
-// Source serves this node's log and snapshot to the Copiers of other voters.
+// Source serves this node's log to the Copiers of other voters.
 type Source struct {
 	State *replica.State
 	Trans *transport.Transport
 
-	// Diverged reports whether this node's state is wrong, and Electing whether the node takes part in an
-	// election.
-	Diverged, Electing func() bool
-
-	mu      sync.Mutex
-	streams map[string]*stream // guarded by mu; by the ID of the receiver
+	// Electing reports whether this node takes part in an election.
+	Electing func() bool
 }
 
 // HandleEntries returns the next part of this node's log.
@@ -74,14 +66,7 @@ func (s *Source) HandleEntries(ctx context.Context, req Request) (Part, error) {
 		part.Prev = req.Known[i]
 		part.Entries = readEntries(r, part.Prev.Index+1, part.Last.Index)
 	}
-	if len(part.Entries) > 0 || s.Diverged() {
-		return part, nil
-	}
-	metas, err := r.Snaps.List()
-	if len(metas) > 0 {
-		part.Snapshot = metas[0]
-	}
-	return part, err
+	return part, nil
 }
 
 // readEntries returns as many of the entries from first to last as fit in a Part.

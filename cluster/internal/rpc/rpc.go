@@ -47,8 +47,7 @@ const (
 	KindNotice         // open: tells a member of a replaced cluster of the promotion
 	KindForget         // gives up on such a notice
 	KindDemote
-	KindLogEntries    // requests entries from a voter while there is no leader
-	KindSnapshotChunk // requests part of that voter's snapshot
+	KindLogEntries // requests entries from a voter while there is no leader
 
 	KindClock transport.Kind = 100 // requests a node's wall clock
 )
