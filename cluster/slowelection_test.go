@@ -130,3 +130,37 @@ func testElectionOverDistantLinks(t *testing.T) {
 	leaderOf(t, othersOf(nodes, leader)).write(t, "SET k w")
 	t.Logf("no writes for %v", time.Since(start))
 }
+
+// slowCompaction is a log store that takes a second to delete entries.
+type slowCompaction struct{ raft.LogStore }
+
+func (s slowCompaction) DeleteRange(first, last uint64) error {
+	time.Sleep(time.Second)
+	return s.LogStore.DeleteRange(first, last)
+}
+
+// A snapshot also changes Raft's configuration. One that outlasts an election must not bring back the
+// suspended election timeout.
+func TestSnapshotDuringElection(t *testing.T) { simulate(t, testSnapshotDuringElection) }
+func testSnapshotDuringElection(t *testing.T) {
+	w := newWorld(t, 2*time.Millisecond)
+	nodes := []*testNode{w.newRegion().newNode("n1"), w.newRegion().newNode("n2"), w.newRegion().newNode("n3")}
+	n := nodes[2]
+	n.wrapLog = func(l raft.LogStore) raft.LogStore { return slowCompaction{l} }
+	startTrio(t, nodes)
+	eventually(t, "n3 votes", func() bool { return len(n.state.Voters()) == 3 })
+	nodes[0].write(t, "SET k v")
+	settle(t, nodes...)
+	r := n.state.Raft.Load()
+	n.trans.Campaign(background(t), func() bool { return true })
+	for start := time.Now(); r.ReloadableConfig().ElectionTimeout == n.timing.Heartbeat; time.Sleep(100 * time.Microsecond) {
+		if time.Since(start) > time.Second {
+			t.Fatal("the election timeout was not suspended")
+		}
+	}
+	must(t, n.snapshotter.Write(background(t), 0))
+	time.Sleep(2 * n.timing.Leaderless)
+	if got := r.ReloadableConfig().ElectionTimeout; got != n.timing.Heartbeat {
+		t.Errorf("got an election timeout of %v, want %v", got, n.timing.Heartbeat)
+	}
+}

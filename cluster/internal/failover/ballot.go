@@ -156,12 +156,11 @@ func swapElectionTimeout(r *replica.RaftNode, old, timeout time.Duration) {
 	}
 	// Neither reload can fail: the election timeout is never below the heartbeat timeout.
 	if r.State() == raft.Candidate {
-		raised := conf
-		raised.HeartbeatTimeout, raised.ElectionTimeout = conf.HeartbeatTimeout+1, maxElection
-		_ = r.ReloadConfig(raised)
+		_ = r.Reload(func(c *raft.ReloadableConfig) {
+			c.HeartbeatTimeout, c.ElectionTimeout = conf.HeartbeatTimeout+1, maxElection
+		})
 	}
-	conf.ElectionTimeout = timeout
-	_ = r.ReloadConfig(conf)
+	_ = r.Reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = conf.HeartbeatTimeout, timeout })
 }
 
 // watchedStore counts the writes in flight.

@@ -28,6 +28,7 @@ type RaftNode struct {
 	Snaps    *logstore.Snapshots
 
 	pending  sync.RWMutex // read-locked while a caller waits on a future
+	reloadMu sync.Mutex   // serializes Reload
 	stopping atomic.Bool
 	Stopped  chan struct{} // closed when hashicorp/raft's goroutines have exited
 }
@@ -47,6 +48,16 @@ func (r *RaftNode) Do(request func() raft.Future) error {
 		return raft.ErrRaftShutdown
 	}
 	return request().Error()
+}
+
+// Reload changes hashicorp/raft's configuration. Every change must use it, because ReloadConfig replaces
+// all fields and would undo a concurrent change to another field.
+func (r *RaftNode) Reload(change func(*raft.ReloadableConfig)) error {
+	r.reloadMu.Lock()
+	defer r.reloadMu.Unlock()
+	conf := r.ReloadableConfig()
+	change(&conf)
+	return r.ReloadConfig(conf)
 }
 
 // drainTimeout is how long Stop waits for pending futures. Committed entries resolve within that

@@ -183,9 +183,7 @@ func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 		defer s.writeMu.Unlock()
 		s.compacting.Store(true)
 		defer s.compacting.Store(false)
-		conf := r.ReloadableConfig()
-		conf.TrailingLogs = math.MaxUint64 // compact deletes the entries instead
-		err := r.ReloadConfig(conf)
+		err := r.Reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = math.MaxUint64 }) // compact deletes the entries instead
 		if err == nil {
 			if err = r.Snapshot().Error(); s.revoked.Swap(false) {
 				err = raft.ErrNothingNewToSnapshot
@@ -195,8 +193,7 @@ func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 		if err == nil {
 			err = s.compact(r, trailing)
 		}
-		conf.TrailingLogs = replica.TrailingLogs
-		done <- errors.Join(err, r.ReloadConfig(conf))
+		done <- errors.Join(err, r.Reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = replica.TrailingLogs }))
 	})
 	select {
 	case err := <-done:
