@@ -66,7 +66,7 @@ func (r *Request) Merge(parts []*Result, meter *workmem.Meter) (*Result, error) 
 	if !meter.Reserve(rows * sizeOf[Row]()) {
 		return nil, resp.ErrWorkingMemory
 	}
-	merged.Rows = slices.Grow(merged.Rows, rows)
+	merged.Rows = make([]Row, 0, rows)
 	for _, part := range parts {
 		for _, row := range part.Rows {
 			if row.Score != 0 {

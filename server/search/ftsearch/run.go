@@ -132,7 +132,7 @@ func (s *search) load(ctx context.Context, result *Result, rows []*candidate) (*
 	if !s.src.Meter().Reserve(len(rows) * sizeOf[Row]()) {
 		return nil, resp.ErrWorkingMemory
 	}
-	result.Rows = slices.Grow(result.Rows, len(rows))
+	result.Rows = make([]Row, 0, len(rows))
 	for i, c := range rows {
 		result.Rows = append(result.Rows, c.Row)
 		if s.noContent {
