@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"net"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,9 @@ import (
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
+// raceDetector is set if the race detector is on.
+var raceDetector bool
+
 func TestMain(m *testing.M) {
 	// The resolver creates package-level channels on first use. If that happened in a bubble, any
 	// use from another bubble would panic. The answer does not matter.
@@ -21,6 +25,11 @@ func TestMain(m *testing.M) {
 	// The kernel's io_uring workers can keep a closed file locked for a moment of real time, and a
 	// restarting node would wait for that lock in simulated time.
 	uring.SetMode(uring.NoQueues)
+	// The timers of a bubble share one race context, and the race detector crashes if two threads use it
+	// at once (golang/go#78156). It finds races on one thread too, because it checks synchronization.
+	if raceDetector {
+		runtime.GOMAXPROCS(1)
+	}
 	goleak.VerifyTestMain(m)
 }
 
