@@ -15,9 +15,6 @@ import (
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-// raceDetector is set if the race detector is on.
-var raceDetector bool
-
 func TestMain(m *testing.M) {
 	// The resolver creates package-level channels on first use. If that happened in a bubble, any
 	// use from another bubble would panic. The answer does not matter.
