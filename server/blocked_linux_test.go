@@ -12,11 +12,14 @@ func TestDisconnectWithUnreadInput(t *testing.T) {
 	c, other := s.dial(), s.dial()
 	other.roundTrip("PING\r\n", "+PONG\r\n")
 	s.blocks(c, "BLPOP k 0\r\n")
-	c.send(strings.Repeat("ECHO "+strings.Repeat("x", 1000)+"\r\n", 1200))
+	// Send little more than the server buffers. A FIN cannot pass data that the receive window holds back.
+	echo := "ECHO " + strings.Repeat("x", 1000) + "\r\n"
+	c.send(strings.Repeat(echo, 1<<20/len(echo)+1))
 	until(t, "a full buffer", func() bool {
 		one, ok := s.shared.Clients.Get(1)
 		return ok && one.Buffers().Query >= 1<<20
 	})
+	c.send(echo) // stays in the socket
 	c.conn.Close()
 	until(t, "the end of the client", func() bool { return s.shared.Clients.Len() == 1 })
 	other.roundTrip("RPUSH k a\r\nLLEN k\r\n", ":1\r\n:1\r\n")
