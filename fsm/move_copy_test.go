@@ -60,7 +60,7 @@ func TestExportRunsConcurrentlyWithApply(t *testing.T) {
 			}
 		}()
 		for range 20 {
-			v.copy(20_000)
+			v.copyDuringWrites(20_000)
 		}
 		<-done
 		want := from.read(0, "DUMP {a}")

@@ -162,9 +162,18 @@ func (g *moveGroup) open(to *moveGroup, slots shard.Range) *slotMove {
 // copy sends one payload and returns it.
 func (v *slotMove) copy(limit int) []byte {
 	pending := v.keys.Pending()
+	payload := v.copyDuringWrites(limit)
+	if pending == 0 && len(payload) > 0 {
+		v.to.t.Fatalf("Next(%d) = %d bytes, with none pending", limit, len(payload))
+	}
+	return payload
+}
+
+// copyDuringWrites is copy without the check of Pending, which a concurrent write may outdate.
+func (v *slotMove) copyDuringWrites(limit int) []byte {
 	payload, err := v.keys.Next(limit)
-	if err != nil || len(payload) > limit || pending == 0 && len(payload) > 0 {
-		v.to.t.Fatalf("Next(%d) = %d bytes, %v, with %d bytes pending", limit, len(payload), err, pending)
+	if err != nil || len(payload) > limit {
+		v.to.t.Fatalf("Next(%d) = %d bytes, %v", limit, len(payload), err)
 	}
 	v.seq++
 	v.to.mustStep(shard.Step{Op: shard.Copy, Move: v.Move, Seq: v.seq, Keys: payload})
