@@ -135,3 +135,18 @@ const (
 	Search           = 13 // the definitions of search indexes
 	ModuleCategories = 13 // ACL rules may name the categories of these commands
 )
+
+// Promotions and access in version 14.
+const (
+	Timelines    = 14 // a cluster records the branch points of its history, and its duties survive a recovery
+	SharedAccess = 14 // a node that is more open than its cluster refuses the clients that the cluster would refuse
+)
+
+// Documents and search in version 14.
+const (
+	JSON810          = 14 // the JSON commands and paths follow RedisJSON 8.10
+	FilterSettings   = 14 // the bf-* settings, and Bloom filters above 500 MiB
+	SearchOptions    = 14 // more options, field types and languages in the definition of an index
+	SearchCategories = 14 // the search commands have the ACL categories that they have in Redis
+	Suggestions      = 14 // suggestion dictionaries
+)
