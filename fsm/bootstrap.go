@@ -99,8 +99,8 @@ func (m *Machine) SkipLostTokens(now int64) {
 	}
 }
 
-// successorOf returns the metadata of a new cluster that continues old. It has no Promotion, so that a
-// recovered copy never retires anyone.
+// successorOf returns the metadata of a new cluster that continues old. It has neither a Promotion nor a
+// Timeline, because only the caller knows which duties the new cluster inherits.
 func successorOf(old *system.State, uuid string, members []system.Member) (*system.State, error) {
 	state, err := system.NewState(uuid, max(old.Version(), feature.First), members, nil)
 	if err == nil {

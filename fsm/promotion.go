@@ -3,6 +3,7 @@ package fsm
 import (
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -17,6 +18,30 @@ const promotionGap = 1 << 40
 
 // Promotion returns the promotion that created the cluster, or nil.
 func (m *Machine) Promotion() *system.Promotion { return m.status.load().system.Promotion() }
+
+// PendingNotices returns the old members that have yet to acknowledge the notice of a promotion.
+func (m *Machine) PendingNotices() []system.OldMember { return m.status.load().system.Pending() }
+
+// Timeline returns the branch points of the cluster's history.
+func (m *Machine) Timeline() system.Timeline { return m.status.load().system.Timeline() }
+
+// Timeline is like Machine.Timeline.
+func (s *Snapshot) Timeline() system.Timeline { return s.state.System.Timeline() }
+
+// SetTimeline completes Bootstrap, Rebootstrap or Promote, which start without a timeline. It has no effect
+// below feature.Timelines.
+func (m *Machine) SetTimeline(t system.Timeline) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	before := m.status.load()
+	m.publish(before.at, before.now, before.system.WithTimeline(t))
+}
+
+// AppliedAt returns the wall-clock time of the last applied entry, in Unix milliseconds.
+func (m *Machine) AppliedAt() int64 {
+	s := m.status.load()
+	return s.now + s.wallOffset
+}
 
 // Promote is like Rebootstrap, but records p, skips log indexes and keeps the hash key, so it needs no memory
 // for a second copy of the data. It fills in p.Replaces and p.HashID, and adds the notices that the old cluster
@@ -33,9 +58,7 @@ func (m *Machine) Promote(uuid string, members []system.Member, p system.Promoti
 	if err != nil {
 		return err
 	}
-	if p.Replaces, p.HashID = old.ClusterID(), old.HashID(); old.Promotion() != nil {
-		p.Pending = append(p.Pending[:len(p.Pending):len(p.Pending)], old.Promotion().Pending...)
-	}
+	p.Replaces, p.HashID, p.Pending = old.ClusterID(), old.HashID(), slices.Concat(p.Pending, old.Pending())
 	if state = state.WithPromotion(&p); hasGroups && state.Shards() == nil {
 		state = state.WithShards(old.Shards().MissedGroups(p.Replaces, p.HashID))
 	}

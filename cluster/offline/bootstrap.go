@@ -128,9 +128,12 @@ func (s newStores) writeLog() error {
 // writeSnapshot rebinds the state to the new cluster and writes it as a snapshot at the old log's
 // last index.
 func (r *Recovery) writeSnapshot(stores string, id datadir.Identity) error {
-	if err := r.machine.Rebootstrap(id.Cluster, []system.Member{r.firstMember(id)}); err != nil {
+	members := []system.Member{r.firstMember(id)}
+	timeline := r.branch(system.Branch{Cluster: id.Cluster, Cause: system.CauseRecover, Time: time.Now().UnixMilli()}, members)
+	if err := r.machine.Rebootstrap(id.Cluster, members); err != nil {
 		return err
 	}
+	r.machine.SetTimeline(timeline)
 	r.machine.SkipLostTokens(time.Now().UnixMicro())
 	return newStores{stores, id, r.plan.Keys}.writeSnapshot(r.machine, r.Report.Last())
 }

@@ -1,11 +1,9 @@
 package offline
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -57,9 +55,11 @@ func (s *Switcher) Promote(p *api.PromoteRequest, state *fsm.Machine) error {
 	}
 	id := r.newIdentity(uuid.NewString(), promotedPrefix)
 	members, record := r.promotion(id, p)
+	timeline := r.branch(system.Branch{Cluster: id.Cluster, Cause: system.CausePromote, Time: record.Time, Run: p.Attempt}, members)
 	if err := r.machine.Promote(id.Cluster, members, record, p.HasGroups); err != nil {
 		return err
 	}
+	r.machine.SetTimeline(timeline)
 	r.machine.SkipLostTokens(time.Now().UnixMicro())
 	first := Position{r.machine.Applied().Index, r.Report.Last().Term}
 	id.Provenance = datadir.NewProvenance("promote", p.Cluster, first.Index)
@@ -75,20 +75,13 @@ func (r *Recovery) promotion(id datadir.Identity, p *api.PromoteRequest) ([]syst
 	if !p.RecoveryPoint.IsZero() {
 		record.RecoveryPoint = p.RecoveryPoint.UnixMilli()
 	}
-	notify := func(node, addr, newDir string) {
-		record.Pending = append(record.Pending, system.OldMember{ID: node, Raft: addr, Cluster: p.Cluster, Index: record.Index, NewDir: newDir})
-	}
 	members := []system.Member{r.firstMember(id)}
 	for _, m := range p.Learners {
 		m.Learner, m.Dir = false, uuid.NewString()
 		members = append(members, m)
-		notify(m.ID, m.Raft, m.Dir)
+		record.Pending = append(record.Pending, system.OldMember{ID: m.ID, Raft: m.Raft, Cluster: p.Cluster, Index: record.Index, NewDir: m.Dir})
 	}
-	for _, old := range r.machine.Members() {
-		if !slices.ContainsFunc(members, func(m system.Member) bool { return m.ID == old.ID }) {
-			notify(old.ID, cmp.Or(r.Report.Addresses[old.ID], old.Raft), "")
-		}
-	}
+	record.Pending = append(record.Pending, r.leftBehind(members)...)
 	return members, record
 }
 

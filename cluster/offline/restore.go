@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/uuid"
 
@@ -141,10 +142,14 @@ func (r *Restore) ClusterID() string { return r.id.Cluster }
 func (r *Restore) Member() system.Member { return system.Member{ID: r.id.NodeID, Dir: r.id.DirName()} }
 
 // Apply writes the state in m to the directory and commits the restore by writing identity.json. m
-// must already be bound to the cluster and member that ClusterID and Member return.
+// must already be bound to the cluster and member that ClusterID and Member return. If m has no timeline,
+// Apply starts one without a parent.
 func (r *Restore) Apply(m *fsm.Machine) error {
 	stores := filepath.Join(r.dir, r.id.StoresIn)
 	r.id.Provenance = datadir.NewProvenance("restore", "", m.Applied().Index)
+	if _, recorded := m.Timeline().Last(); !recorded {
+		m.SetTimeline(system.Timeline{}.Branch(system.Branch{Cluster: r.id.Cluster, Cause: system.CauseRestore, Time: time.Now().UnixMilli(), Node: r.id.NodeID}))
+	}
 	return runSteps("restore", []step{
 		{"vote", func() error { return writeVote(stores, r.id, m.Applied().Term, VoteReport{}) }},
 		{"log", newStores{stores, r.id, r.keys}.writeLog},

@@ -78,7 +78,7 @@ type loader struct {
 	jobs    parallel.Queue
 	idle    []*blockJob
 
-	sections      [secIndexes + 1]bool // tags already read
+	sections      [secTimeline + 1]bool // tags already read
 	clusterID     string
 	version       uint64
 	counter       uint64
@@ -86,6 +86,7 @@ type loader struct {
 	departed      []system.Departure
 	shards        *shard.State
 	promotion     *system.Promotion
+	timeline      system.Timeline
 	users         *system.Users
 	settings      []system.Value
 	tokens        []system.Token  // nil before its section
@@ -111,6 +112,8 @@ func (l *loader) section(tag byte) bool {
 	switch {
 	case tag == secMembers:
 		l.readMembers()
+	case tag == secTimeline:
+		l.readTimeline()
 	case tag == secDeparted:
 		l.readDeparted()
 	case tag == secUsers:
@@ -280,5 +283,5 @@ func (l *loader) finish() {
 		l.corrupt(err.Error())
 		return
 	}
-	l.System = state.WithPromotion(l.promotion).WithShards(l.shards)
+	l.System = state.WithPromotion(l.promotion).WithShards(l.shards).WithTimeline(l.timeline)
 }

@@ -252,6 +252,22 @@ func (l *loader) readPromotion() {
 	l.createSpace(state.WithPromotion(l.promotion))
 }
 
+// timeline writes the timeline, if the history has branched.
+func (c *chunkWriter) timeline(s *Frozen) {
+	if t, stored := s.System.StoredTimeline(); stored {
+		c.begin(secTimeline)
+		put(c, t.Encode())
+		c.end()
+	}
+}
+
+func (l *loader) readTimeline() {
+	var err error
+	if l.timeline, err = system.DecodeTimeline(l.bytes(&l.text)); err != nil {
+		l.corrupt(err.Error())
+	}
+}
+
 // shards writes the sharding state, if any.
 func (c *chunkWriter) shards(s *Frozen) {
 	if state := s.System.Shards(); state != nil {

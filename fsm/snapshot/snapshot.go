@@ -50,6 +50,7 @@ const (
 	secArriving  = 17 // the chunks of a key that a slot move has delivered in part
 	secPromotion = 18 // the promotion that created the cluster, as JSON; directly follows the header, because it determines the hash key
 	secIndexes   = 19 // the definitions of search indexes (see sections.go)
+	secTimeline  = 20 // the branch points of the history, as JSON
 )
 
 // Chunk flags.

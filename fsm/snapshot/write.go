@@ -22,6 +22,7 @@ func Write(w io.Writer, s *Frozen) (int64, error) {
 	c.header(s)
 	c.promotion(s)
 	c.shards(s)
+	c.timeline(s)
 	c.members(s)
 	c.departed(s)
 	c.tokens(s)

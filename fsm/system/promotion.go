@@ -69,13 +69,28 @@ func (s *State) WithPromotion(p *Promotion) *State {
 	return next
 }
 
+// Pending returns the old members that have yet to acknowledge the notice of a promotion. The caller must not
+// change the slice.
+func (s *State) Pending() []OldMember {
+	if p := s.Promotion(); p != nil {
+		return p.Pending
+	}
+	return s.Timeline().Pending
+}
+
 const cmdNoticeDone = "NOTICE-DONE"
 
-// NoticeDone returns a command that removes m from Promotion.Pending. It is not an error if m is missing.
+// NoticeDone returns a command that removes m from State.Pending. It is not an error if m is missing.
 func NoticeDone(m OldMember) entry.Command { return command(cmdNoticeDone, m.Cluster, m.ID) }
 
 func (s *State) endNotice(cluster, id string) *State {
+	pending := slices.DeleteFunc(slices.Clone(s.Pending()), func(m OldMember) bool { return m.Cluster == cluster && m.ID == id })
+	if s.promotion == nil {
+		t := s.timeline
+		t.Pending = pending
+		return s.WithTimeline(t)
+	}
 	p := *s.promotion
-	p.Pending = slices.DeleteFunc(slices.Clone(p.Pending), func(m OldMember) bool { return m.Cluster == cluster && m.ID == id })
+	p.Pending = pending
 	return s.WithPromotion(&p)
 }

@@ -29,6 +29,7 @@ type State struct {
 	importing  ImportMode   // strictest mode in imports
 	shards     *shard.State // nil if the cluster was never sharded
 	promotion  *Promotion   // nil unless the cluster has replaced another
+	timeline   Timeline     // zero below feature.Timelines
 }
 
 // maxIDs caps the node IDs that a cluster can ever use. Each costs about 100 bytes in memory and in
@@ -197,8 +198,10 @@ func (s *State) Apply(args [][]byte) (*State, error) {
 		return s.dropMember(words[0]), nil
 	case name == cmdAudit && len(words) == 2:
 		return s, nil
-	case name == cmdNoticeDone && len(words) == 2 && s.Promotion() != nil:
+	case name == cmdNoticeDone && len(words) == 2 && (s.Promotion() != nil || s.Version() >= feature.Timelines):
 		return s.endNotice(words[0], words[1]), nil
+	case name == cmdFormerDel && len(words) == 1 && s.Version() >= feature.Timelines:
+		return s.dropFormer(words[0]), nil
 	case IsUsersSet(args):
 		return s.setUsers(words)
 	case IsSettingsSet(args):
@@ -255,7 +258,11 @@ func (s *State) setMember(m Member) (*State, error) {
 	default:
 		members = slices.Insert(members, i, m)
 	}
-	return s.with(members, departed), nil
+	next := s.with(members, departed)
+	if !m.Learner {
+		next = next.dropFormer(m.ID)
+	}
+	return next, nil
 }
 
 // RemovedIDMessage explains why a node cannot join under a former member's ID, and what to do.

@@ -27,6 +27,8 @@ func minVersion(name string) uint64 {
 		return feature.Eviction
 	case cmdNoticeDone:
 		return feature.Promotion
+	case cmdFormerDel:
+		return feature.Timelines
 	}
 	return feature.First
 }

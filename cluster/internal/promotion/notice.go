@@ -104,12 +104,7 @@ func (n *Notifier) Run() {
 }
 
 // Pending returns the old members that have not acknowledged their notice.
-func (n *Notifier) Pending() []system.OldMember {
-	if p := n.Machine.Promotion(); p != nil {
-		return p.Pending
-	}
-	return nil
-}
+func (n *Notifier) Pending() []system.OldMember { return n.Machine.PendingNotices() }
 
 func (n *Notifier) notify(m system.OldMember) {
 	ctx, cancel := context.WithTimeout(n.Tasks.Ctx, probeTimeout)
@@ -142,7 +137,10 @@ func (n *Notifier) noticeFor(m system.OldMember) Notice {
 	if member, _ := n.Machine.Member(m.ID); member.Dir != m.NewDir { // it was removed before it could follow
 		m.NewDir = ""
 	}
-	notice := Notice{To: m, Promoted: n.Machine.Promotion().Node}
+	notice := Notice{To: m}
+	if p := n.Machine.Promotion(); p != nil {
+		notice.Promoted = p.Node
+	}
 	for _, member := range n.Machine.Members() {
 		if isAddress(member.RESP) && len(notice.Addresses) < maxAddresses {
 			notice.Addresses = append(notice.Addresses, member.RESP)

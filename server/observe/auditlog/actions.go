@@ -141,7 +141,7 @@ func (d *describer) system(a *fsm.Action) {
 	d.users(before.Users(), after.Users())
 	d.settings(before, after)
 	d.members(before, after)
-	d.oldMembers(before.Promotion(), after.Promotion())
+	d.oldMembers(before.Pending(), after.Pending())
 	d.tokens(before, after)
 	d.groups(before.Shards(), after.Shards())
 	if !a.Libraries[0].Same(a.Libraries[1]) {
@@ -237,12 +237,9 @@ func (d *describer) members(before, after *system.State) {
 }
 
 // oldMembers describes the members of a replaced cluster that have acknowledged the promotion, or were forgotten.
-func (d *describer) oldMembers(before, after *system.Promotion) {
-	if before == nil || after == nil || before == after {
-		return
-	}
-	for _, m := range before.Pending {
-		if !slices.Contains(after.Pending, m) {
+func (d *describer) oldMembers(before, after []system.OldMember) {
+	for _, m := range before {
+		if !slices.Contains(after, m) {
 			d.add("notice", "name", m.ID, "former_cluster", m.Cluster, "retires", m.NewDir == "")
 		}
 	}
