@@ -27,6 +27,9 @@ type Timeline struct {
 	Pending []OldMember `json:",omitempty"`
 	// Former lists the members that the branches have left behind, until they are voters again or forgotten.
 	Former []FormerMember `json:",omitempty"`
+	// Heir is the Raft address that a recovered node had before its recovery. A cluster without a member at that
+	// address may be a copy, such as a rehearsal, and so retires no one.
+	Heir string `json:",omitempty"`
 }
 
 // Branch is the start of a history.
