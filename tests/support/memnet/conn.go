@@ -120,6 +120,20 @@ func (p *pipe) read(b []byte) (int, error) {
 	}
 }
 
+// drain waits for bytes and returns all of them. It reports false once none are left and an end is closed.
+func (p *pipe) drain() (b []byte, open bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.buf.Len() == 0 {
+		if p.writer.closed || p.reader.closed {
+			return nil, false
+		}
+		p.changed.Wait()
+	}
+	p.changed.Broadcast()
+	return bytes.Clone(p.buf.Next(p.buf.Len())), true
+}
+
 func (p *pipe) write(b []byte) (n int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

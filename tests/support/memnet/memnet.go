@@ -1,6 +1,6 @@
 // Package memnet is an in-memory stand-in for TCP. Its goroutines block only on sync.Cond, so a
-// testing/synctest bubble can advance its clock while they wait. It opens no sockets, and it has no
-// latency or packet loss.
+// testing/synctest bubble can advance its clock while they wait. It opens no sockets. A Network has no
+// latency or packet loss, and a Fabric adds them.
 package memnet
 
 import (
@@ -104,6 +104,17 @@ type listener struct {
 }
 
 func (l *listener) Addr() net.Addr { return net.TCPAddrFromAddrPort(l.addr) }
+
+// enqueue offers c to Accept, and reports false if the listener is closed.
+func (l *listener) enqueue(c *conn) bool {
+	l.network.mu.Lock()
+	defer l.network.mu.Unlock()
+	if !l.closed {
+		l.backlog = append(l.backlog, c)
+		l.changed.Broadcast()
+	}
+	return !l.closed
+}
 
 func (l *listener) Accept() (net.Conn, error) {
 	l.network.mu.Lock()
