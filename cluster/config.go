@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/disk"
@@ -125,6 +126,11 @@ type Config struct {
 	segmentSize, ballast int64
 	// wrapLog, if set, wraps the log that disk.Disk guards.
 	wrapLog func(raft.LogStore) raft.LogStore
+	// wrapVotes and wrapSnapshots, if set, do the same for the other two stores.
+	wrapVotes     func(raft.StableStore) raft.StableStore
+	wrapSnapshots func(raft.SnapshotStore) raft.SnapshotStore
+	// statfs, if set, replaces the system call that measures the data directory's volume.
+	statfs func(path string, s *unix.Statfs_t) error
 }
 
 // initialVersion returns the cluster version to bootstrap with. A new group does not know its cluster's

@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/takeover"
 	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
@@ -47,6 +48,9 @@ func (n *Node) registerHandlers() {
 	rpc.Handle(n.trans, leadership.TopicMembers, false, func(context.Context, *struct{}) (replica.View, error) {
 		return n.leadership.View(), nil
 	})
+	n.trans.Handle(rpc.KindEcho, false, takeover.HandleEcho)
+	rpc.Handle(n.trans, takeover.TopicSurvey, false, n.linkWatcher.HandleSurvey)
+	rpc.HandleAction(n.trans, takeover.TopicTakeOver, false, n.linkWatcher.HandleTakeOver)
 	rpc.Handle(n.trans, logcopy.TopicEntries, false, n.logSource.HandleEntries)
 	rpc.Handle(n.trans, failover.TopicLeaderReport, false, func(ctx context.Context, gone replica.LeaderTerm) (failover.LeaderReport, error) {
 		return n.elector.Report(ctx, gone), nil

@@ -42,6 +42,8 @@ type launcher struct {
 	retryEntry  uint64
 	segmentSize int64
 
+	wrapSnapshots func(raft.SnapshotStore) raft.SnapshotStore // may be nil
+
 	applier    *applier
 	disk       *replica.DiskHealth
 	elector    *failover.Elector
@@ -100,7 +102,11 @@ func (l *launcher) start() error {
 	backfillTap(machine.tap, reconciled, newestIndex(metas))
 	machine.startupSnapshotIndex, machine.restoreErr = newestIndex(metas), nil
 	paced := pacedLog{store, l.state, l.tasks.Ctx, uint64(conf.MaxAppendEntries)}
-	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps}, wakingLog{skipConfigScan(paced, logs, newestIndex(metas), last), l.trans}, l.elector.Ballot.Watch(stable), snaps, trans)
+	var snapshotStore raft.SnapshotStore = snaps
+	if l.wrapSnapshots != nil {
+		snapshotStore = l.wrapSnapshots(snaps)
+	}
+	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps}, wakingLog{skipConfigScan(paced, logs, newestIndex(metas), last), l.trans}, l.elector.Ballot.Watch(stable), snapshotStore, trans)
 	if err != nil && machine.restoreErr != nil {
 		return closeStores(machine.restoreErr)
 	}

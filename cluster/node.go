@@ -29,6 +29,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
+	"github.com/raftkv/raftkv/cluster/internal/takeover"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/cluster/poison"
@@ -88,6 +89,7 @@ type Node struct {
 	diskMonitor  *failover.DiskMonitor
 
 	commitMonitor *leadership.CommitMonitor
+	linkWatcher   *takeover.Watcher
 
 	// Membership and peers.
 	lifecycle        *membership.Lifecycle
@@ -184,7 +186,7 @@ func (n *Node) Start() error {
 	for _, loop := range []func(){
 		n.proposer.Run, n.proposer.Sweep, n.proposer.Expire,
 		n.reader.ServeLeading, n.reader.ServeFollowing, n.publisher.run, n.proposalForwarder.Run,
-		n.elector.Run, n.logCopier.Run, n.yielder.Run, n.commitMonitor.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
+		n.elector.Run, n.logCopier.Run, n.yielder.Run, n.commitMonitor.Run, n.linkWatcher.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
 		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run, n.promoter.Run,
 		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.clockMonitor.Run,
 		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run, n.rekeyer.Run, n.learner.Run,

@@ -100,8 +100,11 @@ func TestStalledLeaderWithoutSuccessor(t *testing.T) {
 
 func TestSlowCommitKeepsLeader(t *testing.T) {
 	slowLinks := func(_ []*testNode, links badLinks) {
-		links[0][1].rate.Store(30 << 10)
-		links[0][2].rate.Store(30 << 10)
+		for from := range links { // all of them, or a better connected voter would take over
+			for to := range links {
+				links[from][to].rate.Store(30 << 10)
+			}
+		}
 	}
 	for name, slowDown := range map[string]func([]*testNode, badLinks){
 		"slow links": slowLinks,

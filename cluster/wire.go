@@ -23,6 +23,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
+	"github.com/raftkv/raftkv/cluster/internal/takeover"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/internal/write"
 	"github.com/raftkv/raftkv/cluster/poison"
@@ -49,7 +50,8 @@ func (n *Node) wire() error {
 	n.snapshotter = new(snapshot.Snapshotter) // see wireRepair
 	n.disk = replica.NewDiskHealth(n.state, disk.Config{
 		Dir: n.dir, Reserve: n.cfg.DiskReserve, Ballast: n.cfg.ballast, Log: n.log, Now: stalls.Awake,
-		Compactor: n.snapshotter, OnWrite: n.cfg.OnDiskWrite, Fail: n.tasks.Fail, Stopped: n.tasks.Ctx.Done(), WrapLog: n.cfg.wrapLog,
+		Compactor: n.snapshotter, OnWrite: n.cfg.OnDiskWrite, Fail: n.tasks.Fail, Stopped: n.tasks.Ctx.Done(),
+		WrapLog: n.cfg.wrapLog, WrapVotes: n.cfg.wrapVotes, Statfs: n.cfg.statfs,
 	})
 	spools, err := rebuild.Open(rebuild.Config{
 		Node: n.cfg.NodeID, Dir: n.dir, Free: n.disk.Unreserved, Log: n.log, Ctx: n.tasks.Ctx, Spawn: n.tasks.Go,
@@ -272,6 +274,11 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing,
 		Eligible: n.elector.Eligible, Electing: n.elector.Ballot.InProgress,
 	}
+	n.linkWatcher = &takeover.Watcher{
+		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing, Peers: n.peers,
+		Eligible: n.elector.Eligible, ForwardOverdue: n.outbox.Forwarded.Overdue, RequestTransfer: n.transferer.Request,
+	}
+	n.yielder.KeepsLinks = n.linkWatcher.KeepsLinks
 	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, Electing: n.elector.Ballot.InProgress}
 	n.clockMonitor = &failover.ClockMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Clock: n.clock, Leadership: n.leadership,
@@ -296,6 +303,6 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 		state: n.state, tasks: n.tasks, log: n.log, machine: n.machine, trans: n.trans, dir: n.dir,
 		watchdog: n.watchdog, timing: n.timing, logStore: n.cfg.LogStore, ownsProcess: n.cfg.OwnsProcess,
 		retryEntry: n.cfg.RetryEntry, segmentSize: n.cfg.segmentSize, applier: applier, disk: n.disk,
-		elector: n.elector, cloneGuard: n.cloneGuard, terms: terms, keys: n.cfg.Keys,
+		elector: n.elector, cloneGuard: n.cloneGuard, terms: terms, keys: n.cfg.Keys, wrapSnapshots: n.cfg.wrapSnapshots,
 	}
 }

@@ -13,8 +13,8 @@ func testPartsAreWired(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
 	root := reflect.TypeFor[Node]().PkgPath()
-	packages := []string{"", "failover", "leadership", "membership", "peer", "read", "repair", "replica", "snapshot", "write"}
-	optional := []string{"Evictor", "restoreErr", "snapshotDone", "confirmed", "tap", "onChange", "keys", "auditLog"}
+	packages := []string{"", "failover", "leadership", "membership", "peer", "read", "repair", "replica", "snapshot", "takeover", "write"}
+	optional := []string{"Evictor", "restoreErr", "snapshotDone", "confirmed", "tap", "onChange", "keys", "wrapSnapshots", "auditLog"}
 	isPart := func(t reflect.Type) bool {
 		rest, ok := strings.CutPrefix(t.PkgPath(), root)
 		return ok && t.Kind() == reflect.Struct && slices.Contains(packages, strings.TrimPrefix(rest, "/internal/"))

@@ -65,6 +65,21 @@ func (t *Transport) CallAsync(q Request, done func([]byte, error)) {
 	}
 }
 
+// CallFresh is like Call, but uses a connection of its own. So it finds out whether new connections work, and does not
+// wait behind other calls.
+func (t *Transport) CallFresh(ctx context.Context, id string, k Kind, req []byte) ([]byte, error) {
+	l, err := t.dialMember(ctx, dialRequest{stream: streamCall, receiver: id})
+	if err != nil {
+		return nil, err
+	}
+	c, err := newCaller(l)
+	if err != nil {
+		return nil, err
+	}
+	defer c.close()
+	return c.call(ctx, k, req)
+}
+
 // Connected reports whether a call connection to member id is open.
 func (t *Transport) Connected(id string) bool { return t.calls.openCaller(id) != nil }
 

@@ -47,8 +47,10 @@ type Config struct {
 	OnTruncate func(from uint64)
 	// OnWrite, if set, is called with the latency of each durable write.
 	OnWrite func(took time.Duration)
-	// WrapLog, if set, lets a test make the log fail.
-	WrapLog func(raft.LogStore) raft.LogStore
+	// WrapLog, WrapVotes and Statfs, if set, let a test make the disk fail.
+	WrapLog   func(raft.LogStore) raft.LogStore
+	WrapVotes func(raft.StableStore) raft.StableStore
+	Statfs    func(path string, s *unix.Statfs_t) error
 	// Fail makes the process exit with an error. Stopped is closed when the node has stopped.
 	Fail    func(error)
 	Stopped <-chan struct{}
@@ -85,6 +87,9 @@ type Disk struct {
 // New returns a Disk for cfg.Dir.
 func New(cfg Config) *Disk {
 	d := &Disk{cfg: cfg, statfs: unix.Statfs}
+	if cfg.Statfs != nil {
+		d.statfs = cfg.Statfs
+	}
 	d.detectCopyOnWrite()
 	return d
 }
@@ -93,6 +98,9 @@ func New(cfg Config) *Disk {
 func (d *Disk) Guard(logs raft.LogStore, votes raft.StableStore) (raft.LogStore, raft.StableStore) {
 	if logs = faults.Log(logs); d.cfg.WrapLog != nil {
 		logs = d.cfg.WrapLog(logs)
+	}
+	if d.cfg.WrapVotes != nil {
+		votes = d.cfg.WrapVotes(votes)
 	}
 	g := &guardedLog{LogStore: logs, early: asEarlyStore(logs), d: d, idleWriter: make(chan *pendingAppend)}
 	return g, &guardedVote{StableStore: votes, d: d}

@@ -162,6 +162,23 @@ func (f *Follower) countLocked(g *group, n int) {
 	}
 }
 
+// Overdue reports whether a proposal that expects a prompt outcome has been queued or sent for longer than limit.
+func (f *Follower) Overdue(limit time.Duration) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.numDue == 0 {
+		return false
+	}
+	before := time.Now().Add(-limit)
+	overdue := func(g *group) bool { return len(g.ps) > 0 && !g.blocking && g.since.Before(before) }
+	for _, g := range f.sent {
+		if overdue(g) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(f.queue, overdue)
+}
+
 func (f *Follower) signal() {
 	select {
 	case f.wake <- struct{}{}:

@@ -31,6 +31,8 @@ type Yielder struct {
 	Peers      Peers
 	// Outranked reports, from cached state, whether any member has a higher priority.
 	Outranked func() bool
+	// KeepsLinks reports whether a voter would serve all the voters that this node serves.
+	KeepsLinks func(ctx context.Context, id string) bool
 
 	committed uint64 // the commit index at the previous check; owned by Run
 }
@@ -51,6 +53,10 @@ func (y *Yielder) Run() {
 			required = minFitChecks
 		}
 		if passed++; passed < required {
+			continue
+		}
+		if !y.KeepsLinks(y.Tasks.Ctx, id) {
+			passed = 0
 			continue
 		}
 		y.Log.Info("transferring leadership to a voter with a higher priority", "to", id)

@@ -46,6 +46,12 @@ func (t *Transferer) Transfer(ctx context.Context, id string) error {
 	return t.Leadership.AtLeader(ctx, rpc.NewRequest(TopicTransfer, r, nil), func(ctx context.Context) error { return t.HandleTransfer(ctx, r) })
 }
 
+// Request asks a leader to transfer leadership to this node.
+func (t *Transferer) Request(ctx context.Context, leader string) error {
+	_, err := TopicTransfer.Call(ctx, rpc.ByID(t.Trans), leader, TransferRequest{ID: t.State.ID})
+	return err
+}
+
 // TopicTransfer calls HandleTransfer on the leader.
 var TopicTransfer = rpc.NewTopic[TransferRequest, struct{}](rpc.KindTransfer)
 

@@ -1,6 +1,11 @@
 package peer
 
-import "sync/atomic"
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/raftkv/raftkv/cluster/api"
+)
 
 // CommitHealth is what a node reports about its ability to commit entries as the leader.
 // leadership.CommitMonitor keeps it up to date.
@@ -21,4 +26,12 @@ func (p *Monitor) LeaderStalled() bool {
 	}
 	c, recent := p.Liveness.LastContact(now.Leader)
 	return recent && c.progress.Term == now.Term && c.progress.Stalled
+}
+
+// OthersHaveLeader reports whether another voter led or followed at its latest poll.
+func (p *Monitor) OthersHaveLeader() bool {
+	return slices.ContainsFunc(p.State.OtherVoters(), func(id string) bool {
+		c, recent := p.Liveness.LastContact(id)
+		return recent && (c.progress.Role == api.Leader || c.progress.Role == api.Follower)
+	})
 }

@@ -49,7 +49,10 @@ const (
 	KindDemote
 	KindLogEntries // requests entries from a voter while there is no leader
 
-	KindClock transport.Kind = 100 // requests a node's wall clock
+	KindClock    transport.Kind = 100 // requests a node's wall clock
+	KindEcho     transport.Kind = 101 // returns its request
+	KindSurvey   transport.Kind = 102 // asks a voter to probe its links
+	KindTakeOver transport.Kind = 103 // asks a voter to replace the leader
 )
 
 // NewTopic returns the topic of a kind with a JSON request and response. By convention, a topic
@@ -71,6 +74,13 @@ func kindOf(topic string) transport.Kind { return transport.Kind(topic[0]) }
 func ByID(t *transport.Transport) api.CallFunc {
 	return func(ctx context.Context, id, topic string, request []byte) ([]byte, error) {
 		return t.Call(ctx, id, kindOf(topic), request)
+	}
+}
+
+// ByIDFresh is like ByID, but each call opens a connection of its own.
+func ByIDFresh(t *transport.Transport) api.CallFunc {
+	return func(ctx context.Context, id, topic string, request []byte) ([]byte, error) {
+		return t.CallFresh(ctx, id, kindOf(topic), request)
 	}
 }
 

@@ -1,0 +1,185 @@
+package takeover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/transport"
+)
+
+const (
+	// probeSize exceeds a jumbo frame, so a probe fails on a path that loses packets of any full size.
+	probeSize = 10 << 10
+	// probeTrips is twice the round trips of a probe, which includes the handshakes of TCP and TLS.
+	probeTrips = 8
+)
+
+// A SurveyRequest asks a voter to probe its links to other voters, for at most Budget.
+type SurveyRequest struct {
+	IDs    []string
+	Budget time.Duration
+}
+
+// A Report is one voter's part of a survey.
+type Report struct {
+	Probes   map[string]time.Duration // how long each successful probe took
+	Leader   replica.LeaderTerm       // zero if none is known
+	Healthy  bool                     // it votes, stores entries and serves clients
+	CanLead  bool
+	Priority int
+	Last     uint64 // its last log index
+
+	older bool // its binary does not know surveys
+}
+
+// TopicSurvey calls HandleSurvey on another voter.
+var TopicSurvey = rpc.NewTopic[SurveyRequest, Report](rpc.KindSurvey)
+
+// HandleSurvey sends a large message to each voter in q and back, on new connections.
+func (w *Watcher) HandleSurvey(ctx context.Context, q SurveyRequest) (Report, error) {
+	ctx, cancel := context.WithTimeout(ctx, q.Budget)
+	defer cancel()
+	ids := slices.DeleteFunc(w.State.OtherVoters(), func(id string) bool { return !slices.Contains(q.IDs, id) })
+	message, start := make([]byte, probeSize), time.Now()
+	return w.report(collect(ids, func(id string) (time.Duration, bool) {
+		_, err := w.Trans.CallFresh(ctx, id, rpc.KindEcho, message)
+		return time.Since(start), err == nil || answered(err)
+	})), nil
+}
+
+// HandleEcho answers a probe.
+func HandleEcho(_ context.Context, _ transport.Peer, message []byte) ([]byte, error) {
+	return message, nil
+}
+
+// answered reports whether err is the peer's own, as when an older binary does not know the call.
+func answered(err error) bool { return errors.As(err, new(*transport.RemoteError)) }
+
+func (w *Watcher) report(probes map[string]time.Duration) Report {
+	p := w.Peers.Progress()
+	r := Report{Probes: probes, Healthy: !p.Short && !p.Diverged && !p.Waits && !p.Ending, Priority: p.Priority, Last: p.Last}
+	r.CanLead = r.Healthy && !p.Busy && w.Eligible()
+	if now, known := w.State.LeaderTerm(); known {
+		r.Leader = now
+	}
+	return r
+}
+
+// budget returns how long a probe of a working link may take.
+func (w *Watcher) budget() time.Duration {
+	return w.Timing.Heartbeat + probeTrips*w.Peers.QuorumRoundTrip()
+}
+
+// A survey is what some voters have found out about their links to each other.
+type survey struct {
+	reports map[string]Report // of the voters that answered
+	voters  []string
+	budget  time.Duration
+}
+
+// survey has the given voters probe each other.
+func (w *Watcher) survey(ctx context.Context, ids []string) survey {
+	q := SurveyRequest{ids, w.budget()}
+	ctx, cancel := context.WithTimeout(ctx, q.Budget*3/2)
+	defer cancel()
+	reports := collect(ids, func(id string) (Report, bool) {
+		if id == w.State.ID {
+			r, err := w.HandleSurvey(ctx, q)
+			return r, err == nil
+		}
+		r, err := TopicSurvey.Call(ctx, rpc.ByIDFresh(w.Trans), id, q)
+		r.older = answered(err)
+		return r, err == nil || r.older
+	})
+	return survey{reports, w.State.Voters(), q.Budget}
+}
+
+// KeepsLinks reports whether a voter has working links to all the voters to which this node has good ones.
+func (w *Watcher) KeepsLinks(ctx context.Context, id string) bool {
+	s := w.survey(ctx, w.State.Voters())
+	return s.reports[id].older || !slices.ContainsFunc(s.voters, func(other string) bool {
+		return other != id && s.reports[other].Healthy && s.good(w.State.ID, other) && !s.linked(id, other, s.budget)
+	})
+}
+
+// linked reports whether two voters have probed each other within limit.
+func (s survey) linked(a, b string, limit time.Duration) bool {
+	there, sent := s.reports[a].Probes[b]
+	back, received := s.reports[b].Probes[a]
+	return a == b || sent && received && max(there, back) <= limit
+}
+
+// good reports whether a link is clearly better than one that fails its probes.
+func (s survey) good(a, b string) bool { return s.linked(a, b, s.budget/2) }
+
+// badLeader returns the latest leader that any voter knows, and reports whether its link to self has failed.
+func (s survey) badLeader(self string) (leader replica.LeaderTerm, bad bool) {
+	for _, r := range s.reports {
+		if r.Leader.Term > leader.Term {
+			leader = r.Leader
+		}
+	}
+	return leader, leader.Leader != "" && !s.reports[leader.Leader].older && !s.linked(self, leader.Leader, s.budget)
+}
+
+// bestLeader returns the voter that should replace current, or "". It must belong to a healthy majority that
+// includes self, and in which all links are good. Voters that ask at the same time choose the same one, which
+// avoids a split vote.
+func (s survey) bestLeader(self, current string) string {
+	peers := slices.DeleteFunc(s.neighbors(self, s.voters), func(id string) bool { return id == current || !s.reports[id].Healthy })
+	votes := len(s.voters) / 2 // that a candidate needs besides its own
+	candidates := slices.DeleteFunc(slices.Clone(peers), func(id string) bool { return !s.hasClique(s.neighbors(id, peers), votes-1) })
+	if len(candidates) > 0 && !slices.ContainsFunc(peers, func(id string) bool { return s.reports[id].Last > s.reports[self].Last }) {
+		candidates = append(candidates, self)
+	}
+	candidates = slices.DeleteFunc(candidates, func(id string) bool { return !s.reports[id].CanLead || s.reports[id].Leader.Leader != current })
+	if len(candidates) == 0 {
+		return ""
+	}
+	return slices.MaxFunc(candidates, s.compare)
+}
+
+// compare ranks two candidates. The one with more good links is less likely to fail another voter.
+func (s survey) compare(a, b string) int {
+	return cmp.Or(cmp.Compare(len(s.neighbors(a, s.voters)), len(s.neighbors(b, s.voters))),
+		cmp.Compare(s.reports[a].Priority, s.reports[b].Priority), cmp.Compare(s.reports[a].Last, s.reports[b].Last), cmp.Compare(b, a))
+}
+
+// neighbors returns the other voters among ids to which id has a good link.
+func (s survey) neighbors(id string, ids []string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(other string) bool { return other == id || !s.good(id, other) })
+}
+
+// hasClique reports whether size of the given voters all have good links to each other.
+func (s survey) hasClique(ids []string, size int) bool {
+	for i := 0; size > 0 && i+size <= len(ids); i++ {
+		if s.hasClique(s.neighbors(ids[i], ids[i+1:]), size-1) {
+			return true
+		}
+	}
+	return size <= 0
+}
+
+// collect calls f for all ids concurrently, and returns the results for which it reported true.
+func collect[T any](ids []string, f func(id string) (T, bool)) map[string]T {
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	results := make(map[string]T, len(ids))
+	for _, id := range ids {
+		wg.Go(func() {
+			if result, ok := f(id); ok {
+				mu.Lock()
+				defer mu.Unlock()
+				results[id] = result
+			}
+		})
+	}
+	wg.Wait()
+	return results
+}
