@@ -114,6 +114,8 @@ long-memory-commands: #: print the peak memory of every command on the largest i
 	$(LONG_TEST) -run '^TestEveryCommand' ./tests/memory
 long-security: #: try to get access without a password or with few permissions
 	$(LONG_TEST) -tags integration,nightly,timing ./tests/security
+long-liveness: #: make faults permanent in simulated time, and require progress through a healthy majority
+	$(LONG_TEST) -run '^TestLiveness$$' ./cluster -seed $(or $(SEED),1) -seeds $(or $(SEEDS),2000)
 long-model: #: visit every state of large models of the commit rule and slot moves; takes 2 GB
 	RAFTKV_MODEL=large $(LONG_TEST) -p 1 ./tests/model/...
 long-regions: #: lose a region under load, promote its learners and fail back

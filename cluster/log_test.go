@@ -10,6 +10,7 @@ import (
 
 // logTail keeps the last lines of a node's log.
 type logTail struct {
+	limit int
 	mu    sync.Mutex
 	lines [][]byte // guarded by mu
 }
@@ -20,7 +21,12 @@ func keepLog(t testing.TB, id string) io.Writer {
 	if testing.Verbose() {
 		return os.Stderr
 	}
-	l := new(logTail)
+	return keepLines(t, id, 15)
+}
+
+// keepLines returns a writer whose last lines are printed if the test fails.
+func keepLines(t testing.TB, id string, limit int) io.Writer {
+	l := &logTail{limit: limit}
 	t.Cleanup(func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -33,10 +39,9 @@ func keepLog(t testing.TB, id string) io.Writer {
 
 // Write takes one line, as slog's handlers write them.
 func (l *logTail) Write(line []byte) (int, error) {
-	const most = 15
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lines = append(l.lines, bytes.Clone(line))
-	l.lines = l.lines[max(0, len(l.lines)-most):]
+	l.lines = l.lines[max(0, len(l.lines)-l.limit):]
 	return len(line), nil
 }

@@ -1,0 +1,232 @@
+package cluster
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/tests/support/memnet"
+	"github.com/raftkv/raftkv/tests/support/tier"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first seed of TestLiveness")
+	seedCount = flag.Uint64("seeds", tier.Size[uint64](6, 200), "how many seeds TestLiveness runs")
+)
+
+const (
+	// maxOutage is the bound in guarantees.md on the time without writes or reads.
+	maxOutage = 10 * time.Second
+	// maxReplyTime is the bound in guarantees.md on the wait for any reply, at any node.
+	maxReplyTime = 20 * time.Second
+	// permanentPhase is long enough for a fault that starts late in it to cause an outage above maxOutage.
+	permanentPhase = 16 * time.Second
+)
+
+// TestLiveness injects random faults into a cluster on simulated time. Then it heals everything inside a
+// majority of the voters, the core, and makes all other faults permanent. Writes and reads through each
+// member of the core must succeed from then on. Odd seeds have three voters, and even seeds five.
+//
+// A seed fixes the faults, but not the order of goroutines or Raft's timeouts, so a failure may need
+// -count to recur. With -v, a single seed prints the nodes' logs, and several print the outages by fault.
+func TestLiveness(t *testing.T) {
+	t.Parallel()
+	var outages outageTable
+	t.Cleanup(func() { t.Log("\n" + outages.String()) })
+	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
+		t.Run(fmt.Sprint(seed), simulated(func(t *testing.T) {
+			s := newSimulation(t, seed, 5-2*int(seed%2))
+			s.runRandomFaults()
+			outage := s.runPermanentFaults(s.drawPermanentFaults)
+			t.Logf("seed %d: no writes for %v with %q", seed, outage.Round(ms), s.permanentKinds())
+			outages.add(s.permanentKinds(), outage)
+		}))
+	}
+}
+
+// A simulation is a cluster with clients, whose nodes, links and disks can fail.
+type simulation struct {
+	t       *testing.T
+	ctx     context.Context // canceled when the simulation ends
+	tasks   sync.WaitGroup
+	log     *slog.Logger
+	fabric  *memnet.Fabric
+	clients *simClients
+
+	nodes []*simNode
+	// core is the majority that ends up healthy. The nodes do not know it. It is chosen first, because
+	// some faults cannot be healed without a leader, and must spare it.
+	core, outsiders []*simNode
+
+	// Owned by the test's goroutine.
+	rand    *rand.Rand
+	effects []*effect // in force
+}
+
+func newSimulation(t *testing.T, seed uint64, voters int) *simulation {
+	s := &simulation{t: t, fabric: memnet.NewFabric(seed), rand: rand.New(rand.NewPCG(seed, 1))}
+	s.log = simLogger(t, "test", 100)
+	var cancel context.CancelFunc
+	s.ctx, cancel = context.WithCancel(context.Background())
+	for i := range voters {
+		s.nodes = append(s.nodes, newSimNode(s, fmt.Sprint("n", i+1)))
+	}
+	shuffled := s.shuffle(s.nodes)
+	s.core, s.outsiders = shuffled[:voters/2+1], shuffled[voters/2+1:]
+	s.clients = newSimClients(s, pick(s.rand, 10, 2000, 2000))
+	t.Cleanup(func() {
+		cancel()
+		s.fabric.Close()
+		s.tasks.Wait()
+		for _, n := range s.nodes {
+			n.hold()
+		}
+	})
+	s.form()
+	s.log.Info("the cluster is ready", "core", s.core, "value-size", len(s.clients.value))
+	s.clients.start()
+	return s
+}
+
+// form starts the nodes and makes them voters of one cluster.
+func (s *simulation) form() {
+	for _, n := range s.nodes {
+		n.release()
+	}
+	first := s.nodes[0].running()
+	for _, n := range s.nodes[1:] {
+		addMember(s.t, &testNode{Node: first}, api.JoinRequest{ID: n.id, Raft: n.host.Addr()})
+	}
+	eventually(s.t, "all nodes vote", func() bool {
+		return !slices.ContainsFunc(s.nodes, func(n *simNode) bool { return len(n.running().state.Voters()) < len(s.nodes) })
+	})
+}
+
+// runRandomFaults starts up to eight faults on any nodes, most of which heal after a while.
+func (s *simulation) runRandomFaults() {
+	if s.rand.IntN(3) > 0 { // the faults of a leader matter most
+		ctx, cancel := context.WithTimeout(s.ctx, time.Second)
+		defer cancel()
+		_ = s.nodes[0].running().Transfer(ctx, pick(s.rand, s.outsiders...).id) // any leader will do
+	}
+	time.Sleep(s.between(0, time.Second))
+	for range s.rand.IntN(9) {
+		s.inject(pick(s.rand, faultKinds...), pick(s.rand, s.nodes...))
+		time.Sleep(s.between(0, 2*time.Second))
+		s.heal(func(*effect) bool { return s.rand.IntN(2) == 0 })
+	}
+}
+
+// drawPermanentFaults gives each outsider a new fault, at once or a little later.
+func (s *simulation) drawPermanentFaults() {
+	for _, n := range s.outsiders {
+		if s.rand.IntN(3) == 0 {
+			time.Sleep(s.between(0, 2*time.Second))
+		}
+		s.inject(pick(s.rand, faultKinds...), n)
+	}
+}
+
+// runPermanentFaults heals the core, calls inject, and checks what the clients see afterward. It returns
+// the longest time for which writes failed through a member of the core.
+func (s *simulation) runPermanentFaults(inject func()) (outage time.Duration) {
+	s.heal(func(e *effect) bool { return e.within(s.core) })
+	healed := time.Now()
+	s.log.Info("the core is healthy", "faults", s.permanentKinds())
+	inject()
+	time.Sleep(time.Until(healed.Add(permanentPhase)))
+	for _, n := range s.core {
+		for _, write := range []bool{true, false} {
+			from, length := s.clients.longestOutage(n, write, healed)
+			if write {
+				outage = max(outage, length)
+			}
+			if length > maxOutage {
+				s.t.Errorf("no %s through %s for %v from %s, with the faults %q; last error: %v",
+					requestName(write), n, length, simTime(from), s.permanentKinds(), s.clients.lastError(n, write))
+			}
+		}
+	}
+	s.log.Info("the simulation ends", "outage", outage, "faults", s.permanentKinds())
+	s.clients.checkReplyTimes(maxReplyTime)
+	return outage
+}
+
+// every calls f in the background, then again after each pause, until the returned function is called.
+func (s *simulation) every(pause time.Duration, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(s.ctx)
+	done := make(chan struct{})
+	s.tasks.Go(func() {
+		defer close(done)
+		for ; ctx.Err() == nil; sleep.For(ctx, pause) {
+			f(ctx)
+		}
+	})
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+// leader returns the node that serves in the highest term, or nil.
+func (s *simulation) leader() (leader *simNode) {
+	var highest uint64
+	for _, n := range s.nodes {
+		if node := n.running(); node != nil {
+			if term, ok := node.leadership.Serving(); ok && term > highest {
+				leader, highest = n, term
+			}
+		}
+	}
+	return leader
+}
+
+func (s *simulation) between(shortest, longest time.Duration) time.Duration {
+	return (shortest + time.Duration(s.rand.Int64N(int64(longest-shortest)))).Truncate(time.Millisecond)
+}
+
+func (s *simulation) shuffle(nodes []*simNode) []*simNode {
+	nodes = slices.Clone(nodes)
+	s.rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	return nodes
+}
+
+func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
+
+// outageTable collects each seed's longest outage under every kind of fault that was permanent in it.
+type outageTable struct {
+	mu     sync.Mutex
+	byKind map[string][]time.Duration // guarded by mu
+}
+
+func (o *outageTable) add(kinds []string, outage time.Duration) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.byKind == nil {
+		o.byKind = map[string][]time.Duration{}
+	}
+	for _, kind := range append(kinds, "all") {
+		o.byKind[kind] = append(o.byKind[kind], outage)
+	}
+}
+
+func (o *outageTable) String() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "%-26s %5s %6s %6s %6s %6s\n", "seconds without writes", "seeds", "p50", "p90", "p99", "max")
+	for _, kind := range slices.Sorted(maps.Keys(o.byKind)) {
+		sorted := slices.Sorted(slices.Values(o.byKind[kind]))
+		at := func(percent int) float64 { return sorted[(len(sorted)*percent+99)/100-1].Seconds() }
+		fmt.Fprintf(&b, "%-26s %5d %6.1f %6.1f %6.1f %6.1f\n", kind, len(sorted), at(50), at(90), at(99), at(100))
+	}
+	return b.String()
+}

@@ -1,0 +1,80 @@
+package cluster
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/support/memnet"
+)
+
+// ledByOutsider returns a simulation without faults, and its leader, which is not in the core.
+func ledByOutsider(t *testing.T, voters int) (*simulation, fault) {
+	s := newSimulation(t, 1, voters)
+	must(t, s.nodes[0].running().Transfer(background(t), s.outsiders[0].id))
+	time.Sleep(time.Second)
+	return s, fault{s, t.Name(), s.outsiders[0]}
+}
+
+func (s *simulation) term() (highest uint64) {
+	for _, n := range s.nodes {
+		highest = max(highest, n.running().state.Raft.Load().CurrentTerm())
+	}
+	return highest
+}
+
+// The leader commits with the other voters, so Raft keeps it. It has the highest priority too, and must not get
+// leadership back.
+func TestTakeoverFromLeaderWithOneBadLink(t *testing.T) {
+	tests := map[string]struct {
+		voters int
+		direction
+		memnet.Impairment
+	}{
+		"cut":                    {3, both, memnet.Impairment{Cut: true}},
+		"cut with five voters":   {5, outbound, memnet.Impairment{Cut: true}},
+		"loses entries":          {3, outbound, memnet.Impairment{MaxPacket: 1400}},
+		"loses forwarded writes": {3, inbound, memnet.Impairment{MaxPacket: 1400}},
+		"low bandwidth":          {3, outbound, memnet.Impairment{Rate: 10 << 10}},
+	}
+	for name, tt := range tests {
+		t.Run(name, simulated(func(t *testing.T) {
+			s, leader := ledByOutsider(t, tt.voters)
+			term := s.term()
+			outage := s.runPermanentFaults(func() {
+				leader.impair(s.core[:1], tt.direction, tt.Impairment)
+				leader.node.raisePriority()
+			})
+			if got := s.term() - term; outage > 3*time.Second || got != 1 {
+				t.Errorf("got %d elections and no writes for %v, want one election within 3s", got, outage)
+			}
+		}))
+	}
+}
+
+// No other leader would serve these voters better.
+func TestNoTakeoverForVoterOutsideAnyMajority(t *testing.T) {
+	tests := map[string]struct {
+		voters int
+		inject func(f fault)
+	}{
+		"all its links are bad": {3, func(f fault) { f.impair(f.others(), both, memnet.Impairment{MaxPacket: 1400}) }},
+		"its disk is slow":      {3, func(f fault) { f.node.disk.inject(diskFault{stores: allStores, latency: 900 * ms}) }},
+		"it reaches one follower of five voters": {5, func(f fault) {
+			cut := slices.DeleteFunc(f.others(), func(n *simNode) bool { return n == f.core[1] })
+			f.impair(cut, both, memnet.Impairment{Cut: true})
+		}},
+	}
+	for name, tt := range tests {
+		t.Run(name, simulated(func(t *testing.T) {
+			s := newSimulation(t, 1, tt.voters)
+			must(t, s.nodes[0].running().Transfer(background(t), s.core[0].id))
+			term := s.term()
+			tt.inject(fault{s, name, s.outsiders[0]})
+			time.Sleep(8 * time.Second)
+			if got := s.term(); got != term {
+				t.Errorf("the term rose from %d to %d", term, got)
+			}
+		}))
+	}
+}
