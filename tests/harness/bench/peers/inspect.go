@@ -76,6 +76,15 @@ func (r *Raft) Transfer(ctx context.Context, to int) error {
 	return r.do(ctx, r.addrs[leader].resp, "RAFT.TRANSFER", r.NodeName(to)).Err()
 }
 
+// Term returns the leader's term.
+func (r *Raft) Term(ctx context.Context) (int64, error) {
+	s, err := r.leaderStatus(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return s.Term, nil
+}
+
 // Audit runs RAFT.AUDIT and returns its verdict, which is "ok" if all nodes have the same state.
 func (r *Raft) Audit(ctx context.Context) (verdict string, err error) {
 	addr, err := r.Addr(ctx)

@@ -1,7 +1,8 @@
 //go:build linux
 
 // Command soak runs three nodes under mixed traffic with regular failovers, and checks that they
-// lose no acknowledged write and leak no resources: make soak. It exits with 1 if a check fails.
+// lose no acknowledged write, hold no other election and leak no resources: make soak. It exits with
+// 1 if a check fails.
 package main
 
 import (

@@ -24,6 +24,7 @@ type soak struct {
 	cluster   *peers.Raft
 	started   time.Time
 	failovers int
+	elections elections
 }
 
 // survivor is the node that is never restarted, because a restart hides leaks.
@@ -45,6 +46,9 @@ func (s *soak) run(ctx context.Context) (err error) {
 	if err := s.retry(ctx, "store the data", clients.fill); err != nil {
 		return err
 	}
+	if s.elections.term, err = s.term(ctx); err != nil {
+		return err
+	}
 	s.started = time.Now()
 	running, stop := context.WithTimeout(ctx, s.duration)
 	defer stop()
@@ -60,7 +64,7 @@ func (s *soak) run(ctx context.Context) (err error) {
 	took := time.Since(s.started)
 	fmt.Fprintf(s.out, "\n%s, %d failovers; %s was never restarted. The nodes and the clients used %.0f%% of a core.\n",
 		took.Round(time.Second), s.failovers, s.cluster.NodeName(survivor), 100*usage.cpu().Seconds()/took.Seconds())
-	err = errors.Join(err, clients.report(s.out), s.verify(ctx, clients.ledger), usage.report(s.out, took))
+	err = errors.Join(err, clients.report(s.out), s.elections.report(s.out), s.verify(ctx, clients.ledger), usage.report(s.out, took))
 	switch {
 	case err != nil:
 	case took < minJudged:
@@ -78,16 +82,43 @@ func (s *soak) failOverUntil(ctx context.Context, done <-chan struct{}, usage *s
 	for {
 		select {
 		case <-done:
-			return nil
+			return s.countElections(ctx)
 		case <-tick.C:
+		}
+		if err := s.countElections(ctx); err != nil {
+			return err
 		}
 		what, err := s.failOver(ctx)
 		if err != nil {
 			return err
 		}
+		if s.elections.term, err = s.term(ctx); err != nil {
+			return err
+		}
 		s.failovers++
-		fmt.Fprintf(s.out, "%7s  %-17s  %s: %s\n", time.Since(s.started).Round(time.Second), what, s.cluster.NodeName(survivor), usage.latest(survivor))
+		fmt.Fprintf(s.out, "%7s  %-17s  term %-3d  %s: %s\n",
+			time.Since(s.started).Round(time.Second), what, s.elections.term, s.cluster.NodeName(survivor), usage.latest(survivor))
 	}
+}
+
+// countElections ends a period without a planned failover.
+func (s *soak) countElections(ctx context.Context) error {
+	term, err := s.term(ctx)
+	if err == nil {
+		s.elections.endPeriod(term, time.Since(s.started))
+	}
+	return err
+}
+
+// term returns the current term, once no election is in progress.
+func (s *soak) term(ctx context.Context) (term int64, err error) {
+	err = s.retry(ctx, "read the term", func(ctx context.Context) (err error) {
+		if err = s.cluster.Steady(ctx); err == nil {
+			term, err = s.cluster.Term(ctx)
+		}
+		return err
+	})
+	return term, err
 }
 
 // failOver replaces the leader by kill -9, SIGTERM or a transfer, in turn, and waits until all
