@@ -299,6 +299,7 @@ var owners = []struct {
 	{"github.com/redis/go-redis", []string{"tests/**"}},
 	{"github.com/redis/rueidis", []string{"tests/cluster"}}, // tests client-side caching
 	{"github.com/anishathalye/porcupine", []string{"tests/**"}},
+	{"github.com/hanwen/go-fuse", []string{"tests/harness/chaos/volume"}},
 	{"github.com/vishvananda", []string{"tests/harness/chaos/network"}},
 	// The benchmark needs etcd's client, which logs through zap.
 	{"go.etcd.io/etcd/client", []string{"tests/harness/bench/**"}},

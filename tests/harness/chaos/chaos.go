@@ -67,6 +67,7 @@ type Options struct {
 
 	flags, env []string // extra flags and environment for the nodes
 	lifecycle  bool     // set by Lifecycle
+	volumes    bool     // the nodes' disks can be slow, hung or full
 	profile    *Profile // set by Combined
 	release    string   // the binary that the nodes run first, if not Binary
 }
@@ -76,6 +77,7 @@ type Result struct {
 	Violations []string
 	Files      []string // reports and pictures written by the run
 	Summary    string
+	Outages    Outages // only from Liveness
 }
 
 // run is a run in progress.
@@ -101,6 +103,7 @@ type run struct {
 	faults     map[string]int   // guarded by mu; by kind
 	now        string           // guarded by mu; the current step
 	recoveries []unavailability // guarded by mu
+	outages    Outages          // guarded by mu
 	skipped    int              // guarded by mu; faults that could not be injected
 	backups    backupCount      // guarded by mu
 	log        strings.Builder  // guarded by mu
@@ -175,7 +178,7 @@ func newRun(opts Options) (r *run, err error) {
 // fleetOptions returns the nodes' first options, and creates the keys and certificates that they name.
 func (r *run) fleetOptions() (nodes fleet.Options, err error) {
 	o := r.opts
-	nodes = fleet.Options{Binary: o.Binary, Release: o.release, Dir: o.Dir, Flags: o.flags, Password: password, Forward: !r.sharded()}
+	nodes = fleet.Options{Binary: o.Binary, Release: o.release, Dir: o.Dir, Flags: o.flags, Password: password, Forward: !r.sharded(), Volumes: o.volumes}
 	nodes.Env = append(slices.Clone(o.env), "RAFTKV_FAULT_BREAK="+r.file(breakpoints))
 	if o.Planted != "" {
 		nodes.Env = append(nodes.Env, "RAFTKV_FAULT="+o.Planted)
@@ -286,7 +289,9 @@ func (r *run) work(ctx context.Context, inject func(ctx, timed context.Context, 
 	if err := r.lockOut(); err != nil {
 		return err
 	}
-	defer r.startIntruders()()
+	if !r.opts.volumes { // see startClients
+		defer r.startIntruders()()
+	}
 	timed, cancel := context.WithTimeout(ctx, r.opts.Duration)
 	defer cancel()
 	defer r.startWatchers()()
@@ -329,6 +334,9 @@ func (r *run) startClients(workloads []check.Workload) *workload.Pool {
 	each, pace := 2, time.Duration(len(r.places))*14*time.Millisecond
 	if r.opts.profile != nil && (r.opts.Untimed || r.sharded()) { // more clients saturate two cores, and every probe times out
 		each = 1
+	}
+	if r.opts.volumes { // this process also serves the disks and the impaired links
+		each, pace = 1, 8*pace
 	}
 	return workload.Start(r.rec, workload.Options{Seed: r.opts.Seed, Places: places, Workloads: workloads, Each: each, Pace: pace, LowLimits: &r.lowLimits})
 }

@@ -202,8 +202,8 @@ func (r *run) evaluate() (*Result, error) {
 		r.violate("%d unexplained error replies: %s", times, text)
 	}
 	aborts, backups, moves := r.checkAborts(), r.checkBackups(), r.checkMoves()
-	res := &Result{Violations: r.violations}
-	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary() + r.intruderSummary() + aborts + backups + moves
+	res := &Result{Violations: r.violations, Outages: r.outages}
+	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary() + r.intruderSummary() + aborts + backups + moves + r.outages.String()
 	var errs []error
 	keep := func(file string, err error) {
 		res.Files = append(res.Files, file)

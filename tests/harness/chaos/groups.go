@@ -82,7 +82,7 @@ func (r *run) moveSlots(ctx context.Context) {
 	const maxSlots, timeout = 3, time.Second
 	rnd := rand.New(rand.NewPCG(r.opts.Seed, 0x510f))
 	pace := movePace
-	if r.opts.lifecycle {
+	if r.opts.lifecycle || r.opts.volumes {
 		pace = lifecycleMovePace
 	}
 	for wait(ctx, time.Duration(rnd.Int64N(int64(2*pace)))) {

@@ -41,14 +41,7 @@ func (r *run) step(ctx context.Context, s nemesis.Step) bool {
 		r.locked(func() { r.faults[kind]++ })
 	}
 	wait(ctx, s.Hold)
-	// Heal faults that need a working cluster, such as a member replacement, last.
-	slices.SortStableFunc(active, func(a, b *nemesis.Fault) int { return boolToInt(a.Waits) - boolToInt(b.Waits) })
-	for _, f := range active {
-		if err := r.envs[0].Heal(f); err != nil {
-			r.violate("%v", err)
-		}
-		r.logf("healed %s", f)
-	}
+	r.heal(active)
 	r.setNow("healed " + describe(active))
 	if !r.awaitService(s) {
 		return false
@@ -59,6 +52,17 @@ func (r *run) step(ctx context.Context, s nemesis.Step) bool {
 	quiet.To = r.rec.History.Now()
 	r.rec.History.AddFault(quiet)
 	return true
+}
+
+// heal ends faults. Those that need a working cluster, such as a member replacement, come last.
+func (r *run) heal(faults []*nemesis.Fault) {
+	slices.SortStableFunc(faults, func(a, b *nemesis.Fault) int { return boolToInt(a.Waits) - boolToInt(b.Waits) })
+	for _, f := range faults {
+		if err := r.envs[0].Heal(f); err != nil {
+			r.violate("%v", err)
+		}
+		r.logf("healed %s", f)
+	}
 }
 
 func boolToInt(b bool) int {
@@ -177,7 +181,11 @@ func (r *run) watch(ctx context.Context, group *fleet.Fleet) {
 			leading.Node = ""
 		}
 	}
-	for wait(ctx, watchPause) {
+	pause := watchPause
+	if r.opts.volumes { // see startClients
+		pause *= 4
+	}
+	for wait(ctx, pause) {
 		switch leader, s := group.Leader(); {
 		case leader == nil:
 			end()

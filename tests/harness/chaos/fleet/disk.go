@@ -8,10 +8,32 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"github.com/raftkv/raftkv/tests/harness/chaos/volume"
 )
 
 // Disk faults: a data directory is wiped, cloned, rolled back to an older copy, or removed while
 // the node runs.
+
+// mountVolume chooses where the node's data directories are.
+func (n *Node) mountVolume() error {
+	if n.dataRoot = n.opts.Dir; !n.opts.Volumes {
+		return nil
+	}
+	n.dataRoot = filepath.Join(n.opts.Dir, n.Name+".volume")
+	if err := os.Mkdir(n.dataRoot, 0o700); err != nil {
+		return err
+	}
+	return n.Side.OnHost(func() (err error) {
+		n.Volume, err = volume.Mount(n.dataRoot)
+		return err
+	})
+}
+
+// MarkDiverged leaves the file that an audit leaves on a node whose state differs. It takes effect at the next start.
+func (n *Node) MarkDiverged() error {
+	return os.WriteFile(filepath.Join(n.DataDir(), "diverged.json"), []byte(`{"index":1}`), 0o600)
+}
 
 // Wipe removes the data directory of a stopped node.
 func (n *Node) Wipe() error {

@@ -30,6 +30,7 @@ type Options struct {
 	Keys     *proc.KeyRotation // nil for no encryption
 	Certs    *Certs            // nil for no TLS
 	Forward  bool              // the nodes have forwarding ports
+	Volumes  bool              // each node's data is on a Node.Volume
 	// Release, if set, is a released binary that the nodes run. Binary still runs the subcommands.
 	Release string
 }
@@ -50,6 +51,9 @@ func New(net *network.Network, opts Options) (*Fleet, error) {
 		n := &Node{Process: newProcess(name, opts.Dir, net.Side(i)), Index: i, Side: net.Side(i), opts: opts, id: name}
 		n.clock = filepath.Join(opts.Dir, name+".clock")
 		if err := errors.Join(n.SetClock(0), os.WriteFile(n.LogPath, nil, 0o600)); err != nil {
+			return nil, err
+		}
+		if err := n.mountVolume(); err != nil {
 			return nil, err
 		}
 		f.Nodes = append(f.Nodes, n)
@@ -201,6 +205,9 @@ func (f *Fleet) RESPAddrs() (addrs []string) {
 // Close kills all nodes.
 func (f *Fleet) Close() {
 	for _, n := range f.Nodes {
+		if n.Volume != nil {
+			n.Volume.Heal()
+		}
 		n.Kill()
 	}
 }

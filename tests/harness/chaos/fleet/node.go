@@ -21,6 +21,7 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"github.com/raftkv/raftkv/tests/harness/chaos/network"
+	"github.com/raftkv/raftkv/tests/harness/chaos/volume"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
@@ -29,10 +30,12 @@ import (
 type Node struct {
 	proc.Process // its Name is the slot's, and never changes
 
-	Index int // of its side in the network
-	Side  *network.Side
+	Index  int // of its side in the network
+	Side   *network.Side
+	Volume *volume.Volume // nil without Options.Volumes
 
 	group      string        // "" unless the cluster is sharded
+	dataRoot   string        // the parent of the data directories
 	clock      string        // the file that holds the wall clock offset
 	portOffset int           // offset from the default ports
 	baseSkew   time.Duration // wall clock offset for the whole run
@@ -84,7 +87,7 @@ func (n *Node) dataDir() string {
 	if n.dir != "" {
 		return n.dir
 	}
-	return filepath.Join(n.opts.Dir, n.id)
+	return filepath.Join(n.dataRoot, n.id)
 }
 
 // Reconfigure changes the options for the node's next start.

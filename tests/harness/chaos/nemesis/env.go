@@ -61,8 +61,12 @@ func (f *Fault) String() string {
 
 // Inject injects the named fault, using r for its random choices.
 func (e *Env) Inject(name string, r *rand.Rand) (*Fault, error) {
+	return e.start(name, func() (*Fault, error) { return find(name).inject(e, r) })
+}
+
+func (e *Env) start(name string, inject func() (*Fault, error)) (*Fault, error) {
 	from := e.Recorder.History.Now()
-	f, err := find(name).inject(e, r)
+	f, err := inject()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -17,6 +17,7 @@ const (
 	pauses
 	requests
 	clocks
+	disks
 )
 
 // kind is a kind of fault. inject starts it and returns the affected nodes.

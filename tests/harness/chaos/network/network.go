@@ -2,8 +2,8 @@
 
 // Package network builds a private network that disappears with the process. A host is a network
 // namespace linked to a routing hub. A side is two hosts: one for a node and one for its clients.
-// Traffic between sides can be silently dropped or refused, per direction, on both existing and new
-// connections. The package does not know what runs on the hosts.
+// Traffic between sides can be silently dropped, refused or impaired, per direction, on both existing
+// and new connections. The package does not know what runs on the hosts.
 package network
 
 import (
@@ -34,6 +34,7 @@ type Network struct {
 	mu      sync.Mutex
 	dropped map[Path]int // guarded by mu; outstanding cuts per path
 	refused map[Path]int // guarded by mu; the same for Refuse and Allow
+	shaper  *shaper      // guarded by mu; nil until the first Impair
 }
 
 // Path is the traffic from one side to another, by index.
@@ -158,7 +159,7 @@ func (n *Network) Restore(paths []Path) error {
 	return nil
 }
 
-// RestoreAll lets all traffic pass again.
+// RestoreAll reverts every Cut and Refuse.
 func (n *Network) RestoreAll() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -194,6 +195,9 @@ func (n *Network) Close() error {
 	}
 	if n.reflector != nil {
 		n.reflector.Close()
+	}
+	if n.shaper != nil {
+		n.shaper.socket.Close()
 	}
 	if n.nl != nil {
 		n.nl.Close()
@@ -293,6 +297,9 @@ func (s *Side) Start(cmd *exec.Cmd) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return s.node.do(cmd.Start)
 }
+
+// OnHost calls fn on the thread that starts the processes of the node's host.
+func (s *Side) OnHost(fn func() error) error { return s.node.do(fn) }
 
 // Dial connects from the clients' host of this side; address is an IP and a port.
 func (s *Side) Dial(ctx context.Context, address string) (net.Conn, error) {

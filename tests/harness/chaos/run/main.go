@@ -77,7 +77,7 @@ func parse() (*settings, error) {
 	flag.BoolVar(&s.Short, "short", false, "use short faults")
 	flag.BoolVar(&s.Untimed, "untimed", false, "allow a minute for each recovery, on a busy machine")
 	flag.BoolVar(&s.keep, "keep", false, "keep all files, even on success")
-	flag.StringVar(&s.profile, "profile", "", combined+" draws the cluster's features from the seed")
+	flag.StringVar(&s.profile, "profile", "", combined+" draws the cluster's features from the seed; "+liveness+" makes faults permanent")
 	flag.IntVar(&s.seeds, "seeds", 1, "number of consecutive seeds to run with -profile, from -seed or 1")
 	flag.Parse()
 	if flag.NArg() > 0 {
@@ -91,6 +91,9 @@ func parse() (*settings, error) {
 		return nil, err
 	}
 	s.Workloads = workload.All
+	if s.profile == liveness {
+		s.Workloads = chaos.LivenessWorkloads
+	}
 	if workloads != "" {
 		s.Workloads = nil
 		for _, name := range list(workloads) {
@@ -112,7 +115,7 @@ func (s *settings) checkGroupsAndFaults() error {
 	if s.Groups < 1 || s.Groups > maxGroups {
 		return fmt.Errorf("-groups must be from 1 to %d, not %d", maxGroups, s.Groups)
 	}
-	if s.profile != "" { // its faults depend on the seed
+	if s.profile != "" { // it checks its own faults
 		return nil
 	}
 	known := append(nemesis.Names(), pressure)
@@ -180,8 +183,8 @@ func (s *settings) inside() (code int, err error) {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if s.profile == combined {
-		return s.runCombined(ctx)
+	if s.profile != "" {
+		return s.runProfile(ctx)
 	}
 	size := fmt.Sprint(s.Nodes, " nodes")
 	if s.Groups > 1 {

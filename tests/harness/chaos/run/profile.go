@@ -16,14 +16,17 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-// combined is the value of -profile that selects chaos.Combined.
-const combined = "combined"
+// The values of -profile, which select chaos.Combined and chaos.Liveness.
+const (
+	combined = "combined"
+	liveness = "liveness"
+)
 
 // checkProfile rejects the flags that contradict -profile, and sets the profile's defaults.
 func (s *settings) checkProfile() (err error) {
 	switch {
-	case s.profile != "" && s.profile != combined:
-		return fmt.Errorf("-profile must be %s, not %q", combined, s.profile)
+	case s.profile != "" && s.profile != combined && s.profile != liveness:
+		return fmt.Errorf("-profile must be %s or %s, not %q", combined, liveness, s.profile)
 	case s.seeds < 1 || s.seeds > 1 && s.profile == "":
 		return errors.New("-seeds needs -profile, and must be at least 1")
 	case s.profile == "":
@@ -31,11 +34,11 @@ func (s *settings) checkProfile() (err error) {
 	}
 	given := map[string]bool{}
 	flag.Visit(func(f *flag.Flag) { given[f.Name] = true })
-	if given["groups"] || given["encrypt"] {
-		return errors.New("-profile draws the groups and the encryption from the seed")
+	if s.profile == combined && (given["groups"] || given["encrypt"]) {
+		return errors.New("-profile combined draws the groups and the encryption from the seed")
 	}
 	if !given["backups"] {
-		s.Backups = 10 * time.Second
+		s.Backups = map[string]time.Duration{combined: 10 * time.Second}[s.profile]
 	}
 	if s.seeds > 1 {
 		s.Seed = max(s.Seed, 1)
@@ -48,37 +51,54 @@ func (s *settings) previousBinary() (string, error) {
 	if path := os.Getenv(proc.PreviousEnv); path != "" {
 		return filepath.Abs(path)
 	}
-	if s.profile == "" {
+	if s.profile != combined {
 		return "", nil
 	}
 	return proc.PreviousBinary()
 }
 
-// runCombined runs consecutive seeds, each in its own directory, and prints a line for each at the end.
-func (s *settings) runCombined(ctx context.Context) (code int, err error) {
+// runProfile runs consecutive seeds, each in its own directory, and prints a line for each at the end.
+func (s *settings) runProfile(ctx context.Context) (code int, err error) {
 	var table strings.Builder
+	var outages chaos.Outages
 	root, first, passed := s.Dir, s.Seed, 0
 	for ; s.Seed-first < uint64(s.seeds) && ctx.Err() == nil; s.Seed++ {
 		s.Dir = filepath.Join(root, fmt.Sprint("seed", s.Seed))
 		if err := os.Mkdir(s.Dir, 0o700); err != nil {
 			return 0, err
 		}
-		fmt.Printf("\nchaos: the combined profile, seed %d, %s\n", s.Seed, s.Duration)
+		fmt.Printf("\nchaos: the %s profile, seed %d, %s\n", s.profile, s.Seed, s.Duration)
 		began, outcome := time.Now(), "FAILED"
-		if failed, err := s.report(chaos.Combined(ctx, s.Options, os.Getenv(proc.PreviousEnv))); err != nil {
+		res, details, runErr := s.runSeed(ctx)
+		if runErr == nil {
+			outages = append(outages, res.Outages...)
+		}
+		if failed, err := s.report(res, runErr); err != nil {
 			fmt.Println("the run could not start:", err)
 		} else if failed == 0 {
 			outcome = "ok"
 			passed++
 		}
-		fmt.Fprintf(&table, "seed %-4d %-6s %4.0fs  %s\n", s.Seed, outcome, time.Since(began).Seconds(), chaos.DrawProfile(s.Seed))
+		fmt.Fprintf(&table, "seed %-4d %-6s %4.0fs  %s\n", s.Seed, outcome, time.Since(began).Seconds(), details)
 		if outcome == "ok" && !s.keep {
 			err = errors.Join(err, os.RemoveAll(s.Dir))
 		}
 	}
-	fmt.Printf("\n%s%d of %d seeds passed\n", &table, passed, s.seeds)
+	fmt.Printf("\n%s%s%d of %d seeds passed\n", &table, outages, passed, s.seeds)
 	if passed < s.seeds {
 		code = 1
 	}
 	return code, err
+}
+
+// runSeed runs the profile once, and also returns a line about what the seed has drawn.
+func (s *settings) runSeed(ctx context.Context) (res *chaos.Result, details string, err error) {
+	if s.profile == combined {
+		res, err = chaos.Combined(ctx, s.Options, os.Getenv(proc.PreviousEnv))
+		return res, chaos.DrawProfile(s.Seed).String(), err
+	}
+	if res, err = chaos.Liveness(ctx, s.Options); err != nil {
+		return nil, "", err
+	}
+	return res, res.Outages.Brief(), nil
 }

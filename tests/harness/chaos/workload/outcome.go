@@ -14,6 +14,7 @@ import (
 // refusals are the prefixes of error replies that guarantee a command was not applied.
 var refusals = []string{
 	"MOVED ", "CLUSTERDOWN ", "TRYAGAIN ", "LOADING ", "EXECABORT ",
+	"MISCONF No space is left",
 	"ERR The command was given up before it ended", // only for reads
 }
 

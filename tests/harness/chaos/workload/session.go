@@ -9,6 +9,7 @@ package workload
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -294,6 +295,18 @@ func (s *Session) Txn(ctx context.Context, workload check.Workload, steps []chec
 		}
 	}
 	s.finish(op, &a, nil)
+}
+
+// Probe writes a value through the side's own node, and then reads it there. The history contains neither command.
+func (s *Session) Probe(ctx context.Context, key, value string) error {
+	s.caller.leader = ""
+	if a := s.caller.call(ctx, false, []any{"SET", key, value}); a.err != nil {
+		return fmt.Errorf("SET at %s: %w", a.node, a.err)
+	}
+	if a := s.caller.call(ctx, true, []any{"STRLEN", key}); a.err != nil {
+		return fmt.Errorf("STRLEN at %s: %w", a.node, a.err)
+	}
+	return nil
 }
 
 // Works returns nil if a write succeeds. The write is not recorded in the history.

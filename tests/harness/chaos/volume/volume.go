@@ -1,0 +1,130 @@
+//go:build linux
+
+// Package volume makes the disk under a directory slow, hung or full. It is a FUSE file system that passes requests on
+// to that directory, so a fault affects every file of any binary. Syncs take only the injected time and do not reach
+// the real disk. The package does not know what the files are.
+package volume
+
+import (
+	"errors"
+	"fmt"
+	iofs "io/fs"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/hanwen/go-fuse/v2/fs"
+	"github.com/hanwen/go-fuse/v2/fuse"
+)
+
+// Volume is a mounted directory. Its methods are safe for concurrent use.
+type Volume struct {
+	dir string
+
+	mu       sync.Mutex
+	delay    time.Duration // guarded by mu; of each sync
+	resumed  chan struct{} // guarded by mu; nil unless the volume hangs
+	capacity int64         // guarded by mu; the limit for the sum of the file sizes, or 0 for none
+}
+
+// Mount moves the calling thread into a new mount namespace, and mounts a volume over dir there. The thread must stay
+// locked to its goroutine. Only the thread and the processes that it starts see the volume, which disappears with them.
+func Mount(dir string) (*Volume, error) {
+	root, err := fs.NewLoopbackRoot(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Unshare(syscall.CLONE_NEWNS); err != nil {
+		return nil, fmt.Errorf("mount namespace: %w", err)
+	}
+	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
+		return nil, fmt.Errorf("mount namespace: %w", err)
+	}
+	// go-fuse would leak the descriptor to the nodes, and a node that holds it can never exit from a hung sync.
+	fd, err := syscall.Open("/dev/fuse", syscall.O_RDWR|syscall.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("disk faults need /dev/fuse: %w", err)
+	}
+	options := fmt.Sprintf("fd=%d,rootmode=%o,user_id=%d,group_id=%d", fd, syscall.S_IFDIR, syscall.Geteuid(), syscall.Getegid())
+	if err := syscall.Mount("chaos", dir, "fuse", syscall.MS_NOSUID|syscall.MS_NODEV, options); err != nil {
+		return nil, errors.Join(fmt.Errorf("mount %s: %w", dir, err), syscall.Close(fd))
+	}
+	v := &Volume{dir: dir}
+	// Passthrough would bypass Write, and an asynchronous direct write would skip its sync.
+	opts := &fs.Options{MountOptions: fuse.MountOptions{DisableXAttrs: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH | fuse.CAP_ASYNC_DIO}}
+	opts.EntryTimeout, opts.AttrTimeout = new(time.Second), new(time.Second)
+	server, err := fuse.NewServer(&requests{fs.NewNodeFS(root, opts), v}, fmt.Sprint("/dev/fd/", fd), &opts.MountOptions)
+	if err != nil {
+		return nil, err
+	}
+	go server.Serve()
+	return v, nil
+}
+
+// Slow makes each sync of a file or directory take d.
+func (v *Volume) Slow(d time.Duration) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.delay = d
+}
+
+// Hang blocks all syncs until Heal. As on a real disk, a process cannot exit during a blocked sync.
+func (v *Volume) Hang() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.resumed == nil {
+		v.resumed = make(chan struct{})
+	}
+}
+
+// Fill leaves the given number of bytes free. Deleting files frees more.
+func (v *Volume) Fill(free int64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.capacity = max(1, v.used()+free)
+}
+
+// Heal ends all faults.
+func (v *Volume) Heal() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.resumed != nil {
+		close(v.resumed)
+	}
+	v.delay, v.resumed, v.capacity = 0, nil, 0
+}
+
+func (v *Volume) sync() fuse.Status {
+	v.mu.Lock()
+	delay, resumed := v.delay, v.resumed
+	v.mu.Unlock()
+	if resumed != nil {
+		<-resumed
+	}
+	time.Sleep(delay)
+	return fuse.OK
+}
+
+// free returns the number of free bytes, if the volume has been filled.
+func (v *Volume) free() (bytes uint64, filled bool) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.capacity == 0 {
+		return 0, false
+	}
+	return uint64(max(0, v.capacity-v.used())), true
+}
+
+// used returns the sum of the file sizes. It skips files that disappear meanwhile.
+func (v *Volume) used() (bytes int64) {
+	_ = filepath.WalkDir(v.dir, func(_ string, entry iofs.DirEntry, err error) error {
+		if err == nil && entry.Type().IsRegular() {
+			if info, err := entry.Info(); err == nil {
+				bytes += info.Size()
+			}
+		}
+		return nil
+	})
+	return bytes
+}
