@@ -275,7 +275,7 @@ func TestAuditLogOfDroppedDocuments(t *testing.T) {
 func TestAuditLogDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
 	old, n := proc.NewNode(t, "old"), withAuditLog(proc.NewNode(t, "new"))
-	old.Binary = proc.BuildPrevious(t)
+	old.Binary = proc.BuildVersion12(t)
 	c := proc.StartClusterOf(t, old, n)
 	dialAs(t, n, "", "").run("FLUSHALL", "ACL SETUSER ann")
 	awaitRecords(t, n, "event=flush user=<nil>", "event=request command=flushall user=default", "event=user name=ann", "event=request command=acl|setuser user=default")

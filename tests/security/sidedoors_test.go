@@ -147,7 +147,7 @@ func TestUserChangesAcrossBinaries(t *testing.T) {
 	start := func(flags ...string) *proc.Cluster {
 		flags = append(flags, longTimeouts...)
 		old := proc.NewNode(t, "old", flags...)
-		old.Binary = proc.BuildPrevious(t)
+		old.Binary = proc.BuildVersion12(t)
 		return proc.StartClusterOf(t, old, proc.NewNode(t, "new", flags...))
 	}
 	home, g2 := start(), start("--group", "g2")

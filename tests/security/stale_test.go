@@ -174,7 +174,7 @@ func TestUpgradedMemberServesWithoutAQuorum(t *testing.T) {
 	var nodes []*proc.Node
 	for _, id := range []string{"node1", "node2"} {
 		n := proc.NewNode(t, id, append([]string{"--requirepass", password}, longTimeouts...)...)
-		n.Binary, n.Password = proc.BuildPrevious(t), password
+		n.Binary, n.Password = proc.BuildVersion12(t), password
 		nodes = append(nodes, n)
 	}
 	c := proc.StartClusterOf(t, nodes...)

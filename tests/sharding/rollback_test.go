@@ -41,7 +41,7 @@ func TestUpgradeRollBackAndFinalize(t *testing.T) {
 
 			last := r.nodes[len(r.nodes)-1]
 			awaitTool(t, "HEALTHY", "status", "--node", last.RESP)
-			awaitTool(t, "transaction-max-steps", "status", "--node", last.RESP)
+			awaitTool(t, "not finalized", "status", "--node", last.RESP)
 			awaitTool(t, "Nothing was changed", "upgrade", "--dry-run", "--node", last.RESP)
 			r.restartBehind(last, previous)
 			awaitReply(t, last, "OK", "RAFT.TRANSFER", "node1")

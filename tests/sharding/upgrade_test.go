@@ -40,10 +40,10 @@ func awaitVersion(t *testing.T, version int64, nodes ...*proc.Node) {
 	}
 }
 
-// pendingNode returns a single node that runs this build on the previous release's data.
+// pendingNode returns a single node that runs this build on the data of version 12.
 func pendingNode(t *testing.T) *proc.Node {
 	t.Helper()
-	n := startWith(t, proc.BuildPrevious(t), 1).Nodes[0]
+	n := startWith(t, proc.BuildVersion12(t), 1).Nodes[0]
 	n.MustDo("SET", "k", "v")
 	proc.Must(t, runTool(t, "start all nodes with the new binary", "upgrade", "--node", n.RESP))
 	restartWith(n, "")
@@ -61,16 +61,16 @@ func TestNewGroupsKeepTheVersion(t *testing.T) {
 	nodes := append([]*proc.Node{home, joined}, added.Nodes...)
 	for _, n := range nodes[1:] {
 		awaitReply(t, n, "target-version", "RAFT.UPGRADE", "DRYRUN")
-		restartWith(n, proc.BuildPrevious(t))
+		restartWith(n, proc.BuildVersion12(t))
 		restartWith(n, "")
 	}
 	awaitReply(t, waiting.Nodes[0], "group waiting is waiting", "RAFT.UPGRADE")
-	awaitVersion(t, proc.PreviousVersion, slices.Concat(nodes, waiting.Nodes)...)
+	awaitVersion(t, feature.LastAutomatic, slices.Concat(nodes, waiting.Nodes)...)
 
 	awaitReply(t, added.Follower(), "OK", "RAFT.UPGRADE")
 	awaitVersion(t, feature.Newest, nodes...)
 	awaitVersion(t, feature.Newest, s.Add("later", 1).Nodes...)
-	old := startWith(t, proc.BuildPrevious(t), 1, "--group", "old").Nodes[0]
+	old := startWith(t, proc.BuildVersion12(t), 1, "--group", "old").Nodes[0]
 	awaitReply(t, home, "a new group needs cluster version", "RAFT.GROUP", "ADD", "old", old.Raft)
 }
 
@@ -81,7 +81,7 @@ func TestGroupFollowsTheOthers(t *testing.T) {
 	s := proc.ShardedOf(t, proc.ClusterOf(t, home))
 	g2 := s.Add("g2", 1).Nodes[0]
 	s.WaitBalanced()
-	restartWith(g2, proc.BuildPrevious(t))
+	restartWith(g2, proc.BuildVersion12(t))
 	restartWith(home, "", "--auto-upgrade")
 	awaitVersion(t, feature.Newest, home)
 	awaitReply(t, home, "partly finalized", "RAFT.DOCTOR")
@@ -98,7 +98,7 @@ func TestJoinAndRecoverKeepTheVersion(t *testing.T) {
 	n.Kill()
 	proc.Must(t, runTool(t, "only", "recover", "--data-dir", n.Dir, "--yes"))
 	n.Start().WaitReady(proc.Timeout).MustDo("APPEND", "k", "w")
-	restartWith(n, proc.BuildPrevious(t))
+	restartWith(n, proc.BuildVersion12(t))
 	awaitReply(t, n, "vw", "GET", "k")
 }
 
@@ -121,7 +121,7 @@ func TestRequestsThatNeedFinalizing(t *testing.T) {
 	proc.Must(t, replyLacks(n, "syntax error", "RAFT.UPGRADE", "DRY"))
 	requests := [][]any{{"ACL", "SETUSER", "app", "+raft.upgrade"}}
 	for _, s := range system.Settings() {
-		if !s.Hidden && s.From > proc.PreviousVersion {
+		if !s.Hidden && s.From > feature.LastAutomatic {
 			var value any = s.Max
 			if s.Choices != nil {
 				value = s.Choices[s.Max]
@@ -141,10 +141,10 @@ func TestRequestsThatNeedFinalizing(t *testing.T) {
 	proc.Must(t, runTool(t, "already at version", "upgrade", "--node", n.RESP))
 }
 
-// Data of every type that exactly fills maxmemory under the previous release still fits afterwards.
+// Data of every type that exactly fills maxmemory at version 12 still fits afterwards.
 func TestFinalizingEvictsNothing(t *testing.T) {
 	t.Parallel()
-	n := startWith(t, proc.BuildPrevious(t), 1).Nodes[0]
+	n := startWith(t, proc.BuildVersion12(t), 1).Nodes[0]
 	n.MustDo("CONFIG", "SET", "hash-max-listpack-entries", 100, "list-max-listpack-size", 50)
 	pipe := n.Client().Pipeline()
 	for i := range int64(300) {

@@ -11,18 +11,20 @@ import (
 	"github.com/raftkv/raftkv/tests/support/repo"
 )
 
-// ReleasedEnv and PreviousEnv name binaries to use instead of building them.
+// These variables name binaries to use instead of building them.
 const (
-	ReleasedEnv = "RAFTKV_TEST_RELEASED_BINARY"
-	PreviousEnv = "RAFTKV_TEST_PREVIOUS_BINARY"
+	ReleasedEnv  = "RAFTKV_TEST_RELEASED_BINARY"
+	Version12Env = "RAFTKV_TEST_VERSION12_BINARY"
+	PreviousEnv  = "RAFTKV_TEST_PREVIOUS_BINARY"
 )
 
 // PreviousVersion is the newest cluster version that the result of BuildPrevious supports.
-const PreviousVersion = 12
+const PreviousVersion = 13
 
 var (
-	released = lazy(ReleasedEnv, func() (string, error) { return buildRelease(ReleasedEnv, "3b36c6f") })
-	previous = lazy(PreviousEnv, PreviousBinary)
+	released  = lazy(ReleasedEnv, func() (string, error) { return buildRelease(ReleasedEnv, "3b36c6f") })
+	version12 = lazy(Version12Env, func() (string, error) { return buildRelease(Version12Env, "e7173e3") })
+	previous  = lazy(PreviousEnv, PreviousBinary)
 )
 
 // BuildReleased returns the path of the oldest supported release's binary, which has cluster version 3.
@@ -32,6 +34,12 @@ func BuildReleased(tb testing.TB) string {
 	return released(tb)
 }
 
+// BuildVersion12 is like BuildReleased for the last release whose version clusters reach without being finalized.
+func BuildVersion12(tb testing.TB) string {
+	tb.Helper()
+	return version12(tb)
+}
+
 // BuildPrevious is like BuildReleased for the latest release, to which this build can roll back.
 func BuildPrevious(tb testing.TB) string {
 	tb.Helper()
@@ -39,7 +47,7 @@ func BuildPrevious(tb testing.TB) string {
 }
 
 // PreviousBinary builds the latest release for a program that is not a test. It ignores PreviousEnv.
-func PreviousBinary() (string, error) { return buildRelease(PreviousEnv, "e7173e3") }
+func PreviousBinary() (string, error) { return buildRelease(PreviousEnv, "8754700") }
 
 // buildRelease builds in the user's cache directory. A commit never changes, so all clones can
 // share the result.
