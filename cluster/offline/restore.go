@@ -68,14 +68,6 @@ func OpenRestore(dir, nodeID, extraFile string, format StoreFormat) (*Restore, e
 	return r, nil
 }
 
-// CheckRestore runs the checks of OpenRestore that change nothing.
-func CheckRestore(dir, nodeID, extraFile string) error {
-	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return (&Restore{dir: dir, extraFile: extraFile}).prepare(nodeID)
-}
-
 // prepare checks that the directory is usable and creates the new identity in memory. It accepts an
 // uninitialized directory, because the Debian package starts the node on installation.
 func (r *Restore) prepare(nodeID string) error {

@@ -39,8 +39,9 @@ type restorer struct {
 	size int64
 	// fromArchive is set if in comes from package pitr, which describes the origin itself.
 	fromArchive bool
-	oldUsers    bool // see pitr.State
-	trial       bool // a dry run for a new cluster that has no directory
+	oldUsers    bool            // see pitr.State
+	branches    []system.Branch // see pitr.State
+	trial       bool            // a dry run for a new cluster that has no directory
 
 	mu     sync.Mutex
 	origin backup.Origin  // guarded by mu
@@ -105,8 +106,14 @@ func (r *restorer) run(ctx context.Context) error {
 // tryNewCluster is the dry run of intoDirectory.
 func (r *restorer) tryNewCluster(ctx context.Context) error {
 	m, err := fsm.Bootstrap("trial", system.Member{ID: "trial"})
-	if err == nil {
-		err = r.loadInto(ctx, m)
+	if err != nil {
+		return err
+	}
+	if !r.trial { // raftkv verify must not need memory for a second copy
+		r.load.Scratch = m
+	}
+	if err = r.loadInto(ctx, m); err == nil && !r.trial {
+		err = offline.CheckRestoredState(r.cfg.DataDir, m)
 	}
 	if err == nil {
 		r.printOrigin()
@@ -120,7 +127,7 @@ func (r *restorer) open(ctx context.Context) (io.ReadCloser, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.fromArchive, r.origin.LocalLogin, r.oldUsers = true, state.LocalLogin, state.OldUsers
+		r.fromArchive, r.origin.LocalLogin, r.oldUsers, r.branches = true, state.LocalLogin, state.OldUsers, state.Branches
 		return state, nil
 	}
 	if r.name == "-" {
@@ -195,6 +202,7 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 		err = errors.New("interrupted")
 	}
 	if err == nil {
+		m.SetTimeline(r.timeline(dir.ClusterID()))
 		err = dir.Apply(m)
 	}
 	if err != nil {
@@ -215,6 +223,17 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 	return nil
 }
 
+// timeline returns the timeline of the new cluster. One group's keys do not continue any cluster's history.
+func (r *restorer) timeline(cluster string) system.Timeline {
+	b := system.Branch{Cluster: cluster, Time: time.Now().UnixMilli(), Cause: system.CauseRestore, Node: r.cfg.NodeID}
+	if r.origin.Group != "" || r.origin.Cluster == "" {
+		return system.Timeline{}.Branch(b)
+	}
+	// The file's time is untrusted, and must not move the branch into the future.
+	b.Parent, b.Index, b.Kept = r.origin.Cluster, r.origin.Index, min(max(r.origin.Time.UnixMilli(), 0), b.Time-1)
+	return system.Timeline{Branches: r.branches}.Branch(b)
+}
+
 // feed calls read, which runs r.load, with the empty state machine m as the destination.
 func (r *restorer) feed(m *fsm.Machine, read func() error) error {
 	apply := importer.NewLocal(m)
@@ -223,7 +242,7 @@ func (r *restorer) feed(m *fsm.Machine, read func() error) error {
 		defer r.mu.Unlock()
 		r.err = cmp.Or(r.err, m.Inherit(r.extras, time.Now().UnixMicro()))
 	})
-	defer inherit()       // a dry run does not call it
+	defer inherit()       // a trial does not call it
 	r.load.Replace = true // m is empty, so skip the existence checks
 	r.load.To = importer.Local(func(args [][]byte) []byte {
 		if sub := string(args[1]); sub != "LIST" && sub != "OPEN" { // all auxiliary fields have been read by the first call after OPEN
@@ -285,7 +304,7 @@ func (r *restorer) checkAccess() error {
 // checkMaxMemory refuses data that the new node would evict at once, as when one node gets the keys of several
 // groups. A full cache may be slightly above its limit.
 func (r *restorer) checkMaxMemory(m *fsm.Machine) error {
-	size, limit := max(m.Bytes(), r.load.Memory()), m.Setting(system.MaxMemory)
+	size, limit := m.Bytes(), m.Setting(system.MaxMemory)
 	if limit == 0 || size-limit <= limit/10 {
 		return nil
 	}

@@ -162,7 +162,7 @@ type Restore struct {
 	Until        *string  `group:"backups" placeholder:"TIME|INDEX" help:"Restore a directory's archive up to this log index, or to just before this time, such as '2026-03-01 14:05:30', 14:05Z or '10m ago' (default: its latest state). If the entry at the index has a destructive command, such as FLUSHALL, the restore stops just before that command."`
 	List         bool     `group:"backups" help:"Verify the archive's files, list its restorable ranges and destructive commands, and exit."`
 	Quick        bool     `group:"backups" help:"With --list: go by the names of the files, without verifying them."`
-	Cluster      string   `group:"backups" placeholder:"ID" type:"plain" help:"Cluster to restore if the archive holds several: its ID, or the start of it."`
+	Cluster      string   `group:"backups" placeholder:"ID" type:"plain" help:"Cluster or history to restore if the archive does not decide: its ID, or the start of it. For a time before it began, its ancestor is used."`
 	Flush        bool     `group:"backups" help:"With --node: remove the cluster's keys and functions first."`
 	Replace      bool     `group:"backups" help:"With --node: overwrite existing keys. By default they are kept and counted."`
 	KeepExisting bool     `group:"backups" help:"With --node: succeed although existing keys were kept."`

@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
@@ -35,6 +36,9 @@ type Load struct {
 	KeepExisting bool
 	// DryRun changes nothing and lists everything that would be skipped.
 	DryRun bool
+	// Scratch is the state machine behind To, if a dry run is to load the file into it as a real run would.
+	// Otherwise a dry run keeps no keys in memory.
+	Scratch *fsm.Machine
 	// Force skips the checks that the data fits into a running cluster, and has no conflicts with its data.
 	Force bool
 	// DB restricts the import to one database unless it is client.AllDatabases. Prefix restricts it
@@ -163,7 +167,7 @@ func (l *Load) connect(ctx context.Context, name string) (err error) {
 			return err
 		}
 	}
-	if l.DryRun {
+	if l.DryRun && l.Scratch == nil {
 		to = dryRunDestination(&l.memory)
 	}
 	l.w, err = newRouter(ctx, to, l.out, name[:min(len(name), system.MaxImportText)])
@@ -333,6 +337,9 @@ func (l *Load) finish(start time.Time) error {
 	if l.commands > 0 {
 		what += " and " + plural(l.commands, "command")
 	}
+	if l.Scratch != nil {
+		l.memory = l.Scratch.Bytes()
+	}
 	if l.DryRun {
 		l.out.printf("Nothing was changed. The file has %s; the keys would use %s of maxmemory.", what, progress.Size(l.memory))
 	} else {
@@ -368,9 +375,6 @@ func (l *Load) finish(start time.Time) error {
 	}
 	return nil
 }
-
-// Memory returns the size of the keys, after a dry run.
-func (l *Load) Memory() int64 { return l.memory }
 
 // dryRunDestination returns a state machine that discards its keys after each step, adding their
 // memory usage to *memory.

@@ -11,40 +11,62 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/pitr/history"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/server/backup/archive"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
-// Verify reads every file of the selected cluster and its groups, and describes them on out. It returns the
-// cluster's ID and the number of problems. Unless maxAge is 0, an older archive is a problem.
+// Verify reads every file of the selected cluster, of the histories that it has replaced and of their groups, and
+// describes them on out. It returns the cluster's ID and the number of problems. Unless maxAge is 0, an older
+// archive of the cluster is a problem.
 func Verify(ctx context.Context, cfg *config.Restore, maxAge time.Duration, out io.Writer) (cluster string, problems int, err error) {
-	listings, err := find(ctx, cfg)
+	catalog, err := findHistories(ctx, cfg)
 	if err != nil {
 		return "", 0, err
 	}
-	c, err := choose(ctx, listings, archive.Target{})
+	choice, err := catalog.Choose(ctx, archive.Target{})
 	if err != nil {
 		return "", 0, err
 	}
-	a := newAuditor(out, out, false)
-	home, err := a.report(ctx, c)
+	a := newAuditor(catalog, out, out, false)
+	for _, h := range choice.Predecessors() {
+		if h.Head.Oldest.Index == 0 && len(h.Files.Bases) == 0 { // it was replaced before it had a base
+			continue
+		}
+		if err := a.verify(ctx, h, 0); err != nil {
+			return "", 0, err
+		}
+	}
+	err = a.verify(ctx, choice.History, maxAge)
+	return choice.ID, a.problems, err
+}
+
+// verify reports on a history, and on those of its groups that it has not described yet.
+func (a *auditor) verify(ctx context.Context, h *history.History, maxAge time.Duration) error {
+	home, err := a.report(ctx, h.Files)
 	if err != nil {
-		return "", 0, err
+		return err
 	}
 	a.checkAge(home, maxAge)
 	for _, o := range home.head.Groups {
-		if g := a.audits[o.ID]; g.end.Index != 0 {
-			if a.printFiles(g); o.To == 0 {
-				a.checkAge(g, maxAge)
-			}
+		g := a.audits[o.ID]
+		if g.end.Index == 0 {
+			continue
+		}
+		if !g.printed {
+			a.printFiles(g)
+		}
+		if o.To == 0 {
+			a.checkAge(g, maxAge)
 		}
 	}
-	return c.Cluster, a.problems, nil
+	return nil
 }
 
 // auditor verifies and describes archives.
 type auditor struct {
+	catalog  *history.Catalog
 	out      io.Writer
 	line     *progress.Line
 	quick    bool              // go by the names alone
@@ -55,6 +77,8 @@ type auditor struct {
 // audit is the archive of one group, without its lost files.
 type audit struct {
 	*archive.Listing
+	history *history.History
+	printed bool
 	group   string
 	head    archive.Head // read before the listing; zero if there is none
 	age     time.Duration
@@ -62,8 +86,8 @@ type audit struct {
 	damaged []error
 }
 
-func newAuditor(out, status io.Writer, quick bool) *auditor {
-	return &auditor{out: out, line: progress.New(status), quick: quick, audits: make(map[string]*audit)}
+func newAuditor(catalog *history.Catalog, out, status io.Writer, quick bool) *auditor {
+	return &auditor{catalog: catalog, out: out, line: progress.New(status), quick: quick, audits: make(map[string]*audit)}
 }
 
 // load verifies an archive, unless it has done so before.
@@ -81,8 +105,11 @@ func (a *auditor) load(ctx context.Context, s store.Store, id string) (*audit, e
 		return nil, err
 	}
 	d := &audit{Listing: archive.NewListing(s, id, names), head: head, age: time.Since(time.UnixMilli(head.Complete()))}
+	if d.history, err = a.catalog.Get(ctx, id); err != nil {
+		return nil, err
+	}
 	d.group, d.end = d.Group(ctx), d.End(ctx)
-	if head.Due != 0 && head.Base.Index != 0 && head.Overdue(time.Now()) < headGrace { // later files are still being joined up
+	if head.Base.Index != 0 && head.Expected(time.Now()) { // later files are still being joined up
 		d.end = head.Last
 		d.Exclude(func(f archive.File) bool { return f.Base && f.Last.Index > max(head.Last.Index, head.Base.Index) })
 	}
@@ -138,6 +165,10 @@ func (a *auditor) printFiles(d *audit) {
 	} else if fmt.Fprintf(a.out, "Cluster %s\n", d.Cluster); len(d.head.Groups) == 0 {
 		word = "restorable"
 	}
+	d.printed = true
+	for _, line := range d.history.Describe() {
+		a.printf("%s", line)
+	}
 	for _, err := range d.damaged {
 		a.problem("%v", err)
 	}
@@ -147,7 +178,7 @@ func (a *auditor) printFiles(d *audit) {
 		if i := slices.IndexFunc(gaps, func(g archive.Gap) bool { return g.To == r.From }); i >= 0 {
 			a.problem("gap from %s to %s", gaps[i].From, gaps[i].To)
 		}
-		a.printf("%s from %s to %s", a.claim(word), r.From, r.To)
+		a.printf("%s from %s to %s", a.claim(word), d.sinceBranch(r.From), d.sinceBranch(r.To))
 		last = r.To
 	}
 	if d.end.Index > last.Index {
@@ -182,13 +213,20 @@ func (a *auditor) problem(format string, args ...any) {
 	a.printf(format, args...)
 }
 
+// sinceBranch dates p no earlier than the start of d's history. Its first states have the time of the last entry that
+// it has kept, but a restore to that time uses the previous history.
+func (d *audit) sinceBranch(p archive.Point) archive.Point {
+	p.Time = max(p.Time, d.history.Branch.Time)
+	return p
+}
+
 // period is a span of time, in Unix milliseconds.
 type period struct{ from, to int64 }
 
 // periods returns the times that d can restore.
 func (d *audit) periods() (all []period) {
 	for _, r := range d.Ranges() {
-		p := period{r.From.Time, r.To.Time}
+		p := period{d.sinceBranch(r.From).Time, r.To.Time}
 		if r.To.Index >= d.head.Last.Index {
 			p.to = max(p.to, d.head.Complete())
 		}

@@ -1,7 +1,6 @@
 package pitr
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/pitr/history"
 	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/archive"
 	"github.com/raftkv/raftkv/server/backup/store"
@@ -59,11 +59,11 @@ func find(ctx context.Context, cfg *config.Restore) ([]*archive.Listing, error) 
 		if s, err = openStore(location, cfg.S3); err != nil {
 			return nil, err
 		}
-		listings, err := archive.List(ctx, agefile.NewStore(s, cfg.Keys), cfg.Cluster)
+		listings, err := archive.ListWithHeads(ctx, agefile.NewStore(s, cfg.Keys), cfg.Cluster)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("cannot read the archive: %w", err)
 		}
-		if len(listings) > 0 {
+		if slices.ContainsFunc(listings, func(c *archive.Listing) bool { return !c.Empty() }) {
 			return listings, checkKeys(ctx, listings)
 		}
 	}
@@ -75,6 +75,15 @@ func find(ctx context.Context, cfg *config.Restore) ([]*archive.Listing, error) 
 		return nil, fmt.Errorf("%s holds no archive, only backups: name one, such as %s", cfg.File, s.Location(slices.Max(names)))
 	}
 	return nil, fmt.Errorf("%s is not a backup file, and holds no archive", cfg.File)
+}
+
+// findHistories is like find, and also relates the archives to each other.
+func findHistories(ctx context.Context, cfg *config.Restore) (*history.Catalog, error) {
+	listings, err := find(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return history.Load(ctx, listings, cfg.Cluster != "")
 }
 
 // checkKeys fails if the key of a head is missing. Later steps would take such a head for a lost one.
@@ -98,67 +107,13 @@ func openStore(location string, s3 config.S3) (store.Store, error) {
 	return s, nil
 }
 
-// withoutGroups omits the archives of groups other than the home group, unless there are no others.
-func withoutGroups(ctx context.Context, all []*archive.Listing) []*archive.Listing {
-	if homes := slices.DeleteFunc(slices.Clone(all), func(c *archive.Listing) bool { return c.Group(ctx) != "" }); len(homes) > 0 {
-		return homes
-	}
-	return all
-}
-
-// successors maps the ID of each cluster or group that was recovered to an ID that it had later. A cluster that
-// was still archiving after its recovered copy had started is not replaced: that recovery may be a rehearsal.
-func successors(ctx context.Context, all []*archive.Listing) map[string]string {
-	heads := make(map[string]archive.Head)
-	for _, c := range all {
-		heads[c.Cluster], _ = archive.ReadHead(ctx, c.Store, c.Cluster) // without it, the operator must choose
-	}
-	next := make(map[string]string)
-	for _, c := range all {
-		h := heads[c.Cluster]
-		for _, id := range h.Replaces {
-			if h.Due == 0 || heads[id].Complete() <= cmp.Or(h.Recovered, h.Due) {
-				next[id] = c.Cluster
-			}
-		}
-	}
-	return next
-}
-
-// choose returns the archive that holds t. The archives from before and after a recovery count as one
-// cluster's, except for an index that both contain.
-func choose(ctx context.Context, all []*archive.Listing, t archive.Target) (*archive.Listing, error) {
-	if all = withoutGroups(ctx, all); len(all) == 1 {
-		return all[0], nil
-	}
-	var ids []string
-	var current, matching []*archive.Listing
-	next := successors(ctx, all)
-	for _, c := range all {
-		if ids = append(ids, c.Cluster); next[c.Cluster] == "" {
-			current = append(current, c)
-		}
-		if len(c.Bases) > 0 && (c.Bases[0].Last.Time < t.Time || c.Bases[0].Last.Index <= t.Index && t.Index <= c.End(ctx).Index) {
-			matching = append(matching, c)
-		}
-	}
-	switch {
-	case len(current) != 1 || t.Index != 0 && len(matching) > 1:
-		return nil, fmt.Errorf("%s holds the archives of %d clusters (%s): choose one with --cluster; --list describes them",
-			all[0].Store.Location(""), len(ids), strings.Join(ids, ", "))
-	case len(matching) == 0 || slices.Contains(matching, current[0]):
-		return current[0], nil
-	}
-	return slices.MaxFunc(matching, func(a, b *archive.Listing) int { return int(a.Bases[0].Last.Time - b.Bases[0].Last.Time) }), nil
-}
-
 // Log returns the archive whose entries raftkv log lists. Each group has its own log.
 func Log(ctx context.Context, cfg *config.Log, keys *keyring.Keyring) (*archive.Listing, error) {
 	all, err := find(ctx, &config.Restore{File: cfg.Archive, Cluster: cfg.Cluster, S3: cfg.S3, Keys: keys})
 	if err != nil {
 		return nil, err
 	}
-	if len(all) > 1 {
+	if all = slices.DeleteFunc(all, (*archive.Listing).Empty); len(all) > 1 {
 		return nil, fmt.Errorf("%s holds %d logs: choose one with --cluster; raftkv restore --list shows their IDs", cfg.Archive, len(all))
 	}
 	return all[0], nil

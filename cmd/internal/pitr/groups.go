@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/server/backup/archive"
@@ -43,6 +44,9 @@ func openGroups(ctx context.Context, s *sharded, c *archive.Listing, home *archi
 	}
 	s.store, s.groups = c.Store, map[string]*group{shard.Home: s.summarize(c, home)}
 	if err := s.survey(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.checkHistories(ctx); err != nil {
 		return nil, err
 	}
 	if s.running && s.excused != nil {
@@ -98,10 +102,33 @@ func (s *sharded) survey(ctx context.Context) error {
 		before, _ := directory.Group(shard.Home)
 		directory = g.state.Directory
 		if now, _ := directory.Group(shard.Home); now.ID != before.ID && now.ID != home.id {
-			return fmt.Errorf("the home group had been recovered by then: use --cluster %q", now.ID)
+			return fmt.Errorf("the home group had been promoted or recovered by then: use --cluster %q", now.ID)
 		}
 	}
 	return ctx.Err()
+}
+
+// checkHistories names the history of each group that has had several. The directory has selected it, but a replaced
+// group may have been live as well.
+func (s *sharded) checkHistories(ctx context.Context) error {
+	for _, name := range slices.Sorted(maps.Keys(s.groups)) {
+		g := s.groups[name]
+		if name == shard.Home || g.err != nil {
+			continue
+		}
+		h, err := s.catalog.Get(ctx, g.id)
+		if err != nil {
+			return err
+		}
+		if rivals := s.catalog.Rivals(ctx, h, s.target.Time); len(rivals) > 0 {
+			return fmt.Errorf("group %s had several histories that were live at that time: restore the cluster with %s by passing --cluster %s, or the other alone with --cluster %s",
+				name, h, s.groups[shard.Home].id, rivals[0].ID)
+		}
+		if !h.IsOnly() {
+			fmt.Fprintf(s.out, "Group %s uses history %s.\n", name, client.Printable(h.String()))
+		}
+	}
+	return nil
 }
 
 func (s *sharded) replayGroup(ctx context.Context, id string) (*group, error) {

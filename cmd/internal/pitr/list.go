@@ -7,36 +7,34 @@ import (
 	"io"
 	"slices"
 	"text/tabwriter"
-	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/pitr/history"
 	"github.com/raftkv/raftkv/server/backup/archive"
 )
 
-// List prints the restorable ranges and the destructive commands of each cluster that cfg selects. Unless
-// cfg.Quick is set, it reads every file.
+// List prints the branch points, the restorable ranges and the destructive commands of each history that cfg selects,
+// oldest first. Unless cfg.Quick is set, it reads every file.
 func List(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) error {
-	listings, err := find(ctx, cfg)
+	catalog, err := findHistories(ctx, cfg)
 	if err != nil {
 		return err
 	}
 	hint := "--until INDEX restores the state just before the command."
-	if slices.ContainsFunc(listings, func(c *archive.Listing) bool { return c.Group(ctx) != "" }) {
+	if slices.ContainsFunc(catalog.Listed, func(h *history.History) bool { return h.Group != "" }) {
 		hint = "--until TIME restores the state before the command. If several groups ran it, use the earliest time."
 	}
-	a, next := newAuditor(out, warnings, cfg.Quick), successors(ctx, listings)
-	for i, c := range listings {
+	a := newAuditor(catalog, out, warnings, cfg.Quick)
+	for i, h := range catalog.Listed {
 		if i > 0 {
 			fmt.Fprintln(out)
 		}
-		found, auditErr := a.report(ctx, c)
+		found, auditErr := a.report(ctx, h.Files)
 		if auditErr != nil {
 			return auditErr
 		}
-		if id := next[c.Cluster]; id != "" {
-			fmt.Fprintf(out, "  replaced by %s in a recovery\n", client.Printable(id))
-		} else if h := found.head; len(h.Replaces) > 0 || h.Due != 0 && !h.Stopped && h.Overdue(time.Now()) < headGrace {
+		if h.IsCurrent() {
 			fmt.Fprintln(out, "  current")
 		}
 		err = cmp.Or(err, listMarks(ctx, found.Listing, out, hint))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/pitr/history"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
@@ -28,18 +29,14 @@ func Open(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) (*S
 			return nil, config.Usagef("--until: %v", err)
 		}
 	}
-	listings, err := find(ctx, cfg)
-	if err != nil {
-		return nil, err
-	}
-	c, err := choose(ctx, listings, target)
+	catalog, err := findHistories(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
 	if target.Time != 0 {
 		fmt.Fprintf(out, "Restoring the state just before %s.\n", archive.FormatTime(target.Time))
 	}
-	in, err := restore(ctx, cfg, c, &job{target: target, acceptsEnd: cfg.Accepts("archive-end"), out: out, warnings: warnings})
+	in, err := restore(ctx, cfg, &job{catalog: catalog, target: target, acceptsEnd: cfg.Accepts("archive-end"), out: out, warnings: warnings})
 	if err != nil && ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
@@ -49,13 +46,16 @@ func Open(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) (*S
 	return in, nil
 }
 
-// restore replays c and, if it turns out to be a home group, the other groups.
-func restore(ctx context.Context, cfg *config.Restore, c *archive.Listing, j *job) (*State, error) {
-	r, head, err := j.reach(ctx, c)
+// restore replays the history that the job selects and, if it turns out to be a home group's, the other groups.
+func restore(ctx context.Context, cfg *config.Restore, j *job) (*State, error) {
+	h, r, head, err := j.replayCurrent(ctx)
 	if err != nil {
 		return nil, err
 	}
-	state := &State{LocalLogin: r.LocalLogin || head.LocalLogin, OldUsers: head.UsersChanged > r.At.Index}
+	c, state := h.Files, &State{
+		LocalLogin: r.LocalLogin || head.LocalLogin, OldUsers: head.UsersChanged > r.At.Index || h.UsersChangedLater(),
+		Branches: r.Machine.Timeline().Branches,
+	}
 	switch s := r.Machine.Shards(); {
 	case !s.Sharded():
 	case s.IsHome():
@@ -75,6 +75,7 @@ func restore(ctx context.Context, cfg *config.Restore, c *archive.Listing, j *jo
 
 // job holds the target of a restore, and where to report on it.
 type job struct {
+	catalog       *history.Catalog
 	target        archive.Target
 	acceptsEnd    bool // the archive may end before the target
 	out, warnings io.Writer
@@ -116,8 +117,6 @@ func (j *job) describe(r *archive.Result, ofSeveral bool) {
 }
 
 const (
-	// headGrace is how long after its due time a head is still expected. It allows for a change of writer.
-	headGrace = 10 * time.Second
 	// maxHeadWait limits the wait for an archive that lags.
 	maxHeadWait = 2 * time.Minute
 	headPoll    = 250 * time.Millisecond
@@ -140,7 +139,7 @@ func (j *job) reach(ctx context.Context, c *archive.Listing) (*archive.Result, a
 		end += " of group " + s.Self
 	}
 	if !j.acceptsEnd && r.Machine.Version() >= feature.ProvenArchive {
-		err := fmt.Errorf("the archive has nothing after %s, and later changes may be missing: restore what it has with --accept archive-end, or without --until", end)
+		err := fmt.Errorf("the archive has nothing after %s, and later changes may be missing: restore what it has with --accept archive-end, or %s", end, j.alternative(ctx, c))
 		if !head.Halted(ctx, c.Store, r.Machine.Members(), r.At.Index) {
 			return nil, head, err
 		}
@@ -164,7 +163,7 @@ func (j *job) awaitHead(ctx context.Context, c *archive.Listing) (h archive.Head
 		if h, err = archive.ReadHead(ctx, c.Store, c.Cluster); err != nil && !archive.IsLost(err) {
 			return h, err
 		}
-		if j.target.Time <= h.Complete() || h.Due == 0 || h.Overdue(time.Now()) > headGrace || time.Since(began) > maxHeadWait {
+		if j.target.Time <= h.Complete() || !h.Expected(time.Now()) || time.Since(began) > maxHeadWait {
 			break
 		}
 		line.Set("Waiting for the archive to reach that time.")

@@ -3,12 +3,16 @@ package pitr
 import (
 	"errors"
 	"io"
+
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // State is a restored state as an RDB file, which is produced while it is read. It can be rewound.
 type State struct {
 	// LocalLogin is as in archive.BaseHeader. OldUsers is set if users were changed or deleted later.
 	LocalLogin, OldUsers bool
+	// Branches is the timeline of the restored history.
+	Branches []system.Branch
 
 	write  func(io.Writer) (int64, error)
 	in     *io.PipeReader // nil before the first Read

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/keyring"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
@@ -55,10 +56,12 @@ type History struct {
 	Absent []string `json:"absent,omitempty"`
 	// UsersChanged is the index of the last entry that changed or deleted an existing user.
 	UsersChanged uint64 `json:"users_changed,omitempty"`
-	// Replaces lists the IDs that the cluster had before raftkv recover.
+	// Branches is the cluster's system.Timeline. Below feature.Timelines it has at most the last promotion.
+	Branches []system.Branch `json:"branches,omitempty"`
+	// Replaces lists the IDs that the writers' data directories had before a promotion or recovery.
 	Replaces []string `json:"replaces,omitempty"`
-	// Recovered is when the cluster began to archive after raftkv recover. It is 0 after a promotion, which replaces
-	// even a cluster that is still running.
+	// Recovered is when the cluster began to archive after a recovery or restore, which may have been made long
+	// before. It is 0 after a promotion, which takes effect at once.
 	Recovered int64 `json:"recovered_ms,omitempty"`
 }
 
@@ -80,6 +83,12 @@ func (h Head) Overdue(now time.Time) time.Duration {
 	}
 	return now.Sub(time.UnixMilli(h.Due))
 }
+
+// headGrace is how long after its due time a head is still expected. It allows for a change of writer.
+const headGrace = 10 * time.Second
+
+// Expected reports whether a newer head may still follow, so that the cluster may be running.
+func (h Head) Expected(now time.Time) bool { return h.Due != 0 && h.Overdue(now) < headGrace }
 
 // Write replaces the head in s.
 func (h Head) Write(ctx context.Context, s store.Store) error {

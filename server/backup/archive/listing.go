@@ -94,6 +94,26 @@ func List(ctx context.Context, s store.Store, prefix string) ([]*Listing, error)
 	return listings(s, names), nil
 }
 
+// ListWithHeads is like List, but also has an empty listing for each cluster that has only a head.
+func ListWithHeads(ctx context.Context, s store.Store, prefix string) ([]*Listing, error) {
+	names, err := s.List(ctx, prefix)
+	if err != nil {
+		return nil, err
+	}
+	all := listings(s, names)
+	for _, name := range names {
+		if id, isHead := strings.CutSuffix(name, headSuffix); isHead {
+			if i, found := slices.BinarySearchFunc(all, id, func(c *Listing, id string) int { return cmp.Compare(c.Cluster, id) }); !found {
+				all = slices.Insert(all, i, &Listing{Store: s, Cluster: id})
+			}
+		}
+	}
+	return all, nil
+}
+
+// Empty reports whether the listing has no base or segment, not even an unfinished one.
+func (c *Listing) Empty() bool { return len(c.Bases)+len(c.Segments)+len(c.unfinished) == 0 }
+
 // NewListing returns the listing of one cluster, given the names of the files.
 func NewListing(s store.Store, cluster string, names []string) *Listing {
 	for _, c := range listings(s, names) {

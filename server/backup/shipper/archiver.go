@@ -42,7 +42,7 @@ type Config struct {
 	NodeID string
 	// Group is the name of this node's group, or empty for the home group.
 	Group string
-	// Replaces lists the IDs that the cluster had before it was recovered.
+	// Replaces lists the IDs that the cluster had before it was promoted or recovered.
 	Replaces []string
 	// Interval is the time between segments, and between a standby's reads of the head.
 	Interval time.Duration

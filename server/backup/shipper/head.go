@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/backup/archive"
 )
 
@@ -45,7 +46,9 @@ func (a *Archiver) save(ctx context.Context, h archive.Head, closing bool) error
 	h.Due, h.Stopped = now.Add(pause).UnixMilli(), closing && a.Tail.summary().since.IsZero()
 	h.Group, h.LocalLogin, h.Groups = a.group(), a.Source.LocalLogin.Load(), a.owners(h.History, now.UnixMilli())
 	h.Replaces = slices.Compact(slices.Sorted(slices.Values(slices.Concat(h.Replaces, a.Replaces))))
-	if h.Recovered == 0 && len(h.Replaces) > 0 && a.Source.Machine.Promotion() == nil {
+	timeline := a.Source.Machine.Timeline()
+	last, branched := timeline.Last()
+	if h.Branches = timeline.Branches; h.Recovered == 0 && (branched || len(h.Replaces) > 0) && last.Cause != system.CausePromote {
 		h.Recovered = now.UnixMilli()
 	}
 	h.UsersChanged = max(h.UsersChanged, a.Tail.usersChanged.Load())
@@ -93,9 +96,10 @@ func (a *Archiver) owners(h archive.History, now int64) (all []archive.Owner) {
 	return all
 }
 
-// otherOwners returns the other groups that own slots, if s belongs to the home group.
+// otherOwners returns the other groups that own slots, if s belongs to the home group. A recovered home group
+// has none, because its directory may still name the groups of the previous history.
 func otherOwners(s *shard.State) (owners []archive.Owner) {
-	if !s.Sharded() || !s.IsHome() {
+	if !s.Sharded() || !s.IsHome() || s.Status == shard.Recovered {
 		return nil
 	}
 	owns := make(map[string]bool)

@@ -3,6 +3,7 @@ package shipper
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -67,7 +68,7 @@ func (a *Archiver) runUpkeep(ctx context.Context, u *upkeep) {
 		}
 	}
 	if u.prune {
-		u.pruned = u.found.Prune(ctx, cutoff)
+		u.pruned = errors.Join(u.found.Prune(ctx, cutoff), a.prunePredecessors(ctx, h))
 	}
 	for _, g := range h.Groups {
 		a.checkGroup(ctx, g, u)
