@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -82,6 +83,9 @@ func (n *Node) bind() (err error) {
 		Resolve: n.book.Address, Replicates: n.state.ReplicatesTo, Durable: n.disk.DurableIndex, Storing: n.disk.StoringFor,
 		OnAddress: n.cloneGuard.OnAddress, IsCurrent: n.cloneGuard.IsCurrent, OnNewInstance: n.cloneGuard.OnNewInstance, OwnsDir: n.cloneGuard.OwnsDir,
 		Gated:        true,
+		Term:         n.state.Term,
+		OpenSnapshot: n.state.OpenSnapshot,
+		IntakeOf:     func(ctx context.Context, id string) *transport.Intake { return n.peers.FetchIntake(ctx, id) },
 		ReadLog:      n.state.ReadLog,
 		RoundTrip:    func(id string) time.Duration { return n.peers.Liveness.RoundTrip(id) },
 		Dir:          func() string { return n.state.Identity().DirName() },

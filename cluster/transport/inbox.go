@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,6 +21,8 @@ type inbox struct {
 	// held is read-locked while a peer's request other than a heartbeat waits for the main loop, and
 	// locked by HoldLog.
 	held sync.RWMutex
+	// installing is the snapshot that the main loop is reading from the network, or nil.
+	installing atomic.Pointer[snapshotReader]
 }
 
 // Filter intercepts incoming Raft RPCs other than heartbeats, and this node's outgoing pre-vote
@@ -48,29 +51,23 @@ func (b *inbox) deliver(rpc raft.RPC) bool {
 			return false
 		}
 		defer b.held.RUnlock()
-		select {
-		case b.out <- rpc:
-			return true
-		case <-b.done:
-			return false
-		}
 	}
 	select {
 	case b.out <- rpc:
 		return true
 	default:
-		return b.deliverHeartbeat(rpc, req)
+		return b.deliverWhenFree(rpc)
 	}
 }
 
-// deliverHeartbeat handles a heartbeat that arrives while the main loop is busy.
-func (b *inbox) deliverHeartbeat(rpc raft.RPC, req *raft.AppendEntriesRequest) bool {
+// deliverWhenFree handles a request that arrives while the main loop is busy.
+func (b *inbox) deliverWhenFree(rpc raft.RPC) bool {
 	const pollInterval = 10 * time.Millisecond
 	again := time.NewTicker(pollInterval)
 	defer again.Stop()
 	for {
-		if b.isStoring(req) {
-			rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: b.t.header(), Term: req.Term, Success: true}, nil)
+		if answer := b.answerForLoop(rpc.Command); answer != nil {
+			rpc.Respond(answer, nil)
 			return true
 		}
 		select {
@@ -81,6 +78,17 @@ func (b *inbox) deliverHeartbeat(rpc raft.RPC, req *raft.AppendEntriesRequest) b
 			return false
 		}
 	}
+}
+
+// answerForLoop returns the response that the transport may give in place of the busy main loop, or nil.
+func (b *inbox) answerForLoop(command any) any {
+	if snapshot := b.installing.Load(); snapshot != nil {
+		return snapshot.intercept(command)
+	}
+	if req, ok := command.(*raft.AppendEntriesRequest); ok && isHeartbeat(req) && b.isStoring(req) {
+		return &raft.AppendEntriesResponse{RPCHeader: b.t.header(), Term: req.Term, Success: true}
+	}
+	return nil
 }
 
 // isStoring reports whether the main loop is storing entries from the heartbeat's leader and term,

@@ -11,18 +11,21 @@ import (
 type Intake struct {
 	// Steps rises whenever a request with entries, or a part of a large request, arrives.
 	Steps uint64
-	// Storing is set while entries or a snapshot wait for Raft or the disk.
+	// Copied counts the bytes of snapshots that Raft has read.
+	Copied uint64 `json:",omitempty"`
+	// Storing is set while entries or a snapshot wait for Raft or the disk, and not for the network.
 	Storing bool `json:",omitempty"`
 }
 
 // Intake returns this node's current intake.
 func (t *Transport) Intake() Intake {
-	return Intake{Steps: t.intake.steps.Load(), Storing: t.intake.storing.Load() > 0}
+	return Intake{Steps: t.intake.steps.Load(), Copied: t.intake.copied.Load(), Storing: t.intake.storing.Load() > 0}
 }
 
 // intakeMeter holds the counters behind Intake.
 type intakeMeter struct {
 	steps   atomic.Uint64
+	copied  atomic.Uint64
 	storing atomic.Int32
 }
 

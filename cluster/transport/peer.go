@@ -27,7 +27,8 @@ type peer struct {
 
 	reachable chan struct{} // closed by the next handshake; nil if there are no waiters
 
-	snapshotSentTo atomic.Uint64 // the peer's instance ID if it was sent a snapshot since the last pipeline was opened, or 0
+	snapshotsPending atomic.Int32  // calls of InstallSnapshot in progress
+	snapshotSentTo   atomic.Uint64 // the peer's instance ID if it was sent a snapshot since the last pipeline was opened, or 0
 }
 
 // dialAttempt is a single dial shared by all calls that wait for it.

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"io"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,8 +15,6 @@ const (
 	maxAppend = 4 << 20
 	// entryOverhead approximates the size of an entry's index, term, type, time and lengths.
 	entryOverhead = 64
-	// snapshotBytesPerTimeout scales the snapshot deadline: one RPC timeout per this many bytes.
-	snapshotBytesPerTimeout = 256 << 10
 )
 
 // Raft returns the transport for raft.NewRaft and starts accepting Raft streams. Its
@@ -87,7 +84,7 @@ func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	}
 	r.fill(string(id), req)
 	first := nextPart(req, 0)
-	if err := r.appendWhenStored(string(id), first, resp); err != nil || !resp.Success {
+	if err := r.appendWithRetries(string(id), first, resp); err != nil || !resp.Success {
 		return err
 	}
 	stored := len(first.Entries)
@@ -100,18 +97,6 @@ func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	}
 	req.Entries = req.Entries[:stored]
 	return nil
-}
-
-// appendWhenReachable sends req. If the peer is unreachable, it waits for it; see awaitPeer.
-func (r *raftTransport) appendWhenReachable(id string, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	for !r.t.muted.Load() {
-		reachable := r.t.calls.nextHandshake(id)
-		err := r.appendOnce(id, req, resp)
-		if err == nil || isHeartbeat(req) || !r.awaitPeer(id, req.Term, err, reachable) {
-			return err
-		}
-	}
-	return errMuted
 }
 
 func (r *raftTransport) appendOnce(id string, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
@@ -133,39 +118,6 @@ func (r *raftTransport) AppendEntriesPipeline(id raft.ServerID, _ raft.ServerAdd
 		r.t.partialSyncs.Add(1)
 	}
 	return r.newPipeline(c)
-}
-
-// InstallSnapshot sends a snapshot on a new connection, with a longer TCP user timeout and a
-// deadline proportional to the size.
-func (r *raftTransport) InstallSnapshot(id raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
-	if r.t.muted.Load() {
-		return errMuted
-	}
-	c, err := r.dial(string(id))
-	if err != nil {
-		return err
-	}
-	defer c.link.Close()
-	setSocketOptions(c.link.Conn, r.t.limits.snapshotUserTimeout)
-	c.link.SetDeadline(time.Now().Add(r.t.limits.rpc * time.Duration(max(req.Size/snapshotBytesPerTimeout, 1))))
-	if err := c.send(req); err != nil {
-		return err
-	}
-	if err := c.sendSnapshot(data, req.Size); err != nil {
-		return err
-	}
-	remote, err := c.receive(resp)
-	if err != nil {
-		return err
-	}
-	if remote == nil && resp.Success {
-		r.stored(string(id), req.Term, req.LastLogIndex)
-		if p, err := r.t.calls.peer(string(id)); err == nil {
-			p.snapshotSentTo.Store(c.link.instance)
-			r.t.fullSyncs.Add(1)
-		}
-	}
-	return remote
 }
 
 // appended reports a successful append to Config.OnAck and Config.OnStored.

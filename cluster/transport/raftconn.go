@@ -5,10 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // maxIdleConns limits idle connections per peer: one each for heartbeats, entries and votes.
@@ -88,11 +89,7 @@ func (r *raftTransport) roundTrip(id string, req, resp any) error {
 		c.link.SetDeadline(now.Add(r.t.limits.rpc))
 		c.renewAt = now.Add(r.t.limits.rpc / 4)
 	}
-	if err := c.send(req); err != nil {
-		c.link.Close()
-		return err
-	}
-	remote, err := c.receive(resp)
+	remote, err := c.exchange(req, resp)
 	if err != nil {
 		c.link.Close()
 		return err
@@ -101,6 +98,17 @@ func (r *raftTransport) roundTrip(id string, req, resp any) error {
 		c.link.Close()
 	}
 	return remote
+}
+
+// exchange sends req and reads the response. remote is the error sent by the peer.
+func (c *raftConn) exchange(req, resp any) (remote, err error) {
+	if a, ok := req.(*raft.AppendEntriesRequest); ok {
+		defer c.followIntake(entriesSize(a.Entries)).stop()
+	}
+	if err := c.send(req); err != nil {
+		return nil, err
+	}
+	return c.receive(resp)
 }
 
 func (c *raftConn) send(req any) error {
@@ -121,15 +129,6 @@ func (c *raftConn) receive(resp any) (remote, err error) {
 	remote, err = c.in.dec.response(kind, resp)
 	c.in.release()
 	return remote, err
-}
-
-// sendSnapshot copies size bytes from data to the connection, and fails if data is shorter.
-func (c *raftConn) sendSnapshot(data io.Reader, size int64) error {
-	n, err := io.CopyBuffer(struct{ io.Writer }{c.link.Conn}, struct{ io.Reader }{io.LimitReader(data, size)}, make([]byte, 256<<10))
-	if err == nil && n < size {
-		err = fmt.Errorf("snapshot truncated at %d of %d bytes: %w", n, size, io.ErrUnexpectedEOF)
-	}
-	return err
 }
 
 // raftPool holds idle connections by node ID.

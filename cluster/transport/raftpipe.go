@@ -86,7 +86,9 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest, resp *raft.AppendEntries
 		p.c.link.SetWriteDeadline(f.start.Add(t.limits.rpc))
 		p.c.renewAt = f.start.Add(t.limits.rpc / 4)
 	}
+	f.follower = p.c.followIntake(f.size)
 	if err := p.push(f); err != nil {
+		f.follower.stop()
 		return nil, err
 	}
 	if err := p.c.send(req); err != nil {
@@ -195,6 +197,7 @@ func (p *pipeline) oldest() *appendFuture {
 // deliver hands the oldest request, f, to Raft and then frees its slot, in that order because a
 // commit is waiting for the response. It returns false if Raft has stopped consuming.
 func (p *pipeline) deliver(f *appendFuture) bool {
+	defer f.follower.stop()
 	consumed := true
 	select {
 	case p.ready <- f:
@@ -243,6 +246,7 @@ type appendFuture struct {
 	req      *raft.AppendEntriesRequest
 	resp     *raft.AppendEntriesResponse
 	size     int // of the entries, in bytes
+	follower *intakeFollower
 	answered sync.WaitGroup
 	err      error // set before answered.Done
 }

@@ -32,7 +32,7 @@ func (r *raftTransport) serve(l *link) {
 		rpc := raft.RPC{Command: req}
 		snapshot, _ := req.(*raft.InstallSnapshotRequest)
 		if snapshot != nil {
-			rpc.Reader = &snapshotReader{r: in.r, link: l, left: snapshot.Size}
+			rpc.Reader = &snapshotReader{inbox: r.inbox, r: in.r, link: l, leader: string(snapshot.ID), term: snapshot.Term, left: snapshot.Size}
 		}
 		a, ok := r.handle(rpc)
 		if !ok || out.send(out.begin().response(a.Response, a.Error)) != nil {
@@ -54,6 +54,9 @@ func (r *raftTransport) handle(rpc raft.RPC) (a raft.RPCResponse, ok bool) {
 	if r.t.intake.begin(rpc.Command) {
 		defer r.t.intake.end()
 	}
+	if snapshot, ok := rpc.Reader.(*snapshotReader); ok {
+		defer snapshot.end()
+	}
 	answers := make(chan raft.RPCResponse, 1)
 	rpc.RespChan = answers
 	if !r.inbox.deliver(rpc) {
@@ -72,31 +75,4 @@ func (r *raftTransport) handle(rpc raft.RPC) (a raft.RPCResponse, ok bool) {
 func drain(l *link) {
 	l.SetReadDeadline(time.Now().Add(l.t.limits.snapshotUserTimeout))
 	io.Copy(io.Discard, l.Conn)
-}
-
-// snapshotReader streams a snapshot to Raft's main loop. It times out on a silent sender, because
-// the node cannot vote while the main loop is reading.
-type snapshotReader struct {
-	r       io.Reader
-	link    *link
-	left    int64
-	renewAt time.Time // when to renew the deadline
-}
-
-// Read returns io.EOF at the end of the snapshot, and io.ErrUnexpectedEOF if the stream ends early.
-func (s *snapshotReader) Read(b []byte) (int, error) {
-	if s.left == 0 {
-		return 0, io.EOF
-	}
-	timeout := s.link.t.limits.snapshotUserTimeout
-	if now := time.Now(); now.After(s.renewAt) {
-		s.link.SetReadDeadline(now.Add(timeout))
-		s.renewAt = now.Add(timeout / 4)
-	}
-	n, err := s.r.Read(b[:min(int64(len(b)), s.left)])
-	s.left -= int64(n)
-	if err == io.EOF && s.left > 0 {
-		err = io.ErrUnexpectedEOF
-	}
-	return n, err
 }

@@ -24,3 +24,13 @@ func (t *Transport) AskToCampaign(ctx context.Context, id string) error {
 		return ctx.Err()
 	}
 }
+
+// Resign makes this node a follower if it leads in the given term. hashicorp/raft has no call for that, but steps down
+// for any AppendEntries request of its own term.
+func (t *Transport) Resign(ctx context.Context, term uint64) {
+	req := noOp()
+	req.Term = term
+	if r := t.currentRaft(); r != nil {
+		r.inbox.injectWhenIdle(ctx, req, func() bool { return true })
+	}
+}

@@ -15,6 +15,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -68,8 +69,14 @@ type Config struct {
 	// that the node advertises. It may call Drop and SetIdentity.
 	OnAddress func(id, addr string)
 	// Replicates reports whether this node is the leader of term and has node id in its
-	// configuration. While that holds, appends to an unreachable node wait in the transport.
+	// configuration. While that holds, the transport repeats failed appends and snapshots.
 	Replicates func(id string, term uint64) bool
+	// OpenSnapshot opens the newest snapshot, to repeat a transfer that failed. It may block.
+	OpenSnapshot func() (*raft.SnapshotMeta, io.ReadCloser, error)
+	// IntakeOf asks node id for its Intake, and returns nil if it reports none before ctx is done.
+	IntakeOf func(ctx context.Context, id string) *Intake
+	// Term returns Raft's current term.
+	Term func() uint64
 	// RoundTrip returns the network's round trip to node id, without time spent on disks, or 0 if it is
 	// unknown. It sets the window (window.go), and must not call the Transport.
 	RoundTrip func(id string) time.Duration
@@ -177,13 +184,13 @@ type localNode struct {
 type limits struct {
 	dial                time.Duration // TCP connect timeout
 	handshake           time.Duration // handshake timeout, including TLS
-	rpc                 time.Duration // Raft RPC timeout
+	rpc                 time.Duration // how long a Raft RPC may go without progress
 	ping                time.Duration // how long a call connection may be silent before it is pinged
 	stallTimeout        time.Duration // how long a connection may be unresponsive before it is closed
 	dialBackoff         time.Duration // backoff after a failed dial
 	idle                time.Duration // idle timeout of an introduction stream
 	groupIdle           time.Duration // idle timeout of an outbound call stream to another group
-	appendRetry         time.Duration // retry interval for appends to an unreachable peer
+	appendRetry         time.Duration // longest interval between the attempts of an append
 	userTimeout         time.Duration // TCP user timeout
 	snapshotUserTimeout time.Duration // TCP user timeout for snapshots, whose reader may wait for its disk
 	admission           time.Duration // how long a Raft stream waits for admission (gate.go)

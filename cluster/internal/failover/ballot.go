@@ -119,8 +119,8 @@ func (b *Ballot) resumeIfDone(r *replica.RaftNode) {
 	swapElectionTimeout(r, maxElection, b.Timing.Heartbeat)
 }
 
-// pollAwaited stops waiting for the voters that do not respond or whose disks hang. A poll needs
-// neither the voter's disk nor its Raft loop.
+// pollAwaited stops waiting for the voters that do not respond, are busy applying the log, or whose disks
+// hang. A poll needs neither the voter's disk nor its Raft loop.
 func (b *Ballot) pollAwaited(ctx context.Context) {
 	b.mu.Lock()
 	awaited := maps.Clone(b.awaited)
@@ -130,7 +130,7 @@ func (b *Ballot) pollAwaited(ctx context.Context) {
 	var wg sync.WaitGroup
 	for id, term := range awaited {
 		wg.Go(func() {
-			if p, err := b.Peers.FetchProgress(ctx, id); err != nil || p.Short && !p.DiskFull {
+			if p, err := b.Peers.FetchProgress(ctx, id); err != nil || p.Busy || p.Short && !p.DiskFull {
 				b.stopAwaiting(id, term)
 			}
 		})

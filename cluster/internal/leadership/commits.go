@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -20,9 +21,12 @@ const (
 	// timeouts. That time must span minStuckChecks, so that a pause of this process does not count.
 	stuckTimeouts  = 5
 	minStuckChecks = 4
-	// maxAckDelay is how long a voter may receive data without storing an entry. By then, several
-	// requests have timed out.
+	// maxAckDelay is how long a voter may receive data without storing an entry.
 	maxAckDelay = 30 * time.Second
+	// maxCommitDelay is how long the commit index may stand still while entries are pending, even if the
+	// voters make progress. That time must span minDelayChecks.
+	maxCommitDelay = 8 * time.Second
+	minDelayChecks = 8
 	// A node that gave way avoids leading for minProbation, doubling up to maxProbation.
 	minProbation, maxProbation = time.Minute, 16 * time.Minute
 )
@@ -45,7 +49,8 @@ type CommitMonitor struct {
 	// Owned by Run.
 	term         uint64                    // in which voters was recorded
 	voters       map[string]*voterProgress // the voters that lack entries
-	stalledSince time.Time                 // zero unless Health.Stalled is set
+	commit       commitProgress
+	stalledSince time.Time // zero unless Health.Stalled is set
 	probation    backoff
 	gaveWayIn    uint64    // the term in which probation began
 	lastLeaderAt time.Time // when a leader was last known during probation
@@ -61,6 +66,22 @@ type voterProgress struct {
 	checks     int       // checks since stored changed
 }
 
+// commitProgress is the leader's record of its commit index.
+type commitProgress struct {
+	index  uint64
+	since  time.Time // when index changed, or no entry was pending
+	checks int       // checks since then
+}
+
+// observe records the commit index and reports whether entries have waited for it for too long.
+func (c *commitProgress) observe(index, last uint64) (overdue bool) {
+	if index != c.index || index >= last || c.since.IsZero() {
+		*c = commitProgress{index: index, since: time.Now()}
+	}
+	c.checks++
+	return c.checks > minDelayChecks && time.Since(c.since) >= maxCommitDelay
+}
+
 // Run checks the voters' progress while this node leads. It sends nothing while they have the whole log.
 func (m *CommitMonitor) Run() {
 	for m.Tasks.Ctx.Err() == nil {
@@ -72,12 +93,13 @@ func (m *CommitMonitor) Run() {
 		term := r.CurrentTerm()
 		leads := r.State() == raft.Leader
 		if !leads || term != m.term {
-			m.term, m.voters = term, nil
+			m.term, m.voters, m.commit = term, nil, commitProgress{}
 		}
 		var stuck []string
 		stalled := false
 		if leads {
 			stuck, stalled = m.check(r.LastIndex())
+			stalled = m.commit.observe(r.Raft.CommitIndex(), r.LastIndex()) || stalled
 		}
 		m.publish(stuck, stalled)
 		if stalled {
@@ -155,9 +177,10 @@ func (v *voterProgress) observe(intake *transport.Intake) {
 	if intake == nil {
 		return
 	}
-	if v.intake = *intake; intake.Storing {
+	if intake.Storing || intake.Copied != v.intake.Copied {
 		v.storedAt = time.Now()
 	}
+	v.intake = *intake
 }
 
 func (v *voterProgress) isStuck(timeout time.Duration) bool {
@@ -187,7 +210,7 @@ func (m *CommitMonitor) publish(stuck []string, stalled bool) {
 
 // giveWay asks a voter to take over, if there is one that the others can elect without this node.
 func (m *CommitMonitor) giveWay() {
-	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, replica.RoundTimeout)
+	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, peer.PollTimeout)
 	voters := m.Peers.PollVoters(ctx)
 	cancel()
 	id := m.pickCandidate(voters)
@@ -203,7 +226,18 @@ func (m *CommitMonitor) giveWay() {
 	ctx, cancel = context.WithTimeout(m.Tasks.Ctx, m.stuckTimeout())
 	defer cancel()
 	if err := m.Transferer.offer(ctx, id, m.term); err != nil && m.Tasks.Ctx.Err() == nil {
-		m.Log.Warn("cannot transfer leadership", "to", id, "error", err)
+		m.Log.Warn("cannot transfer leadership; stepping down", "to", id, "error", err)
+		m.resign()
+	}
+}
+
+// resign steps down, so that the others hold a regular election. A voter that is already a candidate, for example,
+// ignores TimeoutNow.
+func (m *CommitMonitor) resign() {
+	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, replica.RoundTimeout)
+	defer cancel()
+	if m.lastLeaderAt = time.Now(); !m.hasRecovered() {
+		m.Transferer.Trans.Resign(ctx, m.term)
 	}
 }
 
@@ -220,24 +254,30 @@ func (m *CommitMonitor) pickCandidate(voters map[string]peer.Progress) string {
 	lastResort := time.Since(m.stalledSince) >= 2*m.stuckTimeout()
 	candidates := map[string]peer.Progress{}
 	for id, p := range voters {
-		if p.Term > m.term { // an election has already begun
+		if p.Term > m.term && p.Role == api.Leader { // this node is about to step down
 			return ""
 		}
-		if !canStore(p) || p.GaveWay && !lastResort || m.Transferer.backoff.remaining(id) > 0 {
-			continue
-		}
-		votes := 0
-		for other, q := range voters {
-			if _, cut := p.Unreachable[other]; !cut && canStore(q) && q.Last <= p.Last {
-				votes++
-			}
-		}
-		if votes >= quorum {
+		// A voter in a later term would have deposed this node if Raft requests reached it.
+		fit := p.Term <= m.term && canStore(p) && (!p.GaveWay || lastResort) && m.Transferer.backoff.remaining(id) == 0
+		if fit && m.supporters(p, voters) >= quorum {
 			candidates[id] = p
 		}
 	}
 	id, _ := peer.PickSuccessor(candidates)
 	return id
+}
+
+// supporters counts the voters, without this node, with which the voter that sent p can elect a leader. A voter
+// that this node cannot poll, or that is in a later term, counts even if its log is longer: the candidate then only
+// deposes this node, and a regular election follows.
+func (m *CommitMonitor) supporters(p peer.Progress, polled map[string]peer.Progress) (count int) {
+	for _, id := range m.State.OtherVoters() {
+		q, known := polled[id]
+		if _, cut := p.Unreachable[id]; !cut && (!known || canStore(q) && (q.Last <= p.Last || q.Term > m.term)) {
+			count++
+		}
+	}
+	return count
 }
 
 // updateProbation keeps a node that gave way from campaigning, unless the others fail to elect a

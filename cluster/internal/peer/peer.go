@@ -188,6 +188,12 @@ func (p *Monitor) FetchProgress(ctx context.Context, id string) (progress Progre
 	return progress, err
 }
 
+// FetchIntake returns a node's intake, or nil if the node does not respond or reports none.
+func (p *Monitor) FetchIntake(ctx context.Context, id string) *transport.Intake {
+	progress, _ := p.FetchProgress(ctx, id)
+	return progress.Intake
+}
+
 // FetchAll calls FetchProgress concurrently for each of ids. The results are in the same order.
 func (p *Monitor) FetchAll(ctx context.Context, ids []string) ([]Progress, []error) {
 	all, errs := make([]Progress, len(ids)), make([]error, len(ids))

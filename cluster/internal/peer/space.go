@@ -9,12 +9,17 @@ import (
 // QuorumLacksSpace reports whether every quorum of running voters includes another voter whose disk is
 // nearly full.
 func (p *Monitor) QuorumLacksSpace() bool {
-	return p.Liveness.blocksQuorum(p.State.OtherVoters(), func(its Progress) bool { return its.DiskFull })
+	return p.Liveness.blocksQuorum(p.State.OtherVoters(), func(_ string, its Progress) bool { return its.DiskFull })
 }
 
-// QuorumRejectsEntries is like QuorumLacksSpace for voters that have no space even for the next entry.
+// QuorumRejectsEntries is like QuorumLacksSpace for voters that have no space even for the next entry, or
+// that are nearly full and must first install a snapshot.
 func (p *Monitor) QuorumRejectsEntries() bool {
-	return p.Liveness.blocksQuorum(p.State.OtherVoters(), func(its Progress) bool { return its.LogFull })
+	others := p.State.OtherVoters()
+	behind := slices.DeleteFunc(slices.Clone(others), func(id string) bool { return !p.Trans.SendsSnapshot(id) })
+	return p.Liveness.blocksQuorum(others, func(id string, its Progress) bool {
+		return its.LogFull || its.DiskFull && slices.Contains(behind, id)
+	})
 }
 
 // DeleteAllowance returns the bytes of deletes that enough other voters for a quorum can store.
@@ -43,7 +48,7 @@ func (l *Liveness) deleteLimit(others []string) int64 {
 
 // blocksQuorum reports whether the other voters that are not down could complete a quorum, but not without
 // one that matches. A voter that has not been polled yet counts as healthy.
-func (l *Liveness) blocksQuorum(others []string, matches func(Progress) bool) bool {
+func (l *Liveness) blocksQuorum(others []string, matches func(id string, its Progress) bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	up, matching := 0, 0
@@ -52,7 +57,7 @@ func (l *Liveness) blocksQuorum(others []string, matches func(Progress) bool) bo
 		if l.errs[id] != nil && (!ok || time.Since(c.missedAt) >= livenessTTL) {
 			continue
 		}
-		if up++; matches(c.progress) {
+		if up++; matches(id, c.progress) {
 			matching++
 		}
 	}

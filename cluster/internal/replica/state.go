@@ -4,7 +4,10 @@
 package replica
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"io"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -122,6 +125,29 @@ func (s *State) LeaderTerm() (now LeaderTerm, known bool) {
 			return now, before != ""
 		}
 	}
+}
+
+// Term returns Raft's current term, or 0 if Raft has not started.
+func (s *State) Term() uint64 {
+	if r := s.Raft.Load(); r != nil {
+		return r.CurrentTerm()
+	}
+	return 0
+}
+
+var errNoSnapshot = errors.New("this node has no snapshot")
+
+// OpenSnapshot opens the newest snapshot.
+func (s *State) OpenSnapshot() (*raft.SnapshotMeta, io.ReadCloser, error) {
+	r := s.Raft.Load()
+	if r == nil {
+		return nil, nil, errNoSnapshot
+	}
+	metas, err := r.Snaps.List()
+	if len(metas) == 0 {
+		return nil, nil, cmp.Or(err, errNoSnapshot)
+	}
+	return r.Snaps.Open(metas[0].ID)
 }
 
 // Servers returns the latest Raft configuration, committed or not. hashicorp/raft does not expose

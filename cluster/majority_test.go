@@ -1,0 +1,185 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+)
+
+// writeNoise stores the given number of values of 256 KiB that do not compress.
+func (tn *testNode) writeNoise(t *testing.T, values int) {
+	t.Helper()
+	for i := range values {
+		value := make([]byte, 256<<10)
+		rand.NewChaCha8([32]byte{byte(i)}).Read(value)
+		_, err := tn.do(0, [][]byte{[]byte("SET"), fmt.Append(nil, "noise", i), value})
+		must(t, err)
+	}
+}
+
+// needsSnapshot starts three voters, of which n3 is stopped and lacks entries that the others have compacted.
+func needsSnapshot(t *testing.T) ([]*testNode, badLinks) {
+	t.Helper()
+	nodes := threeNodes(t)
+	links := clusterWithLinks(t, nodes...)
+	settle(t, nodes...)
+	nodes[2].stop(t)
+	nodes[0].writeNoise(t, 4)
+	settle(t, nodes[:2]...)
+	must(t, nodes[0].Snapshot(background(t)))
+	must(t, nodes[1].Snapshot(background(t)))
+	return nodes, links
+}
+
+// cut makes a link lose everything.
+func (l *badLink) cut() { l.maxSize.Store(1) }
+
+// wantWithin waits for a condition, which must hold within limit of simulated time.
+func wantWithin(t *testing.T, limit time.Duration, what string, ok func() bool) {
+	t.Helper()
+	for end := time.Now().Add(limit); !ok(); time.Sleep(10 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("not within %v: %s", limit, what)
+		}
+	}
+}
+
+func anyServes(nodes []*testNode) func() bool {
+	return func() bool {
+		return slices.ContainsFunc(nodes, func(tn *testNode) bool { _, ok := tn.leadership.Serving(); return ok })
+	}
+}
+
+func TestStalledLeaderFindsMajority(t *testing.T) {
+	for name, fault := range map[string]func([]*testNode, badLinks){
+		"a voter has a later term": func(nodes []*testNode, _ badLinks) {
+			nodes[2].misreport(func(p *peer.Progress) { p.Term += 5 })
+		},
+		"the leader cannot reach a voter": func(_ []*testNode, links badLinks) { links[0][2].cut() },
+	} {
+		t.Run(name, simulated(func(t *testing.T) {
+			nodes := threeNodes(t)
+			links := clusterWithLinks(t, nodes...)
+			links.limitPackets(0, 1400)
+			fault(nodes, links)
+			go nodes[0].do(0, words(setOfSize(1500)))
+			wantWithin(t, 6*time.Second, "another node leads", anyServes(nodes[1:]))
+		}))
+	}
+}
+
+// A follower that is receiving a snapshot is needed for the majority.
+func TestSnapshotTransferYieldsToMajority(t *testing.T) {
+	for name, tt := range map[string]struct {
+		fault func(badLinks)
+		rate  int64
+		limit time.Duration
+	}{
+		"the leader is cut off":              {func(l badLinks) { l[0][1].cut(); l[0][2].cut() }, 20 << 10, 4 * time.Second},
+		"the leader loses large packets":     {func(l badLinks) { l.limitPackets(0, 1400) }, 80 << 10, 5 * time.Second},
+		"the leader has only that slow link": {func(l badLinks) { l[0][1].cut() }, 20 << 10, 13 * time.Second},
+	} {
+		t.Run(name, simulated(func(t *testing.T) {
+			nodes, links := needsSnapshot(t)
+			links[0][2].rate.Store(tt.rate)
+			nodes[2].run(t, "n3")
+			time.Sleep(3 * time.Second) // simulated; the snapshot has 1 MiB
+			tt.fault(links)
+			go nodes[0].do(0, words(setOfSize(1500)))
+			wantWithin(t, tt.limit, "another node leads", anyServes(nodes[1:]))
+			links[0][2].rate.Store(0)
+		}))
+	}
+}
+
+func TestStalledSnapshotIsNoProgress(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes, links := needsSnapshot(t)
+		links[0][2].maxSize.Store(1400)
+		nodes[2].run(t, "n3")
+		wantWithin(t, 3*time.Second, "n3 is stuck", func() bool { return len(nodes[0].Local().Commits.Stuck) == 1 })
+	})
+}
+
+// Raft's own backoff would have grown to 10 s.
+func TestHealedFollowerCatchesUpAtOnce(t *testing.T) {
+	for name, snapshot := range map[string]bool{"entries": false, "snapshot": true} {
+		t.Run(name, simulated(func(t *testing.T) {
+			nodes, links := needsSnapshot(t)
+			if !snapshot {
+				nodes[2].run(t, "n3")
+				settle(t, nodes...)
+			}
+			links[0][2].maxSize.Store(1400)
+			if snapshot {
+				nodes[2].run(t, "n3")
+			}
+			nodes[0].writeNoise(t, 1)
+			time.Sleep(time.Minute) // simulated
+			if snapshot {
+				must(t, nodes[0].Snapshot(background(t)))
+			}
+			links[0][2].maxSize.Store(0)
+			// An attempt that began before the repair fails after 3 s.
+			wantWithin(t, 4*time.Second, "n3 catches up", func() bool { return nodes[2].lastIndex() == nodes[0].lastIndex() })
+		}))
+	}
+}
+
+func TestBacklogCrossesSlowLink(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := threeNodes(t)
+		links := clusterWithLinks(t, nodes...)
+		term := termOf(nodes[0])
+		nodes[2].stop(t)
+		links[0][2].rate.Store(50 << 10)
+		nodes[0].writeNoise(t, 6)
+		nodes[2].run(t, "n3")
+		wantWithin(t, 45*time.Second, "n3 catches up", func() bool { return nodes[2].lastIndex() == nodes[0].lastIndex() })
+		if got := termOf(nodes[0]); got != term {
+			t.Errorf("term %d, want %d", got, term)
+		}
+	})
+}
+
+func TestDeleteWhileFullFollowerNeedsSnapshot(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes, links := needsSnapshot(t)
+		links[0][2].rate.Store(20 << 10)
+		defer links[0][2].rate.Store(0)
+		nodes[2].run(t, "n3")
+		nodes[2].misreport(func(p *peer.Progress) { p.Short, p.DiskFull, p.DeleteAllowance = true, true, 1<<20 })
+		time.Sleep(time.Second) // simulated
+		nodes[1].stop(t)
+		start := time.Now()
+		_, err := nodes[0].do(0, words("DEL k"))
+		if took := time.Since(start); took > fullDiskBound || !errors.Is(err, api.ErrDiskFull) && !errors.Is(err, api.ErrUnknownNoSpace) {
+			t.Errorf("DEL: %v after %v, want a full disk within %v", err, took, fullDiskBound)
+		}
+	})
+}
+
+// A voter that is applying a slow entry may not answer for long, so the candidate's election timeout runs.
+func TestCandidateGivesUpOnBusyVoters(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := threeNodes(t)
+		clusterWithLinks(t, nodes...)
+		settle(t, nodes...)
+		nodes[0].trans.Mute(true)
+		nodes[0].state.Raft.Load().Stop()
+		nodes[1].misreport(func(p *peer.Progress) { p.Busy = true })
+		log, err := nodes[1].trans.HoldLog(background(t))
+		must(t, err)
+		defer log.Release()
+		candidate := nodes[2]
+		candidate.trans.Campaign(background(t), func() bool { return true })
+		wantWithin(t, time.Second, "n3 waits for votes", candidate.elector.Ballot.InProgress)
+		wantWithin(t, time.Second, "n3 stops waiting", func() bool { return !candidate.elector.Ballot.InProgress() })
+	})
+}
