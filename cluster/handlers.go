@@ -52,6 +52,7 @@ func (n *Node) registerHandlers() {
 	rpc.Handle(n.trans, takeover.TopicSurvey, false, n.linkWatcher.HandleSurvey)
 	rpc.HandleAction(n.trans, takeover.TopicTakeOver, false, n.linkWatcher.HandleTakeOver)
 	rpc.Handle(n.trans, logcopy.TopicEntries, false, n.logSource.HandleEntries)
+	rpc.HandleFrom(n.trans, logcopy.TopicSnapshot, false, n.logSource.HandleSnapshot)
 	rpc.Handle(n.trans, failover.TopicLeaderReport, false, func(ctx context.Context, gone replica.LeaderTerm) (failover.LeaderReport, error) {
 		return n.elector.Report(ctx, gone), nil
 	})

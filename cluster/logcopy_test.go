@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/logcopy"
+	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 )
 
 // dialBlocker is a firewall for the outbound connections of a node.
@@ -88,6 +90,10 @@ func TestLongestLogCannotLead(t *testing.T) {
 	tests := map[string]func(*unevenTrio, *testing.T){
 		"diverged":        (*unevenTrio).diverge,
 		"cannot dial out": func(c *unevenTrio, _ *testing.T) { c.firewall.block() },
+		"cannot dial out and has compacted its log": func(c *unevenTrio, t *testing.T) {
+			c.compact(t)
+			c.firewall.block()
+		},
 	}
 	for name, disable := range tests {
 		t.Run(name, simulated(func(t *testing.T) {
@@ -170,6 +176,52 @@ func testDivergedSnapshotIsNotCopied(t *testing.T) {
 	if got := leaderOf(t, []*testNode{c.leader, c.behind}).read(t, "EXISTS missed2 wrong"); got != ":1\r\n" {
 		t.Errorf("EXISTS missed2 wrong = %q", got)
 	}
+}
+
+// slowReader receives large messages at 100 KiB a second.
+type slowReader struct{ net.Conn }
+
+func (c slowReader) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b[:min(len(b), 8<<10)])
+	if n > 1000 {
+		time.Sleep(time.Duration(n) * time.Second / (100 << 10))
+	}
+	return n, err
+}
+
+// A node that is copying a snapshot from a slow voter still votes when a healthy voter returns.
+func TestSlowSnapshotSourceDelaysNoElection(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		c := newUnevenTrio(t)
+		t.Cleanup(func() { time.Sleep(time.Second) }) // lets throttled reads end
+		c.behind.stop(t)
+		c.leader.writeNoise(t, 4)
+		settle(t, c.leader, c.ahead)
+		c.compact(t)
+		c.firewall.block()
+		c.leader.stop(t)
+		c.behind.wrapConn = func(addr string, conn net.Conn) net.Conn {
+			if addr == c.ahead.addr {
+				return slowReader{conn}
+			}
+			return conn
+		}
+		c.behind.run(t, "n3")
+		spools := func() []string {
+			names, _ := filepath.Glob(filepath.Join(c.behind.dir, rebuild.Pattern))
+			return names
+		}
+		eventually(t, "n3 downloads the snapshot", func() bool { return len(spools()) > 0 })
+		c.leader.dial = func(ctx context.Context, proto, addr string) (net.Conn, error) {
+			if addr == c.ahead.addr {
+				return nil, errors.New("network is unreachable")
+			}
+			return network.Dial(ctx, proto, addr)
+		}
+		c.leader.run(t, "n1")
+		wantWithin(t, 3*time.Second, "n1 leads", anyServes([]*testNode{c.leader}))
+		eventually(t, "n3 removes the download", func() bool { return len(spools()) == 0 })
+	})
 }
 
 // A voter that follows a leader shares nothing, and no entry reaches its log while the log is held.

@@ -276,14 +276,14 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	n.elector.Init()
 	n.logCopier = &logcopy.Copier{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing,
-		Eligible: n.elector.Eligible, Electing: n.elector.Ballot.InProgress,
+		Spools: n.rebuilder.Spools, Eligible: n.elector.Eligible, Electing: n.elector.Ballot.InProgress,
 	}
 	n.linkWatcher = &takeover.Watcher{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing, Peers: n.peers,
 		Eligible: n.elector.Eligible, ForwardOverdue: n.outbox.Forwarded.Overdue, RequestTransfer: n.transferer.Request,
 	}
 	n.yielder.KeepsLinks = n.linkWatcher.KeepsLinks
-	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, Electing: n.elector.Ballot.InProgress}
+	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, Diverged: n.divergence.IsDiverged, Electing: n.elector.Ballot.InProgress}
 	n.clockMonitor = &failover.ClockMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Clock: n.clock, Leadership: n.leadership,
 		Peers: n.peers, Transferer: n.transferer,

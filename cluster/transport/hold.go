@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"errors"
+	"io"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -33,7 +34,7 @@ func (t *Transport) HoldLog(ctx context.Context) (*HeldLog, error) {
 		}
 	}
 	h := &HeldLog{r.inbox}
-	if _, err := h.call(ctx, noOp()); err != nil {
+	if _, err := h.call(ctx, noOp(), nil); err != nil {
 		h.Release()
 		return nil, err
 	}
@@ -49,19 +50,31 @@ func (h *HeldLog) Append(ctx context.Context, term uint64, prev raft.Log, entrie
 	req := noOp()
 	req.Term, req.PrevLogEntry, req.PrevLogTerm, req.Entries = term, prev.Index, prev.Term, entries
 	h.inbox.intercept(req)
-	resp, err := h.call(ctx, req)
+	resp, err := h.call(ctx, req, nil)
 	if r, ok := resp.(*raft.AppendEntriesResponse); err == nil && (!ok || !r.Success) {
 		return errRejected
 	}
 	return err
 }
 
+// Install passes a snapshot to Raft as if the leader of term had sent it. Raft may still be reading data
+// if ctx is done first.
+func (h *HeldLog) Install(ctx context.Context, term uint64, meta *raft.SnapshotMeta, data io.Reader) error {
+	req := &raft.InstallSnapshotRequest{RPCHeader: noOp().RPCHeader, Term: term}
+	describeSnapshot(req, meta)
+	resp, err := h.call(ctx, req, data)
+	if r, ok := resp.(*raft.InstallSnapshotResponse); err == nil && (!ok || !r.Success) {
+		return errRejected
+	}
+	return err
+}
+
 // call passes req to the main loop and returns the response.
-func (h *HeldLog) call(ctx context.Context, req any) (any, error) {
+func (h *HeldLog) call(ctx context.Context, req any, data io.Reader) (any, error) {
 	answers := make(chan raft.RPCResponse, 1)
 	for out := h.inbox.out; ; out = nil {
 		select {
-		case out <- raft.RPC{Command: req, RespChan: answers}:
+		case out <- raft.RPC{Command: req, Reader: data, RespChan: answers}:
 		case a := <-answers:
 			return a.Response, a.Error
 		case <-ctx.Done():

@@ -149,7 +149,7 @@ var rules = []rule{
 	{"cluster/internal/leadership", with(nodeParts, "cluster/internal/peer")},
 	{"cluster/internal/failover", with(nodeParts, "cluster/internal/peer")},
 	{"cluster/internal/membership", with(nodeParts, "cluster/internal/cloneguard", "cluster/internal/peer", "cluster/internal/quorum", "cluster/sys/ticker")},
-	{"cluster/internal/logcopy", nodeParts},
+	{"cluster/internal/logcopy", with(nodeParts, "cluster/internal/rebuild")},
 	{"cluster/internal/takeover", with(nodeParts, "cluster/internal/peer")},
 	{"cluster/internal/repair", with(nodeParts, "cluster/internal/audit", "cluster/internal/peer", "cluster/internal/rebuild", "cluster/logstore")},
 	{"cluster/internal/snapshot", with(nodeParts, "cluster/internal/disk", "cluster/internal/peer", "cluster/sys/throttle", "fsm/chunk", "fsm/generic")},

@@ -14,6 +14,7 @@ const sizeEnv = "RAFTKV_MODEL"
 
 var (
 	elections = Model{Voters: 3, Terms: 3, Entries: 1}
+	copies    = Model{Voters: 3, Terms: 3, Entries: 1, Copies: true}
 	changes   = Model{Voters: 3, Terms: 2, Entries: 2, Changes: true}
 
 	medium = []Model{
@@ -21,6 +22,7 @@ var (
 		{Voters: 3, Terms: 2, Entries: 2, Late: 1},
 		{Voters: 1, Terms: 2, Entries: 3, Changes: true},
 		changes,
+		copies,
 	}
 	large = []Model{
 		{Voters: 3, Terms: 4, Entries: 1},
@@ -34,12 +36,12 @@ var (
 )
 
 func TestRuleHolds(t *testing.T) {
-	models := tier.Size([]Model{elections, changes}, medium)
+	models := tier.Size([]Model{copies, changes}, medium)
 	if os.Getenv(sizeEnv) == "large" {
 		models = large
 	}
 	for _, m := range models {
-		t.Run(fmt.Sprintf("voters=%d,terms=%d,entries=%d,late=%d,changes=%v", m.Voters, m.Terms, m.Entries, m.Late, m.Changes), func(t *testing.T) {
+		t.Run(fmt.Sprintf("voters=%d,terms=%d,entries=%d,late=%d,changes=%v,copies=%v", m.Voters, m.Terms, m.Entries, m.Late, m.Changes, m.Copies), func(t *testing.T) {
 			expect(t, m, "")
 		})
 	}
@@ -60,6 +62,7 @@ func TestClausesAreNeeded(t *testing.T) {
 		{"FailureExits", elections, FailureExits, Replaced},
 		{"StartSyncs", elections, StartSyncs, Replaced},
 		{"ReadersFirst", elections, ReadersFirst, StaleRead},
+		{"CopyIsNewer", copies, CopyIsNewer, Replaced},
 		{"OwnEntriesWait and OneAppend", changes, OwnEntriesWait | OneAppend, TwoLeaders},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

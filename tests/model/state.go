@@ -20,6 +20,7 @@ const (
 	FailureExits                          // the process exits after a failed write
 	StartSyncs                            // the log is synced at startup, before use
 	ReadersFirst                          // a ReadIndex round starts after its readers arrive
+	CopyIsNewer                           // a node copies only a log that is more up to date than its own
 )
 
 // Model is a three-node cluster and its exploration bounds.
@@ -29,6 +30,7 @@ type Model struct {
 	Entries uint8  // leaders accept proposals while the log is shorter than this
 	Late    int    // limit on simultaneously delayed messages, at most maxLate
 	Changes bool   // enables membership changes
+	Copies  bool   // lets nodes copy each other's logs, as package logcopy does
 	Without Clause // disabled clauses
 }
 

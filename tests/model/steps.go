@@ -27,6 +27,9 @@ func (m *Model) next(s *state, visit visitor) {
 	for i := range uint8(nodes) {
 		m.disk(s, i, visit)
 		m.elections(s, i, visit)
+		if m.Copies {
+			m.copyLog(s, i, visit)
+		}
 		if s.nodes[i].role == leader {
 			m.lead(s, i, visit)
 		}
@@ -113,6 +116,28 @@ func (m *Model) elections(s *state, i uint8, visit visitor) {
 		}
 		if n.role == candidate && voters&^n.votes&only(j) != 0 {
 			m.send(s, message{kind: requestVote, from: i, to: j, term: n.term, log: n.log}, visit)
+		}
+	}
+}
+
+// copyLog lets node i copy any prefix of another node's log, unless that replaces an entry that i knows to be
+// committed. The copy acknowledges and commits nothing.
+func (m *Model) copyLog(s *state, i uint8, visit visitor) {
+	own := &s.nodes[i]
+	for j := range s.nodes {
+		source := &s.nodes[j].log
+		shared := own.log.shared(source)
+		if own.role == leader || shared < own.commit || m.has(CopyIsNewer) && source.rank() <= own.log.rank() {
+			continue
+		}
+		for last := shared + 1; last <= source.last; last++ {
+			t := *s
+			n := &t.nodes[i]
+			m.enter(n, source.entries[source.last-1].term())
+			n.follow()
+			n.log = source.upTo(last)
+			n.sync()
+			visit(step{node: i, does: "copies entries from another log"}, t)
 		}
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -51,7 +52,7 @@ func leaderless(s *replica.State) bool {
 }
 
 var (
-	errCompacted  = errors.New("it has compacted the entries that this node lacks")
+	errCompacted  = errors.New("it has compacted the entries that this node lacks, and has no snapshot that can be trusted")
 	errSuperseded = errors.New("the copy is no longer needed")
 )
 
@@ -62,6 +63,7 @@ type Copier struct {
 	Log    *slog.Logger
 	Trans  *transport.Transport
 	Timing replica.Timing
+	Spools *rebuild.Spools
 
 	// Eligible reports whether this node may campaign, and Electing whether it takes part in an election.
 	Eligible, Electing func() bool
@@ -92,7 +94,7 @@ func (c *Copier) follow(ctx context.Context, id string) {
 			continue
 		}
 		switch err := c.copyFrom(ctx, id); {
-		case errors.Is(err, errCompacted) && !warned:
+		case (errors.Is(err, errCompacted) || errors.Is(err, rebuild.ErrNoSpace)) && !warned:
 			warned = true
 			c.Log.Warn("cannot catch up with a voter that has a longer log but does not lead; start the missing voters", "member", id, "error", err)
 		case err != nil:
@@ -113,10 +115,15 @@ func (c *Copier) copyFrom(ctx context.Context, id string) error {
 		if err != nil || part.Last == (EntryID{}) {
 			return err
 		}
-		if len(part.Entries) == 0 {
+		var reached EntryID
+		switch {
+		case len(part.Entries) > 0:
+			reached, err = c.appendEntries(ctx, part)
+		case part.Snapshot != nil:
+			reached, err = c.installSnapshot(ctx, id, part)
+		default:
 			return errCompacted
 		}
-		reached, err := c.appendEntries(ctx, part)
 		if err != nil || slices.Contains(known, reached) {
 			return err
 		}
@@ -151,7 +158,7 @@ func (c *Copier) appendEntries(ctx context.Context, part Part) (reached EntryID,
 		reached = EntryID{e.Term, part.Prev.Index + 1 + uint64(i)}
 		entries[i] = &raft.Log{Index: reached.Index, Term: e.Term, Type: e.Type, Data: e.Data, Extensions: e.Extensions, AppendedAt: time.Now()}
 	}
-	return reached, c.modifyLog(ctx, part.Last, func(r *replica.RaftNode, log *transport.HeldLog, term uint64) error {
+	return reached, c.modifyLog(ctx, part.Last, part.Last.Term, func(r *replica.RaftNode, log *transport.HeldLog, term uint64) error {
 		if part.Prev.Index < committed(r) || !contains(r, part.Prev) {
 			return errSuperseded
 		}
@@ -161,8 +168,8 @@ func (c *Copier) appendEntries(ctx context.Context, part Part) (reached EntryID,
 
 // modifyLog calls modify if a log that ends with source is more up to date than the local one. That
 // remains true until Raft handles a request of the term that modify receives: peers cannot change the log,
-// and a follower can lead only in a later term, in which it rejects the request.
-func (c *Copier) modifyLog(ctx context.Context, source EntryID, modify func(r *replica.RaftNode, log *transport.HeldLog, term uint64) error) error {
+// and a follower can lead only in a later term, in which it rejects the request. That term is at least minTerm.
+func (c *Copier) modifyLog(ctx context.Context, source EntryID, minTerm uint64, modify func(r *replica.RaftNode, log *transport.HeldLog, term uint64) error) error {
 	log, err := c.Trans.HoldLog(ctx)
 	if err != nil {
 		return err
@@ -172,7 +179,7 @@ func (c *Copier) modifyLog(ctx context.Context, source EntryID, modify func(r *r
 		return errSuperseded
 	}
 	r := c.State.Raft.Load()
-	term := max(r.CurrentTerm(), source.Term)
+	term := max(r.CurrentTerm(), minTerm)
 	if err := log.Append(ctx, term, raft.Log{}, nil); err != nil {
 		return err
 	}

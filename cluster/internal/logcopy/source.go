@@ -3,6 +3,7 @@ package logcopy
 import (
 	"context"
 	"slices"
+	"sync"
 
 	"github.com/hashicorp/raft"
 
@@ -32,6 +33,10 @@ type Part struct {
 	Last    EntryID // the voter's last entry
 	Prev    EntryID // the entry before Entries; one of Request.Known
 	Entries []Entry `json:",omitempty"` // empty if the voter's log continues none of the known entries
+	// Snapshot replaces Entries if they are empty. It is nil if the voter has diverged.
+	Snapshot *raft.SnapshotMeta `json:",omitempty"`
+	// Term is set with Snapshot. It is the voter's current term, so the snapshot was committed by then.
+	Term uint64 `json:",omitempty"`
 }
 
 // Entry is a log entry without its index.
@@ -41,13 +46,17 @@ type Entry struct {
 	Data, Extensions []byte
 }
 
-// Source serves this node's log to the Copiers of other voters.
+// Source serves this node's log and snapshot to the Copiers of other voters.
 type Source struct {
 	State *replica.State
 	Trans *transport.Transport
 
-	// Electing reports whether this node takes part in an election.
-	Electing func() bool
+	// Diverged reports whether this node's state is wrong, and Electing whether the node takes part in an
+	// election.
+	Diverged, Electing func() bool
+
+	mu      sync.Mutex
+	streams map[string]*stream // guarded by mu; by the ID of the receiver
 }
 
 // HandleEntries returns the next part of this node's log.
@@ -66,7 +75,14 @@ func (s *Source) HandleEntries(ctx context.Context, req Request) (Part, error) {
 		part.Prev = req.Known[i]
 		part.Entries = readEntries(r, part.Prev.Index+1, part.Last.Index)
 	}
-	return part, nil
+	if len(part.Entries) > 0 || s.Diverged() {
+		return part, nil
+	}
+	metas, err := r.Snaps.List()
+	if len(metas) > 0 {
+		part.Snapshot, part.Term = metas[0], r.CurrentTerm()
+	}
+	return part, err
 }
 
 // readEntries returns as many of the entries from first to last as fit in a Part.

@@ -144,16 +144,21 @@ func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
 	}
 }
 
-// Download saves another node's copy, validates it, and returns the file positioned at its start.
-// The caller must pass the file to Remove.
-func (sp *Spools) Download(o Offer, r io.Reader) (*File, error) {
-	if err := sp.CheckSpace(o.Size); err != nil {
+// Save writes the size bytes of r to a spool file, and returns the file positioned at its start. The
+// caller must pass the file to Remove.
+func (sp *Spools) Save(size int64, r io.Reader) (*File, error) {
+	if err := sp.CheckSpace(size); err != nil {
 		return nil, err
 	}
-	file, err := sp.write(func(w io.Writer) error {
+	return sp.write(func(w io.Writer) error {
 		_, err := io.Copy(w, r)
 		return err
 	})
+}
+
+// Download is like Save for another node's copy, which it also validates.
+func (sp *Spools) Download(o Offer, r io.Reader) (*File, error) {
+	file, err := sp.Save(o.Size, r)
 	if err != nil {
 		return nil, err
 	}

@@ -47,7 +47,8 @@ const (
 	KindNotice         // open: tells a member of a replaced cluster of the promotion
 	KindForget         // gives up on such a notice
 	KindDemote
-	KindLogEntries // requests entries from a voter while there is no leader
+	KindLogEntries    // requests entries from a voter while there is no leader
+	KindSnapshotChunk // fetches part of a voter's snapshot while there is no leader
 
 	KindClock    transport.Kind = 100 // requests a node's wall clock
 	KindEcho     transport.Kind = 101 // returns its request
