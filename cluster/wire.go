@@ -88,6 +88,7 @@ func (n *Node) bind() (err error) {
 		IntakeOf:     func(ctx context.Context, id string) *transport.Intake { return n.peers.FetchIntake(ctx, id) },
 		ReadLog:      n.state.ReadLog,
 		RoundTrip:    func(id string) time.Duration { return n.peers.Liveness.RoundTrip(id) },
+		LeaseGrace:   func(id string) time.Duration { return n.timing.LeaseGrace(n.peers.Liveness.Latency(id)) },
 		Dir:          func() string { return n.state.Identity().DirName() },
 		IdleInterval: func() time.Duration { return n.elector.IdleHeartbeat() },
 		OnDisconnect: func(id string) { n.elector.Disconnected(id) },
@@ -271,7 +272,10 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	n.elector = &failover.Elector{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing, Disk: n.disk, Stalls: stalls,
 		Candidacy: n.candidacy, Transferer: n.transferer,
-		Ballot: &failover.Ballot{State: n.state, Tasks: n.tasks, Timing: n.timing, Peers: n.peers},
+		Ballot: &failover.Ballot{
+			State: n.state, Tasks: n.tasks, Peers: n.peers,
+			Timeouts: &failover.Timeouts{State: n.state, Tasks: n.tasks, Base: n.timing, RoundTrip: n.peers.ElectionRoundTrip},
+		},
 	}
 	n.elector.Init()
 	n.logCopier = &logcopy.Copier{

@@ -27,6 +27,8 @@ type peer struct {
 
 	reachable chan struct{} // closed by the next handshake; nil if there are no waiters
 
+	heartbeat atomic.Pointer[heartbeat] // the latest one sent in the background, or nil
+
 	snapshotsPending atomic.Int32  // calls of InstallSnapshot in progress
 	snapshotSentTo   atomic.Uint64 // the peer's instance ID if it was sent a snapshot since the last pipeline was opened, or 0
 }

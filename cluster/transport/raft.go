@@ -82,6 +82,9 @@ func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 	if isHeartbeat(req) && r.t.quiesced.wait(string(id)) && !r.t.cfg.Replicates(string(id), req.Term) {
 		return errDeposed
 	}
+	if isHeartbeat(req) {
+		return r.sendHeartbeat(string(id), req, resp)
+	}
 	r.fill(string(id), req)
 	first := nextPart(req, 0)
 	if err := r.appendWithRetries(string(id), first, resp); err != nil || !resp.Success {

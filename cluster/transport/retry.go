@@ -25,7 +25,7 @@ func (r *raftTransport) appendWithRetries(id string, req *raft.AppendEntriesRequ
 	for rejections := 0; !r.t.muted.Load(); {
 		retry.begin()
 		err := r.appendOnce(id, req, resp)
-		if isHeartbeat(req) || err == nil && !failedToStore(req, resp) || !retry.await(err) {
+		if err == nil && !failedToStore(req, resp) || !retry.await(err) {
 			return err
 		}
 		if err != nil || resp.LastLog == req.PrevLogEntry {

@@ -80,6 +80,9 @@ type Config struct {
 	// RoundTrip returns the network's round trip to node id, without time spent on disks, or 0 if it is
 	// unknown. It sets the window (window.go), and must not call the Transport.
 	RoundTrip func(id string) time.Duration
+	// LeaseGrace returns how long a heartbeat to node id may stay unanswered before Raft learns of it; see
+	// lease.go.
+	LeaseGrace func(id string) time.Duration
 	// ReadLog reads an entry for a distant node. It returns false beyond the last entry that Raft has
 	// appended.
 	ReadLog func(index uint64, e *raft.Log) bool

@@ -22,10 +22,10 @@ const maxElection = 2*replica.HangTimeout + time.Second
 // election timeout while a vote is being stored or a responsive voter has yet to reply. See "Slow
 // elections" in DESIGN.md.
 type Ballot struct {
-	State  *replica.State
-	Tasks  *task.Group
-	Timing replica.Timing
-	Peers  Peers
+	State    *replica.State
+	Tasks    *task.Group
+	Timeouts *Timeouts
+	Peers    Peers
 
 	storing atomic.Int32 // writes of the term or the vote in flight
 	changed task.Signal  // fires when the timeout is suspended
@@ -77,7 +77,7 @@ func (b *Ballot) Run() {
 	for b.Tasks.Ctx.Err() == nil && b.changed.Until(b.Tasks.Ctx, b.suspended) == nil {
 		r := b.State.Raft.Load()
 		ctx, cancel := b.State.While(b.Tasks.Ctx, func() bool { return r.State() == raft.Candidate })
-		if sleep.For(ctx, b.Timing.HeartbeatInterval()) {
+		if sleep.For(ctx, b.Timeouts.Base.HeartbeatInterval()) {
 			b.pollAwaited(ctx)
 		}
 		cancel()
@@ -98,7 +98,7 @@ func (b *Ballot) suspendLocked() bool {
 		return false
 	}
 	if b.since.IsZero() {
-		swapElectionTimeout(r, b.Timing.Heartbeat, maxElection)
+		b.Timeouts.suspend(true)
 	}
 	b.since = time.Now()
 	b.changed.Broadcast()
@@ -111,12 +111,12 @@ func (b *Ballot) resumeIfDone(r *replica.RaftNode) {
 	defer b.mu.Unlock()
 	// A granted pre-vote gets an interval in which to start the election.
 	age := time.Since(b.since)
-	if r.State() == raft.Candidate && age < maxElection && (b.inProgressLocked() || age < b.Timing.HeartbeatInterval()) {
+	if r.State() == raft.Candidate && age < maxElection && (b.inProgressLocked() || age < b.Timeouts.Base.HeartbeatInterval()) {
 		return
 	}
 	b.since = time.Time{}
 	clear(b.awaited)
-	swapElectionTimeout(r, maxElection, b.Timing.Heartbeat)
+	b.Timeouts.suspend(false)
 }
 
 // pollAwaited stops waiting for the voters that do not respond, are busy applying the log, or whose disks
@@ -125,7 +125,7 @@ func (b *Ballot) pollAwaited(ctx context.Context) {
 	b.mu.Lock()
 	awaited := maps.Clone(b.awaited)
 	b.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, b.Timing.Heartbeat)
+	ctx, cancel := context.WithTimeout(ctx, b.Timeouts.Current().Heartbeat)
 	defer cancel()
 	var wg sync.WaitGroup
 	for id, term := range awaited {
@@ -144,23 +144,6 @@ func (b *Ballot) stopAwaiting(id string, term uint64) {
 	if b.awaited[id] == term {
 		delete(b.awaited, id)
 	}
-}
-
-// swapElectionTimeout changes the election timeout if it has the value old, and restarts the timer of
-// a candidate. hashicorp/raft rereads the timeout during an election only when the heartbeat timeout
-// is lowered (api.go, ReloadConfig), so that timeout is first raised by a nanosecond.
-func swapElectionTimeout(r *replica.RaftNode, old, timeout time.Duration) {
-	conf := r.ReloadableConfig()
-	if conf.ElectionTimeout != old {
-		return
-	}
-	// Neither reload can fail: the election timeout is never below the heartbeat timeout.
-	if r.State() == raft.Candidate {
-		_ = r.Reload(func(c *raft.ReloadableConfig) {
-			c.HeartbeatTimeout, c.ElectionTimeout = conf.HeartbeatTimeout+1, maxElection
-		})
-	}
-	_ = r.Reload(func(c *raft.ReloadableConfig) { c.HeartbeatTimeout, c.ElectionTimeout = conf.HeartbeatTimeout, timeout })
 }
 
 // watchedStore counts the writes in flight.

@@ -43,7 +43,7 @@ type Elector struct {
 	Tasks  *task.Group
 	Log    *slog.Logger
 	Trans  *transport.Transport
-	Timing replica.Timing
+	Timing replica.Timing // the shortest timeouts; see measured
 
 	Disk       *replica.DiskHealth
 	Stalls     *clock.StallDetector
@@ -79,6 +79,7 @@ func (e *Elector) Disconnected(id string) {
 // Run attempts a fast failover each time the leader disconnects.
 func (e *Elector) Run() {
 	e.Tasks.Go(e.Ballot.Run)
+	e.Tasks.Go(e.Ballot.Timeouts.Run)
 	e.Tasks.Go(func() { e.Stalls.Watch(e.Tasks.Ctx, e.Tasks.Ticker, e.stallCheckInterval) })
 	for {
 		select {
@@ -91,6 +92,9 @@ func (e *Elector) Run() {
 		}
 	}
 }
+
+// measured returns the timeouts for the measured network.
+func (e *Elector) measured() replica.Timing { return e.Ballot.Timeouts.Current() }
 
 // stallCheckInterval returns how often to check whether this process has stalled. A node without
 // peers has no elections to delay, so it only needs to notice stalls long enough to be mistaken for
@@ -115,7 +119,7 @@ func (e *Elector) IdleHeartbeat() time.Duration {
 // FailOver starts an election if the leader is dead and it is this node's turn to campaign. It
 // gives up if the leader is alive, or once Raft's regular election timeout would have fired.
 func (e *Elector) FailOver(gone replica.LeaderTerm) {
-	ctx, cancel := context.WithTimeout(e.Tasks.Ctx, 2*e.Timing.Heartbeat)
+	ctx, cancel := context.WithTimeout(e.Tasks.Ctx, 2*e.measured().Heartbeat)
 	defer cancel()
 	// The other followers notice at nearly the same time, so poll quickly.
 	for backoff := time.Millisecond; ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
@@ -183,7 +187,7 @@ func (e *Elector) LastEnded() (replica.LeaderTerm, time.Time) {
 func (e *Elector) mayCampaignNow(rank int) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return time.Since(e.deadSince) >= time.Duration(rank)*e.Timing.Stagger
+	return time.Since(e.deadSince) >= time.Duration(rank)*e.measured().Stagger
 }
 
 // leaderDisconnected reports whether the given leader is still the known leader but has no connection to this
@@ -215,7 +219,7 @@ func (e *Elector) Eligible() bool {
 // should campaign before this node, and whether a majority agrees that the leader is dead. If a
 // majority does, the leader could commit nothing even if it were alive.
 func (e *Elector) PollVoters(ctx context.Context, gone replica.LeaderTerm) (rank int, agreed bool) {
-	ctx, cancel := context.WithTimeout(ctx, e.Timing.Stagger/2)
+	ctx, cancel := context.WithTimeout(ctx, e.measured().Stagger/2)
 	defer cancel()
 	type reply struct {
 		id string

@@ -66,7 +66,7 @@ func (e *Elector) RegainLeadership(term uint64) {
 	if e.Transferer.OfferedIn(term) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(e.Tasks.Ctx, 2*e.Timing.Heartbeat)
+	ctx, cancel := context.WithTimeout(e.Tasks.Ctx, 2*e.measured().Heartbeat)
 	defer cancel()
 	for backoff := time.Millisecond; e.canRegainLeadership(term) && ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
 		if !e.unopposed(ctx, term) {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// A voter that lacks entries is stuck once nothing has reached it for stuckTimeouts election
+	// A voter that lacks entries is stuck once nothing has reached it for stuckTimeouts heartbeat
 	// timeouts. That time must span minStuckChecks, so that a pause of this process does not count.
 	stuckTimeouts  = 5
 	minStuckChecks = 4
@@ -188,8 +188,10 @@ func (v *voterProgress) isStuck(timeout time.Duration) bool {
 		v.checks >= minStuckChecks && time.Since(v.storedAt) >= max(maxAckDelay, timeout)
 }
 
+// stuckTimeout follows the network through the election timeout. A leader's heartbeat timeout is fixed.
 func (m *CommitMonitor) stuckTimeout() time.Duration {
-	return stuckTimeouts * m.Transferer.electionTimeout()
+	conf := m.State.Raft.Load().ReloadableConfig()
+	return max(stuckTimeouts*conf.HeartbeatTimeout, 2*conf.ElectionTimeout)
 }
 
 // canStore reports whether a voter knows of no reason why it would not store entries.

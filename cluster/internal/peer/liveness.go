@@ -38,6 +38,8 @@ type peerInfo struct {
 	priority  int
 	oldBinary bool
 	roundTrip time.Duration // of the fastest recent poll; 0 if unknown
+	trips     recentTrips
+	writeTime time.Duration // see Progress.WriteTime
 	polledUs  time.Time     // the member's latest poll of this node since it stopped responding
 }
 
@@ -72,6 +74,7 @@ func (l *Liveness) recordResponse(id string, p Progress) {
 	l.contacts[id] = contact{time.Now(), !p.Diverged, p.DiskFull, p.appended + p.DeleteAllowance, p, time.Time{}}
 	l.stopping[id] = p.Ending
 	t := peerInfo{at: time.Now(), lastIndex: p.Last, priority: p.Priority, oldBinary: p.Ports == nil}
+	t.trips, t.writeTime = l.info[id].trips.with(p.roundTrip), p.WriteTime
 	if t.roundTrip = l.info[id].roundTrip; p.roundTrip > 0 { // the estimate rises slowly and falls immediately
 		t.roundTrip = min(p.roundTrip, cmp.Or(t.roundTrip+t.roundTrip/64, p.roundTrip))
 	}

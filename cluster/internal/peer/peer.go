@@ -79,6 +79,8 @@ type Progress struct {
 	Busy bool `json:",omitempty"`
 	// SlowDisk indicates that the node's latest log writes were slow, however long ago they were.
 	SlowDisk bool `json:",omitempty"`
+	// WriteTime is the median duration of those writes, if SlowDisk is set.
+	WriteTime time.Duration `json:",omitempty"`
 	// Unreachable holds the connection error for each member that the node cannot connect to.
 	Unreachable map[string]string `json:",omitempty"`
 	// Memory is nil from older binaries, and from a node that does not know its limit.
@@ -117,7 +119,9 @@ func (p *Monitor) Progress() Progress {
 	if own.DiskFull = p.Disk.Low() || own.LogFull; own.DiskFull {
 		own.DeleteAllowance = p.Disk.DeleteAllowance(r.Logs.Unused())
 	}
-	own.SlowDisk = p.State.Timings.RecentFsync(time.Now()).IsSlowDisk()
+	if writes := p.State.Timings.RecentFsync(time.Now()); writes.IsSlowDisk() {
+		own.SlowDisk, own.WriteTime = true, writes.Median
+	}
 	own.Stalled, own.GaveWay, own.Intake = p.Commits.Stalled.Load(), p.Commits.GaveWay.Load(), new(p.Trans.Intake())
 	own.Memory, own.RecoveryAges = p.memory.Load(), p.recoveryAges()
 	own.Unreachable = p.Liveness.unreachable(p.State.Servers())

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/sys/ticker"
 )
 
@@ -18,7 +19,7 @@ const (
 	AdminTimeout   = 10 * time.Second
 )
 
-// Network selects a set of timeouts. All members should use the same value; a mismatch is logged.
+// Network selects the shortest timeouts; see Timing.Stretched. All members should use the same value; a mismatch is logged.
 type Network string
 
 const (
@@ -59,6 +60,29 @@ func TimingOf(n Network) (Network, Timing, error) {
 		return "", Timing{}, fmt.Errorf("unknown network %q", n)
 	}
 	return n, t, nil
+}
+
+const (
+	// A heartbeat timeout lasts heartbeatTrips round trips: one between two heartbeats, and the rest for
+	// retransmissions. An election takes staggerTrips.
+	heartbeatTrips, staggerTrips = 5, 4
+	// maxRoundTrip is the longest round trip that the timeouts follow. Slower polls time out.
+	maxRoundTrip = api.ResponseTimeout
+	// maxWriteTime is the longest disk write that the leader's lease follows.
+	maxWriteTime = 650 * time.Millisecond
+)
+
+// Stretched returns t with the timeouts raised to suit the given round trip.
+func (t Timing) Stretched(roundTrip time.Duration) Timing {
+	roundTrip = min(roundTrip, maxRoundTrip)
+	t.Heartbeat, t.Stagger = max(t.Heartbeat, heartbeatTrips*roundTrip), max(t.Stagger, staggerTrips*roundTrip)
+	return t
+}
+
+// LeaseGrace returns how much longer than its lease a leader should wait for a follower with the given round
+// trip and duration of a disk write.
+func (t Timing) LeaseGrace(roundTrip, write time.Duration) time.Duration {
+	return max(heartbeatTrips*min(roundTrip, maxRoundTrip)+2*min(write, maxWriteTime)-t.lease, 0)
 }
 
 // HeartbeatInterval returns the maximum time between two Raft heartbeats.

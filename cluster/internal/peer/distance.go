@@ -1,0 +1,55 @@
+package peer
+
+import (
+	"slices"
+	"time"
+)
+
+// recentTrips holds the durations of a member's latest polls, newest first. Missing ones are 0.
+type recentTrips [3]time.Duration
+
+func (t recentTrips) with(trip time.Duration) recentTrips {
+	if trip == 0 {
+		return t
+	}
+	return recentTrips{trip, t[0], t[1]}
+}
+
+// fastest ignores the polls that a busy CPU has delayed, and still follows a lasting change within a few polls.
+func (t recentTrips) fastest() time.Duration {
+	best := t[0]
+	for _, trip := range t[1:] {
+		if trip > 0 {
+			best = min(best, trip)
+		}
+	}
+	return best
+}
+
+// Latency returns a member's current round trip and the duration of its disk writes. Either is 0 if it is unknown.
+func (l *Liveness) Latency(id string) (roundTrip, write time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	info := l.info[id]
+	return info.trips.fastest(), info.writeTime
+}
+
+// ElectionRoundTrip returns the round trip that this node's election timeouts must allow for: to the leader or to
+// the nearest quorum of responsive voters, whichever is longer. Without a quorum, the farthest such voter counts.
+func (p *Monitor) ElectionRoundTrip() (longest time.Duration) {
+	if now, known := p.State.LeaderTerm(); known {
+		longest, _ = p.Liveness.Latency(now.Leader)
+	}
+	others := p.State.OtherVoters()
+	var trips []time.Duration
+	for _, id := range others {
+		if trip, _ := p.Liveness.Latency(id); p.Liveness.MayBeAlive(id) {
+			trips = append(trips, trip)
+		}
+	}
+	if len(trips) == 0 {
+		return longest
+	}
+	slices.Sort(trips)
+	return max(longest, trips[min((len(others)+1)/2, len(trips))-1])
+}
