@@ -137,6 +137,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 			n.publisher.hub.Drop(func(id string) bool { return gone(id) && !n.publisher.inGrace(id) })
 		},
 	}
+	n.outbox.Explain = n.peers.Explain
 	n.peers.Priority.Store(int64(n.cfg.LeaderPriority))
 	n.eventLog = &peer.EventLog{
 		State: n.state, Tasks: n.tasks, Log: n.log, Timing: n.timing, Leadership: n.leadership, Peers: n.peers,
@@ -173,7 +174,7 @@ func (n *Node) wireRequests() {
 	n.reader = &read.Reader{
 		State: n.state, Tasks: n.tasks, Machine: n.machine, Trans: n.trans, LeaderWait: n.cfg.LeaderWait,
 		Clock: n.clock, Divergence: n.divergence, Leadership: n.leadership, Lifecycle: n.lifecycle,
-		CloneGuard: n.cloneGuard, Proposer: n.proposer,
+		CloneGuard: n.cloneGuard, Proposer: n.proposer, Explain: n.peers.Explain,
 	}
 	n.reader.Init()
 	n.learner = &learner.Tracker{
@@ -190,7 +191,7 @@ func (n *Node) wireRequests() {
 	}
 	n.proposalForwarder.Init()
 	n.commandForwarder = &write.CommandForwarder{
-		State: n.state, Trans: n.trans, LeaderWait: n.cfg.LeaderWait, Leadership: n.leadership,
+		State: n.state, Trans: n.trans, LeaderWait: n.cfg.LeaderWait, Leadership: n.leadership, Explain: n.peers.Explain,
 	}
 	n.publisher = &publisher{
 		state: n.state, tasks: n.tasks, trans: n.trans, timing: n.timing, leadership: n.leadership,

@@ -36,6 +36,25 @@ var (
 	ErrRemoved = errors.New("this node was removed from its cluster; connect to a member")
 )
 
+// UnavailableError is ErrNoLeader or ErrUnknownOutcome after a timeout, with the reason that this node sees.
+type UnavailableError struct {
+	Err   error
+	Cause string // a clause that is shown to the client
+}
+
+func (e *UnavailableError) Error() string { return e.Err.Error() + ": " + e.Cause }
+
+// Unwrap returns Err.
+func (e *UnavailableError) Unwrap() error { return e.Err }
+
+// CauseSuffix returns ": " and the cause if err is an UnavailableError, and otherwise "".
+func CauseSuffix(err error) string {
+	if e, ok := errors.AsType[*UnavailableError](err); ok {
+		return ": " + e.Cause
+	}
+	return ""
+}
+
 // NotLeaderError indicates that another node is the leader. The command was not applied.
 type NotLeaderError struct {
 	// Leader is the current leader, with its advertised addresses.

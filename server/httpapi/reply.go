@@ -66,7 +66,7 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 	case errors.As(err, &down):
 		unavailable(w, down.Reason)
 	case errors.Is(err, api.ErrNoLeader):
-		unavailable(w, noLeaderKnown+"; nothing was done")
+		unavailable(w, noLeaderKnown+"; nothing was done"+api.CauseSuffix(err))
 	case errors.Is(err, api.ErrOverloaded), errors.Is(err, api.ErrShutdown), errors.Is(err, api.ErrRemoved):
 		unavailable(w, err.Error())
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):

@@ -115,6 +115,8 @@ func TestWireError(t *testing.T) {
 		{"moved, no address", at("", "10.0.0.2:8000"), resp.ErrClusterDown},
 		{"no leader", api.ErrNoLeader, resp.ErrClusterDown},
 		{"unknown", api.ErrUnknownOutcome, resp.ErrUnknown},
+		{"no leader, with a cause", &api.UnavailableError{Err: api.ErrNoLeader, Cause: "why"}, resp.ErrClusterDown + ": why"},
+		{"unknown, with a cause", &api.UnavailableError{Err: api.ErrUnknownOutcome, Cause: "why"}, resp.ErrUnknown + ": why"},
 		{"overloaded", api.ErrOverloaded, "TRYAGAIN Too many commands are waiting"},
 		{"too large", api.ErrTooLarge, route.TooLarge(session.shared.Settings.MaxCommand.Load())},
 		{"shutdown", api.ErrShutdown, "CLUSTERDOWN This node is shutting down"},

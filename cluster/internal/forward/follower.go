@@ -50,6 +50,8 @@ type Options struct {
 	Await func(ctx context.Context, index uint64) error
 	// Trace, if set, returns the trace of the entry being completed.
 	Trace func() *api.Trace
+	// Explain, if set, adds the cause to the error of a proposal that has timed out or that the leader has refused.
+	Explain func(error) error
 	// Version returns the cluster version.
 	Version func() uint64
 	// LeaderWait is how long an unsent proposal waits for a leader. OutcomeWait is how long a sent
@@ -415,16 +417,23 @@ func (f *Follower) Sweep(now time.Time, applied uint64, applying bool) {
 		f.signal()
 	}
 	if unlinked && now.Sub(lost) > linkWait {
-		f.failIf(func(g *group) bool { return f.link == nil && !g.sent && now.Sub(g.since) > linkWait }, api.ErrNoLeader)
+		f.failIf(func(g *group) bool { return f.link == nil && !g.sent && now.Sub(g.since) > linkWait }, f.explain(api.ErrNoLeader))
 	}
 	if unlinked && !slow && now.Sub(lost) > f.o.OutcomeWait {
-		f.failIf(func(g *group) bool { return f.link == nil && g.sent }, api.ErrUnknownOutcome)
+		f.failIf(func(g *group) bool { return f.link == nil && g.sent }, f.explain(api.ErrUnknownOutcome))
 	}
 	if stalled {
 		f.failIf(func(g *group) bool {
 			return g.sent && (!g.blocking || g.canceled) && now.Sub(g.since) > f.o.OutcomeWait
-		}, api.ErrUnknownOutcome)
+		}, f.explain(api.ErrUnknownOutcome))
 	}
+}
+
+func (f *Follower) explain(err error) error {
+	if f.o.Explain == nil {
+		return err
+	}
+	return f.o.Explain(err)
 }
 
 // maxKeyAccessBytes limits the buffered key accesses. Dropping the excess is harmless, because eviction

@@ -211,7 +211,7 @@ func (l *link) receive(ctx context.Context) {
 			if r.Err() != nil || reason >= uint64(len(refusals)) {
 				return
 			}
-			l.refused(n, refusals[reason])
+			l.refused(n, l.explain(refusals[reason]))
 		case code == codeMore:
 			l.mu.Lock()
 			l.awaitingMore = false

@@ -38,6 +38,8 @@ type Reader struct {
 	Lifecycle  Lifecycle
 	CloneGuard *cloneguard.Guard
 	Proposer   Proposer
+	// Explain adds the cause to the error of a read that has waited too long.
+	Explain func(error) error
 
 	leaderRounds   roundQueue   // rounds on the leader, including those requested by followers
 	followerRounds roundQueue   // rounds for a follower's own reads
@@ -124,7 +126,7 @@ func (r *Reader) IsLeader() bool {
 }
 
 // barrier waits for successive ReadIndex rounds until one succeeds, the check callback returns an
-// error, or LeaderWait expires.
+// error, or LeaderWait has passed since the first failure.
 func (r *Reader) barrier(ctx context.Context, rs *roundQueue, check func() error) (now int64, err error) {
 	if r.Lifecycle.Standalone() {
 		return r.Clock.Now(), nil
@@ -144,6 +146,8 @@ func (r *Reader) barrier(ctx context.Context, rs *roundQueue, check func() error
 		if !rd.awaitBriefly() {
 			select {
 			case <-rd.done:
+			case <-late:
+				return 0, r.Explain(api.ErrNoLeader)
 			case <-ctx.Done():
 				return 0, ctx.Err()
 			case <-r.Tasks.Ctx.Done():
@@ -163,7 +167,7 @@ func (r *Reader) barrier(ctx context.Context, rs *roundQueue, check func() error
 		case <-changed:
 		case <-retry.C:
 		case <-late:
-			return 0, api.ErrNoLeader
+			return 0, r.Explain(api.ErrNoLeader)
 		case <-ctx.Done():
 			return 0, ctx.Err()
 		case <-r.Tasks.Ctx.Done():
@@ -320,7 +324,7 @@ func (r *Reader) awaitLoaded(ctx context.Context) error {
 	defer cancel()
 	for r.State.Loading.Load() {
 		if wait.Err() != nil {
-			return cmp.Or(ctx.Err(), api.ErrNoLeader)
+			return cmp.Or(ctx.Err(), r.Explain(api.ErrNoLeader))
 		}
 		sleep.For(wait, 5*time.Millisecond)
 	}

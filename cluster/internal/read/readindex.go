@@ -164,6 +164,9 @@ func (r *Reader) encodeIndex(term, index uint64) []byte {
 // works on any node, and may return early if the leader changes.
 func (r *Reader) Tick(ctx context.Context, now int64) error {
 	err := r.Proposer.AdvanceLogClock(ctx, now)
+	if _, timedOut := errors.AsType[*api.UnavailableError](err); timedOut {
+		return err
+	}
 	var other *api.NotLeaderError
 	if r.Machine.Version() < feature.Forwarding || !errors.As(err, &other) && !errors.Is(err, api.ErrNoLeader) {
 		return err

@@ -75,10 +75,12 @@ func (p *Proposer) proposeChunk(it *batch.Item) {
 	f := &Inflight{Writers: []*resp.Writer{p.writer(it.Proto)}, done: make(chan struct{})}
 	if next.Last() {
 		part.Whole, part.Ticket, f.items = &it.Proposal.Proposal, it.Ticket, []*batch.Item{it}
+	} else {
+		f.partial = it
 	}
 	p.buildBatch(f, []entry.Proposal{part})
 	p.send(f)
-	if next.Last() {
+	if next.Last() || f.abandoned {
 		return
 	}
 	if len(f.Writers[0].Bytes()) == 0 {

@@ -20,6 +20,7 @@ type CommandForwarder struct {
 	LeaderWait time.Duration
 
 	Leadership Leadership
+	Explain    func(error) error // see Outbox.Explain
 
 	Execute func(context.Context, api.Caller, [][]byte) ([]byte, error) // executes a command locally
 }
@@ -62,7 +63,7 @@ func (f *CommandForwarder) Forward(ctx context.Context, c api.Caller, args [][]b
 			}
 		}
 		if !f.Leadership.AwaitRetry(wait, changed) {
-			return nil, api.ErrNoLeader
+			return nil, f.Explain(api.ErrNoLeader)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package write
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -24,9 +25,12 @@ import (
 // Outbox holds this node's unanswered proposals: queued, blocked on a key, in flight, or forwarded
 // to the leader.
 type Outbox struct {
-	Queue         *batch.Queue
-	Waiters       *blocking.List
-	Forwarded     *forward.Follower
+	Queue     *batch.Queue
+	Waiters   *blocking.List
+	Forwarded *forward.Follower
+	// Explain adds the cause to the error of a proposal that has waited too long. It must not block.
+	Explain func(error) error
+
 	linger        *batch.Linger // batches ordinary clients
 	blockedLinger *batch.Linger // batches clients of blocking commands, which may do other work before their next command
 	paused        atomic.Bool   // proposing is paused for a leadership transfer
@@ -42,11 +46,13 @@ type Outbox struct {
 // NewOutbox returns an empty outbox and subscribes it to the state machine's key signals.
 func NewOutbox(c *replica.State, m *fsm.Machine, t *transport.Transport, leaderWait time.Duration) *Outbox {
 	o := &Outbox{state: c, linger: batch.NewLinger(), blockedLinger: batch.NewLinger(), Waiters: blocking.New(maxQueuedBytes)}
+	o.Explain = func(err error) error { return err }
 	m.OnSignals(o.Waiters)
 	o.Queue = batch.New(maxQueuedBytes, func() int { return maxProposal(c.Version()) }, o.linger.Arrive)
 	o.Forwarded = forward.NewFollower(forward.Options{
 		Committed: func(ctx context.Context, term, index uint64) { t.Committed(ctx, term, index) },
 		Trace:     o.fillTrace,
+		Explain:   func(err error) error { return o.Explain(err) },
 		Await:     c.AwaitApplied, Version: m.Version, LeaderWait: leaderWait, OutcomeWait: replica.OutcomeTimeout,
 	})
 	return o
@@ -60,11 +66,16 @@ type Inflight struct {
 	data    []byte // encoded batch
 	waiters []*blocking.Waiter
 	items   []*batch.Item
+	partial *batch.Item    // the large proposal of which the entry holds a chunk other than the last, or nil
 	Writers []*resp.Writer // reply buffers: waiters first, then items
 	done    chan struct{}  // closed once the proposals are answered or requeued
 
+	waitingSince time.Duration // by DiskHealth.Now; owned by Proposer.Sweep, and 0 until it sees the entry
+
 	proposed  time.Time          // when the entry was passed to Raft
 	followers [4]api.FollowerAck // backs Trace.Followers, so that up to five members need no allocation
+
+	abandoned bool // the proposals have failed; set before done is closed
 
 	// Set by the applier before it closes done.
 	replied            bool
@@ -162,6 +173,14 @@ func (o *Outbox) deferRest(f *Inflight, cut entry.Cut) (answered int) {
 func (o *Outbox) abandon(f *Inflight, err error) {
 	o.Waiters.Abandon(f.waiters, err)
 	o.Queue.Refuse(f.items, err)
+	if f.abandoned = true; f.partial == nil {
+		return
+	}
+	refusal := api.ErrDiskFull // a proposal has no effect without its last chunk
+	if !errors.Is(err, api.ErrUnknownNoSpace) {
+		refusal = o.Explain(api.ErrNoLeader)
+	}
+	o.Queue.Refuse([]*batch.Item{f.partial}, refusal)
 }
 
 // requeue puts the proposals of an entry back in the queue. The entry must be known not to have
@@ -232,7 +251,7 @@ func (o *Outbox) Complete(f *Inflight, cut entry.Cut, err error) {
 // AbortInflight fails the entries in flight with ErrUnknownOutcome.
 func (o *Outbox) AbortInflight() {
 	for _, f := range o.entries() {
-		o.abort(f, api.ErrUnknownOutcome)
+		o.abort(f, o.Explain(api.ErrUnknownOutcome))
 	}
 }
 

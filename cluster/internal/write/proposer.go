@@ -415,7 +415,7 @@ func (p *Proposer) resolve(f *Inflight, index uint64) {
 		case <-f.done:
 			return
 		case <-ctx.Done():
-			p.Outbox.abort(f, api.ErrUnknownOutcome)
+			p.Outbox.abort(f, p.Outbox.Explain(api.ErrUnknownOutcome))
 			return
 		}
 	}

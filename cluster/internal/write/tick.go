@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -20,18 +22,35 @@ func (p *Proposer) Sweep() {
 		if known = ok; known || knew {
 			lastLeaderAt = time.Now()
 		} else if p.Outbox.Waiters.Any() && time.Since(lastLeaderAt) > p.LeaderWait {
-			p.Outbox.Waiters.Refuse(api.ErrNoLeader, p.LeaderWait)
+			p.Outbox.Waiters.Refuse(p.Outbox.Explain(api.ErrNoLeader), p.LeaderWait)
 		}
 		p.Outbox.Forwarded.Sweep(time.Now(), p.State.Applied.Index.Load(), p.Outbox.Queue.IsBusy() || p.Peers.Busy(leader.ID))
 		if late := p.Outbox.Queue.TakeExpired(time.Now()); len(late) > 0 {
-			p.Outbox.Queue.Refuse(late, api.ErrNoLeader)
+			p.Outbox.Queue.Refuse(late, p.Outbox.Explain(api.ErrNoLeader))
 		}
+		p.abortOverdue()
 		if _, ok := p.Leadership.Serving(); ok && !p.Outbox.Waiters.Due() || p.Outbox.Queue.Len() == 0 && !p.Outbox.Waiters.Any() {
 			continue
 		}
 		p.State.Changed.Broadcast() // poll, because no event signals a restored leader connection or freed disk space
 		if err := p.Leadership.CheckLeader(); err != nil && p.Disk.Hung() {
 			p.Outbox.rejectAll(err) // the run goroutine is blocked on the disk
+		}
+	}
+}
+
+// abortOverdue fails the entries in flight that have not committed within replica.OutcomeTimeout. Raft itself waits as
+// long as this node leads. Time in which this process is paused or applies an entry does not count.
+func (p *Proposer) abortOverdue() {
+	for _, f := range p.Outbox.entries() {
+		r, now := p.State.Raft.Load(), max(p.Disk.Now(), 1)
+		committed := r.State() == raft.Leader && r.CommitIndex() >= r.LastIndex()
+		switch {
+		case f.waitingSince == 0 || committed || p.Outbox.Queue.IsBusy():
+			f.waitingSince = now
+		case now-f.waitingSince >= replica.OutcomeTimeout && p.Outbox.take(f):
+			p.Outbox.abandon(f, p.Outbox.Explain(api.ErrUnknownOutcome))
+			close(f.done)
 		}
 	}
 }
@@ -82,8 +101,9 @@ func (p *Proposer) Overdue() bool {
 }
 
 // AdvanceLogClock waits until the log clock reaches now. Any entry advances the clock; an empty
-// entry is proposed if necessary.
+// entry is proposed if necessary. It gives up after replica.OutcomeTimeout, unless an entry is being applied.
 func (p *Proposer) AdvanceLogClock(ctx context.Context, now int64) error {
+	var late <-chan time.Time
 	for {
 		moved, changed := p.State.Applied.C(), p.State.Changed.C()
 		if p.Machine.Now() >= now {
@@ -100,9 +120,16 @@ func (p *Proposer) AdvanceLogClock(ctx context.Context, now int64) error {
 		case p.tickC <- struct{}{}:
 		default:
 		}
+		if late == nil {
+			late = time.After(replica.OutcomeTimeout)
+		}
 		select {
 		case <-moved:
 		case <-changed:
+		case <-late:
+			if late = nil; !p.Outbox.Queue.IsBusy() {
+				return p.Outbox.Explain(api.ErrNoLeader)
+			}
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-p.Tasks.Ctx.Done():

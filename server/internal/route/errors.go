@@ -60,10 +60,10 @@ func (r *Route) WireError(err error, key []byte) resp.Error {
 	case errors.Is(err, api.ErrUnknownNoSpace):
 		return resp.ErrUnknown + ", because a disk is full"
 	case errors.Is(err, api.ErrUnknownOutcome):
-		return resp.ErrUnknown
+		return resp.ErrUnknown + resp.Error(api.CauseSuffix(err))
 	case errors.Is(err, api.ErrNoLeader):
 		r.noteRefusal()
-		return resp.ErrClusterDown
+		return resp.ErrClusterDown + resp.Error(api.CauseSuffix(err))
 	case errors.Is(err, api.ErrShutdown):
 		return "CLUSTERDOWN This node is shutting down"
 	case errors.Is(err, api.ErrRemoved):
