@@ -128,6 +128,11 @@ func TestHealedFollowerCatchesUpAtOnce(t *testing.T) {
 			links[0][2].maxSize.Store(0)
 			// An attempt that began before the repair fails after 3 s.
 			wantWithin(t, 4*time.Second, "n3 catches up", func() bool { return nodes[2].lastIndex() == nodes[0].lastIndex() })
+			nodes[0].write(t, "SET k w")
+			settle(t, nodes...)
+			if got := nodes[0].Local().Syncs.Full; got != 1 {
+				t.Errorf("n3 has installed %d snapshots, want 1", got)
+			}
 		}))
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // callPool keeps one call connection per member and dials it on demand.
@@ -29,6 +31,8 @@ type peer struct {
 
 	heartbeat atomic.Pointer[heartbeat] // the latest one sent in the background, or nil
 
+	// substitute is the snapshot that the peer has installed in place of the one that Raft asked for, or nil.
+	substitute       atomic.Pointer[raft.InstallSnapshotRequest]
 	snapshotsPending atomic.Int32  // calls of InstallSnapshot in progress
 	snapshotSentTo   atomic.Uint64 // the peer's instance ID if it was sent a snapshot since the last pipeline was opened, or 0
 }

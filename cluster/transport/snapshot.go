@@ -19,25 +19,34 @@ const (
 )
 
 // InstallSnapshot sends a snapshot, and repeats that until it succeeds or the term ends; see retry.go. A
-// repetition sends the newest snapshot, which covers the one that Raft asked for.
+// repetition sends the newest snapshot, which covers the one that Raft asked for. If Raft then asks
+// for the newest one too, it is not sent again.
 func (r *raftTransport) InstallSnapshot(server raft.ServerID, _ raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	id := string(server)
 	p, err := r.t.calls.peer(id)
 	if err != nil {
 		return err
 	}
+	if last := p.substitute.Swap(nil); last != nil && last.Term == req.Term && last.LastLogIndex == req.LastLogIndex {
+		*resp = raft.InstallSnapshotResponse{Term: req.Term, Success: true}
+		return nil
+	}
 	p.snapshotsPending.Add(1)
 	defer p.snapshotsPending.Add(-1)
 	retry := retrier{r: r, id: id, term: req.Term}
-	for {
+	for wanted := req.LastLogIndex; ; {
 		retry.begin()
 		start := time.Now()
-		remote, err := r.sendSnapshot(id, p, req, resp, data)
+		source := &sourceReader{Reader: data}
+		remote, err := r.sendSnapshot(id, p, req, resp, source)
 		if file, ok := data.(io.Closer); ok {
 			file.Close() // so that an absent peer does not keep an old snapshot on disk
 		}
 		failure := errors.Join(remote, err)
-		if failure == nil || r.t.cfg.OpenSnapshot == nil {
+		if failure == nil && resp.Success && req.LastLogIndex != wanted {
+			p.substitute.Store(req)
+		}
+		if failure == nil || source.failed || r.t.cfg.OpenSnapshot == nil {
 			return failure
 		}
 		if remote != nil && !retry.pause(min(refusalPauseFactor*time.Since(start), maxRefusalPause), nil) || !retry.await(failure) {
@@ -47,6 +56,18 @@ func (r *raftTransport) InstallSnapshot(server raft.ServerID, _ raft.ServerAddre
 			return err
 		}
 	}
+}
+
+// sourceReader records whether the local file could not be read, which a repetition would not fix.
+type sourceReader struct {
+	io.Reader
+	failed bool
+}
+
+func (s *sourceReader) Read(b []byte) (int, error) {
+	n, err := s.Reader.Read(b)
+	s.failed = err != nil && err != io.EOF
+	return n, err
 }
 
 // SendsSnapshot reports whether node id has yet to install a snapshot that this leader is sending.
