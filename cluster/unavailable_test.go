@@ -42,6 +42,7 @@ func TestErrorsWithoutMajority(t *testing.T) {
 		nodes[2].stop(t)
 		links[0][1].maxSize.Store(1400)
 	}
+	lossy := func(_ *testing.T, _ []*testNode, links badLinks) { links[1][0].maxSize.Store(1400) }
 	isolate := func(node int) func(*testing.T, []*testNode, badLinks) {
 		return func(_ *testing.T, _ []*testNode, links badLinks) { links.limitPackets(node, 1) }
 	}
@@ -57,6 +58,7 @@ func TestErrorsWithoutMajority(t *testing.T) {
 		"large write on a stalled leader": {stall, 0, writeRequest(setOfSize(2<<20), false), api.ErrNoLeader, stalled, outcome},
 		"expired key on a stalled leader": {stall, 0, expiredKeyRequest, api.ErrNoLeader, stalled, outcome},
 		"forwarded to a stalled leader":   {stall, 1, writeRequest(setOfSize(1500), true), api.ErrUnknownOutcome, stalled, outcome},
+		"forwarded over a lossy link":     {lossy, 1, writeRequest(setOfSize(1500), true), api.ErrNoLeader, "no answer", 2 * outcome},
 		"write on an isolated leader":     {isolate(0), 0, writeRequest("SET k v", false), api.ErrUnknownOutcome, alone, outcome},
 		"read on an isolated leader":      {isolate(0), 0, readRequest, api.ErrNoLeader, alone, 2 * wait},
 		"forwarded by an isolated node":   {isolate(1), 1, writeRequest("SET k v", true), api.ErrNoLeader, alone, wait},

@@ -66,6 +66,7 @@ type group struct {
 	seq      uint64
 	size     int
 	since    time.Time // when the group was queued or sent
+	requeued time.Time // when the group was first requeued, or zero
 	sent     bool
 	blocking bool // the group is a single blocking command
 	canceled bool // the blocking command was canceled after it was sent
@@ -328,9 +329,11 @@ func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Write
 }
 
 // Requeue moves all sent but unapplied proposals back to the queue. The caller must know that they
-// will never be applied, and there must be no link.
+// will never be applied, and there must be no link. A proposal that has been resent in vain for
+// OutcomeWait fails instead, because each new link may lose it again.
 func (f *Follower) Requeue() {
 	var failed failures
+	gaveUp := f.explain(api.ErrNoLeader)
 	f.mu.Lock()
 	for _, g := range f.sent {
 		f.forgetLocked(g.ps)
@@ -338,6 +341,8 @@ func (f *Follower) Requeue() {
 			failed = f.failLocked(failed, g, 0, nil)
 		} else if g.unserved {
 			failed = f.failLocked(failed, g, 0, api.ErrOutdated)
+		} else if g.requeued = cmp.Or(g.requeued, g.since); !g.blocking && g.since.Sub(g.requeued) > f.o.OutcomeWait {
+			failed = f.failLocked(failed, g, 0, gaveUp)
 		} else {
 			f.queue = append(f.queue, g)
 		}
