@@ -40,6 +40,20 @@ func needsSnapshot(t *testing.T) ([]*testNode, badLinks) {
 // cut makes a link lose everything.
 func (l *badLink) cut() { l.maxSize.Store(1) }
 
+// limitInto makes all links to a node lose large writes, so that no other leader would serve it better.
+func (links badLinks) limitInto(node int, size int64) {
+	for from := range links {
+		links[from][node].maxSize.Store(size)
+	}
+}
+
+// throttleInto is like limitInto for the links' rate.
+func (links badLinks) throttleInto(node int, rate int64) {
+	for from := range links {
+		links[from][node].rate.Store(rate)
+	}
+}
+
 // wantWithin waits for a condition, which must hold within limit of simulated time.
 func wantWithin(t *testing.T, limit time.Duration, what string, ok func() bool) {
 	t.Helper()
@@ -87,13 +101,14 @@ func TestSnapshotTransferYieldsToMajority(t *testing.T) {
 	} {
 		t.Run(name, simulated(func(t *testing.T) {
 			nodes, links := needsSnapshot(t)
-			links[0][2].rate.Store(tt.rate)
+			links.throttleInto(2, tt.rate)
 			nodes[2].run(t, "n3")
 			time.Sleep(3 * time.Second) // simulated; the snapshot has 1 MiB
+			links[1][2].rate.Store(0)
 			tt.fault(links)
 			go nodes[0].do(0, words(setOfSize(1500)))
 			wantWithin(t, tt.limit, "another node leads", anyServes(nodes[1:]))
-			links[0][2].rate.Store(0)
+			links.throttleInto(2, 0)
 		}))
 	}
 }
@@ -101,7 +116,7 @@ func TestSnapshotTransferYieldsToMajority(t *testing.T) {
 func TestStalledSnapshotIsNoProgress(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes, links := needsSnapshot(t)
-		links[0][2].maxSize.Store(1400)
+		links.limitInto(2, 1400)
 		nodes[2].run(t, "n3")
 		wantWithin(t, 3*time.Second, "n3 is stuck", func() bool { return len(nodes[0].Local().Commits.Stuck) == 1 })
 	})
@@ -116,7 +131,7 @@ func TestHealedFollowerCatchesUpAtOnce(t *testing.T) {
 				nodes[2].run(t, "n3")
 				settle(t, nodes...)
 			}
-			links[0][2].maxSize.Store(1400)
+			links.limitInto(2, 1400)
 			if snapshot {
 				nodes[2].run(t, "n3")
 			}
@@ -125,7 +140,7 @@ func TestHealedFollowerCatchesUpAtOnce(t *testing.T) {
 			if snapshot {
 				must(t, nodes[0].Snapshot(background(t)))
 			}
-			links[0][2].maxSize.Store(0)
+			links.limitInto(2, 0)
 			// An attempt that began before the repair fails after 3 s.
 			wantWithin(t, 4*time.Second, "n3 catches up", func() bool { return nodes[2].lastIndex() == nodes[0].lastIndex() })
 			nodes[0].write(t, "SET k w")
@@ -143,7 +158,7 @@ func TestBacklogCrossesSlowLink(t *testing.T) {
 		links := clusterWithLinks(t, nodes...)
 		term := termOf(nodes[0])
 		nodes[2].stop(t)
-		links[0][2].rate.Store(50 << 10)
+		links.throttleInto(2, 50 << 10)
 		nodes[0].writeNoise(t, 6)
 		nodes[2].run(t, "n3")
 		wantWithin(t, 45*time.Second, "n3 catches up", func() bool { return nodes[2].lastIndex() == nodes[0].lastIndex() })
@@ -156,8 +171,8 @@ func TestBacklogCrossesSlowLink(t *testing.T) {
 func TestDeleteWhileFullFollowerNeedsSnapshot(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes, links := needsSnapshot(t)
-		links[0][2].rate.Store(20 << 10)
-		defer links[0][2].rate.Store(0)
+		links.throttleInto(2, 20 << 10)
+		defer links.throttleInto(2, 0)
 		nodes[2].run(t, "n3")
 		nodes[2].misreport(func(p *peer.Progress) { p.Short, p.DiskFull, p.DeleteAllowance = true, true, 1<<20 })
 		time.Sleep(time.Second) // simulated

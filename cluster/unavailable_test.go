@@ -42,7 +42,10 @@ func TestErrorsWithoutMajority(t *testing.T) {
 		nodes[2].stop(t)
 		links[0][1].maxSize.Store(1400)
 	}
-	lossy := func(_ *testing.T, _ []*testNode, links badLinks) { links[1][0].maxSize.Store(1400) }
+	lossy := func(_ *testing.T, _ []*testNode, links badLinks) {
+		links[1][0].maxSize.Store(1400)
+		links[1][2].maxSize.Store(1400)
+	}
 	isolate := func(node int) func(*testing.T, []*testNode, badLinks) {
 		return func(_ *testing.T, _ []*testNode, links badLinks) { links.limitPackets(node, 1) }
 	}
