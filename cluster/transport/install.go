@@ -99,14 +99,13 @@ func (s *snapshotReader) intercept(req any) (answer any) {
 	}
 	s.mu.Unlock()
 
-	_, takeover := req.(*raft.TimeoutNowRequest)
 	preVote, _ := req.(*raft.RequestPreVoteRequest)
 	fromSender := string(req.(raft.WithRPCHeader).GetRPCHeader().ID) == s.leader
 	switch {
 	case heartbeat && flowing: // safe for the reasons given at inbox.isStoring
 		return &raft.AppendEntriesResponse{RPCHeader: s.link.t.header(), Term: s.term, Success: true}
 	case heartbeat:
-	case takeover, waiting && !flowing, !leading && !fromSender:
+	case s.isReplaced(req), waiting && !flowing, !leading && !fromSender:
 		s.link.Close()
 	case preVote != nil: // Raft too would refuse, because it has a leader
 		return &raft.RequestPreVoteResponse{RPCHeader: s.link.t.header(), Term: preVote.Term}
@@ -117,4 +116,18 @@ func (s *snapshotReader) intercept(req any) (answer any) {
 func (s *snapshotReader) isSendersHeartbeat(req any) bool {
 	r, ok := req.(*raft.AppendEntriesRequest)
 	return ok && isHeartbeat(r) && r.Term == s.term && string(r.ID) == s.leader
+}
+
+// isReplaced reports whether req shows that the sender has lost leadership or is giving it up. Its heartbeats do not
+// tell, because Raft keeps sending them until the transfer ends.
+func (s *snapshotReader) isReplaced(req any) bool {
+	switch req := req.(type) {
+	case *raft.TimeoutNowRequest:
+		return true
+	case *raft.RequestVoteRequest:
+		return req.LeadershipTransfer && req.Term > s.term
+	case *raft.AppendEntriesRequest:
+		return req.Term > s.term
+	}
+	return false
 }

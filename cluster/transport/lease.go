@@ -35,6 +35,11 @@ func (r *raftTransport) sendHeartbeat(id string, req *raft.AppendEntriesRequest,
 	if r.t.muted.Load() {
 		return errMuted
 	}
+	// After a step-down, Raft sends heartbeats for as long as another request to the peer is pending. They would make
+	// the peer refuse pre-votes.
+	if replicates := r.t.cfg.Replicates; replicates != nil && !replicates(id, req.Term) {
+		return errDeposed
+	}
 	var grace time.Duration
 	if r.t.cfg.LeaseGrace != nil {
 		grace = r.t.cfg.LeaseGrace(id)
