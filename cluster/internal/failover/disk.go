@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// DiskMonitor gives up leadership while the disk is full or hung.
+// DiskMonitor gives up leadership while the disk is full, hung or slow.
 type DiskMonitor struct {
 	State   *replica.State
 	Tasks   *task.Group
@@ -128,10 +128,6 @@ func (mon *DiskMonitor) Yield(leaderless bool) {
 	mon.Tasks.Go(func() {
 		defer mon.transferring.Store(false)
 		mon.Log.Warn("transferring leadership to a node with free disk space", "to", successor)
-		ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, replica.AdminTimeout)
-		defer cancel()
-		if err := mon.Transferer.TransferTo(ctx, successor); err != nil {
-			mon.Log.Warn("cannot transfer leadership", "to", successor, "error", err)
-		}
+		mon.transferTo(successor)
 	})
 }

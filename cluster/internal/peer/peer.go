@@ -81,6 +81,8 @@ type Progress struct {
 	SlowDisk bool `json:",omitempty"`
 	// WriteTime is the median duration of those writes, if SlowDisk is set.
 	WriteTime time.Duration `json:",omitempty"`
+	// LastWrites is the longer duration of the node's last two writes. It is 0 from older binaries.
+	LastWrites time.Duration `json:",omitempty"`
 	// Unreachable holds the connection error for each member that the node cannot connect to.
 	Unreachable map[string]string `json:",omitempty"`
 	// Memory is nil from older binaries, and from a node that does not know its limit.
@@ -123,6 +125,7 @@ func (p *Monitor) Progress() Progress {
 		own.SlowDisk, own.WriteTime = true, writes.Median
 	}
 	own.Stalled, own.GaveWay, own.Intake = p.Commits.Stalled.Load(), p.Commits.GaveWay.Load(), new(p.Trans.Intake())
+	_, own.LastWrites = p.Disk.LastWrites()
 	own.Memory, own.RecoveryAges = p.memory.Load(), p.recoveryAges()
 	own.Unreachable = p.Liveness.unreachable(p.State.Servers())
 	if own.Role != api.Leader {

@@ -36,6 +36,8 @@ type DiskHealth struct {
 
 	LogFull    atomic.Bool // this node's log rejects entries for lack of space
 	QuorumFull atomic.Bool // so does another log in every quorum, and nothing can commit
+
+	lastWrites [2]atomic.Int64 // durations, newest first; 0 if there was none
 }
 
 // NewDiskHealth returns a DiskHealth for cfg, filling in the fields of cfg that depend on Raft's
@@ -49,16 +51,24 @@ func NewDiskHealth(c *State, cfg disk.Config) *DiskHealth {
 		r := c.Raft.Load()
 		return r != nil && r.State() == raft.Leader
 	}
-	onWrite := cfg.OnWrite
+	d, onWrite := &DiskHealth{state: c, Now: cfg.Now}, cfg.OnWrite
 	cfg.OnWrite = func(took time.Duration) {
 		now := time.Now()
 		c.Timings.Fsync(now.Add(-took), now)
+		d.lastWrites[1].Store(d.lastWrites[0].Swap(max(1, int64(took))))
 		if onWrite != nil {
 			onWrite(took)
 		}
 	}
 	cfg.OnTruncate = c.Applied.truncated
-	return &DiskHealth{state: c, Now: cfg.Now, Disk: disk.New(cfg)}
+	d.Disk = disk.New(cfg)
+	return d
+}
+
+// LastWrites returns how long the last two writes to the log or the vote took.
+func (d *DiskHealth) LastWrites() (shorter, longer time.Duration) {
+	a, b := time.Duration(d.lastWrites[0].Load()), time.Duration(d.lastWrites[1].Load())
+	return min(a, b), max(a, b)
 }
 
 // Hung reports whether a write has been in progress for longer than the hang timeout. If so, this
