@@ -194,13 +194,18 @@ func repeatTransfers(f fault) {
 	}))
 }
 
-// fallBehind makes the node miss 2 MiB of writes, and then limits the rate at which it can fetch them.
-// The others may compact their logs meanwhile, so that it needs a snapshot.
+// fallBehind makes the node miss writes, and then limits the rate at which it can fetch them.
 func fallBehind(f fault) {
-	compact, rate := f.rand.IntN(2) == 0, pick(f.rand, 50<<10, 500<<10)
+	restart := f.missWrites(f.rand.IntN(2) == 0)
+	f.impair(f.others(), inbound, memnet.Impairment{Rate: pick(f.rand, 50<<10, 500<<10)})
+	restart()
+}
+
+// missWrites crashes the node and writes 2 MiB. With compact, the node then needs a snapshot.
+func (f fault) missWrites(compact bool) (restart func()) {
 	value := make([]byte, 256<<10)
 	rand.NewChaCha8([32]byte{}).Read(value)
-	restart := f.node.crash()
+	restart = f.node.crash()
 	ctx, cancel := context.WithTimeout(f.ctx, time.Second)
 	defer cancel()
 	for i := 0; i < 8 && ctx.Err() == nil; sleep.For(ctx, 20*ms) {
@@ -215,8 +220,7 @@ func fallBehind(f fault) {
 		}
 	}
 	f.log.Info("backlog", "compacted", compact)
-	f.impair(f.others(), inbound, memnet.Impairment{Rate: rate})
-	restart()
+	return restart
 }
 
 // replaceRepeatedly keeps removing an outsider and adding it again with an empty disk. The core is a

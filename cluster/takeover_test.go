@@ -78,3 +78,33 @@ func TestNoTakeoverForVoterOutsideAnyMajority(t *testing.T) {
 		}))
 	}
 }
+
+// The voter needs a snapshot, which would take 40 s from the leader.
+func TestTakeoverDuringSlowSnapshot(t *testing.T) { simulate(t, testTakeoverDuringSlowSnapshot) }
+func testTakeoverDuringSlowSnapshot(t *testing.T) {
+	s, leader := ledByOutsider(t, 3)
+	behind := fault{s, "catching up", s.core[0]}
+	restart := behind.missWrites(true)
+	leader.impair(s.core[:1], outbound, memnet.Impairment{Rate: 50 << 10})
+	restart()
+	if outage := s.runPermanentFaults(func() {}); outage > 5*time.Second {
+		t.Errorf("no writes for %v, want at most 5s", outage)
+	}
+}
+
+func TestLeaderWithSlowDisk(t *testing.T) {
+	for name, shared := range map[string]bool{"gives way": false, "stays if all disks are slow": true} {
+		t.Run(name, simulated(func(t *testing.T) {
+			s, leader := ledByOutsider(t, 3)
+			for _, n := range s.nodes {
+				if shared || n == leader.node {
+					n.disk.inject(diskFault{stores: allStores, latency: 400 * ms})
+				}
+			}
+			time.Sleep(4 * time.Second)
+			if got := s.leader(); got == nil || (got == leader.node) != shared {
+				t.Errorf("%s leads; before, %s did", got, leader.node)
+			}
+		}))
+	}
+}

@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"slices"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -28,10 +27,14 @@ func (p *Monitor) LeaderStalled() bool {
 	return recent && c.progress.Term == now.Term && c.progress.Stalled
 }
 
-// OthersHaveLeader reports whether another voter led or followed at its latest poll.
-func (p *Monitor) OthersHaveLeader() bool {
-	return slices.ContainsFunc(p.State.OtherVoters(), func(id string) bool {
+// OthersLackLeader reports whether other voters have answered recent polls, and none of them led or followed.
+func (p *Monitor) OthersLackLeader() (lack bool) {
+	for _, id := range p.State.OtherVoters() {
 		c, recent := p.Liveness.LastContact(id)
-		return recent && (c.progress.Role == api.Leader || c.progress.Role == api.Follower)
-	})
+		if recent && (c.progress.Role == api.Leader || c.progress.Role == api.Follower) {
+			return false
+		}
+		lack = lack || recent
+	}
+	return lack
 }

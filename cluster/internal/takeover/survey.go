@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// probeSize exceeds a jumbo frame, so a probe fails on a path that loses packets of any full size.
-	probeSize = 10 << 10
+	// smallProbe exceeds a jumbo frame, so it fails on a path that loses packets of any full size.
+	smallProbe = 10 << 10
+	// largeProbe fails on a local link that carries less than about 850 kB/s in one direction.
+	largeProbe = 256 << 10
 	// probeTrips is twice the round trips of a probe, which includes the handshakes of TCP and TLS.
 	probeTrips = 8
 )
@@ -23,6 +25,7 @@ const (
 // A SurveyRequest asks a voter to probe its links to other voters, for at most Budget.
 type SurveyRequest struct {
 	IDs    []string
+	Size   int // of each probe, in bytes
 	Budget time.Duration
 }
 
@@ -46,7 +49,7 @@ func (w *Watcher) HandleSurvey(ctx context.Context, q SurveyRequest) (Report, er
 	ctx, cancel := context.WithTimeout(ctx, q.Budget)
 	defer cancel()
 	ids := slices.DeleteFunc(w.State.OtherVoters(), func(id string) bool { return !slices.Contains(q.IDs, id) })
-	message, start := make([]byte, probeSize), time.Now()
+	message, start := make([]byte, min(max(q.Size, 0), largeProbe)), time.Now()
 	return w.report(collect(ids, func(id string) (time.Duration, bool) {
 		_, err := w.Trans.CallFresh(ctx, id, rpc.KindEcho, message)
 		return time.Since(start), err == nil || answered(err)
@@ -84,8 +87,8 @@ type survey struct {
 }
 
 // survey has the given voters probe each other.
-func (w *Watcher) survey(ctx context.Context, ids []string) survey {
-	q := SurveyRequest{ids, w.budget()}
+func (w *Watcher) survey(ctx context.Context, ids []string, probeSize int) survey {
+	q := SurveyRequest{ids, probeSize, w.budget()}
 	ctx, cancel := context.WithTimeout(ctx, q.Budget*3/2)
 	defer cancel()
 	reports := collect(ids, func(id string) (Report, bool) {
@@ -102,7 +105,7 @@ func (w *Watcher) survey(ctx context.Context, ids []string) survey {
 
 // KeepsLinks reports whether a voter has working links to all the voters to which this node has good ones.
 func (w *Watcher) KeepsLinks(ctx context.Context, id string) bool {
-	s := w.survey(ctx, w.State.Voters())
+	s := w.survey(ctx, w.State.Voters(), smallProbe)
 	return s.reports[id].older || !slices.ContainsFunc(s.voters, func(other string) bool {
 		return other != id && s.reports[other].Healthy && s.good(w.State.ID, other) && !s.linked(id, other, s.budget)
 	})

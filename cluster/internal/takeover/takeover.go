@@ -21,6 +21,8 @@ import (
 const (
 	// maxSurveyPause is the longest pause between surveys that find nothing to improve.
 	maxSurveyPause = 2 * time.Second
+	// rateProbeInterval keeps large probes from taking much of a slow link.
+	rateProbeInterval = 30 * time.Second
 	// A voter leaves the leader of its own choice in place for minTenure, doubling up to maxTenure. If
 	// that leader fails it too, the fault is probably the voter's own.
 	minTenure, maxTenure = time.Second, 8 * time.Minute
@@ -49,6 +51,8 @@ type Watcher struct {
 	chosen    string    // the last leader that this node asked for
 	chosenAt  time.Time
 	tenure    time.Duration
+
+	rateProbedAt time.Time
 }
 
 // Run watches until the node stops. It sends nothing while the leader serves this node well.
@@ -60,7 +64,7 @@ func (w *Watcher) Run() {
 		switch {
 		case !w.suffers():
 			pause = 0
-		case !w.seekTakeover():
+		case !w.seekTakeover(smallProbe) && !(w.mayProbeRate() && w.seekTakeover(largeProbe)):
 			sleep.For(w.Tasks.Ctx, pause)
 			pause = min(pause+task.IdleInterval/2, maxSurveyPause)
 		}
@@ -78,7 +82,7 @@ func (w *Watcher) suffers() bool {
 		return false
 	}
 	if !known {
-		return time.Since(w.leaderAt) >= w.Timing.Heartbeat && w.Peers.OthersHaveLeader() // Raft has already waited as long
+		return time.Since(w.leaderAt) >= w.Timing.Heartbeat && !w.Peers.OthersLackLeader() // Raft has already waited as long
 	}
 	leader := w.Peers.Liveness.Status(now.Leader)
 	if r.LastIndex() >= w.awaited || leader.Heard.Index < w.awaited {
@@ -87,9 +91,18 @@ func (w *Watcher) suffers() bool {
 	return leader.Missed || r.LastIndex() < w.awaited && time.Since(w.awaitedAt) > limit || w.ForwardOverdue(limit)
 }
 
+// mayProbeRate reports whether this node lacks entries, and has sent no large probes for rateProbeInterval.
+func (w *Watcher) mayProbeRate() bool {
+	if w.State.Raft.Load().LastIndex() >= w.awaited || time.Since(w.rateProbedAt) < rateProbeInterval {
+		return false
+	}
+	w.rateProbedAt = time.Now()
+	return true
+}
+
 // seekTakeover has the leader replaced if two surveys in a row find its link to this node bad, and the second
 // finds a better leader. It reports whether a voter has agreed to take over.
-func (w *Watcher) seekTakeover() bool {
+func (w *Watcher) seekTakeover(probeSize int) bool {
 	if !w.report(nil).Healthy {
 		return false
 	}
@@ -97,11 +110,11 @@ func (w *Watcher) seekTakeover() bool {
 	if now, known := w.State.LeaderTerm(); known {
 		ids = []string{w.State.ID, now.Leader}
 	}
-	leader, bad := w.survey(w.Tasks.Ctx, ids).badLeader(w.State.ID)
+	leader, bad := w.survey(w.Tasks.Ctx, ids, probeSize).badLeader(w.State.ID)
 	if !bad || leader.Leader == w.chosen && time.Since(w.chosenAt) < w.tenure {
 		return false
 	}
-	s := w.survey(w.Tasks.Ctx, w.State.Voters())
+	s := w.survey(w.Tasks.Ctx, w.State.Voters(), probeSize)
 	id := s.bestLeader(w.State.ID, leader.Leader)
 	if again, bad := s.badLeader(w.State.ID); !bad || again != leader || id == "" || !w.suffers() {
 		return false
