@@ -108,3 +108,14 @@ func TestLeaderWithSlowDisk(t *testing.T) {
 		}))
 	}
 }
+
+func TestHungLeaderNominatesSuccessor(t *testing.T) { simulate(t, testHungLeaderNominatesSuccessor) }
+func testHungLeaderNominatesSuccessor(t *testing.T) {
+	s, leader := ledByOutsider(t, 3)
+	leader.node.disk.inject(diskFault{stores: allStores, hung: true})
+	eventually(t, "the leader notices", leader.node.running().disk.Hung)
+	time.Sleep(leader.node.running().timing.Heartbeat / 3) // no timeout has expired yet
+	if got := s.leader(); !slices.Contains(s.core, got) {
+		t.Errorf("%s leads, want one of %v", got, s.core)
+	}
+}

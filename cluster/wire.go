@@ -296,7 +296,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	n.diskMonitor = &failover.DiskMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Timing: n.timing,
 		Disk: n.disk, Leadership: n.leadership, Outbox: n.outbox, Peers: n.peers, Candidacy: n.candidacy,
-		Transferer: n.transferer,
+		Transferer: n.transferer, AskToReplace: n.linkWatcher.AskToReplace,
 	}
 	terms := &termOpener{
 		state: n.state, tasks: n.tasks, machine: n.machine, trans: n.trans, timing: n.timing, clock: n.clock,

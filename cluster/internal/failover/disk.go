@@ -3,9 +3,11 @@ package failover
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -28,6 +30,8 @@ type DiskMonitor struct {
 	Peers      Peers
 	Candidacy  *replica.Candidacy
 	Transferer Transferer
+	// AskToReplace asks a voter to campaign if it still follows the given leader.
+	AskToReplace func(id string, leader replica.LeaderTerm) error
 
 	transferring atomic.Bool // a transfer to a node with more space is in progress
 }
@@ -60,6 +64,24 @@ func (mon *DiskMonitor) setHanging(hanging bool) {
 	}
 	mon.Log.Error("disk is not responding; this node cannot store entries or lead until the pending Raft log write completes", "after", replica.HangTimeout)
 	mon.Outbox.AbortInflight() // the outcome is unknown until the disk recovers
+	if now, known := mon.State.LeaderTerm(); known && now.Leader == mon.State.ID {
+		mon.Tasks.Go(func() { mon.nominate(now) })
+	}
+}
+
+// nominate spares the followers of a hung leader their timeouts and a split vote. A transfer would need the disk.
+func (mon *DiskMonitor) nominate(own replica.LeaderTerm) {
+	ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, mon.Timing.Stagger)
+	defer cancel()
+	voters := mon.Peers.PollVoters(ctx)
+	var longest uint64
+	for _, p := range voters {
+		longest = max(longest, p.Last)
+	}
+	maps.DeleteFunc(voters, func(_ string, p peer.Progress) bool { return p.Last < longest })
+	if id, _ := peer.PickSuccessor(voters); id != "" {
+		_ = mon.AskToReplace(id, own) // otherwise the timeouts start an election
+	}
 }
 
 // findSuccessor polls the other voters to find a leader whose term is at least the given term.

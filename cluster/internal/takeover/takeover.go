@@ -132,6 +132,11 @@ func (w *Watcher) seekTakeover(probeSize int) bool {
 	return true
 }
 
+// AskToReplace asks a voter to campaign if it still follows the given leader.
+func (w *Watcher) AskToReplace(id string, leader replica.LeaderTerm) error {
+	return w.ask(id, Request{From: leader})
+}
+
 func (w *Watcher) ask(id string, r Request) error {
 	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, 4*w.budget())
 	defer cancel()
