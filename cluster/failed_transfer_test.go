@@ -12,6 +12,7 @@ func trioWithBacklog(t *testing.T, seconds, priority int) []*testNode {
 	nodes := threeNodes(t)
 	links := clusterWithLinks(t, nodes...)
 	links[0][2].rate.Store(600 << 10)
+	links[1][2].rate.Store(600 << 10) // or n2 would take over and serve n3 faster
 	for range seconds {
 		nodes[0].write(t, setOfSize(600<<10))
 	}
