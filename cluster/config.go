@@ -95,6 +95,8 @@ type Config struct {
 	RetryEntry uint64
 	// SwitchFailure is why the process could not carry out the previous Node's api.Switch, or "".
 	SwitchFailure string
+	// CheckSwitch returns an error if the process could not carry out a switch. It may be nil.
+	CheckSwitch func() error
 	// OwnsProcess indicates that this is the only node in the process, so the Go runtime's crash
 	// reports may be written to its data directory.
 	OwnsProcess bool

@@ -195,6 +195,8 @@ func (n *Node) Start() error {
 	}
 	n.tasks.Go(func() { n.watchdog.Watch(n.tasks.Ctx) })
 	n.tasks.Go(func() { n.coordinator.Run(n.tasks.Ctx) })
+	n.tasks.Go(n.promoter.watcher.Run)
+	n.tasks.Go(func() { n.promoter.WatchNewCluster(n.tasks.Ctx) })
 	n.lifecycle.AwaitDiscovery()
 	return nil
 }

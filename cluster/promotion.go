@@ -16,7 +16,8 @@ import (
 type promoter struct {
 	*promotion.Promoter
 	*promotion.Notifier
-	admin *membership.Admin
+	admin   *membership.Admin
+	watcher *promotion.Watcher
 }
 
 func (p promoter) State(ctx context.Context, probe bool) api.PromotionState {
@@ -38,6 +39,7 @@ func (n *Node) wirePromotion() {
 		Promoter: &promotion.Promoter{
 			Replica: n.state, Machine: n.machine, Trans: n.trans, Book: n.book, Disk: n.disk, Group: n.cfg.Group, Failure: n.cfg.SwitchFailure,
 			Groups: n.coordinator, Leadership: n.leadership, Lifecycle: n.lifecycle, Role: n.peers.Role, RecoveryPoint: n.RecoveryPoint,
+			CheckSwitch: n.cfg.CheckSwitch,
 		},
 		Notifier: &promotion.Notifier{
 			State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Leadership: n.leadership, Proposer: n.proposer,
@@ -45,6 +47,8 @@ func (n *Node) wirePromotion() {
 		admin: n.admin,
 	}
 	p.Init()
+	w := &promotion.Watcher{Notifier: p.Notifier, Group: n.cfg.Group, Alive: n.peers.Liveness.Alive, Claimed: n.lifecycle.Claimed}
+	p.watcher, n.status.rivals = w, w.Rivals
 	n.promoter = p
 	n.lifecycle.OnRetire = func(s datadir.Successor) {
 		if log := n.launcher.applier.auditLog; log != nil {
@@ -54,6 +58,7 @@ func (n *Node) wirePromotion() {
 	rpc.HandleFrom(n.trans, promotion.TopicNotice, true, func(_ context.Context, from transport.Peer, notice promotion.Notice) (bool, error) {
 		return p.HandleNotice(from, notice)
 	})
+	rpc.HandleFrom(n.trans, promotion.TopicInquiry, true, w.HandleInquiry)
 	rpc.HandleAction(n.trans, promotion.TopicForget, false, p.HandleForget)
 	rpc.HandleAction(n.trans, membership.TopicDemote, false, n.admin.HandleDemote)
 }

@@ -41,6 +41,7 @@ type statusReporter struct {
 	former     *leadership.FormerCluster
 	leadership *leadership.Tracker
 	peers      *peer.Monitor
+	rivals     func() []api.Rival
 }
 
 // members returns all members and their roles, sorted by ID.
@@ -135,8 +136,10 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		report.ClusterID, report.ClusterVersion = id.UUID, s.state.InitialVersion
 	}
 	report.RequiredVersion = id.ClusterVersion
-	if p := s.machine.Promotion(); p != nil && id.State != datadir.Left {
-		for _, m := range p.Pending {
+	report.Branches, report.Rivals = s.machine.Timeline().Branches, s.rivals()
+	for _, m := range s.machine.PendingNotices() {
+		following := m.NewDir != "" && s.peers.Liveness.Alive(m.ID)
+		if id.State != datadir.Left && !following && !slices.Contains(report.NotRetired, m.ID) {
 			report.NotRetired = append(report.NotRetired, m.ID)
 		}
 	}

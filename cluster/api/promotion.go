@@ -29,6 +29,18 @@ type Promoter interface {
 	Forget(ctx context.Context, id string) error
 }
 
+// PromotionChecker is a Promoter that can rehearse the work that follows Commit.
+type PromotionChecker interface {
+	// Check is like State without a probe, but reads all of the node's data. OneSlot then covers the entries that
+	// are not applied, and Obstacle covers damaged files and a lack of space.
+	Check(ctx context.Context) PromotionState
+}
+
+// A Rival is a node at a former or silent member's address that serves another cluster.
+type Rival struct {
+	ID, Raft, Cluster string
+}
+
 // PromotionState is a node's reply to RAFT.PROMOTE STATE, as JSON.
 type PromotionState struct {
 	Self    system.Member
@@ -54,6 +66,15 @@ type PromotionState struct {
 	HasLeader bool `json:",omitempty"`
 	// Candidate is the learner that a recent attempt was about to promote.
 	Candidate string `json:",omitempty"`
+	// Provisional reports that the node has left its data for a new cluster, and becomes a Standby if that
+	// cluster sends none. A Standby is retired, but can take part in another promotion with its old data.
+	Provisional, Standby bool `json:",omitempty"`
+	// Followed reports that the node has followed a promoted learner, and that this learner still votes.
+	Followed bool `json:",omitempty"`
+	// Obstacle is why the node could not move its data directory to a new cluster.
+	Obstacle string `json:",omitempty"`
+	// Denied lists the commands of a promotion that the caller's user may not run.
+	Denied []string `json:",omitempty"`
 	// Problem is why the node cannot become the first voter, and Failure why its last switch failed.
 	Problem, Failure string `json:",omitempty"`
 
@@ -92,18 +113,39 @@ type PromoteRequest struct {
 }
 
 // A Switch asks the process to stop its node, move the data directory to another cluster, and start again.
-// The node is promoted if Promote is set, and otherwise joins Cluster without data.
+// The node is promoted if Promote is set, undoes a provisional join if FallBack is set, and otherwise joins
+// Cluster without data.
 type Switch struct {
 	Promote *PromoteRequest
 	Cluster string
 	Dir     string // the directory's new UUID
 	Seed    string // the Raft address of a member
+
+	// Provisional lets the node fall back. Index and Addresses then describe Cluster, as in a notice.
+	Provisional bool
+	Index       uint64
+	Addresses   []string
+
+	FallBack bool
 }
 
 // IsLearner reports whether the node is a permanent learner.
 func (s *PromotionState) IsLearner() bool {
 	return s.Self.Learner && s.Cluster != "" && !s.Role.HasLeft() &&
 		!slices.ContainsFunc(s.Members, func(m PromotionMember) bool { return m.ID == s.Self.ID && m.Voter })
+}
+
+// MayBePromoted reports whether the node can take part in a promotion. The followers of a promoted learner can,
+// because that learner may be lost before they have a quorum without it.
+func (s *PromotionState) MayBePromoted() bool { return s.IsLearner() || s.Standby || s.Followed }
+
+// ReachesQuorum reports whether most voters answered the probe, counting the node itself.
+func (s *PromotionState) ReachesQuorum() bool {
+	answering, silent := s.Voters()
+	if slices.Contains(silent, s.Self.ID) {
+		return len(answering)+1 > len(silent)-1
+	}
+	return len(answering) > len(silent)
 }
 
 // Voters returns the IDs of the voters that answered the probe, and of those that did not.
@@ -121,12 +163,12 @@ func (s *PromotionState) Voters() (answering, silent []string) {
 // CheckPromotion returns a refusal unless this probed state allows a promotion in which the named learners
 // take part, and those in without are gone. Unless minority is set, most learners must take part.
 func (s *PromotionState) CheckPromotion(named, without []string, minority bool) error {
-	switch answering, silent := s.Voters(); {
-	case !s.IsLearner():
+	switch answering, _ := s.Voters(); {
+	case !s.MayBePromoted():
 		return Refusef("%s is not a permanent learner", s.Self.ID)
 	case s.Version < feature.Promotion:
 		return Refusef("promotion needs cluster version %d; stop the learners, and use raftkv recover", feature.Promotion)
-	case len(answering) > len(silent):
+	case s.ReachesQuorum():
 		return Refusef("the old quorum still answers: %s reaches the voters %s", s.Self.ID, strings.Join(answering, ", "))
 	case s.HasLeader:
 		return Refusef("the old quorum still answers: %s is in contact with its leader", s.Self.ID)
@@ -134,7 +176,7 @@ func (s *PromotionState) CheckPromotion(named, without []string, minority bool) 
 	var present, gone []string
 	for _, m := range s.Members {
 		switch {
-		case m.Voter || !m.Learner:
+		case !s.Followed && (m.Voter || !m.Learner):
 		case slices.Contains(named, m.ID):
 			present = append(present, m.ID)
 		case m.Answers:

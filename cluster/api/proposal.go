@@ -66,6 +66,8 @@ type JoinRequest struct {
 	Token string `json:",omitempty"`
 	// Author is set from the context of an operator's request; see WithAuthor.
 	Author *system.Stamp `json:",omitempty"`
+	// Claimed is set if the node asks only because the cluster has called it.
+	Claimed bool `json:",omitempty"`
 }
 
 // Caller is the connection state that a forwarded command needs.

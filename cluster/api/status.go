@@ -110,4 +110,7 @@ type Status struct {
 	RequiredVersion uint64
 	// NotRetired lists the members of a replaced cluster that do not know of the promotion yet.
 	NotRetired []string
+	// Branches lists the points at which the cluster's history has branched, oldest first.
+	Branches []system.Branch
+	Rivals   []Rival // sorted by address
 }

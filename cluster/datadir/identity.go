@@ -18,8 +18,9 @@ import (
 )
 
 // States of a data directory. Each transition is one durable write of identity.json, and
-// transitions are one-way: Uninitialized → Bootstrapper or Joiner → Left. The only exception is
-// a Joiner whose cluster can never exist, which becomes Uninitialized again; see Identity.Reset.
+// transitions are one-way: Uninitialized → Bootstrapper or Joiner → Left. The exceptions are
+// a Joiner whose cluster can never exist, which becomes Uninitialized again (see Identity.Reset), and a
+// Joiner with a Fallback, which becomes Left in its old cluster.
 const (
 	// Uninitialized means that the directory has a UUID but no Raft state.
 	Uninitialized = "pristine"
@@ -73,6 +74,9 @@ type Identity struct {
 	Provenance *Provenance `json:"provenance,omitempty"`
 	// Successor is set, in state Left, if the node is retired.
 	Successor *Successor `json:"successor,omitempty"`
+	// Fallback is set if the node has left its data to follow a promotion. It has no meaning once the node has
+	// the new cluster's data.
+	Fallback *Fallback `json:"fallback,omitempty"`
 	// Sum is a checksum of all other fields.
 	Sum string `json:"sum,omitempty"`
 }
@@ -82,7 +86,19 @@ type Successor struct {
 	Cluster   string   `json:"cluster"`
 	Index     uint64   `json:"index"`               // the last log entry that it has kept
 	Addresses []string `json:"addresses,omitempty"` // client addresses of its members
+	// Standby is set if the node has followed that cluster, but has received nothing. Its old data can then take
+	// part in another promotion.
+	Standby bool `json:"standby,omitempty"`
 }
+
+// Fallback describes the state to which a node returns if the cluster that it follows sends no data.
+type Fallback struct {
+	Cluster   string    `json:"cluster"` // the cluster that it has left
+	Successor Successor `json:"successor"`
+}
+
+// IsStandby reports whether the node is retired, but can take part in another promotion.
+func (id Identity) IsStandby() bool { return id.Successor != nil && id.Successor.Standby }
 
 // ReadIdentity reads and validates an identity.json. A missing file yields fs.ErrNotExist; other
 // errors are single lines that include a remedy.

@@ -21,6 +21,9 @@ const (
 	replacedFile = "replaced.json"
 )
 
+// markFiles lists the files besides the stores that describe a node's state in one cluster.
+var markFiles = []string{datadir.PeersFile, datadir.DivergedFile, datadir.UsersFile, datadir.UsersFile + ".changes", datadir.DumpFile}
+
 // archiveDir returns the directory for the old stores.
 func (r *Recovery) archiveDir() string { return filepath.Join(r.dir, archivePrefix+r.old.Cluster) }
 
@@ -55,8 +58,9 @@ func (r *Recovery) detectUnfinished() error {
 // cluster. They move the old stores to archiveDir; the last step marks the recovery as complete.
 func (r *Recovery) archiveSteps(id datadir.Identity) []step {
 	return []step{
-		{"addresses", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.PeersFile))) }},
+		{"addresses", func() error { return r.dropAddresses(id) }},
 		{"crashes", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.CrashFile))) }},
+		{"graphs", func() error { return r.dropGraphs(id) }},
 		{"directory", func() error { return os.MkdirAll(r.archiveDir(), 0o700) }},
 		{"keep vote", func() error { return r.archive(datadir.VoteFile) }},
 		{"keep log", func() error { return r.archive(r.old.LogKind().Name()) }},
@@ -66,6 +70,23 @@ func (r *Recovery) archiveSteps(id datadir.Identity) []step {
 		{"sync kept", func() error { return errors.Join(atomicfile.SyncDir(r.archiveDir()), atomicfile.SyncDir(r.dir)) }},
 		{"done", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, id.StoresIn, replacedFile))) }},
 	}
+}
+
+// dropAddresses deletes the old address book, unless archiveMarks keeps it.
+func (r *Recovery) dropAddresses(id datadir.Identity) error {
+	if id.State == datadir.Joiner {
+		return nil
+	}
+	return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.PeersFile)))
+}
+
+// dropGraphs deletes the saved graphs of search indexes, unless the new cluster keeps all of the node's log. The
+// caller of an unfinished recovery may not know whether it does.
+func (r *Recovery) dropGraphs(id datadir.Identity) error {
+	if id.State != datadir.Joiner && !r.plan.Edits() && r.Unfinished == "" {
+		return nil
+	}
+	return os.RemoveAll(filepath.Join(r.dir, datadir.SearchDir))
 }
 
 // archive moves an old store aside, in case the operator needs it.
@@ -79,7 +100,7 @@ func (r *Recovery) archiveMarks(id datadir.Identity) (err error) {
 	if id.State != datadir.Joiner {
 		return nil
 	}
-	for _, name := range []string{datadir.DivergedFile, datadir.UsersFile, datadir.UsersFile + ".changes"} {
+	for _, name := range markFiles {
 		err = errors.Join(err, ignoreNotExist(os.Rename(filepath.Join(r.dir, name), filepath.Join(r.archiveDir(), name))))
 	}
 	return err

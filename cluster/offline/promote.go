@@ -42,7 +42,7 @@ func (s *Switcher) Promote(p *api.PromoteRequest, state *fsm.Machine) error {
 	switch {
 	case len(r.Report.Findings) > 0:
 		return fmt.Errorf("data dir check failed: %s", r.Report.Findings[0])
-	case r.Report.ClusterID != p.Cluster || r.Report.State == datadir.Left:
+	case r.Report.ClusterID != p.Cluster || r.Report.State == datadir.Left && !r.old.IsStandby():
 		return fmt.Errorf("%s is no longer a member of cluster %s", r.Report.NodeID, p.Cluster)
 	case state != nil && state.Applied().Index >= newestSnapshot(r.Report).Index:
 		r.resume = state
@@ -94,9 +94,20 @@ func (s *Switcher) Join(to api.Switch) error {
 	defer r.Close()
 	id := r.newIdentity(to.Dir, promotedPrefix)
 	id.State, id.Cluster, id.Seeds, id.Bootstrapped = datadir.Joiner, to.Cluster, []string{to.Seed}, false
+	if to.Provisional {
+		id.Fallback = &datadir.Fallback{
+			Cluster: r.old.Cluster, Successor: datadir.Successor{Cluster: to.Cluster, Index: to.Index, Addresses: to.Addresses, Standby: true},
+		}
+	}
 	// With a term, the node counts as admitted. It would otherwise ask at its --join addresses, which lead to
 	// the old cluster.
 	return r.commit(id, 1, func(string) error { return nil })
+}
+
+// Check returns an error if the directory is in no state to be moved. The node may be running.
+func (s *Switcher) Check() error {
+	_, err := s.inspect(nil)
+	return err
 }
 
 // Finish completes a move that was interrupted after its commit point. Call it before a node starts. It leaves
@@ -124,6 +135,16 @@ func (s *Switcher) open() (*Recovery, error) {
 	if err != nil {
 		return nil, err
 	}
+	r, err := s.inspect(release)
+	if err != nil {
+		release()
+		return nil, err
+	}
+	return r, nil
+}
+
+// inspect reads the directory's identity, and checks that no other move is in the way.
+func (s *Switcher) inspect(release func()) (*Recovery, error) {
 	id, err := datadir.ReadIdentity(filepath.Join(s.Dir, datadir.IdentityFile))
 	r := s.newRecovery(id, release)
 	if err == nil {
@@ -132,11 +153,7 @@ func (s *Switcher) open() (*Recovery, error) {
 	if err == nil && r.Unfinished != "" {
 		err = errors.New("an earlier raftkv recover was interrupted; run it again")
 	}
-	if err != nil {
-		release()
-		return nil, err
-	}
-	return r, nil
+	return r, err
 }
 
 func (s *Switcher) newRecovery(id datadir.Identity, release func()) *Recovery {

@@ -7,24 +7,32 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
+// unknownAddress is a Timeline.Heir that no member has.
+const unknownAddress = "unknown"
+
 // branch returns the timeline of a new cluster that continues the replayed state with the given members. It fills
 // in what b keeps of the old history.
 func (r *Recovery) branch(b system.Branch, members []system.Member) system.Timeline {
 	old := r.machine.Timeline()
 	b.Parent, b.Index, b.Kept, b.Node = r.Report.ClusterID, r.Report.Last().Index, r.machine.AppliedAt(), r.Report.NodeID
 	t := system.Timeline{Branches: old.Branches}.Branch(b)
-	if r.Report.id.Successor != nil { // the cluster that retired this node has the duties
+	if id := r.Report.id; id.Successor != nil && !id.IsStandby() { // the cluster that retired this node has the duties
 		return t
 	}
-	t.Former = slices.DeleteFunc(slices.Clone(old.Former), func(m system.FormerMember) bool { return hasID(members, m.ID) })
+	self, _ := r.machine.Member(b.Node)
+	isCopy := old.Heir != "" && !slices.ContainsFunc(r.machine.Members(), func(m system.Member) bool { return m.Raft == old.Heir })
+	if !isCopy {
+		t.Former = slices.DeleteFunc(slices.Clone(old.Former), func(m system.FormerMember) bool { return hasID(members, m.ID) })
+	}
 	for _, m := range r.leftBehind(members) {
 		if _, listed := t.FormerMember(m.ID); !listed || b.Cause == system.CausePromote { // a recovery must not weaken a duty
 			t = t.LeaveBehind(m)
 		}
 	}
-	if b.Cause == system.CauseRecover { // a promotion has its own list
+	if b.Cause == system.CauseRecover { // a promotion has its own list of notices
+		t.Heir = cmp.Or(self.Raft, unknownAddress)
 		t.Pending = slices.DeleteFunc(slices.Clone(r.machine.PendingNotices()), func(m system.OldMember) bool {
-			return m.NewDir != "" || m.ID == b.Node // a recovered copy must not retire the original's learners
+			return isCopy || m.ID == b.Node || m.NewDir != "" && slices.Contains(r.Report.Configuration.Voters, m.ID) // it has followed
 		})
 	}
 	return t

@@ -169,6 +169,8 @@ func cmdClusterSlots(s caller, _ [][]byte, w *resp.Writer) error {
 		}
 	}
 	switch {
+	case s.isRetired():
+		return api.ErrRetired
 	case !v.sharded && v.own.leaderless:
 		return api.ErrNoLeader
 	case len(rows) > 0:

@@ -74,6 +74,9 @@ func (s caller) newLayout(t topology) *layout {
 	state := s.reportedShards()
 	v := &layout{own: s.ownShard(&t, groupName(state)), sharded: state.Sharded()}
 	v.shards = []*shardView{v.own}
+	if s.isRetired() {
+		return v
+	}
 	if !v.sharded {
 		v.own.slots = []shard.Range{shard.All()}
 		return v

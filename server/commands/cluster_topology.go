@@ -45,7 +45,7 @@ func (s caller) topology() topology {
 	case known:
 		t.master.Member, t.leaderKnown = leader, true
 		s.srv.leader.record(leader, self)
-	case last != nil:
+	case last != nil && !s.isRetired():
 		t.master.Member = *last
 	}
 	for _, m := range s.shared.Replicator.Members() {
@@ -66,6 +66,10 @@ func (s caller) topology() topology {
 	return t
 }
 
+// isRetired reports whether a promotion has replaced this node's cluster. Whatever layout the node remembers would
+// send clients to that cluster.
+func (s caller) isRetired() bool { return s.shared.Users.Table().IsRetired() }
+
 // hasReachableLeader reports whether there is a leader that this client can reach.
 func (t *topology) hasReachableLeader() bool { return t.leaderKnown && t.reachable }
 
@@ -79,7 +83,7 @@ func (s caller) awaitTopology() topology { return s.awaitLeader(electionWait) }
 
 func (s caller) awaitLeader(timeout time.Duration) topology {
 	t := s.topology()
-	if t.hasReachableLeader() || s.InExec() {
+	if t.hasReachableLeader() || s.InExec() || s.isRetired() {
 		return t
 	}
 	s.Block(func(ctx context.Context) {

@@ -1,13 +1,17 @@
 package commands
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/route"
 )
 
@@ -48,12 +52,12 @@ func declRaftPromote() command {
 		},
 		sub: []command{
 			sub("COMMIT", "request", "Makes this learner the first voter of a new cluster. Use raftkv promote instead.", cmdPromoteCommit),
-			sub("FORGET", "node-id", "Stops telling a member of the old cluster to retire. Use it only if that node's data is destroyed.", clusterWide(cmdPromoteForget)),
+			sub("FORGET", "node-id", "Stops retiring and watching a member of an earlier cluster. Use it only if that node's data is destroyed.", clusterWide(cmdPromoteForget)),
 			sub("GROUPS", "[FORCE] [name raft-address [name raft-address ...]]", "Adds promoted groups to their cluster again; with FORCE, even if another group is down. Use raftkv promote instead.", clusterWide(cmdPromoteGroups)),
 			helpCommand("RAFT.PROMOTE", spec.RaftGroup, spec.Stale, "7.2.0"),
 			sub("PREPARE", "attempt node-id [gone-id [gone-id ...]]", "Cancels all other attempts to promote this learner. Use raftkv promote instead.", cmdPromotePrepare),
 			sub("REJOIN", "cluster-id raft-address", "Moves this retired node's data aside, so that it can join the new cluster. Use raftkv failback instead.", cmdPromoteRejoin),
-			sub("STATE", "[PROBE]", "Describes this node's log and members as JSON. With PROBE, a learner checks which members answer.", cmdPromoteState),
+			sub("STATE", "[PROBE | CHECK]", "Describes this node's log and members as JSON. With PROBE, a learner checks which members answer; with CHECK, it verifies its files.", cmdPromoteState),
 		},
 	}
 }
@@ -68,15 +72,45 @@ func withPromoter(run handler) handler {
 }
 
 func cmdPromoteState(s caller, args [][]byte, w *resp.Writer) error {
-	probe := len(args) == 3 && strings.EqualFold(string(args[2]), "PROBE")
-	if len(args) > 2 && !probe {
+	has := func(option string) bool { return len(args) == 3 && strings.EqualFold(string(args[2]), option) }
+	checker, canCheck := s.srv.Promoter.(api.PromotionChecker)
+	probe, check := has("PROBE"), has("CHECK") && canCheck
+	if len(args) > 2 && !probe && !check {
 		return resp.ErrSyntax
 	}
+	denied, unready := s.checkPromotionSteps()
+	if check && slices.Contains(denied, "raft.promote|commit") { // the check is as costly as a snapshot
+		return resp.Error("NOPERM CHECK needs the permission to run 'raft.promote|commit'")
+	}
 	return s.await(func(ctx context.Context) error {
-		text, err := json.Marshal(s.srv.Promoter.State(ctx, probe))
+		var state api.PromotionState
+		if check {
+			state = checker.Check(ctx)
+		} else {
+			state = s.srv.Promoter.State(ctx, probe)
+		}
+		if state.Denied = denied; unready != nil && state.MayBePromoted() {
+			state.Obstacle = unready.Error()
+		}
+		text, err := json.Marshal(state)
 		w.Bulk(text)
 		return err
 	})
+}
+
+// checkPromotionSteps returns api.PromotionState.Denied, and an error if the node would refuse PREPARE to every user.
+func (s caller) checkPromotionSteps() (denied []string, unready error) {
+	for _, step := range []string{"RAFT.PROMOTE PREPARE - -", "RAFT.PROMOTE COMMIT -", "RAFT.PROMOTE GROUPS", "RAFT.GROUP LIST"} {
+		line := bytes.Fields([]byte(step))
+		decl, ok := s.shared.Catalog.Lookup(line)
+		if ok && s.Account().Check(decl, line).Reason != acl.Allowed {
+			denied = append(denied, decl.FullName())
+		}
+		if ok && decl.Name == "PREPARE" {
+			unready = auth.CheckStanding(s.UserTable(), decl, line)
+		}
+	}
+	return denied, unready
 }
 
 func cmdPromotePrepare(s caller, args [][]byte, w *resp.Writer) error {

@@ -69,7 +69,7 @@ func (s *Session) standingError(decl *spec.Command) error {
 	for i := 0; err == nil && s.txn != nil && !s.txn.Dirty && i < len(s.txn.Queue); i++ {
 		err = auth.CheckStanding(t, s.txn.Queue[i].Decl, s.txn.Queue[i].Args)
 	}
-	if key, keyed := spec.FirstKey(decl, s.args); err != nil && keyed && t.Standing() != users.Unknown {
+	if key, keyed := spec.FirstKey(decl, s.args); err != nil && keyed && t.Standing() != users.Unknown && !t.IsRetired() {
 		return cmp.Or(s.CheckSlot(resp.Slot(key)), err)
 	}
 	return err

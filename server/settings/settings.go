@@ -206,6 +206,17 @@ func (s *Settings) Adopt(state *system.State) {
 	}
 }
 
+// Reset gives the settings in scopes the values that they have in configured, and forgets what the cluster supports.
+// Call it when the node moves to another cluster, which may never have set what the old one has.
+func (s *Settings) Reset(configured *Settings, scopes ...Scope) {
+	s.MaxCommand.raised.Store(false)
+	for _, d := range all {
+		if value := configured.Get(d); slices.Contains(scopes, d.Scope) && !d.Secret && value != s.Get(d) {
+			s.Set(d, value)
+		}
+	}
+}
+
 // MinClientMemoryLimit keeps a wrong maxmemory-clients from locking all clients out, as in Redis.
 const MinClientMemoryLimit = 128 << 10
 

@@ -143,7 +143,7 @@ var rules = []rule{
 	// The parts of a node reach each other through interfaces, and import only package peer.
 	{"cluster/internal/peer", with(nodeParts, "cluster/internal/cloneguard", "cluster/poison")},
 	{"cluster/internal/write", with(nodeParts, "resp/spec", "cluster/internal/batch", "cluster/internal/blocking", "cluster/internal/forward", "cluster/logstore", "fsm/chunk", "resp")},
-	{"cluster/internal/promotion", nodeParts},
+	{"cluster/internal/promotion", with(nodeParts, "cluster/internal/cloneguard")},
 	{"cluster/internal/read", with(nodeParts, "cluster/faults", "cluster/internal/cloneguard")},
 	{"cluster/internal/learner", nodeParts},
 	{"cluster/internal/leadership", with(nodeParts, "cluster/internal/peer")},

@@ -28,6 +28,9 @@ func addLearners(t *testing.T, c *proc.Cluster, count int, flags ...string) (lea
 		learners = append(learners, n.Start())
 	}
 	awaitCopies(c, learners)
+	for _, n := range learners {
+		awaitReply(t, n, "default", "ACL", "USERS") // it refuses a promotion until it has its cluster's users
+	}
 	return learners
 }
 

@@ -97,10 +97,26 @@ func (m *Admin) addNode(ctx context.Context, r admission) error {
 	if err := m.Lifecycle.checkBootstrap(); err != nil {
 		return err
 	}
+	if r.selfRequested && !r.Learner && m.wasReplaced(r.JoinRequest) {
+		r.Learner = true
+		m.Log.Warn("a promotion has replaced this node, so it joins as a learner; raftkv failback makes it a voter", "node", r.ID)
+	}
 	if err := m.addLearner(ctx, r); err != nil || r.Learner {
 		return err
 	}
 	return m.awaitVoter(ctx, r.ID, r.Force && !r.selfRequested)
+}
+
+// wasReplaced reports whether a promotion has left behind a node with r's ID or address. Such a node may have
+// been restarted with an empty disk and its old flags, and must not take the majority back to its region.
+func (m *Admin) wasReplaced(r api.JoinRequest) bool {
+	if member, known := m.Machine.Member(r.ID); known && !member.Learner { // an operator has added it
+		return false
+	}
+	matches := func(old system.OldMember) bool { return old.NewDir == "" && (old.ID == r.ID || old.Raft == r.Raft) }
+	return slices.ContainsFunc(m.Machine.PendingNotices(), matches) || slices.ContainsFunc(m.Machine.Timeline().Former, func(old system.FormerMember) bool {
+		return old.Cause == system.CausePromote && matches(old.OldMember)
+	})
 }
 
 // checkSpace rejects membership changes on a nearly full disk, because hashicorp/raft would adopt a

@@ -36,9 +36,9 @@ type discovery struct {
 }
 
 // Listen makes an uninitialized node wait for ListenTime, in case an existing cluster contacts it.
-// A node that is configured to join skips the wait.
+// A node with a join list asks to join meanwhile, but does not bootstrap either.
 func (l *Lifecycle) Listen() {
-	if id := l.State.Identity(); id.State == datadir.Uninitialized && !l.shouldJoin(id) && !l.NewAddress {
+	if l.State.Identity().State == datadir.Uninitialized && !l.NewAddress {
 		sleep.For(l.Tasks.Ctx, ListenTime)
 	}
 	l.Discovery.Listened.Store(true)
@@ -74,7 +74,7 @@ func (l *Lifecycle) Claimed(by transport.Peer) {
 		if !slices.Contains(id.Seeds, by.Addr) && !l.wasRemoved(by) {
 			l.recordCaller(by)
 		}
-	case l.State.Machine.Promotion() != nil: // the old members call until they get their notice
+	case l.State.Machine.Promotion() != nil, len(l.State.Machine.PendingNotices()) > 0: // the old members call until they get their notice
 	case id.State == datadir.Bootstrapper && !l.Discovery.loggedDuplicate.Swap(true):
 		l.Log.Error("this node's ID is in use in two clusters; clients may write to both, so stop the cluster whose data you do not need",
 			"cluster", id.Cluster, "other-cluster", by.Cluster, "called-by", by.ID, "at", by.Addr)

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -163,7 +164,10 @@ func finalRefusal(id datadir.Identity, seed string, err error) error {
 func (j *Joiner) requestJoin(id datadir.Identity, addr string) (peer transport.Peer, err error) {
 	ctx, cancel := context.WithTimeout(j.Tasks.Ctx, 3*replica.AdminTimeout)
 	defer cancel()
-	_, err = TopicJoin.Call(ctx, rpc.ByAddrInto(j.Trans, &peer), addr, api.JoinRequest{ID: j.State.ID, Raft: j.Trans.Addr(), Learner: id.Learner || j.Lifecycle.Learner, Token: j.JoinToken})
+	_, err = TopicJoin.Call(ctx, rpc.ByAddrInto(j.Trans, &peer), addr, api.JoinRequest{
+		ID: j.State.ID, Raft: j.Trans.Addr(), Learner: id.Learner || j.Lifecycle.Learner, Token: j.JoinToken,
+		Claimed: id.State == datadir.Uninitialized && slices.Contains(id.Seeds, addr) && !slices.Contains(j.JoinAddrs, addr),
+	})
 	return peer, err
 }
 

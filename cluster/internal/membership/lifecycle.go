@@ -82,8 +82,14 @@ func (l *Lifecycle) Start() error {
 	case id.State == datadir.Uninitialized:
 		return nil
 	case id.Successor != nil:
-		l.logRetired(id)
-		return nil
+		if l.logRetired(id); !id.IsStandby() {
+			return nil
+		}
+		// A promotion needs the node's log and members. No peer can reach Raft before it has stopped again.
+		if err := l.StartRaft(); err != nil {
+			return err
+		}
+		return l.State.Raft.Load().Stop()
 	}
 	return l.StartRaft()
 }
@@ -345,7 +351,7 @@ func (l *Lifecycle) Retire(successor datadir.Successor) error {
 		return api.ErrShutdown
 	}
 	id := l.Dir.Identity()
-	if id.Successor != nil {
+	if id.Successor != nil && !id.IsStandby() {
 		return l.Dir.Save(id)
 	}
 	id.State, id.Successor = datadir.Left, &successor
@@ -362,6 +368,11 @@ func (l *Lifecycle) Retire(successor datadir.Successor) error {
 }
 
 func (l *Lifecycle) logRetired(id datadir.Identity) {
+	if id.IsStandby() {
+		l.Log.Warn("the promoted learner is silent, so this node serves nothing; start that learner, or run raftkv promote again without it",
+			"cluster", id.Cluster, "new-cluster", id.Successor.Cluster)
+		return
+	}
 	l.Log.Warn("this node is retired, because the learners of its cluster were promoted; its log entries after last-kept-index are not in the new cluster; see raftkv help regions",
 		"cluster", id.Cluster, "new-cluster", id.Successor.Cluster, "last-kept-index", id.Successor.Index)
 }

@@ -173,6 +173,9 @@ func (t *Tokens) reject(a admission, err error) error {
 	t.warnRejected.Do(func() {
 		t.Log.Warn("rejected a join request", "node", a.ID, "raft", a.Raft, "reason", err)
 	})
+	if a.Claimed && !a.known { // it must keep running, so that an operator can add it
+		return api.Refusef("%v", err)
+	}
 	return api.RefuseFinalf("%v", err)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/cluster/transport"
 )
 
@@ -77,8 +78,19 @@ func (p *Promoter) answers(ctx context.Context, m *api.PromotionMember) bool {
 	if refused, ok := errors.AsType[*transport.HandshakeError](err); ok && peer.ID == "" {
 		return refused.Reason != transport.RefusedForeign // such as an expired certificate
 	}
-	// A learner in another cluster may have been promoted.
-	return peer.ID == m.ID && (peer.Cluster == p.Replica.Identity().Cluster || !m.Voter && peer.Cluster != "")
+	switch {
+	case peer.ID != m.ID:
+		return false
+	case !m.Voter: // a learner in another cluster may have been promoted
+		return peer.Cluster != ""
+	}
+	return peer.Cluster == p.Replica.Identity().Cluster && !p.hasLeft(ctx, m.Raft)
+}
+
+// hasLeft reports whether the node at addr says that it is retired or removed.
+func (p *Promoter) hasLeft(ctx context.Context, addr string) bool {
+	_, process, err := cloneguard.Who(ctx, p.Trans, addr)
+	return err == nil && process.Left
 }
 
 // heardLeader reports whether a leader has contacted this node after the given time.

@@ -47,6 +47,7 @@ type Promoter struct {
 	Lifecycle     Lifecycle
 	Role          func() api.Role
 	RecoveryPoint func() api.RecoveryPoint
+	CheckSwitch   func() error // returns api.PromotionState.Obstacle; may be nil
 
 	switches chan api.Switch // capacity 1
 	started  time.Time
@@ -67,10 +68,16 @@ func (p *Promoter) Switches() <-chan api.Switch { return p.switches }
 
 // State implements api.Promoter.
 func (p *Promoter) State(ctx context.Context, probe bool) api.PromotionState {
-	if s := p.describe(); !probe || !s.IsLearner() {
+	if s := p.describe(); !probe || !s.MayBePromoted() {
 		return s
 	}
-	return p.probed(ctx, 0)
+	s := p.probed(ctx, 0)
+	if p.CheckSwitch != nil {
+		if err := p.CheckSwitch(); err != nil {
+			s.Obstacle = err.Error()
+		}
+	}
+	return s
 }
 
 // describe returns the node's state without contacting peers.
@@ -85,12 +92,12 @@ func (p *Promoter) describe() api.PromotionState {
 		s.Group, s.Revision = shards.Self, shards.Revision
 	}
 	if id.Successor != nil {
-		s.Successor = id.Successor.Addresses
+		s.Successor, s.Standby = id.Successor.Addresses, id.Successor.Standby
 	}
 	if point := p.RecoveryPoint(); point.Known {
 		s.RecoveryPoint = time.Now().Add(-point.Age)
 	}
-	if r := p.Replica.Raft.Load(); r != nil && !s.Role.HasLeft() {
+	if r := p.Replica.Raft.Load(); r != nil && (!s.Role.HasLeft() || s.Standby) {
 		s.Term, s.Index = r.LastEntry()
 		s.Replayed = r.CommitIndex() > 0 || p.Replica.Applied.Index.Load() >= s.Index
 		leader, _, _ := p.Leadership.Leader()
@@ -100,6 +107,8 @@ func (p *Promoter) describe() api.PromotionState {
 	if i := slices.IndexFunc(s.Members, func(m api.PromotionMember) bool { return m.ID == id.NodeID }); i >= 0 {
 		s.Self.Learner = s.Members[i].Learner
 	}
+	s.Provisional = p.mayFallBack() && s.Index == 0
+	s.Followed = s.Index > 0 && !s.Self.Learner && p.hasFollowed()
 	s.Problem = p.problem(&s)
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -107,6 +116,13 @@ func (p *Promoter) describe() api.PromotionState {
 		s.Candidate = p.candidate
 	}
 	return s
+}
+
+// hasFollowed reports whether another node's promotion has created this node's cluster, and that node still
+// votes. After a failback it does not.
+func (p *Promoter) hasFollowed() bool {
+	own := p.Machine.Promotion()
+	return own != nil && own.Node != p.Replica.ID && slices.Contains(p.Replica.Voters(), own.Node)
 }
 
 func (p *Promoter) members() (all []api.PromotionMember) {
@@ -153,7 +169,7 @@ func (p *Promoter) problem(s *api.PromotionState) string {
 
 // Prepare implements api.Promoter.
 func (p *Promoter) Prepare(attempt, candidate string, without []string) error {
-	if s := p.describe(); !s.IsLearner() {
+	if s := p.describe(); !s.MayBePromoted() {
 		return api.Refusef("%s is not a permanent learner", s.Self.ID)
 	}
 	if attempt == "" || len(attempt) > maxAttempt || system.CheckNodeID(candidate) != nil {

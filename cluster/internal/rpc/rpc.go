@@ -49,6 +49,7 @@ const (
 	KindDemote
 	KindLogEntries    // requests entries from a voter while there is no leader
 	KindSnapshotChunk // fetches part of a voter's snapshot while there is no leader
+	KindInquiry       // open: asks what has become of a former member
 
 	KindClock    transport.Kind = 100 // requests a node's wall clock
 	KindEcho     transport.Kind = 101 // returns its request

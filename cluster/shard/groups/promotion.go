@@ -89,7 +89,7 @@ func (a *admin) readmitPromoted(ctx context.Context, c api.GroupChange, next *sh
 		switch old, listed := next.Group(r.Name); {
 		case !listed, old.ID == r.ID: // it was removed or never added, or this is a repeated request
 		case old.ID != r.Replaces || r.Status != shard.Waiting && r.Cluster != a.state().Cluster:
-			return fmt.Errorf("the group at %s was not promoted from this cluster's group %s", addrs[r.Name], r.Name)
+			return fmt.Errorf("the group at %s was not promoted from this cluster's group %s; if it replaces a promoted learner that was lost, run RAFT.GROUP ADD %[2]s %[1]s", addrs[r.Name], r.Name)
 		default:
 			next.Put(shard.Group{Name: r.Name, ID: r.ID, Replacement: true})
 			next.Peers = append(next.Peers, r.Peer)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/offline"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // switchDrainTimeout is how long a switch waits for clients. It is short, because their commands wait for a
@@ -30,24 +31,48 @@ func (p *process) switcher() *offline.Switcher {
 func (p *process) switchCluster(s api.Switch) error {
 	if s.Promote != nil {
 		p.log.Warn("promoting this learner to the first voter of a new cluster", "old-cluster", s.Promote.Cluster, "user", s.Promote.User)
+	} else if s.FallBack {
+		p.log.Warn("the new cluster has fallen silent before sending its data; keeping this node's old data ready for another promotion")
 	} else {
 		p.log.Warn("moving this node's data aside, to join the cluster that has replaced its own", "cluster", s.Cluster)
 	}
+	state := p.node.Promoter().State(context.Background(), false)
+	wasRetired := state.Role == api.Retired && !state.Standby
 	err := p.stopForSwitch()
 	if err != nil {
 		return err
 	}
-	if state := p.machine.Detach(); s.Promote != nil {
-		err = p.switcher().Promote(s.Promote, state)
+	if data := p.machine.Detach(); s.Promote != nil {
+		err = p.switcher().Promote(s.Promote, data)
+	} else if s.FallBack {
+		err = p.switcher().FallBack()
 	} else {
 		err = p.switcher().Join(s)
 	}
 	debug.FreeOSMemory() // the data is about to be loaded again
+	if err := p.resetSettings(wasRetired); err != nil {
+		return err
+	}
 	if err != nil {
 		p.log.Error("cannot move this node to the new cluster", "error", err)
 		return restart{err.Error()}
 	}
 	return restart{}
+}
+
+// resetSettings drops the values that the old cluster has given the node. A retired node also drops those that
+// clients have set on it, because they may belong to the lost history.
+func (p *process) resetSettings(wasRetired bool) error {
+	configured, err := newSettings(p.cfg)
+	if err != nil {
+		return err
+	}
+	scopes := []settings.Scope{settings.Cluster}
+	if wasRetired {
+		scopes = append(scopes, settings.Node, settings.PerNode, settings.Inert)
+	}
+	p.settings.Reset(configured, scopes...)
+	return nil
 }
 
 func (p *process) stopForSwitch() error {

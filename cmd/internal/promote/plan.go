@@ -38,23 +38,31 @@ func (f *Flags) without(g *group) (ids []string) {
 func (f *Flags) acceptsMinority() bool { return slices.Contains(f.Accept, "minority") }
 
 func (g *group) plan(without []string, minority bool) error {
-	if i := slices.IndexFunc(g.nodes, isPromoted); i >= 0 {
+	isStranded := func(n *node) bool {
+		return n.Followed && slices.Contains(without, n.Promotion.Node) && !n.HasLeader && !n.ReachesQuorum()
+	}
+	if i := slices.IndexFunc(g.nodes, func(n *node) bool { return isPromoted(n) && !isStranded(n) }); i >= 0 {
 		return g.resume(g.nodes[i])
 	}
-	g.old = g.nodes[0].Cluster
+	// A stranded node has newer data than the learners that are still in the cluster before it.
+	newest := g.nodes[max(0, slices.IndexFunc(g.nodes, isStranded))]
+	g.old = newest.Cluster
 	var answering []string
 	for _, n := range g.nodes {
-		if n.Role == api.Retired {
+		if n.Role == api.Retired && !n.Standby {
 			return errLeftBehind(n)
 		}
 		if n.Index == 0 && n.Cluster != "" && !n.IsLearner() && !n.Role.HasLeft() {
-			return fmt.Errorf("%s has no data, and is waiting for the leader of cluster %s: add that node's address or, if it is lost, run raftkv recover on a copy of before-recover-UUID in the data directory of %[1]s", n.name(), n.Cluster)
+			return emptyError{n}
 		}
 		if err := n.CheckPromotion(g.ids(), without, minority); err != nil {
 			return err
 		}
+		if n.Cluster != g.old && isStranded(newest) && newest.awaits(n) {
+			continue
+		}
 		if n.Cluster != g.old {
-			return fmt.Errorf("%s and %s belong to different clusters", g.nodes[0].name(), n.name())
+			return fmt.Errorf("%s and %s belong to different clusters", newest.name(), n.name())
 		}
 		ids, _ := n.Voters()
 		answering = append(answering, ids...)
@@ -63,20 +71,33 @@ func (g *group) plan(without []string, minority bool) error {
 		}
 	}
 	if g.first == nil {
-		return fmt.Errorf("no learner can be promoted: %s %s", g.nodes[0].name(), g.nodes[0].Problem)
+		return fmt.Errorf("no learner can be promoted: %s %s", newest.name(), newest.Problem)
 	}
 	for _, n := range g.nodes {
-		if compareLogs(n, g.first) > 0 {
+		if n.Cluster == g.old && compareLogs(n, g.first) > 0 {
 			g.warnf("%s has a longer log, up to index %d, but %s.", n.name(), n.Index, n.Problem)
 		}
 	}
+	g.warnOfLostLearners(without, isStranded(newest))
 	answering = slices.Compact(slices.Sorted(slices.Values(answering)))
 	if reached, silent := g.first.Voters(); 2*len(answering) > len(reached)+len(silent) {
 		return fmt.Errorf("the old quorum still answers: the learners reach the voters %s", strings.Join(answering, ", "))
-	} else if len(answering) > 0 {
+	} else if len(answering) > 0 && !isStranded(newest) { // the voters next to a stranded node all take part
 		g.warnf("These voters still answer, and may have writes that the learners lack: %s. To keep those, use raftkv recover on a voter instead.", strings.Join(answering, ", "))
 	}
 	return nil
+}
+
+// warnOfLostLearners warns of the writes that an earlier promotion has acknowledged. A learner that has missed its
+// notice does not know whether there was one.
+func (g *group) warnOfLostLearners(without []string, stranded bool) {
+	switch gone := strings.Join(without, ", "); {
+	case stranded || slices.ContainsFunc(g.nodes, func(n *node) bool { return n.Standby }):
+		g.warnf("This replaces an earlier promotion, which may have acknowledged writes that only these nodes have: %s. "+
+			"Those writes are lost. To keep them, start these nodes instead, and finish that promotion.", gone)
+	case len(without) > 0:
+		g.warnf("If an earlier run has promoted one of these nodes, the writes that it has acknowledged since are lost: %s.", gone)
+	}
 }
 
 // isPromoted reports whether n is in a cluster that a promotion has created, and that has not failed back.
@@ -95,13 +116,30 @@ func (g *group) resume(first *node) error {
 		switch {
 		case n.Cluster == first.Cluster && n.IsLearner():
 			return fmt.Errorf("%s is a voter of the cluster of the learner %s; name only learners", first.name(), n.name())
-		case n.Cluster != first.Cluster && n.Cluster != g.old:
+		case n.Cluster != first.Cluster && n.Cluster != g.old && !first.awaits(n):
 			return fmt.Errorf("%s and %s belong to different clusters", first.name(), n.name())
 		case first.member(n.Self.ID) == nil:
 			return errLeftBehind(n)
 		}
 	}
 	return nil
+}
+
+// awaits reports whether n's cluster has asked other to follow it.
+func (n *node) awaits(other *node) bool {
+	for _, m := range n.Promotion.Pending {
+		if m.ID == other.Self.ID && m.Cluster == other.Cluster && m.NewDir != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// emptyError refuses a node that has moved its data aside to join another cluster.
+type emptyError struct{ node *node }
+
+func (e emptyError) Error() string {
+	return fmt.Sprintf("%s has no data, and is waiting for the leader of cluster %s: add that node's address or, if it is lost, run raftkv recover on a copy of before-recover-UUID in the data directory of %[1]s", e.node.name(), e.node.Cluster)
 }
 
 func errLeftBehind(n *node) error {
@@ -113,7 +151,9 @@ func compareLogs(a, b *node) int {
 }
 
 func (g *group) warnf(format string, args ...any) {
-	g.warnings = append(g.warnings, fmt.Sprintf(format, args...))
+	if text := fmt.Sprintf(format, args...); !slices.Contains(g.warnings, text) {
+		g.warnings = append(g.warnings, text)
+	}
 }
 
 // checkGroups returns an error if a group is neither named nor serving. The promoted groups could then not

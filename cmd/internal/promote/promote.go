@@ -61,9 +61,9 @@ func (f *Flags) Run(ctx context.Context, addrs []client.Address, out *terminal.O
 	defer cancel()
 	r := &run{log: terminal.Log{Out: out}, quiet: f.JSON}
 	defer r.close()
-	groups, err := r.inspect(ctx, addrs, "PROBE")
+	groups, err := f.inspectAndPlan(ctx, r, addrs)
 	if err == nil {
-		err = f.plan(groups)
+		err = f.checkSteps(ctx, r, groups)
 	}
 	if err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
@@ -85,6 +85,23 @@ func (f *Flags) Run(ctx context.Context, addrs []client.Address, out *terminal.O
 		err = errors.Join(err, out.PrintValue(newResult(groups, f.Isolated && !f.DryRun)))
 	}
 	return errors.Join(err, r.log.Err)
+}
+
+// inspectAndPlan returns the planned groups. It waits for the learners that are about to become standbys.
+func (f *Flags) inspectAndPlan(ctx context.Context, r *run, addrs []client.Address) (groups []*group, err error) {
+	began := time.Now()
+	err = r.repeat(ctx, func() error {
+		r.close()
+		if groups, err = r.inspect(ctx, addrs, "PROBE"); err != nil {
+			return err
+		}
+		err = f.plan(groups)
+		if empty, ok := errors.AsType[emptyError](err); ok && empty.node.Provisional && time.Since(began) < fallBackTimeout {
+			return waitingFor(empty.node.name() + " to receive data, or to become a standby")
+		}
+		return err
+	})
+	return groups, err
 }
 
 func (f *Flags) promote(ctx context.Context, r *run, groups []*group) error {
@@ -167,6 +184,8 @@ func (r *run) awaitLeader(ctx context.Context, g *group) error {
 			return fmt.Errorf("%s has restarted before it was promoted", n.name())
 		case n.Cluster == g.old, n.Promotion == nil:
 			return waitingFor(n.name() + " to restart in the new cluster")
+		case n.Leader == "" && n.Followed:
+			return waitingFor(fmt.Sprintf("%s to have a leader; if %s is lost, name it in --without", n.name(), n.Promotion.Node))
 		case n.Leader == "" || !n.Replayed:
 			return waitingFor(n.name() + " to have a leader")
 		}

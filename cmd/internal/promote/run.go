@@ -27,6 +27,8 @@ const (
 	// restartTimeout is how long a named node may refuse connections at the start of a run. An interrupted
 	// run may have made it restart.
 	restartTimeout = 3 * time.Second
+	// fallBackTimeout exceeds the time after which a learner without data gives up on a silent leader.
+	fallBackTimeout = 15 * time.Second
 )
 
 // A node is a connection to one node, with its last known state. It is not safe for concurrent use.
@@ -146,6 +148,7 @@ func (r *run) close() {
 	for _, n := range r.nodes {
 		n.session.Close()
 	}
+	r.nodes = nil
 }
 
 // inspect fetches the states of the nodes at addrs, and sorts them into groups.

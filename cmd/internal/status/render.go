@@ -28,6 +28,7 @@ func render(r *admin.Report, failure error, columns int) []terminal.Line {
 	lines := slices.Concat(
 		terminal.Wrap(nil, Headline(r, failure), textWidth),
 		terminal.Wrap(nil, terminal.Dim.Text(Source(r)), textWidth),
+		history(r.History, textWidth),
 		[]terminal.Line{nil})
 	if len(r.Groups) > 0 {
 		lines = append(append(lines, Groups(r.Groups, columns)...), nil, terminal.Dim.Text("Nodes of group "+r.Group+":"))
@@ -38,6 +39,19 @@ func render(r *admin.Report, failure error, columns int) []terminal.Line {
 		lines = append(append(lines, nil), terminal.Wrap(nil, terminal.Yellow.Text(note), textWidth)...)
 	}
 	return lines
+}
+
+// history describes the last branch of the cluster's history, if it has any.
+func history(branches []diagnosis.Branch, width int) []terminal.Line {
+	if len(branches) == 0 {
+		return nil
+	}
+	b := branches[len(branches)-1]
+	text := fmt.Sprintf("History %d, since raftkv %s at %s.", b.Number, b.Cause, b.Time.Local().Format(time.RFC3339))
+	if b.Parent != "" {
+		text += fmt.Sprintf(" It continues cluster %s from index %d.", b.Parent, b.Index)
+	}
+	return terminal.Wrap(nil, terminal.Dim.Text(text), width)
 }
 
 // Findings returns a paragraph for each finding, each after an empty line.

@@ -30,6 +30,9 @@ var setupCommands = []string{
 	"raft.promote|groups", "raft.promote|prepare",
 }
 
+// retiredCommands run on a node whose cluster was replaced by a promotion.
+var retiredCommands = []string{"raft.promote|commit", "raft.promote|prepare", "raft.promote|rejoin", "shutdown"}
+
 // IsHarmless reports whether a command may run on a node that does not know its cluster's users.
 func IsHarmless(decl *spec.Command) bool {
 	return decl.Prefix == nil && (decl.Container == "COMMAND" || slices.Contains(harmlessCommands, decl.FullName()))
@@ -48,7 +51,10 @@ func CheckStanding(t *users.Table, decl *spec.Command, args [][]byte) error {
 		_, keyed := spec.FirstKey(decl, args)
 		allowed = keyed || decl.Name == "CLUSTERSCAN" || decl.Name == "SHUTDOWN"
 	case users.Removed: // it can neither read nor propose, so it redirects
-		allowed = decl.Kind != spec.Session || decl.Name == "WATCH" || decl.Name == "SHUTDOWN" || t.IsRetired() && decl.FullName() == "raft.promote|rejoin"
+		allowed = decl.Kind != spec.Session || decl.Name == "WATCH" || decl.Name == "SHUTDOWN"
+		if t.IsRetired() { // it knows only the addresses of the replaced cluster
+			allowed = slices.Contains(retiredCommands, decl.FullName())
+		}
 	}
 	if allowed {
 		return nil

@@ -128,6 +128,8 @@ func (r *Report) Summary() string {
 	}
 	start += r.subject()
 	switch {
+	case len(r.Rivals) > 0:
+		return start + " is one of two that accept writes"
 	case r.Verdict == Unavailable:
 		return start + " cannot commit writes"
 	case r.RejectsWrites:

@@ -57,6 +57,10 @@ type Cluster struct {
 	Members []Member `json:"members"` // sorted by ID
 	// NotRetired lists the members of a replaced cluster that do not know of the promotion yet.
 	NotRetired []string `json:"not_retired,omitempty"`
+	// History lists the points at which the cluster's history has branched, oldest first.
+	History []Branch `json:"history,omitempty"`
+	// Rivals lists the nodes that serve another cluster at the addresses of former members.
+	Rivals []Rival `json:"rivals,omitempty"`
 	// HotKey is the most accessed key, if any key was accessed recently.
 	HotKey *HotKey `json:"-"`
 	// HomeArchive is set in the other groups. Only the home group checks the archive as a whole.
@@ -295,8 +299,9 @@ const (
 
 	SearchIndex Code = "search-index"
 
-	NodeRetired Code = "node-retired"
-	NotRetired  Code = "not-retired"
+	NodeRetired  Code = "node-retired"
+	NotRetired   Code = "not-retired"
+	TwoPrimaries Code = "two-primaries"
 )
 
 // Codes lists every code.
@@ -305,4 +310,5 @@ var Codes = []Code{
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
 	GroupUnreachable, GroupInactive, MovesBlocked, RecoveryPoint, LearnerMemory, UpgradePending, NodeRetired, NotRetired,
+	TwoPrimaries,
 }

@@ -97,7 +97,7 @@ func (in *Inspector) gather() diagnosis.Cluster {
 	c.ID, c.Version = st.ClusterID, st.ClusterVersion
 
 	nodes := st.Nodes
-	if c.NotRetired = st.NotRetired; st.Role.HasLeft() {
+	if c.SetHistory(&st); st.Role.HasLeft() {
 		nodes = []api.MemberStatus{{Role: st.Role}}
 		nodes[0].ID = st.NodeID
 	}
