@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/transport"
 )
 
 // writeNoise stores the given number of values of 256 KiB that do not compress.
@@ -70,6 +73,15 @@ func anyServes(nodes []*testNode) func() bool {
 	}
 }
 
+// preventTakeovers makes all probes of the nodes fail, so that only the leader itself can end its term.
+func preventTakeovers(nodes []*testNode) {
+	for _, tn := range nodes {
+		tn.trans.Handle(rpc.KindEcho, false, func(context.Context, transport.Peer, []byte) ([]byte, error) {
+			return nil, errors.New("no probes in this test")
+		})
+	}
+}
+
 func TestStalledLeaderFindsMajority(t *testing.T) {
 	for name, fault := range map[string]func([]*testNode, badLinks){
 		"a voter has a later term": func(nodes []*testNode, _ badLinks) {
@@ -80,6 +92,7 @@ func TestStalledLeaderFindsMajority(t *testing.T) {
 		t.Run(name, simulated(func(t *testing.T) {
 			nodes := threeNodes(t)
 			links := clusterWithLinks(t, nodes...)
+			preventTakeovers(nodes)
 			links.limitPackets(0, 1400)
 			fault(nodes, links)
 			go nodes[0].do(0, words(setOfSize(1500)))
@@ -95,12 +108,13 @@ func TestSnapshotTransferYieldsToMajority(t *testing.T) {
 		rate  int64
 		limit time.Duration
 	}{
-		"the leader is cut off":              {func(l badLinks) { l[0][1].cut(); l[0][2].cut() }, 20 << 10, 4 * time.Second},
+		"the leader is cut off":              {func(l badLinks) { l.limitPackets(0, 1) }, 20 << 10, 4 * time.Second},
 		"the leader loses large packets":     {func(l badLinks) { l.limitPackets(0, 1400) }, 80 << 10, 5 * time.Second},
-		"the leader has only that slow link": {func(l badLinks) { l[0][1].cut() }, 20 << 10, 13 * time.Second},
+		"the leader has only that slow link": {func(l badLinks) { l[0][1].cut(); l[1][0].cut() }, 20 << 10, 13 * time.Second},
 	} {
 		t.Run(name, simulated(func(t *testing.T) {
 			nodes, links := needsSnapshot(t)
+			preventTakeovers(nodes[:2])
 			links.throttleInto(2, tt.rate)
 			nodes[2].run(t, "n3")
 			time.Sleep(3 * time.Second) // simulated; the snapshot has 1 MiB
@@ -158,7 +172,7 @@ func TestBacklogCrossesSlowLink(t *testing.T) {
 		links := clusterWithLinks(t, nodes...)
 		term := termOf(nodes[0])
 		nodes[2].stop(t)
-		links.throttleInto(2, 50 << 10)
+		links.throttleInto(2, 50<<10)
 		nodes[0].writeNoise(t, 6)
 		nodes[2].run(t, "n3")
 		wantWithin(t, 45*time.Second, "n3 catches up", func() bool { return nodes[2].lastIndex() == nodes[0].lastIndex() })
@@ -171,7 +185,7 @@ func TestBacklogCrossesSlowLink(t *testing.T) {
 func TestDeleteWhileFullFollowerNeedsSnapshot(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes, links := needsSnapshot(t)
-		links.throttleInto(2, 20 << 10)
+		links.throttleInto(2, 20<<10)
 		defer links.throttleInto(2, 0)
 		nodes[2].run(t, "n3")
 		nodes[2].misreport(func(p *peer.Progress) { p.Short, p.DiskFull, p.DeleteAllowance = true, true, 1<<20 })

@@ -38,7 +38,7 @@ func (r *raftTransport) InstallSnapshot(server raft.ServerID, _ raft.ServerAddre
 		retry.begin()
 		start := time.Now()
 		source := &sourceReader{Reader: data}
-		remote, err := r.sendSnapshot(id, p, req, resp, source)
+		remote, err := r.sendSnapshot(id, req, resp, source)
 		if file, ok := data.(io.Closer); ok {
 			file.Close() // so that an absent peer does not keep an old snapshot on disk
 		}
@@ -93,7 +93,7 @@ func describeSnapshot(req *raft.InstallSnapshotRequest, meta *raft.SnapshotMeta)
 
 // sendSnapshot makes one attempt, on a new connection with a longer TCP user timeout. remote is the error sent by the
 // peer.
-func (r *raftTransport) sendSnapshot(id string, p *peer, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) (remote, err error) {
+func (r *raftTransport) sendSnapshot(id string, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) (remote, err error) {
 	if r.t.muted.Load() {
 		return nil, errMuted
 	}
@@ -109,7 +109,7 @@ func (r *raftTransport) sendSnapshot(id string, p *peer, req *raft.InstallSnapsh
 	c.link.SetDeadline(time.Now().Add(r.t.limits.rpc * time.Duration(1+req.Size/snapshotBytesPerTimeout)))
 	if remote, err = c.receive(resp); err == nil && remote == nil && resp.Success {
 		r.stored(id, req.Term, req.LastLogIndex)
-		p.snapshotSentTo.Store(c.link.instance)
+		r.t.calls.ifKnown(id, func(p *peer) { p.snapshotSentTo.Store(c.link.instance) })
 		r.t.fullSyncs.Add(1)
 	}
 	return remote, err
