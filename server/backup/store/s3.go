@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +21,8 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/raftkv/raftkv/server/textfile"
 )
 
 const (
@@ -65,7 +69,26 @@ func NewS3(location string, c S3Config) (*S3, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot create the S3 transport: %w", err)
 	}
+	if err := trustBundle(transport.TLSClientConfig, os.Getenv("AWS_CA_BUNDLE")); err != nil {
+		return nil, fmt.Errorf("invalid AWS_CA_BUNDLE: %w", err)
+	}
 	return newS3(location, c, transport, credentialTransport(c.Credentials, transport))
+}
+
+// trustBundle makes c trust the certificates in a PEM file, unless path is empty. As in AWS's SDK, they replace the
+// system's authorities, unless c has a pool already.
+func trustBundle(c *tls.Config, path string) error {
+	if path == "" {
+		return nil
+	}
+	text, err := textfile.Read(path)
+	if err != nil {
+		return err
+	}
+	if c.RootCAs = cmp.Or(c.RootCAs, x509.NewCertPool()); !c.RootCAs.AppendCertsFromPEM(text) {
+		return fmt.Errorf("%s has no PEM certificate", path)
+	}
+	return nil
 }
 
 // credentialTransport derives the transport for a source of credentials from S3's. Only STS is a remote

@@ -219,7 +219,8 @@ func TestBadCredentialResponses(t *testing.T) {
 		body, want string
 	}{
 		{200, `{}`, "lacks the keys"},
-		{200, `{"AccessKeyId": "a", "SecretAccessKey": "private"}`, "lacks the keys or their expiry"},
+		{200, `{"SecretAccessKey": "private"}`, "lacks the keys"},
+		{200, `null`, "not a JSON document"},
 		{200, `{"AccessKeyId": "a", "SecretAccessKey": "private", "Expiration": "1999-01-01T00:00:00Z"}`, "check this machine's clock"},
 		{200, `{"Expiration": "private"}`, "not a JSON document"},
 		{200, `{"Code": "AssumeRoleUnauthorizedAccess"}`, "AssumeRoleUnauthorizedAccess"},
@@ -259,8 +260,8 @@ func TestOnlyTheChosenSourceIsContacted(t *testing.T) {
 	for _, c := range []struct{ source, endpoint, env, contacts, err string }{
 		{"", "", all, "", "missing S3 credentials"},
 		{"", "", all + keys, "s3.test/bucket/a", "403"},
-		{webIdentity, "", all + keys, "sts.test", "403"},
-		{webIdentity, "http://other.test", all, "other.test", "403"},
+		{webIdentity, "", all + keys, "sts.test/", "403"},
+		{webIdentity, "http://other.test", all, "other.test/", "403"},
 		{webIdentity, "", "AWS_WEB_IDENTITY_TOKEN_FILE=TOKEN", "", "set --s3-credentials-endpoint"},
 		{webIdentity, "https://sts.test", keys, "", "need AWS_WEB_IDENTITY_TOKEN_FILE"},
 		{container, "", all + keys, "agent.test/v1", "403"},

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"time"
 
@@ -31,7 +32,7 @@ const (
 // CredentialStatus describes the temporary credentials of an S3 store. It holds no secrets.
 type CredentialStatus struct {
 	Source  string    // empty for static keys
-	Expires time.Time // zero before the first successful refresh
+	Expires time.Time // zero before the first successful refresh, and if they do not expire
 	Error   string    // why the last refresh failed, or ""
 }
 
@@ -49,13 +50,13 @@ type refresher struct {
 	running chan struct{} // closed when the refresh in flight ends; nil if there is none
 }
 
-// get returns unexpired credentials, and refreshes them in the background if that is due. It waits for the
-// refresh if they have expired, or if they are about to and the source is not known to be failing.
+// get returns usable credentials, and refreshes them in the background if that is due. It waits for the
+// refresh if there are none, or if they are about to expire and the source is not known to be failing.
 func (r *refresher) get(ctx context.Context) (credentials.Value, error) {
 	r.mu.Lock()
 	r.refreshIfDueLocked()
-	running, left := r.running, time.Until(r.value.Expiration)
-	wait := running != nil && (left <= 0 || left < expiryMargin && r.err == nil)
+	running := r.running
+	wait := running != nil && (!r.usableLocked() || lifetime(r.value) < expiryMargin && r.err == nil)
 	r.mu.Unlock()
 	if wait {
 		select {
@@ -67,7 +68,7 @@ func (r *refresher) get(ctx context.Context) (credentials.Value, error) {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if time.Now().Before(r.value.Expiration) {
+	if r.usableLocked() {
 		return r.value, nil
 	}
 	if r.err == nil {
@@ -95,10 +96,13 @@ func (r *refresher) refresh() {
 	}
 
 	r.mu.Lock()
-	wasFailing, expires := r.err != nil, r.value.Expiration
+	wasFailing, usable, expires := r.err != nil, r.usableLocked(), r.value.Expiration
 	if r.err = err; err == nil {
 		r.value, r.delay = value, 0
-		r.due = time.Now().Add(min(time.Until(value.Expiration)/2, maxCredentialAge))
+		r.due = time.Now().Add(min(lifetime(value)/2, maxCredentialAge))
+		if lifetime(value) < minRefreshDelay { // an impaired source repeats expired credentials
+			r.due = time.Now().Add(maxRefreshDelay)
+		}
 	} else {
 		r.delay = min(max(2*r.delay, minRefreshDelay), maxRefreshDelay)
 		r.due = time.Now().Add(r.delay)
@@ -108,8 +112,8 @@ func (r *refresher) refresh() {
 	r.mu.Unlock()
 
 	switch {
-	case err != nil && !wasFailing && time.Now().Before(expires): // otherwise the requests report the error
-		r.log.Warn("cannot refresh the S3 credentials; will retry, and use the current ones until they expire", "expires", expires, "error", err)
+	case err != nil && !wasFailing && usable: // otherwise the requests report the error
+		r.log.Warn("cannot refresh the S3 credentials; will retry, and use the current ones meanwhile", "expires", expires, "error", err)
 	case err == nil && wasFailing:
 		r.log.Info("got new S3 credentials", "expires", value.Expiration)
 	}
@@ -119,22 +123,36 @@ func (r *refresher) refresh() {
 func (r *refresher) fetch() (credentials.Value, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
 	defer cancel()
-	value, err := r.source.fetch(ctx)
+	keys, err := r.source.fetch(ctx)
 	switch {
-	case err == nil:
-	case ctx.Err() != nil:
-		return value, fmt.Errorf("%v (the limit is %v)", err, fetchTimeout)
-	default:
-		return value, err
+	case err != nil && ctx.Err() != nil:
+		err = fmt.Errorf("%v (the limit is %v)", err, fetchTimeout)
+	case err != nil:
+	case !keys.HasKeys() || keys.CanExpire && keys.Expires.IsZero():
+		err = errors.New("the response lacks the keys or their expiry")
+	case keys.CanExpire && time.Until(keys.Expires) < minRefreshDelay && !r.outlivesExpiry():
+		err = fmt.Errorf("they expire at %s, which has passed: check this machine's clock", keys.Expires.UTC().Format(time.RFC3339))
 	}
-	if value.AccessKeyID == "" || value.SecretAccessKey == "" || value.Expiration.IsZero() {
-		return value, errors.New("the response lacks the keys or their expiry")
+	return credentials.Value{
+		AccessKeyID: keys.AccessKeyID, SecretAccessKey: keys.SecretAccessKey, SessionToken: keys.SessionToken,
+		Expiration: keys.Expires, SignerType: credentials.SignatureV4,
+	}, err
+}
+
+// outlivesExpiry reports whether expired credentials stay in use. AWS keeps accepting those of an instance while their
+// source is impaired.
+func (r *refresher) outlivesExpiry() bool { return r.source.name == instance }
+
+// lifetime returns how long v is valid, which is forever if it has no expiry.
+func lifetime(v credentials.Value) time.Duration {
+	if v.AccessKeyID != "" && v.Expiration.IsZero() {
+		return math.MaxInt64
 	}
-	if time.Until(value.Expiration) < minRefreshDelay {
-		return value, fmt.Errorf("they expire at %s, which has passed: check this machine's clock", value.Expiration.UTC().Format(time.RFC3339))
-	}
-	value.SignerType = credentials.SignatureV4
-	return value, nil
+	return time.Until(v.Expiration)
+}
+
+func (r *refresher) usableLocked() bool {
+	return lifetime(r.value) > 0 || r.value.AccessKeyID != "" && r.outlivesExpiry()
 }
 
 func (r *refresher) status() CredentialStatus {

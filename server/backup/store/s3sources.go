@@ -3,20 +3,20 @@ package store
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
 	"os"
-	"regexp"
 	"strings"
-	"time"
 
-	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/endpointcreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
+	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
 
 	"github.com/raftkv/raftkv/server/textfile"
 )
@@ -88,167 +88,54 @@ func (s credentialSource) String() string {
 	return fmt.Sprintf("%s://%s (%s)", s.url.Scheme, s.url.Host, s.name)
 }
 
-func (s credentialSource) fetch(ctx context.Context) (credentials.Value, error) {
-	switch s.name {
-	case webIdentity:
-		return s.assumeRole(ctx)
+// fetch asks the source once, through the provider of AWS's SDK. The SDK's default chain, default endpoints and shared
+// configuration are never used.
+func (s credentialSource) fetch(ctx context.Context) (_ aws.Credentials, err error) {
+	client := &credentialClient{credentialSource: s}
+	if client.token, err = s.token(); err != nil {
+		return aws.Credentials{}, err
+	}
+	keys, err := client.provider().Retrieve(ctx)
+	if err != nil {
+		return aws.Credentials{}, cmp.Or(client.err, ctx.Err(), client.malformed())
+	}
+	return keys, nil
+}
+
+// token returns the secret that proves the node's identity to the source, if it needs one.
+func (s credentialSource) token() (string, error) {
+	switch file := os.Getenv("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"); {
+	case s.name == webIdentity:
+		return readToken(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"))
+	case s.name != container:
+		return "", nil
+	case file != "":
+		return readToken(file)
+	}
+	return os.Getenv("AWS_CONTAINER_AUTHORIZATION_TOKEN"), nil
+}
+
+// provider returns the SDK's provider for the source. It does not retry, because the refresher does.
+func (c *credentialClient) provider() aws.CredentialsProvider {
+	endpoint := c.url.String()
+	switch c.name {
+	case webIdentity: // the role is optional, because some servers derive it from the token
+		service := sts.New(sts.Options{BaseEndpoint: &endpoint, Region: "unused", HTTPClient: c, Retryer: aws.NopRetryer{}})
+		return stscreds.NewWebIdentityRoleProvider(service, os.Getenv("AWS_ROLE_ARN"), c, func(o *stscreds.WebIdentityRoleOptions) {
+			o.RoleSessionName = cmp.Or(os.Getenv("AWS_ROLE_SESSION_NAME"), "raftkv")
+		})
 	case container:
-		return s.askContainerAgent(ctx)
+		return endpointcreds.New(endpoint, func(o *endpointcreds.Options) {
+			o.HTTPClient, o.Retryer, o.AuthorizationToken = c, aws.NopRetryer{}, c.token
+		})
 	}
-	return s.askInstance(ctx)
-}
-
-// assumeRole calls AssumeRoleWithWebIdentity. The role is optional, because some servers derive it from the token.
-func (s credentialSource) assumeRole(ctx context.Context) (credentials.Value, error) {
-	token, err := readToken(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"))
-	if err != nil {
-		return credentials.Value{}, err
-	}
-	form := url.Values{"Action": {"AssumeRoleWithWebIdentity"}, "Version": {credentials.STSVersion}, "WebIdentityToken": {token}}
-	if role := os.Getenv("AWS_ROLE_ARN"); role != "" {
-		form.Set("RoleArn", role)
-		form.Set("RoleSessionName", cmp.Or(os.Getenv("AWS_ROLE_SESSION_NAME"), "raftkv"))
-	}
-	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}
-	body, err := s.call(ctx, credentialRequest{method: http.MethodPost, url: s.url, header: header, form: form, token: token})
-	if err != nil {
-		return credentials.Value{}, err
-	}
-	var response struct {
-		Result credentials.WebIdentityResult `xml:"AssumeRoleWithWebIdentityResult"`
-	}
-	if xml.Unmarshal(body, &response) != nil { // the error could quote a secret
-		return credentials.Value{}, errors.New("the response is not STS's XML")
-	}
-	c := response.Result.Credentials
-	return credentials.Value{AccessKeyID: c.AccessKey, SecretAccessKey: c.SecretKey, SessionToken: c.SessionToken, Expiration: c.Expiration}, nil
-}
-
-// askContainerAgent serves both ECS and EKS Pod Identity.
-func (s credentialSource) askContainerAgent(ctx context.Context) (_ credentials.Value, err error) {
-	token, header := os.Getenv("AWS_CONTAINER_AUTHORIZATION_TOKEN"), http.Header{}
-	if file := os.Getenv("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"); file != "" {
-		if token, err = readToken(file); err != nil {
-			return credentials.Value{}, err
-		}
-	}
-	if token != "" {
-		header.Set("Authorization", token)
-	}
-	return s.getRoleCredentials(ctx, credentialRequest{url: s.url, header: header, token: token})
-}
-
-// askInstance speaks only IMDSv2.
-func (s credentialSource) askInstance(ctx context.Context) (credentials.Value, error) {
-	header := http.Header{}
-	header.Set(credentials.TokenRequestTTLHeader, "60")
-	body, err := s.call(ctx, credentialRequest{method: http.MethodPut, url: s.at(credentials.TokenPath), header: header})
-	if err != nil {
-		return credentials.Value{}, fmt.Errorf("no IMDSv2 token (in a container, the instance's hop limit must be at least 2): %w", err)
-	}
-	token := strings.TrimSpace(string(body))
-	if token == "" {
-		return credentials.Value{}, errors.New("the IMDSv2 token is empty")
-	}
-	get := credentialRequest{url: s.at(credentials.DefaultIAMSecurityCredsPath), header: http.Header{}, token: token}
-	get.header.Set(credentials.TokenRequestHeader, token)
-	if body, err = s.call(ctx, get); err != nil {
-		return credentials.Value{}, fmt.Errorf("cannot find the instance's role: %w", err)
-	}
-	roles := strings.Fields(string(body))
-	if len(roles) == 0 {
-		return credentials.Value{}, errors.New("the instance has no role")
-	}
-	get.url.Path += roles[0]
-	return s.getRoleCredentials(ctx, get)
-}
-
-func (s credentialSource) at(path string) *url.URL {
-	return &url.URL{Scheme: s.url.Scheme, Host: s.url.Host, Path: strings.TrimRight(s.url.Path, "/") + path}
-}
-
-// getRoleCredentials reads the JSON document that container agents and the instance metadata service share.
-func (s credentialSource) getRoleCredentials(ctx context.Context, r credentialRequest) (credentials.Value, error) {
-	body, err := s.call(ctx, r)
-	if err != nil {
-		return credentials.Value{}, err
-	}
-	var c struct {
-		Code, AccessKeyID, SecretAccessKey, Token string
-		Expiration                                time.Time
-	}
-	if json.Unmarshal(body, &c) != nil { // the error could quote a secret
-		return credentials.Value{}, errors.New("the response is not a JSON document of credentials")
-	}
-	if c.Code != "" && c.Code != "Success" {
-		return credentials.Value{}, fmt.Errorf("the service refused%s", s.explain(body, r.token))
-	}
-	return credentials.Value{AccessKeyID: c.AccessKeyID, SecretAccessKey: c.SecretAccessKey, SessionToken: c.Token, Expiration: c.Expiration}, nil
-}
-
-type credentialRequest struct {
-	method string // "" means GET
-	url    *url.URL
-	header http.Header
-	form   url.Values
-	token  string // the secret in header or form
-}
-
-// call returns the body of a successful response.
-func (s credentialSource) call(ctx context.Context, r credentialRequest) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, r.method, r.url.String(), strings.NewReader(r.form.Encode()))
-	if err != nil {
-		return nil, errors.New("invalid URL")
-	}
-	req.Header = r.header
-	res, err := s.transport.RoundTrip(req)
-	if err != nil {
-		return nil, errors.New(s.redact(err.Error(), r.token))
-	}
-	defer res.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(res.Body, maxCredentialSize+1))
-	switch {
-	case res.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("HTTP status %d%s", res.StatusCode, s.explain(body, r.token))
-	case len(body) > maxCredentialSize:
-		return nil, fmt.Errorf("the response exceeds %d bytes", maxCredentialSize)
-	}
-	return body, err
-}
-
-// explain returns the code and message of an error document as a suffix, or "" for any other body.
-func (s credentialSource) explain(body []byte, token string) string {
-	type problem struct{ Code, Message string }
-	var doc struct {
-		problem
-		Error problem // STS nests it
-	}
-	if json.Unmarshal(body, &doc.problem) != nil {
-		_ = xml.Unmarshal(body, &doc)
-	}
-	p := cmp.Or(doc.Error, doc.problem)
-	if p == (problem{}) {
-		return ""
-	}
-	return fmt.Sprintf(": %.300q", s.redact(strings.Trim(p.Code+": "+p.Message, ": "), token))
-}
-
-// secretWord matches what could be a token or a telling part of one.
-var secretWord = regexp.MustCompile(`[\w+=-]{12,}`)
-
-// redact removes from a server's text what it may have echoed of the token and the URL's path.
-func (s credentialSource) redact(text, token string) string {
-	const mask = "(redacted)"
-	if token != "" {
-		text = strings.ReplaceAll(text, token, mask)
-	}
-	return secretWord.ReplaceAllStringFunc(text, func(word string) string {
-		if strings.Contains(token, word) || strings.Contains(s.url.RequestURI(), word) {
-			return mask
-		}
-		return word
+	return ec2rolecreds.New(func(o *ec2rolecreds.Options) {
+		o.Client = imds.New(imds.Options{Endpoint: endpoint, HTTPClient: c, Retryer: aws.NopRetryer{}, EnableFallback: aws.FalseTernary})
 	})
 }
+
+// GetIdentityToken implements stscreds.IdentityTokenRetriever.
+func (c *credentialClient) GetIdentityToken() ([]byte, error) { return []byte(c.token), nil }
 
 // readToken is called for each attempt, because the platform replaces the file before the token expires.
 func readToken(path string) (string, error) {

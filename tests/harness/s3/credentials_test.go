@@ -61,11 +61,12 @@ func (s *issuer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			<AccessKeyId>key%d</AccessKeyId><SecretAccessKey>private-key</SecretAccessKey><SessionToken>private-session%[1]d</SessionToken>
 			<Expiration>%s</Expiration></Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>`, expiry.Unix(), expiry.Format(time.RFC3339))
 	case route == "PUT /latest/api/token" && r.Header.Get("X-Aws-Ec2-Metadata-Token-Ttl-Seconds") != "":
+		w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "60")
 		fmt.Fprint(w, token)
 	case route == roles && inSession:
 		fmt.Fprint(w, "role")
 	case route == roles+"role" && inSession, route == "GET /task", route == "GET /pod" && r.Header.Get("Authorization") == token:
-		fmt.Fprintf(w, `{"AccessKeyId": "key%d", "SecretAccessKey": "private-key", "Token": "private-session%[1]d", "Expiration": %q}`, expiry.Unix(), expiry.Format(time.RFC3339))
+		fmt.Fprintf(w, `{"Code": "Success", "AccessKeyId": "key%d", "SecretAccessKey": "private-key", "Token": "private-session%[1]d", "Expiration": %q}`, expiry.Unix(), expiry.Format(time.RFC3339))
 	default:
 		w.WriteHeader(http.StatusForbidden)
 		fmt.Fprintf(w, "<ErrorResponse><Error><Code>AccessDenied</Code><Message>%s</Message></Error></ErrorResponse>", r.PostFormValue("WebIdentityToken"))
