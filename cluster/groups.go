@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
@@ -73,5 +74,6 @@ func (r groupReplica) Headroom() groups.Headroom {
 	case e == nil:
 		return groups.Headroom{Limit: math.MaxInt64, Memory: math.MaxInt64}
 	}
-	return groups.Headroom{Limit: e.Headroom(), Memory: e.Room(), Evicts: e.Policy() != system.NoEviction}
+	policy := e.Policy()
+	return groups.Headroom{Limit: e.Headroom(), Memory: e.Room(), Evicts: policy != system.NoEviction, EvictsAny: strings.HasPrefix(policy, "allkeys-")}
 }

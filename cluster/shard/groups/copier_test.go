@@ -69,7 +69,7 @@ func TestMovesStopBeforeTheTargetIsFull(t *testing.T) {
 		force    bool
 		ttl      []string
 		maxBytes int64 // 0 if all slots move
-	}{{false, nil, limit * 96 / 100}, {true, nil, limit}, {true, []string{"EX", "100000"}, 0}} {
+	}{{false, nil, limit * 96 / 100}, {true, nil, limit}, {true, []string{"EX", "100000"}, 0}, {false, []string{"EX", "100000"}, 0}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newSim(t, 1)
 			s.preset(2)

@@ -58,7 +58,8 @@ type simGroup struct {
 	term     atomic.Uint64
 	down     atomic.Bool
 	headroom atomic.Int64
-	knows    atomic.Uint64 // the newest version that its binary supports
+	full     atomic.Pointer[Headroom] // if set, it replaces headroom
+	knows    atomic.Uint64            // the newest version that its binary supports
 	elected  task.Signal
 
 	resources atomic.Pointer[api.Resources]
@@ -315,6 +316,9 @@ func (g *simGroup) Changed() <-chan struct{}      { return g.elected.C() }
 func (g *simGroup) Barrier(context.Context) error { return nil }
 
 func (g *simGroup) Headroom() Headroom {
+	if h := g.full.Load(); h != nil {
+		return *h
+	}
 	return Headroom{Limit: g.headroom.Load() - g.Machine.Bytes(), Memory: math.MaxInt64, Evicts: true}
 }
 

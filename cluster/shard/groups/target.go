@@ -34,6 +34,8 @@ type Headroom struct {
 	Limit  int64 // before writes may be rejected
 	Memory int64 // before a member is short of memory, whatever maxmemory is
 	Evicts bool  // maxmemory-policy evicts keys
+	// EvictsAny is set if the policy evicts keys without a deadline too. Limit then ignores maxmemory.
+	EvictsAny bool
 }
 
 // target is the receiving side of moves.
@@ -155,13 +157,14 @@ func (t *target) ensureMemory(ctx context.Context, move *shard.Move, bytes int64
 }
 
 // freeBelowLimit returns the bytes that moves may still add, and the keyspace size at which writes may be
-// rejected. A forced move may also use the clients' reserve and the memory of evictable keys.
+// rejected. Evictable keys count as free, because clients keep a cache full. A forced move may also use the
+// clients' reserve, and clients need none if any key can be evicted.
 func (t *target) freeBelowLimit(headroom Headroom, forced bool) (free, limit int64) {
 	free = min(headroom.Limit, math.MaxInt64/2)
-	switch limit = free + t.Machine.Bytes(); {
-	case !forced:
+	if limit = free + t.Machine.Bytes(); !forced && !headroom.EvictsAny {
 		free -= limit / reserveDivisor
-	case headroom.Evicts && headroom.Limit < headroom.Memory: // otherwise headroom.Limit assumes that any key can go
+	}
+	if headroom.Evicts && headroom.Limit < headroom.Memory { // otherwise headroom.Limit assumes that any key can go
 		free += volatileBytes(t.Machine)
 	}
 	return free, limit
