@@ -107,6 +107,14 @@ func (s *Server) Open() bool {
 // RequiresLogin reports whether the node's configuration gives the default user a password.
 func (s *Server) RequiresLogin() bool { return !s.shared.Users.OwnDefault().Open() }
 
+// Retired returns the error that clients get if the node's group was removed or replaced, or else nil.
+func (s *Server) Retired() error {
+	if t := s.shared.Users.Table(); t.Standing() == users.Retired {
+		return auth.StandingError(t)
+	}
+	return nil
+}
+
 // Permits returns Redis's permission error if user may not run the command line. It does not run
 // the command.
 func (s *Server) Permits(user string, words ...string) error {

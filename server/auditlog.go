@@ -18,7 +18,7 @@ func (s *Server) auditConfiguredUsers() {
 	t := s.shared.Users.Table()
 	list := t.Unlogged()
 	if !t.Logged(users.Default) && !slices.ContainsFunc(list, func(u system.User) bool { return u.Name == users.Default }) {
-		list = append(list, system.User{Name: users.Default, Rules: strings.Join(t.Default().Stored(), "\n")})
+		list = append(list, system.User{Name: users.Default, Rules: strings.Join(s.shared.Users.OwnDefault().Stored(), "\n")})
 	}
 	s.shared.AuditLog.ConfiguredUsers(list)
 }

@@ -59,6 +59,7 @@ func (s *Server) Configure(st Startup) error {
 		return err
 	}
 	if st.ACLFile != "" {
+		s.shared.Users.MarkACLFile()
 		s.commands.ACLFile = &commands.ACLFile{Path: st.ACLFile, Read: st.ReadACLFile}
 	}
 	s.commands.Backups.LocalLogin.Store(slices.ContainsFunc(s.shared.Users.Unlogged(), s.restrictsDefault))

@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/internal/peerusers"
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
 	"github.com/raftkv/raftkv/server/users"
 )
@@ -18,7 +19,7 @@ func (s *Server) trackUsers(o *Options) {
 	sh.Machine.OnUsers(sh.Users.Update)
 	sh.Machine.OnShards(func(_, after *shard.State) { sh.Users.SetShards(after) })
 	sh.Machine.OnSettings(func(state *system.State) {
-		if state.ClusterID() != "" {
+		if sh.Users.SetVersion(state.Version()); state.ClusterID() != "" {
 			sh.Users.SetShards(state.Shards())
 		}
 		if state.Version() <= feature.LastAutomatic && o.LoadsAsMember != nil && o.LoadsAsMember(state) {
@@ -26,6 +27,9 @@ func (s *Server) trackUsers(o *Options) {
 		}
 	})
 	if sh.Auth.Isolated = o.OnMembership == nil; !sh.Auth.Isolated {
+		sh.Auth.Peers = peerusers.New(peerusers.Config{
+			NodeID: o.NodeID, Users: sh.Users, Cluster: sh.Auth.Cluster, Queries: o.Queries, NeedsLogin: s.Inspector().NeedsLogin, Log: o.Logger,
+		})
 		o.OnMembership(sh.Auth.SetMembership)
 	}
 }
@@ -34,14 +38,20 @@ func (s *Server) trackUsers(o *Options) {
 func (s *Server) watchUsers() {
 	sh := s.shared
 	s.background(func() { sh.Auth.Run(sh.Stopping) })
+	if sh.Auth.Peers != nil {
+		s.background(func() { sh.Auth.Peers.Run(sh.Stopping) })
+	}
 	s.background(func() {
 		if sh.Users.Await(sh.Stopping); sh.Users.CaughtUp() {
+			sh.Users.LogRemovals()
 			s.proposeInitialSettings()
 		}
 	})
 	unsaved := make(chan struct{}, 1) // a slow disk must not delay enforcement
 	defer close(unsaved)
 	s.background(func() { s.persistUsers(unsaved) })
+	localLogin := &s.commands.Backups.LocalLogin
+	ownLogin := localLogin.Load()
 	for {
 		select {
 		case <-sh.Users.Changed():
@@ -53,6 +63,7 @@ func (s *Server) watchUsers() {
 		default:
 		}
 		sh.EnforceUsers()
+		localLogin.Store(ownLogin || sh.Users.Table().Inherits())
 	}
 }
 
@@ -64,7 +75,7 @@ func (s *Server) describeAccess() *diagnosis.Access {
 	}
 	own := t.Unlogged()
 	return &diagnosis.Access{
-		Revision: t.Revision(), Open: t.Default().Open(), OwnUsers: len(own), Copy: t.IsCopy(),
+		Revision: t.Revision(), Open: t.Default().Open(), OwnUsers: len(own), Copy: t.IsCopy(), Inherits: t.Inherits(),
 		Digest: fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, own))), StaleFor: s.shared.Home.Silence().Seconds(),
 	}
 }

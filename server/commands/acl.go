@@ -111,8 +111,9 @@ func cmdACLDeluser(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	deleted := 0
 	err := s.changeUsers(func(t *users.Table) (changes []system.UserChange, _ error) {
+		omitted := t.Omitted()
 		for _, name := range names {
-			if a := t.Get(name); a.Defined() {
+			if a := t.Get(name); a.Defined() || slices.Contains(omitted, name) {
 				changes = append(changes, system.UserChange{Name: name, Rules: users.Tombstone})
 			} else if a != nil {
 				changes = append(changes, system.UserChange{Name: name})

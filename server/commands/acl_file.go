@@ -83,7 +83,7 @@ func (s caller) readACLFile() (map[string][]string, error) {
 // replaceUsers returns the changes that replace the users in t with the loaded users. elsewhere lists
 // more names that nodes may define. The users of directives stay, and so does an omitted default user.
 func (s caller) replaceUsers(t *users.Table, loaded map[string][]string, elsewhere []string) (changes []system.UserChange) {
-	names := slices.Concat(t.Names(), elsewhere)
+	names := slices.Concat(t.Names(), t.Omitted(), elsewhere)
 	for name := range loaded {
 		names = append(names, name)
 	}

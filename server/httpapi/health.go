@@ -34,6 +34,12 @@ func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
 		unavailable(w, "not ready: "+s.notReadyReason(r.Context(), err))
 		return
 	}
+	if s.Retired != nil {
+		if err := s.Retired(); err != nil {
+			unavailable(w, "not ready: "+err.Error())
+			return
+		}
+	}
 	if s.Cluster.CommitsStalled() {
 		unavailable(w, "not ready: the leader cannot commit: a majority of the voters stores none of its entries")
 		return

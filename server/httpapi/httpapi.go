@@ -52,7 +52,7 @@ type Cluster interface {
 	SafeToStop(ctx context.Context) error
 }
 
-// Options configures a Server. Every field except Events, AuditLog, AuditLogin, CertificateUser and Secure is required.
+// Options configures a Server. Every field except Retired, Events, AuditLog, AuditLogin, CertificateUser and Secure is required.
 type Options struct {
 	Executor Executor
 	Cluster  Cluster
@@ -66,6 +66,8 @@ type Options struct {
 	// CertificateUser returns the user that a connection's client certificate names, or "". first is set until a call has
 	// succeeded for that connection.
 	CertificateUser func(nc net.Conn, first bool) (user string, err error)
+	// Retired returns the reason why the node will never serve again although its group has a leader, or nil.
+	Retired func() error
 	// Metrics handles GET /metrics.
 	Metrics http.Handler
 	// Console, if set, wraps the API's handler to add the web console's routes.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/pipeline"
@@ -18,6 +19,8 @@ func (sh *Shared) newHomeLink() *home.Link {
 		Group: sh.Group, Groups: sh.Groups, Replica: sh.Replicator, Machine: sh.Machine, Users: sh.Users, Log: sh.Log,
 		Leads:   func() bool { _, self, _ := sh.Replicator.Leader(); return self },
 		Execute: sh.RunForwarded, OnPoll: sh.Auth.RecordContact,
+		Settle: func(ctx context.Context) error { return sh.Auth.Peers.Settle(ctx) },
+		Agreed: func(edits []system.UserChange) []system.UserChange { return sh.Auth.Peers.Agreed(edits) },
 		Submit: func(args [][]byte) ([]byte, error) {
 			defer sh.EnforceUsers()
 			return pipeline.SubmitSystem(sh.Replicator, api.Command{Args: args})

@@ -57,7 +57,7 @@ func (sh *Shared) AwaitUsers() {
 	}
 	deadline := time.Now().Add(usersTimeout - sh.Now().Sub(sh.Started))
 	for !sh.Users.CaughtUp() && sh.Stopping.Err() == nil {
-		if known, match := sh.compareLeaderUsers(); match || !known && time.Now().After(deadline) {
+		if known, match := sh.compareLeaderUsers(); match && sh.Auth.Peers.Known() || (match || !known) && time.Now().After(deadline) {
 			return
 		}
 		ctx, cancel := context.WithTimeout(sh.Stopping, loadingPollInterval)

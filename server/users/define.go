@@ -33,10 +33,40 @@ func (u *Users) Define(user *acl.User, from Source) error {
 	if u.defined[name] != nil {
 		return errors.New("the user is defined twice")
 	}
-	u.defined[name] = configuredAccount(user)
+	u.defined[name] = u.configuredAccount(user)
+	u.hasDefinitions.Store(true)
 	u.defined[name].defined, u.defined[name].source = true, from
 	u.Table().defaultAccount.Store(nil)
 	return nil
+}
+
+// MarkACLFile records that the node has an ACL file, even if that is empty.
+func (u *Users) MarkACLFile() { u.hasDefinitions.Store(true) }
+
+// HasDefinitions reports whether the node has an ACL file or a user directive.
+func (u *Users) HasDefinitions() bool { return u.hasDefinitions.Load() }
+
+// Own returns a user as the node's configuration defines it, whether or not that applies, or nil.
+func (u *Users) Own(name string) *Account {
+	if name == Default {
+		return u.OwnDefault()
+	}
+	u.cacheMu.Lock()
+	defer u.cacheMu.Unlock()
+	return u.defined[name]
+}
+
+// Configured returns the default user and all other users of the node's configuration.
+func (u *Users) Configured() []system.User {
+	list := []system.User{u.OwnDefault().record}
+	u.cacheMu.Lock()
+	defer u.cacheMu.Unlock()
+	for name, a := range u.defined {
+		if name != Default {
+			list = append(list, a.record)
+		}
+	}
+	return list
 }
 
 // SourceOf returns where the node's configuration defined a user at startup, whether or not that
@@ -62,8 +92,8 @@ func (u *Users) FileNames() (names []string) {
 	return names
 }
 
-func configuredAccount(user *acl.User) *Account {
-	return &Account{User: user, record: system.User{Name: user.Name, Rules: strings.Join(user.Stored(), "\n")}, tag: system.Tag(user.Name)}
+func (u *Users) configuredAccount(user *acl.User) *Account {
+	return &Account{owner: u, User: user, record: system.User{Name: user.Name, Rules: strings.Join(user.Stored(), "\n")}, tag: system.Tag(user.Name)}
 }
 
 // Defined reports whether the node's configuration defines the user. Deleting the record of such a
@@ -115,7 +145,7 @@ func (t *Table) configuredLocked(name string) *Account {
 		if u.requirePass != nil {
 			user, _ = user.Modify([]string{"resetpass", "#" + u.requirePass.String()}) // these rules are always valid
 		}
-		u.initialDefault = configuredAccount(user)
+		u.initialDefault = u.configuredAccount(user)
 	}
 	return u.initialDefault
 }

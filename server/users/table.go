@@ -3,6 +3,7 @@ package users
 import (
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm/system"
@@ -20,6 +21,11 @@ type Table struct {
 	standing Standing
 	group    string
 	retired  bool
+
+	restrictions Restrictions
+
+	findEdits sync.Once
+	edits     []system.UserChange // caches Edits
 
 	defaultAccount atomic.Pointer[Account] // caches Default
 }
@@ -66,13 +72,20 @@ func (t *Table) load(name string) *Account {
 	a, configured := u.cache[name], t.configuredLocked(name)
 	switch {
 	case !logged:
-		delete(u.cache, name)
+		if delete(u.cache, name); name == Default {
+			return t.restrict(configured)
+		}
 		return configured
 	case record.Rules == Tombstone && name != Default:
 		if delete(u.cache, name); configured != nil {
 			u.warnLocked("configured user is ignored because the cluster has deleted it; ACL LOAD creates it again", name)
 		}
 		return nil
+	case (configured == nil || configured.record.Rules != Unmarked(record.Rules)) && t.follows(record, configured):
+		if configured == nil {
+			return nil
+		}
+		return &Account{User: configured.User, record: record, tag: configured.tag, logged: true, defined: configured.defined}
 	case a == nil || a.record != record || a.defined != configured.Defined():
 		user, err := u.Commands.Load(name, strings.Split(record.Rules, "\n"))
 		if err != nil {
@@ -91,7 +104,7 @@ func (t *Table) load(name string) *Account {
 func (t *Table) Names() []string {
 	names := []string{Default}
 	for _, user := range slices.Concat(t.raw.List(), t.Unlogged()) {
-		if user.Rules != Tombstone {
+		if user.Rules != Tombstone && (!isMarked(user.Rules) || t.Get(user.Name) != nil) {
 			names = append(names, user.Name)
 		}
 	}
@@ -117,6 +130,9 @@ type Account struct {
 	logged  bool
 	defined bool   // see Defined
 	source  Source // set only in Users.defined
+	owner   *Users // set unless logged is
+	// inherited marks a default user that Restrictions have changed. If they have disabled it, locked is set too.
+	inherited, locked bool
 }
 
 // With returns a copy of the account with different rules.
@@ -134,7 +150,11 @@ func (a *Account) Same(b *Account) bool {
 
 // Stamp identifies this revision of the user to the leader.
 func (a *Account) Stamp() system.Stamp {
-	s := a.record.Stamp(a.logged)
+	record := a.record
+	if a.owner != nil { // the stamp must survive the user's adoption
+		record = a.owner.adoption(record)
+	}
+	s := record.Stamp(a.logged)
 	s.Anonymous = !a.logged && a.Name == Default && a.Open()
 	return s
 }

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/keyring"
@@ -34,6 +35,11 @@ type Users struct {
 	requirePass *acl.Hash // --requirepass, or nil
 	logger      *slog.Logger
 
+	wasRestricted  bool                      // see WasRestricted
+	hasDefinitions atomic.Bool               // see HasDefinitions
+	unmarked       atomic.Bool               // the cluster version is too low to mark adopted users
+	upgraded       atomic.Pointer[time.Time] // when that ended, if this process saw it happen
+
 	// table holds the users in effect. As long as this pointer is unchanged, a session's account is still valid,
 	// so commands need no lock. It is written under mu.
 	table   atomic.Pointer[Table]
@@ -46,6 +52,7 @@ type Users struct {
 	position     position        // guarded by mu
 	changedNames map[string]bool // see TakeChanged; guarded by mu
 	changedAll   bool            // guarded by mu
+	restrictions Restrictions    // guarded by mu
 
 	// cacheMu is separate from mu so that the state machine never waits for rules to be parsed.
 	cacheMu        sync.Mutex
@@ -85,6 +92,7 @@ func New(o Options) *Users {
 	}
 	last, err := Read(o.File, o.Keys)
 	u.file, u.position = newFile(o.File, o.Keys, last), position{known: last.Users != nil, group: o.Group}
+	u.wasRestricted = last.OwnDefault
 	if err != nil {
 		u.logger.Error("cannot read the users file; logins are refused until this node has caught up with the log", "file", o.File, "error", err)
 		last.Users = denyAll
@@ -117,12 +125,12 @@ func (u *Users) MarkCaughtUp() {
 	}
 }
 
-// publishLocked puts raw and the node's standing into effect, if either has changed.
+// publishLocked puts raw, the node's standing and its restrictions into effect, if any has changed.
 func (u *Users) publishLocked(raw *system.Users) {
 	old, next := u.Table(), &Table{owner: u, raw: raw, standing: u.position.standing(raw.Rev()), group: u.position.group}
-	next.retired = u.position.membership == api.IsRetired
+	next.retired, next.restrictions = u.position.membership == api.IsRetired, u.restrictions
 	moved := old.standing != next.standing || old.group != next.group || old.IsCopy() != next.IsCopy()
-	if old.raw == raw && !moved {
+	if old.raw == raw && !moved && old.restrictions == next.restrictions {
 		return
 	}
 	if u.changedNames == nil {
@@ -130,6 +138,9 @@ func (u *Users) publishLocked(raw *system.Users) {
 	}
 	for user := range old.raw.Diff(raw) {
 		u.changedNames[user.Name] = true
+	}
+	if old.restrictions != next.restrictions {
+		u.changedNames[Default] = true
 	}
 	u.changedAll = u.changedAll || moved
 	u.table.Store(next)

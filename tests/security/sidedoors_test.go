@@ -83,7 +83,7 @@ func TestStatusReportsAnOpenMember(t *testing.T) {
 	closed.Password, open.Password = password, password
 	closed.Flags, open.Flags = append(closed.Flags, longTimeouts...), slices.Clone(longTimeouts)
 	proc.StartClusterOf(t, closed, open)
-	awaitReply(t, closed, "WARNING [users-differ] Clients need no password on node2", "RAFT.DOCTOR")
+	awaitReply(t, closed, "WARNING [users-differ] The configuration of node2 lacks the cluster's password", "RAFT.DOCTOR")
 	if got := fmt.Sprint(closed.MustDo("RAFT.DOCTOR", "JSON")); strings.Contains(got, `"digest"`) {
 		t.Errorf("the report has a digest of the passwords: %s", got)
 	}

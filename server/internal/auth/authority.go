@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/internal/peerusers"
 	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/users"
@@ -47,7 +48,8 @@ type Authority struct {
 	SyncHome func(context.Context) error
 	// Isolated is set if the server belongs to no node, so its users cannot be stale once it has caught up.
 	Isolated bool
-	AuditLog *auditlog.Log // may be nil
+	AuditLog *auditlog.Log    // may be nil
+	Peers    *peerusers.Peers // nil if Isolated is set
 
 	logins  registry
 	contact homeContact

@@ -26,6 +26,7 @@ func (au *Authority) SetMembership(m api.Membership) {
 	defer au.logins.mu.Unlock()
 	if m == api.IsJoining {
 		au.logins.resetLocked()
+		au.Peers.Reset()
 	}
 	au.Users.SetMembership(m)
 }
@@ -103,6 +104,9 @@ func (au *Authority) confirm(ctx, barrier context.Context) error {
 func (au *Authority) catchUp(ctx context.Context) (round uint64, err error) {
 	round = au.logins.begin()
 	if _, err := au.Cluster.FollowerBarrier(ctx); err != nil {
+		return 0, err
+	}
+	if err := au.Peers.Settle(ctx); err != nil {
 		return 0, err
 	}
 	au.contact.noLeader.Store(0)

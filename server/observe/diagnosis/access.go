@@ -9,6 +9,8 @@ import (
 type Access struct {
 	Revision uint64 `json:"users_revision"`
 	Open     bool   `json:"open"` // the default user needs no password
+	// Inherits is set if the node's default user is more open than the cluster's, and so follows the other members'.
+	Inherits bool `json:"inherits,omitempty"`
 	// OwnUsers counts the users that only the node's configuration defines, and Digest identifies them. It covers
 	// password hashes, so Diagnose removes it.
 	OwnUsers int    `json:"own_users"`
@@ -22,13 +24,15 @@ type Access struct {
 // checkAccess reports members that differ in who may log in, and users that may be stale.
 func (r *Report) checkAccess() {
 	members := slices.DeleteFunc(r.reporting(), func(m *Member) bool { return m.Node.Access == nil })
-	var differing, open, own []string
+	var differing, open, own, inheriting []string
 	for _, m := range members {
 		a := m.Node.Access
 		differs := slices.ContainsFunc(members, func(other *Member) bool {
 			return other.Node.Access.Revision == a.Revision && other.Node.Access.Digest != a.Digest
 		})
 		switch {
+		case a.Inherits:
+			inheriting = append(inheriting, m.ID)
 		case differs && a.Open:
 			differing, open = append(differing, m.ID), append(open, m.ID)
 		case differs:
@@ -53,6 +57,8 @@ func (r *Report) checkAccess() {
 	switch {
 	case len(open) > 0 && len(open) < len(differing):
 		add(open, "Clients need no password on %s, although other members require one.")
+	case len(inheriting) > 0:
+		add(inheriting, "The configuration of %s lacks the cluster's password or permissions for the default user, so those of the other members apply.")
 	case len(differing) > 0:
 		add(differing, "The users or passwords in the configurations of %s are not all the same.")
 	case len(own) > 0:

@@ -86,7 +86,7 @@ func (l *Link) refresh(ctx context.Context) (err error) {
 			return err
 		}
 		l.OnPoll(began, nil)
-	case len(l.Users.Unlogged()) > 0: // the node has restarted with more users, or has just become the leader
+	case l.hasOwnUsers(): // a node has restarted with other users, or this one has just become the leader
 		err = l.adoptOwnUsers(ctx)
 	}
 	l.silentSince.Store(nil)
@@ -168,23 +168,4 @@ func (l *Link) handleDiff(ctx context.Context, m global.Manifest) (*global.Patch
 		return nil, errors.New("search indexes need a newer cluster version")
 	}
 	return common.Diff(m), nil
-}
-
-// adoptOwnUsers waits for a read barrier, and commits the users that are defined only in this leader's
-// configuration. It runs before every copy, so that no group receives keys without the password that
-// protects them here.
-func (l *Link) adoptOwnUsers(ctx context.Context) error {
-	for {
-		if _, err := l.Replica.ReadBarrier(ctx); err != nil {
-			return err
-		}
-		l.Users.MarkCaughtUp()
-		unlogged := l.Users.Unlogged()
-		if len(unlogged) == 0 && l.Machine.UsersRevision() > 0 {
-			return nil
-		}
-		if err := l.commit(global.Step{Adopt: global.NewAdoption(unlogged)}); err != nil {
-			return err
-		}
-	}
 }

@@ -34,6 +34,11 @@ func (l *Link) handleUsers(ctx context.Context, r usersRequest) (*global.Patch, 
 	if _, err := l.Replica.ReadBarrier(ctx); err != nil {
 		return nil, err
 	}
+	if l.hasOwnUsers() {
+		if err := l.adoptOwnUsers(ctx); err != nil {
+			return nil, err
+		}
+	}
 	from := l.recent.slot(r.Users).Load()
 	if r.Common == 0 || from.Rev() != r.Users || l.Machine.UsersRevision()-r.Users >= uint64(len(l.recent)) {
 		return nil, nil
