@@ -46,6 +46,7 @@ const (
 	FlushAction    = observer.FlushAction
 	FunctionAction = observer.FunctionAction
 	ImportAction   = observer.ImportAction
+	IndexAction    = observer.IndexAction
 	OmittedAction  = observer.OmittedAction
 )
 

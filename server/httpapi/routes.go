@@ -10,23 +10,24 @@ type route struct {
 	path    string
 	methods []string
 	handle  http.HandlerFunc
-	// public routes need no authentication, because probes send no credentials.
+	// public routes need no authentication, because probes send no credentials. They are not audited.
 	public bool
+	audit  auditing
 }
 
 // makeRoutes returns all routes except /key/{key}.
 func (s *Server) makeRoutes() []route {
 	read, change := []string{http.MethodGet, http.MethodHead}, []string{http.MethodPost}
 	return []route{
-		{path: "/join", methods: change, handle: s.requireLatest(s.join, "RAFT.JOIN", "id", "address")},
-		{path: "/leave", methods: change, handle: s.requireLatest(s.leave, "RAFT.LEAVE")},
-		{path: "/status", methods: read, handle: s.require(s.status, "RAFT.STATUS")},
+		{path: "/join", methods: change, handle: s.requireLatest(s.join, "RAFT.JOIN", "id", "address"), audit: recordedByHandler},
+		{path: "/leave", methods: change, handle: s.requireLatest(s.leave, "RAFT.LEAVE"), audit: recordedByHandler},
+		{path: "/status", methods: read, handle: s.require(s.status, "RAFT.STATUS"), audit: notRecorded},
 		{path: "/backup", methods: read[:1], handle: s.requireLatest(s.require(s.backup, "SYNC"), "RAFT.BACKUP")},
 		{path: "/changes", methods: []string{http.MethodGet}, handle: s.changes},
 		{path: "/healthz", methods: read, handle: s.health, public: true},
 		{path: "/readyz", methods: read, handle: s.ready, public: true},
 		{path: "/safe-to-stop", methods: read, handle: s.safeToStop, public: true},
-		{path: "/metrics", methods: read, handle: s.require(s.metrics, "INFO")},
+		{path: "/metrics", methods: read, handle: s.require(s.metrics, "INFO"), audit: notRecorded},
 	}
 }
 
@@ -67,7 +68,11 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusNotFound, "no such path: the paths are "+s.paths())
 		return
 	}
-	s.routes[i].serve(w, r)
+	if to := &s.routes[i]; to.audit == recorded && s.AuditLog != nil && slices.Contains(to.methods, r.Method) {
+		s.serveRecorded(to, w, r)
+	} else {
+		to.serve(w, r)
+	}
 }
 
 // serve calls the handler if the route allows the request's method.

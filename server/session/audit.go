@@ -1,20 +1,11 @@
 package session
 
 import (
-	"slices"
-
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/events"
 )
-
-// auditedRequests are the session commands that the audit log records on the client's node, whatever their result.
-var auditedRequests = []string{
-	"acl|deluser", "acl|load", "acl|save", "acl|setuser", "config|set", "debug", "raft.join", "raft.leave",
-	"raft.rebuild", "raft.token|create", "raft.token|off", "raft.transfer", "raft.upgrade", "sentinel|failover", "shutdown",
-	"raft.demote", "raft.promote|commit", "raft.promote|forget", "raft.promote|groups", "raft.promote|rejoin",
-}
 
 // ClientAddress returns the client's address, even over HTTP.
 func (s *Session) ClientAddress() string { return events.Address(s.ctx, s.Addr()) }
@@ -28,15 +19,15 @@ func (s *Session) Stamp() system.Stamp {
 
 // auditRequest records a session command that has run, if it is administrative.
 func (s *Session) auditRequest(decl *spec.Command, args [][]byte, err error) {
-	if s.shared.AuditLog == nil || decl.Flags&spec.Admin == 0 && decl.Group != spec.RaftGroup && decl.Container != "SENTINEL" {
-		return
+	if s.shared.AuditLog != nil && auditlog.IsRequest(decl, args) {
+		s.shared.AuditLog.Request(s.Account().Name, s.ClientAddress(), decl.FullName(), err)
 	}
-	if decl.Name == "RAFT.UPGRADE" && len(args) > 1 { // DRYRUN
-		return
-	}
-	changesGroups := decl.Container == "RAFT.GROUP" && decl.Name != "LIST" && decl.Name != "HELP"
-	if name := decl.FullName(); changesGroups || slices.Contains(auditedRequests, name) {
-		s.shared.AuditLog.Request(s.Account().Name, s.ClientAddress(), name, err)
+}
+
+// auditDownload records that the current command is about to send a copy of the data.
+func (s *Session) auditDownload() {
+	if s.shared.AuditLog != nil {
+		s.shared.AuditLog.Started(s.Account().Name, s.ClientAddress(), s.shared.Catalog.Find(s.args).FullName())
 	}
 }
 

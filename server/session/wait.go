@@ -123,6 +123,7 @@ func (s *Session) Replicate(r Replica) error {
 
 func (s *Session) download(send func(ctx context.Context, w io.Writer) error, onInput func(args [][]byte)) (err error) {
 	start, started := s.shared.Now(), false
+	s.auditDownload()
 	s.blockReading(func(ctx context.Context) {
 		d := conn.NewDownload(ctx, s.out)
 		defer d.Close()

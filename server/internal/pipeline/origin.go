@@ -28,6 +28,8 @@ func (b *Batch) needsOrigin(decl *spec.Command) bool {
 		return bare.Container == "RAFT.IMPORT" || bare.Purges
 	case spec.Server:
 		return bare.IsFlush() || bare.Name == "SWAPDB"
+	case spec.Search:
+		return bare.DefinesIndex()
 	}
 	return bare.Purges
 }

@@ -58,6 +58,12 @@ func (l *Log) Request(user, address, command string, err error) {
 	l.add(requests, r)
 }
 
+// Started records that a client is about to receive a copy of the data, which may take long or never end. It has no rate
+// limit, so that other requests cannot displace it. Request records the end.
+func (l *Log) Started(user, address, command string) {
+	l.Change(Record{Event: "request", Outcome: Started, User: user, Address: address, Fields: []Field{{"command", command}}})
+}
+
 // NodeSetting records a change to a setting of this node.
 func (l *Log) NodeSetting(user, address, name, value string) {
 	r := Record{Event: "setting", User: user, Address: address, Fields: []Field{{"scope", "node"}, {"name", name}}}

@@ -54,6 +54,8 @@ func (d *describer) describe(a *fsm.Action) {
 	switch d.action = a; a.Kind {
 	case fsm.FlushAction:
 		d.flush(a)
+	case fsm.IndexAction:
+		d.add("index", "command", strings.ToLower(a.Name), "name", string(a.Args[1]))
 	case fsm.OmittedAction:
 		d.add("flush", "command", "other")
 	case fsm.ImportAction:
@@ -184,7 +186,7 @@ func isPasswordRule(rule string) bool { return rule != "" && strings.IndexByte("
 // splitRules separates the password hashes from a user's other stored rules.
 func splitRules(stored string) (text wholeText, passwords []string) {
 	var rules []string
-	for rule := range strings.SplitSeq(strings.TrimPrefix(stored, "as-given\n"), "\n") { // the format's marker is not a rule
+	for rule := range strings.SplitSeq(strings.TrimPrefix(users.Unmarked(stored), "as-given\n"), "\n") { // the format's marker is not a rule
 		if isPasswordRule(rule) {
 			passwords = append(passwords, rule)
 		} else {

@@ -30,6 +30,7 @@ const (
 	Failed     = "failed"
 	RolledBack = "rolled-back"
 	Unknown    = "unknown"
+	Started    = "started" // a copy of the data has begun
 )
 
 // maxText limits a string of a record, in bytes before escaping.

@@ -19,7 +19,8 @@ const (
 	FlushAction                      // FLUSHALL, FLUSHDB, SWAPDB or FT.DROPINDEX DD
 	FunctionAction                   // a FUNCTION command that writes
 	ImportAction                     // RAFT.IMPORT OPEN, CLEAR or CLOSE
-	OmittedAction                    // stands for a command's flushes beyond maxFlushActions
+	IndexAction                      // a change to the definition of a search index; Args[1] names the index or alias
+	OmittedAction                    // stands for a script's flushes and index changes beyond maxFlushActions
 )
 
 // An Action is an administrative or destructive command that an entry ran.
@@ -82,18 +83,18 @@ func (l *Actions) RollBack(mark int) {
 	}
 }
 
-// addFlush records a flush that has succeeded, whose Name and Args are in a. Its cost is bounded, because a script
-// can flush in a loop.
-func (l *Actions) addFlush(client *entry.Command, t *keyspace.Txn, a Action) {
+// addWrite records a flush or index change that has succeeded, whose Kind, Name and Args are in a. Its cost is bounded,
+// because a script can make them in a loop.
+func (l *Actions) addWrite(client *entry.Command, t *keyspace.Txn, a Action) {
 	if !l.enabled {
 		return
 	}
 	if l.owner != client || !t.Scripted {
 		l.owner, l.first = client, len(l.List)
 	}
-	a.Kind, a.DB, a.Count, a.Scripted, a.Imported = FlushAction, t.DB(), 1, t.Scripted, t.Imported
+	a.DB, a.Count, a.Scripted, a.Imported = t.DB(), 1, t.Scripted, t.Imported
 	for i := l.first; i < len(l.List); i++ {
-		if old := &l.List[i]; old.Kind == OmittedAction || old.sameFlush(&a) {
+		if old := &l.List[i]; old.Kind == OmittedAction || old.sameWrite(&a) {
 			old.Count++
 			return
 		}
@@ -104,7 +105,7 @@ func (l *Actions) addFlush(client *entry.Command, t *keyspace.Txn, a Action) {
 	l.Add(client, a)
 }
 
-func (a *Action) sameFlush(b *Action) bool {
-	return a.Kind == FlushAction && a.Name == b.Name && a.DB == b.DB && a.Scripted == b.Scripted &&
+func (a *Action) sameWrite(b *Action) bool {
+	return a.Kind == b.Kind && a.Name == b.Name && a.DB == b.DB && a.Scripted == b.Scripted &&
 		slices.EqualFunc(a.Args, b.Args, bytes.Equal)
 }

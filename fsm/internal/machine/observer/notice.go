@@ -67,15 +67,18 @@ func (o *Set) NewProgress(b *entry.Batch) Progress {
 	return p
 }
 
-// NoteWrite records a write that has succeeded, if it is destructive.
+// NoteWrite records a write that has succeeded, if it is destructive or changes an index.
 func (p *Progress) NoteWrite(c *dispatch.Command, t *keyspace.Txn, args [][]byte) {
 	if c.Categories&spec.CatDangerous != 0 {
 		p.noteDangerous(c, t, args)
 	}
+	if p.Actions.enabled && c.DefinesIndex() && len(args) > 1 {
+		p.Actions.addWrite(p.Command, t, Action{Kind: IndexAction, Name: c.Name, Args: [][]byte{nil, bytes.Clone(args[1])}})
+	}
 }
 
 func (p *Progress) noteDangerous(c *dispatch.Command, t *keyspace.Txn, args [][]byte) {
-	text, a := c.Name, Action{Name: c.Name}
+	text, a := c.Name, Action{Kind: FlushAction, Name: c.Name}
 	switch c.Name {
 	case "FLUSHALL":
 	case "FLUSHDB":
@@ -88,13 +91,13 @@ func (p *Progress) noteDangerous(c *dispatch.Command, t *keyspace.Txn, args [][]
 			return
 		}
 		text = fmt.Sprintf("FT.DROPINDEX %.64q DD", args[1])
-		a = Action{Name: "FT.DROPINDEX", Args: [][]byte{nil, bytes.Clone(args[1])}}
+		a = Action{Kind: FlushAction, Name: "FT.DROPINDEX", Args: [][]byte{nil, bytes.Clone(args[1])}}
 	}
 	if t.Scripted {
 		text += " in a script"
 	}
 	p.NoteFlush(text)
-	p.Actions.addFlush(p.Command, t, a)
+	p.Actions.addWrite(p.Command, t, a)
 }
 
 // NoteFunctions records a FUNCTION command that has changed existing libraries, if it is destructive.
