@@ -15,7 +15,7 @@ import (
 func TestAuditLogOfCopiesAndAdministration(t *testing.T) {
 	t.Parallel()
 	n := withAuditLog(proc.NewNode(t, "node1")).Start().WaitReady(proc.Timeout)
-	n.MustDo("SET", "k", "v")
+	awaitReply(t, n, "OK", "SET", "k", "v")
 	for _, command := range []string{"SYNC", "PSYNC ? -1", "MONITOR"} { // the connections stay open
 		proc.Must(t, dialAs(t, n, "", "").Send(command+"\r\n"))
 	}

@@ -168,12 +168,12 @@ func TestEditedACLFileWithGroups(t *testing.T) {
 	})
 }
 
-// The released binary cannot share its password, but says that it has one.
+// The previous release cannot share its password, but says that it has one.
 func TestForgottenPasswordBesideAnOlderBinary(t *testing.T) {
 	t.Parallel()
 	closed := nodeWith(t, "node1", "--requirepass", password)
-	closed.Binary = proc.BuildReleased(t)
-	closed.Start().WaitReady(proc.Timeout).MustDo("SET", "k", "v")
+	closed.Binary = proc.BuildPrevious(t)
+	awaitReply(t, closed.Start().WaitReady(proc.Timeout), "OK", "SET", "k", "v")
 	open := nodeWith(t, "node2", "--join", closed.Raft).Start().WaitReady(proc.Timeout)
 	wantClosed(t, open)
 	closed.Binary = proc.Build(t)
