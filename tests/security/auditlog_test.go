@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
@@ -287,7 +288,7 @@ func TestAuditLogDuringAnUpgrade(t *testing.T) {
 	old.Binary = ""
 	old.Start().WaitReady(proc.Timeout)
 	awaitReply(t, n, "OK", "RAFT.UPGRADE")
-	awaitRecords(t, n, "event=upgrade from=12 to=13", "event=request command=raft.upgrade outcome=ok user=default", "event=setting name=audit-scripts")
+	awaitRecords(t, n, fmt.Sprint("event=upgrade from=12 to=", feature.Newest), "event=request command=raft.upgrade outcome=ok user=default", "event=setting name=audit-scripts")
 }
 
 func TestAuditLogOnAFullDisk(t *testing.T) {
