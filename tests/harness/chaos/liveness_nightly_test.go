@@ -37,7 +37,14 @@ type scene struct {
 func newScene(t *testing.T) *scene {
 	r, err := newRun(Options{Binary: os.Getenv(proc.FaultsEnv), Dir: t.TempDir(), Nodes: 3, Out: output{t}, RightClocks: true, volumes: true})
 	proc.Must(t, err)
-	t.Cleanup(r.close)
+	t.Cleanup(func() {
+		for _, n := range r.fleet.Nodes {
+			if t.Failed() {
+				t.Logf("%s:\n%s", n.Name, n.LogTail(10))
+			}
+		}
+		r.close()
+	})
 	proc.Must(t, r.fleet.AwaitCaughtUp(settleTimeout))
 	leader := r.fleet.AwaitLeader(settleTimeout)
 	others := slices.DeleteFunc(slices.Clone(r.fleet.Nodes), func(n *fleet.Node) bool { return n == leader })
@@ -56,6 +63,23 @@ func (s *scene) outage(limit time.Duration, nodes ...*fleet.Node) (time.Duration
 	p := s.startProbes(s.envs[0], nodes)
 	defer p.stop()
 	return p.watch(s.t.Context(), permanentTime, limit)
+}
+
+// lags returns nil if a node lacks committed entries.
+func (s *scene) lags(n *fleet.Node) error {
+	_, leader := s.fleet.Leader()
+	own, err := n.Status()
+	if err == nil && (leader == nil || own.LastLogIndex >= leader.CommitIndex) {
+		return fmt.Errorf("%s has %d entries", n.Name, own.LastLogIndex)
+	}
+	return err
+}
+
+// noise returns an incompressible value.
+func noise(size int) []byte {
+	value := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails
+	return value
 }
 
 // slowCatchUp restarts a with 45 MB to copy at 1 MB/s.
@@ -96,6 +120,7 @@ func TestKnownPermanentFaults(t *testing.T) {
 		}},
 		{"priority of a slow voter", func(s *scene) []*fleet.Node {
 			s.slowCatchUp("--leader-priority", "10")
+			time.Sleep(20 * time.Second) // without writes, the voter lacks few entries, and the leader has time for two transfers
 			return []*fleet.Node{s.leader, s.b}
 		}},
 		{"leader loses large packets", func(s *scene) []*fleet.Node {
@@ -121,11 +146,21 @@ func TestKnownPermanentFaults(t *testing.T) {
 			return []*fleet.Node{s.b}
 		}},
 		{"follower was full", func(s *scene) []*fleet.Node {
-			_, err := s.a.Do(s.t.Context(), "RAFT.SNAPSHOT") // the follower compacts its log, and the leader does not
+			// Segments are preallocated, so the leader would take a snapshot before they are full.
+			s.a.Reconfigure(func(o *fleet.Options) { o.Flags = []string{"--log-store", "bolt"} })
+			proc.Must(s.t, s.fleet.Admin("RAFT.LEAVE", s.a.ID()))
+			proc.Must(s.t, s.a.Replace(s.fleet.Others(s.a)))
+			proc.Eventually(s.t, settleTimeout, "all nodes vote", s.fleet.CheckVoters)
+			s.a.Volume.Fill(1 << 20)
+			proc.Must(s.t, s.fleet.Admin("SET", "k", "v"))
+			time.Sleep(3 * time.Second) // the follower notices, and its next snapshot compacts its whole log
+			_, err := s.a.Do(s.t.Context(), "RAFT.SNAPSHOT")
 			proc.Must(s.t, err)
-			s.a.Volume.Fill(0)
-			proc.Must(s.t, s.envs[0].WriteBacklog(12))
-			time.Sleep(5 * time.Second) // this time is part of the fault
+			for i := range 2 {
+				proc.Must(s.t, s.fleet.Admin("SET", fmt.Sprint("k", i), noise(7<<20)))
+			}
+			time.Sleep(8 * time.Second) // the leader's retries move back through its log
+			proc.Must(s.t, s.lags(s.a))
 			s.a.Volume.Heal()
 			s.b.Kill()
 			return []*fleet.Node{s.leader, s.a}
@@ -153,8 +188,7 @@ func TestOnlyFollowerFillsUp(t *testing.T) {
 		_, err := s.leader.Do(ctx, args...)
 		return err
 	}
-	value := make([]byte, 1<<20)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // never fails
+	value := noise(1 << 20)
 	var err error
 	var began time.Time
 	for i := 0; i < 200 && err == nil; i++ {

@@ -53,9 +53,9 @@ func (r *requests) StatFs(cancel <-chan struct{}, in *fuse.InHeader, out *fuse.S
 	return status
 }
 
-// fits reports whether a file may have the given size.
+// fits reports whether a file may have data up to the given size. It assumes that a file's holes are at its end, as in bbolt.
 func (r *requests) fits(file fuse.InHeader, size uint64) bool {
 	free, filled := r.v.free()
 	var attr fuse.AttrOut
-	return !filled || !r.GetAttr(nil, &fuse.GetAttrIn{InHeader: file}, &attr).Ok() || size <= attr.Size+free
+	return !filled || !r.GetAttr(nil, &fuse.GetAttrIn{InHeader: file}, &attr).Ok() || size <= attr.Blocks*blockSize+free
 }

@@ -18,6 +18,9 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
+// blockSize is the unit of a file's block count.
+const blockSize = 512
+
 // Volume is a mounted directory. Its methods are safe for concurrent use.
 type Volume struct {
 	dir string
@@ -25,7 +28,7 @@ type Volume struct {
 	mu       sync.Mutex
 	delay    time.Duration // guarded by mu; of each sync
 	resumed  chan struct{} // guarded by mu; nil unless the volume hangs
-	capacity int64         // guarded by mu; the limit for the sum of the file sizes, or 0 for none
+	capacity int64         // guarded by mu; the limit for used, or 0 for none
 }
 
 // Mount moves the calling thread into a new mount namespace, and mounts a volume over dir there. The thread must stay
@@ -116,12 +119,12 @@ func (v *Volume) free() (bytes uint64, filled bool) {
 	return uint64(max(0, v.capacity-v.used())), true
 }
 
-// used returns the sum of the file sizes. It skips files that disappear meanwhile.
+// used returns the space that the files take. It skips files that disappear meanwhile.
 func (v *Volume) used() (bytes int64) {
 	_ = filepath.WalkDir(v.dir, func(_ string, entry iofs.DirEntry, err error) error {
 		if err == nil && entry.Type().IsRegular() {
 			if info, err := entry.Info(); err == nil {
-				bytes += info.Size()
+				bytes += info.Sys().(*syscall.Stat_t).Blocks * blockSize
 			}
 		}
 		return nil
