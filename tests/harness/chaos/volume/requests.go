@@ -31,6 +31,11 @@ func (r *requests) Fsync(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return r.
 
 func (r *requests) FsyncDir(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return r.v.sync() }
 
+// Writev makes go-fuse call Write instead.
+func (r *requests) Writev(<-chan struct{}, *fuse.WriteIn, [][]byte) (uint32, fuse.Status) {
+	return 0, fuse.ENOSYS
+}
+
 func (r *requests) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
 	if !r.fits(in.InHeader, in.Offset+uint64(len(data))) {
 		return 0, fuse.Status(syscall.ENOSPC)

@@ -55,7 +55,9 @@ func Mount(dir string) (*Volume, error) {
 	}
 	v := &Volume{dir: dir}
 	// Passthrough would bypass Write, and an asynchronous direct write would skip its sync.
-	opts := &fs.Options{MountOptions: fuse.MountOptions{DisableXAttrs: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH | fuse.CAP_ASYNC_DIO}}
+	opts := &fs.Options{MountOptions: fuse.MountOptions{
+		MaxWrite: 1 << 20, DisableSplice: true, DisableXAttrs: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH | fuse.CAP_ASYNC_DIO,
+	}}
 	opts.EntryTimeout, opts.AttrTimeout = new(time.Second), new(time.Second)
 	server, err := fuse.NewServer(&requests{fs.NewNodeFS(root, opts), v}, fmt.Sprint("/dev/fd/", fd), &opts.MountOptions)
 	if err != nil {
