@@ -73,11 +73,12 @@ func anyServes(nodes []*testNode) func() bool {
 	}
 }
 
-// preventTakeovers makes all probes of the nodes fail, so that only the leader itself can end its term.
+// preventTakeovers makes all probes of the nodes time out, so that only the leader itself can end its term.
 func preventTakeovers(nodes []*testNode) {
 	for _, tn := range nodes {
-		tn.trans.Handle(rpc.KindEcho, false, func(context.Context, transport.Peer, []byte) ([]byte, error) {
-			return nil, errors.New("no probes in this test")
+		tn.trans.Handle(rpc.KindEcho, false, func(ctx context.Context, _ transport.Peer, _ []byte) ([]byte, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
 		})
 	}
 }
