@@ -26,11 +26,14 @@ func (t *Transport) AskToCampaign(ctx context.Context, id string) error {
 }
 
 // Resign makes this node a follower if it leads in the given term. hashicorp/raft has no call for that, but steps down
-// for any AppendEntries request of its own term.
+// for any AppendEntries request of its own term. Resign also ends any snapshot transfer, whose receiver could not vote.
 func (t *Transport) Resign(ctx context.Context, term uint64) {
 	req := noOp()
 	req.Term = term
-	if r := t.currentRaft(); r != nil {
-		r.inbox.injectWhenIdle(ctx, req, func() bool { return true })
+	r := t.currentRaft()
+	if r == nil || !r.inbox.injectWhenIdle(ctx, req, func() bool { return true }) {
+		return
 	}
+	r.inbox.awaitIdle()
+	t.links.closeIf(func(l *link) bool { return l.stream == streamRaft && l.dialed != "" })
 }
