@@ -65,6 +65,20 @@ func (s *snapshotReader) begin() error {
 	return nil
 }
 
+// forgetSender makes Raft forget its leader if the transfer broke off. A candidate that receives a snapshot of its own
+// term records the leader but stays a candidate (raft.go, installSnapshot), and would refuse all pre-votes forever.
+func (s *snapshotReader) forgetSender() {
+	if s.err == nil || s.link.t.cfg.Term == nil {
+		return
+	}
+	req := noOp()
+	req.Term = s.term
+	select {
+	case s.inbox.out <- raft.RPC{Command: req, RespChan: make(chan raft.RPCResponse, 1)}:
+	case <-s.inbox.done:
+	}
+}
+
 func (s *snapshotReader) end() { s.inbox.installing.CompareAndSwap(s, nil) }
 
 func (s *snapshotReader) read(b []byte) (int, error) {

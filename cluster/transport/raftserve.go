@@ -64,6 +64,9 @@ func (r *raftTransport) handle(rpc raft.RPC) (a raft.RPCResponse, ok bool) {
 	}
 	select {
 	case a = <-answers:
+		if snapshot, ok := rpc.Reader.(*snapshotReader); ok && a.Error != nil {
+			snapshot.forgetSender()
+		}
 		return a, true
 	case <-r.done:
 		return a, false
