@@ -3,6 +3,7 @@ package server
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -24,6 +25,9 @@ func (s *Server) trackUsers(o *Options) {
 		}
 		if state.Version() <= feature.LastAutomatic && o.LoadsAsMember != nil && o.LoadsAsMember(state) {
 			sh.Users.MarkEstablished()
+		}
+		if slices.ContainsFunc(state.Pending(), func(m system.OldMember) bool { return m.ID == sh.NodeID && m.NewDir != "" }) {
+			sh.Users.MarkFollowing(state.Users())
 		}
 	})
 	if sh.Auth.Isolated = o.OnMembership == nil; !sh.Auth.Isolated {

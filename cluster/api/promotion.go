@@ -31,8 +31,8 @@ type Promoter interface {
 
 // PromotionChecker is a Promoter that can rehearse the work that follows Commit.
 type PromotionChecker interface {
-	// Check is like State without a probe, but reads all of the node's data. OneSlot then covers the entries that
-	// are not applied, and Obstacle covers damaged files and a lack of space.
+	// Check is like State without a probe, but reads all of the node's data. Obstacle then covers damaged
+	// files and a lack of space.
 	Check(ctx context.Context) PromotionState
 }
 
@@ -60,6 +60,8 @@ type PromotionState struct {
 	Losses   []string `json:",omitempty"` // see GroupStatus
 	// OneSlot reports whether cross-slot is refuse, without which no second group can exist.
 	OneSlot bool
+	// UnappliedGroups reports that an entry which is not applied lists several groups. It is set only by a probe.
+	UnappliedGroups bool `json:",omitempty"`
 	// RecoveryPoint is a time before which the node has every acknowledged write, or zero.
 	RecoveryPoint time.Time `json:",omitzero"`
 	// HasLeader reports whether a leader contacted the node during the probe.

@@ -3,6 +3,7 @@ package users
 import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // Standing reports whether a node's users are those of its cluster, and if not, why.
@@ -66,6 +67,19 @@ func (u *Users) MarkEstablished() {
 	if u.Revision() == 0 { // excludes denyAll
 		u.position.known = true
 		u.publishLocked(u.Table().raw)
+	}
+}
+
+// MarkFollowing records the users in a promoted cluster's snapshot, on a learner that has given up its data to
+// follow that cluster. They are no older than the users that it had before, and it needs them to be promoted itself
+// if the leader is lost before a read barrier.
+func (u *Users) MarkFollowing(from *system.Users) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if !u.position.known && from.Rev() >= u.Revision() { // excludes denyAll
+		u.position.known = true
+		u.publishLocked(from)
+		u.notify()
 	}
 }
 

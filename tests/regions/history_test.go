@@ -204,3 +204,15 @@ func TestDryRunMakesEveryCheck(t *testing.T) {
 	proc.Must(t, os.Truncate(files[0], 100))
 	wantTool(t, 1, "cannot read a snapshot", west, dryRun...)
 }
+
+// After a restart without a leader, the home group's learner has the other group only in its log.
+func TestPromoteHomeWithUnappliedGroups(t *testing.T) {
+	t.Parallel()
+	s := startTwoGroups(t)
+	home := s.west["home"]
+	kill(s.east["home"], home)
+	awaitRole(t, "learner", home.Start())
+	wantTool(t, 0, "accepts writes", []*proc.Node{home}, "promote", "--isolated", "--wait", "1m")
+	awaitReply(t, home, "old", "GET", "b")
+	wantReply(t, home, "MOVED", "GET", "a")
+}

@@ -167,9 +167,10 @@ func TestPromoteAgainAfterDataWasReceived(t *testing.T) {
 		_, voters := s.Voters()
 		return len(voters) == 2
 	})
-	kill(west[0])
+	kill(west[0], west[2])
+	proc.Must(t, os.RemoveAll(filepath.Join(west[2].Dir, "users.json"))) // as before its first read barrier
 	awaitRole(t, "learner", west[1].Start())
-	awaitState(t, west[2], "has no leader", func(s api.PromotionState) bool { return s.Leader == "" })
+	awaitState(t, west[2].Start(), "has loaded", func(s api.PromotionState) bool { return s.Followed })
 	wantTool(t, 1, "is running, so it must take part", west[2:], "promote", "--isolated", "--without", "west1,west2", "--wait", "1m")
 	wantTool(t, 0, "is replaced by", west[1:], "promote", "--isolated", "--without", "west1", "--wait", "1m")
 	awaitReply(t, west[1], "[yes yes]", "RAFT.READ", "LOCAL", "MGET", "kept", "first")

@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -24,7 +25,7 @@ func (p *Promoter) Check(ctx context.Context) api.PromotionState {
 	}
 	err := checkSnapshots(ctx, r)
 	if err == nil {
-		err = p.checkLog(ctx, r, &s)
+		err = eachEntry(ctx, r, 1, func(*raft.Log) {})
 	}
 	if err == nil {
 		err = p.checkSpace(ctx, r)
@@ -50,40 +51,55 @@ func checkSnapshots(ctx context.Context, r *replica.RaftNode) error {
 	return nil
 }
 
-// checkLog reads the whole log, and brings s.OneSlot up to date with the entries that are not applied.
-func (p *Promoter) checkLog(ctx context.Context, r *replica.RaftNode, s *api.PromotionState) error {
+// eachEntry calls fn for the log's entries, starting at the index from.
+func eachEntry(ctx context.Context, r *replica.RaftNode, from uint64, fn func(*raft.Log)) error {
 	first, err := r.Logs.FirstIndex()
 	last, lastErr := r.Logs.LastIndex()
 	if err = errors.Join(err, lastErr); err != nil {
 		return err
 	}
-	applied := p.Machine.Applied().Index
-	for index := max(first, 1); index <= last && ctx.Err() == nil; index++ {
+	for index := max(first, from); index <= last && ctx.Err() == nil; index++ {
 		var e raft.Log
 		switch err := r.Logs.GetLog(index, &e); {
 		case errors.Is(err, raft.ErrLogNotFound) && index <= r.SnapshotIndex(): // compacted meanwhile
 		case err != nil:
 			return fmt.Errorf("cannot read log entry %d: %w", index, err)
-		case index > applied && e.Type == raft.LogCommand:
-			s.OneSlot = oneSlotAfter(e.Data, s.OneSlot)
+		default:
+			fn(&e)
 		}
 	}
 	return nil
 }
 
-// oneSlotAfter reports whether cross-slot is refuse after a log entry.
-func oneSlotAfter(data []byte, oneSlot bool) bool {
-	b, err := entry.Decode(data)
-	for i := 0; err == nil && i < len(b.Proposals); i++ { // an entry that cannot be decoded has no effect
-		for _, c := range b.Proposals[i].Commands {
-			for j := 1; b.Proposals[i].System && system.IsSettingsSet(c.Args) && j < len(c.Args); j += 2 {
-				if string(c.Args[j]) == system.CrossSlot {
-					oneSlot = string(c.Args[j+1]) == strconv.Itoa(system.CrossSlotRefuse)
-				}
+// scanUnapplied adds to s what the entries that are not applied say about groups. A promotion applies them.
+func (p *Promoter) scanUnapplied(ctx context.Context, s *api.PromotionState) error {
+	r := p.Replica.Raft.Load()
+	if r == nil {
+		return nil
+	}
+	return eachEntry(ctx, r, p.Machine.Applied().Index+1, func(e *raft.Log) {
+		if e.Type != raft.LogCommand {
+			return
+		}
+		b, err := entry.Decode(e.Data)
+		for i := 0; err == nil && i < len(b.Proposals); i++ { // an entry that cannot be decoded has no effect
+			for j := 0; b.Proposals[i].System && j < len(b.Proposals[i].Commands); j++ {
+				noteSharding(b.Proposals[i].Commands[j].Args, s)
 			}
 		}
+	})
+}
+
+// noteSharding updates s for a system command.
+func noteSharding(args [][]byte, s *api.PromotionState) {
+	for i := 1; system.IsSettingsSet(args) && i < len(args); i += 2 {
+		if string(args[i]) == system.CrossSlot {
+			s.OneSlot = string(args[i+1]) == strconv.Itoa(system.CrossSlotRefuse)
+		}
 	}
-	return oneSlot
+	if step, err := shard.ParseStep(args); err == nil && step.Op == shard.Configure {
+		s.UnappliedGroups = len(step.Map.Groups) > 1
+	}
 }
 
 // checkSpace writes and discards a snapshot, and compares its size with the free space.

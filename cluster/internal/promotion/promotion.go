@@ -72,10 +72,12 @@ func (p *Promoter) State(ctx context.Context, probe bool) api.PromotionState {
 		return s
 	}
 	s := p.probed(ctx, 0)
-	if p.CheckSwitch != nil {
-		if err := p.CheckSwitch(); err != nil {
-			s.Obstacle = err.Error()
-		}
+	err := p.scanUnapplied(ctx, &s)
+	if err == nil && p.CheckSwitch != nil {
+		err = p.CheckSwitch()
+	}
+	if err != nil {
+		s.Obstacle = err.Error()
 	}
 	return s
 }

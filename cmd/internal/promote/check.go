@@ -33,10 +33,7 @@ func (f *Flags) checkSteps(ctx context.Context, r *run, groups []*group) error {
 			return n.checkPermissions("raft.promote|prepare")
 		})
 	})
-	if err == nil {
-		err = f.checkGroups(groups) // again, because verify may have found later settings
-	}
-	if err == nil && slices.ContainsFunc(groups, func(g *group) bool { return g.first.isSharded() }) {
+	if err == nil && slices.ContainsFunc(groups, func(g *group) bool { return g.first.isSharded() || g.first.UnappliedGroups }) {
 		err = r.checkHome(ctx, groups)
 	}
 	return err
@@ -57,7 +54,7 @@ func (f *Flags) verify(ctx context.Context, g *group) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", n.name(), err)
 	}
-	if n.OneSlot = s.OneSlot; s.Obstacle != "" {
+	if s.Obstacle != "" {
 		n.Obstacle = s.Obstacle
 	}
 	return nil

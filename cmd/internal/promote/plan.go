@@ -176,9 +176,9 @@ func (f *Flags) checkGroups(groups []*group) error {
 	switch g := groups[0]; {
 	case !slices.ContainsFunc(groups, func(g *group) bool { return !g.isPromoted }): // only a learner probes
 		return nil
-	case len(groups) == 1 && !newest.isSharded() && g.first.OneSlot && !f.NoOtherGroups:
+	case len(groups) == 1 && !newest.isSharded() && g.first.OneSlot && !g.first.UnappliedGroups && !f.NoOtherGroups:
 		return errors.New("cross-slot is refuse, so groups may have been added after the end of the learners' logs; name their learners too, or add --no-other-groups")
-	case !newest.Replayed && newest.isSharded():
+	case !newest.Replayed && newest.isSharded(), g.first.UnappliedGroups:
 		g.warnf("%s has not applied its log since it started, so it may not know all groups. No group serves until all are up or promoted.", newest.name())
 	}
 	for _, other := range newest.Groups {
