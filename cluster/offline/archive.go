@@ -60,12 +60,11 @@ func (r *Recovery) archiveSteps(id datadir.Identity) []step {
 	return []step{
 		{"addresses", func() error { return r.dropAddresses(id) }},
 		{"crashes", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, datadir.CrashFile))) }},
-		{"graphs", func() error { return r.dropGraphs(id) }},
 		{"directory", func() error { return os.MkdirAll(r.archiveDir(), 0o700) }},
 		{"keep vote", func() error { return r.archive(datadir.VoteFile) }},
 		{"keep log", func() error { return r.archive(r.old.LogKind().Name()) }},
 		{"keep snapshots", func() error { return r.archive(datadir.SnapshotDir) }},
-		{"keep marks", func() error { return r.archiveMarks(id) }},
+		{"keep marks", func() error { return errors.Join(r.archiveMarks(id), r.dropGraphs(id)) }},
 		{"keep identity", r.archiveIdentity},
 		{"sync kept", func() error { return errors.Join(atomicfile.SyncDir(r.archiveDir()), atomicfile.SyncDir(r.dir)) }},
 		{"done", func() error { return ignoreNotExist(os.Remove(filepath.Join(r.dir, id.StoresIn, replacedFile))) }},
