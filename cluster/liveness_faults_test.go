@@ -39,6 +39,11 @@ func (e *effect) within(nodes []*simNode) bool {
 
 const ms = time.Millisecond
 
+var (
+	transfers      = faultKind{"transfers", repeatTransfers}
+	leaderPriority = faultKind{"leader priority", func(f fault) { f.add(f.node.raisePriority()) }}
+)
+
 var faultKinds = []faultKind{
 	{"partition", func(f fault) { f.impair(f.others(), both, memnet.Impairment{Cut: true}) }},
 	{"partial partition", func(f fault) { f.impair(f.somePeers(), both, memnet.Impairment{Cut: true}) }},
@@ -63,8 +68,8 @@ var faultKinds = []faultKind{
 	}},
 	{"crash loop", func(f fault) { f.alternate(f.node.crash) }},
 	{"divergence", diverge},
-	{"transfers", repeatTransfers},
-	{"leader priority", func(f fault) { f.add(f.node.raisePriority()) }},
+	transfers,
+	leaderPriority,
 	{"catching up", fallBehind},
 	{"membership changes", replaceRepeatedly},
 }

@@ -127,13 +127,16 @@ func (s *simulation) runRandomFaults() {
 	}
 }
 
-// drawPermanentFaults gives each outsider a new fault, at once or a little later.
+// drawPermanentFaults gives each outsider a new fault, at once or a little later. Some are also meant to lead.
 func (s *simulation) drawPermanentFaults() {
 	for _, n := range s.outsiders {
 		if s.rand.IntN(3) == 0 {
 			time.Sleep(s.between(0, 2*time.Second))
 		}
 		s.inject(pick(s.rand, faultKinds...), n)
+		if s.rand.IntN(3) == 0 {
+			s.inject(pick(s.rand, transfers, transfers, leaderPriority), n)
+		}
 	}
 }
 
