@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -46,10 +47,15 @@ func TestLiveness(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*seedCount; seed++ {
 		t.Run(fmt.Sprint(seed), simulated(func(t *testing.T) {
 			s := newSimulation(t, seed, 5-2*int(seed%2))
+			handicap := s.handicapCore(seed)
 			s.runRandomFaults()
 			outage := s.runPermanentFaults(s.drawPermanentFaults)
-			t.Logf("seed %d: no writes for %v with %q", seed, outage.Round(ms), s.permanentKinds())
-			outages.add(s.permanentKinds(), outage)
+			kinds := append(s.permanentKinds(), cmp.Or(handicap, "all"))
+			t.Logf("seed %d: no writes for %v with %q", seed, outage.Round(ms), kinds)
+			if handicap != "" { // such seeds have rows of their own
+				kinds = []string{handicap}
+			}
+			outages.add(kinds, outage)
 		}))
 	}
 }
@@ -110,6 +116,26 @@ func (s *simulation) form() {
 	eventually(s.t, "all nodes vote", func() bool {
 		return !slices.ContainsFunc(s.nodes, func(n *simNode) bool { return len(n.running().state.Voters()) < len(s.nodes) })
 	})
+}
+
+// handicapCore makes the core slow for two seeds in eleven, and returns the name of that condition. Such a core
+// still works, and must meet the same bound.
+func (s *simulation) handicapCore(seed uint64) string {
+	switch seed % 11 {
+	case 5:
+		for _, n := range s.core {
+			n.disk.inject(diskFault{stores: allStores, latency: 100 * ms})
+		}
+		return "core with 100 ms syncs"
+	case 6:
+		for _, from := range s.nodes {
+			for _, to := range s.nodes {
+				s.fabric.Impair(from.host, to.host, memnet.Impairment{Delay: 50 * ms})
+			}
+		}
+		return "core 100 ms apart"
+	}
+	return ""
 }
 
 // runRandomFaults starts up to eight faults on any nodes, most of which heal after a while.
@@ -218,7 +244,7 @@ func (o *outageTable) add(kinds []string, outage time.Duration) {
 	if o.byKind == nil {
 		o.byKind = map[string][]time.Duration{}
 	}
-	for _, kind := range append(kinds, "all") {
+	for _, kind := range kinds {
 		o.byKind[kind] = append(o.byKind[kind], outage)
 	}
 }
