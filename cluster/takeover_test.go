@@ -23,8 +23,8 @@ func (s *simulation) term() (highest uint64) {
 	return highest
 }
 
-// The leader commits with the other voters, so Raft keeps it. It has the highest priority too, and must not get
-// leadership back.
+// The leader commits with the other voters, so Raft keeps it. It has the highest priority, and an operator asks
+// for it, but it must not get leadership back.
 func TestTakeoverFromLeaderWithOneBadLink(t *testing.T) {
 	tests := map[string]struct {
 		voters int
@@ -44,6 +44,7 @@ func TestTakeoverFromLeaderWithOneBadLink(t *testing.T) {
 			outage := s.runPermanentFaults(func() {
 				leader.impair(s.core[:1], tt.direction, tt.Impairment)
 				leader.node.raisePriority()
+				repeatTransfers(leader)
 			})
 			if got := s.term() - term; outage > 3*time.Second || got != 1 {
 				t.Errorf("got %d elections and no writes for %v, want one election within 3s", got, outage)

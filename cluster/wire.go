@@ -287,7 +287,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing, Peers: n.peers,
 		Eligible: n.elector.Eligible, ForwardOverdue: n.outbox.Forwarded.Overdue, RequestTransfer: n.transferer.Request,
 	}
-	n.yielder.KeepsLinks = n.linkWatcher.KeepsLinks
+	n.transferer.KeepsLinks = n.linkWatcher.KeepsLinks
 	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, Diverged: n.divergence.IsDiverged, Electing: n.elector.Ballot.InProgress}
 	n.clockMonitor = &failover.ClockMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Clock: n.clock, Leadership: n.leadership,

@@ -31,8 +31,6 @@ type Yielder struct {
 	Peers      Peers
 	// Outranked reports, from cached state, whether any member has a higher priority.
 	Outranked func() bool
-	// KeepsLinks reports whether a voter would serve all the voters that this node serves.
-	KeepsLinks func(ctx context.Context, id string) bool
 
 	committed uint64 // the commit index at the previous check; owned by Run
 }
@@ -55,7 +53,7 @@ func (y *Yielder) Run() {
 		if passed++; passed < required {
 			continue
 		}
-		if !y.KeepsLinks(y.Tasks.Ctx, id) {
+		if !y.Transferer.KeepsLinks(y.Tasks.Ctx, id) {
 			passed = 0
 			continue
 		}

@@ -31,6 +31,8 @@ type Transferer struct {
 	Outbox     Outbox
 	Peers      Peers
 	ChangeMu   task.Mutex // serializes membership changes, transfers and upgrades
+	// KeepsLinks reports whether a voter would serve all the voters that this node serves.
+	KeepsLinks func(ctx context.Context, id string) bool
 
 	LastTransferTerm atomic.Uint64 // last term in which this node started a transfer
 	backoff          targetBackoff
@@ -42,13 +44,13 @@ func (t *Transferer) Transfer(ctx context.Context, id string) error {
 	if t.State.Identity().State == datadir.Uninitialized {
 		return api.Refusef("%s is alone; there is no other voter", t.State.ID)
 	}
-	r := TransferRequest{id, api.AuthorOf(ctx)}
+	r := TransferRequest{ID: id, Author: api.AuthorOf(ctx)}
 	return t.Leadership.AtLeader(ctx, rpc.NewRequest(TopicTransfer, r, nil), func(ctx context.Context) error { return t.HandleTransfer(ctx, r) })
 }
 
 // Request asks a leader to transfer leadership to this node.
 func (t *Transferer) Request(ctx context.Context, leader string) error {
-	_, err := TopicTransfer.Call(ctx, rpc.ByID(t.Trans), leader, TransferRequest{ID: t.State.ID})
+	_, err := TopicTransfer.Call(ctx, rpc.ByID(t.Trans), leader, TransferRequest{ID: t.State.ID, Surveyed: true})
 	return err
 }
 
@@ -77,6 +79,9 @@ func (t *Transferer) HandleTransfer(ctx context.Context, r TransferRequest) erro
 		target = t.Successor(ctx)
 	}
 	if err := t.checkTarget(ctx, target); err != nil {
+		return err
+	}
+	if err := t.checkLinks(ctx, target, r.Surveyed); err != nil {
 		return err
 	}
 	if err := t.TransferTo(ctx, target); err != nil {
@@ -121,6 +126,18 @@ func (t *Transferer) checkTarget(ctx context.Context, id string) error {
 			return api.Refusef("leadership not transferred: %s cannot connect to a majority of the voters", id)
 		}
 	}
+}
+
+// checkLinks refuses a voter that would fail other voters, and so lose leadership again. One failed survey may be due
+// to a busy CPU.
+func (t *Transferer) checkLinks(ctx context.Context, id string, surveyed bool) error {
+	const surveys = 3
+	for range surveys {
+		if surveyed || t.KeepsLinks(ctx, id) {
+			return nil
+		}
+	}
+	return api.Refusef("leadership not transferred: %s has a bad link to another voter; check for lost or slow packets", id)
 }
 
 // StepDown transfers leadership if this node is the leader and there is another voter. The boolean
@@ -224,6 +241,8 @@ func (t *Transferer) Successor(ctx context.Context) string {
 type TransferRequest struct {
 	ID     string
 	Author *system.Stamp `json:",omitempty"`
+	// Surveyed indicates that the target was chosen for its links, so the leader need not check them.
+	Surveyed bool `json:",omitempty"`
 }
 
 // OfferedIn reports whether this node started a transfer in term.
