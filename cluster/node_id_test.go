@@ -257,3 +257,25 @@ func testOtherDirectoryUnderAMembersID(t *testing.T) {
 		t.Errorf("GET on the right one = %q", got)
 	}
 }
+
+// The entry that admits the node after the first invitation may commit after the second one.
+func TestRepeatedInvitationKeepsIncarnation(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := trio(t)
+		leader := nodes[0]
+		must(t, leader.Leave(background(t), "n3"))
+		nodes[2].stop(t)
+		fresh := newNode(t, "n3")
+		fresh.run(t, "n3")
+		var dirs [2]string
+		for i := range dirs {
+			member, err := leader.admin.Invite(background(t), api.JoinRequest{ID: "n3", Raft: fresh.addr}, false)
+			must(t, err)
+			dirs[i] = member.Dir
+			leader.write(t, "INCR n")
+		}
+		if dirs[0] != dirs[1] {
+			t.Errorf("the node's directory changed from %s to %s", dirs[0], dirs[1])
+		}
+	})
+}

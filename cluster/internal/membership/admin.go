@@ -214,9 +214,10 @@ func (m *Admin) Invite(ctx context.Context, r api.JoinRequest, known bool) (memb
 	if fresh {
 		cluster = id.UUID
 	}
+	former, _ := m.Machine.Departure(r.ID)
 	member, err = TopicInvitation.Call(ctx, rpc.ByAddr(m.Trans), r.Raft, Invitation{
 		Cluster: cluster, Inviter: m.State.ID, ID: r.ID, Known: known, Learner: r.Learner, Version: m.State.Version(),
-		Seeds: append(m.Book.Others(r.ID), m.Trans.Addr()), Incarnation: m.nextIncarnation(r.ID),
+		Seeds: append(m.Book.Others(r.ID), m.Trans.Addr()), Incarnation: m.nextIncarnation(r.ID), FormerDir: former.Dir,
 	})
 	if fresh {
 		defer func() {

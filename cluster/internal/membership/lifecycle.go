@@ -225,6 +225,14 @@ type Invitation struct {
 	Version uint64
 	// Incarnation distinguishes this node from earlier nodes with the same ID.
 	Incarnation uint64 `json:",omitempty"`
+	// FormerDir is the directory of the last such node. Older binaries omit it.
+	FormerDir string `json:",omitempty"`
+}
+
+// outdates reports whether a node that has accepted an earlier invitation needs a new incarnation. If its own is still
+// valid it must keep it, because an earlier attempt to admit it may yet commit.
+func (r Invitation) outdates(incarnation uint64) bool {
+	return r.Incarnation > incarnation && (r.FormerDir == "" || system.Incarnation(r.FormerDir) >= incarnation)
 }
 
 // AcceptInvitation durably commits this node to joining the inviter's cluster and never
@@ -245,7 +253,7 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 		return system.Member{}, api.RefuseFinalf("%s already holds cluster %s; POST /join there", id.NodeID, id.Cluster)
 	case id.State == datadir.Left:
 		return system.Member{}, api.Refusef("%s has left this cluster; start it with a fresh --data-dir", id.NodeID)
-	case id.State == datadir.Joiner && r.Incarnation > id.Incarnation && l.State.Raft.Load().HasNoState():
+	case id.State == datadir.Joiner && r.outdates(id.Incarnation) && l.State.Raft.Load().HasNoState():
 		// The previous join was canceled before the node received any data.
 		id.Incarnation = r.Incarnation
 		if err := l.transition(id); err != nil {
