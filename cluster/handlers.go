@@ -50,6 +50,7 @@ func (n *Node) registerHandlers() {
 	})
 	n.trans.Handle(rpc.KindEcho, false, takeover.HandleEcho)
 	rpc.Handle(n.trans, takeover.TopicSurvey, false, n.linkWatcher.HandleSurvey)
+	rpc.Handle(n.trans, takeover.TopicIntent, false, n.linkWatcher.HandleIntent)
 	rpc.HandleAction(n.trans, takeover.TopicTakeOver, false, n.linkWatcher.HandleTakeOver)
 	rpc.Handle(n.trans, logcopy.TopicEntries, false, n.logSource.HandleEntries)
 	rpc.HandleFrom(n.trans, logcopy.TopicSnapshot, false, n.logSource.HandleSnapshot)

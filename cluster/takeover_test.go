@@ -120,3 +120,22 @@ func testHungLeaderNominatesSuccessor(t *testing.T) {
 		t.Errorf("%s leads, want one of %v", got, s.core)
 	}
 }
+
+// An election on these disks takes longer than the link stays up, so the leader must not keep trying.
+func TestLeaderOnFlappingLinkGivesWay(t *testing.T) { simulate(t, testLeaderOnFlappingLinkGivesWay) }
+func testLeaderOnFlappingLinkGivesWay(t *testing.T) {
+	s, leader := ledByOutsider(t, 3)
+	for _, n := range s.core {
+		n.disk.inject(diskFault{stores: allStores, latency: 100 * ms})
+	}
+	for range 12 {
+		leader.impair(s.core, both, memnet.Impairment{Cut: true})
+		time.Sleep(320 * ms)
+		s.heal(func(*effect) bool { return true })
+		time.Sleep(450 * ms)
+	}
+	eventually(t, "a leader", func() bool { return s.leader() != nil })
+	if got := s.leader(); got == leader.node {
+		t.Errorf("%s still leads, in term %d", got, s.term())
+	}
+}

@@ -272,7 +272,7 @@ func (n *Node) wireRepair(spools *rebuild.Spools) {
 func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	n.elector = &failover.Elector{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing, Disk: n.disk, Stalls: stalls,
-		Candidacy: n.candidacy, Transferer: n.transferer,
+		Candidacy: n.candidacy, Transferer: n.transferer, PutOnProbation: n.commitMonitor.PutOnProbation,
 		Ballot: &failover.Ballot{
 			State: n.state, Tasks: n.tasks, Peers: n.peers,
 			Timeouts: &failover.Timeouts{State: n.state, Tasks: n.tasks, Base: n.timing, RoundTrip: n.peers.ElectionRoundTrip},
@@ -286,6 +286,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	n.linkWatcher = &takeover.Watcher{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing, Peers: n.peers,
 		Eligible: n.elector.Eligible, ForwardOverdue: n.outbox.Forwarded.Overdue, RequestTransfer: n.transferer.Request,
+		PutOnProbation: n.commitMonitor.PutOnProbation,
 	}
 	n.transferer.KeepsLinks = n.linkWatcher.KeepsLinks
 	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, Diverged: n.divergence.IsDiverged, Electing: n.elector.Ballot.InProgress}

@@ -25,8 +25,9 @@ func (t *Transport) AskToCampaign(ctx context.Context, id string) error {
 	}
 }
 
-// Resign makes this node a follower if it leads in the given term. hashicorp/raft has no call for that, but steps down
-// for any AppendEntries request of its own term. Resign also ends any snapshot transfer, whose receiver could not vote.
+// Resign makes this node a follower if it leads or campaigns in the given term. hashicorp/raft has no call for that, but
+// steps down for any AppendEntries request of its own term. Resign also ends any snapshot transfer, whose receiver
+// could not vote.
 func (t *Transport) Resign(ctx context.Context, term uint64) {
 	req := noOp()
 	req.Term = term

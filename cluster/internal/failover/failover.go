@@ -50,6 +50,8 @@ type Elector struct {
 	Candidacy  *replica.Candidacy
 	Ballot     *Ballot
 	Transferer Transferer
+	// PutOnProbation makes this node avoid leadership, because it was a bad leader in the given term.
+	PutOnProbation func(term uint64)
 
 	leaderLost chan struct{}                      // signals that the last connection from the leader has closed
 	Sender     atomic.Pointer[replica.LeaderTerm] // leader and term of the last AppendEntries request, possibly this node; nil if none
@@ -58,6 +60,8 @@ type Elector struct {
 	mu         sync.Mutex
 	deadLeader replica.LeaderTerm // guarded by mu; the most recent leader known to be dead, and its term
 	deadSince  time.Time          // guarded by mu; when this node learned that the leader was dead
+
+	lostQuorumAt time.Time // guarded by mu; see lostQuorumAgain
 }
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.

@@ -66,6 +66,11 @@ func (e *Elector) RegainLeadership(term uint64) {
 	if e.Transferer.OfferedIn(term) {
 		return
 	}
+	if e.canRegainLeadership(term) && e.lostQuorumAgain() {
+		e.Log.Warn("lost the quorum again; leaving the election to other voters", "term", term)
+		e.PutOnProbation(term)
+		return
+	}
 	ctx, cancel := context.WithTimeout(e.Tasks.Ctx, 2*e.measured().Heartbeat)
 	defer cancel()
 	for backoff := time.Millisecond; e.canRegainLeadership(term) && ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
@@ -78,6 +83,20 @@ func (e *Elector) RegainLeadership(term uint64) {
 		}
 		return
 	}
+}
+
+// lostQuorumAgain records a loss of the quorum, unless a stall of this node explains it. It reports whether there was
+// another one recently, as on a flapping link.
+func (e *Elector) lostQuorumAgain() bool {
+	const window = 10 * time.Second
+	if _, sinceStall := e.Stalls.Check(); sinceStall < 2*e.Timing.Heartbeat {
+		return false
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	previous := e.lostQuorumAt
+	e.lostQuorumAt = time.Now()
+	return time.Since(previous) < window
 }
 
 // canRegainLeadership reports whether this node has stepped down in the given term, knows no new

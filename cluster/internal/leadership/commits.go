@@ -44,7 +44,8 @@ type CommitMonitor struct {
 	Peers      Peers
 	Transferer *Transferer
 
-	stuck atomic.Pointer[[]string] // see Stuck
+	stuck    atomic.Pointer[[]string] // see Stuck
+	failedIn atomic.Uint64            // see PutOnProbation
 
 	// Owned by Run.
 	term         uint64                    // in which voters was recorded
@@ -220,9 +221,7 @@ func (m *CommitMonitor) giveWay() {
 		return
 	}
 	m.Log.Warn("giving up leadership, because this node cannot commit", "to", id)
-	if m.gaveWayIn != m.term {
-		m.gaveWayIn, m.probation = m.term, m.probation.next(minProbation, maxProbation)
-	}
+	m.PutOnProbation(m.term)
 	m.lastLeaderAt = time.Now()
 	m.updateProbation()
 	ctx, cancel = context.WithTimeout(m.Tasks.Ctx, m.stuckTimeout())
@@ -282,9 +281,15 @@ func (m *CommitMonitor) supporters(p peer.Progress, polled map[string]peer.Progr
 	return count
 }
 
+// PutOnProbation records that this node has been a bad leader in term. It may be called from any goroutine.
+func (m *CommitMonitor) PutOnProbation(term uint64) { m.failedIn.Store(term) }
+
 // updateProbation keeps a node that gave way from campaigning, unless the others fail to elect a
 // leader: it may have entries that they lack. Probation ends if the node becomes the leader again.
 func (m *CommitMonitor) updateProbation() {
+	if term := m.failedIn.Load(); term > m.gaveWayIn {
+		m.gaveWayIn, m.probation, m.lastLeaderAt = term, m.probation.next(minProbation, maxProbation), time.Now()
+	}
 	if m.probation.remaining() == 0 && !m.Health.GaveWay.Load() {
 		return
 	}
@@ -296,5 +301,8 @@ func (m *CommitMonitor) updateProbation() {
 	}
 	on := m.probation.remaining() > 0
 	m.Health.GaveWay.Store(on)
-	m.Candidacy.Abstain(replica.GaveWay, on && time.Since(m.lastLeaderAt) < m.stuckTimeout())
+	// The election timeout will not do here. It is suspended while this node campaigns, so it would abstain again
+	// between its pre-vote and its vote, and spoil every term.
+	wait := stuckTimeouts * m.State.Raft.Load().ReloadableConfig().HeartbeatTimeout
+	m.Candidacy.Abstain(replica.GaveWay, on && time.Since(m.lastLeaderAt) < wait)
 }

@@ -55,6 +55,7 @@ const (
 	KindEcho     transport.Kind = 101 // returns its request
 	KindSurvey   transport.Kind = 102 // asks a voter to probe its links
 	KindTakeOver transport.Kind = 103 // asks a voter to replace the leader
+	KindIntent   transport.Kind = 104 // announces that the sender is about to do so
 )
 
 // NewTopic returns the topic of a kind with a JSON request and response. By convention, a topic

@@ -20,6 +20,8 @@ const (
 	largeProbe = 256 << 10
 	// probeTrips is twice the round trips of a probe, which includes the handshakes of TCP and TLS.
 	probeTrips = 8
+	// A voter that has started within minUptime may be in a crash loop, and is the last choice.
+	minUptime = 4 * time.Second
 )
 
 // A SurveyRequest asks a voter to probe its links to other voters, for at most Budget.
@@ -35,6 +37,7 @@ type Report struct {
 	Leader   replica.LeaderTerm       // zero if none is known
 	Healthy  bool                     // it votes, stores entries and serves clients
 	CanLead  bool
+	Settled  bool // its process has run for minUptime
 	Priority int
 	Last     uint64 // its last log index
 
@@ -49,11 +52,13 @@ func (w *Watcher) HandleSurvey(ctx context.Context, q SurveyRequest) (Report, er
 	ctx, cancel := context.WithTimeout(ctx, q.Budget)
 	defer cancel()
 	ids := slices.DeleteFunc(w.State.OtherVoters(), func(id string) bool { return !slices.Contains(q.IDs, id) })
+	r := w.report() // before the probes, so that all voters report their logs at about the same time
 	message, start := make([]byte, min(max(q.Size, 0), largeProbe)), time.Now()
-	return w.report(collect(ids, func(id string) (time.Duration, bool) {
+	r.Probes = collect(ids, func(id string) (time.Duration, bool) {
 		_, err := w.Trans.CallFresh(ctx, id, rpc.KindEcho, message)
 		return time.Since(start), err == nil || answered(err)
-	})), nil
+	})
+	return r, nil
 }
 
 // HandleEcho answers a probe.
@@ -64,9 +69,10 @@ func HandleEcho(_ context.Context, _ transport.Peer, message []byte) ([]byte, er
 // answered reports whether err is the peer's own, as when an older binary does not know the call.
 func answered(err error) bool { return errors.As(err, new(*transport.RemoteError)) }
 
-func (w *Watcher) report(probes map[string]time.Duration) Report {
+func (w *Watcher) report() Report {
 	p := w.Peers.Progress()
-	r := Report{Probes: probes, Healthy: !p.Short && !p.Diverged && !p.Waits && !p.Ending, Priority: p.Priority, Last: p.Last}
+	r := Report{Healthy: !p.Short && !p.Diverged && !p.Waits && !p.Ending, Priority: p.Priority, Last: p.Last}
+	r.Settled = time.Since(time.Unix(0, w.started.Load())) >= minUptime
 	r.CanLead = r.Healthy && !p.Busy && w.Eligible()
 	if now, known := w.State.LeaderTerm(); known {
 		r.Leader = now
@@ -132,8 +138,7 @@ func (s survey) badLeader(self string) (leader replica.LeaderTerm, bad bool) {
 }
 
 // bestLeader returns the voter that should replace current, or "". It must belong to a healthy majority that
-// includes self, and in which all links are good. Voters that ask at the same time choose the same one, which
-// avoids a split vote.
+// includes self, and in which all links are good. Voters that ask at the same time usually choose the same one.
 func (s survey) bestLeader(self, current string) string {
 	peers := slices.DeleteFunc(s.neighbors(self, s.voters), func(id string) bool { return id == current || !s.reports[id].Healthy })
 	votes := len(s.voters) / 2 // that a candidate needs besides its own
@@ -141,7 +146,7 @@ func (s survey) bestLeader(self, current string) string {
 	if len(candidates) > 0 && !slices.ContainsFunc(peers, func(id string) bool { return s.reports[id].Last > s.reports[self].Last }) {
 		candidates = append(candidates, self)
 	}
-	candidates = slices.DeleteFunc(candidates, func(id string) bool { return !s.reports[id].CanLead || s.reports[id].Leader.Leader != current })
+	candidates = slices.DeleteFunc(candidates, func(id string) bool { return !s.reports[id].CanLead || s.reports[id].Last < s.reports[self].Last })
 	if len(candidates) == 0 {
 		return ""
 	}
@@ -150,6 +155,13 @@ func (s survey) bestLeader(self, current string) string {
 
 // compare ranks two candidates. The one with more good links is less likely to fail another voter.
 func (s survey) compare(a, b string) int {
+	switch {
+	case s.reports[a].Settled == s.reports[b].Settled:
+	case s.reports[a].Settled:
+		return 1
+	default:
+		return -1
+	}
 	return cmp.Or(cmp.Compare(len(s.neighbors(a, s.voters)), len(s.neighbors(b, s.voters))),
 		cmp.Compare(s.reports[a].Priority, s.reports[b].Priority), cmp.Compare(s.reports[a].Last, s.reports[b].Last), cmp.Compare(b, a))
 }

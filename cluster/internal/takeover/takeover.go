@@ -6,10 +6,11 @@ package takeover
 import (
 	"context"
 	"log/slog"
+	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
@@ -43,6 +44,11 @@ type Watcher struct {
 	ForwardOverdue func(time.Duration) bool
 	// RequestTransfer asks a leader to transfer leadership to this node.
 	RequestTransfer func(ctx context.Context, leader string) error
+	// PutOnProbation makes this node avoid leadership, because it was a bad leader in the given term.
+	PutOnProbation func(term uint64)
+
+	intent  atomic.Pointer[intent] // nil unless this node is taking over
+	started atomic.Int64           // when Run began, in Unix nanoseconds
 
 	// Owned by Run.
 	leaderAt  time.Time // when a leader was last known
@@ -58,14 +64,15 @@ type Watcher struct {
 // Run watches until the node stops. It sends nothing while the leader serves this node well.
 func (w *Watcher) Run() {
 	w.leaderAt = time.Now()
+	w.started.Store(time.Now().UnixNano())
 	var pause time.Duration
 	for w.Tasks.Ctx.Err() == nil {
-		w.Tasks.Ticker.Await(w.Tasks.Ctx, task.IdleInterval)
 		switch {
-		case !w.suffers():
+		case !w.suffers() || w.seekTakeover(smallProbe) || w.mayProbeRate() && w.seekTakeover(largeProbe):
 			pause = 0
-		case !w.seekTakeover(smallProbe) && !(w.mayProbeRate() && w.seekTakeover(largeProbe)):
-			sleep.For(w.Tasks.Ctx, pause)
+			w.Tasks.Ticker.Await(w.Tasks.Ctx, task.IdleInterval)
+		default:
+			sleep.For(w.Tasks.Ctx, pause+task.IdleInterval/2+rand.N(task.IdleInterval/2)) // rivals must not retry in step
 			pause = min(pause+task.IdleInterval/2, maxSurveyPause)
 		}
 	}
@@ -103,7 +110,7 @@ func (w *Watcher) mayProbeRate() bool {
 // seekTakeover has the leader replaced if two surveys in a row find its link to this node bad, and the second
 // finds a better leader. It reports whether a voter has agreed to take over.
 func (w *Watcher) seekTakeover(probeSize int) bool {
-	if !w.report(nil).Healthy {
+	if !w.report().Healthy {
 		return false
 	}
 	ids := w.State.Voters()
@@ -145,33 +152,4 @@ func (w *Watcher) ask(id string, r Request) error {
 	}
 	_, err := TopicTakeOver.Call(ctx, rpc.ByIDFresh(w.Trans), id, r)
 	return err
-}
-
-// A Request asks a voter to take over from a leader.
-type Request struct {
-	From replica.LeaderTerm
-	// Linked indicates that the receiver's link to that leader is good.
-	Linked bool
-}
-
-// TopicTakeOver calls HandleTakeOver on another voter.
-var TopicTakeOver = rpc.NewTopic[Request, struct{}](rpc.KindTakeOver)
-
-// HandleTakeOver makes this node the leader. It prefers a transfer, which leaves no write with an unknown
-// outcome, and which no longer log can defeat. Otherwise it starts an election.
-func (w *Watcher) HandleTakeOver(ctx context.Context, r Request) error {
-	allowed := func() bool {
-		now, known := w.State.LeaderTerm()
-		return known && now == r.From && now.Leader != w.State.ID && w.Eligible()
-	}
-	if !allowed() {
-		return api.Refusef("the leader has changed, or this node may not lead")
-	}
-	if r.Linked {
-		transfer, cancel := context.WithTimeout(ctx, 2*w.budget())
-		defer cancel()
-		_ = w.RequestTransfer(transfer, r.From.Leader) // allowed shows the outcome
-	}
-	w.Trans.Campaign(ctx, allowed)
-	return nil
 }

@@ -1,0 +1,89 @@
+package takeover
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+)
+
+// intentTTL is how long a candidate keeps rivals from starting. It covers storing the term on a slow disk.
+const intentTTL = 2 * time.Second
+
+// A Request asks a voter to take over from a leader.
+type Request struct {
+	From replica.LeaderTerm
+	// Linked indicates that the receiver's link to that leader is good.
+	Linked bool
+}
+
+// intent records that this node is about to replace a leader.
+type intent struct {
+	from replica.LeaderTerm
+	at   time.Time
+}
+
+var (
+	// TopicTakeOver calls HandleTakeOver on another voter.
+	TopicTakeOver = rpc.NewTopic[Request, struct{}](rpc.KindTakeOver)
+	// TopicIntent calls HandleIntent on another voter.
+	TopicIntent = rpc.NewTopic[replica.LeaderTerm, bool](rpc.KindIntent)
+)
+
+// HandleTakeOver makes this node the leader. It prefers a transfer, which leaves no write with an unknown
+// outcome, and which no longer log can defeat. Otherwise it starts an election.
+func (w *Watcher) HandleTakeOver(ctx context.Context, r Request) error {
+	allowed := func() bool {
+		return w.Eligible() && r.From.Leader != w.State.ID && w.State.Raft.Load().CurrentTerm() == r.From.Term
+	}
+	if !allowed() || w.intends(r.From) {
+		return api.Refusef("the leader has changed, or this node may not lead or is already taking over")
+	}
+	w.intent.Store(&intent{r.From, time.Now()})
+	if w.hasRival(ctx, r.From) {
+		w.intent.Store(nil)
+		return api.Refusef("another voter is taking over")
+	}
+	if r.Linked {
+		transfer, cancel := context.WithTimeout(ctx, 2*w.budget())
+		defer cancel()
+		_ = w.RequestTransfer(transfer, r.From.Leader) // allowed shows the outcome
+	}
+	if allowed() && w.State.Raft.Load().State() == raft.Candidate { // it would ignore Campaign, and keep asking for pre-votes
+		w.Trans.Resign(ctx, r.From.Term)
+	}
+	if !w.Trans.Campaign(ctx, allowed) && allowed() {
+		w.intent.Store(nil)
+		return api.Refusef("this node is too busy to campaign")
+	}
+	return nil
+}
+
+// hasRival announces this node's intent, and reports whether another voter has one too. Each candidate records
+// its intent before it asks, so two that reach each other cannot both proceed and split the vote.
+func (w *Watcher) hasRival(ctx context.Context, from replica.LeaderTerm) bool {
+	ctx, cancel := context.WithTimeout(ctx, w.budget()/3)
+	defer cancel()
+	return len(collect(w.State.OtherVoters(), func(id string) (struct{}, bool) {
+		rival, err := TopicIntent.Call(ctx, rpc.ByID(w.Trans), id, from)
+		return struct{}{}, err == nil && rival
+	})) > 0
+}
+
+// HandleIntent reports whether this node too is replacing the given leader. That leader itself goes on probation, or
+// its longer log could win it the next election.
+func (w *Watcher) HandleIntent(_ context.Context, from replica.LeaderTerm) (rival bool, _ error) {
+	if from.Leader == w.State.ID {
+		w.PutOnProbation(from.Term)
+	}
+	return w.intends(from), nil
+}
+
+func (w *Watcher) intends(from replica.LeaderTerm) bool {
+	i := w.intent.Load()
+	return i != nil && i.from == from && time.Since(i.at) < intentTTL
+}
