@@ -24,22 +24,23 @@ type Follower struct {
 	linger  *batch.Linger
 	numSent atomic.Int64 // len(sent); lets Claim skip the lock when nothing is in flight
 
-	mu          sync.Mutex        // guards the fields below
-	applyDone   sync.Cond         // signaled when an entry has been applied
-	lastTicket  uint64            // last ticket number issued
-	lastSeq     uint64            // last group sequence number issued
-	queue       []*group          // unsent groups in arrival order
-	sent        map[uint64]*group // by ticket number
-	bytes       int               // total size of the groups that are not large
-	numDue      int               // number of groups that expect a prompt outcome: all except blocking commands that are still waiting
-	cancels     []byte            // body of the next codeCancel
-	keyAccesses []byte            // body of the next codeUsed
-	link        *link             // nil while there is no feed to send on
-	linkChanged time.Time         // when link last changed
-	applied     uint64            // applied index at the last Sweep
-	appliedAt   time.Time         // when applied last changed
-	slowAt      time.Time         // when Sweep last found a slow entry being applied
-	closed      error             // error for new proposals after Close
+	mu           sync.Mutex        // guards the fields below
+	applyDone    sync.Cond         // signaled when an entry has been applied
+	lastTicket   uint64            // last ticket number issued
+	lastSeq      uint64            // last group sequence number issued
+	queue        []*group          // unsent groups in arrival order
+	sent         map[uint64]*group // by ticket number
+	bytes        int               // total size of the groups that are not large
+	numDue       int               // number of groups that expect a prompt outcome: all except blocking commands that are still waiting
+	cancels      []byte            // body of the next codeCancel
+	keyAccesses  []byte            // body of the next codeUsed
+	link         *link             // nil while there is no feed to send on
+	linkChanged  time.Time         // when link last changed
+	applied      uint64            // applied index at the last Sweep
+	appliedAt    time.Time         // when applied last changed
+	slowAt       time.Time         // when Sweep last found a slow entry being applied
+	lagCheckedAt time.Time         // when Sweep last checked for proposals that wait behind a backlog
+	closed       error             // error for new proposals after Close
 }
 
 // Options configures a Follower.
@@ -417,6 +418,10 @@ func (f *Follower) Sweep(now time.Time, applied uint64, applying bool) {
 	unlinked, lost, uses := f.link == nil && len(f.queue)+len(f.sent) > 0, f.linkChanged, len(f.keyAccesses) > 0
 	slow := now.Sub(f.slowAt) <= f.o.OutcomeWait // the outcome is only late, as it is for the leader's own clients
 	stalled := !slow && f.numDue > 0 && now.Sub(f.appliedAt) > f.o.OutcomeWait
+	checkLag := !slow && f.numDue > 0 && now.Sub(f.lagCheckedAt) >= time.Second // it visits every proposal
+	if checkLag {
+		f.lagCheckedAt = now
+	}
 	f.mu.Unlock()
 	if uses {
 		f.signal()
@@ -431,8 +436,15 @@ func (f *Follower) Sweep(now time.Time, applied uint64, applying bool) {
 		f.failIf(func(g *group) bool {
 			return g.sent && (!g.blocking || g.canceled) && now.Sub(g.since) > f.o.OutcomeWait
 		}, f.explain(api.ErrUnknownOutcome))
+	} else if checkLag {
+		f.failIf(func(g *group) bool {
+			return g.sent && (!g.blocking || g.canceled) && !g.large() && now.Sub(g.since) > lagFactor*f.o.OutcomeWait
+		}, f.explain(api.ErrUnknownOutcome))
 	}
 }
+
+// lagFactor times Options.OutcomeWait is how long a sent proposal waits while this node applies earlier entries.
+const lagFactor = 3
 
 func (f *Follower) explain(err error) error {
 	if f.o.Explain == nil {

@@ -71,6 +71,7 @@ func TestSweep(t *testing.T) {
 		{name: "nothing is applied", sent: true, after: outcomeWait, want: api.ErrUnknownOutcome},
 		{name: "unanswered cancellation", waits: true, canceled: true, sent: true, after: outcomeWait, want: api.ErrUnknownOutcome},
 		{name: "this node catches up", sent: true, applies: true, after: outcomeWait},
+		{name: "this node never catches up", sent: true, applies: true, after: lagFactor * outcomeWait, want: api.ErrUnknownOutcome},
 		{name: "a waiter in an idle cluster", waits: true, sent: true, after: outcomeWait},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
