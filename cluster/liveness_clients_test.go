@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -152,18 +153,24 @@ func (c *simClients) lastError(n *simNode, write bool) (err error) {
 	return err
 }
 
-// checkReplyTimes fails the test if any request, at any node, has waited for longer than limit.
-func (c *simClients) checkReplyTimes(limit time.Duration) {
+// awaitReplies fails the test unless every request so far, at any node, ends within limit. The load continues.
+func (c *simClients) awaitReplies(limit time.Duration) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, r := range c.requests {
-		ended := r.ended
-		if ended.IsZero() {
-			ended = time.Now()
+	requests := slices.Clone(c.requests)
+	c.mu.Unlock()
+	for _, r := range requests {
+		for c.endOf(r).IsZero() && time.Since(r.sent) <= limit {
+			time.Sleep(100 * ms)
 		}
-		if waited := ended.Sub(r.sent); waited > limit {
-			c.sim.t.Errorf("a %s through %s got no reply for %v from %s; its error: %v", requestName(r.write), r.node, waited, simTime(r.sent), r.err)
+		if ended := c.endOf(r); ended.IsZero() || ended.Sub(r.sent) > limit {
+			c.sim.t.Errorf("a %s through %s got no reply within %v from %s", requestName(r.write), r.node, limit, simTime(r.sent))
 			return
 		}
 	}
+}
+
+func (c *simClients) endOf(r *simRequest) time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return r.ended
 }
