@@ -58,6 +58,7 @@ type Settings struct {
 	texts   map[*Setting]string                  // guarded by mu; the values that were given to settings without a field
 	ignored []*Setting                           // guarded by mu; the settings that SetInert has logged
 	applies map[*Setting]func(value string) bool // guarded by mu; see Activate
+	own     map[*atomic.Int64]int64              // guarded by mu; the values that Adopt has replaced
 }
 
 // AutoTarget is the value of export-target that detects each replica's server version
@@ -195,13 +196,25 @@ func (s *Settings) Ignored() (names []string) {
 	return names
 }
 
-// Adopt replaces this node's own numbers with the values that the cluster has set.
+// Adopt replaces this node's own numbers with the values that the cluster has set. A number returns to the
+// node's own value if the cluster no longer sets it, as when the home group has lost a CONFIG SET in a promotion.
 func (s *Settings) Adopt(state *system.State) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	dropped := s.own
+	s.own = make(map[*atomic.Int64]int64)
 	for _, v := range state.Overrides() {
 		if d := Find(v.Name); d != nil && d.Scope == Cluster && d.field != nil {
 			if field, ok := d.field(s).(*atomic.Int64); ok {
-				field.Store(v.N)
+				s.own[field] = field.Swap(v.N)
 			}
+		}
+	}
+	for field, n := range dropped {
+		if _, adopted := s.own[field]; adopted {
+			s.own[field] = n
+		} else {
+			field.Store(n)
 		}
 	}
 }
