@@ -87,7 +87,16 @@ func (m *Admin) HandleJoin(ctx context.Context, r api.JoinRequest) error {
 	if id := m.State.Identity(); id.State == datadir.Uninitialized && m.Lifecycle.shouldJoin(id) && !m.Lifecycle.mayBootstrapWith(r.ID) {
 		return &api.RefusedError{Reason: m.State.ID + " is itself waiting to join a cluster", Learner: m.Lifecycle.Learner}
 	}
+	if m.awaitsAsLearner(r.ID) { // the inviter has missed the acceptance, and must not count this node toward expect=N
+		return &api.RefusedError{Reason: m.State.ID + " is itself waiting to join a cluster", Learner: true}
+	}
 	return m.admit(ctx, admission{JoinRequest: r, selfRequested: true})
+}
+
+// awaitsAsLearner reports whether this node has accepted inviter's invitation as a learner, and has received nothing since.
+func (m *Admin) awaitsAsLearner(inviter string) bool {
+	id, r := m.State.Identity(), m.State.Raft.Load()
+	return id.State == datadir.Joiner && id.Learner && id.Inviter == inviter && (r == nil || r.HasNoState())
 }
 
 // addNode runs on the leader. It invites the node, adds it as a learner, and waits for its

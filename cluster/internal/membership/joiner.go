@@ -125,7 +125,7 @@ func (j *Joiner) TrySeeds(id datadir.Identity) (reasons string, final error) {
 				continue
 			}
 			answers[i] = &peer
-			if refused := (*api.RefusedError)(nil); errors.As(err, &refused) && refused.Learner {
+			if refused := (*api.RefusedError)(nil); errors.As(err, &refused) && refused.Learner && (peer.Cluster == "" || peer.Cluster == id.UUID) {
 				found.learners = append(found.learners, peer.ID)
 			}
 			all = append(all, describeFailure(s.dialAddr(ip), err))
