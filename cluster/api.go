@@ -237,6 +237,14 @@ func (n *Node) Rebuild(ctx context.Context, id string) error { return n.rebuilde
 // Wall returns the wall-clock time reported to clients.
 func (n *Node) Wall() time.Time { return n.clock.Wall() }
 
+// RetiredBy returns the UUID of the cluster that has retired this node, or "".
+func (n *Node) RetiredBy() string {
+	if s := n.state.Identity().Successor; s != nil {
+		return s.Cluster
+	}
+	return ""
+}
+
 // SetEvictor sets the evictor. It must be called before Start.
 func (n *Node) SetEvictor(e Evictor) { n.proposer.Evictor = e }
 

@@ -117,7 +117,7 @@ func (p *process) initBackups() {
 		b.archiver = shipper.Start(shipper.Config{
 			Interval: p.cfg.BackupArchiveEvery, HeadSpacing: spacing, Group: p.cfg.Group, Replaces: offline.FormerClusters(p.cfg.DataDir),
 			Tail: b.tail, Source: b.source, Store: b.archive, Every: p.cfg.BackupEvery, KeepFor: time.Duration(p.cfg.BackupKeepFor),
-			NodeID: p.cfg.NodeID, Members: p.node.Members, Wall: p.node.Wall, Log: p.log, Events: p.events,
+			NodeID: p.cfg.NodeID, Members: p.node.Members, RetiredBy: p.node.RetiredBy, Wall: p.node.Wall, Log: p.log, Events: p.events,
 		})
 		p.metrics.Register(b.archiver.Collect)
 	}

@@ -1,7 +1,9 @@
 package archive
 
 import (
+	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"time"
@@ -25,6 +27,35 @@ func (h History) Predecessors() []string {
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)
+}
+
+// Retirement records that a cluster has retired a node of another. It is the only link to an empty cluster that
+// replaced nodes have formed after losing their disks.
+type Retirement struct {
+	Cluster string `json:"cluster"`
+	By      string `json:"by"`
+}
+
+const retiredSuffix = ".retired"
+
+// Write replaces the cluster's record in s.
+func (r Retirement) Write(ctx context.Context, s store.Store) error {
+	return s.Put(ctx, r.Cluster+retiredSuffix, appendHeader(nil, r))
+}
+
+// ReadRetirement returns a cluster's record. If there is none, the error wraps fs.ErrNotExist.
+func ReadRetirement(ctx context.Context, s store.Store, cluster string) (r Retirement, err error) {
+	b, err := readFile(ctx, s, cluster+retiredSuffix)
+	if err != nil {
+		return r, err
+	}
+	if err = readHeader(bytes.NewReader(b), &r); err == nil && r.Cluster != cluster {
+		err = errMisnamed
+	}
+	if err != nil {
+		return Retirement{}, fmt.Errorf("%s: %w", s.Location(cluster+retiredSuffix), err)
+	}
+	return r, nil
 }
 
 // Branches reads the cluster's timeline from its newest intact base, for a head that lacks it. It reads the whole

@@ -54,6 +54,8 @@ type Config struct {
 	KeepFor time.Duration
 	// Members returns the members and their liveness.
 	Members func() []api.MemberStatus
+	// RetiredBy, if set, returns the ID of the cluster that has retired this node, or "".
+	RetiredBy func() string
 	// Wall returns the cluster's wall-clock time.
 	Wall   func() time.Time
 	Log    *slog.Logger
@@ -151,7 +153,7 @@ func (a *Archiver) run(ctx context.Context) {
 		limited, cancel := context.WithTimeout(ctx, stepTimeout)
 		wait, err := a.step(limited, false)
 		if err == nil {
-			err = a.revokeStop(limited)
+			err = errors.Join(a.revokeStop(limited), a.recordRetirement(limited))
 		}
 		if cancel(); ctx.Err() != nil {
 			break
@@ -173,7 +175,7 @@ func (a *Archiver) run(ctx context.Context) {
 	defer cancel()
 	if _, err := a.step(limited, true); err != nil {
 		a.Log.Warn("cannot archive the last changes before stopping", "error", err)
-	} else if err := a.recordStop(limited); err != nil {
+	} else if err := errors.Join(a.recordStop(limited), a.recordRetirement(limited)); err != nil {
 		a.Log.Warn("cannot record the shutdown in the archive", "error", err)
 	}
 	for a.jobs.writingBase || a.jobs.checking {

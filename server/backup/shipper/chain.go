@@ -40,6 +40,8 @@ type chain struct {
 	unreadable bool // the last attempt to read the head failed
 	// stopRevoked is set once the store is known not to list this node as stopped.
 	stopRevoked bool
+	// retired is set once the store is known to say that this node's cluster is retired.
+	retired bool
 }
 
 // step reads the head and, if it is this node's turn, writes a segment. It returns how long to wait

@@ -39,3 +39,18 @@ func (a *Archiver) revokeStop(ctx context.Context) error {
 	c.stopRevoked = true
 	return nil
 }
+
+// recordRetirement notes in the store that another cluster has retired this node, unless it has done so already.
+func (a *Archiver) recordRetirement(ctx context.Context) error {
+	c := &a.chain
+	if c.retired || a.RetiredBy == nil || !a.mayRecordStop() {
+		return nil
+	}
+	by := a.RetiredBy()
+	if by == "" {
+		return nil
+	}
+	err := archive.Retirement{Cluster: c.head.Cluster, By: by}.Write(ctx, a.Store)
+	c.retired = err == nil
+	return err
+}

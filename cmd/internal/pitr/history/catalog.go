@@ -43,8 +43,25 @@ func Load(ctx context.Context, listings []*archive.Listing, chosen bool) (*Catal
 			c.Listed = append(c.Listed, h)
 		}
 	}
+	for _, h := range c.Listed {
+		c.linkStray(ctx, h)
+	}
 	slices.SortStableFunc(c.Listed, byAge)
 	return c, nil
+}
+
+// linkStray relates a bootstrapped cluster to the listed history that has retired it, if any. If its record
+// is unreadable, the operator must choose.
+func (c *Catalog) linkStray(ctx context.Context, h *History) {
+	if len(c.Listed) == 1 || !h.IsOnly() || h.Branch.Cluster != "" {
+		return
+	}
+	r, _ := archive.ReadRetirement(ctx, c.store, h.ID)
+	if by := c.byID[r.By]; by != nil && len(by.ancestors) > 0 {
+		h.retiredBy = by
+		by.family.merge(h.family)
+		slices.SortStableFunc(h.family.members, byAge)
+	}
 }
 
 // Get returns the history with the given ID, whether or not it has an archive here.

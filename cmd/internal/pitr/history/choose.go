@@ -70,9 +70,9 @@ func (c *Catalog) errNoArchive(h *History, listed []*History) error {
 
 // atTime prefers the newest history that had branched by then.
 func (c *Catalog) atTime(ctx context.Context, f *family, at int64) (Choice, error) {
-	newest := f.members[0]
+	var newest *History
 	for _, h := range f.members {
-		if h.Branch.Time <= at {
+		if h.retiredBy == nil && (newest == nil || h.Branch.Time <= at) {
 			newest = h
 		}
 	}

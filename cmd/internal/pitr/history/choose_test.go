@@ -11,12 +11,13 @@ import (
 
 // stored describes the archive of a history that has ended.
 type stored struct {
-	head    archive.Head
-	changes []int64 // the times of its entries
+	head      archive.Head
+	changes   []int64 // the times of its entries
+	retiredBy string
 }
 
 func original(id string, through int64, changes ...int64) stored {
-	return stored{archive.Head{Cluster: id, Through: through, Due: through + 1}, append([]int64{1}, changes...)}
+	return stored{head: archive.Head{Cluster: id, Through: through, Due: through + 1}, changes: append([]int64{1}, changes...)}
 }
 
 // branch returns a history that begins at a time, and starts to archive 10 ms later. As in a real archive, its
@@ -41,6 +42,9 @@ func choose(t *testing.T, all []stored, cluster string, target archive.Target) s
 	dir := store.Dir{Path: t.TempDir()}
 	for _, s := range all {
 		must(s.head.Write(t.Context(), dir))
+		if s.retiredBy != "" {
+			must(archive.Retirement{Cluster: s.head.Cluster, By: s.retiredBy}.Write(t.Context(), dir))
+		}
 		for i, at := range s.changes {
 			segment := archive.Segment{Cluster: s.head.Cluster, After: archive.Point{Index: uint64(i)}}
 			segment.Entries = []archive.Entry{{Point: archive.Point{Index: uint64(i + 1), Time: at}}}
@@ -65,6 +69,7 @@ func TestChoose(t *testing.T) {
 	promoted := lost.branch("b", promote, 200, 600, 220)
 	unstarted := promoted
 	unstarted.changes = nil
+	stray := stored{head: archive.Head{Cluster: "0", Through: 400, Due: 401}, changes: []int64{350}, retiredBy: "b"}
 	for _, tt := range []struct {
 		name    string
 		all     []stored
@@ -86,6 +91,7 @@ func TestChoose(t *testing.T) {
 		{"the middle one has no archive", []stored{lost, promoted.branch("c", recover, 700, 900)}, "", map[int64]string{95: "a", 300: missing, 800: "c"}},
 		{"the old one has no archive", []stored{promoted}, "", map[int64]string{95: missing, 300: "b"}},
 		{"a promotion was given up", []stored{lost, lost.branch("b", promote, 150, 400), lost.branch("c", promote, 200, 600)}, "", map[int64]string{160: "b", 300: both, 500: "c", 0: "c"}},
+		{"the old voters form an empty cluster", []stored{lost, promoted, stray}, "", map[int64]string{95: "a", 300: "b", 380: both, 500: "b", 0: "b"}},
 		{"unrelated clusters", []stored{lost, original("b", 600)}, "", map[int64]string{95: "2 clusters", 0: "2 clusters"}},
 	} {
 		for at, want := range tt.want {
@@ -111,7 +117,7 @@ func TestChooseAfterRecovery(t *testing.T) {
 		{"the old cluster outlived a rehearsal", 300, 150, 200, 0, ""},
 		{"an older binary wrote the head", 300, 0, 0, 0, "b"},
 	} {
-		next := stored{archive.Head{Cluster: "b", Due: tt.newDue, History: archive.History{Replaces: []string{"a"}, Recovered: tt.recovered}}, []int64{1}}
+		next := stored{head: archive.Head{Cluster: "b", Due: tt.newDue, History: archive.History{Replaces: []string{"a"}, Recovered: tt.recovered}}, changes: []int64{1}}
 		got := choose(t, []stored{original("a", tt.oldThrough), next}, "", archive.Target{Time: tt.at})
 		if strings.Contains(got, "choose one with --cluster") {
 			got = ""

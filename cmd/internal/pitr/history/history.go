@@ -21,12 +21,17 @@ type History struct {
 	branches  []system.Branch // its own timeline
 	ancestors []*History      // oldest first
 	family    *family         // nil until the history is loaded
+	// retiredBy is set for a stray: an empty cluster that replaced nodes have formed. It was never current.
+	retiredBy *History
 }
 
 var causeNames = map[system.Cause]string{system.CausePromote: "promotion", system.CauseRecover: "recovery", system.CauseRestore: "restore"}
 
 // String returns the ID, and how the history began.
 func (h *History) String() string {
+	if h.retiredBy != nil {
+		return h.ID + " (formed by replaced nodes)"
+	}
 	if h.Branch.Cluster == "" {
 		return h.ID + " (the original)"
 	}
@@ -35,6 +40,9 @@ func (h *History) String() string {
 
 // Describe returns lines that relate h to the other histories.
 func (h *History) Describe() (lines []string) {
+	if h.retiredBy != nil {
+		return []string{"formed by replaced nodes with empty disks, and retired by " + h.retiredBy.ID}
+	}
 	if b := h.Branch; b.Cluster != "" {
 		line := fmt.Sprintf("began with a %s at %s", causeNames[b.Cause], archive.FormatTime(b.Time))
 		if b.Parent != "" {
@@ -62,7 +70,7 @@ func (h *History) IsOnly() bool { return len(h.family.members) == 1 }
 
 // IsCurrent reports whether nothing has replaced h, and it is either running or the last of its line.
 func (h *History) IsCurrent() bool {
-	return h.Successor() == nil && (h.running() || len(h.ancestors) > 0 && h == h.family.members[len(h.family.members)-1])
+	return h.Successor() == nil && h.retiredBy == nil && (h.running() || len(h.ancestors) > 0 && h == h.family.members[len(h.family.members)-1])
 }
 
 // Parent returns the history from which h has branched, or nil.
@@ -99,7 +107,12 @@ func (h *History) UsersChangedLater() bool {
 }
 
 // start returns when the history began to serve, as far as the archive knows.
-func (h *History) start() int64 { return max(h.Branch.Time, h.Head.Recovered) }
+func (h *History) start() int64 {
+	if h.retiredBy != nil && len(h.Files.Bases) > 0 { // its first entries may have no time
+		return h.Files.Bases[0].Last.Time
+	}
+	return max(h.Branch.Time, h.Head.Recovered)
+}
 
 // end returns the last time at which the history is known to have been live.
 func (h *History) end() int64 {
@@ -119,8 +132,11 @@ func (h *History) outlasts(other *History) bool {
 	return h.Branch.Time < other.Branch.Time && h.end() > other.start()
 }
 
-// promotedAt returns when a promotion replaced h, or 0.
+// promotedAt returns when a promotion replaced h, or 0. A stray counts as replaced from the beginning.
 func (h *History) promotedAt() int64 {
+	if h.retiredBy != nil {
+		return 1
+	}
 	for _, next := range h.family.members {
 		if b := next.Branch; b.Parent == h.ID && b.Cause == system.CausePromote {
 			return b.Time
