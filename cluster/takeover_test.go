@@ -139,3 +139,14 @@ func testLeaderOnFlappingLinkGivesWay(t *testing.T) {
 		t.Errorf("%s still leads, in term %d", got, s.term())
 	}
 }
+
+// The only voter that reaches both others has recently been a bad leader itself.
+func TestTakeoverByVoterOnProbation(t *testing.T) { simulate(t, testTakeoverByVoterOnProbation) }
+func testTakeoverByVoterOnProbation(t *testing.T) {
+	s, leader := ledByOutsider(t, 3)
+	s.core[1].running().commitMonitor.PutOnProbation(s.term() - 1)
+	cut := func() { leader.impair(s.core[:1], both, memnet.Impairment{Cut: true}) }
+	if outage := s.runPermanentFaults(cut); outage > 3*time.Second {
+		t.Errorf("no writes for %v, want at most 3s", outage)
+	}
+}

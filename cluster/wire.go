@@ -285,7 +285,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	}
 	n.linkWatcher = &takeover.Watcher{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing, Peers: n.peers,
-		Eligible: n.elector.Eligible, ForwardOverdue: n.outbox.Forwarded.Overdue, RequestTransfer: n.transferer.Request,
+		ForwardOverdue: n.outbox.Forwarded.Overdue, RequestTransfer: n.transferer.Request,
 		PutOnProbation: n.commitMonitor.PutOnProbation,
 	}
 	n.transferer.KeepsLinks = n.linkWatcher.KeepsLinks

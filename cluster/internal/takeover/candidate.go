@@ -38,7 +38,7 @@ var (
 // outcome, and which no longer log can defeat. Otherwise it starts an election.
 func (w *Watcher) HandleTakeOver(ctx context.Context, r Request) error {
 	allowed := func() bool {
-		return w.Eligible() && r.From.Leader != w.State.ID && w.State.Raft.Load().CurrentTerm() == r.From.Term
+		return w.report().CanLead && r.From.Leader != w.State.ID && w.State.Raft.Load().CurrentTerm() == r.From.Term
 	}
 	if !allowed() || w.intends(r.From) {
 		return api.Refusef("the leader has changed, or this node may not lead or is already taking over")

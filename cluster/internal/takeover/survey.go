@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -37,7 +38,7 @@ type Report struct {
 	Leader   replica.LeaderTerm       // zero if none is known
 	Healthy  bool                     // it votes, stores entries and serves clients
 	CanLead  bool
-	Settled  bool // its process has run for minUptime
+	Settled  bool // its process has run for minUptime, and it is not on probation
 	Priority int
 	Last     uint64 // its last log index
 
@@ -72,8 +73,8 @@ func answered(err error) bool { return errors.As(err, new(*transport.RemoteError
 func (w *Watcher) report() Report {
 	p := w.Peers.Progress()
 	r := Report{Healthy: !p.Short && !p.Diverged && !p.Waits && !p.Ending, Priority: p.Priority, Last: p.Last}
-	r.Settled = time.Since(time.Unix(0, w.started.Load())) >= minUptime
-	r.CanLead = r.Healthy && !p.Busy && w.Eligible()
+	r.Settled = time.Since(time.Unix(0, w.started.Load())) >= minUptime && !p.GaveWay
+	r.CanLead = r.Healthy && !p.Busy && p.Role != api.Removed && p.Role != api.Retired && slices.Contains(w.State.Voters(), w.State.ID)
 	if now, known := w.State.LeaderTerm(); known {
 		r.Leader = now
 	}

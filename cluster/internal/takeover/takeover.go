@@ -38,8 +38,6 @@ type Watcher struct {
 	Timing replica.Timing
 
 	Peers *peer.Monitor
-	// Eligible reports whether this node may campaign.
-	Eligible func() bool
 	// ForwardOverdue reports whether a forwarded write has waited for longer than the given time.
 	ForwardOverdue func(time.Duration) bool
 	// RequestTransfer asks a leader to transfer leadership to this node.
