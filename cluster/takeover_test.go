@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/tests/support/memnet"
 )
 
@@ -149,4 +150,15 @@ func testTakeoverByVoterOnProbation(t *testing.T) {
 	if outage := s.runPermanentFaults(cut); outage > 3*time.Second {
 		t.Errorf("no writes for %v, want at most 3s", outage)
 	}
+}
+
+// The next entries arrive before the candidate has stored the previous ones, so its Raft loop is never idle.
+func TestTakeoverByBusyFollower(t *testing.T) { simulate(t, testTakeoverByBusyFollower) }
+func testTakeoverByBusyFollower(t *testing.T) {
+	s, leader := ledByOutsider(t, 5)
+	busy, term := s.core[0], s.term()
+	busy.disk.inject(diskFault{stores: logStore, latency: 150 * ms})
+	time.Sleep(time.Second)
+	must(t, s.core[1].running().linkWatcher.AskToReplace(busy.id, replica.LeaderTerm{Leader: leader.node.id, Term: term}))
+	eventually(t, "an election", func() bool { return s.term() > term })
 }

@@ -25,6 +25,22 @@ func (t *Transport) AskToCampaign(ctx context.Context, id string) error {
 	}
 }
 
+// CampaignNext is like Campaign, but waits for its turn behind other requests, because the main loop of a follower
+// under load is never idle. It reports false if ctx is done first.
+func (t *Transport) CampaignNext(ctx context.Context) bool {
+	r := t.currentRaft()
+	if r == nil {
+		return false
+	}
+	select {
+	case r.inbox.out <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: t.header()}, RespChan: make(chan raft.RPCResponse, 1)}:
+		return true
+	case <-ctx.Done():
+	case <-r.inbox.done:
+	}
+	return false
+}
+
 // Resign makes this node a follower if it leads or campaigns in the given term. hashicorp/raft has no call for that, but
 // steps down for any AppendEntries request of its own term. Resign also ends any snapshot transfer, whose receiver
 // could not vote.

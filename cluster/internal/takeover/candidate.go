@@ -17,7 +17,7 @@ const intentTTL = 2 * time.Second
 // A Request asks a voter to take over from a leader.
 type Request struct {
 	From replica.LeaderTerm
-	// Linked indicates that the receiver's link to that leader is good.
+	// Linked indicates that the receiver's probe of that leader has succeeded.
 	Linked bool
 }
 
@@ -53,10 +53,10 @@ func (w *Watcher) HandleTakeOver(ctx context.Context, r Request) error {
 		defer cancel()
 		_ = w.RequestTransfer(transfer, r.From.Leader) // allowed shows the outcome
 	}
-	if allowed() && w.State.Raft.Load().State() == raft.Candidate { // it would ignore Campaign, and keep asking for pre-votes
+	if allowed() && w.State.Raft.Load().State() == raft.Candidate { // it would ignore CampaignNext, and keep asking for pre-votes
 		w.Trans.Resign(ctx, r.From.Term)
 	}
-	if !w.Trans.Campaign(ctx, allowed) && allowed() {
+	if allowed() && !w.Trans.CampaignNext(ctx) {
 		w.intent.Store(nil)
 		return api.Refusef("this node is too busy to campaign")
 	}

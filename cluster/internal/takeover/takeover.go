@@ -124,7 +124,8 @@ func (w *Watcher) seekTakeover(probeSize int) bool {
 	if again, bad := s.badLeader(w.State.ID); !bad || again != leader || id == "" || !w.suffers() {
 		return false
 	}
-	if w.ask(id, Request{leader, s.linked(id, leader.Leader, s.budget)}) != nil {
+	_, linked := s.reports[id].Probes[leader.Leader] // the leader's own report may not have reached this node
+	if w.ask(id, Request{leader, linked}) != nil {
 		return false
 	}
 	w.Log.Warn("the link to the leader is bad, so a better connected voter is taking over", "leader", leader.Leader, "to", id)
