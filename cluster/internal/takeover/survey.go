@@ -57,7 +57,7 @@ func (w *Watcher) HandleSurvey(ctx context.Context, q SurveyRequest) (Report, er
 	message, start := make([]byte, min(max(q.Size, 0), largeProbe)), time.Now()
 	r.Probes = collect(ids, func(id string) (time.Duration, bool) {
 		_, err := w.Trans.CallFresh(ctx, id, rpc.KindEcho, message)
-		return time.Since(start), err == nil || answered(err)
+		return time.Since(start), err == nil || isOlder(err)
 	})
 	return r, nil
 }
@@ -67,8 +67,8 @@ func HandleEcho(_ context.Context, _ transport.Peer, message []byte) ([]byte, er
 	return message, nil
 }
 
-// answered reports whether err is the peer's own, as when an older binary does not know the call.
-func answered(err error) bool { return errors.As(err, new(*transport.RemoteError)) }
+// isOlder reports whether err is the answer of a binary that does not know the call.
+func isOlder(err error) bool { return errors.Is(err, transport.ErrUnknownKind) }
 
 func (w *Watcher) report() Report {
 	p := w.Peers.Progress()
@@ -104,7 +104,7 @@ func (w *Watcher) survey(ctx context.Context, ids []string, probeSize int) surve
 			return r, err == nil
 		}
 		r, err := TopicSurvey.Call(ctx, rpc.ByIDFresh(w.Trans), id, q)
-		r.older = answered(err)
+		r.older = isOlder(err)
 		return r, err == nil || r.older
 	})
 	return survey{reports, w.State.Voters(), q.Budget}
