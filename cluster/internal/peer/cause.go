@@ -35,7 +35,7 @@ func (p *Monitor) cause() string {
 	case p.LeaderStalled():
 		return "the leader cannot commit, because its entries do not reach a majority"
 	case !known:
-		return "no voter has won an election yet"
+		return "an election is in progress, or this node is cut off from the leader"
 	case now.Leader == p.State.ID:
 		return "the leader is slow to commit or apply entries"
 	}
