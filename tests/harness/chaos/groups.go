@@ -148,6 +148,15 @@ func (r *run) missingKills() []string {
 	return slices.DeleteFunc(nemesis.MoveKills(), func(kind string) bool { return r.faults[kind] > 0 })
 }
 
+// awaitMove gives a short run with few requests the time to move a slot. checkMoves reports a run that does not.
+func (r *run) awaitMove(ctx context.Context) {
+	for start := time.Now(); r.sharded() && time.Since(start) < r.settle; {
+		if pauses, err := r.fleet.MovePauses(); err != nil || len(pauses) > r.setupMoves || !wait(ctx, watchPause) {
+			return
+		}
+	}
+}
+
 // checkMoves checks that slots have moved, and returns lines for the summary.
 func (r *run) checkMoves() string {
 	if !r.sharded() {

@@ -41,6 +41,7 @@ func Liveness(ctx context.Context, opts Options) (*Result, error) {
 				break
 			}
 		}
+		r.awaitMove(ctx)
 		return nil
 	}); err != nil {
 		return nil, err
