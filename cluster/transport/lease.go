@@ -37,7 +37,7 @@ func (r *raftTransport) sendHeartbeat(id string, req *raft.AppendEntriesRequest,
 	}
 	// After a step-down, Raft sends heartbeats for as long as another request to the peer is pending. They would make
 	// the peer refuse pre-votes.
-	if replicates := r.t.cfg.Replicates; replicates != nil && !replicates(id, req.Term) {
+	if r.isDeposed(id, req.Term) {
 		return errDeposed
 	}
 	var grace time.Duration

@@ -101,3 +101,8 @@ func (t *retrier) pause(d time.Duration, wake <-chan struct{}) bool {
 func isHeartbeat(req *raft.AppendEntriesRequest) bool {
 	return req.PrevLogEntry == 0 && req.PrevLogTerm == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0
 }
+
+// isDeposed reports whether this node is known to have stopped replicating to peer id in term.
+func (r *raftTransport) isDeposed(id string, term uint64) bool {
+	return r.t.cfg.Replicates != nil && !r.t.cfg.Replicates(id, term)
+}

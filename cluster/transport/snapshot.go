@@ -97,6 +97,9 @@ func (r *raftTransport) sendSnapshot(id string, req *raft.InstallSnapshotRequest
 	if r.t.muted.Load() {
 		return nil, errMuted
 	}
+	if r.isDeposed(id, req.Term) { // the peer would discard the snapshot, which competes with the new leader's
+		return nil, errDeposed
+	}
 	c, err := r.dial(id)
 	if err != nil {
 		return nil, err
