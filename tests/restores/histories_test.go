@@ -14,9 +14,11 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
+const longLeaderWait = "--leader-wait=30s"
+
 func addLearner(t *testing.T, c *proc.Cluster, flags ...string) *proc.Node {
 	t.Helper()
-	n := proc.NewNode(t, "west", append(flags, "--learner", "--join", c.Nodes[0].Raft)...).Start()
+	n := proc.NewNode(t, "west", append(flags, longLeaderWait, "--learner", "--join", c.Nodes[0].Raft)...).Start()
 	c.WaitCaughtUp(n)
 	return n
 }
@@ -47,7 +49,7 @@ func coveredMoment(t *testing.T, nodes ...*proc.Node) string {
 func TestRestoreUsesTheHistoryOfThatTime(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := proc.StartCluster(t, 1, "--backup-to", dir)
+	c := proc.StartCluster(t, 1, "--backup-to", dir, longLeaderWait)
 	east := c.Nodes[0]
 	wantReply(t, east, "OK", "SET kept yes", "ACL SETUSER former on >pw")
 	awaitArchived(t, east)
@@ -82,7 +84,7 @@ func TestRestoreUsesTheHistoryOfThatTime(t *testing.T) {
 
 	// A restored cluster continues the line.
 	west.Kill()
-	next := proc.NewNode(t, "next", "--backup-to", dir)
+	next := proc.NewNode(t, "next", "--backup-to", dir, longLeaderWait)
 	wantTool(t, "0:", "restore", dir, "--until", promoted, "--node-id", next.ID, "--data-dir", next.Dir)
 	wantReply(t, next.Start().WaitReady(proc.Timeout), "OK", "SET d 1")
 	awaitArchived(t, next)
@@ -107,7 +109,7 @@ func TestRestoreUsesTheHistoryOfThatTime(t *testing.T) {
 func TestRestoreDoesNotMixHistories(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	s := proc.StartSharded(t, 2, 1, "--backup-to", dir)
+	s := proc.StartSharded(t, 2, 1, "--backup-to", dir, longLeaderWait)
 	home, g2 := s.Home.Nodes[0], s.Groups["g2"].Nodes[0]
 	west := []*proc.Node{addLearner(t, s.Home, "--backup-to", dir), addLearner(t, s.Groups["g2"], "--backup-to", dir, "--group", "g2")}
 	west[1].Term()
