@@ -97,7 +97,7 @@ func diffUsers(before, after *system.Users, report func(name, text string)) {
 
 // redact returns stored ACL rules on one line, without passwords or their hashes.
 func redact(rules string) string {
-	list := strings.Split(strings.TrimPrefix(rules, "as-given\n"), "\n") // the storage format's marker is not a rule
+	list := strings.Split(strings.TrimPrefix(users.Unmarked(rules), "as-given\n"), "\n") // the storage format's marker is not a rule
 	for i, rule := range list {
 		if rule != "" && strings.IndexByte("#!><", rule[0]) >= 0 {
 			list[i] = rule[:1] + "(redacted)"
