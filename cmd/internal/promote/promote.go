@@ -97,6 +97,7 @@ func (f *Flags) inspectAndPlan(ctx context.Context, r *run, addrs []client.Addre
 		}
 		err = f.plan(groups)
 		if empty, ok := errors.AsType[emptyError](err); ok && empty.node.Provisional && time.Since(began) < fallBackTimeout {
+			r.expectsRestart = true // the node checks all its old data with its ports closed
 			return waitingFor(empty.node.name() + " to receive data, or to become a standby")
 		}
 		return err

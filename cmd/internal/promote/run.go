@@ -121,6 +121,8 @@ func (g *group) ids() (ids []string) {
 // A run holds the connections and the output of one command. Its methods may be called concurrently.
 type run struct {
 	quiet bool // print no text
+	// expectsRestart lifts restartTimeout. It is set between calls of inspect.
+	expectsRestart bool
 
 	mu    sync.Mutex // guards the fields below
 	log   terminal.Log
@@ -161,7 +163,7 @@ func (r *run) inspect(ctx context.Context, addrs []client.Address, options ...st
 	err = each(nodes, func(n *node) error {
 		return r.repeat(ctx, func() error {
 			err := n.refresh(ctx, options...)
-			if errors.Is(err, admin.ErrNoAnswer) && time.Since(began) > restartTimeout {
+			if errors.Is(err, admin.ErrNoAnswer) && !r.expectsRestart && time.Since(began) > restartTimeout {
 				return err
 			}
 			if client.Code(err) == "CLUSTERDOWN" {
