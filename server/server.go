@@ -66,6 +66,8 @@ type Options struct {
 	// RequirePass is the default user's password until one is set through the Raft log. Empty means
 	// no password.
 	RequirePass string
+	// Inherited is the result of Server.Inherited before a promotion restarted the node.
+	Inherited users.Restrictions
 	// SentinelPass, or SentinelNoPass for no password, gives the Sentinel port a login of its own,
 	// which may only discover the cluster.
 	SentinelPass   string

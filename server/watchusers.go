@@ -33,9 +33,18 @@ func (s *Server) trackUsers(o *Options) {
 	if sh.Auth.Isolated = o.OnMembership == nil; !sh.Auth.Isolated {
 		sh.Auth.Peers = peerusers.New(peerusers.Config{
 			NodeID: o.NodeID, Users: sh.Users, Cluster: sh.Auth.Cluster, Queries: o.Queries, NeedsLogin: s.Inspector().NeedsLogin, Log: o.Logger,
+			Inherited: o.Inherited,
 		})
 		o.OnMembership(sh.Auth.SetMembership)
 	}
+}
+
+// Inherited returns the restrictions that this node's default user has from the other members, if any.
+func (s *Server) Inherited() users.Restrictions {
+	if t := s.shared.Users.Table(); t.Inherits() {
+		return t.Restrictions()
+	}
+	return users.Restrictions{}
 }
 
 // watchUsers enforces ACL changes on open connections and keeps the users file up to date, until shutdown.

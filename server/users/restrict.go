@@ -27,6 +27,9 @@ func (u *Users) Restrict(r Restrictions) {
 	u.publishLocked(u.Table().raw)
 }
 
+// Restrictions returns the restrictions in effect.
+func (t *Table) Restrictions() Restrictions { return t.restrictions }
+
 // WasRestricted reports whether the node restricted the default user when it last stopped, although the log did not.
 func (u *Users) WasRestricted() bool { return u.wasRestricted }
 

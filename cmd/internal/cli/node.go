@@ -74,7 +74,7 @@ type process struct {
 	version, commit string
 	latency         *latency.Monitor
 	stopTasks       context.CancelFunc // ends the background tasks that start has begun
-	switchFailure   string             // see restart
+	restarted       restart            // zero at the first start
 }
 
 // runNode runs a node, in the background if it is configured so.
@@ -145,7 +145,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 	defer signal.Stop(hangups)
 	for again, last := true, (restart{}); again; last, again = errors.AsType[restart](err) {
 		p := &process{
-			cfg: cfg, log: log, settings: values, machine: fsm.New(), metrics: metrics.New(), switchFailure: last.failure,
+			cfg: cfg, log: log, settings: values, machine: fsm.New(), metrics: metrics.New(), restarted: last,
 			failed: make(chan error, 1), stop: make(chan struct{}), latency: latency.NewMonitor(&values.LatencyThreshold), parent: parent,
 			stdout: env.stdout, keys: keys,
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/offline"
 	"github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // switchDrainTimeout is how long a switch waits for clients. It is short, because their commands wait for a
@@ -19,6 +20,8 @@ const switchDrainTimeout = 200 * time.Millisecond
 // restart is the result of a node that has stopped to move to another cluster, and must be started again.
 type restart struct {
 	failure string // why the node is still in its old cluster, or ""
+	// inherited keeps a promoted node closed, although the members that it had its password from are gone.
+	inherited users.Restrictions
 }
 
 func (restart) Error() string { return "the node must be started again" }
@@ -29,7 +32,9 @@ func (p *process) switcher() *offline.Switcher {
 
 // switchCluster stops the node and moves its data directory. It returns a restart unless the node cannot be stopped.
 func (p *process) switchCluster(s api.Switch) error {
+	var next restart
 	if s.Promote != nil {
+		next.inherited = p.server.Inherited()
 		p.log.Warn("promoting this learner to the first voter of a new cluster", "old-cluster", s.Promote.Cluster, "user", s.Promote.User)
 	} else if s.FallBack {
 		p.log.Warn("the new cluster has fallen silent before sending its data; keeping this node's old data ready for another promotion")
@@ -55,9 +60,9 @@ func (p *process) switchCluster(s api.Switch) error {
 	}
 	if err != nil {
 		p.log.Error("cannot move this node to the new cluster", "error", err)
-		return restart{err.Error()}
+		next.failure = err.Error()
 	}
-	return restart{}
+	return next
 }
 
 // resetSettings drops the values that the old cluster has given the node. A retired node also drops those that

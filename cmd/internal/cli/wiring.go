@@ -40,7 +40,7 @@ func (p *process) openNode() (err error) {
 		LogStore: logstore.Kind(p.cfg.LogStore), Keys: p.keys, Network: cluster.Network(p.cfg.Network),
 		TLS: p.certs.raftTLS(), JoinToken: string(p.cfg.JoinToken), Group: p.cfg.Group, Home: p.cfg.Home,
 		AutoUpgrade:   p.cfg.AutoUpgrade,
-		SwitchFailure: p.switchFailure, CheckSwitch: p.switcher().Check,
+		SwitchFailure: p.restarted.failure, CheckSwitch: p.switcher().Check,
 		LeaderPriority: int(p.cfg.LeaderPriority), RetryEntry: p.cfg.RetryEntry, Tap: p.backups.tap(), OwnsProcess: true, DescribeClient: func(id int64) string { return p.server.DescribeClient(id) },
 	}, p.machine)
 	var netErr *net.OpError
@@ -68,7 +68,7 @@ func (p *process) newServers() {
 		Mode: p.mode(), NodeID: p.cfg.NodeID, Queries: p.node.Queries, Groups: p.node.Groups, LeaderWait: p.cfg.LeaderWait, Settings: p.settings, Latency: p.latency,
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile), Keys: p.keys,
 		SearchDir:    filepath.Join(absPath(p.cfg.DataDir), datadir.SearchDir),
-		SentinelPass: string(p.cfg.SentinelPass), SentinelNoPass: p.cfg.SentinelNoPass,
+		SentinelPass: string(p.cfg.SentinelPass), SentinelNoPass: p.cfg.SentinelNoPass, Inherited: p.restarted.inherited,
 		Describe: func(n *diagnosis.Node) { p.certs.describe(n); p.describeAuditLog(n) }, DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
 		Events: p.events, AuditLog: p.auditLog, Group: p.cfg.Group, OnMembership: p.node.OnMembership, LoadsAsMember: p.node.LoadsAsMember,
 		Process: commands.Process{

@@ -36,7 +36,7 @@ type Cluster interface {
 	Leader() (m system.Member, self, ok bool)
 }
 
-// Config configures a Peers. All fields are required.
+// Config configures a Peers. All fields but Inherited are required.
 type Config struct {
 	NodeID  string
 	Users   *users.Users
@@ -45,6 +45,8 @@ type Config struct {
 	// NeedsLogin asks a member with an older binary whether its default user needs a password.
 	NeedsLogin func(ctx context.Context, node string) (bool, error)
 	Log        *slog.Logger
+	// Inherited is what the cluster required before a promotion restarted this node.
+	Inherited users.Restrictions
 }
 
 // Peers tracks the other members' configured users. A configuration is fixed for the life of a process, so two
@@ -71,7 +73,10 @@ type peer struct {
 func New(cfg Config) *Peers {
 	p := &Peers{cfg: cfg, peers: make(map[string]*peer)}
 	p.own = sync.OnceValue(p.describe)
-	cfg.Users.Restrict(users.Restrictions{Unknown: cfg.Users.WasRestricted()})
+	p.policy = inheritedPolicy(cfg.Inherited)
+	initial := p.policy.restrictions()
+	initial.Unknown = !p.policy.Decided && cfg.Users.WasRestricted()
+	cfg.Users.Restrict(initial)
 	topicExchange.Handle(cfg.Queries, func(_ context.Context, r *report) (*report, error) {
 		if r == nil {
 			return nil, errors.New("empty report")

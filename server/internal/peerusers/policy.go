@@ -43,6 +43,14 @@ type member struct {
 	report *report
 }
 
+// inheritedPolicy returns a policy that keeps the requirements in r, whose holders are no longer members.
+func inheritedPolicy(r users.Restrictions) policy {
+	return policy{
+		Decided:  r.Login != "" || r.Permissions != "",
+		Required: [aspects]requirement{login: {Rules: r.Login}, permissions: {Rules: r.Permissions}},
+	}
+}
+
 // learn merges another node's policy into p. A requirement always spreads, because update drops it again if it
 // is outdated.
 func (p *policy) learn(other policy) {
