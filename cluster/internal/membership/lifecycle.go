@@ -253,8 +253,8 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 		return system.Member{}, api.RefuseFinalf("%s already holds cluster %s; POST /join there", id.NodeID, id.Cluster)
 	case id.State == datadir.Left:
 		return system.Member{}, api.Refusef("%s has left this cluster; start it with a fresh --data-dir", id.NodeID)
-	case id.State == datadir.Joiner && r.outdates(id.Incarnation) && l.State.Raft.Load().HasNoState():
-		// The previous join was canceled before the node received any data.
+	case id.State == datadir.Joiner && r.outdates(id.Incarnation) && l.hasReceivedNothing(id):
+		// The previous join was canceled, or a failback has emptied the node, whose ID a removed member had.
 		id.Incarnation = r.Incarnation
 		if err := l.transition(id); err != nil {
 			return system.Member{}, err
@@ -284,6 +284,13 @@ func (l *Lifecycle) AcceptInvitation(r Invitation) (system.Member, error) {
 		return system.Member{}, err
 	}
 	return l.State.Self(), nil
+}
+
+// hasReceivedNothing reports whether a joining node is still empty. One that has moved its data aside to join
+// has no inviter, and starts with a term.
+func (l *Lifecycle) hasReceivedNothing(id datadir.Identity) bool {
+	r := l.State.Raft.Load()
+	return r.HasNoState() || id.Inviter == "" && r.LastIndex() == 0
 }
 
 // lostDiskAdvice returns the remedy for a member that came back without its data.
