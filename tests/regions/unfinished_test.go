@@ -188,6 +188,7 @@ func TestPromoteGroupAgain(t *testing.T) {
 	awaitReply(t, home, "OK", "RAFT.PROMOTE", "GROUPS", "g2", west[0].Raft)
 	awaitReply(t, west[0], "old", "GET", "a")
 	loseLeaderOfEmpty(t, west[0], west[1])
+	awaitRole(t, "retired", west[1]) // promote waits only briefly for a node that is already restarting
 
 	again := []string{"promote", "--isolated", "--without", "g2/west1", "--accept", "minority", "--wait", "1m"}
 	wantTool(t, 1, "run RAFT.GROUP ADD g2", west[1:], again...)
