@@ -14,6 +14,8 @@ type aggregateOperation struct {
 	*aggregate.Request
 	hybrid *aggregate.Hybrid // nil for FT.AGGREGATE
 	start  time.Time         // of FT.HYBRID, whose reply includes its duration
+	// writeProfile, if set, adds the profile to the reply of FT.HYBRID.
+	writeProfile func(*resp.Writer)
 }
 
 func (aggregateOperation) needsIndex() bool         { return true }
@@ -51,7 +53,7 @@ func (o aggregateOperation) reply(ctx context.Context, j *job, parts []*part) (R
 	return func(w *resp.Writer) error {
 		switch {
 		case o.hybrid != nil:
-			result.WriteHybrid(w, elapsed)
+			result.WriteHybrid(w, elapsed, o.writeProfile)
 		case o.Cursor != nil:
 			return j.engine.cursors.open(aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision}, result, o.Cursor, w)
 		default:

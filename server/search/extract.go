@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/document"
 	"github.com/raftkv/raftkv/fsm/document/jsonpath"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/search/schema/filter"
@@ -100,7 +101,7 @@ type extractor struct {
 }
 
 func newExtractor(def *schema.Definition) *extractor {
-	return &extractor{reader: reader{def: def}, filter: filter.New(def), maxBytes: math.MaxInt64}
+	return &extractor{reader: reader{def: def}, filter: filter.New(def, feature.Newest), maxBytes: math.MaxInt64}
 }
 
 // extract returns the state of a key, and about how many bytes it has copied.

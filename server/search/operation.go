@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/server/search/aggregate"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
+	"github.com/raftkv/raftkv/server/search/profile"
 )
 
 // An operation is the parsed form of a command. Each group runs it, and one node combines the parts.
@@ -52,6 +53,7 @@ type part struct {
 	Hybrid     *aggregate.HybridPart
 	Tags       []string
 	Info       *info
+	Profile    *profile.Recording // in addition to the result
 }
 
 const stringHeaderBytes = 16
@@ -62,11 +64,11 @@ func (p *part) size() (n int) {
 	case p == nil:
 		return 0
 	case p.Search != nil:
-		return p.Search.Size()
+		return p.Search.Size() + p.Profile.Size()
 	case p.Aggregate != nil:
-		return p.Aggregate.Size()
+		return p.Aggregate.Size() + p.Profile.Size()
 	case p.Hybrid != nil:
-		return p.Hybrid.Size()
+		return p.Hybrid.Size() + p.Profile.Size()
 	}
 	for _, tag := range p.Tags {
 		n += stringHeaderBytes + len(tag)
@@ -80,6 +82,8 @@ func parseOperation(args [][]byte, def *schema.Definition, settings schema.Setti
 		return infoOperation{}, nil
 	case "FT.TAGVALS":
 		return parseTagValues(def, string(args[2]))
+	case "FT.PROFILE":
+		return parseProfile(args, def, settings)
 	case "FT.AGGREGATE":
 		r, err := aggregate.Parse(args[2:], def, settings)
 		return aggregateOperation{Request: r}, err
@@ -88,7 +92,7 @@ func parseOperation(args [][]byte, def *schema.Definition, settings schema.Setti
 		if err != nil {
 			return nil, err
 		}
-		return aggregateOperation{h.Request, h, time.Now()}, nil
+		return aggregateOperation{Request: h.Request, hybrid: h, start: time.Now()}, nil
 	case "FT.SEARCH", "FT.EXPLAIN", "FT.EXPLAINCLI":
 		r, err := ftsearch.Parse(args[2:], def, settings)
 		if name == "FT.SEARCH" || err != nil {

@@ -235,7 +235,7 @@ const anyVersion = math.MaxUint64
 // findDocuments scans from a cursor until it has spent the given steps, and returns copies of the documents' keys.
 // It skips the keys that were written after the version d.ID. next is 0 if it has reached the end.
 func findDocuments(t *keyspace.Txn, d schema.Drop, cursor uint64, steps int) (keys [][]byte, next uint64) {
-	count, f, limit := 64, filter.New(d.Definition), t.Steps+steps
+	count, f, limit := 64, filter.New(d.Definition, t.ClusterVersion), t.Steps+steps
 	if d.Filter != "" { // a single key can take long
 		count = 1
 	}

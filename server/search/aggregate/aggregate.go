@@ -50,6 +50,8 @@ type Request struct {
 	first   *layout // of the rows of documents
 	last    *layout // of the rows of the reply
 	maxRows int
+
+	tanhFactor int // see index.Options
 }
 
 // A step is one stage of the pipeline. Exactly one field is set.
@@ -57,6 +59,21 @@ type step struct {
 	compute *computation
 	group   *grouping
 	arrange *arrangement
+}
+
+// name returns what Redis's profiles call s.
+func (s step) name() string {
+	switch {
+	case s.group != nil:
+		return "Grouper"
+	case s.arrange != nil && len(s.arrange.keys) > 0:
+		return "Sorter"
+	case s.arrange != nil:
+		return "Pager/Limiter"
+	case s.compute.target < 0:
+		return "Filter"
+	}
+	return "Projector"
 }
 
 // A Row is a document or a group on its way through the pipeline.

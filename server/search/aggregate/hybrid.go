@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
+	"github.com/raftkv/raftkv/server/search/profile"
 	"github.com/raftkv/raftkv/server/search/query"
 )
 
@@ -78,6 +79,7 @@ func (h *Hybrid) Run(ctx context.Context, ix *index.Index, src ftsearch.Source, 
 		if x.err != nil {
 			return nil, x.err
 		}
+		profile.From(ctx).EndStage("Loader", len(part[i]))
 	}
 	return part, nil
 }
@@ -126,6 +128,7 @@ func (h *Hybrid) Merge(ctx context.Context, parts []*HybridPart, meter *workmem.
 	}
 	x, result := &execution{ctx: ctx, meter: meter}, &Result{layout: h.last, rows: h.fuse(parts)}
 	result.total = len(result.rows)
+	profile.From(ctx).EndStage("Hybrid Merger", result.total)
 	for _, row := range result.rows {
 		x.hold(row.size())
 	}
@@ -195,9 +198,17 @@ func (h *Hybrid) score(search int, distance, best float64) float64 {
 	return -distance
 }
 
-// WriteHybrid writes the reply of an FT.HYBRID that took the given time.
-func (r *Result) WriteHybrid(w *resp.Writer, elapsed time.Duration) {
-	w.Map(4)
+// WriteHybrid writes the reply of an FT.HYBRID that took the given time. writeProfile is nil except for FT.PROFILE.
+func (r *Result) WriteHybrid(w *resp.Writer, elapsed time.Duration, writeProfile func(*resp.Writer)) {
+	const pairs = 4
+	switch {
+	case writeProfile == nil:
+		w.Map(pairs)
+	case w.Proto() == 2: // as in Redis, the profile has no name
+		w.Array(2*pairs + 1)
+	default:
+		w.Map(pairs + 1)
+	}
 	w.Simple("total_results")
 	w.Int(int64(r.total))
 	w.Simple("results")
@@ -209,4 +220,10 @@ func (r *Result) WriteHybrid(w *resp.Writer, elapsed time.Duration) {
 	w.Array(0)
 	w.Simple("execution_time")
 	w.Double(float64(elapsed) / float64(time.Millisecond))
+	if writeProfile != nil {
+		if w.Proto() != 2 {
+			w.Simple("Profile")
+		}
+		writeProfile(w)
+	}
 }

@@ -303,8 +303,10 @@ func (p *hybridParser) compileSearches() {
 	if text.scorer, vector.scorer = p.scorer, index.NoScore; p.scorer == index.BM25StdNorm {
 		text.scorer = index.BM25Std // only the merge knows the highest score
 	}
+	textOptions := p.options
+	textOptions.UnscoredTags = true
 	var err error
-	if p.Query, err = query.Parse(p.text, p.def, p.options); err == nil {
+	if p.Query, err = query.Parse(p.text, p.def, textOptions); err == nil {
 		vector.query, err = p.similarity.Query(p.def, p.options)
 	}
 	if p.Fail(err); err != nil {

@@ -60,7 +60,7 @@ func hybridReply(shards []shard, line string) string {
 	if err != nil {
 		return err.Error()
 	}
-	text := written(2, func(w *resp.Writer) { result.WriteHybrid(w, 0) })
+	text := written(2, func(w *resp.Writer) { result.WriteHybrid(w, 0, nil) })
 	return strings.TrimSuffix(strings.TrimPrefix(text, "[total_results "), " warnings [] execution_time 0]")
 }
 
@@ -188,7 +188,7 @@ func FuzzHybrid(f *testing.F) {
 		if _, isReply := errors.AsType[resp.Error](err); err != nil && !isReply {
 			t.Fatalf("%q: %v", line, err)
 		}
-		if err == nil && written(3, func(w *resp.Writer) { result.WriteHybrid(w, 0) })[0] != '[' {
+		if err == nil && written(3, func(w *resp.Writer) { result.WriteHybrid(w, 0, nil) })[0] != '[' {
 			t.Errorf("%q has a malformed reply", line)
 		}
 	})

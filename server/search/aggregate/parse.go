@@ -2,6 +2,7 @@ package aggregate
 
 import (
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -62,7 +63,14 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 }
 
 func (p *parser) parseOption() bool {
-	switch p.Refuse("WITHSCHEMA", "WITHSCORES", "WITHSORTKEYS", "WITHPAYLOADS", "EXPANDER", "BM25STD_TANH_FACTOR"); {
+	switch p.Refuse("WITHSCHEMA", "WITHSCORES", "WITHSORTKEYS", "WITHPAYLOADS", "EXPANDER"); {
+	case p.Accept("BM25STD_TANH_FACTOR"):
+		if p.Len() == 0 {
+			p.Failf("Need an argument for BM25STD_TANH_FACTOR")
+		}
+		if p.tanhFactor, _ = strconv.Atoi(p.Text("")); p.tanhFactor < 1 || p.tanhFactor > index.MaxTanhFactor {
+			p.Failf("BM25STD_TANH_FACTOR must be between 1 and %d inclusive", index.MaxTanhFactor)
+		}
 	case p.Accept("ADDSCORES"):
 		p.addScores = true
 	case p.Accept("SCORER"):

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
+	"github.com/raftkv/raftkv/server/search/profile"
 )
 
 // A Part is the result of the first phase on some or all documents. It shares no memory that changes, and encoding/gob
@@ -49,7 +50,7 @@ var errEnough = errors.New("the remaining rows are beyond the limit")
 // Run runs the first phase. The caller must keep the index and the source from changing. stats is the sum of all
 // groups' statistics, or nil to use the index's own. If ctx ends, Run returns its error.
 func (r *Request) Run(ctx context.Context, ix *index.Index, src ftsearch.Source, stats *index.Statistics) (*Part, error) {
-	matches, err := ix.Match(ctx, r.Query, index.Options{Scorer: r.scorer, Statistics: stats, Vectors: src})
+	matches, err := ix.Match(ctx, r.Query, index.Options{Scorer: r.scorer, TanhFactor: r.tanhFactor, Statistics: stats, Vectors: src})
 	if err != nil || matches.Len() == 0 {
 		return new(Part), err
 	}
@@ -83,6 +84,7 @@ func (r *Request) Run(ctx context.Context, ix *index.Index, src ftsearch.Source,
 	} else if c.arrange != nil {
 		c.Rows = c.arrange.top(c.x, c.Rows)
 	}
+	profile.From(ctx).EndStage("Loader", c.Total)
 	c.bytes = c.x.bytes
 	return c.Part, c.x.err
 }
@@ -143,6 +145,7 @@ func (r *Request) Merge(ctx context.Context, parts []*Part, meter *workmem.Meter
 			}
 		}
 		result.rows, result.total, rest = g.rows(), len(g.groups), rest[1:]
+		profile.From(ctx).EndStage(collecting.name(), result.total)
 	} else {
 		result.rows, result.total = r.mergeRows(x, parts)
 	}
@@ -201,4 +204,5 @@ func (r *Result) run(x *execution, s step) {
 			return false
 		})
 	}
+	profile.From(x.ctx).EndStage(s.name(), len(r.rows))
 }

@@ -54,6 +54,11 @@ func (c *Commands) Reads() []session.Command {
 			Cost: "O(N), where N is the number of matches", Tips: []string{"nondeterministic_output"},
 			Summary: "Combines the rankings of a text search and a vector search.",
 		}),
+		c.indexRead(spec.Command{
+			Name: "FT.PROFILE", Syntax: "index <SEARCH | AGGREGATE | HYBRID> [LIMITED] QUERY query [option [option ...]]", Since: "2.2.0",
+			Cost: "O(N), where N is the number of matches", Tips: []string{"nondeterministic_output"},
+			Summary: "Runs a query, and reports the work and time of its clauses and stages.",
+		}),
 		c.cursorCommand(),
 		c.indexRead(spec.Command{
 			Name: "FT.INFO", Syntax: "index", Since: "1.0.0", Cost: "O(1)", Tips: []string{"nondeterministic_output"},

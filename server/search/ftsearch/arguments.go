@@ -74,7 +74,10 @@ func (p *parser) option() {
 		}
 	case "ADDSCORES":
 		p.failf("ADDSCORES is not supported on FT.SEARCH")
-	case "EXPLAINSCORE", "PAYLOAD", "WITHCURSOR", "WITHRAWIDS", "BM25STD_TANH_FACTOR":
+	case "BM25STD_TANH_FACTOR":
+		p.require(1, "Need an argument for BM25STD_TANH_FACTOR")
+		p.tanhFactor = int(p.integer(1, index.MaxTanhFactor, fmt.Sprintf("BM25STD_TANH_FACTOR must be between 1 and %d inclusive", index.MaxTanhFactor)))
+	case "PAYLOAD", "WITHCURSOR", "WITHRAWIDS":
 		p.failf("%s is not supported", name)
 	default:
 		p.failf("Unknown argument `%.128s` at position %d for <main>", p.args[p.next-1], p.next-1)
@@ -88,6 +91,8 @@ func (p *parser) flag(name string) bool {
 		p.noContent = true
 	case "WITHSCORES":
 		p.withScores = true
+	case "EXPLAINSCORE":
+		p.explainScores = true
 	case "WITHPAYLOADS":
 		p.withPayloads = true
 	case "WITHSORTKEYS":

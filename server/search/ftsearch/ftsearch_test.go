@@ -265,7 +265,7 @@ func TestArgumentErrors(t *testing.T) {
 		"HIGHLIGHT TAGS a":          "Bad arguments for HIGHLIGHT",
 		"HIGHLIGHT FIELDS 1 x":      "Property `x` is not in schema",
 		"SUMMARIZE LEN x":           "Bad arguments for SUMMARIZE",
-		"WITHSCORES EXPLAINSCORE":   "EXPLAINSCORE is not supported",
+		"EXPLAINSCORE":              "EXPLAINSCORE must be accompanied with WITHSCORES",
 		"FORMAT EXPAND":             "FORMAT EXPAND is not supported",
 		"EXPANDER PHONETIC":         "EXPANDER PHONETIC is not supported",
 	} {

@@ -20,11 +20,12 @@ type Request struct {
 
 	def           *schema.Definition
 	scorer        index.Scorer
+	tanhFactor    int
 	offset, limit int
 	sort          *column // nil to sort by score
 	descending    bool
 
-	noContent, withScores, withPayloads, withSortKeys bool
+	noContent, withScores, explainScores, withPayloads, withSortKeys bool
 
 	multi     bool     // a JSON field is the array of all its matches
 	columns   []column // the fields to return, before those of allFields
@@ -53,6 +54,9 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 	}
 	if p.emptyFilter && p.opts.Dialect >= 2 {
 		p.failf("Numeric/Geo filter value/s cannot be empty")
+	}
+	if r.explainScores && !r.withScores {
+		p.failf("EXPLAINSCORE must be accompanied with WITHSCORES")
 	}
 	if p.err != nil {
 		return nil, p.err

@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/search/index"
 )
 
 // A Result is the outcome of a search on some or all documents. It shares no memory that changes, and
@@ -26,6 +27,8 @@ type Row struct {
 	Distance float64 // of a KNN query
 	SortKey  SortKey
 	Fields   []Field
+
+	Explanation *index.Explanation // nil without EXPLAINSCORE
 }
 
 // A SortKey is a document's value in the field of SORTBY. The field's type selects Number or Text.
@@ -46,7 +49,7 @@ func (f Field) size() int { return sizeOf[Field]() + len(f.Name) + len(f.Value) 
 func (r *Result) Size() (n int) {
 	for i := range r.Rows {
 		row := &r.Rows[i]
-		n += sizeOf[Row]() + len(row.Key) + len(row.SortKey.Text)
+		n += sizeOf[Row]() + len(row.Key) + len(row.SortKey.Text) + row.Explanation.Size()
 		for _, f := range row.Fields {
 			n += f.size()
 		}
@@ -71,6 +74,9 @@ func (r *Request) Merge(parts []*Result, meter *workmem.Meter) (*Result, error) 
 		for _, row := range part.Rows {
 			if row.Score != 0 {
 				row.Score *= part.Divisor / merged.Divisor
+			}
+			if row.Explanation != nil && r.scorer == index.BM25StdNorm {
+				row.Explanation.Normalize(row.Score, merged.Divisor)
 			}
 			merged.Rows = append(merged.Rows, row)
 		}
@@ -160,7 +166,7 @@ func (r *Request) writeRow(w *resp.Writer, row *Row, label func(string)) {
 	w.BulkString(row.Key)
 	if r.withScores {
 		label("score")
-		w.Double(row.Score)
+		writeScore(w, row)
 	}
 	if r.withPayloads {
 		label("payload")
@@ -177,6 +183,29 @@ func (r *Request) writeRow(w *resp.Writer, row *Row, label func(string)) {
 			w.BulkString(f.Name)
 			w.BulkString(f.Value)
 		}
+	}
+}
+
+func writeScore(w *resp.Writer, row *Row) {
+	if row.Explanation == nil {
+		w.Double(row.Score)
+		return
+	}
+	w.Array(2)
+	w.Double(row.Score)
+	writeExplanation(w, row.Explanation)
+}
+
+func writeExplanation(w *resp.Writer, x *index.Explanation) {
+	if len(x.Children) == 0 {
+		w.BulkString(x.Text)
+		return
+	}
+	w.Array(2)
+	w.BulkString(x.Text)
+	w.Array(len(x.Children))
+	for i := range x.Children {
+		writeExplanation(w, &x.Children[i])
 	}
 }
 

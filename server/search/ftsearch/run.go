@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/index"
+	"github.com/raftkv/raftkv/server/search/profile"
 )
 
 // maxResultBytes limits the fields and sort keys that one search loads for its rows.
@@ -77,7 +78,7 @@ func (r *Request) sortsByNearest() bool {
 
 // find counts the matches, and returns the first keep of them in order.
 func (s *search) find(ctx context.Context, ix *index.Index, stats *index.Statistics, keep int) (*Result, []*candidate, error) {
-	matches, err := ix.Match(ctx, s.Query, index.Options{Scorer: s.scorer, Statistics: stats, Vectors: s.src})
+	matches, err := ix.Match(ctx, s.Query, index.Options{Scorer: s.scorer, TanhFactor: s.tanhFactor, Statistics: stats, Vectors: s.src})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -108,7 +109,9 @@ func (s *search) find(ctx context.Context, ix *index.Index, stats *index.Statist
 		}
 		return err
 	})
-	return result, best.sorted(), err
+	sorted := best.sorted()
+	profile.From(ctx).EndStage("Sorter", len(sorted))
+	return result, sorted, err
 }
 
 func (s *search) sortKey(hit *index.Hit) (SortKey, error) {
@@ -135,6 +138,9 @@ func (s *search) load(ctx context.Context, result *Result, rows []*candidate) (*
 	result.Rows = make([]Row, 0, len(rows))
 	for i, c := range rows {
 		result.Rows = append(result.Rows, c.Row)
+		if err := s.explain(&result.Rows[i], &c.hit); err != nil {
+			return nil, err
+		}
 		if s.noContent {
 			continue
 		}
@@ -145,7 +151,26 @@ func (s *search) load(ctx context.Context, result *Result, rows []*candidate) (*
 			return nil, err
 		}
 	}
+	if len(rows) > 0 && !s.noContent {
+		profile.From(ctx).EndStage("Loader", len(rows))
+	}
 	return result, nil
+}
+
+// explain adds the explanation of its score to a row, if the request asks for it.
+func (s *search) explain(row *Row, hit *index.Hit) (err error) {
+	if !s.explainScores {
+		return nil
+	}
+	row.Explanation, err = hit.Explain()
+	size := row.Explanation.Size()
+	switch s.loaded += size; {
+	case s.loaded > maxResultBytes:
+		return errTooLarge
+	case !s.src.Meter().Reserve(workmem.ReplyCopies * size):
+		return resp.ErrWorkingMemory
+	}
+	return err
 }
 
 func (s *search) loadFields(row *Row, hit *index.Hit) error {

@@ -43,7 +43,7 @@ func (c *intersection) collect(e *evaluation) *roaring.Bitmap {
 		if docs.IsEmpty() {
 			break
 		}
-		if _, ok := child.(*optional); ok {
+		if _, ok := unwrap(child).(*optional); ok {
 			continue
 		}
 		if int(docs.GetCardinality()) < child.estimate().cost {

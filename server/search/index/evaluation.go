@@ -7,6 +7,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/search/profile"
 	"github.com/raftkv/raftkv/server/search/query"
 )
 
@@ -28,6 +29,9 @@ type evaluation struct {
 	texts     []*termsClause       // every clause on words or tags
 	distances []map[uint32]float64 // parallel to query.Distances, by document
 	corpus    corpus
+
+	profiling *profile.Clause // the record that compile adds to; nil unless the query is profiled
+	matched   bool            // the matching documents are known
 
 	// The state of a visit.
 	scoring   *corpus  // nil unless the visit computes a score
@@ -89,6 +93,13 @@ func (e *evaluation) failf(format string, args ...any) {
 }
 
 func (e *evaluation) compile(n *query.Node) clause {
+	if e.profiling != nil {
+		return e.compileProfiled(n)
+	}
+	return e.compileClause(n)
+}
+
+func (e *evaluation) compileClause(n *query.Node) clause {
 	if !e.spend(1) || n.Kind == query.Nothing {
 		return newSet(roaring.New())
 	}

@@ -7,12 +7,14 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/server/search/profile"
 	"github.com/raftkv/raftkv/server/search/query"
 )
 
 // Options holds what Match needs besides the query.
 type Options struct {
-	Scorer Scorer
+	Scorer     Scorer
+	TanhFactor int // divides the scores of BM25StdTanh before they are mapped; 0 for the default
 	// Statistics replaces the index's own, so that scores are comparable with those of other indexes.
 	Statistics *Statistics
 	Vectors    VectorSource // required for a query with a vector clause
@@ -51,22 +53,40 @@ type Hit struct {
 func (ix *Index) Match(ctx context.Context, q *query.Query, opts Options) (*Matches, error) {
 	e := newEvaluation(ctx, ix, q, opts)
 	m := &Matches{Divisor: 1, e: e}
-	if q.Root.Kind != query.Nearest {
+	recording := profile.From(ctx)
+	if recording != nil {
+		e.profiling = new(profile.Clause)
+	}
+	switch {
+	case q.Root.Kind != query.Nearest:
 		m.root = e.compile(q.Root)
 		m.docs = m.root.collect(e)
-	} else if len(q.Root.Children) == 0 {
-		m.docs = e.nearest(q.Root, nil)
-	} else {
-		m.root = e.compile(q.Root.Children[0])
-		m.docs = e.nearest(q.Root, m.root.collect(e))
+	case recording == nil:
+		m.findNearest(q.Root)
+	default:
+		record := e.measure(q.Root, func() { m.findNearest(q.Root) })
+		record.Estimate, record.Reads = min(q.Root.Vector.K, ix.Len()), m.Len()
 	}
-	if e.err != nil {
+	if e.matched = true; e.err != nil {
 		return nil, e.err
+	}
+	if recording != nil {
+		recording.AddSearch(e.profiling.Children[0])
+		recording.EndStage("Index", m.Len())
 	}
 	if opts.Scorer == BM25StdNorm {
 		return m, m.normalize()
 	}
 	return m, nil
+}
+
+func (m *Matches) findNearest(n *query.Node) {
+	var filter *roaring.Bitmap
+	if len(n.Children) > 0 {
+		m.root = m.e.compile(n.Children[0])
+		filter = m.root.collect(m.e)
+	}
+	m.docs = m.e.nearest(n, filter)
 }
 
 // Len returns the number of matching documents.

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -31,6 +32,9 @@ var scorers = map[string]Scorer{
 	"HAMMING": NoScore, // gives 0 to a document without a payload, and no document has one
 }
 
+// isStandard reports whether s is BM25Std or one of its normalized forms.
+func (s Scorer) isStandard() bool { return s == BM25Std || s == BM25StdNorm || s == BM25StdTanh }
+
 // ParseScorer returns the scorer that the argument of SCORER names.
 func ParseScorer(name string) (Scorer, error) {
 	scorer, ok := scorers[name]
@@ -42,10 +46,17 @@ func ParseScorer(name string) (Scorer, error) {
 
 // The parameters of BM25, which Redis holds in single precision.
 const (
-	k1       = float64(float32(1.2))
-	k1Plus1  = float64(float32(1.2) + 1)
-	tanhSpan = 4
+	k1      = float64(float32(1.2))
+	k1Plus1 = float64(float32(1.2) + 1)
 )
+
+// The default and the limit of Options.TanhFactor.
+const (
+	defaultTanhFactor = 4
+	MaxTanhFactor     = 10000
+)
+
+func (e *evaluation) tanhFactor() int { return cmp.Or(e.opts.TanhFactor, defaultTanhFactor) }
 
 // Statistics holds what the scores of one query depend on besides each document itself.
 type Statistics struct {
@@ -174,7 +185,7 @@ func (c *corpus) term(idf, freq float64, d *document) float64 {
 
 // filter returns the score of a matching number or position.
 func (c *corpus) filter() float64 {
-	if c == nil || c.scorer == BM25Std || c.scorer == BM25StdNorm || c.scorer == BM25StdTanh {
+	if c == nil || c.scorer.isStandard() {
 		return 0
 	}
 	return c.term(1, 1, nil)
@@ -196,7 +207,7 @@ func (e *evaluation) score(root clause, d *document) float64 {
 	}
 	e.scoring, e.spread = &e.corpus, 1
 	if (scorer == BM25 || scorer == TFIDF || scorer == TFIDFDocNorm) && !e.ix.def.NoOffsets {
-		e.top = root
+		e.top = unwrap(root)
 	}
 	sum, _ := root.visit(e, d)
 	e.scoring, e.top = nil, nil
@@ -205,7 +216,7 @@ func (e *evaluation) score(root clause, d *document) float64 {
 	case scorer == DisMax:
 		return sum
 	case scorer == BM25StdTanh:
-		return math.Tanh(score / tanhSpan)
+		return math.Tanh(1 / float64(e.tanhFactor()) * score)
 	case scorer != TFIDF && scorer != TFIDFDocNorm:
 	case d.length == 0:
 		return 0

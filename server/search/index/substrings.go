@@ -84,7 +84,7 @@ func (x *substringIndex) candidates(n *query.Node) (best []*postings, ok bool) {
 		}
 	}
 	for _, s := range literalsOf(n) {
-		if len(s) == 2 && !ok {
+		if len(s) == 2 && !ok && !strings.HasSuffix(s, termEnd) { // no trigram starts at a term's last byte
 			consider(x.startingWith(s)...)
 		}
 		for i := range len(s) - 2 {

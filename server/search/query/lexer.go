@@ -134,10 +134,13 @@ func (l *lexer) operand(s string) (token, int) {
 	return token{kind: tokWord, text: s[:word]}, word
 }
 
-// comparison returns the length of the comparison operator at the start of s. Only between a field
-// and a number is it an operator.
+// comparison returns the length of the comparison operator at the start of s. It is an operator only
+// between a field and a number, with nothing but spaces in between.
 func (l *lexer) comparison(s string) int {
-	if l.legacy || l.last.kind != tokField {
+	if l.legacy || l.last.kind != tokField || strings.IndexByte("=!<>", s[0]) < 0 {
+		return 0
+	}
+	if gap := l.source[l.last.offset+len("@")+len(l.last.text) : l.pos]; strings.TrimLeft(gap, spaces) != "" {
 		return 0
 	}
 	for _, op := range [...]string{"==", "!=", "<=", ">=", "<", ">"} {

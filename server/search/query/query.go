@@ -35,6 +35,8 @@ type Options struct {
 	NoStopWords bool
 	Language    string // "" for the index's language
 	Expander    Expander
+	// UnscoredTags gives tag clauses no weight, so that they only filter.
+	UnscoredTags bool
 
 	// Slop and InOrder constrain every intersection that has no attributes of its own.
 	HasSlop bool

@@ -34,6 +34,9 @@ func (r *resolver) resolve(n *Node, verbatim bool) *Node {
 		for _, tag := range n.Children {
 			r.checkEmpty(tag, r.def.Fields[n.Field].IndexEmpty)
 		}
+		if r.opts.UnscoredTags {
+			n.Weight = 0
+		}
 		return n
 	case Intersect:
 		r.setProximity(n)

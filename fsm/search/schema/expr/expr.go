@@ -24,6 +24,8 @@ const (
 const (
 	errNotNumber resp.Error = "Could not convert value to a number"
 	errTooLarge  resp.Error = "Limit exceeded: the expression processes too much text"
+
+	errMissingOperand resp.Error = "An operand is a missing property"
 )
 
 // An Expr is a parsed expression. It is immutable.
@@ -68,13 +70,17 @@ type node struct {
 type Evaluator struct {
 	// Work is the cost of the last evaluation, as a number of bytes processed.
 	Work int
+	// AllowMissing makes a missing property false as an operand of && and ||, and makes every comparison with it false,
+	// as in Redis's FILTER of an index. Any other use of a missing property is an error in either mode.
+	AllowMissing bool
 
 	names      []string
 	properties []Value
 	stack      []Value // the arguments of the calls in progress
 }
 
-// Eval returns the value of e. properties holds the value of each of e.Properties. The result is never Missing.
+// Eval returns the value of e. properties holds the value of each of e.Properties. The result is Missing only with
+// AllowMissing.
 func (ev *Evaluator) Eval(e *Expr, properties []Value) (Value, error) {
 	ev.Work, ev.names, ev.properties, ev.stack = 0, e.Properties, properties, ev.stack[:0]
 	return ev.eval(e.root)
@@ -93,7 +99,7 @@ func (ev *Evaluator) eval(n *node) (Value, error) {
 	case literal:
 		return n.value, nil
 	case property:
-		if v := ev.properties[n.index]; v.Kind != Missing {
+		if v := ev.properties[n.index]; v.Kind != Missing || ev.AllowMissing {
 			return v, nil
 		}
 		return Value{}, resp.Error("Could not find the value for a parameter name, consider using EXISTS if applicable for " + ev.names[n.index])
@@ -104,9 +110,11 @@ func (ev *Evaluator) eval(n *node) (Value, error) {
 	switch {
 	case err != nil:
 		return Value{}, err
+	case n.op == not && left.Kind == Missing:
+		return Value{}, errMissingOperand
 	case n.op == not:
 		return boolValue(!left.True()), nil
-	case n.op == or && left.True(), n.op == and && !left.True():
+	case n.op == or && left.True(), n.op == and && !left.True(), left.Kind == Missing && and < n.op && n.op <= greaterOrEqual:
 		return boolValue(n.op == or), nil
 	}
 	right, err := ev.eval(n.args[1])
@@ -130,7 +138,7 @@ func (ev *Evaluator) call(n *node) (Value, error) {
 		return boolValue(ev.properties[first.index].Kind != Missing), nil
 	case n.function.name == "case":
 		condition, err := ev.eval(first)
-		if err != nil {
+		if err != nil || condition.Kind == Missing {
 			return Value{}, err
 		}
 		if condition.True() {
@@ -141,7 +149,9 @@ func (ev *Evaluator) call(n *node) (Value, error) {
 	base := len(ev.stack)
 	for _, arg := range n.args {
 		v, err := ev.eval(arg)
-		if err == nil {
+		if err == nil && v.Kind == Missing {
+			err = errMissingOperand
+		} else if err == nil {
 			err = ev.spend(v.Size())
 		}
 		if err != nil {
@@ -159,6 +169,9 @@ func (ev *Evaluator) call(n *node) (Value, error) {
 }
 
 func compare(op operator, a, b Value) (Value, error) {
+	if b.Kind == Missing {
+		return boolValue(false), nil
+	}
 	if op == equal || op == unequal {
 		return boolValue(areEqual(a, b) == (op == equal)), nil
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/document"
 	"github.com/raftkv/raftkv/fsm/document/jsonpath"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/search/schema/expr"
@@ -38,9 +39,10 @@ type property struct {
 	path  *jsonpath.Path // in JSON; nil if it is invalid
 }
 
-// New returns the Filter of d.
-func New(d *schema.Definition) *Filter {
-	f := &Filter{def: d}
+// New returns the Filter of d with the rules of a cluster version. Apply passes the version of its entry. An index passes
+// feature.Newest, so that its contents do not change with an upgrade.
+func New(d *schema.Definition, version uint64) *Filter {
+	f := &Filter{def: d, evaluator: expr.Evaluator{AllowMissing: version >= feature.SearchOptions}}
 	if d.Filter == "" {
 		return f
 	}

@@ -1,0 +1,98 @@
+// Package profile records where the time of one query goes, and writes the profile of FT.PROFILE. It knows nothing of
+// how queries run: the code that runs one finds the [Recording] in its context, and reports to it.
+package profile
+
+import (
+	"context"
+	"time"
+)
+
+// A Recording is the profile of a query in one group, or of the merge of the groups' results. The methods of a nil
+// *Recording do nothing. It is not safe for concurrent use, and encoding/gob can carry it.
+type Recording struct {
+	Searches []*Search // FT.HYBRID has two
+
+	mark time.Time // the end of the last stage
+}
+
+// A Search is the profile of one query tree and of the stages that process its matches.
+type Search struct {
+	Root   *Clause // nil in a merge
+	Stages []Stage
+}
+
+// A Clause is the profile of one node of a query tree.
+type Clause struct {
+	Type      string
+	QueryType string // the kind of clause that a UNION stands for
+	Term      string
+	Estimate  int           // the matches that the plan expects at most
+	Reads     int           // the documents that the clause has yielded or tested
+	Time      time.Duration // including the children
+	Children  []*Clause
+	// Expanded means that the children are the terms of a pattern or a list of tags. They are read together, so each has
+	// only a Term and an Estimate.
+	Expanded bool
+}
+
+// A Stage is one step that rows pass through.
+type Stage struct {
+	Type string
+	Rows int // that it has passed on
+	Time time.Duration
+}
+
+type contextKey struct{}
+
+// Record returns a context whose query reports to r.
+func Record(ctx context.Context, r *Recording) context.Context {
+	r.mark = time.Now()
+	return context.WithValue(ctx, contextKey{}, r)
+}
+
+// From returns the Recording of ctx, or nil.
+func From(ctx context.Context) *Recording {
+	r, _ := ctx.Value(contextKey{}).(*Recording)
+	return r
+}
+
+// AddSearch starts the profile of a query tree, to which the following stages belong.
+func (r *Recording) AddSearch(root *Clause) {
+	if r != nil {
+		r.Searches = append(r.Searches, &Search{Root: root})
+	}
+}
+
+// EndStage records a stage, which has taken the time since the previous one.
+func (r *Recording) EndStage(name string, rows int) {
+	if r == nil {
+		return
+	}
+	if len(r.Searches) == 0 {
+		r.AddSearch(nil)
+	}
+	s, now := r.Searches[len(r.Searches)-1], time.Now()
+	s.Stages, r.mark = append(s.Stages, Stage{name, rows, now.Sub(r.mark)}), now
+}
+
+// Size returns the approximate memory of r in bytes.
+func (r *Recording) Size() (n int) {
+	for i := 0; r != nil && i < len(r.Searches); i++ {
+		n += r.Searches[i].Root.size()
+	}
+	return n
+}
+
+// ClauseSize is the memory of a Clause without its strings and children.
+const ClauseSize = 120
+
+func (c *Clause) size() int {
+	if c == nil {
+		return 0
+	}
+	n := ClauseSize + len(c.QueryType) + len(c.Term)
+	for _, child := range c.Children {
+		n += child.size()
+	}
+	return n
+}
