@@ -19,11 +19,11 @@ func TestHybrid(t *testing.T) {
 func TestVamanaOptionsOfAQuery(t *testing.T) {
 	c := newTestServer(t).dial()
 	c.roundTrip("FT.CREATE i SCHEMA v VECTOR SVS-VAMANA 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2\r\nHSET doc:1 v aaaa\r\n", "+OK\r\n:1\r\n")
-	const bad = "-Error parsing vector similarity parameters: "
+	const bad = " (Error parsing vector similarity parameters)\r\n"
 	for option, want := range map[string]string{
 		"SEARCH_WINDOW_SIZE 5":  foundOne,
-		"EF_RUNTIME 5":          bad + "Invalid option\r\n",
-		"USE_SEARCH_HISTORY ON": bad + "USE_SEARCH_HISTORY is not supported\r\n",
+		"EF_RUNTIME 5":          "-SEARCH_OPTION_INVALID Invalid option" + bad,
+		"USE_SEARCH_HISTORY ON": "-USE_SEARCH_HISTORY is not supported" + bad,
 	} {
 		c.roundTrip("FT.SEARCH i '*=>[KNN 1 @v $q "+option+"]' NOCONTENT PARAMS 2 q aaaa DIALECT 2\r\n", want)
 	}

@@ -51,7 +51,9 @@ func (o aggregateOperation) reply(ctx context.Context, j *job, parts []*part) (R
 	}
 	elapsed := time.Since(o.start)
 	return func(w *resp.Writer) error {
-		switch {
+		switch err := o.CheckFormat(w.Proto()); {
+		case err != nil:
+			return err
 		case o.hybrid != nil:
 			result.WriteHybrid(w, elapsed, o.writeProfile)
 		case o.Cursor != nil:

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -162,4 +163,81 @@ func TestProfile(t *testing.T) {
 			t.Errorf("got %s, want it to contain %s", got, want)
 		}
 	}
+}
+
+const products = `
+	FT.CREATE i ON JSON SCHEMA $.labels[*] AS labels TAG $.sizes AS sizes NUMERIC
+	JSON.SET a $ {"labels":["go","raft"],"sizes":[38,39,40]}
+	JSON.SET b $ {"labels":["go","web"],"sizes":[38.5]}
+	JSON.SET c $ {"labels":["go","raft"],"sizes":7,"more":{"z":[true,null,"x"],"a":0.5}}`
+
+func TestAggregateArrays(t *testing.T) {
+	const aggregate = "FT.AGGREGATE i * "
+	checkAnswers(t, products,
+		[2]string{aggregate + "GROUPBY 1 @labels REDUCE COUNT 0 AS n DIALECT 3", `[2 [labels ["go","raft"] n 2] [labels ["go","web"] n 1]]`},
+		[2]string{aggregate + "GROUPBY 1 @labels REDUCE COUNT 0 AS n DIALECT 2", "[1 [labels go n 3]]"},
+		[2]string{aggregate + "GROUPBY 1 @labels APPLY upper(@labels) AS u LIMIT 1 1 DIALECT 3", `[2 [labels ["go","web"] u GO]]`},
+		[2]string{aggregate + "LOAD 1 @sizes DIALECT 2", "[3 [sizes [38,39,40]] [sizes [38.5]] [sizes 7]]"},
+		[2]string{aggregate + "LOAD 1 @sizes APPLY @sizes+1 AS s LIMIT 0 1 DIALECT 3", "[3 [sizes [[38,39,40]] s 39]]"},
+		[2]string{aggregate + "LOAD 3 $.labels AS l APPLY @l AS copy APPLY strlen(@l) AS l LIMIT 0 1 DIALECT 3", `[3 [l 2 copy [["go","raft"]]]]`},
+		[2]string{
+			aggregate + "GROUPBY 0 REDUCE TOLIST 1 @labels AS all REDUCE FIRST_VALUE 4 @labels BY @sizes DESC AS top REDUCE SUM 1 @sizes AS sum DIALECT 3",
+			`[1 [all [["go","raft"] ["go","web"]] top ["go","web"] sum 83.5]]`,
+		},
+	)
+}
+
+func TestFormatExpand(t *testing.T) {
+	r := checkAnswers(t, products, [2]string{"FT.SEARCH i * FORMAT EXPAND", "EXPAND format is only supported with RESP3"})
+	for query, want := range map[string]string{
+		"FT.SEARCH i @sizes:[7~7] RETURN 2 $.more __key FORMAT EXPAND":     "$6 $.more *1 %2 $1 z *3 :1 _ $1 x $1 a ,0.5 $5 __key $1 c +values",
+		"FT.AGGREGATE i @sizes:[7~7] APPLY @sizes/2 AS half FORMAT EXPAND": "$5 sizes *1 :7 $4 half ,3.5 +values",
+	} {
+		w := resp.NewWriter(3, nil)
+		reply, err := r.Read(t.Context(), Call{Args: argsOf(fieldsOf(query)), Authorize: func(*schema.Definition) error { return nil }}, r.clock(0))
+		if err == nil {
+			err = reply(w)
+		}
+		if got := strings.ReplaceAll(string(w.Bytes()), "\r\n", " "); err != nil || !strings.Contains(got, want) || !strings.Contains(got, "+EXPAND") {
+			t.Errorf("%s: got %s, %v, want it to contain %s", query, got, err, want)
+		}
+	}
+}
+
+func TestReturnedValues(t *testing.T) {
+	checkAnswers(t, `
+		FT.CREATE i SCHEMA n NUMERIC long NUMERIC name AS by TEXT SORTABLE tag TAG
+		HSET a n 1.50 long 0.1234567890123456 name Maße`,
+		[2]string{"FT.SEARCH i * RETURN 3 n long __key", "[1 a [n 1.5 long 0.1234567890123456 __key a]]"},
+		[2]string{"FT.SEARCH i * SORTBY by", "[1 a [by masse n 1.50 long 0.1234567890123456 name Maße]]"},
+		[2]string{"FT.SEARCH i * SORTBY by RETURN 1 by", "[1 a [by Maße]]"},
+	)
+}
+
+func TestDistanceOfAnUnmatchedAlternative(t *testing.T) {
+	checkAnswers(t, greetings, [2]string{
+		"FT.SEARCH i (@v:[VECTOR_RANGE~9~$q]=>{$yield_distance_as:d}~world)|help RETURN 1 d SORTBY n PARAMS 2 q c DIALECT 2", "[2 a [d 4] b []]",
+	})
+}
+
+func TestDottedI(t *testing.T) {
+	checkAnswers(t, "FT.CREATE i SCHEMA city TAG\nHSET a city İzmir",
+		[2]string{"FT.SEARCH i @city:{i\u0307zmir} NOCONTENT", "[1 a]"},
+		[2]string{"FT.SEARCH i @city:{izmir} NOCONTENT", "[1 a]"},
+	)
+}
+
+func TestEmptyStrings(t *testing.T) {
+	r := checkAnswers(t, "FT.CREATE i SCHEMA t TEXT INDEXEMPTY tag TAG")
+	r.do("HSET", "a", "t", "")
+	for query, want := range map[string]string{
+		"%x% NOCONTENT DIALECT 1":   "[0]",
+		"%x% NOCONTENT DIALECT 2":   "[1 a]",
+		`@t:"" HIGHLIGHT DIALECT 2`: "[1 a [t <b></b>]]",
+	} {
+		if got := r.answer("FT.SEARCH i " + query); got != want {
+			t.Errorf("%s: got %s, want %s", query, got, want)
+		}
+	}
+	r.query("FT.SEARCH", "i", "@tag:{$p}", "PARAMS", "2", "p", "", "DIALECT", "2")
 }

@@ -14,6 +14,8 @@ type build struct {
 	owner *indexer
 	def   *schema.Definition
 	index *index.Index
+	// misfits attributes the rejected keys to fields.
+	misfits misfits
 
 	extractor *extractor
 	// rejected holds the covered keys whose values do not fit the schema.
@@ -76,6 +78,7 @@ func (b *build) apply(changes []change) (fits bool) {
 		if !c.covered || c.err != nil {
 			b.index.Delete(c.key)
 		}
+		b.misfits.record(c.key, c.err)
 		b.recordOutcome(c.key, c.err)
 	}
 	return true
@@ -92,4 +95,4 @@ func (b *build) recordOutcome(key string, err error) {
 	}
 }
 
-func (b *build) bytes() int64 { return b.index.Bytes() + b.rejectedBytes }
+func (b *build) bytes() int64 { return b.index.Bytes() + b.rejectedBytes + b.misfits.bytes() }

@@ -2,8 +2,8 @@ package search
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
-	"fmt"
 	"math"
 	"strconv"
 
@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/search/schema/filter"
 	"github.com/raftkv/raftkv/fsm/types/hash"
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/index"
 	"github.com/raftkv/raftkv/server/search/vector"
 )
@@ -175,16 +176,16 @@ func (x *extractor) fromJSON(d *index.Document, root document.Value) error {
 	}
 	d.Language, d.Score = text(x.def.LanguageField), text(x.def.ScoreField)
 	for i := range x.def.Fields {
-		f, v, fits := &x.def.Fields[i], &d.Values[i], true
+		f, v := &x.def.Fields[i], &d.Values[i]
+		var misfit error
 		err := x.eachMatch(root, f.Identifier, func(match document.Value) bool {
-			v.Present, fits = true, x.addMatch(v, f, match)
-			return fits
+			if v.Present = true; !x.addMatch(v, f, match) {
+				misfit = describeMisfit(f, match)
+			}
+			return misfit == nil
 		})
-		if err != nil {
-			return fmt.Errorf("field %q: %w", f.Name, err)
-		}
-		if !fits {
-			return fmt.Errorf("field %q: the JSON value does not fit the type %v", f.Name, f.Type)
+		if err = cmp.Or(err, misfit); err != nil {
+			return &index.FieldError{Field: i, Err: err}
 		}
 		const stringHeader = 16
 		if d.MaxBytes -= int64(valueSize(v, 1) + stringHeader*len(v.Strings)); d.MaxBytes <= 0 {
@@ -210,6 +211,22 @@ func (x *extractor) addMatch(v *index.Value, f *schema.Field, match document.Val
 		}
 	}
 	return true
+}
+
+// describeMisfit returns why a match does not fit its field, in Redis's words.
+func describeMisfit(f *schema.Field, match document.Value) error {
+	const format = "Invalid JSON type: %s type can represent only %s field"
+	switch kind := match.Kind(); {
+	case kind == document.String:
+		return resp.Errorf(format, "String", "TEXT, TAG, GEO or GEOMETRY")
+	case match.IsNumber():
+		return resp.Errorf(format, "Numeric", "NUMERIC")
+	case kind == document.Bool:
+		return resp.Errorf(format, "Boolean", "TAG")
+	case kind == document.Array && f.Type == schema.Vector && match.Len() != f.Vector.Dim:
+		return resp.Errorf("Invalid vector length. Expected %d, got %d", f.Vector.Dim, match.Len())
+	}
+	return resp.Errorf("Invalid JSON type: the value does not fit a %v field", f.Type)
 }
 
 func addScalar(v *index.Value, t schema.FieldType, value document.Value) bool {

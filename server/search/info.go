@@ -3,10 +3,12 @@ package search
 import (
 	"cmp"
 	"context"
+	"maps"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/aggregate"
+	"github.com/raftkv/raftkv/server/search/errcode"
 	"github.com/raftkv/raftkv/server/search/index"
 )
 
@@ -15,6 +17,7 @@ type info struct {
 	index.Stats
 	Unlinked, Rejected int
 	LastRejection      rejection
+	ByField            map[int]fieldRejections
 }
 
 // infoOperation is FT.INFO. Applications number new keys from num_docs, so it waits for a build as a query does, and
@@ -23,11 +26,12 @@ type infoOperation struct{ unscored }
 
 func (infoOperation) run(_ context.Context, t *target, p *part) error {
 	p.Info = &info{Stats: t.index.Stats(), Unlinked: t.index.Backlog(), Rejected: len(t.rejected), LastRejection: t.lastRejection}
+	p.Info.ByField = maps.Clone(t.misfits.byField)
 	return nil
 }
 
 func (infoOperation) reply(_ context.Context, j *job, parts []*part) (Reply, error) {
-	var sum info
+	sum := info{ByField: make(map[int]fieldRejections)}
 	for _, p := range parts {
 		sum.add(p.Info)
 	}
@@ -43,10 +47,13 @@ func (n *info) add(o *info) {
 	n.Documents, n.MaxID, n.Terms, n.Records = n.Documents+o.Documents, n.MaxID+o.MaxID, n.Terms+o.Terms, n.Records+o.Records
 	n.DocumentBytes, n.InvertedBytes, n.VectorBytes = n.DocumentBytes+o.DocumentBytes, n.InvertedBytes+o.InvertedBytes, n.VectorBytes+o.VectorBytes
 	n.Unlinked, n.Rejected, n.LastRejection = n.Unlinked+o.Unlinked, n.Rejected+o.Rejected, cmp.Or(n.LastRejection, o.LastRejection)
+	for field, r := range o.ByField {
+		n.ByField[field] = fieldRejections{n.ByField[field].Count + r.Count, cmp.Or(n.ByField[field].Last, r.Last)}
+	}
 }
 
 // write keeps the order of RediSearch 2.4 up to stopwords_list, because node-redis 4 reads the reply by position. Figures
-// of structures that do not exist here are zero or empty, and those that Redis added later are omitted.
+// of structures that do not exist here are zero or empty, and most that Redis added later are omitted.
 func (n *info) write(w *resp.Writer, def *schema.Definition, cursors aggregate.CursorStats) {
 	const mb = 1 << 20
 	type pair struct {
@@ -72,7 +79,8 @@ func (n *info) write(w *resp.Writer, def *schema.Definition, cursors aggregate.C
 	}
 	pairs = append(pairs,
 		number("total_index_memory_sz_mb", float64(n.InvertedBytes+n.VectorBytes+n.DocumentBytes)/mb),
-		count("unlinked_vectors", n.Unlinked), pair{"Index Errors", func() { n.writeErrors(w) }})
+		count("unlinked_vectors", n.Unlinked), pair{"Index Errors", func() { n.writeErrors(w) }},
+		pair{"field statistics", func() { n.writeFields(w, def) }})
 	w.Map(schema.InfoPairs + len(pairs))
 	def.WriteInfo(w)
 	for _, p := range pairs {
@@ -82,12 +90,34 @@ func (n *info) write(w *resp.Writer, def *schema.Definition, cursors aggregate.C
 }
 
 func (n *info) writeErrors(w *resp.Writer) {
-	last := cmp.Or(n.LastRejection, rejection{"N/A", "N/A"})
-	w.Map(3)
+	w.Map(rejectionPairs + 1)
+	writeRejections(w, n.Rejected, n.LastRejection)
+	w.Simple("background indexing status")
+	w.Simple("OK") // FT.INFO fails with its index
+}
+
+func (n *info) writeFields(w *resp.Writer, def *schema.Definition) {
+	w.Array(len(def.Fields))
+	for i, f := range def.Fields {
+		w.Map(3)
+		w.Simple("identifier")
+		w.BulkString(f.Identifier)
+		w.Simple("attribute")
+		w.BulkString(f.Name)
+		w.Simple("Index Errors")
+		w.Map(rejectionPairs)
+		writeRejections(w, n.ByField[i].Count, n.ByField[i].Last)
+	}
+}
+
+const rejectionPairs = 3
+
+func writeRejections(w *resp.Writer, count int, last rejection) {
+	last = cmp.Or(last, rejection{"N/A", "N/A"})
 	w.Simple("indexing failures")
-	w.Int(int64(n.Rejected))
+	w.Int(int64(count))
 	w.Simple("last indexing error")
-	w.BulkString(last.Reason)
+	w.BulkString(errcode.Add(resp.Error(last.Reason)).Error())
 	w.Simple("last indexing error key")
 	w.BulkString(last.Key)
 }

@@ -144,8 +144,11 @@ func (o searchOperation) reply(_ context.Context, j *job, parts []*part) (Reply,
 		}
 	}
 	return func(w *resp.Writer) error {
-		o.Write(w, result)
-		return nil
+		err := o.CheckFormat(w.Proto())
+		if err == nil {
+			o.Write(w, result)
+		}
+		return err
 	}, nil
 }
 

@@ -71,7 +71,7 @@ func (o profileOperation) reply(ctx context.Context, j *job, parts []*part) (Rep
 	}
 	results, err := o.operation.reply(ctx, j, parts)
 	return func(w *resp.Writer) error {
-		label := w.Simple
+		label, start := w.Simple, w.Mark()
 		if w.Proto() == 2 {
 			w.Array(2)
 			label = func(string) {}
@@ -80,6 +80,7 @@ func (o profileOperation) reply(ctx context.Context, j *job, parts []*part) (Rep
 		}
 		label("Results")
 		if err := results(w); err != nil {
+			w.Truncate(start)
 			return err
 		}
 		label("Profile")

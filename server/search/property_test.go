@@ -1,6 +1,7 @@
 package search
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -19,29 +20,41 @@ type history struct {
 	*rig
 	rand   *rand.Rand
 	onJSON bool
+	schema *searchmodel.Schema
 	docs   []searchmodel.Document
 	saved  []byte // an earlier snapshot
 }
 
-// TestQueriesMatchAScan compares queries with a scan of whatever the keyspace holds. tests/sharding covers slot moves.
+// TestQueriesMatchAScan compares queries and aggregations with a scan of whatever the keyspace holds, under random options
+// of the index and its fields. tests/sharding covers slot moves.
 func TestQueriesMatchAScan(t *testing.T) {
 	for seed := range uint64(tier.Size(4, 200)) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
-			h := &history{rig: newRig(t), rand: rand.New(rand.NewPCG(seed, 53)), onJSON: seed%4 == 3}
+			h := &history{rig: newRig(t), rand: rand.New(rand.NewPCG(seed, 53)), onJSON: seed%4 >= 2}
 			if seed%2 == 1 { // expired data stays stored
 				h.keepExpired()
 			}
-			for range 200 {
+			h.schema = searchmodel.NewSchema(h.rand, h.onJSON)
+			for step := range 200 {
+				if step%10 == 9 {
+					h.redefine()
+				}
 				for range 1 + h.rand.IntN(4) {
 					h.change()
 				}
 				if h.m.Catalog() == nil {
-					h.do(searchmodel.Create("idx", "doc:", h.onJSON)...)
+					h.do(h.schema.Create("idx", "doc:")...)
 				}
 				h.check()
 			}
 		})
 	}
+}
+
+// redefine drops the index and chooses other options that suit the stored documents.
+func (h *history) redefine() {
+	h.apply(proposal(command("FT.DROPINDEX", "idx")))
+	h.schema, h.saved = h.schema.Vary(h.rand), nil
 }
 
 func (h *history) key() string {
@@ -56,9 +69,9 @@ func (h *history) write(key string) []entry.Command {
 	d, id := searchmodel.NewDocument(h.rand, h.onJSON), strconv.Itoa(len(h.docs))
 	h.docs = append(h.docs, d)
 	if h.onJSON == (h.rand.IntN(10) > 0) {
-		return []entry.Command{command("DEL", key), command("JSON.SET", key, "$", d.JSON()), command("JSON.SET", key, "$.id", id)}
+		return []entry.Command{command("DEL", key), command("JSON.SET", key, "$", h.schema.JSON(d)), command("JSON.SET", key, "$.id", id)}
 	}
-	return []entry.Command{command("DEL", key), command(append([]string{"HSET", key, "id", id}, d.Hash()...)...)}
+	return []entry.Command{command("DEL", key), command(append([]string{"HSET", key, "id", id}, h.schema.Hash(d)...)...)}
 }
 
 func (h *history) change() {
@@ -145,7 +158,9 @@ func (h *history) scan() map[string]searchmodel.Document {
 		if !has("n") {
 			d.Numbers = nil
 		}
-		docs[key.Text()] = d
+		if h.schema.Covers(d) {
+			docs[key.Text()] = d
+		}
 	}
 	return docs
 }
@@ -163,8 +178,13 @@ func (h *history) read(words ...string) resp.Value {
 }
 
 func (h *history) check() {
-	q := searchmodel.NewQuery(h.rand)
+	q, a := h.schema.NewQuery(h.rand), h.schema.NewAggregation(h.rand)
 	reply := h.query(append([]string{"FT.SEARCH", "idx"}, q.Args...)...)
+	var rows []string
+	for _, row := range h.query(append([]string{"FT.AGGREGATE", "idx"}, a.Args...)...).Elems[1:] {
+		text := flatten(row)
+		rows = append(rows, text[1:len(text)-1])
+	}
 	count := h.info("idx", "num_docs").Int
 	h.apply() // log time reaches the clock only now, unless a query needed that
 	var keys []string
@@ -172,7 +192,7 @@ func (h *history) check() {
 		keys = append(keys, key.Text())
 	}
 	docs := h.scan()
-	if err := q.Check(docs, int(reply.Elems[0].Int), keys); err != nil || int(count) != len(docs) {
-		h.t.Fatalf("%q: %v; num_docs is %d of %d", q.Args, err, count, len(docs))
+	if err := errors.Join(q.Check(docs, int(reply.Elems[0].Int), keys), a.Check(docs, rows)); err != nil || int(count) != len(docs) {
+		h.t.Fatalf("%q: %v; num_docs is %d of %d", h.schema.Create("idx", "doc:"), err, count, len(docs))
 	}
 }

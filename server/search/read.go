@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/search/errcode"
 )
 
 const (
@@ -170,7 +171,7 @@ func (j *job) reply(ctx context.Context, parts []*part) (Reply, error) {
 	return func(w *resp.Writer) error { return writeGuarded(j.engine.Machine, w, reply) }, nil
 }
 
-func failedReply(err error) Reply { return func(*resp.Writer) error { return err } }
+func failedReply(err error) Reply { return func(*resp.Writer) error { return errcode.Add(err) } }
 
 // parse resolves, authorizes and parses a call.
 func (e *Engine) parse(t *table, c Call) (*job, error) {

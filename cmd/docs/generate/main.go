@@ -19,6 +19,7 @@ var sections = []struct {
 	{"configuration.md", "runtime", runtimeTable},
 	{"configuration.md", "settings", flagList},
 	{"metrics.md", "metrics", metricList},
+	{"search.md", "refused", searchRefusals},
 }
 
 func main() {

@@ -52,6 +52,7 @@ type Request struct {
 	maxRows int
 
 	tanhFactor int // see index.Options
+	format     ftsearch.Format
 }
 
 // A step is one stage of the pipeline. Exactly one field is set.
@@ -105,6 +106,9 @@ func (r *Request) NeedsStatistics() bool {
 	unfiltered := root.Kind == query.Nearest && len(root.Children) == 0
 	return !unfiltered && r.scorer != index.NoScore && r.scorer != index.DocScore && r.scorer != index.DisMax
 }
+
+// CheckFormat returns an error unless the result can be written in a version of RESP.
+func (r *Request) CheckFormat(proto int) error { return r.format.Check(r.def, proto) }
 
 // An execution holds the state and enforces the limits of one phase. Its first error ends the phase.
 type execution struct {

@@ -150,6 +150,9 @@ var documents = []string{
 var replies = [][2]string{
 	{"*", "[4 [] [] [] []]"},
 	{"* LIMIT 0 0", "[4]"},
+	{"* LIMIT 0 0 SORTBY 1 @n MAX 1", "[4]"},
+	{"* SORTBY 0 MAX 1 LOAD 1 @n", "[4 [n 10]]"},
+	{"* SORTBY 0 SORTBY 1 @n MAX 1", "[4 [n 3]]"},
 	{"* LOAD 4 @__key @n AS m LIMIT 1 2", "[4 [__key d1 m 3] [__key d2 m 8]]"},
 	{"red LOAD * FILTER exists(@extra) APPLY @n+1 AS n", "[1 [extra x n 9 city oslo title red v \x00\x00\x40\x40]]"},
 	{"* SORTBY 2 @n DESC", "[4 [n 10] [n 8] [n 3] []]"},
@@ -169,7 +172,7 @@ var replies = [][2]string{
 	{"nothing GROUPBY 0 REDUCE COUNT 0", "[0]"},
 
 	{"* APPLY @n+1 AS m", "Could not find the value for a parameter name, consider using EXISTS if applicable for n"},
-	{"* APPLY @x AS m", "Property `x` not loaded nor in pipeline"},
+	{"* APPLY @x AS m", "Property not loaded nor in pipeline: `x`"},
 	{"* GROUPBY 1 @city SORTBY 1 @n", "Property `n` not loaded nor in schema"},
 	{"* GROUPBY 1 city", "Bad arguments for GROUPBY: Unknown property `city`. Did you mean `@city`?"},
 	{"* GROUPBY 2 @city @city", "Property `city` specified more than once"},
@@ -180,7 +183,9 @@ var replies = [][2]string{
 	{"* SORTBY 1 DESC", "MISSING ASC or DESC after sort field (DESC)"},
 	{"* SORTBY 1 @n SORTBY 1 @n", "Multiple SORTBY steps are not allowed. Sort multiple fields in a single step"},
 	{"* VERBATIM FAST", "Unknown argument `FAST` at position 2 for <main>"},
-	{"* FORMAT EXPAND", "ERR FORMAT EXPAND is not supported"},
+	{"* FORMAT XML", "FORMAT XML is not supported"},
+	{"* RETURN 1 n", "RETURN is not supported on FT.AGGREGATE"},
+	{"* LOAD n", "Bad arguments for LOAD: Expected number of fields or `*`"},
 	{"*" + strings.Repeat(" FILTER 1", maxSteps+1), "An aggregation is limited to 256 steps"},
 	{"* APPLY split('" + strings.Repeat("a,", 50) + "') AS a APPLY @a AS b APPLY @a AS c GROUPBY 3 @a @b @c", "A row is limited to 65536 groups"},
 	{"* APPLY '" + strings.Repeat("x", 1<<15) + "' AS a" + strings.Repeat(" APPLY format('%s%s',@a,@a) AS a", 8) + " GROUPBY 2 @a @__key" +

@@ -27,6 +27,14 @@ type sortKey struct {
 }
 
 func (p *parser) parseSort() {
+	if p.Accept("0") { // without keys, only MAX has an effect
+		if p.Accept("MAX") {
+			if limit := p.Int("MAX", 0, math.MaxInt); limit > 0 {
+				p.setLimit(0, limit)
+			}
+		}
+		return
+	}
 	if p.arranged == nil {
 		p.arranged = new(arrangement)
 	}
@@ -51,7 +59,9 @@ func (p *parser) parseSort() {
 		p.Failf("Cannot sort by more than %d fields", maxSortKeys)
 	}
 	if a.sorted = true; p.Accept("MAX") {
-		a.limit = cmp.Or(min(p.Int("MAX", 0, math.MaxInt), p.maxRows), defaultSortLimit)
+		if limit := min(p.Int("MAX", 0, math.MaxInt), p.maxRows); !a.limited || a.limit > 0 { // LIMIT 0 0 only counts
+			a.limit = cmp.Or(limit, defaultSortLimit)
+		}
 	} else if !a.limited {
 		a.limit = defaultSortLimit
 	}
@@ -74,6 +84,10 @@ func (p *parser) parseLimit() {
 	case limit > p.maxRows && p.maxRows < math.MaxInt32:
 		p.Failf("LIMIT exceeds maximum of %d", p.maxRows)
 	}
+	p.setLimit(offset, limit)
+}
+
+func (p *parser) setLimit(offset, limit int) {
 	if p.arranged == nil {
 		a := new(arrangement)
 		p.arranged = a

@@ -10,11 +10,14 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
-// A grouping is a GROUPBY step. Its rows have the keys in their first columns, followed by the reducers' results.
+// A grouping is a GROUPBY step. A key or reducer whose property has an array of matches gets a second one for the array,
+// after all others. Rows whose arrays differ thus form different groups, and the reply shows the array.
 type grouping struct {
 	keys     []int
 	reducers []reducer
-	output   *layout
+	// keyColumns and resultColumns are the positions in output of the keys and of the reducers' results.
+	keyColumns, resultColumns []int
+	output                    *layout
 }
 
 // A Group is the state of one group. States of the same group can be merged.
@@ -47,6 +50,7 @@ func (p *parser) parseGrouping() {
 		for _, call := range calls {
 			g.reducers, names = append(g.reducers, p.compileReducer(call)), append(names, call.alias)
 		}
+		input := p.last
 		p.last = g.output
 		for _, name := range names {
 			if _, ok := p.last.byName[name]; ok {
@@ -54,8 +58,39 @@ func (p *parser) parseGrouping() {
 			}
 			p.addColumn(name, true)
 		}
+		p.placeColumns(g, input)
 		p.steps = append(p.steps, step{group: g})
 	})
+}
+
+// placeColumns assigns the output columns of g, and adds the keys and reducers for the arrays of its input.
+func (p *parser) placeColumns(g *grouping, input *layout) {
+	keys, reducers := g.keys, g.reducers
+	for i := range keys {
+		g.keyColumns = append(g.keyColumns, i)
+	}
+	for i := range reducers {
+		g.resultColumns = append(g.resultColumns, len(keys)+i)
+	}
+	showArray := func(output int) int {
+		array := p.addColumn(g.output.columns[output].name, false)
+		g.output.columns[output].shown = array
+		return array
+	}
+	for i, column := range keys {
+		if array := input.arrayOf(column); array >= 0 {
+			g.keys, g.keyColumns = append(g.keys, array), append(g.keyColumns, showArray(i))
+		}
+	}
+	for i, r := range reducers {
+		switch r.column = input.arrayOf(r.column); {
+		case r.column < 0:
+		case r.kind == firstValue:
+			g.reducers, g.resultColumns = append(g.reducers, r), append(g.resultColumns, showArray(len(keys)+i))
+		case r.kind == toList, r.kind == randomSample:
+			g.reducers[i], g.output.columns[len(keys)+i].json = r, true
+		}
+	}
 }
 
 // A grouper collects the groups of one grouping, in the order of their first rows.
@@ -102,7 +137,7 @@ func (g *grouper) add(row *Row) {
 // merge adds the state of a group from another part.
 func (g *grouper) merge(other *Group) {
 	group := g.find(other.Keys)
-	for i := range g.reducers {
+	for i := range min(len(g.reducers), len(other.States)) { // an older binary has no reducers for arrays
 		g.reducers[i].merge(g.x, &group.States[i], &other.States[i])
 	}
 	g.x.spend(rowWork * (1 + len(g.reducers)))
@@ -151,9 +186,11 @@ func (g *grouper) rows() []*Row {
 			break
 		}
 		row := &Row{Values: make([]expr.Value, len(g.output.columns)), Version: uint64(n)}
-		copy(row.Values, group.Keys)
+		for i, key := range group.Keys {
+			row.Values[g.keyColumns[i]] = key
+		}
 		for i := range g.reducers {
-			row.Values[len(g.keys)+i] = g.reducers[i].result(&group.States[i])
+			row.Values[g.resultColumns[i]] = g.reducers[i].result(&group.States[i])
 		}
 		g.x.hold(row.size())
 		rows, g.groups[n] = append(rows, row), nil

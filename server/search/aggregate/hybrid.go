@@ -126,7 +126,7 @@ func (h *Hybrid) Merge(ctx context.Context, parts []*HybridPart, meter *workmem.
 	if !meter.Reserve(fuseBytes * found) {
 		return nil, resp.ErrWorkingMemory
 	}
-	x, result := &execution{ctx: ctx, meter: meter}, &Result{layout: h.last, rows: h.fuse(parts)}
+	x, result := &execution{ctx: ctx, meter: meter}, &Result{layout: h.last, format: h.format, rows: h.fuse(parts)}
 	result.total = len(result.rows)
 	profile.From(ctx).EndStage("Hybrid Merger", result.total)
 	for _, row := range result.rows {

@@ -32,6 +32,7 @@ type hybridParser struct {
 	combinedAlias string
 	loaded        bool // there is a LOAD
 	unsorted      bool
+	combined      bool // there is a COMBINE
 }
 
 // ParseHybrid is like Parse for FT.HYBRID.
@@ -47,9 +48,6 @@ func ParseHybrid(args [][]byte, def *schema.Definition, settings schema.Settings
 	p.options.Dialect = max(p.options.Dialect, 2)
 	p.parseSearch()
 	p.parseSimilarity()
-	if p.Accept("COMBINE") {
-		p.parseCombination()
-	}
 	for p.Len() > 0 {
 		if p.parseTail(); len(p.compile) > maxSteps {
 			p.Failf("An aggregation is limited to %d steps", maxSteps)
@@ -68,8 +66,15 @@ func ParseHybrid(args [][]byte, def *schema.Definition, settings schema.Settings
 }
 
 func (p *hybridParser) parseSearch() {
-	if p.Accept("2"); !p.Accept("SEARCH") { // the number of searches is optional
-		p.Failf("SEARCH keyword is required")
+	if !p.Accept("SEARCH") { // the number of searches is optional
+		switch count, err := strconv.ParseUint(p.Text("SEARCH"), 10, 31); {
+		case err != nil || count == 0:
+			p.Failf("Invalid subqueries count: expected an unsigned integer")
+		case count != 2:
+			p.Failf("FT.HYBRID currently supports only two subqueries")
+		case !p.Accept("SEARCH"):
+			p.Failf("SEARCH keyword is required")
+		}
 	}
 	if p.Len() == 0 {
 		p.Failf("No query string provided for SEARCH")
@@ -113,21 +118,65 @@ func (p *hybridParser) parseSimilarity() {
 	if s.Param, ok = strings.CutPrefix(p.Text("VSIM"), "$"); !ok {
 		p.Failf("Invalid vector argument, expected a parameter name starting with $")
 	}
-	switch s.Filter = "*"; {
-	case p.Accept("KNN"):
-		p.parseNeighbors()
-	case p.Accept("RANGE"):
-		p.parseRange()
-	default:
-		s.K = defaultNeighbors
-	}
-	if p.Accept("FILTER") {
-		p.parseVectorFilter()
-	}
-	for p.Accept("YIELD_SCORE_AS") {
-		p.parseAlias(p.Words, &p.aliases[vectorSearch])
+	s.Filter, s.K = "*", defaultNeighbors
+	// FILTER also starts a step. As in Redis, it does so after YIELD_SCORE_AS, unless KNN or RANGE comes in between.
+	for hasMethod, filtered, mayFilter := false, false, true; ; {
+		switch {
+		case !hasMethod && p.Accept("KNN"):
+			hasMethod, mayFilter = true, true
+			p.parseNeighbors()
+		case !hasMethod && p.Accept("RANGE"):
+			hasMethod, mayFilter, s.K = true, true, 0
+			p.parseRange()
+		case mayFilter && !filtered && p.Accept("FILTER"):
+			filtered = true
+			p.parseVectorFilter()
+		case p.Accept("YIELD_SCORE_AS"):
+			mayFilter = false
+			p.parseAlias(p.Words, &p.aliases[vectorSearch])
+		default:
+			return
+		}
 	}
 }
+
+// methodPairs reads the counted list of KNN or RANGE.
+func (p *hybridParser) methodPairs() *schema.Words {
+	if p.Len() == 0 {
+		p.Failf("Missing argument count")
+	}
+	count, err := strconv.ParseUint(p.Text(""), 10, 31)
+	switch {
+	case err != nil:
+		p.Failf("Invalid argument count: expected an unsigned integer")
+	case count == 0 || count%2 != 0:
+		p.Failf("Invalid argument count: %d (must be a positive even number for key/value pairs)", count)
+	case int(count) > p.Len():
+		p.Failf("Expected arguments %d, but %d were provided", count, p.Len())
+	}
+	return p.take(int(count))
+}
+
+// take returns a reader of the next n arguments.
+func (p *hybridParser) take(n int) *schema.Words {
+	var args [][]byte
+	for range min(n, p.Len()) {
+		args = append(args, []byte(p.Text("")))
+	}
+	return schema.NewWords(args)
+}
+
+// parseNumber reads the value of an option, which must satisfy valid.
+func parseNumber(w *schema.Words, name string, valid func(float64) bool) (text string, x float64) {
+	text = w.Text(name)
+	x, ok := query.ParseNumber(text)
+	if !ok || !valid(x) {
+		w.Failf("Invalid %s value", name)
+	}
+	return text, x
+}
+
+func isPositiveInteger(x float64) bool { return x >= 1 && x < 1<<63 && x == math.Trunc(x) }
 
 // parsePairs reads a counted list of names and values. parse reads the value of one of the given names from w.
 // parsePairs returns the names that it has found.
@@ -159,15 +208,17 @@ func (p *hybridParser) addVectorOption(name, value string) {
 }
 
 func (p *hybridParser) parseNeighbors() {
-	w := schema.NewWords(p.Counted("KNN"))
+	w := p.methodPairs()
 	found := p.parsePairs(w, "KNN", func(name string) {
 		switch name {
 		case "K":
-			p.similarity.K = w.Int(name, 1, math.MaxInt)
+			_, k := parseNumber(w, name, isPositiveInteger)
+			p.similarity.K = int(k)
 		case "SHARD_K_RATIO":
 			checkShardRatio(w)
 		default:
-			p.addVectorOption(name, w.Text(name))
+			value, _ := parseNumber(w, name, isPositiveInteger)
+			p.addVectorOption(name, value)
 		}
 	}, "K", "EF_RUNTIME", "SEARCH_WINDOW_SIZE", "SHARD_K_RATIO")
 	if !found["K"] {
@@ -180,18 +231,19 @@ func (p *hybridParser) parseNeighbors() {
 
 // checkShardRatio reads an option that only permits an inexact result.
 func checkShardRatio(w *schema.Words) {
-	if ratio := w.Float("SHARD_K_RATIO"); ratio == 0 || ratio > 1 {
+	if ratio, ok := query.ParseNumber(w.Text("SHARD_K_RATIO")); !ok || ratio <= 0 || ratio > 1 {
 		w.Failf("Invalid shard k ratio value: must be greater than 0 and at most 1")
 	}
 }
 
 func (p *hybridParser) parseRange() {
-	w := schema.NewWords(p.Counted("RANGE"))
+	w := p.methodPairs()
 	found := p.parsePairs(w, "RANGE", func(name string) {
 		if name == "RADIUS" {
-			p.similarity.Radius = w.Float(name)
+			_, p.similarity.Radius = parseNumber(w, name, func(x float64) bool { return x >= 0 })
 		} else {
-			p.addVectorOption(name, w.Text(name))
+			value, _ := parseNumber(w, name, func(x float64) bool { return x > 0 })
+			p.addVectorOption(name, value)
 		}
 	}, "RADIUS", "EPSILON")
 	if !found["RADIUS"] {
@@ -201,6 +253,9 @@ func (p *hybridParser) parseRange() {
 
 // parseVectorFilter reads a query, or a counted list of a query and its options.
 func (p *hybridParser) parseVectorFilter() {
+	if p.Len() == 0 {
+		p.Failf("Missing argument count for FILTER")
+	}
 	p.similarity.Filter = p.Text("FILTER")
 	count, err := strconv.ParseUint(p.similarity.Filter, 10, 31)
 	if err != nil {
@@ -210,11 +265,7 @@ func (p *hybridParser) parseVectorFilter() {
 		p.Failf("Not enough arguments in FILTER, specified %d but provided only %d", count, p.Len())
 		return
 	}
-	var args [][]byte
-	for range count {
-		args = append(args, []byte(p.Text("FILTER")))
-	}
-	w := schema.NewWords(args)
+	w := p.take(int(count))
 	p.similarity.Filter = w.Text("FILTER")
 	p.parsePairs(w, "FILTER", func(name string) {
 		switch {
@@ -222,13 +273,21 @@ func (p *hybridParser) parseVectorFilter() {
 			p.addVectorOption(name, w.Text(name))
 		case w.Accept("ADHOC"):
 			p.addVectorOption("HYBRID_POLICY", "ADHOC_BF")
+		case w.Accept("ADHOC_BF"):
+			p.addVectorOption("HYBRID_POLICY", "ADHOC_BF")
+		case w.Accept("BATCHES"):
+			p.addVectorOption("HYBRID_POLICY", "BATCHES")
 		default:
-			p.addVectorOption("HYBRID_POLICY", w.Text(name))
+			w.Failf("POLICY: Invalid value for argument")
 		}
 	}, "POLICY", "BATCH_SIZE")
 }
 
 func (p *hybridParser) parseCombination() {
+	if p.combined {
+		p.Failf("COMBINE: Argument specified multiple times")
+	}
+	p.combined = true
 	h, method, names := p.h, "RRF", []string{"WINDOW", "YIELD_SCORE_AS", "CONSTANT"}
 	if h.linear = p.Accept("LINEAR"); h.linear {
 		method, names = "LINEAR", []string{"WINDOW", "YIELD_SCORE_AS", "ALPHA", "BETA"}
@@ -273,6 +332,8 @@ func parseWeight(w *schema.Words, name string) float64 {
 func (p *hybridParser) parseTail() {
 	p.refuseDialect()
 	switch p.Refuse("WITHCURSOR", "EXPLAINSCORE"); {
+	case p.Accept("COMBINE"):
+		p.parseCombination()
 	case p.Accept("LOAD"):
 		p.loaded = true
 		p.parseLoad()
@@ -283,9 +344,7 @@ func (p *hybridParser) parseTail() {
 	case p.Accept("TIMEOUT"):
 		p.Timeout = time.Duration(min(p.Int("TIMEOUT", 0, math.MaxInt), math.MaxInt32)) * time.Millisecond
 	case p.Accept("FORMAT"):
-		if !p.Accept("STRING") {
-			p.Fail(schema.Unsupported("FORMAT " + expr.Clip(p.Text("FORMAT"))))
-		}
+		p.parseFormat()
 	case !p.parseStep():
 		p.Failf("%s: Unknown argument", expr.Clip(p.Text("")))
 	}
@@ -319,9 +378,10 @@ func (p *hybridParser) compileSearches() {
 }
 
 func (p *hybridParser) compileSteps() {
-	p.multi, p.last = p.options.Dialect >= 3 && p.def.On == schema.JSON, p.first
+	p.multi, _ = p.format.LoadsAllMatches(p.def, p.options.Dialect, false) // only a named dialect can conflict
+	p.last = p.first
 	if !p.loaded {
-		p.addLoad("__key", "__key")
+		p.addLoad("__key", "__key", true)
 	}
 	for i, alias := range p.aliases {
 		if p.h.searches[i].column = -1; alias != "" {
@@ -331,7 +391,7 @@ func (p *hybridParser) compileSteps() {
 	if p.combinedAlias != "" {
 		p.loads = append(p.loads, load{column: p.addScore(p.combinedAlias), source: fromScore})
 	} else if !p.loaded {
-		p.addLoad(scoreProperty, scoreProperty)
+		p.addLoad(scoreProperty, scoreProperty, true)
 	}
 	for i := 0; i < len(p.compile) && p.Err() == nil; i++ {
 		p.compile[i]()

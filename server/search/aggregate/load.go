@@ -1,6 +1,7 @@
 package aggregate
 
 import (
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -21,6 +22,15 @@ type column struct {
 	// shown is the column that the reply shows under this name. It is the column itself, or one with the array of all
 	// matches of a JSON path. It is -1 for a column that only another shows.
 	shown int
+	json  bool // the values, or the elements of lists, are arrays of matches as JSON text
+}
+
+// arrayOf returns the column with the array of all matches whose first is in column i, or -1.
+func (l *layout) arrayOf(i int) int {
+	if i < len(l.columns) && l.columns[i].shown != i {
+		return l.columns[i].shown
+	}
+	return -1
 }
 
 // A load fills one column of a document's row.
@@ -36,6 +46,8 @@ type source uint8
 const (
 	fromDocument source = iota
 	fromAllMatches
+	fromFirstMatch // of those of fromAllMatches, which precedes it
+	fromNumber
 	fromSortKey
 	fromKey
 	fromScore
@@ -50,13 +62,13 @@ func (p *parser) addColumn(name string, visible bool) int {
 		p.Failf("An aggregation is limited to %d properties", maxColumns)
 	}
 	if !visible {
-		l.columns = append(l.columns, column{name, -1})
+		l.columns = append(l.columns, column{name: name, shown: -1, json: true})
 		return i
 	}
 	if l.byName == nil {
 		l.byName = make(map[string]int)
 	}
-	l.columns, l.byName[name] = append(l.columns, column{name, i}), i
+	l.columns, l.byName[name] = append(l.columns, column{name: name, shown: i}), i
 	return i
 }
 
@@ -66,7 +78,7 @@ func (p *parser) write(name string) int {
 	if !ok {
 		return p.addColumn(name, true)
 	}
-	p.last.columns[i].shown = i
+	p.last.columns[i] = column{name: name, shown: i}
 	return i
 }
 
@@ -81,7 +93,7 @@ func (p *parser) read(name string, missing string) int {
 		p.Failf(missing, expr.Clip(name))
 		return 0
 	}
-	i := p.addLoad(name, name)
+	i := p.addLoad(name, name, false)
 	if field >= 0 && p.def.On == schema.Hash && !p.loadAll {
 		if f := &p.def.Fields[field]; f.Sortable && f.Type != schema.Numeric {
 			p.loads[len(p.loads)-1].source = fromSortKey
@@ -90,8 +102,9 @@ func (p *parser) read(name string, missing string) int {
 	return i
 }
 
-// addLoad loads an attribute, a hash field or a JSON path into a column, unless the name is taken.
-func (p *parser) addLoad(path, name string) int {
+// addLoad loads an attribute, a hash field or a JSON path into a column, unless the name is taken. A numeric attribute
+// that is not loaded explicitly is its first number, even if its path leads to an array.
+func (p *parser) addLoad(path, name string, explicit bool) int {
 	if i, ok := p.last.byName[name]; ok {
 		return i
 	}
@@ -106,9 +119,14 @@ func (p *parser) addLoad(path, name string) int {
 	case p.hybrid && path == scoreProperty:
 		l.source = fromScore
 	}
-	if p.multi && l.source == fromDocument {
+	switch {
+	case l.source != fromDocument:
+	case p.multi:
+		l.source = fromFirstMatch
 		all := load{column: p.addColumn(name, false), source: fromAllMatches, identifier: l.identifier}
 		p.loads, p.last.columns[l.column].shown = append(p.loads, all), all.column
+	case l.position >= 0 && p.def.Fields[l.position].Type == schema.Numeric && (!explicit || p.def.On == schema.Hash):
+		l.source = fromNumber
 	}
 	p.loads = append(p.loads, l)
 	return l.column
@@ -117,7 +135,7 @@ func (p *parser) addLoad(path, name string) int {
 // addYields adds the columns of the distances and the score.
 func (p *parser) addYields() {
 	for _, name := range p.Query.Distances {
-		p.addLoad(name, name)
+		p.addLoad(name, name, true)
 	}
 	if !p.addScores {
 		p.scorer = index.NoScore
@@ -137,7 +155,7 @@ func (r *Request) loadRow(x *execution, row *Row, hit *index.Hit, src ftsearch.S
 	}
 	size := 0
 	for i := 0; i < len(r.loads) && x.err == nil; i++ {
-		v, err := r.value(&r.loads[i], hit, src)
+		v, err := r.value(i, row, hit, src)
 		row.Values[r.loads[i].column] = v
 		if x.fail(err); x.spend(rowWork + len(v.Text)) {
 			size += len(v.Text)
@@ -157,7 +175,9 @@ func (r *Request) loadRow(x *execution, row *Row, hit *index.Hit, src ftsearch.S
 	}
 }
 
-func (r *Request) value(l *load, hit *index.Hit, src ftsearch.Source) (expr.Value, error) {
+// value runs the ith load. row has the results of those before it.
+func (r *Request) value(i int, row *Row, hit *index.Hit, src ftsearch.Source) (expr.Value, error) {
+	l := &r.loads[i]
 	switch l.source {
 	case fromKey:
 		return expr.StringValue(hit.Key), nil
@@ -172,10 +192,13 @@ func (r *Request) value(l *load, hit *index.Hit, src ftsearch.Source) (expr.Valu
 		return present(expr.StringValue)(text, ok), err
 	}
 	numeric := l.position >= 0 && r.def.Fields[l.position].Type == schema.Numeric
-	if numeric {
+	if numeric && l.source != fromDocument {
 		if n, ok := hit.Number(l.position); ok {
 			return expr.NumberValue(n), nil
 		}
+	}
+	if l.source == fromFirstMatch {
+		return firstMatch(row.Values[r.loads[i-1].column].Text), nil
 	}
 	text, ok, err := src.Load(hit.Key, l.identifier, false)
 	v := present(expr.StringValue)(text, ok)
@@ -188,6 +211,33 @@ func (r *Request) value(l *load, hit *index.Hit, src ftsearch.Source) (expr.Valu
 		v = expr.NumberValue(n)
 	}
 	return v, err
+}
+
+// firstMatch returns the first element of a JSON array of matches. If that is an array too, it returns its first element.
+func firstMatch(matches string) expr.Value {
+	if strings.HasPrefix(matches, "[[") {
+		matches = matches[1:]
+	}
+	var first json.RawMessage
+	if matches == "" || json.NewDecoder(strings.NewReader(matches[1:])).Decode(&first) != nil {
+		return expr.Value{}
+	}
+	var value any
+	_ = json.Unmarshal(first, &value) // Decode has checked it
+	switch v := value.(type) {
+	case nil:
+		return expr.Value{}
+	case string:
+		return expr.StringValue(v)
+	case float64:
+		return expr.NumberValue(v)
+	case bool:
+		if v {
+			return expr.NumberValue(1)
+		}
+		return expr.NumberValue(0)
+	}
+	return expr.StringValue(string(first))
 }
 
 // present adapts a constructor to a result that may be missing.

@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/search/schema/expr"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
 	"github.com/raftkv/raftkv/server/search/query"
 )
@@ -18,11 +19,12 @@ import (
 type parser struct {
 	*schema.Words
 	*Request
-	options   query.Options
-	addScores bool
-	hybrid    bool         // the steps are those of FT.HYBRID
-	compile   []func()     // one for each step
-	arranged  *arrangement // since the last GROUPBY
+	options    query.Options
+	addScores  bool
+	hasDialect bool
+	hybrid     bool         // the steps are those of FT.HYBRID
+	compile    []func()     // one for each step
+	arranged   *arrangement // since the last GROUPBY
 }
 
 // Parse parses the arguments of FT.AGGREGATE that follow the index's name, and retains none of them. Its errors are
@@ -51,7 +53,10 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 	if r.Query, err = query.Parse(string(args[0]), def, p.options); err != nil {
 		return nil, err
 	}
-	r.multi, r.last = p.options.Dialect >= 3 && def.On == schema.JSON, r.first
+	if r.multi, err = r.format.LoadsAllMatches(def, p.options.Dialect, p.hasDialect); err != nil {
+		return nil, err
+	}
+	r.last = r.first
 	p.addYields()
 	for i := 0; i < len(p.compile) && p.Err() == nil; i++ {
 		p.compile[i]()
@@ -63,6 +68,11 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 }
 
 func (p *parser) parseOption() bool {
+	for _, option := range []string{"RETURN", "SUMMARIZE", "HIGHLIGHT"} {
+		if p.Accept(option) {
+			p.Failf("%s is not supported on FT.AGGREGATE", option)
+		}
+	}
 	switch p.Refuse("WITHSCHEMA", "WITHSCORES", "WITHSORTKEYS", "WITHPAYLOADS", "EXPANDER"); {
 	case p.Accept("BM25STD_TANH_FACTOR"):
 		if p.Len() == 0 {
@@ -82,14 +92,21 @@ func (p *parser) parseOption() bool {
 	case p.Accept("WITHCURSOR"):
 		p.Cursor = parseCursorOptions(p.Words)
 	case p.Accept("FORMAT"):
-		if !p.Accept("STRING") {
-			p.Fail(schema.Unsupported("FORMAT " + expr.Clip(p.Text("FORMAT"))))
-		}
+		p.parseFormat()
 	case p.Accept("WITHCOUNT"), p.Accept("WITHOUTCOUNT"): // the second only permits an inexact total
 	default:
 		return false
 	}
 	return true
+}
+
+func (p *parser) parseFormat() {
+	if p.Len() == 0 {
+		p.Failf("Need an argument for FORMAT")
+	}
+	format, err := ftsearch.ParseFormat(p.Text("FORMAT"))
+	p.format = format
+	p.Fail(err)
 }
 
 func (p *parser) parseQueryOption() bool {
@@ -109,7 +126,10 @@ func (p *parser) parseQueryOption() bool {
 	case p.Accept("INKEYS"):
 		o.InKeys = append([]string{}, p.List("INKEYS")...)
 	case p.Accept("DIALECT"):
-		if o.Dialect = p.Int("DIALECT", 0, math.MaxInt); o.Dialect < 1 || o.Dialect > 4 {
+		if p.hasDialect = true; p.Len() == 0 {
+			p.Failf("Need an argument for DIALECT")
+		}
+		if o.Dialect, _ = strconv.Atoi(p.Text("DIALECT")); o.Dialect < 1 || o.Dialect > 4 {
 			p.Failf("DIALECT requires a non negative integer >=1 and <= 4")
 		}
 	case p.Accept("PARAMS"):
@@ -171,19 +191,35 @@ func (p *parser) parseComputation(applies bool) {
 	p.later(func() {
 		c := &computation{expr: e, target: -1}
 		for _, property := range e.Properties {
-			c.columns = append(c.columns, p.read(property, "Property `%s` not loaded nor in pipeline"))
+			c.columns = append(c.columns, p.read(property, "Property not loaded nor in pipeline: `%s`"))
 		}
-		if applies {
-			c.target = p.write(name)
+		if applies && p.Err() == nil {
+			array := -1
+			if strings.TrimSpace(text) == "@"+strings.Join(e.Properties, "") { // a copy of a property keeps its array
+				array = p.last.arrayOf(c.columns[0])
+			}
+			if c.target = p.write(name); array >= 0 {
+				p.last.columns[c.target].shown = array
+			}
 		}
 		p.steps = append(p.steps, step{compute: c})
 	})
 }
 
+// counted is like Counted, but fails with problem if the next argument is not a count.
+func (p *parser) counted(what, problem string) [][]byte {
+	if next := *p.Words; next.Len() > 0 {
+		if _, err := strconv.Atoi(next.Text(what)); err != nil {
+			p.Failf("%s", problem)
+		}
+	}
+	return p.Counted(what)
+}
+
 func (p *parser) parseLoad() {
 	var words *schema.Words
 	if !p.Accept("*") {
-		words = schema.NewWords(p.Counted("LOAD"))
+		words = schema.NewWords(p.counted("LOAD", "Bad arguments for LOAD: Expected number of fields or `*`"))
 	}
 	p.later(func() {
 		if p.last != p.first {
@@ -198,7 +234,7 @@ func (p *parser) parseLoad() {
 					p.Failf("LOAD path AS name - must be accompanied with NAME")
 				}
 			}
-			p.addLoad(path, name)
+			p.addLoad(path, name, true)
 		}
 	})
 }

@@ -3,11 +3,13 @@ package aggregate
 import (
 	"github.com/raftkv/raftkv/fsm/search/schema/expr"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/search/ftsearch"
 )
 
 // A Result holds the rows of a reply.
 type Result struct {
 	layout *layout
+	format ftsearch.Format
 	rows   []*Row
 	total  int // the rows before the last LIMIT
 	bytes  int // an upper bound of the rows' memory
@@ -27,7 +29,7 @@ func (r *Result) Write(w *resp.Writer) {
 	w.Simple("attributes")
 	w.Array(0)
 	w.Simple("format")
-	w.Simple("STRING")
+	w.Simple(r.format.String())
 	w.Simple("results")
 	w.Array(len(r.rows))
 	for _, row := range r.rows {
@@ -55,24 +57,28 @@ func (r *Result) writeRow(w *resp.Writer, row *Row) {
 	for _, c := range r.layout.columns {
 		if shown(c) {
 			w.BulkString(c.name)
-			writeValue(w, row.Values[c.shown])
+			r.writeValue(w, row.Values[c.shown], r.layout.columns[c.shown].json)
 		}
 	}
 	for _, f := range row.Extra {
 		w.BulkString(f.Name)
-		w.BulkString(f.Value)
+		r.format.WriteJSON(w, f.Value)
 	}
 }
 
-func writeValue(w *resp.Writer, v expr.Value) {
-	switch v.Kind {
-	case expr.Null:
+func (r *Result) writeValue(w *resp.Writer, v expr.Value, json bool) {
+	switch {
+	case v.Kind == expr.Null:
 		w.Null()
-	case expr.List:
+	case v.Kind == expr.List:
 		w.Array(len(v.List))
 		for _, element := range v.List {
-			writeValue(w, element)
+			r.writeValue(w, element, json)
 		}
+	case json:
+		r.format.WriteJSON(w, v.String())
+	case v.Kind == expr.Number && r.format == ftsearch.Expand:
+		ftsearch.WriteNumber(w, v.Number)
 	default:
 		w.BulkString(v.String())
 	}

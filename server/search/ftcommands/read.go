@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/search"
+	"github.com/raftkv/raftkv/server/search/errcode"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/users"
 )
@@ -30,10 +31,10 @@ func (c *Commands) read(s *session.Session, args [][]byte, w *resp.Writer) error
 		}
 		return err
 	})
-	if err != nil {
-		return err
+	if err == nil {
+		err = reply(w)
 	}
-	return reply(w)
+	return errcode.Add(err)
 }
 
 // cursor runs FT.CURSOR READ or DEL. The rows need no barrier, but the permissions do: a node that was removed or
@@ -43,7 +44,7 @@ func (c *Commands) cursor(s *session.Session, args [][]byte, w *resp.Writer) err
 	if err := s.ReadDerived(func(int64) error { return s.Reauthorize(decl, args) }); err != nil {
 		return err
 	}
-	return c.engine.Cursor(s.Context(), newCall(s, s.Account(), decl, args), w)
+	return errcode.Add(c.engine.Cursor(s.Context(), newCall(s, s.Account(), decl, args), w))
 }
 
 // newCall describes a command that account a runs. A query can reveal any key that its index covers.

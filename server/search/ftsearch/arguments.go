@@ -38,6 +38,7 @@ type parser struct {
 	highlight   perField[tags]
 	summarize   perField[summary]
 	emptyFilter bool
+	hasDialect  bool
 }
 
 // returned is one element of RETURN.
@@ -69,9 +70,9 @@ func (p *parser) option() {
 		p.Timeout = milliseconds(p.integer(0, math.MaxInt64, "TIMEOUT requires a non negative integer"))
 	case "FORMAT":
 		p.require(1, "Need an argument for FORMAT")
-		if format := p.take(name); !strings.EqualFold(format, "STRING") {
-			p.failf("FORMAT %s is not supported", format)
-		}
+		format, err := ParseFormat(p.take(name))
+		p.format = format
+		p.fail(err)
 	case "ADDSCORES":
 		p.failf("ADDSCORES is not supported on FT.SEARCH")
 	case "BM25STD_TANH_FACTOR":
@@ -115,6 +116,7 @@ func (p *parser) queryOption(name string) bool {
 	switch name {
 	case "DIALECT":
 		p.require(1, "Need an argument for DIALECT")
+		p.hasDialect = true
 		p.opts.Dialect = int(p.integer(1, maxDialect, fmt.Sprintf("DIALECT requires a non negative integer >=1 and <= %d", maxDialect)))
 	case "PARAMS":
 		p.parseParams()

@@ -97,10 +97,10 @@ func TestReplies(t *testing.T) {
 func TestSummarize(t *testing.T) {
 	s := withHashes(t, "SCHEMA t TEXT u TEXT", []string{"k", "t", "0 1 fox 3 4 5 6 7 8 9 10 11 12 fox, the fox 16 17 fox", "u", "no match in here"})
 	for options, want := range map[string]string{
-		"SUMMARIZE FRAGS 2 LEN 3":                         "t 1 fox 3... fox, the fox...  u no match in here",
-		"SUMMARIZE FRAGS 1 LEN 3 SEPARATOR |":             "t fox, the fox| u no match in",
-		"SUMMARIZE FIELDS 1 t FRAGS 1 LEN 8 HIGHLIGHT":    "t 12 <b>fox</b>, the <b>fox</b> 16 17 <b>fox</b>...  u no match in here",
-		"SUMMARIZE FIELDS 1 t LEN 99 FRAGS 9 SEPARATOR |": "t 0 1 fox 3 4 5 6 7 8 9 10 11 12|fox, the fox 16 17 fox| u no match in here",
+		"SUMMARIZE FRAGS 2 LEN 3":                         "t 1 fox 3 4 5... fox, the fox 16 17 fox...  u no match in",
+		"SUMMARIZE FRAGS 1 LEN 3 SEPARATOR |":             "t 1 fox 3 4 5| u no match in",
+		"SUMMARIZE FIELDS 1 t FRAGS 1 LEN 8 HIGHLIGHT":    "t 1 <b>fox</b> 3 4 5 6 7 8 9 10 11 12...  u no match in here",
+		"SUMMARIZE FIELDS 1 t LEN 99 FRAGS 9 SEPARATOR |": "t 1 fox 3 4 5 6 7 8 9 10 11 12|3 4 5 6 7 8 9 10 11 12 fox, the fox 16 17 fox| u no match in here",
 	} {
 		if got := strings.TrimPrefix(s.reply(t, 2, "fox "+options), "*3 :1 k *4 "); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", options, got, want)
@@ -266,7 +266,7 @@ func TestArgumentErrors(t *testing.T) {
 		"HIGHLIGHT FIELDS 1 x":      "Property `x` is not in schema",
 		"SUMMARIZE LEN x":           "Bad arguments for SUMMARIZE",
 		"EXPLAINSCORE":              "EXPLAINSCORE must be accompanied with WITHSCORES",
-		"FORMAT EXPAND":             "FORMAT EXPAND is not supported",
+		"FORMAT EXPAND DIALECT 2":   "EXPAND format requires dialect 3 or greater",
 		"EXPANDER PHONETIC":         "EXPANDER PHONETIC is not supported",
 	} {
 		if _, err := Parse(arguments(words("* "+options)), def, schema.DefaultSettings); err != resp.Error(want) {

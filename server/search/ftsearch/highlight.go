@@ -3,28 +3,18 @@ package ftsearch
 import (
 	"cmp"
 	"math"
-	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/server/search/index"
 	"github.com/raftkv/raftkv/server/search/text"
 )
 
-const (
-	// maxMarker is the limit on the length of a tag or separator, which the reply repeats.
-	maxMarker = 1024
-	// maxGap is the number of words after which a match starts a new fragment.
-	maxGap = 8
-)
+// maxMarker is the limit on the length of a tag or separator, which the reply repeats.
+const maxMarker = 1024
 
 // tags holds the arguments of HIGHLIGHT.
 type tags struct{ open, close string }
-
-// summary holds the arguments of SUMMARIZE.
-type summary struct {
-	fragments, words int
-	separator        string
-}
 
 // perField holds the arguments of HIGHLIGHT or SUMMARIZE by the name of a field.
 type perField[T any] struct {
@@ -136,35 +126,50 @@ func (p *parser) resolveMarkups() {
 	}
 }
 
-// A word is the bytes of one word of a field.
-type word struct {
-	start, end int
-	matched    bool
+// A match is a word of a field that the query matches.
+type match struct {
+	term       string
+	start, end int // its bytes
+	nth        int // the words before it, without stop words
 }
 
-// apply rewrites s. matched lists the matching words as index.Hit.MatchedWords does.
-func (m *markup) apply(s string, matched []int, stop text.StopWords) (string, error) {
-	var words []word
-	nth := 0
-	for w := range text.Words(s) {
-		indexed := !stop.Contains(w.Term)
-		words = append(words, word{w.Start, w.End, indexed && len(matched) > 0 && matched[0] == nth})
-		if words[len(words)-1].matched {
-			matched = matched[1:]
-		}
-		if indexed {
-			nth++
-		}
+// matchesIn returns the matches in value, the text of a field of hit.
+func (m *markup) matchesIn(value string, hit *index.Hit, stop text.StopWords) (matches []match) {
+	matched, nth := hit.MatchedWords(m.field), 0
+	if value == "" && len(matched) > 0 {
+		return []match{{}}
 	}
+	for w := range text.Words(value) {
+		if len(matched) == 0 {
+			break
+		}
+		if stop.Contains(w.Term) {
+			continue
+		}
+		if matched[0] == nth {
+			matches, matched = append(matches, match{w.Term, w.Start, w.End, nth}), matched[1:]
+		}
+		nth++
+	}
+	return matches
+}
+
+// apply rewrites value, the text of a field of hit.
+func (m *markup) apply(value string, hit *index.Hit, stop text.StopWords) (string, error) {
+	matches := m.matchesIn(value, hit, stop)
 	var out strings.Builder
-	if m.summary == nil {
-		m.write(&out, s, word{end: len(s)}, words)
-	} else if len(words) > 0 {
-		for _, f := range m.summary.choose(words) {
-			m.write(&out, s, word{start: words[f.first].start, end: words[f.last].end}, words[f.first:f.last+1])
-			if f.matches > 0 && out.Len() <= maxResultBytes {
-				out.WriteString(m.summary.separator)
-			}
+	switch {
+	case len(matches) == 0 && m.tags == nil:
+		return m.summary.head(value), nil
+	case len(matches) == 0 || m.summary == nil:
+		m.write(&out, value, 0, len(value), matches)
+	default:
+		chosen := m.summary.choose(matches, hit.Rarity)
+		for i := 0; i < len(chosen) && out.Len() <= maxResultBytes; i++ {
+			var part strings.Builder
+			start, end := m.summary.context(value, chosen, i)
+			m.write(&part, value, start, end, chosen[i].matches)
+			out.WriteString(collapseSpaces(part.String()) + m.summary.separator)
 		}
 	}
 	if out.Len() > maxResultBytes {
@@ -173,49 +178,13 @@ func (m *markup) apply(s string, matched []int, stop text.StopWords) (string, er
 	return out.String(), nil
 }
 
-// write appends the part of s that contains words, with tags around those that match.
-func (m *markup) write(out *strings.Builder, s string, part word, words []word) {
-	for _, w := range words {
-		if w.matched && m.tags != nil && out.Len() <= maxResultBytes {
-			out.WriteString(s[part.start:w.start] + m.tags.open + s[w.start:w.end] + m.tags.close)
-			part.start = w.end
+// write appends value[start:end], with tags around the matches in it.
+func (m *markup) write(out *strings.Builder, value string, start, end int, matches []match) {
+	for _, w := range matches {
+		if m.tags != nil && out.Len() <= maxResultBytes {
+			out.WriteString(value[start:w.start] + m.tags.open + value[w.start:w.end] + m.tags.close)
+			start = w.end
 		}
 	}
-	out.WriteString(s[part.start:part.end])
-}
-
-// A fragment is a run of words in a summary.
-type fragment struct{ first, last, matches int }
-
-// choose returns the fragments with the most matches, in order and each with its context. Without
-// any match it returns the start of the text.
-func (s *summary) choose(words []word) []fragment {
-	var all []fragment
-	for i, w := range words {
-		if !w.matched {
-			continue
-		}
-		if n := len(all); n == 0 || i-all[n-1].last > maxGap || i-all[n-1].first >= s.words {
-			all = append(all, fragment{first: i})
-		}
-		all[len(all)-1].last = i
-		all[len(all)-1].matches++
-	}
-	if len(all) == 0 {
-		return []fragment{{last: max(min(s.fragments*s.words, len(words)), 1) - 1}}
-	}
-	slices.SortStableFunc(all, func(a, b fragment) int { return cmp.Compare(b.matches, a.matches) })
-	chosen := all[:min(len(all), s.fragments)]
-	slices.SortFunc(chosen, func(a, b fragment) int { return cmp.Compare(a.first, b.first) })
-	free := 0 // the first word after the previous fragment
-	for i := range chosen {
-		f, end := &chosen[i], len(words)
-		if i+1 < len(chosen) {
-			end = chosen[i+1].first
-		}
-		context := max(s.words-(f.last-f.first+1), 0) / 2
-		f.first, f.last = max(f.first-context, free), min(f.last+context, end-1)
-		free = f.last + 1
-	}
-	return chosen
+	out.WriteString(value[start:end])
 }

@@ -27,9 +27,11 @@ type Request struct {
 
 	noContent, withScores, explainScores, withPayloads, withSortKeys bool
 
+	format    Format
 	multi     bool     // a JSON field is the array of all its matches
 	columns   []column // the fields to return, before those of allFields
 	allFields bool
+	keyNames  map[string]bool    // of the columns that hold the key
 	markups   map[string]*markup // by the name of a returned field
 }
 
@@ -39,7 +41,11 @@ type column struct {
 	identifier string // the hash field or JSON path, or "" if there is none
 	field      int    // the position in the definition's Fields, or -1
 	distance   int    // the position in Query.Distances, or -1
+	sortKey    bool   // the column holds the field's sort key instead of its value
 }
+
+// keyProperty stands for the key, unless the document has a field of that name.
+const keyProperty = "__key"
 
 // Parse parses the arguments of FT.SEARCH that follow the index's name, and retains none of them. Its
 // errors are of type resp.Error.
@@ -64,7 +70,7 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 	if r.Query, p.err = query.Parse(string(args[0]), def, p.opts); p.err != nil {
 		return nil, p.err
 	}
-	r.multi = p.opts.Dialect >= 3 && def.On == schema.JSON
+	r.multi, p.err = r.format.LoadsAllMatches(def, p.opts.Dialect, p.hasDialect)
 	p.resolveSort()
 	p.resolveColumns()
 	p.resolveMarkups()
@@ -90,7 +96,7 @@ func (r *Request) column(path string) column {
 	switch {
 	case c.field >= 0:
 		c.identifier = r.def.Fields[c.field].Identifier
-	case r.def.On == schema.Hash || strings.HasPrefix(path, "$"):
+	case r.def.On == schema.Hash || strings.HasPrefix(path, "$") || path == keyProperty:
 		c.identifier = path
 	}
 	return c
@@ -114,12 +120,15 @@ func (p *parser) resolveColumns() {
 	if p.sort != nil && p.sort.distance < 0 {
 		leading = append(leading, p.sort.name)
 	}
-	p.allFields = p.returns == nil
+	p.allFields, p.keyNames = p.returns == nil, make(map[string]bool)
 	seen := make(map[string]bool)
 	for _, name := range leading {
 		if p.allFields || slices.Contains(p.returns, returned{name, name}) {
 			seen[name] = true
-			p.columns = append(p.columns, p.column(name))
+			c := p.column(name)
+			// Without RETURN, the document's own field replaces a sort key of the same name.
+			c.sortKey = p.allFields && c.field >= 0 && c.identifier != name && isNormalized(&p.def.Fields[c.field])
+			p.columns = append(p.columns, c)
 		}
 	}
 	for _, ret := range p.returns {
@@ -127,10 +136,16 @@ func (p *parser) resolveColumns() {
 			seen[ret.name] = true
 			c := p.column(ret.path)
 			c.name = ret.name
+			p.keyNames[c.name] = c.identifier == keyProperty
 			p.columns = append(p.columns, c)
 		}
 	}
 }
+
+func isNormalized(f *schema.Field) bool { return f.Sortable && !f.Unnormalized }
+
+// CheckFormat returns an error unless Write can write the reply in a version of RESP.
+func (r *Request) CheckFormat(proto int) error { return r.format.Check(r.def, proto) }
 
 func milliseconds(n int64) time.Duration {
 	const longest = 100 * 365 * 24 * time.Hour

@@ -134,7 +134,7 @@ func (r *Request) Write(w *resp.Writer, result *Result) {
 	w.Simple("attributes")
 	w.Array(0)
 	w.Simple("format")
-	w.Simple("STRING")
+	w.Simple(r.format.String())
 	w.Simple("results")
 	w.Array(len(result.Rows))
 	for i := range result.Rows {
@@ -181,7 +181,11 @@ func (r *Request) writeRow(w *resp.Writer, row *Row, label func(string)) {
 		w.Map(len(row.Fields))
 		for _, f := range row.Fields {
 			w.BulkString(f.Name)
-			w.BulkString(f.Value)
+			if r.format == Strings || r.keyNames[f.Name] {
+				w.BulkString(f.Value)
+			} else {
+				r.format.WriteJSON(w, f.Value)
+			}
 		}
 	}
 }

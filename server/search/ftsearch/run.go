@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/index"
 	"github.com/raftkv/raftkv/server/search/profile"
+	"github.com/raftkv/raftkv/server/search/query"
 )
 
 // maxResultBytes limits the fields and sort keys that one search loads for its rows.
@@ -202,16 +203,42 @@ func (s *search) value(c column, hit *index.Hit) (value string, ok bool, err err
 	switch {
 	case c.distance >= 0:
 		distance, ok := hit.Distance(c.distance)
-		return formatDistance(distance), ok, nil
+		if s.format == Expand {
+			return formatNumber(distance, -1), ok, nil
+		}
+		return formatComputed(distance), ok, nil
 	case c.identifier == "":
 		return "", false, nil
+	case c.sortKey:
+		value, ok = hit.SortKey(c.field)
+		return value, ok, nil
+	case c.identifier == keyProperty && s.def.On == schema.JSON:
+		return hit.Key, true, nil
 	}
-	return s.src.Load(hit.Key, c.identifier, s.multi)
+	value, ok, err = s.src.Load(hit.Key, c.identifier, s.multi)
+	switch {
+	case !ok && c.identifier == keyProperty:
+		return hit.Key, true, err
+	case ok && c.field >= 0 && s.def.Fields[c.field].Type == schema.Numeric && (!s.allFields || c.identifier != c.name):
+		value = normalizeNumber(value)
+	}
+	return value, ok, err
+}
+
+// normalizeNumber formats a stored number as Redis does, unless that would lose digits.
+func normalizeNumber(stored string) string {
+	const maxExactInteger = 1 << 53
+	x, ok := query.ParseNumber(stored)
+	formatted := formatComputed(x)
+	if y, _ := query.ParseNumber(formatted); !ok || y != x || math.Abs(x) >= maxExactInteger && !math.IsInf(x, 0) {
+		return stored
+	}
+	return formatted
 }
 
 func (s *search) addField(row *Row, hit *index.Hit, f Field) (err error) {
 	if m := s.markups[f.Name]; m != nil {
-		f.Value, err = m.apply(f.Value, hit.MatchedWords(m.field), s.def.StopWords)
+		f.Value, err = m.apply(f.Value, hit, s.def.StopWords)
 	}
 	if s.loaded += f.size(); s.loaded > maxResultBytes {
 		return errTooLarge
@@ -220,8 +247,8 @@ func (s *search) addField(row *Row, hit *index.Hit, f Field) (err error) {
 	return err
 }
 
-// formatDistance formats x as Redis formats a computed field: as an integer, or with 12 digits.
-func formatDistance(x float64) string {
+// formatComputed formats x as Redis formats a computed field: as an integer, or with 12 digits.
+func formatComputed(x float64) string {
 	if x == math.Trunc(x) && math.Abs(x) < 1<<63 {
 		return strconv.FormatInt(int64(x), 10)
 	}

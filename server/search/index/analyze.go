@@ -32,6 +32,15 @@ type Document struct {
 // ErrTooLarge reports that a document needs more than its MaxBytes.
 var ErrTooLarge = errors.New("a document does not fit in memory")
 
+// A FieldError is why the value of one field cannot be indexed.
+type FieldError struct {
+	Field int // the position in the definition's Fields
+	Err   error
+}
+
+func (e *FieldError) Error() string { return e.Err.Error() }
+func (e *FieldError) Unwrap() error { return e.Err }
+
 // The peak memory of a document's parts in the analyzer, whose slices and map grow in steps, and in the index.
 const (
 	termPeak       = 240 + termSize + postingsSize
@@ -97,8 +106,10 @@ func (ix *Index) Analyze(d Document) (*Entry, error) {
 		a.stemmer = ix.stemmer
 	}
 	for i := range d.Values {
-		if err := a.addValue(i, &d.Values[i]); err != nil {
+		if err := a.addValue(i, &d.Values[i]); errors.Is(err, ErrTooLarge) {
 			return nil, err
+		} else if err != nil {
+			return nil, &FieldError{i, err}
 		}
 		if a.room < 0 {
 			return nil, ErrTooLarge
@@ -132,7 +143,7 @@ func (a *analyzer) addValue(i int, v *Value) error {
 	if f.Sortable && f.Type != schema.Numeric && len(v.Strings) > 0 {
 		key := v.Strings[0]
 		if !f.Unnormalized {
-			key = text.Fold(key)
+			key = text.SortKey(key)
 		}
 		a.doc.sortKeys = append(a.doc.sortKeys, sortKey{i, strings.Clone(key)})
 	}

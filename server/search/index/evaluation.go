@@ -126,7 +126,7 @@ func (e *evaluation) compileClause(n *query.Node) clause {
 	case query.Keys:
 		return e.compileKeys(n.Keys)
 	case query.Within:
-		return newSet(e.within(n))
+		return &withinClause{newSet(e.within(n)), n.Vector.Distance}
 	}
 	return e.compileTerms(&e.ix.words, n)
 }

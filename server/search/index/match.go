@@ -143,10 +143,15 @@ func (m *Matches) normalize() error {
 	return err
 }
 
-// Distance returns the distance that the query calls Distances[i], if the document has one.
+// Distance returns the distance that the query calls Distances[i], if the document has one. It has none from an
+// alternative that it does not match as a whole.
 func (h *Hit) Distance(i int) (float64, bool) {
-	distance, ok := h.m.e.distances[i][h.doc.id]
-	return distance, ok
+	e := h.m.e
+	distance, ok := e.distances[i][h.doc.id]
+	if _, knn := e.query.KNN(); !ok || !(knn && i == 0) && !e.yields(h.m.root, h.doc, i) {
+		return 0, false
+	}
+	return distance, true
 }
 
 // Number returns the first value of a numeric field.

@@ -1,6 +1,8 @@
 package index
 
 import (
+	"slices"
+
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/raftkv/raftkv/server/search/query"
@@ -23,6 +25,31 @@ func (e *evaluation) nearest(n *query.Node, filter *roaring.Bitmap) *roaring.Bit
 			return docs
 		}
 	}
+}
+
+// A withinClause matches the documents of a VECTOR_RANGE clause.
+type withinClause struct {
+	clause
+	distance int // as in query.Vector
+}
+
+// yields reports whether the match of c with d includes the clause of a distance.
+func (e *evaluation) yields(c clause, d *document, distance int) bool {
+	matching := func(child clause) bool {
+		_, ok := child.visit(e, d)
+		return ok && e.yields(child, d, distance)
+	}
+	switch c := unwrap(c).(type) {
+	case *withinClause:
+		return c.distance == distance
+	case *intersection:
+		return slices.ContainsFunc(c.children, func(child clause) bool { return e.yields(child, d, distance) })
+	case *union:
+		return slices.ContainsFunc(c.children, matching)
+	case *optional:
+		return matching(c.child)
+	}
+	return false
 }
 
 // within returns the documents of a VECTOR_RANGE clause.

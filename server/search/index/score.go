@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/libm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/query"
 )
@@ -159,11 +160,22 @@ func (c *corpus) idf(t *term) float64 {
 	all := max(float64(c.documents), docs)
 	switch c.scorer {
 	case BM25Std, BM25StdNorm, BM25StdTanh:
-		return math.Log(1 + (all-docs+0.5)/(docs+0.5))
+		return libm.Log(1 + (all-docs+0.5)/(docs+0.5))
 	case BM25, TFIDF, TFIDFDocNorm:
 		return math.Logb(1 + (all+1)/docs)
 	}
 	return 1
+}
+
+// Rarity returns the inverse document frequency of a word, as TFIDF computes it.
+func (h *Hit) Rarity(word string) float64 {
+	t, ok := h.m.e.ix.words.terms.Get(word)
+	if !ok {
+		return 0
+	}
+	c := h.m.e.corpus
+	c.scorer = TFIDF
+	return c.idf(t)
 }
 
 // term returns the score of a term that occurs freq times in d.

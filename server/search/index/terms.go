@@ -114,7 +114,8 @@ func matcher(n *query.Node) (prefix string, matches func(string) bool) {
 	case query.Wildcard:
 		return n.Text[:strings.IndexAny(n.Text+"*", `*?\`)], func(s string) bool { return text.MatchWildcard(n.Text, s) }
 	}
-	return "", text.NewFuzzy(n.Text, n.Edits).Match
+	fuzzy := text.NewFuzzy(n.Text, n.Edits)
+	return "", func(s string) bool { return (s != "" || !n.SkipEmpty) && fuzzy.Match(s) }
 }
 
 func (t *term) isStem() bool {

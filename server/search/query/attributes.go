@@ -56,6 +56,8 @@ func (p *parser) apply(n *Node, name, value string) bool {
 		n.Vector.name = value
 	case n.Vector != nil && isVectorOption(lower):
 		p.addOption(n.Vector, name, value)
+	case n.Vector != nil && lower == "rerank": // Redis has it only for indexes on disk
+		p.failVector("Invalid option")
 	default:
 		p.failf("Invalid attribute %s", name)
 	}

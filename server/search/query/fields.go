@@ -109,7 +109,11 @@ func (p *parser) bracketed(f fieldRef) *Node {
 	if !p.lex.legacy && !r.ExcludeMin && p.accept(']') {
 		return p.numeric(f, Range{Min: r.Min, Max: r.Min})
 	}
+	maxParam := p.tok
 	r.Max, r.ExcludeMax = p.bound("Bad upper range")
+	if maxParam.kind == tokParam && math.IsInf(r.Max, -1) {
+		p.failf("Bad upper range: %s", p.opts.Params[maxParam.text])
+	}
 	if r.ExcludeMin || r.ExcludeMax || p.tok.kind == ']' {
 		p.expect(']')
 		return p.numeric(f, r)
@@ -193,10 +197,16 @@ func (p *parser) number() float64 {
 	name := p.advance().text
 	value := p.param(name)
 	x, ok := ParseNumber(value)
-	if !ok {
+	if !ok || underflows(value, x) {
 		p.failf("Invalid numeric value (%s) for parameter `%s`", value, name)
 	}
 	return sign * x
+}
+
+// underflows reports whether s, which has been parsed as x, is too close to 0 for a float64.
+func underflows(s string, x float64) bool {
+	digits, _, _ := strings.Cut(strings.ToLower(s), "e")
+	return x == 0 && strings.ContainsAny(digits, "123456789")
 }
 
 func (p *parser) missing() *Node {

@@ -56,10 +56,13 @@ type Node struct {
 	Vector *Vector
 	Keys   []string
 
-	verbatim bool     // gets no stems or synonyms
-	expanded bool     // is a stem or synonym
-	written  []string // the words of a tag as the query has them
-	attrs    *attributes
+	SkipEmpty bool // a fuzzy term does not match the empty string, which dialect 1 does not have
+
+	fromParam bool     // a parameter supplies the text, which may then be empty in any field
+	verbatim  bool     // gets no stems or synonyms
+	expanded  bool     // is a stem or synonym
+	written   []string // the words of a tag as the query has them
+	attrs     *attributes
 }
 
 // attributes holds the attributes that a query gives a node, other than the weight.

@@ -85,7 +85,10 @@ func (p *parser) star() bool {
 func (p *parser) expression(s scope) *Node {
 	p.depth++
 	defer func() { p.depth-- }()
-	if p.depth > MaxDepth {
+	if p.depth > MaxDepth && p.lex.legacy {
+		p.failAt(p.tok, "Syntax error")
+		return nil
+	} else if p.depth > MaxDepth {
 		p.failf("Parser stack overflow. Try moving nested parentheses more to the left")
 		return nil
 	}
@@ -210,7 +213,7 @@ func (p *parser) count() {
 func (p *parser) param(name string) string {
 	value, ok := p.opts.Params[name]
 	if !ok {
-		p.failf("No such parameter `%s`", name)
+		p.failf("Parameter not found `%s`", name)
 	}
 	if p.substituted += len(value); p.substituted > maxSubstituted {
 		p.failf("Query is too long: its parameters add more than %d bytes", maxSubstituted)

@@ -98,7 +98,7 @@ func TestParse(t *testing.T) {
 		`x y)`:                                "Syntax error at offset 3 near y",
 		`@t:{a-b}`:                            "Syntax error at offset 5 near a",
 		`x y=>[KNN 1 @v $q]`:                  "Syntax error at offset 5 near >[",
-		`$absent`:                             "No such parameter `absent`",
+		`$absent`:                             "Parameter not found `absent`",
 		`@t:x`:                                "Expected a TEXT field at offset 0 near t",
 		`@t:{""}`:                             "Use `INDEXEMPTY` in field creation in order to index and query for empty strings",
 		`ismissing(@n)`:                       "'ismissing' requires defining the field with 'INDEXMISSING' at offset 10 near n",
@@ -114,9 +114,9 @@ func TestParse(t *testing.T) {
 		`*=>[KNN 1 @v $q AS n]`:               "Property `n` already exists in schema",
 		`*=>[KNN 1 @n $q]`:                    "Expected a VECTOR field at offset 10 near n",
 		`*=>[KNN 1 @v $two]`:                  "Error parsing vector similarity query: query vector blob size (1) does not match index's expected size (4).",
-		`*=>[KNN 1 @v $q EF_RUNTIME 0]`:       "Error parsing vector similarity parameters: Invalid value was given",
-		`*=>[KNN 1 @v $q BATCH_SIZE 5]`:       "Error parsing vector similarity parameters: hybrid query attributes were sent for a non-hybrid query",
-		`x=>[KNN 1 @v $q HYBRID_POLICY best]`: "Error parsing vector similarity parameters: invalid hybrid policy was given",
+		`*=>[KNN 1 @v $q EF_RUNTIME 0]`:       "Invalid value was given (Error parsing vector similarity parameters)",
+		`*=>[KNN 1 @v $q BATCH_SIZE 5]`:       "hybrid query attributes were sent for a non-hybrid query (Error parsing vector similarity parameters)",
+		`x=>[KNN 1 @v $q HYBRID_POLICY best]`: "invalid hybrid policy was given (Error parsing vector similarity parameters)",
 	} {
 		if got := explain(def, source, Options{Dialect: 2, Verbatim: true}); got != want {
 			t.Errorf("%s:\n got %s\nwant %s", source, got, want)

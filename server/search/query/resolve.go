@@ -147,7 +147,7 @@ func (r *resolver) setProximity(n *Node) {
 }
 
 func (r *resolver) checkEmpty(n *Node, indexed bool) {
-	if n.Kind == Term && n.Text == "" && !indexed {
+	if n.Kind == Term && n.Text == "" && !indexed && !n.fromParam {
 		r.failf("Use `INDEXEMPTY` in field creation in order to index and query for empty strings")
 	}
 }

@@ -99,7 +99,7 @@ func (p *parser) term() *Node {
 	kind := p.tok.kind
 	word := p.word()
 	n.Text = text.Fold(unescape(word))
-	if kind == tokParam {
+	if n.fromParam = kind == tokParam; n.fromParam {
 		_, err := strconv.ParseFloat(word, 64)
 		n.verbatim = err == nil
 	} else {
@@ -126,6 +126,7 @@ func (p *parser) pattern() *Node {
 func (p *parser) fuzzy() *Node {
 	const maxEdits = 3
 	n := p.node(Fuzzy)
+	n.SkipEmpty = p.lex.legacy
 	for n.Edits < maxEdits && p.accept('%') {
 		n.Edits++
 	}
@@ -139,7 +140,11 @@ func (p *parser) fuzzy() *Node {
 
 func (p *parser) checkPattern(n *Node) {
 	if len(n.Text) > MaxPattern {
-		p.failf("%s query string is too long. Maximum allowed length is %d", kindNames[n.Kind], MaxPattern)
+		name := kindNames[n.Kind]
+		if n.Kind == Wildcard {
+			name = "Wildcard"
+		}
+		p.failf("%s query string is too long. Maximum allowed length is %d", name, MaxPattern)
 	}
 }
 
@@ -166,6 +171,7 @@ func (p *parser) tag() *Node {
 		return p.pattern()
 	}
 	n := p.node(Term)
+	n.fromParam = p.tok.kind == tokParam
 	for first := true; first || p.atWord(); first = false {
 		n.written = append(n.written, p.word())
 	}

@@ -22,13 +22,19 @@ func (p *parser) nearest(filter *Node) *Node {
 	if filter != nil {
 		n.Children = []*Node{filter}
 	}
-	k := p.neighbors()
+	if !p.atWord() {
+		p.failAt(p.tok, "Syntax error")
+	}
+	count := p.advance()
+	if count.kind != tokParam && !isCount(count.text) {
+		p.failAt(count, "Syntax error")
+	}
 	f := p.field(p.expect(tokField))
-	n.Vector = p.vector()
-	n.Vector.K = k
-	if !strings.EqualFold(command.text, "KNN") {
+	if !strings.EqualFold(command.text, "KNN") && p.tok.kind == tokParam {
 		p.failAt(command, "Syntax error: Expecting Vector Similarity command")
 	}
+	n.Vector = p.vector()
+	n.Vector.K = p.neighbors(count)
 	for p.tok.kind == tokWord && !p.isKeyword("AS") {
 		p.addOption(n.Vector, p.advance().text, p.word())
 	}
@@ -45,23 +51,22 @@ func (p *parser) nearest(filter *Node) *Node {
 	return p.bind(n, f, schema.Vector)
 }
 
-// neighbors parses the k of a KNN clause.
-func (p *parser) neighbors() int {
-	t := p.tok
-	value := p.word()
-	switch k, err := strconv.Atoi(value); {
-	case value != "" && digitsLen(value) == len(value):
-		if err != nil || k > maxK {
-			p.failf(badVector+"query KNN K parameter is too large, must not exceed %d", maxK)
-		}
-		return k
-	case t.kind == tokParam:
-		p.failf("Invalid numeric value (%s) for parameter `%s`", value, t.text)
-	default:
-		p.failAt(t, "Syntax error")
+// neighbors returns the k of a KNN clause, for which t is a count or a parameter.
+func (p *parser) neighbors(t token) int {
+	value := t.text
+	if t.kind == tokParam {
+		value = p.param(t.text)
 	}
-	return 0
+	k, err := strconv.Atoi(value)
+	if !isCount(value) {
+		p.failf("Invalid numeric value (%s) for parameter `%s`", value, t.text)
+	} else if err != nil || k > maxK {
+		p.failf(badVector+"query KNN K parameter is too large, must not exceed %d", maxK)
+	}
+	return k
 }
+
+func isCount(s string) bool { return s != "" && digitsLen(s) == len(s) }
 
 // within parses "VECTOR_RANGE radius $blob]".
 func (p *parser) within(f fieldRef) *Node {
@@ -121,10 +126,10 @@ func (p *parser) checkVector(n *Node) {
 		}
 	}
 	if v.Exact && v.has("batch_size") {
-		p.failVector("'batch size' is irrelevant for 'ADHOC_BF' policy")
+		p.failVector("'batch size' is irrelevant for the selected policy")
 	}
 	if v.Exact && v.EF > 0 {
-		p.failVector("'EF_RUNTIME' is irrelevant for 'ADHOC_BF' policy")
+		p.failVector("'EF_RUNTIME' is irrelevant for the selected policy")
 	}
 }
 
@@ -163,5 +168,5 @@ func setOption(n *Node, o option, algorithm schema.Algorithm) string {
 }
 
 func (p *parser) failVector(problem string) {
-	p.failf("Error parsing vector similarity parameters: %s", problem)
+	p.failf("%s (Error parsing vector similarity parameters)", problem)
 }

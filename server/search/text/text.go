@@ -21,6 +21,9 @@ var isSeparator = func() (table [256]bool) {
 	return table
 }()
 
+// IsSeparator reports whether c ends a word unless it is escaped.
+func IsSeparator(c byte) bool { return isSeparator[c] }
+
 // spaces lists the bytes that surround a tag without being part of it.
 const spaces = " \t\n\v\f\r"
 
@@ -66,10 +69,10 @@ func normalize(word string) string {
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 
 // Fold returns s in lowercase. Unlike strings.ToLower, it keeps bytes that are not UTF-8, so
-// distinct binary values stay distinct.
+// distinct binary values stay distinct. An i with a combining dot, the lowercase of İ in Redis, becomes a plain i as İ does.
 func Fold(s string) string {
 	if utf8.ValidString(s) {
-		return strings.ToLower(s)
+		return strings.ReplaceAll(strings.ToLower(s), "i\u0307", "i")
 	}
 	folded := make([]byte, 0, len(s))
 	for len(s) > 0 {

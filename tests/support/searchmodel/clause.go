@@ -18,9 +18,22 @@ type clause struct {
 // A generator makes the clauses of one query.
 type generator struct {
 	*rand.Rand
+	schema   *Schema
 	dialect  int
 	verbatim bool
 	params   []string
+}
+
+func (s *Schema) newGenerator(r *rand.Rand) *generator {
+	return &generator{Rand: r, schema: s, dialect: 1 + r.IntN(3), verbatim: r.IntN(4) == 0}
+}
+
+// root returns a whole query with at most depth levels of operators.
+func (g *generator) root(depth int) clause {
+	if g.IntN(15) == 0 {
+		return clause{"*", func(*Document) bool { return true }}
+	}
+	return g.clause(g.IntN(depth + 1))
 }
 
 // clause returns a clause with at most depth levels of operators. It puts every operand in
@@ -52,22 +65,26 @@ func (g *generator) param(value string) string {
 	return "$" + name
 }
 
-// fields returns the prefix that restricts a clause to text fields, which may be "".
-func (g *generator) fields() string {
-	return pick(g.Rand, []string{"", "", "@title:", "@body:", "@title|body:"})
+// fields returns the prefix that restricts a clause to text fields, which may be "", and the prefix that takes effect.
+func (g *generator) fields() (prefix, fields string) {
+	if prefix = pick(g.Rand, []string{"", "", "@title:", "@body:", "@title|body:"}); g.schema.hasOption("NOFIELDS") {
+		return prefix, ""
+	}
+	return prefix, prefix
 }
 
-// stemmed returns the test of a query term. Only the title is indexed with stems, but a term without
-// fields also matches its own stem as a word of the body.
+// stemmed returns the test of a query term. A term without fields matches its own stem as a word even in
+// a field with NOSTEM.
 func (g *generator) stemmed(fields, term string) func(word) bool {
 	verbatim := g.verbatim
 	return func(w word) bool {
-		return w.text == term || !verbatim && (w.field == "title" && stems[w.text] == stems[term] || fields == "" && w.text == stems[term])
+		return w.text == term || !verbatim && (!g.schema.has(w.field, "NOSTEM") && stems[w.text] == stems[term] || fields == "" && w.text == stems[term])
 	}
 }
 
 func (g *generator) term() clause {
-	fields, term := g.fields(), pick(g.Rand, words)
+	prefix, fields := g.fields()
+	term := pick(g.Rand, words)
 	written, test := term, g.stemmed(fields, term)
 	if g.IntN(4) == 0 {
 		written = strings.ToUpper(term)
@@ -75,11 +92,12 @@ func (g *generator) term() clause {
 	if g.dialect > 1 && g.IntN(4) == 0 {
 		written = g.param(written)
 	}
-	return clause{fields + written, func(d *Document) bool { return len(d.positions(fields, test)) > 0 }}
+	return clause{prefix + written, func(d *Document) bool { return len(d.positions(fields, test)) > 0 }}
 }
 
 func (g *generator) pattern() clause {
-	fields, term := g.fields(), []rune(pick(g.Rand, words))
+	prefix, fields := g.fields()
+	term := []rune(pick(g.Rand, words))
 	head, tail, edits := string(term[:2]), string(term[len(term)-2:]), 1+g.IntN(2)
 	patterns := []struct {
 		text string
@@ -90,19 +108,21 @@ func (g *generator) pattern() clause {
 		{"*" + tail + "*", func(s string) bool { return strings.Contains(s, tail) }},
 		{strings.Repeat("%", edits) + string(term) + strings.Repeat("%", edits), func(s string) bool { return withinEdits([]rune(s), term, edits) }},
 		{"w'?" + string(term[1]) + "*'", regexp.MustCompile("^." + string(term[1])).MatchString},
+		{"w'*" + string(term[len(term)-1]) + "'", func(s string) bool { return strings.HasSuffix(s, string(term[len(term)-1])) }},
 	}
 	if g.dialect == 1 {
-		patterns = patterns[:len(patterns)-1]
+		patterns = patterns[:len(patterns)-2]
 	}
 	p := pick(g.Rand, patterns)
-	return clause{fields + p.text, func(d *Document) bool {
+	return clause{prefix + p.text, func(d *Document) bool {
 		return len(d.positions(fields, func(w word) bool { return p.test(w.text) })) > 0
 	}}
 }
 
 // phrase returns an exact phrase, or terms with a slop. No word matches two of its terms.
 func (g *generator) phrase() clause {
-	fields, exact, slop, inOrder := g.fields(), g.IntN(2) == 0, g.IntN(3), g.IntN(2) == 0
+	prefix, fields := g.fields()
+	exact, slop, inOrder := g.IntN(2) == 0, g.IntN(3), g.IntN(2) == 0
 	var terms []string
 	var tests []func(word) bool
 	for n := 2 + g.IntN(4)/3; len(terms) < n; {
@@ -116,9 +136,12 @@ func (g *generator) phrase() clause {
 		}
 		terms, tests = append(terms, term), append(tests, test)
 	}
-	text := fmt.Sprintf("%s(%s)=>{$slop: %d; $inorder: %t}", fields, strings.Join(terms, " "), slop, inOrder)
+	text := fmt.Sprintf("%s(%s)=>{$slop: %d; $inorder: %t}", prefix, strings.Join(terms, " "), slop, inOrder)
 	if exact {
-		text, slop, inOrder = fields+`"`+strings.Join(terms, " ")+`"`, 0, true
+		text, slop, inOrder = prefix+`"`+strings.Join(terms, " ")+`"`, 0, true
+	}
+	if g.schema.hasOption("NOOFFSETS") {
+		slop, inOrder = math.MaxInt, false
 	}
 	return clause{text, func(d *Document) bool {
 		var lists [][]int
@@ -132,6 +155,10 @@ func (g *generator) phrase() clause {
 var punctuation = regexp.MustCompile(`[^a-zA-Z0-9]`)
 
 func (g *generator) tags() clause {
+	fold := strings.ToLower
+	if g.schema.has("tags", "CASESENSITIVE") {
+		fold = strings.Clone
+	}
 	var written, wanted []string
 	for range pick(g.Rand, []int{1, 1, 2, 3, 25}) {
 		tag := pick(g.Rand, tags[:len(tags)-1])
@@ -145,13 +172,15 @@ func (g *generator) tags() clause {
 			text = `"` + tag + `"`
 		case form == 2:
 			text = g.param(tag)
-		case form == 3:
+		case form == 3 && g.schema.has("tags", "INDEXEMPTY"):
 			text, tag = `""`, ""
+		case form == 4 && len(written) < 2:
+			text, tag = pick(g.Rand, []string{"w'*7'", "*t7", "*t7*", "w'?7'"}), "t7"
 		}
-		written, wanted = append(written, text), append(wanted, strings.ToLower(tag))
+		written, wanted = append(written, text), append(wanted, fold(tag))
 	}
 	return clause{"@tags:{" + strings.Join(written, " | ") + "}", func(d *Document) bool {
-		return slices.ContainsFunc(d.Tags, func(tag string) bool { return slices.Contains(wanted, strings.ToLower(tag)) })
+		return slices.ContainsFunc(d.Tags, func(tag string) bool { return slices.Contains(wanted, fold(tag)) })
 	}}
 }
 
@@ -187,11 +216,13 @@ func (g *generator) circle() clause {
 }
 
 func (g *generator) missing() clause {
-	return pick(g.Rand, []clause{
-		{"ismissing(@body)", func(d *Document) bool { return d.Body == nil }},
-		{"ismissing(@tags)", func(d *Document) bool { return d.Tags == nil }},
-		{"ismissing(@n)", func(d *Document) bool { return d.Numbers == nil }},
-	})
+	i := g.IntN(len(fieldNames))
+	if !g.schema.has(fieldNames[i], "INDEXMISSING") {
+		return g.numbers()
+	}
+	return clause{"ismissing(@" + fieldNames[i] + ")", func(d *Document) bool {
+		return []int{len(d.Title), len(d.Body), len(d.Tags), len(d.Numbers), len(d.Places), len(d.Vectors)}[i] == 0
+	}}
 }
 
 func (g *generator) vectorRange() clause {

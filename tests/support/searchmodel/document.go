@@ -1,4 +1,4 @@
-// Package searchmodel generates random documents and FT.SEARCH queries, and evaluates the queries by
+// Package searchmodel generates random documents, schemas, queries and aggregations, and evaluates them by
 // scanning. It shares no code with the search index, so a test can compare the two.
 package searchmodel
 
@@ -27,22 +27,8 @@ var (
 	places = []Point{{2.35, 48.85}, {2.41, 48.9}, {-0.12, 51.5}, {179.9, -17}, {-179.9, -17.1}, {10, 84.9}, {-170, 84.8}, {0, 0}}
 )
 
-// Create returns the FT.CREATE command of an index for the documents under prefix.
-func Create(index, prefix string, onJSON bool) []string {
-	args := []string{"FT.CREATE", index, "ON", "HASH", "PREFIX", "1", prefix, "SCHEMA"}
-	for _, field := range []string{
-		"title TEXT WEIGHT 2", "body TEXT NOSTEM INDEXMISSING", "tags TAG INDEXMISSING INDEXEMPTY", "n NUMERIC INDEXMISSING",
-		"place GEO", "v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2",
-	} {
-		options := strings.Fields(field)
-		if onJSON {
-			args[3] = "JSON"
-			args = append(args, "$."+options[0]+"[*]", "AS")
-		}
-		args = append(args, options...)
-	}
-	return args
-}
+// Create returns the FT.CREATE command of an index with fixed options for the documents under prefix.
+func Create(index, prefix string, onJSON bool) []string { return basic(onJSON).Create(index, prefix) }
 
 // A Document holds the values of each field, in the order of the schema. A field without values is
 // missing. In a hash, only Tags has more than one.
@@ -53,6 +39,8 @@ type Document struct {
 	Numbers []float64    `json:"n,omitempty"`
 	Places  []Point      `json:"place,omitempty"`
 	Vectors [][2]float32 `json:"v,omitempty"`
+
+	stopWords []string // see Schema.indexed
 }
 
 // A Point is a position in degrees.

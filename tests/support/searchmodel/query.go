@@ -14,6 +14,7 @@ type Query struct {
 	// Args holds the arguments of FT.SEARCH after the index's name. They include NOCONTENT.
 	Args []string
 
+	schema  *Schema
 	matches func(*Document) bool
 	// rank is what SORTBY orders by, smallest first, or nil if the order depends on scores.
 	rank          func(*Document) float64
@@ -22,16 +23,16 @@ type Query struct {
 }
 
 // NewQuery returns a random query for an index that Create defines.
-func NewQuery(r *rand.Rand) Query {
-	g := generator{Rand: r, dialect: 1 + r.IntN(3), verbatim: r.IntN(4) == 0}
-	c := clause{"*", func(*Document) bool { return true }}
-	if r.IntN(15) > 0 {
-		c = g.clause(r.IntN(4))
-	}
-	q := Query{Args: []string{c.text, "NOCONTENT", "DIALECT", strconv.Itoa(g.dialect)}, matches: c.matches, k: math.MaxInt, limit: 10000}
+func NewQuery(r *rand.Rand) Query { return basic(false).NewQuery(r) }
+
+// NewQuery returns a random query for an index with the schema s.
+func (s *Schema) NewQuery(r *rand.Rand) Query {
+	g := s.newGenerator(r)
+	c := g.root(3)
+	q := Query{Args: []string{c.text, "NOCONTENT"}, schema: s, matches: c.matches, k: math.MaxInt, limit: 10000}
 	switch order := r.IntN(5); {
 	case order == 0 && g.dialect > 1:
-		q.nearest(&g)
+		q.nearest(g)
 	case order == 1:
 		q.sortByNumber("ASC", 1)
 	case order == 2:
@@ -48,12 +49,7 @@ func NewQuery(r *rand.Rand) Query {
 		q.offset, q.limit = r.IntN(4), 1+r.IntN(8)
 	}
 	q.Args = append(q.Args, "LIMIT", strconv.Itoa(q.offset), strconv.Itoa(q.limit))
-	if g.verbatim {
-		q.Args = append(q.Args, "VERBATIM")
-	}
-	if len(g.params) > 0 {
-		q.Args = append(append(q.Args, "PARAMS", strconv.Itoa(len(g.params))), g.params...)
-	}
+	q.Args = append(q.Args, g.queryOptions()...)
 	return q
 }
 
@@ -88,7 +84,7 @@ func (q Query) Check(docs map[string]Document, total int, keys []string) error {
 	ranks := make(map[string]float64)
 	var want []string
 	for key, d := range docs {
-		if q.matches(&d) {
+		if q.matches(q.schema.indexed(d)) {
 			ranks[key], want = rank(&d), append(want, key)
 		}
 	}

@@ -22,7 +22,7 @@ func (d *Document) positions(fields string, test func(word) bool) []int {
 				position += 99
 			}
 			for text := range strings.FieldsFuncSeq(strings.ToLower(value), func(r rune) bool { return !unicode.IsLetter(r) }) {
-				if slices.Contains(stopWords, text) {
+				if slices.Contains(d.stopWords, text) {
 					continue
 				}
 				if position++; (fields == "" || strings.Contains(fields, field)) && test(word{field, text}) {
