@@ -134,7 +134,7 @@ func (a *applier) begin(before *published) {
 	a.victims = evict.QueueOf(a.batch)
 	a.budget = budget.New(a.batch, m.keys, a.now, !a.victims.Empty())
 	m.once.BeginEntry()
-	m.memory.Limit = a
+	m.memory.Limit, m.applying = a, a
 }
 
 // end removes more expired data and garbage, and reports the entry to the observers.
@@ -158,7 +158,7 @@ func (a *applier) end(before *published) {
 	if list := a.progress.Actions.List; len(list) > 0 {
 		m.observers.OnActions(a.at.Index, a.now+m.keys.WallOffset(), list)
 	}
-	m.memory.Limit = nil
+	m.memory.Limit, m.applying = nil, nil
 }
 
 func (a *applier) applyProposal(i int) {

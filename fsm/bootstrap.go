@@ -61,7 +61,7 @@ func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
 	keys, old := keyspace.New(m.types.Storage(), state.HashKey()), m.keys.Snapshot()
 	keys.SetCounter(old.Counter())
 	keys.LoadWallOffset(old.WallOffset())
-	keys.LoadCatalog(old.Catalog())
+	keys.LoadCatalog(old.Catalog().RewindDrops(keyspace.PositionsPerSlot))
 	for _, db := range old.Databases() {
 		err := old.Each(db, func(it keyspace.Item) (err error) {
 			if it.Members != nil {

@@ -39,6 +39,8 @@ type Machine struct {
 
 	mu readlock.Lock[readState] // guards the fields below
 
+	applying *applier // nil between entries
+
 	// Replicated state, together with status.current.
 	keys    *keyspace.Space
 	chunks  chunk.Buffer // incomplete chunked proposals

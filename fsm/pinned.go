@@ -21,13 +21,32 @@ type PinnedState struct {
 	shared *readlock.View[readState]
 }
 
-// PinState returns the current state. It calls atPin, which must be fast, before any later entry is applied.
-// The Watcher has then been notified of exactly the changes that the PinnedState includes, and is not running.
-func (m *Machine) PinState(atPin func()) *PinnedState {
+// PinState returns the current state. It calls atPin, which must be fast and may be nil, before any later entry is
+// applied. The Watcher has then been notified of exactly the changes that the PinnedState includes, and is not running.
+func (m *Machine) PinState(atPin func(*PinnedState)) *PinnedState {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	atPin()
-	shared := m.mu.Enter(m.keys, m.readState())
+	v := m.newPinnedState(m.mu.Enter(m.keys, m.readState()))
+	if atPin != nil {
+		atPin(v)
+	}
+	return v
+}
+
+// PinTransaction returns the state just after a transaction, without the rest of its entry. Only the Between of the
+// transaction's proposal may call it. The rest of the entry may wait for the result to be closed, so its user must not
+// wait for the transaction's reply first.
+func (m *Machine) PinTransaction() *PinnedState {
+	a, state := m.applying, m.readState()
+	after := *state.published
+	after.at, after.now, after.system, state.published = a.at, a.now, a.system, &after
+	m.prefetch.Drop()
+	m.prefetch.Keys.ExpectMember(m.keys, -1)
+	a.txn = nil // it may refer to a prefetched key
+	return m.newPinnedState(m.mu.EnterOvertaken(m.keys, state))
+}
+
+func (m *Machine) newPinnedState(shared *readlock.View[readState]) *PinnedState {
 	s := shared.State.published
 	return &PinnedState{Keys: shared.Keys.Space(), System: s.system, Index: s.at.Index, Now: s.now, m: m, shared: shared}
 }

@@ -134,7 +134,7 @@ func (a *applier) write(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *
 	catalog := t.Catalog()
 	err := a.unit.Write(c, t, args, w)
 	a.budget.Spend(t.Steps)
-	if t.Catalog() != catalog && t.Sharded() {
+	if t.Sharded() && !t.Catalog().SameIndexes(catalog) {
 		a.system = global.Revise(a.system)
 	}
 	if err == nil {

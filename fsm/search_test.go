@@ -84,7 +84,7 @@ func TestDocumentsAreDeletedInStrides(t *testing.T) {
 	r.do(lines...)
 	r.want("another revision", r.runArgs(ddl.BeginDrop(&schema.Definition{Name: "i"})), "-"+string(ddl.ErrIndexChanged))
 	r.runArgs(ddl.BeginDrop(r.m.Catalog().Get("i")))
-	r.want("a dropped index", r.do("FT._LIST", "FT.CREATE i SCHEMA t TAG", "HSET d:7 t later"), "*0 -"+string(schema.ErrStillDropping)+" :0")
+	r.want("a dropped index", r.do("FT._LIST", "FT.CREATE i SCHEMA t TAG", "HSET d:7 t later"), "*1 +i -"+string(schema.ErrStillDropping)+" :0")
 	r.m = r.copy() // a snapshot keeps the drop
 	d, _ := r.m.Catalog().Dropping("i")
 	r.want("another drop", r.runArgs(ddl.DelDocs(schema.Drop{Definition: d.Definition, ID: d.ID + 2}, 0)), "-"+string(ddl.ErrIndexChanged))
@@ -94,8 +94,8 @@ func TestDocumentsAreDeletedInStrides(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := r.do("DBSIZE", "EXISTS other d:7"); got != ":2 :2" || strides < 3 {
-		t.Errorf("after %d strides: got %s, want only the other key and the later write", strides, got)
+	if got := r.do("DBSIZE", "EXISTS other d:7"); got != ":1 :1" || strides < 3 {
+		t.Errorf("after %d strides: got %s, want only the other key", strides, got)
 	}
 	if r.runArgs(ddl.EndDrop(d)); r.m.Catalog() != nil {
 		t.Error("the drop has not ended")

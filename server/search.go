@@ -18,7 +18,7 @@ var (
 
 // SearchMemory returns the memory of the search indexes, and what they are expected to grow by until they are current.
 func (s *Server) SearchMemory() (used, pending int64) {
-	return s.commands.Search.Bytes(), s.commands.Search.PendingBytes()
+	return s.commands.Search.Memory()
 }
 
 func (s *Server) startSearch(o *Options, rep Replicator) *search.Engine {

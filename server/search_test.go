@@ -51,12 +51,11 @@ func TestSearchInTransactions(t *testing.T) {
 	s, c := newSearchServer(t)
 	const (
 		queued  = "+QUEUED\r\n"
-		refused = "-ERR a transaction cannot both write and query a search index\r\n-EXECABORT Transaction discarded because of previous errors.\r\n"
+		refused = "-ERR a transaction cannot write after it has queried a search index\r\n-EXECABORT Transaction discarded because of previous errors.\r\n"
 	)
 	c.roundTrip("HSET other c red\r\nMULTI\r\n"+findRed+"HGET doc:1 c\r\nFT.SEARCH none *\r\nFT.TAGVALS idx c\r\nEXEC\r\nDEL other\r\n",
 		":1\r\n+OK\r\n"+queued+queued+queued+queued+"*4\r\n"+foundOne+"$3\r\nred\r\n-SEARCH_INDEX_NOT_FOUND Index not found: none: no such index\r\n*1\r\n$3\r\nred\r\n:1\r\n")
 	c.roundTrip("MULTI\r\n"+findRed+"DEL doc:1\r\nEXEC\r\n", "+OK\r\n"+queued+refused)
-	c.roundTrip("MULTI\r\nDEL doc:1\r\n"+findRed+"EXEC\r\n", "+OK\r\n"+queued+refused)
 	c.roundTrip("WATCH w\r\nMULTI\r\n"+findRed+"EXEC\r\nWATCH w\r\n", "+OK\r\n+OK\r\n"+queued+"*1\r\n"+foundOne+"+OK\r\n")
 	s.dial().roundTrip("SET w 1\r\n", "+OK\r\n")
 	c.roundTrip("MULTI\r\n"+findRed+"EXEC\r\n", "+OK\r\n"+queued+"*-1\r\n")

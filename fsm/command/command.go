@@ -11,7 +11,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/fsm/script"
-	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -60,7 +59,7 @@ type Command struct {
 	OnlyDeletes bool
 	// Prefixes, if set, returns the key prefixes of the search indexes that a call concerns, and
 	// the access to them that it needs. Apply checks them, because they depend on the state.
-	Prefixes func(*schema.Catalog, Args) ([]string, permission.Access)
+	Prefixes func(*keyspace.View, Args) ([]string, permission.Access)
 	// DropsDocuments, if set, reports whether a call that has succeeded began to delete the documents of the index
 	// in its first argument. The command must be in the category dangerous.
 	DropsDocuments func(*keyspace.Txn, Args) bool

@@ -43,6 +43,12 @@ func (t *Txn) OwnsCatalog() bool { return !t.space.guest }
 // NewVersion returns a version between those of all earlier and all later writes.
 func (t *Txn) NewVersion() uint64 { return t.space.nextVersion() }
 
+// WrittenSince reports whether e was written, or has arrived in this database or group, after NewVersion returned the
+// given version in the group that owns the catalog.
+func (v *View) WrittenSince(e Entry, version uint64) bool {
+	return v.space.guest || max(e.Version(), v.data().swapVersion) > version
+}
+
 // Bytes returns the size of the keyspace, as maxmemory counts it.
 func (t *Txn) Bytes() int64 { return t.space.Bytes() }
 

@@ -43,7 +43,7 @@ func (m *Mirror) Fill(s *Space) {
 	m.source, c.hasher, c.workspace.Hasher = s, s.hasher, s.workspace.Hasher
 	c.types, c.configs, c.databases, c.catalog = s.types, s.configs, s.databases, s.catalog
 	c.counter, c.offline, c.wallOffset, c.accessLog = s.counter, s.offline, s.wallOffset, s.accessLog
-	c.mask, c.usage, c.fullSizes = s.mask, s.usage, s.fullSizes
+	c.mask, c.usage, c.fullSizes, c.guest = s.mask, s.usage, s.fullSizes, s.guest
 	for db, d := range s.dbs[:BaseDatabases] {
 		if d.keys.Len() > 0 {
 			c.dbs[db] = m.copy(d)

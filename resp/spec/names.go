@@ -87,6 +87,9 @@ func CategoryByName(name string) (Categories, bool) {
 // ACL returns the command's ACL categories: those declared, plus those implied by its group and
 // flags. Source: redis/src/acl.c:setImplicitACLCategories (7.0).
 func (c *Command) ACL() Categories {
+	if c.Recategorized.From != 0 {
+		return c.Recategorized.Categories
+	}
 	cats := c.Categories
 	if !c.isContainer() {
 		if !c.NoGroupCategory {
@@ -117,6 +120,18 @@ func (c *Command) ACL() Categories {
 		cats |= CatSlow
 	}
 	return cats
+}
+
+// At returns c with the ACL categories that it and its subcommands have at a cluster version.
+func (c *Command) At(version uint64) *Command {
+	old := *c
+	if old.Subcommands = nil; version < c.Recategorized.From {
+		old.Recategorized = Recategorization{}
+	}
+	for i := range c.Subcommands {
+		old.Subcommands = append(old.Subcommands, *c.Subcommands[i].At(version))
+	}
+	return &old
 }
 
 // isContainer reports whether c has subcommands. A container derives no flags or categories from

@@ -18,6 +18,8 @@ type Command struct {
 	Flags Flags
 	// Categories lists ACL categories beyond those implied by Group, Flags and Kind.
 	Categories Categories
+	// Recategorized, if set, replaces all of the command's ACL categories from a cluster version on.
+	Recategorized Recategorization
 	// Tips holds the COMMAND INFO tips, such as "request_policy:all_shards".
 	Tips []string
 	// Since is the Redis version that introduced the command, Cost its time complexity, and Summary
@@ -252,6 +254,13 @@ const (
 	CatTDigest
 	CatSearch
 )
+
+// A Recategorization holds the ACL categories that a command has from the cluster version From on. A rule that denies
+// one of its former categories still denies the command, so that an upgrade lifts no denial.
+type Recategorization struct {
+	From       uint64
+	Categories Categories
+}
 
 // ModuleCategories are the categories that Redis's modules add.
 const ModuleCategories = CatJSON | CatBloom | CatCuckoo | CatCMS | CatTopK | CatTDigest | CatSearch

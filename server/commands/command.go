@@ -1,10 +1,12 @@
 package commands
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -13,7 +15,8 @@ import (
 
 // commandReplies caches the full replies of COMMAND and COMMAND DOCS.
 type commandReplies struct {
-	info, docs [2][2]cachedReply // without and with modules; RESP2 and RESP3
+	docs [2][2]cachedReply    // without and with modules; RESP2 and RESP3
+	info [2][2][2]cachedReply // below and from feature.SearchCategories; then like docs
 }
 
 // cachedReply is a large constant reply, built on first use. Many clients request these on connect.
@@ -74,14 +77,17 @@ func declCommand() command {
 
 // cmdCommandInfo implements COMMAND and COMMAND INFO.
 func cmdCommandInfo(s caller, args [][]byte, w *resp.Writer) error {
+	version := s.categoriesVersion()
 	if len(args) <= 2 {
-		s.writeAllCommands(w, &s.srv.replies.info, writeInfo)
+		s.writeAllCommands(w, &s.srv.replies.info[boolToInt(version >= feature.SearchCategories)], func(w *resp.Writer, all []spec.Command) {
+			writeInfo(w, all, version)
+		})
 		return nil
 	}
 	w.Array(len(args) - 2)
 	for _, name := range args[2:] {
 		if cmd, ok := s.visibleCommand(name); ok {
-			spec.WriteInfo(w, cmd)
+			spec.WriteInfo(w, cmd.At(version))
 		} else {
 			w.Null() // not NullArray, to match Redis
 		}
@@ -89,16 +95,19 @@ func cmdCommandInfo(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
+// categoriesVersion returns the cluster version whose ACL categories apply.
+func (s caller) categoriesVersion() uint64 { return cmp.Or(s.shared.Machine.Version(), feature.Newest) }
+
 // writeAllCommands writes a reply about all visible commands from cache, which write fills.
 func (s caller) writeAllCommands(w *resp.Writer, cache *[2][2]cachedReply, write func(*resp.Writer, []spec.Command)) {
 	all := s.visibleCommands()
 	cache[boolToInt(len(all) == len(s.shared.Catalog.All))][w.Proto()-2].write(w, func(w *resp.Writer) { write(w, all) })
 }
 
-func writeInfo(w *resp.Writer, all []spec.Command) {
+func writeInfo(w *resp.Writer, all []spec.Command, version uint64) {
 	w.Array(len(all))
 	for i := range all {
-		spec.WriteInfo(w, &all[i])
+		spec.WriteInfo(w, all[i].At(version))
 	}
 }
 
@@ -192,7 +201,7 @@ func cmdCommandGetkeysandflags(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 func cmdCommandList(s caller, args [][]byte, w *resp.Writer) error {
-	keep, err := listFilter(args[2:])
+	keep, err := listFilter(args[2:], s.categoriesVersion())
 	if err != nil {
 		return err
 	}
@@ -214,7 +223,7 @@ func cmdCommandList(s caller, args [][]byte, w *resp.Writer) error {
 }
 
 // listFilter parses the options of COMMAND LIST.
-func listFilter(options [][]byte) (keep func(*spec.Command) bool, err error) {
+func listFilter(options [][]byte, version uint64) (keep func(*spec.Command) bool, err error) {
 	if len(options) == 0 {
 		return func(*spec.Command) bool { return true }, nil
 	}
@@ -227,7 +236,7 @@ func listFilter(options [][]byte) (keep func(*spec.Command) bool, err error) {
 		return func(c *spec.Command) bool { return value != "" && strings.EqualFold(c.Group.Module(), value) }, nil
 	case "ACLCAT":
 		category, ok := spec.CategoryByName(value)
-		return func(c *spec.Command) bool { return ok && c.ACL()&category != 0 }, nil
+		return func(c *spec.Command) bool { return ok && c.At(version).ACL()&category != 0 }, nil
 	case "PATTERN":
 		return func(c *spec.Command) bool { return glob.Match(value, c.FullName()) }, nil
 	}

@@ -177,7 +177,7 @@ func cmdRaftUpgrade(s caller, args [][]byte, w *resp.Writer) error {
 	w.BulkString("target-version")
 	w.Int(int64(u.To))
 	w.BulkString("changes")
-	changes := feature.Changes(u.From, u.To)
+	changes := append(feature.Changes(u.From, u.To), s.shared.Users.Table().Changes(u.From, u.To)...)
 	w.Array(len(changes))
 	for _, change := range changes {
 		w.BulkString(change)

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/glob"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -44,6 +45,9 @@ func declFTConfig() command {
 			run: run,
 		}
 	}
+	set := sub("SET", "option value", "Changes an option for the whole cluster.", cmdFTConfigSet)
+	// Unlike in Redis, @search does not include it, because it affects the queries of all users.
+	set.Recategorized = spec.Recategorization{From: feature.SearchCategories, Categories: spec.CatAdmin | spec.CatDangerous}
 	return command{
 		Command: spec.Command{
 			Name: "FT.CONFIG", Group: spec.Search, Since: "8.0.0", Cost: "Depends on subcommand.", Differs: true,
@@ -52,7 +56,7 @@ func declFTConfig() command {
 		sub: []command{
 			sub("GET", "option", "Returns the options that match a pattern.", cmdFTConfigGet),
 			helpCommand("FT.CONFIG", spec.Search, spec.Loading|spec.Stale, "8.0.0"),
-			sub("SET", "option value", "Changes an option for the whole cluster.", cmdFTConfigSet),
+			set,
 		},
 	}
 }

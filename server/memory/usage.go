@@ -23,7 +23,7 @@ type Holders struct {
 	BacklogSize int64 // its configured size
 	Search      int64 // search indexes
 	AccessStats int64 // for eviction and OBJECT IDLETIME
-	// SearchPending is what the indexes will grow by for the keys that await indexing.
+	// SearchPending is what the indexes will grow by for the keys that await indexing, as in a rebuild.
 	SearchPending int64
 	// AccessStatsPerKey is what the eviction policy needs AccessStats to grow to.
 	AccessStatsPerKey int64
@@ -58,19 +58,20 @@ func (b *HeapWatcher) searchMemory() int64 {
 // searchCapacity does not depend on this node's heap, which holds a dropped index until the next collection.
 func (b *HeapWatcher) searchCapacity(peers api.MemoryLimits) int64 {
 	own := float64(b.dataMemory() - b.footprint(b.data))
-	return b.holders.Search + int64(min(own, float64(peers.Capacity-b.data)*b.searchCost()))
+	return b.holders.Search + b.holders.SearchPending + int64(min(own, float64(peers.Capacity-b.data)*b.searchCost()))
 }
 
 // searchCost returns the factor by which search indexes are expected to multiply the memory of further data. As in
-// Sample.growthCost, small indexes say little about the data to come.
+// Sample.growthCost, small indexes say little about the data to come. They count in full from a quarter of the memory on,
+// because a single script may take all that is left.
 func (b *HeapWatcher) searchCost() float64 {
 	search, footprint := float64(b.holders.Search+b.holders.SearchPending), float64(max(b.footprint(b.data), b.percent(marginPercent), 1))
-	return 1 + search/footprint*min((search+footprint)/float64(max(b.cfg.Usable, 1)), 1)
+	return 1 + search/footprint*min(4*(search+footprint)/float64(max(b.cfg.Usable, 1)), 1)
 }
 
 // withSearchCost lowers a limit on the keyspace by what search indexes are expected to grow until it is reached.
 func (b *HeapWatcher) withSearchCost(limit int64) int64 {
-	if limit <= b.data || b.holders.Search == 0 {
+	if limit <= b.data || b.holders.Search+b.holders.SearchPending == 0 {
 		return limit
 	}
 	return b.data + int64(float64(limit-b.data)/b.searchCost())

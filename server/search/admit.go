@@ -80,30 +80,59 @@ func (e *Engine) serveAdmit(ctx context.Context, args [][]byte) (refusal string,
 	return "", err
 }
 
-// admitHere is Admit for this node's keys. replaced is the size of the index that def replaces.
-func (e *Engine) admitHere(ctx context.Context, def *schema.Definition, replaced int64) error {
-	room := e.Capacity()
-	for _, x := range e.current().byName { // unlike Bytes, this omits an index that was just dropped
-		room -= x.bytes.Load()
-	}
+// admitHere is Admit for this node's keys. replaced is the index that def replaces, or nil.
+func (e *Engine) admitHere(ctx context.Context, def *schema.Definition, replaced *indexer) error {
+	e.current() // an index that was just dropped has left its room
+	used, pending := e.indexMemory()
+	room := e.Capacity() - used - pending
 	if room >= unlimitedRoom {
 		return nil
 	}
+	var kept int64
+	if replaced != nil {
+		used, pending := replaced.memory.load()
+		kept = used + pending
+	}
 	room = max(room, 0)
-	switch bytes, ok := e.estimate(ctx, def, room+replaced); {
+	bytes, ok := e.estimate(ctx, def, room+kept, replaced != nil && replaced.oversized.Load() > 0)
+	switch {
 	case !ok:
 		return resp.Errorf("OOM the index would need more than the %d MiB for which the cluster has memory", room>>20)
-	case bytes-replaced > room:
-		return resp.Errorf("OOM the index would need about %d MiB, but the cluster has memory for %d MiB", (bytes-replaced)>>20+1, room>>20)
+	case bytes-kept > room:
+		return resp.Errorf("OOM the index would need about %d MiB, but the cluster has memory for %d MiB", (bytes-kept)>>20+1, room>>20)
 	}
+	e.adopting.Lock()
+	defer e.adopting.Unlock()
+	e.admissions = append(e.admissions[max(len(e.admissions)-maxAdmissions+1, 0):], admission{def.Revision, bytes, time.Now()})
 	return ctx.Err()
+}
+
+// An admission is the estimate for a definition that is about to be logged.
+type admission struct {
+	revision uint64
+	bytes    int64
+	at       time.Time
+}
+
+// A node remembers its last maxAdmissions estimates, for admissionLife.
+const maxAdmissions, admissionLife = 64, time.Minute
+
+// takeAdmission returns the estimate for a new index, or 0. The caller holds adopting.
+func (e *Engine) takeAdmission(def *schema.Definition) (bytes int64) {
+	e.admissions = slices.DeleteFunc(e.admissions, func(a admission) bool {
+		if a.revision == def.Revision && time.Since(a.at) < admissionLife {
+			bytes = a.bytes
+		}
+		return a.revision == def.Revision
+	})
+	return bytes
 }
 
 // unlimitedRoom is more than any machine has.
 const unlimitedRoom = 1 << 60
 
-// definitionOf returns the definition that a command would add, or nil, and the size of the index that it replaces.
-func (e *Engine) definitionOf(args [][]byte) (def *schema.Definition, replaced int64) {
+// definitionOf returns the definition that a command would add, or nil, and the index that it replaces.
+func (e *Engine) definitionOf(args [][]byte) (def *schema.Definition, replaced *indexer) {
 	t, err := e.current(), error(nil)
 	if spec.Upper(args[0]) == "FT.CREATE" {
 		if t.byName[string(args[1])] == nil {
@@ -111,25 +140,28 @@ func (e *Engine) definitionOf(args [][]byte) (def *schema.Definition, replaced i
 		}
 	} else if old := t.catalog.Resolve(string(args[1])); old != nil {
 		def, err = old.Alter(args)
-		replaced = t.byName[old.Name].bytes.Load()
+		replaced = t.byName[old.Name]
 	}
 	if err != nil {
-		return nil, 0
+		return nil, nil
 	}
 	return def, replaced
 }
 
-// estimate returns the memory that an index of this group's keys would take. ok is false if even the sample exceeds room.
-func (e *Engine) estimate(ctx context.Context, def *schema.Definition, room int64) (bytes int64, ok bool) {
-	s := sample{extractor: newExtractor(def)}
+// estimate returns the memory that an index of this group's keys would take. ok is false if even the sample exceeds room,
+// or has a document that is too large, unless the index already leaves such documents out.
+func (e *Engine) estimate(ctx context.Context, def *schema.Definition, room int64, omitsOversized bool) (bytes int64, ok bool) {
+	s := sample{extractor: newExtractor(def), omitsOversized: omitsOversized}
 	s.extractor.maxBytes = maxDocumentBytes(room)
 	for w := walkOf(shard.All()); w.from < w.to && ctx.Err() == nil; {
 		e.onWorker(ctx, func() {
-			v := e.Machine.PinState(func() {})
+			v := e.Machine.PinState(nil)
 			defer v.Close()
 			s.visit(v, &w)
 		})
 	}
+	e.largeDocument.Lock()
+	defer e.largeDocument.Unlock()
 	return s.extrapolate(room)
 }
 
@@ -139,6 +171,8 @@ type sample struct {
 	changes   []change
 	bytes     int
 	keys      int // that have a prefix of the index
+
+	omitsOversized bool
 }
 
 func (s *sample) full() bool { return len(s.changes) >= maxSampleKeys || s.bytes >= maxSampleBytes }
@@ -177,13 +211,13 @@ func (s *sample) extrapolate(room int64) (bytes int64, ok bool) {
 		return bytes, true
 	}
 	// The first half of the sample pays for the common words, so the second half tells more about the other keys.
-	b, half := build{index: ix, rejected: make(map[string]struct{})}, len(s.changes)/2
+	b, half := build{index: ix, extractor: s.extractor}, len(s.changes)/2
 	var first int64
 	for i := range s.changes {
 		if i == half {
 			first = b.bytes()
 		}
-		if !b.apply(s.changes[i:i+1]) || b.bytes() > max(room, maxDocumentBytes(0)) {
+		if b.apply(s.changes[i : i+1]); len(b.oversized) > 0 && !s.omitsOversized || b.bytes() > max(room, maxDocumentBytes(0)) {
 			return 0, false
 		}
 	}

@@ -3,6 +3,7 @@ package search
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/search/schema"
@@ -19,9 +20,13 @@ type build struct {
 
 	extractor *extractor
 	// rejected holds the covered keys whose values do not fit the schema.
-	rejected      map[string]struct{}
+	rejected      keySet
 	rejectedBytes int64
 	lastRejection rejection
+	// oversized holds the rejected keys that needed more memory than one document could have, which was at least budget.
+	oversized keySet
+	budget    int64
+	checked   time.Time // of the last retryOversized
 }
 
 // A rejection is why a key is not indexed.
@@ -40,12 +45,12 @@ func newBuild(x *indexer) *build {
 	if err != nil { // package schema has validated the definition
 		panic(fmt.Errorf("search: %w", err))
 	}
-	return &build{owner: x, def: x.def, index: ix, extractor: newExtractor(x.def), rejected: make(map[string]struct{})}
+	return &build{owner: x, def: x.def, index: ix, extractor: newExtractor(x.def)}
 }
 
 // read takes one stride of keys from the set, and returns their state in v.
 func (b *build) read(v *fsm.PinnedState, keys *keySet) []change {
-	changes, bytes := make([]change, 0, min(len(keys.keys), strideKeys)), 0
+	changes, bytes := make([]change, 0, min(len(*keys), strideKeys)), 0
 	view := openKeys(v)
 	b.extractor.maxBytes = maxDocumentBytes(b.owner.e.room())
 	for key := range keys.drain {
@@ -62,8 +67,25 @@ func (b *build) read(v *fsm.PinnedState, keys *keySet) []change {
 // Smaller documents matter only in sum, which the indexer checks after each stride.
 func maxDocumentBytes(room int64) int64 { return max(room/2, 1<<20) }
 
-// apply updates the index. It reports false if a document does not fit in memory, which leaves the index incomplete.
-func (b *build) apply(changes []change) (fits bool) {
+// limit lowers the memory that the last document of a stride may take.
+func (b *build) limit(d *index.Document, budget int64) {
+	if cut := b.extractor.maxBytes - budget; cut > 0 {
+		d.MaxBytes, b.extractor.maxBytes = max(d.MaxBytes-cut, 1), budget
+	}
+}
+
+// retryOversized adds the oversized keys to a set if a document may now have clearly more memory.
+func (b *build) retryOversized(into *keySet, budget int64) {
+	if b.checked = time.Now(); budget-budget/5 > b.budget {
+		for key := range b.oversized {
+			into.add(key)
+		}
+		b.budget = budget
+	}
+}
+
+// apply updates the index.
+func (b *build) apply(changes []change) {
 	for i := range changes {
 		c := &changes[i]
 		if c.covered && c.err == nil {
@@ -72,26 +94,29 @@ func (b *build) apply(changes []change) (fits bool) {
 				c.err = b.index.Put(c.key, e)
 			}
 		}
-		if errors.Is(c.err, index.ErrTooLarge) {
-			return false
-		}
 		if !c.covered || c.err != nil {
 			b.index.Delete(c.key)
 		}
 		b.misfits.record(c.key, c.err)
 		b.recordOutcome(c.key, c.err)
 	}
-	return true
 }
 
 func (b *build) recordOutcome(key string, err error) {
 	if _, was := b.rejected[key]; was {
 		delete(b.rejected, key)
+		delete(b.oversized, key)
 		b.rejectedBytes -= int64(len(key) + keyOverhead)
 	}
 	if err != nil {
-		b.rejected[key], b.lastRejection = struct{}{}, rejection{key, err.Error()}
-		b.rejectedBytes += int64(len(key) + keyOverhead)
+		b.rejected.add(key)
+		b.rejectedBytes, b.lastRejection = b.rejectedBytes+int64(len(key)+keyOverhead), rejection{key, err.Error()}
+	}
+	if errors.Is(err, index.ErrTooLarge) {
+		if len(b.oversized) == 0 || b.extractor.maxBytes < b.budget {
+			b.budget = b.extractor.maxBytes
+		}
+		b.oversized.add(key)
 	}
 }
 

@@ -47,7 +47,7 @@ type cursors struct {
 
 func newCursors(cfg Config, room func() int64) *cursors {
 	c := &cursors{node: cfg.Node, machine: cfg.Machine, queries: cfg.Queries, groups: cfg.Groups}
-	c.table.Limit = func() int64 { return room() / 4 } // cursors outlive their requests, so they leave most of the room to writes
+	c.table.Room = room
 	if c.queries != nil {
 		topicCursor.Handle(c.queries, func(_ context.Context, r cursorRequest) ([]byte, error) { return c.relay(r), nil })
 	}

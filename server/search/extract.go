@@ -118,6 +118,11 @@ func (x *extractor) extract(v *keyspace.View, key string) (c change, size int) {
 	} else if root, ok := x.root(v, key); ok {
 		c.err = x.fromJSON(&c.doc, root)
 	}
+	for _, s := range x.def.Skips {
+		if !v.WrittenSince(e, s.Version) && s.Version != 0 { // a definition that Admit estimates has no version yet
+			clear(c.doc.Values[s.Field:])
+		}
+	}
 	return c, documentSize(&c.doc)
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
@@ -19,7 +20,11 @@ import (
 // graphSuffix ends the names of the files. Package datadir recognizes it when it reports which files are encrypted.
 const graphSuffix = ".graph"
 
-// graphFiles keeps one file of saved graphs per index name. A file only saves time, so errors are logged, not returned.
+// sizeFile holds the memory of all indexes in bytes, as a decimal number.
+const sizeFile = "size"
+
+// graphFiles keeps one file of saved graphs per index name, and the sizeFile. A node works without them, so errors are
+// logged, not returned.
 type graphFiles struct {
 	dir      string
 	keys     *keyring.Keyring // nil means plaintext
@@ -71,11 +76,30 @@ func (g *graphFiles) save(index string, write func(io.Writer) error) bool {
 	return err == nil
 }
 
-// prune removes all files except those of the indexes that keep returns.
+func (g *graphFiles) sizePath() string { return filepath.Join(g.dir, sizeFile) }
+
+// saveSize replaces the sizeFile, or removes it if the size is negligible.
+func (g *graphFiles) saveSize(bytes int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if bytes < minSizeDrift {
+		g.remove(g.sizePath())
+		return
+	}
+	err := g.write(g.sizePath(), func(w io.Writer) error {
+		_, err := fmt.Fprintln(w, bytes)
+		return err
+	})
+	if err != nil {
+		g.log.Warn("cannot save the size of the search indexes", "error", err)
+	}
+}
+
+// prune removes all graphs except those of the indexes that keep returns.
 func (g *graphFiles) prune(keep func() []string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	needed := make(map[string]bool)
+	needed := map[string]bool{sizeFile: true}
 	for _, index := range keep() {
 		needed[fileName(index)] = true
 	}
@@ -92,7 +116,7 @@ func (g *graphFiles) rekey() {
 	defer g.mu.Unlock()
 	for _, name := range g.list() {
 		path := filepath.Join(g.dir, name)
-		if filepath.Ext(name) != graphSuffix { // left by a crash
+		if filepath.Ext(name) != graphSuffix && name != sizeFile { // left by a crash
 			g.remove(path)
 			continue
 		}

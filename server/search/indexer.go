@@ -2,7 +2,6 @@ package search
 
 import (
 	"context"
-	"math"
 	"sync/atomic"
 	"time"
 
@@ -29,10 +28,6 @@ type indexer struct {
 	stopped          chan struct{} // closed once the graphs are saved
 	dropped          atomic.Bool   // set before the watcher stops recording for the indexer
 
-	// journal holds the keys that changed since the last view. Apply writes it, so it may be used only in the
-	// callback of Machine.PinState, by the holder of the gate.
-	journal keySet
-
 	gate  gate
 	stale staleSet    // guarded by gate
 	view  *sharedView // guarded by gate; a view, perhaps closed, that the index agrees with, or nil
@@ -40,25 +35,27 @@ type indexer struct {
 	// build is nil at first. It is replaced only by the holder of the gate, but cleared by whoever sets failure.
 	build   atomic.Pointer[build]
 	failure atomic.Pointer[failure]
-	bytes   atomic.Int64 // the indexer's part of Engine.bytes
+	memory  share
 
-	// newShare is a moving average of the share of changes that add a document. It is guarded by gate.
-	newShare float64
+	// The gate guards these fields too.
+	building bool          // the index has not caught up since it was empty
+	backoff  time.Duration // of the retries after a failure
+	newShare float64       // a moving average of the share of changes that add a document
 
 	slow atomic.Bool // the last query took milliseconds
 
 	// The remaining fields mirror the state behind the gate.
 	walking                     atomic.Bool
-	progress                    atomic.Uint64 // the bits of a float64
-	pending, indexed            atomic.Int64  // keys in the stale set, and taken from it so far
-	pendingBytes                atomic.Int64  // what the pending keys are expected to add to bytes
+	pending, indexed            atomic.Int64 // keys in the stale set, and taken from it so far
+	oversized                   atomic.Int64 // documents that are left out for lack of memory
 	documents, documentFailures atomic.Int64
 }
 
 func newIndexer(e *Engine, def *schema.Definition) *indexer {
 	x := &indexer{e: e, def: def, wake: make(chan struct{}, 1), wakeLinker: make(chan struct{}, 1), stopped: make(chan struct{})}
 	x.gate.init()
-	x.stale.lost = true
+	x.stale.journal, x.stale.walker, x.stale.scan.prefixes, x.stale.scan.wake = &e.journal, &e.walker, disjointPrefixes(def), x.wake
+	x.stale.lost, x.building = true, true
 	x.publish()
 	return x
 }
@@ -76,13 +73,33 @@ func (x *indexer) work(ctx context.Context) {
 			continue
 		}
 		if ran {
-			select {
-			case <-x.wake:
-			case <-ctx.Done():
-			}
+			x.awaitWork(ctx)
 		}
-		sleep.For(ctx, linger)
+		if !ran || !x.walking.Load() { // the walker lets keys accumulate by itself
+			sleep.For(ctx, linger)
+		}
 	}
+}
+
+func (x *indexer) awaitWork(ctx context.Context) {
+	var poll <-chan time.Time
+	if x.oversized.Load() > 0 {
+		poll = time.After(memoryPoll)
+	}
+	select {
+	case <-x.wake:
+	case <-poll:
+	case <-ctx.Done():
+	}
+}
+
+// abandon releases all that a dropped index holds. Its worker has stopped.
+func (x *indexer) abandon() {
+	_ = x.gate.lock(context.Background()) // cannot fail
+	defer x.gate.unlock()
+	x.stale.abandon()
+	x.discard()
+	x.e.noteSize()
 }
 
 // tryStride indexes one stride unless a query is using the index, and reports whether work remains.
@@ -97,32 +114,35 @@ func (x *indexer) tryStride() (ran, more bool) {
 	x.protect(func() {
 		if b, changes := x.readStride(); b != nil {
 			x.apply(b, changes)
+			more = x.stale.scanning && len(changes) > 0 // the walker may have had keys waiting
 		}
 	})
-	return true, !x.stale.empty()
+	return true, more || x.stale.len() > 0
 }
 
 // readStride copies the next documents out of the keyspace, so that Apply does not wait while they are indexed.
 func (x *indexer) readStride() (*build, []change) {
-	v := x.e.openView(x)
+	v := x.e.openView(x.stale.appetite(), false, x)
 	defer v.Close()
 	if x.stale.lost {
+		x.memory.fitted.Store(max(x.memory.fitted.Load(), x.memory.used.Load()))
 		x.stale.restart()
-		x.view = nil
+		x.view, x.building = nil, true
 		x.build.Store(newBuild(x))
 	}
 	b := x.build.Load()
 	if b == nil {
 		return nil, nil
 	}
-	x.stale.walk(x.def, v)
-	return b, b.read(v, &x.stale.keySet)
+	if len(b.oversized) > 0 && time.Since(b.checked) >= memoryPoll {
+		b.retryOversized(&x.stale.keys, x.documentBudget())
+	}
+	return b, b.read(v, &x.stale.keys)
 }
 
-// finish indexes all changed keys at v, to which the stale set was last advanced. The stale set has no walks. finish
-// leaves the remaining keys in the stale set once Apply waits for the view.
+// finish indexes the keys that the stale set holds, as they are in v. It leaves the rest once Apply waits for the view.
 func (x *indexer) finish(ctx context.Context, v *fsm.PinnedState) error {
-	for !x.stale.empty() && !v.StallsApply() {
+	for len(x.stale.keys) > 0 && !v.StallsApply() {
 		b := x.build.Load()
 		if err := x.unusable(); err != nil {
 			return err
@@ -130,7 +150,7 @@ func (x *indexer) finish(ctx context.Context, v *fsm.PinnedState) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		x.protect(func() { x.apply(b, b.read(v, &x.stale.keySet)) })
+		x.protect(func() { x.apply(b, b.read(v, &x.stale.keys)) })
 	}
 	return nil
 }
@@ -140,11 +160,16 @@ func (x *indexer) apply(b *build, changes []change) {
 	if len(changes) > 0 {
 		x.view = nil
 	}
-	before := b.index.Len()
-	if !b.apply(changes) {
-		x.fail("a document does not fit in memory", b.bytes()+4*b.extractor.maxBytes)
-		return
+	if n := len(changes); n > 0 && documentSize(&changes[n-1].doc) >= strideBytes { // a large document ends its stride
+		x.e.largeDocument.Lock()
+		defer x.e.largeDocument.Unlock()
+		b.limit(&changes[n-1].doc, x.documentBudget())
 	}
+	before, oversized := b.index.Len(), len(b.oversized)
+	if b.apply(changes); oversized == 0 && len(b.oversized) > 0 {
+		x.e.Log.Warn("a document is left out of a search index until there is memory for it; see FT.INFO", "index", x.def.Name)
+	}
+	x.oversized.Store(int64(len(b.oversized)))
 	const window = 16 * strideKeys
 	x.newShare += (float64(max(b.index.Len()-before, 0)) - x.newShare*float64(len(changes))) / window
 	x.indexed.Add(int64(len(changes)))
@@ -158,12 +183,12 @@ func (x *indexer) apply(b *build, changes []change) {
 
 // publish updates the mirrors of the stale set. The caller holds the gate.
 func (x *indexer) publish() {
-	x.progress.Store(math.Float64bits(x.stale.progress()))
-	x.pending.Store(int64(len(x.stale.keys)))
+	x.pending.Store(int64(x.stale.len()))
 	x.walking.Store(x.stale.walking())
 	// A small index says little about the cost of a document, so it is expected to double at most.
-	growth := min(x.newShare*float64(len(x.stale.keys))/float64(max(x.documents.Load(), 1)), 1)
-	x.pendingBytes.Store(int64(growth * float64(x.bytes.Load())))
+	growth := min(x.newShare*float64(x.stale.len())/float64(max(x.documents.Load(), 1)), 1)
+	x.memory.predicted.Store(int64(growth * float64(x.memory.used.Load())))
+	x.settle()
 }
 
 // awaitWorker waits until the worker has finished its walks, and has either nearly caught up or indexed as many keys

@@ -1,139 +1,272 @@
 package search
 
 import (
+	"cmp"
+	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
+	"sort"
+	"sync"
+	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/faults"
-	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
 const (
-	// maxPendingBytes caps the names of an index's changed keys. An index that falls further behind is rebuilt.
-	maxPendingBytes = 64 << 20
-	// keyOverhead is the memory of a map entry besides its key.
-	keyOverhead = 48
+	// recordOverhead is the memory of a record besides its key, with its share of the feed's slice and map.
+	recordOverhead = 96
+	// A feed with at most fewKeys keys is no backlog, however long they are, and never causes a rebuild.
+	fewKeys = 8
 )
 
-// A keySet is a bounded set of keys. The zero value is empty.
-type keySet struct {
-	keys  map[string]struct{}
-	bytes int
-	lost  bool // the set stands for all keys, and is otherwise empty
+// A journal lists the keys that have changed or expired, until all subscribers that cover them have taken them. It holds
+// a name once per prefix, however many indexes have that prefix. It implements keyspace.Watcher, and is safe for concurrent
+// use.
+type journal struct {
+	budget func() int64 // the size at which the subscribers that lag are lost
+	bytes  atomic.Int64
+
+	mu      sync.Mutex // Apply takes it, so its holder must not wait
+	feeds   prefixMap[*feed]
+	seq     uint64         // of the latest record
+	times   keyspace.Times // up to which expiries are recorded
+	excused int64          // what the last shed could not free
 }
 
-func (s *keySet) empty() bool { return len(s.keys) == 0 && !s.lost }
+// A feed holds the records of one prefix.
+type feed struct {
+	prefix  string
+	records []record          // ascending
+	latest  map[string]uint64 // the last record of each key; its others are obsolete
+	bytes   int64
 
-func (s *keySet) add(key []byte) {
-	if _, has := s.keys[string(key)]; !has && !s.lost {
-		s.insert(string(key))
-	}
+	readers  []*position
+	sleepers []*position // the readers that have taken all records
+	taken    uint64      // no reader is past this record
 }
 
-// insert adds a key that s lacks.
-func (s *keySet) insert(key string) {
-	// One long key is no sign of a backlog, and must not cause a rebuild whenever it changes.
-	if s.bytes > maxPendingBytes && len(s.keys) > strideKeys {
-		*s = keySet{lost: true}
-		return
-	}
-	if s.keys == nil {
-		s.keys = make(map[string]struct{})
-	}
-	s.keys[key] = struct{}{}
-	s.bytes += len(key) + keyOverhead
+type record struct {
+	key string
+	seq uint64
 }
 
-// merge adds the keys of other, which must not be used afterwards.
-func (s *keySet) merge(other keySet) {
-	if s.empty() || other.lost {
-		*s = other
-		return
-	}
-	for key := range other.keys {
-		if _, has := s.keys[key]; !has && !s.lost {
-			s.insert(key)
+func (r record) size() int64 { return int64(len(r.key) + recordOverhead) }
+
+// A subscription follows some prefixes. The journal's lock guards it.
+type subscription struct {
+	wake      chan<- struct{} // signaled when there are records again, or it is lost; may be nil
+	positions []*position     // nil once it is lost
+}
+
+// A position is a subscription's place in one feed.
+type position struct {
+	*subscription
+	feed   *feed
+	seq    uint64 // the records up to this one are taken
+	asleep bool
+}
+
+// subscribe returns a subscription to the changes from now on.
+func (j *journal) subscribe(prefixes []string, wake chan<- struct{}) *subscription {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	s := &subscription{wake: wake}
+	for _, prefix := range prefixes {
+		f := j.feeds.values[prefix]
+		if f == nil {
+			f = &feed{prefix: prefix}
+			j.feeds.set(prefix, f)
+		}
+		p := &position{subscription: s, feed: f, seq: j.seq, asleep: wake != nil}
+		if s.positions, f.readers, f.taken = append(s.positions, p), append(f.readers, p), j.seq; p.asleep {
+			f.sleepers = append(f.sleepers, p)
 		}
 	}
+	return s
 }
 
-// drain removes and yields keys in any order.
-func (s *keySet) drain(yield func(key string) bool) {
-	for key := range s.keys {
-		delete(s.keys, key)
-		s.bytes -= len(key) + keyOverhead
-		if !yield(key) {
-			break
+// unsubscribe ends s, which may be nil or lost.
+func (j *journal) unsubscribe(s *subscription) {
+	if s != nil {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.lose(s)
+	}
+}
+
+// take moves up to limit changed keys into a set, and returns about how many remain. If whole is set, it takes all or
+// none. ok is false if s is nil, or is lost and has thus missed changes.
+func (j *journal) take(s *subscription, into *keySet, limit int, whole bool) (remaining int, ok bool) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if s == nil || s.positions == nil {
+		return 0, false
+	}
+	for _, p := range s.positions {
+		remaining += len(p.feed.after(p.seq))
+	}
+	if remaining == 0 || whole && remaining > limit {
+		return remaining, true
+	}
+	for _, p := range s.positions {
+		f, rest := p.feed, p.feed.after(p.seq)
+		n := max(min(len(rest), limit), 0)
+		if n == 0 {
+			continue
 		}
-	}
-	if len(s.keys) == 0 {
-		s.keys = nil
-	}
-}
-
-// A table holds the indexers of one catalog. It is immutable.
-type table struct {
-	catalog  *schema.Catalog
-	byName   map[string]*indexer
-	byPrefix map[string][]*indexer
-	lengths  []int // of the prefixes, ascending
-}
-
-func newTable(catalog *schema.Catalog, byName map[string]*indexer) *table {
-	t := &table{catalog: catalog, byName: byName, byPrefix: make(map[string][]*indexer)}
-	for _, x := range byName {
-		for _, prefix := range x.def.Prefixes {
-			t.byPrefix[prefix] = append(t.byPrefix[prefix], x)
-			t.lengths = append(t.lengths, len(prefix))
+		for _, r := range rest[:n] {
+			if f.latest[r.key] == r.seq {
+				into.add(r.key)
+			}
 		}
+		p.seq, limit, remaining = rest[n-1].seq, limit-n, remaining-n
+		if f.taken = max(f.taken, p.seq); n == len(rest) && !p.asleep {
+			p.asleep, f.sleepers = true, append(f.sleepers, p)
+		}
+		j.trim(f)
 	}
-	slices.Sort(t.lengths)
-	t.lengths = slices.Compact(t.lengths)
-	return t
+	return remaining, true
 }
-
-// watcher records changed keys in the journals of the indexes that cover them. It runs inside Apply, and takes no lock.
-type watcher struct{ e *Engine }
 
 // Changed implements keyspace.Watcher.
-func (w watcher) Changed(key []byte) {
+func (j *journal) Changed(key []byte) {
 	if faults.On(faults.StaleIndex) && rand.IntN(4) == 0 {
 		return
 	}
-	t := w.e.table.Load()
-	for _, n := range t.lengths {
-		if n > len(key) {
-			return
-		}
-		for _, x := range t.byPrefix[string(key[:n])] {
-			if x.failure.Load() != nil {
-				continue
-			}
-			if x.journal.empty() {
-				notify(x.wake)
-			}
-			x.journal.add(key)
-		}
-	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.record(key)
 }
 
 // Replaced implements keyspace.Watcher.
-func (w watcher) Replaced() {
-	for _, x := range w.e.table.Load().byName {
-		x.journal = keySet{lost: true}
-		notify(x.wake)
+func (j *journal) Replaced() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, f := range j.feeds.values {
+		for len(f.readers) > 0 {
+			j.lose(f.readers[0].subscription)
+		}
 	}
 }
 
-// covers is like Definition.Covers, but does not allocate.
-func covers(def *schema.Definition, key []byte) bool {
-	return slices.ContainsFunc(def.Prefixes, func(p string) bool { return len(key) >= len(p) && string(key[:len(p)]) == p })
+// expire records the keys that have expired, or lost a field, since the previous view. v must be the latest state.
+func (j *journal) expire(v *fsm.PinnedState) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	times := v.Keys.Times(v.Now)
+	v.Keys.EachExpiring(j.times, times, func(key []byte) bool {
+		j.record(key)
+		return len(j.feeds.values) > 0
+	})
+	j.times = times
 }
 
-func compareNames(a, b *indexer) int { return strings.Compare(a.def.Name, b.def.Name) }
+func (j *journal) record(key []byte) {
+	var name string // is shared by the feeds
+	j.feeds.each(key, func(f *feed) {
+		if f.latest[string(key)] > f.taken { // every reader will still get to it
+			return
+		}
+		if name == "" {
+			name = string(key)
+		}
+		j.seq++
+		j.append(f, record{name, j.seq})
+	})
+	if name != "" && j.bytes.Load() > j.budget()+j.excused {
+		j.shed()
+	}
+}
 
-// notify signals a channel of capacity 1 without blocking.
+func (j *journal) append(f *feed, r record) {
+	if f.latest == nil {
+		f.latest = make(map[string]uint64)
+	}
+	f.records, f.latest[r.key] = append(f.records, r), r.seq
+	j.charge(f, r.size())
+	if len(f.records) > 2*len(f.latest)+fewKeys {
+		f.records = slices.DeleteFunc(f.records, func(r record) bool {
+			obsolete := f.latest[r.key] != r.seq
+			if obsolete {
+				j.charge(f, -r.size())
+			}
+			return obsolete
+		})
+	}
+	for _, p := range f.sleepers {
+		p.asleep = false
+		notify(p.wake)
+	}
+	clear(f.sleepers)
+	f.sleepers = f.sleepers[:0]
+}
+
+func (j *journal) charge(f *feed, bytes int64) {
+	f.bytes += bytes
+	j.excused = min(j.excused, j.bytes.Add(bytes))
+}
+
+// after returns the records that follow seq.
+func (f *feed) after(seq uint64) []record {
+	return f.records[sort.Search(len(f.records), func(i int) bool { return f.records[i].seq > seq }):]
+}
+
+// trim drops the records that all readers have taken.
+func (j *journal) trim(f *feed) {
+	oldest := j.seq
+	for _, p := range f.readers {
+		if oldest = min(oldest, p.seq); len(f.records) == 0 || oldest < f.records[0].seq {
+			return
+		}
+	}
+	rest := f.after(oldest)
+	if len(rest) == 0 {
+		j.charge(f, -f.bytes)
+		f.records, f.latest = nil, nil
+		return
+	}
+	done := f.records[:len(f.records)-len(rest)]
+	for _, r := range done {
+		if j.charge(f, -r.size()); f.latest[r.key] == r.seq {
+			delete(f.latest, r.key)
+		}
+	}
+	clear(done)
+	f.records = rest
+}
+
+// shed frees half of the budget. It loses the readers that lag in the largest feeds, so other tenants are not affected.
+func (j *journal) shed() {
+	goal := j.budget() / 2
+	for _, f := range slices.SortedFunc(maps.Values(j.feeds.values), func(a, b *feed) int { return cmp.Compare(b.bytes, a.bytes) }) {
+		if j.bytes.Load() <= goal || len(f.latest) <= fewKeys {
+			continue
+		}
+		middle := f.records[len(f.records)/2].seq
+		for _, p := range slices.Clone(f.readers) {
+			if p.seq < middle {
+				j.lose(p.subscription)
+			}
+		}
+	}
+	j.excused = max(j.bytes.Load()-goal, 0)
+}
+
+func (j *journal) lose(s *subscription) {
+	for _, p := range s.positions {
+		f, is := p.feed, func(other *position) bool { return other == p }
+		f.readers, f.sleepers = slices.DeleteFunc(f.readers, is), slices.DeleteFunc(f.sleepers, is)
+		if j.trim(f); len(f.readers) == 0 {
+			j.feeds.remove(f.prefix)
+		}
+	}
+	s.positions = nil
+	notify(s.wake)
+}
+
+// notify signals a channel of capacity 1 without blocking. The channel may be nil.
 func notify(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm"
@@ -60,6 +61,8 @@ func (e *Engine) acquire(ctx context.Context, list ...*indexer) (*lease, error) 
 	}
 }
 
+func compareNames(a, b *indexer) int { return strings.Compare(a.def.Name, b.def.Name) }
+
 // tryAcquire returns a lease, or an indexer that has to walk or has more than limit changed keys.
 func (e *Engine) tryAcquire(ctx context.Context, list []*indexer, applied uint64, limit int) (_ *lease, behind *indexer, _ error) {
 	for _, x := range list {
@@ -101,7 +104,7 @@ func newLease(v *sharedView, list []*indexer) (*lease, error) {
 // exactView opens a view and updates the indexes to it. The caller holds their gates.
 func (e *Engine) exactView(ctx context.Context, list []*indexer, limit int) (_ *fsm.PinnedState, behind *indexer, err error) {
 	for {
-		v := e.openView(list...)
+		v := e.openView(limit, true, list...)
 		busy := slices.IndexFunc(list, func(x *indexer) bool { return !x.stale.empty() && !x.gate.idle() })
 		if busy < 0 {
 			if behind, err = finishAll(ctx, v, list, limit); behind == nil && err == nil {
@@ -123,7 +126,7 @@ func finishAll(ctx context.Context, v *fsm.PinnedState, list []*indexer, limit i
 		if err := x.unusable(); err != nil {
 			return nil, err
 		}
-		if x.stale.walking() || len(x.stale.keys) > limit {
+		if x.stale.walking() || x.stale.journaled > 0 || len(x.stale.keys) > limit {
 			return x, nil
 		}
 		if err := x.finish(ctx, v); err != nil {
@@ -136,17 +139,20 @@ func finishAll(ctx context.Context, v *fsm.PinnedState, list []*indexer, limit i
 	return nil, nil
 }
 
-// openView opens a view and advances the backlogs to it. The caller holds the gates.
-func (e *Engine) openView(list ...*indexer) *fsm.PinnedState {
-	changed := make([]keySet, len(list))
-	v := e.Machine.PinState(func() {
-		for i, x := range list {
-			changed[i], x.journal = x.journal, keySet{}
+// openView opens a view and advances the stale sets to it; see staleSet.takeChanged. The caller holds the gates.
+func (e *Engine) openView(limit int, whole bool, list ...*indexer) *fsm.PinnedState {
+	for _, x := range list {
+		x.stale.takeFound()
+	}
+	v := e.Machine.PinState(func(v *fsm.PinnedState) {
+		e.journal.expire(v)
+		for _, x := range list {
+			x.stale.takeChanged(limit, whole)
 		}
 	})
-	for i, x := range list {
-		if x.stale.advance(x.def, v, changed[i]); !x.stale.empty() {
-			notify(x.wake) // the caller may give up
+	for _, x := range list {
+		if x.stale.followSlots(v.System.Shards()); whole && !x.stale.empty() {
+			notify(x.wake) // the query may give up
 		}
 		x.publish()
 	}
@@ -156,7 +162,7 @@ func (e *Engine) openView(list ...*indexer) *fsm.PinnedState {
 // check returns errOutdated unless the view has the given catalog, and fsm.ErrTickNeeded if a document expires
 // between the view's log time and now.
 func (l *lease) check(catalog *schema.Catalog, now int64) (err error) {
-	if l.Keys.Catalog() != catalog {
+	if !l.Keys.Catalog().SameIndexes(catalog) {
 		return errOutdated
 	}
 	l.Keys.EachExpiring(l.Keys.Times(l.Now), l.Keys.Times(now), func(key []byte) bool {

@@ -64,7 +64,8 @@ func TestBacklogIsPacedAndPredicted(t *testing.T) {
 	r.m.SetHeap(&watchedHeap{pace: func() {
 		pauses.Add(1)
 		if pending := r.Totals().Pending; pending > n/2 {
-			predicted.Store(r.Bytes() + r.PendingBytes())
+			used, pending := r.indexMemory()
+			predicted.Store(used + pending)
 		}
 	}})
 	r.line("FT.CREATE i SCHEMA n TAG")
@@ -76,8 +77,8 @@ func TestBacklogIsPacedAndPredicted(t *testing.T) {
 			t.Errorf("round %d: halfway through the backlog, it predicted %d bytes for an index of %d", round, got, want)
 		}
 	}
-	if pauses.Load() < n/strideKeys || r.PendingBytes() != 0 {
-		t.Errorf("it paced %d times, and %d bytes are still pending", pauses.Load(), r.PendingBytes())
+	if _, pending := r.Memory(); pauses.Load() < n/strideKeys || pending != 0 {
+		t.Errorf("it paced %d times, and %d bytes are still pending", pauses.Load(), pending)
 	}
 }
 

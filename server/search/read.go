@@ -28,6 +28,9 @@ const (
 // ErrShardedTransaction refuses a query inside MULTI.
 const ErrShardedTransaction resp.Error = "ERR with several groups, a transaction cannot query a search index"
 
+// ErrDropping refuses a command for an index whose documents are being deleted. The index is not gone until they are.
+const ErrDropping resp.Error = "TRYAGAIN the documents of a dropped index with this name are still being deleted"
+
 const (
 	errBehind   resp.Error = "TRYAGAIN The index is being built or updated on this node; see INFO search"
 	errTimeout  resp.Error = "Timeout limit was reached"
@@ -191,6 +194,9 @@ func (e *Engine) parse(t *table, c Call) (*job, error) {
 func (e *Engine) resolve(t *table, args [][]byte, name []byte) (*schema.Definition, error) {
 	if def := t.catalog.Resolve(string(name)); def != nil {
 		return def, nil
+	}
+	if _, dropping := t.catalog.ResolveDrop(string(name)); dropping {
+		return nil, ErrDropping
 	}
 	if v := e.Machine.Version(); v != 0 && v < feature.Search {
 		return nil, resp.Error(resp.UnknownCommand(args).Error() + "(" + feature.Unavailable(feature.Search, v) + ")")

@@ -19,6 +19,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
@@ -47,7 +48,7 @@ type Config struct {
 	// OnCatalog, if set, is called after each change to the definitions. It must not block.
 	OnCatalog func()
 
-	Dir  string           // for saved graphs; "" disables them
+	Dir  string           // for saved graphs and the size of the indexes; "" disables them
 	Keys *keyring.Keyring // encrypts them; nil means plaintext
 
 	// MemoryLimit returns the size of all indexes at which one is discarded, and Capacity the lower size up to which
@@ -63,13 +64,27 @@ type Config struct {
 // An Engine holds the indexes of one node. It is safe for concurrent use, and runs no goroutine while there are none.
 type Engine struct {
 	Config
-	table    atomic.Pointer[table]
-	adopting sync.Mutex    // serializes changes to table
-	workers  chan struct{} // a semaphore for background work, which leaves a core to Raft and the clients
-	bytes    atomic.Int64  // of all indexes
-	files    graphFiles
-	cursors  *cursors
-	replayed atomic.Bool // a read barrier has succeeded
+	table      atomic.Pointer[table]
+	adopting   sync.Mutex // serializes changes to table, and guards the next two fields
+	watching   int        // what needs the journal: a table with indexers, and each Followup
+	admissions []admission
+	journal    journal
+	walker     walker
+	workers    chan struct{} // a semaphore for background work, which leaves a core to Raft and the clients
+	files      graphFiles
+	cursors    *cursors
+	replayed   atomic.Bool // a read barrier has succeeded
+
+	bytes         atomic.Int64 // of all indexes
+	size          savedSize
+	shedding      sync.Mutex
+	largeDocument sync.Mutex // is held while one is indexed, because each may take half of the room
+}
+
+// A table holds the indexers of one catalog. It is immutable.
+type table struct {
+	catalog *schema.Catalog
+	byName  map[string]*indexer
 }
 
 // New returns an Engine that follows cfg.Machine.
@@ -80,13 +95,15 @@ func New(cfg Config) *Engine {
 		e.MemoryLimit, e.Capacity = unlimited, unlimited
 	}
 	e.files = graphFiles{dir: cfg.Dir, keys: cfg.Keys, log: cfg.Log, diskFull: func() bool { return cfg.Cluster.Local().Disk.Low }}
-	e.table.Store(newTable(nil, nil))
+	e.table.Store(new(table))
+	e.journal.budget, e.walker.e, e.walker.hungry = e.journalBudget, e, make(chan struct{}, 1)
+	e.cursors = newCursors(cfg, e.unreservedRoom)
 	if cfg.Dir != "" && len(e.files.list()) > 0 {
 		e.files.rekey()
+		e.restoreSize()
 		e.Go(e.pruneFiles)
 	}
 	e.serveGroups()
-	e.cursors = newCursors(cfg, e.room)
 	cfg.Machine.OnShards(func(_, _ *shard.State) {
 		for _, x := range e.table.Load().byName {
 			notify(x.wake)
@@ -102,13 +119,13 @@ func New(cfg Config) *Engine {
 
 // current returns the table of the latest catalog.
 func (e *Engine) current() *table {
-	if t := e.table.Load(); t.catalog == e.Machine.Catalog() {
+	if t := e.table.Load(); t.catalog.SameIndexes(e.Machine.Catalog()) {
 		return t
 	}
 	e.adopting.Lock()
 	defer e.adopting.Unlock()
 	old, catalog := e.table.Load(), e.Machine.Catalog()
-	if old.catalog == catalog {
+	if old.catalog.SameIndexes(catalog) {
 		return old
 	}
 	indexers := make(map[string]*indexer)
@@ -116,12 +133,31 @@ func (e *Engine) current() *table {
 		if x := old.byName[def.Name]; x != nil && x.def.Revision == def.Revision {
 			indexers[def.Name] = x
 		} else {
-			indexers[def.Name] = newIndexer(e, def)
+			indexers[def.Name] = e.successor(x, def)
 		}
 	}
-	next := newTable(catalog, indexers)
+	next := &table{catalog, indexers}
 	e.replace(old, next)
 	return next
+}
+
+// successor returns a new indexer with the room of previous, which may be nil, or with what Admit has estimated.
+func (e *Engine) successor(previous *indexer, def *schema.Definition) *indexer {
+	x := newIndexer(e, def)
+	if x.memory.admitted.Store(e.takeAdmission(def)); previous != nil {
+		x.memory.fitted.Store(max(previous.memory.fitted.Load(), previous.memory.used.Load()))
+	}
+	return x
+}
+
+// watch changes the number of the journal's users. It waits for Apply only when the first comes or the last goes. The
+// caller holds adopting.
+func (e *Engine) watch(delta int) {
+	if e.watching += delta; e.watching == 0 {
+		e.Machine.SetWatcher(nil)
+	} else if e.watching == delta {
+		e.Machine.SetWatcher(&e.journal)
+	}
 }
 
 // replace stops the indexers that only old has, and starts those that only next has.
@@ -135,11 +171,11 @@ func (e *Engine) replace(old, next *table) {
 		}
 	}
 	if len(old.byName) == 0 && len(next.byName) > 0 { // before any view of the new indexers
-		e.Machine.SetWatcher(watcher{e})
+		e.watch(1)
 	}
 	e.table.Store(next)
 	if len(old.byName) > 0 && len(next.byName) == 0 {
-		e.Machine.SetWatcher(nil)
+		e.watch(-1)
 	}
 	for name, x := range next.byName {
 		if old.byName[name] != x {
@@ -162,15 +198,15 @@ func (e *Engine) start(x, previous *indexer) {
 	e.Go(func() {
 		defer close(x.stopped)
 		var wg sync.WaitGroup
-		wg.Go(func() { x.work(ctx) })
-		if saved != nil {
+		if saved != nil { // the two do not fit in memory together
 			<-saved
 		}
+		wg.Go(func() { x.work(ctx) })
 		if hasVectors(x.def) {
 			x.maintainGraphs(ctx)
 		}
 		if wg.Wait(); x.dropped.Load() {
-			x.discard()
+			x.abandon()
 		}
 	})
 }
@@ -217,20 +253,6 @@ func (e *Engine) pruneFiles() {
 	})
 }
 
-// Bytes returns the memory that all indexes take.
-func (e *Engine) Bytes() int64 { return e.bytes.Load() }
-
-// PendingBytes returns the memory by which the indexes are expected to grow for keys that are already written.
-func (e *Engine) PendingBytes() (n int64) {
-	for _, x := range e.table.Load().byName {
-		n += x.pendingBytes.Load()
-	}
-	return n
-}
-
-// room returns the memory that the data and the indexes leave.
-func (e *Engine) room() int64 { return e.MemoryLimit() - e.Bytes() }
-
 // Totals sums up the indexes of this node. Its figures may lag behind the keyspace.
 type Totals struct {
 	Indexes   int64
@@ -240,14 +262,15 @@ type Totals struct {
 	Progress  float64 // of the slowest build, from 0 to 1
 	Pending   int64   // keys that are known to await indexing
 	Unlinked  int64   // vectors that queries find by scanning
-	Rejected  int64   // keys whose values cannot be indexed
+	Rejected  int64   // keys whose values do not fit their fields, or the memory
 	Failed    int64
 	Failure   string // why one of the failed indexes is unusable
 }
 
 // Totals does not wait for Apply or for queries.
 func (e *Engine) Totals() Totals {
-	t := Totals{Bytes: e.Bytes(), Progress: 1}
+	t := Totals{Progress: 1}
+	t.Bytes, _ = e.Memory()
 	for _, x := range e.table.Load().byName {
 		t.Indexes++
 		if f := x.failure.Load(); f != nil {
@@ -261,7 +284,7 @@ func (e *Engine) Totals() Totals {
 			t.Unlinked += int64(b.index.Backlog())
 		}
 		if x.walking.Load() {
-			t.Building, t.Progress = t.Building+1, min(t.Progress, math.Float64frombits(x.progress.Load()))
+			t.Building, t.Progress = t.Building+1, min(t.Progress, math.Float64frombits(x.stale.scan.progress.Load()))
 		}
 	}
 	return t

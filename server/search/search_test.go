@@ -100,6 +100,7 @@ func TestQueriesSeeOneState(t *testing.T) {
 
 func TestOverflowRebuilds(t *testing.T) {
 	r := newRig(t)
+	r.journal.budget = func() int64 { return 10 << 10 }
 	r.line("FT.CREATE idx PREFIX 1 doc: SCHEMA n NUMERIC")
 	r.fill(0, 10)
 	r.count("idx", "*")
@@ -107,14 +108,11 @@ func TestOverflowRebuilds(t *testing.T) {
 	if err := x.gate.lock(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	r.m.PinState(func() { x.journal.bytes = maxPendingBytes }).Close()
 	r.line("DEL doc:0")
 	r.fill(10, 500)
-	r.m.PinState(func() {
-		if !x.journal.lost || x.journal.keys != nil {
-			t.Errorf("the journal holds %d keys beyond its limit", len(x.journal.keys))
-		}
-	}).Close()
+	if bytes := r.journal.bytes.Load(); bytes != 0 {
+		t.Errorf("the journal holds %d bytes for an index that is beyond its limit", bytes)
+	}
 	x.gate.unlock()
 	if got := r.count("idx", "*"); got != 499 {
 		t.Errorf("found %d documents, want 499", got)
@@ -134,7 +132,7 @@ func TestIndexingYieldsToApply(t *testing.T) {
 	if err := same.Restore(bytes.NewReader(r.snapshot())); err != nil {
 		t.Fatal(err)
 	}
-	v := r.openView(x)
+	v := r.openView(math.MaxInt, true, x)
 	var wg sync.WaitGroup
 	wg.Go(func() { _ = r.m.Reload(func() (*fsm.Machine, error) { return same, nil }) }) // waits for all views
 	r.await("a stalled writer", func(Totals) bool { return v.StallsApply() })

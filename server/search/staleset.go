@@ -1,90 +1,115 @@
 package search
 
 import (
-	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 )
 
-// A stride is the work that an indexer does with one view. It takes about a millisecond.
+// A stride is the work that an indexer or the walker does with one view. It takes about a millisecond.
 const (
 	strideKeys   = 128
 	strideBytes  = 1 << 20
 	strideVisits = 4096 // keys of any prefix that a walk may pass
 )
 
-// A staleSet lists where an index may differ from the view that advance last received. Everywhere else, the two agree.
+// keyOverhead is the memory of a map entry besides its key.
+const keyOverhead = 48
+
+// A keySet is a set of keys. The zero value is empty.
+type keySet map[string]struct{}
+
+func (s *keySet) add(key string) {
+	if *s == nil {
+		*s = make(keySet)
+	}
+	(*s)[key] = struct{}{}
+}
+
+// drain removes and yields keys in any order.
+func (s *keySet) drain(yield func(key string) bool) {
+	for key := range *s {
+		if delete(*s, key); !yield(key) {
+			break
+		}
+	}
+	if len(*s) == 0 {
+		*s = nil
+	}
+}
+
+// A staleSet lists where an index may differ from its latest view. Everywhere else, the two agree. It holds only the keys
+// that are about to be indexed. The others wait in the journal and the walker, which all indexes share.
 type staleSet struct {
-	keySet
-	walks  []walk
-	times  keyspace.Times // of that view
-	shards *shard.State   // of that view
+	journal *journal
+	walker  *walker
+	scan    scan
+	changes *subscription // nil if lost is set
+
+	keys      keySet
+	journaled int          // about how many keys were left in the journal
+	scanning  bool         // the walker has more keys
+	lost      bool         // any key may differ, and the caller must restart
+	shards    *shard.State // of the latest view
 }
 
-// A walk is a range of positions [from, to) whose keys have yet to be visited.
-type walk struct{ from, to uint64 }
+// len estimates the number of keys that are known to differ.
+func (b *staleSet) len() int { return len(b.keys) + b.journaled }
 
-func walkOf(r shard.Range) walk {
-	return walk{uint64(r.First) * keyspace.PositionsPerSlot, uint64(r.Last+1) * keyspace.PositionsPerSlot}
-}
-
-func (b *staleSet) empty() bool { return b.keySet.empty() && len(b.walks) == 0 }
+func (b *staleSet) empty() bool { return b.len() == 0 && !b.walking() }
 
 // walking reports whether the stale set has keys that it cannot name yet.
-func (b *staleSet) walking() bool { return b.lost || len(b.walks) > 0 }
-
-// advance adds what differs between the previous view and v: the keys in changed, the keys and fields that have
-// expired since, and the slots that have arrived or left. If b.lost is set afterwards, the caller must call restart.
-func (b *staleSet) advance(def *schema.Definition, v *fsm.PinnedState, changed keySet) {
-	b.merge(changed)
-	times, shards := v.Keys.Times(v.Now), v.System.Shards()
-	if !b.lost {
-		v.Keys.EachExpiring(b.times, times, func(key []byte) bool {
-			if covers(def, key) {
-				b.add(key)
-			}
-			return !b.lost
-		})
-	}
-	if shards != b.shards {
-		for _, r := range differingSlots(b.shards.Held(), shards.Held()) {
-			b.walks = append(b.walks, walkOf(r))
-		}
-	}
-	b.times, b.shards = times, shards
-}
+func (b *staleSet) walking() bool { return b.lost || b.scanning }
 
 // restart makes b the stale set of an empty index.
-func (b *staleSet) restart() { b.keySet, b.walks = keySet{}, []walk{walkOf(shard.All())} }
+func (b *staleSet) restart() {
+	b.abandon()
+	b.changes, b.lost, b.scanning = b.journal.subscribe(b.scan.prefixes, b.scan.wake), false, true
+	b.walker.request(&b.scan, walkOf(shard.All()))
+}
 
-// walk moves the next covered keys from the walks into the set, which it fills up to about one stride.
-func (b *staleSet) walk(def *schema.Definition, v *fsm.PinnedState) {
-	const step = 32
-	for visits := 0; len(b.walks) > 0 && (visits == 0 || visits < strideVisits && len(b.keys) < strideKeys); visits += step {
-		w := &b.walks[0]
-		w.from = v.Keys.EachCollection(w.from, w.to, step, func(key []byte) {
-			if covers(def, key) {
-				b.add(key)
-			}
-		})
-		if w.from == w.to {
-			b.walks = b.walks[1:]
-		}
+// abandon stops following the keyspace.
+func (b *staleSet) abandon() {
+	b.journal.unsubscribe(b.changes)
+	b.walker.cancel(&b.scan)
+	b.changes, b.keys, b.journaled, b.scanning, b.lost = nil, nil, 0, false, true
+	b.scan.progress.Store(0)
+}
+
+// takeFound adds keys from the walker. It must precede the view, which could otherwise have a key that the walker's
+// later view lacks.
+func (b *staleSet) takeFound() {
+	if b.scanning && len(b.keys) < strideKeys {
+		b.scanning = b.walker.take(&b.scan, &b.keys)
 	}
 }
 
-// progress estimates the fraction of the keyspace that needs no walk.
-func (b *staleSet) progress() float64 {
-	if b.lost {
+// takeChanged adds up to limit changed keys; see journal.take. Apply must not pass the view meanwhile.
+func (b *staleSet) takeChanged(limit int, whole bool) {
+	var ok bool
+	b.journaled, ok = b.journal.take(b.changes, &b.keys, limit, whole)
+	b.lost = !ok
+}
+
+// appetite returns how many changed keys the worker takes. During a walk they get as much time as the found keys.
+func (b *staleSet) appetite() int {
+	switch {
+	case len(b.keys) >= strideKeys:
 		return 0
+	case b.scanning:
+		return maxFound
 	}
-	left := 0.0
-	for _, w := range b.walks {
-		left += float64(w.to - w.from)
+	return strideKeys - len(b.keys)
+}
+
+// followSlots adds the slots that have arrived or left between the previous view and the one with the given state.
+func (b *staleSet) followSlots(shards *shard.State) {
+	if shards != b.shards && !b.lost {
+		for _, r := range differingSlots(b.shards.Held(), shards.Held()) {
+			b.scanning = true
+			b.walker.request(&b.scan, walkOf(r))
+		}
 	}
-	return max(1-left/(resp.Slots*keyspace.PositionsPerSlot), 0)
+	b.shards = shards
 }
 
 // differingSlots returns the slots that are in exactly one of the tables.

@@ -1,6 +1,9 @@
 package session
 
 import (
+	"context"
+	"sync"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -13,11 +16,22 @@ import (
 // so the ViewReader runs those too. All commands of a server must share one ViewReader.
 type ViewReader interface {
 	// CheckTransaction returns an error if a transaction cannot contain such a read. It must do so
-	// if the transaction writes.
-	CheckTransaction(writes bool) error
+	// if the transaction writes after the read.
+	CheckTransaction(writesLater bool) error
 	// ReadTransaction writes the replies of t.Data like Machine.Read. It returns a function that
 	// writes the reply for each of t.Reads, unless there is an error or a watched key has changed.
 	ReadTransaction(s *Session, t ViewTransaction, now int64, w *resp.Writer) ([]func(*resp.Writer) error, error)
+	// FollowWrites prepares for the reads that follow a transaction's writes. An error aborts the transaction.
+	FollowWrites(s *Session, reads []DerivedRead) (Followup, error)
+}
+
+// A Followup answers the derived reads of a transaction that writes, from the state just after it.
+type Followup interface {
+	// Capture is called by the state machine once the transaction has taken effect. It must not block.
+	Capture()
+	// Answer returns a function that writes the reply for each read.
+	Answer(context.Context) []func(*resp.Writer) error
+	Close()
 }
 
 // A ViewTransaction is a transaction that a ViewReader runs.
@@ -37,7 +51,7 @@ type DerivedRead struct {
 // It is for a session command that reads derived state outside a transaction, and is not Early.
 func (s *Session) ReadDerived(read func(now int64) error) error { return s.batch.ReadDerived(read) }
 
-// queueDerived checks that the open transaction does not both write and read derived state after the
+// queueDerived checks that the open transaction does not write after a derived read once it has the
 // given command. cmd is nil for a data command.
 func (s *Session) queueDerived(decl *spec.Command, cmd *Command) error {
 	t := s.txn
@@ -47,7 +61,7 @@ func (s *Session) queueDerived(decl *spec.Command, cmd *Command) error {
 	if cmd == nil || cmd.Reader == nil {
 		return nil
 	}
-	if err := cmd.Reader.CheckTransaction(t.Writes); err != nil {
+	if err := cmd.Reader.CheckTransaction(false); err != nil {
 		return err
 	}
 	s.viewReader = cmd.Reader
@@ -58,16 +72,35 @@ func (s *Session) queueDerived(decl *spec.Command, cmd *Command) error {
 // readWithDerived runs the data commands p of t and its derived reads on one view. The derived reads
 // keep their replies until their turn.
 func (s *Session) readWithDerived(t *pipeline.Transaction, p *api.Content, now int64, w *resp.Writer) error {
-	view := ViewTransaction{Data: p}
-	var queued []*queuedCommand
-	t.EachLocal(s.Account(), func(q *pipeline.Queued, a *users.Account) {
-		if c := q.Local.(*queuedCommand); c.cmd != nil && c.cmd.Reader != nil {
-			view.Reads, queued = append(view.Reads, DerivedRead{a, q.Decl, q.Args}), append(queued, c)
-		}
-	})
-	replies, err := s.viewReader.ReadTransaction(s, view, now, w)
+	reads, queued := s.derivedReads(t)
+	replies, err := s.viewReader.ReadTransaction(s, ViewTransaction{Data: p, Reads: reads}, now, w)
 	for i, reply := range replies {
 		queued[i].prepared = reply
 	}
 	return err
+}
+
+// followWrites makes the derived reads of t, which writes, see the state just after it. The caller closes the result
+// once t has its reply.
+func (s *Session) followWrites(t *pipeline.Transaction) (Followup, error) {
+	reads, queued := s.derivedReads(t)
+	f, err := s.viewReader.FollowWrites(s, reads)
+	if err != nil {
+		return nil, resp.ExecAbort(s.WireError(err, nil))
+	}
+	t.Reader, t.Applied = nil, f.Capture
+	replies := sync.OnceValue(func() []func(*resp.Writer) error { return f.Answer(s.Context()) })
+	for i, c := range queued {
+		c.prepared = func(w *resp.Writer) error { return replies()[i](w) }
+	}
+	return f, nil
+}
+
+func (s *Session) derivedReads(t *pipeline.Transaction) (reads []DerivedRead, queued []*queuedCommand) {
+	t.EachLocal(s.Account(), func(q *pipeline.Queued, a *users.Account) {
+		if c := q.Local.(*queuedCommand); c.cmd != nil && c.cmd.Reader != nil {
+			reads, queued = append(reads, DerivedRead{a, q.Decl, q.Args}), append(queued, c)
+		}
+	})
+	return reads, queued
 }

@@ -52,6 +52,13 @@ func (s *Session) Exec() error {
 	if !t.Dirty {
 		s.authorizeQueue(t)
 	}
+	if t.Reader != nil && t.Writes && !t.Dirty {
+		f, err := s.followWrites(t)
+		if err != nil {
+			return err
+		}
+		defer f.Close() // the batch is flushed below
+	}
 	t.ExecArgs = s.args
 	t.SetWatches(watches)
 	if err := s.batch.AddTransaction(t, s.replyMode != ReplyOn); err != nil {

@@ -45,6 +45,8 @@ type Users struct {
 	table   atomic.Pointer[Table]
 	changed chan struct{} // signaled after a change; capacity 1
 
+	version atomic.Uint64 // see SetVersion
+
 	caughtUpCh chan struct{} // closed, under mu, when the state machine has caught up
 
 	mu           sync.Mutex

@@ -45,7 +45,7 @@ func TestIndexMustFitInEveryGroup(t *testing.T) {
 }
 
 // One document can take far more memory in an index than in the keyspace.
-func TestLargeDocumentFailsOnlyItsIndex(t *testing.T) {
+func TestLargeDocumentCostsOnlyItself(t *testing.T) {
 	var words strings.Builder
 	for i := int64(0); words.Len() < 4*mib; i++ {
 		words.WriteString(strconv.FormatInt(i, 36) + ",")
@@ -55,8 +55,9 @@ func TestLargeDocumentFailsOnlyItsIndex(t *testing.T) {
 	for name, schema := range map[string][]any{"text": {"SCHEMA", "t", "TEXT"}, "tags": {"SCHEMA", "t", "TAG"}, "copies": copiesOfField(200)} {
 		node.MustDo(append([]any{"FT.CREATE", name, "PREFIX", 1, name}, schema...)...)
 		node.MustDo("HSET", name, "t", words.String())
-		if _, err := node.Do("FT.SEARCH", name, "*"); !strings.Contains(fmt.Sprint(err), "does not fit in memory") {
-			t.Fatalf("%s: got %v, want a failed index", name, err)
+		node.MustDo("HSET", name+":small", "t", "word")
+		if info := fmt.Sprint(node.MustDo("FT.INFO", name)); !strings.Contains(info, "num_docs:1 ") || !strings.Contains(info, "does not fit in memory") {
+			t.Fatalf("%s: got %s, want the small document and one failure", name, info)
 		}
 		node.MustDo("FT.DROPINDEX", name)
 		if _, err := node.Do(append([]any{"FT.CREATE", name, "PREFIX", 1, name}, schema...)...); !strings.HasPrefix(fmt.Sprint(err), "OOM") {

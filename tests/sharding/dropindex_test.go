@@ -110,7 +110,8 @@ func TestDropOfDocumentsOutlivesItsNode(t *testing.T) {
 	defer patient.Close()
 	done := make(chan error, 1)
 	go func() { done <- patient.Do(ctx, "FT.DROPINDEX", "i", "DD").Err() }()
-	awaitReply(t, home, "[]", "FT._LIST")
+	awaitReply(t, home, `"kind":"destructive","text":"FT.DROPINDEX`, "RAFT.INSPECT", "EVENTS")
+	replyHas(t, home, "[i]", "FT._LIST") // until the documents are gone
 	home.Kill()
 	if err := <-done; err == nil {
 		t.Fatal("the drop reports success while a group is down")

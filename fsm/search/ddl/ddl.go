@@ -4,6 +4,8 @@
 package ddl
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -28,6 +30,9 @@ func Commands() []command.Command {
 	return command.WithMinVersion(feature.Search, list)
 }
 
+// onlySearch takes a command out of @read or @write, where Redis does not have it.
+var onlySearch = spec.Recategorization{From: feature.SearchCategories, Categories: spec.CatSearch}
+
 // Prices of the commands that change definitions.
 const (
 	definitionByteSteps = 3 // parsing, encoding and hashing a byte
@@ -51,8 +56,9 @@ func changeCatalog(change func(*keyspace.Txn, command.Args) (*schema.Catalog, er
 var asKeyless = command.Effect{Emit: func(t *keyspace.Txn, args command.Args) { t.Effects().AddKeyless(t.DB(), args) }}
 
 // readsIndexAt returns the Prefixes function of a command whose arguments at the given positions name indexes.
-func readsIndexAt(positions ...int) func(*schema.Catalog, command.Args) ([]string, permission.Access) {
-	return func(c *schema.Catalog, args command.Args) (prefixes []string, need permission.Access) {
+func readsIndexAt(positions ...int) func(*keyspace.View, command.Args) ([]string, permission.Access) {
+	return func(v *keyspace.View, args command.Args) (prefixes []string, need permission.Access) {
+		c := v.Catalog()
 		for _, at := range positions {
 			for _, d := range []*schema.Definition{c.Get(string(args[at])), c.Aliased(string(args[at]))} {
 				if d != nil {
@@ -67,18 +73,23 @@ func readsIndexAt(positions ...int) func(*schema.Catalog, command.Args) ([]strin
 var declFTCreate = command.Command{
 	Command: spec.Command{
 		Name: "FT.CREATE", Syntax: "index [option [option ...]] SCHEMA field type [argument [argument ...]]",
-		Group: spec.Search, Flags: spec.DenyOOM, Differs: true,
+		Group: spec.Search, Flags: spec.DenyOOM, Recategorized: onlySearch, Differs: true,
 		Since: "8.0.0", Cost: "O(N) with N the length of the definition.",
 		Summary: "Defines a search index on hashes or JSON documents.",
 	},
-	Write:   changeCatalog(createIndex),
-	Effects: asKeyless,
-	Prefixes: func(_ *schema.Catalog, args command.Args) ([]string, permission.Access) {
-		if d, err := schema.ParseCreate(args); err == nil {
-			return d.Prefixes, permission.Reading
-		}
+	Write: changeCatalog(createIndex), Effects: asKeyless, Prefixes: createdPrefixes,
+}
+
+// createdPrefixes includes the index whose alias the new index would hide, and whose queries it would thus receive.
+func createdPrefixes(v *keyspace.View, args command.Args) ([]string, permission.Access) {
+	d, err := schema.ParseCreate(args)
+	if err != nil {
 		return nil, 0
-	},
+	}
+	if hidden := v.Catalog().Aliased(d.Name); hidden != nil && v.ClusterVersion >= feature.SearchCategories {
+		return slices.Concat(d.Prefixes, hidden.Prefixes), permission.Reading
+	}
+	return d.Prefixes, permission.Reading
 }
 
 func createIndex(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
@@ -96,6 +107,9 @@ func createIndex(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 	if err == nil {
 		err = filter.CheckPaths(d)
 	}
+	if err == nil {
+		d, err = applySkip(t, d)
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -105,6 +119,32 @@ func createIndex(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 		return t.Catalog(), nil
 	}
 	return nil, schema.ErrIndexExists
+}
+
+const errSkipSharded resp.Error = "ERR with several groups, SKIPINITIALSCAN is not supported"
+
+// applySkip completes a definition whose command has SKIPINITIALSCAN. Groups share neither key versions nor a point in
+// time, so several cannot agree on the keys to skip. An import must succeed, and indexes those keys too.
+func applySkip(t *keyspace.Txn, d *schema.Definition) (*schema.Definition, error) {
+	switch {
+	case !d.SkipsScan():
+		return d, nil
+	case t.ClusterVersion < feature.SearchOptions:
+		return nil, schema.Unsupported("SKIPINITIALSCAN")
+	case !t.Sharded():
+		return d.SkipUntil(t.NewVersion())
+	case t.Imported:
+		return d.Rescanned()
+	}
+	return nil, errSkipSharded
+}
+
+// unknown returns err, the error for a name that is no index, unless that would reveal a drop before it has ended.
+func unknown(c *schema.Catalog, name []byte, err error) error {
+	if _, dropping := c.ResolveDrop(string(name)); dropping {
+		return schema.ErrStillDropping
+	}
+	return err
 }
 
 const errIndexUnmeasured resp.Error = "OOM a script may define an index only while the data would fit in memory twice: send the command on its own"
@@ -131,7 +171,7 @@ func redefine(change func(*schema.Definition, [][]byte) (*schema.Definition, err
 	return changeCatalog(func(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 		d := t.Catalog().Resolve(string(args[1]))
 		if d == nil {
-			return nil, schema.ErrUnknownIndex
+			return nil, unknown(t.Catalog(), args[1], schema.ErrUnknownIndex)
 		}
 		t.Spend(parseSteps(args) + definitionByteSteps*d.Size())
 		if t.Imported && command.Is(args[0], "FT.ALTER") && d.HasFields(args[4:]) {
@@ -144,6 +184,9 @@ func redefine(change func(*schema.Definition, [][]byte) (*schema.Definition, err
 		if err == nil {
 			err = filter.CheckPaths(d)
 		}
+		if err == nil {
+			d, err = applySkip(t, d)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -153,8 +196,8 @@ func redefine(change func(*schema.Definition, [][]byte) (*schema.Definition, err
 
 var declFTAlter = command.Command{
 	Command: spec.Command{
-		Name: "FT.ALTER", Syntax: "index SCHEMA ADD field [argument [argument ...]]",
-		Group: spec.Search, Flags: spec.DenyOOM,
+		Name: "FT.ALTER", Syntax: "index [SKIPINITIALSCAN] SCHEMA ADD field [argument [argument ...]]",
+		Group: spec.Search, Flags: spec.DenyOOM, Recategorized: onlySearch,
 		Since: "8.0.0", Cost: "O(N) with N the length of the definition.",
 		Summary: "Adds fields to an index.",
 	},
@@ -164,7 +207,7 @@ var declFTAlter = command.Command{
 var declFTSynUpdate = command.Command{
 	Command: spec.Command{
 		Name: "FT.SYNUPDATE", Syntax: "index group [SKIPINITIALSCAN] term [term ...]",
-		Group: spec.Search, Flags: spec.DenyOOM,
+		Group: spec.Search, Flags: spec.DenyOOM, Recategorized: onlySearch,
 		Since: "8.0.0", Cost: "O(N) with N the length of the definition.",
 		Summary: "Adds terms to a group of synonyms, which applies to all documents.",
 	},
@@ -173,7 +216,7 @@ var declFTSynUpdate = command.Command{
 
 var declFTSynDump = command.Command{
 	Command: spec.Command{
-		Name: "FT.SYNDUMP", Syntax: "index", Group: spec.Search,
+		Name: "FT.SYNDUMP", Syntax: "index", Group: spec.Search, Recategorized: onlySearch,
 		Since: "8.0.0", Cost: "O(N) with N the number of synonyms.",
 		Summary: "Returns the synonyms of an index with their groups.",
 	},
@@ -181,7 +224,7 @@ var declFTSynDump = command.Command{
 	Read: func(v *keyspace.View, args command.Args, w *resp.Writer) error {
 		d := v.Catalog().Resolve(string(args[1]))
 		if d == nil {
-			return schema.NoSuchIndex(string(args[1]))
+			return unknown(v.Catalog(), args[1], schema.NoSuchIndex(string(args[1])))
 		}
 		v.Spend(command.VisitSteps * len(d.Synonyms))
 		w.Map(len(d.Synonyms))
@@ -199,7 +242,8 @@ var declFTSynDump = command.Command{
 var declFTList = command.Command{
 	Command: spec.Command{
 		Name: "FT._LIST", Group: spec.Search,
-		Since: "8.0.0", Cost: "O(N) with N the number of indexes.",
+		Recategorized: spec.Recategorization{From: feature.SearchCategories, Categories: spec.CatSearch | spec.CatAdmin | spec.CatSlow},
+		Since:         "8.0.0", Cost: "O(N) with N the number of indexes.",
 		Summary: "Returns the names of all indexes.",
 	},
 	Read: func(v *keyspace.View, _ command.Args, w *resp.Writer) error {
@@ -211,7 +255,7 @@ var declFTList = command.Command{
 
 var declFTAliasAdd = command.Command{
 	Command: spec.Command{
-		Name: "FT.ALIASADD", Syntax: "alias index", Group: spec.Search, Flags: spec.DenyOOM,
+		Name: "FT.ALIASADD", Syntax: "alias index", Group: spec.Search, Flags: spec.DenyOOM, Recategorized: onlySearch,
 		Since: "8.0.0", Cost: "O(N) with N the number of indexes.",
 		Summary: "Gives an index another name.",
 	},
@@ -226,7 +270,7 @@ var declFTAliasAdd = command.Command{
 
 var declFTAliasUpdate = command.Command{
 	Command: spec.Command{
-		Name: "FT.ALIASUPDATE", Syntax: "alias index", Group: spec.Search, Flags: spec.DenyOOM,
+		Name: "FT.ALIASUPDATE", Syntax: "alias index", Group: spec.Search, Flags: spec.DenyOOM, Recategorized: onlySearch,
 		Since: "8.0.0", Cost: "O(N) with N the number of indexes.",
 		Summary: "Adds an alias, or moves it to another index.",
 	},
@@ -239,22 +283,25 @@ func moveAlias(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 
 func addAlias(t *keyspace.Txn, c *schema.Catalog, args command.Args) (*schema.Catalog, error) {
 	next, err := c.WithAlias(string(args[1]), string(args[2]))
-	if err == nil && c.Get(string(args[1])) != nil && !t.Imported { // in the source, the index may be the newer one
+	if err != nil {
+		return nil, unknown(c, args[2], err)
+	}
+	if c.Get(string(args[1])) != nil && !t.Imported { // in the source, the index may be the newer one
 		return nil, resp.Error("Alias conflicts with an existing index name")
 	}
-	return next, err
+	return next, nil
 }
 
 var declFTAliasDel = command.Command{
 	Command: spec.Command{
-		Name: "FT.ALIASDEL", Syntax: "alias", Group: spec.Search,
+		Name: "FT.ALIASDEL", Syntax: "alias", Group: spec.Search, Recategorized: onlySearch,
 		Since: "8.0.0", Cost: "O(N) with N the number of indexes.",
 		Summary: "Removes an alias.",
 	},
 	Write: changeCatalog(func(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 		c, alias := t.Catalog(), string(args[1])
 		if c.Aliased(alias) == nil && !t.Imported {
-			return nil, resp.Error("Alias does not exist")
+			return nil, unknown(c, args[1], resp.Error("Alias does not exist"))
 		}
 		return c.WithoutAlias(alias), nil
 	}),

@@ -2,10 +2,12 @@ package ddl
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/fsm/search/schema"
@@ -19,6 +21,7 @@ import (
 //
 //	RAFT.DELDOCS index revision BEGIN   replaces the index by a schema.Drop, and returns its ID
 //	RAFT.DELDOCS index id cursor        deletes one stride of documents, and returns the next cursor
+//	RAFT.DELDOCS index id PROGRESS      returns the cursor that this group's strides have reached
 //	RAFT.DELDOCS index id END           removes the Drop
 //
 // The client's node logs the first, and whichever node leads logs the others; see server/search/drop.
@@ -26,7 +29,10 @@ import (
 // NameDelDocs is the command that runs one step of a long drop.
 const NameDelDocs = "RAFT.DELDOCS"
 
-const stepBegin, stepEnd = "BEGIN", "END"
+const stepBegin, stepProgress, stepEnd = "BEGIN", "PROGRESS", "END"
+
+// endOfScan is the progress of a scan that has passed all keys.
+const endOfScan = resp.Slots * keyspace.PositionsPerSlot
 
 // The work that a scan for documents may take, including their deletion.
 const (
@@ -90,8 +96,8 @@ func dropsDocuments(_ *keyspace.Txn, args command.Args) bool {
 	return deletes
 }
 
-func droppedPrefixes(c *schema.Catalog, args command.Args) ([]string, permission.Access) {
-	prefixes, need := readsIndexAt(1)(c, args)
+func droppedPrefixes(v *keyspace.View, args command.Args) ([]string, permission.Access) {
+	prefixes, need := readsIndexAt(1)(v, args)
 	if deletes, _ := DeletesDocuments(args); deletes {
 		need |= permission.Writing
 	}
@@ -107,7 +113,7 @@ func dropIndex(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		w.OK()
 		return nil
 	case d == nil:
-		return schema.ErrUnknownIndex
+		return unknown(t.Catalog(), args[1], schema.ErrUnknownIndex)
 	case err != nil:
 		return err
 	case !deletes:
@@ -142,9 +148,9 @@ var declDelDocs = command.Command{
 			command.EmitValues(t, args)
 		}
 	}},
-	Prefixes: func(c *schema.Catalog, args command.Args) ([]string, permission.Access) {
-		prefixes, need := readsIndexAt(1)(c, args)
-		if d, ok := c.Dropping(string(args[1])); ok {
+	Prefixes: func(v *keyspace.View, args command.Args) ([]string, permission.Access) {
+		prefixes, need := readsIndexAt(1)(v, args)
+		if d, ok := v.Catalog().Dropping(string(args[1])); ok {
 			prefixes = append(prefixes, d.Prefixes...)
 		}
 		return prefixes, need | permission.Writing
@@ -158,9 +164,9 @@ func isFirstStep(t *keyspace.Txn, args command.Args) bool {
 	if t.OwnsCatalog() {
 		return command.Is(args[3], stepBegin)
 	}
-	cursor, _ := command.ParseIntMin(args[3], 0, resp.ErrSyntax)
+	cursor, err := command.ParseIntMin(args[3], 0, resp.ErrSyntax)
 	if cursor == 0 {
-		return true
+		return err == nil
 	}
 	_, continues := t.WritableUntil(uint64(cursor) - 1)
 	return !continues
@@ -173,6 +179,9 @@ func BeginDrop(d *schema.Definition) [][]byte { return dropStep(d.Name, d.Revisi
 func DelDocs(d schema.Drop, cursor int64) [][]byte {
 	return dropStep(d.Name, d.ID, strconv.FormatInt(cursor, 10))
 }
+
+// DropProgress returns the command that asks a group for the Scanned of a Listed drop.
+func DropProgress(d schema.Drop) [][]byte { return dropStep(d.Name, d.ID, stepProgress) }
 
 // EndDrop returns the command that follows the last stride.
 func EndDrop(d schema.Drop) [][]byte { return dropStep(d.Name, d.ID, stepEnd) }
@@ -198,10 +207,13 @@ func cmdDelDocs(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	case d.Definition == nil || strconv.FormatUint(d.ID, 10) != string(args[2]):
 		return ErrIndexChanged
 	case begins:
-		d.ID = t.NewVersion()
+		d.ID, d.Listed = t.NewVersion(), t.ClusterVersion >= feature.SearchOptions
 		t.SetCatalog(c.WithDrop(d))
 	case ends:
 		t.SetCatalog(c.Without(name))
+	case d.Listed && command.Is(args[3], stepProgress):
+		w.Int(int64(d.Scanned))
+		return nil
 	default:
 		return deleteStride(t, d, args[3], w)
 	}
@@ -214,16 +226,24 @@ func deleteStride(t *keyspace.Txn, d schema.Drop, at []byte, w *resp.Writer) err
 	if err != nil {
 		return err
 	}
+	// A key that was written after its deletion must survive a repeated stride.
+	if d.Listed && (uint64(cursor) < d.Scanned || cursor >= endOfScan) {
+		w.Int(int64(max(d.Scanned, uint64(cursor)) % endOfScan))
+		return nil
+	}
 	end, writable := t.WritableUntil(uint64(cursor))
 	if !writable {
 		return ErrOtherGroup
 	}
-	if t.Sharded() { // each group has its own versions, and a key gets a new one when it moves
+	if d.Listed || t.Sharded() { // each group has its own versions, and a key gets a new one when it moves
 		d.ID = anyVersion
 	}
 	keys, next := findDocuments(t, d, uint64(cursor), maxStrideSteps)
 	if deleteKeys(t, keys); end != 0 && (next == 0 || next > end) { // the scan has skipped the slots of another group
 		next = end
+	}
+	if d.Listed {
+		t.SetCatalog(t.Catalog().WithScanned(d.Name, cmp.Or(next, endOfScan)))
 	}
 	w.Int(int64(next))
 	return nil

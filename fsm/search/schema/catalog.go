@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/wire"
@@ -24,6 +23,7 @@ type Catalog struct {
 	definitions []*Definition // sorted by name
 	aliases     [][]string    // of each definition, sorted
 	drops       []Drop        // sorted by name; no definition has one of these names
+	progressOf  *Catalog      // see SameIndexes
 }
 
 // List returns the definitions, sorted by name. The caller must not modify the slice.
@@ -76,7 +76,7 @@ func (c *Catalog) clone() *Catalog {
 	if c == nil {
 		return new(Catalog)
 	}
-	return &Catalog{slices.Clone(c.definitions), slices.Clone(c.aliases), slices.Clone(c.drops)}
+	return &Catalog{slices.Clone(c.definitions), slices.Clone(c.aliases), slices.Clone(c.drops), nil}
 }
 
 // With returns c with d, which replaces any definition of the same name and keeps its aliases.
@@ -171,15 +171,20 @@ func (c *Catalog) WithoutAlias(alias string) *Catalog {
 
 // Commands returns the commands that recreate d, which must be in c, with its synonyms and aliases.
 func (c *Catalog) Commands(d *Definition) [][]string {
-	commands := d.Commands()
-	for _, alias := range c.Aliases(d.Name) {
-		commands = append(commands, []string{"FT.ALIASADD", alias, d.Name})
+	return append(d.Commands(), aliasCommands(d.Name, c.Aliases(d.Name))...)
+}
+
+func aliasCommands(name string, aliases []string) (commands [][]string) {
+	for _, alias := range aliases {
+		commands = append(commands, []string{"FT.ALIASADD", alias, name})
 	}
 	return commands
 }
 
 // Encode returns the stored form of d, which must be in c, with its aliases.
-func (c *Catalog) Encode(d *Definition) []byte { return encode(c.Commands(d)) }
+func (c *Catalog) Encode(d *Definition) []byte {
+	return encode(append(d.storedCommands(), aliasCommands(d.Name, c.Aliases(d.Name))...))
+}
 
 // Stored yields the name and stored form of each index, and then of each unfinished drop.
 func (c *Catalog) Stored() iter.Seq2[string, []byte] {
@@ -197,6 +202,14 @@ func (c *Catalog) Stored() iter.Seq2[string, []byte] {
 	}
 }
 
+// Common is like Stored, without the progress of drops, which differs between groups.
+func (c *Catalog) Common() iter.Seq2[string, []byte] {
+	for _, d := range c.Drops() {
+		c = c.WithScanned(d.Name, 0)
+	}
+	return c.Stored()
+}
+
 // Load returns c with a stored form, which replaces any index of the same name and takes over its aliases
 // from other indexes.
 func (c *Catalog) Load(data []byte) (*Catalog, error) {
@@ -204,14 +217,15 @@ func (c *Catalog) Load(data []byte) (*Catalog, error) {
 	if err == nil {
 		c, err = c.Without(d.Name).With(d.Definition)
 	}
-	for i := 0; i < len(aliases) && err == nil; i++ {
+	for i := 0; i < len(aliases) && err == nil && d.ID == 0; i++ {
 		c, err = c.WithoutAlias(aliases[i]).WithAlias(aliases[i], d.Name)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("invalid index definition: %w", err)
 	}
 	if d.ID != 0 {
-		c = c.WithDrop(d)
+		d.Aliases = aliases
+		c = c.withDrop(d)
 	}
 	return c, nil
 }
@@ -242,7 +256,9 @@ func decode(data []byte) (d Drop, aliases []string, err error) {
 			more, err = parseSynonyms(args)
 			synonyms = append(synonyms, more...)
 		case string(args[0]) == dropMarker:
-			d.ID, err = strconv.ParseUint(string(args[2]), 10, 64)
+			err = d.decodeMarker(args)
+		case string(args[0]) == skipMarker:
+			err = d.decodeSkip(args)
 		default:
 			err = errors.New("unknown command")
 		}

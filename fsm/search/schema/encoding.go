@@ -142,7 +142,7 @@ func (d *Definition) seal(err error) (*Definition, error) {
 	if err != nil {
 		return nil, err
 	}
-	data := encode(d.Commands())
+	data := encode(d.storedCommands())
 	if len(data) > MaxSize {
 		return nil, errTooLarge
 	}

@@ -13,7 +13,7 @@ const (
 	ErrNoPermission  resp.Error = "NOPERM User does not have the required permissions to query the index"
 )
 
-// ErrStillDropping refuses a new index whose name an unfinished Drop holds.
+// ErrStillDropping refuses a command that names an unfinished Drop.
 const ErrStillDropping resp.Error = "ERR the documents of a dropped index with this name are still being deleted"
 
 // NoSuchIndex returns the error of a query for an index that does not exist.

@@ -123,8 +123,13 @@ func writeWords(w *resp.Writer, list []string) {
 
 // WriteNames writes the reply of FT._LIST.
 func (c *Catalog) WriteNames(w *resp.Writer) {
-	w.Set(len(c.List()))
+	var names words
 	for _, d := range c.List() {
-		writeWords(w, words{d.Name})
+		names = append(names, d.Name)
 	}
+	for _, d := range c.Drops() {
+		names.addIf(d.Listed, d.Name)
+	}
+	w.Set(len(names))
+	writeWords(w, names)
 }

@@ -67,7 +67,11 @@ func (d *Definition) Alter(args [][]byte) (*Definition, error) {
 		return nil, err
 	}
 	w := NewWords(args[2:])
-	switch w.Refuse("SKIPINITIALSCAN"); {
+	next := *d
+	if next.Skips = nil; w.Accept("SKIPINITIALSCAN") { // as in Redis, a scan also finds the keys that were skipped before
+		next.Skips = append(slices.Clip(d.Skips), Skip{Field: len(d.Fields)})
+	}
+	switch {
 	case !w.Accept("SCHEMA"):
 		w.Failf("ALTER must be followed by SCHEMA")
 	case !w.Accept("ADD"):
@@ -75,7 +79,6 @@ func (d *Definition) Alter(args [][]byte) (*Definition, error) {
 	case w.Len() == 0:
 		w.Failf("No fields provided")
 	}
-	next := *d
 	next.Fields = slices.Clone(d.Fields)
 	if next.parseFields(w); next.textFields() > narrowTextFields && !d.MaxTextFields && !d.NoFields {
 		w.Failf("Cannot add more fields. Declare index with wide fields to allow adding unlimited fields")
@@ -83,10 +86,11 @@ func (d *Definition) Alter(args [][]byte) (*Definition, error) {
 	return next.seal(w.Err())
 }
 
-// Extends reports whether d is other, apart from added fields and synonyms.
+// Extends reports whether d is other, apart from added fields, synonyms and skips.
 func (d *Definition) Extends(other *Definition) bool {
 	base := *d
 	base.Fields, base.Synonyms = d.Fields[:min(len(d.Fields), len(other.Fields))], other.Synonyms
+	base.Skips = other.Skips
 	_, err := base.seal(nil)
 	return err == nil && base.Revision == other.Revision
 }
@@ -164,7 +168,9 @@ func (d *Definition) parseRule(w *Words) bool {
 
 // parseOption is like parseRule, for the other options before SCHEMA.
 func (d *Definition) parseOption(w *Words) bool {
-	switch w.Refuse("TEMPORARY", "SKIPINITIALSCAN", "PAYLOAD_FIELD", "ASYNC", "NOSCOREIDX"); {
+	switch w.Refuse("TEMPORARY", "PAYLOAD_FIELD", "ASYNC", "NOSCOREIDX"); {
+	case w.Accept("SKIPINITIALSCAN"):
+		d.Skips = []Skip{{}}
 	case w.Accept("NOOFFSETS"):
 		d.NoOffsets, d.NoHighlight = true, true
 	case w.Accept("NOHL"):

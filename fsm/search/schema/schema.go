@@ -57,6 +57,7 @@ type Definition struct {
 
 	Fields   []Field   // FT.ALTER only appends
 	Synonyms []Synonym // sorted by term
+	Skips    []Skip    // ascending in both of their fields
 
 	size int
 }

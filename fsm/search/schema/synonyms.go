@@ -24,7 +24,11 @@ func (d *Definition) UpdateSynonyms(args [][]byte) (*Definition, error) {
 	if err != nil {
 		return nil, err
 	}
-	return d.withSynonyms(append(d.memberships(), added...))
+	next := *d
+	if !NewWords(args[3:]).Accept("SKIPINITIALSCAN") { // as in Alter
+		next.Skips = nil
+	}
+	return next.withSynonyms(append(d.memberships(), added...))
 }
 
 func parseSynonyms(args [][]byte) (list []membership, err error) {

@@ -121,7 +121,7 @@ func (s *State) items(yield func(Item)) {
 	for _, sc := range s.Scripts {
 		yield(Item{Script, []byte(sc.Name), sc.Text, 0, 0})
 	}
-	for name, data := range s.Catalog.Stored() {
+	for name, data := range s.Catalog.Common() {
 		yield(Item{Index, []byte(name), data, 0, 0})
 	}
 }

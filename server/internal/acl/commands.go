@@ -6,14 +6,16 @@ package acl
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
-// Commands is the table of commands that rules can name. It is immutable and safe for concurrent
-// use.
+// Commands is the table of commands that rules can name. It is safe for concurrent use, and only
+// SetVersion changes it.
 type Commands struct {
 	// Lookup finds the declaration of a command that another command carries out. Set it before checking any.
 	Lookup func(args [][]byte) (*spec.Command, bool)
@@ -23,13 +25,16 @@ type Commands struct {
 	ordered       []int           // indexes in list, sorted by command ID
 	unimplemented map[string]bool // Redis commands that RaftKV lacks, by full name; true if the command has subcommands
 	noScript      []int           // indexes in list; see DenyInScripts
+	version       atomic.Uint64   // see SetVersion
 }
 
 // commandInfo describes a command or subcommand.
 type commandInfo struct {
 	name       string
-	id         uint32 // spec.Command.ID
-	categories spec.Categories
+	id         uint32          // spec.Command.ID
+	categories spec.Categories // at the newest cluster version
+	former     spec.Categories // below the cluster version since
+	since      uint64
 	module     bool  // Redis implements it in a module
 	parent     int   // index of the parent command, or -1
 	subs       []int // indexes of the subcommands
@@ -39,6 +44,7 @@ type commandInfo struct {
 // see spec.Command.Resolve.
 func NewCommands(list []spec.Command) *Commands {
 	c := &Commands{byName: make(map[string]int)}
+	c.version.Store(math.MaxUint64)
 	for i := range list {
 		at := c.add(&list[i], -1)
 		for j := range list[i].Subcommands {
@@ -86,7 +92,10 @@ func (c *Commands) has(decl *spec.Command) bool {
 func (c *Commands) add(decl *spec.Command, parent int) int {
 	name := decl.FullName()
 	c.byName[name] = len(c.list)
-	c.list = append(c.list, commandInfo{name: name, id: decl.ID, categories: decl.ACL(), module: decl.Group.Module() != "", parent: parent})
+	c.list = append(c.list, commandInfo{
+		name: name, id: decl.ID, categories: decl.ACL(), former: decl.At(0).ACL(), since: decl.Recategorized.From,
+		module: decl.Group.Module() != "", parent: parent,
+	})
 	return len(c.list) - 1
 }
 
@@ -94,7 +103,7 @@ func (c *Commands) add(decl *spec.Command, parent int) int {
 func (c *Commands) In(category spec.Categories) []string {
 	var names []string
 	for i := range c.list {
-		if c.list[i].categories&category != 0 {
+		if c.list[i].categoriesAt(c.version.Load())&category != 0 {
 			names = append(names, c.list[i].name)
 		}
 	}
@@ -112,10 +121,10 @@ func (c *Commands) each(i int, fn func(i int)) {
 
 // eachIn calls fn for each command in category. As in Redis 7.0
 // (acl.c:ACLSetSelectorCommandBitsForCategory), if a parent command is in the category, all its
-// subcommands are included, whatever their own categories.
-func (c *Commands) eachIn(category spec.Categories, fn func(i int)) {
+// subcommands are included, whatever their own categories. A denial also covers the former categories.
+func (c *Commands) eachIn(category spec.Categories, version uint64, denies bool, fn func(i int)) {
 	for i := range c.list {
-		if c.list[i].categories&category != 0 {
+		if info := &c.list[i]; info.categoriesAt(version)&category != 0 || denies && info.former&category != 0 {
 			c.each(i, fn)
 		}
 	}

@@ -19,6 +19,10 @@ type granted struct {
 // grant returns the commands that the canonical rules allow, starting from +@all if fromAll is set
 // and from -@all otherwise.
 func (c *Commands) grant(fromAll bool, rules []string) granted {
+	return c.grantAt(c.version.Load(), fromAll, rules)
+}
+
+func (c *Commands) grantAt(version uint64, fromAll bool, rules []string) granted {
 	g := granted{allowed: make([]uint64, (len(c.list)+63)/64)}
 	if fromAll {
 		for i := range c.list {
@@ -26,7 +30,7 @@ func (c *Commands) grant(fromAll bool, rules []string) granted {
 		}
 	}
 	for _, rule := range rules {
-		c.apply(&g, rule)
+		c.applyAt(version, &g, rule)
 	}
 	c.updateAllowsAll(&g, fromAll)
 	return g
@@ -52,10 +56,14 @@ func (g *granted) clone() granted {
 // apply applies a canonical rule and reports whether g changed. A rule for an unimplemented command
 // is a no-op.
 func (c *Commands) apply(g *granted, rule string) (changed bool) {
+	return c.applyAt(c.version.Load(), g, rule)
+}
+
+func (c *Commands) applyAt(version uint64, g *granted, rule string) (changed bool) {
 	put := func(i int) { changed = g.put(i, rule[0] == '+') || changed }
 	if category, ok := strings.CutPrefix(rule[1:], "@"); ok {
 		cat, _ := spec.CategoryByName(category)
-		c.eachIn(cat, put)
+		c.eachIn(cat, version, rule[0] == '-', put)
 	} else if i, ok := c.byName[rule[1:]]; ok {
 		c.each(i, put)
 	} else if name, arg, _ := strings.Cut(rule[1:], "|"); !c.isUnimplemented(rule) {

@@ -24,7 +24,7 @@ func (b *Batch) serveOnFollower(it *item, notLeader *api.NotLeaderError) {
 	switch {
 	case it.txn != nil && it.txn.empty():
 		it.txn.writeReply(b.Out.Replies, nil)
-	case it.modifies() && !keyed:
+	case it.modifies() && !keyed && (it.txn == nil || it.txn.Applied == nil): // Applied needs the node that builds the reply
 		b.forward(it)
 	case !it.modifies() && (!keyed || b.Route.ReadsLocally()):
 		b.readOne(it)

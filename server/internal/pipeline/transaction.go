@@ -23,6 +23,8 @@ type Transaction struct {
 	ExecArgs  [][]byte // the EXEC command, for MONITOR
 	// Reader, if set, runs the data commands. The transaction has session commands and no writes.
 	Reader Reader
+	// Applied, if set, is called by this node's state machine once the writes have taken effect; see Queued.Inline.
+	Applied func()
 
 	db        int // database at MULTI
 	dataCount int
@@ -214,7 +216,7 @@ func (b *Batch) transactionProposal(it *item) api.Proposal {
 	return p
 }
 
-// inlineRunner returns the callback that runs the Inline commands, or nil if there are none. See
+// inlineRunner returns the callback that runs the Inline commands and Applied, or nil if there are none. See
 // Between in api.Content.
 func (t *Transaction) inlineRunner() func(next int) {
 	type inline struct {
@@ -230,12 +232,15 @@ func (t *Transaction) inlineRunner() func(next int) {
 			list = append(list, inline{k, q})
 		}
 	}
-	if len(list) == 0 {
+	if len(list) == 0 && t.Applied == nil {
 		return nil
 	}
 	return func(next int) {
 		for ; len(list) > 0 && list[0].before == next; list = list[1:] {
 			list[0].inlineReply = list[0].Inline(list[0].Args)
+		}
+		if next == k && t.Applied != nil {
+			t.Applied()
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
@@ -26,6 +27,7 @@ const (
 const (
 	errTooManyCursors resp.Error = "Too many cursors allocated for index"
 	errCursorsFull    resp.Error = "OOM the open cursors of this node hold too many rows: read or delete them"
+	errCursorTooLarge resp.Error = "OOM this node has no memory to keep the rows of the cursor: load fewer fields, or narrow the query"
 )
 
 // CursorOptions holds the arguments of WITHCURSOR.
@@ -72,12 +74,13 @@ type Owner struct {
 // Cursors holds the unread rows of a node's cursors, so a cursor shows the data as of its FT.AGGREGATE. It is safe for
 // concurrent use, and the zero value is empty.
 type Cursors struct {
-	// Limit, if set, returns the bytes that all cursors may hold now, if that is less than the fixed limit.
-	Limit func() int64
+	// Room, if set, returns the memory that is free apart from the cursors. They outlive their requests, so they
+	// leave a part of it to writes: half, or a quarter if there is only one.
+	Room func() int64
 
 	mu    sync.Mutex
 	byID  map[CursorID]*cursor
-	bytes int
+	bytes atomic.Int64 // changed under mu
 }
 
 type cursor struct {
@@ -105,12 +108,18 @@ func (t *Cursors) Open(node string, owner Owner, r *Result, o *CursorOptions) (*
 	if len(r.rows) <= o.count {
 		return &Page{Result: *r}, nil
 	}
+	room := int64(math.MaxInt64)
+	if t.Room != nil {
+		room = t.Room()
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch {
+	switch bytes := int64(r.bytes); {
 	case len(t.byID) == maxAllCursors || t.count(owner) == maxCursors:
 		return nil, errTooManyCursors
-	case t.bytes+r.bytes > maxCursorBytes, t.Limit != nil && int64(t.bytes+r.bytes) > t.Limit():
+	case bytes > min(maxCursorBytes, room-room/4):
+		return nil, errCursorTooLarge
+	case len(t.byID) > 0 && t.Bytes()+bytes > min(maxCursorBytes, room/2):
 		return nil, errCursorsFull
 	case t.byID == nil:
 		t.byID = make(map[CursorID]*cursor)
@@ -122,7 +131,8 @@ func (t *Cursors) Open(node string, owner Owner, r *Result, o *CursorOptions) (*
 		id = firstID(node) | CursorID(binary.BigEndian.Uint32(random[:]))
 	}
 	c := &cursor{*r, *o, owner, time.AfterFunc(o.idle, func() { t.Delete(id, owner) })}
-	t.byID[id], t.bytes = c, t.bytes+r.bytes
+	t.byID[id] = c
+	t.bytes.Add(int64(r.bytes))
 	return t.next(id, c, 0), nil
 }
 
@@ -148,6 +158,18 @@ func (t *Cursors) Delete(id CursorID, owner Owner) bool {
 	}
 	t.remove(id, c)
 	return true
+}
+
+// Bytes returns the memory of all cursors.
+func (t *Cursors) Bytes() int64 { return t.bytes.Load() }
+
+// Clear deletes all cursors.
+func (t *Cursors) Clear() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, c := range t.byID {
+		t.remove(id, c)
+	}
 }
 
 // CursorStats counts one user's cursors. Those of other users would reveal their activity.
@@ -200,6 +222,6 @@ func (t *Cursors) next(id CursorID, c *cursor, count int) *Page {
 
 func (t *Cursors) remove(id CursorID, c *cursor) {
 	c.expiry.Stop()
-	t.bytes -= c.bytes
+	t.bytes.Add(-int64(c.bytes))
 	delete(t.byID, id)
 }

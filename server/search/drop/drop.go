@@ -1,7 +1,7 @@
 // Package drop deletes the documents of the indexes that a long FT.DROPINDEX DD has marked as dropped.
 //
-// The marks are replicated, so whichever node leads continues the work. Every step is idempotent, and a new leader scans
-// from the start. The package does not know how a step reaches its group.
+// The marks are replicated, so whichever node leads continues the work. Every step is idempotent, and a new leader asks
+// the groups how far the scan has come. The package does not know how a step reaches its group.
 package drop
 
 import (
@@ -29,6 +29,8 @@ type Config struct {
 	Leads func() bool
 	// Stride runs a result of ddl.DelDocs in the group that serves its cursor, and returns the next cursor.
 	Stride func(ctx context.Context, args [][]byte) (next int64, err error)
+	// Progress runs a result of ddl.DropProgress in all groups, and returns the highest reply.
+	Progress func(ctx context.Context, args [][]byte) (cursor int64, err error)
 	// Finish runs a result of ddl.EndDrop.
 	Finish func(ctx context.Context, args [][]byte) error
 	Log    *slog.Logger
@@ -66,6 +68,7 @@ func (w *Worker) Run(ctx context.Context) {
 // progress is the position of a drop's scan.
 type progress struct {
 	cursor  int64
+	known   bool // no group has passed cursor
 	scanned bool
 }
 
@@ -75,7 +78,7 @@ func (w *Worker) drain(ctx context.Context) {
 	for len(w.Catalog().Drops()) > 0 && ctx.Err() == nil {
 		if !w.Leads() {
 			sleep.For(ctx, retryDelay)
-			advanced = time.Now()
+			byID, advanced = nil, time.Now()
 			continue
 		}
 		next := make(map[uint64]progress)
@@ -93,16 +96,20 @@ func (w *Worker) drain(ctx context.Context) {
 	}
 }
 
-// step returns p unchanged after an error.
+// step runs the next step of a drop. After an error the outcome may be open, so the progress is not known.
 func (w *Worker) step(ctx context.Context, d schema.Drop, p progress) (progress, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if p.scanned {
 		return p, w.Finish(ctx, ddl.EndDrop(d))
 	}
+	if d.Listed && !p.known { // slots may have moved to a group that does not know that they were scanned
+		cursor, err := w.Progress(ctx, ddl.DropProgress(d))
+		return progress{cursor: max(cursor, p.cursor), known: err == nil}, err
+	}
 	next, err := w.Stride(ctx, ddl.DelDocs(d, p.cursor))
 	if err != nil {
-		return p, err
+		return progress{cursor: p.cursor}, err
 	}
-	return progress{cursor: next, scanned: next == 0}, nil
+	return progress{cursor: next, known: true, scanned: next == 0}, nil
 }

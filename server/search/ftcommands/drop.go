@@ -26,7 +26,7 @@ const (
 	dropPoll    = 5 * time.Millisecond
 )
 
-const errDropUnfinished resp.Error = "UNKNOWN the index is dropped, but its documents are still being deleted; repeat the command to wait for that"
+const errDropUnfinished resp.Error = "UNKNOWN the documents of the index are still being deleted; repeat the command to wait for that"
 
 // dropAtHome replaces a drop that is too long for one log entry by dropInStrides.
 func (c *Commands) dropAtHome(s *session.Session, decl *spec.Command, args [][]byte) (session.Handler, error) {
@@ -47,9 +47,17 @@ func (c *Commands) needsStrides(s *session.Session, decl *spec.Command, args [][
 		return false
 	}
 	_, leads, _ := c.shared.Replicator.Leader()
-	_, begun := c.shared.Machine.Catalog().Dropping(string(args[1]))
+	_, begun := findDrop(c.shared.Machine.Catalog(), args[1])
 	acceptsWrites := leads || s.Forwards() || c.shared.Mode == session.Cluster
 	return c.shared.Home.Sharded() || acceptsWrites && (begun || c.shared.Machine.Bytes() > maxAtomicDropBytes)
+}
+
+// findDrop returns the unfinished drop that has a name, or had it as an alias.
+func findDrop(c *schema.Catalog, name []byte) (schema.Drop, bool) {
+	if d, ok := c.Dropping(string(name)); ok {
+		return d, true
+	}
+	return c.ResolveDrop(string(name))
 }
 
 // dropInStrides marks an index as dropped, and waits until the leader has deleted its documents.
@@ -62,7 +70,7 @@ func (c *Commands) dropInStrides(s *session.Session, decl *spec.Command, args []
 		return err
 	}
 	catalog := c.shared.Machine.Catalog()
-	d, begun := catalog.Dropping(string(args[1]))
+	d, begun := findDrop(catalog, args[1])
 	if !begun {
 		d.Definition = catalog.Resolve(string(args[1]))
 	}
@@ -138,6 +146,12 @@ func (c *Commands) newDropWorker() *drop.Worker {
 		Stride: func(ctx context.Context, args [][]byte) (int64, error) {
 			if sh.Home.Sharded() {
 				return c.deleteInGroups(ctx, args)
+			}
+			return intReply(sh.RunTrusted(ctx, args, "", ""))
+		},
+		Progress: func(ctx context.Context, args [][]byte) (int64, error) {
+			if sh.Home.Sharded() {
+				return c.progressOfGroups(ctx, args)
 			}
 			return intReply(sh.RunTrusted(ctx, args, "", ""))
 		},

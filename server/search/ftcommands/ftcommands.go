@@ -6,6 +6,7 @@ package ftcommands
 import (
 	"context"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/shard/home"
 	"github.com/raftkv/raftkv/server/search"
@@ -40,6 +41,7 @@ func (c *Commands) FinishDrops(ctx context.Context) { c.drops.Run(ctx) }
 // Reads returns the commands that read search indexes. They are session commands because an index is
 // node-local, but count as reads. The state machine has those that change definitions.
 func (c *Commands) Reads() []session.Command {
+	onlySearch := spec.Recategorization{From: feature.SearchCategories, Categories: spec.CatSearch} // Redis omits @read
 	return []session.Command{
 		c.indexRead(spec.Command{
 			Name: "FT.SEARCH", Syntax: "index query [option [option ...]]", Since: "1.0.0", Cost: "O(N), where N is the number of matches",
@@ -62,19 +64,20 @@ func (c *Commands) Reads() []session.Command {
 		c.cursorCommand(),
 		c.indexRead(spec.Command{
 			Name: "FT.INFO", Syntax: "index", Since: "1.0.0", Cost: "O(1)", Tips: []string{"nondeterministic_output"},
-			Summary: "Returns the definition and statistics of an index.",
+			Summary: "Returns the definition and statistics of an index.", Recategorized: onlySearch,
 		}),
 		c.indexRead(spec.Command{
 			Name: "FT.TAGVALS", Syntax: "index field", Since: "1.0.0", Cost: "O(N), where N is the number of tags", Categories: spec.CatDangerous,
-			Summary: "Returns the distinct values of a tag field.",
+			Recategorized: spec.Recategorization{From: feature.SearchCategories, Categories: spec.CatSearch | spec.CatRead | spec.CatSlow | spec.CatDangerous},
+			Summary:       "Returns the distinct values of a tag field.",
 		}),
 		c.indexRead(spec.Command{
 			Name: "FT.EXPLAIN", Syntax: "index query [option [option ...]]", Since: "1.0.0", Cost: "O(N), where N is the length of the query",
-			Summary: "Returns the parsed form of a query.",
+			Summary: "Returns the parsed form of a query.", Recategorized: onlySearch,
 		}),
 		c.indexRead(spec.Command{
 			Name: "FT.EXPLAINCLI", Syntax: "index query [option [option ...]]", Since: "1.0.0", Cost: "O(N), where N is the length of the query",
-			Summary: "Returns the parsed form of a query, as an array of lines.",
+			Summary: "Returns the parsed form of a query, as an array of lines.", Recategorized: onlySearch,
 		}),
 	}
 }

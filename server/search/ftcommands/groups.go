@@ -24,6 +24,18 @@ func (c *Commands) deleteInGroups(ctx context.Context, args [][]byte) (int64, er
 	return 0, ddl.ErrOtherGroup
 }
 
+// progressOfGroups returns the highest reply of any group to a result of ddl.DropProgress.
+func (c *Commands) progressOfGroups(ctx context.Context, args [][]byte) (highest int64, _ error) {
+	for _, g := range c.shared.Machine.ShardsOrWaiting(c.shared.Group).Groups {
+		cursor, err := intReply(topicDelDocs.Call(ctx, c.shared.Home.CallIdempotent, g.Name, args))
+		if err != nil && !errors.Is(err, ddl.ErrIndexChanged) { // a group that lacks the drop has run no stride
+			return 0, err
+		}
+		highest = max(highest, cursor)
+	}
+	return highest, nil
+}
+
 func (c *Commands) handleDelDocs(ctx context.Context, args [][]byte) ([]byte, error) {
 	if len(args) == 0 || string(args[0]) != ddl.NameDelDocs {
 		return nil, errors.New("unexpected command")

@@ -6,19 +6,18 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/permission"
+	"github.com/raftkv/raftkv/fsm/search/ddl"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/search"
 	"github.com/raftkv/raftkv/server/session"
 )
 
-// createTimeout is how long FT.CREATE waits until the documents of a dropped index with its name are deleted.
-const createTimeout = 30 * time.Second
+// nameTimeout is how long a command waits until the documents of a dropped index that it names are deleted.
+const nameTimeout = 30 * time.Second
 
-const (
-	errCreateTooEarly resp.Error = "TRYAGAIN the documents of a dropped index with this name are still being deleted"
-	errIndexInMulti   resp.Error = "ERR with several groups, a transaction cannot change search indexes"
-)
+const errIndexInMulti resp.Error = "ERR with several groups, a transaction cannot change search indexes"
 
 // Preparations returns what the client's node does for each data command that reads or changes definitions.
 func (c *Commands) Preparations() (list []session.Preparation) {
@@ -26,14 +25,18 @@ func (c *Commands) Preparations() (list []session.Preparation) {
 		if decl.Group != spec.Search {
 			continue
 		}
-		p := session.Preparation{Name: decl.Name, Before: c.syncDefinitions, AtHome: c.changeAtHome}
+		p := session.Preparation{Name: decl.Name, Before: c.awaitIndexAt(1), AtHome: c.changeAtHome}
 		switch decl.Name {
 		case "FT.CREATE":
 			p.Before, p.AtHome = c.admit, c.createAtHome
 		case "FT.ALTER":
 			p.Before = c.admit
 		case "FT.DROPINDEX", "FT.DROP":
-			p.AtHome = c.dropAtHome
+			p.Before, p.AtHome = c.beforeDrop, c.dropAtHome
+		case "FT.ALIASUPDATE": // an alias may move away from an index that is being dropped
+			p.Before = c.awaitIndexAt(2)
+		case "FT.ALIASADD":
+			p.Before = c.awaitIndexAt(1, 2)
 		}
 		list = append(list, p)
 	}
@@ -53,31 +56,58 @@ func (c *Commands) syncDefinitions(s *session.Session, _ *spec.Command, _ [][]by
 	return nil
 }
 
+// awaitIndexAt returns a preparation that updates the definitions, and waits for the drops that hold the names at the
+// given positions.
+func (c *Commands) awaitIndexAt(positions ...int) func(*session.Session, *spec.Command, [][]byte) error {
+	return func(s *session.Session, decl *spec.Command, args [][]byte) error {
+		err := c.syncDefinitions(s, decl, args)
+		bare, skip := decl.Bare()
+		for _, at := range positions {
+			if err == nil && skip+at < len(args) && !bare.HasKeys() && !s.Trusted() && !s.InTransaction() {
+				err = c.awaitName(s, args[skip+at])
+			}
+		}
+		return err
+	}
+}
+
+// beforeDrop leaves the wait for an earlier drop to dropInStrides if that runs.
+func (c *Commands) beforeDrop(s *session.Session, decl *spec.Command, args [][]byte) error {
+	if deletes, _ := ddl.DeletesDocuments(args); deletes && decl.Inner == nil {
+		return c.syncDefinitions(s, decl, args)
+	}
+	return c.awaitIndexAt(1)(s, decl, args)
+}
+
 // admit refuses a new or extended index for which there is no memory.
 func (c *Commands) admit(s *session.Session, decl *spec.Command, args [][]byte) error {
-	if err := c.syncDefinitions(s, decl, args); err != nil || s.Trusted() {
+	if err := c.awaitIndexAt(1)(s, decl, args); err != nil || s.Trusted() {
 		return err
 	}
 	bare, skip := decl.Bare()
 	args = args[skip:]
 	if !s.InTransaction() {
 		s.FlushBatch() // the pipeline may have written the documents
-		if decl.Name == "FT.CREATE" && !c.awaitName(s.Context(), string(args[1])) {
-			return errCreateTooEarly
-		}
 	}
 	return c.engine.Admit(s.Context(), args, func(def *schema.Definition) bool {
 		return s.Account().Permissions().AllowsPrefixes(bare, args, def.Prefixes, permission.Reading)
 	})
 }
 
-// awaitName waits until no unfinished drop holds the name of a new index, and reports whether the name is free.
-func (c *Commands) awaitName(ctx context.Context, name string) bool {
-	ctx, cancel := context.WithCancel(ctx)
+// awaitName waits until no unfinished drop holds a name or alias.
+func (c *Commands) awaitName(s *session.Session, name []byte) error {
+	d, taken := findDrop(c.shared.Machine.Catalog(), name)
+	if !taken {
+		return nil
+	}
+	s.FlushBatch()
+	ctx, cancel := context.WithCancel(s.Context())
 	defer cancel()
 	defer context.AfterFunc(c.shared.Stopping, cancel)()
-	d, taken := c.shared.Machine.Catalog().Dropping(name)
-	return !taken || c.awaitDrop(ctx, d, createTimeout)
+	if !c.awaitDrop(ctx, d, nameTimeout) {
+		return search.ErrDropping
+	}
+	return nil
 }
 
 // changeAtHome refuses a change that a transaction would have to make in the home group.

@@ -1,6 +1,8 @@
 package ftcommands
 
 import (
+	"errors"
+
 	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
@@ -14,8 +16,8 @@ import (
 
 const (
 	// A transaction that writes runs inside Apply, which must not wait for an index.
-	errSearchWithWrites resp.Error = "ERR a transaction cannot both write and query a search index"
-	errSearchForwarded  resp.Error = "ERR this node's state has diverged; run the query at another node"
+	errWriteAfterQuery resp.Error = "ERR a transaction cannot write after it has queried a search index"
+	errSearchForwarded resp.Error = "ERR this node's state has diverged; run the query at another node"
 )
 
 // read runs a command that reads an index, outside a transaction.
@@ -23,6 +25,14 @@ func (c *Commands) read(s *session.Session, args [][]byte, w *resp.Writer) error
 	if s.InExec() { // ReadTransaction has not run, because the leader ran the data commands
 		return errSearchForwarded
 	}
+	err := c.tryRead(s, args, w)
+	if errors.Is(err, search.ErrDropping) && c.awaitName(s, args[1]) == nil {
+		return c.tryRead(s, args, w)
+	}
+	return err
+}
+
+func (c *Commands) tryRead(s *session.Session, args [][]byte, w *resp.Writer) error {
 	decl := c.shared.Catalog.Find(args)
 	var reply search.Reply
 	err := s.ReadDerived(func(now int64) (err error) {
@@ -59,10 +69,10 @@ func newCall(s *session.Session, a *users.Account, decl *spec.Command, args [][]
 }
 
 // CheckTransaction implements session.ViewReader.
-func (c *Commands) CheckTransaction(writes bool) error {
+func (c *Commands) CheckTransaction(writesLater bool) error {
 	switch {
-	case writes:
-		return errSearchWithWrites
+	case writesLater:
+		return errWriteAfterQuery
 	case c.shared.Machine.Shards().Sharded():
 		return search.ErrShardedTransaction
 	}
@@ -71,9 +81,18 @@ func (c *Commands) CheckTransaction(writes bool) error {
 
 // ReadTransaction implements session.ViewReader.
 func (c *Commands) ReadTransaction(s *session.Session, t session.ViewTransaction, now int64, w *resp.Writer) ([]search.Reply, error) {
-	calls := make([]search.Call, len(t.Reads))
-	for i, r := range t.Reads {
+	return c.engine.ReadTransaction(s.Context(), search.Transaction{Data: t.Data, Calls: newCalls(s, t.Reads)}, now, w)
+}
+
+// FollowWrites implements session.ViewReader.
+func (c *Commands) FollowWrites(s *session.Session, reads []session.DerivedRead) (session.Followup, error) {
+	return c.engine.Follow(s.Context(), newCalls(s, reads))
+}
+
+func newCalls(s *session.Session, reads []session.DerivedRead) []search.Call {
+	calls := make([]search.Call, len(reads))
+	for i, r := range reads {
 		calls[i] = newCall(s, r.Account, r.Decl, r.Args)
 	}
-	return c.engine.ReadTransaction(s.Context(), search.Transaction{Data: t.Data, Calls: calls}, now, w)
+	return calls
 }

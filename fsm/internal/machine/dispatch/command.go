@@ -101,7 +101,7 @@ func (c *Command) CheckPrefixes(v *keyspace.View, args [][]byte, p *permission.P
 	if p == nil {
 		return nil
 	}
-	prefixes, need := c.Prefixes(v.Catalog(), args)
+	prefixes, need := c.Prefixes(v, args)
 	if !p.AllowsPrefixes(c.Spec(), args, prefixes, need) {
 		return schema.ErrNoPermission
 	}

@@ -177,17 +177,31 @@ func (l *Lock[S]) Enter(keys *keyspace.Space, state S) *View[S] {
 	l.views.Lock()
 	defer l.views.Unlock()
 	if l.current == nil {
-		v := l.spare
-		if v == nil {
-			v = new(View[S])
-			v.Keys.Lock = new(sync.Mutex)
-		}
-		v.Keys.Fill(keys)
-		v.State, v.size = state, keys.Bytes()
-		l.current, l.spare = v, nil
+		l.current = l.fill(keys, state)
 	}
 	l.current.readers++
 	return l.current
+}
+
+// EnterOvertaken is like Enter for the holder of the exclusive lock, who may go on writing.
+func (l *Lock[S]) EnterOvertaken(keys *keyspace.Space, state S) *View[S] {
+	l.views.Lock()
+	defer l.views.Unlock()
+	v := l.fill(keys, state)
+	v.Keys.Pin()
+	v.readers, v.overtaken, l.pinned = 1, true, append(l.pinned, v)
+	return v
+}
+
+func (l *Lock[S]) fill(keys *keyspace.Space, state S) *View[S] {
+	v := l.spare
+	if l.spare = nil; v == nil {
+		v = new(View[S])
+		v.Keys.Lock = new(sync.Mutex)
+	}
+	v.Keys.Fill(keys)
+	v.State, v.size = state, keys.Bytes()
+	return v
 }
 
 // Join begins another read of a view that the caller is reading, and returns it.

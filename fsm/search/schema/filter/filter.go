@@ -67,6 +67,9 @@ func (f *Filter) Accepts(v *keyspace.View, e keyspace.Entry) bool {
 	if !f.def.Covers(string(e.Key()[:min(len(e.Key()), schema.MaxName)])) || (f.def.On == schema.Hash) != (e.Type() == hash.TypeID) {
 		return false
 	}
+	if s := f.def.Skips; len(s) > 0 && s[0].Field == 0 && !v.WrittenSince(e, s[0].Version) {
+		return false
+	}
 	var holder document.Holder
 	if f.def.On == schema.JSON {
 		if holder, _ = e.Value().(document.Holder); holder == nil {
