@@ -58,7 +58,7 @@ type Node struct {
 
 	SkipEmpty bool // a fuzzy term does not match the empty string, which dialect 1 does not have
 
-	fromParam bool     // a parameter supplies the text, which may then be empty in any field
+	fromParam bool     // a parameter supplies the tag, which may then be empty in any field
 	verbatim  bool     // gets no stems or synonyms
 	expanded  bool     // is a stem or synonym
 	written   []string // the words of a tag as the query has them

@@ -99,7 +99,7 @@ func (p *parser) term() *Node {
 	kind := p.tok.kind
 	word := p.word()
 	n.Text = text.Fold(unescape(word))
-	if n.fromParam = kind == tokParam; n.fromParam {
+	if kind == tokParam {
 		_, err := strconv.ParseFloat(word, 64)
 		n.verbatim = err == nil
 	} else {
