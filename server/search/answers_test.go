@@ -220,13 +220,6 @@ func TestDistanceOfAnUnmatchedAlternative(t *testing.T) {
 	})
 }
 
-func TestDottedI(t *testing.T) {
-	checkAnswers(t, "FT.CREATE i SCHEMA city TAG\nHSET a city İzmir",
-		[2]string{"FT.SEARCH i @city:{i\u0307zmir} NOCONTENT", "[1 a]"},
-		[2]string{"FT.SEARCH i @city:{izmir} NOCONTENT", "[1 a]"},
-	)
-}
-
 func TestEmptyStrings(t *testing.T) {
 	r := checkAnswers(t, "FT.CREATE i SCHEMA t TEXT INDEXEMPTY tag TAG")
 	r.do("HSET", "a", "t", "")

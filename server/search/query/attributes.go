@@ -56,6 +56,10 @@ func (p *parser) apply(n *Node, name, value string) bool {
 		n.Vector.name = value
 	case n.Vector != nil && isVectorOption(lower):
 		p.addOption(n.Vector, name, value)
+	case n.Kind == Nearest && lower == "shard_k_ratio": // it only permits an inexact result
+		if ratio, ok := ParseNumber(value); !ok || ratio <= 0 || ratio > 1 {
+			p.failf("Invalid shard k ratio value: must be greater than 0 and at most 1")
+		}
 	case n.Vector != nil && lower == "rerank": // Redis has it only for indexes on disk
 		p.failVector("Invalid option")
 	default:

@@ -69,10 +69,10 @@ func normalize(word string) string {
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 
 // Fold returns s in lowercase. Unlike strings.ToLower, it keeps bytes that are not UTF-8, so
-// distinct binary values stay distinct. An i with a combining dot, the lowercase of İ in Redis, becomes a plain i as İ does.
+// distinct binary values stay distinct.
 func Fold(s string) string {
 	if utf8.ValidString(s) {
-		return strings.ReplaceAll(strings.ToLower(s), "i\u0307", "i")
+		return strings.ToLower(s)
 	}
 	folded := make([]byte, 0, len(s))
 	for len(s) > 0 {
