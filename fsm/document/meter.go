@@ -31,6 +31,13 @@ func (b *WorkMeter) Spend(steps int) bool {
 // Reserve accounts for temporary memory, and reports whether it may be allocated.
 func (b *WorkMeter) Reserve(bytes int) bool { return b == nil || b.Memory.Reserve(bytes) }
 
+// Release returns memory that Reserve has granted.
+func (b *WorkMeter) Release(bytes int) {
+	if b != nil {
+		b.Memory.Release(bytes)
+	}
+}
+
 // Exhausted reports whether steps or memory have been refused.
 func (b *WorkMeter) Exhausted() bool {
 	return b != nil && (b.Steps > b.MaxSteps || b.Memory.Exceeded())

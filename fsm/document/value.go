@@ -48,6 +48,9 @@ func NewNull() Value { return Value{data: []byte{tagNull}} }
 // NewInt returns an Integer.
 func NewInt(n int64) Value { return Value{data: appendInt(nil, n)} }
 
+// NewUint returns an Integer.
+func NewUint(n uint64) Value { return Value{data: appendUint(nil, n)} }
+
 // NewFloat returns a Float. f must be finite.
 func NewFloat(f float64) Value { return Value{data: appendFloat(nil, f)} }
 
@@ -90,6 +93,15 @@ func (v Value) Int() (n int64, ok bool) {
 		return n, true
 	}
 	return int64(v.data[0] - tagSmallInt), true
+}
+
+// Uint returns the value of an Integer. ok is false for other kinds, and below 0.
+func (v Value) Uint() (n uint64, ok bool) {
+	if v.tree == nil && v.data[0] == tagUint {
+		return binary.LittleEndian.Uint64(v.data[1:]), true
+	}
+	i, ok := v.Int()
+	return uint64(i), ok && i >= 0
 }
 
 // Float returns the value of a number, or 0 for other kinds.

@@ -10,6 +10,10 @@ type condition struct {
 	group       filter
 	operator    operator
 	left, right operand
+
+	// Only in the Extended dialect. If sides is set, it replaces left and right.
+	negated bool
+	sides   *[2]expression
 }
 
 type operator uint8
@@ -23,10 +27,24 @@ const (
 	equal
 	unequal
 	matches
+
+	// Only in the Extended dialect.
+	memberOf
+	notMemberOf
+	subsetOf
+	anyOf
+	noneOf
+	sizeOf
+	size
+	empty
 )
 
 // operators holds the spellings, with each before its prefixes.
-var operators = [...]string{atLeast: ">=", greater: ">", atMost: "<=", less: "<", equal: "==", unequal: "!=", matches: "=~"}
+var operators = [...]string{
+	atLeast: ">=", greater: ">", atMost: "<=", less: "<", equal: "==", unequal: "!=", matches: "=~",
+	memberOf: "in", notMemberOf: "nin", subsetOf: "subsetof", anyOf: "anyof", noneOf: "noneof",
+	sizeOf: "sizeof", size: "size", empty: "empty",
+}
 
 // operand is a literal, or a path from '@' or '$'.
 type operand struct {
@@ -43,7 +61,7 @@ func (w *walker) passes(f filter, current document.Value) bool {
 	for i := 0; i < len(f) && !passed; i++ {
 		passed = true
 		for j := 0; j < len(f[i]) && passed; j++ {
-			passed = w.meter.Spend(visitSteps) && w.holds(&f[i][j], current)
+			passed = w.meter.Spend(visitSteps) && w.holds(&f[i][j], current) != f[i][j].negated
 		}
 	}
 	w.tracking = tracking
@@ -52,8 +70,13 @@ func (w *walker) passes(f filter, current document.Value) bool {
 
 // holds evaluates c. A comparison holds if it does for any pair of matches, and != negates ==.
 func (w *walker) holds(c *condition, current document.Value) bool {
-	if c.group != nil {
+	switch {
+	case c.group != nil:
 		return w.passes(c.group, current)
+	case c.sides != nil:
+		return w.relates(c, current)
+	case w.extended && c.operator == exists && c.left.origin == 0 && c.left.literal.Kind() == document.Bool:
+		return c.left.literal.Bool()
 	}
 	found := w.some(&c.left, current, func(x document.Value) bool {
 		return c.operator == exists || w.some(&c.right, current, func(y document.Value) bool { return w.compare(c, x, y) })
@@ -81,7 +104,7 @@ func (w *walker) compare(c *condition, x, y document.Value) bool {
 	case equal, unequal:
 		return document.Numeric.Equal(x, y, w.meter)
 	case matches:
-		return c.left.origin != 0 && x.Kind() == document.String && y.Kind() == document.String && w.search(y.Text(), x.Text())
+		return (c.left.origin != 0 || w.extended) && x.Kind() == document.String && y.Kind() == document.String && w.search(y.Text(), x.Text())
 	}
 	order, ok := document.Compare(x, y)
 	switch {

@@ -43,7 +43,9 @@ type parser struct {
 	text    []byte
 	at      int
 	nesting int
-	err     error
+	// extended selects the Extended dialect; see parse_expression.go.
+	extended bool
+	err      error
 }
 
 func parse(text []byte) ([]segment, error) {
@@ -105,11 +107,13 @@ func (p *parser) segments() (list []segment) {
 	if p.nesting == 0 {
 		list = make([]segment, 0, 4)
 	}
-	if c := p.peek(); c == '*' || isNameByte(c) {
+	if c := p.peek(); (c == '*' || isNameByte(c)) && !p.atOperator() {
 		list = append(list, p.selector())
 	}
 	for {
 		switch {
+		case p.atMethod():
+			return list
 		case p.accept(".."):
 			list = append(list, segment{kind: descendants}, p.selector())
 		case p.accept("."), p.peek() == '[':
@@ -229,10 +233,15 @@ func (p *parser) string() (text []byte) {
 	}
 }
 
-func (p *parser) filter() (f filter) {
+// enter counts a level of nesting, which the caller must subtract again.
+func (p *parser) enter() {
 	if p.nesting++; p.nesting > MaxNesting {
 		p.stop(ErrTooComplex)
 	}
+}
+
+func (p *parser) filter() (f filter) {
+	p.enter()
 	for more := true; more; more = p.accept("||") {
 		all := []condition{p.condition()}
 		for p.accept("&&") {
@@ -248,6 +257,9 @@ func (p *parser) filter() (f filter) {
 }
 
 func (p *parser) condition() (c condition) {
+	if p.extended {
+		return p.relation()
+	}
 	if p.accept("(") {
 		if c.group = p.filter(); !p.accept(")") {
 			p.fail(wantOperator)

@@ -19,7 +19,11 @@ const (
 type Path struct {
 	segments []segment
 	legacy   bool
-	unusual  bool // the text has a space, or is a legacy path that starts with '$'
+	unusual  bool // servers may disagree on the text, for example because it has a space
+	extended bool // compiled in the Extended dialect
+
+	projection *expression // if set, the path computes values
+	computed   bool        // the projection is its only meaning, so segments is void
 }
 
 // segment maps a value to some of its children, or for descendants to itself and all its descendants.
@@ -46,8 +50,8 @@ const (
 
 type slice struct{ start, end, step int }
 
-// IsLegacy reports whether text is a legacy path. Commands reply with one value for a legacy path, and with all
-// matches for a JSONPath.
+// IsLegacy reports whether text is a legacy path in the Basic dialect. Commands reply with one value for a legacy
+// path, and with all matches for a JSONPath.
 func IsLegacy(text []byte) bool {
 	return len(text) == 0 || text[0] != '$' || len(text) > 1 && text[1] != '.' && text[1] != '['
 }
@@ -60,8 +64,8 @@ var (
 	legacyRoot = &Path{legacy: true}
 )
 
-// Compile parses a path in either syntax. The result may alias text. The error is document.ErrNotUTF8,
-// ErrTooComplex or a *SyntaxError.
+// Compile parses a JSONPath or legacy path in the Basic dialect. The result may alias text. The error is
+// document.ErrNotUTF8, ErrTooComplex or a *SyntaxError.
 func Compile(text []byte) (*Path, error) {
 	legacy := IsLegacy(text)
 	unusual := bytes.IndexByte(text, ' ') >= 0 || legacy && bytes.HasPrefix(text, []byte("$"))
@@ -72,20 +76,23 @@ func Compile(text []byte) (*Path, error) {
 		return legacyRoot, nil
 	case IsRoot(text):
 		return root, nil
-	case legacy && len(text) > 0 && text[0] == '.':
-		text = slices.Concat([]byte("$"), text)
 	case legacy:
-		text = slices.Concat([]byte("$."), text)
+		text = fromLegacy(text)
 	}
 	segments, err := parse(text)
 	if err != nil {
 		return nil, err
 	}
-	return &Path{segments, legacy, unusual}, nil
+	return &Path{segments: segments, legacy: legacy, unusual: unusual}, nil
 }
 
-// CompileSteps returns the price of Compile.
-func CompileSteps(text []byte) int { return 2 * min(len(text), MaxLen) }
+// fromLegacy returns the JSONPath for a legacy path other than the root.
+func fromLegacy(text []byte) []byte {
+	if len(text) > 0 && text[0] == '.' {
+		return slices.Concat([]byte("$"), text)
+	}
+	return slices.Concat([]byte("$."), text)
+}
 
 // Legacy reports whether p was compiled from a legacy path.
 func (p *Path) Legacy() bool { return p.legacy }
@@ -114,18 +121,18 @@ func (p *Path) CutName() (parent *Path, name []byte, ok bool) {
 	if last < 0 || p.segments[last].kind != oneName {
 		return nil, nil, false
 	}
-	return &Path{p.segments[:last], p.legacy, p.unusual}, p.segments[last].name, true
+	return &Path{segments: p.segments[:last], legacy: p.legacy, unusual: p.unusual, extended: p.extended}, p.segments[last].name, true
 }
 
 // Each calls yield with each match in doc, until it returns false or b runs out.
 func (p *Path) Each(doc document.Value, b *document.WorkMeter, yield func(document.Value) bool) {
-	w := walker{root: doc, meter: b}
+	w := walker{root: doc, extended: p.extended, meter: b}
 	w.walk(p.segments, doc, yield)
 }
 
 // Locate is like Each, but also passes the location of each match, which is valid only during the call.
 func (p *Path) Locate(doc document.Value, b *document.WorkMeter, yield func(at []document.PathElement, match document.Value) bool) {
-	w := walker{root: doc, meter: b, tracking: true, at: make([]document.PathElement, 0, min(len(p.segments), 8))}
+	w := walker{root: doc, extended: p.extended, meter: b, tracking: true, at: make([]document.PathElement, 0, min(len(p.segments), 8))}
 	w.walk(p.segments, doc, func(match document.Value) bool { return yield(w.at, match) })
 }
 

@@ -9,6 +9,9 @@ type walker struct {
 	root  document.Value
 	meter *document.WorkMeter
 
+	extended bool
+	reserved int // bytes of the intermediate results of expressions
+
 	tracking bool
 	at       []document.PathElement // the current location, if tracking
 

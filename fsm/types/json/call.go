@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/document"
 	"github.com/raftkv/raftkv/fsm/document/jsonpath"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
@@ -97,11 +98,29 @@ func (c *call) pathAt(i int) []byte {
 	return legacyRoot
 }
 
+// follows810 reports whether the commands follow RedisJSON 8.10 rather than 8.8.
+func follows810(v *keyspace.View) bool { return v.ClusterVersion >= feature.JSON810 }
+
+func dialectOf(v *keyspace.View) jsonpath.Dialect { return jsonpath.Dialect(follows810(v)) }
+
+func (c *call) isLegacy(path []byte) bool { return dialectOf(c.view).IsLegacy(path) }
+
+// compile parses a path that must select values of the document.
 func (c *call) compile(text []byte) (*jsonpath.Path, error) {
-	if !c.meter.Spend(jsonpath.CompileSteps(text)) {
+	p, err := c.compileQuery(text)
+	if err == nil && !p.Selects() {
+		return nil, errProjection
+	}
+	return p, err
+}
+
+// compileQuery is like compile, but also accepts a projection.
+func (c *call) compileQuery(text []byte) (*jsonpath.Path, error) {
+	d := dialectOf(c.view)
+	if !c.meter.Spend(d.CompileSteps(text)) {
 		return nil, errTooMuchWork
 	}
-	p, err := jsonpath.Compile(text)
+	p, err := d.Compile(text)
 	return p, replyError("", err)
 }
 
@@ -140,6 +159,9 @@ func isLimit(err error) bool {
 	return is
 }
 
+// isReported reports whether err reaches the client of a command that replies with null for an invalid path.
+func isReported(err error) bool { return isLimit(err) || err == errProjection }
+
 // first returns the first match of a path. The error is errNoPath if there is none.
 func (c *call) first(root document.Value, path []byte) (match document.Value, err error) {
 	p, err := c.compile(path)
@@ -154,16 +176,28 @@ func (c *call) first(root document.Value, path []byte) (match document.Value, er
 }
 
 // all returns the matches of a path.
-func (c *call) all(root document.Value, path []byte) (matches []document.Value, err error) {
+func (c *call) all(root document.Value, path []byte) ([]document.Value, error) {
 	p, err := c.compile(path)
 	if err != nil {
 		return nil, err
 	}
+	return c.matches(root, p), nil
+}
+
+// results returns the values that p computes, or else its matches.
+func (c *call) results(root document.Value, p *jsonpath.Path) []document.Value {
+	if values, computed := p.Project(root, &c.meter); computed {
+		return values
+	}
+	return c.matches(root, p)
+}
+
+func (c *call) matches(root document.Value, p *jsonpath.Path) (matches []document.Value) {
 	p.Each(root, &c.meter, func(match document.Value) bool {
 		matches = command.AppendReserved(c.view, matches, match, valueBytes)
 		return c.meter.Spend(matchSteps)
 	})
-	return matches, nil
+	return matches
 }
 
 // parseInts parses as many of args as there are variables.

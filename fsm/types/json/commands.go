@@ -65,17 +65,17 @@ func pathVisits(v *keyspace.View, key, path []byte, printsMatches bool) int {
 		return 1
 	}
 	n := 1 + e.Size()/bytesPerVisit
-	if bytes.Count(path, []byte(".."))+bytes.Count(path, []byte("?"))+bytes.Count(path, []byte(",")) > 1 {
+	if bytes.Count(path, []byte(".."))+bytes.Count(path, []byte("?"))+bytes.Count(path, []byte(",")) > 1 || mayCompute(path) {
 		return n * multiplied
 	}
 	if n < command.LongRead {
 		return n
 	}
 	d, ok := e.Value().(*Document)
-	p, err := jsonpath.Compile(path)
+	p, err := dialectOf(v).Compile(path)
 	switch {
 	case !ok || err != nil:
-	case !p.Definite():
+	case !p.Definite() || !p.Plain() && bytes.ContainsAny(path, "(~ "):
 		return n
 	case printsMatches:
 		if match, ok := p.First(d.root, nil); ok {
@@ -88,7 +88,12 @@ func pathVisits(v *keyspace.View, key, path []byte, printsMatches bool) int {
 // mayRepeat implements Command.Unbounded: it reports whether the reply may repeat parts of a document.
 func mayRepeat(args command.Args) bool {
 	last := args[len(args)-1]
-	return len(args) > 3 && command.Is(args[0], "JSON.GET") || bytes.Contains(last, []byte("..")) || bytes.Contains(last, []byte(","))
+	return len(args) > 3 && command.Is(args[0], "JSON.GET") || bytes.Contains(last, []byte("..")) || bytes.Contains(last, []byte(",")) || mayCompute(last)
+}
+
+// mayCompute reports whether a path may have several calls or a word operator, whose work and results multiply.
+func mayCompute(path []byte) bool {
+	return bytes.Count(path, []byte("(")) > 1 || bytes.Contains(path, []byte("of")) && bytes.Contains(path, []byte("?"))
 }
 
 // growth predicts the bytes that storing values at each match of a path adds, beyond their text.
@@ -104,8 +109,8 @@ func growth(v *keyspace.View, key, path []byte, values ...[]byte) (n int64) {
 		return n
 	}
 	d, ok := e.Value().(*Document)
-	p, err := jsonpath.Compile(path)
-	if !ok || err != nil || p.Definite() {
+	p, err := dialectOf(v).Compile(path)
+	if !ok || err != nil || !p.Selects() || p.Definite() {
 		return n
 	}
 	matches, b := int64(0), document.WorkMeter{MaxSteps: maxEstimateSteps}

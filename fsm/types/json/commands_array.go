@@ -6,7 +6,6 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/document"
-	"github.com/raftkv/raftkv/fsm/document/jsonpath"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -150,7 +149,7 @@ func cmdArrPop(c *write) (err error) {
 	if c.ignoreArgsAfter(3); len(c.args) > 3 && parseInts(c.args[3:], &index) != nil {
 		c.ignoreArgsAfter(2) // as Redis does
 	}
-	if format != asStrings && jsonpath.IsLegacy(c.pathAt(2)) {
+	if format != asStrings && c.isLegacy(c.pathAt(2)) {
 		return errLegacyFormat
 	}
 	r, err := c.run(c.pathAt(2), onArrays(true, func(array document.Value, _ int) (result, error) {

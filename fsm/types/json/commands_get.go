@@ -88,15 +88,23 @@ func cmdGet(c *call) error {
 }
 
 func (c *call) printPath(p *document.Printer, root document.Value, text []byte) error {
-	path, err := c.compile(text)
+	path, err := c.compileQuery(text)
 	if err != nil {
 		return err
 	}
 	return c.printMatches(p, root, path, path.Legacy())
 }
 
-// printMatches prints the first match, or an array of all matches.
+// printMatches prints the first match, or an array of all matches. The values of a projection are always an array.
 func (c *call) printMatches(p *document.Printer, root document.Value, path *jsonpath.Path, onlyFirst bool) error {
+	if values, computed := path.Project(root, &c.meter); computed {
+		p.Open('[')
+		for _, v := range values {
+			p.Value(v)
+		}
+		p.Close(']')
+		return nil
+	}
 	if onlyFirst {
 		match, ok := path.First(root, &c.meter)
 		if !ok {
@@ -117,12 +125,12 @@ func (c *call) printMatches(p *document.Printer, root document.Value, path *json
 
 // printPaths prints an object with a member for each path. As in Redis, it omits invalid paths.
 func (c *call) printPaths(p *document.Printer, root document.Value, paths [][]byte) error {
-	legacy := !slices.ContainsFunc(paths, func(text []byte) bool { return !jsonpath.IsLegacy(text) })
+	legacy := !slices.ContainsFunc(paths, func(text []byte) bool { return !c.isLegacy(text) })
 	c.meter.Spend(2 * command.SortSteps(len(paths)))
 	repeats := repeated(paths)
 	p.Open('{')
 	for i, text := range paths {
-		path, err := c.compile(text)
+		path, err := c.compileQuery(text)
 		if isLimit(err) {
 			return err
 		}
@@ -153,12 +161,14 @@ func repeated(words [][]byte) (first []int) {
 	return first
 }
 
-// writeExpanded replies with an array of matches for each path. An invalid path has none.
+// writeExpanded replies with an array of matches for each path. In RedisJSON 8.8, an invalid path has none.
 func (c *call) writeExpanded(root document.Value, o *getOptions) error {
 	c.w.Array(len(o.paths))
-	for _, path := range o.paths {
-		matches, err := c.all(root, path)
-		if isLimit(err) {
+	for _, text := range o.paths {
+		var matches []document.Value
+		if path, err := c.compileQuery(text); err == nil {
+			matches = c.results(root, path)
+		} else if isLimit(err) || follows810(c.view) {
 			return err
 		}
 		c.w.Array(len(matches))
@@ -189,7 +199,7 @@ var declMGet = command.Command{
 // cmdMGet replies with null instead of any of Redis's errors.
 func cmdMGet(c *call) error {
 	keys := c.args[1 : len(c.args)-1]
-	path, err := c.compile(c.args[len(c.args)-1])
+	path, err := c.compileQuery(c.args[len(c.args)-1])
 	if isLimit(err) {
 		return err
 	}
@@ -223,5 +233,24 @@ func cmdResp(c *call) error {
 		return err
 	}
 	c.allow(2 * root.Size()) // every scalar becomes a reply
-	return c.inspect(root, c.pathAt(2), func(v document.Value) error { return c.writeTree(v, true) })
+	path, err := c.compileQuery(c.pathAt(2))
+	if err != nil {
+		return err
+	}
+	values, computed := path.Project(root, &c.meter)
+	switch {
+	case computed:
+	case !path.Legacy():
+		values = c.matches(root, path)
+	default:
+		if match, ok := path.First(root, &c.meter); ok {
+			return c.writeTree(match, true)
+		}
+		return errNoPath
+	}
+	c.w.Array(len(values))
+	for i := 0; i < len(values) && err == nil; i++ {
+		err = c.writeTree(values[i], true)
+	}
+	return err
 }

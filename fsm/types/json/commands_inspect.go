@@ -3,7 +3,6 @@ package json
 import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/document"
-	"github.com/raftkv/raftkv/fsm/document/jsonpath"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -11,7 +10,7 @@ import (
 // inspect replies with describe's reply for the first match of a legacy path, or else with an array of its replies
 // for all matches.
 func (c *call) inspect(root document.Value, path []byte, describe func(document.Value) error) error {
-	if jsonpath.IsLegacy(path) {
+	if c.isLegacy(path) {
 		match, err := c.first(root, path)
 		if err != nil {
 			return err
@@ -39,7 +38,7 @@ type inspection struct {
 
 func (in inspection) run(c *call) error {
 	path := c.pathAt(2)
-	legacy, matched := jsonpath.IsLegacy(path), false
+	legacy, matched := c.isLegacy(path), false
 	root, exists, err := c.find(c.args[1])
 	if err == nil && !exists && !legacy {
 		return in.noKey
@@ -58,7 +57,7 @@ func (in inspection) run(c *call) error {
 		c.w.Null()
 		return nil
 	})
-	if legacy && in.lenient && !matched && !isLimit(err) {
+	if legacy && in.lenient && !matched && !isReported(err) {
 		c.w.Null()
 		return nil
 	}
@@ -152,7 +151,7 @@ func cmdType(c *call) error {
 		c.w.BulkString(kindNames[v.Kind()])
 		return nil
 	})
-	if err != nil && jsonpath.IsLegacy(c.pathAt(2)) && !isLimit(err) {
+	if err != nil && c.isLegacy(c.pathAt(2)) && !isReported(err) {
 		c.w.Null()
 		return nil
 	}
@@ -191,7 +190,7 @@ func cmdArrIndex(c *call) error {
 		switch {
 		case v.Kind() == document.Array:
 			c.w.Int(int64(c.indexOf(v, wanted, start, stop)))
-		case jsonpath.IsLegacy(c.args[2]):
+		case c.isLegacy(c.args[2]):
 			return errWantArray
 		default:
 			c.w.Null()
@@ -253,7 +252,7 @@ func cmdDebugMemory(c *call) error {
 			c.w.Int(int64(v.Size()))
 			return nil
 		})
-	case jsonpath.IsLegacy(c.pathAt(3)):
+	case c.isLegacy(c.pathAt(3)):
 		c.w.Int(0)
 	default:
 		c.w.Array(0)

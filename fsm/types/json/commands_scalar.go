@@ -2,6 +2,7 @@ package json
 
 import (
 	"math"
+	"math/big"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/command"
@@ -14,17 +15,18 @@ import (
 // arithmetic is an operator. It yields an integer if both operands are integers.
 type arithmetic struct {
 	onInts   func(a, b int64) (n int64, ok bool)
+	onLarge  func(z, a, b *big.Int) *big.Int // returns nil for a result that would be far too large, or a fraction
 	onFloats func(a, b float64) float64
 	steps    int
 }
 
 var (
 	declNumIncrBy = declareArithmetic("JSON.NUMINCRBY", "Adds to the numbers at a path.",
-		arithmetic{add, func(a, b float64) float64 { return a + b }, 20})
+		arithmetic{add, (*big.Int).Add, func(a, b float64) float64 { return a + b }, 20})
 	declNumMultBy = declareArithmetic("JSON.NUMMULTBY", "Multiplies the numbers at a path.",
-		arithmetic{multiply, func(a, b float64) float64 { return a * b }, 20})
+		arithmetic{multiply, (*big.Int).Mul, func(a, b float64) float64 { return a * b }, 20})
 	declNumPowBy = declareArithmetic("JSON.NUMPOWBY", "Raises the numbers at a path to a power.",
-		arithmetic{power, libm.Pow, 80})
+		arithmetic{power, largePower, libm.Pow, 80})
 )
 
 func declareArithmetic(name, summary string, op arithmetic) command.Command {
@@ -57,6 +59,43 @@ func power(base, exponent int64) (n int64, ok bool) {
 	return n, ok
 }
 
+func largePower(z, base, exponent *big.Int) *big.Int {
+	if !exponent.IsUint64() || exponent.Uint64() > math.MaxUint32 || exponent.Uint64() > 64 && base.BitLen() > 1 {
+		return nil
+	}
+	return z.Exp(base, exponent, nil)
+}
+
+// exactInteger returns the value of an Integer.
+func exactInteger(v document.Value) *big.Int {
+	if n, ok := v.Uint(); ok {
+		return new(big.Int).SetUint64(n)
+	}
+	n, _ := v.Int()
+	return big.NewInt(n)
+}
+
+// applyExactly is like apply, but also keeps integers above math.MaxInt64 exact. As in Redis, only an element of an array
+// may grow beyond that limit, and only there is it an error if such an integer overflows.
+func (op arithmetic) applyExactly(x, y document.Value, inArray bool, meter *document.WorkMeter) (document.Value, error) {
+	const largeSteps = 100
+	v, err := op.apply(x, y)
+	if x.Kind() != document.Integer || y.Kind() != document.Integer || err == nil && v.Kind() == document.Integer ||
+		err == errOverflow && !inArray {
+		return v, err
+	}
+	meter.Spend(largeSteps)
+	switch z := op.onLarge(new(big.Int), exactInteger(x), exactInteger(y)); {
+	case z != nil && z.IsInt64():
+		return document.NewInt(z.Int64()), nil
+	case z != nil && z.IsUint64():
+		return document.NewUint(z.Uint64()), nil
+	case inArray:
+		return x, errOverflow
+	}
+	return v, err
+}
+
 func (op arithmetic) apply(x, y document.Value) (document.Value, error) {
 	a, isInt := x.Int()
 	if b, ok := y.Int(); ok && isInt {
@@ -78,15 +117,21 @@ func (c *write) calculate(op arithmetic, event string) error {
 	if invalid == nil && !operand.IsNumber() {
 		invalid = errBadNumber
 	}
+	apply := func(v document.Value, inArray bool) (r result, err error) {
+		switch c.meter.Spend(op.steps); {
+		case invalid != nil:
+			return r, invalid
+		case follows810(c.view):
+			v, err = op.applyExactly(v, operand, inArray, &c.meter)
+		default:
+			v, err = op.apply(v, operand)
+		}
+		return result{value: v, reply: v, done: true}, err
+	}
 	r, err := c.run(c.args[2], operation{
 		accepts: document.Value.IsNumber, mismatch: errNoNumber, computes: true,
-		apply: func(v document.Value, _ int) (result, error) {
-			if c.meter.Spend(op.steps); invalid != nil {
-				return result{}, invalid
-			}
-			v, err := op.apply(v, operand)
-			return result{value: v, reply: v, done: true}, err
-		},
+		apply:          func(v document.Value, _ int) (result, error) { return apply(v, false) },
+		applyToElement: func(v document.Value, _ int) (result, error) { return apply(v, true) },
 	})
 	if err != nil {
 		return err

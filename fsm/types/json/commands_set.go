@@ -43,6 +43,8 @@ type assignment struct {
 	targets []match
 	adds    bool
 	name    []byte
+
+	assigned int // how many targets have changed
 }
 
 func (c *write) setOrMerge(merge bool, event string) error {
@@ -106,6 +108,11 @@ var (
 	precisions     = []document.Precision{document.BFloat16, document.Float16, document.Float32, document.Float64}
 )
 
+// complete reports whether a had targets, and has changed them all.
+func (a *assignment) complete() bool {
+	return a.atRoot || a.assigned > 0 && a.assigned == len(a.targets)
+}
+
 // plan finds the targets of an assignment in the stored document.
 func (c *write) plan(a *assignment, d *draft, path []byte) error {
 	switch exists := d.doc != nil; {
@@ -155,6 +162,7 @@ func (c *write) assign(a *assignment, d *draft) (changed bool, err error) {
 	for _, target := range a.targets {
 		done, err := c.update(d, target.at, func(v document.Value) (document.Value, bool) { return c.assignTo(a, d, target.at, v) })
 		if done && err == nil {
+			a.assigned++
 			changed, err = true, checkDepth(len(target.at)+command.BoolInt(a.adds), a.value.Depth)
 		}
 		if err != nil {
@@ -202,7 +210,8 @@ var declMSet = command.Command{
 	},
 }
 
-// cmdMSet resolves all paths before the first change, as Redis does.
+// cmdMSet resolves all paths before the first change, as Redis does. It skips a path without a target, and then
+// replies with null.
 func cmdMSet(c *write) error {
 	const tripleSteps = 30
 	if (len(c.args)-1)%3 != 0 {
@@ -238,6 +247,11 @@ func cmdMSet(c *write) error {
 			changedKeys = append(changedKeys, keys[i])
 		}
 	}
+	if follows810(c.view) && slices.ContainsFunc(plans, func(a assignment) bool { return !a.complete() }) {
+		c.w.Null()
+	} else {
+		c.w.OK()
+	}
 	return c.commitAll(drafts, changedKeys)
 }
 
@@ -268,6 +282,5 @@ func (c *write) commitAll(drafts []draft, eventKeys [][]byte) error {
 		c.txn.Notify(keyspace.Modules, "json.mset", key)
 	}
 	c.emit()
-	c.w.OK()
 	return nil
 }

@@ -227,6 +227,8 @@ type operation struct {
 	computes bool
 	// apply handles a value inside depth containers.
 	apply func(v document.Value, depth int) (result, error)
+	// applyToElement, if set, replaces apply for the elements of arrays.
+	applyToElement func(v document.Value, depth int) (result, error)
 }
 
 // result is the outcome of an operation. If it is not done, nothing changes and the reply is null.
@@ -256,7 +258,7 @@ func (c *write) run(path []byte, op operation) (r results, err error) {
 	if !c.meter.Reserve(resultBytes*len(matches)) || !command.ReserveReply(c.view, command.NumberReply*len(matches)) {
 		return r, resp.ErrWorkingMemory
 	}
-	r.legacy, r.all = jsonpath.IsLegacy(path), make([]result, len(matches))
+	r.legacy, r.all = c.isLegacy(path), make([]result, len(matches))
 	if matches = slices.DeleteFunc(matches, func(m match) bool { return !op.accepts(m.value) }); r.legacy && len(matches) == 0 {
 		r.mismatch = op.mismatch
 	}
@@ -273,6 +275,9 @@ func (c *write) run(path []byte, op operation) (r results, err error) {
 }
 
 func (c *write) applyAt(d *draft, at []document.PathElement, op operation) (r result, failure error) {
+	if op.applyToElement != nil && len(at) > 0 && at[len(at)-1].Index >= 0 {
+		op.apply = op.applyToElement
+	}
 	changed, err := c.update(d, at, func(v document.Value) (document.Value, bool) {
 		r, failure = op.apply(v, len(at))
 		return r.value, r.done && failure == nil

@@ -20,6 +20,7 @@ const (
 	errPrecision    resp.Error = "ERR invalid FPHA type"
 	errReplyFormat  resp.Error = "ERR wrong reply format"
 	errLegacyFormat resp.Error = "Legacy paths are supported only with FORMAT STRINGS"
+	errProjection   resp.Error = "ERR computed/projection expressions are only supported by JSON.GET/JSON.MGET/JSON.RESP"
 
 	errNoPath   resp.Error = "ERR Path does not exist"
 	errNoArray  resp.Error = "ERR Path does not exist or not an array"

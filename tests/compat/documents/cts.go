@@ -27,15 +27,13 @@ const (
 	selects                // other values
 )
 
-// dialect lists the differences that follow from the grammar and the evaluation of RedisJSON 8.8.
+// dialect lists the differences that follow from the grammar and the evaluation of RedisJSON 8.10.
 var dialect = []struct {
 	verdict  verdict
 	selector *regexp.Regexp
 	rule     string
 }{
-	{rejects, regexp.MustCompile(`(length|count|match|search|value)\(`), "rejects: functions"},
 	{rejects, regexp.MustCompile(`[\t\n\r]`), "rejects: white space other than spaces"},
-	{rejects, regexp.MustCompile(`![^=]`), "rejects: negation with !"},
 	{rejects, regexp.MustCompile(`\\[bfnrtu/]`), "rejects: escapes other than of the backslash and the quote"},
 	{rejects, regexp.MustCompile(`\d[eE][-+]?\d`), "rejects: exponents in numbers"},
 	{rejects, regexp.MustCompile(`:.*: *(-|0)`), "rejects: a slice step that is not positive"},
