@@ -222,7 +222,7 @@ func newGenerator(seed uint64) *generator {
 		if c.InMachine || c.Name == generic.NameImport { // see prefixed and importing
 			continue
 		}
-		if c.Group == spec.Search || c.Name == ddl.NameDelDocs { // see TestRandomIndexCommandsAgree
+		if c.Group == spec.Search && !c.HasKeys() || c.Name == ddl.NameDelDocs { // see TestRandomIndexCommandsAgree
 			continue
 		}
 		if c.Children == nil {

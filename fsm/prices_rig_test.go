@@ -96,6 +96,9 @@ func (p *priceRig) fill() {
 	if p.version >= feature.Probabilistic {
 		p.fillSketches()
 	}
+	for i := 1; i <= p.members && p.version >= feature.Suggestions; i++ {
+		p.must(1, []string{"FT.SUGADD", "suggestions", "s" + strconv.Itoa(i), strconv.Itoa(i), "PAYLOAD", p.member(i)})
+	}
 }
 
 func (p *priceRig) fillSketches() {

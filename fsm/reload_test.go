@@ -182,6 +182,9 @@ func (g *boundaryGenerator) anyWrite() [][]byte {
 func (g *boundaryGenerator) setting() entry.Proposal {
 	s := system.Settings()[g.IntN(len(system.Settings()))]
 	n := [...]int64{s.Min, s.Max, 1, 2}[g.IntN(4)]
+	if strings.HasSuffix(s.Name, "f-initial-size") { // every new filter would have gigabytes
+		n = min(n, 1000)
+	}
 	return entry.Proposal{System: true, Commands: []entry.Command{system.SettingsSet(system.Value{Name: s.Name, N: n})}}
 }
 

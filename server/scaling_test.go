@@ -264,7 +264,7 @@ func sweptCommands(s *testServer) (list []*spec.Command) {
 		}
 	}
 	return slices.DeleteFunc(list, func(c *spec.Command) bool {
-		return c.Group == spec.RaftGroup || c.Group == spec.Search || listed(unswept, c) // package gen omits these groups
+		return c.Group == spec.RaftGroup || c.Group == spec.Search && !c.HasKeys() || listed(unswept, c) // package gen omits these groups
 	})
 }
 

@@ -48,6 +48,12 @@ func Of(e keyspace.Entry) (v Value, ok bool) {
 	return v, ok
 }
 
+// DumpChecker is implemented by a Value that can be too large for Dump.
+type DumpChecker interface {
+	// CheckDump returns the error of DUMP, or nil.
+	CheckDump() error
+}
+
 // Describer is implemented by a Value that adds fields to the reply of DEBUG OBJECT.
 type Describer interface {
 	// Describe returns the fields, each after a space.

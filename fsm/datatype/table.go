@@ -69,6 +69,14 @@ func (t *Table) TypeOf(o *rdb.Object, version uint64) *Type {
 	return nil
 }
 
+// ModuleFrom returns the cluster version that introduced the named RDB module type, or 0 if there is no such type.
+func (t *Table) ModuleFrom(name string) uint64 {
+	if r := t.find(rdb.Module, name); r != nil {
+		return r.From
+	}
+	return 0
+}
+
 func (t *Table) find(kind rdb.Kind, module string) *Type {
 	for i := range t.rows {
 		if r := &t.rows[i]; r.Kind == kind && r.Module == module {

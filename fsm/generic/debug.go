@@ -72,6 +72,9 @@ func debugObject(v *keyspace.View, args command.Args, w *resp.Writer) error {
 // serializedLength returns the length of the DUMP payload without its type, version and checksum.
 func serializedLength(v *keyspace.View, e keyspace.Entry) int {
 	const framingLen = 1 + 2 + 8
+	if checkDump(e) != nil {
+		return e.Size()
+	}
 	return len(dumpPayload(v, e)) - framingLen
 }
 

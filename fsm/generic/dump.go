@@ -33,6 +33,9 @@ func cmdDump(v *keyspace.View, args command.Args, w *resp.Writer) error {
 		dumpLongString(v, text, w)
 		return nil
 	}
+	if err := checkDump(e); err != nil {
+		return err
+	}
 	payload := dumpPayload(v, e)
 	v.Spend(dumpSteps(e, payload))
 	w.Bulk(payload)
@@ -62,6 +65,13 @@ func dumpSteps(e keyspace.Entry, payload []byte) int {
 		steps += c.Len() * command.LookupSteps
 	}
 	return steps
+}
+
+func checkDump(e keyspace.Entry) error {
+	if c, is := e.Value().(datatype.DumpChecker); is {
+		return c.CheckDump()
+	}
+	return nil
 }
 
 // dumpPayload returns the DUMP payload of e.

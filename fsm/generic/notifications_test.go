@@ -281,7 +281,7 @@ func recordAll(t *testing.T, file string) {
 func TestNotificationsOfEveryWrite(t *testing.T) {
 	missing := map[string]bool{}
 	// The reference servers have no modules, so those types test their own notifications.
-	core := slices.DeleteFunc(All(types.Table()), func(c command.Command) bool { return c.Group.Module() != "" && c.Group != spec.Search })
+	core := slices.DeleteFunc(All(types.Table()), func(c command.Command) bool { return c.Group.Module() != "" && (c.Group != spec.Search || c.HasKeys()) })
 	for _, c := range declared(core) {
 		if strings.Contains(c.since, "write") {
 			missing[c.name] = true

@@ -123,8 +123,8 @@ func (r *reader) module(o *Object) {
 
 // Reader returns a reader of the fields. It reserves the memory of decompressed strings on m, which may be nil.
 func (v *ModuleValue) Reader(m *workmem.Meter) ModuleReader {
-	if v.unlimited { // the text of a document can be six times its size
-		return ModuleReader{&reader{rest: v.fields, budget: math.MaxInt, memory: m}, math.MaxInt32}
+	if v.unlimited { // the text of a document can be six times its size, and a filter can have gigabytes
+		return ModuleReader{&reader{rest: v.fields, budget: math.MaxInt, memory: m}, math.MaxInt}
 	}
 	return ModuleReader{&reader{rest: v.fields, budget: partBudget, memory: m}, MaxValue}
 }
@@ -171,8 +171,8 @@ func (r *Reader) moduleContent(limit int) {
 	s, rec := &r.s, &r.record
 	start := s.offset()
 	id := s.length()
-	if name := moduleTypeOf(id).Name; !slices.Contains(r.modules, name) {
-		rec.What, rec.Why = Foreign, "a value of the module type "+name
+	if rec.Module = moduleTypeOf(id).Name; !slices.Contains(r.modules, rec.Module) {
+		rec.What, rec.Why = Foreign, "a value of the module type "+rec.Module
 		s.skipModule()
 		return
 	}

@@ -45,6 +45,8 @@ type Record struct {
 	// Expires is in Unix milliseconds, or 0 for none. It may be in the past.
 	Expires int64
 	Kind    Kind
+	// Module is the name of the type, if Kind is Module.
+	Module string
 	// Value is a String's raw bytes, a RESTORE payload for other kinds, an auxiliary field's value,
 	// or a library's source.
 	Value []byte

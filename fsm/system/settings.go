@@ -22,6 +22,7 @@ type Setting struct {
 	Max          int64
 	Choices      []string // for an enumeration, the name of each value from 0 to Max
 	Bytes        bool     // a size in bytes, which may be given with a unit
+	Fraction     bool     // a positive float64, stored as its bits, which have the same order
 	Hidden       bool     // not exposed by CONFIG
 	From         uint64   // cluster version that added it; 0 means feature.Settings
 	// If MaxFrom is not 0, cluster versions below it accept values only up to FormerMax.
@@ -72,6 +73,14 @@ const NotifyKeyspaceEvents = "notify-keyspace-events"
 var settings = [...]Setting{
 	{Name: ActiveExpire, Default: 1, Min: 0, Max: 1, Hidden: true},
 	{Name: AuditScripts, Max: 1, Choices: []string{"no", "yes"}, From: feature.Origins},
+	{Name: "bf-error-rate", Default: FractionBits(0.01), Min: 1, Max: FractionBits(0.25), Fraction: true, From: feature.FilterSettings},
+	{Name: "bf-expansion-factor", Default: 2, Max: 32768, From: feature.FilterSettings},
+	{Name: "bf-initial-size", Default: 100, Min: 1, Max: 1 << 30, From: feature.FilterSettings},
+	{Name: "cf-bucket-size", Default: 2, Min: 1, Max: 255, From: feature.FilterSettings},
+	{Name: "cf-expansion-factor", Default: 1, Max: 32768, From: feature.FilterSettings},
+	{Name: "cf-initial-size", Default: 1024, Min: 2, Max: 1 << 30, From: feature.FilterSettings},
+	{Name: "cf-max-expansions", Default: 32, Min: 1, Max: 65536, From: feature.FilterSettings},
+	{Name: "cf-max-iterations", Default: 20, Min: 1, Max: 65535, From: feature.FilterSettings},
 	{Name: CrossSlot, Max: CrossSlotRefuse, Choices: CrossSlotModes, From: feature.Sharding},
 	{Name: Databases, Default: entry.BaseDatabases, Min: entry.BaseDatabases, Max: entry.MaxDatabases, Hidden: true, From: feature.MoreDatabases},
 	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Default: 512, Max: math.MaxInt64},
@@ -107,6 +116,9 @@ var settings = [...]Setting{
 	{Name: "zset-max-listpack-entries", Alias: "zset-max-ziplist-entries", Default: 128, Max: math.MaxInt64},
 	{Name: "zset-max-listpack-value", Alias: "zset-max-ziplist-value", Default: 64, Max: math.MaxInt64, Bytes: true},
 }
+
+// FractionBits returns the stored value of a Fraction.
+func FractionBits(f float64) int64 { return int64(math.Float64bits(f)) }
 
 // Settings returns all settings, sorted by name. The caller must not modify the slice.
 func Settings() []Setting { return settings[:] }

@@ -14,9 +14,11 @@ import (
 	"github.com/raftkv/raftkv/fsm/types/set"
 	"github.com/raftkv/raftkv/fsm/types/str"
 	"github.com/raftkv/raftkv/fsm/types/stream"
+	"github.com/raftkv/raftkv/fsm/types/suggest"
 	"github.com/raftkv/raftkv/fsm/types/tdigest"
 	"github.com/raftkv/raftkv/fsm/types/topk"
 	"github.com/raftkv/raftkv/fsm/types/zset"
+	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // Table returns the types that RaftKV has.
@@ -35,4 +37,8 @@ var table = datatype.NewTable(
 	cms.Type(),
 	topk.Type(),
 	tdigest.Type(),
+	suggest.Type(),
 )
+
+// IsIndexCommand reports whether a name belongs to the search module, but not to its value type. Such a command has no keys.
+func IsIndexCommand(name []byte) bool { return spec.IsSearchName(name) && !suggest.HasCommand(name) }

@@ -14,7 +14,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -41,7 +40,7 @@ func (x *Exports) dialectOf(h *Handshake, fallback string) dialect {
 	if d.builtIn = h.Modules; d.builtIn {
 		d.target = d.target.WithModules()
 	} else {
-		d.uncopyable = targetByName("redis-7.0+json").LackingTypes() // those of the Bloom module
+		d.uncopyable = targetByName("redis-7.0+json").LackingTypes() // those of the Bloom and search modules
 	}
 	d.lacking = d.target.LackingTypes()
 	d.dropTTLs = !d.target.HoldsFieldExpiry() && x.settings.DropFieldExpiry.Load()
@@ -77,7 +76,7 @@ func CheckTarget(value string) (string, error) {
 		return "", settings.Error("argument(s) must be one of the following: " + strings.Join(names, ", "))
 	}
 	if _, err := rdbfile.ParseTarget(value); err != nil && hasModules {
-		return "", settings.Error("only +json and +bloom may follow, and only after the name of a server")
+		return "", settings.Error("only +json, +bloom and +search may follow, and only after the name of a server")
 	}
 	return value, nil
 }
@@ -176,7 +175,7 @@ var notInValkey = sync.OnceValue(func() map[string]string {
 // omitsDefinition reports whether the named command changes a search index that the replica does not have. Redis skips
 // the file's definitions, and may lack the module.
 func (d dialect) omitsDefinition(name []byte) bool {
-	return !d.builtIn && spec.IsSearchName(name)
+	return !d.builtIn && types.IsIndexCommand(name)
 }
 
 // withSettingHint adds the setting that resolves a refusal.

@@ -249,7 +249,7 @@ func (f *Feed) filter(c *backlog.Change) bool {
 	switch {
 	case string(f.args[0]) == "FUNCTION" && (!f.perms.Functions || len(f.Prefixes)+len(f.Types)+len(f.DBs) > 0):
 		return false
-	case spec.IsSearchName(f.args[0]) && (!f.perms.Indexes || len(f.Prefixes)+len(f.Types)+len(f.DBs) > 0):
+	case len(c.Keys) == 0 && spec.IsSearchName(f.args[0]) && (!f.perms.Indexes || len(f.Prefixes)+len(f.Types)+len(f.DBs) > 0):
 		return false
 	case len(c.Keys) > 0 && len(f.DBs) > 0 && !slices.Contains(f.DBs, c.DB) && !slices.Contains(f.DBs, destination(f.args)):
 		return false

@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"math"
 	"slices"
 	"strconv"
 
@@ -35,6 +36,8 @@ func loggedType(s system.Setting) Type {
 	switch {
 	case s.Choices != nil:
 		return oneOf(s.Choices...)
+	case s.Fraction:
+		return Type{Kind: Fraction, Min: s.Min, Max: s.Max}
 	case s.Bytes:
 		return Type{Kind: Size, Min: s.Min, Max: s.Max}
 	}
@@ -47,8 +50,12 @@ func (d *Setting) HasNodeValue() bool { return d.field != nil }
 
 // Encode converts a canonical number or choice to the integer that the log stores.
 func (t Type) Encode(canonical string) int64 {
-	if t.Kind == Enum {
+	switch t.Kind {
+	case Enum:
 		return int64(slices.Index(t.Choices, canonical))
+	case Fraction:
+		f, _ := strconv.ParseFloat(canonical, 64)
+		return system.FractionBits(f)
 	}
 	n, _ := strconv.ParseInt(canonical, 10, 64)
 	return n
@@ -56,8 +63,11 @@ func (t Type) Encode(canonical string) int64 {
 
 // Decode is the inverse of Encode.
 func (t Type) Decode(n int64) string {
-	if t.Kind == Enum {
+	switch t.Kind {
+	case Enum:
 		return t.Choices[n]
+	case Fraction:
+		return strconv.FormatFloat(math.Float64frombits(uint64(n)), 'g', -1, 64)
 	}
 	return strconv.FormatInt(n, 10)
 }

@@ -8,13 +8,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
 // Type is the set of values that a setting accepts. Syntax and errors follow Redis.
 type Type struct {
 	Kind     Kind
-	Min, Max int64    // for Int, Seconds and Size
+	Min, Max int64    // for Int, Seconds and Size; for Fraction, as Encode returns them
 	Choices  []string // for Enum and Bool
 	// parse, if set, replaces the parser of Kind.
 	parse func(value string) (canonical string, err error)
@@ -25,14 +26,15 @@ type Kind int
 
 // The kinds of values.
 const (
-	Text    Kind = iota + 1
-	Path         // text that names a file
-	Words        // text that may span several arguments or directives
-	Int          // a whole number
-	Seconds      // a whole number of seconds
-	Size         // a number of bytes, with an optional unit
-	Bool         // yes or no
-	Enum         // one of Choices
+	Text     Kind = iota + 1
+	Path          // text that names a file
+	Words         // text that may span several arguments or directives
+	Int           // a whole number
+	Seconds       // a whole number of seconds
+	Size          // a number of bytes, with an optional unit
+	Bool          // yes or no
+	Enum          // one of Choices
+	Fraction      // a number between 0 and 1, which is lowered to Max
 )
 
 var (
@@ -85,6 +87,12 @@ func (t Type) Parse(value string) (canonical string, err error) {
 	case Size:
 		n, err := ParseSize(value, t.Min, t.Max)
 		return strconv.FormatInt(n, 10), err
+	case Fraction:
+		f, err := strconv.ParseFloat(value, 64)
+		if err != nil || !(0 < f && f < 1) {
+			return "", Error("argument must be a number in the range (0.000000, 1.000000)")
+		}
+		return t.Decode(min(system.FractionBits(f), t.Max)), nil
 	case Bool, Enum:
 		if i := slices.IndexFunc(t.Choices, func(w string) bool { return strings.EqualFold(w, value) }); i >= 0 {
 			return t.Choices[i], nil

@@ -87,7 +87,18 @@ var (
 		"BF.RESERVE bloom 0.001 2", "BF.MADD bloom a b c", "CF.RESERVE cuckoo 8", "CF.INSERT cuckoo ITEMS a a b", "CMS.INITBYDIM sketch 20 3", "CMS.INCRBY sketch a 5 b 2",
 		"TOPK.RESERVE top 2", "TOPK.ADD top a a a b b c", "TDIGEST.CREATE digest", "TDIGEST.ADD digest 1 2 3 4",
 		"ACL SETUSER documents on nopass ~note:* +@json +@search", "CONFIG SET audit-scripts yes",
+	}, 14: {
+		"FT.SUGADD phrases raft 2 PAYLOAD boat", "FT.SUGADD phrases Rafter 1", "FT.SUGADD phrases river 3",
+		"CONFIG SET bf-error-rate 0.001 bf-initial-size 50 cf-bucket-size 4", "BF.ADD configured a", "CF.ADD buckets a",
+		"JSON.SET large $ [9223372036854775808,1,2,3]", "JSON.NUMINCRBY large $[0] 1",
+		"FT.CREATE sites PREFIX 1 site: LANGUAGE chinese SCHEMA owner TEXT PHONETIC dm:en about TEXT area GEOSHAPE FLAT",
+		"HSET site:1 owner John about 我们去公园散步 area POINT(2␣3)",
 	}}
+	// loggedAt14 is like loggedAt13.
+	loggedAt14 = []string{
+		"FT.SUGADD phrases raft 1 INCR", "FT.SUGDEL phrases river", "JSON.DEL large $[?(@␣in␣[1,3])]", "JSON.NUMINCRBY large $[0] 1",
+		"FT.ALTER sites SCHEMA ADD region GEOSHAPE", "BF.ADD later a",
+	}
 	// loggedAt13 follow the last snapshot, so the log has them.
 	loggedAt13 = []string{
 		"JSON.ARRAPPEND note:1 $.more.list 1.5", `JSON.MERGE note:2 $ {"title":"changed␣note"}`, "HSET book:2 title Engines genre science year 1949 author Babbage",
@@ -119,6 +130,11 @@ var (
 		`FT.SEARCH notes '*=>[KNN 1 @v $q]' NOCONTENT DIALECT 2 PARAMS 2 q "\x00\x00\x80\x3f\x00\x00\x00\x00"`,
 		"BF.MEXISTS bloom a c d e", "BF.INFO bloom FILTERS", "CF.COUNT cuckoo a", "CMS.QUERY sketch a b", "TOPK.LIST top WITHCOUNT", "TDIGEST.QUANTILE digest 0 0.5 1",
 		"SELECT 20", "JSON.GET note:1 $.more.n",
+	}, 14: {
+		"SELECT 0", "FT.SUGGET phrases r WITHSCORES WITHPAYLOADS", "JSON.GET large",
+		"CONFIG GET bf-error-rate", "BF.INFO configured CAPACITY", "BF.INFO later CAPACITY", "CF.COUNT buckets a",
+		"FT.SEARCH sites 'jon 公园' NOCONTENT",
+		"FT.SEARCH sites '@area:[WITHIN $p]' NOCONTENT DIALECT 2 PARAMS 2 p 'POLYGON((0 0, 0 9, 9 9, 9 0, 0 0))'",
 	}}
 )
 
@@ -240,6 +256,11 @@ func recordStored(t *testing.T, kind string) {
 		s.Move(0, resp.Slots-1, "g2")
 		do("RAFT.GROUP REMOVE g2")
 		s.WaitBalanced()
+	}
+	if version >= 14 {
+		for _, line := range loggedAt14 {
+			do(line)
+		}
 	}
 	if version >= 13 { // the log has a transaction that is rolled back
 		for _, line := range loggedAt13 {

@@ -70,6 +70,8 @@ func valuesText(d *settings.Setting) string {
 		return strings.Join(d.Choices, ", ")
 	case settings.Size:
 		format, noun = sizeText, "size, "
+	case settings.Fraction:
+		return "above 0, up to " + d.Decode(d.Max)
 	case settings.Seconds:
 		noun = "seconds, "
 	case settings.Text, settings.Path, settings.Words:

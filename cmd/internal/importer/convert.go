@@ -11,10 +11,10 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
 
@@ -84,8 +84,8 @@ func (c *converter) accept(r *rdb.Record) bool {
 		c.skipKey(r.DB, r.Key, fmt.Sprintf("larger than %d MB; %s", maxStepSize>>20, offlineHint))
 	case r.What == rdb.Foreign:
 		c.skipKey(r.DB, r.Key, r.Why)
-	case r.Kind == rdb.Module && c.version != 0 && c.version < feature.Documents:
-		c.skipKey(r.DB, r.Key, fmt.Sprintf("its type needs cluster version %d; finalize with raftkv upgrade", feature.Documents))
+	case r.Kind == rdb.Module && c.version != 0 && c.version < types.Table().ModuleFrom(r.Module):
+		c.skipKey(r.DB, r.Key, fmt.Sprintf("its type needs cluster version %d; finalize with raftkv upgrade", types.Table().ModuleFrom(r.Module)))
 	case !c.hasDB(r.DB):
 		c.skipKey(r.DB, r.Key, c.noSuchDatabase())
 	default:

@@ -27,15 +27,15 @@ type modules uint8
 // module is a module that has value types, with its suffix in a target's name.
 type module struct{ suffix, name string }
 
-var knownModules = [...]module{{"json", spec.JSONModule}, {"bloom", spec.BloomModule}}
+var knownModules = [...]module{{"json", spec.JSONModule}, {"bloom", spec.BloomModule}, {"search", spec.SearchModule}}
 
 const allModules modules = 1<<len(knownModules) - 1
 
 // Redis62 is the target for Redis 5.0 to 6.2. It has no name, because it is for files only.
 var Redis62 = Target{rdb.Redis62, allModules}
 
-// ParseTarget parses one of TargetNames, followed by "+json" and "+bloom" if the server has loaded these
-// modules. Redis 8 includes both. The empty name gives the zero value.
+// ParseTarget parses one of TargetNames, followed by "+json", "+bloom" and "+search" if the server has loaded
+// these modules. Redis 8 includes all. The empty name gives the zero value.
 func ParseTarget(name string) (Target, error) {
 	parts := strings.Split(name, "+")
 	release, err := rdb.ParseTarget(parts[0])
@@ -49,7 +49,7 @@ func ParseTarget(name string) (Target, error) {
 	for _, suffix := range parts[1:] {
 		i := slices.IndexFunc(knownModules[:], func(m module) bool { return strings.EqualFold(m.suffix, suffix) })
 		if i < 0 || release == rdb.Oldest {
-			return Target{}, fmt.Errorf("the target %q must be a server, followed by +json or +bloom for its modules", name)
+			return Target{}, fmt.Errorf("the target %q must be a server, followed by +json, +bloom or +search for its modules", name)
 		}
 		t.lacks &^= 1 << i
 	}
@@ -173,7 +173,7 @@ func (e *ModuleError) Error() string {
 		list = append(list, text+")")
 	}
 	return fmt.Sprintf("%s needs modules for keys of these types: %s. Name a target that has them: redis-8.0, redis-8, "+
-		"or a server with its modules, as in redis-7.4+json+bloom", e.For, strings.Join(list, ", "))
+		"or a server with its modules, as in redis-7.4+json+bloom+search", e.For, strings.Join(list, ", "))
 }
 
 // Unwrap returns ErrModules.

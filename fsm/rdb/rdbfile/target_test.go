@@ -8,23 +8,23 @@ import (
 )
 
 func TestParseTarget(t *testing.T) {
-	const json, bloom = 1, 2
+	const json, bloom, search = 1, 2, 4
 	for _, tt := range []struct {
 		name, canonical string
 		lacks           modules
 	}{
 		{"", "oldest", 0}, {"oldest", "oldest", 0},
 		{"redis-8", "redis-8", 0}, {"redis-8.0", "redis-8.0", 0}, {"redis-8+json", "redis-8", 0},
-		{"redis-7.4", "redis-7.4", json | bloom}, {"valkey-9", "valkey-9", json | bloom},
-		{"Valkey-9+JSON", "valkey-9+json", bloom}, {"redis-7.2+bloom", "redis-7.2+bloom", json},
-		{"redis-7.4+bloom+json", "redis-7.4+json+bloom", 0},
+		{"redis-7.4", "redis-7.4", json | bloom | search}, {"valkey-9", "valkey-9", json | bloom | search},
+		{"Valkey-9+JSON", "valkey-9+json", bloom | search}, {"redis-7.2+bloom", "redis-7.2+bloom", json | search},
+		{"redis-7.4+bloom+json", "redis-7.4+json+bloom", search}, {"redis-7.4+search+json+bloom", "redis-7.4+json+bloom+search", 0},
 	} {
 		got, err := ParseTarget(tt.name)
 		if err != nil || got.String() != tt.canonical || got.lacks != tt.lacks {
 			t.Errorf("%q: got %s lacking %b, %v; want %s lacking %b", tt.name, got, got.lacks, err, tt.canonical, tt.lacks)
 		}
 	}
-	for _, name := range []string{"+json", "redis-7.4+", "redis-7.4+search", "json", "x+json"} {
+	for _, name := range []string{"+json", "redis-7.4+", "redis-7.4+graph", "json", "x+json"} {
 		if got, err := ParseTarget(name); err == nil {
 			t.Errorf("%q: got %s, want an error", name, got)
 		}

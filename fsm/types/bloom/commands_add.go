@@ -1,6 +1,8 @@
 package bloom
 
 import (
+	"math"
+
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/internal/base/cfloat"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -34,9 +36,23 @@ type parameters struct {
 	noCreate            bool
 }
 
-var defaults = parameters{errorRate: 0.01, capacity: 100, expansion: defaultExpansion}
+// configure returns the parameters from the bf-* settings.
+func configure(s keyspace.Settings) any {
+	expansion := s.Setting("bf-expansion-factor")
+	return parameters{
+		errorRate: math.Float64frombits(uint64(s.Setting("bf-error-rate"))), capacity: s.Setting("bf-initial-size"),
+		expansion: expansion, nonScaling: expansion == 0,
+	}
+}
 
-func (p parameters) header() (header, error) {
+func configured(v *keyspace.View) parameters { return v.Config(TypeID).(parameters) }
+
+// hasDefaults reports whether the settings have the values that a replica is assumed to have.
+func hasDefaults(v *keyspace.View) bool {
+	return configured(v) == parameters{errorRate: 0.01, capacity: 100, expansion: defaultExpansion}
+}
+
+func (p parameters) header(v *keyspace.View) (header, error) {
 	h := header{options: exactSize | wideHashes, expansion: uint32(p.expansion)}
 	rate := min(p.errorRate, maxErrorRate)
 	if p.nonScaling || p.expansion == 0 {
@@ -44,7 +60,7 @@ func (p parameters) header() (header, error) {
 	} else {
 		rate /= 2 // the rates of all layers add up to the requested one
 	}
-	l, ok := newLayer(uint64(p.capacity), rate, h.options, sketch.MaxBytes)
+	l, ok := newLayer(uint64(p.capacity), rate, h.options, sketch.LargeLimit(v))
 	switch {
 	case p.noCreate:
 		return h, errNotFound
@@ -65,20 +81,20 @@ var declReserve = command.Command{
 		Summary: "Creates an empty Bloom filter.",
 	},
 	Write: cmdReserve, Grows: reserveGrowth, Expands: reserveGrowth,
-	Effects: command.AsVerbatim,
+	Effects: sketch.AsReserve[header](loadChunk, hasDefaults),
 }
 
-var reserveGrowth = sketch.Creates(func(args command.Args) (header, error) {
-	p, err := parseReserve(args)
+var reserveGrowth = sketch.CreatesIn(func(v *keyspace.View, args command.Args) (header, error) {
+	p, err := parseReserve(v, args)
 	if err != nil {
 		return header{}, err
 	}
-	return p.header()
+	return p.header(v)
 })
 
 func cmdReserve(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	command.SpendOnNumbers(&t.View, args[2])
-	p, err := parseReserve(args)
+	p, err := parseReserve(&t.View, args)
 	if err != nil {
 		return err
 	}
@@ -88,7 +104,7 @@ func cmdReserve(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return resp.ErrWrongType
 	}
 	t.Spend(layerSteps)
-	h, err := p.header()
+	h, err := p.header(&t.View)
 	if err != nil {
 		return err
 	}
@@ -96,8 +112,8 @@ func cmdReserve(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 }
 
 // parseReserve ignores unknown options and finds the others anywhere, as Redis does.
-func parseReserve(args command.Args) (p parameters, err error) {
-	if p = defaults; len(args) > 7 {
+func parseReserve(v *keyspace.View, args command.Args) (p parameters, err error) {
+	if p = configured(v); len(args) > 7 {
 		return p, sketch.WrongArity(args)
 	}
 	if p.errorRate, err = cfloat.ParseDoubleOr(args[2], "ERR bad error rate"); err != nil {
@@ -112,7 +128,7 @@ func parseReserve(args command.Args) (p parameters, err error) {
 	case p.capacity < 1 || p.capacity > maxCapacity:
 		return p, resp.Error("ERR capacity must be in the range [1, 1073741824]")
 	}
-	p.nonScaling = sketch.Option(args, "NONSCALING") >= 0
+	p.nonScaling = p.nonScaling || sketch.Option(args, "NONSCALING") >= 0
 	i := sketch.Option(args, "EXPANSION")
 	if i < 0 {
 		return p, nil
@@ -144,7 +160,7 @@ var declAdd = command.Command{
 
 func cmdAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	var buf [1]bool
-	added, err := insertion{defaults, args[1], args[2:]}.run(t, buf[:0])
+	added, err := insertion{configured(&t.View), args[1], args[2:]}.run(t, buf[:0])
 	switch {
 	case err != nil:
 		return err
@@ -156,7 +172,7 @@ func cmdAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 }
 
 func addGrowth(v *keyspace.View, args command.Args) int64 {
-	return insertion{defaults, args[1], args[2:]}.growth(v)
+	return insertion{configured(v), args[1], args[2:]}.growth(v)
 }
 
 var declMAdd = command.Command{
@@ -167,7 +183,7 @@ var declMAdd = command.Command{
 		Summary: "Adds items to a Bloom filter, which is created if needed.",
 	},
 	Write: func(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
-		return insertion{defaults, args[1], args[2:]}.reply(t, w)
+		return insertion{configured(&t.View), args[1], args[2:]}.reply(t, w)
 	},
 	Grows: addGrowth, Expands: addGrowth,
 	Effects: command.AsVerbatim,
@@ -202,7 +218,7 @@ func insertGrowth(v *keyspace.View, args command.Args) int64 {
 }
 
 func parseInsert(v *keyspace.View, args command.Args) (in insertion, err error) {
-	in = insertion{parameters: defaults, key: args[1]}
+	in = insertion{parameters: configured(v), key: args[1]}
 	for rest := args[2:]; len(rest) > 0 && err == nil; rest = rest[1:] {
 		switch first := sketch.Letter(rest[0], 0); {
 		case first == 'n' && sketch.Letter(rest[0], 2) == 'c':
@@ -257,7 +273,7 @@ type insertion struct {
 // create returns the header of the filter to create, and the largest that the items can turn it into.
 func (in insertion) create(v *keyspace.View) (first, last header, err error) {
 	v.Spend(layerSteps)
-	if first, err = in.header(); err == nil {
+	if first, err = in.header(v); err == nil {
 		last, err = first.plan(v, len(in.items), len(in.items))
 	}
 	return first, last, err
@@ -287,6 +303,9 @@ func (in insertion) run(t *keyspace.Txn, added []bool) ([]bool, error) {
 	} else if err == nil {
 		var h header
 		if h, _, err = in.create(&t.View); err == nil {
+			if e := t.Effects(); e != nil && !e.Hidden() && !hasDefaults(&t.View) {
+				sketch.EmitHeader(t, loadChunk, in.key, h)
+			}
 			value = sketch.New(h)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 // The iterator that comes with a chunk is 1 for the header, and otherwise 1 plus the offset at which the chunk ends. A
 // chunk lies within one layer.
 
+const loadChunk = "BF.LOADCHUNK"
+
 const errBadData resp.Error = "ERR received bad data"
 
 var declScanDump = command.Command{
@@ -51,7 +53,7 @@ func cmdScanDump(v *keyspace.View, args command.Args, w *resp.Writer) error {
 
 var declLoadChunk = command.Command{
 	Command: spec.Command{
-		Name: "BF.LOADCHUNK", Syntax: "key iterator data",
+		Name: loadChunk, Syntax: "key iterator data",
 		Group: spec.Bloom, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM,
 		Since: "1.0.0", Cost: "O(N) with N the size of the chunk",
 		Summary: "Restores a chunk from BF.SCANDUMP.",
@@ -60,14 +62,14 @@ var declLoadChunk = command.Command{
 	Effects: command.AsVerbatim,
 }
 
-var loadGrowth = sketch.Creates(parseFirstChunk)
+var loadGrowth = sketch.CreatesIn(parseFirstChunk)
 
-func parseFirstChunk(args command.Args) (header, error) {
+func parseFirstChunk(v *keyspace.View, args command.Args) (header, error) {
 	if string(args[2]) != "1" {
 		return header{}, errNotFound
 	}
 	h, ok := header{}.Parse(args[3])
-	if !ok {
+	if !ok || h.DataLen() > sketch.LargeLimit(v) {
 		return h, errBadData
 	}
 	return h, nil
@@ -84,7 +86,7 @@ func cmdLoadChunk(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	}
 	data := args[3]
 	if t.Spend(command.CopySteps(len(data))); f == nil {
-		h, err := parseFirstChunk(args)
+		h, err := parseFirstChunk(&t.View, args)
 		if err != nil {
 			return err
 		}

@@ -46,7 +46,7 @@ func (f *filter) add(v *keyspace.View, p probe) bool {
 		if f.Head.options&nonScaling != 0 {
 			return false
 		}
-		f.Head, _ = f.Head.grown(1)
+		f.Head, _ = f.Head.grown(1, sketch.LargeLimit(v))
 		f.Data.Resize(f.Head.DataLen())
 		v.Spend(layerSteps + len(f.Head.layers))
 	}
@@ -102,7 +102,7 @@ func (f *filter) after(v *keyspace.View, items [][]byte) (header, error) {
 
 // plan returns h with layers for the absent ones among a call's items.
 func (h header) plan(v *keyspace.View, absent, items int) (header, error) {
-	next, ok := h.grown(uint64(absent))
+	next, ok := h.grown(uint64(absent), sketch.LargeLimit(v))
 	if v.Spend(layerSteps * (len(next.layers) - len(h.layers))); !ok {
 		return h, errCannotGrow
 	}

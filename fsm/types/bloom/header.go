@@ -84,12 +84,12 @@ func (l *layer) valid() bool {
 func (h header) last() *layer { return &h.layers[len(h.layers)-1] }
 
 // grown returns h with enough layers for n more items. ok is false if they would exceed the limits.
-func (h header) grown(n uint64) (next header, ok bool) {
+func (h header) grown(n uint64, maxBytes int) (next header, ok bool) {
 	h.layers = slices.Clip(h.layers)
 	for size := h.DataLen(); h.options&nonScaling == 0 && n > h.last().free(); {
 		last := h.last()
 		overflow, capacity := bits.Mul64(last.capacity, uint64(h.expansion))
-		l, ok := newLayer(capacity, last.errorRate/2, h.options, sketch.MaxBytes-size)
+		l, ok := newLayer(capacity, last.errorRate/2, h.options, maxBytes-size)
 		if !ok || overflow != 0 || len(h.layers) == maxLayers {
 			return h, false
 		}
@@ -122,7 +122,7 @@ func (h header) valid(count uint64) bool {
 			return false
 		}
 	}
-	return len(h.layers) > 0 && size <= sketch.MaxBytes && h.options&^(exactSize|wideHashes|nonScaling) == 0 && h.count() == count
+	return len(h.layers) > 0 && size <= sketch.MaxLargeBytes && h.options&^(exactSize|wideHashes|nonScaling) == 0 && h.count() == count
 }
 
 // Type implements sketch.Header.
@@ -135,6 +135,12 @@ func (h header) DataLen() (n int) {
 	}
 	return n
 }
+
+// LoadCommand implements sketch.Loadable.
+func (header) LoadCommand() string { return loadChunk }
+
+// ChunkLen implements sketch.Loadable.
+func (h header) ChunkLen(offset int) int { return h.locate(int64(offset)) }
 
 // Size implements sketch.Header.
 func (h header) Size() int { return 80 + 48*len(h.layers) }
@@ -173,7 +179,7 @@ func (header) Parse(b []byte) (h header, ok bool) {
 	h.layers = make([]layer, layers)
 	for i := range h.layers {
 		bytes, size := c.Uint64(), c.Uint64()
-		c.Require(bytes <= sketch.MaxBytes && size == 8*bytes)
+		c.Require(bytes <= sketch.MaxLargeBytes && size == 8*bytes)
 		h.layers[i] = layer{
 			bytes: int(bytes), count: c.Uint64(),
 			errorRate: math.Float64frombits(c.Uint64()), bitsPerItem: math.Float64frombits(c.Uint64()),

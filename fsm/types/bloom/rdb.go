@@ -59,7 +59,7 @@ func decode(r rdb.ModuleReader, version int) *sketch.Value[header] {
 		capacity, errorRate, hashes, bitsPerItem := r.Uint(), r.Double(), r.Uint(), r.Double()
 		bits, log2Bits, bitmap := r.Uint(), r.Uint(), r.Bytes()
 		offset := f.Data.Len()
-		if hashes > maxHashes || log2Bits > 63 || bits != 8*uint64(len(bitmap)) || len(bitmap) > sketch.MaxBytes-offset {
+		if hashes > maxHashes || log2Bits > 63 || bits != 8*uint64(len(bitmap)) || len(bitmap) > sketch.MaxLargeBytes-offset {
 			return nil
 		}
 		f.Head.layers[i] = layer{

@@ -19,6 +19,7 @@ func Type() datatype.Type {
 		declExists, declMExists, declCard, declInfo, declDebug, // commands_read.go
 		declScanDump, declLoadChunk, // commands_chunk.go
 	}, decode)
+	t.Configure = configure
 	t.Inlines = true // a filter of the default capacity fits
 	return t
 }

@@ -65,9 +65,11 @@ func cmdScanDump(v *keyspace.View, args command.Args, w *resp.Writer) error {
 	return nil
 }
 
+const loadChunk = "CF.LOADCHUNK"
+
 var declLoadChunk = command.Command{
 	Command: spec.Command{
-		Name: "CF.LOADCHUNK", Syntax: "key iterator data",
+		Name: loadChunk, Syntax: "key iterator data",
 		Group: spec.Cuckoo, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM,
 		Since: "1.0.0", Cost: "O(N) with N the size of the chunk",
 		Summary: "Restores a chunk from CF.SCANDUMP.",

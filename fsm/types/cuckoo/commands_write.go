@@ -19,15 +19,33 @@ const (
 	errTooLarge    resp.LimitError = "ERR Insufficient memory to create filter"
 )
 
-// Redis's defaults and limits.
-const (
-	defaultCapacity = 1024
-	maxCapacity     = 1 << 30
-	// closedAt is the number of tables from which a filter refuses insertions. One call may exceed it.
-	closedAt = 32
-)
+const maxCapacity = 1 << 30
 
-var defaults = stored{tables: 1, bucketSize: 2, maxEvictions: 20, expansion: 1}
+// settings holds the cf-* settings.
+type settings struct {
+	stored
+	capacity int64
+	// closedAt is the number of tables from which a filter refuses insertions. One call may exceed it.
+	closedAt int
+}
+
+var defaults = settings{stored{tables: 1, bucketSize: 2, maxEvictions: 20, expansion: 1}, 1024, 32}
+
+func configure(s keyspace.Settings) any {
+	bucketSize := s.Setting("cf-bucket-size")
+	return settings{
+		stored: stored{
+			tables: 1, bucketSize: uint64(bucketSize),
+			maxEvictions: uint64(s.Setting("cf-max-iterations")), expansion: uint64(s.Setting("cf-expansion-factor")),
+		},
+		capacity: max(s.Setting("cf-initial-size"), 2*bucketSize), closedAt: int(s.Setting("cf-max-expansions")),
+	}
+}
+
+func configured(v *keyspace.View) settings { return v.Config(TypeID).(settings) }
+
+// hasDefaults reports whether the settings have the values that a replica is assumed to have.
+func hasDefaults(v *keyspace.View) bool { return configured(v) == defaults }
 
 // withCapacity returns the header of an empty filter with the parameters in s.
 func (s stored) withCapacity(capacity int64) (header, error) {
@@ -59,12 +77,12 @@ var declReserve = command.Command{
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Creates an empty cuckoo filter.",
 	},
-	Write: cmdReserve, Grows: sketch.Creates(parseReserve), Expands: sketch.Creates(parseReserve),
-	Effects: command.AsVerbatim,
+	Write: cmdReserve, Grows: sketch.CreatesIn(parseReserve), Expands: sketch.CreatesIn(parseReserve),
+	Effects: sketch.AsReserve[header](loadChunk, hasDefaults),
 }
 
 func cmdReserve(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
-	h, err := parseReserve(args)
+	h, err := parseReserve(&t.View, args)
 	if err == nil || err == errTooLarge {
 		if err := checkAbsent(&t.View, args[1]); err != nil {
 			return err
@@ -77,7 +95,7 @@ func cmdReserve(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 }
 
 // parseReserve ignores unknown options and finds the others anywhere, as Redis does.
-func parseReserve(args command.Args) (h header, err error) {
+func parseReserve(v *keyspace.View, args command.Args) (h header, err error) {
 	if len(args)%2 == 0 {
 		return h, sketch.WrongArity(args)
 	}
@@ -85,7 +103,7 @@ func parseReserve(args command.Args) (h header, err error) {
 	if !ok {
 		return h, errBadCapacity
 	}
-	s := defaults
+	s := configured(v).stored
 	for _, o := range []struct {
 		name   string
 		to     *uint64
@@ -122,8 +140,8 @@ var declAdd = command.Command{
 		Since: "1.0.0", Cost: addCost,
 		Summary: "Adds an item to a cuckoo filter, which is created if needed.",
 	},
-	Write: cmdAdd(false), Grows: addGrowth,
-	Effects: command.AsVerbatim,
+	Write: cmdAdd(false), Grows: addGrowth, Expands: configuredGrowth,
+	Effects: asInsertion,
 }
 
 var declAddNX = command.Command{
@@ -133,16 +151,36 @@ var declAddNX = command.Command{
 		Since: "1.0.0", Cost: addCost,
 		Summary: "Adds an item to a cuckoo filter, unless it seems to be present.",
 	},
-	Write: cmdAdd(true), Grows: addGrowth,
-	Effects: command.AsVerbatim,
+	Write: cmdAdd(true), Grows: addGrowth, Expands: configuredGrowth,
+	Effects: asInsertion,
 }
 
-var addGrowth = sketch.Creates(func(command.Args) (header, error) { return defaults.withCapacity(defaultCapacity) })
+var addGrowth = sketch.CreatesIn(func(v *keyspace.View, _ command.Args) (header, error) {
+	return insertion{capacity: configured(v).capacity}.header(v)
+})
+
+// configuredGrowth implements Command.Expands. A filter with the default settings is too small to check.
+func configuredGrowth(v *keyspace.View, args command.Args) int64 {
+	if hasDefaults(v) {
+		return 0
+	}
+	return addGrowth(v, args)
+}
+
+// asInsertion emits the whole filter if a replica with the default settings might refuse the insertion.
+var asInsertion = command.Effect{Emit: func(t *keyspace.Txn, args command.Args) {
+	f, _ := sketch.Peek[header](&t.View, args[1])
+	if f != nil && f.Head.tables >= defaults.closedAt && configured(&t.View).closedAt > defaults.closedAt {
+		command.EmitValues(t, args)
+	} else {
+		command.EmitVerbatim(t, args)
+	}
+}}
 
 func cmdAdd(unique bool) func(*keyspace.Txn, command.Args, *resp.Writer) error {
 	return func(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		var buf [1]outcome
-		results, err := insertion{key: args[1], items: args[2:], capacity: defaultCapacity, unique: unique}.run(t, buf[:0])
+		results, err := insertion{key: args[1], items: args[2:], capacity: configured(&t.View).capacity, unique: unique}.run(t, buf[:0])
 		switch {
 		case err != nil:
 			return err
@@ -162,7 +200,7 @@ var declInsert = command.Command{
 		Summary: "Adds items to a cuckoo filter, which is created with the given capacity if needed.",
 	},
 	Write: cmdInsert(false), Grows: insertGrowth, Expands: insertGrowth,
-	Effects: command.AsVerbatim,
+	Effects: asInsertion,
 }
 
 var declInsertNX = command.Command{
@@ -173,20 +211,20 @@ var declInsertNX = command.Command{
 		Summary: "Like CF.INSERT, but skips the items that seem to be present.",
 	},
 	Write: cmdInsert(true), Grows: insertGrowth, Expands: insertGrowth,
-	Effects: command.AsVerbatim,
+	Effects: asInsertion,
 }
 
-var insertGrowth = sketch.Creates(func(args command.Args) (header, error) {
-	in, err := parseInsert(args)
+var insertGrowth = sketch.CreatesIn(func(v *keyspace.View, args command.Args) (header, error) {
+	in, err := parseInsert(v, args)
 	if err != nil {
 		return header{}, err
 	}
-	return in.header()
+	return in.header(v)
 })
 
 func cmdInsert(unique bool) func(*keyspace.Txn, command.Args, *resp.Writer) error {
 	return func(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
-		in, err := parseInsert(args)
+		in, err := parseInsert(&t.View, args)
 		if err != nil {
 			return err
 		}
@@ -208,8 +246,8 @@ func cmdInsert(unique bool) func(*keyspace.Txn, command.Args, *resp.Writer) erro
 	}
 }
 
-func parseInsert(args command.Args) (insertion, error) {
-	in := insertion{key: args[1], capacity: defaultCapacity}
+func parseInsert(v *keyspace.View, args command.Args) (insertion, error) {
+	in := insertion{key: args[1], capacity: configured(v).capacity}
 	for rest := args[2:]; len(rest) > 0; rest = rest[1:] {
 		switch first := sketch.Letter(rest[0], 0); {
 		case first == 'n':
@@ -225,7 +263,7 @@ func parseInsert(args command.Args) (insertion, error) {
 			if in.capacity, ok = decimal.ParseInt(rest[1]); !ok {
 				return in, errBadCapacity
 			}
-			if rest = rest[1:]; in.capacity < 2*int64(defaults.bucketSize) || in.capacity > maxCapacity {
+			if rest = rest[1:]; in.capacity < 2*int64(configured(v).bucketSize) || in.capacity > maxCapacity {
 				return in, resp.Error("Capacity must be in the range [cf-bucket-size * 2, 1073741824]")
 			}
 		}
@@ -242,11 +280,11 @@ type insertion struct {
 }
 
 // header returns the header of the filter to create.
-func (in insertion) header() (header, error) {
+func (in insertion) header(v *keyspace.View) (header, error) {
 	if in.noCreate {
 		return header{}, errNotFound
 	}
-	return defaults.withCapacity(in.capacity)
+	return configured(v).withCapacity(in.capacity)
 }
 
 // run adds the items, and appends their outcomes to results.
@@ -254,23 +292,26 @@ func (in insertion) run(t *keyspace.Txn, results []outcome) ([]outcome, error) {
 	value, exists, err := keyspace.Edit[*sketch.Value[header]](t, in.key)
 	if !exists && err == nil {
 		var h header
-		if h, err = in.header(); err == nil {
+		if h, err = in.header(&t.View); err == nil {
 			value = sketch.New(h)
 		}
 	}
 	switch {
 	case err != nil:
 		return nil, err
-	case value.Head.tables >= closedAt:
+	case value.Head.tables >= configured(&t.View).closedAt:
 		return nil, resp.Error("Maximum expansions reached")
 	}
-	before := value.Head.items
+	before := value.Head
 	adder := inserter{filter: filter{Value: value, view: &t.View}}
 	switch results, err = adder.addAll(in.items, in.unique, results); {
 	case err != nil:
 	case !exists:
+		if e := t.Effects(); e != nil && !e.Hidden() && !hasDefaults(&t.View) {
+			sketch.EmitHeader(t, loadChunk, in.key, before)
+		}
 		t.Set(in.key, value, 0)
-	case value.Head.items != before:
+	case value.Head.items != before.items:
 		t.Changed(in.key)
 	}
 	return results, err

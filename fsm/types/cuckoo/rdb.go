@@ -35,7 +35,7 @@ func (h header) Save(w rdb.ModuleWriter, data *paged.Array) {
 
 // decode implements sketch.Decoder.
 func decode(r rdb.ModuleReader, version int) *sketch.Value[header] {
-	s := defaults
+	s := defaults.stored
 	s.tables, s.buckets, s.items = r.Uint(), r.Uint(), r.Uint()
 	if version >= withParameters {
 		s.deletes, s.bucketSize, s.maxEvictions, s.expansion = r.Uint(), r.Uint(), r.Uint(), r.Uint()

@@ -14,9 +14,11 @@ const TypeID keyspace.Type = 8
 
 // Type returns the row of cuckoo filters in the table of types.
 func Type() datatype.Type {
-	return sketch.Type([]command.Command{
+	t := sketch.Type([]command.Command{
 		declReserve, declAdd, declAddNX, declInsert, declInsertNX, declDel, declCompact, // commands_write.go
 		declExists, declMExists, declCount, declInfo, declDebug, // commands_read.go
 		declScanDump, declLoadChunk, // commands_chunk.go
 	}, decode)
+	t.Configure = configure
+	return t
 }

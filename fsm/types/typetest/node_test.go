@@ -1,6 +1,7 @@
 package typetest
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -42,6 +43,8 @@ type node struct {
 	name  string
 	ahead int64 // log time minus wall-clock time
 	log   [][]byte
+
+	maxMemory int64 // 0 for 32 MiB
 }
 
 func newNode(table *datatype.Table, name string, ahead int64, version uint64) *node {
@@ -52,7 +55,7 @@ func newNode(table *datatype.Table, name string, ahead int64, version uint64) *n
 
 // apply logs a proposal and returns its replies.
 func (n *node) apply(p entry.Proposal) string {
-	const maxMemory = 32 << 20
+	maxMemory := cmp.Or(n.maxMemory, 32<<20)
 	index := n.Applied().Index + 1
 	b := &entry.Batch{
 		Version: feature.Newest, ID: index, Now: wall + n.ahead, WallOffset: -n.ahead, Proposals: []entry.Proposal{p},

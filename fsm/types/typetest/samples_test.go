@@ -69,6 +69,11 @@ var samples = map[string]sample{
 		},
 		drain: "JSON.ARRPOP KEY $.list; JSON.CLEAR KEY",
 	},
+	"trietype0": {
+		add:   "FT.SUGADD KEY phrase-I I.5",
+		edits: []string{"FT.SUGADD KEY new-N 1N PAYLOAD about-N", "FT.SUGADD KEY phrase-N 2 INCR", "FT.SUGDEL KEY phrase-1N"},
+		drain: "FT.SUGDEL KEY phrase-I",
+	},
 	"stream": {
 		add: "XADD KEY 1-I field value-I",
 		edits: []string{

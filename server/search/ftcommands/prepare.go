@@ -22,7 +22,7 @@ const errIndexInMulti resp.Error = "ERR with several groups, a transaction canno
 // Preparations returns what the client's node does for each data command that reads or changes definitions.
 func (c *Commands) Preparations() (list []session.Preparation) {
 	for _, decl := range c.shared.Machine.Specs() {
-		if decl.Group != spec.Search {
+		if !decl.Prepared {
 			continue
 		}
 		p := session.Preparation{Name: decl.Name, Before: c.awaitIndexAt(1), AtHome: c.changeAtHome}

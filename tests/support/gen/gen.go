@@ -45,7 +45,7 @@ func New(seed uint64, specs []spec.Command, allowed func(command, token string) 
 	g := &Generator{Rand: rand.New(rand.NewPCG(seed, 1)), syntax: map[*spec.Command][]spec.Argument{}}
 	for i := range specs {
 		// Redis has no RAFT commands, and the declared syntax cannot express an index's definition.
-		if specs[i].Group != spec.RaftGroup && specs[i].Group != spec.Search {
+		if specs[i].Group != spec.RaftGroup && (specs[i].Group != spec.Search || specs[i].HasKeys()) {
 			g.add(&specs[i], allowed)
 		}
 	}

@@ -15,11 +15,12 @@ var kinds = map[spec.Group]string{
 	spec.String: "s", spec.Hash: "h", spec.List: "l", spec.SetGroup: "t", spec.SortedSet: "z", spec.Geo: "z",
 	spec.Bitmap: "s", spec.HyperLogLog: "p", spec.Stream: "x",
 	spec.JSON: "j", spec.Bloom: "b", spec.Cuckoo: "c", spec.CMS: "m", spec.TopK: "o", spec.TDigest: "d",
+	spec.Search: "g",
 }
 
 // Keys returns all keys that a Generator uses, except the edge cases.
 func Keys() (keys []string) {
-	for _, kind := range []string{"s", "h", "l", "t", "z", "p", "x", "j", "b", "c", "m", "o", "d"} {
+	for _, kind := range []string{"s", "h", "l", "t", "z", "p", "x", "j", "b", "c", "m", "o", "d", "g"} {
 		keys = append(keys, kind+"0", kind+"1", kind+"2", "{a}"+kind, "{b}"+kind)
 	}
 	return append(keys, "", "k\x00")
@@ -29,7 +30,7 @@ func Keys() (keys []string) {
 var weights = map[string]int{
 	"xadd": 9, "xgroup|create": 3, "xreadgroup": 7, "xclaim": 2, "xautoclaim": 1, "xpending": 1, "xack": 1, "pfadd": 1, "setbit": 2,
 	"xackdel": 1, "xnack": 2, "zadd": 3, "geoadd": 3, "set": 2,
-	"json.set": 8, "cms.initbydim": 1, "topk.reserve": 1, "topk.add": 2, "tdigest.create": 2, "tdigest.add": 4,
+	"ft.sugadd": 3, "json.set": 8, "cms.initbydim": 1, "topk.reserve": 1, "topk.add": 2, "tdigest.create": 2, "tdigest.add": 4,
 }
 
 // AnyKey returns a key that the next commands may use.

@@ -1,8 +1,6 @@
 package precheck
 
 import (
-	"strconv"
-
 	"github.com/raftkv/raftkv/cmd/internal/importer/indexes"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -25,8 +23,7 @@ func (s *checker) checkModules(n *node) {
 		case name == spec.BloomModule && n.hasCommand("bf.load"):
 			s.add(action, "Valkey's Bloom module is loaded. It hashes differently from Redis's, so its filters cannot be imported: "+
 				"add their items again.")
-		case name == spec.BloomModule:
-			s.checkFilterDefaults(n)
+		case name == spec.BloomModule: // configSets covers its settings
 		case name == spec.SearchModule:
 			s.checkIndexes(n)
 		default:
@@ -42,32 +39,6 @@ func (s *checker) checkModules(n *node) {
 func (n *node) hasCommand(name string) bool {
 	v, ok := n.try("COMMAND", "INFO", name)
 	return ok && len(v.Elems) > 0 && len(v.Elems[0].Elems) > 0
-}
-
-// filterDefaults holds the Bloom module's settings with the values that RaftKV always uses.
-var filterDefaults = [][2]string{
-	{"bf-error-rate", "0.01"}, {"bf-initial-size", "100"}, {"bf-expansion-factor", "2"}, {"cf-bucket-size", "2"},
-	{"cf-initial-size", "1024"}, {"cf-max-iterations", "20"}, {"cf-expansion-factor", "1"}, {"cf-max-expansions", "32"},
-}
-
-func (s *checker) checkFilterDefaults(n *node) {
-	var changed []string
-	for _, setting := range filterDefaults {
-		v, _ := n.try("CONFIG", "GET", setting[0])
-		if len(v.Elems) == 2 && !sameNumber(v.Elems[1].Text(), setting[1]) {
-			changed = append(changed, setting[0])
-		}
-	}
-	if len(changed) > 0 {
-		s.add(action, "The defaults of filters are changed: %s. RaftKV uses Redis's own defaults, so create new filters with "+
-			"BF.RESERVE or CF.RESERVE and explicit parameters.", list(changed))
-	}
-}
-
-func sameNumber(a, b string) bool {
-	x, _ := strconv.ParseFloat(a, 64) // anything else differs from every default
-	y, _ := strconv.ParseFloat(b, 64)
-	return x == y
 }
 
 func (s *checker) checkIndexes(n *node) {

@@ -103,7 +103,11 @@ func (n *node) configSets() (lines string) {
 		}
 	}
 	for _, p := range system.Settings() {
-		if !p.Hidden && p.Name != system.MaxMemory { // flags covers maxmemory
+		if d := settings.Find(p.Name); p.Fraction {
+			if value, err := d.Parse(n.config[p.Name]); err == nil && value != d.Default {
+				lines += fmt.Sprintf("\nredis-cli CONFIG SET %s %s   # once", p.Name, value)
+			}
+		} else if !p.Hidden && p.Name != system.MaxMemory { // flags covers maxmemory
 			add(p.Name, cmp.Or(n.config[p.Name], n.config[p.Alias]), p.Default, "once")
 		}
 	}

@@ -3,6 +3,7 @@ package translate
 import (
 	"bytes"
 
+	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -15,11 +16,11 @@ var searchNames = map[string]string{
 	"FT.ALIASDEL": "FT.ALIASDEL", "FT._ALIASDELIFX": "FT.ALIASDEL",
 }
 
-// IsSearch reports whether name belongs to the search module, whose commands have no keys. In a cluster, the module
-// puts an underscore before the names.
+// IsSearch reports whether name is one of the search module's commands for indexes, which have no keys. In a cluster,
+// the module puts an underscore before the names.
 func IsSearch(name []byte) bool {
 	name = bytes.TrimPrefix(name, []byte("_"))
-	return len(name) > 3 && spec.IsSearchName(name)
+	return len(name) > 3 && types.IsIndexCommand(name)
 }
 
 // plainSearch returns a command of the search module in the form that clients send.

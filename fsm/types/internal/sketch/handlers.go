@@ -62,9 +62,14 @@ func Peek[H Header[H]](v *keyspace.View, key []byte) (value *Value[H], exists bo
 
 // Creates returns Command.Grows and Command.Expands for a command that creates its key with the header from parse.
 func Creates[H Header[H]](parse func(command.Args) (H, error)) func(*keyspace.View, command.Args) int64 {
+	return CreatesIn(func(_ *keyspace.View, args command.Args) (H, error) { return parse(args) })
+}
+
+// CreatesIn is like Creates, for a header that depends on the cluster's settings or version.
+func CreatesIn[H Header[H]](parse func(*keyspace.View, command.Args) (H, error)) func(*keyspace.View, command.Args) int64 {
 	return func(v *keyspace.View, args command.Args) int64 {
 		if _, exists := v.Peek(args[1]); !exists {
-			if h, err := parse(args); err == nil {
+			if h, err := parse(v, args); err == nil {
 				return SizeOf(h)
 			}
 		}
@@ -77,6 +82,25 @@ func Create[H Header[H]](t *keyspace.Txn, key []byte, h H, w *resp.Writer) error
 	t.Set(key, New(h), 0)
 	w.OK()
 	return nil
+}
+
+// EmitHeader emits the named LOADCHUNK command, which creates an empty filter whatever the replica's settings are.
+func EmitHeader[H Header[H]](t *keyspace.Txn, name string, key []byte, h H) {
+	if t.Effects() != nil {
+		t.Effect(name, key, h.Type()).Int(1).Arg(h.Append(nil)).Flush()
+	}
+}
+
+// AsReserve returns the effect of a command that creates an empty filter: the command itself while the settings have
+// their defaults, and else the named LOADCHUNK command.
+func AsReserve[H Header[H]](name string, hasDefaults func(*keyspace.View) bool) command.Effect {
+	return command.Effect{Emit: func(t *keyspace.Txn, args command.Args) {
+		if v, _ := Peek[H](&t.View, args[1]); v != nil && !hasDefaults(&t.View) && !t.Effects().Hidden() {
+			EmitHeader(t, name, args[1], v.Head)
+		} else {
+			command.EmitVerbatim(t, args)
+		}
+	}}
 }
 
 // Option returns the position of the first argument that is word, or -1. word must be in upper case.

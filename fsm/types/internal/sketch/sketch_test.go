@@ -84,13 +84,13 @@ func TestLimitsChangeNothing(t *testing.T) {
 		more        []string
 		want        string
 	}{
-		{"", "BF.RESERVE k 0.0001 1000000000", nil, "-ERR Insufficient memory to create filter"},
+		{"", "BF.RESERVE k 1e-20 1000000000", nil, "-ERR Insufficient memory to create filter"},
 		{"", "CF.RESERVE k 1000000000", nil, "-ERR Insufficient memory to create filter"},
 		{"", "CMS.INITBYDIM k 1000000000 1000", nil, "-CMS: Insufficient memory to create the key"},
 		{"", "CMS.INITBYPROB k 1e-320 1e-320", nil, "-CMS: invalid init arguments"},
 		{"", "TOPK.RESERVE k 4294967295 4294967295 4294967295 1", nil, "-ERR Insufficient memory to create topk data structure"},
 		{"", "TDIGEST.CREATE k COMPRESSION 100001", nil, "-ERR T-Digest: allocation failed"},
-		{"BF.RESERVE k 1e-9 10000 EXPANSION 32768", "BF.MADD k", numbered(10001), "-ERR problem inserting into filter"},
+		{"BF.RESERVE k 1e-60 10000 EXPANSION 32768", "BF.MADD k", numbered(10001), "-ERR problem inserting into filter"},
 		{"BF.RESERVE k 1e-320 1 EXPANSION 1", "BF.MADD k", numbered(20), "-ERR problem inserting into filter"},
 		{"CF.RESERVE k 40000 EXPANSION 32768", "CF.INSERT k ITEMS b a a a a a", nil, "-ERR Insufficient memory"},
 		{"CMS.INITBYDIM k 1 100000", "CMS.INCRBY k", slices.Repeat([]string{"a", "1"}, 6000), tooMuchWork},

@@ -25,7 +25,7 @@ func Type[H Header[H]](commands []command.Command, decode Decoder[H]) datatype.T
 			if o.Module.Version <= module.Version {
 				v = decode(r, o.Module.Version)
 			}
-			return v != nil && r.End()
+			return v != nil && r.End() && v.Data.Len() <= LargeLimit(&t.View)
 		}
 		return datatype.Restorer{Add: add, Done: func() datatype.Value { return v }}
 	}

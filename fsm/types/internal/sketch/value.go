@@ -4,16 +4,42 @@
 package sketch
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/datatype"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/internal/base/paged"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // MaxBytes limits the array of a value, so that its DUMP payload always fits in a RESTORE.
 const MaxBytes = 500 << 20
+
+// MaxLargeBytes replaces MaxBytes for a Loadable type, from feature.FilterSettings on.
+const MaxLargeBytes = 8 << 30
+
+// LargeLimit returns the limit of a Loadable type's array in v.
+func LargeLimit(v *keyspace.View) int {
+	if v.ClusterVersion >= feature.FilterSettings {
+		return MaxLargeBytes
+	}
+	return MaxBytes
+}
+
+// Loadable is a Header whose array may exceed MaxBytes, because a command transfers it in chunks.
+type Loadable interface {
+	// LoadCommand returns the name of the command. It takes the header with the iterator 1, and data with 1 plus the
+	// offset at which the data ends.
+	LoadCommand() string
+	// ChunkLen returns the length of the longest chunk that may start at an offset.
+	ChunkLen(offset int) int
+}
+
+const errDumpTooLarge resp.Error = "ERR the filter is larger than 500 MiB, which RESTORE does not accept; use SCANDUMP and LOADCHUNK"
 
 // maxHeldBytes is the length of the longest array whose payload an effect holds in memory.
 const maxHeldBytes = 1 << 20
@@ -24,7 +50,7 @@ type Header[H any] interface {
 	// Type and Module identify the type. They are also called on the zero value.
 	Type() keyspace.Type
 	Module() rdb.ModuleType
-	// DataLen returns the length of the array, which is at most MaxBytes.
+	// DataLen returns the length of the array, which is at most MaxBytes, or MaxLargeBytes if it is Loadable.
 	DataLen() int
 	// Size returns the memory of a value without its array.
 	Size() int
@@ -112,6 +138,14 @@ func (v *Value[H]) Dump(view *keyspace.View) []byte {
 	return rdb.ModulePayload(view.Memory, v.Head.Module(), v.saveFields)
 }
 
+// CheckDump implements datatype.DumpChecker.
+func (v *Value[H]) CheckDump() error {
+	if v.Data.Len() > MaxBytes {
+		return errDumpTooLarge
+	}
+	return nil
+}
+
 // Save implements datatype.Value.
 func (v *Value[H]) Save(f *rdb.File, key rdb.Key, _ datatype.Saving) {
 	f.Module(key, v.Head.Module(), v.saveFields)
@@ -119,11 +153,32 @@ func (v *Value[H]) Save(f *rdb.File, key rdb.Key, _ datatype.Saving) {
 
 // Rewrite implements command.Rewriter.
 func (v *Value[H]) Rewrite(t *keyspace.Txn, e keyspace.Entry) {
+	if l, is := any(v.Head).(Loadable); is && v.Data.Len() > MaxBytes {
+		v.rewriteInChunks(t, e, l)
+		return
+	}
 	if v.Data.Len() <= maxHeldBytes {
 		command.EmitRestore(t, e, rdb.ModulePayload(nil, v.Head.Module(), v.saveFields))
 		return
 	}
 	command.EmitLongRestore(t, e, func(emit func([]byte)) { rdb.StreamModulePayload(v.Head.Module(), v.saveFields, emit) })
+}
+
+// rewriteInChunks omits the chunks that hold only zeros.
+func (v *Value[H]) rewriteInChunks(t *keyspace.Txn, e keyspace.Entry, l Loadable) {
+	t.Effect("DEL", e.Key(), e.Type())
+	EmitHeader(t, l.LoadCommand(), e.Key(), v.Head)
+	var chunk []byte
+	for from, to := 0, 0; from < v.Data.Len(); from = to {
+		to = from + min(l.ChunkLen(from), maxHeldBytes)
+		if slices.ContainsFunc(v.Data.Slices(from, to), func(span []byte) bool { return !paged.IsZero(span) }) {
+			chunk = v.Data.AppendTo(chunk[:0], from, to)
+			t.Effect(l.LoadCommand(), e.Key(), e.Type()).Int(int64(1 + to)).Arg(chunk).Flush()
+		}
+	}
+	if e.ExpireAt() != 0 {
+		t.Effect("PEXPIREAT", e.Key(), e.Type()).Int(t.ByWall(e.ExpireAt()))
+	}
 }
 
 func (v *Value[H]) saveFields(w rdb.ModuleWriter) { v.Head.Save(w, &v.Data) }
