@@ -16,14 +16,15 @@ func TestChooseTarget(t *testing.T) {
 	}{
 		{"", "", "redis-7.0", false},
 		{"", "redis-8", "redis-8", true},
-		{"", "redis-7.2+json+bloom", "redis-7.2+json+bloom", true},
+		{"", "redis-7.2+json+bloom", "redis-7.2+json+bloom", false},
+		{"", "redis-7.2+json+bloom+search", "redis-7.2+json+bloom+search", true},
 		{"redis-8.0", "", "redis-8.0", false},
 		{"redis-8.0", "redis-7.4", "redis-8.0", false},
 		{"redis-8.0", "redis-8.0", "redis-8.0", true},
 		{"redis-8.0", "redis-8", "redis-8", true},
 		{"redis-8.0", "valkey-9+json+bloom", "redis-8.0", false},
 		{"valkey-9", "redis-8", "valkey-9", false},
-		{"valkey-9", "valkey-8+json+bloom", "valkey-9+json+bloom", true},
+		{"valkey-9", "valkey-8+json+bloom", "valkey-9+json+bloom", false},
 	} {
 		got := chooseTarget(targetByName(tt.announced), targetByName(tt.chosen), targetByName(defaultReplicaTarget))
 		if modules := got == got.WithModules(); got.String() != tt.want || modules != tt.modules {

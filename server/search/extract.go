@@ -65,10 +65,10 @@ func (r *reader) eachMatch(root document.Value, text string, fn func(document.Va
 		if r.paths == nil {
 			r.paths = make(map[string]*jsonpath.Path)
 		}
-		path, _ = jsonpath.Compile([]byte(text))
+		path, _ = jsonpath.Extended.Compile([]byte(text))
 		r.paths[text] = path
 	}
-	if path == nil {
+	if path == nil || !path.Selects() {
 		return nil
 	}
 	budget := document.WorkMeter{MaxSteps: minPathSteps + pathStepsPerByte*root.Size()}

@@ -69,10 +69,13 @@ func mayDiffer(text []byte) bool {
 
 // CompileSteps returns the price of Compile.
 func (d Dialect) CompileSteps(text []byte) int {
-	if text = text[:min(len(text), MaxLen)]; d == Extended && bytes.ContainsAny(text, "?(~ ") {
-		return 20 * len(text) // covers building literals
+	switch text = text[:min(len(text), MaxLen)]; {
+	case d == Basic || !bytes.ContainsAny(text, "?(~ "):
+		return 2 * len(text)
+	case bytes.IndexByte(text, '{') >= 0: // each member of a literal copies its object
+		return 20 * len(text)
 	}
-	return 2 * len(text)
+	return 5 * len(text) // it may be parsed twice
 }
 
 // CompileSelector parses a path that is stored, and whose meaning must thus not depend on the cluster version. It

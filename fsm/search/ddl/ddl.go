@@ -82,7 +82,7 @@ var declFTCreate = command.Command{
 
 // createdPrefixes includes the index whose alias the new index would hide, and whose queries it would thus receive.
 func createdPrefixes(v *keyspace.View, args command.Args) ([]string, permission.Access) {
-	d, err := schema.ParseCreate(args)
+	d, err := schema.ParseCreateAt(v.ClusterVersion, args)
 	if err != nil {
 		return nil, 0
 	}
@@ -103,9 +103,9 @@ func createIndex(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 		return nil, errIndexUnmeasured
 	}
 	t.Spend(parseSteps(args))
-	d, err := schema.ParseCreate(args)
+	d, err := schema.ParseCreateAt(t.ClusterVersion, args)
 	if err == nil {
-		err = filter.CheckPaths(d)
+		err = filter.CheckPaths(d, t.ClusterVersion)
 	}
 	if err == nil {
 		d, err = applySkip(t, d)
@@ -129,8 +129,6 @@ func applySkip(t *keyspace.Txn, d *schema.Definition) (*schema.Definition, error
 	switch {
 	case !d.SkipsScan():
 		return d, nil
-	case t.ClusterVersion < feature.SearchOptions:
-		return nil, schema.Unsupported("SKIPINITIALSCAN")
 	case !t.Sharded():
 		return d.SkipUntil(t.NewVersion())
 	case t.Imported:
@@ -167,7 +165,7 @@ func parseSteps(args command.Args) (steps int) {
 }
 
 // redefine returns the handler of a command that extends the definition that its first argument names.
-func redefine(change func(*schema.Definition, [][]byte) (*schema.Definition, error)) func(*keyspace.Txn, command.Args, *resp.Writer) error {
+func redefine(change func(d *schema.Definition, version uint64, args [][]byte) (*schema.Definition, error)) func(*keyspace.Txn, command.Args, *resp.Writer) error {
 	return changeCatalog(func(t *keyspace.Txn, args command.Args) (*schema.Catalog, error) {
 		d := t.Catalog().Resolve(string(args[1]))
 		if d == nil {
@@ -180,9 +178,9 @@ func redefine(change func(*schema.Definition, [][]byte) (*schema.Definition, err
 		if command.Is(args[0], "FT.ALTER") && !admitsIndex(t) {
 			return nil, errIndexUnmeasured
 		}
-		d, err := change(d, args)
+		d, err := change(d, t.ClusterVersion, args)
 		if err == nil {
-			err = filter.CheckPaths(d)
+			err = filter.CheckPaths(d, t.ClusterVersion)
 		}
 		if err == nil {
 			d, err = applySkip(t, d)
@@ -201,7 +199,7 @@ var declFTAlter = command.Command{
 		Since: "8.0.0", Cost: "O(N) with N the length of the definition.",
 		Summary: "Adds fields to an index.",
 	},
-	Write: redefine((*schema.Definition).Alter), Effects: asKeyless, Prefixes: readsIndexAt(1),
+	Write: redefine((*schema.Definition).AlterAt), Effects: asKeyless, Prefixes: readsIndexAt(1),
 }
 
 var declFTSynUpdate = command.Command{
@@ -211,7 +209,11 @@ var declFTSynUpdate = command.Command{
 		Since: "8.0.0", Cost: "O(N) with N the length of the definition.",
 		Summary: "Adds terms to a group of synonyms, which applies to all documents.",
 	},
-	Write: redefine((*schema.Definition).UpdateSynonyms), Effects: asKeyless, Prefixes: readsIndexAt(1),
+	Write: redefine(updateSynonyms), Effects: asKeyless, Prefixes: readsIndexAt(1),
+}
+
+func updateSynonyms(d *schema.Definition, _ uint64, args [][]byte) (*schema.Definition, error) {
+	return d.UpdateSynonyms(args)
 }
 
 var declFTSynDump = command.Command{

@@ -65,8 +65,10 @@ func (f *Field) declaration() words {
 		parameters.addIf(v.Algorithm == Vamana, v.vamanaParameters()...)
 		c.addList(v.Algorithm.String(), parameters)
 	}
+	c.addIf(f.Type == GeoShape, f.Coordinates.String())
 	c.addIf(f.Type == Text && f.Weight != 1, "WEIGHT", formatFloat(f.Weight))
 	c.addIf(f.NoStem, "NOSTEM")
+	c.addIf(f.Phonetic, "PHONETIC", "dm:en")
 	c.addIf(f.Separator != 0, "SEPARATOR", string([]byte{f.Separator}))
 	c.addIf(f.CaseSensitive, "CASESENSITIVE")
 	c.addIf(f.SuffixTrie, "WITHSUFFIXTRIE")

@@ -13,14 +13,29 @@ type Field struct {
 	IndexEmpty   bool // text and tags: the empty string is a value
 	SuffixTrie   bool // text and tags: WITHSUFFIXTRIE, which speeds up suffix, infix and wildcard queries
 
-	Weight float64 // text
-	NoStem bool    // text
+	Weight   float64 // text
+	NoStem   bool    // text
+	Phonetic bool    // text; Redis treats all matchers alike
 
 	Separator     byte // tags; 0, the default for JSON, means that values are not split
 	CaseSensitive bool // tags
 
 	Vector VectorOptions // vectors
+
+	Coordinates Coordinates // shapes
 }
+
+// Coordinates is the coordinate system of a shape.
+type Coordinates uint8
+
+// The coordinate systems.
+const (
+	Spherical Coordinates = iota
+	Planar
+)
+
+// String returns the keyword that selects c.
+func (c Coordinates) String() string { return [...]string{Spherical: "SPHERICAL", Planar: "FLAT"}[c] }
 
 // FieldType is the type of a Field.
 type FieldType uint8
@@ -32,9 +47,10 @@ const (
 	Numeric
 	Geo
 	Vector
+	GeoShape
 )
 
-var fieldTypeNames = []string{Text: "TEXT", Tag: "TAG", Numeric: "NUMERIC", Geo: "GEO", Vector: "VECTOR"}
+var fieldTypeNames = []string{Text: "TEXT", Tag: "TAG", Numeric: "NUMERIC", Geo: "GEO", Vector: "VECTOR", GeoShape: "GEOSHAPE"}
 
 // String returns the keyword that declares a field of type t.
 func (t FieldType) String() string { return fieldTypeNames[t] }

@@ -47,7 +47,7 @@ func (d *Definition) writeRule(w *resp.Writer) {
 func (f *Field) writeInfo(w *resp.Writer) {
 	pairs, flags := 3, f.flags()
 	switch {
-	case f.Type == Text, f.Type == Tag:
+	case f.Type == Text, f.Type == Tag, f.Type == GeoShape:
 		pairs++
 	case f.Type == Vector && f.Vector.Algorithm == HNSW:
 		pairs += 6
@@ -68,6 +68,8 @@ func (f *Field) writeInfo(w *resp.Writer) {
 		w.Double(f.Weight)
 	case Tag:
 		writePair(w, "SEPARATOR", strings.TrimRight(string([]byte{f.Separator}), "\x00"))
+	case GeoShape:
+		writePair(w, "coord_system", f.Coordinates.String())
 	case Vector:
 		f.Vector.writeInfo(w)
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/base/cfloat"
 	"github.com/raftkv/raftkv/fsm/search/schema/expr"
 	"github.com/raftkv/raftkv/resp"
@@ -25,23 +26,26 @@ const (
 	narrowTextFields = 32 // see Definition.MaxTextFields
 )
 
-// languages lists the languages that have a stemmer.
+// languages lists the languages that search can analyze.
 var languages = []string{
-	"arabic", "danish", "dutch", "english", "finnish", "french", "german", "hungarian", "irish", "italian", "norwegian",
+	"arabic", "chinese", "danish", "dutch", "english", "finnish", "french", "german", "hungarian", "irish", "italian", "norwegian",
 	"portuguese", "romanian", "russian", "spanish", "swedish", "tamil", "turkish",
 }
 
 // missingLanguages lists the other languages of Redis.
 var missingLanguages = []string{
-	"armenian", "basque", "catalan", "chinese", "greek", "hindi", "indonesian", "lithuanian", "nepali", "serbian", "yiddish",
+	"armenian", "basque", "catalan", "greek", "hindi", "indonesian", "lithuanian", "nepali", "serbian", "yiddish",
 }
 
 // ParseCreate parses an FT.CREATE command, whose name is args[0]. It does not check the syntax of JSON paths.
-func ParseCreate(args [][]byte) (*Definition, error) {
+func ParseCreate(args [][]byte) (*Definition, error) { return ParseCreateAt(feature.Newest, args) }
+
+// ParseCreateAt is like ParseCreate, but accepts only what a cluster version has.
+func ParseCreateAt(version uint64, args [][]byte) (*Definition, error) {
 	if err := checkSize(args); err != nil {
 		return nil, err
 	}
-	w := NewWords(args[1:])
+	w := &Words{rest: args[1:], basic: version < feature.SearchOptions}
 	d := &Definition{Name: w.name("index"), Language: DefaultLanguage, Score: 1, StopWords: defaultStopWords}
 	for w.Len() > 0 && (d.parseRule(w) || d.parseOption(w)) {
 	}
@@ -63,12 +67,17 @@ func ParseCreate(args [][]byte) (*Definition, error) {
 
 // Alter returns d with the fields that an FT.ALTER command adds.
 func (d *Definition) Alter(args [][]byte) (*Definition, error) {
+	return d.AlterAt(feature.Newest, args)
+}
+
+// AlterAt is like Alter, but accepts only what a cluster version has.
+func (d *Definition) AlterAt(version uint64, args [][]byte) (*Definition, error) {
 	if err := checkSize(args); err != nil {
 		return nil, err
 	}
-	w := NewWords(args[2:])
+	w := &Words{rest: args[2:], basic: version < feature.SearchOptions}
 	next := *d
-	if next.Skips = nil; w.Accept("SKIPINITIALSCAN") { // as in Redis, a scan also finds the keys that were skipped before
+	if next.Skips = nil; w.acceptNew("SKIPINITIALSCAN") { // as in Redis, a scan also finds the keys that were skipped before
 		next.Skips = append(slices.Clip(d.Skips), Skip{Field: len(d.Fields)})
 	}
 	switch {
@@ -153,7 +162,7 @@ func (d *Definition) parseRule(w *Words) bool {
 	case w.Accept("SCORE_FIELD"):
 		d.ScoreField = w.name("SCORE_FIELD")
 	case w.Accept("LANGUAGE"):
-		if d.Language = lower(w.Text("LANGUAGE")); slices.Contains(missingLanguages, d.Language) {
+		if d.Language = lower(w.Text("LANGUAGE")); slices.Contains(missingLanguages, d.Language) || d.Language == "chinese" && w.basic {
 			w.Fail(Unsupported("LANGUAGE " + d.Language))
 		} else if !slices.Contains(languages, d.Language) {
 			w.Failf("Invalid language")
@@ -169,7 +178,7 @@ func (d *Definition) parseRule(w *Words) bool {
 // parseOption is like parseRule, for the other options before SCHEMA.
 func (d *Definition) parseOption(w *Words) bool {
 	switch w.Refuse("TEMPORARY", "PAYLOAD_FIELD", "ASYNC", "NOSCOREIDX"); {
-	case w.Accept("SKIPINITIALSCAN"):
+	case w.acceptNew("SKIPINITIALSCAN"):
 		d.Skips = []Skip{{}}
 	case w.Accept("NOOFFSETS"):
 		d.NoOffsets, d.NoHighlight = true, true

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"math"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/search/schema/expr"
 )
@@ -46,7 +47,7 @@ func (w *Words) valueOf(option string) string {
 
 // parse parses the type and the options of f.
 func (f *Field) parse(w *Words, on KeyType) {
-	switch w.Refuse("GEOSHAPE"); {
+	switch {
 	case w.Accept("TEXT"):
 		f.Type, f.Weight = Text, 1
 	case w.Accept("TAG"):
@@ -57,6 +58,10 @@ func (f *Field) parse(w *Words, on KeyType) {
 		f.Type = Numeric
 	case w.Accept("GEO"):
 		f.Type = Geo
+	case w.acceptNew("GEOSHAPE"):
+		if f.Type = GeoShape; !w.Accept("SPHERICAL") && w.Accept("FLAT") {
+			f.Coordinates = Planar
+		}
 	case w.Accept("VECTOR"):
 		f.Type = Vector
 		f.Vector.parse(w)
@@ -85,8 +90,11 @@ func (f *Field) parseOption(w *Words) bool {
 		f.NoStem = true
 	case text && w.Accept("WEIGHT"):
 		f.Weight = w.Float("weight")
-	case text && w.Accept("PHONETIC"):
-		w.Fail(Unsupported("PHONETIC"))
+	case text && w.acceptNew("PHONETIC"):
+		if f.Phonetic = true; !slices.Contains([]string{"dm:en", "dm:fr", "dm:pt", "dm:es"}, w.valueOf("PHONETIC")) {
+			w.Failf("Matcher Format: <2 chars algorithm>:<2 chars language>. Support algorithms: double metaphone (dm). " +
+				"Supported languages: English (en), French (fr), Portuguese (pt) and Spanish (es)")
+		}
 	case tag && w.Accept("CASESENSITIVE"):
 		f.CaseSensitive = true
 	case tag && w.Accept("SEPARATOR"):

@@ -22,6 +22,8 @@ const (
 type Words struct {
 	rest [][]byte
 	err  error
+	// basic refuses the options of feature.SearchOptions, as older binaries do.
+	basic bool
 }
 
 // NewWords returns a reader of args.
@@ -61,6 +63,15 @@ func (w *Words) Refuse(options ...string) {
 			w.Fail(Unsupported(option))
 		}
 	}
+}
+
+// acceptNew is like Accept, for an option of feature.SearchOptions.
+func (w *Words) acceptNew(option string) bool {
+	found := w.Accept(option)
+	if found && w.basic {
+		w.Fail(Unsupported(option))
+	}
+	return found
 }
 
 // Text reads one argument.

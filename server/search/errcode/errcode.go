@@ -27,7 +27,10 @@ var codes = []struct {
 	{"SEARCH_PARAM_DUP", []string{"Parameter was specified twice", "Duplicate "}},
 	{"SEARCH_PROP_NOT_FOUND", []string{"Property not loaded", "No such property", "Property is not present"}},
 	{"SEARCH_VALUE_NOT_FOUND", []string{"Could not find the value"}},
-	{"SEARCH_VALUE_BAD", []string{"Invalid value was given", "EXPAND format is only", "Need an argument for FORMAT"}},
+	{"SEARCH_VALUE_BAD", []string{
+		"Invalid value was given", "EXPAND format is only", "Need an argument for FORMAT",
+		"Error indexing geoshape", "Error querying geoshape",
+	}},
 	{"SEARCH_NUMERIC_VALUE_INVALID", []string{"Invalid numeric value"}},
 	{"SEARCH_OPTION_INVALID", []string{"Invalid option", "Invalid attribute"}},
 	{"SEARCH_ATTR_BAD", []string{"No such field", "Not a tag field"}},

@@ -218,6 +218,8 @@ func (p *parser) parseExpander() {
 		p.opts.Expander = query.Stems
 	case "SYNONYM":
 		p.opts.Expander = query.Synonyms
+	case "PHONETIC":
+		p.opts.Expander = query.Sounds
 	default:
 		p.failf("EXPANDER %s is not supported", name)
 	}

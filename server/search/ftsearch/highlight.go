@@ -139,7 +139,7 @@ func (m *markup) matchesIn(value string, hit *index.Hit, stop text.StopWords) (m
 	if value == "" && len(matched) > 0 {
 		return []match{{}}
 	}
-	for w := range text.Words(value) {
+	for w := range text.Split(value, hit.Segmented()) {
 		if len(matched) == 0 {
 			break
 		}

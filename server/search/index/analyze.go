@@ -64,6 +64,9 @@ type Entry struct {
 	terms   []termKey
 	missing []int
 	blobs   []blob // by field
+	shapes  []fieldShape
+
+	segmented bool // see text.Split
 }
 
 // A termKey names a term that may not be in its dictionary yet.
@@ -102,8 +105,8 @@ func (ix *Index) Analyze(d Document) (*Entry, error) {
 		e.score = float32(score)
 	}
 	a := analyzer{Entry: e, ix: ix, stemmer: text.StemmerFor(d.Language), known: make(map[termKey]uint32), room: cmp.Or(d.MaxBytes, math.MaxInt64)}
-	if a.stemmer == nil {
-		a.stemmer = ix.stemmer
+	if e.segmented = text.IsSegmented(d.Language); a.stemmer == nil {
+		a.stemmer, e.segmented = ix.stemmer, text.IsSegmented(ix.def.Language)
 	}
 	for i := range d.Values {
 		if err := a.addValue(i, &d.Values[i]); errors.Is(err, ErrTooLarge) {
@@ -155,6 +158,8 @@ func (a *analyzer) addValue(i int, v *Value) error {
 	case f.NoIndex:
 	case f.Type == schema.Text:
 		return a.addTexts(f, v.Strings)
+	case f.Type == schema.GeoShape:
+		return a.addShape(i, v.Strings)
 	case f.Type == schema.Tag:
 		a.addTags(f, v.Strings)
 	default:
@@ -171,7 +176,7 @@ func (a *analyzer) addTexts(f *field, values []string) error {
 		if s == "" && f.IndexEmpty {
 			a.addWord(f, "")
 		}
-		for word := range text.Words(s) {
+		for word := range text.Split(s, a.segmented) {
 			if a.position > maxPosition || a.room < 0 {
 				break
 			}
@@ -186,13 +191,18 @@ func (a *analyzer) addTexts(f *field, values []string) error {
 	return nil
 }
 
-// addWord records a word and its stem at the next position.
+// addWord records a word, its sound and its stem at the next position.
 func (a *analyzer) addWord(f *field, word string) {
 	a.position++
 	w := a.ix.weights[f.nth]
 	term := a.term(&a.ix.words, word)
 	a.occur(term, f.nth, w.word)
 	a.length += w.word
+	if f.Phonetic && len(word) >= text.MinSounded {
+		if code, ok := text.Sound(word); ok {
+			a.occur(a.term(&a.ix.words, code), f.nth, w.word)
+		}
+	}
 	if f.NoStem {
 		return
 	}

@@ -121,6 +121,8 @@ func (e *evaluation) compileClause(n *query.Node) clause {
 		return e.compileRange(n)
 	case query.Geo:
 		return e.compileCircle(n)
+	case query.Shape:
+		return e.compileShape(n)
 	case query.Missing:
 		return newSet(e.ix.fields[n.Field].missing)
 	case query.Keys:

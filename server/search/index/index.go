@@ -26,8 +26,9 @@ type Index struct {
 	weights []weights // of each text field, numbered as in a query.FieldSet
 	stemmer text.Stemmer
 
-	docs documentTable
-	live *roaring.Bitmap // the IDs in use
+	docs      documentTable
+	live      *roaring.Bitmap // the IDs in use
+	segmented *roaring.Bitmap // the documents in Chinese
 
 	vocabulary vocabulary
 	words      dictionary // the terms of all text fields
@@ -43,12 +44,13 @@ type field struct {
 	tags    *dictionary
 	numbers *numberTree // for numbers and positions
 	vectors *vectorField
+	shapes  *shapeField
 	missing *roaring.Bitmap // the documents that lack the field, with INDEXMISSING
 }
 
 // New returns an empty Index.
 func New(def *schema.Definition) (*Index, error) {
-	ix := &Index{def: def, stemmer: text.StemmerFor(def.Language), docs: newDocumentTable(), live: roaring.New()}
+	ix := &Index{def: def, stemmer: text.StemmerFor(def.Language), docs: newDocumentTable(), live: roaring.New(), segmented: roaring.New()}
 	if ix.stemmer == nil {
 		return nil, fmt.Errorf("no stemmer for language %q", def.Language)
 	}
@@ -64,6 +66,7 @@ func New(def *schema.Definition) (*Index, error) {
 		case schema.Text:
 			f.nth = len(ix.weights)
 			ix.weights = append(ix.weights, weightsOf(f.Weight))
+			ix.words.sounds = ix.words.sounds || f.Phonetic
 			if f.SuffixTrie {
 				ix.words.substrings = newSubstringIndex()
 			}
@@ -74,6 +77,8 @@ func New(def *schema.Definition) (*Index, error) {
 			}
 		case schema.Numeric, schema.Geo:
 			f.numbers = newNumberTree()
+		case schema.GeoShape:
+			f.shapes = newShapeField()
 		case schema.Vector:
 			var err error
 			if f.vectors, err = newVectorField(f.Vector); err != nil {
@@ -161,6 +166,12 @@ func (ix *Index) link(d *document, e *Entry) {
 	for field, key := range ix.treeKeys(d) {
 		ix.fields[field].numbers.Set(numberEntry{key, d.id})
 	}
+	for _, s := range e.shapes {
+		ix.fields[s.field].shapes.add(d.id, s.Shape)
+	}
+	if e.segmented {
+		ix.segmented.Add(d.id)
+	}
 	for _, field := range e.missing {
 		ix.fields[field].missing.Add(d.id)
 	}
@@ -178,7 +189,11 @@ func (ix *Index) unlink(d *document) {
 		if missing := ix.fields[i].missing; missing != nil {
 			missing.Remove(d.id)
 		}
+		if shapes := ix.fields[i].shapes; shapes != nil {
+			shapes.remove(d.id)
+		}
 	}
+	ix.segmented.Remove(d.id)
 	ix.totalLength -= float64(d.length)
 	ix.documentBytes -= d.bytes()
 }

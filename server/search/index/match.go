@@ -173,6 +173,9 @@ func (h *Hit) SortKey(field int) (string, bool) {
 	return "", false
 }
 
+// Segmented reports how the document's texts were split; see text.Split.
+func (h *Hit) Segmented() bool { return h.m.e.ix.segmented.Contains(h.doc.id) }
+
 // MatchedWords returns the words of a hash's text field that the query matches, in order. Words are
 // numbered from 0, and stop words are not counted.
 func (h *Hit) MatchedWords(field int) []int {

@@ -47,7 +47,7 @@ func (c *profiled) visit(e *evaluation, d *document) (float64, bool) {
 var profileTypes = map[query.Kind]string{
 	query.Nothing: "EMPTY", query.Everything: "WILDCARD", query.Intersect: "INTERSECT", query.Union: "UNION", query.Not: "NOT",
 	query.Optional: "OPTIONAL", query.Numeric: "NUMERIC", query.Geo: "GEO", query.Missing: "MISSING", query.Keys: "ID-LIST-SORTED",
-	query.Within: "METRIC SORTED BY ID - VECTOR DISTANCE", query.Nearest: "VECTOR",
+	query.Within: "METRIC SORTED BY ID - VECTOR DISTANCE", query.Nearest: "VECTOR", query.Shape: "GEO-SHAPE",
 }
 
 // measure returns the record of n, which includes what work does and what it compiles.

@@ -21,7 +21,7 @@ type Stats struct {
 	TotalLength float64 // the weighted number of words in all documents
 
 	DocumentBytes int64 // keys, sort keys, and the terms and numbers of each document
-	InvertedBytes int64 // dictionaries, postings and number trees
+	InvertedBytes int64 // dictionaries, postings, number trees and shapes
 	VectorBytes   int64
 }
 
@@ -32,11 +32,18 @@ func (ix *Index) Stats() Stats {
 		TotalLength: ix.totalLength, DocumentBytes: ix.documentBytes + ix.docs.bytes(),
 		InvertedBytes: ix.vocabulary.bytes + int64(ix.vocabulary.records)*recordSize + ix.vocabulary.terms.bytes(),
 	}
+	if !ix.segmented.IsEmpty() {
+		s.DocumentBytes += int64(ix.docs.peak / 8)
+	}
 	for i := range ix.fields {
 		f := &ix.fields[i]
 		if f.numbers != nil {
 			s.Records += f.numbers.Len()
 			s.InvertedBytes += int64(f.numbers.Len()) * numberSize
+		}
+		if f.shapes != nil {
+			s.Records += len(f.shapes.byDoc)
+			s.InvertedBytes += f.shapes.bytes
 		}
 		if f.missing != nil {
 			s.InvertedBytes += int64(ix.docs.peak / 8)

@@ -129,7 +129,7 @@ func literalsOf(n *query.Node) []string {
 
 // matching yields, in order, the terms of d that match a pattern.
 func (e *evaluation) matching(d *dictionary, n *query.Node, prefix string, matches func(string) bool) iter.Seq[*term] {
-	test := func(t *term) bool { return !t.isStem() && matches(t.text) }
+	test := func(t *term) bool { return !t.isDerived() && matches(t.text) }
 	if prefix == "" && d.substrings != nil {
 		// A candidate costs several times as much as a term of a scan.
 		if sets, ok := d.substrings.candidates(n); ok && totalLen(sets) <= d.terms.Len()/4 {

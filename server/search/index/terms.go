@@ -122,6 +122,9 @@ func (t *term) isStem() bool {
 	return t.dictionary.field == textField && strings.HasPrefix(t.text, text.StemPrefix)
 }
 
+// isDerived reports whether t is a stem or a phonetic code, which no pattern matches.
+func (t *term) isDerived() bool { return t.isStem() || t.dictionary.sounds && text.IsSound(t.text) }
+
 // add adds t if it occurs in the clause's fields, and reports whether it does.
 func (c *termsClause) add(e *evaluation, t *term) bool {
 	before := c.size

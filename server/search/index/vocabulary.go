@@ -18,8 +18,9 @@ type vocabulary struct {
 
 // A dictionary orders the words of all text fields, or the tags of one field.
 type dictionary struct {
-	field int // a position in the definition's Fields, or textField
-	terms btree.Map[string, *term]
+	sounds bool // it may hold phonetic codes
+	field  int  // a position in the definition's Fields, or textField
+	terms  btree.Map[string, *term]
 	// substrings is nil unless one of the fields has WITHSUFFIXTRIE. It omits stems.
 	substrings *substringIndex
 }
@@ -80,7 +81,7 @@ func (v *vocabulary) unlink(d *document) {
 			t.dictionary.terms.Delete(t.text)
 			v.terms.remove(t.id)
 			v.bytes -= int64(termSize + len(t.text))
-			if x := t.dictionary.substrings; x != nil && !t.isStem() {
+			if x := t.dictionary.substrings; x != nil && !t.isDerived() {
 				v.bytes -= x.remove(t)
 			}
 		}
@@ -94,7 +95,7 @@ func (v *vocabulary) intern(key termKey) *term {
 		t.id = v.terms.add(t)
 		key.dictionary.terms.Set(t.text, t)
 		v.bytes += int64(termSize + len(t.text))
-		if x := t.dictionary.substrings; x != nil && !t.isStem() {
+		if x := t.dictionary.substrings; x != nil && !t.isDerived() {
 			v.bytes += x.add(t)
 		}
 	}

@@ -2,6 +2,7 @@ package query
 
 import (
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -45,8 +46,10 @@ func (p *parser) apply(n *Node, name, value string) bool {
 		return ok
 	case lower == "phonetic":
 		phonetic, ok := parseBool(value)
-		if phonetic {
-			p.failf("field does not support phonetics")
+		if slices.ContainsFunc(p.texts, isPhonetic) {
+			n.ownAttributes().phonetic = &phonetic
+		} else if phonetic {
+			p.failf(errNoPhonetics)
 		}
 		return ok
 	case n.Vector != nil && lower == "yield_distance_as":

@@ -130,6 +130,8 @@ func (e *explainer) fieldClause(n *Node, field string, depth int) {
 	case Geo:
 		c := n.Circle
 		e.printf("GEO %s:{%s,%s --> %s %s}", field, formatF(c.Longitude), formatF(c.Latitude), formatF(c.Radius), strings.ToLower(c.Unit))
+	case Shape:
+		e.printf("GEOSHAPE{%d %s}", n.Area.Relation, n.Area.text)
 	case Missing:
 		e.printf("ISMISSING{%s}", field)
 	default:

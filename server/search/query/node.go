@@ -27,6 +27,7 @@ const (
 	Tag                    // Field, and Children of the kinds Term to Wildcard
 	Numeric                // Field, Range
 	Geo                    // Field, Circle
+	Shape                  // Field, Area
 	Missing                // Field
 	Keys                   // Keys
 	Within                 // VECTOR_RANGE: Field, Vector
@@ -53,6 +54,7 @@ type Node struct {
 	Field  int // a position in the definition's Fields
 	Range  *Range
 	Circle *Circle
+	Area   *Area
 	Vector *Vector
 	Keys   []string
 
@@ -67,8 +69,9 @@ type Node struct {
 
 // attributes holds the attributes that a query gives a node, other than the weight.
 type attributes struct {
-	slop    int
-	inOrder bool
+	slop     int
+	inOrder  bool
+	phonetic *bool
 }
 
 // A FieldSet is a set of text fields, each identified by the number of text fields that precede it

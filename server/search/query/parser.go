@@ -10,6 +10,9 @@ import (
 // A parser builds a tree by recursive descent. A nil node stands for stop words, which operators
 // drop. After the first error the parser sees only the end of the query, so callers need not check.
 type parser struct {
+	segmented bool // see text.Split
+	areaBytes int  // see maxAreaBytes
+
 	lex   lexer
 	tok   token // the next token
 	def   *schema.Definition

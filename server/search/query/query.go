@@ -9,6 +9,7 @@ package query
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
@@ -61,9 +62,10 @@ type Expander uint8
 
 // The expanders.
 const (
-	StemsAndSynonyms Expander = iota
+	StemsAndSynonyms Expander = iota // and sounds, in phonetic fields
 	Stems
 	Synonyms
+	Sounds
 )
 
 // A Filter is a FILTER or GEOFILTER argument.
@@ -98,12 +100,13 @@ func Parse(source string, def *schema.Definition, opts Options) (*Query, error) 
 		return nil, errorf("No such language")
 	}
 	p := newParser(source, def, &opts)
+	p.segmented = text.IsSegmented(language)
 	root := p.filter(p.query())
 	if p.err != nil {
 		return nil, p.err
 	}
 	q := &Query{MinPrefix: opts.MinPrefix, MaxExpansions: opts.MaxExpansions, def: def}
-	r := resolver{parser: p, query: q, stemmer: stemmer, inFields: p.inFields()}
+	r := resolver{parser: p, query: q, stemmer: stemmer, inFields: p.inFields(), phonetic: slices.ContainsFunc(p.texts, isPhonetic)}
 	q.Root = r.resolve(root, opts.Verbatim)
 	if p.err != nil {
 		return nil, p.err

@@ -16,6 +16,7 @@ type resolver struct {
 	query    *Query
 	stemmer  text.Stemmer
 	inFields FieldSet
+	phonetic bool                // a field has PHONETIC
 	groups   map[string][]string // the terms of each synonym group; built on first use
 	vectors  int
 }
@@ -61,17 +62,30 @@ func (r *resolver) resolveTerm(n *Node, verbatim bool) *Node {
 		stemmed = r.among(n.Fields, func(f *schema.Field) bool { return !f.NoStem })
 	}
 	n.Fields = n.Fields.intersect(r.inFields)
-	if verbatim || n.verbatim || n.Text == "" || stemmed == noFields {
+	if verbatim || n.verbatim || n.Text == "" {
+		return n
+	}
+	all, sounds := r.opts.Expander == StemsAndSynonyms, r.sounds(n)
+	if stemmed == noFields && !sounds && !r.segmented {
 		return n
 	}
 	union := r.node(Union, n)
 	union.Fields = n.Fields
-	if r.opts.Expander != Stems {
+	if all || r.opts.Expander == Synonyms {
 		for _, synonym := range r.synonyms(n.Text) {
 			r.expand(union, synonym, n.Fields)
 		}
 	}
-	if r.opts.Expander != Synonyms {
+	if all && sounds || r.opts.Expander == Sounds {
+		if code, ok := text.Sound(n.Text); ok {
+			r.expand(union, code, n.Fields)
+		}
+	}
+	switch {
+	case !all && r.opts.Expander != Stems:
+	case r.segmented:
+		r.expandSegments(union, n)
+	case stemmed != noFields:
 		// The stem itself is a word that documents hold without the prefix.
 		stem := r.stemmer.Stem(n.Text)
 		r.expand(union, text.StemPrefix+stem, stemmed.intersect(r.inFields))

@@ -78,7 +78,7 @@ func (p *parser) legacyPhrase() *Node {
 func (p *parser) phrase(quoted string) *Node {
 	n := p.node(Intersect)
 	n.Exact = true
-	for word := range text.Words(quoted) {
+	for word := range text.Split(quoted, p.segmented) {
 		if p.err != nil {
 			break
 		}

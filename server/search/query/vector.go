@@ -68,11 +68,11 @@ func (p *parser) neighbors(t token) int {
 
 func isCount(s string) bool { return s != "" && digitsLen(s) == len(s) }
 
-// within parses "VECTOR_RANGE radius $blob]".
+// within parses "VECTOR_RANGE radius $blob]", or a relation to a shape.
 func (p *parser) within(f fieldRef) *Node {
 	command := p.advance()
-	if slices.Contains([]string{"within", "contains", "intersects", "disjoint"}, strings.ToLower(command.text)) {
-		p.failAt(f.token, "Expected a GEOSHAPE field")
+	if r, is := relations[strings.ToLower(command.text)]; is {
+		return p.area(f, r)
 	}
 	radius := p.number()
 	n := p.node(Within)

@@ -40,6 +40,7 @@ type Stemmer func(*snowballstem.Env) bool
 
 var stemmers = map[string]Stemmer{
 	"arabic":     arabic.Stem,
+	chinese:      func(*snowballstem.Env) bool { return false }, // words have one form
 	"danish":     danish.Stem,
 	"dutch":      dutch.Stem,
 	"english":    english.Stem,

@@ -77,6 +77,9 @@ func fieldOf(a []string) ([]string, error) {
 		}
 		rest = rest[2:]
 	}
+	if len(rest) >= 2 && rest[0] == "coord_system" {
+		rest = rest[1:]
+	}
 	if a[5] == "VECTOR" {
 		if len(rest) < 2 || rest[0] != "algorithm" {
 			return nil, errUnknownInfo

@@ -213,8 +213,11 @@ func (d *decoder) field() []string {
 	case vectorField:
 		words = append(words, d.vector()...)
 	case shapeField:
-		d.skipIf(d.version >= withShapes)
-		words = append(words, "GEOSHAPE")
+		if words = append(words, "GEOSHAPE"); d.version < withShapes || d.Uint() == 0 {
+			words = append(words, "FLAT")
+		} else {
+			words = append(words, "SPHERICAL")
+		}
 	default:
 		d.unknown = true
 	}

@@ -53,7 +53,7 @@ func New(d *schema.Definition, version uint64) *Filter {
 			p.field = []byte(d.Fields[i].Identifier)
 		}
 		if d.On == schema.JSON {
-			p.path, _ = jsonpath.Compile(p.field)
+			p.path, _ = jsonpath.CompileSelector(p.field)
 		}
 		f.properties = append(f.properties, p)
 	}
@@ -132,8 +132,8 @@ func valueOf(v document.Value) expr.Value {
 	return expr.NumberValue(0)
 }
 
-// CheckPaths returns an error if d is an index on JSON and has an invalid path.
-func CheckPaths(d *schema.Definition) error {
+// CheckPaths returns an error if d is an index on JSON and has a path that is invalid in a cluster version.
+func CheckPaths(d *schema.Definition, version uint64) error {
 	if d.On != schema.JSON {
 		return nil
 	}
@@ -142,7 +142,7 @@ func CheckPaths(d *schema.Definition) error {
 		paths = append(paths, d.Fields[i].Identifier)
 	}
 	for _, path := range paths {
-		if _, err := jsonpath.Compile([]byte(path)); err != nil {
+		if p, err := jsonpath.Dialect(version >= feature.JSON810).Compile([]byte(path)); err != nil || !p.Selects() {
 			return resp.Errorf("Invalid JSONPath '%s' in index '%s'", path, d.Name)
 		}
 	}
