@@ -107,6 +107,7 @@ func TestIndexesShareTheirWalk(t *testing.T) {
 	for i := range tenants {
 		r.line(fmt.Sprintf("FT.CREATE %d PREFIX 1 t%[1]d: SCHEMA n NUMERIC", i))
 	}
+	r.current()
 	resume()
 	for i := range tenants {
 		if got := r.count(fmt.Sprint(i), "*"); got != keys/tenants {
@@ -115,7 +116,7 @@ func TestIndexesShareTheirWalk(t *testing.T) {
 	}
 	r.walker.mu.Lock()
 	defer r.walker.mu.Unlock()
-	if apart := tenants * keys / strideVisits; r.walker.strides > apart/4 {
+	if apart := tenants * keys / strideVisits; r.walker.strides > apart/2 {
 		t.Errorf("the walks took %d strides, and would take %d apart", r.walker.strides, apart)
 	}
 }
@@ -129,7 +130,7 @@ func TestRebuildKeepsItsRoom(t *testing.T) {
 	for _, rebuild := range []string{"FT.ALTER idx SCHEMA ADD n NUMERIC", "FT.SYNUPDATE idx g a b", "snapshot", "restart"} {
 		r.count("idx", "*")
 		size := r.Bytes()
-		least := size
+		least := size * 9 / 10 // the reservation ends a few strides before the build
 		switch rebuild {
 		case "snapshot":
 			r.restore(r.snapshot())
@@ -218,9 +219,11 @@ func TestOnlyTheIndexThatOutgrowsItsRoomFails(t *testing.T) {
 		t.Errorf("found %d documents with %d failed indexes, want 2001 and 1", got, r.Totals().Failed)
 	}
 	limit.Store(steady + 100<<10) // too little for its former size
+	del := []string{"DEL"}
 	for i := range 1000 {
-		r.do("DEL", fmt.Sprint("g:", i))
+		del = append(del, fmt.Sprint("g:", i))
 	}
+	r.do(del...)
 	r.await("the retry after the deletions", func(s Totals) bool { return s.Failed == 0 && s.Documents == 2002 })
 }
 

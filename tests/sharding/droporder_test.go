@@ -4,7 +4,6 @@ package sharding
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -22,7 +21,8 @@ func TestDropMatchesAnOrderOfTheWrites(t *testing.T) {
 			s := proc.StartSharded(t, groups, 1)
 			home, client := s.Home.Leader(), s.Client()
 			const watched = 200
-			storeDocuments(t, client, tier.Size(20_000, 60_000), strings.Repeat("x", 450)) // too much for one entry
+			storeDocuments(t, client, tier.Size(20_000, 60_000), "x")
+			proc.Must(t, client.SetRange(ctx, "large", 9<<20, "x").Err()) // too much data for a drop in one entry
 			pipe := client.Pipeline()
 			for i := range watched {
 				pipe.HSet(ctx, fmt.Sprint("d:", i), "n", 1)
@@ -56,8 +56,8 @@ func TestDropMatchesAnOrderOfTheWrites(t *testing.T) {
 				wasGone = gone
 			}
 			proc.Must(t, <-done)
-			if n, err := client.DBSize(ctx).Result(); n != watched+1 || err != nil {
-				t.Errorf("%d keys remain, want %d: %v", n, watched+1, err)
+			if n, err := client.DBSize(ctx).Result(); n != watched+2 || err != nil {
+				t.Errorf("%d keys remain, want %d: %v", n, watched+2, err)
 			}
 		})
 	}
