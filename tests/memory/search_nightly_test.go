@@ -26,6 +26,10 @@ type searchNode struct {
 
 func startSearchNode(t *testing.T, flags ...string) *searchNode {
 	n := &searchNode{Node: limitedNode(t, "node1", searchLimit, flags...).Start().WaitReady(proc.Timeout), t: t}
+	proc.Eventually(t, proc.Timeout, "the first write, which bootstraps the cluster", func() error {
+		_, err := n.Do("DEL", "none")
+		return err
+	})
 	n.patient = redis.NewClient(&redis.Options{Addr: n.RESP, Protocol: 2, ReadTimeout: -1, MaxRetries: -1})
 	t.Cleanup(func() { n.patient.Close() })
 	return n
