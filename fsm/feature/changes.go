@@ -35,6 +35,13 @@ var changes = []struct {
 	{Documents, "enables JSON documents"},
 	{Probabilistic, "enables Bloom filters and the other probabilistic types"},
 	{Search, "enables search indexes"},
+	{Timelines, "records where promotions, recoveries and restores branch the history, and keeps a promotion's duties through a recovery"},
+	{SharedAccess, "makes the users of a sharded cluster follow edits to --aclfile"},
+	{JSON810, "makes JSON commands and paths follow RedisJSON 8.10"},
+	{FilterSettings, "enables the bf-* and cf-* settings, and Bloom filters above 500 MiB"},
+	{SearchOptions, "enables PHONETIC, GEOSHAPE, SKIPINITIALSCAN and Chinese, and orders FT.DROPINDEX DD with other writes"},
+	{SearchCategories, "gives the search commands the ACL categories that they have in Redis"},
+	{Suggestions, "enables suggestion dictionaries"},
 }
 
 // Changes lists what a cluster gains by rising from one version to another.

@@ -139,7 +139,7 @@ const (
 // Promotions and access in version 14.
 const (
 	Timelines    = 14 // a cluster records the branch points of its history, and its duties survive a recovery
-	SharedAccess = 14 // a node that is more open than its cluster refuses the clients that the cluster would refuse
+	SharedAccess = 14 // the users that a sharded cluster adopted from an ACL file follow that file
 )
 
 // Documents and search in version 14.
