@@ -6,7 +6,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -233,4 +237,24 @@ func TestEmptyStrings(t *testing.T) {
 		}
 	}
 	r.query("FT.SEARCH", "i", "@tag:{$p}", "PARAMS", "2", "p", "", "DIALECT", "2")
+}
+
+// An entry of an older cluster version keeps its effect.
+func TestFilterOfDropFollowsTheVersion(t *testing.T) {
+	for version, want := range map[uint16]string{feature.SearchOptions - 1: ":1", feature.SearchOptions: ":0"} {
+		m := fsm.New()
+		proposals := []entry.Proposal{{System: true, Commands: []entry.Command{system.ClusterInit("id"), system.ClusterVersion(uint64(version))}}}
+		for _, line := range []string{"FT.CREATE i FILTER @sale==1||@new==1 SCHEMA t TEXT", "HSET k new 1", "FT.DROPINDEX i DD", "EXISTS k"} {
+			proposals = append(proposals, proposal(command(fieldsOf(line)...)))
+		}
+		var w *resp.Writer
+		for i, p := range proposals {
+			w = resp.NewWriter(2, nil)
+			batch := &entry.Batch{Version: version, ID: uint64(i + 1), Now: 1, Proposals: []entry.Proposal{p}}
+			m.Apply(fsm.Position{Index: batch.ID, Term: 1}, batch, []*resp.Writer{w})
+		}
+		if got := strings.TrimSpace(string(w.Bytes())); got != want {
+			t.Errorf("version %d: EXISTS k = %s, want %s", version, got, want)
+		}
+	}
 }

@@ -162,13 +162,13 @@ func (m *markup) apply(value string, hit *index.Hit, stop text.StopWords) (strin
 	case len(matches) == 0 && m.tags == nil:
 		return m.summary.head(value), nil
 	case len(matches) == 0 || m.summary == nil:
-		m.write(&out, value, 0, len(value), matches)
+		m.write(&out, value, 0, matches)
 	default:
 		chosen := m.summary.choose(matches, hit.Rarity)
 		for i := 0; i < len(chosen) && out.Len() <= maxResultBytes; i++ {
 			var part strings.Builder
 			start, end := m.summary.context(value, chosen, i)
-			m.write(&part, value, start, end, chosen[i].matches)
+			m.write(&part, value[:end], start, chosen[i].matches)
 			out.WriteString(collapseSpaces(part.String()) + m.summary.separator)
 		}
 	}
@@ -178,13 +178,13 @@ func (m *markup) apply(value string, hit *index.Hit, stop text.StopWords) (strin
 	return out.String(), nil
 }
 
-// write appends value[start:end], with tags around the matches in it.
-func (m *markup) write(out *strings.Builder, value string, start, end int, matches []match) {
+// write appends value[start:], with tags around the matches in it.
+func (m *markup) write(out *strings.Builder, value string, start int, matches []match) {
 	for _, w := range matches {
 		if m.tags != nil && out.Len() <= maxResultBytes {
 			out.WriteString(value[start:w.start] + m.tags.open + value[w.start:w.end] + m.tags.close)
 			start = w.end
 		}
 	}
-	out.WriteString(value[start:end])
+	out.WriteString(value[start:])
 }

@@ -66,7 +66,7 @@ func (m *Matches) explain(d *document, score float64) Explanation {
 	case BM25:
 		return explanationf("Final BM25 : words BM25 %.2f * document score %.2f / slop %d", sum, d.score, slop).over(words)
 	case TFIDF, TFIDFDocNorm:
-		return explainTFIDF(scorer, d, words, sum, slop)
+		return e.explainTFIDF(d, words, sum, slop)
 	}
 	x := explanationf("Final BM25 : words BM25 %.2f * document score %.2f", sum, d.score).over(words)
 	switch scorer {
@@ -78,9 +78,9 @@ func (m *Matches) explain(d *document, score float64) Explanation {
 	return x
 }
 
-func explainTFIDF(scorer Scorer, d *document, words Explanation, sum float64, slop int) Explanation {
+func (e *evaluation) explainTFIDF(d *document, words Explanation, sum float64, slop int) Explanation {
 	norm, name := d.maxFreq, "max frequency"
-	if scorer == TFIDFDocNorm {
+	if e.opts.Scorer == TFIDFDocNorm {
 		norm, name = d.length, "length"
 	}
 	switch {
@@ -110,7 +110,7 @@ func (e *evaluation) explain(c clause, d *document) (x Explanation, score float6
 		x = e.explainTerms(c, d)
 	case *everything:
 		if x = e.explainFilter(score); e.opts.Scorer.isStandard() {
-			x = e.explainTerm("*", 1, 1, 1, d)
+			x = e.explainTerm(termHit{"*", 1, 1}, 1, d)
 		}
 	default:
 		x = e.explainFilter(score)
@@ -162,9 +162,9 @@ func (e *evaluation) explainTerms(c *termsClause, d *document) Explanation {
 		}
 		freq := e.ix.frequency(t.term, f.run)
 		if len(c.terms) == 1 {
-			return e.explainTerm(t.text, c.weight, t.idf, freq, d)
+			return e.explainTerm(termHit{t.text, t.idf, freq}, c.weight, d)
 		}
-		parts, total = append(parts, e.explainTerm(t.text, 1, t.idf, freq, d)), e.scoring.either(total, e.scoring.term(t.idf, freq, d))
+		parts, total = append(parts, e.explainTerm(termHit{t.text, t.idf, freq}, 1, d)), e.scoring.either(total, e.scoring.term(t.idf, freq, d))
 		if c.pattern {
 			break
 		}
@@ -182,7 +182,14 @@ func (e *evaluation) explainTotal(weight, total float64) Explanation {
 	return explanationf("(Weight %.2f * children BM25 %.2f)", weight, total)
 }
 
-func (e *evaluation) explainTerm(text string, weight, idf, freq float64, d *document) Explanation {
+// termHit is a term that occurs in a document.
+type termHit struct {
+	text      string
+	idf, freq float64
+}
+
+func (e *evaluation) explainTerm(hit termHit, weight float64, d *document) Explanation {
+	idf, freq := hit.idf, hit.freq
 	score, average := weight*e.scoring.term(idf, freq, d), e.corpus.averageLength
 	switch e.opts.Scorer {
 	case TFIDF, TFIDFDocNorm:
@@ -194,7 +201,7 @@ func (e *evaluation) explainTerm(text string, weight, idf, freq float64, d *docu
 			score, weight, idf, freq, freq, average)
 	}
 	return explanationf("%s: (%.2f = Weight %.2f * IDF %.2f * (F %.2f * (k1 1.2 + 1)) / (F %.2f + k1 1.2 * (1 - b 0.75 + b 0.75 * "+
-		"Doc Len %d / Average Doc Len %.2f)))", text, score, weight, idf, freq, freq, d.length, average)
+		"Doc Len %d / Average Doc Len %.2f)))", hit.text, score, weight, idf, freq, freq, d.length, average)
 }
 
 // explainFilter explains the score of a clause without terms, which counts once or not at all.
