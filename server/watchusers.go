@@ -22,7 +22,7 @@ func (s *Server) trackUsers(o *Options) {
 	sh.Machine.OnSettings(func(state *system.State) {
 		if sh.Users.SetVersion(state.Version()); state.ClusterID() != "" {
 			sh.Users.SetShards(state.Shards())
-			sh.Users.SetVersion(state.Version())
+			sh.Users.SetMarking(state.Version())
 		}
 		if state.Version() <= feature.LastAutomatic && o.LoadsAsMember != nil && o.LoadsAsMember(state) {
 			sh.Users.MarkEstablished()

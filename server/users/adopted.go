@@ -38,8 +38,8 @@ func Unmarked(rules string) string {
 	return rules
 }
 
-// SetVersion records the cluster version, which is 0 before the cluster exists.
-func (u *Users) SetVersion(version uint64) {
+// SetMarking decides from the cluster version whether adopted users are marked. The version is 0 before the cluster exists.
+func (u *Users) SetMarking(version uint64) {
 	old := version != 0 && version < feature.SharedAccess
 	if u.unmarked.Swap(old) && !old && u.CaughtUp() {
 		now := time.Now()
