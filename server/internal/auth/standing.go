@@ -30,6 +30,10 @@ var setupCommands = []string{
 	"raft.promote|groups", "raft.promote|prepare",
 }
 
+// promotionCommands also run in a recovered group. A learner that restarts without a leader knows only its snapshot,
+// which may be from before its group was added again.
+var promotionCommands = []string{"raft.promote|commit", "raft.promote|prepare"}
+
 // retiredCommands run on a node whose cluster was replaced by a promotion.
 var retiredCommands = []string{"raft.promote|commit", "raft.promote|prepare", "raft.promote|rejoin", "shutdown"}
 
@@ -47,6 +51,8 @@ func CheckStanding(t *users.Table, decl *spec.Command, args [][]byte) error {
 	switch t.Standing() {
 	case users.Waiting, users.RecoveredHome:
 		allowed = slices.Contains(setupCommands, decl.FullName())
+	case users.Recovered:
+		allowed = slices.Contains(promotionCommands, decl.FullName())
 	case users.Retired: // it has no slots, so it redirects every key
 		_, keyed := spec.FirstKey(decl, args)
 		allowed = keyed || decl.Name == "CLUSTERSCAN" || decl.Name == "SHUTDOWN"
