@@ -131,14 +131,18 @@ func (s *simulation) handicapCore(seed uint64) string {
 		}
 		return "core with 100 ms syncs"
 	case 6:
-		for _, from := range s.nodes {
-			for _, to := range s.nodes {
-				s.fabric.Impair(from.host, to.host, memnet.Impairment{Delay: 50 * ms})
-			}
-		}
+		s.delayAllLinks(50 * ms)
 		return "core 100 ms apart"
 	}
 	return ""
+}
+
+func (s *simulation) delayAllLinks(oneWay time.Duration) {
+	for _, from := range s.nodes {
+		for _, to := range s.nodes {
+			s.fabric.Impair(from.host, to.host, memnet.Impairment{Delay: oneWay})
+		}
+	}
 }
 
 // runRandomFaults starts up to eight faults on any nodes, most of which heal after a while.

@@ -162,3 +162,12 @@ func testTakeoverByBusyFollower(t *testing.T) {
 	must(t, s.core[1].running().linkWatcher.AskToReplace(busy.id, replica.LeaderTerm{Leader: leader.node.id, Term: term}))
 	eventually(t, "an election", func() bool { return s.term() > term })
 }
+
+// The probes' budget must follow a round trip that has risen since the nodes started.
+func TestTakeoverAfterLinksSlowDown(t *testing.T) { simulate(t, testTakeoverAfterLinksSlowDown) }
+func testTakeoverAfterLinksSlowDown(t *testing.T) {
+	s, leader := ledByOutsider(t, 3)
+	s.delayAllLinks(50 * ms)
+	time.Sleep(2 * time.Second)
+	s.runPermanentFaults(func() { leader.impair(s.core[:1], both, memnet.Impairment{Cut: true}) })
+}

@@ -35,11 +35,17 @@ func (l *Liveness) Latency(id string) (roundTrip, write time.Duration) {
 }
 
 // ElectionRoundTrip returns the round trip that this node's election timeouts must allow for: to the leader or to
-// the nearest quorum of responsive voters, whichever is longer. Without a quorum, the farthest such voter counts.
+// the nearest quorum of responsive voters, whichever is longer.
 func (p *Monitor) ElectionRoundTrip() (longest time.Duration) {
 	if now, known := p.State.LeaderTerm(); known {
 		longest, _ = p.Liveness.Latency(now.Leader)
 	}
+	return max(longest, p.RecentQuorumRoundTrip())
+}
+
+// RecentQuorumRoundTrip is like QuorumRoundTrip, but follows a change within a few polls. Without a quorum, the
+// farthest responsive voter counts.
+func (p *Monitor) RecentQuorumRoundTrip() time.Duration {
 	others := p.State.OtherVoters()
 	var trips []time.Duration
 	for _, id := range others {
@@ -48,8 +54,8 @@ func (p *Monitor) ElectionRoundTrip() (longest time.Duration) {
 		}
 	}
 	if len(trips) == 0 {
-		return longest
+		return 0
 	}
 	slices.Sort(trips)
-	return max(longest, trips[min((len(others)+1)/2, len(trips))-1])
+	return trips[min((len(others)+1)/2, len(trips))-1]
 }

@@ -83,7 +83,7 @@ func (w *Watcher) report() Report {
 
 // budget returns how long a probe of a working link may take.
 func (w *Watcher) budget() time.Duration {
-	return w.Timing.Heartbeat + probeTrips*w.Peers.QuorumRoundTrip()
+	return w.Timing.Heartbeat + probeTrips*w.Peers.RecentQuorumRoundTrip()
 }
 
 // A survey is what some voters have found out about their links to each other.
@@ -96,7 +96,8 @@ type survey struct {
 // survey has the given voters probe each other.
 func (w *Watcher) survey(ctx context.Context, ids []string, probeSize int) survey {
 	q := SurveyRequest{ids, probeSize, w.budget()}
-	ctx, cancel := context.WithTimeout(ctx, q.Budget*3/2)
+	// A voter may need the whole budget, and its report takes as many round trips as a probe.
+	ctx, cancel := context.WithTimeout(ctx, 2*q.Budget-w.Timing.Heartbeat/2)
 	defer cancel()
 	reports := collect(ids, func(id string) (Report, bool) {
 		if id == w.State.ID {
