@@ -266,8 +266,8 @@ func TestCursors(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if all := len(table.byID); all != 0 || table.bytes != 0 {
-			t.Errorf("%d idle cursors hold %d bytes", all, table.bytes)
+		if all := len(table.byID); all != 0 || table.bytes.Load() != 0 {
+			t.Errorf("%d idle cursors hold %d bytes", all, table.bytes.Load())
 		}
 	})
 }
