@@ -19,7 +19,7 @@ func TestUpgradeMarksUnchangedUsers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		u.SetVersion(feature.SharedAccess - 1)
+		u.SetMarking(feature.SharedAccess - 1)
 		list, err := u.Table().Adoptable()
 		if err != nil || len(list) != 2 || isMarked(list[0].Rules) {
 			t.Fatalf("got %v, %v; want two records without a mark", list, err)
@@ -28,7 +28,7 @@ func TestUpgradeMarksUnchangedUsers(t *testing.T) {
 		list[0].Rules += "\n~*"
 		u.Update(system.NewUsers(1, list))
 		u.MarkCaughtUp()
-		u.SetVersion(feature.SharedAccess)
+		u.SetMarking(feature.SharedAccess)
 		time.Sleep(2 * markDelay)
 		if got := u.Table().Edits(); !slices.Equal(got, want) {
 			t.Errorf("got %q, want %q", got, want)
