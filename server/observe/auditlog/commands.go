@@ -13,7 +13,7 @@ var Exempt = []string{
 	// These neither change anything nor copy the data, and monitoring tools poll them.
 	"acl|dryrun", "acl|getuser", "acl|list", "acl|users", "client|list", "cluster|count-failure-reports",
 	"cluster|getslotmigrations", "cluster|replicas", "cluster|slaves", "cluster|slot-stats", "commandlog", "config|get",
-	"ft.config|get", "hotkeys|get", "lastsave", "latency|doctor", "latency|graph", "latency|histogram", "latency|history",
+	"ft._list", "ft.config|get", "hotkeys|get", "lastsave", "latency|doctor", "latency|graph", "latency|histogram", "latency|history",
 	"latency|latest", "module|list", "raft.doctor", "raft.group|list", "raft.import|list", "raft.inspect|backups",
 	"raft.inspect|bigkeys", "raft.inspect|encryption", "raft.inspect|events", "raft.inspect|history", "raft.inspect|hotkeys",
 	"raft.inspect|slow", "raft.promote|state", "raft.slowlog", "raft.status", "raft.token|list", "raft.waitexport", "role",
