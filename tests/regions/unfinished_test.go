@@ -91,6 +91,7 @@ func TestPromoteAgainAfterDataWasMovedAside(t *testing.T) {
 	west := promoteFirst(t, 3)
 	loseLeaderOfEmpty(t, west[0], west[1])
 	awaitRole(t, "learner", west[2].Start())
+	awaitRole(t, "retired", west[1]) // promote waits only briefly for a node that is already restarting
 	wantTool(t, 0, "only these nodes have: west1. Those writes are lost", west[1:], "promote", "--isolated", "--without", "west1", "--wait", "1m")
 	awaitReply(t, west[1], "yes", "RAFT.READ", "LOCAL", "GET", "kept")
 	awaitRole(t, "retired", west[0].Start())
