@@ -1,12 +1,15 @@
 package cluster
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/internal/takeover"
 )
 
 // limitPackets makes all links from and to a node lose large writes. A size of 0 repairs them.
@@ -14,6 +17,14 @@ func (links badLinks) limitPackets(node int, size int64) {
 	for other := range links {
 		links[node][other].maxSize.Store(size)
 		links[other][node].maxSize.Store(size)
+	}
+}
+
+// vetoTakeovers makes each node pose as a rival of any voter that would take over, so that the leader's own check
+// decides. Unlike preventTakeovers, it leaves probes working.
+func vetoTakeovers(nodes []*testNode) {
+	for _, tn := range nodes {
+		rpc.Handle(tn.trans, takeover.TopicIntent, false, func(context.Context, replica.LeaderTerm) (bool, error) { return true, nil })
 	}
 }
 
@@ -25,6 +36,7 @@ func TestLeaderThatLosesLargePacketsGivesWay(t *testing.T) {
 			nodes := append(threeNodes(t), newNode(t, "n4"), newNode(t, "n5"))[:size]
 			nodes[0].priority = 10
 			links := clusterWithLinks(t, nodes...)
+			vetoTakeovers(nodes)
 			term := termOf(nodes[0])
 			links.limitPackets(0, 1400)
 			stop := watchWrites(t, nodes, setOfSize(1500))
@@ -52,6 +64,7 @@ func TestLeaderThatGaveWayStaysFollower(t *testing.T) {
 		nodes := threeNodes(t)
 		nodes[0].priority = 10
 		links := clusterWithLinks(t, nodes...)
+		vetoTakeovers(nodes)
 		term := termOf(nodes[0])
 		links[0][1].maxSize.Store(1400)
 		links[0][2].maxSize.Store(1400)
