@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
@@ -170,4 +171,22 @@ func testTakeoverAfterLinksSlowDown(t *testing.T) {
 	s.delayAllLinks(50 * ms)
 	time.Sleep(2 * time.Second)
 	s.runPermanentFaults(func() { leader.impair(s.core[:1], both, memnet.Impairment{Cut: true}) })
+}
+
+// A leader that stalls repeatedly is elected again each time, so its term is shorter than two surveys.
+func TestTakeoverFromLeaderWithShortTerms(t *testing.T) {
+	simulate(t, testTakeoverFromLeaderWithShortTerms)
+}
+func testTakeoverFromLeaderWithShortTerms(t *testing.T) {
+	s, leader := ledByOutsider(t, 3)
+	node := leader.node.running()
+	s.runPermanentFaults(func() {
+		leader.impair(s.core[:1], both, memnet.Impairment{Cut: true})
+		s.every(300*ms, func(ctx context.Context) {
+			if term, leads := node.leadership.Serving(); leads {
+				node.trans.Resign(ctx, term)
+				node.trans.CampaignNext(ctx)
+			}
+		})
+	})
 }

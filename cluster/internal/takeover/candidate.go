@@ -37,6 +37,9 @@ var (
 // HandleTakeOver makes this node the leader. It prefers a transfer, which leaves no write with an unknown
 // outcome, and which no longer log can defeat. Otherwise it starts an election.
 func (w *Watcher) HandleTakeOver(ctx context.Context, r Request) error {
+	if now, known := w.State.LeaderTerm(); known && now.Leader == r.From.Leader {
+		r.From = now // a leader that keeps stalling may have been elected again since the survey
+	}
 	allowed := func() bool {
 		return w.report().CanLead && r.From.Leader != w.State.ID && w.State.Raft.Load().CurrentTerm() == r.From.Term
 	}

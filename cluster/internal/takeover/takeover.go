@@ -121,7 +121,8 @@ func (w *Watcher) seekTakeover(probeSize int) bool {
 	}
 	s := w.survey(w.Tasks.Ctx, w.State.Voters(), probeSize)
 	id := s.bestLeader(w.State.ID, leader.Leader)
-	if again, bad := s.badLeader(w.State.ID); !bad || again != leader || id == "" || !w.suffers() {
+	previous := leader.Leader
+	if leader, bad = s.badLeader(w.State.ID); !bad || leader.Leader != previous || id == "" || !w.suffers() {
 		return false
 	}
 	_, linked := s.reports[id].Probes[leader.Leader] // the leader's own report may not have reached this node
