@@ -214,9 +214,9 @@ func TestMemoryLimit(t *testing.T) {
 }
 
 func TestAdmit(t *testing.T) {
-	var room int64
+	var room atomic.Int64
 	r := newRig(t, func(c *Config) {
-		c.MemoryLimit, c.Capacity = func() int64 { return math.MaxInt64 }, func() int64 { return room }
+		c.MemoryLimit, c.Capacity = func() int64 { return math.MaxInt64 }, room.Load
 	})
 	r.fill(0, 4000)
 	const fields = " SCHEMA t TAG n NUMERIC v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"
@@ -235,13 +235,13 @@ func TestAdmit(t *testing.T) {
 		{"FT.ALTER idx SCHEMA ADD t AS text TEXT", size, true},
 		{"FT.ALTER idx SCHEMA ADD t AS text TEXT", 0, false},
 	} {
-		room = size + c.room
+		room.Store(size + c.room)
 		err := r.Admit(context.Background(), argsOf(strings.Fields(c.line)), func(*schema.Definition) bool { return true })
 		if (err == nil) != c.fits {
 			t.Errorf("%s with %d bytes free, for an index of %d: %v", c.line, c.room, size, err)
 		}
 	}
-	room = size * 3 / 2
+	room.Store(size * 3 / 2)
 	r.line("FT.DROPINDEX idx")
 	if err := r.Admit(context.Background(), argsOf(strings.Fields("FT.CREATE idx"+fields)), func(*schema.Definition) bool { return true }); err != nil {
 		t.Errorf("right after the drop: %v", err)
