@@ -128,16 +128,16 @@ func (t *Transferer) checkTarget(ctx context.Context, id string) error {
 	}
 }
 
-// checkLinks refuses a voter that would fail other voters, and so lose leadership again. One failed survey may be due
-// to a busy CPU.
+// checkLinks refuses a voter that would fail other voters, and so lose leadership again. The voter gets LeaderWait to
+// pass, because it may be short of CPU, or not yet know of a new voter.
 func (t *Transferer) checkLinks(ctx context.Context, id string, surveyed bool) error {
-	const surveys = 3
-	for range surveys {
-		if surveyed || t.KeepsLinks(ctx, id) {
-			return nil
+	const pause = 100 * time.Millisecond
+	for end := time.Now().Add(t.LeaderWait); !surveyed && !t.KeepsLinks(ctx, id); {
+		if time.Now().After(end) || !sleep.For(ctx, pause) {
+			return api.Refusef("leadership not transferred: %s has a bad link to another voter; check for lost or slow packets", id)
 		}
 	}
-	return api.Refusef("leadership not transferred: %s has a bad link to another voter; check for lost or slow packets", id)
+	return nil
 }
 
 // StepDown transfers leadership if this node is the leader and there is another voter. The boolean
