@@ -150,3 +150,13 @@ const (
 	SearchCategories = 14 // the search commands have the ACL categories that they have in Redis
 	Suggestions      = 14 // suggestion dictionaries
 )
+
+// Routing is the version from which a forwarding node serves the slots of every group. It also adds the value split
+// of the setting cross-slot.
+const Routing = 14
+
+// KeyLocking is the version from which a script may declare the flag allow-key-locking, which has no effect.
+const KeyLocking = 14
+
+// TimeSeries is the version that adds the time series type.
+const TimeSeries = 14
