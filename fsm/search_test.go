@@ -201,7 +201,7 @@ func TestRandomIndexCommandsAgree(t *testing.T) {
 	templates := []string{
 		"ft.create %c PREFIX 1 %c SCHEMA t TEXT", "FT.CREATE %c FILTER @n=='%c' SCHEMA n TAG", "FT.ALTER %c SCHEMA ADD %c TAG weight NUMERIC",
 		"FT.ALIASADD %c %c", "FT.ALIASUPDATE %c %c", "FT.ALIASDEL %[2]c", "FT.SYNUPDATE %c g %c", "FT.DROPINDEX %[2]c", "FT.DROP %[2]c",
-		"HSET %c n %c", "HSET %c%c t x",
+		"HSET %c n %c", "HSET %c%c t x", "FT.DICTADD %c %c", "FT.DICTDEL %c %c",
 	}
 	for step := range 300 {
 		p := entry.Proposal{Atomic: rnd.IntN(2) == 0}

@@ -291,7 +291,7 @@ func TestNotificationsOfEveryWrite(t *testing.T) {
 		"PFDEBUG", "RESTORE-ASKING", // a debug command and an alias
 		"EVAL", "EVALSHA", "SCRIPT|FLUSH", "SCRIPT|LOAD", // the script's commands notify
 		"FCALL", "FUNCTION|DELETE", "FUNCTION|FLUSH", "FUNCTION|LOAD", "FUNCTION|RESTORE",
-		"FT.ALIASADD", "FT.ALIASDEL", "FT.ALIASUPDATE", "FT.ALTER", "FT.CREATE", "FT.SYNUPDATE", // they change no key
+		"FT.ALIASADD", "FT.ALIASDEL", "FT.ALIASUPDATE", "FT.ALTER", "FT.CREATE", "FT.DICTADD", "FT.DICTDEL", "FT.SYNUPDATE", // they change no key
 		"FT.DROP", "FT.DROPINDEX", "RAFT.DELDOCS", // they delete keys as DEL does
 		"RAFT.FENCE", "RAFT.ONCE", "RAFT.SESSION", // the wrapped command notifies
 		"RAFT.IMPORT|CLEAR", "RAFT.IMPORT|CLOSE", "RAFT.IMPORT|LIST", "RAFT.IMPORT|OPEN", "RAFT.IMPORT|RUN", // the step's commands notify

@@ -142,7 +142,7 @@ func (l *loader) readLibraries() {
 	}
 }
 
-// indexes writes the definitions of the search indexes, if any, each with its length.
+// indexes writes the definitions of the search indexes and the dictionaries, if any, each with its length.
 func (c *chunkWriter) indexes(s *Frozen) {
 	catalog := s.Keys.Catalog()
 	if catalog == nil {
@@ -151,6 +151,9 @@ func (c *chunkWriter) indexes(s *Frozen) {
 	c.begin(secIndexes)
 	for _, data := range catalog.Stored() {
 		put(c, data)
+	}
+	for _, d := range catalog.Dictionaries() {
+		put(c, d.Encode())
 	}
 	c.end()
 }

@@ -275,7 +275,7 @@ var owners = []struct {
 	{"filippo.io/age", []string{"cluster/keyring"}},
 	{"github.com/klauspost/cpuid", []string{"server/search/vector"}},
 	{"github.com/RoaringBitmap/roaring", []string{"server/search/index"}},
-	{"github.com/tidwall/btree", []string{"server/search/index"}},
+	{"github.com/tidwall/btree", []string{"fsm/search/schema", "server/search/index"}},
 	{"github.com/tidwall/rtree", []string{"server/search/index"}},
 	{"github.com/peterstace/simplefeatures", []string{"server/search/shape"}},
 	{"github.com/golang/geo", []string{"server/search/shape"}},

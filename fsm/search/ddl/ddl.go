@@ -22,7 +22,7 @@ import (
 func Commands() []command.Command {
 	list := []command.Command{
 		declFTAliasAdd, declFTAliasDel, declFTAliasUpdate, declFTAlter, declFTCreate, declFTDrop, declFTDropIndex, declFTList,
-		declFTSynDump, declFTSynUpdate, declDelDocs,
+		declFTSynDump, declFTSynUpdate, declDelDocs, declFTDictAdd, declFTDictDel, declFTDictDump,
 	}
 	for i := range list {
 		list[i].ChecksPrefixes, list[i].Prepared = true, list[i].Group == spec.Search

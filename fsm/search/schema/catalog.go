@@ -18,12 +18,14 @@ const (
 	MaxCatalogSize = 16 << 20 // the sum of Definition.Size
 )
 
-// A Catalog is an immutable set of definitions and their aliases. A nil *Catalog is empty.
+// A Catalog is an immutable set of definitions, their aliases, and dictionaries. A nil *Catalog is empty.
 type Catalog struct {
 	definitions []*Definition // sorted by name
 	aliases     [][]string    // of each definition, sorted
 	drops       []Drop        // sorted by name; no definition has one of these names
 	progressOf  *Catalog      // see SameIndexes
+
+	dictionaries []*Dictionary // sorted by name
 }
 
 // List returns the definitions, sorted by name. The caller must not modify the slice.
@@ -76,7 +78,15 @@ func (c *Catalog) clone() *Catalog {
 	if c == nil {
 		return new(Catalog)
 	}
-	return &Catalog{slices.Clone(c.definitions), slices.Clone(c.aliases), slices.Clone(c.drops), nil}
+	return &Catalog{slices.Clone(c.definitions), slices.Clone(c.aliases), slices.Clone(c.drops), nil, slices.Clone(c.dictionaries)}
+}
+
+// orNil returns nil if c is empty.
+func (c *Catalog) orNil() *Catalog {
+	if len(c.definitions)+len(c.drops)+len(c.dictionaries) == 0 {
+		return nil
+	}
+	return c
 }
 
 // With returns c with d, which replaces any definition of the same name and keeps its aliases.
@@ -118,6 +128,11 @@ func (c *Catalog) SizeBeyond(old *Catalog) int {
 			size += perStoredByte * d.size
 		}
 	}
+	for i, d := range c.Dictionaries() {
+		if size += perIndex; (i >= len(old.Dictionaries()) || old.dictionaries[i] != d) && old.Dictionary(d.Name) != d {
+			size += d.unshared
+		}
+	}
 	return size
 }
 
@@ -125,11 +140,8 @@ func (c *Catalog) SizeBeyond(old *Catalog) int {
 func (c *Catalog) Without(name string) *Catalog {
 	i, defined := c.search(name)
 	j, dropping := c.searchDrop(name)
-	switch {
-	case !defined && !dropping:
+	if !defined && !dropping {
 		return c
-	case len(c.definitions)+len(c.drops) == 1:
-		return nil
 	}
 	next := c.clone()
 	if dropping {
@@ -137,7 +149,7 @@ func (c *Catalog) Without(name string) *Catalog {
 	} else {
 		next.definitions, next.aliases = slices.Delete(next.definitions, i, i+1), slices.Delete(next.aliases, i, i+1)
 	}
-	return next
+	return next.orNil()
 }
 
 // WithAlias returns c with a new alias of the named index.
@@ -210,9 +222,16 @@ func (c *Catalog) Common() iter.Seq2[string, []byte] {
 	return c.Stored()
 }
 
-// Load returns c with a stored form, which replaces any index of the same name and takes over its aliases
-// from other indexes.
+// Load returns c with a stored form, which replaces any index or dictionary of the same name. An index takes over its
+// aliases from other indexes.
 func (c *Catalog) Load(data []byte) (*Catalog, error) {
+	if isDictionary(data) {
+		next, err := c.loadDictionary(data)
+		if err != nil {
+			return nil, fmt.Errorf("invalid dictionary: %w", err)
+		}
+		return next, nil
+	}
 	d, aliases, err := decode(data)
 	if err == nil {
 		c, err = c.Without(d.Name).With(d.Definition)
@@ -299,5 +318,5 @@ func (c *Catalog) CommandsTo(next *Catalog) (commands [][]string) {
 			}
 		}
 	}
-	return commands
+	return append(commands, c.dictionaryCommandsTo(next)...)
 }

@@ -1,4 +1,5 @@
-// Package schema holds the replicated part of search: index definitions, their aliases and their synonyms.
+// Package schema holds the replicated part of search: index definitions, their aliases and synonyms, and the
+// dictionaries of FT.SPELLCHECK.
 //
 // It parses FT.CREATE and FT.ALTER into a [Definition], and keeps definitions in an immutable [Catalog]. It knows
 // nothing of keys, documents or the indexes that each node derives from the definitions.

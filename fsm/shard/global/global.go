@@ -61,9 +61,10 @@ const (
 	Library
 	Script
 	Index
+	Dictionary
 )
 
-// Item is a user, a function library, a loaded script or the definition of a search index.
+// Item is a user, a function library, a loaded script, the definition of a search index, or a dictionary for spelling.
 type Item struct {
 	Kind       Kind
 	Name, Text []byte
@@ -123,6 +124,9 @@ func (s *State) items(yield func(Item)) {
 	}
 	for name, data := range s.Catalog.Common() {
 		yield(Item{Index, []byte(name), data, 0, 0})
+	}
+	for _, d := range s.Catalog.Dictionaries() {
+		yield(Item{Dictionary, []byte(d.Name), d.Encode(), 0, 0})
 	}
 }
 

@@ -130,7 +130,12 @@ func (p *Patch) ApplyTo(c *schema.Catalog) (next *schema.Catalog, err error) {
 			next = next.Without(d.Name)
 		}
 	}
-	for _, it := range p.added(Index) {
+	for _, d := range c.Dictionaries() {
+		if p.removes(Dictionary, d.Name) {
+			next = next.WithoutDictionary(d.Name)
+		}
+	}
+	for _, it := range append(p.added(Index), p.added(Dictionary)...) {
 		if next, err = next.Load(it.Text); err != nil {
 			return nil, err
 		}

@@ -35,6 +35,8 @@ func (c *Commands) Preparations() (list []session.Preparation) {
 			p.Before, p.AtHome = c.beforeDrop, c.dropAtHome
 		case "FT.ALIASUPDATE": // an alias may move away from an index that is being dropped
 			p.Before = c.awaitIndexAt(2)
+		case "FT.DICTADD", "FT.DICTDEL", "FT.DICTDUMP":
+			p.Before = c.syncDefinitions
 		case "FT.ALIASADD":
 			p.Before = c.awaitIndexAt(1, 2)
 		}
