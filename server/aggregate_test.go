@@ -47,7 +47,7 @@ func TestCursorBelongsToItsUser(t *testing.T) {
 func TestSearchSettings(t *testing.T) {
 	_, c := newSearchServer(t)
 	c.roundTrip("FT.CONFIG SET maxaggregateresults 5\r\nCONFIG GET search-max-agg*\r\nFT.AGGREGATE idx * LIMIT 0 6\r\n",
-		"+OK\r\n*2\r\n$28\r\nsearch-max-aggregate-results\r\n$1\r\n5\r\n-SEARCH_LIMIT_OVER LIMIT exceeds maximum of 5\r\n")
+		"+OK\r\n*2\r\n$28\r\nsearch-max-aggregate-results\r\n$1\r\n5\r\n-LIMIT exceeds maximum of 5\r\n")
 	c.roundTrip("FT.CONFIG GET MAXAGG*\r\nFT.CONFIG SET ON_TIMEOUT return\r\nFT.CONFIG SET NOGC 1\r\n",
 		"*1\r\n*2\r\n+MAXAGGREGATERESULTS\r\n$1\r\n5\r\n-ERR ON_TIMEOUT other than FAIL is not supported\r\n-Invalid option: NOGC is unknown or not supported\r\n")
 }

@@ -22,7 +22,7 @@ func TestVamanaOptionsOfAQuery(t *testing.T) {
 	const bad = " (Error parsing vector similarity parameters)\r\n"
 	for option, want := range map[string]string{
 		"SEARCH_WINDOW_SIZE 5":  foundOne,
-		"EF_RUNTIME 5":          "-SEARCH_OPTION_INVALID Invalid option" + bad,
+		"EF_RUNTIME 5":          "-Invalid option" + bad,
 		"USE_SEARCH_HISTORY ON": "-USE_SEARCH_HISTORY is not supported" + bad,
 	} {
 		c.roundTrip("FT.SEARCH i '*=>[KNN 1 @v $q "+option+"]' NOCONTENT PARAMS 2 q aaaa DIALECT 2\r\n", want)

@@ -25,7 +25,7 @@ func (s *Server) startSearch(o *Options, rep Replicator) *search.Engine {
 	sh := s.shared
 	cfg := search.Config{
 		Machine: sh.Machine, Cluster: rep, Node: sh.NodeID, Queries: o.Queries, Groups: o.Groups, Dir: o.SearchDir, Keys: o.Keys,
-		Go: s.background, Stopping: sh.Stopping, Log: o.Logger,
+		ErrorCodes: o.SearchErrorCodes, Go: s.background, Stopping: sh.Stopping, Log: o.Logger,
 	}
 	if budget := o.Memory; budget != nil {
 		cfg.MemoryLimit, cfg.Capacity = budget.SearchLimit, budget.SearchCapacity

@@ -26,7 +26,7 @@ func TestSearchKeepsItsPlaceInAPipeline(t *testing.T) {
 	c.roundTrip(findRed+"HSET doc:1 c blue\r\n"+findRed+"HSET doc:1 c red\r\n"+findRed, foundOne+":0\r\n"+foundNone+":0\r\n"+foundOne)
 	c.roundTrip("FT.EXPLAIN idx *\r\n", "$11\r\n<WILDCARD>\n\r\n")
 	c.roundTrip("FT.EXPLAINCLI idx *\r\n", "*2\r\n$10\r\n<WILDCARD>\r\n$0\r\n\r\n")
-	c.roundTrip("FT.DROPINDEX idx\r\n"+findRed+"FT.INFO idx\r\n", "+OK\r\n-SEARCH_INDEX_NOT_FOUND Index not found: idx: no such index\r\n-Unknown index name\r\n")
+	c.roundTrip("FT.DROPINDEX idx\r\n"+findRed+"FT.INFO idx\r\n", "+OK\r\n-idx: no such index\r\n-Unknown index name\r\n")
 }
 
 func TestSearchWaitsForTheReadLevel(t *testing.T) {
@@ -54,7 +54,7 @@ func TestSearchInTransactions(t *testing.T) {
 		refused = "-ERR a transaction cannot write after it has queried a search index\r\n-EXECABORT Transaction discarded because of previous errors.\r\n"
 	)
 	c.roundTrip("HSET other c red\r\nMULTI\r\n"+findRed+"HGET doc:1 c\r\nFT.SEARCH none *\r\nFT.TAGVALS idx c\r\nEXEC\r\nDEL other\r\n",
-		":1\r\n+OK\r\n"+queued+queued+queued+queued+"*4\r\n"+foundOne+"$3\r\nred\r\n-SEARCH_INDEX_NOT_FOUND Index not found: none: no such index\r\n*1\r\n$3\r\nred\r\n:1\r\n")
+		":1\r\n+OK\r\n"+queued+queued+queued+queued+"*4\r\n"+foundOne+"$3\r\nred\r\n-none: no such index\r\n*1\r\n$3\r\nred\r\n:1\r\n")
 	c.roundTrip("MULTI\r\n"+findRed+"DEL doc:1\r\nEXEC\r\n", "+OK\r\n"+queued+refused)
 	c.roundTrip("WATCH w\r\nMULTI\r\n"+findRed+"EXEC\r\nWATCH w\r\n", "+OK\r\n+OK\r\n"+queued+"*1\r\n"+foundOne+"+OK\r\n")
 	s.dial().roundTrip("SET w 1\r\n", "+OK\r\n")

@@ -76,6 +76,8 @@ type Options struct {
 	UsersFile string
 	// SearchDir holds the saved graphs of search indexes. Empty disables saving.
 	SearchDir string
+	// SearchErrorCodes starts the errors of search with Redis 8.8's codes.
+	SearchErrorCodes bool
 	// Keys encrypts the files that the server writes; nil means plaintext.
 	Keys *keyring.Keyring
 	// Mode is the kind of Redis server that the main port and the HTTP API imitate.

@@ -90,7 +90,7 @@ func (e *Engine) admitHere(ctx context.Context, def *schema.Definition, replaced
 	}
 	var kept int64
 	if replaced != nil {
-		used, pending := replaced.memory.load()
+		used, pending := replaced.footprint()
 		kept = used + pending
 	}
 	room = max(room, 0)

@@ -36,6 +36,7 @@ type rejection struct{ Key, Reason string }
 type change struct {
 	key     string
 	doc     index.Document
+	size    int   // of the key in the keyspace, or 0 if it does not exist
 	covered bool  // the key exists and belongs in the index
 	err     error // why doc could not be read
 }

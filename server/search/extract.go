@@ -109,7 +109,10 @@ func newExtractor(def *schema.Definition) *extractor {
 func (x *extractor) extract(v *keyspace.View, key string) (c change, size int) {
 	c.key, x.key = key, append(x.key[:0], key...)
 	e, ok := v.PeekUndeclared(x.key)
-	if !ok || !x.filter.Accepts(v, e) {
+	if !ok {
+		return c, 0
+	}
+	if c.size = e.Size(); !x.filter.Accepts(v, e) {
 		return c, 0
 	}
 	c.covered, c.doc = true, index.Document{Version: e.Version(), Values: make([]index.Value, len(x.def.Fields)), MaxBytes: x.maxBytes}

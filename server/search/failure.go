@@ -42,7 +42,6 @@ func (x *indexer) fail(reason string, needs int64, attrs ...any) {
 		return
 	}
 	x.e.Log.Error("a search index has failed; its queries return errors", append([]any{"index", x.def.Name, "reason", reason}, attrs...)...)
-	x.memory.admitted.Store(0)
 	x.discard()
 	notify(x.wake)
 	notify(x.wakeLinker)
@@ -55,6 +54,7 @@ func (x *indexer) awaitRetry(ctx context.Context) {
 		return
 	}
 	x.stale.abandon()
+	x.e.forecaster.forget(&x.memory.forecast)
 	x.view, x.building, x.backoff = nil, true, min(max(2*x.backoff, memoryPoll), retryDelay)
 	x.publish()
 	x.discard()
@@ -68,6 +68,7 @@ func (x *indexer) awaitRetry(ctx context.Context) {
 	}
 	if ctx.Err() == nil {
 		x.e.Log.Info("building a failed search index again", "index", x.def.Name)
+		x.e.forecaster.follow(&x.memory.forecast, x.stale.scan.prefixes, x.memory.fitted.Load())
 		x.failure.Store(nil)
 	}
 }

@@ -96,7 +96,7 @@ func (f *Followup) Answer(ctx context.Context) []Reply {
 			err = errOvertaken
 		}
 		for i := range replies {
-			replies[i] = failedReply(err)
+			replies[i] = f.e.failedReply(err)
 		}
 		return replies
 	}
@@ -128,15 +128,15 @@ func (f *Followup) Close() {
 
 func (f *Followup) answer(ctx context.Context, v *sharedView, c Call, since *subscription) Reply {
 	if v.System.Shards().Sharded() {
-		return failedReply(ErrShardedTransaction)
+		return f.e.failedReply(ErrShardedTransaction)
 	}
 	t := &table{catalog: v.Keys.Catalog(), byName: f.e.current().byName}
 	j, err := f.e.parse(t, c)
 	if err != nil {
-		return failedReply(err)
+		return f.e.failedReply(err)
 	}
 	if j.indexer == nil || j.indexer.def.Revision != t.catalog.Resolve(string(c.Args[1])).Revision {
-		return failedReply(errOvertaken)
+		return f.e.failedReply(errOvertaken)
 	}
 	if !j.op.needsIndex() {
 		return f.e.answer(ctx, nil, j)
@@ -153,7 +153,7 @@ func (f *Followup) answer(ctx context.Context, v *sharedView, c Call, since *sub
 			err = j.indexer.awaitWorker(wait)
 		}
 		if err != nil {
-			return failedReply(err)
+			return f.e.failedReply(err)
 		}
 	}
 }

@@ -55,7 +55,7 @@ func newIndexer(e *Engine, def *schema.Definition) *indexer {
 	x := &indexer{e: e, def: def, wake: make(chan struct{}, 1), wakeLinker: make(chan struct{}, 1), stopped: make(chan struct{})}
 	x.gate.init()
 	x.stale.journal, x.stale.walker, x.stale.scan.prefixes, x.stale.scan.wake = &e.journal, &e.walker, disjointPrefixes(def), x.wake
-	x.stale.lost, x.building = true, true
+	x.stale.lost, x.building, x.memory.forecast.filtered = true, true, def.Filter != ""
 	x.publish()
 	return x
 }
@@ -98,7 +98,9 @@ func (x *indexer) abandon() {
 	_ = x.gate.lock(context.Background()) // cannot fail
 	defer x.gate.unlock()
 	x.stale.abandon()
+	x.e.forecaster.forget(&x.memory.forecast)
 	x.discard()
+	x.e.size.planned.Store(0)
 	x.e.noteSize()
 }
 
@@ -175,6 +177,7 @@ func (x *indexer) apply(b *build, changes []change) {
 	x.indexed.Add(int64(len(changes)))
 	x.documents.Store(int64(b.index.Len()))
 	x.documentFailures.Store(int64(len(b.rejected)))
+	x.e.forecaster.learn(&x.memory.forecast, changes, b.index.Len(), b.bytes())
 	x.account(b.bytes())
 	x.publish()
 	notify(x.wakeLinker)

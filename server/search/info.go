@@ -8,7 +8,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/aggregate"
-	"github.com/raftkv/raftkv/server/search/errcode"
 	"github.com/raftkv/raftkv/server/search/index"
 )
 
@@ -35,6 +34,7 @@ func (infoOperation) reply(_ context.Context, j *job, parts []*part) (Reply, err
 	for _, p := range parts {
 		sum.add(p.Info)
 	}
+	sum.reword(j.engine.ClientError)
 	return func(w *resp.Writer) error {
 		owner := aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision}
 		sum.write(w, j.indexer.def, j.engine.cursors.table.Stats(owner))
@@ -49,6 +49,15 @@ func (n *info) add(o *info) {
 	n.Unlinked, n.Rejected, n.LastRejection = n.Unlinked+o.Unlinked, n.Rejected+o.Rejected, cmp.Or(n.LastRejection, o.LastRejection)
 	for field, r := range o.ByField {
 		n.ByField[field] = fieldRejections{n.ByField[field].Count + r.Count, cmp.Or(n.ByField[field].Last, r.Last)}
+	}
+}
+
+// reword passes the reasons of the rejections through fn.
+func (n *info) reword(fn func(error) error) {
+	n.LastRejection.Reason = fn(resp.Error(n.LastRejection.Reason)).Error()
+	for field, r := range n.ByField {
+		r.Last.Reason = fn(resp.Error(r.Last.Reason)).Error()
+		n.ByField[field] = r
 	}
 }
 
@@ -117,7 +126,7 @@ func writeRejections(w *resp.Writer, count int, last rejection) {
 	w.Simple("indexing failures")
 	w.Int(int64(count))
 	w.Simple("last indexing error")
-	w.BulkString(errcode.Add(resp.Error(last.Reason)).Error())
+	w.BulkString(last.Reason)
 	w.Simple("last indexing error key")
 	w.BulkString(last.Key)
 }

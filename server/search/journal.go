@@ -22,8 +22,7 @@ const (
 )
 
 // A journal lists the keys that have changed or expired, until all subscribers that cover them have taken them. It holds
-// a name once per prefix, however many indexes have that prefix. It implements keyspace.Watcher, and is safe for concurrent
-// use.
+// a name once per prefix, however many indexes have that prefix. It is safe for concurrent use.
 type journal struct {
 	budget func() int64 // the size at which the subscribers that lag are lost
 	bytes  atomic.Int64
@@ -130,8 +129,8 @@ func (j *journal) take(s *subscription, into *keySet, limit int, whole bool) (re
 	return remaining, true
 }
 
-// Changed implements keyspace.Watcher.
-func (j *journal) Changed(key []byte) {
+// changed records a write.
+func (j *journal) changed(key []byte) {
 	if faults.On(faults.StaleIndex) && rand.IntN(4) == 0 {
 		return
 	}
@@ -140,8 +139,8 @@ func (j *journal) Changed(key []byte) {
 	j.record(key)
 }
 
-// Replaced implements keyspace.Watcher.
-func (j *journal) Replaced() {
+// loseAll reports that any key may have changed.
+func (j *journal) loseAll() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	for _, f := range j.feeds.values {

@@ -146,6 +146,7 @@ func (e *Engine) openView(limit int, whole bool, list ...*indexer) *fsm.PinnedSt
 	}
 	v := e.Machine.PinState(func(v *fsm.PinnedState) {
 		e.journal.expire(v)
+		e.forecaster.view(v.Keys.Bytes(), list)
 		for _, x := range list {
 			x.stale.takeChanged(limit, whole)
 		}

@@ -120,7 +120,7 @@ func (e *Engine) tryTransaction(ctx context.Context, txn Transaction, now int64,
 	for i, c := range txn.Calls {
 		j, err := e.parse(t, c)
 		if err != nil {
-			replies[i] = failedReply(err)
+			replies[i] = e.failedReply(err)
 		} else if jobs[i] = j; j.op.needsIndex() {
 			indexers = append(indexers, j.indexer)
 		}
@@ -149,18 +149,18 @@ func (e *Engine) tryTransaction(ctx context.Context, txn Transaction, now int64,
 // answer runs one job of a transaction.
 func (e *Engine) answer(ctx context.Context, l *lease, j *job) Reply {
 	if ctx.Err() != nil { // a short job would not notice
-		return failedReply(context.Cause(ctx))
+		return e.failedReply(context.Cause(ctx))
 	}
 	var p *part
 	var err error
 	if j.op.needsIndex() {
 		if p, err = e.run(ctx, l, j, scope{}); err != nil {
-			return failedReply(err)
+			return e.failedReply(err)
 		}
 	}
 	reply, err := j.reply(ctx, []*part{p})
 	if err != nil {
-		return failedReply(err)
+		return e.failedReply(err)
 	}
 	return reply
 }
@@ -174,7 +174,18 @@ func (j *job) reply(ctx context.Context, parts []*part) (Reply, error) {
 	return func(w *resp.Writer) error { return writeGuarded(j.engine.Machine, w, reply) }, nil
 }
 
-func failedReply(err error) Reply { return func(*resp.Writer) error { return errcode.Add(err) } }
+func (e *Engine) failedReply(err error) Reply {
+	return func(*resp.Writer) error { return e.ClientError(err) }
+}
+
+// ClientError returns an error, which may be nil, as clients get it. Codes are optional because applications compare
+// the start of the text: Redis OM for Node.js looks for "Syntax error" there.
+func (e *Engine) ClientError(err error) error {
+	if e.ErrorCodes {
+		return errcode.Add(err)
+	}
+	return err
+}
 
 // parse resolves, authorizes and parses a call.
 func (e *Engine) parse(t *table, c Call) (*job, error) {

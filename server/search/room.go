@@ -26,16 +26,22 @@ type share struct {
 	used atomic.Int64 // its part of Engine.bytes
 	// fitted is its size when it was last complete and the node was not full, or before a rebuild.
 	fitted atomic.Int64
-	// admitted is what Admit has estimated, until the build ends.
-	admitted atomic.Int64
-	// predicted is what the keys that await indexing are expected to add.
+	// predicted is what the keys that await indexing add if as many of them are new as recently. Unlike the forecast, it
+	// includes documents that take the place of other data.
 	predicted atomic.Int64
+	forecast  forecast
 }
 
-// load returns the memory in use, and what must be kept free besides.
-func (s *share) load() (used, pending int64) {
+// footprint returns the memory that the index uses, and what must be kept free besides.
+func (x *indexer) footprint() (used, pending int64) {
+	size, _ := x.e.forecaster.predict(&x.memory.forecast)
+	return x.memory.toward(size)
+}
+
+// toward is footprint for an index that will have the given size.
+func (s *share) toward(size int64) (used, pending int64) {
 	used = s.used.Load()
-	return used, max(s.fitted.Load()-used, s.admitted.Load()-used, s.predicted.Load())
+	return used, max(s.fitted.Load()-used, size-used, s.predicted.Load())
 }
 
 // excess returns by how much the index has outgrown the size at which it fitted.
@@ -44,23 +50,32 @@ func (s *share) excess() int64 { return s.used.Load() - s.fitted.Load() }
 // savedSize carries the total size of the indexes across a restart.
 type savedSize struct {
 	restored atomic.Int64 // from the file, until the indexes are built again
-	seen     atomic.Int64 // Engine.bytes at the last save
+	replayed atomic.Bool  // the forecasts know which writes restored does not include
+	planned  atomic.Int64 // the size at which the indexes were last expected to catch up
+	seen     atomic.Int64 // the total of the last save
 	saving   sync.Mutex
 }
 
 // Memory returns the memory of search, and what the node must keep free for the keys that await indexing.
 func (e *Engine) Memory() (used, pending int64) {
 	used, pending = e.indexMemory()
+	e.size.planned.Store(used + pending)
+	e.noteSize() // a backlog grows without any work of the indexes
 	return used + e.journal.bytes.Load() + e.walker.bytes.Load(), pending
 }
 
 // indexMemory is Memory without the names of the keys that await indexing.
 func (e *Engine) indexMemory() (used, pending int64) {
+	restored := e.size.restored.Load()
+	growing := restored > 0 && e.size.replayed.Load()
 	for _, x := range e.table.Load().byName {
-		u, p := x.memory.load()
-		used, pending = used+u, pending+p
+		size, sinceStart := e.forecaster.predict(&x.memory.forecast)
+		u, p := x.memory.toward(size)
+		if used, pending = used+u, pending+p; growing {
+			restored += sinceStart
+		}
 	}
-	return used, max(pending, e.size.restored.Load()-used)
+	return used, max(pending, restored-used)
 }
 
 // Bytes returns the memory that all indexes take.
@@ -83,7 +98,7 @@ func (e *Engine) journalBudget() int64 {
 
 // documentBudget returns the memory that one document of x may take while it is indexed.
 func (x *indexer) documentBudget() int64 {
-	_, own := x.memory.load()
+	_, own := x.footprint()
 	room := x.e.unreservedRoom() + max(own, x.e.size.restored.Load()-x.e.Bytes())
 	return maxDocumentBytes(min(room, x.e.room()) - x.e.cursors.table.Bytes())
 }
@@ -102,7 +117,7 @@ func (x *indexer) account(bytes int64) {
 	e.noteSize()
 }
 
-// settle ends the reservations of a build that has caught up, and records the size at which the index fits. The caller
+// settle ends the reservations of an index that has caught up, and records the size at which the index fits. The caller
 // holds the gate.
 func (x *indexer) settle() {
 	used := x.memory.used.Load()
@@ -111,7 +126,9 @@ func (x *indexer) settle() {
 	}
 	if x.building {
 		x.building, x.backoff = false, 0
-		x.memory.admitted.Store(0)
+	}
+	if x.stale.empty() {
+		x.e.forecaster.catchUp(&x.memory.forecast, used)
 	}
 	if used < x.memory.fitted.Load() || x.e.Bytes() <= x.e.Capacity() {
 		x.memory.fitted.Store(used)
@@ -160,7 +177,13 @@ func (e *Engine) restoreSize() {
 	}
 	e.size.restored.Store(bytes)
 	e.Go(func() {
-		if e.awaitReplay(e.Stopping) && e.awaitIndexes(e.Stopping) {
+		if !e.awaitReplay(e.Stopping) {
+			return
+		}
+		for _, x := range e.current().byName {
+			e.forecaster.markStart(&x.memory.forecast)
+		}
+		if e.size.replayed.Store(true); e.awaitIndexes(e.Stopping) {
 			e.size.restored.Store(0)
 			e.size.saving.Lock()
 			e.saveSize()
@@ -193,15 +216,16 @@ func (e *Engine) noteSize() {
 
 func (e *Engine) sizeDrifted() bool {
 	seen := e.size.seen.Load()
-	drift := e.Bytes() - seen
+	drift := max(e.Bytes(), e.size.planned.Load()) - seen
 	return max(drift, -drift) > max(minSizeDrift, seen/sizeDriftDivisor)
 }
 
 // saveSize saves the total size until it is steady, and then unlocks size.saving.
 func (e *Engine) saveSize() {
 	for again := true; again; again = e.sizeDrifted() {
-		e.size.seen.Store(e.Bytes())
 		used, pending := e.indexMemory()
+		e.size.planned.Store(used + pending)
+		e.size.seen.Store(used + pending)
 		e.files.saveSize(used + pending)
 		sleep.For(e.Stopping, sizeInterval)
 	}

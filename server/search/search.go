@@ -47,6 +47,8 @@ type Config struct {
 	SyncHome func(context.Context) error
 	// OnCatalog, if set, is called after each change to the definitions. It must not block.
 	OnCatalog func()
+	// ErrorCodes makes ClientError add the codes of package errcode.
+	ErrorCodes bool
 
 	Dir  string           // for saved graphs and the size of the indexes; "" disables them
 	Keys *keyring.Keyring // encrypts them; nil means plaintext
@@ -69,6 +71,7 @@ type Engine struct {
 	watching   int        // what needs the journal: a table with indexers, and each Followup
 	admissions []admission
 	journal    journal
+	forecaster forecaster
 	walker     walker
 	workers    chan struct{} // a semaphore for background work, which leaves a core to Raft and the clients
 	files      graphFiles
@@ -97,6 +100,7 @@ func New(cfg Config) *Engine {
 	e.files = graphFiles{dir: cfg.Dir, keys: cfg.Keys, log: cfg.Log, diskFull: func() bool { return cfg.Cluster.Local().Disk.Low }}
 	e.table.Store(new(table))
 	e.journal.budget, e.walker.e, e.walker.hungry = e.journalBudget, e, make(chan struct{}, 1)
+	e.forecaster.dataSize = cfg.Machine.Bytes
 	e.cursors = newCursors(cfg, e.unreservedRoom)
 	if cfg.Dir != "" && len(e.files.list()) > 0 {
 		e.files.rekey()
@@ -141,12 +145,16 @@ func (e *Engine) current() *table {
 	return next
 }
 
-// successor returns a new indexer with the room of previous, which may be nil, or with what Admit has estimated.
+// successor returns a new indexer with the room of previous, which may be nil, or with what Admit has estimated if that
+// is more.
 func (e *Engine) successor(previous *indexer, def *schema.Definition) *indexer {
-	x := newIndexer(e, def)
-	if x.memory.admitted.Store(e.takeAdmission(def)); previous != nil {
-		x.memory.fitted.Store(max(previous.memory.fitted.Load(), previous.memory.used.Load()))
+	x, size := newIndexer(e, def), e.takeAdmission(def)
+	if previous != nil {
+		used, pending := previous.footprint()
+		size = max(size, used+pending)
+		x.memory.fitted.Store(max(previous.memory.fitted.Load(), used))
 	}
+	e.forecaster.follow(&x.memory.forecast, x.stale.scan.prefixes, size)
 	return x
 }
 
@@ -156,9 +164,22 @@ func (e *Engine) watch(delta int) {
 	if e.watching += delta; e.watching == 0 {
 		e.Machine.SetWatcher(nil)
 	} else if e.watching == delta {
-		e.Machine.SetWatcher(&e.journal)
+		e.Machine.SetWatcher(watcher{&e.journal, &e.forecaster})
 	}
 }
+
+// A watcher is the Engine's keyspace.Watcher.
+type watcher struct {
+	journal    *journal
+	forecaster *forecaster
+}
+
+func (w watcher) Changed(key []byte) {
+	w.forecaster.count(key)
+	w.journal.changed(key)
+}
+
+func (w watcher) Replaced() { w.journal.loseAll() }
 
 // replace stops the indexers that only old has, and starts those that only next has.
 func (e *Engine) replace(old, next *table) {

@@ -169,7 +169,7 @@ var rules = []rule{
 	{"server/memory/headroom", nil},
 	{"server/search", []string{"server/search/aggregate", "cluster/api", "cluster/faults", "cluster/sys/atomicfile", "cluster/sys/maxprocs", "fsm", "fsm/document", "fsm/document/jsonpath", "fsm/entry", "fsm/keyspace", "fsm/search/schema/filter", "fsm/types/hash", "fsm/workmem", "resp", "resp/spec", "server/search/*"}},
 	{"server/search/vector", []string{"fsm/libm", "fsm/search/schema"}},
-	{"server/search/ftcommands", []string{"server/search/errcode", "cluster/api", "cluster/sys/sleep", "fsm/search/ddl", "fsm/permission", "resp", "resp/spec", "server/internal/acl", "server/internal/shard/home", "server/observe/events", "server/search", "server/search/drop", "server/session", "server/users"}},
+	{"server/search/ftcommands", []string{"cluster/api", "cluster/sys/sleep", "fsm/search/ddl", "fsm/permission", "resp", "resp/spec", "server/internal/acl", "server/internal/shard/home", "server/observe/events", "server/search", "server/search/drop", "server/session", "server/users"}},
 	{"server/search/drop", []string{"cluster/sys/sleep", "fsm/search/ddl", "fsm/search/schema"}},
 	{"server/search/text", nil},
 	{"server/search/shape", nil},

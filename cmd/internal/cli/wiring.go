@@ -67,7 +67,7 @@ func (p *process) newServers() {
 	p.server = server.New(server.Options{
 		Mode: p.mode(), NodeID: p.cfg.NodeID, Queries: p.node.Queries, Groups: p.node.Groups, LeaderWait: p.cfg.LeaderWait, Settings: p.settings, Latency: p.latency,
 		RequirePass: string(p.cfg.RequirePass), UsersFile: filepath.Join(absPath(p.cfg.DataDir), usersFile), Keys: p.keys,
-		SearchDir:    filepath.Join(absPath(p.cfg.DataDir), datadir.SearchDir),
+		SearchDir: filepath.Join(absPath(p.cfg.DataDir), datadir.SearchDir), SearchErrorCodes: p.cfg.SearchErrorCodes,
 		SentinelPass: string(p.cfg.SentinelPass), SentinelNoPass: p.cfg.SentinelNoPass, Inherited: p.restarted.inherited,
 		Describe: func(n *diagnosis.Node) { p.certs.describe(n); p.describeAuditLog(n) }, DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
 		Events: p.events, AuditLog: p.auditLog, Group: p.cfg.Group, OnMembership: p.node.OnMembership, LoadsAsMember: p.node.LoadsAsMember,

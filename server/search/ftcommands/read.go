@@ -9,7 +9,6 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/search"
-	"github.com/raftkv/raftkv/server/search/errcode"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/server/users"
 )
@@ -44,7 +43,7 @@ func (c *Commands) tryRead(s *session.Session, args [][]byte, w *resp.Writer) er
 	if err == nil {
 		err = reply(w)
 	}
-	return errcode.Add(err)
+	return c.engine.ClientError(err)
 }
 
 // cursor runs FT.CURSOR READ or DEL. The rows need no barrier, but the permissions do: a node that was removed or
@@ -54,7 +53,7 @@ func (c *Commands) cursor(s *session.Session, args [][]byte, w *resp.Writer) err
 	if err := s.ReadDerived(func(int64) error { return s.Reauthorize(decl, args) }); err != nil {
 		return err
 	}
-	return errcode.Add(c.engine.Cursor(s.Context(), newCall(s, s.Account(), decl, args), w))
+	return c.engine.ClientError(c.engine.Cursor(s.Context(), newCall(s, s.Account(), decl, args), w))
 }
 
 // newCall describes a command that account a runs. A query can reveal any key that its index covers.
