@@ -22,7 +22,11 @@ type history struct {
 	onJSON bool
 	schema *searchmodel.Schema
 	docs   []searchmodel.Document
-	saved  []byte // an earlier snapshot
+	// skipped has the version of each key when an index with SKIPINITIALSCAN was created.
+	skipped map[string]uint64
+	// saved is an earlier snapshot, and savedSkipped is skipped at its time.
+	saved        []byte
+	savedSkipped map[string]uint64
 }
 
 // TestQueriesMatchAScan compares queries and aggregations with a scan of whatever the keyspace holds, under random options
@@ -43,12 +47,30 @@ func TestQueriesMatchAScan(t *testing.T) {
 					h.change()
 				}
 				if h.m.Catalog() == nil {
-					h.do(h.schema.Create("idx", "doc:")...)
+					h.create()
 				}
 				h.check()
 			}
 		})
 	}
+}
+
+func (h *history) create() {
+	h.do(h.schema.Create("idx", "doc:")...)
+	if h.skipped = make(map[string]uint64); h.schema.SkipsScan() {
+		for _, key := range h.read("KEYS", "doc:*").Elems {
+			h.skipped[key.Text()] = h.version(key.Text())
+		}
+	}
+}
+
+// version identifies the last write to a key that exists.
+func (h *history) version(key string) uint64 {
+	state := h.m.PinState(nil)
+	defer state.Close()
+	view := openKeys(state)
+	e, _ := view.PeekUndeclared([]byte(key))
+	return view.WriteVersion(e)
 }
 
 // redefine drops the index and chooses other options that suit the stored documents.
@@ -66,7 +88,7 @@ func (h *history) key() string {
 
 // write returns commands that store a new document, usually of the indexed type.
 func (h *history) write(key string) []entry.Command {
-	d, id := searchmodel.NewDocument(h.rand, h.onJSON), strconv.Itoa(len(h.docs))
+	d, id := h.schema.NewDocument(h.rand), strconv.Itoa(len(h.docs))
 	h.docs = append(h.docs, d)
 	if h.onJSON == (h.rand.IntN(10) > 0) {
 		return []entry.Command{command("DEL", key), command("JSON.SET", key, "$", h.schema.JSON(d)), command("JSON.SET", key, "$.id", id)}
@@ -123,9 +145,10 @@ func (h *history) replace() {
 	case n < 4:
 		h.line("SWAPDB 0 1")
 	case n < 6 || h.saved == nil:
-		h.saved = h.snapshot()
+		h.saved, h.savedSkipped = h.snapshot(), h.skipped
 	default:
 		h.restore(h.saved)
+		h.skipped = h.savedSkipped
 	}
 }
 
@@ -158,7 +181,7 @@ func (h *history) scan() map[string]searchmodel.Document {
 		if !has("n") {
 			d.Numbers = nil
 		}
-		if h.schema.Covers(d) {
+		if h.schema.Covers(d) && h.skipped[key.Text()] != h.version(key.Text()) {
 			docs[key.Text()] = d
 		}
 	}

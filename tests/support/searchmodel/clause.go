@@ -43,6 +43,8 @@ func (g *generator) clause(depth int) clause {
 		leaves := []func() clause{g.term, g.term, g.pattern, g.phrase, g.tags, g.tags, g.numbers, g.circle, g.missing, g.vectorRange}
 		if g.dialect == 1 {
 			leaves = leaves[:len(leaves)-2]
+		} else if g.schema.shapes != "" {
+			leaves = append(leaves, g.area)
 		}
 		return pick(g.Rand, leaves)()
 	}
@@ -78,6 +80,9 @@ func (g *generator) fields() (prefix, fields string) {
 func (g *generator) stemmed(fields, term string) func(word) bool {
 	verbatim := g.verbatim
 	return func(w word) bool {
+		if !verbatim && g.schema.has(w.field, "PHONETIC dm:en") && soundAlike(w.text, term) {
+			return true
+		}
 		return w.text == term || !verbatim && (!g.schema.has(w.field, "NOSTEM") && stems[w.text] == stems[term] || fields == "" && w.text == stems[term])
 	}
 }
@@ -127,7 +132,7 @@ func (g *generator) phrase() clause {
 	var tests []func(word) bool
 	for n := 2 + g.IntN(4)/3; len(terms) < n; {
 		term := pick(g.Rand, words)
-		if slices.ContainsFunc(terms, func(other string) bool { return stems[other] == stems[term] }) {
+		if slices.ContainsFunc(terms, func(other string) bool { return stems[other] == stems[term] || soundAlike(other, term) }) {
 			continue
 		}
 		test := g.stemmed(fields, term)
@@ -227,6 +232,6 @@ func (g *generator) missing() clause {
 
 func (g *generator) vectorRange() clause {
 	target, radius := vector(g.Rand), math.Pow(float64(g.IntN(10)), 2)
-	text := fmt.Sprintf("@v:[VECTOR_RANGE %g %s]", radius, g.param(Blob(target)))
-	return clause{text, func(d *Document) bool { return d.distance(target) <= radius }}
+	text := fmt.Sprintf("@v:[VECTOR_RANGE %g %s]", radius, g.param(g.schema.vector.blob(target)))
+	return clause{text, func(d *Document) bool { return g.schema.vector.distance(d, target) <= radius }}
 }

@@ -18,6 +18,9 @@ var stems = map[string]string{
 	"red": "red", "bed": "bed", "read": "read", "blue": "blue", "green": "green", "über": "über",
 }
 
+// soundAlike reports whether two different words have the same phonetic code.
+func soundAlike(a, b string) bool { return a == "red" && b == "read" || a == "read" && b == "red" }
+
 var (
 	words      = []string{"run", "runs", "running", "cat", "cats", "jump", "jumped", "red", "bed", "read", "blue", "green", "über"}
 	stopWords  = []string{"the", "and"}
@@ -39,6 +42,7 @@ type Document struct {
 	Numbers []float64    `json:"n,omitempty"`
 	Places  []Point      `json:"place,omitempty"`
 	Vectors [][2]float32 `json:"v,omitempty"`
+	Shape   *Box         `json:"shape,omitempty"`
 
 	stopWords []string // see Schema.indexed
 }
@@ -88,6 +92,9 @@ func (d Document) Hash() []string {
 	}
 	for _, v := range d.Vectors {
 		pairs = append(pairs, "v", Blob(v))
+	}
+	if d.Shape != nil {
+		pairs = append(pairs, "shape", d.Shape.String())
 	}
 	return pairs
 }

@@ -56,10 +56,10 @@ func (s *Schema) NewQuery(r *rand.Rand) Query {
 func (q *Query) nearest(g *generator) {
 	target, matches := vector(g.Rand), q.matches
 	q.k = g.IntN(12)
-	q.Args[0] = fmt.Sprintf("(%s)=>[KNN %d @v %s AS distance]", q.Args[0], q.k, g.param(Blob(target)))
+	q.Args[0] = fmt.Sprintf("(%s)=>[KNN %d @v %s AS distance]", q.Args[0], q.k, g.param(g.schema.vector.blob(target)))
 	q.Args = append(q.Args, "SORTBY", "distance")
 	q.matches = func(d *Document) bool { return len(d.Vectors) > 0 && matches(d) }
-	q.rank = func(d *Document) float64 { return d.distance(target) }
+	q.rank = func(d *Document) float64 { return g.schema.vector.distance(d, target) }
 }
 
 func (q *Query) sortByNumber(direction string, sign float64) {

@@ -63,13 +63,3 @@ func kilometers(a, b Point) float64 {
 	sinB, cosB := math.Sincos(b.Latitude * degree)
 	return radius * math.Acos(max(min(sinA*sinB+cosA*cosB*math.Cos((a.Longitude-b.Longitude)*degree), 1), -1))
 }
-
-// distance returns the squared distance from target to the nearest of the document's vectors.
-func (d *Document) distance(target [2]float32) float64 {
-	nearest := math.Inf(1)
-	for _, v := range d.Vectors {
-		x, y := float64(v[0]-target[0]), float64(v[1]-target[1])
-		nearest = min(nearest, x*x+y*y)
-	}
-	return nearest
-}

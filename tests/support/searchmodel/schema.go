@@ -13,6 +13,8 @@ type Schema struct {
 	options []string            // of the index
 	fields  map[string][]string // the options of each field
 	filter  filter
+	vector  vectorField
+	shapes  string // the coordinate system of the GEOSHAPE field, or "" without that field
 	// wholeArrays lists the JSON fields whose path leads to the array instead of its elements.
 	wholeArrays []string
 }
@@ -33,12 +35,12 @@ var filters = []filter{
 
 var (
 	fieldNames = []string{"title", "body", "tags", "n", "place", "v"}
-	fieldTypes = []string{"TEXT", "TEXT", "TAG", "NUMERIC", "GEO", "VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2"}
+	fieldTypes = []string{"TEXT", "TEXT", "TAG", "NUMERIC", "GEO"}
 )
 
 // basic returns the schema of Create.
 func basic(onJSON bool) *Schema {
-	return &Schema{onJSON: onJSON, fields: map[string][]string{
+	return &Schema{onJSON: onJSON, vector: basicVector, fields: map[string][]string{
 		"title": {"WEIGHT 2"}, "body": {"NOSTEM", "INDEXMISSING"}, "tags": {"INDEXMISSING", "INDEXEMPTY"}, "n": {"INDEXMISSING"},
 	}}
 }
@@ -49,18 +51,20 @@ func NewSchema(r *rand.Rand, onJSON bool) *Schema {
 		return slices.DeleteFunc(slices.Clone(options), func(string) bool { return r.IntN(oneIn) > 0 })
 	}
 	s := &Schema{onJSON: onJSON, fields: map[string][]string{
-		"title": choose(2, "WEIGHT 2", "NOSTEM", "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING"),
-		"body":  choose(2, "WEIGHT 0.5", "NOSTEM", "WITHSUFFIXTRIE", "INDEXMISSING"),
+		"title": choose(2, "WEIGHT 2", "NOSTEM", "PHONETIC dm:en", "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING"),
+		"body":  choose(2, "WEIGHT 0.5", "NOSTEM", "PHONETIC dm:en", "WITHSUFFIXTRIE", "INDEXMISSING"),
 		"tags":  choose(2, "SEPARATOR ;", "CASESENSITIVE", "WITHSUFFIXTRIE", "INDEXEMPTY", "INDEXMISSING"),
 		"n":     choose(2, "INDEXMISSING"), "place": choose(2, "INDEXMISSING"), "v": choose(2, "INDEXMISSING"),
+		"shape": choose(2, "INDEXMISSING"),
 	}}
+	s.vector, s.shapes = newVectorField(r), pick(r, []string{"FLAT", "SPHERICAL"})
 	for _, name := range fieldNames[:len(fieldNames)-1] {
 		s.fields[name] = append(s.fields[name], pick(r, []string{"", "SORTABLE", "SORTABLE UNF"}))
 		if !s.has(name, "INDEXMISSING") {
 			s.fields[name] = append(s.fields[name], choose(4, "NOINDEX")...)
 		}
 	}
-	s.options = choose(4, "NOOFFSETS", "NOHL", "NOFREQS", pick(r, []string{"NOFIELDS", "MAXTEXTFIELDS"}), "SCORE 0.5", "SCORE_FIELD id",
+	s.options = choose(4, "NOOFFSETS", "NOHL", "NOFREQS", "SKIPINITIALSCAN", pick(r, []string{"NOFIELDS", "MAXTEXTFIELDS"}), "SCORE 0.5", "SCORE_FIELD id",
 		pick(r, []string{"STOPWORDS 0", "STOPWORDS 1 the"}), "LANGUAGE turkish LANGUAGE_FIELD language")
 	if onJSON {
 		s.wholeArrays = choose(3, fieldNames[:len(fieldNames)-1]...)
@@ -74,7 +78,8 @@ func NewSchema(r *rand.Rand, onJSON bool) *Schema {
 // Vary returns another random schema that suits the documents written for s.
 func (s *Schema) Vary(r *rand.Rand) *Schema {
 	for {
-		if next := NewSchema(r, s.onJSON); s.onJSON || next.has("tags", "SEPARATOR ;") == s.has("tags", "SEPARATOR ;") {
+		next := NewSchema(r, s.onJSON)
+		if s.onJSON || next.has("tags", "SEPARATOR ;") == s.has("tags", "SEPARATOR ;") && next.vector.element == s.vector.element {
 			return next
 		}
 	}
@@ -91,22 +96,41 @@ func (s *Schema) Create(index, prefix string) []string {
 		args = append(args, "FILTER", s.filter.text)
 	}
 	args = append(append(args, strings.Fields(options)...), "SCHEMA")
+	types := append(slices.Clip(fieldTypes), s.vector.declaration())
 	for i, name := range fieldNames {
 		if slices.Contains(s.wholeArrays, name) {
 			args = append(args, "$."+name, "AS")
 		} else if s.onJSON {
 			args = append(args, "$."+name+"[*]", "AS")
 		}
-		args = append(args, strings.Fields(name+" "+fieldTypes[i]+" "+strings.Join(s.fields[name], " "))...)
+		args = append(args, strings.Fields(name+" "+types[i]+" "+strings.Join(s.fields[name], " "))...)
 	}
-	return args
+	if s.shapes == "" {
+		return args
+	}
+	if s.onJSON {
+		args = append(args, "$.shape", "AS")
+	}
+	return append(append(args, "shape", "GEOSHAPE", s.shapes), s.fields["shape"]...)
 }
 
-// Hash is like d.Hash, with the separator and the language that s needs.
+// NewDocument is like the function NewDocument, but most results also have a shape.
+func (s *Schema) NewDocument(r *rand.Rand) Document {
+	d := NewDocument(r, s.onJSON)
+	if r.IntN(5) > 0 {
+		d.Shape = newBox(r, 0)
+	}
+	return d
+}
+
+// Hash is like d.Hash, with the separator, the language and the type of vector that s needs.
 func (s *Schema) Hash(d Document) []string {
 	pairs := append(d.Hash(), "language", "english")
 	if i := slices.Index(pairs, "tags"); i >= 0 {
 		pairs[i+1] = s.joinTags(&d)
+	}
+	if i := slices.Index(pairs, "v"); i >= 0 {
+		pairs[i+1] = s.vector.blob(d.Vectors[0])
 	}
 	return pairs
 }
@@ -125,6 +149,9 @@ func (s *Schema) joinTags(d *Document) string {
 
 // Covers reports whether d passes the FILTER of s.
 func (s *Schema) Covers(d Document) bool { return s.filter.text == "" || s.filter.passes(&d) }
+
+// SkipsScan reports whether the index omits the keys that have not been written since its creation.
+func (s *Schema) SkipsScan() bool { return s.hasOption("SKIPINITIALSCAN") }
 
 func (s *Schema) has(field, option string) bool { return slices.Contains(s.fields[field], option) }
 func (s *Schema) hasOption(option string) bool  { return slices.Contains(s.options, option) }
