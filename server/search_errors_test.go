@@ -10,6 +10,6 @@ func TestSearchErrorCodesAreOptional(t *testing.T) {
 		true:  {"SEARCH_SYNTAX Syntax error at offset 1 near (", "SEARCH_INDEX_NOT_FOUND Index not found: none: no such index"},
 	} {
 		c := newTestServer(t, func(o *Options) { o.SearchErrorCodes = codes }).dial()
-		c.roundTrip("FT.CREATE idx SCHEMA c TAG\r\n"+queries, "+OK\r\n-"+want[0]+"\r\n-"+want[1]+"\r\n+OK\r\n"+queued+"*1\r\n-"+want[1]+"\r\n")
+		c.roundTrip("FT.CREATE idx SCHEMA c TAG\r\n"+queries, "+OK\r\n-"+want[0]+"\r\n-"+want[1]+"\r\n+OK\r\n+QUEUED\r\n*1\r\n-"+want[1]+"\r\n")
 	}
 }

@@ -95,35 +95,54 @@ func (e *Engine) admitHere(ctx context.Context, def *schema.Definition, replaced
 	}
 	room = max(room, 0)
 	bytes, ok := e.estimate(ctx, def, room+kept, replaced != nil && replaced.oversized.Load() > 0)
-	switch {
-	case !ok:
+	if !ok {
 		return resp.Errorf("OOM the index would need more than the %d MiB for which the cluster has memory", room>>20)
-	case bytes-kept > room:
-		return resp.Errorf("OOM the index would need about %d MiB, but the cluster has memory for %d MiB", (bytes-kept)>>20+1, room>>20)
 	}
-	e.adopting.Lock()
-	defer e.adopting.Unlock()
-	e.admissions = append(e.admissions[max(len(e.admissions)-maxAdmissions+1, 0):], admission{def.Revision, bytes, time.Now()})
+	if err := e.promise(admission{name: def.Name, bytes: bytes, added: bytes - kept, at: time.Now()}); err != nil {
+		return err
+	}
 	return ctx.Err()
 }
 
 // An admission is the estimate for a definition that is about to be logged.
 type admission struct {
-	revision uint64
-	bytes    int64
-	at       time.Time
+	name  string
+	bytes int64
+	added int64 // to the index that it replaces
+	at    time.Time
 }
 
-// A node remembers its last maxAdmissions estimates, for admissionLife.
-const maxAdmissions, admissionLife = 64, time.Minute
+// A node remembers an estimate for admissionLife. The command may fail, so it keeps other definitions out of that room
+// only for admissionHold.
+const admissionLife, admissionHold = time.Minute, 10 * time.Second
+
+// promise records an admission if it fits together with the others, which may be of the same transaction.
+func (e *Engine) promise(a admission) error {
+	e.current()
+	e.adopting.Lock()
+	defer e.adopting.Unlock()
+	used, pending := e.indexMemory()
+	room := e.Capacity() - used - pending
+	e.admissions = slices.DeleteFunc(e.admissions, func(o admission) bool { return o.name == a.name || a.at.Sub(o.at) >= admissionLife })
+	for _, o := range e.admissions {
+		if a.at.Sub(o.at) < admissionHold {
+			room -= max(o.added, 0)
+		}
+	}
+	if room = max(room, 0); a.added > room {
+		return resp.Errorf("OOM the index would need about %d MiB, but the cluster has memory for %d MiB", a.added>>20+1, room>>20)
+	}
+	e.admissions = append(e.admissions[max(len(e.admissions)-schema.MaxIndexes+1, 0):], a)
+	return nil
+}
 
 // takeAdmission returns the estimate for a new index, or 0. The caller holds adopting.
 func (e *Engine) takeAdmission(def *schema.Definition) (bytes int64) {
 	e.admissions = slices.DeleteFunc(e.admissions, func(a admission) bool {
-		if a.revision == def.Revision && time.Since(a.at) < admissionLife {
+		if a.name == def.Name && time.Since(a.at) < admissionLife {
 			bytes = a.bytes
 		}
-		return a.revision == def.Revision
+		return a.name == def.Name
 	})
 	return bytes
 }

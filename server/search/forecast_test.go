@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 const forecastTenants = 20
@@ -97,4 +99,22 @@ func TestSavedSizeIncludesTheBacklog(t *testing.T) {
 		})
 		return err == nil && saved > 5*r.Bytes()
 	})
+}
+
+// The definitions of one transaction are all admitted before the first is logged.
+func TestAdmissionsShareTheRoom(t *testing.T) {
+	r, limit := newLimitedRig(t, 1<<30)
+	r.fill(0, 4000)
+	r.line("FT.CREATE idx SCHEMA t TAG")
+	r.count("idx", "*")
+	limit.Store(r.Bytes() * 7 / 2)
+	for _, step := range []struct {
+		name string
+		fits bool
+	}{{"a", true}, {"a", true}, {"b", true}, {"c", false}} {
+		err := r.Admit(t.Context(), argsOf([]string{"FT.CREATE", step.name, "SCHEMA", "t", "TAG"}), func(*schema.Definition) bool { return true })
+		if (err == nil) != step.fits {
+			t.Errorf("%s: got %v, want it to fit: %t", step.name, err, step.fits)
+		}
+	}
 }
