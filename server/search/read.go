@@ -184,7 +184,7 @@ func (e *Engine) ClientError(err error) error {
 	if e.ErrorCodes {
 		return errcode.Add(err)
 	}
-	return err
+	return errcode.Plain(err)
 }
 
 // parse resolves, authorizes and parses a call.
