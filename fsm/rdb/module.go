@@ -2,6 +2,7 @@ package rdb
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -166,50 +167,37 @@ func (m ModuleReader) OK() bool { return !m.r.bad }
 // End reports whether all fields were valid, and none remains.
 func (m ModuleReader) End() bool { return m.r.length() == moduleEnd && m.OK() && len(m.r.rest) == 0 }
 
+// isReadable reports whether a Reader accepts the encoding version of a supported type.
+func (t ModuleType) isReadable() bool {
+	switch t.Name {
+	case "ReJSON-RL":
+		return t.Version <= 4 && t.Version != 1
+	case "trietype0":
+		return t.Version <= 2
+	case "MBbloom--": // no release has written version 0
+		return 1 <= t.Version && t.Version <= 4
+	case "MBbloomCF": // older filters have another hash function, and would not find their items
+		return t.Version == 4
+	case "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE":
+		return t.Version == 0
+	}
+	return true
+}
+
 // moduleContent reads the value of a key that is a module value.
 func (r *Reader) moduleContent(limit int) {
 	s, rec := &r.s, &r.record
 	start := s.offset()
 	id := s.length()
-	if rec.Module = moduleTypeOf(id).Name; !slices.Contains(r.modules, rec.Module) {
-		rec.What, rec.Why = Foreign, "a value of the module type "+rec.Module
+	t := moduleTypeOf(id)
+	if rec.Module = t.Name; !slices.Contains(r.modules, t.Name) || !t.isReadable() {
+		if rec.What, rec.Why = Foreign, "a value of the module type "+t.Name; slices.Contains(r.modules, t.Name) {
+			rec.Why += fmt.Sprintf(" in encoding version %d, which is not supported", t.Version)
+		}
 		s.skipModule()
 		return
 	}
 	s.capture(appendLength(append(r.value[:0], formModule), id), limit-footerSize)
 	s.skipModule()
 	r.value, rec.Size = s.endCapture(), 1+s.offset()-start+footerSize
-}
-
-// AuxIndexes is the name of the module type whose auxiliary data holds the definitions of search indexes. A Reader
-// returns that data as an auxiliary field of this name; see ModuleAux.
-const AuxIndexes = "ft_index0"
-
-// moduleAux reads the auxiliary data of a module type.
-func (r *Reader) moduleAux() {
-	const maxIndexesSize = 64 << 20
-	s, rec := &r.s, &r.record
-	id, limit := s.length(), 0
-	name := moduleTypeOf(id).Name
-	if name == AuxIndexes {
-		limit = maxIndexesSize
-	}
-	start := s.offset()
-	s.capture(appendLength(r.value[:0], id), limit)
-	nonzero := s.skipModule()
-	r.value = s.endCapture()
-	switch {
-	case nonzero <= 1: // a module that is loaded but unused writes only when the record loads, and counts of 0
-	case s.offset()-start+footerSize < int64(limit):
-		rec.What, rec.Key, rec.Value = Aux, []byte(name), r.value
-	default:
-		rec.What, rec.Why = Foreign, "auxiliary data of module type "+name
-	}
-}
-
-// ModuleAux interprets the value of the auxiliary field AuxIndexes. Its first field says when Redis loads it.
-func ModuleAux(value []byte) ModuleValue {
-	var o Object
-	(&reader{rest: value}).module(&o)
-	return o.Module
 }

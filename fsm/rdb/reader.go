@@ -30,6 +30,8 @@ type Reader struct {
 	key, value []byte
 	templates  []template // ordered by ID
 	err        error      // sticky error
+
+	searchCopied bool // the file has AuxSearchCopied
 }
 
 // MaxValue is the maximum length of a string or payload in a command.
@@ -166,6 +168,7 @@ func (r *Reader) step(code byte) {
 		r.key = r.text(r.key)
 		r.value = r.text(r.value)
 		rec.What, rec.Key, rec.Value = Aux, r.key, r.value
+		r.searchCopied = r.searchCopied || string(r.key) == AuxSearchCopied
 	case codeFunction:
 		r.value = r.text(r.value)
 		rec.What, rec.Value = Library, r.value

@@ -116,8 +116,10 @@ type Backup struct {
 	Summary
 	// Indexes holds the log index of each group of a sharded cluster, by name.
 	Indexes map[string]uint64
-	// SearchCommands recreates the search indexes of an unsharded cluster, which Redis does not load from the file.
-	SearchCommands []string
+	// SearchCommands, NeedsSearch and SearchLosses are set for an unsharded cluster; see rdbfile.File.IndexCommands and
+	// rdbfile.File.NeedsSearch.
+	SearchCommands, SearchLosses []string
+	NeedsSearch                  bool
 
 	write    func(context.Context, io.Writer) (int64, error)
 	staleErr error // why the backup may lack acknowledged writes, or nil
@@ -215,6 +217,7 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	}
 	file.SinglePass()
 	b.SearchCommands = file.IndexCommands()
+	b.NeedsSearch, b.SearchLosses = file.NeedsSearch()
 	b.write = func(ctx context.Context, w io.Writer) (int64, error) { return file.WriteTo(s.Paced(ctx, w)) }
 	b.describe(cut.Content{Totals: file.Totals(), UsersWithheld: extras.UsersWithheld, Dropped: file.Dropped()}, o.For)
 	return b, nil

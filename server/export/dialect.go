@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/fsm/types"
@@ -26,6 +27,7 @@ type dialect struct {
 	lacking  backlog.Types // target.LackingTypes()
 
 	uncopyable backlog.Types // the types for which the replica's COPY fails
+	machine    *fsm.Machine  // for its current catalog, which may be ahead of the stream
 }
 
 // defaultReplicaTarget is the server version assumed for a replica whose version is unknown.
@@ -42,7 +44,7 @@ func (x *Exports) dialectOf(h *Handshake, fallback string) dialect {
 	} else {
 		d.uncopyable = targetByName("redis-7.0+json").LackingTypes() // those of the Bloom and search modules
 	}
-	d.lacking = d.target.LackingTypes()
+	d.lacking, d.machine = d.target.LackingTypes(), x.machine
 	d.dropTTLs = !d.target.HoldsFieldExpiry() && x.settings.DropFieldExpiry.Load()
 	return d
 }
@@ -53,7 +55,7 @@ func chooseTarget(announced, chosen, fallback rdbfile.Target) rdbfile.Target {
 	switch {
 	case announced == rdbfile.Target{}:
 		return cmp.Or(chosen, fallback)
-	case announced == targetByName("redis-8.0") && chosen == targetByName("redis-8"): // all Redis 8 releases send the same handshake
+	case announced == targetByName("redis-8.0") && chosen.Target == targetByName("redis-8").Target: // all Redis 8 releases send the same handshake
 		return chosen
 	case product(announced) == product(chosen):
 		return announced.WithModulesOf(chosen)
@@ -76,7 +78,7 @@ func CheckTarget(value string) (string, error) {
 		return "", settings.Error("argument(s) must be one of the following: " + strings.Join(names, ", "))
 	}
 	if _, err := rdbfile.ParseTarget(value); err != nil && hasModules {
-		return "", settings.Error("only +json, +bloom and +search may follow, and only after the name of a server")
+		return "", settings.Error("only +json, +bloom, +search and +no-indexes may follow, and only after the name of a server")
 	}
 	return value, nil
 }
@@ -131,6 +133,10 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 	if d.omitsDefinition(name) {
 		return nil, false, nil
 	}
+	if !d.builtIn && types.IsIndexCommand(name) {
+		command, err = d.changeIndex(c.Args(args))
+		return command, false, err
+	}
 	if module, lacks := notInValkey()[string(name)]; lacks && product(d.target) == "valkey" && !d.builtIn {
 		return nil, false, fmt.Errorf("the %s module of Valkey lacks %s, so the replica needs a full sync for %s", module, name, describeKey(c))
 	}
@@ -150,6 +156,10 @@ func (d dialect) translate(c *backlog.Change, args [][]byte) (command []byte, lo
 				writeCommand(w, older)
 			}
 			return w.Bytes(), false, nil
+		}
+	case "FLUSHDB", "SWAPDB": // Redis drops its indexes when any database is flushed, and does not rebuild them after a swap
+		if (c.DB != 0 || string(name) == "SWAPDB") && !d.builtIn && d.target.Search().Searches() && d.machine.Catalog() != nil {
+			return nil, false, fmt.Errorf("%s would damage the search indexes of the replica, so it needs a full sync", name)
 		}
 	case "COPY":
 		if d.uncopyable.Contains(c.Type) {
@@ -172,10 +182,21 @@ var notInValkey = sync.OnceValue(func() map[string]string {
 	return groups
 })
 
-// omitsDefinition reports whether the named command changes a search index that the replica does not have. Redis skips
-// the file's definitions, and may lack the module.
+// omitsDefinition reports whether the named command changes a search index that the replica does not have. It gets
+// indexes only if its target names the search module.
 func (d dialect) omitsDefinition(name []byte) bool {
-	return !d.builtIn && types.IsIndexCommand(name)
+	return !d.builtIn && !d.target.Search().Searches() && types.IsIndexCommand(name)
+}
+
+// changeIndex returns the command that changes an index or spelling dictionary in the replica's search module.
+func (d dialect) changeIndex(args [][]byte) ([]byte, error) {
+	command, ok := d.target.Search().Translate(args)
+	if !ok {
+		return nil, fmt.Errorf("the search module of %s lacks an option of the index %.100q, so the replica needs a full sync", d.target, args[1])
+	}
+	w := resp.NewWriter(2, nil)
+	writeCommand(w, command)
+	return w.Bytes(), nil
 }
 
 // withSettingHint adds the setting that resolves a refusal.

@@ -112,11 +112,14 @@ func (x *Exports) acquireFile() (release func(), err error) {
 	}
 }
 
-const indexesOmitted = "Redis does not load the search indexes of an export; run these commands there"
+const indexesOmitted = "the export omits search indexes and spelling dictionaries; set export-target to a Redis with the search module, or run these commands there"
 
 // prepareRDB prepares the RDB file for snap and logs any data loss.
 func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o rdbfile.Options) (*rdbfile.File, error) {
 	o.Content, o.For, o.DropFieldExpiry = c.Content, d.target, d.dropTTLs
+	if d.builtIn { // it reads RaftKV's own form of indexes
+		o.For = o.For.WithoutIndexes()
+	}
 	file, err := snap.RDB(o)
 	if rdbfile.IsRefusal(err) {
 		err = withSettingHint(err)
@@ -130,6 +133,13 @@ func (c *Client) prepareRDB(snap *fsm.Snapshot, d dialect, o rdbfile.Options) (*
 	}
 	if lines := file.IndexCommands(); len(lines) > 0 && !d.builtIn {
 		c.Log.Warn(indexesOmitted, "commands", strings.Join(lines, "\n"))
+	}
+	needsSearch, losses := file.NeedsSearch()
+	if needsSearch {
+		c.Log.Info("the RDB file needs the search module; for a server without it, add " + rdbfile.NoIndexes + " to export-target")
+	}
+	for _, loss := range losses {
+		c.Log.Warn("the export changes or omits a search index", "which", loss)
 	}
 	return file, nil
 }

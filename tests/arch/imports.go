@@ -42,7 +42,7 @@ var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/search
 var sharedOutsideFSM = []string{"cluster/sys/sleep", "cluster/keyring"}
 
 // machineAPI lists the packages that complete the API of fsm. A package that may import fsm may import them too.
-var machineAPI = []string{"fsm/evict", "fsm/rdb/rdbfile", "fsm/shard/guard"}
+var machineAPI = []string{"fsm/evict", "fsm/rdb/indexes", "fsm/rdb/rdbfile", "fsm/shard/guard"}
 
 // rules is the dependency table; the first matching pattern applies. The packages in structures are
 // not listed: they may import dict and pack.
@@ -108,7 +108,8 @@ var rules = []rule{
 	{"fsm/internal/machine/luahost", with(machineParts, "fsm/internal/machine/budget", "fsm/internal/machine/observer", "fsm/internal/machine/pressure", "fsm/internal/base/prng", "fsm/internal/machine/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},
 	{"fsm/internal/machine/unit", with(machineParts, "fsm/internal/machine/budget")},
 	{"fsm/evict", machineParts},
-	{"fsm/rdb/rdbfile", []string{"fsm/types", "fsm/backlog", "fsm/keyspace", "resp/spec", "fsm/generic", "fsm/rdb", "fsm/snapshot", "fsm/system"}},
+	{"fsm/rdb/indexes", []string{"fsm/document/jsonpath", "fsm/rdb", "resp"}},
+	{"fsm/rdb/rdbfile", []string{"fsm/rdb/indexes", "fsm/types", "fsm/backlog", "fsm/keyspace", "resp/spec", "fsm/generic", "fsm/rdb", "fsm/snapshot", "fsm/system"}},
 	{"fsm/shard/guard", with(machineParts, "fsm/generic", "fsm/faults", "fsm/internal/base/prng")},
 	{"fsm/shard/local", []string{"fsm/replycache", "fsm/internal/machine/changes", "fsm/keyspace", "fsm/script", "fsm/shard/global", "fsm/shard/move", "fsm/system"}},
 	{"fsm", []string{"fsm/**", "resp", "resp/spec"}},
@@ -205,10 +206,9 @@ var rules = []rule{
 	{"server/observe/*", []string{"cluster/api", "resp", "resp/spec", "fsm/system", "server/conn", "server/internal/catalog", "server/internal/clients", "server/observe/latency", "server/observe/slowlog", "server/observe/stats", "server/settings"}},
 	{"server/*", []string{"fsm/entry", "cluster/api", "resp", "resp/spec", "fsm/system", "server/textfile"}},
 	{"cmd/internal/cli", []string{"server/**", "cluster/**", "fsm", "fsm/system", "cmd/**"}},
-	{"cmd/internal/importer/precheck", []string{"fsm/types", "cmd/internal/importer", "cmd/internal/importer/indexes", "cmd/internal/importer/translate", "cmd/internal/client", "cmd/internal/progress", "fsm", "fsm/rdb", "fsm/system", "resp", "resp/spec", "server", "cmd/internal/config", "server/settings", "fsm/script"}},
-	{"cmd/internal/importer/indexes", []string{"fsm/rdb", "fsm/rdb/rdbfile", "resp"}},
+	{"cmd/internal/importer/precheck", []string{"fsm/types", "cmd/internal/importer", "cmd/internal/importer/translate", "cmd/internal/client", "cmd/internal/progress", "fsm", "fsm/rdb", "fsm/system", "resp", "resp/spec", "server", "cmd/internal/config", "server/settings", "fsm/script"}},
 	{"cmd/internal/importer/translate", []string{"fsm", "fsm/types", "resp", "resp/spec"}},
-	{"cmd/internal/importer", []string{"server/backup/agefile", "cluster/api", "server/observe/diagnosis", "cmd/internal/importer/aof", "cmd/internal/importer/indexes", "cmd/internal/importer/translate", "cmd/internal/progress", "cmd/internal/client", "fsm", "fsm/types", "fsm/generic", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/importstep", "resp"}},
+	{"cmd/internal/importer", []string{"server/backup/agefile", "cluster/api", "server/observe/diagnosis", "cmd/internal/importer/aof", "cmd/internal/importer/translate", "cmd/internal/progress", "cmd/internal/client", "fsm", "fsm/types", "fsm/generic", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/importstep", "resp"}},
 	{"cmd/internal/progress", nil},
 	{"server/memory/gctune", []string{"cluster/sys/maxprocs", "cluster/sys/ticker"}},
 	{"cmd/internal/importer/aof", []string{"fsm/rdb/rdbfile", "fsm/rdb", "resp", "server/textfile"}},
@@ -224,7 +224,7 @@ var rules = []rule{
 	{"cmd/internal/pitr", []string{"cmd/internal/pitr/history", "fsm/system", "server/backup/agefile", "cmd/internal/client", "cmd/internal/config", "cmd/internal/progress", "fsm", "server/backup/archive", "server/backup/store"}},
 	{"cmd/internal/redisconf", []string{"fsm/system", "resp/request", "server/settings", "server/textfile"}},
 	{"cmd/internal/redisfiles", []string{"server/backup/agefile", "cluster/sys/atomicfile", "cluster/sys/uring", "cmd/internal/importer/aof", "server/backup/store"}},
-	{"cmd/internal/redisfiles/saver", []string{"cmd/internal/redisfiles", "fsm/rdb/rdbfile", "server/backup"}},
+	{"cmd/internal/redisfiles/saver", []string{"cmd/internal/redisfiles", "fsm/rdb/indexes", "fsm/rdb/rdbfile", "server/backup"}},
 	{"cmd/internal/rediscli", []string{"resp", "resp/request"}},
 	{"cmd/internal/service", []string{"cluster/sys/atomicfile"}},
 	{"cmd/internal/status", []string{"cluster/api", "cmd/internal/admin", "cmd/internal/config", "cmd/internal/terminal", "server/observe/diagnosis"}},

@@ -15,10 +15,8 @@ import (
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
-	"github.com/raftkv/raftkv/cmd/internal/importer/indexes"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
-	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/server/backup"
 	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/backup/store"
@@ -57,7 +55,7 @@ func runBackup(args []string, env environment) error {
 		return err
 	}
 	defer out.Abort()
-	sink := backupSink{out, progress.New(env.stderr), new([]string)}
+	sink := backupSink{out, progress.New(env.stderr), new(backupIndexes)}
 	sum, size, err := fetchBackup(ctx, address, cfg, sink)
 	if err == nil {
 		err = out.Commit()
@@ -70,7 +68,7 @@ func runBackup(args []string, env environment) error {
 	}
 	if err == nil {
 		printBackupSummary(env, cfg, sum, describeFile(size, keys))
-		printIndexCommands(env.stderr, cfg, *sink.indexCommands)
+		sink.indexes.report(env.stderr, cfg)
 	}
 	return err
 }
@@ -192,9 +190,9 @@ func fetchBackup(ctx context.Context, a client.Address, cfg *config.Backup, to b
 
 // backupSink writes a backup to its destination and reports progress.
 type backupSink struct {
-	out           io.Writer
-	line          *progress.Line
-	indexCommands *[]string // receives the commands that recreate the file's search indexes
+	out     io.Writer
+	line    *progress.Line
+	indexes *backupIndexes
 }
 
 // copyAndVerify copies an RDB file while validating its structure, checksum and key count.
@@ -209,10 +207,7 @@ func (c backupSink) copyAndVerify(in io.Reader, want int) (size int64, err error
 		if rec, err = file.Next(); err == nil && rec.What == rdbfile.RecordValue {
 			keys++
 		} else if err == nil {
-			list, _ := indexes.FromRecord(rec) // a newer node's definition is still part of the backup
-			for _, x := range list {
-				*c.indexCommands = append(*c.indexCommands, schema.Quote(x.Commands)...)
-			}
+			c.indexes.add(rec)
 		}
 		if file.Offset()-shown >= progressStep {
 			shown = file.Offset()
@@ -253,16 +248,6 @@ func describeFile(size int64, keys *keyring.Keyring) string {
 		return progress.Size(size)
 	}
 	return fmt.Sprintf("%s, encrypted with key %s", progress.Size(size), keys.Primary())
-}
-
-func printIndexCommands(out io.Writer, cfg *config.Backup, lines []string) {
-	switch {
-	case len(lines) == 0:
-	case cfg.For == "":
-		fmt.Fprintln(out, "Only RaftKV loads the backup's search indexes. With --for, this command prints how to create them in Redis.")
-	default:
-		fmt.Fprintf(out, "Warning: only RaftKV loads the backup's search indexes. Create them with:\n%s\n", strings.Join(lines, "\n"))
-	}
 }
 
 func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary, file string) {

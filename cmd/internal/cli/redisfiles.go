@@ -99,7 +99,7 @@ func (p *process) newSaver() commands.RedisFiles {
 	}
 	f.set.Reserve = p.backups.minFreeSpace
 	f.saver = saver.New(saver.Config{
-		Files: f.set, Source: p.backups.source, Await: ticker.Await, Log: p.log, AsValkey: p.cfg.Redis.AsValkey,
+		Files: f.set, Source: p.backups.source, Await: ticker.Await, Log: p.log, AsValkey: p.cfg.Redis.AsValkey, LoadsSearch: p.cfg.Redis.LoadsSearch,
 		Rules:  func() string { return p.settings.Get(settings.Find("save")) },
 		Target: func() string { return strings.TrimPrefix(*p.settings.ExportTarget.Load(), settings.AutoTarget) },
 		Writes: func() int64 { return p.node.Local().Snapshots.Writes },

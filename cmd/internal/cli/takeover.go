@@ -222,6 +222,9 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 	if writer == "" && data.AOF { // an AOF without a preamble does not name its writer
 		writer = writerOf(t.files.Dump())
 	}
+	if writer != "" && m.Catalog() != nil {
+		writer += redisfiles.WithSearch
+	}
 	return writer, r.err
 }
 

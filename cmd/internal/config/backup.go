@@ -109,7 +109,7 @@ func (b *Backups) checkBackups(ctx *kong.Context) error {
 type Backup struct {
 	File string `arg:"" type:"plain" help:"The file to write, s3://BUCKET/NAME, or - for standard output."`
 	Remote
-	For             string `group:"backups" placeholder:"TARGET" help:"Server that must be able to load the file, such as redis-7.0, redis-8, valkey-8 or valkey-9, with +json, +bloom or +search if it has loaded these modules (default: the oldest Redis that can hold the data)."`
+	For             string `group:"backups" placeholder:"TARGET" help:"Server that must be able to load the file, such as redis-7.0, redis-8, valkey-8 or valkey-9, with +json, +bloom or +search if it has loaded these modules, or +no-indexes for a Redis 8 without the search module (default: the oldest Redis that can hold the data)."`
 	DropFieldExpiry bool   `group:"backups" help:"Drop hash field TTLs instead of failing if the target does not support them. Those fields then never expire."`
 	Encryption
 	Plaintext bool `group:"backups" help:"Write an unencrypted file although the node encrypts its own."`

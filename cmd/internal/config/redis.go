@@ -26,6 +26,8 @@ type Redis struct {
 	// AsValkey is set if the node was started as valkey-server. The name redis-server proves nothing,
 	// because Valkey installs it too.
 	AsValkey bool
+	// LoadsSearch is set if the replaced server loaded Redis's search module.
+	LoadsSearch bool
 	// NoRESP, NoHTTP and NoRaft are set for the TCP ports that are not opened.
 	NoRESP, NoHTTP, NoRaft bool
 	// Listeners, if any, replace the listener on RESPAddr.
@@ -84,6 +86,7 @@ func (c *Config) applyRedis(src *resolver) error {
 	if err := c.applyDir(src, alone); err != nil {
 		return Usagef("%v", err)
 	}
+	c.Redis.LoadsSearch = c.Redis.LoadsSearch || r.LoadsSearch
 	c.Redis.Renames, c.Redis.Unused = r.Renames, slices.Sorted(maps.Keys(r.Unused))
 	for _, name := range c.Redis.Unused {
 		if d := settings.Find(name); d != nil && d.Scope == settings.Constant && name != "replicaof" && !strings.EqualFold(r.Unused[name].Value(), d.Default) {

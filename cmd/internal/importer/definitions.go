@@ -6,15 +6,16 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
-	"github.com/raftkv/raftkv/cmd/internal/importer/indexes"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdb/indexes"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 )
 
 // sendIndexes sends the definitions of search indexes in r, if it has any. They replace those of the same names.
+// The terms of spelling dictionaries are added to the existing ones.
 func (c *converter) sendIndexes(w *router, r *rdb.Record) error {
 	for _, x := range c.indexesIn(r) {
 		if err := w.putDefinition(c.defineIndex(x, true)); err != nil {
@@ -27,7 +28,7 @@ func (c *converter) sendIndexes(w *router, r *rdb.Record) error {
 func (c *converter) indexesIn(r *rdb.Record) []indexes.Index {
 	list, err := indexes.FromRecord(r)
 	if err != nil {
-		c.skip(0, "the definitions of search indexes: "+err.Error())
+		c.skip(0, "the search indexes or spelling dictionaries: "+err.Error())
 	}
 	return list
 }
@@ -35,14 +36,18 @@ func (c *converter) indexesIn(r *rdb.Record) []indexes.Index {
 // defineIndex returns the commands that define x, or skips it if the cluster cannot hold it.
 func (c *converter) defineIndex(x indexes.Index, replace bool) [][]string {
 	commands, err := x.Normalize()
+	from := uint64(feature.Search)
+	if x.Dictionary {
+		from = feature.SearchOptions
+	}
 	switch {
 	case err != nil:
-		c.skip(0, fmt.Sprintf("the search index %.200q: %.200q", x.Name, err))
+		c.skip(0, fmt.Sprintf("%s: %.200q", x, err))
 		return nil
-	case c.version != 0 && c.version < feature.Search:
-		c.skip(0, fmt.Sprintf("the search index %.200q: %s", x.Name, feature.Unavailable(feature.Search, c.version)))
+	case c.version != 0 && c.version < from:
+		c.skip(0, fmt.Sprintf("%s: %s", x, feature.Unavailable(from, c.version)))
 		return nil
-	case replace:
+	case replace && !x.Dictionary:
 		return append([][]string{{"FT.DROPINDEX", x.Name}}, commands...)
 	}
 	return commands
@@ -61,13 +66,13 @@ func (l *Load) loadIndexes(r *rdb.Record) (err error) {
 	if l.Prefix != "" {
 		list, _ := indexes.FromRecord(r) // an unreadable definition is filtered out too
 		for _, x := range list {
-			l.out.printf("--prefix leaves out the search index %.200q.", x.Name)
+			l.out.printf("--prefix leaves out %s.", x)
 		}
 		return nil
 	}
 	for _, x := range l.conv.indexesIn(r) {
 		commands := l.conv.defineIndex(x, !l.keepsKeys())
-		if commands != nil && l.keepsKeys() && len(l.targets) > 0 {
+		if commands != nil && !x.Dictionary && l.keepsKeys() && len(l.targets) > 0 {
 			commands, err = l.withoutExisting(x.Name, commands)
 		}
 		if err == nil {

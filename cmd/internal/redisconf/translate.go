@@ -3,6 +3,7 @@ package redisconf
 import (
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,6 +34,8 @@ type Config struct {
 	Users, Renames []Directive
 	// Unused holds the directives that have no effect, by name, other than the inert settings.
 	Unused map[string]Directive
+	// LoadsSearch is set if a directive loads Redis's search module.
+	LoadsSearch bool
 }
 
 // UnknownError reports a directive that neither Redis nor RaftKV has.
@@ -135,6 +138,7 @@ func (c *Config) add(d Directive) error {
 			return d.errorf("%s", r.why)
 		}
 		c.Unused[d.Name] = d
+		c.LoadsSearch = c.LoadsSearch || d.loadsBuiltIn() && path.Base(d.Args[0]) == "redisearch.so"
 		return nil
 	}
 	declared := settings.Find(d.Name)

@@ -15,12 +15,15 @@ type record struct {
 	// Current is set while the files hold every write that the node has acknowledged.
 	Current bool `json:"current"`
 	HasAOF  bool `json:"has_aof,omitempty"` // the node has run with appendonly yes
-	// Server is the server that the data came from, such as "redis 7.2.4", if that is known.
+	// Server is the server that the data came from, such as "redis 7.2.4", if that is known. WithSearch may follow.
 	Server  string   `json:"server,omitempty"`
 	Pending *pending `json:"pending,omitempty"`
 	// Watched holds the sizes of the AOF files that were last set aside, by relative path.
 	Watched map[string]int64 `json:"watched,omitempty"`
 }
+
+// WithSearch follows the name of a server whose data had search indexes or spelling dictionaries.
+const WithSearch = " with search"
 
 // pending is a decision to set another server's files aside. It counts only once the data directory
 // belongs to Cluster, which makes the node's identity file the commit point of a takeover.

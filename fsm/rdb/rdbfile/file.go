@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdb/indexes"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/snapshot"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -105,6 +106,7 @@ func New(state *snapshot.Frozen, lease Lease, o Options) (*File, error) {
 		return nil, refused
 	}
 	if r.RefStreams() > 0 {
+		o.For = o.For.WithSearch(o.For.Search().Release) // the format may change, but not the server
 		o.For.Target = o.For.WithStreamRefs()
 		r.options = o
 	}
@@ -201,27 +203,34 @@ func (r *File) writePreamble(f *rdb.File, keys int) {
 	for _, field := range r.options.Aux {
 		f.Aux(field.Name, field.Value)
 	}
-	if catalog := state.Keys.Catalog(); r.options.Content&Libraries != 0 {
-		for _, d := range catalog.List() {
-			f.Aux(AuxIndex, string(catalog.Encode(d)))
-		}
+	if r.options.Content&Libraries != 0 {
+		indexes.Write(f, state.Keys.Catalog(), r.options.For.Search())
 	}
 	for _, code := range r.libraries {
 		f.Library(code)
 	}
 }
 
-// AuxIndex is the auxiliary field that holds the definition of one search index. Redis skips it. Redis's own form
-// would keep a server without the module from loading the file.
-const AuxIndex = "raftkv-search-index"
-
-// IndexCommands returns the commands that give Redis the search indexes that it does not load from r.
+// IndexCommands returns the commands that create the search indexes and spelling dictionaries, unless the file is for a
+// server with the search module.
 func (r *File) IndexCommands() (lines []string) {
-	catalog := r.state.Keys.Catalog()
-	for _, d := range catalog.List() {
-		lines = append(lines, schema.Quote(catalog.Commands(d))...)
+	if r.options.For.Search().Searches() {
+		return nil
+	}
+	for _, x := range indexes.FromCatalog(r.state.Keys.Catalog()) {
+		lines = append(lines, schema.Quote(x.Commands)...)
 	}
 	return lines
+}
+
+// NeedsSearch reports whether the file is for a server with the search module, and has indexes or dictionaries. losses
+// then describes the indexes that the server does not load as they are defined.
+func (r *File) NeedsSearch() (needs bool, losses []string) {
+	c, server := r.state.Keys.Catalog(), r.options.For.Search()
+	if !server.Searches() || r.options.Content&Libraries == 0 {
+		return false, nil
+	}
+	return len(c.List())+len(c.Dictionaries()) > 0, server.Losses(c)
 }
 
 // AuxGroup is the auxiliary field that names the group if a file holds only one of several.

@@ -16,6 +16,9 @@ type (
 	Record = rdb.Record
 )
 
+// AuxSearchCopied is present in a file for a server with the search module; see rdb.AuxSearchCopied.
+const AuxSearchCopied = rdb.AuxSearchCopied
+
 // The kinds of Record.
 const (
 	RecordAux     = rdb.Aux

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/rdb/indexes"
 	"github.com/raftkv/raftkv/fsm/types"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -19,6 +20,9 @@ import (
 type Target struct {
 	rdb.Target
 	lacks modules
+
+	noIndexes bool            // it is not given search indexes or spelling dictionaries, whatever its modules
+	search    indexes.Release // if set, it overrides the release that Search derives
 }
 
 // modules is a set of indexes in knownModules.
@@ -32,10 +36,10 @@ var knownModules = [...]module{{"json", spec.JSONModule}, {"bloom", spec.BloomMo
 const allModules modules = 1<<len(knownModules) - 1
 
 // Redis62 is the target for Redis 5.0 to 6.2. It has no name, because it is for files only.
-var Redis62 = Target{rdb.Redis62, allModules}
+var Redis62 = Target{Target: rdb.Redis62, lacks: allModules}
 
 // ParseTarget parses one of TargetNames, followed by "+json", "+bloom" and "+search" if the server has loaded
-// these modules. Redis 8 includes all. The empty name gives the zero value.
+// these modules. Redis 8 includes all. NoIndexes may follow too. The empty name gives the zero value.
 func ParseTarget(name string) (Target, error) {
 	parts := strings.Split(name, "+")
 	release, err := rdb.ParseTarget(parts[0])
@@ -47,6 +51,10 @@ func ParseTarget(name string) (Target, error) {
 		t.lacks = allModules
 	}
 	for _, suffix := range parts[1:] {
+		if strings.EqualFold("+"+suffix, NoIndexes) && release != rdb.Oldest {
+			t.noIndexes = true
+			continue
+		}
 		i := slices.IndexFunc(knownModules[:], func(m module) bool { return strings.EqualFold(m.suffix, suffix) })
 		if i < 0 || release == rdb.Oldest {
 			return Target{}, fmt.Errorf("the target %q must be a server, followed by +json, +bloom or +search for its modules", name)
@@ -67,6 +75,9 @@ func (t Target) String() string {
 			name += "+" + m.suffix
 		}
 	}
+	if t.noIndexes {
+		name += NoIndexes
+	}
 	return name
 }
 
@@ -75,13 +86,16 @@ func (t Target) includesModules() bool {
 }
 
 // WithModules returns t with all modules.
-func (t Target) WithModules() Target { return Target{Target: t.Target} }
+func (t Target) WithModules() Target { return t.WithModulesOf(Target{noIndexes: t.noIndexes}) }
 
 // WithoutModules returns t without any module, even if its release usually includes them.
-func (t Target) WithoutModules() Target { return Target{t.Target, allModules} }
+func (t Target) WithoutModules() Target { return Target{Target: t.Target, lacks: allModules} }
 
 // WithModulesOf returns t with the modules of other.
-func (t Target) WithModulesOf(other Target) Target { return Target{t.Target, other.lacks} }
+func (t Target) WithModulesOf(other Target) Target {
+	other.Target = t.Target
+	return other
+}
 
 // LackingTypes returns the value types that t cannot hold. A type belongs to the module of its commands.
 func (t Target) LackingTypes() (lacking backlog.Types) {

@@ -4,7 +4,9 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/datatype"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/base/paged"
+	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/types/internal/sketch"
 )
@@ -42,8 +44,16 @@ func (h header) Save(w rdb.ModuleWriter, data *paged.Array) {
 	}
 }
 
-// decode implements sketch.Decoder.
-func decode(r rdb.ModuleReader, version int) *sketch.Value[header] {
+// restore implements datatype.Type.Restore. Before 2.2, RedisBloom stored 0 for the number of bits of a layer, and its
+// later releases keep that 0. Older cluster versions reject it.
+func restore(t *keyspace.Txn, o *rdb.Object) datatype.Restorer {
+	return sketch.Type(nil, func(r rdb.ModuleReader, version int) *sketch.Value[header] {
+		return decode(r, version, t.ClusterVersion >= feature.FilterSettings)
+	}).Restore(t, o)
+}
+
+// decode is a sketch.Decoder once impliedBits is given.
+func decode(r rdb.ModuleReader, version int, impliedBits bool) *sketch.Value[header] {
 	count, layers, options, expansion := r.Uint(), r.Uint(), uint64(0), uint64(defaultExpansion)
 	if version >= withOptions {
 		options = r.Uint()
@@ -58,6 +68,9 @@ func decode(r rdb.ModuleReader, version int) *sketch.Value[header] {
 	for i := range f.Head.layers {
 		capacity, errorRate, hashes, bitsPerItem := r.Uint(), r.Double(), r.Uint(), r.Double()
 		bits, log2Bits, bitmap := r.Uint(), r.Uint(), r.Bytes()
+		if bits == 0 && log2Bits != 0 && impliedBits {
+			bits = 8 * uint64(len(bitmap))
+		}
 		offset := f.Data.Len()
 		if hashes > maxHashes || log2Bits > 63 || bits != 8*uint64(len(bitmap)) || len(bitmap) > sketch.MaxLargeBytes-offset {
 			return nil

@@ -14,12 +14,12 @@ const TypeID keyspace.Type = 7
 
 // Type returns the row of Bloom filters in the table of types.
 func Type() datatype.Type {
-	t := sketch.Type([]command.Command{
+	t := sketch.Type[header]([]command.Command{
 		declReserve, declAdd, declMAdd, declInsert, // commands_add.go
 		declExists, declMExists, declCard, declInfo, declDebug, // commands_read.go
 		declScanDump, declLoadChunk, // commands_chunk.go
-	}, decode)
-	t.Configure = configure
+	}, nil)
+	t.Configure, t.Restore = configure, restore
 	t.Inlines = true // a filter of the default capacity fits
 	return t
 }

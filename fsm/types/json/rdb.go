@@ -9,7 +9,7 @@ import (
 
 const moduleName = "ReJSON-RL"
 
-// The versions of the module type. Each starts with the document in one string.
+// The versions of the module type after 0 (see hasNodes). Each starts with the document in one string.
 const (
 	textWithIndex = 2 // JSON text, followed by a number and, unless that is 0, two more strings
 	textOnly      = 3 // JSON text; RaftKV writes this version, because Valkey and newer versions of Redis all read it
@@ -55,6 +55,9 @@ func encoded(v *keyspace.View, m *rdb.ModuleValue) (data []byte, ok bool) {
 }
 
 func estimate(v *keyspace.View, o *rdb.Object) datatype.Estimate {
+	if hasNodes(v, &o.Module) {
+		return estimateNodes(&o.Module)
+	}
 	data, _ := encoded(v, &o.Module)
 	e := datatype.Estimate{Steps: len(data) / 16, Max: maxSizeOf(data), Typical: 2 * len(data)}
 	if o.Module.Version == cborOnly { // the parser of text charges for itself
@@ -71,6 +74,11 @@ func restore(t *keyspace.Txn, o *rdb.Object) datatype.Restorer {
 	add := func() bool {
 		data, ok := encoded(&t.View, &o.Module)
 		var err error
+		if hasNodes(&t.View, &o.Module) {
+			c := newCall(&t.View, nil, nil)
+			data, ok = c.printNodes(&o.Module)
+			ok = c.finish(nil) == nil && ok
+		}
 		switch {
 		case !ok:
 		case o.Module.Version == cborOnly:

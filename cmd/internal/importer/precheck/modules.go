@@ -1,7 +1,7 @@
 package precheck
 
 import (
-	"github.com/raftkv/raftkv/cmd/internal/importer/indexes"
+	"github.com/raftkv/raftkv/fsm/rdb/indexes"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )

@@ -13,7 +13,7 @@ var searchNames = map[string]string{
 	"FT.CREATE": "FT.CREATE", "FT._CREATEIFNX": "FT.CREATE", "FT.ALTER": "FT.ALTER", "FT._ALTERIFNX": "FT.ALTER",
 	"FT._DROPINDEXIFX": "FT.DROPINDEX", "FT._DROPIFX": "FT.DROPINDEX", "FT.SYNUPDATE": "FT.SYNUPDATE",
 	"FT.ALIASADD": "FT.ALIASADD", "FT._ALIASADDIFNX": "FT.ALIASADD", "FT.ALIASUPDATE": "FT.ALIASUPDATE",
-	"FT.ALIASDEL": "FT.ALIASDEL", "FT._ALIASDELIFX": "FT.ALIASDEL",
+	"FT.ALIASDEL": "FT.ALIASDEL", "FT._ALIASDELIFX": "FT.ALIASDEL", "FT.DICTADD": "FT.DICTADD", "FT.DICTDEL": "FT.DICTDEL",
 }
 
 // IsSearch reports whether name is one of the search module's commands for indexes, which have no keys. In a cluster,

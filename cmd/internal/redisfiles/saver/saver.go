@@ -8,7 +8,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -35,6 +34,8 @@ type Config struct {
 	Writes func() int64  // counts the writes that the node has applied
 	// AsValkey is set if the node was started as valkey-server. It decides where the files do not.
 	AsValkey bool
+	// LoadsSearch is set if the configuration shows that the replaced server had Redis's search module.
+	LoadsSearch bool
 	// Await waits for at most d, or until ctx is done.
 	Await func(ctx context.Context, d time.Duration)
 	Log   *slog.Logger
@@ -48,7 +49,7 @@ type Saver struct {
 	saving   sync.Mutex // held during a save
 	index    uint64     // guarded by saving; the log index that all files have, or 0
 	target   string     // guarded by saving; Target as of the last save
-	indexes  []string   // guarded by saving; the commands that take has last logged
+	indexes  []string   // guarded by saving; what reportIndexes has last logged
 	warned   bool       // guarded by saving; see take
 	orphaned bool       // guarded by saving; see reportOrphan
 
@@ -192,7 +193,7 @@ func (s *Saver) take(ctx context.Context, o backup.Options) (*backup.Backup, err
 	targets := targetsFor(s.target, s.Files.Server(), s.AsValkey)
 	unknown := s.target == "" && s.Files.Server() == "" && !s.AsValkey
 	for i, target := range targets {
-		o.For = target.WithModules() // any release may have loaded them
+		o.For = target.WithModules().WithSearch(s.searchRelease(targets[0])) // any release may have loaded them
 		b, err := s.Source.TakeOwn(ctx, o)
 		if rdbfile.IsRefusal(err) || err == nil && b.RefStreams > 0 && !target.HoldsStreamRefs() {
 			if err == nil {
@@ -200,9 +201,8 @@ func (s *Saver) take(ctx context.Context, o backup.Options) (*backup.Backup, err
 			}
 			continue
 		}
-		if err == nil && len(b.SearchCommands) > 0 && !slices.Equal(b.SearchCommands, s.indexes) {
-			s.indexes = b.SearchCommands
-			s.Log.Warn("Redis does not load the search indexes from its files; after a return to Redis, run these commands", "commands", strings.Join(s.indexes, "\n"))
+		if err == nil {
+			s.reportIndexes(b)
 		}
 		switch {
 		case err != nil || s.warned:

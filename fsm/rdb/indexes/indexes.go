@@ -1,21 +1,35 @@
-// Package indexes reads the definitions of search indexes from an RDB file or from a server's FT.INFO, as the commands
-// that recreate them. It knows nothing of the destination.
+// Package indexes converts search indexes and spelling dictionaries to and from the forms of Redis's search module. It reads
+// them from an RDB file or from FT.INFO as the commands that recreate them, and writes them to files for a Server. It knows
+// nothing of documents, or of where the commands and files go.
 package indexes
 
 import (
+	"fmt"
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
-// An Index is a source's definition, which may use options that RaftKV lacks.
+// An Index is a source's definition, which may use options that RaftKV lacks, or one of its spelling dictionaries.
 type Index struct {
-	Name     string
-	Commands [][]string // an FT.CREATE, then the commands that complete it
+	Name       string
+	Commands   [][]string // an FT.CREATE, then the commands that complete it; for a dictionary, only FT.DICTADD
+	Dictionary bool
+}
+
+// String names x in a message.
+func (x Index) String() string {
+	if x.Dictionary {
+		return fmt.Sprintf("the spelling dictionary %.200q", x.Name)
+	}
+	return fmt.Sprintf("the search index %.200q", x.Name)
 }
 
 // Normalize returns the fewest commands that have the effect of x's, or the error with which RaftKV refuses them.
 func (x *Index) Normalize() ([][]string, error) {
+	if x.Dictionary {
+		return x.Commands, x.checkDictionary()
+	}
 	c, err := schema.FromCommands(x.Commands)
 	if err != nil {
 		return nil, err
@@ -49,7 +63,7 @@ func (b *builder) index() Index {
 		}
 		commands[len(commands)-1] = append(commands[len(commands)-1], field...)
 	}
-	return Index{b.name, append(commands, b.rest...)}
+	return Index{Name: b.name, Commands: append(commands, b.rest...)}
 }
 
 func formatFloat(f float64) string { return strconv.FormatFloat(f, 'g', -1, 64) }

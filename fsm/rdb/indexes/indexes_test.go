@@ -23,6 +23,8 @@ func record(version int, fields ...any) *rdb.Record {
 					w.Double(f)
 				case string:
 					w.Bytes([]byte(f + "\x00"))
+				case []byte:
+					w.Bytes(f)
 				case []any:
 					write(f)
 				}

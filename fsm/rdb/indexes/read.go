@@ -1,14 +1,13 @@
 package indexes
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
-	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
@@ -24,6 +23,7 @@ const (
 	withPaths       = 18
 	withBlobSize    = 20
 	withMultiValues = 21
+	withTiers       = 22
 	withShapes      = 23
 	withIndexAll    = 24
 	withoutHints    = 25 // vector fields have no allocation hints, and have their epsilon
@@ -43,6 +43,30 @@ const (
 	isTemporary    = 0x200
 )
 
+// Flags of an index that summarize its fields.
+const (
+	hasPhonetic       = 0x400
+	hasRenamedField   = 0x4000
+	hasVectors        = 0x8000
+	hasSuffixTrie     = 0x10000
+	hasUnorderedField = 0x20000
+	hasShapes         = 0x40000
+	hasNonEmpty       = 0x80000 // a text or tag field lacks INDEXEMPTY
+)
+
+// Options of a field.
+const (
+	isSortable     = 0x1
+	noStem         = 0x2
+	noIndex        = 0x4
+	isPhonetic     = 0x8
+	isUnnormalized = 0x20
+	withSuffixTrie = 0x40
+	isUnordered    = 0x80 // queries with SLOP or INORDER cannot use it
+	indexEmpty     = 0x100
+	indexMissing   = 0x200
+)
+
 // The types of fields.
 const (
 	textField = 1 << iota
@@ -58,8 +82,8 @@ var fieldOptions = []struct {
 	bit   uint64
 	words string
 }{
-	{0x2, "NOSTEM"}, {0x8, "PHONETIC dm:en"}, {0x40, "WITHSUFFIXTRIE"}, {0x100, "INDEXEMPTY"}, {0x200, "INDEXMISSING"},
-	{0x1, "SORTABLE"}, {0x1 | 0x20, "UNF"}, {0x4, "NOINDEX"},
+	{noStem, "NOSTEM"}, {isPhonetic, "PHONETIC dm:en"}, {withSuffixTrie, "WITHSUFFIXTRIE"}, {indexEmpty, "INDEXEMPTY"}, {indexMissing, "INDEXMISSING"},
+	{isSortable, "SORTABLE"}, {isSortable | isUnnormalized, "UNF"}, {noIndex, "NOINDEX"},
 }
 
 // The algorithms of vector fields. A tiered index wraps a graph.
@@ -75,26 +99,37 @@ var (
 	elementTypes = strings.Fields("FLOAT32 FLOAT64 BFLOAT16 FLOAT16 INT8 UINT8")
 	metrics      = strings.Fields("L2 IP COSINE")
 	languages    = strings.Fields(`english arabic basque catalan chinese danish dutch finnish french german greek hindi hungarian italian
-		indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish armenian serbian yiddish`)
+		indonesian irish lithuanian nepali norwegian portuguese romanian russian spanish swedish tamil turkish armenian serbian yiddish tagalog`)
 )
 
 var errMalformed = errors.New("they are malformed")
 
-// FromRecord returns the definitions in a record of an RDB file from Redis or RaftKV. Most records have none.
+// FromRecord returns the definitions and dictionaries in a record of an RDB file from Redis or RaftKV. Most records have none.
 func FromRecord(r *rdb.Record) ([]Index, error) {
-	switch {
-	case r.What != rdb.Aux:
-	case string(r.Key) == rdb.AuxIndexes:
+	if r.What != rdb.Aux {
+		return nil, nil
+	}
+	switch string(r.Key) {
+	case rdb.AuxIndexes:
 		return fromModule(rdb.ModuleAux(r.Value))
-	case string(r.Key) == rdbfile.AuxIndex:
+	case rdb.AuxDictionaries:
+		return readDictionaries(rdb.ModuleAux(r.Value))
+	case auxIndex, auxCopiedIndex, auxDictionary:
 		c, err := (*schema.Catalog)(nil).Load(r.Value)
-		if err != nil || len(c.List()) == 0 {
-			return nil, err
-		}
-		d := c.List()[0]
-		return []Index{{d.Name, c.Commands(d)}}, nil
+		return FromCatalog(c), err
 	}
 	return nil, nil
+}
+
+// FromCatalog returns the definitions and dictionaries of c.
+func FromCatalog(c *schema.Catalog) (list []Index) {
+	for _, d := range c.List() {
+		list = append(list, Index{Name: d.Name, Commands: c.Commands(d)})
+	}
+	for _, d := range c.Dictionaries() {
+		list = append(list, dictionary(d.Name, slices.Collect(d.Terms())))
+	}
+	return list
 }
 
 func fromModule(v rdb.ModuleValue) (list []Index, err error) {
@@ -259,8 +294,11 @@ func (d *decoder) vector() []string {
 	return append([]string{"VECTOR", name, strconv.Itoa(len(parameters))}, parameters...)
 }
 
-// compressions maps the stored values of COMPRESSION, which hold two widths in bits and a flag for LeanVec.
-var compressions = map[uint64]string{4: "LVQ4", 8: "LVQ8", 0x404: "LVQ4x4", 0x804: "LVQ4x8", 0x10804: "LeanVec4x8", 0x10808: "LeanVec8x8"}
+// compressions lists the arguments of COMPRESSION and their stored values, which hold two widths in bits and a flag for LeanVec.
+var (
+	compressions       = strings.Fields("NO_COMPRESSION LVQ4 LVQ8 LVQ4x4 LVQ4x8 LeanVec4x8 LeanVec8x8")
+	storedCompressions = []uint64{0, 4, 8, 0x404, 0x804, 0x10804, 0x10808}
+)
 
 // vamana returns the parameters of an SVS-VAMANA field. A stored 0 stands for the default.
 func (d *decoder) vamana(threshold string) (parameters []string) {
@@ -270,7 +308,11 @@ func (d *decoder) vamana(threshold string) (parameters []string) {
 		}
 	}
 	if stored := d.Uint(); stored != 0 {
-		add("COMPRESSION", cmp.Or(compressions[stored], "unknown"))
+		name := "unknown"
+		if i := slices.Index(storedCompressions, stored); i >= 0 {
+			name = compressions[i]
+		}
+		add("COMPRESSION", name)
 		add("TRAINING_THRESHOLD", threshold)
 	}
 	for _, name := range []string{"GRAPH_MAX_DEGREE", "CONSTRUCTION_WINDOW_SIZE", "REDUCE", "SEARCH_WINDOW_SIZE"} {
