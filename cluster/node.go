@@ -46,6 +46,8 @@ type Node struct {
 	Queries api.Queries
 	// Groups reaches the other groups of a sharded cluster. It is set by Open.
 	Groups api.Groups
+	// Tunnels connects this node to the nodes of other groups, for routed clients. It is set by Open.
+	Tunnels api.Tunnels
 
 	cfg      Config
 	state    *replica.State
@@ -156,7 +158,7 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 	n.state.Loading.Store(dir.Identity().State != datadir.Uninitialized)
 	n.registerHandlers()
 	n.coordinator = n.newCoordinator()
-	n.Groups = n.coordinator
+	n.Groups, n.Tunnels = n.coordinator, tunnels{n.trans, n.machine}
 	n.wirePromotion()
 	n.cloneGuard.Attach(n.trans)
 	return n, nil

@@ -153,3 +153,12 @@ func (m *Machine) ReadHeld(db int, args [][]byte, w *resp.Writer) (shard.Table, 
 	}
 	return r.guard.Shards().Held(), nil
 }
+
+// ScriptText returns the source of the cached script with the given SHA-1.
+func (m *Machine) ScriptText(name []byte) (text []byte, ok bool) {
+	sc := m.status.load().scripts.Find(name)
+	if sc == nil {
+		return nil, false
+	}
+	return []byte(sc.Text), true
+}

@@ -84,6 +84,7 @@ func (s *Server) addListener(ln net.Listener) bool {
 	if s.listeners = append(s.listeners, ln); len(s.listeners) == 1 {
 		s.work.Go(func() { s.commands.Watch(s.shared.Stopping, s.shared.Machine.Bytes) })
 		s.work.Go(func() { s.commands.PublishSentinelEvents(s.shared) })
+		s.serveRouters()
 		s.work.Go(s.watchUsers)
 		s.work.Go(func() { s.shared.Home.Run(s.shared.Stopping) })
 		s.work.Go(func() { s.search.FinishDrops(s.shared.Stopping) })

@@ -30,7 +30,7 @@ func (s *Server) RunForwarded(ctx context.Context, c api.Caller, args [][]byte) 
 func (s *Server) Deliver(ms []api.Message) { s.shared.Deliver(ms) }
 
 // HasSubscribers reports whether a published message could reach a client of this node.
-func (s *Server) HasSubscribers() bool { return s.shared.PubSub.Listening() }
+func (s *Server) HasSubscribers() bool { return s.shared.PubSub.Listening() || s.shared.HasFollowers() }
 
 // WatchSubscriptions reports this node's subscriptions, and every change to them, to w. A nil w
 // stops the reports.

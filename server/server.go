@@ -47,6 +47,9 @@ type Options struct {
 	NodeID  string
 	Queries api.Queries // nil means that there are no other members
 	Groups  api.Groups  // nil means that the cluster cannot be sharded
+	Tunnels api.Tunnels // set along with Groups
+	// RoutesHTTP makes the HTTP API serve the slots of other groups, as it does in standalone mode.
+	RoutesHTTP bool
 	// Group is the name that the node is configured to bootstrap its group with, if any.
 	Group    string
 	Settings *settings.Settings // nil means the default settings
@@ -143,6 +146,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		Log:     o.Logger, Now: o.Now, Started: now, Mode: o.Mode, Debug: o.DebugCommand, OnWrite: o.OnWrite,
 	}
 	s.shared.Events, s.shared.Groups, s.shared.Group = o.Events, o.Groups, o.Group
+	s.shared.Tunnels, s.shared.RoutesHTTP = o.Tunnels, o.RoutesHTTP
 	s.shared.Slowlog.MaxArgs, s.shared.Slowlog.MaxArgLen = &o.Settings.SlowlogArgs, &o.Settings.SlowlogArgLen
 	s.shared.LeaderWait, s.shared.AuditLog = o.LeaderWait, o.AuditLog
 	s.shared.KeyCosts.CPUTime = commands.CPUTime
@@ -156,8 +160,8 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 			return err
 		},
 	})
-	s.shared.Notify.HasSubscribers = func() bool { return s.shared.PubSub.Clients() > 0 }
-	s.shared.Notify.Deliver, s.shared.Notify.Coalesce = s.shared.PubSub.Deliver, s.shared.Coalesce
+	s.shared.Notify.HasSubscribers = func() bool { return s.shared.PubSub.Clients() > 0 || s.shared.HasFollowers() }
+	s.shared.Notify.Deliver, s.shared.Notify.Coalesce = s.shared.DeliverNotification, s.shared.Coalesce
 	s.shared.Notify.Lost = func(n int) {
 		o.Logger.Warn("dropping keyspace notifications: keys change faster than notifications can be sent", "dropped", n)
 	}
@@ -241,10 +245,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.listeners = nil
 	s.mu.Unlock()
 	s.stop()
+	defer s.shared.TunnelListener.Close()
+	defer s.shared.Router.Close()
 	for _, ln := range listeners {
 		ln.Close()
 	}
-	for _, client := range s.shared.Clients.All() {
+	for _, client := range s.shared.Sessions() {
 		client.Wake()
 	}
 	done := make(chan struct{})
@@ -259,7 +265,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	s.abort()
-	for _, client := range s.shared.Clients.All() {
+	for _, client := range s.shared.Sessions() {
 		client.Kill()
 	}
 	return ctx.Err()

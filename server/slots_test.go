@@ -103,11 +103,20 @@ func TestSlotsAreRedirectedOneByOne(t *testing.T) {
 
 	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
 	c.roundTrip("SET b 1\r\nSET a 1\r\nREADONLY\r\nGET d\r\nGET b\r\n", "-MOVED 3300 127.0.0.1:6380\r\n"+movedKeyA+"+OK\r\n"+movedKeyD+"$1\r\n2\r\n")
-	for port, want := range map[session.Port]string{{Outside: true}: "-MOVED 15495 127.0.0.1:17002\r\n", {Mode: session.Standalone}: movedKeyA} {
-		ln := listen(t)
-		go s.ServeAt(port, ln)
-		(&testServer{addr: ln.Addr().String(), t: t}).dial().roundTrip("SET a 1\r\n", want)
-	}
+	s.dialAt(session.Port{Outside: true}).roundTrip("SET a 1\r\n", "-MOVED 15495 127.0.0.1:17002\r\n")
+}
+
+func (s *sourceGroup) dialAt(p session.Port) *client {
+	ln := listen(s.t)
+	go s.ServeAt(p, ln)
+	return (&testServer{addr: ln.Addr().String(), t: s.t}).dial()
+}
+
+func TestPlainClientIsNeverRedirected(t *testing.T) {
+	s := newSourceGroup(t, 50*time.Millisecond)
+	s.move()
+	const unreachable = "-CLUSTERDOWN No node of group g2 answers\r\n"
+	s.dialAt(session.Port{Mode: session.Standalone}).roundTrip("SET a 1\r\nINCR b\r\nWATCH d\r\nDBSIZE\r\n", unreachable+":1\r\n"+unreachable+unreachable)
 }
 
 func TestSlotLeavesAfterTheCheck(t *testing.T) {

@@ -54,7 +54,7 @@ func (r *Recovery) checkShards(s *shardScan) error {
 				"keep that entry, or restore a backup; nothing was changed", s.joined)
 		}
 		r.notef("This node will serve all slots. If its directory is an old copy, continue only if no groups were added since.")
-		if r.machine.Setting(system.CrossSlot) == system.CrossSlotRefuse {
+		if system.ConfinesToSlot(r.machine.Setting(system.CrossSlot)) {
 			r.Risks = append(r.Risks, Risk{OtherGroups, "This node knows of no other groups, but cross-slot is refuse. If groups were added after its last entry, " +
 				"it would serve their slots too: stop them first, or recover from a newer node."})
 		}

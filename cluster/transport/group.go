@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"net"
 	"time"
 )
 
@@ -23,7 +24,36 @@ func (t *Transport) HandleGroups(k Kind, fn Handler) {
 // OpenGroupFeed opens a feed of GroupMessages to the node with the given identity at addr (host:port). All
 // errors match ErrNotSent.
 func (t *Transport) OpenGroupFeed(ctx context.Context, addr string, to Identity) (*Feed, error) {
-	l, err := t.dial(ctx, dialRequest{addr: addr, stream: streamGroupFeed, receiver: to.ID})
+	l, err := t.dialGroup(ctx, addr, to, streamGroupFeed)
+	if err != nil {
+		return nil, err
+	}
+	return startFeed(l)
+}
+
+// OpenTunnel connects to the node with the given identity at addr (host:port), in any cluster. The caller brings its
+// own protocol, and must close the connection.
+func (t *Transport) OpenTunnel(ctx context.Context, addr string, to Identity) (net.Conn, error) {
+	l, err := t.dialGroup(ctx, addr, to, streamTunnel)
+	if err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// HandleTunnels registers the handler for the connections of OpenTunnel. It must check that the peer belongs to a
+// known group. The connection is closed when serve returns. Close closes it too, and then waits for serve.
+func (t *Transport) HandleTunnels(serve func(from Peer, c net.Conn)) { t.tunnels.Store(&serve) }
+
+func (t *Transport) serveTunnel(l *link) {
+	defer l.Close()
+	if serve := t.tunnels.Load(); serve != nil {
+		(*serve)(l.peer, l)
+	}
+}
+
+func (t *Transport) dialGroup(ctx context.Context, addr string, to Identity, s stream) (*link, error) {
+	l, err := t.dial(ctx, dialRequest{addr: addr, stream: s, receiver: to.ID})
 	if err != nil {
 		return nil, err
 	}
@@ -31,7 +61,7 @@ func (t *Transport) OpenGroupFeed(ctx context.Context, addr string, to Identity)
 		l.Close()
 		return nil, notSent{&HandshakeError{Addr: addr, WantID: to.ID, Self: l.self, Peer: l.peer, Reason: RefusedCluster}}
 	}
-	return startFeed(l)
+	return l, nil
 }
 
 // groupPool is a callPool whose peers are named by their addresses, because node IDs are unique only within

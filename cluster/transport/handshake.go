@@ -31,13 +31,16 @@ const (
 	streamForward                     // Feed of forwarded proposals
 	streamGroup                       // calls between the groups of a sharded cluster
 	streamGroupFeed                   // pub/sub Feed between groups
+	streamTunnel                      // raw bytes between groups, for routed clients
 )
 
 // forMembers reports whether both ends of s must be in the same Raft cluster.
 func (s stream) forMembers() bool { return s != streamIntro && !s.forGroups() }
 
 // forGroups reports whether s connects the groups of a sharded cluster.
-func (s stream) forGroups() bool { return s == streamGroup || s == streamGroupFeed }
+func (s stream) forGroups() bool {
+	return s == streamGroup || s == streamGroupFeed || s == streamTunnel
+}
 
 // hello is the client's handshake message.
 type hello struct {

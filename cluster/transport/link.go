@@ -79,19 +79,20 @@ func (r *linkRegistry) add(l *link) Refusal {
 
 // fullLocked reports whether another inbound stream of type s would exceed the limits.
 func (r *linkRegistry) fullLocked(s stream) bool {
-	var inbound [streamGroupFeed + 1]int
+	var inbound [streamTunnel + 1]int
 	accepted := 0
 	for l := range r.open {
 		if l.dialed == "" {
-			accepted++
-			inbound[l.stream]++
+			if inbound[l.stream]++; !l.stream.forGroups() {
+				accepted++
+			}
 		}
 	}
 	// Non-members have separate limits so that they cannot crowd out members.
 	if s.forGroups() {
 		return inbound[s] >= r.limits.maxGroupStreams
 	}
-	return accepted-inbound[streamGroup]-inbound[streamGroupFeed] >= r.limits.maxInbound || s == streamIntro && inbound[s] >= r.limits.maxIntros
+	return accepted >= r.limits.maxInbound || s == streamIntro && inbound[s] >= r.limits.maxIntros
 }
 
 // remove unregisters l and reports whether it was the last inbound connection from a member.

@@ -133,6 +133,8 @@ func (t *Transport) serveConn(accepted net.Conn) {
 		t.currentRaft().serve(l)
 	case streamFeed, streamForward, streamGroupFeed:
 		t.serveFeed(l)
+	case streamTunnel:
+		t.serveTunnel(l)
 	default:
 		t.serveCalls(l)
 	}
@@ -144,7 +146,7 @@ func checkHello(h hello, self Identity) Refusal {
 	switch {
 	case h.version != protocolVersion:
 		return RefusedVersion
-	case h.stream < streamRaft || h.stream > streamGroupFeed:
+	case h.stream < streamRaft || h.stream > streamTunnel:
 		return RefusedStream
 	case checkID(h.peer.ID) != nil:
 		return RefusedSender

@@ -159,6 +159,7 @@ type Transport struct {
 	groupCalls   groupPool
 	handlers     [256]atomic.Pointer[registration]
 	feeds        [streamGroupFeed + 1]atomic.Pointer[func(*Feed)]
+	tunnels      atomic.Pointer[func(Peer, net.Conn)]
 	gate         *gate       // see Admit
 	muted        atomic.Bool // see Mute
 	abstains     atomic.Bool // see Abstain

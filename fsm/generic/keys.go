@@ -92,7 +92,7 @@ func cmdCopy(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 
 var declDel = command.Command{
 	Command: spec.Command{
-		Name: "DEL", Syntax: "key [key ...]",
+		Name: "DEL", Syntax: "key [key ...]", SplitsBySlot: true,
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RM | spec.Delete),
 		Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 		Since: "1.0.0", Cost: "O(N) with N the number of keys",
@@ -117,7 +117,7 @@ func cmdDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 
 var declExists = command.Command{
 	Command: spec.Command{
-		Name: "EXISTS", Syntax: "key [key ...]",
+		Name: "EXISTS", Syntax: "key [key ...]", SplitsBySlot: true,
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RO), Flags: spec.Fast,
 		Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 		Since: "1.0.0", Cost: "O(N) with N the number of keys",
@@ -229,7 +229,7 @@ func cmdRenameNX(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 
 var declTouch = command.Command{
 	Command: spec.Command{
-		Name: "TOUCH", Syntax: "key [key ...]",
+		Name: "TOUCH", Syntax: "key [key ...]", SplitsBySlot: true,
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RO), Flags: spec.Fast,
 		Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 		Since: "3.2.1", Cost: "O(N) with N the number of keys",
@@ -259,7 +259,7 @@ func cmdType(v *keyspace.View, args command.Args, w *resp.Writer) error {
 
 var declUnlink = command.Command{
 	Command: spec.Command{
-		Name: "UNLINK", Syntax: "key [key ...]",
+		Name: "UNLINK", Syntax: "key [key ...]", SplitsBySlot: true,
 		Group: spec.Generic, Keys: spec.AllKeys(spec.RM | spec.Delete), Flags: spec.Fast,
 		Tips:  []string{"request_policy:multi_shard", "response_policy:agg_sum"},
 		Since: "4.0.0", Cost: "O(N) with N the number of keys",

@@ -81,7 +81,7 @@ var settings = [...]Setting{
 	{Name: "cf-initial-size", Default: 1024, Min: 2, Max: 1 << 30, From: feature.FilterSettings},
 	{Name: "cf-max-expansions", Default: 32, Min: 1, Max: 65536, From: feature.FilterSettings},
 	{Name: "cf-max-iterations", Default: 20, Min: 1, Max: 65535, From: feature.FilterSettings},
-	{Name: CrossSlot, Max: CrossSlotRefuse, Choices: CrossSlotModes, From: feature.Sharding},
+	{Name: CrossSlot, Max: CrossSlotSplit, Choices: CrossSlotModes, From: feature.Sharding, FormerMax: CrossSlotRefuse, MaxFrom: feature.Routing},
 	{Name: Databases, Default: entry.BaseDatabases, Min: entry.BaseDatabases, Max: entry.MaxDatabases, Hidden: true, From: feature.MoreDatabases},
 	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Default: 512, Max: math.MaxInt64},
 	{Name: "hash-max-listpack-value", Alias: "hash-max-ziplist-value", Default: 64, Max: math.MaxInt64, Bytes: true},
@@ -273,7 +273,7 @@ func (s *State) setSettings(words []string) (*State, error) {
 		if settingMinVersion(v.Name) > s.Effective() { // same error as older binaries
 			return s, fmt.Errorf("unknown setting %q", v.Name)
 		}
-		if v.Name == CrossSlot && v.N != CrossSlotRefuse && s.Shards().Sharded() {
+		if v.Name == CrossSlot && !ConfinesToSlot(v.N) && s.Shards().Sharded() {
 			return s, fmt.Errorf("%s must be refuse while the cluster has several groups", CrossSlot)
 		}
 		if v.Name == Databases {

@@ -10,15 +10,19 @@ import (
 // several slots. Its value is an index into CrossSlotModes.
 const CrossSlot = "cross-slot"
 
-// The values of CrossSlot. A sharded cluster requires CrossSlotRefuse.
+// The values of CrossSlot. A sharded cluster requires one that ConfinesToSlot.
 const (
 	CrossSlotAllow = iota
 	CrossSlotCount
 	CrossSlotRefuse
+	CrossSlotSplit // like CrossSlotRefuse, except that a routing node splits commands such as MGET by slot
 )
 
+// ConfinesToSlot reports whether a value of CrossSlot makes the state machine reject whatever uses several slots.
+func ConfinesToSlot(mode int64) bool { return mode >= CrossSlotRefuse }
+
 // CrossSlotModes holds the name of each value of CrossSlot.
-var CrossSlotModes = []string{"allow", "count", "refuse"}
+var CrossSlotModes = []string{"allow", "count", "refuse", "split"}
 
 // MoveRate names the setting that limits the bytes per second that a group sends to other groups. 0
 // pauses all moves.

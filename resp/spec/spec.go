@@ -38,6 +38,9 @@ type Command struct {
 	// SplitsByKey marks a write command whose arguments are groups of Keys[0].Step words, each starting with a key.
 	// One call per group has the same effect, so an import into several groups may split the command.
 	SplitsByKey bool
+	// SplitsBySlot marks a command that cross-slot split turns into one call per slot. Its keys start at the first
+	// argument, and the replies of the calls are all OK, are integers to add, or are arrays with one element per key.
+	SplitsBySlot bool
 	// NoGroupCategory omits the ACL category implied by Group, as Redis does for a few commands.
 	NoGroupCategory bool
 	// Unmarked omits the "write" and "readonly" flags regardless of Kind. It is for scripts, whose

@@ -3,6 +3,7 @@ package commands
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -96,7 +97,7 @@ func cmdInfo(s caller, args [][]byte, w *resp.Writer) error {
 		if !wanted && !requested[section.name] {
 			continue
 		}
-		if section.name == "keyspace" && !r.dataStats().ok { // an empty section would imply there are no keys
+		if section.name == "keyspace" && !r.loadDatabases() { // an empty section would imply there are no keys
 			continue
 		}
 		if r.b.Len() > 0 {
@@ -115,6 +116,7 @@ type infoReport struct {
 	b              strings.Builder
 	cachedStatus   *api.Status
 	data           *dataStats
+	databases      []fsm.DBStats // set by loadDatabases
 	cachedActivity *clusterwide.Activity
 }
 
@@ -435,19 +437,39 @@ func (r *infoReport) errorstats() {
 
 func (r *infoReport) cluster() {
 	r.field("cluster_enabled", boolToInt(r.Port().Mode == session.Cluster))
+	if r.Routes() && r.SeparatesSlots() {
+		routing := r.shared.Router.Stats()
+		r.field("routed_calls", routing.Routed)
+		r.field("routed_split_calls", routing.Split)
+		r.field("routed_resent_requests", routing.Resent)
+	}
 	if !r.CountsCrossSlot() {
 		return
 	}
-	calls, total := r.CrossSlotCalls(), int64(0)
+	calls, total, split := r.CrossSlotCalls(), int64(0), int64(0)
 	for _, name := range slices.Sorted(maps.Keys(calls)) {
 		r.field("crossslotstat_"+name, fmt.Sprint("calls=", calls[name]))
 		total += calls[name]
+		if decl, ok := r.shared.Catalog.ByName([]byte(name)); ok && decl.SplitsBySlot {
+			split += calls[name]
+		}
 	}
 	r.field("cross_slot_calls", total)
+	r.field("cross_slot_splittable_calls", split)
+}
+
+// loadDatabases loads the statistics of the keys that the client sees, and reports whether they are complete.
+func (r *infoReport) loadDatabases() bool {
+	var err error
+	if r.databases, err = r.AllDatabases(); !errors.Is(err, session.ErrOneGroup) {
+		return err == nil
+	}
+	r.databases = r.dataStats().Databases
+	return r.dataStats().ok
 }
 
 func (r *infoReport) keyspace() {
-	for _, db := range r.dataStats().Databases {
+	for _, db := range r.databases {
 		if db.Keys == 0 {
 			continue
 		}

@@ -23,7 +23,7 @@ func (s *Session) checkAllowed(decl *spec.Command, cmd *Command) error {
 	case s.NeedsPassword() && decl.Flags&spec.NoAuth == 0:
 		s.auditMissingLogin(decl)
 		return resp.ErrNoAuth
-	case decl.Prefix != nil && decl.Prefix.Name == resp.Idempotent && s.nc != nil: // reserved for HTTP
+	case decl.Prefix != nil && decl.Prefix.Name == resp.Idempotent && s.nc != nil && s.routed == nil: // reserved for HTTP
 		return resp.UnknownCommand(s.args)
 	case decl.Flags&spec.Admin != 0 && decl.Name == "DEBUG" && !debugAllowed(s.shared.Debug, s.Addr()):
 		s.shared.AuditLog.Denied(auditlog.Denial{User: s.Account().Name, Address: s.ClientAddress(), Reason: "command", Object: "debug", Context: "toplevel"})

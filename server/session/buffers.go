@@ -35,7 +35,7 @@ func (s *Session) Buffers() (b Buffers) {
 		b.Query, b.QueryFree = s.in.BufferSize()
 		b.TLS = s.in.TLSMemory()
 	}
-	b.Commands = s.pipelineMemory.Bytes() + s.batch.Held.Bytes()
+	b.Commands = s.pipelineMemory.Bytes() + s.batch.Held.Bytes() + s.batch.Relayed.Bytes()
 	b.Multi = s.queueMemory.Bytes() + s.watches.memory.Bytes()
 	b.Output = s.out.Memory()
 	b.Replies, b.Messages = s.out.Pending()
@@ -43,8 +43,8 @@ func (s *Session) Buffers() (b Buffers) {
 }
 
 // gauges returns the session's gauges, except those of its Reader and Writer.
-func (s *Session) gauges() [4]*conn.Gauge {
-	return [...]*conn.Gauge{&s.pipelineMemory, &s.batch.Held, &s.queueMemory.Gauge, &s.watches.memory}
+func (s *Session) gauges() [5]*conn.Gauge {
+	return [...]*conn.Gauge{&s.pipelineMemory, &s.batch.Held, &s.batch.Relayed, &s.queueMemory.Gauge, &s.watches.memory}
 }
 
 // BufferBudget returns the budget that all clients' buffers share.
@@ -86,7 +86,7 @@ type holder struct {
 
 // largeHolders returns the clients with large buffers that have not been killed, smallest first.
 func (sh *Shared) largeHolders() (holders []holder) {
-	for _, c := range sh.Clients.All() {
+	for _, c := range sh.Sessions() {
 		if n := c.Buffers().Total(); n >= conn.LargeBuffer && c.ctx.Err() == nil {
 			holders = append(holders, holder{c, int64(n)})
 		}
@@ -94,3 +94,6 @@ func (sh *Shared) largeHolders() (holders []holder) {
 	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(a.bytes, b.bytes) })
 	return holders
 }
+
+// Sessions returns the sessions of all connections, including those of routers.
+func (sh *Shared) Sessions() []*Session { return append(sh.Clients.All(), sh.Routed.All()...) }

@@ -148,7 +148,7 @@ func (s *Session) prepare(c *call) outcome {
 }
 
 // route involves the other groups of a sharded cluster. It may replace a data command by a session
-// command that runs it elsewhere. The batch redirects or forwards the remaining data commands.
+// command that runs it elsewhere. The batch redirects, forwards or routes the remaining data commands.
 func (s *Session) route(c *call) outcome {
 	if c.cmd == nil && (s.ShardState() != nil || guard.RunsAtHome(c.decl)) {
 		run, err := s.involveHome(c.decl)
@@ -161,6 +161,11 @@ func (s *Session) route(c *call) outcome {
 	}
 	if visitsEachGroup(c.decl) && s.ChecksSlots() && s.shared.Groups != nil {
 		s.shared.Groups.HoldMoves(holdKind(c.decl))
+	}
+	if c.cmd == nil && s.ShardState() != nil {
+		if err := s.routePlain(c); err != nil {
+			return s.fail(c, err)
+		}
 	}
 	return proceed
 }

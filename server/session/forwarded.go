@@ -65,6 +65,7 @@ func (s *Session) RunAll(ctx context.Context, lines [][][]byte) ([]byte, error) 
 	worker := newSession(s.shared, port, nil)
 	defer worker.cancel()
 	worker.Trust()
+	worker.KeepLocal()
 	worker.SetDB(s.db())
 	return worker.capture(ctx, func() {
 		for _, args := range lines {
@@ -78,6 +79,7 @@ func (sh *Shared) RunTrusted(ctx context.Context, args [][]byte, address, user s
 	worker := newSession(sh, Port{Mode: Standalone}, nil) // this mode forwards
 	defer worker.cancel()
 	worker.Trust()
+	worker.KeepLocal()
 	worker.SetOrigin(address, "")
 	worker.batch.ForwardedUsers = []string{user}
 	return worker.capture(ctx, func() { worker.dispatchDeclared(args) })
@@ -92,6 +94,7 @@ func (s *Session) capture(ctx context.Context, run func()) (reply []byte, err er
 	s.out.Replies.Reset(s.Proto())
 	defer func() {
 		s.ctx = s.shared.Aborted
+		s.batch.CloseRouter()
 		if cause := recover(); cause != nil {
 			s.closing = true // prevent reuse
 			s.batch.Abort()

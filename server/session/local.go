@@ -21,7 +21,7 @@ type Local struct {
 func (sh *Shared) NewLocal() *Local {
 	l := &Local{sh: sh}
 	l.idle.New = func() any {
-		s := newSession(sh, Port{Mode: sh.Mode}, nil)
+		s := newSession(sh, Port{Mode: sh.Mode, Routes: sh.RoutesHTTP}, nil)
 		s.cancel() // the pool drops sessions silently, so do not leak a child context
 		s.ctx = sh.Aborted
 		return s

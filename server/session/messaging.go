@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/pipeline"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/tracking"
 )
@@ -38,7 +39,11 @@ func (s *Session) Subscribe(k pubsub.Kind, name []byte) {
 		s.out.BeginPipeline()
 	}
 	s.out.FollowReply()
+	if s.IsPlain() {
+		s.subscriber.AllGroups.Store(true)
+	}
 	s.shared.PubSub.Subscribe(&s.subscriber, k, name)
+	s.followMessages(k, name)
 	s.recheckSubscription(k, name)
 	s.recheckMessages()
 }
@@ -96,7 +101,11 @@ func (s *Session) awaitsMessages() bool { return s.Subscribed() || s.Monitoring.
 
 // Track enables invalidation messages for the keys that the client reads.
 func (s *Session) Track(mode tracking.Mode) {
-	s.StartTracking(s, mode, s.executing)
+	if s.IsPlain() {
+		s.shared.changes.StartFor(s.startContext(), func() { s.StartTracking(s, mode, s.executing) })
+	} else {
+		s.StartTracking(s, mode, s.executing)
+	}
 	s.recheckMessages()
 }
 
@@ -165,6 +174,14 @@ func (s *Session) NewMessage(args [][]byte, shard bool) api.Message {
 // Publish implements PUBLISH and SPUBLISH. It returns the number of receivers on the nodes that the
 // client sees.
 func (s *Session) Publish(args [][]byte, shard bool) (receivers int, err error) {
+	receivers, err = s.publishHere(args, shard)
+	if pipeline.IsMoved(err) && s.Routes() {
+		return s.publishElsewhere(args)
+	}
+	return receivers, err
+}
+
+func (s *Session) publishHere(args [][]byte, shard bool) (receivers int, err error) {
 	msg := s.NewMessage(args, shard)
 	if s.nc == nil || s.executing || s.Subscribed() { // a subscriber gets each message right after its reply
 		if err := s.awaitChannel(&msg); err != nil {

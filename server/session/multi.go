@@ -77,16 +77,29 @@ func (s *Session) Watch(args [][]byte) error {
 	if s.txn != nil {
 		return resp.ErrWatchInMulti
 	}
-	if err := s.batch.SyncKeys(args[1:]); err != nil {
+	keys := args[1:]
+	versions, err := s.versions(keys)
+	if err != nil {
 		return err
 	}
-	s.watches.add(s.shared.Machine, s.db(), args[1:])
+	s.watches.add(s.db(), keys, versions)
 	s.WatchedKeys.Store(int32(len(s.watches.keys)))
 	s.member.Invalidate()
 	if run := s.shared.KeyCosts.Active(); run != nil {
 		run.Record(s.shared.Catalog.Find(args), args, 0, len("+OK\r\n"))
 	}
 	return nil
+}
+
+func (s *Session) versions(keys [][]byte) ([]uint64, error) {
+	switch err := s.batch.SyncKeys(keys); {
+	case err == nil:
+		return s.shared.Machine.Versions(s.db(), keys), nil
+	case pipeline.IsMoved(err) && s.Routes():
+		return s.watchElsewhere(keys)
+	default:
+		return nil, err
+	}
 }
 
 // Unwatch forgets the watched keys.
@@ -153,13 +166,12 @@ func (s *Session) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command
 	if err := s.queueDerived(decl, cmd); err != nil {
 		return err
 	}
-	if decl.Name == "SPUBLISH" {
-		return s.batch.CheckQueued(decl, args)
-	}
-	if cmd != nil {
+	if cmd != nil && decl.Name != "SPUBLISH" {
 		return nil
 	}
-	if err := s.batch.CheckQueued(decl, args); err != nil {
+	if err := s.batch.CheckQueued(decl, args); s.batch.Passes(err) {
+		return nil
+	} else if err != nil || cmd != nil {
 		return err
 	}
 	if leader, ok := s.RedirectTarget(decl, args); ok {
@@ -185,7 +197,9 @@ func (s *Session) authorizeQueue(t *pipeline.Transaction) {
 			}
 			continue
 		}
-		q.DB = db // a SELECT that is now denied has no effect
+		if s.routed == nil { // a router sends the databases instead of SELECT
+			q.DB = db // a SELECT that is now denied has no effect
+		}
 		if a.All() {
 			continue
 		}
@@ -230,7 +244,7 @@ func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) {
 	}
 	if err != nil {
 		w.Truncate(mark)
-		s.batch.WriteError(w, s.WireError(err, nil))
+		s.batch.WriteElementError(w, s.WireError(err, nil))
 	}
 }
 

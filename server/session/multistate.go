@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/conn"
 )
@@ -50,16 +49,13 @@ type watchSet struct {
 }
 
 // add watches the keys of database db that are not watched yet.
-func (ws *watchSet) add(m *fsm.Machine, db int, keys [][]byte) {
-	var added [][]byte
-	for _, key := range keys {
-		if !slices.ContainsFunc(ws.keys, func(w api.Watch) bool { return w.DB == db && bytes.Equal(w.Key, key) }) {
-			added = append(added, bytes.Clone(key))
+func (ws *watchSet) add(db int, keys [][]byte, versions []uint64) {
+	earlier := ws.keys
+	for i, key := range keys {
+		if !slices.ContainsFunc(earlier, func(w api.Watch) bool { return w.DB == db && bytes.Equal(w.Key, key) }) {
+			ws.keys = append(ws.keys, api.Watch{DB: db, Key: bytes.Clone(key), Version: versions[i]})
+			ws.memory.Set(ws.memory.Bytes() + watchOverhead + len(key))
 		}
-	}
-	for i, version := range m.Versions(db, added) {
-		ws.keys = append(ws.keys, api.Watch{DB: db, Key: added[i], Version: version})
-		ws.memory.Set(ws.memory.Bytes() + watchOverhead + len(added[i]))
 	}
 }
 

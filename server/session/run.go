@@ -25,6 +25,9 @@ func (s *Session) add(args [][]byte, decl *spec.Command) bool {
 // after the earlier commands have been answered.
 func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 	ms, blocks := s.shared.Machine.BlockTimeout(args)
+	if s.routed != nil {
+		ms, blocks = s.routed.blockTimeout(ms, blocks)
+	}
 	if !blocks {
 		s.add(args, decl)
 		return

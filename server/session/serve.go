@@ -44,6 +44,9 @@ func (s *Session) runPipeline(frames []request.Frame) {
 	for i := range s.frames {
 		s.index = i
 		switch f := &s.frames[i]; {
+		case (f.TooLarge || f.NoMemory) && s.routed != nil && s.txn != nil: // a queued command has no reply
+			s.batch.Refusal = api.ErrOverloaded
+			continue
 		case f.TooLarge:
 			s.markDirty()
 			s.replyError(route.TooLarge(s.shared.Settings.MaxCommand.Load()))
@@ -54,6 +57,8 @@ func (s *Session) runPipeline(frames []request.Frame) {
 			s.replyError(memoryRefusal(f.Oversized))
 			continue
 		case s.evictIfTooLarge(len(f.Raw)):
+		case s.routed != nil:
+			s.dispatchRouted(f.Args)
 		case s.Port().Mode == Sentinel && !isSentinelCommand(f.Args[0]):
 			s.args = f.Args
 			s.reject(nil, resp.UnknownCommand(f.Args))
@@ -104,9 +109,11 @@ func (s *Session) endPipeline() bool {
 	runtime.Gosched()
 	// Decide before writing the replies, which would prompt the client to send another pipeline.
 	s.closing = s.closing || s.in.ShouldStop()
-	s.batch.NewPipeline()
-	if !s.stillLoadingPipeline() {
-		s.batch.Refusal = nil
+	if s.routed == nil { // a routed session keeps its refusals
+		s.batch.NewPipeline()
+		if !s.stillLoadingPipeline() {
+			s.batch.Refusal = nil
+		}
 	}
 	subscribed := s.Subscribed() // a slot move can end the subscriptions at any time
 	if s.out.Flush() != nil {
@@ -146,12 +153,19 @@ func (s *Session) recoverPanic(err *error) {
 
 // end closes the connection and releases the session's resources.
 func (s *Session) end() {
+	registry := &s.shared.Clients
+	if s.batch.CloseRouter(); s.routed != nil {
+		registry = &s.shared.Routed
+		s.endRouted()
+	}
 	// Unregister before the client can observe the disconnect and query CLIENT LIST or PUBSUB.
 	s.stopMonitoring()
 	s.shared.PubSub.Leave(&s.subscriber)
 	s.Tracker.Close()
 	s.Unregister()
-	s.Unlist()
+	if s.routed == nil {
+		s.Unlist()
+	}
 	s.shared.newClients.remove(s)
 	if s.ctx.Err() == nil && s.out.Err() == nil {
 		s.in.Linger()
@@ -164,7 +178,7 @@ func (s *Session) end() {
 	for _, g := range s.gauges() {
 		g.Set(0)
 	}
-	s.shared.Clients.SocketClosed()
+	registry.SocketClosed()
 }
 
 func memoryRefusal(oversized bool) resp.Error {

@@ -55,6 +55,7 @@ type Session struct {
 	batch  pipeline.Batch
 	waiter block.Waiter
 	member clients.Member // of Shared.Census
+	routed *routedState   // nil unless a router has opened the session
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -100,7 +101,8 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 	changed := s.member.Invalidate
 	if nc != nil {
 		id = sh.Clients.NextID()
-		s.in = conn.NewReader(s.ctx, nc, &sh.readerConfig, conn.ReaderHooks{IdleExempt: s.awaitsMessages, Evict: s.evict, Resized: changed})
+		idleExempt := func() bool { return p.Routed || s.awaitsMessages() }
+		s.in = conn.NewReader(s.ctx, nc, sh.readerConfigFor(nc), conn.ReaderHooks{IdleExempt: idleExempt, Evict: s.evict, Resized: changed})
 		s.queueMemory.reservation = sh.readerConfig.LargeCommands.NewReservation(s.evict)
 		s.out.OnSlowClient = func(reason string) { sh.Log.Warn(reason, "client", strings.TrimSpace(s.Describe())) }
 		s.out.SetBudget(&sh.buffers)

@@ -15,7 +15,7 @@ func (s *Session) CheckSubscribe(k pubsub.Kind, args [][]byte) error {
 		return nil
 	case k != pubsub.Shard && isRetired(s.ShardState()):
 		return api.ErrRemoved
-	case k != pubsub.Shard:
+	case k != pubsub.Shard, s.Routes():
 		return nil
 	}
 	slot := resp.Slot(args[1])
@@ -63,6 +63,7 @@ func (sh *Shared) notifyOfMoves(before, after *shard.State) {
 	// not apply it in time fails its staleness check, and flushes them too.
 	if stopped || hasLost(before.Held(), after.Held()) {
 		sh.Tracking.FlushAll()
+		sh.source.ChangeAll()
 	}
 	// Subscriptions end at DONE, so that a client that reloads the slot map finds the new owner.
 	if stopped || before == nil || hasLost(before.Owners.Of(before.Self), after.Owners) {

@@ -24,8 +24,10 @@ import (
 	"github.com/raftkv/raftkv/server/internal/pipeline"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/internal/router"
 	"github.com/raftkv/raftkv/server/internal/shard/home"
 	"github.com/raftkv/raftkv/server/internal/tracking"
+	"github.com/raftkv/raftkv/server/internal/tunnel"
 	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/cmdstats"
 	"github.com/raftkv/raftkv/server/observe/events"
@@ -70,7 +72,8 @@ type Shared struct {
 	NodeID   string
 	Group    string // the value of --group
 	Queries  api.Queries
-	Groups   api.Groups // may be nil if the cluster is not sharded
+	Groups   api.Groups  // may be nil if the cluster is not sharded
+	Tunnels  api.Tunnels // likewise
 	Machine  *fsm.Machine
 	Settings *settings.Settings
 	Users    *users.Users
@@ -88,6 +91,8 @@ type Shared struct {
 
 	// Mode is the kind of Redis server that the main port and the HTTP API imitate.
 	Mode Mode
+	// RoutesHTTP makes the HTTP API serve the slots of other groups even in cluster mode.
+	RoutesHTTP bool
 	// LeaderWait is how long a command waits for a slot that is moving; 0 means the default.
 	LeaderWait time.Duration
 	// Debug is the enable-debug-command setting: "yes" or "local". Any other value disables DEBUG.
@@ -103,28 +108,34 @@ type Shared struct {
 	Catalog    *catalog.Commands // set by Declare
 	Replicator Replicator        // set by SetReplicator
 	Home       *home.Link        // set by Init
-	Auth       auth.Authority
-	Admission  admission.Controller
-	Clients    clients.Registry[*Session]
-	Census     clients.Census
-	PubSub     pubsub.Table
-	Notify     notify.Sender
-	Pause      pause.Gate
-	Sleep      pause.Sleep
-	HotKeys    topkeys.Hot     // always on, for RAFT.INSPECT HOTKEYS
-	KeyCosts   keycost.Tracker // for HOTKEYS
+	Router     *router.Router    // set by Init
+	// TunnelListener yields the connections for ConnectRouted. It is set by Init.
+	TunnelListener *tunnel.Listener
+	Auth           auth.Authority
+	Admission      admission.Controller
+	Clients        clients.Registry[*Session]
+	Routed         clients.Registry[*Session] // the sessions of routers, which Clients omits
+	Census         clients.Census
+	PubSub         pubsub.Table
+	Notify         notify.Sender
+	Pause          pause.Gate
+	Sleep          pause.Sleep
+	HotKeys        topkeys.Hot     // always on, for RAFT.INSPECT HOTKEYS
+	KeyCosts       keycost.Tracker // for HOTKEYS
 
-	commands     *commandTable
-	preparations map[string]Preparation
-	monitors     monitor.Hub
-	recorder     cmdstats.Recorder
-	keyWatcher   block.KeyWatcher
-	pushWriter   conn.PushWriter
-	buffers      conn.BufferMemory
-	readerConfig conn.ReaderConfig
-	routeConfig  route.Config
-	blockConfig  block.Config
-	batchConfig  pipeline.Config
+	commands          *commandTable
+	preparations      map[string]Preparation
+	source            router.Source // this group's events, for other groups
+	changes, messages *router.Feeds // other groups' events
+	monitors          monitor.Hub
+	recorder          cmdstats.Recorder
+	keyWatcher        block.KeyWatcher
+	pushWriter        conn.PushWriter
+	buffers           conn.BufferMemory
+	readerConfig      conn.ReaderConfig
+	routeConfig       route.Config
+	blockConfig       block.Config
+	batchConfig       pipeline.Config
 
 	enforceMu        sync.Mutex // makes EnforceUsers wait for the changes that another call has taken
 	newClients       newClients
@@ -162,6 +173,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.readerConfig.Gate = conn.NewInputGate(&sh.buffers, sh.buffersAwaitLog)
 	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log, LeaderWait: sh.LeaderWait}
 	sh.routeConfig.Init()
+	sh.initRouter()
 	sh.Machine.OnShards(sh.keyWatcher.OnShards)
 	sh.Machine.OnShards(sh.notifyOfMoves)
 	sh.blockConfig = block.Config{Users: sh.Users, Stopping: sh.Stopping, Now: sh.Now}
@@ -170,6 +182,7 @@ func (sh *Shared) Init(rep Replicator) {
 		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
 		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys, KeyCosts: &sh.KeyCosts,
 		Events: sh.Events, AuditLog: sh.AuditLog, Buffers: &sh.buffers, ReadGate: conn.NewReadGate(),
+		Router: sh.Router, Changes: sh.changes,
 	}
 	sh.Machine.OnSettings(sh.batchConfig.UseSettings)
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)
@@ -197,6 +210,7 @@ func (sh *Shared) Deliver(ms []api.Message) {
 	for i := range ms {
 		m := &ms[i]
 		if m.Shard {
+			sh.source.Publish(router.ShardMessage, m.Channel, m.Payload)
 			m.Receivers = sh.PubSub.DeliverShard(m.Channel, m.Payload, m.Client)
 		} else {
 			m.Receivers = sh.PubSub.Deliver(m.Channel, m.Payload, m.Client)

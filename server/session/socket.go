@@ -63,7 +63,7 @@ func (c *socketClient) Next() (frames []request.Frame, err error) {
 		c.hasInput, c.input, c.inputErr = false, nil, nil
 		s.shared.wakeups.finished.Add(1)
 	} else {
-		frames, err = s.in.Next(s.NeedsPassword(), parkIdleAfter)
+		frames, err = s.in.Next(s.hasLowLimits(), parkIdleAfter)
 	}
 	if err != nil {
 		return nil, s.readFailed(err)
@@ -90,7 +90,7 @@ func (c *socketClient) Wait() {
 		s.waiter.Current().Idle(time.Time{})
 		return
 	}
-	c.input, c.inputErr = s.in.Next(s.NeedsPassword(), 0)
+	c.input, c.inputErr = s.in.Next(s.hasLowLimits(), 0)
 	c.hasInput = true
 	s.shared.wakeups.begun.Add(1)
 }
@@ -99,6 +99,9 @@ func (c *socketClient) Close() {
 	c.session.end()
 	c.onEnd()
 }
+
+// hasLowLimits reports whether the client may send only small commands, because it has not authenticated.
+func (s *Session) hasLowLimits() bool { return s.NeedsPassword() && s.routed == nil }
 
 // readFailed reports why no pipeline could be read, and returns the error for the listener.
 func (s *Session) readFailed(err error) error {

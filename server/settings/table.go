@@ -163,7 +163,7 @@ var declared = []*Setting{
 		Name: system.CrossSlot,
 		Flag: &Flag{
 			Group: "sharding", Placeholder: "MODE",
-			Help: "Whether a command may use keys of several slots: allow (the default), count or refuse. A second group needs refuse. Sets the cluster-wide value if there is none yet; a --group takes the home group's value.",
+			Help: "Whether a command may use keys of several slots: allow (the default), count, refuse, or split, which is refuse except that a forwarding port splits MGET, MSET, DEL and the like by slot. A second group needs refuse or split. Sets the cluster-wide value if there is none yet; a --group takes the home group's value.",
 		},
 	},
 	{

@@ -145,7 +145,15 @@ func (a *Account) With(user *acl.User) *Account {
 // Same reports whether a and b are revisions of the same user. A user that was deleted and
 // recreated is a different user. The default user and configured users keep their identity when they are logged.
 func (a *Account) Same(b *Account) bool {
-	return b != nil && a.Name == b.Name && (a.record.Born == b.record.Born || a.Name == Default || a.defined)
+	return b != nil && a.Name == b.Name && a.Continues(b.record.Born)
+}
+
+// Born returns the revision that created the user, which is the same in all groups.
+func (a *Account) Born() uint64 { return a.record.Born }
+
+// Continues reports whether the account is the user of its name that was created at the given revision.
+func (a *Account) Continues(born uint64) bool {
+	return a.record.Born == born || a.Name == Default || a.defined
 }
 
 // Stamp identifies this revision of the user to the leader.

@@ -158,10 +158,12 @@ var rules = []rule{
 	{"cluster/transport", []string{"cluster/sys/ticker", "resp/rawconn"}},
 	{"cluster/internal/blocking", []string{"cluster/api", "fsm"}},
 	{"server/internal/listener", []string{"resp/request"}},
+	{"server/internal/tunnel", nil},
+	{"server/internal/router", []string{"cluster/api", "cluster/sys/sleep", "fsm", "fsm/shard", "resp", "resp/spec", "server/internal/auth", "server/internal/tunnel"}},
 	{"server/conn", []string{"server/internal/listener", "resp", "resp/rawconn", "resp/request", "server/settings", "server/observe/stats"}},
 	{"server/internal/pipeline", with(requestPath, "fsm/entry", "fsm/permission", "server/observe/auditlog", "resp/request", "server/observe/cmdstats", "server/observe/monitor", "server/internal/*", "server/observe/keycost", "server/observe/slowlog", "server/observe/topkeys", "server/internal/tracking", "server/observe/events")},
 	{"server/internal/shard/home", with(requestPath, "fsm/generic", "fsm/shard/global", "fsm/replycache")},
-	{"server", []string{"server/search/ftcommands", "cluster/api", "fsm", "fsm/permission", "fsm/system", "resp", "resp/spec", "server/*", "server/observe/*", "server/internal/acl", "server/internal/auth", "server/internal/catalog", "server/internal/clusterwide", "server/internal/listener", "server/internal/peerusers", "server/internal/tracking"}},
+	{"server", []string{"server/search/ftcommands", "cluster/api", "fsm", "fsm/permission", "fsm/system", "resp", "resp/spec", "server/*", "server/observe/*", "server/internal/acl", "server/internal/auth", "server/internal/catalog", "server/internal/clusterwide", "server/internal/listener", "server/internal/peerusers", "server/internal/router", "server/internal/tracking", "server/internal/tunnel"}},
 	{"server/commands", []string{"server/search", "server/observe/auditlog", "server/internal/*", "cluster/sys/atomicfile", "server/textfile", "cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/internal/acl", "server/backup", "server/internal/pubsub", "server/observe/latency", "server/session", "server/settings", "server/observe/keycost", "server/observe/slowlog", "server/observe/stats", "server/internal/tracking", "server/users", "server/export", "server/observe/inspect", "server/observe/encryption", "server/observe/topkeys", "server/backup/shipper", "server/internal/clusterwide", "server/observe/events", "server/memory"}},
 	{"server/certs", []string{"cluster/sys/atomicfile", "resp/rawconn", "cluster/sys/uring", "server/textfile"}},
 	{"server/session", with(requestPath, "server/observe/auditlog", "server/internal/shard/home", "server/observe/cmdstats", "server/observe/monitor", "resp/request", "server/internal/*", "server/observe/latency", "server/internal/notify", "server/internal/pipeline", "server/internal/pubsub", "server/observe/keycost", "server/observe/slowlog", "server/observe/stats", "server/observe/topkeys", "server/internal/tracking", "fsm/script", "server/observe/events")},
@@ -265,6 +267,7 @@ var owners = []struct {
 	module   string
 	packages []string
 }{
+	{"github.com/hashicorp/yamux", []string{"server/internal/tunnel"}},
 	{"github.com/tidwall/redcon", []string{"server/internal/listener", "tests/harness/bench/echo"}}, // echo is the benchmark's upper bound
 	{"github.com/hashicorp/raft", []string{"cluster/**"}},
 	{"github.com/hashicorp/raft-boltdb", []string{"cluster/**"}},

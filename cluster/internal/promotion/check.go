@@ -94,7 +94,8 @@ func (p *Promoter) scanUnapplied(ctx context.Context, s *api.PromotionState) err
 func noteSharding(args [][]byte, s *api.PromotionState) {
 	for i := 1; system.IsSettingsSet(args) && i < len(args); i += 2 {
 		if string(args[i]) == system.CrossSlot {
-			s.OneSlot = string(args[i+1]) == strconv.Itoa(system.CrossSlotRefuse)
+			mode, _ := strconv.ParseInt(string(args[i+1]), 10, 64)
+			s.OneSlot = system.ConfinesToSlot(mode)
 		}
 	}
 	if step, err := shard.ParseStep(args); err == nil && step.Op == shard.Configure {

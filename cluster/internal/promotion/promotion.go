@@ -87,7 +87,7 @@ func (p *Promoter) describe() api.PromotionState {
 	id, shards := p.Replica.Identity(), p.Machine.Shards()
 	s := api.PromotionState{
 		Cluster: id.Cluster, Group: cmp.Or(p.Group, shard.Home), Version: max(id.ClusterVersion, p.Machine.Version()), Role: p.Role(),
-		Groups: p.Groups.Contacts(), OneSlot: p.Machine.Setting(system.CrossSlot) == system.CrossSlotRefuse,
+		Groups: p.Groups.Contacts(), OneSlot: system.ConfinesToSlot(p.Machine.Setting(system.CrossSlot)),
 		Losses: p.Groups.Losses(), Failure: p.Failure, Promotion: p.Machine.Promotion(),
 	}
 	if s.Self = p.Replica.Self(); shards != nil {

@@ -145,10 +145,10 @@ func (a *admin) cancel(ctx context.Context, s *shard.State, d *shard.Directory) 
 
 // add admits a new group, cancels a removal, or replaces a group.
 func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) error {
-	if err := cmp.Or(shard.CheckName(c.Name), checkForwarding(a.forwardingNode())); err != nil {
+	if err := cmp.Or(shard.CheckName(c.Name), a.checkForwarding(a.forwardingNode())); err != nil {
 		return err
 	}
-	if a.Machine.Setting(system.CrossSlot) != system.CrossSlotRefuse {
+	if !system.ConfinesToSlot(a.Machine.Setting(system.CrossSlot)) {
 		return shard.ErrCrossSlotAllowed
 	}
 	old, exists := next.Group(c.Name)
@@ -166,8 +166,8 @@ func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) err
 	case err != nil:
 	case r.Name != c.Name:
 		err = fmt.Errorf("%s is not a node of group %s: start the group's nodes with --group %[2]s and empty data directories", c.Raft, c.Name)
-	case r.Forwarding != "":
-		err = checkForwarding(r.Forwarding)
+	case a.checkForwarding(r.Forwarding) != nil:
+		err = a.checkForwarding(r.Forwarding)
 	case r.Status != shard.Waiting && r.Cluster != a.state().Cluster:
 		err = fmt.Errorf("group %s belongs to another cluster", c.Name)
 	case exists && old.ID == r.ID:
@@ -211,11 +211,13 @@ func (a *admin) awaitMembers(ctx context.Context) error {
 	}
 }
 
-func checkForwarding(node string) error {
-	if node == "" {
+// checkForwarding refuses a node, which may be "", that has a port for plain clients and cannot route for them yet.
+func (a *admin) checkForwarding(node string) error {
+	if node == "" || a.Machine.Version() >= feature.Routing {
 		return nil
 	}
-	return fmt.Errorf("node %s forwards commands or acts as a Sentinel, but several groups need cluster clients: restart it with only its cluster port", node)
+	return fmt.Errorf("node %s forwards commands or acts as a Sentinel, which with several groups needs cluster version %d: "+
+		"finalize with raftkv upgrade, or restart the node with only its cluster port", node, feature.Routing)
 }
 
 // reassign applies a change other than AddGroup to d.

@@ -100,16 +100,20 @@ func (r *localCluster) printGroups(st *localStatus) {
 		fmt.Fprintf(table, "  %s\t%s\t%s\t%s\t%s\t%s\t%s\t%d\n", name, slots, n.NodeID, role, n.RESPAddr, n.HTTPAddr, n.RaftAddr, n.cmd.Process.Pid)
 	}
 	table.Flush()
+	plain := ""
+	if addr := r.nodes[0].ForwardAddr; addr != "" {
+		plain = ",\nand " + addr + " serves all slots to any client"
+	}
 	fmt.Fprintf(r.out, `
-Clients need cluster support, and each command must keep to one slot. Try, in another shell:
+Each command must keep to one slot. The ports above need cluster clients%[5]s. Try, in another shell:
 
-  redis-cli -c -p %d SET greeting hello
+  redis-cli -c -p %[1]d SET greeting hello
   redis-cli -c -p %[1]d MSET '{user1}:name' Ada '{user1}:city' London
-  %s group list --node %s
+  %[2]s group list --node %[3]s
   %[2]s group move 0 999 g2 --node %[3]s
 
-The console is at http://%s/.
+The console is at http://%[4]s/.
 
 Killed nodes are not restarted; the command to restart one will be printed here. Ctrl-C stops all nodes.
-`, r.cfg.Port, commandLine(r.binary, nil), r.nodes[0].RESPAddr, r.nodes[0].HTTPAddr)
+`, r.cfg.Port, commandLine(r.binary, nil), r.nodes[0].RESPAddr, r.nodes[0].HTTPAddr, plain)
 }

@@ -15,11 +15,8 @@ func TestGroupUsageErrors(t *testing.T) {
 		"--group g2 --home expect=3":       "not an address",
 		"--group g2 --home 127.0.0.1:8000": "a node of this group",
 		"--group g2 --home 127.0.0.1:9000 --join 127.0.0.1:9000": "a node of this group",
-		"--group g2 --follower-mode forward":                     "set --follower-mode redirect",
-		"--group g2 --forward-addr 127.0.0.1:7000":               "combined with --forward-addr",
-		"--group g2 --sentinel-addr 127.0.0.1:7000":              "combined with --sentinel-addr",
 		"--group g2 --cross-slot count":                          "must be refuse",
-		"--cross-slot split":                                     "allow, count or refuse",
+		"--cross-slot merge": "allow, count, refuse or split",
 		"--move-rate fast":                                       "not a size",
 	} {
 		_, _, err := parseArgs(strings.Fields("--node-id n1 "+args), nil, nil)

@@ -60,23 +60,16 @@ func checkService(item string) error {
 
 // checkGroup validates --group, and rejects the settings that a sharded cluster cannot have.
 func (c *Config) checkGroup() error {
-	const conflict = "--group cannot be combined with %s, because a sharded cluster serves only cluster clients: %s"
 	switch err := shard.CheckName(c.Group); {
 	case c.Group == "":
 	case err != nil:
 		return Usagef("--group: %v", err)
 	case c.Group == shard.Home:
 		return Usagef("--group: home is the name of the first group, whose nodes run without --group: omit it, or choose another name")
-	case c.FollowerMode == "forward":
-		return Usagef(conflict, "forwarding", "set --follower-mode redirect")
-	case c.ForwardAddr != "":
-		return Usagef(conflict, "--forward-addr", "remove that listener")
-	case c.SentinelAddr != "":
-		return Usagef(conflict, "--sentinel-addr", "remove that listener")
 	case c.Redis.NoRaft:
 		return Usagef("--group requires --raft-addr, at which the other groups reach this node")
-	case c.CrossSlot != "" && c.CrossSlot != "refuse":
-		return Usagef("--cross-slot must be refuse in a sharded cluster, not %s", c.CrossSlot)
+	case c.CrossSlot != "" && c.CrossSlot != "refuse" && c.CrossSlot != "split":
+		return Usagef("--cross-slot must be refuse or split in a sharded cluster, not %s", c.CrossSlot)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ type Local struct {
 	SentinelPort int    `group:"addresses" placeholder:"PORT" help:"Additional port of node1 that acts as a Redis Sentinel; node2 and node3 use the next two."`
 	FollowerMode string `group:"clients" enum:"redirect,forward" default:"redirect" help:"How a follower handles commands on --port that need the leader: redirect replies with MOVED; forward proxies them."`
 	FollowerRole string `group:"clients" enum:"master,replica" default:"master" help:"Role that a follower reports on its standalone ports. Use replica for clients that are given all nodes and expect one master."`
-	Groups       int    `group:"node" default:"1" help:"Number of groups of three nodes, up to 16. Several groups share the slots, use the ports that follow, and need cluster clients."`
+	Groups       int    `group:"node" default:"1" help:"Number of groups of three nodes, up to 16. Several groups share the slots, and use the ports that follow."`
 	DataDir      string `group:"node" default:"data/run" type:"plain" help:"Directory for the nodes' data and logs."`
 	Encryption
 	Help bool `group:"other" short:"h" help:"Print this help."`
@@ -45,11 +45,8 @@ func ParseLocal(args []string, out io.Writer) (l *Local, done bool, err error) {
 }
 
 func (l *Local) checkGroups() error {
-	switch {
-	case l.Groups < 1 || l.Groups > MaxLocalGroups:
+	if l.Groups < 1 || l.Groups > MaxLocalGroups {
 		return Usagef("--groups must be between 1 and %d, not %d", MaxLocalGroups, l.Groups)
-	case l.Groups > 1 && (l.FollowerMode == "forward" || l.forwardPort() != 0 || l.SentinelPort != 0):
-		return Usagef("--groups cannot be combined with --follower-mode forward, --forward-port or --sentinel-port, because a sharded cluster serves only cluster clients")
 	}
 	return nil
 }
@@ -89,13 +86,13 @@ func (l *Local) forwardPort() int {
 }
 
 // ChooseForwardPort sets ForwardPort, unless it was given, to the first range above Port whose
-// addresses are all free. If it finds none, or with several groups, there are no forwarding ports.
+// addresses are all free. If it finds none, there are no forwarding ports.
 func (l *Local) ChooseForwardPort(free func(addr string) bool) {
 	const step, maxTries = 10, 10
-	for try := 1; try <= maxTries && l.ForwardPort == nil && l.Groups == 1; try++ {
+	for try := 1; try <= maxTries && l.ForwardPort == nil; try++ {
 		l.ForwardPort = new(l.Port + try*step)
 		usable := l.checkPorts() == nil
-		for n := 1; n <= LocalNodes; n++ {
+		for n := 1; n <= l.Groups*LocalNodes; n++ {
 			usable = usable && free(l.Node(n).ForwardAddr)
 		}
 		if !usable {

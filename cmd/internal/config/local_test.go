@@ -37,7 +37,6 @@ func TestLocalUsageErrors(t *testing.T) {
 		{"--forward-port -1", "--forward-port must be between"},
 		{"--groups 0", "--groups must be between 1 and 16"},
 		{"--groups 3 --http-port 6387", "each needs 9 ports"},
-		{"--groups 2 --forward-port 7000", "only cluster clients"},
 		{"--prot 7000", "--port"},
 		{"now", "unexpected argument now"},
 	} {
@@ -57,7 +56,8 @@ func TestChooseForwardPort(t *testing.T) {
 		{"--port 65530", "", ""},
 		{"--forward-port 7379", "127.0.0.1:7379", "127.0.0.1:7379"},
 		{"--forward-port 0", "", ""},
-		{"--groups 2", "", ""},
+		{"--groups 2", "", "127.0.0.1:6389"},
+		{"--groups 2", "127.0.0.1:6394", "127.0.0.1:6399"},
 	} {
 		l, _, err := ParseLocal(strings.Fields(tt.args), nil)
 		if err != nil {

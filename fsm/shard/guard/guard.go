@@ -48,7 +48,7 @@ func (g *Guard) Update(s *system.State) {
 	}
 	g.shards, g.version = s.Shards(), s.Effective()
 	mode, _ := s.Override(system.CrossSlot)
-	g.enabled = mode == system.CrossSlotRefuse || g.shards != nil && (g.shards.Sharded() || g.shards.Status != shard.Active)
+	g.enabled = system.ConfinesToSlot(mode) || g.shards != nil && (g.shards.Sharded() || g.shards.Status != shard.Active)
 }
 
 // Enabled reports whether commands are confined to slots. If not, the caller must skip Check and the

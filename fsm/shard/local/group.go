@@ -100,7 +100,7 @@ func (g *Group) stepEnv(s *system.State, env *Env) *shard.Env {
 	return &shard.Env{
 		ID: s.ClusterID(), HashID: s.HashID(), Version: s.Effective(), Term: env.Term, Used: g.keys.Counter() != 0,
 		Stamp:   shard.Stamp{Now: env.Now, Wall: env.Now + g.keys.WallOffset(), Fence: env.ReplyCache.LastFence(), ScriptTime: env.Scripts.LastTime()},
-		OneSlot: s.Setting(system.CrossSlot) == system.CrossSlotRefuse,
+		OneSlot: system.ConfinesToSlot(s.Setting(system.CrossSlot)),
 		Importing: slices.ContainsFunc(s.Imports(), func(imp system.Import) bool {
 			return imp.Mode != system.SharedImport || env.Now < imp.Seen+ImportIdleTime
 		}),

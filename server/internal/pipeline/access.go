@@ -33,9 +33,11 @@ func (b *Batch) touchKeys(items []item) {
 		}
 	}
 	for i := range items {
-		if it := &items[i]; it.decl != nil {
+		switch it := &items[i]; {
+		case it.outcome != nil: // it does not run in this group
+		case it.decl != nil:
 			visit(it.db, it.decl, it.args)
-		} else if it.txn != nil {
+		case it.txn != nil:
 			for _, q := range it.txn.dataCommands {
 				visit(q.DB, q.Decl, q.Args)
 			}

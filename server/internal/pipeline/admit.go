@@ -9,7 +9,7 @@ import (
 // Add returns an error, and writes no reply, if the command does not fit under maxmemory.
 func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	db := b.db()
-	if b.Route.ShardState() != nil {
+	if b.Route.SeparatesSlots() {
 		b.separateGroupWide(spansGroup(decl, args))
 	}
 	b.orderUsage(decl, args)
@@ -39,7 +39,7 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 
 // AddTransaction is like Add, for an EXEC.
 func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
-	if b.Route.ShardState() != nil {
+	if b.Route.SeparatesSlots() {
 		b.separateGroupWide(t.spansGroup())
 		b.anchorSlot(t)
 	}
@@ -48,7 +48,7 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	if t.denyOOM {
 		var err error
 		reserved, err = t.admit(&b.memory)
-		if err != nil && !b.allDuplicates(t) {
+		if err != nil && !b.allDuplicates(t) && !(t.Keyed && IsMoved(b.checkSlot(resp.Slot(t.firstKey)))) {
 			return resp.ExecAbort(err)
 		}
 	}
@@ -87,7 +87,7 @@ func (b *Batch) push(it item, commands int, reserved int64) {
 
 // AdmitQueued returns OOM if there is no memory to queue a command in t.
 func (b *Batch) AdmitQueued(t *Transaction, args [][]byte) error {
-	if !b.memory.OutOfMemory() {
+	if !b.memory.OutOfMemory() || b.Route.Routes() && b.Route.ShardState().Sharded() { // the slot's group decides at EXEC
 		return nil
 	}
 	if b.Flush(); b.memory.OutOfMemory() && !b.isDuplicate(t.NextDB, args, nil) {

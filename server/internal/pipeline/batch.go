@@ -41,6 +41,8 @@ type Batch struct {
 	ForwardedUsers []string
 	// Held is the memory of the transactions in the batch, and of the replies from the log.
 	Held conn.Gauge
+	// Relayed is the memory of the replies from other groups.
+	Relayed conn.Gauge
 
 	Client
 	cfg       *Config
@@ -50,6 +52,7 @@ type Batch struct {
 	reader    Reader        // of the read in progress, or nil
 	// refusedSlots holds the slots for which the pipeline in progress was redirected or refused.
 	refusedSlots map[int]error
+	routing      routing
 
 	workspace    *workspace // backs items, results and scratch; nil while the batch is empty
 	wasLarge     bool       // the previous batch needed a large workspace
@@ -164,18 +167,25 @@ func (b *Batch) Flush() {
 func (b *Batch) run() {
 	b.barrier, b.forwarded, b.blocking.attempts = sharedBarrier{}, false, 0
 	b.Tracker.beginReads(b.items, &b.positions)
-	b.touchKeys(b.items)
 	b.next, b.mark = 0, b.Out.Replies.Mark()
 	if b.Route.ChecksSlots() {
 		b.rereadDeadline = time.Time{}
 		b.routeSlots(b.items)
 	}
+	if b.routing.active && !b.blocking.enabled {
+		b.sendRouted()
+	}
+	b.touchKeys(b.items)
 	if b.Refusal != nil {
 		b.writeReplies(func(it *item) { b.refuse(it, b.Refusal) })
 		return
 	}
 	if b.reads > 0 {
 		b.reading = api.Reading{}
+	}
+	if b.routing.active && b.onlyRouted() { // this group need not have a leader
+		b.writeReplies(nil)
+		return
 	}
 	plainReads := !b.writes && !b.blocking.enabled
 	leader, self, known := system.Member{}, false, false
@@ -293,6 +303,9 @@ func (b *Batch) finish() {
 		b.feedMonitors(b.items)
 	}
 	b.memory.Release()
+	if b.routing.active {
+		b.endRouted()
+	}
 	b.release()
 	b.dataCount, b.reads, b.writes, b.scriptReads = 0, 0, false, false
 	b.Tracker.endReads()

@@ -14,6 +14,7 @@ import (
 type blockingState struct {
 	enabled   bool
 	timeout   time.Duration  // 0 means forever
+	deadline  time.Time      // when it times out, however often it is retried; zero for never
 	parked    []api.Proposal // the command, while it is waiting
 	wrongType bool           // one of its keys had the wrong type before the wait
 	attempts  int            // consecutive retries after a leader change
@@ -23,7 +24,10 @@ type blockingState struct {
 // true afterwards, the caller must call BeginWait and then FinishWait, possibly on another
 // goroutine.
 func (b *Batch) FlushBlocking(timeout time.Duration) {
-	b.blocking.enabled, b.blocking.timeout = true, timeout
+	b.blocking.enabled, b.blocking.timeout, b.blocking.deadline = true, timeout, time.Time{}
+	if timeout > 0 {
+		b.blocking.deadline = time.Now().Add(timeout)
+	}
 	b.Flush()
 	b.blocking.enabled = false
 	b.Waiter.Recorded()

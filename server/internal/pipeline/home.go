@@ -33,7 +33,9 @@ func (b *Batch) Prepare(decl *spec.Command, args [][]byte, borrow func() error) 
 	if !scope.Keyed {
 		return borrow()
 	}
-	if err := cmp.Or(b.refusedSlots[scope.Slot], b.CheckQueued(decl, args)); err != nil {
+	if err := cmp.Or(b.refusedSlots[scope.Slot], b.CheckQueued(decl, args)); b.Passes(err) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	err := borrow()

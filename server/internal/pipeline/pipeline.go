@@ -11,7 +11,8 @@
 //
 // A batch without writes goes through read.go instead of propose.go. follower.go handles batches
 // that a follower cannot propose, and blocking.go handles commands such as BLPOP. In a sharded
-// cluster, slots.go first takes out the commands that belong to other groups.
+// cluster, slots.go first takes out the commands that belong to other groups, and routed.go sends
+// them there for a plain client.
 //
 // The package does not parse or dispatch commands, and knows nothing about Raft.
 package pipeline
@@ -31,6 +32,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/internal/clients"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/internal/router"
 	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/cmdstats"
 	"github.com/raftkv/raftkv/server/observe/events"
@@ -111,6 +113,8 @@ type Config struct {
 	AuditLog   *auditlog.Log    // may be nil
 	Buffers    *conn.BufferMemory
 	ReadGate   *conn.ReadGate
+	Router     *router.Router
+	Changes    *router.Feeds // the invalidations of other groups
 	Logger     *slog.Logger
 	Now        func() time.Time
 	// ScriptReads is a semaphore for reads that run a script. Any script may take seconds and pin

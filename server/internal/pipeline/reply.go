@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/router"
 )
 
 // replyWithResults writes the replies of a batch that went through the log.
@@ -53,15 +54,18 @@ func (b *Batch) replyWithResults() {
 // writeReplies answers all items in order. It copies buffered replies and calls reply for the rest.
 func (b *Batch) writeReplies(reply func(it *item)) {
 	w := b.Out.Replies
+	if b.routing.active {
+		b.settleRouted()
+	}
 	b.Tracker.settle(b.writes)
 	for i := range b.items {
 		it := &b.items[i]
 		var slot chan struct{}
-		reads := it.last && !b.writes && b.In != nil && !b.blocking.enabled
+		reads := it.last && it.outcome == nil && !b.writes && b.In != nil && !b.blocking.enabled
 		if reads && (b.cfg.ReadGate.Engaged() || b.cfg.Buffers.Exceeded()) {
 			b.waitBetweenReplies(func() { slot = b.awaitReplyMemory() })
 		}
-		if it.last || it.isReply() { // earlier items of a proposal write nothing
+		if it.last || it.isReply() || it.outcome != nil { // earlier items of a proposal write nothing
 			b.Out.BeginReplies()
 		}
 		b.next, b.mark = i, w.Mark()
@@ -159,6 +163,14 @@ func (b *Batch) reject(it *item, err error) {
 
 // WriteError writes an error reply to w and counts it.
 func (b *Batch) WriteError(w *resp.Writer, err resp.Error) {
+	mark := w.Mark()
+	if b.WriteElementError(w, err); b.Route.Port().Routed && w.Mark() > mark {
+		w.Bytes()[mark] = router.RefusalPrefix
+	}
+}
+
+// WriteElementError is like WriteError, for an element of EXEC's reply.
+func (b *Batch) WriteElementError(w *resp.Writer, err resp.Error) {
 	b.cfg.Recorder.Stats.Error(string(err))
 	w.Error(err)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/block"
+	"github.com/raftkv/raftkv/server/internal/router"
 )
 
 // This file routes a batch's items by slot. Before the batch runs, it waits for moves and redirects the
@@ -26,6 +27,7 @@ import (
 type outcome struct {
 	reply []byte
 	err   error
+	call  *router.Call // set once the router has the item
 }
 
 // NewPipeline forgets which slots the previous pipeline was refused.
@@ -38,13 +40,26 @@ func (b *Batch) CheckQueued(decl *spec.Command, args [][]byte) error {
 	}
 	var scope spec.Scope
 	if err := scope.Add(decl, args); err != nil || !scope.Keyed {
-		return err
+		return b.Route.ExplainCrossSlot(nil, err)
 	}
-	if moved, ok := errors.AsType[*api.MovedError](b.Route.CheckSlot(scope.Slot)); ok {
-		b.refuseSlot(scope.Slot, moved)
-		return moved
+	return b.checkSlot(scope.Slot)
+}
+
+// checkSlot returns an *api.MovedError if another group owns a slot. The rest of the pipeline then gets it too.
+func (b *Batch) checkSlot(slot int) error {
+	err := b.Route.CheckSlot(slot)
+	if !IsMoved(err) {
+		return nil
 	}
-	return nil
+	if b.refusedSlots[slot] == nil {
+		b.refuseSlot(slot, err)
+	}
+	return err
+}
+
+// Passes reports whether err only means that a command will run in another group, to which a router sends it.
+func (b *Batch) Passes(err error) bool {
+	return IsMoved(err) && (b.Route.Routes() || b.Route.Port().Routed)
 }
 
 // refuseSlot fails a slot's commands in the rest of the pipeline, even if the slot arrives meanwhile.
@@ -132,25 +147,33 @@ func (b *Batch) anchorSlot(t *Transaction) {
 // routeSlots gives an outcome to each item that this group will not run.
 func (b *Batch) routeSlots(items []item) {
 	var deadline time.Time
+	state, routes, split := b.Route.ShardState(), b.Route.Routes(), false
 	for i := range items {
 		it := &items[i]
 		if it.isReply() || it.outcome != nil {
 			continue
 		}
 		scope, err := it.scope()
-		if err != nil {
-			decl := it.decl
-			if decl == nil {
-				decl = b.declOf("EXEC")
-			}
-			err = b.Route.CrossSlot(decl, err)
+		switch {
+		case err != nil && b.splits(it):
+			err, split = errElsewhere, true
+		case err != nil && it.decl == nil:
+			err = b.Route.CrossSlot(b.declOf("EXEC"), err)
+		case err != nil:
+			err = b.Route.CrossSlot(it.decl, err)
+		case routes && scope.Keyed && !state.Settled(scope.Slot) && state.Access(scope.Slot) == shard.Foreign:
+			err = errElsewhere
 		}
 		if err == nil {
 			err = b.awaitScope(scope, it.logged(), &deadline)
 		}
 		if err != nil {
 			it.outcome, it.proposal, it.proposed = &outcome{err: err}, -1, nil
+			b.routing.active = b.routing.active || b.isRouted(it)
 		}
+	}
+	if b.routing.active && (split || state != b.Route.ShardState()) {
+		b.routeAll(items)
 	}
 }
 
@@ -194,6 +217,8 @@ func (b *Batch) routeWatch(keys [][]byte) error {
 // replyWithOutcome answers an item that has an outcome.
 func (b *Batch) replyWithOutcome(it *item) {
 	switch o := it.outcome; {
+	case b.isRouted(it):
+		b.replyRouted(it)
 	case o.err != nil:
 		if _, isReply := errors.AsType[resp.Error](o.err); !isReply {
 			b.Failure = o.err
@@ -309,8 +334,9 @@ func (b *Batch) retryUnservedWait(wait *block.Wait, reason *block.Reason) (waiti
 		return false
 	}
 	if b.routeSlots(b.items); b.items[0].outcome != nil {
-		state.parked = nil
+		b.items[0].proposed, state.parked, state.enabled = state.parked[0].Commands, nil, true
 		b.writeReplies(b.replyWithOutcome)
+		state.enabled = false
 		return false
 	}
 	if b.In.Disconnected() {

@@ -24,6 +24,19 @@ func (t *Table) Deliver(channel, message []byte, by int64) (receivers int) {
 	return receivers
 }
 
+// DeliverRelayed is like Deliver for a keyspace notification of another group.
+func (t *Table) DeliverRelayed(channel, message []byte) {
+	wants := func(c *Client) bool { return c.AllGroups.Load() }
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sendLocked(t.topics[Channel][string(channel)].filter(wants), 0, "message", channel, message)
+	for _, tp := range t.patterns {
+		if glob.Match(tp.name, channel) {
+			t.sendLocked(tp.filter(wants), 0, "pmessage", []byte(tp.name), channel, message)
+		}
+	}
+}
+
 // DeliverShard is like Deliver for a shard channel, which patterns never match.
 func (t *Table) DeliverShard(channel, message []byte, by int64) (receivers int) {
 	if t.Clients() == 0 {
@@ -35,7 +48,7 @@ func (t *Table) DeliverShard(channel, message []byte, by int64) (receivers int) 
 }
 
 // DropShardChannels ends the subscriptions to the shard channels of the slots for which gone returns
-// true, and sends each subscriber "sunsubscribe". It never blocks on a client.
+// true, and sends each subscriber "sunsubscribe". It spares the clients with AllGroups, and never blocks.
 func (t *Table) DropShardChannels(gone func(slot int) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -43,8 +56,7 @@ func (t *Table) DropShardChannels(gone func(slot int) bool) {
 		if !gone(resp.Slot([]byte(name))) {
 			continue
 		}
-		for len(tp.clients) > 0 {
-			c := tp.clients[0]
+		for _, c := range tp.filter(func(c *Client) bool { return !c.AllGroups.Load() }).clients {
 			w := resp.NewWriter(max(2, int(c.Proto.Load())), nil)
 			w.Push(3)
 			w.BulkString("sunsubscribe")

@@ -43,6 +43,8 @@ type Client struct {
 	Outside, OnlyEvents bool
 	// AllEvents lets any of the client's patterns match Sentinel events; see Announce.
 	AllEvents atomic.Bool
+	// AllGroups marks a client that gets the notifications and shard messages of every group.
+	AllGroups atomic.Bool
 	counts    [numKinds]atomic.Int32
 	changed   atomic.Bool // see TakeChanged
 	// names maps each subscription to the client's index in topic.clients. It is guarded by

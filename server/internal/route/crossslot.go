@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -22,7 +23,12 @@ type crossSlotStats struct {
 
 // RefusesCrossSlot reports whether commands must stay within one slot.
 func (r *Route) RefusesCrossSlot() bool {
-	return r.cfg.slots.crossSlot.Load() == system.CrossSlotRefuse || r.ShardState().Sharded()
+	return system.ConfinesToSlot(r.cfg.slots.crossSlot.Load()) || r.ShardState().Sharded()
+}
+
+// SplitsCrossSlot reports whether the client's commands that are declared SplitsBySlot may use several slots.
+func (r *Route) SplitsCrossSlot() bool {
+	return r.cfg.slots.crossSlot.Load() == system.CrossSlotSplit && r.Routes()
 }
 
 // CountsCrossSlot reports whether commands that use several slots run and are counted.
@@ -32,14 +38,32 @@ func (r *Route) CountsCrossSlot() bool { return r.cfg.slots.crossSlot.Load() == 
 // the given reason. It returns the reason if the call must be rejected.
 func (r *Route) CrossSlot(decl *spec.Command, reason error) error {
 	if r.RefusesCrossSlot() {
-		return reason
+		return r.ExplainCrossSlot(decl, reason)
 	}
-	if r.CountsCrossSlot() {
-		if calls, log := r.cfg.crossSlot.add(decl.FullName()); log {
-			r.cfg.Log.Warn("command would be rejected with cross-slot refuse", "command", decl.FullName(), "calls", calls, "error", reason)
-		}
+	if !r.CountsCrossSlot() {
+		return nil
+	}
+	message := "command would be rejected with cross-slot refuse"
+	if decl.SplitsBySlot && decl.Prefix == nil {
+		message += ", and split with cross-slot split"
+	}
+	if calls, log := r.cfg.crossSlot.add(decl.FullName()); log {
+		r.cfg.Log.Warn(message, "command", decl.FullName(), "calls", calls, "error", reason)
 	}
 	return nil
+}
+
+// ExplainCrossSlot adds a remedy to CROSSSLOT for a client that does not know of slots. decl is nil for a command in a
+// transaction.
+func (r *Route) ExplainCrossSlot(decl *spec.Command, err error) error {
+	const hashTags = resp.ErrCrossSlot + ": give them a common hash tag, as in {user1}:cart and {user1}:orders"
+	switch {
+	case err != error(resp.ErrCrossSlot) || !r.Routes() || !r.SeparatesSlots():
+		return err
+	case decl != nil && decl.SplitsBySlot && decl.Prefix == nil:
+		return hashTags + ", or let this command be split with CONFIG SET cross-slot split"
+	}
+	return hashTags
 }
 
 // CrossSlotCalls returns this node's counts by command name, since the setting last changed.

@@ -36,6 +36,10 @@ type Port struct {
 	// Outside marks a port for external clients, which are in another network and are given each
 	// member's --outside-addr.
 	Outside bool
+	// Routed marks the sessions that another node's router sends commands to.
+	Routed bool
+	// Routes makes a port in cluster mode serve the slots of other groups.
+	Routes bool
 }
 
 // A LeaderSource reports the current leader.
@@ -78,6 +82,7 @@ type Route struct {
 	trueRole  bool // see api.Ports.TrueRole
 	found     discovery
 	misrouted bool
+	internal  bool // see KeepLocal
 }
 
 // Init initializes r. localAddr is empty for a session without a connection.
@@ -124,6 +129,17 @@ func (r *Route) ForwardsWrites() bool {
 	return v == 0 || v >= feature.Forwarding
 }
 
+// Routes reports whether this node serves the client the slots of other groups, instead of redirecting it.
+func (r *Route) Routes() bool { return r.IsPlain() && r.cfg.slots.routing.Load() }
+
+// IsPlain is like Routes, whatever the cluster version. It is for state that outlasts an upgrade, such as a subscription.
+func (r *Route) IsPlain() bool {
+	return (r.port.Mode == Standalone || r.port.Routes || r.found.bySentinel) && !r.port.Routed && !r.internal
+}
+
+// KeepLocal makes an internal session use only this group, whatever its port.
+func (r *Route) KeepLocal() { r.internal = true }
+
 // ReadsLocally reports whether a follower serves this client's reads. Sentinel clients read from
 // replicas without sending READONLY.
 func (r *Route) ReadsLocally() bool {
@@ -158,3 +174,6 @@ func (r *Route) PosesAsMaster() bool {
 // Misrouted reports whether the connection should be closed after the current pipeline, so that
 // the client looks for another node.
 func (r *Route) Misrouted() bool { return r.misrouted }
+
+// Misroute makes Misrouted report true.
+func (r *Route) Misroute() { r.misrouted = true }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -23,6 +24,7 @@ const defaultLeaderWait = 3 * time.Second
 type slotState struct {
 	view      atomic.Pointer[shardView]
 	crossSlot atomic.Int64 // the setting
+	routing   atomic.Bool  // the cluster version allows routing
 }
 
 type shardView struct {
@@ -37,6 +39,7 @@ func (c *Config) Init() {
 		if mode := s.Setting(system.CrossSlot); c.slots.crossSlot.Swap(mode) != mode {
 			c.crossSlot.reset()
 		}
+		c.slots.routing.Store(s.Effective() >= feature.Routing)
 		c.slots.set(s.Shards())
 	})
 }
@@ -48,7 +51,18 @@ func (s *slotState) set(state *shard.State) {
 }
 
 // ShardState returns the sharding state, or nil if the cluster was never sharded.
-func (r *Route) ShardState() *shard.State { return r.cfg.slots.view.Load().state }
+func (r *Route) ShardState() *shard.State { return r.cfg.ShardState() }
+
+// ShardState is like Route.ShardState. It takes no lock.
+func (c *Config) ShardState() *shard.State { return c.slots.view.Load().state }
+
+// Wait returns how long a command waits for a slot that is moving.
+func (c *Config) Wait() time.Duration { return cmp.Or(c.LeaderWait, defaultLeaderWait) }
+
+// SeparatesSlots reports whether the commands of different slots may run in another order than they were sent.
+func (r *Route) SeparatesSlots() bool {
+	return r.ShardState() != nil || r.cfg.slots.crossSlot.Load() == system.CrossSlotSplit
+}
 
 // ChecksSlots reports whether the slots of a command matter.
 func (r *Route) ChecksSlots() bool {
@@ -66,7 +80,7 @@ func (r *Route) AwaitSlot(ctx context.Context, slot int) error {
 
 // MoveDeadline returns when a command that began at start stops waiting for a move.
 func (r *Route) MoveDeadline(start time.Time) time.Time {
-	return start.Add(cmp.Or(r.cfg.LeaderWait, defaultLeaderWait))
+	return start.Add(r.cfg.Wait())
 }
 
 // AwaitScope waits while a move holds up a read or write. It returns nil if this group serves the scope,
@@ -136,6 +150,8 @@ func (r *Route) PeerEndpoint(n shard.Node) (host string, port int) {
 // moved returns the reply that sends the client to another group. It is never REDIRECT, which names no slot.
 func (r *Route) moved(e *api.MovedError) resp.Error {
 	switch host, port := r.PeerEndpoint(e.Leader); {
+	case r.port.Routed:
+		return resp.Error("MOVED " + strconv.Itoa(e.Slot) + " " + e.Group)
 	case port != 0:
 		return resp.Error("MOVED " + strconv.Itoa(e.Slot) + " " + host + ":" + strconv.Itoa(port))
 	case r.port.Outside:

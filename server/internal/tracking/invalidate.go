@@ -199,6 +199,14 @@ func (t *Table) invalidateAll(by cause) {
 	}
 }
 
+// Invalidate reports a change to a key of another group. by is the ID of the client that made it, or 0. Invalidate
+// never blocks.
+func (t *Table) Invalidate(key []byte, by int64) {
+	if t.running.Load() {
+		t.inbox.add([]fsm.Event{{Kind: fsm.Changed, Key: key, Client: by}})
+	}
+}
+
 // FlushAll invalidates the caches of all clients, in order with the Machine's events. It never blocks,
 // and may be called with the Machine's lock held.
 func (t *Table) FlushAll() {

@@ -10,19 +10,19 @@ import (
 // overlap.
 const (
 	checkInterval = 250 * time.Millisecond
-	// staleTimeout is how long after the start of the last successful check client caches are
+	// StaleTimeout is how long after the start of the last successful check client caches are
 	// flushed. A successful check proves that this node has applied all writes acknowledged before
 	// the check started.
-	staleTimeout = 900 * time.Millisecond
+	StaleTimeout = 900 * time.Millisecond
 
 	// MaxStaleness bounds the time from a write's acknowledgment to its invalidation. The manual
 	// guarantees this bound.
-	MaxStaleness = staleTimeout + 100*time.Millisecond // slack for a busy machine
+	MaxStaleness = StaleTimeout + 100*time.Millisecond // slack for a busy machine
 )
 
 // watchStaleness flushes all client caches whenever this node may have missed changes.
 func (t *Table) watchStaleness(ctx context.Context) {
-	tick, deadline := time.NewTicker(checkInterval), time.NewTimer(staleTimeout)
+	tick, deadline := time.NewTicker(checkInterval), time.NewTimer(StaleTimeout)
 	defer tick.Stop()
 	defer deadline.Stop()
 	confirmed := time.Now() // writes acknowledged before this time are applied here
@@ -35,11 +35,11 @@ func (t *Table) watchStaleness(ctx context.Context) {
 				continue
 			}
 			confirmed = began
-			deadline.Reset(staleTimeout)
+			deadline.Reset(StaleTimeout)
 		case began := <-checked:
 			if began.After(confirmed) {
 				confirmed = began
-				deadline.Reset(time.Until(confirmed.Add(staleTimeout)))
+				deadline.Reset(time.Until(confirmed.Add(StaleTimeout)))
 			}
 		case <-deadline.C:
 			t.flushStale()
@@ -53,7 +53,7 @@ func (t *Table) watchStaleness(ctx context.Context) {
 // check runs a read barrier and sends the pending invalidations. On success it sends its start
 // time, began, to done.
 func (t *Table) check(ctx context.Context, began time.Time, done chan<- time.Time) {
-	limited, cancel := context.WithDeadline(ctx, began.Add(staleTimeout))
+	limited, cancel := context.WithDeadline(ctx, began.Add(StaleTimeout))
 	defer cancel()
 	if t.Barrier(limited) != nil {
 		return

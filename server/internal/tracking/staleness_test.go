@@ -64,7 +64,7 @@ func TestStalenessWithSlowChecks(t *testing.T) {
 					time.Sleep(10 * time.Millisecond)
 					synctest.Wait()
 				}
-				if after := time.Since(time.Unix(0, lastBegan.Load())); after > MaxStaleness || after < staleTimeout {
+				if after := time.Since(time.Unix(0, lastBegan.Load())); after > MaxStaleness || after < StaleTimeout {
 					t.Errorf("that took %v after the last check that succeeded began", after)
 				}
 				read() // may cache a stale value

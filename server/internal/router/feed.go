@@ -1,0 +1,281 @@
+package router
+
+import (
+	"bufio"
+	"context"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/internal/tunnel"
+)
+
+// A FeedKind selects what a feed carries. The values are part of the wire format.
+type FeedKind string
+
+// The kinds of feeds.
+const (
+	Changes  FeedKind = "changes"  // the names of the keys that change
+	Messages FeedKind = "messages" // keyspace notifications, and the messages of shard channels
+)
+
+const (
+	// A feed is confirmed by a read barrier every syncInterval.
+	syncInterval = 250 * time.Millisecond
+	// startTimeout is how long a client waits for the feeds that it needs.
+	startTimeout = time.Second
+)
+
+// A FeedConfig describes the consumer of the feeds of one kind.
+type FeedConfig struct {
+	Kind FeedKind
+	// Timeout is how long a feed lasts after the start of its last confirmation.
+	Timeout time.Duration
+	// Needed reports whether any client may still use the feeds.
+	Needed func() bool
+	// Deliver is called for each event of a group, in order. It must not block or retain the event.
+	Deliver func(Event)
+	// Gap is called when a feed ends and when it starts, because events are missed in between. It must not block.
+	Gap func(group string, starts bool)
+}
+
+// Feeds follows the events of all other groups while clients need them. A node has one feed per group and kind,
+// however many clients it has. Feeds is safe for concurrent use.
+type Feeds struct {
+	FeedConfig
+	router  *Router
+	waiting atomic.Int32 // calls of StartFor in progress
+
+	mu      sync.Mutex
+	started bool             // guarded by mu; Start was called, and Needed has held since
+	feeds   map[string]*feed // guarded by mu; by group
+}
+
+// A feed is the state of one group's feed.
+type feed struct {
+	kick chan struct{} // capacity 1; asks for a confirmation now
+
+	// These are guarded by Feeds.mu.
+	live  bool
+	tried chan struct{} // closed after the first attempt to start
+	next  chan struct{} // closed when a confirmation that has not begun yet ends
+}
+
+// NewFeeds returns feeds that are not started yet.
+func (r *Router) NewFeeds(cfg FeedConfig) *Feeds {
+	return &Feeds{FeedConfig: cfg, router: r, feeds: make(map[string]*feed)}
+}
+
+// StartFor is like Start, but calls need to make Needed true only once the feeds are live. A new client is thus
+// spared the calls of Gap with which they start.
+func (fs *Feeds) StartFor(ctx context.Context, need func()) {
+	fs.waiting.Add(1)
+	defer fs.waiting.Add(-1)
+	fs.Start(ctx)
+	need()
+}
+
+func (fs *Feeds) needed() bool { return fs.waiting.Load() > 0 || fs.Needed() }
+
+// Start follows all other groups, now and as they are added, for as long as Needed holds. It waits briefly until the
+// new feeds are live. Call it after Needed has become true.
+func (fs *Feeds) Start(ctx context.Context) {
+	fs.mu.Lock()
+	fs.started = true
+	fs.followLocked()
+	var starting []chan struct{}
+	for _, f := range fs.feeds {
+		if !f.live {
+			starting = append(starting, f.tried)
+		}
+	}
+	fs.mu.Unlock()
+	deadline := time.Now().Add(startTimeout)
+	for _, tried := range starting {
+		wait(ctx, tried, time.Until(deadline))
+	}
+}
+
+// GroupsChanged starts the feeds of new groups. It does not block.
+func (fs *Feeds) GroupsChanged() {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	fs.followLocked()
+}
+
+func (fs *Feeds) followLocked() {
+	state := fs.router.Shards()
+	if !fs.started || !state.Sharded() {
+		return
+	}
+	for _, name := range allGroups(state) {
+		if name != state.Self && fs.feeds[name] == nil {
+			f := &feed{kick: make(chan struct{}, 1), tried: make(chan struct{}), next: make(chan struct{})}
+			fs.feeds[name] = f
+			go fs.follow(name, f)
+		}
+	}
+}
+
+// Covers reports whether the feeds of the groups that have answered a call are live. If one has been interrupted
+// since the call began, Gap has been called.
+func (fs *Feeds) Covers(call *Call) bool {
+	self := fs.router.state().Self
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	for i := range call.requests {
+		if group := call.requests[i].group; group != self && (fs.feeds[group] == nil || !fs.feeds[group].live) {
+			return false
+		}
+	}
+	return true
+}
+
+// Sync waits until the events of the calls that have written are delivered, or their feeds have ended.
+func (fs *Feeds) Sync(ctx context.Context, calls []*Call) {
+	pending := make(map[*feed]chan struct{})
+	fs.mu.Lock()
+	for _, call := range calls {
+		for i := range call.requests {
+			if f := fs.feeds[call.requests[i].group]; call.writes && f != nil && f.live {
+				pending[f] = f.next
+				signal(f.kick)
+			}
+		}
+	}
+	fs.mu.Unlock()
+	for _, confirmed := range pending {
+		wait(ctx, confirmed, 2*fs.Timeout)
+	}
+}
+
+// follow keeps a group's feed running while it is needed.
+func (fs *Feeds) follow(group string, f *feed) {
+	ctx := fs.router.ctx
+	tried := sync.OnceFunc(func() { close(f.tried) })
+	defer tried()
+	for ; fs.keeps(group); sleep.For(ctx, searchInterval) {
+		link := fs.router.awaitLink(ctx, group, time.Now().Add(startTimeout))
+		if link != nil {
+			fs.run(group, f, link, tried)
+		}
+		tried()
+	}
+}
+
+// wants reports whether a group's feed should run.
+func (fs *Feeds) wants(group string) bool {
+	_, listed := fs.router.state().Group(group)
+	return listed && fs.router.ctx.Err() == nil && fs.needed()
+}
+
+// keeps is like wants, but also forgets a feed that is not wanted.
+func (fs *Feeds) keeps(group string) bool {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if fs.wants(group) {
+		return true
+	}
+	delete(fs.feeds, group)
+	fs.started = fs.started && fs.needed()
+	return false
+}
+
+// run follows a feed at one node until it fails or is not wanted. It calls onLive once the feed is confirmed.
+func (fs *Feeds) run(group string, f *feed, link *tunnel.Link, onLive func()) {
+	c, err := link.Open(tunnel.Origin{Addr: "router"})
+	if err != nil {
+		return
+	}
+	replies := make(chan bool, 1)
+	go fs.read(c, replies)
+	w := resp.NewWriter(2, nil)
+	writeOp(w, OpFeed, []byte(fs.Kind))
+	_ = c.SetDeadline(time.Now().Add(fs.Timeout))
+	for live, open := false, true; open; w.Reset(2) {
+		began, round := time.Now(), fs.beginRound(f)
+		writeOp(w, OpSync)
+		_, _ = c.Write(w.Bytes()) // reading fails too
+		var confirmed bool
+		if confirmed, open = <-replies; confirmed {
+			_ = c.SetDeadline(began.Add(fs.Timeout))
+		}
+		live = open && (live || confirmed)
+		if fs.setLive(group, f, live); live {
+			onLive()
+		}
+		close(round)
+		open = open && awaitRound(f, replies) && fs.wants(group) && !fs.isMisplaced(group, link)
+	}
+	c.Hangup()
+	fs.setLive(group, f, false)
+	close(fs.beginRound(f))
+}
+
+// awaitRound waits until the next confirmation is due. It returns false if the feed ends first.
+func awaitRound(f *feed, replies <-chan bool) bool {
+	select {
+	case <-f.kick:
+	case <-time.After(syncInterval):
+	case <-replies:
+		return false
+	}
+	return true
+}
+
+// isMisplaced reports whether a feed must move to the node that now serves the group. Only that node knows which
+// client made a change. A feed of messages stays, because a gap would lose some.
+func (fs *Feeds) isMisplaced(group string, link *tunnel.Link) bool {
+	chosen, _ := fs.router.link(group)
+	return fs.Kind == Changes && chosen != nil && chosen != link
+}
+
+func (fs *Feeds) beginRound(f *feed) chan struct{} {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	round := f.next
+	f.next = make(chan struct{})
+	return round
+}
+
+func (fs *Feeds) setLive(group string, f *feed, live bool) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if f.live != live && (live || fs.wants(group)) {
+		fs.Gap(group, live)
+	}
+	f.live = live
+}
+
+// read delivers the events of c, and sends the outcome of each OpSync to replies. It closes both when c ends.
+func (fs *Feeds) read(c *tunnel.Conn, replies chan<- bool) {
+	const maxKeptBytes = 64 << 10
+	defer close(replies)
+	defer c.Close()
+	r := bufio.NewReaderSize(c, 16<<10)
+	for buf := []byte(nil); ; {
+		if cap(buf) > maxKeptBytes {
+			buf = nil
+		}
+		var err error
+		if buf, err = appendReply(buf[:0], r); err != nil || string(buf) == Goodbye {
+			return
+		}
+		if buf[0] != '>' {
+			replies <- buf[0] == '+'
+			continue
+		}
+		v, err := resp.ParseInPlace(buf)
+		if err != nil || len(v.Elems) != 3 {
+			return
+		}
+		e := Event{Kind: EventKind(v.Elems[0].Int), Name: v.Elems[1].Str, Payload: v.Elems[2].Str}
+		if e.Kind == KeyChanged {
+			e.Client, _ = strconv.ParseInt(string(e.Payload), 10, 64)
+		}
+		fs.Deliver(e)
+	}
+}

@@ -1,0 +1,89 @@
+package router
+
+import (
+	"bufio"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+)
+
+func TestAppendReply(t *testing.T) {
+	replies := []string{
+		"+OK\r\n", "?MOVED 1 g2\r\n", "$-1\r\n", "*-1\r\n", "$0\r\n\r\n", "$4\r\n\r\n*1\r\n", "=7\r\ntxt:abc\r\n", "*0\r\n",
+		"*2\r\n%1\r\n+a\r\n~1\r\n,1.5\r\n_\r\n", "|1\r\n+a\r\n+b\r\n:1\r\n", "-ERR " + strings.Repeat("long ", 100) + "\r\n",
+	}
+	r := bufio.NewReaderSize(iotest.OneByteReader(strings.NewReader(strings.Join(replies, ""))), 16)
+	for _, want := range replies {
+		if got, err := appendReply([]byte("x"), r); err != nil || string(got) != "x"+want {
+			t.Errorf("got %q, %v; want %q", got, err, "x"+want)
+		}
+	}
+	for _, cut := range []string{"", "+OK", "*2\r\n:1\r\n", "$5\r\nab", "$x\r\n", "*\r\n"} {
+		if got, err := appendReply(nil, bufio.NewReader(strings.NewReader(cut))); err == nil {
+			t.Errorf("%q: got %q, want an error", cut, got)
+		}
+	}
+}
+
+// A write must be resent only if it certainly had no effect.
+func TestOutcomes(t *testing.T) {
+	refused := func(line string) func(*request) { return func(r *request) { r.refused([]byte(line + "\r\n")) } }
+	lost := func(err error) func(*request) { return func(r *request) { r.lost(err) } }
+	for name, tt := range map[string]struct {
+		event                   func(*request)
+		writes, resent, unknown bool
+	}{
+		"moved":           {event: refused("?MOVED 7 g3"), writes: true, resent: true},
+		"no leader":       {event: refused("?CLUSTERDOWN no leader"), writes: true, resent: true},
+		"unknown":         {event: refused("?UNKNOWN timeout"), writes: true, unknown: true},
+		"denied":          {event: refused("?NOPERM no"), writes: true},
+		"goodbye":         {event: lost(errGoodbye), writes: true, resent: true},
+		"write is cut":    {event: lost(io.EOF), writes: true, unknown: true},
+		"read is cut too": {event: lost(io.EOF), resent: true},
+	} {
+		r := &NewCall(Caller{}, 7, nil, tt.writes).requests[0]
+		tt.event(r)
+		if unknown := errors.Is(r.err, api.ErrUnknownOutcome); r.done == tt.resent || unknown != tt.unknown {
+			t.Errorf("%s: got done %v and error %v, want resent %v and unknown %v", name, r.done, r.err, tt.resent, tt.unknown)
+		}
+	}
+}
+
+func TestOvertakenRequestIsNotResent(t *testing.T) {
+	var c Client
+	for _, slot := range []int{1, 2, 1} {
+		r := &NewCall(Caller{}, slot, nil, true).requests[0]
+		r.refused([]byte("?TRYAGAIN busy\r\n"))
+		c.requests = append(c.requests, r)
+	}
+	c.requests[2].finish([]byte("+OK\r\n"), nil)
+	if c.failOvertaken(); !c.requests[0].done || c.requests[1].done {
+		t.Errorf("got done %v and %v, want only the first request to be final", c.requests[0].done, c.requests[1].done)
+	}
+}
+
+func TestTiles(t *testing.T) {
+	const last = resp.Slots - 1
+	for _, tt := range []struct {
+		bounds []int
+		want   bool
+	}{
+		{[]int{0, last}, true}, {[]int{100, last, 0, 99}, true},
+		{nil, false}, {[]int{0, 99, 101, last}, false}, {[]int{0, 100, 100, last}, false}, {[]int{0, 99, 99, last - 1}, false},
+	} {
+		var parts []part
+		for r := range slices.Chunk(tt.bounds, 2) {
+			parts = append(parts, part{held: shard.Table{{Slots: shard.Range{First: r[0], Last: r[1]}}}})
+		}
+		if got := tiles(parts); got != tt.want {
+			t.Errorf("%v: got %v, want %v", tt.bounds, got, tt.want)
+		}
+	}
+}

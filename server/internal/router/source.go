@@ -1,0 +1,146 @@
+package router
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp"
+)
+
+// An EventKind is the type of an Event. The values are part of the wire format.
+type EventKind uint8
+
+// The kinds of events.
+const (
+	KeyChanged   EventKind = iota + 1 // Name is the key
+	AllChanged                        // any key may have changed
+	Notification                      // Name is the channel
+	ShardMessage                      // Name is the channel
+)
+
+// An Event is what a feed carries.
+type Event struct {
+	Kind          EventKind
+	Name, Payload []byte
+	// Client is set in a KeyChanged that a routed client has caused: it is the client's ID on its own node.
+	Client int64
+}
+
+// A Follower is the routed session of another node's feed.
+type Follower interface {
+	// Push queues a complete message without blocking. It must not retain the message.
+	Push(message []byte)
+}
+
+// A Source sends this group's events to the routers that follow it. It costs nothing without followers. It is safe
+// for concurrent use.
+type Source struct {
+	// Listen subscribes to the changes of keys; see fsm.Machine.
+	Listen func(notify func([]fsm.Event)) (stop func())
+
+	origins           sync.Map // the ID of a routed session to that of its client
+	changes, messages followers
+
+	mu   sync.Mutex // serializes Follow and Leave
+	stop func()     // guarded by mu; set while there are followers of changes
+}
+
+// followers is a list that is replaced rather than modified.
+type followers struct{ list atomic.Pointer[[]Follower] }
+
+func (fs *followers) load() []Follower {
+	if list := fs.list.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+func (fs *followers) add(f Follower) {
+	list := append(slices.Clone(fs.load()), f)
+	fs.list.Store(&list)
+}
+
+func (fs *followers) remove(f Follower) {
+	list := slices.DeleteFunc(slices.Clone(fs.load()), func(other Follower) bool { return other == f })
+	fs.list.Store(&list)
+}
+
+func (fs *followers) push(w *resp.Writer) {
+	for _, f := range fs.load() {
+		f.Push(w.Bytes())
+	}
+}
+
+// Follow sends f the events of one kind until Leave.
+func (s *Source) Follow(kind FeedKind, f Follower) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if kind == Messages {
+		s.messages.add(f)
+		return
+	}
+	if s.changes.add(f); s.stop == nil {
+		s.stop = s.Listen(s.onChanges)
+	}
+}
+
+// Leave undoes Follow.
+func (s *Source) Leave(f Follower) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.messages.remove(f)
+	if s.changes.remove(f); len(s.changes.load()) == 0 && s.stop != nil {
+		s.stop()
+		s.stop = nil
+	}
+}
+
+// SetOrigin records which client a routed session serves, until ForgetOrigin.
+func (s *Source) SetOrigin(session, client int64) { s.origins.Store(session, client) }
+
+// ForgetOrigin undoes SetOrigin.
+func (s *Source) ForgetOrigin(session int64) { s.origins.Delete(session) }
+
+// Origin returns the ID of the client behind a session, which is the session's own unless it is routed.
+func (s *Source) Origin(session int64) int64 {
+	if client, ok := s.origins.Load(session); ok {
+		return client.(int64)
+	}
+	return session
+}
+
+func (s *Source) onChanges(events []fsm.Event) {
+	w := resp.NewWriter(3, nil)
+	for i := range events {
+		if e := &events[i]; e.Kind == fsm.Flushed || e.Kind == fsm.Replaced {
+			writeEvent(w, AllChanged, nil, nil)
+		} else {
+			writeEvent(w, KeyChanged, e.Key, number(s.Origin(e.Client)))
+		}
+	}
+	s.changes.push(w)
+}
+
+// ChangeAll makes the followers flush their clients' caches. It never blocks.
+func (s *Source) ChangeAll() { s.onChanges([]fsm.Event{{Kind: fsm.Replaced}}) }
+
+// WantsMessages reports whether Publish has any effect.
+func (s *Source) WantsMessages() bool { return len(s.messages.load()) > 0 }
+
+// Publish sends a Notification or a ShardMessage. It never blocks.
+func (s *Source) Publish(kind EventKind, channel, payload []byte) {
+	if s.WantsMessages() {
+		w := resp.NewWriter(3, nil)
+		writeEvent(w, kind, channel, payload)
+		s.messages.push(w)
+	}
+}
+
+func writeEvent(w *resp.Writer, kind EventKind, name, payload []byte) {
+	w.Push(3)
+	w.Int(int64(kind))
+	w.Bulk(name)
+	w.Bulk(payload)
+}

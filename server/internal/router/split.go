@@ -1,0 +1,112 @@
+package router
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// Split returns the call of a command that is declared SplitsBySlot, with one request for each of its slots.
+func Split(caller Caller, decl *spec.Command, args [][]byte) (*Call, error) {
+	step := max(decl.Keys[0].Step, 1)
+	keys, ok := spec.Keys(nil, decl, args)
+	if !ok || (len(args)-1)%step != 0 {
+		return nil, resp.WrongArity(decl.FullName())
+	}
+	c := &Call{caller: caller, writes: decl.Kind == spec.Write, order: make([]int32, len(keys))}
+	bySlot := make(map[int]int32)
+	for k, key := range keys {
+		slot := resp.Slot(args[key.Pos])
+		i, seen := bySlot[slot]
+		if !seen {
+			i = int32(len(c.requests))
+			bySlot[slot] = i
+			c.requests = append(c.requests, request{call: c, slot: slot, args: args[:1:1]})
+		}
+		c.order[k] = i
+		c.requests[i].args = append(c.requests[i].args, args[key.Pos:][:step]...)
+	}
+	rest := args[keys[len(keys)-1].Pos+step:] // such as the path of JSON.MGET
+	for i := range c.requests {
+		c.requests[i].args = append(c.requests[i].args, rest...)
+	}
+	return c, nil
+}
+
+// result returns the outcome of a call whose requests are all done.
+func (c *Call) result() ([]byte, error) {
+	first := &c.requests[0]
+	if c.order == nil {
+		return first.reply, first.err
+	}
+	if failed, applied := c.failure(); failed != nil && applied && c.writes {
+		return nil, partlyApplied(failed.failure())
+	} else if failed != nil {
+		return failed.reply, failed.err
+	}
+	w := resp.NewWriter(2, nil)
+	switch first.reply[0] {
+	case ':':
+		w.Int(c.sum())
+	case '*':
+		c.interleave(w)
+	default:
+		return first.reply, nil
+	}
+	return w.Bytes(), nil
+}
+
+// failure returns the first request that has failed, if any, and reports whether any request may have taken effect.
+func (c *Call) failure() (failed *request, applied bool) {
+	for i := range c.requests {
+		r := &c.requests[i]
+		err := r.failure()
+		if applied = applied || err == nil || errors.Is(err, api.ErrUnknownOutcome); failed == nil && err != nil {
+			failed = r
+		}
+	}
+	return failed, applied
+}
+
+// failure returns the refusal or the error reply of a request that is done.
+func (r *request) failure() error {
+	if r.err == nil && r.reply[0] == '-' {
+		return resp.Error(bytes.TrimSpace(r.reply[1:]))
+	}
+	return r.err
+}
+
+// partlyApplied returns the error for a write that has failed in some groups or slots, but not in all.
+func partlyApplied(cause error) error {
+	if errors.Is(cause, api.ErrUnknownOutcome) {
+		return cause
+	}
+	return &api.UnavailableError{Err: api.ErrUnknownOutcome, Cause: fmt.Sprintf("it has failed for some of its keys (%v)", cause)}
+}
+
+func (c *Call) sum() (total int64) {
+	for i := range c.requests {
+		n, _ := strconv.ParseInt(string(bytes.TrimSpace(c.requests[i].reply[1:])), 10, 64)
+		total += n
+	}
+	return total
+}
+
+// interleave writes the elements of the replies in the order of the command's keys.
+func (c *Call) interleave(w *resp.Writer) {
+	elements := make([][]byte, len(c.requests))
+	for i := range c.requests {
+		_, elements[i], _ = resp.ArrayHeader(c.requests[i].reply)
+	}
+	w.Array(len(c.order))
+	for _, i := range c.order {
+		n := resp.Len(elements[i])
+		w.Raw(elements[i][:n])
+		elements[i] = elements[i][n:]
+	}
+}

@@ -1,0 +1,45 @@
+package server
+
+import (
+	"io"
+	"net"
+
+	"github.com/raftkv/raftkv/server/internal/listener"
+	"github.com/raftkv/raftkv/server/internal/router"
+	"github.com/raftkv/raftkv/server/internal/tunnel"
+)
+
+// routedPerClient limits the routed sessions of a node to this multiple of maxclients. A node may serve the clients of
+// all nodes of the other groups.
+const routedPerClient = 16
+
+// serveRouters serves the connections of routers until Shutdown. Their commands pass through redcon like any others.
+func (s *Server) serveRouters() {
+	ln := s.shared.TunnelListener
+	if s.shared.Tunnels != nil {
+		s.shared.Tunnels.Handle(ln.Serve)
+	}
+	go func() { _ = listener.Serve(ln, s.admitRouted) }() // fails when Shutdown closes ln
+}
+
+// admitRouted starts a routed session, or ends the connection in a way that lets the router try another node.
+func (s *Server) admitRouted(nc net.Conn, replies io.Writer) listener.Client {
+	c := nc.(*tunnel.Conn)
+	if c.Local() { // Shutdown waits for the client behind it
+		return s.shared.ConnectRouted(c, replies, func() {})
+	}
+	s.mu.Lock()
+	admitted := !s.closed && s.shared.Routed.Open() < routedPerClient*s.shared.Settings.MaxClients.Load()
+	if admitted {
+		s.work.Add(1)
+	}
+	s.mu.Unlock()
+	if admitted {
+		return s.shared.ConnectRouted(c, replies, s.work.Done)
+	}
+	go func() {
+		_, _ = io.WriteString(c, router.Goodbye)
+		c.Close()
+	}()
+	return nil
+}

@@ -1,0 +1,186 @@
+package session
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/pubsub"
+	"github.com/raftkv/raftkv/server/internal/router"
+	"github.com/raftkv/raftkv/server/internal/tracking"
+	"github.com/raftkv/raftkv/server/internal/tunnel"
+)
+
+// This file is a plain client's side of routing between groups, apart from the data commands with keys, which the batch
+// routes. routed.go is the other side.
+
+const errKeyspaceInMulti resp.Error = "ERR with several groups, a transaction stays within one slot, and cannot use all keys"
+
+// messagesTimeout is how long a feed of messages stays at a node that has no leader. It outlasts an election.
+const messagesTimeout = 5 * time.Second
+
+// initRouter creates the router and its feeds. It connects to nothing yet.
+func (sh *Shared) initRouter() {
+	sh.TunnelListener, sh.source.Listen = tunnel.NewListener(), sh.Machine.Listen
+	sh.Router = router.New(router.Config{
+		Tunnels: sh.Tunnels, Loopback: sh.TunnelListener.Loopback, Shards: sh.routeConfig.ShardState,
+		HoldMoves: func(kind api.HoldKind) { sh.Groups.HoldMoves(kind) }, Wait: sh.routeConfig.Wait(), Log: sh.Log,
+	})
+	sh.changes = sh.Router.NewFeeds(router.FeedConfig{
+		Kind: router.Changes, Timeout: tracking.StaleTimeout, Needed: sh.Tracking.Active, Deliver: sh.onRelayedEvent,
+		Gap: func(string, bool) { sh.Tracking.FlushAll() },
+	})
+	sh.messages = sh.Router.NewFeeds(router.FeedConfig{
+		Kind: router.Messages, Timeout: messagesTimeout, Needed: func() bool { return sh.PubSub.Clients() > 0 }, Deliver: sh.onRelayedEvent,
+		Gap: func(group string, starts bool) {
+			if !starts {
+				sh.Log.Warn("lost the keyspace notifications and shard messages of another group; reconnecting", "group", group)
+			}
+		},
+	})
+	sh.Machine.OnShards(func(_, _ *shard.State) {
+		sh.changes.GroupsChanged()
+		sh.messages.GroupsChanged()
+	})
+}
+
+// onRelayedEvent passes an event of another group to this node's clients.
+func (sh *Shared) onRelayedEvent(e router.Event) {
+	switch e.Kind {
+	case router.KeyChanged:
+		sh.Tracking.Invalidate(e.Name, e.Client)
+	case router.AllChanged:
+		sh.Tracking.FlushAll()
+	case router.Notification:
+		sh.PubSub.DeliverRelayed(e.Name, e.Payload)
+	case router.ShardMessage:
+		sh.PubSub.DeliverShard(e.Name, e.Payload, 0)
+	}
+}
+
+// DeliverNotification sends a keyspace notification to this node's subscribers, and to the routers that follow it.
+func (sh *Shared) DeliverNotification(channel, message []byte, by int64) int {
+	sh.source.Publish(router.Notification, channel, message)
+	return sh.PubSub.Deliver(channel, message, by)
+}
+
+// HasFollowers reports whether a router of another group wants this group's notifications and shard messages.
+func (sh *Shared) HasFollowers() bool { return sh.source.WantsMessages() }
+
+// routesKeys reports whether the client's keys may be in other groups.
+func (s *Session) routesKeys() bool { return s.ShardState().Sharded() && s.Routes() }
+
+// routePlain is the part of the route stage for a client that sees all groups as one Redis.
+func (s *Session) routePlain(c *call) error {
+	switch {
+	case s.routesKeys() && router.CoversKeyspace(c.decl):
+		if s.txn != nil {
+			return errKeyspaceInMulti
+		}
+		c.cmd = &Command{Command: *c.decl, Run: runOnAllGroups}
+	case s.routesKeys() || s.routed != nil:
+		s.supplyScript(c)
+	}
+	return nil
+}
+
+func runOnAllGroups(s *Session, args [][]byte, w *resp.Writer) error {
+	err := s.batch.UseRouter(nil, func(ctx context.Context, c *router.Client, caller router.Caller) error {
+		return c.Keyspace(ctx, caller, args, w)
+	})
+	if decl := s.shared.Catalog.Find(args); decl != nil && decl.IsFlush() && s.shared.Tracking.Active() {
+		s.shared.Tracking.FlushAll()
+		s.shared.Tracking.Sync()
+	}
+	return err
+}
+
+// supplyScript turns an EVALSHA whose script this group lacks into an EVAL, if another group has the script.
+func (s *Session) supplyScript(c *call) {
+	decl, skip := c.decl.Bare()
+	if !strings.HasPrefix(decl.Name, "EVALSHA") || !s.ShardState().Sharded() {
+		return
+	}
+	name := c.args[skip+1]
+	if _, cached := s.shared.Machine.ScriptText(name); cached {
+		return
+	}
+	if key, keyed := spec.FirstKey(c.decl, c.args); keyed && s.CheckSlot(resp.Slot(key)) != nil {
+		return // the slot's group looks for it
+	}
+	s.batch.Flush() // an earlier command may bring the script
+	text, found := s.shared.Machine.ScriptText(name)
+	if !found {
+		_ = s.batch.UseRouter(nil, func(ctx context.Context, c *router.Client, caller router.Caller) error {
+			text, found = c.FindScript(ctx, caller, name)
+			return nil
+		})
+	}
+	if !found {
+		return
+	}
+	args := slices.Clone(c.args)
+	args[skip], args[skip+1] = []byte(strings.Replace(decl.Name, "SHA", "", 1)), text
+	if eval, err := s.shared.Machine.Lookup(args); err == nil && s.Account().Check(eval, args).Reason == acl.Allowed {
+		c.args, c.decl, s.args = args, eval, args
+	}
+}
+
+// watchElsewhere implements WATCH for the keys of another group.
+func (s *Session) watchElsewhere(keys [][]byte) (versions []uint64, err error) {
+	err = s.batch.UseRouter(keys[0], func(ctx context.Context, c *router.Client, caller router.Caller) error {
+		versions, err = c.Watch(ctx, caller, keys)
+		return err
+	})
+	return versions, err
+}
+
+// publishElsewhere implements SPUBLISH for a channel of another group.
+func (s *Session) publishElsewhere(args [][]byte) (receivers int, err error) {
+	err = s.batch.UseRouter(args[1], func(ctx context.Context, c *router.Client, caller router.Caller) error {
+		receivers, err = c.Publish(ctx, caller, args)
+		return err
+	})
+	return receivers + s.shared.PubSub.Subscribers(pubsub.Shard, args[1]), err
+}
+
+// followMessages makes the other groups' notifications and shard messages reach a new subscription, if it can match any.
+func (s *Session) followMessages(k pubsub.Kind, name []byte) {
+	if s.IsPlain() && (k != pubsub.Channel || bytes.HasPrefix(name, []byte("__"))) {
+		s.shared.messages.Start(s.startContext())
+	}
+}
+
+// startContext returns the context in which the client waits for feeds to start. EXEC must not wait.
+func (s *Session) startContext() context.Context {
+	if !s.executing {
+		return s.ctx
+	}
+	ctx, cancel := context.WithCancel(s.ctx)
+	cancel()
+	return ctx
+}
+
+// ErrOneGroup is returned by AllDatabases if this node's own statistics cover what the client sees.
+var ErrOneGroup = errors.New("the client sees one group")
+
+// AllDatabases returns the statistics of the databases over all groups.
+func (s *Session) AllDatabases() (databases []fsm.DBStats, err error) {
+	if !s.routesKeys() || s.nodeOnly {
+		return nil, ErrOneGroup
+	}
+	refused := s.batch.UseRouter(nil, func(ctx context.Context, c *router.Client, caller router.Caller) error {
+		databases, err = c.Databases(ctx, caller)
+		return nil // INFO still succeeds
+	})
+	return databases, errors.Join(refused, err)
+}
