@@ -126,8 +126,8 @@ long-histories: #: draw sequences of promote, failback, recover, restore, wipe a
 
 # Benchmarks
 bench: build ## compare speed and memory with Redis, Valkey and etcd; needs a quiet machine
-	$(if $(findstring groups,$(or $(ONLY),groups)),$(GO) build -tags slowdisk -ldflags "$(LDFLAGS)" -o .build/raftkv-slowdisk ./cmd/raftkv)
-	export PATH="$(CURDIR)/.build/etcd/usr/bin:$$PATH" && $(call HARNESS,bench/run) \
+	$(if $(findstring groups,$(or $(ONLY),groups))$(findstring router,$(ONLY)),$(GO) build -tags slowdisk -ldflags "$(LDFLAGS)" -o .build/raftkv-slowdisk ./cmd/raftkv)
+	export PATH="$(CURDIR)/.build/etcd/usr/bin:$(CURDIR)/.build/twemproxy/usr/sbin:$$PATH" && $(call HARNESS,bench/run) \
 		-rounds $(or $(ROUNDS),0) -long $(or $(LONG),0) -only "$(ONLY)" -without "$(WITHOUT)" -data "$(DATA)" \
 		-json-module "$(abspath $(JSON_MODULE))" -bloom-module "$(abspath $(BLOOM_MODULE))" \
 		-keys $(or $(KEYS),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) -slow .build/raftkv-slowdisk

@@ -139,8 +139,9 @@ nightly)
 bench)
 	redis
 	servers redis-server=8.8.0 valkey-server=9.1.0
-	debian g++ libhnswlib-dev valgrind
+	debian g++ libhnswlib-dev libyaml-0-2 valgrind
 	unpack etcd etcd-server usr/bin/etcd
+	unpack twemproxy nutcracker usr/sbin/nutcracker
 	;;
 release)
 	redis

@@ -28,7 +28,7 @@ type Options struct {
 	RaftKV string    // the binary under test
 	// Baseline is another RaftKV binary that most parts measure too, or empty.
 	Baseline string
-	Slow     string   // RaftKV built with the slowdisk tag; required for the part "groups"
+	Slow     string   // RaftKV built with the slowdisk tag; required for the parts "groups" and "router"
 	Self     string   // a binary that runs package echo when peers.EchoEnv is set
 	Work     string   // an empty directory for data, on a real disk
 	Flags    []string // extra flags for all RaftKV nodes
@@ -67,6 +67,7 @@ var parts = []part{
 	{"kill", "time to the next write after kill -9 of the leader", (*runner).kill},
 	{"distance", "latency and throughput with 1, 4 and 20 ms between the nodes", (*runner).distance},
 	{"groups", "writes to slow disks with 1, 2 and 4 groups", (*runner).groups},
+	{"router", "the cost of routing a plain client among groups, compared with twemproxy in front of Redis", (*runner).router},
 }
 
 // PartNames returns the name and description of each part.

@@ -86,6 +86,7 @@ var comparisonTables = []string{
 	"CPU per request of the busiest node", "Large data", "Resident memory at rest", "A round trip of",
 	"JSON and Bloom filters: requests per second", "JSON and Bloom filters: resident memory",
 	"vectors of 128 dimensions", "vectors of 768 dimensions", "Queries that match",
+	"Routing, with groups of 1", "Routing, with groups of 3", "Routing: time of a pipeline",
 }
 
 // checkComparisons expects figures of RaftKV in every table, and a verdict and a peer where they
@@ -100,7 +101,8 @@ func checkComparisons(t *testing.T, res *bench.Results) {
 		}
 	}
 	for _, c := range res.Comparisons {
-		if _, judged := c.Met(); judged != (c.Goal != 0) || !c.Absolute && len(c.Rounds) < 2 && !strings.HasSuffix(c.Table, "follower") {
+		if _, judged := c.Met(); judged != (c.Goal != 0) || !c.Absolute && len(c.Rounds) < 2 && !strings.HasSuffix(c.Table, "follower") &&
+			!strings.HasPrefix(c.Table, "Routing") {
 			t.Errorf("%+v", c)
 		}
 	}

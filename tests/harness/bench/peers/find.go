@@ -20,6 +20,7 @@ var sources = map[string]struct {
 	"redis-server":    {[]string{"redis-server", "redis-check-rdb"}, "redis-tools", ""},
 	"redis-benchmark": {[]string{"redis-benchmark"}, "redis-tools", "--version"},
 	"etcd":            {[]string{"etcd"}, "etcd-server", "--version"},
+	"nutcracker":      {[]string{"nutcracker"}, "nutcracker", "--version"},
 	"valgrind":        {[]string{"valgrind"}, "valgrind", "--version"},
 }
 

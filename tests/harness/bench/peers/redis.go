@@ -200,17 +200,20 @@ func (e *EchoServer) start(ctx context.Context) (err error) {
 	if err := e.launch(n); err != nil {
 		return err
 	}
-	return e.await(ctx, startTimeout, func() error {
-		c, err := load.Dial(ctx, e.addr)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		if err := c.Deadline(time.Now().Add(time.Second)); err != nil {
-			return err
-		}
-		return c.Do([]byte("PING"))
-	})
+	return e.await(ctx, startTimeout, func() error { return ping(ctx, e.addr) })
+}
+
+// ping sends PING without the handshake of a client library, which not every server knows.
+func ping(ctx context.Context, addr string) error {
+	c, err := load.Dial(ctx, addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if err := c.Deadline(time.Now().Add(time.Second)); err != nil {
+		return err
+	}
+	return c.Do([]byte("PING"))
 }
 
 // Addr returns the server's address.
