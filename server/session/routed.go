@@ -14,9 +14,11 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/listener"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
+	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/internal/router"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
 )
@@ -81,6 +83,16 @@ func (s *Session) dispatchRouted(args [][]byte) {
 	default:
 		s.dispatchDeclared(args)
 		s.routed.timeout = 0
+	}
+}
+
+// refuseDiscarded answers the request that a discarded frame belongs to. The frame may have been any part of it, so the
+// session ends.
+func (s *Session) refuseDiscarded(f *request.Frame) {
+	if s.closing = true; f.TooLarge {
+		s.replyError(route.TooLarge(s.shared.Settings.MaxCommand.Load()))
+	} else {
+		s.replyError(memoryRefusal(f.Oversized))
 	}
 }
 

@@ -44,9 +44,8 @@ func (s *Session) runPipeline(frames []request.Frame) {
 	for i := range s.frames {
 		s.index = i
 		switch f := &s.frames[i]; {
-		case (f.TooLarge || f.NoMemory) && s.routed != nil && s.txn != nil: // a queued command has no reply
-			s.batch.Refusal = api.ErrOverloaded
-			continue
+		case s.routed != nil && (f.TooLarge || f.NoMemory):
+			s.refuseDiscarded(f)
 		case f.TooLarge:
 			s.markDirty()
 			s.replyError(route.TooLarge(s.shared.Settings.MaxCommand.Load()))

@@ -373,3 +373,18 @@ func (c *counters) increment() error {
 	}
 	return nil
 }
+
+func TestRouterLeavesFollowersThatRefuseSessions(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 1, 1, "--follower-mode", "forward")
+	g2 := s.Add("g2", 3)
+	s.Move(resp.Slot("g2"), resp.Slot("g2"), "g2")
+	for _, n := range g2.Nodes {
+		if n != g2.Leader() {
+			n.MustDo("RAFT.NODE", "CONFIG", "SET", "maxclients", 1) // and so 16 routed sessions
+		}
+	}
+	for i := range 40 {
+		dialPlain(t, s.Home.Nodes[0]).do("INCR {g2}n", fmt.Sprint(i+1))
+	}
+}

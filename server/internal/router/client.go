@@ -21,6 +21,7 @@ type Client struct {
 	requests []*request
 	buf      []byte // holds the replies that have been received
 	unread   int    // the number of replies in buf that Reply has not returned
+	received int    // the total size of the replies
 	rounds   int    // of retries
 }
 
@@ -176,13 +177,31 @@ func (c *Client) await(ctx context.Context, r *request) {
 }
 
 func (c *Client) receive(s *stream) {
-	r, before := s.pending[s.answered], cap(c.buf)
-	if c.buf = s.receive(c.buf); cap(c.buf) != before {
-		c.charge(cap(c.buf))
-	}
-	if r.done && r.err == nil {
+	r, before := s.pending[s.answered], len(c.buf)
+	c.buf = s.receive(c.buf)
+	switch {
+	case r.done && r.err == nil:
 		c.unread++
+	case r.done: // its outcome is unknown
+		c.router.reportFailure(s.group, s.link)
 	}
+	if c.received += len(c.buf) - before; c.received >= minCharged {
+		c.chargeReplies()
+	}
+}
+
+// minCharged is the size of the replies so far from which they are charged. Smaller ones do not wait for the client.
+const minCharged = 16 << 10
+
+// chargeReplies reports the replies that are held here, and those that may have arrived in the tunnels.
+func (c *Client) chargeReplies() {
+	held := cap(c.buf)
+	for _, s := range c.streams {
+		if s.busy() {
+			held += tunnel.Window
+		}
+	}
+	c.charge(held)
 }
 
 // Settle waits until all calls have their outcomes.
@@ -214,9 +233,11 @@ func (c *Client) End() {
 	}
 	if c.buf = c.buf[:0]; cap(c.buf) > maxKeptBytes {
 		c.buf = nil
+	}
+	if c.received >= minCharged {
 		c.charge(0)
 	}
-	c.unread, c.rounds = 0, 0
+	c.unread, c.received, c.rounds = 0, 0, 0
 }
 
 // Close ends the client's routed sessions. The Client can be used again.

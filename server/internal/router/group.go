@@ -22,6 +22,8 @@ const (
 	followerGrace = 50 * time.Millisecond
 	// dialTimeout limits a connection attempt, which may outlast the probe that began it.
 	dialTimeout = 3 * time.Second
+	// A node that has failed commands is avoided for minPenalty, and twice as long after each further failure.
+	minPenalty, maxPenalty = 10 * time.Second, 5 * time.Minute
 	// idleTimeout is how long a tunnel without clients stays open.
 	idleTimeout = 30 * time.Second
 )
@@ -32,6 +34,7 @@ type fitness uint8
 const (
 	unreachable fitness = iota
 	reachable           // it has no leader or is behind, but can serve local reads and wait for an election
+	avoided             // it passes barriers, but has failed commands
 	leading
 	// following is best: a follower hides the death of its leader from the commands in flight, and takes work from it.
 	following
@@ -47,6 +50,7 @@ type group struct {
 	chosen  *tunnel.Link  // nil if no node answers
 	changed chan struct{} // closed and replaced after each round of probes
 	wanted  bool          // a client has asked for a link since the last round
+	failed  *tunnel.Link  // commands have failed on it since the last round began; may be nil
 
 	// Only watch uses these.
 	nodes   map[nodeID]*node
@@ -58,7 +62,11 @@ type nodeID struct{ group, id, addr string }
 // A node is the tunnel to one node of a group.
 type node struct {
 	dial func(context.Context) (*tunnel.Link, error)
-	used time.Time // when it was last needed; only watch uses it
+
+	// Only watch uses these.
+	used       time.Time     // when it was last needed
+	penalty    time.Duration // the length of the last penalty
+	avoidUntil time.Time
 
 	mu      sync.Mutex
 	link    *tunnel.Link  // guarded by mu; may be nil or closed
@@ -73,6 +81,7 @@ func newGroup(r *Router, name string) *group {
 // watch keeps a fit node chosen, until no client has needed the group for idleTimeout.
 func (g *group) watch() {
 	for wanted := time.Now(); ; {
+		g.penalize()
 		link := g.choose()
 		if !g.publish(link, &wanted) {
 			break
@@ -116,13 +125,39 @@ func (g *group) publish(link *tunnel.Link, wanted *time.Time) bool {
 	return true
 }
 
+// penalize avoids the current node for a while if commands have failed there, or its tunnel has ended. A probe does not
+// show every fault: a follower with a full disk passes barriers, and a link may drop only large packets.
+func (g *group) penalize() {
+	g.router.mu.Lock()
+	failed := g.chosen != nil && (g.failed == g.chosen || g.chosen.Closed())
+	g.failed = nil
+	g.router.mu.Unlock()
+	n, now := g.current, time.Now()
+	if !failed || now.Before(n.avoidUntil) {
+		return
+	}
+	if now.Sub(n.avoidUntil) > maxPenalty {
+		n.penalty = 0
+	}
+	n.penalty = min(max(2*n.penalty, minPenalty), maxPenalty)
+	n.avoidUntil = now.Add(n.penalty)
+}
+
+// rank lowers the fitness of a node that is being avoided.
+func (n *node) rank(f fitness) fitness {
+	if time.Now().Before(n.avoidUntil) {
+		return min(f, avoided)
+	}
+	return f
+}
+
 // choose returns the link to the fittest node, or nil. It keeps the current node among equals, because a change flushes
 // client-side caches.
 func (g *group) choose() *tunnel.Link {
 	candidates, best := g.candidates(), unreachable
 	if !slices.Contains(candidates, g.current) {
 		g.current = nil
-	} else if best = g.current.probe(g.router.ctx); best == unreachable {
+	} else if best = g.current.rank(g.current.probe(g.router.ctx)); best == unreachable {
 		g.current = nil
 	}
 	if best < following {
@@ -180,8 +215,8 @@ func (g *group) fittest(nodes []*node) (best *node, f fitness) {
 	for range nodes {
 		select {
 		case r := <-results:
-			if r.fitness > f {
-				best, f = r.node, r.fitness
+			if ranked := r.node.rank(r.fitness); ranked > f {
+				best, f = r.node, ranked
 			}
 		case <-grace:
 			return best, f

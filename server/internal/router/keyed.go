@@ -60,7 +60,7 @@ func (c *Client) Block(ctx context.Context, call *Call, until time.Time) ([]byte
 		s, sent := r.stream, time.Now()
 		stop := context.AfterFunc(ctx, s.conn.Hangup)
 		c.receive(s)
-		if s.spoiled = !stop() || s.spoiled; time.Since(sent) > time.Second && r.retry == always {
+		if s.spoiled = !stop() || s.spoiled; time.Since(sent) > time.Second && r.retry != anotherNode {
 			r.deadline = time.Time{} // it has waited for data, and not for a node
 		}
 	}

@@ -20,6 +20,7 @@ type retry uint8
 const (
 	always      retry = iota // until its deadline
 	anotherNode              // if the group is now served by another node
+	reconnect                // like always, because its session has ended
 )
 
 // maxRetryPause limits the growing pause between the rounds of retries.
@@ -50,7 +51,7 @@ func (r *request) lost(cause error) {
 		r.finish(nil, &api.UnavailableError{Err: api.ErrUnknownOutcome, Cause: "the connection to group " + r.group + " was lost"})
 		return
 	}
-	r.retry, r.err = always, errUnreachable(r.group)
+	r.retry, r.err = reconnect, errUnreachable(r.group)
 }
 
 func errUnreachable(group string) error {
@@ -120,7 +121,10 @@ func (c *Client) mayRetry(ctx context.Context, r *request, replaced map[*tunnel.
 	if time.Now().After(r.deadline) {
 		return false
 	}
-	if r.retry == always {
+	if r.retry == reconnect && c.rounds > 1 { // a new session has ended too, as it does during a shutdown
+		c.router.reportFailure(r.group, r.link)
+	}
+	if r.retry != anotherNode {
 		return true
 	}
 	if _, known := replaced[r.link]; !known {

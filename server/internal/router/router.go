@@ -118,17 +118,19 @@ func (r *Router) replaces(ctx context.Context, name string, failed *tunnel.Link)
 		if l != failed || changed == nil {
 			return l != failed
 		}
-		r.probeNow(name)
+		r.reportFailure(name, failed)
 		wait(ctx, changed, 3*probeTimeout)
 	}
 	l, _ := r.link(name)
 	return l != failed
 }
 
-func (r *Router) probeNow(name string) {
+// reportFailure makes a group's commands go to another node than that of l, if there is a healthy one. It does not wait.
+func (r *Router) reportFailure(name string, l *tunnel.Link) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if g := r.groups[name]; g != nil {
+	if g := r.groups[name]; g != nil && g.chosen == l {
+		g.failed = l
 		signal(g.recheck)
 	}
 }

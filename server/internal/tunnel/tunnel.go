@@ -16,6 +16,9 @@ import (
 	"github.com/hashicorp/yamux"
 )
 
+// Window is the most unread input that a Conn holds, in bytes.
+const Window = 256 << 10
+
 // ErrNotSent is returned by a Write none of whose bytes can have reached the peer.
 var ErrNotSent = errors.New("the connection had already ended")
 
@@ -39,7 +42,7 @@ func NewLink(nc net.Conn) *Link {
 
 func config() *yamux.Config {
 	c := yamux.DefaultConfig()
-	c.LogOutput = io.Discard
+	c.LogOutput, c.MaxStreamWindowSize = io.Discard, Window
 	// A ping can queue behind the windows of many streams, so pings only generate traffic, and the wire detects silence.
 	c.KeepAliveInterval, c.ConnectionWriteTimeout = pingInterval, time.Minute
 	return c
@@ -113,6 +116,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 		return 0, net.ErrClosed
 	}
 	n, err := c.Stream.Read(b)
+	c.Shrink() // an idle connection holds no buffer
 	return n, c.translate(err)
 }
 
