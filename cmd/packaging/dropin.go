@@ -116,5 +116,5 @@ func dropInFiles(b *binary) (all []file, err error) {
 	for _, name := range strings.Fields(applets) {
 		all = append(all, file{name: "usr/bin/" + name, mode: 0o777, link: "busybox"})
 	}
-	return all, nil
+	return append(all, otherImagesFiles()...), nil
 }

@@ -44,8 +44,8 @@ func unpackDropIn(t *testing.T) {
 		}
 		proc.Must(t, os.Mkdir(root, 0o755))
 		unpackImage(t, archives[0], root, &dropIn.config)
-		for _, mountPoint := range []string{"dev", "lib", "lib64", "opt", "proc"} {
-			proc.Must(t, os.Mkdir(filepath.Join(root, mountPoint), 0o755))
+		for _, mountPoint := range []string{"dev", "lib", "lib64", "opt/bitnami/redis/mounted-etc", "proc", "run/secrets", "bitnami/redis/data", "var/lib/redis"} {
+			proc.Must(t, os.MkdirAll(filepath.Join(root, mountPoint), 0o755))
 		}
 		proc.Must(t, os.WriteFile(filepath.Join(root, "etc/hosts"), nil, 0o644))
 		dropIn.root, dropIn.sbom = root, strings.TrimSuffix(archives[0], ".docker.tar")+".cdx.json"
@@ -67,7 +67,9 @@ type service struct {
 	conf     string // mounted read-only at /usr/local/etc/redis/redis.conf
 	password string // what the application uses
 
-	volume string // the directory on the host
+	volume  string            // the directory on the host
+	mountAt string            // where volume is mounted; empty for the image's volume, which is otherwise anonymous
+	mounted map[string]string // further read-only mounts, from the container's path to the host's
 }
 
 // project is a compose project: a network with DNS names.
@@ -164,14 +166,15 @@ func (p *project) run(s service, mounts map[string]string) *instance {
 	proc.Must(t, os.WriteFile(filepath.Join(etc, "redis", "redis.conf"), []byte(s.conf), 0o644))
 	readOnly := map[string]string{"/etc/hosts": p.hostsFile, "/usr/local/etc": etc}
 	maps.Copy(readOnly, mounts)
+	maps.Copy(readOnly, s.mounted)
 
 	script := `root=$1; mount --bind -o ro "$root" "$root"; mount --rbind /dev "$root/dev"
 		mount -t proc proc "$root/proc"; mount -t tmpfs tmpfs "$root/tmp"` + "\n"
 	for inside, outside := range readOnly {
 		script += fmt.Sprintf("mount --bind -o ro '%s' \"$root%s\"\n", outside, inside)
 	}
-	for inside := range dropIn.config.Volumes {
-		script += fmt.Sprintf("mount --bind '%s' \"$root%s\"\n", s.volume, inside)
+	for inside, outside := range s.volumes(t) {
+		script += fmt.Sprintf("mount --bind '%s' \"$root%s\"\n", outside, inside)
 	}
 	enter := []string{tool(t, "unshare"), "--root", dropIn.root, "--wd", dropIn.config.WorkingDir}
 	if s.caps != "" { // the runtime's chroot needs a capability too
@@ -183,6 +186,22 @@ func (p *project) run(s service, mounts map[string]string) *instance {
 	}
 	args := slices.Concat([]string{dropIn.root}, dropIn.config.Env, s.env, enter, s.userFlags(), dropIn.config.Entrypoint, command)
 	return &instance{p.start(&syscall.SysProcAttr{}, script+`shift; exec env -i "$@"`, args...), s, p}
+}
+
+// volumes maps the writable paths in the container to the host's.
+func (s service) volumes(t *testing.T) map[string]string {
+	all := map[string]string{}
+	for inside := range dropIn.config.Volumes {
+		if all[inside] = s.volume; s.mountAt != "" {
+			all[inside] = filepath.Join(t.TempDir(), strings.Repeat("0f", 32), "_data") // as Docker names it
+			proc.Must(t, os.MkdirAll(all[inside], 0o755))
+			proc.Must(t, os.Chmod(all[inside], 0o777|os.ModeSticky))
+		}
+	}
+	if s.mountAt != "" {
+		all[s.mountAt] = s.volume
+	}
+	return all
 }
 
 // userFlags returns the flags with which unshare and nsenter switch to the container's user.

@@ -27,11 +27,18 @@ func runConfig(args []string, env environment) error {
 	if len(args) > 0 && config.IsYAMLName(args[0]) {
 		args = append([]string{"--config"}, args...)
 	}
-	cfg, all, done, err := config.Explain(invocation(args, env))
+	in, style, err := styledInvocation(args, env)
+	if err != nil {
+		return err
+	}
+	cfg, all, done, err := config.Explain(in)
 	if err != nil || done {
 		return err
 	}
 	if err := checkNode(cfg); err != nil {
+		return err
+	}
+	if err := style.check(cfg); err != nil {
 		return err
 	}
 	if err := new(certStores).open(cfg, slog.New(slog.DiscardHandler)); err != nil {

@@ -8,6 +8,7 @@ import (
 	"syscall"
 
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/imagestyle/container"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 	"github.com/raftkv/raftkv/cmd/internal/rediscli"
 	"github.com/raftkv/raftkv/cmd/internal/service"
@@ -30,7 +31,7 @@ const initName = "raftkv-init"
 
 // runInit runs a container's command and returns the container's exit code.
 func runInit() int {
-	status, err := service.Init{Servers: []string{"redis-server", "valkey-server", "raftkv"}, User: redisUser}.Run(os.Args[1:])
+	status, err := service.Init{Servers: []string{"redis-server", "valkey-server", "raftkv"}}.Run(os.Args[1:])
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", initName, err)
 		return exitError
@@ -39,29 +40,37 @@ func runInit() int {
 }
 
 // dropRoot makes a drop-in node that was started as root take over its volume and continue as
-// redisUser. The binary does this rather than the entry point, which cannot see into sh -c or find
+// user. The binary does this rather than the entry point, which cannot see into sh -c or find
 // dir in a redis.conf. The two variables are the official image's. It opens and returns the log
 // file if that is in a directory of root's.
-func dropRoot(cfg *config.Config, env environment) (logFile *service.LogFile, err error) {
+func dropRoot(cfg *config.Config, env environment, user container.User) (logFile *service.LogFile, err error) {
 	if !cfg.DropIn || os.Geteuid() != 0 {
 		return nil, nil
 	}
-	if env.get("SKIP_DROP_PRIVS") != "" || !service.CanChangeUser() {
+	if staysRoot(env) {
 		cfg.Warnings = append(cfg.Warnings, "running as root, because SKIP_DROP_PRIVS is set or the container lacks the capabilities SETUID and SETGID")
 		return nil, nil
 	}
 	if env.get("SKIP_FIX_PERMS") == "" {
-		if err := volumeOf(cfg).GiveTo(redisUser); err != nil { // the files may be usable anyway, as on NFS
-			cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("cannot give the volume to user %d: %v", redisUser, err))
+		if err := volumeOf(cfg).GiveTo(user.UID); err != nil { // the files may be usable anyway, as on NFS
+			cfg.Warnings = append(cfg.Warnings, fmt.Sprintf("cannot give the volume to user %d: %v", user.UID, err))
 		}
 	}
 	if cfg.LogFile != "" && !cfg.Detaches(env.environ) && service.IsRootOnly(filepath.Dir(absPath(cfg.LogFile))) {
 		logFile, _ = service.OpenLog(cfg.LogFile) // logOutput tries again and reports the error
 	}
-	if err := service.BecomeUser(redisUser); err != nil {
-		return nil, fmt.Errorf("cannot switch to user %d: %w (set SKIP_DROP_PRIVS=1 to run as root)", redisUser, err)
+	return logFile, becomeUser(user)
+}
+
+func staysRoot(env environment) bool {
+	return env.get("SKIP_DROP_PRIVS") != "" || !service.CanChangeUser()
+}
+
+func becomeUser(user container.User) error {
+	if err := service.BecomeUser(user.UID, user.GID); err != nil {
+		return fmt.Errorf("cannot switch to user %d: %w (set SKIP_DROP_PRIVS=1 to run as root)", user.UID, err)
 	}
-	return logFile, nil
+	return nil
 }
 
 // explainDroppedRoot adds the cause and the cure to a permission error of a node that has given up
@@ -70,7 +79,7 @@ func explainDroppedRoot(err error) error {
 	if err == nil || !strings.Contains(err.Error(), syscall.EACCES.Error()) && !strings.Contains(err.Error(), syscall.EPERM.Error()) {
 		return err
 	}
-	return fmt.Errorf("%w (the node has given up root and runs as user %d: give that user access, or set SKIP_DROP_PRIVS=1)", err, redisUser)
+	return fmt.Errorf("%w (the node has given up root and runs as user %d: give that user access, or set SKIP_DROP_PRIVS=1)", err, os.Geteuid())
 }
 
 // volumeOf returns the files that the node must be able to write.

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -88,27 +89,40 @@ func runNode(args []string, env environment) error {
 		parent.Report(err)
 		return err
 	}
-	cfg, done, err := config.ParseInvocation(invocation(args, env))
-	if err != nil || done {
-		return err
-	}
-	if err := checkNode(cfg); err != nil {
-		return err
-	}
 	user := os.Geteuid()
-	logFile, err := dropRoot(cfg, env)
-	if err != nil {
-		return err
-	}
-	if cfg.Detaches(env.environ) {
-		err = service.Detach(cfg)
-	} else {
-		err = serveNode(cfg, env, nil, logFile)
-	}
-	if os.Geteuid() != user {
+	if err = launchNode(args, env); os.Geteuid() != user {
 		return explainDroppedRoot(err)
 	}
 	return err
+}
+
+// launchNode reads the configuration, gives up root in the drop-in image, and runs the node or its background process.
+func launchNode(args []string, env environment) error {
+	in, style, err := styledInvocation(args, env)
+	if err != nil {
+		return err
+	}
+	if err := style.enter(env); err != nil {
+		return err
+	}
+	cfg, done, err := config.ParseInvocation(in)
+	if err != nil || done {
+		return err
+	}
+	if err := cmp.Or(checkNode(cfg), style.check(cfg)); err != nil {
+		return err
+	}
+	logFile, err := dropRoot(cfg, env, style.user(cfg))
+	if err != nil {
+		return err
+	}
+	if err := style.record(); err != nil {
+		return err
+	}
+	if cfg.Detaches(env.environ) {
+		return service.Detach(cfg)
+	}
+	return serveNode(cfg, env, nil, logFile)
 }
 
 // serveNode runs a node until a signal, the SHUTDOWN command or a fatal error stops it. cfg must

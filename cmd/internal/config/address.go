@@ -76,7 +76,7 @@ func (c *Config) checkProtected(open string) error {
 		}
 	}
 	switch {
-	case open != "" && c.DropIn && c.ProtectedMode == "no" && !c.hasPassword():
+	case open != "" && c.DropIn && c.ProtectedMode == "no" && !c.HasPassword():
 		c.Warnings = append(c.Warnings, "no password is configured, so anyone who can reach "+open+" can read and change all data: keep the network private, or set requirepass")
 		return nil
 	case open == "" || c.RequirePass != "" || c.ProtectedMode == "no" || c.definesDefaultUser():

@@ -16,6 +16,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/raftkv/raftkv/cmd/internal/redisconf"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -143,6 +144,8 @@ type Invocation struct {
 	Environ []string  // in the format of os.Environ
 	Stdin   io.Reader // read only if an argument is "-"
 	Stdout  io.Writer
+	// Preset precedes all other directives, and ranks as a redis.conf.
+	Preset []redisconf.Directive
 }
 
 // ParseInvocation builds a node's configuration from the arguments, the environment and the config file that they
@@ -165,7 +168,7 @@ func (c *Config) parse(in Invocation, src *resolver) (flags []*kong.Flag, done b
 	if done, err := printHelpOrVersion(parser, in.Args, in.Stdout); done || err != nil {
 		return nil, done, err
 	}
-	flags = parser.Model.Flags
+	flags, src.preset = parser.Model.Flags, in.Preset
 	if err := src.checkEnvNames(flags); err != nil {
 		return nil, false, err
 	}
@@ -264,6 +267,11 @@ func decodePlain(ctx *kong.DecodeContext, target reflect.Value) error {
 	}
 	target.SetString(s)
 	return nil
+}
+
+// AsksForText reports whether args ask for the help or version text instead of a node.
+func AsksForText(args []string) bool {
+	return slices.ContainsFunc(args, func(arg string) bool { return arg == "--help" || arg == "-h" || arg == "--version" })
 }
 
 // printHelpOrVersion handles --help and --version, ignoring all other arguments. It reports whether

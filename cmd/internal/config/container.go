@@ -79,9 +79,9 @@ func (c *Config) loadsFrom(dir string) bool {
 	return c.Redis.KeepsFiles && c.Redis.Files.Source() != "" && ownErr == nil && err == nil && os.SameFile(own, other)
 }
 
-// hasPassword reports whether the configuration keeps clients without a password from using the
+// HasPassword reports whether the configuration keeps clients without a password from using the
 // default user.
-func (c *Config) hasPassword() bool {
+func (c *Config) HasPassword() bool {
 	protected := c.RequirePass != ""
 	for _, d := range c.Redis.Users {
 		if d.Args[0] == "default" {

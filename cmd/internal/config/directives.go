@@ -75,7 +75,10 @@ func needsRedisSyntax(args []string, flags []*kong.Flag) bool {
 // redis.conf, followed by those of the command line.
 func (s *resolver) loadDirectives(conf []byte, flags []*kong.Flag) error {
 	var r redisconf.Reader
-	err := r.Parse(s.path, conf)
+	err := r.Add(s.preset)
+	if err == nil {
+		err = r.Parse(s.path, conf)
+	}
 	if err == nil {
 		err = r.ReadCommandLine(s.commandLine, s.stdin)
 	}

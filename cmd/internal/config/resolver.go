@@ -33,6 +33,7 @@ type resolver struct {
 	secretFiles map[string]string // the file from which each secret was read, if any
 
 	commandLine redisconf.CommandLine // the arguments, if they need redis-server's syntax
+	preset      []redisconf.Directive // see Invocation
 	stdin       io.Reader
 	redis       *redisconf.Config // the directives of commandLine and of a redis.conf; set by load
 	announcedBy string            // the directive that has set resp-advertise, if any

@@ -32,7 +32,7 @@ type Directive struct {
 	Name string // in lower case
 	Args []string
 	File string // empty for a flag
-	Line int
+	Line int    // 0 if File is not a file, but another source such as a variable
 	// FromFlag is set for a flag, and for the lines of a file that a flag includes.
 	FromFlag bool
 }
@@ -41,6 +41,9 @@ type Directive struct {
 func (d Directive) Source() string {
 	if d.File == "" {
 		return "command line"
+	}
+	if d.Line == 0 {
+		return d.File
 	}
 	return fmt.Sprintf("%s, line %d", d.File, d.Line)
 }
@@ -83,7 +86,12 @@ func (r *Reader) ReadCommandLine(c CommandLine, stdin io.Reader) error {
 	}
 	r.fromFlag = true
 	defer func() { r.fromFlag = false }()
-	for _, d := range c.Flags {
+	return r.Add(c.Flags)
+}
+
+// Add adds directives that are already split into words.
+func (r *Reader) Add(list []Directive) error {
+	for _, d := range list {
 		if err := r.add(d); err != nil {
 			return err
 		}

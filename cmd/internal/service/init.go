@@ -4,5 +4,4 @@ package service
 // to the server that it has started, and the container ends as soon as its first process exits.
 type Init struct {
 	Servers []string // the process names of the servers
-	User    int      // the UID to which a server may switch
 }

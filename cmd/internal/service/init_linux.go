@@ -3,6 +3,7 @@ package service
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"os"
 	"os/signal"
 	"slices"
@@ -102,9 +103,18 @@ func (s *supervisor) stopServers() int {
 
 func (s *supervisor) kill(pid int, signal syscall.Signal) {
 	// Without CAP_KILL, root can signal a server only as the server's user.
-	if errors.Is(syscall.Kill(pid, signal), syscall.EPERM) && syscall.Seteuid(s.User) == nil {
+	if errors.Is(syscall.Kill(pid, signal), syscall.EPERM) && syscall.Seteuid(userOf(pid)) == nil {
 		_ = syscall.Kill(pid, signal) // the process may have exited
+		_ = syscall.Seteuid(os.Getuid())
 	}
+}
+
+// userOf returns the real UID of a process, or 0 if the process has exited.
+func userOf(pid int) (uid int) {
+	status, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
+	_, rest, _ := strings.Cut(string(status), "\nUid:")
+	_, _ = fmt.Sscan(rest, &uid)
+	return uid
 }
 
 // reap collects all children that have exited.

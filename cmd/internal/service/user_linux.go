@@ -19,23 +19,23 @@ func CanChangeUser() bool {
 	return err != nil || effective&(setGID|setUID) == setGID|setUID
 }
 
-// BecomeUser permanently changes the UID and GID of all threads to id, which drops all capabilities.
+// BecomeUser permanently changes the UID and GID of all threads, which drops all capabilities.
 // It keeps the supplementary groups other than root's, through which a container may be given access
 // to its mounts.
-func BecomeUser(id int) error {
+func BecomeUser(uid, gid int) error {
 	groups, err := syscall.Getgroups()
 	if err != nil {
 		return err
 	}
-	if kept := slices.DeleteFunc(slices.Clone(groups), func(gid int) bool { return gid == 0 }); len(kept) < len(groups) {
+	if kept := slices.DeleteFunc(slices.Clone(groups), func(id int) bool { return id == 0 }); len(kept) < len(groups) {
 		if err := syscall.Setgroups(kept); err != nil {
 			return err
 		}
 	}
-	if err := syscall.Setgid(id); err != nil {
+	if err := syscall.Setgid(gid); err != nil {
 		return err
 	}
-	return syscall.Setuid(id)
+	return syscall.Setuid(uid)
 }
 
 func ownerOf(info os.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }

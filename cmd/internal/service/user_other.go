@@ -11,6 +11,6 @@ import (
 func CanChangeUser() bool { return false }
 
 // BecomeUser is not supported on this system.
-func BecomeUser(int) error { return errors.ErrUnsupported }
+func BecomeUser(_, _ int) error { return errors.ErrUnsupported }
 
 func ownerOf(os.FileInfo) int { return -1 }

@@ -77,6 +77,12 @@ func give(root *os.Root, path string, id int) error {
 	return nil
 }
 
+// IsOwnedBy reports whether a file exists and belongs to the user id.
+func IsOwnedBy(path string, id int) bool {
+	info, err := os.Stat(path)
+	return err == nil && ownerOf(info) == id
+}
+
 func absolute(path string) string {
 	full, _ := filepath.Abs(path) // empty without a working directory, and Rel then fails
 	return full

@@ -4,6 +4,7 @@
 case ${1-} in
 -* | *.conf) set -- redis-server "$@" ;;
 esac
+set -f
 # shellcheck disable=SC2086 # split into words, as in the official Valkey image
 set -- "$@" ${VALKEY_EXTRA_FLAGS-}
 case ${1##*/} in
