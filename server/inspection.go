@@ -52,6 +52,9 @@ func (s *Server) newInspector(o *Options, rep Replicator) *inspect.Inspector {
 			}
 			s.describeSettings(n)
 			n.Search = s.describeSearch()
+			for _, stall := range s.Exports().Stalls() {
+				n.StalledReplicas = append(n.StalledReplicas, diagnosis.StalledReplica{Address: stall.Replica, Reason: stall.Reason, Remedy: stall.Remedy})
+			}
 			if n.Access = s.describeAccess(); o.Describe != nil {
 				o.Describe(n)
 			}

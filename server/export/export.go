@@ -48,6 +48,8 @@ type Exports struct {
 	streams   []*stream     // resumable streams, oldest first
 	acked     chan struct{} // closed and replaced whenever a replica's acknowledged index may have advanced
 	rejection rejection
+	known     []knownLimits // oldest first
+	stalls    []Stall       // oldest first; at most MaxReplicas
 	counts    Counts
 	transfers map[*Client]bool // clients that are receiving an RDB file
 }

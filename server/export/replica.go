@@ -35,8 +35,10 @@ type Replica struct {
 	ended     chan struct{}
 
 	// Written by Serve under Exports.mu; other goroutines must hold it to read.
-	stream *stream
-	online bool // the RDB file has been sent
+	stream        *stream
+	online        bool   // the RDB file has been sent
+	probe         *probe // nil unless one awaits its answer; Hear clears it
+	fileDatabases int    // the number that the RDB file needs; 0 if no ACK will follow it
 }
 
 // NewReplica returns a Replica ready to Serve. wanted is nil for SYNC.
@@ -97,6 +99,9 @@ func (r *Replica) Hear(args [][]byte) {
 	defer r.x.mu.Unlock()
 	if offset, ok := decimal.ParseInt(args[2]); ok && r.requested != nil && r.stream != nil {
 		r.stream.tail.ack(offset)
+		if r.probe != nil && r.probe.hear(offset) {
+			r.probe = nil
+		}
 		r.x.notifyAckLocked()
 	}
 	signal(r.firstAck)
@@ -172,7 +177,8 @@ func (r *Replica) fullSync(d dialect) (syncFunc, error) {
 	if !r.RDBOnly && !r.x.slots.settled(r.x.machine.Shards(), time.Now()) {
 		return nil, ErrSlotsMoving
 	}
-	if err := r.x.cachedRejection(d); err != nil {
+	former := r.formerLimits()
+	if err := r.x.cachedRejection(d, former); err != nil {
 		return nil, err
 	}
 	free, err := r.x.acquireFile()
@@ -185,7 +191,12 @@ func (r *Replica) fullSync(d dialect) (syncFunc, error) {
 		return nil, err
 	}
 	file, err := r.prepareRDB(snap, d, rdbfile.Options{Replica: !r.RDBOnly})
-	r.x.recordRejection(d, err)
+	if err == nil {
+		if err = former.checkFile(file); err != nil {
+			r.Log.Warn("export rejected", "error", err)
+		}
+	}
+	r.x.recordRejection(d, former, err)
 	if err != nil {
 		snap.Release()
 		reader.Close()
@@ -201,6 +212,11 @@ func (r *Replica) fullSync(d dialect) (syncFunc, error) {
 	}
 	r.x.mu.Lock()
 	s.replica, r.stream, r.tailer.Reader = r, s, reader
+	if r.requested != nil && !r.Modules {
+		r.fileDatabases = file.Databases()
+	}
+	r.x.setLimitsLocked(s, former)
+	r.clearStallLocked()
 	r.x.counts.Full++
 	r.x.mu.Unlock()
 	return func(ctx context.Context, w io.Writer) error {
@@ -298,6 +314,7 @@ func (r *Replica) leave(why error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.replicas = slices.DeleteFunc(x.replicas, func(other *Replica) bool { return other == r })
+	r.noteStallLocked(why)
 	s := r.stream
 	if s == nil {
 		return

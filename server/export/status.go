@@ -71,9 +71,10 @@ func (x *Exports) notifyAckLocked() {
 	x.acked = make(chan struct{})
 }
 
-// rejection records the last replica rejected because of hash field TTLs.
+// rejection records the last full sync that was rejected because the replica cannot hold the data.
 type rejection struct {
 	dialect dialect
+	limits  limits
 	err     error
 	at      time.Time
 }
@@ -85,7 +86,7 @@ const (
 	rejectionReportTTL = time.Minute
 )
 
-// Rejection returns the error of a recent rejection caused by hash field TTLs, or nil.
+// Rejection returns the error of a recent rejection, or nil.
 func (x *Exports) Rejection() error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -95,21 +96,21 @@ func (x *Exports) Rejection() error {
 	return x.rejection.err
 }
 
-func (x *Exports) cachedRejection(d dialect) error {
+func (x *Exports) cachedRejection(d dialect, l limits) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.rejection.dialect != d || time.Since(x.rejection.at) > rejectionCacheTTL {
+	if x.rejection.dialect != d || x.rejection.limits != l || time.Since(x.rejection.at) > rejectionCacheTTL {
 		return nil
 	}
 	return x.rejection.err
 }
 
 // recordRejection updates the cached rejection with the result of preparing an RDB file.
-func (x *Exports) recordRejection(d dialect, err error) {
+func (x *Exports) recordRejection(d dialect, l limits, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if rdbfile.IsRefusal(err) {
-		x.rejection = rejection{d, err, time.Now()}
+	if rdbfile.IsRefusal(err) || asLack(err) != nil {
+		x.rejection = rejection{d, l, err, time.Now()}
 	} else if x.rejection.dialect.target == d.target {
 		x.rejection = rejection{}
 	}

@@ -30,6 +30,8 @@ type stream struct {
 	db            int            // selected database; initially -1
 	lastChangeEnd int64          // end offset of the last change; PINGs may follow
 	incomplete    bool           // changes are missing, so the stream cannot be resumed
+	inStep        bool           // MULTI has been sent, and EXEC has not
+	limits        limits
 }
 
 // firstOffset is the initial replication offset of a stream. It is not 0, because RedisShake never
@@ -62,12 +64,14 @@ type sender struct {
 	end     int64    // replication offset at the end of the buffered output
 	maxTail int64    // size limit of the tail
 	warned  bool
+	// probedDatabases is the cluster's number of databases when this connection was last examined, or 0.
+	probedDatabases int
 }
 
 // run sends changes until the connection ends.
 func (s *sender) run(ctx context.Context) error {
 	for {
-		if err := s.catchUp(); err != nil {
+		if err := s.catchUp(ctx); err != nil {
 			s.stream.incomplete = s.stream.incomplete || len(s.buf) > 0
 			return err
 		}
@@ -82,7 +86,7 @@ func (s *sender) run(ctx context.Context) error {
 }
 
 // catchUp sends all changes in the backlog.
-func (s *sender) catchUp() error {
+func (s *sender) catchUp(ctx context.Context) error {
 	var words [8][]byte
 	for {
 		c, err := s.tailer.next()
@@ -91,6 +95,11 @@ func (s *sender) catchUp() error {
 		}
 		if c == nil {
 			break
+		}
+		if s.needsProbe(c) {
+			if err := s.examine(ctx); err != nil {
+				return err
+			}
 		}
 		if err := s.add(c, words[:0]); err != nil {
 			s.stream.incomplete = true
@@ -120,6 +129,9 @@ func (s *sender) appendRaw(text string) {
 func (s *sender) add(c *backlog.Change, words [][]byte) error {
 	if c.IsHandover() {
 		return ErrSlotsMoving
+	}
+	if err := s.stream.limits.checkChange(c); err != nil {
+		return err
 	}
 	command, lost, err := s.stream.dialect.translate(c, words)
 	if err != nil {
@@ -156,6 +168,7 @@ func (s *sender) add(c *backlog.Change, words [][]byte) error {
 	if c.Ends {
 		s.appendRaw(respExec)
 	}
+	s.stream.inStep = (s.stream.inStep || c.Begins) && !c.Ends
 	s.stream.next, s.stream.lastChangeEnd = c.Cursor.Next(), s.end
 	return nil
 }

@@ -157,6 +157,8 @@ type Node struct {
 	Backup          *Backup   `json:"backup,omitempty"`
 	AuditLog        *AuditLog `json:"audit_log,omitempty"`
 	Archive         *Archive  `json:"archive,omitempty"`
+
+	StalledReplicas []StalledReplica `json:"stalled_replicas,omitempty"`
 }
 
 // A Link is the connection from one member to another.
@@ -299,6 +301,8 @@ const (
 
 	SearchIndex Code = "search-index"
 
+	ReplicaStalled Code = "replica-stalled"
+
 	NodeRetired  Code = "node-retired"
 	NotRetired   Code = "not-retired"
 	TwoPrimaries Code = "two-primaries"
@@ -310,5 +314,5 @@ var Codes = []Code{
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
 	GroupUnreachable, GroupInactive, MovesBlocked, RecoveryPoint, LearnerMemory, UpgradePending, NodeRetired, NotRetired,
-	TwoPrimaries,
+	TwoPrimaries, ReplicaStalled,
 }

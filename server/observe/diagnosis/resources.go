@@ -38,6 +38,9 @@ func checkResources(n *Node, now time.Time, add func(code Code, severity Severit
 	}
 	n.AuditLog.check(now, add)
 	n.Search.check(add)
+	for _, replica := range n.StalledReplicas {
+		replica.check(add)
+	}
 	if n.SnapshotFailing {
 		add(Snapshots, Warning, " cannot write snapshots, so its log keeps growing", "Its log has the error.")
 	}
