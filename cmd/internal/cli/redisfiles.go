@@ -155,7 +155,9 @@ func (p *process) saveOnStop(signals <-chan os.Signal) error {
 	if f.saver == nil {
 		return nil
 	}
-	alone := len(p.machine.Members()) == 1 && !p.machine.Shards().Sharded()
+	members := len(p.machine.Members())
+	unused := members == 0 && f.notCaughtUp == nil && len(p.cfg.Join) == 0 && p.cfg.Group == "" // a single node bootstraps at its first write
+	alone := unused || members == 1 && !p.machine.Shards().Sharded()
 	finished := make(chan error, 1)
 	switch {
 	case f.notCaughtUp == nil:

@@ -27,6 +27,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server"
+	"github.com/raftkv/raftkv/server/backup/agefile"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -61,6 +62,8 @@ func (t *takeover) run(ctx context.Context) error {
 	}
 	switch {
 	case isNew && alone && data.Path == "":
+		return nil
+	case isNew && alone && id.NodeID != "" && len(t.files.Changed()) == 0 && isBlank(data, t.keys): // saved before the first write
 		return nil
 	case isNew && alone && data.Stale && t.cfg.KeepData != "redis:"+token:
 		return fmt.Errorf("%s may lack the latest writes, because the node that wrote it did not stop cleanly or had peers, and %s holds no data: "+
@@ -252,6 +255,33 @@ func writerOf(path string) (writer string) {
 		writer = writerAfter(writer, string(r.Key), string(r.Value))
 	}
 	return writer
+}
+
+// isBlank reports whether data, which a node wrote, has nothing but auxiliary fields.
+func isBlank(data redisfiles.Data, keys *keyring.Keyring) bool {
+	f, err := os.Open(data.Path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	var in io.Reader = f
+	if !data.AOF {
+		in = io.LimitReader(f, data.Size)
+	}
+	plain, err := agefile.NewReader(in, keys)
+	if err != nil {
+		return false
+	}
+	records, err := rdbfile.NewReader(plain)
+	if err != nil {
+		return false
+	}
+	records.SkipValues = true
+	r, err := records.Next()
+	for err == nil && r.What == rdbfile.RecordAux {
+		r, err = records.Next()
+	}
+	return errors.Is(err, io.EOF)
 }
 
 // checkMaxMemory refuses data that the node would evict at once, because keys may take more memory
