@@ -17,6 +17,7 @@ import (
 type limits struct {
 	databases int           // 0 unless the replica has fewer than the cluster
 	types     backlog.Types // those that export-target promises, but whose module is not loaded
+	noSearch  bool          // likewise for search indexes
 }
 
 // knownLimits holds the limits of a stream's replica after the stream has ended. The replica
@@ -50,9 +51,12 @@ func (r *Replica) formerLimits() limits {
 }
 
 // checkChange returns a *lackError if the replica would ignore c, or apply it to another database.
-func (l limits) checkChange(c *backlog.Change) error {
+func (l limits) checkChange(c *backlog.Change, d dialect) error {
 	if l == (limits{}) {
 		return nil
+	}
+	if l.noSearch && d.sendsIndexes() && types.IsIndexCommand(commandName(c.RESP)) {
+		return errNoSearch
 	}
 	var used backlog.Types
 	if len(c.Keys) > 0 && string(commandName(c.RESP)) != "DEL" {
@@ -62,7 +66,17 @@ func (l limits) checkChange(c *backlog.Change) error {
 }
 
 // checkFile returns a *lackError if the replica would exit while loading file.
-func (l limits) checkFile(file *rdbfile.File) error { return l.check(file.Databases(), file.Types()) }
+func (l limits) checkFile(file *rdbfile.File) error {
+	if needs, _ := file.NeedsSearch(); needs && l.noSearch {
+		return errNoSearch
+	}
+	return l.check(file.Databases(), file.Types())
+}
+
+var errNoSearch = &lackError{
+	"it has not loaded the search module, although export-target says so",
+	"Add " + rdbfile.NoIndexes + " to the node's export-target, or load the module in the replica. " + reattach,
+}
 
 func (l limits) check(databases int, used backlog.Types) error {
 	if l.databases > 0 && databases > l.databases {
@@ -103,6 +117,9 @@ var allModuleTypes = sync.OnceValue(func() backlog.Types { return targetByName(d
 
 // moduleTypes returns the types of the modules that the replica is said to have.
 func (d dialect) moduleTypes() backlog.Types { return allModuleTypes() &^ d.lacking }
+
+// sendsIndexes reports whether the replica is said to have the search module.
+func (d dialect) sendsIndexes() bool { return d.target.Search().Searches() }
 
 // highestDB returns the highest number of a database that c selects or names.
 func highestDB(c *backlog.Change) int {

@@ -47,7 +47,11 @@ func (s *sender) needsProbe(c *backlog.Change) bool {
 	if !isRedis || s.stream.inStep || s.probedDatabases == s.x.machine.Databases() {
 		return false
 	}
-	return c.Begins || highestDB(c) > 0 || len(c.Keys) > 0 && s.stream.dialect.moduleTypes().Contains(c.Type)
+	d := s.stream.dialect
+	if len(c.Keys) == 0 && d.sendsIndexes() && types.IsIndexCommand(commandName(c.RESP)) {
+		return true
+	}
+	return c.Begins || highestDB(c) > 0 || len(c.Keys) > 0 && d.moduleTypes().Contains(c.Type)
 }
 
 // examine sets the stream's limits.
@@ -76,6 +80,7 @@ func (s *sender) examine(ctx context.Context) (err error) {
 			found.types = found.types.With(id)
 		}
 	}
+	found.noSearch = s.stream.dialect.sendsIndexes() && !succeeds("command", "info", "FT.CREATE")
 	if err == nil {
 		s.x.mu.Lock()
 		s.x.setLimitsLocked(s.stream, found)

@@ -130,7 +130,7 @@ func (s *sender) add(c *backlog.Change, words [][]byte) error {
 	if c.IsHandover() {
 		return ErrSlotsMoving
 	}
-	if err := s.stream.limits.checkChange(c); err != nil {
+	if err := s.stream.limits.checkChange(c, s.stream.dialect); err != nil {
 		return err
 	}
 	command, lost, err := s.stream.dialect.translate(c, words)

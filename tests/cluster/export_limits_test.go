@@ -107,15 +107,19 @@ func TestReplicaThatCannotLoadItsFileIsReported(t *testing.T) {
 // The test's Redis 8 is built without modules, whatever export-target says.
 func TestReplicaWithoutModulesIsReported(t *testing.T) {
 	t.Parallel()
-	for target, reason := range map[string]string{"auto": "not known to have the module for ReJSON-RL", "redis-8": "not loaded the module for ReJSON-RL"} {
-		t.Run(target, func(t *testing.T) {
+	for name, tt := range map[string]struct{ target, write, reason string }{
+		"unknown":  {"auto", "JSON.SET private $ 1", "not known to have the module for ReJSON-RL"},
+		"promised": {"redis-8", "JSON.SET private $ 1", "not loaded the module for ReJSON-RL"},
+		"index":    {"redis-8", "FT.CREATE private SCHEMA f TAG", "not loaded the search module"},
+	} {
+		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := proc.NewNode(t, "n1", append([]string{"--export-target", target}, exporting...)...).Start().WaitReady(proc.Timeout)
+			n := proc.NewNode(t, "n1", append([]string{"--export-target", tt.target}, exporting...)...).Start().WaitReady(proc.Timeout)
 			replica := follow(t, realredis.Redis8, n)
 			awaitExports(t, n, 1)
-			n.MustDo("JSON.SET", "private", "$", "1")
-			awaitStall(t, n, reason)
-			awaitLogged(t, n, `export rejected.*ReJSON-RL`)
+			n.MustDo(argsOfRDB(tt.write)...)
+			awaitStall(t, n, tt.reason)
+			awaitLogged(t, n, "export rejected")
 			replica.awaitLink("down")
 		})
 	}
