@@ -85,6 +85,7 @@ func setCommon(c *container.Container, p *container.Plan) error {
 	p.Set(source, "dir", p.Dir)
 	p.Set(source, "protected-mode", "no")
 	p.Set(source, "daemonize", "no")
+	p.Set(source, "loadmodule", "/opt/redis-stack/lib/redisearch.so") // the files for the way back then hold the indexes
 	if variable := c.FirstSet(otherModules...); variable != "" {
 		return fmt.Errorf("%s: this module's arguments are not supported: remove the variable if the application does not depend on them", variable)
 	}
