@@ -89,18 +89,19 @@ func TestChartRefusesGroups(t *testing.T) {
 	for values, want := range map[string]string{
 		"groups=2":                           "set settings.cross-slot=refuse",
 		"groups=2,settings.cross-slot=count": "set settings.cross-slot=refuse",
-		"groups=2,settings.cross-slot=refuse,settings.sentinel-addr=:26379": "settings.sentinel-addr cannot be combined",
+		"groups=2,settings.cross-slot=refuse,settings.group=a": "settings.group cannot be combined",
+		"clients=plain,settings.follower-mode=redirect":        "clients=plain cannot be combined",
 	} {
 		out, _ := exec.Command(tool(t, "helm"), "template", "kv", released(t, "raftkv-*.tgz"), "--set", values).CombinedOutput()
 		wantIn(t, string(out), want)
 	}
 }
 
-// A release with TLS is upgraded from one group to two.
+// A release with TLS is upgraded from one group to two, and its plain clients keep their keys.
 func TestChartGrows(t *testing.T) {
 	t.Parallel()
 	const values = "tls.secretName=kv,tls.certKey=$(POD_NAME).crt,tls.keyKey=$(POD_NAME).key,metrics.serviceMonitor.enabled=true"
-	e, before, chart := newEngine(t), render(t, values).statefulSet(t), render(t, values+",groups=2,settings.cross-slot=refuse")
+	e, before, chart := newEngine(t), render(t, values).statefulSet(t), render(t, values+",groups=2,settings.cross-slot=refuse,clients=plain")
 	dir := filepath.Join(e.root, "tls")
 	output(t, exec.Command(released(t, "raftkv_*_linux_ARCH"), "certs", "--dir", dir, "--node-id", "kv-0,kv-1,kv-2,kv-g2-0,kv-g2-1,kv-g2-2", "--client", "app",
 		"--host", "kv-nodes.db.svc.cluster.local,kv-g2-nodes.db.svc.cluster.local"))
@@ -113,9 +114,9 @@ func TestChartGrows(t *testing.T) {
 		e.run(pod)
 	}
 	e.awaitProbe(ready, slices.Concat(old, added)...)
-	e.wantReply("OK", "-h", old[0].ip, "-a", "secret", "--tls", "--cacert", dir+"/ca.crt", "--cert", dir+"/client-app.crt", "--key", dir+"/client-app.key",
-		"SET", "a", "v") // slot 15495, which moves
-	for i, next := range e.addPods(chart.statefulSet(t)) { // a rolling update
+	login := []string{"-a", "secret", "--tls", "--cacert", dir + "/ca.crt", "--cert", dir + "/client-app.crt", "--key", dir + "/client-app.key"}
+	e.wantReply("OK", slices.Concat(login, []string{"-h", old[0].ip, "SET", "a", "v"})...) // slot 15495, which moves
+	for i, next := range e.addPods(chart.statefulSet(t)) {                                 // a rolling update
 		proc.Must(t, old[i].end(syscall.SIGTERM))
 		old[i].env = next.env
 		e.run(old[i])
@@ -128,5 +129,8 @@ func TestChartGrows(t *testing.T) {
 			}
 			return nil
 		})
+	}
+	for _, pod := range old {
+		e.wantReply("v", slices.Concat(login, []string{"-h", pod.ip, "GET", "a"})...)
 	}
 }

@@ -3,11 +3,17 @@
 replicas: 3
 
 # Several groups, named home, g2, g3 and so on, share the slots; each has that many replicas. See
-# raftkv help sharding. They need cluster clients, because follower-mode becomes redirect, and
-# settings.cross-slot: refuse. A TLS certificate must also cover RELEASE-g2-nodes and so on.
+# raftkv help sharding. They need settings.cross-slot: refuse or split. A TLS certificate must also
+# cover RELEASE-g2-nodes and so on.
 # Before you lower this, let raftkv group remove finish for each group that will go. Delete its
 # volumes afterwards.
 groups: 1
+
+# What port 6379 serves; this sets follower-mode. With plain, every pod serves all keys to any Redis
+# client, which with several groups needs cluster version 14. With cluster, pods reply MOVED.
+# If this is empty, helm upgrade keeps what the running pods serve when there are several groups.
+# helm install and helm template see no pods, and then choose cluster unless cross-slot is split.
+clients: ""
 
 image:
   # Push the image to your registry, and name it here.

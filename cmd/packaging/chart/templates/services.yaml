@@ -11,8 +11,8 @@ spec:
     - {name: http, port: 8080, targetPort: http}
 {{- if gt (int .Values.groups) 1 }}
 ---
-# A second seed for cluster clients, which works while the home group is down. The first service keeps to the
-# home group, because a group that waits for admission is ready but has no slot map.
+# The pods of all groups, which works while the home group is down: a second seed for cluster clients. The first
+# service keeps to the home group, because a group that waits for admission is ready but has no slot map.
 apiVersion: v1
 kind: Service
 metadata:

@@ -10,15 +10,20 @@
 {{- $settings := deepCopy (.Values.settings | default dict) }}
 {{- if gt (int .Values.groups) 1 }}
   {{- /* Also on install, because helm template cannot tell an install from an upgrade. */}}
-  {{- if ne (get $settings "cross-slot" | toString) "refuse" }}
-    {{- fail "groups: with several groups, clients need cluster support and a command cannot use keys of several slots. Check your application first (raftkv help sharding), then set settings.cross-slot=refuse" }}
+  {{- if not (has (get $settings "cross-slot" | toString) (list "refuse" "split")) }}
+    {{- fail "groups: with several groups, a command cannot use keys of several slots. Check your application first (raftkv help sharding), then set settings.cross-slot=refuse or split, and clients=plain unless all clients have cluster support" }}
   {{- end }}
-  {{- range list "forward-addr" "sentinel-addr" "group" "home" }}
+  {{- range list "group" "home" }}
     {{- if get $settings . }}
       {{- fail (printf "settings.%s cannot be combined with several groups" .) }}
     {{- end }}
   {{- end }}
-  {{- $_ := set $settings "follower-mode" "redirect" }}
+{{- end }}
+{{- if and (eq (.Values.clients | toString) "plain") (eq (get $settings "follower-mode" | toString) "redirect") }}
+  {{- fail "clients=plain cannot be combined with settings.follower-mode=redirect" }}
+{{- end }}
+{{- if or .Values.clients (gt (int .Values.groups) 1) }}
+  {{- $_ := set $settings "follower-mode" (eq (include "raftkv.clients" .) "plain" | ternary "forward" "redirect") }}
 {{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
