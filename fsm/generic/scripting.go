@@ -202,7 +202,7 @@ var declScriptLoad = command.Command{
 		Summary: "Keeps a script for EVALSHA until SCRIPT FLUSH.",
 	},
 	Script: func(c *script.Context, args command.Args, w *resp.Writer) error {
-		s, err := c.Cache.Load(args[2])
+		s, err := c.Load(args[2])
 		if err == nil {
 			w.BulkString(s.Name)
 		}

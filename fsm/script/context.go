@@ -27,7 +27,11 @@ func (c *Context) Eval(call Call, w *resp.Writer) error {
 	text := call.Script
 	s := c.Cache.FindText(text)
 	var err error
+	if s == nil {
+		err = c.checkFlags(text)
+	}
 	switch {
+	case err != nil:
 	case c.ReadOnly && s == nil:
 		s, err = c.Runner.localScript(text)
 	case !c.ReadOnly:
@@ -37,6 +41,22 @@ func (c *Context) Eval(call Call, w *resp.Writer) error {
 		return err
 	}
 	return c.script(s, call, w)
+}
+
+// Load adds a script to the cache for SCRIPT LOAD.
+func (c *Context) Load(text []byte) (*Script, error) {
+	if err := c.checkFlags(text); err != nil {
+		return nil, err
+	}
+	return c.Cache.Load(text)
+}
+
+// checkFlags refuses a script with a flag that the cluster version lacks. The cache accepts all flags.
+func (c *Context) checkFlags(text []byte) (err error) {
+	if len(text) <= MaxSource { // the error for the size comes first
+		_, _, err = parseShebangAt(c.ClusterVersion, text)
+	}
+	return err
 }
 
 // ErrNoScript tells clients to retry with EVAL.

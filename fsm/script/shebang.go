@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -47,6 +48,15 @@ func (f Flags) Names() []string {
 // parseShebang parses the "#!" line of a script, if any. source starts at that line's newline, which
 // preserves line numbers.
 func parseShebang(text []byte) (f Flags, source []byte, err error) {
+	return parseShebangAt(feature.Newest, text)
+}
+
+// keyLocking is a flag of Upstash's server, which has no effect here. Functions may not have it, because Redis would refuse
+// their library in a backup or an export.
+const keyLocking = "allow-key-locking"
+
+// parseShebangAt is like parseShebang, but accepts only the flags of a cluster version.
+func parseShebangAt(version uint64, text []byte) (f Flags, source []byte, err error) {
 	if !bytes.HasPrefix(text, []byte("#!")) {
 		return 0, text, nil
 	}
@@ -69,7 +79,7 @@ func parseShebang(text []byte) (f Flags, source []byte, err error) {
 		}
 		for name := range strings.SplitSeq(list, ",") {
 			flag := FlagNamed(name)
-			if flag == 0 {
+			if flag == 0 && (name != keyLocking || version < feature.KeyLocking) {
 				return 0, nil, resp.Error("ERR Unexpected flag in script shebang: " + name)
 			}
 			f |= flag

@@ -1,5 +1,5 @@
-// Package httpapi serves a node's HTTP API: keys, membership, backups, the change feed, health
-// checks and metrics. Key requests run as Redis commands. The package knows nothing about Raft,
+// Package httpapi serves a node's HTTP API: keys, commands, membership, backups, the change feed,
+// health checks and metrics. Key requests run as Redis commands. The package knows nothing about Raft,
 // RESP connections or storage.
 package httpapi
 
@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/httpapi/upstash"
 	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
 	"github.com/raftkv/raftkv/server/observe/events"
@@ -52,9 +53,10 @@ type Cluster interface {
 	SafeToStop(ctx context.Context) error
 }
 
-// Options configures a Server. Every field except Retired, Events, AuditLog, AuditLogin, CertificateUser and Secure is required.
+// Options configures a Server. Every field except Commands, Retired, Events, AuditLog, AuditLogin, CertificateUser and Secure is required.
 type Options struct {
 	Executor Executor
+	Commands upstash.Executor
 	Cluster  Cluster
 	Backups  *backup.Source
 	// Diagnose judges the cluster, for GET /status.

@@ -64,7 +64,7 @@ func encodeKey(key string) keyName {
 
 func (s *Server) getKey(w http.ResponseWriter, r *http.Request, key string) {
 	if _, ok := levelOf(r); !ok {
-		writeError(w, http.StatusBadRequest, readLevelHeader+" must be linearizable, local, or bounded=MILLISECONDS")
+		writeError(w, http.StatusBadRequest, errLevelText)
 		return
 	}
 	reply, ok := s.do(w, r, key, []byte("GET"), []byte(key))

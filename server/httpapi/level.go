@@ -18,6 +18,8 @@ const (
 	readAgeHeader   = "Read-Age-Ms"
 )
 
+const errLevelText = readLevelHeader + " must be linearizable, local, or bounded=MILLISECONDS"
+
 // levelOf returns the requested consistency level. ok is false if the header is malformed.
 func levelOf(r *http.Request) (l api.Level, ok bool) {
 	word, number, bound := strings.Cut(strings.ToLower(strings.Join(r.Header.Values(readLevelHeader), ",")), "=")

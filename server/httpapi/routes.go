@@ -4,6 +4,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"github.com/raftkv/raftkv/server/httpapi/upstash"
 )
 
 type route struct {
@@ -15,7 +17,7 @@ type route struct {
 	audit  auditing
 }
 
-// makeRoutes returns all routes except /key/{key}.
+// makeRoutes returns all routes except /key/{key} and those for commands.
 func (s *Server) makeRoutes() []route {
 	read, change := []string{http.MethodGet, http.MethodHead}, []string{http.MethodPost}
 	return []route{
@@ -64,6 +66,10 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) {
 		s.key(w, r, key)
 		return
 	}
+	if s.Commands != nil && upstash.Handles(r) {
+		s.commands(w, r)
+		return
+	}
 	if i < 0 {
 		writeError(w, http.StatusNotFound, "no such path: the paths are "+s.paths())
 		return
@@ -92,6 +98,9 @@ func (s *Server) paths() string {
 	}
 	if text += " and " + s.routes[last].path; s.Console != nil {
 		text += "; a browser gets the console at /"
+	}
+	if s.Commands != nil {
+		text += "; commands are posted to " + upstash.Paths
 	}
 	return text
 }

@@ -20,6 +20,8 @@ const (
 // command. cmd is nil for a data command.
 func (s *Session) checkAllowed(decl *spec.Command, cmd *Command) error {
 	switch {
+	case s.restrict != nil && s.restrict(decl) != nil:
+		return s.restrict(decl)
 	case s.NeedsPassword() && decl.Flags&spec.NoAuth == 0:
 		s.auditMissingLogin(decl)
 		return resp.ErrNoAuth

@@ -15,6 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/block"
@@ -66,6 +67,8 @@ type Session struct {
 	evicted        atomic.Bool // by maxmemory-clients
 	loadingErrorAt time.Time   // when a command last failed with LOADING
 	loginMissed    bool        // see auditMissingLogin
+
+	restrict func(*spec.Command) error // see LocalBatch; nil for other sessions
 
 	// The open transaction and the watched keys.
 	txn         *pipeline.Transaction // nil outside MULTI

@@ -86,7 +86,7 @@ func (p *process) newServers() {
 		Advertised: p.cfg.HTTPAdvertise, Hosts: p.cfg.HTTPHosts, Secure: p.certs.clients != nil,
 	})
 	p.http = httpapi.New(httpapi.Options{
-		Executor: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(), Diagnose: p.server.Inspector().Diagnose,
+		Executor: local, Commands: local, Cluster: p.node, Backups: p.backups.source, Metrics: p.metrics.Handler(), Diagnose: p.server.Inspector().Diagnose,
 		Events: p.events, AuditLog: p.auditLog, AuditLogin: p.server.AuditLogin, CertificateUser: p.server.CertificateUser,
 		Denies: p.server.ProtectedModeRejects, Users: p.server, Feeds: p.server, Retired: p.server.Retired, Console: web.Wrap,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,

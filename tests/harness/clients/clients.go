@@ -25,6 +25,7 @@ const (
 	Sentinel  Mode = "sentinel"  // all nodes, as sentinels
 	Universal Mode = "universal" // all nodes; the library picks the mode
 	Redirect  Mode = "redirect"  // a follower's address, and CLIENT CAPA redirect
+	HTTP      Mode = "http"      // the HTTP address of one follower
 )
 
 // database returns the database that a driver uses in this mode.
@@ -73,6 +74,14 @@ var All = []*Client{
 	{Name: "redis-rb", Modes: defaultModes, command: []string{"ruby", "redis_rb.rb"}, probe: []string{"ruby", "-e", "require 'redis'"}},
 	{Name: "redis-lua", Modes: []Mode{Single}, command: []string{"lua5.1", "redis_lua.lua"}, probe: []string{"lua5.1", "-e", "require 'redis'"}},
 	{Name: "perl-redis", Modes: []Mode{Single, Sentinel}, command: []string{"perl", "redis_pl.pl"}, probe: []string{"perl", "-e", "use Redis"}},
+	{
+		Name: "upstash-redis", Modes: []Mode{HTTP}, command: []string{"node", "upstash.js", "@upstash/redis"}, probe: npm("@upstash/redis"),
+		lacks: map[Mode]string{HTTP: "pubsub"},
+	},
+	{
+		Name: "upstash-ratelimit", Modes: []Mode{HTTP}, command: []string{"node", "upstash.js", "@upstash/ratelimit"}, probe: npm("@upstash/ratelimit"),
+		lacks: map[Mode]string{HTTP: "pubsub"},
+	},
 	CLI,
 }
 

@@ -68,7 +68,7 @@ func TestClientsThroughKill(t *testing.T) {
 		t.Run(pair.Client.Name+"/"+string(pair.Mode), func(t *testing.T) {
 			o := outcomes[pair]
 			proc.Must(t, o.Broken)
-			if o.Lost > 0 || !o.Recovered || pair.Mode == Single && o.Errors+o.Twice > 0 {
+			if o.Lost > 0 || !o.Recovered || (pair.Mode == Single || pair.Mode == HTTP) && o.Errors+o.Twice > 0 {
 				t.Errorf("%+v", *o)
 			}
 		})

@@ -16,10 +16,11 @@ import (
 const (
 	respPort    = 6379
 	forwardPort = 6380
+	httpPort    = 8080
 )
 
 // RaftKV is three nodes with a --forward-addr each, and otherwise default settings.
-var RaftKV = &System{Name: "RaftKV", Modes: []Mode{Single, Cluster, Sentinel, Universal, Redirect}, make: newNodes}
+var RaftKV = &System{Name: "RaftKV", Modes: []Mode{Single, Cluster, Sentinel, Universal, Redirect, HTTP}, make: newNodes}
 
 type nodes struct{ *fleet.Fleet }
 
@@ -64,6 +65,8 @@ func (n nodes) addrs(mode Mode, leader int) []string {
 	switch mode {
 	case Single:
 		return []string{address(n.Net, leader+1, forwardPort)}
+	case HTTP:
+		return []string{address(n.Net, leader+1, httpPort)}
 	case Redirect:
 		return []string{address(n.Net, leader+1, respPort)}
 	}

@@ -20,5 +20,5 @@ async function serve(write) {
   process.exit();
 }
 
-say('version', require(`${library}/package.json`).version);
+say('version', require(`${process.env.NODE_PATH}/${library}/package.json`).version); // not every library exports this file
 module.exports = { library, mode, db: Number(db), prefix, nodes, script, say, serve };

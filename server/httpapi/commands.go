@@ -1,0 +1,53 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/raftkv/raftkv/server/httpapi/upstash"
+)
+
+// commands serves the routes of package upstash. The audit log records their commands as it does on a connection.
+func (s *Server) commands(w http.ResponseWriter, r *http.Request) {
+	if rejectQuery(w, r, "send the command in the body, and the token in the header Authorization") {
+		return
+	}
+	level, ok := levelOf(r)
+	switch err := checkEncoding(r); {
+	case err != nil:
+		writeError(w, http.StatusUnsupportedMediaType, err.Error())
+	case !ok:
+		writeError(w, http.StatusBadRequest, errLevelText)
+	case r.Header.Get(idempotencyKey) != "":
+		writeError(w, http.StatusNotImplemented, idempotencyKey+" is not supported for commands, and nothing was done; use RAFT.ONCE")
+	default:
+		body, err := readBody(w, r, s.MaxBodies)
+		if err != nil {
+			writeBodyError(w, err)
+			return
+		}
+		extendDeadlines(w)
+		ctx, cancel := context.WithTimeout(r.Context(), memberTimeout) // the command may be RAFT.JOIN
+		defer cancel()
+		request := upstash.Request{Request: r.WithContext(ctx), User: userOf(r), Level: level, Body: body}
+		upstash.Serve(&progressWriter{ResponseWriter: w}, request, s.Commands)
+	}
+}
+
+// progressWriter extends the deadlines of a long response that the client keeps reading.
+type progressWriter struct {
+	http.ResponseWriter
+	sent int // since the last extension
+}
+
+func (w *progressWriter) Write(b []byte) (written int, err error) {
+	for len(b) > written && err == nil {
+		var n int
+		n, err = w.ResponseWriter.Write(b[written:min(len(b), written+progressBytes)])
+		if written, w.sent = written+n, w.sent+n; w.sent >= progressBytes {
+			w.sent = 0
+			extendDeadlines(w.ResponseWriter)
+		}
+	}
+	return written, err
+}

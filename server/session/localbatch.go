@@ -1,0 +1,145 @@
+package session
+
+import (
+	"context"
+	"iter"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/auth"
+	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/observe/events"
+)
+
+// A LocalBatch is the commands of one HTTP request.
+type LocalBatch struct {
+	User  string
+	Level api.Level
+	// Commands yields each command, or the error to reply in its place. The arguments must stay valid until Run returns.
+	Commands iter.Seq2[[][]byte, error]
+	// Atomic runs the commands as a transaction. The only reply is then that of EXEC, or the error that has prevented it.
+	Atomic bool
+	// Restrict returns an error for a command that may not run. It must refuse those that stream or suppress replies.
+	Restrict func(*spec.Command) error
+	// Emit receives the RESP2 replies in order, some at a time, and must not retain them. An error ends the batch.
+	Emit func(replies []byte) error
+}
+
+const errOutputLimit resp.Error = "UNKNOWN the replies exceed client-output-buffer-limit"
+
+// Run runs b as if on a new connection to a standalone port, so a follower forwards the commands. Blocking commands return at
+// once. If the session ends early, as when its user is deleted, the last commands get no reply.
+func (l *Local) Run(ctx context.Context, b LocalBatch) (err error) {
+	s := newSession(l.sh, Port{Mode: Standalone}, nil)
+	defer s.cancel()
+	s.SetOrigin(events.Address(ctx, ""), "")
+	if !s.SetUser(b.User, api.LoginCheck(ctx)) {
+		return auth.ErrUserDeleted
+	}
+	s.SetLevel(b.Level)
+	s.restrict, b.Commands = b.Restrict, l.counted(b.Commands)
+	defer s.endTransaction()
+	_, _ = s.capture(ctx, func() { // each refused command has its error among the replies
+		if b.Atomic {
+			s.runAtomically(b.Commands)
+			err = s.emit(b.Emit)
+		} else {
+			err = s.runInParts(b)
+		}
+	})
+	return err
+}
+
+// counted adds each command to the statistics, apart from the first, which capture counts.
+func (l *Local) counted(commands iter.Seq2[[][]byte, error]) iter.Seq2[[][]byte, error] {
+	return func(yield func([][]byte, error) bool) {
+		n := int64(0)
+		for args, err := range commands {
+			if l.sh.Stats.Commands.Add(min(n, 1)); !yield(args, err) {
+				return
+			}
+			n++
+		}
+	}
+}
+
+// runInParts splits a long pipeline as a connection does, which bounds the size of a batch and of its replies.
+func (s *Session) runInParts(b LocalBatch) error {
+	const maxCommands, maxBytes = 4096, 1 << 20
+	commands, size := 0, int64(0)
+	for args, err := range b.Commands {
+		if commands == maxCommands || size >= maxBytes {
+			if err := s.emit(b.Emit); err != nil {
+				return err
+			}
+			commands, size = 0, 0
+		}
+		if s.closing || s.ctx.Err() != nil {
+			break
+		}
+		commands, size = commands+1, size+wireSize(args)
+		s.dispatchChecked(args, err)
+	}
+	return s.emit(b.Emit)
+}
+
+// runAtomically stops at the first command that is not queued, because the others might then run outside the transaction.
+func (s *Session) runAtomically(commands iter.Seq2[[][]byte, error]) {
+	restrict := s.restrict
+	dispatchOwn := func(name string) {
+		s.restrict = func(decl *spec.Command) error {
+			if decl.Name == name {
+				return nil
+			}
+			return restrict(decl)
+		}
+		s.dispatch([][]byte{[]byte(name)})
+		s.restrict = restrict
+	}
+	isOpen := func() bool {
+		if s.batch.Flush(); s.txn == nil || s.txn.Dirty {
+			return false
+		}
+		s.out.Replies.Reset(2) // drop OK or QUEUED
+		return !s.closing
+	}
+	if dispatchOwn("MULTI"); !isOpen() {
+		return
+	}
+	for args, err := range commands {
+		if s.dispatchChecked(args, err); !isOpen() {
+			return
+		}
+	}
+	dispatchOwn("EXEC")
+}
+
+// dispatchChecked applies the limits that a connection applies while it reads. If err is set, it is the reply.
+func (s *Session) dispatchChecked(args [][]byte, err error) {
+	settings := s.shared.Settings
+	for i := 0; i < len(args) && err == nil; i++ {
+		if int64(len(args[i])) > settings.MaxBulk.Load() {
+			err = resp.Error("ERR " + request.ErrBulkLength.Error())
+		}
+	}
+	if limit := min(settings.MaxCommand.Load(), settings.MaxQuery.Load()); err == nil && wireSize(args) > limit {
+		err = route.TooLarge(limit)
+	}
+	if err != nil {
+		s.markDirty()
+		s.replyError(err)
+		return
+	}
+	s.dispatch(args)
+}
+
+func (s *Session) emit(to func([]byte) error) error {
+	s.batch.Flush()
+	defer s.out.Replies.Reset(2)
+	if s.shared.Settings.Output.Load().Normal.Reached(len(s.out.Replies.Bytes())) {
+		return errOutputLimit
+	}
+	return to(s.out.Replies.Bytes())
+}
