@@ -22,7 +22,7 @@ type Import struct {
 
 	Check     bool `group:"live" help:"Report which of the server's commands, settings and data would behave differently in RaftKV, without changing anything. Needs no cluster."`
 	CutOver   bool `group:"live" help:"Finish the import: catch up, permanently block writes on the source, and open the cluster for writes. Takes over from a running import."`
-	AllowLoss bool `group:"live" help:"Cut over even if keys or commands were skipped."`
+	AllowLoss bool `group:"live" help:"Cut over even if keys or commands were skipped, or differences remain."`
 	Scan      bool `group:"live" help:"Copy with SCAN and DUMP, as for a server that refuses PSYNC."`
 	Abort     bool `group:"live" help:"Abort an unfinished import; takes no source. The cluster keeps the keys imported so far and accepts writes again."`
 

@@ -77,27 +77,34 @@ func (c *converter) noSuchDatabase() string {
 // accept reports whether the key in r can be stored. It logs the key, or any part of it, that is
 // skipped.
 func (c *converter) accept(r *rdb.Record) bool {
+	if why := c.refusal(r); why != "" {
+		c.skipKey(r.DB, r.Key, why)
+		return false
+	}
+	for _, part := range r.Lost {
+		c.skip(r.DB, fmt.Sprintf("part of the key %.200q: %s", r.Key, part))
+	}
+	if r.Kind == rdb.Stream {
+		c.warnWrongLength(r)
+	}
+	return true
+}
+
+// refusal returns why the key in r cannot be stored, or "".
+func (c *converter) refusal(r *rdb.Record) string {
 	switch size := max(r.Size, int64(len(r.Value))); {
 	case r.Kind == rdb.String && size > rdb.MaxValue:
-		c.skipKey(r.DB, r.Key, fmt.Sprintf("string larger than %d MB", rdb.MaxValue>>20))
+		return fmt.Sprintf("string larger than %d MB", rdb.MaxValue>>20)
 	case !c.offline && size > int64(maxStepSize-stepOverhead-len(r.Key)):
-		c.skipKey(r.DB, r.Key, fmt.Sprintf("larger than %d MB; %s", maxStepSize>>20, offlineHint))
+		return fmt.Sprintf("larger than %d MB; %s", maxStepSize>>20, offlineHint)
 	case r.What == rdb.Foreign:
-		c.skipKey(r.DB, r.Key, r.Why)
+		return r.Why
 	case r.Kind == rdb.Module && c.version != 0 && c.version < types.Table().ModuleFrom(r.Module):
-		c.skipKey(r.DB, r.Key, fmt.Sprintf("its type needs cluster version %d; finalize with raftkv upgrade", types.Table().ModuleFrom(r.Module)))
+		return fmt.Sprintf("its type needs cluster version %d; finalize with raftkv upgrade", types.Table().ModuleFrom(r.Module))
 	case !c.hasDB(r.DB):
-		c.skipKey(r.DB, r.Key, c.noSuchDatabase())
-	default:
-		for _, part := range r.Lost {
-			c.skip(r.DB, fmt.Sprintf("part of the key %.200q: %s", r.Key, part))
-		}
-		if r.Kind == rdb.Stream {
-			c.warnWrongLength(r)
-		}
-		return true
+		return c.noSuchDatabase()
 	}
-	return false
+	return ""
 }
 
 // warnWrongLength warns about a stream whose stored length RESTORE will correct.

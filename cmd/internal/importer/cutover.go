@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/cmd/internal/importer/verify"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
 )
 
@@ -23,7 +25,7 @@ func (g *replicaGroup) cutOver(ctx context.Context) error {
 	for _, s := range g.followers {
 		f, err := newFence(s.control)
 		if err != nil {
-			return fmt.Errorf("%w; to cut over manually, stop all writers, wait until the import is behind by 0 B, and run raftkv import --abort", err)
+			return fmt.Errorf("%w; to cut over manually, stop all writers, wait until the import is behind by 0 B with nothing left to compare, and run raftkv import --abort", err)
 		}
 		fences = append(fences, f)
 	}
@@ -47,13 +49,14 @@ func (g *replicaGroup) cutOver(ctx context.Context) error {
 		s.closing.Store(true)
 		routers = append(routers, s.w)
 	}
-	g.lost = describeLosses(g.losses())
+	report := g.comparisonReport()
+	g.lost, g.unchecked = g.describeLosses(report), report.Unchecked
 	return g.finish(closer, routers, fences, start)
 }
 
 // drain stops writes on the source and waits until the cluster has stored the last write. It waits
 // again after raising the fences, because the client pause may have expired before they were in
-// place.
+// place. Then it compares the keys that have changed.
 func (g *replicaGroup) drain(ctx context.Context, fences []*fence) error {
 	for _, stop := range []func(*fence) error{(*fence).pause, (*fence).raise} {
 		for _, f := range fences {
@@ -66,6 +69,9 @@ func (g *replicaGroup) drain(ctx context.Context, fences []*fence) error {
 		} else if lag >= drainTimeout {
 			return fmt.Errorf("timed out after %s waiting for the source's final writes", drainTimeout)
 		}
+	}
+	if err := g.finishComparison(ctx); err != nil {
+		return err
 	}
 	for i, s := range g.followers {
 		if s.control != fences[i].c {
@@ -106,12 +112,25 @@ func (l *Live) abortCutOver(fences []*fence, cause error) error {
 // checkComplete returns an error if the cluster is missing data from the source and AllowLoss is
 // not set.
 func (g *replicaGroup) checkComplete() error {
-	skipped, failed, failure := g.losses()
-	return g.checkLosses(skipped, failed, failure)
+	return g.checkLosses(g.describeLosses(g.comparisonReport()))
 }
 
-func (l *Live) checkLosses(skipped, failed int64, failure string) error {
-	if lost := describeLosses(skipped, failed, failure); lost != "" && !l.AllowLoss {
+// describeLosses summarizes what the cluster lacks, or returns "". Failed commands do not count if the
+// comparison has covered everything that they could have changed.
+func (g *replicaGroup) describeLosses(report verify.Report) string {
+	skipped, failed, failure := g.losses()
+	if len(report.Unchecked) == 0 && report.Differing == 0 {
+		failed = 0
+	}
+	text := describeLosses(skipped, failed, failure)
+	if report.Differing > 0 {
+		text = strings.TrimPrefix(fmt.Sprintf("%s; differences: %s, for example %s", text, progress.Count(report.Differing), report.Difference), "; ")
+	}
+	return text
+}
+
+func (l *Live) checkLosses(lost string) error {
+	if lost != "" && !l.AllowLoss {
 		return fmt.Errorf("the cluster is an incomplete copy of the source: %s; use --allow-loss to cut over anyway", lost)
 	}
 	return nil
@@ -155,6 +174,11 @@ func (l *Live) finish(closer *router, routers []*router, fences []*fence, start 
 		state := "has all data and accepts writes"
 		if l.lost != "" {
 			state = "accepts writes, but may be missing data (" + l.lost + ")"
+		} else if len(l.unchecked) > 0 {
+			state = "accepts writes, but its data was not fully checked against the source"
+		}
+		for _, what := range l.unchecked {
+			l.out.printf("Not checked: %s.", what)
 		}
 		l.out.printf("Cut over: the cluster %s. Writes were blocked for %s. Point your applications at the cluster now.", state, took)
 	}

@@ -72,9 +72,13 @@ func newFence(c *client.Conn) (*fence, error) {
 
 // fenceFor returns a fence with only the script-related fields filled in from info.
 func fenceFor(c *client.Conn, info map[string]string) *fence {
-	major, _, _ := strings.Cut(info["redis_version"], ".")
 	scripts, _ := strconv.Atoi(info["number_of_cached_scripts"])
-	return &fence{c: c, scriptsBypass: len(major) == 1 && major < "7", hasScripts: scripts > 0}
+	return &fence{c: c, scriptsBypass: isBeforeRedis7(info), hasScripts: scripts > 0}
+}
+
+func isBeforeRedis7(info map[string]string) bool {
+	major, _, _ := strings.Cut(info["redis_version"], ".")
+	return len(major) == 1 && major < "7"
 }
 
 // configGet returns the value of a setting, or "" if the server does not have it.

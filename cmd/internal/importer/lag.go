@@ -20,6 +20,7 @@ type replicaGroup struct {
 	source    *source
 	followers []*follower
 
+	passed    time.Time      // when the comparison had listed all keys; zero until then
 	failures  int64          // failed commands at the last check
 	statusLog rate.Sometimes // limits status lines if the output is not a terminal
 }
@@ -56,7 +57,7 @@ func (g *replicaGroup) monitor(ctx context.Context) error {
 		}
 		if g.source.raftID != "" { // RaftKV's INFO offsets count log entries, not stream bytes
 			if !following {
-				g.out.printf("Following %s. Run INFO replication on it to see the lag.", g.source.seed)
+				g.out.printf("Following %s. Run INFO replication on it to see the lag. A RaftKV source is not compared with its copy.", g.source.seed)
 			}
 			following = true
 			continue
@@ -66,6 +67,7 @@ func (g *replicaGroup) monitor(ctx context.Context) error {
 		}
 		following = true
 		behind, lag, err := g.measureLag(ctx, logInterval)
+		backlog, settled := g.watchComparison()
 		switch {
 		case errors.Is(err, errResharding):
 			return err
@@ -73,10 +75,10 @@ func (g *replicaGroup) monitor(ctx context.Context) error {
 			return fmt.Errorf("cannot cut over without the source's replication offset: %w", err)
 		case err != nil:
 			g.status("Cannot determine the replication lag: " + err.Error())
-		case g.CutOver && lag < maxCutOverLag:
+		case g.CutOver && lag < maxCutOverLag && settled:
 			return g.cutOver(ctx)
 		default:
-			g.status(fmt.Sprintf("Behind by %s, %s.", progress.Size(behind), lag.Round(time.Millisecond)))
+			g.status(fmt.Sprintf("Behind by %s, %s. %s", progress.Size(behind), lag.Round(time.Millisecond), backlog))
 		}
 	}
 	return nil

@@ -35,6 +35,8 @@ type Live struct {
 	support        // of the cluster
 	opened  bool   // this import is blocking writes to the cluster
 	lost    string // description of the loss accepted under AllowLoss
+	// unchecked lists what the cut-over could not check, and why.
+	unchecked []string
 	// unused holds the routers of an import that this process started but that has not modified the
 	// cluster yet; see releaseUnused.
 	unused []*router
@@ -216,6 +218,7 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 	for i, w := range routers {
 		r := newReplica(s, s.masters[i], w, l.out)
 		r.support = l.support
+		r.comparison = newComparison(r, l.CutOver)
 		g.followers = append(g.followers, &follower{replica: r})
 		running.Go(func() {
 			if err := r.run(following); !r.closing.Load() {

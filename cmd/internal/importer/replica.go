@@ -74,6 +74,8 @@ type replica struct {
 
 	closing atomic.Bool // the import is being closed, so steps may be rejected
 
+	comparison *comparison
+
 	accepted  bool       // the master has accepted PSYNC at least once
 	positions []position // as stored by each of w.routes
 }
@@ -110,12 +112,14 @@ var errForked = errors.New("the source failed over while the groups were at diff
 
 // run replicates, reconnecting as needed, until ctx is canceled or a permanent error occurs.
 func (r *replica) run(ctx context.Context) error {
+	r.comparison.restart(ctx)
 	for logged := ""; ; {
 		err := r.follow(ctx)
 		if r.streaming.Swap(false) {
 			logged = ""
 		}
 		r.keys.Store(0)
+		r.comparison.interrupt()
 		r.w.discard() // the master resends everything after the last step
 		if ctx.Err() != nil {
 			return nil
@@ -152,7 +156,7 @@ func (r *replica) follow(ctx context.Context) error {
 		return retryableError{err}
 	}
 	var acks sync.WaitGroup
-	ctx, cancel := context.WithCancel(ctx)
+	acking, cancel := context.WithCancel(ctx)
 	defer acks.Wait()
 	defer c.Close()
 	defer cancel()
@@ -169,9 +173,10 @@ func (r *replica) follow(ctx context.Context) error {
 	}
 	r.acks.received.Store(at.offset)
 	r.acks.requested.Store(0)
-	acks.Go(func() { r.acks.run(ctx, c, func() int64 { return r.stored(at.id) }) })
+	acks.Go(func() { r.acks.run(acking, c, func() int64 { return r.stored(at.id) }) })
 	conv := &converter{out: r.out, support: r.support, db: at.db, skipped: at.skipped}
 	if full {
+		r.comparison.restart(ctx)
 		err = r.load(c, m, conv)
 	} else {
 		r.out.printf("Resuming from %s at offset %d.", m.address, at.offset)
@@ -307,25 +312,27 @@ func (r *replica) sendRecord(record *rdb.Record, m master, conv *converter) erro
 	return r.w.putKey(c)
 }
 
-// stream applies the master's command stream. A step is sent when it is full or the input is idle,
-// but never inside a transaction.
+// stream applies the master's command stream. A step is sent when it is full, the input is idle or the
+// comparison needs it, but never inside a transaction.
 func (r *replica) stream(c *client.Conn, m master, conv *converter, at position) error {
 	commands := aof.NewCommandReader(c.In)
 	var keys [][]byte
+	var definesIndex bool // the next step has a command for a search index
 	for idle := true; ; idle = c.In.Buffered() == 0 {
 		for i, g := range r.w.routes {
 			g.ahead = g.ahead && r.positions[i].offset > at.offset
 		}
-		if !conv.inMulti && (idle || r.w.full()) {
-			at.db, at.skipped = conv.db, conv.skipped
-			err := r.w.commit(at.String())
-			if err == nil && idle { // commands for the next step accumulate while we wait
+		if stop := idle || r.comparison.awaits(at.offset); !conv.inMulti && (stop || definesIndex || r.w.full()) {
+			err := r.store(&at, conv, definesIndex)
+			if definesIndex = false; err == nil && stop { // commands for the next step accumulate while we wait
 				err = r.w.sync()
+			}
+			if r.streaming.Store(err == nil); err == nil && stop {
+				err = r.comparison.run(c.In, at)
 			}
 			if err != nil {
 				return err
 			}
-			r.streaming.Store(true)
 		}
 		args, n, err := commands.Next()
 		if err != nil {
@@ -350,12 +357,35 @@ func (r *replica) stream(c *client.Conn, m master, conv *converter, at position)
 		if err != nil {
 			return err
 		}
+		r.comparison.note(at.offset, conv.db, args)
+		definesIndex = definesIndex || translate.IsSearch(args[0])
 		for _, args := range translated {
 			if err := r.w.add(conv.inSelectedDB(args), conv.inMulti); err != nil {
 				return fmt.Errorf("%w. The import cannot resume past this command: run raftkv import --abort, and start again with --flush", err)
 			}
 		}
 	}
+}
+
+// store sends the next step and completes at, its position. The comparison makes up for a failed command on a
+// key, but does not see all of a search index. A failure in a step that defines one therefore counts as a loss.
+func (r *replica) store(at *position, conv *converter, definesIndex bool) error {
+	at.db, at.skipped = conv.db, conv.skipped
+	if !definesIndex {
+		return r.w.commit(at.String())
+	}
+	if err := r.w.sync(); err != nil {
+		return err
+	}
+	before := intField(r.w.home().reply, "failed")
+	if err := r.w.commit(at.String()); err != nil {
+		return err
+	}
+	if err := r.w.sync(); err != nil || intField(r.w.home().reply, "failed") == before {
+		return err
+	}
+	conv.skip(0, "a change to a search index, which failed in the cluster")
+	return r.store(at, conv, false)
 }
 
 // errorRecorder remembers a read error, to distinguish connection failures from corrupt data.

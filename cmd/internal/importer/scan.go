@@ -86,7 +86,9 @@ func (p *scanPass) cutOver(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	p.lost = p.losses()
+	if p.lost = p.losses(); p.hiddenFunctions != nil {
+		p.unchecked = []string{fmt.Sprintf("the function libraries, because the source refuses FUNCTION DUMP (%v)", p.hiddenFunctions)}
+	}
 	switch after, _ := p.changeToken(); {
 	case unfenced == nil || unknown == nil && before == after:
 	case p.AllowLoss:
@@ -96,7 +98,7 @@ func (p *scanPass) cutOver(ctx context.Context) (err error) {
 	default:
 		return errors.New("the source was modified during the pass: stop all its writers and rerun this command")
 	}
-	if err := p.checkLosses(p.conv.skipped, p.failed, p.w.failure()); err != nil {
+	if err := p.checkLosses(p.losses()); err != nil {
 		return err
 	}
 	if err := p.w.awaitFunctions(); err != nil {

@@ -26,6 +26,8 @@ type scanPass struct {
 
 	removed, bytes, failed int64
 	version                int // RDB version of the source's payloads; 0 until the first is read
+	// hiddenFunctions is the reply to FUNCTION DUMP from a server that should know the command, but does not.
+	hiddenFunctions error
 }
 
 const (
@@ -140,8 +142,11 @@ func (p *scanPass) copyFunctions(c *client.Conn) error {
 	case err == nil:
 		p.version, _ = rdb.PayloadVersion(dump.Str)
 		return p.w.home().put(importstep.Command{Args: [][]byte{[]byte("FUNCTION"), wordRestore, functionsPayload(dump.Str), []byte("FLUSH")}})
-	case client.Code(err) != "ERR": // ERR means a server before Redis 7, which has no functions
+	case client.Code(err) != "ERR":
 		return sourceError(c, err)
+	}
+	if info, _ := c.Info("server"); !isBeforeRedis7(info) { // older servers have no functions
+		p.hiddenFunctions = err
 	}
 	return nil
 }

@@ -57,6 +57,9 @@ func (s *checker) checkPermissions(n *node) {
 			s.add(action, "This user may not replicate. Grant it +psync +replconf. Otherwise the import copies by SCAN and "+
 				"DUMP, and you must stop the writers yourself before its last pass.")
 		}
+	} else if denied("SCAN", "0") || denied("DUMP", "key") || denied("PTTL", "key") {
+		s.add(action, "This user may not read keys, so the import cannot compare its copy with the source, or take the source's result of "+
+			"a module's command. Grant it ~* +scan +dump +pttl +pexpiretime +select +function|list.")
 	}
 	if denied("CONFIG SET", "min-replicas-to-write", "1") {
 		s.add(action, "CONFIG SET is refused, so --cut-over cannot make the server refuse writes. Allow it, or stop the writers yourself.")
