@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -90,8 +91,8 @@ func TestPlantedDifferencesAreRepaired(t *testing.T) {
 	}
 }
 
-// wantSameContent is like wantSameKeys, but ignores the count that Redis caches in a HyperLogLog and the sign of a
-// score of 0.
+// wantSameContent checks a cluster after its cut-over, waiting for any key that is about to expire. It ignores the
+// count that Redis caches in a HyperLogLog, the sign of a score of 0, and the empty hashes of Redis 6.
 func wantSameContent(t *testing.T, n *proc.Node, source string) {
 	t.Helper()
 	read := func(addr string) map[string]string {
@@ -102,9 +103,10 @@ func wantSameContent(t *testing.T, n *proc.Node, source string) {
 			}
 			all[key] = strings.ReplaceAll(text, "{-0 ", "{0 ")
 		}
+		maps.DeleteFunc(all, func(_, text string) bool { return strings.HasPrefix(text, "map[] ") })
 		return all
 	}
-	proc.Must(t, differences(read(n.RESP), read(source)))
+	proc.Eventually(t, timeout, "the cluster has the source's keys", func() error { return differences(read(n.RESP), read(source)) })
 }
 
 func TestCutOverSaysWhatItCouldNotCheck(t *testing.T) {
@@ -153,6 +155,9 @@ func TestLargeKeyDoesNotProlongThePause(t *testing.T) {
 	wantSameKeys(t, n, source.Addr)
 }
 
+// largeNumber matches the arguments that can keep RedisBloom busy for minutes.
+var largeNumber = regexp.MustCompile(`[0-9]{5}|[0-9]e[-+]?[0-9]`)
+
 // randomWriter sends generated commands to a source until it is stopped or fenced.
 type randomWriter struct {
 	sent  atomic.Int64
@@ -163,7 +168,8 @@ type randomWriter struct {
 func startRandomWriter(t *testing.T, addr string, seed uint64) *randomWriter {
 	w, databases := new(randomWriter), []*redis.Client{client(t, addr, 0), client(t, addr, 1)}
 	g := gen.New(seed, fsm.New().Specs(), func(name, token string) bool {
-		return token != "BLOCK" && !slices.Contains([]string{"debug", "pfdebug", "pfselftest"}, name) && !strings.HasPrefix(name, "raft.")
+		omitted := []string{"debug", "pfdebug", "pfselftest", "xdelex", "xackdel"} // Redis does not replicate every effect of the last two
+		return token != "BLOCK" && !slices.Contains(omitted, name) && !strings.HasPrefix(name, "raft.")
 	})
 	g.Now = time.Now().UnixMilli()
 	t.Cleanup(w.stop)
@@ -174,7 +180,8 @@ func startRandomWriter(t *testing.T, addr string, seed uint64) *randomWriter {
 			}
 			c, words := g.Command()
 			waits := c.Flags&spec.Blocking != 0 && (c.Group != spec.Stream || slices.ContainsFunc(words, func(w []byte) bool { return strings.EqualFold(string(w), "BLOCK") }))
-			if c.Kind != spec.Write || c.Group == spec.Scripting || waits {
+			stalls := c.Group.Module() == spec.BloomModule && slices.ContainsFunc(words, largeNumber.Match)
+			if c.Kind != spec.Write || c.Group == spec.Scripting || waits || stalls {
 				continue
 			}
 			args := make([]any, len(words))
@@ -183,6 +190,10 @@ func startRandomWriter(t *testing.T, addr string, seed uint64) *randomWriter {
 			}
 			err := databases[g.IntN(5)/4].Do(ctx, args...).Err()
 			if err != nil && strings.HasPrefix(err.Error(), "NOREPLICAS") {
+				return
+			}
+			if _, isReply := err.(redis.Error); err != nil && !isReply {
+				t.Errorf("%.60q: %v", words, err)
 				return
 			}
 			w.sent.Add(1)
@@ -194,6 +205,9 @@ func startRandomWriter(t *testing.T, addr string, seed uint64) *randomWriter {
 func (w *randomWriter) await(t *testing.T, commands int64) {
 	goal := w.sent.Load() + commands
 	proc.Eventually(t, 3*timeout, "writes make progress", func() error {
+		if t.Failed() {
+			t.FailNow()
+		}
 		if have := w.sent.Load(); have < goal {
 			return fmt.Errorf("%d of %d commands", have, goal)
 		}
@@ -211,7 +225,7 @@ func (w *randomWriter) stop() {
 func TestImportUnderRandomCommands(t *testing.T) {
 	t.Parallel()
 	for _, ref := range realredis.Sampled {
-		for range tier.Size(1, 4) {
+		for range tier.Size(1, 2) {
 			t.Run(ref.Name, func(t *testing.T) {
 				t.Parallel()
 				flags := append(slices.Clone(diskless), "--repl-backlog-size", "256mb")

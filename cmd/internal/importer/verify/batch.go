@@ -154,7 +154,7 @@ func (c *Checker) differences(b *batch, names []string) (map[string]string, erro
 
 // replacement returns the command that gives k the source's value, or why there is none.
 func (c *Checker) replacement(k key, v value) (_ importstep.Command, refusal string) {
-	if v.payload == nil {
+	if v.payload == nil || isEmpty(v.payload) {
 		return importstep.Command{DB: k.db, Args: client.Args("DEL", k.name)}, ""
 	}
 	r, err := rdbfile.Inspect(v.payload)

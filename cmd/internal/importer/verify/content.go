@@ -3,9 +3,12 @@ package verify
 import (
 	"bytes"
 	"encoding/binary"
+	"fmt"
 	"hash/maphash"
+	"io"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm/rdb"
@@ -26,7 +29,7 @@ func (c comparer) difference(theirs, ours value) string {
 	switch {
 	case theirs.payload == nil && ours.payload == nil:
 	case ours.payload == nil:
-		if !c.expiring(theirs) {
+		if !c.expiring(theirs) && !isEmpty(theirs.payload) {
 			return "is missing"
 		}
 	case theirs.payload == nil:
@@ -75,9 +78,29 @@ func (c comparer) sameContent(theirs, ours []byte) bool {
 	return c.membersDigest(a) == c.membersDigest(b)
 }
 
+// footerSize is the size of a payload's version and checksum.
+const footerSize = 10
+
+// isEmpty reports whether a payload holds a collection without members, which a failed command can leave behind in old
+// servers. Like Redis, the reader of RDB files drops such a key.
+func isEmpty(payload []byte) bool {
+	version, err := rdb.PayloadVersion(payload)
+	if err != nil || len(payload) <= footerSize {
+		return false
+	}
+	const emptyKey, endWithoutChecksum = "\x00", "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	head := fmt.Sprintf("REDIS%04d%s%s", version, payload[:1], emptyKey)
+	body := bytes.NewReader(payload[1 : len(payload)-footerSize])
+	file, err := rdbfile.NewReader(io.MultiReader(strings.NewReader(head), body, strings.NewReader(endWithoutChecksum)))
+	if err == nil {
+		file.SkipValues = true
+		_, err = file.Next()
+	}
+	return err == io.EOF
+}
+
 // sameBody reports whether two payloads are equal apart from their versions and checksums.
 func sameBody(a, b []byte) bool {
-	const footerSize = 10
 	return len(a) > footerSize && len(a) == len(b) && bytes.Equal(a[:len(a)-footerSize], b[:len(b)-footerSize])
 }
 

@@ -32,6 +32,8 @@ func TestDifference(t *testing.T) {
 		{"neither", value{}, value{}, ""},
 		{"missing", text("a", horizon+1, 0), value{}, "is missing"},
 		{"expired here", text("a", horizon, 0), value{}, ""},
+		{"empty hash", of("\x0d\x0b\x0b\x00\x00\x00\x0a\x00\x00\x00\x00\x00\xff"), value{}, ""},
+		{"unreadable", of("\x0d\x0b"), value{}, "is missing"},
 		{"extra", value{}, text("a", 0, 0), "is not in the source"},
 		{"expired there", value{}, text("a", horizon, 0), ""},
 		{"about to expire", text("a", horizon, 0), text("b", horizon, 0), other},
