@@ -59,21 +59,21 @@ func TestPlantedDifferencesAreRepaired(t *testing.T) {
 	start(t, n, url).awaitOutput("repaired: 0, remaining: 0").kill()
 
 	planted := map[string]string{
-		"0 DEL k:string":                            `"k:string" in database 0 is missing`,
-		"0 SET extra 1":                             `"extra" in database 0 is not in the source`,
-		"9 SET elsewhere 1":                         `"elsewhere" in database 9 is not in the source`,
-		"0 SETRANGE k:long 1000 x":                  `"k:long" in database 0 has another value`,
-		"0 SET k:ints text":                         `"k:ints" in database 0 has another value`,
-		"0 LMOVE k:list k:list LEFT RIGHT":          `"k:list" in database 0 has another value`,
-		"0 SADD k:set extra":                        `"k:set" in database 0 has another value`,
-		"0 ZINCRBY k:largezset 0.5 member7":         `"k:largezset" in database 0 has another value`,
-		"0 HPERSIST k:largehash FIELDS 1 1":         `"k:largehash" in database 0 has another value`,
-		"0 XGROUP SETID k:stream g 0":               `"k:stream" in database 0 has another value`,
-		"0 PERSIST k:lives":                         `"k:lives" in database 0 has another expiry time`,
-		"0 EXPIRE k:hash 100500":                    `"k:hash" in database 0 has another expiry time`,
-		"0 INCRBY rounds 1000":                      `"rounds" in database 0 has another value`, // changes all the time
-		"0 FUNCTION DELETE gone":                    `function libraries lack "gone"`,
-		"0 " + named("added"):                       `function libraries include "added"`,
+		"0 DEL k:string":                    `"k:string" in database 0 is missing`,
+		"0 SET extra 1":                     `"extra" in database 0 is not in the source`,
+		"9 SET elsewhere 1":                 `"elsewhere" in database 9 is not in the source`,
+		"0 SETRANGE k:long 1000 x":          `"k:long" in database 0 has another value`,
+		"0 SET k:ints text":                 `"k:ints" in database 0 has another value`,
+		"0 LMOVE k:list k:list LEFT RIGHT":  `"k:list" in database 0 has another value`,
+		"0 SADD k:set extra":                `"k:set" in database 0 has another value`,
+		"0 ZINCRBY k:largezset 0.5 member7": `"k:largezset" in database 0 has another value`,
+		"0 HPERSIST k:largehash FIELDS 1 1": `"k:largehash" in database 0 has another value`,
+		"0 XGROUP SETID k:stream g 0":       `"k:stream" in database 0 has another value`,
+		"0 PERSIST k:lives":                 `"k:lives" in database 0 has another expiry time`,
+		"0 EXPIRE k:hash 100500":            `"k:hash" in database 0 has another expiry time`,
+		"0 INCRBY rounds 1000":              `"rounds" in database 0 has another value`, // changes all the time
+		"0 FUNCTION DELETE gone":            `function libraries lack "gone"`,
+		"0 " + named("added"):               `function libraries include "added"`,
 		"0 " + strings.NewReplacer("LOAD", "LOAD REPLACE", "7", "8").Replace(library): `function libraries have other code for "lib"`,
 	}
 	plant(t, n, source.Addr, slices.Collect(maps.Keys(planted))...)
@@ -155,7 +155,7 @@ func TestLargeKeyDoesNotProlongThePause(t *testing.T) {
 	wantSameKeys(t, n, source.Addr)
 }
 
-// largeNumber matches the arguments that can keep RedisBloom busy for minutes.
+// largeNumber matches the arguments that would make RedisBloom allocate a huge filter or sketch.
 var largeNumber = regexp.MustCompile(`[0-9]{5}|[0-9]e[-+]?[0-9]`)
 
 // randomWriter sends generated commands to a source until it is stopped or fenced.
@@ -168,7 +168,11 @@ type randomWriter struct {
 func startRandomWriter(t *testing.T, addr string, seed uint64) *randomWriter {
 	w, databases := new(randomWriter), []*redis.Client{client(t, addr, 0), client(t, addr, 1)}
 	g := gen.New(seed, fsm.New().Specs(), func(name, token string) bool {
-		omitted := []string{"debug", "pfdebug", "pfselftest", "xdelex", "xackdel"} // Redis does not replicate every effect of the last two
+		omitted := []string{
+			"debug", "pfdebug", "pfselftest",
+			"xdelex", "xackdel", // Redis does not replicate all their effects
+			"topk.incrby", // RedisBloom does not complete its reply to an invalid increment
+		}
 		return token != "BLOCK" && !slices.Contains(omitted, name) && !strings.HasPrefix(name, "raft.")
 	})
 	g.Now = time.Now().UnixMilli()
@@ -180,8 +184,8 @@ func startRandomWriter(t *testing.T, addr string, seed uint64) *randomWriter {
 			}
 			c, words := g.Command()
 			waits := c.Flags&spec.Blocking != 0 && (c.Group != spec.Stream || slices.ContainsFunc(words, func(w []byte) bool { return strings.EqualFold(string(w), "BLOCK") }))
-			stalls := c.Group.Module() == spec.BloomModule && slices.ContainsFunc(words, largeNumber.Match)
-			if c.Kind != spec.Write || c.Group == spec.Scripting || waits || stalls {
+			huge := c.Group.Module() == spec.BloomModule && slices.ContainsFunc(words, largeNumber.Match)
+			if c.Kind != spec.Write || c.Group == spec.Scripting || waits || huge {
 				continue
 			}
 			args := make([]any, len(words))
