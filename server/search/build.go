@@ -49,15 +49,15 @@ func newBuild(x *indexer) *build {
 	return &build{owner: x, def: x.def, index: ix, extractor: newExtractor(x.def)}
 }
 
-// read takes one stride of keys from the set, and returns their state in v.
-func (b *build) read(v *fsm.PinnedState, keys *keySet) []change {
-	changes, bytes := make([]change, 0, min(len(*keys), strideKeys)), 0
+// read takes one stride of at most limit keys from the set, and returns their state in v.
+func (b *build) read(v *fsm.PinnedState, keys *keySet, limit int) []change {
+	changes, bytes := make([]change, 0, min(len(*keys), limit)), 0
 	view := openKeys(v)
 	b.extractor.maxBytes = maxDocumentBytes(b.owner.e.room())
 	for key := range keys.drain {
 		c, size := b.extractor.extract(view, key)
 		changes, bytes = append(changes, c), bytes+size
-		if len(changes) == strideKeys || errors.Is(c.err, index.ErrTooLarge) || bytes >= strideBytes {
+		if len(changes) == limit || errors.Is(c.err, index.ErrTooLarge) || bytes >= strideBytes {
 			break
 		}
 	}

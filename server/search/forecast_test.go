@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
 )
@@ -116,5 +117,45 @@ func TestAdmissionsShareTheRoom(t *testing.T) {
 		if (err == nil) != step.fits {
 			t.Errorf("%s: got %v, want it to fit: %t", step.name, err, step.fits)
 		}
+	}
+}
+
+// A cache evicts for what is reserved, so evictions and rollbacks in the backlog must not reserve more.
+func TestDeletionsInTheBacklogReserveNothing(t *testing.T) {
+	const n = 5000
+	r := newRig(t)
+	r.line("FT.CREATE i SCHEMA n TAG")
+	r.count("i", "*")
+	r.writeNumbers(0, n)
+	r.count("i", "*")
+	defer r.pause()()
+	del := []string{"DEL"}
+	for i := range n {
+		del = append(del, fmt.Sprint(i))
+	}
+	r.do(del...)
+	if r.current().byName["i"].stride(t); r.planned() > r.Bytes()*11/10 {
+		t.Errorf("%d bytes are planned for an index of %d that is shrinking", r.planned(), r.Bytes())
+	}
+}
+
+func TestStrideGrowsAfterALongWait(t *testing.T) {
+	r := newRig(t)
+	r.line("FT.CREATE i SCHEMA n TAG")
+	r.count("i", "*")
+	defer r.pause()()
+	r.writeNumbers(0, 3000)
+	x := r.current().byName["i"]
+	x.wait = time.Second
+	if x.stride(t); r.Totals().Documents != 3000 {
+		t.Errorf("one stride indexed %d documents, want 3000", r.Totals().Documents)
+	}
+}
+
+// stride does the work of a paused worker.
+func (x *indexer) stride(t *testing.T) {
+	t.Helper()
+	if ran, _ := x.tryStride(); !ran {
+		t.Fatal("the index is in use")
 	}
 }

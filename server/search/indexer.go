@@ -40,7 +40,7 @@ type indexer struct {
 	// The gate guards these fields too.
 	building bool          // the index has not caught up since it was empty
 	backoff  time.Duration // of the retries after a failure
-	newShare float64       // a moving average of the share of changes that add a document
+	wait     time.Duration // how long the worker last waited for a view
 
 	slow atomic.Bool // the last query took milliseconds
 
@@ -124,8 +124,10 @@ func (x *indexer) tryStride() (ran, more bool) {
 
 // readStride copies the next documents out of the keyspace, so that Apply does not wait while they are indexed.
 func (x *indexer) readStride() (*build, []change) {
-	v := x.e.openView(x.stale.appetite(), false, x)
+	keys, start := strideAfter(x.wait), time.Now()
+	v := x.e.openView(x.stale.appetite(keys), false, x)
 	defer v.Close()
+	x.wait = time.Since(start)
 	if x.stale.lost {
 		x.memory.fitted.Store(max(x.memory.fitted.Load(), x.memory.used.Load()))
 		x.stale.restart()
@@ -139,7 +141,14 @@ func (x *indexer) readStride() (*build, []change) {
 	if len(b.oversized) > 0 && time.Since(b.checked) >= memoryPoll {
 		b.retryOversized(&x.stale.keys, x.documentBudget())
 	}
-	return b, b.read(v, &x.stale.keys)
+	return b, b.read(v, &x.stale.keys, keys)
+}
+
+// strideAfter returns the number of keys in a stride, given the wait for the previous view. Consecutive long entries
+// leave one view each, and with strides of the usual length the backlog would grow for as long as they continue.
+func strideAfter(wait time.Duration) int {
+	const shortWait, maxStrides = 2 * time.Millisecond, 128
+	return strideKeys * int(min(max(wait/shortWait, 1), maxStrides))
 }
 
 // finish indexes the keys that the stale set holds, as they are in v. It leaves the rest once Apply waits for the view.
@@ -152,7 +161,7 @@ func (x *indexer) finish(ctx context.Context, v *fsm.PinnedState) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		x.protect(func() { x.apply(b, b.read(v, &x.stale.keys)) })
+		x.protect(func() { x.apply(b, b.read(v, &x.stale.keys, strideKeys)) })
 	}
 	return nil
 }
@@ -167,30 +176,30 @@ func (x *indexer) apply(b *build, changes []change) {
 		defer x.e.largeDocument.Unlock()
 		b.limit(&changes[n-1].doc, x.documentBudget())
 	}
-	before, oversized := b.index.Len(), len(b.oversized)
-	if b.apply(changes); oversized == 0 && len(b.oversized) > 0 {
+	oversized := len(b.oversized)
+	for rest, first := changes, true; first || len(rest) > 0 && x.unusable() == nil; first = false { // a new build may have no changes
+		chunk := rest[:min(len(rest), strideKeys)]
+		rest = rest[len(chunk):]
+		b.apply(chunk)
+		x.documents.Store(int64(b.index.Len()))
+		x.e.forecaster.learn(&x.memory.forecast, chunk, b.index.Len(), b.bytes())
+		x.account(b.bytes())
+		x.e.Machine.PaceAllocations() // no commit slows the indexing of a backlog
+	}
+	if oversized == 0 && len(b.oversized) > 0 {
 		x.e.Log.Warn("a document is left out of a search index until there is memory for it; see FT.INFO", "index", x.def.Name)
 	}
 	x.oversized.Store(int64(len(b.oversized)))
-	const window = 16 * strideKeys
-	x.newShare += (float64(max(b.index.Len()-before, 0)) - x.newShare*float64(len(changes))) / window
 	x.indexed.Add(int64(len(changes)))
-	x.documents.Store(int64(b.index.Len()))
 	x.documentFailures.Store(int64(len(b.rejected)))
-	x.e.forecaster.learn(&x.memory.forecast, changes, b.index.Len(), b.bytes())
-	x.account(b.bytes())
 	x.publish()
 	notify(x.wakeLinker)
-	x.e.Machine.PaceAllocations() // no commit slows the indexing of a backlog
 }
 
 // publish updates the mirrors of the stale set. The caller holds the gate.
 func (x *indexer) publish() {
 	x.pending.Store(int64(x.stale.len()))
 	x.walking.Store(x.stale.walking())
-	// A small index says little about the cost of a document, so it is expected to double at most.
-	growth := min(x.newShare*float64(x.stale.len())/float64(max(x.documents.Load(), 1)), 1)
-	x.memory.predicted.Store(int64(growth * float64(x.memory.used.Load())))
 	x.settle()
 }
 

@@ -25,11 +25,8 @@ const (
 type share struct {
 	used atomic.Int64 // its part of Engine.bytes
 	// fitted is its size when it was last complete and the node was not full, or before a rebuild.
-	fitted atomic.Int64
-	// predicted is what the keys that await indexing add if as many of them are new as recently. Unlike the forecast, it
-	// includes documents that take the place of other data.
-	predicted atomic.Int64
-	forecast  forecast
+	fitted   atomic.Int64
+	forecast forecast
 }
 
 // footprint returns the memory that the index uses, and what must be kept free besides.
@@ -41,7 +38,7 @@ func (x *indexer) footprint() (used, pending int64) {
 // toward is footprint for an index that will have the given size.
 func (s *share) toward(size int64) (used, pending int64) {
 	used = s.used.Load()
-	return used, max(s.fitted.Load()-used, size-used, s.predicted.Load())
+	return used, max(s.fitted.Load()-used, size-used, 0)
 }
 
 // excess returns by how much the index has outgrown the size at which it fitted.

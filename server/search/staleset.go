@@ -90,15 +90,16 @@ func (b *staleSet) takeChanged(limit int, whole bool) {
 	b.lost = !ok
 }
 
-// appetite returns how many changed keys the worker takes. During a walk they get as much time as the found keys.
-func (b *staleSet) appetite() int {
+// appetite returns how many changed keys the worker takes for a stride. During a walk they get as much time as the
+// found keys.
+func (b *staleSet) appetite(stride int) int {
 	switch {
-	case len(b.keys) >= strideKeys:
+	case len(b.keys) >= stride:
 		return 0
 	case b.scanning:
-		return maxFound
+		return max(maxFound, stride-len(b.keys))
 	}
-	return strideKeys - len(b.keys)
+	return stride - len(b.keys)
 }
 
 // followSlots adds the slots that have arrived or left between the previous view and the one with the given state.

@@ -205,3 +205,50 @@ func TestThousandIndexesOnAFullNode(t *testing.T) {
 		verify("a restart")
 	}
 }
+
+// Consecutive scripts leave the indexer few views. If it fell behind, the cache would evict for the backlog, and so add to it.
+func TestIndexedCacheKeepsItsSizeUnderScripts(t *testing.T) {
+	const batch = 4000
+	n := startSearchNode(t, "--maxmemory-policy", "allkeys-lru")
+	n.MustDo("FT.CREATE", "i", "PREFIX", 1, "d:", "SCHEMA", "n", "NUMERIC", "g", "TAG")
+	const script = "for i = ARGV[1], ARGV[1] + ARGV[2] - 1 do redis.call('HSET', 'd:' .. i, 'n', i, 'g', 'a' .. i, 't', ARGV[3]) end return 1"
+	var keys, most int64
+	for from := 0; from < 75*batch; from += batch {
+		n.write("EVAL", script, 0, from, batch, strings.Repeat("x", 300))
+		keys = n.MustDo("DBSIZE").(int64)
+		most = max(most, keys)
+	}
+	if got := n.count("i"); keys < most*2/3 || got != n.MustDo("DBSIZE") {
+		t.Errorf("the cache has %d keys after a peak of %d, and its index %d", keys, most, got)
+	}
+	n.check()
+	t.Logf("%d keys after a peak of %d", keys, most)
+}
+
+// The data of one script may fit although its indexes do not.
+func TestNodeSurvivesAScriptThatOutgrowsItsIndexes(t *testing.T) {
+	const tenants, documents = 100, 4000
+	n := startSearchNode(t)
+	n.MustDo("FT.CREATE", "bystander", "PREFIX", 1, "b:", "SCHEMA", "n", "NUMERIC")
+	n.MustDo("HSET", "b:1", "n", 1)
+	for i := range tenants {
+		n.MustDo("FT.CREATE", i, "PREFIX", 1, fmt.Sprintf("t%d:", i), "SCHEMA", "tag", "TAG", "n", "NUMERIC")
+	}
+	const script = `for d = 1, ARGV[1] do for t = 0, ARGV[2] - 1 do
+		redis.call('HSET', 't' .. t .. ':' .. d .. ARGV[3], 'tag', 'a' .. d .. ',b' .. d, 'n', d) end end return 1`
+	written := n.write("EVAL", script, 0, documents, tenants, strings.Repeat("x", 100))
+	for range 2 {
+		proc.Eventually(t, 10*proc.Timeout, "the indexes are built or have failed", func() error {
+			if left := infoField(t, n.Node, "search", "search_indexes_building") + infoField(t, n.Node, "search", "search_pending_keys"); left > 0 {
+				return fmt.Errorf("%d builds and keys are left", left)
+			}
+			return nil
+		})
+		if got := n.count("bystander"); got != 1 {
+			t.Errorf("the other index has %d documents, want 1", got)
+		}
+		t.Logf("written: %t, peak %d MiB", written, takePeak(t, n.Node)/mib)
+		n.Kill()
+		n.Start().WaitReady(5 * proc.Timeout)
+	}
+}
