@@ -84,7 +84,7 @@ func (c *Checker) compareKeys(b *batch, repair Repair) error {
 		case b.contested[i]:
 		case v.err != nil:
 			c.results.unreadable(k, v.err)
-		default:
+		case c.followLinks(k, v):
 			names = append(names, name)
 			c.changes.noteSize(k, len(v.payload))
 		}
@@ -156,6 +156,9 @@ func (c *Checker) differences(b *batch, names []string) (map[string]string, erro
 func (c *Checker) replacement(k key, v value) (_ importstep.Command, refusal string) {
 	if v.payload == nil || isEmpty(v.payload) {
 		return importstep.Command{DB: k.db, Args: client.Args("DEL", k.name)}, ""
+	}
+	if v.links.exist() {
+		return importstep.Command{}, "DUMP omits the compaction rules of a time series; only a new import with --flush copies them"
 	}
 	r, err := rdbfile.Inspect(v.payload)
 	if err != nil {

@@ -38,6 +38,8 @@ func (c comparer) difference(theirs, ours value) string {
 		}
 	case !c.sameContent(theirs.payload, ours.payload):
 		return "has another value"
+	case !theirs.links.equal(ours.links):
+		return "has other compaction rules"
 	case (theirs.deadline == 0) != (ours.deadline == 0), max(theirs.deadline-ours.deadline, ours.deadline-theirs.deadline) > slack:
 		return "has another expiry time"
 	}
@@ -72,6 +74,10 @@ func (c comparer) sameContent(theirs, ours []byte) bool {
 		counted := !a.Stream.Uncounted && !b.Stream.Uncounted
 		return streamDigest(a.Stream, counted) == streamDigest(b.Stream, counted)
 	case rdb.Module:
+		if a.Module.Name == seriesModule {
+			description := c.describeSeries(theirs)
+			return description != nil && bytes.Equal(description, c.describeSeries(ours))
+		}
 		normal := c.normalize(theirs)
 		return sameBody(normal, ours) || sameBody(normal, c.normalize(ours))
 	}

@@ -3,6 +3,7 @@ package verify
 import (
 	"bytes"
 	"strconv"
+	"strings"
 
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -13,6 +14,7 @@ type effect struct {
 	keys     []key
 	priority priority
 	module   bool  // it belongs to a module
+	series   bool  // it is a command for time series
 	wide     bool  // it may change keys that it does not name
 	script   bool  // it is a script, which old servers replicate instead of its writes
 	swapped  []int // the two databases of a SWAPDB
@@ -31,7 +33,9 @@ func effectOf(db int, args [][]byte) (e effect) {
 	if e.module = bytes.ContainsRune(args[0], '.'); e.module || len(e.keys) > 1 {
 		e.priority = urgent
 	}
-	switch spec.Upper(args[0]) {
+	name := spec.Upper(args[0])
+	e.series = strings.HasPrefix(name, "TS.")
+	switch name {
 	case "LMOVE", "RPOPLPUSH", "SMOVE", "MSET":
 		e.priority = ordinary
 	case "DEL", "UNLINK", "RESTORE": // a large key may no longer be large

@@ -17,8 +17,9 @@ import (
 // server reads from the source or from one group of the cluster. After an error that is not a refusedError, the caller
 // must close it; the next call then reconnects.
 type server struct {
-	dial Dialer
-	name string
+	dial   Dialer
+	name   string
+	series map[key]bool // the keys whose links are read too
 
 	conn     *client.Conn // nil while disconnected
 	db       int          // selected on conn
@@ -31,6 +32,7 @@ type value struct {
 	payload  []byte // nil if the key does not exist
 	deadline int64  // in Unix milliseconds, or 0 for none
 	slack    int64  // the uncertainty of deadline
+	links    links  // of a time series
 	err      error  // why the key cannot be read
 }
 
@@ -197,10 +199,20 @@ func (s *server) readKeys(db int, names []string, bounds *[2]Position) ([]value,
 		name := []byte(names[i])
 		commands = append(commands, [][]byte{wordDump, name}, [][]byte{s.deadlineCommand(), name})
 	}
+	keys := len(commands) / 2
+	var series []int // indexes into names
+	for i := range keys {
+		if s.series[key{db, names[i]}] {
+			commands, series = append(commands, client.Args("TS.INFO", names[i])), append(series, i)
+		}
+	}
 	before := s.now()
 	replies, err := s.bounded(commands, bounds)
 	slack := s.now() - before + clockSlack
-	for i := range len(replies) / 2 {
+	if err != nil {
+		return nil, err
+	}
+	for i := range keys {
 		dump, expiry, v := replies[2*i], replies[2*i+1], &values[i]
 		switch failure := cmp.Or(dump.err, expiry.err); {
 		case refusesCommand(dump.err):
@@ -221,7 +233,14 @@ func (s *server) readKeys(db int, names []string, bounds *[2]Position) ([]value,
 			*v = value{payload: dump.Str, deadline: expiry.Int}
 		}
 	}
-	return values, err
+	for j, i := range series {
+		if info := replies[2*keys+j]; info.err == nil {
+			values[i].links = parseLinks(info.Value)
+		} else if isSeries(values[i].payload) {
+			values[i].err = s.refuses("TS.INFO", info.err)
+		}
+	}
+	return values, nil
 }
 
 func (s *server) deadlineCommand() []byte {

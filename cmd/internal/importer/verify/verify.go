@@ -65,6 +65,7 @@ type Checker struct {
 	size    int    // of the next batch
 	passed  bool   // the last turn was the pass's
 	results results
+	series  map[key]bool // the keys that are known to be time series in the source
 
 	notBefore    time.Time // start of the next batch
 	failingSince time.Time // zero unless the last attempt failed
@@ -86,9 +87,10 @@ const (
 
 // New returns a Checker that starts with a pass over all keys. The caller must call Close.
 func New(config Config) *Checker {
-	c := &Checker{config: config, source: &server{dial: config.Source, name: "the source"}, size: minBatch}
+	c := &Checker{config: config, size: minBatch, series: make(map[key]bool)}
+	c.source = &server{dial: config.Source, name: "the source", series: c.series}
 	for _, dial := range config.Groups {
-		c.groups = append(c.groups, &server{dial: dial, name: "the cluster"})
+		c.groups = append(c.groups, &server{dial: dial, name: "the cluster", series: c.series})
 	}
 	c.results.printf = config.Printf
 	c.pass = &pass{source: c.source, groups: c.groups, groupOf: config.GroupOf, results: &c.results}
@@ -127,6 +129,9 @@ func (c *Checker) Note(offset int64, db int, args [][]byte) {
 		if (k.db != codeDB || c.config.Code) && !c.batch.covers(k, offset) {
 			c.changes.mark(k, e.priority)
 		}
+	}
+	if e.series {
+		c.batch.contestDestinations(offset)
 	}
 	if e.wide {
 		c.noteWide(offset, e)
