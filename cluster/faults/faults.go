@@ -54,6 +54,14 @@ const (
 	UncheckedSlots Switch = "unchecked-slots"
 )
 
+// Bugs in the router.
+const (
+	// RouteReversed resends refused requests in reverse order.
+	RouteReversed Switch = "route-reversed"
+	// RouteTwice resends the writes whose stream broke before their replies.
+	RouteTwice Switch = "route-twice"
+)
+
 // Bugs in the move of slots between groups.
 const (
 	// UncheckedReads skips the ownership check for reads.

@@ -44,7 +44,7 @@ var watchClockFile = sync.OnceFunc(func() {
 func parse(list string) []Switch {
 	known := []Switch{
 		VerifyLeader, AckEarly, ApplyEarly, LocalClock, DropTail, LoseElement, DoubleElement, NoFence, IgnoreBound, StaleBackup, Poison,
-		UncheckedReads, TakeEarly, LeaveChanges, LeaveReplies, LeaveToken, NoClockOffset, StaleIndex, UncheckedSlots,
+		UncheckedReads, TakeEarly, LeaveChanges, LeaveReplies, LeaveToken, NoClockOffset, StaleIndex, UncheckedSlots, RouteReversed, RouteTwice,
 	}
 	var on []Switch
 	for _, name := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' }) {

@@ -159,7 +159,7 @@ var rules = []rule{
 	{"cluster/internal/blocking", []string{"cluster/api", "fsm"}},
 	{"server/internal/listener", []string{"resp/request"}},
 	{"server/internal/tunnel", nil},
-	{"server/internal/router", []string{"cluster/api", "cluster/sys/sleep", "fsm", "fsm/shard", "resp", "resp/spec", "server/internal/auth", "server/internal/tunnel"}},
+	{"server/internal/router", []string{"cluster/api", "cluster/faults", "cluster/sys/sleep", "fsm", "fsm/shard", "resp", "resp/spec", "server/internal/auth", "server/internal/tunnel"}},
 	{"server/conn", []string{"server/internal/listener", "resp", "resp/rawconn", "resp/request", "server/settings", "server/observe/stats"}},
 	{"server/internal/pipeline", with(requestPath, "fsm/entry", "fsm/permission", "server/observe/auditlog", "resp/request", "server/observe/cmdstats", "server/observe/monitor", "server/internal/*", "server/observe/keycost", "server/observe/slowlog", "server/observe/topkeys", "server/internal/tracking", "server/observe/events")},
 	{"server/internal/shard/home", with(requestPath, "fsm/generic", "fsm/shard/global", "fsm/replycache")},

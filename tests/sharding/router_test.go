@@ -324,7 +324,7 @@ func TestRouterKeepsOrderThroughMovesAndFailovers(t *testing.T) {
 	leader := g2.Leader()
 	leader.Kill()
 	progress()
-	leader.Start()
+	leader.Start().WaitReady(proc.Timeout) // or SIGTERM may precede its handler
 	g2.Follower().Term()
 	progress()
 	s.Admin("RAFT.GROUP", "REMOVE", "g3")

@@ -112,6 +112,11 @@ func (b *Batch) LastReading() api.Reading { return b.reading }
 // the time to read at.
 func (b *Batch) awaitLevel(allowFollower bool) (now int64, err error) {
 	if level := b.Route.Level(); level.Kind != api.Linearizable {
+		if b.routing.client != nil {
+			if err := b.catchUpWithRouted(); err != nil {
+				return 0, err
+			}
+		}
 		renew := freshnessInterval
 		if level.Kind == api.Bounded {
 			renew = level.Bound / 2 // renew early, so that a client that reads steadily never waits

@@ -105,7 +105,9 @@ func (b *Batch) newCall(it *item) (*router.Call, error) {
 	}
 	caller := b.Caller()
 	caller.DB, caller.Proto, caller.NoTouch = it.db, it.proto, b.noTouch
-	if it.tracked { // a node that lags behind the one that sends the invalidations could return an invalidated value
+	// A node that lags behind the one that sends the invalidations could return an invalidated value. As in one group,
+	// the reads of a batch that writes are linearizable too.
+	if it.tracked || caller.Level.Kind != api.Linearizable && b.writes && b.modifies() {
 		caller.Level = api.Level{}
 	}
 	var call *router.Call
@@ -156,6 +158,14 @@ func (b *Batch) Router() *router.Client {
 		b.routing.client = b.cfg.Router.NewClient(tunnel.Origin{ID: b.Info.ID(), Addr: b.Identity.Address()}, b.Relayed.Set)
 	}
 	return b.routing.client
+}
+
+// catchUpWithRouted waits until this node has all that the client has seen of its slots in other groups.
+func (b *Batch) catchUpWithRouted() error {
+	return b.routing.client.CatchUp(func() error {
+		_, err := b.readBarrier(true)
+		return err
+	})
 }
 
 // CloseRouter ends the session's routed sessions in other groups.
@@ -272,7 +282,7 @@ func (b *Batch) blockRouted(it *item) {
 	switch {
 	case errors.Is(err, context.Canceled):
 		b.replyUnserved(it, reason)
-	case errors.Is(err, api.ErrNoLeader), errors.Is(err, api.ErrUnknownOutcome): // as when this node loses its leader
+	case errors.Is(err, api.ErrNoLeader): // it has consumed nothing, as when this node loses its leader
 		b.drop(it)
 	default:
 		b.writeRouted(it, reply, err)

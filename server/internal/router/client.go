@@ -16,6 +16,7 @@ type Client struct {
 	origin  tunnel.Origin
 	charge  func(bytes int)
 	streams []*stream // at most one per group
+	visits  visits
 
 	// The calls since the last End.
 	requests []*request
@@ -27,7 +28,7 @@ type Client struct {
 
 // NewClient returns a Client for a connection. It reports the size of the replies that it holds to charge.
 func (r *Router) NewClient(o tunnel.Origin, charge func(bytes int)) *Client {
-	return &Client{router: r, origin: o, charge: charge}
+	return &Client{router: r, origin: o, charge: charge, visits: visits{initial: r.state().Owners}}
 }
 
 // Send starts the calls in all their groups at once. It first completes any earlier calls, but does not wait for
@@ -127,6 +128,7 @@ func (c *Client) open(group string) *stream {
 	if i := slices.IndexFunc(c.streams, func(s *stream) bool { return s.group == group }); i >= 0 {
 		s := c.streams[i]
 		if s.link == link && !s.spoiled {
+			s.visit = c.visits.at(c.router.state(), group, link)
 			return s
 		}
 		s.close()
@@ -139,7 +141,7 @@ func (c *Client) open(group string) *stream {
 	if err != nil {
 		return nil
 	}
-	c.streams = append(c.streams, &stream{group: group, link: link, conn: conn})
+	c.streams = append(c.streams, &stream{group: group, link: link, conn: conn, visit: c.visits.at(c.router.state(), group, link)})
 	return c.streams[len(c.streams)-1]
 }
 

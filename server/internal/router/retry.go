@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
@@ -26,6 +27,8 @@ const (
 // maxRetryPause limits the growing pause between the rounds of retries.
 const maxRetryPause = 50 * time.Millisecond
 
+var errMoved error = &api.SlotDownError{Reason: "The groups do not agree yet on the owner of the slot"}
+
 // refused handles an error that the routed session has produced.
 func (r *request) refused(line []byte) {
 	text := string(bytes.TrimSpace(line[1:]))
@@ -33,7 +36,7 @@ func (r *request) refused(line []byte) {
 	switch code {
 	case "MOVED":
 		_, r.group, _ = strings.Cut(rest, " ")
-		r.retry, r.err = always, &api.SlotDownError{Reason: "The groups do not agree yet on the owner of the slot"}
+		r.retry, r.err = always, errMoved
 	case "CLUSTERDOWN":
 		r.retry, r.err = anotherNode, &api.SlotDownError{Reason: rest + " (group " + r.group + ")"}
 	case "TRYAGAIN", "LOADING", "MISCONF":
@@ -47,7 +50,7 @@ func (r *request) refused(line []byte) {
 
 // lost handles the end of the stream before the reply.
 func (r *request) lost(cause error) {
-	if r.call.writes && !errors.Is(cause, errGoodbye) {
+	if r.call.writes && !errors.Is(cause, errGoodbye) && !faults.On(faults.RouteTwice) {
 		r.finish(nil, &api.UnavailableError{Err: api.ErrUnknownOutcome, Cause: "the connection to group " + r.group + " was lost"})
 		return
 	}
@@ -60,6 +63,9 @@ func errUnreachable(group string) error {
 
 // resend runs one round of retries. No replies may be outstanding.
 func (c *Client) resend(ctx context.Context) {
+	if slices.ContainsFunc(c.requests, func(r *request) bool { return !r.done && r.err == errMoved }) {
+		c.visits.moved()
+	}
 	c.failOvertaken()
 	if c.rounds++; c.rounds > 1 {
 		sleep.For(ctx, min(time.Millisecond<<min(c.rounds, 8), maxRetryPause))
@@ -79,6 +85,9 @@ func (c *Client) resend(ctx context.Context) {
 		if r.done && r.err != nil {
 			failed[r.slot] = r.err
 		}
+	}
+	if faults.On(faults.RouteReversed) {
+		slices.Reverse(again)
 	}
 	c.router.stats.resent.Add(int64(len(again)))
 	c.start(ctx, again)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
 )
@@ -25,6 +26,7 @@ type stream struct {
 	link   *tunnel.Link
 	conn   *tunnel.Conn
 	caller Caller // as last sent
+	visit  *visit
 	// spoiled means that the session has refused something. It would keep refusing, so that no command overtakes a
 	// refused one, and is replaced after the exchange.
 	spoiled bool
@@ -42,8 +44,12 @@ func (s *stream) add(r *request) {
 	if s.out == nil {
 		s.out = writers.Get().(*resp.Writer)
 	}
-	if s.caller != r.call.caller {
-		s.caller = r.call.caller
+	caller := r.call.caller
+	if !s.visit.current {
+		caller.Level = api.Level{}
+	}
+	if s.caller != caller {
+		s.caller = caller
 		s.caller.encode(s.out)
 	}
 	r.encode(s.out)
@@ -97,6 +103,7 @@ func (s *stream) receive(buf []byte) []byte {
 		r.refused(reply)
 	default:
 		r.finish(reply, nil)
+		s.visit.current = s.visit.current || r.slot >= 0 || string(r.args[0]) == OpHeld // these read or write at their level
 	}
 	if !s.busy() {
 		s.endExchange()

@@ -1,0 +1,54 @@
+package sharding
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+)
+
+// A connection that closes without a reply tells a blocked client that it has consumed nothing. The router cannot know
+// that once the other group's node has died.
+func TestRoutedPopHasUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	r := startRouted(t, 2, 1)
+	owner := r.Groups["g2"].Nodes[0]
+	monitor, c := dialPlain(t, owner), dialPlain(t, r.Home.Nodes[0])
+	monitor.do("MONITOR", "OK")
+	c.send("BLPOP {g2}jobs 0")
+	for !strings.Contains(monitor.next(), "{g2}jobs") {
+	}
+	owner.Kill()
+	c.expect("UNKNOWN…")
+}
+
+// A local read must not lose the connection's own write when a stale replica takes over the routed commands.
+func TestRoutedLocalReadsDoNotGoBack(t *testing.T) {
+	t.Parallel()
+	r := startRouted(t, 2, 2, "--leader-wait", "1s")
+	home, first, stale := r.Home.Nodes[0], r.Groups["g2"].Nodes[0], r.Groups["g2"].Nodes[1]
+	awaitReply(t, home, "OK", "SET", "{g2}k", "old")
+	awaitReply(t, stale, "old", "GET", "{g2}k")
+	awaitReply(t, stale, "", "RAFT.SNAPSHOT")
+
+	var c plain
+	proc.Eventually(t, proc.Timeout, "a write", func() error {
+		c = dialPlain(t, home)
+		c.do("RAFT.LEVEL LOCAL", "OK")
+		return c.RoundTrip("SET {g2}k new\r\n", "+OK\r\n")
+	})
+	first.Kill()
+	stale.Kill()
+	stale.Start() // without a leader, it has only its snapshot
+	proc.Eventually(t, proc.Timeout, "a stale read by a new client", func() error {
+		return dialPlain(t, home).RoundTrip("RAFT.READ LOCAL GET {g2}k\r\n", "$3\r\nold\r\n")
+	})
+	c.do("GET {g2}k", "CLUSTERDOWN…")
+	c.do("RAFT.READ LOCAL GET {g2}k", "CLUSTERDOWN…")
+
+	c = dialPlain(t, home)
+	c.do("RAFT.LEVEL LOCAL", "OK")
+	c.send("SET {home}k v; GET {g2}k") // the reads of a pipeline that writes are linearizable
+	c.next()
+	c.expect("CLUSTERDOWN…")
+}
