@@ -178,13 +178,13 @@ func newRun(opts Options) (r *run, err error) {
 // fleetOptions returns the nodes' first options, and creates the keys and certificates that they name.
 func (r *run) fleetOptions() (nodes fleet.Options, err error) {
 	o := r.opts
-	nodes = fleet.Options{Binary: o.Binary, Release: o.release, Dir: o.Dir, Flags: o.flags, Password: password, Forward: !r.sharded(), Volumes: o.volumes}
+	nodes = fleet.Options{Binary: o.Binary, Release: o.release, Dir: o.Dir, Flags: o.flags, Password: password, Forward: true, Volumes: o.volumes}
 	nodes.Env = append(slices.Clone(o.env), "RAFTKV_FAULT_BREAK="+r.file(breakpoints))
 	if o.Planted != "" {
 		nodes.Env = append(nodes.Env, "RAFTKV_FAULT="+o.Planted)
 	}
 	if p := o.profile; p != nil {
-		if nodes.Forward = nodes.Forward && p.Forwarding; !p.Users {
+		if nodes.Forward = p.forwards(); !p.Users {
 			nodes.Password = ""
 		}
 		if p.TLS {

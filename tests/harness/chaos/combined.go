@@ -38,7 +38,7 @@ func Combined(ctx context.Context, opts Options, previous string) (*Result, erro
 	if c.Upgrade && previous == "" {
 		return nil, errors.New("an upgrade needs the binary of the previous release in " + proc.PreviousEnv)
 	}
-	known := nemesis.CombinedNames(c.Groups, c.Forwarding && !c.Groups, c.Learner)
+	known := nemesis.CombinedNames(c.Groups, c.forwards(), c.Learner)
 	if i := slices.IndexFunc(opts.Faults, func(name string) bool { return !slices.Contains(known, name) }); i >= 0 {
 		return nil, fmt.Errorf("this configuration has no fault %q; choose from %s", opts.Faults[i], strings.Join(known, ", "))
 	}

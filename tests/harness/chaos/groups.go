@@ -37,8 +37,10 @@ func fixedSlot(i int) int { return workload.Slots + i }
 func (r *run) startGroups() error {
 	r.groups = r.voters().Split(r.opts.Nodes)
 	home := r.groups[0]
-	refused := r.opts.profile != nil && r.opts.profile.Forwarding
-	setForwarding(home, refused)
+	refused := r.opts.profile != nil && r.opts.profile.refusesForwarding()
+	if refused {
+		setForwarding(home, true)
+	}
 	if err := r.eachGroup(r.startGroup); err != nil {
 		return err
 	}
@@ -51,6 +53,9 @@ func (r *run) startGroups() error {
 		return err
 	}
 	errs := []error{home.Admin("RAFT.GROUP", "MOVE", 0, workload.Slots-1, home.Group)}
+	if r.opts.profile == nil || r.opts.profile.forwards() {
+		errs = append(errs, home.Admin("CONFIG", "SET", "cross-slot", "split"))
+	}
 	for i, g := range r.groups {
 		errs = append(errs, home.Admin("RAFT.GROUP", "MOVE", fixedSlot(i), fixedSlot(i), g.Group))
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // LivenessWorkloads are light enough to leave the machine's time to the nodes.
-var LivenessWorkloads = []check.Workload{check.Register, check.Counter, check.Appends, check.Once}
+var LivenessWorkloads = []check.Workload{check.Register, check.Counter, check.Appends, check.Once, check.Pipelines}
 
 // permanentTime is how long service must continue under permanent faults. An outage in progress extends it.
 const permanentTime = 8 * time.Second
@@ -54,12 +54,19 @@ func Liveness(ctx context.Context, opts Options) (*Result, error) {
 // It needs Options.volumes.
 func (r *run) permanentStep(ctx context.Context, planner *nemesis.Planner, seed uint64) bool {
 	faults := make([][]*nemesis.Fault, len(r.envs))
+	plans := make([]nemesis.Plan, len(r.envs))
+	for i, e := range r.envs {
+		var err error
+		if plans[i], err = planner.Next(e); err != nil {
+			r.violate("group %d without faults: %v", i+1, err)
+			return false
+		}
+	}
 	var groups sync.WaitGroup
 	for i, e := range r.envs {
-		plan, err := planner.Next(e)
-		if err != nil {
-			r.violate("group %d without faults: %v", i+1, err)
-			continue
+		plan := plans[i]
+		if r.sharded() {
+			plan.Router = plans[(i+1)%len(plans)].Spared()
 		}
 		groups.Go(func() { faults[i] = r.runPlan(ctx, e, plan, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
@@ -73,7 +80,11 @@ func (r *run) permanentStep(ctx context.Context, planner *nemesis.Planner, seed 
 // runPlan injects a plan's faults, heals those inside the majority, and checks the majority's service. It returns the
 // faults that remain.
 func (r *run) runPlan(ctx context.Context, e *nemesis.Env, plan nemesis.Plan, rnd *rand.Rand) (permanent []*nemesis.Fault) {
-	p := r.startProbes(e, plan.Majority)
+	through := plan.Majority
+	if plan.Router != nil {
+		through = append(slices.Clone(through), plan.Router)
+	}
+	p := r.startProbes(e, through)
 	defer p.stop()
 	var inside []*nemesis.Fault
 	for _, hit := range plan.Hits {

@@ -63,7 +63,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 	}
 }
 
-// TestPlantedMoveBugsAreFound is like TestPlantedBugsAreFound for the bugs in a move between groups.
+// TestPlantedMoveBugsAreFound is like TestPlantedBugsAreFound for the bugs in moves and routing between groups.
 func TestPlantedMoveBugsAreFound(t *testing.T) {
 	if _, err := proc.NoteSources(); err != nil {
 		t.Fatal(err)
@@ -80,6 +80,8 @@ func TestPlantedMoveBugsAreFound(t *testing.T) {
 		{"leave-token", "snapshot", check.Locks, "number went back"},
 		{"no-clock-offset", "snapshot", check.TTL, "nothing explains"},
 		{"unchecked-slots", "snapshot", check.Search, "FIND search:"},
+		{"route-reversed", "snapshot", check.Pipelines, "out of order"},
+		{"route-twice", "kill-follower", check.Pipelines, "out of order"},
 	} {
 		t.Run(tt.bug, func(t *testing.T) {
 			const tries = 3

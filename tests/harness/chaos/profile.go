@@ -58,6 +58,12 @@ func DrawProfile(seed uint64) Profile {
 	return p
 }
 
+// refusesForwarding reports whether the profile asks the previous release to forward with several groups.
+func (p Profile) refusesForwarding() bool { return p.Forwarding && p.Groups && p.Upgrade }
+
+// forwards reports whether the run has forwarding ports.
+func (p Profile) forwards() bool { return p.Forwarding && !p.refusesForwarding() }
+
 // String lists the options that are on.
 func (p Profile) String() string {
 	var names []string

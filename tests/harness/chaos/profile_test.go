@@ -18,7 +18,7 @@ func TestSeedsCoverAllPairs(t *testing.T) {
 			for j, a := range options {
 				for _, b := range options[:j] {
 					key := pair{a.name, b.name, *a.on, *b.on}
-					if drawn[key] = true; !(p.Groups && p.Forwarding) && !(p.Bolt && p.Encryption) {
+					if drawn[key] = true; !p.refusesForwarding() && !(p.Bolt && p.Encryption) {
 						supported[key] = true
 					}
 				}

@@ -55,7 +55,8 @@ func (c *combined) refuseEncryptedBolt() {
 	c.noteRefusal("the bolt log with encryption (keeping "+kept+")", err)
 }
 
-// refuseForwarding checks that a home group with forwarding ports admits no second group, and restarts it without them.
+// refuseForwarding checks that a home group with forwarding ports admits no second group before the upgrade, and restarts
+// it without them.
 func (r *run) refuseForwarding() error {
 	home, second := r.groups[0], r.groups[1]
 	if err := home.Admin("CONFIG", "SET", "cross-slot", "refuse"); err != nil {
@@ -63,7 +64,7 @@ func (r *run) refuseForwarding() error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), r.settle)
 	defer cancel()
-	r.noteRefusal("forwarding with several groups (keeping the groups)", proc.Poll(r.settle, func() error {
+	r.noteRefusal("forwarding with several groups before the upgrade (keeping the groups)", proc.Poll(r.settle, func() error {
 		_, err := home.Nodes[0].Do(ctx, "RAFT.GROUP", "ADD", second.Group, second.Nodes[0].RaftAddr())
 		return refusal(err, "forwards commands", "only its cluster port")
 	}))

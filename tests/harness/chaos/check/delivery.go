@@ -21,16 +21,18 @@ func (r DeliveryReport) String() string {
 }
 
 // deliveries maps each workload that is checked as a whole to its checker, a pure function. Besides
-// queues and messages, it covers locks, rate limiters, stale reads and Bloom filters.
+// queues and messages, it covers locks, rate limiters, stale reads, Bloom filters, pipelines and scans.
 var deliveries = map[Workload]func(*subhistory) DeliveryReport{
-	Queue:    checkQueues,
-	Groups:   checkGroups,
-	Messages: checkMessages,
-	Cached:   checkCached,
-	Locks:    checkLocks,
-	Limits:   checkLimits,
-	Levels:   checkLevels,
-	Bloom:    checkBloom,
+	Queue:     checkQueues,
+	Groups:    checkGroups,
+	Messages:  checkMessages,
+	Cached:    checkCached,
+	Locks:     checkLocks,
+	Limits:    checkLimits,
+	Levels:    checkLevels,
+	Bloom:     checkBloom,
+	Pipelines: checkPipelines,
+	Census:    checkCensus,
 }
 
 // subhistory is the part of a history that belongs to one workload.

@@ -15,7 +15,8 @@ import (
 //   - A bounded read includes every write acknowledged more than its bound before it started. The
 //     node must report an age within the bound.
 //   - A bounded or local read includes every write older than the reported age.
-//   - A connection reads its own writes, and its reads are monotonic, even across keys.
+//   - A connection reads its own writes, and its reads are monotonic, even across keys. If it is routed, that
+//     holds within each slot.
 func checkLevels(s *subhistory) DeliveryReport {
 	l := &levels{subhistory: s, writer: map[string]*Op{}, acknowledged: map[string][]*Op{}}
 	for i := range s.ops {
@@ -26,17 +27,21 @@ func checkLevels(s *subhistory) DeliveryReport {
 			}
 		}
 	}
-	views := map[int]*view{}
+	views := map[viewer]*view{}
 	counts := map[Kind]*staleness{Get: {}, Bounded: {}, Local: {}}
 	for i := range s.ops {
 		op := &s.ops[i]
 		if op.Outcome != OK {
 			continue
 		}
-		if views[op.Client] == nil {
-			views[op.Client] = &view{seen: map[string]*Op{}, wrote: map[string]*Op{}}
+		who := viewer{client: op.Client}
+		if op.Routed {
+			who.slot, _, _ = strings.Cut(op.Key, "}")
 		}
-		if v := views[op.Client]; op.Kind == Append {
+		if views[who] == nil {
+			views[who] = &view{seen: map[string]*Op{}, wrote: map[string]*Op{}}
+		}
+		if v := views[who]; op.Kind == Append {
 			v.wrote[op.Key] = op
 			v.advance(op.Call, op)
 		} else {
@@ -52,6 +57,12 @@ type levels struct {
 	writer       map[string]*Op   // by token
 	acknowledged map[string][]*Op // by key
 	width        int              // of a token
+}
+
+// A viewer is a connection, or its use of one slot.
+type viewer struct {
+	client int
+	slot   string // the keys' prefix, which ends with their hash tag
 }
 
 // view is what a connection has seen so far.

@@ -161,7 +161,7 @@ func (o *Op) reply() string {
 		return fmt.Sprintf("%s, %d bytes, age %v", clip(o.Result.String()), len(o.Result.Text), o.Age)
 	case Find:
 		return fmt.Sprint(o.Result.Int, o.Result.List)
-	case LRange:
+	case LRange, Scan, AllKeys:
 		return fmt.Sprint(o.Result.List)
 	case Txn:
 		replies := make([]string, len(o.Steps))

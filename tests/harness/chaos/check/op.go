@@ -49,6 +49,11 @@ const (
 	JSON Workload = "json"
 	// Bloom holds Bloom filters: Append adds a token, and Get lists the tokens that are present. See bloom.go.
 	Bloom Workload = "bloom"
+	// Pipelines holds strings that one connection each uses in pipelines: Append, Set, Get, and Del and Exists with Keys.
+	// See pipelines.go.
+	Pipelines Workload = "pipelines"
+	// Census reads a database whose keys never change: Scan, AllKeys, DBSize. See census.go.
+	Census Workload = "census"
 )
 
 // Kind is what an operation does.
@@ -92,6 +97,9 @@ const (
 	Bounded Kind = "BOUNDED" // a GET at that level: TTL: the bound; Age. Result: Text or Nil
 	Local   Kind = "LOCAL"   // a GET at that level: Age. Result: Text or Nil
 	Find    Kind = "FIND"    // a search of all keys for Arg, which only Key can hold. Result: Int, the total, and List, the keys
+	Scan    Kind = "SCAN"    // a whole iteration. Keys: the keys that exist. Result: List
+	AllKeys Kind = "KEYS"    // Keys, Result: as Scan
+	DBSize  Kind = "DBSIZE"  // Keys: as Scan. Result: Int
 )
 
 // Outcome is what a client knows about its operation.
@@ -161,6 +169,8 @@ type Op struct {
 	Age time.Duration `json:"age,omitempty"`
 	// Forwarded is set if the client used a forwarding port.
 	Forwarded bool `json:"forwarded,omitempty"`
+	// Routed is set if the client's node passes commands to other groups.
+	Routed bool `json:"routed,omitempty"`
 	// Repeats counts the retries after an unknown outcome. It is set only in the Once workload.
 	Repeats int `json:"repeats,omitempty"`
 	// Limit names the limit that a Txn may exceed between its steps. Exceeded is set if it did.
@@ -195,6 +205,8 @@ func (o *Op) Stored() []string {
 	switch {
 	case o.Workload == Messages, o.Workload == Locks, o.Workload == Limits:
 		return nil // channels are not keys, and the other keys expire
+	case o.Workload == Census:
+		return nil // it has its own database
 	case o.Key != "":
 		return []string{o.Key}
 	case o.Kind != Txn:
@@ -210,7 +222,7 @@ func (o *Op) Stored() []string {
 // reads reports whether the operation changes nothing.
 func (o *Op) reads() bool {
 	switch o.Kind {
-	case Get, Exists, PTTL, LRange, State, Recall, Tail, Bounded, Local, Find:
+	case Get, Exists, PTTL, LRange, State, Recall, Tail, Bounded, Local, Find, Scan, AllKeys, DBSize:
 		return true
 	case Pop, Move, Deliver:
 		return o.Result.Nil

@@ -42,7 +42,7 @@ func hangFollower(e *Env, r *rand.Rand) (*Fault, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, key := others[0], fmt.Sprintf("hung:%d", r.Uint32())
+	n, key := others[0], fmt.Sprintf("hung:%s%d", e.Tag, r.Uint32())
 	ended := make(chan error, 1)
 	go func() { ended <- e.hang(n, others[len(others)-1], key) }()
 	return &Fault{Nodes: []string{n.Name}, Note: "workers of " + key, heal: func() error { return <-ended }}, nil

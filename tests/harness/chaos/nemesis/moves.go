@@ -59,15 +59,15 @@ func MoveKill(role Role, step shard.Op) string {
 // MoveKills returns all results of MoveKill.
 func MoveKills() []string { return kindNames(moveKills) }
 
-// ShardedNames returns the other kinds of faults for a sharded cluster. hang-follower needs forwarding.
-func ShardedNames() []string {
-	return slices.DeleteFunc(kindNames(slices.Concat(kinds, groupKinds)), func(name string) bool { return name == "hang-follower" })
-}
+// ShardedNames returns the other kinds of faults for a sharded cluster.
+func ShardedNames() []string { return kindNames(slices.Concat(kinds, groupKinds)) }
 
 // LifecycleNames returns the faults for a cluster whose groups change. A point in time needs the right clocks, and
-// pause-stale needs a slot that stays in each group.
+// pause-stale and hang-follower need a slot that stays in each group.
 func LifecycleNames() []string {
-	return slices.DeleteFunc(append(ShardedNames(), MoveKills()...), func(name string) bool { return find(name).group == clocks || name == "pause-stale" })
+	return slices.DeleteFunc(append(ShardedNames(), MoveKills()...), func(name string) bool {
+		return find(name).group == clocks || name == "pause-stale" || name == "hang-follower"
+	})
 }
 
 // isolateGroup cuts a group and its clients off from all other groups.

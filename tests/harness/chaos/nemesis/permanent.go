@@ -71,6 +71,15 @@ type Hit struct {
 type Plan struct {
 	Majority []*fleet.Node
 	Hits     []Hit
+	// Router, which the caller may set, is a healthy node of another group that must reach the majority.
+	Router *fleet.Node
+}
+
+// Spared returns a member of the majority that gets no fault.
+func (p Plan) Spared() *fleet.Node {
+	return p.Majority[slices.IndexFunc(p.Majority, func(n *fleet.Node) bool {
+		return !slices.ContainsFunc(p.Hits, func(h Hit) bool { return h.Node == n })
+	})]
 }
 
 // A Planner draws plans. Every kind is the first permanent fault of a node once before any repeats.

@@ -149,7 +149,7 @@ func (m *cachingClient) handle(f frame) error {
 		m.silence, m.spoke = took, time.Now()
 	}
 	if err, refused := f.reply.(error); refused {
-		if _, moved := movedTo(err); moved && m.sharded {
+		if _, moved := movedTo(err); moved && m.sharded && m.mode != Forwarded {
 			return nil // keep the other keys; this one will come back
 		}
 		return err

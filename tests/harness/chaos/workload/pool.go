@@ -19,13 +19,13 @@ import (
 var All = []check.Workload{
 	check.Register, check.Counter, check.Appends, check.ListAppend, check.TTL,
 	check.Queue, check.Groups, check.Messages, check.Cached, check.Locks, check.Limits, check.Levels, check.Once,
-	check.Search, check.JSON, check.Bloom,
+	check.Search, check.JSON, check.Bloom, check.Pipelines, check.Census,
 }
 
 // Permissions returns ACL rules that allow the work of all clients in this package, but no other keys and no
 // administration.
 func Permissions() []any {
-	rules := []any{"+@all", "-@admin", "-@dangerous", "&probe", "&" + newsPrefix + "*", "&" + shardPrefix + "*"}
+	rules := []any{"+@all", "-@admin", "-@dangerous", "+keys", "&probe", "&" + newsPrefix + "*", "&" + shardPrefix + "*"}
 	for _, prefix := range append([]check.Workload{"probe", "stale", "scratch", "chain", "filler"}, All...) {
 		rules = append(rules, fmt.Sprintf("~%s:*", prefix))
 	}
@@ -72,6 +72,10 @@ func Start(rec *Recorder, opts Options) *Pool {
 	for at, w := range opts.Workloads {
 		if w == check.Levels {
 			c.startReaders(ctx)
+			continue
+		}
+		if w == check.Pipelines || w == check.Census {
+			c.startRouted(ctx, w)
 			continue
 		}
 		clients := opts.Each * len(opts.Places)
@@ -214,6 +218,8 @@ func (w *worker) do(ctx context.Context, kind check.Kind, op check.Op) {
 func (w *worker) register(ctx context.Context, dice int) {
 	key, token := w.keys.next(w.rnd), w.Token()
 	switch {
+	case w.routed() && w.rnd.IntN(5) == 0:
+		w.split(ctx, dice, []string{key, w.keys.next(w.rnd), w.keys.next(w.rnd)})
 	case dice < 40:
 		w.do(ctx, check.Get, check.Op{Key: key})
 	case dice < 62:

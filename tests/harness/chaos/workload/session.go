@@ -135,6 +135,9 @@ func (s *Session) Close() { s.caller.close() }
 
 func (s *Session) note(err error) { s.rec.note(err, s.caller.place, s.caller.mode) }
 
+// routed reports whether the client's node passes its commands to other groups.
+func (s *Session) routed() bool { return s.caller.mode == Forwarded && s.caller.place.Sharded }
+
 // Token returns a unique value. All tokens have the same length.
 func (s *Session) Token() string {
 	s.tokens++
@@ -179,7 +182,7 @@ func broken(ctx context.Context, err error) check.Broken {
 // finish records a finished operation. It calls result only on success.
 func (s *Session) finish(op check.Op, a *answer, result func() check.Value) check.Op {
 	op.Client, op.Node, op.Outcome = s.id, a.node, a.outcome
-	op.Forwarded = s.caller.mode == Forwarded
+	op.Forwarded, op.Routed = s.caller.mode == Forwarded, s.routed()
 	if a.err != nil {
 		op.Error = a.err.Error()
 		s.note(a.err)
