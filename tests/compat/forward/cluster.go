@@ -15,8 +15,9 @@ const numNodes = 3
 
 // cluster is a set of processes in forwarding mode.
 type cluster struct {
-	dir   string
-	nodes []*node
+	binary, dir string
+	routed      bool
+	nodes       []*node // clients use the first numNodes
 }
 
 type node struct {
@@ -25,7 +26,7 @@ type node struct {
 }
 
 // startCluster builds raftkv, starts the nodes, and waits until all are voters.
-func startCluster() (*cluster, error) {
+func startCluster(routed bool) (*cluster, error) {
 	binary := os.Getenv(proc.BinaryEnv)
 	if binary == "" {
 		var err error
@@ -37,18 +38,29 @@ func startCluster() (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &cluster{dir: dir}
-	for range numNodes {
-		if err := c.add(binary); err != nil {
-			err = fmt.Errorf("%w\n%s", err, c.nodes[len(c.nodes)-1].LogTail(5))
-			c.stop()
-			return nil, err
-		}
+	c := &cluster{binary: binary, dir: dir, routed: routed}
+	start := c.startGroup
+	if routed {
+		start = c.startGroups
+	}
+	if err := start(); err != nil {
+		err = fmt.Errorf("%w\n%s", err, c.nodes[len(c.nodes)-1].LogTail(5))
+		c.stop()
+		return nil, err
 	}
 	return c, nil
 }
 
-func (c *cluster) add(binary string) (err error) {
+func (c *cluster) startGroup() error {
+	err := c.add("FLUSHALL")
+	for err == nil && len(c.nodes) < numNodes {
+		err = c.add("FLUSHALL", "--join", c.nodes[0].raft)
+	}
+	return err
+}
+
+// add starts a node, and waits until the command probe succeeds there.
+func (c *cluster) add(probe string, flags ...string) (err error) {
 	name := fmt.Sprint("node", len(c.nodes)+1)
 	n := &node{Process: proc.Process{Name: name, LogPath: filepath.Join(c.dir, name+".log")}}
 	c.nodes = append(c.nodes, n)
@@ -57,22 +69,24 @@ func (c *cluster) add(binary string) (err error) {
 			return err
 		}
 	}
-	cmd := exec.Command(binary, "--node-id", name, "--data-dir", filepath.Join(c.dir, name), "--follower-mode", "forward",
+	cmd := exec.Command(c.binary, "--node-id", name, "--data-dir", filepath.Join(c.dir, name), "--follower-mode", "forward",
 		"--resp-addr", n.resp, "--raft-addr", n.raft, "--http-addr", n.http)
-	if n != c.nodes[0] {
-		cmd.Args = append(cmd.Args, "--join", c.nodes[0].raft)
-	}
-	cmd.Env = proc.Environ()
+	cmd.Args, cmd.Env = append(cmd.Args, flags...), proc.Environ()
 	if err := n.Launch(cmd); err != nil {
 		return err
 	}
+	return n.await(probe)
+}
+
+// await repeats a command until it succeeds.
+func (n *node) await(line string) error {
 	return n.Await(proc.Timeout, func() error {
 		conn, err := dial("tcp", n.resp)
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
-		v, err := conn.do("FLUSHALL")
+		v, err := conn.do(line)
 		return errors.Join(err, v.Err())
 	})
 }

@@ -1,6 +1,7 @@
 // Package forward is a differential test of the claim that a forwarding cluster is one Redis. Each
 // client has one connection to a real server and one to a random node of three, and sends the same
-// commands on both. Replies and messages are compared after IDs and addresses are normalized.
+// commands on both. Replies and messages are compared after IDs and addresses are normalized. With
+// Options.Routed, the three nodes belong to different groups.
 //
 // A run consists of rounds, each determined by the seed and its number. Clients take turns, so the
 // test finds state that is per node or that lags behind a reply. It does not find races between
@@ -21,21 +22,22 @@ type Options struct {
 	Against  *realredis.Reference // Redis 8.8 or Valkey 9.1
 	Commands int                  // minimum number to compare
 	Seed     uint64               // determines the commands and the clients' nodes
+	Routed   bool                 // use three groups, between which slots move
 	MaxDiffs int                  // stop after this many rounds differ
 	Out      io.Writer            // where differences are printed
 }
 
 // Result summarizes a run.
 type Result struct {
-	Rounds, Commands, Messages, Connections, Transfers int
-	Repeated                                           int // rounds that were repeated after a stall
-	Differing                                          int // rounds that ended in a difference
+	Rounds, Commands, Messages, Connections, Transfers, Moves int
+	Repeated                                                  int // rounds that were repeated after a stall
+	Differing                                                 int // rounds that ended in a difference
 }
 
 // Summary formats the result.
 func (r *Result) Summary() string {
-	text := fmt.Sprintf("%d commands and %d messages on %d connections in %d rounds, with %d leadership transfers; %d rounds repeated after a stall\n",
-		r.Commands, r.Messages, r.Connections, r.Rounds, r.Transfers, r.Repeated)
+	text := fmt.Sprintf("%d commands and %d messages on %d connections in %d rounds, with %d leadership transfers and %d moves; %d rounds repeated after a stall\n",
+		r.Commands, r.Messages, r.Connections, r.Rounds, r.Transfers, r.Moves, r.Repeated)
 	if r.Differing > 0 {
 		return text + fmt.Sprintf("DIFFERENT: %d rounds\n", r.Differing)
 	}
@@ -60,7 +62,7 @@ func Run(o Options) (*Result, error) {
 		return nil, err
 	}
 	defer redis.Stop()
-	c, err := startCluster()
+	c, err := startCluster(o.Routed)
 	if err != nil {
 		return nil, err
 	}

@@ -48,7 +48,8 @@ type round struct {
 	result  *Result
 
 	clients    []*client
-	serial     int // makes keys and stream IDs unique
+	serial     int    // makes keys and stream IDs unique
+	tag        string // the hash tag of all keys that are generated, or "" for any
 	transcript []string
 	stalled    bool // a reply took longer than stallTime
 	failure    error
@@ -196,6 +197,9 @@ func (r *round) settle() {
 // satisfies done.
 func (r *round) awaitLine(c *client, done func(line string) bool) {
 	asker := r.observer()
+	if r.cluster.routed { // the list covers one group
+		asker = r.clients[c.node]
+	}
 	for side := 0; side < len(c.conns) && r.failure == nil; side++ {
 		for deadline := time.Now().Add(ioTimeout); ; {
 			v, err := asker.conns[side].do(fmt.Sprint("CLIENT LIST ID ", c.conns[side].id))

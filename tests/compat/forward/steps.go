@@ -6,11 +6,13 @@ import (
 	"strings"
 )
 
-// steps lists what a round can do next, with relative frequencies.
-var steps = []struct {
+// A choice is something that a round can do next, with its relative frequency.
+type choice struct {
 	weight int
 	run    func(*round)
-}{
+}
+
+var forwardedSteps = []choice{
 	{300, (*round).pipeline}, {80, (*round).transaction}, {30, (*round).watch}, {100, (*round).subscription},
 	{100, (*round).publish}, {120, (*round).report}, {30, (*round).describe}, {40, (*round).configure},
 	{30, (*round).block}, {20, (*round).track}, {20, (*round).restrict}, {10, (*round).monitor},
@@ -18,7 +20,10 @@ var steps = []struct {
 }
 
 func (r *round) step() {
-	total := 0
+	steps, total := forwardedSteps, 0
+	if r.cluster.routed {
+		steps = routedSteps
+	}
 	for _, s := range steps {
 		total += s.weight
 	}

@@ -103,6 +103,9 @@ func (r *round) commands(templates []string, n int) (lines []string) {
 }
 
 func (r *round) expand(template string) string {
+	if r.cluster.routed && r.tag == "" && !splits(template) {
+		defer r.useOneSlot()()
+	}
 	parts := strings.Split(template, "$")
 	for i, part := range parts[1:] {
 		parts[1+i] = r.word(part[0]) + part[1:]
@@ -127,5 +130,5 @@ func (r *round) word(kind byte) string {
 	if kind == 'k' || r.IntN(50) == 0 {
 		kind = "slhezx"[r.IntN(6)]
 	}
-	return string(kind) + strconv.Itoa(r.IntN(3))
+	return string(kind) + strconv.Itoa(r.IntN(3)) + r.hashTag()
 }

@@ -23,7 +23,7 @@ func main() {
 	flag.StringVar(&o.Only, "only", "", "run only a group (hash, sorted-set ...), a command, scripts (Lua) or clients (blocking and Pub/Sub)")
 	flag.IntVar(&o.MaxDiffs, "most", 10, "stop after this many commands differ")
 	against := flag.String("against", realredis.Followed.Name, "the server to compare with: 7.0, 7.2, 8.8 or valkey-9.1")
-	via := flag.String("via", "", "forward: use random nodes of a forwarding cluster")
+	via := flag.String("via", "", "forward: use random nodes of a forwarding cluster; router: of three groups")
 	flag.Parse()
 	for _, ref := range compat.References {
 		if ref.Name == *against {
@@ -58,10 +58,10 @@ const (
 func compare(o compat.Options, via string) (differing int, err error) {
 	parts := []func(compat.Options) (int, error){compareCommands}
 	switch {
-	case via == "forward" && o.Only == "" && (o.Against == realredis.Redis8 || o.Against == realredis.Valkey9):
-		return compareForwarding(o)
+	case (via == "forward" || via == "router") && o.Only == "" && (o.Against == realredis.Redis8 || o.Against == realredis.Valkey9):
+		return compareForwarding(o, via == "router")
 	case via != "":
-		return 0, fmt.Errorf("-via %s: it must be forward, against 8.8 or valkey-9.1, and without -only", via)
+		return 0, fmt.Errorf("-via %s: it must be forward or router, against 8.8 or valkey-9.1, and without -only", via)
 	case o.Only == several:
 		parts = []func(compat.Options) (int, error){compareClients}
 	case o.Only == inLua:
@@ -115,10 +115,10 @@ func compareClients(o compat.Options) (differing int, err error) {
 	return result.Differing, nil
 }
 
-// compareForwarding runs the comparison of three forwarding nodes with one Redis.
-func compareForwarding(o compat.Options) (differing int, err error) {
+// compareForwarding runs the comparison of three forwarding nodes, or three groups, with one Redis.
+func compareForwarding(o compat.Options, routed bool) (differing int, err error) {
 	start := time.Now()
-	result, err := forward.Run(forward.Options{Against: o.Against, Commands: o.Commands, Seed: o.Seed, MaxDiffs: o.MaxDiffs, Out: o.Out})
+	result, err := forward.Run(forward.Options{Against: o.Against, Commands: o.Commands, Seed: o.Seed, Routed: routed, MaxDiffs: o.MaxDiffs, Out: o.Out})
 	if err != nil {
 		return 0, err
 	}
