@@ -60,15 +60,34 @@ func (x *indexer) awaitRetry(ctx context.Context) {
 	x.discard()
 	f, backoff, start := x.failure.Load(), x.backoff, time.Now()
 	x.gate.unlock()
-	for peak := f.data; ctx.Err() == nil && time.Since(start) < retryDelay; sleep.For(ctx, memoryPoll) {
-		data := x.e.Machine.Bytes()
-		if peak = max(peak, data); f.needs != 0 && (x.e.room() >= f.needs || data < peak && time.Since(start) >= backoff) {
+	for peak := f.data; ctx.Err() == nil; sleep.For(ctx, memoryPoll) {
+		data, waited := x.e.Machine.Bytes(), time.Since(start)
+		peak = max(peak, data)
+		if f.needs != 0 && x.claimRoom(f.needs) {
+			break
+		}
+		if waited >= retryDelay || f.needs != 0 && data < peak && waited >= backoff {
+			x.e.forecaster.follow(&x.memory.forecast, x.stale.scan.prefixes, 0)
 			break
 		}
 	}
 	if ctx.Err() == nil {
 		x.e.Log.Info("building a failed search index again", "index", x.def.Name)
-		x.e.forecaster.follow(&x.memory.forecast, x.stale.scan.prefixes, x.memory.fitted.Load())
 		x.failure.Store(nil)
 	}
+}
+
+// claimRoom reserves memory for a failed index, and reports whether there was enough. Without the reservation, all failed
+// indexes would start at once in the room for one, and make other indexes fail.
+func (x *indexer) claimRoom(bytes int64) bool {
+	if x.e.room() < bytes {
+		return false
+	}
+	x.e.shedding.Lock()
+	defer x.e.shedding.Unlock()
+	if _, own := x.footprint(); x.e.unreservedRoom()+own < bytes {
+		return false
+	}
+	x.e.forecaster.follow(&x.memory.forecast, x.stale.scan.prefixes, bytes)
+	return true
 }

@@ -159,3 +159,19 @@ func (x *indexer) stride(t *testing.T) {
 		t.Fatal("the index is in use")
 	}
 }
+
+func TestFailedIndexesDoNotShareOneRoom(t *testing.T) {
+	r, _ := newLimitedRig(t, 3<<20)
+	defer r.pause()()
+	r.line("FT.CREATE a SCHEMA n TAG")
+	r.line("FT.CREATE b SCHEMA n TAG")
+	claims := 0
+	for _, x := range r.current().byName {
+		if r.forecaster.forget(&x.memory.forecast); x.claimRoom(2 << 20) {
+			claims++
+		}
+	}
+	if claims != 1 {
+		t.Errorf("%d indexes got the room for one", claims)
+	}
+}

@@ -157,8 +157,8 @@ func (e *Engine) shed() {
 		if victim == nil {
 			return
 		}
-		bytes := victim.memory.used.Load()
-		victim.fail("it does not fit in memory", bytes+bytes/4, "bytes", bytes, "limit", e.MemoryLimit())
+		bytes, pending := victim.footprint()
+		victim.fail("it does not fit in memory", bytes+max(bytes/4, pending), "bytes", bytes, "limit", e.MemoryLimit())
 	}
 }
 
