@@ -55,6 +55,9 @@ func TestPlantedDifferencesAreRepaired(t *testing.T) {
 	named := func(name string) string { return strings.NewReplacer("lib", name, "seven", name).Replace(library) }
 	fill(t, old, "k:")
 	do(t, old, library, named("gone"), "HEXPIRE k:largehash 100000 FIELDS 1 1", "PFCOUNT k:hll", "DEBUG POPULATE 3000")
+	// These values are decoded in several parts. The differences are planted in their first members.
+	do(t, old, "EVAL for␣i=1,20000␣do␣redis.call('RPUSH','big:list',i)redis.call('HSET','big:hash',i,i)redis.call('ZADD','big:zset',i,i)"+
+		"redis.call('XADD','big:stream',i,'f',i)end 0", "HEXPIRE big:hash 100000 FIELDS 1 7")
 	w := startWriters(t, source.Addr)
 	start(t, n, url).awaitOutput("repaired: 0, remaining: 0").kill()
 
@@ -69,6 +72,10 @@ func TestPlantedDifferencesAreRepaired(t *testing.T) {
 		"0 ZINCRBY k:largezset 0.5 member7": `"k:largezset" in database 0 has another value`,
 		"0 HPERSIST k:largehash FIELDS 1 1": `"k:largehash" in database 0 has another value`,
 		"0 XGROUP SETID k:stream g 0":       `"k:stream" in database 0 has another value`,
+		"0 LSET big:list 0 x":               `"big:list" in database 0 has another value`,
+		"0 HSET big:hash 1 x":               `"big:hash" in database 0 has another value`,
+		"0 ZINCRBY big:zset 0.5 1":          `"big:zset" in database 0 has another value`,
+		"0 XDEL big:stream 1":               `"big:stream" in database 0 has another value`,
 		"0 PERSIST k:lives":                 `"k:lives" in database 0 has another expiry time`,
 		"0 EXPIRE k:hash 100500":            `"k:hash" in database 0 has another expiry time`,
 		"0 INCRBY rounds 1000":              `"rounds" in database 0 has another value`, // changes all the time

@@ -91,11 +91,23 @@ func (c *changes) enqueue(k key, p priority) {
 }
 
 // ready returns the number of queued keys.
-func (c *changes) ready() int { return c.queued[ordinary] + c.queued[urgent] + c.queued[contested] }
+func (c *changes) ready() int { return c.waiting(ordinary) }
 
-// take returns up to limit keys of a random queue. They stay queued until the caller forgets them.
-func (c *changes) take(limit int) (db int, names []string) {
+// waiting returns the number of queued keys with at least the given priority.
+func (c *changes) waiting(lowest priority) (n int) {
+	for _, queued := range c.queued[lowest:] {
+		n += queued
+	}
+	return n
+}
+
+// take returns up to limit keys of a random queue with at least the given priority. They stay queued until the caller
+// forgets them.
+func (c *changes) take(limit int, lowest priority) (db int, names []string) {
 	for q, queued := range c.queues {
+		if q.priority < lowest {
+			continue
+		}
 		if q.priority == contested {
 			limit = min(limit, maxContested)
 		}

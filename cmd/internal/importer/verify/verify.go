@@ -79,6 +79,8 @@ const (
 	// minBatch and maxBatch bound the number of keys in a batch. Within them, a batch aims at batchBytes of values,
 	// which the source must buffer.
 	minBatch, maxBatch, batchBytes = 8, 1000, 1 << 20
+	// maxPostponed is how many ordinary changes may wait for the end of the pass. Most would change again by then.
+	maxPostponed = maxQueued / 16
 	// minRest lets repeated writes to a key share one comparison.
 	minRest = 20 * time.Millisecond
 	// retryInterval is the rest after a failure. After stallTimeout of failures, the Report calls the data unchecked.
@@ -254,12 +256,16 @@ func (c *Checker) begin(at Position) (err error) {
 	}
 	var db int
 	var names []string
-	if c.passed = !c.pass.done() && (!c.passed || c.changes.ready() == 0); c.passed {
+	lowest := ordinary
+	if !c.pass.done() && c.changes.queued[ordinary] < maxPostponed {
+		lowest = urgent
+	}
+	if c.passed = !c.pass.done() && (!c.passed || c.changes.waiting(lowest) == 0); c.passed {
 		if db, names, err = c.pass.next(c.size); err == nil && len(names) == 0 {
 			c.rest(time.Since(start))
 		}
 	} else {
-		db, names = c.changes.take(c.size)
+		db, names = c.changes.take(c.size, lowest)
 	}
 	if err != nil || len(names) == 0 {
 		return err

@@ -60,6 +60,22 @@ func TestDifference(t *testing.T) {
 	}
 }
 
+// A long value is decoded in parts, whose boundaries depend on its encoding.
+func TestEveryPartIsCompared(t *testing.T) {
+	const items = 30_000
+	list := func(first, item string) value {
+		head := string([]byte{1, 0x80, 0, 0, items >> 8, items & 0xff})
+		return value{payload: rdb.Seal([]byte(head+first+strings.Repeat(item, items-1)), 12)}
+	}
+	plain := list("\x01a", "\x017")
+	if got := new(comparer).difference(plain, list("\x01a", "\xc0\x07")); got != "" {
+		t.Errorf("another encoding %s", got)
+	}
+	if got := new(comparer).difference(plain, list("\x01b", "\x017")); got == "" {
+		t.Error("another first element makes no difference")
+	}
+}
+
 // queued lists the keys that wait in c, as database:name.
 func queued(c *changes) (list []string) {
 	for q, names := range c.queues {
