@@ -104,6 +104,6 @@ func (s *Server) counters(rep Replicator) inspect.Counters {
 }
 
 // ClientMemory returns the total size of the clients' buffers.
-func (s *Server) ClientMemory() int64 { return int64(s.shared.Census.Totals().Memory) }
+func (s *Server) ClientMemory() int64 { return int64(s.shared.ClientMemory()) }
 
 func (s *Server) blockedClients() int64 { return int64(s.shared.Census.Totals().Blocked) }

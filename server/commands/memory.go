@@ -37,7 +37,7 @@ func declMemory() command {
 }
 
 // clientBytes returns the total size of all client buffers.
-func (s caller) clientBytes() int { return s.shared.Census.Totals().Memory }
+func (s caller) clientBytes() int { return s.shared.ClientMemory() }
 
 // memoryStats accumulates the fields of MEMORY STATS.
 type memoryStats struct {

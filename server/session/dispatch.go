@@ -159,7 +159,10 @@ func (s *Session) route(c *call) outcome {
 			c.cmd = atHome(c.decl, run)
 		}
 	}
-	if visitsEachGroup(c.decl) && s.ChecksSlots() && s.shared.Groups != nil {
+	if s.txn != nil && s.CountsCrossSlot() && s.spansGroups(c.decl) {
+		s.CountNeedsOneGroup(c.decl, "a transaction cannot use all groups")
+	}
+	if visitsEachGroup(c.decl) && s.ChecksSlots() && s.shared.Groups != nil && !s.Routes() { // the router covers every slot
 		s.shared.Groups.HoldMoves(holdKind(c.decl))
 	}
 	if c.cmd == nil && s.ShardState() != nil {

@@ -30,6 +30,11 @@ type clientUsage struct {
 	transient  int // bytes of input and replies
 }
 
+// ClientMemory returns the size of the buffers of all clients, including those that a router has sent here.
+func (sh *Shared) ClientMemory() int {
+	return sh.Census.Totals().Memory + sh.routedCensus.Totals().Memory
+}
+
 // LimitClients enforces maxmemory-clients until it is set to 0. Call it after every change.
 func (sh *Shared) LimitClients() {
 	enabled := func() bool { return *sh.Settings.MaxClientMemory.Load() != "0" && sh.Stopping.Err() == nil }
@@ -59,7 +64,7 @@ func (sh *Shared) evictClients(last map[*Session]clientUsage) map[*Session]clien
 	var total int64
 	var candidates []holder
 	usage := make(map[*Session]clientUsage, len(last))
-	for _, c := range sh.Clients.All() {
+	for _, c := range append(sh.Clients.All(), sh.Routed.All()...) {
 		if c.evicted.Load() {
 			c.disconnect() // again, if it was served while it was blocked
 		}

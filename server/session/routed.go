@@ -28,7 +28,7 @@ import (
 //
 //   - A refusal lasts for the rest of the session, so that no command overtakes a refused one.
 //   - The session ends with router.Goodbye, unless it is killed.
-//   - They are not listed or counted as clients.
+//   - They are not listed or counted as clients, but their buffers are.
 
 const errMalformedOp resp.Error = "ERR malformed operation from a router"
 
@@ -45,6 +45,7 @@ func (sh *Shared) ConnectRouted(c *tunnel.Conn, replies io.Writer, onEnd func())
 	s := newSession(sh, Port{Mode: Standalone, Routed: true}, c)
 	s.out.SendRepliesTo(replies)
 	s.routed = new(routedState)
+	s.member.Join(&sh.routedCensus, s)
 	sh.Routed.Add(s)
 	sh.source.SetOrigin(s.ID(), c.Origin.ID)
 	return &socketClient{session: s, onEnd: onEnd}
@@ -70,6 +71,7 @@ func (s *Session) endRouted() {
 	s.shared.source.Leave(s)
 	s.shared.source.ForgetOrigin(s.ID())
 	s.shared.Routed.Remove(s)
+	s.member.Leave()
 }
 
 // dispatchRouted takes the place of dispatch. The router has applied rename-command.

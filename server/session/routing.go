@@ -11,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
@@ -79,6 +80,11 @@ func (sh *Shared) HasFollowers() bool { return sh.source.WantsMessages() }
 // routesKeys reports whether the client's keys may be in other groups.
 func (s *Session) routesKeys() bool { return s.ShardState().Sharded() && s.Routes() }
 
+// spansGroups reports whether a command involves all groups once there are several, so that no transaction can hold it.
+func (s *Session) spansGroups(decl *spec.Command) bool {
+	return guard.RunsAtHome(decl) || decl.Group == spec.Search && !decl.HasKeys() || s.IsPlain() && router.CoversKeyspace(decl)
+}
+
 // routePlain is the part of the route stage for a client that sees all groups as one Redis.
 func (s *Session) routePlain(c *call) error {
 	switch {
@@ -97,7 +103,13 @@ func runOnAllGroups(s *Session, args [][]byte, w *resp.Writer) error {
 	err := s.batch.UseRouter(nil, func(ctx context.Context, c *router.Client, caller router.Caller) error {
 		return c.Keyspace(ctx, caller, args, w)
 	})
-	if decl := s.shared.Catalog.Find(args); decl != nil && decl.IsFlush() && s.shared.Tracking.Active() {
+	if decl := s.shared.Catalog.Find(args); decl == nil || !decl.IsFlush() {
+		return err
+	}
+	if _, isReply := errors.AsType[resp.Error](err); err != nil && !isReply {
+		s.batch.Refusal = err // a client that repeats the flush must not delete the pipeline's later writes
+	}
+	if s.shared.Tracking.Active() {
 		s.shared.Tracking.FlushAll()
 		s.shared.Tracking.Sync()
 	}

@@ -55,7 +55,7 @@ type Session struct {
 	out    *conn.Writer
 	batch  pipeline.Batch
 	waiter block.Waiter
-	member clients.Member // of Shared.Census
+	member clients.Member // of Shared.Census or Shared.routedCensus
 	routed *routedState   // nil unless a router has opened the session
 
 	ctx    context.Context

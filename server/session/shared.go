@@ -116,6 +116,7 @@ type Shared struct {
 	Clients        clients.Registry[*Session]
 	Routed         clients.Registry[*Session] // the sessions of routers, which Clients omits
 	Census         clients.Census
+	routedCensus   clients.Census // of Routed
 	PubSub         pubsub.Table
 	Notify         notify.Sender
 	Pause          pause.Gate

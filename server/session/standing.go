@@ -65,6 +65,10 @@ func (s *Session) standingError(decl *spec.Command) error {
 	if (decl.Name == "SHUTDOWN" || decl.FullName() == "config|set") && s.IsOperator() { // AuthorizeLatest refuses cluster settings
 		return nil
 	}
+	if _, keyed := spec.FirstKey(decl, s.args); t.Standing() == users.Retired && s.Routes() && (keyed || decl.Name == "EXEC") {
+		s.Misroute()
+		return auth.StandingError(t) // its users no longer follow the cluster's, so it must not vouch for a login
+	}
 	err := auth.CheckStanding(t, decl, s.args)
 	for i := 0; err == nil && s.txn != nil && !s.txn.Dirty && i < len(s.txn.Queue); i++ {
 		err = auth.CheckStanding(t, s.txn.Queue[i].Decl, s.txn.Queue[i].Args)

@@ -1,6 +1,7 @@
 package sharding
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -387,4 +388,98 @@ func TestRouterLeavesFollowersThatRefuseSessions(t *testing.T) {
 	for i := range 40 {
 		dialPlain(t, s.Home.Nodes[0]).do("INCR {g2}n", fmt.Sprint(i+1))
 	}
+}
+
+func TestRouterWithAGroupDown(t *testing.T) {
+	t.Parallel()
+	const wait = 2 * time.Second
+	r := startRouted(t, 2, 1, "--leader-wait", wait.String())
+	c := dialPlain(t, r.Home.Nodes[0])
+	c.do("SET {home}a 1; SET {g2}a 1", "OK; OK")
+	r.Groups["g2"].Nodes[0].Kill()
+	c.do("DBSIZE; INCR {home}a; GET {g2}a", "CLUSTERDOWN…; 2; CLUSTERDOWN…")
+	const rounds = 10
+	start := time.Now()
+	for range rounds {
+		c.do("GET {g2}a; GET {home}a", "CLUSTERDOWN…; 2")
+		c.do("BLPOP {g2}q 0", "CLUSTERDOWN…")
+	}
+	if took := time.Since(start); took > rounds*wait/2 {
+		t.Errorf("%d rounds took %v", rounds, took)
+	}
+	c.do("FLUSHALL; SET {home}b 1", "…; CLUSTERDOWN…")
+}
+
+func TestRemovedGroupDoesNotRoute(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 2, 1, "--follower-mode", "forward")
+	s.Move(resp.Slot("home"), resp.Slot("home"), "home")
+	removed := s.Groups["g2"].Nodes[0]
+	dialPlain(t, removed).do("SET {home}a 1", "OK") // keeps the tunnel open
+	s.Admin("RAFT.GROUP", "REMOVE", "g2")
+	proc.Eventually(t, proc.Timeout, "the node refuses keys", func() error {
+		c := dialPlain(t, removed)
+		defer c.Close()
+		c.send("GET {home}a")
+		if got := c.next(); !strings.Contains(got, "was removed") {
+			return fmt.Errorf("got %s", got)
+		}
+		return nil
+	})
+	reply, err := http.Get(removed.URL("/key/{home}a"))
+	proc.Must(t, err)
+	defer reply.Body.Close()
+	if reply.StatusCode != http.StatusServiceUnavailable {
+		t.Errorf("HTTP answers %s", reply.Status)
+	}
+}
+
+func TestRoutedRepliesCountAtTheirGroup(t *testing.T) {
+	t.Parallel()
+	r := startRouted(t, 2, 1)
+	owner, c := r.Groups["g2"].Nodes[0], dialPlain(t, r.Home.Nodes[0])
+	c.do("RPUSH {g2}l "+strings.Repeat("v", 1<<20), "1")
+	c.send(strings.Repeat("LRANGE {g2}l 0 -1; ", 200) + "PING") // and never reads
+	awaitInfo := func(field string, least int) {
+		proc.Eventually(t, proc.Timeout, field+" rises", func() error {
+			_, rest, _ := strings.Cut(owner.MustDo("RAFT.NODE", "INFO").(string), "\n"+field+":")
+			var got int
+			if _, err := fmt.Sscan(rest, &got); err != nil || got < least {
+				return fmt.Errorf("got %d, %v", got, err)
+			}
+			return nil
+		})
+	}
+	awaitInfo("mem_clients_normal", 1<<20)
+	owner.MustDo("RAFT.NODE", "CONFIG", "SET", "maxmemory-clients", "1mb")
+	awaitInfo("evicted_clients", 1)
+}
+
+func TestCountFindsWhatNeedsOneGroup(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "node1", "--follower-mode", "forward").Start().WaitReady(proc.Timeout)
+	c := dialPlain(t, n)
+	c.do("CONFIG SET cross-slot count", "OK")
+	for i, commands := range []string{
+		"MULTI; DBSIZE; DISCARD", "MULTI; FLUSHDB; DISCARD", "MULTI; SCRIPT LOAD return; DISCARD", "MULTI; FT.SEARCH i *; DISCARD",
+		"DBSIZE; PING; EVAL return(redis.call('keys','*')) 0",
+	} {
+		c.do(commands, "…; …; …")
+		if want := fmt.Sprintf("cross_slot_calls:%d\r", i+1); !strings.Contains(n.MustDo("INFO", "cluster").(string), want) {
+			t.Fatalf("after %s, INFO lacks %q", commands, want)
+		}
+	}
+}
+
+func TestRoutedScanDoesNotHoldMoves(t *testing.T) {
+	t.Parallel()
+	r := startRouted(t, 2, 1)
+	c := dialPlain(t, r.Home.Nodes[0])
+	c.do("SCAN 0", "…")
+	r.Admin("RAFT.GROUP", "MOVE", resp.Slot("home"), resp.Slot("home"), "g2")
+	proc.Eventually(t, 30*time.Second, "the slot moves", func() error { // a hold would last a minute
+		c.do("SCAN 0", "…")
+		groups, err := r.Home.Nodes[0].Groups()
+		return errors.Join(err, proc.Balanced(groups))
+	})
 }

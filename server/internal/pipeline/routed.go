@@ -279,12 +279,9 @@ func (b *Batch) blockRouted(it *item) {
 	var reply []byte
 	var reason block.Reason
 	b.waitBetweenReplies(func() { reply, reason, err = b.awaitRouted(it, call) })
-	switch {
-	case errors.Is(err, context.Canceled):
+	if errors.Is(err, context.Canceled) {
 		b.replyUnserved(it, reason)
-	case errors.Is(err, api.ErrNoLeader): // it has consumed nothing, as when this node loses its leader
-		b.drop(it)
-	default:
+	} else {
 		b.writeRouted(it, reply, err)
 	}
 }
@@ -320,7 +317,7 @@ func (b *Batch) endRouted() {
 
 // UseRouter calls use for a session command that needs other groups. If key is nil, the command concerns all slots.
 // It keeps the pipeline's order: it fails if an earlier command for its slots has, and its own failure fails the later
-// ones.
+// commands for the key's slot.
 func (b *Batch) UseRouter(key []byte, use func(context.Context, *router.Client, router.Caller) error) error {
 	slots := shard.All()
 	if key != nil {
@@ -346,9 +343,7 @@ func (b *Batch) UseRouter(key []byte, use func(context.Context, *router.Client, 
 	if _, isReply := errors.AsType[resp.Error](err); err == nil || isReply {
 		return err
 	}
-	if b.noteRoutedFailure(err); key == nil {
-		b.Refusal = err
-	} else {
+	if b.noteRoutedFailure(err); key != nil {
 		b.refuseSlot(slots.First, err)
 	}
 	return err

@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/internal/router"
 	"github.com/raftkv/raftkv/server/internal/tracking"
 	"github.com/raftkv/raftkv/server/observe/monitor"
 	"github.com/raftkv/raftkv/server/settings"
@@ -107,6 +108,8 @@ type crossSlotCheck struct {
 	script *spec.Command
 	scope  spec.Scope
 	err    error
+	// usesAllKeys is set by a call such as KEYS, which a plain client expects to cover all groups.
+	usesAllKeys bool
 }
 
 // A logLine is one call of redis.log.
@@ -133,7 +136,7 @@ func (o *scriptObserver) Ran(db int, args [][]byte, failure string, micros uint3
 	}
 	o.touchKeys(db, decl, args)
 	if c := o.crossSlot; c != nil && c.err == nil {
-		c.err = c.scope.CheckScriptCall(decl, args)
+		c.err, c.usesAllKeys = c.scope.CheckScriptCall(decl, args), c.usesAllKeys || router.CoversKeyspace(decl)
 	}
 	if o.tracker != nil && decl.Kind != spec.Write {
 		positions, _ := spec.Keys(nil, decl, args)
@@ -203,6 +206,8 @@ func (o *scriptObserver) alreadyCounted(line string) bool {
 func (o *scriptObserver) flushLogs() {
 	if c := o.crossSlot; c != nil && c.err != nil {
 		_ = o.batch.Route.CrossSlot(c.script, c.err) // the script has already run
+	} else if c != nil && c.usesAllKeys && o.batch.Route.IsPlain() {
+		o.batch.Route.CountNeedsOneGroup(c.script, "a script sees only the keys of its group")
 	}
 	for _, e := range o.denials {
 		o.batch.Identity.LogDenial(e)

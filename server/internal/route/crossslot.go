@@ -53,6 +53,13 @@ func (r *Route) CrossSlot(decl *spec.Command, reason error) error {
 	return nil
 }
 
+// CountNeedsOneGroup counts a call that the cross-slot setting never rejects, but that cannot work with several groups.
+func (r *Route) CountNeedsOneGroup(decl *spec.Command, reason string) {
+	if calls, log := r.cfg.crossSlot.add(decl.FullName()); log {
+		r.cfg.Log.Warn("command needs a single group", "command", decl.FullName(), "calls", calls, "reason", reason)
+	}
+}
+
 // ExplainCrossSlot adds a remedy to CROSSSLOT for a client that does not know of slots. decl is nil for a command in a
 // transaction.
 func (r *Route) ExplainCrossSlot(decl *spec.Command, err error) error {

@@ -103,8 +103,9 @@ type destination struct {
 
 // sendWhenReachable sends the waiting requests once their group has a chosen node, or refuses them at the deadline.
 func (c *Client) sendWhenReachable(ctx context.Context, d destination, deadline time.Time) {
-	if first := d.waiting[0]; !first.deadline.IsZero() && first.deadline.Before(deadline) {
-		deadline = first.deadline
+	first := d.waiting[0]
+	if deadline = c.router.giveUpAt(d.group, earlier(deadline, first.deadline)); !first.until.IsZero() {
+		deadline = earlier(deadline, first.until.Add(probeTimeout)) // the first probe may outlast a short timeout
 	}
 	var s *stream
 	if c.router.awaitLink(ctx, d.group, deadline) != nil {

@@ -50,6 +50,7 @@ type group struct {
 	chosen  *tunnel.Link  // nil if no node answers
 	changed chan struct{} // closed and replaced after each round of probes
 	wanted  bool          // a client has asked for a link since the last round
+	down    time.Time     // since when no node has answered, or zero
 	failed  *tunnel.Link  // commands have failed on it since the last round began; may be nil
 
 	// Only watch uses these.
@@ -115,6 +116,11 @@ func (g *group) publish(link *tunnel.Link, wanted *time.Time) bool {
 	defer r.mu.Unlock()
 	if g.wanted || busy {
 		*wanted = time.Now()
+	}
+	if link != nil {
+		g.down = time.Time{}
+	} else if g.down.IsZero() {
+		g.down = time.Now()
 	}
 	close(g.changed)
 	g.chosen, g.changed, g.wanted = link, make(chan struct{}), false

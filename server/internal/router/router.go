@@ -101,6 +101,25 @@ func (r *Router) link(name string) (l *tunnel.Link, changed <-chan struct{}) {
 	return g.chosen, g.changed
 }
 
+// giveUpAt returns when to stop waiting for a group, which is at most latest. Commands do not wait for a group that has been
+// down for long, because they would hold up the rest of their pipelines.
+func (r *Router) giveUpAt(name string, latest time.Time) time.Time {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if g := r.groups[name]; g != nil && !g.down.IsZero() {
+		return earlier(latest, g.down.Add(r.Wait))
+	}
+	return latest
+}
+
+// earlier returns the earlier of two times. If other is zero, it returns t.
+func earlier(t, other time.Time) time.Time {
+	if !other.IsZero() && other.Before(t) {
+		return other
+	}
+	return t
+}
+
 // awaitLink is like link, but waits until the deadline for a node that answers.
 func (r *Router) awaitLink(ctx context.Context, name string, deadline time.Time) *tunnel.Link {
 	for {
