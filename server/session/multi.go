@@ -240,7 +240,7 @@ func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) {
 		}
 		s.record(c.cmd, q.Args, s.shared.Now().Sub(start)-(s.waiter.Waited-waited), err)
 	} else {
-		s.shared.recorder.Rejected(q.Decl)
+		s.batch.Recorder.Rejected(q.Decl)
 	}
 	if err != nil {
 		w.Truncate(mark)

@@ -45,9 +45,9 @@ func (s *Session) consumeSkip() {
 func (s *Session) reject(decl *spec.Command, err error) {
 	s.markDirty()
 	if decl == nil {
-		s.shared.recorder.Rejected(s.shared.Catalog.Find(s.args))
+		s.batch.Recorder.Rejected(s.shared.Catalog.Find(s.args))
 	} else {
-		s.shared.recorder.Rejected(decl)
+		s.batch.Recorder.Rejected(decl)
 	}
 	if decl != nil && decl.Name == "EXEC" {
 		if s.txn != nil {
@@ -68,6 +68,6 @@ func (s *Session) refuse(decl *spec.Command, err error) {
 	if decl.Name == "PSYNC" { // after any other error, a replica discards its offset
 		reply = "NOMASTERLINK " + resp.Error(err.Error())
 	}
-	s.shared.recorder.Rejected(decl)
+	s.batch.Recorder.Rejected(decl)
 	s.replyError(reply)
 }

@@ -44,8 +44,8 @@ type routedState struct {
 func (sh *Shared) ConnectRouted(c *tunnel.Conn, replies io.Writer, onEnd func()) listener.Client {
 	s := newSession(sh, Port{Mode: Standalone, Routed: true}, c)
 	s.out.SendRepliesTo(replies)
-	s.routed = new(routedState)
 	s.member.Join(&sh.routedCensus, s)
+	s.routed, s.batch.Recorder = new(routedState), &sh.routedRecorder
 	sh.Routed.Add(s)
 	sh.source.SetOrigin(s.ID(), c.Origin.ID)
 	return &socketClient{session: s, onEnd: onEnd}

@@ -74,9 +74,9 @@ func (s *Session) runCommand(cmd *Command, args [][]byte) {
 // record updates the statistics and the slow log for a session command that has run.
 func (s *Session) record(cmd *Command, args [][]byte, took time.Duration, err error) {
 	s.auditRequest(&cmd.Command, args, err)
-	s.shared.recorder.Call(&cmd.Command, took, err != nil)
-	s.shared.recorder.ObserveLatency(&cmd.Command, took)
-	s.shared.recorder.LogIfSlow(&s.Client, args, took)
+	s.batch.Recorder.Call(&cmd.Command, took, err != nil)
+	s.batch.Recorder.ObserveLatency(&cmd.Command, took)
+	s.batch.Recorder.LogIfSlow(&s.Client, args, took)
 }
 
 const errNotARead resp.Error = "ERR only a command that reads keys has a level of reading"

@@ -91,7 +91,7 @@ func (s *Session) measurePipeline() {
 	}
 	s.pipelineMemory.Set(memory &^ 1023) // whole KiB, so a short pipeline stores nothing
 	s.shared.Stats.BytesIn.Add(int64(size))
-	s.shared.Stats.Commands.Add(int64(len(s.frames)))
+	s.batch.Recorder.Stats.Commands.Add(int64(len(s.frames)))
 }
 
 // endPipeline runs the remaining batch and writes the replies. It returns false if the connection

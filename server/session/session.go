@@ -125,6 +125,7 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 	s.waiter.OnChange = changed
 	s.batch.Init(&sh.batchConfig, pipeline.Client{
 		Session: s, Info: &s.Client, Identity: &s.Identity, Route: &s.Route, Tracker: &s.Tracker, Waiter: &s.waiter, In: s.in, Out: s.out,
+		Recorder: &sh.recorder,
 	})
 	return s
 }

@@ -130,6 +130,7 @@ type Shared struct {
 	changes, messages *router.Feeds // other groups' events
 	monitors          monitor.Hub
 	recorder          cmdstats.Recorder
+	routedRecorder    cmdstats.Recorder // discards the statistics, which the client's own node keeps
 	keyWatcher        block.KeyWatcher
 	pushWriter        conn.PushWriter
 	buffers           conn.BufferMemory
@@ -167,6 +168,8 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.Admission = admission.Controller{Machine: sh.Machine, Settings: sh.Settings, Evictor: sh.Evictor}
 	sh.monitors = monitor.Hub{Now: sh.Now}
 	sh.recorder = cmdstats.Recorder{Stats: sh.Stats, Slowlog: sh.Slowlog, Latency: sh.Latency, Catalog: sh.Catalog, Now: sh.Now, OnWrite: sh.OnWrite}
+	sh.routedRecorder = sh.recorder
+	sh.routedRecorder.Stats, sh.routedRecorder.OnWrite = stats.New(sh.Now()), nil
 	sh.keyWatcher = block.KeyWatcher{Machine: sh.Machine, Context: sh.Aborted}
 	sh.Machine.SetCaptures(&sh.keyWatcher.Captures)
 	sh.readerConfig = conn.ReaderConfig{Settings: sh.Settings, LargeCommands: request.NewLargeCommandMemory(largeCommandBudget, sh.Now), Stopping: sh.Stopping}

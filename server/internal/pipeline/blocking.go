@@ -267,7 +267,7 @@ func (b *Batch) replyUnserved(it *item, reason block.Reason) {
 		b.Out.Replies.NullArray()
 		return
 	case block.Unblocked:
-		b.cfg.Recorder.Stats.Of(it.decl).Failed()
+		b.Recorder.Stats.Of(it.decl).Failed()
 		b.WriteError(b.Out.Replies, block.ErrUnblocked)
 		return
 	case block.Denied:

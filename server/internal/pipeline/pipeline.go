@@ -146,4 +146,6 @@ type Client struct {
 	Waiter   *block.Waiter
 	In       *conn.Reader // nil without a connection
 	Out      *conn.Writer
+	// Recorder records the client's commands. Config.Recorder records those that its scripts run.
+	Recorder *cmdstats.Recorder
 }

@@ -20,7 +20,7 @@ func (b *Batch) record(items []item, n int, total, waited time.Duration) {
 	if n == 0 {
 		return
 	}
-	rec, remainder := b.cfg.Recorder, total
+	rec, remainder := b.Recorder, total
 	for i := range items {
 		if it := &items[i]; !it.refused {
 			for k := range it.proposed {
@@ -92,6 +92,11 @@ func (b *Batch) recordErrors(items []item, it *item, reply []byte) {
 		})
 		return
 	}
+	b.recordTransactionErrors(it, reply)
+}
+
+// recordTransactionErrors counts the errors in the reply to EXEC.
+func (b *Batch) recordTransactionErrors(it *item, reply []byte) {
 	n, rest, ok := resp.ArrayHeader(reply)
 	if !ok || n != it.txn.dataCount {
 		b.recordError(nil, nil, reply)
@@ -131,10 +136,10 @@ func (b *Batch) recordError(decl *spec.Command, o *scriptObserver, reply []byte)
 	if reply[0] == '-' {
 		line, _, _ := bytes.Cut(reply[1:n], []byte("\r\n"))
 		if !o.alreadyCounted(string(line)) {
-			b.cfg.Recorder.Stats.Error(string(line))
+			b.Recorder.Stats.Error(string(line))
 		}
 		if decl != nil {
-			b.cfg.Recorder.Failed(decl)
+			b.Recorder.Failed(decl)
 		}
 	}
 	return reply[n:]
@@ -187,7 +192,7 @@ func (b *Batch) feedMonitors(items []item) {
 				}
 			}
 			if exec := it.txn.ExecArgs; exec != nil { // nil for a forwarded transaction
-				b.FeedMonitors(db, b.cfg.Recorder.Catalog.Find(exec), exec)
+				b.FeedMonitors(db, b.Recorder.Catalog.Find(exec), exec)
 			}
 		}
 	}

@@ -156,7 +156,7 @@ func (b *Batch) fail(it *item, err error) {
 // reject answers an item with an error. Later commands are not affected.
 func (b *Batch) reject(it *item, err error) {
 	it.refused = true
-	b.cfg.Recorder.Rejected(it.decl)
+	b.Recorder.Rejected(it.decl)
 	key, _ := it.firstKey()
 	b.WriteError(b.Out.Replies, b.Route.WireError(err, key))
 }
@@ -171,7 +171,7 @@ func (b *Batch) WriteError(w *resp.Writer, err resp.Error) {
 
 // WriteElementError is like WriteError, for an element of EXEC's reply.
 func (b *Batch) WriteElementError(w *resp.Writer, err resp.Error) {
-	b.cfg.Recorder.Stats.Error(string(err))
+	b.Recorder.Stats.Error(string(err))
 	w.Error(err)
 }
 

@@ -245,6 +245,9 @@ func (b *Batch) writeRouted(it *item, reply []byte, err error) {
 		b.Out.Replies.Raw(reply)
 		return
 	}
+	if mayContainError(reply) {
+		b.recordTransactionErrors(it, reply)
+	}
 	if it.aborted = isNull(reply); it.txn.HasLocal() {
 		reply = slices.Clone(reply) // a session command may use the router again
 	}

@@ -21,7 +21,7 @@ func (b *Batch) endBarrier() { b.stamps.read, b.stamps.barrier = true, time.Sinc
 // recordStages reports the stages of a slow batch that took total, and returns how long it waited
 // before executing. It returns 0 for a batch that is below all thresholds.
 func (b *Batch) recordStages(total time.Duration) (waited time.Duration) {
-	rec := b.cfg.Recorder
+	rec := b.Recorder
 	if b.dataCount == 0 || !rec.WantsStages(total) {
 		return 0
 	}
