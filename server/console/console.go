@@ -33,6 +33,8 @@ type Executor interface {
 	Lookup(args [][]byte) *spec.Command
 	// Pipeline runs commands as user in database db, and returns one reply for each.
 	Pipeline(ctx context.Context, user string, db int, commands [][][]byte) ([]resp.Value, error)
+	// Routes reports whether Pipeline serves the keys of all groups.
+	Routes() bool
 }
 
 // Options configures a Console. Every field except AuditLogin, Hosts and Secure is required.

@@ -35,6 +35,8 @@ type echo struct{}
 
 func (echo) Lookup(args [][]byte) *spec.Command { return &spec.Command{Name: string(args[0])} }
 
+func (echo) Routes() bool { return false }
+
 func (echo) Pipeline(_ context.Context, _ string, _ int, commands [][][]byte) (replies []resp.Value, _ error) {
 	for _, args := range commands {
 		replies = append(replies, resp.Value{Kind: resp.KindBulk, Str: args[0]})

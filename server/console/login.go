@@ -22,9 +22,11 @@ var (
 
 // identity tells the pages who they act as, and on which node.
 type identity struct {
-	User  string `json:"user"`
-	Node  string `json:"node"`
-	Token string `json:"token,omitempty"` // only in the response to a login
+	User string `json:"user"`
+	Node string `json:"node"`
+	// Routes is set if commands reach the keys of all groups.
+	Routes bool   `json:"routes,omitempty"`
+	Token  string `json:"token,omitempty"` // only in the response to a login
 }
 
 // authenticate returns the request's user. A request without a session runs as the default user, if
@@ -53,7 +55,7 @@ func (c *Console) authenticate(r *http.Request) (user string, err error) {
 
 func (c *Console) describeSession(r *http.Request) (identity, error) {
 	user, err := c.authenticate(r)
-	return identity{User: user, Node: c.NodeID}, err
+	return identity{User: user, Node: c.NodeID, Routes: c.Executor.Routes()}, err
 }
 
 func (c *Console) login(r *http.Request) (_ identity, err error) {
@@ -76,5 +78,5 @@ func (c *Console) login(r *http.Request) (_ identity, err error) {
 	if passwordless && c.mayBeRebound(r) {
 		return identity{}, errUnknownHost
 	}
-	return identity{User: login.User, Node: c.NodeID, Token: c.sessions.add(login.User, fingerprint)}, nil
+	return identity{User: login.User, Node: c.NodeID, Routes: c.Executor.Routes(), Token: c.sessions.add(login.User, fingerprint)}, nil
 }

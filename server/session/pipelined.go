@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/auth"
@@ -14,6 +15,11 @@ import (
 
 // Lookup returns the declaration of a command line, or nil if the command is unknown.
 func (l *Local) Lookup(args [][]byte) *spec.Command { return l.sh.Catalog.Find(args) }
+
+// Routes reports whether Pipeline and Do serve the slots of all groups.
+func (l *Local) Routes() bool {
+	return (l.sh.Mode == Standalone || l.sh.RoutesHTTP) && l.sh.Machine.Version() >= feature.Routing
+}
 
 // Pipeline runs commands as user, as if on a new RESP3 connection to a standalone port, and returns
 // one reply for each. A follower therefore forwards the commands. Blocking commands return at once,
@@ -28,6 +34,9 @@ func (l *Local) Pipeline(ctx context.Context, user string, db int, commands [][]
 	}
 	s := newSession(l.sh, Port{Mode: Standalone}, nil)
 	defer s.cancel()
+	if !l.Routes() {
+		s.KeepLocal()
+	}
 	if !s.SetUser(user, api.LoginCheck(ctx)) {
 		return nil, auth.ErrUserDeleted
 	}

@@ -134,3 +134,12 @@ func TestGroups(t *testing.T) {
 	defer control.Close()
 	browse(t, "groups.js", map[string]any{"url": home.URL("/"), "other": other.URL("/"), "kill": control.URL})
 }
+
+func TestRoutedGroups(t *testing.T) {
+	t.Parallel()
+	home := proc.StartSharded(t, 2, 1, "--follower-mode", "forward").Home.Leader()
+	for _, key := range []string{"{b}home", "{a}other", "{a}third"} {
+		home.MustDo("SET", key, "v")
+	}
+	browse(t, "routed.js", map[string]any{"url": home.URL("/")})
+}

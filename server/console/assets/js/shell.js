@@ -23,11 +23,11 @@ import { tree } from './views/tree.js';
 // when the user leaves the view. state lasts until the user logs out.
 const routes = [
   { path: '', title: 'Overview', icon: 'overview', view: overview },
-  { path: 'keys', title: 'Keys', icon: 'key', view: keys },
-  { path: 'tree', title: 'Key tree', icon: 'tree', view: tree },
-  { path: 'consumers', title: 'Consumer groups', icon: 'stream', view: consumers },
-  { path: 'search', title: 'Search', icon: 'search', view: search },
-  { path: 'commands', title: 'Commands', icon: 'terminal', view: commands },
+  { path: 'keys', title: 'Keys', icon: 'key', view: keys, showsKeys: true },
+  { path: 'tree', title: 'Key tree', icon: 'tree', view: tree, showsKeys: true },
+  { path: 'consumers', title: 'Consumer groups', icon: 'stream', view: consumers, showsKeys: true },
+  { path: 'search', title: 'Search', icon: 'search', view: search, showsKeys: true },
+  { path: 'commands', title: 'Commands', icon: 'terminal', view: commands, showsKeys: true },
   { path: 'slow', title: 'Slow requests', icon: 'clock', view: slow },
   { path: 'top', title: 'Top keys', icon: 'ranking', view: topKeys },
   { path: 'clients', title: 'Clients', icon: 'plug', view: clients },
@@ -67,7 +67,7 @@ function route({ main, nav, signal, context }) {
       [current, view, onQuery] = [next, new AbortController(), null];
       document.title = `${next.title} · ${context.identity.node} · RaftKV`;
       routes.forEach((r, i) => { nav.children[i].ariaCurrent = r === next ? 'page' : null; });
-      const scope = next.view !== overview && groupScope({ ...context, signal: view.signal }); // the overview places its own
+      const scope = next.view !== overview && groupScope({ ...context, signal: view.signal }, next.showsKeys); // the overview places its own
       fill(main, scope, next.view({ ...context, signal: view.signal, state: states.get(next), onQuery: (fn) => { onQuery = fn; } }));
       if (event) (main.querySelector('[autofocus]') ?? main).focus({ preventScroll: true });
       scrollTo(0, 0);

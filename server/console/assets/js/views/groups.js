@@ -1,6 +1,6 @@
 // The groups of a sharded cluster: a map of the slots, a row for each group, and the moves in progress.
 
-import { call, pairs } from '../api.js';
+import { call, pairs, session } from '../api.js';
 import { h, patch } from '../dom.js';
 import * as format from '../format.js';
 import { badge, card, meter, stat, wideTable } from '../ui.js';
@@ -30,9 +30,14 @@ export function groupTotals(list) {
     stat('Data', known ? format.size(format.sum(list, (g) => g.bytes)) : '–'));
 }
 
-/** groupScope says that what follows it covers only this node's group, and links to the other groups. */
-export function groupScope({ cluster, signal }) {
+/**
+ * groupScope says that what follows it covers only this node's group, and links to the other groups. A view
+ * that shows keys covers all groups if the node routes.
+ */
+export function groupScope({ cluster, identity, signal }, showsKeys = false) {
   const el = h('p.muted');
+  let { routes } = identity;
+  let version = null; // of the cluster, when routes was last loaded
   let own; // from HELLO, for a user who may not run RAFT.DOCTOR
   const render = () => {
     const { report } = cluster;
@@ -41,9 +46,14 @@ export function groupScope({ cluster, signal }) {
       call(['HELLO']).then((reply) => { own = new Map(pairs(reply)).get('raft_group') ?? null; }).then(render, () => {}); // the view reports a failure
     }
     const group = report?.group ?? own;
+    if (group && showsKeys && !routes && report?.cluster_version !== version) { // finalizing an upgrade enables routing
+      version = report?.cluster_version;
+      session().then((now) => { ({ routes } = now); }).then(render, () => {});
+    }
     const others = report?.groups?.filter((g) => g.name !== report.group) ?? [];
     el.hidden = !group;
-    patch(el, group && ['Showing group ', h('strong', group), ' only.', others.map((g, i) => [i ? ', ' : ' Other groups: ', consoleLink(g)])]);
+    if (showsKeys && routes) patch(el, 'Showing the keys of all groups.');
+    else patch(el, group && ['Showing group ', h('strong', group), ' only.', others.map((g, i) => [i ? ', ' : ' Other groups: ', consoleLink(g)])]);
   };
   cluster.watch(signal, render);
   return el;
