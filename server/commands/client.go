@@ -53,7 +53,8 @@ func declClient() command {
 		"Enables or disables invalidation messages for client-side caching.", cmdClientTracking)
 	tracking.Early = false // earlier reads in the pipeline must not be tracked
 	capa := sub("CAPA", "capability [capability ...]", "8.0.0",
-		"Declares client capabilities. After CAPA redirect, a follower replies REDIRECT, as in Valkey.", cmdClientCapa)
+		"Declares client capabilities. After CAPA redirect, a follower replies REDIRECT, as in Valkey. "+
+			"After CAPA one-group, a routing port serves only its own group's slots.", cmdClientCapa)
 	capa.Early = false // must not change how earlier commands in the pipeline are routed
 	unblock := wide(sub("UNBLOCK", "client-id [TIMEOUT | ERROR]", "5.0.0", "Unblocks a client that is waiting in a blocking command.", cmdClientUnblock))
 	pause := wide(sub("PAUSE", "timeout [WRITE | ALL]", "3.0.0",
@@ -92,9 +93,12 @@ func declClient() command {
 // cmdClientCapa accepts unknown capabilities, as Valkey does.
 func cmdClientCapa(s caller, args [][]byte, w *resp.Writer) error {
 	for _, capability := range args[2:] {
-		if spec.Upper(capability) == "REDIRECT" {
+		switch spec.Upper(capability) {
+		case "REDIRECT":
 			s.EnableRedirects()
 			s.CapaRedirect.Store(true)
+		case "ONE-GROUP":
+			s.KeepLocal()
 		}
 	}
 	w.OK()

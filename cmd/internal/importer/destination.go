@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
@@ -39,6 +40,8 @@ type Cluster struct {
 	seed client.Address
 	// discovered is set if the seed comes from another group rather than from the user.
 	discovered bool
+	// oneGroup is set once the Cluster is known to be one of several groups.
+	oneGroup atomic.Bool
 
 	mu      sync.Mutex
 	id      string   // guarded by mu
@@ -126,6 +129,12 @@ func (c *Cluster) DialLeader(ctx context.Context) (*client.Conn, error) {
 		if better, _, err := c.dial(ctx, c.seed.At(leader)); err == nil {
 			conn.Close()
 			conn = better
+		}
+	}
+	if c.oneGroup.Load() {
+		if err := keepToGroup(conn); err != nil {
+			conn.Close()
+			return nil, err
 		}
 	}
 	return conn, nil

@@ -43,6 +43,7 @@ func (c *Cluster) Groups(ctx context.Context) (groups []Group, err error) {
 			}
 			g.Cluster = &Cluster{seed: c.seed.At(members[0]), discovered: true, id: id, members: members}
 		}
+		g.oneGroup.Store(true)
 		if g.Name == shard.Home {
 			groups = slices.Insert(groups, 0, g)
 		} else {
@@ -50,6 +51,19 @@ func (c *Cluster) Groups(ctx context.Context) (groups []Group, err error) {
 		}
 	}
 	return groups, err
+}
+
+// keepToGroup makes SCAN and INFO on c cover one group, even at a port that routes. A port for cluster clients needs no
+// permission for that.
+func keepToGroup(c *client.Conn) error {
+	_, err := c.Do("CLIENT", "CAPA", "one-group")
+	if !isUnavailable(err) {
+		return err
+	}
+	if hello, _ := c.Do("HELLO"); stringField(hello, "mode") != "standalone" {
+		return nil
+	}
+	return fmt.Errorf("%s routes to all groups, so this user needs +client|capa: %w", c.Address, err)
 }
 
 // listGroups returns the entries of RAFT.GROUP LIST if there are several. It does not send that command

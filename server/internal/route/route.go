@@ -82,7 +82,7 @@ type Route struct {
 	trueRole  bool // see api.Ports.TrueRole
 	found     discovery
 	misrouted bool
-	internal  bool // see KeepLocal
+	keepLocal bool // see KeepLocal
 }
 
 // Init initializes r. localAddr is empty for a session without a connection.
@@ -134,11 +134,11 @@ func (r *Route) Routes() bool { return r.IsPlain() && r.cfg.slots.routing.Load()
 
 // IsPlain is like Routes, whatever the cluster version. It is for state that outlasts an upgrade, such as a subscription.
 func (r *Route) IsPlain() bool {
-	return (r.port.Mode == Standalone || r.port.Routes || r.found.bySentinel) && !r.port.Routed && !r.internal
+	return (r.port.Mode == Standalone || r.port.Routes || r.found.bySentinel) && !r.port.Routed && !r.keepLocal
 }
 
-// KeepLocal makes an internal session use only this group, whatever its port.
-func (r *Route) KeepLocal() { r.internal = true }
+// KeepLocal makes the session use only this group, whatever its port.
+func (r *Route) KeepLocal() { r.keepLocal = true }
 
 // ReadsLocally reports whether a follower serves this client's reads. Sentinel clients read from
 // replicas without sending READONLY.
