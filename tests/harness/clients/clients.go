@@ -45,6 +45,8 @@ type Client struct {
 	command []string        // command line, for any other driver
 	probe   []string        // a command line that fails if the library is not installed
 	lacks   map[Mode]string // a feature that the library does not have in a mode
+	// framework marks a driver that uses a framework from tests/programs, and so checks none of the features.
+	framework bool
 }
 
 // python is Debian's interpreter, which its redis-py package targets.
@@ -62,6 +64,7 @@ var All = []*Client{
 	{Name: "ioredis", Modes: defaultModes, command: []string{"node", "ioredis.js", "ioredis"}, probe: npm("ioredis")},
 	{Name: "iovalkey", Modes: defaultModes, command: []string{"node", "ioredis.js", "iovalkey"}, probe: npm("iovalkey")},
 	{Name: "node-redis", Modes: defaultModes, command: []string{"node", "node-redis.js", "redis"}, probe: npm("redis")},
+	{Name: "bullmq", Modes: []Mode{Single}, command: []string{"node", "bullmq.js", "bullmq"}, probe: npm("bullmq"), framework: true},
 	{
 		Name: "redis-py", Modes: defaultModes, command: []string{python, "redis_py.py"}, probe: []string{python, "-c", "import redis"},
 		lacks: map[Mode]string{Cluster: "transaction"},
@@ -137,7 +140,7 @@ func (c *Client) Missing(p Paths) error {
 	if c.probe == nil {
 		return nil
 	}
-	if out, err := p.command(c.probe).CombinedOutput(); err != nil {
+	if out, err := c.script(p, c.probe).CombinedOutput(); err != nil {
 		return fmt.Errorf("%s is not installed: %w\n%s", c.Name, err, out)
 	}
 	return nil
@@ -148,12 +151,17 @@ func (c *Client) driver(p Paths, args []string) *exec.Cmd {
 	if c.build != nil {
 		return exec.Command(p.built("bin", c.Name), args...)
 	}
-	return p.command(slices.Concat(c.command, args))
+	return c.script(p, slices.Concat(c.command, args))
 }
 
-func (p Paths) command(words []string) *exec.Cmd {
+// script returns a command that finds the client's library.
+func (c *Client) script(p Paths, words []string) *exec.Cmd {
+	modules := p.built("node", "node_modules")
+	if c.framework {
+		modules = filepath.Join(p.Root, ".build", "node", "node_modules")
+	}
 	cmd := exec.Command(words[0], words[1:]...)
 	cmd.Dir = p.drivers()
-	cmd.Env = append(os.Environ(), "NODE_PATH="+p.built("node", "node_modules"), "LC_ALL=C.UTF-8")
+	cmd.Env = append(os.Environ(), "NODE_PATH="+modules, "LC_ALL=C.UTF-8")
 	return cmd
 }

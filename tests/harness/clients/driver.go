@@ -75,7 +75,9 @@ func (d *driver) start(side *network.Side) (err error) {
 	said, last := map[string]string{}, "its start"
 	for d.out.Scan() {
 		name, value, _ := strings.Cut(d.out.Text(), " ")
-		if name == "ready" {
+		if name == "ready" && d.Client.framework {
+			return nil
+		} else if name == "ready" {
 			return checkFeatures(said, d.Client.lacks[d.Mode])
 		}
 		said[name], last = value, name

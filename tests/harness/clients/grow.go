@@ -30,14 +30,22 @@ const (
 	growTimeout = 3 * time.Minute
 )
 
+// Grow loads one group with keys, adds two groups and removes them again, while clients write to slots that move.
+type Grow struct {
+	Pairs    []Pair
+	Keys     int
+	MoveRate string // the value of that setting
+	// Kills makes the run kill each group's leader three times: while slots move out, after that, and while they return.
+	Kills bool
+}
+
 // growRun is a run of Grow.
 type growRun struct {
-	paths   Paths
-	clients []*Client
-	keys    int
-	all     *fleet.Fleet
-	home    *fleet.Fleet
-	others  []*fleet.Fleet
+	Grow
+	paths  Paths
+	all    *fleet.Fleet
+	home   *fleet.Fleet
+	others []*fleet.Fleet
 
 	drivers []*driver
 	writing sync.WaitGroup
@@ -45,9 +53,8 @@ type growRun struct {
 	result  Growth
 }
 
-// Grow loads one group with keys, adds two groups and removes them again, while cluster clients write to
-// slots that move. moveRate is the value of that setting. network.Isolate must have started the process.
-func Grow(p Paths, clients []*Client, keys int, moveRate string) (_ *Growth, err error) {
+// Run does the run in a private network. network.Isolate must have started the process.
+func (g Grow) Run(p Paths) (_ *Growth, err error) {
 	if p.Dir, err = os.MkdirTemp(p.Dir, "grow-"); err != nil {
 		return nil, err
 	}
@@ -56,20 +63,20 @@ func Grow(p Paths, clients []*Client, keys int, moveRate string) (_ *Growth, err
 		return nil, err
 	}
 	defer nw.Close()
-	all, err := fleet.New(nw, fleet.Options{Binary: p.Binary, Dir: p.Dir})
+	all, err := fleet.New(nw, fleet.Options{Binary: p.Binary, Dir: p.Dir, Forward: true})
 	if err != nil {
 		return nil, err
 	}
 	all.Nodes = all.Nodes[:growGroups*hosts] // the last side is for the drivers
 	defer func() { err = errors.Join(err, nodes{all}.close()) }()
 	groups := all.Split(hosts)
-	for _, g := range groups {
-		if err := g.Start(proc.Timeout); err != nil {
-			return nil, fmt.Errorf("start group %s: %w", g.Group, err)
+	for _, group := range groups {
+		if err := group.Start(proc.Timeout); err != nil {
+			return nil, fmt.Errorf("start group %s: %w", group.Group, err)
 		}
 	}
-	r := &growRun{paths: p, clients: clients, keys: keys, all: all, home: groups[0], others: groups[1:], stats: map[string]proc.Group{}}
-	if err := r.home.Admin("CONFIG", "SET", "move-rate", moveRate); err != nil {
+	r := &growRun{Grow: g, paths: p, all: all, home: groups[0], others: groups[1:], stats: map[string]proc.Group{}}
+	if err := r.home.Admin("CONFIG", "SET", "move-rate", g.MoveRate); err != nil {
 		return nil, err
 	}
 	defer r.stopDrivers()
@@ -97,7 +104,10 @@ func (r *growRun) grow() error {
 	if err := r.startDrivers(); err != nil { // these check their features on a sharded cluster
 		return err
 	}
-	return r.atHome(func(c *redis.Client) error {
+	if err := r.killLeaders(); err != nil {
+		return err
+	}
+	return r.atHome(0, func(c *redis.Client) error {
 		for _, d := range r.drivers {
 			if err := c.Exists(context.Background(), d.prefix()).Err(); !redis.HasErrorPrefix(err, "MOVED") {
 				return fmt.Errorf("the slot of %s has not left the home group (error: %v)", d.Client.Name, err)
@@ -130,8 +140,8 @@ func (r *growRun) evaluate() (err error) {
 	if r.result.Pauses, err = r.all.MovePauses(); err != nil {
 		return err
 	}
-	err = r.atHome(func(c *redis.Client) error {
-		for i, d := range r.drivers {
+	for i, d := range r.drivers {
+		err = errors.Join(err, r.atHome(d.Mode.database(), func(c *redis.Client) error {
 			stored, err := c.LRange(context.Background(), d.prefix()+"writes", 0, -1).Result()
 			h := d.answers()
 			if err != nil || len(h) == 0 {
@@ -139,10 +149,10 @@ func (r *growRun) evaluate() (err error) {
 			}
 			o := h.outcome(h[0].at, end, stored)
 			o.Version = d.version
-			r.result.Rows = append(r.result.Rows, GrowthRow{Row{Pair: d.Pair, Ours: o}, i >= len(r.clients), len(h)})
-		}
-		return nil
-	})
+			r.result.Rows = append(r.result.Rows, GrowthRow{Row{Pair: d.Pair, Ours: o}, i >= len(r.Pairs), len(h)})
+			return nil
+		}))
+	}
 	return errors.Join(err, r.eachKey(func(p redis.Pipeliner, key, want string) func() error {
 		get := p.Get(context.Background(), key)
 		return func() error {
@@ -161,6 +171,9 @@ func (r *growRun) rebalance(name string, change func() error) error {
 	if err := errors.Join(change(), r.home.AwaitCaughtUp(proc.Timeout)); err != nil {
 		return err
 	}
+	if err := r.killLeaders(); err != nil {
+		return err
+	}
 	err := proc.Poll(growTimeout, func() error {
 		time.Sleep(40 * time.Millisecond) // each poll involves all leaders
 		groups, err := r.home.Groups()
@@ -176,19 +189,77 @@ func (r *growRun) rebalance(name string, change func() error) error {
 	if err != nil {
 		return fmt.Errorf("%s groups: %w", name, err)
 	}
-	phase.Took = time.Since(began)
-	r.result.Rebalances = append(r.result.Rebalances, phase)
+	if phase.Took = time.Since(began); !r.Kills { // a killed leader takes its statistics with it
+		r.result.Rebalances = append(r.result.Rebalances, phase)
+	}
 	return nil
+}
+
+// entry returns the node to which the clients with one address connect.
+func (r *growRun) entry() *fleet.Node { return r.home.Nodes[1] }
+
+// killLeaders kills and restarts the leader of one group after the other, if the run has kills.
+func (r *growRun) killLeaders() error {
+	if !r.Kills {
+		return nil
+	}
+	for _, g := range append([]*fleet.Fleet{r.home}, r.others...) {
+		if err := r.killLeader(g); err != nil {
+			return fmt.Errorf("kill the leader of %s: %w", g.Group, err)
+		}
+	}
+	return nil
+}
+
+// killLeader spares the entry node, without which its clients have no server: it transfers leadership first.
+func (r *growRun) killLeader(g *fleet.Fleet) error {
+	var leader *fleet.Node
+	err := proc.Poll(proc.Timeout, func() error {
+		if leader, _ = g.Leader(); leader == r.entry() {
+			return errors.Join(errors.New("the entry node leads"), g.Admin("RAFT.TRANSFER"))
+		} else if leader == nil {
+			return errors.New("no leader")
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if groups, err := r.home.Groups(); err == nil && proc.Balanced(groups) != nil {
+		r.result.KillsInMoves++
+	}
+	r.result.Kills++
+	leader.Kill()
+	if g.AwaitLeader(proc.Timeout) == nil {
+		return errors.New("no other node took over")
+	}
+	if err := errors.Join(leader.Start(), g.AwaitCaughtUp(proc.Timeout)); err != nil {
+		return err
+	}
+	r.awaitSteady()
+	return nil
+}
+
+// addrs returns the addresses that a client is given.
+func (r *growRun) addrs(mode Mode) []string {
+	switch mode {
+	case Single:
+		return []string{r.entry().ForwardAddr()}
+	case HTTP:
+		return []string{r.entry().HTTPAddr()}
+	}
+	return r.home.RESPAddrs()
 }
 
 // startDrivers starts a driver for each client. Their slots are spread over the upper half, which the home
 // group gives away.
 func (r *growRun) startDrivers() error {
-	for i, c := range r.clients {
-		slot := resp.Slots/2 + i*resp.Slots/2/len(r.clients) + len(r.drivers)
-		d := &driver{Pair: Pair{c, Cluster}, tag: hashtag.For(slot)}
+	for i, pair := range r.Pairs {
+		c := pair.Client
+		slot := resp.Slots/2 + i*resp.Slots/2/len(r.Pairs) + len(r.drivers)
+		d := &driver{Pair: pair, tag: hashtag.For(slot)}
 		d.log = filepath.Join(r.paths.Dir, fmt.Sprintf("%s-%d.log", c.Name, slot))
-		d.cmd = c.driver(r.paths, append([]string{string(Cluster), "0", d.prefix()}, r.home.RESPAddrs()...))
+		d.cmd = c.driver(r.paths, append([]string{string(d.Mode), strconv.Itoa(d.Mode.database()), d.prefix()}, r.addrs(d.Mode)...))
 		r.drivers = append(r.drivers, d)
 		if err := d.start(r.all.Net.Side(len(r.all.Nodes))); err != nil {
 			return fmt.Errorf("%s: %w", c.Name, err)
@@ -211,11 +282,11 @@ func (r *growRun) stopDrivers() {
 // eachKey pipelines a command for each loaded key to the home group. queue returns the check of the reply.
 func (r *growRun) eachKey(queue func(p redis.Pipeliner, key, value string) (check func() error)) error {
 	const batch = 2000
-	return r.atHome(func(c *redis.Client) error {
-		for first := 0; first < r.keys; first += batch {
+	return r.atHome(0, func(c *redis.Client) error {
+		for first := 0; first < r.Keys; first += batch {
 			p := c.Pipeline()
 			var checks []func() error
-			for n := first; n < min(first+batch, r.keys); n++ {
+			for n := first; n < min(first+batch, r.Keys); n++ {
 				checks = append(checks, queue(p, "key:"+strconv.Itoa(n), strings.Repeat(fmt.Sprintf("%010d", n), 10)))
 			}
 			_, _ = p.Exec(context.Background()) // each command has its own error
@@ -230,12 +301,12 @@ func (r *growRun) eachKey(queue func(p redis.Pipeliner, key, value string) (chec
 }
 
 // atHome calls use with a client of the home group's leader.
-func (r *growRun) atHome(use func(*redis.Client) error) error {
+func (r *growRun) atHome(db int, use func(*redis.Client) error) error {
 	_, addr, err := nodes{r.home}.leader()
 	if err != nil {
 		return err
 	}
-	c := connect(r.all.Net, addr, 0)
+	c := connect(r.all.Net, addr, db)
 	defer c.Close()
 	return use(c)
 }

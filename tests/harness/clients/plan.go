@@ -17,7 +17,7 @@ type Plan struct {
 	Modes   []Mode
 	Faults  []Fault
 	Systems []*System
-	Growing []*Client // the clients for Grow, if any
+	Grows   []Grow // one for cluster clients, and one with kills for those that are routed
 }
 
 // NewPlan parses a comma-separated list of clients, modes and faults. A category that the list does
@@ -33,11 +33,8 @@ func NewPlan(only string) (*Plan, error) {
 	}
 	if i := slices.Index(p.Faults, grow); i >= 0 {
 		p.Faults = slices.Delete(p.Faults, i, i+1)
-		for _, pair := range p.Pairs(RaftKV) {
-			if pair.Mode == Cluster {
-				p.Growing = append(p.Growing, pair.Client)
-			}
-		}
+		p.addGrow(false, Cluster)
+		p.addGrow(true, Single, Sentinel, HTTP)
 	}
 	if known = append(known, "raftkv"); slices.Contains(words, "raftkv") {
 		p.Systems = p.Systems[:1]
@@ -47,10 +44,18 @@ func NewPlan(only string) (*Plan, error) {
 			return nil, fmt.Errorf("%q is none of %s", word, strings.Join(known, ", "))
 		}
 	}
-	if len(p.Pairs(RaftKV)) == 0 || len(p.Faults)+len(p.Growing) == 0 {
+	if len(p.Pairs(RaftKV)) == 0 || len(p.Faults)+len(p.Grows) == 0 {
 		return nil, fmt.Errorf("%s: none of these clients has one of these modes", only)
 	}
 	return p, nil
+}
+
+// addGrow adds a run for the plan's clients in the given modes, if there are any.
+func (p *Plan) addGrow(kills bool, modes ...Mode) {
+	pairs := slices.DeleteFunc(p.Pairs(RaftKV), func(pair Pair) bool { return !slices.Contains(modes, pair.Mode) })
+	if len(pairs) > 0 {
+		p.Grows = append(p.Grows, Grow{Pairs: pairs, Kills: kills})
+	}
 }
 
 // pick returns the items that are named, or all if none is. It adds all names to known.

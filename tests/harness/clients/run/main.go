@@ -57,11 +57,12 @@ func run() (code int, err error) {
 		if len(plan.Faults) > 0 {
 			code, err = report(plan, paths)
 		}
-		if err != nil || len(plan.Growing) == 0 {
-			return code, err
+		for i := 0; i < len(plan.Grows) && err == nil; i++ {
+			var growCode int
+			growCode, err = reportGrowth(plan.Grows[i], paths)
+			code = max(code, growCode)
 		}
-		growCode, err := reportGrowth(plan, paths)
-		return max(code, growCode), err
+		return code, err
 	}
 	for _, c := range plan.Clients {
 		err = errors.Join(err, c.Missing(paths))
@@ -113,10 +114,11 @@ func report(plan *clients.Plan, paths clients.Paths) (code int, err error) {
 	return min(len(failures), 1), nil
 }
 
-// reportGrowth runs clients.Grow, and prints its tables and any failures.
-func reportGrowth(plan *clients.Plan, paths clients.Paths) (code int, err error) {
-	fmt.Fprintf(os.Stderr, "RaftKV, from one group to three and back: %d clients, %d keys, move-rate %s\n", len(plan.Growing), *keys, *rate)
-	growth, err := clients.Grow(paths, plan.Growing, *keys, *rate)
+// reportGrowth runs g, and prints its tables and any failures.
+func reportGrowth(g clients.Grow, paths clients.Paths) (code int, err error) {
+	fmt.Fprintf(os.Stderr, "RaftKV, from one group to three and back: %d clients, %d keys, move-rate %s\n", len(g.Pairs), *keys, *rate)
+	g.Keys, g.MoveRate = *keys, *rate
+	growth, err := g.Run(paths)
 	if err != nil {
 		return 0, err
 	}
