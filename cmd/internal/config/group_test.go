@@ -16,7 +16,7 @@ func TestGroupUsageErrors(t *testing.T) {
 		"--group g2 --home 127.0.0.1:8000": "a node of this group",
 		"--group g2 --home 127.0.0.1:9000 --join 127.0.0.1:9000": "a node of this group",
 		"--group g2 --cross-slot count":                          "must be refuse",
-		"--cross-slot merge": "allow, count, refuse or split",
+		"--cross-slot merge":                                     "allow, count, refuse or split",
 		"--move-rate fast":                                       "not a size",
 	} {
 		_, _, err := parseArgs(strings.Fields("--node-id n1 "+args), nil, nil)
