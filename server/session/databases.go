@@ -1,6 +1,7 @@
 package session
 
 import (
+	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
@@ -16,9 +17,24 @@ func (sh *Shared) ConfiguredDatabases() int { return int(sh.Settings.Databases.L
 // Databases returns the number of databases that clients may use, including those that this node has yet to propose.
 func (sh *Shared) Databases() int { return max(sh.Machine.Databases(), sh.ConfiguredDatabases()) }
 
-// KnowsDB reports whether db was a database when the current transaction began. The answer must not change before
-// EXEC, which predicts the result of each SELECT.
-func (s *Session) KnowsDB(db int) bool { return db < s.databases }
+// knownDatabases is the number of databases as a transaction sees it.
+type knownDatabases struct {
+	n     int
+	final bool // a SELECT has exceeded n once, so a higher n could change its result
+}
+
+// KnowsDB reports whether the current transaction may select db. The answer must not change before EXEC, which
+// predicts the result of each SELECT. If the answer cannot be found, EXEC aborts, because the following commands would
+// otherwise run in the wrong database.
+func (s *Session) KnowsDB(db int) bool {
+	if db >= s.databases.n && !s.databases.final {
+		if err := s.awaitDB(db); err != nil && !strings.HasPrefix(err.Error(), string(resp.ErrDBRange)) {
+			s.markDirty()
+		}
+		s.databases = knownDatabases{n: s.shared.Machine.Databases(), final: true}
+	}
+	return db < s.databases.n
+}
 
 // Select selects a database whose number is not negative.
 func (s *Session) Select(db int) error {
@@ -49,11 +65,11 @@ func (s *Session) awaitDB(db int) error {
 		return err
 	}
 	for deadline := time.Now().Add(timeout); db >= m.Databases(); {
-		switch {
+		switch version := m.Version(); {
 		case db >= s.shared.ConfiguredDatabases():
 			return resp.ErrDBRange
-		case m.Version() < feature.MoreDatabases:
-			return resp.Error(string(resp.ErrDBRange) + " (" + feature.Unavailable(feature.MoreDatabases, m.Version()) + ")")
+		case version != 0 && version < feature.MoreDatabases: // a new node is at 0 until it has proposed its settings
+			return resp.Error(string(resp.ErrDBRange) + " (" + feature.Unavailable(feature.MoreDatabases, version) + ")")
 		case time.Now().After(deadline) || !sleep.For(s.Context(), interval):
 			return resp.ErrLoading
 		}

@@ -25,7 +25,7 @@ func (s *Session) Multi() error {
 	if s.txn != nil {
 		return resp.ErrNestedMulti
 	}
-	s.txn, s.databases = pipeline.NewTransaction(s.db()), s.shared.Machine.Databases()
+	s.txn, s.databases = pipeline.NewTransaction(s.db()), knownDatabases{n: s.shared.Machine.Databases()}
 	s.Queued.Store(0)
 	return nil
 }

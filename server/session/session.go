@@ -74,7 +74,7 @@ type Session struct {
 	txn         *pipeline.Transaction // nil outside MULTI
 	viewReader  ViewReader            // of the last transaction that had one
 	executing   bool                  // see InExec
-	databases   int                   // see KnowsDB
+	databases   knownDatabases        // see KnowsDB
 	queueMemory queueMemory
 	watches     watchSet
 
