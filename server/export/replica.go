@@ -35,10 +35,10 @@ type Replica struct {
 	ended     chan struct{}
 
 	// Written by Serve under Exports.mu; other goroutines must hold it to read.
-	stream        *stream
-	online        bool   // the RDB file has been sent
-	probe         *probe // nil unless one awaits its answer; Hear clears it
-	fileDatabases int    // the number that the RDB file needs; 0 if no ACK will follow it
+	stream   *stream
+	online   bool       // the RDB file has been sent
+	probe    *probe     // nil unless one awaits its answer; Hear clears it
+	unloaded *lackError // reported if no ACK follows the RDB file; may be nil
 }
 
 // NewReplica returns a Replica ready to Serve. wanted is nil for SYNC.
@@ -213,7 +213,7 @@ func (r *Replica) fullSync(d dialect) (syncFunc, error) {
 	r.x.mu.Lock()
 	s.replica, r.stream, r.tailer.Reader = r, s, reader
 	if r.requested != nil && !r.Modules {
-		r.fileDatabases = file.Databases()
+		r.unloaded = describeUnloaded(file)
 	}
 	r.x.setLimitsLocked(s, former)
 	r.clearStallLocked()

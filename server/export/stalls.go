@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
@@ -34,11 +35,8 @@ func (r *Replica) address() string { return net.JoinHostPort(r.Host, strconv.Ito
 // noteStallLocked records why the connection has ended, if another attempt would end the same way.
 func (r *Replica) noteStallLocked(why error) {
 	lack := asLack(why)
-	if s := r.stream; lack == nil && s != nil && r.online && s.tail.acked == 0 && r.fileDatabases > fsm.BaseDatabases {
-		lack = &lackError{
-			fmt.Sprintf("it has not loaded a file that needs %d databases", r.fileDatabases),
-			fmt.Sprintf("Check its log: Redis exits unless it runs with databases %d or more.", r.fileDatabases),
-		}
+	if s := r.stream; lack == nil && s != nil && r.online && s.tail.acked == 0 {
+		lack = r.unloaded
 	}
 	if lack == nil || r.RDBOnly {
 		return
@@ -46,6 +44,28 @@ func (r *Replica) noteStallLocked(why error) {
 	r.clearStallLocked()
 	stalls := r.x.stalls
 	r.x.stalls = append(stalls[max(0, len(stalls)+1-MaxReplicas):], Stall{r.address(), lack.reason, lack.remedy, time.Now()})
+}
+
+// describeUnloaded returns the likely cause if a replica disconnects without loading file, or nil if every Redis can
+// load it.
+func describeUnloaded(file *rdbfile.File) *lackError {
+	var needs []string
+	if n := file.Databases(); n > fsm.BaseDatabases {
+		needs = append(needs, fmt.Sprintf("%d databases", n))
+	}
+	if modules := file.Types() & allModuleTypes(); modules != 0 {
+		needs = append(needs, "the module for "+typeNames(modules))
+	}
+	if search, _ := file.NeedsSearch(); search {
+		needs = append(needs, "the search module")
+	}
+	if needs == nil {
+		return nil
+	}
+	return &lackError{
+		"it has not loaded a file that needs " + strings.Join(needs, " and "),
+		"Check its log: Redis exits if it has too few databases, or lacks a module that the node's export-target promises.",
+	}
 }
 
 func (r *Replica) clearStallLocked() {
