@@ -108,6 +108,8 @@ func TestSettings(t *testing.T) {
 		"mount /var/lib/redis, file /etc/redis.conf":                                                 "protected-mode [yes]; include [/etc/redis.conf]; uid 999",
 		"file /bitnami/redis/data/dump.rdb, args --dir /bitnami/redis/data":                          "uid 1234",
 
+		open + "REDIS_PORT_NUMBER_FILE=/p, file /p 7000\r, REDIS_AOF_ENABLED_FILE=/a, file /a no\r": "port [7000]; appendonly [no]",
+
 		"mount /bitnami":                                     "error: REDIS_PASSWORD is empty or not set",
 		"REDIS_PASSWORD_FILE=/missing":                       "error: REDIS_PASSWORD_FILE: cannot read",
 		"REDIS_PASSWORD_FILE=/s, file /s":                    "error: REDIS_PASSWORD is empty or not set",

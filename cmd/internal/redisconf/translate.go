@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -56,6 +57,7 @@ func Translate(list []Directive, own map[string]Kind) (*Config, error) {
 	c := &Config{Settings: map[string]Directive{}, Tunables: map[string]Directive{}, Unused: map[string]Directive{}}
 	for _, d := range list {
 		d.Name = canonicalName(d.Name)
+		d.Args = d.listArgs()
 		var err error
 		if kind, ok := own[d.Name]; ok {
 			err = c.setOwn(d, kind)
@@ -72,6 +74,26 @@ func Translate(list []Directive, own map[string]Kind) (*Config, error) {
 		}
 	}
 	return c, nil
+}
+
+// lists are the directives whose single argument Redis splits like a line of its file.
+var lists = strings.Fields(`bind client-output-buffer-limit latency-tracking-info-percentiles oom-score-adj-values save
+	shutdown-on-sigint shutdown-on-sigterm`)
+
+// listArgs returns the arguments of d as Redis reads them. The quotes of --save "" reach the server if the flags come
+// from a variable such as REDIS_ARGS.
+func (d Directive) listArgs() (args []string) {
+	if len(d.Args) != 1 || !slices.Contains(lists, d.Name) {
+		return d.Args
+	}
+	words, ok := request.SplitArgs([]byte(d.Args[0]))
+	if !ok || len(words) == 0 {
+		return d.Args
+	}
+	for _, word := range words {
+		args = append(args, string(word))
+	}
+	return args
 }
 
 // Value returns the value of one of c.Settings, or "".
@@ -179,8 +201,8 @@ func (c *Config) addSave(d Directive) error {
 }
 
 func (c *Config) addStructural(d Directive) error {
-	if words := strings.Fields(d.Args[0]); len(d.Args) == 1 && len(words) > 1 && (d.Name == "bind" || d.Name == "user") {
-		d.Args = words // as in --bind "a b"
+	if words := strings.Fields(d.Args[0]); len(d.Args) == 1 && len(words) > 1 && d.Name == "user" {
+		d.Args = words // as in --user "a on"
 	}
 	switch {
 	case d.Name == "user":

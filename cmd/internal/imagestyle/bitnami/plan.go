@@ -86,7 +86,7 @@ func (p *planner) readVariables() error {
 			if err != nil {
 				return fmt.Errorf("%s_FILE: cannot read %q: %w", name, file, cmp.Or(errors.Unwrap(err), err))
 			}
-			value = strings.TrimRight(text, "\n")
+			value = strings.TrimRight(text, "\r\n")
 		}
 		if value != "" {
 			p.values[name] = value
