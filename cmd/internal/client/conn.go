@@ -40,13 +40,17 @@ type Conn struct {
 }
 
 // Dial connects and authenticates. The connection is closed when ctx is canceled.
-func Dial(ctx context.Context, a Address) (*Conn, error) {
+func Dial(ctx context.Context, a Address) (*Conn, error) { return DialTimeout(ctx, a, DefaultTimeout) }
+
+// DialTimeout is like Dial with another initial timeout, which also applies to the login. A frozen server accepts
+// connections, so only the login reveals it.
+func DialTimeout(ctx context.Context, a Address, timeout time.Duration) (*Conn, error) {
 	raw, err := connect(ctx, a)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect to %s: %w", a, err)
 	}
 	c := &Conn{Address: a, socket: &timeoutConn{Conn: raw}, stop: context.AfterFunc(ctx, func() { raw.Close() })}
-	c.SetTimeout(DefaultTimeout)
+	c.SetTimeout(timeout)
 	c.In, c.out = bufio.NewReaderSize(c.socket, bufferSize), bufio.NewWriterSize(c.socket, bufferSize)
 	c.replies = resp.NewReader(c.In)
 	if err := c.login(); err != nil {

@@ -145,7 +145,7 @@ const statusTimeout = 5 * time.Second
 
 // dial connects to a member. If another node is the leader, it also returns that node's address.
 func (c *Cluster) dial(ctx context.Context, a client.Address) (conn *client.Conn, leader string, err error) {
-	if conn, err = client.Dial(ctx, a); err != nil {
+	if conn, err = client.DialTimeout(ctx, a, callTimeout); err != nil {
 		return nil, "", err
 	}
 	conn.SetTimeout(statusTimeout)

@@ -95,7 +95,7 @@ func (w *writer) open(mode system.ImportMode, force bool) error {
 	reply, err := w.do(words...)
 	w.canAbort = intField(reply, "atomic") == 1
 	if client.Code(err) == "NOTEMPTY" {
-		return fmt.Errorf("the cluster has keys or functions, which this import would delete: use --flush to allow this")
+		return fmt.Errorf("the cluster has keys, functions or search indexes, which this import would delete: use --flush to allow this")
 	}
 	return err
 }

@@ -17,9 +17,10 @@ import (
 // server reads from the source or from one group of the cluster. After an error that is not a refusedError, the caller
 // must close it; the next call then reconnects.
 type server struct {
-	dial   Dialer
-	name   string
-	series map[key]bool // the keys whose links are read too
+	dial    Dialer
+	name    string
+	series  map[key]bool  // the keys whose links are read too
+	timeout time.Duration // of each read and write, or 0 for client.DefaultTimeout
 
 	conn     *client.Conn // nil while disconnected
 	db       int          // selected on conn
@@ -93,6 +94,7 @@ func (s *server) pipeline(commands [][][]byte) ([]reply, error) {
 		}
 	}
 	conn, sent := s.conn, make(chan struct{})
+	conn.SetTimeout(cmp.Or(s.timeout, client.DefaultTimeout))
 	defer func() { <-sent }()
 	go func() { // a server may stop reading until we receive
 		defer close(sent)

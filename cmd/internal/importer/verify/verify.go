@@ -39,6 +39,9 @@ type Config struct {
 	Refusal func(*rdb.Record) string
 	// Scratch runs a command in an empty state machine and returns its RESP reply.
 	Scratch func(args [][]byte) []byte
+	// Timeout limits the wait for a node of the cluster, during which the stream stands still. After a failure,
+	// client.DefaultTimeout applies instead, because a large value may need that long.
+	Timeout time.Duration
 	// Hurry omits the rests between batches, which otherwise take two thirds of the time.
 	Hurry  bool
 	Printf func(format string, args ...any)
@@ -191,6 +194,7 @@ func (c *Checker) Wake(offset int64) (at time.Time, ok bool) {
 func (c *Checker) Step(at Position, repair Repair) error {
 	var err error
 	start := time.Now()
+	c.setTimeouts()
 	switch {
 	case c.disabled, c.batch == nil && start.Before(c.notBefore), c.batch != nil && !c.Awaits(at.Offset):
 		return nil
@@ -213,6 +217,14 @@ func (c *Checker) Step(at Position, repair Repair) error {
 		c.fail(err)
 	}
 	return nil
+}
+
+func (c *Checker) setTimeouts() {
+	for _, s := range c.groups {
+		if s.timeout = 0; c.failingSince.IsZero() {
+			s.timeout = c.config.Timeout
+		}
+	}
 }
 
 // Finish announces that the source accepts no more writes, so that the remaining keys are compared at once. Unless
