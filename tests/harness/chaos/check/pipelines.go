@@ -27,16 +27,17 @@ func checkPipelines(s *subhistory) DeliveryReport {
 		if len(used) > 1 {
 			split++
 		}
-		if op.Outcome == Failed || slices.ContainsFunc(used, func(k *privateKey) bool { return k.wrong }) {
+		if op.Outcome == Failed {
 			continue
 		}
-		explained := op.Outcome == Unknown || explains(used, op)
+		reported := slices.ContainsFunc(used, func(k *privateKey) bool { return k.wrong })
+		explained := !reported && (op.Outcome == Unknown || explains(used, op))
 		for _, k := range used {
 			if k.wrong = !explained; explained {
 				k.apply(op)
 			}
 		}
-		if k := used[0]; !explained {
+		if k := used[0]; !explained && !reported {
 			s.addAnomaly("out of order", k.name, clip(fmt.Sprintf("the earlier commands leave one of %q", k.values)), k.last, op)
 		}
 	}
@@ -49,7 +50,7 @@ type privateKey struct {
 	owner  int
 	values []string // that it may have; "" if it is missing
 	last   *Op      // the latest write
-	wrong  bool     // an anomaly was reported
+	wrong  bool     // its value is not known after an anomaly
 }
 
 // explains reports whether the keys' possible values allow the reply to op.

@@ -16,6 +16,9 @@ func pipelineCases() []delivery {
 		{"applied twice", "out of order", []Op{a, final("aa")}, nil, nil},
 		{"a refused write", "out of order", []Op{refused, get("a")}, nil, nil},
 		{"a wrong count", "out of order", []Op{a, del(2)}, nil, nil},
+		{"one anomaly causes no others", "out of order", []Op{
+			sent(Op{Kind: Set, Key: "l", Arg: "x"}), add("a", 2), del(2), sent(Op{Kind: Get, Key: "l"}),
+		}, nil, nil},
 		{"an unknown write in its place", "", []Op{lost, add("b", 2), final("ab")}, nil, nil},
 		{"an unknown write after the end", "", []Op{lost, final(""), final("a")}, nil, nil},
 		{"an unknown write comes late", "out of order", []Op{lost, add("b", 1), final("ba")}, nil, nil},
