@@ -150,6 +150,12 @@ func (s *Session) prepare(c *call) outcome {
 // route involves the other groups of a sharded cluster. It may replace a data command by a session
 // command that runs it elsewhere. The batch redirects, forwards or routes the remaining data commands.
 func (s *Session) route(c *call) outcome {
+	visits := visitsEachGroup(c.decl)
+	if (visits || c.decl.SplitsBySlot || s.ChecksSlots()) && !s.shared.Users.CaughtUp() {
+		if err := s.awaitReplay(c); err != nil {
+			return s.fail(c, err)
+		}
+	}
 	if c.cmd == nil && (s.ShardState() != nil || guard.RunsAtHome(c.decl)) {
 		run, err := s.involveHome(c.decl)
 		if err != nil {
@@ -162,7 +168,7 @@ func (s *Session) route(c *call) outcome {
 	if s.txn != nil && s.CountsCrossSlot() && s.spansGroups(c.decl) {
 		s.CountNeedsOneGroup(c.decl, "a transaction cannot use all groups")
 	}
-	if visitsEachGroup(c.decl) && s.ChecksSlots() && s.shared.Groups != nil && !s.Routes() { // the router covers every slot
+	if visits && s.ChecksSlots() && s.shared.Groups != nil && !s.Routes() { // the router covers every slot
 		s.shared.Groups.HoldMoves(holdKind(c.decl))
 	}
 	if c.cmd == nil && s.ShardState() != nil {

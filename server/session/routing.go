@@ -85,6 +85,29 @@ func (s *Session) spansGroups(decl *spec.Command) bool {
 	return guard.RunsAtHome(decl) || decl.Group == spec.Search && !decl.HasKeys() || s.IsPlain() && router.CoversKeyspace(decl)
 }
 
+// awaitReplay runs a read barrier if a plain client's command would otherwise be refused, redirected or confined to one
+// group. After a restart the node has the settings of its snapshot, which may be from before the cluster was sharded.
+func (s *Session) awaitReplay(c *call) error {
+	if !s.IsPlain() || s.shared.Groups == nil || s.Level().Kind == api.Unbounded && c.decl.Kind != spec.Write {
+		return nil
+	}
+	if !s.mayBeMisrouted(c) {
+		return nil
+	}
+	return s.batch.AwaitCurrent()
+}
+
+func (s *Session) mayBeMisrouted(c *call) bool {
+	var scope spec.Scope
+	switch {
+	case router.CoversKeyspace(c.decl):
+		return !s.routesKeys()
+	case s.ShardState() != nil && !s.Routes():
+		return scope.Add(c.decl, c.args) != nil || scope.Keyed
+	}
+	return c.decl.SplitsBySlot && !s.SplitsCrossSlot() && scope.Add(c.decl, c.args) != nil
+}
+
 // routePlain is the part of the route stage for a client that sees all groups as one Redis.
 func (s *Session) routePlain(c *call) error {
 	switch {

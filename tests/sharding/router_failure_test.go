@@ -1,8 +1,10 @@
 package sharding
 
 import (
+	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
@@ -51,4 +53,38 @@ func TestRoutedLocalReadsDoNotGoBack(t *testing.T) {
 	c.send("SET {home}k v; GET {g2}k") // the reads of a pipeline that writes are linearizable
 	c.next()
 	c.expect("CLUSTERDOWN…")
+}
+
+// A restarted node begins with a state from before the cluster was sharded, until it has a leader.
+func TestRouterAwaitsReplay(t *testing.T) {
+	t.Parallel()
+	r := startRouted(t, 2, 2, "--leader-wait", "1m")
+	r.Admin("CONFIG", "SET", "cross-slot", "split")
+	r.Admin("MSET", "{home}a", "1", "{g2}a", "2")
+	awaitReply(t, r.Groups["g2"].Nodes[0], "[1 2]", "MGET", "{home}a", "{g2}a")
+	for _, tt := range []struct{ group, command, want string }{{"home", "DBSIZE", "2"}, {"g2", "MGET {home}a {g2}a", "[1 2]"}} {
+		first, second := r.Groups[tt.group].Nodes[0], r.Groups[tt.group].Nodes[1]
+		first.Kill()
+		second.Kill()
+		first.Start()
+		awaitReply(t, first, "PONG", "PING")
+		c := dialPlain(t, first)
+		c.send(tt.command)
+		second.Start()
+		c.expect(tt.want)
+	}
+}
+
+// A cluster client's SCAN delays moves for up to a minute. A routed one must not.
+func TestRoutedScansLetSlotsMove(t *testing.T) {
+	t.Parallel()
+	r := startRouted(t, 2, 1)
+	c := dialPlain(t, r.Home.Nodes[0])
+	c.do("SCAN 0", "[0 []]")
+	r.Admin("RAFT.GROUP", "MOVE", 0, 0, "g2")
+	proc.Eventually(t, 45*time.Second, "the move", func() error {
+		c.do("SCAN 0", "[0 []]")
+		groups, err := r.Home.Nodes[0].Groups()
+		return errors.Join(err, proc.Balanced(groups))
+	})
 }

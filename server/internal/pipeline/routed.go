@@ -168,6 +168,17 @@ func (b *Batch) catchUpWithRouted() error {
 	})
 }
 
+// AwaitCurrent runs the batch and then a read barrier. An error also fails the rest of the pipeline.
+func (b *Batch) AwaitCurrent() error {
+	if b.Flush(); b.Refusal == nil {
+		_, b.Refusal = b.readBarrier(true)
+	}
+	if b.Refusal != nil {
+		b.Failure = b.Refusal
+	}
+	return b.Refusal
+}
+
 // CloseRouter ends the session's routed sessions in other groups.
 func (b *Batch) CloseRouter() {
 	if c := b.routing.client; c != nil {
