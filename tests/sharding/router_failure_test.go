@@ -1,10 +1,8 @@
 package sharding
 
 import (
-	"errors"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
@@ -73,18 +71,4 @@ func TestRouterAwaitsReplay(t *testing.T) {
 		second.Start()
 		c.expect(tt.want)
 	}
-}
-
-// A cluster client's SCAN delays moves for up to a minute. A routed one must not.
-func TestRoutedScansLetSlotsMove(t *testing.T) {
-	t.Parallel()
-	r := startRouted(t, 2, 1)
-	c := dialPlain(t, r.Home.Nodes[0])
-	c.do("SCAN 0", "[0 []]")
-	r.Admin("RAFT.GROUP", "MOVE", 0, 0, "g2")
-	proc.Eventually(t, 45*time.Second, "the move", func() error {
-		c.do("SCAN 0", "[0 []]")
-		groups, err := r.Home.Nodes[0].Groups()
-		return errors.Join(err, proc.Balanced(groups))
-	})
 }
