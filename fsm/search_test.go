@@ -202,6 +202,8 @@ func TestRandomIndexCommandsAgree(t *testing.T) {
 		"ft.create %c PREFIX 1 %c SCHEMA t TEXT", "FT.CREATE %c FILTER @n=='%c' SCHEMA n TAG", "FT.ALTER %c SCHEMA ADD %c TAG weight NUMERIC",
 		"FT.ALIASADD %c %c", "FT.ALIASUPDATE %c %c", "FT.ALIASDEL %[2]c", "FT.SYNUPDATE %c g %c", "FT.DROPINDEX %[2]c", "FT.DROP %[2]c",
 		"HSET %c n %c", "HSET %c%c t x", "FT.DICTADD %c %c", "FT.DICTDEL %c %c",
+		"FT._CREATEIFNX %c PREFIX 1 %c SCHEMA t TAG", "FT._ALTERIFNX %c SCHEMA ADD %c TAG", "FT._DROPIFX %[2]c", "FT._DROPINDEXIFX %[2]c",
+		"FT._ALIASADDIFNX %c %c", "FT._ALIASDELIFX %[2]c",
 	}
 	for step := range 300 {
 		p := entry.Proposal{Atomic: rnd.IntN(2) == 0}

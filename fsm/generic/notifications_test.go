@@ -292,7 +292,8 @@ func TestNotificationsOfEveryWrite(t *testing.T) {
 		"EVAL", "EVALSHA", "SCRIPT|FLUSH", "SCRIPT|LOAD", // the script's commands notify
 		"FCALL", "FUNCTION|DELETE", "FUNCTION|FLUSH", "FUNCTION|LOAD", "FUNCTION|RESTORE",
 		"FT.ALIASADD", "FT.ALIASDEL", "FT.ALIASUPDATE", "FT.ALTER", "FT.CREATE", "FT.DICTADD", "FT.DICTDEL", "FT.SYNUPDATE", // they change no key
-		"FT.DROP", "FT.DROPINDEX", "RAFT.DELDOCS", // they delete keys as DEL does
+		"FT._ALIASADDIFNX", "FT._ALIASDELIFX", "FT._ALTERIFNX", "FT._CREATEIFNX", // likewise
+		"FT.DROP", "FT.DROPINDEX", "FT._DROPIFX", "FT._DROPINDEXIFX", "RAFT.DELDOCS", // they delete keys as DEL does
 		"RAFT.FENCE", "RAFT.ONCE", "RAFT.SESSION", // the wrapped command notifies
 		"RAFT.IMPORT|CLEAR", "RAFT.IMPORT|CLOSE", "RAFT.IMPORT|LIST", "RAFT.IMPORT|OPEN", "RAFT.IMPORT|RUN", // the step's commands notify
 	} {

@@ -9,6 +9,8 @@ const (
 	SearchMaxPrefixExpansions = "search-max-prefix-expansions"
 	SearchMaxResults          = "search-max-search-results"
 	SearchMinPrefix           = "search-min-prefix"
+	SearchScorer              = "search-default-scorer"
+	SearchTanhFactor          = "search-bm25std-tanh-factor"
 	SearchTimeout             = "search-timeout"
 )
 
@@ -18,5 +20,6 @@ func (s *State) SearchSettings() schema.Settings {
 		Dialect: int(s.Setting(SearchDialect)), Timeout: s.Setting(SearchTimeout),
 		MaxSearchResults: s.Setting(SearchMaxResults), MaxAggregateResults: s.Setting(SearchMaxAggregateResults),
 		MinPrefix: s.Setting(SearchMinPrefix), MaxPrefixExpansions: s.Setting(SearchMaxPrefixExpansions),
+		Scorer: int(s.Setting(SearchScorer)), TanhFactor: int(s.Setting(SearchTanhFactor)),
 	}
 }

@@ -15,7 +15,9 @@ import (
 
 // searchOptions maps the options of FT.CONFIG to cluster settings. ON_TIMEOUT has none, because it is always onTimeout.
 var searchOptions = []struct{ name, setting string }{
+	{"BM25STD_TANH_FACTOR", system.SearchTanhFactor},
 	{"DEFAULT_DIALECT", system.SearchDialect},
+	{"DEFAULT_SCORER", system.SearchScorer},
 	{"MAXAGGREGATERESULTS", system.SearchMaxAggregateResults},
 	{"MAXEXPANSIONS", system.SearchMaxPrefixExpansions},
 	{"MAXPREFIXEXPANSIONS", system.SearchMaxPrefixExpansions},
@@ -66,7 +68,9 @@ func cmdFTConfigGet(s caller, args [][]byte, w *resp.Writer) error {
 	var found [][2]string
 	for _, o := range searchOptions {
 		value := onTimeout
-		if o.setting != "" {
+		if o.setting == system.SearchScorer {
+			value = schema.Scorers[s.shared.Machine.Setting(o.setting)]
+		} else if o.setting != "" {
 			value = strconv.FormatInt(s.shared.Machine.Setting(o.setting), 10)
 		}
 		if glob.Match(spec.Upper(args[2]), o.name) {

@@ -21,6 +21,7 @@ type aggregateOperation struct {
 func (aggregateOperation) needsIndex() bool         { return true }
 func (o aggregateOperation) needsStatistics() bool  { return o.NeedsStatistics() }
 func (o aggregateOperation) timeout() time.Duration { return o.Timeout }
+func (o aggregateOperation) dialect() int           { return o.Query.Dialect }
 
 func (o aggregateOperation) run(ctx context.Context, t *target, p *part) (err error) {
 	switch {

@@ -140,19 +140,21 @@ func TestExplainScore(t *testing.T) {
 
 func TestProfile(t *testing.T) {
 	const (
-		header = "Total profile time Parsing time Warning [None] "
+		header = "Total profile time Parsing time Workers queue time Pipeline creation time Warning [None] "
 		index  = "Result processors profile [[Type Index Time Results processed "
 	)
-	clause := func(head string, reads, estimate int) string {
-		return fmt.Sprintf("[Type %s Time Number of reading operations %d Estimated number of matches %d", head, reads, estimate)
+	clause := func(head string, reads int) string {
+		return fmt.Sprintf("[Type %s Time Number of reading operations %d", head, reads)
 	}
 	r := checkAnswers(t, greetings,
 		[2]string{"FT.PROFILE i SEARCH QUERY hel* NOCONTENT SCORER DOCSCORE", "[[2 a b] [Shards [[" + header + "Iterators profile " +
-			clause("UNION Query type PREFIX - hel", 2, 2) + " Child iterators [[Type TEXT Term hello Estimated number of matches 2] " +
-			"[Type TEXT Term help Estimated number of matches 1]]] " + index + "2] [Type Sorter Time Results processed 2]]]] Coordinator []]]"},
+			clause("UNION Query type PREFIX - hel", 2) + " Child iterators [[Type TEXT Term hello Estimated number of matches 2] " +
+			"[Type TEXT Term help Estimated number of matches 1]]] " + index + "2] [Type Scorer Time Results processed 2] [Type Sorter Time Results processed 2]]]] Coordinator []]]"},
 		[2]string{"FT.PROFILE i AGGREGATE LIMITED QUERY -hel* LIMIT 0 1", "[[0] [Shards [[" + header + "Iterators profile " +
-			clause("NOT", 0, 2) + " Child iterator " + clause("UNION Query type PREFIX - hel", 2, 2) +
+			clause("NOT", 0) + " Child iterator " + clause("UNION Query type PREFIX - hel", 2) +
 			" Child iterators The number of iterators in the union is 2]] " + index + "0] [Type Pager/Limiter Time Results processed 0]]]] Coordinator []]]"},
+		[2]string{"FT.PROFILE i SEARCH QUERY help LIMIT 0 0", "[[1] [Shards [[" + header + "Iterators profile " + // without its stem
+			clause("TEXT Term help", 1) + " Estimated number of matches 1] " + index + "1]]]] Coordinator []]]"},
 		[2]string{"FT.PROFILE i SORT QUERY *", "No `SEARCH`, `AGGREGATE`, or `HYBRID` provided"},
 		[2]string{"FT.PROFILE i SEARCH LIMITED *", "The QUERY keyword is expected"},
 		[2]string{"FT.PROFILE i AGGREGATE QUERY * WITHCURSOR", "FT.PROFILE does not support cursor"},
@@ -160,7 +162,7 @@ func TestProfile(t *testing.T) {
 	const hybrid = "SEARCH hello~world SCORER TFIDF VSIM @v $q PARAMS 2 q a"
 	plain, got := r.answer("FT.HYBRID i "+hybrid), r.answer("FT.PROFILE i HYBRID QUERY "+hybrid)
 	for _, want := range []string{
-		strings.TrimSuffix(plain, "]") + " [Shards [[SEARCH [", "VSIM [" + header + "Iterators profile " + clause("VECTOR", 2, 2),
+		strings.TrimSuffix(plain, "]") + " [Shards [[SEARCH [", "VSIM [" + header + "Iterators profile " + clause("VECTOR", 2),
 		"Coordinator [" + header + "Result processors profile [[Type Hybrid Merger Time Results processed 2]",
 	} {
 		if !strings.Contains(got, want) {

@@ -3,7 +3,6 @@ package search
 import (
 	"cmp"
 	"context"
-	"math"
 	"strconv"
 	"time"
 
@@ -62,7 +61,7 @@ func newCursors(cfg Config, room func() int64) *cursors {
 	return c
 }
 
-// Cursor answers FT.CURSOR READ or DEL, whose index is its second argument.
+// Cursor answers FT.CURSOR READ, DEL or GC, whose index is its second argument.
 func (e *Engine) Cursor(ctx context.Context, call Call, w *resp.Writer) error {
 	def, err := e.resolve(e.current(), call.Args, call.Args[2])
 	if err == nil {
@@ -75,13 +74,20 @@ func (e *Engine) Cursor(ctx context.Context, call Call, w *resp.Writer) error {
 	if err != nil {
 		return resp.Error("Bad cursor ID")
 	}
+	if spec.Upper(call.Args[1]) == "GC" {
+		w.Int(0) // each cursor has its own timer
+		return nil
+	}
 	r := cursorRequest{
 		ID: aggregate.CursorID(id), Owner: aggregate.Owner{User: call.User, Revision: def.Revision},
 		Delete: spec.Upper(call.Args[1]) == "DEL", Proto: w.Proto(),
 	}
 	options := schema.NewWords(call.Args[4:])
 	if options.Accept("COUNT") {
-		r.Count = options.Int("COUNT", 0, math.MaxInt)
+		count := options.Text("COUNT")
+		if r.Count, err = strconv.Atoi(count); err != nil || r.Count < 0 {
+			options.Failf("Bad value for COUNT: `%.128s`", count)
+		}
 	}
 	if options.Len() > 0 {
 		options.Failf("Unknown argument `%.128s`", options.Text(""))

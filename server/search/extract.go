@@ -72,9 +72,16 @@ func (r *reader) eachMatch(root document.Value, text string, fn func(document.Va
 		return nil
 	}
 	budget := document.WorkMeter{MaxSteps: minPathSteps + pathStepsPerByte*root.Size()}
-	path.Each(root, &budget, func(match document.Value) bool { return budget.Spend(match.PrintSteps()) && fn(match) })
+	found := false
+	path.Each(root, &budget, func(match document.Value) bool {
+		found = true
+		return budget.Spend(match.PrintSteps()) && fn(match)
+	})
 	if budget.Exhausted() {
 		return errPathTooCostly
+	}
+	if fallback, ok := filter.Fallback(text); ok && !found {
+		return r.eachMatch(root, fallback, fn)
 	}
 	return nil
 }

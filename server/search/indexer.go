@@ -36,6 +36,7 @@ type indexer struct {
 	build   atomic.Pointer[build]
 	failure atomic.Pointer[failure]
 	memory  share
+	usage   usage
 
 	// The gate guards these fields too.
 	building bool          // the index has not caught up since it was empty

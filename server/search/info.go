@@ -37,7 +37,7 @@ func (infoOperation) reply(_ context.Context, j *job, parts []*part) (Reply, err
 	sum.reword(j.engine.ClientError)
 	return func(w *resp.Writer) error {
 		owner := aggregate.Owner{User: j.User, Revision: j.indexer.def.Revision}
-		sum.write(w, j.indexer.def, j.engine.cursors.table.Stats(owner))
+		sum.write(w, j.indexer, j.engine.cursors.table.Stats(owner))
 		return nil
 	}, nil
 }
@@ -63,8 +63,9 @@ func (n *info) reword(fn func(error) error) {
 
 // write keeps the order of RediSearch 2.4 up to stopwords_list, because node-redis 4 reads the reply by position. Figures
 // of structures that do not exist here are zero or empty, and most that Redis added later are omitted.
-func (n *info) write(w *resp.Writer, def *schema.Definition, cursors aggregate.CursorStats) {
+func (n *info) write(w *resp.Writer, x *indexer, cursors aggregate.CursorStats) {
 	const mb = 1 << 20
+	def := x.def
 	type pair struct {
 		name  string
 		write func()
@@ -89,7 +90,8 @@ func (n *info) write(w *resp.Writer, def *schema.Definition, cursors aggregate.C
 	pairs = append(pairs,
 		number("total_index_memory_sz_mb", float64(n.InvertedBytes+n.VectorBytes+n.DocumentBytes)/mb),
 		count("unlinked_vectors", n.Unlinked), pair{"Index Errors", func() { n.writeErrors(w) }},
-		pair{"field statistics", func() { n.writeFields(w, def) }})
+		pair{"field statistics", func() { n.writeFields(w, def) }},
+		count("number_of_uses", int(x.usage.calls.Load())), pair{"dialect_stats", func() { x.usage.writeDialects(w) }})
 	w.Map(schema.InfoPairs + len(pairs))
 	def.WriteInfo(w)
 	for _, p := range pairs {

@@ -14,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
 	"github.com/raftkv/raftkv/server/search/profile"
+	"github.com/raftkv/raftkv/server/search/spell"
 )
 
 // An operation is the parsed form of a command. Each group runs it, and one node combines the parts.
@@ -24,6 +25,8 @@ type operation interface {
 	needsStatistics() bool
 	// timeout returns the limit for run, or 0.
 	timeout() time.Duration
+	// dialect returns the dialect of the query that the operation runs, or 0.
+	dialect() int
 	run(ctx context.Context, t *target, p *part) error
 	reply(ctx context.Context, j *job, parts []*part) (Reply, error)
 }
@@ -51,6 +54,7 @@ type part struct {
 	Search     *ftsearch.Result
 	Aggregate  *aggregate.Part
 	Hybrid     *aggregate.HybridPart
+	Spelling   *spell.Part
 	Tags       []string
 	Info       *info
 	Profile    *profile.Recording // in addition to the result
@@ -69,6 +73,8 @@ func (p *part) size() (n int) {
 		return p.Aggregate.Size() + p.Profile.Size()
 	case p.Hybrid != nil:
 		return p.Hybrid.Size() + p.Profile.Size()
+	case p.Spelling != nil:
+		return p.Spelling.Size()
 	}
 	for _, tag := range p.Tags {
 		n += stringHeaderBytes + len(tag)
@@ -93,22 +99,26 @@ func parseOperation(args [][]byte, def *schema.Definition, settings schema.Setti
 			return nil, err
 		}
 		return aggregateOperation{Request: h.Request, hybrid: h, start: time.Now()}, nil
-	case "FT.SEARCH", "FT.EXPLAIN", "FT.EXPLAINCLI":
+	case "FT.SEARCH":
 		r, err := ftsearch.Parse(args[2:], def, settings)
-		if name == "FT.SEARCH" || err != nil {
-			return searchOperation{r}, err
-		}
-		return explainOperation{text: r.Query.Explain(), lines: name == "FT.EXPLAINCLI"}, nil
+		return searchOperation{r}, err
+	case "FT.EXPLAIN", "FT.EXPLAINCLI":
+		text, err := ftsearch.Explain(args[2:], def, settings)
+		return explainOperation{text: text, lines: name == "FT.EXPLAINCLI"}, err
+	case "FT.SPELLCHECK":
+		r, err := spell.Parse(args[2:], def, settings)
+		return spellOperation{request: r}, err
 	}
 	return nil, resp.UnknownCommand(args)
 }
 
-// unscored supplies the methods of an operation that has no scores and no timeout.
+// unscored supplies the methods of an operation that has no scores, timeout or dialect.
 type unscored struct{}
 
 func (unscored) needsIndex() bool       { return true }
 func (unscored) needsStatistics() bool  { return false }
 func (unscored) timeout() time.Duration { return 0 }
+func (unscored) dialect() int           { return 0 }
 
 // searchOperation is FT.SEARCH.
 type searchOperation struct{ *ftsearch.Request }
@@ -116,6 +126,7 @@ type searchOperation struct{ *ftsearch.Request }
 func (searchOperation) needsIndex() bool         { return true }
 func (o searchOperation) needsStatistics() bool  { return o.NeedsStatistics() }
 func (o searchOperation) timeout() time.Duration { return o.Timeout }
+func (o searchOperation) dialect() int           { return o.Query.Dialect }
 
 func (o searchOperation) run(ctx context.Context, t *target, p *part) (err error) {
 	switch {

@@ -171,6 +171,7 @@ func (j *job) reply(ctx context.Context, parts []*part) (Reply, error) {
 	if err != nil {
 		return nil, err
 	}
+	j.indexer.usage.record(j.op)
 	return func(w *resp.Writer) error { return writeGuarded(j.engine.Machine, w, reply) }, nil
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/server/search/aggregate"
 )
 
 // cores is read at startup, because package maxprocs lowers GOMAXPROCS while the node is idle.
@@ -188,6 +189,7 @@ func (e *Engine) replace(old, next *table) {
 		if next.byName[name] != x {
 			x.dropped.Store(true)
 			x.stop()
+			e.cursors.table.DeleteFunc(func(o aggregate.Owner) bool { return o.Revision == x.def.Revision })
 			hadGraphs = hadGraphs || hasGraphs(x.def)
 		}
 	}

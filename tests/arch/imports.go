@@ -181,6 +181,7 @@ var rules = []rule{
 	{"server/search/query", []string{"resp", "server/search/shape", "server/search/text"}},
 	{"server/search/index", []string{"fsm/libm", "resp", "server/search/profile", "server/search/query", "server/search/shape", "server/search/text", "server/search/vector"}},
 	{"server/search/aggregate", []string{"fsm/workmem", "resp", "server/search/ftsearch", "server/search/index", "server/search/profile", "server/search/query"}},
+	{"server/search/spell", []string{"fsm/workmem", "resp", "server/search/index", "server/search/query", "server/search/text"}},
 	{"server/search/ftsearch", []string{"fsm/workmem", "resp", "server/search/index", "server/search/profile", "server/search/query", "server/search/text"}},
 	{"server/internal/pubsub", []string{"fsm/glob", "resp", "cluster/api"}},
 	{"server/internal/tracking", []string{"fsm", "resp"}},

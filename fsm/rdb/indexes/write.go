@@ -122,7 +122,7 @@ func (e encoder) index(d *schema.Definition) {
 	}
 	e.text(d.On.String())
 	e.texts(d.Prefixes)
-	for _, option := range []string{d.Filter, d.LanguageField, d.ScoreField, "" /* PAYLOAD_FIELD */} {
+	for _, option := range []string{d.Filter, d.LanguageField, d.ScoreField, d.PayloadField} {
 		e.textIf(option != "", option)
 	}
 	e.Double(d.Score)

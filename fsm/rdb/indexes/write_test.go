@@ -111,7 +111,7 @@ func TestEveryOptionReachesRedisOrIsReported(t *testing.T) {
 		from     Release // the first that loads it unchanged
 		before   string  // what older releases load
 	}{
-		{create + "FILTER @n>1 LANGUAGE chinese LANGUAGE_FIELD l SCORE 0.5 SCORE_FIELD s NOFREQS NOOFFSETS NOHL MAXTEXTFIELDS STOPWORDS 0 SCHEMA " +
+		{create + "FILTER @n>1 LANGUAGE chinese LANGUAGE_FIELD l SCORE 0.5 SCORE_FIELD s PAYLOAD_FIELD y NOFREQS NOOFFSETS NOHL MAXTEXTFIELDS STOPWORDS 0 SCHEMA " +
 			"t AS text TEXT WEIGHT 2 NOSTEM PHONETIC dm:en WITHSUFFIXTRIE SORTABLE UNF n NUMERIC NOINDEX g TAG SEPARATOR | CASESENSITIVE p GEO; " +
 			"FT.SYNUPDATE i a x y; FT.SYNUPDATE i b x; FT.ALIASADD one i; FT.ALIASADD two i", Search26, ""},
 		{create + "NOFIELDS SCHEMA a GEOSHAPE FLAT b GEOSHAPE SPHERICAL", Search28, ""},

@@ -24,6 +24,7 @@ func Commands() []command.Command {
 		declFTAliasAdd, declFTAliasDel, declFTAliasUpdate, declFTAlter, declFTCreate, declFTDrop, declFTDropIndex, declFTList,
 		declFTSynDump, declFTSynUpdate, declDelDocs, declFTDictAdd, declFTDictDel, declFTDictDump,
 	}
+	list = append(list, conditionalCommands()...)
 	for i := range list {
 		list[i].ChecksPrefixes, list[i].Prepared = true, list[i].Group == spec.Search
 	}

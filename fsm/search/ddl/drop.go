@@ -31,6 +31,9 @@ const NameDelDocs = "RAFT.DELDOCS"
 
 const stepBegin, stepProgress, stepEnd = "BEGIN", "PROGRESS", "END"
 
+// keepDocuments is the option with which Redis replicates either command.
+const keepDocuments = "_FORCEKEEPDOCS"
+
 // endOfScan is the progress of a scan that has passed all keys.
 const endOfScan = resp.Slots * keyspace.PositionsPerSlot
 
@@ -80,7 +83,7 @@ var asDrop = command.Effect{Emit: func(t *keyspace.Txn, args command.Args) {
 // DeletesDocuments reports whether a call of FT.DROPINDEX or FT.DROP deletes documents. It returns an error for an
 // invalid option.
 func DeletesDocuments(args command.Args) (bool, error) {
-	switch legacy := command.Is(args[0], "FT.DROP"); {
+	switch legacy := PlainName(spec.Upper(args[0])) == "FT.DROP"; {
 	case len(args) == 2, len(args) == 3 && legacy && len(args[2]) == 0: // older versions of redis-py send an empty option
 		return legacy, nil
 	case len(args) > 3:
@@ -108,6 +111,9 @@ func dropIndex(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	t.Spend(catalogEntrySteps * len(t.Catalog().List()))
 	d := t.Catalog().Resolve(string(args[1]))
 	deletes, err := DeletesDocuments(args)
+	if len(args) == 3 && command.Is(args[2], keepDocuments) && t.ClusterVersion >= feature.SearchOptions {
+		err = nil
+	}
 	switch {
 	case d == nil && t.Imported:
 		w.OK()

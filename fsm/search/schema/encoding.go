@@ -25,6 +25,8 @@ func (d *Definition) Commands() (commands [][]string) {
 	c.addIf(d.LanguageField != "", "LANGUAGE_FIELD", d.LanguageField)
 	c.addIf(d.Score != 1, "SCORE", formatFloat(d.Score))
 	c.addIf(d.ScoreField != "", "SCORE_FIELD", d.ScoreField)
+	c.addIf(d.PayloadField != "", "PAYLOAD_FIELD", d.PayloadField)
+	c.addIf(d.IndexAll, "INDEXALL", "ENABLE")
 	if c = append(c, d.options()...); d.CustomStopWords {
 		c.addList("STOPWORDS", d.StopWords)
 	}
@@ -150,6 +152,7 @@ func (d *Definition) seal(err error) (*Definition, error) {
 	}
 	sum := sha256.Sum256(data)
 	d.Revision, d.size = binary.BigEndian.Uint64(sum[:]), len(data)
+	d.indexTerms()
 	return d, nil
 }
 

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/raftkv/raftkv/resp"
@@ -32,7 +33,8 @@ func (d *Definition) writeRule(w *resp.Writer) {
 	before.addIf(d.Language != DefaultLanguage, "default_language", d.Language)
 	before.addIf(d.LanguageField != "", "language_field", d.LanguageField)
 	after.addIf(d.ScoreField != "", "score_field", d.ScoreField)
-	after = append(after, "indexes_all", "false")
+	after.addIf(d.PayloadField != "", "payload_field", d.PayloadField)
+	after = append(after, "indexes_all", strconv.FormatBool(d.IndexAll))
 	w.Map(3 + (len(before)+len(after))/2)
 	writePair(w, "key_type", d.On.String())
 	w.Simple("prefixes")

@@ -161,6 +161,8 @@ func (d *Definition) parseRule(w *Words) bool {
 		}
 	case w.Accept("SCORE_FIELD"):
 		d.ScoreField = w.name("SCORE_FIELD")
+	case w.acceptNew("PAYLOAD_FIELD"):
+		d.PayloadField = w.name("PAYLOAD_FIELD")
 	case w.Accept("LANGUAGE"):
 		if d.Language = lower(w.Text("LANGUAGE")); slices.Contains(missingLanguages, d.Language) || d.Language == "chinese" && w.basic {
 			w.Fail(Unsupported("LANGUAGE " + d.Language))
@@ -177,7 +179,8 @@ func (d *Definition) parseRule(w *Words) bool {
 
 // parseOption is like parseRule, for the other options before SCHEMA.
 func (d *Definition) parseOption(w *Words) bool {
-	switch w.Refuse("TEMPORARY", "PAYLOAD_FIELD", "ASYNC", "NOSCOREIDX"); {
+	switch w.Refuse("TEMPORARY"); {
+	case w.acceptNew("ASYNC"), w.acceptNew("NOSCOREIDX"): // obsolete, and without effect in Redis too
 	case w.acceptNew("SKIPINITIALSCAN"):
 		d.Skips = []Skip{{}}
 	case w.Accept("NOOFFSETS"):
@@ -191,9 +194,9 @@ func (d *Definition) parseOption(w *Words) bool {
 	case w.Accept("MAXTEXTFIELDS"):
 		d.MaxTextFields = true
 	case w.Accept("INDEXALL"):
-		if w.Accept("ENABLE") {
+		if d.IndexAll = w.Accept("ENABLE"); d.IndexAll && w.basic {
 			w.Fail(Unsupported("INDEXALL ENABLE"))
-		} else if !w.Accept("DISABLE") {
+		} else if !d.IndexAll && !w.Accept("DISABLE") {
 			w.Failf("Invalid argument for `INDEXALL`, use ENABLE/DISABLE")
 		}
 	case w.Accept("STOPWORDS"):

@@ -128,6 +128,9 @@ func (v *VectorOptions) parse(w *Words) {
 		v.M, v.EFConstruction, v.EFRuntime, v.Epsilon = defaultM, defaultEFConstruction, defaultEFRuntime, defaultEpsilon
 	}
 	want, got := w.Int("vector similarity number of parameters", 0, math.MaxInt), 0
+	if want > w.Len() && v.Algorithm == HNSW && !w.basic {
+		w.Failf("Bad arguments for vector similarity: not enough arguments")
+	}
 	if want%2 != 0 {
 		w.Failf("Bad number of arguments for vector similarity index: got %d but expected even number "+
 			"(as algorithm parameters should be submitted as named arguments)", want)

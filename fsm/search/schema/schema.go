@@ -46,6 +46,7 @@ type Definition struct {
 	LanguageField string  // the hash field or JSON path that overrides Language, or ""
 	Score         float64 // the documents' default score, from 0 to 1
 	ScoreField    string  // the hash field or JSON path that overrides Score, or ""
+	PayloadField  string  // the hash field that WITHPAYLOADS returns, or ""
 
 	StopWords       []string // in lowercase and sorted; the default list unless CustomStopWords is set
 	CustomStopWords bool
@@ -55,12 +56,15 @@ type Definition struct {
 	NoFields      bool // text queries cannot name a field
 	NoFrequencies bool // a term counts once per document
 	MaxTextFields bool // FT.ALTER may go beyond 32 text fields
+	IndexAll      bool // INDEXALL ENABLE, which asks for a set of all documents; every index keeps one
 
 	Fields   []Field   // FT.ALTER only appends
 	Synonyms []Synonym // sorted by term
 	Skips    []Skip    // ascending in both of their fields
 
-	size int
+	size      int
+	stopTerms []string  // StopWords as terms are written; sorted
+	dotted    []Synonym // the synonyms that terms write differently
 }
 
 // A Synonym lists the groups that a term belongs to. Terms that share a group match each other.
@@ -77,6 +81,11 @@ func (d *Definition) Field(name string) int {
 		}
 	}
 	return -1
+}
+
+// Hides reports whether a hash field describes the document, so that replies with all fields omit it.
+func (d *Definition) Hides(field string) bool {
+	return field != "" && (field == d.LanguageField || field == d.ScoreField || field == d.PayloadField)
 }
 
 // Covers reports whether key starts with one of the index's prefixes.

@@ -17,6 +17,8 @@ func fold(r rune) rune {
 	switch {
 	case r == 'ς':
 		return 'σ'
+	case r == 'ß', r == 'ẞ': // like Redis, keep the first letter of "ss"
+		return 's'
 	case r <= 0x58f, 0x1e00 <= r && r <= 0x1fff, 'Ａ' <= r && r <= 'Ｚ':
 		return unicode.ToLower(r)
 	}

@@ -52,7 +52,7 @@ type Request struct {
 	maxRows int
 
 	tanhFactor int // see index.Options
-	format     ftsearch.Format
+	style
 }
 
 // A step is one stage of the pipeline. Exactly one field is set.

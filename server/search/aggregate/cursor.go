@@ -25,7 +25,7 @@ const (
 )
 
 const (
-	errTooManyCursors resp.Error = "Too many cursors allocated for index"
+	errTooManyCursors resp.Error = "Too many cursors allocated for index: the INDEX_CURSOR_LIMIT is 128"
 	errCursorsFull    resp.Error = "OOM the open cursors of this node hold too many rows: read or delete them"
 	errCursorTooLarge resp.Error = "OOM this node has no memory to keep the rows of the cursor: load fewer fields, or narrow the query"
 )
@@ -103,10 +103,13 @@ func (p *Page) Write(w *resp.Writer) {
 	w.Int(int64(p.Next))
 }
 
-// Open returns the first rows of a result, and keeps any others in a new cursor.
+// Open returns the first rows of a result, and keeps any others in a new cursor. As in Redis, only a page that is not
+// full ends a cursor, so the last one may be empty.
 func (t *Cursors) Open(node string, owner Owner, r *Result, o *CursorOptions) (*Page, error) {
-	if len(r.rows) <= o.count {
+	if len(r.rows) < o.count {
 		return &Page{Result: *r}, nil
+	} else if len(r.rows) == o.count {
+		r.bytes = 0
 	}
 	room := int64(math.MaxInt64)
 	if t.Room != nil {
@@ -117,9 +120,9 @@ func (t *Cursors) Open(node string, owner Owner, r *Result, o *CursorOptions) (*
 	switch bytes := int64(r.bytes); {
 	case len(t.byID) == maxAllCursors || t.count(owner) == maxCursors:
 		return nil, errTooManyCursors
-	case bytes > min(maxCursorBytes, room-room/4):
+	case bytes > min(maxCursorBytes, max(room-room/4, 0)):
 		return nil, errCursorTooLarge
-	case len(t.byID) > 0 && t.Bytes()+bytes > min(maxCursorBytes, room/2):
+	case bytes > 0 && t.Bytes() > 0 && t.Bytes()+bytes > min(maxCursorBytes, room/2):
 		return nil, errCursorsFull
 	case t.byID == nil:
 		t.byID = make(map[CursorID]*cursor)
@@ -164,11 +167,16 @@ func (t *Cursors) Delete(id CursorID, owner Owner) bool {
 func (t *Cursors) Bytes() int64 { return t.bytes.Load() }
 
 // Clear deletes all cursors.
-func (t *Cursors) Clear() {
+func (t *Cursors) Clear() { t.DeleteFunc(func(Owner) bool { return true }) }
+
+// DeleteFunc deletes the cursors whose owners satisfy del.
+func (t *Cursors) DeleteFunc(del func(Owner) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, c := range t.byID {
-		t.remove(id, c)
+		if del(c.owner) {
+			t.remove(id, c)
+		}
 	}
 }
 
@@ -214,6 +222,10 @@ func (t *Cursors) next(id CursorID, c *cursor, count int) *Page {
 	c.count = cmp.Or(count, c.count)
 	page, n := &Page{c.Result, id}, min(c.count, len(c.rows))
 	if page.rows, c.rows = c.rows[:n], c.rows[n:]; len(c.rows) == 0 {
+		t.bytes.Add(-int64(c.bytes))
+		c.rows, c.total, c.bytes = nil, 0, 0
+	}
+	if n < c.count {
 		t.remove(id, c)
 		page.Next = 0
 	}

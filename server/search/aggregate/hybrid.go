@@ -64,7 +64,7 @@ func (p *HybridPart) Size() (n int) {
 func (h *Hybrid) Run(ctx context.Context, ix *index.Index, src ftsearch.Source, stats *index.Statistics) (*HybridPart, error) {
 	x, part := &execution{ctx: ctx, meter: src.Meter()}, new(HybridPart)
 	for i, s := range h.searches {
-		matches, err := ix.Match(ctx, s.query, index.Options{Scorer: s.scorer, Statistics: stats, Vectors: src})
+		matches, err := ix.Match(ctx, s.query, index.Options{Scorer: s.scorer, TanhFactor: h.tanhFactor, Statistics: stats, Vectors: src})
 		if err != nil {
 			return nil, err
 		}
@@ -126,7 +126,7 @@ func (h *Hybrid) Merge(ctx context.Context, parts []*HybridPart, meter *workmem.
 	if !meter.Reserve(fuseBytes * found) {
 		return nil, resp.ErrWorkingMemory
 	}
-	x, result := &execution{ctx: ctx, meter: meter}, &Result{layout: h.last, format: h.format, rows: h.fuse(parts)}
+	x, result := &execution{ctx: ctx, meter: meter}, &Result{layout: h.last, style: h.style, rows: h.fuse(parts)}
 	result.total = len(result.rows)
 	profile.From(ctx).EndStage("Hybrid Merger", result.total)
 	for _, row := range result.rows {

@@ -38,7 +38,7 @@ type hybridParser struct {
 // ParseHybrid is like Parse for FT.HYBRID.
 func ParseHybrid(args [][]byte, def *schema.Definition, settings schema.Settings) (*Hybrid, error) {
 	r := &Request{
-		def: def, scorer: index.BM25Std, first: new(layout),
+		def: def, scorer: defaultScorer(settings), tanhFactor: settings.TanhFactor, first: new(layout),
 		Timeout: time.Duration(settings.Timeout) * time.Millisecond, maxRows: int(min(settings.MaxSearchResults, math.MaxInt32)),
 	}
 	p := hybridParser{
@@ -340,7 +340,7 @@ func (p *hybridParser) parseTail() {
 	case p.Accept("NOSORT"):
 		p.unsorted = true
 	case p.Accept("PARAMS"):
-		p.parseParams()
+		p.options.ParseParams(p.Words)
 	case p.Accept("TIMEOUT"):
 		p.Timeout = time.Duration(min(p.Int("TIMEOUT", 0, math.MaxInt), math.MaxInt32)) * time.Millisecond
 	case p.Accept("FORMAT"):
@@ -383,6 +383,9 @@ func (p *hybridParser) compileSteps() {
 	if !p.loaded {
 		p.addLoad("__key", "__key", true)
 	}
+	if !p.loaded && p.combinedAlias == "" {
+		p.addLoad(scoreProperty, scoreProperty, true)
+	}
 	for i, alias := range p.aliases {
 		if p.h.searches[i].column = -1; alias != "" {
 			p.h.searches[i].column = p.addScore(alias)
@@ -390,8 +393,6 @@ func (p *hybridParser) compileSteps() {
 	}
 	if p.combinedAlias != "" {
 		p.loads = append(p.loads, load{column: p.addScore(p.combinedAlias), source: fromScore})
-	} else if !p.loaded {
-		p.addLoad(scoreProperty, scoreProperty, true)
 	}
 	for i := 0; i < len(p.compile) && p.Err() == nil; i++ {
 		p.compile[i]()

@@ -52,6 +52,7 @@ const (
 	fromKey
 	fromScore
 	fromDistance
+	fromTerms
 )
 
 // addColumn appends a column to the current layout, and returns its index.
@@ -132,6 +133,15 @@ func (p *parser) addLoad(path, name string, explicit bool) int {
 	return l.column
 }
 
+// readTerms returns a column for matched_terms. Groups have no terms.
+func (p *parser) readTerms() int {
+	column := p.addColumn(expr.MatchedTerms, false)
+	if p.last == p.first {
+		p.loads = append(p.loads, load{column: column, source: fromTerms})
+	}
+	return column
+}
+
 // addYields adds the columns of the distances and the score.
 func (p *parser) addYields() {
 	for _, name := range p.Query.Distances {
@@ -169,7 +179,7 @@ func (r *Request) loadRow(x *execution, row *Row, hit *index.Hit, src ftsearch.S
 		x.fail(err)
 		row.Extra = slices.DeleteFunc(all, func(f ftsearch.Field) bool {
 			_, taken := r.first.byName[f.Name]
-			return taken || f.Name != "" && (f.Name == r.def.LanguageField || f.Name == r.def.ScoreField)
+			return taken || r.def.Hides(f.Name)
 		})
 		x.spend(rowWork * len(all))
 	}
@@ -185,6 +195,12 @@ func (r *Request) value(i int, row *Row, hit *index.Hit, src ftsearch.Source) (e
 		return expr.NumberValue(hit.Score), nil
 	case fromDistance:
 		return present(expr.NumberValue)(hit.Distance(l.position)), nil
+	case fromTerms:
+		var terms []expr.Value
+		for _, term := range hit.MatchedTerms(expr.MaxMatchedTerms) {
+			terms = append(terms, expr.StringValue(term))
+		}
+		return present(expr.ListValue)(terms, len(terms) > 0), nil
 	case fromSortKey:
 		return present(expr.StringValue)(hit.SortKey(l.position)), nil
 	case fromAllMatches:

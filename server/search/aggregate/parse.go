@@ -19,12 +19,11 @@ import (
 type parser struct {
 	*schema.Words
 	*Request
-	options    query.Options
-	addScores  bool
-	hasDialect bool
-	hybrid     bool         // the steps are those of FT.HYBRID
-	compile    []func()     // one for each step
-	arranged   *arrangement // since the last GROUPBY
+	options   query.Options
+	addScores bool
+	hybrid    bool         // the steps are those of FT.HYBRID
+	compile   []func()     // one for each step
+	arranged  *arrangement // since the last GROUPBY
 }
 
 // Parse parses the arguments of FT.AGGREGATE that follow the index's name, and retains none of them. Its errors are
@@ -34,7 +33,7 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 		return nil, resp.Error("No query string provided")
 	}
 	r := &Request{
-		def: def, scorer: index.BM25Std, first: new(layout),
+		def: def, scorer: defaultScorer(settings), tanhFactor: settings.TanhFactor, first: new(layout),
 		Timeout: time.Duration(settings.Timeout) * time.Millisecond, maxRows: int(min(settings.MaxAggregateResults, math.MaxInt32)),
 	}
 	p := parser{Words: schema.NewWords(args[1:]), Request: r, options: query.NewOptions(settings)}
@@ -53,7 +52,7 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 	if r.Query, err = query.Parse(string(args[0]), def, p.options); err != nil {
 		return nil, err
 	}
-	if r.multi, err = r.format.LoadsAllMatches(def, p.options.Dialect, p.hasDialect); err != nil {
+	if r.multi, err = r.format.LoadsAllMatches(def, p.options.Dialect, p.options.HasDialect); err != nil {
 		return nil, err
 	}
 	r.last = r.first
@@ -64,7 +63,15 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 	if p.Err() != nil {
 		return nil, p.Err()
 	}
+	if r.sortColumn = -1; p.arranged != nil && len(p.arranged.keys) > 0 {
+		r.sortColumn = p.arranged.keys[0].column
+	}
 	return r, nil
+}
+
+func defaultScorer(s schema.Settings) index.Scorer {
+	scorer, _ := index.ParseScorer(schema.Scorers[s.Scorer]) // each is valid
+	return scorer
 }
 
 func (p *parser) parseOption() bool {
@@ -73,13 +80,17 @@ func (p *parser) parseOption() bool {
 			p.Failf("%s is not supported on FT.AGGREGATE", option)
 		}
 	}
-	switch p.Refuse("WITHSCHEMA", "WITHSCORES", "WITHSORTKEYS", "WITHPAYLOADS", "EXPANDER"); {
+	switch p.Refuse("WITHSCHEMA", "WITHSCORES", "WITHPAYLOADS", "EXPANDER"); {
+	case p.Accept("WITHSORTKEYS"):
+		p.withSortKeys = true
+	case p.Accept("NOCONTENT"):
+		p.noContent = true
 	case p.Accept("BM25STD_TANH_FACTOR"):
 		if p.Len() == 0 {
 			p.Failf("Need an argument for BM25STD_TANH_FACTOR")
 		}
-		if p.tanhFactor, _ = strconv.Atoi(p.Text("")); p.tanhFactor < 1 || p.tanhFactor > index.MaxTanhFactor {
-			p.Failf("BM25STD_TANH_FACTOR must be between 1 and %d inclusive", index.MaxTanhFactor)
+		if p.tanhFactor, _ = strconv.Atoi(p.Text("")); p.tanhFactor < 1 || p.tanhFactor > schema.MaxTanhFactor {
+			p.Failf("BM25STD_TANH_FACTOR must be between 1 and %d inclusive", schema.MaxTanhFactor)
 		}
 	case p.Accept("ADDSCORES"):
 		p.addScores = true
@@ -125,36 +136,10 @@ func (p *parser) parseQueryOption() bool {
 		o.InFields = p.List("INFIELDS")
 	case p.Accept("INKEYS"):
 		o.InKeys = append([]string{}, p.List("INKEYS")...)
-	case p.Accept("DIALECT"):
-		if p.hasDialect = true; p.Len() == 0 {
-			p.Failf("Need an argument for DIALECT")
-		}
-		if o.Dialect, _ = strconv.Atoi(p.Text("DIALECT")); o.Dialect < 1 || o.Dialect > 4 {
-			p.Failf("DIALECT requires a non negative integer >=1 and <= 4")
-		}
-	case p.Accept("PARAMS"):
-		p.parseParams()
 	default:
-		return false
+		return o.ParseOption(p.Words)
 	}
 	return true
-}
-
-func (p *parser) parseParams() {
-	words := p.List("PARAMS")
-	if p.options.Params != nil {
-		p.Failf("Multiple PARAMS are not allowed. Parameters can be defined only once")
-	}
-	if len(words) == 0 || len(words)%2 != 0 {
-		p.Failf("Parameters must be specified in PARAM VALUE pairs")
-	}
-	p.options.Params = make(map[string]string)
-	for ; len(words) >= 2; words = words[2:] {
-		if _, ok := p.options.Params[words[0]]; ok {
-			p.Failf("Duplicate parameter `%s`", expr.Clip(words[0]))
-		}
-		p.options.Params[words[0]] = words[1]
-	}
 }
 
 func (p *parser) parseStep() bool {
@@ -186,12 +171,16 @@ func (p *parser) parseComputation(applies bool) {
 	if applies && p.Accept("AS") {
 		name = p.Text("AS")
 	}
-	e, err := expr.Parse(text)
+	e, err := expr.ParseStep(text)
 	p.Fail(err)
 	p.later(func() {
 		c := &computation{expr: e, target: -1}
 		for _, property := range e.Properties {
-			c.columns = append(c.columns, p.read(property, "Property not loaded nor in pipeline: `%s`"))
+			if property == expr.MatchedTerms {
+				c.columns = append(c.columns, p.readTerms())
+			} else {
+				c.columns = append(c.columns, p.read(property, "Property not loaded nor in pipeline: `%s`"))
+			}
 		}
 		if applies && p.Err() == nil {
 			array := -1

@@ -9,19 +9,27 @@ import (
 // A Result holds the rows of a reply.
 type Result struct {
 	layout *layout
-	format ftsearch.Format
-	rows   []*Row
-	total  int // the rows before the last LIMIT
-	bytes  int // an upper bound of the rows' memory
+	style
+	rows  []*Row
+	total int // the rows before the last LIMIT
+	bytes int // an upper bound of the rows' memory
+}
+
+// style holds the options that shape a reply.
+type style struct {
+	format       ftsearch.Format
+	noContent    bool
+	withSortKeys bool
+	sortColumn   int // the first key of the last SORTBY, or -1
 }
 
 // Write writes the reply of a request without a cursor.
 func (r *Result) Write(w *resp.Writer) {
 	if w.Proto() == 2 {
-		w.Array(1 + len(r.rows))
+		w.Array(1 + len(r.rows)*r.rowLength())
 		w.Int(int64(r.total))
 		for _, row := range r.rows {
-			r.writeRow(w, row)
+			r.writeValues(w, row, func(string) {})
 		}
 		return
 	}
@@ -33,9 +41,8 @@ func (r *Result) Write(w *resp.Writer) {
 	w.Simple("results")
 	w.Array(len(r.rows))
 	for _, row := range r.rows {
-		w.Map(2)
-		w.Simple("extra_attributes")
-		r.writeRow(w, row)
+		w.Map(r.rowLength() + 1)
+		r.writeValues(w, row, w.Simple)
 		w.Simple("values")
 		w.Array(0)
 	}
@@ -43,6 +50,44 @@ func (r *Result) Write(w *resp.Writer) {
 	w.Int(int64(r.total))
 	w.Simple("warning")
 	w.Array(0)
+}
+
+// rowLength returns the number of values that writeValues writes.
+func (s *style) rowLength() (n int) {
+	if s.withSortKeys {
+		n++
+	}
+	if !s.noContent {
+		n++
+	}
+	return n
+}
+
+// writeValues writes the values of a row, and calls label with the name of each before it.
+func (r *Result) writeValues(w *resp.Writer, row *Row, label func(string)) {
+	if r.withSortKeys {
+		label("sortkey")
+		r.writeSortKey(w, row)
+	}
+	if !r.noContent {
+		label("extra_attributes")
+		r.writeRow(w, row)
+	}
+}
+
+func (r *Result) writeSortKey(w *resp.Writer, row *Row) {
+	var key expr.Value
+	if r.sortColumn >= 0 {
+		key = row.Values[r.sortColumn]
+	}
+	switch key.Kind {
+	case expr.Number:
+		w.BulkString("#" + ftsearch.FormatSortKey(key.Number))
+	case expr.String:
+		w.BulkString("$" + key.Text)
+	default:
+		w.Null()
+	}
 }
 
 func (r *Result) writeRow(w *resp.Writer, row *Row) {

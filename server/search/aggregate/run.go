@@ -133,7 +133,7 @@ func (c *collector) add(row *Row) {
 
 // Merge runs the second phase on the parts of disjoint sets of documents, which it consumes.
 func (r *Request) Merge(ctx context.Context, parts []*Part, meter *workmem.Meter) (*Result, error) {
-	x, result := &execution{ctx: ctx, meter: meter}, &Result{layout: r.last, format: r.format}
+	x, result := &execution{ctx: ctx, meter: meter}, &Result{layout: r.last, style: r.style}
 	streamed, collecting := r.split()
 	rest := r.steps[len(streamed):]
 	if collecting.group != nil {

@@ -74,7 +74,10 @@ func (c *Commands) dropInStrides(s *session.Session, decl *spec.Command, args []
 	if !begun {
 		d.Definition = catalog.Resolve(string(args[1]))
 	}
-	if d.Definition == nil {
+	if _, conditional := ddl.Plain(args); d.Definition == nil && conditional {
+		w.OK()
+		return nil
+	} else if d.Definition == nil {
 		return schema.ErrUnknownIndex
 	}
 	if !s.Account().Permissions().AllowsPrefixes(decl, args, d.Prefixes, permission.Reading|permission.Writing) {

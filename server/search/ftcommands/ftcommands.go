@@ -63,6 +63,12 @@ func (c *Commands) Reads() []session.Command {
 		}),
 		c.cursorCommand(),
 		c.indexRead(spec.Command{
+			Name: "FT.SPELLCHECK", Syntax: "index query [option [option ...]]", Since: "1.4.0",
+			Cost:          "O(N) for each term, where N is the number of words in the index and the dictionaries",
+			Summary:       "Suggests corrections for the terms of a query that the index lacks.",
+			Recategorized: spec.Recategorization{From: feature.Search, Categories: spec.CatSearch},
+		}),
+		c.indexRead(spec.Command{
 			Name: "FT.INFO", Syntax: "index", Since: "1.0.0", Cost: "O(1)", Tips: []string{"nondeterministic_output"},
 			Summary: "Returns the definition and statistics of an index.", Recategorized: onlySearch,
 		}),
@@ -102,6 +108,7 @@ func (c *Commands) cursorCommand() session.Command {
 		},
 		Sub: []session.Command{
 			sub("DEL", "index cursor", "O(1)", "Deletes a cursor."),
+			sub("GC", "index cursor", "O(1)", "Returns 0, because idle cursors are deleted as they expire."),
 			session.Help("FT.CURSOR", spec.Search, spec.Loading|spec.Stale, "1.1.0"),
 			sub("READ", "index cursor [COUNT count]", "O(N), where N is the count", "Returns the next rows of a cursor."),
 		},

@@ -26,7 +26,7 @@ func (c *Commands) Preparations() (list []session.Preparation) {
 			continue
 		}
 		p := session.Preparation{Name: decl.Name, Before: c.awaitIndexAt(1), AtHome: c.changeAtHome}
-		switch decl.Name {
+		switch ddl.PlainName(decl.Name) {
 		case "FT.CREATE":
 			p.Before, p.AtHome = c.admit, c.createAtHome
 		case "FT.ALTER":
@@ -87,7 +87,7 @@ func (c *Commands) admit(s *session.Session, decl *spec.Command, args [][]byte) 
 		return err
 	}
 	bare, skip := decl.Bare()
-	args = args[skip:]
+	args, _ = ddl.Plain(args[skip:])
 	if !s.InTransaction() {
 		s.FlushBatch() // the pipeline may have written the documents
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/index"
 	"github.com/raftkv/raftkv/server/search/query"
@@ -13,8 +14,7 @@ import (
 )
 
 const (
-	maxDialect  = 4
-	maxReturned = 10_000 // arguments of RETURN
+	maxReturned = 10_000 // arguments of RETURN or LOAD
 )
 
 // Redis's descriptions of a bad argument.
@@ -35,10 +35,10 @@ type parser struct {
 	maxResults  int64
 	sortBy      *string
 	returns     []returned // nil without RETURN
+	loads       []string
 	highlight   perField[tags]
 	summarize   perField[summary]
 	emptyFilter bool
-	hasDialect  bool
 }
 
 // returned is one element of RETURN.
@@ -57,14 +57,16 @@ func (p *parser) option() {
 		p.parseSort()
 	case "RETURN":
 		p.parseReturn()
+	case "LOAD":
+		p.parseLoad()
 	case "HIGHLIGHT":
 		p.parseHighlight()
 	case "SUMMARIZE":
 		p.parseSummarize()
 	case "SCORER":
-		scorer, err := index.ParseScorer(p.take(name))
-		p.scorer = scorer
-		p.fail(err)
+		p.setScorer(p.take(name))
+	case "PAYLOAD":
+		p.payload = p.take(name)
 	case "TIMEOUT":
 		p.require(1, "Need argument for TIMEOUT")
 		p.Timeout = milliseconds(p.integer(0, math.MaxInt64, "TIMEOUT requires a non negative integer"))
@@ -77,8 +79,8 @@ func (p *parser) option() {
 		p.failf("ADDSCORES is not supported on FT.SEARCH")
 	case "BM25STD_TANH_FACTOR":
 		p.require(1, "Need an argument for BM25STD_TANH_FACTOR")
-		p.tanhFactor = int(p.integer(1, index.MaxTanhFactor, fmt.Sprintf("BM25STD_TANH_FACTOR must be between 1 and %d inclusive", index.MaxTanhFactor)))
-	case "PAYLOAD", "WITHCURSOR", "WITHRAWIDS":
+		p.tanhFactor = int(p.integer(1, schema.MaxTanhFactor, fmt.Sprintf("BM25STD_TANH_FACTOR must be between 1 and %d inclusive", schema.MaxTanhFactor)))
+	case "WITHCURSOR", "WITHRAWIDS":
 		p.failf("%s is not supported", name)
 	default:
 		p.failf("Unknown argument `%.128s` at position %d for <main>", p.args[p.next-1], p.next-1)
@@ -116,8 +118,8 @@ func (p *parser) queryOption(name string) bool {
 	switch name {
 	case "DIALECT":
 		p.require(1, "Need an argument for DIALECT")
-		p.hasDialect = true
-		p.opts.Dialect = int(p.integer(1, maxDialect, fmt.Sprintf("DIALECT requires a non negative integer >=1 and <= %d", maxDialect)))
+		p.opts.HasDialect = true
+		p.opts.Dialect = int(p.integer(1, query.MaxDialect, fmt.Sprintf("DIALECT requires a non negative integer >=1 and <= %d", query.MaxDialect)))
 	case "PARAMS":
 		p.parseParams()
 	case "INKEYS":
@@ -141,6 +143,12 @@ func (p *parser) queryOption(name string) bool {
 		return false
 	}
 	return true
+}
+
+func (p *parser) setScorer(name string) {
+	scorer, err := index.ParseScorer(name)
+	p.scorer, p.hamming = scorer, name == "HAMMING"
+	p.fail(err)
 }
 
 func (p *parser) parseLimit() {
@@ -193,6 +201,19 @@ func (p *parser) parseReturn() {
 	}
 }
 
+// parseLoad reads the fields that SORTBY may name although the index lacks them.
+func (p *parser) parseLoad() {
+	for _, name := range p.list("LOAD") {
+		if strings.EqualFold(name, "AS") {
+			p.failf("LOAD with AS is not supported by FT.SEARCH")
+		}
+		p.loads = append(p.loads, strings.TrimPrefix(name, "@"))
+	}
+	if len(p.loads) > maxReturned {
+		p.failf("LOAD exceeds maximum of %d arguments", maxReturned)
+	}
+}
+
 func (p *parser) parseParams() {
 	words := p.list("PARAMS")
 	if p.opts.Params != nil {
@@ -211,7 +232,7 @@ func (p *parser) parseParams() {
 }
 
 func (p *parser) parseExpander() {
-	switch name := p.take("EXPANDER"); name {
+	switch p.take("EXPANDER") {
 	case "DEFAULT":
 		p.opts.Expander = query.StemsAndSynonyms
 	case "SBSTEM":
@@ -220,8 +241,8 @@ func (p *parser) parseExpander() {
 		p.opts.Expander = query.Synonyms
 	case "PHONETIC":
 		p.opts.Expander = query.Sounds
-	default:
-		p.failf("EXPANDER %s is not supported", name)
+	default: // as in Redis
+		p.opts.Expander = query.NoExpander
 	}
 }
 

@@ -267,7 +267,7 @@ func TestArgumentErrors(t *testing.T) {
 		"SUMMARIZE LEN x":           "Bad arguments for SUMMARIZE",
 		"EXPLAINSCORE":              "EXPLAINSCORE must be accompanied with WITHSCORES",
 		"FORMAT EXPAND DIALECT 2":   "EXPAND format requires dialect 3 or greater",
-		"EXPANDER RHYME":            "EXPANDER RHYME is not supported",
+		"LOAD 3 t AS u":             "LOAD with AS is not supported by FT.SEARCH",
 	} {
 		if _, err := Parse(arguments(words("* "+options)), def, schema.DefaultSettings); err != resp.Error(want) {
 			t.Errorf("%s: error = %v, want %s", options, err, want)

@@ -134,7 +134,7 @@ type match struct {
 }
 
 // matchesIn returns the matches in value, the text of a field of hit.
-func (m *markup) matchesIn(value string, hit *index.Hit, stop text.StopWords) (matches []match) {
+func (m *markup) matchesIn(value string, hit *index.Hit, def *schema.Definition) (matches []match) {
 	matched, nth := hit.MatchedWords(m.field), 0
 	if value == "" && len(matched) > 0 {
 		return []match{{}}
@@ -143,7 +143,7 @@ func (m *markup) matchesIn(value string, hit *index.Hit, stop text.StopWords) (m
 		if len(matched) == 0 {
 			break
 		}
-		if stop.Contains(w.Term) {
+		if def.IsStopWord(w.Term) {
 			continue
 		}
 		if matched[0] == nth {
@@ -155,8 +155,8 @@ func (m *markup) matchesIn(value string, hit *index.Hit, stop text.StopWords) (m
 }
 
 // apply rewrites value, the text of a field of hit.
-func (m *markup) apply(value string, hit *index.Hit, stop text.StopWords) (string, error) {
-	matches := m.matchesIn(value, hit, stop)
+func (m *markup) apply(value string, hit *index.Hit, def *schema.Definition) (string, error) {
+	matches := m.matchesIn(value, hit, def)
 	var out strings.Builder
 	switch {
 	case len(matches) == 0 && m.tags == nil:

@@ -21,6 +21,8 @@ type Request struct {
 	def           *schema.Definition
 	scorer        index.Scorer
 	tanhFactor    int
+	hamming       bool // the scores compare payloads, so scorer is NoScore
+	payload       string
 	offset, limit int
 	sort          *column // nil to sort by score
 	descending    bool
@@ -50,11 +52,27 @@ const keyProperty = "__key"
 // Parse parses the arguments of FT.SEARCH that follow the index's name, and retains none of them. Its
 // errors are of type resp.Error.
 func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Request, error) {
+	return parse(args, def, settings, query.NewOptions(settings))
+}
+
+// Explain returns the reply of FT.EXPLAIN, which has the same arguments.
+func Explain(args [][]byte, def *schema.Definition, settings schema.Settings) (string, error) {
+	opts := query.NewOptions(settings)
+	opts.Unchecked = true
+	r, err := parse(args, def, settings, opts)
+	if err != nil {
+		return "", err
+	}
+	return r.Query.Explain(), nil
+}
+
+func parse(args [][]byte, def *schema.Definition, settings schema.Settings, opts query.Options) (*Request, error) {
 	if len(args) == 0 {
 		return nil, errorf("No query string provided")
 	}
-	r := &Request{def: def, scorer: index.BM25Std, limit: int(min(10, settings.MaxSearchResults)), Timeout: milliseconds(settings.Timeout)}
-	p := parser{Request: r, args: args, next: 1, opts: query.NewOptions(settings), maxResults: settings.MaxSearchResults}
+	r := &Request{def: def, tanhFactor: settings.TanhFactor, limit: int(min(10, settings.MaxSearchResults)), Timeout: milliseconds(settings.Timeout)}
+	p := parser{Request: r, args: args, next: 1, opts: opts, maxResults: settings.MaxSearchResults}
+	p.setScorer(schema.Scorers[settings.Scorer])
 	for p.err == nil && p.next < len(args) {
 		p.option()
 	}
@@ -70,7 +88,7 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 	if r.Query, p.err = query.Parse(string(args[0]), def, p.opts); p.err != nil {
 		return nil, p.err
 	}
-	r.multi, p.err = r.format.LoadsAllMatches(def, p.opts.Dialect, p.hasDialect)
+	r.multi, p.err = r.format.LoadsAllMatches(def, p.opts.Dialect, p.opts.HasDialect)
 	p.resolveSort()
 	p.resolveColumns()
 	p.resolveMarkups()
@@ -78,7 +96,7 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 		return nil, p.err
 	}
 	if r.limit == 0 || r.sort != nil && !r.withScores {
-		r.scorer = index.NoScore
+		r.scorer, r.hamming = index.NoScore, false
 	}
 	return r, nil
 }
@@ -107,27 +125,29 @@ func (p *parser) resolveSort() {
 		return
 	}
 	c := p.column(*p.sortBy)
-	if c.field < 0 && c.distance < 0 {
+	if c.field < 0 && c.distance < 0 && !slices.Contains(p.loads, c.name) {
 		p.failf("Property `%s` not loaded nor in schema", c.name)
 	}
 	p.sort = &c
 }
 
-// resolveColumns lists the fields to return. As in Redis, the distances and the field to sort by come
+// resolveColumns lists the fields to return. As in Redis, the distances, the field to sort by and those of LOAD come
 // first, and without RETURN they precede the document's own fields.
 func (p *parser) resolveColumns() {
 	leading := slices.Clone(p.Query.Distances)
 	if p.sort != nil && p.sort.distance < 0 {
 		leading = append(leading, p.sort.name)
 	}
+	leading = append(leading, p.loads...)
 	p.allFields, p.keyNames = p.returns == nil, make(map[string]bool)
 	seen := make(map[string]bool)
 	for _, name := range leading {
-		if p.allFields || slices.Contains(p.returns, returned{name, name}) {
+		if !seen[name] && (p.allFields || slices.Contains(p.returns, returned{name, name})) {
 			seen[name] = true
 			c := p.column(name)
 			// Without RETURN, the document's own field replaces a sort key of the same name.
 			c.sortKey = p.allFields && c.field >= 0 && c.identifier != name && isNormalized(&p.def.Fields[c.field])
+			p.keyNames[name] = c.identifier == keyProperty
 			p.columns = append(p.columns, c)
 		}
 	}

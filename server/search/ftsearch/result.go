@@ -27,6 +27,7 @@ type Row struct {
 	Distance float64 // of a KNN query
 	SortKey  SortKey
 	Fields   []Field
+	Payload  string // with WITHPAYLOADS; "" for none
 
 	Explanation *index.Explanation // nil without EXPLAINSCORE
 }
@@ -49,7 +50,7 @@ func (f Field) size() int { return sizeOf[Field]() + len(f.Name) + len(f.Value) 
 func (r *Result) Size() (n int) {
 	for i := range r.Rows {
 		row := &r.Rows[i]
-		n += sizeOf[Row]() + len(row.Key) + len(row.SortKey.Text) + row.Explanation.Size()
+		n += sizeOf[Row]() + len(row.Key) + len(row.Payload) + len(row.SortKey.Text) + row.Explanation.Size()
 		for _, f := range row.Fields {
 			n += f.size()
 		}
@@ -170,7 +171,11 @@ func (r *Request) writeRow(w *resp.Writer, row *Row, label func(string)) {
 	}
 	if r.withPayloads {
 		label("payload")
-		w.Null() // no definition has a PAYLOAD_FIELD
+		if row.Payload == "" {
+			w.Null()
+		} else {
+			w.BulkString(row.Payload)
+		}
 	}
 	if r.withSortKeys {
 		label("sortkey")
@@ -217,9 +222,12 @@ func (r *Request) writeSortKey(w *resp.Writer, key SortKey) {
 	switch {
 	case r.sort == nil || !key.Present:
 		w.Null()
-	case r.sort.distance >= 0 || r.def.Fields[r.sort.field].Type == schema.Numeric:
-		w.BulkString("#" + formatNumber(key.Number, 17))
+	case r.sort.distance >= 0 || r.sort.field >= 0 && r.def.Fields[r.sort.field].Type == schema.Numeric:
+		w.BulkString("#" + FormatSortKey(key.Number))
 	default:
 		w.BulkString("$" + key.Text)
 	}
 }
+
+// FormatSortKey formats a number as WITHSORTKEYS shows it.
+func FormatSortKey(x float64) string { return formatNumber(x, 17) }

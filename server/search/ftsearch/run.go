@@ -99,7 +99,10 @@ func (s *search) find(ctx context.Context, ix *index.Index, stats *index.Statist
 		if knn {
 			c.Distance, _ = hit.Distance(0)
 		}
-		if s.sort != nil {
+		if s.hamming {
+			c.Score, _, err = s.hammingScore(hit.Key)
+		}
+		if s.sort != nil && err == nil {
 			c.SortKey, err = s.sortKey(hit)
 		}
 		if err == nil && best.Len() < keep && !s.src.Meter().Reserve(sizeOf[candidate]()) {
@@ -111,6 +114,9 @@ func (s *search) find(ctx context.Context, ix *index.Index, stats *index.Statist
 		return err
 	})
 	sorted := best.sorted()
+	if s.scorer != index.NoScore {
+		profile.From(ctx).AddStage("Scorer", matches.Len(), matches.Scoring)
+	}
 	profile.From(ctx).EndStage("Sorter", len(sorted))
 	return result, sorted, err
 }
@@ -121,6 +127,8 @@ func (s *search) sortKey(hit *index.Hit) (SortKey, error) {
 	switch c := s.sort; {
 	case c.distance >= 0:
 		key.Number, key.Present = hit.Distance(c.distance)
+	case c.field < 0:
+		key.Text, key.Present, err = s.value(*c, hit)
 	case s.def.Fields[c.field].Type == schema.Numeric:
 		key.Number, key.Present = hit.Number(c.field)
 	case s.def.Fields[c.field].Sortable:
@@ -141,6 +149,12 @@ func (s *search) load(ctx context.Context, result *Result, rows []*candidate) (*
 		result.Rows = append(result.Rows, c.Row)
 		if err := s.explain(&result.Rows[i], &c.hit); err != nil {
 			return nil, err
+		}
+		if s.withPayloads {
+			var err error
+			if result.Rows[i].Payload, err = s.loadPayload(c.Key); err != nil {
+				return nil, err
+			}
 		}
 		if s.noContent {
 			continue
@@ -163,7 +177,12 @@ func (s *search) explain(row *Row, hit *index.Hit) (err error) {
 	if !s.explainScores {
 		return nil
 	}
-	row.Explanation, err = hit.Explain()
+	if s.hamming {
+		row.Explanation = new(index.Explanation)
+		_, *row.Explanation, err = s.hammingScore(hit.Key)
+	} else {
+		row.Explanation, err = hit.Explain()
+	}
 	size := row.Explanation.Size()
 	switch s.loaded += size; {
 	case s.loaded > maxResultBytes:
@@ -191,8 +210,7 @@ func (s *search) loadFields(row *Row, hit *index.Hit) error {
 	leading := len(row.Fields)
 	row.Fields = slices.Grow(row.Fields, len(all))
 	for _, f := range all {
-		hidden := f.Name != "" && (f.Name == s.def.LanguageField || f.Name == s.def.ScoreField)
-		if err == nil && !hidden && !slices.ContainsFunc(row.Fields[:leading], func(g Field) bool { return g.Name == f.Name }) {
+		if err == nil && !s.def.Hides(f.Name) && !slices.ContainsFunc(row.Fields[:leading], func(g Field) bool { return g.Name == f.Name }) {
 			err = s.addField(row, hit, f)
 		}
 	}
@@ -238,7 +256,7 @@ func normalizeNumber(stored string) string {
 
 func (s *search) addField(row *Row, hit *index.Hit, f Field) (err error) {
 	if m := s.markups[f.Name]; m != nil {
-		f.Value, err = m.apply(f.Value, hit, s.def.StopWords)
+		f.Value, err = m.apply(f.Value, hit, s.def)
 	}
 	if s.loaded += f.size(); s.loaded > maxResultBytes {
 		return errTooLarge

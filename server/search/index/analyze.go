@@ -180,7 +180,7 @@ func (a *analyzer) addTexts(f *field, values []string) error {
 			if a.position > maxPosition || a.room < 0 {
 				break
 			}
-			if !text.StopWords(a.ix.def.StopWords).Contains(word.Term) {
+			if !a.ix.def.IsStopWord(word.Term) {
 				a.addWord(f, word.Term)
 			}
 		}

@@ -3,6 +3,7 @@ package index
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
@@ -32,6 +33,8 @@ type VectorSource interface {
 type Matches struct {
 	// Divisor has been applied to every score. It is the highest score for BM25StdNorm, and else 1.
 	Divisor float64
+	// Scoring is the time that Each has spent on scores. It is measured only for a profile.
+	Scoring time.Duration
 
 	e    *evaluation
 	docs *roaring.Bitmap
@@ -122,8 +125,14 @@ func (m *Matches) EachInOrder(f func(*Hit) error) error {
 
 func (m *Matches) yield(hit *Hit, d *document, f func(*Hit) error) error {
 	*hit = Hit{Key: d.key, Version: d.version, doc: d, m: m}
-	if m.root != nil && m.e.opts.Scorer != NoScore {
+	switch {
+	case m.root == nil || m.e.opts.Scorer == NoScore:
+	case m.e.profiling == nil:
 		hit.Score = m.e.score(m.root, d) / m.Divisor
+	default:
+		start := time.Now()
+		hit.Score = m.e.score(m.root, d) / m.Divisor
+		m.Scoring += time.Since(start)
 	}
 	if !m.e.spend(1) {
 		return m.e.err

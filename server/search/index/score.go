@@ -7,6 +7,7 @@ import (
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/libm"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/query"
 )
@@ -30,7 +31,7 @@ const (
 var scorers = map[string]Scorer{
 	"BM25STD": BM25Std, "BM25STD.NORM": BM25StdNorm, "BM25STD.TANH": BM25StdTanh, "BM25": BM25,
 	"TFIDF": TFIDF, "TFIDF.DOCNORM": TFIDFDocNorm, "DISMAX": DisMax, "DOCSCORE": DocScore,
-	"HAMMING": NoScore, // gives 0 to a document without a payload, and no document has one
+	"HAMMING": NoScore, // the caller compares the payloads, which an index does not hold
 }
 
 // isStandard reports whether s is BM25Std or one of its normalized forms.
@@ -51,13 +52,9 @@ const (
 	k1Plus1 = float64(float32(1.2) + 1)
 )
 
-// The default and the limit of Options.TanhFactor.
-const (
-	defaultTanhFactor = 4
-	MaxTanhFactor     = 10000
-)
-
-func (e *evaluation) tanhFactor() int { return cmp.Or(e.opts.TanhFactor, defaultTanhFactor) }
+func (e *evaluation) tanhFactor() int {
+	return cmp.Or(e.opts.TanhFactor, schema.DefaultSettings.TanhFactor)
+}
 
 // Statistics holds what the scores of one query depend on besides each document itself.
 type Statistics struct {

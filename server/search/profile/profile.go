@@ -35,6 +35,32 @@ type Clause struct {
 	Expanded bool
 }
 
+// reduced returns c as Redis shows it: without alternatives that are empty, without * in an intersection, and with the only
+// child that remains in place of its parent.
+func (c *Clause) reduced() *Clause {
+	if c.Expanded {
+		return c
+	}
+	r := *c
+	r.Children = nil
+	var last *Clause
+	for _, child := range c.Children {
+		last = child.reduced()
+		if neutral := c.Type == "UNION" && last.Type == "EMPTY" || c.Type == "INTERSECT" && last.Type == "WILDCARD"; !neutral {
+			r.Children = append(r.Children, last)
+		}
+	}
+	switch {
+	case c.Type != "UNION" && c.Type != "INTERSECT" || len(r.Children) > 1:
+		return &r
+	case len(r.Children) == 0:
+		return last
+	}
+	only := *r.Children[0]
+	only.Time = c.Time
+	return &only
+}
+
 // A Stage is one step that rows pass through.
 type Stage struct {
 	Type string
@@ -73,6 +99,14 @@ func (r *Recording) EndStage(name string, rows int) {
 	}
 	s, now := r.Searches[len(r.Searches)-1], time.Now()
 	s.Stages, r.mark = append(s.Stages, Stage{name, rows, now.Sub(r.mark)}), now
+}
+
+// AddStage records a stage that has taken a part of the time since the previous one, interleaved with the next.
+func (r *Recording) AddStage(name string, rows int, took time.Duration) {
+	if r != nil {
+		s := r.Searches[len(r.Searches)-1]
+		s.Stages, r.mark = append(s.Stages, Stage{name, rows, took}), r.mark.Add(took)
+	}
 }
 
 // Size returns the approximate memory of r in bytes.

@@ -51,15 +51,17 @@ func (r *Report) writeSearch(w *resp.Writer, s *Search) {
 	for _, stage := range s.Stages {
 		total += stage.Time
 	}
-	w.Map(4 + count(s.Root != nil))
+	w.Map(6 + count(s.Root != nil))
 	writeTime(w, "Total profile time", total)
 	writeTime(w, "Parsing time", r.Parsing)
+	writeTime(w, "Workers queue time", 0) // these steps do not exist here, but clients read the others by position
+	writeTime(w, "Pipeline creation time", 0)
 	w.Simple("Warning")
 	w.Array(1)
 	w.Simple("None")
 	if s.Root != nil {
 		w.Simple("Iterators profile")
-		r.writeClause(w, s.Root)
+		r.writeClause(w, s.Root.reduced())
 	}
 	w.Simple("Result processors profile")
 	w.Array(len(s.Stages))
@@ -72,7 +74,8 @@ func (r *Report) writeSearch(w *resp.Writer, s *Search) {
 }
 
 func (r *Report) writeClause(w *resp.Writer, c *Clause) {
-	w.Map(4 + count(c.QueryType != "", c.Term != "", len(c.Children) > 0))
+	estimated := c.Term != "" && c.Type != "EMPTY"
+	w.Map(3 + count(c.QueryType != "", c.Term != "", estimated, len(c.Children) > 0))
 	writeText(w, "Type", c.Type)
 	if c.QueryType != "" {
 		writeText(w, "Query type", c.QueryType)
@@ -82,7 +85,9 @@ func (r *Report) writeClause(w *resp.Writer, c *Clause) {
 	}
 	writeTime(w, "Time", c.Time)
 	writeCount(w, "Number of reading operations", c.Reads)
-	writeCount(w, "Estimated number of matches", c.Estimate)
+	if estimated {
+		writeCount(w, "Estimated number of matches", c.Estimate)
+	}
 	switch {
 	case len(c.Children) == 0:
 	case c.Type != "UNION" && c.Type != "INTERSECT":

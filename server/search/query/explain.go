@@ -75,7 +75,7 @@ func (e *explainer) term(n *Node, depth int) {
 	case n.Text == "":
 		e.printf(`""`)
 	case n.written != nil:
-		e.printf("%s", n.written[0])
+		e.printf("%s", unescapeQuotes(n.written[0]))
 	case n.expanded:
 		e.printf("%s(expanded)", n.Text)
 	default:
@@ -111,7 +111,7 @@ func (e *explainer) clause(n *Node, depth int) {
 	case Infix:
 		e.printf("INFIX{*%s*}", n.Text)
 	case Wildcard, Fuzzy:
-		e.printf("%s{%s}", kindNames[n.Kind], n.Text)
+		e.printf("%s{%s}", kindNames[n.Kind], unescapeQuotes(n.Text))
 	case Keys:
 		e.printf("IDS {%s}", strings.Join(n.Keys, ","))
 	default:
@@ -183,6 +183,8 @@ func (e *explainer) attributes(n *Node) {
 		e.printf(" => {%s }", list)
 	}
 }
+
+func unescapeQuotes(s string) string { return strings.ReplaceAll(s, `\'`, "'") }
 
 // formatF and formatG format x as C's %f and %g do.
 func formatF(x float64) string { return format(x, 'f') }

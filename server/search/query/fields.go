@@ -105,12 +105,12 @@ func (p *parser) bracketed(f fieldRef) *Node {
 		return p.within(f)
 	}
 	var r Range
-	r.Min, r.ExcludeMin = p.bound("Bad lower range")
+	r.Min, r.ExcludeMin = p.bound(f, "Bad lower range")
 	if !p.lex.legacy && !r.ExcludeMin && p.accept(']') {
 		return p.numeric(f, Range{Min: r.Min, Max: r.Min})
 	}
 	maxParam := p.tok
-	r.Max, r.ExcludeMax = p.bound("Bad upper range")
+	r.Max, r.ExcludeMax = p.bound(f, "Bad upper range")
 	if maxParam.kind == tokParam && math.IsInf(r.Max, -1) {
 		p.failf("Bad upper range: %s", p.opts.Params[maxParam.text])
 	}
@@ -158,9 +158,9 @@ func (p *parser) numeric(f fieldRef, r Range) *Node {
 }
 
 // bound parses one end of a range. bad is the error for a parameter that is not a number.
-func (p *parser) bound(bad string) (x float64, exclusive bool) {
+func (p *parser) bound(f fieldRef, bad string) (x float64, exclusive bool) {
 	exclusive = p.accept('(')
-	if p.tok.kind != tokParam || p.lex.legacy {
+	if p.tok.kind != tokParam || p.lex.legacy || f.index >= 0 && p.def.Fields[f.index].Type == schema.Geo {
 		return p.number(), exclusive
 	}
 	value := p.param(p.advance().text)

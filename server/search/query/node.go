@@ -60,6 +60,7 @@ type Node struct {
 
 	SkipEmpty bool // a fuzzy term does not match the empty string, which dialect 1 does not have
 
+	serial    int      // orders the children of an intersection as the query has them
 	fromParam bool     // a parameter supplies the tag, which may then be empty in any field
 	verbatim  bool     // gets no stems or synonyms
 	expanded  bool     // is a stem or synonym

@@ -185,11 +185,8 @@ func (p *parser) join(kind Kind, left, right *Node) *Node {
 		return left
 	case p.lex.legacy || !extensible(right):
 		return p.node(kind, left, right)
-	case kind == Union:
-		right.Children = append(right.Children, left)
-	default:
-		right.Children = slices.Insert(right.Children, 0, left)
 	}
+	right.Children = append(right.Children, left) // the order affects some scores; see also setProximity
 	return right
 }
 
@@ -202,7 +199,7 @@ func (p *parser) wrap(kind Kind, child *Node) *Node {
 
 func (p *parser) node(kind Kind, children ...*Node) *Node {
 	p.count()
-	return &Node{Kind: kind, Children: children, Weight: 1, Slop: NoSlop}
+	return &Node{Kind: kind, Children: children, Weight: 1, Slop: NoSlop, serial: p.clauses}
 }
 
 // count adds one to the size of the query.

@@ -29,8 +29,9 @@ const (
 
 // Options holds the arguments of a command that affect its query.
 type Options struct {
-	Dialect int
-	Params  map[string]string
+	Dialect    int
+	HasDialect bool // the command names it
+	Params     map[string]string
 
 	Verbatim    bool // no stems or synonyms
 	NoStopWords bool
@@ -38,6 +39,9 @@ type Options struct {
 	Expander    Expander
 	// UnscoredTags gives tag clauses no weight, so that they only filter.
 	UnscoredTags bool
+
+	// Unchecked accepts vectors of any size, for a query that will not run.
+	Unchecked bool
 
 	// Slop and InOrder constrain every intersection that has no attributes of its own.
 	HasSlop bool
@@ -66,6 +70,7 @@ const (
 	Stems
 	Synonyms
 	Sounds
+	NoExpander
 )
 
 // A Filter is a FILTER or GEOFILTER argument.
@@ -77,7 +82,8 @@ type Filter struct {
 
 // A Query is a parsed query. It is immutable.
 type Query struct {
-	Root *Node
+	Root    *Node
+	Dialect int
 	// Distances names the vector distances that the query yields. That of a KNN clause is the first.
 	Distances []string
 
@@ -105,7 +111,7 @@ func Parse(source string, def *schema.Definition, opts Options) (*Query, error) 
 	if p.err != nil {
 		return nil, p.err
 	}
-	q := &Query{MinPrefix: opts.MinPrefix, MaxExpansions: opts.MaxExpansions, def: def}
+	q := &Query{Dialect: opts.Dialect, MinPrefix: opts.MinPrefix, MaxExpansions: opts.MaxExpansions, def: def}
 	r := resolver{parser: p, query: q, stemmer: stemmer, inFields: p.inFields(), phonetic: slices.ContainsFunc(p.texts, isPhonetic)}
 	q.Root = r.resolve(root, opts.Verbatim)
 	if p.err != nil {

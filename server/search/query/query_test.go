@@ -75,7 +75,7 @@ func TestParse(t *testing.T) {
 		`the | -and`:                        "<empty>",
 		`-information`:                      "NOT{ information }",
 		`X.y&z`:                             "AND{ x y z }",
-		`x (y z)`:                           "AND{ x y z }",
+		`x (y z)`:                           "AND{ y z x }",
 		`(x y)=>{$slop:1} z`:                "AND{ AND{ x y } => { $slop: 1; $inorder: false; } z }",
 		`x=>{$weight: $two;}`:               "x => {$weight: 2;}",
 		`e\-mail -1.5e3`:                    "AND{ e-mail -1.5e3 }",

@@ -3,7 +3,6 @@ package query
 import (
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/server/search/text"
@@ -62,7 +61,7 @@ func (r *resolver) resolveTerm(n *Node, verbatim bool) *Node {
 		stemmed = r.among(n.Fields, func(f *schema.Field) bool { return !f.NoStem })
 	}
 	n.Fields = n.Fields.intersect(r.inFields)
-	if verbatim || n.verbatim || n.Text == "" {
+	if verbatim || n.verbatim || n.Text == "" || r.opts.Expander == NoExpander {
 		return n
 	}
 	all, sounds := r.opts.Expander == StemsAndSynonyms, r.sounds(n)
@@ -118,21 +117,20 @@ func (r *resolver) among(set FieldSet, keep func(*schema.Field) bool) FieldSet {
 
 // synonyms returns the other terms that share a group with term, in order.
 func (r *resolver) synonyms(term string) []string {
-	all := r.def.Synonyms
-	i, found := slices.BinarySearchFunc(all, term, func(s schema.Synonym, term string) int { return strings.Compare(s.Term, term) })
-	if !found {
+	groups := r.def.GroupsOf(term)
+	if len(groups) == 0 {
 		return nil
 	}
 	if r.groups == nil {
 		r.groups = make(map[string][]string)
-		for _, s := range all {
+		for _, s := range r.def.Synonyms {
 			for _, group := range s.Groups {
-				r.groups[group] = append(r.groups[group], s.Term)
+				r.groups[group] = append(r.groups[group], text.Fold(s.Term))
 			}
 		}
 	}
 	var terms []string
-	for _, group := range all[i].Groups {
+	for _, group := range groups {
 		terms = append(terms, r.groups[group]...)
 	}
 	slices.Sort(terms)
@@ -157,6 +155,9 @@ func (r *resolver) setProximity(n *Node) {
 		n.Slop, n.InOrder = 0, true
 	case n.InOrder && n.Slop == NoSlop:
 		n.Slop = math.MaxInt32
+	}
+	if n.InOrder {
+		slices.SortStableFunc(n.Children, func(a, b *Node) int { return a.serial - b.serial })
 	}
 }
 

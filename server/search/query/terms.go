@@ -201,5 +201,5 @@ func (p *parser) atStopWord() bool {
 }
 
 func (p *parser) isStopWord(term string) bool {
-	return !p.opts.NoStopWords && text.StopWords(p.def.StopWords).Contains(term)
+	return !p.opts.NoStopWords && p.def.IsStopWord(term)
 }

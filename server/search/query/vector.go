@@ -117,7 +117,7 @@ func (v *Vector) has(name string) bool {
 // checkVector validates a vector clause against its field, and interprets its options.
 func (p *parser) checkVector(n *Node) {
 	field, v := &p.def.Fields[n.Field].Vector, n.Vector
-	if len(v.Blob) != field.BlobSize() {
+	if len(v.Blob) != field.BlobSize() && !p.opts.Unchecked {
 		p.failf(badVector+"query vector blob size (%d) does not match index's expected size (%d).", len(v.Blob), field.BlobSize())
 	}
 	for _, o := range v.options {

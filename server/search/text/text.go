@@ -4,7 +4,6 @@ package text
 
 import (
 	"iter"
-	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -69,8 +68,11 @@ func normalize(word string) string {
 func isControl(r rune) bool { return r < ' ' || r == 0x7f }
 
 // Fold returns s in lowercase. Unlike strings.ToLower, it keeps bytes that are not UTF-8, so
-// distinct binary values stay distinct.
-func Fold(s string) string {
+// distinct binary values stay distinct. İ becomes i, and so does i with a combining dot, which is the lowercase of İ
+// in Redis and in most programming languages.
+func Fold(s string) string { return strings.ReplaceAll(lower(s), "i\u0307", "i") }
+
+func lower(s string) string {
 	if utf8.ValidString(s) {
 		return strings.ToLower(s)
 	}
@@ -101,13 +103,4 @@ func Tags(s string, separator byte) iter.Seq[string] {
 			}
 		}
 	}
-}
-
-// StopWords is a sorted list of lowercase terms that are neither indexed nor searched for.
-type StopWords []string
-
-// Contains reports whether term is a stop word.
-func (s StopWords) Contains(term string) bool {
-	_, found := slices.BinarySearch(s, term)
-	return found
 }

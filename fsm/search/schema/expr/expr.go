@@ -28,6 +28,13 @@ const (
 	errMissingOperand resp.Error = "An operand is a missing property"
 )
 
+// MatchedTerms is the property from which the function matched_terms reads the terms of the query that a document
+// matches, as a List. No other property has this name.
+const MatchedTerms = ""
+
+// MaxMatchedTerms is the length to which matched_terms limits its result.
+const MaxMatchedTerms = 100
+
 // An Expr is a parsed expression. It is immutable.
 type Expr struct {
 	// Properties lists the names that follow an @, each once.
@@ -136,6 +143,8 @@ func (ev *Evaluator) call(n *node) (Value, error) {
 	switch first := n.args[0]; {
 	case n.function.name == "exists" && first.op == property:
 		return boolValue(ev.properties[first.index].Kind != Missing), nil
+	case n.function.name == "matched_terms" && ev.properties[first.index].Kind != List:
+		return NullValue(), nil
 	case n.function.name == "case":
 		condition, err := ev.eval(first)
 		if err != nil || condition.Kind == Missing {

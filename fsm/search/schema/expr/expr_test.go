@@ -49,7 +49,7 @@ func TestEval(t *testing.T) {
 		{"@gone", "Could not find the value for a parameter name, consider using EXISTS if applicable for gone"},
 		{"log2(1024) + floor(-1.5) + ceil(0.2) + abs(-3) + sqrt(16)", "16"}, {"log(exp(2))", "2"}, {"sqrt(@s)", "nan"},
 		{"upper(@s)", "HELLO"}, {"lower(@s)", "hello"}, {"lower(@n)", "NULL"}, {"strlen(@s)", "5"}, {"startswith(@s, 'He')", "1"},
-		{"strlen(@n)", "Invalid type for argument 0 in function 'strlen'. Expected string"},
+		{"strlen(@n)", "Invalid type (1) for argument 0 in function 'strlen'. VALIDATE_ARG__STRING(v, 0) was false."},
 		{"contains('aaaa', 'aa')", "3"}, {"contains('ab', '')", "3"},
 		{"substr(@s, 1, 3)", "ell"}, {"substr(@s, -2, 9)", "lo"}, {"substr(@s, 1, -1)", "ell"}, {"substr(@s, 9, -9)", ""},
 		{`format("%s=%s%% %s", @s, @n, NULL)`, "Hello=7% (null)"}, {"format('%s')", "Not enough arguments for format"},

@@ -22,7 +22,8 @@ const slowWork = 2048
 
 var functions = []function{
 	{"exists", 1, 1, "", 0, total(func([]Value) Value { return boolValue(true) })}, // see Evaluator.call
-	{"case", 3, 3, "", 0, nil}, // likewise
+	{"case", 3, 3, "", 0, nil},                        // likewise
+	{"matched_terms", 0, 1, "", 0, total(firstTerms)}, // the parser inserts the property MatchedTerms
 
 	{"abs", 1, 1, "", 0, numeric(math.Abs)},
 	{"ceil", 1, 1, "", 0, numeric(math.Ceil)},
@@ -66,13 +67,16 @@ func findFunction(name string) *function {
 	return nil
 }
 
+// redisTypes has the numbers by which Redis's errors name the kinds.
+var redisTypes = [...]int{Number: 1, String: 2, Null: 3, List: 5}
+
 func (f *function) checkTypes(args []Value) error {
 	for i := range min(len(f.types), len(args)) {
 		switch kind := args[i].Kind; {
 		case f.types[i] == 's' && kind != String:
-			return resp.Errorf("Invalid type for argument %d in function '%s'. Expected string", i, f.name)
+			return resp.Errorf("Invalid type (%d) for argument %d in function '%s'. VALIDATE_ARG__STRING(v, 0) was false.", redisTypes[kind], i, f.name)
 		case f.types[i] == 'n' && kind != Number:
-			return resp.Errorf("Invalid type for argument %d in function '%s'. Expected number", i, f.name)
+			return resp.Errorf("Invalid type (%d) for argument %d in function '%s'. Expected number", redisTypes[kind], i, f.name)
 		}
 	}
 	return nil
@@ -91,6 +95,15 @@ func numeric(f func(float64) float64) func(*Evaluator, []Value) (Value, error) {
 		}
 		return NumberValue(f(x))
 	})
+}
+
+// firstTerms returns the start of a list. As in Redis, it ignores a length that is out of range.
+func firstTerms(args []Value) Value {
+	terms := args[0].List
+	if n, ok := args[len(args)-1].Float(); ok && 1 <= n && n < float64(len(terms)) {
+		terms = terms[:int(n)]
+	}
+	return ListValue(terms)
 }
 
 // log2 is exact for powers of two.

@@ -33,12 +33,17 @@ var operators = []struct {
 	{"*", multiply, productLevel}, {"/", divide, productLevel}, {"%", modulo, productLevel}, {"^", power, powerLevel},
 }
 
-// Parse parses an expression. Its error is a resp.Error.
-func Parse(text string) (*Expr, error) {
+// Parse parses the FILTER of an index. Its error is a resp.Error.
+func Parse(text string) (*Expr, error) { return parse(text, false) }
+
+// ParseStep is like Parse for a step of an aggregation, which may also call matched_terms.
+func ParseStep(text string) (*Expr, error) { return parse(text, true) }
+
+func parse(text string, step bool) (*Expr, error) {
 	if len(text) > MaxLength {
 		return nil, resp.Errorf("Expression is limited to %d bytes", MaxLength)
 	}
-	p := parser{text: text}
+	p := parser{text: text, step: step}
 	root := p.binary(orLevel)
 	if p.skipSpaces(); p.at < len(text) {
 		p.failHere()
@@ -52,6 +57,7 @@ func Parse(text string) (*Expr, error) {
 // parser is a recursive-descent parser. An error moves it to the end of the text, so that all loops end.
 type parser struct {
 	text       string
+	step       bool // see ParseStep
 	at, depth  int
 	properties []string
 	err        error
@@ -177,10 +183,15 @@ func (p *parser) escaped(ok func(byte) bool) string {
 
 func (p *parser) property() *node {
 	name := p.escaped(isWord)
+	if name == "" {
+		p.failHere()
+	}
+	return p.read(name)
+}
+
+func (p *parser) read(name string) *node {
 	i := slices.Index(p.properties, name)
 	switch {
-	case name == "":
-		p.failHere()
 	case i >= 0:
 	case len(p.properties) == maxProperties:
 		p.fail(resp.Errorf("Expression is limited to %d properties", maxProperties))
@@ -211,6 +222,8 @@ func (p *parser) symbol() *node {
 		return &node{value: NumberValue(math.Inf(1))}
 	case p.accept("("):
 		return p.call(name)
+	case name != "NULL" && p.step && p.at < len(p.text) && isLetter(p.text[p.at]):
+		p.failHere()
 	case name != "NULL":
 		p.fail(resp.Error("Unknown symbol '" + Clip(name) + "'"))
 	}
@@ -226,7 +239,7 @@ func (p *parser) call(name string) *node {
 		p.expect(")")
 	}
 	switch f := n.function; {
-	case strings.EqualFold(name, "matched_terms"):
+	case strings.EqualFold(name, "matched_terms") && !p.step:
 		p.fail("Function 'matched_terms' is not supported")
 	case f == nil:
 		p.fail(resp.Error("Unknown function name '" + Clip(name) + "'"))
@@ -236,6 +249,8 @@ func (p *parser) call(name string) *node {
 			want = "between " + want + " and " + strconv.Itoa(f.maxArgs)
 		}
 		p.fail(resp.Errorf("Function '%s' expects %s arguments, but got %d", name, want, len(n.args)))
+	case f.name == "matched_terms":
+		n.args = slices.Insert(n.args, 0, p.read(MatchedTerms))
 	}
 	return n
 }

@@ -34,9 +34,10 @@ type Filter struct {
 
 // property locates a property in a document.
 type property struct {
-	isKey bool
-	field []byte         // in a hash
-	path  *jsonpath.Path // in JSON; nil if it is invalid
+	isKey    bool
+	field    []byte         // in a hash
+	path     *jsonpath.Path // in JSON; nil if it is invalid
+	fallback *jsonpath.Path // see Fallback; may be nil
 }
 
 // New returns the Filter of d with the rules of a cluster version. Apply passes the version of its entry. An index passes
@@ -52,12 +53,24 @@ func New(d *schema.Definition, version uint64) *Filter {
 		if i := d.Field(name); i >= 0 {
 			p.field = []byte(d.Fields[i].Identifier)
 		}
+		if text, ok := Fallback(string(p.field)); ok && d.On == schema.JSON && version >= feature.SearchOptions {
+			p.fallback, _ = jsonpath.CompileSelector([]byte(text))
+		}
 		if d.On == schema.JSON {
 			p.path, _ = jsonpath.CompileSelector(p.field)
 		}
 		f.properties = append(f.properties, p)
 	}
 	return f
+}
+
+// Fallback returns the path that an index uses if the given one has no match. The JSON commands take $name for a member
+// whose name starts with $, whereas Redis's indexes take it for $.name.
+func Fallback(text string) (_ string, ok bool) {
+	if len(text) > 1 && text[0] == '$' && 'a' <= text[1]|0x20 && text[1]|0x20 <= 'z' {
+		return "$." + text[1:], true
+	}
+	return "", false
 }
 
 // Accepts reports whether e, a live key of v, is a document of the index. As in Redis, a document for which the
@@ -106,7 +119,11 @@ func (f *Filter) load(v *keyspace.View, key []byte, holder document.Holder) int 
 				value = expr.StringValue(string(field.Value))
 			}
 		case p.path != nil:
-			if match, ok := p.path.First(holder.Root(), &meter); ok {
+			match, ok := p.path.First(holder.Root(), &meter)
+			if !ok && p.fallback != nil {
+				match, ok = p.fallback.First(holder.Root(), &meter)
+			}
+			if ok {
 				value = valueOf(match)
 			}
 		}
