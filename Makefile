@@ -129,7 +129,7 @@ bench: build ## compare speed and memory with Redis, Valkey and etcd; needs a qu
 	$(if $(findstring groups,$(or $(ONLY),groups))$(findstring router,$(ONLY)),$(GO) build -tags slowdisk -ldflags "$(LDFLAGS)" -o .build/raftkv-slowdisk ./cmd/raftkv)
 	export PATH="$(CURDIR)/.build/etcd/usr/bin:$(CURDIR)/.build/twemproxy/usr/sbin:$$PATH" && $(call HARNESS,bench/run) \
 		-rounds $(or $(ROUNDS),0) -long $(or $(LONG),0) -only "$(ONLY)" -without "$(WITHOUT)" -data "$(DATA)" \
-		-json-module "$(abspath $(JSON_MODULE))" -bloom-module "$(abspath $(BLOOM_MODULE))" \
+		-json-module "$(abspath $(JSON_MODULE))" -bloom-module "$(abspath $(BLOOM_MODULE))" -series-module "$(abspath $(SERIES_MODULE))" \
 		-keys $(or $(KEYS),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) -slow .build/raftkv-slowdisk
 instructions: build ## count instructions per request, compared with BASELINE=FILE if given
 	@$(call HARNESS,bench/instructions) -baseline "$(BASELINE)"

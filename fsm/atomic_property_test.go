@@ -21,7 +21,7 @@ import (
 // the same effect on both, or none on the limited one.
 func TestUnitsAreAllOrNothing(t *testing.T) {
 	outcomes := make(map[string]int)
-	for seed := range uint64(tier.Size(8, 300)) {
+	for seed := range uint64(tier.Size(12, 300)) {
 		if err := compareUnits(t, seed, feature.Newest, outcomes); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

@@ -61,7 +61,7 @@ type priceRig struct {
 	version uint64
 }
 
-var priceKeys = strings.Fields("string zeros short number hll hash timed list set other ints one zset lex geo stream json bloom cuckoo cms topk tdigest")
+var priceKeys = strings.Fields("string zeros short number hll hash timed list set other ints one zset lex geo stream json bloom cuckoo cms topk tdigest series compacted")
 
 func newPriceRig(t testing.TB, d priceData, version uint64) *priceRig {
 	p := &priceRig{rig: &rig{t: t}, priceData: d, version: version}
@@ -96,8 +96,20 @@ func (p *priceRig) fill() {
 	if p.version >= feature.Probabilistic {
 		p.fillSketches()
 	}
+	if p.version >= feature.TimeSeries {
+		p.fillSeries()
+	}
 	for i := 1; i <= p.members && p.version >= feature.Suggestions; i++ {
 		p.must(1, []string{"FT.SUGADD", "suggestions", "s" + strconv.Itoa(i), strconv.Itoa(i), "PAYLOAD", p.member(i)})
+	}
+}
+
+func (p *priceRig) fillSeries() {
+	p.must(1, strings.Fields("TS.CREATE series DUPLICATE_POLICY LAST LABELS kind meter"), strings.Fields("TS.CREATE compacted"))
+	for i := 1; i <= p.members; i++ {
+		time, value := strconv.Itoa(10*i), strconv.Itoa(i*7919%10007)
+		p.must(1, []string{"TS.MADD", "series", time, value, "compacted", time, value})
+		p.must(0, []string{"TS.ADD", "ts:" + time, "1", value, "LABELS", "kind", "gauge", "zone", strconv.Itoa(i % 7), "name", time})
 	}
 }
 

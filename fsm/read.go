@@ -236,7 +236,7 @@ func (r *reader) runCommands(p *entry.Proposal, start int) error {
 				return err
 			}
 		}
-		if err == nil && c.Prefixes != nil {
+		if err == nil && c.FindsKeys() {
 			err = c.CheckCaller(v, &p.Commands[i])
 		}
 		if err == nil {

@@ -152,7 +152,7 @@ func (a *applier) runRead(c *dispatch.Command, t *keyspace.Txn, cmd *entry.Comma
 	if cmd.Caller != nil && cmd.Caller.Abort {
 		return errAbortedBefore
 	}
-	if c.Prefixes != nil {
+	if c.FindsKeys() {
 		if err := c.CheckCaller(&t.View, cmd); err != nil {
 			return err
 		}

@@ -9,13 +9,14 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/commands"
 )
 
 // modulesReply returns the list of modules that ends the reply of HELLO. header starts each module's map.
 func modulesReply(header string) string {
-	names := New(Options{}, nil, fsm.New()).shared.Catalog.Modules
+	names := New(Options{}, nil, fsm.New()).shared.Catalog.OfferAt(feature.Newest).Modules
 	reply := fmt.Sprintf("modules\r\n*%d\r\n", len(names))
 	for _, name := range names {
 		reply += fmt.Sprintf("%s\r\n$4\r\nname\r\n$%d\r\n%s\r\n$3\r\nver\r\n:80000\r\n$4\r\npath\r\n$0\r\n\r\n$4\r\nargs\r\n*0\r\n", header, len(name), name)

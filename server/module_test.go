@@ -75,3 +75,19 @@ func TestModuleLoadIsRefused(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestTimeSeriesAppearWithTheirClusterVersion(t *testing.T) {
+	s := newTestServer(t)
+	s.logSystem(t, system.ClusterInit("old"))
+	for _, version := range []uint64{feature.TimeSeries - 1, feature.TimeSeries} {
+		s.logSystem(t, system.ClusterVersion(version))
+		for line, text := range map[string]string{
+			"MODULE LIST": "timeseries", "COMMAND": "ts.add", "COMMAND DOCS": "ts.add", "COMMAND INFO ts.get": "ts.get",
+			"ACL CAT": "timeseries", "ACL CAT read": "ts.range", "ACL SETUSER a +@timeseries": ok, "ACL SETUSER b -ts.del": ok,
+		} {
+			if got := localDo(t, s, strings.Fields(line)...); strings.Contains(got, text) != (version == feature.TimeSeries) {
+				t.Errorf("at version %d, %s: got %.200q", version, line, got)
+			}
+		}
+	}
+}

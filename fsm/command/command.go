@@ -60,6 +60,9 @@ type Command struct {
 	// Prefixes, if set, returns the key prefixes of the search indexes that a call concerns, and
 	// the access to them that it needs. Apply checks them, because they depend on the state.
 	Prefixes func(*keyspace.View, Args) ([]string, permission.Access)
+	// Query is set for a Read command that finds its keys by their contents. Complete derives Gathers and
+	// ChecksPrefixes from it.
+	Query *Query
 	// DropsDocuments, if set, reports whether a call that has succeeded began to delete the documents of the index
 	// in its first argument. The command must be in the category dangerous.
 	DropsDocuments func(*keyspace.Txn, Args) bool
@@ -152,6 +155,9 @@ func (c *Command) Complete() {
 		c.Use |= keyspace.Writes
 	default:
 		c.Kind = spec.Session
+	}
+	if c.Query != nil {
+		c.Gathers, c.ChecksPrefixes = true, true
 	}
 	if c.Repeats != nil {
 		c.Write = c.limitRepeats()

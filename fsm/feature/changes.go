@@ -42,6 +42,9 @@ var changes = []struct {
 	{SearchOptions, "enables PHONETIC, GEOSHAPE, SKIPINITIALSCAN and Chinese, and orders FT.DROPINDEX DD with other writes"},
 	{SearchCategories, "gives the search commands the ACL categories that they have in Redis"},
 	{Suggestions, "enables suggestion dictionaries"},
+	{TimeSeries, "enables time series"},
+	{Routing, "lets forwarding nodes serve the slots of every group"},
+	{KeyLocking, "accepts the script flag allow-key-locking"},
 }
 
 // Changes lists what a cluster gains by rising from one version to another.

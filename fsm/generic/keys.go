@@ -186,18 +186,24 @@ func cmdRename(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return resp.ErrNoSuchKey
 	}
 	if !bytes.Equal(args[1], args[2]) {
-		rename(t, args[1], args[2])
+		if err := rename(t, args[1], args[2]); err != nil {
+			return err
+		}
 	}
 	w.OK()
 	return nil
 }
 
 // rename renames a key, which must exist.
-func rename(t *keyspace.Txn, from, to []byte) {
+func rename(t *keyspace.Txn, from, to []byte) error {
+	if err := t.CheckRename(from, to); err != nil {
+		return err
+	}
 	t.Rename(from, to)
 	t.Notify(keyspace.Generic, "rename_from", from)
 	t.Notify(keyspace.Generic, "rename_to", to)
 	t.NotifyOverwrite(to)
+	return nil
 }
 
 var declRenameNX = command.Command{
@@ -221,7 +227,9 @@ func cmdRenameNX(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	}
 	free := !t.Exists(args[2])
 	if free {
-		rename(t, args[1], args[2])
+		if err := rename(t, args[1], args[2]); err != nil {
+			return err
+		}
 	}
 	command.WriteBool(w, free)
 	return nil

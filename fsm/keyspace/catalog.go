@@ -35,7 +35,7 @@ func (t *Txn) SetCatalog(c *schema.Catalog) {
 }
 
 // Sharded reports whether the keys are those of one among several groups, which share the definitions.
-func (t *Txn) Sharded() bool { return t.space.sharded }
+func (v *View) Sharded() bool { return v.space.sharded }
 
 // OwnsCatalog reports whether this group may change the definitions. The other groups copy them from the home group.
 func (t *Txn) OwnsCatalog() bool { return !t.space.guest }

@@ -39,6 +39,7 @@ type tableRun struct {
 type runTotals struct {
 	usage      usage
 	fieldsOnly int
+	labels     int
 	indexed    [len(indexKinds)]int // records for each deadline index
 }
 
@@ -93,6 +94,7 @@ func (r *tableRun) Add(it *Item) error {
 		return errDuplicateKey
 	}
 	r.usage = r.usage.plus(c.usage(len(it.Key), len(head)))
+	r.labels += labelsOf(c.obj).Len()
 	if c.expireAt == 0 && c.first == 0 {
 		return nil
 	}
@@ -115,6 +117,7 @@ func (r *tableRun) Join(next Run) error {
 	}
 	r.usage = r.usage.plus(other.usage)
 	r.fieldsOnly += other.fieldsOnly
+	r.labels += other.labels
 	for i, n := range other.indexed {
 		r.indexed[i] += n
 	}
@@ -141,6 +144,9 @@ func (r *tableRun) Finish(db int) int {
 		index := kind.of(d)
 		index.Table, _ = indexer.Build(d.keys, dict.Index{Len: r.indexed[i], Position: position, Data: kind.data}) // keys are unique
 		index.Track(&r.space.log)
+	}
+	if r.labels > 0 {
+		d.indexLabels()
 	}
 	r.runTotals = runTotals{}
 	return d.keys.Len()

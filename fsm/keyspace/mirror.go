@@ -43,7 +43,7 @@ func (m *Mirror) Fill(s *Space) {
 	m.source, c.hasher, c.workspace.Hasher = s, s.hasher, s.workspace.Hasher
 	c.types, c.configs, c.databases, c.catalog = s.types, s.configs, s.databases, s.catalog
 	c.counter, c.offline, c.wallOffset, c.accessLog = s.counter, s.offline, s.wallOffset, s.accessLog
-	c.mask, c.usage, c.fullSizes, c.guest = s.mask, s.usage, s.fullSizes, s.guest
+	c.mask, c.usage, c.fullSizes, c.guest, c.sharded = s.mask, s.usage, s.fullSizes, s.guest, s.sharded
 	for db, d := range s.dbs[:BaseDatabases] {
 		if d.keys.Len() > 0 {
 			c.dbs[db] = m.copy(d)
@@ -103,8 +103,8 @@ func (m *Mirror) copyAll() []*database {
 	return m.extra
 }
 
-func (d *database) tables() [5]*dict.Table {
-	return [...]*dict.Table{d.keys, d.logDeadlines.Table, d.wallDeadlines.Table, d.dualDeadlines.Table, d.fieldDeadlines.Table}
+func (d *database) tables() [6]*dict.Table {
+	return [...]*dict.Table{d.keys, d.logDeadlines.Table, d.wallDeadlines.Table, d.dualDeadlines.Table, d.fieldDeadlines.Table, d.labels.Table}
 }
 
 // Space returns the copy, from which the caller may create Views.
@@ -131,7 +131,7 @@ func (m *Mirror) sourceAllocated() int64 {
 	s := m.source
 	n := s.writtenBefore + int64(s.written) + s.cloned + s.workspace.Cursor.Copied()
 	for _, d := range m.sources {
-		n += d.cursor.Copied()
+		n += d.cursor.Copied() + d.labels.cursor.Copied()
 		for _, index := range [...]*deadlineIndex{&d.logDeadlines, &d.wallDeadlines, &d.dualDeadlines, &d.fieldDeadlines} {
 			n += index.cursor.Copied()
 		}

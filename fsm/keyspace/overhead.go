@@ -39,6 +39,7 @@ func (s *Space) Footprint() Footprint {
 		for _, index := range tables[1:] {
 			f.Bytes += int64(index.Footprint(tableSamples))
 		}
+		f.Bytes -= LabelCost * int64(d.labels.Len()) // the values' sizes include it
 	}
 	return f
 }

@@ -32,9 +32,12 @@ func (s *Space) PatchArriving(db int, p *Patch, offset int64) error {
 	if v == nil || v.Type() != p.Type {
 		return errPatchMismatch
 	}
+	stored, _ := s.open(db).keys.Get(at.pos, p.Key)
+	labels := labelsOf(stored.Ref)
 	for i := 0; i < len(p.Edits) && err == nil; i++ {
 		err = v.Patch(p.Edits[i], offset)
 	}
+	s.open(db).relabel(at.pos, labels, labelsOf(stored.Ref)) // if v is the stored value itself
 	if c, is := v.(Collection); is && s.types.Discards(c) {
 		s.open(db).remove(at, p.Key)
 	} else {

@@ -115,6 +115,7 @@ func (d *database) purgePage(garbage span, budget int) int {
 		budget -= min(max(size, minPurgeCost), maxPurgeCost)
 		d.grow(usage{}.minus(e.usage()))
 		d.reschedule(r.Key, e.meta(), meta{})
+		d.relabel(pos, labelsOf(e.obj), nil)
 		return true
 	})
 	return budget

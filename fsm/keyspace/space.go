@@ -90,6 +90,8 @@ type database struct {
 	dualDeadlines deadlineIndex
 	// fieldDeadlines indexes hashes by their earliest field deadline.
 	fieldDeadlines deadlineIndex
+	// labels indexes the Labeled collections.
+	labels labelIndex
 	totals
 	// savedTotals holds the totals at Begin, if logMark is current.
 	savedTotals totals
@@ -124,7 +126,8 @@ func New(types *Types, hashKey [16]byte) *Space {
 
 func (s *Space) newDatabase(number int) *database {
 	d := &database{number: number, space: s, keys: dict.New(), logDeadlines: newDeadlineIndex(), wallDeadlines: newDeadlineIndex(), dualDeadlines: newDeadlineIndex(), fieldDeadlines: newDeadlineIndex()}
-	for _, t := range [...]*dict.Table{d.keys, d.logDeadlines.Table, d.wallDeadlines.Table, d.dualDeadlines.Table, d.fieldDeadlines.Table} {
+	d.labels.Table = dict.New()
+	for _, t := range d.tables() {
 		t.Track(&s.log)
 	}
 	d.cursor.OnShrink = s.workspace.Cursor.OnShrink
@@ -490,6 +493,9 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 		d.cursor.Put(key, b, c.inline, c.obj)
 	}
 	d.grow(added)
+	if oldObj != c.obj {
+		d.relabel(at.pos, labelsOf(oldObj), labelsOf(c.obj))
+	}
 	if before.hasDeadline() || c.hasDeadline() {
 		d.reschedule(key, before, c.meta)
 	}
@@ -600,6 +606,9 @@ func (d *database) remove(at place, key []byte) (before meta, was Type, stored b
 	d.cursor.Delete()
 	d.space.log.Resume(paused)
 	d.reschedule(key, before, meta{})
+	if old.obj != nil {
+		d.relabel(at.pos, labelsOf(old.obj), nil)
+	}
 	return before, was, true
 }
 

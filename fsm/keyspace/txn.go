@@ -97,6 +97,7 @@ func (t *Txn) Set(key []byte, value Value, expireAt Deadline) {
 	s := t.space
 	inline, obj := s.inlineOrObject(value, &s.scratch)
 	s.written += value.Size()
+	t.Spend(labelSteps * labelsOf(obj).Len())
 	t.store(key, body{inline, obj, value.Type()}, expireAt)
 	s.drafts.stored(t.data().cursor.Pos(), s.counter, value, obj == nil)
 }
@@ -384,8 +385,15 @@ func (s *Space) copyInline(e Entry) []byte {
 	return s.copyToScratch(e.inline())
 }
 
-// Rename is MoveTo within the current database.
-func (t *Txn) Rename(from, to []byte) bool { return t.MoveTo(t.index, from, to) }
+// Rename is like MoveTo within the current database, and keeps the value's links. See CheckRename.
+func (t *Txn) Rename(from, to []byte) bool {
+	c := t.linked(from)
+	existed := t.MoveTo(t.index, from, to)
+	if c != nil {
+		c.Renamed(t, from, to)
+	}
+	return existed
+}
 
 // MoveTo moves the value and deadline of from to the key to in db, replacing any old value. It
 // reports whether from existed.
@@ -396,12 +404,13 @@ func (t *Txn) MoveTo(db int, from, to []byte) bool {
 	}
 	inline, obj, kind, expireAt := t.space.copyInline(e), e.obj, e.Type(), e.ExpireAt()
 	t.spendOnIndex(obj)
+	t.Spend(2 * labelSteps * labelsOf(obj).Len())
 	t.drop(from)
 	t.in(db).storeAsNew(to, body{inline, obj, kind}, expireAt)
 	return true
 }
 
-// CopyTo is like MoveTo, but keeps the source.
+// CopyTo is like MoveTo, but keeps the source. The copy has no links.
 func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	e, ok := t.Get(from)
 	if !ok {
@@ -418,7 +427,12 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 		// A value must not be modified once it has been cloned, so the source key gets a clone too.
 		t.data().put(t.place(from), from, content{m, body{nil, t.space.cloneSource(obj), kind}})
 		obj = &object{Value: valueOf(obj).Clone(), Epoch: t.space.epochs.Now(), Size: obj.Size}
+		if c, ok := obj.Value.(Linked); ok {
+			c.Unlink()
+			obj.Size = c.Size()
+		}
 		t.spendOnIndex(obj)
+		t.Spend(labelSteps * labelsOf(obj).Len())
 	}
 	t.in(db).storeAsNew(to, body{inline, obj, kind}, m.expireAt)
 	return true

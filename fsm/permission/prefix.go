@@ -17,3 +17,10 @@ func (r *Permissions) AllowsPrefixes(decl *spec.Command, args [][]byte, prefixes
 		return s.Commands.allow(decl, args) && (s.AllKeys || !slices.ContainsFunc(prefixes, denied))
 	})
 }
+
+// AllowsRead reports whether one selector allows a call, and reading a key that the call does not name.
+func (r *Permissions) AllowsRead(decl *spec.Command, args [][]byte, key []byte) bool {
+	return r == nil || slices.ContainsFunc(r.Selectors, func(s Selector) bool {
+		return s.Commands.allow(decl, args) && (s.AllKeys || s.allowsKey(key, Reading))
+	})
+}

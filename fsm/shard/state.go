@@ -195,3 +195,14 @@ func encode(v any) []byte {
 	}
 	return data
 }
+
+// Readable returns the slots that a group in state s, which may be nil, answers for in a query of all groups.
+func (s *State) Readable() []Range {
+	switch {
+	case s != nil && s.Status != Active:
+		return nil
+	case !s.Sharded():
+		return []Range{All()}
+	}
+	return s.Held().Ranges()
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/types/stream"
 	"github.com/raftkv/raftkv/fsm/types/suggest"
 	"github.com/raftkv/raftkv/fsm/types/tdigest"
+	"github.com/raftkv/raftkv/fsm/types/timeseries"
 	"github.com/raftkv/raftkv/fsm/types/topk"
 	"github.com/raftkv/raftkv/fsm/types/zset"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -38,6 +39,7 @@ var table = datatype.NewTable(
 	topk.Type(),
 	tdigest.Type(),
 	suggest.Type(),
+	timeseries.Type(),
 )
 
 // IsIndexCommand reports whether a name belongs to the search module, but not to its value type. Such a command has no keys.

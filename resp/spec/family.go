@@ -6,13 +6,11 @@ import (
 	"strings"
 )
 
-// families lists the data types and modules of Redis 8 and Valkey 9 that RaftKV lacks. A name that
-// ends in a dot is a prefix.
+// families lists the data types and modules of Redis 8 and Valkey 9 that RaftKV lacks.
 var families = []struct {
 	what  string
 	names []string
 }{
-	{"time series", []string{"TS."}},
 	{"vector sets", strings.Fields("VADD VCARD VDIM VEMB VGETATTR VINFO VISMEMBER VLINKS VRANDMEMBER VRANGE VREM VSETATTR VSIM")},
 	{"arrays", strings.Fields("ARCOUNT ARDEL ARDELRANGE ARGET ARGETRANGE ARGREP ARINFO ARINSERT ARLASTITEMS ARLEN ARMGET ARMSET " +
 		"ARNEXT AROP ARRING ARSCAN ARSEEK ARSET")},
@@ -25,9 +23,6 @@ func UnsupportedFamily(command []byte) string {
 		return ""
 	}
 	name := Upper(command)
-	if dot := strings.IndexByte(name, '.'); dot >= 0 {
-		name = name[:dot+1]
-	}
 	for _, f := range families {
 		if slices.Contains(f.names, name) {
 			return f.what

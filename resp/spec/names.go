@@ -15,7 +15,7 @@ var keyFlagNames = [...]string{
 var categoryNames = [...]string{
 	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
 	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
-	"json", "bloom", "cuckoo", "cms", "topk", "tdigest", "search",
+	"json", "bloom", "cuckoo", "cms", "topk", "tdigest", "search", "timeseries",
 }
 
 // groupCategories maps a group to its implied ACL category. The server, cluster and raft groups
@@ -25,6 +25,7 @@ var groupCategories = map[Group]Categories{
 	HyperLogLog: CatHyperLogLog, List: CatList, PubSubGroup: CatPubSub, Scripting: CatScripting, SetGroup: CatSet,
 	SortedSet: CatSortedSet, Stream: CatStream, String: CatString, Transactions: CatTransaction,
 	JSON: CatJSON, Bloom: CatBloom, Cuckoo: CatCuckoo, CMS: CatCMS, TopK: CatTopK, TDigest: CatTDigest, Search: CatSearch,
+	TimeSeries: CatTimeSeries,
 }
 
 // Names of Redis's modules, as MODULE LIST shows them.
@@ -32,6 +33,7 @@ const (
 	JSONModule   = "ReJSON"
 	BloomModule  = "bf"
 	SearchModule = "search"
+	SeriesModule = "timeseries"
 )
 
 // Module returns the name of the module that implements the group in Redis, or "" for a core group.
@@ -43,6 +45,8 @@ func (g Group) Module() string {
 		return BloomModule
 	case Search:
 		return SearchModule
+	case TimeSeries:
+		return SeriesModule
 	}
 	return ""
 }

@@ -15,6 +15,9 @@ type Scope struct {
 	Flushes bool // it includes FLUSHALL or FLUSHDB
 }
 
+// ErrGathersInUnit refuses a command that is declared Gathers in a script or transaction, which runs in one group.
+const ErrGathersInUnit resp.Error = "ERR Can not run multi sharded command inside a multi exec, lua, or when blocking is not allowed"
+
 // AddKey extends s by a key.
 func (s *Scope) AddKey(key []byte) error {
 	slot := resp.Slot(key)
@@ -71,6 +74,8 @@ func (s *Scope) CheckScriptCall(c *Command, args [][]byte) error {
 		return resp.ErrScriptFlush
 	case c.DefinesIndex():
 		return resp.ErrScriptIndex
+	case c.Gathers:
+		return ErrGathersInUnit
 	case used.Keyed && !s.Keyed:
 		return resp.ErrScriptNoSlot
 	case err == error(resp.ErrCrossSlot):

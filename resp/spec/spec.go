@@ -53,8 +53,13 @@ type Command struct {
 	// timeline and the audit log report who ran it.
 	Purges bool
 	// ChecksPrefixes marks a data command whose user's permissions must reach the state machine,
-	// which may check them against stored key prefixes.
+	// which may check them against stored key prefixes, or against the keys that it finds.
 	ChecksPrefixes bool
+	// Gathers marks a read that finds its keys by their contents. With several groups, the client's node combines
+	// the results of all.
+	Gathers bool
+	// ModuleFrom is the cluster version that introduced the command's module, if it came after the first modules.
+	ModuleFrom uint64
 	// ListsKeys and CountsKeys mark a command that covers a group's whole keyspace. A cluster client
 	// sends it to every group in turn, so slots must not move meanwhile.
 	ListsKeys, CountsKeys bool
@@ -145,6 +150,8 @@ const (
 	TopK    Group = "topk"
 	TDigest Group = "tdigest"
 	Search  Group = "search"
+
+	TimeSeries Group = "timeseries"
 )
 
 // Flags are the command flags of COMMAND INFO, except "write", "readonly" and
@@ -256,6 +263,7 @@ const (
 	CatTopK
 	CatTDigest
 	CatSearch
+	CatTimeSeries
 )
 
 // A Recategorization holds the ACL categories that a command has from the cluster version From on. A rule that denies
@@ -266,4 +274,4 @@ type Recategorization struct {
 }
 
 // ModuleCategories are the categories that Redis's modules add.
-const ModuleCategories = CatJSON | CatBloom | CatCuckoo | CatCMS | CatTopK | CatTDigest | CatSearch
+const ModuleCategories = CatJSON | CatBloom | CatCuckoo | CatCMS | CatTopK | CatTDigest | CatSearch | CatTimeSeries

@@ -72,10 +72,7 @@ func cmdACLCat(s caller, args [][]byte, w *resp.Writer) error {
 	if len(args) > 3 {
 		return resp.SubcommandSyntax(args[0], args[1])
 	}
-	known := ^spec.Categories(0)
-	if !s.hasModules() {
-		known &^= spec.ModuleCategories
-	}
+	known := s.offer().Categories
 	names := known.Names()
 	if len(args) == 3 {
 		category, ok := spec.CategoryByName(strings.ToLower(string(args[2])))

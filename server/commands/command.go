@@ -15,9 +15,11 @@ import (
 
 // commandReplies caches the full replies of COMMAND and COMMAND DOCS.
 type commandReplies struct {
-	docs [2][2]cachedReply    // without and with modules; RESP2 and RESP3
-	info [2][2][2]cachedReply // below and from feature.SearchCategories; then like docs
+	docs, info versionedReply
 }
+
+// versionedReply holds a reply for each cluster version, in RESP2 and RESP3.
+type versionedReply [feature.Newest + 1][2]cachedReply
 
 // cachedReply is a large constant reply, built on first use. Many clients request these on connect.
 type cachedReply struct {
@@ -79,9 +81,7 @@ func declCommand() command {
 func cmdCommandInfo(s caller, args [][]byte, w *resp.Writer) error {
 	version := s.categoriesVersion()
 	if len(args) <= 2 {
-		s.writeAllCommands(w, &s.srv.replies.info[boolToInt(version >= feature.SearchCategories)], func(w *resp.Writer, all []spec.Command) {
-			writeInfo(w, all, version)
-		})
+		s.writeAllCommands(w, &s.srv.replies.info, writeInfo)
 		return nil
 	}
 	w.Array(len(args) - 2)
@@ -99,9 +99,9 @@ func cmdCommandInfo(s caller, args [][]byte, w *resp.Writer) error {
 func (s caller) categoriesVersion() uint64 { return cmp.Or(s.shared.Machine.Version(), feature.Newest) }
 
 // writeAllCommands writes a reply about all visible commands from cache, which write fills.
-func (s caller) writeAllCommands(w *resp.Writer, cache *[2][2]cachedReply, write func(*resp.Writer, []spec.Command)) {
-	all := s.visibleCommands()
-	cache[boolToInt(len(all) == len(s.shared.Catalog.All))][w.Proto()-2].write(w, func(w *resp.Writer) { write(w, all) })
+func (s caller) writeAllCommands(w *resp.Writer, cache *versionedReply, write func(*resp.Writer, []spec.Command, uint64)) {
+	version := s.categoriesVersion()
+	cache[version][w.Proto()-2].write(w, func(w *resp.Writer) { write(w, s.shared.Catalog.OfferAt(version).Commands, version) })
 }
 
 func writeInfo(w *resp.Writer, all []spec.Command, version uint64) {
@@ -131,7 +131,7 @@ func cmdCommandDocs(s caller, args [][]byte, w *resp.Writer) error {
 	return nil
 }
 
-func writeAllDocs(w *resp.Writer, all []spec.Command) {
+func writeAllDocs(w *resp.Writer, all []spec.Command, _ uint64) {
 	list := make([]*spec.Command, len(all))
 	for i := range all {
 		list[i] = &all[i]

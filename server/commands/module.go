@@ -1,15 +1,14 @@
 package commands
 
 import (
-	"cmp"
 	"fmt"
 
-	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/catalog"
 )
 
-// Libraries detect JSON, the probabilistic types and search by looking for Redis's modules. A module is
+// Libraries detect JSON, the probabilistic types, search and time series by looking for Redis's modules. A module is
 // reported if the catalog has a command of it; see spec.Group.Module.
 
 // moduleVersion is the version that all modules report: that of Redis 8.0's modules.
@@ -49,32 +48,19 @@ func declModule() command {
 	}
 }
 
-// hasModules reports whether the cluster version allows the commands of modules. An uninitialized node
-// will bootstrap at the newest version.
-func (s caller) hasModules() bool {
-	return cmp.Or(s.shared.Machine.Version(), feature.Newest) >= max(feature.Documents, feature.Probabilistic, feature.Search)
-}
+// offer returns the commands and modules of the cluster version. An uninitialized node will bootstrap at the newest.
+func (s caller) offer() *catalog.Offer { return s.shared.Catalog.OfferAt(s.categoriesVersion()) }
 
 // modules returns the names of the modules to report.
-func (s caller) modules() []string {
-	if !s.hasModules() {
-		return nil
-	}
-	return s.shared.Catalog.Modules
-}
+func (s caller) modules() []string { return s.offer().Modules }
 
 // visibleCommands returns the commands that COMMAND describes.
-func (s caller) visibleCommands() []spec.Command {
-	if s.hasModules() {
-		return s.shared.Catalog.All
-	}
-	return s.shared.Catalog.Core()
-}
+func (s caller) visibleCommands() []spec.Command { return s.offer().Commands }
 
 // visibleCommand finds one of visibleCommands, or a subcommand, by its full name.
 func (s caller) visibleCommand(name []byte) (*spec.Command, bool) {
 	c, ok := s.shared.Catalog.ByName(name)
-	return c, ok && (c.Group.Module() == "" || s.hasModules())
+	return c, ok && catalog.OfferedFrom(c) <= s.categoriesVersion()
 }
 
 // writeModules writes the list of MODULE LIST and HELLO. Source: redis/src/module.c:addReplyLoadedModules.

@@ -42,7 +42,7 @@ func (x *Exports) dialectOf(h *Handshake, fallback string) dialect {
 	if d.builtIn = h.Modules; d.builtIn {
 		d.target = d.target.WithModules()
 	} else {
-		d.uncopyable = targetByName("redis-7.0+json").LackingTypes() // those of the Bloom and search modules
+		d.uncopyable = targetByName("redis-7.0+json+timeseries").LackingTypes() // those of the Bloom and search modules
 	}
 	d.lacking, d.machine = d.target.LackingTypes(), x.machine
 	d.dropTTLs = !d.target.HoldsFieldExpiry() && x.settings.DropFieldExpiry.Load()
@@ -78,7 +78,7 @@ func CheckTarget(value string) (string, error) {
 		return "", settings.Error("argument(s) must be one of the following: " + strings.Join(names, ", "))
 	}
 	if _, err := rdbfile.ParseTarget(value); err != nil && hasModules {
-		return "", settings.Error("only +json, +bloom, +search and +no-indexes may follow, and only after the name of a server")
+		return "", settings.Error("only +json, +bloom, +search, +timeseries and +no-indexes may follow, and only after the name of a server")
 	}
 	return value, nil
 }

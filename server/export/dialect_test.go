@@ -17,7 +17,8 @@ func TestChooseTarget(t *testing.T) {
 		{"", "", "redis-7.0", false},
 		{"", "redis-8", "redis-8", true},
 		{"", "redis-7.2+json+bloom", "redis-7.2+json+bloom", false},
-		{"", "redis-7.2+json+bloom+search", "redis-7.2+json+bloom+search", true},
+		{"", "redis-7.2+json+bloom+search", "redis-7.2+json+bloom+search", false},
+		{"", "redis-7.2+json+bloom+search+timeseries", "redis-7.2+json+bloom+search+timeseries", true},
 		{"redis-8.0", "", "redis-8.0", false},
 		{"redis-8.0", "redis-7.4", "redis-8.0", false},
 		{"redis-8.0", "redis-8.0", "redis-8.0", true},
@@ -59,7 +60,7 @@ func TestRedisNeverGetsCopyOfFilter(t *testing.T) {
 			RESP:    []byte("*3\r\n$4\r\nCOPY\r\n$1\r\na\r\n$1\r\nb\r\n"),
 		}
 		for _, importer := range []bool{false, true} {
-			want := importer || row.Module == "" || row.Module == "ReJSON-RL"
+			want := importer || row.Module == "" || row.Module == "ReJSON-RL" || row.Module == "TSDB-TYPE"
 			if _, _, err := x.dialectOf(&Handshake{Modules: importer}, defaultReplicaTarget).translate(c, nil); (err == nil) != want {
 				t.Errorf("%s, importer %v: got %v, want success %v", row.Name, importer, err, want)
 			}

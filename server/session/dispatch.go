@@ -151,7 +151,7 @@ func (s *Session) prepare(c *call) outcome {
 // command that runs it elsewhere. The batch redirects, forwards or routes the remaining data commands.
 func (s *Session) route(c *call) outcome {
 	visits := visitsEachGroup(c.decl)
-	if (visits || c.decl.SplitsBySlot || s.ChecksSlots()) && !s.shared.Users.CaughtUp() {
+	if (visits || c.decl.Gathers || c.decl.SplitsBySlot || s.ChecksSlots()) && !s.shared.Users.CaughtUp() {
 		if err := s.awaitReplay(c); err != nil {
 			return s.fail(c, err)
 		}
@@ -167,6 +167,9 @@ func (s *Session) route(c *call) outcome {
 	}
 	if s.txn != nil && s.CountsCrossSlot() && s.spansGroups(c.decl) {
 		s.CountNeedsOneGroup(c.decl, "a transaction cannot use all groups")
+	}
+	if c.decl.Gathers {
+		return s.gatherGroups(c)
 	}
 	if visits && s.ChecksSlots() && s.shared.Groups != nil && !s.Routes() { // the router covers every slot
 		s.shared.Groups.HoldMoves(holdKind(c.decl))

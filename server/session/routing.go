@@ -82,7 +82,7 @@ func (s *Session) routesKeys() bool { return s.ShardState().Sharded() && s.Route
 
 // spansGroups reports whether a command involves all groups once there are several, so that no transaction can hold it.
 func (s *Session) spansGroups(decl *spec.Command) bool {
-	return guard.RunsAtHome(decl) || decl.Group == spec.Search && !decl.HasKeys() || s.IsPlain() && router.CoversKeyspace(decl)
+	return guard.RunsAtHome(decl) || decl.Gathers || decl.Group == spec.Search && !decl.HasKeys() || s.IsPlain() && router.CoversKeyspace(decl)
 }
 
 // awaitReplay runs a read barrier if a plain client's command would otherwise be refused, redirected or confined to one
@@ -100,7 +100,7 @@ func (s *Session) awaitReplay(c *call) error {
 func (s *Session) mayBeMisrouted(c *call) bool {
 	var scope spec.Scope
 	switch {
-	case router.CoversKeyspace(c.decl):
+	case router.CoversKeyspace(c.decl), c.decl.Gathers:
 		return !s.routesKeys()
 	case s.ShardState() != nil && !s.Routes():
 		return scope.Add(c.decl, c.args) != nil || scope.Keyed

@@ -25,6 +25,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/internal/router"
+	"github.com/raftkv/raftkv/server/internal/shard/gather"
 	"github.com/raftkv/raftkv/server/internal/shard/home"
 	"github.com/raftkv/raftkv/server/internal/tracking"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
@@ -107,6 +108,7 @@ type Shared struct {
 
 	Catalog    *catalog.Commands // set by Declare
 	Replicator Replicator        // set by SetReplicator
+	Gatherer   *gather.Gatherer  // set by Init; nil without Groups
 	Home       *home.Link        // set by Init
 	Router     *router.Router    // set by Init
 	// TunnelListener yields the connections for ConnectRouted. It is set by Init.
@@ -193,6 +195,9 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.SetReplicator(rep)
 	sh.Home = sh.newHomeLink()
 	sh.Auth.SyncHome = sh.Home.TrySync
+	if sh.Groups != nil {
+		sh.Gatherer = gather.New(sh.Machine, rep, sh.Groups)
+	}
 	sh.LimitClients()
 }
 

@@ -151,7 +151,7 @@ var declared = []*Setting{
 		field: func(s *Settings) any { return &s.ExportTarget },
 		Flag: &Flag{
 			Group: "export",
-			Help:  "Server version that exports target, such as redis-7.4, redis-8, valkey-8 or valkey-9, with +json, +bloom or +search if it has loaded these modules, or +no-indexes for a Redis 8 without the search module. A replica that announces its version overrides the version. With auto, replicas are assumed to be redis-7.0 without modules, and redis-cli --rdb gets the oldest format that can hold the data.",
+			Help:  "Server version that exports target, such as redis-7.4, redis-8, valkey-8 or valkey-9, with +json, +bloom, +search or +timeseries if it has loaded these modules, or +no-indexes for a Redis 8 without the search module. A replica that announces its version overrides the version. With auto, replicas are assumed to be redis-7.0 without modules, and redis-cli --rdb gets the oldest format that can hold the data.",
 		},
 	},
 	{

@@ -16,6 +16,7 @@ var moduleTypes = []struct{ pkg, prefix, group string }{
 	{"fsm/types/cms", "CMS", "CMS"},
 	{"fsm/types/topk", "TOPK", "TopK"},
 	{"fsm/types/tdigest", "TDIGEST", "TDigest"},
+	{"fsm/types/timeseries", "TS", "TimeSeries"},
 }
 
 // moduleCommand matches a string that is the name of a module's command, or the prefix of such names.

@@ -28,6 +28,7 @@ var moduleTypes = []moduleType{
 	{"CMSk-TYPE", "cms", "CMS.INITBYDIM k 100 3", "CMS.INCRBY k a #", "CMS.QUERY k a"},
 	{"TopK-TYPE", "topk", "TOPK.RESERVE k 3", "TOPK.INCRBY k a #", "TOPK.LIST k WITHCOUNT"},
 	{"TDIS-TYPE", "tdigest", "TDIGEST.CREATE k", "TDIGEST.ADD k #", "TDIGEST.MAX k"},
+	{"TSDB-TYPE", "timeseries", "TS.CREATE k LABELS a 1", "TS.ADD k # 1.5", "TS.RANGE k - +"},
 }
 
 // moduleKey is a key of a moduleType.
@@ -193,8 +194,8 @@ func checkObservers(t *testing.T, n *proc.Node, k *moduleKey) {
 		proc.Must(t, lines.Decode(&event))
 	}
 	wantEqual(t, "the change", append(event.Keys, event.Type), []string{k.key, k.name})
-	if k.category == "json" { // RedisBloom sends no events
-		subscriber.expect("json.arrappend")
+	if k.category == "json" || k.category == "timeseries" { // RedisBloom sends no events
+		subscriber.expect(strings.ToLower(strings.Fields(k.write)[0]))
 	}
 }
 
@@ -209,9 +210,10 @@ func TestModuleTypesAreCopiedAndRecovered(t *testing.T) {
 	wantOutput(t, 1, `ReJSON-RL ("{a}json" in database 0)`, "backup", file, "--node", n.RESP, "--for", "redis-7.4")
 	wantOutput(t, 1, `valkey-9+json needs modules for keys of these types: MBbloom`, "backup", file, "--node", n.RESP, "--for", "valkey-9+json")
 	wantEqual(t, "HTTP status", getBackup(t, n, "?for=redis-7.0").StatusCode, http.StatusConflict)
-	wantEqual(t, "HTTP status", getBackup(t, n, "?for=redis-7.0+json+bloom").StatusCode, http.StatusOK)
-	wantOutput(t, 0, "used by 6 of the backup's keys", "backup", file, "--node", n.RESP)
-	wantOutput(t, 0, "Loaded 6 keys", "import", file, "--node", other.RESP)
+	wantEqual(t, "HTTP status", getBackup(t, n, "?for=redis-7.0+json+bloom").StatusCode, http.StatusConflict)
+	wantEqual(t, "HTTP status", getBackup(t, n, "?for=redis-7.0+json+bloom+timeseries").StatusCode, http.StatusOK)
+	wantOutput(t, 0, "used by 7 of the backup's keys", "backup", file, "--node", n.RESP)
+	wantOutput(t, 0, "Loaded 7 keys", "import", file, "--node", other.RESP)
 	wantEqual(t, "after an import of a backup", readModuleKeys(other, keys), want)
 
 	live := subcommand(t, "import", "redis://"+n.RESP, "--node", other.RESP, "--flush")
@@ -239,7 +241,7 @@ func TestModuleTypesAreCopiedAndRecovered(t *testing.T) {
 	time.Sleep(2 * time.Millisecond) // entries are stamped in milliseconds
 	n.MustDo("FLUSHALL")
 	awaitArchived(t, n)
-	wantOutput(t, 0, "Loaded 12 keys", "restore", archive, "--until", moment, "--node", n.RESP)
+	wantOutput(t, 0, "Loaded 14 keys", "restore", archive, "--until", moment, "--node", n.RESP)
 	wantEqual(t, "after a recovery", readModuleKeys(n, keys), want)
 }
 
@@ -272,5 +274,5 @@ func TestModuleTypesMoveBetweenGroups(t *testing.T) {
 	home.MustDo("JSON.SET", "{f}doc", "$", "1") // slot 3168
 	file := filepath.Join(t.TempDir(), "backup.rdb")
 	wantOutput(t, 1, "in database 0, and 1 more)", "backup", file, "--node", home.RESP, "--for", "valkey-9")
-	wantOutput(t, 0, "has 7 keys", "backup", file, "--node", home.RESP, "--for", "redis-7.2+json+bloom")
+	wantOutput(t, 0, "has 8 keys", "backup", file, "--node", home.RESP, "--for", "redis-7.2+json+bloom+timeseries")
 }

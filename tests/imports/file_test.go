@@ -105,14 +105,14 @@ func testDamagedFileChangesNothing(t *testing.T, source origin) {
 
 func TestModuleKeysAreReported(t *testing.T) {
 	t.Parallel()
-	// Two values of the module type TSDB-TYPE, each a single string, and a string. There is no checksum.
+	// Two values of the module type graphdata, each a single string, and a string. There is no checksum.
 	module := func(key string) string {
-		return "\x07" + string(rune(len(key))) + key + "\x81\x4d\x20\xc1\xf9\x36\x0f\x10\x03" + "\x05\x02{}\x00"
+		return "\x07" + string(rune(len(key))) + key + "\x81\x82\xb6\xa9\x85\xd6\xad\x68\x03" + "\x05\x02{}\x00"
 	}
 	path, n := filepath.Join(t.TempDir(), "dump.rdb"), node(t)
 	file := "REDIS0010\xfe\x00" + module("doc:1") + module("doc:2") + "\x00\x01k\x01v" + "\xff" + strings.Repeat("\x00", 8)
 	proc.Must(t, os.WriteFile(path, []byte(file), 0o600))
-	start(t, n, "--dry-run", path).wantExit(1, `"doc:1"`, `"doc:2"`, "TSDB-TYPE", "skipped keys or commands: 2", "Nothing was changed")
+	start(t, n, "--dry-run", path).wantExit(1, `"doc:1"`, `"doc:2"`, "graphdata", "skipped keys or commands: 2", "Nothing was changed")
 	if got := do(t, client(t, n.RESP, 0), "DBSIZE"); got != int64(0) {
 		t.Errorf("%v keys after a dry run", got)
 	}

@@ -272,7 +272,7 @@ func TestTakeoverRefusals(t *testing.T) {
 	proc.Must(t, os.Remove(record))
 	s.wantRefusal("raise maxmemory", "--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lru")
 	s.flags = append(s.flags, "--appendonly", "yes")
-	undo = damage("*/*.incr.aof", func(b []byte) []byte { return append(b, "*2\r\n$6\r\nTS.ADD\r\n$1\r\nk\r\n"...) })
+	undo = damage("*/*.incr.aof", func(b []byte) []byte { return append(b, "*2\r\n$4\r\nVADD\r\n$1\r\nk\r\n"...) })
 	s.wantRefusal("nothing was changed")
 	undo()
 	undo = damage("*/*.manifest", func(b []byte) []byte { return append(b, "file gone seq 9 type i\n"...) })

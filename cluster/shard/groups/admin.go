@@ -151,6 +151,9 @@ func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) err
 	if !system.ConfinesToSlot(a.Machine.Setting(system.CrossSlot)) {
 		return shard.ErrCrossSlotAllowed
 	}
+	if err := a.checkLinks(); err != nil {
+		return err
+	}
 	old, exists := next.Group(c.Name)
 	if c.Name == shard.Home {
 		if !old.Draining && !old.Replacement {

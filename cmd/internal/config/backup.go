@@ -109,7 +109,7 @@ func (b *Backups) checkBackups(ctx *kong.Context) error {
 type Backup struct {
 	File string `arg:"" type:"plain" help:"The file to write, s3://BUCKET/NAME, or - for standard output."`
 	Remote
-	For             string `group:"backups" placeholder:"TARGET" help:"Server that must be able to load the file, such as redis-7.0, redis-8, valkey-8 or valkey-9, with +json, +bloom or +search if it has loaded these modules, or +no-indexes for a Redis 8 without the search module (default: the oldest Redis that can hold the data)."`
+	For             string `group:"backups" placeholder:"TARGET" help:"Server that must be able to load the file, such as redis-7.0, redis-8, valkey-8 or valkey-9, with +json, +bloom, +search or +timeseries if it has loaded these modules, or +no-indexes for a Redis 8 without the search module (default: the oldest Redis that can hold the data)."`
 	DropFieldExpiry bool   `group:"backups" help:"Drop hash field TTLs instead of failing if the target does not support them. Those fields then never expire."`
 	Encryption
 	Plaintext bool `group:"backups" help:"Write an unencrypted file although the node encrypts its own."`
@@ -170,7 +170,7 @@ type Restore struct {
 	Prefix       string   `group:"backups" type:"plain" placeholder:"TEXT" help:"Restore only keys with this prefix. --flush then deletes only those keys."`
 	NoKeys       bool     `group:"backups" help:"With --node-id: restore everything but the keys. For data that needs several groups: add them, and then restore the keys with --node."`
 	DryRun       bool     `group:"backups" help:"Verify the file and list anything that cannot be restored, without changing anything. With a destination, it also makes the checks of a real restore."`
-	AllowLoss    bool     `group:"backups" help:"With --node-id: create the cluster even if some data cannot be restored, such as time series or users missing from the backup. It implies --force and every --accept."`
+	AllowLoss    bool     `group:"backups" help:"With --node-id: create the cluster even if some data cannot be restored, such as vector sets or users missing from the backup. It implies --force and every --accept."`
 	Force        bool     `group:"backups" help:"Do not check that the data fits. Keys may be evicted, or the restore may fail halfway."`
 	Accept       []string `group:"backups" placeholder:"RISK" enum:"weaker-access,archive-end" help:"Proceed despite a risk: weaker-access if the new cluster admits more clients than the old one, or archive-end if the archive ends before --until."`
 	S3

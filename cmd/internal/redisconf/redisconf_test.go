@@ -138,7 +138,7 @@ func TestErrors(t *testing.T) {
 		"dbfilename a/b.rdb":                      "without a directory",
 		"slaveof 10.0.0.1 6379":                   "replicaof: a node cannot follow another server",
 		"loadmodule x.so":                         "modules are not supported",
-		"loadmodule /lib/redistimeseries.so":      "modules are not supported",
+		"loadmodule /lib/redisgraph.so":           "modules are not supported",
 		"loadmodule redisbloom.so ERROR_RATE 0.1": "without arguments",
 		"sentinel monitor a b":                    "does not monitor other servers",
 		"min-slaves-to-write 1":                   "majority",

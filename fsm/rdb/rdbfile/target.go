@@ -31,15 +31,15 @@ type modules uint8
 // module is a module that has value types, with its suffix in a target's name.
 type module struct{ suffix, name string }
 
-var knownModules = [...]module{{"json", spec.JSONModule}, {"bloom", spec.BloomModule}, {"search", spec.SearchModule}}
+var knownModules = [...]module{{"json", spec.JSONModule}, {"bloom", spec.BloomModule}, {"search", spec.SearchModule}, {"timeseries", spec.SeriesModule}}
 
 const allModules modules = 1<<len(knownModules) - 1
 
 // Redis62 is the target for Redis 5.0 to 6.2. It has no name, because it is for files only.
 var Redis62 = Target{Target: rdb.Redis62, lacks: allModules}
 
-// ParseTarget parses one of TargetNames, followed by "+json", "+bloom" and "+search" if the server has loaded
-// these modules. Redis 8 includes all. NoIndexes may follow too. The empty name gives the zero value.
+// ParseTarget parses one of TargetNames, followed by "+json", "+bloom", "+search" and "+timeseries" if the server has
+// loaded these modules. Redis 8 includes all. NoIndexes may follow too. The empty name gives the zero value.
 func ParseTarget(name string) (Target, error) {
 	parts := strings.Split(name, "+")
 	release, err := rdb.ParseTarget(parts[0])
@@ -57,7 +57,7 @@ func ParseTarget(name string) (Target, error) {
 		}
 		i := slices.IndexFunc(knownModules[:], func(m module) bool { return strings.EqualFold(m.suffix, suffix) })
 		if i < 0 || release == rdb.Oldest {
-			return Target{}, fmt.Errorf("the target %q must be a server, followed by +json, +bloom or +search for its modules", name)
+			return Target{}, fmt.Errorf("the target %q must be a server, followed by +json, +bloom, +search or +timeseries for its modules", name)
 		}
 		t.lacks &^= 1 << i
 	}

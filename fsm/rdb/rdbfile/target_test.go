@@ -8,16 +8,17 @@ import (
 )
 
 func TestParseTarget(t *testing.T) {
-	const json, bloom, search = 1, 2, 4
+	const json, bloom, search, series = 1, 2, 4, 8
 	for _, tt := range []struct {
 		name, canonical string
 		lacks           modules
 	}{
 		{"", "oldest", 0}, {"oldest", "oldest", 0},
 		{"redis-8", "redis-8", 0}, {"redis-8.0", "redis-8.0", 0}, {"redis-8+json", "redis-8", 0},
-		{"redis-7.4", "redis-7.4", json | bloom | search}, {"valkey-9", "valkey-9", json | bloom | search},
-		{"Valkey-9+JSON", "valkey-9+json", bloom | search}, {"redis-7.2+bloom", "redis-7.2+bloom", json | search},
-		{"redis-7.4+bloom+json", "redis-7.4+json+bloom", search}, {"redis-7.4+search+json+bloom", "redis-7.4+json+bloom+search", 0},
+		{"redis-7.4", "redis-7.4", json | bloom | search | series}, {"valkey-9", "valkey-9", json | bloom | search | series},
+		{"Valkey-9+JSON", "valkey-9+json", bloom | search | series}, {"redis-7.2+bloom", "redis-7.2+bloom", json | search | series},
+		{"redis-7.4+bloom+json", "redis-7.4+json+bloom", search | series}, {"redis-7.4+search+json+bloom", "redis-7.4+json+bloom+search", series},
+		{"redis-7.4+timeseries+search+json+bloom", "redis-7.4+json+bloom+search+timeseries", 0},
 	} {
 		got, err := ParseTarget(tt.name)
 		if err != nil || got.String() != tt.canonical || got.lacks != tt.lacks {

@@ -74,6 +74,13 @@ var samples = map[string]sample{
 		edits: []string{"FT.SUGADD KEY new-N 1N PAYLOAD about-N", "FT.SUGADD KEY phrase-N 2 INCR", "FT.SUGDEL KEY phrase-1N"},
 		drain: "FT.SUGDEL KEY phrase-I",
 	},
+	"TSDB-TYPE": {
+		add: "TS.ADD KEY I I.37 CHUNK_SIZE 256 DUPLICATE_POLICY SUM LABELS kind sample number I",
+		edits: []string{
+			"TS.ADD KEY 1N 0.N", "TS.INCRBY KEY 1N", "TS.MADD KEY 2N N KEY 5N N", "TS.DEL KEY 3N 5N", "TS.ALTER KEY LABELS kind sample number N",
+		},
+		drain: "TS.DEL KEY - I",
+	},
 	"stream": {
 		add: "XADD KEY 1-I field value-I",
 		edits: []string{

@@ -40,8 +40,8 @@ func TestToyType(t *testing.T) {
 // A new type takes over names that the product reports as unsupported.
 func TestDeclaredCommandIsNotUnsupported(t *testing.T) {
 	row := stackType(noDefect)
-	row.Commands[0].Name = "TS.ADD"
-	if _, err := fsm.NewWith(withStack(row)).Lookup(call("TS.ADD").Args); err != resp.WrongArity("ts.add") {
+	row.Commands[0].Name = "VADD"
+	if _, err := fsm.NewWith(withStack(row)).Lookup(call("VADD").Args); err != resp.WrongArity("vadd") {
 		t.Errorf("got %v, want an error about the arguments", err)
 	}
 }

@@ -35,9 +35,9 @@ type commandInfo struct {
 	categories spec.Categories // at the newest cluster version
 	former     spec.Categories // below the cluster version since
 	since      uint64
-	module     bool  // Redis implements it in a module
-	parent     int   // index of the parent command, or -1
-	subs       []int // indexes of the subcommands
+	module     uint64 // the cluster version that introduced its module, or 0 if Redis has it in the core
+	parent     int    // index of the parent command, or -1
+	subs       []int  // indexes of the subcommands
 }
 
 // NewCommands builds the table from list, including subcommands. The declarations must be resolved;
@@ -94,7 +94,7 @@ func (c *Commands) add(decl *spec.Command, parent int) int {
 	c.byName[name] = len(c.list)
 	c.list = append(c.list, commandInfo{
 		name: name, id: decl.ID, categories: decl.ACL(), former: decl.At(0).ACL(), since: decl.Recategorized.From,
-		module: decl.Group.Module() != "", parent: parent,
+		module: moduleFrom(decl), parent: parent,
 	})
 	return len(c.list) - 1
 }

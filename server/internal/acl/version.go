@@ -50,15 +50,25 @@ func (u *User) CheckFor(version uint64) error {
 // moduleVersion returns the cluster version that a rule needs to name a module's command or, after "@", its
 // category. It returns 0 for any other name.
 func (c *Commands) moduleVersion(name string) uint64 {
-	var isModule bool
-	if category, ok := strings.CutPrefix(name, "@"); ok {
-		named, _ := spec.CategoryByName(category)
-		isModule = named&spec.ModuleCategories != 0
-	} else if i, ok := c.byName[name]; ok {
-		isModule = c.list[i].module
+	category, isCategory := strings.CutPrefix(name, "@")
+	if i, ok := c.byName[name]; ok && !isCategory {
+		return c.list[i].module
 	}
-	if isModule {
-		return feature.ModuleCategories
+	named, _ := spec.CategoryByName(category)
+	if !isCategory || named&spec.ModuleCategories == 0 {
+		return 0
 	}
-	return 0
+	for i := range c.list {
+		if c.list[i].categories&named != 0 {
+			return c.list[i].module
+		}
+	}
+	return feature.ModuleCategories
+}
+
+func moduleFrom(decl *spec.Command) uint64 {
+	if decl.Group.Module() == "" {
+		return 0
+	}
+	return max(feature.ModuleCategories, decl.ModuleFrom)
 }

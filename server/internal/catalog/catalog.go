@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -18,14 +19,11 @@ const maxPrefixes = 2
 // Commands is an immutable index of the session and data commands.
 type Commands struct {
 	All []spec.Command // sorted by name
-	// Core returns All without the commands that Redis implements in modules.
-	Core func() []spec.Command
-	// Modules holds the sorted names of those modules.
-	Modules []string
 	// Renames is nil unless rename-command is used. It must be set before the first session.
 	Renames *Renames
 	byName  *spec.Table[spec.Command]
 	subs    map[string]*spec.Table[spec.Command] // by upper-case container name
+	offers  sync.Map                             // *Offer by cluster version
 }
 
 // New returns the index of the given session and data commands.
@@ -45,19 +43,46 @@ func New(sessionCommands, dataCommands []spec.Command) *Commands {
 	slices.SortFunc(list, compareNames)
 	c := &Commands{byName: spec.NewTable(list, self), subs: make(map[string]*spec.Table[spec.Command])}
 	c.All = c.byName.All()
-	c.Core = sync.OnceValue(func() []spec.Command {
-		return slices.DeleteFunc(slices.Clone(c.All), func(cmd spec.Command) bool { return cmd.Group.Module() != "" })
-	})
 	for i := range c.All {
-		if module := c.All[i].Group.Module(); module != "" && !slices.Contains(c.Modules, module) {
-			c.Modules = append(c.Modules, module)
-		}
 		if cmd := &c.All[i]; len(cmd.Subcommands) > 0 {
 			c.subs[cmd.Name] = spec.NewTable(slices.Clone(cmd.Subcommands), self)
 		}
 	}
-	slices.Sort(c.Modules)
 	return c
+}
+
+// Offer is what a node describes to clients at a cluster version. Libraries detect a module by looking for it, so
+// it omits the modules whose commands cannot run yet.
+type Offer struct {
+	Commands   []spec.Command // sorted by name
+	Modules    []string       // sorted
+	Categories spec.Categories
+}
+
+// OfferAt returns the Offer of a cluster version. The caller must not modify it.
+func (c *Commands) OfferAt(version uint64) *Offer {
+	if o, ok := c.offers.Load(version); ok {
+		return o.(*Offer)
+	}
+	o := &Offer{Categories: ^spec.ModuleCategories}
+	for _, cmd := range c.All {
+		if OfferedFrom(&cmd) <= version {
+			o.Commands, o.Categories = append(o.Commands, cmd), o.Categories|cmd.ACL()
+			o.Modules = append(o.Modules, cmd.Group.Module())
+		}
+	}
+	slices.Sort(o.Modules)
+	o.Modules = slices.Compact(o.Modules)[1:] // the first is the empty name of the core
+	c.offers.Store(version, o)
+	return o
+}
+
+// OfferedFrom returns the cluster version from which clients are shown a command.
+func OfferedFrom(c *spec.Command) uint64 {
+	if c.Group.Module() == "" {
+		return 0
+	}
+	return max(feature.Documents, feature.Probabilistic, feature.Search, c.ModuleFrom)
 }
 
 // merge returns the session command cmd extended with the subcommands of data, the data command of

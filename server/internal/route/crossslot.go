@@ -73,6 +73,22 @@ func (r *Route) ExplainCrossSlot(decl *spec.Command, err error) error {
 	return hashTags
 }
 
+// linksName stands for the stored compaction rules among the names of commands.
+const linksName = "rules"
+
+// countLinks counts the existing rules that would keep a second group from being added. It visits all keys.
+func (c *Config) countLinks() {
+	count, link := c.Machine.CrossSlotLinks()
+	if count == 0 {
+		return
+	}
+	for range count {
+		c.crossSlot.add(linksName)
+	}
+	c.Log.Warn("compaction rules connect keys of different slots, so no group can be added", "rules", count,
+		"db", link.DB, "key", string(link.From), "other", string(link.To))
+}
+
 // CrossSlotCalls returns this node's counts by command name, since the setting last changed.
 func (r *Route) CrossSlotCalls() map[string]int64 {
 	s := &r.cfg.crossSlot

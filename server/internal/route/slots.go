@@ -37,7 +37,9 @@ func (c *Config) Init() {
 	c.Machine.OnShards(func(_, after *shard.State) { c.slots.set(after) })
 	c.Machine.OnSettings(func(s *system.State) {
 		if mode := s.Setting(system.CrossSlot); c.slots.crossSlot.Swap(mode) != mode {
-			c.crossSlot.reset()
+			if c.crossSlot.reset(); mode == system.CrossSlotCount {
+				go c.countLinks()
+			}
 		}
 		c.slots.routing.Store(s.Effective() >= feature.Routing)
 		c.slots.set(s.Shards())

@@ -79,6 +79,23 @@ browse(settings.url, async ({ page, see, press, go, step }) => {
     await see('here', '.tree');
   });
 
+  await step('a time series', async () => {
+    const start = 1_700_000_000_000;
+    await redis('TS.CREATE', '{m}kwh', 'LABELS', 'site', '<b>north');
+    await redis('TS.CREATE', '{m}hourly');
+    await redis('TS.CREATERULE', '{m}kwh', '{m}hourly', 'AGGREGATION', 'sum', '3600000');
+    for (const [ms, value] of [[0, 3], [1, 5], [7_200_000, -12.5], [7_260_000, -2]]) await redis('TS.ADD', '{m}kwh', `${start + ms}`, `${value}`);
+    await go('#/keys?db=0&key={m}kwh');
+    for (const text of ['3 buckets', '<b>north', '{m}hourly', 'Forever']) await see(text, '.series');
+    await page.locator('.series .chart path.line').waitFor();
+    await page.getByLabel('Aggregation').selectOption('count');
+    await see('count', '.series .legend');
+    await page.getByLabel('Range').selectOption('Last 5 minutes');
+    await see('2 buckets', '.series');
+    await page.locator('.series a').click();
+    for (const text of ['Compaction of', '1 bucket']) await see(text, '.series');
+  });
+
   await step('probabilistic types', async () => {
     for (const [key, commands, texts] of [
       ['bloom', ['BF.RESERVE 0.001 8 NONSCALING', 'BF.MADD a b'], ['25% full', '2 of 8 items', 'does not scale', 'Number of filters']],

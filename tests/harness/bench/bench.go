@@ -35,6 +35,7 @@ type Options struct {
 	Only     []string // names of parts; all if empty
 	// JSONModule and BloomModule are the paths of valkey-json and RedisBloom for the part "documents", or empty.
 	JSONModule, BloomModule string
+	SeriesModule            string // the same for RedisTimeSeries and the part "timeseries"
 	// Without names systems to leave out.
 	Without []string
 	Rounds  int // 0 selects each part's default
@@ -60,6 +61,7 @@ var parts = []part{
 	{"import", "import of that data set from a file, and a restart right afterwards", (*runner).imports},
 	{"density", "resident memory of small hashes, sets, lists, counters and stream entries, compared with Redis 8.8", (*runner).density},
 	{"documents", "JSON documents and Bloom filters on one node, compared with valkey-json and RedisBloom", (*runner).documents},
+	{"timeseries", "time series on one node, compared with RedisTimeSeries", (*runner).timeSeries},
 	{"search", "vector search compared with hnswlib and Redis 8.8's vector sets, and selective queries", (*runner).search},
 	{"cold", "time to the first write after a full restart", (*runner).cold},
 	{"snapshot", "latency of writes while a snapshot is written", (*runner).snapshot},

@@ -16,13 +16,21 @@ import (
 // maxFieldGrowth is the goal for the time of a one-field write at ten times the document size.
 const maxFieldGrowth = 2
 
-// A moduleData is a data set of the "documents" part, with the loads that run on it.
+// A modulePeer is a server with a module, and the tables that compare RaftKV with it.
+type modulePeer struct {
+	system, path, variable string // variable is the name under which make takes the path
+	rates, memory          string
+}
+
+// A moduleData is a data set of a type that Redis has in a module, with the loads that run on it.
 type moduleData struct {
-	what  string
-	bloom bool // the peer is RedisBloom rather than valkey-json
-	fill  iter.Seq[[]string]
-	items int // that fill stores; 0 omits the row for memory
-	loads []moduleLoad
+	what   string
+	module modulePeer
+	bloom  bool // in the part "documents", the peer is RedisBloom rather than valkey-json
+	alone  bool // there is no peer
+	fill   iter.Seq[[]string]
+	items  int // that fill stores; 0 omits the row for memory
+	loads  []moduleLoad
 }
 
 // A moduleLoad is a command whose __rand_int__ is a number below over.
@@ -109,6 +117,10 @@ const (
 func (r *runner) documents(ctx context.Context) error {
 	rates := map[string][]float64{} // RaftKV's last pipelined rates, by load
 	for _, data := range r.Scale.moduleData() {
+		data.module = modulePeer{peers.Valkey9, r.JSONModule, "JSON_MODULE", moduleRates, moduleMemory}
+		if data.bloom {
+			data.module = modulePeer{peers.Redis8, r.BloomModule, "BLOOM_MODULE", moduleRates, moduleMemory}
+		}
 		if err := r.measureModuleData(ctx, data, rates); err != nil {
 			return fmt.Errorf("%s: %w", data.what, err)
 		}
@@ -123,13 +135,12 @@ func (r *runner) documents(ctx context.Context) error {
 func (r *runner) measureModuleData(ctx context.Context, data moduleData, rates map[string][]float64) error {
 	st := &rotation{runner: r, duration: r.Scale.Turn}
 	defer st.close()
-	peer, module, variable := peers.Valkey9, r.JSONModule, "JSON_MODULE"
-	if data.bloom {
-		peer, module, variable = peers.Redis8, r.BloomModule, "BLOOM_MODULE"
-	}
+	peer, module := data.module.system, data.module.path
 	systems := []string{peers.RaftKV, peer}
 	if module == "" {
-		r.noteSkipped("%s with a module in the part documents: %s is not set, so RaftKV is measured alone", peer, variable)
+		r.noteSkipped("%s with a module: %s is not set, so RaftKV is measured alone", peer, data.module.variable)
+	}
+	if module == "" || data.alone {
 		systems = systems[:1]
 	}
 	each := map[string]float64{}
@@ -141,7 +152,7 @@ func (r *runner) measureModuleData(ctx context.Context, data moduleData, rates m
 		each[system] = grown / float64(max(data.items, 1))
 	}
 	if data.items > 0 {
-		r.recordWithRatio(Comparison{Table: moduleMemory, What: data.what + ", bytes each"}, 0, each, peer)
+		r.recordWithRatio(Comparison{Table: data.module.memory, What: data.what + ", bytes each"}, 0, each, peer)
 	}
 	for _, l := range data.loads {
 		for _, pipeline := range l.pipelines {
@@ -151,7 +162,7 @@ func (r *runner) measureModuleData(ctx context.Context, data moduleData, rates m
 				if err != nil {
 					return err
 				}
-				r.recordWithRatio(Comparison{Table: moduleRates, What: fmt.Sprintf("%s, P=%d", l.what, pipeline), Higher: true}, round, perSecond, peer)
+				r.recordWithRatio(Comparison{Table: data.module.rates, What: fmt.Sprintf("%s, P=%d", l.what, pipeline), Higher: true}, round, perSecond, peer)
 				rates[l.what] = append(rates[l.what], perSecond[peers.RaftKV])
 			}
 		}
@@ -207,7 +218,10 @@ func (st *rotation) moduleRound(ctx context.Context, l moduleLoad, pipeline, rou
 			return nil, err
 		}
 		b := load.RedisBenchmark{Addr: addr, Command: l.command, Conns: st.Scale.conns(manyGETs), Pipeline: pipeline, Over: load.Keyspace{Keys: l.over, Size: 1}}
-		const minRequests = 4000 // fewer could end within one tick of redis-benchmark's clock
+		minRequests := 4000 // fewer could end within one tick of redis-benchmark's clock
+		if l.over == 1 {    // such a load reads all of a large value
+			minRequests = 2 * b.Conns
+		}
 		sum, err := b.Run(ctx, minRequests)
 		if err == nil {
 			sum, err = b.Run(ctx, max(minRequests, int(min(sum.PerSecond, 1e7)*st.duration.Seconds())))

@@ -29,6 +29,32 @@ func (g *Generator) sketchWord(name string) string {
 	return g.pick("1", "1", "2", "2", "4", "5", "20", "100", "0", "-1")
 }
 
+// seriesWord generates an argument of a TS command.
+func (g *Generator) seriesWord(name string) string {
+	has := func(part string) bool { return strings.Contains(strings.ToLower(name), part) }
+	switch {
+	case has("filter"):
+		return g.pick("a=1", "a=1", "a=2", "b=(1,2)", "b=", "a!=2")
+	case name == "label":
+		return g.pick("a", "b")
+	case has("aggregator"), name == "reducer":
+		return g.pick("avg", "sum", "min", "last", "count", "std.s", "twa", "countnan")
+	case name == "size":
+		return g.pick("48", "64", "4096")
+	case has("from"):
+		return g.pick("-", "0", "30", "150")
+	case has("totime"):
+		return g.pick("40", "160", "400")
+	case has("timestamp"), name == "ts", has("retention"):
+		return strconv.Itoa(g.IntN(300))
+	case name == "bt", name == "align":
+		return g.pick("-", "+")
+	case name == "value":
+		return g.pick("1", "1", "2", "2", "0.1", "-7e20", "nan")
+	}
+	return g.pick("1", "2", "5", "20")
+}
+
 // documentWord generates an argument of a JSON command.
 func (g *Generator) documentWord(a *spec.Argument) string {
 	switch {

@@ -15,12 +15,12 @@ var kinds = map[spec.Group]string{
 	spec.String: "s", spec.Hash: "h", spec.List: "l", spec.SetGroup: "t", spec.SortedSet: "z", spec.Geo: "z",
 	spec.Bitmap: "s", spec.HyperLogLog: "p", spec.Stream: "x",
 	spec.JSON: "j", spec.Bloom: "b", spec.Cuckoo: "c", spec.CMS: "m", spec.TopK: "o", spec.TDigest: "d",
-	spec.Search: "g",
+	spec.Search: "g", spec.TimeSeries: "e",
 }
 
 // Keys returns all keys that a Generator uses, except the edge cases.
 func Keys() (keys []string) {
-	for _, kind := range []string{"s", "h", "l", "t", "z", "p", "x", "j", "b", "c", "m", "o", "d", "g"} {
+	for _, kind := range []string{"s", "h", "l", "t", "z", "p", "x", "j", "b", "c", "m", "o", "d", "g", "e"} {
 		keys = append(keys, kind+"0", kind+"1", kind+"2", "{a}"+kind, "{b}"+kind)
 	}
 	return append(keys, "", "k\x00")
@@ -31,6 +31,7 @@ var weights = map[string]int{
 	"xadd": 9, "xgroup|create": 3, "xreadgroup": 7, "xclaim": 2, "xautoclaim": 1, "xpending": 1, "xack": 1, "pfadd": 1, "setbit": 2,
 	"xackdel": 1, "xnack": 2, "zadd": 3, "geoadd": 3, "set": 2,
 	"ft.sugadd": 3, "json.set": 8, "cms.initbydim": 1, "topk.reserve": 1, "topk.add": 2, "tdigest.create": 2, "tdigest.add": 4,
+	"ts.add": 8, "ts.createrule": 2,
 }
 
 // AnyKey returns a key that the next commands may use.
@@ -176,6 +177,8 @@ func (g *Generator) word(a *spec.Argument) []byte {
 		return g.extreme()
 	case g.group == spec.JSON:
 		return []byte(g.documentWord(a))
+	case g.group == spec.TimeSeries:
+		return []byte(g.seriesWord(a.Name))
 	case g.isSketch():
 		return []byte(g.sketchWord(a.Name))
 	case a.Type == spec.UnixTime:

@@ -4,11 +4,13 @@ package peer
 
 import (
 	"bytes"
+	"io"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -138,6 +140,17 @@ func (m *Machine) Reload() error {
 	}
 	m.m = fresh
 	return nil
+}
+
+// WriteRDB writes the keys as an RDB file.
+func (m *Machine) WriteRDB(w io.Writer) error {
+	snap := m.m.Snapshot()
+	defer snap.Release()
+	file, err := snap.RDB(rdbfile.Options{Content: rdbfile.Keys})
+	if err == nil {
+		_, err = file.WriteTo(w)
+	}
+	return err
 }
 
 // Specs returns the declarations of all data commands.

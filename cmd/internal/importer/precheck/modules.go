@@ -1,6 +1,8 @@
 package precheck
 
 import (
+	"strings"
+
 	"github.com/raftkv/raftkv/fsm/rdb/indexes"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -24,6 +26,8 @@ func (s *checker) checkModules(n *node) {
 			s.add(action, "Valkey's Bloom module is loaded. It hashes differently from Redis's, so its filters cannot be imported: "+
 				"add their items again.")
 		case name == spec.BloomModule: // configSets covers its settings
+		case name == spec.SeriesModule:
+			s.checkSeriesDefaults(n)
 		case name == spec.SearchModule:
 			s.checkIndexes(n)
 		default:
@@ -53,6 +57,26 @@ func (s *checker) checkIndexes(n *node) {
 			s.add(unchecked, "The search index %s: %v.", escape(name.Text()), err)
 		} else if _, err := x.Normalize(); err != nil {
 			s.add(action, "The search index %s cannot be imported: %s.", escape(name.Text()), escape(err.Error()))
+		}
+	}
+}
+
+// seriesDefaults holds the settings of the time series module that change new series, with the values that RaftKV has.
+var seriesDefaults = [][2]string{
+	{"ts-compaction-policy", ""}, {"ts-duplicate-policy", "block"}, {"ts-retention-policy", "0"},
+	{"ts-ignore-max-time-diff", "0"}, {"ts-ignore-max-val-diff", "0"},
+}
+
+func (s *checker) checkSeriesDefaults(n *node) {
+	for _, setting := range seriesDefaults {
+		v, ok := n.try("CONFIG", "GET", setting[0])
+		if !ok || len(v.Elems) < 2 {
+			s.add(unchecked, "Time series: the module's defaults for new series cannot be read.")
+			return
+		}
+		if value := v.Elems[1].Text(); !strings.EqualFold(value, setting[1]) && strings.Trim(value, "0.") != "" {
+			s.add(action, "%s is %s, and RaftKV has no such setting. Existing series keep their options and rules, "+
+				"but the application must pass them for each new series, also during a live import.", setting[0], escape(value))
 		}
 	}
 }

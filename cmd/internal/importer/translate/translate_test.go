@@ -57,7 +57,7 @@ func TestTranslations(t *testing.T) {
 
 // refused pairs untranslatable commands with the key that their error must name.
 var refused = [][2]string{
-	{"TS.ADD k 1 1", "k"}, {"VADD k VALUES 1 1 e", "k"}, {"ARSET k 1 a", "k"},
+	{"GRAPH.DELETE k", "k"}, {"VADD k VALUES 1 1 e", "k"}, {"ARSET k 1 a", "k"},
 	{"EVAL math.random() 1 k", "k"},
 	{"TRIMSLOTS RANGES 1 0 5", ""}, {"SFLUSH 0 5", ""}, {"CLUSTER FLUSHSLOT 5", ""}, {"RAFT.FENCE SET k v", "k"},
 	{"SET k v NEWER", "k"}, {"SET k", "k"}, {"EXPIRE k 9223372036854775807", "k"}, {"MSETEX 2 a b", ""}, {"MSETEX 1 k v EX", "k"},
@@ -83,7 +83,7 @@ func TestKeys(t *testing.T) {
 	for line, want := range map[string]string{
 		"MSET a 1 b 2": "a b", "MSETEX 2 a 1 b 2 NX": "a b", "BITOP DIFF d a b": "d a b", "XGROUP CREATE x g 0": "x",
 		"LMOVEM a b LEFT LEFT": "a b", "ZMOVE a b MIN": "a b", "ZMOVEMEMBER a b MEMBERS 1 m": "a b",
-		"TS.ADD k 1 1": "k", "FLUSHALL ASYNC": "", "TRIMSLOTS RANGES 1 0 5": "", "": "",
+		"GRAPH.DELETE k": "k", "FLUSHALL ASYNC": "", "TRIMSLOTS RANGES 1 0 5": "", "": "",
 	} {
 		if got := text([]command{Keys(nil, words(line))}); got != want {
 			t.Errorf("%s: got %q, want %q", line, got, want)

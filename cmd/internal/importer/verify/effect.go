@@ -3,9 +3,9 @@ package verify
 import (
 	"bytes"
 	"strconv"
-	"strings"
 
 	"github.com/raftkv/raftkv/cmd/internal/importer/translate"
+	"github.com/raftkv/raftkv/fsm/types/timeseries"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -34,7 +34,7 @@ func effectOf(db int, args [][]byte) (e effect) {
 		e.priority = urgent
 	}
 	name := spec.Upper(args[0])
-	e.series = strings.HasPrefix(name, "TS.")
+	e.series = timeseries.IsCommand(name)
 	switch name {
 	case "LMOVE", "RPOPLPUSH", "SMOVE", "MSET":
 		e.priority = ordinary

@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
+	"github.com/raftkv/raftkv/fsm/types/timeseries"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -86,7 +87,7 @@ func (c *Checker) followLinks(k key, v value) (complete bool) {
 func (c comparer) describeSeries(payload []byte) (description []byte) {
 	defer c.scratch(client.Args("DEL", "k"))
 	c.scratch(append(client.Args("RESTORE", "k", "0"), restorable(payload)))
-	info, err := resp.Parse(c.scratch(client.Args("TS.INFO", "k")))
+	info, err := resp.Parse(c.scratch(client.Args(timeseries.InfoCommand, "k")))
 	if err != nil || info.Err() != nil {
 		return nil
 	}
@@ -94,7 +95,7 @@ func (c comparer) describeSeries(payload []byte) (description []byte) {
 		field, _ := info.Lookup(name)
 		description = fmt.Append(description, field)
 	}
-	samples := c.scratch(client.Args("TS.RANGE", "k", "-", "+"))
+	samples := c.scratch(client.Args(timeseries.RangeCommand, "k", "-", "+"))
 	if len(samples) == 0 || samples[0] != '*' {
 		return nil
 	}

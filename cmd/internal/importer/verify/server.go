@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/types/timeseries"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -205,7 +206,7 @@ func (s *server) readKeys(db int, names []string, bounds *[2]Position) ([]value,
 	var series []int // indexes into names
 	for i := range keys {
 		if s.series[key{db, names[i]}] {
-			commands, series = append(commands, client.Args("TS.INFO", names[i])), append(series, i)
+			commands, series = append(commands, client.Args(timeseries.InfoCommand, names[i])), append(series, i)
 		}
 	}
 	before := s.now()
@@ -239,7 +240,7 @@ func (s *server) readKeys(db int, names []string, bounds *[2]Position) ([]value,
 		if info := replies[2*keys+j]; info.err == nil {
 			values[i].links = parseLinks(info.Value)
 		} else if isSeries(values[i].payload) {
-			values[i].err = s.refuses("TS.INFO", info.err)
+			values[i].err = s.refuses(timeseries.InfoCommand, info.err)
 		}
 	}
 	return values, nil

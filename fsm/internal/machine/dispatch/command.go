@@ -96,10 +96,20 @@ func (c *Command) RunRead(v *keyspace.View, args [][]byte, w *resp.Writer) error
 	return ErrNotARead
 }
 
-// CheckPrefixes returns an error unless p grants the access to indexes that a call needs. c.Prefixes must be set.
+// FindsKeys reports whether a call may use keys that it does not name, so that it needs CheckPrefixes.
+func (c *Command) FindsKeys() bool { return c.Prefixes != nil || c.Query != nil }
+
+// CheckPrefixes returns an error unless p grants the access that a call needs to indexes, or to the keys that
+// it finds. FindsKeys must be true.
 func (c *Command) CheckPrefixes(v *keyspace.View, args [][]byte, p *permission.Permissions) error {
 	if p == nil {
 		return nil
+	}
+	if c.Query != nil {
+		if p.AllowsPrefixes(c.Spec(), args, []string{""}, permission.Reading) {
+			return nil
+		}
+		return c.Query.Authorize(v, args, func(key []byte) bool { return p.AllowsRead(c.Spec(), args, key) })
 	}
 	prefixes, need := c.Prefixes(v, args)
 	if !p.AllowsPrefixes(c.Spec(), args, prefixes, need) {

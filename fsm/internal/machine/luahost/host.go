@@ -170,7 +170,7 @@ func (h *host) checkAllowed(c *dispatch.Command, args [][]byte, f script.Flags) 
 			return h.perms.decoded.InScript(d, c.Spec(), args)
 		}
 	}
-	if c.Prefixes != nil {
+	if c.FindsKeys() {
 		if err := c.CheckPrefixes(h.view(), args, h.perms.decoded); err != nil {
 			if o := h.observer(); o != nil {
 				o.Refused(args)

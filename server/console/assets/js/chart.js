@@ -6,6 +6,8 @@ import { clock, max, minute } from './format.js';
 const height = 168;
 const margin = { top: 12, right: 4, bottom: 24, left: 58 };
 
+const recentTimes = { ticks: timeTicks, tickLabel: minute, label: clock };
+
 export class Chart {
   #data = null;
   #cursor = null; // a time, so that the read-out stays on its sample while the chart scrolls
@@ -15,9 +17,12 @@ export class Chart {
   #readout = h('.sr-only', { 'aria-live': 'polite' });
   #frame;
 
-  /** format labels values. If binary is set, the axis steps in powers of two. */
-  constructor({ title, note, format, binary, signal }) {
-    Object.assign(this, { format, binary });
+  /**
+   * format labels values. If binary is set, the axis steps in powers of two. timeAxis places and
+   * labels times, and by default suits the last hours.
+   */
+  constructor({ title, note, format, binary, signal, timeAxis = recentTimes }) {
+    Object.assign(this, { format, binary, timeAxis });
     this.#frame = h('.chart-frame', {
       tabindex: 0,
       role: 'application',
@@ -45,7 +50,10 @@ export class Chart {
   #point(event) {
     const { left, width } = this.#frame.getBoundingClientRect();
     const fraction = (event.clientX - left - margin.left) / (width - margin.left - margin.right);
-    if (this.#data) this.#moveTo(Math.round(fraction * (this.#data.times.length - 1)));
+    if (!this.#data) return;
+    const { times } = this.#data;
+    const distances = times.map((time) => Math.abs(time - times[0] - fraction * (times.at(-1) - times[0])));
+    this.#moveTo(distances.indexOf(Math.min(...distances)));
   }
 
   #key(event) {
@@ -58,7 +66,7 @@ export class Chart {
     event.preventDefault();
     this.#moveTo(to);
     const i = times.indexOf(this.#cursor);
-    if (i >= 0) this.#readout.textContent = `${clock(times[i])}: ${series.map((s) => `${s.name} ${this.#label(s.values[i])}`).join(', ')}`;
+    if (i >= 0) this.#readout.textContent = `${this.timeAxis.label(times[i])}: ${series.map((s) => `${s.name} ${this.#label(s.values[i])}`).join(', ')}`;
   }
 
   #moveTo(index) {
@@ -76,19 +84,19 @@ export class Chart {
     if (!this.#data || !width) return;
     const { times, series, marks } = this.#data;
     const [start, end] = [times[0], times.at(-1)];
-    const ticks = valueTicks(max(series, (s) => max(s.values)), this.binary);
+    const ticks = valueTicks(-max(series, (s) => max(s.values, (v) => -v)), max(series, (s) => max(s.values)), this.binary);
     const [right, bottom] = [width - margin.right, height - margin.bottom];
-    const x = (time) => +(margin.left + (time - start) / (end - start) * (right - margin.left)).toFixed(1);
-    const y = (value) => +(bottom - value / ticks.at(-1) * (bottom - margin.top)).toFixed(1);
+    const x = (time) => +(margin.left + (end > start ? (time - start) / (end - start) : 0.5) * (right - margin.left)).toFixed(1);
+    const y = (value) => +(bottom - (value - ticks[0]) / (ticks.at(-1) - ticks[0]) * (bottom - margin.top)).toFixed(1);
     const vertical = (kind, time) => svg(`path.${kind}`, { d: `M${Math.round(x(time)) + 0.5} ${margin.top}V${bottom}` });
     const at = times.indexOf(this.#cursor);
     patch(this.#plot,
       ticks.map((value) => [
         svg('path', { class: value ? 'grid' : 'axis', d: `M${margin.left} ${Math.round(y(value)) + 0.5}H${right}` }),
         svg('text', { x: margin.left - 8, y: y(value) + 4, 'text-anchor': 'end' }, value ? this.format(value) : '0')]),
-      timeTicks(start, end, (right - margin.left) / 64).filter((time) => x(time) < width - 16).map((time) => [
+      this.timeAxis.ticks(start, end, (right - margin.left) / 64).filter((time) => x(time) < width - 16).map((time) => [
         svg('path.axis', { d: `M${Math.round(x(time)) + 0.5} ${bottom}v4` }),
-        svg('text', { x: x(time), y: height - 5, 'text-anchor': 'middle' }, minute(time))]),
+        svg('text', { x: x(time), y: height - 5, 'text-anchor': 'middle' }, this.timeAxis.tickLabel(time))]),
       marks.filter((time) => time >= start).map((time) => vertical('mark', Math.min(time, end))),
       series.map((s) => svg('g', { class: s.color }, runs(s.values).map((run) => {
         const line = `M${run.map((i) => `${x(times[i])} ${y(s.values[i])}`).join('L')}`;
@@ -103,7 +111,7 @@ export class Chart {
 
     const entry = (s, value) => h('li', h('span.swatch', { class: `${s.color}${s.dashed ? ' dashed' : ''}` }), h('span', s.name), h('b', this.#label(value)));
     patch(this.#legend, series.map((s) => entry(s, s.values.at(-1) ?? s.values.at(-2))));
-    patch(this.#tooltip, at >= 0 && [h('time', clock(times[at])), h('ul', series.map((s) => entry(s, s.values[at])))]);
+    patch(this.#tooltip, at >= 0 && [h('time', this.timeAxis.label(times[at])), h('ul', series.map((s) => entry(s, s.values[at])))]);
     if (at >= 0) {
       const flip = x(times[at]) > width / 2;
       this.#tooltip.style.left = `${x(times[at]) + (flip ? -12 - this.#tooltip.offsetWidth : 12)}px`;
@@ -122,11 +130,14 @@ function runs(values) {
   return all;
 }
 
-function valueTicks(largest, binary) {
-  const rough = (largest || 4) / 4;
+/** valueTicks returns round values that cover smallest, which is not positive, and largest, which is not negative. */
+function valueTicks(smallest, largest, binary) {
+  const top = smallest || largest ? largest : 4;
+  const rough = top / 4 - smallest / 4;
   const power = 10 ** Math.floor(Math.log10(rough));
   const step = binary ? 2 ** Math.ceil(Math.log2(rough)) : power * [1, 2, 2.5, 5, 10].find((n) => n * power >= rough * 0.999);
-  return Array.from({ length: Math.ceil((largest || 4) / step) + 1 }, (_, i) => i * step);
+  const first = Math.floor(smallest / step);
+  return Array.from({ length: Math.ceil(top / step) - first + 1 }, (_, i) => (first + i) * step);
 }
 
 function timeTicks(start, end, limit) {

@@ -63,6 +63,7 @@ func parse() (*settings, error) {
 	flag.IntVar(&keys, "keys", 0, "number of keys in the bulk part (default: 3000000)")
 	flag.StringVar(&s.Slow, "slow", "", "the same binary, built with the tag slowdisk")
 	flag.StringVar(&s.JSONModule, "json-module", "", "absolute path of valkey-json's library, for the part documents")
+	flag.StringVar(&s.SeriesModule, "series-module", "", "absolute path of RedisTimeSeries's library, for the part timeseries")
 	flag.StringVar(&s.BloomModule, "bloom-module", "", "absolute path of RedisBloom's library, for the part documents")
 	flag.DurationVar(&long, "long", 0, "duration of each load (default: 350ms for requests, 1s for throughput, otherwise 1.5s)")
 	flag.StringVar(&only, "only", "", "comma-separated parts to run:\n"+list())

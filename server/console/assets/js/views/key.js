@@ -9,11 +9,12 @@ import { icon } from '../icons.js';
 import { badge, button, bytesText, copy, empty, failure, iconButton, keyLink, loading, toast } from '../ui.js';
 import { collections, collectionValue } from './collections.js';
 import { documentType, documentValue } from './document.js';
+import { seriesType, seriesValue } from './series.js';
 import { sketches, sketchValue } from './sketches.js';
 import { stringValue } from './string.js';
 
 /** typeLabel returns a readable name for a reply of TYPE. */
-export const typeLabel = (type) => (type === documentType ? 'json' : sketches[type]?.label ?? type);
+export const typeLabel = (type) => ({ [documentType]: 'json', [seriesType]: 'timeseries' })[type] ?? sketches[type]?.label ?? type;
 
 export function keyDetail({ db, key, onListChange }) {
   const head = h('header.key-head');
@@ -43,6 +44,7 @@ export function keyDetail({ db, key, onListChange }) {
     if (facts?.type === 'string') fill(body, stringValue({ db, key, onChange: refreshHead }));
     else if (collections[facts?.type]) fill(body, collectionValue({ db, key, type: facts.type, onChange: refreshHead }));
     else if (facts?.type === documentType) fill(body, documentValue({ db, key, onChange: refreshHead }));
+    else if (facts?.type === seriesType) fill(body, seriesValue({ db, key }));
     else if (sketches[facts?.type]) fill(body, sketchValue({ db, key, type: facts.type }));
     else if (facts) fill(body, h('p', `The console cannot show a value of the type ${facts.type}.`));
   }

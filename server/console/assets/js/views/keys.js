@@ -13,6 +13,7 @@ import { documentType, jsonField } from './document.js';
 import { bytesField } from './editor.js';
 import { keyDetail, typeLabel } from './key.js';
 import { isLiteral, pager, scanPage } from './pager.js';
+import { seriesType } from './series.js';
 import { sketches } from './sketches.js';
 
 const types = ['string', 'hash', 'list', 'set', 'zset', 'stream', documentType]; // those that the console can create
@@ -25,7 +26,7 @@ export function keys({ state, onQuery }) {
   const rows = h('.key-rows', { onkeydown: moveFocus });
   const footer = h('div');
   const pattern = input(state.pattern, { type: 'search', placeholder: 'Pattern: user:*', 'aria-label': 'Key pattern' });
-  const type = h('select.input', { 'aria-label': 'Type', onchange: () => search() }, h('option', { value: '' }, 'All types'), [...types, ...Object.keys(sketches)].map(typeOption));
+  const type = h('select.input', { 'aria-label': 'Type', onchange: () => search() }, h('option', { value: '' }, 'All types'), [...types, seriesType, ...Object.keys(sketches)].map(typeOption));
   const database = databaseSelect((db) => { location.hash = `#/keys?db=${db}`; });
 
   const highlight = () => {

@@ -1,0 +1,143 @@
+// Package timeseries is the type of time series, with the TS commands of Redis 8.8. See DESIGN.md.
+package timeseries
+
+import (
+	"encoding/binary"
+
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/datatype"
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/rdb"
+	"github.com/raftkv/raftkv/fsm/types/timeseries/gorilla"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// TypeID is the type's number in snapshots.
+const TypeID keyspace.Type = 13
+
+// Type returns the type's row of the table.
+func Type() datatype.Type {
+	newLoader := func(ws *dict.Workspace) keyspace.Loader { return &loader{ws: ws} }
+	commands := []command.Command{
+		declCreate, declAlter, declCreateRule, declDeleteRule,
+		declAdd, declMAdd, declIncrBy, declDecrBy, declDel,
+		declGet, declInfo, declRange, declRevRange,
+		declQueryIndex, declMGet, declMRange, declMRevRange,
+	}
+	return datatype.Type{
+		Storage: keyspace.Storage{
+			ID: TypeID, Name: moduleName, KeepEmpty: true,
+			New:              func(ws *dict.Workspace) keyspace.Collection { return &Series{settings: defaults, ws: ws} },
+			NewLoader:        newLoader,
+			NewArrivalLoader: func(ws *dict.Workspace, _ int64) keyspace.Loader { return newLoader(ws) },
+			NewValidator:     func(dict.Hasher) keyspace.Validator { return new(validator) },
+		},
+		From:     feature.TimeSeries,
+		Commands: command.WithEach(commands, func(c *command.Command) { c.Group, c.ModuleFrom = spec.TimeSeries, feature.TimeSeries }),
+		Kind:     rdb.Module, Module: moduleName, Restore: restore, Estimate: estimate,
+	}
+}
+
+type sample = gorilla.Sample
+
+// Series is the value of a key. Call touch before changing any field.
+type Series struct {
+	settings
+	labels keyspace.Labels
+	links  *links // nil unless the series has rules or a source
+
+	// head is the newest chunk, and is empty only if the series is. sealed holds the others by their first times, and
+	// is nil if there are none.
+	head       gorilla.Encoder
+	sealed     *dict.Table
+	sealedSize int
+	count      int // of the stored samples, some of which may be older than the retention
+
+	ws      *dict.Workspace
+	log     *dict.UndoLog
+	logMark uint64
+}
+
+// seriesOverhead is the memory of a Series.
+const seriesOverhead = 208
+
+// touch saves the fields of s in the undo log. The table logs its own changes.
+func (s *Series) touch() {
+	if s.log.FirstChange(&s.logMark) {
+		old := *s
+		s.links = s.links.clone()
+		s.log.Charge(seriesOverhead + s.head.StreamLen() + s.links.size())
+		s.log.OnUndo(func() { *s = old })
+	}
+}
+
+// Type implements keyspace.Value.
+func (s *Series) Type() keyspace.Type { return TypeID }
+
+// Len implements keyspace.Collection.
+func (s *Series) Len() int { return s.count }
+
+// Labels implements keyspace.Labeled.
+func (s *Series) Labels() keyspace.Labels { return s.labels }
+
+// Size implements keyspace.Value.
+func (s *Series) Size() int {
+	return seriesOverhead + len(s.labels) + keyspace.LabelCost*s.labels.Len() + s.links.size() + s.head.StreamLen() + s.sealedSize
+}
+
+// Overhead implements keyspace.Value.
+func (s *Series) Overhead(samples int) int {
+	const tableHeader = 176
+	overhead := s.head.Spare() + dict.Slack(s.labels)
+	if s.sealed != nil {
+		overhead += tableHeader + s.sealed.Footprint(samples) - s.sealedSize
+	}
+	return overhead
+}
+
+// Clone implements keyspace.Value.
+func (s *Series) Clone() keyspace.Value {
+	clone := *s
+	clone.head, clone.links, clone.log, clone.logMark = s.head.Fork(), s.links.clone(), nil, 0
+	if s.sealed != nil {
+		clone.sealed = s.sealed.Fork()
+	}
+	return &clone
+}
+
+// CloneCost implements keyspace.Value.
+func (s *Series) CloneCost() (steps, bytes int) {
+	const headerSteps = 10
+	bytes = seriesOverhead + s.head.StreamLen() + s.links.size()
+	return headerSteps + command.CopySteps(bytes), bytes
+}
+
+// Track implements keyspace.Value.
+func (s *Series) Track(log *dict.UndoLog) {
+	s.log = log
+	s.sealed.Track(log)
+}
+
+// Encoding implements datatype.Value.
+func (s *Series) Encoding(*keyspace.View) string { return "raw" }
+
+// Digest implements datatype.Value. Although Redis ignores the contents, it covers all that DUMP holds and a query can see.
+func (s *Series) Digest(v *keyspace.View, digest *datatype.Digest) {
+	const objModule = 5
+	digest.MixNumber(objModule)
+	digest.MixChunks(func(write func([]byte)) {
+		b := append(s.settings.appendTo(nil), s.labels...)
+		write(b)
+		r := reader{series: s, view: v}
+		r.scan(allTime, false, func(samples []sample) bool {
+			b = b[:0]
+			for _, x := range samples {
+				b = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, uint64(x.Time)), gorilla.Bits(x.Value))
+			}
+			write(b)
+			return true
+		})
+	})
+}

@@ -1,0 +1,188 @@
+// Package gather runs a read that names no keys in every group of a sharded cluster. It knows no command: the state
+// machine computes each group's part, and merges the parts.
+//
+// The client's node answers for its own group, and asks the leaders of the others, each of which runs its own barrier.
+// The result thus has every earlier write, but is no snapshot across groups.
+package gather
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
+)
+
+const (
+	// settleTimeout is how long a read is repeated while the groups' slots do not fit together.
+	settleTimeout = 5 * time.Second
+	maxBackoff    = 100 * time.Millisecond
+	// callTimeout is how long another group may take for its part.
+	callTimeout = time.Minute
+	// maxPart leaves room in a message for the part's slots.
+	maxPart = api.MaxQuery - 256<<10
+)
+
+const (
+	errUnsettled resp.Error = "TRYAGAIN Some slots are moving or have no active group"
+	errTooLarge  resp.Error = "ERR the result of one group exceeds 31 MiB; ask for fewer keys or a shorter range"
+)
+
+// Cluster is this node's Raft group.
+type Cluster interface {
+	// FollowerBarrier waits until this node has applied everything acknowledged before the call, and returns the
+	// leader's clock.
+	FollowerBarrier(ctx context.Context) (now int64, err error)
+	// Tick waits until log time has reached now.
+	Tick(ctx context.Context, now int64) error
+}
+
+// A Gatherer asks the groups for their parts, and answers for this node's group. It is safe for concurrent use.
+type Gatherer struct {
+	machine *fsm.Machine
+	cluster Cluster
+	groups  api.Groups
+}
+
+// New returns a Gatherer that answers other groups from now on.
+func New(m *fsm.Machine, cluster Cluster, groups api.Groups) *Gatherer {
+	g := &Gatherer{m, cluster, groups}
+	topic.HandleGroups(groups, g.serve)
+	return g
+}
+
+// A Request is an authorized call. The field names of Request and response are part of the wire format.
+type Request struct {
+	DB          int
+	Args        [][]byte
+	Permissions []byte // as in entry.Caller; each group checks the keys that it finds
+}
+
+// A response has a part, or the command's error.
+type response struct {
+	Part  fsm.Part
+	Error resp.Error
+}
+
+var topic = api.NewTopic[Request, response]("gather", api.Gob{})
+
+// Gather returns parts that cover every slot exactly once. The caller has run a read barrier, whose result is now.
+func (g *Gatherer) Gather(ctx context.Context, r Request, now int64) ([][]byte, error) {
+	var deadline time.Time
+	for backoff := time.Millisecond; ; backoff = min(2*backoff, maxBackoff) {
+		parts, err := g.try(ctx, r, now)
+		if !errors.Is(err, errUnsettled) {
+			return parts, err
+		}
+		if deadline = cmp.Or(deadline, time.Now().Add(settleTimeout)); time.Now().After(deadline) {
+			return nil, err
+		}
+		if time.Until(deadline) < settleTimeout/2 { // a hold lasts seconds, so it is the last resort
+			g.groups.HoldMoves(api.CountHold)
+		}
+		if sleep.For(ctx, backoff); ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func (g *Gatherer) try(ctx context.Context, r Request, now int64) (parts [][]byte, _ error) {
+	state := g.machine.Shards()
+	if state == nil {
+		return nil, errUnsettled
+	}
+	responses, errs := make([]response, len(state.Groups)), make([]error, len(state.Groups))
+	var wg sync.WaitGroup
+	for i, group := range state.Groups {
+		wg.Go(func() {
+			if group.Name == state.Self {
+				responses[i], errs[i] = g.read(ctx, r, now)
+			} else {
+				responses[i], errs[i] = g.ask(ctx, group.Name, r)
+			}
+		})
+	}
+	wg.Wait()
+	var slots []shard.Range
+	for _, each := range responses {
+		if each.Error != "" {
+			return nil, each.Error
+		}
+		if len(each.Part.Slots) > 0 {
+			parts, slots = append(parts, each.Part.Data), append(slots, each.Part.Slots...)
+		}
+	}
+	if !coverOnce(slots) { // a group that does not answer matters only if it has slots
+		return nil, cmp.Or(cmp.Or(errs...), error(errUnsettled))
+	}
+	return parts, nil
+}
+
+func (g *Gatherer) ask(ctx context.Context, group string, r Request) (response, error) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	answer, err := topic.Call(ctx, g.groups.Call, group, r)
+	if errors.Is(err, api.ErrUnknownOutcome) && ctx.Err() == nil { // its leader may have failed, and a read can be repeated
+		answer, err = topic.Call(ctx, g.groups.Call, group, r)
+	}
+	if err != nil {
+		return response{}, &api.SlotDownError{Reason: "The query needs every group: " + err.Error()}
+	}
+	return answer, nil
+}
+
+// serve answers a node of another group.
+func (g *Gatherer) serve(ctx context.Context, r Request) (response, error) {
+	if len(r.Args) == 0 {
+		return response{}, errors.New("malformed request")
+	}
+	now, err := g.cluster.FollowerBarrier(ctx)
+	if err != nil {
+		return response{}, err
+	}
+	answer, err := g.read(ctx, r, now)
+	if len(answer.Part.Data) > maxPart {
+		return response{Error: errTooLarge}, nil
+	}
+	return answer, err
+}
+
+// read computes this group's part.
+func (g *Gatherer) read(ctx context.Context, r Request, now int64) (response, error) {
+	if g.machine.NeedsUpgrade(r.Args) { // another group has finalized an upgrade first
+		return response{}, nil
+	}
+	cmd := entry.Command{Args: r.Args, Caller: &entry.Caller{Permissions: r.Permissions}}
+	for range 3 { // one Tick is enough unless a snapshot is installed in between
+		switch part, err := g.machine.ReadPart(r.DB, &cmd, now); {
+		case err == nil:
+			return response{Part: part}, nil
+		case !errors.Is(err, fsm.ErrTickNeeded):
+			return response{Error: resp.Error(err.Error())}, nil
+		}
+		if err := g.cluster.Tick(ctx, now); err != nil {
+			return response{}, err
+		}
+	}
+	return response{}, api.ErrOverloaded
+}
+
+func coverOnce(slots []shard.Range) bool {
+	slices.SortFunc(slots, func(a, b shard.Range) int { return a.First - b.First })
+	next := 0
+	for _, r := range slots {
+		if r.First != next {
+			return false
+		}
+		next = r.Last + 1
+	}
+	return next == resp.Slots
+}
