@@ -7,9 +7,9 @@ import (
 // Policy decides when a snapshot is due, based on how many bytes of entries a restart would replay.
 type Policy struct {
 	// Under load, a snapshot is due once the entries applied since the previous snapshot add up to
-	// half its size, clamped to [MinBytes, MaxBytes]. That keeps both write amplification and
-	// replay time proportional to the state. Replaying is a few times slower than loading a
-	// snapshot of the same size. Policy.limit describes the exceptions.
+	// half its size, clamped to [MinBytes, MaxBytes], but to at least a quarter of it. That bounds
+	// write amplification, and keeps replay time proportional to the state. Replaying is a few times
+	// slower than loading a snapshot of the same size. Policy.limit describes the exceptions.
 	MinBytes, MaxBytes int64
 	// The policy is evaluated once per Tick. Once the node has been nearly idle for Ticks
 	// consecutive evaluations, the threshold drops to Idle bytes or a sixteenth of the previous
@@ -37,7 +37,9 @@ func (c *Policy) weight(size int, took time.Duration) int64 {
 
 // threshold returns the bytes after which a snapshot is due under load. size is the previous
 // snapshot's size.
-func (c *Policy) threshold(size int64) int64 { return max(c.MinBytes, min(size/2, c.MaxBytes)) }
+func (c *Policy) threshold(size int64) int64 {
+	return max(c.MinBytes, min(size/2, c.MaxBytes), size/4)
+}
 
 // logGrowth describes the entries applied since the previous snapshot, in bytes.
 type logGrowth struct {
