@@ -30,7 +30,7 @@ import (
 //
 // Batch memory is reused, to catch a Machine that retains it. The cluster version may rise during
 // the run, and wall clocks move in both directions. Snapshots taken along the way must be unchanged
-// at the end.
+// at the end. With every other seed of the newest version, the follower's values go cold at random.
 func FuzzReplicasAgree(f *testing.F) {
 	for seed := range uint64(8) {
 		f.Add(seed, uint8(60), uint8(seed*7))
@@ -41,6 +41,10 @@ func FuzzReplicasAgree(f *testing.F) {
 		found := &entry.Batch{Version: feature.Newest, Proposals: []entry.Proposal{
 			{System: true, Commands: []entry.Command{system.ClusterInit("agree"), system.ClusterVersion(versionOf(seed))}},
 		}}
+		if seed%4 == 2 {
+			other.Machine, _ = tiered(t)
+			found.Proposals[0].Commands = append(found.Proposals[0].Commands, allowCold)
+		}
 		var kept []keptSnapshot
 		for i := range int(entries) + 1 {
 			at := Position{Index: uint64(i + 1), Term: uint64(i/10 + 1)}
@@ -90,6 +94,9 @@ func (f *follower) apply(t *testing.T, at Position, data []byte) {
 	for i := range data {
 		data[i] = '?'
 	}
+	if f.spiller != nil && b.ID%3 == 0 {
+		spillAll(f.Machine)
+	}
 }
 
 func applyBoth(t *testing.T, at Position, b *entry.Batch, whole *Machine, other *follower) {
@@ -128,7 +135,7 @@ func restartFollower(t *testing.T, whole, follower *Machine) *Machine {
 	if _, err := validated.WriteValidated(io.Discard); err != nil {
 		t.Fatal(err)
 	}
-	fresh := New()
+	fresh := follower.NewEmpty()
 	if err := fresh.Restore(bytes.NewReader(data)); err != nil {
 		t.Fatal(err)
 	}

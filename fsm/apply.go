@@ -37,6 +37,10 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	if replies != nil && len(replies) != len(b.Proposals) {
 		panic(fmt.Sprintf("fsm: got %d reply writers for %d proposals", len(replies), len(b.Proposals)))
 	}
+	if m.spiller != nil {
+		m.spiller.KeepUp()
+		m.warm(b.Proposals)
+	}
 	m.mu.Lock()
 	before := m.advance(at)
 	a := m.newApplier(at, b, replies, before)

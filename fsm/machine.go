@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/machine/once"
 	"github.com/raftkv/raftkv/fsm/internal/machine/pressure"
 	"github.com/raftkv/raftkv/fsm/internal/machine/readlock"
+	"github.com/raftkv/raftkv/fsm/internal/machine/spill"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/script"
@@ -36,6 +37,9 @@ type Machine struct {
 	status   status                 // has its own lock
 	nextSeed func() uint64          // status.nextSeed, bound once to avoid an allocation per read
 	pressure pressure.SnapshotGuard // its methods say which lock they need
+
+	tiering *Tiering       // nil unless values may go cold; see SetTiering
+	spiller *spill.Spiller // set along with tiering; has its own lock
 
 	mu readlock.Lock[readState] // guards the fields below
 
@@ -109,6 +113,7 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	m.keys, m.scriptMark = keys, 0
 	m.group.Attach(keys, state.Shards())
 	m.keys.Configure(state)
+	m.keys.EnableTiering(m.tiering)
 	m.keys.SetInlineSizes(state.Effective() >= feature.InlineSizes)
 	m.keys.SetAccessLog(m.access)
 	m.keys.OnCopy(m.pressure.CountWrite)
@@ -143,6 +148,9 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 		at: at, now: now, wallOffset: m.keys.WallOffset(), due: due, hasDue: ok,
 		bytes: m.keys.Bytes(), evictedBytes: m.evictedBytes, system: state, scripts: m.scripts.Cache.Registry,
 		hasGarbage: m.keys.HasGarbage(), changes: int64(m.counts.Changes), catalog: m.keys.Catalog(),
+	}
+	if m.spiller != nil {
+		m.spiller.Publish(m.keys)
 	}
 	old, oldCatalog := m.status.current.system, m.status.current.catalog
 	m.status.mu.Lock()

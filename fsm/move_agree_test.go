@@ -15,7 +15,7 @@ import (
 
 // FuzzMovesAgree passes slots among three groups with different log times, while random commands run. The groups
 // must answer as a single Machine does. Followers are restored from snapshots and promoted at random, and must
-// stay identical to their leaders.
+// stay identical to their leaders. With odd seeds, the groups' values go cold at random.
 func FuzzMovesAgree(f *testing.F) {
 	for seed := range uint64(tier.Size(2, 24)) {
 		f.Add(seed)
@@ -23,6 +23,9 @@ func FuzzMovesAgree(f *testing.F) {
 	f.Fuzz(func(t *testing.T, seed uint64) {
 		z := &moveFuzzer{moveRig: newMoveRig(t), gen: newGenerator(seed)}
 		z.single = z.newGroup(shard.Home, 0)
+		if seed%2 == 1 {
+			z.enableTiering()
+		}
 		for range 4000 {
 			z.act()
 		}
@@ -52,6 +55,15 @@ type moveFuzzer struct {
 	steps  []func() // what remains of the move
 }
 
+func (z *moveFuzzer) enableTiering() {
+	for _, g := range z.groups {
+		g.m.SetTiering(new(memoryStore).tiering(z.t))
+		g.follower.SetTiering(new(memoryStore).tiering(z.t))
+		g.system(allowCold)
+	}
+	z.single.system(allowCold)
+}
+
 func (z *moveFuzzer) act() {
 	switch g, n := z.groups[z.gen.IntN(len(z.groups))], z.gen.IntN(200); {
 	case n < 40:
@@ -65,6 +77,8 @@ func (z *moveFuzzer) act() {
 		}
 	case n < 53:
 		z.compareKeys()
+	case n < 70 && g.m.spiller != nil:
+		spillAll(g.m)
 	default:
 		z.runCommand()
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/memo"
 	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
@@ -48,8 +49,13 @@ func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 // schedule runs p, after waiting for the ReadScheduler if p is likely to take long.
 func (r *reader) schedule(p *entry.Proposal, now int64) error {
 	scheduler := r.m.mu.Scheduler
-	r.mustBeShort = scheduler != nil
-	if err := r.run(p, now); err == nil || !errors.Is(err, errLongRead) {
+	r.mustBeShort, r.defersCold = scheduler != nil, r.m.hasColdValues() && onlyCommands(p)
+	err := r.run(p, now)
+	if r.defersCold = false; !r.cold.Empty() {
+		r.cold.Load() // without a view, which a writer would wait for
+		err = r.run(p, now)
+	}
+	if err == nil || !errors.Is(err, errLongRead) {
 		return err
 	}
 	scheduler.BeginLong() // wait without a view, which would pin memory
@@ -60,6 +66,9 @@ func (r *reader) schedule(p *entry.Proposal, now int64) error {
 
 // errLongRead means that a read must wait for the ReadScheduler.
 var errLongRead = errors.New("the read is likely to take long")
+
+// errColdValues means that a read must run again after reader.cold has been loaded.
+var errColdValues = errors.New("the read needs cold values")
 
 // readState is what a read needs besides the keys, as of one log position.
 type readState struct {
@@ -88,6 +97,9 @@ type reader struct {
 	tickNeeded bool
 	// mustBeShort makes the read fail with errLongRead if it is likely to take long.
 	mustBeShort bool
+	// defersCold makes the read fail with errColdValues if it needs values from disk, and collects them in cold.
+	defersCold bool
+	cold       cold.Reads
 
 	hits, misses uint64
 	missed       []Notification // keymiss notifications, if enabled
@@ -148,7 +160,9 @@ func (r *reader) run(p *entry.Proposal, now int64) error {
 		r.client = p.Client
 		err = r.runCommands(p, mark)
 	}
-	if err == nil && r.tickNeeded {
+	if !r.cold.Empty() {
+		err = errColdValues
+	} else if err == nil && r.tickNeeded {
 		err = ErrTickNeeded
 	}
 	if err != nil {
@@ -246,6 +260,9 @@ func (r *reader) runCommands(p *entry.Proposal, start int) error {
 					return errLongRead
 				}
 			}
+			if r.defersCold {
+				v.Cold = r.coldReadsFor(c)
+			}
 			began := r.m.timer.Start(c, &p.Commands[i])
 			if c.Script != nil {
 				err = r.runScript(c, &p.Commands[i])
@@ -284,7 +301,9 @@ func (r *reader) isLong(p *entry.Proposal, from int) bool {
 		case err != nil || c.Fast || !keyspace.IsDBNumber(p.DBOf(i)):
 		case c.Read != nil:
 			v.Reset(r.shared.Keys.Space(), p.DBOf(i), r.at)
-			v.ClusterVersion = r.version()
+			if v.ClusterVersion = r.version(); r.defersCold {
+				v.Cold = r.coldReadsFor(c)
+			}
 			visits += c.Visits(v, cmd.Args)
 		case cmd.Caller != nil:
 			visits += int(cmd.Caller.Cost) * visitsPerMicro

@@ -133,7 +133,7 @@ func (m *Machine) Digest() [32]byte {
 // Restore replaces the state, including position and clock, with the snapshot in r. The old state
 // stays in use until the whole snapshot has been read and verified.
 func (m *Machine) Restore(r io.Reader) error {
-	loaded, err := snapshot.Read(r, m.types.Storage())
+	loaded, err := snapshot.ReadTiered(r, m.types.Storage(), m.tiering)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (m *Machine) UsedDatabases() []int {
 func (m *Machine) Footprint() (bytes int64, f keyspace.Footprint) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.keys.Bytes(), m.keys.Footprint()
+	return m.keys.Bytes() - m.ColdBytes(), m.keys.Footprint()
 }
 
 // ScriptStats describes the cached scripts and functions. All fields but Evicted are equal on every

@@ -127,6 +127,9 @@ func (s *Server) proposeInitialSettings() {
 	if n := s.shared.ConfiguredDatabases(); n > s.shared.Machine.Databases() {
 		s.background(func() { s.proposeInitialSetting(system.Value{Name: system.Databases, N: int64(n)}) })
 	}
+	if s.shared.Machine.TieringStats().Enabled {
+		s.background(func() { s.proposeInitialSetting(system.Value{Name: system.ColdValues, N: 1}) })
+	}
 	for _, v := range s.commands.InitialSettings() {
 		if s.shared.Machine.CheckSupported(system.SettingsSet(v).Args) != nil { // must not hold up the others
 			s.background(func() { s.proposeInitialSetting(v) })

@@ -32,6 +32,7 @@ const (
 	RecoveryPointFile = "recovery-point.json"
 	UsersFile         = "users.json" // written by server/users
 	SearchDir         = "search"     // written by server/search
+	ColdDir           = "cold"       // written by cluster/coldstore
 	DumpFile          = "dump.rdb"   // written by SAVE
 	VoteFile          = "vote.db"
 	SnapshotDir       = "snapshots"

@@ -24,7 +24,7 @@ type Book struct{ fs.FS }
 var readingOrder = []string{
 	"install", "import", "clients", "modes", "failover", "commands", "scripts", "streams", "documents", "timeseries", "search", "reads", "retries",
 	"configuration", "security", "encryption", "http", "operating", "regions", "upgrade", "console", "metrics", "troubleshooting", "poison", "backup", "changes",
-	"sharding", "guarantees", "performance", "contributing",
+	"sharding", "tiering", "guarantees", "performance", "contributing",
 }
 
 // renamed maps former topic names to current ones.

@@ -160,3 +160,6 @@ const KeyLocking = 14
 
 // TimeSeries is the version that adds the time series type.
 const TimeSeries = 14
+
+// ColdValues is the version from which nodes may keep values on disk. It adds the charges for using such values.
+const ColdValues = 14

@@ -25,7 +25,9 @@ func Find[C Collection](v *View, key []byte) (c C, ok bool, err error) {
 	case !ok:
 		return c, false, nil
 	case e.obj != nil:
-		c, ok = e.obj.Value.(C)
+		if c, ok = e.obj.Value.(C); !ok {
+			c, ok = e.object().(C)
+		}
 	default:
 		c, ok = v.openInline(e.data).(C)
 	}
@@ -44,7 +46,7 @@ func (v *View) openInline(data []byte) any {
 	if v.found == nil || v.found.Type() != kind {
 		v.found = v.space.newInlinable(kind)
 	}
-	openInline(v.found, slices.Clip(data[headSize(data):]))
+	openInline(v.found, slices.Clip(Entry{data: data, space: v.space}.inline()))
 	return v.found
 }
 
@@ -56,7 +58,10 @@ func Edit[C Collection](t *Txn, key []byte) (c C, ok bool, err error) {
 	case !ok:
 		return c, false, nil
 	case e.obj != nil:
-		if _, ok = e.obj.Value.(C); ok {
+		if _, ok = e.obj.Value.(C); !ok {
+			_, ok = e.object().(C)
+		}
+		if ok {
 			c = t.edit(key, e.data, e.obj).Value.(C)
 		}
 	case typeOf(e.data) == String:

@@ -26,13 +26,14 @@ func valueOf(o *object) Value { return o.Value.(Value) }
 
 // An entry's data starts with a stamp: one byte of flags followed by the version, little-endian.
 // The stamp has a fixed size so that a value can be overwritten in place by another of equal
-// length. The flags' upper bits hold the Type.
+// length. Five bits of the flags hold the Type.
 const (
 	stampSize  = 8
 	timeSize   = 8
 	hasExpiry  = 1
 	hasFields  = 2 // an Expiring collection that has deadlines
 	typeShift  = 2
+	isCold     = MaxTypes << typeShift // an inlineStub replaces the inline value
 	flagBits   = 8
 	maxVersion = 1<<(64-flagBits) - 1
 )
@@ -145,7 +146,20 @@ func (e Entry) ExpireAt() Deadline {
 }
 
 // inline returns the value of a short string or an inline collection, or nothing for an object.
-func (e Entry) inline() []byte { return e.data[headSize(e.data):] }
+func (e Entry) inline() []byte {
+	if e.data[0]&isCold != 0 {
+		return e.space.coldInline(e.data)
+	}
+	return e.data[headSize(e.data):]
+}
+
+// object returns the value behind e's pointer for reading.
+func (e Entry) object() Value {
+	if stub, cold := e.obj.Value.(*objectStub); cold {
+		return e.space.coldObject(stub)
+	}
+	return valueOf(e.obj)
+}
 
 // headSize returns the length of the metadata at the start of an entry's data.
 func headSize(data []byte) int {
@@ -160,7 +174,10 @@ func (e Entry) Type() Type {
 	return typeOf(e.data)
 }
 
-func typeOf(data []byte) Type { return Type(data[0] >> typeShift) }
+func typeOf(data []byte) Type { return Type(data[0] >> typeShift % MaxTypes) }
+
+// isHotString reports whether a record holds a string, and has no inlineStub.
+func isHotString(data []byte) bool { return data[0]>>typeShift == 0 }
 
 // Inline reports whether the value is a collection that is stored inline.
 func (e Entry) Inline() bool { return e.obj == nil && len(e.data) > 0 && typeOf(e.data) != String }
@@ -169,7 +186,7 @@ func (e Entry) Inline() bool { return e.obj == nil && len(e.data) > 0 && typeOf(
 // returns another Value for an inline collection.
 func (e Entry) Value() Value {
 	if e.obj != nil {
-		return valueOf(e.obj)
+		return e.object()
 	}
 	return e.space.inlineValue(e.data)
 }
@@ -177,12 +194,14 @@ func (e Entry) Value() Value {
 // Text returns the value of a string. ok is false for other types.
 func (e Entry) Text() (t Text, ok bool) {
 	switch {
+	case e.obj == nil && isHotString(e.data):
+		return Text{short: e.data[headSize(e.data):]}, true
 	case typeOf(e.data) != String:
 		return Text{}, false
 	case e.obj == nil:
 		return Text{short: e.inline()}, true
 	}
-	return Text{long: e.obj.Value.(*rope)}, true
+	return Text{long: e.object().(*rope)}, true
 }
 
 // Size estimates the memory used by the key and value, in bytes. It is equal on every replica.

@@ -154,8 +154,11 @@ func (s *Space) noteOverwrite(old, next Type) {
 // fields all expired has no deadline of its own in Redis, so it gets "hexpired" and "del" instead. active
 // is false if a command came across the key.
 func (t *Txn) reportExpired(key []byte, m *meta, obj *object, active bool) {
-	h, isHash := Entry{obj: obj}.Value().(Expiring) // an inline hash has no field deadlines
-	if own := m.expireAt.byLog(t.space.wallOffset); !isHash || own != 0 && own <= t.at.Logged {
+	var h Expiring
+	if obj != nil { // an inline or cold hash has no field deadlines
+		h, _ = obj.Value.(Expiring)
+	}
+	if own := m.expireAt.byLog(t.space.wallOffset); h == nil || own != 0 && own <= t.at.Logged {
 		t.announceExpiry(key, expiry{}, active)
 	} else {
 		t.announceExpiry(key, expiry{h.Len(), h.Names, true}, active) // nothing modifies a removed value, so a large one need not be copied

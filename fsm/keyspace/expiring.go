@@ -99,10 +99,17 @@ func (t *Txn) removeDueFields(key []byte, h Expiring, limit int) (removed int, n
 
 // spendOnIndex charges for updating the deadline index when o is stored. o may be nil.
 func (v *View) spendOnIndex(o *object) {
-	if o == nil {
-		return
+	if o != nil {
+		v.Spend(deadlineScanSteps(o))
 	}
-	if h, is := o.Value.(Expiring); is {
-		v.Spend(h.DeadlineScanSteps())
+}
+
+func deadlineScanSteps(o *object) int {
+	switch v := o.Value.(type) {
+	case Expiring:
+		return v.DeadlineScanSteps()
+	case *objectStub:
+		return int(v.scanSteps)
 	}
+	return 0
 }

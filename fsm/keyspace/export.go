@@ -155,7 +155,7 @@ func (b *exportReader) visit(db int, e Entry, base Value) bool {
 	if busy && base != nil {
 		b.out.Base, cost = base, len(e.key)+patchEstimate
 	}
-	if busy || e.obj != nil && e.obj.Size > exportBatch {
+	if busy || e.obj != nil && e.obj.Size > exportBatch && !isStub(e.obj) {
 		b.out.Key, b.out.Detached = bigcopy.Clone(e.key), e.Size()
 		b.detached = append(b.detached, b.out)
 	} else {

@@ -81,7 +81,7 @@ func (s *Space) inlineValue(data []byte) Value {
 		return nil
 	}
 	c := s.newInlinable(typeOf(data))
-	openInline(c, slices.Clip(data[headSize(data):]))
+	openInline(c, slices.Clip(Entry{data: data, space: s}.inline()))
 	return c
 }
 
@@ -144,7 +144,7 @@ func (d *database) draftOf(data []byte) Value {
 	if dr.buf == nil {
 		dr.buf = make([]byte, 0, draftCapacity)
 	}
-	dr.value = dr.reused.open(d.space, typeOf(data), append(dr.buf, data[headSize(data):]...))
+	dr.value = dr.reused.open(d.space, typeOf(data), append(dr.buf, Entry{data: data, space: d.space}.inline()...))
 	return dr.value
 }
 

@@ -40,6 +40,7 @@ type runTotals struct {
 	usage      usage
 	fieldsOnly int
 	labels     int
+	cold       coldTotals
 	indexed    [len(indexKinds)]int // records for each deadline index
 }
 
@@ -90,7 +91,14 @@ func (r *tableRun) Add(it *Item) error {
 	c.setFieldDeadlines()
 	var h header
 	head := h.set(c.meta, c.kind)
-	if !r.keys.Add(r.space.position(it.Key), head, dict.Record{Key: it.Key, Data: c.inline, Ref: c.obj}) {
+	record, stamp := dict.Record{Key: it.Key, Data: c.inline, Ref: c.obj}, head
+	if r.space.tier != nil {
+		if data, obj, cold := r.space.spillWhileLoading(len(it.Key), head, &c.body); cold {
+			record.Data, record.Ref, stamp = data, obj, nil
+			r.cold.add(len(it.Key), data, obj, 1)
+		}
+	}
+	if !r.keys.Add(r.space.position(it.Key), stamp, record) {
 		return errDuplicateKey
 	}
 	r.usage = r.usage.plus(c.usage(len(it.Key), len(head)))
@@ -118,6 +126,7 @@ func (r *tableRun) Join(next Run) error {
 	r.usage = r.usage.plus(other.usage)
 	r.fieldsOnly += other.fieldsOnly
 	r.labels += other.labels
+	r.cold.merge(&other.cold)
 	for i, n := range other.indexed {
 		r.indexed[i] += n
 	}
@@ -131,6 +140,7 @@ func (r *tableRun) Finish(db int) int {
 	d.keys, d.fieldsOnly = r.keys.Table(), r.fieldsOnly
 	d.grow(r.usage.minus(d.usage))
 	d.keys.Track(&r.space.log)
+	d.keys.Substitutes, d.cold, r.space.coldOutdated = true, r.cold, true
 	var indexer dict.Indexer
 	for i, kind := range indexKinds {
 		if r.indexed[i] == 0 {

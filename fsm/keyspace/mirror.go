@@ -44,6 +44,7 @@ func (m *Mirror) Fill(s *Space) {
 	c.types, c.configs, c.databases, c.catalog = s.types, s.configs, s.databases, s.catalog
 	c.counter, c.offline, c.wallOffset, c.accessLog = s.counter, s.offline, s.wallOffset, s.accessLog
 	c.mask, c.usage, c.fullSizes, c.guest, c.sharded = s.mask, s.usage, s.fullSizes, s.guest, s.sharded
+	c.tier, c.coldCharges = s.tier, s.coldCharges
 	for db, d := range s.dbs[:BaseDatabases] {
 		if d.keys.Len() > 0 {
 			c.dbs[db] = m.copy(d)
@@ -157,5 +158,5 @@ func (m *Mirror) Clear() {
 	}
 	clear(m.sources)
 	m.sources, m.extra = m.sources[:0], m.extra[:0]
-	m.source, m.pinned, m.complete = nil, false, false
+	m.source, m.pinned, m.complete, c.tier = nil, false, false, nil
 }

@@ -34,6 +34,7 @@ func (s *Space) Footprint() Footprint {
 		}
 		overhead, objects := d.sampleValues(max(int(keySamples*d.usage.full/total), minKeySamples))
 		f.Bytes += int64(d.keys.Overhead(tableSamples)) + int64(overhead)
+		f.Bytes -= d.cold.freed.full - d.cold.freed.saved
 		f.Objects += int64(objects)
 		tables := d.tables()
 		for _, index := range tables[1:] {

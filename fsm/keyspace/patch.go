@@ -58,12 +58,12 @@ func (d *database) writable(at place, key []byte, t Type) Value {
 	case stored && r.Ref == nil && typeOf(r.Data) == String:
 		return nil
 	case stored && r.Ref == nil:
-		r.Data = bytes.Clone(r.Data)
+		r.Data = hotData(r.Data, d.space.entryOf(r).inline()) // a copy
 		return d.space.entryOf(r).Value()
-	case stored && d.space.epochs.Owns(r.Ref.Epoch):
+	case stored && d.space.epochs.Owns(r.Ref.Epoch) && !isStub(r.Ref):
 		return valueOf(r.Ref)
 	case stored:
-		return valueOf(r.Ref).Clone()
+		return d.space.writableCopy(r.Ref)
 	}
 	if row, err := d.space.types.collection(t); err == nil && !row.KeepEmpty { // earlier edits have emptied it
 		return row.New(&d.space.workspace)

@@ -111,6 +111,7 @@ func (d *database) purgePage(garbage span, budget int) int {
 		}
 		e := d.space.entryOf(r)
 		d.noteChange(r.Key, e.Type())
+		d.forgetCold(r.Key, r.Data, r.Ref)
 		size := e.Size()
 		budget -= min(max(size, minPurgeCost), maxPurgeCost)
 		d.grow(usage{}.minus(e.usage()))

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 )
@@ -20,6 +21,7 @@ type Snapshot struct {
 	last       uint64 // newest object epoch in the snapshot
 	mask       *slotMask
 	catalog    *schema.Catalog
+	tier       *cold.Store
 	singlePass bool
 }
 
@@ -48,7 +50,7 @@ func (s *Space) Snapshot() *Snapshot { return s.SnapshotWith(nil) }
 // cost the writer far less time and memory. Snapshot.Each acquires the lock periodically, so its
 // caller must not hold it.
 func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
-	snap := &Snapshot{counter: s.counter, wallOffset: s.wallOffset, mask: s.mask, catalog: s.catalog, space: s, last: s.epochs.Copy()}
+	snap := &Snapshot{counter: s.counter, wallOffset: s.wallOffset, mask: s.mask, catalog: s.catalog, tier: s.tier, space: s, last: s.epochs.Copy()}
 	freeze := func(db int, d *database) {
 		f := frozenDatabase{number: db, keys: d.keys.Checkpoint(lock), base: d.base, swapVersion: d.swapVersion}
 		if db <= BaseDatabases { // the first database beyond the base has the buckets of all
@@ -156,8 +158,16 @@ func (s *Snapshot) Each(db int, fn func(Item) error) error {
 	if s.singlePass {
 		walk = keys.Drain
 	}
+	var scan func(cold.Ref) []byte
+	if s.tier != nil {
+		scan = s.tier.Scanner()
+	}
 	ok := walk(func(_ uint64, r dict.Record) bool {
-		err = fn(s.space.entryOf(r).item(&reused))
+		e := s.space.entryOf(r)
+		if scan != nil {
+			e = e.loaded(scan)
+		}
+		err = fn(e.item(&reused))
 		return err == nil
 	})
 	if !ok {
@@ -179,7 +189,7 @@ func (e Entry) item(reused *inlinables) Item {
 	case e.obj == nil:
 		it.Members = reused.open(e.space, e.Type(), slices.Clip(e.inline()))
 	default:
-		it.Members = e.obj.Value.(Collection)
+		it.Members = e.object().(Collection)
 	}
 	return it
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/binary"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
@@ -66,7 +67,8 @@ type Space struct {
 	written       int
 	shared        int
 	writtenBefore int64 // the sum that ResetWritten has taken away
-	slotState           // zero unless the cluster is sharded; see slots.go
+	tierState
+	slotState // zero unless the cluster is sharded; see slots.go
 	// The remaining fields collect output for observers, and are zero if there are none.
 	events    *Events
 	signals   *Signals
@@ -93,6 +95,7 @@ type database struct {
 	// labels indexes the Labeled collections.
 	labels labelIndex
 	totals
+	cold coldTotals
 	// savedTotals holds the totals at Begin, if logMark is current.
 	savedTotals totals
 	logMark     uint64
@@ -115,7 +118,7 @@ type totals struct {
 // replicas.
 func New(types *Types, hashKey [16]byte) *Space {
 	s := &Space{hasher: dict.NewHasher(hashKey), types: types, configs: types.defaults}
-	s.workspace.Hasher = s.hasher
+	s.workspace.Hasher, s.log.DataLen = s.hasher, hotDataLen
 	s.databases = BaseDatabases
 	for i := range BaseDatabases {
 		s.dbs = append(s.dbs, s.newDatabase(i))
@@ -130,7 +133,7 @@ func (s *Space) newDatabase(number int) *database {
 	for _, t := range d.tables() {
 		t.Track(&s.log)
 	}
-	d.cursor.OnShrink = s.workspace.Cursor.OnShrink
+	d.cursor.OnShrink, d.keys.Substitutes = s.workspace.Cursor.OnShrink, true
 	return d
 }
 
@@ -477,7 +480,10 @@ func (d *database) put(at place, key []byte, c content) (before meta, oldObj *ob
 	var h header
 	b := h.set(c.meta, c.kind)
 	added := c.usage(len(key), len(b))
-	if replaced = d.seek(at, key); replaced {
+	if replaced = d.seek(at, key); d.space.tier != nil {
+		d.beforeColdWrite(key, replaced, b, c.obj)
+	}
+	if replaced {
 		var old []byte
 		old, oldObj = d.cursor.Data()
 		before, was = metaOf(old), typeOf(old)
@@ -508,6 +514,9 @@ func (d *database) putLogged(key, head []byte, c *content, exists bool) {
 	const minKept = 32 // copying a shorter value is cheaper than comparing it
 	if exists && len(c.inline) >= minKept {
 		if old := d.space.entryOf(d.cursor.Record()); old.obj == nil && bytes.Equal(old.inline(), c.inline) {
+			if d.space.coldCharges && len(c.inline) >= cold.MinSize { // a replica may have brought it back into memory
+				d.space.log.Charge(len(c.inline))
+			}
 			d.cursor.PutHead(key, head, c.inline, nil)
 			return
 		}
@@ -593,6 +602,9 @@ func (s *deadlineIndex) move(key []byte, from, to int64, data ...byte) {
 func (d *database) remove(at place, key []byte) (before meta, was Type, stored bool) {
 	if !d.seek(at, key) {
 		return meta{}, 0, false
+	}
+	if d.space.tier != nil {
+		d.beforeColdWrite(key, true, nil, nil)
 	}
 	old := d.space.entryOf(d.cursor.Record())
 	d.saveTotals()

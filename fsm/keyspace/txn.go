@@ -184,20 +184,21 @@ func (t *Txn) EditEntry(e Entry) Value {
 	return valueOf(t.edit(e.key, e.data, e.obj))
 }
 
-// edit makes the object of a record safe to modify in place, cloning it if a snapshot shares it. That invalidates
-// key and data.
+// edit makes the object of a record safe to modify in place, cloning it if a snapshot shares it or it is cold.
+// That invalidates key and data.
 func (t *Txn) edit(key, data []byte, old *object) *object {
 	s := t.space
-	if s.epochs.Owns(old.Epoch) {
+	if s.epochs.Owns(old.Epoch) && (s.tier == nil || !isStub(old)) {
 		if s.log.Active() && old.Epoch < s.attachedEpoch() {
 			s.track(old)
 		}
 		return old
 	}
-	_, copied := valueOf(old).CloneCost()
-	s.cloned += int64(copied)
 	key = s.copyToScratch(key)
-	obj := &object{Value: valueOf(old).Clone(), Epoch: s.epochs.Now(), Size: old.Size}
+	obj := &object{Value: s.writableCopy(old), Epoch: s.epochs.Now(), Size: old.Size}
+	if s.log.Active() && isStub(old) {
+		t.data().touch(key)
+	}
 	paused := s.log.Pause() // not every replica clones, and Undo reverts the clone's contents
 	t.data().put(t.place(key), key, content{metaOf(data), body{nil, obj, typeOf(data)}})
 	if s.log.Resume(paused); paused {
@@ -251,7 +252,7 @@ func (t *Txn) recount(key []byte, e *Entry, v Value, version uint64) {
 		t.data().noteChange(key, typeOf(e.data))
 	}
 	if e.obj == nil {
-		t.rewrite(key, e.data, v, version)
+		t.rewrite(key, t.hot(*e).data, v, version)
 		return
 	}
 	size := v.Size()
@@ -286,12 +287,12 @@ const AtEnd = -1
 // the string's length.
 func (t *Txn) WriteString(key []byte, offset int, data []byte) (n int, err error) {
 	e, exists := t.Get(key)
-	old, isText := Text{}, true
-	if exists {
-		old, isText = e.Text()
-	}
-	if !isText {
+	var old Text
+	if e.Type() != String {
 		return 0, resp.ErrWrongType
+	}
+	if exists {
+		old, _ = e.Text()
 	}
 	if offset == AtEnd {
 		offset = old.Len()
@@ -316,11 +317,11 @@ func (t *Txn) WriteString(key []byte, offset int, data []byte) (n int, err error
 		t.emit(Changed, key)
 		t.recordWrite(key, String)
 		t.space.written += len(data)
-		t.data().extend(key, meta{version: t.space.nextVersion(), expireAt: e.ExpireAt()}, data)
+		t.data().extend(key, meta{version: t.space.nextVersion(), expireAt: t.hot(e).ExpireAt()}, data)
 	case exists && n == old.Len():
 		t.emit(Changed, key)
 		t.recordWrite(key, String)
-		t.data().patch(meta{version: t.space.nextVersion(), expireAt: e.ExpireAt()}, offset, data)
+		t.data().patch(meta{version: t.space.nextVersion(), expireAt: t.hot(e).ExpireAt()}, offset, data)
 	default:
 		buf := t.space.copyToScratch(old.short)
 		buf = append(buf, make([]byte, n-len(buf))...)
@@ -369,10 +370,14 @@ func (t *Txn) SetExpiry(key []byte, expireAt Deadline) bool {
 		t.emit(Changed, key)
 		t.recordWrite(key, e.Type())
 		if t.spendOnIndex(e.obj); e.obj == nil && !e.Inline() {
-			t.Spend(len(e.inline()) / 16) // an inline string is rewritten
+			t.Spend((hotDataLen(e.data) - headSize(e.data)) / 16) // an inline string is rewritten
 		}
 		m := meta{version: t.space.nextVersion(), expireAt: expireAt}
-		t.data().put(t.place(key), key, content{m, body{t.space.copyInline(e), e.obj, e.Type()}})
+		if e.data[0]&isCold != 0 && !t.space.log.Active() {
+			t.data().redate(key, m)
+		} else {
+			t.data().put(t.place(key), key, content{m, body{t.space.copyInline(e), e.obj, e.Type()}})
+		}
 	}
 	return true
 }
@@ -424,6 +429,9 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 		t.space.shared += v.Size()
 	}
 	if obj != nil {
+		if isStub(obj) {
+			obj = &object{Value: t.space.writableCopy(obj), Size: obj.Size}
+		}
 		// A value must not be modified once it has been cloned, so the source key gets a clone too.
 		t.data().put(t.place(from), from, content{m, body{nil, t.space.cloneSource(obj), kind}})
 		obj = &object{Value: valueOf(obj).Clone(), Epoch: t.space.epochs.Now(), Size: obj.Size}
@@ -488,7 +496,7 @@ func (s *Space) flush(db int) {
 	s.beforeReplacingDBs(func() { s.assign(db, old) })
 	fresh.base = old.base // absent keys keep their versions
 	s.assign(db, fresh)
-	s.usage = s.usage.minus(old.usage)
+	s.usage, s.coldOutdated = s.usage.minus(old.usage), true
 	s.log.Charge(int(s.bytesOf(old.usage)))
 	s.recordDBWrite(old)
 	if s.events != nil {

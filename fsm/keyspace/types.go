@@ -27,6 +27,9 @@ type Storage struct {
 	KeepEmpty bool
 	// Inlines stores small collections inside their keys' records. They must implement Inlinable.
 	Inlines bool
+	// Spills lets a value of up to cold.MaxSize go cold as a whole. The keyspace must then need nothing from it while it
+	// has no deadlines, and its commands must not use Txn.ChangedSilently.
+	Spills bool
 	// Signals selects the changes that can unblock a client.
 	Signals SignalMode
 	// Configure, if set, derives the result of View.Config from the cluster settings.
@@ -134,6 +137,7 @@ func (v *View) Types() *Types { return v.space.types }
 // Configure applies new settings. Values keep their encoding until they are modified.
 func (s *Space) Configure(settings Settings) {
 	s.configs, s.databases = s.types.configure(settings), int(settings.Setting("databases"))
+	s.coldCharges = settings.Setting("cold-values") != 0
 }
 
 // Config returns the current result of a type's Storage.Configure.

@@ -47,12 +47,15 @@ func (s *Space) Begin() {
 func (s *Space) UndoLog() *dict.UndoLog { return &s.log }
 
 // Commit keeps the changes made since Begin.
-func (s *Space) Commit() { s.log.Commit() }
+func (s *Space) Commit() {
+	s.log.Commit()
+	s.forgetTouched()
+}
 
 // Undo rolls back all changes since Begin, including signals, events and notifications. The version
 // counter is kept, because caches identify values by version.
 func (s *Space) Undo() {
-	s.log.Undo()
+	s.undoCold()
 	s.drafts = drafts{} // an interrupted command may have left a large value there
 	b := &s.savepoint
 	s.fieldExpiries, s.usage = b.fieldExpiries, b.usage
@@ -127,6 +130,7 @@ func (s *Space) isNew(o *object) bool {
 func (s *Space) track(o *object) {
 	s.log.Add((*sizeUndoer)(o)).Pos = uint64(o.Size)
 	valueOf(o).Track(&s.log)
+	s.chargeThaw(o)
 	o.Epoch = s.attachedEpoch()
 }
 

@@ -30,8 +30,11 @@ func (b *body) usage(key, head int) usage {
 
 // recordUsage returns the size of a stored record.
 func recordUsage(key int, data []byte, obj *object) usage {
-	if obj == nil && typeOf(data) == String { // the most frequent case
+	if obj == nil && isHotString(data) { // the most frequent case
 		return usage{full: recordSize(key, len(data))}
+	}
+	if data[0]&isCold != 0 {
+		return hotUsage(key, data)
 	}
 	head := headSize(data)
 	return (&body{data[head:], obj, typeOf(data)}).usage(key, head)

@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/internal/base/prng"
 	"github.com/raftkv/raftkv/fsm/workmem"
@@ -42,6 +43,10 @@ type View struct {
 	Cache Cache
 	// Access, if set, reports how this node's clients use keys. Only reads may consult it.
 	Access AccessStats
+
+	// Cold, if set, collects the values that have to be read from disk. Their keys count as absent, so the caller must
+	// discard the result unless it is empty.
+	Cold *cold.Reads
 
 	space      *Space
 	index      int
@@ -135,7 +140,7 @@ func (v *View) Peek(key []byte) (Entry, bool) {
 		return Entry{}, false
 	}
 	e := v.space.entryOf(r)
-	if !v.exists(e) {
+	if !v.exists(e) || v.Cold != nil && v.space.defers(v.Cold, r) {
 		return Entry{}, false
 	}
 	return e, true

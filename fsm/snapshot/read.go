@@ -14,8 +14,11 @@ import (
 
 // Read reads a complete snapshot, decoding its keys on all cores. Only the calling goroutine uses r.
 // The error is a single line, and wraps ErrVersion, ErrCorrupt or the error from r.
-func Read(r io.Reader, types *keyspace.Types) (*Loaded, error) {
-	return (&loader{types: types}).read(r)
+func Read(r io.Reader, types *keyspace.Types) (*Loaded, error) { return ReadTiered(r, types, nil) }
+
+// ReadTiered is like Read, but makes the values beyond the budget of t cold as it reads them. t may be nil.
+func ReadTiered(r io.Reader, types *keyspace.Types, t *keyspace.Tiering) (*Loaded, error) {
+	return (&loader{types: types, tiering: t}).read(r)
 }
 
 // Validate runs the same checks as Read on the output of Write, but discards the keys, Pending,
@@ -72,9 +75,10 @@ type loader struct {
 	*chunkReader
 	Loaded
 	types   *keyspace.Types
-	discard bool       // see Validate
-	serial  bool       // see ValidateSerially
-	keys    keyDecoder // its Run collects the keys of the current database
+	tiering *keyspace.Tiering // may be nil
+	discard bool              // see Validate
+	serial  bool              // see ValidateSerially
+	keys    keyDecoder        // its Run collects the keys of the current database
 	jobs    parallel.Queue
 	idle    []*blockJob
 
@@ -177,6 +181,7 @@ func (l *loader) header() {
 func (l *loader) createSpace(state *system.State) {
 	l.Space = keyspace.New(l.types, state.HashKey())
 	l.Space.SetCounter(l.counter)
+	l.Space.EnableTiering(l.tiering)
 	l.keys = l.newKeyDecoder(l.chunkReader)
 }
 

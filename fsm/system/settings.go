@@ -60,6 +60,10 @@ const ActiveExpire = "active-expire"
 // Apply does not read it.
 const AuditScripts = "audit-scripts"
 
+// ColdValues names the setting that makes all replicas charge for the values that may be on disk. The first node with
+// data tiering turns it on.
+const ColdValues = "cold-values"
+
 // Databases names the setting that holds the number of databases. It never decreases, so a database number that
 // was valid stays valid. Nodes raise it to their configured value.
 const Databases = "databases"
@@ -81,6 +85,7 @@ var settings = [...]Setting{
 	{Name: "cf-initial-size", Default: 1024, Min: 2, Max: 1 << 30, From: feature.FilterSettings},
 	{Name: "cf-max-expansions", Default: 32, Min: 1, Max: 65536, From: feature.FilterSettings},
 	{Name: "cf-max-iterations", Default: 20, Min: 1, Max: 65535, From: feature.FilterSettings},
+	{Name: ColdValues, Max: 1, Hidden: true, From: feature.ColdValues},
 	{Name: CrossSlot, Max: CrossSlotSplit, Choices: CrossSlotModes, From: feature.Sharding, FormerMax: CrossSlotRefuse, MaxFrom: feature.Routing},
 	{Name: Databases, Default: entry.BaseDatabases, Min: entry.BaseDatabases, Max: entry.MaxDatabases, Hidden: true, From: feature.MoreDatabases},
 	{Name: "hash-max-listpack-entries", Alias: "hash-max-ziplist-entries", Default: 512, Max: math.MaxInt64},

@@ -124,7 +124,7 @@ func (s caller) reload(restore func(*fsm.Machine, io.Reader) error) (done bool, 
 		_ = out.Close() // unblock the writer
 		<-written       // the writer must finish before the snapshot is released
 	}()
-	fresh := fsm.New()
+	fresh := s.shared.Machine.NewEmpty()
 	if err := restore(fresh, out); err != nil {
 		return false, err
 	}

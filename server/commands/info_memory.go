@@ -52,6 +52,7 @@ func (r *infoReport) memory() {
 	r.size("maxmemory", uint64(r.shared.Settings.MaxMemory.Load()))
 	r.field("maxmemory_policy", r.shared.Evictor.Policy())
 	r.memoryBudget()
+	r.tiering()
 	r.ratio("allocator_frag", m.active, m.used)
 	r.ratio("allocator_rss", m.heap, m.active)
 	r.ratio("rss_overhead", m.rss, m.heap)
@@ -84,6 +85,21 @@ func (r *infoReport) memoryBudget() {
 	for _, h := range s.Usage.Holders() {
 		r.field("memory_held_"+h.Name, h.Bytes)
 	}
+}
+
+// tiering reports this node's cold values.
+func (r *infoReport) tiering() {
+	s := r.shared.Machine.TieringStats()
+	if !s.Enabled {
+		return
+	}
+	r.field("cold_keys", s.Keys)
+	r.size("cold_data", uint64(s.Bytes))
+	r.size("cold_pinned_data", uint64(s.Pinned))
+	r.size("cold_files", uint64(s.FileBytes))
+	r.size("cold_cache", uint64(s.CacheBytes))
+	r.field("cold_cache_hits", s.Hits)
+	r.field("cold_disk_reads", s.Misses)
 }
 
 // scripts reports the cached scripts and functions, which are identical on every node. The

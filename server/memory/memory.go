@@ -59,15 +59,17 @@ type Heap struct {
 	Stacks  int64  // part of Runtime
 }
 
-// Config connects a HeapWatcher to the node. All fields are required.
+// Config connects a HeapWatcher to the node. All fields but Cold are required.
 type Config struct {
 	// Limit is the memory of the cgroup or machine, and Usable the part of it that Go may use.
 	Limit, Usable int64
 	Log           *slog.Logger
 
 	Measure func() Heap
-	Collect func()        // runs a garbage collection and waits for it
-	Data    func() int64  // size of the keyspace, as maxmemory counts it
+	Collect func()       // runs a garbage collection and waits for it
+	Data    func() int64 // size of the keyspace, as maxmemory counts it
+	// Cold, which may be nil, returns the part of Data that is on disk. The watcher works with the rest.
+	Cold    func() int64
 	Sample  func() Sample // may wait for the entry that is being applied
 	Holders func() Holders
 	// Evicts reports whether maxmemory-policy can evict any key, so that no shortage rejects writes.
@@ -116,7 +118,8 @@ type HeapWatcher struct {
 	heap         Heap
 	sample       *Sample
 	holders      Holders
-	data         int64
+	data         int64 // size of the keyspace in memory
+	cold         int64
 	dataAtCycle  int64 // size of the keyspace at the last collection
 	allocs       int64 // Heap.Allocs at the last collection
 	young        int64 // bytes allocated between the last two collections
@@ -172,14 +175,23 @@ func (b *HeapWatcher) SearchCapacity() int64 { return b.status.Load().searchCapa
 // Refresh is like Limits, but first samples the keyspace if it has changed much: copies can fill a
 // node between two checks. The caller must not hold the keyspace's lock.
 func (b *HeapWatcher) Refresh() api.MemoryLimits {
-	if b.sampler.outdated(b.cfg.Data()) {
+	data, cold := b.sizes()
+	if b.sampler.outdated(data) {
 		b.sampler.update()
 	}
 	s, sample := b.status.Load(), b.sampler.latest.Load()
 	if s.Limit == 0 {
 		return s.Cluster
 	}
-	return s.Cluster.Combine(api.MemoryLimits{Capacity: sample.dataWithin(s.dataMemory), CacheSize: sample.dataWithin(s.cacheMemory)})
+	return s.Cluster.Combine(api.MemoryLimits{Capacity: cold + sample.dataWithin(s.dataMemory), CacheSize: cold + sample.dataWithin(s.cacheMemory)})
+}
+
+// sizes returns the parts of the keyspace that are in memory and on disk.
+func (b *HeapWatcher) sizes() (data, cold int64) {
+	if b.cfg.Cold != nil {
+		cold = b.cfg.Cold()
+	}
+	return max(b.cfg.Data()-cold, 0), cold
 }
 
 // SafeMaxMemory returns the largest maxmemory that is recommended under a memory limit.
@@ -195,7 +207,7 @@ func (b *HeapWatcher) Run(ctx context.Context, tick func(time.Duration) <-chan s
 		b.Check(time.Now())
 		b.sampler.updateInBackground(b.data, time.Now())
 		interval := farInterval
-		if b.Limits().Capacity-b.data < b.cfg.Usable/4 {
+		if b.Limits().Capacity-b.cold-b.data < b.cfg.Usable/4 {
 			interval = nearInterval
 		}
 		select {
@@ -235,11 +247,12 @@ func (b *HeapWatcher) Check(now time.Time) {
 		Critical: b.used() > min(b.percent(criticalPercent), b.cfg.Usable-b.heap.Holes),
 	}
 	s.Own.Room = min(room, s.Own.MaxData-b.data)
+	s.Own.MaxData, s.Own.CacheSize = s.Own.MaxData+b.cold, s.Own.CacheSize+b.cold
 	if b.slow {
 		s.Own.WriteRate = max(room/drainSeconds, minWriteRate)
 	}
 	peers := b.cfg.Peers()
-	s.Cluster, s.searchCapacity = s.Own.Limits("", b.data).Combine(peers), b.searchCapacity(peers)
+	s.Cluster, s.searchCapacity = s.Own.Limits("", b.data+b.cold).Combine(peers), b.searchCapacity(peers)
 	b.status.Store(s)
 	b.cfg.OnStatus(*s)
 	b.logChange(s)
@@ -250,7 +263,8 @@ func (b *HeapWatcher) Check(now time.Time) {
 func (b *HeapWatcher) measure() (fresh bool) {
 	heap, snapshotting := b.cfg.Measure(), b.cfg.Snapshotting()
 	fresh = heap.Cycles != b.heap.Cycles
-	b.heap, b.data = heap, b.cfg.Data()
+	b.heap = heap
+	b.data, b.cold = b.sizes()
 	b.sample, b.holders = b.sampler.latest.Load(), b.cfg.Holders()
 	b.peakData = max(b.peakData, b.data)
 	if fresh {
@@ -330,7 +344,7 @@ func (b *HeapWatcher) shed(now time.Time, fresh bool) {
 
 // logChange logs when a shortage begins to affect writes, and when there is clearly room again.
 func (b *HeapWatcher) logChange(s *Status) {
-	room := s.Cluster.Capacity - b.data
+	room := s.Cluster.Capacity - b.cold - b.data
 	short, effect := room < 0, "writes that need memory are rejected with OOM"
 	if b.cfg.Evicts() {
 		short, effect = short && s.Cluster.Critical, "writes are slowed"

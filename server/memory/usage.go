@@ -23,6 +23,7 @@ type Holders struct {
 	BacklogSize int64 // its configured size
 	Search      int64 // search indexes
 	AccessStats int64 // for eviction and OBJECT IDLETIME
+	ColdCache   int64 // cold values that were read recently
 	// SearchPending is what the indexes will grow by for the keys that await indexing, as in a rebuild.
 	SearchPending int64
 	// AccessStatsPerKey is what the eviction policy needs AccessStats to grow to.
@@ -37,7 +38,7 @@ func (b *HeapWatcher) footprint(data int64) int64 {
 // fixed returns the memory besides the keyspace that does not go away when clients leave and snapshots end.
 func (b *HeapWatcher) fixed() int64 {
 	h := b.holders
-	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + h.Search + b.reserved() + b.sample.Scripts
+	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + h.Search + h.ColdCache + b.reserved() + b.sample.Scripts
 }
 
 // reserved returns the part of fixed that is kept free for the access statistics and search indexes to grow into.
@@ -58,7 +59,7 @@ func (b *HeapWatcher) searchMemory() int64 {
 // searchCapacity does not depend on this node's heap, which holds a dropped index until the next collection.
 func (b *HeapWatcher) searchCapacity(peers api.MemoryLimits) int64 {
 	own := float64(b.dataMemory() - b.footprint(b.data))
-	return b.holders.Search + b.holders.SearchPending + int64(min(own, float64(peers.Capacity-b.data)*b.searchCost()))
+	return b.holders.Search + b.holders.SearchPending + int64(min(own, float64(peers.Capacity-b.cold-b.data)*b.searchCost()))
 }
 
 // searchCost returns the factor by which search indexes are expected to multiply the memory of further data. As in

@@ -1,6 +1,7 @@
 package arch
 
 import (
+	"slices"
 	"go/ast"
 	"go/token"
 	"strings"
@@ -23,14 +24,17 @@ var exempt = []struct{ dir, name string }{
 	{"fsm/internal/base/memo", "sync"},        // its contents are not replicated
 }
 
-// concurrent is the one package in fsm/** that may use goroutines. It returns results in order.
+// concurrent is the one replicated package that may use goroutines. It returns results in order.
 const concurrent = "fsm/internal/base/parallel"
+
+// nodeLocal lists the packages in fsm/** that decide only where a node keeps a value, which no command can observe.
+var nodeLocal = []string{"fsm/internal/base/cold", "fsm/internal/machine/spill"}
 
 // Determinism checks that replicated code (fsm/**) depends only on the log.
 func Determinism(t *Tree) []Violation {
 	var found []Violation
 	for _, f := range t.Files {
-		if f.Test || !matches("fsm/**", f.Package) || f.Package == concurrent {
+		if f.Test || !matches("fsm/**", f.Package) || f.Package == concurrent || slices.Contains(nodeLocal, f.Package) {
 			continue
 		}
 		f.imports(func(spec *ast.ImportSpec, name string) {

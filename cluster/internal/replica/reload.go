@@ -28,7 +28,7 @@ func (s *State) Reload(ctx context.Context, load func(*fsm.Machine) error) error
 		// The second cycle frees whatever sync.Pools refer to.
 		runtime.GC()
 		runtime.GC()
-		fresh := fsm.New()
+		fresh := s.Machine.NewEmpty()
 		return fresh, load(fresh)
 	})
 	if err != nil {

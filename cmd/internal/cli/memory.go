@@ -25,7 +25,7 @@ func (p *process) newMemoryBudget() *memory.HeapWatcher {
 		return nil // the limiter has logged the error
 	}
 	return memory.New(memory.Config{
-		Limit: limit.Total, Usable: limit.Usable, Log: p.log, Data: p.machine.Bytes, Peers: p.node.MemoryLimits,
+		Limit: limit.Total, Usable: limit.Usable, Log: p.log, Data: p.machine.Bytes, Cold: p.machine.ColdBytes, Peers: p.node.MemoryLimits,
 		Measure: func() memory.Heap { return memory.Heap(gctune.Measure()) }, Collect: gctune.Collect,
 		Sample: p.sampleMemory, Holders: p.memoryHolders, Evicts: func() bool { return p.server.Evictor().EvictsAny() },
 		Snapshotting: p.snapshotting,
@@ -65,6 +65,7 @@ func (p *process) memoryHolders() memory.Holders {
 	return memory.Holders{
 		Clients: p.server.ClientMemory(), Backlog: backlog.Bytes, BacklogSize: backlog.Size, AccessStats: p.server.Evictor().StatsMemory(),
 		AccessStatsPerKey: p.server.Evictor().StatsMemoryPerKey(), Search: search, SearchPending: pending,
+		ColdCache: p.machine.TieringStats().CacheBytes,
 	}
 }
 
@@ -86,7 +87,7 @@ func (p *process) watchMemory(ctx context.Context) {
 // adaptToLimit bounds the lag of Redis replicas, and warns if maxmemory is too high for the limit.
 func (p *process) adaptToLimit(limit, maxMemory int64) {
 	p.server.Exports().LimitLag(limit / replicaLagDivisor)
-	if safe := memory.SafeMaxMemory(limit); maxMemory > safe+limit/100 {
+	if safe := memory.SafeMaxMemory(limit); maxMemory > safe+limit/100 && p.cold == nil {
 		p.log.Warn("--maxmemory leaves too little of the memory limit; keys may be evicted, or writes rejected with OOM, before it is reached",
 			"maxmemory", humanize.IBytes(uint64(maxMemory)), "limit", humanize.IBytes(uint64(limit)), "recommended", humanize.IBytes(uint64(safe)))
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster"
+	"github.com/raftkv/raftkv/cluster/coldstore"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
@@ -46,6 +47,7 @@ const (
 
 // process holds the components of a running node.
 type process struct {
+	cold            *coldstore.Store // nil without data tiering
 	cfg             *config.Config
 	limits          connLimits
 	log             *slog.Logger
@@ -173,6 +175,7 @@ func (p *process) run(env environment, limiter *gctune.SoftLimiter, signals, han
 	p.version, p.commit = config.Release()
 	p.machine.SetReadScheduler(maxprocs.NewReadScheduler())
 	p.limitWorkingMemory(limiter)
+	p.setUpTiering()
 	if p.cfg.IOUring == "no" {
 		uring.SetMode(uring.WorkerOnly)
 	}
@@ -187,7 +190,7 @@ func (p *process) run(env environment, limiter *gctune.SoftLimiter, signals, han
 	p.runSaveRules(ctx)
 	go maxprocs.Govern(ctx)
 	go p.server.Inspector().Run(ctx)
-	go gctune.Reclaim(ctx, env.environ, gctune.Data{Bytes: p.machine.Bytes, Relocate: p.machine.RelocatePages, Compact: p.machine.Compact})
+	go gctune.Reclaim(ctx, env.environ, gctune.Data{Bytes: p.machine.HotBytes, Relocate: p.machine.RelocatePages, Compact: p.machine.Compact})
 	go p.reloadCertsOnSIGHUP(hangups, ctx.Done())
 	return p.wait(signals)
 }
@@ -243,6 +246,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		p.startEvents(ctx)
 		p.newServers()
 		p.watchMemory(ctx)
+		p.runTiering(ctx)
 		p.node.OnForward(p.server.RunForwarded)
 		p.node.SetPubSubCallbacks(p.server.Deliver, p.server.HasSubscribers, p.server.WatchSubscriptions)
 		p.node.SetEvictor(p.server.Evictor())

@@ -65,6 +65,8 @@ type Config struct {
 	RequirePass       Secret        `setting:"requirepass"`
 	ProtectedMode     string        `setting:"protected-mode"`
 	MaxMemory         Bytes         `setting:"maxmemory"`
+	DataTiering       string        `group:"memory" enum:"yes,no" default:"no" help:"Keep the values that were written longest ago on this node's disk, so that the data can be larger than memory. See raftkv help tiering."`
+	DataTieringMemory Bytes         `group:"memory" placeholder:"SIZE" help:"How much of the data stays in memory with --data-tiering yes. A cache of values from disk takes a third as much again (default: 35% of the memory limit)."`
 	Group             string        `group:"sharding" placeholder:"NAME" help:"Make this node's new cluster a group of a sharded cluster. It serves no keys until it is added, with --home or RAFT.GROUP ADD. Give all nodes of the group the same name."`
 	Home              []string      `group:"sharding" placeholder:"ADDR" help:"Raft addresses of the sharded cluster's first group, at which a --group asks to be added."`
 	CrossSlot         string        `setting:"cross-slot"`

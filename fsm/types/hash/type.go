@@ -14,7 +14,7 @@ const TypeID keyspace.Type = 4
 func Type() datatype.Type {
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: TypeID, Name: "hash", Inlines: true, Configure: configure,
+			ID: TypeID, Name: "hash", Inlines: true, Spills: true, Configure: configure,
 			New:       func(ws *dict.Workspace) keyspace.Collection { return New(ws) },
 			NewLoader: func(ws *dict.Workspace) keyspace.Loader { return keyspace.AsLoader(NewLoader(ws)) },
 			NewArrivalLoader: func(ws *dict.Workspace, offset int64) keyspace.Loader {

@@ -21,7 +21,7 @@ const MaxSize = 256 << 20
 func Type() datatype.Type {
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: TypeID, Name: moduleName, KeepEmpty: true, Inlines: true,
+			ID: TypeID, Name: moduleName, KeepEmpty: true, Inlines: true, Spills: true,
 			New:              func(*dict.Workspace) keyspace.Collection { return &Document{root: document.NewNull()} },
 			NewLoader:        func(*dict.Workspace) keyspace.Loader { return new(loader) },
 			NewArrivalLoader: func(*dict.Workspace, int64) keyspace.Loader { return new(loader) },

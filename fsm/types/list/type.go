@@ -18,7 +18,7 @@ const TypeID keyspace.Type = 1
 func Type() datatype.Type {
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: TypeID, Name: "list", Inlines: true, Signals: keyspace.SignalStores,
+			ID: TypeID, Name: "list", Inlines: true, Spills: true, Signals: keyspace.SignalStores,
 			Configure:        func(s keyspace.Settings) any { return int(s.Setting("list-max-listpack-size")) },
 			New:              func(*dict.Workspace) keyspace.Collection { return new(List) },
 			NewLoader:        func(*dict.Workspace) keyspace.Loader { return keyspace.AsLoader(NewLoader()) },

@@ -16,7 +16,7 @@ const TypeID keyspace.Type = 2
 func Type() datatype.Type {
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: TypeID, Name: "set", Inlines: true, Configure: configure,
+			ID: TypeID, Name: "set", Inlines: true, Spills: true, Configure: configure,
 			New:              func(ws *dict.Workspace) keyspace.Collection { return New(ws) },
 			NewLoader:        func(ws *dict.Workspace) keyspace.Loader { return keyspace.AsLoader(NewLoader(ws)) },
 			NewArrivalLoader: func(ws *dict.Workspace, _ int64) keyspace.Loader { return keyspace.AsLoader(NewLoader(ws)) },

@@ -17,7 +17,7 @@ import (
 func Type() datatype.Type {
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: keyspace.String, Name: "string",
+			ID: keyspace.String, Name: "string", Spills: true,
 			Configure: func(s keyspace.Settings) any { return int(s.Setting("hll-sparse-max-bytes")) },
 		},
 		Commands: slices.Concat(stringCommands(), bitmapCommands(), hyperLogLogCommands()),

@@ -18,7 +18,7 @@ const TypeID keyspace.Type = 3
 func Type() datatype.Type {
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: TypeID, Name: "zset", Inlines: true, Signals: keyspace.SignalStores, Configure: configure,
+			ID: TypeID, Name: "zset", Inlines: true, Spills: true, Signals: keyspace.SignalStores, Configure: configure,
 			New:              func(ws *dict.Workspace) keyspace.Collection { return New(ws) },
 			NewLoader:        func(ws *dict.Workspace) keyspace.Loader { return keyspace.AsLoader(NewLoader(ws)) },
 			NewArrivalLoader: func(ws *dict.Workspace, _ int64) keyspace.Loader { return keyspace.AsLoader(NewIncrementalLoader(ws)) },

@@ -130,6 +130,9 @@ func (it *item) compatible(next *item) bool {
 
 // propose submits the proposals, waits for their results and writes the replies.
 func (b *Batch) propose(ps []api.Proposal) {
+	for i := range ps {
+		b.cfg.Machine.Warm(&ps[i].Proposal) // so that this client waits for the disk, and Apply does not
+	}
 	b.retryStaleView(b.submit(ps, 0))
 	b.resubmitUnserved()
 	b.replyWithResults()

@@ -31,13 +31,19 @@ const StoreEnv = "RAFTKV_TEST_LOG_STORE"
 // URingEnv sets --io-uring for all nodes.
 const URingEnv = "RAFTKV_TEST_IO_URING"
 
-// StoreFlags returns the flags that StoreEnv and URingEnv ask for.
+// TieringEnv turns on data tiering for all nodes, and sets --data-tiering-memory. With 1, every value goes cold.
+const TieringEnv = "RAFTKV_TEST_TIERING"
+
+// StoreFlags returns the flags that StoreEnv, URingEnv and TieringEnv ask for.
 func StoreFlags() (flags []string) {
 	if kind := os.Getenv(StoreEnv); kind != "" {
 		flags = append(flags, "--log-store", kind)
 	}
 	if allowed := os.Getenv(URingEnv); allowed != "" {
 		flags = append(flags, "--io-uring", allowed)
+	}
+	if size := os.Getenv(TieringEnv); size != "" {
+		flags = append(flags, "--data-tiering", "yes", "--data-tiering-memory", size)
 	}
 	return flags
 }

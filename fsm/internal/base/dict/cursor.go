@@ -123,6 +123,14 @@ func (c *Cursor) PutHead(key, head, tail []byte, ref *Object) {
 	c.put(key, head, tail, ref)
 }
 
+// Substitute replaces the record at the cursor by another form of the same contents, so checkpoints do not preserve
+// the old one. No undo log may be active. A page that becomes sparse is merged, which invalidates the cursor.
+func (c *Cursor) Substitute(key, data []byte, ref *Object) {
+	c.put(key, nil, data, ref)
+	c.t.writes++
+	c.shrink()
+}
+
 func (c *Cursor) put(key, head, data []byte, ref *Object) {
 	c.own()
 	c.t.writes++

@@ -43,6 +43,8 @@ type Table struct {
 	logMark uint64
 	oldAt   uint32 // index of the table's oldRecords or oldPages in the log, or 0
 	logged  uint8  // up to maxListedChanges
+	// Substitutes marks a table whose records may have another form on each replica; see UndoLog.DataLen.
+	Substitutes bool
 
 	// In a snapshot, source is the original table and last is the newest visible epoch. source is
 	// nil after Release.

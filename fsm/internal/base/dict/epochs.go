@@ -30,6 +30,9 @@ func (e *Epochs) Copy() (last uint64) {
 // Next starts a new epoch without a snapshot.
 func (e *Epochs) Next() { e.now++ }
 
+// ReleasedBefore reports whether all snapshots that were taken before an epoch began have been released.
+func (e *Epochs) ReleasedBefore(epoch uint64) bool { return len(e.live) == 0 || e.live[0] >= epoch }
+
 // Release unregisters a snapshot. last is the value that Copy returned for it.
 func (e *Epochs) Release(last uint64) {
 	if i, ok := slices.BinarySearch(e.live, last); ok {

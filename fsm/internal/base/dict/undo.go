@@ -14,6 +14,8 @@ type UndoLog struct {
 	// because every later change elsewhere in the table then costs whole pages.
 	CopyLimit int
 	releases  []func() // of those snapshots
+	// DataLen returns the length for which an unchanged record of a table with Substitutes is charged.
+	DataLen func(data []byte) int
 
 	on      bool
 	id      uint64

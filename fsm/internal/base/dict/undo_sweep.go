@@ -67,7 +67,11 @@ func (t *Table) rangeSize(s span, limit int) (size int, ok bool) {
 		if pos > s.hi {
 			return false
 		}
-		size, limit = size+recordMemory(len(r.Key), len(r.Data)), limit-1
+		data := len(r.Data)
+		if t.Substitutes {
+			data = t.log.DataLen(r.Data)
+		}
+		size, limit = size+recordMemory(len(r.Key), data), limit-1
 		return limit >= 0
 	})
 	if limit < 0 {

@@ -88,6 +88,8 @@ func (c *Command) Declare(args [][]byte, version uint64) (*spec.Command, error) 
 // RunRead runs a read-only command.
 func (c *Command) RunRead(v *keyspace.View, args [][]byte, w *resp.Writer) error {
 	switch {
+	case v.ChargesForCold() && !c.chargeCold(v, args):
+		return c.CheckMemory(v, w, nil)
 	case c.Read != nil:
 		return c.CheckMemory(v, w, c.Read(v, args, w))
 	case c.Plain != nil:
@@ -128,6 +130,9 @@ func (c *Command) CheckCaller(v *keyspace.View, cmd *entry.Command) error {
 
 // RunWrite runs a write command and records its effects.
 func (c *Command) RunWrite(t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
+	if t.ChargesForCold() && !c.chargeCold(&t.View, args) {
+		return c.CheckMemory(&t.View, w, nil)
+	}
 	t.IgnoreChanges()
 	defer t.CountChange()
 	if t.Effects() == nil {

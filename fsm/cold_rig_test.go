@@ -1,0 +1,118 @@
+package fsm
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/system"
+)
+
+var allowCold = system.SettingsSet(system.Value{Name: system.ColdValues, N: 1})
+
+// memoryStore stands in for the disk of a node with data tiering.
+type memoryStore struct {
+	mu    sync.Mutex
+	last  uint32
+	reads int
+	full  bool
+}
+
+func (s *memoryStore) tiering(t testing.TB) *Tiering {
+	return &Tiering{
+		NewFiles: func() ColdFiles { return &memoryFiles{memoryStore: s, data: make(map[uint32][]byte)} },
+		Fail:     func(err error) { t.Fatal(err) },
+	}
+}
+
+type memoryFiles struct {
+	*memoryStore
+	data    map[uint32][]byte
+	current uint32
+}
+
+func (f *memoryFiles) Append(values [][]byte, refs []ColdRef) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.full {
+		return errors.New("the disk is full")
+	}
+	for i, v := range values {
+		if f.current == 0 || len(f.data[f.current]) > 256<<10 {
+			f.last++
+			f.current = f.last
+		}
+		refs[i] = ColdRef{File: f.current, Offset: uint32(len(f.data[f.current])), Len: uint32(len(v))}
+		f.data[f.current] = append(f.data[f.current], v...)
+	}
+	return nil
+}
+
+func (f *memoryFiles) Read(ref ColdRef) ([]byte, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.reads++; f.data[ref.File] == nil {
+		return nil, fmt.Errorf("file %d was removed", ref.File)
+	}
+	return bytes.Clone(f.data[ref.File][ref.Offset:][:ref.Len]), nil
+}
+
+func (f *memoryFiles) NewScanner() func(ColdRef) ([]byte, error) { return f.Read }
+
+func (f *memoryFiles) Sealed() ColdUsage {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	sizes := make(ColdUsage)
+	for file, data := range f.data {
+		if file != f.current {
+			sizes[file] = int64(len(data))
+		}
+	}
+	return sizes
+}
+
+func (f *memoryFiles) Size() (size int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, data := range f.data {
+		size += int64(len(data))
+	}
+	return size
+}
+
+func (f *memoryFiles) Seal() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.current = 0
+}
+
+func (f *memoryFiles) Remove(file uint32) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.data, file)
+}
+
+func (f *memoryFiles) Close() {}
+
+// tiered returns an empty Machine that keeps as little as possible in memory.
+func tiered(t testing.TB) (*Machine, *memoryStore) {
+	m, store := New(), new(memoryStore)
+	m.SetTiering(store.tiering(t))
+	return m, store
+}
+
+func newColdRig(t testing.TB) (*rig, *memoryStore) {
+	m, store := tiered(t)
+	r := &rig{t: t, m: m, now: start}
+	r.system(system.ClusterInit("test"), system.ClusterVersion(feature.Newest))
+	r.system(allowCold)
+	return r, store
+}
+
+func spillAll(m *Machine) {
+	for m.spiller.Step() {
+	}
+}

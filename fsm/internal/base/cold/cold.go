@@ -1,0 +1,212 @@
+// Package cold reads and caches the values that a node keeps on disk. All its state is local to the node. It does not
+// know what a value means, or which key it belongs to.
+package cold
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+)
+
+// The sizes of the values that may go cold. Replicas charge for such values, so changing these numbers requires a new
+// cluster version.
+const (
+	// MinSize is well above the size of a stub.
+	MinSize = 128
+	// MaxSize limits what one command loads, and what a write brings back into memory.
+	MaxSize = 1 << 20
+)
+
+// A Ref locates a value in a Files.
+type Ref struct{ File, Offset, Len uint32 }
+
+// Usage holds a total length of values for each file.
+type Usage map[uint32]int64
+
+// Add changes the total of a file. u may point to nil.
+func (u *Usage) Add(file uint32, bytes int64) {
+	if *u == nil {
+		*u = make(Usage)
+	}
+	if (*u)[file] += bytes; (*u)[file] == 0 {
+		delete(*u, file)
+	}
+}
+
+// Merge adds the totals of other.
+func (u *Usage) Merge(other Usage) {
+	for file, bytes := range other {
+		u.Add(file, bytes)
+	}
+}
+
+// Files holds the cold values of one keyspace. Its contents do not outlast the process. It must be safe for
+// concurrent use.
+type Files interface {
+	// Append stores values, and sets refs[i] to the location of values[i].
+	Append(values [][]byte, refs []Ref) error
+	// Read returns a value in new memory. It fails rather than return anything else.
+	Read(Ref) ([]byte, error)
+	// NewScanner returns a function like Read for one goroutine, which is faster if values are read in about the
+	// order in which they were appended. Its result is valid until the next call.
+	NewScanner() func(Ref) ([]byte, error)
+	// Sealed returns the contents of the files that Append no longer uses.
+	Sealed() Usage
+	// Size returns the total size of the files.
+	Size() int64
+	// Seal makes Append start a new file.
+	Seal()
+	Remove(file uint32)
+	// Close removes all files.
+	Close()
+}
+
+// Config lets keyspaces keep values on disk. It must not be modified once it is in use.
+type Config struct {
+	NewFiles func() Files
+	// Budget is the size of the data that should stay in memory. The cache takes up to a third as much again.
+	Budget int64
+	// Fail is called if a value that a command needs cannot be read. It must not return: any reply would be wrong.
+	Fail func(error)
+
+	hits, misses atomic.Int64
+}
+
+// CacheStats returns how often a value was found in the cache, and how often it was read from disk.
+func (c *Config) CacheStats() (hits, misses int64) { return c.hits.Load(), c.misses.Load() }
+
+// A Store holds the cold values of one keyspace. It is safe for concurrent use, except for Unused.
+type Store struct {
+	Files
+	// Loaded is the size of the data that loading a snapshot has put in memory.
+	Loaded atomic.Int64
+
+	cfg     *Config
+	cache   cache
+	retired map[uint32]uint64 // files without stubs, and the first epoch that has none
+}
+
+// NewStore returns an empty Store. Its files are removed once it is unreachable, because snapshots and reads may use a
+// keyspace long after it was replaced.
+func NewStore(cfg *Config) *Store {
+	s := &Store{Files: cfg.NewFiles(), cfg: cfg, retired: make(map[uint32]uint64)}
+	s.cache.limit = max(cfg.Budget/3, minCache)
+	runtime.AddCleanup(s, Files.Close, s.Files)
+	return s
+}
+
+// Full reports whether Loaded has reached the budget.
+func (s *Store) Full() bool { return s.Loaded.Load() >= s.cfg.Budget }
+
+// CacheBytes returns the memory of the values that were read recently.
+func (s *Store) CacheBytes() int64 { return s.cache.size() }
+
+// Load returns a value from the cache or the disk.
+func (s *Store) Load(ref Ref) *Value {
+	v, err := s.tryLoad(ref)
+	if err != nil {
+		s.fail(err)
+	}
+	return v
+}
+
+func (s *Store) fail(err error) {
+	s.cfg.Fail(err)
+	panic("cold: Config.Fail has returned")
+}
+
+func (s *Store) tryLoad(ref Ref) (*Value, error) {
+	if v := s.cache.get(ref); v != nil {
+		return v, nil
+	}
+	stored, err := s.Read(ref)
+	if err != nil {
+		return nil, err
+	}
+	s.cfg.misses.Add(1)
+	v := &Value{Stored: stored, cache: &s.cache}
+	s.cache.put(ref, v)
+	return v, nil
+}
+
+// Scanner returns a function that reads values for a walk over the keys. It bypasses the cache.
+func (s *Store) Scanner() func(Ref) []byte {
+	var scan func(Ref) ([]byte, error)
+	return func(ref Ref) []byte {
+		if scan == nil {
+			scan = s.NewScanner()
+		}
+		stored, err := scan(ref)
+		if err != nil {
+			s.fail(err)
+		}
+		return stored
+	}
+}
+
+// Epochs tells which snapshots of a keyspace are still open. *dict.Epochs implements it.
+type Epochs interface {
+	Next()
+	Now() uint64
+	ReleasedBefore(epoch uint64) bool
+}
+
+// Unused returns the sealed files that are not in live, and that no open snapshot can refer to.
+func (s *Store) Unused(live Usage, epochs Epochs) (unused []uint32) {
+	for file := range s.Sealed() {
+		since, retired := s.retired[file]
+		if live[file] == 0 && !retired {
+			epochs.Next()
+			since, retired = epochs.Now(), true
+			s.retired[file] = since
+		}
+		if retired && epochs.ReleasedBefore(since) {
+			delete(s.retired, file)
+			unused = append(unused, file)
+		}
+	}
+	return unused
+}
+
+// Reads collects the values that some commands are going to use, so that they can be read in parallel and without a
+// lock. The zero value is empty.
+type Reads struct {
+	store *Store
+	refs  []Ref
+	bytes int64
+}
+
+// Add notes a value unless it is cached or there are too many, and reports whether it did.
+func (r *Reads) Add(s *Store, ref Ref) bool {
+	switch {
+	case s.cache.get(ref) != nil:
+		s.cfg.hits.Add(1)
+		return false
+	case r.bytes > s.cache.limit/4: // more would push the first values out of the cache
+		return false
+	}
+	r.store, r.refs, r.bytes = s, append(r.refs, ref), r.bytes+int64(ref.Len)
+	return true
+}
+
+// Empty reports whether there is nothing to read.
+func (r *Reads) Empty() bool { return len(r.refs) == 0 }
+
+// Load reads the values into the cache, and empties r. It ignores errors, because a value may have been deleted since.
+// A command that still needs it reads it again.
+func (r *Reads) Load() {
+	const maxParallel = 16
+	var next atomic.Int64
+	work := func() {
+		for i := next.Add(1) - 1; i < int64(len(r.refs)); i = next.Add(1) - 1 {
+			_, _ = r.store.tryLoad(r.refs[i])
+		}
+	}
+	var wg sync.WaitGroup
+	for range min(len(r.refs), maxParallel) - 1 {
+		wg.Go(work)
+	}
+	work()
+	wg.Wait()
+	*r = Reads{refs: r.refs[:0]}
+}

@@ -1,0 +1,37 @@
+package dispatch
+
+import (
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/resp/spec"
+)
+
+// The price of a value that may be cold, in a script. Changing these numbers requires a new cluster version.
+const coldSteps, coldBytesPerStep = 1000, 64
+
+// chargeCold charges a command for the values that a replica may have to read from disk. A script pays for their time,
+// because it can use any number of keys that nobody has prefetched. A command on several collections reserves their
+// memory, because it holds them all at once. chargeCold reports whether that memory was granted.
+func (c *Command) chargeCold(v *keyspace.View, args [][]byte) bool {
+	holds := !c.HasOneKey() && c.Group != spec.Generic && c.Group != spec.String
+	if !holds && !v.Scripted {
+		return true
+	}
+	var buf [4]spec.KeyPos
+	keys, _ := spec.Keys(buf[:0], c.Spec(), args)
+	total := 0
+	for _, k := range keys {
+		bytes, may := v.ColdCost(args[k.Pos])
+		if total += bytes; may && v.Scripted {
+			v.Steps += coldSteps + bytes/coldBytesPerStep
+		}
+	}
+	return !holds || len(keys) < 2 || v.Memory.Reserve(total)
+}
+
+// UsesValues reports whether a command outside a transaction is likely to need the values of its keys.
+func (c *Command) UsesValues(args [][]byte) bool {
+	if c.Group == spec.Generic {
+		return c.Flags&spec.Fast == 0 && c.Name != "DEL" && !c.ListsKeys
+	}
+	return c.Overwrites == nil || c.ReturnsValue && c.Name != "SET" || !c.Overwrites(args)
+}

@@ -1,0 +1,260 @@
+// Package spill keeps the data in a node's memory within a budget, by making the values that were written longest ago
+// cold. It also reclaims the disk space of cold values that were overwritten or deleted. It changes nothing that a
+// command or a snapshot can observe.
+package spill
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
+
+const (
+	// A pass starts above the budget, and frees 1/stepDivisor of it. Beyond a further two steps, Apply waits.
+	stepDivisor = 6
+	minStep     = 64 << 10
+	// Files are compacted once garbagePercent of their bytes are unused, which keeps them within twice the live data.
+	garbagePercent = 40
+	minGarbage     = 1 << 20
+	// interval is how often Run checks for work, and retryDelay how long it waits after a failed write.
+	interval   = 100 * time.Millisecond
+	retryDelay = time.Second
+)
+
+// Keys gives access to the current Space.
+type Keys struct {
+	// Read and Write call f under the read lock and the write lock.
+	Read, Write func(f func(*keyspace.Space))
+	// Allowed reports whether the cluster is ready for cold values.
+	Allowed func() bool
+}
+
+// A Spiller works for one Machine. It is safe for concurrent use.
+type Spiller struct {
+	keys    Keys
+	tiering *keyspace.Tiering
+	wake    chan struct{} // capacity 1
+
+	// These are set by Publish.
+	tier                     atomic.Pointer[cold.Store]
+	hot, coldBytes, coldKeys atomic.Int64
+	// floor is the hot data after the last pass that tried all values, and so what cannot go cold. It is 0 otherwise.
+	floor   atomic.Int64
+	failure atomic.Pointer[failure] // of the last write, or nil
+
+	mu   sync.Mutex      // serializes the steps, and guards the fields below
+	pass *keyspace.Spill // nil between passes
+	all  bool            // the pass takes every value that can go cold
+}
+
+type failure struct {
+	err error
+	at  time.Time
+}
+
+// New returns a Spiller that works only in Run and KeepUp.
+func New(keys Keys, t *keyspace.Tiering) *Spiller {
+	return &Spiller{keys: keys, tiering: t, wake: make(chan struct{}, 1)}
+}
+
+// Publish records the sizes of s. Only its writer may call it.
+func (sp *Spiller) Publish(s *keyspace.Space) {
+	stats := s.ColdStats()
+	hot := s.Bytes() - stats.Bytes
+	sp.tier.Store(s.Tier())
+	sp.hot.Store(hot)
+	sp.coldBytes.Store(stats.Bytes)
+	sp.coldKeys.Store(stats.Keys)
+	if hot < sp.floor.Load() {
+		sp.floor.Store(hot)
+	}
+}
+
+// Stats describes a node's cold values.
+type Stats struct {
+	Enabled    bool
+	Keys       int64 // that have a cold value
+	Bytes      int64 // the part of the keyspace's size that is not in memory
+	Pinned     int64 // the data that cannot go cold, if that exceeds the budget; otherwise 0
+	FileBytes  int64
+	CacheBytes int64
+	// Hits and Misses count the uses of cold values that were in the cache, and the reads from disk.
+	Hits, Misses int64
+	// Err is why values cannot go cold at present, or nil.
+	Err error
+}
+
+// Stats returns the current figures without waiting.
+func (sp *Spiller) Stats() Stats {
+	s := Stats{Enabled: true, Keys: sp.coldKeys.Load(), Bytes: sp.coldBytes.Load()}
+	if floor := sp.floor.Load(); floor > sp.tiering.Budget {
+		s.Pinned = floor
+	}
+	if tier := sp.tier.Load(); tier != nil {
+		s.CacheBytes, s.FileBytes = tier.CacheBytes(), tier.Size()
+	}
+	if f := sp.failure.Load(); f != nil {
+		s.Err = f.err
+	}
+	s.Hits, s.Misses = sp.tiering.CacheStats()
+	return s
+}
+
+// ColdKeys returns Stats().Keys.
+func (sp *Spiller) ColdKeys() int64 { return sp.coldKeys.Load() }
+
+// ColdBytes returns Stats().Bytes.
+func (sp *Spiller) ColdBytes() int64 { return sp.coldBytes.Load() }
+
+// excess returns by how much the hot data exceeds the size at which a pass starts, and the size of a step.
+func (sp *Spiller) excess() (excess, step int64) {
+	budget := sp.tiering.Budget
+	step = max(budget/stepDivisor, min(budget, minStep))
+	return sp.hot.Load() - max(budget, sp.floor.Load()+step), step
+}
+
+// KeepUp is called before each log entry. If writes are far ahead of the spilling, it does the work itself, so a slow disk
+// slows the writers. If the disk fails it returns, and the memory limit then stops the growth.
+func (sp *Spiller) KeepUp() {
+	excess, step := sp.excess()
+	if excess > 0 {
+		select {
+		case sp.wake <- struct{}{}:
+		default:
+		}
+	}
+	for excess > max(2*step, minStep) && sp.Step() {
+		excess, step = sp.excess()
+	}
+}
+
+// Run works until ctx is done.
+func (sp *Spiller) Run(ctx context.Context) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		for ctx.Err() == nil && sp.Step() {
+		}
+		select {
+		case <-tick.C:
+		case <-sp.wake:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Step does about a megabyte of work, and reports whether there was any.
+func (sp *Spiller) Step() bool {
+	sp.mu.Lock()
+	defer sp.mu.Unlock()
+	if f := sp.failure.Load(); f != nil && time.Since(f.at) < retryDelay {
+		return false
+	}
+	if sp.pass == nil {
+		sp.removeUnusedFiles()
+		if sp.pass = sp.plan(); sp.pass == nil {
+			return false
+		}
+	}
+	var more bool
+	sp.keys.Read(func(s *keyspace.Space) { more = sp.pass.Collect(s) })
+	if err := sp.pass.Store(); err != nil {
+		sp.failure.Store(&failure{err, time.Now()})
+		sp.pass = nil
+		return false
+	}
+	if sp.pass.Pending() {
+		sp.failure.Store(nil)
+		sp.keys.Write(func(s *keyspace.Space) {
+			sp.pass.Swap(s)
+			sp.Publish(s)
+		})
+	}
+	if !more {
+		if sp.pass = nil; sp.all {
+			sp.floor.Store(sp.hot.Load())
+		}
+	}
+	return true
+}
+
+// plan returns the next pass, or nil if none is needed.
+func (sp *Spiller) plan() (pass *keyspace.Spill) {
+	excess, step := sp.excess()
+	spills := excess > 0 && sp.keys.Allowed()
+	if sp.all = false; !spills && sp.coldKeys.Load() == 0 {
+		return nil
+	}
+	sp.keys.Read(func(s *keyspace.Space) {
+		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes())}
+		if spills {
+			p.MaxVersion = s.OldestVersions(sp.hot.Load() - sp.tiering.Budget + step)
+			sp.all = p.MaxVersion == s.Counter()
+		}
+		if spills || len(p.Evacuate) > 0 {
+			pass = p
+		}
+	})
+	return pass
+}
+
+// sparsest returns the files to compact, given the bytes in each and those that are in use. Once there is enough
+// garbage, it takes all files that have more than their share of it.
+func sparsest(stored, live cold.Usage) cold.Usage {
+	var total, garbage int64
+	for file, size := range stored {
+		if live[file] > 0 { // the others only wait for a snapshot to end
+			total, garbage = total+size, garbage+size-live[file]
+		}
+	}
+	if garbage < max(total/100*garbagePercent, minGarbage) {
+		return nil
+	}
+	sparse := make(cold.Usage)
+	for file, size := range stored {
+		if live[file] > 0 && float64(size-live[file])/float64(size) >= 0.99*float64(garbage)/float64(total) {
+			sparse[file] = live[file]
+		}
+	}
+	return sparse
+}
+
+func (sp *Spiller) removeUnusedFiles() {
+	tier := sp.tier.Load()
+	if tier == nil {
+		return
+	}
+	unused := false
+	if sp.coldKeys.Load() == 0 {
+		tier.Seal()
+	}
+	if stored := tier.Sealed(); len(stored) > 0 {
+		sp.keys.Read(func(s *keyspace.Space) { unused = s.Tier() == tier && hasUnused(stored, s.LiveColdBytes()) })
+	}
+	if !unused {
+		return
+	}
+	var removable []uint32
+	sp.keys.Write(func(s *keyspace.Space) {
+		if s.Tier() == tier {
+			removable = s.UnusedColdFiles()
+		}
+	})
+	for _, file := range removable {
+		tier.Remove(file)
+	}
+}
+
+func hasUnused(stored, live cold.Usage) bool {
+	for file := range stored {
+		if live[file] == 0 {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,263 @@
+package keyspace
+
+import (
+	"bytes"
+	"encoding/binary"
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
+)
+
+// A cold value is in a file on this node's disk, and a stub stands in for it. Which values are cold differs
+// between replicas, so a stub answers for the size of its value, and a write first turns it back into the record that
+// the other replicas have. Reading a cold value never changes the table. See "Cold values" in DESIGN.md.
+//
+// The stub of an object is an object too, so its record stays as it is. The stub of an inline value replaces that
+// value in the record, and sets isCold in the stamp.
+
+// inlineStub is the value of a record that has isCold.
+type inlineStub struct {
+	ref  cold.Ref
+	size int // the Size of a collection; 0 for a string
+}
+
+const inlineStubSize = 3*4 + 2
+
+func stubOf(data []byte) inlineStub {
+	b, le := data[len(data)-inlineStubSize:], binary.LittleEndian
+	ref := cold.Ref{File: le.Uint32(b), Offset: le.Uint32(b[4:]), Len: le.Uint32(b[8:])}
+	return inlineStub{ref, int(le.Uint16(b[12:]))}
+}
+
+// record returns the data of a cold record, given that of its hot or an earlier cold form.
+func (s inlineStub) record(old []byte) []byte {
+	head, le := headSize(old), binary.LittleEndian
+	b := append(make([]byte, 0, head+inlineStubSize), old[:head]...)
+	b[0] |= isCold
+	return le.AppendUint16(le.AppendUint32(le.AppendUint32(le.AppendUint32(b, s.ref.File), s.ref.Offset), s.ref.Len), uint16(s.size))
+}
+
+// hotUsage is recordUsage for the record that a cold one stands for.
+func hotUsage(key int, data []byte) usage {
+	head, s := headSize(data), stubOf(data)
+	if typeOf(data) == String {
+		return usage{full: recordSize(key, head+int(s.ref.Len))}
+	}
+	return inlineUsage(key, head, int(s.ref.Len), s.size)
+}
+
+// hotDataLen returns the length that a record's data has on a replica where it is hot.
+func hotDataLen(data []byte) int {
+	if data[0]&isCold == 0 {
+		return len(data)
+	}
+	return headSize(data) + int(stubOf(data).ref.Len)
+}
+
+// objectStub is the Value of a cold object. Callers get the loaded value instead, and the writer replaces the object
+// before it modifies it.
+type objectStub struct {
+	ref       cold.Ref
+	size      int32
+	scanSteps int32 // see Expiring.DeadlineScanSteps
+	kind      Type
+}
+
+const (
+	objectStubSize = 24
+	errStub        = "keyspace: use of a cold object's stub"
+)
+
+func (s *objectStub) Type() Type                { return s.kind }
+func (s *objectStub) Size() int                 { return int(s.size) }
+func (s *objectStub) Overhead(int) int          { return objectStubSize }
+func (s *objectStub) Patchable() bool           { return false }
+func (s *objectStub) Clone() Value              { panic(errStub) }
+func (s *objectStub) CloneCost() (int, int)     { panic(errStub) }
+func (s *objectStub) Track(*dict.UndoLog)       { panic(errStub) }
+func (s *objectStub) Diff(Value, func([]byte))  { panic(errStub) }
+func (s *objectStub) Patch([]byte, int64) error { panic(errStub) }
+
+// coldRef returns the location of a record's value, if that is cold.
+func coldRef(data []byte, obj *object) (ref cold.Ref, stubbed bool) {
+	if obj != nil {
+		s, stubbed := obj.Value.(*objectStub)
+		if stubbed {
+			ref = s.ref
+		}
+		return ref, stubbed
+	}
+	if len(data) == 0 || data[0]&isCold == 0 {
+		return ref, false
+	}
+	return stubOf(data).ref, true
+}
+
+// encodeObject appends the stored form of an object's value: a string's bytes, or a collection's parts, each after
+// its length.
+func encodeObject(b []byte, v Value) []byte {
+	if r, ok := v.(*rope); ok {
+		return r.appendTo(b, 0, r.size)
+	}
+	_ = v.(Collection).Parts(func(part []byte) error { // only this function can fail
+		b = append(binary.AppendUvarint(b, uint64(len(part))), part...)
+		return nil
+	})
+	return b
+}
+
+// decodeObject undoes encodeObject. The result may alias stored.
+func (t *Types) decodeObject(kind Type, stored []byte, ws *dict.Workspace) Value {
+	if kind == String {
+		return ropeOf(stored)
+	}
+	load := t.rows[kind].NewLoader(ws)
+	var err error
+	for len(stored) > 0 && err == nil {
+		n, size := binary.Uvarint(stored)
+		err, stored = load.Add(stored[size:][:n]), stored[size+int(n):]
+	}
+	var c Collection
+	if err == nil {
+		c, err = load.Done()
+	}
+	if err != nil { // the bytes were verified, and every state must load
+		panic("keyspace: cannot load a cold value: " + err.Error())
+	}
+	return c
+}
+
+// coldInline returns the inline value of a record that has isCold. It must not be modified.
+func (s *Space) coldInline(data []byte) []byte { return s.tier.Load(stubOf(data).ref).Stored }
+
+// coldObject returns the value of a stub for reading. All readers share it.
+func (s *Space) coldObject(stub *objectStub) Value {
+	return s.tier.Load(stub.ref).Decoded(func(stored []byte) (any, int) {
+		v := s.types.decodeObject(stub.kind, stored, &dict.Workspace{Hasher: s.hasher})
+		if stub.kind == String { // it shares the stored bytes
+			return v, 0
+		}
+		return v, v.Size()
+	}).(Value)
+}
+
+// writableCopy returns a value that the writer may modify in place of o's.
+func (s *Space) writableCopy(o *object) Value {
+	if stub, stubbed := o.Value.(*objectStub); stubbed {
+		return s.types.decodeObject(stub.kind, s.tier.Load(stub.ref).Stored, &s.workspace)
+	}
+	_, copied := valueOf(o).CloneCost()
+	s.cloned += int64(copied)
+	return valueOf(o).Clone()
+}
+
+func isStub(o *object) bool {
+	_, stubbed := o.Value.(*objectStub)
+	return stubbed
+}
+
+// hotData returns the data that a record which has isCold stands for, given its value.
+func hotData(data, value []byte) []byte {
+	hot := slices.Concat(data[:headSize(data)], value)
+	hot[0] &^= isCold
+	return hot
+}
+
+// loaded returns e with its value, if that is cold. It reads with scan, and the result is valid until scan's next call.
+func (e Entry) loaded(scan func(cold.Ref) []byte) Entry {
+	switch ref, stubbed := coldRef(e.data, e.obj); {
+	case !stubbed:
+	case e.obj == nil:
+		e.data = hotData(e.data, scan(ref))
+	default:
+		value := e.space.types.decodeObject(e.Type(), bytes.Clone(scan(ref)), &dict.Workspace{Hasher: e.space.hasher})
+		e.obj = &object{Value: value, Size: e.obj.Size}
+	}
+	return e
+}
+
+// thaw brings back the inline value at the cursor, whose record has isCold. Other replicas do nothing, so the undo log
+// does not see it.
+func (d *database) thaw() {
+	s, r := d.space, d.cursor.Record()
+	key, hot := bytes.Clone(r.Key), hotData(r.Data, s.coldInline(r.Data))
+	d.forgetCold(key, r.Data, nil)
+	pos, paused := d.cursor.Pos(), s.log.Pause()
+	d.cursor.Put(key, nil, hot, nil)
+	s.log.Resume(paused)
+	d.cursor.Seek(d.keys, pos, key, nil) // the page may have split
+}
+
+// hot returns e, which must come from the last call of Get, with an inline value in its record.
+func (t *Txn) hot(e Entry) Entry {
+	if e.data[0]&isCold == 0 {
+		return e
+	}
+	d := t.data()
+	d.thaw()
+	return t.space.entryOf(d.cursor.Record())
+}
+
+// beforeColdWrite precedes the replacement or removal of the record at the cursor in a Space with cold values. If the
+// undo log needs an inline value, it is brought back. next is the new record's data and object, if there is one.
+func (d *database) beforeColdWrite(key []byte, exists bool, next []byte, nextObj *object) {
+	if exists {
+		data, obj := d.cursor.Data()
+		if data[0]&isCold != 0 && d.space.log.Active() {
+			d.thaw()
+		} else {
+			d.forgetCold(key, data, obj)
+		}
+	}
+	d.countCold(key, next, nextObj, 1)
+}
+
+// redate gives the record at the cursor, which has isCold, new metadata without reading its value.
+func (d *database) redate(key []byte, m meta) {
+	old, _ := d.cursor.Data()
+	var h header
+	before, kind := metaOf(old), typeOf(old)
+	data := stubOf(old).record(h.set(m, kind))
+	d.noteChange(key, kind)
+	d.grow(hotUsage(len(key), data).minus(hotUsage(len(key), old)))
+	d.forgetCold(key, old, nil)
+	d.countCold(key, data, nil, 1)
+	d.cursor.Put(key, nil, data, nil)
+	d.reschedule(key, before, m)
+}
+
+// mayGoCold reports whether a record's value is of a kind and size that some replica may have cold. The result is the
+// same on all replicas.
+func (t *Types) mayGoCold(data []byte, obj *object) bool {
+	switch {
+	case !t.rows[typeOf(data)].Spills || data[0]&hasFields != 0:
+		return false
+	case obj != nil:
+		return obj.Size <= cold.MaxSize
+	}
+	return hotDataLen(data)-headSize(data) >= cold.MinSize
+}
+
+// ChargesForCold reports whether commands pay for the values that may be cold on some replica. That is a cluster setting.
+func (v *View) ChargesForCold() bool { return v.space.coldCharges }
+
+// ColdCost reports whether the value of a key may be cold on some replica, and the memory that it then takes while a
+// command uses it. It changes nothing that a command could observe.
+func (v *View) ColdCost(key []byte) (bytes int, may bool) {
+	r, ok := v.lookup(key)
+	switch {
+	case !ok || !v.space.types.mayGoCold(r.Data, r.Ref):
+		return 0, false
+	case r.Ref != nil:
+		return r.Ref.Size, true
+	}
+	return hotDataLen(r.Data), true
+}
+
+// chargeThaw charges the undo log for an object that a replica may have to bring back into memory.
+func (s *Space) chargeThaw(o *object) {
+	if s.coldCharges && o.Size <= cold.MaxSize && s.types.rows[valueOf(o).Type()].Spills {
+		s.log.Charge(o.Size)
+	}
+}

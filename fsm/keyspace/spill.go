@@ -1,0 +1,251 @@
+package keyspace
+
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
+	"github.com/raftkv/raftkv/fsm/search/schema"
+)
+
+// A Spill is one pass over the keys of a Space with tiering. It makes old values cold, and copies cold values out of
+// files that are mostly unused. Each step is Collect, Store and Swap. Writes between steps may make it miss keys.
+//
+// The pass follows the order of the tables, so a snapshot reads what it has written sequentially.
+type Spill struct {
+	// MaxVersion selects the hot values that go cold: those that were last written at or before it.
+	MaxVersion uint64
+	// Evacuate holds the files whose values are copied.
+	Evacuate cold.Usage
+
+	tier  *cold.Store // of the Space that the pass belongs to
+	db    int         // the number of the next database
+	pos   uint64      // the next position in it
+	batch []spilled
+	scan  func(cold.Ref) []byte
+}
+
+// spilled is a value between Collect and Swap.
+type spilled struct {
+	db      int
+	pos     uint64
+	key     []byte
+	version uint64
+	from    cold.Ref // if it is cold already
+	stored  []byte
+	to      cold.Ref
+}
+
+// The work of one step.
+const (
+	spillBytes  = 1 << 20
+	spillVisits = 4096
+)
+
+// Collect copies the next values, and reports whether keys remain after them. It only reads s.
+func (p *Spill) Collect(s *Space) (more bool) {
+	if p.tier != nil && p.tier != s.tier {
+		return false
+	}
+	p.tier, p.batch = s.tier, p.batch[:0]
+	size, visits := 0, 0
+	for i, _ := s.search(p.db); i < len(s.dbs); i++ {
+		d := s.dbs[i]
+		if d.number != p.db {
+			p.db, p.pos = d.number, 0
+		}
+		d.keys.Ascend(p.pos, func(pos uint64, r dict.Record) bool {
+			if more = pos >= p.pos && (size >= spillBytes || visits >= spillVisits); more {
+				return false
+			}
+			p.pos, visits = pos+1, visits+1
+			size += p.collect(d, pos, r)
+			return true
+		})
+		if more {
+			return true
+		}
+	}
+	p.db = math.MaxInt
+	return false
+}
+
+// collect adds a record to the batch if it is due, and returns the size of its value.
+func (p *Spill) collect(d *database, pos uint64, r dict.Record) int {
+	v := spilled{db: d.number, pos: pos, version: versionOf(r.Data)}
+	switch from, stubbed := coldRef(r.Data, r.Ref); {
+	case stubbed && p.Evacuate[from.File] > 0:
+		v.from = from
+	case stubbed || v.version > p.MaxVersion || !d.canSpill(pos, r):
+		return 0
+	case r.Ref != nil:
+		v.stored = encodeObject(make([]byte, 0, r.Ref.Size), valueOf(r.Ref))
+	default:
+		v.stored = bytes.Clone(r.Data[headSize(r.Data):])
+	}
+	v.key = bytes.Clone(r.Key)
+	p.batch = append(p.batch, v)
+	return len(v.stored) + int(v.from.Len)
+}
+
+// canSpill reports whether a hot record's value may go cold now.
+func (d *database) canSpill(pos uint64, r dict.Record) bool {
+	s := d.space
+	if !s.types.canSpill(r.Data, r.Ref) {
+		return false
+	}
+	if x := s.export; x != nil && r.Ref != nil { // a value must keep sharing pages with its base
+		if _, hasBase := x.bases.Get(keyID(d.number, pos), r.Key); hasBase {
+			return false
+		}
+	}
+	return d.number != 0 || typeOf(r.Data) == String || !isIndexed(s.catalog, r.Key)
+}
+
+func (t *Types) canSpill(data []byte, obj *object) bool {
+	if !t.mayGoCold(data, obj) {
+		return false
+	}
+	if obj == nil {
+		return true
+	}
+	h, is := obj.Value.(Expiring) // the keyspace asks it about deadlines, and about those that have passed
+	return !is || !h.MayExpire() && h.Expired(math.MaxInt64) == 0
+}
+
+// isIndexed reports whether a search index may cover a key. Queries read such keys one after the other.
+func isIndexed(c *schema.Catalog, key []byte) bool {
+	indexes := c.List()
+	if len(indexes) == 0 {
+		return false
+	}
+	name := string(key)
+	return slices.ContainsFunc(indexes, func(d *schema.Definition) bool { return d.Covers(name) })
+}
+
+// Store writes the collected values to disk. It does not use the Space's keys, and needs no lock.
+func (p *Spill) Store() error {
+	if len(p.batch) == 0 {
+		return nil
+	}
+	t := p.tier
+	values, refs := make([][]byte, len(p.batch)), make([]cold.Ref, len(p.batch))
+	for i := range p.batch {
+		v := &p.batch[i]
+		if values[i] = v.stored; v.stored == nil {
+			if p.scan == nil {
+				p.scan = t.Scanner()
+			}
+			values[i] = bytes.Clone(p.scan(v.from))
+		}
+	}
+	if err := t.Append(values, refs); err != nil {
+		p.batch = p.batch[:0]
+		return err
+	}
+	for i := range p.batch {
+		p.batch[i].to = refs[i]
+	}
+	return nil
+}
+
+// Pending reports whether Swap has work.
+func (p *Spill) Pending() bool { return len(p.batch) > 0 }
+
+// Swap puts stubs in place of the stored values that have not changed since Collect. It counts as a write to s, and
+// must not be called between Begin and Undo or Commit.
+func (p *Spill) Swap(s *Space) {
+	if s.tier == p.tier {
+		for i := range p.batch {
+			if v := &p.batch[i]; s.db(v.db).keys.Len() > 0 {
+				s.open(v.db).swap(v)
+			}
+		}
+	}
+	clear(p.batch)
+	p.batch = p.batch[:0]
+}
+
+func (d *database) swap(v *spilled) {
+	if !d.cursor.Seek(d.keys, v.pos, v.key, nil) {
+		return
+	}
+	r := d.cursor.Record()
+	from, stubbed := coldRef(r.Data, r.Ref)
+	if versionOf(r.Data) != v.version || from != v.from || !stubbed && !d.canSpill(v.pos, r) {
+		return
+	}
+	d.forgetCold(v.key, r.Data, r.Ref)
+	data, obj := stubRecord(r.Data, r.Ref, v.to)
+	d.countCold(v.key, data, obj, 1)
+	d.cursor.Substitute(v.key, data, obj)
+}
+
+// stubRecord returns what a record becomes once its value is at ref. The result does not alias data.
+func stubRecord(data []byte, obj *object, ref cold.Ref) ([]byte, *object) {
+	if obj != nil {
+		stub := &objectStub{ref: ref, size: int32(obj.Size), kind: typeOf(data), scanSteps: int32(deadlineScanSteps(obj))}
+		return bytes.Clone(data), &object{Value: stub, Size: obj.Size}
+	}
+	stub := inlineStub{ref: ref}
+	switch {
+	case data[0]&isCold != 0:
+		stub.size = stubOf(data).size
+	case typeOf(data) != String:
+		stub.size = inlineSize(data[headSize(data):])
+	}
+	return stub.record(data), nil
+}
+
+// OldestVersions returns a version up to which the hot values that can go cold take about the given bytes, or more if
+// there are not so many. It samples the keys, and only reads s.
+func (s *Space) OldestVersions(bytes int64) uint64 {
+	const samples = 2048
+	type sample struct {
+		version uint64
+		bytes   float64
+	}
+	var all []sample
+	keys := 0
+	for _, d := range s.dbs {
+		keys += d.keys.Len()
+	}
+	for _, d := range s.dbs {
+		n := min(samples*d.keys.Len()/max(keys, 1), d.keys.Len())
+		for i := range n {
+			pos, r, _ := d.keys.At((2*i + 1) * d.keys.Len() / (2 * n))
+			if _, stubbed := coldRef(r.Data, r.Ref); !stubbed && d.canSpill(pos, r) {
+				size := s.bytesOf(recordUsage(len(r.Key), r.Data, r.Ref))
+				all = append(all, sample{versionOf(r.Data), float64(size) * float64(d.keys.Len()) / float64(n)})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b sample) int { return int(int64(a.version - b.version)) })
+	left := float64(bytes)
+	for _, v := range all {
+		if left -= v.bytes; left <= 0 {
+			return v.version
+		}
+	}
+	return s.counter
+}
+
+// spillWhileLoading returns the record that a Run stores for a key. Beyond the budget, that is a stub.
+func (s *Space) spillWhileLoading(key int, head []byte, b *body) (data []byte, obj *object, stubbed bool) {
+	t, size := s.tier, b.usage(key, len(head))
+	if t.Full() {
+		data = slices.Concat(head, b.inline)
+		stored, refs := b.inline, make([]cold.Ref, 1)
+		if stubbed = s.types.canSpill(data, b.obj); stubbed && b.obj != nil {
+			stored = encodeObject(nil, valueOf(b.obj))
+		}
+		if stubbed && t.Append([][]byte{stored}, refs) == nil { // on a full disk the value stays in memory
+			data, obj = stubRecord(data, b.obj, refs[0])
+			return data, obj, true
+		}
+	}
+	t.Loaded.Add(s.bytesOf(size))
+	return nil, nil, false
+}
