@@ -38,7 +38,9 @@ func TestLiveImportIntoSeveralGroups(t *testing.T) {
 
 	start(t, s.home, "--check", url).wantExit(0, "largest", "MSET")
 	do(t, old, "RENAME a b")
-	run.wantExit(1, "several slots")
+	if out := run.wantExit(1, "several slots", "cannot resume").output(); strings.Contains(out, "Rerun") {
+		t.Errorf("contradictory advice:\n%s", out)
+	}
 	start(t, s.home, "--abort").wantExit(0)
 	do(t, old, "SETRANGE large 9000000 x")
 	s.g2.MustDo("CONFIG", "SET", "maxmemory", "2mb")

@@ -18,6 +18,9 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
+// errCannotResume marks a failure that a new run would meet again.
+var errCannotResume = errors.New("the import cannot resume past this command")
+
 // Live continuously replicates a running Redis, Valkey or Redis Cluster into a cluster.
 type Live struct {
 	Source client.Address
@@ -78,6 +81,8 @@ func (l *Live) Run(ctx context.Context) error {
 	case errors.Is(err, resp.ErrNoImport):
 		l.out.printf("Another process has ended the import.")
 		return nil
+	case l.opened && errors.Is(err, errCannotResume):
+		l.out.printf("The import is not finished, so the cluster refuses writes.")
 	case l.opened:
 		l.out.printf("The import is not finished, so the cluster refuses writes. Rerun this command to resume, add --cut-over to finish, or run raftkv import --abort.")
 	}

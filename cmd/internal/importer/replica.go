@@ -361,7 +361,7 @@ func (r *replica) stream(c *client.Conn, m master, conv *converter, at position)
 		definesIndex = definesIndex || translate.IsSearch(args[0])
 		for _, args := range translated {
 			if err := r.w.add(conv.inSelectedDB(args), conv.inMulti); err != nil {
-				return fmt.Errorf("%w. The import cannot resume past this command: run raftkv import --abort, and start again with --flush", err)
+				return fmt.Errorf("%w; %w: run raftkv import --abort, and start again with --flush", err, errCannotResume)
 			}
 		}
 	}
