@@ -45,12 +45,14 @@ type SnapshotGuard struct {
 	leases []*Lease   // changed under both locks, so either suffices to read it
 }
 
-// CountWrite counts a command or a copied page. If memory is short, it waits for the overtaken reads and
-// then abandons the open snapshots. The caller must not be in the middle of changing a database's tables.
+// CountWrite counts a command or a copied page. If memory is short, it waits for the overtaken reads, then abandons
+// the open snapshots, and then waits for a collection. The caller must not be in the middle of changing a database's
+// tables.
 func (m *SnapshotGuard) CountWrite() {
 	if m.writes++; m.writes >= writesPerCheck {
 		m.writes = 0
 		m.Relieve(minHeadroom)
+		m.Pace()
 	}
 }
 
