@@ -181,7 +181,7 @@ func (e *Engine) estimate(ctx context.Context, def *schema.Definition, room int6
 	}
 	e.largeDocument.Lock()
 	defer e.largeDocument.Unlock()
-	return s.extrapolate(room)
+	return s.extrapolate(room, e.Machine.PaceAllocations)
 }
 
 // A sample holds the first covered keys of a walk, which are in the order of their hashes.
@@ -213,7 +213,8 @@ func (s *sample) visit(v *fsm.PinnedState, w *walk) {
 	})
 }
 
-func (s *sample) extrapolate(room int64) (bytes int64, ok bool) {
+// extrapolate indexes the sample, and calls pace before each stride.
+func (s *sample) extrapolate(room int64, pace func()) (bytes int64, ok bool) {
 	if len(s.changes) == 0 {
 		return 0, true
 	}
@@ -233,6 +234,9 @@ func (s *sample) extrapolate(room int64) (bytes int64, ok bool) {
 	b, half := build{index: ix, extractor: s.extractor}, len(s.changes)/2
 	var first int64
 	for i := range s.changes {
+		if i%strideKeys == 0 {
+			pace()
+		}
 		if i == half {
 			first = b.bytes()
 		}

@@ -46,6 +46,15 @@ func (g *graphFiles) exists(index string) bool {
 	return err == nil
 }
 
+// size returns the length of an index's file, or 0 if there is none.
+func (g *graphFiles) size(index string) int64 {
+	info, err := os.Stat(g.path(index))
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
 // list returns the names of all files.
 func (g *graphFiles) list() (names []string) {
 	entries, _ := os.ReadDir(g.dir) // the directory exists only once a graph was saved

@@ -58,6 +58,10 @@ type forecast struct {
 	viewed  volume // as of its latest view
 	started volume // when the node had replayed its log
 
+	// Until an index of unknown size first catches up, it is expected to read the keys that a census has counted.
+	unknown bool
+	counted int64
+
 	read  keySample
 	model model // of the keys in read
 }
@@ -156,7 +160,24 @@ func (f *forecaster) learn(c *forecast, changes []change, documents int, bytes i
 func (f *forecaster) catchUp(c *forecast, size int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	c.size, c.indexed = size, c.viewed
+	c.size, c.indexed, c.unknown, c.counted = size, c.viewed, false, 0
+}
+
+// awaitCount reports whether the size of a new index is unknown, and if so prepares for setCount.
+func (f *forecaster) awaitCount(c *forecast) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	c.unknown = c.size == 0
+	return c.unknown
+}
+
+// setCount records how many keys have a prefix of an index, unless it has caught up or failed meanwhile.
+func (f *forecaster) setCount(c *forecast, keys int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if c.unknown {
+		c.counted = keys
+	}
 }
 
 // markStart records that the node has replayed its log.
@@ -171,7 +192,8 @@ func (f *forecaster) predict(c *forecast) (size, sinceStart int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	now := f.volume(c, f.dataSize())
-	return c.size + f.growth(c, now.minus(c.indexed)), f.growth(c, now.minus(c.started))
+	size = c.size + int64(c.model.indexBytes*float64(c.counted))
+	return size + f.growth(c, now.minus(c.indexed)), f.growth(c, now.minus(c.started))
 }
 
 // volume returns all writes to the prefixes of an index, given the size of the keyspace.

@@ -126,7 +126,11 @@ func (x *indexer) tryStride() (ran, more bool) {
 // readStride copies the next documents out of the keyspace, so that Apply does not wait while they are indexed.
 func (x *indexer) readStride() (*build, []change) {
 	keys, start := strideAfter(x.wait), time.Now()
-	v := x.e.openView(x.stale.appetite(keys), false, x)
+	appetite := x.stale.appetite(keys)
+	if x.stale.scanning { // names that the stride leaves in the stale set are not counted as memory
+		keys += maxWalkSurplus
+	}
+	v := x.e.openView(appetite, false, x)
 	defer v.Close()
 	x.wait = time.Since(start)
 	if x.stale.lost {
@@ -185,7 +189,7 @@ func (x *indexer) apply(b *build, changes []change) {
 		x.documents.Store(int64(b.index.Len()))
 		x.e.forecaster.learn(&x.memory.forecast, chunk, b.index.Len(), b.bytes())
 		x.account(b.bytes())
-		x.e.Machine.PaceAllocations() // no commit slows the indexing of a backlog
+		x.e.Machine.PaceAllocations() // a stride may be long, and a query may take several
 	}
 	if oversized == 0 && len(b.oversized) > 0 {
 		x.e.Log.Warn("a document is left out of a search index until there is memory for it; see FT.INFO", "index", x.def.Name)

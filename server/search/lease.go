@@ -49,6 +49,7 @@ func (v *sharedView) leave() {
 // acquire returns a lease whose view includes every entry applied before the call.
 func (e *Engine) acquire(ctx context.Context, list ...*indexer) (*lease, error) {
 	applied := e.Machine.Applied().Index
+	e.Machine.PaceAllocations()                                                 // a query claims no memory for its first megabyte
 	list = slices.Compact(slices.SortedFunc(slices.Values(list), compareNames)) // the order of the gates
 	for limit := maxUnderView; ; limit = math.MaxInt {
 		l, behind, err := e.tryAcquire(ctx, list, applied, limit)

@@ -2,6 +2,7 @@ package search
 
 import (
 	"context"
+	"io"
 	"slices"
 	"sync"
 	"time"
@@ -79,9 +80,21 @@ func (l *linker) load(ctx context.Context) {
 	b := lease.builds[0]
 	if l.current = b; l.persistent {
 		l.e.onWorker(ctx, func() {
-			l.protect(func() { l.e.files.load(l.def.Name, b.index.LoadGraphs) })
+			l.protect(func() { l.e.loadGraphs(l.def.Name, b.index.LoadGraphs) })
 		})
 	}
+}
+
+// loadGraphs passes the file of an index to read, unless the node lacks the memory to hold and match its nodes.
+func (e *Engine) loadGraphs(index string, read func(io.Reader) error) {
+	const copies = 2
+	meter := e.Machine.NewMeter()
+	defer meter.Finish()
+	if !meter.Reserve(copies * int(e.files.size(index))) {
+		e.Log.Warn("no memory to load the saved graph of a search index; building it again", "index", index)
+		return
+	}
+	e.files.load(index, read)
 }
 
 // link links vectors for one round.

@@ -195,6 +195,7 @@ func (e *Engine) replace(old, next *table) {
 	}
 	if len(old.byName) == 0 && len(next.byName) > 0 { // before any view of the new indexers
 		e.watch(1)
+		e.startCensus(next)
 	}
 	e.table.Store(next)
 	if len(old.byName) > 0 && len(next.byName) == 0 {
@@ -234,7 +235,8 @@ func (e *Engine) start(x, previous *indexer) {
 	})
 }
 
-// onWorker runs a short piece of background work, unless ctx is done first.
+// onWorker runs a short piece of background work, unless ctx is done first. No commit slows such work, so it first lets
+// the collector catch up.
 func (e *Engine) onWorker(ctx context.Context, work func()) {
 	if ctx.Err() != nil {
 		return
@@ -243,6 +245,7 @@ func (e *Engine) onWorker(ctx context.Context, work func()) {
 	case e.workers <- struct{}{}:
 		defer func() { <-e.workers }()
 		maxprocs.WillBlock() // so that the work does not hold the only P
+		e.Machine.PaceAllocations()
 		work()
 	case <-ctx.Done():
 	}

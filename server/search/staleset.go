@@ -12,6 +12,9 @@ const (
 	strideVisits = 4096 // keys of any prefix that a walk may pass
 )
 
+// maxWalkSurplus is about how many keys a stride takes from the walker and the journal beyond its usual length.
+const maxWalkSurplus = 2 * maxFound
+
 // keyOverhead is the memory of a map entry besides its key.
 const keyOverhead = 48
 
