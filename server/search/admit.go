@@ -18,7 +18,7 @@ import (
 	"github.com/raftkv/raftkv/server/search/vector"
 )
 
-// An estimate indexes up to this many keys or bytes, and only counts the other keys.
+// An estimate indexes up to this many keys or bytes, or fewer bytes if there is little room. It only counts the other keys.
 const maxSampleKeys, maxSampleBytes = 2048, 16 * strideBytes
 
 // admitTimeout is how long Admit waits for the estimates of other groups.
@@ -170,7 +170,13 @@ func (e *Engine) definitionOf(args [][]byte) (def *schema.Definition, replaced *
 // estimate returns the memory that an index of this group's keys would take. ok is false if even the sample exceeds room,
 // or has a document that is too large, unless the index already leaves such documents out.
 func (e *Engine) estimate(ctx context.Context, def *schema.Definition, room int64, omitsOversized bool) (bytes int64, ok bool) {
-	s := sample{extractor: newExtractor(def), omitsOversized: omitsOversized}
+	select {
+	case e.estimating <- struct{}{}:
+		defer func() { <-e.estimating }()
+	case <-ctx.Done():
+		return 0, true
+	}
+	s := sample{extractor: newExtractor(def), maxBytes: int(min(maxSampleBytes, maxDocumentBytes(room))), omitsOversized: omitsOversized}
 	s.extractor.maxBytes = maxDocumentBytes(room)
 	for w := walkOf(shard.All()); w.from < w.to && ctx.Err() == nil; {
 		e.onWorker(ctx, func() {
@@ -189,12 +195,13 @@ type sample struct {
 	extractor *extractor
 	changes   []change
 	bytes     int
+	maxBytes  int
 	keys      int // that have a prefix of the index
 
 	omitsOversized bool
 }
 
-func (s *sample) full() bool { return len(s.changes) >= maxSampleKeys || s.bytes >= maxSampleBytes }
+func (s *sample) full() bool { return len(s.changes) >= maxSampleKeys || s.bytes >= s.maxBytes }
 
 // visit advances w by one stride.
 func (s *sample) visit(v *fsm.PinnedState, w *walk) {

@@ -1,11 +1,13 @@
 package search
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/workmem"
@@ -31,6 +33,29 @@ func TestEstimatesAndQueriesArePaced(t *testing.T) {
 	pauses.Store(0)
 	if r.count("i", "*"); pauses.Load() == 0 {
 		t.Error("a query is not paced")
+	}
+}
+
+func TestEstimatesHoldOneSampleAtATime(t *testing.T) {
+	r, _ := newLimitedRig(t, 1<<30)
+	r.writeNumbers(0, maxSampleKeys)
+	var pauses atomic.Int64
+	admit := func(ctx context.Context) error {
+		return r.Admit(ctx, argsOf(strings.Fields("FT.CREATE i SCHEMA n TAG")), func(*schema.Definition) bool { return true })
+	}
+	r.workers = make(chan struct{}, 2)
+	r.m.SetHeap(&watchedHeap{pace: func() {
+		if pauses.Add(1) > 1 {
+			return
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		defer cancel()
+		if err := admit(ctx); err == nil || pauses.Load() > 1 {
+			t.Errorf("a second estimate took %d strides meanwhile, and returned %v", pauses.Load()-1, err)
+		}
+	}})
+	if err := admit(t.Context()); err != nil {
+		t.Fatal(err)
 	}
 }
 

@@ -75,6 +75,7 @@ type Engine struct {
 	forecaster forecaster
 	walker     walker
 	workers    chan struct{} // a semaphore for background work, which leaves a core to Raft and the clients
+	estimating chan struct{} // a lock, because the samples of estimates are not counted as memory
 	files      graphFiles
 	cursors    *cursors
 	replayed   atomic.Bool // a read barrier has succeeded
@@ -93,7 +94,7 @@ type table struct {
 
 // New returns an Engine that follows cfg.Machine.
 func New(cfg Config) *Engine {
-	e := &Engine{Config: cfg, workers: make(chan struct{}, max(cores-1, 1))}
+	e := &Engine{Config: cfg, workers: make(chan struct{}, max(cores-1, 1)), estimating: make(chan struct{}, 1)}
 	if cfg.MemoryLimit == nil {
 		unlimited := func() int64 { return math.MaxInt64 }
 		e.MemoryLimit, e.Capacity = unlimited, unlimited
