@@ -3,6 +3,7 @@ package sharding
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
@@ -70,5 +71,21 @@ func TestRouterAwaitsReplay(t *testing.T) {
 		c.send(tt.command)
 		second.Start()
 		c.expect(tt.want)
+	}
+}
+
+// A feed ends soon after its last subscriber has left. A subscriber that arrives just then must miss nothing.
+func TestRoutedSubscriberWhileTheFeedEnds(t *testing.T) {
+	t.Parallel()
+	r := startRouted(t, 2, 1)
+	publisher := dialPlain(t, r.Groups["g2"].Nodes[0])
+	for gap := 200 * time.Millisecond; gap < 400*time.Millisecond; gap += 40 * time.Millisecond {
+		c := dialPlain(t, r.Home.Nodes[0])
+		c.do("SSUBSCRIBE {g2}c", "[ssubscribe {g2}c 1]")
+		publisher.send("SPUBLISH {g2}c m")
+		publisher.next()
+		c.expect("[smessage {g2}c m]")
+		c.Close()
+		time.Sleep(gap) // the input: the feed notices at its next confirmation
 	}
 }

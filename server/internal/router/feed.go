@@ -157,7 +157,7 @@ func (fs *Feeds) follow(group string, f *feed) {
 	ctx := fs.router.ctx
 	tried := sync.OnceFunc(func() { close(f.tried) })
 	defer tried()
-	for ; fs.keeps(group); sleep.For(ctx, searchInterval) {
+	for ; fs.keeps(group, f); sleep.For(ctx, searchInterval) {
 		link := fs.router.awaitLink(ctx, group, time.Now().Add(startTimeout))
 		if link != nil {
 			fs.run(group, f, link, tried)
@@ -172,10 +172,14 @@ func (fs *Feeds) wants(group string) bool {
 	return listed && fs.router.ctx.Err() == nil && fs.needed()
 }
 
-// keeps is like wants, but also forgets a feed that is not wanted.
-func (fs *Feeds) keeps(group string) bool {
+// keeps is like wants, but also forgets a feed that is not wanted. Start then waits for a new feed, instead of
+// relying on one that is ending.
+func (fs *Feeds) keeps(group string, f *feed) bool {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
+	if fs.feeds[group] != f {
+		return false
+	}
 	if fs.wants(group) {
 		return true
 	}
@@ -208,7 +212,7 @@ func (fs *Feeds) run(group string, f *feed, link *tunnel.Link, onLive func()) {
 			onLive()
 		}
 		close(round)
-		open = open && awaitRound(f, replies) && fs.wants(group) && !fs.isMisplaced(group, link)
+		open = open && awaitRound(f, replies) && fs.keeps(group, f) && !fs.isMisplaced(group, link)
 	}
 	c.Hangup()
 	fs.setLive(group, f, false)
