@@ -3,6 +3,8 @@ package router
 import (
 	"bufio"
 	"context"
+	"errors"
+	"os"
 	"slices"
 	"sync"
 	"time"
@@ -33,6 +35,7 @@ type fitness uint8
 
 const (
 	unreachable fitness = iota
+	slow                // its tunnel is alive, but it has not answered in time
 	reachable           // it has no leader or is behind, but can serve local reads and wait for an election
 	avoided             // it passes barriers, but has failed commands
 	leading
@@ -265,7 +268,10 @@ func (n *node) probe(ctx context.Context) fitness {
 	_, _ = c.Write(w.Bytes()) // the reads fail too
 	r := bufio.NewReaderSize(c, 64)
 	role, err := appendLine(nil, r)
-	if err != nil || role[0] != ':' {
+	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return slow
+	case err != nil || role[0] != ':':
 		return unreachable
 	}
 	switch synced, err := appendLine(nil, r); {

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"context"
 	"bufio"
 	"errors"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/internal/tunnel"
 )
 
 func TestAppendReply(t *testing.T) {
@@ -85,5 +87,19 @@ func TestTiles(t *testing.T) {
 		if got := tiles(parts); got != tt.want {
 			t.Errorf("%v: got %v, want %v", tt.bounds, got, tt.want)
 		}
+	}
+}
+
+// A starved node is better than none.
+func TestProbeTellsSlowFromUnreachable(t *testing.T) {
+	ln := tunnel.NewListener()
+	defer ln.Close()
+	go func() { _, _ = ln.Accept() }() // and never replies
+	n := &node{link: ln.Loopback(), dial: func(context.Context) (*tunnel.Link, error) { return nil, io.EOF }}
+	if got := n.probe(t.Context()); got != slow {
+		t.Errorf("with an open tunnel: got %d", got)
+	}
+	if n.link.Close(); n.probe(t.Context()) != unreachable {
+		t.Error("a node without a tunnel is reachable")
 	}
 }
