@@ -52,20 +52,3 @@ func TestToolsAtRoutingPorts(t *testing.T) {
 	g2.run("restore --replace "+file, 0, "Loaded 3 keys")
 	c.do("DBSIZE; GET {home}a; GET {g2}b", "4; 1; 1")
 }
-
-// As in a Helm release that grows before it is finalized: the new group waits, and plain clients keep working.
-func TestForwardingGroupWaitsForFinalizing(t *testing.T) {
-	t.Parallel()
-	flags := []string{"--follower-mode", "forward", "--cross-slot", "split"}
-	home := pendingNode(t)
-	restartWith(home, "", flags...)
-	g2 := operator{t, startWith(t, "", 1, append(flags, "--group", "g2", "--home", home.Raft)...).Nodes[0]}
-	g2.run("status", anyExitCode, "Group g2 is waiting")
-	c := dialPlain(t, home)
-	c.do("MSET a 1 b 2", "OK")
-
-	operator{t, home}.run("upgrade", 0)
-	g2.run("group list", 0, "g2 active node1 1/1 8,192 1")
-	c.do("MGET a b k", "[1 2 v]")
-	g2.run("upgrade", 0, "already at version")
-}

@@ -39,7 +39,7 @@ func TestDefaults(t *testing.T) {
 		RaftAddr: "127.0.0.1:8000", RESPAddr: "127.0.0.1:6379", HTTPAddr: "127.0.0.1:8080",
 		RaftAdvertise: "127.0.0.1:8000", RESPAdvertise: "127.0.0.1:6379", HTTPAdvertise: "127.0.0.1:8080",
 		Network: "lan", FollowerMode: "redirect", FollowerRole: "master", SentinelName: "mymaster", DebugCommand: "no", LeaderWait: 3 * time.Second, ProtectedMode: "yes",
-		AuditInterval: time.Hour, IOUring: "yes", RedisFiles: "auto",
+		AuditInterval: time.Hour, IOUring: "yes", RedisFiles: "auto", DataTiering: "no",
 		LogFormat: "text", TLS: TLS{TLSAuthClients: "yes", InsecureRaft: "no"},
 		Service: Service{Daemonize: "no", Supervised: "no"},
 		Backups: Backups{BackupEvery: time.Hour, BackupKeep: 24, BackupKeepFor: Age(24 * time.Hour), BackupArchive: "yes", BackupArchiveEvery: time.Second},
