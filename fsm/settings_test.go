@@ -26,7 +26,7 @@ func TestSettingsAreLimits(t *testing.T) {
 		if s.Name == system.ActiveExpire || s.Name == system.MaxMemoryPolicy || s.Name == system.NotifyKeyspaceEvents { // not limits
 			continue
 		}
-		if s.From == feature.ClusterMemory || s.From == feature.Sharding || s.Name == system.MoveRetention || s.Name == system.AuditScripts || s.Name == system.Databases { // these do not affect encodings
+		if s.From == feature.ClusterMemory || s.From == feature.Sharding || s.Name == system.MoveRetention || s.Name == system.AuditScripts || s.Name == system.Databases || s.Name == system.ColdValues { // these do not affect encodings
 			continue
 		}
 		if strings.HasPrefix(s.Name, "search-") { // Apply does not read them
