@@ -1,9 +1,9 @@
 package arch
 
 import (
-	"slices"
 	"go/ast"
 	"go/token"
+	"slices"
 	"strings"
 )
 

@@ -1,8 +1,8 @@
 package router
 
 import (
-	"context"
 	"bufio"
+	"context"
 	"errors"
 	"io"
 	"slices"
