@@ -40,7 +40,7 @@ var (
 // refusal matches the replies of a command that did not start. Any other error shows that it got past the checks.
 var refusal = regexp.MustCompile(`^-(NOAUTH|NOPERM|CLUSTERDOWN|LOADING|MOVED|NOMASTERLINK|EXECABORT|ERR only a command that reads|` +
 	`ERR Command not allowed inside|ERR EXEC without|ERR WATCH inside|ERR with several groups, a transaction|` +
-	`ERR Protocol error: unauthenticated|ERR MIGRATE is not available|ERR SWAPDB is not allowed)`)
+	`ERR Can not run multi sharded|ERR Protocol error: unauthenticated|ERR MIGRATE is not available|ERR SWAPDB is not allowed)`)
 
 // A row is one way to read or change something: a command, a stream of messages, or an HTTP route.
 type row struct {

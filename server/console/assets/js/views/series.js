@@ -68,8 +68,8 @@ function describe(info, db) {
   const labelColumns = [{ title: 'Label', cell: ([name]) => bytesText(name) }, { title: 'Value', cell: ([, value]) => bytesText(value) }];
   const ruleColumns = [
     { title: 'Rule to', cell: ([destination]) => link(destination) },
-    { title: 'Aggregation', cell: ([, , kind]) => kind.toLowerCase() },
-    { title: 'Bucket', cell: ([, duration]) => span(duration) },
+    { title: 'Aggregation', cell: ([, [, kind]]) => kind.toLowerCase() },
+    { title: 'Bucket', cell: ([, [duration]]) => span(duration) },
   ];
   return [
     h('dl.parameters',
@@ -78,7 +78,7 @@ function describe(info, db) {
       stat('Retention', info.retentionTime ? span(info.retentionTime) : 'Forever'),
       stat('Duplicates', info.duplicatePolicy ?? 'block'),
       info.sourceKey !== null && stat('Compaction of', link(info.sourceKey))),
-    info.labels.length > 0 && table('Labels', labelColumns, info.labels),
-    info.rules.length > 0 && table('Compaction rules', ruleColumns, info.rules),
+    info.labels.length > 0 && table('Labels', labelColumns, pairs(info.labels)),
+    info.rules.length > 0 && table('Compaction rules', ruleColumns, pairs(info.rules)),
   ];
 }
