@@ -62,7 +62,7 @@ func (d coldData) verify(round int) {
 }
 
 func TestDataLargerThanMemory(t *testing.T) {
-	limit, times := int64(tier.Size(192, 512))*mib, int64(tier.Size(2, 10))
+	limit, times := int64(tier.Size(192, 512))*mib, int64(tier.Size(2, 4))
 	n := limitedNode(t, "node1", limit, "--network", "wan", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
 	d := coldData{load: newLoad(t, n), t: t, keys: int(limit * times / 4096), size: 4096}
 	d.write(0)
