@@ -279,7 +279,7 @@ func TestRouter(t *testing.T) {
 	})
 }
 
-// awaitInvalidation reads until the client is told to drop a key. A busy machine may flush all keys instead.
+// awaitInvalidation reads until an invalidation for a key arrives. A busy machine may flush all keys instead.
 func (c plain) awaitInvalidation(key string) {
 	c.t.Helper()
 	if got := c.next(); got != "[invalidate ["+key+"]]" && got != "[invalidate nil]" {
