@@ -105,3 +105,9 @@ func TestDamagedColdFileEndsTheNode(t *testing.T) {
 	n.Start().WaitReady(proc.Timeout)
 	d.verify(0)
 }
+
+func TestEmptyNodeWithTieringCanJoin(t *testing.T) {
+	first := proc.NewNode(t, "node1", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
+	second := proc.NewNode(t, "node2", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
+	first.MustDo("RAFT.JOIN", second.ID, second.Raft)
+}
