@@ -65,7 +65,11 @@ func (c *Cluster) Addrs() (addrs []string) {
 
 // Client returns a go-redis cluster client with default options, seeded with all nodes.
 func (c *Cluster) Client() *redis.ClusterClient {
-	client := redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.Addrs(), TLSConfig: c.Nodes[0].TLS, Password: c.Nodes[0].Password})
+	client := redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs: c.Addrs(), TLSConfig: c.Nodes[0].TLS, Password: c.Nodes[0].Password,
+		// By default, go-redis 9.23 keeps dialing a dead leader for a minute; see cmd/docs/clients.md.
+		ClusterStateReloadInterval: 250 * time.Millisecond,
+	})
 	c.tb.Cleanup(func() { client.Close() })
 	return client
 }
