@@ -62,8 +62,10 @@ func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
 	keys.SetCounter(old.Counter())
 	keys.LoadWallOffset(old.WallOffset())
 	keys.LoadCatalog(old.Catalog().RewindDrops(keyspace.PositionsPerSlot))
+	keepUp := m.spillerFor(keys)
 	for _, db := range old.Databases() {
 		err := old.Each(db, func(it keyspace.Item) (err error) {
+			keepUp()
 			if it.Members != nil {
 				it.Members, err = keys.Adopt(it.Members)
 			}

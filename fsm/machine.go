@@ -40,6 +40,7 @@ type Machine struct {
 
 	tiering *Tiering       // nil unless values may go cold; see SetTiering
 	spiller *spill.Spiller // set along with tiering; has its own lock
+	scratch bool           // see SetScratch
 
 	mu readlock.Lock[readState] // guards the fields below
 

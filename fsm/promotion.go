@@ -76,7 +76,7 @@ func (m *Machine) Detach() *Machine {
 	defer m.mu.Unlock()
 	var next *Machine
 	if m.OpenSnapshots() == 0 {
-		next = newMachine(m.types, m.commands)
+		next = m.NewEmpty()
 		next.Replace(m)
 	}
 	m.keys, m.chunks, m.replies = keyspace.New(m.types.Storage(), [16]byte{}), chunk.Buffer{}, new(replycache.Store)

@@ -37,7 +37,7 @@ func (m *Machine) SetTiering(t *Tiering) {
 			defer m.mu.Unlock()
 			f(m.keys)
 		},
-		Allowed: func() bool { return m.Setting(system.ColdValues) != 0 },
+		Allowed: func() bool { return m.scratch || m.Setting(system.ColdValues) != 0 },
 	}, t)
 }
 

@@ -38,6 +38,7 @@ type Store struct {
 	aead     cipher.AEAD
 	prepare  func() error
 	lastFile atomic.Uint32
+	scratch  bool // see NewScratch
 }
 
 // New returns a Store in dir. It does not touch the disk yet.
@@ -139,12 +140,9 @@ func (fs *files) writable() (*file, error) {
 	if err := s.prepare(); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
-		return nil, err
-	}
 	f := &file{number: s.lastFile.Add(1)}
 	var err error
-	if f.File, err = os.OpenFile(s.path(f.number), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600); err != nil {
+	if f.File, err = s.create(f.number); err != nil {
 		return nil, err
 	}
 	if old := fs.current; old != nil && fs.unsynced > 0 {

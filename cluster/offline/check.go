@@ -24,7 +24,7 @@ import (
 
 // Check verifies a stopped node's data directory without modifying it. Corruption is reported in
 // Report.Findings; an error means that the directory could not be read at all, as when a key is
-// missing. Check loads the newest snapshot, so it needs as much memory as the node.
+// missing. Its memory does not grow with the data.
 func Check(dir string, keys *keyring.Keyring) (*Report, error) {
 	release, err := datadir.LockShared(dir)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 
 // CheckRestore makes the checks of OpenRestore, without changing anything.
 func CheckRestore(dir, nodeID, extraFile string) error {
-	existing := nearestExisting(dir)
+	existing := NearestExisting(dir)
 	if existing == dir {
 		if err := (&Restore{dir: dir, extraFile: extraFile}).prepare(nodeID); err != nil {
 			return err
@@ -37,22 +37,31 @@ func CheckRestore(dir, nodeID, extraFile string) error {
 }
 
 // CheckRestoredState makes the checks of Restore.Apply, without changing anything: m's snapshot must be loadable, and
-// must fit into dir.
-func CheckRestoredState(dir string, m *fsm.Machine) error {
+// must fit into dir. So must the values that m has on disk, whose files are in scratchDir for now.
+func CheckRestoredState(dir, scratchDir string, m *fsm.Machine) error {
 	var size byteCounter
 	snap := m.Snapshot()
 	defer snap.Release()
 	if _, err := snap.WriteValidated(&size); err != nil {
 		return err
 	}
-	if free, total, err := statfs.Space(nearestExisting(dir)); err == nil && total > 0 && free < int64(size) {
+	existing := NearestExisting(dir)
+	if !sameDisk(existing, scratchDir) {
+		size += byteCounter(m.TieringStats().FileBytes)
+	}
+	if free, total, err := statfs.Space(existing); err == nil && total > 0 && free < int64(size) {
 		return fmt.Errorf("the data needs %d bytes in %s, but only %d are free", size, dir, free)
 	}
 	return nil
 }
 
-// nearestExisting returns path, or else its nearest ancestor that is not known to be missing.
-func nearestExisting(path string) string {
+func sameDisk(a, b string) bool {
+	var x, y unix.Stat_t
+	return unix.Stat(a, &x) == nil && unix.Stat(b, &y) == nil && x.Dev == y.Dev
+}
+
+// NearestExisting returns path, or else its nearest ancestor that is not known to be missing.
+func NearestExisting(path string) string {
 	for {
 		_, err := os.Lstat(path)
 		parent := filepath.Dir(filepath.Clean(path))

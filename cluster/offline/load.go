@@ -2,6 +2,7 @@ package offline
 
 import (
 	"fmt"
+	"io"
 	"path/filepath"
 
 	"github.com/raftkv/raftkv/cluster/keyring"
@@ -10,14 +11,18 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 )
 
-// loadSnapshot restores the newest snapshot, as a starting node does. Checksums alone do not show
-// that its content loads.
+// loadSnapshot makes a starting node's checks of the newest snapshot, without keeping its keys. Checksums alone
+// do not show that its content loads.
 func (r *Report) loadSnapshot() {
 	if len(r.Snapshots) == 0 || !r.Snapshots[0].Intact {
 		return
 	}
 	s := &r.Snapshots[0]
-	switch err := r.restoreFile(fsm.New(), s.File); {
+	validate := func(in io.Reader) error {
+		_, err := fsm.ValidateSnapshot(in)
+		return err
+	}
+	switch err := r.readSnapshot(s.File, validate); {
 	case err == nil:
 		s.Loaded = true
 	case fsm.IsNewerVersion(err):
@@ -30,8 +35,8 @@ func (r *Report) loadSnapshot() {
 // recoveredGroup returns the group's name if the newest snapshot is of a group that waits to be added
 // again. The name is only a hint for the operator, so a snapshot that does not load yields "".
 func (r *Report) recoveredGroup() string {
-	m := fsm.New()
-	if len(r.Snapshots) == 0 || r.restoreFile(m, r.Snapshots[0].File) != nil {
+	m := fsm.NewScratch(r.plan.Scratch)
+	if len(r.Snapshots) == 0 || r.readSnapshot(r.Snapshots[0].File, m.Restore) != nil {
 		return ""
 	}
 	if s := m.Shards(); s.Sharded() && s.Status == shard.Recovered {
@@ -40,8 +45,8 @@ func (r *Report) recoveredGroup() string {
 	return ""
 }
 
-// restoreFile loads the snapshot at path into m.
-func (r *Report) restoreFile(m *fsm.Machine, path string) error {
+// readSnapshot passes the snapshot at path to load.
+func (r *Report) readSnapshot(path string, load func(io.Reader) error) error {
 	snaps, _, err := logstore.ReadSnapshots(filepath.Dir(path), r.withKeys())
 	if err != nil {
 		return err
@@ -51,13 +56,13 @@ func (r *Report) restoreFile(m *fsm.Machine, path string) error {
 		return err
 	}
 	defer in.Close()
-	return m.Restore(in)
+	return load(in)
 }
 
 // Replay returns the state that a stopped node's snapshot and whole log produce, committed or not. It
 // changes nothing. The caller must keep the node from starting.
-func Replay(dir string, keys *keyring.Keyring) (_ *fsm.Machine, err error) {
-	r := &Recovery{dir: dir, plan: Plan{Keys: keys}}
+func Replay(dir string, keys *keyring.Keyring, scratch *fsm.Tiering) (_ *fsm.Machine, err error) {
+	r := &Recovery{dir: dir, plan: Plan{Keys: keys, Scratch: scratch}}
 	if r.Report, err = check(dir, &r.plan); err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/cluster/keyring"
+	"github.com/raftkv/raftkv/fsm"
 )
 
 // Plan selects the part of the log that a Recovery keeps. The zero value keeps everything.
@@ -18,6 +19,8 @@ type Plan struct {
 	Retry uint64
 	// Keys decrypts the old files and encrypts the new ones; nil means plaintext.
 	Keys *keyring.Keyring
+	// Scratch holds the values that do not fit into memory; see fsm.NewScratch.
+	Scratch *fsm.Tiering
 	// RecordCrashes enables the crash file, so that the next run knows which entry, if any, killed
 	// this process. It redirects the Go runtime's crash output, which is process-wide.
 	RecordCrashes bool

@@ -22,8 +22,9 @@ const promotedPrefix = "promoted-"
 // A Switcher moves a data directory to another cluster on behalf of the node that has just stopped on it. The
 // node has already checked its peers. Each move is a Recovery, with the same commit point.
 type Switcher struct {
-	Dir  string
-	Keys *keyring.Keyring // see Plan
+	Dir     string
+	Keys    *keyring.Keyring // see Plan
+	Scratch *fsm.Tiering     // see Plan
 
 	crash func(step string) error // see runSteps
 }
@@ -157,5 +158,5 @@ func (s *Switcher) inspect(release func()) (*Recovery, error) {
 }
 
 func (s *Switcher) newRecovery(id datadir.Identity, release func()) *Recovery {
-	return &Recovery{Report: &Report{id: id}, dir: s.Dir, command: "promote", plan: Plan{Keys: s.Keys}, release: release, crash: s.crash}
+	return &Recovery{Report: &Report{id: id}, dir: s.Dir, command: "promote", plan: Plan{Keys: s.Keys, Scratch: s.Scratch}, release: release, crash: s.crash}
 }

@@ -124,7 +124,7 @@ func (r *Recovery) replayWith(pass replayPass) (*fsm.Machine, error) {
 	if m != nil {
 		applied = m.Applied().Index
 	} else {
-		m = fsm.New()
+		m = fsm.NewScratch(r.plan.Scratch)
 		if err := r.loadBase(m); err != nil {
 			return nil, err
 		}
@@ -201,7 +201,7 @@ func (r *Recovery) loadBase(m *fsm.Machine) error {
 		return nil
 	}
 	dir := r.stores(datadir.SnapshotDir)
-	if err := r.Report.restoreFile(m, r.base.File); fsm.IsNewerVersion(err) {
+	if err := r.Report.readSnapshot(r.base.File, m.Restore); fsm.IsNewerVersion(err) {
 		return fmt.Errorf("%s: %w; start this node with the version of raftkv that wrote it, or a newer one", dir, err)
 	} else if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)

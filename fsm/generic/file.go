@@ -48,12 +48,13 @@ type FileKey struct {
 const maxFirstTimed = 5
 
 // CountFileKeys returns the keys that are live at log time now. It scans all keys up front, because
-// an RDB file records its version and key counts before the keys themselves.
+// an RDB file records its version and key counts before the keys themselves. It reads no cold value: none has
+// a need that a target could lack.
 func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 	k := FileKeys{keys: keys, now: now}
 	for _, db := range keys.Databases() {
 		count := fileDB{number: db}
-		_ = keys.Each(db, func(it keyspace.Item) error {
+		_ = keys.EachResident(db, func(it keyspace.Item) error {
 			if !keys.Exists(it, now) {
 				return nil
 			}
@@ -61,7 +62,7 @@ func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 			if it.ExpireAt != 0 {
 				count.expiring++
 			}
-			if it.Members != nil {
+			if keyspace.Type(it.Type) != keyspace.String {
 				k.countCollection(db, it)
 			}
 			return nil
@@ -74,7 +75,7 @@ func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 }
 
 func (k *FileKeys) countCollection(db int, it keyspace.Item) {
-	of := &k.ByType[it.Members.Type()]
+	of := &k.ByType[it.Type]
 	if of.Keys++; of.Keys == 1 {
 		of.First = FileKey{db, string(it.Key)}
 	}
@@ -147,7 +148,7 @@ func (k *FileKeys) needs(it keyspace.Item) datatype.Needs {
 func (k *FileKeys) Replay(t rdb.Target, emit func(db int, args [][]byte) error) (err error) {
 	for i := 0; i < len(k.dbs) && err == nil; i++ {
 		db := k.dbs[i].number
-		err = k.keys.Each(db, func(it keyspace.Item) (failed error) {
+		err = k.keys.EachResident(db, func(it keyspace.Item) (failed error) {
 			if !k.keys.Exists(it, k.now) || k.needs(it)&datatype.EdgeItems == 0 {
 				return nil
 			}

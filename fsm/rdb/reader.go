@@ -21,7 +21,11 @@ type Reader struct {
 	// MaxValue is the maximum length of a Value; larger keys are reported as Foreign. It defaults
 	// to the constant MaxValue.
 	MaxValue int
+	// SplitAt, unless it is 0, makes Next return a list or stream in parts of about that many encoded bytes. MaxValue does
+	// not limit their sum.
+	SplitAt int
 
+	split      *split // nil between keys
 	modules    []string
 	s          source
 	version    int
@@ -61,6 +65,11 @@ type Record struct {
 	Why string
 	// Lost lists the parts of Value that RESTORE drops.
 	Lost []Loss
+	// Part is Whole unless the Reader has split the value. Value is then the payload of a list or stream with only the
+	// next elements or nodes, or nil if there are none. The last part of a stream instead has its consumer groups and
+	// idempotency state, and Head has its metadata.
+	Part Part
+	Head *StreamHead
 }
 
 // RecordType is the type of a Record.
@@ -121,7 +130,11 @@ func (r *Reader) Next() (*Record, error) {
 	}
 	r.reset()
 	for r.err == nil {
-		r.step(r.s.byte())
+		if r.split != nil {
+			r.nextPart()
+		} else {
+			r.step(r.s.byte())
+		}
 		if r.s.err != nil {
 			r.err = r.withPosition(r.s.err)
 		} else if r.record.isGuard() {
@@ -267,8 +280,18 @@ func (r *Reader) content(code byte) {
 	default:
 		start := s.offset()
 		s.capture(append(r.value[:0], code), limit-footerSize)
-		filled := r.skipCollection(form)
+		var filled bool
+		if r.SplitAt > 0 && !r.SkipValues && isSplittable(form) {
+			s.limit = math.MaxInt - footerSize // SplitAt bounds the capture
+			filled = r.skipOrSplit(code)
+		} else {
+			filled = r.skipCollection(form)
+		}
 		r.value, rec.Size = s.endCapture(), 1+s.offset()-start+footerSize
+		if r.split != nil {
+			r.firstPart(filled)
+			return
+		}
 		if !filled && s.err == nil {
 			r.reset()
 			return

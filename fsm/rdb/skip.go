@@ -18,7 +18,7 @@ const (
 func (r *Reader) skipCollection(form byte) (filled bool) {
 	s := &r.s
 	switch form {
-	case formList, formSet:
+	case formSet:
 		return s.repeat(func() { s.skipString() }) > 0
 	case formHash:
 		return s.repeat(s.skipPair) > 0
@@ -42,14 +42,8 @@ func (r *Reader) skipCollection(form byte) (filled bool) {
 		fallthrough
 	case formHashListpack, formZSetListpack, formSetListpack, formHashListpackXOld:
 		return s.skipString() != emptyListpack
-	case formQuicklist:
-		s.repeat(func() { filled = s.skipString() != emptyZiplist || filled })
-		return filled
-	case formQuicklist2:
-		s.repeat(func() {
-			plain := s.length() == nodePlain
-			filled = s.skipString() != emptyListpack || plain || filled
-		})
+	case formList, formQuicklist, formQuicklist2:
+		s.repeat(func() { filled = s.skipUnit(form) || filled })
 		return filled
 	case formHashMetadata:
 		s.skip(8)
@@ -59,7 +53,25 @@ func (r *Reader) skipCollection(form byte) (filled bool) {
 	case formHashValkey:
 		return s.repeat(func() { s.skipPair(); s.skip(8) }) > 0
 	}
-	r.skipStream(form)
+	s.repeat(s.skipPair)
+	s.streamHead(form)
+	s.skipStreamTail(form)
+	return true
+}
+
+// skipUnit skips an element or node of a list, or a node of a stream. filled is false for an empty node of a list.
+func (s *source) skipUnit(form byte) (filled bool) {
+	switch form {
+	case formList:
+		s.skipString()
+	case formQuicklist:
+		return s.skipString() != emptyZiplist
+	case formQuicklist2:
+		plain := s.length() == nodePlain
+		return s.skipString() != emptyListpack || plain
+	default:
+		s.skipPair()
+	}
 	return true
 }
 
@@ -68,13 +80,18 @@ func (s *source) skipPair() {
 	s.skipString()
 }
 
-func (r *Reader) skipStream(form byte) {
-	s := &r.s
-	s.repeat(s.skipPair)
-	s.skipLengths(3) // length and last ID
+// streamHead reads the metadata that follows the nodes of a stream.
+func (s *source) streamHead(form byte) (h StreamHead) {
+	id := func() ID { return ID{s.length(), s.length()} }
+	h.Length, h.Last = int(s.length()), id()
 	if form >= formStream2 {
-		s.skipLengths(5) // first ID, highest deleted ID, entries added
+		h.First, h.MaxDeleted, h.EntriesAdded = id(), id(), s.length()
 	}
+	return h
+}
+
+// skipStreamTail skips what follows the metadata.
+func (s *source) skipStreamTail(form byte) {
 	s.repeat(func() { s.skipGroup(form) })
 	if form >= formStream4 {
 		s.skipIdempotency()

@@ -23,7 +23,7 @@ import (
 
 func subcommand(t *testing.T, args ...string) *exec.Cmd {
 	if args[0] == "restore" && slices.Contains(args, "--data-dir") { // the restored node gets the same flags
-		args = append(args, proc.StoreFlags()...)
+		args = append(args, proc.RestoreFlags()...)
 	}
 	cmd := exec.CommandContext(t.Context(), proc.Build(t), args...)
 	cmd.Env = proc.Environ()

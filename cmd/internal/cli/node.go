@@ -246,6 +246,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		p.startEvents(ctx)
 		p.newServers()
 		p.watchMemory(ctx)
+		go p.warnIfLoadingFillsMemory(ctx)
 		p.runTiering(ctx)
 		p.node.OnForward(p.server.RunForwarded)
 		p.node.SetPubSubCallbacks(p.server.Deliver, p.server.HasSubscribers, p.server.WatchSubscriptions)

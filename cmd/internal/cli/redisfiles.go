@@ -35,7 +35,7 @@ func (p *process) takeOverRedisFiles() error {
 	}
 	ctx, stop := signalContext()
 	defer stop()
-	t := takeover{cfg: p.cfg, settings: p.settings, log: p.log, keys: p.keys}
+	t := takeover{cfg: p.cfg, settings: p.settings, log: p.log, keys: p.keys, limit: p.limiter.Limit(), newScratch: p.newScratch}
 	err := t.run(ctx)
 	p.files.set = t.files
 	return err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/offline"
+	"github.com/raftkv/raftkv/cluster/sys/tempfile"
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/importer"
@@ -42,6 +43,8 @@ type restorer struct {
 	oldUsers    bool            // see pitr.State
 	branches    []system.Branch // see pitr.State
 	trial       bool            // a dry run for a new cluster that has no directory
+	limit       gctune.Limit
+	scratch     *fsm.Tiering // for the states that it builds
 
 	mu     sync.Mutex
 	origin backup.Origin  // guarded by mu
@@ -84,11 +87,17 @@ func newRestorer(cfg *config.Restore, env environment) *restorer {
 }
 
 func (r *restorer) run(ctx context.Context) error {
+	limit, unlimit := limitMemory()
+	defer unlimit()
 	if r.cfg.NodeID != "" { // before a replay, which may take long
 		if err := offline.CheckRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile); err != nil {
 			return err
 		}
+		if !r.cfg.DryRun {
+			r.load.ScratchDir = offline.NearestExisting(r.cfg.DataDir)
+		}
 	}
+	r.limit, r.scratch = limit, newScratch(r.load.ScratchDir, limit, r.env)
 	in, err := r.open(ctx)
 	if err != nil {
 		return err
@@ -110,10 +119,11 @@ func (r *restorer) tryNewCluster(ctx context.Context) error {
 		return err
 	}
 	if !r.trial { // raftkv verify must not need memory for a second copy
+		m.SetScratch(r.scratch)
 		r.load.Scratch = m
 	}
 	if err = r.loadInto(ctx, m); err == nil && !r.trial {
-		err = offline.CheckRestoredState(r.cfg.DataDir, m)
+		err = offline.CheckRestoredState(r.cfg.DataDir, tempfile.Dir(""), m)
 	}
 	if err == nil {
 		r.printOrigin()
@@ -123,7 +133,7 @@ func (r *restorer) tryNewCluster(ctx context.Context) error {
 
 func (r *restorer) open(ctx context.Context) (io.ReadCloser, error) {
 	if r.name = r.cfg.File; pitr.IsArchive(ctx, r.cfg) {
-		state, err := pitr.Open(ctx, r.cfg, r.env.stdout, r.env.stderr)
+		state, err := pitr.Open(ctx, r.cfg, pitr.Options{Out: r.env.stdout, Warnings: r.env.stderr, Scratch: r.scratch})
 		if err != nil {
 			return nil, err
 		}
@@ -195,6 +205,7 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	m.SetScratch(r.scratch)
 	if err = r.loadInto(ctx, m); err == nil {
 		err = r.writeUsers(m)
 	}
@@ -211,6 +222,7 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 	r.printOrigin()
 	r.printf("%s is now the only node of the new cluster %s. Users from the file: %d, settings: %d.", r.cfg.NodeID, dir.ClusterID(), len(r.extras.Users), len(r.extras.Settings))
 	r.printf("Start it with --node-id %s --data-dir %s. Then join the other nodes, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
+	fmt.Fprint(r.env.stdout, adviseTiering(m.Bytes(), r.limit))
 	if r.cfg.Keys != nil {
 		r.printf("Its data is encrypted with key %s, so it also needs --encryption-key-file.", r.cfg.Keys.Primary())
 	}

@@ -27,7 +27,7 @@ type restart struct {
 func (restart) Error() string { return "the node must be started again" }
 
 func (p *process) switcher() *offline.Switcher {
-	return &offline.Switcher{Dir: p.cfg.DataDir, Keys: p.keys}
+	return &offline.Switcher{Dir: p.cfg.DataDir, Keys: p.keys, Scratch: p.newScratch(p.cfg.DataDir)}
 }
 
 // switchCluster stops the node and moves its data directory. It returns a restart unless the node cannot be stopped.

@@ -28,18 +28,21 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server"
 	"github.com/raftkv/raftkv/server/backup/agefile"
+	"github.com/raftkv/raftkv/server/memory/gctune"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
 // takeover decides, before a node opens its data directory, whether the node's data or Redis's files
 // count, and loads the files if they do. See redisfiles/DESIGN.md.
 type takeover struct {
-	cfg      *config.Config
-	settings *settings.Settings
-	log      *slog.Logger
-	keys     *keyring.Keyring
-	files    *redisfiles.Set
-	former   rdbfile.Extras // of the data directory that is being replaced, if any
+	cfg        *config.Config
+	settings   *settings.Settings
+	log        *slog.Logger
+	keys       *keyring.Keyring
+	limit      gctune.Limit
+	newScratch func(dataDir string) *fsm.Tiering
+	files      *redisfiles.Set
+	former     rdbfile.Extras // of the data directory that is being replaced, if any
 }
 
 // run changes nothing if it fails.
@@ -144,6 +147,8 @@ func (t *takeover) restore(ctx context.Context, data redisfiles.Data) (keys int,
 		return 0, err
 	}
 	r := newRestorer(&config.Restore{DataDir: t.cfg.DataDir, Keys: t.keys}, environment{stdout: logWriter{t.log}})
+	m.SetScratch(t.newScratch(t.cfg.DataDir))
+	r.load.ScratchDir = t.cfg.DataDir
 	if former := t.replacedDir(); former != "" {
 		if err := datadir.CheckKeys(former, t.keys); err != nil { // readFormer would take it for damage
 			return 0, err
@@ -157,7 +162,7 @@ func (t *takeover) restore(ctx context.Context, data redisfiles.Data) (keys int,
 	if err != nil {
 		return 0, err
 	}
-	if err := cmp.Or(t.checkMaxMemory(m), r.writeUsers(m)); err != nil {
+	if err := cmp.Or(t.checkMaxMemory(m), t.checkMemoryLimit(m), r.writeUsers(m)); err != nil {
 		return 0, err
 	}
 	undo, err := t.files.Decide(dir.ClusterID(), data, writer)
@@ -303,6 +308,15 @@ func (t *takeover) checkMaxMemory(m *fsm.Machine) error {
 	}
 	t.log.Warn(text + ": the node will evict keys or refuse writes that add data, as maxmemory-policy says")
 	return nil
+}
+
+// checkMemoryLimit refuses data for which the node would be killed. The kernel does not enforce GOMEMLIMIT, which is the
+// limit if all of that is usable.
+func (t *takeover) checkMemoryLimit(m *fsm.Machine) error {
+	if t.cfg.DataTiering == "yes" || t.limit.Usable == t.limit.Total || m.Bytes() <= t.limit.Total {
+		return nil
+	}
+	return fmt.Errorf("the keys use %s, but the memory limit is %s: raise it, or start with --data-tiering yes", progress.Size(m.Bytes()), progress.Size(t.limit.Total))
 }
 
 // logWriter logs the lines that the importer prints.

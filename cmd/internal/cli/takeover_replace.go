@@ -78,7 +78,7 @@ func (t *takeover) finishReplace() error {
 // directory. Damage is no error, because it may be why the operator has chosen Redis's files.
 func (t *takeover) readFormer(dir string) (e rdbfile.Extras) {
 	defer debug.FreeOSMemory() // Redis's data is loaded next
-	if m, err := offline.Replay(dir, t.keys); err == nil {
+	if m, err := offline.Replay(dir, t.keys, t.newScratch(t.cfg.DataDir)); err == nil {
 		snap := m.Snapshot()
 		defer snap.Release()
 		e = snap.Extras(true)

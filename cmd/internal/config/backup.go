@@ -244,8 +244,8 @@ type Verify struct {
 	Help bool `group:"other" short:"h" help:"Print this help."`
 }
 
-const verifyDescription = "Reads every file of the archive, and restores its latest state and the newest scheduled backup in memory. It changes nothing, " +
-	"and needs as much memory as a node. Exit status: 0 if everything can be restored, 1 if not, 2 for a usage error. See raftkv help backup."
+const verifyDescription = "Reads every file of the archive, and restores its latest state and the newest scheduled backup as a trial. It changes nothing. " +
+	"Values that do not fit into memory go to scratch files in TMPDIR. Exit status: 0 if everything can be restored, 1 if not, 2 for a usage error. See raftkv help backup."
 
 // ParseVerify parses the arguments of raftkv verify. Its results are as for ParseInvocation.
 func ParseVerify(args []string, out io.Writer) (v *Verify, done bool, err error) {

@@ -59,7 +59,7 @@ const migrateDescription = "Converts the log of a stopped node to another format
 	"until it has finished, the node starts with the old format."
 
 const checkDescription = "Verifies the data directory of a stopped node and reports its contents, without changing anything. " +
-	"It loads the newest snapshot, so it needs as much memory as the node. " +
+	"It needs little memory, however large the data is. " +
 	"Exit status: 0 if the directory is intact, 1 if it is damaged (one line per problem), 2 for a usage error."
 
 const logDescription = "Lists the log entries of a stopped node or an archive, one command per line: index, term, time, database, command and keys. " +

@@ -73,6 +73,7 @@ func (l *Load) AOF(ctx context.Context, path string) error {
 			return fmt.Errorf("%w; nothing was changed", err)
 		}
 	}
+	files.SplitAt = l.conv.splitAt()
 	if err := l.openExclusive(); err != nil {
 		return err
 	}
@@ -91,7 +92,8 @@ func (l *Load) AOF(ctx context.Context, path string) error {
 
 const partialAOF = "the import is partial and the cluster refuses writes: rerun this command, or run raftkv import --abort"
 
-// maxTrialBytes limits the data that checkAOF holds. Beyond it, only the keys of an RDB preamble are measured.
+// maxTrialBytes limits the data that checkAOF holds, as does a quarter of the memory limit. Beyond it, only the keys of an
+// RDB preamble are measured.
 const maxTrialBytes = 256 << 20
 
 // checkAOF reads all files, and checks that each command can be routed and that the data fits.
@@ -107,6 +109,8 @@ func (l *Load) checkAOF(ctx context.Context, cluster *Cluster, path string) (err
 	conv, trial, sizes := converter{out: newReporter(io.Discard), support: l.conv.support}, newTrial(), newSizer()
 	var sample sampleStep
 	var peak, untried int64
+	files.SplitAt = conv.splitAt()
+	maxTrial := int64(min(maxTrialBytes, memoryShare(4)))
 	for item, err := files.Next(); err != io.EOF; item, err = files.Next() {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
@@ -118,7 +122,7 @@ func (l *Load) checkAOF(ctx context.Context, cluster *Cluster, path string) (err
 		for _, c := range commands {
 			switch sample.add(c); {
 			case l.Force:
-			case peak < maxTrialBytes:
+			case peak < maxTrial && (item.Record == nil || item.Record.Part == rdb.Whole):
 				applyLocally(trial, c.DB, c.Args)
 				peak = max(peak, trial.Bytes())
 			case item.Record != nil:

@@ -61,6 +61,7 @@ type fileCheck struct {
 // sizedKey is the command that stores a key, and the key's size in memory and in the file.
 type sizedKey struct {
 	importstep.Command
+	record         *rdb.Record // of a long value, its last part
 	memory, stored int64
 }
 
@@ -92,7 +93,11 @@ func (c *fileCheck) run() error {
 	c.held = c.newHeldFile()
 	err := c.eachKey(c.held, func(t *target, k sizedKey) error {
 		t.adds, t.stored = t.adds+k.memory, t.stored+k.stored
-		sample.add(k.Command)
+		if sample.add(k.Command); k.record.Part != rdb.Whole {
+			for _, c := range longCommands(k.record) {
+				sample.add(c)
+			}
+		}
 		return nil
 	})
 	if err = cmp.Or(err, c.checkPrefix()); err != nil {
@@ -160,10 +165,10 @@ func (c *fileCheck) eachKey(held *heldFile, fn func(*target, sizedKey) error) er
 	if err != nil {
 		return err
 	}
-	records.MaxValue, records.SkipValues = maxStepSize, c.Force
+	records.MaxValue, records.SkipValues, records.SplitAt = maxStepSize, c.Force, c.conv.splitAt()
 	c.libraries = nil
 	conv, now := converter{out: newReporter(io.Discard), support: c.conv.support}, time.Now().UnixMilli()
-	for {
+	for k := (sizedKey{}); ; {
 		offset := records.Offset()
 		r, err := records.Next()
 		if err == io.EOF {
@@ -176,10 +181,15 @@ func (c *fileCheck) eachKey(held *heldFile, fn func(*target, sizedKey) error) er
 			c.libraries = append(c.libraries, slices.Clone(r.Value))
 		}
 		if cmd, ok := c.convert(r, &conv, now, held); ok {
-			if err := fn(c.targets.ownerOf(r.Key), sizedKey{cmd, c.size(cmd), records.Offset() - offset}); err != nil {
-				return err
-			}
+			k = sizedKey{cmd, r, k.memory + c.size(cmd), k.stored + records.Offset() - offset}
 		}
+		if k.record == nil || r.Part == rdb.FirstPart || r.Part == rdb.MiddlePart {
+			continue
+		}
+		if err := fn(c.targets.ownerOf(r.Key), k); err != nil {
+			return err
+		}
+		k = sizedKey{}
 	}
 }
 
@@ -190,7 +200,9 @@ func (c *fileCheck) convert(r *rdb.Record, conv *converter, now int64, held *hel
 		held.addRecord(r)
 	case !c.selects(r) || c.Force:
 	case r.Expires != 0 && r.Expires <= now:
-		held.addExpired()
+		if r.Part <= rdb.FirstPart {
+			held.addExpired()
+		}
 	default:
 		if cmd, ok = conv.key(r); ok {
 			cmd.IfAbsent = c.keepsKeys()

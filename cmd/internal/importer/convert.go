@@ -25,6 +25,7 @@ type converter struct {
 	// offline is true if commands bypass the Raft log, so that its entry size limit does not apply.
 	offline bool
 	support
+	scratchDir string // see Load.ScratchDir
 	// skipped counts the keys and commands that could not be imported.
 	skipped int64
 	// The currently selected database, and whether a MULTI is open.
@@ -48,9 +49,10 @@ const stepOverhead = 1 << 10
 // offlineHint tells the user how to load a value that is too large for a log entry.
 const offlineHint = "such a key can only be loaded into a new cluster, with raftkv restore --node-id"
 
-// key returns the command that stores the key in r. ok is false if the key is skipped.
+// key returns the command that stores the key in r. ok is false if the key is skipped. For a part of a
+// long value, the command only serves to check and measure that part; see router.putPart.
 func (c *converter) key(r *rdb.Record) (_ importstep.Command, ok bool) {
-	if !c.accept(r) {
+	if r.Part != rdb.Whole && r.Value == nil || !c.accept(r) {
 		return importstep.Command{}, false
 	}
 	c.time = strconv.AppendInt(c.time[:0], r.Expires, 10)
@@ -84,7 +86,7 @@ func (c *converter) accept(r *rdb.Record) bool {
 	for _, part := range r.Lost {
 		c.skip(r.DB, fmt.Sprintf("part of the key %.200q: %s", r.Key, part))
 	}
-	if r.Kind == rdb.Stream {
+	if r.Kind == rdb.Stream && r.Part == rdb.Whole {
 		c.warnWrongLength(r)
 	}
 	return true

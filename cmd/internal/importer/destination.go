@@ -63,14 +63,24 @@ func (c *Cluster) ID() string {
 type support struct {
 	databases int
 	version   uint64 // the cluster version, or 0 if the user may not ask
+	tiering   bool   // the leader has data tiering
 }
 
 // support asks the cluster what it can hold.
 func (c *Cluster) support(ctx context.Context) (support, error) {
 	databases, err := c.Databases(ctx)
+	var info map[string]string
+	if err == nil {
+		err = (&target{Group: Group{Cluster: c}}).with(ctx, func(conn *client.Conn) (err error) {
+			if info, err = conn.Info("memory"); isUnavailable(err) {
+				return nil
+			}
+			return err
+		})
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return support{databases, c.version}, err
+	return support{databases, c.version, info["cold_keys"] != ""}, err
 }
 
 // Databases returns the cluster's number of databases. If the user may not ask, it assumes the default.

@@ -55,6 +55,8 @@ type Load struct {
 	// Spare is the memory in bytes that the load may use to be faster. A running cluster loads an RDB
 	// file fastest if all of it fits.
 	Spare int64
+	// ScratchDir is the preferred directory for temporary files; see tempfile.Dir.
+	ScratchDir string
 	// OnAux, if set, is called for each auxiliary field. Auxiliary fields precede the first key.
 	OnAux func(name, value string)
 
@@ -109,6 +111,7 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 	if _, l.conv.offline = l.To.(Local); l.conv.offline {
 		records.MaxValue = math.MaxInt
 	}
+	records.SplitAt = l.conv.splitAt()
 	if err := l.w.open(system.SharedImport, l.Flush); err != nil {
 		return err
 	}
@@ -151,7 +154,7 @@ func holdsOneGroup(in *bufio.Reader) bool {
 // begin initializes l and returns a cleanup function.
 func (l *Load) begin(size int64) (done func()) {
 	l.out, l.size = newReporter(l.Out), size
-	l.out.listAll, l.conv.out = l.DryRun, l.out
+	l.out.listAll, l.conv.out, l.conv.scratchDir = l.DryRun, l.out, l.ScratchDir
 	return func() {
 		l.out.done()
 		if l.w != nil {
@@ -171,7 +174,7 @@ func (l *Load) connect(ctx context.Context, name string) (err error) {
 		to = dryRunDestination(&l.memory)
 	}
 	l.w, err = newRouter(ctx, to, l.out, name[:min(len(name), system.MaxImportText)])
-	l.w.beginKeys(sortWindow)
+	l.w.beginKeys(sortWindow())
 	return err
 }
 
@@ -283,8 +286,14 @@ func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 	case !l.selects(r):
 		return nil
 	case r.Expires != 0 && r.Expires <= now:
-		l.expired++
+		if r.Part <= rdb.FirstPart {
+			l.expired++
+		}
 		return nil
+	case r.Part != rdb.Whole && (!l.DryRun || l.Scratch != nil):
+		return l.w.putPart(r, &l.conv, l.keepsKeys())
+	case r.Part > rdb.FirstPart:
+		return l.tryPart(r)
 	}
 	c, ok := l.conv.key(r)
 	if !ok {
@@ -292,6 +301,19 @@ func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 	}
 	c.IfAbsent = l.keepsKeys()
 	return l.w.putKey(c)
+}
+
+// tryPart checks and measures a later part of a long value in a dry run, which keeps no key between two steps.
+func (l *Load) tryPart(r *rdb.Record) error {
+	quiet := converter{out: newReporter(io.Discard), offline: l.conv.offline, support: l.conv.support}
+	c, ok := quiet.key(r)
+	if !ok {
+		return nil
+	}
+	if err := l.w.flushKeys(); err != nil {
+		return err
+	}
+	return l.w.home().put(c)
 }
 
 func (l *Load) keepsKeys() bool { return !l.Replace && !l.Flush }

@@ -61,7 +61,7 @@ func (h *heldFile) addKey(r *rdb.Record, c importstep.Command) {
 	if !h.complete() {
 		return
 	}
-	if len(r.Lost) > 0 || r.Kind == rdb.Stream || argsSize(c.Args) > stepSize {
+	if len(r.Lost) > 0 || r.Kind == rdb.Stream || r.Part != rdb.Whole || argsSize(c.Args) > stepSize {
 		h.addRecord(r)
 		return
 	}

@@ -246,6 +246,7 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 	in := &errorRecorder{Reader: file}
 	records, err := rdbfile.NewReader(in)
 	if err == nil {
+		records.SplitAt = conv.splitAt()
 		r.size.Store(size)
 		for _, g := range r.w.routes {
 			g.clearFirst = g.share(scope{databases: importstep.AllDatabases, slots: m.slots})
@@ -257,7 +258,7 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 	if err == nil && m.ownsSlotZero() {
 		r.w.home().add(flushFunctions)
 	}
-	r.w.beginKeys(sortWindow)
+	r.w.beginKeys(sortWindow())
 	defer r.w.beginKeys(0) // frees the buffers
 	for err == nil {
 		var record *rdb.Record
@@ -301,6 +302,9 @@ func (r *replica) sendRecord(record *rdb.Record, m master, conv *converter) erro
 	if record.What != rdb.Value && record.What != rdb.Foreign {
 		return nil
 	}
+	if record.Part != rdb.Whole {
+		return r.sendPart(record, m, conv)
+	}
 	c, ok := conv.key(record)
 	if !ok {
 		return nil
@@ -310,6 +314,16 @@ func (r *replica) sendRecord(record *rdb.Record, m master, conv *converter) erro
 	}
 	r.keys.Add(1)
 	return r.w.putKey(c)
+}
+
+func (r *replica) sendPart(record *rdb.Record, m master, conv *converter) error {
+	if !m.ownsKey(record.Key) {
+		return errResharding
+	}
+	if record.Part == rdb.LastPart {
+		r.keys.Add(1)
+	}
+	return r.w.putPart(record, conv, false)
 }
 
 // stream applies the master's command stream. A step is sent when it is full, the input is idle or the

@@ -27,6 +27,7 @@ type router struct {
 	owners      []*route // by slot; set by open if the destination is sharded
 	keptAlive   time.Time
 	parts       []translate.Part // scratch space
+	long        *longValue       // see putPart; may be nil
 }
 
 // route is the import in one group.
@@ -65,6 +66,7 @@ func newRouter(ctx context.Context, to Destination, out *reporter, name string) 
 
 // disconnect closes the connections but leaves the import open.
 func (r *router) disconnect() {
+	r.dropLong()
 	for _, g := range r.routes {
 		g.disconnect()
 	}
@@ -253,6 +255,7 @@ func (r *router) ownerOf(key []byte) *route {
 
 // beginKeys discards held keys and resets the counts. The groups share window; see keyTally.
 func (r *router) beginKeys(window int) {
+	r.dropLong()
 	for _, g := range r.routes {
 		g.keys = keyTally{window: window / len(r.routes)}
 	}

@@ -2,9 +2,9 @@ package importer
 
 import "github.com/raftkv/raftkv/fsm/importstep"
 
-// sortWindow is how many bytes of an RDB file's keys are buffered for sorting, unless the whole file
+// sortWindow returns how many bytes of an RDB file's keys are buffered for sorting, unless the whole file
 // is held in memory (heldFile).
-const sortWindow = 32 << 20
+func sortWindow() int { return min(32<<20, memoryShare(16)) }
 
 // keyTally sends keys and counts those that the cluster has stored. The cluster reports only the
 // total number of failed commands, so keyTally samples that total before and after each run of

@@ -17,7 +17,7 @@ import (
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
-// sharded restores all groups of a cluster. Only one group's data is in memory at a time, so it replays
+// sharded restores all groups of a cluster. Only one group's data is loaded at a time, so it replays
 // each archive twice: first to verify it and to learn its slots, and then to write its keys.
 type sharded struct {
 	*job
@@ -139,7 +139,7 @@ func (s *sharded) replayGroup(ctx context.Context, id string) (*group, error) {
 	runtime.GC() // free the previous group
 	r, _, err := s.reach(ctx, listings[0])
 	if errors.Is(err, archive.ErrTooEarly) {
-		if g := beforeFirstSlots(ctx, listings[0]); g != nil {
+		if g := s.beforeFirstSlots(ctx, listings[0]); g != nil {
 			return g, nil
 		}
 	}
@@ -152,8 +152,8 @@ func (s *sharded) replayGroup(ctx context.Context, id string) (*group, error) {
 // beforeFirstSlots returns a group as of its first base snapshot, or nil if it held slots by then. It
 // covers a target time before that snapshot: the groups' clocks differ, so a source may already have given
 // it slots at that time.
-func beforeFirstSlots(ctx context.Context, c *archive.Listing) *group {
-	r, err := c.Replay(ctx, archive.Target{Index: c.Bases[0].Last.Index}, func(archive.Point) {})
+func (s *sharded) beforeFirstSlots(ctx context.Context, c *archive.Listing) *group {
+	r, err := c.Replay(ctx, archive.Target{Index: c.Bases[0].Last.Index}, s.scratch, func(archive.Point) {})
 	if err != nil || len(r.Machine.Shards().Held()) > 0 {
 		return nil
 	}
@@ -183,7 +183,7 @@ func (s *sharded) write(ctx context.Context, w io.Writer, p part, totals rdbfile
 		target = archive.Target{Index: p.before - 1}
 	}
 	runtime.GC() // free the previous part
-	r, err := g.listing.Replay(ctx, target, func(archive.Point) {})
+	r, err := g.listing.Replay(ctx, target, s.scratch, func(archive.Point) {})
 	if err != nil || p.before == 0 && r.At.Index != g.at {
 		return fmt.Errorf("group %s: %w", p.group, cmp.Or(err, errors.New("its archive changed during the restore")))
 	}

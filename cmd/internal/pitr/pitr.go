@@ -1,5 +1,5 @@
 // Package pitr is the part of raftkv restore that reads the point-in-time recovery archive. It
-// rebuilds the chosen state in memory and presents it as an RDB file, so it knows nothing about
+// rebuilds the chosen state and presents it as an RDB file, so it knows nothing about
 // where the data goes.
 package pitr
 
@@ -14,14 +14,21 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/cmd/internal/pitr/history"
 	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/server/backup/archive"
 )
 
-// Open rebuilds the state that cfg selects, describes it on out, and returns it as an RDB file. All
+// Options holds what Open needs besides the command line.
+type Options struct {
+	Out, Warnings io.Writer
+	Scratch       *fsm.Tiering // as for fsm.NewScratch
+}
+
+// Open rebuilds the state that cfg selects, describes it on o.Out, and returns it as an RDB file. All
 // of the archive's files have been verified when it returns.
-func Open(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) (*State, error) {
+func Open(ctx context.Context, cfg *config.Restore, o Options) (*State, error) {
 	var target archive.Target
 	if cfg.Until != nil {
 		var err error
@@ -34,9 +41,9 @@ func Open(ctx context.Context, cfg *config.Restore, out, warnings io.Writer) (*S
 		return nil, err
 	}
 	if target.Time != 0 {
-		fmt.Fprintf(out, "Restoring the state just before %s.\n", archive.FormatTime(target.Time))
+		fmt.Fprintf(o.Out, "Restoring the state just before %s.\n", archive.FormatTime(target.Time))
 	}
-	in, err := restore(ctx, cfg, &job{catalog: catalog, target: target, acceptsEnd: cfg.Accepts("archive-end"), out: out, warnings: warnings})
+	in, err := restore(ctx, cfg, &job{catalog: catalog, target: target, acceptsEnd: cfg.Accepts("archive-end"), out: o.Out, warnings: o.Warnings, scratch: o.Scratch})
 	if err != nil && ctx.Err() != nil {
 		err = errors.New("interrupted")
 	}
@@ -79,6 +86,7 @@ type job struct {
 	target        archive.Target
 	acceptsEnd    bool // the archive may end before the target
 	out, warnings io.Writer
+	scratch       *fsm.Tiering
 
 	// A group that shut down before the target is excused, unless another group was still running then.
 	excused error
@@ -88,7 +96,7 @@ type job struct {
 func (j *job) replay(ctx context.Context, c *archive.Listing) (*archive.Result, error) {
 	line := progress.New(j.warnings)
 	defer line.Clear()
-	return c.Replay(ctx, j.target, func(p archive.Point) { line.Set("Replaying the archive: " + p.String()) })
+	return c.Replay(ctx, j.target, j.scratch, func(p archive.Point) { line.Set("Replaying the archive: " + p.String()) })
 }
 
 // describe reports a replay. ofSeveral is set if other groups are restored too.

@@ -123,7 +123,7 @@ func (h *history) listing() *Listing {
 
 // counter returns the value of n at the target, or the error's text.
 func counter(t *testing.T, c *Listing, target Target) string {
-	r, err := c.Replay(t.Context(), target, func(Point) {})
+	r, err := c.Replay(t.Context(), target, nil, func(Point) {})
 	if err != nil {
 		return err.Error()
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"runtime/debug"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm"
@@ -17,8 +18,12 @@ import (
 	"github.com/raftkv/raftkv/server/backup/store"
 )
 
-// readAheadFiles is the number of segments that are read at once, to hide the latency of S3.
-const readAheadFiles = 8
+const (
+	// readAheadFiles is the number of segments that are read at once, to hide the latency of S3.
+	readAheadFiles = 8
+	// A file of more than 1/largeFileDivisor of the memory limit waits for its turn instead.
+	largeFileDivisor = 64
+)
 
 // Result is a restored state.
 type Result struct {
@@ -45,14 +50,14 @@ type Give struct {
 }
 
 // Replay returns the state at t. It verifies every file that it uses, and never returns a state
-// short of t, except for a time after the archive's end. progress receives the position from time to
-// time.
-func (c *Listing) Replay(ctx context.Context, t Target, progress func(Point)) (*Result, error) {
+// short of t, except for a time after the archive's end. scratch is as for fsm.NewScratch. progress
+// receives the position from time to time.
+func (c *Listing) Replay(ctx context.Context, t Target, scratch *fsm.Tiering, progress func(Point)) (*Result, error) {
 	span, err := c.resolve(ctx, t)
 	if err != nil {
 		return nil, err
 	}
-	r := &replay{store: c.Store, target: t, progress: progress}
+	r := &replay{store: c.Store, target: t, scratch: scratch, progress: progress}
 	if t.Index == 0 && !t.within(span.To) {
 		r.end = span.To.Index
 	}
@@ -83,6 +88,7 @@ type replay struct {
 	store    store.Store
 	target   Target
 	end      uint64 // the archive's last index, if the target lies beyond it
+	scratch  *fsm.Tiering
 	progress func(Point)
 	decoder  entry.Decoder
 	flushes  []Mark // of the entry being applied
@@ -104,7 +110,7 @@ func (r *replay) load(ctx context.Context, bases []File) error {
 }
 
 func (r *replay) loadBase(ctx context.Context, f File) error {
-	m := fsm.New()
+	m := fsm.NewScratch(r.scratch)
 	b, err := readBase(ctx, r.store, f, func(in io.Reader) (fsm.Position, error) {
 		err := m.Restore(in)
 		if err == nil && m.ClusterID() != f.Cluster {
@@ -275,19 +281,42 @@ func readAhead(ctx context.Context, s store.Store, files []File) iter.Seq2[*Segm
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		var queue []chan result
+		turns := make([]chan struct{}, 0, readAheadFiles) // each is closed when its file is next
 		for i := range files {
 			for _, f := range files[i+len(queue) : min(i+readAheadFiles, len(files))] {
 				done := make(chan result, 1)
-				queue = append(queue, done)
+				turn := make(chan struct{})
+				queue, turns = append(queue, done), append(turns, turn)
 				go func() {
-					segment, err := readSegment(ctx, s, f)
+					segment, err := readSegment(ctx, gatedStore{s, turn}, f)
 					done <- result{segment, err}
 				}()
 			}
+			close(turns[0])
 			r := <-queue[0]
-			if queue = queue[1:]; !yield(r.segment, r.err) {
+			if queue, turns = queue[1:], turns[1:]; !yield(r.segment, r.err) {
 				return
 			}
 		}
+	}
+}
+
+// gatedStore opens a large file only once turn is closed.
+type gatedStore struct {
+	store.Store
+	turn <-chan struct{}
+}
+
+func (s gatedStore) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	in, size, err := s.Store.Open(ctx, name)
+	if err != nil || size <= debug.SetMemoryLimit(-1)/largeFileDivisor {
+		return in, size, err
+	}
+	select {
+	case <-s.turn:
+		return in, size, nil
+	case <-ctx.Done():
+		in.Close()
+		return nil, 0, ctx.Err()
 	}
 }

@@ -81,14 +81,20 @@ func (c *Listing) VerifyAll(ctx context.Context, progress func(done, total int))
 	files := slices.Concat(c.Bases, c.Segments)
 	errs, slots := make([]error, len(files)), make(chan struct{}, readAheadFiles)
 	var wg sync.WaitGroup
+	turn := make(chan struct{}) // closed once all earlier files are verified
+	close(turn)
 	for i := 0; i < len(files) && ctx.Err() == nil; i++ {
 		slots <- struct{}{}
+		mine, next := turn, make(chan struct{})
+		turn = next
 		progress(i, len(files))
 		wg.Go(func() {
-			if errs[i] = Verify(ctx, c.Store, files[i], io.Discard); errs[i] != nil && !IsLost(errs[i]) {
+			if errs[i] = Verify(ctx, gatedStore{c.Store, mine}, files[i], io.Discard); errs[i] != nil && !IsLost(errs[i]) {
 				fail(errs[i])
 			}
 			<-slots
+			<-mine
+			close(next)
 		})
 	}
 	if wg.Wait(); ctx.Err() != nil {

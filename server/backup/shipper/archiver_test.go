@@ -197,7 +197,7 @@ func (s *sim) check(ranges, overlaps int) {
 		if len(c.Ranges()) != ranges || got != overlaps {
 			s.t.Errorf("got %d ranges and %d overlaps, want %d and %d", len(c.Ranges()), got, ranges, overlaps)
 		}
-		r, err := c.Replay(s.t.Context(), archive.Target{}, func(archive.Point) {})
+		r, err := c.Replay(s.t.Context(), archive.Target{}, nil, func(archive.Point) {})
 		must(s.t, err)
 		if r.Machine.Digest() != s.state.Digest() {
 			s.t.Errorf("restored index %d, which differs from the state at %d", r.At.Index, s.state.Applied().Index)

@@ -163,7 +163,7 @@ func TestMissingOldKeyIsNoDamage(t *testing.T) {
 		}
 		s.check(1, 0)
 		c := archive.NewListing(n.Store, s.id, slices.Collect(maps.Keys(before)))
-		if _, err := c.Replay(t.Context(), archive.Target{Index: 30}, func(archive.Point) {}); !agefile.IsMissingKey(err) || archive.IsLost(err) {
+		if _, err := c.Replay(t.Context(), archive.Target{Index: 30}, nil, func(archive.Point) {}); !agefile.IsMissingKey(err) || archive.IsLost(err) {
 			t.Errorf("replay without the old key: got %v", err)
 		}
 		time.Sleep(s.keepFor)

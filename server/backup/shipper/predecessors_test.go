@@ -35,7 +35,7 @@ func TestReplacedHistoryKeepsOnlyItsFinalState(t *testing.T) {
 			}
 			head, err := archive.ReadHead(t.Context(), after.Store, old.id)
 			must(t, err)
-			r, err := after.Replay(t.Context(), archive.Target{}, func(archive.Point) {})
+			r, err := after.Replay(t.Context(), archive.Target{}, nil, func(archive.Point) {})
 			must(t, err)
 			if gaps := after.Gaps(head.Oldest); len(gaps) > 0 || r.At.Index != old.state.Applied().Index {
 				t.Errorf("%s: got the gaps %v and index %d, want none and %d", cause, gaps, r.At.Index, old.state.Applied().Index)

@@ -34,7 +34,7 @@ func emptied(b []byte) []byte { return b[:0] }
 
 func (s *sim) wantRepaired(gaps int) {
 	s.t.Helper()
-	r, err := s.listing(s.nodes[0]).Replay(s.t.Context(), archive.Target{}, func(archive.Point) {})
+	r, err := s.listing(s.nodes[0]).Replay(s.t.Context(), archive.Target{}, nil, func(archive.Point) {})
 	if must(s.t, err); r.Machine.Digest() != s.state.Digest() || len(r.Skipped) > 0 {
 		s.t.Errorf("restored index %d, past %v", r.At.Index, r.Skipped)
 	}
@@ -82,7 +82,7 @@ func TestDamagedBaseDisplacesNothing(t *testing.T) {
 		for range 10 {
 			time.Sleep(20 * time.Second)
 			oldest := max(time.Now().Add(-s.keepFor).UnixMilli(), bases[0].Last.Time) + 1
-			_, err := s.listing(s.nodes[0]).Replay(t.Context(), archive.Target{Time: oldest}, func(archive.Point) {})
+			_, err := s.listing(s.nodes[0]).Replay(t.Context(), archive.Target{Time: oldest}, nil, func(archive.Point) {})
 			must(t, err)
 		}
 		s.wantRepaired(0)

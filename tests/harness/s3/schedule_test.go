@@ -85,7 +85,7 @@ func TestScheduledBackups(t *testing.T) {
 	}
 	fresh := proc.NewNode(t, "fresh")
 	restore := []string{"restore", place + "/" + slices.Max(finished()), "--node-id", fresh.ID, "--data-dir", fresh.Dir}
-	prints(t, "only node", append(restore, proc.StoreFlags()...)...)
+	prints(t, "only node", append(restore, proc.RestoreFlags()...)...)
 	if got := fresh.Start().WaitReady(proc.Timeout).MustDo("GET", "k"); got != "second" {
 		t.Errorf("restored: %v", got)
 	}

@@ -34,11 +34,17 @@ const URingEnv = "RAFTKV_TEST_IO_URING"
 // TieringEnv turns on data tiering for all nodes, and sets --data-tiering-memory. With 1, every value goes cold.
 const TieringEnv = "RAFTKV_TEST_TIERING"
 
-// StoreFlags returns the flags that StoreEnv, URingEnv and TieringEnv ask for.
-func StoreFlags() (flags []string) {
+// RestoreFlags returns those of the StoreFlags that raftkv restore takes too.
+func RestoreFlags() []string {
 	if kind := os.Getenv(StoreEnv); kind != "" {
-		flags = append(flags, "--log-store", kind)
+		return []string{"--log-store", kind}
 	}
+	return nil
+}
+
+// StoreFlags returns the flags that StoreEnv, URingEnv and TieringEnv ask for.
+func StoreFlags() []string {
+	flags := RestoreFlags()
 	if allowed := os.Getenv(URingEnv); allowed != "" {
 		flags = append(flags, "--io-uring", allowed)
 	}

@@ -15,6 +15,9 @@ import (
 // Reader reads append-only files in Redis's load order, up to the size they had when they were
 // opened. Source: redis/src/aof.c:loadAppendOnlyFiles.
 type Reader struct {
+	// SplitAt is as in rdb.Reader.
+	SplitAt int
+
 	files         []file // remaining files; files[0] is the current file
 	size          int64
 	finishedBytes int64 // total size of the finished files
@@ -168,6 +171,7 @@ func (r *Reader) begin() (args [][]byte, err error) {
 }
 
 func (r *Reader) record() (*rdb.Record, error) {
+	r.preamble.SplitAt = r.SplitAt
 	record, err := r.preamble.Next()
 	if err == io.EOF {
 		r.at, r.preamble = r.preamble.Offset(), nil

@@ -1,0 +1,81 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"os"
+
+	"github.com/raftkv/raftkv/cluster/sys/tempfile"
+	"github.com/raftkv/raftkv/cmd/internal/progress"
+	"github.com/raftkv/raftkv/cmd/internal/scratch"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/server/memory"
+	"github.com/raftkv/raftkv/server/memory/gctune"
+)
+
+// This file lets the tools, and a node that runs their code, work on data that is larger than memory.
+
+// limitMemory applies the memory limit to a tool as it does to a node, until stop is called.
+func limitMemory() (limit gctune.Limit, stop func()) {
+	l := gctune.NewSoftLimiter(os.DirFS("/"), slog.New(slog.DiscardHandler))
+	return l.Limit(), l.Stop
+}
+
+// newScratch returns the place for a tool's values that exceed their share of the memory. dataDir is a directory that the
+// tool may change, or "".
+func newScratch(dataDir string, limit gctune.Limit, env environment) *fsm.Tiering {
+	return scratch.New(scratch.Config{
+		Dir: tempfile.Dir(dataDir), Memory: limit.Usable,
+		Warn: func(err error) { fmt.Fprintf(env.stderr, "Warning: %v.\n", err) },
+		Fail: func(err error) {
+			fmt.Fprintf(env.stderr, "raftkv: cannot read a scratch file: %v; run this command again\n", err)
+			os.Exit(exitError)
+		},
+	})
+}
+
+// newScratch is the same for a takeover or a promotion. dataDir must exist.
+func (p *process) newScratch(dataDir string) *fsm.Tiering {
+	return scratch.New(scratch.Config{
+		Dir: tempfile.Dir(dataDir), Memory: p.limiter.Limit().Usable,
+		Warn: func(err error) { p.log.Warn(err.Error()) },
+		Fail: func(err error) {
+			p.log.Error("cannot read a scratch file; exiting", "error", err)
+			os.Exit(exitError)
+		},
+	})
+}
+
+// adviseTiering returns a line about data that is too large for a node without tiering under the given limit, or "".
+func adviseTiering(size int64, limit gctune.Limit) string {
+	if limit.Total == 0 || size <= max(memory.SafeMaxMemory(limit.Total), limit.Total/2) {
+		return ""
+	}
+	return fmt.Sprintf("The data takes %s, and the memory limit here is %s. Unless the node has more memory, start it with --data-tiering yes.\n",
+		progress.Size(size), progress.Size(limit.Total))
+}
+
+// crowdedPercent is the share of the usable memory at which loading is reported as likely to fail.
+const crowdedPercent = 75
+
+// warnIfLoadingFillsMemory logs advice before the kernel kills a node whose snapshot does not fit. It returns when ctx is done.
+func (p *process) warnIfLoadingFillsMemory(ctx context.Context) {
+	advice := "raise the limit, or start the node with --data-tiering yes"
+	if p.cold != nil {
+		advice = "raise the limit, because keys and values that cannot go cold stay in memory"
+	}
+	for cycles, warned := gctune.Cycles(ctx), false; ; {
+		select {
+		case <-cycles:
+		case <-ctx.Done():
+			return
+		}
+		if !p.node.Loading() {
+			warned = false
+		} else if limit := p.limiter.Limit(); !warned && limit.Usable != 0 && gctune.Measure().Live > limit.Usable/100*crowdedPercent {
+			p.log.Warn("the data that is being loaded has nearly filled the memory; if it does not fit, "+advice, "limit", limit.Total)
+			warned = true
+		}
+	}
+}

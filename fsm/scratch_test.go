@@ -1,0 +1,90 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
+	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/tests/support/tier"
+)
+
+// newScratchRig returns a rig whose Machine is a tool's, and keeps as little as possible in memory.
+func newScratchRig(t *testing.T, version uint64) (*rig, *memoryStore) {
+	store := new(memoryStore)
+	return newRigOf(t, NewScratch(store.tiering(t)), version), store
+}
+
+func newRigOf(t *testing.T, m *Machine, version uint64) *rig {
+	r := &rig{t: t, m: m, now: start}
+	r.system(system.ClusterInit("test"), system.ClusterVersion(version))
+	return r
+}
+
+func TestScratchNeedsNoClusterSetting(t *testing.T) {
+	reads := 0
+	for seed := range uint64(tier.Size(4, 200)) {
+		version := feature.Newest - seed%2
+		tool, store := newScratchRig(t, version)
+		if err := compareTiers(seed, observe(tool), observe(newRigOf(t, New(), version))); err != nil {
+			t.Fatalf("seed %d: %v", seed, err)
+		}
+		reads += store.reads
+	}
+	if reads < 100 {
+		t.Errorf("only %d values were read from disk", reads)
+	}
+}
+
+// scratchPair returns two rigs with the same strings and collections, which are cold in the first.
+func scratchPair(t *testing.T) (tool, plain *rig, store *memoryStore) {
+	tool, store = newScratchRig(t, feature.Newest)
+	plain = newRigOf(t, New(), feature.Newest)
+	for _, r := range []*rig{tool, plain} {
+		for i := range 300 {
+			r.do(fmt.Sprintf("SET k%d %04000d EX 1000", i, i))
+			r.do(fmt.Sprintf("HSET h%d field %04000d", i, i))
+			r.do(fmt.Sprintf(`JSON.SET j%d $ "%04000d"`, i, i))
+		}
+	}
+	spillAll(tool.m)
+	return tool, plain, store
+}
+
+func TestRebootstrapSpills(t *testing.T) {
+	tool, plain, _ := scratchPair(t)
+	for _, r := range []*rig{tool, plain} {
+		if err := r.m.Rebootstrap("other", []system.Member{{ID: "n1"}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if hot, all := tool.m.HotBytes(), tool.m.Bytes(); hot > all/4 {
+		t.Errorf("%d of %d bytes are in memory", hot, all)
+	}
+	if tool.m.Digest() != plain.m.Digest() {
+		t.Error("the states differ")
+	}
+}
+
+func TestPreparingAnRDBFileReadsNoColdValue(t *testing.T) {
+	tool, plain, store := scratchPair(t)
+	var files [2]bytes.Buffer
+	for i, r := range []*rig{tool, plain} {
+		before := store.reads
+		file, err := r.m.Snapshot().RDB(rdbfile.Options{Content: rdbfile.All})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if reads := store.reads - before; reads != 0 || file.Keys() != 900 || file.ModuleKeys() != 300 {
+			t.Errorf("%d reads found %d keys, %d of them JSON", reads, file.Keys(), file.ModuleKeys())
+		}
+		if _, err := file.WriteTo(&files[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !bytes.Equal(files[0].Bytes(), files[1].Bytes()) {
+		t.Error("the files differ")
+	}
+}

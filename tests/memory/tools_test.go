@@ -1,0 +1,97 @@
+//go:build integration
+
+package memory
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/tier"
+)
+
+// toolRun runs tools and nodes under memory limits, on data that exceeds them.
+type toolRun struct {
+	t     *testing.T
+	limit int64
+	tool  *proc.Node // only supplies the binary and the environment
+	data  coldData
+}
+
+func newToolRun(t *testing.T) *toolRun {
+	r := &toolRun{t: t, limit: int64(tier.Size(128, 256)) * mib}
+	r.tool = limitedNode(t, "tool", r.limit)
+	r.data = coldData{t: t, keys: tier.Size(144, 1024) * mib / 4096, size: 4096}
+	return r
+}
+
+// run runs a subcommand, and checks that it succeeds with the given text.
+func (r *toolRun) run(text string, args ...string) {
+	r.t.Helper()
+	cmd, start := exec.CommandContext(r.t.Context(), cmp.Or(r.tool.Binary, proc.Build(r.t)), args...), time.Now()
+	cmd.Env = append(proc.Environ(), r.tool.Env...)
+	out, err := cmd.CombinedOutput()
+	if err != nil || !strings.Contains(string(out), text) {
+		r.t.Fatalf("raftkv %q: %v, %s; want %q", args, err, out, text)
+	}
+	r.t.Logf("raftkv %s took %s", args[0], time.Since(start).Round(time.Millisecond))
+}
+
+func (r *toolRun) node(id string, flags ...string) *proc.Node {
+	return limitedNode(r.t, id, r.limit, append([]string{"--network", "wan"}, flags...)...)
+}
+
+// fill starts a node with tiering, and writes the data.
+func (r *toolRun) fill(flags ...string) *proc.Node {
+	n := proc.NewNode(r.t, "source", append(flags, "--data-tiering", "yes", "--data-tiering-memory", "64mb")...).Start().WaitReady(proc.Timeout)
+	r.data.load = newLoad(r.t, n)
+	r.data.write(0)
+	return n
+}
+
+// verify checks every value on a running node.
+func (r *toolRun) verify(n *proc.Node) {
+	r.t.Helper()
+	r.data.client = newLoad(r.t, n).client
+	r.data.verify(0)
+}
+
+// listing returns the names, sizes and modification times of a directory and all it contains.
+func listing(t *testing.T, dir string) (text string) {
+	proc.Must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if info, _ := os.Lstat(path); err == nil {
+			text += fmt.Sprintln(path, info.Size(), info.ModTime())
+		}
+		return err
+	}))
+	return text
+}
+
+// The data passes through the archive, a restore, a recovery and a backup.
+func TestToolsOnDataLargerThanMemory(t *testing.T) {
+	r, backups := newToolRun(t), t.TempDir()
+	r.fill("--backup-to", backups).Term()
+
+	n := r.node("restored")
+	r.run("--data-tiering yes", "restore", backups, "--node-id", n.ID, "--data-dir", n.Dir)
+	n.Start("--data-tiering", "yes").WaitReady(longTimeout)
+	status, err := n.Status()
+	proc.Must(t, err)
+	n.MustDo("FLUSHALL")
+	n.Kill()
+
+	before := listing(t, n.Dir)
+	if r.run("sound", "check", "--data-dir", n.Dir); listing(t, n.Dir) != before {
+		t.Error("raftkv check has changed the directory")
+	}
+	r.run("now the only voter", "recover", "--data-dir", n.Dir, "--until", fmt.Sprint(status.AppliedIndex), "--yes")
+	r.verify(n.Start("--data-tiering", "yes").WaitReady(longTimeout))
+	r.run("keys in", "backup", os.DevNull, "--node", n.RESP)
+}
