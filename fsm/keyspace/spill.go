@@ -25,6 +25,7 @@ type Spill struct {
 	pos   uint64      // the next position in it
 	batch []spilled
 	scan  func(cold.Ref) []byte
+	buf   []byte // holds the batch's keys and values
 }
 
 // spilled is a value between Collect and Swap.
@@ -51,6 +52,7 @@ func (p *Spill) Collect(s *Space) (more bool) {
 	}
 	p.tier, p.batch = s.tier, p.batch[:0]
 	size, visits := 0, 0
+	p.buf = p.buf[:0]
 	for i, _ := s.search(p.db); i < len(s.dbs); i++ {
 		d := s.dbs[i]
 		if d.number != p.db {
@@ -83,11 +85,20 @@ func (p *Spill) collect(d *database, pos uint64, r dict.Record) int {
 	case r.Ref != nil:
 		v.stored = encodeObject(make([]byte, 0, r.Ref.Size), valueOf(r.Ref))
 	default:
-		v.stored = bytes.Clone(r.Data[headSize(r.Data):])
+		v.stored = p.keep(r.Data[headSize(r.Data):])
 	}
-	v.key = bytes.Clone(r.Key)
+	v.key = p.keep(r.Key)
 	p.batch = append(p.batch, v)
 	return len(v.stored) + int(v.from.Len)
+}
+
+// keep returns a copy of b that is valid until the next Collect.
+func (p *Spill) keep(b []byte) []byte {
+	if len(b) > cap(p.buf)-len(p.buf) {
+		p.buf = make([]byte, 0, 2*cap(p.buf)+len(b))
+	}
+	p.buf = append(p.buf, b...)
+	return p.buf[len(p.buf)-len(b):]
 }
 
 // canSpill reports whether a hot record's value may go cold now.
@@ -138,7 +149,7 @@ func (p *Spill) Store() error {
 			if p.scan == nil {
 				p.scan = t.Scanner()
 			}
-			values[i] = bytes.Clone(p.scan(v.from))
+			values[i] = p.keep(p.scan(v.from))
 		}
 	}
 	if err := t.Append(values, refs); err != nil {

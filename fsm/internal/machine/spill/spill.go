@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// A pass starts above the budget, and frees 1/stepDivisor of it. Beyond a further two steps, Apply waits.
+	// A step is 1/stepDivisor of the budget. A pass starts above the budget, and ends two steps below it, because each
+	// pass visits all keys. Two steps above the budget, Apply waits.
 	stepDivisor = 6
 	minStep     = 64 << 10
 	// Files are compacted once garbagePercent of their bytes are unused, which keeps them within twice the live data.
@@ -193,7 +194,7 @@ func (sp *Spiller) plan() (pass *keyspace.Spill) {
 	sp.keys.Read(func(s *keyspace.Space) {
 		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes())}
 		if spills {
-			p.MaxVersion = s.OldestVersions(sp.hot.Load() - sp.tiering.Budget + step)
+			p.MaxVersion = s.OldestVersions(sp.hot.Load() - sp.tiering.Budget + 2*step)
 			sp.all = p.MaxVersion == s.Counter()
 		}
 		if spills || len(p.Evacuate) > 0 {
