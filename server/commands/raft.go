@@ -206,7 +206,8 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 		w.BulkString(name)
 		w.Int(int64(value))
 	}
-	w.Map(16)
+	tiering := s.shared.Machine.TieringStats().Enabled
+	w.Map(16 + boolToInt(tiering))
 	text("node-id", status.NodeID)
 	text("cluster-id", status.ClusterID)
 	number("cluster-version", status.ClusterVersion)
@@ -228,6 +229,9 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 	w.Int(s.LastReading().Milliseconds())
 	number("slow-entry-index", status.Slow.Index)
 	number("slow-entry-ms", uint64(status.Slow.Running.Milliseconds()))
+	if tiering {
+		text("data-tiering", "yes")
+	}
 	return nil
 }
 

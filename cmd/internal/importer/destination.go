@@ -42,6 +42,8 @@ type Cluster struct {
 	discovered bool
 	// oneGroup is set once the Cluster is known to be one of several groups.
 	oneGroup atomic.Bool
+	// tiering is set once a member has reported data tiering.
+	tiering atomic.Bool
 
 	mu      sync.Mutex
 	id      string   // guarded by mu
@@ -63,24 +65,15 @@ func (c *Cluster) ID() string {
 type support struct {
 	databases int
 	version   uint64 // the cluster version, or 0 if the user may not ask
-	tiering   bool   // the leader has data tiering
+	tiering   bool   // see Cluster.tiering
 }
 
 // support asks the cluster what it can hold.
 func (c *Cluster) support(ctx context.Context) (support, error) {
 	databases, err := c.Databases(ctx)
-	var info map[string]string
-	if err == nil {
-		err = (&target{Group: Group{Cluster: c}}).with(ctx, func(conn *client.Conn) (err error) {
-			if info, err = conn.Info("memory"); isUnavailable(err) {
-				return nil
-			}
-			return err
-		})
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return support{databases, c.version, info["cold_keys"] != ""}, err
+	return support{databases, c.version, c.tiering.Load()}, err
 }
 
 // Databases returns the cluster's number of databases. If the user may not ask, it assumes the default.
@@ -193,6 +186,9 @@ func (c *Cluster) updateMembers(from client.Address, status resp.Value) error {
 	}
 	if version := intField(status, "cluster-version"); version > 0 && version < feature.Import {
 		return fmt.Errorf("import requires cluster version %d, but this cluster is at version %d: upgrade all its nodes first", feature.Import, version)
+	}
+	if stringField(status, "data-tiering") == "yes" {
+		c.tiering.Store(true)
 	}
 	c.id, c.version, c.members = id, uint64(intField(status, "cluster-version")), memberAddresses(status)
 	return nil
