@@ -30,7 +30,7 @@ import (
 //
 // Batch memory is reused, to catch a Machine that retains it. The cluster version may rise during
 // the run, and wall clocks move in both directions. Snapshots taken along the way must be unchanged
-// at the end. With every other seed of the newest version, the follower's values go cold at random.
+// at the end. With every other seed of the newest version, the follower's values and pages go cold at random.
 func FuzzReplicasAgree(f *testing.F) {
 	for seed := range uint64(8) {
 		f.Add(seed, uint8(60), uint8(seed*7))
@@ -43,6 +43,7 @@ func FuzzReplicasAgree(f *testing.F) {
 		}}
 		if seed%4 == 2 {
 			other.Machine, _ = tiered(t)
+			other.tiering.PageSize = 64 << (seed / 4 % 4 * 2)
 			found.Proposals[0].Commands = append(found.Proposals[0].Commands, allowCold)
 		}
 		var kept []keptSnapshot
@@ -51,7 +52,9 @@ func FuzzReplicasAgree(f *testing.F) {
 			b := found
 			if i > 0 {
 				g.memory = whole.replies
-				b = g.batch(whole)
+				if b = g.batch(whole); seed%4 == 2 {
+					b.Proposals = append(b.Proposals, g.pagedUnit())
+				}
 				g.limit(b, whole)
 			}
 			applyBoth(t, at, b, whole, &other)
@@ -213,6 +216,7 @@ func replyLen(data []byte) int {
 
 // generator makes batches of commands from the declarations' syntax.
 type generator struct {
+	sequence int // see pagedCommands
 	*rand.Rand
 	now        int64
 	wallOffset int64

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"runtime/debug"
 	"sync"
 	"testing"
 
@@ -19,12 +20,25 @@ type memoryStore struct {
 	last  uint32
 	reads int
 	full  bool
+
+	pageSize int // 0 for the default
+
+	watchApply   bool // count readsInApply
+	readsInApply int
+}
+
+// readCount returns reads while pages may be prefetched.
+func (s *memoryStore) readCount() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.reads
 }
 
 func (s *memoryStore) tiering(t testing.TB) *Tiering {
 	return &Tiering{
 		NewFiles: func() ColdFiles { return &memoryFiles{memoryStore: s, data: make(map[uint32][]byte)} },
 		Fail:     func(err error) { t.Fatal(err) },
+		PageSize: s.pageSize,
 	}
 }
 
@@ -54,6 +68,9 @@ func (f *memoryFiles) Append(values [][]byte, refs []ColdRef) error {
 func (f *memoryFiles) Read(ref ColdRef) ([]byte, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.watchApply && bytes.Contains(debug.Stack(), []byte("(*Machine).Apply")) {
+		f.readsInApply++
+	}
 	if f.reads++; f.data[ref.File] == nil {
 		return nil, fmt.Errorf("file %d was removed", ref.File)
 	}

@@ -20,12 +20,13 @@ func TestColdValuesAreInvisible(t *testing.T) {
 	reads := 0
 	for seed := range uint64(tier.Size(8, 400)) {
 		r, store := newColdRig(t)
+		r.m.tiering.PageSize = 64 << (seed % 4 * 2)
 		hot := newRig(t)
 		hot.system(allowCold)
 		if err := compareTiers(seed, observe(r), observe(hot)); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
-		reads += store.reads
+		reads += store.readCount()
 	}
 	if reads < 1000 {
 		t.Errorf("only %d values were read from disk", reads)
@@ -44,8 +45,11 @@ func compareTiers(seed uint64, cold, hot *observed) error {
 	var kept []keptSnapshot
 	for g.memory = hot.m.replies; hot.index < 150; {
 		p := g.unit()
-		if g.IntN(3) == 0 {
+		switch g.IntN(6) {
+		case 0, 1:
 			p = entry.Proposal{Commands: g.coldCandidates()}
+		case 2:
+			p = g.pagedUnit()
 		}
 		g.now += g.Int64N(20)
 		b := entry.Batch{Version: feature.Newest, ID: g.Uint64(), Now: g.now, Budget: hot.withRoom(1 << (12 + g.IntN(12))), Proposals: []entry.Proposal{p}}
@@ -124,7 +128,7 @@ func deleteAll(r *rig, now int64) error {
 		}
 	}
 	r.apply() // removes expired keys
-	spillAll(r.m)
+	reclaimAll(r.m)
 	if s := r.m.TieringStats(); s.Keys != 0 || s.Bytes != 0 || s.FileBytes != 0 {
 		return fmt.Errorf("without keys, got %+v", s)
 	}

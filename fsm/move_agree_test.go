@@ -57,8 +57,8 @@ type moveFuzzer struct {
 
 func (z *moveFuzzer) enableTiering() {
 	for _, g := range z.groups {
-		g.m.SetTiering(new(memoryStore).tiering(z.t))
-		g.follower.SetTiering(new(memoryStore).tiering(z.t))
+		g.m.SetTiering((&memoryStore{pageSize: 256}).tiering(z.t))
+		g.follower.SetTiering((&memoryStore{pageSize: 256}).tiering(z.t))
 		g.system(allowCold)
 	}
 	z.single.system(allowCold)

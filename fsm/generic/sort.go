@@ -183,6 +183,7 @@ func starIndex(pattern []byte) int {
 type sortSource struct {
 	len     int
 	ordered bool // has a natural order, which BY without a pattern preserves
+	paged   bool // its members may be on disk, so holding them takes memory
 	// each calls fn for the members until fn returns false. It omits the first skip members, and
 	// iterates in reverse if desc is set. Unordered sources ignore skip and desc.
 	each func(skip int, desc bool, fn func(member []byte) bool)
@@ -200,7 +201,7 @@ func (s sortSource) copySteps(member []byte) int {
 func sortable(value keyspace.Value) (s sortSource, ok bool) {
 	switch c := value.(type) {
 	case *list.List:
-		return sortSource{c.Len(), true, func(skip int, desc bool, fn func([]byte) bool) {
+		return sortSource{len: c.Len(), ordered: true, each: func(skip int, desc bool, fn func([]byte) bool) {
 			if desc {
 				c.Descend(c.Len()-1-skip, fn)
 			} else {
@@ -208,7 +209,7 @@ func sortable(value keyspace.Value) (s sortSource, ok bool) {
 			}
 		}}, true
 	case *zset.Set:
-		return sortSource{c.Len(), true, func(skip int, desc bool, fn func([]byte) bool) {
+		return sortSource{len: c.Len(), ordered: true, each: func(skip int, desc bool, fn func([]byte) bool) {
 			one := func(member []byte, _ float64) bool { return fn(member) }
 			if desc {
 				c.Descend(0, c.Len()-skip, one)
@@ -217,7 +218,7 @@ func sortable(value keyspace.Value) (s sortSource, ok bool) {
 			}
 		}}, true
 	case *set.Set:
-		return sortSource{c.Len(), false, func(_ int, _ bool, fn func([]byte) bool) {
+		return sortSource{len: c.Len(), each: func(_ int, _ bool, fn func([]byte) bool) {
 			if !c.Ints() {
 				c.Each(fn)
 				return
@@ -260,6 +261,9 @@ func (o *sortOptions) sort(v *keyspace.View, key []byte) (*sortResult, error) {
 		o.noSort, o.alpha, o.by = false, true, nil
 	}
 	from, to := o.limits(src.len)
+	if _, is := value.(keyspace.Paged); is {
+		src.paged = v.ChargesForCold()
+	}
 	if z, is := value.(*zset.Set); is {
 		v.Spend(zset.LookupSteps(z))
 	}
@@ -298,9 +302,15 @@ func (s *sortResult) load(src sortSource, skip, n int, desc bool) error {
 	s.items = make([]sortItem, 0, n)
 	src.each(skip, desc, func(member []byte) bool {
 		s.view.Spend(command.VisitSteps + src.copySteps(member))
+		if src.paged && !s.view.Memory.Reserve(len(member)) {
+			return false
+		}
 		s.items = append(s.items, sortItem{member: member})
 		return len(s.items) < n
 	})
+	if len(s.items) < n {
+		return resp.ErrWorkingMemory
+	}
 	return nil
 }
 

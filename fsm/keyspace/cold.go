@@ -247,8 +247,10 @@ func (v *View) ChargesForCold() bool { return v.space.coldCharges }
 func (v *View) ColdCost(key []byte) (bytes int, may bool) {
 	r, ok := v.lookup(key)
 	switch {
-	case !ok || !v.space.types.mayGoCold(r.Data, r.Ref):
+	case !ok:
 		return 0, false
+	case !v.space.types.mayGoCold(r.Data, r.Ref):
+		return 0, mayHavePages(r.Ref) // a command holds few pages at a time
 	case r.Ref != nil:
 		return r.Ref.Size, true
 	}

@@ -9,7 +9,7 @@ import (
 
 // Adopt copies a collection from another Space into s.
 func (s *Space) Adopt(c Collection) (Collection, error) {
-	load := s.types.rows[c.Type()].NewLoader(&s.workspace)
+	load := s.newLoader(&s.types.rows[c.Type()])
 	if err := c.Parts(load.Add); err != nil {
 		return nil, err
 	}

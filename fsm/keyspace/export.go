@@ -63,6 +63,8 @@ type Exported struct {
 	Detached int
 	// Base, if not nil, is the value that was last returned for this detached key. See Diff.
 	Base Value
+	// Start, if not nil, must be sent first. It replaces the key by Base, which is then an empty value.
+	Start *Exported
 }
 
 // NewExport starts an Export of r. An earlier Export fails. If patches is set, keys may have a Base, and the
@@ -199,6 +201,7 @@ func (x *Export) detach(k *Exported) {
 	r, _ := s.open(k.DB).keys.Get(at.pos, k.Key)
 	clone := &object{Value: valueOf(r.Ref).Clone(), Epoch: s.epochs.Now(), Size: r.Ref.Size}
 	s.open(k.DB).put(at, k.Key, content{metaOf(r.Data), body{nil, clone, typeOf(r.Data)}})
+	x.rebase(k, r.Ref)
 	if !x.patches || s.frozen || !valueOf(r.Ref).Patchable() || x.baseMemory+keySetCost(k.Key) > maxChangedBytes {
 		return
 	}

@@ -77,7 +77,7 @@ func (r *tableRun) Loader(t Type) (Loader, error) {
 		return nil, err
 	}
 	if r.loaders[t] == nil {
-		r.loaders[t] = row.NewLoader(&r.space.workspace)
+		r.loaders[t] = r.space.newLoader(row)
 	}
 	return r.loaders[t], nil
 }

@@ -48,9 +48,9 @@ func (s *Space) Footprint() Footprint {
 // sampleValues estimates the total Overhead and the number of the Values in a database that is not empty.
 func (d *database) sampleValues(samples int) (overhead, objects float64) {
 	var common, dominant struct{ size, overhead float64 }
-	total, weight := float64(d.usage.full), max(float64(d.keys.Len())/float64(samples), 1)
+	total, weight := float64(d.usage.full-d.cold.paged.Sum()), max(float64(d.keys.Len())/float64(samples), 1)
 	d.keys.Sample(samples, func(r dict.Record) {
-		size := weight * float64(recordUsage(len(r.Key), r.Data, r.Ref).full)
+		size := weight * float64(recordUsage(len(r.Key), r.Data, r.Ref).full-int64(d.cold.paged.Get(r.Ref)))
 		sum, pages := &common, valueSamples
 		if size > total/dominantDivisor {
 			sum, pages = &dominant, tableSamples

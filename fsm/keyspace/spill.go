@@ -11,19 +11,23 @@ import (
 )
 
 // A Spill is one pass over the keys of a Space with tiering. It makes old values cold, and copies cold values out of
-// files that are mostly unused. Each step is Collect, Store and Swap. Writes between steps may make it miss keys.
+// files that are mostly unused. Each step is Collect, Store, Swap and Finish. Writes between steps may make it miss keys.
 //
 // The pass follows the order of the tables, so a snapshot reads what it has written sequentially.
 type Spill struct {
 	// MaxVersion selects the hot values that go cold: those that were last written at or before it.
 	MaxVersion uint64
-	// Evacuate holds the files whose values are copied.
+	// Pages makes the middle of every Paged value go cold. The ends follow if it was last written at or before IdleVersion.
+	Pages       bool
+	IdleVersion uint64
+	// Evacuate holds the files whose values and pages are copied.
 	Evacuate cold.Usage
 
 	tier  *cold.Store // of the Space that the pass belongs to
 	db    int         // the number of the next database
 	pos   uint64      // the next position in it
 	batch []spilled
+	paged []spilled // the keys whose pages Swap has yet to make
 	scan  func(cold.Ref) []byte
 	buf   []byte // holds the batch's keys and values
 }
@@ -43,14 +47,18 @@ type spilled struct {
 const (
 	spillBytes  = 1 << 20
 	spillVisits = 4096
+	pagingBytes = 256 << 10 // less, because pages are encoded under the write lock
 )
 
 // Collect copies the next values, and reports whether keys remain after them. It only reads s.
 func (p *Spill) Collect(s *Space) (more bool) {
 	if p.tier != nil && p.tier != s.tier {
+		p.paged = nil
 		return false
 	}
-	p.tier, p.batch = s.tier, p.batch[:0]
+	if p.tier, p.batch = s.tier, p.batch[:0]; len(p.paged) > 0 {
+		return true
+	}
 	size, visits := 0, 0
 	p.buf = p.buf[:0]
 	for i, _ := s.search(p.db); i < len(s.dbs); i++ {
@@ -80,7 +88,10 @@ func (p *Spill) collect(d *database, pos uint64, r dict.Record) int {
 	switch from, stubbed := coldRef(r.Data, r.Ref); {
 	case stubbed && p.Evacuate[from.File] > 0:
 		v.from = from
-	case stubbed || v.version > p.MaxVersion || !d.canSpill(pos, r):
+	case stubbed:
+		return 0
+	case v.version > p.MaxVersion || !d.canSpill(pos, r):
+		p.collectPaged(v, r)
 		return 0
 	case r.Ref != nil:
 		v.stored = encodeObject(make([]byte, 0, r.Ref.Size), valueOf(r.Ref))
@@ -101,6 +112,20 @@ func (p *Spill) keep(b []byte) []byte {
 	return p.buf[len(p.buf)-len(b):]
 }
 
+// collectPaged notes a key if its value may have pages to spill.
+func (p *Spill) collectPaged(v spilled, r dict.Record) {
+	if r.Ref == nil || !p.Pages {
+		return
+	}
+	if value, is := r.Ref.Value.(Paged); is {
+		pager := p.tier.NewPager(pagingBytes)
+		if pager.Short = v.version <= p.IdleVersion; value.MaySpill(pager) {
+			v.key = bytes.Clone(r.Key)
+			p.paged = append(p.paged, v)
+		}
+	}
+}
+
 // canSpill reports whether a hot record's value may go cold now.
 func (d *database) canSpill(pos uint64, r dict.Record) bool {
 	s := d.space
@@ -116,7 +141,7 @@ func (d *database) canSpill(pos uint64, r dict.Record) bool {
 }
 
 func (t *Types) canSpill(data []byte, obj *object) bool {
-	if !t.mayGoCold(data, obj) {
+	if !t.mayGoCold(data, obj) || spillsInPages(obj) {
 		return false
 	}
 	if obj == nil {
@@ -138,10 +163,10 @@ func isIndexed(c *schema.Catalog, key []byte) bool {
 
 // Store writes the collected values to disk. It does not use the Space's keys, and needs no lock.
 func (p *Spill) Store() error {
-	if len(p.batch) == 0 {
-		return nil
-	}
 	t := p.tier
+	if err := t.WritePages(); err != nil || len(p.batch) == 0 {
+		return err
+	}
 	values, refs := make([][]byte, len(p.batch)), make([]cold.Ref, len(p.batch))
 	for i := range p.batch {
 		v := &p.batch[i]
@@ -163,10 +188,10 @@ func (p *Spill) Store() error {
 }
 
 // Pending reports whether Swap has work.
-func (p *Spill) Pending() bool { return len(p.batch) > 0 }
+func (p *Spill) Pending() bool { return len(p.batch) > 0 || len(p.paged) > 0 }
 
-// Swap puts stubs in place of the stored values that have not changed since Collect. It counts as a write to s, and
-// must not be called between Begin and Undo or Commit.
+// Swap puts stubs in place of the stored values that have not changed since Collect, and makes the next pages. It
+// counts as a write to s, and must not be called between Begin and Undo or Commit.
 func (p *Spill) Swap(s *Space) {
 	if s.tier == p.tier {
 		for i := range p.batch {
@@ -174,9 +199,32 @@ func (p *Spill) Swap(s *Space) {
 				s.open(v.db).swap(v)
 			}
 		}
+		p.makePages(s)
 	}
 	clear(p.batch)
 	p.batch = p.batch[:0]
+}
+
+// makePages does not need the values to be unchanged, because a page holds its bytes until they are written.
+func (p *Spill) makePages(s *Space) {
+	for pager := p.tier.NewPager(pagingBytes); len(p.paged) > 0; p.paged = p.paged[1:] {
+		v := &p.paged[0]
+		if pager.Short = v.version <= p.IdleVersion; s.db(v.db).keys.Len() > 0 {
+			s.open(v.db).spillPages(v, pager)
+		}
+		if pager.Done() {
+			return
+		}
+	}
+}
+
+// Finish writes the new pages and copies some out of the evacuated files, without a lock. It reports whether the pass
+// has more such work.
+func (p *Spill) Finish() (more bool, err error) {
+	if err = p.tier.WritePages(); err == nil {
+		more, err = p.tier.MovePages(p.Evacuate)
+	}
+	return more || len(p.paged) > 0, err
 }
 
 func (d *database) swap(v *spilled) {
@@ -243,7 +291,8 @@ func (s *Space) OldestVersions(bytes int64) uint64 {
 	return s.counter
 }
 
-// spillWhileLoading returns the record that a Run stores for a key. Beyond the budget, that is a stub.
+// spillWhileLoading returns the record that a Run stores for a key, if that counts as cold: beyond the budget it is a
+// stub, and its value may have cold pages.
 func (s *Space) spillWhileLoading(key int, head []byte, b *body) (data []byte, obj *object, stubbed bool) {
 	t, size := s.tier, b.usage(key, len(head))
 	if t.Full() {
@@ -257,6 +306,9 @@ func (s *Space) spillWhileLoading(key int, head []byte, b *body) (data []byte, o
 			return data, obj, true
 		}
 	}
-	t.Loaded.Add(s.bytesOf(size))
+	paged := coldSizeOf(b.obj)
+	if t.Loaded.Add(s.bytesOf(size) - int64(paged)); paged > 0 {
+		return bytes.Clone(head), b.obj, true
+	}
 	return nil, nil, false
 }

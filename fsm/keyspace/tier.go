@@ -35,16 +35,17 @@ func (s *Space) Tier() *cold.Store { return s.tier }
 // coldTotals sums the cold values of a database. It is not part of the undo log; see touch.
 type coldTotals struct {
 	keys    int64
-	freed   usage       // how much less the stubs take than their values
-	files   cold.Usage  // the bytes that stubs refer to
-	touched *dict.Table // since Begin; may be nil
+	freed   usage               // how much less the stubs and pages take than their contents
+	files   cold.Usage          // the bytes that stubs refer to
+	paged   cold.Tally[*object] // the share of freed for each value that has pages
+	touched *dict.Table         // since Begin; may be nil
 }
 
-// add adds a record if it is cold, or subtracts it if sign is -1. It reports whether the record is cold.
+// add adds a record if it is cold or has cold pages, or subtracts it if sign is -1. It reports whether it did.
 func (c *coldTotals) add(key int, data []byte, obj *object, sign int64) bool {
 	ref, isCold := coldRef(data, obj)
 	if !isCold {
-		return false
+		return obj != nil && c.addPages(obj, sign)
 	}
 	var freed usage
 	if obj != nil {
@@ -60,6 +61,7 @@ func (c *coldTotals) add(key int, data []byte, obj *object, sign int64) bool {
 func (c *coldTotals) merge(other *coldTotals) {
 	c.keys, c.freed = c.keys+other.keys, c.freed.plus(other.freed)
 	c.files.Merge(other.files)
+	c.paged.Merge(&other.paged)
 }
 
 func (d *database) forgetCold(key, data []byte, obj *object) { d.countCold(key, data, obj, -1) }
@@ -115,7 +117,7 @@ func (s *Space) forgetTouched() {
 
 // ColdStats describes the cold values of a Space.
 type ColdStats struct {
-	Keys  int64
+	Keys  int64 // whose value is cold or has cold pages
 	Bytes int64 // the part of Space.Bytes that is not in memory
 }
 
@@ -130,8 +132,9 @@ func (s *Space) ColdStats() ColdStats {
 	return ColdStats{s.coldKeys, s.bytesOf(s.coldFreed)}
 }
 
-// LiveColdBytes returns the values that stubs refer to.
-func (s *Space) LiveColdBytes() (live cold.Usage) {
+// LiveColdBytes returns the values that stubs refer to, and the pages that are in use.
+func (s *Space) LiveColdBytes() cold.Usage {
+	live := s.tier.PageUsage()
 	for _, d := range s.dbs {
 		live.Merge(d.cold.files)
 	}

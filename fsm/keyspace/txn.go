@@ -255,6 +255,9 @@ func (t *Txn) recount(key []byte, e *Entry, v Value, version uint64) {
 		t.rewrite(key, t.hot(*e).data, v, version)
 		return
 	}
+	if t.space.tier != nil {
+		t.data().recountPages(key, e.obj)
+	}
 	size := v.Size()
 	t.space.written += max(0, size-e.obj.Size)
 	if size <= MaxInlineSize {

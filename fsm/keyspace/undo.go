@@ -26,6 +26,7 @@ type savepoint struct {
 // Begin starts logging changes for Undo. Until Undo or Commit, only Txns may modify s.
 func (s *Space) Begin() {
 	s.log.Begin()
+	s.log.Paged = s.coldCharges
 	s.epochs.Next()
 	s.epochs.Next()
 	s.epochs.Next()

@@ -16,7 +16,7 @@ var structures = []string{
 var machineParts = []string{"fsm/command", "fsm/entry", "fsm/internal/machine/dispatch", "fsm/keyspace", "fsm/system", "resp", "resp/spec"}
 
 // handlers lists the packages that the commands of any type may import.
-var handlers = with(structures, "fsm/command", "fsm/datatype", "fsm/keyspace", "fsm/rdb", "fsm/workmem", "resp", "resp/spec")
+var handlers = with(structures, "fsm/internal/base/cold", "fsm/command", "fsm/datatype", "fsm/keyspace", "fsm/rdb", "fsm/workmem", "resp", "resp/spec")
 
 // nodeParts lists the packages that every part of a cluster node may import.
 var nodeParts = []string{
@@ -53,7 +53,7 @@ var rules = []rule{
 	{"resp/spec", []string{"resp"}},
 	{"resp/request", []string{"resp"}},
 	{"fsm/internal/base/dict", nil},
-	{"fsm/internal/base/cold", nil},
+	{"fsm/internal/base/cold", []string{"fsm/internal/base/dict"}},
 	{"fsm/entry", nil},
 	{"fsm/feature", nil},
 	{"fsm/wire", nil},

@@ -14,7 +14,8 @@
 //
 // A Receiver builds a value as its parts arrive, which bounds the work per log entry. A half-built value has no
 // snapshot encoding. The replicated state is therefore the bytes of the unfinished record, from which a restored
-// replica builds the value again. Until the record ends, the target holds that one value twice.
+// replica builds the value again. Until the record ends, the target holds that one value twice. With data
+// tiering, a long list, stream or series is therefore sent as an empty value and patch records, and spills as it grows.
 package move
 
 import (

@@ -144,19 +144,36 @@ func encode(k *keyspace.Exported) iter.Seq[[]byte] {
 // between them.
 func encodePatches(k *keyspace.Exported) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		undated, more := *k, true
+		if k.Start != nil {
+			for chunk := range encode(k.Start) {
+				if !yield(chunk) {
+					return
+				}
+			}
+		}
+		defer recoverStopped()
+		undated := *k
 		undated.ExpireAt = 0
 		var edits, buf []byte
 		flush := func(header *keyspace.Exported, size int) {
 			buf = appendHeader(buf[:0], header)
 			edits = appendFrame(appendFrame(edits, binary.AppendUvarint(nil, uint64(size))), nil)
-			more, edits = more && yield(buf) && yield(edits), edits[:0]
+			if !yield(buf) || !yield(edits) {
+				panic(errStopped) // Diff cannot be stopped otherwise, and may have a long value left to read from disk
+			}
+			edits = edits[:0]
 		}
 		flush(k, k.Diff(func(edit []byte) {
 			if edits = appendFrame(edits, edit); len(edits) >= max(minChunk, len(k.Key)) {
 				flush(&undated, 0)
 			}
 		}))
+	}
+}
+
+func recoverStopped() {
+	if r := recover(); r != nil && r != any(errStopped) {
+		panic(r)
 	}
 }
 

@@ -14,6 +14,9 @@ import (
 // maxLookahead is how many elements Diff searches for the end of a change. It replaces longer runs as a whole.
 const maxLookahead = 1 << 16
 
+// maxColdLookahead limits the bytes of those elements if they may have to be read from disk.
+const maxColdLookahead = 8 << 20
+
 // Diff emits the edits that turn base into l, which must descend from a clone of base. An edit is an index and
 // the number of elements to delete there, as varints, and a pack.Seq of the elements to insert.
 //
@@ -27,7 +30,7 @@ func (l *List) Diff(base keyspace.Value, emit func(edit []byte)) {
 	l.root.eachLeaf(func(n *node) {
 		for n.epoch <= old.epoch && len(pages) > 0 {
 			page := pages[0]
-			if pages = pages[1:]; &page.buf[0] == &n.buf[0] {
+			if pages = pages[1:]; page.cold == n.cold && (n.cold != nil || &page.buf[0] == &n.buf[0]) {
 				d.compare()
 				d.skip(int(n.n))
 				d.old.to, d.next.to = d.old.from, d.next.from
@@ -84,9 +87,10 @@ func (r *run) len() int { return r.to - r.from }
 // head returns up to n elements of a run that is not empty. They are valid until the next call.
 func (r *run) head(n int) [][]byte {
 	r.buf = r.buf[:0]
+	size := 0
 	r.list.Ascend(r.from, func(v []byte) bool {
-		r.buf = append(r.buf, v)
-		return len(r.buf) < min(n, r.len())
+		r.buf, size = append(r.buf, v), size+len(v)
+		return len(r.buf) < min(n, r.len()) && (size < maxColdLookahead || r.list.saved == 0)
 	})
 	return r.buf
 }

@@ -19,7 +19,11 @@ type List struct {
 	large  int32         // number of elements with a dedicated page
 	logged int32         // bytes added to log since Track
 	log    *dict.UndoLog // may be nil
+	saved  int           // see ColdSize
 }
+
+// perLargeElement is the memory of a dedicated page beyond its element.
+const perLargeElement = 72
 
 // Len returns the number of elements.
 func (l *List) Len() int { return l.n }
@@ -27,7 +31,7 @@ func (l *List) Len() int { return l.n }
 // Size estimates the list's memory in bytes. It depends only on the elements, so it is the same on
 // every replica.
 func (l *List) Size() int {
-	const headerSize, perLargeElement = 112, 72
+	const headerSize = 112
 	return headerSize + l.bytes + l.bytes/8 + int(l.large)*perLargeElement
 }
 
@@ -55,7 +59,7 @@ func (l *List) Locate([][]byte, keyspace.Use) keyspace.Location {
 // At returns element i.
 func (l *List) At(i int) []byte {
 	n, at := l.leaf(i, false)
-	return n.at(at)
+	return n.view(true).at(at)
 }
 
 // PushFront adds an element at the front.
@@ -68,6 +72,9 @@ func (l *List) PushBack(v []byte) { l.Insert(l.n, v) }
 func (l *List) Insert(i int, v []byte) {
 	if l.logging() {
 		l.logInsert(i)
+	}
+	if l.saved != 0 {
+		l.prepare(i, i)
 	}
 	l.account(v)
 	n, at := l.leaf(i, true)
@@ -96,7 +103,7 @@ func (l *List) account(v []byte) {
 // Set replaces element i.
 func (l *List) Set(i int, v []byte) {
 	n, at := l.leaf(i, false)
-	old := n.at(at)
+	old := n.view(true).at(at)
 	if l.logging() {
 		l.logReplace(i, old)
 		defer l.log.Resume(l.log.Pause())
@@ -128,10 +135,16 @@ func (l *List) deleteRange(from, to int) {
 		*l = List{epoch: l.epoch, root: node{epoch: l.epoch}, log: l.log, logged: l.logged}
 		return
 	}
+	if l.saved != 0 {
+		l.prepare(from, to)
+	}
 	l.own(&l.root)
 	l.deleteInSubtree(&l.root, from, to, l.n)
 	l.n -= to - from
 	l.collapseRoot()
+	if l.saved != 0 && (from == 0 || from == l.n) {
+		l.readAhead(from > 0)
+	}
 }
 
 // Remove removes up to limit elements equal to v and returns their number. A negative limit removes
@@ -145,16 +158,24 @@ func (l *List) Remove(v []byte, limit int, last bool) (removed int) {
 	}
 	if last {
 		for i := l.n; i > 0 && removed < limit; {
-			_, at := l.leaf(i-1, false)
-			i -= at + 1
-			removed += l.removeIn(i, removal{v, 0, at + 1, limit - removed, true})
+			n, at := l.leaf(i-1, false)
+			if n.cold != nil && l.thawIfHas(n, i-1, v) {
+				continue
+			}
+			if i -= at + 1; n.cold == nil {
+				removed += l.removeIn(i, removal{v, 0, at + 1, limit - removed, true})
+			}
 		}
 		return removed
 	}
 	for i := 0; i < l.n && removed < limit; {
 		n, at := l.leaf(i, false)
-		end := int(n.n)
-		gone := l.removeIn(i, removal{v, at, end, limit - removed, false})
+		end, gone := int(n.n), 0
+		if n.cold == nil {
+			gone = l.removeIn(i, removal{v, at, end, limit - removed, false})
+		} else if l.thawIfHas(n, i, v) {
+			continue
+		}
 		i += end - at - gone
 		removed += gone
 	}
@@ -164,14 +185,14 @@ func (l *List) Remove(v []byte, limit int, last bool) (removed int) {
 // Ascend calls fn for each element starting at index i, until fn returns false.
 func (l *List) Ascend(i int, fn func(v []byte) bool) {
 	if i < l.n {
-		l.root.ascend(i, l.n, fn)
+		l.root.ascend(i, l.n, true, fn)
 	}
 }
 
 // Descend is like Ascend but moves toward the head.
 func (l *List) Descend(i int, fn func(v []byte) bool) {
 	if i >= 0 {
-		l.root.descend(i+1, l.n, fn)
+		l.root.descend(i+1, l.n, true, fn)
 	}
 }
 

@@ -4,7 +4,10 @@ import "github.com/raftkv/raftkv/fsm/internal/base/dict"
 
 // Overhead estimates the list's memory beyond Size; see dict.Table.Overhead.
 func (l *List) Overhead(samples int) int {
-	const listSize = 96
+	const listSize = 112
+	if l.saved != 0 { // a sample of the leaves would say little about the few in memory
+		return 0
+	}
 	return listSize + l.bytes + l.root.slack(samples) - l.Size()
 }
 
@@ -13,7 +16,7 @@ func (n *node) slack(samples int) int {
 	if n.in == nil {
 		return dict.Slack(n.buf[:n.used()])
 	}
-	const innerSize, childSize = 48, 64
+	const innerSize, childSize = 64, 72
 	children := n.in.children
 	k, sum := min(samples, len(children)), 0
 	for i := range k {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
@@ -27,7 +28,10 @@ type page struct {
 	buf    []byte
 	lo, hi int32
 	n      int32
-	large  bool // buf is a single immutable element
+	large  bool // the page is immutable: buf is a single element, or the page is cold
+	// A cold page has no buf, but hi and n are valid; see cold.go.
+	coldLarge uint16 // its elements above maxPacked
+	cold      *cold.Page
 }
 
 func largePage(v []byte) page {

@@ -26,31 +26,40 @@ const (
 
 // Parts calls fn with each part of the snapshot encoding and stops at the first error. The encoding
 // depends only on the elements, not on the page layout.
-func (l *List) Parts(fn func(part []byte) error) (err error) {
-	part := []byte{kindPacked}
-	flush := func() error {
-		if len(part) == 1 {
-			return nil
-		}
-		err := fn(part)
-		part = part[:1]
-		return err
+func (l *List) Parts(fn func(part []byte) error) error {
+	w := newPartWriter(fn)
+	l.Ascend(0, w.add)
+	return w.flush()
+}
+
+// partWriter groups elements into parts. It does nothing after an error.
+type partWriter struct {
+	fn   func(part []byte) error
+	part []byte
+	err  error
+}
+
+func newPartWriter(fn func(part []byte) error) partWriter {
+	return partWriter{fn: fn, part: []byte{kindPacked}}
+}
+
+func (w *partWriter) add(v []byte) bool {
+	if (len(v) > maxPacked || len(w.part)+pack.Size(len(v)) > maxPart) && w.flush() != nil {
+		return false
 	}
-	l.Ascend(0, func(v []byte) bool {
-		if len(v) > maxPacked || len(part)+pack.Size(len(v)) > maxPart {
-			err = flush()
-		}
-		if err == nil && len(v) > maxPacked {
-			err = largeParts(v, fn)
-		} else {
-			part = pack.Seq(part).Append(v)
-		}
-		return err == nil
-	})
-	if err != nil {
-		return err
+	if len(v) > maxPacked {
+		w.err = largeParts(v, w.fn)
+	} else {
+		w.part = pack.Seq(w.part).Append(v)
 	}
-	return flush()
+	return w.err == nil
+}
+
+func (w *partWriter) flush() error {
+	if w.err == nil && len(w.part) > 1 {
+		w.err, w.part = w.fn(w.part), w.part[:1]
+	}
+	return w.err
 }
 
 func largeParts(v []byte, fn func(part []byte) error) error {
@@ -151,17 +160,19 @@ func (l *Loader) appendLong(b []byte) {
 		l.long = bigcopy.Append(make([]byte, 0, size), l.long)
 	}
 	if l.long = append(l.long, b...); l.left == 0 {
-		l.l.adoptLong(l.long)
+		l.l.appendImmutable(page{buf: l.long, hi: int32(len(l.long)), n: 1, large: true})
 		l.long = nil
 	}
 }
 
-// adoptLong appends a long element without copying it.
-func (l *List) adoptLong(v []byte) {
-	l.PushBack(v[:maxPacked+1]) // a placeholder that gets a dedicated page
-	n, _ := l.edit(l.n-1, false, 0)
-	n.page = page{buf: v, hi: int32(len(v)), n: 1, large: true}
-	l.bytes += len(v) - (maxPacked + 1)
+// appendImmutable appends a dedicated or cold page without copying it.
+func (l *List) appendImmutable(p page) {
+	var placeholder [maxPacked + 1]byte // it gets a dedicated page
+	l.PushBack(placeholder[:])
+	n, _ := l.edit(l.n-1, false, int(p.n)-1)
+	n.page = p
+	l.bytes += p.used() - len(placeholder)
+	l.large += int32(p.longElements()) - 1
 }
 
 // Validator applies a Loader's checks to a series of lists without building them. The zero value is

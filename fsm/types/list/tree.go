@@ -22,6 +22,7 @@ type node struct {
 type inner struct {
 	children []node
 	counts   []int // elements under each child
+	settled  bool  // no leaf below can go cold; may be false although that is so
 }
 
 // size returns the number of elements in the subtree.
@@ -116,13 +117,17 @@ func (l *List) edit(i int, left bool, change int) (n *node, at int) {
 // insertWithSplit inserts v before element i when the leaf is full, splitting nodes as needed.
 func (l *List) insertWithSplit(i int, v []byte) {
 	l.own(&l.root)
-	more := l.insertInSubtree(&l.root, i, l.n, v)
+	l.growRoot(l.insertInSubtree(&l.root, i, l.n, v))
+	l.n++
+}
+
+// growRoot adds levels above the root until they also hold its new right siblings.
+func (l *List) growRoot(more []node) {
 	for len(more) > 0 {
 		old := l.root
 		l.root = node{epoch: l.epoch, in: &inner{children: []node{old}, counts: []int{old.size()}}}
 		more = l.insertChildren(&l.root, 0, more)
 	}
-	l.n++
 }
 
 // insertInSubtree inserts v into an owned subtree of the given size and returns any new right siblings.
@@ -134,7 +139,7 @@ func (l *List) insertInSubtree(n *node, i, size int, v []byte) (more []node) {
 	kid := &n.in.children[k]
 	l.own(kid)
 	more = l.insertInSubtree(kid, at, n.in.counts[k], v)
-	n.in.counts[k] = kid.size()
+	n.in.counts[k], n.in.settled = kid.size(), false
 	return l.insertChildren(n, k, more)
 }
 
@@ -259,6 +264,7 @@ func (l *List) join(in *inner, k int) {
 		a.page.join(&b.page)
 	} else {
 		seam := len(a.in.children)
+		a.in.settled = a.in.settled && b.in.settled
 		a.in.children = append(a.in.children, b.in.children...)
 		a.in.counts = append(a.in.counts, b.in.counts...)
 		l.mergeSmall(a.in, seam)
@@ -297,8 +303,9 @@ func (l *List) collapseRoot() {
 func (l *List) unaccount(n *node) {
 	if n.in == nil {
 		l.bytes -= n.used()
-		if n.large {
-			l.large--
+		l.large -= int32(n.longElements())
+		if n.cold != nil {
+			l.saved -= n.cold.Saved()
 		}
 		return
 	}
@@ -307,13 +314,15 @@ func (l *List) unaccount(n *node) {
 	}
 }
 
-// ascend calls fn for each element starting at index i, until fn returns false.
-func (n *node) ascend(i, size int, fn func(v []byte) bool) bool {
+// ascend calls fn for each element starting at index i, until fn returns false. If keep is set, it caches the
+// first leaf if that is cold.
+func (n *node) ascend(i, size int, keep bool, fn func(v []byte) bool) bool {
 	if n.in == nil {
-		at := n.offset(i)
-		for ; i < int(n.n); i++ {
+		p := n.view(keep)
+		at := p.offset(i)
+		for ; i < int(p.n); i++ {
 			var v []byte
-			if v, at = n.next(at); !fn(v) {
+			if v, at = p.next(at); !fn(v) {
 				return false
 			}
 		}
@@ -321,21 +330,22 @@ func (n *node) ascend(i, size int, fn func(v []byte) bool) bool {
 	}
 	k, at := n.in.child(i, size, false)
 	for ; k < len(n.in.children); k++ {
-		if !n.in.children[k].ascend(at, n.in.counts[k], fn) {
+		if !n.in.children[k].ascend(at, n.in.counts[k], keep, fn) {
 			return false
 		}
-		at = 0
+		at, keep = 0, false
 	}
 	return true
 }
 
 // descend calls fn for the elements before index i in reverse order, until fn returns false.
-func (n *node) descend(i, size int, fn func(v []byte) bool) bool {
+func (n *node) descend(i, size int, keep bool, fn func(v []byte) bool) bool {
 	if n.in == nil {
-		at := n.offset(i)
+		p := n.view(keep)
+		at := p.offset(i)
 		for ; i > 0; i-- {
 			var v []byte
-			if v, at = n.prev(at); !fn(v) {
+			if v, at = p.prev(at); !fn(v) {
 				return false
 			}
 		}
@@ -343,11 +353,11 @@ func (n *node) descend(i, size int, fn func(v []byte) bool) bool {
 	}
 	k, at := n.in.child(i, size, true)
 	for ; k >= 0; k-- {
-		if !n.in.children[k].descend(at, n.in.counts[k], fn) {
+		if !n.in.children[k].descend(at, n.in.counts[k], keep, fn) {
 			return false
 		}
 		if k > 0 {
-			at = n.in.counts[k-1]
+			at, keep = n.in.counts[k-1], false
 		}
 	}
 	return true

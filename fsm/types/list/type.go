@@ -21,7 +21,7 @@ func Type() datatype.Type {
 			ID: TypeID, Name: "list", Inlines: true, Spills: true, Signals: keyspace.SignalStores,
 			Configure:        func(s keyspace.Settings) any { return int(s.Setting("list-max-listpack-size")) },
 			New:              func(*dict.Workspace) keyspace.Collection { return new(List) },
-			NewLoader:        func(*dict.Workspace) keyspace.Loader { return keyspace.AsLoader(NewLoader()) },
+			NewLoader:        func(*dict.Workspace) keyspace.Loader { return pagedLoader{NewLoader()} },
 			NewArrivalLoader: func(*dict.Workspace, int64) keyspace.Loader { return keyspace.AsLoader(NewLoader()) },
 			NewValidator:     func(dict.Hasher) keyspace.Validator { return new(Validator) },
 		},

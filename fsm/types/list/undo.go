@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 	"github.com/raftkv/raftkv/resp/bigcopy"
@@ -12,8 +13,16 @@ import (
 // deleteBatch is how many bytes of elements a deletion moves to the undo log at a time.
 const deleteBatch = 64 << 10
 
+// maxCopiedDelete is how many elements a deletion moves to the undo log if they may be cold. Changing it requires a new
+// cluster version.
+const maxCopiedDelete = 64
+
 // Track records all further changes in log, which must be active.
-func (l *List) Track(log *dict.UndoLog) { l.log, l.logged = log, 0 }
+func (l *List) Track(log *dict.UndoLog) {
+	if l.log, l.logged = log, 0; log.Paged && l.Size() > cold.MaxSize { // the keyspace charges for thawing a shorter list
+		log.Charge(cold.PageSize)
+	}
+}
 
 // undoer reverts a change that replaced the elements in Bytes, a pack.Seq, with N elements at index Pos.
 type undoer List
@@ -41,11 +50,16 @@ func (l *List) outgrewLog() bool {
 	return true
 }
 
-// logAll snapshots the list by starting a new epoch, and stops logging individual changes.
+// logAll snapshots the list, and stops logging individual changes.
 func (l *List) logAll() {
+	l.logTree()
+	l.log = nil
+}
+
+// logTree snapshots the list by starting a new epoch.
+func (l *List) logTree() {
 	before := *l
 	l.log.OnUndo(func() { *l = before })
-	l.log = nil
 	l.epoch++
 }
 
@@ -81,6 +95,12 @@ func (l *List) deleteLogged(from, to int) {
 	if to-from == l.n { // the keyspace charges for the list when it removes the key
 		l.logAll()
 		l.deleteRange(from, to)
+		return
+	}
+	if size := l.Size(); l.log.Paged && to-from > maxCopiedDelete { // the log keeps the pages, and reads none
+		l.logTree()
+		l.deleteRange(from, to)
+		l.log.Charge(size - l.Size() + min(l.Size(), 2*maxPage))
 		return
 	}
 	for from < to {

@@ -21,14 +21,17 @@ type Node struct {
 func (s *Stream) EachNode(fn func(Node)) {
 	at := 0
 	var entries []Entry
-	each := func(n node) bool {
-		all := Node{First: n.first, Last: n.last, Total: n.total, Size: n.size}
+	emit := func(n node) {
+		all := Node{First: n.first, Last: n.last, Total: n.total, Size: n.size, Entries: entries}
 		for i := 0; i < len(n.names); {
 			var name []byte
 			name, i = n.names.Next(i)
 			all.Names = append(all.Names, name)
 		}
+		fn(all)
 		entries = entries[:0]
+	}
+	hot := func(n node) bool {
 		s.entries.AscendAt(at, func(pos uint64, r dict.Record) bool {
 			if len(entries) < n.live {
 				entries = append(entries, decode(idAt(pos, r.Key), r.Data, n.names))
@@ -36,19 +39,26 @@ func (s *Stream) EachNode(fn func(Node)) {
 			return len(entries) < n.live
 		})
 		at += n.live
-		all.Entries = entries
-		fn(all)
+		emit(n)
 		return true
 	}
-	s.nodes.AscendAt(0, func(pos uint64, r dict.Record) bool { return each(readNode(pos, r)) })
+	s.walkNodes(ID{}, hot, func(r *run) bool {
+		p := load(r, false)
+		for i, e := range p.entries {
+			if entries = append(entries, p.entry(i)); len(entries) == p.nodes[e.node].live {
+				emit(p.nodes[e.node])
+			}
+		}
+		return true
+	})
 	if s.tail.n > 0 {
-		each(s.tail)
+		hot(s.tail)
 	}
 }
 
 // FilledNodes returns the number of nodes that have live entries.
 func (s *Stream) FilledNodes() int {
-	n := min(s.tail.live, 1)
+	n := min(s.tail.live, 1) + int(s.coldNodes)
 	s.nodes.AscendAt(0, func(pos uint64, r dict.Record) bool {
 		n += min(readNode(pos, r).live, 1)
 		return true

@@ -138,6 +138,7 @@ func cmdXRead(v *keyspace.View, args command.Args, w *resp.Writer) error {
 		}
 		if ok && after.Less(s.Top()) {
 			from, _ := after.Next()
+			s.readAhead(from)
 			sources = append(sources, source{key, from, s})
 		}
 	}
@@ -392,6 +393,7 @@ func (o *readOptions) deliver(d delivery, n int, w *resp.Writer) {
 		n--
 		return n > 0
 	})
+	d.s.readAhead(d.g.Last())
 	d.emitSetID(d.g.Group)
 }
 

@@ -3,10 +3,12 @@ package stream
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/wire"
 	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
@@ -74,20 +76,27 @@ func (d *differ) emit(edit []byte) {
 // entries emits the edits of the entries and nodes. Below some ID, the cut, they can only have been removed.
 // From there on, the old ones are dropped and the new ones appended. Old ones exist there only after XSETID.
 func (d *differ) entries() {
-	changed := d.changedNodes()
-	cut := d.findCut(changed)
-	for e := range dict.Diff(d.old.entries, d.next.entries) {
+	cut := d.firstAdded()
+	changed := d.changedNodes(cut)
+	cut = d.lowerCut(cut, changed)
+	for e := range entryDifferences(d.old, d.next) {
 		id := idAt(e.Pos, e.Key)
 		if !id.Less(cut) {
 			break
 		}
 		d.emit(appendID(d.begin(editDropEntry), id))
 	}
-	d.old.entries.AscendAt(d.old.rank(cut), func(pos uint64, r dict.Record) bool {
-		d.emit(appendID(d.begin(editDropEntry), idAt(pos, r.Key)))
+	d.old.Ascend(cut, func(e Entry) bool {
+		d.emit(appendID(d.begin(editDropEntry), e.ID))
 		return true
 	})
-	d.old.nodesFrom(cut, func(n node) { d.emit(appendID(d.begin(editDropNode), n.first)) })
+	drop := func(n node) bool {
+		d.emit(appendID(d.begin(editDropNode), n.first))
+		return true
+	}
+	if d.old.nodesFrom(cut, drop); d.old.tail.n > 0 && !d.old.tail.first.Less(cut) {
+		drop(d.old.tail)
+	}
 	for _, first := range changed {
 		switch n, exists := d.next.findNode(first); {
 		case !first.Less(cut):
@@ -98,22 +107,56 @@ func (d *differ) entries() {
 		}
 	}
 	d.emit(d.next.headerPart(d.buf[:0]))
-	at := d.next.rank(cut)
-	appendUpTo := func(end int) {
-		_ = d.next.entryParts(at, end-at, func(part []byte) error { d.out(part); return nil })
-		at = end
-	}
-	d.next.nodesFrom(cut, func(n node) {
-		appendUpTo(d.next.rank(n.first))
-		d.emit(n.part(d.buf[:0]))
-	})
-	appendUpTo(d.next.Len())
+	d.appendFrom(cut)
 }
 
-// changedNodes returns the first IDs of the nodes that may differ. An ID may repeat.
-func (d *differ) changedNodes() (firsts []ID) {
-	for n := range dict.Diff(d.old.nodes, d.next.nodes) {
-		firsts = append(firsts, idAt(n.Pos, n.Key))
+// appendFrom emits the new nodes and entries from the cut on.
+func (d *differ) appendFrom(cut ID) {
+	s := d.next
+	at := rank(s.entries, cut)
+	appendUpTo := func(end int) {
+		_ = s.entryParts(at, end-at, func(part []byte) error { d.out(part); return nil })
+		at = end
+	}
+	hot := func(n node) bool {
+		appendUpTo(rank(s.entries, n.first))
+		d.emit(n.part(d.buf[:0]))
+		return true
+	}
+	s.walkNodes(cut, hot, func(r *run) bool {
+		appendUpTo(rank(s.entries, r.Summary.first))
+		_ = eachInRun(r.Page.Load(false).Stored, func(part []byte) error {
+			if fields := (reader{wire.NewCursor(part[1:])}); !fields.id().Less(cut) { // both kinds begin with their ID
+				d.out(part)
+			}
+			return nil
+		})
+		return true
+	})
+	if s.tail.n > 0 && !s.tail.first.Less(cut) {
+		hot(s.tail)
+	}
+	appendUpTo(s.entries.Len())
+}
+
+// firstAdded returns the lowest ID at which an entry was added, or MaxID.
+func (d *differ) firstAdded() ID {
+	for e := range entryDifferences(d.old, d.next) {
+		if e.Is {
+			return idAt(e.Pos, e.Key)
+		}
+	}
+	return MaxID
+}
+
+// changedNodes returns the first IDs of the nodes that may differ, but may omit those from the cut on. An ID may repeat.
+func (d *differ) changedNodes(cut ID) (firsts []ID) {
+	for n := range nodeDifferences(d.old, d.next) {
+		first := idAt(n.Pos, n.Key)
+		if !first.Less(cut) {
+			break
+		}
+		firsts = append(firsts, first)
 	}
 	for _, s := range [...]*Stream{d.old, d.next} {
 		if s.tail.n > 0 {
@@ -123,28 +166,30 @@ func (d *differ) changedNodes() (firsts []ID) {
 	return firsts
 }
 
-// findCut returns the lowest ID at which an entry or a node was added.
-func (d *differ) findCut(changed []ID) ID {
-	cut := MaxID
-	for e := range dict.Diff(d.old.entries, d.next.entries) {
-		if e.Is {
-			cut = idAt(e.Pos, e.Key)
-			break
-		}
-	}
+// lowerCut returns the lowest ID at which a node was added, or cut if that is lower.
+func (d *differ) lowerCut(cut ID, changed []ID) ID {
 	for _, first := range changed {
 		before, existed := d.old.findNode(first)
 		after, exists := d.next.findNode(first)
 		added := !existed || !bytes.Equal(before.names, after.names)
 		if !exists { // its IDs may have been added to its predecessor
-			_, end := d.old.nodeOf(first)
-			added = d.next.rank(first) < d.next.rank(end)
+			added = d.next.rank(first) < d.next.rank(d.old.firstAfter(first))
 		}
 		if added && first.Less(cut) {
 			cut = first
 		}
 	}
 	return cut
+}
+
+// firstAfter returns the first ID of the node after the given one, or MaxID.
+func (s *Stream) firstAfter(first ID) ID {
+	if !first.Less(s.tail.first) {
+		return MaxID
+	}
+	from, _ := first.Next()
+	n, _ := s.nodeFrom(from)
+	return n.first
 }
 
 // findNode returns the node with the given first ID.
@@ -156,18 +201,13 @@ func (s *Stream) findNode(first ID) (node, bool) {
 	if r, ok := s.nodes.Get(first.MS, first.key(&buf)); ok {
 		return readNode(first.MS, r), true
 	}
-	return node{}, false
-}
-
-// nodesFrom visits the nodes whose first ID is at least from.
-func (s *Stream) nodesFrom(from ID, fn func(node)) {
-	s.nodes.AscendAt(rank(s.nodes, from), func(pos uint64, r dict.Record) bool {
-		fn(readNode(pos, r))
-		return true
-	})
-	if s.tail.n > 0 && !s.tail.first.Less(from) {
-		fn(s.tail)
+	if r := s.runAround(first); r != nil {
+		nodes := load(r, true).nodes
+		if i := slices.IndexFunc(nodes, func(n node) bool { return n.first == first }); i >= 0 {
+			return nodes[i], true
+		}
 	}
+	return node{}, false
 }
 
 // group emits the edits of a group. Either version may be nil.

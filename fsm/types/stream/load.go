@@ -28,6 +28,9 @@ func NewLoader(ws *dict.Workspace, offset int64) *Loader { return &Loader{offset
 
 // Add consumes the next part without retaining it.
 func (l *Loader) Add(part []byte) error {
+	if len(part) > 0 && part[0] == partRun {
+		return addParts(part, l.Add)
+	}
 	if err := l.parse(part); err != nil {
 		return err
 	}
@@ -123,6 +126,9 @@ func NewValidator(hasher dict.Hasher) *Validator { return &Validator{hasher: has
 
 // Add checks the next part.
 func (v *Validator) Add(part []byte) error {
+	if len(part) > 0 && part[0] == partRun {
+		return addParts(part, v.Add)
+	}
 	if err := v.parse(part); err != nil {
 		return err
 	}
@@ -160,8 +166,9 @@ type parser struct {
 	last, maxDeleted ID
 	added            uint64
 
-	order nodeOrder
-	data  []byte // a node's names, an entry's data or an IID; aliases the part
+	order     nodeOrder
+	lacksTail bool   // no node has followed the last summary of a cold run
+	data      []byte // a node's names, an entry's data or an IID; aliases the part
 
 	groupName  []byte
 	delivered  ID
@@ -253,12 +260,15 @@ func (p *parser) finish() error {
 	if p.previous == 0 {
 		return errors.New("stream has no header")
 	}
+	if p.lacksTail {
+		return errRun
+	}
 	return nil
 }
 
 func (p *parser) parseNode(r *reader) error {
 	n := r.node()
-	p.data = r.Rest()
+	p.data, p.lacksTail = r.Rest(), false
 	return p.order.nextNode(n)
 }
 

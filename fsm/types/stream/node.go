@@ -3,6 +3,7 @@ package stream
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/internal/base/pack"
@@ -73,14 +74,17 @@ func (s *Stream) storeNode(n node) {
 		c.Seek(s.nodes, n.first.MS, key, nil)
 	}
 	var head [nodeHeaderSize]byte
-	b := binary.LittleEndian.AppendUint64(head[:0], n.last.MS)
+	c.Put(key, n.appendHeader(head[:0]), bigcopy.Clone(n.names), nil) // names may alias the table
+}
+
+func (n *node) appendHeader(b []byte) []byte {
+	b = binary.LittleEndian.AppendUint64(b, n.last.MS)
 	b = binary.LittleEndian.AppendUint64(b, n.last.Seq)
 	b = binary.LittleEndian.AppendUint32(b, uint32(n.live))
 	b = binary.LittleEndian.AppendUint32(b, uint32(n.total))
 	b = binary.LittleEndian.AppendUint64(b, uint64(n.size))
 	b = binary.LittleEndian.AppendUint64(b, uint64(n.cost))
-	b = binary.LittleEndian.AppendUint32(b, uint32(n.n))
-	c.Put(key, b, bigcopy.Clone(n.names), nil) // names may alias the table
+	return binary.LittleEndian.AppendUint32(b, uint32(n.n))
 }
 
 func readNode(pos uint64, r dict.Record) node {
@@ -97,7 +101,47 @@ func readNode(pos uint64, r dict.Record) node {
 	}
 }
 
-// nodeOf returns the node of a live or just-deleted entry, and the first ID of the next node (MaxID
+// walkNodes visits the nodes before the tail in order, until a function returns false: those in the table whose first
+// ID is at least from, and the runs that have such an entry. The functions must not change nodes or entries.
+func (s *Stream) walkNodes(from ID, hot func(node) bool, inRun func(*run) bool) (completed bool) {
+	r, start := s.runFrom(from)
+	more := true
+	runsBelow := func(id ID) {
+		for ; more && r != nil && !id.Less(r.Summary.first); r = s.cold.At(start) {
+			more, start = inRun(r), start+r.Items
+		}
+	}
+	s.nodes.AscendAt(rank(s.nodes, from), func(pos uint64, record dict.Record) bool {
+		n := readNode(pos, record)
+		runsBelow(n.first)
+		more = more && hot(n)
+		return more
+	})
+	runsBelow(MaxID)
+	return more
+}
+
+// nodesFrom visits the nodes before the tail whose first ID is at least from, until fn returns false.
+func (s *Stream) nodesFrom(from ID, fn func(node) bool) (completed bool) {
+	keep := true
+	return s.walkNodes(from, fn, func(r *run) bool {
+		nodes := load(r, keep).nodes
+		keep = false
+		return !slices.ContainsFunc(nodes, func(n node) bool { return !n.first.Less(from) && !fn(n) })
+	})
+}
+
+// nodeFrom returns the first node that nodesFrom would visit, or else the tail.
+func (s *Stream) nodeFrom(from ID) (n node, isTail bool) {
+	n = s.tail
+	isTail = s.nodesFrom(from, func(found node) bool {
+		n = found
+		return false
+	})
+	return n, isTail
+}
+
+// nodeOf returns the node of a live or just-deleted entry in memory, and the first ID of the next node in memory (MaxID
 // if none).
 func (s *Stream) nodeOf(id ID) (n node, next ID) {
 	if !id.Less(s.tail.first) {
@@ -146,6 +190,9 @@ func (s *Stream) dropSuperseded() {
 func (s *Stream) dropTail() {
 	s.bytes -= s.tail.recordCost()
 	s.tail = node{}
+	if r := s.lastRun(); r != nil && !r.Summary.first.Less(idOf(s.nodes, s.nodes.Len()-1)) {
+		s.thaw(r)
+	}
 	if pos, r, ok := s.nodes.At(s.nodes.Len() - 1); ok {
 		n := readNode(pos, r)
 		n.names = bigcopy.Clone(n.names)
@@ -171,7 +218,7 @@ func (s *Stream) deleteRecord(n node) {
 // Nodes returns the number of nodes.
 func (s *Stream) Nodes() int {
 	if s.tail.n > 0 {
-		return s.nodes.Len() + 1
+		return s.nodes.Len() + int(s.coldNodes) + 1
 	}
 	return 0
 }

@@ -26,25 +26,29 @@ const (
 	partIdempotency = 9
 	partProducer    = 10
 	partIID         = 11
+
+	// A run is a pack.Seq of node and entry parts, and stands for them. Parts never emits one, but a cold page is one.
+	partRun = 12
 )
 
 // Parts calls fn with each part of the snapshot encoding and stops at the first error.
 func (s *Stream) Parts(fn func(part []byte) error) error {
+	return s.parts(fn, func(r *run) error { return eachInRun(r.Page.Load(false).Stored, fn) })
+}
+
+// parts is Parts with another function for the cold runs.
+func (s *Stream) parts(fn func(part []byte) error, inRun func(*run) error) error {
 	b := s.headerPart(nil)
 	err := fn(b)
 	at := 0
 	node := func(n node) bool {
-		if err == nil {
-			err = fn(n.part(b[:0]))
-		}
-		if err == nil {
+		if err = fn(n.part(b[:0])); err == nil {
 			err = s.entryParts(at, n.live, fn)
 		}
 		at += n.live
 		return err == nil
 	}
-	s.nodes.AscendAt(0, func(pos uint64, r dict.Record) bool { return node(readNode(pos, r)) })
-	if err == nil && s.tail.n > 0 {
+	if err == nil && s.walkNodes(ID{}, node, func(r *run) bool { err = inRun(r); return err == nil }) && s.tail.n > 0 {
 		node(s.tail)
 	}
 	s.EachGroup(func(name []byte, g *Group) {
@@ -69,7 +73,7 @@ func (n *node) part(b []byte) []byte {
 	return bigcopy.Append(b, n.names)
 }
 
-// entryParts emits the parts of n entries starting at rank.
+// entryParts emits the parts of n entries in memory, starting at a rank in the table.
 func (s *Stream) entryParts(rank, n int, fn func(part []byte) error) (err error) {
 	if n == 0 {
 		return nil

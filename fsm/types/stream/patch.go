@@ -77,6 +77,7 @@ func (p *patcher) putNode() bool {
 		return false
 	case exists && old.live <= n.total && bytes.Equal(old.names, n.names):
 		n.live, n.cost = old.live, old.cost
+		s.thawAround(n.first)
 		s.replaceNode(n)
 	case s.tail.n == 0 || s.tail.first.Less(n.first) && s.Top().Less(n.first):
 		s.beginNode(n)

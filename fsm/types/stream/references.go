@@ -3,8 +3,6 @@ package stream
 import (
 	"bytes"
 	"container/heap"
-
-	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 )
 
 // References finds the groups in which entries are pending. It merges the groups' pending tables,
@@ -135,32 +133,50 @@ const (
 // redis/src/t_stream.c:streamTrim (8.8).
 func (s *Stream) TrimEach(t Trim, decide func(ID) Verdict) (removed, visited int) {
 	var ids []ID
-	kept := 0 // entries in the nodes before node i
-	for i := 0; i < s.Nodes() && (t.ByID || uint64(s.Len()) > t.MaxLen); visited++ {
-		n := s.nodeAt(i)
+	n, isTail := s.nodeFrom(ID{})
+	for ; n.n > 0 && (t.ByID || uint64(s.Len()) > t.MaxLen); visited++ {
 		if t.Limit > 0 && removed+n.live > t.Limit {
 			break
 		}
 		whole := t.ByID && n.last.Less(t.MinID) || !t.ByID && uint64(s.Len()-n.live) >= t.MaxLen
-		ids = ids[:0]
-		s.entries.AscendAt(kept, func(pos uint64, r dict.Record) bool {
-			ids = append(ids, idAt(pos, r.Key))
-			return len(ids) < n.live
-		})
-		before := s.Len()
-		stopped := s.trimEntries(&n, ids[:n.live], t, decide)
-		removed += before - s.Len()
-		if whole && n.live == 0 {
-			s.removeNode(i, n)
-			continue
+		ids = s.appendIDs(ids[:0], n)
+		stopped := s.trimEntries(&n, ids, t, decide)
+		removed += len(ids) - n.live
+		gone := whole && n.live == 0
+		switch {
+		case gone && isTail:
+			s.dropTail()
+		case gone:
+			s.dropNode(n)
+		case isTail:
+			s.tail.live, s.tail.cost = n.live, n.cost
+		case n.live != len(ids):
+			s.storeNode(n)
 		}
-		s.updateNode(i, n)
-		if stopped || !whole {
+		if !gone && (stopped || !whole) {
 			break
 		}
-		i, kept = i+1, kept+n.live
+		switch next, ok := n.first.Next(); {
+		case isTail:
+			n = node{}
+		case ok:
+			n, isTail = s.nodeFrom(next)
+		default:
+			n, isTail = s.tail, true
+		}
 	}
 	return removed, visited
+}
+
+// appendIDs appends the IDs of the live entries of n.
+func (s *Stream) appendIDs(ids []ID, n node) []ID {
+	if left := n.live; left > 0 {
+		s.Ascend(n.first, func(e Entry) bool {
+			ids, left = append(ids, e.ID), left-1
+			return left > 0
+		})
+	}
+	return ids
 }
 
 // trimEntries removes entries of n and updates its counts. It reports whether trimming is over.
@@ -179,31 +195,4 @@ func (s *Stream) trimEntries(n *node, ids []ID, t Trim, decide func(ID) Verdict)
 		}
 	}
 	return false
-}
-
-// nodeAt returns the node with rank i.
-func (s *Stream) nodeAt(i int) node {
-	if pos, r, ok := s.nodes.At(i); ok {
-		return readNode(pos, r)
-	}
-	return s.tail
-}
-
-// updateNode stores the counts of n, the node with rank i.
-func (s *Stream) updateNode(i int, n node) {
-	switch {
-	case i == s.nodes.Len():
-		s.tail.live, s.tail.cost = n.live, n.cost
-	case n.live != s.nodeAt(i).live:
-		s.storeNode(n)
-	}
-}
-
-// removeNode removes n, the empty node with rank i.
-func (s *Stream) removeNode(i int, n node) {
-	if i == s.nodes.Len() {
-		s.dropTail()
-	} else {
-		s.dropNode(n)
-	}
 }

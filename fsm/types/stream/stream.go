@@ -11,6 +11,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 )
@@ -23,7 +24,7 @@ type Limits struct{ Bytes, Entries int }
 type Stream struct {
 	ws      *dict.Workspace
 	entries *dict.Table
-	nodes   *dict.Table // all nodes except the tail, by first ID
+	nodes   *dict.Table // the nodes in memory except the tail, by first ID
 	tail    node        // node that receives new entries; tail.n is 0 if there is none
 	groups  *dict.Table // *Group by name; nil until the first group is created
 	// epoch is incremented by each clone. Groups and consumers of the current epoch are not shared.
@@ -36,6 +37,10 @@ type Stream struct {
 
 	idempotency *Idempotency // nil until it is first needed
 
+	cold      cold.Index[runSummary] // the other nodes and entries; see cold.go
+	coldNodes int32
+	unpaid    int32 // see retain
+
 	log   *dict.UndoLog // may be nil
 	index *groupIndex   // nil unless DELREF or ACKED has needed it
 }
@@ -46,7 +51,7 @@ func New(ws *dict.Workspace) *Stream {
 }
 
 // Len returns the number of entries.
-func (s *Stream) Len() int { return s.entries.Len() }
+func (s *Stream) Len() int { return s.entries.Len() + s.cold.Items() }
 
 // Size estimates the stream's memory in bytes. It is the same on every replica.
 func (s *Stream) Size() int { return EmptySize + s.bytes }
@@ -74,14 +79,22 @@ func (s *Stream) SetAdded(n uint64) { s.added = n }
 
 // First returns the ID of the first entry, or the zero ID if the stream is empty.
 func (s *Stream) First() ID {
-	pos, r, _ := s.entries.Min()
-	return idAt(pos, r.Key)
+	id := idOf(s.entries, 0)
+	if r := s.cold.At(0); r != nil && (s.entries.Len() == 0 || r.Summary.firstEntry.Less(id)) {
+		return r.Summary.firstEntry
+	}
+	return id
 }
 
 // Top returns the ID of the last entry, or the zero ID if the stream is empty.
 func (s *Stream) Top() ID {
-	pos, r, _ := s.entries.At(s.entries.Len() - 1)
-	return idAt(pos, r.Key)
+	id := idOf(s.entries, s.entries.Len()-1)
+	if s.tail.live == 0 {
+		if r := s.lastRun(); r != nil && id.Less(r.Summary.lastEntry) {
+			return r.Summary.lastEntry
+		}
+	}
+	return id
 }
 
 // Append copies an entry to the end of the stream. id must be above Last. pairs holds at least one
@@ -101,6 +114,7 @@ func (s *Stream) Append(id ID, pairs [][]byte, limits Limits) {
 	s.putEntry(id, s.encode(pairs, same))
 	s.last = id
 	s.added++
+	s.retain(dict.ChangeCost)
 }
 
 // sameNames is the flag bit of an entry that has the same field names as its node. An entry's data
@@ -160,12 +174,17 @@ func (s *Stream) removeEntry(id ID) (cost int, ok bool) {
 	var buf [maxKeyLen]byte
 	c := &s.ws.Cursor
 	if !c.Seek(s.entries, id.MS, id.key(&buf), nil) {
-		return 0, false
+		if _, ok := s.coldEntry(id); !ok {
+			return 0, false
+		}
+		s.thawAround(id)
+		c.Seek(s.entries, id.MS, id.key(&buf), nil)
 	}
 	data, _ := c.Data()
 	cost = entryCost(len(id.key(&buf)), len(data))
 	c.Delete()
 	s.bytes -= cost
+	s.retain(cost + copiedPages)
 	return cost, true
 }
 

@@ -22,17 +22,29 @@ type Trim struct {
 // each removed some of its entries. Source: redis/src/t_stream.c:streamTrim.
 func (s *Stream) Trim(t Trim) (removed int) {
 	c := trimPlan{Trim: t, left: uint64(s.Len())}
-	s.nodes.AscendAt(0, func(pos uint64, r dict.Record) bool { return c.take(readNode(pos, r)) })
+	if s.cold.Empty() {
+		s.nodes.AscendAt(0, func(pos uint64, r dict.Record) bool { return c.take(readNode(pos, r)) })
+	} else if s.walkNodes(ID{}, c.take, c.takeRun); c.cut != nil {
+		s.thaw(c.cut)
+		return s.Trim(t)
+	}
 	if !c.stopped && s.tail.n > 0 {
 		c.take(s.tail)
 	}
 	s.bytes -= c.cost
+	if c.cost > 0 {
+		s.retain(c.cost + copiedPages)
+	}
+	if c.coldEntries > 0 {
+		s.cold.Remove(0, c.coldEntries)
+		s.coldNodes -= int32(c.coldNodes)
+	}
 	cursor := &s.ws.Cursor
 	if c.nodes > s.nodes.Len() {
 		s.tail = node{}
 	}
 	cursor.DropFirst(s.nodes, c.nodes)
-	cursor.DropFirst(s.entries, c.entries)
+	cursor.DropFirst(s.entries, c.entries-c.coldEntries)
 	removed = c.entries
 	if c.stopped && !t.Whole {
 		removed += s.trimWithin(&c)
@@ -43,11 +55,35 @@ func (s *Stream) Trim(t Trim) (removed int) {
 // trimPlan accumulates the nodes that Trim will remove.
 type trimPlan struct {
 	Trim
-	left           uint64 // remaining entries
-	nodes, entries int
-	cost           int
-	stopped        bool // reached a node that must be kept
-	first          node // the first node kept
+	left    uint64 // remaining entries
+	nodes   int    // in memory
+	entries int
+	cost    int
+	stopped bool // reached a node that must be kept
+	first   node // the first node kept
+
+	coldNodes, coldEntries int
+	cut                    *run // a run of which only a part may be removed
+}
+
+// takeRun is take for all nodes of a run, which it does not read.
+func (c *trimPlan) takeRun(r *run) bool {
+	switch {
+	case !c.ByID && c.left <= c.MaxLen:
+		c.stopped = true
+		return false
+	case c.Limit > 0 && c.entries+r.Items > c.Limit,
+		!c.ByID && c.left-uint64(r.Items) < c.MaxLen,
+		c.ByID && !r.Summary.maxLast.Less(c.MinID):
+		c.cut = r
+		return false
+	}
+	c.coldNodes += r.Summary.nodes
+	c.coldEntries += r.Items
+	c.entries += r.Items
+	c.left -= uint64(r.Items)
+	c.cost += r.Page.Size()
+	return true
 }
 
 // take adds n to the plan if the whole node can be removed, and reports whether it did.
@@ -72,7 +108,7 @@ func (c *trimPlan) take(n node) bool {
 func (s *Stream) trimWithin(c *trimPlan) int {
 	n, k := c.first, 0
 	if c.ByID {
-		k = s.rank(c.MinID)
+		k = rank(s.entries, c.MinID)
 	} else if c.left > c.MaxLen {
 		k = int(c.left - c.MaxLen)
 	}
@@ -87,6 +123,7 @@ func (s *Stream) trimWithin(c *trimPlan) int {
 	})
 	s.ws.Cursor.DropFirst(s.entries, k)
 	s.bytes -= cost
+	s.retain(cost)
 	n.live -= k
 	n.cost -= cost
 	if n.first == s.tail.first {

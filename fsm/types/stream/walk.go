@@ -53,7 +53,7 @@ func (s *Stream) Get(id ID) (e Entry, ok bool) {
 	var buf [maxKeyLen]byte
 	r, ok := s.entries.Get(id.MS, id.key(&buf))
 	if !ok {
-		return e, false
+		return s.coldEntry(id)
 	}
 	n, _ := s.nodeOf(id)
 	return decode(id, r.Data, n.names), true
@@ -63,6 +63,9 @@ func (s *Stream) Get(id ID) (e Entry, ok bool) {
 func (s *Stream) Has(id ID) bool {
 	var buf [maxKeyLen]byte
 	_, ok := s.entries.Get(id.MS, id.key(&buf))
+	if !ok {
+		_, ok = s.coldEntry(id)
+	}
 	return ok
 }
 
@@ -75,7 +78,12 @@ func (s *Stream) Count(from, to ID) int {
 }
 
 // rank returns the number of entries below id.
-func (s *Stream) rank(id ID) int { return rank(s.entries, id) }
+func (s *Stream) rank(id ID) int {
+	if s.cold.Empty() {
+		return rank(s.entries, id)
+	}
+	return rank(s.entries, id) + s.coldRank(id)
+}
 
 func rank(t *dict.Table, id ID) int {
 	var buf [maxKeyLen]byte
@@ -94,10 +102,19 @@ func (s *Stream) rankAbove(id ID) int {
 // Ascend calls fn in order for each entry whose ID is >= from, until fn returns false. fn may
 // modify only the stream's groups.
 func (s *Stream) Ascend(from ID, fn func(Entry) bool) {
+	if s.cold.Empty() {
+		s.ascendHot(from, fn)
+	} else {
+		s.ascendMixed(from, fn)
+	}
+}
+
+// ascendHot is Ascend for the entries in memory.
+func (s *Stream) ascendHot(from ID, fn func(Entry) bool) {
 	var names pack.Seq
 	var end ID // first ID of the next node
 	known := false
-	s.entries.AscendAt(s.rank(from), func(pos uint64, r dict.Record) bool {
+	s.entries.AscendAt(rank(s.entries, from), func(pos uint64, r dict.Record) bool {
 		id := idAt(pos, r.Key)
 		if !known || !id.Less(end) {
 			var n node
@@ -110,9 +127,22 @@ func (s *Stream) Ascend(from ID, fn func(Entry) bool) {
 
 // Descend is like Ascend but visits the entries whose ID is <= from, in descending order.
 func (s *Stream) Descend(from ID, fn func(Entry) bool) {
+	if s.cold.Empty() {
+		s.descendHot(from, fn)
+	} else {
+		s.descendMixed(from, fn)
+	}
+}
+
+// descendHot is Descend for the entries in memory.
+func (s *Stream) descendHot(from ID, fn func(Entry) bool) {
+	end := s.entries.Len()
+	if next, ok := from.Next(); ok {
+		end = rank(s.entries, next)
+	}
 	var n node
 	known := false
-	s.entries.DescendAt(s.rankAbove(from)-1, func(pos uint64, r dict.Record) bool {
+	s.entries.DescendAt(end-1, func(pos uint64, r dict.Record) bool {
 		id := idAt(pos, r.Key)
 		if !known || id.Less(n.first) {
 			n, _ = s.nodeOf(id)

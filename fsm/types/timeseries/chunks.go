@@ -50,15 +50,21 @@ func (s *Series) chunkCount() int {
 	if s.sealed == nil {
 		return min(s.count, 1)
 	}
-	return s.sealed.Len() + 1
+	return s.sealedLen() + 1
 }
 
 // chunkAt returns the chunk of a rank. It is valid until the next write.
 func (s *Series) chunkAt(rank int) gorilla.Chunk {
-	if s.sealed == nil || rank == s.sealed.Len() {
+	if s.sealed == nil || rank == s.sealedLen() {
 		return s.head.Chunk
 	}
-	first, r, _ := s.sealed.At(rank)
+	inRun, i := s.locate(rank)
+	if inRun != nil {
+		r := &load(inRun, true)[i]
+		c, _ := gorilla.Parse(int64(r.Pos), r.Data)
+		return c
+	}
+	first, r, _ := s.sealed.At(i)
 	c, _ := gorilla.Parse(int64(first), r.Data)
 	return c
 }
@@ -69,9 +75,9 @@ func (s *Series) rankOf(time int64) int {
 	case s.sealed == nil:
 		return 0
 	case time >= s.head.First:
-		return s.sealed.Len()
+		return s.sealedLen()
 	}
-	return max(s.sealed.CountRange(0, uint64(time)+1)-1, 0)
+	return max(s.sealed.CountRange(0, uint64(time)+1)+s.coldUpTo(time)-1, 0)
 }
 
 // samplesIn returns an upper bound on the samples in the chunks that overlap p.
@@ -102,6 +108,14 @@ func (s *Series) append(v *keyspace.View, x sample) {
 func (s *Series) trim(v *keyspace.View) {
 	oldest := s.retained(allTime).from
 	for s.sealed != nil {
+		switch r, _ := s.locate(0); {
+		case r == nil:
+		case r.Summary.firstEnd >= oldest:
+			return
+		case r.Summary.to < oldest:
+			s.dropRun(v, r)
+			continue
+		}
 		c := s.chunkAt(0)
 		if c.Last >= oldest {
 			return
@@ -139,6 +153,11 @@ func (s *Series) store(v *keyspace.View, x sample, p policy) error {
 func (s *Series) delete(v *keyspace.View, p period) int {
 	before := s.count
 	for rank, lowest := s.rankOf(p.to), s.rankOf(p.from); rank >= lowest && s.count > 0 && p.from <= p.to; rank-- {
+		if r, _ := s.locate(rank); r != nil && p.from <= r.Summary.from && r.Summary.to <= p.to {
+			s.dropRun(v, r)
+			rank -= r.Items - 1
+			continue
+		}
 		v.Spend(chunkSteps)
 		switch c := s.chunkAt(rank); {
 		case c.Last < p.from || c.First > p.to:
@@ -189,7 +208,7 @@ func (s *Series) remove(rank int) {
 // ensureHead makes the newest chunk the head, if there is no head.
 func (s *Series) ensureHead() {
 	if s.head.Count == 0 && s.sealed != nil {
-		head := gorilla.Reopen(s.chunkAt(s.sealed.Len() - 1))
+		head := gorilla.Reopen(s.chunkAt(s.sealedLen() - 1))
 		s.removeSealed(head.Chunk)
 		s.head, s.count = head, s.count+head.Count
 	}
@@ -207,7 +226,7 @@ func (s *Series) sealedLen() int {
 	if s.sealed == nil {
 		return 0
 	}
-	return s.sealed.Len()
+	return s.sealed.Len() + s.cold.Items()
 }
 
 // putSealed adds a chunk to the table. The caller counts its samples.
@@ -215,6 +234,8 @@ func (s *Series) putSealed(c gorilla.Chunk) {
 	if s.sealed == nil {
 		s.sealed = dict.New()
 	}
+	s.thawAround(c.First)
+	s.retain(changeCost)
 	s.ws.Scratch = c.AppendTo(s.ws.Scratch[:0])
 	s.ws.PutAt(s.sealed, uint64(c.First), nil, s.ws.Scratch)
 	s.sealedSize += chunkOverhead + c.StreamLen()
@@ -223,7 +244,9 @@ func (s *Series) putSealed(c gorilla.Chunk) {
 // removeSealed removes a chunk from the table, and its samples from the count.
 func (s *Series) removeSealed(c gorilla.Chunk) {
 	s.count, s.sealedSize = s.count-c.Count, s.sealedSize-chunkOverhead-c.StreamLen()
-	if s.ws.DeleteAt(s.sealed, uint64(c.First), nil); s.sealed.Len() == 0 {
+	s.thawAround(c.First)
+	s.retain(changeCost + chunkOverhead + c.StreamLen())
+	if s.ws.DeleteAt(s.sealed, uint64(c.First), nil); s.sealedLen() == 0 {
 		s.sealed = nil
 	}
 }

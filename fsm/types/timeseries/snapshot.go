@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/types/timeseries/aggregate"
@@ -164,20 +165,48 @@ func readChunk(r *wire.Cursor) (c gorilla.Chunk, ok bool) {
 
 // Parts implements keyspace.Collection.
 func (s *Series) Parts(fn func(part []byte) error) error {
-	part := s.appendHeader(nil)
-	err := fn(part)
-	if part = part[:0]; s.sealed != nil && err == nil {
-		s.sealed.Ascend(0, func(first uint64, r dict.Record) bool {
-			if part = appendChunk(part, int64(first), r.Data); len(part) >= partSize {
-				err, part = fn(part), part[:0]
+	w := partWriter{fn: fn}
+	return s.writeParts(&w, func(r *run) error {
+		for _, c := range scan(r) {
+			if err := w.add(c.Pos, c.Data); err != nil {
+				return err
 			}
-			return err == nil
-		})
+		}
+		return nil
+	})
+}
+
+// writeParts writes the series to w, except that it passes the cold runs to inRun.
+func (s *Series) writeParts(w *partWriter, inRun func(*run) error) error {
+	w.part = s.appendHeader(nil)
+	err := w.flush()
+	if err == nil {
+		err = s.eachSealed(w.add, inRun)
 	}
 	if err != nil || s.count == 0 {
 		return err
 	}
-	return fn(appendChunk(part, s.head.First, s.head.AppendTo(nil)))
+	return w.fn(appendChunk(w.part, s.head.First, s.head.AppendTo(nil)))
+}
+
+// partWriter groups chunks into parts.
+type partWriter struct {
+	fn   func(part []byte) error
+	part []byte
+}
+
+func (w *partWriter) add(first uint64, stored []byte) error {
+	if w.part = appendChunk(w.part, int64(first), stored); len(w.part) < partSize {
+		return nil
+	}
+	return w.flush()
+}
+
+func (w *partWriter) flush() (err error) {
+	if len(w.part) > 0 {
+		err, w.part = w.fn(w.part), w.part[:0]
+	}
+	return err
 }
 
 // Patchable implements keyspace.Value.
@@ -192,7 +221,11 @@ func (s *Series) Diff(base keyspace.Value, emit func(edit []byte)) {
 	remove := func(first int64) { emit(binary.AppendUvarint([]byte{editRemove}, uint64(first))) }
 	head := s.head.AppendTo(nil)
 	sameHead := s.head.First == old.head.First && bytes.Equal(head, old.head.AppendTo(nil))
-	for d := range dict.Diff(old.sealed, s.sealed) {
+	changed := cold.Diff(cold.Table[runSummary]{Hot: old.sealed, Cold: old.cold}, cold.Table[runSummary]{Hot: s.sealed, Cold: s.cold}, scan)
+	for d := range changed {
+		if old.sealed == nil { // nothing was removed
+			break
+		}
 		if d.Was {
 			remove(int64(d.Pos))
 		}
@@ -200,7 +233,7 @@ func (s *Series) Diff(base keyspace.Value, emit func(edit []byte)) {
 	if !sameHead && old.count > 0 {
 		remove(old.head.First)
 	}
-	for d := range dict.Diff(old.sealed, s.sealed) {
+	for d := range changed {
 		if d.Is {
 			emit(appendChunk([]byte{editPut}, int64(d.Pos), d.New.Data))
 		}
@@ -250,8 +283,9 @@ func (s *Series) addChunk(c gorilla.Chunk) {
 
 // validator implements keyspace.Validator.
 type validator struct {
-	header *Series // nil before the first part
-	next   uint64  // the earliest time of the next chunk
+	header    *Series // nil before the first part
+	next      uint64  // the earliest time of the next chunk
+	lacksHead bool    // no chunk has followed the last summary of a cold run
 }
 
 // Add implements keyspace.Validator.
@@ -267,7 +301,7 @@ func (v *validator) read(part []byte, add func(gorilla.Chunk)) error {
 		if !ok || uint64(c.First) < v.next {
 			return errChunk
 		}
-		v.next = uint64(c.Last) + 1
+		v.next, v.lacksHead = uint64(c.Last)+1, false
 		add(c)
 	}
 	return nil
@@ -278,15 +312,19 @@ func (v *validator) Done() error {
 	if v.header == nil {
 		return errHeader
 	}
+	if v.lacksHead {
+		return errChunk
+	}
 	*v = validator{}
 	return nil
 }
 
 // loader implements keyspace.Loader. It cannot use the workspace's cursor, because loaders run concurrently.
 type loader struct {
-	ws     *dict.Workspace
-	parts  validator
-	sealed dict.Builder
+	ws      *dict.Workspace
+	private *dict.Workspace // for Spill; nil until it is needed
+	parts   validator
+	sealed  dict.Builder
 
 	last       []byte // the stored form of the newest chunk, or empty
 	lastFirst  int64
@@ -296,14 +334,19 @@ type loader struct {
 // Add implements keyspace.Loader.
 func (l *loader) Add(part []byte) error {
 	return l.parts.read(part, func(c gorilla.Chunk) {
-		s := l.parts.header
-		if s.count > 0 {
-			l.sealed.Add(uint64(l.lastFirst), nil, dict.Record{Data: l.last})
-			s.sealedSize += chunkOverhead + l.lastStream
-		}
-		s.count += c.Count
-		l.last, l.lastFirst, l.lastStream = c.AppendTo(l.last[:0]), c.First, c.StreamLen()
+		l.sealLast()
+		l.parts.header.count += c.Count
+		l.last, l.lastFirst, l.lastStream = c.AppendTo(l.last), c.First, c.StreamLen()
 	})
+}
+
+// sealLast moves the newest chunk, if any, into the table.
+func (l *loader) sealLast() {
+	if len(l.last) > 0 {
+		l.sealed.Add(uint64(l.lastFirst), nil, dict.Record{Data: l.last})
+		l.parts.header.sealedSize += chunkOverhead + l.lastStream
+		l.last = l.last[:0]
+	}
 }
 
 // Done implements keyspace.Loader.
@@ -316,7 +359,7 @@ func (l *loader) Done() (keyspace.Collection, error) {
 		head, _ := gorilla.Parse(l.lastFirst, l.last)
 		s.head = gorilla.Reopen(head)
 	}
-	if l.sealed.Len() > 0 {
+	if l.last = l.last[:0]; l.sealed.Len() > 0 || !s.cold.Empty() {
 		s.sealed = l.sealed.Table()
 	}
 	return s, nil

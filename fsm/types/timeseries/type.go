@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
@@ -49,18 +50,20 @@ type Series struct {
 	links  *links // nil unless the series has rules or a source
 
 	// head is the newest chunk, and is empty only if the series is. sealed holds the others by their first times, and
-	// is nil if there are none.
+	// is nil if there are none. Those in cold are missing from it; see cold.go.
 	head       gorilla.Encoder
 	sealed     *dict.Table
+	cold       cold.Index[runSummary]
 	sealedSize int
 	count      int // of the stored samples, some of which may be older than the retention
 
 	ws      *dict.Workspace
 	log     *dict.UndoLog
 	logMark uint64
+	unpaid  int // see retain
 }
 
-// seriesOverhead is the memory of a Series.
+// seriesOverhead is about the memory of a Series.
 const seriesOverhead = 208
 
 // touch saves the fields of s in the undo log. The table logs its own changes.
@@ -89,10 +92,10 @@ func (s *Series) Size() int {
 
 // Overhead implements keyspace.Value.
 func (s *Series) Overhead(samples int) int {
-	const tableHeader = 176
-	overhead := s.head.Spare() + dict.Slack(s.labels)
+	const tableHeader, uncounted = 176, 16
+	overhead := uncounted + s.head.Spare() + dict.Slack(s.labels)
 	if s.sealed != nil {
-		overhead += tableHeader + s.sealed.Footprint(samples) - s.sealedSize
+		overhead += tableHeader + s.sealed.Footprint(samples) - (s.sealedSize - s.cold.Size())
 	}
 	return overhead
 }
@@ -116,8 +119,29 @@ func (s *Series) CloneCost() (steps, bytes int) {
 
 // Track implements keyspace.Value.
 func (s *Series) Track(log *dict.UndoLog) {
-	s.log = log
-	s.sealed.Track(log)
+	if s.log, s.unpaid = log, 0; !log.Paged {
+		for !s.cold.Empty() { // a snapshot was loaded before the cluster allowed cold values
+			paused := log.Pause()
+			s.thaw(s.cold.At(0))
+			log.Resume(paused)
+		}
+		s.sealed.Track(log)
+		return
+	}
+	// The records in the table differ between replicas, so the log keeps it whole.
+	if s.touch(); s.sealed != nil {
+		s.sealed, s.unpaid = s.sealed.Fork(), s.sealedSize
+	}
+}
+
+// changeCost is what a change to a forked table is assumed to copy. Changing it requires a new cluster version.
+const changeCost = 4 << 10
+
+// retain charges a Paged log for old data that it keeps alive, which cannot exceed the chunks that it has saved.
+func (s *Series) retain(bytes int) {
+	bytes = min(bytes, s.unpaid)
+	s.unpaid -= bytes
+	s.log.Charge(bytes)
 }
 
 // Encoding implements datatype.Value.

@@ -50,6 +50,9 @@ type node struct {
 func newNode(table *datatype.Table, name string, ahead int64, version uint64) *node {
 	n := &node{Machine: newMachine(table), name: name, ahead: ahead}
 	n.system(system.ClusterInit(name), system.ClusterVersion(version))
+	if tiering != nil && version >= feature.ColdValues {
+		n.system(system.SettingsSet(system.Value{Name: system.ColdValues, N: 1}))
+	}
 	return n
 }
 
@@ -64,6 +67,7 @@ func (n *node) apply(p entry.Proposal) string {
 	n.log = append(n.log, entry.Append(nil, b))
 	w := resp.NewWriter(2, nil)
 	n.Apply(fsm.Position{Index: index, Term: 1}, b, []*resp.Writer{w})
+	tiering.spill(n.Machine)
 	return string(w.Bytes())
 }
 
@@ -135,6 +139,7 @@ func (n *node) replay(leader *node, last int) {
 		b, err := entry.Decode(data)
 		must(err)
 		n.Apply(fsm.Position{Index: n.Applied().Index + 1, Term: 1}, b, nil)
+		tiering.spill(n.Machine)
 	}
 }
 
@@ -191,7 +196,7 @@ func (n *node) moveAll(to *node, between func()) {
 // newMachine shares the command table where it can. Building one takes longer than most checks.
 func newMachine(table *datatype.Table) *fsm.Machine {
 	if table == types.Table() {
-		return fsm.New()
+		return tiering.enable(fsm.New())
 	}
-	return fsm.NewWith(table)
+	return tiering.enable(fsm.NewWith(table))
 }

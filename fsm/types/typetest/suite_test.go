@@ -346,7 +346,7 @@ func (s *subject) cloneIsolation() {
 func (s *subject) memoryAccounting() {
 	s.edit("k")
 	s.sameAs(s.reloaded(), "after edits")
-	if s.size == slices.Max(sizes) {
+	if s.size == slices.Max(sizes) && tiering == nil { // the heap also holds the files of a tiered node
 		payload := s.dump("k")
 		copies := max(30, 1<<20/len(payload)) // enough to outweigh the noise in the heap's size
 		restore := call("RESTORE", "", "0", payload)

@@ -9,7 +9,7 @@ import (
 type Value struct {
 	Stored []byte
 
-	cache   *cache
+	cache   *cache // nil if the Value is not for the cache
 	decode  sync.Once
 	decoded any
 	extra   atomic.Int64 // the memory of decoded, beyond Stored
@@ -20,8 +20,9 @@ func (v *Value) Decoded(decode func(stored []byte) (any, int)) any {
 	v.decode.Do(func() {
 		var size int
 		v.decoded, size = decode(v.Stored)
-		v.extra.Store(int64(size))
-		v.cache.grow(int64(size))
+		if v.extra.Store(int64(size)); v.cache != nil {
+			v.cache.grow(int64(size))
+		}
 	})
 	return v.decoded
 }

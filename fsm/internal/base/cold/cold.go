@@ -68,6 +68,8 @@ type Config struct {
 	Budget int64
 	// Fail is called if a value that a command needs cannot be read. It must not return: any reply would be wrong.
 	Fail func(error)
+	// PageSize, if set, is a smaller size for full pages, so that tests reach them with short values.
+	PageSize int
 
 	hits, misses atomic.Int64
 }
@@ -83,6 +85,7 @@ type Store struct {
 
 	cfg     *Config
 	cache   cache
+	pages   pageSet
 	retired map[uint32]uint64 // files without stubs, and the first epoch that has none
 }
 

@@ -16,6 +16,9 @@ type UndoLog struct {
 	releases  []func() // of those snapshots
 	// DataLen returns the length for which an unchanged record of a table with Substitutes is charged.
 	DataLen func(data []byte) int
+	// Paged is set if replicas may keep runs of a value's members outside its tables. Such a value must not Track
+	// those tables.
+	Paged bool
 
 	on      bool
 	id      uint64

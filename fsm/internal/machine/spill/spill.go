@@ -49,7 +49,9 @@ type Spiller struct {
 
 	mu   sync.Mutex      // serializes the steps, and guards the fields below
 	pass *keyspace.Spill // nil between passes
-	all  bool            // the pass takes every value that can go cold
+	all  bool            // the pass takes every value and page that can go cold
+	// fellShort is set if the last pass did not free enough, so that the next also takes the ends of busy values.
+	fellShort bool
 }
 
 type failure struct {
@@ -66,7 +68,9 @@ func New(keys Keys, t *keyspace.Tiering) *Spiller {
 func (sp *Spiller) Publish(s *keyspace.Space) {
 	stats := s.ColdStats()
 	hot := s.Bytes() - stats.Bytes
-	sp.tier.Store(s.Tier())
+	if sp.tier.Store(s.Tier()); s.Tier() != nil {
+		s.Tier().EndEntry()
+	}
 	sp.hot.Store(hot)
 	sp.coldBytes.Store(stats.Bytes)
 	sp.coldKeys.Store(stats.Keys)
@@ -78,7 +82,7 @@ func (sp *Spiller) Publish(s *keyspace.Space) {
 // Stats describes a node's cold values.
 type Stats struct {
 	Enabled    bool
-	Keys       int64 // that have a cold value
+	Keys       int64 // that have a cold value or cold pages
 	Bytes      int64 // the part of the keyspace's size that is not in memory
 	Pinned     int64 // the data that cannot go cold, if that exceeds the budget; otherwise 0
 	FileBytes  int64
@@ -135,6 +139,9 @@ func (sp *Spiller) KeepUp() {
 
 // Run works until ctx is done.
 func (sp *Spiller) Run(ctx context.Context) {
+	var reclaimer sync.WaitGroup
+	defer reclaimer.Wait()
+	reclaimer.Go(func() { sp.reclaimUntil(ctx) })
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
@@ -157,6 +164,11 @@ func (sp *Spiller) Step() bool {
 		return false
 	}
 	if sp.pass == nil {
+		if tier := sp.tier.Load(); tier != nil {
+			if err := tier.WritePages(); err != nil { // the last ones of a load, or of a log entry
+				return sp.abandon(err)
+			}
+		}
 		sp.removeUnusedFiles()
 		if sp.pass = sp.plan(); sp.pass == nil {
 			return false
@@ -165,23 +177,42 @@ func (sp *Spiller) Step() bool {
 	var more bool
 	sp.keys.Read(func(s *keyspace.Space) { more = sp.pass.Collect(s) })
 	if err := sp.pass.Store(); err != nil {
-		sp.failure.Store(&failure{err, time.Now()})
-		sp.pass = nil
-		return false
+		return sp.abandon(err)
 	}
-	if sp.pass.Pending() {
-		sp.failure.Store(nil)
+	swaps := sp.pass.Pending()
+	if swaps {
 		sp.keys.Write(func(s *keyspace.Space) {
 			sp.pass.Swap(s)
 			sp.Publish(s)
 		})
 	}
-	if !more {
-		if sp.pass = nil; sp.all {
-			sp.floor.Store(sp.hot.Load())
-		}
+	morePages, err := sp.pass.Finish()
+	if err != nil {
+		return sp.abandon(err)
+	}
+	if swaps || morePages {
+		sp.failure.Store(nil)
+	}
+	if !more && !morePages {
+		sp.endPass()
 	}
 	return true
+}
+
+// abandon ends the pass after a failed write, and returns the result of Step.
+func (sp *Spiller) abandon(err error) bool {
+	sp.failure.Store(&failure{err, time.Now()})
+	sp.pass = nil
+	return false
+}
+
+func (sp *Spiller) endPass() {
+	if excess, step := sp.excess(); sp.pass.Pages {
+		sp.fellShort = excess > -step/2
+	}
+	if sp.pass = nil; sp.all {
+		sp.floor.Store(sp.hot.Load())
+	}
 }
 
 // plan returns the next pass, or nil if none is needed.
@@ -195,7 +226,12 @@ func (sp *Spiller) plan() (pass *keyspace.Spill) {
 		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes())}
 		if spills {
 			p.MaxVersion = s.OldestVersions(sp.hot.Load() - sp.tiering.Budget + 2*step)
-			sp.all = p.MaxVersion == s.Counter()
+			if p.Pages = true; sp.fellShort {
+				p.IdleVersion = s.Counter()
+			} else if p.MaxVersion < s.Counter() {
+				p.IdleVersion = p.MaxVersion
+			}
+			sp.all = p.MaxVersion == s.Counter() && sp.fellShort
 		}
 		if spills || len(p.Evacuate) > 0 {
 			pass = p
