@@ -35,7 +35,7 @@ func (s *Series) latest(v *keyspace.View, key []byte) (x sample, ok bool) {
 	if source == nil || source.count == 0 || r.start == notStarted {
 		return x, false
 	}
-	return sample{Time: r.start, Value: r.open.Result()}, r.open.Used || r.open.Kind == aggregate.Sum || r.open.Kind.Counts()
+	return sample{Time: r.start, Value: r.open.Result()}, r.open.HasResult()
 }
 
 // compaction applies a change of the series at key to its rules and their destinations. It follows touch and Txn.Changed.
@@ -73,7 +73,7 @@ func (c compaction) closeBucket(r *rule, next sample) {
 	if !math.IsNaN(next.Value) {
 		r.open.Follow(next)
 	}
-	if r.open.Used {
+	if r.open.Used && !r.open.Undefined() { // TS.DEL can leave a used bucket without numbers
 		dest, x := editLinked(c.txn, r.dest), sample{Time: r.start, Value: r.open.Result()}
 		if x.Time >= dest.retained(allTime).from && !dest.ignores(x, policyLast) {
 			c.write(r, x)
@@ -103,12 +103,12 @@ func (c compaction) deleted(p period, newest int64) {
 		r := &rules[i]
 		open, first, last := r.bucket(newest), r.bucket(p.from), r.bucket(p.to)
 		if p.from < open.from {
-			emptied := period{first.from, last.to}
+			emptied := period{first.from, last.from} // starts of buckets; the destination may have other samples after them
 			if c.rewrite(r, first) {
 				emptied.from = first.to + 1
 			}
 			if p.to >= open.from || c.rewrite(r, last) {
-				emptied.to = last.from - 1
+				emptied.to = last.from - r.duration
 			}
 			c.erase(r, emptied)
 		}

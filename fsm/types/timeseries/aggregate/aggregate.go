@@ -197,6 +197,32 @@ func (s *State) Result() float64 {
 	return s.x
 }
 
+// Undefined reports whether Result would divide by a count of zero.
+func (s *State) Undefined() bool {
+	switch s.Kind {
+	case Avg:
+		return s.y == 0
+	case StdP, StdS, VarP, VarS:
+		return s.n == 0
+	}
+	return false
+}
+
+// HasResult reports whether Result means something. Unlike Used, it also counts the samples of AddAll.
+func (s *State) HasResult() bool {
+	switch s.Kind {
+	case Min, Max, Range:
+		return s.x >= s.y
+	case First:
+		return !s.flag
+	case Last:
+		return !math.IsNaN(s.x)
+	case TWA:
+		return s.n > 0
+	}
+	return !s.Undefined()
+}
+
 // EmptyResult returns the value of a bucket without samples.
 func (s *State) EmptyResult() float64 {
 	switch {
