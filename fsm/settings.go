@@ -14,6 +14,12 @@ import (
 // Setting returns the value of a cluster setting.
 func (m *Machine) Setting(name string) int64 { return m.status.load().system.Setting(name) }
 
+// SettingValue is Setting for a setting of any kind.
+func (m *Machine) SettingValue(name string) system.Value {
+	v, _ := m.status.load().system.Value(name)
+	return v
+}
+
 // SearchSettings returns the cluster's settings for search.
 func (m *Machine) SearchSettings() schema.Settings { return m.status.load().system.SearchSettings() }
 

@@ -35,6 +35,9 @@ func TestSettingsAreLimits(t *testing.T) {
 		if strings.HasPrefix(s.Name, "script-") || s.Name == system.TransactionMaxSteps { // see TestScriptLimitsAreSettings and TestTransactionMaxSteps
 			continue
 		}
+		if strings.HasPrefix(s.Name, "ts-") { // see TestSeriesSettings
+			continue
+		}
 		next, err := base.Apply(system.SettingsSet(system.Value{Name: s.Name, N: 77}).Args)
 		if err != nil {
 			t.Fatal(s.Name, err)

@@ -166,12 +166,12 @@ func (s *Server) proposeSetting(v system.Value) error {
 
 // clusterLacks reports whether the cluster should adopt a configured value.
 func (s *Server) clusterLacks(v system.Value) bool {
-	current := s.shared.Machine.Setting(v.Name)
+	current := s.shared.Machine.SettingValue(v.Name)
 	if v.Name == system.Databases {
-		return current < v.N
+		return current.N < v.N
 	}
 	_, isSet := s.configured.cluster.Load().Override(v.Name)
-	return !isSet && current != v.N
+	return !isSet && current != v
 }
 
 // allowColdValues turns on the cluster's setting for data tiering once there are keys. A node that had logged it earlier

@@ -44,9 +44,9 @@ func (c *configuredValues) overrides() (list []diagnosis.Override) {
 	}
 	text := func(v system.Value) string { return cmp.Or(commands.ClusterText(v), `""`) }
 	for _, v := range *values {
-		if n, isSet := c.cluster.Load().Override(v.Name); isSet && n != v.N {
+		if inForce, isSet := c.cluster.Load().Value(v.Name); isSet && inForce != v.Value {
 			list = append(list, diagnosis.Override{
-				Name: v.Name, Source: v.source, Configured: text(v.Value), InForce: text(system.Value{Name: v.Name, N: n}),
+				Name: v.Name, Source: v.source, Configured: text(v.Value), InForce: text(inForce),
 			})
 		}
 	}

@@ -62,6 +62,7 @@ const (
 // Settings provides the values of the cluster settings.
 type Settings interface {
 	Setting(name string) int64
+	SettingText(name string) string
 }
 
 // Types is the immutable table of the types that a Space can store.

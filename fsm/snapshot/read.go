@@ -211,7 +211,13 @@ func (l *loader) readUsers() {
 
 func (l *loader) readSettings() {
 	for n := l.uvarint(); n > 0 && l.err == nil; n-- {
-		l.settings = append(l.settings, system.Value{Name: l.string(), N: l.varint()})
+		v := system.Value{Name: l.string()}
+		if system.IsText(v.Name) {
+			v.Text = l.string()
+		} else {
+			v.N = l.varint()
+		}
+		l.settings = append(l.settings, v)
 	}
 }
 

@@ -38,7 +38,7 @@ const (
 	secDeparted  = 5  // count, then for each former member: id, data directory; at most 65,536 ids including members
 	secTokens    = 6  // flags, count, then for each join token: hash, expiry time
 	secUsers     = 7  // revision, count, then for each user: name, rules, the revision that created it
-	secSettings  = 8  // count, then for each setting that was ever set: name, value
+	secSettings  = 8  // count, then for each setting that was ever set: name, number or text
 	secWall      = 9  // wall-clock offset; precedes all databases
 	secPending   = 10 // incomplete chunked proposals (see sections.go)
 	secScripts   = 11 // script cache (see sections.go)

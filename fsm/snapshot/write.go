@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -231,8 +232,11 @@ func (c *chunkWriter) settings(s *Frozen) {
 	c.begin(secSettings)
 	c.uvarint(uint64(len(values)))
 	for _, v := range values {
-		put(c, v.Name)
-		c.varint(v.N)
+		if put(c, v.Name); system.IsText(v.Name) {
+			put(c, v.Text)
+		} else {
+			c.varint(v.N)
+		}
 	}
 	c.end()
 }

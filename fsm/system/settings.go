@@ -12,7 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
-// Setting declares a numeric parameter, such as an encoding threshold, that affects the replicated
+// Setting declares a parameter, such as an encoding threshold, that affects the replicated
 // state and must therefore be cluster-wide. If Redis has the same setting, the name, range and
 // default match Redis's.
 type Setting struct {
@@ -22,7 +22,8 @@ type Setting struct {
 	Max          int64
 	Choices      []string // for an enumeration, the name of each value from 0 to Max
 	Bytes        bool     // a size in bytes, which may be given with a unit
-	Fraction     bool     // a positive float64, stored as its bits, which have the same order
+	Fraction     bool     // a float64 that is not negative, stored as its bits, which have the same order
+	Text         bool     // the value is a text, which its user parses; the default is empty
 	Hidden       bool     // not exposed by CONFIG
 	From         uint64   // cluster version that added it; 0 means feature.Settings
 	// If MaxFrom is not 0, cluster versions below it accept values only up to FormerMax.
@@ -120,6 +121,13 @@ var settings = [...]Setting{
 	{Name: "stream-node-max-bytes", Default: 4096, Max: math.MaxInt64, Bytes: true},
 	{Name: "stream-node-max-entries", Default: 100, Max: math.MaxInt64},
 	{Name: TransactionMaxSteps, Default: defaultTransactionSteps, Min: 1, Max: 100_000_000_000, From: feature.AtomicLimits},
+	{Name: "ts-chunk-size-bytes", Default: 4096, Min: 48, Max: 1 << 20, From: feature.TimeSeries},
+	{Name: "ts-compaction-policy", Text: true, From: feature.TimeSeries},
+	{Name: "ts-duplicate-policy", Max: 5, Choices: []string{"block", "last", "first", "min", "max", "sum"}, From: feature.TimeSeries},
+	{Name: "ts-encoding", Max: 1, Choices: []string{"compressed", "uncompressed"}, From: feature.TimeSeries},
+	{Name: "ts-ignore-max-time-diff", Max: math.MaxInt64, From: feature.TimeSeries},
+	{Name: "ts-ignore-max-val-diff", Max: FractionBits(math.MaxFloat64), Fraction: true, From: feature.TimeSeries},
+	{Name: "ts-retention-policy", Max: math.MaxInt64, From: feature.TimeSeries},
 	{Name: "zset-max-listpack-entries", Alias: "zset-max-ziplist-entries", Default: 128, Max: math.MaxInt64},
 	{Name: "zset-max-listpack-value", Alias: "zset-max-ziplist-value", Default: 64, Max: math.MaxInt64, Bytes: true},
 }
@@ -147,6 +155,34 @@ func settingMinVersion(name string) uint64 {
 type Value struct {
 	Name string
 	N    int64
+	Text string `json:",omitempty"` // replaces N if the setting is a text
+}
+
+// MaxSettingText is the longest value of a text setting, in bytes.
+const MaxSettingText = 4096
+
+// IsText reports whether the named setting is a text.
+func IsText(name string) bool {
+	i, ok := findSetting(name)
+	return ok && settings[i].Text
+}
+
+// Word returns the value as the log and backups store it.
+func (v Value) Word() string {
+	if IsText(v.Name) {
+		return v.Text
+	}
+	return strconv.FormatInt(v.N, 10)
+}
+
+// ParseValue is the inverse of Value.Word. It does not check the range.
+func ParseValue(name, word string) (v Value, err error) {
+	if v.Name = name; IsText(name) {
+		v.Text = word
+	} else {
+		v.N, err = strconv.ParseInt(word, 10, 64)
+	}
+	return v, err
 }
 
 // rangeMinVersion returns the cluster version that widened the setting's range to include v, or 0.
@@ -169,7 +205,23 @@ func (s *State) Setting(name string) int64 {
 	return settings[i].Default
 }
 
-// Override returns a setting's value if it was set explicitly.
+// Value is Setting for a setting of any kind. It also reports whether the value was set explicitly.
+func (s *State) Value(name string) (_ Value, set bool) {
+	for _, v := range s.Overrides() {
+		if v.Name == name {
+			return v, true
+		}
+	}
+	return Value{Name: name, N: s.Setting(name)}, false
+}
+
+// SettingText returns the value of a text setting.
+func (s *State) SettingText(name string) string {
+	v, _ := s.Value(name)
+	return v.Text
+}
+
+// Override returns a numeric setting's value if it was set explicitly.
 func (s *State) Override(name string) (n int64, ok bool) {
 	for _, v := range s.Overrides() {
 		if v.Name == name {
@@ -234,6 +286,8 @@ func (v *Value) check() error {
 		return fmt.Errorf("unknown setting %q", v.Name)
 	case v.N < settings[i].Min || v.N > settings[i].Max:
 		return fmt.Errorf("setting %s cannot be %d", v.Name, v.N)
+	case len(v.Text) > MaxSettingText:
+		return fmt.Errorf("setting %s is limited to %d bytes", v.Name, MaxSettingText)
 	}
 	return nil
 }
@@ -245,7 +299,7 @@ const cmdSettingsSet = "SETTINGS-SET"
 func SettingsSet(values ...Value) entry.Command {
 	words := []string{cmdSettingsSet}
 	for _, v := range values {
-		words = append(words, v.Name, strconv.FormatInt(v.N, 10))
+		words = append(words, v.Name, v.Word())
 	}
 	return command(words...)
 }
@@ -266,11 +320,10 @@ func (s *State) setSettings(words []string) (*State, error) {
 	}
 	var values []Value
 	for i := 0; i < len(words); i += 2 {
-		n, err := strconv.ParseInt(words[i+1], 10, 64)
+		v, err := ParseValue(words[i], words[i+1])
 		if err != nil {
 			return s, fmt.Errorf("setting %q cannot be %q", words[i], words[i+1])
 		}
-		v := Value{words[i], n}
 		if err := v.check(); err != nil {
 			return s, err
 		}

@@ -17,19 +17,19 @@ func TestSettings(t *testing.T) {
 	if got := none.Setting("hash-max-listpack-entries"); got != 512 {
 		t.Errorf("without a state: %d", got)
 	}
-	s, err := none.Apply(SettingsSet(Value{"zset-max-listpack-value", 7}, Value{"hash-max-listpack-entries", 3}).Args)
+	s, err := none.Apply(SettingsSet(Value{Name: "zset-max-listpack-value", N: 7}, Value{Name: "hash-max-listpack-entries", N: 3}).Args)
 	if err != nil {
 		t.Fatal(err)
 	}
 	before := s.Overrides()
-	next, err := s.Apply(SettingsSet(Value{"hash-max-listpack-entries", 4}, Value{"list-max-listpack-size", -5}).Args)
+	next, err := s.Apply(SettingsSet(Value{Name: "hash-max-listpack-entries", N: 4}, Value{Name: "list-max-listpack-size", N: -5}).Args)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := []Value{{"hash-max-listpack-entries", 3}, {"zset-max-listpack-value", 7}}; !slices.Equal(before, want) {
+	if want := []Value{{Name: "hash-max-listpack-entries", N: 3}, {Name: "zset-max-listpack-value", N: 7}}; !slices.Equal(before, want) {
 		t.Errorf("the old state has %v, want %v", before, want)
 	}
-	if want := []Value{{"hash-max-listpack-entries", 4}, {"list-max-listpack-size", -5}, {"zset-max-listpack-value", 7}}; !slices.Equal(next.Overrides(), want) {
+	if want := []Value{{Name: "hash-max-listpack-entries", N: 4}, {Name: "list-max-listpack-size", N: -5}, {Name: "zset-max-listpack-value", N: 7}}; !slices.Equal(next.Overrides(), want) {
 		t.Errorf("got %v, want %v", next.Overrides(), want)
 	}
 	if got := next.Setting("hash-max-listpack-entries"); got != 4 {
@@ -41,13 +41,13 @@ func TestSettings(t *testing.T) {
 }
 
 func TestSettingsRefused(t *testing.T) {
-	s, err := (&State{clusterID: "c", version: feature.Settings}).Apply(SettingsSet(Value{"hash-max-listpack-value", 5}).Args)
+	s, err := (&State{clusterID: "c", version: feature.Settings}).Apply(SettingsSet(Value{Name: "hash-max-listpack-value", N: 5}).Args)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]entry.Command{
-		"unknown": SettingsSet(Value{"hash-max-listpack-entries", 1}, Value{"nosuch", 1}), "alias": SettingsSet(Value{"hash-max-ziplist-entries", 1}),
-		"too small": SettingsSet(Value{"hash-max-listpack-entries", -1}), "too large": SettingsSet(Value{"list-max-listpack-size", 1 << 40}),
+		"unknown": SettingsSet(Value{Name: "hash-max-listpack-entries", N: 1}, Value{Name: "nosuch", N: 1}), "alias": SettingsSet(Value{Name: "hash-max-ziplist-entries", N: 1}),
+		"too small": SettingsSet(Value{Name: "hash-max-listpack-entries", N: -1}), "too large": SettingsSet(Value{Name: "list-max-listpack-size", N: 1 << 40}),
 		"no number": command(cmdSettingsSet, "hash-max-listpack-entries", "x"), "half a pair": command(cmdSettingsSet, "hash-max-listpack-entries"),
 		"nothing": command(cmdSettingsSet),
 	} {
@@ -55,7 +55,7 @@ func TestSettingsRefused(t *testing.T) {
 			t.Errorf("%s: error %v, state changed %v", name, err, next != s)
 		}
 	}
-	for _, bad := range [][]Value{{{"nosuch", 1}}, {{"hash-max-listpack-entries", -1}}, {{"hash-max-listpack-entries", 1}, {"hash-max-listpack-entries", 2}}} {
+	for _, bad := range [][]Value{{{Name: "nosuch", N: 1}}, {{Name: "hash-max-listpack-entries", N: -1}}, {{Name: "hash-max-listpack-entries", N: 1}, {Name: "hash-max-listpack-entries", N: 2}}} {
 		if _, err := s.WithSettings(bad); err == nil {
 			t.Errorf("%v came out of a snapshot", bad)
 		}
@@ -65,7 +65,7 @@ func TestSettingsRefused(t *testing.T) {
 // Older binaries reject settings, so this one must too at their cluster version.
 func TestSettingsNeedTheirVersion(t *testing.T) {
 	s := &State{clusterID: "c", version: feature.Settings - 1}
-	c := SettingsSet(Value{"hash-max-listpack-entries", 1})
+	c := SettingsSet(Value{Name: "hash-max-listpack-entries", N: 1})
 	if s.CheckSupported(c.Args) == nil {
 		t.Error("CheckSupported accepted the command")
 	}
@@ -80,7 +80,7 @@ func TestSettingsNeedTheirVersion(t *testing.T) {
 // A setting added in a later version is unknown below that version.
 func TestSettingOfLaterVersion(t *testing.T) {
 	old := &State{clusterID: "c", version: feature.Eviction - 1}
-	c := SettingsSet(Value{"hash-max-listpack-entries", 1}, Value{MaxMemoryPolicy, 4})
+	c := SettingsSet(Value{Name: "hash-max-listpack-entries", N: 1}, Value{Name: MaxMemoryPolicy, N: 4})
 	if old.CheckSupported(c.Args) == nil {
 		t.Error("CheckSupported accepted the command")
 	}
@@ -100,7 +100,7 @@ func TestSettingOfLaterVersion(t *testing.T) {
 func TestPolicyOfLaterVersion(t *testing.T) {
 	old := &State{clusterID: "c", version: feature.EvictByModification - 1}
 	for n, want := range map[int64]string{8: "setting maxmemory-policy cannot be 8", 9: "setting maxmemory-policy cannot be 9"} {
-		c := SettingsSet(Value{MaxMemoryPolicy, n})
+		c := SettingsSet(Value{Name: MaxMemoryPolicy, N: n})
 		if next, err := old.Apply(c.Args); err == nil || err.Error() != want || next != old || old.CheckSupported(c.Args) == nil {
 			t.Errorf("%s: got %v, want %q", Policies[n], err, want)
 		}

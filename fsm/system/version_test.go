@@ -128,7 +128,7 @@ func TestReplaceSettingsChecksTheVersion(t *testing.T) {
 		from := max(settingMinVersion(setting.Name), setting.MaxFrom)
 		for _, version := range []uint64{from - 1, from} {
 			s := apply(t, nil, ClusterInit("u"), ClusterVersion(version))
-			if _, err := s.ReplaceSettings([]Value{{setting.Name, setting.Max}}); (err == nil) != (version == from) {
+			if _, err := s.ReplaceSettings([]Value{{Name: setting.Name, N: setting.Max}}); (err == nil) != (version == from) {
 				t.Errorf("%s at version %d: got error %v", setting.Name, version, err)
 			}
 		}

@@ -13,23 +13,20 @@ import (
 
 // sharedParameter returns the parameter for a cluster-wide setting, without a name.
 func sharedParameter(d *settings.Setting, h settingHook) parameter {
-	encode := h.encode
-	if encode == nil {
-		encode = func(value string) (int64, error) {
-			canonical, err := d.Parse(value)
-			return d.Encode(canonical), err
-		}
-	}
 	p := parameter{
 		get: func(s caller) string {
 			if d.HasNodeValue() {
 				return s.shared.Settings.Get(d)
 			}
-			return d.Decode(s.shared.Machine.Setting(d.Name))
+			return d.Format(s.shared.Machine.SettingValue(d.Name))
 		},
 		parseShared: func(value string) (system.Value, error) {
-			n, err := encode(value)
-			return system.Value{Name: d.Name, N: n}, err
+			if h.encode != nil {
+				n, err := h.encode(value)
+				return system.Value{Name: d.Name, N: n}, err
+			}
+			canonical, err := d.Parse(value)
+			return d.Logged(canonical), err
 		},
 	}
 	if d.Since == feature.ClusterMemory { // earlier versions had these as node settings
@@ -85,7 +82,7 @@ func (s caller) catchUp() {
 // changeSettings replicates cluster-wide settings. It returns once this node has applied them.
 func (s caller) changeSettings(values []system.Value) error {
 	values = slices.DeleteFunc(values, func(v system.Value) bool {
-		return s.shared.Machine.CheckSupported(system.SettingsSet(v).Args) != nil && s.shared.Machine.Setting(v.Name) == v.N // skip an unchanged setting that the cluster version does not support yet
+		return s.shared.Machine.CheckSupported(system.SettingsSet(v).Args) != nil && s.shared.Machine.SettingValue(v.Name) == v // skip an unchanged setting that the cluster version does not support yet
 	})
 	if len(values) == 0 {
 		return nil
@@ -102,7 +99,7 @@ func (s caller) changeSettings(values []system.Value) error {
 	}
 	// If this node became leader in the meantime, it may not have applied the change yet.
 	for _, v := range values {
-		if s.shared.Machine.Setting(v.Name) == v.N {
+		if s.shared.Machine.SettingValue(v.Name) == v {
 			continue
 		}
 		if _, err := s.shared.Replicator.FollowerBarrier(s.Context()); err != nil {

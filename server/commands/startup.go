@@ -58,5 +58,5 @@ func ClusterText(v system.Value) string {
 	if v.Name == system.NotifyKeyspaceEvents {
 		return fsm.Class(v.N).String()
 	}
-	return settings.Find(v.Name).Decode(v.N)
+	return settings.Find(v.Name).Format(v)
 }

@@ -68,7 +68,7 @@ func (x *Exports) SendFile(ctx context.Context, w io.Writer, c *Client, aux func
 		c.Log.Warn("only Redis 7.4 and later can load this RDB file, because it contains hash field TTLs", "hashes", n)
 	}
 	if n := file.ModuleKeys(); n > 0 && d.target == (rdbfile.Target{}) {
-		c.Log.Warn("only a server with modules, such as Redis 8, can load this RDB file, because it contains JSON documents or probabilistic types", "keys", n)
+		c.Log.Warn("only a server with modules, such as Redis 8, can load this RDB file, because it contains JSON documents, time series or probabilistic types", "keys", n)
 	}
 	if n := file.EdgeStreams(); n > 0 && d.target.HasOldListpacks() {
 		c.Log.Warn("RDB file is incompatible with Redis 8.8 and Valkey 9.1, which changed the encoding of stream values; see export-target", "streams", n)

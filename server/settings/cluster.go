@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/fsm/types/timeseries/config"
 )
 
 // withCluster returns list with all cluster-wide settings. A row that list already has for one adds
@@ -23,7 +24,8 @@ func withCluster(list []*Setting) []*Setting {
 		d.Scope, d.Alias, d.Since = Cluster, logged.Alias, logged.From
 		if d.Kind == 0 {
 			d.Type = loggedType(logged)
-			d.Default = d.Decode(logged.Default)
+			d.parse = seriesParsers[d.Name]
+			d.Default = d.Format(system.Value{Name: d.Name, N: logged.Default})
 		}
 		if d.Flag != nil && !d.HasNodeValue() {
 			d.Flag.NoDefault = true
@@ -36,6 +38,8 @@ func loggedType(s system.Setting) Type {
 	switch {
 	case s.Choices != nil:
 		return oneOf(s.Choices...)
+	case s.Text:
+		return text
 	case s.Fraction:
 		return Type{Kind: Fraction, Min: s.Min, Max: s.Max}
 	case s.Bytes:
@@ -47,6 +51,22 @@ func loggedType(s system.Setting) Type {
 // HasNodeValue reports whether a node uses a value of its own for a cluster-wide setting until the
 // cluster has one. Otherwise a node proposes its configured value to the cluster.
 func (d *Setting) HasNodeValue() bool { return d.field != nil }
+
+// Logged converts a canonical value of a cluster-wide setting to the form that the log stores.
+func (d *Setting) Logged(canonical string) system.Value {
+	if system.IsText(d.Name) {
+		return system.Value{Name: d.Name, Text: canonical}
+	}
+	return system.Value{Name: d.Name, N: d.Encode(canonical)}
+}
+
+// Format is the inverse of Logged.
+func (d *Setting) Format(v system.Value) string {
+	if system.IsText(d.Name) {
+		return v.Text
+	}
+	return d.Decode(v.N)
+}
 
 // Encode converts a canonical number or choice to the integer that the log stores.
 func (t Type) Encode(canonical string) int64 {
@@ -67,7 +87,11 @@ func (t Type) Decode(n int64) string {
 	case Enum:
 		return t.Choices[n]
 	case Fraction:
-		return strconv.FormatFloat(math.Float64frombits(uint64(n)), 'g', -1, 64)
+		f := math.Float64frombits(uint64(n))
+		if t.Min == 0 {
+			return config.FormatDistance(f)
+		}
+		return strconv.FormatFloat(f, 'g', -1, 64)
 	}
 	return strconv.FormatInt(n, 10)
 }

@@ -63,6 +63,7 @@ var laterInert = []*Setting{
 	{Name: "replica-full-sync-buffer-limit", Default: "0", Type: size(0), Why: whyRaftLog},
 	{Name: "slot-migration-max-failover-repl-bytes", Default: "0", Type: custom(sizeOrUnlimited), Why: whyMoves},
 	{Name: "tls-auto-reload-interval", Default: "0", Type: number(0, math.MaxInt32), Why: "changed certificate files are always reloaded"},
+	{Name: "ts-num-threads", Default: "3", Type: number(1, 16), Why: "queries across groups need no threads of their own"},
 	{Name: "use-exit-on-panic", Default: "no", Type: yesNo},
 	{Name: "vset-force-single-threaded-execution", Default: "no", Type: yesNo},
 	{Name: "watchdog-period", Default: "0", Type: number(0, math.MaxInt32)},
@@ -79,6 +80,7 @@ var laterConstants = []*Setting{
 	{Name: "rdma-completion-vector", Default: "-1"},
 	{Name: "rdma-rx-size", Default: "1048576"},
 	{Name: "repl-mptcp", Default: "no"},
+	{Name: "ts-libmr-protocol", Default: "INTERNAL"},
 }
 
 // slotStats parses cluster-slot-stats-enabled, which is a list of words.

@@ -34,7 +34,7 @@ const (
 	Size          // a number of bytes, with an optional unit
 	Bool          // yes or no
 	Enum          // one of Choices
-	Fraction      // a number between 0 and 1, which is lowered to Max
+	Fraction      // a number between 0 and 1, which is lowered to Max; if Min is 0, any number from 0 on
 )
 
 var (

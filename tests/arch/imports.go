@@ -36,7 +36,7 @@ type rule struct {
 }
 
 // shared lists the packages that any package may import.
-var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/search/schema", "fsm/search/schema/expr", "fsm/shard", "fsm/wire"}
+var shared = []string{"resp/decimal", "resp/bigcopy", "fsm/feature", "fsm/search/schema", "fsm/search/schema/expr", "fsm/shard", "fsm/types/timeseries/config", "fsm/wire"}
 
 // sharedOutsideFSM lists the packages that any package above the state machine may import.
 var sharedOutsideFSM = []string{"cluster/sys/sleep", "cluster/keyring"}
@@ -84,7 +84,8 @@ var rules = []rule{
 	{"fsm/types", []string{"fsm/datatype", "fsm/types/*", "resp/spec"}},
 	{"fsm/types/zset", with(handlers, "fsm/internal/base/dict", "fsm/types/set")},
 	{"fsm/types/json", with(handlers, "fsm/internal/base/dict", "fsm/document", "fsm/document/jsonpath", "fsm/libm")},
-	{"fsm/types/timeseries", with(handlers, "fsm/internal/base/dict", "fsm/types/timeseries/*")},
+	{"fsm/types/timeseries", with(handlers, "fsm/internal/base/dict", "fsm/system", "fsm/types/timeseries/*")},
+	{"fsm/types/timeseries/config", []string{"fsm/types/timeseries/aggregate"}},
 	{"fsm/types/timeseries/aggregate", []string{"fsm/types/timeseries/gorilla"}},
 	{"fsm/types/timeseries/gorilla", nil},
 	{"fsm/generic", with(handlers, "fsm/permission", "fsm/search/ddl", "fsm/script", "fsm/types/hash", "fsm/types/list", "fsm/types/set", "fsm/types/zset")}, // for SORT
@@ -220,7 +221,7 @@ var rules = []rule{
 	{"cmd/internal/importer/precheck", []string{"fsm/types", "cmd/internal/importer", "cmd/internal/importer/translate", "cmd/internal/client", "cmd/internal/progress", "fsm", "fsm/rdb", "fsm/system", "resp", "resp/spec", "server", "cmd/internal/config", "server/settings", "fsm/script"}},
 	{"cmd/internal/importer/translate", []string{"fsm", "fsm/types", "resp", "resp/spec"}},
 	{"cmd/internal/importer/verify", []string{"fsm/types/timeseries", "cmd/internal/importer/translate", "cmd/internal/client", "fsm", "fsm/importstep", "fsm/rdb", "resp", "resp/spec"}},
-	{"cmd/internal/importer", []string{"cluster/sys/tempfile", "cmd/internal/importer/verify", "server/backup/agefile", "cluster/api", "server/observe/diagnosis", "cmd/internal/importer/aof", "cmd/internal/importer/translate", "cmd/internal/progress", "cmd/internal/client", "fsm", "fsm/types", "fsm/generic", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/importstep", "resp"}},
+	{"cmd/internal/importer", []string{"fsm/types/timeseries", "resp/spec", "server/settings", "cluster/sys/tempfile", "cmd/internal/importer/verify", "server/backup/agefile", "cluster/api", "server/observe/diagnosis", "cmd/internal/importer/aof", "cmd/internal/importer/translate", "cmd/internal/progress", "cmd/internal/client", "fsm", "fsm/types", "fsm/generic", "fsm/entry", "fsm/rdb", "fsm/system", "fsm/importstep", "resp"}},
 	{"cmd/internal/progress", nil},
 	{"cmd/internal/scratch", []string{"cluster/coldstore", "cluster/sys/statfs", "cluster/sys/tempfile", "fsm"}},
 	{"server/memory/gctune", []string{"cluster/sys/maxprocs", "cluster/sys/ticker"}},
@@ -260,7 +261,7 @@ var rules = []rule{
 	{"tests/security", []string{"tests/**", "fsm/system", "server/observe/auditlog"}},
 	{"tests/regions", []string{"tests/**", "resp"}},
 	{"tests/compat/documents", []string{"tests/**", "resp"}},
-	{"tests/compat/timeseries", []string{"tests/**", "fsm/rdb", "fsm/rdb/rdbfile"}},
+	{"tests/compat/timeseries", []string{"server/settings", "tests/**", "fsm/rdb", "fsm/rdb/rdbfile"}},
 	{"tests/compat/sketches", []string{"tests/**"}},
 	{"tests/compat/forward", []string{"tests/**", "resp"}},
 	{"tests/support/keys", []string{"cluster/keyring"}},

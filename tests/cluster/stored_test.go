@@ -93,11 +93,16 @@ var (
 		"JSON.SET large $ [9223372036854775808,1,2,3]", "JSON.NUMINCRBY large $[0] 1",
 		"FT.CREATE sites PREFIX 1 site: LANGUAGE chinese SCHEMA owner TEXT PHONETIC dm:en about TEXT area GEOSHAPE FLAT",
 		"HSET site:1 owner John about 我们去公园散步 area POINT(2␣3)",
+		"CONFIG SET ts-compaction-policy avg:10m:1d;twa:20m:0:5m ts-duplicate-policy sum ts-ignore-max-val-diff 0.5",
+		"TS.ADD {m}kwh 1 1.5 CHUNK_SIZE 48 LABELS site north", "TS.CREATE {m}raw ENCODING UNCOMPRESSED CHUNK_SIZE 48 RETENTION 100 LABELS site south",
+		"TS.MADD {m}kwh 3 0.1 {m}kwh 12 0.7 {m}kwh 14 nan {m}kwh 27 3.3 {m}kwh 31 1e9 {m}kwh 38 0.3 {m}kwh 44 2.9 {m}kwh 46 7",
+		"TS.MADD {m}raw 1 1 {m}raw 2 2 {m}raw 3 3 {m}raw 4 4 {m}raw 5 5",
 	}}
 	// loggedAt14 is like loggedAt13.
 	loggedAt14 = []string{
 		"FT.SUGADD phrases raft 1 INCR", "FT.SUGDEL phrases river", "JSON.DEL large $[?(@␣in␣[1,3])]", "JSON.NUMINCRBY large $[0] 1",
 		"FT.ALTER sites SCHEMA ADD region GEOSHAPE", "BF.ADD later a",
+		"TS.ADD {m}kwh 3 2", "TS.INCRBY {m}kwh 1 TIMESTAMP 52", "TS.DEL {m}raw 2 3", "CONFIG SET ts-compaction-policy max:1s:0", "TS.ADD {m}new 1 1",
 	}
 	// loggedAt13 follow the last snapshot, so the log has them.
 	loggedAt13 = []string{
@@ -133,6 +138,8 @@ var (
 	}, 14: {
 		"SELECT 0", "FT.SUGGET phrases r WITHSCORES WITHPAYLOADS", "JSON.GET large",
 		"CONFIG GET bf-error-rate", "BF.INFO configured CAPACITY", "BF.INFO later CAPACITY", "CF.COUNT buckets a",
+		"CONFIG GET ts-compaction-policy", "CONFIG GET ts-ignore-max-val-diff", "TS.MRANGE - + LATEST WITHLABELS FILTER site=(north,south)",
+		"TS.GET {m}new_MAX_1000 LATEST",
 		"FT.SEARCH sites 'jon 公园' NOCONTENT",
 		"FT.SEARCH sites '@area:[WITHIN $p]' NOCONTENT DIALECT 2 PARAMS 2 p 'POLYGON((0 0, 0 9, 9 9, 9 0, 0 0))'",
 	}}

@@ -76,6 +76,8 @@ func (d *dialect) answer(c net.Conn, line string) string {
 		return "-ERR closed\r\n"
 	case words[0] == "INFO":
 		return bulk(fmt.Sprintf("# Server\r\nredis_version:7.4.0\r\nrole:master\r\ncluster_enabled:0\r\nmaster_replid:id\r\nmaster_repl_offset:%d\r\n", len(d.stream)))
+	case line == "CONFIG GET ts-*":
+		return ""
 	case strings.HasPrefix(line, "CONFIG GET"):
 		return "*2\r\n" + bulk(words[2]) + bulk(d.fence)
 	case strings.HasPrefix(line, "CONFIG SET min-replicas-to-write"):

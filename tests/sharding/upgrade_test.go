@@ -125,6 +125,8 @@ func TestRequestsThatNeedFinalizing(t *testing.T) {
 			var value any = s.Max
 			if s.Choices != nil {
 				value = s.Choices[s.Max]
+			} else if s.Text {
+				value = "avg:1h:0"
 			} else if s.Fraction {
 				value = 0.125
 			} else if s.Max == s.Default { // keeping the default needs no version

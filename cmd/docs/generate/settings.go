@@ -71,6 +71,9 @@ func valuesText(d *settings.Setting) string {
 	case settings.Size:
 		format, noun = sizeText, "size, "
 	case settings.Fraction:
+		if d.Min == 0 {
+			return "at least 0"
+		}
 		return "above 0, up to " + d.Decode(d.Max)
 	case settings.Seconds:
 		noun = "seconds, "

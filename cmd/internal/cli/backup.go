@@ -281,7 +281,7 @@ func printBackupSummary(env environment, cfg *config.Backup, sum backup.Summary,
 		fmt.Fprintf(env.stderr, "%s of the backup's streams use XADD IDMP or XNACK, so only RaftKV and Redis 8.8 or later can load the file; see --for.\n", progress.Count(sum.RefStreams))
 	}
 	if sum.ModuleKeys > 0 && cfg.For == "" {
-		fmt.Fprintf(env.stderr, "JSON or a probabilistic type is used by %s of the backup's keys, so only RaftKV and servers with these modules, such as Redis 8, can load the file.\n",
+		fmt.Fprintf(env.stderr, "JSON, a time series or a probabilistic type is used by %s of the backup's keys, so only RaftKV and servers with these modules, such as Redis 8, can load the file.\n",
 			progress.Count(sum.ModuleKeys))
 	}
 	if sum.TimedHashes > 0 && sum.RefStreams == 0 && cfg.For == "" {

@@ -75,7 +75,7 @@ func samplesIn(t *testing.T, dir string) map[*settings.Setting]sample {
 func otherValue(d *settings.Setting) string {
 	standard, _ := d.Parse(d.Default)
 	n, _ := strconv.ParseInt(standard, 10, 64)
-	for _, value := range slices.Concat(d.Choices, strings.Fields(fmt.Sprint(n/2, n+1000, n+1, 0.125))) {
+	for _, value := range slices.Concat(d.Choices, strings.Fields(fmt.Sprint(n/2, n+1000, n+1, 0.125, " avg:1h:0d"))) {
 		if canonical, err := d.Parse(value); err == nil && canonical != standard {
 			return value
 		}

@@ -104,6 +104,7 @@ func TestSettings(t *testing.T) {
 		"VALKEY_PASSWORD=p, VALKEY_EXTRA_FLAGS=--hz 5, args --hz 5":                                  "requirepass [p]; hz [5]; args []",
 		"file /redis-stack.conf, REDIS_ARGS=--dir /db":                                               "include [/redis-stack.conf]; dir [/data]; daemonize [no]; dir [/db]",
 		"REDISEARCH_ARGS=timeout 5 MAXSEARCHRESULTS 7":                                               "loadmodule [/opt/redis-stack/lib/redisearch.so]; search-timeout [5]; search-max-search-results [7]",
+		"REDISTIMESERIES_ARGS=retention_policy 5 DUPLICATE_POLICY last":                              "ts-retention-policy [5]; ts-duplicate-policy [last]",
 		"DROP_IN_STYLE=redis-stack-server, REDIS_ARGS=--hz 5, args /my.conf --hz 6":                  "include [/my.conf]; dir [/data]; !hz [5]; args [--hz 6]; REDIS_ARGS is ignored",
 		"mount /var/lib/redis, file /etc/redis.conf":                                                 "protected-mode [yes]; include [/etc/redis.conf]; uid 999",
 		"file /bitnami/redis/data/dump.rdb, args --dir /bitnami/redis/data":                          "uid 1234",

@@ -24,6 +24,7 @@ type converter struct {
 	out *reporter
 	// offline is true if commands bypass the Raft log, so that its entry size limit does not apply.
 	offline bool
+	sharded bool // the destination has several groups
 	support
 	scratchDir string // see Load.ScratchDir
 	// skipped counts the keys and commands that could not be imported.
@@ -88,6 +89,9 @@ func (c *converter) accept(r *rdb.Record) bool {
 	}
 	if r.Kind == rdb.Stream && r.Part == rdb.Whole {
 		c.warnWrongLength(r)
+	}
+	if c.sharded && isSeries(r) {
+		c.checkRules(r)
 	}
 	return true
 }

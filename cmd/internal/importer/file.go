@@ -97,7 +97,7 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 			return fmt.Errorf("%s: %w; nothing was changed", name, err)
 		}
 		defer done()
-		in = rewound
+		in, l.conv.sharded = rewound, l.conv.sharded || l.targets.sharded() // a dry run's router leads elsewhere
 	}
 	buffered := bufio.NewReaderSize(in, fileBuffer)
 	if l.Flush && l.targets.sharded() && holdsOneGroup(buffered) {
@@ -175,6 +175,7 @@ func (l *Load) connect(ctx context.Context, name string) (err error) {
 	}
 	l.w, err = newRouter(ctx, to, l.out, name[:min(len(name), system.MaxImportText)])
 	l.w.beginKeys(sortWindow())
+	l.conv.sharded = err == nil && l.w.sharded()
 	return err
 }
 

@@ -218,6 +218,7 @@ func (l *Live) replicate(ctx context.Context, s *source) error {
 	if err != nil {
 		return err
 	}
+	l.adoptSeriesSettings(following, s)
 	g := &replicaGroup{Live: l, source: s, statusLog: rate.Sometimes{Interval: logInterval}}
 	var running sync.WaitGroup
 	for i, w := range routers {

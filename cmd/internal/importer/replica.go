@@ -174,7 +174,7 @@ func (r *replica) follow(ctx context.Context) error {
 	r.acks.received.Store(at.offset)
 	r.acks.requested.Store(0)
 	acks.Go(func() { r.acks.run(acking, c, func() int64 { return r.stored(at.id) }) })
-	conv := &converter{out: r.out, support: r.support, db: at.db, skipped: at.skipped}
+	conv := &converter{out: r.out, support: r.support, sharded: r.w.sharded(), db: at.db, skipped: at.skipped}
 	if full {
 		r.comparison.restart(ctx)
 		err = r.load(c, m, conv)

@@ -28,7 +28,7 @@ func (l *Live) scan(ctx context.Context, s *source) error {
 	defer disconnectAll(routers)
 	for n := 1; ctx.Err() == nil; n++ {
 		start := time.Now()
-		p := &scanPass{Live: l, w: routers[0], conv: converter{out: l.out, support: l.support}}
+		p := &scanPass{Live: l, w: routers[0], conv: converter{out: l.out, support: l.support, sharded: routers[0].sharded()}}
 		if s, err = p.connect(ctx, s); err == nil && l.CutOver {
 			err = p.cutOver(ctx)
 		} else if err == nil {

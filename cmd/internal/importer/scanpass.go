@@ -28,6 +28,7 @@ type scanPass struct {
 	version                int // RDB version of the source's payloads; 0 until the first is read
 	// hiddenFunctions is the reply to FUNCTION DUMP from a server that should know the command, but does not.
 	hiddenFunctions error
+	series          [][]byte // the time series of the current batch
 }
 
 const (
@@ -180,6 +181,9 @@ func (p *scanPass) copyDatabase(ctx context.Context, c *client.Conn, db int) err
 			if err := p.copyKeys(c, db, batch); err != nil {
 				return err
 			}
+			if err := p.checkDroppedRules(c, db); err != nil {
+				return err
+			}
 		}
 		sent, _ := p.w.keyCounts()
 		p.out.progress(func(l *progress.Line) { l.Show(sent, p.bytes, 0) })
@@ -190,6 +194,7 @@ func (p *scanPass) copyDatabase(ctx context.Context, c *client.Conn, db int) err
 // copyKeys copies keys with DUMP and PTTL. It reads all replies even after an error reply, to keep
 // the connection in sync.
 func (p *scanPass) copyKeys(c *client.Conn, db int, keys []resp.Value) (first error) {
+	p.series = nil
 	for _, key := range keys {
 		c.Send([]byte("DUMP"), key.Str)
 		c.Send([]byte("PTTL"), key.Str)
@@ -223,6 +228,9 @@ func (p *scanPass) copyKey(db int, key, payload []byte, ttl int64) error {
 	}
 	if r.DB, r.Key = db, key; !p.conv.accept(r) {
 		return nil
+	}
+	if isSeries(r) {
+		p.series = append(p.series, key)
 	}
 	p.bytes += int64(len(key) + len(payload))
 	return p.w.putKey(importstep.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, ttl, 10), r.Value, wordReplace}})

@@ -27,7 +27,7 @@ type refusal struct {
 var refused = map[string]refusal{
 	"replicaof": {"a node cannot follow another server, and would accept writes of its own: " +
 		"use join to add it to a cluster, or raftkv import to copy a Redis server", []string{"no one"}},
-	"loadmodule": {why: "modules are not supported, apart from the built-in JSON, Bloom, search and time series modules without arguments, " +
+	"loadmodule": {why: "modules are not supported, apart from the built-in time series module, and the JSON, Bloom and search modules without arguments, " +
 		"so the module's commands would fail or behave differently: remove the directive if the application does not depend on it"},
 	"sentinel": {why: "RaftKV does not monitor other servers: nodes fail over by themselves, and answer Sentinel clients on sentinel-addr"},
 	"min-replicas-to-write": {"a write always waits for a majority of the nodes, whatever their number: " +
@@ -38,6 +38,8 @@ var refused = map[string]refusal{
 // Valkey name them. rediscompat only reports a version.
 var builtInModules = strings.Fields(`
 	rejson.so librejson.so libjson.so redisbloom.so libvalkey_bloom.so redisearch.so libsearch.so redistimeseries.so rediscompat.so`)
+
+const seriesModule = "redistimeseries.so"
 
 // loadsBuiltIn reports whether d only loads a built-in module with its default options.
 func (d Directive) loadsBuiltIn() bool {

@@ -137,6 +137,7 @@ func TestErrors(t *testing.T) {
 		"rename-command GET":                      "wrong number of arguments",
 		"dbfilename a/b.rdb":                      "without a directory",
 		"slaveof 10.0.0.1 6379":                   "replicaof: a node cannot follow another server",
+		"loadmodule redistimeseries.so OTHER 1":   "is not supported",
 		"loadmodule x.so":                         "modules are not supported",
 		"loadmodule /lib/redisgraph.so":           "modules are not supported",
 		"loadmodule redisbloom.so ERROR_RATE 0.1": "without arguments",

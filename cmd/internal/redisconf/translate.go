@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	series "github.com/raftkv/raftkv/fsm/types/timeseries/config"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -155,6 +156,9 @@ var sizeUnits = strings.Fields("b k kb ki kib m mb mi mib g gb gi gib t tb ti ti
 
 // add handles a directive that is not one of RaftKV's own settings.
 func (c *Config) add(d Directive) error {
+	if d.Name == "loadmodule" && len(d.Args) > 1 && path.Base(d.Args[0]) == seriesModule {
+		return c.addSeriesArguments(d)
+	}
 	if r, ok := refused[d.Name]; ok {
 		if !slices.Contains(r.harmless, strings.ToLower(d.Value())) && !d.loadsBuiltIn() {
 			return d.errorf("%s", r.why)
@@ -181,6 +185,26 @@ func (c *Config) add(d Directive) error {
 		c.Unused[d.Name] = d
 	default:
 		c.Tunables[d.Name] = d.with(d.Value())
+	}
+	return nil
+}
+
+// addSeriesArguments treats the arguments of the time series module as the ts-* directives. As in Redis, those
+// directives take precedence.
+func (c *Config) addSeriesArguments(d Directive) error {
+	values, err := series.FromArguments(d.Args[1:])
+	if err != nil {
+		return d.errorf("%v", err)
+	}
+	for _, v := range values {
+		if _, set := c.Tunables[v.Name]; set {
+			continue
+		}
+		setting := d.with(v.Text)
+		setting.Name = v.Name
+		if err := c.add(setting); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ func (e Extras) Aux() []AuxField {
 		fields = append(fields, AuxField{AuxUser, strconv.Quote(u.Name) + " " + u.Rules})
 	}
 	for _, v := range e.Settings {
-		fields = append(fields, AuxField{AuxSetting, v.Name + " " + strconv.FormatInt(v.N, 10)})
+		fields = append(fields, AuxField{AuxSetting, v.Name + " " + v.Word()})
 	}
 	for _, text := range e.Scripts {
 		fields = append(fields, AuxField{auxScript, string(text)})
@@ -94,9 +94,9 @@ func (e *Extras) ParseAux(name, value string) error {
 			e.Users = append(e.Users, system.User{Name: user, Rules: strings.TrimPrefix(value[len(quoted):], " "), Born: 1})
 		}
 	case AuxSetting:
-		setting, number, _ := strings.Cut(value, " ")
-		v := system.Value{Name: setting}
-		if v.N, err = strconv.ParseInt(number, 10, 64); err == nil {
+		setting, word, _ := strings.Cut(value, " ")
+		var v system.Value
+		if v, err = system.ParseValue(setting, word); err == nil {
 			e.Settings = append(e.Settings, v)
 		}
 	}

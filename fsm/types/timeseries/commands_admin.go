@@ -57,7 +57,14 @@ var declCreate = command.Command{
 		Since: "1.0.0", Cost: "O(N) with N the number of labels",
 		Summary: "Creates an empty time series.",
 	},
-	Write: cmdCreate, Effects: command.AsVerbatim, Grows: creationGrowth,
+	Write: cmdCreate, Grows: creationGrowth,
+	Effects: command.Effect{Emit: func(t *keyspace.Txn, args command.Args) {
+		if configured(&t.View).settings == defaults {
+			command.EmitVerbatim(t, args)
+		} else {
+			command.EmitValues(t, args)
+		}
+	}},
 }
 
 // creationGrowth bounds the memory of a new series, or of new labels.

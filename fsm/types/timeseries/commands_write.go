@@ -24,8 +24,7 @@ var declAdd = command.Command{
 		Since: "1.0.0", Cost: "O(N) with N the number of rules" + lateCost,
 		Summary: "Adds a sample to a time series, which it creates if needed. The timestamp * is the leader's time.",
 	},
-	Write: cmdAdd, Grows: sampleGrowth, GrowsAgain: command.Always,
-	Effects: command.Effect{Emit: func(t *keyspace.Txn, args command.Args) { command.EmitVerbatim(t, withTime(t, args, 2)) }},
+	Write: cmdAdd, Grows: sampleGrowth, GrowsAgain: command.Always, Effects: command.ByHandler,
 }
 
 // maxSampleGrowth bounds the memory that a sample usually adds: its longest code, and a new chunk.
@@ -35,7 +34,7 @@ func sampleGrowth(v *keyspace.View, args command.Args) int64 {
 	if s := peek(v, args[1]); s != nil {
 		return int64(maxSampleGrowth * (1 + len(s.rules())))
 	}
-	return creationGrowth(v, args)
+	return creationGrowth(v, args) + presetGrowth(v, args)
 }
 
 func isNow(arg []byte) bool { return len(arg) == 1 && arg[0] == '*' }
@@ -56,33 +55,36 @@ func cmdAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return err
 	}
 	s, exists, err := keyspace.Edit[*Series](t, key)
+	var p policy
 	switch {
 	case err != nil:
 		return errNotSeries
 	case !exists:
-		err = create(t, args, x)
+		s, err = create(t, args)
 	default:
-		var p policy
-		if p, err = parsePolicy(args, "ON_DUPLICATE", s.policy); err == nil {
-			x.Time, err = compaction{t, key, s}.addAlone(x, p)
-		}
+		p, err = parsePolicy(args, "ON_DUPLICATE", policyOf(&t.View, s))
+	}
+	if err == nil {
+		x.Time, err = compaction{t, key, s}.addAlone(x, p)
 	}
 	if err != nil {
 		return err
+	}
+	if e := t.Effects(); e != nil && e.Changed() {
+		if !exists && !configured(&t.View).isDefault() { // create has emitted the series
+			args = args[:4]
+		} else if exists && inheritsPolicy(&t.View, s) {
+			args = withPolicyOption(args[:4], p)
+		}
+		command.EmitVerbatim(t, withTime(t, args, 2))
 	}
 	t.Notify(keyspace.Modules, "ts.add", key)
 	w.Int(x.Time)
 	return nil
 }
 
-// create stores a series with the options of a call, and one sample.
-func create(t *keyspace.Txn, args command.Args, x sample) error {
-	s, err := parseSeries(t, args)
-	if err == nil {
-		s.append(&t.View, x)
-		t.Set(args[1], s, 0)
-	}
-	return err
+func withPolicyOption(args command.Args, p policy) command.Args {
+	return append(slices.Clip(args), []byte("ON_DUPLICATE"), []byte(policyNames[p]))
 }
 
 // addAlone is add for the only sample of a call.
@@ -169,9 +171,24 @@ func cmdMAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		}
 	}
 	if effect != nil && t.Effects().Changed() {
-		command.EmitVerbatim(t, effect)
+		emitBatch(t, effect)
 	}
 	return nil
+}
+
+// emitBatch emits a TS.MADD, or a TS.ADD for each sample if a replica must be given a policy.
+func emitBatch(t *keyspace.Txn, args command.Args) {
+	v, inherits := &t.View, false
+	for i := 1; i < len(args) && configured(v).policy != defaults.policy && !inherits; i += 3 {
+		inherits = inheritsPolicy(v, peek(v, args[i]))
+	}
+	if !inherits || t.Effects().Hidden() {
+		command.EmitVerbatim(t, args)
+		return
+	}
+	for triple := range slices.Chunk(args[1:], 3) {
+		t.Effect("TS.ADD", triple[0], TypeID).Arg(withPolicyOption(triple[1:], policyOf(v, peek(v, triple[0])))...)
+	}
 }
 
 func addExisting(t *keyspace.Txn, triple command.Args) (time int64, err error) {
@@ -183,7 +200,7 @@ func addExisting(t *keyspace.Txn, triple command.Args) (time int64, err error) {
 	if !exists {
 		return 0, errNotSeries
 	}
-	if time, err = (compaction{t, triple[0], s}).add(x, s.policy); err == nil {
+	if time, err = (compaction{t, triple[0], s}).add(x, policyOf(&t.View, s)); err == nil {
 		t.Notify(keyspace.Modules, "ts.add", triple[0])
 	}
 	return time, err
@@ -284,7 +301,9 @@ func increment(t *keyspace.Txn, args command.Args, sign float64) (int64, error) 
 	}
 	switch x.Value = last.Value + float64(sign*change); {
 	case !exists:
-		return x.Time, create(t, args, x)
+		if s, err = create(t, args); err != nil {
+			return 0, err
+		}
 	case x.Time < last.Time:
 		return 0, errIncrementTime
 	case math.IsNaN(last.Value):

@@ -1,6 +1,9 @@
 package timeseries
 
-import "github.com/raftkv/raftkv/resp"
+import (
+	"github.com/raftkv/raftkv/fsm/types/timeseries/config"
+	"github.com/raftkv/raftkv/resp"
+)
 
 // Errors with the texts of Redis 8.8.
 const (
@@ -14,7 +17,7 @@ const (
 	errRetention         resp.Error = "ERR TSDB: Couldn't parse RETENTION"
 	errNegativeRetention resp.Error = "TSDB: Couldn't parse RETENTION"
 	errChunkSize         resp.Error = "ERR TSDB: Couldn't parse CHUNK_SIZE"
-	errChunkSizeRange    resp.Error = "ERR TSDB: CHUNK_SIZE value must be a multiple of 8 in the range [48 .. 1048576]"
+	errChunkSizeRange    resp.Error = "ERR " + config.BadChunkSize
 	errEncoding          resp.Error = "ERR TSDB: unknown ENCODING parameter"
 	errNoPolicy          resp.Error = "ERR TSDB: Couldn't parse DUPLICATE_POLICY"
 	errPolicy            resp.Error = "ERR TSDB: Unknown DUPLICATE_POLICY"

@@ -2,6 +2,9 @@ package timeseries
 
 import "strings"
 
+// TypeName is the name of the type, in TYPE and in RDB files.
+const TypeName = moduleName
+
 // The commands with which a client, such as the import's comparison, reads a whole series from any server.
 const (
 	InfoCommand  = "TS.INFO"

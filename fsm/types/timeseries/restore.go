@@ -23,12 +23,27 @@ func estimate(_ *keyspace.View, o *rdb.Object) datatype.Estimate {
 }
 
 func restore(t *keyspace.Txn, o *rdb.Object) datatype.Restorer {
-	r := restorer{view: &t.View, series: &Series{settings: defaults, ws: t.Workspace()}}
+	r := restorer{view: &t.View, series: &Series{settings: defaults, ws: t.Workspace()}, keepsLinks: t.Imported || t.Offline()}
 	add := func() bool {
 		r.m, r.version = o.Module.Reader(t.Memory), o.Module.Version
 		return r.version <= withNaN && r.header() && r.samples() && r.m.End()
 	}
 	return datatype.Restorer{Add: add, Done: func() datatype.Value { return r.series }}
+}
+
+// Destinations returns the keys to which the series in a payload has rules. It returns none for any other payload.
+func Destinations(payload []byte) (keys [][]byte) {
+	_ = rdb.DecodeUnlimited(payload, func(o *rdb.Object) bool { // RESTORE reports an invalid payload
+		if o.Kind == rdb.Module && o.Module.Name == moduleName && o.Module.Version <= withNaN {
+			r := restorer{m: o.Module.Reader(nil), version: o.Module.Version, series: new(Series), keepsLinks: true}
+			r.header()
+			for _, each := range r.series.rules() {
+				keys = append(keys, each.dest)
+			}
+		}
+		return true
+	})
+	return keys
 }
 
 // restorer reads the RDB form of any version, which is untrusted. It encodes the samples again, because Redis's chunks can
@@ -39,6 +54,8 @@ type restorer struct {
 	view    *keyspace.View
 	series  *Series
 	next    uint64 // the earliest time of the next sample
+	// keepsLinks is set for a file. An older DUMP has links that RESTORE drops.
+	keepsLinks bool
 }
 
 // since reads an integer that the given version added, or returns 0.
@@ -73,7 +90,7 @@ func (r *restorer) header() bool {
 	if !r.labels() || !r.rules(l) || len(l.source) > maxLinkedName {
 		return false
 	}
-	if r.version >= withSafeLinks || r.view.Imported || r.view.Offline() { // an older DUMP has links that RESTORE drops
+	if r.version >= withSafeLinks || r.keepsLinks {
 		s.links = l.orNil()
 	}
 	return s.settings.valid() && l.valid()

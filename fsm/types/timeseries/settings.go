@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/internal/base/cfloat"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/types/timeseries/config"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/decimal"
 )
@@ -27,8 +28,7 @@ type settings struct {
 
 var defaults = settings{chunkSize: 4096, policy: policyBlock}
 
-// Redis's bounds on CHUNK_SIZE.
-const minChunkSize, maxChunkSize = 48, 1 << 20
+const minChunkSize, maxChunkSize = config.MinChunkSize, config.MaxChunkSize
 
 func (s *settings) valid() bool {
 	return s.retention >= 0 && s.ignoreTime >= 0 && s.ignoreValue >= 0 && s.chunkSize >= minChunkSize && s.chunkSize <= maxChunkSize &&
@@ -39,7 +39,7 @@ func (s *settings) valid() bool {
 type policy uint8
 
 const (
-	policyNone policy = iota // acts as policyBlock; only old RDB files have it
+	policyNone policy = iota // follows ts-duplicate-policy; see policyOf
 	policyBlock
 	policyLast
 	policyFirst
@@ -94,7 +94,7 @@ func parseDouble(v *keyspace.View, arg []byte, errInvalid resp.Error) (float64, 
 
 // parseSeries returns an empty series with the options of a call.
 func parseSeries(t *keyspace.Txn, args command.Args) (s *Series, err error) {
-	s = &Series{settings: defaults, ws: t.Workspace()}
+	s = &Series{settings: configured(&t.View).settings, ws: t.Workspace()}
 	if s.labels, err = parseLabels(args); err == nil {
 		err = s.settings.parse(&t.View, args)
 	}
@@ -150,7 +150,7 @@ func (s *settings) parse(v *keyspace.View, args command.Args) (err error) {
 func parseEncoding(args command.Args) (uncompressed bool, err error) {
 	switch at := option(args, "ENCODING"); {
 	case at < 0:
-		return option(args, "UNCOMPRESSED") > 0, nil
+		return option(args, "UNCOMPRESSED") > 0 && option(args, "COMPRESSED") < 0, nil
 	case at+1 == len(args):
 		return false, wrongArity(args)
 	case command.Is(args[at+1], "UNCOMPRESSED"):

@@ -29,7 +29,7 @@ func Type() datatype.Type {
 	}
 	return datatype.Type{
 		Storage: keyspace.Storage{
-			ID: TypeID, Name: moduleName, KeepEmpty: true,
+			ID: TypeID, Name: moduleName, KeepEmpty: true, Configure: configure,
 			New:              func(ws *dict.Workspace) keyspace.Collection { return &Series{settings: defaults, ws: ws} },
 			NewLoader:        newLoader,
 			NewArrivalLoader: func(ws *dict.Workspace, _ int64) keyspace.Loader { return newLoader(ws) },

@@ -199,17 +199,17 @@ func splitRules(stored string) (text wholeText, passwords []string) {
 // settings describes the replicated settings, none of which is secret.
 func (d *describer) settings(before, after *system.State) {
 	add := func(name string) {
-		n := after.Setting(name)
-		value := strconv.FormatInt(n, 10)
+		v, _ := after.Value(name)
+		value := v.Word()
 		if name == system.NotifyKeyspaceEvents {
-			value = fsm.Class(n).String()
+			value = fsm.Class(v.N).String()
 		} else if s := settings.Find(name); s != nil {
-			value = s.Decode(n)
+			value = s.Format(v)
 		}
 		d.add("setting", "scope", "cluster", "name", name, "value", value)
 	}
 	for _, v := range after.Overrides() {
-		if old, set := before.Override(v.Name); !set || old != v.N {
+		if old, set := before.Value(v.Name); !set || old != v {
 			add(v.Name)
 		}
 	}

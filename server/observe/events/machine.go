@@ -50,14 +50,14 @@ func Command(args [][]byte) string {
 // diffSettings reports the replicated settings, none of which is secret.
 func diffSettings(before, after *system.State, report func(name, text string)) {
 	for _, v := range after.Overrides() {
-		if old, set := before.Override(v.Name); set && old == v.N {
+		if old, set := before.Value(v.Name); set && old == v {
 			continue
 		}
 		value := fmt.Sprint(v.N)
 		if v.Name == system.NotifyKeyspaceEvents {
 			value = fmt.Sprintf("%q", fsm.Class(v.N))
 		} else if d := settings.Find(v.Name); d != nil {
-			value = d.Decode(v.N)
+			value = d.Format(v)
 		}
 		report(v.Name, v.Name+" set to "+value)
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/raftkv/raftkv/fsm/types/timeseries/config"
 )
 
 var (
@@ -19,11 +21,16 @@ type generator struct {
 	*rand.Rand
 	*pair
 
+	thorough bool // compare all series after each command
+
 	rules, nan bool
-	// long fills several chunks. The samples that retention leaves behind then depend on the chunks, so they must stay hidden.
-	long bool
+	// long fills several chunks, and exchanges swaps payloads and files. With either, the servers' chunks differ. So do the
+	// samples that retention leaves behind, which must then stay hidden.
+	long, exchanges bool
 	// weightedRules allows twa in rules, and deletes allows TS.DEL.
 	weightedRules, deletes bool
+
+	destinations []string // including those of ts-compaction-policy
 
 	late        bool // a command may have rewritten a bucket since the last repair
 	clock, step int  // the time of the newest sample, and the usual distance to the next
@@ -32,25 +39,65 @@ type generator struct {
 func (g *generator) episode() {
 	g.reset(2 + g.IntN(2))
 	g.rules, g.nan, g.long = g.chance(2), g.chance(3), g.chance(12)
-	g.weightedRules = g.chance(2)
+	g.weightedRules, g.exchanges = g.chance(2), g.chance(2)
 	g.deletes = !g.rules || !g.weightedRules
 	g.clock, g.step = 1000*g.IntN(3), 1+g.IntN(12)
 	if g.rules {
 		g.clock += 1000
-		for _, key := range slices.Concat(sources, destinations) {
+	}
+	if g.changeSettings(); g.rules {
+		for _, key := range slices.Concat(sources[g.IntN(2):], destinations) {
 			g.write(slices.Concat([]string{"TS.CREATE", key}, g.settings(key))...)
 		}
 	}
 	g.write("SET", "text", "1")
 	for range 50 + g.IntN(300) {
-		g.command()
+		if g.command(); g.thorough {
+			g.compareAll()
+		}
 	}
-	for _, key := range slices.Concat(sources, destinations) {
+	g.compareAll()
+}
+
+func (g *generator) compareAll() {
+	for _, key := range slices.Concat(sources, g.destinations) {
 		g.compare("TS.RANGE", key, "-", "+")
 		g.compare("TS.INFO", key)
 	}
 	g.flush()
 }
+
+// changeSettings gives both servers random ts-* settings, or the defaults.
+func (g *generator) changeSettings() {
+	custom := g.chance(3)
+	set := func(name string, values ...string) (value string) {
+		if value = values[0]; custom {
+			value = g.pick(values...)
+		}
+		g.set(name, value)
+		return value
+	}
+	retention := "0"
+	if !g.chunksDiffer() || !g.deletes {
+		retention = "200"
+	}
+	set(config.ChunkSize, "4096", "8192")
+	set(config.DuplicatePolicy, "block", "last", "sum", "min")
+	set(config.Retention, "0", retention)
+	policies, distances := []string{""}, []string{"0", "3"}
+	if g.rules { // a destination would ignore buckets
+		policies, distances = append(policies, "sum:20m:0;max:1s:1d:7m"), distances[:1]
+	}
+	set(config.IgnoreTime, distances...)
+	set(config.IgnoreValue, distances...)
+	if g.destinations = destinations; set(config.Compaction, policies...) != "" {
+		for _, key := range slices.Concat(sources, []string{"absent"}) {
+			g.destinations = append(slices.Clip(g.destinations), key+"_SUM_20", key+"_MAX_1000_7")
+		}
+	}
+}
+
+func (g *generator) chunksDiffer() bool { return g.long || g.exchanges }
 
 func (g *generator) chance(oneIn int) bool { return g.IntN(oneIn) == 0 }
 
@@ -73,7 +120,7 @@ func (g *generator) source() string {
 
 func (g *generator) anyKey() string {
 	if g.rules && g.chance(2) {
-		return g.pick(destinations...)
+		return g.pick(g.destinations...)
 	}
 	return g.source()
 }
@@ -126,7 +173,7 @@ func (g *generator) addSamples() {
 
 func (g *generator) repair() {
 	if g.rules && g.late {
-		g.repairNewest(destinations)
+		g.repairNewest(g.destinations)
 	}
 	g.late = false
 }
@@ -205,7 +252,7 @@ func (g *generator) settings(key string) []string {
 	if key[0] != 'd' {
 		words = append(words, g.maybe(8, "IGNORE", g.pick("0", "5", "20", "-1"), g.pick("0", "2", "10.5", "-1", "x"))...)
 	}
-	if !g.long || !g.deletes {
+	if !g.chunksDiffer() || !g.deletes {
 		words = append(words, g.maybe(6, "RETENTION", g.pick("0", "50", "200", "1000", "-1", "x"))...)
 	}
 	if g.chance(3) {
@@ -221,7 +268,7 @@ func (g *generator) settings(key string) []string {
 func (g *generator) configure() {
 	key := g.anyKey()
 	words := slices.Concat([]string{g.pick("TS.CREATE", "TS.ALTER", "TS.ALTER"), key}, g.settings(key))
-	if !slices.Contains(words, "RETENTION") || !g.long {
+	if !slices.Contains(words, "RETENTION") || !g.chunksDiffer() {
 		g.write(words...)
 	}
 }
@@ -249,23 +296,33 @@ func (g *generator) changeRules() {
 
 func (g *generator) moveKeys() {
 	key := g.pick(slices.Concat(sources, destinations)...)
-	switch g.IntN(10) {
-	case 0, 1, 2:
+	switch n := g.IntN(10); {
+	case n < 3 && g.exchanges:
 		g.exchangeDumps(key)
-	case 3:
+	case n < 5 && g.exchanges:
+		g.startRules()
 		g.exchangeFiles()
-	case 4, 5:
+	case n < 7:
 		g.write("RENAME", key, "renamed")
 		g.compare("TS.INFO", "renamed")
 		g.compare("TS.INFO", g.anyKey())
 		g.write("RENAME", "renamed", key)
-	case 6, 7:
+	case n < 9:
 		g.write("TS.ALTER", key, "LABELS", "b", "1") // the module frees memory twice if it copies a loaded series without labels
 		g.write("COPY", key, "copy", "REPLACE")
 		g.compare("TS.INFO", "copy")
 	default:
 		g.write("DEL", key)
 		g.write("TS.CREATE", key)
+	}
+}
+
+// startRules gives every rule an open bucket. The module takes a rule without one, from a file that Redis 8.0 can read,
+// for a rule that has seen a number. That shows if only NaNs or late samples follow.
+func (g *generator) startRules() {
+	for _, key := range slices.Concat(sources, []string{"absent"}) {
+		g.clock++
+		g.write("TS.ADD", key, strconv.Itoa(g.clock), g.pick("1", "2", []string{"3", "nan"}[boolInt(g.nan)]), "ON_DUPLICATE", "FIRST")
 	}
 }
 
@@ -331,6 +388,9 @@ func (g *generator) query() {
 		groups := g.maybe(2, "GROUPBY", g.pick("a", "a", "b"), "REDUCE", g.pick(aggregators...))
 		bounds, options := g.rangeOptions(groups == nil || g.chance(10))
 		name := []string{g.pick("TS.MRANGE", "TS.MREVRANGE")}
+		if losesBuckets(slices.Concat([]string{"TS.REVRANGE"}, options)) {
+			name[0] = "TS.MRANGE"
+		}
 		g.compare(g.mistype(slices.Concat(name, bounds, options, labels, []string{"FILTER"}, filters, groups))...)
 	}
 }

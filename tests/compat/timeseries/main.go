@@ -17,11 +17,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
+	"github.com/raftkv/raftkv/fsm/types/timeseries/config"
+	"github.com/raftkv/raftkv/server/settings"
 	"github.com/raftkv/raftkv/tests/support/peer"
 	"github.com/raftkv/raftkv/tests/support/realredis"
 )
@@ -30,8 +33,9 @@ func main() {
 	module := flag.String("module", "", "the path of redistimeseries.so")
 	commands := flag.Int("commands", 1_000_000, "how many commands to run")
 	seed := flag.Uint64("seed", 1, "random seed")
+	episode := flag.Int("episode", -1, "run only this episode, stop at the first write with another effect, and print all writes")
 	flag.Parse()
-	differing, err := run(*module, *commands, *seed)
+	differing, err := run(*module, *commands, *seed, *episode)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "timeseries:", err)
 		os.Exit(2)
@@ -42,7 +46,7 @@ func main() {
 }
 
 // run returns how many episodes ended with a difference.
-func run(module string, commands int, seed uint64) (differing int, err error) {
+func run(module string, commands int, seed uint64, only int) (differing int, err error) {
 	const maxDiffering = 10
 	dir, err := os.MkdirTemp("", "timeseries")
 	if err != nil {
@@ -62,11 +66,18 @@ func run(module string, commands int, seed uint64) (differing int, err error) {
 	if p.ours, err = peer.NewMachine(); err != nil {
 		return 0, err
 	}
-	for episode := uint64(0); p.compared < commands && differing < maxDiffering && p.err == nil; episode++ {
-		g := generator{Rand: rand.New(rand.NewPCG(seed, episode)), pair: p}
+	if seed%2 == 0 { // the module cannot change back
+		p.set(config.Encoding, "uncompressed")
+	}
+	for episode := uint64(max(only, 0)); p.compared < commands && differing < maxDiffering && p.err == nil; episode++ {
+		g := generator{Rand: rand.New(rand.NewPCG(seed, episode)), pair: p, thorough: only >= 0}
 		if g.episode(); p.difference != "" {
 			fmt.Printf("episode %d: %s\n", episode, p.difference)
 			differing++
+		}
+		if only >= 0 {
+			fmt.Println(strings.Join(p.history, "\n"))
+			break
 		}
 	}
 	if p.err != nil {
@@ -74,9 +85,12 @@ func run(module string, commands int, seed uint64) (differing int, err error) {
 	}
 	fmt.Printf("seed %d: %d commands compared, %d of them errors; %d payloads and %d files exchanged; %d differences\n",
 		seed, p.compared, p.errors, p.payloads, p.files, differing)
-	fmt.Printf("faults of the module: %d replies with surplus parts, %d outdated newest samples\n", p.surplus, p.repaired)
+	fmt.Printf("faults of the module: %d replies with surplus parts, %d outdated newest samples, %d reversed ranges without their buckets\n",
+		p.surplus, p.repaired, p.emptied)
 	return differing, p.err
 }
+
+const now = 1_700_000_000_000
 
 // pair is the two servers. After a difference or an error, it runs no commands.
 type pair struct {
@@ -88,16 +102,17 @@ type pair struct {
 	pending    []comparison
 	history    []string // the writes of the episode
 	difference string
+	abandoned  bool // Redis has a fault that cannot be repaired
 	err        error
 
 	compared, errors, payloads, files int
-	surplus, repaired                 int
+	surplus, repaired, emptied        int
 }
 
-func (p *pair) stopped() bool { return p.difference != "" || p.err != nil }
+func (p *pair) stopped() bool { return p.difference != "" || p.abandoned || p.err != nil }
 
 func (p *pair) reset(proto int) {
-	p.difference, p.proto, p.history = "", proto, nil
+	p.difference, p.abandoned, p.proto, p.history = "", false, proto, nil
 	p.onRedis("HELLO", strconv.Itoa(proto))
 	p.compare("FLUSHALL")
 }
@@ -138,7 +153,6 @@ func (p *pair) onRedis(words ...string) (reply []byte) {
 }
 
 func (p *pair) onOurs(words ...string) (reply []byte) {
-	const now = 1_700_000_000_000
 	if !p.stopped() {
 		reply, p.err = p.ours.Do(peer.Call{Proto: p.proto, Now: now, Args: toBytes(words)})
 	}
@@ -173,6 +187,10 @@ func (p *pair) flush() {
 			p.surplus++
 			continue
 		}
+		if losesBuckets(c.words) && string(want) == "*0\r\n" && c.got[0] == '*' && !bytes.Equal(c.got, want) {
+			p.emptied++
+			continue
+		}
 		if c.words[0] == "TS.INFO" {
 			c.got, want = layoutFields.ReplaceAll(c.got, nil), layoutFields.ReplaceAll(want, nil)
 		}
@@ -185,10 +203,26 @@ func (p *pair) flush() {
 	p.history, p.pending = history, p.pending[:0]
 }
 
+// losesBuckets reports whether the module returns nothing for a call if the open bucket is outside its range.
+func losesBuckets(words []string) bool {
+	return words[0] == "TS.REVRANGE" && slices.Contains(words, "LATEST") && (slices.Contains(words, "AGGREGATION") || slices.Contains(words, "FILTER_BY_TS"))
+}
+
+// set changes a setting on both servers.
+func (p *pair) set(name, value string) {
+	p.history = append(p.history, "CONFIG SET "+name+" "+value)
+	p.expect([]string{"CONFIG SET", name, value}, p.onRedis("CONFIG", "SET", name, value), replyOK)
+	d := settings.Find(name)
+	canonical, err := d.Parse(value)
+	p.err = errors.Join(p.err, err, p.ours.SetValue(d.Logged(canonical), now))
+}
+
 // write is compare for a command that may change the data.
 func (p *pair) write(words ...string) {
-	p.history = append(p.history, strings.Join(words, " "))
-	p.compare(words...)
+	if !p.stopped() {
+		p.history = append(p.history, strings.Join(words, " "))
+		p.compare(words...)
+	}
 }
 
 func (p *pair) expect(words []string, got, want []byte) {
@@ -276,6 +310,7 @@ func (p *pair) repairNewest(keys []string) {
 		if rows, _ := realredis.Elements(reply); len(rows) > 0 && !bytes.Equal(rows[0], newest) {
 			fields := strings.Fields(string(rows[0]))
 			time, value := fields[1][1:], fields[2][1:]
+			p.abandoned = p.abandoned || strings.HasSuffix(strings.ToLower(value), "inf") || strings.HasSuffix(value, "Infinity") // TS.ADD refuses it
 			repairs = append(repairs, []string{"TS.DEL", key, time, time}, []string{"TS.ADD", key, time, value})
 			p.repaired++
 		}

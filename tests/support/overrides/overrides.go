@@ -14,6 +14,9 @@ func (s Settings) Setting(name string) int64 {
 	return (*system.State)(nil).Setting(name)
 }
 
+// SettingText implements keyspace.Settings.
+func (s Settings) SettingText(string) string { return "" }
+
 // Entries returns settings under which hashes, sets and sorted sets of more than n members are tables.
 func Entries(n int) Settings {
 	return Settings{

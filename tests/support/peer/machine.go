@@ -88,7 +88,12 @@ func (m *Machine) Watch(db int, now int64, keys [][]byte) ([]entry.Watch, error)
 
 // Set changes a cluster setting.
 func (m *Machine) Set(name string, n int64, now int64) error {
-	_, err := m.apply(2, now, entry.Proposal{System: true, Commands: []entry.Command{system.SettingsSet(system.Value{Name: name, N: n})}})
+	return m.SetValue(system.Value{Name: name, N: n}, now)
+}
+
+// SetValue is Set for a setting of any kind.
+func (m *Machine) SetValue(v system.Value, now int64) error {
+	_, err := m.apply(2, now, entry.Proposal{System: true, Commands: []entry.Command{system.SettingsSet(v)}})
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/cmd/internal/imagestyle/container"
 	"github.com/raftkv/raftkv/fsm/system"
+	series "github.com/raftkv/raftkv/fsm/types/timeseries/config"
 )
 
 // ScriptDataDir is where redis-stack-server keeps the data.
@@ -22,7 +23,7 @@ const (
 )
 
 // otherModules lists the variables with arguments for the modules that have no options here.
-var otherModules = []string{"REDISJSON_ARGS", "REDISBLOOM_ARGS", "REDISTIMESERIES_ARGS", "REDISGEARS_ARGS", "REDISGRAPH_ARGS"}
+var otherModules = []string{"REDISJSON_ARGS", "REDISBLOOM_ARGS", "REDISGEARS_ARGS", "REDISGRAPH_ARGS"}
 
 // searchOptions maps the arguments of the search module to settings.
 var searchOptions = map[string]string{
@@ -37,7 +38,7 @@ var decisiveFlags = regexp.MustCompile(`(?i)--(requirepass|aclfile|user|include|
 // Recognize returns the evidence that c replaces Redis Stack with its default command.
 func Recognize(c *container.Container) container.Evidence {
 	dir := c.Env["REDIS_DATA_DIR"]
-	switch variable := c.FirstSet(append([]string{"REDIS_ARGS", "REDISEARCH_ARGS"}, otherModules...)...); {
+	switch variable := c.FirstSet(append([]string{"REDIS_ARGS", "REDISEARCH_ARGS", "REDISTIMESERIES_ARGS"}, otherModules...)...); {
 	case c.Exists(confFile):
 		return container.Evidence{Strength: container.Certain, Reason: confFile + " exists"}
 	case decisiveFlags.MatchString(c.Env["REDIS_ARGS"]):
@@ -88,6 +89,13 @@ func setCommon(c *container.Container, p *container.Plan) error {
 	p.Set(source, "loadmodule", "/opt/redis-stack/lib/redisearch.so") // the files for the way back then hold the indexes
 	if variable := c.FirstSet(otherModules...); variable != "" {
 		return fmt.Errorf("%s: this module's arguments are not supported: remove the variable if the application does not depend on them", variable)
+	}
+	values, err := series.FromArguments(strings.Fields(c.Env["REDISTIMESERIES_ARGS"]))
+	if err != nil {
+		return fmt.Errorf("REDISTIMESERIES_ARGS: %w", err)
+	}
+	for _, v := range values {
+		p.Set("REDISTIMESERIES_ARGS", v.Name, v.Text)
 	}
 	for words := strings.Fields(c.Env["REDISEARCH_ARGS"]); len(words) > 0; words = words[2:] {
 		setting := searchOptions[strings.ToUpper(words[0])]

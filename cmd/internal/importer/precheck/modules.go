@@ -1,11 +1,12 @@
 package precheck
 
 import (
-	"strings"
-
+	"github.com/raftkv/raftkv/cmd/internal/importer"
 	"github.com/raftkv/raftkv/fsm/rdb/indexes"
+	"github.com/raftkv/raftkv/fsm/types/timeseries/config"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // checkModules reports the source's modules whose data an import would not copy exactly.
@@ -27,7 +28,7 @@ func (s *checker) checkModules(n *node) {
 				"add their items again.")
 		case name == spec.BloomModule: // configSets covers its settings
 		case name == spec.SeriesModule:
-			s.checkSeriesDefaults(n)
+			s.checkSeriesSettings(n, m)
 		case name == spec.SearchModule:
 			s.checkIndexes(n)
 		default:
@@ -61,22 +62,20 @@ func (s *checker) checkIndexes(n *node) {
 	}
 }
 
-// seriesDefaults holds the settings of the time series module that change new series, with the values that RaftKV has.
-var seriesDefaults = [][2]string{
-	{"ts-compaction-policy", ""}, {"ts-duplicate-policy", "block"}, {"ts-retention-policy", "0"},
-	{"ts-ignore-max-time-diff", "0"}, {"ts-ignore-max-val-diff", "0"},
-}
-
-func (s *checker) checkSeriesDefaults(n *node) {
-	for _, setting := range seriesDefaults {
-		v, ok := n.try("CONFIG", "GET", setting[0])
-		if !ok || len(v.Elems) < 2 {
-			s.add(unchecked, "Time series: the module's defaults for new series cannot be read.")
-			return
+// checkSeriesSettings covers what configSets cannot: the module's arguments, and the keys that a policy creates.
+func (s *checker) checkSeriesSettings(n *node, module resp.Value) {
+	values, lines := importer.SeriesArguments(module), ""
+	if v, ok := n.try("CONFIG", "GET", config.Compaction); ok && len(v.Elems) == 2 {
+		values = map[string]string{config.Compaction: v.Elems[1].Text()}
+	} else {
+		for _, name := range config.Names {
+			lines += configSet(settings.Find(name), values[name])
 		}
-		if value := v.Elems[1].Text(); !strings.EqualFold(value, setting[1]) && strings.Trim(value, "0.") != "" {
-			s.add(action, "%s is %s, and RaftKV has no such setting. Existing series keep their options and rules, "+
-				"but the application must pass them for each new series, also during a live import.", setting[0], escape(value))
-		}
+	}
+	if lines != "" {
+		s.add(action, "To keep the arguments of the time series module, run the commands below in RaftKV.%s", lines)
+	}
+	if values[config.Compaction] != "" && s.groups != nil {
+		s.add(action, "With several groups, %s applies only to series whose names have a hash tag.", config.Compaction)
 	}
 }

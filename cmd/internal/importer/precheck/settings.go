@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/raftkv/raftkv/cmd/internal/config"
 	"github.com/raftkv/raftkv/fsm/system"
+	series "github.com/raftkv/raftkv/fsm/types/timeseries/config"
 	"github.com/raftkv/raftkv/server/settings"
 )
 
@@ -103,10 +105,8 @@ func (n *node) configSets() (lines string) {
 		}
 	}
 	for _, p := range system.Settings() {
-		if d := settings.Find(p.Name); p.Fraction {
-			if value, err := d.Parse(n.config[p.Name]); err == nil && value != d.Default {
-				lines += fmt.Sprintf("\nredis-cli CONFIG SET %s %s   # once", p.Name, value)
-			}
+		if p.Fraction || slices.Contains(series.Names, p.Name) {
+			lines += configSet(settings.Find(p.Name), n.config[p.Name])
 		} else if !p.Hidden && p.Name != system.MaxMemory { // flags covers maxmemory
 			add(p.Name, cmp.Or(n.config[p.Name], n.config[p.Alias]), p.Default, "once")
 		}
@@ -121,6 +121,18 @@ func (n *node) configSets() (lines string) {
 		add(p.name, n.config[p.name], p.standard, "on each node, after each start")
 	}
 	return lines
+}
+
+// configSet returns the line that sets a cluster-wide setting, or "" if the value is invalid or the default.
+func configSet(d *settings.Setting, value string) string {
+	value, err := d.Parse(value)
+	if err != nil || value == d.Default {
+		return ""
+	}
+	if strings.Contains(value, ";") {
+		value = "'" + value + "'"
+	}
+	return fmt.Sprintf("\nredis-cli CONFIG SET %s %s   # once", d.Name, value)
 }
 
 func (s *checker) checkUsers(n *node) {

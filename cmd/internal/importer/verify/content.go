@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/client"
 	"github.com/raftkv/raftkv/fsm/rdb"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
+	"github.com/raftkv/raftkv/fsm/types/timeseries"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -67,7 +68,7 @@ func (c comparer) sameContent(theirs, ours []byte) bool {
 	case rdb.Stream:
 		return a.content == b.content && (a.uncounted || b.uncounted || a.counts == b.counts)
 	case rdb.Module:
-		if a.module == seriesModule {
+		if a.module == timeseries.TypeName {
 			description := c.describeSeries(theirs)
 			return description != nil && bytes.Equal(description, c.describeSeries(ours))
 		}

@@ -15,8 +15,6 @@ import (
 // A time series needs more than DUMP. Its payload omits the compaction rules that link it to other series, so RESTORE
 // would cut them. A rule also changes its destination without a command that names it.
 
-const seriesModule = "TSDB-TYPE"
-
 // isSeries reports whether a payload holds a time series that RaftKV can read.
 func isSeries(payload []byte) bool {
 	const moduleForm = 7
@@ -24,7 +22,7 @@ func isSeries(payload []byte) bool {
 		return false
 	}
 	r, err := rdbfile.Inspect(payload)
-	return err == nil && r.What == rdb.Value && r.Module == seriesModule
+	return err == nil && r.What == rdb.Value && r.Module == timeseries.TypeName
 }
 
 // links holds the compaction rules from and to a series. The zero value has none.

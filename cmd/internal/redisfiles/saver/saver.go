@@ -211,7 +211,7 @@ func (s *Saver) take(ctx context.Context, o backup.Options) (*backup.Backup, err
 			s.Log.Warn("the data uses a newer feature, so Redis's files need a newer server; export-target chooses between Redis and Valkey", "than", targets[0].String())
 		case b.ModuleKeys > 0:
 			s.warned = true
-			s.Log.Warn("Redis's files contain JSON documents or probabilistic types, so a server needs these modules to load them", "keys", b.ModuleKeys)
+			s.Log.Warn("Redis's files contain JSON documents, time series or probabilistic types, so a server needs these modules to load them", "keys", b.ModuleKeys)
 		case unknown && b.TimedHashes+b.RefStreams > 0:
 			s.warned = true
 			s.Log.Warn("Redis's files have a format that only a recent Redis reads, because the data uses a newer feature and the server that they are for is unknown; for Valkey, set export-target to valkey-9")
