@@ -94,6 +94,7 @@ type applier struct {
 	victims  evict.Queue // the entry's eviction candidates that are not yet used
 	unit     unit.Unit
 	blocked  blocking.Queues
+	coldUses dispatch.ColdUses
 
 	capture         ReadFunc // nil unless a read is blocked on this follower
 	capturedSignals int      // how many signals Machine.captures has seen

@@ -6,6 +6,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/machine/forecast"
 	"github.com/raftkv/raftkv/fsm/internal/machine/ingest"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // MaxGrowth returns how many bytes one command, script or transaction may add to the keyspace,
@@ -24,6 +25,7 @@ func (m *Machine) Growth(db int, args [][]byte) int64 {
 	case err != nil || c.Grows == nil || !keyspace.IsDBNumber(db):
 		return n
 	}
+	m.warmCommand(db, args)
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return n + c.Grows(m.view(db), args)
@@ -56,9 +58,23 @@ func (m *Machine) ReplySize(db int, args [][]byte) int64 {
 	if err != nil || !keyspace.IsDBNumber(db) {
 		return 0
 	}
+	if c.Group != spec.String { // the size of a string is known without its value
+		m.warmCommand(db, args)
+	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return c.ReplySize(m.view(db), args)
+	v := m.view(db)
+	if c.Read != nil && v.ChargesForCold() && c.UsesValues(args) { // even a short reply may need the whole value from disk
+		return max(c.ReplySize(v, args), c.ColdBytes(v, args))
+	}
+	return c.ReplySize(v, args)
+}
+
+// warmCommand reads the cold values of a command into the cache, so that an estimate does not read them under the lock.
+func (m *Machine) warmCommand(db int, args [][]byte) {
+	if m.hasColdValues() {
+		m.Warm(&entry.Proposal{DB: db, Commands: []entry.Command{{Args: args}}})
+	}
 }
 
 // view returns a view of db at log time. The caller must hold mu.

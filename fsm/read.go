@@ -327,7 +327,7 @@ func (m *Machine) IsLongRead(p *entry.Proposal) bool {
 func (r *reader) openView(db int) {
 	s := r.state
 	r.view.Reset(r.shared.Keys.Space(), db, r.at)
-	r.view.NextSeed, r.view.ClusterVersion = r.m.nextSeed, r.version()
+	r.view.NextSeed, r.view.ClusterVersion, r.view.Concurrent = r.m.nextSeed, r.version(), true
 	r.w.LongDoubles(r.version() < feature.Redis72)
 	r.view.Cache, r.view.Access, r.view.Memory = s.cache, s.access, &r.memory
 	if s.onNotify != nil && s.classes&keyspace.Misses != 0 {

@@ -130,6 +130,9 @@ func (a *applier) writeIndexes(c *dispatch.Command, t *keyspace.Txn, args [][]by
 }
 
 func (a *applier) write(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
+	if t.ChargesForCold() {
+		a.budget.Spend(a.coldUses.Steps(c, &t.View, args))
+	}
 	t.Steps = 0
 	catalog := t.Catalog()
 	err := a.unit.Write(c, t, args, w)
@@ -160,6 +163,7 @@ func (a *applier) runRead(c *dispatch.Command, t *keyspace.Txn, cmd *entry.Comma
 	if cmd.Read || !a.limitsMemory() {
 		return c.RunRead(&t.View, cmd.Args, w)
 	}
+	a.budget.Spend(a.coldUses.Steps(c, &t.View, cmd.Args))
 	access := t.Access
 	defer func() { t.Access = access }()
 	t.Access, t.Steps = nil, 0 // access statistics are node-local

@@ -90,6 +90,7 @@ func (m *Machine) warm(ps []entry.Proposal) {
 	defer r.release()
 	var none entry.Proposal
 	var keys []spec.KeyPos
+	var undeclared []func() // the calls of Command.LooksUp, which need the declared values
 	for i := range ps {
 		p := &ps[i]
 		for j := 0; j < len(p.Commands) && !p.System; j++ {
@@ -106,12 +107,32 @@ func (m *Machine) warm(ps []entry.Proposal) {
 					space.WillRead(&r.cold, p.DBOf(j), args[k.Pos])
 				}
 			}
+			if db := p.DBOf(j); c.LooksUp != nil {
+				undeclared = append(undeclared, func() { r.warmUndeclared(c, db, args) })
+			}
 		}
 	}
 	if r.shared != nil {
 		r.leave(&none)
 	}
 	if !r.cold.Empty() {
+		r.cold.Load()
+	}
+	for _, warm := range undeclared {
+		warm()
+	}
+}
+
+// warmUndeclared reads the cold values that a call finds by itself into the cache.
+func (r *reader) warmUndeclared(c *dispatch.Command, db int, args [][]byte) {
+	var none entry.Proposal
+	r.enter(&none, 0)
+	if space := r.shared.Keys.Space(); space.HasDB(db) {
+		r.view.Reset(space, db, r.at)
+		r.view.ClusterVersion, r.view.Cold = r.version(), &r.cold
+		c.LooksUp(&r.view, args)
+	}
+	if r.leave(&none); !r.cold.Empty() {
 		r.cold.Load()
 	}
 }

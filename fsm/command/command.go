@@ -51,6 +51,9 @@ type Command struct {
 	// fsm.MaxGrowth is rejected, so the estimate must be tight and identical on every replica. The
 	// function charges for its own work with View.Spend.
 	Expands func(*keyspace.View, Args) int64
+	// LooksUp is set for a command that uses keys which it does not declare. It looks up the keys that a call is likely
+	// to use, so that their values can be read from disk in advance.
+	LooksUp func(*keyspace.View, Args)
 	// Repeats is set for Write commands whose work is multiplied by repeating an argument. Complete makes
 	// the handler skip or limit that work; see WithoutRepeats.
 	Repeats *Repeats

@@ -42,8 +42,10 @@ func (c *Command) ReplySize(v *keyspace.View, args Args) int64 {
 	for _, key := range keys {
 		if e, ok := v.Peek(args[key.Pos]); ok {
 			n := 1
-			if value, is := e.Value().(keyspace.Collection); is {
-				n = value.Len()
+			if e.Type() != keyspace.String { // a string may be on disk, and its size is enough
+				if value, is := e.Value().(keyspace.Collection); is {
+					n = value.Len()
+				}
 			}
 			size, members = size+int64(e.Size()), members+int64(n)
 		}

@@ -22,6 +22,7 @@ import (
 //	steps            signed, if flagged
 //	maxmemory        signed, if flagged; then threshold minus maxmemory
 //	capacity         signed, if flagged
+//	cold capacity    signed, if flagged
 //	proposal count, then for each proposal:
 //	  flags          atomic, system, database, watches, several databases;
 //	                 waits, parked, callers (v5); ticket (v6)
@@ -47,6 +48,7 @@ const (
 	flagSubscribers
 	flagCapacity
 	flagOverlaps
+	flagCold
 )
 
 // Caller flags.
@@ -103,6 +105,9 @@ func Append(dst []byte, b *Batch) []byte {
 	if flags&flagCapacity != 0 {
 		dst = binary.AppendVarint(dst, b.Budget.Capacity)
 	}
+	if flags&flagCold != 0 {
+		dst = binary.AppendVarint(dst, b.Budget.Cold)
+	}
 	count := 0
 	for i := range b.Proposals {
 		if b.Proposals[i].inLog(b.Version) {
@@ -125,6 +130,7 @@ func (b *Batch) flags() (flags uint64) {
 			flagIf(b.Budget.Evicts, flagEvicts)
 	}
 	flags |= flagIf(b.Budget.Capacity != 0 && b.Version >= feature.Capacity, flagCapacity)
+	flags |= flagIf(b.Budget.Cold != 0 && b.Version >= feature.ColdValues, flagCold)
 	flags |= flagIf(b.Budget.Overlaps && b.Version >= feature.Overlap, flagOverlaps)
 	return flags | flagIf(b.Subscribers && b.Version >= feature.ScriptPublish, flagSubscribers)
 }
@@ -336,7 +342,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	known := flagIf(version >= feature.WallClock, flagWallOffset) |
 		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts) |
 		flagIf(version >= feature.ScriptPublish, flagSubscribers) | flagIf(version >= feature.Capacity, flagCapacity) |
-		flagIf(version >= feature.Overlap, flagOverlaps)
+		flagIf(version >= feature.Overlap, flagOverlaps) | flagIf(version >= feature.ColdValues, flagCold)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser) | flagIf(version >= feature.Origins, flagOrigin)
@@ -375,6 +381,9 @@ func (d *decoder) budget(flags uint64) Limits {
 	}
 	if flags&flagCapacity != 0 {
 		b.Capacity = d.Varint()
+	}
+	if flags&flagCold != 0 {
+		b.Cold = d.Varint()
 	}
 	return b
 }

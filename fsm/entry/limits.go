@@ -16,6 +16,9 @@ type Limits struct {
 	// Capacity is the keyspace size that every voter has memory for, or 0 if that is far off. It has no
 	// effect without MaxMemory, and is not encoded below feature.Capacity.
 	Capacity int64
+	// Cold is the part of Capacity that even the voter with the least memory keeps on disk. It is not encoded below
+	// feature.ColdValues.
+	Cold int64
 	// Evicts reports whether the eviction policy allows a later entry to free memory.
 	Evicts bool
 	// Overlaps reports whether earlier entries were in flight when the leader chose the keys to evict.

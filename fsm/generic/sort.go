@@ -38,6 +38,7 @@ var declSort = command.Command{
 	Repeats:     &command.Repeats{Size: repeatedGets, Steps: repeatedGetSteps},
 	Grows:       sortGrowth,
 	Expands:     expandsBySort,
+	LooksUp:     lookUpForSort,
 	Effects:     command.AsValues,
 	LegacySteps: legacySort,
 }
@@ -103,6 +104,7 @@ var declSortRO = command.Command{
 		Summary: "Sorts like SORT, but cannot store the result.",
 	},
 	Read:        cmdSortRO,
+	LooksUp:     lookUpForSort,
 	LegacySteps: legacySort,
 }
 
@@ -233,6 +235,8 @@ type sortResult struct {
 	view  *keyspace.View
 	get   [][]byte
 	items []sortItem
+
+	coldSteps int // paid for the values of patterns that may be on disk
 }
 
 // sortItem is a member with its sort key.
@@ -322,9 +326,9 @@ func (o *sortOptions) loadSortKeys(s *sortResult) error {
 	total := 0
 	for i := range s.items {
 		it := &s.items[i]
-		value, ok := it.member, true
+		value, ok, coldSteps := it.member, true, s.coldSteps
 		if o.by != nil {
-			value, ok = lookUpPattern(s.view, o.by, it.member)
+			value, ok = s.lookUp(o.by, it.member)
 			total += len(value)
 		}
 		if total > keyspace.MaxString && s.view.ClusterVersion >= feature.FullStepCosts { // a list may reference one long string many times
@@ -334,6 +338,13 @@ func (o *sortOptions) loadSortKeys(s *sortResult) error {
 			return command.ErrOutOfSteps
 		}
 		switch {
+		case s.usesTooManyColdValues():
+			return errColdLookups
+		case o.alpha && s.coldSteps > coldSteps: // the text would keep a whole value in memory
+			if !s.view.Memory.Reserve(len(value)) {
+				return resp.ErrWorkingMemory
+			}
+			it.text, it.absent = bytes.Clone(value), !ok
 		case o.alpha:
 			it.text, it.absent = value, !ok
 			if o.by != nil && len(value) > keyspace.ChunkSize && !s.view.Memory.Reserve(len(value)) { // a copy
@@ -409,7 +420,10 @@ func (s *sortResult) each(fn func(value []byte, exists bool)) error {
 			fn(s.items[i].member, true)
 		}
 		for _, pattern := range s.get {
-			value, ok := lookUpPattern(s.view, pattern, s.items[i].member)
+			value, ok := s.lookUp(pattern, s.items[i].member)
+			if s.usesTooManyColdValues() {
+				return errColdLookups
+			}
 			if total += len(value); total > keyspace.MaxString {
 				return resp.ErrReplyTooLong
 			}
@@ -435,11 +449,12 @@ func (s *sortResult) reply(w *resp.Writer) error {
 	})
 }
 
-// lookUpPattern resolves a BY or GET pattern for member. It forms a key by replacing the pattern's
+// lookUp resolves a BY or GET pattern for member. It forms a key by replacing the pattern's
 // first '*' with the member, and returns the string at that key. If the pattern ends in "->field",
 // it returns that hash field instead. The pattern "#" yields the member itself. Source:
 // redis/src/sort.c:lookupKeyByPattern.
-func lookUpPattern(v *keyspace.View, pattern, member []byte) (value []byte, ok bool) {
+func (s *sortResult) lookUp(pattern, member []byte) (value []byte, ok bool) {
+	v := s.view
 	if len(pattern) > 0 && pattern[0] == '#' && (len(pattern) == 1 || pattern[1] == 0) {
 		return member, true
 	}
@@ -457,6 +472,7 @@ func lookUpPattern(v *keyspace.View, pattern, member []byte) (value []byte, ok b
 	key = bigcopy.Append(bigcopy.Append(bigcopy.Append(key, pattern[:star]), member), tail)
 	v.Spend(command.ChangeSteps + 3*command.HashSteps(key))
 	v.MarkUsed(key)
+	s.chargeCold(key)
 	if field != nil {
 		h, err := hash.Find(v, key)
 		if err != nil {

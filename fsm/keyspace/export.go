@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp/bigcopy"
@@ -108,6 +109,35 @@ func (x *Export) Read(current *Space, fn func(*Exported)) (more bool, err error)
 		fn(&b.detached[i])
 	}
 	return !x.walk.Done() || x.due().table.Len() > 0, nil
+}
+
+// Prefetch returns a function that loads the cold values of the next Read into the cache. It needs no lock.
+func (x *Export) Prefetch() (load func()) {
+	if x.space.tier == nil || x.err != nil {
+		return func() {}
+	}
+	var reads cold.Reads
+	left := exportBatch
+	note := func(e Entry) bool {
+		if ref, stubbed := coldRef(e.data, e.obj); stubbed {
+			reads.Add(x.space.tier, ref)
+		}
+		left -= e.Size()
+		return left > 0
+	}
+	if ahead := x.walk; !ahead.Done() {
+		ahead.advance(x.space, note)
+	} else {
+		x.due().table.Ascend(x.next, func(id uint64, r dict.Record) bool {
+			_, e, ok := x.find(id, r.Key)
+			return ok && note(e)
+		})
+	}
+	return func() {
+		if !reads.Empty() {
+			reads.Load()
+		}
+	}
 }
 
 // Pass returns the number of the pass that the last Read belonged to.

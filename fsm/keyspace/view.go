@@ -30,6 +30,8 @@ type View struct {
 	// Imported is set when an import runs the command, which may then have a form that Redis accepts
 	// only from its master.
 	Imported bool
+	// Concurrent is set for a read that runs beside Apply, so that its duration delays no other client.
+	Concurrent bool
 	// Steps is the work that commands have reported with Spend, in units of 10 ns. It counts
 	// against the budget of a script or log entry, so it must not depend on memory layout.
 	Steps int

@@ -16,6 +16,7 @@ type Access func(fn func(*keyspace.Space))
 type Sender struct {
 	write  Access
 	export *keyspace.Export
+	load   func() // reads the cold values of the next batch, which must not happen under the lock
 	buf    []byte // reused for each batch of small keys
 	unsent []byte // encoded, but not yet returned
 
@@ -33,7 +34,10 @@ type Sender struct {
 // stream has patch records, and is complete only once the slots are frozen.
 func NewSender(write Access, r shard.Range, patches bool) *Sender {
 	s := &Sender{write: write}
-	write(func(keys *keyspace.Space) { s.export = keys.NewExport(r, patches) })
+	write(func(keys *keyspace.Space) {
+		s.export = keys.NewExport(r, patches)
+		s.load = s.export.Prefetch()
+	})
 	return s
 }
 
@@ -81,6 +85,7 @@ func (s *Sender) Close() {
 }
 
 func (s *Sender) readBatch() (more bool, err error) {
+	s.load()
 	s.buf = s.buf[:0]
 	addPart := func(part []byte) error {
 		s.buf = appendFrame(s.buf, part)
@@ -95,6 +100,7 @@ func (s *Sender) readBatch() (more bool, err error) {
 			s.buf = appendHeader(s.buf, k)
 			_ = eachPart(&k.Item, addPart) // addPart never fails
 		})
+		s.load = s.export.Prefetch()
 		if pass := s.export.Pass(); pass != s.pass {
 			s.pass, s.thisPass, s.lastPass = pass, 0, s.thisPass
 		}

@@ -66,6 +66,8 @@ type Config struct {
 	NewFiles func() Files
 	// Budget is the size of the data that should stay in memory. The cache takes up to a third as much again.
 	Budget int64
+	// Room, if set, returns the bytes by which the files may still grow. It must be cheap.
+	Room func() int64
 	// Fail is called if a value that a command needs cannot be read. It must not return: any reply would be wrong.
 	Fail func(error)
 	// PageSize, if set, is a smaller size for full pages, so that tests reach them with short values.

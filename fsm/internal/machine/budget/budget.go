@@ -49,6 +49,9 @@ func New(batch *entry.Batch, keys *keyspace.Space, now int64, hasCandidates bool
 	b := EntryUsage{version: batch.Version, keys: keys, now: now}
 	if batch.Version >= feature.Budgets && batch.Budget.Steps != 0 {
 		b.limits, b.hadCandidates = batch.Budget, hasCandidates
+		if batch.Version < feature.ColdValues { // only the proposer's batch has it
+			b.limits.Cold = 0
+		}
 		b.startBytes = keys.Bytes()
 		b.bytes = b.startBytes
 	}
@@ -173,10 +176,10 @@ func (b *EntryUsage) Exempt(bytes int64) {
 }
 
 // ShortOfMemory reports whether the keyspace exceeds maxmemory, or leaves less than a quarter of the
-// capacity to large commands.
+// capacity in memory to large commands.
 func (b *EntryUsage) ShortOfMemory() bool {
 	l, size := &b.limits, b.keys.Bytes()
-	return l.MaxMemory > 0 && size > l.Threshold || l.Capacity > 0 && size > l.Capacity/4*3
+	return l.MaxMemory > 0 && size > l.Threshold || l.Capacity > 0 && size-l.Cold > (l.Capacity-l.Cold)/4*3
 }
 
 // TransactionSteps returns the steps that the running transaction has taken. Call it before each of its

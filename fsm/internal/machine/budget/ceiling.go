@@ -43,7 +43,11 @@ func (b *EntryUsage) capacityAt(size int64) int64 {
 	const divisor, minAllowance = 16, 1 << 20
 	allowance := int64(minGrowthLimit)
 	if b.MetersMemory() {
-		allowance = min(max(max(b.limits.Capacity, size)/divisor, minAllowance), minGrowthLimit)
+		memory := max(b.limits.Capacity, size)
+		if b.limits.Cold != 0 {
+			memory = b.limits.Capacity - b.limits.Cold
+		}
+		allowance = min(max(memory/divisor, minAllowance), minGrowthLimit)
 	}
 	return max(b.limits.Capacity, size+allowance)
 }

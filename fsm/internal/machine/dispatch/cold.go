@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -31,7 +32,53 @@ func (c *Command) chargeCold(v *keyspace.View, args [][]byte) bool {
 // UsesValues reports whether a command outside a transaction is likely to need the values of its keys.
 func (c *Command) UsesValues(args [][]byte) bool {
 	if c.Group == spec.Generic {
-		return c.Flags&spec.Fast == 0 && c.Name != "DEL" && !c.ListsKeys
+		return (c.Flags&spec.Fast == 0 || c.Name == "RENAMENX" || c.Name == "MOVE") && c.Name != "DEL" && !c.ListsKeys
 	}
 	return c.Overwrites == nil || c.ReturnsValue && c.Name != "SET" || !c.Overwrites(args)
+}
+
+// ColdBytes returns the size of the values of a call's keys that some replica may have on disk.
+func (c *Command) ColdBytes(v *keyspace.View, args [][]byte) (total int64) {
+	var buf [4]spec.KeyPos
+	keys, _ := spec.Keys(buf[:0], c.Spec(), args)
+	for _, k := range keys {
+		bytes, _ := v.ColdCost(args[k.Pos])
+		total += int64(bytes)
+	}
+	return total
+}
+
+// ColdUses prices the values that the logged commands of one entry use outside scripts. The entry's steps thus limit how
+// much it reads from disk and brings back into memory. The zero value is ready for an entry.
+type ColdUses struct {
+	paid map[dbKey]bool // the large values, which an entry pays for only once
+}
+
+type dbKey struct {
+	db  int
+	key string
+}
+
+// Steps returns the price of a call that is about to run.
+func (u *ColdUses) Steps(c *Command, v *keyspace.View, args [][]byte) (steps int) {
+	const large = 4 << 10
+	if !v.ChargesForCold() || v.Scripted || !c.UsesValues(args) {
+		return 0
+	}
+	var buf [4]spec.KeyPos
+	keys, _ := spec.Keys(buf[:0], c.Spec(), args)
+	for _, k := range keys {
+		switch bytes, may := v.ColdCost(args[k.Pos]); {
+		case !may:
+		case bytes < large:
+			steps += command.ColdSteps(bytes)
+		case !u.paid[dbKey{v.DB(), string(args[k.Pos])}]:
+			if u.paid == nil {
+				u.paid = make(map[dbKey]bool)
+			}
+			u.paid[dbKey{v.DB(), string(args[k.Pos])}] = true
+			steps += command.ColdSteps(bytes)
+		}
+	}
+	return steps
 }

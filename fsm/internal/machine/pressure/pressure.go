@@ -111,11 +111,14 @@ func (m *SnapshotGuard) Lease(keys *keyspace.Snapshot) *Lease {
 }
 
 // Revoke fails every open Lease with ErrRevoked.
-func (m *SnapshotGuard) Revoke() {
+func (m *SnapshotGuard) Revoke() { m.Cancel(ErrRevoked) }
+
+// Cancel fails every open Lease with err.
+func (m *SnapshotGuard) Cancel(err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, l := range m.leases {
-		l.err = ErrRevoked
+		l.err = err
 	}
 }
 

@@ -44,12 +44,12 @@ type View[S any] struct {
 	State S
 	Keys  keyspace.Mirror
 
-	size      int64 // of the keyspace
+	size      int64 // of the data in memory
 	readers   int   // guarded by Lock.views
 	overtaken bool  // guarded by Lock.views
 }
 
-// Together, the overtaken views may pin a fraction of the keyspace's size, but at least MinPinnedLimit
+// Together, the overtaken views may pin a fraction of the data in memory, but at least MinPinnedLimit
 // bytes. A small write to a random key pins about 4 KiB.
 const (
 	pinnedFraction = 8
@@ -200,7 +200,9 @@ func (l *Lock[S]) fill(keys *keyspace.Space, state S) *View[S] {
 		v.Keys.Lock = new(sync.Mutex)
 	}
 	v.Keys.Fill(keys)
-	v.State, v.size = state, keys.Bytes()
+	if v.State, v.size = state, keys.Bytes(); keys.Tier() != nil {
+		v.size -= keys.ColdStats().Bytes // it is current, because the writer has published it
+	}
 	return v
 }
 

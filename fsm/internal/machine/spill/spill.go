@@ -18,9 +18,6 @@ const (
 	// pass visits all keys. Two steps above the budget, Apply waits.
 	stepDivisor = 6
 	minStep     = 64 << 10
-	// Files are compacted once garbagePercent of their bytes are unused, which keeps them within twice the live data.
-	garbagePercent = 40
-	minGarbage     = 1 << 20
 	// interval is how often Run checks for work, and retryDelay how long it waits after a failed write.
 	interval   = 100 * time.Millisecond
 	retryDelay = time.Second
@@ -46,6 +43,7 @@ type Spiller struct {
 	// floor is the hot data after the last pass that tried all values, and so what cannot go cold. It is 0 otherwise.
 	floor   atomic.Int64
 	failure atomic.Pointer[failure] // of the last write, or nil
+	held    atomic.Int64            // see Stats.Held
 
 	mu   sync.Mutex      // serializes the steps, and guards the fields below
 	pass *keyspace.Spill // nil between passes
@@ -86,6 +84,7 @@ type Stats struct {
 	Bytes      int64 // the part of the keyspace's size that is not in memory
 	Pinned     int64 // the data that cannot go cold, if that exceeds the budget; otherwise 0
 	FileBytes  int64
+	Held       int64 // the part of FileBytes that only open snapshots and reads still use
 	CacheBytes int64
 	// Hits and Misses count the uses of cold values that were in the cache, and the reads from disk.
 	Hits, Misses int64
@@ -95,7 +94,7 @@ type Stats struct {
 
 // Stats returns the current figures without waiting.
 func (sp *Spiller) Stats() Stats {
-	s := Stats{Enabled: true, Keys: sp.coldKeys.Load(), Bytes: sp.coldBytes.Load()}
+	s := Stats{Enabled: true, Keys: sp.coldKeys.Load(), Bytes: sp.coldBytes.Load(), Held: sp.held.Load()}
 	if floor := sp.floor.Load(); floor > sp.tiering.Budget {
 		s.Pinned = floor
 	}
@@ -174,6 +173,10 @@ func (sp *Spiller) Step() bool {
 			return false
 		}
 	}
+	if sp.room() <= 0 { // the rest of the disk is for the log and the next snapshot
+		sp.pass = nil
+		return false
+	}
 	var more bool
 	sp.keys.Read(func(s *keyspace.Space) { more = sp.pass.Collect(s) })
 	if err := sp.pass.Store(); err != nil {
@@ -223,7 +226,7 @@ func (sp *Spiller) plan() (pass *keyspace.Spill) {
 		return nil
 	}
 	sp.keys.Read(func(s *keyspace.Space) {
-		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes())}
+		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes(), sp.room())}
 		if spills {
 			p.MaxVersion = s.OldestVersions(sp.hot.Load() - sp.tiering.Budget + 2*step)
 			if p.Pages = true; sp.fellShort {
@@ -238,60 +241,4 @@ func (sp *Spiller) plan() (pass *keyspace.Spill) {
 		}
 	})
 	return pass
-}
-
-// sparsest returns the files to compact, given the bytes in each and those that are in use. Once there is enough
-// garbage, it takes all files that have more than their share of it.
-func sparsest(stored, live cold.Usage) cold.Usage {
-	var total, garbage int64
-	for file, size := range stored {
-		if live[file] > 0 { // the others only wait for a snapshot to end
-			total, garbage = total+size, garbage+size-live[file]
-		}
-	}
-	if garbage < max(total/100*garbagePercent, minGarbage) {
-		return nil
-	}
-	sparse := make(cold.Usage)
-	for file, size := range stored {
-		if live[file] > 0 && float64(size-live[file])/float64(size) >= 0.99*float64(garbage)/float64(total) {
-			sparse[file] = live[file]
-		}
-	}
-	return sparse
-}
-
-func (sp *Spiller) removeUnusedFiles() {
-	tier := sp.tier.Load()
-	if tier == nil {
-		return
-	}
-	unused := false
-	if sp.coldKeys.Load() == 0 {
-		tier.Seal()
-	}
-	if stored := tier.Sealed(); len(stored) > 0 {
-		sp.keys.Read(func(s *keyspace.Space) { unused = s.Tier() == tier && hasUnused(stored, s.LiveColdBytes()) })
-	}
-	if !unused {
-		return
-	}
-	var removable []uint32
-	sp.keys.Write(func(s *keyspace.Space) {
-		if s.Tier() == tier {
-			removable = s.UnusedColdFiles()
-		}
-	})
-	for _, file := range removable {
-		tier.Remove(file)
-	}
-}
-
-func hasUnused(stored, live cold.Usage) bool {
-	for file := range stored {
-		if live[file] == 0 {
-			return true
-		}
-	}
-	return false
 }

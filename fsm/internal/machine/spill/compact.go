@@ -1,0 +1,96 @@
+package spill
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
+
+const (
+	// Files are compacted once garbagePercent of their bytes are unused, which keeps them within twice the live data.
+	// tightGarbagePercent applies instead if the garbage exceeds the room that the disk has left.
+	garbagePercent, tightGarbagePercent = 40, 10
+	minGarbage                          = 1 << 20
+)
+
+// room returns the bytes by which the files may still grow.
+func (sp *Spiller) room() int64 {
+	if sp.tiering.Room == nil {
+		return math.MaxInt64
+	}
+	return sp.tiering.Room()
+}
+
+// sparsest returns the files to compact, given the bytes in each and those that are in use. Once there is enough
+// garbage, it takes the files that have more than their share of it. A pass frees no file before its end, so it takes
+// only as many as there is room to copy.
+func sparsest(stored, live cold.Usage, room int64) cold.Usage {
+	var total, garbage int64
+	for file, size := range stored {
+		if live[file] > 0 { // the others only wait for a snapshot to end
+			total, garbage = total+size, garbage+size-live[file]
+		}
+	}
+	percent := int64(garbagePercent)
+	if garbage > room {
+		percent = tightGarbagePercent
+	}
+	if garbage < max(total/100*percent, minGarbage) {
+		return nil
+	}
+	waste := func(file uint32) float64 { return float64(stored[file]-live[file]) / float64(max(stored[file], 1)) }
+	sparse := make(cold.Usage)
+	room -= room / 4 // for the values' tags, and for the log
+	for _, file := range slices.SortedFunc(maps.Keys(stored), func(a, b uint32) int { return cmp.Compare(waste(b), waste(a)) }) {
+		if n := live[file]; n > 0 && n <= room && waste(file) >= 0.99*float64(garbage)/float64(total) {
+			sparse[file], room = n, room-n
+		}
+	}
+	return sparse
+}
+
+func (sp *Spiller) removeUnusedFiles() {
+	tier := sp.tier.Load()
+	if tier == nil {
+		return
+	}
+	if sp.coldKeys.Load() == 0 {
+		tier.Seal()
+	}
+	var unused int64
+	stored := tier.Sealed()
+	if len(stored) > 0 {
+		sp.keys.Read(func(s *keyspace.Space) {
+			if s.Tier() == tier {
+				unused = unusedBytes(stored, s.LiveColdBytes())
+			}
+		})
+	}
+	var removable []uint32
+	if unused > 0 {
+		sp.keys.Write(func(s *keyspace.Space) {
+			if s.Tier() == tier {
+				removable = s.UnusedColdFiles()
+			}
+		})
+	}
+	for _, file := range removable {
+		tier.Remove(file)
+		unused -= max(stored[file], 1)
+	}
+	sp.held.Store(max(unused, 0))
+}
+
+// unusedBytes returns the size of the files that no stub refers to. An empty file counts as one byte.
+func unusedBytes(stored, live cold.Usage) (total int64) {
+	for file, size := range stored {
+		if live[file] == 0 {
+			total += max(size, 1)
+		}
+	}
+	return total
+}

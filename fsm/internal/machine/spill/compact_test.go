@@ -1,0 +1,31 @@
+package spill
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
+)
+
+func TestCompactionFitsTheRoom(t *testing.T) {
+	const mb = 1 << 20
+	stored := cold.Usage{1: 10 * mb, 2: 10 * mb, 3: 10 * mb, 4: 10 * mb}
+	halfEmpty, nearlyFull := cold.Usage{1: 4 * mb, 2: 2 * mb, 3: 3 * mb, 4: 10 * mb}, cold.Usage{1: 10 * mb, 2: 3 * mb, 3: 10 * mb, 4: 10 * mb}
+	for _, tt := range []struct {
+		live cold.Usage
+		room int64
+		want []uint32
+	}{
+		{halfEmpty, math.MaxInt64, []uint32{1, 2, 3}},
+		{halfEmpty, 8 * mb, []uint32{2, 3}},
+		{halfEmpty, mb, nil},
+		{nearlyFull, math.MaxInt64, nil},
+		{nearlyFull, 5 * mb, []uint32{2}},
+	} {
+		if got := slices.Sorted(maps.Keys(sparsest(stored, tt.live, tt.room))); !slices.Equal(got, tt.want) {
+			t.Errorf("%v with room for %d bytes: got files %v, want %v", tt.live, tt.room, got, tt.want)
+		}
+	}
+}
