@@ -251,6 +251,12 @@ func (n *Node) SetEvictor(e Evictor) { n.proposer.Evictor = e }
 // ReportMemory sets what this node reports to its peers about its memory.
 func (n *Node) ReportMemory(own api.Memory) { n.peers.ReportMemory(own) }
 
+// DiskCapacity returns Local().Disk.Capacity, and is cheap.
+func (n *Node) DiskCapacity() int64 { return n.disk.Space().Capacity }
+
+// ColdRoom returns Local().Disk.ColdRoom, and is cheap.
+func (n *Node) ColdRoom() int64 { return n.disk.ColdRoom() }
+
 // MemoryLimits returns the limits that the other voters' memory imposes on writes.
 func (n *Node) MemoryLimits() api.MemoryLimits { return n.peers.MemoryLimits() }
 

@@ -75,5 +75,7 @@ func (r groupReplica) Headroom() groups.Headroom {
 		return groups.Headroom{Limit: math.MaxInt64, Memory: math.MaxInt64}
 	}
 	policy := e.Policy()
-	return groups.Headroom{Limit: e.Headroom(), Memory: e.Room(), Evicts: policy != system.NoEviction, EvictsAny: strings.HasPrefix(policy, "allkeys-")}
+	return groups.Headroom{
+		Limit: e.Headroom(), Memory: e.Room(), Spills: e.Spills(), Evicts: policy != system.NoEviction, EvictsAny: strings.HasPrefix(policy, "allkeys-"),
+	}
 }

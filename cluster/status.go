@@ -218,6 +218,7 @@ func (s *statusReporter) local() api.Local {
 	l.Disk = api.DiskSpace{
 		Free: space.Free, Total: space.Total, Reserve: space.Reserve,
 		Low: s.disk.Low() || logFull, Exhausted: s.disk.Exhausted() || logFull, RejectsWrites: s.disk.RejectsWrites(),
+		Capacity: space.Capacity, ColdRoom: s.disk.ColdRoom(),
 	}
 	l.DiskHung = s.disk.Hung()
 	l.Commits = api.Commits{Stalled: s.peers.LeaderStalled(), Stuck: s.commits.Stuck()}

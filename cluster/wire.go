@@ -53,6 +53,10 @@ func (n *Node) wire() error {
 		Dir: n.dir, Reserve: n.cfg.DiskReserve, Ballast: n.cfg.ballast, Log: n.log, Now: stalls.Awake,
 		Compactor: n.snapshotter, OnWrite: n.cfg.OnDiskWrite, Fail: n.tasks.Fail, Stopped: n.tasks.Ctx.Done(),
 		WrapLog: n.cfg.wrapLog, WrapVotes: n.cfg.wrapVotes, Statfs: n.cfg.statfs,
+		ColdFiles: func() (int64, bool) {
+			s := n.machine.TieringStats()
+			return s.FileBytes, s.Enabled
+		},
 	})
 	spools, err := rebuild.Open(rebuild.Config{
 		Node: n.cfg.NodeID, Dir: n.dir, Free: n.disk.Unreserved, Log: n.log, Ctx: n.tasks.Ctx, Spawn: n.tasks.Go,

@@ -28,6 +28,9 @@ func serveResources(o *Options, rep Replicator, policy func() string) {
 			if r.Capacity = max(limits.Capacity, 1); r.Policy != system.NoEviction {
 				r.Capacity = api.LowerLimit(r.Capacity, limits.CacheSize)
 			}
+			if limits.Cold > 0 || limits.Spill > 0 {
+				r.Capacity, r.Memory = r.Capacity+limits.Spill, max(limits.Capacity-limits.Cold, 1)
+			}
 		}
 		members := inspect.AskLive(ctx, o.Queries, topicResources, nil)
 		for _, id := range slices.Sorted(maps.Keys(members)) {

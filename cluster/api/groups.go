@@ -53,6 +53,9 @@ type Resources struct {
 	MaxMemory, Capacity int64
 	Policy              string            // maxmemory-policy
 	Members             []MemberResources // of the members that answered
+	// With data tiering, Capacity assumes that values go cold, and Memory is how much of the rest every voter can hold.
+	// Otherwise Memory is 0.
+	Memory int64 `json:",omitempty"`
 }
 
 // MemberResources describes one member's disk and archive.

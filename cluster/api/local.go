@@ -37,7 +37,14 @@ type DiskSpace struct {
 	Low, Exhausted bool
 	// RejectsWrites is set if this node, as the leader, answers writes with ErrDiskFull.
 	RejectsWrites bool
+	// The remaining fields are set only with data tiering. Capacity is the largest keyspace that the volume holds, and
+	// ColdRoom the bytes by which the files of cold values may grow now.
+	Capacity, ColdRoom int64 `json:",omitempty"`
 }
+
+// TieredDiskFactor is the disk space that a node with data tiering needs per byte of data: up to two for its files with
+// their garbage, and one to compact them or to receive a snapshot.
+const TieredDiskFactor = 3
 
 // Snapshots holds statistics about a node's own snapshots.
 type Snapshots struct {

@@ -18,25 +18,48 @@ type Memory struct {
 	MaxData, CacheSize int64 `json:",omitempty"`
 	// Critical is set if the node is so short of memory that not even a cache may grow.
 	Critical bool `json:",omitempty"`
+	// Tier is set if the node keeps cold values on disk. The sizes above then include those that are cold now.
+	Tier *Tier `json:",omitempty"`
+}
+
+// Tier is the part of a Memory that concerns data tiering.
+type Tier struct {
+	Data, Cold int64 // the size of the node's keyspace, and the part of it that is on disk
+	Disk       int64 // the largest keyspace that the node's volume holds
 }
 
 // Limits returns the limits that a member's report imposes on a keyspace of the given size.
 func (m Memory) Limits(member string, data int64) MemoryLimits {
 	l := MemoryLimits{Capacity: data + m.Room, Member: member, WriteRate: m.WriteRate, CacheSize: m.CacheSize, Critical: m.Critical}
-	if m.MaxData == 0 { // an older binary does not say what its memory holds
+	switch t := m.Tier; {
+	case m.MaxData == 0: // an older binary does not say what its memory holds
 		l.Critical = m.Room < 0
-	} else {
+	case t == nil:
 		l.Capacity = min(l.Capacity, m.MaxData)
+	default:
+		lacks := max(data-t.Data, 0) // a member that is loading or behind will spill these values too
+		l.Capacity = min(l.Capacity, m.MaxData+lacks)
+		memory := l.Capacity - t.Cold - lacks
+		l.CacheSize = min(m.CacheSize+lacks, t.Disk/100*cachePercentOfDisk)
+		l.ByDisk, l.Capacity = t.Disk < l.Capacity, min(l.Capacity, t.Disk)
+		l.Cold, l.Spill = max(l.Capacity-max(memory, 1), 0), t.Disk-l.Capacity
 	}
 	return l
 }
+
+// cachePercentOfDisk is how much of Tier.Disk a cache fills before it evicts.
+const cachePercentOfDisk = 95
 
 // MemoryLimits is what the members' memory allows the leader to propose.
 type MemoryLimits struct {
 	// Capacity is the keyspace size above which a member is short of memory.
 	Capacity int64
-	// Member is the ID of that member, or empty for this node.
+	// Member is the ID of that member, or empty for this node. ByDisk is set if it is short of disk space instead.
 	Member string
+	ByDisk bool
+	// With data tiering, the member with the least memory holds Capacity minus Cold there, and Capacity can rise by
+	// Spill as more values go cold.
+	Cold, Spill int64
 	// WriteRate is the lowest rate that a member asks for, or 0.
 	WriteRate int64
 	// CacheSize is the lowest that a member reports, or 0. Critical is set if any member is critical.
@@ -47,9 +70,11 @@ type MemoryLimits struct {
 // Combine returns the stricter of each pair of limits. If the capacities are equal, l's member is
 // named.
 func (l MemoryLimits) Combine(other MemoryLimits) MemoryLimits {
+	memory, final := min(l.Capacity-l.Cold, other.Capacity-other.Cold), min(l.Capacity+l.Spill, other.Capacity+other.Spill)
 	if other.Capacity < l.Capacity {
-		l.Capacity, l.Member = other.Capacity, other.Member
+		l.Capacity, l.Member, l.ByDisk = other.Capacity, other.Member, other.ByDisk
 	}
+	l.Cold, l.Spill = l.Capacity-memory, final-l.Capacity
 	l.WriteRate, l.CacheSize = LowerLimit(l.WriteRate, other.WriteRate), LowerLimit(l.CacheSize, other.CacheSize)
 	l.Critical = l.Critical || other.Critical
 	return l

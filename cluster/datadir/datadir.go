@@ -30,10 +30,11 @@ const (
 	StartsFileName    = "starts"
 	CrashFile         = "crashes"
 	RecoveryPointFile = "recovery-point.json"
-	UsersFile         = "users.json" // written by server/users
-	SearchDir         = "search"     // written by server/search
-	ColdDir           = "cold"       // written by cluster/coldstore
-	DumpFile          = "dump.rdb"   // written by SAVE
+	UsersFile         = "users.json"  // written by server/users
+	SearchDir         = "search"      // written by server/search
+	ColdDir           = "cold"        // written by cluster/coldstore
+	TieredSizeFile    = "tiered-size" // written by server/tiering
+	DumpFile          = "dump.rdb"    // written by SAVE
 	VoteFile          = "vote.db"
 	SnapshotDir       = "snapshots"
 )

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -89,17 +90,22 @@ func (r *infoReport) memoryBudget() {
 
 // tiering reports this node's cold values.
 func (r *infoReport) tiering() {
-	s := r.shared.Machine.TieringStats()
-	if !s.Enabled {
+	s, t := r.shared.Machine.TieringStats(), r.srv.Tiering.Status()
+	if t == nil {
 		return
 	}
 	r.field("cold_keys", s.Keys)
 	r.size("cold_data", uint64(s.Bytes))
-	r.size("cold_pinned_data", uint64(s.Pinned))
+	r.size("cold_pinned_data", uint64(t.Pinned))
 	r.size("cold_files", uint64(s.FileBytes))
 	r.size("cold_cache", uint64(s.CacheBytes))
 	r.field("cold_cache_hits", s.Hits)
 	r.field("cold_disk_reads", s.Misses)
+	r.field("cold_miss_rate", fmt.Sprintf("%.4f", t.MissRate))
+	r.field("cold_read_p50_usec", int64(1000*t.ReadP50))
+	r.field("cold_read_p99_usec", int64(1000*t.ReadP99))
+	r.size("cold_disk_capacity", uint64(t.Capacity))
+	r.field("cold_disk_full_in_seconds", cmp.Or(int64(t.FullIn), -1))
 }
 
 // scripts reports the cached scripts and functions, which are identical on every node. The

@@ -22,6 +22,7 @@ import (
 	"github.com/raftkv/raftkv/server/observe/topkeys"
 	"github.com/raftkv/raftkv/server/search"
 	"github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/server/tiering"
 )
 
 // Server holds the state used only by session commands. Its exported fields must not change after
@@ -93,6 +94,8 @@ type Process struct {
 	KeyUsage *encryption.Service
 	// Memory keeps the process within its memory limit. It may be nil.
 	Memory *memory.HeapWatcher
+	// Tiering is nil without data tiering.
+	Tiering *tiering.Monitor
 	// SentinelName is the master name for SENTINEL. It defaults to settings.DefaultSentinelName.
 	SentinelName string
 	// RedisVersion, if set, overrides the Redis version reported to clients.

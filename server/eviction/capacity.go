@@ -55,16 +55,27 @@ func (e *Evictor) Room() int64 {
 	return room
 }
 
-// Headroom is like Room, but also respects maxmemory and the cache size, unless the policy can evict any key.
+// Headroom is like Room, but also respects maxmemory and the cache size, unless the policy can evict any key. With data
+// tiering, it assumes that values go cold if Spills is true.
 func (e *Evictor) Headroom() int64 {
-	limit := e.settings.MaxMemory.Load()
-	if e.policy.Load().evicts {
-		limit = api.LowerLimit(limit, e.memory.Limits().CacheSize)
+	l, limit, room, spill := e.memory.Limits(), e.settings.MaxMemory.Load(), e.Room(), int64(0)
+	if e.Spills() {
+		spill = l.Spill
+	}
+	if e.policy.Load().evicts && l.CacheSize != 0 {
+		limit = api.LowerLimit(limit, l.CacheSize+spill)
 	}
 	if limit > 0 && !e.EvictsAny() {
-		return min(e.Room(), limit-e.machine.Bytes())
+		return min(room+spill, limit-e.machine.Bytes())
 	}
-	return e.Room()
+	return room + spill
+}
+
+// Spills reports whether all voters can take more data than Room by making values cold.
+func (e *Evictor) Spills() bool {
+	const minFreeDivisor = 8 // with less, the memory is full of data that cannot go cold
+	l := e.memory.Limits()
+	return l.Spill > 0 && l.Capacity-e.machine.Bytes() > (l.Capacity-l.Cold)/minFreeDivisor
 }
 
 // WriteRate returns the bytes per second to which a member needs writes limited, or 0.

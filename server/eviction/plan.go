@@ -69,6 +69,9 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []evict.Victim) 
 		b = api.Budget{}
 	case near:
 		b = restrict(b, size, memory.Capacity, len(victims) > 0)
+		if memory.Cold > 0 {
+			b.Cold = b.Capacity - max(memory.Capacity-memory.Cold, 1)
+		}
 	}
 	return b, victims
 }

@@ -4,6 +4,7 @@
 package memory
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"math"
@@ -59,7 +60,7 @@ type Heap struct {
 	Stacks  int64  // part of Runtime
 }
 
-// Config connects a HeapWatcher to the node. All fields but Cold are required.
+// Config connects a HeapWatcher to the node. All fields but Tier are required.
 type Config struct {
 	// Limit is the memory of the cgroup or machine, and Usable the part of it that Go may use.
 	Limit, Usable int64
@@ -68,8 +69,9 @@ type Config struct {
 	Measure func() Heap
 	Collect func()       // runs a garbage collection and waits for it
 	Data    func() int64 // size of the keyspace, as maxmemory counts it
-	// Cold, which may be nil, returns the part of Data that is on disk. The watcher works with the rest.
-	Cold    func() int64
+	// Tier, which may be nil, returns the part of Data that is on disk, and the largest keyspace that the disk holds, or 0
+	// without data tiering. The watcher works with the rest of Data.
+	Tier    func() (cold, capacity int64)
 	Sample  func() Sample // may wait for the entry that is being applied
 	Holders func() Holders
 	// Evicts reports whether maxmemory-policy can evict any key, so that no shortage rejects writes.
@@ -183,13 +185,17 @@ func (b *HeapWatcher) Refresh() api.MemoryLimits {
 	if s.Limit == 0 {
 		return s.Cluster
 	}
-	return s.Cluster.Combine(api.MemoryLimits{Capacity: cold + sample.dataWithin(s.dataMemory), CacheSize: cold + sample.dataWithin(s.cacheMemory)})
+	own := api.MemoryLimits{Capacity: cold + sample.dataWithin(s.dataMemory), CacheSize: cold + sample.dataWithin(s.cacheMemory), Cold: cold}
+	if s.Own.Tier != nil {
+		own.Spill = max(s.Own.Tier.Disk-own.Capacity, 0)
+	}
+	return s.Cluster.Combine(own)
 }
 
 // sizes returns the parts of the keyspace that are in memory and on disk.
 func (b *HeapWatcher) sizes() (data, cold int64) {
-	if b.cfg.Cold != nil {
-		cold = b.cfg.Cold()
+	if b.cfg.Tier != nil {
+		cold, _ = b.cfg.Tier()
 	}
 	return max(b.cfg.Data()-cold, 0), cold
 }
@@ -248,6 +254,11 @@ func (b *HeapWatcher) Check(now time.Time) {
 	}
 	s.Own.Room = min(room, s.Own.MaxData-b.data)
 	s.Own.MaxData, s.Own.CacheSize = s.Own.MaxData+b.cold, s.Own.CacheSize+b.cold
+	if b.cfg.Tier != nil {
+		if _, disk := b.cfg.Tier(); disk != 0 {
+			s.Own.Tier = &api.Tier{Data: b.data + b.cold, Cold: b.cold, Disk: disk}
+		}
+	}
 	if b.slow {
 		s.Own.WriteRate = max(room/drainSeconds, minWriteRate)
 	}
@@ -350,6 +361,8 @@ func (b *HeapWatcher) logChange(s *Status) {
 		short, effect = short && s.Cluster.Critical, "writes are slowed"
 	}
 	switch {
+	case short && !b.warned && s.Cluster.ByDisk:
+		b.cfg.Log.Warn("the data has reached what a member's disk holds; "+effect, "member", cmp.Or(s.Cluster.Member, "this node"), "capacity", s.Cluster.Capacity)
 	case short && !b.warned && s.Cluster.Member != "":
 		b.cfg.Log.Warn("a member is short of memory; "+effect, "member", s.Cluster.Member, "data", b.data)
 	case short && !b.warned:

@@ -29,11 +29,14 @@ func (c *cluster) exports(name string) bool {
 	return c.sharded != nil || !strings.HasPrefix(name, "raftkv_group")
 }
 
-// checkGroupPanels checks the dashboard's collapsed row, and that it shows the leader of each group.
+// checkGroupPanels checks the dashboard's row about sharding, and that it shows the leader of each group.
 func (c *cluster) checkGroupPanels() {
 	for _, row := range readPanels(c.t) {
 		if row.Title == "Leader" {
 			c.prometheus.await(c.t, c.expand("count("+row.Targets[0].Expr+") == 3"))
+		}
+		if row.Title == tieringRow { // see TestTieringPanelsUseKnownMetrics
+			continue
 		}
 		for _, p := range row.Panels {
 			for _, target := range p.Targets {

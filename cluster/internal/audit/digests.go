@@ -25,7 +25,7 @@ var ErrNoDigest = errors.New("this node has no digest of that place in the log")
 type Digests struct {
 	ctx     context.Context // canceled when the node stops
 	spawn   func(func())    // starts a goroutine that the node waits for on shutdown
-	applied func() uint64   // returns the node's applied index
+	applied func() uint64   // see NewDigests
 
 	mu      sync.Mutex // guards the fields below
 	latest  []*Digest  // oldest first
@@ -34,7 +34,8 @@ type Digests struct {
 }
 
 // NewDigests returns an empty Digests. It computes on a goroutine started by spawn, until ctx is
-// done. applied returns the node's applied index, which shows whether clients are writing.
+// done. applied returns a count of the node's applied entries and its clients' reads from disk. A digest is throttled
+// while it changes.
 func NewDigests(ctx context.Context, spawn func(func()), applied func() uint64) *Digests {
 	return &Digests{ctx: ctx, spawn: spawn, applied: applied}
 }

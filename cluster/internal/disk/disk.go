@@ -31,6 +31,8 @@ type Config struct {
 	// the next snapshot.
 	Reserve   int64
 	Compactor Compactor
+	// ColdFiles, if set, returns the size of the files with cold values, and whether the node has data tiering.
+	ColdFiles func() (bytes int64, tiering bool)
 	Log       *slog.Logger
 	// Now is a monotonic clock that does not advance while the process is paused.
 	Now func() time.Duration

@@ -38,9 +38,12 @@ type Space struct {
 	Free, Total int64
 	Base        int64 // reserved for elections, deletes and the entries in flight
 	Snapshot    int64 // needed for the next snapshot
+	Compaction  int64 // needed to reclaim the space of deleted cold values
 	Reserve     int64 // the free space below which the disk is full
+	Capacity    int64 // the largest keyspace that the volume holds with data tiering; otherwise 0
 
-	appended int64 // Disk.appended at the time
+	appended  int64 // Disk.appended at the time
+	coldFiles int64 // the size of the files with cold values at the time
 }
 
 // unmeasured is the Space before the first Measure.
@@ -57,10 +60,10 @@ func (d *Disk) estimate() (s *Space, free int64) {
 	return s, s.Free - appendCost*(d.appended.Load()-s.appended)
 }
 
-// Headroom estimates the free bytes beyond the base reserve and the next snapshot. It may be negative.
+// Headroom estimates the free bytes beyond the base reserve, the next snapshot and a compaction of cold values. It may be negative.
 func (d *Disk) Headroom() int64 {
 	s, free := d.estimate()
-	return free - s.Base - s.Snapshot
+	return free - s.Base - s.Snapshot - s.Compaction
 }
 
 // NearReserve reports whether the disk is low, or may be at the next Measure.

@@ -82,8 +82,9 @@ func (d *Disk) Measure() {
 		return // the next write will report the problem
 	}
 	space.Free, space.Total, space.Base = statfs.Available(&s), statfs.Total(&s), d.reserve(&s)
+	d.measureTiering(&space)
 	if space.Reserve = space.Base; d.cfg.Reserve == 0 {
-		space.Reserve += space.Snapshot
+		space.Reserve += space.Snapshot + space.Compaction
 	}
 	d.measured.Store(&space)
 	ballast, err := d.cfg.Dir.Root().Stat(ballastFile)

@@ -8,6 +8,7 @@ import (
 	crand "crypto/rand"
 	"fmt"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -24,6 +25,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 const (
@@ -31,6 +33,12 @@ const (
 	// took to compute its own, plus auditGrace.
 	auditGrace         = 10 * time.Second
 	auditTimeoutFactor = 4
+	// With data tiering, a follower may read from disk at a fifth of its speed while the leader does neither.
+	tieredTimeoutFactor = 20
+	// coldBytesPerInterval is the most cold data that periodic audits read per AuditInterval, on average.
+	coldBytesPerInterval = 8 << 30
+	// With cold data, a periodic audit is followed by a pause of pauseFactor times its duration.
+	pauseFactor = 10
 )
 
 // DigestRequest asks a node for the digest of its state at a log index.
@@ -66,7 +74,8 @@ type Auditor struct {
 
 // Init prepares the internal state. It must be called once, after the exported fields are set.
 func (a *Auditor) Init() {
-	a.running, a.Digests = make(chan struct{}, 1), audit.NewDigests(a.Tasks.Ctx, a.Tasks.Go, a.State.Applied.Index.Load)
+	activity := func() uint64 { return a.State.Applied.Index.Load() + uint64(a.State.Machine.TieringStats().Misses) }
+	a.running, a.Digests = make(chan struct{}, 1), audit.NewDigests(a.Tasks.Ctx, a.Tasks.Go, activity)
 }
 
 // Audit runs an audit on the leader and returns its report. It may be called on any node.
@@ -140,7 +149,11 @@ func (a *Auditor) collect(ctx context.Context, own *audit.Digest) ([]audit.Answe
 	}
 	ownSum, err := own.Await(ctx)
 	if err == nil {
-		late := time.AfterFunc(auditGrace+auditTimeoutFactor*time.Since(began), cancel)
+		factor := time.Duration(auditTimeoutFactor)
+		if a.State.Machine.Setting(system.ColdValues) != 0 {
+			factor = tieredTimeoutFactor
+		}
+		late := time.AfterFunc(auditGrace+factor*time.Since(began), cancel)
 		defer late.Stop()
 	} else {
 		cancel()
@@ -235,19 +248,25 @@ func (a *Auditor) ApplyResult(r audit.Result) error {
 // clusters do not audit in lockstep.
 func (a *Auditor) Run() {
 	interval := a.AuditInterval
+	var ended time.Time // of this node's last periodic audit, even if it failed
+	var took time.Duration
 	for interval > 0 {
 		sleep.For(a.Tasks.Ctx, interval-interval/10+rand.N(interval/5+1))
 		if a.Tasks.Ctx.Err() != nil {
 			return
 		}
 		last := time.Unix(a.Report().Time, 0)
-		if _, ok := a.Leadership.Serving(); !ok || len(a.running) > 0 || time.Since(last) < interval/2 {
+		if ended.After(last) {
+			last = ended
+		}
+		if _, ok := a.Leadership.Serving(); !ok || len(a.running) > 0 || time.Since(last) < minPause(interval, took, a.State.Machine.ColdBytes()) {
 			continue
 		}
+		began := time.Now()
 		ctx, cancel := context.WithTimeout(a.Tasks.Ctx, max(interval, api.BulkTimeout(a.State.Machine.Bytes())))
 		report, err := a.HandleAudit(ctx)
 		cancel()
-		if err != nil {
+		if ended, took = time.Now(), time.Since(began); err != nil {
 			if _, leads := a.Leadership.Serving(); leads { // otherwise the next leader audits
 				a.Log.Warn("periodic audit failed; run RAFT.AUDIT to retry", "error", err)
 			}
@@ -259,6 +278,16 @@ func (a *Auditor) Run() {
 		}
 		a.Log.Log(a.Tasks.Ctx, level, "audit", "index", report.Index, "verdict", report.Verdict, "digest", report.Digest)
 	}
+}
+
+// minPause returns how long after the end of an audit a periodic one may start, given the duration of the last and the
+// size of the cold data. Run checks it once per interval.
+func minPause(interval, took time.Duration, cold int64) time.Duration {
+	if cold == 0 {
+		return interval / 2
+	}
+	stretched := time.Duration(min(float64(interval)*float64(cold)/coldBytesPerInterval, math.MaxInt64/2))
+	return max(interval, stretched, pauseFactor*took) - interval/2
 }
 
 // record keeps r if it is newer than the current report.

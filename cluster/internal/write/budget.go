@@ -32,6 +32,8 @@ type Evictor interface {
 	Headroom() int64
 	// Room is like Headroom, but ignores maxmemory.
 	Room() int64
+	// Spills reports whether Headroom counts on values going cold.
+	Spills() bool
 	// Policy returns maxmemory-policy.
 	Policy() string
 	// WriteRate returns the bytes per second to which a member needs writes limited, or 0. It is cheap.

@@ -10,6 +10,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -117,12 +118,20 @@ func (p *planCheck) checkTarget(name string, target *survey) {
 	if target.estimated || target.Status == shard.Waiting {
 		memory.Policy = home.Policy
 	}
+	if memory.Memory != 0 && version < feature.ColdValues { // nothing goes cold yet
+		memory.Capacity, memory.Memory = min(memory.Capacity, memory.Memory), 0
+	}
 	growth := after - target.owned()
 	if growth > 0 {
 		p.checkMemory(name, after, memory)
+		p.checkPinned(name, memory.Memory)
 	}
 	for _, m := range target.Members {
-		if free, needed := m.Disk.Free-m.Disk.Reserve, diskFactor*max(growth, 0); m.Disk.Total > 0 && free < needed {
+		factor := int64(diskFactor)
+		if m.Disk.Capacity != 0 {
+			factor = api.TieredDiskFactor
+		}
+		if free, needed := m.Disk.Free-m.Disk.Reserve, factor*max(growth, 0); m.Disk.Total > 0 && free < needed {
 			p.risk("node %s of group %s needs %s more disk space", m.ID, name, size(needed-free))
 		}
 	}
@@ -132,6 +141,8 @@ func (p *planCheck) checkMemory(name string, after int64, r api.Resources) {
 	limit, what := api.LowerLimit(r.MaxMemory, r.Capacity), "its nodes have memory for"
 	if limit == r.MaxMemory {
 		what = "maxmemory is"
+	} else if r.Memory != 0 {
+		what = "its nodes have memory and disk space for"
 	}
 	switch text := fmt.Sprintf("group %s would hold %s, and %s %s", name, size(after), what, size(limit)); {
 	case limit == 0 || after <= limit/100*maxFillPercent:
@@ -141,6 +152,18 @@ func (p *planCheck) checkMemory(name string, after int64, r api.Resources) {
 		p.risk("%s, so it would evict keys", text)
 	default:
 		p.obstacles = append(p.obstacles, text+": raise the limit, delete keys or add a group")
+	}
+}
+
+// checkPinned checks that the data which cannot go cold fits the memory of a group with data tiering. The shares are
+// estimates, so FORCE may override them.
+func (p *planCheck) checkPinned(name string, memory int64) {
+	var pinned int64
+	for _, v := range p.surveys {
+		pinned += int64(float64(v.Bytes[name]) * (1 - v.Spillable))
+	}
+	if memory != 0 && pinned > memory/100*maxFillPercent {
+		p.risk("group %s would hold about %s that cannot go cold, and its nodes have memory for %s", name, size(pinned), size(memory))
 	}
 }
 

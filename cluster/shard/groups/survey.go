@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/evict"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -26,6 +27,8 @@ type survey struct {
 	// Bytes is the size of the group's slots, keyed by the group that the plan assigns them to.
 	Bytes    map[string]int64
 	Volatile int64 // estimated size of its keys with a TTL
+	// Spillable is the estimated share of its data that can go cold, from 0 to 1.
+	Spillable float64 `json:",omitempty"`
 
 	estimated bool // Resources is unknown
 }
@@ -62,7 +65,11 @@ func (c *Coordinator) handleSurvey(ctx context.Context, h header, plan shard.Tab
 	case !plan.Valid():
 		return survey{}, fmt.Errorf("group %s got an invalid plan", s.Self)
 	}
-	return survey{Status: s.Status, Version: c.Machine.Version(), Bytes: c.measure(s, plan), Volatile: c.volatileBytes(), Resources: (*resources)(ctx)}, nil
+	v := survey{Status: s.Status, Version: c.Machine.Version(), Bytes: c.measure(s, plan), Volatile: c.volatileBytes(), Resources: (*resources)(ctx)}
+	if bytes := c.Machine.Bytes(); bytes > 0 && v.Version >= feature.ColdValues {
+		v.Spillable = max(1-float64(c.Machine.PinnedBytes())/float64(bytes), 0)
+	}
+	return v, nil
 }
 
 // measure returns survey.Bytes. It visits the slots in a scattered order. After maxMeasureTime, it assumes

@@ -33,6 +33,7 @@ const noMemory = "does not have the memory for these slots"
 type Headroom struct {
 	Limit  int64 // before writes may be rejected
 	Memory int64 // before a member is short of memory, whatever maxmemory is
+	Spills bool  // arriving values go cold, so Memory does not shrink by their size
 	Evicts bool  // maxmemory-policy evicts keys
 	// EvictsAny is set if the policy evicts keys without a deadline too. Limit then ignores maxmemory.
 	EvictsAny bool
@@ -132,6 +133,9 @@ func (t *target) prepare(ctx context.Context, move *shard.Move) error {
 func (t *target) ensureMemory(ctx context.Context, move *shard.Move, bytes int64) error {
 	s, headroom := t.state(), t.Replica.Headroom()
 	excess := 2*bytes - headroom.Memory // a value is held twice until its last part arrives
+	if headroom.Spills {                // it is checked again for each payload, and ends when little memory is left
+		excess = min(excess, 0)
+	}
 	free, limit := t.freeBelowLimit(headroom, s.Plan.At(move.Slots.First).Force)
 	if !move.Kept {
 		excess = max(excess, bytes-free)

@@ -25,7 +25,7 @@ func (p *process) newMemoryBudget() *memory.HeapWatcher {
 		return nil // the limiter has logged the error
 	}
 	return memory.New(memory.Config{
-		Limit: limit.Total, Usable: limit.Usable, Log: p.log, Data: p.machine.Bytes, Cold: p.machine.ColdBytes, Peers: p.node.MemoryLimits,
+		Limit: limit.Total, Usable: limit.Usable, Log: p.log, Data: p.machine.Bytes, Tier: p.tierSizes, Peers: p.node.MemoryLimits,
 		Measure: func() memory.Heap { return memory.Heap(gctune.Measure()) }, Collect: gctune.Collect,
 		Sample: p.sampleMemory, Holders: p.memoryHolders, Evicts: func() bool { return p.server.Evictor().EvictsAny() },
 		Snapshotting: p.snapshotting,
@@ -33,7 +33,7 @@ func (p *process) newMemoryBudget() *memory.HeapWatcher {
 			p.node.ReportMemory(s.Own)
 			p.server.LimitRequests(s.Requests)
 			p.http.LimitBodies(s.Requests)
-			throttle.Hurry(s.Hurry)
+			throttle.Hurry(s.Hurry || p.tiering.Hurries())
 		},
 		AbandonTransfers: func() {
 			throttle.AbandonOptional()

@@ -33,6 +33,7 @@ import (
 	"github.com/raftkv/raftkv/server/observe/latency"
 	"github.com/raftkv/raftkv/server/observe/metrics"
 	"github.com/raftkv/raftkv/server/settings"
+	"github.com/raftkv/raftkv/server/tiering"
 )
 
 // Graceful shutdown timeouts. The phases (transfer leadership, drain clients, close the files) take
@@ -48,6 +49,7 @@ const (
 // process holds the components of a running node.
 type process struct {
 	cold            *coldstore.Store // nil without data tiering
+	tiering         *tiering.Monitor // likewise
 	cfg             *config.Config
 	limits          connLimits
 	log             *slog.Logger
@@ -199,6 +201,9 @@ func (p *process) run(env environment, limiter *gctune.SoftLimiter, signals, han
 // the disk untouched. ctx is canceled when the process exits.
 func (p *process) start(ctx context.Context) (err error) {
 	if err := datadir.CheckKeys(p.cfg.DataDir, p.keys); err != nil { // before the takeover can change anything
+		return err
+	}
+	if err := p.checkFitsWithoutTiering(); err != nil {
 		return err
 	}
 	if err := p.certs.open(p.cfg, p.log); err != nil {

@@ -33,7 +33,7 @@ func render(r *admin.Report, failure error, columns int) []terminal.Line {
 	if len(r.Groups) > 0 {
 		lines = append(append(lines, Groups(r.Groups, columns)...), nil, terminal.Dim.Text("Nodes of group "+r.Group+":"))
 	}
-	lines = slices.Concat(lines, nodeTable(r).Lines(columns), Findings(r.Findings, columns))
+	lines = slices.Concat(lines, nodeTable(r).Lines(columns), tiering(r, columns), Findings(r.Findings, columns))
 	if r.Limited {
 		note := r.Reporter + " runs an older release, which reports only roles and lag. To check disks, memory and certificates too, ask an upgraded node."
 		lines = append(append(lines, nil), terminal.Wrap(nil, terminal.Yellow.Text(note), textWidth)...)

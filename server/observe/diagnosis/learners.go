@@ -44,12 +44,13 @@ func (r *Report) checkLearnerMemory(m *Member) {
 	if m.Node == nil {
 		return
 	}
-	mem := m.Node.Memory
+	mem, hot := m.Node.Memory, m.Node.inMemory()
 	protected := slices.ContainsFunc(r.reporting(), func(v *Member) bool {
 		limits := v.Node.Memory
-		return v.Voter && (limits.Limit != 0 && limits.Limit <= mem.Limit || limits.Max != 0 && limits.Max <= mem.Data+mem.Room)
+		return v.Voter && (limits.Limit != 0 && limits.Limit <= mem.Limit && (v.Node.Tiering == nil || m.Node.Tiering != nil) ||
+			limits.Max != 0 && limits.Max <= mem.Data+mem.Room)
 	})
-	if mem.Limit != 0 && !protected && r.Leader != "" && float64(mem.Data) >= nearlyFull*float64(mem.Data+mem.Room) {
+	if mem.Limit != 0 && !protected && r.Leader != "" && float64(hot) >= nearlyFull*float64(hot+mem.Room) {
 		r.add(Finding{
 			Code: LearnerMemory, Severity: Warning, Nodes: []string{m.ID},
 			Cause: fmt.Sprintf("Learner %s is near its memory limit of %s, and writes do not stop for it.", m.ID, bytes(mem.Limit)),

@@ -149,6 +149,8 @@ type Node struct {
 	Clients Clients `json:"clients"`
 	Load    Load    `json:"load"`
 	Search  *Search `json:"search,omitempty"`
+	// Tiering is nil without data tiering.
+	Tiering *Tiering `json:"tiering,omitempty"`
 
 	// Certificate is when the first of the node's certificates and CAs expires.
 	Certificate     time.Time `json:"certificate_expiry,omitzero"`

@@ -38,6 +38,7 @@ func checkResources(n *Node, now time.Time, add func(code Code, severity Severit
 	}
 	n.AuditLog.check(now, add)
 	n.Search.check(add)
+	n.Tiering.check(add)
 	for _, replica := range n.StalledReplicas {
 		replica.check(add)
 	}
@@ -110,7 +111,8 @@ func (r *Report) checkMemory() {
 			mem = m.Node.Memory
 		}
 	}
-	if r.checkMemoryLimits(mem, rejected, evicted) || mem.Max == 0 {
+	nearsDisk := r.checkDiskCapacity(mem)
+	if r.checkMemoryLimits(mem, rejected, evicted) || nearsDisk || mem.Max == 0 {
 		return
 	}
 	f := Finding{
@@ -139,13 +141,14 @@ func (r *Report) checkMemory() {
 func (r *Report) checkMemoryLimits(leader Memory, rejected, evicted float64) bool {
 	var mem Memory
 	var id string
+	var cold int64
 	for _, m := range r.reporting() {
 		if own := m.Node.Memory; m.Voter && own.Limit != 0 && (id == "" || own.Room < mem.Room) {
-			mem, id = own, m.ID
+			mem, id, cold = own, m.ID, own.Data-m.Node.inMemory()
 		}
 	}
 	nears := func(size int64) bool {
-		return float64(mem.Data) >= nearlyFull*float64(size) && (leader.Max == 0 || leader.Max > size)
+		return float64(mem.Data-cold) >= nearlyFull*float64(size-cold) && (leader.Max == 0 || leader.Max > size)
 	}
 	// A leader that runs an older binary evicts only at maxmemory.
 	cache := leader.CacheSize != 0 && (strings.HasPrefix(leader.Policy, "allkeys-") || evicted > 0 && rejected == 0)

@@ -20,6 +20,9 @@ type histogram [numBuckets]atomic.Int64
 // Histogram is a snapshot of a latency histogram.
 type Histogram [numBuckets]int64
 
+// Add counts one call.
+func (h *Histogram) Add(took time.Duration) { h[bucketOf(took)]++ }
+
 func bucketOf(took time.Duration) int {
 	n := min(uint64(max(took, 0))>>unitShift, maxUnits)
 	if n < 32 {

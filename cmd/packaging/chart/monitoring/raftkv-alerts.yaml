@@ -139,7 +139,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.member }} in {{ $labels.raftkv_cluster }}{{ with $labels.raftkv_group }} group {{ . }}{{ end }} has less than 10% of its disk free.'
+          summary: '{{ $labels.member }} in {{ $labels.raftkv_cluster }}{{ with $labels.raftkv_group }} group {{ . }}{{ end }} has less than 10% of its disk free, or will fill it within a day.'
           description: Run raftkv status, and see raftkv help disk-full.
           runbook_url: https://github.com/raftkv/raftkv/blob/main/cmd/docs/troubleshooting.md#disk-full
 

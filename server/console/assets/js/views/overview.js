@@ -12,18 +12,24 @@ export function overview(context) {
   const { cluster, signal } = context;
   const summary = h('.stack');
   const nodes = h('div');
+  const tiers = h('div');
+  const tiering = card({ title: 'Data tiering' }, tiers);
   const history = charts(context);
   const details = h('.stack',
     groupScope(context),
     h('.split', topology(context), timeline(context, history.mark)),
     history.el,
-    card({ title: 'Nodes' }, nodes));
+    card({ title: 'Nodes' }, nodes),
+    tiering);
   cluster.watch(signal, () => {
     const { report, error } = cluster;
     details.hidden = !report;
     if (report) {
       patch(summary, headline(report, Boolean(error)), findings(report), groups(report));
       patch(nodes, wideTable('Nodes', nodeColumns(report), report.members));
+      const tiered = report.members.filter((m) => m.node?.tiering);
+      tiering.hidden = tiered.length === 0;
+      patch(tiers, tiered.length > 0 && wideTable('Data tiering', tieringColumns(), tiered));
     } else {
       patch(summary, page({ title: 'Overview' }, h('.card', error ? failure(error) : loading())));
     }
@@ -86,5 +92,19 @@ function nodeColumns(report) {
     column('Clients', (n) => format.count(n.clients.connected)),
     column('Uptime', (n) => format.duration((new Date(report.time) - new Date(n.started)) / 1000)),
     column('Version', (n) => h('span.muted.clip', { title: n.version }, n.version), 'version'),
+  ];
+}
+
+function tieringColumns() {
+  const column = (title, cell) => ({ title, class: 'number', cell: (m) => cell(m.node.tiering, m.node.memory) });
+  return [
+    { title: 'Node', cell: (m) => h('strong', m.id) },
+    column('Cold', (t) => format.size(t.cold_bytes)),
+    column('Cannot go cold', (t) => format.size(t.pinned_bytes)),
+    column('Disk holds', ({ disk_capacity_bytes: holds }, { data_bytes: data }) => (holds > 0 ? [format.size(holds), meter(Math.min(data / holds, 1), data > holds && 'bad')] : '–')),
+    column('Full in', (t) => (t.disk_full_in_seconds ? format.duration(t.disk_full_in_seconds) : '–')),
+    column('Disk reads/s', (t) => format.count(t.disk_reads_per_second)),
+    column('Miss rate', (t) => `${Math.round(100 * t.miss_rate)}%`),
+    column('Read p99', (t) => (t.read_p99_ms ? format.millis(t.read_p99_ms) : '–')),
   ];
 }
