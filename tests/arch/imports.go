@@ -129,7 +129,7 @@ var rules = []rule{
 	{"cluster/coldstore", []string{"cluster/sys/tempfile", "cluster/sys/maxprocs", "fsm"}},
 	{"cluster/datadir", []string{"cluster/api", "cluster/sys/atomicfile", "cluster/logstore", "fsm/system"}},
 	{"cluster/describe", []string{"fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp/spec"}},
-	{"cluster/internal/disk", []string{"cluster/datadir", "cluster/faults", "cluster/logstore", "cluster/sys/statfs"}},
+	{"cluster/internal/disk", []string{"cluster/api", "cluster/datadir", "cluster/faults", "cluster/logstore", "cluster/sys/statfs"}},
 	{"cluster/faults", []string{"fsm/faults"}},
 	{"cluster/shard/groups", []string{"cluster/api", "cluster/faults", "cluster/internal/task", "fsm", "fsm/entry", "fsm/system", "resp"}},
 	{"cluster/internal/logadapter", nil},

@@ -1,7 +1,10 @@
 package dispatch
 
 import (
+	"hash/crc32"
+
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp/spec"
 )
@@ -51,12 +54,20 @@ func (c *Command) ColdBytes(v *keyspace.View, args [][]byte) (total int64) {
 // ColdUses prices the values that the logged commands of one entry use outside scripts. The entry's steps thus limit how
 // much it reads from disk and brings back into memory. The zero value is ready for an entry.
 type ColdUses struct {
-	paid map[dbKey]bool // the large values, which an entry pays for only once
+	paid *dict.Table // the keys of the large values, which an entry pays for only once; may be nil
 }
 
-type dbKey struct {
-	db  int
-	key string
+// firstUse notes a key, and reports whether it is new.
+func (u *ColdUses) firstUse(db int, key []byte) bool {
+	if u.paid == nil {
+		u.paid = new(dict.Table)
+	}
+	var c dict.Cursor
+	if c.Seek(u.paid, uint64(db)<<32|uint64(crc32.ChecksumIEEE(key)), key, nil) {
+		return false
+	}
+	c.Put(key, nil, nil, nil)
+	return true
 }
 
 // Steps returns the price of a call that is about to run.
@@ -68,15 +79,7 @@ func (u *ColdUses) Steps(c *Command, v *keyspace.View, args [][]byte) (steps int
 	var buf [4]spec.KeyPos
 	keys, _ := spec.Keys(buf[:0], c.Spec(), args)
 	for _, k := range keys {
-		switch bytes, may := v.ColdCost(args[k.Pos]); {
-		case !may:
-		case bytes < large:
-			steps += command.ColdSteps(bytes)
-		case !u.paid[dbKey{v.DB(), string(args[k.Pos])}]:
-			if u.paid == nil {
-				u.paid = make(map[dbKey]bool)
-			}
-			u.paid[dbKey{v.DB(), string(args[k.Pos])}] = true
+		if bytes, may := v.ColdCost(args[k.Pos]); may && (bytes < large || u.firstUse(v.DB(), args[k.Pos])) {
 			steps += command.ColdSteps(bytes)
 		}
 	}
