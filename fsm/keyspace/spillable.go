@@ -1,5 +1,7 @@
 package keyspace
 
+import "github.com/raftkv/raftkv/fsm/internal/base/cold"
+
 // SpillableBytes estimates by how much the data in memory would shrink if every value that can go cold did. It samples
 // the keys, and only reads s.
 func (s *Space) SpillableBytes() (total int64) {
@@ -13,7 +15,13 @@ func (s *Space) SpillableBytes() (total int64) {
 		var freed int64
 		for i := range n {
 			pos, r, _ := d.keys.At((2*i + 1) * d.keys.Len() / (2 * n))
-			if _, stubbed := coldRef(r.Data, r.Ref); !stubbed && d.canSpill(pos, r) {
+			switch _, stubbed := coldRef(r.Data, r.Ref); {
+			case stubbed:
+			case spillsInPages(r.Ref) && r.Ref.Size > cold.MaxSize: // too large to stand for other keys
+				total += int64(max(r.Ref.Size-coldSizeOf(r.Ref)-maxWholePaged, 0))
+			case spillsInPages(r.Ref):
+				freed += int64(max(r.Ref.Size-coldSizeOf(r.Ref)-cold.PageSize, 0))
+			case d.canSpill(pos, r):
 				freed += s.bytesOf(recordUsage(len(r.Key), r.Data, r.Ref)) - recordSize(len(r.Key), headSize(r.Data)+inlineStubSize)
 			}
 		}
