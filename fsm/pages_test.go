@@ -349,3 +349,19 @@ func TestRandomEditsOfColdPagesMove(t *testing.T) {
 		to.restart()
 	}
 }
+
+// An entry pays for the ends of a queue once, but for each use of its middle.
+func TestPricesOfPagedValues(t *testing.T) {
+	r := newRig(t)
+	r.system(allowCold)
+	for i := range 1500 {
+		r.do(longValues[0].add("q", i), longValues[1].add("s", i))
+	}
+	limits := r.withRoom(1 << 30)
+	limits.Steps = 100_000
+	for line, fits := range map[string]bool{"RPUSH q x": true, "LPOP q": true, "XADD s * f v": true, "LSET q 9 x": false} {
+		if _, cut := r.within(limits, entry.Proposal{Commands: writes(slices.Repeat([]string{line}, 120)...)}); cut.Set == fits {
+			t.Errorf("%s: the entry ended at %+v", line, cut)
+		}
+	}
+}

@@ -54,7 +54,7 @@ func (c *Command) ColdBytes(v *keyspace.View, args [][]byte) (total int64) {
 // ColdUses prices the values that the logged commands of one entry use outside scripts. The entry's steps thus limit how
 // much it reads from disk and brings back into memory. The zero value is ready for an entry.
 type ColdUses struct {
-	paid *dict.Table // the keys of the large values, which an entry pays for only once; may be nil
+	paid *dict.Table // the keys of the large values and of the queues, which an entry pays for only once; may be nil
 }
 
 // firstUse notes a key, and reports whether it is new.
@@ -79,7 +79,9 @@ func (u *ColdUses) Steps(c *Command, v *keyspace.View, args [][]byte) (steps int
 	var buf [4]spec.KeyPos
 	keys, _ := spec.Keys(buf[:0], c.Spec(), args)
 	for _, k := range keys {
-		if bytes, may := v.ColdCost(args[k.Pos]); may && (bytes < large || u.firstUse(v.DB(), args[k.Pos])) {
+		bytes, may := v.ColdCost(args[k.Pos])
+		atEnd := bytes == 0 && (c.Flags&spec.Fast != 0 || k.Flags&spec.Insert != 0) // of a value with pages
+		if once := bytes >= large || atEnd; may && (!once || u.firstUse(v.DB(), args[k.Pos])) {
 			steps += command.ColdSteps(bytes)
 		}
 	}
