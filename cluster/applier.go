@@ -180,9 +180,11 @@ func (a *applier) auditMarkers(l *raft.Log, b *entry.Batch) []auditMarker {
 // handleMarker captures the state, either to compute an audit digest or to copy it to a node being
 // rebuilt. It runs after the entry containing the marker is applied and before the next entry.
 func (a *applier) handleMarker(m auditMarker) {
-	if m.rebuild == "" {
+	switch {
+	case a.divergence.LacksKeys(): // two such nodes would agree, and outvote a healthy one
+	case m.rebuild == "":
 		a.auditor.Digests.Take(m.nonce, a.machine.Snapshot())
-	} else {
+	default:
 		a.rebuilder.Spools.Capture(m.nonce, a.machine.Snapshot)
 	}
 }
@@ -226,7 +228,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 		return errBroken
 	}
 	before := a.state.Applied.Index.Load()
-	size, err := a.load(rc)
+	size, thin, err := a.load(rc)
 	if err != nil {
 		a.restoreErr = withUpgradeHint(err)
 		// The leader would resend a newer snapshot forever, and a broken node has no state to keep.
@@ -245,7 +247,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	if a.auditLog != nil {
 		a.auditLog.Restored(before, at)
 	}
-	a.snapshotter.Restored(size)
+	a.snapshotter.Restored(size, thin)
 	a.outbox.Forwarded.Abandon()
 	a.state.Applied.Restored.Store(at) // set before Index, or the proposer would mistake an entry covered by the snapshot for a lost one
 	a.state.Applied.Index.Store(at)
@@ -256,17 +258,20 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	return nil
 }
 
-// load replaces the state with the snapshot in r and returns the snapshot's size. If there is an
-// old state, load validates the file, frees the old state and reads the file again.
-func (a *applier) load(r io.Reader) (size int64, err error) {
+// load replaces the state with the snapshot in r and returns the snapshot's size, and whether it is
+// thin. If there is an old state, load validates the file, frees the old state and reads the file again.
+func (a *applier) load(r io.Reader) (size int64, thin bool, err error) {
 	if wrapper, ok := r.(raft.ReadCloserWrapper); ok {
 		r = wrapper.WrappedReadCloser()
+	}
+	if t, ok := r.(*thinSnapshot); ok {
+		return t.meta.Size, true, t.restore()
 	}
 	in := &countingReader{Reader: r}
 	file, ok := r.(logstore.Rewinder)
 	if !ok || a.machine.Applied().Index == 0 {
 		err = a.machine.Restore(in)
-		return in.bytes, err
+		return in.bytes, false, err
 	}
 	if _, err = fsm.ValidateSnapshot(in); err == nil {
 		err = file.Rewind()
@@ -274,7 +279,7 @@ func (a *applier) load(r io.Reader) (size int64, err error) {
 	if err == nil {
 		err = a.state.Reload(a.tasks.Ctx, func(m *fsm.Machine) error { return m.Restore(r) })
 	}
-	return in.bytes, err
+	return in.bytes, false, err
 }
 
 type countingReader struct {

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/coldstore"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
@@ -102,11 +103,14 @@ func (l *launcher) start() error {
 	backfillTap(machine.tap, reconciled, newestIndex(metas))
 	machine.startupSnapshotIndex, machine.restoreErr = newestIndex(metas), nil
 	paced := pacedLog{store, l.state, l.tasks.Ctx, uint64(conf.MaxAppendEntries)}
-	var snapshotStore raft.SnapshotStore = snaps
+	expanding := &coldstore.Snapshots{Snapshots: snaps}
+	first := &firstLoad{Snapshots: expanding, launcher: l}
+	var snapshotStore raft.SnapshotStore = first
 	if l.wrapSnapshots != nil {
-		snapshotStore = l.wrapSnapshots(snaps)
+		snapshotStore = l.wrapSnapshots(first)
 	}
 	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps}, wakingLog{skipConfigScan(paced, logs, newestIndex(metas), last), l.trans}, l.elector.Ballot.Watch(stable), snapshotStore, trans)
+	first.end()
 	if err != nil && machine.restoreErr != nil {
 		return closeStores(machine.restoreErr)
 	}
@@ -114,7 +118,7 @@ func (l *launcher) start() error {
 		return closeStores(fmt.Errorf("start Raft: %w", err))
 	}
 	l.disk.SetRaftRunning(true)
-	node := &replica.RaftNode{Raft: r, Disk: l.disk.Disk, Logs: reconciled, Guarded: store, Votes: votes, Snaps: snaps, Stopped: make(chan struct{})}
+	node := &replica.RaftNode{Raft: r, Disk: l.disk.Disk, Logs: reconciled, Guarded: store, Votes: votes, Snaps: expanding, Stopped: make(chan struct{})}
 	node.Segments, _ = logs.(*logstore.Segments)
 	l.state.Raft.Store(node)
 	observed := make(chan raft.Observation, 16)

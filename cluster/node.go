@@ -190,7 +190,7 @@ func (n *Node) Start() error {
 		n.reader.ServeLeading, n.reader.ServeFollowing, n.publisher.run, n.proposalForwarder.Run,
 		n.elector.Run, n.logCopier.Run, n.yielder.Run, n.commitMonitor.Run, n.linkWatcher.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
 		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run, n.promoter.Run,
-		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.clockMonitor.Run,
+		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.rebuilder.RestoreLostKeys, n.clockMonitor.Run,
 		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.diskMonitor.WatchSpeed, n.dirMonitor.Run, n.rekeyer.Run, n.learner.Run,
 	} {
 		n.tasks.Go(loop)

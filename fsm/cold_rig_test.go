@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"testing"
 
@@ -25,6 +26,9 @@ type memoryStore struct {
 
 	watchApply   bool // count readsInApply
 	readsInApply int
+
+	checkpoints map[string]*memoryCheckpoint
+	unlinkable  uint32 // checkpoints cannot keep the files whose numbers are multiples of this
 }
 
 // readCount returns reads while pages may be prefetched.
@@ -131,5 +135,52 @@ func newColdRig(t testing.TB) (*rig, *memoryStore) {
 
 func spillAll(m *Machine) {
 	for m.spiller.Step() {
+	}
+}
+
+// memoryCheckpoint is a copy of some files, which its memoryStore keeps by directory.
+type memoryCheckpoint struct {
+	files *memoryFiles
+	data  map[uint32][]byte
+}
+
+func (f *memoryFiles) NewCheckpoint(dir string) ColdCheckpoint {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	c := &memoryCheckpoint{f, make(map[uint32][]byte)}
+	if f.checkpoints == nil {
+		f.checkpoints = make(map[string]*memoryCheckpoint)
+	}
+	f.checkpoints[dir] = c
+	return c
+}
+
+func (c *memoryCheckpoint) Keep(file uint32) bool {
+	c.files.mu.Lock()
+	defer c.files.mu.Unlock()
+	if c.files.unlinkable != 0 && file%c.files.unlinkable == 0 {
+		return false
+	}
+	c.data[file] = c.files.data[file]
+	return true
+}
+
+func (c *memoryCheckpoint) Finish() ([]byte, error) { return []byte("manifest"), nil }
+
+func (c *memoryCheckpoint) read(ref ColdRef) ([]byte, error) {
+	return c.data[ref.File][ref.Offset:][:ref.Len], nil
+}
+
+func (f *memoryFiles) Restore(dir string) func([]byte) error {
+	return func(manifest []byte) error {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if string(manifest) != "manifest" {
+			return fmt.Errorf("the manifest is %q", manifest)
+		}
+		for file, data := range f.checkpoints[dir].data {
+			f.data[file] = slices.Clip(data)
+		}
+		return nil
 	}
 }

@@ -23,7 +23,7 @@ func TestColdValuesAreInvisible(t *testing.T) {
 		r.m.tiering.PageSize = 64 << (seed % 4 * 2)
 		hot := newRig(t)
 		hot.system(allowCold)
-		if err := compareTiers(seed, observe(r), observe(hot)); err != nil {
+		if err := compareTiers(seed, observe(r), observe(hot), store); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 		reads += store.readCount()
@@ -33,7 +33,8 @@ func TestColdValuesAreInvisible(t *testing.T) {
 	}
 }
 
-func compareTiers(seed uint64, cold, hot *observed) error {
+func compareTiers(seed uint64, cold, hot *observed, store *memoryStore) error {
+	store.unlinkable = uint32(seed % 3)
 	g, t := newGenerator(seed), cold.t.(*testing.T)
 	for _, o := range []*observed{cold, hot} {
 		o.system(system.SettingsSet(system.Value{Name: system.ScriptMaxSteps, N: 100_000}),
@@ -69,6 +70,10 @@ func compareTiers(seed uint64, cold, hot *observed) error {
 		switch g.IntN(30) {
 		case 0, 1:
 			kept = append(kept, keptSnapshot{cold.m.Snapshot(), stream(t, hot.m)})
+		case 5, 6:
+			if err := restartFromThin(t, cold.m, store, stream(t, hot.m)); err != nil {
+				return fmt.Errorf("at index %d: %w", hot.index, err)
+			}
 		case 2, 3, 4:
 			if !bytes.Equal(stream(t, cold.m), stream(t, hot.m)) {
 				return fmt.Errorf("the states differ at index %d", hot.index)

@@ -28,7 +28,7 @@ func TestScratchNeedsNoClusterSetting(t *testing.T) {
 	for seed := range uint64(tier.Size(4, 200)) {
 		version := feature.Newest - seed%2
 		tool, store := newScratchRig(t, version)
-		if err := compareTiers(seed, observe(tool), observe(newRigOf(t, New(), version))); err != nil {
+		if err := compareTiers(seed, observe(tool), observe(newRigOf(t, New(), version)), store); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 		reads += store.reads

@@ -133,7 +133,11 @@ func (m *Machine) Digest() [32]byte {
 // Restore replaces the state, including position and clock, with the snapshot in r. The old state
 // stays in use until the whole snapshot has been read and verified.
 func (m *Machine) Restore(r io.Reader) error {
-	loaded, err := snapshot.ReadTiered(r, m.types.Storage(), m.tiering)
+	return m.adopt(snapshot.ReadTiered(r, m.types.Storage(), m.tiering))
+}
+
+// adopt replaces the state with the result of reading a snapshot.
+func (m *Machine) adopt(loaded *snapshot.Loaded, err error) error {
 	if err != nil {
 		return err
 	}
@@ -227,9 +231,11 @@ var ErrUnloadable = errors.New("this state would not load from its snapshot")
 // It runs Restore's checks on the bytes as they are written, without building a second state. If a
 // check fails, the error wraps ErrUnloadable. After any error, the caller must discard the output. The
 // checks cost 0.1 to 0.2 µs per key or member (BenchmarkValidate).
-func (s *Snapshot) WriteValidated(w io.Writer) (n int64, err error) {
+func (s *Snapshot) WriteValidated(w io.Writer) (n int64, err error) { return s.writeValidated(w, nil) }
+
+func (s *Snapshot) writeValidated(w io.Writer, kept ColdCheckpoint) (n int64, err error) {
 	compressed := s.state
-	compressed.Compress = true
+	compressed.Compress, compressed.Kept = true, kept
 	// The writer is a coroutine of the loader, so validation needs no extra CPU core and is
 	// throttled by w.
 	next, stop := iter.Pull(func(yield func([]byte) bool) { n, err = snapshot.Write(s.lease.Writer(tee{w, yield}), &compressed) })

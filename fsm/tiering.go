@@ -14,11 +14,12 @@ import (
 
 // The types of data tiering; see package keyspace.
 type (
-	Tiering      = keyspace.Tiering
-	ColdFiles    = cold.Files
-	ColdRef      = cold.Ref
-	ColdUsage    = cold.Usage
-	TieringStats = spill.Stats
+	Tiering        = keyspace.Tiering
+	ColdFiles      = cold.Files
+	ColdRef        = cold.Ref
+	ColdCheckpoint = cold.Checkpoint
+	ColdUsage      = cold.Usage
+	TieringStats   = spill.Stats
 )
 
 // SetTiering lets m keep values on disk. It must be called before m is used. Apply alone keeps the memory bounded, and

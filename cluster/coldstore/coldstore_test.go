@@ -2,6 +2,7 @@ package coldstore
 
 import (
 	"bytes"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -56,16 +57,15 @@ func TestDamageIsAnError(t *testing.T) {
 		"zeroed":      func(data []byte) []byte { return make([]byte, len(data)) },
 		"shifted":     func(data []byte) []byte { return data[1:] },
 	} {
-		store := New(t.TempDir())
-		files := store.NewFiles()
+		files := New(t.TempDir()).NewFiles().(*files)
 		_, refs := fill(t, files, 10)
-		data, err := os.ReadFile(store.path(refs[0].File))
+		data, err := os.ReadFile(files.path(refs[0].File))
 		if must(t, err); bytes.Contains(data, []byte("secret")) {
 			t.Error("the file has plain text")
 		}
-		must(t, os.WriteFile(store.path(refs[0].File), damage(data), 0o600))
+		must(t, os.WriteFile(files.path(refs[0].File), damage(data), 0o600))
 		for _, read := range []func(fsm.ColdRef) ([]byte, error){files.NewScanner(), files.Read} {
-			if got, err := read(refs[0]); err == nil {
+			if got, err := read(refs[0]); !errors.Is(err, ErrDamaged) {
 				t.Errorf("%s: got %.20q", name, got)
 			}
 		}

@@ -9,7 +9,7 @@ const (
 )
 
 type scanner struct {
-	files   *files
+	find    func(number uint32) (*file, error)
 	windows map[position]*window // by the location of the value that is expected next
 	value   []byte
 }
@@ -19,24 +19,27 @@ type position struct{ file, offset uint32 }
 // A window is bytes that were read ahead.
 type window struct{ buf, unread []byte }
 
-// NewScanner implements fsm.ColdFiles.
-func (fs *files) NewScanner() func(fsm.ColdRef) ([]byte, error) {
-	return (&scanner{files: fs, windows: make(map[position]*window)}).read
+func newScanner(find func(number uint32) (*file, error)) *scanner {
+	return &scanner{find: find, windows: make(map[position]*window)}
 }
 
-func (s *scanner) read(ref fsm.ColdRef) (_ []byte, err error) {
+func (s *scanner) read(ref fsm.ColdRef) ([]byte, error) {
+	f, err := s.find(ref.File)
+	if err != nil {
+		return nil, err
+	}
 	size := int(ref.Len) + tagSize
 	if size > windowSize/2 {
-		return s.files.Read(ref)
+		return f.read(ref)
 	}
 	w := s.take(ref)
 	if len(w.unread) < size {
-		n, err := s.files.readAt(w.buf, ref)
+		n, err := f.readAt(w.buf, ref)
 		if w.unread = w.buf[:n]; n < size {
 			return nil, err
 		}
 	}
-	s.value, err = s.files.store.unseal(s.value[:0], w.unread[:size], ref)
+	s.value, err = f.unseal(s.value[:0], w.unread[:size], ref)
 	w.unread = w.unread[size:]
 	s.windows[position{ref.File, ref.Offset + uint32(size)}] = w
 	return s.value, err

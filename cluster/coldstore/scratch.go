@@ -14,13 +14,13 @@ func NewScratch(dir string) *Store {
 	return s
 }
 
-// create creates the file with the given number.
-func (s *Store) create(number uint32) (*os.File, error) {
+// create creates a file, which has that path unless the Store is for a tool.
+func (s *Store) create(path string) (*os.File, error) {
 	if s.scratch {
 		return tempfile.Create(s.dir)
 	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+	if err := s.makeDir(); err != nil {
 		return nil, err
 	}
-	return os.OpenFile(s.path(number), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+	return os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 }

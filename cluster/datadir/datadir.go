@@ -30,11 +30,12 @@ const (
 	StartsFileName    = "starts"
 	CrashFile         = "crashes"
 	RecoveryPointFile = "recovery-point.json"
-	UsersFile         = "users.json"  // written by server/users
-	SearchDir         = "search"      // written by server/search
-	ColdDir           = "cold"        // written by cluster/coldstore
-	TieredSizeFile    = "tiered-size" // written by server/tiering
-	DumpFile          = "dump.rdb"    // written by SAVE
+	UsersFile         = "users.json"   // written by server/users
+	SearchDir         = "search"       // written by server/search
+	ColdDir           = "cold"         // written by cluster/coldstore
+	TieredSizeFile    = "tiered-size"  // written by server/tiering
+	ColdSuspectFile   = "cold-suspect" // exists after a cold value could not be read
+	DumpFile          = "dump.rdb"     // written by SAVE
 	VoteFile          = "vote.db"
 	SnapshotDir       = "snapshots"
 )

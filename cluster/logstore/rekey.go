@@ -149,7 +149,10 @@ func (s *Snapshots) duplicate(id string, pace func(io.Writer) io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if _, err := io.Copy(pace(out), in); err != nil {
+	if _, err = io.Copy(pace(out), in); err == nil {
+		err = s.copyLinks(id, out.ID())
+	}
+	if err != nil {
 		return errors.Join(err, out.Cancel())
 	}
 	return out.Close()

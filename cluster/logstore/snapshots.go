@@ -175,6 +175,7 @@ func (s *Snapshots) removeLeftovers() error {
 	if err := atomicfile.SyncDir(s.dir); err != nil { // the deleter needs durable names
 		return err
 	}
+	s.removeLeftoverLinks(entries)
 	for _, path := range paths {
 		if err := s.removeTemporary(path); err != nil {
 			return err
@@ -288,8 +289,14 @@ func (s *Snapshots) unpin(id string) {
 	delete(s.readers, id)
 	if i := slices.Index(s.reaped, id); i >= 0 {
 		s.reaped = slices.Delete(s.reaped, i, i+1)
-		s.deleter.enqueue(s.path(id) + tmpSuffix)
+		s.delete(id)
 	}
+}
+
+// delete removes a snapshot that was renamed and has no readers.
+func (s *Snapshots) delete(id string) {
+	s.deleter.enqueue(s.path(id) + tmpSuffix)
+	s.removeLinks(id)
 }
 
 // Close finishes deleting old snapshots and closes the directory.
@@ -298,11 +305,11 @@ func (s *Snapshots) Close() {
 	s.disk.release() // closing a directory cannot lose data, so ignore the error
 }
 
-// Bytes returns the size of all snapshots on disk.
+// Bytes returns the size of all snapshots on disk, without the files that they link.
 func (s *Snapshots) Bytes() (total int64, err error) {
 	entries, err := os.ReadDir(s.dir)
 	for _, e := range entries {
-		if info, err := e.Info(); err == nil { // skip files that were just removed
+		if info, err := e.Info(); err == nil && !e.IsDir() { // skip files that were just removed
 			total += info.Size()
 		}
 	}
@@ -320,7 +327,8 @@ func (s *Snapshots) Prune(below uint64) {
 }
 
 // reap deletes the snapshots beyond the retention count or below the given index, but never the
-// newest. Errors are only logged, because the newest snapshot is durable. The caller holds mu.
+// newest. An older snapshot with links is deleted too, because its files may be large. Errors are
+// only logged, because the newest snapshot is durable. The caller holds mu.
 func (s *Snapshots) reap(below uint64) {
 	ids, err := s.ids()
 	if err != nil {
@@ -328,7 +336,7 @@ func (s *Snapshots) reap(below uint64) {
 		return
 	}
 	keep := min(s.retain, len(ids))
-	for keep > 1 && ids[keep-1].index < below {
+	for keep > 1 && (ids[keep-1].index < below || s.hasLinks(ids[keep-1].String())) {
 		keep--
 	}
 	if keep == len(ids) {
@@ -351,7 +359,7 @@ func (s *Snapshots) reap(below uint64) {
 		if s.readers[id] > 0 {
 			s.reaped = append(s.reaped, id)
 		} else {
-			s.deleter.enqueue(s.path(id) + tmpSuffix)
+			s.delete(id)
 		}
 	}
 }

@@ -168,7 +168,7 @@ func (k *sink) Close() error {
 	defer k.store.mu.Unlock()
 	if err := k.store.disk.rename(k.tmp, k.store.path(k.id)); err != nil {
 		k.err = err
-		return errors.Join(err, k.store.disk.remove(k.tmp))
+		return errors.Join(err, k.discard())
 	}
 	if k.err = k.store.disk.syncDir(k.store.dir); k.err != nil {
 		return k.err // the snapshot may or may not survive power loss; both outcomes are consistent
@@ -213,6 +213,7 @@ func (k *sink) Cancel() error {
 }
 
 func (k *sink) discard() error {
+	k.store.removeLinks(k.id)
 	k.file.Close()    // may already be closed
 	if k.err != nil { // the disk may be full
 		return k.store.disk.remove(k.tmp)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/coldstore"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
@@ -112,7 +113,7 @@ func (r *Report) readSnapshots(dir string, votes *logstore.VoteStore) (newest lo
 		return newest, err
 	}
 	for i, id := range ids {
-		meta, in, err := snaps.Open(id)
+		meta, in, err := (&coldstore.Snapshots{Snapshots: snaps}).Open(id)
 		if err == nil {
 			_, err = io.Copy(io.Discard, in)
 			in.Close()

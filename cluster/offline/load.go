@@ -5,6 +5,7 @@ import (
 	"io"
 	"path/filepath"
 
+	"github.com/raftkv/raftkv/cluster/coldstore"
 	"github.com/raftkv/raftkv/cluster/keyring"
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/fsm"
@@ -51,7 +52,7 @@ func (r *Report) readSnapshot(path string, load func(io.Reader) error) error {
 	if err != nil {
 		return err
 	}
-	_, in, err := snaps.Open(filepath.Base(path))
+	_, in, err := (&coldstore.Snapshots{Snapshots: snaps}).Open(filepath.Base(path))
 	if err != nil {
 		return err
 	}

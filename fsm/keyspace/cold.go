@@ -18,16 +18,17 @@ import (
 
 // inlineStub is the value of a record that has isCold.
 type inlineStub struct {
-	ref  cold.Ref
-	size int // the Size of a collection; 0 for a string
+	ref    cold.Ref
+	size   int // the Size of a collection; 0 for a string
+	length int // of the inline value
 }
 
-const inlineStubSize = 3*4 + 2
+const inlineStubSize = 3*4 + 2*2
 
 func stubOf(data []byte) inlineStub {
 	b, le := data[len(data)-inlineStubSize:], binary.LittleEndian
 	ref := cold.Ref{File: le.Uint32(b), Offset: le.Uint32(b[4:]), Len: le.Uint32(b[8:])}
-	return inlineStub{ref, int(le.Uint16(b[12:]))}
+	return inlineStub{ref, int(le.Uint16(b[12:])), int(le.Uint16(b[14:]))}
 }
 
 // record returns the data of a cold record, given that of its hot or an earlier cold form.
@@ -35,16 +36,17 @@ func (s inlineStub) record(old []byte) []byte {
 	head, le := headSize(old), binary.LittleEndian
 	b := append(make([]byte, 0, head+inlineStubSize), old[:head]...)
 	b[0] |= isCold
-	return le.AppendUint16(le.AppendUint32(le.AppendUint32(le.AppendUint32(b, s.ref.File), s.ref.Offset), s.ref.Len), uint16(s.size))
+	b = le.AppendUint32(le.AppendUint32(le.AppendUint32(b, s.ref.File), s.ref.Offset), s.ref.Len)
+	return le.AppendUint16(le.AppendUint16(b, uint16(s.size)), uint16(s.length))
 }
 
 // hotUsage is recordUsage for the record that a cold one stands for.
 func hotUsage(key int, data []byte) usage {
 	head, s := headSize(data), stubOf(data)
 	if typeOf(data) == String {
-		return usage{full: recordSize(key, head+int(s.ref.Len))}
+		return usage{full: recordSize(key, head+s.length)}
 	}
-	return inlineUsage(key, head, int(s.ref.Len), s.size)
+	return inlineUsage(key, head, s.length, s.size)
 }
 
 // hotDataLen returns the length that a record's data has on a replica where it is hot.
@@ -52,7 +54,7 @@ func hotDataLen(data []byte) int {
 	if data[0]&isCold == 0 {
 		return len(data)
 	}
-	return headSize(data) + int(stubOf(data).ref.Len)
+	return headSize(data) + stubOf(data).length
 }
 
 // objectStub is the Value of a cold object. Callers get the loaded value instead, and the writer replaces the object
@@ -94,8 +96,19 @@ func coldRef(data []byte, obj *object) (ref cold.Ref, stubbed bool) {
 	return stubOf(data).ref, true
 }
 
-// encodeObject appends the stored form of an object's value: a string's bytes, or a collection's parts, each after
-// its length.
+// storedForm returns the value of a hot record as a file holds it, in new memory.
+func (s *Space) storedForm(data []byte, obj *object) []byte {
+	switch {
+	case obj != nil:
+		return encodeObject(make([]byte, 0, obj.Size), valueOf(obj))
+	case typeOf(data) == String:
+		return bytes.Clone(data[headSize(data):])
+	}
+	return encodeObject(make([]byte, 0, len(data)), s.inlineValue(data))
+}
+
+// encodeObject appends the stored form of a value: a string's bytes, or a collection's parts, each after its length.
+// Snapshots hold values in the same form, and may refer to the stored bytes.
 func encodeObject(b []byte, v Value) []byte {
 	if r, ok := v.(*rope); ok {
 		return r.appendTo(b, 0, r.size)
@@ -129,7 +142,26 @@ func (t *Types) decodeObject(kind Type, stored []byte, ws *dict.Workspace) Value
 }
 
 // coldInline returns the inline value of a record that has isCold. It must not be modified.
-func (s *Space) coldInline(data []byte) []byte { return s.tier.Load(stubOf(data).ref).Stored }
+func (s *Space) coldInline(data []byte) []byte {
+	v := s.tier.Load(stubOf(data).ref)
+	if typeOf(data) == String {
+		return v.Stored
+	}
+	return v.Decoded(func(stored []byte) (any, int) {
+		inline := s.decodeInline(typeOf(data), stored)
+		return inline, cap(inline)
+	}).([]byte)
+}
+
+// decodeInline returns the inline value that has the given stored form. It may alias stored.
+func (s *Space) decodeInline(kind Type, stored []byte) []byte {
+	if kind == String {
+		return stored
+	}
+	v := s.types.decodeObject(kind, stored, &dict.Workspace{Hasher: s.hasher})
+	header, data, _ := s.types.inlineForm(v, kind, v.Size()) // the form is a function of the value
+	return append(appendInlineHeader(make([]byte, 0, inlineHeaderSize+len(data)), header), data...)
+}
 
 // coldObject returns the value of a stub for reading. All readers share it.
 func (s *Space) coldObject(stub *objectStub) Value {
@@ -169,7 +201,7 @@ func (e Entry) loaded(scan func(cold.Ref) []byte) Entry {
 	switch ref, stubbed := coldRef(e.data, e.obj); {
 	case !stubbed:
 	case e.obj == nil:
-		e.data = hotData(e.data, scan(ref))
+		e.data = hotData(e.data, e.space.decodeInline(e.Type(), scan(ref)))
 	default:
 		value := e.space.types.decodeObject(e.Type(), bytes.Clone(scan(ref)), &dict.Workspace{Hasher: e.space.hasher})
 		e.obj = &object{Value: value, Size: e.obj.Size}

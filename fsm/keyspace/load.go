@@ -84,6 +84,9 @@ func (r *tableRun) Loader(t Type) (Loader, error) {
 
 // Add implements Run.
 func (r *tableRun) Add(it *Item) error {
+	if it.Stub != nil {
+		return r.addStub(it)
+	}
 	c, err := r.space.contentOf(it, &r.inline)
 	if err != nil {
 		return err
@@ -103,18 +106,38 @@ func (r *tableRun) Add(it *Item) error {
 	}
 	r.usage = r.usage.plus(c.usage(len(it.Key), len(head)))
 	r.labels += labelsOf(c.obj).Len()
-	if c.expireAt == 0 && c.first == 0 {
-		return nil
+	if c.expireAt != 0 || c.first != 0 {
+		r.countDeadlines(&c.meta)
 	}
-	for i, pos := range c.indexPositions() {
+	return nil
+}
+
+// addStub is Add for a value that stays in its file.
+func (r *tableRun) addStub(it *Item) error {
+	if err := r.space.types.checkStub(it); err != nil {
+		return err
+	}
+	var h header
+	m := meta{version: it.Version, expireAt: it.ExpireAt}
+	data, obj := it.Stub.record(h.set(m, Type(it.Type)))
+	if !r.keys.Add(r.space.position(it.Key), nil, dict.Record{Key: it.Key, Data: data, Ref: obj}) {
+		return errDuplicateKey
+	}
+	r.cold.add(len(it.Key), data, obj, 1)
+	r.usage = r.usage.plus(recordUsage(len(it.Key), data, obj))
+	r.countDeadlines(&m)
+	return nil
+}
+
+func (r *tableRun) countDeadlines(m *meta) {
+	for i, pos := range m.indexPositions() {
 		if pos != 0 {
 			r.indexed[i]++
 		}
 	}
-	if c.expireAt == 0 && c.last != 0 {
+	if m.expireAt == 0 && m.last != 0 {
 		r.fieldsOnly++
 	}
-	return nil
 }
 
 // Join implements Run.

@@ -39,6 +39,7 @@ type Item struct {
 	Value    []byte     // an inline string
 	Long     Text       // a string longer than InlineMax
 	Members  Collection // any other type
+	Stub     *Stub      // in place of the three fields above; see Snapshot.EachLocal
 	ExpireAt Deadline
 	Version  uint64
 }
@@ -150,8 +151,12 @@ func (s *Snapshot) Len(db int) int { return s.db(db).keys.Len() }
 
 // Each calls fn for every key in db, in position order, and stops at the first error. The item's
 // slices and members are valid only during the call.
-func (s *Snapshot) Each(db int, fn func(Item) error) error {
+func (s *Snapshot) Each(db int, fn func(Item) error) error { return s.EachLocal(db, nil, fn) }
+
+// EachLocal is like Each, but reports a cold value as a Stub if kept, which may be nil, can keep its file.
+func (s *Snapshot) EachLocal(db int, kept cold.Checkpoint, fn func(Item) error) error {
 	var err error
+	var stub Stub
 	var reused inlinables
 	keys := s.db(db).keys
 	walk := keys.Ascend
@@ -165,6 +170,11 @@ func (s *Snapshot) Each(db int, fn func(Item) error) error {
 	ok := walk(func(_ uint64, r dict.Record) bool {
 		e := s.space.entryOf(r)
 		if scan != nil {
+			if kept != nil && stub.set(r) && kept.Keep(stub.Ref.File) {
+				m := e.meta()
+				err = fn(Item{Key: e.key, Type: byte(e.Type()), Stub: &stub, ExpireAt: m.expireAt, Version: m.version})
+				return err == nil
+			}
 			e = e.loaded(scan)
 		}
 		err = fn(e.item(&reused))
@@ -175,6 +185,9 @@ func (s *Snapshot) Each(db int, fn func(Item) error) error {
 	}
 	return err
 }
+
+// Tier returns the cold values of the snapshot, or nil without tiering.
+func (s *Snapshot) Tier() *cold.Store { return s.tier }
 
 // item returns e as an Item. An inline collection is taken from reused.
 func (e Entry) item(reused *inlinables) Item {

@@ -93,10 +93,10 @@ func (p *Spill) collect(d *database, pos uint64, r dict.Record) int {
 	case v.version > p.MaxVersion || !d.canSpill(pos, r):
 		p.collectPaged(v, r)
 		return 0
-	case r.Ref != nil:
-		v.stored = encodeObject(make([]byte, 0, r.Ref.Size), valueOf(r.Ref))
-	default:
+	case r.Ref == nil && typeOf(r.Data) == String:
 		v.stored = p.keep(r.Data[headSize(r.Data):])
+	default:
+		v.stored = d.space.storedForm(r.Data, r.Ref)
 	}
 	v.key = p.keep(r.Key)
 	p.batch = append(p.batch, v)
@@ -248,7 +248,7 @@ func stubRecord(data []byte, obj *object, ref cold.Ref) ([]byte, *object) {
 		stub := &objectStub{ref: ref, size: int32(obj.Size), kind: typeOf(data), scanSteps: int32(deadlineScanSteps(obj))}
 		return bytes.Clone(data), &object{Value: stub, Size: obj.Size}
 	}
-	stub := inlineStub{ref: ref}
+	stub := inlineStub{ref: ref, length: hotDataLen(data) - headSize(data)}
 	switch {
 	case data[0]&isCold != 0:
 		stub.size = stubOf(data).size
@@ -297,11 +297,9 @@ func (s *Space) spillWhileLoading(key int, head []byte, b *body) (data []byte, o
 	t, size := s.tier, b.usage(key, len(head))
 	if t.Full() {
 		data = slices.Concat(head, b.inline)
-		stored, refs := b.inline, make([]cold.Ref, 1)
-		if stubbed = s.types.canSpill(data, b.obj); stubbed && b.obj != nil {
-			stored = encodeObject(nil, valueOf(b.obj))
-		}
-		if stubbed && t.Append([][]byte{stored}, refs) == nil { // on a full disk the value stays in memory
+		refs := make([]cold.Ref, 1)
+		// On a full disk the value stays in memory.
+		if s.types.canSpill(data, b.obj) && t.Append([][]byte{s.storedForm(data, b.obj)}, refs) == nil {
 			data, obj = stubRecord(data, b.obj, refs[0])
 			return data, obj, true
 		}

@@ -42,7 +42,11 @@ func (v *validator) Loader(t Type) (Loader, error) {
 
 // Add implements Run.
 func (v *validator) Add(it *Item) error {
-	if err := it.check(); err != nil {
+	err := it.check()
+	if it.Stub != nil {
+		err = v.space.types.checkStub(it)
+	}
+	if err != nil {
 		return err
 	}
 	pos := v.space.position(it.Key)

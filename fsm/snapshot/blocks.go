@@ -20,7 +20,12 @@ type blockJob struct {
 // database reads a database section. Before feature.SnapshotBlocks, the section is a single block.
 func (l *loader) database() {
 	db := l.readDBNumber(0)
+	if l.omitKeys {
+		l.skipBlocks()
+		return
+	}
 	want := l.uvarint()
+	l.Space.ExpectKeys(want)
 	l.keys.db = db
 	l.keys.block()
 	for l.flags&flagLast == 0 {
@@ -31,6 +36,12 @@ func (l *loader) database() {
 	}
 	if got := l.keys.run.Finish(db); uint64(got) != want {
 		l.corrupt(fmt.Sprintf("database %d has %d keys instead of %d", db, got, want))
+	}
+}
+
+func (l *loader) skipBlocks() {
+	for l.skipSection(); l.flags&flagLast == 0; l.skipSection() {
+		l.flags = 0
 	}
 }
 
@@ -68,7 +79,7 @@ func (l *loader) newKeyDecoder(from *chunkReader) keyDecoder {
 	if l.discard {
 		newRun = (*keyspace.Space).NewValidator
 	}
-	return keyDecoder{chunkReader: from, run: newRun(l.Space), counter: l.counter, discard: l.discard}
+	return keyDecoder{chunkReader: from, run: newRun(l.Space), counter: l.counter, discard: l.discard, thin: l.frames.thin}
 }
 
 // buffer reads chunks into job and reports whether they are a whole block.

@@ -22,6 +22,7 @@ type frameReader struct {
 	head   [chunkHeaderSize]byte
 	crc    uint32
 	offset int64
+	thin   bool // see thin.go
 	open   bool // the previous chunk was not the last of its section
 }
 
@@ -35,7 +36,8 @@ func readFrames(r io.Reader) (*frameReader, error) {
 	if string(head[:len(magic)]) != magic {
 		return nil, corruptAt(f.offset, "not a RaftKV snapshot")
 	}
-	if format := binary.LittleEndian.Uint16(head[len(magic):]); format != Format {
+	format := binary.LittleEndian.Uint16(head[len(magic):])
+	if f.thin = format == thinFormat; format != Format && !f.thin {
 		return nil, fmt.Errorf("%w: format %d, but this binary supports %d", ErrVersion, format, Format)
 	}
 	f.crc = crc32.Update(0, castagnoli, head[:])

@@ -16,8 +16,10 @@ type keyDecoder struct {
 	db      int
 	counter uint64 // the highest valid key version
 	discard bool   // run is a validator
+	thin    bool   // keys may refer to cold files
 
 	item      keyspace.Item
+	stub      keyspace.Stub
 	key, text []byte // buffers for the current key, and for data that spans chunks
 }
 
@@ -32,15 +34,19 @@ func (d *keyDecoder) block() {
 func (d *keyDecoder) next() {
 	it := &d.item
 	*it = keyspace.Item{Type: d.byte()}
-	flags := d.knownFlags(flagExpiry|flagWall, "key")
+	known := byte(flagExpiry | flagWall)
+	if d.thin {
+		known |= flagStub | flagPaged
+	}
+	flags := d.knownFlags(known, "key")
 	it.Version = d.uvarint()
-	if flags != 0 {
+	if flags&(flagExpiry|flagWall) != 0 {
 		d.deadline(it, flags)
 	}
 	// Copy the key, because reading the value may overwrite the chunk buffer.
 	d.key = bigcopy.Append(d.key[:0], d.bytes(&d.text))
 	it.Key = d.key
-	err := d.value(it)
+	err := d.value(it, flags)
 	switch {
 	case d.err != nil || err != nil:
 	case it.Version > d.counter:
@@ -72,8 +78,14 @@ func (d *keyDecoder) deadline(it *keyspace.Item, flags byte) {
 // Command size limits do not apply, because a serialized part of a collection also holds lengths
 // and may span several arguments. A bogus length is harmless, because memory is allocated only as
 // data arrives.
-func (d *keyDecoder) value(it *keyspace.Item) error {
-	if keyspace.Type(it.Type) != keyspace.String {
+func (d *keyDecoder) value(it *keyspace.Item, flags byte) error {
+	switch {
+	case flags&flagStub != 0:
+		d.stub, it.Stub = d.readStub(), &d.stub
+		return nil
+	case flags&flagPaged != 0:
+		return d.pagedCollection(it)
+	case keyspace.Type(it.Type) != keyspace.String:
 		return d.collection(it)
 	}
 	switch n := d.length(); {

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"math/big"
@@ -27,15 +28,19 @@ func Validate(r io.Reader, types *keyspace.Types) (*Loaded, error) {
 	return (&loader{types: types, discard: true}).read(r)
 }
 
-// ValidateSerially is like Validate, but uses only the calling goroutine and buffers a single chunk.
+// ValidateSerially is like Validate, but uses only the calling goroutine and buffers a single chunk. It accepts a thin
+// snapshot, without reading its cold files.
 func ValidateSerially(r io.Reader, types *keyspace.Types) (*Loaded, error) {
-	return (&loader{types: types, discard: true, serial: true}).read(r)
+	return (&loader{types: types, discard: true, serial: true, thinState: thinState{acceptThin: true}}).read(r)
 }
 
 func (l *loader) read(r io.Reader) (*Loaded, error) {
 	frames, err := readFrames(r)
 	if err != nil {
 		return nil, err
+	}
+	if frames.thin && !l.acceptThin {
+		return nil, errThin
 	}
 	l.chunkReader = &chunkReader{frames: frames, flags: flagLast}
 	if l.next() != secHeader {
@@ -63,6 +68,9 @@ func (l *loader) read(r io.Reader) (*Loaded, error) {
 	if l.err == nil {
 		l.finish()
 	}
+	if l.err == nil && l.restoreFiles != nil {
+		l.err = l.restoreFiles(l.manifest)
+	}
 	if l.err != nil {
 		return nil, l.err
 	}
@@ -78,11 +86,12 @@ type loader struct {
 	tiering *keyspace.Tiering // may be nil
 	discard bool              // see Validate
 	serial  bool              // see ValidateSerially
-	keys    keyDecoder        // its Run collects the keys of the current database
-	jobs    parallel.Queue
-	idle    []*blockJob
+	thinState
+	keys keyDecoder // its Run collects the keys of the current database
+	jobs parallel.Queue
+	idle []*blockJob
 
-	sections      [secTimeline + 1]bool // tags already read
+	sections      [secColdFiles + 1]bool // tags already read
 	clusterID     string
 	version       uint64
 	counter       uint64
@@ -150,6 +159,8 @@ func (l *loader) section(tag byte) bool {
 		l.readWall()
 	case tag == secDatabase:
 		l.database()
+	case tag == secColdFiles && l.frames.thin:
+		l.manifest = bytes.Clone(l.bytes(&l.text))
 	case tag == secCreated:
 		l.created()
 	case l.flags&flagOptional != 0:
@@ -182,6 +193,9 @@ func (l *loader) createSpace(state *system.State) {
 	l.Space = keyspace.New(l.types, state.HashKey())
 	l.Space.SetCounter(l.counter)
 	l.Space.EnableTiering(l.tiering)
+	if l.coldDir != "" {
+		l.restoreFiles = l.Space.Tier().Restore(l.coldDir)
+	}
 	l.keys = l.newKeyDecoder(l.chunkReader)
 }
 

@@ -13,6 +13,7 @@ import (
 	"errors"
 
 	"github.com/raftkv/raftkv/fsm/chunk"
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/replycache"
 	"github.com/raftkv/raftkv/fsm/shard/move"
@@ -22,6 +23,9 @@ import (
 // Format is the format number that this binary writes and reads. It changes only if older binaries
 // could no longer locate the sections; other additions get a new section.
 const Format = 1
+
+// thinFormat replaces Format in a snapshot that refers to cold files; see thin.go.
+const thinFormat = Format | 1<<15
 
 // magic starts every snapshot, followed by the format number.
 const magic = "RaftKVsn"
@@ -51,6 +55,7 @@ const (
 	secPromotion = 18 // the promotion that created the cluster, as JSON; directly follows the header, because it determines the hash key
 	secIndexes   = 19 // the definitions of search indexes (see sections.go)
 	secTimeline  = 20 // the branch points of the history, as JSON
+	secColdFiles = 21 // the manifest of the cold files; only in a thin snapshot, before the end marker
 )
 
 // Chunk flags.
@@ -81,6 +86,8 @@ const blockSize = 240 << 10
 const (
 	flagExpiry   = 1
 	flagWall     = 2 // with flagExpiry: the deadline is in wall-clock time
+	flagStub     = 4 // the value is in a cold file; only in a thin snapshot
+	flagPaged    = 8 // parts of the value may be in cold files; only in a thin snapshot
 	flagLearner  = 1
 	flagRequired = 1 // joining requires a token
 )
@@ -114,6 +121,8 @@ type Frozen struct {
 	// Compress asks Write to compress, if the cluster version allows it. The output then depends on
 	// the compression library, so it must not be hashed for comparison with other replicas.
 	Compress bool
+	// Kept, if set, makes Write leave cold values in their files. The output can be read only on this node.
+	Kept cold.Checkpoint
 }
 
 // Loaded is a state read from a snapshot.

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -15,7 +16,10 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Write writes a state and returns its size in bytes before compression. Without s.Compress, equal
 // states give equal bytes.
 func Write(w io.Writer, s *Frozen) (int64, error) {
-	c := &chunkWriter{w: w, buf: make([]byte, chunkHeaderSize, chunkHeaderSize+chunkPayload+4)}
+	c := newChunkWriter(w)
+	if c.kept = s.Kept; c.kept != nil {
+		c.scan = s.Keys.Tier().Scanner()
+	}
 	if c.blocks = s.System.Version() >= feature.SnapshotBlocks; c.blocks && s.Compress {
 		c.compressor = new(compressor)
 	}
@@ -41,6 +45,7 @@ func Write(w io.Writer, s *Frozen) (int64, error) {
 		c.database(s.Keys, db)
 		c.created(s.Keys, db)
 	}
+	c.coldFiles()
 	c.begin(secEnd)
 	c.end()
 	return c.written, c.err
@@ -58,10 +63,21 @@ type chunkWriter struct {
 	blocks     bool        // split databases into blocks
 	blockBytes int         // payload flushed since the start of the block
 	compressor *compressor // nil if compression is off
+
+	kept cold.Checkpoint       // nil unless the snapshot is thin
+	scan func(cold.Ref) []byte // set with kept
+}
+
+func newChunkWriter(w io.Writer) *chunkWriter {
+	return &chunkWriter{w: w, buf: make([]byte, chunkHeaderSize, chunkHeaderSize+chunkPayload+4)}
 }
 
 func (c *chunkWriter) writeMagic() {
-	head := binary.LittleEndian.AppendUint16([]byte(magic), Format)
+	format := uint16(Format)
+	if c.kept != nil {
+		format = thinFormat
+	}
+	head := binary.LittleEndian.AppendUint16([]byte(magic), format)
 	c.crc = crc32.Update(0, castagnoli, head)
 	c.emit(head, len(head))
 }
@@ -255,10 +271,8 @@ func (c *chunkWriter) database(keys *keyspace.Snapshot, db int) {
 	c.begin(secDatabase)
 	c.uvarint(uint64(db))
 	c.uvarint(uint64(keys.Len(db)))
-	err := keys.Each(db, func(it keyspace.Item) error {
-		if c.blocks && c.blockBytes+len(c.buf)-chunkHeaderSize >= blockSize {
-			c.flush(flagBlockEnd)
-		}
+	err := keys.EachLocal(db, c.kept, func(it keyspace.Item) error {
+		c.beforeKey()
 		c.item(&it)
 		return c.err // stop after a write error
 	})
@@ -266,6 +280,13 @@ func (c *chunkWriter) database(keys *keyspace.Snapshot, db int) {
 		c.err = err
 	}
 	c.end()
+}
+
+// beforeKey ends the block if it is full.
+func (c *chunkWriter) beforeKey() {
+	if c.blocks && c.blockBytes+len(c.buf)-chunkHeaderSize >= blockSize {
+		c.flush(flagBlockEnd)
+	}
 }
 
 // item writes a key: type, flags, version, optional deadline, name and value.
@@ -278,6 +299,9 @@ func (c *chunkWriter) item(it *keyspace.Item) {
 	if at < 0 {
 		flags, at = flagExpiry|flagWall, -at
 	}
+	if c.kept != nil {
+		flags |= coldFlags(it)
+	}
 	c.byte(it.Type)
 	c.byte(flags)
 	c.uvarint(it.Version)
@@ -286,6 +310,10 @@ func (c *chunkWriter) item(it *keyspace.Item) {
 	}
 	put(c, it.Key)
 	switch n := it.Long.Len(); {
+	case flags&flagStub != 0:
+		c.stub(it.Stub)
+	case flags&flagPaged != 0:
+		c.pagedCollection(it.Members.(keyspace.ColdParts))
 	case it.Members != nil:
 		c.collection(it.Members)
 	case n > 0:

@@ -79,10 +79,15 @@ func (s *Source) HandleEntries(ctx context.Context, req Request) (Part, error) {
 		return part, nil
 	}
 	metas, err := r.Snaps.List()
-	if len(metas) > 0 {
-		part.Snapshot, part.Term = metas[0], r.CurrentTerm()
+	if len(metas) == 0 {
+		return part, err
 	}
-	return part, err
+	meta, data, err := r.Snaps.Open(metas[0].ID) // List has the size on disk
+	if err != nil {
+		return part, err
+	}
+	part.Snapshot, part.Term = meta, r.CurrentTerm()
+	return part, data.Close()
 }
 
 // readEntries returns as many of the entries from first to last as fit in a Part.

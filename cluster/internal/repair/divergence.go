@@ -30,6 +30,7 @@ type Divergence struct {
 	Candidacy *replica.Candidacy
 
 	Marker atomic.Pointer[datadir.Divergence] // nil if this node has not diverged
+	lost   atomic.Pointer[error]              // why this process has started without its keys, until it is rebuilt
 
 	mu         sync.Mutex // serializes changes to the marker
 	replacedAt uint64     // guarded by mu; index at which the state was replaced; audit results up to it are obsolete
@@ -89,6 +90,17 @@ func (d *Divergence) Set(mark datadir.Divergence) error {
 	return d.Dir.SaveDivergence(mark)
 }
 
+// LoseKeys marks this node as diverged, because it starts from its snapshot at index without the keys. The marker is
+// not saved: each start finds the damage again.
+func (d *Divergence) LoseKeys(index uint64, cause error) {
+	d.lost.Store(&cause)
+	d.Marker.CompareAndSwap(nil, &datadir.Divergence{Index: index, DetectedAt: time.Now().Unix()})
+	d.Candidacy.Abstain(replica.HasDiverged, true)
+}
+
+// LacksKeys reports whether LoseKeys was called, and the node has not been rebuilt since.
+func (d *Divergence) LacksKeys() bool { return d.lost.Load() != nil }
+
 // Replaced records that a rebuild replaced the state at index. The marker stays until the new state
 // is on disk.
 func (d *Divergence) Replaced(index uint64) {
@@ -134,6 +146,9 @@ func (d *Divergence) remove() error {
 	if err := d.Dir.ClearDivergence(); err != nil {
 		return err
 	}
+	if d.lost.Swap(nil) != nil {
+		_ = d.Dir.ClearColdSuspicion() // otherwise the next start verifies the new files
+	}
 	d.swapped = false
 	d.Marker.Store(nil)
 	d.Candidacy.Abstain(replica.HasDiverged, false)
@@ -142,7 +157,9 @@ func (d *Divergence) remove() error {
 }
 
 func (d *Divergence) logDivergence() {
-	if m := d.Marker.Load(); m != nil {
+	if cause := d.lost.Load(); cause != nil {
+		d.Log.Error("this node has lost cold values; it serves no data until it has been rebuilt from the leader", "error", *cause)
+	} else if m := d.Marker.Load(); m != nil {
 		d.Log.Error("THIS NODE HAS DIVERGED: its state differs from the other members at the same log index; it serves no data until RAFT.REBUILD",
 			"index", m.Index, "digest", m.Digest, "right", m.Expected, "found", time.Unix(m.DetectedAt, 0).UTC())
 	}

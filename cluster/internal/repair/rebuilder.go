@@ -108,6 +108,20 @@ func (r *Rebuilder) Rebuild(ctx context.Context, id string) error {
 	return api.Refusef("no answer from node %s: %v; run RAFT.STATUS there to see whether it is rebuilt", id, err)
 }
 
+// RestoreLostKeys rebuilds this node if it has started without its keys, and retries until that succeeds.
+func (r *Rebuilder) RestoreLostKeys() {
+	const minBackoff, maxBackoff = 250 * time.Millisecond, time.Minute
+	ctx := r.Tasks.Ctx
+	if r.State.Changed.Until(ctx, func() bool { return r.State.Raft.Load() != nil }) != nil {
+		return
+	}
+	for backoff := minBackoff; r.Divergence.LacksKeys() && sleep.For(ctx, backoff); backoff = min(2*backoff, maxBackoff) {
+		if err := r.Rebuild(ctx, ""); err != nil && ctx.Err() == nil {
+			r.Log.Warn("cannot rebuild this node yet; retrying", "error", err)
+		}
+	}
+}
+
 // RebuildSelf rebuilds this node. The rebuild continues in the background if ctx is done first.
 func (r *Rebuilder) RebuildSelf(ctx context.Context) error {
 	rn := r.State.Raft.Load()

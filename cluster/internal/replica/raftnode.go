@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/coldstore"
 	"github.com/raftkv/raftkv/cluster/internal/disk"
 	"github.com/raftkv/raftkv/cluster/logstore"
 )
@@ -25,7 +26,7 @@ type RaftNode struct {
 	Guarded  raft.LogStore      // Logs as hashicorp/raft sees it; see disk.Disk.Guard
 	Segments *logstore.Segments // the store below Logs; nil for the bolt log
 	Votes    *logstore.VoteStore
-	Snaps    *logstore.Snapshots
+	Snaps    *coldstore.Snapshots
 
 	pending  sync.RWMutex // read-locked while a caller waits on a future
 	reloadMu sync.Mutex   // serializes Reload

@@ -74,6 +74,15 @@ func (c *Policy) due(b logGrowth, idleTicks int) bool {
 	return b.weight >= c.limit(b) || idleTicks >= c.Ticks && b.weight >= max(c.Idle, b.size/16)
 }
 
+// dueForColdFiles reports whether a snapshot is due because it frees much more than it writes. Under load it must also
+// free a good part of the cold data, which keeps snapshots rare.
+func (c *Policy) dueForColdFiles(u usage, idleTicks int) bool {
+	if idleTicks >= c.Ticks {
+		return u.coldGarbage() >= max(c.Idle, u.nextFile()/4)
+	}
+	return u.coldGarbage() >= max(c.MinBytes, 2*u.nextFile(), u.cold/8)
+}
+
 // urgent reports whether a snapshot is due even while another member is writing its own.
 func (c *Policy) urgent(b logGrowth) bool { return b.weight >= c.limit(b)*3/2 }
 

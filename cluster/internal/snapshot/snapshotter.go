@@ -21,6 +21,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
+	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/sys/throttle"
 	"github.com/raftkv/raftkv/fsm"
@@ -80,14 +81,33 @@ func (s *Snapshotter) Run() {
 			return
 		}
 		s.releaseHeld()
+		s.measureColdFiles()
 		s.writeIfDue(idle)
 	}
+}
+
+// measureColdFiles updates the figures that change while no entry is applied.
+func (s *Snapshotter) measureColdFiles() {
+	s.countCold()
+	if r := s.State.Raft.Load(); r != nil && s.Stats.isThin() {
+		s.Stats.soleLinks.Store(r.Snaps.SoleLinkBytes())
+	}
+}
+
+func (s *Snapshotter) countCold() {
+	var cold int64
+	if !s.Stats.cannotRefer.Load() {
+		cold = s.State.Machine.ColdBytes()
+	}
+	s.Stats.Applied.cold.Store(cold)
 }
 
 // writeIfDue writes a snapshot if the policy or the free space calls for one.
 func (s *Snapshotter) writeIfDue(idleTicks int) {
 	pending, forSpace := s.Stats.sinceSnapshot(), s.dueForSpace()
-	if !forSpace && !s.Policy.due(pending, idleTicks) || !s.Allowed() {
+	// hashicorp/raft takes no snapshot before it has applied an entry.
+	forCold := s.Stats.Applied.logged.Load() > 0 && s.Policy.dueForColdFiles(s.Stats.usage(), idleTicks)
+	if !forSpace && !forCold && !s.Policy.due(pending, idleTicks) || !s.Allowed() {
 		return
 	}
 	// A snapshot that should not fit is still attempted, because it may compress well.
@@ -241,6 +261,7 @@ func (s *Snapshotter) AddEntry(l *raft.Log, b *entry.Batch, took time.Duration) 
 	applied.changes.Store(s.State.Machine.Changes())
 	applied.logged.Add(int64(size))
 	applied.data.Store(s.State.Machine.Bytes())
+	s.countCold()
 	applied.Bytes.Add(s.Policy.weight(size, took))
 	if marked {
 		s.wakeIfDue()
@@ -248,9 +269,10 @@ func (s *Snapshotter) AddEntry(l *raft.Log, b *entry.Batch, took time.Duration) 
 }
 
 // Restored records that the state was restored from a snapshot of the given size.
-func (s *Snapshotter) Restored(size int64) {
+func (s *Snapshotter) Restored(size int64, thin bool) {
 	s.Stats.Applied.data.Store(s.State.Machine.Bytes())
-	s.Stats.record(s.Stats.Applied.load(), size)
+	s.countCold()
+	s.Stats.record(s.Stats.Applied.load(), size, thin)
 }
 
 // Capture wraps a view of the state for hashicorp/raft. It must be called from the applier.
@@ -277,7 +299,8 @@ func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
 	defer s.s.Stats.Writing.Add(-1)
 	defer s.s.Stats.begin()()
 	s.state.SinglePass()
-	size, err := s.state.WriteValidated(throttle.NewWriter(s.s.Tasks.Ctx, sink, s.Urgency))
+	hasCold := s.s.State.Machine.ColdBytes() > 0
+	size, thin, err := s.write(sink)
 	if errors.Is(err, fsm.ErrRevoked) {
 		s.s.revoked.Store(true)
 	} else if errors.Is(err, fsm.ErrUnloadable) {
@@ -292,11 +315,22 @@ func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
 	if err := sink.Close(); err != nil {
 		return fmt.Errorf("write snapshot: %w", err)
 	}
-	s.s.Stats.record(s.covers, size)
+	s.s.Stats.cannotRefer.Store(!thin && hasCold)
+	s.s.Stats.record(s.covers, size, thin)
 	s.s.Stats.written.Add(1)
 	s.s.Stats.lastFinishedAt.Store(time.Now().Unix())
 	s.s.Log.Log(s.s.Tasks.Ctx, logadapter.Verbose, "snapshot written", "bytes", size) // verbose: there may be thousands a day
 	return nil
+}
+
+// write writes the state, and leaves the cold values in their files if the sink can keep those.
+func (s *FSMSnapshot) write(sink raft.SnapshotSink) (size int64, thin bool, err error) {
+	w := throttle.NewWriter(s.s.Tasks.Ctx, sink, s.Urgency)
+	if linker, ok := sink.(logstore.Linker); ok {
+		return s.state.WriteThin(w, linker.LinkDir())
+	}
+	size, err = s.state.WriteValidated(w)
+	return size, false, err
 }
 
 // Urgency returns a value that controls throttling; 1 or more means full speed. It grows with the
@@ -315,7 +349,7 @@ func (s *FSMSnapshot) Urgency() float64 {
 		return 1
 	}
 	next := r.Applied.load().since(s.covers)
-	next.size = max(r.Size.Load(), s.covers.data)
+	next.size = max(r.sinceSnapshot().size, s.covers.cost(0))
 	return 2 * float64(next.weight) / float64(min(s.s.Policy.limit(next), s.s.logLimit()))
 }
 

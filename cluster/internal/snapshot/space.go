@@ -18,6 +18,9 @@ type usage struct {
 	fileData int64 // the data in it, as counted in memory
 	data     int64 // the current data
 	logged   int64 // the entries since
+	// With data tiering, fileData and data leave out what a snapshot leaves in cold files.
+	cold      int64 // that part of the current data
+	soleLinks int64 // the cold files that only the snapshot keeps
 }
 
 // surviving estimates how much of the file holds data that still exists.
@@ -33,8 +36,12 @@ func (u usage) nextFile() int64 {
 	return minSnapshot + min(u.surviving()+u.logged, max(u.data, u.surviving()))
 }
 
-// obsolete returns the bytes that a snapshot would replace: the log, and deleted data in the file.
-func (u usage) obsolete() int64 { return u.logged + u.file - u.surviving() }
+// obsolete returns the bytes that a snapshot would replace: the log, and deleted data in its files.
+func (u usage) obsolete() int64 { return u.logged + u.file - u.surviving() + u.soleLinks }
+
+// coldGarbage returns what a snapshot would free on a node with data tiering, apart from the log: cold files that are no
+// longer in use, and values in the snapshot's own file that are cold now.
+func (u usage) coldGarbage() int64 { return u.soleLinks + min(u.file-u.surviving(), u.cold) }
 
 // SnapshotNeeds implements disk.Compactor. Every file but the newest snapshot either is part of the
 // next, or can be deleted for it. Deletes do not shrink a snapshot that has already begun.

@@ -23,6 +23,9 @@ type Stats struct {
 	covered        totals       // the part of applied that the snapshot covers
 	Size           atomic.Int64 // of the snapshot or the data in it, whichever is larger
 	file           int64        // size of the snapshot on disk; guarded by mu
+	thin           bool         // the snapshot refers to cold files; guarded by mu
+	soleLinks      atomic.Int64 // size of the cold files that only the snapshot keeps
+	cannotRefer    atomic.Bool  // the last local snapshot had to hold the cold values
 	chunks         atomic.Int64 // bytes buffered for incomplete chunked proposals
 	lastFinishedAt atomic.Int64 // when the last local snapshot finished, in Unix seconds
 	Wants          atomic.Bool
@@ -45,18 +48,22 @@ type counters struct {
 	writes   atomic.Int64 // client writes
 	changes  atomic.Int64 // those that changed data
 	data     atomic.Int64 // size of the data after the last entry
+	cold     atomic.Int64 // the part of data that a snapshot would leave in cold files
 }
 
 // totals is a point-in-time copy of counters.
-type totals struct{ bytes, logged, large, imported, changes, data int64 }
+type totals struct{ bytes, logged, large, imported, changes, data, cold int64 }
+
+// held returns the data that a snapshot holds in its own file.
+func (t totals) held() int64 { return max(0, t.data-t.cold) }
 
 func (w *counters) load() totals {
-	return totals{w.Bytes.Load(), w.logged.Load(), w.large.Load(), w.imported.Load(), w.changes.Load(), w.data.Load()}
+	return totals{w.Bytes.Load(), w.logged.Load(), w.large.Load(), w.imported.Load(), w.changes.Load(), w.data.Load(), w.cold.Load()}
 }
 
 // since describes the entries between earlier and t. It leaves size and chunks zero.
 func (t totals) since(earlier totals) logGrowth {
-	live := max(0, min(t.data-earlier.data, t.logged-earlier.logged))
+	live := max(0, min(t.held()-earlier.held(), t.logged-earlier.logged))
 	return logGrowth{weight: t.bytes - earlier.bytes, live: live, large: t.large - earlier.large, imported: t.imported - earlier.imported}
 }
 
@@ -99,8 +106,20 @@ func (s *Stats) sinceSnapshot() logGrowth {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.Applied.load().since(s.covered)
-	b.size, b.chunks = s.Size.Load(), s.chunks.Load()
+	b.size, b.chunks = s.covered.cost(s.file), s.chunks.Load()
 	return b
+}
+
+// cost returns the size that the Policy assumes for a snapshot. A thin one counts twice, which halves the bytes that
+// snapshots write, because the cold files add writes of their own.
+func (t totals) cost(file int64) int64 {
+	return min(max(file, t.data), 2*max(file, t.held()))
+}
+
+func (s *Stats) isThin() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.thin
 }
 
 // usage describes the snapshot and the entries since.
@@ -108,7 +127,10 @@ func (s *Stats) usage() usage {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.Applied.load()
-	return usage{file: s.file, fileData: s.covered.data, data: now.data + s.chunks.Load(), logged: now.logged - s.covered.logged}
+	return usage{
+		file: s.file, fileData: s.covered.held(), data: now.held() + s.chunks.Load(), logged: now.logged - s.covered.logged,
+		soleLinks: s.soleLinks.Load(), cold: now.cold,
+	}
 }
 
 // begin records the start of a snapshot and returns a function that records its end.
@@ -151,13 +173,17 @@ func (s *Stats) Info(now time.Time) api.Snapshots {
 // record records a finished snapshot. It is a no-op if a newer snapshot has been installed in the
 // meantime. A compressed file understates the cost of writing and loading the state, so Size is at
 // least that of the data.
-func (s *Stats) record(covered totals, file int64) {
+func (s *Stats) record(covered totals, file int64, thin bool) {
+	if !thin {
+		covered.cold = 0
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if covered.bytes >= s.covered.bytes {
 		s.unloadable.clear()
 		s.Size.Store(max(file, covered.data))
-		s.covered, s.file = covered, file
+		s.covered, s.file, s.thin = covered, file, thin
+		s.soleLinks.Store(0)
 	}
 }
 

@@ -12,8 +12,8 @@ import (
 func TestSnapshotIsOvertaken(t *testing.T) {
 	var r Stats
 	r.Applied.Bytes.Store(1000)
-	r.record(totals{bytes: 1000}, 7) // installed from the leader
-	r.record(totals{bytes: 400}, 5)  // local, started earlier
+	r.record(totals{bytes: 1000}, 7, false) // installed from the leader
+	r.record(totals{bytes: 400}, 5, false)  // local, started earlier
 	if r.BytesSinceSnapshot() != 0 || r.Size.Load() != 7 {
 		t.Errorf("%d bytes since one of %d; want 0, 7", r.BytesSinceSnapshot(), r.Size.Load())
 	}

@@ -158,7 +158,7 @@ func (r *Report) checkMember(m *Member) {
 		return
 	}
 	if m.is(api.Diverged) {
-		next := "Run RAFT.REBUILD " + m.ID + ", and report the bug."
+		next := "Run RAFT.REBUILD " + m.ID + ", and report the bug. A node that has lost cold values says so in its log, and rebuilds itself."
 		if r.Leader == "" {
 			next = "It cannot lead, or be repaired without a leader. If none is elected, bring back the other voters."
 		}

@@ -40,7 +40,7 @@ func (u *Usage) Merge(other Usage) {
 	}
 }
 
-// Files holds the cold values of one keyspace. Its contents do not outlast the process. It must be safe for
+// Files holds the cold values of one keyspace. Only a Checkpoint makes them outlast the process. It must be safe for
 // concurrent use.
 type Files interface {
 	// Append stores values, and sets refs[i] to the location of values[i].
@@ -57,8 +57,22 @@ type Files interface {
 	// Seal makes Append start a new file.
 	Seal()
 	Remove(file uint32)
-	// Close removes all files.
+	// Close removes all files, except from their checkpoints.
 	Close()
+
+	// NewCheckpoint returns an empty Checkpoint in the directory dir, which must not exist.
+	NewCheckpoint(dir string) Checkpoint
+	// Restore adds the files of the checkpoint in dir, under their former numbers. It must precede Append. The files
+	// can be read once finish has received the checkpoint's manifest.
+	Restore(dir string) (finish func(manifest []byte) error)
+}
+
+// A Checkpoint keeps files for a snapshot that refers to them, whatever happens to the Files afterwards.
+type Checkpoint interface {
+	// Keep adds a file, unless it was added before. It reports whether the Checkpoint has the file.
+	Keep(file uint32) bool
+	// Finish makes the files durable. The manifest is needed to read them, and is as secret as their contents.
+	Finish() (manifest []byte, err error)
 }
 
 // Config lets keyspaces keep values on disk. It must not be modified once it is in use.
