@@ -34,7 +34,7 @@ func TestColdPagesAreInvisible(t *testing.T) {
 // comparePages returns the number of entries that began with cold pages.
 func comparePages(t *testing.T, seed uint64, lines []string) (paged int) {
 	g, hot := newGenerator(seed), newRig(t)
-	cold, _ := newColdRig(t)
+	cold, store := newColdRig(t)
 	hot.system(allowCold)
 	cold.m.tiering.PageSize = []int{64, 1 << 10, 16 << 10}[seed%3]
 	for _, r := range []*rig{cold, hot} {
@@ -69,6 +69,16 @@ func comparePages(t *testing.T, seed uint64, lines []string) (paged int) {
 			reclaimAll(cold.m)
 		case 2:
 			cold.m.Replace(restartFollower(t, hot.m, cold.m))
+		case 3:
+			if err := restartFromThin(t, cold.m, store, stream(t, hot.m)); err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+		case 4: // later entries change the pages that a restart has only found summaries of
+			if thin := writeThin(t, cold.m); isThin(thin) {
+				if err := cold.m.RestoreThin(bytes.NewReader(thin), thinDir); err != nil {
+					t.Fatalf("seed %d: %v", seed, err)
+				}
+			}
 		}
 	}
 	for _, k := range kept {
@@ -144,8 +154,14 @@ func eachOf(t *testing.T, values []longValue, items int, test func(t *testing.T,
 	}
 }
 
-func TestLongValuesLoadWithinBudget(t *testing.T) {
-	eachOf(t, longValues, 3000, func(t *testing.T, _ longValue, r *rig, _ *memoryStore) {
+func TestSnapshotsOfLongValues(t *testing.T) {
+	eachOf(t, longValues, 3000, func(t *testing.T, _ longValue, r *rig, store *memoryStore) {
+		if thin := writeThin(t, r.m); len(thin) > 2*pagedBudget || store.readCount() != 0 {
+			t.Errorf("the thin snapshot has %d bytes, and has read %d pages", len(thin), store.readCount())
+		}
+		if err := restartFromThin(t, r.m, store, stream(t, r.m)); err != nil {
+			t.Error(err)
+		}
 		loaded := r.m.NewEmpty()
 		if err := loaded.Restore(bytes.NewReader(stream(t, r.m))); err != nil || loaded.HotBytes() > 2*pagedBudget || loaded.Digest() != r.m.Digest() {
 			t.Errorf("a restored Machine has %d bytes in memory, or differs: %v", loaded.HotBytes(), err)
