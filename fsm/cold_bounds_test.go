@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/machine/budget"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/search/ddl"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 )
@@ -85,6 +87,9 @@ func TestNoDiskReadsUnderTheLock(t *testing.T) {
 			r.now += 10
 			r.do("SET other v")
 		}, false},
+		"eviction": {func(r *rig) {
+			r.apply(evict.Proposal([]evict.Victim{r.victim(0, "s1"), r.victim(0, "long1"), r.victim(0, "h1")}))
+		}, false},
 		"KEYS and SCAN": {func(r *rig) { _, _ = r.read(r.now, "KEYS *", "SCAN 0 COUNT 1000 TYPE hash", "RANDOMKEY") }, false},
 		"slot move": {func(r *rig) {
 			s := r.m.ExportKeys(shard.All())
@@ -96,6 +101,7 @@ func TestNoDiskReadsUnderTheLock(t *testing.T) {
 	} {
 		r, onRead := newWatchedRig(t)
 		fillForSort(r, 20)
+		observe(r) // the change feed and notifications must not need values either
 		all, locked := lockedReads(r, onRead)
 		if tt.run(r); locked.Load() != 0 || tt.reads != (all.Load() > 0) {
 			t.Errorf("%s: %d reads from disk, %d of them under the lock", name, all.Load(), locked.Load())
@@ -194,5 +200,21 @@ func TestPinnedBytes(t *testing.T) {
 	}
 	if got := r.m.PinnedBytes(); got < 2_000_000 || got > 2_200_000 {
 		t.Errorf("got %d of %d bytes, want the long string and the keys", got, r.m.Bytes())
+	}
+}
+
+func TestDropReadsFewColdDocumentsPerStride(t *testing.T) {
+	const documents = 1500
+	r, onRead := newWatchedRig(t)
+	for i := range documents {
+		r.do(fmt.Sprintf(`JSON.SET d:%d $ {"n":1,"pad":"%0200d"}`, i, i))
+	}
+	spillAll(r.m)
+	r.do("FT.CREATE i ON JSON PREFIX 1 d: SCHEMA $.n AS n NUMERIC")
+	r.runArgs(ddl.BeginDrop(r.m.Catalog().Get("i")))
+	d, _ := r.m.Catalog().Dropping("i")
+	all, _ := lockedReads(r, onRead)
+	if r.runArgs(ddl.DelDocs(d, 0)); all.Load() == 0 || all.Load() > 500 {
+		t.Errorf("a stride read %d documents from disk", all.Load())
 	}
 }

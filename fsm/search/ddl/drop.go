@@ -41,6 +41,8 @@ const endOfScan = resp.Slots * keyspace.PositionsPerSlot
 const (
 	maxDropSteps   = 50_000_000
 	maxStrideSteps = 500_000
+	// maxColdDropSteps pays for reading all documents of a keyspace that is small enough for a drop in one entry.
+	maxColdDropSteps = 100_000_000
 )
 
 const (
@@ -128,7 +130,11 @@ func dropIndex(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	case t.Sharded():
 		return errDropSharded
 	default:
-		keys, next := findDocuments(t, schema.Drop{Definition: d, ID: anyVersion}, 0, maxDropSteps)
+		steps := maxDropSteps
+		if t.ChargesForCold() {
+			steps += maxColdDropSteps
+		}
+		keys, next := findDocuments(t, schema.Drop{Definition: d, ID: anyVersion}, 0, steps)
 		if next != 0 {
 			return errDropTooLong
 		}
@@ -262,12 +268,18 @@ const anyVersion = math.MaxUint64
 // It skips the keys that were written after the version d.ID. next is 0 if it has reached the end.
 func findDocuments(t *keyspace.Txn, d schema.Drop, cursor uint64, steps int) (keys [][]byte, next uint64) {
 	count, f, limit := 64, filter.New(d.Definition, t.ClusterVersion), t.Steps+steps
-	if d.Filter != "" { // a single key can take long
+	readsCold := t.ChargesForCold() && (d.Filter != "" || d.On == schema.JSON)
+	if d.Filter != "" || readsCold { // a single key can take long
 		count = 1
 	}
 	t.Spend(definitionByteSteps * len(d.Filter))
 	for {
 		cursor = t.Scan(cursor, count, func(e keyspace.Entry) {
+			if readsCold && d.Covers(string(e.Key()[:min(len(e.Key()), schema.MaxName)])) {
+				if size, may := t.ColdCost(e.Key()); may {
+					t.Spend(command.ColdSteps(size))
+				}
+			}
 			if t.WriteVersion(e) <= d.ID && f.Accepts(&t.View, e) {
 				t.Spend(2*command.ChangeSteps + len(e.Key())/2)
 				keys = append(keys, bytes.Clone(e.Key()))
