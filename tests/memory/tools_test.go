@@ -63,6 +63,21 @@ func (r *toolRun) verify(n *proc.Node) {
 	r.data.verify(0)
 }
 
+// rollBack deletes all keys, kills the node, and undoes the deletion with raftkv recover.
+func (r *toolRun) rollBack(n *proc.Node) {
+	t := r.t
+	status, err := n.Status()
+	proc.Must(t, err)
+	n.MustDo("FLUSHALL")
+	n.Kill()
+
+	before := listing(t, n.Dir)
+	if r.run("sound", "check", "--data-dir", n.Dir); listing(t, n.Dir) != before {
+		t.Error("raftkv check has changed the directory")
+	}
+	r.run("now the only voter", "recover", "--data-dir", n.Dir, "--until", fmt.Sprint(status.AppliedIndex), "--yes")
+}
+
 // listing returns the names, sizes and modification times of a directory and all it contains.
 func listing(t *testing.T, dir string) (text string) {
 	proc.Must(t, filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -81,17 +96,7 @@ func TestToolsOnDataLargerThanMemory(t *testing.T) {
 
 	n := r.node("restored")
 	r.run("--data-tiering yes", "restore", backups, "--node-id", n.ID, "--data-dir", n.Dir)
-	n.Start("--data-tiering", "yes").WaitReady(longTimeout)
-	status, err := n.Status()
-	proc.Must(t, err)
-	n.MustDo("FLUSHALL")
-	n.Kill()
-
-	before := listing(t, n.Dir)
-	if r.run("sound", "check", "--data-dir", n.Dir); listing(t, n.Dir) != before {
-		t.Error("raftkv check has changed the directory")
-	}
-	r.run("now the only voter", "recover", "--data-dir", n.Dir, "--until", fmt.Sprint(status.AppliedIndex), "--yes")
+	r.rollBack(n.Start("--data-tiering", "yes").WaitReady(longTimeout))
 	r.verify(n.Start("--data-tiering", "yes").WaitReady(longTimeout))
 	r.run("keys in", "backup", os.DevNull, "--node", n.RESP)
 }

@@ -92,7 +92,8 @@ func (c *fileCheck) run() error {
 	var sample sampleStep
 	c.held = c.newHeldFile()
 	err := c.eachKey(c.held, func(t *target, k sizedKey) error {
-		t.adds, t.stored = t.adds+k.memory, t.stored+k.stored
+		t.add(k)
+		t.stored += k.stored
 		if sample.add(k.Command); k.record.Part != rdb.Whole {
 			for _, c := range longCommands(k.record) {
 				sample.add(c)
@@ -123,10 +124,10 @@ func (c *fileCheck) run() error {
 
 func (c *fileCheck) checkExactly() error {
 	for _, t := range c.targets {
-		t.adds = 0
+		t.adds, t.tier.fileSize, t.tier.fileResident = 0, 0, 0
 	}
 	err := c.eachKey(nil, func(t *target, k sizedKey) error {
-		t.adds += k.memory
+		t.add(k)
 		return nil
 	})
 	if err != nil || c.targets.checkMemory() == nil {

@@ -50,7 +50,7 @@ func (c *comparison) restart(ctx context.Context) {
 			return slices.Index(r.w.routes, r.w.ownerOf(key))
 		},
 		Code: m.ownsSlotZero(), Refusal: (&converter{support: r.support}).refusal, Scratch: NewLocal(fsm.New()),
-		Timeout: callTimeout, Hurry: c.hurry, Printf: r.out.printf,
+		TooLarge: r.isTooLarge, Timeout: callTimeout, Hurry: c.hurry, Printf: r.out.printf,
 	}
 	for _, g := range r.w.routes {
 		config.Groups = append(config.Groups, func() (*client.Conn, error) { return g.to.(*Cluster).DialLeader(ctx) })

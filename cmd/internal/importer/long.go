@@ -49,6 +49,7 @@ type longValue struct {
 	db        int
 	temporary []byte
 	failures  int64 // the group's count at the start
+	size      int64 // of the parts so far
 	started   bool  // the temporary key has been created
 
 	// The consumer groups of a stream follow its nodes in the file, but only RESTORE can create them as they were. So the
@@ -133,7 +134,7 @@ func (v *longValue) command(name string, args ...[]byte) importstep.Command {
 func (v *longValue) put(name string, args ...[]byte) error { return v.to.put(v.command(name, args...)) }
 
 func (v *longValue) add(rec *rdb.Record) error {
-	switch {
+	switch v.size += rec.Size; {
 	case rec.Value == nil:
 		return nil
 	case rec.Kind == rdb.List:

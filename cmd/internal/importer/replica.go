@@ -75,6 +75,7 @@ type replica struct {
 	closing atomic.Bool // the import is being closed, so steps may be rejected
 
 	comparison *comparison
+	tooLarge   sync.Map // holds a dbKey for each value that the comparison leaves out
 
 	accepted  bool       // the master has accepted PSYNC at least once
 	positions []position // as stored by each of w.routes
@@ -247,6 +248,7 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 	records, err := rdbfile.NewReader(in)
 	if err == nil {
 		records.SplitAt = conv.splitAt()
+		r.tooLarge.Clear()
 		r.size.Store(size)
 		for _, g := range r.w.routes {
 			g.clearFirst = g.share(scope{databases: importstep.AllDatabases, slots: m.slots})
@@ -320,10 +322,26 @@ func (r *replica) sendPart(record *rdb.Record, m master, conv *converter) error 
 	if !m.ownsKey(record.Key) {
 		return errResharding
 	}
-	if record.Part == rdb.LastPart {
-		r.keys.Add(1)
+	if v := r.w.long; record.Part == rdb.LastPart {
+		if r.keys.Add(1); v != nil && v.size > int64(min(maxComparedSize, memoryShare(comparedDivisor))) {
+			r.tooLarge.Store(dbKey{record.DB, string(record.Key)}, true)
+		}
 	}
 	return r.w.putPart(record, conv, false)
+}
+
+// The comparison holds several copies of a value. It leaves out one that was sent in parts and exceeds maxComparedSize, or
+// that fraction of the memory limit.
+const maxComparedSize, comparedDivisor = 64 << 20, 16
+
+type dbKey struct {
+	db  int
+	key string
+}
+
+func (r *replica) isTooLarge(db int, key string) bool {
+	_, is := r.tooLarge.Load(dbKey{db, key})
+	return is
 }
 
 // stream applies the master's command stream. A step is sent when it is full, the input is idle or the

@@ -29,6 +29,8 @@ type target struct {
 
 	used, limit int64 // limit is 0 if there is none, or if it is unknown
 	limitName   string
+	maxMemory   int64
+	evicts      bool
 	node        client.Address // the source of evicted
 	evicted     int64
 
@@ -36,6 +38,7 @@ type target struct {
 
 	adds, frees int64 // of memory
 	stored      int64 // the size of its keys in the file
+	tier        tierLimits
 }
 
 // targets holds all groups, starting with the home group.
@@ -58,7 +61,11 @@ func findTargets(ctx context.Context, c *Cluster, out *reporter) (all targets, e
 			}
 			t.slots = append(t.slots, r)
 		}
-		if err := t.with(ctx, t.readLimits); isUnavailable(err) {
+		err := t.with(ctx, t.readLimits)
+		if err == nil && t.tiering.Load() {
+			err = t.with(ctx, t.readTierLimits)
+		}
+		if isUnavailable(err) {
 			out.printf("Warning: cannot check that the data fits: %v.", err)
 		} else if err != nil {
 			return nil, err
@@ -120,14 +127,22 @@ func (t *target) readLimits(conn *client.Conn) error {
 	if t.Name != "" { // used_memory includes moved keys, which give way to writes
 		t.used = t.bytes
 	}
-	t.limit, t.limitName = number("memory_capacity"), "the nodes' memory"
-	if info["maxmemory_policy"] != system.NoEviction {
-		t.limit = api.LowerLimit(t.limit, number("memory_cache_size"))
-	}
-	if t.limit = api.LowerLimit(t.limit, number("maxmemory")); t.limit == number("maxmemory") {
-		t.limitName = "maxmemory"
+	t.maxMemory, t.evicts = number("maxmemory"), info["maxmemory_policy"] != system.NoEviction
+	t.limit, t.limitName = t.maxMemory, "maxmemory"
+	t.lowerLimit(number("memory_capacity"), nodesMemory)
+	if t.evicts {
+		t.lowerLimit(number("memory_cache_size"), nodesMemory)
 	}
 	return nil
+}
+
+const nodesMemory = "the nodes' memory"
+
+// lowerLimit adds a limit, which is none if it is 0.
+func (t *target) lowerLimit(limit int64, name string) {
+	if api.LowerLimit(t.limit, limit) != t.limit {
+		t.limit, t.limitName = limit, name
+	}
 }
 
 // infoFromDiagnosis returns the memory fields of INFO for a user who may not run it.
@@ -168,8 +183,11 @@ func (all targets) checkMemory() error {
 	for _, t := range all {
 		if stays := max(t.used-t.frees, 0); t.limit > 0 && t.adds > 0 && stays+t.adds > t.limit {
 			return fmt.Errorf("the data does not fit: %s would hold %s from the file and %s of its own keys, but %s allows %s; "+
-				"raise that limit by %s bytes, or use --force to accept eviction or a partial load",
-				t, progress.Size(t.adds), progress.Size(stays), t.limitName, progress.Size(t.limit), progress.Count(stays+t.adds-t.limit))
+				"raise that limit by %s bytes, or use --force to accept eviction or a partial load%s",
+				t, progress.Size(t.adds), progress.Size(stays), t.limitName, progress.Size(t.limit), progress.Count(stays+t.adds-t.limit), t.tieringHint())
+		}
+		if err := t.checkResident(); err != nil {
+			return err
 		}
 	}
 	return nil

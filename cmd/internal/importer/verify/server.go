@@ -22,6 +22,8 @@ type server struct {
 	name    string
 	series  map[key]bool  // the keys whose links are read too
 	timeout time.Duration // of each read and write, or 0 for client.DefaultTimeout
+	// tooLarge is Config.TooLarge for the source, and otherwise nil.
+	tooLarge func(db int, key string) bool
 
 	conn     *client.Conn // nil while disconnected
 	db       int          // selected on conn
@@ -186,6 +188,8 @@ func infoField(info, name string) string {
 
 var wordDump, wordPTTL, wordPExpireTime = []byte("DUMP"), []byte("PTTL"), []byte("PEXPIRETIME")
 
+var errTooLarge = errors.New("it was copied in parts, and is too large to read at once")
+
 // readKeys returns the values of keys. bounds is as for bounded.
 func (s *server) readKeys(db int, names []string, bounds *[2]Position) ([]value, error) {
 	values := make([]value, len(names))
@@ -200,7 +204,11 @@ func (s *server) readKeys(db int, names []string, bounds *[2]Position) ([]value,
 	var commands [][][]byte
 	for i := 0; exists && i < len(names); i++ {
 		name := []byte(names[i])
-		commands = append(commands, [][]byte{wordDump, name}, [][]byte{s.deadlineCommand(), name})
+		read := wordDump
+		if s.tooLarge != nil && s.tooLarge(db, names[i]) {
+			read, values[i].err = s.deadlineCommand(), errTooLarge // a placeholder in the pipeline
+		}
+		commands = append(commands, [][]byte{read, name}, [][]byte{s.deadlineCommand(), name})
 	}
 	keys := len(commands) / 2
 	var series []int // indexes into names
@@ -218,6 +226,7 @@ func (s *server) readKeys(db int, names []string, bounds *[2]Position) ([]value,
 	for i := range keys {
 		dump, expiry, v := replies[2*i], replies[2*i+1], &values[i]
 		switch failure := cmp.Or(dump.err, expiry.err); {
+		case v.err != nil:
 		case refusesCommand(dump.err):
 			return nil, s.refuses("DUMP", dump.err)
 		case refusesCommand(expiry.err) && s.relative:

@@ -37,6 +37,8 @@ type Config struct {
 	Code bool
 	// Refusal returns why the cluster cannot store a key, or "".
 	Refusal func(*rdb.Record) string
+	// TooLarge, which may be nil, reports whether a key must not be read. It may be called from any goroutine.
+	TooLarge func(db int, key string) bool
 	// Scratch runs a command in an empty state machine and returns its RESP reply.
 	Scratch func(args [][]byte) []byte
 	// Timeout limits the wait for a node of the cluster, during which the stream stands still. After a failure,
@@ -93,7 +95,7 @@ const (
 // New returns a Checker that starts with a pass over all keys. The caller must call Close.
 func New(config Config) *Checker {
 	c := &Checker{config: config, size: minBatch, series: make(map[key]bool)}
-	c.source = &server{dial: config.Source, name: "the source", series: c.series}
+	c.source = &server{dial: config.Source, name: "the source", series: c.series, tooLarge: config.TooLarge}
 	for _, dial := range config.Groups {
 		c.groups = append(c.groups, &server{dial: dial, name: "the cluster", series: c.series})
 	}
