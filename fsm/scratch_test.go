@@ -3,8 +3,10 @@ package fsm
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -35,6 +37,36 @@ func TestScratchNeedsNoClusterSetting(t *testing.T) {
 	}
 	if reads < 100 {
 		t.Errorf("only %d values were read from disk", reads)
+	}
+}
+
+func TestScratchPagesNeedNoClusterSetting(t *testing.T) {
+	paged := 0
+	for seed := range uint64(tier.Size(6, 150)) {
+		g, hot := newGenerator(seed), newRig(t)
+		tool, _ := newScratchRig(t, feature.Newest)
+		tool.m.tiering.PageSize = 64 << (seed / 3 % 3 * 4)
+		for range 80 {
+			p := g.pagedUnitOf(pagedLines[seed%3])
+			for _, r := range []*rig{tool, hot} {
+				r.index++
+				unit := entry.Proposal{Atomic: p.Atomic, Commands: slices.Clone(p.Commands)}
+				b := entry.Batch{Version: feature.Newest, ID: r.index, Now: start, Budget: hot.withRoom(4 << 20), Proposals: []entry.Proposal{unit}}
+				r.m.Apply(Position{Index: r.index, Term: 1}, &b, nil)
+			}
+			if tool.m.usageHash != hot.m.usageHash || tool.m.Bytes() != hot.m.Bytes() {
+				t.Fatalf("seed %d: the costs or sizes differ after %.2000s", seed, commandLines(p))
+			}
+			if spillAll(tool.m); tool.m.keys.PagedBytes() > 0 {
+				paged++
+			}
+		}
+		if tool.m.Digest() != hot.m.Digest() {
+			t.Fatalf("seed %d: the states differ", seed)
+		}
+	}
+	if paged < 100 {
+		t.Errorf("there were cold pages after only %d entries", paged)
 	}
 }
 
@@ -86,5 +118,23 @@ func TestPreparingAnRDBFileReadsNoColdValue(t *testing.T) {
 	}
 	if !bytes.Equal(files[0].Bytes(), files[1].Bytes()) {
 		t.Error("the files differ")
+	}
+}
+
+func TestPreparingAnRDBFileReadsNoColdPage(t *testing.T) {
+	const entries, edgeLength = 1000, 16378
+	r, store := newScratchRig(t, feature.Newest)
+	for i := 1; i <= entries; i++ {
+		r.do(fmt.Sprintf("XADD plain %d f %01000[1]d", i))
+		r.do(fmt.Sprintf("XADD edge %d f %0*d", i, map[bool]int{true: edgeLength, false: 1000}[i == entries/2], i))
+	}
+	spillAll(r.m)
+	before := store.reads
+	file, err := r.m.Snapshot().RDB(rdbfile.Options{Content: rdbfile.All})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if reads, cold := store.reads-before, r.m.ColdBytes(); reads != 0 || file.EdgeStreams() != 1 || cold < r.m.Bytes()/2 {
+		t.Errorf("%d reads of %d cold bytes found %d streams with an edge item", reads, cold, file.EdgeStreams())
 	}
 }

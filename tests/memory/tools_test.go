@@ -26,9 +26,9 @@ type toolRun struct {
 }
 
 func newToolRun(t *testing.T) *toolRun {
-	r := &toolRun{t: t, limit: int64(tier.Size(128, 256)) * mib}
+	r := &toolRun{t: t, limit: int64(proc.EnvInt(t, limitEnv, tier.Size(128, 256))) * mib}
 	r.tool = limitedNode(t, "tool", r.limit)
-	r.data = coldData{t: t, keys: tier.Size(144, 1024) * mib / 4096, size: 4096}
+	r.data = coldData{t: t, keys: proc.EnvInt(t, sizeEnv, tier.Size(144, 1024)) * mib / 4096, size: 4096}
 	return r
 }
 

@@ -191,6 +191,9 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 	r.extras.Settings = slices.DeleteFunc(slices.Clone(trial.InitialSettings()), func(v system.Value) bool { _, ok := t.formerSetting(v.Name); return ok })
 	// Redis's commands may mix slots.
 	r.extras.Settings = slices.DeleteFunc(append(r.extras.Settings, t.former.Settings...), func(v system.Value) bool { return v.Name == system.CrossSlot })
+	if _, isSet := t.formerSetting(system.ColdValues); t.cfg.DataTiering == "yes" && !isSet { // without it, a transaction loads a whole stream
+		r.extras.Settings = append(r.extras.Settings, system.Value{Name: system.ColdValues, N: 1})
+	}
 	hasLogin := t.cfg.RequirePass != "" || len(t.cfg.Redis.Users) > 0
 	r.load.OnAux = func(name, value string) {
 		writer = writerAfter(writer, name, value)

@@ -29,8 +29,9 @@ func TestFitWithTiering(t *testing.T) {
 		{"large hashes", tiered, rdb.Hash, 10 * mb, 200 * mb, "the memory of tiered holds"},
 		{"a member without tiering", plain, rdb.String, 4096, 1000 * mb, "plain, which has no --data-tiering"},
 	} {
-		to := new(target)
-		to.setTierLimits(&diagnosis.Report{Members: []diagnosis.Member{tiered, tt.second, {ID: "down"}}})
+		to, report := new(target), new(diagnosis.Report)
+		report.Members = []diagnosis.Member{tiered, tt.second, {ID: "down"}}
+		to.setTierLimits(report)
 		k := sizedKey{record: &rdb.Record{Key: []byte("key"), Kind: tt.kind, Size: tt.size}, memory: tt.size + 50}
 		for range tt.total / tt.size {
 			to.add(k)

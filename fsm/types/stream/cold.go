@@ -20,6 +20,7 @@ type runSummary struct {
 	firstEntry, lastEntry ID
 	maxLast               ID // the highest node.last
 	nodes                 int
+	hasEdgeItem           bool // see Stream.hasEdgeItem
 }
 
 var _ keyspace.Paged = (*Stream)(nil)
@@ -265,6 +266,7 @@ func (s *Stream) freeze(nodes []node, size int, p *cold.Pager) {
 			part = part.Append(entry)
 			return nil
 		})
+		r.Summary.hasEdgeItem = r.Summary.hasEdgeItem || s.nodeHasEdgeItem(n, at+r.Items)
 		if r.Items += n.live; r.Summary.maxLast.Less(n.last) {
 			r.Summary.maxLast = n.last
 		}

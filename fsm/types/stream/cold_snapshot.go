@@ -24,6 +24,9 @@ func (s *Stream) LocalParts(fn func(part []byte, ref cold.Ref) error) error {
 		sum := &r.Summary
 		b = appendID(appendID(appendID(appendID(b[:0], sum.first), sum.firstEntry), sum.lastEntry), sum.maxLast)
 		b = binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(b, uint64(sum.nodes)), uint64(r.Items)), uint64(r.Page.Size()))
+		if b = append(b, 0); sum.hasEdgeItem {
+			b[len(b)-1] = 1
+		}
 		return keyspace.LocalPart(r.Page, b, fn)
 	})
 }
@@ -33,6 +36,7 @@ func (p *parser) parseSummary(summary []byte) (_ *run, size int, err error) {
 	r := reader{wire.NewCursor(summary)}
 	sum := runSummary{first: r.id(), firstEntry: r.id(), lastEntry: r.id(), maxLast: r.id(), nodes: r.atMost(cold.MaxSize)}
 	entries, size := r.atMost(cold.MaxSize), r.atMost(cold.MaxSize)
+	sum.hasEdgeItem = r.atMost(1) == 1
 	r.Require(sum.nodes > 0 && sum.nodes <= entries && entries <= size)
 	r.Require(!sum.firstEntry.Less(sum.first) && !sum.lastEntry.Less(sum.firstEntry) && !p.last.Less(sum.lastEntry))
 	if r.End() != nil || !mayFollow(p.previous, partNode) || p.order.nextNode(node{first: sum.first, n: 1}) != nil || p.order.repeated {

@@ -1,11 +1,10 @@
 package stream
 
 import (
-	"slices"
-
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb"
 )
@@ -45,13 +44,37 @@ func (s *Stream) Needs(int64) (needs datatype.Needs) {
 }
 
 // hasEdgeItem reports whether Redis encodes a field or value of s in two incompatible ways, depending on its version.
+// It reads no cold page, because the first byte of an RDB file waits for it.
 func (s *Stream) hasEdgeItem() (found bool) {
-	isEdge := func(item []byte) bool { return rdb.IsEdgeItem(len(item)) }
-	s.EachNode(func(n Node) {
-		found = found || len(n.Entries) > 0 && slices.ContainsFunc(n.Names, isEdge)
-		for i := 0; i < len(n.Entries) && !found; i++ {
-			n.Entries[i].Each(func(field, value []byte) { found = found || isEdge(field) || isEdge(value) })
-		}
+	at := 0
+	s.walkNodes(ID{}, func(n node) bool {
+		found, at = found || s.nodeHasEdgeItem(&n, at), at+n.live
+		return !found
+	}, func(r *run) bool {
+		found = found || r.Summary.hasEdgeItem
+		return !found
+	})
+	return found || s.tail.n > 0 && s.nodeHasEdgeItem(&s.tail, at)
+}
+
+// nodeHasEdgeItem is hasEdgeItem for a node in memory, whose first entry has the given rank in the table.
+func (s *Stream) nodeHasEdgeItem(n *node, at int) (found bool) {
+	left := n.live
+	if left == 0 {
+		return false
+	}
+	for i := 0; i < len(n.names) && !found; {
+		var name []byte
+		name, i = n.names.Next(i)
+		found = rdb.IsEdgeItem(len(name))
+	}
+	s.entries.AscendAt(at, func(pos uint64, r dict.Record) bool {
+		e := decode(idAt(pos, r.Key), r.Data, n.names)
+		e.Each(func(field, value []byte) {
+			found = found || rdb.IsEdgeItem(len(field)) || rdb.IsEdgeItem(len(value))
+		})
+		left--
+		return left > 0 && !found
 	})
 	return found
 }
