@@ -7,10 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/tests/internal/cgroup"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
@@ -43,34 +43,12 @@ func limitedNode(t *testing.T, id string, limit int64, flags ...string) *proc.No
 
 // newCgroup creates a child of this process's cgroup for the duration of the test.
 func newCgroup(t *testing.T, limit int64) (dir string, err error) {
-	parent, v1 := ownCgroup(t)
-	if dir, err = os.MkdirTemp(parent, "raftkv-test-"); err != nil {
+	group, err := cgroup.New(limit)
+	if err != nil {
 		return "", err
 	}
-	t.Cleanup(func() {
-		proc.Eventually(t, proc.Timeout, "the cgroup is removed", func() error { return os.Remove(dir) })
-	})
-	limitFile, swapFile := "memory.max", "memory.swap.max"
-	if v1 {
-		limitFile, swapFile = "memory.limit_in_bytes", "memory.swappiness"
-	}
-	_ = os.WriteFile(filepath.Join(dir, swapFile), []byte("0"), 0) // a kernel without swap lacks the file
-	return dir, os.WriteFile(filepath.Join(dir, limitFile), strconv.AppendInt(nil, limit, 10), 0)
-}
-
-// ownCgroup returns the directory of this process's memory cgroup.
-func ownCgroup(t *testing.T) (dir string, v1 bool) {
-	text, err := os.ReadFile("/proc/self/cgroup")
-	proc.Must(t, err)
-	for line := range strings.Lines(string(text)) {
-		switch fields := strings.SplitN(strings.TrimSpace(line), ":", 3); fields[1] {
-		case "memory":
-			return filepath.Join("/sys/fs/cgroup/memory", fields[2]), true
-		case "":
-			dir = filepath.Join("/sys/fs/cgroup", fields[2])
-		}
-	}
-	return dir, false
+	t.Cleanup(func() { proc.Eventually(t, proc.Timeout, "the cgroup is removed", group.Remove) })
+	return group.Dir, nil
 }
 
 // takePeak returns a node's peak resident size since the previous call.

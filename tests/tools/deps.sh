@@ -133,12 +133,13 @@ nightly)
 	integration
 	packaging
 	debian g++ libhnswlib-dev valgrind
+	servers kvrocks=2.14.0
 	# A real S3 server, for tests/harness/s3.
 	conda seaweedfs seaweedfs=4.18
 	;;
 bench)
 	redis
-	servers redis-server=8.8.0 valkey-server=9.1.0
+	servers redis-server=8.8.0 valkey-server=9.1.0 kvrocks=2.14.0
 	debian g++ libhnswlib-dev libyaml-0-2 valgrind
 	unpack etcd etcd-server usr/bin/etcd
 	unpack twemproxy nutcracker usr/sbin/nutcracker

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package bench compares the performance of RaftKV with Redis, Valkey and etcd. The systems run as
+// Package bench compares the performance of RaftKV with Redis, Valkey, Kvrocks and etcd. The systems run as
 // real processes on loopback and are measured in interleaved rounds, so each ratio compares
 // back-to-back measurements.
 //
@@ -63,6 +63,7 @@ var parts = []part{
 	{"documents", "JSON documents and Bloom filters on one node, compared with valkey-json and RedisBloom", (*runner).documents},
 	{"timeseries", "time series on one node, compared with RedisTimeSeries", (*runner).timeSeries},
 	{"search", "vector search compared with hnswlib and Redis 8.8's vector sets, and selective queries", (*runner).search},
+	{"tiering", "more data than memory on one node, compared with Kvrocks", (*runner).tiering},
 	{"cold", "time to the first write after a full restart", (*runner).cold},
 	{"snapshot", "latency of writes while a snapshot is written", (*runner).snapshot},
 	{"overwrites", "resident memory under steady overwrites, and after a restart", (*runner).overwrites},
@@ -199,6 +200,8 @@ type startOptions struct {
 	diskRate       int
 	flags          []string
 	module         string
+	memory         int64 // the limit that wrapper enforces
+	wrapper        []string
 }
 
 // start starts a system in its own directory, which discard removes. If the system is left out or
@@ -213,6 +216,7 @@ func (r *runner) start(ctx context.Context, name string, more startOptions) (pee
 		return nil, err
 	}
 	opts := peers.Options{Dir: dir, DiskRate: more.diskRate, Nodes: more.nodes, Clients: more.clients, Module: more.module}
+	opts.Memory, opts.Wrapper = more.memory, more.wrapper
 	if more.tls {
 		opts.Certs = r.certs
 	}
@@ -226,6 +230,12 @@ func (r *runner) start(ctx context.Context, name string, more startOptions) (pee
 	case peers.Echo:
 		opts.Binary = r.Self
 		return asServer(peers.StartEcho(ctx, opts))
+	case peers.Kvrocks:
+		if opts.Binary, err = peers.Find(name); err != nil {
+			r.noteSkipped("%s: %v", name, err)
+			return nil, nil
+		}
+		return asServer(peers.StartKvrocks(ctx, opts))
 	case peers.Etcd:
 		if opts.Binary, err = peers.Find("etcd"); err != nil {
 			r.noteSkipped("etcd: %v", err)

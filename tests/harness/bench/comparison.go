@@ -3,6 +3,7 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -14,7 +15,7 @@ import (
 const Baseline = "baseline"
 
 // Systems lists the systems in the order of the tables' columns.
-var Systems = []string{peers.RaftKV, Baseline, peers.RedisAlways, peers.RedisWait, peers.Redis8, peers.Valkey9, peers.Etcd, peers.Echo}
+var Systems = []string{peers.RaftKV, Baseline, peers.RedisAlways, peers.RedisWait, peers.Redis8, peers.Valkey9, peers.Kvrocks, peers.Etcd, peers.Echo}
 
 // Comparison is one figure, measured on several systems in interleaved rounds.
 type Comparison struct {
@@ -25,10 +26,11 @@ type Comparison struct {
 	// Mean is set for costs, which are averaged: a median would hide the rounds that pay for a
 	// snapshot or a rewrite.
 	Mean bool `json:"mean"`
-	// Goal limits the ratio to Redis 7.0, or RaftKV's own figure if Absolute is set. It is 0 if
+	// Goal limits the ratio to the system Versus, or RaftKV's own figure if Absolute is set. It is 0 if
 	// there is no goal.
 	Goal     float64 `json:"goal"`
 	Absolute bool    `json:"absolute"`
+	Versus   string  `json:"versus,omitempty"` // Redis 7.0 if empty
 	// Rounds holds each system's values by round. A failed measurement is 0.
 	Rounds map[string][]float64 `json:"rounds"`
 }
@@ -85,7 +87,7 @@ func (c *Comparison) Ratio(system string) (e Estimate, ok bool) {
 
 // Met reports whether the goal is met. ok is false if there is no goal or no result to judge.
 func (c *Comparison) Met() (met, ok bool) {
-	e, ok := c.Ratio(peers.RedisAlways)
+	e, ok := c.Ratio(cmp.Or(c.Versus, peers.RedisAlways))
 	if c.Absolute {
 		e, ok = c.Figure(peers.RaftKV)
 	}

@@ -249,7 +249,7 @@ func versions() map[string]string {
 			found[program] = v
 		}
 	}
-	for _, program := range []string{"redis-server", peers.Redis8, peers.Valkey9} {
+	for _, program := range []string{"redis-server", peers.Redis8, peers.Valkey9, peers.Kvrocks} {
 		if path, err := peers.Find(program); err == nil {
 			found[program] = output(path, "--version")
 		}

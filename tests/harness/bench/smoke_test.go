@@ -47,7 +47,7 @@ func disk(t *testing.T) string {
 
 // TestSmoke runs all parts with minimal load, against everything but etcd.
 func TestSmoke(t *testing.T) {
-	for _, program := range []string{"redis-server", "redis-benchmark", peers.Redis8, peers.Valkey9} {
+	for _, program := range []string{"redis-server", "redis-benchmark", peers.Redis8, peers.Valkey9, peers.Kvrocks} {
 		if _, err := peers.Find(program); err != nil {
 			t.Fatalf("%v: run make deps", err)
 		}
@@ -66,6 +66,7 @@ func TestSmoke(t *testing.T) {
 			Long: 50 * time.Millisecond, Turn: 20 * time.Millisecond, Keys: 1000, Million: 2000, Kills: 1,
 			Window: 200 * time.Millisecond, Rate: 500, Clients: 20, Settle: 20 * time.Millisecond,
 			Steady: 100 * time.Millisecond, Conns: 5, Brief: 20 * time.Millisecond, Bulk: 2000, Huge: 2e6,
+			Tiering: bench.TieringScale{Memory: 256 << 20, Keys: 2000, Size: 4096, Turn: 20 * time.Millisecond},
 		},
 	})
 	if err != nil {
@@ -87,6 +88,7 @@ var comparisonTables = []string{
 	"JSON and Bloom filters: requests per second", "JSON and Bloom filters: resident memory",
 	"vectors of 128 dimensions", "vectors of 768 dimensions", "Queries that match",
 	"Routing, with groups of 1", "Routing, with groups of 3", "Routing: time of a pipeline",
+	"MiB: throughput", "MiB: latency in ms", "MiB: disk use", "Data tiering: resident memory",
 }
 
 // checkComparisons expects figures of RaftKV in every table, and a verdict and a peer where they

@@ -33,6 +33,8 @@ type Node struct {
 	Password string
 	// Keys, if set, gives the node another encryption key at each start.
 	Keys *KeyRotation
+	// Tiering, if set, gives the node another budget for data tiering at each start.
+	Tiering *TieringRotation
 
 	Process
 
@@ -80,7 +82,7 @@ func (n *Node) start(extra []string) error {
 	if binary == "" {
 		binary = Build(n.tb)
 	}
-	args = slices.Concat(args, StoreFlags(), n.Keys.Flags())
+	args = slices.Concat(args, StoreFlags(), n.Keys.Flags(), n.Tiering.Flags())
 	cmd := exec.Command(binary, append(append(args, n.Flags...), extra...)...)
 	cmd.Env = append(Environ(), n.Env...)
 	return n.Launch(cmd)

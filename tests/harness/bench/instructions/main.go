@@ -22,27 +22,37 @@ func main() {
 	binary := flag.String("raftkv", "./raftkv", "the binary to measure")
 	baseline := flag.String("baseline", "", "another binary to compare with, such as an older build")
 	profiles := flag.String("profiles", ".build/instructions", "directory for callgrind's profiles")
+	tiering := flag.Bool("tiering", false, "measure hot keys with data tiering, compared with the baseline or the same binary without it")
 	flag.Parse()
 	logging.Disable() // go-redis logs every refused dial
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, *binary, *baseline, *profiles); err != nil {
+	if *tiering && *baseline == "" {
+		baseline = binary
+	}
+	if err := run(ctx, subject{*binary, *tiering}, *baseline, *profiles); err != nil {
 		fmt.Fprintln(os.Stderr, "instructions:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, binary, baseline, profiles string) error {
+// A subject is what is measured.
+type subject struct {
+	binary  string
+	tiering bool
+}
+
+func run(ctx context.Context, s subject, baseline, profiles string) error {
 	var theirs []count
 	failed := make(chan error, 1)
 	go func() { // the counts do not depend on the machine's load, so both binaries run at once
 		var err error
 		if baseline != "" {
-			theirs, err = measure(ctx, baseline, profiles+"/baseline", workloads)
+			theirs, err = measure(ctx, subject{binary: baseline}, profiles+"/baseline", workloads)
 		}
 		failed <- err
 	}()
-	ours, err := measure(ctx, binary, profiles+"/raftkv", workloads)
+	ours, err := measure(ctx, s, profiles+"/raftkv", workloads)
 	if err = errors.Join(err, <-failed); err != nil {
 		return err
 	}

@@ -60,17 +60,22 @@ func (c count) value() float64 { return c.samples[samples/2] }
 func (c count) spread() float64 { return (c.samples[samples/2+1] - c.samples[samples/2-1]) / c.value() }
 
 // measure runs the workloads on a new node, and leaves a profile of each in the directory profiles.
-func measure(ctx context.Context, binary, profiles string, workloads []workload) (counts []count, err error) {
+func measure(ctx context.Context, s subject, profiles string, workloads []workload) (counts []count, err error) {
 	if err := os.MkdirAll(profiles, 0o755); err != nil {
 		return nil, err
 	}
-	n, err := startNode(ctx, binary)
+	n, err := startNode(ctx, s)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, n.close()) }()
 	if err := n.server.Steady(ctx); err != nil { // a lone node bootstraps at its first write
 		return nil, err
+	}
+	if s.tiering {
+		if err := n.addColdKeys(ctx); err != nil {
+			return nil, err
+		}
 	}
 	d := &driver{node: n, random: rand.New(rand.NewPCG(1, 1))}
 	for range clients {
@@ -96,11 +101,14 @@ func measure(ctx context.Context, binary, profiles string, workloads []workload)
 		}
 		c, err := d.count(ctx, w, filepath.Join(profiles, w.id+".out"))
 		if err != nil {
-			return nil, fmt.Errorf("%s, %s: %w", binary, w.name, err)
+			return nil, fmt.Errorf("%s, %s: %w", s.binary, w.name, err)
 		}
 		counts = append(counts, c)
 	}
-	return counts, nil
+	if s.tiering {
+		err = n.checkColdKeys(ctx, 1, coldKeys)
+	}
+	return counts, err
 }
 
 // A driver sends requests in lockstep. The cost of a request depends on how many others share its

@@ -13,7 +13,7 @@ func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 
 // A pipeline shares the cost of its read, its write and its quorum round among its requests.
 func TestPipelinesCostLess(t *testing.T) {
-	counts, err := measure(t.Context(), proc.Build(t), t.TempDir(), workloads[1:3])
+	counts, err := measure(t.Context(), subject{binary: proc.Build(t)}, t.TempDir(), workloads[1:3])
 	if err != nil {
 		t.Fatal(err)
 	}

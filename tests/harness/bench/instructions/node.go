@@ -26,28 +26,32 @@ type node struct {
 	dumped time.Time // when it wrote the last
 }
 
-func startNode(ctx context.Context, binary string) (*node, error) {
+func startNode(ctx context.Context, s subject) (*node, error) {
 	valgrind, err := peers.Find("valgrind")
 	if err != nil {
 		return nil, err
 	}
-	if binary, err = filepath.Abs(binary); err != nil {
+	binary, err := filepath.Abs(s.binary)
+	if err != nil {
 		return nil, err
 	}
 	dir, err := os.MkdirTemp("", "raftkv-instructions-")
 	if err != nil {
 		return nil, err
 	}
+	// Valgrind makes ordinary commands slow enough for the slow log.
+	flags := []string{"--io-uring", "no", "--audit-interval", "0", "--slowlog-log-slower-than", "60000000"}
+	if s.tiering {
+		flags = append(flags, "--data-tiering", "yes", "--data-tiering-memory", strconv.Itoa(tieringBudget))
+	}
 	server, err := peers.StartRaftKV(ctx, peers.Options{
-		Binary: binary, Dir: dir, Nodes: 1,
+		Binary: binary, Dir: dir, Nodes: 1, Flags: flags,
 		Wrapper: []string{
 			// Valgrind runs one thread at a time, so more would only spin, and it cannot follow Go's preemption
 			// signals. A garbage collection would fall into some samples and not others.
 			"env", "GOMAXPROCS=1", "GODEBUG=asyncpreemptoff=1", "GOGC=off",
 			valgrind, "--tool=callgrind", "--callgrind-out-file=" + filepath.Join(dir, "profile"), "--vgdb-prefix=" + filepath.Join(dir, "vgdb"),
 		},
-		// Valgrind makes ordinary commands slow enough for the slow log.
-		Flags: []string{"--io-uring", "no", "--audit-interval", "0", "--slowlog-log-slower-than", "60000000"},
 	})
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))

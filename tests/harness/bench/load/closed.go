@@ -33,6 +33,8 @@ type Closed struct {
 	Over    Keyspace
 	// Numbers, if set, replaces each random number n with Numbers[n].
 	Numbers []int32
+	// Noise, if set, gives each SET another value. Command must be nil.
+	Noise Noise
 }
 
 // Run loads the server for the given duration. It stops at the first error reply, because errors
@@ -262,13 +264,17 @@ func (p *Loop) begin(number int, now time.Time) error {
 	pipeline, writes := c.pipeline[:0], false
 	for range p.Pipeline {
 		command, at := p.get, len(pipeline)
-		if p.random.Float64() >= p.Reads {
+		isWrite := p.random.Float64() >= p.Reads
+		if isWrite {
 			command, writes = p.set, true
 		}
 		if same {
 			pipeline = pipeline[:at+len(command.text)]
 		} else {
 			pipeline = append(pipeline, command.text...)
+		}
+		if p.Noise != nil && isWrite {
+			copy(pipeline[len(pipeline)-len("\r\n")-p.Over.Size:], p.Noise.Value(p.Over.Size))
 		}
 		for _, offset := range command.numbers {
 			n := p.random.IntN(p.Over.Keys)

@@ -37,6 +37,9 @@ func Program(system string) string {
 
 // Find returns the path of a peer's binary.
 func Find(program string) (string, error) {
+	if program == Kvrocks {
+		return findKvrocks()
+	}
 	if ref := unpacked[program]; ref != nil {
 		cmd, err := ref.Command()
 		if err != nil {

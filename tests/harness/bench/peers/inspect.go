@@ -19,15 +19,18 @@ import (
 // NodeName returns a node's ID, which is also the name of its data directory and its log.
 func (p *processes) NodeName(node int) string { return p.nodes[node].Name }
 
-// DiskUse returns the bytes allocated to a node's data directory.
+// DiskUse returns the bytes allocated to a node's data directory. A file with several links counts once.
 func (p *processes) DiskUse(node int) (bytes int64, err error) {
+	seen := map[uint64]bool{}
 	err = filepath.WalkDir(filepath.Join(p.opts.Dir, p.NodeName(node)), func(_ string, entry fs.DirEntry, err error) error {
 		var info fs.FileInfo
 		if err == nil {
 			info, err = entry.Info()
 		}
 		if err == nil {
-			bytes += 512 * info.Sys().(*syscall.Stat_t).Blocks
+			if stat := info.Sys().(*syscall.Stat_t); !seen[stat.Ino] {
+				seen[stat.Ino], bytes = true, bytes+512*stat.Blocks
+			}
 		}
 		if errors.Is(err, fs.ErrNotExist) { // the node has just removed the file
 			return nil

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Package peers runs the benchmarked systems as local processes: a RaftKV cluster, Redis with and
-// without replicas, Valkey, an etcd cluster, and a bare redcon echo server. It starts, kills and
+// without replicas, Valkey, Kvrocks, an etcd cluster, and a bare redcon echo server. It starts, kills and
 // restarts them, and measures their CPU, memory and disk usage. It does not
 // generate load.
 package peers
@@ -31,6 +31,7 @@ const (
 	RedisWait     = "redis wait" // appendfsync always, with two replicas that clients WAIT for
 	Redis8        = "redis 8.8"  // appendfsync always
 	Valkey9       = "valkey 9.1" // appendfsync always
+	Kvrocks       = "kvrocks"
 	Etcd          = "etcd"
 	Echo          = "echo"
 )
@@ -56,12 +57,14 @@ type Server interface {
 
 // Options configures a Server.
 type Options struct {
-	Binary string // of raftkv, etcd or the echo; the others are looked up
+	Binary string // of raftkv, etcd, Kvrocks or the echo; the others are looked up
 	Dir    string // for data and logs; must exist and be empty
 	// Flags are extra flags for RaftKV nodes.
 	Flags []string
-	// Wrapper is a command that runs each RaftKV node in its own process, such as valgrind with its flags.
+	// Wrapper is a command that runs Kvrocks or each RaftKV node in its own process, such as valgrind with its flags.
 	Wrapper []string
+	// Memory is the memory limit of Kvrocks, in bytes.
+	Memory int64
 	// Module is the path of a module that Redis or Valkey loads, or empty.
 	Module string
 	// DiskRate limits each RaftKV node's log writes, in bytes per second. Binary must have the slowdisk tag.

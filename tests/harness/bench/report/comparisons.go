@@ -13,11 +13,11 @@ import (
 // names are the names of the systems in tables.
 var names = map[string]string{
 	peers.RaftKV: "RaftKV", bench.Baseline: "baseline", peers.RedisAlways: "Redis 7.0", peers.RedisWait: "Redis with WAIT 2",
-	peers.Redis8: "Redis 8.8", peers.Valkey9: "Valkey 9.1", peers.Etcd: "etcd", peers.Echo: "bare redcon",
+	peers.Redis8: "Redis 8.8", peers.Valkey9: "Valkey 9.1", peers.Kvrocks: "Kvrocks", peers.Etcd: "etcd", peers.Echo: "bare redcon",
 }
 
 const legend = "Medians of the rounds, except for CPU per request, which is a mean; in parentheses, the lowest and the highest round. " +
-	"A ratio is RaftKV's figure relative to the column before it. Goals marked × are ratios to Redis 7.0."
+	"A ratio is RaftKV's figure relative to the column before it. Goals marked × are ratios to Redis 7.0, or to Kvrocks where it has a column."
 
 // tables groups the comparisons by their titles.
 func tables(res *bench.Results) (all []*table) {

@@ -67,7 +67,7 @@ func conditions(c *bench.Conditions) []string {
 			c.Fdatasync[0], c.Fdatasync[1]),
 		fmt.Sprintf("hypervisor: %s, steal time %.1f %%", c.Hypervisor, 100*c.Steal),
 		fmt.Sprintf("load average %.2f at the start, others used %.0f %% of the cores", c.Load, 100*c.Busy),
-		"clients and all servers share these cores and one disk; Redis and Valkey sync every write",
+		"clients and all servers share these cores and one disk; Redis, Valkey and Kvrocks sync every write",
 	}
 	for _, program := range slices.Sorted(maps.Keys(c.Versions)) {
 		lines = append(lines, program+": "+c.Versions[program])

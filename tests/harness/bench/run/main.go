@@ -56,16 +56,17 @@ func parse() (*settings, error) {
 	var only, without, flags string
 	var long time.Duration
 	var quick bool
-	var keys int
+	var keys, size int
 	flag.StringVar(&s.RaftKV, "raftkv", "./raftkv", "the binary to measure")
 	flag.StringVar(&s.Baseline, "baseline", "", "another binary to measure, such as an older build")
 	flag.StringVar(&flags, "flags", "", "extra flags for all RaftKV nodes, such as \"--io-uring no\"")
-	flag.IntVar(&keys, "keys", 0, "number of keys in the bulk part (default: 3000000)")
+	flag.IntVar(&keys, "keys", 0, "number of keys in the parts bulk (default: 3000000) and tiering (default: 524288)")
+	flag.IntVar(&size, "size", 0, "bytes per value in the part tiering (default: 4096)")
 	flag.StringVar(&s.Slow, "slow", "", "the same binary, built with the tag slowdisk")
 	flag.StringVar(&s.JSONModule, "json-module", "", "absolute path of valkey-json's library, for the part documents")
 	flag.StringVar(&s.SeriesModule, "series-module", "", "absolute path of RedisTimeSeries's library, for the part timeseries")
 	flag.StringVar(&s.BloomModule, "bloom-module", "", "absolute path of RedisBloom's library, for the part documents")
-	flag.DurationVar(&long, "long", 0, "duration of each load (default: 350ms for requests, 1s for throughput, otherwise 1.5s)")
+	flag.DurationVar(&long, "long", 0, "duration of each load (default: 350ms for requests, 1s for throughput, 4s for tiering, otherwise 1.5s)")
 	flag.StringVar(&only, "only", "", "comma-separated parts to run:\n"+list())
 	flag.StringVar(&without, "without", "", "comma-separated systems to leave out: "+strings.Join(bench.Systems[2:], ","))
 	flag.IntVar(&s.Rounds, "rounds", 0, "number of rounds (default: 7 for throughput, requests, deployed, bulk, import, distance and search, otherwise 3)")
@@ -76,8 +77,8 @@ func parse() (*settings, error) {
 	if flag.NArg() > 0 {
 		return nil, fmt.Errorf("unknown argument %q", flag.Arg(0))
 	}
-	if s.Rounds < 0 || long < 0 || keys < 0 {
-		return nil, errors.New("-rounds, -long and -keys must not be negative")
+	if s.Rounds < 0 || long < 0 || keys < 0 || size < 0 || size > 1<<20 {
+		return nil, errors.New("-rounds, -long, -keys and -size must not be negative, and -size is at most 1048576")
 	}
 	comma := func(r rune) bool { return r == ',' }
 	s.Only, s.Without = strings.FieldsFunc(only, comma), strings.FieldsFunc(without, comma)
@@ -86,10 +87,13 @@ func parse() (*settings, error) {
 		s.Scale = bench.QuickScale
 	}
 	if long > 0 {
-		s.Scale.Long, s.Scale.Turn, s.Scale.Brief = long, long, long
+		s.Scale.Long, s.Scale.Turn, s.Scale.Brief, s.Scale.Tiering.Turn = long, long, long, long
 	}
 	if keys > 0 {
-		s.Scale.Bulk = keys
+		s.Scale.Bulk, s.Scale.Tiering.Keys = keys, keys
+	}
+	if size > 0 {
+		s.Scale.Tiering.Size = size
 	}
 	return s, nil
 }
