@@ -87,7 +87,7 @@ endif
 fuzz: ## run each fuzz target
 	@sh tests/tools/fuzz.sh $(or $(FUZZTIME),20s)
 compat: ## compare the replies to random commands with those of a real Redis
-	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA),8.8,7.2)) -via "$(VIA)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)"
+	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA),8.8,7.2)) -via "$(VIA)" -cold "$(COLD)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)"
 chaos: ## inject faults into a real cluster, and check what its clients saw
 	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),$(if $(filter liveness,$(PROFILE)),25s),$(if $(PROFILE),40s,4m)) -faults "$(ONLY)" \
 		$(if $(ENCRYPT),-encrypt) $(RTT:%=-rtt %) $(if $(UNTIMED),-untimed) $(PROFILE:%=-profile %) $(SEEDS:%=-seeds %)
@@ -110,6 +110,9 @@ long-limits: #: try to exceed every limit with very large requests
 long-memory: #: fill three nodes under a hard memory limit; needs root
 	RAFTKV_TEST_LIMIT_MB=$(or $(LIMIT_MB),512) $(LONG_TEST) -run '^TestShapes$$' ./tests/memory
 	RAFTKV_TEST_DATA_MB=$(or $(DATA_MB),4096) $(LONG_TEST) -run '^TestSeventyPercent$$' ./tests/memory
+long-tiering: #: take many times the memory limit through restarts, a rebuild, a backup and a slot move; needs root
+	RAFTKV_TEST_LIMIT_MB=$(or $(LIMIT_MB),512) RAFTKV_TEST_TIERING_PERCENT=$(or $(PERCENT),100) RAFTKV_TEST_TIERING_SHAPES=$(SHAPES) \
+		$(LONG_TEST) -run '^TestManyTimesTheMemory$$' ./tests/memory
 long-memory-commands: #: print the peak memory of every command on the largest input that a node accepts
 	$(LONG_TEST) -run '^TestEveryCommand' ./tests/memory
 long-security: #: try to get access without a password or with few permissions
@@ -125,14 +128,14 @@ long-histories: #: draw sequences of promote, failback, recover, restore, wipe a
 	RAFTKV_HISTORY_SEEDS=$(or $(SEEDS),50) RAFTKV_HISTORY_SEED=$(or $(SEED),1) $(LONG_TEST) -parallel 10 ./tests/histories
 
 # Benchmarks
-bench: build ## compare speed and memory with Redis, Valkey and etcd; needs a quiet machine
+bench: build ## compare speed and memory with Redis, Valkey, Kvrocks and etcd; needs a quiet machine
 	$(if $(findstring groups,$(or $(ONLY),groups))$(findstring router,$(ONLY)),$(GO) build -tags slowdisk -ldflags "$(LDFLAGS)" -o .build/raftkv-slowdisk ./cmd/raftkv)
 	export PATH="$(CURDIR)/.build/etcd/usr/bin:$(CURDIR)/.build/twemproxy/usr/sbin:$$PATH" && $(call HARNESS,bench/run) \
 		-rounds $(or $(ROUNDS),0) -long $(or $(LONG),0) -only "$(ONLY)" -without "$(WITHOUT)" -data "$(DATA)" \
 		-json-module "$(abspath $(JSON_MODULE))" -bloom-module "$(abspath $(BLOOM_MODULE))" -series-module "$(abspath $(SERIES_MODULE))" \
-		-keys $(or $(KEYS),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) -slow .build/raftkv-slowdisk
+		-keys $(or $(KEYS),0) -size $(or $(SIZE),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) -slow .build/raftkv-slowdisk
 instructions: build ## count instructions per request, compared with BASELINE=FILE if given
-	@$(call HARNESS,bench/instructions) -baseline "$(BASELINE)"
+	@$(call HARNESS,bench/instructions) -baseline "$(BASELINE)" $(if $(TIERING),-tiering)
 bench-backup:
 	$(call HARNESS,bench/moving) -keys $(or $(KEYS),1000000) -size $(or $(SIZE),100) -nodes $(or $(NODES),3) -rounds $(or $(ROUNDS),3) -data "$(DATA)"
 

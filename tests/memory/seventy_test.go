@@ -29,6 +29,7 @@ type run struct {
 	t           *testing.T
 	data, limit int64
 	network     string
+	flags       []string // if set, they replace --maxmemory and --network
 	leader      *proc.Node
 	term        int64
 	load        *load
@@ -67,6 +68,9 @@ func (r *run) start() {
 }
 
 func (r *run) newNode(id string) *proc.Node {
+	if r.flags != nil {
+		return limitedNode(r.t, id, r.limit, slices.Clone(r.flags)...)
+	}
 	return limitedNode(r.t, id, r.limit, "--maxmemory", fmt.Sprint(r.data), "--network", r.network)
 }
 
