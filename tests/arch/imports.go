@@ -261,6 +261,7 @@ var rules = []rule{
 	{"tests/compat", []string{"tests/**", "fsm/entry", "fsm/rdb", "fsm/system", "resp", "resp/spec"}},
 	{"tests/security", []string{"tests/**", "fsm/system", "server/observe/auditlog"}},
 	{"tests/regions", []string{"tests/**", "resp"}},
+	{"tests/compat/run", []string{"tests/**", "cluster/coldstore", "fsm"}},
 	{"tests/compat/documents", []string{"tests/**", "resp"}},
 	{"tests/compat/timeseries", []string{"server/settings", "tests/**", "fsm/rdb", "fsm/rdb/rdbfile"}},
 	{"tests/compat/sketches", []string{"tests/**"}},

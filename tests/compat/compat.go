@@ -19,11 +19,12 @@ import (
 // Options configures Run.
 type Options struct {
 	Against  *realredis.Reference
-	Commands int       // minimum number to run, excluding state checks
-	Seed     uint64    // determines the commands
-	Only     string    // restricts typed commands to one group or command
-	MaxDiffs int       // stop after this many distinct commands differ
-	Out      io.Writer // where differences are printed
+	Commands int           // minimum number to run, excluding state checks
+	Seed     uint64        // determines the commands
+	Only     string        // restricts typed commands to one group or command
+	MaxDiffs int           // stop after this many distinct commands differ
+	Out      io.Writer     // where differences are printed
+	Tiering  *peer.Tiering // may be nil
 }
 
 // Result summarizes a run.
@@ -48,6 +49,7 @@ func Run(o Options) (*Result, error) {
 		return nil, err
 	}
 	defer r.close()
+	r.tiering = o.Tiering
 	return r.run(o)
 }
 
@@ -57,6 +59,7 @@ type rig struct {
 	redis    *realredis.Server
 	conn     *realredis.Conn
 	ours     *peer.Machine
+	tiering  *peer.Tiering
 	specs    []spec.Command
 	known    *supported.Commands
 	settings []string // settings that both sides support

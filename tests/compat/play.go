@@ -76,7 +76,7 @@ func (p *player) begin() (err error) {
 	if err := p.defaults(); err != nil {
 		return err
 	}
-	p.ours, err = peer.NewMachine()
+	p.ours, err = p.tiering.NewMachine()
 	return err
 }
 

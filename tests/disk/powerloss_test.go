@@ -31,14 +31,19 @@ const (
 func TestPowerLoss(t *testing.T) {
 	requireLoopDevices(t)
 	rounds := proc.EnvInt(t, powerEnv, 2)
-	for _, size := range []int{1, 3} {
-		t.Run(fmt.Sprint(size), func(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		size    int
+		tiering *proc.TieringRotation
+	}{{"1", 1, nil}, {"3", 3, nil}, {"1-tiering", 1, new(proc.TieringRotation)}, {"3-tiering", 3, new(proc.TieringRotation)}} {
+		t.Run(test.name, func(t *testing.T) {
 			var nodes []*proc.Node
-			for i := range size {
+			for i := range test.size {
 				nodes = append(nodes, proc.NewNode(t, fmt.Sprint("node", i+1)))
+				nodes[i].Tiering = test.tiering
 			}
 			acked, gone := losePower(t, nodes, rounds)
-			fmt.Printf("power loss, %d node(s): %d rounds, %d writes acknowledged, %d nodes came back with less\n", size, rounds, acked, len(gone))
+			fmt.Printf("power loss, %d node(s): %d rounds, %d writes acknowledged, %d nodes came back with less\n", test.size, rounds, acked, len(gone))
 			for _, what := range gone {
 				t.Error(what)
 			}
@@ -88,8 +93,11 @@ func losePower(t *testing.T, nodes []*proc.Node, rounds int) (acked int, gone []
 		proc.StartClusterOf(t, nodes...)
 	}
 	var keys []string
+	cold := newColdLoad(nodes)
 	for round := 0; ; {
-		keys = append(keys, cutPower(t, nodes, disks, round)...)
+		w := startWriters(t, nodes, round)
+		cold.run(t, nodes, w)
+		keys = append(keys, cutPower(t, nodes, disks, w)...)
 		round++
 		if rotation != nil {
 			cutPowerInRotation(t, nodes, disks)
@@ -102,6 +110,7 @@ func losePower(t *testing.T, nodes []*proc.Node, rounds int) (acked int, gone []
 			if missing := n.Lost(keys); len(missing) > 0 {
 				gone = append(gone, fmt.Sprintf("after %d rounds %s lacks %d of %d acknowledged writes, first %s", round, n.ID, len(missing), len(keys), missing[0]))
 			}
+			gone = append(gone, cold.lost(n)...)
 		}
 		if round < rounds {
 			continue
@@ -111,6 +120,7 @@ func losePower(t *testing.T, nodes []*proc.Node, rounds int) (acked int, gone []
 				n.WaitRekeyed()
 			}
 		}
+		cold.report(t)
 		return len(keys), gone
 	}
 }
@@ -157,8 +167,8 @@ func cutPowerInRotation(t *testing.T, nodes []*proc.Node, disks []*disk) {
 	}
 }
 
-// cutPower cuts the power to all nodes under write load and returns the acknowledged keys.
-func cutPower(t *testing.T, nodes []*proc.Node, disks []*disk, round int) []string {
+// startWriters returns once some writes were acknowledged.
+func startWriters(t *testing.T, nodes []*proc.Node, round int) *writers {
 	t.Helper()
 	w := &writers{stop: make(chan struct{})}
 	for i := range powerWriters {
@@ -170,6 +180,12 @@ func cutPower(t *testing.T, nodes []*proc.Node, disks []*disk, round int) []stri
 		}
 		return nil
 	})
+	return w
+}
+
+// cutPower cuts the power to all nodes, stops the writers and returns the acknowledged keys.
+func cutPower(t *testing.T, nodes []*proc.Node, disks []*disk, w *writers) []string {
+	t.Helper()
 	stopAndCopy(t, nodes, disks)
 	close(w.stop)
 	w.wg.Wait()

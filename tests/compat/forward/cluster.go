@@ -71,7 +71,7 @@ func (c *cluster) add(probe string, flags ...string) (err error) {
 	}
 	cmd := exec.Command(c.binary, "--node-id", name, "--data-dir", filepath.Join(c.dir, name), "--follower-mode", "forward",
 		"--resp-addr", n.resp, "--raft-addr", n.raft, "--http-addr", n.http)
-	cmd.Args, cmd.Env = append(cmd.Args, flags...), proc.Environ()
+	cmd.Args, cmd.Env = append(append(cmd.Args, proc.StoreFlags()...), flags...), proc.Environ()
 	if err := n.Launch(cmd); err != nil {
 		return err
 	}

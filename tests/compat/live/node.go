@@ -45,7 +45,7 @@ func (n *Node) start() error {
 		}
 		n.addr, args = addr, append(args, flag, addr)
 	}
-	cmd := exec.Command(binary, args...)
+	cmd := exec.Command(binary, append(args, proc.StoreFlags()...)...)
 	cmd.Env = proc.Environ()
 	if err := n.Launch(cmd); err != nil {
 		return err

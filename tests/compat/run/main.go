@@ -24,6 +24,7 @@ func main() {
 	flag.IntVar(&o.MaxDiffs, "most", 10, "stop after this many commands differ")
 	against := flag.String("against", realredis.Followed.Name, "the server to compare with: 7.0, 7.2, 8.8 or valkey-9.1")
 	via := flag.String("via", "", "forward: use random nodes of a forwarding cluster; router: of three groups")
+	cold := flag.String("cold", "", "all: values go cold after every write; random: after some writes")
 	flag.Parse()
 	for _, ref := range compat.References {
 		if ref.Name == *against {
@@ -38,7 +39,11 @@ func main() {
 		o.Seed = 1 + rand.Uint64N(1<<32)
 	}
 	fmt.Printf("# against %s, seed %d\n", *against, o.Seed)
-	differing, err := compare(o, *via)
+	run := compare
+	if *cold != "" {
+		run = func(o compat.Options, via string) (int, error) { return compareCold(o, via, *cold) }
+	}
+	differing, err := run(o, *via)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "compat:", err)
 		os.Exit(2)
@@ -136,7 +141,7 @@ func compareLua(o compat.Options) (differing int, err error) {
 	defer redis.Stop()
 	start := time.Now()
 	result, err := scripts.Run(scripts.Options{
-		Redis: redis, Scripts: max(1, o.Commands/perScript), Seed: o.Seed, MaxDiffs: o.MaxDiffs, Out: o.Out,
+		Redis: redis, Scripts: max(1, o.Commands/perScript), Seed: o.Seed, MaxDiffs: o.MaxDiffs, Out: o.Out, Tiering: o.Tiering,
 	})
 	if err != nil {
 		return 0, err

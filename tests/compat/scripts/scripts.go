@@ -23,10 +23,11 @@ import (
 // Options configures Run.
 type Options struct {
 	Redis    *realredis.Server
-	Scripts  int       // how many to run
-	Seed     uint64    // determines the scripts
-	MaxDiffs int       // stop after this many scripts differ
-	Out      io.Writer // where differences are printed
+	Scripts  int           // how many to run
+	Seed     uint64        // determines the scripts
+	MaxDiffs int           // stop after this many scripts differ
+	Out      io.Writer     // where differences are printed
+	Tiering  *peer.Tiering // may be nil
 }
 
 // Result summarizes a run.
@@ -73,7 +74,7 @@ func (m *machine) Do(args [][]byte) ([]byte, error) {
 
 // Run compares scripts and prints those that differ.
 func Run(o Options) (*Result, error) {
-	m, err := peer.NewMachine()
+	m, err := o.Tiering.NewMachine()
 	if err != nil {
 		return nil, err
 	}

@@ -68,6 +68,7 @@ type Options struct {
 	flags, env []string // extra flags and environment for the nodes
 	lifecycle  bool     // set by Lifecycle
 	volumes    bool     // the nodes' disks can be slow, hung or full
+	tiering    bool     // each start of a node has another budget for data tiering, or none
 	profile    *Profile // set by Combined
 	release    string   // the binary that the nodes run first, if not Binary
 }
@@ -93,6 +94,7 @@ type run struct {
 	envs       []*nemesis.Env   // by group
 	began      time.Time
 	setupMoves int // the moves that distributed the slots before the clients started
+	tiered     tieringRun
 
 	refusedIntrusions atomic.Int64
 	lowLimits         atomic.Bool // the limits of workload.LowerLimits are in force
@@ -180,6 +182,9 @@ func (r *run) fleetOptions() (nodes fleet.Options, err error) {
 	o := r.opts
 	nodes = fleet.Options{Binary: o.Binary, Release: o.release, Dir: o.Dir, Flags: o.flags, Password: password, Forward: true, Volumes: o.volumes}
 	nodes.Env = append(slices.Clone(o.env), "RAFTKV_FAULT_BREAK="+r.file(breakpoints))
+	if o.tiering {
+		nodes.Tiering = new(proc.TieringRotation)
+	}
 	if o.Planted != "" {
 		nodes.Env = append(nodes.Env, "RAFTKV_FAULT="+o.Planted)
 	}
@@ -292,6 +297,7 @@ func (r *run) work(ctx context.Context, inject func(ctx, timed context.Context, 
 	if !r.opts.volumes { // see startClients
 		defer r.startIntruders()()
 	}
+	defer r.startTiering()()
 	timed, cancel := context.WithTimeout(ctx, r.opts.Duration)
 	defer cancel()
 	defer r.startWatchers()()
@@ -383,6 +389,7 @@ func (r *run) finish() {
 	if err := r.quiesce(); err != nil {
 		r.violate("the cluster did not settle: %v", err)
 	}
+	r.checkBallast()
 	if err := r.readAll(); err != nil {
 		r.violate("at the end: %v", err)
 	}

@@ -82,7 +82,7 @@ type combined struct {
 // configure returns the options with which the cluster starts.
 func (c *combined) configure(opts Options, previous string) Options {
 	opts.profile, opts.RightClocks, opts.Short = &c.Profile, true, true
-	opts.Groups, opts.Encrypt = 1, c.Encryption && !c.Upgrade
+	opts.Groups, opts.Encrypt, opts.tiering = 1, c.Encryption && !c.Upgrade, c.Tiering
 	if c.Groups {
 		opts.Groups = 2 + int(opts.Seed/4%2)
 	}
@@ -139,6 +139,7 @@ func (c *combined) fill() (err error) {
 // work runs the clients and the faults. The workloads that the previous release lacks start after the upgrade.
 func (c *combined) work(ctx context.Context) error {
 	defer c.setNow("")
+	defer c.startTiering()()
 	defer c.startWatchers()()
 	defer c.status.start(c.Archive)()
 	defer c.startBackups()()

@@ -203,7 +203,7 @@ func (r *run) evaluate() (*Result, error) {
 	}
 	aborts, backups, moves := r.checkAborts(), r.checkBackups(), r.checkMoves()
 	res := &Result{Violations: r.violations, Outages: r.outages}
-	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary() + r.intruderSummary() + aborts + backups + moves + r.outages.String()
+	res.Summary = check.TimelineText(h, h.Faults()) + "\n" + report.Summary() + "\n" + audit.String() + "\n" + r.faultSummary() + r.intruderSummary() + aborts + backups + moves + r.tieringSummary() + r.outages.String()
 	var errs []error
 	keep := func(file string, err error) {
 		res.Files = append(res.Files, file)

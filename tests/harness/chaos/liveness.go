@@ -22,13 +22,14 @@ const permanentTime = 8 * time.Second
 
 // Liveness is like Run, but each random fault is followed by faults that do not heal, outside a majority of each group.
 // No member of a majority may then fail its writes or reads for longer than RecoveryTimeout. Options.Faults selects
-// from nemesis.PermanentNames.
+// from nemesis.PermanentNames. Odd seeds have data tiering.
 func Liveness(ctx context.Context, opts Options) (*Result, error) {
 	planner, err := nemesis.NewPlanner(opts.Seed, opts.Faults)
 	if err != nil {
 		return nil, err
 	}
 	opts.volumes, opts.RightClocks, opts.Short, opts.Faults = true, true, true, nemesis.ReleaseNames()
+	opts.tiering = opts.Seed%2 == 1
 	r, err := newRun(opts)
 	if err != nil {
 		return nil, err

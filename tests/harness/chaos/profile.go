@@ -21,6 +21,7 @@ type Profile struct {
 	Learner    bool // one in each group
 	Bolt       bool // instead of the segmented log
 	Upgrade    bool // from the previous release, during the faults
+	Tiering    bool // with tiny budgets that change at restarts, and with large values
 }
 
 // blockSize is the number of consecutive seeds, from 1, that cover every pair of options.
@@ -39,7 +40,7 @@ func (p *Profile) options() []option {
 	return []option{
 		{"groups", 1, &p.Groups}, {"forwarding", 2, &p.Forwarding}, {"encryption", 4, &p.Encryption}, {"bolt", 8, &p.Bolt},
 		{"tls", 5, &p.TLS}, {"users", 6, &p.Users}, {"archive", 10, &p.Archive}, {"eviction", 11, &p.Eviction},
-		{"limits", 13, &p.Limits}, {"learner", 14, &p.Learner}, {"upgrade", 15, &p.Upgrade},
+		{"limits", 13, &p.Limits}, {"learner", 14, &p.Learner}, {"upgrade", 15, &p.Upgrade}, {"tiering", 7, &p.Tiering},
 	}
 }
 

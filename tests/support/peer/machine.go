@@ -5,6 +5,7 @@ package peer
 import (
 	"bytes"
 	"io"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm"
@@ -18,18 +19,24 @@ import (
 
 // Machine is a Machine with its own log. It encodes, decodes and applies every write as an entry.
 type Machine struct {
-	m     *fsm.Machine
-	index uint64
+	m      *fsm.Machine
+	index  uint64
+	spills float64    // see Tiering.Chance
+	random *rand.Rand // nil without tiering
 }
 
 // NewMachine returns a Machine bootstrapped at the newest cluster version.
 func NewMachine() (*Machine, error) {
 	m := &Machine{m: fsm.New()}
+	return m, m.bootstrap()
+}
+
+func (m *Machine) bootstrap() error {
 	found := entry.Proposal{System: true, Commands: []entry.Command{
 		system.ClusterInit("peer"), system.ClusterVersion(feature.Newest),
 	}}
 	_, err := m.apply(2, 0, found)
-	return m, err
+	return err
 }
 
 // Call is a command with the connection's state.
@@ -115,6 +122,7 @@ func (m *Machine) log(now int64, ps []entry.Proposal, replies []*resp.Writer) er
 		decoded = b
 	}
 	m.m.Apply(fsm.Position{Index: m.index, Term: 1}, decoded, replies)
+	m.spill()
 	return nil
 }
 
@@ -139,7 +147,7 @@ func (m *Machine) Reload() error {
 	if _, err := s.WriteTo(&buf); err != nil {
 		return err
 	}
-	fresh := fsm.New()
+	fresh := m.m.NewEmpty()
 	if err := fresh.Restore(&buf); err != nil {
 		return err
 	}

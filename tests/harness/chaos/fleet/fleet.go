@@ -27,10 +27,11 @@ type Options struct {
 	Flags  []string // added to the nodes' command lines
 	// Password is what the fleet's clients log in with. A node without a password accepts it too.
 	Password string
-	Keys     *proc.KeyRotation // nil for no encryption
-	Certs    *Certs            // nil for no TLS
-	Forward  bool              // the nodes have forwarding ports
-	Volumes  bool              // each node's data is on a Node.Volume
+	Keys     *proc.KeyRotation     // nil for no encryption
+	Tiering  *proc.TieringRotation // nil for no data tiering; a Release has none
+	Certs    *Certs                // nil for no TLS
+	Forward  bool                  // the nodes have forwarding ports
+	Volumes  bool                  // each node's data is on a Node.Volume
 	// Release, if set, is a released binary that the nodes run. Binary still runs the subcommands.
 	Release string
 }

@@ -140,6 +140,8 @@ func (n *Node) command(extra []string) (*exec.Cmd, error) {
 	env := append([]string{"RAFTKV_FAULT_CLOCK=" + n.clock}, n.opts.Env...)
 	if n.opts.Release != "" { // it has no faults, and would reject their variables as unknown settings
 		env = slices.DeleteFunc(env, func(e string) bool { return strings.HasPrefix(e, "RAFTKV_FAULT") })
+	} else {
+		args = append(args, n.opts.Tiering.Flags()...)
 	}
 	cmd := exec.Command(cmp.Or(n.opts.Release, n.opts.Binary), args...)
 	cmd.Env = append(proc.Environ(), env...)

@@ -132,7 +132,7 @@ func (f *Filler) Run(ctx context.Context, rec *Recorder, p Place) {
 	s := NewSession(rec, p, Plain)
 	defer s.Close()
 	for ; ctx.Err() == nil; pause(ctx, fillerPace) {
-		s.note(f.Add(s.Ask))
+		_ = f.Add(s.AskNoting) // the next call tries again
 	}
 }
 
@@ -154,4 +154,11 @@ func (s *Session) Ask(args ...any) (any, error) {
 		return nil, a.err
 	}
 	return a.last(), nil
+}
+
+// AskNoting is like Ask, but records an error that no fault explains.
+func (s *Session) AskNoting(args ...any) (any, error) {
+	reply, err := s.Ask(args...)
+	s.note(err)
+	return reply, err
 }

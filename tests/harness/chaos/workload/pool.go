@@ -26,7 +26,7 @@ var All = []check.Workload{
 // administration.
 func Permissions() []any {
 	rules := []any{"+@all", "-@admin", "-@dangerous", "+keys", "&probe", "&" + newsPrefix + "*", "&" + shardPrefix + "*"}
-	for _, prefix := range append([]check.Workload{"probe", "stale", "scratch", "chain", "filler"}, All...) {
+	for _, prefix := range append([]check.Workload{"probe", "stale", "scratch", "chain", "filler", "ballast"}, All...) {
 		rules = append(rules, fmt.Sprintf("~%s:*", prefix))
 	}
 	return rules
