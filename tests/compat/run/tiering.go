@@ -18,6 +18,9 @@ var coldModes = map[string]struct {
 	budget string
 }{"all": {1, "1"}, "random": {0.2, "4kb"}}
 
+// pageSize lets the short lists and streams of the sequences have cold pages.
+const pageSize = 64
+
 // compareCold is like compare, with data tiering in all Machines and nodes.
 func compareCold(o compat.Options, via, name string) (differing int, err error) {
 	mode, known := coldModes[name]
@@ -29,7 +32,7 @@ func compareCold(o compat.Options, via, name string) (differing int, err error) 
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	config := &fsm.Tiering{NewFiles: coldstore.New(dir).NewFiles, Fail: func(err error) { panic(err) }}
+	config := &fsm.Tiering{NewFiles: coldstore.New(dir).NewFiles, PageSize: pageSize, Fail: func(err error) { panic(err) }}
 	o.Tiering = &peer.Tiering{Config: config, Chance: mode.chance}
 	if err := os.Setenv(proc.TieringEnv, mode.budget); err != nil {
 		return 0, err

@@ -172,6 +172,9 @@ func readKey(ctx context.Context, conn *redis.Conn, key string) (string, error) 
 	}
 	for _, command := range commands {
 		reply, failure := conn.Do(ctx, command...).Result()
+		if command[0] == "HGETALL" { // each cluster has its own order of fields
+			reply = pairs(reply)
+		}
 		text, err = fmt.Sprint(text, " ", reply), errors.Join(err, failure)
 	}
 	return text, err
