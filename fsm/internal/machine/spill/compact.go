@@ -14,7 +14,10 @@ const (
 	// Files are compacted once garbagePercent of their bytes are unused, which keeps them within twice the live data.
 	// tightGarbagePercent applies instead if the garbage exceeds the room that the disk has left.
 	garbagePercent, tightGarbagePercent = 40, 10
-	minGarbage                          = 1 << 20
+	// A pass that spills also compacts, but only down to steadyPercent. Writers may have to wait for the end of a pass, so
+	// steady overwrites should not leave one pass with much to copy.
+	steadyPercent = 35
+	minGarbage    = 1 << 20
 )
 
 // room returns the bytes by which the files may still grow.
@@ -27,27 +30,30 @@ func (sp *Spiller) room() int64 {
 
 // sparsest returns the files to compact, given the bytes in each and those that are in use. Once there is enough
 // garbage, it takes the files that have more than their share of it. A pass frees no file before its end, so it takes
-// only as many as there is room to copy.
-func sparsest(stored, live cold.Usage, room int64) cold.Usage {
+// only as many as there is room to copy. spills is set if the pass also makes values cold.
+func sparsest(stored, live cold.Usage, room int64, spills bool) cold.Usage {
 	var total, garbage int64
 	for file, size := range stored {
 		if live[file] > 0 { // the others only wait for a snapshot to end
 			total, garbage = total+size, garbage+size-live[file]
 		}
 	}
-	percent := int64(garbagePercent)
+	percent, target := int64(garbagePercent), int64(0)
 	if garbage > room {
 		percent = tightGarbagePercent
+	} else if spills {
+		percent, target = steadyPercent, steadyPercent
 	}
 	if garbage < max(total/100*percent, minGarbage) {
 		return nil
 	}
 	waste := func(file uint32) float64 { return float64(stored[file]-live[file]) / float64(max(stored[file], 1)) }
-	sparse := make(cold.Usage)
+	sparse, average := make(cold.Usage), float64(garbage)/float64(total)
 	room -= room / 4 // for the values' tags, and for the log
 	for _, file := range slices.SortedFunc(maps.Keys(stored), func(a, b uint32) int { return cmp.Compare(waste(b), waste(a)) }) {
-		if n := live[file]; n > 0 && n <= room && waste(file) >= 0.99*float64(garbage)/float64(total) {
-			sparse[file], room = n, room-n
+		if n := live[file]; n > 0 && n <= room && waste(file) >= 0.99*average && garbage > total/100*target {
+			freed := stored[file] - n
+			sparse[file], room, total, garbage = n, room-n, total-freed, garbage-freed
 		}
 	}
 	return sparse

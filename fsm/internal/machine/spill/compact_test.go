@@ -24,8 +24,41 @@ func TestCompactionFitsTheRoom(t *testing.T) {
 		{nearlyFull, math.MaxInt64, nil},
 		{nearlyFull, 5 * mb, []uint32{2}},
 	} {
-		if got := slices.Sorted(maps.Keys(sparsest(stored, tt.live, tt.room))); !slices.Equal(got, tt.want) {
+		if got := slices.Sorted(maps.Keys(sparsest(stored, tt.live, tt.room, false))); !slices.Equal(got, tt.want) {
 			t.Errorf("%v with room for %d bytes: got files %v, want %v", tt.live, tt.room, got, tt.want)
+		}
+	}
+}
+
+// Under uniform overwrites, no pass may copy much more than the writes since the previous one.
+func TestSteadyOverwritesCompactEvenly(t *testing.T) {
+	const files, fileSize, written = 100, 100 << 20, 50 << 20
+	var stored, live cold.Usage
+	next := uint32(0)
+	add := func(bytes int64) {
+		stored.Add(next, bytes)
+		live.Add(next, bytes)
+		next++
+	}
+	for range files {
+		add(fileSize)
+	}
+	for pass := range 1000 {
+		for file, bytes := range live {
+			live[file] -= bytes / (files * fileSize / written)
+		}
+		var copied, total int64
+		for file, bytes := range sparsest(stored, live, math.MaxInt64, true) {
+			copied += bytes
+			delete(stored, file)
+			delete(live, file)
+		}
+		add(written + copied)
+		for _, bytes := range stored {
+			total += bytes
+		}
+		if copied > 4*written || total > 2*files*fileSize {
+			t.Fatalf("pass %d copies %d MiB, and leaves %d MiB of files", pass, copied>>20, total>>20)
 		}
 	}
 }

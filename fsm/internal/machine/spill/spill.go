@@ -226,7 +226,7 @@ func (sp *Spiller) plan() (pass *keyspace.Spill) {
 		return nil
 	}
 	sp.keys.Read(func(s *keyspace.Space) {
-		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes(), sp.room())}
+		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes(), sp.room(), spills)}
 		if spills {
 			p.MaxVersion = s.OldestVersions(sp.hot.Load() - sp.tiering.Budget + 2*step)
 			if p.Pages = true; sp.fellShort {
