@@ -104,8 +104,10 @@ func nonceOf(buf *[12]byte, ref fsm.ColdRef) []byte {
 // read returns a value in new memory.
 func (f *file) read(ref fsm.ColdRef) ([]byte, error) {
 	sealed := make([]byte, ref.Len+tagSize)
-	if n, err := f.readAt(sealed, ref); n < len(sealed) {
-		return nil, err
+	if !fetch(f.File, sealed, int64(ref.Offset)) {
+		if n, err := f.readAt(sealed, ref); n < len(sealed) {
+			return nil, err
+		}
 	}
 	return f.unseal(sealed[:0], sealed, ref)
 }
