@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/support/repo"
@@ -49,6 +50,18 @@ func BuildPrevious(tb testing.TB) string {
 // PreviousBinary builds the latest release for a program that is not a test. It ignores PreviousEnv.
 func PreviousBinary() (string, error) { return buildRelease(PreviousEnv, "8754700") }
 
+// releasedName is the file name of the binaries that buildRelease builds.
+const releasedName = "released"
+
+// storeFlagsFor is StoreFlags for a binary. No release has data tiering.
+func storeFlagsFor(binary string) []string {
+	flags := StoreFlags()
+	if at := slices.Index(flags, "--data-tiering"); at >= 0 && filepath.Base(binary) == releasedName {
+		return flags[:at] // StoreFlags puts them last
+	}
+	return flags
+}
+
 // buildRelease builds in the user's cache directory. A commit never changes, so all clones can
 // share the result.
 func buildRelease(env, release string) (string, error) {
@@ -65,7 +78,7 @@ func buildRelease(env, release string) (string, error) {
 	if err := unpackRelease(env, release, dir); err != nil {
 		return "", err
 	}
-	path := filepath.Join(dir, "released")
+	path := filepath.Join(dir, releasedName)
 	return path, goBuild(dir, unoptimized, "-o", path, "./cmd/server")
 }
 
