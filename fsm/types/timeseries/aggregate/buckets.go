@@ -52,6 +52,9 @@ func (b *Bucketer) Add(samples []Sample) bool {
 			b.advance(samples[0])
 		}
 		n := 1
+		if b.contains(samples[len(samples)-1].Time) {
+			n = len(samples)
+		}
 		for n < len(samples) && b.contains(samples[n].Time) {
 			n++
 		}

@@ -29,27 +29,43 @@ func (d *Decoder) Read(buf []Sample) []Sample {
 		return nil
 	}
 	buf = buf[:min(len(buf), d.chunk.Count-d.read)]
-	c, s, time, at := &d.chunk, d.State, d.time, d.at
+	var padded [3 * lookahead]byte
+	data, at, skipped := d.chunk.words, uint(d.at), uint(0) // at counts from the start of data, which has skipped bits before it
+	time, delta, value, leading, size := d.time, d.Delta, d.Value, uint(d.Leading), uint(d.Size)
 	for i := range buf {
+		if int(at/8)+lookahead > len(data) { // happens once
+			start := min(at/8, uint(len(data)))
+			binary.LittleEndian.PutUint64(padded[copy(padded[:], data[start:]):], d.chunk.tail)
+			data, at, skipped = padded[:], at-8*start, 8*start
+		}
 		if d.read+i > 0 {
-			code := c.peek(at)
+			code := peek(data, at)
 			if code&1 == 0 {
 				at, code = at+1, code>>1
 			} else {
-				at = s.readTime(c, at, code)
-				code = c.peek(at)
+				ones := min(bits.TrailingZeros64(^code), maxOnes)
+				width := uint(timeWidths[ones])
+				at += uint(min(ones+1, maxOnes))
+				delta += int64(peek(data, at)<<(64-width)) >> (64 - width)
+				at += width
+				code = peek(data, at)
 			}
 			if at++; code&1 != 0 {
-				at = s.readValue(c, at, code>>1)
+				if at++; code&2 != 0 {
+					leading, size = uint(code>>2&maxZeros), uint(code>>(2+leadingWidth)&(1<<sizeWidth-1))+1
+					at += leadingWidth + sizeWidth
+				}
+				value ^= peek(data, at) << (64 - size) >> (leading & maxZeros)
+				at += size
 			}
-			if time += s.Delta; s.Delta <= 0 || time < 0 || at > c.BitLen || s.Leading+s.Size > 64 {
+			if time += delta; delta <= 0 || time < 0 || int(skipped+at) > d.chunk.BitLen || leading+size > 64 {
 				d.bad = true
 				return nil
 			}
 		}
-		buf[i] = Sample{time, math.Float64frombits(s.Value)}
+		buf[i] = Sample{time, math.Float64frombits(value)}
 	}
-	d.State, d.time, d.at, d.read = s, time, at, d.read+len(buf)
+	d.State, d.time, d.at, d.read = State{delta, value, uint8(leading), uint8(size)}, time, int(skipped+at), d.read+len(buf)
 	return buf
 }
 
@@ -67,37 +83,11 @@ func (c *Chunk) Check() (last State, ok bool) {
 	return d.State, d.Done()
 }
 
-// readTime reads a time code that starts with a 1, and returns the position after it.
-func (s *State) readTime(c *Chunk, at int, code uint64) int {
-	ones := min(bits.TrailingZeros64(^code), maxOnes)
-	at += min(ones+1, maxOnes)
-	unused := 64 - timeWidths[ones]
-	s.Delta += int64(c.peek(at)<<unused) >> unused
-	return at + int(timeWidths[ones])
-}
+// lookahead bounds the bytes that reading one sample touches. Near the end of the stream, Read continues in a padded copy.
+const lookahead = 24
 
-// readValue reads the rest of a value code that starts with a 1, and returns the position after it.
-func (s *State) readValue(c *Chunk, at int, code uint64) int {
-	if at++; code&1 != 0 {
-		s.Leading, s.Size = uint8(code>>1&maxZeros), uint8(code>>(1+leadingWidth)&(1<<sizeWidth-1))+1
-		at += leadingWidth + sizeWidth
-	}
-	s.Value ^= c.peek(at) << (64 - s.Size) >> s.Leading
-	return at + int(s.Size)
-}
-
-// peek returns the 64 bits from a position on. Those beyond the end are 0.
-func (c *Chunk) peek(at int) uint64 {
-	i, shift := at>>6<<3, uint(at&63)
-	if i+16 <= len(c.words) {
-		pair := c.words[i : i+16]
-		return binary.LittleEndian.Uint64(pair)>>shift | binary.LittleEndian.Uint64(pair[8:])<<(63-shift)<<1
-	}
-	switch len(c.words) - i {
-	case 8:
-		return binary.LittleEndian.Uint64(c.words[i:])>>shift | c.tail<<(63-shift)<<1
-	case 0:
-		return c.tail >> shift
-	}
-	return 0
+// peek returns the 64 bits from a position on.
+func peek(data []byte, at uint) uint64 {
+	b := data[at/8 : at/8+9]
+	return binary.LittleEndian.Uint64(b)>>(at%8) | uint64(b[8])<<1<<(63-at%8)
 }
