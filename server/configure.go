@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
@@ -64,6 +65,9 @@ func (s *Server) Configure(st Startup) error {
 	}
 	s.commands.Backups.LocalLogin.Store(slices.ContainsFunc(s.shared.Users.Unlogged(), s.restrictsDefault))
 	s.auditConfiguredUsers()
+	if len(s.commands.InitialSettings()) > 0 {
+		s.shared.SettingsProposed.Store(&s.settingsProposed)
+	}
 	s.commands.Reported = st.Reported
 	s.configured.ignored.Store(&st.Ignored)
 	s.configured.set(slices.Concat(st.Settings, st.Fallbacks))
@@ -119,6 +123,11 @@ func (s *Server) renameCommands(list []Directive) error {
 // proposeInitialSettings proposes the configured cluster-wide settings for which the cluster has no
 // value, and logs those for which it has another. The caller must have passed a read barrier.
 func (s *Server) proposeInitialSettings() {
+	const maxClientDelay = time.Second // the cluster may have lost its leader meanwhile
+	admitClients := sync.OnceFunc(func() { close(s.settingsProposed) })
+	defer admitClients()
+	defer time.AfterFunc(maxClientDelay, admitClients).Stop()
+
 	s.background(s.logOverrides)
 	configured := slices.ContainsFunc(s.commands.InitialSettings(), func(v system.Value) bool { return v.Name == system.AuditScripts })
 	if s.shared.AuditLog != nil && !configured {

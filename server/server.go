@@ -104,7 +104,8 @@ type Server struct {
 	stop     context.CancelFunc // cancels shared.Stopping
 	work     sync.WaitGroup     // sessions and background goroutines
 
-	configured configuredValues
+	configured       configuredValues
+	settingsProposed chan struct{} // see session.Shared.SettingsProposed
 
 	rejecting chan struct{} // semaphore for TLS clients that are being rejected
 
@@ -139,7 +140,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		o.Backups = backup.NewSource(m, rep)
 	}
 	now := o.Now()
-	s := &Server{rejecting: make(chan struct{}, maxTLSRejections)}
+	s := &Server{rejecting: make(chan struct{}, maxTLSRejections), settingsProposed: make(chan struct{})}
 	s.shared = &session.Shared{
 		NodeID: o.NodeID, Queries: o.Queries, Machine: m, Settings: o.Settings, Stats: stats.New(now), Latency: o.Latency,
 		Slowlog: slowlog.New(&o.Settings.SlowlogThreshold, &o.Settings.SlowlogLen),

@@ -50,11 +50,21 @@ var statelessCommands = []string{
 func (sh *Shared) Loading() bool { return sh.Loader != nil && sh.Loader.Loading() }
 
 // AwaitUsers waits, after startup, until the node's users are known to be current: it has caught
-// up with the log, or the leader confirms that they have not changed.
+// up with the log, or the leader confirms that they have not changed. If it has caught up, it also waits for the
+// configured settings, on which the effect of a first write may depend.
 func (sh *Shared) AwaitUsers() {
-	if sh.Users.CaughtUp() {
-		return
+	if !sh.Users.CaughtUp() {
+		sh.awaitCatchUp()
 	}
+	if proposed := sh.SettingsProposed.Load(); proposed != nil && sh.Users.CaughtUp() {
+		select {
+		case <-*proposed:
+		case <-sh.Stopping.Done():
+		}
+	}
+}
+
+func (sh *Shared) awaitCatchUp() {
 	deadline := time.Now().Add(usersTimeout - sh.Now().Sub(sh.Started))
 	for !sh.Users.CaughtUp() && sh.Stopping.Err() == nil {
 		if known, match := sh.compareLeaderUsers(); match && sh.Auth.Peers.Known() || (match || !known) && time.Now().After(deadline) {

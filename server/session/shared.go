@@ -90,6 +90,10 @@ type Shared struct {
 	Started  time.Time
 	Loader   Loader // nil if the state is restored before clients are served
 
+	// SettingsProposed is set at startup if the node has cluster-wide settings to propose. It is closed soon after the node
+	// has caught up.
+	SettingsProposed atomic.Pointer[chan struct{}]
+
 	// Mode is the kind of Redis server that the main port and the HTTP API imitate.
 	Mode Mode
 	// RoutesHTTP makes the HTTP API serve the slots of other groups even in cluster mode.

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/respclient"
@@ -32,6 +34,19 @@ func TestRulesThatAnImportCannotKeep(t *testing.T) {
 	}
 	start(t, groups.home, "--flush", "redis://"+source.RESP).awaitOutput(crossing).kill()
 	start(t, node(t), "--scan", "redis://"+source.RESP).awaitOutput(`the compaction rules of "{a}rawa", which DUMP omits`).kill()
+}
+
+// A client that has waited for the port must not get ahead of the settings.
+func TestFirstSampleFollowsTheConfiguration(t *testing.T) {
+	t.Parallel()
+	s := newService(t, "--ts-chunk-size-bytes", "128", "--ts-duplicate-policy", "sum", "--ts-compaction-policy", "sum:10m:0")
+	s.launch(nil)
+	for deadline := time.Now().Add(timeout); s.Do(t.Context(), "TS.ADD", "k", 1, 1).Err() != nil; runtime.Gosched() {
+		if time.Now().After(deadline) {
+			t.Fatal("the node accepts no write")
+		}
+	}
+	s.want("EXISTS k_SUM_10", "1")
 }
 
 func TestTakeoverAppliesSeriesSettings(t *testing.T) {
