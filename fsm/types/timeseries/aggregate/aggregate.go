@@ -211,8 +211,8 @@ func (s *State) Undefined() bool {
 // HasResult reports whether Result means something. Unlike Used, it also counts the samples of AddAll.
 func (s *State) HasResult() bool {
 	switch s.Kind {
-	case Min, Max, Range:
-		return s.x >= s.y
+	case Min, Max, Range: // in Redis's files, Min and Max have only their own extreme
+		return s.Used || s.x > -math.MaxFloat64 || s.y < math.MaxFloat64
 	case First:
 		return !s.flag
 	case Last:
