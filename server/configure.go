@@ -123,7 +123,7 @@ func (s *Server) renameCommands(list []Directive) error {
 // proposeInitialSettings proposes the configured cluster-wide settings for which the cluster has no
 // value, and logs those for which it has another. The caller must have passed a read barrier.
 func (s *Server) proposeInitialSettings() {
-	const maxClientDelay = time.Second // the cluster may have lost its leader meanwhile
+	const maxClientDelay = 5 * time.Second // the cluster may have lost its leader meanwhile
 	admitClients := sync.OnceFunc(func() { close(s.settingsProposed) })
 	defer admitClients()
 	defer time.AfterFunc(maxClientDelay, admitClients).Stop()
