@@ -6,6 +6,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/server/internal/pipeline"
 )
 
 // A new node serves clients before it has started its cluster and proposed its number of databases.
@@ -21,10 +22,13 @@ func TestSelectAwaitsConfiguredDatabases(t *testing.T) {
 			c.send(tt.send)
 			until(t, "the barrier", func() (passed bool) {
 				s.fake.set(func(f *fake) { passed = f.followers > 0 })
-				return passed
+				return passed || s.shared.Machine.Databases() == 32 // the node may have been first to propose them
 			})
-			(&sourceGroup{testServer: s}).commit(system.ClusterInit("test"), system.ClusterVersion(feature.Newest),
-				system.SettingsSet(system.Value{Name: system.Databases, N: 32}))
+			// As in a real cluster, one entry has both. Between two entries, SELECT could see the first version.
+			if _, err := pipeline.SubmitSystem(racingLog{fake: s.fake}, system.ClusterInit("test"), system.ClusterVersion(feature.Newest)); err != nil {
+				t.Fatal(err)
+			}
+			(&sourceGroup{testServer: s}).commit(system.SettingsSet(system.Value{Name: system.Databases, N: 32}))
 			c.expect(tt.want)
 			c.roundTrip("SELECT 0\r\nEXISTS k\r\n", "+OK\r\n:0\r\n")
 		})

@@ -286,9 +286,9 @@ func (rs *results) reset() {
 
 // SubmitSystem commits a change to the users or settings and returns its RESP2 reply. It must run
 // on the leader.
-func SubmitSystem(log Log, change api.Command) ([]byte, error) {
+func SubmitSystem(log Log, changes ...api.Command) ([]byte, error) {
 	ps := []api.Proposal{{Proto: 2}}
-	ps[0].System, ps[0].Commands = true, []api.Command{change}
+	ps[0].System, ps[0].Commands = true, changes
 	rs := results{ready: make(chan struct{}, 1)}
 	rs.expect(ps, 0)
 	log.Submit(ps)
