@@ -4,12 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/coldstore"
 	"github.com/raftkv/raftkv/cluster/logstore"
+	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // firstLoad is the snapshot store that hashicorp/raft gets. While Raft starts, it hands the applier a thin snapshot as
@@ -47,6 +49,9 @@ func (l *launcher) coldDamage(cause error) error {
 // if necessary. The process must then exit with the result.
 func (n *Node) ColdDamage(cause error) error { return n.launcher.coldDamage(cause) }
 
+// LacksKeys reports whether the node has started without its keys, and has not been rebuilt since.
+func (n *Node) LacksKeys() bool { return n.divergence.LacksKeys() }
+
 // thinSnapshot is the newest snapshot at startup, if that refers to cold files.
 type thinSnapshot struct {
 	io.ReadCloser
@@ -65,14 +70,28 @@ func (t *thinSnapshot) restore() error {
 	if !errors.Is(damage, coldstore.ErrDamaged) {
 		return damage
 	}
-	if len(l.applier.book.Others(l.state.ID)) == 0 {
-		return fmt.Errorf("%w; this node has no peers to be rebuilt from, so put the file back or restore a backup", damage)
+	if !l.hasOtherVoter() {
+		return fmt.Errorf("%w; this node has no other voter to be rebuilt from, so put the file back, promote a learner or restore a backup", damage)
 	}
 	if err := t.ReadCloser.(logstore.Rewinder).Rewind(); err != nil {
 		return err
 	}
-	l.applier.divergence.LoseKeys(t.meta.Index, damage)
+	whole, expanded, err := t.store.Snapshots.Open(t.meta.ID) // its size does not depend on the files
+	if err != nil {
+		return err
+	}
+	expanded.Close()
+	l.applier.divergence.LoseKeys(whole, damage)
 	return l.machine.RestoreWithoutKeys(t)
+}
+
+// hasOtherVoter reports whether another member can lead. The address book may be newer than the snapshot.
+func (l *launcher) hasOtherVoter() bool {
+	members, _ := l.applier.book.Members(0)
+	if len(members) == 0 {
+		return len(l.applier.book.Others(l.state.ID)) > 0
+	}
+	return slices.ContainsFunc(members, func(m system.Member) bool { return m.ID != l.state.ID && !m.Learner })
 }
 
 // verify reads all cold values if the previous process could not read one.

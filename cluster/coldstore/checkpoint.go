@@ -26,17 +26,25 @@ func (fs *files) NewCheckpoint(dir string) fsm.ColdCheckpoint {
 	return &checkpoint{files: fs, dir: dir, kept: make(map[uint32]*file)}
 }
 
-// Keep fails if the file was deleted from outside, or the file system cannot link it. The snapshot then holds the values.
+// Keep fails if the file was deleted or truncated from outside, or the file system cannot link it. The snapshot then
+// reads the values, so it finds any damage before it replaces the log.
 func (c *checkpoint) Keep(number uint32) bool {
 	f, known := c.kept[number]
 	if !known {
 		f, _ = c.files.find(number)
-		if f != nil && (f.mayHaveLostWrites() || os.MkdirAll(c.dir, 0o700) != nil || os.Link(c.files.path(number), filepath.Join(c.dir, fileName(number))) != nil) {
+		if f != nil && (f.mayHaveLostWrites() || !c.files.hasFullSize(f) || os.MkdirAll(c.dir, 0o700) != nil || os.Link(c.files.path(number), filepath.Join(c.dir, fileName(number))) != nil) {
 			f = nil
 		}
 		c.kept[number] = f
 	}
 	return f != nil
+}
+
+func (fs *files) hasFullSize(f *file) bool {
+	fs.appendMu.Lock()
+	defer fs.appendMu.Unlock()
+	stat, err := f.Stat()
+	return err == nil && stat.Size() >= f.Size
 }
 
 func (c *checkpoint) Finish() ([]byte, error) {

@@ -77,3 +77,13 @@ func TestDeletedFileIsReadButNotKept(t *testing.T) {
 		t.Errorf("the read returns %v, or the checkpoint claims the file", err)
 	}
 }
+
+func TestTruncatedFileIsNotKept(t *testing.T) {
+	set := New(t.TempDir()).NewFiles().(*files)
+	defer set.Close()
+	_, refs := fill(t, set, 10)
+	must(t, os.Truncate(set.path(refs[0].File), 100))
+	if set.NewCheckpoint(filepath.Join(t.TempDir(), "kept")).Keep(refs[0].File) {
+		t.Error("the checkpoint claims the file")
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -57,6 +58,16 @@ func (s *Snapshots) OpenStored(id string) (meta *raft.SnapshotMeta, stored io.Re
 		return nil, nil, false, err
 	}
 	return meta, stored, snapshot.IsThin(head), nil
+}
+
+// DiscardColdFiles frees the files of a state that is known to be wrong. Until there is a newer snapshot, a start finds
+// them missing.
+func (s *Snapshots) DiscardColdFiles() error {
+	metas, err := s.List()
+	for _, meta := range metas {
+		err = errors.Join(err, os.RemoveAll(s.LinkDir(meta.ID)))
+	}
+	return err
 }
 
 func (s *Snapshots) measure(id string, stored io.Reader) (measured, error) {

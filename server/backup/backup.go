@@ -31,6 +31,8 @@ const MaxConcurrent = 2
 // ErrBusy is returned when MaxConcurrent files are already being written.
 var ErrBusy = resp.Error(fmt.Sprintf("ERR this node sends %d RDB files already; try again later, or ask another node", MaxConcurrent))
 
+const errLacksKeys resp.Error = "ERR this node has lost cold values, and has no data to save until it has been rebuilt"
+
 // auxBackupTime names the RDB auxiliary field that holds Summary.Time, in Unix milliseconds. The
 // file's own timestamp is the time of the last log entry, which can be old in an idle cluster.
 const auxBackupTime = "raftkv-taken-ms"
@@ -55,6 +57,8 @@ type Source struct {
 	Reserve func(total int64) int64
 	// Keys, if set, encrypts the files that the node stores. What it sends to clients is not encrypted.
 	Keys *keyring.Keyring
+	// LacksKeys, if set, reports whether the node has started without its keys, and has not been rebuilt since.
+	LacksKeys func() bool
 	// LocalLogin is set if the node's own flags or files restrict the default user. Backups do not hold them.
 	LocalLogin atomic.Bool
 
@@ -197,6 +201,10 @@ func (s *Source) Take(ctx context.Context, o Options) (b *Backup, err error) {
 	if staleErr != nil && (!o.allowStale || ctx.Err() != nil || s.Machine.ClusterID() == "") {
 		<-s.slots
 		return nil, staleErr
+	}
+	if s.LacksKeys != nil && s.LacksKeys() { // the file would replace one that has the keys
+		<-s.slots
+		return nil, errLacksKeys
 	}
 	snap, clocks := s.Snapshot(), s.Machine.Clocks()
 	if snap.Shards().Sharded() && !o.ownGroup {

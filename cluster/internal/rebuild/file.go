@@ -2,6 +2,7 @@ package rebuild
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -63,9 +64,11 @@ func (sp *Spools) content(disk *os.File) (*io.SectionReader, error) {
 	return io.NewSectionReader(plain, 0, size), err
 }
 
-// Remove closes and deletes a spool file.
+// Remove closes and deletes a spool file, unless it has done so before.
 func (sp *Spools) Remove(file *File) {
-	file.disk.Close()
+	if errors.Is(file.disk.Close(), os.ErrClosed) {
+		return
+	}
 	if err := sp.cfg.Dir.Root().Remove(filepath.Base(file.disk.Name())); err != nil {
 		sp.cfg.Log.Warn("cannot remove rebuild spool file", "file", file.disk.Name(), "error", err)
 	}

@@ -30,11 +30,16 @@ type Divergence struct {
 	Candidacy *replica.Candidacy
 
 	Marker atomic.Pointer[datadir.Divergence] // nil if this node has not diverged
-	lost   atomic.Pointer[error]              // why this process has started without its keys, until it is rebuilt
+	lost   atomic.Pointer[lostKeys]           // set from a start without the keys until the rebuild
 
 	mu         sync.Mutex // serializes changes to the marker
 	replacedAt uint64     // guarded by mu; index at which the state was replaced; audit results up to it are obsolete
 	swapped    bool       // guarded by mu; a rebuild has replaced the state, which may now be persisted
+}
+
+type lostKeys struct {
+	cause error
+	bytes int64
 }
 
 // ErrDiverged rejects a snapshot of a diverged state.
@@ -90,16 +95,24 @@ func (d *Divergence) Set(mark datadir.Divergence) error {
 	return d.Dir.SaveDivergence(mark)
 }
 
-// LoseKeys marks this node as diverged, because it starts from its snapshot at index without the keys. The marker is
-// not saved: each start finds the damage again.
-func (d *Divergence) LoseKeys(index uint64, cause error) {
-	d.lost.Store(&cause)
-	d.Marker.CompareAndSwap(nil, &datadir.Divergence{Index: index, DetectedAt: time.Now().Unix()})
+// LoseKeys marks this node as diverged, because it starts from a snapshot without its keys, which from.Size includes.
+// The marker is not saved: each start finds the damage again.
+func (d *Divergence) LoseKeys(from *raft.SnapshotMeta, cause error) {
+	d.lost.Store(&lostKeys{cause, from.Size})
+	d.Marker.CompareAndSwap(nil, &datadir.Divergence{Index: from.Index, DetectedAt: time.Now().Unix()})
 	d.Candidacy.Abstain(replica.HasDiverged, true)
 }
 
 // LacksKeys reports whether LoseKeys was called, and the node has not been rebuilt since.
 func (d *Divergence) LacksKeys() bool { return d.lost.Load() != nil }
+
+// lostBytes returns the size of the data that this node lacks.
+func (d *Divergence) lostBytes() int64 {
+	if lost := d.lost.Load(); lost != nil {
+		return lost.bytes
+	}
+	return 0
+}
 
 // Replaced records that a rebuild replaced the state at index. The marker stays until the new state
 // is on disk.
@@ -157,8 +170,8 @@ func (d *Divergence) remove() error {
 }
 
 func (d *Divergence) logDivergence() {
-	if cause := d.lost.Load(); cause != nil {
-		d.Log.Error("this node has lost cold values; it serves no data until it has been rebuilt from the leader", "error", *cause)
+	if lost := d.lost.Load(); lost != nil {
+		d.Log.Error("this node has lost cold values; it serves no data until it has been rebuilt from the leader", "error", lost.cause)
 	} else if m := d.Marker.Load(); m != nil {
 		d.Log.Error("THIS NODE HAS DIVERGED: its state differs from the other members at the same log index; it serves no data until RAFT.REBUILD",
 			"index", m.Index, "digest", m.Digest, "right", m.Expected, "found", time.Unix(m.DetectedAt, 0).UTC())

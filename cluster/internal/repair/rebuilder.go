@@ -133,7 +133,7 @@ func (r *Rebuilder) RebuildSelf(ctx context.Context) error {
 	case rn.State() == raft.Leader:
 		return api.Refusef("%s leads; hand leadership over with RAFT.TRANSFER first", r.State.ID)
 	}
-	limited, cancel := context.WithTimeout(r.Tasks.Ctx, api.BulkTimeout(r.Machine.Bytes()))
+	limited, cancel := context.WithTimeout(r.Tasks.Ctx, r.timeout())
 	rb := &RebuildJob{Nonce: crand.Text(), Ctx: limited, Ended: make(chan error, 1)}
 	if !r.Job.CompareAndSwap(nil, rb) {
 		cancel()
@@ -152,6 +152,11 @@ func (r *Rebuilder) RebuildSelf(ctx context.Context) error {
 	case <-ctx.Done():
 		return api.Refusef("the rebuild of %s continues; RAFT.STATUS there tells when it is done", r.State.ID)
 	}
+}
+
+// timeout bounds a rebuild by the size of the data, including the keys that this node has lost.
+func (r *Rebuilder) timeout() time.Duration {
+	return api.BulkTimeout(r.Machine.Bytes() + r.Divergence.lostBytes())
 }
 
 // run downloads a copy of the leader's state while the applier keeps running. The applier then
@@ -306,6 +311,7 @@ func (r *Rebuilder) SwapIn() error {
 		return ErrRebuilding
 	}
 	err := r.reload(rb, file)
+	r.Spools.Remove(file) // the snapshot may need its space
 	rb.Ended <- err
 	return err
 }
@@ -318,6 +324,11 @@ func (r *Rebuilder) reload(rb *RebuildJob, file *rebuild.File) error {
 	}
 	if r.State.Raft.Load().State() == raft.Leader {
 		return api.Refusef("%s leads now; run it again", r.State.ID)
+	}
+	if r.Divergence.IsDiverged() { // the disk need not hold the old cold values next to the copy and the new ones
+		if err := r.State.Raft.Load().Snaps.DiscardColdFiles(); err != nil {
+			r.Log.Warn("cannot delete the cold files of the old state", "error", err)
+		}
 	}
 	if err := r.State.Reload(r.Tasks.Ctx, func(m *fsm.Machine) error { return r.Replay(m, file, at) }); err != nil {
 		r.Tasks.Fail(fmt.Errorf("cannot load the leader's state: %w; restart this node to return to its previous state", err))

@@ -93,7 +93,7 @@ func (p *process) initBackups() {
 	b := &p.backups
 	b.source = backup.NewSource(p.machine, p.node)
 	b.diskReserve, b.dataDisk = int64(p.cfg.DiskReserve), func() api.DiskSpace { return p.node.Local().Disk }
-	b.source.Reserve, b.source.Keys = b.minFreeSpace, p.keys
+	b.source.Reserve, b.source.Keys, b.source.LacksKeys = b.minFreeSpace, p.keys, p.node.LacksKeys
 	b.source.Pace = func(ctx context.Context, w io.Writer, urgency func() float64) io.Writer {
 		return throttle.NewOptionalWriter(ctx, w, urgency)
 	}

@@ -1,0 +1,48 @@
+//go:build integration
+
+package disk
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+)
+
+// The volume has room for the leader's copy, but not for the old cold files, the copy and the new files at once.
+func TestRebuildFreesDamagedColdFiles(t *testing.T) {
+	t.Parallel()
+	const keys, room = 300, 52 << 20
+	other := proc.NewNode(t, "node1", "--network=wan")
+	n := proc.NewNode(t, "node2", "--network=wan", "--data-tiering", "yes", "--data-tiering-memory", "1")
+	proc.SmallDisk(t, n, "size=200m")
+	c := proc.StartClusterOf(t, other, n)
+	client, value := c.Client(), strings.Repeat("v", valueSize)
+	for i := range keys {
+		proc.Eventually(t, proc.Timeout, "a write", func() error { return client.Set(ctx, fmt.Sprint("k", i), value, 0).Err() })
+	}
+	allCold := func() error {
+		if info := n.Client().Info(ctx, "memory").Val(); !strings.Contains(info, fmt.Sprintf("cold_keys:%d\r", keys)) {
+			return errors.New(info)
+		}
+		return nil
+	}
+	proc.Eventually(t, proc.Timeout, "all values are cold", allCold)
+	n.MustDo("RAFT.SNAPSHOT")
+	n.Kill()
+	files, err := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*.cold", "*"))
+	proc.Must(t, err)
+	proc.Must(t, os.Truncate(files[len(files)-1], 0))
+	var volume syscall.Statfs_t
+	proc.Must(t, syscall.Statfs(n.Dir, &volume))
+	proc.Must(t, os.WriteFile(filepath.Join(n.Dir, "filler"), make([]byte, int64(volume.Bavail)*int64(volume.Bsize)-room), 0o600))
+
+	reader := n.Start().ReadOnly()
+	proc.Eventually(t, proc.Timeout, "the node serves", func() error { return reader.Get(ctx, "k0").Err() })
+	proc.Eventually(t, proc.Timeout, "all values are cold again", allCold)
+}
