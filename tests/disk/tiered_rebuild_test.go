@@ -45,4 +45,9 @@ func TestRebuildFreesDamagedColdFiles(t *testing.T) {
 	reader := n.Start().ReadOnly()
 	proc.Eventually(t, proc.Timeout, "the node serves", func() error { return reader.Get(ctx, "k0").Err() })
 	proc.Eventually(t, proc.Timeout, "all values are cold again", allCold)
+
+	// A healthy node must keep its files, so it refuses before it changes anything.
+	if _, err := n.Do("RAFT.REBUILD"); err == nil || !strings.Contains(err.Error(), "new cold files take") {
+		t.Errorf("RAFT.REBUILD returns %v", err)
+	}
 }

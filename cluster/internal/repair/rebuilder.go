@@ -197,6 +197,12 @@ func (r *Rebuilder) clientError(err error) error {
 
 // Download fetches the leader's copy into a file and validates it.
 func (r *Rebuilder) Download(rb *RebuildJob) (*rebuild.File, error) {
+	// A healthy node keeps its cold files until the new ones are in a snapshot, so it needs space for both.
+	if cold := r.Machine.ColdBytes(); cold > 0 && !r.Divergence.IsDiverged() {
+		if err := r.Spools.CheckSpace(rb.From.Size + cold); err != nil {
+			return nil, fmt.Errorf("the leader's state and new cold files take %d MiB: %w", (rb.From.Size+cold)>>20, err)
+		}
+	}
 	fetch := func(offset, size int64) ([]byte, error) { return r.fetch(rb, offset, size) }
 	return r.Spools.Download(rb.From, rb.From.Reader(int64(r.ChunkSize), fetch))
 }
