@@ -2,14 +2,17 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -136,5 +139,26 @@ func TestPreparingAnRDBFileReadsNoColdPage(t *testing.T) {
 	}
 	if reads, cold := store.reads-before, r.m.ColdBytes(); reads != 0 || file.EdgeStreams() != 1 || cold < r.m.Bytes()/2 {
 		t.Errorf("%d reads of %d cold bytes found %d streams with an edge item", reads, cold, file.EdgeStreams())
+	}
+}
+
+// A backup has its keys in the order of their slots, so a pass keeps finding values that were written after it began.
+func TestMemoryStaysBoundedOnceTheBudgetIsPinned(t *testing.T) {
+	const keys, budget = 5000, 12 << 20
+	tiering := new(memoryStore).tiering(t)
+	tiering.Budget = budget
+	r := newRigOf(t, NewScratch(tiering), feature.Newest)
+	names := make([]string, keys)
+	for i := range names {
+		names[i] = fmt.Sprint("key:", i)
+	}
+	slices.SortFunc(names, func(a, b string) int { return cmp.Compare(resp.Slot(a), resp.Slot(b)) })
+	r.do(fmt.Sprint("SETRANGE pinned ", budget, " x"))
+	value := strings.Repeat("v", 16<<10)
+	for i, name := range names {
+		r.do("SET " + name + " " + value)
+		if hot, limit := r.m.HotBytes(), int64(2*budget); hot > limit {
+			t.Fatalf("with %d keys, %d bytes are in memory, want at most %d", i, hot, limit)
+		}
 	}
 }

@@ -40,7 +40,7 @@ type Spiller struct {
 	// These are set by Publish.
 	tier                     atomic.Pointer[cold.Store]
 	hot, coldBytes, coldKeys atomic.Int64
-	// floor is the hot data after the last pass that tried all values, and so what cannot go cold. It is 0 otherwise.
+	// floor is the hot data that the last pass to try all values could not free, and so what cannot go cold. It is 0 otherwise.
 	floor   atomic.Int64
 	failure atomic.Pointer[failure] // of the last write, or nil
 	held    atomic.Int64            // see Stats.Held
@@ -48,6 +48,9 @@ type Spiller struct {
 	mu   sync.Mutex      // serializes the steps, and guards the fields below
 	pass *keyspace.Spill // nil between passes
 	all  bool            // the pass takes every value and page that can go cold
+	// unfreed is the hot data at the start of the pass, less what the pass has freed. Later writes do not count, or
+	// floor would rise with every pass.
+	unfreed int64
 	// fellShort is set if the last pass did not free enough, so that the next also takes the ends of busy values.
 	fellShort bool
 }
@@ -185,8 +188,10 @@ func (sp *Spiller) Step() bool {
 	swaps := sp.pass.Pending()
 	if swaps {
 		sp.keys.Write(func(s *keyspace.Space) {
+			before := sp.hot.Load()
 			sp.pass.Swap(s)
 			sp.Publish(s)
+			sp.unfreed -= before - sp.hot.Load()
 		})
 	}
 	morePages, err := sp.pass.Finish()
@@ -214,7 +219,7 @@ func (sp *Spiller) endPass() {
 		sp.fellShort = excess > -step/2
 	}
 	if sp.pass = nil; sp.all {
-		sp.floor.Store(sp.hot.Load())
+		sp.floor.Store(min(sp.unfreed, sp.hot.Load()))
 	}
 }
 
@@ -228,6 +233,7 @@ func (sp *Spiller) plan() (pass *keyspace.Spill) {
 	sp.keys.Read(func(s *keyspace.Space) {
 		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes(), sp.room(), spills)}
 		if spills {
+			sp.unfreed = sp.hot.Load()
 			p.MaxVersion = s.OldestVersions(sp.hot.Load() - sp.tiering.Budget + 2*step)
 			if p.Pages = true; sp.fellShort {
 				p.IdleVersion = s.Counter()
