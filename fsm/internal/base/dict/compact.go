@@ -28,6 +28,7 @@ func (c *Cursor) Compact(t *Table, rank int) (next, freed int) {
 	t.writes++
 	t.moves++
 	movable := func(n *node) bool { return t.epochs.Owns(n.epoch) && !n.dense && len(n.page) <= maxPage }
+	children := len(parent.children)
 	for i := 0; i < len(parent.children); i++ {
 		if !movable(&parent.children[i]) {
 			continue
@@ -36,6 +37,9 @@ func (c *Cursor) Compact(t *Table, rank int) (next, freed int) {
 			parent.drop(i + 1)
 		}
 		parent.children[i].trim(&c.pages)
+	}
+	if len(parent.children) < children {
+		*parent = *parent.clone() // frees the unused capacity of its arrays
 	}
 	clear(c.pages.spare[:])
 	after, _ := parent.pageBytes()
