@@ -13,7 +13,7 @@ import (
 func (m *Map) Diff(base keyspace.Value, emit func(edit []byte)) {
 	old := base.(*Map)
 	var edit pack.Seq
-	for _, tables := range [...][2]*dict.Table{{old.large, m.large}, {old.expiring, m.expiring}} {
+	for _, tables := range [...][2]*dict.Table{{old.table(dict.New()), m.table(dict.New())}, {old.expiring, m.expiring}} {
 		for d := range dict.Diff(tables[0], tables[1]) {
 			switch f, stored := m.fetch(d.Key); {
 			case !stored:

@@ -56,7 +56,7 @@ func (m *Map) SetExpiry(name []byte, expires, now int64) {
 		return
 	}
 	f = Field{Name: name, Value: bigcopy.Clone(f.Value), Expires: expires}
-	if m.large != nil {
+	if !m.Small() {
 		m.put(f, now)
 	} else {
 		m.setSmall(f, now)
@@ -66,7 +66,7 @@ func (m *Map) SetExpiry(name []byte, expires, now int64) {
 // Times returns the earliest and latest expiry times of the stored fields. first is 0 if no field
 // expires; last is 0 if some field never expires.
 func (m *Map) Times() (first, last int64) {
-	if m.large != nil {
+	if !m.Small() {
 		if m.due == nil {
 			return 0, 0
 		}
@@ -120,7 +120,7 @@ func (m *Map) Expiring() (n int) {
 
 // Due reports whether any stored field expires in (after, until].
 func (m *Map) Due(after, until int64) (any bool) {
-	if m.large != nil {
+	if !m.Small() {
 		return m.due != nil && m.due.CountRange(uint64(after)+1, uint64(until)+1) > 0
 	}
 	m.eachTime(func(expires int64) {
@@ -148,7 +148,7 @@ func (m *Map) Expired(now int64) (latest int64) {
 // RemoveDue removes up to limit expired fields and returns their number. A large hash removes the
 // oldest first. If onRemove is not nil, it is called with each name and must not retain it.
 func (m *Map) RemoveDue(now int64, limit int, onRemove func(name []byte)) (removed int) {
-	if m.large == nil {
+	if m.Small() {
 		return m.removeSmall(now, limit, onRemove)
 	}
 	for ; removed < limit && m.due != nil; removed++ {

@@ -31,10 +31,11 @@ func (f *Field) alive(now int64) bool { return f.Expires == 0 || f.Expires > now
 // next write.
 type Map struct {
 	ws    *dict.Workspace
-	small pack.Seq    // alternating names and values; nil if large is set
-	large *dict.Table // fields without expiry; nil if the hash is small
-	n     int         // number of fields if the hash is small
+	small pack.Seq    // alternating names and values, or the page of a bare table; nil if large is set
+	large *dict.Table // fields without expiry; nil if the hash is small or bare
 	bytes int         // memory of the records if the hash is large
+	n     int32       // number of fields in small
+	bare  bool        // the hash is large, and none of its fields expires; see table.go
 	// timed is set if each value in small is followed by an expiry item of 0 or 8 bytes. As in
 	// Redis, it is never cleared.
 	timed bool
@@ -52,7 +53,7 @@ func New(ws *dict.Workspace) *Map { return &Map{ws: ws} }
 func (m *Map) Len() int {
 	switch {
 	case m.large == nil:
-		return m.n
+		return int(m.n)
 	case m.due != nil:
 		return m.large.Len() + m.due.Len()
 	}
@@ -61,11 +62,8 @@ func (m *Map) Len() int {
 
 // Count returns the number of live fields.
 func (m *Map) Count(now int64) int {
-	if m.large != nil {
-		return m.Len() - m.countExpired(now)
-	}
 	if !m.timed {
-		return m.n
+		return m.Len() - m.countExpired(now)
 	}
 	n := 0
 	for at := 0; at < len(m.small); {
@@ -86,7 +84,7 @@ func (m *Map) countExpired(now int64) int {
 }
 
 // Small reports whether the hash uses the packed encoding.
-func (m *Map) Small() bool { return m.large == nil }
+func (m *Map) Small() bool { return m.large == nil && !m.bare }
 
 // Timed reports whether a small hash has ever had a field with an expiry time.
 func (m *Map) Timed() bool { return m.timed }
@@ -97,12 +95,15 @@ func (m *Map) MayExpire() bool { return m.timed || m.due != nil }
 // Size estimates the hash's memory in bytes. It is the same on every replica.
 func (m *Map) Size() int {
 	const headerSize = 128
-	return headerSize + len(m.small) + m.bytes
+	if m.Small() {
+		return headerSize + len(m.small)
+	}
+	return headerSize + m.bytes
 }
 
 // Get returns the named field if it is live.
 func (m *Map) Get(name []byte, now int64) (f Field, ok bool) {
-	if m.large != nil {
+	if !m.Small() {
 		f, ok = m.fetch(name)
 	} else if at, _, found := m.small.Find(name, m.stride()); found {
 		f, _ = m.next(at)
@@ -117,7 +118,7 @@ func (m *Map) Get(name []byte, now int64) (f Field, ok bool) {
 // fetch returns a field of a large hash, even if it has expired.
 func (m *Map) fetch(name []byte) (f Field, ok bool) {
 	pos := m.ws.Position(name)
-	if r, ok := m.large.Get(pos, name); ok {
+	if r, ok := m.table(new(dict.Table)).Get(pos, name); ok {
 		return Field{Name: r.Key, Value: r.Data}, true
 	}
 	if m.expiring != nil {
@@ -131,16 +132,16 @@ func (m *Map) fetch(name []byte) (f Field, ok bool) {
 // Set stores f and reports whether it is new. f must not alias the hash, and a nonzero f.Expires
 // must be after now.
 func (m *Map) Set(f Field, now int64, limits *Limits) (created bool) {
-	if m.large == nil && max(len(f.Name), len(f.Value)) > limits.Value {
+	if m.Small() && max(len(f.Name), len(f.Value)) > limits.Value {
 		m.convertToLarge()
 	}
-	if m.large != nil {
+	if !m.Small() {
 		return m.put(f, now)
 	}
 	created = m.setSmall(f, now)
 	entries := min(limits.Entries, pack.MaxMembers)
 	switch { // check on updates too, since the limit may have changed
-	case m.n > entries && m.Count(now) > entries, len(m.small) > pack.MaxBytes && m.packedSize(now) > pack.MaxBytes:
+	case int(m.n) > entries && m.Count(now) > entries, len(m.small) > pack.MaxBytes && m.packedSize(now) > pack.MaxBytes:
 		m.convertToLarge()
 	}
 	return created
@@ -165,6 +166,7 @@ func (m *Map) put(f Field, now int64) (created bool) {
 	if exists && created {
 		m.lastExpiry = max(m.lastExpiry, old.Expires)
 	}
+	m.openTable()
 	c := &m.ws.Cursor
 	persistent := m.ws.Seek(m.large, f.Name)
 	if persistent {
@@ -175,6 +177,7 @@ func (m *Map) put(f Field, now int64) (created bool) {
 	if f.Expires == 0 {
 		c.Put(f.Name, nil, f.Value, nil)
 		m.bytes += cost(len(f.Name), len(f.Value))
+		m.closeTable()
 		return created
 	}
 	if persistent {
@@ -190,7 +193,7 @@ func cost(key, data int) int { return key + data + dict.RecordCost(key, data) }
 // convertToLarge converts a small hash to the large encoding.
 func (m *Map) convertToLarge() {
 	old := *m
-	*m = Map{ws: m.ws, large: dict.New(), lastExpiry: m.lastExpiry}
+	*m = Map{ws: m.ws, large: m.ws.Open(nil, 0), lastExpiry: m.lastExpiry}
 	for at := 0; at < len(old.small); {
 		var f Field
 		f, at = old.next(at)
@@ -200,21 +203,29 @@ func (m *Map) convertToLarge() {
 
 // ConversionGrowth bounds the increase in Size from converting to the large encoding.
 func (m *Map) ConversionGrowth() int {
-	if m.timed {
+	switch {
+	case !m.Small():
+		return 0
+	case m.timed:
 		return m.TimedConversionGrowth()
 	}
-	return m.n*(dict.RecordCost(0, 0)+1) + len(m.small)/10
+	return m.Len()*(dict.RecordCost(0, 0)+1) + len(m.small)/10
 }
 
 // TimedConversionGrowth is like ConversionGrowth for expiring fields, which need a second record.
-func (m *Map) TimedConversionGrowth() int { return m.n*2*(dict.RecordCost(0, 0)+2) + len(m.small)*6/5 }
+func (m *Map) TimedConversionGrowth() int {
+	if !m.Small() {
+		return 0
+	}
+	return m.Len()*2*(dict.RecordCost(0, 0)+2) + len(m.small)*6/5
+}
 
 // Delete removes a field and reports whether it was live. A large hash stays large.
 func (m *Map) Delete(name []byte, now int64) bool {
 	if _, ok := m.Get(name, now); !ok {
 		return false
 	}
-	if m.large == nil {
+	if m.Small() {
 		at, _, _ := m.small.Find(name, m.stride())
 		_, end := m.next(at)
 		m.small = m.small.Splice(at, end)
@@ -224,6 +235,8 @@ func (m *Map) Delete(name []byte, now int64) bool {
 	if _, ok := m.takeExpiring(name); ok {
 		return true
 	}
+	m.openTable()
+	defer m.closeTable()
 	c := &m.ws.Cursor
 	m.ws.Seek(m.large, name)
 	value, _ := c.Data()
@@ -235,11 +248,11 @@ func (m *Map) Delete(name []byte, now int64) bool {
 // constant time.
 func (m *Map) clone() *Map {
 	c := *m
-	if m.large == nil {
+	if m.Small() {
 		c.small = bytes.Clone(m.small)
 		return &c
 	}
-	c.large = m.large.Fork()
+	c.large, c.small, c.n, c.bare = m.table(new(dict.Table)).Fork(), nil, 0, false
 	if m.due != nil {
 		c.expiring, c.due = m.expiring.Fork(), m.due.Fork()
 	}
@@ -248,6 +261,7 @@ func (m *Map) clone() *Map {
 
 // Track records all further changes in log, which must be active.
 func (m *Map) Track(log *dict.UndoLog) {
+	m.openTable()
 	before := *m
 	before.small = log.Copy(m.small)
 	for _, t := range [...]*dict.Table{m.large, m.expiring, m.due} {

@@ -82,7 +82,7 @@ func (m *Map) addTimes() {
 	}
 	old := *m
 	m.timed = true
-	m.small = make(pack.Seq, 0, len(old.small)+m.n+timeSize)
+	m.small = make(pack.Seq, 0, len(old.small)+m.Len()+timeSize)
 	for at := 0; at < len(old.small); {
 		var f Field
 		f, at = old.next(at)
@@ -93,8 +93,8 @@ func (m *Map) addTimes() {
 // ExpiryGrowth returns how much Size grows when the hash gets its first field expiry, which adds an
 // empty expiry slot to every field of a small hash. It excludes the bytes of the new timestamp.
 func (m *Map) ExpiryGrowth() int {
-	if m.large != nil || m.timed {
+	if !m.Small() || m.timed {
 		return 0
 	}
-	return m.n
+	return m.Len()
 }

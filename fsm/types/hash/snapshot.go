@@ -24,7 +24,7 @@ const (
 func (m *Map) Parts(fn func(part []byte) error) error {
 	kind := []byte{kindLarge}
 	switch {
-	case m.large != nil:
+	case !m.Small():
 	case m.timed:
 		kind[0] = kindTimed
 	default:
@@ -34,7 +34,7 @@ func (m *Map) Parts(fn func(part []byte) error) error {
 		kind = binary.LittleEndian.AppendUint64(kind, uint64(m.lastExpiry))
 	}
 	err := fn(kind)
-	if m.large == nil {
+	if m.Small() {
 		if err == nil {
 			err = fn(m.small)
 		}
@@ -86,7 +86,7 @@ func (l *Loader) Add(part []byte) error {
 	case l.kind == kindLarge:
 		return l.addField(f)
 	default:
-		l.m.small, l.m.n = bytes.Clone(part), l.fields
+		l.m.small, l.m.n = bytes.Clone(part), int32(l.fields)
 	}
 	return nil
 }
@@ -124,6 +124,7 @@ func (l *Loader) addField(f Field) error {
 func (l *Loader) buildTables() error {
 	m := l.m
 	if m.large = l.large.Table(); l.expiring.Len() == 0 {
+		m.makeBare()
 		return nil
 	}
 	m.expiring = l.expiring.Table()
@@ -165,14 +166,14 @@ func (l *IncrementalLoader) Add(part []byte) error {
 	case first:
 		m.timed, m.lastExpiry = l.kind == kindTimed, keyspace.ShiftDeadline(l.expired, l.offset)
 		if l.kind == kindLarge {
-			m.large = dict.New()
+			m.large = m.ws.Open(nil, 0)
 		}
 	case l.kind == kindLarge:
 		if f.Expires = keyspace.ShiftDeadline(f.Expires, l.offset); !m.put(f, 0) {
 			return errDuplicate
 		}
 	default:
-		m.small, m.n = bytes.Clone(part), l.fields
+		m.small, m.n = bytes.Clone(part), int32(l.fields)
 		for at := 0; m.timed && at < len(m.small); {
 			if f, at = m.next(at); f.Expires != 0 {
 				binary.LittleEndian.PutUint64(m.small[at-timeSize:], uint64(keyspace.ShiftDeadline(f.Expires, l.offset)))

@@ -53,11 +53,11 @@ func (m *Map) CloneCost() (steps, bytes int) { return keyspace.PackedCloneCost(m
 
 // Inline implements keyspace.Inlinable. The tag is the number of fields.
 func (m *Map) Inline() (data []byte, tag int, ok bool) {
-	return m.small, m.n, m.Small() && !m.timed && m.lastExpiry == 0
+	return m.small, int(m.n), m.Small() && !m.timed && m.lastExpiry == 0
 }
 
 // OpenInline implements keyspace.Inlinable.
-func (m *Map) OpenInline(data []byte, tag, _ int) { *m = Map{ws: m.ws, small: data, n: tag} }
+func (m *Map) OpenInline(data []byte, tag, _ int) { *m = Map{ws: m.ws, small: data, n: int32(tag)} }
 
 // TableHeaders implements keyspace.Packable.
 func (m *Map) TableHeaders(size int) int { return min(size*7/4, 768) }
@@ -75,6 +75,10 @@ func (m *Map) DeadlineScanSteps() int {
 
 // Locate implements keyspace.Prefetchable.
 func (m *Map) Locate(args [][]byte, _ keyspace.Use) keyspace.Location {
+	if m.bare {
+		const prefix = 256 // covers the slots
+		return keyspace.Location{Bytes: [2][]byte{m.small[:min(len(m.small), prefix)]}}
+	}
 	return keyspace.Location{Table: m.large, Member: args[2], Bytes: [2][]byte{m.small}}
 }
 

@@ -14,7 +14,7 @@ func (m *Map) Names(yield func(name []byte) bool) {
 
 // all is like Each but includes expired fields.
 func (m *Map) all(fn func(Field) bool) {
-	if m.large == nil {
+	if m.Small() {
 		for at := 0; at < len(m.small); {
 			var f Field
 			if f, at = m.next(at); !fn(f) {
@@ -24,7 +24,7 @@ func (m *Map) all(fn func(Field) bool) {
 		return
 	}
 	more := true
-	m.large.Ascend(0, func(_ uint64, r dict.Record) bool {
+	m.table(new(dict.Table)).Ascend(0, func(_ uint64, r dict.Record) bool {
 		more = fn(Field{Name: r.Key, Value: r.Data})
 		return more
 	})
@@ -37,21 +37,22 @@ func (m *Map) all(fn func(Field) bool) {
 // done. A small hash is returned in one call, as in Redis. Cursors are valid on every node. A field
 // that exists throughout the scan is returned even if its expiry changes.
 func (m *Map) Scan(cursor uint64, count int, now int64, fn func(Field)) (next uint64) {
-	if m.large == nil {
+	if m.Small() {
 		m.Each(now, func(f Field) bool {
 			fn(f)
 			return true
 		})
 		return 0
 	}
-	next = pageEnd(m.large, cursor, count)
+	large := m.table(new(dict.Table))
+	next = pageEnd(large, cursor, count)
 	if m.expiring != nil {
 		if end := pageEnd(m.expiring, cursor, count); end != 0 && (next == 0 || end < next) {
 			next = end
 		}
 	}
 	below := func(pos uint64) bool { return next == 0 || pos < next }
-	m.large.Ascend(cursor, func(pos uint64, r dict.Record) bool {
+	large.Ascend(cursor, func(pos uint64, r dict.Record) bool {
 		if below(pos) {
 			fn(Field{Name: r.Key, Value: r.Data})
 		}
@@ -86,7 +87,7 @@ type Picker struct {
 // Pick returns a Picker for the fields that are live at now.
 func (m *Map) Pick(now int64) Picker {
 	p := Picker{m: m, now: now}
-	if m.large != nil {
+	if !m.Small() {
 		p.dead = m.countExpired(now)
 		return p
 	}
@@ -103,7 +104,7 @@ func (m *Map) Pick(now int64) Picker {
 
 // Len returns the number of live fields.
 func (p *Picker) Len() int {
-	if p.m.large != nil {
+	if !p.m.Small() {
 		return p.m.Len() - p.dead
 	}
 	return len(p.offsets)
@@ -112,15 +113,16 @@ func (p *Picker) Len() int {
 // At returns live field i in O(log n).
 func (p *Picker) At(i int) Field {
 	m := p.m
-	if m.large == nil {
+	if m.Small() {
 		f, _ := m.next(p.offsets[i])
 		return f
 	}
-	if i < m.large.Len() {
-		_, r, _ := m.large.At(i)
+	large := m.table(new(dict.Table))
+	if i < large.Len() {
+		_, r, _ := large.At(i)
 		return Field{Name: r.Key, Value: r.Data}
 	}
-	_, r, _ := m.due.At(i - m.large.Len() + p.dead) // skip the expired fields
+	_, r, _ := m.due.At(i - large.Len() + p.dead) // skip the expired fields
 	f, _ := m.fetch(r.Key)
 	return f
 }

@@ -8,6 +8,7 @@ type Workspace struct {
 	Cursor Cursor
 	// Scratch is a reusable buffer for encoding a record.
 	Scratch []byte
+	spare   *Table // see Recycle
 
 	// The probes passed to Expect, which the caller owns.
 	member *Probe
