@@ -112,7 +112,9 @@ func cmdAlter(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	s.uncompressed = uncompressed
 	if before := s.labels; option(args, "LABELS") > 0 {
 		s.labels = next.labels
-		s.log.Charge(len(before))
+		if s.tracked != nil {
+			s.tracked.log.Charge(len(before))
+		}
 		t.Relabeled(args[1], before)
 	}
 	command.MarkChanged(t, command.Event{Class: keyspace.Modules, Name: "ts.alter", Key: args[1]})

@@ -58,9 +58,14 @@ type Series struct {
 	count      int // of the stored samples, some of which may be older than the retention
 
 	ws      *dict.Workspace
-	log     *dict.UndoLog
-	logMark uint64
-	unpaid  int // see retain
+	tracked *tracking // nil before the first Track
+}
+
+// tracking connects a Series to the undo log. It is separate because most series never take part in a transaction.
+type tracking struct {
+	log    *dict.UndoLog
+	mark   uint64
+	unpaid int // see retain
 }
 
 // seriesOverhead is about the memory of a Series.
@@ -68,11 +73,11 @@ const seriesOverhead = 208
 
 // touch saves the fields of s in the undo log. The table logs its own changes.
 func (s *Series) touch() {
-	if s.log.FirstChange(&s.logMark) {
+	if t := s.tracked; t != nil && t.log.FirstChange(&t.mark) {
 		old := *s
 		s.links = s.links.clone()
-		s.log.Charge(seriesOverhead + s.head.StreamLen() + s.links.size())
-		s.log.OnUndo(func() { *s = old })
+		t.log.Charge(seriesOverhead + s.head.StreamLen() + s.links.size())
+		t.log.OnUndo(func() { *s = old })
 	}
 }
 
@@ -92,8 +97,11 @@ func (s *Series) Size() int {
 
 // Overhead implements keyspace.Value.
 func (s *Series) Overhead(samples int) int {
-	const tableHeader, uncounted = 176, 16
-	overhead := uncounted + s.head.Spare() + dict.Slack(s.labels)
+	const tableHeader, trackingSize = 176, 24
+	overhead := s.head.Spare() + dict.Slack(s.labels)
+	if s.tracked != nil {
+		overhead += trackingSize
+	}
 	if s.sealed != nil {
 		overhead += tableHeader + s.sealed.Footprint(samples) - (s.sealedSize - s.cold.Size())
 	}
@@ -103,7 +111,7 @@ func (s *Series) Overhead(samples int) int {
 // Clone implements keyspace.Value.
 func (s *Series) Clone() keyspace.Value {
 	clone := *s
-	clone.head, clone.links, clone.log, clone.logMark = s.head.Fork(), s.links.clone(), nil, 0
+	clone.head, clone.links, clone.tracked = s.head.Fork(), s.links.clone(), nil
 	if s.sealed != nil {
 		clone.sealed = s.sealed.Fork()
 	}
@@ -119,7 +127,10 @@ func (s *Series) CloneCost() (steps, bytes int) {
 
 // Track implements keyspace.Value.
 func (s *Series) Track(log *dict.UndoLog) {
-	if s.log, s.unpaid = log, 0; !log.Paged {
+	if s.tracked == nil {
+		s.tracked = new(tracking)
+	}
+	if s.tracked.log, s.tracked.unpaid = log, 0; !log.Paged {
 		for !s.cold.Empty() { // a snapshot was loaded before the cluster allowed cold values
 			paused := log.Pause()
 			s.thaw(s.cold.At(0))
@@ -130,7 +141,7 @@ func (s *Series) Track(log *dict.UndoLog) {
 	}
 	// The records in the table differ between replicas, so the log keeps it whole.
 	if s.touch(); s.sealed != nil {
-		s.sealed, s.unpaid = s.sealed.Fork(), s.sealedSize
+		s.sealed, s.tracked.unpaid = s.sealed.Fork(), s.sealedSize
 	}
 }
 
@@ -139,9 +150,11 @@ const changeCost = 4 << 10
 
 // retain charges a Paged log for old data that it keeps alive, which cannot exceed the chunks that it has saved.
 func (s *Series) retain(bytes int) {
-	bytes = min(bytes, s.unpaid)
-	s.unpaid -= bytes
-	s.log.Charge(bytes)
+	if t := s.tracked; t != nil {
+		bytes = min(bytes, t.unpaid)
+		t.unpaid -= bytes
+		t.log.Charge(bytes)
+	}
 }
 
 // Encoding implements datatype.Value.
