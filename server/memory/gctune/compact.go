@@ -11,10 +11,12 @@ const (
 	// last, which bounds its cost per write.
 	minChurn     = 16 << 20
 	churnDivisor = 4
-	// What a compaction has freed is collected at once if it exceeds minCompacted and a fraction of the heap. The
-	// same limits apply to the holes that it leaves.
+	// The heap is defragmented if a compaction has freed more than minCompacted and a fraction of the heap.
+	// The same limits apply to the holes that it leaves.
 	minCompacted     = 2 << 20
 	compactedDivisor = 32
+	// A pass leaves holes, because their sizes do not match those of the pages that move.
+	defragPasses = 2
 
 	idleChecks = int(idlePeriod / reclaimInterval)
 )
@@ -33,7 +35,7 @@ func (d *idleDetector) due(allocated uint64, data int64) bool {
 	return idle && int64(allocated-d.compacted) >= max(minChurn, data/churnDivisor)
 }
 
-// compact runs a compaction, and returns the memory that it frees to the OS.
+// compact runs a compaction, and returns all free memory to the OS.
 func compact(ctx context.Context, data Data) {
 	var total int64
 	step := data.Compact()
@@ -42,11 +44,12 @@ func compact(ctx context.Context, data Data) {
 		total += int64(freed)
 		return more
 	})
-	if ctx.Err() != nil || total < max(minCompacted, Measure().Live/compactedDivisor) {
-		return
+	if total >= max(minCompacted, Measure().Live/compactedDivisor) {
+		for i := 0; i < defragPasses && ctx.Err() == nil; i++ {
+			defragment(ctx, data.Relocate, minCompacted, compactedDivisor)
+		}
 	}
-	defragment(ctx, data.Relocate, minCompacted, compactedDivisor)
-	if releasableHeap() <= maxRelease {
+	if ctx.Err() == nil && releasableHeap() <= maxRelease {
 		Release()
 	}
 }
