@@ -74,6 +74,8 @@ type Command struct {
 	// Overwrites, if set, reports whether a call writes its keys whatever they hold. It may report
 	// false when in doubt.
 	Overwrites func(args [][]byte) bool
+	// AlwaysModifies marks a command with one key, the first argument, which gets a new version unless the command fails.
+	AlwaysModifies bool
 	// BlockNames renames blocks and tokens in COMMAND DOCS. Each pair is the name derived from
 	// Syntax and the name that Redis uses.
 	BlockNames [][2]string

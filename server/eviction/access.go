@@ -82,6 +82,15 @@ func newAccessTable(slots int, since uint32) *accessTable {
 func (u *accessTable) slots() int        { return len(u.rows) * rowSlots }
 func (u *accessTable) row(h uint64) *row { return &u.rows[h>>u.shift] }
 
+// estimateRecords extrapolates the number of records from the first rows.
+func (u *accessTable) estimateRecords() (records int) {
+	for i := range 1 << minRowBits {
+		_, n := u.rows[i].find(0)
+		records += n
+	}
+	return records * (len(u.rows) >> minRowBits)
+}
+
 // find returns the record of a hash, or 0.
 func (u *accessTable) find(h uint64) record {
 	m, _ := u.row(h).find(tagOf(h))

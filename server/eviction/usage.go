@@ -186,10 +186,11 @@ const rankingSlots = 2
 const smallTable = 1 << 18
 
 // grow resizes the table to fit the keyspace. LRU and LFU get two to four slots per key, so that a
-// key that is deleted and soon recreated keeps its history. OBJECT IDLETIME alone gets one to two.
+// key that is deleted and soon recreated keeps its history. OBJECT IDLETIME alone gets one to two,
+// but at most four to eight per record, because a key that is only written needs none.
 func (e *Evictor) grow() {
-	keys := CountKeys(e.machine)
-	slots := max(keys, min(4*keys, smallTable))
+	keys, u := CountKeys(e.machine), e.access.Load()
+	slots := max(min(keys, 4*u.estimateRecords()), min(4*keys, smallTable))
 	if e.RanksByAccess() {
 		slots = max(slots, rankingSlots*keys)
 	}
@@ -197,7 +198,6 @@ func (e *Evictor) grow() {
 	// than wanted forgets the least used keys.
 	fits := max(e.memory.Free()/slotSize, smallTable)
 	slots = int(min(int64(slots), int64(1)<<(bits.Len64(uint64(fits))-1)))
-	u := e.access.Load()
 	if slots <= u.slots() {
 		return
 	}

@@ -119,6 +119,22 @@ func TestTableGrowsToWhatFits(t *testing.T) {
 	}
 }
 
+// Without LRU or LFU, only the keys that are read need records.
+func TestTableGrowsWithReads(t *testing.T) {
+	r := newRig(t, system.NoEviction, 0)
+	r.apply(api.Budget{}, newKeys(0, smallTable+1))
+	for _, tt := range []struct{ reads, slots int }{{0, smallTable}, {smallTable / 8, smallTable}, {smallTable / 2, 2 * smallTable}} {
+		u := r.e.access.Load()
+		for range tt.reads {
+			u.touch(rand.Uint64(), 1, scorer{})
+		}
+		r.e.grow()
+		if got := r.e.access.Load().slots(); got != tt.slots {
+			t.Errorf("after %d more reads, the table has %d slots, want %d", tt.reads, got, tt.slots)
+		}
+	}
+}
+
 func FuzzUsageRequest(f *testing.F) {
 	f.Add([]byte("\x00\x01k\x0f\x00"))
 	f.Add([]byte("\x00\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01"))

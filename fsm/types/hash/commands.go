@@ -194,7 +194,7 @@ func cmdHMGet(v *keyspace.View, args command.Args, w *resp.Writer) error {
 var declHMSet = command.Command{
 	Command: spec.Command{
 		Name: "HMSET", Syntax: "key field value [field value ...]",
-		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast, AlwaysModifies: true,
 		Since: "2.0.0", Cost: "O(N) with N the number of fields to set",
 		Deprecated: "since 4.0.0; `HSET` with multiple field-value pairs",
 		Summary:    "Sets fields of a hash. The hash is created if needed.",
@@ -215,7 +215,7 @@ func cmdHMSet(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 var declHSet = command.Command{
 	Command: spec.Command{
 		Name: "HSET", Syntax: "key field value [field value ...]",
-		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Update), Flags: spec.DenyOOM | spec.Fast, AlwaysModifies: true,
 		Since: "2.0.0", Cost: "O(N) with N the number of fields to set",
 		Summary: "Sets fields of a hash. The hash is created if needed.",
 	},

@@ -16,7 +16,7 @@ import (
 var declHIncrBy = command.Command{
 	Command: spec.Command{
 		Name: "HINCRBY", Syntax: "key field increment",
-		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast, AlwaysModifies: true,
 		Since: "2.0.0", Cost: "O(1)",
 		Summary: "Adds a number to the integer in a field of a hash. A missing field counts as 0.",
 	},
@@ -56,7 +56,7 @@ func cmdHIncrBy(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 var declHIncrByFloat = command.Command{
 	Command: spec.Command{
 		Name: "HINCRBYFLOAT", Syntax: "key field increment",
-		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		Group: spec.Hash, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast, AlwaysModifies: true,
 		Since: "2.6.0", Cost: "O(1)",
 		Summary: "Increments a hash field by a floating-point number. A missing field counts as 0.",
 	},

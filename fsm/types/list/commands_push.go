@@ -138,7 +138,7 @@ func popEnd(t *keyspace.Txn, args command.Args, last bool, w *resp.Writer) error
 var declLPush = command.Command{
 	Command: spec.Command{
 		Name: "LPUSH", Syntax: "key element [element ...]",
-		Group: spec.List, Keys: spec.OneKey(spec.RW | spec.Insert), Flags: spec.DenyOOM | spec.Fast,
+		Group: spec.List, Keys: spec.OneKey(spec.RW | spec.Insert), Flags: spec.DenyOOM | spec.Fast, AlwaysModifies: true,
 		Since: "1.0.0", Cost: "O(N) with N the number of elements to add",
 		Summary: "Adds elements at the front of a list, which is created if needed.",
 	},
@@ -173,7 +173,7 @@ var declRPop = command.Command{
 var declRPush = command.Command{
 	Command: spec.Command{
 		Name: "RPUSH", Syntax: "key element [element ...]",
-		Group: spec.List, Keys: spec.OneKey(spec.RW | spec.Insert), Flags: spec.DenyOOM | spec.Fast,
+		Group: spec.List, Keys: spec.OneKey(spec.RW | spec.Insert), Flags: spec.DenyOOM | spec.Fast, AlwaysModifies: true,
 		Since: "1.0.0", Cost: "O(N) with N the number of elements to add",
 		Summary: "Adds elements at the end of a list, which is created if needed.",
 	},

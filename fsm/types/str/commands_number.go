@@ -13,7 +13,7 @@ import (
 var declDecr = command.Command{
 	Command: spec.Command{
 		Name: "DECR", Syntax: "key",
-		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast, AlwaysModifies: true,
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Subtracts 1 from the integer stored under a key. A missing key counts as 0.",
 	},
@@ -24,7 +24,7 @@ var declDecr = command.Command{
 var declDecrBy = command.Command{
 	Command: spec.Command{
 		Name: "DECRBY", Syntax: "key decrement",
-		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast, AlwaysModifies: true,
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Subtracts a number from the integer stored under a key. A missing key counts as 0.",
 	},
@@ -46,7 +46,7 @@ func cmdDecrBy(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 var declIncr = command.Command{
 	Command: spec.Command{
 		Name: "INCR", Syntax: "key",
-		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast, AlwaysModifies: true,
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Adds 1 to the integer stored under a key. A missing key counts as 0.",
 	},
@@ -57,7 +57,7 @@ var declIncr = command.Command{
 var declIncrBy = command.Command{
 	Command: spec.Command{
 		Name: "INCRBY", Syntax: "key increment",
-		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast, AlwaysModifies: true,
 		Since: "1.0.0", Cost: "O(1)",
 		Summary: "Adds a number to the integer stored under a key. A missing key counts as 0.",
 	},
@@ -76,7 +76,7 @@ func cmdIncrBy(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 var declIncrByFloat = command.Command{
 	Command: spec.Command{
 		Name: "INCRBYFLOAT", Syntax: "key increment",
-		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast,
+		Group: spec.String, Keys: spec.OneKey(spec.RW | spec.Access | spec.Update), Flags: spec.DenyOOM | spec.Fast, AlwaysModifies: true,
 		Since: "2.6.0", Cost: "O(1)",
 		Summary: "Increments the value of a key by a floating-point number. A missing key counts as 0.",
 	},

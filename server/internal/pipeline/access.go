@@ -35,6 +35,7 @@ func (b *Batch) touchKeys(items []item) {
 	for i := range items {
 		switch it := &items[i]; {
 		case it.outcome != nil: // it does not run in this group
+		case it.decl != nil && it.decl.AlwaysModifies && !t.ranked && !b.usagePending: // see touchFailed
 		case it.decl != nil:
 			visit(it.db, it.decl, it.args)
 		case it.txn != nil:
@@ -47,6 +48,14 @@ func (b *Batch) touchKeys(items []item) {
 	b.positions, b.usagePending = t.positions, false
 	if len(inspected) > 0 {
 		b.cfg.Evictor.Gather(b.Session.Context(), inspected)
+	}
+}
+
+// touchFailed records the access of a command that has AlwaysModifies, if reply begins with its error. After a success,
+// the key's version tells the time, so the key needs no record.
+func (b *Batch) touchFailed(it *item, reply []byte) {
+	if it.decl != nil && it.decl.AlwaysModifies && !b.noTouch && !b.cfg.Evictor.RanksByAccess() && bytes.HasPrefix(reply, []byte("-")) {
+		b.cfg.Evictor.Used(it.db, it.args[1])
 	}
 }
 

@@ -88,6 +88,7 @@ func (b *Batch) recordErrors(items []item, it *item, reply []byte) {
 	if it.txn == nil {
 		forProposal(items, it.proposal, func(it *item) {
 			b.logIndexDenial(it, 0, it.decl, reply)
+			b.touchFailed(it, reply)
 			reply = b.recordError(it.decl, it.observer(0), reply)
 		})
 		return
