@@ -52,18 +52,18 @@ func (x *Index) linkNext(w *walker) bool {
 	}
 }
 
-// findNeighbors returns the nodes that n should link to, by level.
+// findNeighbors returns the nodes that n should link to, by level. The result is valid until the next call.
 func (x *Index) findNeighbors(w *walker, n uint32) [][]uint32 {
 	entry := x.entry.Load()
 	top := min(w.level(n), w.level(entry))
-	neighbors := make([][]uint32, top+1)
+	neighbors := w.neighbors[:top+1]
 	w.target = w.record(n)
 	start := w.descend(entry, top, linkDescentEF)
 	for level := top; level >= 0; level-- {
 		w.search(start, level, x.config.EFConstruction, nil)
 		start = w.nearest[0]
 		usable := slices.DeleteFunc(w.nearest, func(c candidate) bool { return c.number() == n || x.doomed.has(c.number()) })
-		neighbors[level] = w.diversify(make([]uint32, 0, w.m), usable, w.m)
+		neighbors[level] = w.diversify(neighbors[level][:0], usable, w.m)
 	}
 	return neighbors
 }

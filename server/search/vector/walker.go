@@ -32,6 +32,7 @@ type walker struct {
 	unlinked      bitset
 	ranked        []candidate
 	links, chosen []uint32
+	neighbors     [maxLevel + 1][]uint32
 }
 
 func (x *Index) getWalker() *walker {
