@@ -18,21 +18,42 @@ const (
 	// A pass leaves holes, because their sizes do not match those of the pages that move.
 	defragPasses = 2
 
+	// Garbage is released once the process has allocated minCompacted bytes and a fraction of the live heap since the
+	// last release. Slow background work starts no GC cycle, so idleReleaser misses its garbage.
+	garbageDivisor = 64
+
 	idleChecks = int(idlePeriod / reclaimInterval)
 )
 
-// idleDetector decides when to compact. Its fields are totals of allocated bytes.
+// idleTask is work for an idle process.
+type idleTask int
+
+const (
+	noTask idleTask = iota
+	release
+	compaction
+)
+
+// idleDetector decides when to compact or release. Its fields are totals of allocated bytes.
 type idleDetector struct {
 	recent    [idleChecks]uint64 // at the last checks, oldest first
 	compacted uint64             // at the end of the last compaction
+	released  uint64             // at the end of the last compaction or release
 }
 
-// due takes the total of allocated bytes and the size of the data set at every check, and reports whether to compact.
-func (d *idleDetector) due(allocated uint64, data int64) bool {
+// due takes the total of allocated bytes and the sizes of the data set and the live heap at every check, and returns
+// the task to run.
+func (d *idleDetector) due(allocated uint64, data, live int64) idleTask {
 	idle := allocated-d.recent[0] <= maxIdleAlloc
 	copy(d.recent[:], d.recent[1:])
 	d.recent[idleChecks-1] = allocated
-	return idle && int64(allocated-d.compacted) >= max(minChurn, data/churnDivisor)
+	switch {
+	case idle && int64(allocated-d.compacted) >= max(minChurn, data/churnDivisor):
+		return compaction
+	case idle && int64(allocated-d.released) >= max(minCompacted, live/garbageDivisor):
+		return release
+	}
+	return noTask
 }
 
 // compact runs a compaction, and returns all free memory to the OS.
@@ -49,7 +70,14 @@ func compact(ctx context.Context, data Data) {
 			defragment(ctx, data.Relocate, minCompacted, compactedDivisor)
 		}
 	}
-	if ctx.Err() == nil && releasableHeap() <= maxRelease {
+	if ctx.Err() == nil {
+		releaseGarbage()
+	}
+}
+
+// releaseGarbage returns all free memory to the OS, unless that would take too long.
+func releaseGarbage() {
+	if releasableHeap() <= maxRelease {
 		Release()
 	}
 }

@@ -20,12 +20,28 @@ func TestIdleDetector(t *testing.T) {
 		var d idleDetector
 		var got []int
 		for i, mib := range tt.allocated {
-			if d.due(mib<<20, tt.data) {
+			if d.due(mib<<20, tt.data, tt.data) == compaction {
 				got, d.compacted = append(got, i), mib<<20
 			}
 		}
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("%s: due at checks %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
+// Garbage that accumulates too slowly for a GC cycle is released, at a rate that falls with the size of the heap.
+func TestIdleDetectorReleasesSlowGarbage(t *testing.T) {
+	for live, want := range map[int64]int{0: 7, 256 << 20: 3, 1 << 30: 0} {
+		var d idleDetector
+		got := 0
+		for total := uint64(0); total < minChurn; total += maxIdleAlloc / 8 {
+			if d.due(total, 0, live) == release {
+				got, d.released = got+1, total
+			}
+		}
+		if got != want {
+			t.Errorf("with a heap of %d bytes: %d releases, want %d", live, got, want)
 		}
 	}
 }

@@ -51,9 +51,14 @@ func Reclaim(ctx context.Context, environ []string, data Data) {
 			if shrink.finished(size) {
 				defragment(ctx, data.Relocate, minHoles, holesDivisor)
 			}
-			if idle.due(allocated(), size) {
+			switch idle.due(allocated(), size, int64(readMetric("/gc/heap/live:bytes"))) {
+			case compaction:
 				compact(ctx, data)
 				idle.compacted = allocated()
+				idle.released = idle.compacted
+			case release:
+				releaseGarbage()
+				idle.released = allocated()
 			}
 		case <-ctx.Done():
 			return
