@@ -138,3 +138,26 @@ func TestTallyBoundsHeldKeys(t *testing.T) {
 		}
 	}
 }
+
+// A leader gives each larger proposal a log entry and a sync of its own.
+func TestStepsCanShareLogEntries(t *testing.T) {
+	const maxShared = 255 << 10
+	w, err := newWriter(t.Context(), Local(func(args [][]byte) []byte {
+		if size := argsSize(args); size > maxShared {
+			t.Errorf("a step has %d bytes, want at most %d", size, maxShared)
+		}
+		return []byte("*0\r\n")
+	}), newReporter(io.Discard), "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.disconnect()
+	for size := 0; size < stepSize-100; size += 1000 {
+		if err := w.put(importstep.Command{Args: [][]byte{wordSet, []byte("key"), make([]byte, size)}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if _, err := w.flush(); err != nil {
+		t.Fatal(err)
+	}
+}

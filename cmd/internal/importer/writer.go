@@ -16,12 +16,14 @@ import (
 
 const (
 	// stepSize is the target size in bytes of a step, a batch of commands sent in one RAFT.IMPORT
-	// call. A node applies a step of this size in a few milliseconds.
-	stepSize = 256 << 10
+	// call. With the command that fills it, a step stays below the 256 KiB from which a leader gives a
+	// proposal its own log entry, so consecutive steps share an entry and a sync.
+	stepSize = 120 << 10
 	// stepCapacity leaves space for the command that fills a step.
 	stepCapacity = stepSize + stepSize/8
-	// Limits on the calls awaiting a reply. The most recent call may exceed maxInFlightBytes.
-	maxInFlight      = 8
+	// Limits on the calls awaiting a reply: the steps of two entries. The most recent call may exceed
+	// maxInFlightBytes.
+	maxInFlight      = 16
 	maxInFlightBytes = 8 << 20
 	// retryTimeout is how long to keep retrying a cluster that is unreachable or has no quorum.
 	retryTimeout = 5 * time.Minute
@@ -203,6 +205,9 @@ type scope struct {
 // million keys, that is about 5,000 keys per step.
 const slotsPerClear = 8
 
+// maxClearsInFlight replaces maxInFlight for such steps, which take longer to apply than others.
+const maxClearsInFlight = 8
+
 // clear deletes the keys in s and resets the import's position.
 func (w *writer) clear(s scope) error {
 	atOnce := slotsPerClear
@@ -212,7 +217,7 @@ func (w *writer) clear(s scope) error {
 	for _, r := range s.slots {
 		for first := r.first; first <= r.last; first += atOnce {
 			what := client.Args(fmt.Sprint(s.databases), strconv.Itoa(first), strconv.Itoa(min(r.last, first+atOnce-1)), s.prefix)
-			if err := w.call(append(w.nextStep("CLEAR", ""), what...), maxInFlight); err != nil {
+			if err := w.call(append(w.nextStep("CLEAR", ""), what...), maxClearsInFlight); err != nil {
 				return err
 			}
 		}

@@ -1,7 +1,7 @@
 // Package ingest implements RAFT.IMPORT, which raftkv import and raftkv restore send. The imports are part
 // of the immutable system.State, so each function returns the next state, even with an error.
 //
-// An import is a sequence of numbered steps. A step carries a few hundred KB of commands and the source's
+// An import is a sequence of numbered steps. A step carries a batch of commands and the source's
 // position after them, all in one log entry. A repeated step is only acknowledged and a step after a gap is
 // rejected, so the importer can pipeline and resend. OPEN names a random owner: a second process takes over
 // at the stored position, and fences out the first.
