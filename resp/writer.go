@@ -193,6 +193,17 @@ func (w *Writer) Bulk(b []byte) {
 	}
 }
 
+// Scratch returns an empty buffer in the unused capacity of w, which may be none. The caller can build a value
+// there instead of allocating one. The next write to w overwrites the buffer, unless it is Bulk of that value.
+func (w *Writer) Scratch() []byte {
+	const maxHeader = len("$9223372036854775807\r\n")
+	if w == nil || cap(w.buf)-len(w.buf) < maxHeader {
+		return nil
+	}
+	start := len(w.buf) + maxHeader
+	return w.buf[start:start]
+}
+
 // BulkParts writes the concatenation of parts as a bulk string.
 func (w *Writer) BulkParts(parts [][]byte) {
 	n := 0

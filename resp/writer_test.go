@@ -47,3 +47,15 @@ func TestWriter(t *testing.T) {
 		}
 	}
 }
+
+func TestBulkOfScratch(t *testing.T) {
+	const want = "+OK\r\n$26\r\nabcdefghijklmnopqrstuvwxyz\r\n"
+	for capacity := range 80 {
+		w := NewWriter(2, make([]byte, 0, capacity))
+		w.OK()
+		w.Bulk(append(w.Scratch(), "abcdefghijklmnopqrstuvwxyz"...))
+		if got := string(w.Bytes()); got != want {
+			t.Errorf("capacity %d: got %q, want %q", capacity, got, want)
+		}
+	}
+}

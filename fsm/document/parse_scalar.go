@@ -3,19 +3,25 @@ package document
 import (
 	"encoding/binary"
 	"math"
+	"math/bits"
 	"strconv"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 )
 
+// specialBytes tests eight bytes of text. The lowest set bit of the result is in the first byte that a JSON string
+// must escape.
+func specialBytes(w uint64) uint64 {
+	const ones, highBits = 0x0101010101010101, 0x8080808080808080
+	return ((w - ones*' ') | ((w ^ ones*'"') - ones) | ((w ^ ones*'\\') - ones)) &^ w & highBits
+}
+
 // plainPrefix returns how many bytes at the start of text stand for themselves in a JSON string.
 func plainPrefix(text []byte) (n int) {
-	const ones, highBits = 0x0101010101010101, 0x8080808080808080
 	for ; n+8 <= len(text); n += 8 {
-		w := binary.LittleEndian.Uint64(text[n:])
-		if ((w-ones*' ')|((w^ones*'"')-ones)|((w^ones*'\\')-ones))&^w&highBits != 0 { // some byte is special
-			break
+		if special := specialBytes(binary.LittleEndian.Uint64(text[n:])); special != 0 {
+			return n + bits.TrailingZeros64(special)/8
 		}
 	}
 	for n < len(text) && text[n] >= ' ' && text[n] != '"' && text[n] != '\\' {

@@ -2,6 +2,7 @@ package document
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,6 +46,9 @@ type Printer struct {
 	stopped   bool
 }
 
+// UseBuffer makes an empty Printer write into the capacity of buf, as long as the text fits.
+func (p *Printer) UseBuffer(buf []byte) { p.buf = buf[:0] }
+
 // Text returns the text so far. ok is false if it exceeds MaxLen, or if the WorkMeter has run out.
 func (p *Printer) Text() (text []byte, ok bool) { return p.buf, p.admit(0) }
 
@@ -59,10 +63,13 @@ func (p *Printer) Release() {
 // Value writes v, which may be an element of an open array or follow a name.
 func (p *Printer) Value(v Value) {
 	if p.stopped = p.stopped || !p.Meter.Spend(v.PrintSteps()); p.admit(v.Size()) {
-		if n := v.Size() + v.Size()/3 + 16; len(p.buf)+n <= bigcopy.Chunk {
+		switch n := v.Size() + v.Size()/3 + 16; {
+		case len(p.buf)+n > bigcopy.Chunk:
+			if p.Meter == nil { // otherwise reserve allocates
+				p.buf = bigcopy.Grow(p.buf, n)
+			}
+		case cap(p.buf)-len(p.buf) < v.Size(): // n is generous, so a buffer that may do is kept
 			p.buf = slices.Grow(p.buf, n)
-		} else if p.Meter == nil { // otherwise reserve allocates
-			p.buf = bigcopy.Grow(p.buf, n)
 		}
 		p.value(v)
 	}
@@ -120,28 +127,51 @@ func (p *Printer) value(v Value) {
 	}
 }
 
-// appendCompact appends the text of a packed value that is not external, and so is short.
+// appendCompact appends the text of the packed value that data starts with. The value is not external, and so is short.
 func appendCompact(b, data []byte) []byte {
 	tag := data[0]
 	if tags[tag].kind == String {
-		return append(appendEscaped(append(b, '"'), textOf(data)), '"')
+		return append(appendEscaped(append(b, '"'), textOf(data[:width(data)])), '"')
 	}
 	if tag != tagArray && tag != tagObject {
 		return appendScalarText(b, Value{data: data})
 	}
-	punctuation := "[,,]" // the start, what precedes entries at even and odd positions, and the end
+	punctuation := [...]byte{'[', ',', ',', ']'} // the start, what follows entries at even and odd positions, and the end
 	if tag == tagObject {
-		punctuation = "{,:}"
+		punctuation = [...]byte{'{', ':', ',', '}'}
 	}
 	b = append(b, punctuation[0])
-	for i, body := 0, data[headerSize:]; len(body) > 0; i++ {
-		if i > 0 {
-			b = append(b, punctuation[1+i&1])
-		}
-		n := width(body)
-		b, body = appendCompact(b, body[:n]), body[n:]
+	at, end := headerSize, variableWidth(data)
+	if at == end {
+		return append(b, punctuation[3])
 	}
-	return append(b, punctuation[3])
+	for i := 0; at < end; i++ {
+		if n := int(data[at]) - tagShortString; n >= 0 {
+			b, at = appendShortString(b, data[at+1:], n), at+1+n
+		} else {
+			b, at = appendCompact(b, data[at:]), at+width(data[at:])
+		}
+		b = append(b, punctuation[1+i&1])
+	}
+	b[len(b)-1] = punctuation[3]
+	return b
+}
+
+// appendShortString appends data[:n] as a JSON string. It tests and copies eight bytes at a time, even if fewer are
+// left, because most names and values are too short to repay a call of copy.
+func appendShortString(b, data []byte, n int) []byte {
+	b = append(b, '"')
+	for len(data) >= 8 {
+		word := binary.LittleEndian.Uint64(data)
+		if bits.TrailingZeros64(specialBytes(word))/8 < min(n, 8) {
+			break
+		}
+		if b = binary.LittleEndian.AppendUint64(b, word); n <= 8 {
+			return append(b[:len(b)-8+n], '"')
+		}
+		data, n = data[8:], n-8
+	}
+	return append(appendEscaped(b, data[:n]), '"')
 }
 
 func appendScalarText(b []byte, v Value) []byte {

@@ -51,3 +51,17 @@ func TestPrinterClaimsWholeBuffers(t *testing.T) {
 		}
 	}
 }
+
+// Strings are read in words, so the result must not depend on where an escape is, or on what follows the string.
+func TestEscapeAtEveryOffset(t *testing.T) {
+	for _, middle := range []string{"", "é", `\"`, `\\`, `\n`, `\u0000`, `\u001f`} {
+		for n := range 18 * 18 {
+			s := `"` + strings.Repeat("a", n/18) + middle + strings.Repeat(" ", n%18) + `"`
+			for _, want := range []string{s, "[" + s + "]", "{" + s + ":[" + s + `,[],{},-1,"\"\"\"\"\"\"\"\""]}`} {
+				if got := string(mustParse(t, want).AppendJSON(nil)); got != want {
+					t.Fatalf("got %s, want %s", got, want)
+				}
+			}
+		}
+	}
+}

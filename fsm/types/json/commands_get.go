@@ -27,6 +27,8 @@ type getOptions struct {
 	paths  [][]byte
 }
 
+var defaultPaths = [][]byte{legacyRoot}
+
 // parseGet accepts FORMAT in RESP2 too, unlike Redis, because a stored reply must suit both protocols.
 func (c *call) parseGet() (o getOptions, err error) {
 	for rest := c.args[2:]; len(rest) > 0; rest = rest[1:] {
@@ -57,7 +59,7 @@ func (c *call) parseGet() (o getOptions, err error) {
 		o.format = asString
 	}
 	if len(o.paths) == 0 {
-		o.paths = append(o.paths, legacyRoot)
+		o.paths = defaultPaths
 	}
 	return o, nil
 }
@@ -76,6 +78,7 @@ func cmdGet(c *call) error {
 		return c.writeExpanded(root, &o)
 	}
 	p := c.printer(o.space)
+	p.UseBuffer(c.w.Scratch())
 	if len(o.paths) == 1 {
 		err = c.printPath(&p, root, o.paths[0])
 	} else {
