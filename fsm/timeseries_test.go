@@ -229,6 +229,24 @@ func TestWeightedAverageCrossesNaNsOnce(t *testing.T) {
 	}
 }
 
+// The keys of a TS.MADD are prefetched in groups, which may begin or end with any kind of key.
+func TestBatchOfManyKeys(t *testing.T) {
+	r := newRig(t)
+	r.do("TS.CREATE a", "TS.CREATE b", "SET string x", "RPUSH list x")
+	keys := []string{"a", "a", "absent", "b", "string", "list", "b"}
+	call, want := "TS.MADD", 0
+	for i := range 120 {
+		key := keys[i%len(keys)]
+		if call += fmt.Sprintf(" %s %d 1", key, i); len(key) == 1 {
+			want++
+		}
+	}
+	if got := strings.Count(r.do(call), "-ERR"); got != 120-want {
+		t.Errorf("got %d errors, want %d", got, 120-want)
+	}
+	r.want("the last sample", r.do("TS.GET a"), "*2 :119 +1")
+}
+
 func TestEffectsHaveTheTimeOfSamples(t *testing.T) {
 	r := newRig(t)
 	r.m.EnableBacklog(1 << 20)
@@ -239,10 +257,12 @@ func TestEffectsHaveTheTimeOfSamples(t *testing.T) {
 	snap.Release()
 	defer feed.Close()
 	r.do("TS.ADD a * 1", "TS.INCRBY b 2 LABELS x 1", "TS.DECRBY b 1 TIMESTAMP *", "TS.MADD a * 9 absent 1 1 b 5 3", "TS.ADD a * 2")
+	r.do("TS.CREATE c", "TS.MADD b 6 1 c * 4")
 	var got []string
 	for c, err := feed.Next(); c != nil && err == nil; c, err = feed.Next() {
 		got = append(got, string(bytes.Join(c.Args(nil), []byte(" "))))
 	}
-	want := "TS.ADD a NOW 1; TS.INCRBY b 2 TIMESTAMP NOW LABELS x 1; TS.DECRBY b 1 TIMESTAMP NOW; TS.MADD b 5 3"
+	want := "TS.ADD a NOW 1; TS.INCRBY b 2 TIMESTAMP NOW LABELS x 1; TS.DECRBY b 1 TIMESTAMP NOW; TS.MADD b 5 3; " +
+		"TS.CREATE c; TS.MADD b 6 1 c NOW 4"
 	r.want("the effects", strings.Join(got, "; "), strings.ReplaceAll(want, "NOW", fmt.Sprint(r.now)))
 }

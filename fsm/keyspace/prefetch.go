@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"bytes"
+	"iter"
 	"math"
 
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
@@ -174,7 +175,8 @@ func (a *Prefetch) addDeadline(c *call) {
 	}
 }
 
-func (a *Prefetch) warmCollections(s *Space, writer bool) {
+// loadCollections loads the calls' objects, and then the headers of their collections.
+func (a *Prefetch) loadCollections() {
 	calls, sum := a.calls[:a.n], 0
 	for i := range calls {
 		if obj := calls[i].obj; obj != nil {
@@ -187,6 +189,11 @@ func (a *Prefetch) warmCollections(s *Space, writer bool) {
 		}
 	}
 	a.sum += uint64(sum)
+}
+
+func (a *Prefetch) warmCollections(s *Space, writer bool) {
+	a.loadCollections()
+	calls := a.calls[:a.n]
 	for i := range calls {
 		if c := &calls[i]; c.obj != nil {
 			a.addMember(s, c, writer)
@@ -259,6 +266,36 @@ func (v *View) Expect(a *Prefetch, i int) {
 		return
 	}
 	v.expectedKey, v.expectedProbe = a.calls[i].args[1], a.calls[i].key
+}
+
+// Prefetched yields the keys args[1], args[1+step] and so on, of a command on several collections. It loads a few
+// keys and their collections into the CPU cache at a time, and makes each the expected key while it is yielded.
+// The loops of two calls must not nest.
+func (t *Txn) Prefetched(args [][]byte, step int) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		if t.space.prefetch == nil {
+			t.space.prefetch = new(Prefetch)
+		}
+		a := t.space.prefetch
+		defer t.Expect(a, -1)
+		defer a.Drop()
+		for rest := args; len(rest) > 1; a.Drop() {
+			for ; len(rest) > 1 && !a.Full(); rest = rest[min(step, len(rest)):] {
+				a.Add(t.space, t.DB(), rest, InCollection)
+			}
+			a.keys.warm(&a.lines)
+			for i := range a.n {
+				r, _ := a.calls[i].key.Record()
+				a.calls[i].obj = r.Ref
+			}
+			a.loadCollections()
+			for i := range a.n {
+				if t.Expect(a, i); !yield(a.calls[i].args[1]) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func (v *View) place(key []byte) place {

@@ -58,7 +58,9 @@ type Space struct {
 	lastStore Class
 	// scratch holds a copy of a value that moves within a table.
 	scratch []byte
-	drafts  drafts
+	// prefetch is the memory of Txn.Prefetched, or nil before its first call.
+	prefetch *Prefetch
+	drafts   drafts
 	// log and savepoint hold the state for Undo; see undo.go.
 	log       dict.UndoLog
 	savepoint savepoint

@@ -151,12 +151,13 @@ func cmdMAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	if len(args)%3 != 1 {
 		return wrongArity(args)
 	}
-	if err := checkBatch(t, args[1:]); err != nil {
+	if err := checkBatch(t, args); err != nil {
 		return err
 	}
 	var effect command.Args // the accepted samples
+	var now []byte          // what the effect has in place of *
 	if t.Effects() != nil {
-		effect = append(make(command.Args, 0, len(args)), args[0])
+		effect, now = append(make(command.Args, 0, len(args)), args[0]), strconv.AppendInt(nil, t.Wall(), 10)
 	}
 	w.Array(len(args) / 3)
 	for triple := range slices.Chunk(args[1:], 3) {
@@ -167,7 +168,9 @@ func cmdMAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		if reply, failed := errors.AsType[resp.Error](err); failed {
 			w.Error(reply)
 		} else if w.Int(time); effect != nil {
-			effect = append(effect, withTime(t, triple, 1)...)
+			if effect = append(effect, triple...); isNow(triple[1]) {
+				effect[len(effect)-2] = now
+			}
 		}
 	}
 	if effect != nil && t.Effects().Changed() {
@@ -207,11 +210,11 @@ func addExisting(t *keyspace.Txn, triple command.Args) (time int64, err error) {
 }
 
 // checkBatch refuses the samples of a TS.MADD if they could take too long, or add more than the node has memory for.
-func checkBatch(t *keyspace.Txn, triples command.Args) error {
-	v, n := &t.View, len(triples)/3
+func checkBatch(t *keyspace.Txn, args command.Args) error {
+	v, n := &t.View, len(args)/3
 	var worst, growth int64 // if all samples are late
-	for i := 0; i < len(triples); i += 3 {
-		if s := peek(v, triples[i]); s != nil {
+	for key := range t.Prefetched(args, 3) {
+		if s := peek(v, key); s != nil {
 			rules := int64(len(s.rules()))
 			worst += maxChunkSteps + rules*int64((s.count+n)/2+maxChunkSteps)
 			growth += rules * rawSampleSize
@@ -220,7 +223,7 @@ func checkBatch(t *keyspace.Txn, triples command.Args) error {
 	if t.Spend(n * command.LookupSteps); !t.Memory.Reserve(int(growth)) {
 		return resp.ErrWorkingMemory
 	}
-	if exceedsWork(v, worst) && exceedsWork(v, batchSteps(v, triples)) {
+	if exceedsWork(v, worst) && exceedsWork(v, batchSteps(v, args[1:])) {
 		return errWork
 	}
 	return nil
