@@ -62,7 +62,9 @@ func (g *moveGroup) candidates() (victims []evict.Victim) {
 		}
 		c.Sample(0, 50, false, add)
 		c.Sample(0, 50, true, add)
-		c.Soonest(0, 50, add)
+		for key := range c.Soonest(false) {
+			add(key)
+		}
 	})
 	return victims
 }

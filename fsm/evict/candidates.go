@@ -1,6 +1,9 @@
 package evict
 
 import (
+	"iter"
+	"math"
+
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
@@ -39,8 +42,8 @@ func (c *Candidates) candidate(db int, e keyspace.Entry) Candidate {
 	return Candidate{Victim{db, e.Key(), e.Version()}, int64(e.Size()), end, end != 0 && end <= c.now}
 }
 
-// EachDB yields the numbers of the databases that may have keys.
-func (c *Candidates) EachDB(yield func(db int) bool) { c.keys.EachDB(yield) }
+// Census counts the stored keys of all databases. If volatile is set, it counts only keys with a deadline.
+func (c *Candidates) Census(volatile bool) keyspace.Census { return c.keys.Census(volatile) }
 
 // Len returns the number of stored keys in db. If volatile is set, it counts only keys with a
 // deadline.
@@ -69,14 +72,23 @@ func (c *Candidates) Sample(db, n int, volatile bool, fn func(Candidate)) {
 	}
 }
 
-// Soonest calls fn for the keys in db with the earliest deadlines: up to n with a log-time deadline
-// and n with a wall-clock deadline. It includes expired keys.
-func (c *Candidates) Soonest(db, n int, fn func(Candidate)) {
-	c.keys.Soonest(db, n, func(e keyspace.Entry) {
-		if candidate := c.candidate(db, e); (candidate.Expired || e.ExpireAt() != 0) && Allowed(c.shards, e.Key()) {
-			fn(candidate)
+// maxExamined caps the keys that Soonest examines, including those that cannot be evicted.
+const maxExamined = 32 << 10
+
+// Soonest yields the keys of all databases that have a deadline, earliest first. If expired is set, it yields only those
+// that have expired. A key may appear twice.
+func (c *Candidates) Soonest(expired bool) iter.Seq[Candidate] {
+	until := int64(math.MaxInt64)
+	if expired {
+		until = c.now
+	}
+	return func(yield func(Candidate) bool) {
+		for db, e := range c.keys.Soonest(until, maxExamined) {
+			if key := c.candidate(db, e); (key.Expired || e.ExpireAt() != 0) && Allowed(c.shards, e.Key()) && !yield(key) {
+				return
+			}
 		}
-	})
+	}
 }
 
 // Scan calls fn for about n stored keys in db, starting at cursor. It returns the next cursor, or 0

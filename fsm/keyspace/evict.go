@@ -30,7 +30,10 @@ func (t *Txn) Evict(key []byte, version uint64) (existed bool) {
 // Volatile returns the number of keys in db that have their own deadline. It may count hidden keys.
 func (s *Space) Volatile(db int) int {
 	d := s.db(db)
-	return min(d.expiring()-d.fieldsOnly, d.visibleLen())
+	if n := d.expiring() - d.fieldsOnly; n > 0 {
+		return min(n, d.visibleLen())
+	}
+	return 0
 }
 
 // Sample calls fn for up to n consecutive keys in db, starting at a position derived from the
@@ -71,29 +74,6 @@ func (s *Space) RandomVolatile(db int, random uint64) (Entry, bool) {
 		s.Sample(db, random, 1, func(other Entry) { e, ok = other, s.Expiry(other) != 0 })
 	}
 	return e, ok
-}
-
-// maxSkipped caps the hidden keys that Soonest skips in each index.
-const maxSkipped = 16 << 10
-
-// Soonest calls fn for the keys in db that expire soonest: up to n with a log-time deadline and up
-// to n with a wall-clock deadline.
-func (s *Space) Soonest(db, n int, fn func(Entry)) {
-	d := s.db(db)
-	for _, index := range []*deadlineIndex{&d.logDeadlines, &d.wallDeadlines} {
-		left, skipped := n, 0
-		index.Ascend(0, func(_ uint64, r dict.Record) bool {
-			if s.mask.hides(r.Key) {
-				skipped++
-				return skipped < maxSkipped
-			}
-			if e, ok := s.Find(db, r.Key); ok {
-				fn(e)
-			}
-			left--
-			return left > 0
-		})
-	}
 }
 
 // Find returns the entry of a visible key, even if it has expired.

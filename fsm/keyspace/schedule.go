@@ -9,18 +9,23 @@ import (
 )
 
 // A schedule orders the databases beyond the base by their next deadlines, so that a log entry does not visit
-// them all. It only saves time: results are those of a search through every database. Only the writer uses it.
+// them all. It only saves time: results are those of a search through every database. It also counts their keys
+// for Census. Only the writer changes it.
 type schedule struct {
 	// next holds database numbers by the position of their firstToExpire, for each of database.expiryIndexes.
 	next  [expiryIndexes]deadlineIndex
 	slots []scheduleSlot // by database number
 	stale []int          // the databases that may have changed since refresh
 	found []*database    // the last result of firstDue or allDue
+
+	stored, volatile sumTree
 }
 
 type scheduleSlot struct {
 	at    [expiryIndexes]int64 // positions in schedule.next, or 0
 	stale bool
+
+	stored, volatile int // what the schedule's trees hold
 }
 
 // The elements of database.expiryIndexes.
@@ -35,7 +40,7 @@ func (d *database) expiryIndexes() [expiryIndexes]*deadlineIndex {
 	return [...]*deadlineIndex{&d.logDeadlines, &d.wallDeadlines, &d.fieldDeadlines}
 }
 
-// invalidate must be called whenever the deadlines under a database number may change.
+// invalidate must be called whenever the keys under a database number may change.
 func (c *schedule) invalidate(db int) {
 	if db < BaseDatabases {
 		return
@@ -63,7 +68,10 @@ func (c *schedule) refresh(s *Space) {
 				slot.at[i] = int64(at)
 			}
 		}
-		slot.stale = false
+		stored, volatile := s.Stored(db), s.Volatile(db)
+		c.stored.add(db, stored-slot.stored)
+		c.volatile.add(db, volatile-slot.volatile)
+		slot.stored, slot.volatile, slot.stale = stored, volatile, false
 	}
 	c.stale = c.stale[:0]
 }

@@ -28,7 +28,7 @@ func searchAll(s *Space, now int64) (first int64, db int, due []int) {
 func TestScheduleMatchesSearch(t *testing.T) {
 	for seed := range uint64(20) {
 		r, s := rand.New(rand.NewPCG(seed, 1)), newSpace()
-		pick := func() int { return BaseDatabases - 2 + r.IntN(12) }
+		pick := func() int { return BaseDatabases - 2 + r.IntN(4) + 15*r.IntN(4) }
 		for now := int64(10); now < 300; now++ {
 			s.Begin()
 			for range r.IntN(4) {
@@ -69,8 +69,44 @@ func TestScheduleMatchesSearch(t *testing.T) {
 					t.Fatalf("seed %d, time %d: allDue lacks database %d", seed, now, db)
 				}
 			}
+			checkCensus(t, s, false, s.Stored)
+			checkCensus(t, s, true, s.Volatile)
+			checkSoonest(t, s, now+5)
 			s.RemoveDue(now, r.IntN(2))
 		}
+	}
+}
+
+func checkCensus(t *testing.T, s *Space, volatile bool, count func(db int) int) {
+	t.Helper()
+	var got, want []int
+	c := s.Census(volatile)
+	for rank := range c.Len() {
+		got = append(got, c.DB(uint64(rank)))
+	}
+	for db := range s.EachDB {
+		want = append(want, slices.Repeat([]int{db}, count(db))...)
+	}
+	if !slices.Equal(got, want) {
+		t.Fatalf("Census(%v) has keys in the databases %v, want %v", volatile, got, want)
+	}
+}
+
+func checkSoonest(t *testing.T, s *Space, until int64) {
+	t.Helper()
+	var got, want []int64
+	for _, e := range s.Soonest(until, 1000) {
+		got = append(got, s.Expiry(e))
+	}
+	for db := range s.EachDB {
+		s.Scan(db, 0, 1000, func(e Entry) {
+			if at := s.Expiry(e); at != 0 && at <= until {
+				want = append(want, at)
+			}
+		})
+	}
+	if slices.Sort(want); !slices.Equal(got, want) {
+		t.Fatalf("Soonest yields the deadlines %v, want %v", got, want)
 	}
 }
 

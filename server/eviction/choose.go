@@ -2,17 +2,17 @@ package eviction
 
 import (
 	"bytes"
-	"cmp"
-	"slices"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/evict"
+	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
 // selection chooses the keys to evict (the victims) for one log entry.
 type selection struct {
 	*Evictor
 	keys       *evict.Candidates
+	census     keyspace.Census // of the keys that the policy may evict
 	policy     *policy
 	access     *accessTable
 	now        time.Time
@@ -26,7 +26,8 @@ func (s *selection) run() {
 	if due, ok := s.machine.NextDue(); ok && due <= s.machine.Now() {
 		s.chooseByExpiry(true)
 	}
-	switch {
+	switch s.census = s.keys.Census(s.policy.volatile); {
+	case s.census.Len() == 0:
 	case s.policy.ttl:
 		s.chooseByExpiry(false)
 	case s.policy.ranks(), s.policy.lrm:
@@ -52,43 +53,21 @@ func (s *selection) take(c evict.Candidate) {
 // chooseByExpiry chooses keys in expiry order. If expired is set, it takes only keys that have already
 // expired.
 func (s *selection) chooseByExpiry(expired bool) {
-	for n := 16; !s.done() && n < 4*s.maxVictims; n *= 8 {
-		var found []evict.Candidate
-		for db := range s.keys.EachDB {
-			s.keys.Soonest(db, n, func(c evict.Candidate) {
-				if c.Expired || !expired {
-					found = append(found, c)
-				}
-			})
+	for c := range s.keys.Soonest(expired) {
+		if s.done() {
+			return
 		}
-		slices.SortFunc(found, func(a, b evict.Candidate) int { return cmp.Compare(a.Expires, b.Expires) })
-		for _, c := range found[:min(n, len(found))] { // beyond the first n, keys from some database may be missing
-			if s.done() {
-				return
-			}
-			s.take(c)
-		}
-		if len(found) < n {
-			return // no keys left
-		}
+		s.take(c)
 	}
 }
 
-// chooseRandom chooses random keys, round-robin across databases.
+// chooseRandom chooses random keys.
 func (s *selection) chooseRandom() {
 	for misses := 0; !s.done() && misses < maxMisses; {
-		misses++
-		for db := range s.keys.EachDB {
-			if s.done() {
-				return
-			}
-			if s.keys.Len(db, s.policy.volatile) > 0 {
-				before := len(s.victims)
-				s.keys.Sample(db, 1, s.policy.volatile, s.take)
-				if len(s.victims) > before {
-					misses = 0
-				}
-			}
+		before := len(s.victims)
+		s.keys.Sample(s.census.DB(s.keys.Draw()), 1, s.policy.volatile, s.take)
+		if misses++; len(s.victims) > before {
+			misses = 0
 		}
 	}
 }
@@ -105,21 +84,33 @@ const maxSamples = 64
 func (s *selection) chooseLeastUsed() {
 	samples := int(min(s.settings.Samples.Load(), maxSamples))
 	for misses := 0; !s.done() && misses < maxMisses; {
-		for db := range s.keys.EachDB {
-			if s.keys.Len(db, s.policy.volatile) > 0 {
-				s.keys.Sample(db, samples, s.policy.volatile, func(c evict.Candidate) {
-					if !s.chosen[c.Version] {
-						s.pool.offer(c.Victim, s.score(c.Victim))
-					}
-				})
-			}
-		}
+		s.fillPool(samples)
 		if c, ok := s.popBest(); ok {
 			s.take(c)
+			s.lastDB = c.DB
 			misses = 0
 		} else {
 			misses++
 		}
+	}
+}
+
+// fillPool offers about n random keys. Redis samples every database for each victim. Sampling the last victim's database
+// as well has a fixed cost, and also drains a database that has gone idle before it touches the others.
+func (s *selection) fillPool(n int) {
+	seen, sawLast := 0, false
+	offer := func(c evict.Candidate) {
+		if seen++; !s.chosen[c.Version] {
+			s.pool.offer(c.Victim, s.score(c.Victim))
+		}
+	}
+	for tries := 0; seen < n && tries < n; tries++ { // a database may have fewer keys
+		db := s.census.DB(s.keys.Draw())
+		s.keys.Sample(db, n-seen, s.policy.volatile, offer)
+		sawLast = sawLast || db == s.lastDB
+	}
+	if !sawLast {
+		s.keys.Sample(s.lastDB, n, s.policy.volatile, offer)
 	}
 }
 

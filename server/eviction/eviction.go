@@ -14,7 +14,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
-	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/server/settings"
@@ -43,6 +42,7 @@ type Evictor struct {
 	frozenTerm uint64     // the applied term when frozenSize was set
 	growth     forecast
 	pool       pool
+	lastDB     int             // of the last victim from the pool
 	chosen     map[uint64]bool // keys already chosen or protected from eviction, identified by version
 }
 
@@ -106,15 +106,7 @@ func (e *Evictor) CanEvict() bool {
 	if p := e.policy.Load(); !p.volatile || !p.evicts {
 		return p.evicts
 	}
-	found := false
-	e.machine.WithCandidates(func(c *evict.Candidates) {
-		for db := range c.EachDB {
-			if found = c.Len(db, true) > 0; found {
-				return
-			}
-		}
-	})
-	return found
+	return countKeys(e.machine, true) > 0
 }
 
 // excess returns the bytes by which the keyspace exceeds maxmemory or what the members have memory for,

@@ -169,12 +169,12 @@ func (e *Evictor) StatsMemoryPerKey() int64 {
 }
 
 // CountKeys returns the number of keys in all databases. It waits for the entry that is being applied.
-func CountKeys(m *fsm.Machine) int {
-	keys := 0
+func CountKeys(m *fsm.Machine) int { return countKeys(m, false) }
+
+func countKeys(m *fsm.Machine, volatile bool) (keys int) {
 	m.WithCandidates(func(c *evict.Candidates) {
-		for db := range c.EachDB {
-			keys += c.Len(db, false)
-		}
+		census := c.Census(volatile)
+		keys = census.Len()
 	})
 	return keys
 }

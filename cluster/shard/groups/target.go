@@ -179,10 +179,9 @@ func volatileBytes(m *fsm.Machine) (bytes int64) {
 	const samples = 256
 	m.WithCandidates(func(c *evict.Candidates) {
 		c.Draw = rand.Uint64
-		for db := range c.EachDB {
-			if n := int64(c.Len(db, true)); n > 0 {
-				c.Sample(db, samples, true, func(key evict.Candidate) { bytes += key.Size * n })
-			}
+		census := c.Census(true)
+		for i := 0; i < samples && census.Len() > 0; i++ {
+			c.Sample(census.DB(c.Draw()), 1, true, func(key evict.Candidate) { bytes += key.Size * int64(census.Len()) })
 		}
 	})
 	return bytes / samples
