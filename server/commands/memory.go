@@ -3,11 +3,11 @@ package commands
 import (
 	"fmt"
 	"runtime"
-	"runtime/debug"
 	"strings"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/memory/gctune"
 )
 
 func memoryCommands() []command { return []command{declMemory()} }
@@ -191,7 +191,7 @@ func debugHeap(_ caller, _ [][]byte, w *resp.Writer) error {
 }
 
 func cmdMemoryPurge(_ caller, _ [][]byte, w *resp.Writer) error {
-	debug.FreeOSMemory()
+	gctune.Release()
 	w.OK()
 	return nil
 }

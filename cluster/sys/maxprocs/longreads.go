@@ -24,13 +24,12 @@ func NewReadScheduler() *ReadScheduler {
 // BeginLong blocks until a long read may start, and enables all Ps until EndLong.
 func (s *ReadScheduler) BeginLong() {
 	s.running <- struct{}{}
-	governor.holds.Add(1)
-	WillBlock()
+	Hold()
 }
 
 // EndLong ends a long read.
 func (s *ReadScheduler) EndLong() {
-	governor.holds.Add(-1)
+	Release()
 	<-s.running
 }
 

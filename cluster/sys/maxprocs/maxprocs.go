@@ -27,7 +27,7 @@ const (
 var governor struct {
 	single atomic.Bool  // GOMAXPROCS is lowered to 1
 	needed atomic.Bool  // WillBlock was called since the last sample
-	holds  atomic.Int32 // long reads in progress
+	holds  atomic.Int32 // calls of Hold without a Release
 	mu     sync.Mutex   // serializes changes to single
 }
 
@@ -46,6 +46,18 @@ func WillBlock() {
 		runtime.Gosched() // let Govern raise GOMAXPROCS, because doing so may have to wait for a GC
 	}
 }
+
+// Hold enables all Ps until Release, and returns once they are enabled. GOMAXPROCS cannot change during a GC cycle, so
+// that may take until the cycle ends. Long work that began meanwhile would share the only P with the collector and
+// with every request.
+func Hold() {
+	governor.holds.Add(1)
+	WillBlock()
+	setSingleP(false)
+}
+
+// Release undoes one call of Hold.
+func Release() { governor.holds.Add(-1) }
 
 func setSingleP(single bool) {
 	governor.mu.Lock()

@@ -97,6 +97,30 @@ func testGovern(t *testing.T, work ...func()) {
 	}
 }
 
+// A long read that begins during a GC cycle must not run on the only P.
+func TestLongReadWaitsForAllPs(t *testing.T) {
+	type node struct{ next *node }
+	var list *node // slow to mark
+	for range 1 << 20 {
+		list = &node{list}
+	}
+	runtime.SetDefaultGOMAXPROCS()
+	all, s := runtime.GOMAXPROCS(0), NewReadScheduler()
+	governor.needed.Store(false)
+	setSingleP(true)
+	defer setSingleP(false)
+	var collector sync.WaitGroup
+	collector.Go(runtime.GC)
+	runtime.Gosched()
+	s.BeginLong()
+	if got := runtime.GOMAXPROCS(0); got != all {
+		t.Errorf("the read begins with %d processors, want %d", got, all)
+	}
+	s.EndLong()
+	collector.Wait()
+	runtime.KeepAlive(list)
+}
+
 func TestGOMAXPROCSVariableWins(t *testing.T) {
 	t.Setenv("GOMAXPROCS", "2")
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

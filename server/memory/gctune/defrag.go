@@ -3,7 +3,6 @@ package gctune
 import (
 	"context"
 	"hash/maphash"
-	"runtime"
 	"runtime/debug"
 	"time"
 	"unsafe"
@@ -61,7 +60,7 @@ func defragment(ctx context.Context, relocate Relocator, minBytes, divisor int64
 	throttle(ctx, func() bool { return e.budget > 0 && step() })
 	e.reserved = nil
 	Collect()
-	runtime.GC() // lowers the heap goal; see forceGC
+	Collect() // lowers the heap goal; see forceGC
 }
 
 // throttle calls step for a quarter of the time, until it returns false or ctx is done.

@@ -1,12 +1,8 @@
 package gctune
 
 import (
-	"runtime"
-	"runtime/debug"
 	"sync"
 	"time"
-
-	"github.com/raftkv/raftkv/cluster/sys/maxprocs"
 )
 
 // idleReleaser returns the GC headroom to the OS once the node is idle; the runtime would keep it
@@ -34,9 +30,8 @@ const (
 
 func newIdleReleaser(period time.Duration) *idleReleaser {
 	return &idleReleaser{period: period, allocated: allocated, releasable: releasableHeap, free: func() {
-		maxprocs.WillBlock()
-		runtime.GC() // pooled buffers survive one cycle
-		debug.FreeOSMemory()
+		Collect() // pooled buffers survive one cycle
+		Release()
 	}}
 }
 

@@ -152,7 +152,8 @@ func Measure() Heap {
 
 // Collect runs a GC cycle and waits for it.
 func Collect() {
-	maxprocs.WillBlock()
+	maxprocs.Hold() // nothing could enable the other Ps during the cycle
+	defer maxprocs.Release()
 	runtime.GC()
 }
 

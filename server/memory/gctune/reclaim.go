@@ -2,7 +2,6 @@ package gctune
 
 import (
 	"context"
-	"runtime"
 	"runtime/debug"
 	"time"
 
@@ -97,8 +96,8 @@ func isLargeDeletion(peak, data int64) bool { return peak-data >= max(minRemoved
 // data.
 func forceGC(data int64) {
 	debug.SetGCPercent(heapStats{live: uint64(max(data, 0))}.percent())
-	runtime.GC()
-	runtime.GC()
+	Collect()
+	Collect()
 }
 
 func heapObjectBytes() uint64 { return readMetric("/memory/classes/heap/objects:bytes") }

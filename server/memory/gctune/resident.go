@@ -13,6 +13,7 @@ func Resident() int64 {
 
 // Release is like Collect, but also returns the free memory to the OS.
 func Release() {
-	maxprocs.WillBlock()
+	maxprocs.Hold() // the runtime cannot preempt the release
+	defer maxprocs.Release()
 	debug.FreeOSMemory()
 }
