@@ -2,6 +2,8 @@ package groups
 
 import (
 	"fmt"
+	"maps"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // filledSim returns a balanced cluster with about 1 MB of data.
@@ -92,6 +95,28 @@ func TestChangesAreChecked(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Pinning a slot must not visit all keys.
+func TestSurveyVisitsOnlyLeavingSlots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		home := filledSim(t, 2, feature.Newest).groups[0]
+		s, slot := home.state(), shard.All()
+		for i := 0; s.Owners.At(slot.First).Group != s.Self || slot.Len() > 1; i++ {
+			slot.First = resp.Slot(fmt.Append(nil, "key", i))
+			slot.Last = slot.First
+		}
+		plan := s.Plan.Set(shard.Span{Slots: slot, Assignment: shard.Assignment{Group: "g2", Pinned: true}})
+		_, moved := home.Machine.MeasureSlots(slot, math.MaxInt64)
+		want := map[string]int64{"g2": moved, s.Self: home.Machine.Bytes() - moved}
+		if got := home.measure(s, plan); moved == 0 || !maps.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+		// Each slot that is visited allocates.
+		if allocs := testing.AllocsPerRun(1, func() { home.measure(s, plan) }); allocs > 1000 {
+			t.Errorf("%v allocations", allocs)
+		}
+	})
 }
 
 // Whichever step a move has reached, a cancellation undoes no move, and names all that have finished.

@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"math/rand/v2"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
@@ -65,24 +63,30 @@ func (c *Coordinator) handleSurvey(ctx context.Context, h header, plan shard.Tab
 	case !plan.Valid():
 		return survey{}, fmt.Errorf("group %s got an invalid plan", s.Self)
 	}
-	v := survey{Status: s.Status, Version: c.Machine.Version(), Bytes: c.measure(s, plan), Volatile: c.volatileBytes(), Resources: (*resources)(ctx)}
+	v := survey{Status: s.Status, Version: c.Machine.Version(), Bytes: c.measure(s, plan), Volatile: volatileBytes(c.Machine), Resources: (*resources)(ctx)}
 	if bytes := c.Machine.Bytes(); bytes > 0 && v.Version >= feature.ColdValues {
 		v.Spillable = max(1-float64(c.Machine.PinnedBytes())/float64(bytes), 0)
 	}
 	return v, nil
 }
 
-// measure returns survey.Bytes. It visits the slots in a scattered order. After maxMeasureTime, it assumes
-// that the remaining slots are equally large.
+// measure returns survey.Bytes. It visits the slots in a scattered order. After maxMeasureTime, it assumes that the
+// remaining slots are equally large. The slots that stay have the rest of the group's data, so they are visited only if
+// hidden keys make that figure uncertain.
 func (l *local) measure(s *shard.State, plan shard.Table) map[string]int64 {
 	const stride = 10007 // odd, so that it reaches every slot
+	const maxHiddenDivisor = 32
 	bytes, skipped := make(map[string]int64), make(map[string]int64)
 	rest, restSlots, start := l.Machine.OwnBytes(), int64(0), time.Now()
+	certain := !l.Machine.HasGarbage() && l.Machine.Bytes()-rest <= rest/maxHiddenDivisor
 	targets, owners := assignmentsOf(plan), assignmentsOf(s.Owners)
+	staying := int64(0)
 	for i := range resp.Slots {
 		slot := i * stride % resp.Slots
 		switch target := targets[slot]; {
 		case owners[slot] != s.Self:
+		case certain && target == s.Self:
+			staying++
 		case time.Since(start) > maxMeasureTime:
 			skipped[target]++
 			restSlots++
@@ -92,26 +96,13 @@ func (l *local) measure(s *shard.State, plan shard.Table) map[string]int64 {
 			rest -= size
 		}
 	}
+	if staying > 0 {
+		skipped[s.Self], restSlots = staying, restSlots+staying
+	}
 	for target, slots := range skipped {
-		bytes[target] += max(rest, 0) / restSlots * slots
+		bytes[target] += int64(float64(max(rest, 0)) * float64(slots) / float64(restSlots))
 	}
 	return bytes
-}
-
-// volatileBytes estimates the size of the keys with a TTL from a sample.
-func (l *local) volatileBytes() (total int64) {
-	const samples = 512
-	for _, db := range l.Machine.UsedDatabases() {
-		l.Machine.WithCandidates(func(keys *evict.Candidates) {
-			var bytes, seen int64
-			if n := keys.Len(db, true); n > 0 {
-				keys.Draw = rand.Uint64
-				keys.Sample(db, samples, true, func(c evict.Candidate) { bytes, seen = bytes+c.Size, seen+1 })
-				total += bytes / max(seen, 1) * int64(n)
-			}
-		})
-	}
-	return total
 }
 
 // surveyPacked is surveyGroup for a group that accepts packed tables.

@@ -176,7 +176,7 @@ func (t *target) freeBelowLimit(headroom Headroom, forced bool) (free, limit int
 
 // volatileBytes estimates the size of the keys that have a deadline.
 func volatileBytes(m *fsm.Machine) (bytes int64) {
-	const samples = 256
+	const samples = 512
 	m.WithCandidates(func(c *evict.Candidates) {
 		c.Draw = rand.Uint64
 		census := c.Census(true)
