@@ -31,6 +31,9 @@ type Candidate struct {
 	Expired bool
 }
 
+// A Census selects databases in proportion to their keys.
+type Census = keyspace.Census
+
 // NewCandidates returns the candidates in keys at log time now. The caller must keep keys from changing
 // while they are in use.
 func NewCandidates(keys *keyspace.Space, table *dispatch.Table, shards *shard.State, now int64) *Candidates {
@@ -43,7 +46,7 @@ func (c *Candidates) candidate(db int, e keyspace.Entry) Candidate {
 }
 
 // Census counts the stored keys of all databases. If volatile is set, it counts only keys with a deadline.
-func (c *Candidates) Census(volatile bool) keyspace.Census { return c.keys.Census(volatile) }
+func (c *Candidates) Census(volatile bool) Census { return c.keys.Census(volatile) }
 
 // Len returns the number of stored keys in db. If volatile is set, it counts only keys with a
 // deadline.

@@ -72,7 +72,7 @@ func compareNumber(d *database, db int) int { return d.number - db }
 
 // search returns the index of the first database whose number is at least db, and whether it is db.
 func (s *Space) search(db int) (i int, found bool) {
-	if db < BaseDatabases {
+	if db < len(s.dbs) && s.dbs[db].number == db || db < BaseDatabases { // no lower number is unused
 		return db, true
 	}
 	i, found = slices.BinarySearchFunc(s.dbs[BaseDatabases:], db, compareNumber)

@@ -5,14 +5,13 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/evict"
-	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
 // selection chooses the keys to evict (the victims) for one log entry.
 type selection struct {
 	*Evictor
 	keys       *evict.Candidates
-	census     keyspace.Census // of the keys that the policy may evict
+	census     evict.Census // of the keys that the policy may evict
 	policy     *policy
 	access     *accessTable
 	now        time.Time
@@ -104,9 +103,9 @@ func (s *selection) fillPool(n int) {
 			s.pool.offer(c.Victim, s.score(c.Victim))
 		}
 	}
-	for tries := 0; seen < n && tries < n; tries++ { // a database may have fewer keys
+	for tries := 0; seen < n && tries < n; tries++ {
 		db := s.census.DB(s.keys.Draw())
-		s.keys.Sample(db, n-seen, s.policy.volatile, offer)
+		s.keys.Sample(db, min(n-seen, s.keys.Len(db, s.policy.volatile)), s.policy.volatile, offer)
 		sawLast = sawLast || db == s.lastDB
 	}
 	if !sawLast {
