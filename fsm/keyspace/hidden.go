@@ -15,10 +15,9 @@ import (
 // slotMask divides the slots into visible and hidden ones. It is immutable, and nil hides nothing.
 type slotMask struct {
 	held            [resp.Slots / 64]uint64
-	visible, hidden []span // sorted
+	visible, hidden []span // sorted; hidden may omit spans without keys
 	// Each hidden slot is arriving, kept or garbage.
 	arriving span
-	keeps    bool
 	garbage  []span
 }
 
@@ -59,8 +58,21 @@ func newSlotMask(state *shard.State) *slotMask {
 		used = append(used, spanOf(k.Slots))
 	}
 	slices.SortFunc(used, func(a, b span) int { return cmp.Compare(a.from, b.from) })
-	m.garbage, m.keeps = subtractSpans(m.hidden, used), len(state.Kept) > 0
+	m.garbage = subtractSpans(m.hidden, used)
 	return m
+}
+
+// withoutGarbage returns the mask for a Space that stores no garbage. Its counts skip the slots of other groups, which
+// thousands of pinned slots may separate.
+func (m *slotMask) withoutGarbage() *slotMask {
+	if m == nil {
+		return nil
+	}
+	rest := *m
+	if rest.hidden = subtractSpans(m.hidden, m.garbage); len(rest.hidden) == 0 && m.arriving.empty() {
+		return nil
+	}
+	return &rest
 }
 
 // subtractSpans returns what spans covers and gaps does not. Both are sorted by their start, and gaps may overlap.
@@ -137,12 +149,11 @@ func (d *database) visibleLen() int { return d.keys.Len() - d.hiddenLen() }
 // storedRank converts a rank among the visible keys to a rank in the table.
 func (d *database) storedRank(rank int) int {
 	if m := d.space.mask; m != nil {
-		for _, s := range m.visible {
-			n := d.countIn(s)
-			if rank < n {
-				return d.keys.CountRange(0, s.from) + rank
+		for _, s := range m.hidden {
+			if d.keys.CountRange(0, s.from) > rank {
+				break
 			}
-			rank -= n
+			rank += d.countIn(s)
 		}
 	}
 	return rank

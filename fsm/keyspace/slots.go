@@ -13,7 +13,7 @@ import (
 // slotState is what a Space derives from the sharding state.
 type slotState struct {
 	layout *slotMask
-	// mask is layout, or nil if no key can be hidden. That only saves time: results must not depend on it.
+	// mask is layout without the spans that cannot have keys, or nil if none can. That only saves time: results must not depend on it.
 	mask       *slotMask
 	hasGarbage bool // may remain set until the next PurgeGarbage
 	frozen     bool // the outgoing slots accept no writes
@@ -27,9 +27,8 @@ type slotState struct {
 }
 
 func (s *slotState) setGarbage(exists bool) {
-	s.hasGarbage, s.mask = exists, nil
-	if exists || s.layout != nil && (s.layout.keeps || !s.layout.arriving.empty()) {
-		s.mask = s.layout
+	if s.hasGarbage, s.mask = exists, s.layout; !exists {
+		s.mask = s.layout.withoutGarbage()
 	}
 }
 

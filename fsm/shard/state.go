@@ -122,6 +122,23 @@ func (s *State) Holders() Table {
 	return holders
 }
 
+// SameHolders reports whether two states of a group have the same Owners and Holders. It may miss that they do. Most changes
+// to the state leave them alone, and this is much faster than comparing the results of Held.
+func (s *State) SameHolders(other *State) bool {
+	if s == nil || other == nil {
+		return s == other
+	}
+	return s.Self == other.Self && s.given() == other.given() && s.Owners.Equal(other.Owners) && s.Missing.Equal(other.Missing)
+}
+
+// given returns the slots that the outgoing move has given away, or the zero value.
+func (s *State) given() Span {
+	if s.Out == nil || s.Out.Phase != Given {
+		return Span{}
+	}
+	return s.Out.Result()
+}
+
 // WithCommon returns a copy of s with another revision of the common state.
 func (s *State) WithCommon(revision uint64) *State {
 	next := *s

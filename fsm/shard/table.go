@@ -65,6 +65,11 @@ func (t Table) At(slot int) Assignment {
 	return Assignment{}
 }
 
+// Equal reports whether both tables have the same spans. It takes constant time if they share their memory.
+func (t Table) Equal(other Table) bool {
+	return len(t) == len(other) && (len(t) == 0 || &t[0] == &other[0] || slices.Equal(t, other))
+}
+
 // search returns the index of the first span that ends at or after slot.
 func (t Table) search(slot int) int {
 	i, _ := slices.BinarySearchFunc(t, slot, func(s Span, slot int) int { return s.Slots.Last - slot })

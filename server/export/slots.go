@@ -21,7 +21,7 @@ type slotWatcher struct {
 }
 
 func (w *slotWatcher) onShards(before, after *shard.State) {
-	if !slices.Equal(before.Held().Ranges(), after.Held().Ranges()) {
+	if !before.SameHolders(after) && !slices.Equal(before.Held().Ranges(), after.Held().Ranges()) {
 		now := time.Now()
 		w.changed.Store(&now)
 	}

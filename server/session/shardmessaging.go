@@ -59,6 +59,9 @@ func (sh *Shared) notifyOfMoves(before, after *shard.State) {
 		return
 	}
 	stopped := after.Status != shard.Active && (before == nil || before.Status != after.Status)
+	if !stopped && before.SameHolders(after) {
+		return
+	}
 	// Caches are flushed at GIVE, which commits before the new owner's first write. A node that does
 	// not apply it in time fails its staleness check, and flushes them too.
 	if stopped || hasLost(before.Held(), after.Held()) {

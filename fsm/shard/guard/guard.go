@@ -172,5 +172,5 @@ func HasLeft(s *shard.State, key []byte) bool {
 // WakesBlocked reports whether a change to the sharding state may concern blocked clients, because slots
 // have left or arrived.
 func WakesBlocked(before, after *shard.State) bool {
-	return before == nil || after == nil || before.Status != after.Status || !slices.Equal(before.Held(), after.Held())
+	return before == nil || after == nil || before.Status != after.Status || !before.SameHolders(after) && !slices.Equal(before.Held(), after.Held())
 }

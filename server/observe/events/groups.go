@@ -24,6 +24,9 @@ func diffGroups(before, after *shard.State, report func(text string)) {
 	if replanned && before.Status != shard.Waiting { // to a waiting group, every group is new
 		diffDirectory(&before.Directory, &after.Directory, report)
 	}
+	if before.Plan.Equal(after.Plan) && before.Owners.Equal(after.Owners) {
+		return
+	}
 	switch left := misplaced(after); {
 	case left > 0 && replanned && !slices.Equal(before.Plan, after.Plan):
 		report(fmt.Sprintf("rebalancing started, with %d of the slots to move", left))
