@@ -3,6 +3,7 @@ package server
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"fmt"
 	"net"
 	"runtime"
@@ -11,6 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/session"
 	"github.com/raftkv/raftkv/tests/support/cputime"
@@ -37,10 +41,15 @@ type dimension struct {
 	requests []string
 	// divisor scales down the sizes.
 	divisor int
+	// quick is the condition for the quick tier, if not the plain one.
+	quick condition
+	// nightly leaves the dimension out of the quick tier.
+	nightly bool
 }
 
 const (
 	clientListers = "client|list"
+	slotListers   = "cluster|slots cluster|shards cluster|nodes cluster|info cluster|replicas cluster|slaves cluster|count-failure-reports"
 	library       = `FUNCTION LOAD "#!lua name=lib#\nredis.register_function('f#', function() return 1 end)"`
 )
 
@@ -86,10 +95,23 @@ var dimensions = []dimension{
 		requests: []string{`EVAL "return #" 0`, `MULTI; EVAL "return 1" 0; SET s0 v; EXEC`},
 	}, {
 		name: "users", grow: items("ACL SETUSER user# on >secret +ping +@read ~*"), linear: "acl|list acl|users",
-		requests: []string{"AUTH user# secret", "ACL SETUSER user# +set", "INFO"},
+		requests: []string{"AUTH user# secret; RESET", "ACL SETUSER user# +set", "INFO"},
 	}, {
 		name: "databases", grow: items("SELECT #; SET plain v; SET volatile v EX 100000; HSETEX h EX 100000 FIELDS 1 f v"), linear: "info memory|stats",
 		requests: []string{"SET s0 v", "SET s0 v; PING; GET s0", "SELECT #; SET short v PX 1; PING; GET plain"},
+		quick:    fullCache,
+	}, {
+		name: "keys", grow: items("SET key# v; SET volatile# v EX 100000; HSET hash# a 2"), nightly: true, linear: "keys",
+		requests: []string{"INFO", "DBSIZE", "RANDOMKEY", "SCAN 0"},
+	}, {
+		name: "indexes", grow: items("FT.CREATE index# PREFIX 1 own#: SCHEMA a TAG; HSET own#:1 a x; FT.SEARCH index# *"), nightly: true, divisor: 20,
+		requests: []string{"HSET own#:1 a y; FT.SEARCH index# @a:{y}", "SET s0 v EX 100"}, linear: "keys info",
+	}, {
+		name: "groups", grow: addGroups, nightly: true, divisor: 40, linear: slotListers,
+		requests: []string{"INFO", "SET s0 v", "GET s0"},
+	}, {
+		name: "pinned slots", grow: pinSlots, nightly: true, divisor: 10, linear: slotListers + " keys",
+		requests: []string{"INFO", "SET {w} v", "GET {w}", "DBSIZE", "RANDOMKEY", "SCAN 0"},
 	},
 }
 
@@ -109,36 +131,47 @@ const unswept = "flushall flushdb swapdb function|flush function|restore script|
 
 func TestCommandsIgnoreWhatTheyDoNotUse(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // idle processors spin
-	for j, d := range dimensions {
-		t.Run(d.name, func(t *testing.T) {
-			n := tier.Size(120, 1000) / max(d.divisor, 1)
-			small, large := d.newServer(t, n), d.newServer(t, 10*n)
-			for _, request := range d.requests {
-				const times = 20
-				a, b := compareCosts(t, request, 2, repeater(small, request, n, times), repeater(large, request, 10*n, times))
-				t.Logf("%s: %v with %d, %v with %d", request, a/times, n, b/times, 10*n)
-			}
-			for i, c := range sweptCommands(small) {
-				sampled := (i+j)%tier.Size(len(dimensions), 1) == 0 // the quick tier has one dimension for each command
-				if d.only == "" && !sampled || d.only != "" && c.Group != d.only || listed(d.linear, c) {
-					continue
-				}
-				g := gen.New(uint64(i), []spec.Command{*c}, func(_, token string) bool { return !slices.Contains(d.without, token) })
-				var request []byte
-				for range tier.Size(3, 20) {
-					_, args := g.Command()
-					request = append(request, withoutWaiting(c, args)...)
-				}
-				compareCosts(t, c.FullName(), 2, sender(small, sampleData, request), sender(large, sampleData, request))
-			}
-		})
+	swept := slices.DeleteFunc(slices.Clone(dimensions), func(d dimension) bool { return tier.Size(d.nightly, false) })
+	for j, d := range swept {
+		for _, c := range tier.Size([]condition{d.quick}, conditions) {
+			// The quick tier has one dimension for each command.
+			sampled := func(i int) bool { return (i+j)%tier.Size(len(swept), 1) == 0 }
+			t.Run(d.name+"/"+cmp.Or(c.name, plain.name), func(t *testing.T) { d.sweep(t, &c, sampled) })
+		}
 	}
 }
 
-func (d *dimension) newServer(t *testing.T, n int) *testServer {
-	s := newConfiguredServer(t, &Startup{}, func(o *Options) { o.Settings.Databases.Store(int64(n)) })
+// sweep compares the dimension's requests, and the sampled commands, at two sizes.
+func (d *dimension) sweep(t *testing.T, under *condition, sampled func(command int) bool) {
+	n := tier.Size(120, 1000) / max(d.divisor, 1)
+	small, large := d.newServer(t, under, n), d.newServer(t, under, 10*n)
+	for _, request := range d.requests {
+		const times = 20
+		a, b := compareCosts(t, request, 2, repeater(small, under.work, request, n, times), repeater(large, under.work, request, 10*n, times))
+		t.Logf("%s: %v with %d, %v with %d", request, a/times, n, b/times, 10*n)
+	}
+	for i, c := range sweptCommands(small) {
+		if d.only == "" && !sampled(i) || d.only != "" && c.Group != d.only || listed(d.linear+" "+under.linear, c) {
+			continue
+		}
+		g := gen.New(uint64(i), []spec.Command{*c}, func(_, token string) bool { return !slices.Contains(d.without, token) })
+		var request []byte
+		for range tier.Size(3, 20) {
+			_, args := g.Command()
+			request = append(request, withoutWaiting(c, args)...)
+		}
+		compareCosts(t, c.FullName(), 2, sender(small, under.work, sampleData, request), sender(large, under.work, sampleData, request))
+	}
+}
+
+func (d *dimension) newServer(t *testing.T, under *condition, n int) *testServer {
+	s := newConfiguredServer(t, &Startup{})
+	s.commit(system.ClusterInit("test"), system.ClusterVersion(feature.Newest),
+		system.SettingsSet(system.Value{Name: system.Databases, N: int64(max(n, keyspace.BaseDatabases))}))
 	items("XADD x0 1 f v; XGROUP CREATE x0 g1 0")(s, 1)
-	d.grow(s, n)
+	if d.grow(s, n); under.enter != nil {
+		under.enter(s)
+	}
 	return s
 }
 
@@ -166,7 +199,7 @@ func TestCommandsAreLinearInTheirArguments(t *testing.T) {
 		}
 		narrow, wide := widen(c, n), widen(c, 10*n)
 		if len(wide) > len(narrow) && !listed(quadratic, c) {
-			compareCosts(t, c.FullName(), 25, sender(s, nil, withoutWaiting(c, narrow)), sender(s, nil, withoutWaiting(c, wide)))
+			compareCosts(t, c.FullName(), 25, sender(s, plain.work, nil, withoutWaiting(c, narrow)), sender(s, plain.work, nil, withoutWaiting(c, wide)))
 		}
 	}
 }
@@ -192,7 +225,7 @@ func TestPatternCountIgnoresThePatternsOfAllNodes(t *testing.T) {
 		for _, s := range m.servers {
 			s.wantNoError(s.exchange(s.dialPipe().conn, slices.Concat(repeatBraces("PSUBSCRIBE {p#}", n), expand("PING "+endMarker, 0))))
 		}
-		return repeater(m.servers[0], "PUBSUB NUMPAT", n, 5)
+		return repeater(m.servers[0], plain.work, "PUBSUB NUMPAT", n, 5)
 	}
 	compareCosts(t, "PUBSUB NUMPAT", 2, measure(500), measure(5000))
 }
@@ -203,7 +236,10 @@ func compareCosts(t *testing.T, what string, factor time.Duration, small, large 
 	t.Helper()
 	const attempts, slack = 12, 100 * time.Microsecond
 	a, b = small(), large()
-	for range attempts {
+	for i := range attempts {
+		if i == attempts/2 {
+			runtime.GC() // with thousands of clients, one cycle can outlast all attempts
+		}
 		if a, b = min(a, small()), min(b, large()); b <= factor*a+slack {
 			return a, b
 		}
@@ -212,19 +248,20 @@ func compareCosts(t *testing.T, what string, factor time.Duration, small, large 
 	return a, b
 }
 
-// sender returns a function that sends setup, and measures request.
-func sender(s *testServer, setup, request []byte) func() time.Duration {
+// sender returns a function that sends setup, and measures a condition's work followed by request.
+func sender(s *testServer, work string, setup, request []byte) func() time.Duration {
 	return func() time.Duration {
 		if setup != nil {
 			s.pipeline(setup)
 		}
-		return cputime.Of(func() { s.pipeline(request) })
+		all := slices.Concat(nextWork(work), request)
+		return cputime.Of(func() { s.pipeline(all) })
 	}
 }
 
 // repeater returns a function that measures a request for the next few of n items. It first calls all
 // functions, which loads their libraries.
-func repeater(s *testServer, request string, n, times int) func() time.Duration {
+func repeater(s *testServer, work, request string, n, times int) func() time.Duration {
 	if request == scrape {
 		return func() time.Duration {
 			return cputime.Of(func() {
@@ -243,6 +280,7 @@ func repeater(s *testServer, request string, n, times int) func() time.Duration 
 		s.pipeline(expand("INFO", 0)) // the first report measures all new clients
 		var all []byte
 		for range times {
+			all = append(all, nextWork(work)...)
 			all, next = append(all, expand(request+"; PING", next%n)...), next+1 // PING ends a batch
 		}
 		return cputime.Of(func() { s.wantNoError(s.pipeline(all)) })

@@ -43,10 +43,10 @@ func newSourceGroup(t *testing.T, wait time.Duration) *sourceGroup {
 	return s
 }
 
-func (s *sourceGroup) commit(cmds ...entry.Command) {
+func (s *testServer) commit(cmds ...entry.Command) {
 	for _, c := range cmds {
 		if reply, err := pipeline.SubmitSystem(racingLog{fake: s.fake}, c); string(reply) != "+OK\r\n" {
-			s.t.Errorf("%q: got %q, %v", c.Args, reply, err)
+			s.t.Errorf("%.200q: got %q, %v", c.Args, reply, err)
 		}
 	}
 }
