@@ -3,15 +3,16 @@ package keyspace
 // A Census counts the keys of all databases, so that a caller can pick among them without visiting each database. It is
 // valid until the Space changes.
 type Census struct {
-	base  [BaseDatabases]int
-	extra sumTree
-	total int
+	base    [BaseDatabases]int
+	extra   sumTree
+	numbers []int // of the databases in extra
+	total   int
 }
 
 // Census counts what Volatile returns if volatile is set, and otherwise what Stored returns. Beyond the base databases,
 // it has the counts at the writer's last call of NextDue.
 func (s *Space) Census(volatile bool) Census {
-	c, count := Census{extra: s.schedule.stored}, s.Stored
+	c, count := Census{extra: s.schedule.stored, numbers: s.schedule.numbers}, s.Stored
 	if volatile {
 		c.extra, count = s.schedule.volatile, s.Volatile
 	}
@@ -34,10 +35,10 @@ func (c *Census) DB(random uint64) int {
 			return db
 		}
 	}
-	return c.extra.find(rank)
+	return c.numbers[c.extra.find(rank)]
 }
 
-// sumTree is a Fenwick tree of counts by database number. Its length is 0 or a power of two.
+// sumTree is a Fenwick tree of counts. Its length is 0 or a power of two.
 type sumTree []int
 
 func (t sumTree) total() int {
@@ -47,24 +48,24 @@ func (t sumTree) total() int {
 	return t[len(t)-1]
 }
 
-func (t *sumTree) add(db, n int) {
-	for db >= len(*t) {
+func (t *sumTree) add(at, n int) {
+	for at >= len(*t) {
 		grown := make(sumTree, max(2*len(*t), 1))
 		copy(grown, *t)
 		grown[len(grown)-1] = t.total()
 		*t = grown
 	}
-	for i := db; n != 0 && i < len(*t); i |= i + 1 {
+	for i := at; n != 0 && i < len(*t); i |= i + 1 {
 		(*t)[i] += n
 	}
 }
 
-// find returns the first database at which the sum of the counts exceeds rank.
-func (t sumTree) find(rank int) (db int) {
+// find returns the first index at which the sum of the counts exceeds rank.
+func (t sumTree) find(rank int) (at int) {
 	for step := len(t) / 2; step > 0; step /= 2 {
-		if n := t[db+step-1]; n <= rank {
-			db, rank = db+step, rank-n
+		if n := t[at+step-1]; n <= rank {
+			at, rank = at+step, rank-n
 		}
 	}
-	return db
+	return at
 }

@@ -14,17 +14,19 @@ import (
 type schedule struct {
 	// next holds database numbers by the position of their firstToExpire, for each of database.expiryIndexes.
 	next  [expiryIndexes]deadlineIndex
-	slots []scheduleSlot // by database number
-	stale []int          // the databases that may have changed since refresh
-	found []*database    // the last result of firstDue or allDue
+	slots []*scheduleSlot // by database number; nil until its first use
+	stale []int           // the databases that may have changed since refresh
+	found []*database     // the last result of firstDue or allDue
 
-	stored, volatile sumTree
+	numbers          []int   // of the databases that have a slot, in the order of their first use
+	stored, volatile sumTree // their keys, in the same order
 }
 
 type scheduleSlot struct {
 	at    [expiryIndexes]int64 // positions in schedule.next, or 0
 	stale bool
 
+	index            int // in schedule.numbers
 	stored, volatile int // what the schedule's trees hold
 }
 
@@ -51,9 +53,12 @@ func (c *schedule) invalidate(db int) {
 		}
 	}
 	if db >= len(c.slots) {
-		c.slots = append(c.slots, make([]scheduleSlot, db+1-len(c.slots))...)
+		c.slots = append(c.slots, make([]*scheduleSlot, db+1-len(c.slots))...)
 	}
-	if slot := &c.slots[db]; !slot.stale {
+	if c.slots[db] == nil {
+		c.slots[db], c.numbers = &scheduleSlot{index: len(c.numbers)}, append(c.numbers, db)
+	}
+	if slot := c.slots[db]; !slot.stale {
 		slot.stale, c.stale = true, append(c.stale, db)
 	}
 }
@@ -61,7 +66,7 @@ func (c *schedule) invalidate(db int) {
 // refresh brings the schedule of s up to date. It must not be called between Begin and Undo.
 func (c *schedule) refresh(s *Space) {
 	for _, db := range c.stale {
-		d, slot := s.db(db), &c.slots[db]
+		d, slot := s.db(db), c.slots[db]
 		for i, index := range d.expiryIndexes() {
 			if at, _, _ := d.firstToExpire(index); int64(at) != slot.at[i] {
 				c.next[i].move(binary.BigEndian.AppendUint32(nil, uint32(db)), slot.at[i], int64(at))
@@ -69,8 +74,8 @@ func (c *schedule) refresh(s *Space) {
 			}
 		}
 		stored, volatile := s.Stored(db), s.Volatile(db)
-		c.stored.add(db, stored-slot.stored)
-		c.volatile.add(db, volatile-slot.volatile)
+		c.stored.add(slot.index, stored-slot.stored)
+		c.volatile.add(slot.index, volatile-slot.volatile)
 		slot.stored, slot.volatile, slot.stale = stored, volatile, false
 	}
 	c.stale = c.stale[:0]

@@ -87,7 +87,7 @@ func checkCensus(t *testing.T, s *Space, volatile bool, count func(db int) int) 
 	for db := range s.EachDB {
 		want = append(want, slices.Repeat([]int{db}, count(db))...)
 	}
-	if !slices.Equal(got, want) {
+	if slices.Sort(got); !slices.Equal(got, want) {
 		t.Fatalf("Census(%v) has keys in the databases %v, want %v", volatile, got, want)
 	}
 }
