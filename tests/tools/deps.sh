@@ -95,7 +95,7 @@ integration() {
 	unpack debian-redis redis-server etc/redis/redis.conf
 	unpack prometheus prometheus usr/bin/promtool
 	redis
-	debian age curl e2fsprogs gcc iproute2 libc6-dev openssl strace util-linux
+	debian age curl e2fsprogs gcc iproute2 libc6-dev openssl strace util-linux valgrind
 	# The versions that data is imported from and exported to.
 	servers redis-server=6.2.6 redis-server=7.2.11 redis-server=7.4.7 redis-server=8.8.0 valkey-server=9.1.0
 	# Frameworks, for tests/programs.
@@ -132,7 +132,7 @@ integration) integration ;;
 nightly)
 	integration
 	packaging
-	debian g++ libhnswlib-dev valgrind
+	debian g++ libhnswlib-dev linux-perf
 	servers kvrocks=2.14.0
 	# A real S3 server, for tests/harness/s3.
 	conda seaweedfs seaweedfs=4.18
@@ -140,7 +140,7 @@ nightly)
 bench)
 	redis
 	servers redis-server=8.8.0 valkey-server=9.1.0 kvrocks=2.14.0
-	debian g++ libhnswlib-dev libyaml-0-2 valgrind
+	debian g++ libhnswlib-dev libyaml-0-2 linux-perf valgrind
 	unpack etcd etcd-server usr/bin/etcd
 	unpack twemproxy nutcracker usr/sbin/nutcracker
 	;;

@@ -55,6 +55,7 @@ type part struct {
 var parts = []part{
 	{"throughput", "requests per second, compared with Redis, Redis with replicas and etcd", (*runner).throughput},
 	{"requests", "CPU per request, compared with Redis and a bare redcon server", (*runner).requests},
+	{"serial", "the leader's work that cannot run in parallel, compared with Redis 8.8's main thread", (*runner).serial},
 	{"deployed", "CPU per request without io_uring, also with TLS and at a follower, compared with Redis 8.8", (*runner).deployed},
 	{"connections", "resident memory per idle and per blocked client", (*runner).connections},
 	{"bulk", "load, restart, stalls, memory and disk use of a large data set", (*runner).bulk},
@@ -95,7 +96,7 @@ type runner struct {
 // Default numbers of rounds.
 const (
 	defaultRounds = 3
-	defaultTurns  = 7 // for the parts "throughput", "requests", "deployed", "bulk", "import", "distance" and "search"
+	defaultTurns  = 7 // for the parts "throughput", "requests", "serial", "deployed", "bulk", "import", "distance" and "search"
 )
 
 // Run runs the selected parts. A failed part is recorded in the results and does not stop the

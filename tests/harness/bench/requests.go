@@ -40,7 +40,11 @@ func (r *runner) requests(ctx context.Context) error {
 		follower := Comparison{Table: "CPU per request in µs, follower", What: l.String(), Mean: true}
 		st.interleave(ctx, l.String(), able(all, l.shape), func(c contender, round int) error {
 			return st.turn(ctx, c, func() error {
-				costs, err := st.requestCosts(ctx, c.Server, l.shape, round)
+				closed, err := st.prepare(ctx, c.Server, l.shape, round)
+				if err != nil {
+					return err
+				}
+				costs, err := chargeLoad(ctx, c.Server, closed, st.duration)
 				if err != nil {
 					return err
 				}
@@ -55,9 +59,9 @@ func (r *runner) requests(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// requestCosts prepares a shape's data and returns the result of chargeLoad. As in redis-benchmark,
-// the commands of collections use one key.
-func (st *rotation) requestCosts(ctx context.Context, s peers.Server, of shape, round int) (costs []float64, err error) {
+// prepare stores a shape's data and returns its load. As in redis-benchmark, the commands of
+// collections use one key.
+func (st *rotation) prepare(ctx context.Context, s peers.Server, of shape, round int) (closed load.Closed, err error) {
 	closed, value := of.closed(st.Scale.keyspace(of)), strings.Repeat("v", of.size)
 	switch of.command {
 	case "HSET":
@@ -69,10 +73,7 @@ func (st *rotation) requestCosts(ctx context.Context, s peers.Server, of shape, 
 		closed.Command = []string{"LPUSH", "list", value}
 		err = feed(ctx, s, slices.Values([][]string{{"DEL", "list"}}))
 	}
-	if err != nil {
-		return nil, err
-	}
-	return chargeLoad(ctx, s, closed, st.duration)
+	return closed, err
 }
 
 // feed sends commands to a server, and waits for the persistence work that they cause.
@@ -90,22 +91,12 @@ func feed(ctx context.Context, s peers.Server, commands iter.Seq[[]string]) erro
 // chargeLoad runs a load, and returns each process's CPU time per request in µs, leader first. That
 // includes the snapshot or rewrite that the load leaves running.
 func chargeLoad(ctx context.Context, s peers.Server, closed load.Closed, duration time.Duration) (costs []float64, err error) {
-	pids, err := leaderFirst(ctx, s)
-	if err != nil {
-		return nil, err
-	}
-	if closed.Addr, err = s.Addr(ctx); err != nil {
-		return nil, err
-	}
-	loop, err := closed.Connect(ctx)
+	pids, loop, err := warmUp(ctx, s, closed, duration)
 	if err != nil {
 		return nil, err
 	}
 	defer loop.Close()
-	out, err := loop.Run(ctx, duration/10) // warms up the connections
-	if err != nil {
-		return nil, err
-	}
+	var out *load.Outcome
 	used, err := usedBy(pids, func() (err error) {
 		if out, err = loop.Run(ctx, duration); err != nil {
 			return err
@@ -116,4 +107,22 @@ func chargeLoad(ctx context.Context, s peers.Server, closed load.Closed, duratio
 		costs = append(costs, microseconds(u.CPU+u.Children)/float64(out.Requests))
 	}
 	return costs, err
+}
+
+// warmUp connects a load that will run for duration, and runs it briefly. pids starts with the leader.
+func warmUp(ctx context.Context, s peers.Server, closed load.Closed, duration time.Duration) (pids []int, loop *load.Loop, err error) {
+	if pids, err = leaderFirst(ctx, s); err != nil {
+		return nil, nil, err
+	}
+	if closed.Addr, err = s.Addr(ctx); err != nil {
+		return nil, nil, err
+	}
+	if loop, err = closed.Connect(ctx); err != nil {
+		return nil, nil, err
+	}
+	if _, err = loop.Run(ctx, duration/10); err != nil {
+		loop.Close()
+		return nil, nil, err
+	}
+	return pids, loop, nil
 }

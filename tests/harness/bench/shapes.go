@@ -15,7 +15,7 @@ import (
 // Scale sets the sizes and durations of a run.
 type Scale struct {
 	Long    time.Duration // duration of one measurement
-	Turn    time.Duration // the same for the parts "throughput" and "documents", which have many more
+	Turn    time.Duration // the same for the parts "throughput", "serial" and "documents", which have many more
 	Brief   time.Duration // the same for the parts "requests" and "deployed", which have the most
 	Bulk    int           // keys of the "bulk" part
 	Huge    int           // bytes of its single large value

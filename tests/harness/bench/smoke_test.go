@@ -47,7 +47,7 @@ func disk(t *testing.T) string {
 
 // TestSmoke runs all parts with minimal load, against everything but etcd.
 func TestSmoke(t *testing.T) {
-	for _, program := range []string{"redis-server", "redis-benchmark", peers.Redis8, peers.Valkey9, peers.Kvrocks} {
+	for _, program := range []string{"redis-server", "redis-benchmark", "perf", peers.Redis8, peers.Valkey9, peers.Kvrocks} {
 		if _, err := peers.Find(program); err != nil {
 			t.Fatalf("%v: run make deps", err)
 		}
@@ -83,6 +83,7 @@ func TestSmoke(t *testing.T) {
 // comparisonTables has a phrase from the title of each kind of table.
 var comparisonTables = []string{
 	"CPU per request in µs, leader", "CPU per request in µs, follower", "Requests per second, three nodes",
+	"the slowest stage", "the critical path", "each stage", "relative to the model",
 	"Resident bytes per client", "Seconds from a cold start", "p99.9 in ms", "Resident memory in MiB", "Failover", "with disks of",
 	"CPU per request of the busiest node", "Large data", "Resident memory at rest", "A round trip of",
 	"JSON and Bloom filters: requests per second", "JSON and Bloom filters: resident memory",

@@ -21,6 +21,7 @@ var sources = map[string]struct {
 	"redis-benchmark": {[]string{"redis-benchmark"}, "redis-tools", "--version"},
 	"etcd":            {[]string{"etcd"}, "etcd-server", "--version"},
 	"nutcracker":      {[]string{"nutcracker"}, "nutcracker", "--version"},
+	"perf":            {[]string{"perf"}, "linux-perf", "--version"},
 	"valgrind":        {[]string{"valgrind"}, "valgrind", "--version"},
 }
 

@@ -60,6 +60,15 @@ func cpuClock(pid int) (time.Duration, error) {
 	return time.Duration(t.Nano()), nil
 }
 
+// MainThreadCPU returns the CPU time of the thread that a process started with.
+func MainThreadCPU(pid int) (cpu time.Duration, err error) {
+	stat, err := procFile(pid, "schedstat")
+	if err == nil {
+		_, err = fmt.Sscan(stat, &cpu)
+	}
+	return cpu, err
+}
+
 // childrenTime returns the sum of cutime and cstime in the text of /proc/PID/stat.
 func childrenTime(stat string) (time.Duration, error) {
 	const cutime, tick = 13, 10 * time.Millisecond // counted from the field after the name; USER_HZ is 100

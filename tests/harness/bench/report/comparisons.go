@@ -17,7 +17,7 @@ var names = map[string]string{
 }
 
 const legend = "Medians of the rounds, except for CPU per request, which is a mean; in parentheses, the lowest and the highest round. " +
-	"A ratio is RaftKV's figure relative to the column before it. Goals marked × are ratios to Redis 7.0, or to Kvrocks where it has a column."
+	"A ratio is RaftKV's figure relative to the column before it. Goals marked × are ratios to Redis 7.0, or to the only other system in a table."
 
 // tables groups the comparisons by their titles.
 func tables(res *bench.Results) (all []*table) {
