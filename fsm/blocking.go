@@ -36,7 +36,7 @@ func (m *Machine) waitFor(s *published, args [][]byte) (w Wait, waits bool) {
 func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bool)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := m.status.current
+	s := m.status.load()
 	w, waits := m.waitFor(s, p.Commands[0].Args)
 	if !waits || !m.keys.HasDB(p.DB) {
 		begin(nil, true)
@@ -54,7 +54,7 @@ func (m *Machine) Await(p *entry.Proposal, now int64, begin func(w *Wait, run bo
 func (m *Machine) HasWrongType(p *entry.Proposal) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := m.status.current
+	s := m.status.load()
 	w, waits := m.waitFor(s, p.Commands[0].Args)
 	return waits && m.keys.HasDB(p.DB) && w.WrongType(m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}))
 }
@@ -64,7 +64,7 @@ func (m *Machine) HasWrongType(p *entry.Proposal) bool {
 func (m *Machine) MissedRun(p *entry.Proposal, began int64) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := m.status.current
+	s := m.status.load()
 	w, waits := m.waitFor(s, p.Commands[0].Args)
 	return waits && w.Reader != nil && keyspace.IsDBNumber(p.DB) && w.Reader.Stale(w, m.keys.View(p.DB, keyspace.Instant{Logged: s.now, Now: s.now}), began)
 }
@@ -74,9 +74,9 @@ func (m *Machine) MissedRun(p *entry.Proposal, began int64) bool {
 func (m *Machine) Serving(now int64, fn func(serves func(db int, w *Wait, i int) int)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	at := keyspace.Instant{Logged: m.status.current.now, Now: max(now, m.status.current.now)}
+	at := keyspace.Instant{Logged: m.status.load().now, Now: max(now, m.status.load().now)}
 	fn(func(db int, w *Wait, i int) int {
-		if guard.HasLeft(m.status.current.system.Shards(), w.Keys[i]) { // every client gets a reply
+		if guard.HasLeft(m.status.load().system.Shards(), w.Keys[i]) { // every client gets a reply
 			return math.MaxInt
 		}
 		return w.Serves(m.keys.View(db, at), i)

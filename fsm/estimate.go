@@ -79,7 +79,7 @@ func (m *Machine) warmCommand(db int, args [][]byte) {
 
 // view returns a view of db at log time. The caller must hold mu.
 func (m *Machine) view(db int) *keyspace.View {
-	s := m.status.current
+	s := m.status.load()
 	v := m.keys.View(db, keyspace.Instant{Logged: s.now, Now: s.now})
 	v.ClusterVersion = s.system.Effective()
 	return v

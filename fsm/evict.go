@@ -9,7 +9,7 @@ import (
 func (m *Machine) WithCandidates(fn func(*evict.Candidates)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := m.status.current
+	s := m.status.load()
 	fn(evict.NewCandidates(m.keys, m.commands, s.system.Shards(), s.now))
 }
 

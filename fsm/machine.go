@@ -91,7 +91,7 @@ func NewWith(t *datatype.Table) *Machine { return newMachine(t, newTable(t)) }
 func newMachine(t *datatype.Table, commands *dispatch.Table) *Machine {
 	m := &Machine{types: t, commands: commands, keys: keyspace.New(t.Storage(), [16]byte{}), replies: new(replycache.Store), cache: new(memo.Cache)}
 	m.mu.Init()
-	m.status.current = new(published)
+	m.status.current.Store(new(published))
 	m.nextSeed = m.status.nextSeed
 	m.pressure.Reads, m.memory.Relieve = &m.mu, m.pressure.Relieve
 	m.scripts.Cache = new(script.Cache)
@@ -153,12 +153,9 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 	if m.spiller != nil {
 		m.spiller.Publish(m.keys)
 	}
-	old, oldCatalog := m.status.current.system, m.status.current.catalog
-	m.status.mu.Lock()
-	m.status.current = next
-	m.status.mu.Unlock()
-	m.observers.SystemChanged(old, state, settingsDiffer(state, old))
-	if next.catalog != oldCatalog && m.observers.OnCatalog != nil {
+	old := m.status.current.Swap(next)
+	m.observers.SystemChanged(old.system, state, settingsDiffer(state, old.system))
+	if next.catalog != old.catalog && m.observers.OnCatalog != nil {
 		m.observers.OnCatalog()
 	}
 	m.changes.Commit(at.Index) // last, so that feed readers are checked against this entry's ACL
@@ -174,7 +171,7 @@ func (m *Machine) Versions(db int, keys [][]byte) []uint64 {
 	versions := make([]uint64, len(keys))
 	for i, key := range keys {
 		if m.keys.HasDB(db) {
-			versions[i] = guard.WatchVersion(m.keys, m.status.current.system.Shards(), &entry.Watch{DB: db, Key: key}, now)
+			versions[i] = guard.WatchVersion(m.keys, m.status.load().system.Shards(), &entry.Watch{DB: db, Key: key}, now)
 		}
 	}
 	return versions

@@ -147,7 +147,7 @@ func (m *Machine) SuppressReplay(isReplay func(index uint64) bool) {
 func (m *Machine) NotifyClasses() Class {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	return m.observers.Classes(m.status.current.system)
+	return m.observers.Classes(m.status.load().system)
 }
 
 // OnSignals registers w to receive signals.
@@ -171,17 +171,13 @@ func (m *Machine) EnableBacklog(size int64) {
 		j, log = backlog.New(size, applied, new(sync.Mutex), new(sync.Mutex))
 		m.changes = changes.NewWriter(log)
 	}
-	m.status.mu.Lock()
-	m.status.backlog = j
-	m.status.mu.Unlock()
+	m.status.backlog.Store(j)
 }
 
 // Backlog returns the replication backlog, or nil if it is disabled. Restoring a snapshot does not
 // replace it. Backlog never waits for Apply.
 func (m *Machine) Backlog() *backlog.Backlog {
-	m.status.mu.Lock()
-	defer m.status.mu.Unlock()
-	return m.status.backlog
+	return m.status.backlog.Load()
 }
 
 // Follow returns a snapshot of the current state and a reader of all later changes. Applying the

@@ -17,7 +17,7 @@ func (m *Machine) IsDuplicate(user string, db int, args [][]byte) bool {
 	}
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := m.status.current
+	s := m.status.load()
 	call := once.Call{Store: m.replies, System: s.system, Table: m.commands, Now: s.now, Owner: once.Owner([]byte(user), s.system), DB: db, Args: args}
 	return call.IsDuplicate()
 }

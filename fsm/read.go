@@ -81,7 +81,7 @@ type readState struct {
 
 // readState returns the current readState. The caller must hold mu.
 func (m *Machine) readState() readState {
-	s := m.status.current
+	s := m.status.load()
 	return readState{s, m.cache, m.access, m.observers.OnNotify, m.observers.Classes(s.system)}
 }
 

@@ -179,7 +179,7 @@ func TestOvertakenRandomReads(t *testing.T) {
 			}
 			var replies [2]string
 			for i, entries := range []int{0, 8} {
-				r.m.status.seeds = 0
+				r.m.status.seeds.Store(0)
 				resume, wait := r.pausedCommands(0, reads)
 				apply(entries)
 				resume()

@@ -97,7 +97,7 @@ func (m *Machine) ExportReplies(r shard.Range) shard.Stream {
 	return replycache.NewSender(func(fn func(*replycache.Store, int64)) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		fn(m.replies, m.status.current.now)
+		fn(m.replies, m.status.load().now)
 	}, sel)
 }
 
@@ -105,14 +105,14 @@ func (m *Machine) ExportReplies(r shard.Range) shard.Stream {
 func (m *Machine) ReadSessions(fn func(s *replycache.Store, now int64)) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	fn(m.replies, m.status.current.now)
+	fn(m.replies, m.status.load().now)
 }
 
 // Common returns the state that this group has in common with the other groups.
 func (m *Machine) Common() *global.State {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	s := &global.State{Term: m.status.current.at.Term, System: m.status.current.system, Libraries: m.scripts.Cache.Libraries, Catalog: m.keys.Catalog()}
+	s := &global.State{Term: m.status.load().at.Term, System: m.status.load().system, Libraries: m.scripts.Cache.Libraries, Catalog: m.keys.Catalog()}
 	m.scripts.Cache.Each(func(sc *script.Script) {
 		if sc.Loaded {
 			s.Scripts = append(s.Scripts, sc)

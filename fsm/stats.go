@@ -46,9 +46,7 @@ func (m *Machine) totals() Stats {
 	s := Stats{Bytes: m.keys.Bytes(), Evicted: m.evicted}
 	s.Expired, s.ExpiredActive = m.counts.ExpiredKeys.Total, m.counts.ExpiredKeys.Active
 	s.ExpiredFields, s.ExpiredFieldsActive = m.counts.ExpiredFields.Total, m.counts.ExpiredFields.Active
-	m.status.mu.Lock()
-	s.Hits, s.Misses = m.status.hits, m.status.misses
-	m.status.mu.Unlock()
+	s.Hits, s.Misses = m.status.hits.Load(), m.status.misses.Load()
 	state := m.status.load().system
 	s.Imports, s.ImportMode = len(state.Imports()), state.Importing()
 	return s

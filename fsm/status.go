@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"slices"
-	"sync"
+	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -12,15 +12,15 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// status is the part of a Machine that stays readable while a long entry holds Machine.mu. Its
-// lock is held only briefly. To hold both, take Machine.mu first.
+// status is the part of a Machine that stays readable while a long entry holds Machine.mu.
 type status struct {
-	mu sync.Mutex
-	// current is replaced only while both locks are held, so either suffices to read it.
-	current      *published
-	backlog      *backlog.Backlog // nil if disabled
-	seeds        uint64           // calls to nextSeed
-	hits, misses uint64           // see Stats
+	current atomic.Pointer[published]       // replaced only while Machine.mu is held
+	backlog atomic.Pointer[backlog.Backlog] // nil if disabled
+
+	_            [64]byte      // every read changes the counters, so they get a cache line of their own
+	seeds        atomic.Uint64 // calls to nextSeed
+	hits, misses atomic.Uint64 // see Stats
+	_            [64]byte
 }
 
 // published is an immutable summary of the state after an entry.
@@ -41,31 +41,21 @@ type published struct {
 }
 
 // load returns the state after the last applied entry.
-func (s *status) load() *published {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.current
-}
+func (s *status) load() *published { return s.current.Load() }
 
 // version returns the cluster version in effect.
 func (s *status) version() uint64 { return s.load().system.Effective() }
 
 // nextSeed returns a different random seed on every call.
-func (s *status) nextSeed() uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.seeds++
-	return prng.Mix(s.seeds)
-}
+func (s *status) nextSeed() uint64 { return prng.Mix(s.seeds.Add(1)) }
 
 func (s *status) countLookups(hits, misses uint64) {
-	if hits+misses == 0 {
-		return
+	if hits > 0 {
+		s.hits.Add(hits)
 	}
-	s.mu.Lock()
-	s.hits += hits
-	s.misses += misses
-	s.mu.Unlock()
+	if misses > 0 {
+		s.misses.Add(misses)
+	}
 }
 
 // Applied returns the position of the last entry that was applied or skipped.

@@ -16,10 +16,12 @@ var nondeterministic = []string{
 
 // exempt lists the allowed exceptions to nondeterministic.
 var exempt = []struct{ dir, name string }{
-	{"fsm", "sync"}, // for the status and the pool of readers
+	{"fsm", "sync"},                           // for the pool of readers
+	{"fsm", "sync/atomic"},                    // for the status
 	{"fsm/internal/machine/dispatch", "sync"}, // for a constant that is built once
 	{"fsm/internal/machine/luahost", "sync"},  // likewise
 	{"fsm/internal/machine/readlock", "sync"}, // the Machine's lock
+	{"fsm/internal/machine/readlock", "sync/atomic"},
 	{"fsm/internal/machine/pressure", "sync"}, // open snapshots are not replicated
 	{"fsm/internal/base/memo", "sync"},        // its contents are not replicated
 }

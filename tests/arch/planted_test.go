@@ -90,7 +90,7 @@ func TestPlanted(t *testing.T) {
 		{"no files", Determinism, "fsm/snapshot/x.go", imports("snapshot", "os"), "must not import os"},
 		{"no sockets", Determinism, "fsm/x.go", imports("fsm", "net/netip"), "must not import net/netip"},
 		{"no locks", Determinism, "fsm/keyspace/x.go", imports("keyspace", "sync"), "must not import sync"},
-		{"no atomics", Determinism, "fsm/x.go", imports("fsm", "sync/atomic"), "must not import sync/atomic"},
+		{"no atomics", Determinism, "fsm/keyspace/x.go", imports("keyspace", "sync/atomic"), "must not import sync/atomic"},
 		{"one lock", Determinism, "fsm/x.go", imports("fsm", "sync"), ""},
 		{"no log", Determinism, "fsm/x.go", imports("fsm", "log/slog"), "must not import log/slog"},
 		{"no context", Determinism, "fsm/x.go", imports("fsm", "context"), "must not import context"},

@@ -7,6 +7,7 @@ package clock
 import (
 	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm"
@@ -24,6 +25,10 @@ import (
 type Clock struct {
 	wall func() time.Time     // may jump in either direction
 	mono func() time.Duration // arbitrary origin
+
+	// origin holds the bits of the log time at monotonic time 0, so that Now needs no lock. It is 0 while the
+	// log time may be slewed, and changes only under mu.
+	origin atomic.Uint64
 
 	mu         sync.Mutex    // guards the fields below
 	now        float64       // log time at the last update, in Unix milliseconds
@@ -73,6 +78,16 @@ func (c *Clock) adopt(leader int64) {
 			c.now = t
 		}
 	}
+	c.publish()
+}
+
+// publish updates origin. c.mu must be held.
+func (c *Clock) publish() {
+	if c.hasOffset {
+		c.origin.Store(math.Float64bits(c.now - ms(c.updated)))
+	} else {
+		c.origin.Store(0)
+	}
 }
 
 // Sync updates the clock from the live leader's current log time.
@@ -107,6 +122,7 @@ func (c *Clock) Lead() {
 		c.now = max(c.now, now)
 	}
 	c.synced, c.leading = true, true
+	c.publish()
 }
 
 // Follow undoes Lead.
@@ -118,6 +134,9 @@ func (c *Clock) Follow() {
 
 // Now returns the log time in Unix milliseconds. On a follower it is an estimate.
 func (c *Clock) Now() int64 {
+	if origin := c.origin.Load(); origin != 0 {
+		return int64(math.Float64frombits(origin) + ms(c.mono()))
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.advance()

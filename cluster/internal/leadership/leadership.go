@@ -77,7 +77,10 @@ func (t *Tracker) Leader() (m system.Member, self, ok bool) {
 	if m, ok = t.Disk.Successor(); ok || t.Disk.Deposed() {
 		return m, false, ok
 	}
-	_, id := r.LeaderWithID()
+	id := raft.ServerID(t.State.ID)
+	if r.State() != raft.Leader { // LeaderWithID takes a lock, which every request would share
+		_, id = r.LeaderWithID()
+	}
 	switch {
 	case id == "":
 		return system.Member{}, false, false

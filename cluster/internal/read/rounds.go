@@ -21,6 +21,8 @@ import (
 type roundQueue struct {
 	kick       chan struct{}
 	responsive atomic.Pointer[[]string] // voters that answered the last round in time
+	// open is next, or nil if rounds overlap: a reader must then check whether next has become due. It changes only under mu.
+	open atomic.Pointer[Round]
 
 	mu      sync.Mutex
 	next    *Round        // guarded by mu; the round that has not started
@@ -86,6 +88,9 @@ func newRoundQueue() roundQueue { return roundQueue{kick: make(chan struct{}, 1)
 
 // join schedules a round if none is pending, and returns the pending round.
 func (rs *roundQueue) join() *Round {
+	if r := rs.open.Load(); r != nil {
+		return r
+	}
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.beginLocked()
@@ -101,7 +106,9 @@ func (rs *roundQueue) begin() {
 
 func (rs *roundQueue) beginLocked() {
 	if rs.next == nil {
-		rs.next = newRound()
+		if rs.next = newRound(); rs.rtt < minOverlapRTT {
+			rs.open.Store(rs.next)
+		}
 	}
 	rs.kickLocked()
 }
@@ -129,6 +136,7 @@ func (rs *roundQueue) take() (r *Round, overlap bool) {
 	if !rs.dueLocked() {
 		return nil, false
 	}
+	rs.open.Store(nil)
 	r, rs.next, rs.began = rs.next, nil, time.Now()
 	rs.running++
 	return r, rs.rtt >= minOverlapRTT
@@ -175,6 +183,7 @@ func (rs *roundQueue) failPending() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	if r := rs.next; r != nil {
+		rs.open.Store(nil)
 		r.err, rs.next = errRoundFailed, nil
 		r.finish()
 	}

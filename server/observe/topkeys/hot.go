@@ -67,10 +67,12 @@ type rawKey struct {
 	name string
 }
 
-// Sample records a sampled access. It does not retain key.
+// Sample records a sampled access. It does not retain key. It drops the sample rather than make a client wait for another.
 func (h *Hot) Sample(now time.Time, db int, key []byte) {
 	key = key[:min(len(key), maxKeyLen)]
-	h.mu.Lock()
+	if !h.mu.TryLock() {
+		return
+	}
 	defer h.mu.Unlock()
 	h.rotate(now)
 	s := &h.current

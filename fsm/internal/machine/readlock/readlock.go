@@ -9,6 +9,7 @@ package readlock
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
@@ -30,9 +31,11 @@ type Lock[S any] struct {
 	// Scheduler may be nil, in which case a writer overtakes reads at once.
 	Scheduler Scheduler
 
+	// current is the view of the current state, or nil if no read has needed it yet. It changes only under views.
+	current atomic.Pointer[View[S]]
+
 	views      sync.Mutex // guards the fields below; take the RWMutex first
 	readerLeft sync.Cond  // signaled when a view that is not current loses its last reader
-	current    *View[S]   // the view of the current state, or nil if no read has needed it yet
 	spare      *View[S]   // an empty view, or nil
 	pinned     []*View[S] // oldest first
 	locking    bool       // a writer is in lock, and will call unpin before it returns
@@ -44,9 +47,12 @@ type View[S any] struct {
 	State S
 	Keys  keyspace.Mirror
 
-	size      int64 // of the data in memory
-	readers   int   // guarded by Lock.views
-	overtaken bool  // guarded by Lock.views
+	size      int64       // of the data in memory
+	overtaken atomic.Bool // changes only under Lock.views
+
+	_ [64]byte // every read changes readers, so it does not share a cache line with what they read
+	// readers may briefly include a caller of EnterCurrent that will not use the view, even while the view is empty.
+	readers atomic.Int64
 }
 
 // Together, the overtaken views may pin a fraction of the data in memory, but at least MinPinnedLimit
@@ -70,13 +76,13 @@ func (l *Lock[S]) lock(drain bool) {
 	l.views.Lock()
 	defer l.views.Unlock()
 	l.locking = true
-	if v := l.current; v != nil {
-		l.current = nil
+	if v := l.current.Swap(nil); v != nil {
 		if l.awaitReaders(v) {
 			l.recycle(v)
 		} else {
 			v.Keys.Pin()
-			v.overtaken, l.pinned = true, append(l.pinned, v)
+			v.overtaken.Store(true)
+			l.pinned = append(l.pinned, v)
 		}
 	}
 	for l.unpin(); len(l.pinned) > 0 && (drain || l.pinsTooMuch()); l.unpin() {
@@ -124,8 +130,8 @@ func (l *Lock[S]) pinsTooMuch() bool {
 // awaitReaders reports whether v's readers have left within the grace period. Waiting for a short
 // read costs less than copying a page for each write of the next entry.
 func (l *Lock[S]) awaitReaders(v *View[S]) bool {
-	if v.readers == 0 || l.Scheduler == nil {
-		return v.readers == 0
+	if unused := v.readers.Load() == 0; unused || l.Scheduler == nil {
+		return unused
 	}
 	overdue := false
 	stop := l.Scheduler.AfterGrace(func() {
@@ -135,16 +141,19 @@ func (l *Lock[S]) awaitReaders(v *View[S]) bool {
 		l.readerLeft.Signal()
 	})
 	defer stop()
-	for v.readers > 0 && !overdue {
+	for v.readers.Load() > 0 {
+		if overdue {
+			return false
+		}
 		l.readerLeft.Wait()
 	}
-	return v.readers == 0
+	return true
 }
 
 // unpin releases the overtaken views that have no readers left. The caller holds both locks.
 func (l *Lock[S]) unpin() {
 	l.pinned = slices.DeleteFunc(l.pinned, func(v *View[S]) bool {
-		unused := v.readers == 0
+		unused := v.readers.Load() == 0
 		if unused {
 			l.recycle(v)
 		}
@@ -156,18 +165,22 @@ func (l *Lock[S]) unpin() {
 func (l *Lock[S]) recycle(v *View[S]) {
 	var empty S
 	v.Keys.Clear()
-	v.State, v.overtaken, l.spare = empty, false, v
+	v.overtaken.Store(false)
+	v.State, l.spare = empty, v
 }
 
-// EnterCurrent returns the view of the current state, or nil if there is none yet. It needs no lock. The
-// caller must pass a view to Leave.
+// EnterCurrent returns the view of the current state, or nil if there is none yet. The caller holds no lock,
+// and must pass a view to Leave.
 func (l *Lock[S]) EnterCurrent() *View[S] {
-	l.views.Lock()
-	v := l.current
-	if v != nil {
-		v.readers++
+	v := l.current.Load()
+	if v == nil {
+		return nil
 	}
-	l.views.Unlock()
+	// A writer withdraws the view before it counts the readers. So either it counts this reader, or the check fails.
+	if v.readers.Add(1); l.current.Load() != v {
+		l.Leave(v)
+		return nil
+	}
 	return v
 }
 
@@ -176,11 +189,10 @@ func (l *Lock[S]) EnterCurrent() *View[S] {
 func (l *Lock[S]) Enter(keys *keyspace.Space, state S) *View[S] {
 	l.views.Lock()
 	defer l.views.Unlock()
-	if l.current == nil {
-		l.current = l.fill(keys, state)
+	if l.current.Load() == nil {
+		l.current.Store(l.fill(keys, state))
 	}
-	l.current.readers++
-	return l.current
+	return l.Join(l.current.Load())
 }
 
 // EnterOvertaken is like Enter for the holder of the exclusive lock, who may go on writing.
@@ -189,8 +201,9 @@ func (l *Lock[S]) EnterOvertaken(keys *keyspace.Space, state S) *View[S] {
 	defer l.views.Unlock()
 	v := l.fill(keys, state)
 	v.Keys.Pin()
-	v.readers, v.overtaken, l.pinned = 1, true, append(l.pinned, v)
-	return v
+	v.overtaken.Store(true)
+	l.pinned = append(l.pinned, v)
+	return l.Join(v)
 }
 
 func (l *Lock[S]) fill(keys *keyspace.Space, state S) *View[S] {
@@ -208,22 +221,22 @@ func (l *Lock[S]) fill(keys *keyspace.Space, state S) *View[S] {
 
 // Join begins another read of a view that the caller is reading, and returns it.
 func (l *Lock[S]) Join(v *View[S]) *View[S] {
-	l.views.Lock()
-	defer l.views.Unlock()
-	v.readers++
+	v.readers.Add(1)
 	return v
 }
 
 // Leave ends a read of v, and reports whether a writer has overtaken it.
 func (l *Lock[S]) Leave(v *View[S]) (overtaken bool) {
+	overtaken = v.overtaken.Load()
+	if v.readers.Add(-1) > 0 || v == l.current.Load() {
+		return overtaken
+	}
 	l.views.Lock()
-	v.readers--
-	last, overtaken := v.readers == 0 && v != l.current, v.overtaken
-	locking := l.locking
+	locking, pinned := l.locking, v.overtaken.Load()
 	l.views.Unlock()
-	if last && locking {
+	if locking {
 		l.readerLeft.Signal()
-	} else if last { // free the memory now, since no further entry may come
+	} else if pinned { // free the memory now, since no further entry may come
 		l.RWMutex.Lock()
 		l.views.Lock()
 		l.unpin()
