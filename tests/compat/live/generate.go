@@ -3,6 +3,7 @@ package live
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -60,7 +61,7 @@ func (m *generator) next() []string {
 	case name == names[0] && m.IntN(12) == 0: // other clients may be blocked and would run it much later
 		return []string{m.command(name, others)}
 	}
-	return []string{m.any(name)}
+	return m.any(name)
 }
 
 // subscribedRESP2 reports whether the client is limited to subscription commands.
@@ -85,7 +86,7 @@ func (c *client) subscription(m *generator) string {
 func (m *generator) transaction(name string) []string {
 	lines := []string{m.line(name, "MULTI")}
 	for range 1 + m.IntN(4) {
-		lines = append(lines, m.any(name))
+		lines = append(lines, m.any(name)...)
 	}
 	if m.IntN(4) == 0 {
 		lines = append(lines, m.command(name, m.theme().await))
@@ -93,17 +94,29 @@ func (m *generator) transaction(name string) []string {
 	return append(lines, m.line(name, m.pick("EXEC", "EXEC", "EXEC", "EXEC", "DISCARD")))
 }
 
-// any returns a non-blocking command.
-func (m *generator) any(name string) string {
+// any returns a non-blocking command, with any that must precede it.
+func (m *generator) any(name string) []string {
 	switch n := m.IntN(20); {
 	case n < 10:
-		return m.command(name, m.theme().fill)
+		return withNewDestination(m.command(name, m.theme().fill))
 	case n < 14:
-		return m.command(name, m.theme().take)
+		return []string{m.command(name, m.theme().take)}
 	case m.listen && n < 18:
-		return m.command(name, published)
+		return []string{m.command(name, published)}
 	}
-	return m.command(name, general)
+	return []string{m.command(name, general)}
+}
+
+// storeCommand matches a line that stores a result. Its groups are the client with its protocol, and the destination.
+var storeCommand = regexp.MustCompile(`^(\w+> (?:!3 )?).*STORE (\w+)`)
+
+// withNewDestination deletes the key in which a line stores its result. If the result replaced a value of another type,
+// Redis would leave the clients that are blocked on the key waiting, while RaftKV serves them.
+func withNewDestination(line string) []string {
+	if match := storeCommand.FindStringSubmatch(line); match != nil {
+		return []string{match[1] + "DEL " + match[2], line}
+	}
+	return []string{line}
 }
 
 func (m *generator) theme() *theme { return &m.themes[m.IntN(len(m.themes))] }
