@@ -46,14 +46,19 @@ func (m *generator) call() string {
 
 // unsuitable reports whether a command would reveal the time, block, write half a gigabyte, or
 // exceed Lua's argument limit. Redis rejects blocking before it validates the rest of a command,
-// and Valkey has its own error for a group read from +.
+// and Valkey has its own errors for a read from +. A numeric SORT fails in Redis if a script's
+// arithmetic has left errno set.
 func unsuitable(args [][]byte) bool {
+	name := strings.ToLower(string(args[0]))
+	if strings.HasPrefix(name, "sort") && !slices.ContainsFunc(args, func(a []byte) bool { return strings.EqualFold(string(a), "alpha") }) {
+		return true
+	}
 	return len(args) > 60 || slices.ContainsFunc(args[1:], func(a []byte) bool {
 		switch word := strings.ToLower(string(a)); word {
 		case "*":
-			return strings.EqualFold(string(args[0]), "xadd")
+			return name == "xadd"
 		case "+":
-			return strings.EqualFold(string(args[0]), "xreadgroup")
+			return strings.HasPrefix(name, "xread")
 		default:
 			return word == "block" || len(word) == 9 && word >= "500000000" && word <= "999999999"
 		}
