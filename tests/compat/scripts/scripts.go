@@ -143,6 +143,9 @@ func (r *Result) group(o *Options, p *pair, n uint64) error {
 		if d.same() {
 			continue
 		}
+		if bytes.Contains(d.ours, []byte("script-max-memory")) { // Redis has no such limit, and the keys now differ
+			return nil
+		}
 		r.Differing++
 		if before, d, err = p.shorten(before, d); err != nil {
 			return err
