@@ -95,7 +95,7 @@ var dimensions = []dimension{
 		requests: []string{`EVAL "return #" 0`, `MULTI; EVAL "return 1" 0; SET s0 v; EXEC`},
 	}, {
 		name: "users", grow: items("ACL SETUSER user# on >secret +ping +@read ~*"), linear: "acl|list acl|users",
-		requests: []string{"AUTH user# secret; RESET", "ACL SETUSER user# +set", "INFO"},
+		requests: []string{"AUTH user# secret; RESET", "ACL SETUSER user# +set", "INFO", "ACL DELUSER user#; ACL SETUSER user# on"},
 	}, {
 		name: "databases", grow: items("SELECT #; SET plain v; SET volatile v EX 100000; HSETEX h EX 100000 FIELDS 1 f v"), linear: "info memory|stats",
 		requests: []string{"SET s0 v", "SET s0 v; PING; GET s0", "SELECT #; SET short v PX 1; PING; GET plain"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -108,9 +109,9 @@ func cmdACLDeluser(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	deleted := 0
 	err := s.changeUsers(func(t *users.Table) (changes []system.UserChange, _ error) {
-		omitted := t.Omitted()
+		omitted := sync.OnceValue(t.Omitted) // it visits all users
 		for _, name := range names {
-			if a := t.Get(name); a.Defined() || slices.Contains(omitted, name) {
+			if a := t.Get(name); a.Defined() || t.Record(name).Rules != "" && slices.Contains(omitted(), name) {
 				changes = append(changes, system.UserChange{Name: name, Rules: users.Tombstone})
 			} else if a != nil {
 				changes = append(changes, system.UserChange{Name: name})
