@@ -101,7 +101,7 @@ var dimensions = []dimension{
 		requests: []string{"SET s0 v", "SET s0 v; PING; GET s0", "SELECT #; SET short v PX 1; PING; GET plain"},
 		quick:    fullCache,
 	}, {
-		name: "keys", grow: items("SET key# v; SET volatile# v EX 100000; HSET hash# a 2"), nightly: true, linear: "keys",
+		name: "keys", grow: items("SET key# v; SET volatile# v EX 100000; HSET hash# a 2"), nightly: true, linear: "keys scan",
 		requests: []string{"INFO", "DBSIZE", "RANDOMKEY", "SCAN 0"},
 	}, {
 		name: "indexes", grow: items("FT.CREATE index# PREFIX 1 own#: SCHEMA a TAG; HSET own#:1 a x; FT.SEARCH index# *"), nightly: true, divisor: 20,
