@@ -68,7 +68,7 @@ var dimensions = []dimension{
 		requests: []string{"CLIENT TRACKING ON BCAST PREFIX all:; CLIENT TRACKING OFF"},
 	}, {
 		name: "watched keys", grow: connections("WATCH watched watched#"), linear: clientListers,
-		requests: []string{"WATCH watched; MULTI; SET s0 v; EXEC"},
+		requests: []string{"WATCH watched; MULTI; SET {watched}s0 v; EXEC"},
 	}, {
 		name: "subscribers", grow: connections("SUBSCRIBE all own#; SSUBSCRIBE own#"), linear: clientListers + " pubsub|channels pubsub|shardchannels",
 		requests: []string{"INFO", "SUBSCRIBE all; UNSUBSCRIBE"},
