@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -109,9 +108,8 @@ func cmdACLDeluser(s caller, args [][]byte, w *resp.Writer) error {
 	}
 	deleted := 0
 	err := s.changeUsers(func(t *users.Table) (changes []system.UserChange, _ error) {
-		omitted := sync.OnceValue(t.Omitted) // it visits all users
 		for _, name := range names {
-			if a := t.Get(name); a.Defined() || t.Record(name).Rules != "" && slices.Contains(omitted(), name) {
+			if a := t.Get(name); a.Defined() || t.Omits(name) {
 				changes = append(changes, system.UserChange{Name: name, Rules: users.Tombstone})
 			} else if a != nil {
 				changes = append(changes, system.UserChange{Name: name})

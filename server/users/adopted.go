@@ -104,6 +104,11 @@ func (t *Table) Omitted() (names []string) {
 	return names
 }
 
+// Omits reports whether Omitted has a name. It visits all users only if that one is adopted.
+func (t *Table) Omits(name string) bool {
+	return isMarked(t.Record(name).Rules) && slices.Contains(t.Omitted(), name)
+}
+
 // LogRemovals warns of the adopted users that this node's configuration does not define.
 func (u *Users) LogRemovals() {
 	t := u.Table()
