@@ -78,21 +78,10 @@ func setForwarding(g *fleet.Fleet, on bool) {
 	}
 }
 
-// refuseNewFeatures checks that the new binaries refuse documents and encryption until the upgrade is finalized.
-func (c *combined) refuseNewFeatures() error {
-	const remedy = "finalize with raftkv upgrade"
-	c.noteRefusal("a document before the upgrade is finalized", proc.Poll(c.settle, func() error {
-		_, err := c.ask("JSON.SET", "probe:"+workload.Tag(0)+"document", "$", "1")
-		return refusal(err, remedy)
+// refuseNewFeatures checks that the new binaries refuse time series until the upgrade is finalized.
+func (c *combined) refuseNewFeatures() {
+	c.noteRefusal("a time series before the upgrade is finalized", proc.Poll(c.settle, func() error {
+		_, err := c.ask("TS.ADD", "probe:"+workload.Tag(0)+"series", "1", "1")
+		return refusal(err, "finalize with raftkv upgrade")
 	}))
-	if !c.Encryption {
-		return nil
-	}
-	home, key := c.groups[0], c.file("refused-early.key")
-	n := home.Nodes[0]
-	if err := errors.Join(n.Run(c.settle, "keygen", key), n.Term()); err != nil {
-		return err
-	}
-	c.noteRefusal("encryption before the upgrade is finalized", refusal(n.StartFailure(c.settle, "--encryption-key-file", key), remedy))
-	return c.restart(home, n)
 }

@@ -33,9 +33,7 @@ func (c *combined) upgrade(ctx context.Context, duration time.Duration) error {
 			return err
 		}
 	}
-	if err := c.refuseNewFeatures(); err != nil {
-		return err
-	}
+	c.refuseNewFeatures()
 	c.setNow("finalizing")
 	if err := c.groups[0].Admin("RAFT.UPGRADE"); err != nil {
 		return err
