@@ -50,6 +50,8 @@ type Evictor struct {
 type policy struct {
 	name                                 string
 	evicts, volatile, lru, lfu, lrm, ttl bool
+
+	rankedSince uint32 // the tick from which every write has left a record, if the policy ranks
 }
 
 func (p *policy) ranks() bool { return p.lru || p.lfu }
@@ -85,6 +87,10 @@ func (e *Evictor) updatePolicy(state *system.State) {
 	// Do not evict during an exclusive import: the import could later modify an evicted key and
 	// thereby recreate only part of it.
 	p.evicts = p.evicts && state.Importing() == system.SharedImport
+	p.rankedSince = e.ticks(e.now())
+	if old := e.policy.Load(); old != nil && old.ranks() {
+		p.rankedSince = old.rankedSince
+	}
 	// The counters are kept only under LFU, and LRM must not mistake earlier reads for modifications.
 	if old := e.policy.Swap(p); old == nil || old.lfu != p.lfu || p.lrm && !old.lrm {
 		e.access.Store(newAccessTable(0, e.ticks(e.now())))

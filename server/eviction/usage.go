@@ -116,13 +116,20 @@ func (e *Evictor) Frequency(db int, key []byte, version uint64) (n int64, ok boo
 	return int64(f.decayed(e.recordOf(e.access.Load(), evict.Victim{DB: db, Key: key, Version: version}, now), e.ticks(now))), true
 }
 
-// recordOf returns a key's record. A key without one counts as unused since it was written.
+// recordOf returns a key's record. A key without one counts as unused since it was written, and so does a key that
+// was written after its record, under a policy that did not record writes.
 func (e *Evictor) recordOf(u *accessTable, v evict.Victim, now time.Time) record {
-	if m := u.find(hashKey(v.DB, v.Key)); m != 0 {
+	h, at := hashKey(v.DB, v.Key), e.ticks(now)
+	m := u.find(h)
+	if m != 0 && m.idle(at) <= at-e.policy.Load().rankedSince {
 		return m
 	}
 	age := min(e.writes.age(v.Version, now.Sub(e.epoch)), maxIdle)
-	return newRecord(0, e.ticks(now.Add(-age)), initialCounter)
+	written := newRecord(0, e.ticks(now.Add(-age)), initialCounter)
+	if m != 0 && (m.idle(at) <= written.idle(at) || u.find(restoredHash(h, v.Version)) != 0) {
+		return m
+	}
+	return written
 }
 
 func (e *Evictor) ticks(now time.Time) uint32 { return uint32(now.Sub(e.epoch) / tick) }

@@ -145,3 +145,21 @@ func FuzzUsageRequest(f *testing.F) {
 		}
 	})
 }
+
+// Without LRU, most writes leave no record, so an earlier read is not a key's last access.
+func TestSwitchToLRUKeepsWrittenKeys(t *testing.T) {
+	const n = 20
+	r := newRig(t, system.NoEviction, 0)
+	r.s.Samples.Store(maxSamples)
+	r.do("SET", "counter", "1")
+	r.advance(time.Hour)
+	r.keys(n)
+	r.log(api.Content{Commands: []api.Command{{Args: [][]byte{[]byte("INCR"), []byte("counter")}}}})
+	r.advance(time.Second)
+	r.policy("allkeys-lru")
+	r.s.MaxMemory.Store(r.m.Bytes() * 3 / 4)
+	r.log()
+	if counter, oldest := r.has("counter"), r.has("k0"); !counter || oldest {
+		t.Errorf("the last key written exists: %v, the least recently used: %v; want true, false", counter, oldest)
+	}
+}
