@@ -27,6 +27,7 @@ func TestIdleTime(t *testing.T) {
 				{"INCRBY k 0", 10},
 				{"INCRBYFLOAT k 0", 10},
 				{"HSET k wrong type", 10},
+				{"RAFT.FENCE HSET k wrong type", 10},
 				{"MULTI;HSET k wrong type;EXEC", 10},
 				{"CLIENT NO-TOUCH ON;HSET k wrong type;CLIENT NO-TOUCH OFF", 110},
 				{"TOUCH k", 10},

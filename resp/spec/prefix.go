@@ -18,6 +18,7 @@ func Prefixed(prefix, inner *Command) *Command {
 	}
 	c := *inner
 	c.Prefix, c.Inner, c.Kind, c.Flags = prefix, inner, Write, inner.Flags&^Blocking
+	c.AlwaysModifies = false // the key is not the first argument, and the prefix may skip the command
 	if c.Arity = Arity(inner); c.Arity < 0 {
 		c.Arity -= prefix.Words
 	} else {
