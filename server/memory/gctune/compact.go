@@ -1,6 +1,9 @@
 package gctune
 
-import "context"
+import (
+	"context"
+	"time"
+)
 
 // Compactor starts a pass that moves the data into less memory. Each call of step does a little of the work, and
 // returns the bytes that it has freed and whether work remains.
@@ -21,6 +24,9 @@ const (
 	// Garbage is released once the process has allocated minCompacted bytes and a fraction of the live heap since the
 	// last release. Slow background work starts no GC cycle, so idleReleaser misses its garbage.
 	garbageDivisor = 64
+	// releaseChecks is the minimum distance between two such releases. A node with a few requests a second counts as
+	// idle too, and its clients would notice frequent collections.
+	releaseChecks = int(time.Minute / reclaimInterval)
 
 	idleChecks = int(idlePeriod / reclaimInterval)
 )
@@ -34,8 +40,11 @@ const (
 	compaction
 )
 
-// idleDetector decides when to compact or release. Its fields are totals of allocated bytes.
+// idleDetector decides when to compact or release.
 type idleDetector struct {
+	pause int // checks until the next release may run
+
+	// These are totals of allocated bytes.
 	recent    [idleChecks]uint64 // at the last checks, oldest first
 	compacted uint64             // at the end of the last compaction
 	released  uint64             // at the end of the last compaction or release
@@ -47,10 +56,12 @@ func (d *idleDetector) due(allocated uint64, data, live int64) idleTask {
 	idle := allocated-d.recent[0] <= maxIdleAlloc
 	copy(d.recent[:], d.recent[1:])
 	d.recent[idleChecks-1] = allocated
+	d.pause = max(d.pause-1, 0)
 	switch {
 	case idle && int64(allocated-d.compacted) >= max(minChurn, data/churnDivisor):
 		return compaction
-	case idle && int64(allocated-d.released) >= max(minCompacted, live/garbageDivisor):
+	case idle && d.pause == 0 && int64(allocated-d.released) >= max(minCompacted, live/garbageDivisor):
+		d.pause = releaseChecks
 		return release
 	}
 	return noTask

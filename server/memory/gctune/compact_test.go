@@ -30,12 +30,12 @@ func TestIdleDetector(t *testing.T) {
 	}
 }
 
-// Garbage that accumulates too slowly for a GC cycle is released, at a rate that falls with the size of the heap.
+// Garbage that accumulates too slowly for a GC cycle is released, at most once a minute, and less often from a large heap.
 func TestIdleDetectorReleasesSlowGarbage(t *testing.T) {
-	for live, want := range map[int64]int{0: 7, 256 << 20: 3, 1 << 30: 0} {
+	for live, want := range map[int64]int{0: 2, 640 << 20: 1, 1 << 30: 0} {
 		var d idleDetector
 		got := 0
-		for total := uint64(0); total < minChurn; total += maxIdleAlloc / 8 {
+		for total := uint64(0); total < minChurn; total += minChurn / uint64(2*releaseChecks) {
 			if d.due(total, 0, live) == release {
 				got, d.released = got+1, total
 			}
