@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"math"
+
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/internal/replica"
@@ -16,6 +18,16 @@ type LogTap interface {
 	// Skip reports that the next entry follows index. now is the wall-clock time at index in Unix
 	// milliseconds, or 0 if it is unknown.
 	Skip(index uint64, now int64)
+	// Oldest returns the index of the oldest entry that the tap would need again after a restart.
+	Oldest() uint64
+}
+
+// oldestTapped returns the result of the tap's Oldest, or the highest index if there is no tap.
+func (n *Node) oldestTapped() uint64 {
+	if n.cfg.Tap == nil {
+		return math.MaxUint64
+	}
+	return n.cfg.Tap.Oldest()
 }
 
 // backfillTap passes the tap the trailing entries that the startup snapshot covers. They are not

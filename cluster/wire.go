@@ -244,6 +244,7 @@ func (n *Node) wireRepair(spools *rebuild.Spools) {
 	*n.snapshotter = snapshot.Snapshotter{
 		State: n.state, Tasks: n.tasks, Log: n.log, Divergence: n.divergence, Peers: n.peers, Stats: n.stats,
 		Disk: n.disk.Disk, Liveness: &n.peers.Liveness, Rebuilding: func() bool { return n.rebuilder.Running() },
+		Unarchived: n.oldestTapped,
 	}
 	n.snapshotter.Init()
 	n.auditor = &repair.Auditor{

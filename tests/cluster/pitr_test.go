@@ -142,6 +142,24 @@ func TestUndoFlushAllAfterFailovers(t *testing.T) {
 	}
 }
 
+// RAFT.SNAPSHOT compacts the log before the archive has its newest entries.
+func TestCrashAfterSnapshotLeavesNoGap(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := proc.NewNode(t, "n1", longLeaderWait, "--backup-to", dir).Start().WaitReady(proc.Timeout)
+	n.MustDo("SET", "archived", "v")
+	awaitArchived(t, n)
+	proc.Fill(t, n.Client(), "early", 10)
+	time.Sleep(20 * time.Millisecond) // the log's wall clock may be off by 10 ms
+	moment := time.Now().Format(time.RFC3339Nano)
+	time.Sleep(20 * time.Millisecond)
+	n.MustDo("SET", "late", "v")
+	n.MustDo("RAFT.SNAPSHOT")
+	n.Kill()
+	awaitArchived(t, n.Start().WaitReady(proc.Timeout))
+	wantOutput(t, 0, "11 keys", "restore", dir, "--until", moment, "--dry-run")
+}
+
 func TestRestoreFromArchive(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -22,7 +22,7 @@ const (
 )
 
 // compact deletes the log entries that the newest snapshot covers, except those among the newest
-// trailing entries and those that a lagging member needs. It then deletes the older snapshot, unless
+// trailing entries and those that a lagging member or the archive needs. It then deletes the older snapshot, unless
 // that is small and offline recovery could replay the log from it. The caller must hold writeMu.
 //
 // The snapshot's last entry always stays. hashicorp/raft does not consult the snapshot for that
@@ -31,7 +31,9 @@ const (
 func (s *Snapshotter) compact(r *replica.RaftNode, trailing uint64) error {
 	size, last := s.Stats.Size.Load(), r.LastIndex()
 	allowance, scarce := s.trailingAllowance(), s.scarce()
-	keep := max(last-min(last, trailing)+1, s.sizes.within(min(max(s.TrailingBytes, size/trailingDivisor), allowance)))
+	// After a crash, the archive continues from the log, but reads no more than TrailingLogs entries back.
+	unarchived := max(s.Unarchived(), last-min(last, replica.TrailingLogs)+1)
+	keep := max(min(last-min(last, trailing)+1, unarchived), s.sizes.within(min(max(s.TrailingBytes, size/trailingDivisor), allowance)))
 	if scarce { // also drops the entries from before a restart, whose sizes are unknown
 		keep = last
 	}

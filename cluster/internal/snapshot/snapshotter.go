@@ -39,6 +39,8 @@ type Snapshotter struct {
 	Liveness   Liveness
 	Peers      Peers
 	Stats      *Stats
+	// Unarchived returns the index of the oldest entry that the archive may still lack.
+	Unarchived func() uint64
 
 	Policy         Policy
 	TrailingBytes  int64        // see minTrailingBytes

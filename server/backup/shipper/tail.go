@@ -150,6 +150,13 @@ func (t *Tail) Skip(index uint64, now int64) {
 	signal(t.wake) // the cluster ID may have been unknown when the earlier entries arrived
 }
 
+// Oldest returns the index of the oldest entry that t holds, or would hold.
+func (t *Tail) Oldest() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.after.Index + 1
+}
+
 func (t *Tail) lastLocked() archive.Point {
 	if len(t.items) == 0 {
 		return t.after
