@@ -100,10 +100,29 @@ func (r *rollout) restartInTurn(binary string) {
 func (r *rollout) restartBehind(n *proc.Node, binary string) {
 	n.Term()
 	r.load.advance(r.t)
+	r.awaitArchived()
 	r.snapshot()
 	n.Binary = binary
 	n.Start().WaitReady(proc.Timeout)
 	r.audit()
+}
+
+// awaitArchived waits until the running nodes know that their current entries are archived, and so may drop them.
+func (r *rollout) awaitArchived() {
+	for _, n := range r.nodes {
+		if !n.Running() {
+			continue
+		}
+		status, err := n.Status()
+		proc.Must(r.t, err)
+		proc.Eventually(r.t, proc.Timeout, "the archive of "+n.ID, func() error {
+			field := n.Client().InfoMap(ctx, "persistence").Item("Persistence", "archive_last_index")
+			if last, _ := strconv.ParseInt(field, 10, 64); last < status.AppliedIndex {
+				return fmt.Errorf("it ends at %q, before %d", field, status.AppliedIndex)
+			}
+			return nil
+		})
+	}
 }
 
 func (r *rollout) snapshot() {
