@@ -15,6 +15,7 @@ MIN_JOBS := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4)
 HARNESS = $(GO) build -C tests/harness -o ../../.build/bin/$@ ./$(1) && .build/bin/$@
 # bash keeps the user's group IDs in GROUPS, so only a value on make's command line counts.
 RUN_GROUPS := $(if $(filter command,$(origin GROUPS)),$(GROUPS:%=--groups %))
+RECORDED_COUNTS = tests/harness/bench/instructions/testdata/$(shell $(GO) env GOARCH).json
 LONG_NAMES := $(shell sed -n 's/^long-\([a-z-]*\):.*/\1/p' Makefile)
 
 .DEFAULT_GOAL := help
@@ -56,7 +57,7 @@ deps: ## install what the targets below need, with apt-get, npm and micromamba
 integration: ## test with real Redis, frameworks, the manual's examples and upgrades; needs root
 	@tests=$$($(TAGGED) integration) && $(TEST) -vet=off -timeout 20m $$tests
 	@cd tests/harness && $(TEST) -vet=off ./...
-verify: ## run make deps, test, lint, race and integration, as CI does
+verify: ## run make deps, test, lint, race, integration and instructions CHECK=1, as CI does
 	@bash .ci/run
 nightly: ## run every test at full size, and the fuzzers; needs root
 	@$(TEST) -tags integration,nightly -count=1 -timeout 2h ./...
@@ -135,7 +136,8 @@ bench: build ## compare speed and memory with Redis, Valkey, Kvrocks and etcd; n
 		-json-module "$(abspath $(JSON_MODULE))" -bloom-module "$(abspath $(BLOOM_MODULE))" -series-module "$(abspath $(SERIES_MODULE))" \
 		-keys $(or $(KEYS),0) -size $(or $(SIZE),0) -baseline "$(BASELINE)" -flags "$(FLAGS)" $(if $(QUICK),-quick) -slow .build/raftkv-slowdisk
 instructions: build ## count instructions per request, compared with BASELINE=FILE if given
-	@$(call HARNESS,bench/instructions) -baseline "$(BASELINE)" $(if $(TIERING),-tiering)
+	@$(call HARNESS,bench/instructions) -baseline "$(BASELINE)" $(if $(TIERING),-tiering) \
+		$(if $(CHECK),-check $(RECORDED_COUNTS)) $(if $(RECORD),-record $(RECORDED_COUNTS))
 bench-backup:
 	$(call HARNESS,bench/moving) -keys $(or $(KEYS),1000000) -size $(or $(SIZE),100) -nodes $(or $(NODES),3) -rounds $(or $(ROUNDS),3) -data "$(DATA)"
 

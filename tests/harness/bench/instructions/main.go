@@ -23,6 +23,8 @@ func main() {
 	baseline := flag.String("baseline", "", "another binary to compare with, such as an older build")
 	profiles := flag.String("profiles", ".build/instructions", "directory for callgrind's profiles")
 	tiering := flag.Bool("tiering", false, "measure hot keys with data tiering, compared with the baseline or the same binary without it")
+	checkFile := flag.String("check", "", "fail if a count is over 5% above the one in this file")
+	recordFile := flag.String("record", "", "write the counts to this file")
 	flag.Parse()
 	logging.Disable() // go-redis logs every refused dial
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -30,7 +32,18 @@ func main() {
 	if *tiering && *baseline == "" {
 		baseline = binary
 	}
-	if err := run(ctx, subject{*binary, *tiering}, *baseline, *profiles); err != nil {
+	var err error
+	switch s := (subject{*binary, *tiering}); {
+	case *baseline != "" && *checkFile+*recordFile != "":
+		err = errors.New("the recorded counts are those of one binary without data tiering")
+	case *recordFile != "":
+		err = record(ctx, s, *profiles+"/raftkv", *recordFile)
+	case *checkFile != "":
+		err = check(ctx, s, *profiles+"/raftkv", *checkFile)
+	default:
+		err = run(ctx, s, *baseline, *profiles)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "instructions:", err)
 		os.Exit(1)
 	}
