@@ -88,6 +88,7 @@ unpack() {
 
 linters() {
 	conda linters --no-deps biome=2.4.8 ruff=0.16.9
+	conda typescript typescript=5.9.3 nodejs=22
 }
 
 integration() {

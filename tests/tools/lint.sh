@@ -1,6 +1,6 @@
 #!/bin/sh
 # Checks the format of all Go files, vets every module with every build tag, checks that each
-# go.mod is tidy, and lints the JavaScript and Python.
+# go.mod is tidy, lints the JavaScript and Python, and type-checks the console.
 set -eu
 cd "$(dirname "$0")/../.."
 go=${GO:-go}
@@ -28,3 +28,11 @@ linters=.build/linters/bin
 [ -x "$linters/biome" ] || { echo "run make deps FOR=lint" && exit 1; }
 git ls-files -z '*.js' | xargs -0 "$linters/biome" lint --config-path tests/tools/biome.json --error-on-warnings
 git ls-files -z '*.py' | xargs -0 "$linters/ruff" check --quiet --no-cache --isolated --select E9,F,B
+
+echo tsc
+typescript=.build/typescript
+[ -x "$typescript/bin/node" ] || { echo "run make deps FOR=lint" && exit 1; }
+for config in tsconfig.json tsconfig.shared.json; do
+	# bin/tsc works only in an activated conda environment.
+	"$typescript/bin/node" "$typescript/lib/node_modules/typescript/bin/tsc" --project "tests/tools/$config"
+done

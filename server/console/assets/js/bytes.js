@@ -4,13 +4,17 @@
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
+/** @type {(bytes: string) => Uint8Array<ArrayBuffer>} */
 export function toArray(bytes) {
   const array = new Uint8Array(bytes.length);
   for (let i = 0; i < bytes.length; i++) array[i] = bytes.charCodeAt(i);
   return array;
 }
 
-/** fromText returns the UTF-8 encoding of text. */
+/**
+ * fromText returns the UTF-8 encoding of text.
+ * @type {(text: string) => string}
+ */
 export function fromText(text) {
   const array = encoder.encode(text);
   let bytes = '';
@@ -18,7 +22,10 @@ export function fromText(text) {
   return bytes;
 }
 
-/** toText decodes UTF-8, and replaces invalid bytes. */
+/**
+ * toText decodes UTF-8, and replaces invalid bytes.
+ * @type {(bytes: string) => string}
+ */
 export function toText(bytes) {
   return /[\x80-\xff]/.test(bytes) ? decoder.decode(toArray(bytes)) : bytes;
 }
@@ -34,10 +41,15 @@ const special = new RegExp([
 // These characters could make two different keys look alike, or reorder the text around them.
 const invisible = /[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}]/u;
 
+/** @type {Record<string, string>} */
 const named = { '\\': '\\\\', '\n': '\\n', '\r': '\\r', '\t': '\\t' };
+/** @type {(char: string) => string} */
 const hex = (char) => char.charCodeAt(0).toString(16).padStart(2, '0');
 
-/** escape returns one line of visible text, which unescape turns back into the same bytes. */
+/**
+ * escape returns one line of visible text, which unescape turns back into the same bytes.
+ * @type {(bytes: string) => string}
+ */
 export function escape(bytes) {
   return bytes.replace(special, (match) => {
     const char = match.length > 1 && toText(match);
@@ -46,24 +58,36 @@ export function escape(bytes) {
   });
 }
 
-/** unescape keeps unknown escapes as they are, so that a glob pattern's \* passes through. */
+/**
+ * unescape keeps unknown escapes as they are, so that a glob pattern's \* passes through.
+ * @type {(text: string) => string}
+ */
 export function unescape(text) {
   return fromText(text).replace(/\\(?:x([0-9a-fA-F]{2})|[\\nrt])/g, (match, code) => (
-    code ? String.fromCharCode(parseInt(code, 16)) : { n: '\n', r: '\r', t: '\t', '\\': '\\' }[match[1]]));
+    code ? String.fromCharCode(parseInt(code, 16)) : controls[match[1]] ?? match[1]));
 }
 
-/** isText reports whether bytes survive a text area, which rewrites carriage returns. */
+/**
+ * isText reports whether bytes survive a text area, which rewrites carriage returns.
+ * @type {(bytes: string) => boolean}
+ */
 export function isText(bytes) {
   return !/[\x00-\x08\x0b-\x1f\x7f]/.test(bytes) && fromText(toText(bytes)) === bytes;
 }
 
-/** quote returns bytes as an argument for the command console. */
+/**
+ * quote returns bytes as an argument for the command console.
+ * @type {(bytes: string) => string}
+ */
 export function quote(bytes) {
   const text = escape(bytes);
   return /^[^\s"'\\]+$/.test(text) ? text : `"${text.replaceAll('"', '\\"')}"`;
 }
 
-/** split parses a command line with the quoting rules of redis-cli. It throws if a quote is open. */
+/**
+ * split parses a command line with the quoting rules of redis-cli. It throws if a quote is open.
+ * @type {(line: string) => string[]}
+ */
 export function split(line) {
   const word = /[ \t\r\n]*(?:([^ \t\r\n"']*)(?:"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)')|([^ \t\r\n"']+))(?=[ \t\r\n]|$)/sy;
   const bytes = fromText(line.trim());
@@ -77,23 +101,33 @@ export function split(line) {
   return args;
 }
 
+/** @type {Record<string, string>} */
 const controls = { a: '\x07', b: '\b', n: '\n', r: '\r', t: '\t' };
+/** @type {Record<string, string>} */
+const goControls = { ...controls, f: '\f', v: '\v' };
 
+/** @type {(bytes: string) => string} */
 function unquote(bytes) {
   return bytes.replace(/\\(?:x([0-9a-fA-F]{2})|(.))/gs, (_, code, char) => (
     code ? String.fromCharCode(parseInt(code, 16)) : controls[char] ?? char));
 }
 
-/** fromGoString decodes a quoted Go string. */
+/**
+ * fromGoString decodes a quoted Go string.
+ * @type {(quoted: string) => string}
+ */
 export function fromGoString(quoted) {
   const body = fromText(quoted.slice(1, quoted.lastIndexOf('"')));
   return body.replace(/\\(?:x(..)|u(.{4})|U(.{8})|(.))/gs, (_, byte, short, long, char) => {
-    if (char) return { ...controls, f: '\f', v: '\v' }[char] ?? char;
+    if (char) return goControls[char] ?? char;
     return byte ? String.fromCharCode(parseInt(byte, 16)) : fromText(String.fromCodePoint(parseInt(short ?? long, 16)));
   });
 }
 
-/** hexDump formats bytes like hexdump -C, with addresses from offset and width bytes in a line. */
+/**
+ * hexDump formats bytes like hexdump -C, with addresses from offset and width bytes in a line.
+ * @type {(bytes: string, offset: number, width: number) => string}
+ */
 export function hexDump(bytes, offset, width) {
   const lines = [];
   for (let i = 0; i < bytes.length; i += width) {

@@ -2,6 +2,11 @@
 
 import { svg } from './dom.js';
 
+/**
+ * @import { Attributes } from './dom.js'
+ * @typedef {keyof typeof paths} IconName
+ */
+
 const ring = 'M8 1.75a6.25 6.25 0 1 0 0 12.5a6.25 6.25 0 1 0 0-12.5';
 
 const paths = {
@@ -37,6 +42,7 @@ const paths = {
   right: 'M6 3.5L10.5 8L6 12.5',
 };
 
+/** @type {(name: IconName, attributes?: Attributes) => SVGElement} */
 export function icon(name, attributes) {
   return svg('svg.icon', { viewBox: '0 0 16 16', width: 16, height: 16, 'aria-hidden': 'true', ...attributes }, svg('path', { d: paths[name] }));
 }

@@ -1,6 +1,9 @@
 // Works on valid JSON as text, because parsing would round large numbers and reorder members.
 
-/** indent formats JSON over several lines. */
+/**
+ * indent formats JSON over several lines.
+ * @type {(json: string) => string}
+ */
 export function indent(json) {
   let depth = 0;
   const newline = () => `\n${'  '.repeat(Math.min(depth, 32))}`;
@@ -13,10 +16,14 @@ export function indent(json) {
   });
 }
 
-/** split returns the children of a compact object or array as {name, json}. A name keeps its quotes. */
+/**
+ * split returns the children of a compact object or array. A name keeps its quotes.
+ * @type {(json: string) => {name?: string, json: string}[]}
+ */
 export function split(json) {
   const children = [];
-  let [depth, start, name] = [0, 1, undefined];
+  let [depth, start] = [0, 1];
+  let name;
   for (let i = 1; i < json.length; i++) {
     const c = json[i];
     if (c === '"') {

@@ -1,7 +1,8 @@
 // Starts the console: shows the login form or the shell, depending on the session.
 
 import * as api from './api.js';
-import { fill, h } from './dom.js';
+import { fill, focusFirst, h } from './dom.js';
+import { toFailure } from './failure.js';
 import { shell } from './shell.js';
 import { applyTheme } from './theme.js';
 import { failure, toasts } from './ui.js';
@@ -13,7 +14,7 @@ function show(build) {
   screen.abort();
   screen = new AbortController();
   fill(document.body, build(screen.signal), toasts);
-  document.querySelector('[autofocus]')?.focus();
+  focusFirst(document, '[autofocus]');
 }
 
 function showLogin(options) {
@@ -44,11 +45,12 @@ async function start(notice) {
     if (notice) showLogin({ notice, cancel: () => start() });
     else showShell(identity);
   } catch (error) {
-    if (error.kind === 'offline') {
+    const { kind, status, message } = toFailure(error);
+    if (kind === 'offline') {
       show(() => h('main.login', failure(error)));
       setTimeout(start, 2000, notice);
     } else {
-      showLogin({ notice: error.status === 401 ? notice : error.message });
+      showLogin({ notice: status === 401 ? notice : message });
     }
   }
 }

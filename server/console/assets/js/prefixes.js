@@ -1,12 +1,20 @@
 // Sums keys by prefix in bounded memory. A key counts in every prefix above it that has a row, and a
 // prefix that was refused a row never gets one later, so each row covers all keys added so far.
 
+/**
+ * @import { Name } from './scan.js'
+ * @typedef {{name: Name, size?: number, ttl?: number}} Key
+ * @typedef {{prefix: string, totals: Totals, branches: Map<string, Branch>, keys: Key[], rest: Totals}} Branch
+ * @typedef {{branches: number, keys: number}} Spent
+ */
+
 const maxDepth = 8; // the rest of a name is not split
 const maxPrefixBytes = 1024;
 const maxPrefixes = 200; // directly below one prefix
 const maxKeys = 100; // likewise
 // Each depth has its own budget, so that deep rows cannot crowd out a late prefix near the root.
 const depthBudget = 1 << 20;
+/** @type {(name: string) => number} */
 const rowCost = (name) => 256 + name.length;
 
 /** Totals sums keys. sized and timed count the keys whose size and TTL are known. */
@@ -19,6 +27,7 @@ export class Totals {
   minTTL = Infinity;
   maxTTL = 0;
 
+  /** @param {Key} key */
   add({ size, ttl }) {
     this.keys++;
     if (size !== undefined) {
@@ -26,7 +35,7 @@ export class Totals {
       this.size += size;
     }
     if (ttl !== undefined) this.timed++;
-    if (ttl >= 0) {
+    if (ttl !== undefined && ttl >= 0) {
       this.expiring++;
       this.minTTL = Math.min(this.minTTL, ttl);
       this.maxTTL = Math.max(this.maxTTL, ttl);
@@ -35,17 +44,24 @@ export class Totals {
   }
 }
 
-/** A branch has the totals of a prefix, its rows, and the totals of the keys that are in none of them. */
+/**
+ * A branch has the totals of a prefix, its rows, and the totals of the keys that are in none of them.
+ * @type {(prefix: string) => Branch}
+ */
 const branch = (prefix) => ({ prefix, totals: new Totals(), branches: new Map(), keys: [], rest: new Totals() });
 
 export class PrefixTree {
   #spent = Array.from({ length: maxDepth + 1 }, () => ({ branches: 0, keys: 0 }));
 
+  /** @param {string} prefix */
   constructor(prefix) {
     this.root = branch(prefix);
   }
 
-  /** add counts a key, which is {name, size, ttl}. The size and the TTL may be undefined. */
+  /**
+   * add counts a key in every prefix above it.
+   * @param {Key} key
+   */
   add(key) {
     const { bytes } = key.name;
     let parent = this.root;
@@ -60,6 +76,7 @@ export class PrefixTree {
   }
 }
 
+/** @type {(parent: Branch, prefix: string, spent: Spent) => Branch | undefined} */
 function findBranch({ branches }, prefix, spent) {
   if (!branches.has(prefix) && branches.size < maxPrefixes && spent.branches < depthBudget) {
     const child = branch(structuredClone(prefix)); // a slice would retain the whole name
@@ -69,8 +86,12 @@ function findBranch({ branches }, prefix, spent) {
   return branches.get(prefix);
 }
 
-/** listKey keeps the largest keys of a branch, in descending order. */
+/**
+ * listKey keeps the largest keys of a branch, in descending order.
+ * @type {(branch: Branch, key: Key, spent: Spent) => void}
+ */
 function listKey({ keys, rest }, key, spent) {
+  /** @param {Key} other */
   const isLarger = (other) => (key.size ?? 0) > (other.size ?? 0);
   if (keys.length >= maxKeys || spent.keys >= depthBudget) {
     const last = keys.at(-1);
@@ -78,7 +99,8 @@ function listKey({ keys, rest }, key, spent) {
       rest.add(key);
       return;
     }
-    rest.add(keys.pop());
+    keys.pop();
+    rest.add(last);
     spent.keys -= rowCost(last.name.bytes);
   }
   keys.splice(keys.findLastIndex((other) => !isLarger(other)) + 1, 0, key);

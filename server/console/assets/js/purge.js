@@ -1,8 +1,14 @@
 // Counts the keys with a prefix, and deletes at most that many.
 
-import { act, Failure, isError, value } from './api.js';
+import { act, isError, value } from './api.js';
 import { toText } from './bytes.js';
+import { Failure } from './failure.js';
 import { Scan } from './scan.js';
+
+/**
+ * @import { Reply } from './api.js'
+ * @import { Name } from './scan.js'
+ */
 
 const maxSamples = 5;
 const batchKeys = 500;
@@ -13,13 +19,19 @@ const maxRefusals = 500; // each denial goes to ACL LOG and the audit log
 export class Count extends Scan {
   keys = 0;
   tooLong = 0;
+  /** @type {string[]} */
   samples = [];
 
+  /**
+   * @param {number} db
+   * @param {string} prefix
+   */
   constructor(db, prefix) {
     super({ db, prefix, visit: (names) => this.#add(names) });
     this.prefix = prefix;
   }
 
+  /** @param {Name[]} names */
   #add(names) {
     const found = deletable(names, this.prefix);
     this.keys += found.length;
@@ -28,7 +40,10 @@ export class Count extends Scan {
   }
 }
 
-/** deletable checks the prefix again, so that no deletion depends on how a pattern was escaped. */
+/**
+ * deletable checks the prefix again, so that no deletion depends on how a pattern was escaped.
+ * @type {(names: Name[], prefix: string) => string[]}
+ */
 const deletable = (names, prefix) => names.filter(({ bytes, whole }) => whole && bytes.startsWith(prefix)).map((name) => name.bytes);
 
 /**
@@ -37,14 +52,20 @@ const deletable = (names, prefix) => names.filter(({ bytes, whole }) => whole &&
  */
 export class Purge extends Scan {
   deleted = 0;
+  /** @type {Set<string>} */
   refused = new Set(); // the keys that the user may not delete, or that another group has taken over
+  /** @type {string | null} */
   refusal = null; // the first such error
-  ended = null; // why the purge cannot continue: "surplus" or "refusals"
+  /** @type {'surplus' | 'refusals' | null} */
+  ended = null; // why the purge cannot continue
+  /** @type {Set<string>} */
   unanswered = new Set(); // the keys whose DEL may or may not have been applied
 
+  /** @param {Count} count */
   constructor({ db, prefix, keys }) {
     super({ db, prefix, visit: (names) => this.#deleteAll(names) });
-    Object.assign(this, { prefix, limit: keys });
+    this.prefix = prefix;
+    this.limit = keys;
   }
 
   /** gone is the number of deleted keys. Once the scan has finished, that includes those without an answer. */
@@ -52,6 +73,7 @@ export class Purge extends Scan {
     return this.deleted + (this.finished ? this.unanswered.size : 0);
   }
 
+  /** @param {Name[]} names */
   async #deleteAll(names) {
     const keys = deletable(names, this.prefix).filter((key) => !this.refused.has(key));
     while (keys.length > 0) {
@@ -64,12 +86,16 @@ export class Purge extends Scan {
     }
   }
 
-  /** takeBatch moves keys from the end of the list to unanswered, as far as the limit allows. */
+  /**
+   * takeBatch moves keys from the end of the list to unanswered, as far as the limit allows.
+   * @param {string[]} keys
+   */
   #takeBatch(keys) {
     const batch = [];
     for (let bytes = 0; keys.length > 0 && batch.length < batchKeys && bytes < batchBytes;) {
-      if (!this.unanswered.has(keys.at(-1)) && this.deleted + this.refused.size + this.unanswered.size >= this.limit) break;
-      const key = keys.pop();
+      const key = keys[keys.length - 1];
+      if (!this.unanswered.has(key) && this.deleted + this.refused.size + this.unanswered.size >= this.limit) break;
+      keys.pop();
       this.unanswered.add(key);
       batch.push(key);
       bytes += key.length;
@@ -77,9 +103,13 @@ export class Purge extends Scan {
     return batch;
   }
 
-  // Each key has its own DEL, because keys differ in their slots and permissions.
+  /**
+   * delete sends one DEL for each key, because keys differ in their slots and permissions.
+   * @param {string[]} batch
+   */
   async #delete(batch) {
     const replies = await act(batch.map((key) => ['DEL', key]), { db: this.db, confirmed: true });
+    /** @type {Reply | undefined} */
     let failure;
     replies.forEach((reply, i) => {
       if (!isError(reply)) {
@@ -96,6 +126,7 @@ export class Purge extends Scan {
     if (failure) value(failure);
   }
 
+  /** @param {'surplus' | 'refusals'} reason */
   #end(reason) {
     this.ended = reason;
     throw new Failure('Stopped.', 'canceled');

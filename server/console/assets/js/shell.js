@@ -2,7 +2,7 @@
 
 import * as api from './api.js';
 import { Cluster, verdicts } from './cluster.js';
-import { fill, h, patch } from './dom.js';
+import { fill, focusFirst, h, patch } from './dom.js';
 import { clock } from './format.js';
 import { icon } from './icons.js';
 import { toggleTheme } from './theme.js';
@@ -20,8 +20,22 @@ import { slow } from './views/slow.js';
 import { topKeys } from './views/topkeys.js';
 import { tree } from './views/tree.js';
 
-// A view gets {signal, cluster, identity, state, onQuery} and returns its elements. signal is aborted
-// when the user leaves the view. state lasts until the user logs out.
+/**
+ * @import { Child } from './dom.js'
+ * @import { IconName } from './icons.js'
+ */
+
+/**
+ * A view gets a Context and returns its elements.
+ * @typedef {object} Context
+ * @property {AbortSignal} signal is aborted when the user leaves the view
+ * @property {Cluster} cluster
+ * @property {api.Identity} identity
+ * @property {Record<string, any>} state lasts until the user logs out
+ * @property {(handler: (query: URLSearchParams) => void) => void} onQuery
+ */
+
+/** @type {{path: string, title: string, icon: IconName, view: (context: Context) => Child, shows?: string}[]} */
 const routes = [
   { path: '', title: 'Overview', icon: 'overview', view: overview },
   { path: 'keys', title: 'Keys', icon: 'key', view: keys, shows: 'keys' },
@@ -36,6 +50,7 @@ const routes = [
   { path: 'backups', title: 'Backups', icon: 'archive', view: backups },
 ];
 
+/** @type {(options: {identity: api.Identity, signal: AbortSignal, leave: () => unknown}) => HTMLElement} */
 export function shell({ identity, signal, leave }) {
   const cluster = new Cluster(signal);
   const main = h('main', { tabindex: -1 });
@@ -71,7 +86,7 @@ function route({ main, nav, signal, context }) {
       routes.forEach((r, i) => { nav.children[i].ariaCurrent = r === next ? 'page' : null; });
       const scope = next.view !== overview && groupScope({ ...context, signal: view.signal }, next.shows); // the overview places its own
       fill(main, scope, next.view({ ...context, signal: view.signal, state: states.get(next), onQuery: (fn) => { onQuery = fn; } }));
-      if (event) (main.querySelector('[autofocus]') ?? main).focus({ preventScroll: true });
+      if (event) focusFirst(main, '[autofocus]', main, { preventScroll: true });
       scrollTo(0, 0);
     }
     onQuery?.(new URLSearchParams(query));
@@ -81,6 +96,7 @@ function route({ main, nav, signal, context }) {
   navigate();
 }
 
+/** @param {Pick<Context, 'cluster' | 'identity' | 'signal'>} context */
 function offlineBanner({ cluster, identity, signal }) {
   const banner = h('.banner', { role: 'alert' });
   const link = (member) => h('a.button', { href: `${location.protocol}//${member.http}/`, rel: 'noreferrer' }, `Open ${member.id}`);

@@ -1,7 +1,16 @@
 // Keeps a stream of pub/sub messages open, and holds the latest of them.
 
-import { decode, Failure, isError, stream } from './api.js';
+import { decode, isError, stream } from './api.js';
 import { toText } from './bytes.js';
+import { Failure } from './failure.js';
+
+/**
+ * @import { EncodedReply, Reply } from './api.js'
+ * @typedef {{name: string, pattern: boolean, active: boolean}} Subscription
+ * @typedef {{time: number, pattern?: Reply, channel: Reply, payload: Reply, notice?: undefined} | {time: number, notice: string}} Entry
+ * @typedef {{time: number, pattern?: EncodedReply, channel: EncodedReply, payload: EncodedReply}} EncodedMessage
+ * @typedef {{replies?: EncodedReply[], messages?: EncodedMessage[], skipped?: number}} Line
+ */
 
 // These match the server's limits.
 export const maxEntries = 500;
@@ -13,10 +22,14 @@ const maxRetryDelay = 8000;
 
 /** A Subscriber emits "change" whenever one of its fields changes. */
 export class Subscriber extends EventTarget {
-  subscriptions = []; // of {name, pattern, active}; pattern is a boolean
-  entries = []; // oldest first: messages as {time, pattern, channel, payload}, and notices as {time, notice}
+  /** @type {Subscription[]} */
+  subscriptions = [];
+  /** @type {Entry[]} */
+  entries = []; // oldest first
   received = 0; // messages since the last clear, including those that were discarded
-  refusal = null; // the last subscription that the server refused, as {name, reason}
+  /** @type {{name: string, reason: string} | null} */
+  refusal = null; // the last subscription that the server refused
+  /** @type {string | null} */
   problem = null; // why the stream is down
   #connection = new AbortController();
   #interrupted = false; // there was a stream before, so messages may have been missed
@@ -26,6 +39,7 @@ export class Subscriber extends EventTarget {
     return this.subscriptions.length > 0 && this.subscriptions.every((s) => s.active);
   }
 
+  /** @type {(name: string, pattern: boolean) => void} */
   add(name, pattern) {
     if (this.subscriptions.some((s) => s.name === name && s.pattern === pattern)) throw new Error('You have this subscription already.');
     if (this.subscriptions.length >= maxSubscriptions) throw new Error(`The console allows ${maxSubscriptions} subscriptions. Use a pattern.`);
@@ -35,6 +49,7 @@ export class Subscriber extends EventTarget {
     this.connect();
   }
 
+  /** @param {Subscription} subscription */
   remove(subscription) {
     this.subscriptions = this.subscriptions.filter((s) => s !== subscription);
     this.connect();
@@ -67,16 +82,18 @@ export class Subscriber extends EventTarget {
     this.#deactivate(null);
   }
 
+  /** @param {string | null} problem */
   #deactivate(problem) {
     this.problem = problem;
     for (const s of this.subscriptions) s.active = false;
   }
 
+  /** @param {AbortSignal} signal */
   #listen(signal) {
     const unanswered = [...this.subscriptions];
     const request = { subscriptions: unanswered.map(({ name, pattern }) => ({ name: btoa(name), pattern })) };
-    return stream('subscribe', request, signal, ({ replies = [], messages = [], skipped = 0 }) => {
-      for (const reply of replies) this.#answer(unanswered.shift(), decode(reply));
+    return stream('subscribe', request, signal, (/** @type {Line} */ { replies = [], messages = [], skipped = 0 }) => {
+      for (const [i, subscription] of unanswered.splice(0, replies.length).entries()) this.#answer(subscription, decode(replies[i]));
       if (replies.length > 0 && unanswered.length === 0) this.#established();
       this.received += skipped + messages.length;
       this.#append(messages.map((m) => ({ time: m.time, pattern: m.pattern && decode(m.pattern), channel: decode(m.channel), payload: decode(m.payload) })));
@@ -84,7 +101,10 @@ export class Subscriber extends EventTarget {
     });
   }
 
-  /** answer drops a refused subscription, because retrying it would flood ACL LOG. It throws an error that may pass. */
+  /**
+   * answer drops a refused subscription, because retrying it would flood ACL LOG. It throws an error that may pass.
+   * @type {(subscription: Subscription, reply: Reply) => void}
+   */
   #answer(subscription, reply) {
     subscription.active = !isError(reply);
     if (subscription.active) return;
@@ -100,6 +120,7 @@ export class Subscriber extends EventTarget {
     this.problem = null;
   }
 
+  /** @param {Entry[]} entries */
   #append(entries) {
     this.entries = [...this.entries, ...entries].slice(-maxEntries);
   }

@@ -20,5 +20,8 @@ const labels = new Map([
 /** typeNames lists the replies of TYPE. */
 export const typeNames = [...labels.keys()];
 
-/** typeLabel returns a readable name for a reply of TYPE. */
+/**
+ * typeLabel returns a readable name for a reply of TYPE.
+ * @type {(type: string) => string}
+ */
 export const typeLabel = (type) => labels.get(type) ?? type;

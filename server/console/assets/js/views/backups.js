@@ -4,6 +4,9 @@ import * as format from '../format.js';
 import { icon } from '../icons.js';
 import { badge, button, card, copy, empty, iconButton, loading, page, showFailure, stat, toast, wideTable } from '../ui.js';
 
+/** @import { Context } from '../shell.js' */
+
+/** @param {Context} context */
 export function backups({ signal, identity }) {
   const body = h('.stack', h('.card', loading()));
   const load = async () => patch(body, render(await callJSON('RAFT.INSPECT', 'BACKUPS')));
@@ -30,7 +33,7 @@ function render(report) {
   return [
     problems.length > 0 && h('ul.findings', problems.map((text) => h('li.warn', icon('warning'), h('strong', text)))),
     h('dl.stats.card',
-      stat('Last backup', latest ? format.ago(latest.time, Date.parse(report.time)) : 'None yet'),
+      stat('Last backup', latest ? `${format.between(latest.time, report.time)} ago` : 'None yet'),
       stat('Schedule', `every ${format.duration(report.every_seconds)}`),
       stat('Keeps', report.keep ? format.plural(report.keep, 'backup') : 'all'),
       stat('Archive lag', archive ? format.millis(Math.round(archive.lag_seconds * 1000)) : 'Off')),
@@ -48,7 +51,7 @@ function recovery({ location, archive }) {
     wideTable('Restorable periods', [
       { title: 'Restorable from', cell: (r) => point(r.from) },
       { title: 'To', cell: (r) => point(r.to) },
-      { title: 'Length', class: 'number', cell: (r) => format.duration((new Date(r.to.time) - new Date(r.from.time)) / 1000) },
+      { title: 'Length', class: 'number', cell: (r) => format.between(r.from.time, r.to.time) },
     ], archive.ranges),
     h('.card-foot', h('p.muted', 'This command lists the destructive commands. Replace --list with --until and an index or time to restore the state just before it.'),
       h('.named', h('pre.snippet', command), iconButton('copy', 'Copy the command', () => copy(command))))];

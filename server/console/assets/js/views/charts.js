@@ -6,6 +6,8 @@ import { fill, h } from '../dom.js';
 import * as format from '../format.js';
 import { failure, segmented } from '../ui.js';
 
+/** @import { Context } from '../shell.js' */
+
 const hour = 3_600_000;
 
 // Each range has a bucket size that holds at least two of the nodes' 2-second samples.
@@ -15,7 +17,10 @@ const ranges = [
   { label: '1h', span: hour, step: 20_000 },
 ];
 
-/** charts returns {el, mark}. mark sets the times of elections. */
+/**
+ * charts returns {el, mark}. mark sets the times of elections.
+ * @param {Context} context
+ */
 export function charts({ cluster, signal, state }) {
   state.range ??= ranges[0];
   state.samples ??= new Map(); // by node ID; those of a node that goes down stay on the charts
@@ -29,7 +34,7 @@ export function charts({ cluster, signal, state }) {
   const grid = h('.chart-grid', Object.values(panels).map((chart) => chart.el));
   const draw = () => {
     if (!cluster.report) return;
-    const { times, ...series } = buildSeries(cluster.report, state);
+    const { times, ...series } = buildSeries(cluster.report, state.range, state.samples);
     for (const [name, chart] of Object.entries(panels)) chart.show({ times, series: series[name], marks });
   };
   const load = async () => {
@@ -62,11 +67,11 @@ async function fetchSamples(report, samples) {
   }
 }
 
-function buildSeries(report, { range, samples }) {
-  const { span, step } = range;
+function buildSeries(report, { span, step }, samples) {
   const end = Math.floor(Date.parse(report.time) / step) * step;
   const times = Array.from({ length: span / step + 1 }, (_, i) => end - span + i * step);
   const nodes = report.members.map(({ id }, i) => {
+    /** @type {object[][]} */
     const buckets = times.map(() => []);
     for (const sample of samples.get(id) ?? []) buckets[Math.round((sample.time - times[0]) / step)]?.push(sample);
     return { name: id, color: `series${i % 5}`, buckets };

@@ -5,6 +5,8 @@ import * as format from '../format.js';
 import { icon } from '../icons.js';
 import { badge, button, empty, loading, page, segmented, showFailure, stat, toast, wideTable } from '../ui.js';
 
+/** @import { Context } from '../shell.js' */
+
 const maxRows = 200;
 const flagNames = { b: 'blocked', P: 'subscriber', O: 'monitor', S: 'replica', x: 'in MULTI', t: 'tracking' };
 const orders = {
@@ -13,6 +15,7 @@ const orders = {
   Memory: (a, b) => b['tot-mem'] - a['tot-mem'],
 };
 
+/** @param {Context} context */
 export function clients({ signal, cluster }) {
   const totals = h('dl.stats.card');
   const list = h('div', loading());

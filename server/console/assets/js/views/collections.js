@@ -181,13 +181,14 @@ export function collectionValue({ db, key, type, onChange }) {
     pages?.stop();
     fill(rows, loading());
     pages = pager({
+      start: undefined, // each load has its own default
       load: (position) => kind.load(source, position),
       show({ items, next }, turned) {
         (turned ? fill : patch)(rows, items.length ? table('Contents', columns, items)
           : empty('search', next === null ? 'Nothing here' : 'No match so far', next !== null && 'Go to the next page to continue the scan.'));
       },
       fail: (error) => fill(rows, failure(error)),
-      describe: ({ items }) => `${format.plural(items.length, ...kind.noun)} shown`,
+      describe: ({ items }) => `${format.plural(items.length, kind.noun[0], kind.noun[1])} shown`,
     });
     fill(footer, pages.el);
   }

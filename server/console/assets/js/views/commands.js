@@ -5,13 +5,20 @@ import { act, isError } from '../api.js';
 import { split } from '../bytes.js';
 import { input } from '../dialog.js';
 import { fill, h } from '../dom.js';
+import { toFailure } from '../failure.js';
 import * as format from '../format.js';
 import { button, page } from '../ui.js';
 import { commandHelp } from './help.js';
 import { formatReply } from './reply.js';
 
+/**
+ * @import { Reply } from '../api.js'
+ * @import { Context } from '../shell.js'
+ */
+
 const maxEntries = 200;
 
+/** @param {Context} context */
 export function commands({ state, identity }) {
   state.db ??= 0;
   state.history ??= []; // not stored, because commands may contain passwords
@@ -50,13 +57,14 @@ export function commands({ state, identity }) {
     if (log.children.length > maxEntries) log.firstChild.remove();
     log.scrollTop = log.scrollHeight;
     try {
-      const { reply, note, millis } = await execute(state, split(text));
-      entry.append(h('pre', reply && formatReply(reply)));
+      const { reply, note, millis = 0 } = await execute(state, split(text));
+      entry.append(h('pre', formatReply(reply)));
       const remark = note ?? (reply.type === '_' && help.blocks(text) && 'Commands do not block here, so this one returned at once.');
       if (remark) entry.append(h('p.muted', remark));
       fill(took, millis > 0 && format.millis(millis));
     } catch (error) {
-      entry.append(h('p', { class: error.kind === 'canceled' ? 'muted' : 'reply-error' }, error.message));
+      const { kind, message } = toFailure(error);
+      entry.append(h('p', { class: kind === 'canceled' ? 'muted' : 'reply-error' }, message));
       fill(took);
     }
     fill(prompt, promptText());
@@ -87,7 +95,7 @@ export function commands({ state, identity }) {
       help.el));
 }
 
-/** execute returns {reply, note, millis}. */
+/** @type {(state: Context['state'], args: string[]) => Promise<{reply: Reply, note?: string, millis?: number}>} */
 async function execute(state, args) {
   const name = args[0].toUpperCase();
   if (name === 'MULTI' && args.length === 1 && !state.queue) {
@@ -98,12 +106,12 @@ async function execute(state, args) {
   }
   if (state.queue && name !== 'EXEC') {
     state.queue = name === 'DISCARD' ? null : [...state.queue, args];
-    return { reply: { type: '+', bytes: state.queue ? 'QUEUED' : 'OK' } };
+    return { reply: { type: '+', bytes: state.queue ? 'QUEUED' : 'OK', items: [], omitted: 0 } };
   }
   const batch = [...state.queue ?? [], args];
   state.queue = null;
   const replies = await act(batch, { db: name === 'SELECT' ? 0 : state.db });
-  const reply = replies.find(isError) ?? replies.at(-1);
+  const reply = replies.find(isError) ?? replies[replies.length - 1];
   const [ran, results] = batch.length > 1 ? [batch.slice(1, -1), reply.items] : [batch, replies];
   results.forEach((result, i) => {
     if (ran[i]?.[0].toUpperCase() === 'SELECT' && !isError(result)) state.db = Number(ran[i][1]);

@@ -1,6 +1,7 @@
 // Saves an edit only if no other client has changed what was edited.
 
 import { call, change, pipeline, value } from '../api.js';
+import { toFailure } from '../failure.js';
 
 export const conflict = (noun) => `The ${noun} has changed, so nothing was saved. Refresh it first.`;
 
@@ -33,7 +34,8 @@ export async function changeIf({ db, key }, conditions, writes) {
     const failed = await change([['EVAL', script, 1, key, conditions.length, ...expected, ...writes.flatMap(encode)]], { db, confirmed: true });
     if (failed) throw new Error(conditions[failed - 1][2]);
   } catch (error) {
-    if (error.kind !== 'denied' && !error.message.startsWith('ERR unknown command')) throw error;
+    const failure = toFailure(error);
+    if (failure.kind !== 'denied' && !failure.message.startsWith('ERR unknown command')) throw error;
     for (const [args, reply, message] of conditions) { // without EVAL, the check is a separate request
       if (await call(args, { db }) !== reply) throw new Error(message);
     }

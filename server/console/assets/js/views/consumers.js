@@ -8,12 +8,15 @@ import { Reader, Scan, toName } from '../scan.js';
 import { card, empty, entryID, failure, iconButton, loading, page, table } from '../ui.js';
 import { nameLink, nameText, survey } from './survey.js';
 
+/** @import { Context } from '../shell.js' */
+
 const maxStreams = 1000;
 const streamsPerPage = 10;
 const streamsPerRequest = 100;
 const maxRows = 100; // groups of a stream, or consumers of a group
 const maxConsumers = 10_000; // XINFO CONSUMERS has no pages, so a larger group is not asked
 
+/** @param {Context} context */
 export function consumers(context) {
   const { signal, state } = context;
   const notes = h('div');

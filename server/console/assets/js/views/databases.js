@@ -17,7 +17,7 @@ export function databaseSelect(onchange) {
   const listed = new Set();
   function list(numbers) {
     if (numbers.every((n) => listed.has(n))) return;
-    const selected = el.value || 0;
+    const selected = el.value || '0';
     for (const n of numbers) listed.add(n);
     fill(el, [...listed].sort((a, b) => a - b).map((n) => h('option', { value: n }, `Database ${n}`)));
     el.value = selected;

@@ -39,12 +39,13 @@ export function keyDetail({ db, key, onListChange }) {
 
   async function refresh() {
     const facts = await refreshHead();
-    if (facts?.type === 'string') fill(body, stringValue({ db, key, onChange: refreshHead }));
-    else if (collections[facts?.type]) fill(body, collectionValue({ db, key, type: facts.type, onChange: refreshHead }));
-    else if (facts?.type === documentType) fill(body, documentValue({ db, key, onChange: refreshHead }));
-    else if (facts?.type === seriesType) fill(body, seriesValue({ db, key }));
-    else if (sketches[facts?.type]) fill(body, sketchValue({ db, key, type: facts.type }));
-    else if (facts) fill(body, empty('terminal', 'This type has no viewer', 'Read its value in ', h('a', { href: '#/commands' }, 'Commands'), '.'));
+    if (!facts) return;
+    if (facts.type === 'string') fill(body, stringValue({ db, key, onChange: refreshHead }));
+    else if (collections[facts.type]) fill(body, collectionValue({ db, key, type: facts.type, onChange: refreshHead }));
+    else if (facts.type === documentType) fill(body, documentValue({ db, key, onChange: refreshHead }));
+    else if (facts.type === seriesType) fill(body, seriesValue({ db, key }));
+    else if (sketches[facts.type]) fill(body, sketchValue({ db, key, type: facts.type }));
+    else fill(body, empty('terminal', 'This type has no viewer', 'Read its value in ', h('a', { href: '#/commands' }, 'Commands'), '.'));
   }
 
   async function remove() {
@@ -90,8 +91,9 @@ async function loadFacts(db, key) {
 }
 
 function describe({ type, ttl, memory, length }) {
+  const [noun, nouns] = collections[type]?.noun ?? ['byte'];
   return h('ul', h('li', badge(typeLabel(type), 'accent')),
-    length !== undefined && h('li', format.plural(length, ...collections[type]?.noun ?? ['byte'])),
+    length !== undefined && h('li', format.plural(length, noun, nouns)),
     memory > 0 && h('li', `${format.size(memory)} in memory`),
     ttl !== undefined && h('li', ttl < 0 ? 'No expiry' : `Expires in ${format.duration(ttl)}`));
 }

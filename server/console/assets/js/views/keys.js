@@ -16,9 +16,12 @@ import { keyDetail } from './key.js';
 import { isLiteral, pager, scanPage } from './pager.js';
 import { deleteByPrefix } from './purge.js';
 
+/** @import { Context } from '../shell.js' */
+
 const types = ['string', 'hash', 'list', 'set', 'zset', 'stream', documentType]; // those that the console can create
 const typeOption = (type) => h('option', { value: type }, typeLabel(type));
 
+/** @param {Context} context */
 export function keys(context) {
   const { state, onQuery } = context;
   state.db ??= 0;
@@ -66,7 +69,8 @@ export function keys(context) {
     state.db = wanted;
     database.select(wanted);
     if (stale) search();
-    selected = query.has('key') ? unescape(query.get('key')) : null;
+    const key = query.get('key');
+    selected = key === null ? null : unescape(key);
     browser.classList.toggle('has-selection', selected !== null);
     highlight();
     fill(detail, selected === null

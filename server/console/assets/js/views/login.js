@@ -1,6 +1,7 @@
 import * as api from '../api.js';
 import { field } from '../dialog.js';
 import { fill, h } from '../dom.js';
+import { toFailure } from '../failure.js';
 import { sentence } from '../format.js';
 import { button } from '../ui.js';
 
@@ -17,7 +18,8 @@ export function login({ notice, cancel, done }) {
     try {
       done(await api.login(user.value, password.value));
     } catch (error) {
-      fill(problem, error.kind === 'offline' ? 'The node does not answer.' : sentence(error.message));
+      const { kind, message } = toFailure(error);
+      fill(problem, kind === 'offline' ? 'The node does not answer.' : sentence(message));
       submit.disabled = false;
       password.select();
     }

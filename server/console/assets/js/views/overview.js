@@ -8,6 +8,9 @@ import { groups, groupScope, groupTotals } from './groups.js';
 import { timeline } from './timeline.js';
 import { topology } from './topology.js';
 
+/** @import { Context } from '../shell.js' */
+
+/** @param {Context} context */
 export function overview(context) {
   const { cluster, signal } = context;
   const summary = h('.stack');
@@ -38,7 +41,7 @@ export function overview(context) {
 }
 
 function headline(report, stale) {
-  const verdict = stale ? { label: 'Unknown', icon: 'plug' } : verdicts[report.verdict];
+  const verdict = verdicts[stale ? 'unknown' : report.verdict];
   const nodes = report.members.map((m) => m.node).filter(Boolean);
   const memory = (report.members.find((m) => m.id === report.leader)?.node ?? nodes[0])?.memory;
   const p99 = format.max(nodes, (n) => n.load.latency_p99_ms);
@@ -90,7 +93,7 @@ function nodeColumns(report) {
     column('Disk free', ({ disk }) => [format.size(disk.free_bytes), disk.total_bytes > 0 && meter(disk.free_bytes / disk.total_bytes, disk.low && 'bad')]),
     column('Memory', (n) => format.size(n.memory.resident_bytes)),
     column('Clients', (n) => format.count(n.clients.connected)),
-    column('Uptime', (n) => format.duration((new Date(report.time) - new Date(n.started)) / 1000)),
+    column('Uptime', (n) => format.between(n.started, report.time)),
     column('Version', (n) => h('span.muted.clip', { title: n.version }, n.version), 'version'),
   ];
 }

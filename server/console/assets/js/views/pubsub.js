@@ -4,13 +4,17 @@ import { change } from '../api.js';
 import { escape, unescape } from '../bytes.js';
 import { field, form, input } from '../dialog.js';
 import { fill, h, patch } from '../dom.js';
+import { toFailure } from '../failure.js';
 import * as format from '../format.js';
 import { maxEntries, Subscriber } from '../subscriber.js';
 import { badge, button, bytesText, card, empty, iconButton, page, segmented } from '../ui.js';
 import { bytesField } from './editor.js';
 
+/** @import { Context } from '../shell.js' */
+
 const previewBytes = 300;
 
+/** @param {Context} context */
 export function pubsub({ signal, state }) {
   state.subscriber ??= new Subscriber();
   const { subscriber } = state;
@@ -28,7 +32,7 @@ const submitter = (problem, action) => async (event) => {
   try {
     await action();
   } catch (error) {
-    fill(problem, error.message);
+    fill(problem, toFailure(error).message);
   }
 };
 

@@ -8,7 +8,12 @@ import { Count, Purge } from '../purge.js';
 import { bytesText, meter, toast } from '../ui.js';
 import { groupScope } from './groups.js';
 
-/** deleteByPrefix resolves, once the dialog is closed and the view is still open, to whether it tried to delete any key. */
+/** @import { Context } from '../shell.js' */
+
+/**
+ * deleteByPrefix resolves, once the dialog is closed and the view is still open, to whether it tried to delete any key.
+ * @param {Context} context
+ */
 export async function deleteByPrefix(context, db, initial) {
   const lifetime = new AbortController();
   const prefix = input(escape(initial), { oninput: () => start(null) });
@@ -17,9 +22,10 @@ export async function deleteByPrefix(context, db, initial) {
   const report = h('.purge.stack.tight');
   const problem = h('p.form-error', { role: 'alert' });
   const close = h('button.button', { type: 'button', onclick: () => dialog.close() });
-  const stop = h('button.button', { type: 'button', onclick: () => scan.pause() }, 'Stop');
+  const stop = h('button.button', { type: 'button', onclick: () => scan?.pause() }, 'Stop');
   const next = h('button');
-  let scan = null; // a Count, and then a Purge
+  let scan = /** @type {Count | Purge | null} */ (null); // a Count, and then a Purge
+  const counted = () => (scan instanceof Count ? scan.keys : 0);
   let stage;
   let changed = false;
 
@@ -36,8 +42,8 @@ export async function deleteByPrefix(context, db, initial) {
   const stages = {
     editing: { label: () => 'Count keys', focus: prefix, submit: count },
     running: { focus: stop },
-    paused: { label: () => 'Continue', focus: close, submit: () => scan.run(Infinity) },
-    counted: { label: () => `Delete ${format.plural(scan.keys, 'key')}`, focus: typed, submit: purge },
+    paused: { label: () => 'Continue', focus: close, submit: () => scan?.run(Infinity) },
+    counted: { label: () => `Delete ${format.plural(counted(), 'key')}`, focus: typed, submit: purge },
     ended: { label: () => 'Count again', focus: close, submit: count },
   };
 
@@ -47,6 +53,7 @@ export async function deleteByPrefix(context, db, initial) {
   }
 
   function purge() {
+    if (!(scan instanceof Count)) return;
     if (typed.value.replace(/[\s,]/g, '') !== String(scan.keys)) {
       fill(problem, `Type ${scan.keys} to confirm.`);
       return;
@@ -70,7 +77,7 @@ export async function deleteByPrefix(context, db, initial) {
     if (stage === previous) return;
     typed.value = '';
     confirmation.hidden = stage !== stages.counted;
-    fill(confirmation, stage === stages.counted && field(`Type ${scan.keys} to confirm`, typed, 'This cannot be undone.'));
+    fill(confirmation, stage === stages.counted && field(`Type ${counted()} to confirm`, typed, 'This cannot be undone.'));
     (deleting || stage !== stages.ended ? stage.focus : prefix).focus();
   }
 
@@ -89,10 +96,10 @@ export async function deleteByPrefix(context, db, initial) {
   render();
   await closed;
   lifetime.abort();
-  const interrupted = scan instanceof Purge && stage === stages.running;
+  const interrupted = scan instanceof Purge && stage === stages.running && scan;
   scan?.pause();
   await scan?.idle();
-  if (interrupted) toast(`Stopped after deleting ${format.plural(scan.gone, 'key')}`);
+  if (interrupted) toast(`Stopped after deleting ${format.plural(interrupted.gone, 'key')}`);
   return changed && !context.signal.aborted;
 }
 

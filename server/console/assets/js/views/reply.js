@@ -18,7 +18,7 @@ function render(reply, indent, budget) {
   if ('*~%>'.includes(reply.type)) return renderItems(reply, indent, budget);
   const bytes = reply.bytes.slice(0, Math.max(budget.bytes, 256));
   budget.bytes -= bytes.length;
-  const omitted = reply.bytes.length - bytes.length + (reply.omitted ?? 0);
+  const omitted = reply.bytes.length - bytes.length + reply.omitted;
   const rest = omitted > 0 && note(` … ${format.plural(omitted, 'more byte')} not shown`);
   switch (reply.type) {
     case '_': return note('(nil)');

@@ -25,14 +25,17 @@ export function resultTable(reply, schema, millis) {
   return [
     rows.length > 0 && wideTable('Results', [
       { title: 'Key', class: fields.length > 0 && 'narrow', cell: (row) => h('a.clip', { href: keyLink(0, row.key) }, bytesText(row.key)) },
-      rows[0].score !== undefined && { title: 'Score', class: 'number score', cell: (row) => toText(String([row.score].flat()[0])) },
+      ...rows[0].score === undefined ? [] : [{ title: 'Score', class: 'number score', cell: (row) => toText(String([row.score].flat()[0])) }],
       ...fields.slice(0, maxColumns).map(column),
-    ].filter(Boolean), rows),
+    ], rows),
     h('.card-foot', h('p.muted', { role: 'status' },
       `${format.count(rows.length)} of ${format.plural(reply.get('total_results'), 'match', 'matches')} in ${format.millis(millis)}.`, omissions))];
 }
 
-/** expand returns a list of [name, value]. A JSON object, which arrives as the one field $, gets a field for each member. */
+/**
+ * expand returns a list of [name, value]. A JSON object, which arrives as the one field $, gets a field for each member.
+ * @type {(field: [string, unknown]) => [string, unknown][]}
+ */
 function expand([name, content]) {
   if (name !== '$' || typeof content !== 'string') return [[name, content]];
   const roots = content.startsWith('[') ? split(content) : []; // from DIALECT 3, a value is wrapped in an array

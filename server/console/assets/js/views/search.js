@@ -3,10 +3,13 @@
 import { act, call, pairs, poll, value } from '../api.js';
 import { escape, fromText, split, unescape } from '../bytes.js';
 import { fill, h, patch } from '../dom.js';
+import { Failure, toFailure } from '../failure.js';
 import * as format from '../format.js';
 import { badge, bytesText, card, empty, failure, keyLink, loading, meter, page, showFailure, wideTable } from '../ui.js';
 import { resultTable } from './results.js';
 import { schemaFields, schemaTable } from './schema.js';
+
+/** @import { Context } from '../shell.js' */
 
 const infoTimeout = 60_000; // FT.INFO waits for a build
 const infoRequests = 3; // at a time, which leaves the browser connections for other requests
@@ -14,6 +17,7 @@ const defaultOptions = ['DIALECT', 2, 'LIMIT', 0, 50];
 
 const toMap = (list) => new Map(pairs(list));
 
+/** @param {Context} context */
 export function search({ signal, cluster, state }) {
   const indexes = h('div', loading());
   const nodes = h('div', loading());
@@ -37,7 +41,7 @@ export function search({ signal, cluster, state }) {
     await Promise.all(Array.from({ length: infoRequests }, async () => {
       while (due.length > 0 && !signal.aborted) {
         const name = due.shift();
-        infos.set(name, await call(['FT.INFO', name], { timeout: infoTimeout }).then(toMap, (error) => error));
+        infos.set(name, await call(['FT.INFO', name], { timeout: infoTimeout }).then(toMap, toFailure));
         show();
       }
     }));
@@ -67,7 +71,7 @@ function coverage(info) {
 
 function indexState(info) {
   if (!info) return badge('waiting');
-  if (info instanceof Error) {
+  if (info instanceof Failure) {
     if (info.message.startsWith('TRYAGAIN')) return badge('building', 'warn');
     return [info.kind === 'denied' ? badge('no permission') : badge('unavailable', 'bad'), h('span', bytesText(fromText(info.message)))];
   }
@@ -107,9 +111,12 @@ function nodeState(s) {
  * one. The choice is kept, with escapes, in state.index, and onselect is called when it changes.
  */
 function queryCard(state, infos, onselect) {
-  const field = (name, label, placeholder) => h('input.input.mono.grow', {
-    'aria-label': label, placeholder, value: state[name], spellcheck: 'false', autocomplete: 'off', oninput: (event) => { state[name] = event.target.value; },
-  });
+  const field = (name, label, placeholder) => {
+    const el = h('input.input.mono.grow', {
+      'aria-label': label, placeholder, value: state[name], spellcheck: 'false', autocomplete: 'off', oninput: () => { state[name] = el.value; },
+    });
+    return el;
+  };
   const index = h('select.input', { 'aria-label': 'Index', onchange: () => select(unescape(index.value)) });
   const text = field('query', 'Query', 'Query, such as @year:[2000 +inf]');
   const options = field('options', 'Options', 'Options, such as SORTBY year');

@@ -6,11 +6,16 @@ import { fill, h } from '../dom.js';
 import * as format from '../format.js';
 import { bytesText, failure, keyLink, loading, stat, table } from '../ui.js';
 
+/** @import { Column } from '../ui.js' */
+
 export const seriesType = 'TSDB-TYPE';
 
 const maxBuckets = 200;
 const hour = 3_600_000;
-// A range ends at the newest sample, as the retention does.
+/**
+ * A range ends at the newest sample, as the retention does.
+ * @type {[label: string, span: number][]}
+ */
 const ranges = [['All samples', Infinity], ['Last 5 minutes', hour / 12], ['Last hour', hour], ['Last day', 24 * hour], ['Last 30 days', 720 * hour]];
 const aggregators = ['avg', 'min', 'max', 'sum', 'count', 'first', 'last', 'range', 'std.p', 'twa'];
 
@@ -65,7 +70,9 @@ export function seriesValue({ db, key }) {
 
 function describe(info, db) {
   const link = (key) => h('a', { href: keyLink(db, key) }, bytesText(key));
+  /** @type {Column<[string, string]>[]} */
   const labelColumns = [{ title: 'Label', cell: ([name]) => bytesText(name) }, { title: 'Value', cell: ([, value]) => bytesText(value) }];
+  /** @type {Column<[string, [number, string]]>[]} */
   const ruleColumns = [
     { title: 'Rule to', cell: ([destination]) => link(destination) },
     { title: 'Aggregation', cell: ([, [, kind]]) => kind.toLowerCase() },

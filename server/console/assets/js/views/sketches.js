@@ -5,6 +5,8 @@ import { fill, h } from '../dom.js';
 import * as format from '../format.js';
 import { bytesText, failure, loading, meter, stat, table } from '../ui.js';
 
+/** @import { Column } from '../ui.js' */
+
 const quantiles = [0, 0.5, 0.9, 0.99, 1];
 const maxTopItems = 100;
 
@@ -36,6 +38,7 @@ export const sketches = {
     family: 'TOPK',
     async inspect(info, run) {
       const items = pairs(await run('LIST', 'WITHCOUNT'));
+      /** @type {Column<[string, number]>[]} */
       const columns = [{ title: 'Item', cell: ([item]) => bytesText(item) }, { title: 'Estimated count', class: 'number', cell: ([, n]) => format.count(n) }];
       return {
         used: items.length, capacity: info.k, noun: 'item', note: 'When it is full, a more frequent item replaces the last.',

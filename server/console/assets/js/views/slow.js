@@ -6,9 +6,12 @@ import { h, patch } from '../dom.js';
 import * as format from '../format.js';
 import { badge, card, empty, loading, page, showFailure, wideTable } from '../ui.js';
 
+/** @import { Context } from '../shell.js' */
+
 const stages = ['queue', 'forward', 'disk', 'replication', 'quorum', 'apply', 'reply', 'other'];
 const maxRows = 100;
 
+/** @param {Context} context */
 export function slow({ signal }) {
   const body = h('.stack', h('.card', loading()));
   const load = async () => patch(body, render(Object.entries(await callJSON('RAFT.INSPECT', 'SLOW'))));
@@ -53,7 +56,8 @@ function command(request) {
 }
 
 function breakdown(request, longest) {
-  const parts = stages.map((stage) => [stage, request.stages[stage] ?? 0]).filter(([, usec]) => usec > request.usec / 100);
+  /** @type {[stage: string, usec: number][]} */
+  const parts = stages.filter((stage) => request.stages[stage] > request.usec / 100).map((stage) => [stage, request.stages[stage]]);
   const label = ([stage, usec]) => `${stage} ${format.millis(usec / 1000)}`;
   const acks = Object.entries(request.followers ?? {}).map(([id, usec]) => `${id} ${usec < 0 ? 'had not acknowledged' : `acknowledged after ${format.millis(usec / 1000)}`}`);
   return h('div', { title: [...parts.map(label), ...acks].join('\n') },

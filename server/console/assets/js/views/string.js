@@ -64,7 +64,7 @@ export function stringValue({ db, key, onChange }) {
     do {
       const offset = chunks.length * downloadBytes;
       chunks.push(toArray(await call(['GETRANGE', key, offset, offset + downloadBytes - 1], { db })));
-    } while (chunks.at(-1).length === downloadBytes);
+    } while (chunks[chunks.length - 1].length === downloadBytes);
     const href = URL.createObjectURL(new Blob(chunks, { type: 'application/octet-stream' }));
     h('a', { href, download: `${key.slice(0, 100).replace(/[^\w-]/g, '_')}.bin` }).click();
     setTimeout(() => URL.revokeObjectURL(href), 60_000);

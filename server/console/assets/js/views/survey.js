@@ -8,11 +8,13 @@ import { icon } from '../icons.js';
 import { badge, button, bytesText, iconButton, keyLink, meter } from '../ui.js';
 import { databaseSelect, queriedDatabase } from './databases.js';
 
+/** @import { Context } from '../shell.js' */
+
 const unaskedSteps = 100; // opening a view must not scan ten million keys
 const renderInterval = 500; // rendering costs more than a step
 
 /** surveyLink returns the URL of a view for the keys with a prefix. */
-export const surveyLink = (path, db, prefix) => `#/${path}?${new URLSearchParams({ db, prefix: escape(prefix) })}`;
+export const surveyLink = (path, db, prefix) => `#/${path}?${new URLSearchParams({ db: String(db), prefix: escape(prefix) })}`;
 
 /** nameText shows a name from toName, without its first bytes. */
 export function nameText({ bytes, whole }, from = 0) {
@@ -30,6 +32,7 @@ export function nameLink(db, name, from) {
  * survey keeps state.survey, which is {db, prefix, ...create(db, prefix)} and includes a Scan as scan. It
  * outlasts the view, but scans only while the view is open. survey calls render as the scan proceeds, and
  * returns {actions, filter, progress} for the view to place, and restart.
+ * @param {Context} context
  */
 export function survey({ signal, state, onQuery }, { path, create, render }) {
   const go = (db, prefix) => { location.hash = surveyLink(path, db, prefix); };

@@ -5,6 +5,8 @@ import { icon } from '../icons.js';
 import { card, empty, iconButton, loading, showFailure } from '../ui.js';
 import { showRestore } from './restore.js';
 
+/** @import { Context } from '../shell.js' */
+
 const kinds = {
   election: { label: 'Election', icon: 'crown' },
   membership: { label: 'Membership', icon: 'database' },
@@ -15,7 +17,10 @@ const kinds = {
   backup: { label: 'Backup', icon: 'archive' },
 };
 
-/** timeline lists the events of all nodes, and reports the times of elections to onElections. */
+/**
+ * timeline lists the events of all nodes, and reports the times of elections to onElections.
+ * @param {Context} context
+ */
 export function timeline({ signal, cluster }, onElections) {
   const list = h('.timeline', { tabindex: 0, role: 'group', 'aria-label': 'Events' }, loading());
   const load = async () => {

@@ -5,6 +5,9 @@ import * as format from '../format.js';
 import { typeLabel } from '../types.js';
 import { badge, button, bytesText, card, empty, failure, keyLink, loading, meter, page, showFailure, table } from '../ui.js';
 
+/** @import { Context } from '../shell.js' */
+
+/** @param {Context} context */
 export function topKeys({ signal }) {
   const hot = h('div', loading());
   const large = h('div', loading());

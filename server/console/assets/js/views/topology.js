@@ -5,6 +5,9 @@ import { h, onResize, patch, svg } from '../dom.js';
 import * as format from '../format.js';
 import { icon } from '../icons.js';
 
+/** @import { Context } from '../shell.js' */
+
+/** @param {Context} context */
 export function topology({ cluster, signal }) {
   const frame = h('.topology', { tabindex: 0, role: 'group', 'aria-label': 'Replication diagram' });
   const note = h('span.muted');

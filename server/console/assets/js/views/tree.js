@@ -11,6 +11,8 @@ import { bytesText, empty, failure, iconButton, loading, meter, page, segmented,
 import { deleteByPrefix } from './purge.js';
 import { nameLink, survey, surveyLink } from './survey.js';
 
+/** @import { Context } from '../shell.js' */
+
 const afterAllNames = '\u0100'; // a byte string has no such character
 const byName = (a, b) => (a.bytes < b.bytes ? -1 : 1);
 const orders = {
@@ -19,11 +21,12 @@ const orders = {
   Name: byName,
 };
 
+/** @param {Context} context */
 export function tree(context) {
   const { state } = context;
   state.order ??= 'Size';
   const totals = h('dl.stats.card');
-  const rows = h('.prefixes', { onkeydown: moveFocus, onclick: (event) => { state.opened = event.target.closest('a.clip')?.hash; } });
+  const rows = h('.prefixes', { onkeydown: moveFocus, onclick: ({ target }) => { state.opened = target instanceof Element && target.closest('a')?.hash; } });
   const notes = h('div');
 
   function render() {
@@ -48,7 +51,7 @@ export function tree(context) {
   // Return to the row of the key that the user opened.
   const { opened } = state;
   state.opened = null;
-  requestAnimationFrame(() => [...rows.querySelectorAll('a.clip')].find((a) => a.hash === opened)?.focus());
+  requestAnimationFrame(() => [...rows.querySelectorAll('a')].find((a) => a.matches('.clip') && a.hash === opened)?.focus());
   return page({ title: 'Key tree', summary: 'Keys by prefix, split at each colon.', actions },
     totals, h('section.card', h('.toolbar', filter, h('.actions', sorter)), progress, notes, rows));
 }
