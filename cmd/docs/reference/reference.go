@@ -1,6 +1,6 @@
-// Package reference holds the texts of raftkv help that the declarations in the code lack: an example of each
-// command, its differences from Redis, and descriptions of error codes and settings. It knows neither the
-// declarations nor how an answer is laid out.
+// Package reference holds the texts of raftkv help that the manual and the declarations in the code lack: an example
+// of each command, and descriptions of error codes and settings. It knows neither the declarations nor how an answer is
+// laid out.
 //
 // Each file is a list of entries. An entry starts with a line "## NAME, NAME", and belongs to all those names. A name
 // that ends in * stands for every name with that prefix. Text before the first entry is a comment.
@@ -50,9 +50,6 @@ func (all Entries) Names() (names []string) {
 	}
 	return names
 }
-
-// Differences returns how commands differ from Redis's.
-func Differences() Entries { return read("differences.txt") }
 
 // Missing returns the commands of Redis that are not declared at all, with the reason.
 func Missing() Entries { return read("missing.txt") }

@@ -3,6 +3,7 @@ package help
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -72,7 +73,7 @@ func (x *Index) describe(name string, c *spec.Command) string {
 	if text := example(name); text != "" {
 		parts = append(parts, text)
 	}
-	if text := differences(name, c); text != "" {
+	if text := x.differences(name, c); text != "" {
 		parts = append(parts, text)
 	}
 	return strings.Join(parts, "\n")
@@ -117,10 +118,11 @@ func example(name string) string {
 
 // differences says how a command differs from Redis's. It returns "" for a container whose subcommands have nothing in
 // common.
-func differences(name string, c *spec.Command) string {
-	texts := reference.Differences().About(name)
+func (x *Index) differences(name string, c *spec.Command) string {
+	all := x.allDifferences()
+	texts := all.About(name)
 	if len(c.Subcommands) > 0 {
-		texts = reference.Differences().About(name + " ")
+		texts = all.About(name + " ")
 	}
 	switch {
 	case strings.HasPrefix(name, raftPrefix):
@@ -132,7 +134,23 @@ func differences(name string, c *spec.Command) string {
 	}
 	list := "Differences from Redis:\n"
 	for _, text := range texts {
-		list += row("-", docs.RenderLinks(text), 4)
+		list += row("-", text, 4)
 	}
 	return list
+}
+
+// differenceItem matches a list item that starts with the names of commands and a colon.
+var differenceItem = regexp.MustCompile("(?m)^- `([^:]+)`: (.*(?:\n  .*)*)")
+
+// allDifferences returns the items of the manual's section on how commands differ from Redis's.
+func (x *Index) allDifferences() (all reference.Entries) {
+	found := x.book.Search("commands", "Differences from Redis")
+	if len(found) == 0 {
+		return nil
+	}
+	for _, m := range differenceItem.FindAllStringSubmatch(found[0].Text, -1) {
+		names := strings.Split(strings.Join(strings.Fields(m[1]), " "), "`, `")
+		all = append(all, reference.Entry{Names: names, Text: m[2]})
+	}
+	return all
 }

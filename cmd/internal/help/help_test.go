@@ -26,6 +26,7 @@ func TestAnswers(t *testing.T) {
 	x := newIndex(t, docs.Book{FS: fstest.MapFS{
 		"install.md":         page("# Install\n\nGet it. Run it.\n\n## Docker: in place of Redis\n\nOne.\n\n## Docker: minimal\n\nTwo.\n"),
 		"modes.md":           page("# Modes\n\nThree.\n\n## Sentinel\n\nAsk any node.\n\n## Other\n\nNo restart.\n"),
+		"commands.md":        page("# Commands\n\nAll.\n\n## Differences from Redis\n\n### Some\n\n- `ECHO`,\n  `CONFIG *`: See\n  [modes](modes.md).\n"),
 		"failover.md":        page("# Failover\n\nQuick.\n"),
 		"operating.md":       page("# Operating\n\nDaily work.\n\n## Restart\n\nOne at a time.\n\n## Check\n\nSee the slow log.\n"),
 		"troubleshooting.md": page("# Troubleshooting\n\nHelp.\n\n### maxmemory\n\nDelete keys.\n"),
@@ -38,7 +39,7 @@ func TestAnswers(t *testing.T) {
 
 		"HSET":             {"HSET key field value [field value ...]\n\nSets fields", "  > HSET user:1 ", "\n  (integer) 2\n", "as in Redis"},
 		"hset":             {"HSET key "},
-		"config  set":      {"CONFIG SET parameter", "Differences from Redis:\n  - "},
+		"config  set":      {"CONFIG SET parameter", "Differences from Redis:\n  - See `raftkv help modes`.\n"},
 		"config|set":       {"CONFIG SET parameter"},
 		"json.get":         {"JSON.GET key", "`raftkv help documents`"},
 		"RAFT.JOIN":        {"RAFT.JOIN node-id", "> RAFT.JOIN node4", "needs another node", "Redis has no such command"},

@@ -50,30 +50,21 @@ func TestEveryCommandHasAnExample(t *testing.T) {
 }
 
 func TestDifferences(t *testing.T) {
-	x, all := newIndex(t, docs.Manual), reference.Differences()
+	x := newIndex(t, docs.Manual)
+	all := x.allDifferences()
+	section := x.book.Search("commands", "Differences from Redis")[0].Text
+	if items := strings.Count(section, "\n- "); items != len(all) {
+		t.Errorf("commands.md lists %d differences, but only %d start with commands and a colon", items, len(all))
+	}
 	for _, pattern := range all.Names() {
 		if !slices.ContainsFunc(x.commandNames(""), reference.Entry{Names: []string{pattern}}.Covers) {
-			t.Errorf("differences.txt names %s, which is not a command", pattern)
+			t.Errorf("commands.md has a difference for %s, which is not a command", pattern)
 		}
 	}
-	var different []string
+	covered := func(name string) bool { return len(all.About(name)) > 0 }
 	for name, c := range x.commands {
-		if c.Differs {
-			different = append(different, name)
-		}
-	}
-	found := docs.Manual.Search("commands", "differences from Redis")
-	if len(found) == 0 {
-		t.Fatal("commands.md has no section about differences")
-	}
-	for _, m := range regexp.MustCompile("(?m)^(?:- )?`([A-Z. ]+)`").FindAllStringSubmatch(found[0].Text, -1) {
-		if x.commands[m[1]] != nil {
-			different = append(different, m[1])
-		}
-	}
-	for _, name := range different {
-		if !slices.ContainsFunc(append(x.commandNames(name+" "), name), func(name string) bool { return len(all.About(name)) > 0 }) {
-			t.Errorf("%s differs from Redis, but differences.txt does not say how", name)
+		if c.Differs && !slices.ContainsFunc(append(x.commandNames(name+" "), name), covered) {
+			t.Errorf("%s differs from Redis, but commands.md does not say how", name)
 		}
 	}
 }
@@ -104,7 +95,7 @@ func TestReferencesResolve(t *testing.T) {
 		}
 	}
 	x := newIndex(t, docs.Manual)
-	for _, e := range slices.Concat(reference.Errors(), reference.Settings(), reference.Differences()) {
+	for _, e := range slices.Concat(reference.Errors(), reference.Settings(), x.allDifferences()) {
 		for _, m := range regexp.MustCompile("`raftkv help (.*?)`").FindAllStringSubmatch(docs.RenderLinks(e.Text), -1) {
 			if _, err := x.Answer(m[1]); err != nil {
 				t.Errorf("%s: %v", e.Names[0], err)
