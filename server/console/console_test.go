@@ -206,7 +206,7 @@ func TestLargeRepliesAreTruncated(t *testing.T) {
 }
 
 func TestAssetsAreSelfContained(t *testing.T) {
-	forbidden := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|document\.write|\beval\(|https?://[^w]|@import`)
+	forbidden := regexp.MustCompile(`innerHTML|outerHTML|insertAdjacentHTML|document\.write|\beval\(|https?://[^w]|@import\s*[^\s{]`) // not JSDoc's @import {
 	err := fs.WalkDir(assets, "assets", func(name string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() {
 			return err
