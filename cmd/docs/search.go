@@ -3,6 +3,7 @@ package docs
 import (
 	"cmp"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -27,8 +28,8 @@ type Match struct {
 // maintainerTopic is the page whose sections rank below all others, because it is not for users.
 const maintainerTopic = "contributing"
 
-// Search returns the sections that have all words of query, the best first. It ignores case, punctuation, common word
-// endings and filler words. If topic is not empty, it searches only that page.
+// Search returns the sections in which one paragraph and the heading have all words of query, the best first. It ignores
+// case, punctuation, common word endings and filler words. If topic is not empty, it searches only that page.
 func (b Book) Search(topic, query string) (found []Match) {
 	phrase := stems(query)
 	if len(phrase) == 0 {
@@ -57,8 +58,8 @@ func (b Book) Search(topic, query string) (found []Match) {
 }
 
 // score rates how well s covers phrase. A heading with all its words is above 2, and higher if it is shorter. A text
-// with the exact phrase is above 1, and a text with all its words above 0; both are higher for more mentions relative
-// to their length.
+// with the exact phrase is above 1, and a text with all its words in one paragraph above 0; both are higher for more
+// mentions relative to their length.
 func (s Section) score(phrase []string) (score float64, inHeading bool) {
 	if heading := stems(s.Heading); countRarest(heading, phrase) > 0 {
 		return 2 + 1/float64(len(heading)), true
@@ -68,8 +69,16 @@ func (s Section) score(phrase []string) (score float64, inHeading bool) {
 	if n := countPhrase(body, phrase); n > 0 {
 		return 1 + density(n), false
 	}
-	return density(countRarest(body, phrase)), false
+	n := countRarest(body, phrase)
+	hasAll := func(paragraph string) bool { return countRarest(stems(s.Heading+" "+paragraph), phrase) > 0 }
+	if n == 0 || !slices.ContainsFunc(paragraphBreak.Split(s.Text, -1), hasAll) {
+		return 0, false // a long list has almost any words somewhere
+	}
+	return density(n), false
 }
+
+// paragraphBreak matches an empty line or the start of a list item.
+var paragraphBreak = regexp.MustCompile(`\n(\n|- )`)
 
 // subsections returns the text of the sections that belong to all[0].
 func subsections(all []Section) (text string) {
@@ -109,7 +118,7 @@ func (b Book) sections(only string) (all []Section) {
 func SameWords(a, b string) bool { return slices.Equal(stems(a), stems(b)) }
 
 // fillers lists the words that a search ignores.
-var fillers = strings.Fields("a an the i my to do does how what is can")
+var fillers = strings.Fields("a an the i my to do does how what is are can it")
 
 // stems splits text into lowercase words, drops fillers and strips common endings, so that "upgrade", "upgrades" and
 // "how to upgrade" compare equal.

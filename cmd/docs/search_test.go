@@ -21,7 +21,7 @@ func TestSearch(t *testing.T) {
 		upgrading = "## Upgrading\n\nOne node at a time.\n\n### Rollback\n\nRestore a backup."
 		monitor   = "## Monitoring\n\nMetrics are at /metrics. Watch maxmemory-policy and TLS."
 		tls       = "## TLS\n\nUse certificates."
-		passwords = "## Passwords\n\nSet requirepass."
+		passwords = "## Passwords\n\nSet requirepass.\n\n- Long ones.\n- Random ones."
 	)
 	book := bookOf(map[string]string{
 		"contributing": "# Contributing\n\n## Rollback\n",
@@ -38,6 +38,8 @@ func TestSearch(t *testing.T) {
 		{"--maxmemory-policy", "operating", monitor},
 		{"policy maxmemory", "operating", monitor},
 		{"policy requirepass", "", ""},
+		{"random password", "security", passwords},
+		{"long random", "", ""},                                        // not in one item
 		{"rollback", "operating", "### Rollback\n\nRestore a backup."}, // not the maintainers' page
 		{"cert", "", ""},
 		{"hidden", "", ""},

@@ -60,8 +60,8 @@ func Errors() Entries { return read("errors.txt") }
 // Settings returns the descriptions of the settings and redis.conf directives that have no flag.
 func Settings() Entries { return read("settings.txt") }
 
-// Keywords returns the words that a search of the manual would answer badly. Each text names a page, and optionally
-// words to look for in that page.
+// Keywords returns the words that a search of the manual would answer badly. Each text names a command, a flag, or a
+// page and optionally words to look for in that page.
 func Keywords() Entries { return read("keywords.txt") }
 
 // read parses the files that match pattern.

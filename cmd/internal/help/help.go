@@ -58,11 +58,11 @@ func (x *Index) Answer(query string) (string, error) {
 	if query = strings.Join(strings.Fields(query), " "); query == "" || strings.EqualFold(query, "help") {
 		return x.contents(), nil
 	}
-	answers := x.meanings(query)
-	if len(answers) == 0 {
+	answers, runbook := x.meanings(query), x.runbookEntry(strings.ToLower(query))
+	if len(answers) > 0 {
+		answers = append(answers, runbook...)
+	} else if answers = x.variants(query); len(answers) == 0 || len(runbook) > 0 { // no-quorum is not NOQUORUM
 		answers = x.search(query)
-	} else {
-		answers = append(answers, x.runbookEntry(strings.ToLower(query))...)
 	}
 	if len(answers) == 0 {
 		return "", x.errNotFound(query)
@@ -99,6 +99,22 @@ func (x *Index) meanings(query string) []answer {
 		others = append(others, x.definition(lower)...)
 	}
 	return slices.Concat(manual, redis, others)
+}
+
+// variants returns the error code that starts a pasted reply, or what query names if it is spelled differently, as in
+// "max memory", "log level" and "-join".
+func (x *Index) variants(query string) []answer {
+	first, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimPrefix(query, "(error) "), "-"), " ")
+	if code := errorCode(first); code != nil && first != "ERR" { // ERR says nothing, but its text may be in the manual
+		return code
+	}
+	words := strings.FieldsFunc(strings.ToLower(query), func(r rune) bool { return strings.ContainsRune(" -_", r) })
+	joined := strings.Join(words, "")
+	setting := x.setting(strings.Join(words, "-"))
+	if setting == nil {
+		setting = x.setting(joined)
+	}
+	return slices.Concat(errorCode(strings.ToUpper(joined)), setting)
 }
 
 // subcommand returns the usage of a subcommand, which may be followed by one of its actions, as in "members add".

@@ -45,11 +45,17 @@ func (x *Index) page(name string) []answer {
 	return []answer{{text, "raftkv help " + topic, "the page " + title}}
 }
 
-// keyword returns the page or section that package reference names for a word.
+// keyword returns the page, section, command or flag that package reference names for a word.
 func (x *Index) keyword(word string) []answer {
 	for _, e := range reference.Keywords() {
 		if !slices.ContainsFunc(e.Names, func(name string) bool { return docs.SameWords(name, word) }) {
 			continue
+		}
+		if flag, ok := strings.CutPrefix(e.Text, "--"); ok {
+			return x.setting(flag)
+		}
+		if x.commands[e.Text] != nil {
+			return x.command(e.Text)
 		}
 		topic, words, _ := strings.Cut(e.Text, " ")
 		if topic == word {

@@ -86,15 +86,15 @@ func TestEverySettingIsDescribed(t *testing.T) {
 	}
 }
 
-// Every page that a keyword or an error code refers to exists.
+// Everything that a keyword or an error code refers to exists.
 func TestReferencesResolve(t *testing.T) {
+	x := newIndex(t, docs.Manual)
 	for _, e := range reference.Keywords() {
-		topic, _, _ := strings.Cut(e.Text, " ")
-		if _, ok := docs.Manual.Resolve(topic); !ok {
-			t.Errorf("keywords.txt refers to the page %q", topic)
+		topic, words, _ := strings.Cut(e.Text, " ")
+		if len(x.keyword(e.Names[len(e.Names)-1])) == 0 || words != "" && len(x.book.Search(topic, words)) == 0 {
+			t.Errorf("keywords.txt refers to %q, which does not exist", e.Text)
 		}
 	}
-	x := newIndex(t, docs.Manual)
 	for _, e := range slices.Concat(reference.Errors(), reference.Settings(), x.allDifferences()) {
 		for _, m := range regexp.MustCompile("`raftkv help (.*?)`").FindAllStringSubmatch(docs.RenderLinks(e.Text), -1) {
 			if _, err := x.Answer(m[1]); err != nil {
