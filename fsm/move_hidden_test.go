@@ -252,7 +252,7 @@ func TestCanceledFreezeNotifiesExpiries(t *testing.T) {
 		t.Errorf("got %q during the freeze", got)
 	}
 	v.cancel()
-	if want := "[expired {a}key hexpired {a}hash]"; fmt.Sprint(got) != want {
+	if want := "[hexpired {a}hash expired {a}key]"; fmt.Sprint(got) != want {
 		t.Errorf("got %v, want %s", got, want)
 	}
 	from.restart()

@@ -164,6 +164,9 @@ const HolderIndex = 14
 // PlanChanges is the version from which a sharding step may hold the changes to the plan instead of the whole plan.
 const PlanChanges = 14
 
+// ParkedExpiry is the version from which a slot move keeps every key that expires while it changes owners.
+const ParkedExpiry = 14
+
 // TimeSeries is the version that adds the time series type.
 const TimeSeries = 14
 

@@ -29,6 +29,8 @@ type Expiring interface {
 	Names(yield func(name []byte) bool)
 	// RemoveDue removes up to limit members that have expired at now, earliest first. onRemove may be nil.
 	RemoveDue(now int64, limit int, onRemove func(name []byte)) (removed int)
+	// Backdate changes the earliest deadline that differs from to. There must be one, and both must have passed.
+	Backdate(to int64)
 }
 
 // WatchMembers makes TickNeeded report true if the deadline of any member of c has passed on the reader's
@@ -58,6 +60,9 @@ func (t *Txn) RecordExpiredMember(key []byte, of Type, name []byte) {
 // removeFields removes up to limit expired fields from a hash. Clients cannot observe this, so the
 // version is unchanged.
 func (t *Txn) removeFields(key []byte, limit int) (removed int) {
+	if t.space.parking.active() && t.parkInsteadOfFields(key) {
+		return 1
+	}
 	if t.space.mask.hides(key) {
 		return t.removeHiddenFields(key, limit)
 	}

@@ -279,9 +279,9 @@ func (x *Export) touch(db int, key []byte) {
 }
 
 // touchExpired records the removal of an expired key, so that the target does not report the expiry again.
-// The copy expires by itself, so this is skipped if it could prolong a freeze or overflow the set.
+// Once the slots are frozen, the target reports it instead.
 func (x *Export) touchExpired(db int, key []byte) {
-	if !x.space.frozen && x.memoryWith(key) < maxChangedBytes/2 {
+	if !x.space.frozen {
 		x.touch(db, key)
 	}
 }

@@ -31,7 +31,8 @@ type withheldExpiry struct {
 // its expiry. Reporting it here too would notify subscribers twice.
 func (s *slotState) isLeaving(key []byte) bool { return s.frozen && s.outgoing.containsKey(key) }
 
-// withhold keeps a copy of an expiry in a frozen slot, in case the move is canceled.
+// withhold keeps a copy of an expiry in a frozen slot, in case the move is canceled. With parking, only the fields of
+// live hashes get here.
 func (t *Txn) withhold(key []byte, x expiry) {
 	s := t.space
 	var copies [][]byte

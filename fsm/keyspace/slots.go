@@ -21,6 +21,7 @@ type slotState struct {
 	sharded    bool
 	guest      bool // another group owns the catalog
 	export     *Export
+	parking    parking
 
 	withheld      []withheldExpiry // in the outgoing slots, since the freeze
 	withheldBytes int
@@ -36,16 +37,25 @@ func (s *slotState) setGarbage(exists bool) {
 func (s *Space) AssignSlots(state *shard.State) {
 	s.layout = newSlotMask(state)
 	s.setGarbage(s.StoresGarbage())
-	for _, d := range s.dbs { // firstToExpire skips arriving keys
+	s.invalidateSchedule()
+	s.FollowMove(state)
+}
+
+// invalidateSchedule must be called when firstToExpire starts to skip other keys.
+func (s *Space) invalidateSchedule() {
+	for _, d := range s.dbs {
 		s.schedule.invalidate(d.number)
 	}
-	s.FollowMove(state)
 }
 
 // FollowMove is a faster AssignSlots for a state that has the SameKeys as the previous one.
 func (s *Space) FollowMove(state *shard.State) {
 	s.sharded = state.Sharded()
 	s.guest = s.sharded && !state.IsHome()
+	if p := newParking(state); p != s.parking {
+		s.parking = p
+		s.invalidateSchedule()
+	}
 	s.frozen = state != nil && state.Out != nil && state.Out.Phase != shard.Copying
 	if s.outgoing = (span{}); s.frozen {
 		s.outgoing = spanOf(state.Out.Slots)

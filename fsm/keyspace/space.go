@@ -313,8 +313,12 @@ func (s *Space) RemoveDue(now int64, limit int) (keys int) {
 	return keys
 }
 
-// removeExpired removes an expired key, and reports whether it was visible. key may alias an index.
+// removeExpired removes or parks an expired key, and reports whether it removed a visible one. key may alias an index.
 func (s *Space) removeExpired(db int, key []byte, now int64) (visible bool) {
+	if s.parking.covers(key) {
+		s.park(db, bigcopy.Clone(key), now)
+		return false
+	}
 	key = s.copyToScratch(key) // the index is about to change
 	d, at := s.open(db), place{pos: s.position(key)}
 	d.seek(at, key)

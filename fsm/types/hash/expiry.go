@@ -165,6 +165,26 @@ func (m *Map) RemoveDue(now int64, limit int, onRemove func(name []byte)) (remov
 	return removed
 }
 
+// Backdate implements keyspace.Expiring.
+func (m *Map) Backdate(to int64) {
+	var first Field
+	if m.Small() {
+		m.all(func(f Field) bool {
+			if f.Expires != 0 && f.Expires != to && (first.Expires == 0 || f.Expires < first.Expires) {
+				first = f
+			}
+			return true
+		})
+	} else {
+		at, r, _ := m.due.Min()
+		if int64(at) == to {
+			_, r, _ = m.due.At(m.due.CountRange(0, at+1))
+		}
+		first.Name = r.Key
+	}
+	m.SetExpiry(bigcopy.Clone(first.Name), to, 0) // at time 0, every field is live
+}
+
 func (m *Map) removeSmall(now int64, limit int, onRemove func(name []byte)) (removed int) {
 	for at := 0; m.timed && at < len(m.small) && removed < limit; {
 		f, end := m.next(at)
