@@ -1,7 +1,9 @@
 # make help lists the targets. The contributor guide, cmd/docs/contributing.md, explains their options.
 export GO ?= go
+# Debug information slows down compiling and linking. To use a debugger, run go build ./cmd/raftkv instead.
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -gcflags=all=-dwarf=false
 COMMIT := $(shell git describe --always --dirty --abbrev=12 2>/dev/null || echo unknown)
-LDFLAGS := -X github.com/raftkv/raftkv/cmd/internal/config.commit=$(COMMIT)
+LDFLAGS := -w -X github.com/raftkv/raftkv/cmd/internal/config.commit=$(COMMIT)
 TEST := $(GO) tool -modfile="$(CURDIR)/tests/tools/go.mod" gotestsum --format-hide-empty-pkg --
 LONG_TEST := $(GO) test -tags integration,nightly -count=1 -timeout 2h -v
 TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
@@ -49,7 +51,7 @@ clean: ## remove the binary, the data of make run and cover.out
 test: ## run the quick tier of tests; needs only Go
 	@echo "Running the quick tier. The first time, compiling takes a few more minutes."
 	@$(TEST) -vet=off $(MIN_JOBS) $(SLOWEST) ./...
-lint: ## run gofmt, go vet, staticcheck, go mod tidy, Biome and Ruff
+lint: ## run gofmt, go vet, staticcheck, go mod tidy, Biome, Ruff and TypeScript
 	@sh tests/tools/lint.sh
 race: ## run most quick tests of concurrent code under the race detector
 	@GORACE=atexit_sleep_ms=0 $(TEST) -vet=off -race -timeout 20m -skip '^($(RACE_SKIP))$$' ./cluster/... ./server/...
