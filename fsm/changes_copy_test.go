@@ -49,7 +49,8 @@ type history struct {
 	t        *testing.T
 	g        *generator
 	seed     uint64
-	timed    bool // fields may expire
+	timed    bool   // fields may expire
+	version  uint64 // at the start
 	index    uint64
 	proposer *Machine
 	follower follower
@@ -79,12 +80,12 @@ func newHistory(t *testing.T, seed uint64, fieldExpiry bool, names map[string]bo
 		}
 	}
 	h.g.specs = specs
-	version := uint64(feature.Newest)
+	h.version = feature.Newest
 	if seed%5 == 4 {
-		version = feature.Newest - 1 - seed/5%3
+		h.version = feature.Newest - 1 - seed/5%3
 	}
 	h.apply(&entry.Batch{Version: feature.Newest, Now: future, WallOffset: h.wallOffset(), Proposals: []entry.Proposal{
-		{System: true, Commands: []entry.Command{system.ClusterInit("effects"), system.ClusterVersion(version)}},
+		{System: true, Commands: []entry.Command{system.ClusterInit("effects"), system.ClusterVersion(h.version)}},
 	}}, nil)
 	return h
 }
@@ -106,10 +107,7 @@ func (h *history) step(to dataCopy) {
 	if h.steady() {
 		b.WallOffset = h.wallOffset()
 	}
-	// Each server has its own threshold for dense HyperLogLogs.
-	b.Proposals = slices.DeleteFunc(b.Proposals, func(p entry.Proposal) bool {
-		return p.System && bytes.Contains(bytes.Join(p.Commands[0].Args, nil), []byte("hll"))
-	})
+	b.Proposals = slices.DeleteFunc(b.Proposals, h.changesUncopiedSetting)
 	g.group = spec.Generic
 	key, i := string(g.key()), strconv.Itoa(g.IntN(4))
 	more := [][]string{
@@ -135,6 +133,15 @@ func (h *history) step(to dataCopy) {
 		b.Proposals = slices.Insert(b.Proposals, 0, evict.Proposal([]evict.Victim{{Key: []byte(key), Version: h.proposer.Versions(0, words(key))[0]}}))
 	}
 	h.apply(b, to)
+}
+
+// changesUncopiedSetting reports whether p changes a setting whose result the effects do not describe. Each server has
+// its own threshold for dense HyperLogLogs, and older versions omit the retention of a restored stream.
+func (h *history) changesUncopiedSetting(p entry.Proposal) bool {
+	mentions := func(name string) bool {
+		return slices.ContainsFunc(p.Commands, func(c entry.Command) bool { return bytes.Contains(bytes.Join(c.Args, nil), []byte(name)) })
+	}
+	return p.System && (mentions("hll") || h.version < feature.RestoredSettings && mentions("stream-idmp"))
 }
 
 // apply applies an entry to the three Machines, and its effects to the copy.

@@ -183,6 +183,13 @@ func TestEffectsOfFunctionsAndPayloads(t *testing.T) {
 	old, newer := rdb.Seal([]byte("\x00\x01v"), rdb.Version), rdb.Seal([]byte("\x00\x01v"), rdb.Version+1)
 	r.want("a payload of 7.0", do("RESTORE k 5", old), "RESTORE k T0005 "+string(old)+" REPLACE ABSTTL")
 	r.want("a payload of 7.2", do("RESTORE l 5", newer), "SET l v PXAT T0005")
+
+	// A stream with the default retention is dumped without it, so the copy must be given that of the settings.
+	r.do("XADD s 1 f v")
+	dump := flat(stored{r.m}.ask(0, words("DUMP s")))[0]
+	r.set("stream-idmp-duration", 5)
+	effectsOf(t, changes)
+	r.want("a stream", do("RESTORE t 0", []byte(dump)), "[RESTORE t 0 "+dump+" REPLACE ABSTTL; XCFGSET t IDMP-DURATION 5 IDMP-MAXSIZE 100]")
 }
 
 // An import's source may extend a deadline that has passed here, so the copy must keep the key.

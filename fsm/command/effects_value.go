@@ -30,6 +30,12 @@ type Rewriter interface {
 	Rewrite(t *keyspace.Txn, e keyspace.Entry)
 }
 
+// Configured is a collection that RESTORE completes from the cluster settings, which a replica does not share.
+type Configured interface {
+	// EmitSettings emits the effects that give the collection at key those properties.
+	EmitSettings(t *keyspace.Txn, key []byte)
+}
+
 // AddDeadline appends e's deadline, if any, to a SET.
 func AddDeadline(t *keyspace.Txn, e keyspace.Entry, set *keyspace.Effects) {
 	if e.ExpireAt() != 0 {

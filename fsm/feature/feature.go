@@ -167,6 +167,9 @@ const PlanChanges = 14
 // ParkedExpiry is the version from which a slot move keeps every key that expires while it changes owners.
 const ParkedExpiry = 14
 
+// RestoredSettings is the version from which the effects of RESTORE include what the value took from the settings.
+const RestoredSettings = 14
+
 // TimeSeries is the version that adds the time series type.
 const TimeSeries = 14
 

@@ -276,4 +276,7 @@ func emitRestoreCall(t *keyspace.Txn, args command.Args) {
 		return
 	}
 	command.EmitRestore(t, e, payload)
+	if v, ok := e.Value().(command.Configured); ok && t.ClusterVersion >= feature.RestoredSettings {
+		v.EmitSettings(t, e.Key())
+	}
 }

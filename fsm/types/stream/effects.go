@@ -22,6 +22,9 @@ func emitRetention(t *keyspace.Txn, key []byte, s *Stream) {
 	}
 }
 
+// EmitSettings implements command.Configured.
+func (s *Stream) EmitSettings(t *keyspace.Txn, key []byte) { emitRetention(t, key, s) }
+
 // asGroupPosition is the effect of XGROUP CREATE and SETID. It is verbatim, but followed by what a
 // replica would not derive itself: a capped ENTRIESREAD, and the retention of a new stream.
 var asGroupPosition = command.Effect{Emit: func(t *keyspace.Txn, args command.Args) {
