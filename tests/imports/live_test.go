@@ -106,6 +106,37 @@ func TestEmptiedSourceKeepsTheCopy(t *testing.T) {
 	awaitSameKeys(t, n, source.Addr)
 }
 
+// The keys arrive after the initial sync, so its number of keys would not reveal the loss.
+func TestEmptiedSourceKeepsTheCopyOfRestrictedUser(t *testing.T) {
+	t.Parallel()
+	source, n := realredis.Former.Listen(t, diskless...), node(t)
+	old, ours, way := client(t, source.Addr, 0), client(t, n.RESP, 0), newRelay(t, source.Addr)
+	do(t, ours, "ACL SETUSER mover on >secret ~* +@all -info")
+	run := func(flags ...string) *command {
+		return start(t, nil, append(flags, "--node", "redis://mover:secret@"+n.RESP, "redis://"+way.addr)...)
+	}
+	first := run().awaitOutput("Following")
+	do(t, old, "MSET a 1 b 2 c 3 d 4")
+	proc.Eventually(t, timeout, "the position has the number of keys", func() error {
+		if do(t, old, "INCR a"); !strings.Contains(fmt.Sprint(do(t, ours, "RAFT.IMPORT LIST")), " 0 0 4 failure") {
+			return os.ErrNotExist
+		}
+		return nil
+	})
+	first.kill()
+	do(t, old, "DEBUG CHANGE-REPL-ID")
+	second := run().awaitOutput("Following")
+	way.cut(true)
+	do(t, old, "FLUSHALL", "SET new 1", "DEBUG CHANGE-REPL-ID")
+	way.cut(false)
+	second.wantExit(1, "may have restarted without its data")
+	run().wantExit(1, "may have restarted without its data")
+	run("--scan").wantExit(1, "may have restarted without its data")
+	if got := do(t, ours, "DBSIZE"); got != int64(4) {
+		t.Errorf("got %v keys, want 4", got)
+	}
+}
+
 // The source extends a key's TTL, and the original deadline passes while the import is paused.
 func TestExtendedTTLSurvivesLaggingImport(t *testing.T) {
 	t.Parallel()

@@ -182,7 +182,9 @@ func (s *follower) updateTarget(ctx context.Context) (err error) {
 	}
 	// SHUTDOWN pauses writes until every replica has acknowledged the whole stream.
 	s.acks.exact.Store(info["shutdown_in_milliseconds"] != "")
-	s.target.id = info["master_replid"]
+	if s.target.id = info["master_replid"]; s.target.id != "" && s.target.id == s.status.Load().id {
+		s.sourceKeys.Store(keysIn(info))
+	}
 	s.target.offset, err = strconv.ParseInt(info["master_repl_offset"], 10, 64)
 	return err
 }

@@ -30,12 +30,15 @@ type position struct {
 	offset  int64  // offset of the last byte consumed
 	db      int    // selected database; the master does not repeat SELECT after a partial resync
 	skipped int64  // items skipped since the last full resync
+	keys    int64  // see replica.sourceKeys
 }
 
-func (p position) String() string { return fmt.Sprint(p.id, " ", p.offset, " ", p.db, " ", p.skipped) }
+func (p position) String() string {
+	return fmt.Sprint(p.id, " ", p.offset, " ", p.db, " ", p.skipped, " ", p.keys)
+}
 
 func parsePosition(text string) (p position) {
-	if _, err := fmt.Sscan(text, &p.id, &p.offset, &p.db, &p.skipped); err != nil {
+	if n, _ := fmt.Sscan(text, &p.id, &p.offset, &p.db, &p.skipped, &p.keys); n < 4 { // earlier releases store no keys
 		return position{}
 	}
 	return p
@@ -72,6 +75,10 @@ type replica struct {
 	keys, bytes atomic.Int64 // progress of the RDB transfer
 	size        atomic.Int64 // size of the RDB file, or 0 if unknown
 
+	// sourceKeys is the master's latest known number of keys in the history that the cluster has copied, or 0. It stands in
+	// for the number of copied keys if this user may not count those. The monitor keeps it current, except for a RaftKV source.
+	sourceKeys atomic.Int64
+
 	closing atomic.Bool // the import is being closed, so steps may be rejected
 
 	comparison *comparison
@@ -95,6 +102,7 @@ func newReplica(s *source, m master, w *router, out *reporter) *replica {
 		}
 		g.onStep()
 	}
+	r.sourceKeys.Store(r.status.Load().keys)
 	return r
 }
 
@@ -165,7 +173,7 @@ func (r *replica) follow(ctx context.Context) error {
 	stored := r.status.Load().position
 	at, full, err := r.handshake(c, stored)
 	if err == nil && full && stored.id != "" && stored.id != at.id && !r.mayShrink {
-		err = r.w.checkSourceKept(ctx, m)
+		err = r.w.checkSourceKept(ctx, m, func() (int64, error) { return r.sourceKeys.Load(), nil })
 	}
 	if err != nil {
 		return err
@@ -285,6 +293,9 @@ func (r *replica) load(c *client.Conn, m master, conv *converter) error {
 	}
 	if err == nil {
 		_, copied := r.w.keyCounts()
+		if r.source.raftID == "" {
+			r.sourceKeys.Store(copied)
+		}
 		r.out.printf("Copied %s from %s, %s, in %s.", plural(copied, "key"), m.address, progress.Size(r.bytes.Load()), elapsedSince(start))
 	}
 	return err
@@ -407,7 +418,7 @@ func (r *replica) stream(c *client.Conn, m master, conv *converter, at position)
 // store sends the next step and completes at, its position. The comparison makes up for a failed command on a
 // key, but does not see all of a search index. A failure in a step that defines one therefore counts as a loss.
 func (r *replica) store(at *position, conv *converter, definesIndex bool) error {
-	at.db, at.skipped = conv.db, conv.skipped
+	at.db, at.skipped, at.keys = conv.db, conv.skipped, r.sourceKeys.Load()
 	if !definesIndex {
 		return r.w.commit(at.String())
 	}

@@ -64,7 +64,7 @@ func (p *scanPass) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := p.w.each(func(g *route) error { return p.sweep(ctx, g.to.(*Cluster)) }); err != nil {
+	if err := p.sweep(ctx); err != nil {
 		return err
 	}
 	return p.flush(failedBefore)
@@ -236,29 +236,35 @@ func (p *scanPass) copyKey(db int, key, payload []byte, ttl int64) error {
 	return p.w.putKey(importstep.Command{DB: db, Args: [][]byte{wordRestore, key, strconv.AppendInt(nil, ttl, 10), r.Value, wordReplace}})
 }
 
-// sweep deletes the keys in one group that no longer exist in the source.
-func (p *scanPass) sweep(ctx context.Context, group *Cluster) error {
-	node, err := group.DialLeader(ctx)
-	if err != nil {
-		return retryableError{err}
-	}
-	defer node.Close()
-	info, infoErr := node.Info("keyspace")
-	for _, db := range usedDatabases(info, infoErr, p.Live.databases) {
-		err := scanKeys(ctx, node, db, func(keys []resp.Value) error {
-			for i, m := range p.masters {
-				owned := slices.DeleteFunc(slices.Clone(keys), func(key resp.Value) bool { return !m.ownsKey(key.Str) })
-				if err := p.removeAbsent(p.conns[i], db, owned); err != nil {
-					return err
-				}
+// sweep deletes the cluster's keys that no longer exist in the source.
+func (p *scanPass) sweep(ctx context.Context) error {
+	return p.scanCluster(ctx, func(db int, keys []resp.Value) error {
+		for i, m := range p.masters {
+			owned := slices.DeleteFunc(slices.Clone(keys), func(key resp.Value) bool { return !m.ownsKey(key.Str) })
+			if err := p.removeAbsent(p.conns[i], db, owned); err != nil {
+				return err
 			}
-			return nil
-		})
-		if err != nil {
-			return err
 		}
-	}
-	return nil
+		return nil
+	})
+}
+
+// scanCluster calls fn with successive batches of the keys in all groups and databases of the cluster.
+func (p *scanPass) scanCluster(ctx context.Context, fn func(db int, keys []resp.Value) error) error {
+	return p.w.each(func(g *route) error {
+		node, err := g.to.(*Cluster).DialLeader(ctx)
+		if err != nil {
+			return retryableError{err}
+		}
+		defer node.Close()
+		info, infoErr := node.Info("keyspace")
+		for _, db := range usedDatabases(info, infoErr, p.Live.databases) {
+			if err := scanKeys(ctx, node, db, func(keys []resp.Value) error { return fn(db, keys) }); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 func (p *scanPass) removeAbsent(c *client.Conn, db int, keys []resp.Value) (first error) {

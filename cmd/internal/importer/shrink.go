@@ -24,7 +24,8 @@ func (p *scanPass) checkRestarts(ctx context.Context, seen map[string]bool, mayS
 		}
 		id := info["run_id"]
 		if id != "" && !seen[id] && !mayShrink {
-			if err := p.w.checkSourceKept(ctx, p.masters[i]); err != nil {
+			m := p.masters[i]
+			if err := p.w.checkSourceKept(ctx, m, func() (int64, error) { return p.countCopies(ctx, m) }); err != nil {
 				return err
 			}
 		}
@@ -33,19 +34,33 @@ func (p *scanPass) checkRestarts(ctx context.Context, seen map[string]bool, mayS
 	return nil
 }
 
+// countCopies counts the cluster's keys in m's slots with SCAN, which a pass needs anyway to delete any key.
+func (p *scanPass) countCopies(ctx context.Context, m master) (n int64, err error) {
+	err = p.scanCluster(ctx, func(_ int, keys []resp.Value) error {
+		for _, key := range keys {
+			if m.ownsKey(key.Str) {
+				n++
+			}
+		}
+		return nil
+	})
+	return n, err
+}
+
 // checkSourceKept returns errSourceShrank if a new copy of m would delete over half of the keys that were copied from it.
-// A test for an empty source would not do, because its clients start to refill it at once. The check passes if this user
-// may not count the keys.
-func (r *router) checkSourceKept(ctx context.Context, m master) error {
+// A test for an empty source would not do, because its clients start to refill it at once. fallback returns the number
+// of copied keys if this user may not ask the cluster for it.
+func (r *router) checkSourceKept(ctx context.Context, m master, fallback func() (int64, error)) error {
 	var copied int64
 	left, err := countSourceKeys(ctx, m.address)
-	for i := 0; i < len(r.routes) && err == nil; i++ {
-		var n int64
-		n, err = r.routes[i].countKeys(ctx, m.slots)
-		copied += n
+	if err == nil {
+		if copied, err = r.countKeys(ctx, m.slots); isUnavailable(err) {
+			copied, err = fallback()
+		}
 	}
 	switch {
 	case isUnavailable(err):
+		r.home().out.printf("Warning: cannot check whether %s has lost its data: %v.", m.address, err)
 	case err != nil:
 		return retryableError{err}
 	case left < copied/2:
@@ -63,6 +78,16 @@ func countSourceKeys(ctx context.Context, a client.Address) (int64, error) {
 	}
 	defer c.Close()
 	return countKeys(c)
+}
+
+// countKeys sums route.countKeys over the groups.
+func (r *router) countKeys(ctx context.Context, slots []slotRange) (total int64, err error) {
+	err = r.each(func(g *route) error {
+		n, err := g.countKeys(ctx, slots)
+		total += n
+		return err
+	})
+	return total, err
 }
 
 // countKeys returns the number of the group's keys in some slots, or a lower bound if the group has other slots too.
@@ -107,15 +132,20 @@ func minShare(c *client.Conn, m master) (float64, error) {
 }
 
 // countKeys returns the number of keys in all databases of a server.
-func countKeys(c *client.Conn) (total int64, err error) {
+func countKeys(c *client.Conn) (int64, error) {
 	info, err := c.Info("keyspace")
+	return keysIn(info), err
+}
+
+// keysIn returns the number of keys that a reply to INFO lists.
+func keysIn(info map[string]string) (total int64) {
 	for name, value := range info {
 		var n int64
 		if _, err := fmt.Sscanf(value, "keys=%d", &n); err == nil && strings.HasPrefix(name, "db") {
 			total += n
 		}
 	}
-	return total, err
+	return total
 }
 
 func countSlots(ranges []slotRange) (n int64) {
