@@ -102,6 +102,23 @@ func TestRestoreIntoTheSameCluster(t *testing.T) {
 	}
 }
 
+func TestReservedIdempotencyKey(t *testing.T) {
+	const request = resp.Idempotent + " name INCR n"
+	old, r := newRig(t), newRig(t)
+	old.do(request)
+	payloads := backedUpReplies(t, old.m)
+	reservations := [][]byte{replycache.Reservations(payloads[0])}
+	r.apply(repliesImport(reservations))
+	r.m = r.copy()
+	if got := r.do(request); !strings.Contains(got, "-UNKNOWN") {
+		t.Errorf("got %s, want UNKNOWN", got)
+	}
+	for _, next := range [][][]byte{payloads, reservations} {
+		r.apply(repliesImport(next))
+		r.want("the reply wins", r.do(request, "DBSIZE"), "*2 :1 :1 :0")
+	}
+}
+
 func TestRestoredRepliesInGroups(t *testing.T) {
 	r := newMoveRig(t)
 	home := r.groups[0]
@@ -175,7 +192,7 @@ func TestDamagedReplies(t *testing.T) {
 		for _, b := range []byte{0, '9', 0xff} {
 			damaged, r := bytes.Clone(payload), newRig(t)
 			damaged[i] = b
-			r.apply(repliesImport([][]byte{damaged, payload[:i]}))
+			r.apply(repliesImport([][]byte{replycache.Reservations(damaged), damaged, payload[:i]}))
 			r.do(retries...)
 			r.copy()
 		}

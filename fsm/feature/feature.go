@@ -178,3 +178,6 @@ const ColdValues = 14
 
 // RestoredReplies is the version from which an import can add the sessions and idempotency keys of a backup.
 const RestoredReplies = 14
+
+// ImportVersion is the version from which RAFT.IMPORT OPEN and LIST report the cluster version.
+const ImportVersion = 14

@@ -3,6 +3,7 @@ package replycache
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/resp"
@@ -84,6 +85,28 @@ func (f *Frozen) Backup(sc Scope, fn func(payload []byte) bool) {
 	}
 }
 
+// reservedText is the reply of an idempotency key whose request may or may not be in the restored data yet.
+const reservedText = "-UNKNOWN this request is in a backup that has not been restored completely, so it may or may not have been applied\r\n"
+
+func (r Reply) reserved() bool { return string(r.Text) == reservedText }
+
+// Reservations returns a payload for Restore that reserves the idempotency keys in a payload of Backup. A retry then
+// neither runs nor succeeds, until the original payload is restored or the key expires. The result ends before the first
+// invalid part.
+func Reservations(payload []byte) (reserved []byte) {
+	for len(payload) > 0 && len(reserved) < maxBackupPayload/2 { // a real payload stays far below the limit
+		part, rest, ok := cutSized(payload)
+		if payload = rest; !ok || !validInBackup(part) {
+			break
+		}
+		if kindOf(part) == partRequest {
+			head := part[:len(part)-len(replyAt(part, 3).Text)]
+			reserved = appendSized(reserved, slices.Concat(head, []byte(reservedText)))
+		}
+	}
+	return reserved
+}
+
 // Restore merges a payload of Backup into m, skipping what has expired. It is idempotent, and does not trust the
 // payload. home is false in the other groups of a sharded cluster, which must get each payload after the home group.
 func (m *Store) Restore(payload []byte, sc Scope, home bool) (full error) {
@@ -129,14 +152,26 @@ func (m *Store) restorePart(part []byte, sc Scope, home bool) error {
 		}
 	case partRequest:
 		if r := replyAt(part, 3); sc.has(r.Tag) {
-			if len(r.Text) > maxRestoredRequest {
-				r.Text = nil
-			}
 			end := min(int64(numberAt(part, 2))-sc.WallOffset, sc.Now+RequestLifetime)
-			return m.receiveRequest(Name(part[1:]), r, end, sc.Now)
+			return m.restoreRequest(Name(part[1:]), r, end, sc.Now)
 		}
 	}
 	return nil
+}
+
+// restoreRequest lets a reply replace a reservation, but never the reverse.
+func (m *Store) restoreRequest(n Name, r Reply, end, now int64) error {
+	if len(r.Text) > maxRestoredRequest {
+		r.Text = nil
+	}
+	switch old, ok := m.Request(n, now); {
+	case ok && r.reserved():
+		return nil
+	case ok && old.reserved():
+		record, _ := m.requests.Get(n.tableKey())
+		m.removeRequest(n, deadlineOf(record.Data))
+	}
+	return m.receiveRequest(n, r, end, now)
 }
 
 func (m *Store) restoreSession(from Session, sc Scope, home bool) error {

@@ -3,9 +3,11 @@
 package restores
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -71,5 +73,68 @@ func TestRetriesAfterRestores(t *testing.T) {
 		proc.Must(t, match(doAsAnn(t, n, "RAFT.ONCE", session, 2, "INCR", "n"), "NOSESSION.*restored"))
 		proc.Must(t, match(deleteAsAnn(t, n), `"deleted":true`))
 		wantReply(t, n, `^\[1 again\]`, "MGET n doomed")
+	}
+}
+
+func readBackup(t *testing.T, n *proc.Node) []byte {
+	t.Helper()
+	file, err := os.ReadFile(backUp(t, n))
+	proc.Must(t, err)
+	return file
+}
+
+// While a restore is incomplete, a retry neither runs again nor reports a write that may be missing.
+func TestRetriesAfterIncompleteRestore(t *testing.T) {
+	t.Parallel()
+	old := start(t)
+	wantReply(t, old, "OK", "ACL SETUSER ann on >secret ~* +@all")
+	session := doAsAnn(t, old, "RAFT.SESSION")[:16]
+	doAsAnn(t, old, "RAFT.ONCE", session, 1, "INCR", "n")
+	old.MustDo("SET", "doomed", "first")
+	deleteAsAnn(t, old)
+	wantReply(t, old, `^\d+$`, "SET doomed again", "SETRANGE large 1000000 x")
+	file := readBackup(t, old)
+
+	n := proc.NewNode(t, "new")
+	args := []string{"restore", "-", "--no-keys", "--node-id", "new", "--data-dir", n.Dir}
+	proc.Must(t, match(tool(t, bytes.NewReader(file), append(args, proc.RestoreFlags()...)...), "^0:"))
+	n.Start().WaitReady(proc.Timeout).MustDo("SET", "n", "other")
+	for _, step := range []struct {
+		file                        []byte
+		flag, output, once, deleted string
+	}{
+		{file[:len(file)-4], "--keep-existing", "^1:.*only some of the keys", "NOSESSION", `"outcome":"unknown"`},
+		{file, "--keep-existing", "^0:.*skipping the file's sessions", "NOSESSION", `"outcome":"unknown"`},
+		{file, "--replace", "^0:", "^1 ", `"deleted":true`},
+	} {
+		proc.Must(t, match(tool(t, bytes.NewReader(step.file), "restore", "-", "--force", step.flag, "--node", n.RESP), step.output))
+		proc.Must(t, match(doAsAnn(t, n, "RAFT.ONCE", session, 1, "INCR", "n"), step.once))
+		proc.Must(t, match(deleteAsAnn(t, n), step.deleted))
+	}
+	wantReply(t, n, `^\[1 again\]`, "MGET n doomed")
+}
+
+func TestRestrictedUserRestoresWhatTheClusterTakes(t *testing.T) {
+	t.Parallel()
+	source := start(t)
+	source.MustDo("RAFT.ONCE", source.MustDo("RAFT.SESSION"), 1, "INCR", "app:n")
+	plain := backUp(t, source)
+	content := readBackup(t, source)
+	source.MustDo("TS.ADD", "app:series", 1, 1)
+	withSeries := backUp(t, source)
+
+	const addUser = "ACL SETUSER loader on >secret ~app:* +raft.import +@write"
+	asLoader := func(n *proc.Node) string { return "--node=redis://loader:secret@" + n.RESP }
+	wantReply(t, source, "OK", addUser)
+	unchecked := tool(t, bytes.NewReader(content), "restore", "-", "--force", "--replace", asLoader(source))
+	proc.Must(t, match(unchecked, "^0:.*may not write all keys.*Loaded 1 key"))
+
+	n := proc.NewNode(t, "older")
+	for _, binary := range []string{proc.BuildPrevious(t), proc.Build(t)} {
+		n.Binary = binary
+		wantReply(t, n.Start().WaitReady(proc.Timeout), "OK", addUser)
+		wantTool(t, "0:.*skipping the file's sessions.*raftkv upgrade.*Loaded 1 key", "restore", plain, "--replace", asLoader(n))
+		wantTool(t, `1:.*Skipped.*"app:series".*raftkv upgrade.*Loaded 1 key`, "restore", withSeries, "--replace", asLoader(n))
+		n.Term()
 	}
 }

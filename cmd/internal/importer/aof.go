@@ -77,6 +77,7 @@ func (l *Load) AOF(ctx context.Context, path string) error {
 	if err := l.openExclusive(); err != nil {
 		return err
 	}
+	l.conv.learnVersion(l.w)
 	if err := l.replay(files); err != nil && l.changesCluster() {
 		return fmt.Errorf("%w; %s", err, partialAOF)
 	} else if err != nil {

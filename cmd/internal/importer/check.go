@@ -55,8 +55,7 @@ type fileCheck struct {
 	start int64
 	size  func(importstep.Command) int64 // a method of sizer
 
-	libraries  [][]byte // the code of those to be loaded; set by eachKey
-	hasReplies bool     // set by eachKey
+	libraries [][]byte // the code of those to be loaded; set by eachKey
 }
 
 // sizedKey is the command that stores a key, and the key's size in memory and in the file.
@@ -144,9 +143,6 @@ func (c *fileCheck) checkExactly() error {
 
 func (c *fileCheck) checkTarget(t *target, sample []byte) error {
 	err := t.checkStep(c.ctx, "RUN", string(sample))
-	if err == nil && c.hasReplies {
-		c.checkReplies(t)
-	}
 	if err == nil && c.DryRun { // otherwise OPEN checks it
 		err = t.checkImports(c.ctx)
 	}
@@ -182,7 +178,6 @@ func (c *fileCheck) eachKey(held *heldFile, fn func(*target, sizedKey) error) er
 		if err = cmp.Or(err, c.ctx.Err()); err != nil {
 			return err
 		}
-		c.hasReplies = c.hasReplies || isReplies(r)
 		if r.What == rdb.Library && c.unfiltered() {
 			c.libraries = append(c.libraries, slices.Clone(r.Value))
 		}
@@ -210,7 +205,8 @@ func (c *fileCheck) convert(r *rdb.Record, conv *converter, now int64, held *hel
 			held.addExpired()
 		}
 	default:
-		if cmd, ok = conv.key(r); ok {
+		// Whether the cluster knows a module's type may become clear only once the import is open.
+		if cmd, ok = conv.key(r); ok && (r.Kind != rdb.Module || conv.version != 0) {
 			cmd.IfAbsent = c.keepsKeys()
 			held.addKey(r, cmd)
 		} else {

@@ -64,7 +64,7 @@ func (c *Cluster) ID() string {
 // support describes what a running cluster can hold. The zero value is a destination that takes anything.
 type support struct {
 	databases int
-	version   uint64 // the cluster version, or 0 if the user may not ask
+	version   uint64 // the cluster version, or 0 if it is unknown; see learnVersion
 	tiering   bool   // see Cluster.tiering
 	usage     string // see Cluster.usageOption
 }
@@ -79,6 +79,16 @@ func (c *Cluster) support(ctx context.Context) (support, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return support{databases, c.version, c.tiering.Load(), usage}, err
+}
+
+// learnVersion lowers s.version to that of the groups in which r has opened an import. A user who may not run RAFT.STATUS
+// has no other way to learn it.
+func (s *support) learnVersion(r *router) {
+	for _, g := range r.routes {
+		if _, running := g.to.(*Cluster); running && (s.version == 0 || g.version < s.version) {
+			s.version = g.version
+		}
+	}
 }
 
 // Databases returns the cluster's number of databases. If the user may not ask, it assumes the default.

@@ -77,8 +77,7 @@ type Load struct {
 
 	keptLibraries []string // the code of the file's libraries that KeepExisting skips
 
-	repliesDenied  bool // the user may not restore sessions and idempotency keys
-	repliesSkipped bool // the user was notified that they are skipped
+	replies heldReplies
 }
 
 // ErrIncomplete means that the whole file was read and imported, except for the items that the
@@ -121,7 +120,7 @@ func (l *Load) RDB(ctx context.Context, name string, in io.Reader, size int64) e
 	if err := l.w.open(system.SharedImport, l.Flush); err != nil {
 		return err
 	}
-	if l.Flush {
+	if l.conv.learnVersion(l.w); l.Flush {
 		err = l.flush()
 	}
 	switch {
@@ -163,6 +162,7 @@ func (l *Load) begin(size int64) (done func()) {
 	l.out.listAll, l.conv.out, l.conv.scratchDir = l.DryRun, l.out, l.ScratchDir
 	return func() {
 		l.out.done()
+		l.replies.release()
 		if l.w != nil {
 			l.w.disconnect()
 		}
@@ -276,7 +276,7 @@ func (l *Load) show(bytes int64) {
 // sendRecord sends r, unless it is a key that is filtered out or has expired by now.
 func (l *Load) sendRecord(r *rdb.Record, now int64) error {
 	if isReplies(r) {
-		return l.sendReplies(r.Value)
+		return l.holdReplies(r.Value)
 	}
 	if r.What == rdb.Aux && l.OnAux != nil {
 		l.OnAux(string(r.Key), string(r.Value))
@@ -350,6 +350,9 @@ func (l *Load) finish(start time.Time) error {
 	err := l.w.flushKeys()
 	if err == nil {
 		err = l.w.flush()
+	}
+	if err == nil {
+		err = l.sendReplies()
 	}
 	kept, failed, failure := l.w.total("kept"), l.w.total("failed"), l.w.failure()
 	if err == nil {

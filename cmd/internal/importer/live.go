@@ -166,6 +166,7 @@ func (l *Live) open(ctx context.Context, s *source, mode system.ImportMode, name
 	if err != nil {
 		return routers, err
 	}
+	l.learnVersion(routers[0])
 	// Close abandoned imports, since a later run could not trust their positions.
 	closer, err := newRouter(ctx, l.To, l.out, "")
 	defer closer.disconnect()

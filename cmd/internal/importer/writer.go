@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cmd/internal/client"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/importstep"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
@@ -59,8 +60,8 @@ type writer struct {
 	spare        []byte     // an empty buffer of stepCapacity, or nil
 	onStep       func()     // optional; called after each reply
 
-	// nextAtomic is set if the next step contains a transaction, and canAbort if the group can roll one back.
-	nextAtomic, canAbort bool
+	nextAtomic bool   // the next step contains a transaction
+	version    uint64 // of the group; set by open
 
 	// clearFirst, if set, selects keys to delete just before the next step. Deferring the deletion
 	// leaves the cluster unchanged if the source fails early.
@@ -95,11 +96,22 @@ func (w *writer) open(mode system.ImportMode, force bool) error {
 		words = append(words, "FORCE")
 	}
 	reply, err := w.do(words...)
-	w.canAbort = intField(reply, "atomic") == 1
+	w.version = versionOf(reply)
 	if client.Code(err) == "NOTEMPTY" {
 		return fmt.Errorf("the cluster has keys, functions or search indexes, which this import would delete: use --flush to allow this")
 	}
 	return err
+}
+
+// versionOf returns the cluster version according to a reply to OPEN. Below feature.AtomicLimits, it is an upper bound.
+func versionOf(opened resp.Value) uint64 {
+	switch version := intField(opened, "version"); {
+	case version > 0:
+		return uint64(version)
+	case intField(opened, "atomic") == 1:
+		return feature.ImportVersion - 1
+	}
+	return feature.AtomicLimits - 1
 }
 
 // exclusiveImports returns the names of the open imports that block writes to the group.
@@ -179,7 +191,7 @@ func (w *writer) commit(position string) error {
 			w.nextCommands = make([]byte, 0, stepCapacity)
 		}
 	}
-	if w.nextAtomic && w.canAbort {
+	if w.nextAtomic && w.version >= feature.AtomicLimits {
 		b = importstep.Atomic(b)
 	}
 	w.nextAtomic = false

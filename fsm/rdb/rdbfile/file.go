@@ -216,8 +216,11 @@ func (r *File) writePreamble(f *rdb.File, keys int) {
 }
 
 // AuxReplies is the auxiliary field that holds one payload of replycache.Frozen.Backup. The fields precede the keys of
-// their part, so a restore never has the effect of a command without its reply.
+// their part, so that a restore can reserve the idempotency keys first; see Reservations.
 const AuxReplies = "raftkv-replies"
+
+// Reservations returns the payload that reserves the idempotency keys in a field AuxReplies; see replycache.Reservations.
+func Reservations(payload []byte) []byte { return replycache.Reservations(payload) }
 
 func (r *File) writeReplies(f *rdb.File) {
 	if s := r.state; r.options.Replies && !s.ReplyCache.Empty() {

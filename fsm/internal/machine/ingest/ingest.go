@@ -144,6 +144,10 @@ func writeImport(w *resp.Writer, imp system.Import, s *system.State) {
 	if atomic {
 		fields++
 	}
+	versioned := s != nil && s.Effective() >= feature.ImportVersion
+	if versioned {
+		fields++
+	}
 	if s.Shards().Sharded() {
 		w.Map(fields + 3)
 		writeGroup(w, s.Shards())
@@ -163,5 +167,9 @@ func writeImport(w *resp.Writer, imp system.Import, s *system.State) {
 	if atomic {
 		w.BulkString("atomic") // steps may carry the mark of importstep.Atomic
 		w.Int(1)
+	}
+	if versioned {
+		w.BulkString("version")
+		w.Int(int64(s.Effective()))
 	}
 }
