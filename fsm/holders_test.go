@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/support/cputime"
@@ -115,6 +117,39 @@ func TestHolderIndexChangesNoReply(t *testing.T) {
 		do("XTRIM s DELREF MAXLEN 0")
 		for g := range groups {
 			do("XPENDING s g%d", g)
+		}
+	}
+}
+
+// Removing a group or a consumer visits its records in the holder index, so a group must not grow there without limit.
+func TestGrowingGroupLeavesHolderIndex(t *testing.T) {
+	const last = 33_000
+	var ids, adds []string
+	for id := 6; id <= last; id++ {
+		ids, adds = append(ids, fmt.Sprint(id)), append(adds, fmt.Sprintf("XADD s %d f v", id))
+	}
+	base := newRig(t)
+	base.addSpanningGroups(40, 5)
+	base.do("XDELEX s DELREF IDS 1 3")
+	base.do(adds...)
+	for _, grow := range []string{
+		"XREADGROUP GROUP g0 c STREAMS s >",
+		"XCLAIM s g0 c 0 " + strings.Join(ids, " ") + " FORCE JUSTID",
+		fmt.Sprintf("XNACK s g0 FAIL IDS %d %s FORCE", len(ids), strings.Join(ids, " ")),
+	} {
+		name, r := strings.Fields(grow)[0], newRig(t)
+		r.m, r.index = base.copy(), base.index
+		r.do("XDELEX s ACKED IDS 1 5") // builds the interval tree, to which the group must return
+		r.do(grow)
+		if loaded := r.copy(); loaded.Bytes() != r.m.Bytes() {
+			t.Errorf("%s: got %d bytes, and %d after loading a snapshot", name, r.m.Bytes(), loaded.Bytes())
+		}
+		r.want(name, r.do("XDELEX s ACKED IDS 1 5"), "*1 :2")
+		r.do("XDELEX s DELREF IDS 2 5 100")
+		r.want(name, r.do("XACK s g0 5 100 101"), ":1")
+		// The first command spends the budget only if it has work for each entry.
+		if got, cut := r.within(entry.Limits{Steps: last}, pipelineOf("XGROUP DESTROY s g0", "XGROUP DESTROY s g1")); cut != (entry.Cut{}) {
+			t.Errorf("%s: destroying the group takes a step or more for each pending entry: %s", name, got)
 		}
 	}
 }

@@ -210,6 +210,7 @@ func (c *claimer) claim(id ID) {
 	}
 	c.t.Spend(c.deliverySteps(c.g))
 	c.g.Assign(p, c.to)
+	limitIndexed(c.t, c.g)
 	c.emitClaim(p)
 	c.to.Active = c.t.Now()
 	c.claimed = append(c.claimed, id)

@@ -197,7 +197,18 @@ const (
 	fewMisses = 16
 	// maxIndexed caps the pending entries that one command adds to the holder index, and so the time and memory that it needs.
 	maxIndexed = 1 << 14
+	// maxIndexedGroup caps the pending entries of a group in the holder index, and so the time to remove the group or one
+	// of its consumers. It exceeds maxIndexed, so that a group of a steady size does not keep entering and leaving.
+	maxIndexedGroup = 2 * maxIndexed
 )
+
+// limitIndexed takes g out of the holder index if it has grown too large. It must follow each new pending entry.
+func limitIndexed(t *keyspace.Txn, g Editor) {
+	if g.Indexed() && g.Pending() > maxIndexedGroup {
+		t.Spend(g.Pending() * command.ChangeSteps)
+		g.UnindexPending()
+	}
+}
 
 // indexMissed adds the groups that the command has searched in vain to the holder index, so that later commands skip them.
 // It does nothing while memory is short, because clients then delete in order to free memory.

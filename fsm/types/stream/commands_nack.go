@@ -101,6 +101,7 @@ func cmdXNack(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		createQueue(t, g)
 		t.Spend(op.deliverySteps(g))
 		g.Release(id, p.Count)
+		limitIndexed(t, g)
 		op.emitRelease(id, p.Count)
 		n++
 	}

@@ -341,6 +341,7 @@ func (d delivery) assign(id ID, count int64) {
 	p := Pending{ID: id, Time: d.t.Now(), Count: count}
 	d.t.Spend(d.deliverySteps(d.g))
 	d.g.Assign(p, d.to)
+	limitIndexed(d.t, d.g)
 	d.emitClaim(p)
 	d.to.Active = d.t.Now()
 }

@@ -252,7 +252,8 @@ func (d *differ) group(name []byte, old, g *Group) {
 	}
 }
 
-// continues reports whether edits can turn old into g. They may not if the group was created again.
+// continues reports whether edits can turn old into g. They may not if the group was created again, or has
+// left the holder index.
 func (g *Group) continues(old *Group) bool {
 	for c := range dict.Diff(old.consumers, g.consumers) {
 		if c.Was && c.Is && !bytes.Equal(consumerOf(c.Old).name, consumerOf(c.New).name) {

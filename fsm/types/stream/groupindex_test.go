@@ -27,7 +27,11 @@ func changeGroup(s *Stream, r *rand.Rand) {
 	case 1:
 		g.Remove(c)
 	case 4:
-		s.IndexPending(name)
+		if g.Indexed() && r.IntN(2) == 0 {
+			g.UnindexPending()
+		} else {
+			s.IndexPending(name)
+		}
 	case 2, 3:
 		if g.Pending() > 0 {
 			g.Ack(g.Edge(r.IntN(2) == 0))

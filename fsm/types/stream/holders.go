@@ -71,7 +71,15 @@ func (s *Stream) deleteHolder(id ID, tag uint32) {
 	s.ws.DeleteAt(s.holders, id.MS, holderKey(&buf, id, tag))
 }
 
-// dropHolders removes a group that is being destroyed from the holder index.
+// UnindexPending undoes IndexPending, in time linear in the group's pending entries. The group must be indexed.
+func (e Editor) UnindexPending() {
+	name, _ := e.s.tags.Get(uint64(e.tag), nil)
+	e.grow(-entryCost(0, len(name.Data)) - e.Pending()*HolderSize)
+	e.s.dropHolders(e.Group)
+	e.tag = 0
+}
+
+// dropHolders deletes a group's records from the holder index.
 func (s *Stream) dropHolders(g *Group) {
 	if g.Indexed() {
 		g.Ascend(ID{}, func(p Pending) bool {

@@ -43,6 +43,10 @@ func changeRefs(s *Stream, r *rand.Rand, now int64) {
 			s.IndexPending(name)
 		case 4:
 			s.Destroy(name)
+		case 5:
+			if g.Indexed() {
+				g.UnindexPending()
+			}
 		}
 	case 8:
 		refs := s.References()
