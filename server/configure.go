@@ -158,9 +158,36 @@ func (s *Server) proposeInitialSetting(v system.Value) {
 				s.shared.Log.Warn("cannot apply a configured setting; retrying", "setting", v.Name, "error", err)
 			}
 		}
-		if err == nil || !sleep.For(s.shared.Stopping, backoff) {
+		if err == nil || !s.awaitRetry(v, backoff) {
 			return
 		}
+	}
+}
+
+// awaitRetry waits for the upgrade that v needs, or else for the backoff. It returns false if the server stops first.
+func (s *Server) awaitRetry(v system.Value, backoff time.Duration) bool {
+	args := system.SettingsSet(v).Args
+	if s.shared.Machine.CheckSupported(args) == nil {
+		return sleep.For(s.shared.Stopping, backoff)
+	}
+	return s.awaitSettings(func(state *system.State) bool { return state.CheckSupported(args) == nil })
+}
+
+// awaitSettings waits until the cluster's settings and version satisfy cond. It returns false if the server stops first.
+// The Machine keeps calling cond afterward.
+func (s *Server) awaitSettings(cond func(*system.State) bool) bool {
+	satisfied := make(chan struct{})
+	notify := sync.OnceFunc(func() { close(satisfied) })
+	s.shared.Machine.OnSettings(func(state *system.State) {
+		if cond(state) {
+			notify()
+		}
+	})
+	select {
+	case <-satisfied:
+		return true
+	case <-s.shared.Stopping.Done():
+		return false
 	}
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/system"
@@ -28,4 +29,18 @@ func TestStartupSettingWaitsForUpgradeAlone(t *testing.T) {
 	}
 	s.commit(system.ClusterVersion(feature.Sharding))
 	until(t, "the setting that needs the upgrade", func() bool { return s.fake.machine.Setting(system.MoveRate) == 7 })
+}
+
+// Data tiering starts with such a setting.
+func TestStartupSettingFollowsUpgradeAtOnce(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s := &sourceGroup{testServer: newTestServer(t)}
+		s.commit(system.ClusterInit("test"), system.ClusterVersion(feature.ColdValues-1))
+		s.background(func() { s.proposeInitialSetting(system.Value{Name: system.ColdValues, N: 1}) })
+		time.Sleep(time.Minute)
+		s.commit(system.ClusterVersion(feature.ColdValues))
+		if time.Sleep(time.Second); s.fake.machine.Setting(system.ColdValues) != 1 {
+			t.Error("the setting is still off a second after the upgrade")
+		}
+	})
 }
