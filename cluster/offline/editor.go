@@ -20,6 +20,7 @@ type editor struct {
 	// known holds their original outcomes, or is nil if those could not be determined.
 	dependent bool
 	known     *outcomes
+	shards    *shardScan
 
 	chunks       assembler
 	unverified   []uint64 // entries whose WATCH transactions were run although their original outcome is unknown
@@ -50,6 +51,9 @@ func (e *editor) collectChunks(l *raft.Log, base uint64) error {
 func (e *editor) edit(m *fsm.Machine, at fsm.Position, b *entry.Batch) {
 	if e.plan.skipsIn(at.Index) {
 		e.skipCommands(at.Index, b)
+	}
+	if at.Index >= e.first {
+		e.shards.admitMoves(b)
 	}
 	if e.dependent {
 		for i := range b.Proposals {

@@ -39,7 +39,7 @@ func (r *Recovery) replay() error {
 	}
 	end := cmp.Or(r.plan.Until, r.Report.Last().Index)
 	r.plan.progressf("Replaying the log from index %d to %d.", r.base.Index, end)
-	e := &editor{plan: &r.plan, first: first, dependent: dependent, known: known}
+	e := &editor{plan: &r.plan, first: first, dependent: dependent, known: known, shards: &s.shards}
 	if dependent {
 		if err := r.eachEntry(func(l *raft.Log) error { return e.collectChunks(l, r.base.Index) }); err != nil {
 			return err

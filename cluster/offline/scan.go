@@ -40,7 +40,7 @@ func (r *Recovery) checkPlan() (*logScan, error) {
 	if err := r.chooseBase(); err != nil {
 		return nil, err
 	}
-	s := &logScan{}
+	s := &logScan{shards: shardScan{accepted: make(map[uint64]bool)}}
 	if err := r.eachEntry(func(l *raft.Log) error { return r.scanEntry(s, l) }); err != nil {
 		return nil, err
 	}

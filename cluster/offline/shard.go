@@ -19,6 +19,29 @@ type shardScan struct {
 	// if the log has no such entry.
 	joined  uint64
 	omitted []uint64 // entries with steps that the plan omits, other than hints
+	// accepted holds the IDs of the incoming moves that got past Expect, and takes the steps that completed them.
+	// Both are empty unless the plan skips commands.
+	accepted map[uint64]bool
+	takes    []take
+}
+
+// take is the logged arrival of slots.
+type take struct {
+	index uint64
+	move  shard.Move
+}
+
+// failedIn reports whether a replay that ended in s has refused the move.
+func (t *take) failedIn(s *shard.State) bool {
+	if s.In != nil && s.In.ID == t.move.ID {
+		return false
+	}
+	for span := range s.Owners.Within(t.move.Slots) {
+		if span.Epoch < t.move.Epoch {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *shardScan) add(p *Plan, index uint64, b *entry.Batch) {
@@ -39,6 +62,31 @@ func (s *shardScan) add(p *Plan, index uint64, b *entry.Batch) {
 			}
 			if !p.keeps(index) || p.skipsCommand(index, n) {
 				s.omitted = append(s.omitted, index)
+			} else if len(p.Skip) > 0 {
+				s.addIncoming(index, st)
+			}
+		}
+	}
+}
+
+func (s *shardScan) addIncoming(index uint64, st *shard.Step) {
+	switch st.Op {
+	case shard.Take:
+		s.takes = append(s.takes, take{index, st.Move})
+	case shard.Copy, shard.Seal, shard.Abort:
+		s.accepted[st.Move.ID] = true
+	}
+}
+
+// admitMoves edits the Expect steps in b that had succeeded, so that they no longer require the source's revisions
+// of the directory and the common state. A skipped command may leave those revisions behind, and the group would then
+// lose the slots' keys and all later writes to them.
+func (s *shardScan) admitMoves(b *entry.Batch) {
+	for _, p := range b.Proposals {
+		for i := 0; i < len(p.Commands) && p.System; i++ {
+			if st, err := shard.ParseStep(p.Commands[i].Args); err == nil && st.Op == shard.Expect && s.accepted[st.Move.ID] {
+				st.Move.Revision, st.Move.Common = 0, 0
+				p.Commands[i].Args = st.Command().Args
 			}
 		}
 	}
@@ -67,6 +115,16 @@ func (r *Recovery) checkShards(s *shardScan) error {
 		"and slots that arrived in lost entries return as their sources have kept them, or else lose their keys. The node logs both when the group is added again.", state.Self)
 	if len(s.omitted) > 0 {
 		r.notef("WARNING: SHARD steps are omitted, so slots that arrived from then on may have missing or outdated keys. Affected entries: %s.", listIndexes(s.omitted))
+	}
+	var failed []uint64
+	for _, t := range s.takes {
+		if t.failedIn(state) {
+			failed = append(failed, t.index)
+		}
+	}
+	if len(failed) > 0 {
+		r.notef("WARNING: some slots cannot arrive without the skipped commands, so they may have missing or outdated keys. "+
+			"Entries in which they arrived: %s.", listIndexes(failed))
 	}
 	return nil
 }

@@ -112,7 +112,8 @@ func (st *Step) Shorten(s *State, version uint64) {
 }
 
 // wholeMap returns the map of a Configure or Learn step. If s is past the revision that the step amends, it does not accept
-// the directory. If a recovery has omitted that revision, the plan lacks its changes until the group is added again.
+// the directory. If a recovery has omitted that revision, the plan lacks its changes: permanently in the home group, and in
+// another group until it is added again. That is safe, because no plan decides who owns a slot.
 func (st *Step) wholeMap(s *State) *Map {
 	m := st.Map
 	if st.Amends && m.Plan.Valid() {

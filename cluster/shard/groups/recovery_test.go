@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/tests/support/tier"
@@ -103,6 +105,71 @@ func TestRecoveryTakesKeptCopies(t *testing.T) {
 			for i := range keys {
 				if got, _ := s.do("GET", fmt.Sprint("{tag}", i)); i == round && got != "$-1" || i != round && got != last {
 					t.Fatalf("seed %d: key %d is not from round %d", seed, i, round)
+				}
+			}
+		})
+	}
+}
+
+// replayWithout returns a function that saves the state which g's log has reached without a revision of the directory,
+// as after raftkv recover --skip.
+func (g *simGroup) replayWithout(revision uint64) (save func() []byte) {
+	g.sim.mu.Lock()
+	defer g.sim.mu.Unlock()
+	replay := &simGroup{sim: g.sim, Coordinator: New(Config{Machine: fsm.New()})}
+	if err := replay.Machine.Restore(bytes.NewReader(g.save())); err != nil {
+		g.sim.t.Fatal(err)
+	}
+	g.onApply = func(at fsm.Position, b *entry.Batch) {
+		for i, cmd := range b.Proposals[0].Commands {
+			switch step, err := shard.ParseStep(cmd.Args); {
+			case err != nil:
+			case step.Map.Revision == revision:
+				return
+			case step.Op == shard.Expect && g.state().In != nil && g.state().In.ID == step.Move.ID: // as package offline does
+				step.Move.Revision = 0
+				b.Proposals[0].Commands[i] = step.Command()
+			}
+		}
+		replay.Machine.Apply(at, b, nil)
+	}
+	return replay.save
+}
+
+// Later revisions amend the plan that the recovered group has without the omitted one. The groups must still agree on
+// one plan and one owner for each slot. Only the home group's recovery can undo a change to the plan.
+func TestRecoveryOmitsRevision(t *testing.T) {
+	for name, wantPinned := range map[string]bool{shard.Home: false, "g2": true, "g3": true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSim(t, 1)
+			s.preset(3)
+			s.eventually(s.balanced)
+			lost, keys := s.group(name), []string{"b", "f"} // in slots of the home group
+			save := lost.replayWithout(lost.state().Revision + 1)
+			for _, key := range keys {
+				s.do("SET", key, "old")
+				s.change(api.GroupChange{Op: api.PinSlots, Name: "g2", Slots: slotOf(key)})
+				s.eventually(s.balanced)
+			}
+			for _, key := range keys {
+				s.do("SET", key, "new")
+			}
+			lost.setDown(true)
+			s.recoverFrom(lost, save())
+			s.eventually(func() error { return want(s.group(name).state().Status, shard.Active) })
+			s.eventually(s.balanced)
+			plan := s.group(shard.Home).state().Plan
+			if got := plan.At(slotOf(keys[0]).First).Pinned; got != wantPinned || !plan.At(slotOf(keys[1]).First).Pinned {
+				t.Errorf("%s: got the plan %v; want the second slot pinned, and the first: %v", name, plan, wantPinned)
+			}
+			for _, other := range []string{"g2", "g3"} {
+				if got := s.group(other).state().Plan; !got.Equal(plan) {
+					t.Errorf("%s: group %s has the plan %v, want %v", name, other, got, plan)
+				}
+			}
+			for _, key := range keys {
+				if got, _ := s.do("GET", key); !strings.HasSuffix(got, "new") {
+					t.Errorf("%s: got %q for key %s, want the last write", name, got, key)
 				}
 			}
 		})

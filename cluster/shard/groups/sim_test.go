@@ -61,6 +61,7 @@ type simGroup struct {
 	full     atomic.Pointer[Headroom] // if set, it replaces headroom
 	knows    atomic.Uint64            // the newest version that its binary supports
 	elected  task.Signal
+	onApply  func(fsm.Position, *entry.Batch) // called after each entry, with sim.mu held
 
 	resources atomic.Pointer[api.Resources]
 }
@@ -157,7 +158,7 @@ func (s *sim) group(name string) *simGroup {
 
 func (s *sim) change(c api.GroupChange) {
 	s.t.Helper()
-	s.eventually(func() error { return s.groups[0].Change(s.t.Context(), c) })
+	s.eventually(func() error { return s.group(shard.Home).Change(s.t.Context(), c) })
 }
 
 // eventually waits for check to pass, and returns the simulated time that it took.
@@ -174,7 +175,7 @@ func (s *sim) eventually(check func() error) time.Duration {
 
 // balanced returns nil once every group knows that all slots are where the plan wants them.
 func (s *sim) balanced() error {
-	home := s.groups[0].state()
+	home := s.group(shard.Home).state()
 	for _, listed := range home.Groups {
 		g := s.group(listed.Name)
 		state := g.state()
@@ -252,7 +253,11 @@ func (s *sim) every(period time.Duration, fn func()) (stop func()) {
 func (g *simGroup) apply(p entry.Proposal) string {
 	now, wall := g.Clocks()
 	at, w := fsm.Position{Index: g.Machine.Applied().Index + 1, Term: g.term.Load()}, resp.NewWriter(2, nil)
-	g.Machine.Apply(at, &entry.Batch{Version: feature.Newest, ID: at.Index, Now: now, WallOffset: wall - now, Proposals: []entry.Proposal{p}}, []*resp.Writer{w})
+	batch := &entry.Batch{Version: feature.Newest, ID: at.Index, Now: now, WallOffset: wall - now, Proposals: []entry.Proposal{p}}
+	g.Machine.Apply(at, batch, []*resp.Writer{w})
+	if g.onApply != nil {
+		g.onApply(at, batch)
+	}
 	g.sim.entries.Add(1)
 	return strings.TrimSpace(string(w.Bytes()))
 }
