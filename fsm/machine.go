@@ -4,6 +4,8 @@
 package fsm
 
 import (
+	"sync/atomic"
+
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/datatype"
 	"github.com/raftkv/raftkv/fsm/entry"
@@ -41,6 +43,8 @@ type Machine struct {
 	tiering *Tiering       // nil unless values may go cold; see SetTiering
 	spiller *spill.Spiller // set along with tiering; has its own lock
 	scratch bool           // see SetScratch
+
+	kept atomic.Pointer[keptSizes] // nil before the first MeasureKept
 
 	mu readlock.Lock[readState] // guards the fields below
 

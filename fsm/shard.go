@@ -43,15 +43,6 @@ func (m *Machine) ArrivingBytes() int64 {
 	return 0
 }
 
-// OwnBytes estimates Bytes without arriving keys and kept copies. It never waits for Apply.
-func (m *Machine) OwnBytes() int64 {
-	bytes := m.Bytes() - m.ArrivingBytes()
-	for _, k := range m.Shards().Releasable() {
-		bytes -= k.Bytes
-	}
-	return max(bytes, 0)
-}
-
 // HasGarbage reports whether log entries are still deleting hidden keys. It never waits for Apply.
 func (m *Machine) HasGarbage() bool { return m.status.load().hasGarbage }
 

@@ -15,7 +15,8 @@ type KeptCopy struct {
 	Target string // the new owner
 	Epoch  uint64 // the copy has the writes of all lower epochs
 	// Move and Bytes are the move's ID and size. They are 0 if this group lost the record of the move in a
-	// recovery, in which case the copy may lack writes too.
+	// recovery, in which case the copy may lack writes too. Bytes is only a first estimate: it dates from Open, and a
+	// part of a copy gets a share by its number of slots. See fsm.Machine.KeptBytes.
 	Move  uint64 `json:",omitempty"`
 	Bytes int64  `json:",omitempty"`
 	Stamp Stamp  // as of Give or Reinstate

@@ -111,8 +111,11 @@ func New(cfg Config) *Coordinator {
 }
 
 // Run runs the background tasks of a group's leader in each term in which this node leads, until ctx is
-// done. In an unsharded cluster it stays idle.
+// done. Followers only measure their kept copies. In an unsharded cluster it stays idle.
 func (c *Coordinator) Run(ctx context.Context) {
+	var measuring sync.WaitGroup
+	defer measuring.Wait()
+	measuring.Go(func() { c.measureKept(ctx) })
 	if len(c.Home) > 0 { // a single node bootstraps at its first proposal
 		c.await(ctx, func() bool { _, _, known := c.Replica.Leader(); return known })
 		if _, self, _ := c.Replica.Leader(); self {

@@ -152,10 +152,10 @@ func (t *target) ensureMemory(ctx context.Context, move *shard.Move, bytes int64
 		return fmt.Errorf("group %s %s", s.Self, noMemory)
 	}
 	for ; len(copies) > 0 && excess > 0; copies = copies[1:] {
+		excess -= t.Machine.KeptBytes(copies[0])
 		if err := t.release(ctx, copies[0].Slots); err != nil {
 			return err
 		}
-		excess -= copies[0].Bytes
 	}
 	return shard.ErrBusy
 }
