@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -168,13 +169,37 @@ func (h *history) apply(b *entry.Batch, to dataCopy) {
 		}
 		args := c.Args(nil)
 		h.names[string(args[0])+" "+c.Cause.String()] = true
-		if err := to.apply(c, args); err != nil {
+		if err := applyUncapped(to, c, args); err != nil {
 			h.t.Fatalf("seed %d, %s: %.60q: %v", h.seed, headOf(c), args, err)
 		}
 	})
 	if more, _ := h.its.Next(); more != nil {
 		h.t.Fatalf("seed %d: only the follower has %.200q", h.seed, more.RESP)
 	}
+}
+
+// applyUncapped applies an effect to the copy. XGROUP SETID caps ENTRIESREAD at the stream's entries-added, but
+// XREADGROUP can count past that, so even a replica of Redis 8.8 can differ from its master. To keep the comparison
+// exact, applyUncapped raises the copy's entries-added while it applies such an effect.
+func applyUncapped(to dataCopy, c *backlog.Change, args [][]byte) error {
+	if len(args) != 7 || string(args[0]) != "XGROUP" || string(args[1]) != "SETID" {
+		return to.apply(c, args)
+	}
+	key, read := args[2], args[6]
+	info := flat(to.ask(c.DB, append(words("XINFO STREAM"), key)))
+	field := func(name string) []byte { return []byte(info[slices.Index(info, name)+1]) }
+	number := func(text []byte) int64 {
+		n, _ := strconv.ParseInt(string(text), 10, 64)
+		return n
+	}
+	added := field("entries-added")
+	if number(read) <= number(added) {
+		return to.apply(c, args)
+	}
+	setAdded := func(n []byte) error {
+		return to.apply(c, [][]byte{[]byte("XSETID"), key, field("last-generated-id"), []byte("ENTRIESADDED"), n})
+	}
+	return errors.Join(setAdded(read), to.apply(c, args), setAdded(added))
 }
 
 func headOf(c *backlog.Change) string {
@@ -194,19 +219,23 @@ func (h *history) run(to dataCopy, d detail) {
 			h.follower.Machine = restartFollower(h.t, h.plain, h.follower.Machine)
 			h.its = follow(h.t, h.follower.Machine)
 		}
-		if i%40 != 39 {
-			continue
-		}
-		want, got := describe(stored{h.proposer}.ask, d), describe(to.ask, d)
-		for j := range min(len(want), len(got)) {
-			if want[j] != got[j] {
-				at := max(0, difference([]byte(want[j]), []byte(got[j]))-100)
-				h.t.Fatalf("seed %d, entry %d, %.60s\nhere:     %.300s\nthe copy: %.300s", h.seed, h.index, want[j], want[j][at:], got[j][at:])
-			}
+		if i%40 == 39 {
+			h.compare(to, d)
 		}
 	}
 	if h.proposer.Digest() != h.plain.Digest() {
 		h.t.Fatalf("seed %d: a backlog changes the state", h.seed)
+	}
+}
+
+// compare fails the test if the copy differs from what the proposer stores.
+func (h *history) compare(to dataCopy, d detail) {
+	want, got := describe(stored{h.proposer}.ask, d), describe(to.ask, d)
+	for j := range min(len(want), len(got)) {
+		if want[j] != got[j] {
+			at := max(0, difference([]byte(want[j]), []byte(got[j]))-100)
+			h.t.Fatalf("seed %d, entry %d, %.60s\nhere:     %.300s\nthe copy: %.300s", h.seed, h.index, want[j], want[j][at:], got[j][at:])
+		}
 	}
 }
 
@@ -361,6 +390,13 @@ type replica struct {
 	steps int
 }
 
+func newReplica(t *testing.T) *replica {
+	r := newRig(t)
+	r.set(system.Databases, 128) // a generated log may raise the setting
+	r.do("RAFT.IMPORT OPEN i me REPLICA")
+	return &replica{stored: stored{r.m}, r: r}
+}
+
 func (to *replica) apply(c *backlog.Change, args [][]byte) error {
 	r := to.r
 	if c.Cause != backlog.Command {
@@ -382,13 +418,21 @@ func (to *replica) apply(c *backlog.Change, args [][]byte) error {
 	return nil
 }
 
+// The group starts with too high a count, so it ends with 3 entries read of the 2 that were added.
+func TestEffectsOfAGroupThatCountsPastItsStream(t *testing.T) {
+	h, to := newHistory(t, 0, false, map[string]bool{}), newReplica(t)
+	commands := writes("XADD x 1 f v", "XADD x 2 f v", "XGROUP CREATE x g 1 ENTRIESREAD 2", "XREADGROUP GROUP g c STREAMS x >")
+	h.apply(&entry.Batch{Version: feature.Newest, Now: future, Proposals: []entry.Proposal{{Commands: commands}}}, to)
+	h.compare(to, detail{})
+	if info := flat(to.ask(0, words("XINFO GROUPS x"))); info[slices.Index(info, "entries-read")+1] != "3" {
+		t.Errorf("the copy has %q, want entries-read 3", info)
+	}
+}
+
 func TestEffectsMakeACopyOnAMachine(t *testing.T) {
 	names := map[string]bool{}
 	for seed := range effectSeeds(tier.Size(2, 14)) {
-		r := newRig(t)
-		r.set(system.Databases, 128) // a generated log may raise the setting
-		r.do("RAFT.IMPORT OPEN i me REPLICA")
-		newHistory(t, seed, true, names).run(&replica{stored: stored{r.m}, r: r}, detail{fieldTimes: true, deliveries: true, refs: true})
+		newHistory(t, seed, true, names).run(newReplica(t), detail{fieldTimes: true, deliveries: true, refs: true})
 	}
 	for _, name := range []string{"DEL expired", "HDEL expired", "DEL evicted", "XCLAIM command", "SREM command", "HPEXPIREAT command",
 		"HPERSIST command", "RESTORE command", "FUNCTION command", "LMOVE command", "ZREMRANGEBYRANK command", "SWAPDB command"} {
