@@ -180,19 +180,32 @@ func TestMassDeletionInAUnit(t *testing.T) {
 	}
 }
 
-// New values are charged about the memory that they take. A large hash is charged for the tables of
-// deadlines even if it has none, which nearly doubles the smallest.
+// New values are charged about the memory that they take. The charge for a large hash is a bound that
+// includes the tables of deadlines, so it is less tight for a hash that keeps only one page.
 func TestNewValuesInAUnit(t *testing.T) {
-	for _, line := range tier.Sample(3, []string{"HSET k# a 1 b #", "HSET k# a $", "SADD k# a b", "SADD k# $", "ZADD k# 1 a", "ZADD k# 1 $"}) {
+	for _, tt := range tier.Sample(3, []struct {
+		line     string
+		maxRatio float64 // of the charge to the memory
+	}{
+		{"HSET k# a 1 b #", 2},
+		{"HSET k# a $", 2.6},
+		{"SADD k# a b", 2},
+		{"SADD k# $", 2},
+		{"ZADD k# 1 a", 2},
+		{"ZADD k# 1 $", 2},
+		{"HSETEX k# EX 100 FIELDS 1 a $", 2},
+	}) {
 		keys := newRig(t).m.keys
 		heap := heapAfterGC()
 		keys.Begin()
 		for i := range 20_000 {
-			reply(keys, start, 1, expandLine(line, i))
+			reply(keys, start, 1, expandLine(tt.line, i))
 		}
 		used := heapAfterGC() - heap
-		if counted := keys.Bytes() + int64(keys.UndoLog().Size()); counted > used*2 || used > counted*5/4 {
-			t.Errorf("%s: counted %d bytes, used %d", line, counted, used)
+		counted := keys.Bytes() + int64(keys.UndoLog().Size())
+		t.Logf("%s: counted %d bytes, %d of them as data, and used %d", tt.line, counted, keys.Bytes(), used)
+		if float64(counted) > float64(used)*tt.maxRatio || used > counted*5/4 {
+			t.Errorf("%s: the charge is too far from the memory used", tt.line)
 		}
 	}
 }
