@@ -63,6 +63,12 @@ var (
 	dead   = fault{"dead", diagnosis.NodeDown, 1, nil, func(_ *scene, n *proc.Node) { n.Kill() }}
 
 	lagging = fault{"lagging", diagnosis.Lagging, 1, nil, func(s *scene, n *proc.Node) {
+		// If n could reach the other followers, it would ask one of them to take over, and then catch up.
+		for _, follower := range s.Others(n) {
+			if follower != s.Observer {
+				s.cut(n, follower)
+			}
+		}
 		s.cut(s.Observer, n)
 		for range 10_001 {
 			s.Observer.MustDo("INCR", "counter")
