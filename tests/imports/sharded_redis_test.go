@@ -22,6 +22,9 @@ func TestLiveImportIntoSeveralGroups(t *testing.T) {
 	run := start(t, s.g2, url).awaitOutput("Following")
 	fill(t, client(t, source.Addr, 3), "stream:")
 	do(t, old, "MSET a 1 b 2 c 3 d 4", "DEL c d")
+	// Redis 7.0 does not replicate a consumer group's read count. The repair sends a step to both groups, which must
+	// not be in flight when leaveBehind kills one.
+	run.awaitOutput(`Repaired from the source: the key "stream:stream"`)
 	for _, behind := range []*proc.Node{s.home, s.g2} {
 		s.leaveBehind(t, behind, run, source.Addr)
 		do(t, old, "INCR a", "INCR b")
