@@ -5,10 +5,12 @@ package imports
 import (
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -165,6 +167,12 @@ func TestLargeKeyDoesNotProlongThePause(t *testing.T) {
 // largeNumber matches the arguments that would make RedisBloom allocate a huge filter or sketch.
 var largeNumber = regexp.MustCompile(`[0-9]{5}|[0-9]e[-+]?[0-9]`)
 
+// crashesRedis6 reports whether a command overflows a length check in Redis 6.2.6. Later versions reject such a command,
+// so no source replicates it.
+func crashesRedis6(c *spec.Command, words [][]byte) bool {
+	return c.Name == "SETRANGE" && len(words) > 2 && string(words[2]) == strconv.Itoa(math.MaxInt64)
+}
+
 // randomWriter sends generated commands to a source until it is stopped or fenced.
 type randomWriter struct {
 	sent  atomic.Int64
@@ -192,7 +200,7 @@ func startRandomWriter(t *testing.T, addr string, seed uint64) *randomWriter {
 			c, words := g.Command()
 			waits := c.Flags&spec.Blocking != 0 && (c.Group != spec.Stream || slices.ContainsFunc(words, func(w []byte) bool { return strings.EqualFold(string(w), "BLOCK") }))
 			huge := c.Group.Module() == spec.BloomModule && slices.ContainsFunc(words, largeNumber.Match)
-			if c.Kind != spec.Write || c.Group == spec.Scripting || waits || huge {
+			if c.Kind != spec.Write || c.Group == spec.Scripting || waits || huge || crashesRedis6(c, words) {
 				continue
 			}
 			args := make([]any, len(words))
@@ -240,6 +248,9 @@ func TestImportUnderRandomCommands(t *testing.T) {
 			t.Run(ref.Name, func(t *testing.T) {
 				t.Parallel()
 				flags := append(slices.Clone(diskless), "--repl-backlog-size", "256mb")
+				if ref == realredis.Redis6 { // its ZRANGESTORE crashes if the first member is too long for a ziplist
+					flags = append(flags, "--zset-max-ziplist-value", "1024")
+				}
 				for pair := range strings.FieldsSeq(os.Getenv("RAFTKV_IMPORT_MODULES")) {
 					if path, ok := strings.CutPrefix(pair, ref.Name+"="); ok {
 						flags = append(flags, "--loadmodule", path)
