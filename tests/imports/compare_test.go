@@ -167,10 +167,11 @@ func TestLargeKeyDoesNotProlongThePause(t *testing.T) {
 // largeNumber matches the arguments that would make RedisBloom allocate a huge filter or sketch.
 var largeNumber = regexp.MustCompile(`[0-9]{5}|[0-9]e[-+]?[0-9]`)
 
-// crashesRedis6 reports whether a command overflows a length check in Redis 6.2.6. Later versions reject such a command,
-// so no source replicates it.
-func crashesRedis6(c *spec.Command, words [][]byte) bool {
-	return c.Name == "SETRANGE" && len(words) > 2 && string(words[2]) == strconv.Itoa(math.MaxInt64)
+// overflowsRedis6 reports whether a command may overflow a range in Redis 6.2.6, which then crashes or sends an
+// incomplete reply. The cause is the offset of SETRANGE or the count of SORT's LIMIT.
+func overflowsRedis6(c *spec.Command, words [][]byte) bool {
+	isMax := func(word []byte) bool { return string(word) == strconv.FormatInt(math.MaxInt64, 10) }
+	return (c.Name == "SETRANGE" || c.Name == "SORT") && slices.ContainsFunc(words, isMax)
 }
 
 // randomWriter sends generated commands to a source until it is stopped or fenced.
@@ -180,7 +181,7 @@ type randomWriter struct {
 	wg    sync.WaitGroup
 }
 
-func startRandomWriter(t *testing.T, addr string, seed uint64) *randomWriter {
+func startRandomWriter(t *testing.T, ref *realredis.Reference, addr string, seed uint64) *randomWriter {
 	w, databases := new(randomWriter), []*redis.Client{client(t, addr, 0), client(t, addr, 1)}
 	g := gen.New(seed, fsm.New().Specs(), func(name, token string) bool {
 		omitted := []string{
@@ -200,7 +201,7 @@ func startRandomWriter(t *testing.T, addr string, seed uint64) *randomWriter {
 			c, words := g.Command()
 			waits := c.Flags&spec.Blocking != 0 && (c.Group != spec.Stream || slices.ContainsFunc(words, func(w []byte) bool { return strings.EqualFold(string(w), "BLOCK") }))
 			huge := c.Group.Module() == spec.BloomModule && slices.ContainsFunc(words, largeNumber.Match)
-			if c.Kind != spec.Write || c.Group == spec.Scripting || waits || huge || crashesRedis6(c, words) {
+			if c.Kind != spec.Write || c.Group == spec.Scripting || waits || huge || ref == realredis.Redis6 && overflowsRedis6(c, words) {
 				continue
 			}
 			args := make([]any, len(words))
@@ -259,7 +260,7 @@ func TestImportUnderRandomCommands(t *testing.T) {
 				source, n := ref.Listen(t, flags...), node(t)
 				url, commands, seed := "redis://"+source.Addr, int64(tier.Size(500, 10_000)), uint64(proc.EnvInt(t, "RAFTKV_IMPORT_SEED", tier.Size(1, rand.IntN(1<<30))))
 				t.Logf("seed %d", seed)
-				w := startRandomWriter(t, source.Addr, seed)
+				w := startRandomWriter(t, ref, source.Addr, seed)
 				w.await(t, commands)
 				first := start(t, n, url).awaitOutput("Following")
 				w.await(t, 2*commands)
