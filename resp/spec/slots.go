@@ -96,8 +96,9 @@ func (c *Command) HasOneKey() bool {
 // IsFlush reports whether c is FLUSHALL or FLUSHDB.
 func (c *Command) IsFlush() bool { return c.Name == "FLUSHALL" || c.Name == "FLUSHDB" }
 
-// DefinesIndex reports whether c changes the definitions of search indexes.
-func (c *Command) DefinesIndex() bool { return c.Kind == Write && c.Group == Search }
+// DefinesIndex reports whether c changes the definitions of search indexes. The search module's other writes
+// change suggestion dictionaries, which are ordinary keys.
+func (c *Command) DefinesIndex() bool { return c.Kind == Write && c.Group == Search && !c.HasKeys() }
 
 // checkPatterns checks the BY and GET options of SORT.
 func (s *Scope) checkPatterns(options [][]byte) error {
