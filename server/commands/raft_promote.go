@@ -13,6 +13,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/acl"
 	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/users"
 )
 
 // maxPromoteRequest caps the JSON argument of RAFT.PROMOTE COMMIT.
@@ -51,11 +52,11 @@ func declRaftPromote() command {
 			Summary: "A container for the steps of raftkv promote and raftkv failback.",
 		},
 		sub: []command{
-			sub("COMMIT", "request", "Makes this learner the first voter of a new cluster. Use raftkv promote instead.", cmdPromoteCommit),
+			sub("COMMIT", "request", "Makes this learner the first voter of a new cluster. Use raftkv promote instead.", promotionStep(cmdPromoteCommit)),
 			sub("FORGET", "node-id", "Stops retiring and watching a member of an earlier cluster. Use it only if that node's data is destroyed.", clusterWide(cmdPromoteForget)),
 			sub("GROUPS", "[FORCE] [name raft-address [name raft-address ...]]", "Adds promoted groups to their cluster again; with FORCE, even if another group is down. Use raftkv promote instead.", clusterWide(cmdPromoteGroups)),
 			helpCommand("RAFT.PROMOTE", spec.RaftGroup, spec.Stale, "7.2.0"),
-			sub("PREPARE", "attempt node-id [gone-id [gone-id ...]]", "Cancels all other attempts to promote this learner. Use raftkv promote instead.", cmdPromotePrepare),
+			sub("PREPARE", "attempt node-id [gone-id [gone-id ...]]", "Cancels all other attempts to promote this learner. Use raftkv promote instead.", promotionStep(cmdPromotePrepare)),
 			sub("REJOIN", "cluster-id raft-address", "Moves this retired node's data aside, so that it can join the new cluster. Use raftkv failback instead.", cmdPromoteRejoin),
 			sub("STATE", "[PROBE | CHECK]", "Describes this node's log and members as JSON. With PROBE, a learner checks which members answer; with CHECK, it verifies its files.", cmdPromoteState),
 		},
@@ -66,6 +67,19 @@ func withPromoter(run handler) handler {
 	return func(s caller, args [][]byte, w *resp.Writer) error {
 		if s.srv.Promoter == nil {
 			return errNoGroups
+		}
+		return run(s, args, w)
+	}
+}
+
+// promotionStep refuses a step in a recovered group, whose users may be out of date, unless the node may be promoted.
+// auth.CheckStanding admits the step on every node of such a group, because it does not know the node's role.
+func promotionStep(run handler) handler {
+	return func(s caller, args [][]byte, w *resp.Writer) error {
+		if t := s.UserTable(); t.Standing() == users.Recovered {
+			if state := s.srv.Promoter.State(s.Context(), false); !state.MayBePromoted() {
+				return auth.StandingError(t)
+			}
 		}
 		return run(s, args, w)
 	}

@@ -31,7 +31,7 @@ var setupCommands = []string{
 }
 
 // promotionCommands also run in a recovered group. A learner that restarts without a leader knows only its snapshot,
-// which may be from before its group was added again.
+// which may be from before its group was added again. Their handlers refuse them on a node that cannot be promoted.
 var promotionCommands = []string{"raft.promote|commit", "raft.promote|prepare"}
 
 // retiredCommands run on a node whose cluster was replaced by a promotion.
