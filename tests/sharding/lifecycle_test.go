@@ -4,6 +4,7 @@ package sharding
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -92,12 +93,24 @@ func (l *lifecycle) waitRemoved() {
 	if groups := l.WaitBalanced(); len(groups) != 1 {
 		l.t.Fatalf("got %+v, want one group", groups)
 	}
-	proc.Eventually(l.t, proc.Timeout, "g2 to retire", func() error {
-		return replyLacks(l.Groups["g2"].Leader(), "Group g2 was removed from the cluster", "DBSIZE")
-	})
+	for _, n := range l.Groups["g2"].Nodes {
+		proc.Eventually(l.t, proc.Timeout, n.ID+" to retire", func() error { return checkRetired(n) })
+	}
 	for _, n := range l.Groups["g2"].Nodes {
 		n.Kill()
 	}
+}
+
+func checkRetired(n *proc.Node) error {
+	return replyLacks(n, "Group g2 was removed from the cluster", "DBSIZE")
+}
+
+// checkReadyOrRetired is like n.Ready, but accepts a node of a removed group, which is never ready.
+func checkReadyOrRetired(n *proc.Node) error {
+	if err := n.Ready(); err != nil && checkRetired(n) != nil {
+		return err
+	}
+	return nil
 }
 
 // killAt sends a command once, and kills the victims' leaders when a group has committed a step. They restart
@@ -129,9 +142,25 @@ func (l *lifecycle) killAt(group string, step shard.Op, command ...any) {
 	l.t.Logf("%v with a kill at %s in %s: error %v", command, step, group, <-result)
 	proc.Must(l.t, missed)
 	for i, name := range l.victims {
-		l.Groups[name].Leader()
-		leaders[i].Start().WaitReady(proc.Timeout)
+		l.waitReplaced(l.Groups[name])
+		n := leaders[i].Start()
+		proc.Eventually(l.t, proc.Timeout, n.ID+" to restart", func() error { return checkReadyOrRetired(n) })
 	}
+}
+
+// waitReplaced waits for a new leader in a group that may be removed meanwhile.
+func (l *lifecycle) waitReplaced(group *proc.Cluster) {
+	proc.Eventually(l.t, proc.Timeout, "a new leader", func() error {
+		for _, n := range group.Nodes {
+			if !n.Running() {
+				continue
+			}
+			if s, err := n.Status(); err == nil && s.Role == "leader" {
+				return checkReadyOrRetired(n)
+			}
+		}
+		return errors.New("no node leads")
+	})
 }
 
 const (
