@@ -119,7 +119,7 @@ long-tiering: #: take many times the memory limit through restarts, a rebuild, a
 	RAFTKV_TEST_LIMIT_MB=$(or $(LIMIT_MB),512) RAFTKV_TEST_TIERING_PERCENT=$(or $(PERCENT),100) RAFTKV_TEST_TIERING_SHAPES=$(SHAPES) \
 		$(LONG_TEST) -run '^TestManyTimesTheMemory$$' ./tests/memory
 long-memory-commands: #: print the peak memory of every command on the largest input that a node accepts
-	$(LONG_TEST) -run '^TestEveryCommand' ./tests/memory
+	RAFTKV_TEST_LIMIT_MB=$(or $(LIMIT_MB),512) $(LONG_TEST) -run '^TestEveryCommand' ./tests/memory
 long-security: #: try to get access without a password or with few permissions
 	$(LONG_TEST) -tags integration,nightly,timing ./tests/security
 long-liveness: #: make faults permanent in simulated time, and require progress through a healthy majority

@@ -54,7 +54,7 @@ var backlogs = []backlog{
 func TestBacklogLargerThanMemory(t *testing.T) {
 	for _, b := range backlogs[:tier.Size(1, len(backlogs))] {
 		t.Run(b.name, func(t *testing.T) {
-			limit, times, size := int64(tier.Size(192, 512))*mib, int64(tier.Size(2, 5)), tier.Size(4000, 1000)
+			limit, times, size := int64(proc.EnvInt(t, limitEnv, 192))*mib, int64(tier.Size(2, 5)), tier.Size(4000, 1000)
 			n := limitedNode(t, "node1", limit, "--network", "wan", "--data-tiering", "yes").Start().WaitReady(proc.Timeout)
 			d := coldData{load: newLoad(t, n), t: t, keys: int(limit*times) / size, size: size}
 			d.each(func(pipe redis.Pipeliner, job int) { b.push(d, pipe, job) }, func(redis.Cmder, int) {})

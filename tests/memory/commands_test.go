@@ -44,7 +44,7 @@ var shortSections = []string{"hash", "list", "more arguments"}
 // TestEveryCommand runs each data command on as much data as a node accepts, and with the largest count
 // that it accepts. The nightly tier also fills the node partly, which leaves room for the largest results.
 func TestEveryCommand(t *testing.T) {
-	limit := tier.Size[int64](160*mib, 512*mib)
+	limit := int64(proc.EnvInt(t, limitEnv, tier.Size(160, 192))) * mib
 	sections := readSections(t)
 	short := slices.DeleteFunc(slices.Clone(sections), func(s section) bool { return !slices.Contains(shortSections, s.name) })
 	if len(short) != len(shortSections) {
