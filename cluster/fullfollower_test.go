@@ -35,6 +35,9 @@ func fillableTrio(t *testing.T) (nodes []*testNode, full *atomic.Bool) {
 	w, full := newWorld(t, 10*time.Millisecond), new(atomic.Bool)
 	nodes = []*testNode{w.newRegion().newNode("n1"), w.newRegion().newNode("n2"), w.newRegion().newNode("n3")}
 	nodes[1].wrapLog = func(s raft.LogStore) raft.LogStore { return fillableLog{s, full} }
+	// Deletes stop at half the ballast's size. That must be less than the 64 KiB that fillDisk leaves,
+	// because a bolt log may have no unused space besides.
+	nodes[1].ballast = 4 << 10
 	startTrio(t, nodes)
 	for range 5 {
 		nodes[0].write(t, "INCR n")
