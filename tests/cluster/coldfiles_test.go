@@ -223,7 +223,8 @@ func TestKeyRotationKeepsColdFiles(t *testing.T) {
 		proc.Must(t, exec.Command(proc.Build(t), "keygen", path).Run())
 		lines[i], _ = os.ReadFile(path) // the node rejects an empty file
 	}
-	n := proc.NewNode(t, "node1", append([]string{"--encryption-key-file", file}, everythingCold...)...)
+	encrypted := []string{"--log-store", "segments", "--encryption-key-file", file} // the bolt log cannot be encrypted
+	n := proc.NewNode(t, "node1", append(encrypted, everythingCold...)...)
 	for i, content := range []string{string(lines[0]), string(lines[1]) + string(lines[0]), string(lines[1])} {
 		proc.Must(t, os.WriteFile(file, []byte(content), 0o600))
 		if n.Start().WaitReady(proc.Timeout); i == 0 {
