@@ -120,7 +120,7 @@ func partitionLeader(t *testing.T, nodes []*proc.Node) *staleProbe {
 	p := startStaleProbe(t, nodes)
 	old, others := p.roles()
 	retry(t, old, "SET", "k", "old")
-	readers, writer := dialMany(t, old, staleReaders), dialMany(t, old, 1)
+	writer, readers := dialMany(t, old, 1), dialMany(t, old, staleReaders)
 	defer writer[0].Close()
 	inside := map[string]bool{old.ID: true}
 	for _, learner := range nodes[3:] {
@@ -180,10 +180,21 @@ func overwrite(t *testing.T, nodes []*proc.Node, value string) {
 	})
 }
 
+// dialMany opens connections and reads twice on each. A node confirms new logins with a ReadIndex
+// round in the background. If that round were still in flight when the test delays the voters, it
+// would consume the late responses that are meant for the probe's reads. The first pass ensures that
+// the node has accepted every connection, and the second lets their confirmation finish.
 func dialMany(t *testing.T, n *proc.Node, count int) (conns []*respclient.Conn) {
 	t.Helper()
 	for range count {
 		conns = append(conns, respclient.Open(t, n.RESP, proc.Timeout))
+	}
+	for range 2 {
+		for _, conn := range conns {
+			proc.Must(t, conn.Send("GET k\r\n"))
+			_, err := conn.Receive() // may be an error reply, because leadership may move
+			proc.Must(t, err)
+		}
 	}
 	return conns
 }
