@@ -23,8 +23,8 @@ import (
 
 const (
 	pressureMaxMemory = 64 << 20
-	// pressureCap is the resident memory that a node must never exceed. The kernel does not enforce
-	// it, because that would need a cgroup; exceeding it is a violation.
+	// pressureCap is the resident memory, without the binary, that a node must never exceed. The kernel
+	// does not enforce it, because that would need a cgroup; exceeding it is a violation.
 	pressureCap = 2*pressureMaxMemory + 200<<20
 )
 
