@@ -17,7 +17,7 @@ func emitFields(t *keyspace.Txn, args command.Args) {
 	}
 	e, _ := t.Get(key)
 	value, exists := e.Value().(*Map)
-	set, times := command.MemberBatch{Txn: t, Name: "HSET", Key: key, Type: TypeID}, fieldDeadlines{t: t, key: key}
+	set, timed := command.MemberBatch{Txn: t, Name: "HSET", Key: key, Type: TypeID}, false
 	gone := make([][]byte, 0, 8)
 	for _, c := range changed {
 		f, ok := Field{}, false
@@ -31,11 +31,17 @@ func emitFields(t *keyspace.Txn, args command.Args) {
 		if c.Set { // HSET clears the expiry
 			set.Add(f.Name, f.Value)
 		}
-		if !c.Set || f.Expires != 0 {
-			times.add(f)
-		}
+		timed = timed || !c.Set || f.Expires != 0
 	}
-	times.emit()
+	if timed {
+		times := fieldDeadlines{t: t, key: key}
+		for _, c := range changed {
+			if f, ok := value.Get(c.Name, t.Logged()); ok && (!c.Set || f.Expires != 0) {
+				times.add(f)
+			}
+		}
+		times.emit()
+	}
 	if len(gone) > 0 {
 		t.Effect("HDEL", key, TypeID).Arg(gone...)
 	}
@@ -44,9 +50,16 @@ func emitFields(t *keyspace.Txn, args command.Args) {
 // Rewrite implements command.Rewriter. It includes expired fields, whose HDEL comes later.
 func (m *Map) Rewrite(t *keyspace.Txn, e keyspace.Entry) {
 	command.EmitMembers(t, e, "HSET", func(set *command.MemberBatch) {
+		m.Each(0, func(f Field) bool {
+			set.Add(f.Name, f.Value)
+			return true
+		})
+		if !m.MayExpire() {
+			return
+		}
 		times := fieldDeadlines{t: t, key: e.Key()}
 		m.Each(0, func(f Field) bool {
-			if set.Add(f.Name, f.Value); f.Expires != 0 {
+			if f.Expires != 0 {
 				times.add(f)
 			}
 			return true
@@ -56,32 +69,39 @@ func (m *Map) Rewrite(t *keyspace.Txn, e keyspace.Entry) {
 }
 
 // fieldDeadlines emits field expiry times. Consecutive fields with the same time share one command.
+// It flushes as it goes, because no limit counts the memory of pending effects, so the fields' HSETs
+// must have been emitted before the first add.
 type fieldDeadlines struct {
-	t      *keyspace.Txn
-	key    []byte
-	fields []Field
+	t   *keyspace.Txn
+	key []byte
+
+	names   [][]byte // the fields of the next command
+	expires int64    // their expiry time
+	pending int      // fields emitted since the last flush
 }
 
 func (ft *fieldDeadlines) add(f Field) {
-	ft.fields = append(ft.fields, Field{Name: bigcopy.Clone(f.Name), Expires: f.Expires})
+	if f.Expires != ft.expires || len(ft.names) == command.MaxBatchMembers {
+		ft.emit()
+	}
+	ft.names, ft.expires = append(ft.names, bigcopy.Clone(f.Name)), f.Expires
 }
 
+// emit emits the command for the fields that were added since the previous call.
 func (ft *fieldDeadlines) emit() {
-	for rest := ft.fields; len(rest) > 0; {
-		n := 1
-		for n < min(len(rest), command.MaxBatchMembers) && rest[n].Expires == rest[0].Expires {
-			n++
-		}
-		var e *keyspace.Effects
-		if rest[0].Expires == 0 {
-			e = ft.t.Effect("HPERSIST", ft.key, TypeID)
-		} else {
-			e = ft.t.Effect("HPEXPIREAT", ft.key, TypeID).Int(ft.t.ByWall(keyspace.Deadline(rest[0].Expires)))
-		}
-		e.Word("FIELDS").Int(int64(n))
-		for _, f := range rest[:n] {
-			e.Arg(f.Name)
-		}
-		rest = rest[n:]
+	if len(ft.names) == 0 {
+		return
 	}
+	if ft.pending >= command.MaxBatchMembers {
+		ft.t.Effects().Flush()
+		ft.pending = 0
+	}
+	var e *keyspace.Effects
+	if ft.expires == 0 {
+		e = ft.t.Effect("HPERSIST", ft.key, TypeID)
+	} else {
+		e = ft.t.Effect("HPEXPIREAT", ft.key, TypeID).Int(ft.t.ByWall(keyspace.Deadline(ft.expires)))
+	}
+	e.Word("FIELDS").Int(int64(len(ft.names))).Arg(ft.names...)
+	ft.pending, ft.names = ft.pending+len(ft.names), ft.names[:0]
 }
