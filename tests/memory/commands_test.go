@@ -238,6 +238,9 @@ func (r *commandRun) refused(c call, n int) bool {
 // isRefusal reports whether an error comes from a limit on memory. A full node also disconnects the clients
 // with the largest replies.
 func isRefusal(text string) bool {
-	signs := []string{"OOM ", "memory", "would be longer than", "would be larger than", "Too many large commands", "invalid multibulk length", "EOF"}
+	signs := []string{
+		"OOM ", "memory", "would be longer than", "would be larger than", "EMPTY would add more than",
+		"Too many large commands", "invalid multibulk length", "EOF",
+	}
 	return slices.ContainsFunc(signs, func(s string) bool { return strings.Contains(text, s) })
 }
