@@ -261,6 +261,7 @@ func reencodeStream(t *testing.T, s *StreamObject) {
 		}
 	}
 	again := roundTrip(t, w.End()).Stream
+	s.StoredLength = uint64(s.Length) // the input may declare a wrong length, but the writer must not
 	for _, s := range []*StreamObject{s, again} {
 		s.Uncounted, s.Idempotency = false, nil
 		for i := range s.Nodes {
