@@ -381,3 +381,68 @@ func TestPricesOfPagedValues(t *testing.T) {
 		}
 	}
 }
+
+// A node that is short of memory rejects writes, so it must spill without waiting for them to fill the budget.
+func TestShortageSpillsBelowTheBudget(t *testing.T) {
+	const budget = 1 << 20
+	for _, v := range longValues {
+		r, _ := newColdRig(t)
+		r.m.tiering.Budget = budget
+		for i := 0; r.m.HotBytes() < budget*3/4; i++ {
+			r.do(v.add("q", i))
+		}
+		for _, short := range []bool{false, true} {
+			for r.m.spiller.SetShort(short); r.m.spiller.Step(); {
+			}
+			if got := r.m.HotBytes(); (got <= budget/2) != short {
+				t.Errorf("%s, short %v: %d bytes are in memory", v.name, short, got)
+			}
+		}
+	}
+}
+
+// An element of 4 KiB has a page to itself, of which a third stays unused.
+func TestFootprintOfPartlyColdList(t *testing.T) {
+	r, _ := newColdRig(t)
+	r.m.tiering.Budget = 4 << 20
+	for r.m.ColdBytes() == 0 || r.m.HotBytes() < 3<<20 {
+		r.do("RPUSH q " + strings.Repeat("x", 4096))
+	}
+	if hot, f := r.m.Footprint(); f.Bytes < hot*5/4 || f.Bytes > hot*3/2 {
+		t.Errorf("got a footprint of %d for %d bytes in memory, want about a third more", f.Bytes, hot)
+	}
+}
+
+// A snapshot makes the spiller work on a copy of the value. The original must go with the snapshot.
+func TestSpilledPagesLeaveTheHeap(t *testing.T) {
+	const items = 16000
+	live := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	for _, v := range longValues[:2] {
+		var grown [2]int64
+		for snapshots := range grown {
+			before := live()
+			r, _ := newColdRig(t)
+			r.m.tiering.Budget = 1 << 30
+			for i := range items {
+				r.do(v.add("q", i))
+			}
+			func() {
+				if snapshots > 0 {
+					defer r.m.Snapshot().Release()
+				}
+				r.m.tiering.Budget = pagedBudget
+				spillAll(r.m)
+			}()
+			grown[snapshots] = live() - before
+			runtime.KeepAlive(r)
+		}
+		if kept := grown[1] - grown[0]; kept > items*int64(len(padding))/2 {
+			t.Errorf("%s: %d more bytes stay in memory after a snapshot", v.name, kept)
+		}
+	}
+}

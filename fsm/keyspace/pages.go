@@ -139,6 +139,7 @@ func (d *database) spillPages(v *spilled, pager *cold.Pager) {
 		d.put(place{pos: v.pos}, v.key, content{metaOf(r.Data), body{nil, o, typeOf(r.Data)}})
 	}
 	o.Value.(Paged).Spill(pager)
+	s.workspace.Cursor.Forget() // it may point into the original of a copy, which has all the spilled pages
 	d.recountPages(v.key, o)
 }
 

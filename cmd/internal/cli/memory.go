@@ -34,6 +34,9 @@ func (p *process) newMemoryBudget() *memory.HeapWatcher {
 			p.server.LimitRequests(s.Requests)
 			p.http.LimitBodies(s.Requests)
 			throttle.Hurry(s.Hurry || p.tiering.Hurries())
+			if spiller := p.machine.Spiller(); spiller != nil {
+				spiller.SetShort(s.Own.Room < s.Limit/100*spillMarginPercent)
+			}
 		},
 		AbandonTransfers: func() {
 			throttle.AbandonOptional()

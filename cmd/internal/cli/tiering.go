@@ -16,6 +16,9 @@ import (
 // the lag of spilling, the data then takes about 70%.
 const hotPercent = 35
 
+// spillMarginPercent is the free memory, in percent of the limit, below which values go cold before the budget is reached.
+const spillMarginPercent = 2
+
 func (p *process) coldDir() string { return filepath.Join(absPath(p.cfg.DataDir), datadir.ColdDir) }
 
 // setUpTiering lets the Machine keep values on disk, if so configured. It must precede loading.

@@ -59,6 +59,9 @@ func (c *Cursor) Seek(t *Table, pos uint64, key []byte, p *Probe) (ok bool) {
 	return found
 }
 
+// Forget invalidates the cursor, so that its path no longer keeps a table in memory.
+func (c *Cursor) Forget() { c.t, c.leaf, c.steps, c.depth = nil, nil, [maxDepth]step{}, 0 }
+
 // Pos returns the position passed to Seek.
 func (c *Cursor) Pos() uint64 { return c.pos }
 

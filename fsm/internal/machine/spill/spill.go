@@ -44,6 +44,7 @@ type Spiller struct {
 	floor   atomic.Int64
 	failure atomic.Pointer[failure] // of the last write, or nil
 	held    atomic.Int64            // see Stats.Held
+	short   atomic.Bool             // see SetShort
 
 	mu   sync.Mutex      // serializes the steps, and guards the fields below
 	pass *keyspace.Spill // nil between passes
@@ -117,9 +118,20 @@ func (sp *Spiller) ColdKeys() int64 { return sp.coldKeys.Load() }
 // ColdBytes returns Stats().Bytes.
 func (sp *Spiller) ColdBytes() int64 { return sp.coldBytes.Load() }
 
+// SetShort halves the budget while the node is short of memory. The budget counts neither unused capacity nor
+// fragmentation, so a node can be full below it, and would then reject the very writes that start the next pass.
+func (sp *Spiller) SetShort(short bool) { sp.short.Store(short) }
+
+func (sp *Spiller) budget() int64 {
+	if sp.short.Load() {
+		return sp.tiering.Budget / 2
+	}
+	return sp.tiering.Budget
+}
+
 // excess returns by how much the hot data exceeds the size at which a pass starts, and the size of a step.
 func (sp *Spiller) excess() (excess, step int64) {
-	budget := sp.tiering.Budget
+	budget := sp.budget()
 	step = max(budget/stepDivisor, min(budget, minStep))
 	return sp.hot.Load() - max(budget, sp.floor.Load()+step), step
 }
@@ -234,7 +246,7 @@ func (sp *Spiller) plan() (pass *keyspace.Spill) {
 		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes(), sp.room(), spills)}
 		if spills {
 			sp.unfreed = sp.hot.Load()
-			p.MaxVersion = s.OldestVersions(sp.hot.Load() - sp.tiering.Budget + 2*step)
+			p.MaxVersion = s.OldestVersions(sp.hot.Load() - sp.budget() + 2*step)
 			if p.Pages = true; sp.fellShort {
 				p.IdleVersion = s.Counter()
 			} else if p.MaxVersion < s.Counter() {
