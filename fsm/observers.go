@@ -110,7 +110,7 @@ func (m *Machine) OnActions(fn func(index uint64, wall int64, actions []Action))
 
 // Listen registers fn to receive key events in log order, after each entry that has any and before
 // its replies are sent. A read that starts afterwards observes the changes. fn must not block, call
-// the Machine, retain the events or call stop.
+// the Machine, retain the events or call stop. An entry with many events takes several calls.
 func (m *Machine) Listen(fn func([]Event)) (stop func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -127,7 +127,8 @@ func (m *Machine) Listen(fn func([]Event)) (stop func()) {
 // cluster-wide value is configured.
 //
 // fn is called after each entry, before its replies are sent, and after reads that miss a key,
-// possibly concurrently. It must not block, call the Machine or retain the keys.
+// possibly concurrently. It must not block, call the Machine or retain the keys. An entry with many
+// notifications takes several calls.
 func (m *Machine) OnNotifications(fallback Class, fn func(Class, []Notification)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

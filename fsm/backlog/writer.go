@@ -1,6 +1,9 @@
 package backlog
 
-import "strconv"
+import (
+	"iter"
+	"strconv"
+)
 
 // Writer appends changes, one entry at a time. Only the goroutine that applies the log may use it.
 // Readers see an entry only after Commit.
@@ -30,11 +33,25 @@ func (w *Writer) Begin(index uint64, time int64) { w.index, w.time, w.at.place =
 // Add appends a copy of a change, with the command name in upper case.
 func (w *Writer) Add(s *Subject, args [][]byte) { w.AddStreamed(s, args, nil) }
 
-// A Stream is an argument that is too long to hold in one piece.
+// A Stream is the part of a change that is too long to hold in one piece: an argument, or the keys.
 type Stream struct {
-	At   int // its position among the arguments, where an empty one stands for it
+	At   int // the argument's position, where an empty one stands for it
 	Len  int
-	Each func(func(chunk []byte)) // produces Len bytes
+	Each func(func(chunk []byte)) // produces the argument's Len bytes; may be nil
+
+	Keys iter.Seq[[]byte] // follow those of the Subject; may be nil
+}
+
+// keyBytes returns the encoded size of s.Keys.
+func (s *Stream) keyBytes() int {
+	if s.Keys == nil {
+		return 0
+	}
+	n := 0
+	for key := range s.Keys {
+		n += 4 + len(key)
+	}
+	return n
 }
 
 // AddStreamed is like Add, for a command with a Stream. value may be nil.
@@ -48,6 +65,7 @@ func (w *Writer) AddStreamed(s *Subject, args [][]byte, value *Stream) {
 	}
 	if value != nil {
 		command += lineSize(value.Len) - lineSize(0) + value.Len
+		keys += value.keyBytes()
 	}
 	var head [headerSize]byte
 	le.PutUint16(head[offDB:], uint16(s.DB))
@@ -87,12 +105,14 @@ func encode(b []byte, keys, args [][]byte) {
 func (w *Writer) encodeSplit(keys, args [][]byte, value *Stream) {
 	line := w.line[:0]
 	for _, key := range keys {
-		w.write(le.AppendUint32(line, uint32(len(key))))
-		w.write(key)
+		w.writeKey(key)
+	}
+	if value != nil && value.Keys != nil {
+		value.Keys(w.writeKey)
 	}
 	w.write(appendLine(line, '*', len(args)))
 	for i, arg := range args {
-		if value != nil && i == value.At {
+		if value != nil && value.Each != nil && i == value.At {
 			if w.write(appendLine(line, '$', value.Len)); !w.at.discard {
 				value.Each(w.write)
 			}
@@ -105,6 +125,13 @@ func (w *Writer) encodeSplit(keys, args [][]byte, value *Stream) {
 		w.write(arg)
 		w.write(append(line, '\r', '\n'))
 	}
+}
+
+// writeKey appends a key, and reports whether the entry is still being stored.
+func (w *Writer) writeKey(key []byte) bool {
+	w.write(le.AppendUint32(w.line[:0], uint32(len(key))))
+	w.write(key)
+	return !w.at.discard
 }
 
 func appendLine(b []byte, kind byte, n int) []byte {

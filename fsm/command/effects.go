@@ -77,7 +77,7 @@ func AsPop(name string) Effect {
 }
 
 func emitPop(t *keyspace.Txn, name string) *keyspace.Effects {
-	from := t.Effects().Written()[0]
+	from := t.Effects().FirstWritten()
 	return t.Effect(name, from.Key, from.Type)
 }
 

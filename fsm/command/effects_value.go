@@ -4,7 +4,7 @@ import "github.com/raftkv/raftkv/fsm/keyspace"
 
 // EmitValues emits the full current value of every changed key.
 func EmitValues(t *keyspace.Txn, _ Args) {
-	for _, w := range t.Effects().Written() {
+	for w := range t.Effects().EachWritten {
 		in := t.TxnIn(w.DB)
 		if e, ok := in.Get(w.Key); ok {
 			emitValue(in, e)

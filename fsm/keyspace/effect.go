@@ -15,10 +15,12 @@ import (
 type Effects struct {
 	log *backlog.Writer
 
-	written        []Written
+	written        []Written     // at most maxWritten; see packed
 	affected       backlog.Types // types of the values that were changed, removed or overwritten
 	wholeDBChanged bool          // an entire database changed
-	// hidden lists the expired but still stored keys that the command treated as absent.
+	// packed holds the keys that belong before the last one of written, once that is full.
+	packed *keyList[writtenTag]
+	// hidden lists the expired but still stored keys that the command treated as absent, up to maxHiddenScan+1.
 	hidden []Written
 	// fields lists the changed hash fields, if wantFields is set.
 	fields     []ChangedField
@@ -27,7 +29,7 @@ type Effects struct {
 	pending    []pendingEffect
 	words      [][]byte // arguments of all pending effects
 	buf        []byte   // backs the keys and words
-	overflowed bool     // the command outgrew buf, so End does not reuse the buffers
+	overflowed bool     // the command outgrew buf or written, so End does not reuse the buffers
 	keys       [][]byte // scratch space for a backlog.Subject
 }
 
@@ -36,6 +38,12 @@ type Written struct {
 	DB   int
 	Key  []byte
 	Type Type // type of its last value
+}
+
+// writtenTag is a Written without its key.
+type writtenTag struct {
+	db int
+	of Type
 }
 
 // ChangedField is a hash field that a command set, removed or gave a new deadline.
@@ -70,8 +78,24 @@ func (e *Effects) Begin(fields bool) {
 // Changed reports whether the command changed anything.
 func (e *Effects) Changed() bool { return len(e.written) > 0 || e.wholeDBChanged }
 
-// Written returns the keys that the command changed, in order.
-func (e *Effects) Written() []Written { return e.written }
+// FirstWritten returns the first key that the command changed. There must be one.
+func (e *Effects) FirstWritten() Written { return e.written[0] }
+
+// EachWritten yields the keys that the command changed, in order.
+func (e *Effects) EachWritten(yield func(Written) bool) {
+	for i, w := range e.written {
+		if i == maxWritten-1 && e.packed != nil {
+			for tag, key := range e.packed.all {
+				if !yield(Written{tag.db, key, tag.of}) {
+					return
+				}
+			}
+		}
+		if !yield(w) {
+			return
+		}
+	}
+}
 
 // Hidden reports whether the command treated an expired key as absent before the key's DEL was
 // written to the backlog. A downstream replica still has such a key.
@@ -154,6 +178,9 @@ const (
 	maxRetainedBytes = 64 << 10
 )
 
+// maxWritten is the number of changed keys beyond which they are packed.
+const maxWritten = 2048
+
 // clone returns a copy of b that is valid until the command ends. Earlier copies stay valid when
 // the buffer is replaced.
 func (e *Effects) clone(b []byte) []byte {
@@ -172,6 +199,10 @@ func (e *Effects) clone(b []byte) []byte {
 // Repeat writes the command args to the backlog unchanged, as the effect on all keys that it
 // changed.
 func (e *Effects) Repeat(db int, args [][]byte) {
+	if e.packed != nil {
+		e.repeatPacked(db, args)
+		return
+	}
 	s := backlog.Subject{DB: db, Keys: e.keys[:0], Affected: e.affected}
 	for i := range e.written {
 		w := &e.written[i]
@@ -182,6 +213,26 @@ func (e *Effects) Repeat(db int, args [][]byte) {
 	}
 	e.log.Add(&s, args)
 	e.keys = s.Keys
+}
+
+// repeatPacked is Repeat without a slice of all keys.
+func (e *Effects) repeatPacked(db int, args [][]byte) {
+	keys := func(yield func([]byte) bool) {
+		var first [][]byte // Repeat lists the first two keys only once
+		for w := range e.EachWritten {
+			if slices.ContainsFunc(first, func(key []byte) bool { return bytes.Equal(key, w.Key) }) {
+				continue
+			}
+			if len(first) < 2 {
+				first = append(first, w.Key)
+			}
+			if !yield(w.Key) {
+				return
+			}
+		}
+	}
+	s := backlog.Subject{DB: db, Type: backlog.Type(e.written[maxWritten-1].Type), Affected: e.affected}
+	e.log.AddStreamed(&s, args, &backlog.Stream{Keys: keys})
 }
 
 // AddKeyless writes a command that concerns no key to the backlog.
@@ -245,7 +296,20 @@ func (t *Txn) recordWrite(key []byte, of Type) {
 		e.written[n-1].Type = of
 		return
 	}
+	if len(e.written) == maxWritten {
+		e.packLast()
+	}
 	e.written = append(e.written, Written{t.index, e.clone(key), of})
+}
+
+// packLast moves the last key of written to packed.
+func (e *Effects) packLast() {
+	if e.packed == nil {
+		e.packed, e.overflowed = new(keyList[writtenTag]), true
+	}
+	last := e.written[maxWritten-1]
+	e.packed.add(writtenTag{last.DB, last.Type}, last.Key)
+	e.written = e.written[:maxWritten-1]
 }
 
 // recordType records that the command changed, removed or overwrote a value of type t.
@@ -263,7 +327,7 @@ func (s *Space) recordDBWrite(d *database) {
 
 // recordHidden records that the command treated a stored key as absent.
 func (e *Effects) recordHidden(db int, key []byte) {
-	if n := len(e.hidden); n == 0 || !e.hidden[n-1].is(db, key) {
+	if n := len(e.hidden); n == 0 || n <= maxHiddenScan && !e.hidden[n-1].is(db, key) {
 		e.hidden = append(e.hidden, Written{DB: db, Key: e.clone(key)})
 	}
 }

@@ -44,35 +44,59 @@ type Events struct {
 	// Position identifies the running command, or is 0.
 	Position uint16
 
-	list     []Event
-	notified []Notification
+	list     eventList[Event]
+	notified eventList[Notification]
 	keys     []byte // backs the keys of both lists
 }
 
 // maxRetainedEvents caps the buffer capacity retained from one log entry to the next.
 const maxRetainedEvents = 4096
 
-// Take calls fn with the collected events and notifications, if any, and resets e.
+// Take calls fn with the collected events and notifications, if any, and resets e. If there are many, it
+// calls fn several times, with all events before the notifications.
 func (e *Events) Take(fn func([]Event, []Notification)) {
 	e.Client = 0
-	if len(e.list)+len(e.notified) == 0 {
+	list, notified := e.list.tail, e.notified.tail
+	if len(list)+len(notified)+len(e.list.packed)+len(e.notified.packed) == 0 {
 		return
 	}
-	fn(e.list, e.notified)
-	if cap(e.list) > maxRetainedEvents || cap(e.notified) > maxRetainedEvents || cap(e.keys) > maxRetainedEvents*64 {
-		e.list, e.notified, e.keys = nil, nil, nil
+	if cap(list) > maxRetainedEvents || cap(notified) > maxRetainedEvents { // always so after packing
+		e.takeMany(fn)
+		return
 	}
-	clear(e.list)
-	clear(e.notified)
-	e.list, e.notified, e.keys = e.list[:0], e.notified[:0], e.keys[:0]
+	if fn(list, notified); cap(e.keys) > maxRetainedEvents*64 {
+		e.keys = nil
+	}
+	e.list.tail, e.notified.tail, e.keys = truncate(list, 0), truncate(notified, 0), e.keys[:0]
+}
+
+// takeMany is Take for lists that are too large to retain.
+func (e *Events) takeMany(fn func([]Event, []Notification)) {
+	e.list.drain(func(batch []Event) { fn(batch, nil) })
+	e.notified.drain(func(batch []Notification) { fn(nil, batch) })
+	e.keys = nil
 }
 
 func (e *Events) add(kind Kind, db int, key []byte) {
-	e.list = append(e.list, Event{kind, e.Position, db, e.clone(key), e.Client})
+	e.packEvents()
+	e.list.tail = append(e.list.tail, Event{kind, e.Position, db, e.clone(key), e.Client})
+}
+
+// packEvents makes room for an event.
+func (e *Events) packEvents() {
+	if len(e.list.tail) == eventBatch {
+		e.list.pack()
+		e.keys = nil
+	}
 }
 
 func (e *Events) notify(class Class, event string, db int, key []byte) {
-	e.notified = append(e.notified, Notification{Class: class, Event: event, DB: db, Key: e.clone(key), Client: e.Client})
+	if len(e.notified.tail) == eventBatch {
+		e.notified.pack()
+		e.keys = nil
+	}
+	n := Notification{Class: class, Event: event, DB: db, Key: e.clone(key), Client: e.Client}
+	e.notified.tail = append(e.notified.tail, n)
 }
 
 // clone copies key into the buffer. Earlier copies stay valid when the buffer grows.
@@ -84,7 +108,8 @@ func (e *Events) clone(key []byte) []byte {
 
 // addAll adds an event that affects many keys.
 func (e *Events) addAll(kind Kind, db int) {
-	e.list = append(e.list, Event{Kind: kind, Position: e.Position, DB: db, Client: e.Client})
+	e.packEvents()
+	e.list.tail = append(e.list.tail, Event{Kind: kind, Position: e.Position, DB: db, Client: e.Client})
 }
 
 // SetEvents makes s collect events in e. A nil e stops collection.
@@ -129,7 +154,7 @@ func (t *Txn) NotifyFields(event string, key []byte, names [][]byte) {
 
 func (t *Txn) notifyFields(event string, key []byte, fields iter.Seq[[]byte]) {
 	if t.Notify(Hashes, event, key); t.NotifiesFields() {
-		list := t.space.notified.notified
+		list := t.space.notified.notified.tail
 		list[len(list)-1].Fields = fields
 	}
 }

@@ -37,10 +37,10 @@ func (s *Space) Begin() {
 		b.signals = len(s.signals.list)
 	}
 	if s.events != nil {
-		b.events = len(s.events.list)
+		b.events = s.events.list.len()
 	}
 	if s.notified != nil {
-		b.notified = len(s.notified.notified)
+		b.notified = s.notified.notified.len()
 	}
 }
 
@@ -65,10 +65,10 @@ func (s *Space) Undo() {
 		s.signals.list = truncate(s.signals.list, b.signals)
 	}
 	if s.events != nil {
-		s.events.list = truncate(s.events.list, b.events)
+		s.events.list.truncate(b.events)
 	}
 	if s.notified != nil {
-		s.notified.notified = truncate(s.notified.notified, b.notified)
+		s.notified.notified.truncate(b.notified)
 	}
 }
 
