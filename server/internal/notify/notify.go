@@ -26,9 +26,10 @@ type Sender struct {
 	Lost func(n int)
 
 	mu      sync.Mutex
-	queue   batch // guarded by mu
-	sending bool  // guarded by mu; the goroutine is running
-	lost    int   // guarded by mu
+	full    []batch // guarded by mu; these precede queue
+	queue   batch   // guarded by mu
+	sending bool    // guarded by mu; the goroutine is running
+	lost    int     // guarded by mu
 
 	sendMu     sync.Mutex // serializes delivery; acquired before mu
 	index      uint64     // guarded by sendMu; of the last notification
@@ -40,8 +41,9 @@ type Sender struct {
 
 // batch is a queue of notifications.
 type batch struct {
-	list []item
-	keys []byte // the keys and field lists of list, concatenated
+	list  []item
+	keys  []byte // the keys and field lists of list, concatenated
+	ahead int    // size of the full batches before this one
 }
 
 // item is a queued notification. Its key is the next length bytes of batch.keys, and its field list
@@ -67,9 +69,14 @@ const maxCoalesced = 256
 // maxSpareBytes is the size of the largest queue buffer that is kept for reuse.
 const maxSpareBytes = 256 << 10
 
+// maxBatchItems is the length at which a batch is full. Growing one batch to the queue's limit would take
+// over twice that memory, and free none of it until the last notification is sent.
+const maxBatchItems = 4096
+
 const itemBytes = 64
 
-func (b *batch) size() int { return len(b.keys) + itemBytes*len(b.list) }
+// size returns the size of the queue up to the end of b.
+func (b *batch) size() int { return b.ahead + len(b.keys) + itemBytes*len(b.list) }
 
 func (b *batch) add(classes fsm.Class, n *fsm.Notification) {
 	b.list = append(b.list, item{classes: classes, event: n.Event, db: n.DB, length: len(n.Key), client: n.Client, index: n.Index})
@@ -88,6 +95,10 @@ func (s *Sender) Enqueue(classes fsm.Class, events []fsm.Notification) {
 		if s.queue.size() > maxQueuedBytes {
 			s.lost += len(events) - i
 			break
+		}
+		if len(s.queue.list) >= maxBatchItems {
+			s.full = append(s.full, s.queue)
+			s.queue = batch{list: make([]item, 0, maxBatchItems), ahead: s.queue.size()}
 		}
 		if s.queue.add(classes, n); n.Fields != nil && !s.queue.addFields(classes, n) {
 			s.lost++
@@ -110,10 +121,25 @@ func (s *Sender) Send() (more bool) {
 	s.sendMu.Lock()
 	defer s.sendMu.Unlock()
 	s.mu.Lock()
-	b, lost := s.queue, s.lost
-	s.queue, s.lost = batch{s.spare.list[:0], s.spare.keys[:0]}, 0
+	full, b, lost := s.full, s.queue, s.lost
+	s.full, s.queue, s.lost = nil, batch{list: s.spare.list[:0], keys: s.spare.keys[:0]}, 0
 	s.sending = s.sending && len(b.list) > 0
 	s.mu.Unlock()
+	for i := range full {
+		s.sendBatch(&full[i])
+		full[i] = batch{}
+	}
+	s.sendBatch(&b)
+	if s.spare = b; b.size() > maxSpareBytes {
+		s.spare, s.messageBuf = batch{}, nil
+	}
+	if lost > 0 {
+		s.Lost(lost)
+	}
+	return len(b.list) > 0
+}
+
+func (s *Sender) sendBatch(b *batch) {
 	key := b.keys
 	for burst := range slices.Chunk(b.list, maxCoalesced) {
 		s.Coalesce(func() {
@@ -127,13 +153,6 @@ func (s *Sender) Send() (more bool) {
 			}
 		})
 	}
-	if s.spare = b; b.size() > maxSpareBytes {
-		s.spare, s.messageBuf = batch{}, nil
-	}
-	if lost > 0 {
-		s.Lost(lost)
-	}
-	return len(b.list) > 0
 }
 
 // send delivers one notification, keyspace channel first as in Redis.

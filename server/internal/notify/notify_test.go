@@ -83,6 +83,30 @@ func TestSenderDeliversInBursts(t *testing.T) {
 	}
 }
 
+// A queue of several batches is delivered in order, and they all count against its limit.
+func TestSenderWithLongQueue(t *testing.T) {
+	const keyBytes = 4 << 10
+	padding := make([]byte, keyBytes)
+	all := make([]fsm.Notification, maxQueuedBytes/keyBytes)
+	for i := range all {
+		all[i] = fsm.Notification{Event: "set", Key: padding, Client: int64(i)}
+	}
+	lost, sent := 0, 0
+	s := Sender{HasSubscribers: func() bool { return true }, Lost: func(n int) { lost += n }}
+	s.Coalesce = func(deliver func()) { deliver() }
+	s.Deliver = func(_, _ []byte, by int64) int {
+		if by == int64(sent) {
+			sent++
+		}
+		return 1
+	}
+	s.Enqueue(fsm.ByEvent, all)
+	s.Send()
+	if want := maxQueuedBytes/(keyBytes+itemBytes) + 1; sent != want || lost != len(all)-want {
+		t.Errorf("got %d messages in order and %d dropped, want %d of %d sent", sent, lost, want, len(all))
+	}
+}
+
 // The queue is bounded, and dropped notifications are counted.
 func TestSenderDropsOnOverflow(t *testing.T) {
 	hold := make(chan struct{})
