@@ -1,6 +1,9 @@
 package spec
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // KeyPos is the position of a key in a command line, where the name is 0, and how the command uses
 // the key.
@@ -23,6 +26,10 @@ func Keys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
 	return bareKeys(dst, c, args)
 }
 
+// longSpan is the number of arguments beyond which Keys allocates at once. Appending a million keys one by one would
+// allocate five times their size.
+const longSpan = 64
+
 // bareKeys implements Keys for a command without prefixes. Recursion would make dst escape to the heap.
 func bareKeys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
 	start := len(dst)
@@ -43,6 +50,9 @@ func bareKeys(dst []KeyPos, c *Command, args [][]byte) ([]KeyPos, bool) {
 		flags := k.Flags
 		if flags&VariableFlags != 0 && c.CallFlags != nil {
 			flags = c.CallFlags(args)
+		}
+		if r.last-r.first > longSpan {
+			dst = slices.Grow(dst, (r.last-r.first)/r.step+1)
 		}
 		for pos := r.first; pos <= r.last; pos += r.step {
 			dst = append(dst, KeyPos{Pos: pos, Flags: flags})

@@ -122,3 +122,14 @@ func TestFirstKey(t *testing.T) {
 		t.Error("HasKeys is wrong")
 	}
 }
+
+func TestManyKeysAreAllocatedAtOnce(t *testing.T) {
+	const n = 100_000
+	mset := &Command{Name: "MSET", Keys: []KeySpec{{Index: 1, Last: -1, Step: 2}}}
+	args := make([][]byte, 1+2*n)
+	var keys []KeyPos
+	// The race detector adds one allocation to slices.Grow.
+	if got := testing.AllocsPerRun(1, func() { keys, _ = Keys(nil, mset, args) }); got > 2 || len(keys) != n {
+		t.Errorf("got %d keys in %v allocations, want %d in one", len(keys), got, n)
+	}
+}

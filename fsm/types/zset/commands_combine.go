@@ -246,6 +246,7 @@ func (c *combination) parse(v *keyspace.View, args command.Args) error {
 	case n > int64(len(args)-1):
 		return resp.ErrSyntax
 	}
+	c.inputs = make([]weightedSource, 0, n)
 	for _, key := range args[1 : 1+n] {
 		in := weightedSource{source: &emptyZSet, weight: 1}
 		if e, ok := v.Get(key); ok {
