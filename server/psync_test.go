@@ -158,6 +158,39 @@ func testPsyncContinues(t *testing.T) {
 	}
 }
 
+// A link that breaks during a probe costs no full sync. The change that awaited the probe is neither
+// lost nor confirmed early.
+func TestPsyncContinuesAfterAProbe(t *testing.T) { simulate(t, testPsyncContinuesAfterAProbe) }
+
+func testPsyncContinuesAfterAProbe(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	r, answer := s.psync(s.dial(), "capa eof", "?", -2)
+	if _, err := fmt.Sscanf(answer, "+FULLRESYNC %s %d", &r.id, &r.offset); err != nil {
+		t.Fatalf("%q: %v", answer, err)
+	}
+	if _, err := r.in.ReadUntil(strings.TrimPrefix(r.line(), "$EOF:")); err != nil {
+		t.Fatal(err)
+	}
+	r.ack()
+	c.roundTrip("SELECT 3\r\nSET k v\r\n", "+OK\r\n+OK\r\n")
+	r.gets("WATCH raftkv-probe-" + r.id)
+	r.ack()
+	c.roundTrip("RAFT.WAITEXPORT 1 20\r\n", ":0\r\n")
+	r.conn.Close()
+	s.awaitReplicas(0)
+
+	// Without capa eof, the new connection gets no probe of its own.
+	r, answer = s.psync(s.dial(), "", r.id, r.offset)
+	if answer != "+CONTINUE "+r.id {
+		t.Fatal(answer)
+	}
+	if _, err := r.in.ReadUntil("EXEC\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	r.gets("REPLCONF GETACK *", "SELECT 3", "SET k v")
+}
+
 // After an EOF-marked file, the stream starts only once the replica acknowledges.
 func TestPsyncWaitsForAck(t *testing.T) { simulate(t, testPsyncWaitsForAck) }
 

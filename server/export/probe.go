@@ -54,10 +54,11 @@ func (s *sender) needsProbe(c *backlog.Change) bool {
 	return c.Begins || highestDB(c) > 0 || len(c.Keys) > 0 && d.moduleTypes().Contains(c.Type)
 }
 
-// examine sets the stream's limits.
+// examine sets the stream's limits. If the connection breaks meanwhile, the stream can be resumed,
+// and the next connection is examined again.
 func (s *sender) examine(ctx context.Context) (err error) {
-	// The backlog's reader is ahead of the stream, so no flush may confirm its position.
-	s.stream.incomplete = true
+	s.probing = true
+	defer func() { s.probing = false }()
 	succeeds := func(command ...string) (yes bool) {
 		if err == nil {
 			yes, err = s.ask(ctx, command)
@@ -70,7 +71,6 @@ func (s *sender) examine(ctx context.Context) (err error) {
 	if last := s.probedDatabases - 1; lacksDB(last) {
 		if found.databases = sort.Search(last, lacksDB); found.databases == 0 && err == nil {
 			s.Log.Warn("cannot check the databases and modules of this replica, because it does not answer as Redis does")
-			s.stream.incomplete = false
 			return nil
 		}
 	}
@@ -85,7 +85,6 @@ func (s *sender) examine(ctx context.Context) (err error) {
 		s.x.mu.Lock()
 		s.x.setLimitsLocked(s.stream, found)
 		s.x.mu.Unlock()
-		s.stream.incomplete = false
 	}
 	return err
 }

@@ -66,6 +66,9 @@ type sender struct {
 	warned  bool
 	// probedDatabases is the cluster's number of databases when this connection was last examined, or 0.
 	probedDatabases int
+	// probing is set during a probe. The backlog's reader is then one change ahead of the stream, so
+	// no flush may confirm the reader's position.
+	probing bool
 }
 
 // run sends changes until the connection ends.
@@ -220,7 +223,7 @@ func (s *sender) flush() error {
 	}
 	t.trim(s.maxTail)
 	before := t.confirmed
-	if !s.stream.incomplete {
+	if !s.stream.incomplete && !s.probing {
 		t.addMark(s.stream.lastChangeEnd, s.tailer.Seen())
 	}
 	if t.confirmed != before {
