@@ -1,3 +1,6 @@
+// These simulations are too slow for the quick tier, but they should run under the race detector.
+//go:build integration || race
+
 package cluster
 
 import (

@@ -66,3 +66,12 @@ func retry(t *testing.T, n *proc.Node, args ...any) (reply any) {
 	})
 	return reply
 }
+
+// words splits a line into arguments. Within an argument, ␣ stands for a space and ⏎ for a
+// newline.
+func words(line string) (args []any) {
+	for _, w := range strings.Fields(line) {
+		args = append(args, strings.NewReplacer("␣", " ", "⏎", "\n").Replace(w))
+	}
+	return args
+}

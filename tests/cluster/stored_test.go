@@ -1,3 +1,5 @@
+//go:build integration
+
 package cluster
 
 import (
@@ -26,7 +28,7 @@ import (
 // testdata/stored holds data directories written by older binaries, one per cluster version and log
 // store, with the expected replies. To record a directory:
 //
-//	go test ./tests/cluster -run TestStoredData -record 4 -by PROGRAM
+//	go test -tags integration ./tests/cluster -run TestStoredData -record 4 -by PROGRAM
 var (
 	record = flag.String("record", "", "record the data directories of this cluster version")
 	by     = flag.String("by", "", "binary to record with")
@@ -312,15 +314,6 @@ func keepRecording(t *testing.T, name, dir, answers string) {
 	if err != nil {
 		t.Fatalf("tar: %v: %s", err, out)
 	}
-}
-
-// words splits a line into arguments. Within an argument, ␣ stands for a space and ⏎ for a
-// newline.
-func words(line string) (args []any) {
-	for _, w := range strings.Fields(line) {
-		args = append(args, strings.NewReplacer("␣", " ", "⏎", "\n").Replace(w))
-	}
-	return args
 }
 
 // unpack extracts a gzipped tar archive of directories and regular files.

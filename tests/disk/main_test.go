@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package disk tests disk failures: corrupt files, power loss, and permanent loss of a majority.
 package disk
 

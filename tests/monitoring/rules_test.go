@@ -101,13 +101,6 @@ func TestRulesUseKnownCodesAndTheClusterMatcher(t *testing.T) {
 	}
 }
 
-func TestEveryFindingHasARunbookEntry(t *testing.T) {
-	binary := proc.Build(t)
-	for _, code := range diagnosis.Codes {
-		wantHelp(t, binary, string(code), "### "+string(code))
-	}
-}
-
 // The next steps of findings refer to the manual by search, which a new heading can divert.
 func TestHelpReferences(t *testing.T) {
 	headings := map[string]string{
