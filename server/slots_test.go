@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -59,6 +60,14 @@ func (s *sourceGroup) advance(ops ...shard.Op) {
 }
 
 func (s *sourceGroup) move() { s.advance(shard.Open, shard.Freeze, shard.Give, shard.Done) }
+
+// A lagging follower must not publish in a group that has given the channel's slot away.
+func TestFollowerBehindAMovePublishesNothing(t *testing.T) {
+	s := newSourceGroup(t, time.Minute)
+	s.fake.set(func(f *fake) { f.leader, f.self = node2, false })
+	s.setReplicator(behind{s.fake, sync.OnceFunc(s.move)})
+	s.dial().roundTrip("SPUBLISH a m\r\nSPUBLISH b m\r\n", movedKeyA+":0\r\n")
+}
 
 type racingLog struct {
 	*fake

@@ -41,10 +41,32 @@ func (s *Session) recheckSubscription(k pubsub.Kind, name []byte) {
 
 // awaitChannel returns nil once this group serves the channel of msg.
 func (s *Session) awaitChannel(msg *api.Message) error {
-	if !msg.Shard || s.servesShardChannel(msg.Channel) {
+	if !msg.Shard {
+		return nil
+	}
+	// Messages bypass the log, so nothing would catch one that this node sends to the slot's former group.
+	if s.mayLackMoves() {
+		if _, err := s.shared.Replicator.FollowerBarrier(s.ctx); err != nil {
+			return err
+		}
+	}
+	if s.servesShardChannel(msg.Channel) {
 		return nil
 	}
 	return s.AwaitSlot(s.ctx, resp.Slot(msg.Channel))
+}
+
+// mayLackMoves reports whether slots may have left the group without this node knowing. Until a restarted
+// node has replayed its log, it may not even know that the cluster is sharded.
+func (s *Session) mayLackMoves() bool {
+	if !s.shared.Users.CaughtUp() {
+		return true
+	}
+	if !s.ShardState().Sharded() {
+		return false
+	}
+	_, leads, _ := s.shared.Replicator.Leader()
+	return !leads
 }
 
 func (s *Session) servesShardChannel(channel []byte) bool {

@@ -76,6 +76,26 @@ func TestRouterAwaitsReplay(t *testing.T) {
 	}
 }
 
+// A node that has not replayed its log must not publish another group's messages in its own group.
+func TestMessagesAwaitReplay(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 2, 2, "--leader-wait", "1m")
+	sendDuringReplay := func(group, command string) *textConn {
+		first, second := s.Groups[group].Nodes[0], s.Groups[group].Nodes[1]
+		first.Kill()
+		second.Kill()
+		first.Start()
+		awaitReply(t, first, "PONG", "PING")
+		c := dialText(t, first.RESP).send(command)
+		second.Start()
+		return c
+	}
+	subscriber := dialText(t, s.Home.Leader().RESP).send("SUBSCRIBE news").want("subscribe")
+	sendDuringReplay("g2", "PUBLISH news m").want(":0")
+	subscriber.want("[message news m]")
+	sendDuringReplay("home", "SPUBLISH foo m").want("MOVED 12182 ")
+}
+
 // A feed ends soon after its last subscriber has left. A subscriber that arrives just then must miss nothing.
 func TestRoutedSubscriberWhileTheFeedEnds(t *testing.T) {
 	t.Parallel()
