@@ -58,6 +58,9 @@ func Mount(dir string) (*Volume, error) {
 	opts := &fs.Options{MountOptions: fuse.MountOptions{
 		MaxWrite: 1 << 20, DisableSplice: true, DisableXAttrs: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH | fuse.CAP_ASYNC_DIO,
 	}}
+	// By default the kernel drops a file's cached pages whenever it sees a new modification time. If that races with a
+	// write, a memory map can keep the old contents, which a real disk never shows, and bbolt then fails.
+	opts.ExplicitDataCacheControl = true
 	opts.EntryTimeout, opts.AttrTimeout = new(time.Second), new(time.Second)
 	server, err := fuse.NewServer(&requests{fs.NewNodeFS(root, opts), v}, fmt.Sprint("/dev/fd/", fd), &opts.MountOptions)
 	if err != nil {
