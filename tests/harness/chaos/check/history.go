@@ -73,8 +73,12 @@ func NewHistory(meta Meta) *History {
 // Now returns the monotonic nanoseconds since NewHistory, the time base of Op and Fault.
 func (h *History) Now() int64 { return int64(time.Since(h.began)) }
 
-// At converts t to the time base of Now.
-func (h *History) At(t time.Time) int64 { return int64(t.Sub(h.began)) }
+// At converts t to the time base of Now. It counts back from the present, so a time from another process, which has no
+// monotonic reading, is not shifted by earlier corrections of the system clock.
+func (h *History) At(t time.Time) int64 {
+	now := time.Now()
+	return int64(now.Sub(h.began) - now.Sub(t))
+}
 
 // Record adds a finished operation and assigns its ID. The caller must not modify op's slices
 // afterwards.
