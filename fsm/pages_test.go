@@ -416,16 +416,10 @@ func TestFootprintOfPartlyColdList(t *testing.T) {
 // A snapshot makes the spiller work on a copy of the value. The original must go with the snapshot.
 func TestSpilledPagesLeaveTheHeap(t *testing.T) {
 	const items = 16000
-	live := func() int64 {
-		var stats runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&stats)
-		return int64(stats.HeapAlloc)
-	}
 	for _, v := range longValues[:2] {
 		var grown [2]int64
 		for snapshots := range grown {
-			before := live()
+			before := heapAfterGC()
 			r, _ := newColdRig(t)
 			r.m.tiering.Budget = 1 << 30
 			for i := range items {
@@ -438,7 +432,7 @@ func TestSpilledPagesLeaveTheHeap(t *testing.T) {
 				r.m.tiering.Budget = pagedBudget
 				spillAll(r.m)
 			}()
-			grown[snapshots] = live() - before
+			grown[snapshots] = heapAfterGC() - before
 			runtime.KeepAlive(r)
 		}
 		if kept := grown[1] - grown[0]; kept > items*int64(len(padding))/2 {

@@ -22,6 +22,7 @@ func expandLine(line string, i int) [][]byte {
 func heapAfterGC() int64 {
 	var stats runtime.MemStats
 	runtime.GC()
+	runtime.GC() // a sync.Pool keeps what earlier tests left in it for one more cycle
 	runtime.ReadMemStats(&stats)
 	return int64(stats.HeapAlloc)
 }
