@@ -213,15 +213,26 @@ func (e *Engine) ask(ctx context.Context, group string, r groupRequest, timeout 
 	return response, nil
 }
 
-// readableSlots returns the slots that a group in the given state answers for.
-func readableSlots(s *shard.State) []shard.Range {
+// heldSlots caches the slots of one sharding state, because listing them takes time for each pinned slot.
+type heldSlots struct {
+	state  *shard.State
+	ranges []shard.Range
+}
+
+// readableSlots returns the slots that a group in the given state answers for. The caller must not modify them.
+func (e *Engine) readableSlots(s *shard.State) []shard.Range {
 	if !s.Sharded() {
 		return allSlots
 	}
 	if s.Status != shard.Active {
 		return nil
 	}
-	return s.Held().Ranges()
+	held := e.held.Load()
+	if held == nil || held.state != s {
+		held = &heldSlots{s, s.Held().Ranges()}
+		e.held.Store(held)
+	}
+	return held.ranges
 }
 
 var allSlots = []shard.Range{shard.All()}

@@ -268,7 +268,7 @@ func (e *Engine) run(ctx context.Context, l *lease, j *job, s scope) (p *part, e
 			p, err = nil, errInternal
 		}
 	}()
-	p = &part{Slots: readableSlots(l.System.Shards())}
+	p = &part{Slots: e.readableSlots(l.System.Shards())}
 	if err = j.op.run(ctx, t, p); err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}

@@ -79,6 +79,7 @@ type Engine struct {
 	files      graphFiles
 	cursors    *cursors
 	replayed   atomic.Bool // a read barrier has succeeded
+	held       atomic.Pointer[heldSlots]
 
 	bytes         atomic.Int64 // of all indexes
 	size          savedSize
