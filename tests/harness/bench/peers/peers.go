@@ -80,8 +80,9 @@ type Options struct {
 	Certs *Certs
 }
 
-// startTimeout bounds the wait for a system to start serving.
-const startTimeout = 30 * time.Second
+// startTimeout bounds the wait for a system to start serving. Under valgrind on a busy machine, a node
+// can need more than half a minute.
+const startTimeout = 2 * time.Minute
 
 // processes holds the processes of one system in a fixed order.
 type processes struct {
