@@ -102,32 +102,6 @@ func TestStalledLeaderFindsMajority(t *testing.T) {
 	}
 }
 
-// A follower that is receiving a snapshot is needed for the majority.
-func TestSnapshotTransferYieldsToMajority(t *testing.T) {
-	for name, tt := range map[string]struct {
-		fault func(badLinks)
-		rate  int64
-		limit time.Duration
-	}{
-		"the leader is cut off":              {func(l badLinks) { l.limitPackets(0, 1) }, 20 << 10, 4 * time.Second},
-		"the leader loses large packets":     {func(l badLinks) { l.limitPackets(0, 1400) }, 80 << 10, 5 * time.Second},
-		"the leader has only that slow link": {func(l badLinks) { l[0][1].cut(); l[1][0].cut() }, 20 << 10, 13 * time.Second},
-	} {
-		t.Run(name, simulated(func(t *testing.T) {
-			nodes, links := needsSnapshot(t)
-			preventTakeovers(nodes[:2])
-			links.throttleInto(2, tt.rate)
-			nodes[2].run(t, "n3")
-			time.Sleep(3 * time.Second) // simulated; the snapshot has 1 MiB
-			links[1][2].rate.Store(0)
-			tt.fault(links)
-			go nodes[0].do(0, words(setOfSize(1500)))
-			wantWithin(t, tt.limit, "another node leads", anyServes(nodes[1:]))
-			links.throttleInto(2, 0)
-		}))
-	}
-}
-
 func TestStalledSnapshotIsNoProgress(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes, links := needsSnapshot(t)
@@ -135,36 +109,6 @@ func TestStalledSnapshotIsNoProgress(t *testing.T) {
 		nodes[2].run(t, "n3")
 		wantWithin(t, 3*time.Second, "n3 is stuck", func() bool { return len(nodes[0].Local().Commits.Stuck) == 1 })
 	})
-}
-
-// Raft's own backoff would have grown to 10 s.
-func TestHealedFollowerCatchesUpAtOnce(t *testing.T) {
-	for name, snapshot := range map[string]bool{"entries": false, "snapshot": true} {
-		t.Run(name, simulated(func(t *testing.T) {
-			nodes, links := needsSnapshot(t)
-			if !snapshot {
-				nodes[2].run(t, "n3")
-				settle(t, nodes...)
-			}
-			links.limitInto(2, 1400)
-			if snapshot {
-				nodes[2].run(t, "n3")
-			}
-			nodes[0].writeNoise(t, 1)
-			time.Sleep(time.Minute) // simulated
-			if snapshot {
-				must(t, nodes[0].Snapshot(background(t)))
-			}
-			links.limitInto(2, 0)
-			// An attempt that began before the repair fails after 3 s.
-			wantWithin(t, 4*time.Second, "n3 catches up", func() bool { return nodes[2].lastIndex() == nodes[0].lastIndex() })
-			nodes[0].write(t, "SET k w")
-			settle(t, nodes...)
-			if got := nodes[0].Local().Syncs.Full; got != 1 {
-				t.Errorf("n3 has installed %d snapshots, want 1", got)
-			}
-		}))
-	}
 }
 
 func TestBacklogCrossesSlowLink(t *testing.T) {

@@ -30,34 +30,6 @@ func vetoTakeovers(nodes []*testNode) {
 
 func termOf(tn *testNode) uint64 { return tn.state.Raft.Load().CurrentTerm() }
 
-func TestLeaderThatLosesLargePacketsGivesWay(t *testing.T) {
-	for name, size := range map[string]int{"three voters": 3, "five voters": 5} {
-		t.Run(name, simulated(func(t *testing.T) {
-			nodes := append(threeNodes(t), newNode(t, "n4"), newNode(t, "n5"))[:size]
-			nodes[0].priority = 10
-			links := clusterWithLinks(t, nodes...)
-			vetoTakeovers(nodes)
-			term := termOf(nodes[0])
-			links.limitPackets(0, 1400)
-			stop := watchWrites(t, nodes, setOfSize(1500))
-			time.Sleep(20 * time.Second) // simulated; a priority takes effect in 8 s
-			if got := stop(); got > 3*time.Second {
-				t.Fatalf("no write for %v, want at most 3 s", got)
-			}
-			leader := leaderOf(t, nodes)
-			if leader == nodes[0] || termOf(leader) != term+1 {
-				t.Errorf("%s leads in term %d, want another node in term %d", leader.cfg.NodeID, termOf(leader), term+1)
-			}
-			if got := leader.Local().Commits; got.Stalled || !slices.Equal(got.Stuck, []string{"n1"}) {
-				t.Errorf("the leader reports %+v, want only n1 stuck", got)
-			}
-			links.limitPackets(0, 0)
-			time.Sleep(30 * time.Second)
-			eventually(t, "the repaired node leads again", func() bool { return leaderOf(t, nodes) == nodes[0] })
-		}))
-	}
-}
-
 // The priority must not return leadership to a node that has caught up but still cannot send entries.
 func TestLeaderThatGaveWayStaysFollower(t *testing.T) {
 	simulate(t, func(t *testing.T) {

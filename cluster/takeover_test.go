@@ -1,4 +1,3 @@
-// These simulations are too slow for the quick tier, but they should run under the race detector.
 //go:build integration || race
 
 package cluster
