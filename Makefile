@@ -11,7 +11,7 @@ TAGGED := sh "$(CURDIR)/tests/tools/tagged.sh"
 CRASH_MATRICES := TestMigrate|TestRecoverCrashes|TestSegmentsCrashAtEveryStep|TestSegmentsCrashEncrypted|TestSegmentsCrashInRekey|TestEveryBitFlipIsFound|TestDamagedPages
 RACE_SKIP = $(CRASH_MATRICES)|$(shell grep '^Test' tests/tools/slow-in-race.txt | paste -sd '|' -)
 # Tests of real nodes mostly wait. The slowest start first, and a small machine gets extra jobs to use that time.
-SLOWEST := ./tests/sharding ./cluster ./fsm ./tests/cluster
+SLOWEST := ./fsm ./cluster ./tests/cluster
 MIN_JOBS := $(if $(filter 1 2 3,$(shell getconf _NPROCESSORS_ONLN)),-p 4)
 # The programs of the harness module run in the repository's root, so that relative paths work.
 HARNESS = $(GO) build -C tests/harness -o ../../.build/bin/$@ ./$(1) && .build/bin/$@

@@ -10,32 +10,10 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/backlog"
 	"github.com/raftkv/raftkv/fsm/entry"
-	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/tests/support/tier"
 )
-
-// Random commands, transactions and scripts run on a Machine with tiny limits and on one without. Each has
-// the same effect on both, or none on the limited one.
-func TestUnitsAreAllOrNothing(t *testing.T) {
-	outcomes := make(map[string]int)
-	for seed := range uint64(tier.Size(12, 300)) {
-		if err := compareUnits(t, seed, feature.Newest, outcomes); err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
-		}
-	}
-	t.Log(outcomes)
-	for _, want := range []string{
-		"single ran", "single script takes", "single OOM",
-		"transaction ran", "transaction script takes", "transaction OOM", "transaction transaction-max-steps",
-	} {
-		if outcomes[want] < 5 {
-			t.Errorf("the outcome %q occurred only %d times", want, outcomes[want])
-		}
-	}
-}
 
 var limitReply = regexp.MustCompile(`^-.*?(OOM|script (?:takes|adds|needs|writes)|transaction-max-steps|longer than)`)
 

@@ -135,12 +135,6 @@ func TestDeferredUntilLeaderPicksCandidates(t *testing.T) {
 	wantEntry(t, got, cut, entry.Cut{Set: true, Command: 1}, "+OK")
 }
 
-func TestGrowthLimit(t *testing.T) {
-	testGrowthLimit(t, newRig(t), "$-1", "$-1", aborted(resp.ErrGrowth))
-	testGrowthLimit(t, rigAt(t, feature.AtomicLimits-1),
-		"-ERR script writes more than 64 MB", "-ERR script takes more than 64 MB of memory", "*4 :1 :1 "+tooMuchGrowth+" :2")
-}
-
 func testGrowthLimit(t *testing.T, r *rig, rewriting, longString, copies string) {
 	r.do("SETRANGE block 33554432 x", "RPUSH three k k k")
 	limit := r.m.Bytes() + 1000

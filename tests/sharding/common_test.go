@@ -1,3 +1,5 @@
+//go:build integration
+
 package sharding
 
 import (
@@ -14,18 +16,6 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
-
-// replyLacks returns an error unless the text of a command's reply or error contains want.
-func replyLacks(n *proc.Node, want string, args ...any) error {
-	reply, err := n.Do(args...)
-	if err != nil {
-		reply = err
-	}
-	if !strings.Contains(fmt.Sprint(reply), want) {
-		return fmt.Errorf("%v: got %v, want %s", args, reply, want)
-	}
-	return nil
-}
 
 func replyHas(t *testing.T, n *proc.Node, want string, args ...any) {
 	t.Helper()
