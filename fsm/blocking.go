@@ -75,11 +75,13 @@ func (m *Machine) Serving(now int64, fn func(serves func(db int, w *Wait, i int)
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	at := keyspace.Instant{Logged: m.status.load().now, Now: max(now, m.status.load().now)}
+	v := new(keyspace.View) // one for all keys
 	fn(func(db int, w *Wait, i int) int {
 		if guard.HasLeft(m.status.load().system.Shards(), w.Keys[i]) { // every client gets a reply
 			return math.MaxInt
 		}
-		return w.Serves(m.keys.View(db, at), i)
+		v.Reset(m.keys, db, at)
+		return w.Serves(v, i)
 	})
 }
 

@@ -162,7 +162,7 @@ func parseSort(args command.Args, readOnly bool) (o sortOptions, err error) {
 			}
 		case command.Is(arg, "GET") && left >= 1:
 			i++
-			o.get = append(o.get, args[i])
+			o.get = append(slices.Grow(o.get, (left+1)/2), args[i])
 			if o.patternAt == 0 {
 				o.patternAt = i - 1
 			}

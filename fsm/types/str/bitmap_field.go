@@ -114,6 +114,7 @@ func requiredLength(ops []fieldOp) (size int64) {
 }
 
 func parseFieldOps(args command.Args) (ops []fieldOp, err error) {
+	ops = make([]fieldOp, 0, len(args)/3)
 	overflow := bits.Wrap
 	for len(args) > 0 {
 		op := fieldOp{overflow: overflow}

@@ -289,8 +289,8 @@ func cmdXClaim(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	if c.idle, ok = decimal.ParseInt(args[4]); !ok {
 		return errClaimIdle
 	}
-	var ids []ID
 	rest := args[5:]
+	ids := make([]ID, 0, len(rest))
 	for ; len(rest) > 0; rest = rest[1:] {
 		id, err := parseStrictID(rest[0], 0)
 		if err != nil {
