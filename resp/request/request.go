@@ -98,7 +98,7 @@ type Reader struct {
 	lastUsed    int             // bytes in the buffer when it was last emptied
 	maxPipeline int             // Limits.MaxPipeline of the last Next
 	abandoned   bool            // buf must not be overwritten; see Abandon
-	reservation *Reservation    // accounts for buffer space above maxRetainedBuffer; nil means unlimited
+	reservation *Reservation    // accounts for a large buffer and for many arguments; nil means unlimited
 	large       bool            // the reservation is not empty
 	onResize    func(bytes int) // may be nil
 	parser
@@ -203,8 +203,8 @@ func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
 		return nil, nil
 	}
 	r.frames = framePool.Get().(*[]Frame)
-	frames, size := *r.frames, 0
-	for len(frames) < maxPipelineCommands && size < max(lim.MaxPipeline, maxPipelineBytes) {
+	frames, size, args, argLimit := *r.frames, 0, 0, unchargedArgs
+	for len(frames) < maxPipelineCommands && size < max(lim.MaxPipeline, maxPipelineBytes) && args <= argLimit {
 		var f Frame
 		if !r.parseWhole(&lim, &f) {
 			next, ok, err := r.parseFrame(lim)
@@ -216,7 +216,10 @@ func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
 			}
 			f = next
 		}
-		size += len(f.Raw)
+		if args+f.Argc > argLimit {
+			argLimit = r.reserveArgs(&f, args, argLimit)
+		}
+		size, args = size+len(f.Raw), args+f.Argc
 		frames = append(frames, f)
 	}
 	*r.frames = frames

@@ -30,6 +30,7 @@ func (s *Server) commands(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), memberTimeout) // the command may be RAFT.JOIN
 		defer cancel()
 		request := upstash.Request{Request: r.WithContext(ctx), User: userOf(r), Level: level, Body: body}
+		request.ReserveArgs = r.Body.(*budgetedBody).reserveArgs
 		upstash.Serve(&progressWriter{ResponseWriter: w}, request, s.Commands)
 	}
 }

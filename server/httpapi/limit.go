@@ -137,5 +137,13 @@ func (b *budgetedBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// reserveArgs also counts n arguments, to which the body is about to be parsed.
+func (b *budgetedBody) reserveArgs(n int) error {
+	if !b.reservation.Resize(b.size + request.ArgsCharge(n)) {
+		return errBusy
+	}
+	return nil
+}
+
 // release must be called when the request is done.
 func (b *budgetedBody) release() { b.reservation.Resize(0) }

@@ -52,7 +52,40 @@ func parse(body []byte, list bool) (commands iter.Seq2[[][]byte, error], count i
 	}, count, nil
 }
 
+// smallBody is the size up to which the number of arguments does not matter for memory.
+const smallBody = 32 << 10
+
+// peakArgs returns how many of the arguments in a body that parse has accepted can be in memory at once.
+func peakArgs(body []byte, path string) int {
+	const partArgs = 1 << 20 / len("$0\r\n\r\n") // a session runs a pipeline in parts of 1 MiB
+	if body = skipSpace(body); path == pathCommand {
+		return countArgs(body)
+	}
+	total, largest := 0, 0
+	for command := range elements(body) {
+		n := countArgs(command)
+		total, largest = total+n, max(largest, n)
+	}
+	if path == pathPipeline {
+		return min(total, largest+partArgs)
+	}
+	return total
+}
+
+// countArgs stops at maxArgs, as parseCommand does.
+func countArgs(array []byte) (n int) {
+	for range elements(array) {
+		if n++; n == maxArgs {
+			break
+		}
+	}
+	return n
+}
+
 func parseCommand(array []byte) (args [][]byte, err error) {
+	if len(array) > smallBody {
+		args = make([][]byte, 0, countArgs(array))
+	}
 	for v := range elements(array) {
 		switch {
 		case len(args) == maxArgs:

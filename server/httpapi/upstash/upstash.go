@@ -43,6 +43,8 @@ type Request struct {
 	User  string
 	Level api.Level
 	Body  []byte // Serve overwrites it
+	// ReserveArgs returns an error unless the node has the memory for n arguments.
+	ReserveArgs func(n int) error
 }
 
 // errNoReply stands for the reply of a command whose session has ended.
@@ -66,6 +68,12 @@ func Serve(w http.ResponseWriter, r Request, e Executor) {
 	if err != nil {
 		out.fail(resp.Error("ERR " + err.Error()))
 		return
+	}
+	if len(r.Body) > smallBody {
+		if err := r.ReserveArgs(peakArgs(r.Body, r.URL.Path)); err != nil {
+			out.fail(resp.Error("TRYAGAIN " + err.Error()))
+			return
+		}
 	}
 	b := session.LocalBatch{User: r.User, Level: r.Level, Commands: commands, Restrict: restrict}
 	switch r.URL.Path {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -102,4 +103,23 @@ func requoted(s []byte) (text string) {
 		return "invalid: " + out.String()
 	}
 	return text
+}
+
+func TestArgumentsAreReserved(t *testing.T) {
+	command := `["DEL"` + strings.Repeat(",1", 99_999) + "]"
+	list := " [" + strings.Repeat(command+",", 4) + command + "]"
+	for _, tt := range []struct {
+		path, body string
+		want       int
+	}{{pathCommand, command, 100_000}, {pathTransaction, list, 500_000}, {pathPipeline, list, 100_000 + 1<<20/6}} {
+		w, got := httptest.NewRecorder(), 0
+		refuse := func(n int) error {
+			got = n
+			return errors.New("busy")
+		}
+		Serve(w, Request{Request: httptest.NewRequest("POST", tt.path, nil), Body: []byte(tt.body), ReserveArgs: refuse}, nil)
+		if got != tt.want || w.Code != 503 || !strings.Contains(w.Body.String(), "TRYAGAIN busy") {
+			t.Errorf("%s: got %d arguments and %d %s, want %d and TRYAGAIN", tt.path, got, w.Code, w.Body, tt.want)
+		}
+	}
 }

@@ -1,0 +1,49 @@
+//go:build integration
+
+package memory
+
+import (
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+)
+
+// An argument takes ten times its size on a connection, and thirty times its size in JSON.
+func TestShortArgumentsOnAFullNode(t *testing.T) {
+	const limit, clients, args = 160 * mib, 8, 120_000
+	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
+	r := &commandRun{t: t, node: node, section: section{fill: "call('SADD', 'k', m)"}, limit: limit, target: limit}
+	r.refill()
+
+	r.refused(parseCall("8x DEL $n*a"), args)
+	r.refused(parseCall("8x DEL $n*a"+strings.Repeat(" ; DEL $n*a", 99)), args/100)
+
+	var requests sync.WaitGroup
+	for range clients {
+		requests.Go(func() {
+			res, err := http.Post("http://"+node.HTTP, "application/json", strings.NewReader(`["DEL"`+strings.Repeat(",1", args)+"]"))
+			if err != nil {
+				t.Error(err)
+				return
+			}
+			defer res.Body.Close()
+			if text, _ := io.ReadAll(res.Body); res.StatusCode != http.StatusOK && res.StatusCode != http.StatusServiceUnavailable {
+				t.Errorf("got status %d: %s", res.StatusCode, text)
+			}
+		})
+	}
+	requests.Wait()
+
+	if got := takePeak(t, node) - r.mappedFiles(); got > limit+r.unlimitedBytes() {
+		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
+	}
+	proc.Eventually(t, proc.Timeout, "a command with fewer arguments is accepted", func() error {
+		_, err := node.Do(append([]any{"DEL"}, slices.Repeat([]any{"a"}, args/4)...)...)
+		return err
+	})
+}
