@@ -16,14 +16,15 @@ import (
 
 // Thresholds, in percent of Config.Usable.
 const (
-	cachePercent    = 88 // a cache evicts if data and fixed overhead take this much
-	fullPercent     = 92 // writes that need memory are rejected
-	criticalPercent = 97 // snapshots are abandoned
-	minDataPercent  = 10 // what data may take however large the fixed overhead is
-	driftPercent    = 2  // the keyspace is sampled whenever its size has changed by this much
-	refillPercent   = 2  // how far above fullPercent new data may replace deleted data
-	clientsPercent  = 2  // what client buffers may keep when clients are disconnected
-	marginPercent   = 1  // smaller amounts are measurement noise
+	cachePercent    = 88  // a cache evicts if data and fixed overhead take this much
+	fullPercent     = 92  // writes that need memory are rejected
+	criticalPercent = 97  // snapshots are abandoned
+	residentPercent = 103 // what a large request may take the process to, including the holes in its heap
+	minDataPercent  = 10  // what data may take however large the fixed overhead is
+	driftPercent    = 2   // the keyspace is sampled whenever its size has changed by this much
+	refillPercent   = 2   // how far above fullPercent new data may replace deleted data
+	clientsPercent  = 2   // what client buffers may keep when clients are disconnected
+	marginPercent   = 1   // smaller amounts are measurement noise
 )
 
 const (
@@ -245,7 +246,7 @@ func (b *HeapWatcher) Check(now time.Time) {
 	b.slow = b.snapshotting && (b.slow || retained > max(room, b.percent(marginPercent)))
 	s := &Status{
 		Limit: b.cfg.Limit, Used: b.used(), Usage: b.usage(), Hurry: b.slow || b.snapshotting && 3*retained > room,
-		Requests:   min(max((b.percent(criticalPercent)-b.used())/requestCopies, b.percent(marginPercent)), MaxRequests),
+		Requests:   b.requestMemory(),
 		dataMemory: b.dataMemory(), cacheMemory: b.cacheMemory(), heapRoom: room, searchMemory: b.searchMemory(),
 	}
 	s.Own = api.Memory{
@@ -326,6 +327,12 @@ func (b *HeapWatcher) heapRoom() int64 {
 	// A deleted key leaves space in its page that no measurement shows, but that a new key can use.
 	refill := min(b.peakData-b.data, b.percent(refillPercent))
 	return min(b.percent(fullPercent)+refill, b.cfg.Usable-b.heap.Holes) - b.used()
+}
+
+// requestMemory returns the memory that large requests may use. Their buffers do not fit into holes.
+func (b *HeapWatcher) requestMemory() int64 {
+	free := min(b.percent(criticalPercent), b.percent(residentPercent)-b.heap.Holes) - b.used()
+	return min(max(free/requestCopies, b.percent(marginPercent)), MaxRequests)
 }
 
 // shed frees the memory that snapshots and clients hold, once they have kept the node full for the

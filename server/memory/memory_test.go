@@ -229,6 +229,15 @@ func TestRequests(t *testing.T) {
 	}
 }
 
+func TestRequestsCannotUseHoles(t *testing.T) {
+	p := newProcess(t, 470, 100)
+	for holes, want := range map[int64]int64{60: 100, 260: 50, 500: 10} {
+		if p.holes = holes; p.cycle().Requests != want*mb {
+			t.Errorf("with %d MB of holes: got %d, want %d MB", holes, p.Status().Requests, want)
+		}
+	}
+}
+
 func TestRunChecksMoreOftenNearTheLimit(t *testing.T) {
 	for data, want := range map[int64]time.Duration{100: farInterval, 700: nearInterval} {
 		ctx, cancel := context.WithCancel(t.Context())

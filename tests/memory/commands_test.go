@@ -240,7 +240,7 @@ func (r *commandRun) refused(c call, n int) bool {
 func isRefusal(text string) bool {
 	signs := []string{
 		"OOM ", "memory", "would be longer than", "would be larger than", "EMPTY would add more than",
-		"Too many large commands", "invalid multibulk length", "EOF",
+		"Too many large commands", "invalid multibulk length", "EOF", "connection reset",
 	}
 	return slices.ContainsFunc(signs, func(s string) bool { return strings.Contains(text, s) })
 }
