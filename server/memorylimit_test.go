@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/memory"
 )
 
@@ -91,4 +92,24 @@ func TestAbandonFiles(t *testing.T) {
 	s.Exports().AbandonFiles()
 	until(t, "the end of the download", func() bool { return s.shared.Clients.Len() == 1 })
 	c.roundTrip("PING\r\n", "+PONG\r\n")
+}
+
+func TestArgumentsAreChargedWhileInMemory(t *testing.T) {
+	const n = 100_000
+	s := newTestServer(t)
+	budget, c := s.shared.LargeCommands(), s.dial()
+	del := "*100001\r\n" + bulk("DEL") + strings.Repeat(bulk("a"), n)
+
+	budget.SetLimit(request.ArgsCharge(n) / 2)
+	c.roundTrip("MULTI\r\n"+del+"EXEC\r\n", "+OK\r\n-TRYAGAIN The request takes over a quarter of this node's free memory "+
+		"(lower maxmemory, or raise GOMEMLIMIT or the node's memory)\r\n"+
+		"-EXECABORT Transaction discarded because of previous errors.\r\n")
+
+	budget.SetLimit(request.ArgsCharge(n) * 3 / 2) // a transaction does not count them twice
+	c.roundTrip("MULTI\r\n"+del+"EXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n:0\r\n")
+
+	budget.SetLimit(1 << 30)
+	c.send(del + "BLPOP q 0\r\n")
+	c.expect(":0\r\n")
+	until(t, "a blocked client without a charge", func() bool { return budget.Used() == 0 })
 }

@@ -15,15 +15,25 @@ func ArgsCharge(n int) int64 { return int64(max(n-unchargedArgs, 0)) * argCharge
 // a higher limit if the budget has memory to spare. Otherwise the pipeline ends with f, or f is discarded if it needs
 // memory that the budget lacks.
 func (r *Reader) reserveArgs(f *Frame, earlier, limit int) int {
-	buffer, args := int64(max(0, cap(r.buf)-maxRetainedBuffer)), earlier+f.Argc
+	buffer, args := r.bufferCharge(), earlier+f.Argc
 	switch {
 	case r.reservation.GrowIfSpare(buffer + ArgsCharge(args+unchargedArgs)):
 		r.large, limit = true, args+unchargedArgs
 	case f.Argc <= unchargedArgs:
-	case r.reservation.Resize(buffer + ArgsCharge(args)):
+	case r.reservation.Resize(buffer + ArgsCharge(max(f.Argc, earlier))): // the earlier commands must not get f discarded
 		r.large = true
 	default:
 		*f = Frame{NoMemory: true, Oversized: r.reservation.Oversized()}
 	}
 	return limit
 }
+
+// KeepArgs reduces the charge for the arguments of the last Next to n of them. The others are no longer in memory, or
+// the caller charges them itself.
+func (r *Reader) KeepArgs(n int) {
+	if r.large && r.reservation.Resize(r.bufferCharge()+ArgsCharge(n)) {
+		r.reservation.Pin()
+	}
+}
+
+func (r *Reader) bufferCharge() int64 { return int64(max(0, cap(r.buf)-maxRetainedBuffer)) }

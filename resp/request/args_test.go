@@ -20,6 +20,7 @@ func TestArgumentsCountAgainstBudget(t *testing.T) {
 	}{
 		{"fits", ArgsCharge(many), []int{many, many, 1}, []int{many, many, 1}, many},
 		{"does not fit", ArgsCharge(many) - 1, []int{1, many, 1}, []int{1, 0, 1}, 2},
+		{"fits behind others", ArgsCharge(many), []int{some, many}, []int{some, many}, some + many},
 		{"not charged", 0, []int{unchargedArgs, 1}, []int{unchargedArgs, 1}, unchargedArgs + 1},
 		{"pipeline is split", 0, slices.Repeat([]int{some}, 500), slices.Repeat([]int{some}, 500), unchargedArgs + some},
 	} {

@@ -167,6 +167,9 @@ func (r *Reader) EndPipeline() { r.parser.Recycle() }
 // ReleaseBuffer is like EndPipeline but also frees the input buffer, ahead of a long wait.
 func (r *Reader) ReleaseBuffer() { r.parser.Release() }
 
+// KeepArgs reduces the pipeline's charge in the budget for large commands to n arguments.
+func (r *Reader) KeepArgs(n int) { r.parser.KeepArgs(n) }
+
 // Abandon prevents the current pipeline's memory from being reused. A proposal with an unknown
 // outcome still refers to that memory and may be applied much later.
 func (r *Reader) Abandon() { r.parser.Abandon() }

@@ -139,10 +139,13 @@ func (b *budgetedBody) Read(p []byte) (int, error) {
 
 // reserveArgs also counts n arguments, to which the body is about to be parsed.
 func (b *budgetedBody) reserveArgs(n int) error {
-	if !b.reservation.Resize(b.size + request.ArgsCharge(n)) {
-		return errBusy
+	switch {
+	case b.reservation.Resize(b.size + request.ArgsCharge(n)):
+		return nil
+	case b.reservation.Oversized():
+		return errors.New("the request's arguments take over a quarter of this node's free memory; nothing was done")
 	}
-	return nil
+	return errBusy
 }
 
 // release must be called when the request is done.

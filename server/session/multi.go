@@ -160,6 +160,9 @@ func (s *Session) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command
 	if limit := s.shared.Settings.MaxCommand.Load(); size > limit {
 		return route.TooLarge(limit)
 	}
+	if size > largeTransactionBytes && s.in != nil {
+		s.in.KeepArgs(0) // size includes them
+	}
 	if err := s.queueMemory.reserve(size); err != nil {
 		return err
 	}

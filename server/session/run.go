@@ -38,6 +38,7 @@ func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 		s.pipelineMemory.Set(commandOverhead + argumentOverhead*len(args) + len(s.frames[s.index].Raw))
 		s.frames = nil
 		s.published.reset()
+		s.in.KeepArgs(len(args))
 		s.in.ReleaseBuffer()
 	}
 	if s.add(s.args, decl) {
