@@ -59,11 +59,12 @@ const smallBody = 32 << 10
 func peakArgs(body []byte, path string) int {
 	const partArgs = 1 << 20 / len("$0\r\n\r\n") // a session runs a pipeline in parts of 1 MiB
 	if body = skipSpace(body); path == pathCommand {
-		return countArgs(body)
+		n, _ := countArgs(body)
+		return n
 	}
 	total, largest := 0, 0
 	for command := range elements(body) {
-		n := countArgs(command)
+		n, _ := countArgs(command)
 		total, largest = total+n, max(largest, n)
 	}
 	if path == pathPipeline {
@@ -72,24 +73,26 @@ func peakArgs(body []byte, path string) int {
 	return total
 }
 
-// countArgs stops at maxArgs, as parseCommand does.
-func countArgs(array []byte) (n int) {
+// countArgs returns 0 and false for a command with too many arguments, which is never parsed.
+func countArgs(array []byte) (n int, ok bool) {
 	for range elements(array) {
-		if n++; n == maxArgs {
-			break
+		if n++; n > maxArgs {
+			return 0, false
 		}
 	}
-	return n
+	return n, true
 }
 
 func parseCommand(array []byte) (args [][]byte, err error) {
 	if len(array) > smallBody {
-		args = make([][]byte, 0, countArgs(array))
+		n, ok := countArgs(array)
+		if !ok {
+			return nil, resp.Error("ERR " + request.ErrMultibulkLength.Error())
+		}
+		args = make([][]byte, 0, n)
 	}
 	for v := range elements(array) {
 		switch {
-		case len(args) == maxArgs:
-			return nil, resp.Error("ERR " + request.ErrMultibulkLength.Error())
 		case v[0] == '"':
 			v = unescape(v[1 : len(v)-1])
 		case v[0] == '[' || v[0] == '{' || v[0] == 'n':
