@@ -33,6 +33,7 @@ type Outcome struct {
 
 	Errors     int
 	FirstError string
+	LastError  string
 	Pause      time.Duration // the longest time without an acknowledged write
 	Recovered  bool          // if false, Pause is a lower bound
 	Lost       int           // acknowledged writes that are missing
@@ -67,6 +68,7 @@ func (h history) outcome(fault, end time.Time, stored []string) *Outcome {
 			if o.Errors++; o.Errors == 1 {
 				o.FirstError = a.err
 			}
+			o.LastError = a.err
 			continue
 		}
 		if times[strconv.Itoa(number)] == 0 {

@@ -23,12 +23,12 @@ func TestOutcome(t *testing.T) {
 	}{
 		{"unnoticed", "++!" + steady, nil, nil, Outcome{Pause: 2 * step, Recovered: true}},
 		{"a pause before the fault", "+.....+!" + steady, nil, nil, Outcome{Pause: 2 * step, Recovered: true}},
-		{"errors are part of the pause", "+!.--." + steady, []int{1, 2}, nil, Outcome{Errors: 2, FirstError: "no 1", Pause: 6 * step, Recovered: true}},
+		{"errors are part of the pause", "+!.--." + steady, []int{1, 2}, nil, Outcome{Errors: 2, FirstError: "no 1", LastError: "no 2", Pause: 6 * step, Recovered: true}},
 		{"lost", "++!" + steady, []int{1}, nil, Outcome{Pause: 2 * step, Recovered: true, Lost: 1}},
 		{"three times is one write twice", "++!" + steady, nil, []int{2, 2}, Outcome{Pause: 2 * step, Recovered: true, Twice: 1}},
 		{"hangs", steady + "!....", nil, nil, Outcome{Pause: 5 * step}},
 		{"hangs later", "!" + steady + strings.Repeat(".", 30), nil, nil, Outcome{Pause: 30 * step}},
-		{"fails now and then", "+!" + steady + "-+", nil, nil, Outcome{Errors: 1, FirstError: "no 11", Pause: 2 * step}},
+		{"fails now and then", "+!" + steady + "-+", nil, nil, Outcome{Errors: 1, FirstError: "no 11", LastError: "no 11", Pause: 2 * step}},
 	} {
 		var h history
 		var now, fault time.Time

@@ -4,6 +4,7 @@ use Redis;
 
 my ($mode, $db, $prefix, @addrs) = @ARGV;
 $| = 1;
+$SIG{PIPE} = 'IGNORE';    # the library writes to a connection that was reset
 
 sub report(@words) { say "@words" =~ tr/\n/ /r }
 
