@@ -84,7 +84,7 @@ func TestPlantedMoveBugsAreFound(t *testing.T) {
 		{"route-twice", "kill-follower", check.Pipelines, "out of order"},
 	} {
 		t.Run(tt.bug, func(t *testing.T) {
-			const tries = 3
+			const tries = 10 // route-twice shows only if a kill falls between a write and its reply
 			for seed := uint64(1); seed <= tries; seed++ {
 				found, summary := plantedRun(t, Options{
 					Binary: os.Getenv(proc.FaultsEnv), Dir: t.TempDir(), Nodes: 3, Groups: 3, Seed: seed, Duration: 12 * time.Second,
