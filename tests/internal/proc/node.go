@@ -162,10 +162,10 @@ func (n *Node) URL(path string) string {
 	return scheme + "://" + n.HTTP + path
 }
 
-// HTTPClient returns a client for the node's HTTP port and a cleanup function.
+// HTTPClient returns a new client for the node's HTTP port, which the caller may modify, and a cleanup function.
 func (n *Node) HTTPClient() (client *http.Client, done func()) {
 	if n.TLS == nil {
-		return http.DefaultClient, func() {}
+		return new(http.Client), func() {}
 	}
 	trans := &http.Transport{TLSClientConfig: n.TLS}
 	return &http.Client{Transport: trans}, trans.CloseIdleConnections
