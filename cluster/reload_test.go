@@ -120,6 +120,41 @@ func testCompaction(t *testing.T) {
 	eventually(t, "the leader deletes the entries", func() bool { return n1.Local().FirstIndex > left+1 })
 }
 
+// A requested snapshot compacts the whole log, except for the entries that a member that is up still lacks.
+func TestRequestedSnapshotKeepsEntriesForLaggingMember(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := trioWithBacklog(t, 4, 0)
+		n1, n3 := nodes[0], nodes[2]
+		must(t, n1.Snapshot(background(t)))
+		snapshot := n1.state.Raft.Load().SnapshotIndex()
+		if first, has := n1.Local().FirstIndex, n3.lastIndex(); has >= snapshot-1 || first > has {
+			t.Errorf("the leader's log starts at %d and its snapshot is at %d; n3 lags at %d", first, snapshot, has)
+		}
+		eventually(t, "the leader deletes the entries", func() bool { return n1.Local().FirstIndex == snapshot })
+		settle(t, nodes...)
+		if at := n3.state.Applied.Restored.Load(); at != 0 {
+			t.Errorf("n3 needed the snapshot at %d", at)
+		}
+	})
+}
+
+func TestRequestedSnapshotKeepsNoEntriesForStoppedMember(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := trio(t)
+		n1, n2, n3 := nodes[0], nodes[1], nodes[2]
+		settle(t, nodes...)
+		n3.stop(t)
+		for range 5 {
+			n1.write(t, "INCR n")
+		}
+		settle(t, n1, n2)
+		must(t, n1.Snapshot(background(t)))
+		if first, want := n1.Local().FirstIndex, n1.state.Raft.Load().SnapshotIndex(); first != want {
+			t.Errorf("the leader's log starts at %d, want %d", first, want)
+		}
+	})
+}
+
 // largeLog is a log of 1 MiB entries.
 type largeLog struct{ raft.LogStore }
 

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"context"
 	"math"
 	"slices"
 	"sync"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 )
 
@@ -39,11 +41,16 @@ func (s *Snapshotter) compact(r *replica.RaftNode, trailing uint64) error {
 	}
 	keep = min(keep, r.SnapshotIndex())
 	needed := keep
-	if trailing > 0 && r.State() == raft.Leader {
+	if r.State() == raft.Leader {
+		slowest := s.slowestRecentMember
+		if trailing == 0 {
+			slowest = s.slowestLiveMember
+		}
 		// Beyond the size of the state, sending a snapshot is cheaper than sending the log.
-		needed = min(keep, max(s.slowestMember(), s.sizes.within(min(max(s.TrailingBytes, size), allowance))))
+		needed = min(keep, max(slowest(), s.sizes.within(min(max(s.TrailingBytes, size), allowance))))
 	}
 	s.holding.Store(needed < keep)
+	s.trailing = trailing
 	first, err := r.Compact(needed)
 	if err != nil {
 		return err
@@ -70,19 +77,47 @@ func (s *Snapshotter) releaseHeld() {
 		return
 	}
 	defer s.writeMu.Unlock()
-	if err := s.compact(r, replica.TrailingLogs); err != nil {
+	trailing := uint64(replica.TrailingLogs)
+	if s.holding.Load() {
+		trailing = s.trailing
+	}
+	if err := s.compact(r, trailing); err != nil {
 		s.Log.Debug("cannot compact the log", "error", err)
 	}
 }
 
-// slowestMember returns the lowest last log index among the other members that responded recently.
-func (s *Snapshotter) slowestMember() uint64 {
+// slowestRecentMember returns the lowest last log index among the other members that responded within maxAbsence.
+func (s *Snapshotter) slowestRecentMember() uint64 {
 	lowest := uint64(math.MaxUint64)
 	for _, server := range s.State.Servers() {
 		if id := string(server.ID); id != s.State.ID {
 			if heard := s.Liveness.Status(id).Heard; heard.Ago < maxAbsence {
 				lowest = min(lowest, heard.Index)
 			}
+		}
+	}
+	return lowest
+}
+
+// slowestLiveMember returns the lowest last log index among the other members that are up. It polls
+// them, because their cached indexes would hold back entries even if no member lagged.
+func (s *Snapshotter) slowestLiveMember() uint64 {
+	var ids []string
+	for _, server := range s.State.Servers() {
+		id := string(server.ID)
+		if member := s.Liveness.Status(id); id != s.State.ID && (member.Alive || !member.Missed) {
+			ids = append(ids, id)
+		}
+	}
+	ctx, cancel := context.WithTimeout(s.Tasks.Ctx, peer.PollTimeout)
+	defer cancel()
+	progress, errs := s.Peers.FetchAll(ctx, ids)
+	lowest := uint64(math.MaxUint64)
+	for i, id := range ids {
+		if errs[i] == nil {
+			lowest = min(lowest, progress[i].Last)
+		} else if member := s.Liveness.Status(id); member.Alive && ctx.Err() != nil { // a timeout: it may only be paused
+			lowest = min(lowest, member.Heard.Index)
 		}
 	}
 	return lowest

@@ -21,4 +21,5 @@ type Liveness interface {
 // Peers reports the progress of the other members. It is implemented by peer.Monitor.
 type Peers interface {
 	FetchProgress(ctx context.Context, id string) (its peer.Progress, err error)
+	FetchAll(ctx context.Context, ids []string) ([]peer.Progress, []error)
 }

@@ -49,6 +49,7 @@ type Snapshotter struct {
 	waitingClients atomic.Int32 // number of clients waiting for a snapshot
 	sizes          logSizes
 	holding        atomic.Bool   // the log has entries that are kept only for a lagging member
+	trailing       uint64        // the argument of the last compaction; guarded by writeMu
 	revoked        atomic.Bool   // the snapshot in progress was abandoned for a newer state from the leader
 	compacting     atomic.Bool   // Write is running
 	writingFile    atomic.Int64  // estimated final size of the file being written, or 0
@@ -193,7 +194,7 @@ func (s *Snapshotter) Order() (ids []string) {
 }
 
 // Write takes a snapshot and compacts the log down to the given number of trailing entries. If
-// trailing is 0, no entries are kept for lagging members either.
+// trailing is 0, a leader keeps entries only for the lagging members that are up.
 func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 	r := s.State.Raft.Load()
 	if r == nil {

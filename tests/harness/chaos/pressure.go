@@ -8,9 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -39,7 +37,7 @@ var pressurePolicies = []string{"allkeys-lru", "noeviction", "volatile-lru", "al
 func Pressure(ctx context.Context, opts Options) (*Result, error) {
 	policy := pressurePolicies[opts.Seed%uint64(len(pressurePolicies))]
 	opts.RightClocks = true
-	opts.flags = []string{"--maxmemory", fmt.Sprint(pressureMaxMemory), "--maxmemory-policy", policy, "--log-level", "verbose"}
+	opts.flags = []string{"--maxmemory", fmt.Sprint(pressureMaxMemory), "--maxmemory-policy", policy}
 	if opts.Untimed {
 		opts.flags = append(opts.flags, "--network", "wan")
 	}
@@ -104,7 +102,7 @@ func forwardingClient(n *fleet.Node) *redis.Client {
 func (p *pressure) send(ctx context.Context, n *fleet.Node, g *costly.Generator) {
 	client := forwardingClient(n)
 	defer client.Close()
-	for received := receivedSnapshots(n); ctx.Err() == nil; {
+	for ctx.Err() == nil {
 		kind, commands := g.Next()
 		pipe := client.Pipeline()
 		for _, c := range commands {
@@ -115,11 +113,6 @@ func (p *pressure) send(ctx context.Context, n *fleet.Node, g *costly.Generator)
 		took := time.Since(began)
 		peak, _ := n.PeakMemory()
 		p.note("%s: %s, %d commands, %s, peak %d MB", n.Name, kind, len(commands), took.Round(time.Millisecond), peak>>20)
-		// RAFT.SNAPSHOT at the leader keeps no entries for a follower that lags, and a snapshot has no replies.
-		if slices.ContainsFunc(results, isUnknown) && receivedSnapshots(n) > received {
-			received, results = received+1, slices.DeleteFunc(results, isUnknown)
-			p.note("%s: UNKNOWN after a snapshot from the leader", n.Name)
-		}
 		for _, result := range results {
 			if err := skippedCommand(result); err != nil {
 				p.violate("%s: only a part of %s ran: %v", n.Name, kind, err)
@@ -133,14 +126,6 @@ func (p *pressure) send(ctx context.Context, n *fleet.Node, g *costly.Generator)
 		p.pipelines.Add(1)
 		p.commands.Add(int64(len(commands)))
 	}
-}
-
-func isUnknown(result redis.Cmder) bool { return redis.HasErrorPrefix(result.Err(), "UNKNOWN") }
-
-// receivedSnapshots counts the message that hashicorp/raft logs before it restores a snapshot from the leader.
-func receivedSnapshots(n *fleet.Node) int {
-	text, _ := os.ReadFile(n.LogPath) // Faults reports a log that cannot be read
-	return strings.Count(string(text), "copied to local snapshot")
 }
 
 // expected reports whether an error concerns the command, rather than the cluster's availability.
