@@ -155,7 +155,8 @@ func (b *Batch) Caller() router.Caller {
 // Router returns the session's client of the router.
 func (b *Batch) Router() *router.Client {
 	if b.routing.client == nil {
-		b.routing.client = b.cfg.Router.NewClient(tunnel.Origin{ID: b.Info.ID(), Addr: b.Identity.Address()}, b.Relayed.Set)
+		origin := tunnel.Origin{ID: b.Info.ID(), Addr: b.Identity.Address()}
+		b.routing.client = b.cfg.Router.NewClient(b.Session.Context(), origin, b.Relayed.Set)
 	}
 	return b.routing.client
 }

@@ -13,6 +13,7 @@ import (
 // most once. One goroutine at a time may use a Client.
 type Client struct {
 	router  *Router
+	killed  context.Context
 	origin  tunnel.Origin
 	charge  func(bytes int)
 	streams []*stream // at most one per group
@@ -26,9 +27,10 @@ type Client struct {
 	rounds   int    // of retries
 }
 
-// NewClient returns a Client for a connection. It reports the size of the replies that it holds to charge.
-func (r *Router) NewClient(o tunnel.Origin, charge func(bytes int)) *Client {
-	return &Client{router: r, origin: o, charge: charge, visits: visits{initial: r.state().Owners}}
+// NewClient returns a Client for a connection. It reports the size of the replies that it holds to charge. Once killed
+// is done, it waits for no further replies.
+func (r *Router) NewClient(killed context.Context, o tunnel.Origin, charge func(bytes int)) *Client {
+	return &Client{router: r, killed: killed, origin: o, charge: charge, visits: visits{initial: r.state().Owners}}
 }
 
 // Send starts the calls in all their groups at once. It first completes any earlier calls, but does not wait for
@@ -142,8 +144,10 @@ func (c *Client) open(group string) *stream {
 	if err != nil {
 		return nil
 	}
-	c.streams = append(c.streams, &stream{group: group, link: link, conn: conn, visit: c.visits.at(c.router.state(), group, link)})
-	return c.streams[len(c.streams)-1]
+	s := &stream{group: group, link: link, conn: conn, visit: c.visits.at(c.router.state(), group, link)}
+	s.keep = context.AfterFunc(c.killed, conn.Interrupt)
+	c.streams = append(c.streams, s)
+	return s
 }
 
 // Reply waits for the outcome of a call that was sent. It must be called at most once per call. The reply is valid
@@ -185,7 +189,7 @@ func (c *Client) receive(s *stream) {
 	switch {
 	case r.done && r.err == nil:
 		c.unread++
-	case r.done: // its outcome is unknown
+	case r.done && c.killed.Err() == nil: // its outcome is unknown
 		c.router.reportFailure(s.group, s.link)
 	}
 	if c.received += len(c.buf) - before; c.received >= minCharged {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard"
@@ -101,5 +102,39 @@ func TestProbeTellsSlowFromUnreachable(t *testing.T) {
 	}
 	if n.link.Close(); n.probe(t.Context()) != unreachable {
 		t.Error("a node without a tunnel is reachable")
+	}
+}
+
+// Shedding relies on a killed client to free its buffers, and its routed session may be waiting for that memory.
+func TestKilledClientStopsWaiting(t *testing.T) {
+	for _, writes := range []bool{false, true} {
+		ln := tunnel.NewListener()
+		defer ln.Close()
+		r := New(Config{Shards: func() *shard.State { return shard.Initial("") }, Loopback: ln.Loopback, Wait: time.Minute})
+		defer r.Close()
+		ctx, kill := context.WithCancel(t.Context())
+		defer kill()
+		c, done := r.NewClient(ctx, tunnel.Origin{}, func(int) {}), make(chan error, 1)
+		go func() {
+			defer c.Close()
+			_, err := c.Do(ctx, NewCall(Caller{}, 7, [][]byte{[]byte("COMMAND")}, writes))
+			done <- err
+		}()
+		session, err := ln.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := session.Read(make([]byte, 1)); err != nil { // and never replies
+			t.Fatal(err)
+		}
+		kill()
+		select {
+		case err := <-done:
+			if err == nil || errors.Is(err, api.ErrUnknownOutcome) != writes {
+				t.Errorf("writes %v: got %v", writes, err)
+			}
+		case <-time.After(10 * time.Second):
+			t.Fatalf("writes %v: the client still waits", writes)
+		}
 	}
 }

@@ -27,6 +27,8 @@ type stream struct {
 	conn   *tunnel.Conn
 	caller Caller // as last sent
 	visit  *visit
+	// keep cancels the interruption of conn when the client is killed. It reports false if that has happened.
+	keep func() bool
 	// spoiled means that the session has refused something. It would keep refusing, so that no command overtakes a
 	// refused one, and is replaced after the exchange.
 	spoiled bool
@@ -128,7 +130,7 @@ func (s *stream) endExchange() {
 }
 
 func (s *stream) close() {
-	if s.busy() {
+	if interrupted := !s.keep(); interrupted || s.busy() {
 		s.conn.Discard()
 	} else {
 		s.conn.Close()

@@ -97,6 +97,9 @@ type Conn struct {
 	local   bool
 	release func() // removes it from Link.Clients
 	closed  atomic.Bool
+
+	mu        sync.Mutex
+	discarded bool // guarded by mu
 }
 
 // Local reports whether an accepted connection comes from this node; see Listener.Loopback.
@@ -143,6 +146,16 @@ func (c *Conn) translate(err error) error {
 // Hangup makes the peer read EOF. The connection can still be read, and must still be closed.
 func (c *Conn) Hangup() { _ = c.Stream.Close() }
 
+// Interrupt makes Read and Write fail, including those in progress. It is safe for concurrent use, and has no effect after
+// Discard.
+func (c *Conn) Interrupt() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.discarded {
+		_ = c.SetDeadline(time.Unix(1, 0))
+	}
+}
+
 // Close ends the connection, and interrupts Read and Write. The peer can read what was written before.
 func (c *Conn) Close() error {
 	if c.closed.Swap(true) {
@@ -156,6 +169,9 @@ func (c *Conn) Close() error {
 // Discard closes a connection whose peer may still be writing. yamux cannot reset a stream, so without a reader the
 // peer would wait for its write timeout. No Read may be in progress.
 func (c *Conn) Discard() {
+	c.mu.Lock()
+	c.discarded = true
+	c.mu.Unlock()
 	c.release()
 	c.Hangup()
 	go func() {
