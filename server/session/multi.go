@@ -46,7 +46,7 @@ func (s *Session) Exec() error {
 		return resp.ErrExecWithoutMulti
 	}
 	if !s.queueMemory.pin() { // the client was evicted and would never learn the outcome
-		return errNoMemory
+		return route.NoMemory(false)
 	}
 	s.endTransaction()
 	if !t.Dirty {

@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/route"
 )
 
 // largeTransactionBytes is the size above which a transaction counts against largeCommandBudget.
@@ -25,7 +26,7 @@ func (q *queueMemory) reserve(size int64) error {
 		return nil
 	}
 	if !q.reservation.Resize(size) {
-		return memoryRefusal(q.reservation.Oversized())
+		return route.NoMemory(q.reservation.Oversized())
 	}
 	q.reserved = true
 	return nil

@@ -95,7 +95,7 @@ func (s *Session) refuseDiscarded(f *request.Frame) {
 	if s.closing = true; f.TooLarge {
 		s.replyError(route.TooLarge(s.shared.Settings.MaxCommand.Load()))
 	} else {
-		s.replyError(memoryRefusal(f.Oversized))
+		s.replyError(route.NoMemory(f.Oversized))
 	}
 }
 

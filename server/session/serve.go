@@ -19,14 +19,7 @@ const (
 	parkBlockedAfter = 50 * time.Millisecond
 )
 
-const (
-	// errNoMemory refuses a large command while the budget for large commands is exhausted.
-	errNoMemory resp.Error = "TRYAGAIN Too many large commands at once"
-	// errOversized refuses a command or transaction that alone exceeds that budget.
-	errOversized resp.Error = "TRYAGAIN The request takes over a quarter of this node's free memory " +
-		"(lower maxmemory, or raise GOMEMLIMIT or the node's memory)"
-	errPanic resp.Error = "ERR internal error, see the server's log"
-)
+const errPanic resp.Error = "ERR internal error, see the server's log"
 
 // runPipeline dispatches the commands in order. If the last one stays blocked for parkBlockedAfter, runPipeline returns
 // with the batch parked.
@@ -53,7 +46,7 @@ func (s *Session) runPipeline(frames []request.Frame) {
 		case f.NoMemory:
 			s.batch.Refusal = api.ErrOverloaded
 			s.markDirty()
-			s.replyError(memoryRefusal(f.Oversized))
+			s.replyError(route.NoMemory(f.Oversized))
 			continue
 		case s.evictIfTooLarge(len(f.Raw)):
 		case s.routed != nil:
@@ -178,11 +171,4 @@ func (s *Session) end() {
 		g.Set(0)
 	}
 	registry.SocketClosed()
-}
-
-func memoryRefusal(oversized bool) resp.Error {
-	if oversized {
-		return errOversized
-	}
-	return errNoMemory
 }

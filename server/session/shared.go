@@ -192,7 +192,7 @@ func (sh *Shared) Init(rep Replicator) {
 		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
 		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys, KeyCosts: &sh.KeyCosts,
 		Events: sh.Events, AuditLog: sh.AuditLog, Buffers: &sh.buffers, ReadGate: conn.NewReadGate(),
-		Router: sh.Router, Changes: sh.changes,
+		Router: sh.Router, Changes: sh.changes, LargeCommands: sh.LargeCommands(),
 	}
 	sh.Machine.OnSettings(sh.batchConfig.UseSettings)
 	sh.crossProtocolLog = rate.NewLimiter(rate.Every(time.Minute), 1)

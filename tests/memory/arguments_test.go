@@ -3,12 +3,17 @@
 package memory
 
 import (
+	"errors"
 	"io"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
@@ -44,6 +49,45 @@ func TestShortArgumentsOnAFullNode(t *testing.T) {
 	}
 	proc.Eventually(t, proc.Timeout, "a command with fewer arguments is accepted", func() error {
 		_, err := node.Do(append([]any{"DEL"}, slices.Repeat([]any{"a"}, args/4)...)...)
+		return err
+	})
+}
+
+// A split command needs a request for each slot, which takes fifty times the size of a short key.
+func TestSplitCommandsOnASmallNode(t *testing.T) {
+	const limit, clients, keys = 100 * mib, 64, 16_000
+	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit, "--follower-mode", "forward")).Leader()
+	node.MustDo("CONFIG", "SET", "cross-slot", "split")
+	command := []any{"MGET"}
+	for i := range keys {
+		command = append(command, i)
+	}
+	var requests sync.WaitGroup
+	var served atomic.Int64
+	for range clients {
+		requests.Go(func() {
+			client := redis.NewClient(&redis.Options{Addr: node.RESP, MaxRetries: -1, ReadTimeout: proc.Timeout})
+			defer client.Close()
+			for range 3 {
+				values, err := client.Do(t.Context(), command...).Slice()
+				if len(values) == keys {
+					served.Add(1)
+				} else if errors.Is(err, os.ErrDeadlineExceeded) { // TRYAGAIN and a disconnection are expected
+					t.Error(err)
+				}
+			}
+		})
+	}
+	requests.Wait()
+	if served.Load() == 0 {
+		t.Error("no command was served")
+	}
+	r := &commandRun{t: t, node: node, limit: limit}
+	if got := takePeak(t, node) - r.mappedFiles(); got > limit+r.unlimitedBytes() {
+		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
+	}
+	proc.Eventually(t, proc.Timeout, "the memory is released", func() error {
+		_, err := node.Do(command...)
 		return err
 	})
 }

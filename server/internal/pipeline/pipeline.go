@@ -25,6 +25,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/internal/admission"
@@ -117,6 +118,8 @@ type Config struct {
 	Changes    *router.Feeds // the invalidations of other groups
 	Logger     *slog.Logger
 	Now        func() time.Time
+	// LargeCommands is the budget that split commands are charged to.
+	LargeCommands *request.LargeCommandMemory
 	// ScriptReads is a semaphore for reads that run a script. Any script may take seconds and pin
 	// memory meanwhile, so its size should be the number of CPUs.
 	ScriptReads chan struct{}

@@ -32,6 +32,7 @@ type routing struct {
 	client *router.Client // nil until the first call
 	active bool           // the batch in progress has items for the router
 	calls  []*router.Call // those of its items that were sent
+	splits splitMemory
 }
 
 // isRouted reports whether the router runs the item.
@@ -103,6 +104,9 @@ func (b *Batch) newCall(it *item) (*router.Call, error) {
 	if b.Refusal != nil {
 		return nil, b.Refusal
 	}
+	if b.routing.splits.refused {
+		return nil, api.ErrOverloaded
+	}
 	caller := b.Caller()
 	caller.DB, caller.Proto, caller.NoTouch = it.db, it.proto, b.noTouch
 	// A node that lags behind the one that sends the invalidations could return an invalidated value. As in one group,
@@ -116,7 +120,9 @@ func (b *Batch) newCall(it *item) (*router.Call, error) {
 	case it.txn != nil:
 		call, err = b.newTransactionCall(it.txn, caller, scope.Slot)
 	case crossSlot != nil:
-		call, err = router.Split(caller, it.decl, it.args)
+		if err = b.routing.splits.reserve(b.cfg.LargeCommands, router.SplitCharge(it.decl, it.args)); err == nil {
+			call, err = router.Split(caller, it.decl, it.args)
+		}
 	default:
 		call = router.NewCall(caller, scope.Slot, it.args, catalog.Modifies(it.decl))
 	}
@@ -182,8 +188,8 @@ func (b *Batch) AwaitCurrent() error {
 
 // CloseRouter ends the session's routed sessions in other groups.
 func (b *Batch) CloseRouter() {
-	if c := b.routing.client; c != nil {
-		c.Close()
+	if b.routing.splits.release(); b.routing.client != nil {
+		b.routing.client.Close()
 		b.routing = routing{}
 	}
 }
@@ -327,6 +333,10 @@ func (b *Batch) endRouted() {
 	if c := b.routing.client; c != nil {
 		c.End()
 	}
+	if b.routing.splits.refused && b.Refusal == nil { // not earlier, because it would fail the items before the refused one
+		b.Refusal = api.ErrOverloaded
+	}
+	b.routing.splits.release()
 	b.routing.active, b.routing.calls = false, nil
 }
 

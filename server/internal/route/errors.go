@@ -31,6 +31,16 @@ func TooLarge(limit int64) resp.Error {
 	return resp.Error("ERR command exceeds the maximum size of " + strconv.FormatInt(limit, 10) + " bytes")
 }
 
+// NoMemory returns the reply to a command or transaction that does not fit into the budget for large commands.
+// oversized means that it would not fit even if it were the only one.
+func NoMemory(oversized bool) resp.Error {
+	if oversized {
+		return "TRYAGAIN The request takes over a quarter of this node's free memory " +
+			"(lower maxmemory, or raise GOMEMLIMIT or the node's memory)"
+	}
+	return "TRYAGAIN Too many large commands at once"
+}
+
 // WireError converts err to an error reply. key, which may be nil, selects the slot in MOVED.
 //
 // No other function turns Go errors into MOVED, CLUSTERDOWN, TRYAGAIN or UNKNOWN. Clients retry

@@ -19,23 +19,43 @@ func Split(caller Caller, decl *spec.Command, args [][]byte) (*Call, error) {
 		return nil, resp.WrongArity(decl.FullName())
 	}
 	c := &Call{caller: caller, writes: decl.Kind == spec.Write, order: make([]int32, len(keys))}
-	bySlot := make(map[int]int32)
+	bySlot := make(map[int]int32, min(len(keys), resp.Slots))
 	for k, key := range keys {
 		slot := resp.Slot(args[key.Pos])
 		i, seen := bySlot[slot]
 		if !seen {
-			i = int32(len(c.requests))
+			i = int32(len(bySlot))
 			bySlot[slot] = i
-			c.requests = append(c.requests, request{call: c, slot: slot, args: args[:1:1]})
 		}
 		c.order[k] = i
-		c.requests[i].args = append(c.requests[i].args, args[key.Pos:][:step]...)
+	}
+	c.requests = make([]request, len(bySlot))
+	for slot, i := range bySlot {
+		c.requests[i] = request{call: c, slot: slot, args: args[:1:1]}
+	}
+	for k, key := range keys {
+		r := &c.requests[c.order[k]]
+		r.args = append(r.args, args[key.Pos:][:step]...)
 	}
 	rest := args[keys[len(keys)-1].Pos+step:] // such as the path of JSON.MGET
 	for i := range c.requests {
 		c.requests[i].args = append(c.requests[i].args, rest...)
 	}
 	return c, nil
+}
+
+// A split call takes about 400 bytes for each request, and 64 for each argument. The budget for large commands allows
+// for four copies of what it counts.
+const (
+	requestCharge  = 100
+	argumentCharge = 16
+)
+
+// SplitCharge returns what the call that Split would return counts against the budget for large commands. It assumes
+// that the keys are in as many slots as possible.
+func SplitCharge(decl *spec.Command, args [][]byte) int64 {
+	requests := min(len(args)/max(decl.Keys[0].Step, 1), resp.Slots)
+	return int64(requests*requestCharge + len(args)*argumentCharge)
 }
 
 // result returns the outcome of a call whose requests are all done.
