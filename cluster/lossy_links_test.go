@@ -24,7 +24,7 @@ func TestHealedFollowerCatchesUpAtOnce(t *testing.T) {
 			nodes[0].writeNoise(t, 1)
 			time.Sleep(time.Minute) // simulated
 			if snapshot {
-				must(t, nodes[0].Snapshot(background(t)))
+				nodes[0].dropLog(t)
 			}
 			links.limitInto(2, 0)
 			// An attempt that began before the repair fails after 3 s.

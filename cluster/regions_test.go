@@ -58,7 +58,7 @@ func testFarLearnerRecoversFromCompaction(t *testing.T) {
 	stop := startWriters(voters[:1])
 	learner.region.cut.Store(true)
 	time.Sleep(300 * time.Millisecond)
-	must(t, voters[0].Snapshot(background(t))) // drops the entries that the full pipeline has not sent yet
+	voters[0].dropLog(t) // including the entries that the full pipeline has not sent yet
 	learner.region.cut.Store(false)
 	healed := time.Now()
 	eventually(t, "the learner catches up under load", func() bool {

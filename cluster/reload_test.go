@@ -23,6 +23,15 @@ func (tn *testNode) snapshotFiles(t *testing.T) int {
 	return len(files)
 }
 
+// dropLog takes a snapshot and deletes the entries that it covers, even if a member lacks them.
+func (tn *testNode) dropLog(t *testing.T) {
+	t.Helper()
+	must(t, tn.Snapshot(background(t)))
+	r := tn.state.Raft.Load()
+	_, err := r.Compact(r.SnapshotIndex())
+	must(t, err)
+}
+
 // A follower with data validates the leader's snapshot and then reloads, which revokes the snapshots
 // that would keep the old data in memory.
 func TestInstallReloads(t *testing.T) { simulate(t, testInstallReloads) }
@@ -136,6 +145,24 @@ func TestRequestedSnapshotKeepsEntriesForLaggingMember(t *testing.T) {
 			t.Errorf("n3 needed the snapshot at %d", at)
 		}
 	})
+}
+
+func TestRequestedSnapshotAndSilentMember(t *testing.T) {
+	for silence, wantKept := range map[time.Duration]bool{time.Second: true, 7 * time.Second: true, 15 * time.Second: false} {
+		t.Run(silence.String(), simulated(func(t *testing.T) {
+			voters, learner := twoRegions(t)
+			settle(t, voters[0], learner)
+			learner.region.cut.Store(true)
+			for range 5 {
+				voters[0].write(t, "INCR n")
+			}
+			must(t, voters[0].Snapshot(background(t)))
+			time.Sleep(silence)
+			if first := voters[0].Local().FirstIndex; (first <= learner.lastIndex()) != wantKept {
+				t.Errorf("the leader's log starts at %d and the learner's ends at %d; want its entries kept = %v", first, learner.lastIndex(), wantKept)
+			}
+		}))
+	}
 }
 
 func TestRequestedSnapshotKeepsNoEntriesForStoppedMember(t *testing.T) {

@@ -2,7 +2,9 @@ package snapshot
 
 import (
 	"context"
+	"errors"
 	"math"
+	"net"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +13,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/transport"
 )
 
 const (
@@ -21,6 +24,9 @@ const (
 	// maxAbsence is how long a leader keeps entries for a member that does not respond. It covers a
 	// restart.
 	maxAbsence = 2 * time.Minute
+	// maxPause takes the place of maxAbsence after a requested snapshot. For that long, a follower can still learn the
+	// outcomes of the writes that it has forwarded.
+	maxPause = replica.OutcomeTimeout
 )
 
 // compact deletes the log entries that the newest snapshot covers, except those among the newest
@@ -99,13 +105,12 @@ func (s *Snapshotter) slowestRecentMember() uint64 {
 	return lowest
 }
 
-// slowestLiveMember returns the lowest last log index among the other members that are up. It polls
-// them, because their cached indexes would hold back entries even if no member lagged.
+// slowestLiveMember returns the lowest last log index among the other members that are up, or have been silent for less
+// than maxPause. It polls them, because their cached indexes would hold back entries even if no member lagged.
 func (s *Snapshotter) slowestLiveMember() uint64 {
 	var ids []string
 	for _, server := range s.State.Servers() {
-		id := string(server.ID)
-		if member := s.Liveness.Status(id); id != s.State.ID && (member.Alive || !member.Missed) {
+		if id := string(server.ID); id != s.State.ID && s.Liveness.Status(id).Heard.Ago < maxPause {
 			ids = append(ids, id)
 		}
 	}
@@ -116,11 +121,18 @@ func (s *Snapshotter) slowestLiveMember() uint64 {
 	for i, id := range ids {
 		if errs[i] == nil {
 			lowest = min(lowest, progress[i].Last)
-		} else if member := s.Liveness.Status(id); member.Alive && ctx.Err() != nil { // a timeout: it may only be paused
-			lowest = min(lowest, member.Heard.Index)
+		} else if mayBePaused(errs[i]) {
+			lowest = min(lowest, s.Liveness.Status(id).Heard.Index)
 		}
 	}
 	return lowest
+}
+
+// mayBePaused reports whether a member whose poll has failed with err may still be running. The transport closes a
+// connection that hangs, so only the next poll tells that from a crash.
+func mayBePaused(err error) bool {
+	netErr, ok := errors.AsType[net.Error](err)
+	return ok && netErr.Timeout() || errors.Is(err, transport.ErrConnLost)
 }
 
 // markInterval is the resolution of logSizes, in bytes.

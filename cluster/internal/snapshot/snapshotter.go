@@ -194,7 +194,7 @@ func (s *Snapshotter) Order() (ids []string) {
 }
 
 // Write takes a snapshot and compacts the log down to the given number of trailing entries. If
-// trailing is 0, a leader keeps entries only for the lagging members that are up.
+// trailing is 0, a leader keeps entries only for the lagging members that are up or briefly paused.
 func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 	r := s.State.Raft.Load()
 	if r == nil {
