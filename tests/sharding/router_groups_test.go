@@ -214,3 +214,12 @@ func TestRoutedScanDoesNotHoldMoves(t *testing.T) {
 		return errors.Join(err, proc.Balanced(groups))
 	})
 }
+
+// A node that has not bootstrapped yet is at no cluster version, but an upgrade is not what it lacks.
+func TestAddOnAFreshNodeNamesCrossSlot(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "node1", "--follower-mode", "forward").Start()
+	if _, err := n.Do("RAFT.GROUP", "ADD", "g2", n.Raft); err == nil || !strings.Contains(err.Error(), "CONFIG SET cross-slot") {
+		t.Errorf("got %v", err)
+	}
+}

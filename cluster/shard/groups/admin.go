@@ -142,13 +142,13 @@ func (a *admin) cancel(ctx context.Context, s *shard.State, d *shard.Directory) 
 
 // add admits a new group, cancels a removal, or replaces a group.
 func (a *admin) add(ctx context.Context, c api.GroupChange, next *shard.Map) error {
-	if err := cmp.Or(shard.CheckName(c.Name), a.checkForwarding(a.forwardingNode())); err != nil {
+	if err := shard.CheckName(c.Name); err != nil {
 		return err
 	}
 	if !system.ConfinesToSlot(a.Machine.Setting(system.CrossSlot)) {
 		return shard.ErrCrossSlotAllowed
 	}
-	if err := a.checkLinks(); err != nil {
+	if err := cmp.Or(a.checkForwarding(a.forwardingNode()), a.checkLinks()); err != nil {
 		return err
 	}
 	old, exists := next.Group(c.Name)
