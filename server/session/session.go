@@ -101,12 +101,13 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 	s.ctx, s.cancel = context.WithCancel(sh.Aborted)
 	s.out = conn.NewWriter(nc, &sh.pushWriter, sh.Stats, sh.Settings.Output.Load)
 	var id int64
+	var evict func()
 	changed := s.member.Invalidate
 	if nc != nil {
-		id = sh.Clients.NextID()
+		id, evict = sh.Clients.NextID(), s.evict
 		idleExempt := func() bool { return p.Routed || s.awaitsMessages() }
-		s.in = conn.NewReader(s.ctx, nc, sh.readerConfigFor(nc), conn.ReaderHooks{IdleExempt: idleExempt, Evict: s.evict, Resized: changed})
-		s.queueMemory.reservation = sh.readerConfig.LargeCommands.NewReservation(s.evict)
+		s.in = conn.NewReader(s.ctx, nc, sh.readerConfigFor(nc), conn.ReaderHooks{IdleExempt: idleExempt, Evict: evict, Resized: changed})
+		s.queueMemory.reservation = sh.readerConfig.LargeCommands.NewReservation(evict)
 		s.out.OnSlowClient = func(reason string) { sh.Log.Warn(reason, "client", strings.TrimSpace(s.Describe())) }
 		s.out.SetBudget(&sh.buffers)
 		s.out.OnResize(changed)
@@ -125,7 +126,7 @@ func newSession(sh *Shared, p Port, nc net.Conn) *Session {
 	s.waiter.OnChange = changed
 	s.batch.Init(&sh.batchConfig, pipeline.Client{
 		Session: s, Info: &s.Client, Identity: &s.Identity, Route: &s.Route, Tracker: &s.Tracker, Waiter: &s.waiter, In: s.in, Out: s.out,
-		Recorder: &sh.recorder,
+		Recorder: &sh.recorder, Evict: evict,
 	})
 	return s
 }
@@ -214,8 +215,8 @@ func (s *Session) Unlist() {
 	s.member.Leave()
 }
 
-// evict disconnects a client whose large command is arriving slowly while others need the memory.
+// evict disconnects a client that is slow to send a large command or to accept its reply, while others need the memory.
 func (s *Session) evict() {
-	s.shared.Log.Warn("Closing client that is sending a large command too slowly; other clients need the memory", "client", s.Addr())
+	s.shared.Log.Warn("Closing client whose large command is taking too long; other clients need the memory", "client", s.Addr())
 	s.nc.Close()
 }

@@ -4,18 +4,22 @@ package memory
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // An argument takes ten times its size on a connection, and thirty times its size in JSON.
@@ -56,12 +60,8 @@ func TestShortArgumentsOnAFullNode(t *testing.T) {
 // A split command needs a request for each slot, which takes fifty times the size of a short key.
 func TestSplitCommandsOnASmallNode(t *testing.T) {
 	const limit, clients, keys = 100 * mib, 64, 16_000
-	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit, "--follower-mode", "forward")).Leader()
-	node.MustDo("CONFIG", "SET", "cross-slot", "split")
-	command := []any{"MGET"}
-	for i := range keys {
-		command = append(command, i)
-	}
+	node := splittingNode(t, limit)
+	command := mget(keys)
 	var requests sync.WaitGroup
 	var served atomic.Int64
 	for range clients {
@@ -90,4 +90,56 @@ func TestSplitCommandsOnASmallNode(t *testing.T) {
 		_, err := node.Do(command...)
 		return err
 	})
+}
+
+func TestPipelineOfSplitCommandsDoesNotExhaustTheBudget(t *testing.T) {
+	node := splittingNode(t, 100*mib)
+	for range 3 {
+		pipe := node.Client().Pipeline()
+		for range 2000 {
+			pipe.Do(t.Context(), mget(100)...)
+		}
+		_, err := pipe.Exec(t.Context())
+		proc.Must(t, err)
+	}
+}
+
+func TestStalledSplitCommandsGiveWay(t *testing.T) {
+	node := splittingNode(t, 100*mib)
+	node.MustDo("SET", "m", strings.Repeat("v", 20<<10))
+	args := slices.Repeat([]string{"m"}, 400)
+	for i := range 16_000 {
+		args = append(args, strconv.Itoa(i))
+	}
+	set := func() error {
+		_, err := node.Do("SET", "large", strings.Repeat("v", 3*mib))
+		return err
+	}
+	proc.Eventually(t, proc.Timeout, "clients that do not read have used up the budget", func() error {
+		proc.Must(t, respclient.Open(t, node.RESP, proc.Timeout).Send(respclient.Encode(append([]string{"MGET"}, args...)...)))
+		for range 10 { // garbage lowers the budget only briefly
+			if err := set(); !redis.HasErrorPrefix(err, "TRYAGAIN") {
+				return fmt.Errorf("got %v", err)
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+		return nil
+	})
+	const beforeWriteTimeout = 40 * time.Second // which would disconnect them anyway
+	proc.Eventually(t, beforeWriteTimeout, "a large command is accepted", set)
+}
+
+func splittingNode(t *testing.T, limit int64) *proc.Node {
+	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit, "--follower-mode", "forward")).Leader()
+	node.MustDo("CONFIG", "SET", "cross-slot", "split")
+	return node
+}
+
+// mget returns an MGET of short keys in many slots.
+func mget(keys int) []any {
+	command := []any{"MGET"}
+	for i := range keys {
+		command = append(command, i)
+	}
+	return command
 }

@@ -3,12 +3,15 @@
 package sharding
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
@@ -260,6 +263,20 @@ func TestRouter(t *testing.T) {
 			t.Fatalf("PUT: got %s: %s", response.Status, body)
 		}
 		c.do("GET {g3}k", "v")
+	})
+	run("an HTTP write outlasts its request", func(t *testing.T, _ plain) {
+		body := `[["SET", "{g3}k", "` + strings.Repeat("v", 512<<10) + `"]]`
+		for range 5 {
+			nc, err := net.Dial("tcp", home.HTTP)
+			proc.Must(t, err)
+			defer nc.Close()
+			proc.Must(t, nc.SetDeadline(time.Now().Add(proc.Timeout)))
+			_, err = fmt.Fprintf(nc, "POST /multi-exec HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+			proc.Must(t, errors.Join(err, nc.(*net.TCPConn).CloseWrite())) // cancels the request's context
+			if reply, err := io.ReadAll(nc); err != nil || strings.Contains(string(reply), "UNKNOWN") {
+				t.Fatalf("got %s, %v", reply, err)
+			}
+		}
 	})
 	run("a client that does not read stalls no other", func(t *testing.T, c plain) {
 		c.do("SET {g2}big "+strings.Repeat("v", 1<<20), "OK")

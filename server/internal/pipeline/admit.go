@@ -14,6 +14,9 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	}
 	b.orderUsage(decl, args)
 	b.separateLargeReplies(db, decl, args)
+	if decl.SplitsBySlot && b.Route.SplitsCrossSlot() {
+		b.separateSplits(decl, args)
+	}
 	reserved, err := b.memory.Admit(db, decl, args)
 	if err != nil && !b.isDuplicate(db, args, b.Credentials) && b.CheckQueued(decl, args) == nil { // a redirect needs no memory
 		return err

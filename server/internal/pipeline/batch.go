@@ -62,6 +62,7 @@ type Batch struct {
 	dataCount    int          // data commands, including those in transactions
 	reads        int          // read commands outside transactions
 	replyBytes   int64        // see separateLargeReplies
+	splittable   int64        // see separateSplits
 	writes       bool
 	scriptReads  bool         // some item runs a read-only script
 	spansGroup   bool         // see separateGroupWide
@@ -307,7 +308,7 @@ func (b *Batch) finish() {
 		b.endRouted()
 	}
 	b.release()
-	b.dataCount, b.reads, b.writes, b.scriptReads = 0, 0, false, false
+	b.dataCount, b.reads, b.splittable, b.writes, b.scriptReads = 0, 0, 0, false, false
 	b.Tracker.endReads()
 }
 

@@ -151,4 +151,6 @@ type Client struct {
 	Out      *conn.Writer
 	// Recorder records the client's commands. Config.Recorder records those that its scripts run.
 	Recorder *cmdstats.Recorder
+	// Evict disconnects the client because others need its memory. It is nil without a connection.
+	Evict func()
 }

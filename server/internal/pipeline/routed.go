@@ -120,7 +120,7 @@ func (b *Batch) newCall(it *item) (*router.Call, error) {
 	case it.txn != nil:
 		call, err = b.newTransactionCall(it.txn, caller, scope.Slot)
 	case crossSlot != nil:
-		if err = b.routing.splits.reserve(b.cfg.LargeCommands, router.SplitCharge(it.decl, it.args)); err == nil {
+		if err = b.reserveSplit(it); err == nil {
 			call, err = router.Split(caller, it.decl, it.args)
 		}
 	default:
@@ -161,8 +161,11 @@ func (b *Batch) Caller() router.Caller {
 // Router returns the session's client of the router.
 func (b *Batch) Router() *router.Client {
 	if b.routing.client == nil {
-		origin := tunnel.Origin{ID: b.Info.ID(), Addr: b.Identity.Address()}
-		b.routing.client = b.cfg.Router.NewClient(b.Session.Context(), origin, b.Relayed.Set)
+		killed := b.Session.Context()
+		if b.In == nil { // an HTTP request's context may end while its caller still awaits the outcome of a write
+			killed = context.Background()
+		}
+		b.routing.client = b.cfg.Router.NewClient(killed, tunnel.Origin{ID: b.Info.ID(), Addr: b.Identity.Address()}, b.Relayed.Set)
 	}
 	return b.routing.client
 }

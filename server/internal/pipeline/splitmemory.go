@@ -2,11 +2,18 @@ package pipeline
 
 import (
 	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/internal/router"
 )
 
-// unchargedSplits is the charge up to which a batch's split commands are not large. It covers about 300 keys.
-const unchargedSplits = 32 << 10
+const (
+	// unchargedSplits is the charge up to which a batch's split commands are not large. It covers about 300 keys.
+	unchargedSplits = 32 << 10
+	// maxBatchSplits is the charge above which the next command that may be split starts a new batch, so that a long
+	// pipeline does not use up the budget.
+	maxBatchSplits = 256 << 10
+)
 
 // splitMemory charges the split commands of a batch to the budget for large commands. A short command becomes large
 // when it is split, because each slot needs a request of its own.
@@ -16,21 +23,32 @@ type splitMemory struct {
 	refused     bool                 // a command did not fit, so no later one may run
 }
 
-// reserve adds the charge of a command, or returns the error that refuses the command.
-func (m *splitMemory) reserve(budget *request.LargeCommandMemory, charge int64) error {
-	if m.bytes += charge; m.bytes <= unchargedSplits {
+func (m *splitMemory) release() {
+	m.reservation.Resize(0)
+	*m = splitMemory{}
+}
+
+// separateSplits runs the batch before a command that may be split, if together they would exceed maxBatchSplits.
+func (b *Batch) separateSplits(decl *spec.Command, args [][]byte) {
+	charge := router.SplitCharge(decl, args)
+	if b.splittable+charge > maxBatchSplits {
+		b.Flush()
+	}
+	b.splittable += charge
+}
+
+// reserveSplit charges an item that is about to be split, or returns the error that refuses it. The reservation lasts
+// until the client has accepted the replies, so it is never pinned: a client that stalls can be evicted.
+func (b *Batch) reserveSplit(it *item) error {
+	m := &b.routing.splits
+	if m.bytes += router.SplitCharge(it.decl, it.args); m.bytes <= unchargedSplits {
 		return nil
 	}
 	if m.reservation == nil {
-		m.reservation = budget.NewReservation(nil)
+		m.reservation = b.cfg.LargeCommands.NewReservation(b.Evict)
 	}
 	if m.refused = !m.reservation.Resize(m.bytes); m.refused {
 		return route.NoMemory(m.reservation.Oversized())
 	}
 	return nil
-}
-
-func (m *splitMemory) release() {
-	m.reservation.Resize(0)
-	*m = splitMemory{}
 }
