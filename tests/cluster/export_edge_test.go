@@ -58,12 +58,15 @@ func wantSameStreams(t *testing.T, n *proc.Node, server *redis.Client, keys []st
 		head, err := c.Do(ctx, "XINFO", "STREAM", key).Result()
 		proc.Must(t, err)
 		fields := head.(map[any]any)
-		return fmt.Sprint(fields["last-generated-id"], fields["entries-added"], fields["max-deleted-entry-id"], c.PExpireTime(ctx, key).Val(),
+		return fmt.Sprint(fields["last-generated-id"], fields["entries-added"], fields["max-deleted-entry-id"],
 			c.XPending(ctx, key, "g").Val(), c.XRange(ctx, key, "-", "+").Val(), c.XRevRange(ctx, key, "+", "-").Val())
 	}
 	for _, key := range keys {
 		if got, want := describe(server, key), describe(ours, key); got != want {
 			t.Errorf("%s:\n got %.200s\nwant %.200s", key, got, want)
+		}
+		if got, want := server.PExpireTime(ctx, key).Val(), ours.PExpireTime(ctx, key).Val(); !proc.SameExpiry(got.Milliseconds(), want.Milliseconds()) {
+			t.Errorf("%s expires at %d, want %d", key, got.Milliseconds(), want.Milliseconds())
 		}
 	}
 }

@@ -237,8 +237,7 @@ func TestModuleTypesAreCopiedAndRecovered(t *testing.T) {
 	_ = live.Wait() // reports the kill
 
 	awaitArchived(t, n)
-	moment := time.Now().Format(time.RFC3339Nano)
-	time.Sleep(2 * time.Millisecond) // entries are stamped in milliseconds
+	moment := proc.Moment()
 	n.MustDo("FLUSHALL")
 	awaitArchived(t, n)
 	wantOutput(t, 0, "Loaded 14 keys", "restore", archive, "--until", moment, "--node", n.RESP)

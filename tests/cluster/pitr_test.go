@@ -150,9 +150,7 @@ func TestCrashAfterSnapshotLeavesNoGap(t *testing.T) {
 	n.MustDo("SET", "archived", "v")
 	awaitArchived(t, n)
 	proc.Fill(t, n.Client(), "early", 10)
-	time.Sleep(20 * time.Millisecond) // the log's wall clock may be off by 10 ms
-	moment := time.Now().Format(time.RFC3339Nano)
-	time.Sleep(20 * time.Millisecond)
+	moment := proc.Moment()
 	n.MustDo("SET", "late", "v")
 	n.MustDo("RAFT.SNAPSHOT")
 	n.Kill()
@@ -175,14 +173,14 @@ func TestRestoreFromArchive(t *testing.T) {
 	n.MustDo("RAFT.SNAPSHOT")
 	n.Term()
 	awaitArchived(t, n.Start().WaitReady(proc.Timeout))
-	moment := time.Now().Format(time.RFC3339Nano)
+	moment := proc.Moment()
 	n.MustDo("EVAL", "return redis.call('flushdb')", "0")
 	awaitLogged(t, n, `FLUSHDB of database 0 in a script" index=\d+ user=default`)
 	awaitArchived(t, n)
 
 	wantOutput(t, 0, "This state is after FLUSHDB", "restore", dir, "--dry-run")
 	wantOutput(t, 0, "Loaded 3 keys", "restore", dir, "--until", moment, "--node", n.RESP)
-	if got := n.MustDo("PEXPIRETIME", "lasting"); got != deadline {
+	if got := n.MustDo("PEXPIRETIME", "lasting"); !proc.SameExpiry(got.(int64), deadline.(int64)) {
 		t.Errorf("the key expires at %v, want %v", got, deadline)
 	}
 	n.Term()

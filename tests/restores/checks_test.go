@@ -21,7 +21,7 @@ func TestRestoreThatDoesNotFitChangesNothing(t *testing.T) {
 	n := start(t, "--backup-to", dir)
 	wantReply(t, n, "OK", "DEBUG POPULATE 5000 key 1000")
 	awaitArchived(t, n)
-	file, until, aof := backUp(t, n), moment(), filepath.Join(t.TempDir(), "big.aof")
+	file, until, aof := backUp(t, n), proc.Moment(), filepath.Join(t.TempDir(), "big.aof")
 	content, err := os.ReadFile(file)
 	proc.Must(t, err)
 	proc.Must(t, os.WriteFile(aof, []byte("*4\r\n$8\r\nSETRANGE\r\n$1\r\nk\r\n$7\r\n5000000\r\n$1\r\nx\r\n"), 0o600))
@@ -127,10 +127,10 @@ func TestMoreOpenRestoreNeedsConfirmation(t *testing.T) {
 			wantTool(t, "0:.*Verified", "verify", source)
 		}
 		wantReply(t, n, "OK", "ACL SETUSER default >second", "ACL SETUSER former on >pw")
-		before := moment()
+		before := proc.Moment()
 		wantReply(t, n, "^1$", "ACL DELUSER former")
 		restore("1:.*old passwords", dir, "--until", before)
-		restore("0:", dir, "--until", moment())
+		restore("0:", dir, "--until", proc.Moment())
 	}
 }
 

@@ -147,7 +147,7 @@ func TestKeysOfAllGroups(t *testing.T) {
 	home := s.Home.Leader()
 	proc.Fill(t, s.Client(), marker, 20)
 	await(t, "^0:Key "+id+": in use\n  new files on home/[^,]*, g2/.*Plaintext: none", func() string { return tool(t, nil, "keys", "--node", home.RESP) })
-	until := moment()
+	until := proc.Moment()
 	await(t, "^0:.*has 20 keys", func() string { return tool(t, nil, "restore", dir, "--dry-run", "--until", until, keyFlag, key) })
 	wantTool(t, "1:.*encrypted with key "+id, "restore", dir, "--dry-run")
 	wantTool(t, "1:.*encrypts its files", "backup", filepath.Join(dir, "b.rdb"), "--node", home.RESP)

@@ -38,7 +38,7 @@ func clusterID(t *testing.T, n *proc.Node) (id string) {
 // coveredMoment is like moment, and waits until the archives of the nodes reach past it.
 func coveredMoment(t *testing.T, nodes ...*proc.Node) string {
 	t.Helper()
-	at := moment()
+	at := proc.Moment()
 	for _, n := range nodes {
 		await(t, "(?m)^0$", func() string { return do(n, "DEL {a}unused") + "\n" + do(n, "DEL {b}unused") }) // one for each group
 		awaitArchived(t, n)

@@ -94,10 +94,3 @@ func backUp(t *testing.T, n *proc.Node) string {
 	wantTool(t, "0:", "backup", file, "--node", n.RESP)
 	return file
 }
-
-// moment returns a value for --until that separates the earlier writes from the later ones.
-func moment() string {
-	time.Sleep(20 * time.Millisecond)
-	defer time.Sleep(20 * time.Millisecond)
-	return time.Now().Format(time.RFC3339Nano)
-}

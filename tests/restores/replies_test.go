@@ -53,7 +53,7 @@ func TestRetriesAfterRestores(t *testing.T) {
 	deleteAsAnn(t, old)
 	old.MustDo("SET", "doomed", "again")
 	wantTool(t, "0:", "backup", file, "--node", old.RESP, keyFlag, key)
-	until := moment()
+	until := proc.Moment()
 	doAsAnn(t, old, "RAFT.ONCE", session, 2, "INCR", "n")
 	awaitArchived(t, old)
 

@@ -19,7 +19,7 @@ func TestArchiveOfStoppedNodes(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.Term()
 	}
-	until := moment()
+	until := proc.Moment()
 	wantTool(t, "0:.*has 1 key", "restore", dir, "--dry-run", "--until", until)
 
 	// A node's own directory would not show that the others have stopped.

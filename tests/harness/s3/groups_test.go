@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/raftkv/raftkv/server/backup/store"
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -38,7 +37,7 @@ func TestSeveralGroups(t *testing.T) {
 	prints(t, "has 200 keys", "restore", place+"/"+slices.Max(names), "--dry-run")
 
 	// The keys are restored from their former owners into their current owners.
-	until := time.Now().Format(time.RFC3339Nano)
+	until := proc.Moment()
 	s.Move(0, 2000, "g2")
 	for _, n := range []*proc.Node{home, g2} {
 		n.MustDo("FLUSHALL")

@@ -138,7 +138,7 @@ func (s *seaweed) testNewGroup(t *testing.T) {
 	})
 	g2 := c.Add("g2", 1).Leader()
 	time.Sleep(time.Second) // time for moves that must not happen
-	moment := time.Now().Format(time.RFC3339Nano)
+	moment := proc.Moment()
 	proc.Fill(t, c.Client(), "key", 100)
 	close(release)
 	c.WaitBalanced()
