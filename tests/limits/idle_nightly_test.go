@@ -12,7 +12,7 @@ import (
 
 // Clients that have read a large value and stay connected must not keep the memory that writes need.
 func TestIdleClientsLeaveMemoryForWrites(t *testing.T) {
-	const clients, maxGrowth = 1200, 100 << 20 // which includes garbage
+	const clients, maxGrowth = 1200, 100 << 20 // their replies take 229 MiB
 	var nodes []*proc.Node
 	for i := range 2 {
 		nodes = append(nodes, proc.NewNode(t, fmt.Sprint("node", i+1), "--network=wan", "--follower-mode=forward"))
@@ -27,13 +27,17 @@ func TestIdleClientsLeaveMemoryForWrites(t *testing.T) {
 		node          *proc.Node
 	}{{"leader", "GET k\r\n", c.Leader()}, {"forwarding follower", "GETEX k PERSIST\r\n", c.Follower()}} {
 		t.Run(tt.name, func(t *testing.T) {
-			before := resident(tt.node)
+			withoutGarbage := func() int { // how much there is depends on the machine's load
+				tt.node.MustDo("MEMORY", "PURGE")
+				return resident(tt.node)
+			}
+			before := withoutGarbage()
 			var all []*client
 			for i := range clients {
 				all = append(all, dial(t, tt.node.RESP))
 				all[i].roundTrip(tt.request, reply)
 			}
-			grown := resident(tt.node) - before
+			grown := withoutGarbage() - before
 			if t.Logf("the process grew by %d MiB", grown>>20); grown > maxGrowth {
 				t.Errorf("want at most %d MiB", maxGrowth>>20)
 			}
