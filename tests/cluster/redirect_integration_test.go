@@ -19,10 +19,11 @@ func TestMinorityAnswersNothing(t *testing.T) {
 	leader, follower := c.Leader(), c.Follower()
 	retry(t, leader, "SET", "k", "v")
 	for _, n := range c.Nodes {
-		if n != follower {
+		if n != follower && n != leader {
 			n.Kill()
 		}
 	}
+	leader.Kill() // last, or the follower could be elected and accept a write
 	for _, client := range []*redis.Client{follower.Client(), follower.ReadOnly()} {
 		for _, args := range [][]any{{"GET", "k"}, {"SET", "k", "w"}} {
 			err := client.Do(ctx, args...).Err()
