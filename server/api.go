@@ -44,20 +44,23 @@ func (s *Server) WatchSubscriptions(w api.SubscriptionWatcher) { s.shared.PubSub
 // There can be several logins because an HTTP token may be either "user:password" or a bare
 // password. If all fail, ACL LOG records the first login's user name if that user exists. Otherwise
 // it records the last login's, because the first name may really be part of a password.
-func (s *Server) Authenticate(client string, logins ...system.Login) (user string, ok bool) {
+//
+// The error is resp.ErrWrongPass, or one that clients retry if the node does not know its cluster's users.
+func (s *Server) Authenticate(client string, logins ...system.Login) (string, error) {
 	s.shared.AwaitUsers()
-	if user, ok = s.login(logins); !ok && s.shared.Auth.SyncUsers(s.shared.Stopping) {
+	user, ok := s.login(logins)
+	if !ok && s.shared.Auth.SyncUsers(s.shared.Stopping) {
 		user, ok = s.login(logins)
 	}
 	if ok {
-		return user, true
+		return user, nil
 	}
 	name := logins[0].User
 	if s.shared.Users.Table().Get(name) == nil {
 		name = logins[len(logins)-1].User
 	}
 	s.shared.Auth.LogDenial(acl.Entry{Reason: acl.DeniedAuth, Object: "HTTP", User: name, Client: "addr=" + client + " http"})
-	return "", false
+	return "", auth.LoginError(s.shared.Users.Table())
 }
 
 func (s *Server) login(logins []system.Login) (user string, ok bool) {

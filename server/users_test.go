@@ -31,8 +31,8 @@ const (
 
 // accepts reports whether HTTP authentication succeeds.
 func (s *Server) accepts(user, password string) bool {
-	_, ok := s.Authenticate("192.0.2.1:1", system.Login{User: user, Password: password})
-	return ok
+	_, err := s.Authenticate("192.0.2.1:1", system.Login{User: user, Password: password})
+	return err == nil
 }
 
 func noCommand(user, name string) string {

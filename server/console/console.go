@@ -21,8 +21,9 @@ import (
 type Users interface {
 	// Open reports whether the default user needs no password.
 	Open() bool
-	// Authenticate returns the user of the first valid login. client is the remote address.
-	Authenticate(client string, logins ...system.Login) (user string, ok bool)
+	// Authenticate returns the user of the first valid login. client is the remote address. The
+	// error is resp.ErrWrongPass, unless the node cannot check passwords yet.
+	Authenticate(client string, logins ...system.Login) (user string, err error)
 	// Fingerprint returns a value that changes with the user's passwords and rules, and is empty if
 	// there is no such user. passwordless reports whether the user accepts any password.
 	Fingerprint(user string) (fingerprint string, passwordless bool)

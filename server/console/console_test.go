@@ -24,9 +24,11 @@ type passwords map[string]string
 
 func (p passwords) Open() bool { return p[defaultUser] == "" }
 
-func (p passwords) Authenticate(_ string, logins ...system.Login) (string, bool) {
-	want, ok := p[logins[0].User]
-	return logins[0].User, ok && (want == "" || want == logins[0].Password)
+func (p passwords) Authenticate(_ string, logins ...system.Login) (string, error) {
+	if want, ok := p[logins[0].User]; !ok || want != "" && want != logins[0].Password {
+		return "", resp.ErrWrongPass
+	}
+	return logins[0].User, nil
 }
 
 func (p passwords) Fingerprint(user string) (string, bool) { return "#" + p[user], p[user] == "" }

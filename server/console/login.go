@@ -2,9 +2,11 @@ package console
 
 import (
 	"cmp"
+	"errors"
 	"net/http"
 
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
 )
 
 const (
@@ -72,12 +74,14 @@ func (c *Console) login(r *http.Request) (_ identity, err error) {
 	if c.AuditLogin != nil {
 		defer func() { c.AuditLogin("console", login.User, r.RemoteAddr, err == nil) }()
 	}
-	if _, ok := c.Users.Authenticate(r.RemoteAddr, login); !ok {
+	if _, err := c.Users.Authenticate(r.RemoteAddr, login); errors.Is(err, resp.ErrWrongPass) {
 		return identity{}, errWrongPassword
+	} else if err != nil {
+		return identity{}, &apiError{http.StatusServiceUnavailable, err.Error()}
 	}
 	fingerprint, passwordless := c.Users.Fingerprint(login.User)
 	// Check again, so that an old password cannot obtain a session with the new fingerprint.
-	if _, ok := c.Users.Authenticate(r.RemoteAddr, login); !ok || fingerprint == "" {
+	if _, err := c.Users.Authenticate(r.RemoteAddr, login); err != nil || fingerprint == "" {
 		return identity{}, errWrongPassword
 	}
 	if passwordless && c.mayBeRebound(r) {

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"strings"
@@ -19,8 +20,9 @@ type Users interface {
 	Open() bool
 	// Authenticate tries each login in turn and returns the user of the first that is valid.
 	// Callers pass several logins when the credentials can be parsed in more than one way. client
-	// is the remote address, for ACL LOG. All failures take the same time.
-	Authenticate(client string, logins ...system.Login) (user string, ok bool)
+	// is the remote address, for ACL LOG. All failures take the same time. The error is
+	// resp.ErrWrongPass, unless the node cannot check passwords yet.
+	Authenticate(client string, logins ...system.Login) (user string, err error)
 	// Permits returns nil if user may run the command, or else the Redis error.
 	Permits(user string, words ...string) error
 	// Author waits until the node has the latest users, and returns a context for a request of user that affects
@@ -57,8 +59,12 @@ func (s *Server) authenticate(r *http.Request) (credentials, error) {
 	if logins == nil {
 		return s.authenticateWithoutPassword(r)
 	}
-	user, ok := s.Users.Authenticate(r.RemoteAddr, logins...)
-	return credentials{"http", cmp.Or(user, logins[0].User), ok}, nil
+	user, err := s.Users.Authenticate(r.RemoteAddr, logins...)
+	c := credentials{"http", cmp.Or(user, logins[0].User), err == nil}
+	if errors.Is(err, resp.ErrWrongPass) {
+		return c, nil
+	}
+	return c, err
 }
 
 // loginsOf returns the possible meanings of the Authorization header.

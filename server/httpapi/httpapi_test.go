@@ -54,17 +54,17 @@ type user struct {
 
 func (n *node) Open() bool { return n.password == "" }
 
-func (n *node) Authenticate(_ string, logins ...system.Login) (string, bool) {
+func (n *node) Authenticate(_ string, logins ...system.Login) (string, error) {
 	for _, l := range logins {
 		want, ok := n.password, l.User == "default"
 		if u, known := n.users[l.User]; known {
 			want, ok = u.password, true
 		}
 		if ok && (want == l.Password || l.User == "default" && want == "") {
-			return l.User, true
+			return l.User, nil
 		}
 	}
-	return "", false
+	return "", resp.ErrWrongPass
 }
 
 func (n *node) Author(ctx context.Context, _ string) (_ context.Context, err error) {

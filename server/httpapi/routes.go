@@ -49,12 +49,12 @@ func (s *Server) dispatch(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	c, err := s.authenticate(r)
+	if s.AuditLog != nil && (err == nil || c.method != "") { // a password that was tried is always recorded
+		s.auditLogin(r, c)
+	}
 	if err != nil {
 		s.fail(w, err)
 		return
-	}
-	if s.AuditLog != nil {
-		s.auditLogin(r, c)
 	}
 	if !c.ok {
 		w.Header().Set("WWW-Authenticate", `Basic realm="raftkv"`)

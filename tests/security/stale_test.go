@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -165,6 +166,26 @@ func TestAuthOnAJoiningNode(t *testing.T) {
 		if got := dialAs(t, n, "", "").last(login)(); !strings.HasPrefix(got, "-CLUSTERDOWN This node lacks its cluster's users") {
 			t.Errorf("%s: got %q, want CLUSTERDOWN", login, got)
 		}
+	}
+	for _, path := range []string{"/key/k", "/get/k", "/status"} {
+		if status, text := httpDo(t, n, "GET", path, "", "app", "pw"); status != http.StatusServiceUnavailable || !strings.Contains(text, "lacks its cluster's users") {
+			t.Errorf("GET %s: got %d %s, want 503", path, status, text)
+		}
+	}
+	r, err := http.NewRequestWithContext(ctx, "POST", n.URL("/console/api/login"), strings.NewReader(`{"user":"app","password":"pw"}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Console-Session", "none")
+	r.Header.Set("Content-Type", "application/json")
+	r.Close = true
+	res, err := new(http.Client).Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if res.StatusCode != http.StatusServiceUnavailable {
+		t.Errorf("console login: got %s, want 503", res.Status)
 	}
 }
 

@@ -240,10 +240,7 @@ func (id *Identity) AuthorizeQueued(a *users.Account, decl *spec.Command, args [
 func (id *Identity) WrongPassword(user, command []byte) error {
 	id.LogDenial(acl.Entry{Reason: acl.DeniedAuth, User: string(user), Object: string(command)})
 	id.authority.AuditLogin(strings.ToLower(string(command)), string(user), id.Address(), false)
-	if t := id.authority.Users.Table(); t.Standing() == users.Unknown { // the password may be right, so let the client retry
-		return StandingError(t)
-	}
-	return resp.ErrWrongPass
+	return LoginError(id.authority.Users.Table())
 }
 
 // LogDenial adds e to ACL LOG on behalf of the session, and to the audit log unless it is a failed login.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/users"
 )
@@ -66,6 +67,14 @@ func CheckStanding(t *users.Table, decl *spec.Command, args [][]byte) error {
 		return nil
 	}
 	return StandingError(t)
+}
+
+// LoginError returns the error for a password that t does not accept.
+func LoginError(t *users.Table) error {
+	if t.Standing() == users.Unknown { // the password may be right, so let the client retry
+		return StandingError(t)
+	}
+	return resp.ErrWrongPass
 }
 
 // StandingError returns the reason why the node serves no data, or nil if it does.
