@@ -16,6 +16,9 @@ func TestAuditLogOfCopiesAndAdministration(t *testing.T) {
 	t.Parallel()
 	n := withAuditLog(proc.NewNode(t, "node1")).Start().WaitReady(proc.Timeout)
 	awaitReply(t, n, "OK", "SET", "k", "v")
+	// The backup comes first, because a node refuses it during two other transfers.
+	httpDo(t, n, "GET", "/backup", "", "", "")
+	httpDo(t, n, "GET", "/backup?for=nothing", "", "", "")
 	for _, command := range []string{"SYNC", "PSYNC ? -1", "MONITOR"} { // the connections stay open
 		proc.Must(t, dialAs(t, n, "", "").Send(command+"\r\n"))
 	}
@@ -23,8 +26,6 @@ func TestAuditLogOfCopiesAndAdministration(t *testing.T) {
 	proc.Must(t, err)
 	defer feed.Body.Close()
 	awaitRecords(t, n, "command=sync outcome=started user=default", "command=psync outcome=started", "command=monitor outcome=ok")
-	httpDo(t, n, "GET", "/backup", "", "", "")
-	httpDo(t, n, "GET", "/backup?for=nothing", "", "", "")
 	dialAs(t, n, "", "").run("ACL LOG", "CONFIG GET port", "CLIENT LIST", "ACL LOG RESET", "CLIENT KILL ID 123456", "CLIENT PAUSE 1", "SAVE", "SLOWLOG RESET",
 		"FT.CREATE idx SCHEMA a TAG", "FT.ALTER idx SCHEMA ADD b TAG", "MULTI", "FT.ALIASADD other idx", "EXEC", "FT.DROPINDEX idx", "CONFIG RESETSTAT")
 	awaitRecords(t, n, "command=config|resetstat", "command=client|kill", "command=client|pause", "command=save", "command=slowlog|reset",

@@ -74,11 +74,11 @@ type matrix struct {
 // newMatrix starts a cluster in which the callers' users may still do everything.
 func newMatrix(t *testing.T, size int) *matrix {
 	m := &matrix{Cluster: proc.StartCluster(t, size, matrixFlags...), t: t}
+	m.admin("SET", "1", canary) // first, because it retries: a single node's first write bootstraps it, which may outlast leader-wait
 	setPassword(t, m.Cluster, password)
 	for _, user := range callers[1:] {
 		m.admin("ACL", "SETUSER", user, "on", ">pw", "~*", "&*", "+@all")
 	}
-	m.admin("SET", "1", canary)
 	for i, d := range commands(t, m.Leader()) {
 		r := row{name: strings.Join(d.words, " "), words: d.anyLine("1"), usesData: d.keyed || strings.Contains(d.flags, "write")}
 		if r.name == "clusterscan" { // it parses its cursor before it redirects
