@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 )
@@ -36,6 +37,40 @@ func TestPermissionsAreCheckedAfterTheBarrier(t *testing.T) {
 			admin.roundTrip("ACL SETUSER app -@all\r\n", "+OK\r\n")
 			<-barrier.step
 			app.expect("-NOPERM")
+		})
+	}
+}
+
+// heldReadBarrier is like heldBarrier, for the leader's barrier.
+type heldReadBarrier heldBarrier
+
+func (b *heldReadBarrier) ReadBarrier(ctx context.Context) (int64, error) {
+	if !b.used.Swap(true) {
+		b.step <- struct{}{}
+		b.step <- struct{}{}
+	}
+	return b.fake.ReadBarrier(ctx)
+}
+
+// A command may be authorized, and then wait for the barrier of the commands before it.
+func TestPermissionsAreCheckedAfterAnEarlierBatch(t *testing.T) {
+	for name, tt := range map[string]struct{ read, write string }{
+		"many reads":       {strings.Repeat("EXISTS k\r\n", 256), "LPOP l\r\n"},
+		"blocking command": {"EXISTS k\r\n", "BLPOP l 0\r\n"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newTestServer(t)
+			admin, app := s.dial(), s.dial()
+			admin.roundTrip(inline("RPUSH l a", "ACL SETUSER app on nopass +@all ~*"), ":1\r\n+OK\r\n")
+			app.roundTrip("AUTH app x\r\n", "+OK\r\n")
+			barrier := &heldReadBarrier{fake: s.fake, step: make(chan struct{})}
+			s.setReplicator(barrier)
+			app.send(tt.read + tt.write)
+			<-barrier.step
+			admin.roundTrip("ACL SETUSER app -@write\r\n", "+OK\r\n")
+			<-barrier.step
+			app.expect(strings.Repeat(":0\r\n", strings.Count(tt.read, "\n")) + "-NOPERM")
+			admin.roundTrip("LLEN l\r\n", ":1\r\n")
 		})
 	}
 }

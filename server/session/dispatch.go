@@ -83,6 +83,7 @@ func (s *Session) lookUp(c *call) outcome {
 		s.closing = true // without a reply, as in Redis
 		return done
 	}
+	s.batch.AuthorizedBy = s.UserTable()
 	cmd, isSession, err := s.shared.commands.find(c.args)
 	if cmd != nil {
 		c.decl, c.cmd = &cmd.Command, cmd

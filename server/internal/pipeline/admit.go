@@ -74,7 +74,7 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 // push appends an item that holds the given number of data commands.
 func (b *Batch) push(it item, commands int, reserved int64) {
 	if b.dataCount == 0 {
-		b.userTable = b.Identity.UserTable()
+		b.userTable = b.AuthorizedBy
 	}
 	b.dataCount += commands
 	it.proto, it.tracked, it.proposal = b.Out.Replies.Proto(), b.Tracker.tracksNext(), -1

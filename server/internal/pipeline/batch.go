@@ -35,6 +35,9 @@ type Batch struct {
 	Refusal error
 	// Failure is the most recent refusal, for sessions without a connection.
 	Failure error
+	// AuthorizedBy is the user table as of the start of the current command. Identity may have a newer one by the
+	// time the command is added, because the commands before it may run first.
+	AuthorizedBy *users.Table
 	// Credentials describes the caller of a forwarded command; see DecodeCommand.
 	Credentials []byte
 	// ForwardedUsers names the user of each forwarded data command; see DecodeUsers.
