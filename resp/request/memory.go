@@ -130,6 +130,20 @@ func (p *Reservation) Pin() bool {
 	return !p.evicted
 }
 
+// Unpin undoes Pin, and restarts the time that the connection has before it can be evicted.
+func (p *Reservation) Unpin() {
+	if p == nil {
+		return
+	}
+	r := p.budget
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if u, ok := r.usages[p]; ok {
+		u.since = r.now()
+		r.usages[p] = u
+	}
+}
+
 // evictSlowestLocked evicts the slowest reservation other than p. It returns false if no command
 // has been arriving for slowAfter.
 func (r *LargeCommandMemory) evictSlowestLocked(p *Reservation) bool {

@@ -25,6 +25,17 @@ func TestRoutedPopHasUnknownOutcome(t *testing.T) {
 	c.expect("UNKNOWN…")
 }
 
+// The client will send a refused command again, so no later command for any of its slots may run before it.
+func TestRefusedSplitCommandIsNotOvertaken(t *testing.T) {
+	t.Parallel()
+	r := startRouted(t, 2, 1, "--leader-wait", "1s")
+	r.Admin("CONFIG", "SET", "cross-slot", "split")
+	r.Groups["g2"].Nodes[0].Kill()
+	c := dialPlain(t, r.Home.Nodes[0])
+	c.do("GET {g2}a; READWRITE; MSET {g2}a 1 {home}b 1; SET {home}b 2", "CLUSTERDOWN…; OK; CLUSTERDOWN…; CLUSTERDOWN…") // READWRITE ends a batch
+	c.do("GET {home}b", "nil")
+}
+
 // A local read must not lose the connection's own write when a stale replica takes over the routed commands.
 func TestRoutedLocalReadsDoNotGoBack(t *testing.T) {
 	t.Parallel()

@@ -92,7 +92,7 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 		b.Tracker.writeOwn(i + 1)
 		// The last reply of a tracking client is left to endReads, which adds invalidations to it.
 		if w.Mark() >= conn.FlushSize && b.In != nil && (i+1 < len(b.items) || !b.Tracker.enabled()) {
-			if b.Out.WriteReplies() != nil && !b.writes {
+			if b.routing.splits.awaitClient(b.Out.WriteReplies) != nil && !b.writes {
 				return // the client is gone and nothing was proposed
 			}
 			b.mark = 0

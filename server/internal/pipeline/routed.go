@@ -120,7 +120,7 @@ func (b *Batch) newCall(it *item) (*router.Call, error) {
 	case it.txn != nil:
 		call, err = b.newTransactionCall(it.txn, caller, scope.Slot)
 	case crossSlot != nil:
-		if err = b.reserveSplit(it); err == nil {
+		if err = b.routing.splits.reserve(b.cfg.LargeCommands, b.Evict, router.SplitCharge(it.decl, it.args)); err == nil {
 			call, err = router.Split(caller, it.decl, it.args)
 		}
 	default:
@@ -129,11 +129,19 @@ func (b *Batch) newCall(it *item) (*router.Call, error) {
 	if err == nil && b.refusedSlots != nil {
 		for slot := range call.Slots() {
 			if err := b.refusedSlots[slot]; err != nil && !IsMoved(err) {
+				b.refuseSlotsOf(call, err)
 				return nil, err
 			}
 		}
 	}
 	return call, err
+}
+
+// refuseSlotsOf keeps the rest of the pipeline from overtaking a call that has failed.
+func (b *Batch) refuseSlotsOf(call *router.Call, err error) {
+	for slot := range call.Slots() {
+		b.refuseSlot(slot, err)
+	}
 }
 
 func (b *Batch) newTransactionCall(t *Transaction, caller router.Caller, slot int) (*router.Call, error) {
@@ -245,9 +253,7 @@ func (b *Batch) replyRouted(it *item) {
 func (b *Batch) writeRouted(it *item, reply []byte, err error) {
 	call := it.outcome.call
 	if err != nil {
-		for slot := range call.Slots() {
-			b.refuseSlot(slot, err)
-		}
+		b.refuseSlotsOf(call, err)
 		b.noteRoutedFailure(err)
 		b.reject(it, err)
 		return

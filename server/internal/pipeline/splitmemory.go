@@ -23,6 +23,30 @@ type splitMemory struct {
 	refused     bool                 // a command did not fit, so no later one may run
 }
 
+// reserve adds the charge of a command, or returns the error that refuses the command. The reservation is pinned, so
+// that a client is not evicted because another group is slow.
+func (m *splitMemory) reserve(budget *request.LargeCommandMemory, evict func(), charge int64) error {
+	if m.bytes += charge; m.bytes <= unchargedSplits {
+		return nil
+	}
+	if m.reservation == nil {
+		m.reservation = budget.NewReservation(evict)
+	}
+	if m.refused = !m.reservation.Resize(m.bytes); m.refused {
+		return route.NoMemory(m.reservation.Oversized())
+	}
+	m.reservation.Pin()
+	return nil
+}
+
+// awaitClient calls write, which waits until the client has accepted some replies. If that takes too long, the client
+// can be evicted.
+func (m *splitMemory) awaitClient(write func() error) error {
+	m.reservation.Unpin()
+	defer m.reservation.Pin()
+	return write()
+}
+
 func (m *splitMemory) release() {
 	m.reservation.Resize(0)
 	*m = splitMemory{}
@@ -35,20 +59,4 @@ func (b *Batch) separateSplits(decl *spec.Command, args [][]byte) {
 		b.Flush()
 	}
 	b.splittable += charge
-}
-
-// reserveSplit charges an item that is about to be split, or returns the error that refuses it. The reservation lasts
-// until the client has accepted the replies, so it is never pinned: a client that stalls can be evicted.
-func (b *Batch) reserveSplit(it *item) error {
-	m := &b.routing.splits
-	if m.bytes += router.SplitCharge(it.decl, it.args); m.bytes <= unchargedSplits {
-		return nil
-	}
-	if m.reservation == nil {
-		m.reservation = b.cfg.LargeCommands.NewReservation(b.Evict)
-	}
-	if m.refused = !m.reservation.Resize(m.bytes); m.refused {
-		return route.NoMemory(m.reservation.Oversized())
-	}
-	return nil
 }
