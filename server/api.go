@@ -48,11 +48,11 @@ func (s *Server) WatchSubscriptions(w api.SubscriptionWatcher) { s.shared.PubSub
 // The error is resp.ErrWrongPass, or one that clients retry if the node does not know its cluster's users.
 func (s *Server) Authenticate(client string, logins ...system.Login) (string, error) {
 	s.shared.AwaitUsers()
-	user, ok := s.login(logins)
-	if !ok && s.shared.Auth.SyncUsers(s.shared.Stopping) {
-		user, ok = s.login(logins)
+	user, err := s.login(logins)
+	if err != nil && s.shared.Auth.SyncUsers(s.shared.Stopping) {
+		user, err = s.login(logins)
 	}
-	if ok {
+	if err == nil {
 		return user, nil
 	}
 	name := logins[0].User
@@ -60,16 +60,17 @@ func (s *Server) Authenticate(client string, logins ...system.Login) (string, er
 		name = logins[len(logins)-1].User
 	}
 	s.shared.Auth.LogDenial(acl.Entry{Reason: acl.DeniedAuth, Object: "HTTP", User: name, Client: "addr=" + client + " http"})
-	return "", auth.LoginError(s.shared.Users.Table())
+	return "", err
 }
 
-func (s *Server) login(logins []system.Login) (user string, ok bool) {
+func (s *Server) login(logins []system.Login) (user string, err error) {
+	t := s.shared.Users.Table()
 	for _, l := range logins {
-		if _, ok := s.shared.Users.Login([]byte(l.User), []byte(l.Password)); ok {
-			return l.User, true
+		if _, ok := t.Login([]byte(l.User), []byte(l.Password)); ok {
+			return l.User, nil
 		}
 	}
-	return "", false
+	return "", auth.LoginError(t)
 }
 
 // AuditLogin records a login with a password over HTTP.

@@ -60,9 +60,10 @@ func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
 	if len(args) == 3 {
 		user = args[1]
 	}
-	a, ok := s.Login(user, args[len(args)-1])
-	if !ok {
-		return s.WrongPassword(user, args[0])
+	a, err := s.Login(user, args[len(args)-1])
+	if err != nil {
+		s.LogFailedLogin(user, args[0])
+		return err
 	}
 	s.LogIn(a, args[len(args)-1], "auth")
 	w.OK()
@@ -77,7 +78,7 @@ func predictAuth(s caller, _ *users.Account, args [][]byte) (f session.Effects) 
 	if len(args) == 3 {
 		user = args[1]
 	}
-	if a, ok := s.CheckPassword(user, args[len(args)-1]); ok {
+	if a, err := s.CheckPassword(user, args[len(args)-1]); err == nil {
 		f.Account = a
 	}
 	return f
@@ -121,7 +122,7 @@ func cmdHello(s caller, args [][]byte, w *resp.Writer) error {
 		h, err = parseHello(s, args)
 	}
 	if h.failedUser != nil {
-		return s.WrongPassword(h.failedUser, args[0])
+		s.LogFailedLogin(h.failedUser, args[0])
 	}
 	if err != nil {
 		return err
@@ -180,10 +181,10 @@ func parseHello(s caller, args [][]byte) (h hello, err error) {
 		}
 	}
 	if login != nil {
-		a, ok := s.CheckPassword(login[0], login[1])
-		if !ok {
+		a, err := s.CheckPassword(login[0], login[1])
+		if err != nil {
 			h.failedUser = login[0]
-			return h, resp.ErrWrongPass
+			return h, err
 		}
 		h.account, h.password = a, login[1]
 	}

@@ -25,11 +25,11 @@ func (s *Session) SyncUsers() (waited bool) {
 }
 
 // Login returns the user's account if the password is correct.
-func (s *Session) Login(user, password []byte) (a *users.Account, ok bool) {
-	if a, ok = s.CheckPassword(user, password); !ok && s.SyncUsers() {
-		a, ok = s.CheckPassword(user, password)
+func (s *Session) Login(user, password []byte) (a *users.Account, err error) {
+	if a, err = s.CheckPassword(user, password); err != nil && s.SyncUsers() {
+		a, err = s.CheckPassword(user, password)
 	}
-	return a, ok
+	return a, err
 }
 
 // AuthorizeLatest checks a cluster-wide command against the latest users, so that a user whose

@@ -33,7 +33,7 @@ func TestDefinedUserYieldsToTheLog(t *testing.T) {
 		}, false},
 	} {
 		step.do()
-		if _, got := u.Login([]byte("app"), []byte("configured")); got != step.want {
+		if _, got := u.Table().Login([]byte("app"), []byte("configured")); got != step.want {
 			t.Errorf("%s: login succeeds: %v, want %v", step.name, got, step.want)
 		}
 	}

@@ -63,6 +63,16 @@ func (t *Table) Default() *Account {
 	return a
 }
 
+// Login checks a user name and password in constant time.
+func (t *Table) Login(user, password []byte) (*Account, bool) {
+	a := t.Get(string(user))
+	var known *acl.User
+	if a != nil {
+		known = a.User
+	}
+	return a, known.Matches(password)
+}
+
 // load parses a user's rules, unless the owner has cached the result.
 func (t *Table) load(name string) *Account {
 	u := t.owner

@@ -198,13 +198,3 @@ func (u *Users) Revision() uint64 { return u.Table().Revision() }
 
 // Table returns the effective users.
 func (u *Users) Table() *Table { return u.table.Load() }
-
-// Login checks a user name and password in constant time.
-func (u *Users) Login(user, password []byte) (*Account, bool) {
-	a := u.Table().Get(string(user))
-	var known *acl.User
-	if a != nil {
-		known = a.User
-	}
-	return a, known.Matches(password)
-}

@@ -27,15 +27,15 @@ func (id *Identity) Passwordless() bool {
 }
 
 // CheckPassword returns the account that user and password log in to, according to this node's
-// current users. It has no side effects.
-func (id *Identity) CheckPassword(user, password []byte) (a *users.Account, ok bool) {
-	a, ok = id.authority.Users.Login(user, password)
-	if id.guest == nil {
-		return a, ok
-	}
+// current users, or the LoginError of those users. It has no side effects.
+func (id *Identity) CheckPassword(user, password []byte) (*users.Account, error) {
+	t := id.authority.Users.Table()
 	// A user without a password accepts any password, which would bypass the guest's.
-	if ok && (!a.NoPass() || id.guest.NoPass()) {
-		return a, true
+	if a, ok := t.Login(user, password); ok && (id.guest == nil || !a.NoPass() || id.guest.NoPass()) {
+		return a, nil
 	}
-	return id.guest, id.guest.Matches(password) && string(user) == id.guest.Name
+	if id.guest != nil && id.guest.Matches(password) && string(user) == id.guest.Name {
+		return id.guest, nil
+	}
+	return nil, LoginError(t)
 }

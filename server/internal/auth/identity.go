@@ -235,12 +235,10 @@ func (id *Identity) AuthorizeQueued(a *users.Account, decl *spec.Command, args [
 	return resp.Error(rulesChangedPrefix + "no permission to execute the command or subcommand")
 }
 
-// WrongPassword logs a failed login and returns its error. An unknown user gets the same error as
-// a wrong password, so the reply does not reveal which users exist.
-func (id *Identity) WrongPassword(user, command []byte) error {
+// LogFailedLogin adds a failed login to ACL LOG and to the audit log.
+func (id *Identity) LogFailedLogin(user, command []byte) {
 	id.LogDenial(acl.Entry{Reason: acl.DeniedAuth, User: string(user), Object: string(command)})
 	id.authority.AuditLogin(strings.ToLower(string(command)), string(user), id.Address(), false)
-	return LoginError(id.authority.Users.Table())
 }
 
 // LogDenial adds e to ACL LOG on behalf of the session, and to the audit log unless it is a failed login.

@@ -69,7 +69,8 @@ func CheckStanding(t *users.Table, decl *spec.Command, args [][]byte) error {
 	return StandingError(t)
 }
 
-// LoginError returns the error for a password that t does not accept.
+// LoginError returns the error for a password that t does not accept. An unknown user gets the same error as a wrong
+// password, so the reply does not reveal which users exist.
 func LoginError(t *users.Table) error {
 	if t.Standing() == users.Unknown { // the password may be right, so let the client retry
 		return StandingError(t)
