@@ -54,9 +54,10 @@ func (b *heldReadBarrier) ReadBarrier(ctx context.Context) (int64, error) {
 
 // A command may be authorized, and then wait for the barrier of the commands before it.
 func TestPermissionsAreCheckedAfterAnEarlierBatch(t *testing.T) {
-	for name, tt := range map[string]struct{ read, write string }{
+	for name, tt := range map[string]struct{ reads, revoked string }{
 		"many reads":       {strings.Repeat("EXISTS k\r\n", 256), "LPOP l\r\n"},
 		"blocking command": {"EXISTS k\r\n", "BLPOP l 0\r\n"},
+		"session command":  {"EXISTS k\r\n", "MONITOR\r\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newTestServer(t)
@@ -65,11 +66,11 @@ func TestPermissionsAreCheckedAfterAnEarlierBatch(t *testing.T) {
 			app.roundTrip("AUTH app x\r\n", "+OK\r\n")
 			barrier := &heldReadBarrier{fake: s.fake, step: make(chan struct{})}
 			s.setReplicator(barrier)
-			app.send(tt.read + tt.write)
+			app.send(tt.reads + tt.revoked)
 			<-barrier.step
-			admin.roundTrip("ACL SETUSER app -@write\r\n", "+OK\r\n")
+			admin.roundTrip("ACL SETUSER app -@write -monitor\r\n", "+OK\r\n")
 			<-barrier.step
-			app.expect(strings.Repeat(":0\r\n", strings.Count(tt.read, "\n")) + "-NOPERM")
+			app.expect(strings.Repeat(":0\r\n", strings.Count(tt.reads, "\n")) + "-NOPERM")
 			admin.roundTrip("LLEN l\r\n", ":1\r\n")
 		})
 	}

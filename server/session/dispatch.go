@@ -189,7 +189,9 @@ func (s *Session) run(c *call) outcome {
 	case s.txn != nil && (c.cmd == nil || !c.cmd.Immediate):
 		s.enqueue(c.args, c.decl, c.cmd)
 	case c.cmd != nil:
-		s.runCommand(c.cmd, c.args)
+		if s.runCommand(c.cmd, c.args) == restart {
+			return restart
+		}
 	case c.decl.Flags&spec.Blocking != 0 && s.nc != nil: // HTTP requests never block
 		s.addBlocking(c.args, c.decl)
 	default:

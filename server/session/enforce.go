@@ -66,7 +66,12 @@ func (s *Session) mayStay() bool {
 // recheckMessages follows a command that has made the client receive messages. EnforceUsers may have run between
 // its authorization and now.
 func (s *Session) recheckMessages() {
-	if !s.shared.Users.IsCurrent(s.UserTable()) && !s.mayStay() {
+	if s.usersChanged() && !s.mayStay() {
 		s.Quit()
 	}
+}
+
+// usersChanged reports whether the current command must be authorized again.
+func (s *Session) usersChanged() bool {
+	return !s.Trusted() && !s.shared.Users.IsCurrent(s.batch.AuthorizedBy)
 }

@@ -46,11 +46,14 @@ func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 	}
 }
 
-// runCommand runs a session command, after the batched commands unless it is independent of them.
-func (s *Session) runCommand(cmd *Command, args [][]byte) {
+// runCommand runs a session command, after the batched commands unless it is independent of them. If the users
+// have changed by then, it returns restart instead.
+func (s *Session) runCommand(cmd *Command, args [][]byte) outcome {
 	start := s.shared.Now()
 	if !cmd.Early || cmd.Late != nil && cmd.Late(args) || s.shared.monitors.Active() {
-		s.batch.Flush()
+		if s.batch.Flush(); s.usersChanged() {
+			return restart
+		}
 	}
 	s.waiter.Waited = 0
 	shown := s.shared.monitors.Active() && (cmd.Name == "WAIT" || cmd.Name == "WAITAOF")
@@ -70,6 +73,7 @@ func (s *Session) runCommand(cmd *Command, args [][]byte) {
 	if s.shared.monitors.Active() && !shown && (!cmd.Deferred || err != nil) { // the batch sends a successful EXEC to the monitors
 		s.batch.FeedMonitors(s.db(), &cmd.Command, args)
 	}
+	return done
 }
 
 // record updates the statistics and the slow log for a session command that has run.
