@@ -20,7 +20,8 @@ type LargeCommandMemory struct {
 // usage is the memory held by one Reservation.
 type usage struct {
 	bytes int64
-	since time.Time // when the command started to arrive; zero once it is complete
+	since time.Time     // when the command started to arrive; zero once it is complete
+	spent time.Duration // the time since then, as of Pin
 }
 
 // slowAfter is how long a command may take to arrive before its connection can be evicted.
@@ -123,14 +124,14 @@ func (p *Reservation) Pin() bool {
 	r := p.budget
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if u, ok := r.usages[p]; ok {
-		u.since = time.Time{}
+	if u, ok := r.usages[p]; ok && !u.since.IsZero() {
+		u.since, u.spent = time.Time{}, r.now().Sub(u.since)
 		r.usages[p] = u
 	}
 	return !p.evicted
 }
 
-// Unpin undoes Pin, and restarts the time that the connection has before it can be evicted.
+// Unpin undoes Pin. The time in between does not count towards eviction.
 func (p *Reservation) Unpin() {
 	if p == nil {
 		return
@@ -138,8 +139,8 @@ func (p *Reservation) Unpin() {
 	r := p.budget
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if u, ok := r.usages[p]; ok {
-		u.since = r.now()
+	if u, ok := r.usages[p]; ok && u.since.IsZero() {
+		u.since = r.now().Add(-u.spent)
 		r.usages[p] = u
 	}
 }

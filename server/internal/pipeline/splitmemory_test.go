@@ -24,12 +24,12 @@ func TestSplitCommandIsEvictedOnlyIfItsClientStalls(t *testing.T) {
 	}
 	evictedAfter(time.Minute, "a group", false)
 	_ = m.awaitClient(func() error {
-		evictedAfter(time.Second, "the client", false)
+		evictedAfter(6*time.Second, "the client", false)
 		return nil
 	})
 	evictedAfter(time.Minute, "the next group", false)
 	_ = m.awaitClient(func() error {
-		evictedAfter(time.Minute, "the client", true)
+		evictedAfter(6*time.Second, "the client again", true)
 		return nil
 	})
 }
