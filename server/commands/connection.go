@@ -46,11 +46,14 @@ var declAuth = command{
 }
 
 func cmdAuth(s caller, args [][]byte, w *resp.Writer) error {
-	switch {
+	if len(args) == 2 && s.Passwordless(s.shared.Users.Table()) {
+		s.SyncUsers() // another node may have just set a password
+	}
+	switch t := s.shared.Users.Table(); {
 	case len(args) > 3:
 		return resp.ErrSyntax
-	case len(args) == 2 && s.Passwordless() && (!s.SyncUsers() || s.Passwordless()): // another node may have just set one
-		if t := s.shared.Users.Table(); t.Standing() == users.Unknown {
+	case len(args) == 2 && s.Passwordless(t):
+		if t.Standing() == users.Unknown {
 			return auth.StandingError(t)
 		}
 		s.shared.AuditLog.FailedLogin("auth", users.Default, s.ClientAddress(), "no-password")

@@ -22,8 +22,8 @@ func (id *Identity) initialAccount() *users.Account {
 }
 
 // Passwordless reports whether AUTH without a user name has no password to check.
-func (id *Identity) Passwordless() bool {
-	return id.authority.Users.Table().Default().NoPass() && (id.guest == nil || id.guest.NoPass())
+func (id *Identity) Passwordless(t *users.Table) bool {
+	return t.Default().NoPass() && (id.guest == nil || id.guest.NoPass())
 }
 
 // CheckPassword returns the account that user and password log in to, according to this node's
