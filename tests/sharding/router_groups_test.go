@@ -219,6 +219,7 @@ func TestRoutedScanDoesNotHoldMoves(t *testing.T) {
 func TestAddOnAFreshNodeNamesCrossSlot(t *testing.T) {
 	t.Parallel()
 	n := proc.NewNode(t, "node1", "--follower-mode", "forward").Start()
+	awaitReply(t, n, "PONG", "PING")
 	if _, err := n.Do("RAFT.GROUP", "ADD", "g2", n.Raft); err == nil || !strings.Contains(err.Error(), "CONFIG SET cross-slot") {
 		t.Errorf("got %v", err)
 	}
