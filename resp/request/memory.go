@@ -21,7 +21,7 @@ type LargeCommandMemory struct {
 type usage struct {
 	bytes int64
 	since time.Time     // when the command started to arrive; zero once it is complete
-	spent time.Duration // the time since then, as of Pin
+	spent time.Duration // how long the reservation had been evictable when it was pinned
 }
 
 // slowAfter is how long a command may take to arrive before its connection can be evicted.

@@ -39,8 +39,8 @@ func (m *splitMemory) reserve(budget *request.LargeCommandMemory, evict func(), 
 	return nil
 }
 
-// awaitClient calls write, which waits until the client has accepted some replies. If these waits add up to too much, the
-// client can be evicted.
+// awaitClient calls write, which waits until the client has accepted some replies. Only the time in write counts
+// towards the client's eviction.
 func (m *splitMemory) awaitClient(write func() error) error {
 	m.reservation.Unpin()
 	defer m.reservation.Pin()
