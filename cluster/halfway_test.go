@@ -98,10 +98,11 @@ func TestQuorumIsLostDuringJoin(t *testing.T) {
 	})
 }
 
-// The departure commits, but the new configuration has no quorum.
+// The departure commits, but the new configuration has no quorum. The disks are slow because hashicorp/raft sends a
+// configuration before it adopts it, so an instant reply from n3 could commit it with the old quorum.
 func TestQuorumIsLostDuringLeave(t *testing.T) {
 	simulate(t, func(t *testing.T) {
-		nodes := trio(t)
+		nodes := slowDiskTrio(t)
 		nodes[1].stop(t)
 		wantUnknown(t, nodes[2].ForceLeave(background(t), "n3"))
 	})
