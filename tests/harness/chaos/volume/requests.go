@@ -17,9 +17,13 @@ type requests struct {
 // directFlags are removed for the real file. The kernel sends a sync after each write that needs one.
 const directFlags = syscall.O_DIRECT | syscall.O_SYNC
 
+// Open keeps the file's cached pages, as a real file system does. FUSE drops them by default, and bbolt disables
+// readahead, so a restarted node would fetch its log from this process one page at a time.
 func (r *requests) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	in.Flags &^= directFlags
-	return r.RawFileSystem.Open(cancel, in, out)
+	status := r.RawFileSystem.Open(cancel, in, out)
+	out.OpenFlags |= fuse.FOPEN_KEEP_CACHE
+	return status
 }
 
 func (r *requests) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, out *fuse.CreateOut) fuse.Status {

@@ -3,38 +3,66 @@
 package volume
 
 import (
+	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
 	"time"
 )
 
-// The test needs root, for the mount namespace.
-func TestFaults(t *testing.T) {
-	dir := t.TempDir()
-	run, mounted := make(chan *exec.Cmd), make(chan *Volume)
-	defer close(run)
-	results := make(chan string)
+// mount mounts a volume over dir. run runs a command that sees the volume, and returns its output. The caller must be
+// root, for the mount namespace.
+func mount(t *testing.T, dir string) (v *Volume, run func(name string, args ...string) string) {
+	t.Helper()
+	commands, outputs, mounted := make(chan *exec.Cmd), make(chan string), make(chan error)
+	t.Cleanup(func() { close(commands) })
 	go func() {
 		runtime.LockOSThread() // never unlocked, so the namespace ends with this goroutine
-		v, err := Mount(dir)
-		if err != nil {
-			t.Error(err)
-		}
-		mounted <- v
-		for cmd := range run {
+		var err error
+		v, err = Mount(dir)
+		mounted <- err
+		for cmd := range commands {
 			out, _ := cmd.CombinedOutput() // a failure prints its reason
-			results <- string(out)
+			outputs <- string(out)
 		}
 	}()
-	v := <-mounted
-	if v == nil {
-		return
+	if err := <-mounted; err != nil {
+		t.Fatal(err)
 	}
+	return v, func(name string, args ...string) string {
+		commands <- exec.Command(name, args...)
+		return <-outputs
+	}
+}
+
+func TestPageCacheOutlivesAProcess(t *testing.T) {
+	dir := t.TempDir()
+	_, run := mount(t, dir)
+	path := filepath.Join(dir, "file")
+	// These writes bypass the volume, so a reader sees the second one only if the cached page is gone.
+	for _, text := range []string{"old", "new"} {
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got, want := run("cat", path), "old"; got != want {
+			t.Fatalf("with %q on the real disk: got %q, want %q", text, got, want)
+		}
+	}
+	const overwrite = `printf "$1" | dd status=none bs=3 conv=notrunc oflag="$2" of="$0"`
+	for _, write := range []struct{ text, flag string }{{"one", "dsync"}, {"two", "direct"}} {
+		if got := run("sh", "-c", overwrite, path, write.text, write.flag) + run("cat", path); got != write.text {
+			t.Errorf("after a %s write through the volume: got %q, want %q", write.flag, got, write.text)
+		}
+	}
+}
+
+func TestFaults(t *testing.T) {
+	dir := t.TempDir()
+	v, run := mount(t, dir)
 	dd := func(name, args string) string {
-		run <- exec.Command("dd", strings.Fields("status=none if=/dev/zero bs=64K of="+dir+"/"+name+" "+args)...)
-		return <-results
+		return run("dd", strings.Fields("status=none if=/dev/zero bs=64K of="+dir+"/"+name+" "+args)...)
 	}
 
 	const delay = 50 * time.Millisecond
