@@ -77,7 +77,9 @@ func (p *Reservation) Resize(bytes int64) bool {
 		return true
 	}
 	for bytes > u.bytes && r.used-u.bytes+bytes > r.limit {
-		if p.oversized = bytes > r.limit; p.oversized || !r.evictSlowestLocked(p) {
+		// The limit follows the free memory, which slow clients reduce. An oversized command therefore evicts one of
+		// them too, so that a retry can fit.
+		if p.oversized = bytes > r.limit; !r.evictSlowestLocked(p) || p.oversized {
 			return false
 		}
 	}
@@ -112,7 +114,7 @@ func (p *Reservation) GrowIfSpare(bytes int64) bool {
 	return true
 }
 
-// Oversized reports whether the Resize that has just failed would fail even without the other reservations.
+// Oversized reports whether the Resize that has just failed asked for more than the whole limit.
 func (p *Reservation) Oversized() bool { return p != nil && p.oversized }
 
 // Pin marks the command as complete, which protects it from eviction because it may now be running.

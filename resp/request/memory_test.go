@@ -51,6 +51,25 @@ func TestLargeCommandMemory(t *testing.T) {
 	}
 }
 
+// The limit follows the free memory, so slow clients can be the reason why a command exceeds it.
+func TestOversizedCommandEvictsOneSlowClient(t *testing.T) {
+	now := time.Unix(1000, 0)
+	r := NewLargeCommandMemory(100, func() time.Time { return now })
+	r.NewReservation(func() {}).Resize(30)
+	r.NewReservation(func() {}).Resize(20)
+	r.SetLimit(10)
+	late := r.NewReservation(nil)
+	for _, want := range []int64{50, 30, 0} {
+		if late.Resize(11) || !late.Oversized() {
+			t.Error("a command above the limit was not refused as oversized")
+		}
+		if got := r.Used(); got != want {
+			t.Errorf("got %d bytes reserved, want %d", got, want)
+		}
+		now = now.Add(slowAfter)
+	}
+}
+
 func TestReservationWithoutEvictIsKept(t *testing.T) {
 	now := time.Unix(1000, 0)
 	r := NewLargeCommandMemory(100, func() time.Time { return now })
