@@ -356,6 +356,15 @@ func (r *run) startClients(workloads []check.Workload) *workload.Pool {
 	})
 }
 
+// fillerPace returns the pause between filler keys. With volumes it is longer, like that of the clients: a node that
+// restarts with tiering writes every filler key in its log to a disk that this process serves.
+func (r *run) fillerPace() time.Duration {
+	if r.opts.volumes {
+		return 400 * time.Millisecond
+	}
+	return 100 * time.Millisecond
+}
+
 // injectFaults follows the schedule until timed is done.
 func (r *run) injectFaults(ctx, timed context.Context, schedule *nemesis.Schedule) error {
 	if r.sharded() && len(r.opts.Faults) == 0 {

@@ -22,7 +22,7 @@ import (
 const (
 	// appUser is the restricted user of the clients.
 	appUser = "app"
-	// tightMemory is the maxmemory of Profile.Limits and Profile.Eviction. A full cache holds the filler keys of about
+	// tightMemory is the maxmemory of Profile.Limits and Profile.Eviction. A full cache holds the filler keys of at least
 	// ten seconds, so under volatile-lrm they go before any key of a workload, whose TTLs are under five.
 	tightMemory = 32 << 20
 	// tightHeap is the GOMEMLIMIT of Profile.Limits.
@@ -161,7 +161,7 @@ func (c *combined) work(ctx context.Context) error {
 	defer c.status.start(c.Archive)()
 	defer c.startBackups()()
 	if c.Eviction {
-		defer background(func(ctx context.Context) { c.filler.Run(ctx, c.rec, c.places[1]) })()
+		defer background(func(ctx context.Context) { c.filler.Run(ctx, c.rec, c.places[1], c.fillerPace()) })()
 	}
 	late, duration := c.opts.Workloads, c.opts.Duration
 	if c.Upgrade {

@@ -101,7 +101,7 @@ func (l *lifecycle) inject(ctx, timed context.Context, schedule *nemesis.Schedul
 	writing, stop := context.WithCancel(context.Background())
 	var writers sync.WaitGroup
 	writers.Go(func() { l.queue.Run(writing, l.rec, l.places[0]) })
-	writers.Go(func() { l.filler.Run(writing, l.rec, l.places[1]) })
+	writers.Go(func() { l.filler.Run(writing, l.rec, l.places[1], l.fillerPace()) })
 	defer writers.Wait()
 	defer stop()
 	overtime, cancel := context.WithTimeout(ctx, l.opts.Duration+cycleTimeout)

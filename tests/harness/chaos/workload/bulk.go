@@ -106,7 +106,6 @@ func (q *BusyQueue) Check(ask Asker, from, to int64) error {
 const (
 	// FillerSize is the size of the keys that Filler writes.
 	FillerSize = 256 << 10
-	fillerPace = 100 * time.Millisecond
 	fill       = `redis.call('SET', KEYS[1], '', 'EX', 86400) return redis.call('SETRANGE', KEYS[1], ARGV[1], 'x')`
 )
 
@@ -127,11 +126,11 @@ func (f *Filler) Add(ask Asker) error {
 	return err
 }
 
-// Run adds keys until ctx is done.
-func (f *Filler) Run(ctx context.Context, rec *Recorder, p Place) {
+// Run adds keys at the given pace until ctx is done.
+func (f *Filler) Run(ctx context.Context, rec *Recorder, p Place, pace time.Duration) {
 	s := NewSession(rec, p, Plain)
 	defer s.Close()
-	for ; ctx.Err() == nil; pause(ctx, fillerPace) {
+	for ; ctx.Err() == nil; pause(ctx, pace) {
 		_ = f.Add(s.AskNoting) // the next call tries again
 	}
 }
