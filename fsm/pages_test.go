@@ -358,26 +358,21 @@ func TestFootprintOfPartlyColdList(t *testing.T) {
 func TestSpilledPagesLeaveTheHeap(t *testing.T) {
 	const items = 16000
 	for _, v := range longValues[:2] {
-		var grown [2]int64
-		for snapshots := range grown {
-			before := heapAfterGC()
-			r, _ := newColdRig(t)
-			r.m.tiering.Budget = 1 << 30
-			for i := range items {
-				r.do(v.add("q", i))
-			}
-			func() {
-				if snapshots > 0 {
-					defer r.m.Snapshot().Release()
-				}
-				r.m.tiering.Budget = pagedBudget
-				spillAll(r.m)
-			}()
-			grown[snapshots] = heapAfterGC() - before
-			runtime.KeepAlive(r)
+		before := heapAfterGC()
+		r, _ := newColdRig(t)
+		r.m.tiering.Budget = 1 << 30
+		for i := range items {
+			r.do(v.add("q", i))
 		}
-		if kept := grown[1] - grown[0]; kept > items*int64(len(padding))/2 {
-			t.Errorf("%s: %d more bytes stay in memory after a snapshot", v.name, kept)
+		func() {
+			defer r.m.Snapshot().Release()
+			r.m.tiering.Budget = pagedBudget
+			spillAll(r.m)
+		}()
+		// The rig's cold files are in the heap too, so one copy remains.
+		if got, size := heapAfterGC()-before, items*int64(len(padding)); got > size*3/2 {
+			t.Errorf("%s: the heap grew by %d bytes, want about %d", v.name, got, size)
 		}
+		runtime.KeepAlive(r)
 	}
 }
