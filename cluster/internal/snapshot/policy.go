@@ -45,6 +45,7 @@ func (c *Policy) threshold(size int64) int64 {
 type logGrowth struct {
 	size     int64 // the previous snapshot's size
 	weight   int64 // the entries, as computed by Policy.weight
+	slow     int64 // the part of weight that stands for apply time, beyond the size of the entries
 	live     int64 // the growth of the data, up to the size of the entries
 	large    int64 // the entries that consist of large values
 	imported int64 // the entries that hold steps of an import
@@ -71,7 +72,13 @@ func (c *Policy) limit(b logGrowth) int64 {
 
 // due reports whether a snapshot is due.
 func (c *Policy) due(b logGrowth, idleTicks int) bool {
-	return b.weight >= c.limit(b) || idleTicks >= c.Ticks && b.weight >= max(c.Idle, b.size/16)
+	return b.weight >= c.limit(b) || c.dueForSlowEntries(b) || idleTicks >= c.Ticks && b.weight >= max(c.Idle, b.size/16)
+}
+
+// dueForSlowEntries reports whether a snapshot is due because the entries take far longer to replay than the state
+// takes to write. MinBytes alone would let a node with hardly any data replay four seconds of scripts.
+func (c *Policy) dueForSlowEntries(b logGrowth) bool {
+	return b.slow > max(c.MinBytes/4, 4*(b.size+b.live+b.chunks))
 }
 
 // dueForColdFiles reports whether a snapshot is due because it frees much more than it writes. Under load it must also

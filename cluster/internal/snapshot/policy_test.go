@@ -38,6 +38,33 @@ func TestSnapshotIsDue(t *testing.T) {
 	}
 }
 
+func TestSlowEntriesMakeSmallSnapshotDue(t *testing.T) {
+	const mib = 1 << 20
+	for _, tt := range []struct {
+		name          string
+		before, after int64 // the size of the data
+		logged        int
+		took          time.Duration
+		want          bool
+	}{
+		{"slow scripts", mib, mib, 1000, 1100 * time.Millisecond, true},
+		{"less than a second", mib, mib, 1000, 900 * time.Millisecond, false},
+		{"ordinary writes", mib, mib, 20 * mib, 1100 * time.Millisecond, false},
+		{"a larger state", 6 * mib, 6 * mib, 1000, 2 * time.Second, false},
+		{"a larger state, later", 6 * mib, 6 * mib, 1000, 3100 * time.Millisecond, true},
+		{"a state that has grown", 0, 6 * mib, 6 * mib, 2 * time.Second, false},
+	} {
+		var s Stats
+		s.record(totals{data: tt.before}, 0, false)
+		s.Applied.data.Store(tt.after)
+		s.Applied.logged.Store(int64(tt.logged))
+		s.Applied.Bytes.Store(defaultPolicy.weight(tt.logged, tt.took))
+		if got := defaultPolicy.due(s.sinceSnapshot(), 0); got != tt.want {
+			t.Errorf("%s: got due %v, want %v", tt.name, got, tt.want)
+		}
+	}
+}
+
 func TestLimit(t *testing.T) {
 	const mib = 1 << 20
 	tests := []struct {

@@ -63,8 +63,9 @@ func (w *counters) load() totals {
 
 // since describes the entries between earlier and t. It leaves size and chunks zero.
 func (t totals) since(earlier totals) logGrowth {
-	live := max(0, min(t.held()-earlier.held(), t.logged-earlier.logged))
-	return logGrowth{weight: t.bytes - earlier.bytes, live: live, large: t.large - earlier.large, imported: t.imported - earlier.imported}
+	weight, logged := t.bytes-earlier.bytes, t.logged-earlier.logged
+	live := max(0, min(t.held()-earlier.held(), logged))
+	return logGrowth{weight: weight, slow: weight - logged, live: live, large: t.large - earlier.large, imported: t.imported - earlier.imported}
 }
 
 // countWrites counts the client writes in an entry. A chunked write counts at its last chunk.
