@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -146,13 +147,19 @@ func (s *Stats) begin() (end func()) {
 
 // attempted records the outcome of an attempt to write a snapshot.
 func (s *Stats) attempted(err error) {
-	if errors.Is(err, raft.ErrNothingNewToSnapshot) {
+	if errors.Is(err, raft.ErrNothingNewToSnapshot) || behindMembershipChange(err) {
 		return
 	}
 	s.failing.Store(err != nil)
 	if err != nil {
 		s.failures.Add(1)
 	}
+}
+
+// behindMembershipChange reports whether hashicorp/raft put off a snapshot until the state machine reaches a
+// committed membership change. That is normal during a replay. The library has no error value for it.
+func behindMembershipChange(err error) bool {
+	return err != nil && strings.HasPrefix(err.Error(), "cannot take snapshot now, wait until the configuration entry")
 }
 
 // Info returns the snapshot statistics for INFO.
