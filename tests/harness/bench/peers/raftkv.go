@@ -232,7 +232,7 @@ func (r *Raft) SnapshotOf(ctx context.Context, node int) error {
 // SendSnapshot makes the leader send a snapshot to a running follower, and waits until the follower
 // has installed it. The follower is paused until the leader has compacted the entries it lacks.
 func (r *Raft) SendSnapshot(ctx context.Context, follower int) error {
-	const entries = 5000 // a snapshot leaves at most 4,096 in the log
+	const entries, trailing = 5000, 4096 // a snapshot leaves at most the trailing entries in the log
 	leader, err := r.Leader(ctx)
 	if err != nil {
 		return err
@@ -253,6 +253,10 @@ func (r *Raft) SendSnapshot(ctx context.Context, follower int) error {
 	if err != nil {
 		return err
 	}
+	// The leader keeps the entries for some seconds, in case the follower returns.
+	if err := r.awaitCompacted(ctx, leader, sent.SnapshotIndex-trailing); err != nil {
+		return err
+	}
 	r.Signal(follower, syscall.SIGCONT)
 	return r.await(ctx, commandTimeout, func() error {
 		own, err := r.status(ctx, follower)
@@ -261,6 +265,25 @@ func (r *Raft) SendSnapshot(ctx context.Context, follower int) error {
 				own.AppliedIndex, sent.CommitIndex, own.SnapshotIndex, sent.SnapshotIndex)
 		}
 		return err
+	})
+}
+
+// awaitCompacted waits until a node has deleted the log entries before index.
+func (r *Raft) awaitCompacted(ctx context.Context, node int, index int64) error {
+	return r.await(ctx, commandTimeout, func() error {
+		info, err := r.do(ctx, r.addrs[node].resp, "INFO", "replication").Text()
+		if err != nil {
+			return err
+		}
+		_, value, _ := strings.Cut(info, "repl_backlog_first_byte_offset:")
+		var first int64
+		if _, err := fmt.Sscan(value, &first); err != nil {
+			return fmt.Errorf("read the first log index from INFO: %w", err)
+		}
+		if first < index {
+			return fmt.Errorf("the log starts at entry %d, want at least %d", first, index)
+		}
+		return nil
 	})
 }
 
