@@ -257,6 +257,9 @@ func (n *Node) DiskCapacity() int64 { return n.disk.Space().Capacity }
 // ColdRoom returns Local().Disk.ColdRoom, and is cheap.
 func (n *Node) ColdRoom() int64 { return n.disk.ColdRoom() }
 
+// DiskLow reports whether the node's free space is below its reserve, and is cheap.
+func (n *Node) DiskLow() bool { return n.disk.Low() }
+
 // MemoryLimits returns the limits that the other voters' memory imposes on writes.
 func (n *Node) MemoryLimits() api.MemoryLimits { return n.peers.MemoryLimits() }
 

@@ -96,6 +96,6 @@ func TestDeletesReclaimColdFilesOnAFullDisk(t *testing.T) {
 		t.Error("want at least 30 MB")
 	}
 	c.deleteHalf(keys)
-	c.addKeys(keys, keys+keys/4)
+	c.addKeys(keys, keys+keys/3)
 	c.crashAndVerify()
 }

@@ -36,7 +36,7 @@ func (p *process) setUpTiering() {
 	}
 	p.tiering = tiering.New(p.machine, p.log)
 	newFiles := func() fsm.ColdFiles { return p.tiering.TimeReads(p.cold.NewFiles()) }
-	p.machine.SetTiering(&fsm.Tiering{NewFiles: newFiles, Budget: budget, Room: p.coldRoom, Fail: func(err error) {
+	p.machine.SetTiering(&fsm.Tiering{NewFiles: newFiles, Budget: budget, Room: p.coldRoom, DiskLow: p.diskLow, Fail: func(err error) {
 		p.log.Error("cannot read a cold value; exiting", "error", p.node.ColdDamage(err))
 		os.Exit(1)
 	}})

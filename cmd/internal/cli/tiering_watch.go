@@ -53,6 +53,9 @@ func (p *process) coldRoom() int64 {
 	return p.node.ColdRoom()
 }
 
+// diskLow implements fsm.Tiering.DiskLow.
+func (p *process) diskLow() bool { return p.node != nil && p.node.DiskLow() }
+
 // tierSizes implements memory.Config.Tier.
 func (p *process) tierSizes() (cold, capacity int64) {
 	if p.tiering == nil {

@@ -82,6 +82,8 @@ type Config struct {
 	Budget int64
 	// Room, if set, returns the bytes by which the files may still grow. It must be cheap.
 	Room func() int64
+	// DiskLow, if set, reports whether the disk has too little space for clients' writes. It must be cheap.
+	DiskLow func() bool
 	// Fail is called if a value that a command needs cannot be read. It must not return: any reply would be wrong.
 	Fail func(error)
 	// PageSize, if set, is a smaller size for full pages, so that tests reach them with short values.

@@ -12,7 +12,7 @@ import (
 
 const (
 	// Files are compacted once garbagePercent of their bytes are unused, which keeps them within twice the live data.
-	// tightGarbagePercent applies instead if the garbage exceeds the room that the disk has left.
+	// tightGarbagePercent applies instead if the disk is low, or the garbage exceeds the room that it has left.
 	garbagePercent, tightGarbagePercent = 40, 10
 	// A pass that spills also compacts, but only down to steadyPercent. Writers may have to wait for the end of a pass, so
 	// steady overwrites should not leave one pass with much to copy.
@@ -28,10 +28,20 @@ func (sp *Spiller) room() int64 {
 	return sp.tiering.Room()
 }
 
+// diskSpace describes the free space on the disk that holds the files.
+type diskSpace struct {
+	room int64 // the bytes by which the files may still grow
+	low  bool  // too little is left for clients' writes, although there may be room for compaction
+}
+
+func (sp *Spiller) diskSpace() diskSpace {
+	return diskSpace{room: sp.room(), low: sp.tiering.DiskLow != nil && sp.tiering.DiskLow()}
+}
+
 // sparsest returns the files to compact, given the bytes in each and those that are in use. Once there is enough
 // garbage, it takes the files that have more than their share of it. A pass frees no file before its end, so it takes
 // only as many as there is room to copy. spills is set if the pass also makes values cold.
-func sparsest(stored, live cold.Usage, room int64, spills bool) cold.Usage {
+func sparsest(stored, live cold.Usage, disk diskSpace, spills bool) cold.Usage {
 	var total, garbage int64
 	for file, size := range stored {
 		if live[file] > 0 { // the others only wait for a snapshot to end
@@ -39,7 +49,7 @@ func sparsest(stored, live cold.Usage, room int64, spills bool) cold.Usage {
 		}
 	}
 	percent, target := int64(garbagePercent), int64(0)
-	if garbage > room {
+	if disk.low || garbage > disk.room {
 		percent = tightGarbagePercent
 	} else if spills {
 		percent, target = steadyPercent, steadyPercent
@@ -49,7 +59,7 @@ func sparsest(stored, live cold.Usage, room int64, spills bool) cold.Usage {
 	}
 	waste := func(file uint32) float64 { return float64(stored[file]-live[file]) / float64(max(stored[file], 1)) }
 	sparse, average := make(cold.Usage), float64(garbage)/float64(total)
-	room -= room / 4 // for the values' tags, and for the log
+	room := disk.room - disk.room/4 // for the values' tags, and for the log
 	for _, file := range slices.SortedFunc(maps.Keys(stored), func(a, b uint32) int { return cmp.Compare(waste(b), waste(a)) }) {
 		if n := live[file]; n > 0 && n <= room && waste(file) >= 0.99*average && garbage > total/100*target {
 			freed := stored[file] - n

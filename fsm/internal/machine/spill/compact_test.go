@@ -24,8 +24,19 @@ func TestCompactionFitsTheRoom(t *testing.T) {
 		{nearlyFull, math.MaxInt64, nil},
 		{nearlyFull, 5 * mb, []uint32{2}},
 	} {
-		if got := slices.Sorted(maps.Keys(sparsest(stored, tt.live, tt.room, false))); !slices.Equal(got, tt.want) {
+		if got := slices.Sorted(maps.Keys(sparsest(stored, tt.live, diskSpace{room: tt.room}, false))); !slices.Equal(got, tt.want) {
 			t.Errorf("%v with room for %d bytes: got files %v, want %v", tt.live, tt.room, got, tt.want)
+		}
+	}
+}
+
+// Writes are refused while the reserve is still free, so the room can exceed the garbage that keeps the disk low.
+func TestLowDiskCompactsDespiteRoom(t *testing.T) {
+	const mb = 1 << 20
+	stored, live := cold.Usage{1: 20 * mb, 2: 20 * mb}, cold.Usage{1: 20 * mb, 2: 10 * mb}
+	for diskLow, want := range map[bool][]uint32{false: nil, true: {2}} {
+		if got := slices.Sorted(maps.Keys(sparsest(stored, live, diskSpace{room: 14 * mb, low: diskLow}, false))); !slices.Equal(got, want) {
+			t.Errorf("disk low %v: got files %v, want %v", diskLow, got, want)
 		}
 	}
 }
@@ -48,7 +59,7 @@ func TestSteadyOverwritesCompactEvenly(t *testing.T) {
 			live[file] -= bytes / (files * fileSize / written)
 		}
 		var copied, total int64
-		for file, bytes := range sparsest(stored, live, math.MaxInt64, true) {
+		for file, bytes := range sparsest(stored, live, diskSpace{room: math.MaxInt64}, true) {
 			copied += bytes
 			delete(stored, file)
 			delete(live, file)

@@ -243,7 +243,7 @@ func (sp *Spiller) plan() (pass *keyspace.Spill) {
 		return nil
 	}
 	sp.keys.Read(func(s *keyspace.Space) {
-		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes(), sp.room(), spills)}
+		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes(), sp.diskSpace(), spills)}
 		if spills {
 			sp.unfreed = sp.hot.Load()
 			p.MaxVersion = s.OldestVersions(sp.hot.Load() - sp.budget() + 2*step)
