@@ -55,6 +55,7 @@ type testNode struct {
 	diskLatency    time.Duration        // added to each write to the log or the vote
 	logStore       logstore.Kind        // empty for testKind
 	ballast        int64                // size of the ballast file; 0 for testBallast
+	tap            LogTap               // may be nil
 	keys           *keyring.Keyring     // nil for plaintext
 	onDial         func(addr string)    // called before each outgoing connection; may be nil
 	onBatch        func()               // called before each entry; may be nil
@@ -125,7 +126,7 @@ func (tn *testNode) config(id string, join []string) Config {
 		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
 		LeaderPriority: tn.priority, Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
 		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, maxVersion: tn.maxVersion, entrySteps: tn.entrySteps,
-		AutoUpgrade: !tn.manualUpgrade, Learner: tn.isLearner, wrapLog: tn.wrapLog,
+		AutoUpgrade: !tn.manualUpgrade, Learner: tn.isLearner, wrapLog: tn.wrapLog, Tap: tn.tap,
 		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
 	}
 	if !tn.production {

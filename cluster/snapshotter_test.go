@@ -3,9 +3,11 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -16,6 +18,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/entry"
 )
 
@@ -71,6 +74,57 @@ func testSnapshotFallsDue(t *testing.T) {
 	if tn.snapshotter.Stats.Size.Load() < 50_000 {
 		t.Errorf("its size is said to be %d bytes", tn.snapshotter.Stats.Size.Load())
 	}
+}
+
+// slowTap delays the applier after each entry.
+type slowTap struct{ delay atomic.Int64 }
+
+func (s *slowTap) Append(fsm.Position, *entry.Batch, []byte) {
+	time.Sleep(time.Duration(s.delay.Load()))
+}
+func (*slowTap) Skip(uint64, int64) {}
+func (*slowTap) Oldest() uint64     { return math.MaxUint64 }
+
+// behindMembershipChange returns a follower that needs about lag to reach a committed membership change, and the
+// index of that change.
+func behindMembershipChange(t *testing.T, lag time.Duration) (*testNode, uint64) {
+	t.Helper()
+	const entries = 80
+	nodes, tap := threeNodes(t), new(slowTap)
+	leader, follower := nodes[0], nodes[2]
+	follower.tap = tap
+	startTrio(t, nodes)
+	settle(t, nodes...)
+	tap.delay.Store(int64(lag / entries))
+	t.Cleanup(func() { tap.delay.Store(0) })
+	for range entries {
+		leader.write(t, "INCR n")
+	}
+	change := leader.state.Raft.Load().AddNonvoter("n4", raft.ServerAddress(freeAddr()), 0, 0)
+	if err := change.Error(); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the follower knows that the change is committed", func() bool {
+		return follower.state.Raft.Load().CommitIndex() >= change.Index()
+	})
+	return follower, change.Index()
+}
+
+func TestRequestedSnapshotWaitsForMembershipChange(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		follower, change := behindMembershipChange(t, 4*time.Second)
+		err := follower.Snapshot(t.Context())
+		if got := follower.state.Raft.Load().SnapshotIndex(); err != nil || got < change {
+			t.Errorf("got error %v and a snapshot at index %d, want no error and index %d or later", err, got, change)
+		}
+	})
+}
+
+func TestRequestedSnapshotGivesUpFarBehindMembershipChange(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		follower, _ := behindMembershipChange(t, 40*time.Second)
+		wantRefusal(t, "snapshot", follower.Snapshot(t.Context()), "try again when it has caught up", false)
+	})
 }
 
 // New keys and large values postpone a snapshot; small overwrites do not.

@@ -128,17 +128,19 @@ func (s *Snapshotter) writeIfDue(idleTicks int) {
 	var err error
 	s.Stats.Wants.Store(true)
 	if forSpace || s.Policy.urgent(pending) || s.MyTurn() {
-		err = s.Write(s.Tasks.Ctx, replica.TrailingLogs)
+		err = s.tryWrite(s.Tasks.Ctx, replica.TrailingLogs)
 	}
 	s.Stats.Wants.Store(false)
 	switch {
 	case err == nil:
 		s.failures = logadapter.Dedup{}
+	case errors.Is(err, errPostponed):
+		sleep.For(s.Tasks.Ctx, replica.RetryInterval) // a lack of space would wake Run again at once
 	case s.BackingOff(): // already logged by Persist
 	case s.Tasks.Ctx.Err() == nil:
 		s.failedAt = time.Now()
 		s.failedInARow++
-		if s.failures.Due(err.Error(), s.failedAt) { // warn only if it persists; a configuration change may be in progress
+		if s.failures.Due(err.Error(), s.failedAt) { // warn only if it persists
 			s.Log.Warn("cannot write a snapshot, so the log keeps growing; retrying", "error", err)
 		}
 	}
@@ -195,7 +197,21 @@ func (s *Snapshotter) Order() (ids []string) {
 
 // Write takes a snapshot and compacts the log down to the given number of trailing entries. If
 // trailing is 0, a leader keeps entries only for the lagging members that are up or briefly paused.
+// Write waits up to AdminTimeout for the state machine to apply a committed membership change.
 func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
+	deadline := time.Now().Add(replica.AdminTimeout)
+	for {
+		err := s.tryWrite(ctx, trailing)
+		if !errors.Is(err, errPostponed) || time.Now().After(deadline) || !sleep.For(ctx, replica.RetryInterval) {
+			return err
+		}
+	}
+}
+
+var errPostponed = api.Refusef("snapshot not written: this node has not applied the latest membership change; try again when it has caught up")
+
+// tryWrite is like Write, but returns errPostponed instead of waiting.
+func (s *Snapshotter) tryWrite(ctx context.Context, trailing uint64) error {
 	r := s.State.Raft.Load()
 	if r == nil {
 		return nil // no log yet
@@ -222,6 +238,9 @@ func (s *Snapshotter) Write(ctx context.Context, trailing uint64) error {
 	case err := <-done:
 		if err == nil || errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			return nil
+		}
+		if behindMembershipChange(err) {
+			return errPostponed
 		}
 		return api.Refusef("snapshot not written: %v", err)
 	case <-ctx.Done():
