@@ -165,7 +165,7 @@ func TestFollowerRestartKeepsTheCache(t *testing.T) {
 func TestCacheWithSmallFollower(t *testing.T) {
 	const limit = 160 * mib
 	node := func(id string, limit int64) *proc.Node {
-		return limitedNode(t, id, limit, "--network", "wan", "--maxmemory", "90mb", "--maxmemory-policy", "allkeys-lru")
+		return limitedNode(t, id, limit, "--network", "wan", "--maxmemory", "110mb", "--maxmemory-policy", "allkeys-lru")
 	}
 	c := proc.StartClusterOf(t, node("node1", 4*limit), node("small", limit))
 	leader := c.Leader()
@@ -177,7 +177,7 @@ func TestCacheWithSmallFollower(t *testing.T) {
 			}
 		}
 		takePeak(t, c.Node("small"))
-		if s := statusText(t, leader); !strings.Contains(s, "small is near") || !strings.Contains(s, "of data overhead") || !strings.Contains(s, "is evicting") {
+		if s := statusText(t, leader); !strings.Contains(s, "small is near") || !strings.Contains(s, "MiB of data,") || !strings.Contains(s, "is evicting") {
 			return fmt.Errorf("the status is %s", s)
 		}
 		return nil
