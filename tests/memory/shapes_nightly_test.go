@@ -165,19 +165,21 @@ func TestFollowerRestartKeepsTheCache(t *testing.T) {
 func TestCacheWithSmallFollower(t *testing.T) {
 	const limit = 160 * mib
 	node := func(id string, limit int64) *proc.Node {
-		return limitedNode(t, id, limit, "--network", "wan", "--maxmemory", "110mb", "--maxmemory-policy", "allkeys-lru")
+		return limitedNode(t, id, limit, "--network", "wan", "--maxmemory", "90mb", "--maxmemory-policy", "allkeys-lru")
 	}
 	c := proc.StartClusterOf(t, node("node1", 4*limit), node("small", limit))
 	leader := c.Leader()
 	l := newLoad(t, leader)
+	// maxmemory does not count the index of deadlines, so short strings with a TTL have much overhead.
+	session := func(l *load, key string) []any { return []any{"SET", key, l.slice(100), "EX", 86400} }
 	proc.Eventually(t, 5*proc.Timeout, "eviction", func() error {
 		for range 10 {
-			if l.addShape(t, smallHash); l.rejected.Load() > 0 {
+			if l.addShape(t, session); l.rejected.Load() > 0 {
 				t.Fatal("the cache answers OOM")
 			}
 		}
 		takePeak(t, c.Node("small"))
-		if s := statusText(t, leader); !strings.Contains(s, "small is near") || !strings.Contains(s, "MiB of data,") || !strings.Contains(s, "is evicting") {
+		if s := statusText(t, leader); !strings.Contains(s, "small is near") || !strings.Contains(s, "of data overhead") || !strings.Contains(s, "is evicting") {
 			return fmt.Errorf("the status is %s", s)
 		}
 		return nil
