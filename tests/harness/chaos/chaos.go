@@ -10,6 +10,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,6 +56,8 @@ type Options struct {
 	// RightClocks disables the initial clock skew, which makes a skewed leader transfer leadership.
 	RightClocks bool
 	Planted     string // bugs to enable in the nodes, in RAFTKV_FAULT format
+	// Pace, if set, replaces the mean pause between a client's requests.
+	Pace time.Duration
 	// Backups is the interval between backups; 0 disables them.
 	Backups time.Duration
 	// Untimed relaxes RecoveryTimeout to settleTimeout, for busy machines.
@@ -352,7 +355,8 @@ func (r *run) startClients(workloads []check.Workload) *workload.Pool {
 		pace /= 2
 	}
 	return workload.Start(r.rec, workload.Options{
-		Seed: r.opts.Seed, Places: places, Workloads: workloads, Each: each, Pace: pace, LowLimits: &r.lowLimits, HTTPCommands: &r.httpCommands,
+		Seed: r.opts.Seed, Places: places, Workloads: workloads, Each: each, Pace: cmp.Or(r.opts.Pace, pace),
+		LowLimits: &r.lowLimits, HTTPCommands: &r.httpCommands,
 	})
 }
 

@@ -84,13 +84,17 @@ func TestPlantedMoveBugsAreFound(t *testing.T) {
 		{"route-twice", "kill-follower", check.Pipelines, "out of order"},
 	} {
 		t.Run(tt.bug, func(t *testing.T) {
-			const tries = 10 // route-twice shows only if a kill falls between a write and its reply
+			const tries = 10
 			for seed := uint64(1); seed <= tries; seed++ {
-				found, summary := plantedRun(t, Options{
+				opts := Options{
 					Binary: os.Getenv(proc.FaultsEnv), Dir: t.TempDir(), Nodes: 3, Groups: 3, Seed: seed, Duration: 12 * time.Second,
 					Workloads: []check.Workload{tt.only}, Faults: []string{tt.fault}, Short: true, RightClocks: true, Planted: tt.bug, Out: output{t},
-				})
-				if found != "" && strings.Contains(summary, tt.finding) {
+				}
+				if tt.bug == "route-twice" {
+					// The kill must fall between a write and its reply, so keep writes in flight.
+					opts.Pace = time.Millisecond
+				}
+				if found, summary := plantedRun(t, opts); found != "" && strings.Contains(summary, tt.finding) {
 					t.Logf("found with seed %d: %s", seed, found)
 					return
 				}
