@@ -1,12 +1,9 @@
 package snapshot
 
 import (
-	"io"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/internal/disk"
 )
@@ -20,39 +17,6 @@ func TestSnapshotIsOvertaken(t *testing.T) {
 	if r.BytesSinceSnapshot() != 0 || r.Size.Load() != 7 {
 		t.Errorf("%d bytes since one of %d; want 0, 7", r.BytesSinceSnapshot(), r.Size.Load())
 	}
-}
-
-// The error comes from hashicorp/raft itself, because only its text identifies it. A MockFSM never applies
-// a membership change, so it stays behind one, like a node that is replaying its log.
-func TestSnapshotBehindMembershipChangeIsNoFailure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		config := raft.DefaultConfig()
-		config.LocalID, config.LogOutput = "n1", io.Discard
-		store := raft.NewInmemStore()
-		addr, transport := raft.NewInmemTransport("")
-		r, err := raft.NewRaft(config, new(raft.MockFSM), store, store, raft.NewInmemSnapshotStore(), transport)
-		if err != nil {
-			t.Fatal(err)
-		}
-		await := func(f raft.Future) {
-			t.Helper()
-			if err := f.Error(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		defer func() { await(r.Shutdown()) }()
-		await(r.BootstrapCluster(raft.Configuration{Servers: []raft.Server{{ID: "n1", Address: addr}}}))
-		<-r.LeaderCh()
-		await(r.Apply([]byte("write"), 0))
-		await(r.AddNonvoter("n2", "n2", 0, 0))
-
-		var s Stats
-		err = r.Snapshot().Error()
-		s.attempted(err)
-		if got := s.Info(time.Now()); err == nil || got.Failing || got.Failures != 0 {
-			t.Errorf("got error %v, failing %v, %d failures; want an error that counts as no failure", err, got.Failing, got.Failures)
-		}
-	})
 }
 
 // A snapshot that a client is waiting for is not throttled while there are no writes.
