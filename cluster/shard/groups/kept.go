@@ -22,7 +22,8 @@ const (
 	maxOutage = 24 * time.Hour
 )
 
-// releaseKept deletes the copies that this group keeps of moved slots, once their retention has passed.
+// releaseKept deletes the copies that this group keeps of moved slots, once their retention has passed or
+// the disks are full.
 func (m *mover) releaseKept(ctx context.Context) {
 	for m.await(ctx, func() bool { return len(m.state().Releasable()) > 0 }) {
 		s, safe := m.state(), make(map[string]bool)
@@ -30,7 +31,7 @@ func (m *mover) releaseKept(ctx context.Context) {
 		now, _ := m.Replica.Clocks()
 		for _, k := range s.Releasable() {
 			age := time.Duration(now-k.Stamp.Now) * time.Millisecond
-			if age < retention {
+			if age < retention && !m.Replica.DiskFull() {
 				continue
 			}
 			if _, listed := s.Group(k.Target); listed && age < retention+maxOutage {

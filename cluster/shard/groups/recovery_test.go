@@ -199,3 +199,21 @@ func TestCopyIsKeptWhileItsOwnerIsDown(t *testing.T) {
 		s.eventually(func() error { return want(home.Machine.Bytes()+int64(len(home.state().Kept)), 0) })
 	})
 }
+
+func TestFullDiskReleasesCopyOnceItsOwnerIsUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSim(t, 1)
+		home := s.groups[0]
+		home.set(system.MoveRetention, 86400)
+		s.do("SET", "foo", "v")
+		g2 := s.add("g2")
+		s.eventually(s.balanced)
+		g2.setDown(true)
+		home.diskFull.Store(true)
+		if time.Sleep(time.Minute); home.Machine.Bytes() == 0 {
+			t.Error("the copy was released while its owner was down")
+		}
+		g2.setDown(false)
+		s.eventually(func() error { return want(home.Machine.Bytes()+int64(len(home.state().Kept)), 0) })
+	})
+}

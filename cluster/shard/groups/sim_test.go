@@ -57,6 +57,7 @@ type simGroup struct {
 	skew     int64 // of its log time
 	term     atomic.Uint64
 	down     atomic.Bool
+	diskFull atomic.Bool
 	headroom atomic.Int64
 	full     atomic.Pointer[Headroom] // if set, it replaces headroom
 	knows    atomic.Uint64            // the newest version that its binary supports
@@ -316,7 +317,7 @@ func (g *simGroup) Propose(ctx context.Context, cmd api.Command) error {
 }
 
 func (g *simGroup) Serving() (uint64, bool)       { return g.term.Load(), !g.down.Load() }
-func (g *simGroup) DiskFull() bool                { return false }
+func (g *simGroup) DiskFull() bool                { return g.diskFull.Load() }
 func (g *simGroup) Changed() <-chan struct{}      { return g.elected.C() }
 func (g *simGroup) Barrier(context.Context) error { return nil }
 
