@@ -37,19 +37,25 @@ func (v volumeCase) run(t *testing.T, test func(*testing.T, *volumeCluster)) {
 			nodes = append(nodes, n)
 		}
 		c := &volumeCluster{Cluster: proc.StartClusterOf(t, nodes...), volumeCase: v, t: t, acked: map[string]string{}}
-		c.client = redis.NewClient(&redis.Options{Addr: nodes[len(nodes)-1].RESP, MaxRetries: -1, ReadTimeout: proc.Timeout})
-		defer c.client.Close()
+		c.connect(nodes[len(nodes)-1])
 		test(t, c)
 	})
 }
 
-// volumeCluster writes through its last node, and remembers what was acknowledged.
+// volumeCluster writes through one node, and remembers what was acknowledged.
 type volumeCluster struct {
 	*proc.Cluster
 	volumeCase
 	t      *testing.T
 	client *redis.Client
 	acked  map[string]string
+}
+
+// connect sends all later commands to n.
+func (c *volumeCluster) connect(n *proc.Node) {
+	client := redis.NewClient(&redis.Options{Addr: n.RESP, MaxRetries: -1, ReadTimeout: proc.Timeout})
+	c.t.Cleanup(func() { client.Close() })
+	c.client = client
 }
 
 // set stores a value that does not compress.

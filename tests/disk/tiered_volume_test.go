@@ -23,8 +23,7 @@ func tieredVolume(t *testing.T) *volumeCluster {
 	n := proc.NewNode(t, "node1", "--network=wan", "--data-tiering", "yes", "--data-tiering-memory", "2mb")
 	proc.SmallDisk(t, n, "size=200m")
 	c := &volumeCluster{Cluster: proc.StartClusterOf(t, n), t: t, acked: map[string]string{}}
-	c.client = redis.NewClient(&redis.Options{Addr: n.RESP, MaxRetries: -1, ReadTimeout: proc.Timeout})
-	t.Cleanup(func() { c.client.Close() })
+	c.connect(n)
 	return c
 }
 

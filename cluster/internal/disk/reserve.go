@@ -125,6 +125,15 @@ func (d *Disk) ClaimForDeletes(size, unused int64, flush bool) bool {
 	return d.claim(appendCost*size, 0, keep)
 }
 
+// FitsMetadata reports whether a full disk can take size more bytes of changes to users, settings and the like.
+// allowance is the DeleteAllowance of the followers that a quorum needs. Such changes free nothing, so they leave
+// space for deletes on all those nodes, and never release the ballast.
+func (d *Disk) FitsMetadata(size, allowance int64) bool {
+	s := d.Space()
+	keep := s.Snapshot + min(s.Base, DefaultReserve(s.Total))/2
+	return d.allocatable()-appendCost*size >= keep && allowance-size >= d.ballastSize()/appendCost && d.hasSpace(int(size))
+}
+
 // DeleteAllowance returns the bytes of deletes that a follower can store and still keep the space that
 // ClaimForDeletes keeps for FLUSHALL. unused is the space within the log's own files.
 func (d *Disk) DeleteAllowance(unused int64) int64 {

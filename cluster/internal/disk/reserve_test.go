@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"math"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -73,6 +74,31 @@ func TestClaimForDeletes(t *testing.T) {
 		d.measureAt(step.free, 1024*mib)
 		if ok := d.ClaimForDeletes(step.size, step.unused, step.flush); ok != step.ok || d.hasBallast.Load() != step.ballast {
 			t.Errorf("step %d: accepted %v, ballast %v; want %+v", i, ok, d.hasBallast.Load(), step)
+		}
+	}
+}
+
+func TestMetadataLeavesSpaceForDeletes(t *testing.T) {
+	const unlimited = math.MaxInt64
+	for _, tt := range []struct {
+		name                                  string
+		flag, free, snapshot, size, allowance int64
+		want                                  bool
+	}{
+		{name: "first half of the reserve", free: 33 * mib, size: 100, allowance: unlimited, want: true},
+		{name: "second half of the reserve", free: 32 * mib, size: 100, allowance: unlimited},
+		{name: "large change", free: 40 * mib, size: 5 * mib, allowance: unlimited},
+		{name: "next snapshot", free: 60 * mib, snapshot: 30 * mib, size: 100, allowance: unlimited},
+		{name: "large fixed reserve", flag: 500 * mib, free: 33 * mib, size: 100, allowance: unlimited, want: true},
+		{name: "small fixed reserve", flag: 8 * mib, free: 5 * mib, size: 100, allowance: unlimited, want: true},
+		{name: "followers have space", free: 500 * mib, size: 100, allowance: 3 * mib, want: true},
+		{name: "followers have space only for deletes", free: 500 * mib, size: 100, allowance: mib},
+	} {
+		d := newTestDisk(t)
+		d.cfg.Reserve, d.compactor = tt.flag, fakeCompactor{needs: tt.snapshot}
+		d.measureAt(tt.free, 1024*mib)
+		if got := d.FitsMetadata(tt.size, tt.allowance); got != tt.want {
+			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
 	}
 }

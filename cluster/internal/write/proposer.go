@@ -88,7 +88,7 @@ func failAll(ps []api.Proposal, err error) {
 }
 
 // checkWritable returns an error if this node cannot accept proposals. On a full disk, it accepts
-// those that begin with a delete.
+// those that begin with a delete or a change of metadata.
 func (p *Proposer) checkWritable(ps []api.Proposal) error {
 	if p.Tasks.Ctx.Err() != nil {
 		return api.ErrShutdown
@@ -179,7 +179,7 @@ func (p *Proposer) mayPropose() bool {
 func (p *Proposer) proposeOne() {
 	items := p.rejectUnsupported(p.Outbox.Queue.Take(p.EntrySize()))
 	if p.Disk.RejectsWrites() {
-		items = p.keepDeletes(items)
+		items = p.admitToReserve(items)
 	}
 	if len(items) != 1 || !p.needsChunking(items[0]) {
 		p.proposeWhole(items)

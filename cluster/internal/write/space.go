@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/batch"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -17,6 +18,7 @@ type effect int
 const (
 	flushes effect = iota
 	deletes
+	changesMetadata // users, settings, or the state that all groups share
 	mayAdd
 )
 
@@ -43,27 +45,36 @@ func (p *Proposer) awaitSpace() {
 	}
 }
 
-// keepDeletes returns the proposals that may use the reserve of a full disk, and fails the others with
+// admitToReserve returns the proposals that may use the reserve of a full disk, and fails the others with
 // ErrDiskFull.
-func (p *Proposer) keepDeletes(items []*batch.Item) []*batch.Item {
+func (p *Proposer) admitToReserve(items []*batch.Item) []*batch.Item {
 	claimed, unused := 0, p.State.Raft.Load().Logs.Unused()
 	allowance := p.Peers.DeleteAllowance()
 	return p.Outbox.Queue.RefuseIf(items, api.ErrDiskFull, func(it *batch.Item) bool {
-		if it.System {
-			return false
+		var fits bool
+		switch size := int64(claimed + it.Size); p.effectOf(&it.Proposal.Proposal) {
+		case flushes:
+			fits = p.Disk.ClaimForDeletes(size, unused, true)
+		case deletes:
+			fits = size <= allowance && p.Disk.ClaimForDeletes(size, unused, false)
+		case changesMetadata:
+			fits = p.Disk.FitsMetadata(size, allowance)
+		case mayAdd:
+			return !it.System // the cluster's own commands, such as the steps of a slot move, always pass
 		}
-		e, size := p.effectOf(&it.Proposal.Proposal), int64(claimed+it.Size)
-		if e == mayAdd || e == deletes && size > allowance || !p.Disk.ClaimForDeletes(size, unused, e == flushes) {
-			return true
+		if fits {
+			claimed += it.Size
 		}
-		claimed += it.Size
-		return false
+		return !fits
 	})
 }
 
 // effectOf returns the highest effect of a proposal's writes.
 func (p *Proposer) effectOf(proposal *entry.Proposal) effect {
 	if proposal.System {
+		if len(proposal.Commands) == 1 && isMetadata(proposal.Commands[0].Args) {
+			return changesMetadata
+		}
 		return mayAdd
 	}
 	highest := flushes
@@ -77,6 +88,11 @@ func (p *Proposer) effectOf(proposal *entry.Proposal) effect {
 		}
 	}
 	return highest
+}
+
+// isMetadata reports whether a system command changes users, settings, or the state that all groups share.
+func isMetadata(args [][]byte) bool {
+	return system.ForClients(args) || len(args) > 0 && string(args[0]) == system.CmdCommon
 }
 
 // commandEffect counts as deletes the writes that Redis allows above maxmemory. The flags of scripts
