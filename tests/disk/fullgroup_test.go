@@ -3,7 +3,9 @@
 package disk
 
 import (
+	"crypto/rand"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
@@ -59,6 +61,39 @@ func TestFullHomeGroupLendsSessions(t *testing.T) {
 	if got, err := groups.Groups["g2"].Nodes[0].Do("RAFT.ONCE", session, 1, "INCR", otherKey); got != int64(1) {
 		t.Errorf("RAFT.ONCE in a group with space: got %v (%v), want 1", got, err)
 	}
+}
+
+func TestFullHomeGroupAnswersMISCONF(t *testing.T) {
+	t.Parallel()
+	groups := proc.StartSharded(t, 2, 1)
+	restartBelowReserve(t, groups.Home.Nodes[0], homeKey)
+	for name, group := range groups.Groups {
+		library := "#!lua name=lib\nredis.register_function('f', function() return 1 end)"
+		if _, err := group.Nodes[0].Do("FUNCTION", "LOAD", library); !isDiskFull(err) {
+			t.Errorf("FUNCTION LOAD at %s: got %v, want MISCONF", name, err)
+		}
+	}
+}
+
+func TestNewUsersLeaveSpaceForDeletes(t *testing.T) {
+	t.Parallel()
+	volumeCase{sizes: []int{64}, store: "segments"}.run(t, func(t *testing.T, c *volumeCluster) {
+		c.fill(0)
+		var err error
+		for i := 0; err == nil; i++ {
+			var pattern strings.Builder
+			for pattern.Len() < valueSize {
+				pattern.WriteString(rand.Text())
+			}
+			err = c.client.Do(ctx, "ACL", "SETUSER", fmt.Sprint("user", i), "~"+pattern.String()).Err()
+		}
+		if !isDiskFull(err) {
+			t.Fatalf("ACL SETUSER: got %v, want MISCONF", err)
+		}
+		c.deleteHalf(len(c.acked))
+		c.awaitWritable()
+		c.crashAndVerify()
+	})
 }
 
 func TestMovingSlotsFreesFullVolume(t *testing.T) {

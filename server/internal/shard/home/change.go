@@ -79,6 +79,9 @@ func (l *Link) handleRun(ctx context.Context, c Change) ([]byte, error) {
 		return reply, nil
 	}
 	reply, err := l.Execute(ctx, api.Caller{Proto: 2}, slices.Concat(c.Condition, c.Prefix, c.Args))
+	if errors.Is(err, api.ErrDiskFull) { // as an error, it would reach the caller without its code
+		return []byte("-" + resp.ErrDiskFull + "\r\n"), nil
+	}
 	if err != nil || replyError(reply) != nil {
 		return reply, err
 	}
