@@ -89,6 +89,7 @@ func (n *Node) bind() (err error) {
 		Gated:        true,
 		Term:         n.state.Term,
 		OpenSnapshot: n.state.OpenSnapshot,
+		OnSnapshot:   n.disk.RecordSnapshotInstall,
 		IntakeOf:     func(ctx context.Context, id string) *transport.Intake { return n.peers.FetchIntake(ctx, id) },
 		ReadLog:      n.state.ReadLog,
 		RoundTrip:    func(id string) time.Duration { return n.peers.Liveness.RoundTrip(id) },

@@ -35,6 +35,7 @@ func (r *raftTransport) serve(l *link) {
 			rpc.Reader = &snapshotReader{inbox: r.inbox, r: in.r, link: l, leader: string(snapshot.ID), term: snapshot.Term, left: snapshot.Size}
 		}
 		a, ok := r.handle(rpc)
+		r.reportSnapshot(a)
 		if !ok || out.send(out.begin().response(a.Response, a.Error)) != nil {
 			return
 		}
@@ -70,6 +71,14 @@ func (r *raftTransport) handle(rpc raft.RPC) (a raft.RPCResponse, ok bool) {
 		return a, true
 	case <-r.done:
 		return a, false
+	}
+}
+
+// reportSnapshot calls OnSnapshot if a answers a snapshot, unless Raft has ignored it as that of a former leader.
+func (r *raftTransport) reportSnapshot(a raft.RPCResponse) {
+	resp, ok := a.Response.(*raft.InstallSnapshotResponse)
+	if ok && r.t.cfg.OnSnapshot != nil && (a.Error != nil || resp.Success) {
+		r.t.cfg.OnSnapshot(a.Error)
 	}
 }
 

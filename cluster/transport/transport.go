@@ -73,6 +73,8 @@ type Config struct {
 	Replicates func(id string, term uint64) bool
 	// OpenSnapshot opens the newest snapshot, to repeat a transfer that failed. It may block.
 	OpenSnapshot func() (*raft.SnapshotMeta, io.ReadCloser, error)
+	// OnSnapshot is called when Raft has installed a leader's snapshot, or has failed to with err.
+	OnSnapshot func(err error)
 	// IntakeOf asks node id for its Intake, and returns nil if it reports none before ctx is done.
 	IntakeOf func(ctx context.Context, id string) *Intake
 	// Term returns Raft's current term.

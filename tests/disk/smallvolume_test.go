@@ -5,8 +5,10 @@ package disk
 import (
 	"crypto/rand"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -93,6 +95,27 @@ func (c *volumeCluster) fill(pause time.Duration) (keys int) {
 }
 
 func isDiskFull(err error) bool { return err != nil && strings.HasPrefix(err.Error(), "MISCONF") }
+
+// awaitDiskFull writes key until n refuses that for lack of space.
+func awaitDiskFull(t *testing.T, n *proc.Node, key string) {
+	t.Helper()
+	proc.Eventually(t, proc.Timeout, "a refused write", func() error {
+		if _, err := n.Do("SET", key, "v"); !isDiskFull(err) {
+			return fmt.Errorf("got %v, want MISCONF", err)
+		}
+		return nil
+	})
+}
+
+// leaveFree fills all but the given bytes of n's volume with a file, and returns its path.
+func leaveFree(t *testing.T, n *proc.Node, bytes int64) string {
+	t.Helper()
+	var volume syscall.Statfs_t
+	proc.Must(t, syscall.Statfs(n.Dir, &volume))
+	path := filepath.Join(n.Dir, "filler")
+	proc.Must(t, os.WriteFile(path, make([]byte, int64(volume.Bavail)*int64(volume.Bsize)-bytes), 0o600))
+	return path
+}
 
 func (c *volumeCluster) flush() {
 	c.t.Helper()

@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -38,9 +37,7 @@ func TestRebuildFreesDamagedColdFiles(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*.cold", "*"))
 	proc.Must(t, err)
 	proc.Must(t, os.Truncate(files[len(files)-1], 0))
-	var volume syscall.Statfs_t
-	proc.Must(t, syscall.Statfs(n.Dir, &volume))
-	proc.Must(t, os.WriteFile(filepath.Join(n.Dir, "filler"), make([]byte, int64(volume.Bavail)*int64(volume.Bsize)-room), 0o600))
+	leaveFree(t, n, room)
 
 	reader := n.Start().ReadOnly()
 	proc.Eventually(t, proc.Timeout, "the node serves", func() error { return reader.Get(ctx, "k0").Err() })

@@ -69,6 +69,8 @@ type Disk struct {
 	pending atomic.Pointer[pendingAppend] // the overlapped append in flight, or nil
 
 	rejected atomic.Pointer[rejection] // nil if the last append succeeded
+	// snapshotRejected is set when the leader's snapshot finds no space, until a snapshot or an entry is stored.
+	snapshotRejected atomic.Bool
 
 	measured    atomic.Pointer[Space] // at the last Measure, or nil
 	appended    atomic.Int64          // bytes that this process has added to the log
@@ -200,6 +202,7 @@ func (g *guardedLog) StoreLogs(es []*raft.Log) error {
 	case err == nil:
 		g.d.truncated.Store(false)
 		g.d.rejected.Store(nil)
+		g.d.snapshotRejected.Store(false)
 		g.d.appended.Add(int64(totalSize(es) + len(es)*entryOverhead))
 		return nil
 	case errors.Is(err, logstore.ErrNoSpace) && !g.d.truncated.Load() && !g.d.hasOwnConfiguration(es):

@@ -27,6 +27,9 @@ const (
 func checkResources(n *Node, now time.Time, add func(code Code, severity Severity, cause, next string)) {
 	free := fmt.Sprintf(" has %s of %s free on its disk", bytes(n.Disk.Free), bytes(n.Disk.Total))
 	switch {
+	case n.Disk.Low && n.Disk.Exhausted && n.Disk.Reserve > 0 && n.Disk.Free >= n.Disk.Reserve:
+		add(DiskFull, Warning, free+", but a write of its log or of the leader's snapshot found no space",
+			"Free space or grow the volume, and check its inodes and quota.")
 	case n.Disk.Low:
 		add(DiskFull, Warning, free+", and lacks its reserve of space or inodes", "Free space or grow the volume.")
 	case n.Disk.Total > 0 && float64(n.Disk.Total-n.Disk.Free) > nearlyFull*float64(n.Disk.Total):
