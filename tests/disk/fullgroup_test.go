@@ -21,12 +21,7 @@ func restartBelowReserve(t *testing.T, n *proc.Node, key string) {
 	t.Helper()
 	n.Kill()
 	n.Start("--disk-reserve", "1000000gb")
-	proc.Eventually(t, proc.Timeout, "a refused write", func() error {
-		if _, err := n.Do("SET", key, "v"); !isDiskFull(err) {
-			return fmt.Errorf("got %v, want MISCONF", err)
-		}
-		return nil
-	})
+	awaitDiskFull(t, n, key)
 }
 
 // A full group still serves reads, so it must be possible to revoke access to it.
@@ -90,6 +85,7 @@ func TestNewUsersLeaveSpaceForDeletes(t *testing.T) {
 		if !isDiskFull(err) {
 			t.Fatalf("ACL SETUSER: got %v, want MISCONF", err)
 		}
+		proc.Must(t, c.client.Do(ctx, "ACL", "DELUSER", "user0").Err())
 		c.deleteHalf(len(c.acked))
 		c.awaitWritable()
 		c.crashAndVerify()
@@ -99,6 +95,22 @@ func TestNewUsersLeaveSpaceForDeletes(t *testing.T) {
 func TestMovingSlotsFreesFullVolume(t *testing.T) {
 	t.Parallel()
 	volumeCase{sizes: []int{100}, store: "segments"}.run(t, testMovingSlotsFreesVolume)
+}
+
+// Another process has taken part of the space that the next snapshot needs.
+func TestMovingSlotsWithoutSpaceForSnapshot(t *testing.T) {
+	t.Parallel()
+	volumeCase{sizes: []int{100}, store: "segments"}.run(t, func(t *testing.T, c *volumeCluster) {
+		c.addKeys(0, 300)
+		c.Nodes[0].MustDo("RAFT.SNAPSHOT")
+		leaveFree(t, c.Nodes[0], 24<<20)
+		awaitDiskFull(t, c.Nodes[0], "k0")
+		groups := proc.ShardedOf(t, c.Cluster, "--network=wan")
+		groups.Add("g2", 1)
+		groups.WaitBalanced()
+		c.addKeys(0, 20)
+		c.crashAndVerify()
+	})
 }
 
 // testMovingSlotsFreesVolume shards a cluster only after it has filled its disks.

@@ -14,6 +14,8 @@ const (
 	// appendCost is the space that an appended byte takes: once in the log, and once in the next
 	// snapshot.
 	appendCost = 2
+	// Changes of metadata up to maxSmallMetadata bytes, such as deleting a user, may use the next snapshot's space.
+	maxSmallMetadata = 4 << 10
 	// maxDelay is how long one entry waits for space. A follower answers heartbeats during a write for
 	// twice as long.
 	maxDelay      = 500 * time.Millisecond
@@ -130,7 +132,10 @@ func (d *Disk) ClaimForDeletes(size, unused int64, flush bool) bool {
 // space for deletes on all those nodes, and never release the ballast.
 func (d *Disk) FitsMetadata(size, allowance int64) bool {
 	s := d.Space()
-	keep := s.Snapshot + min(s.Base, DefaultReserve(s.Total))/2
+	keep := min(s.Base, DefaultReserve(s.Total)) / 2
+	if size > maxSmallMetadata {
+		keep += s.Snapshot
+	}
 	return d.allocatable()-appendCost*size >= keep && allowance-size >= d.ballastSize()/appendCost && d.hasSpace(int(size))
 }
 

@@ -3,6 +3,7 @@ package home
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -161,7 +162,7 @@ func (l *Link) nextPatch(ctx context.Context) (*global.Patch, error) {
 
 func (l *Link) handleDiff(ctx context.Context, m global.Manifest) (*global.Patch, error) {
 	if err := l.adoptOwnUsers(ctx); err != nil {
-		return nil, err
+		return nil, fmt.Errorf("group %s: %w", shard.Home, err)
 	}
 	common := l.Machine.Common()
 	if len(common.Catalog.List()) > 0 && !m.Indexes {
