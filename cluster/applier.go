@@ -96,7 +96,7 @@ func (a *applier) Apply(l *raft.Log) any {
 	for _, m := range marks {
 		a.handleMarker(m)
 	}
-	a.clock.Observe(a.machine.Clocks())
+	a.clock.Observe(stampedTerm(l, b), a.machine.Clocks())
 	a.updateAddressBook(b, l.Index)
 	a.snapshotter.AddEntry(l, b, ended.Sub(began))
 	if a.tap != nil { // before the replies, which release b
@@ -109,7 +109,7 @@ func (a *applier) Apply(l *raft.Log) any {
 	}
 	a.state.Applied.Index.Store(l.Index)
 	if b.ID == a.terms.opening.Load() {
-		a.clock.Lead()
+		a.clock.Lead(l.Term)
 		if a.state.Raft.Load().State() != raft.Leader { // leadership was lost before the call to Lead
 			a.clock.Follow()
 		}
@@ -127,6 +127,15 @@ func (a *applier) replyError() error {
 		return api.ErrUnknownOutcome
 	}
 	return nil
+}
+
+// stampedTerm returns the term of an entry that has a timestamp, and 0 otherwise. The entry that opens
+// a term has none, so it says nothing about the new leader's clock.
+func stampedTerm(l *raft.Log, b *entry.Batch) uint64 {
+	if b.Now == 0 {
+		return 0
+	}
+	return l.Term
 }
 
 func hasTicket(p entry.Proposal) bool { return p.Ticket.Term != 0 }
@@ -251,7 +260,7 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	a.outbox.Forwarded.Abandon()
 	a.state.Applied.Restored.Store(at) // set before Index, or the proposer would mistake an entry covered by the snapshot for a lost one
 	a.state.Applied.Index.Store(at)
-	a.clock.Observe(a.machine.Clocks())
+	a.clock.Observe(a.machine.Applied().Term, a.machine.Clocks())
 	a.book.SetMembers(a.machine.Members(), at, false)
 	a.state.Changed.Broadcast()
 	a.state.Applied.Broadcast()

@@ -142,3 +142,36 @@ func testWrongClockYieldsLeadership(t *testing.T) {
 		t.Errorf("it said %d times that its clock is wrong, want once", got)
 	}
 }
+
+// trioWithEstimateAhead returns a cluster that n2 has just begun to lead. In the term before, n3's
+// estimate of the log time was a minute ahead of n2's.
+func trioWithEstimateAhead(t *testing.T) []*testNode {
+	var ahead skewedClock
+	began := time.Now()
+	nodes := []*testNode{newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")}
+	nodes[2].elapsed = func() time.Duration { return ahead.now().Sub(began) }
+	startTrio(t, nodes)
+	time.Sleep(5 * time.Second) // simulated; the followers sync their clocks
+	ahead.set(time.Minute)
+	must(t, nodes[0].Transfer(background(t), "n2"))
+	return nodes
+}
+
+func TestLockSurvivesEstimateOfEarlierTerm(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := trioWithEstimateAhead(t)
+		nodes[1].write(t, "SET lock v PX 30000")
+		must(t, nodes[1].Transfer(background(t), "n3"))
+		wantAbout(t, "PTTL", nodes[2].read(t, "PTTL lock"), 29_000, 30_000)
+	})
+}
+
+func TestIdleFollowerSyncsInEachTerm(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := trioWithEstimateAhead(t)
+		time.Sleep(2 * time.Second) // simulated
+		if got := nodes[2].clock.Now() - nodes[1].clock.Now(); got < -10 || got > 0 {
+			t.Errorf("the follower's log time is %d ms ahead of the leader's, want -10 to 0", got)
+		}
+	})
+}

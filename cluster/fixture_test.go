@@ -42,8 +42,9 @@ type testNode struct {
 	addr           string
 	advertise      string // advertised address; "" means addr
 	wall           func() time.Time
-	wait           time.Duration // how long to wait for a leader
-	auditEvery     time.Duration // the interval between audits; 0 for no automatic ones
+	elapsed        func() time.Duration // the monotonic clock; nil for the default
+	wait           time.Duration        // how long to wait for a leader
+	auditEvery     time.Duration        // the interval between audits; 0 for no automatic ones
 	network        replica.Network
 	known          bool                 // peers may know the address, so an uninitialized node listens first
 	maxVersion     uint64               // newest supported cluster version; 0 for the default
@@ -138,6 +139,9 @@ func (tn *testNode) config(id string, join []string) Config {
 			}
 			time.Sleep(entryTime)
 		}
+	}
+	if tn.elapsed != nil {
+		cfg.elapsed = tn.elapsed
 	}
 	if onDial := tn.onDial; onDial != nil {
 		cfg.Dial = func(ctx context.Context, proto, addr string) (net.Conn, error) {

@@ -20,6 +20,10 @@ import (
 // Log time advances with the monotonic clock and cannot be set, so TTLs never jump. Only after a
 // cold start of the whole cluster does it advance by the wall time elapsed since the last entry.
 //
+// A new leader's log time can be behind its predecessor's, for example if it received the last
+// entries late. So followers start a new estimate in each term. A follower that kept its old estimate
+// would make log time jump forward when it is elected, which expires keys and locks early.
+//
 // Before feature.WallClock, entries carry a single time that also serves for absolute timestamps
 // from clients, so the leader slews it toward the wall clock.
 type Clock struct {
@@ -33,11 +37,13 @@ type Clock struct {
 	mu         sync.Mutex    // guards the fields below
 	now        float64       // log time at the last update, in Unix milliseconds
 	updated    time.Duration // monotonic time of the last update
-	floor      float64       // lower bound on the leader's log time at the last update
+	term       uint64        // latest term whose leader has supplied a time
+	floor      float64       // lower bound on that leader's log time at the last update
+	carried    float64       // estimate of the log time from before that term; advances like floor
 	wallOffset int64         // wall time minus log time in the last entry, in milliseconds
 	hasOffset  bool          // entries carry the wall clock offset, so the log time is not slewed
 	leading    bool          // this node leads, so its log time is authoritative
-	synced     bool          // the log time came from a live leader, not from an old log
+	syncedTerm uint64        // latest term in which a time came from a live leader, not from the log
 	voters     int           // number of voters, including this node
 	others     peerClocks    // wall clocks of the other voters that have responded
 }
@@ -59,19 +65,23 @@ func Monotonic() func() time.Duration {
 	return func() time.Duration { return time.Since(start) }
 }
 
-// Observe updates the clock from the times in a log entry.
-func (c *Clock) Observe(logged fsm.Clocks) {
+// Observe updates the clock from the state machine's times, after it has applied an entry or loaded
+// a snapshot. term is the term of that entry or snapshot, or 0 for an entry without a timestamp.
+func (c *Clock) Observe(term uint64, logged fsm.Clocks) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.wallOffset, c.hasOffset = logged.WallOffset, logged.Version >= feature.WallClock
-	c.adopt(logged.Now)
+	c.adopt(term, logged.Now)
 }
 
-// adopt takes over a time reported by the leader. A follower adopts it even if its own estimate is
-// higher; otherwise it would run ahead of a leader with a slower clock. Times below floor come from
-// old entries applied late and are ignored. c.mu must be held.
-func (c *Clock) adopt(leader int64) {
+// adopt takes over a time reported by the leader of term. A follower adopts it even if its own
+// estimate is higher; otherwise it would run ahead of a leader with a slower clock. Within a term,
+// times below floor come from old entries applied late and are ignored. c.mu must be held.
+func (c *Clock) adopt(term uint64, leader int64) {
 	c.advance()
+	if term > c.term {
+		c.term, c.floor, c.carried, c.leading = term, 0, max(c.carried, c.now), false
+	}
 	if t := float64(leader); t >= c.floor {
 		c.floor = t
 		if !c.leading || t > c.now {
@@ -90,38 +100,51 @@ func (c *Clock) publish() {
 	}
 }
 
-// Sync updates the clock from the live leader's current log time.
-func (c *Clock) Sync(leader int64) {
+// Sync updates the clock from the log time that the live leader of term has reported. asked is the
+// value of Elapsed before the request was sent. A report from an earlier term is ignored.
+func (c *Clock) Sync(term uint64, leader int64, asked time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.adopt(leader)
-	c.synced = true
+	if term < c.term {
+		return
+	}
+	c.adopt(term, leader)
+	c.carried = min(c.carried, float64(leader)+ms(c.updated-asked)) // the leader cannot be ahead of this
+	c.syncedTerm = term
 }
 
-// Synced reports whether Sync or Lead has been called.
-func (c *Clock) Synced() bool {
+// SyncedTerm returns the last term in which Sync or Lead took effect, or 0 if there is none.
+func (c *Clock) SyncedTerm() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.synced
+	return c.syncedTerm
 }
 
-// Lead makes this clock authoritative. All entries of earlier leaders must have been observed.
+// Lead makes this clock authoritative for term, unless it already follows a later term. All entries
+// of earlier leaders must have been observed.
 //
 // After a cold start, log time advances by the wall time since the last entry, or not at all if the
 // wall clock was set back. Otherwise the clock lags by the last entry's replication delay, which
 // Lead corrects using the logged offset. A leader change therefore shifts neither clock.
-func (c *Clock) Lead() {
-	// maxLag is the largest delay that is corrected, in milliseconds. It must be small, because
-	// clock skew between machines can expire locks early by this much.
+func (c *Clock) Lead(term uint64) {
+	// maxLag is the largest delay that is corrected by the wall clock alone, in milliseconds. It must
+	// be small, because clock skew between machines can expire locks early by this much.
 	const maxLag = 100
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if term < c.term {
+		return
+	}
 	c.advance()
 	wall, _ := c.bestWall()
-	if now := wall - float64(c.wallOffset); !c.synced || c.hasOffset && now <= c.now+maxLag {
-		c.now = max(c.now, now)
+	byWall := wall - float64(c.wallOffset)
+	// A node that has just caught up knows the last term only from entries, which may be hours old.
+	// It advances as far as both the wall clock and its earlier estimate allow.
+	c.now = max(c.now, min(byWall, c.carried))
+	if c.syncedTerm == 0 || c.hasOffset && byWall <= c.now+maxLag {
+		c.now = max(c.now, byWall)
 	}
-	c.synced, c.leading = true, true
+	c.term, c.syncedTerm, c.carried, c.leading = term, term, 0, true
 	c.publish()
 }
 
@@ -129,6 +152,9 @@ func (c *Clock) Lead() {
 func (c *Clock) Follow() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.leading {
+		c.floor = c.now // or this node's own entries would set the clock back if they commit late
+	}
 	c.leading = false
 }
 
@@ -167,15 +193,15 @@ func (c *Clock) advance() {
 	elapsed := ms(t - c.updated)
 	c.updated = t
 	c.now += elapsed
-	if c.hasOffset {
-		c.floor += elapsed * 0.999 // assume clock rates differ by at most 0.1%
-		return
+	maxDrift := elapsed * 0.001 // assume clock rates differ by at most 0.1%
+	if !c.hasOffset {
+		maxDrift = elapsed / 10 // the leader slews
 	}
-	limit := elapsed / 10
-	c.floor += elapsed - limit
-	if c.leading {
+	c.floor += elapsed - maxDrift
+	c.carried += elapsed - maxDrift
+	if c.leading && !c.hasOffset {
 		wall, _ := c.bestWall()
-		c.now += min(max(wall-c.now, -limit), limit)
+		c.now += min(max(wall-c.now, -maxDrift), maxDrift)
 	}
 }
 

@@ -32,8 +32,8 @@ func TestClockColdStartTakesTheLater(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := New(at(tt.wall).now, at(tt.wall).mono)
-			c.Observe(fsm.Clocks{Now: tt.logged})
-			c.Lead()
+			c.Observe(1, fsm.Clocks{Now: tt.logged})
+			c.Lead(2)
 			if got := c.Now(); got != tt.want {
 				t.Errorf("Now = %d, want %d", got, tt.want)
 			}
@@ -44,9 +44,9 @@ func TestClockColdStartTakesTheLater(t *testing.T) {
 func TestClockTakesOverWithoutAJump(t *testing.T) {
 	w := at(20_000_000) // ten seconds ahead of the leader's clock
 	c := New(w.now, w.mono)
-	c.Sync(19_990_000)
+	c.Sync(1, 19_990_000, w.mono())
 	w.pass(time.Second)
-	c.Lead()
+	c.Lead(2)
 	if got := c.Now(); got != 19_991_000 {
 		t.Errorf("at the takeover: %d, want the old leader's 19991000", got)
 	}
@@ -63,8 +63,8 @@ func TestClockTakesOverWithoutAJump(t *testing.T) {
 func TestClockSlowsDownButNeverGoesBack(t *testing.T) {
 	w := at(10_000_000)
 	c := New(w.now, w.mono)
-	c.Sync(13_600_000) // an hour ahead
-	c.Lead()
+	c.Sync(1, 13_600_000, w.mono()) // an hour ahead
+	c.Lead(2)
 	last := c.Now()
 	for range 100 {
 		w.pass(100 * time.Millisecond)
@@ -83,12 +83,12 @@ func TestClockSlowsDownButNeverGoesBack(t *testing.T) {
 func TestClockSlewsUnderLoad(t *testing.T) {
 	w := at(10_000_000)
 	c := New(w.now, w.mono)
-	c.Sync(13_600_000)
-	c.Lead()
+	c.Sync(1, 13_600_000, w.mono())
+	c.Lead(2)
 	last := c.Now()
 	for range 1000 {
 		w.pass(9 * time.Millisecond)
-		c.Observe(fsm.Clocks{Now: last})
+		c.Observe(2, fsm.Clocks{Now: last})
 		w.pass(time.Millisecond)
 		now := c.Now()
 		if now < last {
@@ -106,8 +106,8 @@ func TestClockDoesNotJumpWithTheWall(t *testing.T) {
 	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
 		w := at(10_000_000)
 		c := New(w.now, w.mono)
-		c.Sync(10_000_000)
-		c.Lead()
+		c.Sync(1, 10_000_000, w.mono())
+		c.Lead(2)
 		before := c.Now()
 		w.set(jump)
 		if got := c.Now(); got != before {
@@ -125,14 +125,14 @@ func TestClockDoesNotJumpWithTheWall(t *testing.T) {
 func TestClockTakesOverFromASlowLeader(t *testing.T) {
 	w := at(10_000_000)
 	c := New(w.now, w.mono)
-	c.Sync(10_000_000)
+	c.Sync(1, 10_000_000, w.mono())
 	logged := int64(10_000_000)
 	for range 6000 {
 		w.pass(100 * time.Millisecond)
 		logged += 90
-		c.Observe(fsm.Clocks{Now: logged})
+		c.Observe(1, fsm.Clocks{Now: logged})
 	}
-	c.Lead()
+	c.Lead(2)
 	if got := c.Now(); !near(got, logged, 1) {
 		t.Errorf("after 10 min: %d, want %d, where the leader was", got, logged)
 	}
@@ -145,20 +145,20 @@ func TestClockOfAFollowerIsNotSlewed(t *testing.T) {
 		w := at(10_000_000)
 		w.set(off)
 		c := New(w.now, w.mono)
-		c.Sync(10_000_000)
+		c.Sync(1, 10_000_000, w.mono())
 		w.pass(10 * time.Minute)
 		if got := c.Now(); !near(got, 10_600_000, 1) {
 			t.Errorf("wall off by %v: asked after 10 min of following: %d, want 10600000", off, got)
 		}
-		c.Observe(fsm.Clocks{Now: 10_600_000})
-		c.Lead()
+		c.Observe(1, fsm.Clocks{Now: 10_600_000})
+		c.Lead(2)
 		if got := c.Now(); !near(got, 10_600_000, 1) {
 			t.Errorf("wall off by %v: when it takes over: %d, want 10600000", off, got)
 		}
 		w.pass(time.Minute)
 		c.Now()
 		c.Follow()
-		c.Observe(fsm.Clocks{Now: 10_655_000})
+		c.Observe(3, fsm.Clocks{Now: 10_655_000})
 		if got := c.Now(); !near(got, 10_655_000, 1) {
 			t.Errorf("wall off by %v: following again: %d, want the leader's 10655000", off, got)
 		}
@@ -170,10 +170,10 @@ func TestClockOfAFollowerIsNotSlewed(t *testing.T) {
 func TestClockCatchingUpDoesNotGoBack(t *testing.T) {
 	w := at(10_000_000)
 	c := New(w.now, w.mono)
-	c.Sync(10_000_000)
+	c.Sync(1, 10_000_000, w.mono())
 	w.pass(time.Second)
-	c.Observe(fsm.Clocks{Now: 7_000_000})
-	c.Lead()
+	c.Observe(1, fsm.Clocks{Now: 7_000_000})
+	c.Lead(2)
 	if got := c.Now(); got < 10_000_900 {
 		t.Errorf("%d: adopted the time of an hour-old entry", got)
 	}
@@ -184,11 +184,11 @@ func TestClockTakesOverAfterLongIdle(t *testing.T) {
 	w := at(1_000_000_000)
 	c := New(w.now, w.mono)
 	logged := fsm.Clocks{Now: 900_000_000, WallOffset: 100_000_000, Version: feature.WallClock}
-	c.Observe(logged)
-	c.Sync(logged.Now)
+	c.Observe(1, logged)
+	c.Sync(1, logged.Now, w.mono())
 	w.pass(10 * time.Hour)
-	c.Observe(logged)
-	c.Lead()
+	c.Observe(1, logged)
+	c.Lead(2)
 	if now, ahead, _ := c.Stamp(); now != 936_000_000 || ahead != 100_000_000 {
 		t.Errorf("stamp = %d, %d, want 936000000, 100000000", now, ahead)
 	}
@@ -202,13 +202,13 @@ func TestClockTransfersKeepBothClocks(t *testing.T) {
 	var nodes []*Clock
 	for range 3 {
 		c := New(w.now, w.mono)
-		c.Observe(fsm.Clocks{Now: 900_000_000, WallOffset: ahead, Version: feature.WallClock})
-		c.Sync(900_000_000)
+		c.Observe(1, fsm.Clocks{Now: 900_000_000, WallOffset: ahead, Version: feature.WallClock})
+		c.Sync(1, 900_000_000, w.mono())
 		nodes = append(nodes, c)
 	}
 	for i := range 30 {
-		leader := nodes[i%3]
-		leader.Lead()
+		leader, term := nodes[i%3], uint64(i+2)
+		leader.Lead(term)
 		for range 2 {
 			now, got, again := leader.Stamp()
 			if want := w.t.UnixMilli() - ahead; got != ahead || again || !near(now, want, 1) {
@@ -216,7 +216,7 @@ func TestClockTransfersKeepBothClocks(t *testing.T) {
 			}
 			w.pass(20 * time.Millisecond)
 			for _, c := range nodes {
-				c.Observe(fsm.Clocks{Now: now, WallOffset: got, Version: feature.WallClock})
+				c.Observe(term, fsm.Clocks{Now: now, WallOffset: got, Version: feature.WallClock})
 			}
 			if now, _, _ = leader.Stamp(); !near(now, w.t.UnixMilli()-ahead, 1) {
 				t.Fatalf("leader %d went to %d by its own entry", i, now)
@@ -227,7 +227,7 @@ func TestClockTransfersKeepBothClocks(t *testing.T) {
 		w.pass(20 * time.Millisecond)
 		leader.Follow()
 		for _, c := range nodes {
-			c.Observe(fsm.Clocks{Now: now, WallOffset: got, Version: feature.WallClock})
+			c.Observe(term, fsm.Clocks{Now: now, WallOffset: got, Version: feature.WallClock})
 		}
 	}
 }
@@ -236,9 +236,9 @@ func TestClockTransfersKeepBothClocks(t *testing.T) {
 func TestClockSkewDoesNotShiftTTLs(t *testing.T) {
 	w := at(1_000_000_500)
 	c := New(w.now, w.mono)
-	c.Observe(fsm.Clocks{Now: 900_000_000, WallOffset: 100_000_000, Version: feature.WallClock})
-	c.Sync(900_000_000)
-	c.Lead()
+	c.Observe(1, fsm.Clocks{Now: 900_000_000, WallOffset: 100_000_000, Version: feature.WallClock})
+	c.Sync(1, 900_000_000, w.mono())
+	c.Lead(2)
 	if now, ahead, _ := c.Stamp(); now != 900_000_000 || ahead != 100_000_500 {
 		t.Errorf("stamp = %d, %d, want 900000000, 100000500", now, ahead)
 	}

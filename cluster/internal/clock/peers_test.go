@@ -36,7 +36,7 @@ func TestMajorityClockWins(t *testing.T) {
 			const right = 1_000_000 * hour
 			w := at(right + tt.own*hour)
 			c := New(w.now, w.mono)
-			c.Observe(fsm.Clocks{Now: right, WallOffset: tt.log * hour, Version: feature.WallClock})
+			c.Observe(1, fsm.Clocks{Now: right, WallOffset: tt.log * hour, Version: feature.WallClock})
 			ids := []string{"a", "b", "c", "d"}[:tt.voters-1]
 			c.SetVoters(ids)
 			for i, o := range tt.others {
@@ -70,8 +70,8 @@ func TestClockColdStartWithWallClock(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			w := at(25_000_000 + tt.passed)
 			c := New(w.now, w.mono)
-			c.Observe(fsm.Clocks{Now: 5_000_000, WallOffset: 20_000_000, Version: feature.WallClock})
-			c.Lead()
+			c.Observe(1, fsm.Clocks{Now: 5_000_000, WallOffset: 20_000_000, Version: feature.WallClock})
+			c.Lead(2)
 			if now, ahead, again := c.Stamp(); now != tt.now || ahead != tt.ahead || again != tt.wantsTelling {
 				t.Errorf("stamp = %d, %d, %t, want %d, %d, %t", now, ahead, again, tt.now, tt.ahead, tt.wantsTelling)
 			}

@@ -129,10 +129,13 @@ func (a *Announcer) announce(ctx context.Context, me system.Member) error {
 	return err
 }
 
-// syncClock adopts the leader's clock once after startup. The local monotonic clock advances it
+// syncClock adopts the leader's clock once in each term. The local monotonic clock advances it
 // from then on, so time does not jump if this node becomes leader.
 func (a *Announcer) syncClock() {
-	if _, self, ok := a.Leadership.Leader(); !ok || self || a.Clock.Synced() {
+	if _, self, ok := a.Leadership.Leader(); !ok || self {
+		return
+	}
+	if r := a.State.Raft.Load(); r == nil || a.Clock.SyncedTerm() >= r.CurrentTerm() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(a.Tasks.Ctx, replica.RoundTimeout)

@@ -341,7 +341,7 @@ func (r *Rebuilder) reload(rb *RebuildJob, file *rebuild.File) error {
 		return err
 	}
 	r.Divergence.Replaced(at.Index)
-	r.Clock.Observe(r.Machine.Clocks())
+	r.Clock.Observe(at.Term, r.Machine.Clocks())
 	r.Book.SetMembers(r.Machine.Members(), at.Index, false)
 	r.State.Changed.Broadcast()
 	r.State.Applied.Broadcast()
