@@ -70,6 +70,8 @@ type testNode struct {
 	refusal        atomic.Pointer[error] // the error for commands that are forwarded to it; nil to run them
 	refused        atomic.Int64          // how many got that error
 
+	wrapSnapshots func(raft.SnapshotStore) raft.SnapshotStore // may be nil
+
 	wrapLog func(raft.LogStore) raft.LogStore                               // may be nil
 	dial    func(ctx context.Context, proto, addr string) (net.Conn, error) // opens connections; nil for the default
 }
@@ -127,7 +129,7 @@ func (tn *testNode) config(id string, join []string) Config {
 		RESPAdvertise: "127.0.0.1:6" + id[len(id)-1:], HTTPAdvertise: "127.0.0.1:8" + id[len(id)-1:],
 		LeaderPriority: tn.priority, Join: join, newAddress: !tn.known, LeaderWait: tn.wait, Clock: tn.wall, AuditInterval: tn.auditEvery,
 		LogStore: cmp.Or(tn.logStore, testKind()), Network: tn.network, maxVersion: tn.maxVersion, entrySteps: tn.entrySteps,
-		AutoUpgrade: !tn.manualUpgrade, Learner: tn.isLearner, wrapLog: tn.wrapLog, Tap: tn.tap,
+		AutoUpgrade: !tn.manualUpgrade, Learner: tn.isLearner, wrapLog: tn.wrapLog, wrapSnapshots: tn.wrapSnapshots, Tap: tn.tap,
 		Logger: slog.New(slog.NewTextHandler(tn.logs, &slog.HandlerOptions{Level: level})).With("node", id),
 	}
 	if !tn.production {

@@ -158,7 +158,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	}
 	n.peers.Unfit = n.transferer.Unfit
 	n.commitMonitor = &leadership.CommitMonitor{
-		State: n.state, Tasks: n.tasks, Log: n.log, Acks: n.acks, Candidacy: n.candidacy, Health: &n.peers.Commits,
+		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Acks: n.acks, Candidacy: n.candidacy, Health: &n.peers.Commits,
 		Peers: n.peers, Transferer: n.transferer,
 	}
 	n.yielder = &leadership.Yielder{

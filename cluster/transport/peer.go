@@ -34,6 +34,7 @@ type peer struct {
 	// substitute is the snapshot that the peer has installed in place of the one that Raft asked for, or nil.
 	substitute       atomic.Pointer[raft.InstallSnapshotRequest]
 	snapshotsPending atomic.Int32  // calls of InstallSnapshot in progress
+	snapshotFailures atomic.Int32  // transfers that the call in progress has started and that failed
 	snapshotSentTo   atomic.Uint64 // the peer's instance ID if it was sent a snapshot since the last pipeline was opened, or 0
 }
 

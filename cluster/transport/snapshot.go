@@ -33,6 +33,7 @@ func (r *raftTransport) InstallSnapshot(server raft.ServerID, _ raft.ServerAddre
 	}
 	p.snapshotsPending.Add(1)
 	defer p.snapshotsPending.Add(-1)
+	defer p.snapshotFailures.Store(0)
 	retry := retrier{r: r, id: id, term: req.Term}
 	for wanted := req.LastLogIndex; ; {
 		retry.begin()
@@ -49,6 +50,9 @@ func (r *raftTransport) InstallSnapshot(server raft.ServerID, _ raft.ServerAddre
 		if failure == nil || source.failed || r.t.cfg.OpenSnapshot == nil {
 			return failure
 		}
+		if source.started { // otherwise the peer was unreachable
+			p.snapshotFailures.Add(1)
+		}
 		if remote != nil && !retry.pause(min(refusalPauseFactor*time.Since(start), maxRefusalPause), nil) || !retry.await(failure) {
 			return failure
 		}
@@ -58,15 +62,16 @@ func (r *raftTransport) InstallSnapshot(server raft.ServerID, _ raft.ServerAddre
 	}
 }
 
-// sourceReader records whether the local file could not be read, which a repetition would not fix.
+// sourceReader records what happened to the local file during one attempt.
 type sourceReader struct {
 	io.Reader
-	failed bool
+	started bool
+	failed  bool // the file could not be read, which a repetition would not fix
 }
 
 func (s *sourceReader) Read(b []byte) (int, error) {
 	n, err := s.Reader.Read(b)
-	s.failed = err != nil && err != io.EOF
+	s.started, s.failed = true, err != nil && err != io.EOF
 	return n, err
 }
 
@@ -74,6 +79,13 @@ func (s *sourceReader) Read(b []byte) (int, error) {
 func (t *Transport) SendsSnapshot(id string) (pending bool) {
 	t.calls.ifKnown(id, func(p *peer) { pending = p.snapshotsPending.Load() > 0 })
 	return pending
+}
+
+// SnapshotFailures returns how many transfers have failed since node id came to need the snapshot
+// that it still lacks.
+func (t *Transport) SnapshotFailures(id string) (n int) {
+	t.calls.ifKnown(id, func(p *peer) { n = int(p.snapshotFailures.Load()) })
+	return n
 }
 
 // newestSnapshot opens the newest snapshot, and returns req changed to describe it.

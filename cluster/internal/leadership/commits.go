@@ -23,6 +23,8 @@ const (
 	minStuckChecks = 4
 	// maxAckDelay is how long a voter may receive data without storing an entry.
 	maxAckDelay = 30 * time.Second
+	// A voter is reported as stuck once minSnapshotFailures transfers of a snapshot have failed.
+	minSnapshotFailures = 2
 	// maxCommitDelay is how long the commit index may stand still while entries are pending, even if the
 	// voters make progress. That time must span minDelayChecks.
 	maxCommitDelay = 8 * time.Second
@@ -37,6 +39,7 @@ type CommitMonitor struct {
 	State *replica.State
 	Tasks *task.Group
 	Log   *slog.Logger
+	Trans *transport.Transport
 
 	Acks       Acks
 	Candidacy  *replica.Candidacy
@@ -137,14 +140,21 @@ func (m *CommitMonitor) check(last uint64) (stuck []string, stalled bool) {
 		if v.idleChecks++; errs[i] == nil {
 			v.observe(answers[i].Intake)
 		}
-		if !v.isStuck(m.stuckTimeout()) {
-			continue
+		idle := v.isStuck(m.stuckTimeout())
+		if idle {
+			working--
 		}
-		if working--; errs[i] == nil && canStore(answers[i]) {
+		if errs[i] == nil && (idle && canStore(answers[i]) || m.failsToInstall(id, answers[i])) {
 			stuck = append(stuck, id)
 		}
 	}
 	return stuck, working <= len(voters)/2
+}
+
+// failsToInstall reports whether a voter that has disk space keeps failing to install a snapshot.
+// Its intake does not show that, because each attempt looks like progress.
+func (m *CommitMonitor) failsToInstall(id string, p peer.Progress) bool {
+	return !p.Short && m.Trans.SnapshotFailures(id) >= minSnapshotFailures
 }
 
 // updateAcks returns the other voters that lack entries and have acknowledged none since the previous check.
