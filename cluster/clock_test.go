@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
 )
 
 // skewedClock is a wall clock with an adjustable offset.
@@ -166,10 +168,46 @@ func TestLockSurvivesEstimateOfEarlierTerm(t *testing.T) {
 	})
 }
 
+// A node with a slow wall clock misses a term, catches up from an old entry and leads at once.
+func TestLogTimeAfterMissedTerm(t *testing.T) {
+	for _, canSync := range []bool{true, false} {
+		t.Run(fmt.Sprint("sync=", canSync), simulated(func(t *testing.T) {
+			var slow skewedClock
+			slow.set(-1500 * time.Millisecond)
+			nodes := threeNodes(t)
+			nodes[2].wall = slow.now
+			links := clusterWithLinks(t, nodes...)
+			time.Sleep(5 * time.Second) // simulated
+			lock := func(on *testNode) (check func(on *testNode)) {
+				on.write(t, "SET lock v PX 100000")
+				ends := time.Now().Add(100 * time.Second)
+				return func(on *testNode) {
+					t.Helper()
+					got, want := on.read(t, "PTTL lock"), time.Until(ends).Milliseconds()
+					wantAbout(t, "PTTL", got, want-20, want+20)
+				}
+			}
+			links.limitInto(2, 1)
+			must(t, nodes[0].Transfer(background(t), "n2"))
+			check := lock(nodes[1])
+			time.Sleep(3 * time.Second)
+			if !canSync {
+				nodes[1].trans.HandleInline(rpc.KindFastReadIndex, func([]byte) []byte { return []byte("invalid") })
+			}
+			links.limitInto(2, 0)
+			wantWithin(t, 30*time.Second, "n3 leads", func() bool { return nodes[1].Transfer(background(t), "n3") == nil })
+			check(nodes[2])
+			check = lock(nodes[2])
+			must(t, nodes[2].Transfer(background(t), "n1"))
+			check(nodes[0])
+		}))
+	}
+}
+
 func TestIdleFollowerSyncsInEachTerm(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := trioWithEstimateAhead(t)
-		time.Sleep(2 * time.Second) // simulated
+		time.Sleep(100 * time.Millisecond) // simulated
 		if got := nodes[2].clock.Now() - nodes[1].clock.Now(); got < -10 || got > 0 {
 			t.Errorf("the follower's log time is %d ms ahead of the leader's, want -10 to 0", got)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
+	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -30,6 +31,7 @@ type termOpener struct {
 	timing  replica.Timing
 	group   string // see Config.Group
 
+	announcer    *membership.Announcer
 	clock        *clock.Clock
 	clockMonitor *failover.ClockMonitor
 	divergence   *repair.Divergence
@@ -67,6 +69,7 @@ func (t *termOpener) run(r *replica.RaftNode, notify <-chan bool, observed <-cha
 		if r.State() != raft.Leader {
 			t.clock.Follow()
 			t.trans.Wake()
+			t.tasks.Go(t.announcer.SyncClock)
 		}
 		if term := r.CurrentTerm(); r.State() == raft.Leader && term != opened {
 			opened = term
@@ -100,6 +103,7 @@ func (t *termOpener) open(r *replica.RaftNode, term uint64) {
 	if !t.clock.SetVoters(t.state.OtherVoters()) { // typical after a cold start; takes one round trip
 		t.clockMonitor.SampleClocks()
 	}
+	t.clockMonitor.RecoverLogTime(term - 1)
 	for t.tasks.Ctx.Err() == nil && r.State() == raft.Leader && r.CurrentTerm() == term {
 		b := entry.Batch{ID: rand.Uint64()} // no timestamp: the last committed time is not known yet
 		if cmds := t.openingCommands(); len(cmds) > 0 {

@@ -298,7 +298,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, Diverged: n.divergence.IsDiverged, Electing: n.elector.Ballot.InProgress}
 	n.clockMonitor = &failover.ClockMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Clock: n.clock, Leadership: n.leadership,
-		Peers: n.peers, Transferer: n.transferer,
+		Divergence: n.divergence, Peers: n.peers, Transferer: n.transferer,
 	}
 	n.diskMonitor = &failover.DiskMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Timing: n.timing,
@@ -307,7 +307,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	}
 	terms := &termOpener{
 		state: n.state, tasks: n.tasks, machine: n.machine, trans: n.trans, timing: n.timing, clock: n.clock,
-		clockMonitor: n.clockMonitor, divergence: n.divergence, elector: n.elector, group: n.cfg.Group,
+		announcer: n.announcer, clockMonitor: n.clockMonitor, divergence: n.divergence, elector: n.elector, group: n.cfg.Group,
 	}
 	applier := &applier{
 		state: n.state, tasks: n.tasks, machine: n.machine, watchdog: n.watchdog, leaderWait: n.cfg.LeaderWait,

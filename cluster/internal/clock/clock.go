@@ -39,11 +39,11 @@ type Clock struct {
 	updated    time.Duration // monotonic time of the last update
 	term       uint64        // latest term whose leader has supplied a time
 	floor      float64       // lower bound on that leader's log time at the last update
-	carried    float64       // estimate of the log time from before that term; advances like floor
 	wallOffset int64         // wall time minus log time in the last entry, in milliseconds
 	hasOffset  bool          // entries carry the wall clock offset, so the log time is not slewed
 	leading    bool          // this node leads, so its log time is authoritative
-	syncedTerm uint64        // latest term in which a time came from a live leader, not from the log
+	synced     bool          // the log time came from the live leader of term, not from an old log
+	warm       bool          // Sync or Lead has taken effect in some term
 	voters     int           // number of voters, including this node
 	others     peerClocks    // wall clocks of the other voters that have responded
 }
@@ -80,7 +80,7 @@ func (c *Clock) Observe(term uint64, logged fsm.Clocks) {
 func (c *Clock) adopt(term uint64, leader int64) {
 	c.advance()
 	if term > c.term {
-		c.term, c.floor, c.carried, c.leading = term, 0, max(c.carried, c.now), false
+		c.term, c.floor, c.synced, c.leading = term, 0, false, false
 	}
 	if t := float64(leader); t >= c.floor {
 		c.floor = t
@@ -100,24 +100,47 @@ func (c *Clock) publish() {
 	}
 }
 
-// Sync updates the clock from the log time that the live leader of term has reported. asked is the
-// value of Elapsed before the request was sent. A report from an earlier term is ignored.
-func (c *Clock) Sync(term uint64, leader int64, asked time.Duration) {
+// Sync updates the clock from the current log time of the leader of term. A report from an earlier
+// term is ignored.
+func (c *Clock) Sync(term uint64, leader int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if term < c.term {
-		return
+	if term >= c.term {
+		c.adopt(term, leader)
+		c.synced, c.warm = true, true
 	}
-	c.adopt(term, leader)
-	c.carried = min(c.carried, float64(leader)+ms(c.updated-asked)) // the leader cannot be ahead of this
-	c.syncedTerm = term
 }
 
-// SyncedTerm returns the last term in which Sync or Lead took effect, or 0 if there is none.
-func (c *Clock) SyncedTerm() uint64 {
+// Synced reports whether the log time came from the live leader of term or of a later term.
+func (c *Clock) Synced(term uint64) bool {
+	e := c.Estimate()
+	return e.Synced && e.Term >= term
+}
+
+// An Estimate is what a node knows about the log time of one term's leader. Nodes exchange it with
+// encoding/binary, so its fields must not change.
+type Estimate struct {
+	Term   uint64
+	Now    int64 // in Unix milliseconds
+	Synced bool  // Now came from the live leader, not from entries that may be old
+}
+
+// Estimate returns this node's current estimate.
+func (c *Clock) Estimate() Estimate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.syncedTerm
+	c.advance()
+	return Estimate{Term: c.term, Now: int64(c.now), Synced: c.synced}
+}
+
+// Merge updates the clock from another node's estimate, unless that is for an earlier term.
+func (c *Clock) Merge(e Estimate) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e.Term >= c.term && !c.leading {
+		c.adopt(e.Term, e.Now)
+		c.synced = c.synced || e.Synced
+	}
 }
 
 // Lead makes this clock authoritative for term, unless it already follows a later term. All entries
@@ -127,8 +150,8 @@ func (c *Clock) SyncedTerm() uint64 {
 // wall clock was set back. Otherwise the clock lags by the last entry's replication delay, which
 // Lead corrects using the logged offset. A leader change therefore shifts neither clock.
 func (c *Clock) Lead(term uint64) {
-	// maxLag is the largest delay that is corrected by the wall clock alone, in milliseconds. It must
-	// be small, because clock skew between machines can expire locks early by this much.
+	// maxLag is the largest delay that is corrected, in milliseconds. It must be small, because
+	// clock skew between machines can expire locks early by this much.
 	const maxLag = 100
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -137,14 +160,11 @@ func (c *Clock) Lead(term uint64) {
 	}
 	c.advance()
 	wall, _ := c.bestWall()
-	byWall := wall - float64(c.wallOffset)
-	// A node that has just caught up knows the last term only from entries, which may be hours old.
-	// It advances as far as both the wall clock and its earlier estimate allow.
-	c.now = max(c.now, min(byWall, c.carried))
-	if c.syncedTerm == 0 || c.hasOffset && byWall <= c.now+maxLag {
-		c.now = max(c.now, byWall)
+	cold := !c.warm && !c.synced
+	if now := wall - float64(c.wallOffset); cold || c.hasOffset && now <= c.now+maxLag {
+		c.now = max(c.now, now)
 	}
-	c.term, c.syncedTerm, c.carried, c.leading = term, term, 0, true
+	c.term, c.synced, c.warm, c.leading = term, true, true, true
 	c.publish()
 }
 
@@ -198,7 +218,6 @@ func (c *Clock) advance() {
 		maxDrift = elapsed / 10 // the leader slews
 	}
 	c.floor += elapsed - maxDrift
-	c.carried += elapsed - maxDrift
 	if c.leading && !c.hasOffset {
 		wall, _ := c.bestWall()
 		c.now += min(max(wall-c.now, -maxDrift), maxDrift)

@@ -44,7 +44,7 @@ func TestClockColdStartTakesTheLater(t *testing.T) {
 func TestClockTakesOverWithoutAJump(t *testing.T) {
 	w := at(20_000_000) // ten seconds ahead of the leader's clock
 	c := New(w.now, w.mono)
-	c.Sync(1, 19_990_000, w.mono())
+	c.Sync(1, 19_990_000)
 	w.pass(time.Second)
 	c.Lead(2)
 	if got := c.Now(); got != 19_991_000 {
@@ -63,7 +63,7 @@ func TestClockTakesOverWithoutAJump(t *testing.T) {
 func TestClockSlowsDownButNeverGoesBack(t *testing.T) {
 	w := at(10_000_000)
 	c := New(w.now, w.mono)
-	c.Sync(1, 13_600_000, w.mono()) // an hour ahead
+	c.Sync(1, 13_600_000) // an hour ahead
 	c.Lead(2)
 	last := c.Now()
 	for range 100 {
@@ -83,7 +83,7 @@ func TestClockSlowsDownButNeverGoesBack(t *testing.T) {
 func TestClockSlewsUnderLoad(t *testing.T) {
 	w := at(10_000_000)
 	c := New(w.now, w.mono)
-	c.Sync(1, 13_600_000, w.mono())
+	c.Sync(1, 13_600_000)
 	c.Lead(2)
 	last := c.Now()
 	for range 1000 {
@@ -106,7 +106,7 @@ func TestClockDoesNotJumpWithTheWall(t *testing.T) {
 	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
 		w := at(10_000_000)
 		c := New(w.now, w.mono)
-		c.Sync(1, 10_000_000, w.mono())
+		c.Sync(1, 10_000_000)
 		c.Lead(2)
 		before := c.Now()
 		w.set(jump)
@@ -125,7 +125,7 @@ func TestClockDoesNotJumpWithTheWall(t *testing.T) {
 func TestClockTakesOverFromASlowLeader(t *testing.T) {
 	w := at(10_000_000)
 	c := New(w.now, w.mono)
-	c.Sync(1, 10_000_000, w.mono())
+	c.Sync(1, 10_000_000)
 	logged := int64(10_000_000)
 	for range 6000 {
 		w.pass(100 * time.Millisecond)
@@ -145,7 +145,7 @@ func TestClockOfAFollowerIsNotSlewed(t *testing.T) {
 		w := at(10_000_000)
 		w.set(off)
 		c := New(w.now, w.mono)
-		c.Sync(1, 10_000_000, w.mono())
+		c.Sync(1, 10_000_000)
 		w.pass(10 * time.Minute)
 		if got := c.Now(); !near(got, 10_600_000, 1) {
 			t.Errorf("wall off by %v: asked after 10 min of following: %d, want 10600000", off, got)
@@ -170,7 +170,7 @@ func TestClockOfAFollowerIsNotSlewed(t *testing.T) {
 func TestClockCatchingUpDoesNotGoBack(t *testing.T) {
 	w := at(10_000_000)
 	c := New(w.now, w.mono)
-	c.Sync(1, 10_000_000, w.mono())
+	c.Sync(1, 10_000_000)
 	w.pass(time.Second)
 	c.Observe(1, fsm.Clocks{Now: 7_000_000})
 	c.Lead(2)
@@ -185,7 +185,7 @@ func TestClockTakesOverAfterLongIdle(t *testing.T) {
 	c := New(w.now, w.mono)
 	logged := fsm.Clocks{Now: 900_000_000, WallOffset: 100_000_000, Version: feature.WallClock}
 	c.Observe(1, logged)
-	c.Sync(1, logged.Now, w.mono())
+	c.Sync(1, logged.Now)
 	w.pass(10 * time.Hour)
 	c.Observe(1, logged)
 	c.Lead(2)
@@ -203,7 +203,7 @@ func TestClockTransfersKeepBothClocks(t *testing.T) {
 	for range 3 {
 		c := New(w.now, w.mono)
 		c.Observe(1, fsm.Clocks{Now: 900_000_000, WallOffset: ahead, Version: feature.WallClock})
-		c.Sync(1, 900_000_000, w.mono())
+		c.Sync(1, 900_000_000)
 		nodes = append(nodes, c)
 	}
 	for i := range 30 {
@@ -237,7 +237,7 @@ func TestClockSkewDoesNotShiftTTLs(t *testing.T) {
 	w := at(1_000_000_500)
 	c := New(w.now, w.mono)
 	c.Observe(1, fsm.Clocks{Now: 900_000_000, WallOffset: 100_000_000, Version: feature.WallClock})
-	c.Sync(1, 900_000_000, w.mono())
+	c.Sync(1, 900_000_000)
 	c.Lead(2)
 	if now, ahead, _ := c.Stamp(); now != 900_000_000 || ahead != 100_000_500 {
 		t.Errorf("stamp = %d, %d, want 900000000, 100000500", now, ahead)

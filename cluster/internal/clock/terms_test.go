@@ -25,7 +25,7 @@ func stamp(c *Clock) fsm.Clocks {
 func follower(w *fakeWall) *Clock {
 	c := New(w.now, w.mono)
 	c.Observe(1, loggedAt(start, 0))
-	c.Sync(1, start, w.mono())
+	c.Sync(1, start)
 	return c
 }
 
@@ -58,26 +58,22 @@ func TestLeadContinuesTheLastTerm(t *testing.T) {
 			c.Observe(2, behind)
 		}, behind.Now},
 		{"sync with a leader that is behind, and a wrong wall clock", func(c *Clock, w *fakeWall) {
-			c.Sync(2, behind.Now, w.mono())
+			c.Sync(2, behind.Now)
 			c.Observe(2, behind)
 			w.set(time.Hour)
 		}, behind.Now},
 		{"late reply from the previous leader", func(c *Clock, w *fakeWall) {
 			c.Observe(2, behind)
-			c.Sync(1, start, w.mono())
+			c.Sync(1, start)
 		}, behind.Now},
-		{"slow reply from the new leader", func(c *Clock, w *fakeWall) {
-			asked := w.mono()
-			w.pass(5 * time.Second)
-			c.Sync(2, start, asked)
-		}, start + 5000},
-		{"old entry after a partition", func(c *Clock, w *fakeWall) {
+		{"entry of a leader that is behind by its clock's skew", func(c *Clock, w *fakeWall) {
+			c.Observe(2, loggedAt(behind.Now, 0))
+		}, behind.Now},
+		{"old entry after a partition, and the estimates of other voters", func(c *Clock, w *fakeWall) {
 			w.pass(time.Hour)
-			c.Observe(2, loggedAt(start+1000, 0))
-		}, start + hour},
-		{"old entry after a partition, and a wrong wall clock", func(c *Clock, w *fakeWall) {
-			w.pass(time.Hour)
-			w.set(24 * time.Hour)
+			c.Merge(Estimate{Term: 2, Now: start + hour, Synced: true})
+			c.Merge(Estimate{Term: 2, Now: start + 2000})
+			c.Merge(Estimate{Term: 1, Now: start + 2*hour, Synced: true})
 			c.Observe(2, loggedAt(start+1000, 0))
 		}, start + hour},
 		{"entry without a timestamp, and a wrong wall clock", func(c *Clock, w *fakeWall) {
@@ -98,21 +94,48 @@ func TestLeadContinuesTheLastTerm(t *testing.T) {
 	}
 }
 
+// A restarted node uses its wall clock only if no voter has heard from the last leader.
+func TestLeadAfterRestart(t *testing.T) {
+	for _, tt := range []struct {
+		other Estimate
+		want  int64
+	}{
+		{Estimate{Term: 2, Now: start + 1000, Synced: true}, start + 1000},
+		{Estimate{Term: 2, Now: start + 1000}, start + 2500},
+		{Estimate{Term: 1, Now: start + 1000, Synced: true}, start + 2500},
+	} {
+		w := at(start + 2500)
+		c := New(w.now, w.mono)
+		c.Merge(tt.other)
+		c.Observe(2, loggedAt(start, 0))
+		c.Lead(3)
+		if got := c.Now(); got != tt.want {
+			t.Errorf("with %+v: Now = %d, want %d", tt.other, got, tt.want)
+		}
+	}
+}
+
 // A deposed leader can apply the entry that opened its term after it has synced with its successor.
 func TestLeadOfAnEndedTermIsIgnored(t *testing.T) {
 	w := at(start)
 	c := follower(w)
-	c.Sync(3, start-50, w.mono())
+	c.Sync(3, start-50)
 	c.Lead(2)
-	if now, term := c.Now(), c.SyncedTerm(); now != start-50 || term != 3 {
-		t.Errorf("Now, SyncedTerm = %d, %d, want %d, 3", now, term, start-50)
+	if got, want := c.Estimate(), (Estimate{Term: 3, Now: start - 50, Synced: true}); got != want {
+		t.Errorf("Estimate = %+v, want %+v", got, want)
 	}
 }
 
-// Whatever the delays, restarts and elections, log time must not advance faster than real time
-// after any entry. The wall clocks are correct.
+// Whatever the delays and elections, log time must not advance faster than real time after any entry.
 func TestLogTimeNeverGainsOnRealTime(t *testing.T) {
-	const tolerance = 11 // Stamp lets the offset drift by 10 ms, and times are rounded
+	// Stamp lets the offset drift by 10 ms, and times are rounded.
+	t.Run("equal clocks", func(t *testing.T) { runElections(t, 0, 11) })
+	t.Run("skewed clocks", func(t *testing.T) { runElections(t, 700*time.Millisecond, 101) })
+}
+
+// runElections checks that no election advances log time by more than maxGain milliseconds. Nodes
+// restart only if their wall clocks are equal, because a cold start trusts the wall clock.
+func runElections(t *testing.T, skew time.Duration, maxGain int64) {
 	type entry struct {
 		term  uint64
 		times fsm.Clocks
@@ -121,6 +144,9 @@ func TestLogTimeNeverGainsOnRealTime(t *testing.T) {
 		rng, w := rand.New(rand.NewPCG(seed, 0)), at(start)
 		log := []entry{{1, loggedAt(start, 0)}}
 		nodes, applied := []*Clock{follower(w), follower(w), follower(w)}, make([]int, 3)
+		for i, c := range nodes {
+			c.wall = func() time.Time { return w.t.Add(time.Duration(i) * skew) }
+		}
 		catchUp := func(i int) {
 			for _, e := range log[applied[i]:] {
 				nodes[i].Observe(e.term, e.times)
@@ -132,7 +158,7 @@ func TestLogTimeNeverGainsOnRealTime(t *testing.T) {
 		var lag int64 // how far the last entry's log time was behind real time
 		for step := range 200 {
 			w.pass(time.Duration(rng.IntN(500)) * time.Millisecond)
-			switch i, action := rng.IntN(3), rng.IntN(5); {
+			switch i, action := rng.IntN(3), rng.IntN(6); {
 			case action == 0:
 				nodes[leader].Follow()
 				catchUp(i)
@@ -141,16 +167,18 @@ func TestLogTimeNeverGainsOnRealTime(t *testing.T) {
 			case action == 1:
 				catchUp(i)
 			case action == 2 && i != leader:
-				now, asked := nodes[leader].Now(), w.mono()
+				now := nodes[leader].Now()
 				w.pass(time.Duration(rng.IntN(300)) * time.Millisecond)
-				nodes[i].Sync(term, now, asked)
-			case action == 3 && i != leader:
+				nodes[i].Sync(term, now)
+			case action == 3:
+				nodes[i].Merge(nodes[rng.IntN(3)].Estimate())
+			case action == 4 && i != leader && skew == 0:
 				nodes[i], applied[i] = New(w.now, w.mono), 0
 			default:
-				times := stamp(nodes[leader])
+				times, elections := stamp(nodes[leader]), int64(term-log[len(log)-1].term)
 				log = append(log, entry{term, times})
 				before := lag
-				if lag = w.t.UnixMilli() - times.Now; before-lag > tolerance {
+				if lag = w.t.UnixMilli() - times.Now; before-lag > elections*maxGain {
 					t.Fatalf("seed %d, step %d: log time jumped forward by %d ms", seed, step, before-lag)
 				}
 			}

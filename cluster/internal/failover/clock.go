@@ -28,13 +28,18 @@ type ClockMonitor struct {
 	Trans *transport.Transport
 
 	Clock      *clock.Clock
+	Divergence Divergence
 	Leadership Leadership
 	Peers      Peers
 	Transferer Transferer
 }
 
-// HandleClock returns the local wall clock in Unix microseconds.
-func (m *ClockMonitor) HandleClock([]byte) []byte {
+// HandleClock returns the local wall clock in Unix microseconds. A request that is not empty asks
+// for the estimate of log time instead; older binaries ignore that.
+func (m *ClockMonitor) HandleClock(req []byte) []byte {
+	if len(req) > 0 {
+		return m.encodeEstimate()
+	}
 	return binary.LittleEndian.AppendUint64(nil, uint64(m.Clock.Local().UnixMicro()))
 }
 

@@ -34,3 +34,9 @@ type Transferer interface {
 	OfferedIn(term uint64) bool
 	TransferTo(ctx context.Context, id string) error
 }
+
+// Divergence reports whether this node's state has diverged.
+// It is implemented by repair.Divergence.
+type Divergence interface {
+	IsDiverged() bool
+}

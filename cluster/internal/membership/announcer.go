@@ -56,7 +56,7 @@ func (a *Announcer) Run() {
 		}
 		lost := time.Since(lastLeaderAt) > leaderlessTimeout
 		a.contactSeeds()
-		a.syncClock()
+		a.SyncClock()
 		// After a restart the state machine is empty until a leader makes contact, and the leader
 		// may not know this node's address. So treat unknown addresses as changed.
 		me := a.State.Self()
@@ -129,13 +129,13 @@ func (a *Announcer) announce(ctx context.Context, me system.Member) error {
 	return err
 }
 
-// syncClock adopts the leader's clock once in each term. The local monotonic clock advances it
+// SyncClock adopts the leader's clock once in each term. The local monotonic clock advances it
 // from then on, so time does not jump if this node becomes leader.
-func (a *Announcer) syncClock() {
+func (a *Announcer) SyncClock() {
 	if _, self, ok := a.Leadership.Leader(); !ok || self {
 		return
 	}
-	if r := a.State.Raft.Load(); r == nil || a.Clock.SyncedTerm() >= r.CurrentTerm() {
+	if r := a.State.Raft.Load(); r == nil || a.Clock.Synced(r.CurrentTerm()) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(a.Tasks.Ctx, replica.RoundTimeout)

@@ -39,7 +39,7 @@ func (r *Reader) FollowerRound(rd *Round) error {
 	}
 	rd.term, rd.index = binary.LittleEndian.Uint64(answer), binary.LittleEndian.Uint64(answer[8:])
 	now := int64(binary.LittleEndian.Uint64(answer[16:]))
-	r.Clock.Sync(rd.term, now, rd.began)
+	r.Clock.Sync(rd.term, now)
 	if r.State.Applied.Index.Load() < rd.index {
 		r.Trans.Committed(ctx, rd.term, rd.index)
 	}

@@ -51,7 +51,7 @@ const (
 	KindSnapshotChunk // fetches part of a voter's snapshot while there is no leader
 	KindInquiry       // open: asks what has become of a former member
 
-	KindClock    transport.Kind = 100 // requests a node's wall clock
+	KindClock    transport.Kind = 100 // requests a node's wall clock or log time
 	KindEcho     transport.Kind = 101 // returns its request
 	KindSurvey   transport.Kind = 102 // asks a voter to probe its links
 	KindTakeOver transport.Kind = 103 // asks a voter to replace the leader
