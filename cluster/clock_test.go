@@ -193,6 +193,12 @@ func TestLogTimeAfterMissedTerm(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			if !canSync {
 				nodes[1].trans.HandleInline(rpc.KindFastReadIndex, func([]byte) []byte { return []byte("invalid") })
+				// n1 answers first, and as an older binary would.
+				nodes[0].trans.HandleInline(rpc.KindClock, func([]byte) []byte { return nodes[0].clockMonitor.HandleClock(nil) })
+				nodes[1].trans.HandleInline(rpc.KindClock, func(req []byte) []byte {
+					time.Sleep(5 * time.Millisecond)
+					return nodes[1].clockMonitor.HandleClock(req)
+				})
 			}
 			links.limitInto(2, 0)
 			wantWithin(t, 30*time.Second, "n3 leads", func() bool { return nodes[1].Transfer(background(t), "n3") == nil })

@@ -125,10 +125,14 @@ type Estimate struct {
 	Synced bool  // Now came from the live leader, not from entries that may be old
 }
 
-// Estimate returns this node's current estimate.
+// Estimate returns this node's current estimate. It is zero on a node that has only read its log since
+// it started, because that says nothing about the present time.
 func (c *Clock) Estimate() Estimate {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.isCold() {
+		return Estimate{}
+	}
 	c.advance()
 	return Estimate{Term: c.term, Now: int64(c.now), Synced: c.synced}
 }
@@ -160,13 +164,15 @@ func (c *Clock) Lead(term uint64) {
 	}
 	c.advance()
 	wall, _ := c.bestWall()
-	cold := !c.warm && !c.synced
-	if now := wall - float64(c.wallOffset); cold || c.hasOffset && now <= c.now+maxLag {
+	if now := wall - float64(c.wallOffset); c.isCold() || c.hasOffset && now <= c.now+maxLag {
 		c.now = max(c.now, now)
 	}
 	c.term, c.synced, c.warm, c.leading = term, true, true, true
 	c.publish()
 }
+
+// isCold reports whether the log time rests on the log alone. c.mu must be held.
+func (c *Clock) isCold() bool { return !c.warm && !c.synced }
 
 // Follow undoes Lead.
 func (c *Clock) Follow() {

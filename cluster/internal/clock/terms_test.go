@@ -76,6 +76,12 @@ func TestLeadContinuesTheLastTerm(t *testing.T) {
 			c.Merge(Estimate{Term: 1, Now: start + 2*hour, Synced: true})
 			c.Observe(2, loggedAt(start+1000, 0))
 		}, start + hour},
+		{"estimate of a restarted voter that has loaded an old snapshot", func(c *Clock, w *fakeWall) {
+			w.pass(time.Hour)
+			restarted := New(w.now, w.mono)
+			restarted.Observe(2, loggedAt(start, 0))
+			c.Merge(restarted.Estimate())
+		}, start + hour},
 		{"entry without a timestamp, and a wrong wall clock", func(c *Clock, w *fakeWall) {
 			w.pass(time.Hour)
 			w.set(-24 * time.Hour)

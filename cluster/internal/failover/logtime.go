@@ -3,11 +3,16 @@ package failover
 import (
 	"context"
 	"encoding/binary"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 )
+
+// estimateGrace is how long a new leader waits for the remaining voters if a majority has no synced
+// estimate of log time, for example because those voters have just restarted.
+const estimateGrace = 100 * time.Millisecond
 
 // RecoverLogTime prepares a new leader's clock, unless it was synced in the previous term. Such a
 // node may know the log time only from old entries, so it asks the other voters. RecoverLogTime waits
@@ -22,12 +27,21 @@ func (m *ClockMonitor) RecoverLogTime(previousTerm uint64) {
 		m.Tasks.Go(func() { responses <- m.mergeEstimate(id) })
 	}
 	needed := (len(others) + 1) / 2
-	for pending := len(others); pending > 0 && needed > 0; pending-- {
+	var graceOver <-chan time.Time
+	for range others {
+		if needed <= 0 && m.Clock.Estimate().Synced {
+			return
+		}
+		if needed <= 0 && graceOver == nil {
+			graceOver = time.After(estimateGrace)
+		}
 		select {
 		case responded := <-responses:
 			if responded {
 				needed--
 			}
+		case <-graceOver:
+			return
 		case <-m.Tasks.Ctx.Done():
 			return
 		}
