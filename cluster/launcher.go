@@ -118,7 +118,10 @@ func (l *launcher) start() error {
 		return closeStores(fmt.Errorf("start Raft: %w", err))
 	}
 	l.disk.SetRaftRunning(true)
-	node := &replica.RaftNode{Raft: r, Disk: l.disk.Disk, Logs: reconciled, Guarded: store, Votes: votes, Snaps: expanding, Stopped: make(chan struct{})}
+	node := &replica.RaftNode{
+		Raft: r, Trans: trans.(raft.WithClose), Disk: l.disk.Disk, Logs: reconciled, Guarded: store, Votes: votes, Snaps: expanding,
+		Stopped: make(chan struct{}),
+	}
 	node.Segments, _ = logs.(*logstore.Segments)
 	l.state.Raft.Store(node)
 	observed := make(chan raft.Observation, 16)

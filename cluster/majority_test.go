@@ -162,3 +162,20 @@ func TestCandidateGivesUpOnBusyVoters(t *testing.T) {
 		wantWithin(t, time.Second, "n3 stops waiting", func() bool { return !candidate.elector.Ballot.InProgress() })
 	})
 }
+
+// Depending on how long the follower has been silent, the leader waits for a response or for a handshake.
+func TestStopDoesNotWaitForSilentFollower(t *testing.T) {
+	for _, silence := range []time.Duration{time.Second, 12 * time.Second, 25 * time.Second} {
+		t.Run(silence.String(), simulated(func(t *testing.T) {
+			nodes := threeNodes(t)
+			clusterWithLinks(t, nodes...).limitInto(2, 1)
+			nodes[0].write(t, "SET k v")
+			time.Sleep(silence)
+			began := time.Now()
+			nodes[0].stop(t)
+			if took := time.Since(began); took > 500*time.Millisecond {
+				t.Errorf("Stop took %v, want at most 500ms", took)
+			}
+		}))
+	}
+}

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,6 +29,7 @@ func (t *Transport) FilteredRaft(f Filter) raft.Transport {
 	if t.raft == nil || t.raft.closed() && !t.closed {
 		done := make(chan struct{})
 		t.raft = &raftTransport{t: t, done: done, inbox: &inbox{t: t, out: make(chan raft.RPC), done: done, filter: f}}
+		t.raft.dialCtx, t.raft.cancelDials = context.WithCancel(t.ctx)
 	}
 	r, closed := t.raft, t.closed
 	t.mu.Unlock()
@@ -53,6 +55,9 @@ type raftTransport struct {
 	commits commitTracker
 	done    chan struct{} // closed by Close
 	once    sync.Once
+
+	dialCtx     context.Context // canceled by Close
+	cancelDials context.CancelFunc
 
 	// Cached results of EncodePeer and DecodePeer, which Raft calls for every request. Raft never
 	// modifies them.
@@ -172,6 +177,7 @@ func (r *raftTransport) SetHeartbeatHandler(func(raft.RPC)) {}
 // Close stops all Raft traffic. raft.Raft calls it on shutdown.
 func (r *raftTransport) Close() error {
 	r.once.Do(func() { close(r.done) })
+	r.cancelDials()
 	r.pool.close()
 	r.t.links.closeIf(func(l *link) bool { return l.stream == streamRaft })
 	return nil

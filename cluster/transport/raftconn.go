@@ -37,7 +37,7 @@ func (r *raftTransport) dial(id string) (*raftConn, error) {
 	if !ok {
 		return nil, ErrUnknownPeer
 	}
-	ctx, cancel := context.WithTimeout(r.t.ctx, r.t.limits.rpc)
+	ctx, cancel := context.WithTimeout(r.dialCtx, r.t.limits.rpc)
 	defer cancel()
 	l, err := r.t.dial(ctx, dialRequest{addr: addr, stream: streamRaft, receiver: id})
 	if err != nil {

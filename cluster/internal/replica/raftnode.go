@@ -21,6 +21,7 @@ const TrailingLogs = 4096
 // RaftNode is a running hashicorp/raft instance and its stores.
 type RaftNode struct {
 	*raft.Raft
+	Trans    raft.WithClose
 	Disk     *disk.Disk
 	Logs     logstore.Store
 	Guarded  raft.LogStore      // Logs as hashicorp/raft sees it; see disk.Disk.Guard
@@ -78,7 +79,11 @@ func (r *RaftNode) Stop() error {
 			break
 		}
 	}
-	return r.Shutdown().Error()
+	exited := r.Shutdown()
+	// hashicorp/raft closes the transport only after its goroutines have exited, but they may be waiting
+	// for a silent peer.
+	err := r.Trans.Close()
+	return errors.Join(err, exited.Error())
 }
 
 // Close closes the stores. It must be called after Stop.

@@ -40,7 +40,7 @@ func testStopResolvesCommittedFutures(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &RaftNode{Raft: lib, Stopped: make(chan struct{})}
+	r := &RaftNode{Raft: lib, Trans: trans, Stopped: make(chan struct{})}
 	for r.State() != raft.Leader {
 		time.Sleep(time.Millisecond)
 	}
