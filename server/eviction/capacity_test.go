@@ -65,7 +65,7 @@ func TestCacheWithinMemory(t *testing.T) {
 			r := newRig(t, policy, tt.maxMemory)
 			for i := range 70 {
 				if i == 50 {
-					r.e.WatchMemory(tt.memory)
+					r.memory.set(tt.memory)
 				}
 				r.do("SET", fmt.Sprint(i), value, "EX", "100")
 			}
@@ -82,7 +82,7 @@ func TestNothingToEvict(t *testing.T) {
 		for _, m := range []fixedMemory{{Capacity: 1 << 19, CacheSize: 1}, {Capacity: 1, CacheSize: 1 << 19, Critical: true}} {
 			r := newRig(t, policy, 1<<20)
 			r.do("SET", "k", "v")
-			r.e.WatchMemory(m)
+			r.memory.set(m)
 			b, victims := r.e.Plan(nil)
 			if b.Threshold != m.Capacity || b.Evicts || len(victims) > 0 || r.e.Overfull() || r.e.Room() != m.Capacity-r.m.Bytes() || r.e.WriteRate() != 0 {
 				t.Errorf("%s, %+v: budget %+v, %d victims, room %d", policy, m, b, len(victims), r.e.Room())
@@ -93,7 +93,7 @@ func TestNothingToEvict(t *testing.T) {
 
 func TestFreezeEndsWithLeadership(t *testing.T) {
 	r := newRig(t, "allkeys-lru", 0)
-	r.e.WatchMemory(fixedMemory{Capacity: 1, CacheSize: 1 << 30, Critical: true})
+	r.memory.set(fixedMemory{Capacity: 1, CacheSize: 1 << 30, Critical: true})
 	r.log()
 	r.elections++ // another leader plans this entry
 	set := api.Command{Args: [][]byte{[]byte("SET"), []byte("k"), make([]byte, 2*minFrozenSize)}}
@@ -112,7 +112,7 @@ func TestHeadroom(t *testing.T) {
 		{"noeviction", 0, 900}, {"noeviction", 850, 850}, {"allkeys-lru", 700, 900},
 	} {
 		r := newRig(t, tt.policy, tt.maxMemory)
-		r.e.WatchMemory(fixedMemory{Capacity: 900, CacheSize: 800})
+		r.memory.set(fixedMemory{Capacity: 900, CacheSize: 800})
 		if got := r.e.Headroom(); got != tt.want {
 			t.Errorf("%+v: got %d", tt, got)
 		}

@@ -24,6 +24,7 @@ type rig struct {
 	m         *fsm.Machine
 	e         *Evictor
 	s         *settings.Settings
+	memory    variableMemory
 	elapsed   atomic.Int64 // the Evictor reads the clock in the background
 	index     uint64
 	elections uint64
@@ -33,12 +34,22 @@ func newRig(t testing.TB, policy string, maxMemory int64) *rig {
 	t.Helper()
 	r := &rig{t: t, m: fsm.New(), s: settings.New()}
 	r.s.MaxMemory.Store(maxMemory)
+	r.memory.set(unlimited)
 	r.e = New(r.m, r.s, r.now)
+	r.e.WatchMemory(&r.memory)
 	r.system(system.ClusterInit("test"))
 	r.system(system.ClusterVersion(feature.Newest))
 	r.policy(policy)
 	return r
 }
+
+// variableMemory is a Memory that a test can change while the Evictor reads it in the background.
+type variableMemory struct{ current atomic.Pointer[Memory] }
+
+func (v *variableMemory) set(m Memory)              { v.current.Store(&m) }
+func (v *variableMemory) Limits() api.MemoryLimits  { return (*v.current.Load()).Limits() }
+func (v *variableMemory) Refresh() api.MemoryLimits { return (*v.current.Load()).Refresh() }
+func (v *variableMemory) Free() int64               { return (*v.current.Load()).Free() }
 
 func (r *rig) now() time.Time { return time.UnixMilli(1e12).Add(time.Duration(r.elapsed.Load())) }
 

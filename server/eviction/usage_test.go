@@ -106,7 +106,7 @@ func TestTableGrowsToWhatFits(t *testing.T) {
 	r := newRig(t, "allkeys-lru", 0)
 	r.apply(api.Budget{}, newKeys(0, smallTable+1))
 	for _, tt := range []struct{ free, want int64 }{{-1, 2 << 20}, {7 << 20, 4 << 20}, {0, 4 << 20}, {1 << 30, 8 << 20}} {
-		r.e.WatchMemory(nodeMemory{fixedMemory{Capacity: r.m.Bytes()}, tt.free})
+		r.memory.set(nodeMemory{fixedMemory{Capacity: r.m.Bytes()}, tt.free})
 		r.e.Plan(nil)
 		if got := r.e.StatsMemory(); got != tt.want {
 			t.Errorf("with %d bytes free, the table takes %d, want %d", tt.free, got, tt.want)
