@@ -301,7 +301,8 @@ func (s *Session) opRole(_ [][]byte, w *resp.Writer) error {
 	}
 	w.Int(role)
 	s.flushed = true
-	return s.FlushOutput()
+	_ = s.FlushOutput() // a write error ends the session at the end of the pipeline
+	return nil
 }
 
 func (s *Session) opFeed(args [][]byte) error {

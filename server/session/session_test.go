@@ -16,6 +16,7 @@ import (
 	"github.com/raftkv/raftkv/server/eviction"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/route"
+	"github.com/raftkv/raftkv/server/internal/router"
 	"github.com/raftkv/raftkv/server/internal/tracking"
 	"github.com/raftkv/raftkv/server/observe/latency"
 	"github.com/raftkv/raftkv/server/observe/slowlog"
@@ -71,6 +72,23 @@ func TestMessagesComeBeforeReset(t *testing.T) {
 		t.Errorf("output before the reply = %q, want the message", got)
 	}
 	s.out.Close()
+}
+
+// A router that has gone away is not an error of this node.
+func TestRoleRequestOnEndedConnection(t *testing.T) {
+	local, remote := net.Pipe()
+	remote.Close()
+	var log strings.Builder
+	sh := newShared(t)
+	sh.Log = slog.New(slog.NewTextHandler(&log, nil))
+	sh.Init(singleNode{machine: sh.Machine})
+	s := newSession(sh, Port{}, local)
+	defer s.cancel()
+	defer s.out.Close()
+	s.runOperation([][]byte{[]byte(router.OpRole)})
+	if s.out.Err() == nil || log.Len() > 0 {
+		t.Errorf("write error %v and log %q, want an error and an empty log", s.out.Err(), log.String())
+	}
 }
 
 // childCounter is a context that counts its children.
