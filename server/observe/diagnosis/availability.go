@@ -84,11 +84,11 @@ func (r *Report) checkCommits(t topology) {
 	if t.leader == nil || t.leader.Node == nil {
 		return
 	}
-	const next = "Check the network from the leader for loss of large packets (MTU), and the voters' logs."
 	if t.leader.Node.CommitsStalled && !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.Severity == Critical }) {
 		r.add(Finding{
 			Code: NoQuorum, Severity: Critical, Nodes: []string{t.leader.ID},
-			Cause: t.leader.ID + " leads, but a majority of the voters stores none of its entries.", Next: next,
+			Cause: t.leader.ID + " leads, but a majority of the voters stores none of its entries.",
+			Next:  "Check the network from the leader for loss of large packets (MTU), and the voters' logs.",
 		})
 	}
 	for _, m := range t.working {
@@ -97,7 +97,8 @@ func (r *Report) checkCommits(t topology) {
 		}) {
 			r.add(Finding{
 				Code: Lagging, Severity: Warning, Nodes: []string{m.ID},
-				Cause: m.ID + " responds, but stores none of the leader's entries.", Next: next,
+				Cause: m.ID + " responds, but stores none of the leader's entries.",
+				Next:  "Read its log, which says if it cannot install a snapshot. Otherwise check the network from the leader for loss of large packets (MTU).",
 			})
 		}
 	}
