@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -164,15 +165,16 @@ func TestSoftLimitOfReplies(t *testing.T) {
 func TestSoftLimitOfMessages(t *testing.T) {
 	local, remote := net.Pipe() // nobody reads
 	defer remote.Close()
-	limit := settings.OutputLimit{Soft: 100, Seconds: 1 << 40}
-	o := NewWriter(local, nil, &stats.Stats{}, func() *settings.OutputLimits { return &settings.OutputLimits{PubSub: limit} })
+	var limits atomic.Pointer[settings.OutputLimits] // the Writer reads it in the background
+	limits.Store(&settings.OutputLimits{PubSub: settings.OutputLimit{Soft: 100, Seconds: 1 << 40}})
+	o := NewWriter(local, nil, &stats.Stats{}, limits.Load)
 	for range 10 {
 		o.Push(make([]byte, 100))
 	}
 	if o.Err() != nil {
 		t.Fatal("disconnected before the soft limit expired")
 	}
-	limit.Seconds = 0
+	limits.Store(&settings.OutputLimits{PubSub: settings.OutputLimit{Soft: 100}})
 	waitFor(t, "the disconnect", func() bool {
 		o.Push(make([]byte, 100))
 		return o.Err() != nil
