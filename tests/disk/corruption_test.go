@@ -175,7 +175,10 @@ func start(t *testing.T, size int) ([]*proc.Node, *proc.Node) {
 	t.Helper()
 	if size == 1 {
 		n := proc.NewNode(t, "node1").Start().WaitReady(proc.Timeout)
-		n.MustDo("SET", "first", "1") // bootstraps the cluster
+		proc.Eventually(t, proc.Timeout, "the first write, which bootstraps the cluster", func() error {
+			_, err := n.Do("SET", "first", "1")
+			return err
+		})
 		return []*proc.Node{n}, n
 	}
 	c := proc.StartCluster(t, size, slowElections...)
