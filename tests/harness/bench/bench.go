@@ -71,6 +71,7 @@ var parts = []part{
 	{"overwrites", "resident memory under steady overwrites, and after a restart", (*runner).overwrites},
 	{"kill", "time to the next write after kill -9 of the leader", (*runner).kill},
 	{"distance", "latency and throughput with 1, 4 and 20 ms between the nodes", (*runner).distance},
+	{"multiplexed", "one connection with 200 requests in flight, with and without 2 ms between the nodes", (*runner).multiplexed},
 	{"groups", "writes to slow disks with 1, 2 and 4 groups", (*runner).groups},
 	{"router", "the cost of routing a plain client among groups, compared with twemproxy in front of Redis", (*runner).router},
 }
@@ -97,7 +98,7 @@ type runner struct {
 // Default numbers of rounds.
 const (
 	defaultRounds = 3
-	defaultTurns  = 7 // for the parts "throughput", "requests", "serial", "deployed", "bulk", "stalls", "import", "distance" and "search"
+	defaultTurns  = 7 // for the parts "throughput", "requests", "serial", "deployed", "bulk", "stalls", "import", "distance", "multiplexed" and "search"
 )
 
 // Run runs the selected parts. A failed part is recorded in the results and does not stop the
@@ -200,6 +201,7 @@ type startOptions struct {
 	tls            bool
 	nodes, clients int
 	diskRate       int
+	roundTrip      time.Duration // between RaftKV's nodes; 0 for no relays
 	flags          []string
 	module         string
 	memory         int64 // the limit that wrapper enforces
@@ -225,6 +227,7 @@ func (r *runner) start(ctx context.Context, name string, more startOptions) (pee
 	switch name {
 	case peers.RaftKV, Baseline:
 		opts.Flags = slices.Concat(r.Flags, more.flags)
+		opts.Relayed, opts.RoundTrip = more.roundTrip > 0, more.roundTrip
 		if opts.Binary = r.binary(name); more.diskRate > 0 {
 			opts.Binary = r.Slow
 		}

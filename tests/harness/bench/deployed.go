@@ -34,6 +34,15 @@ var (
 	atFollower = target{"a follower", 1}
 )
 
+// addr returns the target's address in a RaftKV cluster, or the address of any other server.
+func (t target) addr(ctx context.Context, s peers.Server) (string, error) {
+	addr, err := s.Addr(ctx)
+	if raft, ok := s.(*peers.Raft); ok && err == nil {
+		addr = raft.Addrs()[(slices.Index(raft.Addrs(), addr)+t.offset)%raft.Size()]
+	}
+	return addr, err
+}
+
 // deployment is how clients reach the servers.
 type deployment struct {
 	name string
@@ -111,12 +120,9 @@ func (st *rotation) busiestCost(ctx context.Context, c contender, turn deployedT
 	if err := st.activate(ctx, c.Server); err != nil {
 		return 0, err
 	}
-	addr, err := c.Addr(ctx)
+	addr, err := turn.at.addr(ctx, c.Server)
 	if err != nil {
 		return 0, err
-	}
-	if raft, ok := c.Server.(*peers.Raft); ok {
-		addr = raft.Addrs()[(slices.Index(raft.Addrs(), addr)+turn.at.offset)%raft.Size()]
 	}
 	shape := turn.shape
 	b := load.RedisBenchmark{

@@ -34,7 +34,7 @@ var requestLoads = []requestLoad{
 func (r *runner) requests(ctx context.Context) error {
 	st := &rotation{runner: r, duration: r.Scale.Brief}
 	defer st.close()
-	all := st.addContenders(ctx, append(r.builds(), peers.RedisAlways, peers.Redis8, peers.Echo))
+	all := st.addContenders(ctx, append(r.builds(), peers.RedisAlways, peers.Redis8, peers.Echo), startOptions{})
 	for _, l := range requestLoads {
 		leader := Comparison{Table: "CPU per request in µs, leader", What: l.String(), Mean: true, Goal: l.goal}
 		follower := Comparison{Table: "CPU per request in µs, follower", What: l.String(), Mean: true}

@@ -34,10 +34,10 @@ func able(all []contender, to shape) []contender {
 }
 
 // addContenders starts systems with Scale.Keys keys each, and returns those that came up.
-func (st *rotation) addContenders(ctx context.Context, systems []string) (all []contender) {
+func (st *rotation) addContenders(ctx context.Context, systems []string, opts startOptions) (all []contender) {
 	over := st.Scale.keyspace(loneSET)
 	for _, system := range systems {
-		s, err := st.add(ctx, system, startOptions{})
+		s, err := st.add(ctx, system, opts)
 		if err == nil && s != nil {
 			if err = fill(ctx, s, over); err == nil {
 				_, err = loneSET.run(ctx, s, over, 0) // one SET, whose WAIT lets replicas catch up

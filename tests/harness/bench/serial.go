@@ -37,7 +37,7 @@ func (r *runner) serial(ctx context.Context) error {
 	}
 	st := &rotation{runner: r, duration: r.Scale.Turn}
 	defer st.close()
-	all := st.addContenders(ctx, append(r.builds(), peers.Redis8))
+	all := st.addContenders(ctx, append(r.builds(), peers.Redis8), startOptions{})
 	for _, l := range requestLoads {
 		st.interleave(ctx, l.String(), all, func(c contender, round int) error {
 			return st.turn(ctx, c, func() error {

@@ -65,7 +65,7 @@ func TestSmoke(t *testing.T) {
 		Scale: bench.Scale{
 			Long: 50 * time.Millisecond, Turn: 20 * time.Millisecond, Keys: 1000, Million: 2000, Kills: 1,
 			Window: 200 * time.Millisecond, Rate: 500, Clients: 20, Settle: 20 * time.Millisecond,
-			Steady: 100 * time.Millisecond, Conns: 5, Brief: 20 * time.Millisecond, Bulk: 2000, Huge: 2e6,
+			Steady: 100 * time.Millisecond, Conns: 5, Brief: 20 * time.Millisecond, Bulk: 2000, Huge: 2e6, Multiplexed: 20 * time.Millisecond,
 			Tiering: bench.TieringScale{Memory: 256 << 20, Keys: 2000, Size: 4096, Turn: 20 * time.Millisecond},
 		},
 	})
@@ -86,6 +86,7 @@ var comparisonTables = []string{
 	"the slowest stage", "the critical path", "each stage", "relative to the model",
 	"Resident bytes per client", "Seconds from a cold start", "p99.9 in ms", "Resident memory in MiB", "Failover", "with disks of",
 	"CPU per request of the busiest node", "Large data", "Resident memory at rest", "A round trip of",
+	"in flight, 0 ms between nodes, at the leader", "in flight, 2 ms between nodes, at a follower",
 	"JSON and Bloom filters: requests per second", "JSON and Bloom filters: resident memory",
 	"vectors of 128 dimensions", "vectors of 768 dimensions", "Queries that match",
 	"Routing, with groups of 1", "Routing, with groups of 3", "Routing: time of a pipeline",

@@ -26,7 +26,7 @@ var throughputLoads = []struct {
 func (r *runner) throughput(ctx context.Context) error {
 	st := &rotation{runner: r, duration: r.Scale.Turn}
 	defer st.close()
-	all := st.addContenders(ctx, append(r.builds(), peers.RedisAlways, peers.RedisWait, peers.Etcd))
+	all := st.addContenders(ctx, append(r.builds(), peers.RedisAlways, peers.RedisWait, peers.Etcd), startOptions{})
 	for _, l := range throughputLoads {
 		row := Comparison{Table: "Requests per second, three nodes", What: l.String(), Higher: true, Goal: l.goal}
 		over := r.Scale.keyspace(l.shape)

@@ -17,7 +17,8 @@ var names = map[string]string{
 }
 
 const legend = "Medians of the rounds, except for CPU per request, which is a mean; in parentheses, the lowest and the highest round. " +
-	"A ratio is RaftKV's figure relative to the column before it. Goals marked × are ratios to Redis 7.0, or to the only other system in a table."
+	"A ratio is RaftKV's figure relative to the column before it. " +
+	"Goals marked × are ratios to the baseline if they name it, and otherwise to Redis 7.0 or to the only other system in a table."
 
 // tables groups the comparisons by their titles.
 func tables(res *bench.Results) (all []*table) {
@@ -76,6 +77,8 @@ func goal(c *bench.Comparison) string {
 	}
 	if c.Absolute {
 		unit = ""
+	} else if c.Versus == bench.Baseline {
+		unit += " " + names[bench.Baseline]
 	}
 	return fmt.Sprintf("%s %g%s", sign, c.Goal, unit)
 }

@@ -26,6 +26,12 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
+func TestGoalNamesTheBaseline(t *testing.T) {
+	if got, want := goal(&bench.Comparison{Higher: true, Goal: 1, Versus: bench.Baseline}), "≥ 1× baseline"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestTable(t *testing.T) {
 	table := &table{title: "Title", header: []string{"what", "µs", "n"}, notes: []string{"a note"}}
 	table.add("a|b", "1", "–")

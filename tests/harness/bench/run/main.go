@@ -66,10 +66,10 @@ func parse() (*settings, error) {
 	flag.StringVar(&s.JSONModule, "json-module", "", "absolute path of valkey-json's library, for the part documents")
 	flag.StringVar(&s.SeriesModule, "series-module", "", "absolute path of RedisTimeSeries's library, for the part timeseries")
 	flag.StringVar(&s.BloomModule, "bloom-module", "", "absolute path of RedisBloom's library, for the part documents")
-	flag.DurationVar(&long, "long", 0, "duration of each load (default: 350ms for requests, 1s for throughput, 4s for tiering, otherwise 1.5s)")
+	flag.DurationVar(&long, "long", 0, "duration of each load (default: 200ms for multiplexed, 350ms for requests, 1s for throughput, 4s for tiering, otherwise 1.5s)")
 	flag.StringVar(&only, "only", "", "comma-separated parts to run:\n"+list())
 	flag.StringVar(&without, "without", "", "comma-separated systems to leave out: "+strings.Join(bench.Systems[2:], ","))
-	flag.IntVar(&s.Rounds, "rounds", 0, "number of rounds (default: 7 for throughput, requests, serial, deployed, bulk, stalls, import, distance and search, otherwise 3)")
+	flag.IntVar(&s.Rounds, "rounds", 0, "number of rounds (default: 7 for throughput, requests, serial, deployed, bulk, stalls, import, distance, multiplexed and search, otherwise 3)")
 	flag.BoolVar(&quick, "quick", false, "small sizes, for development")
 	flag.StringVar(&s.results, "results", "tests/harness/bench/results", "parent directory for the results")
 	flag.StringVar(&s.data, "data", "", "directory on a disk for the servers' data (default: that of the results)")
@@ -87,7 +87,7 @@ func parse() (*settings, error) {
 		s.Scale = bench.QuickScale
 	}
 	if long > 0 {
-		s.Scale.Long, s.Scale.Turn, s.Scale.Brief, s.Scale.Tiering.Turn = long, long, long, long
+		s.Scale.Long, s.Scale.Turn, s.Scale.Brief, s.Scale.Multiplexed, s.Scale.Tiering.Turn = long, long, long, long, long
 	}
 	if keys > 0 {
 		s.Scale.Bulk, s.Scale.Tiering.Keys = keys, keys
