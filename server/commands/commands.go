@@ -6,6 +6,7 @@ package commands
 import (
 	"slices"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/session"
@@ -22,7 +23,8 @@ type command struct {
 	spec.Command
 	session.Ordering
 	run handler
-	// inline and predict are optional. See session.Command.
+	// message, inline and predict are optional. See session.Command.
+	message func(s *session.Session, args [][]byte) api.Message
 	inline  func(s caller, args [][]byte) (reply func(w *resp.Writer))
 	predict func(s caller, account *users.Account, args [][]byte) session.Effects
 	// sub lists the subcommands of a container command, such as CLIENT. A container has a handler
@@ -49,7 +51,7 @@ func (srv *Server) Commands(sh *session.Shared) []session.Command { return srv.b
 func (srv *Server) bind(sh *session.Shared, list []command) []session.Command {
 	bound := make([]session.Command, len(list))
 	for i, c := range list {
-		bound[i] = session.Command{Command: c.Command, Ordering: c.Ordering, Sub: srv.bind(sh, c.sub)}
+		bound[i] = session.Command{Command: c.Command, Ordering: c.Ordering, Message: c.message, Sub: srv.bind(sh, c.sub)}
 		if c.Group == spec.Cluster && c.run != nil && c.Name != "READONLY" && c.Name != "READWRITE" { // Valkey allows both outside cluster mode
 			c.run = inCluster(c.run)
 		}

@@ -4,9 +4,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
+	"github.com/raftkv/raftkv/server/session"
 )
 
 func pubsubCommands() []command {
@@ -116,7 +118,7 @@ var declPublish = command{
 		Since: "2.0.0", Cost: "O(N+M), where N is the number of clients that get the message and M that of all patterns",
 		Summary: "Sends a message to a channel's subscribers on all nodes. Returns the number of receivers; in cluster mode, on this node.",
 	},
-	run: publish(false), inline: publishInline(false),
+	message: messageOf(false), run: publish(false), inline: publishInline(false),
 }
 
 var declSpublish = command{
@@ -125,9 +127,14 @@ var declSpublish = command{
 		Keys: spec.OneKey(spec.NotKey), Since: "7.0.0", Cost: "O(N), where N is the number of clients that get the message",
 		Summary: "Like PUBLISH, for a shard channel.",
 	},
-	run: publish(true), inline: publishInline(true),
+	message: messageOf(true), run: publish(true), inline: publishInline(true),
 }
 
+func messageOf(shard bool) func(*session.Session, [][]byte) api.Message {
+	return func(s *session.Session, args [][]byte) api.Message { return s.NewMessage(args, shard) }
+}
+
+// publish returns the handler for PUBLISH inside a transaction without writes.
 func publish(shard bool) handler {
 	return func(s caller, args [][]byte, w *resp.Writer) error {
 		n, err := s.Publish(args, shard)
@@ -135,7 +142,6 @@ func publish(shard bool) handler {
 			return err
 		}
 		w.Int(int64(n))
-		s.PushAfterReply()
 		return nil
 	}
 }

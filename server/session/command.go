@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/users"
@@ -18,6 +19,9 @@ type Command struct {
 	// machine calls it on an arbitrary goroutine, so it must not block. The session later calls the
 	// result, which may wait, to write the reply.
 	Inline func(s *Session, args [][]byte) (reply func(w *resp.Writer))
+	// Message, if set, returns the message of a command that only publishes it, and replies with the
+	// number of receivers. Outside a transaction, such a command joins the batch and Run is not called.
+	Message func(s *Session, args [][]byte) api.Message
 	// Predict, if set, returns the effects that the call will have when it runs as the given
 	// account. They are needed in advance because a transaction's data commands run before its
 	// session commands.

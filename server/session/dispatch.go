@@ -188,6 +188,8 @@ func (s *Session) run(c *call) outcome {
 	switch {
 	case s.txn != nil && (c.cmd == nil || !c.cmd.Immediate):
 		s.enqueue(c.args, c.decl, c.cmd)
+	case c.cmd != nil && c.cmd.Message != nil:
+		s.addPublication(c.cmd, c.args)
 	case c.cmd != nil:
 		if s.runCommand(c.cmd, c.args) == restart {
 			return restart

@@ -24,10 +24,6 @@ func (s *Session) reply(write func(w *resp.Writer) error) {
 		w.Truncate(mark)
 	}
 	s.forceReply = false
-	if s.pushesAfterReply {
-		s.pushesAfterReply = false
-		s.out.MovePushes(w)
-	}
 	s.batch.AddReply(w, mark)
 }
 

@@ -37,7 +37,6 @@ func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 	if s.index == len(s.frames)-1 && !s.wrapped {
 		s.pipelineMemory.Set(commandOverhead + argumentOverhead*len(args) + len(s.frames[s.index].Raw))
 		s.frames = nil
-		s.published.reset()
 		s.in.KeepArgs(len(args))
 		s.in.ReleaseBuffer()
 	}

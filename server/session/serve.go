@@ -93,7 +93,6 @@ func (s *Session) endPipeline() bool {
 	s.batch.Flush()
 	s.frames, s.args = nil, nil // their memory is about to be reused
 	s.pipelineMemory.Set(0)
-	s.published.reset()
 	s.syncSubscriptions()
 	s.in.EndPipeline()
 	// Yield so that the sessions that share an entry or a read barrier write their replies back to

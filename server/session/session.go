@@ -78,10 +78,7 @@ type Session struct {
 	queueMemory queueMemory
 	watches     watchSet
 
-	// Pub/sub.
-	subscriber       pubsub.Client
-	published        publishBatch
-	pushesAfterReply bool // see PushAfterReply
+	subscriber pubsub.Client
 
 	// The pipeline and command in progress.
 	frames         []request.Frame

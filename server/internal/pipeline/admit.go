@@ -3,6 +3,7 @@ package pipeline
 import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/catalog"
 )
 
 // Add admits a data command and appends it to the batch. If silent is set, its reply is dropped.
@@ -11,6 +12,9 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	db := b.db()
 	if b.Route.SeparatesSlots() {
 		b.separateGroupWide(spansGroup(decl, args))
+	}
+	if b.publishes && decl.Kind == spec.Write && catalog.RunsScript(decl) { // its messages are sent while it runs, and would overtake the batch's
+		b.Flush()
 	}
 	b.orderUsage(decl, args)
 	b.separateLargeReplies(db, decl, args)
@@ -46,6 +50,9 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 		b.separateGroupWide(t.spansGroup())
 		b.anchorSlot(t)
 	}
+	if b.publishes && (t.scripts && t.Writes || t.HasLocal()) { // it may publish; see Add
+		b.Flush()
+	}
 	b.adoptNoTouch()
 	var reserved int64
 	if t.denyOOM {
@@ -73,7 +80,7 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 
 // push appends an item that holds the given number of data commands.
 func (b *Batch) push(it item, commands int, reserved int64) {
-	if b.dataCount == 0 {
+	if b.dataCount == 0 && !b.publishes {
 		b.userTable = b.AuthorizedBy
 	}
 	b.dataCount += commands

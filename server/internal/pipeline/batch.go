@@ -68,6 +68,7 @@ type Batch struct {
 	splittable   int64        // see separateSplits
 	writes       bool
 	scriptReads  bool         // some item runs a read-only script
+	publishes    bool         // some item is a Publication
 	spansGroup   bool         // see separateGroupWide
 	usagePending bool         // some item reports or sets a key's access statistics
 	noTouch      bool         // CLIENT NO-TOUCH, as of the batched commands
@@ -92,7 +93,7 @@ type Batch struct {
 	rereadDeadline time.Time
 }
 
-// An item is a data command, a transaction or a buffered reply.
+// An item is a data command, a transaction, a publication or a buffered reply.
 type item struct {
 	args     [][]byte
 	decl     *spec.Command // set for a data command
@@ -111,10 +112,11 @@ type item struct {
 	tracked   bool  // the client may cache the result
 	monitored bool  // already sent to the monitors
 	aborted   bool  // an EXEC that failed because a watched key changed
+	publishes bool  // a Publication
 	refused   bool  // not applied, or the outcome is unknown
 }
 
-// isReply reports whether the item is a buffered reply.
+// isReply reports whether the item has no data commands: it is a buffered reply or a publication.
 func (it *item) isReply() bool { return it.decl == nil && it.txn == nil }
 
 // modifies reports whether the item may change the keyspace.
@@ -311,7 +313,7 @@ func (b *Batch) finish() {
 		b.endRouted()
 	}
 	b.release()
-	b.dataCount, b.reads, b.splittable, b.writes, b.scriptReads = 0, 0, 0, false, false
+	b.dataCount, b.reads, b.splittable, b.writes, b.scriptReads, b.publishes = 0, 0, 0, false, false, false
 	b.Tracker.endReads()
 }
 
@@ -320,15 +322,18 @@ func (b *Batch) finish() {
 func (b *Batch) Abort() {
 	b.memory.Release()
 	w := b.Out.Replies
+	if gaps := b.gaps(); len(gaps) > 0 {
+		b.next, b.mark = gaps[0].item, gaps[0].offset
+	}
 	if b.next < len(b.items) {
 		w.Truncate(max(b.mark, 0))
 	}
 	for ; b.next < len(b.items); b.next++ {
-		if it := &b.items[b.next]; it.isReply() {
+		if it := &b.items[b.next]; it.isReply() && !it.publishes {
 			w.Raw(b.buffered.Bytes()[it.from:it.to])
 		} else if !it.silent {
 			w.Error(resp.ErrUnknown)
 		}
 	}
-	b.items = nil
+	b.items, b.publishes = nil, false
 }

@@ -143,6 +143,7 @@ func (b *Batch) awaitForwarded(it *item) {
 func (b *Batch) waitBetweenReplies(wait func()) {
 	t := b.Tracker
 	if t.enabled() {
+		b.fillGaps()
 		t.flush()
 		b.mark = 0
 		t.table.Begin(t.client, t.reads)

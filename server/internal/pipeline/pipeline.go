@@ -10,7 +10,7 @@
 //	record.go   update statistics and feed MONITOR
 //
 // A batch without writes goes through read.go instead of propose.go. follower.go handles batches
-// that a follower cannot propose, and blocking.go handles commands such as BLPOP. In a sharded
+// that a follower cannot propose, blocking.go commands such as BLPOP, and messages.go PUBLISH. In a sharded
 // cluster, slots.go first takes out the commands that belong to other groups, and routed.go sends
 // them there for a plain client.
 //
@@ -137,6 +137,8 @@ type Session interface {
 	Quit()
 	// FlushOutput writes the pending replies and messages before a long wait.
 	FlushOutput() error
+	// SendMessages publishes, in order, the messages that have no Err yet. It sets their receivers or Err.
+	SendMessages(ps []Publication)
 }
 
 // A Client is the per-session state that a Batch works with.

@@ -177,6 +177,8 @@ func (b *Batch) feedMonitors(items []item) {
 	for i := range items {
 		switch it := &items[i]; {
 		case it.refused, it.monitored:
+		case it.publishes:
+			b.FeedMonitors(it.db, b.publicationOf(i).Decl, it.args)
 		case it.decl != nil:
 			b.FeedMonitors(it.db, it.decl, it.args)
 			it.observer(0).feedMonitors()

@@ -70,7 +70,11 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 		}
 		b.next, b.mark = i, w.Mark()
 		if it.isReply() {
-			w.Raw(b.buffered.Bytes()[it.from:it.to])
+			if it.publishes {
+				b.leaveGap()
+			} else {
+				w.Raw(b.buffered.Bytes()[it.from:it.to])
+			}
 			continue
 		}
 		proto := w.Proto()
@@ -92,11 +96,18 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 		b.Tracker.writeOwn(i + 1)
 		// The last reply of a tracking client is left to endReads, which adds invalidations to it.
 		if w.Mark() >= conn.FlushSize && b.In != nil && (i+1 < len(b.items) || !b.Tracker.enabled()) {
+			if w.Mark() < maxHeldReplies && len(b.gaps()) > 0 {
+				continue
+			}
+			b.fillGaps()
 			if b.routing.splits.awaitClient(b.Out.WriteReplies) != nil && !b.writes {
 				return // the client is gone and nothing was proposed
 			}
 			b.mark = 0
 		}
+	}
+	if b.publishes {
+		b.fillGaps()
 	}
 }
 

@@ -19,12 +19,13 @@ const (
 // A workspace is the reusable memory of a batch. A Batch borrows one for its first item and returns it
 // after its last reply, so an idle client holds none.
 type workspace struct {
-	items     []item
-	scratch   scratch
-	results   results
-	positions []spec.KeyPos
-	tracked   []tracking.Read // Tracker.reads
-	large     bool            // it has served a batch that was not small
+	items        []item
+	scratch      scratch
+	results      results
+	positions    []spec.KeyPos
+	tracked      []tracking.Read // Tracker.reads
+	publications publications
+	large        bool // it has served a batch that was not small
 }
 
 // workspacePools holds free workspaces. Separate pools keep clients with small batches, and above all
@@ -56,6 +57,9 @@ func (b *Batch) release() {
 	ws.items, ws.positions, ws.tracked = emptied(b.items), emptied(b.positions), emptied(b.Tracker.reads)
 	ws.large, ws.results.used = ws.large || b.wasLarge, 0
 	ws.scratch.reset()
+	if b.publishes {
+		ws.publications = publications{list: emptied(ws.publications.list)}
+	}
 	b.workspace, b.items, b.scratch, b.results = nil, nil, nil, nil
 	b.positions, b.Tracker.reads = nil, nil
 	b.cfg.workspaces.of(ws.large).Put(ws)

@@ -1,0 +1,70 @@
+package session
+
+import (
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/server/internal/pipeline"
+	"github.com/raftkv/raftkv/server/internal/pubsub"
+)
+
+// NewMessage returns the message of a PUBLISH or SPUBLISH command.
+func (s *Session) NewMessage(args [][]byte, shard bool) api.Message {
+	count := s.SeesCluster() && (shard || !pubsub.IsSentinelChannel(args[1]))
+	return api.Message{Shard: shard, Channel: args[1], Payload: args[2], Client: s.ID(), CountRemote: count}
+}
+
+// Publish sends the message of a PUBLISH or SPUBLISH command at once. It returns the number of receivers on the nodes that
+// the client sees.
+func (s *Session) Publish(args [][]byte, shard bool) (receivers int, err error) {
+	ps := []pipeline.Publication{{Message: s.NewMessage(args, shard), Args: args}}
+	s.SendMessages(ps)
+	return ps[0].Receivers + ps[0].Remote, ps[0].Err
+}
+
+// addPublication hands a command that has a Message to the batch.
+func (s *Session) addPublication(cmd *Command, args [][]byte) {
+	m := cmd.Message(s, args)
+	toSelf := s.shared.PubSub.MayReceive(&s.subscriber, m.Shard, m.Channel)
+	s.batch.AddPublication(pipeline.Publication{Message: m, Decl: &cmd.Command, Args: args, ToSelf: toSelf}, s.replyMode != ReplyOn)
+	s.consumeSkip()
+}
+
+// SendMessages implements pipeline.Session. It sends as many messages at once as it can, which saves a follower one round
+// trip to the leader for each.
+func (s *Session) SendMessages(ps []pipeline.Publication) {
+	for len(ps) > 0 {
+		first, n := &ps[0], 1
+		if first.Err == nil {
+			first.Err = s.awaitChannel(&first.Message)
+		}
+		switch {
+		case first.Err == nil:
+			for n < len(ps) && s.sharesSequencer(first, &ps[n]) {
+				n++
+			}
+			s.broadcast(ps[:n])
+		case pipeline.IsMoved(first.Err) && s.Routes():
+			first.Receivers, first.Err = s.publishElsewhere(first.Args)
+		}
+		ps = ps[n:]
+	}
+}
+
+// sharesSequencer reports whether next can be sent together with first, whose channel this group serves.
+func (s *Session) sharesSequencer(first, next *pipeline.Publication) bool {
+	return next.Err == nil && next.Shard == first.Shard && (!next.Shard || s.servesShardChannel(next.Channel))
+}
+
+func (s *Session) broadcast(ps []pipeline.Publication) {
+	ms := make([]api.Message, len(ps))
+	for i := range ps {
+		ms[i] = ps[i].Message
+	}
+	// Applications send SUBSCRIBE on one connection and PUBLISH on another without waiting. Redis
+	// runs them in arrival order, but Go's scheduler favors the goroutine that became ready last.
+	// Yield so that the SUBSCRIBE runs first.
+	s.shared.wakeups.yield()
+	err := s.shared.Replicator.Publish(s.ctx, ms)
+	for i := range ps {
+		ps[i].Message, ps[i].Err = ms[i], err
+	}
+}
