@@ -92,7 +92,8 @@ endif
 fuzz: ## run each fuzz target
 	@sh tests/tools/fuzz.sh $(or $(FUZZTIME),20s)
 compat: ## compare the replies to random commands with those of a real Redis
-	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA),8.8,7.2)) -via "$(VIA)" -cold "$(COLD)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)"
+	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA)$(filter wire,$(ONLY)),8.8,7.2)) -via "$(VIA)" -cold "$(COLD)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)" \
+		-seeds $(or $(SEEDS),$(if $(SEED),1,10)) $(TARGETS:%=-targets %) $(BINARY:%=-binary %)
 chaos: ## inject faults into a real cluster, and check what its clients saw
 	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),$(if $(filter liveness,$(PROFILE)),25s),$(if $(PROFILE),40s,4m)) -faults "$(ONLY)" \
 		$(if $(ENCRYPT),-encrypt) $(RTT:%=-rtt %) $(if $(UNTIMED),-untimed) $(PROFILE:%=-profile %) $(SEEDS:%=-seeds %)

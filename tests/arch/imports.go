@@ -269,6 +269,7 @@ var rules = []rule{
 	{"tests/compat/timeseries", []string{"server/settings", "tests/**", "fsm/rdb", "fsm/rdb/rdbfile"}},
 	{"tests/compat/sketches", []string{"tests/**"}},
 	{"tests/compat/forward", []string{"tests/**", "resp"}},
+	{"tests/compat/wire", []string{"tests/**", "resp"}},
 	{"tests/support/keys", []string{"cluster/keyring"}},
 	{"tests/support/overrides", []string{"fsm/system"}},
 	{"tests/support/gen", []string{"resp/spec"}},

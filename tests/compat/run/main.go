@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -20,7 +21,7 @@ func main() {
 	o := compat.Options{Out: os.Stdout}
 	flag.IntVar(&o.Commands, "commands", 1_000_000, "how many commands to run")
 	flag.Uint64Var(&o.Seed, "seed", 0, "random seed; 0 picks one")
-	flag.StringVar(&o.Only, "only", "", "run only a group (hash, sorted-set ...), a command, scripts (Lua) or clients (blocking and Pub/Sub)")
+	flag.StringVar(&o.Only, "only", "", "run only a group (hash, sorted-set ...), a command, scripts (Lua), clients (blocking and Pub/Sub) or wire (sizes and paces)")
 	flag.IntVar(&o.MaxDiffs, "most", 10, "stop after this many commands differ")
 	against := flag.String("against", realredis.Followed.Name, "the server to compare with: 7.0, 7.2, 8.8 or valkey-9.1")
 	via := flag.String("via", "", "forward: use random nodes of a forwarding cluster; router: of three groups")
@@ -53,16 +54,21 @@ func main() {
 	}
 }
 
-// Values of -only that select the multi-client and Lua comparisons.
+// Values of -only that select the multi-client, Lua and wire comparisons.
 const (
 	several = "clients"
 	inLua   = "scripts"
+	onWire  = "wire"
 )
 
 // compare returns how many commands and scripts differ.
 func compare(o compat.Options, via string) (differing int, err error) {
 	parts := []func(compat.Options) (int, error){compareCommands}
 	switch {
+	case o.Only == onWire && via == "" && o.Against == realredis.Redis8:
+		return compareWire(o.Seed)
+	case o.Only == onWire:
+		return 0, errors.New("-only wire must be against 8.8, and without -via")
 	case (via == "forward" || via == "router") && o.Only == "" && (o.Against == realredis.Redis8 || o.Against == realredis.Valkey9):
 		return compareForwarding(o, via == "router")
 	case via != "":
