@@ -41,6 +41,7 @@ type server struct {
 	proc.Process
 	addr, raft string
 	follower   bool
+	startupLog int64 // the size of the log when the deployment was ready
 }
 
 // deploy starts the servers of a target for a scenario. The caller must call stop.
@@ -57,6 +58,9 @@ func deploy(target, binary string, s *scenario) (*deployment, error) {
 		err = fmt.Errorf("starting %s: %w\n%s", target, err, d.logs())
 		d.stop()
 		return nil, err
+	}
+	for _, s := range d.servers {
+		s.startupLog = proc.LogSize(s.LogPath)
 	}
 	return d, nil
 }
@@ -236,15 +240,18 @@ func (d *deployment) checkProcesses() error {
 	return nil
 }
 
-// logs returns the last lines of each server's log.
+// logs returns the last lines that each server has logged since the deployment was ready.
 func (d *deployment) logs() string {
+	const maxLines = 8
 	var b strings.Builder
 	for _, s := range d.servers {
 		name := s.Name
 		if i := slices.Index(d.nodes, s); i >= 0 {
 			name += fmt.Sprintf(" (node %d)", i)
 		}
-		for line := range strings.Lines(s.LogTail(5) + "\n") {
+		text, _ := os.ReadFile(s.LogPath) // a server that never started has no log
+		lines := slices.Collect(strings.Lines(string(text[min(int(s.startupLog), len(text)):])))
+		for _, line := range lines[max(0, len(lines)-maxLines):] {
 			fmt.Fprintf(&b, "    %s: %.300s\n", name, strings.TrimSpace(line))
 		}
 	}

@@ -103,9 +103,9 @@ func newScenario(seed uint64) *scenario {
 	case g.long:
 		s.budget = logUniform(g.Rand, maxLongBudget/5, maxLongBudget)
 	case g.IntN(3) == 0:
-		s.budget = logUniform(g.Rand, 10_000, maxBudget/10)
+		s.budget = logUniform(g.Rand, 10_000, maxBudget/5)
 	default:
-		s.budget = logUniform(g.Rand, maxBudget/10, maxBudget)
+		s.budget = logUniform(g.Rand, maxBudget/5, maxBudget)
 	}
 	count := 1 + g.IntN(3)
 	for i := range count {
@@ -118,8 +118,8 @@ func newScenario(seed uint64) *scenario {
 	if g.subscribed {
 		s.subscribers = append(quietSubscribers(), g.busySubscribers(s)...)
 	}
-	if g.IntN(2) == 0 {
-		s.pause = followerPause{after: g.Float64() / 3, duration: g.duration(800, 1200), node: g.IntN(3)}
+	if g.IntN(3) > 0 {
+		s.pause = followerPause{after: g.Float64() / 5, duration: g.duration(800, 1200), node: g.IntN(3)}
 	}
 	return s
 }
@@ -173,8 +173,14 @@ func (g generator) mix(b behavior) []operation {
 	for i := range mix {
 		mix[i] = pick(g.Rand, operations)
 	}
-	if g.subscribed && g.IntN(2) == 0 {
+	if g.subscribed && g.IntN(3) > 0 {
 		mix[0] = pick(g.Rand, []operation{opPublish, opPublish, opShard, opEvent})
+		if g.IntN(2) == 0 {
+			return mix[:1] // a dedicated publisher
+		}
+	}
+	if (b == repliesOff || b == halfCloses) && g.IntN(4) > 0 {
+		mix = append(mix, opSet) // these behaviors are typical of bulk loads
 	}
 	if (b == sendsFirst || b == readsSlowly || b == pauses || b == neverReads) && g.IntN(4) > 0 {
 		mix = append(mix, opGet) // these behaviors matter most if the replies are large
