@@ -84,6 +84,8 @@ func (a *applier) Apply(l *raft.Log) any {
 		writers = a.outbox.Forwarded.Claim(b, l.Term)
 	} else if writers = f.Writers; slices.ContainsFunc(b.Proposals, hasTicket) {
 		a.proposalForwarder.Leader.Committed(l.Term, l.Index)
+	} else {
+		a.proposalForwarder.Leader.Progress(l.Term, l.Index)
 	}
 	a.outbox.Queue.Busy()
 	began := time.Now()

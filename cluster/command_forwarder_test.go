@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 )
@@ -17,7 +18,6 @@ func testForwardedRefusals(t *testing.T) {
 	eventually(t, "n1 leads", func() bool { _, ok := leader.leadership.Serving(); return ok })
 	for _, c := range []struct{ refusal, want error }{
 		{api.ErrDiskFull, api.ErrDiskFull},
-		{api.ErrOverloaded, api.ErrOverloaded},
 		{fmt.Errorf("on its way: %w", api.ErrTooLarge), api.ErrTooLarge},
 		{&api.RefusedError{Reason: "no"}, &api.RefusedError{Reason: "no"}},
 		{api.ErrUnknownOutcome, api.ErrUnknownOutcome},
@@ -32,6 +32,22 @@ func testForwardedRefusals(t *testing.T) {
 		if !errors.Is(err, c.want) && !errors.As(err, &refused) {
 			t.Errorf("the leader said %q, the follower says another error of that text", c.refusal)
 		}
+	}
+}
+
+// An older leader refuses a command if its queue is full. The follower sends it again, for longer than it waits for a leader.
+func TestForwardOutwaitsOverloadedLeader(t *testing.T) {
+	simulate(t, testForwardOutwaitsOverloadedLeader)
+}
+func testForwardOutwaitsOverloadedLeader(t *testing.T) {
+	nodes := trio(t)
+	leader, follower := nodes[0], nodes[1]
+	eventually(t, "n1 leads", func() bool { _, ok := leader.leadership.Serving(); return ok })
+	leader.refusal.Store(&api.ErrOverloaded)
+	time.AfterFunc(2*follower.commandForwarder.LeaderWait, func() { leader.refusal.Store(nil) })
+	reply, err := follower.Forward(t.Context(), api.Caller{Proto: 2}, words("SET forwarded 1"))
+	if string(reply) != "+OK\r\n" || err != nil || leader.refused.Load() == 0 {
+		t.Errorf("got %q and %v after %d refusals, want OK", reply, err, leader.refused.Load())
 	}
 }
 

@@ -16,7 +16,8 @@ var (
 	ErrUnknownOutcome = errors.New("outcome unknown")
 	// ErrTooLarge means that the proposal exceeds the size limit.
 	ErrTooLarge = errors.New("command exceeds the maximum entry size")
-	// ErrOverloaded means that too many proposals are waiting for a leader or for the disk.
+	// ErrOverloaded means that a node lacks the memory for a command, or that a bounded retry has run out.
+	// Older leaders also return it when their queue is full.
 	ErrOverloaded = errors.New("too many commands waiting")
 	// ErrDiskFull means that no quorum has disk space for more entries.
 	ErrDiskFull = errors.New("no space left on disk")

@@ -18,7 +18,7 @@ import (
 // ifUsers and a JSON array of stamps precede a forwarded change that depends on those users.
 const ifUsers = "IF-USERS"
 
-// commitTimeout is how long a change of users or settings waits for its turn on the leader.
+// commitTimeout is how long a change of users or settings waits for its turn on a leader that applies no entries.
 const commitTimeout = 10 * time.Second
 
 // CommitCommon commits a change of users or settings in all groups, and returns the reply. The leader answers
@@ -51,12 +51,10 @@ func cutCondition(args [][]byte) (stamps []system.Stamp, change [][]byte) {
 // is applied. A change to the users then takes the current revision, and so conflicts only on the stamped users.
 func (sh *Shared) commitChange(ctx context.Context, stamps []system.Stamp, args [][]byte) ([]byte, error) {
 	defer sh.EnforceUsers() // so that the change is in force before the reply
-	select {
-	case sh.committing <- struct{}{}:
-		defer func() { <-sh.committing }()
-	case <-time.After(commitTimeout):
-		return nil, api.ErrOverloaded
+	if err := sh.awaitCommitTurn(ctx); err != nil {
+		return nil, err
 	}
+	defer func() { <-sh.committing }()
 	if !sh.Replicator.Settled() {
 		if _, err := sh.Replicator.ReadBarrier(ctx); err != nil {
 			return nil, err
@@ -79,4 +77,21 @@ func (sh *Shared) commitChange(ctx context.Context, stamps []system.Stamp, args 
 		author = &stamps[len(stamps)-1]
 	}
 	return pipeline.SubmitSystem(sh.Replicator, author.Attribute(api.Command{Args: args}))
+}
+
+// awaitCommitTurn acquires sh.committing. It waits for as long as the log advances.
+func (sh *Shared) awaitCommitTurn(ctx context.Context) error {
+	for {
+		applied := sh.Machine.Applied()
+		select {
+		case sh.committing <- struct{}{}:
+			return nil
+		case <-ctx.Done():
+			return api.ErrNoLeader // unlike ctx.Err, this lets a follower know that nothing was done
+		case <-time.After(commitTimeout):
+			if sh.Machine.Applied() == applied {
+				return api.ErrNoLeader
+			}
+		}
+	}
 }

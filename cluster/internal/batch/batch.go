@@ -32,6 +32,9 @@ type Item struct {
 // large reports whether the proposal is too big to share a log entry with other proposals.
 func (it *Item) large() bool { return it.Size > largeItem }
 
+// chunked reports whether the proposal may be split into chunks.
+func (it *Item) chunked() bool { return it.Size > MaxUnchunked }
+
 // group is the state shared by proposals that one connection submitted together. If one is refused,
 // so are all that follow. Its fields are guarded by Queue.mu.
 type group struct {
@@ -53,8 +56,11 @@ const (
 )
 
 // Queue holds pending proposals in arrival order. It is safe for concurrent use.
+//
+// The queue has no capacity of its own, because its producers are bounded. A client of this node waits for the outcomes
+// of one batch, whose arguments are already charged to its buffers. A follower limits what it has in flight.
 type Queue struct {
-	maxBytes   int
+	maxStarted int
 	maxItem    func() int
 	ready      chan struct{}
 	onAdd      func(added int)
@@ -82,23 +88,21 @@ type Queue struct {
 // MaxUnchunked is the size of the largest proposal that is never split into chunks.
 const MaxUnchunked = 1 << 20
 
-// MaxLarge limits the total size of unanswered proposals above MaxUnchunked. It is slightly below
-// the capacity of the state machine's reassembly buffer; otherwise two proposals could evict each
-// other's chunks indefinitely.
-const MaxLarge = chunk.MaxSize - 1<<20
-
-// New returns an empty queue with a capacity of maxBytes, plus MaxLarge for proposals above
-// MaxUnchunked. maxItem returns the current size limit of a single proposal. If onAdd is non-nil,
+// New returns an empty queue. maxItem returns the current size limit of a single proposal. If onAdd is non-nil,
 // it is called after each Add with the number of proposals added.
-func New(maxBytes int, maxItem func() int, onAdd func(added int)) *Queue {
-	return &Queue{maxBytes: maxBytes, maxItem: maxItem, ready: make(chan struct{}, 1), onAdd: onAdd}
+//
+// maxStarted limits the total size of the proposals whose chunks are being logged, apart from the largest. The
+// others wait for their turn. It must leave space for the largest proposal in the state machine's reassembly buffer
+// (chunk.MaxSize); otherwise proposals could evict each other's chunks indefinitely.
+func New(maxStarted int, maxItem func() int, onAdd func(added int)) *Queue {
+	return &Queue{maxStarted: maxStarted, maxItem: maxItem, ready: make(chan struct{}, 1), onAdd: onAdd}
 }
 
 // Ready returns a channel that signals added proposals. Spurious signals are possible.
 func (q *Queue) Ready() <-chan struct{} { return q.ready }
 
-// Add queues proposals that were submitted together. If a proposal is too large, or the queue is
-// full or closed, it and all that follow are refused.
+// Add queues proposals that were submitted together. If a proposal is too large or the queue is
+// closed, it and all that follow are refused.
 func (q *Queue) Add(ps []api.Proposal, deadline time.Time) { q.notify(q.add(ps, deadline)) }
 
 // AddAll is like Add for several connections. The groups share an entry if they fit.
@@ -126,9 +130,8 @@ func (q *Queue) add(ps []api.Proposal, deadline time.Time) (added int) {
 			break
 		}
 		it := &Item{Proposal: ps[i], Size: size, cost: ps[i].Cost(), Deadline: deadline, group: g}
-		if !q.reserve(it) {
-			refused, reason = i, api.ErrOverloaded
-			break
+		if it.chunked() {
+			q.countUntilDone(it)
 		}
 		g.large = g.large || it.large()
 		q.items = append(q.items, it)
@@ -151,28 +154,20 @@ func (q *Queue) notify(added int) {
 	}
 }
 
-// reserve reports whether the queue has capacity for the item. A proposal above MaxUnchunked counts
-// against the capacity until it is answered, because it stays in memory while its chunks are
-// logged. q.mu must be held.
-func (q *Queue) reserve(it *Item) bool {
-	if it.Size <= MaxUnchunked {
-		return q.bytes == 0 || q.bytes+it.Size <= q.maxBytes
-	}
+// countUntilDone adds a chunked proposal to largeBytes until it is answered, because it stays in memory while its
+// chunks are logged.
+func (q *Queue) countUntilDone(it *Item) {
 	size, done := int64(it.Size), it.Done
-	if before := q.largeBytes.Load(); before > 0 && before+size > MaxLarge {
-		return false
-	}
 	q.largeBytes.Add(size)
 	it.Done = func(reply []byte, err error) {
 		q.largeBytes.Add(-size)
 		done(reply, err)
 	}
-	return true
 }
 
 // updateTotals updates the totals for an added (n = 1) or removed (n = -1) item. q.mu must be held.
 func (q *Queue) updateTotals(it *Item, n int) {
-	if it.Size <= MaxUnchunked {
+	if !it.chunked() {
 		q.bytes += n * it.Size
 	}
 	if it.large() {
@@ -234,22 +229,40 @@ type turn struct {
 // that proposal is at the head of the queue.
 func (t turn) largeIsNext(first bool) bool { return t.skippedLarge || first && !t.tookLarge }
 
-// nextLarge returns the least recently taken large proposal that is first in its group. q.mu must
-// be held.
+// nextLarge returns the least recently taken large proposal that is first in its group. Chunked proposals start in
+// the order of the queue, as far as maxStarted allows. q.mu must be held.
 func (q *Queue) nextLarge() (next *Item) {
 	if q.numLarge == 0 {
 		return nil
 	}
+	started, largest := q.startedBytes()
+	full := false
 	for _, it := range q.items {
 		if it.group.visited == q.takeSeq || it.group.locked {
 			continue
 		}
 		it.group.visited = q.takeSeq
+		if it.chunked() && it.taken == 0 {
+			if full = full || started+it.Size-max(it.Size, largest) > q.maxStarted; full {
+				continue
+			}
+		}
 		if it.large() && (next == nil || it.taken < next.taken) {
 			next = it
 		}
 	}
 	return next
+}
+
+// startedBytes returns the total and the largest size of the chunked proposals that have been taken before. q.mu must
+// be held.
+func (q *Queue) startedBytes() (total, largest int) {
+	for _, it := range q.items {
+		if it.chunked() && it.taken != 0 {
+			total, largest = total+it.Size, max(largest, it.Size)
+		}
+	}
+	return total, largest
 }
 
 // pickSmall picks as many small proposals as fit. q.mu must be held.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -58,11 +59,11 @@ func TestGroups(t *testing.T) {
 	for range 4 {
 		ps = append(ps, one(func(err error) { errs = append(errs, err) })...)
 	}
-	size := Size(&ps[0].Proposal)
-	fit := 64 / size
+	const fit = 2
+	ps[fit].Commands[0].Args[2] = make([]byte, 32)
 	q.Add(ps, time.Now())
-	if q.Len() != fit || len(errs) != 4-fit || !errors.Is(errs[0], api.ErrOverloaded) {
-		t.Fatalf("%d wait and %v, want %d and ErrOverloaded for the others", q.Len(), errs, fit)
+	if q.Len() != fit || len(errs) != 4-fit || !errors.Is(errs[0], api.ErrTooLarge) {
+		t.Fatalf("%d wait and %v, want %d and ErrTooLarge for the others", q.Len(), errs, fit)
 	}
 	errs = nil
 	first := q.Take(1) // at least one
@@ -259,5 +260,50 @@ func TestSizeOfReads(t *testing.T) {
 	}
 	if size := Size(&p); size > 100 {
 		t.Errorf("it takes %d bytes", size)
+	}
+}
+
+func TestQueueRefusesNoAmount(t *testing.T) {
+	q := New(256<<20, upTo(1<<30), nil)
+	for _, size := range []int{MaxUnchunked / 2, 8 * MaxUnchunked} {
+		p := sized(size, 1)
+		p.Done = func(_ []byte, err error) { t.Fatalf("a proposal of %d bytes got %v", size, err) }
+		q.Add(many(1000, p), time.Now())
+	}
+	if q.Len() != 2000 {
+		t.Errorf("got %d proposals, want 2000", q.Len())
+	}
+}
+
+// Chunked proposals start in order, and only as many at once as the reassembly buffer may hold.
+func TestChunkedProposalsWaitForTheirTurn(t *testing.T) {
+	const unit, maxStarted = 2 * MaxUnchunked, 7 * MaxUnchunked
+	q := New(maxStarted, upTo(1<<30), nil)
+	units := []int{8, 1, 2, 3, 1, 6, 1}
+	for _, n := range units {
+		q.Add([]api.Proposal{sized(n*unit, 1)}, time.Now())
+	}
+	var order []int
+	logged, peak := map[*Item]int{}, 0
+	for q.Len() > 0 {
+		it := q.Take(1 << 20)[0]
+		if logged[it]++; logged[it] == 1 {
+			order = append(order, it.Size/unit)
+		}
+		total, largest := 0, 0
+		for started := range logged {
+			total, largest = total+started.Size, max(largest, started.Size)
+		}
+		if peak = max(peak, len(logged)); total-largest > maxStarted {
+			t.Fatalf("%d bytes are started besides the largest proposal", total-largest)
+		}
+		if logged[it] < 4*it.Size/unit {
+			q.Continue(it, 0, time.Now())
+		} else {
+			delete(logged, it)
+		}
+	}
+	if !slices.Equal(order, units) || peak < 3 {
+		t.Errorf("started %v, up to %d at once; want %v, and at least 3", order, peak, units)
 	}
 }

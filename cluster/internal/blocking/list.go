@@ -15,7 +15,7 @@ import (
 // List holds all waiters. It is safe for concurrent use, and never calls a waiter's Done while
 // holding its lock.
 type List struct {
-	maxBytes int
+	minBytes int
 	wake     chan struct{}
 	count    atomic.Int64 // number of waiters
 	work     atomic.Int64 // len(urgent) + len(ready)
@@ -24,7 +24,7 @@ type List struct {
 	byKey    map[dbKey]*keyWaiters // keys that have waiters
 	urgent   []*Waiter             // waiters that must run in the next entry
 	ready    []*keyWaiters         // keys that may have new data, in signal order
-	bytes    int                   // total size of the waiters
+	bytes    int                   // total size of the forwarded waiters
 	lastSeq  uint64                // sequence number of the newest waiter
 	picks    uint64                // number of Pick calls
 	claimers claimPoll
@@ -59,14 +59,22 @@ const (
 // readOnly reports whether the command consumes nothing, like XREAD.
 func (w *Waiter) readOnly() bool { return w.Commands[0].Read }
 
+// charge returns the memory that only the list accounts for. The command of a local client is among its buffers.
+func (w *Waiter) charge() int {
+	if w.Ticket.Term == 0 {
+		return 0
+	}
+	return w.Size
+}
+
 type dbKey struct {
 	db  int
 	key string
 }
 
-// New returns an empty List whose waiters may total maxBytes.
-func New(maxBytes int) *List {
-	return &List{maxBytes: maxBytes, wake: make(chan struct{}, 1), byKey: map[dbKey]*keyWaiters{}}
+// New returns an empty List, in which forwarded waiters may total minBytes however little memory is free.
+func New(minBytes int) *List {
+	return &List{minBytes: minBytes, wake: make(chan struct{}, 1), byKey: map[dbKey]*keyWaiters{}}
 }
 
 // NewWaiter returns a waiter for p, to be passed to Add.
@@ -85,16 +93,25 @@ func (l *List) Any() bool { return l.count.Load() > 0 }
 // false positive if a signaled key has lost its waiters since the last Pick.
 func (l *List) Due() bool { return l.work.Load() > 0 && l.Any() }
 
+// Fits reports whether there is memory for w. Forwarded waiters may take half of what would be free without them.
+// free returns the bytes that the node can still allocate.
+func (l *List) Fits(w *Waiter, free func() int64) bool {
+	if w.charge() == 0 {
+		return true
+	}
+	l.mu.Lock()
+	total := l.bytes + w.charge()
+	l.mu.Unlock()
+	return total <= l.minBytes || int64(total) <= free()
+}
+
 // Add appends w to the list. An urgent waiter runs in the next entry even without new data. On
 // error w is not added.
 func (l *List) Add(w *Waiter, want *fsm.Wait, urgent bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch {
-	case l.closed != nil:
+	if l.closed != nil {
 		return l.closed
-	case l.bytes > 0 && l.bytes+w.Size > l.maxBytes:
-		return api.ErrOverloaded
 	}
 	l.lastSeq++
 	w.want, w.seq, w.state, w.urgent = *want, l.lastSeq, waiting, urgent
@@ -104,7 +121,7 @@ func (l *List) Add(w *Waiter, want *fsm.Wait, urgent bool) error {
 		l.waitersFor(dbKey{w.DB, string(want.Keys[i])}).add(&w.nodes[i])
 	}
 	l.watchClaims(w)
-	l.bytes += w.Size
+	l.bytes += w.charge()
 	l.count.Add(1)
 	if urgent {
 		if len(l.urgent) > 2*int(l.count.Load()) {
@@ -153,7 +170,7 @@ func (l *List) remove(w *Waiter) {
 	}
 	l.unwatchClaims(w)
 	w.state, w.nodes = detached, nil
-	l.bytes -= w.Size
+	l.bytes -= w.charge()
 	l.count.Add(-1)
 }
 

@@ -1,7 +1,6 @@
 package blocking
 
 import (
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -142,13 +141,32 @@ func TestDepartedWaitersArePruned(t *testing.T) {
 	}
 }
 
-func TestListIsBounded(t *testing.T) {
+func TestOnlyLackOfMemoryLimitsForwardedWaiters(t *testing.T) {
+	const size = 400 << 10
+	l := New(2 * size)
+	waiter := func(term uint64) *Waiter {
+		p := api.Proposal{Done: func([]byte, error) {}}
+		p.Ticket.Term, p.Commands = term, make([]api.Command, 1)
+		return NewWaiter(p, size)
+	}
+	fits := func(term uint64, free int64) bool { return l.Fits(waiter(term), func() int64 { return free }) }
+	for _, term := range []uint64{0, 0, 0, 1, 1} {
+		if !fits(term, 0) {
+			t.Fatalf("a waiter of term %d does not fit beside %d bytes", term, l.bytes)
+		}
+		if err := l.Add(waiter(term), &fsm.Wait{Keys: [][]byte{[]byte("k")}}, false); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if local, short, ample := fits(0, 0), fits(1, 3*size-1), fits(1, 3*size); !local || short || !ample {
+		t.Errorf("fits: local %t, forwarded without memory %t, forwarded with memory %t", local, short, ample)
+	}
+}
+
+func TestRefuseSparesRecentWaiters(t *testing.T) {
 	r := newRig(t)
 	long := "BLPOP " + strings.Repeat("k", 400<<10) + " 0"
 	r.wait(long, long)
-	if _, err := r.add(long); !errors.Is(err, api.ErrOverloaded) {
-		t.Errorf("a third long one: %v, want ErrOverloaded", err)
-	}
 	r.l.Refuse(nil, time.Hour)
 	if r.l.count.Load() != 2 {
 		t.Error("waits of less than an hour were ended")

@@ -30,7 +30,7 @@ type Follower struct {
 	lastSeq      uint64            // last group sequence number issued
 	queue        []*group          // unsent groups in arrival order
 	sent         map[uint64]*group // by ticket number
-	bytes        int               // total size of the groups that are not large
+	sentBytes    [numLanes]int     // total size of the sent groups
 	numDue       int               // number of groups that expect a prompt outcome: all except blocking commands that are still waiting
 	cancels      []byte            // body of the next codeCancel
 	keyAccesses  []byte            // body of the next codeUsed
@@ -40,6 +40,7 @@ type Follower struct {
 	appliedAt    time.Time         // when applied last changed
 	slowAt       time.Time         // when Sweep last found a slow entry being applied
 	lagCheckedAt time.Time         // when Sweep last checked for proposals that wait behind a backlog
+	backlog      backlog           // what the leader has reported about its queue
 	closed       error             // error for new proposals after Close
 }
 
@@ -68,6 +69,8 @@ type group struct {
 	size     int
 	since    time.Time // when the group was queued or sent
 	requeued time.Time // when the group was first requeued, or zero
+	resendAt time.Time // when a group that the leader had no capacity for may be sent again, or zero
+	resends  int       // how often that has happened
 	sent     bool
 	blocking bool // the group is a single blocking command
 	canceled bool // the blocking command was canceled after it was sent
@@ -77,9 +80,6 @@ type group struct {
 
 func (g *group) large() bool { return g.size > batch.MaxUnchunked }
 
-// maxPendingBytes limits the total size of pending proposals. It is half of a feed's send buffer.
-const maxPendingBytes = 32 << 20
-
 // NewFollower returns an empty Follower.
 func NewFollower(o Options) *Follower {
 	f := &Follower{o: o, wake: make(chan struct{}, 1), linger: batch.NewLinger(), lastTicket: rand.Uint64(), sent: map[uint64]*group{}}
@@ -88,7 +88,8 @@ func NewFollower(o Options) *Follower {
 }
 
 // Submit queues proposals to be logged in order. If one is refused, so are all that follow. The
-// caller must not modify a proposal until its Done is called.
+// caller must not modify a proposal until its Done is called. The queue has no limit, because the
+// proposals are already charged to their clients.
 func (f *Follower) Submit(ps []api.Proposal) {
 	n, size := 0, 0
 	for ; n < len(ps) && size <= batch.MaxUnchunked; n++ {
@@ -134,19 +135,12 @@ func (f *Follower) Wait(p api.Proposal) (cancel func()) {
 func (f *Follower) add(g *group) {
 	g.since = time.Now()
 	f.mu.Lock()
-	err := f.closed
-	if err == nil && !g.large() && f.bytes+g.size > maxPendingBytes {
-		err = api.ErrOverloaded
-	}
-	if err != nil {
+	if err := f.closed; err != nil {
 		f.mu.Unlock()
 		failures{{g.ps, err}}.notify()
 		return
 	}
-	for i := range g.ps {
-		f.lastTicket++
-		g.ps[i].Ticket.Number = f.lastTicket
-	}
+	f.issueTicketsLocked(g)
 	f.lastSeq++
 	g.seq = f.lastSeq
 	f.countLocked(g, 1)
@@ -156,31 +150,21 @@ func (f *Follower) add(g *group) {
 	f.signal()
 }
 
+func (f *Follower) issueTicketsLocked(g *group) {
+	for i := range g.ps {
+		f.lastTicket++
+		g.ps[i].Ticket.Number = f.lastTicket
+	}
+}
+
 // countLocked updates the totals for an added (n = 1) or removed (n = -1) group.
 func (f *Follower) countLocked(g *group, n int) {
-	if !g.large() {
-		f.bytes += n * g.size
+	if n < 0 {
+		f.setSentLocked(g, false)
 	}
 	if !g.blocking || g.canceled {
 		f.numDue += n
 	}
-}
-
-// Overdue reports whether a proposal that expects a prompt outcome has been queued or sent for longer than limit.
-func (f *Follower) Overdue(limit time.Duration) bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.numDue == 0 {
-		return false
-	}
-	before := time.Now().Add(-limit)
-	overdue := func(g *group) bool { return len(g.ps) > 0 && !g.blocking && g.since.Before(before) }
-	for _, g := range f.sent {
-		if overdue(g) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(f.queue, overdue)
 }
 
 func (f *Follower) signal() {
@@ -289,6 +273,7 @@ func (f *Follower) Claim(b *entry.Batch, term uint64) (writers []*resp.Writer) {
 func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Writer, err error) {
 	dones := make([]func([]byte, error), len(writers))
 	groups := 0
+	var failed failures
 	var trace *api.Trace
 	if f.o.Trace != nil {
 		trace = f.o.Trace()
@@ -315,6 +300,8 @@ func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Write
 		if g.ps = g.ps[1:]; len(g.ps) == 0 {
 			f.countLocked(g, -1)
 			groups++
+		} else if f.sent[g.ps[0].Ticket.Number] == nil { // the leader had no capacity for the rest
+			failed = f.resendLaterLocked(failed, g)
 		}
 	}
 	f.applyDone.Broadcast()
@@ -327,32 +314,40 @@ func (f *Follower) Complete(b *entry.Batch, cut entry.Cut, writers []*resp.Write
 			done(writers[k].Bytes(), nil)
 		}
 	}
+	failed.notify()
 }
 
 // Requeue moves all sent but unapplied proposals back to the queue. The caller must know that they
 // will never be applied, and there must be no link. A proposal that has been resent in vain for
-// OutcomeWait fails instead, because each new link may lose it again.
+// OutcomeWait fails instead, because each new link may lose it again. So do the proposals that have
+// waited behind it for as long.
 func (f *Follower) Requeue() {
 	var failed failures
-	gaveUp := f.explain(api.ErrNoLeader)
+	noLeader, gaveUp, now := f.explain(api.ErrNoLeader), false, time.Now()
 	f.mu.Lock()
 	for _, g := range f.sent {
 		f.forgetLocked(g.ps)
-		if g.sent, g.since = false, time.Now(); g.canceled {
+		f.setSentLocked(g, false)
+		if g.since = now; g.canceled {
 			failed = f.failLocked(failed, g, 0, nil)
 		} else if g.unserved {
 			failed = f.failLocked(failed, g, 0, api.ErrOutdated)
-		} else if g.requeued = cmp.Or(g.requeued, g.since); !g.blocking && g.since.Sub(g.requeued) > f.o.OutcomeWait {
-			failed = f.failLocked(failed, g, 0, gaveUp)
+		} else if g.requeued = cmp.Or(g.requeued, now); !g.blocking && now.Sub(g.requeued) > f.o.OutcomeWait {
+			failed, gaveUp = f.failLocked(failed, g, 0, noLeader), true
 		} else {
 			f.queue = append(f.queue, g)
 		}
 	}
-	slices.SortFunc(f.queue, func(a, b *group) int { return cmp.Compare(a.seq, b.seq) })
+	slices.SortFunc(f.queue, bySeq)
 	f.cancels = nil
 	f.mu.Unlock()
 	failed.notify()
+	if gaveUp {
+		f.failIf(func(g *group) bool { return !g.sent && !g.blocking && now.Sub(g.since) > f.o.OutcomeWait }, noLeader)
+	}
 }
+
+func bySeq(a, b *group) int { return cmp.Compare(a.seq, b.seq) }
 
 // Abandon fails all sent proposals with ErrUnknownOutcome.
 func (f *Follower) Abandon() { f.AbandonWith(api.ErrUnknownOutcome) }
@@ -390,6 +385,7 @@ func (f *Follower) failIf(match func(*group) bool, err error) {
 		}
 	}
 	if len(failed) > 0 && f.link != nil {
+		f.link.closed = true
 		f.link.close()
 	}
 	f.queue = slices.DeleteFunc(f.queue, func(g *group) bool {
@@ -401,50 +397,6 @@ func (f *Follower) failIf(match func(*group) bool, err error) {
 	f.mu.Unlock()
 	failed.notify()
 }
-
-// Sweep times out proposals and flushes key accesses. Call it several times a second with the
-// applied index, and with whether this node or the leader is applying an entry.
-func (f *Follower) Sweep(now time.Time, applied uint64, applying bool) {
-	f.mu.Lock()
-	if applied != f.applied {
-		f.applied, f.appliedAt = applied, now
-	} else if applying {
-		f.slowAt = now
-	}
-	linkWait := f.o.LeaderWait
-	if now.Sub(f.slowAt) <= linkWait { // a new feed's fence waits behind the slow entry, although there is a leader
-		linkWait = max(linkWait, f.o.OutcomeWait)
-	}
-	unlinked, lost, uses := f.link == nil && len(f.queue)+len(f.sent) > 0, f.linkChanged, len(f.keyAccesses) > 0
-	slow := now.Sub(f.slowAt) <= f.o.OutcomeWait // the outcome is only late, as it is for the leader's own clients
-	stalled := !slow && f.numDue > 0 && now.Sub(f.appliedAt) > f.o.OutcomeWait
-	checkLag := !slow && f.numDue > 0 && now.Sub(f.lagCheckedAt) >= time.Second // it visits every proposal
-	if checkLag {
-		f.lagCheckedAt = now
-	}
-	f.mu.Unlock()
-	if uses {
-		f.signal()
-	}
-	if unlinked && now.Sub(lost) > linkWait {
-		f.failIf(func(g *group) bool { return f.link == nil && !g.sent && now.Sub(g.since) > linkWait }, f.explain(api.ErrNoLeader))
-	}
-	if unlinked && !slow && now.Sub(lost) > f.o.OutcomeWait {
-		f.failIf(func(g *group) bool { return f.link == nil && g.sent }, f.explain(api.ErrUnknownOutcome))
-	}
-	if stalled {
-		f.failIf(func(g *group) bool {
-			return g.sent && (!g.blocking || g.canceled) && now.Sub(g.since) > f.o.OutcomeWait
-		}, f.explain(api.ErrUnknownOutcome))
-	} else if checkLag {
-		f.failIf(func(g *group) bool {
-			return g.sent && (!g.blocking || g.canceled) && !g.large() && now.Sub(g.since) > lagFactor*f.o.OutcomeWait
-		}, f.explain(api.ErrUnknownOutcome))
-	}
-}
-
-// lagFactor times Options.OutcomeWait is how long a sent proposal waits while this node applies earlier entries.
-const lagFactor = 3
 
 func (f *Follower) explain(err error) error {
 	if f.o.Explain == nil {

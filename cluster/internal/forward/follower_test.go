@@ -51,8 +51,8 @@ func proposal(size int) (api.Proposal, chan error) {
 
 func wantEmpty(t *testing.T, f *Follower) {
 	t.Helper()
-	if f.bytes != 0 || f.numDue != 0 || len(f.sent) != 0 || f.numSent.Load() != 0 {
-		t.Errorf("not empty: %d bytes, %d due, %d sent, numSent %d", f.bytes, f.numDue, len(f.sent), f.numSent.Load())
+	if f.sentBytes != [numLanes]int{} || f.numDue != 0 || len(f.sent) != 0 || f.numSent.Load() != 0 {
+		t.Errorf("not empty: %v bytes, %d due, %d sent, numSent %d", f.sentBytes, f.numDue, len(f.sent), f.numSent.Load())
 	}
 }
 
@@ -124,16 +124,8 @@ func TestSweep(t *testing.T) {
 
 func TestFollowerLimits(t *testing.T) {
 	f := newFollower(nil)
-	var first chan error
-	for i := range maxPendingBytes/batch.MaxUnchunked + 1 {
-		p, outcome := proposal(batch.MaxUnchunked - 100)
-		if f.Submit([]api.Proposal{p}); i == 0 {
-			first = outcome
-		}
-		if full := i == maxPendingBytes/batch.MaxUnchunked; full != (len(outcome) > 0) || full && <-outcome != api.ErrOverloaded {
-			t.Fatalf("megabyte %d has the wrong outcome", i+1)
-		}
-	}
+	queued, first := proposal(1)
+	f.Submit([]api.Proposal{queued})
 	p, outcome := proposal(batch.MaxUnchunked)
 	if f.Wait(p); await(t, "a refusal", outcome) != api.ErrTooLarge {
 		t.Error("a large blocking command was accepted")

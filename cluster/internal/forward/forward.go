@@ -37,7 +37,7 @@ const (
 
 	// Leader to follower.
 	codeFence     // a log index; no proposal from an earlier feed is logged after it
-	codeCommitted // index of a committed entry that contains forwarded proposals
+	codeCommitted // a committed index; then, except from older leaders, how many of the feed's proposals are queued
 	codeRefused   // ticket and reason; also refuses the rest of the group
 	codeCanceled  // ticket of a blocking command canceled without effect
 	codeMore      // request for the next chunk

@@ -37,6 +37,8 @@ type Leader struct {
 	log   Log
 	users userRevisions
 
+	reportedAt time.Time // used only by Progress
+
 	mu       sync.Mutex
 	sessions map[string]*session // guarded by mu; latest session by follower ID
 }
@@ -48,6 +50,7 @@ type session struct {
 	term    uint64
 	partial []byte         // reassembly buffer for a large proposal
 	pending atomic.Int64   // proposals without an outcome
+	queued  atomic.Int64   // those of them that are not blocking commands
 	wg      sync.WaitGroup // counts pending proposals, plus one for Serve
 
 	waitersMu sync.Mutex
@@ -127,7 +130,25 @@ func (l *Leader) busy() (all []*session) {
 func (l *Leader) Committed(term, index uint64) {
 	for _, sess := range l.busy() {
 		if sess.term == term { // a follower in an earlier term may have a different entry at index
-			sess.send(codeCommitted, index)
+			sess.send(codeCommitted, index, uint64(sess.queued.Load()))
+		}
+	}
+}
+
+// progressInterval is how often a follower hears that its proposals are still queued.
+const progressInterval = time.Second
+
+// Progress is like Committed for an entry without forwarded proposals. It keeps the followers from timing out the
+// proposals that wait in a long queue. Calls must be serialized.
+func (l *Leader) Progress(term, index uint64) {
+	now := time.Now()
+	if now.Sub(l.reportedAt) < progressInterval {
+		return
+	}
+	l.reportedAt = now
+	for _, sess := range l.busy() {
+		if queued := sess.queued.Load(); queued > 0 && sess.term == term {
+			sess.send(codeCommitted, index, uint64(queued))
 		}
 	}
 }
@@ -218,9 +239,13 @@ func (sess *session) submit(groups [][]api.Proposal) {
 			return true
 		}
 		sess.begin(len(ps))
+		sess.queued.Add(int64(len(ps)))
 		for i := range ps {
 			number := ps[i].Ticket.Number
-			ps[i].Done = func(_ []byte, err error) { sess.done(number, err) }
+			ps[i].Done = func(_ []byte, err error) {
+				sess.queued.Add(-1)
+				sess.done(number, err)
+			}
 		}
 		return false
 	})

@@ -173,7 +173,7 @@ func TestCommittedIsForOneTerm(t *testing.T) {
 	<-d.got
 	l.Committed(3, 9)
 	l.Committed(1, 8)
-	if got := follower.expect(t, codeCommitted); !bytes.Equal(got, uvarints(8)) {
+	if got := follower.expect(t, codeCommitted); !bytes.Equal(got, uvarints(8, 1)) {
 		t.Errorf("got commit index %v", got)
 	}
 }
@@ -263,6 +263,29 @@ func FuzzServe(f *testing.F) {
 		l.Serve(context.Background(), &scriptedFeed{{codeHello, uvarints(1)}, {code1, body1}, {code2, body2}})
 		if len(l.busy()) > 0 {
 			t.Error("proposals are left without an outcome")
+		}
+	})
+}
+
+// A follower hears of other entries only while it has queued proposals, and at most once per progressInterval.
+func TestProgressIsReportedForQueuedProposals(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, d := newTestLeader()
+		follower, _ := openFeed(t, l)
+		follower.expect(t, codeFence)
+		_ = follower.Send(codeWait, ticketed(1, 0))
+		_ = follower.Send(codeGroups, ticketed(2, 0))
+		<-d.got
+		queued := <-d.got
+		l.Progress(1, 8)
+		l.Progress(1, 9)
+		if got, want := follower.expect(t, codeCommitted), uvarints(8, 1); !bytes.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+		queued.Done(nil, nil)
+		time.Sleep(progressInterval)
+		if l.Progress(1, 10); len(follower.in) > 0 {
+			t.Errorf("got another message: %v", <-follower.in)
 		}
 	})
 }

@@ -2,10 +2,12 @@ package forward
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/faults"
 	"github.com/raftkv/raftkv/cluster/internal/batch"
 	"github.com/raftkv/raftkv/fsm/chunk"
@@ -20,6 +22,7 @@ type link struct {
 	close context.CancelFunc
 	tags  bool // the leader accepts codeTagged
 
+	closed       bool            // guarded by mu; a proposal that was sent now would get no outcome
 	large        *group          // guarded by mu; the group being sent in chunks
 	splitter     *chunk.Splitter // guarded by mu; splits the large group into chunks
 	awaitingMore bool            // guarded by mu; the next chunk must wait for codeMore
@@ -122,30 +125,13 @@ func (l *link) send() error {
 func (l *link) next() (code uint8) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var groups []*group
-	size, scanned, kept := 0, 0, 0
-	for _, g := range l.queue {
-		if len(groups) > 0 && (g.blocking || groups[0].blocking || size > batch.MaxUnchunked) {
-			break
-		}
-		switch scanned++; {
-		case len(g.ps) == 0:
-		case g.large():
-			l.queue[kept] = g
-			kept++
-		default:
-			groups, size = append(groups, g), size+g.size
-		}
-	}
-	copy(l.queue[scanned-kept:], l.queue[:kept])
-	clear(l.queue[:scanned-kept])
-	l.queue = l.queue[scanned-kept:]
-	if len(groups) == 0 {
-		return l.nextChunkLocked()
+	if l.closed {
+		return 0
 	}
 	now := time.Now()
-	for _, g := range groups {
-		l.markSentLocked(g, now)
+	groups := l.takeLocked(now)
+	if len(groups) == 0 {
+		return l.nextChunkLocked(now)
 	}
 	if code = codeGroups; groups[0].blocking {
 		code = codeWait // sent alone, because the leader retains the message while the command blocks
@@ -157,8 +143,37 @@ func (l *link) next() (code uint8) {
 	return code
 }
 
+// takeLocked dequeues the groups for one codeGroups or codeWait, and marks them as sent.
+func (l *link) takeLocked(now time.Time) (groups []*group) {
+	var full [numLanes]bool
+	size, scanned, kept := 0, 0, 0
+	for _, g := range l.queue {
+		if len(groups) > 0 && (g.blocking || groups[0].blocking || size > batch.MaxUnchunked) {
+			break
+		}
+		switch scanned++; {
+		case len(g.ps) == 0:
+			continue
+		case g.large() || g.resendAt.After(now):
+		case full[g.lane()] || !l.fitsLocked(g):
+			full[g.lane()] = true
+		default:
+			l.markSentLocked(g, now)
+			groups, size = append(groups, g), size+g.size
+			continue
+		}
+		l.queue[kept] = g
+		kept++
+	}
+	copy(l.queue[scanned-kept:], l.queue[:kept])
+	clear(l.queue[:scanned-kept])
+	l.queue = l.queue[scanned-kept:]
+	return groups
+}
+
 func (l *link) markSentLocked(g *group, now time.Time) {
-	g.sent, g.since = true, now
+	l.setSentLocked(g, true)
+	g.since = now
 	for i := range g.ps {
 		g.ps[i].Ticket.Term = l.term
 		l.sent[g.ps[i].Ticket.Number] = g
@@ -166,17 +181,21 @@ func (l *link) markSentLocked(g *group, now time.Time) {
 	l.numSent.Store(int64(len(l.sent)))
 }
 
-// nextChunkLocked implements next for a queue that holds only large groups. A group stays at the
-// head of the queue until its last chunk is encoded.
-func (l *link) nextChunkLocked() (code uint8) {
-	if len(l.queue) == 0 {
+// nextChunkLocked implements next for the large groups. A group stays in the queue until its last chunk is encoded.
+func (l *link) nextChunkLocked(now time.Time) (code uint8) {
+	if l.large != nil && len(l.large.ps) == 0 { // it has failed
 		l.large, l.splitter = nil, nil
 	}
-	if len(l.queue) == 0 || l.awaitingMore {
+	if l.awaitingMore {
 		return 0
 	}
-	g := l.queue[0]
-	if l.large != g {
+	g := l.large
+	if g == nil {
+		i := slices.IndexFunc(l.queue, func(g *group) bool { return g.large() && !g.resendAt.After(now) })
+		if i < 0 || !l.fitsLocked(l.queue[i]) {
+			return 0
+		}
+		g = l.queue[i]
 		g.ps[0].Ticket.Term = l.term
 		l.large, l.splitter = g, chunk.Split(&g.ps[0].Proposal, 0, uint16(l.o.Version()))
 	}
@@ -185,8 +204,9 @@ func (l *link) nextChunkLocked() (code uint8) {
 	l.body = append(appendHead(l.body[:0], g.ps), uvarints(uint64(part.Size), uint64(part.Offset))...)
 	l.body, l.awaitingMore = append(l.body, part.Data...), true
 	if part.Last() {
-		l.queue, l.large, l.splitter = slices.Delete(l.queue, 0, 1), nil, nil
-		l.markSentLocked(g, time.Now())
+		l.queue = slices.DeleteFunc(l.queue, func(other *group) bool { return other == g })
+		l.large, l.splitter = nil, nil
+		l.markSentLocked(g, now)
 	}
 	return codeChunk
 }
@@ -203,6 +223,11 @@ func (l *link) receive(ctx context.Context) {
 		case r.Err() != nil:
 			return
 		case code == codeCommitted:
+			if r.Len() > 0 && r.Uvarint() > 0 {
+				l.mu.Lock()
+				l.backlog.report(n, time.Now())
+				l.mu.Unlock()
+			}
 			l.o.Committed(ctx, l.term, n)
 		case code == codeCanceled:
 			l.refused(n, nil)
@@ -223,7 +248,8 @@ func (l *link) receive(ctx context.Context) {
 	}
 }
 
-// refused fails a proposal that the leader did not execute, along with the rest of its group.
+// refused fails a proposal that the leader did not execute, along with the rest of its group. If the leader
+// only lacked capacity, they are sent again once the earlier proposals of the group have outcomes.
 func (l *link) refused(number uint64, err error) {
 	var failed failures
 	l.mu.Lock()
@@ -231,8 +257,14 @@ func (l *link) refused(number uint64, err error) {
 	for ; g != nil && g.applying; g, i = l.findLocked(number) { // the state machine is still using the commands
 		l.applyDone.Wait()
 	}
-	if g != nil {
+	switch {
+	case g == nil:
+	case !errors.Is(err, api.ErrOverloaded):
 		failed = l.failLocked(failed, g, i, err)
+	default:
+		if l.forgetLocked(g.ps[i:]); i == 0 {
+			failed = l.resendLaterLocked(failed, g)
+		}
 	}
 	l.mu.Unlock()
 	failed.notify()

@@ -61,11 +61,14 @@ const (
 func (b *Blocker) enlist(w *blocking.Waiter) (n waitState) {
 	var err error
 	stale := !w.Commands[0].Read && b.mayBeStale() // read commands have already passed a read barrier
+	fits := b.Outbox.Waiters.Fits(w, b.Proposer.freeMemory)
 	b.Machine.Await(&w.Proposal.Proposal, b.Clock.Now(), func(want *fsm.Wait, run bool) {
 		switch {
 		case want == nil:
 		case run && w.Commands[0].Read:
 			n = notBlocked
+		case !run && !fits: // the follower sends it again later
+			n, err = blocked, api.ErrOverloaded
 		default:
 			n = blocked
 			err = b.Outbox.Waiters.Add(w, want, run || stale)

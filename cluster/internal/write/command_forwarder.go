@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/cluster/transport"
 	"github.com/raftkv/raftkv/fsm/wire"
 )
@@ -36,15 +37,30 @@ const (
 	forwardDiskFull
 )
 
-// forwardErrors maps status codes to errors that the follower returns to its client unchanged. In
-// each case the command was not executed.
+// forwardErrors maps status codes to errors. In each case the command was not executed.
 var forwardErrors = map[byte]error{
 	forwardTooLarge: api.ErrTooLarge, forwardOverloaded: api.ErrOverloaded, forwardDiskFull: api.ErrDiskFull,
 }
 
 // Forward runs a command on the leader. It returns ErrUnknownOutcome if it cannot tell whether the
-// command was executed.
+// command was executed. While the leader has no capacity for the command, Forward waits.
 func (f *CommandForwarder) Forward(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
+	for {
+		reply, err := f.forward(ctx, c, args)
+		if !errors.Is(err, errLeaderBusy) {
+			return reply, err
+		}
+		if sleep.For(ctx, replica.RetryInterval); ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// errLeaderBusy means that the leader, or the connection to it, had no capacity for a command, which was not executed.
+var errLeaderBusy = errors.New("the leader is busy")
+
+// forward waits for a leader, and makes one attempt to run a command there.
+func (f *CommandForwarder) forward(ctx context.Context, c api.Caller, args [][]byte) ([]byte, error) {
 	if err := f.Leadership.CheckRemoved(); err != nil {
 		return nil, err
 	}
@@ -79,6 +95,8 @@ func (f *CommandForwarder) send(ctx context.Context, id string, c api.Caller, ar
 	switch {
 	case errors.Is(err, transport.ErrTooLarge): // nothing was sent
 		return nil, api.ErrTooLarge
+	case errors.Is(err, transport.ErrBusy), err == nil && len(text) > 0 && text[0] == forwardOverloaded:
+		return nil, errLeaderBusy
 	case errors.Is(err, transport.ErrNotSent):
 		return nil, api.ErrNoLeader
 	case err != nil || len(text) == 0 || text[0] == forwardUnknown:

@@ -36,11 +36,15 @@ func (p *Proposer) EntrySize() int {
 
 // scaleLimit returns the highest scale that the members' memory and this node's disk allow.
 func (p *Proposer) scaleLimit() int32 {
-	memory := int64(math.MaxInt64)
-	if p.Evictor != nil {
-		memory = p.Evictor.Room()
+	return affordableScale(p.freeMemory(), p.Disk.Headroom())
+}
+
+// freeMemory returns the bytes that every member can still allocate.
+func (p *Proposer) freeMemory() int64 {
+	if p.Evictor == nil {
+		return math.MaxInt64
 	}
-	return affordableScale(memory, p.Disk.Headroom())
+	return p.Evictor.Room()
 }
 
 // affordableScale returns the highest scale for the given free bytes.

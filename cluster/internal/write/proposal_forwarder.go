@@ -126,10 +126,23 @@ func (pf *ProposalForwarder) follow(leader replica.LeaderTerm) {
 	defer cancel()
 	feed, err := pf.Trans.OpenFeed(ctx, leader.Leader, transport.Proposals)
 	if err == nil {
-		err = pf.Outbox.Forwarded.Follow(ctx, feed, leader.Term)
+		err = pf.Outbox.Forwarded.Follow(ctx, waitingFeed{feed}, leader.Term)
 	}
 	if err != nil {
 		sleep.For(ctx, replica.RetryInterval)
+	}
+}
+
+// waitingFeed is a feed whose Send waits while the send buffer is full. Blocking commands can fill it, because they
+// have no window. The transport closes a feed whose peer has stopped reading, which ends the wait.
+type waitingFeed struct{ forward.Feed }
+
+func (f waitingFeed) Send(code uint8, body []byte) error {
+	for {
+		if err := f.Feed.Send(code, body); !errors.Is(err, transport.ErrBusy) {
+			return err
+		}
+		time.Sleep(replica.RetryInterval)
 	}
 }
 
