@@ -12,15 +12,15 @@ const (
 func ArgsCharge(n int) int64 { return int64(max(n-unchargedArgs, 0)) * argCharge }
 
 // reserveArgs is called when the arguments of f, added to the earlier ones of its pipeline, exceed the limit. It returns
-// a higher limit if the budget has memory to spare. Otherwise the pipeline ends with f, or f is discarded if it needs
-// memory that the budget lacks.
+// a higher limit if the budget has memory to spare. Otherwise the pipeline ends with f, which waits for its memory, or
+// is discarded if the node lacks it.
 func (r *Reader) reserveArgs(f *Frame, earlier, limit int) int {
 	buffer, args := r.bufferCharge(), earlier+f.Argc
 	switch {
-	case r.reservation.GrowIfSpare(buffer + ArgsCharge(args+unchargedArgs)):
+	case r.reservation.GrowIfSpare(r.client(), buffer+ArgsCharge(args+unchargedArgs)):
 		r.large, limit = true, args+unchargedArgs
 	case f.Argc <= unchargedArgs:
-	case r.reservation.Resize(buffer + ArgsCharge(max(f.Argc, earlier))): // the earlier commands must not get f discarded
+	case r.await(buffer+ArgsCharge(max(f.Argc, earlier)), 0): // the earlier commands must not get f discarded
 		r.large = true
 	default:
 		*f = Frame{NoMemory: true, Oversized: r.reservation.Oversized()}

@@ -121,25 +121,11 @@ func (r *Reader) isStreaming() bool {
 // streamingSize returns the next size of such a buffer, which doubles while reads fill it.
 func (r *Reader) streamingSize() int {
 	size := min(2*cap(r.buf), r.maxPipeline)
-	if !r.filled || size == cap(r.buf) || !r.reservation.GrowIfSpare(int64(size-maxRetainedBuffer)) {
+	if !r.filled || size == cap(r.buf) || !r.reservation.GrowIfSpare(r.client(), int64(size-maxRetainedBuffer)) {
 		return cap(r.buf)
 	}
 	r.large = true
 	return size
-}
-
-// reserve charges a buffer of the given size to the reservation and reports whether it fits. The
-// first maxRetainedBuffer bytes are not charged.
-func (r *Reader) reserve(size int) bool {
-	over := max(0, size-maxRetainedBuffer)
-	if over == 0 && !r.large {
-		return true
-	}
-	if !r.reservation.Resize(int64(over)) {
-		return false
-	}
-	r.large = over > 0
-	return true
 }
 
 // largerSize returns the size of the next buffer for a command of which unread bytes have arrived.

@@ -1,27 +1,35 @@
 package request
 
 import (
+	"context"
 	"sync"
 	"time"
 )
 
 // A LargeCommandMemory limits the total memory used by large commands across all connections. When it is
-// exhausted, new large commands are refused. Connections whose commands have been trickling in for
-// a long time are evicted first, so that slow clients cannot hog the budget.
+// exhausted, further large commands wait (wait.go). A connection whose command has been trickling in for
+// a long time is evicted if another command cannot fit otherwise, so that slow clients cannot hog the budget.
 type LargeCommandMemory struct {
-	now func() time.Time
+	now func() time.Time // tells how long a command has been arriving
 
-	mu     sync.Mutex
-	limit  int64                  // guarded by mu
-	used   int64                  // guarded by mu
-	usages map[*Reservation]usage // guarded by mu; non-empty reservations
+	mu        sync.Mutex // guards the fields below
+	limit     int64
+	used      int64
+	released  int64                  // total of all releases
+	usages    map[*Reservation]usage // non-empty reservations
+	waiters   []*waiter              // in arrival order
+	reviewDue bool                   // a timer is about to call reviewLocked
+	changedAt time.Time              // when a reservation last changed its size
+	peak      int64                  // see recentPeak
+	peakAt    time.Time
 }
 
 // usage is the memory held by one Reservation.
 type usage struct {
-	bytes int64
-	since time.Time     // when the command started to arrive; zero once it is complete
-	spent time.Duration // how long the reservation had been evictable when it was pinned
+	client context.Context // see Await; nil if only Resize was called
+	bytes  int64
+	since  time.Time     // when the command started to arrive; zero once it is complete
+	spent  time.Duration // how long the reservation had been evictable when it was pinned
 }
 
 // slowAfter is how long a command may take to arrive before its connection can be evicted.
@@ -39,11 +47,26 @@ func (r *LargeCommandMemory) Used() int64 {
 	return r.used
 }
 
+// Waiting returns the number of reservations that wait for memory.
+func (r *LargeCommandMemory) Waiting() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.waiters)
+}
+
+// Released returns the total of the bytes that reservations have given up so far.
+func (r *LargeCommandMemory) Released() int64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.released
+}
+
 // SetLimit changes the limit. Reservations above it keep their memory, but cannot grow.
 func (r *LargeCommandMemory) SetLimit(limit int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.limit = limit
+	r.reviewLocked()
 }
 
 // A Reservation is one connection's share of a LargeCommandMemory. It is not safe for concurrent use. A nil
@@ -52,7 +75,7 @@ type Reservation struct {
 	budget    *LargeCommandMemory
 	evict     func()
 	evicted   bool // guarded by budget.mu
-	oversized bool
+	oversized bool // guarded by budget.mu during Await
 }
 
 // NewReservation returns an empty Reservation. On eviction, evict is called in a new goroutine and
@@ -61,7 +84,7 @@ func (r *LargeCommandMemory) NewReservation(evict func()) *Reservation {
 	return &Reservation{budget: r, evict: evict}
 }
 
-// Resize sets the reservation to the given number of bytes. If they do not fit, it returns false
+// Resize sets the reservation to the given number of bytes. If they do not fit at once, it returns false
 // and leaves the reservation unchanged.
 func (p *Reservation) Resize(bytes int64) bool {
 	if p == nil {
@@ -71,33 +94,27 @@ func (p *Reservation) Resize(bytes int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	u := r.usages[p]
-	if bytes <= 0 {
-		r.used -= u.bytes
-		delete(r.usages, p)
-		return true
-	}
-	for bytes > u.bytes && r.used-u.bytes+bytes > r.limit {
-		// The limit follows the free memory, which slow clients reduce. An oversized command therefore evicts one of
-		// them too, so that a retry can fit.
-		if p.oversized = bytes > r.limit; !r.evictSlowestLocked(p) || p.oversized {
-			return false
-		}
-	}
-	if p.evicted {
+	if bytes > u.bytes && r.used-u.bytes+bytes > r.limit {
+		p.oversized = bytes > r.limit
 		return false
 	}
-	if u.since.IsZero() {
-		u.since = r.now()
-	}
-	r.used += bytes - u.bytes
-	u.bytes = bytes
-	r.usages[p] = u
-	return true
+	return r.resizeLocked(p, u.client, bytes)
 }
 
-// GrowIfSpare is like Resize, for memory that the caller can do without. It evicts no connection, and
+// GrowIfFree is like Await, but never waits, evicts or queues behind waiters.
+func (p *Reservation) GrowIfFree(client context.Context, bytes, final int64) bool {
+	if p == nil {
+		return true
+	}
+	r := p.budget
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.used-r.usages[p].bytes+max(bytes, final) <= r.limit && r.resizeLocked(p, client, bytes)
+}
+
+// GrowIfSpare is like Await, for memory that the caller can do without. It never waits or evicts, and
 // leaves three quarters of the budget to large commands.
-func (p *Reservation) GrowIfSpare(bytes int64) bool {
+func (p *Reservation) GrowIfSpare(client context.Context, bytes int64) bool {
 	if p == nil {
 		return true
 	}
@@ -105,16 +122,16 @@ func (p *Reservation) GrowIfSpare(bytes int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	u := r.usages[p]
-	if p.evicted || r.used-u.bytes+bytes > r.limit/4 {
+	if p.evicted || len(r.waiters) > 0 || r.used-u.bytes+bytes > r.limit/4 {
 		return false
 	}
 	r.used += bytes - u.bytes
-	u.bytes = bytes
+	u.client, u.bytes = client, bytes
 	r.usages[p] = u
 	return true
 }
 
-// Oversized reports whether the Resize that has just failed asked for more than the whole limit.
+// Oversized reports whether the Await or Resize that has just failed asked for more than the whole limit.
 func (p *Reservation) Oversized() bool { return p != nil && p.oversized }
 
 // Pin marks the command as complete, which protects it from eviction because it may now be running.
@@ -147,27 +164,39 @@ func (p *Reservation) Unpin() {
 	}
 }
 
-// evictSlowestLocked evicts the slowest reservation other than p. It returns false if no command
-// has been arriving for slowAfter.
-func (r *LargeCommandMemory) evictSlowestLocked(p *Reservation) bool {
-	var slowest *Reservation
-	var minRate float64
-	now := r.now()
-	for q, at := range r.usages {
-		took := now.Sub(at.since)
-		if q == p || q.evict == nil || at.since.IsZero() || took < slowAfter {
-			continue
-		}
-		if rate := float64(at.bytes) / took.Seconds(); slowest == nil || rate < minRate {
-			slowest, minRate = q, rate
+// resizeLocked is like setLocked, and passes released memory on to the waiters.
+func (r *LargeCommandMemory) resizeLocked(p *Reservation, client context.Context, bytes int64) bool {
+	used := r.used
+	ok := r.setLocked(p, client, bytes)
+	if r.used < used {
+		r.reviewLocked()
+	}
+	return ok
+}
+
+// setLocked sets a reservation whatever the limit, and unpins it. It returns false if an evicted client asks for memory.
+func (r *LargeCommandMemory) setLocked(p *Reservation, client context.Context, bytes int64) bool {
+	if bytes = max(bytes, 0); p.evicted {
+		return bytes == 0
+	}
+	u := r.usages[p]
+	if bytes != u.bytes {
+		r.changedAt = time.Now()
+	}
+	if bytes < u.bytes {
+		r.released += u.bytes - bytes
+		if r.used >= r.recentPeak(r.changedAt) {
+			r.peak, r.peakAt = r.used, r.changedAt
 		}
 	}
-	if slowest == nil {
-		return false
+	if r.used += bytes - u.bytes; bytes == 0 {
+		delete(r.usages, p)
+		return true
 	}
-	r.used -= r.usages[slowest].bytes
-	delete(r.usages, slowest)
-	slowest.evicted = true
-	go slowest.evict()
+	if u.since.IsZero() {
+		u.since = r.now()
+	}
+	u.client, u.bytes = client, bytes
+	r.usages[p] = u
 	return true
 }

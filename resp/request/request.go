@@ -81,7 +81,7 @@ type Frame struct {
 	Args [][]byte
 	// TooLarge marks a command that was discarded for exceeding Limits.MaxCommand. Raw is nil.
 	TooLarge bool
-	// NoMemory marks a command that was discarded because the budget was exhausted. Raw is nil.
+	// NoMemory marks a command that was discarded because the node lacks the memory for it. Raw is nil.
 	NoMemory bool
 	// Oversized is set with NoMemory if the command alone exceeds the budget.
 	Oversized bool
@@ -114,7 +114,7 @@ type parser struct {
 	bulk     int64 // bytes remaining in the current argument, including CRLF; 0 before a length header
 	declared int64 // size of the command according to the headers seen so far
 	skipping bool  // the command is discarded as it arrives
-	noMemory bool  // the reason for skipping is an exhausted budget
+	noMemory bool  // the reason for skipping is lack of memory
 }
 
 // NewReader returns a Reader that reads from src.
@@ -123,7 +123,8 @@ func NewReader(src io.Reader) *Reader {
 	return &Reader{src: src, lazy: lazy}
 }
 
-// SetReservation charges the memory of large commands to res. Call it before the first Next.
+// SetReservation charges the memory of large commands to res, so Next may wait for memory; see WaitingSource. Call it
+// before the first Next.
 func (r *Reader) SetReservation(res *Reservation) { r.reservation = res }
 
 // OnResize sets a callback that receives the buffer's capacity whenever that may have changed.
@@ -134,7 +135,7 @@ func (r *Reader) OnResize(f func(bytes int)) { r.onResize = f }
 func (r *Reader) Next(lim Limits) ([]Frame, error) {
 	r.Recycle()
 	r.shrink()
-	r.reserve(cap(r.buf))
+	r.trimReservation()
 	r.maxPipeline = lim.MaxPipeline
 	for {
 		frames, err := r.parseFrames(lim)

@@ -140,6 +140,9 @@ func readBody(w http.ResponseWriter, r *http.Request, bound int64) ([]byte, erro
 	if r.ContentLength > bound {
 		return nil, &http.MaxBytesError{Limit: bound}
 	}
+	if b, ok := r.Body.(*budgetedBody); ok {
+		b.w, b.r = w, r
+	}
 	body, err := readAll(http.MaxBytesReader(w, r.Body, bound), r.ContentLength, func() { extendDeadlines(w) })
 	switch {
 	case errors.Is(err, errBusy):

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/raftkv/raftkv/resp/request"
 )
@@ -111,16 +112,27 @@ func (c *limitedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// errBusy rejects a body that exceeds the memory budget.
+// errBusy rejects a body for which the node lacks the memory.
 var errBusy = errors.New("too many large requests at once; nothing was done")
 
-// budgetedBody is a request body whose bytes count against a budget until release. Read fails with
-// errBusy if they do not fit.
+const (
+	// maxSmallBody is the size up to which a body that fits does not queue behind those that wait for memory.
+	maxSmallBody = 1 << 20
+	// minDeadlineWait is the shortest wait for memory that restarts the request's timeouts.
+	minDeadlineWait = 100 * time.Millisecond
+)
+
+// budgetedBody is a request body whose bytes count against a budget until release. Read waits until they fit, and fails
+// with errBusy if the node lacks the memory.
 type budgetedBody struct {
 	io.ReadCloser
 	budget      *request.LargeCommandMemory
 	reservation *request.Reservation // nil until the first byte
 	size        int64
+
+	// Set by readBody. Without them, Read does not wait.
+	w http.ResponseWriter
+	r *http.Request
 }
 
 func (b *budgetedBody) Read(p []byte) (int, error) {
@@ -131,16 +143,32 @@ func (b *budgetedBody) Read(p []byte) (int, error) {
 	if b.reservation == nil {
 		b.reservation = b.budget.NewReservation(nil) // readTimeout ends a slow request
 	}
-	if b.size += int64(n); !b.reservation.Resize(b.size) {
+	if b.size += int64(n); !b.reserve(b.size) {
 		return n, errBusy
 	}
 	return n, err
 }
 
+// reserve sets the charge, and reports whether the node has the memory.
+func (b *budgetedBody) reserve(bytes int64) bool {
+	if b.r == nil {
+		return b.reservation.Resize(bytes)
+	}
+	if final := max(bytes, b.r.ContentLength); final <= maxSmallBody && b.reservation.GrowIfFree(b.r.Context(), bytes, final) {
+		return true
+	}
+	start := time.Now()
+	ok := b.reservation.Await(b.r.Context(), bytes, b.r.ContentLength)
+	if time.Since(start) >= minDeadlineWait {
+		extendDeadlines(b.w)
+	}
+	return ok
+}
+
 // reserveArgs also counts n arguments, to which the body is about to be parsed.
 func (b *budgetedBody) reserveArgs(n int) error {
 	switch {
-	case b.reservation.Resize(b.size + request.ArgsCharge(n)):
+	case b.reserve(b.size + request.ArgsCharge(n)):
 		return nil
 	case b.reservation.Oversized():
 		return errors.New("the request's arguments take over a quarter of this node's free memory; nothing was done")
@@ -150,3 +178,6 @@ func (b *budgetedBody) reserveArgs(n int) error {
 
 // release must be called when the request is done.
 func (b *budgetedBody) release() { b.reservation.Resize(0) }
+
+// ReleasedBodies returns the total size of the request bodies that have been released so far.
+func (s *Server) ReleasedBodies() int64 { return s.bodies.Released() }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -195,10 +196,17 @@ func TestBodiesShareMemory(t *testing.T) {
 			t.Fatalf("%d bytes are counted", n.server.bodies.Used())
 		}
 	}
-	if res, text := call(t, "PUT", url+"/key/l", half, "Content-Type: "+octetStream); res.StatusCode != 503 || res.Header.Get("Retry-After") == "" {
-		t.Errorf("the second: status %d, %s", res.StatusCode, text)
+	if res, text := call(t, "PUT", url+"/key/l", half+half+half, "Content-Type: "+octetStream); res.StatusCode != 503 || res.Header.Get("Retry-After") == "" {
+		t.Errorf("a body above the whole budget: status %d, %s", res.StatusCode, text)
 	}
-	more.Close()
+	var finished atomic.Bool
+	time.AfterFunc(100*time.Millisecond, func() {
+		finished.Store(true)
+		more.Close()
+	})
+	if res, text := call(t, "PUT", url+"/key/l", half, "Content-Type: "+octetStream); res.StatusCode >= 300 || !finished.Load() {
+		t.Errorf("the second: status %d, %s; it waited for the first: %t", res.StatusCode, text, finished.Load())
+	}
 	if code := <-first; code != 200 && code != 204 {
 		t.Errorf("the first: status %d", code)
 	}

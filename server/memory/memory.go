@@ -43,7 +43,7 @@ const (
 	requestCopies = 4
 	// The process is checked every nearInterval if less than a quarter of its memory is left.
 	nearInterval, farInterval = 250 * time.Millisecond, time.Second
-	// MaxRequests is the most memory that large requests may use, however much is free.
+	// MaxRequests is the memory that large requests may use if the node's memory is unknown.
 	MaxRequests = 1 << 30
 )
 
@@ -81,6 +81,9 @@ type Config struct {
 	Snapshotting func() bool
 	// Peers returns the limits that the other voters impose.
 	Peers func() api.MemoryLimits
+
+	// ReleasedRequests, if set, returns the total size of the large requests that have finished so far.
+	ReleasedRequests func() int64
 
 	// OnStatus is called after every check.
 	OnStatus func(Status)
@@ -135,8 +138,11 @@ type HeapWatcher struct {
 	nextCollect  time.Time
 	fullSince    time.Time // zero unless this node is full
 	hasShed      bool      // clients were shed since fullSince
-	unexplained  int64     // see trackUnexplained
-	warned       bool      // the log says that memory is short
+	// Config.ReleasedRequests at the last sample, and before the last collection.
+	finished, finishedAtCycle int64
+
+	unexplained int64 // see trackUnexplained
+	warned      bool  // the log says that memory is short
 }
 
 type limits struct{ limit, usable int64 }
@@ -282,6 +288,10 @@ func (b *HeapWatcher) measure() (fresh bool) {
 	if fresh {
 		b.dataAtCycle, b.released = b.data, false
 		b.young, b.allocs = heap.Allocs-b.allocs, heap.Allocs
+		b.finishedAtCycle = b.finished // a request that has finished since the last sample may have counted as live
+	}
+	if b.cfg.ReleasedRequests != nil {
+		b.finished = b.cfg.ReleasedRequests()
 	}
 	if !b.snapshotting || b.overhead() < b.baseline {
 		b.baseline = b.overhead()
@@ -296,6 +306,8 @@ func (b *HeapWatcher) shouldCollect(now time.Time) bool {
 	switch room := b.heapRoom(); {
 	case now.Before(b.nextCollect):
 		return false
+	case b.finished-b.finishedAtCycle > b.requestMemory()/4:
+		return true // requests that wait for the memory of finished ones allocate nothing, so the runtime would not collect
 	case room > b.percent(marginPercent):
 		// What was allocated since may be garbage, or copies of pages that a snapshot retains.
 		return b.snapshotting && b.heap.Objects-b.heap.Live > room/2
@@ -332,7 +344,7 @@ func (b *HeapWatcher) heapRoom() int64 {
 // requestMemory returns the memory that large requests may use. Their buffers do not fit into holes.
 func (b *HeapWatcher) requestMemory() int64 {
 	free := min(b.percent(criticalPercent), b.percent(residentPercent)-b.heap.Holes) - b.used()
-	return min(max(free/requestCopies, b.percent(marginPercent)), MaxRequests)
+	return max(free/requestCopies, b.percent(marginPercent))
 }
 
 // shed frees the memory that snapshots and clients hold, once they have kept the node full for the

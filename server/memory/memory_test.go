@@ -229,6 +229,26 @@ func TestRequests(t *testing.T) {
 	}
 }
 
+func TestRequestsFollowFreeMemoryWithoutACap(t *testing.T) {
+	p := newProcess(t, 70, 100)
+	p.cfg.Usable = 100_000 * mb
+	if got := p.cycle().Requests; got < 20_000*mb {
+		t.Errorf("got %d bytes of 100 GB", got)
+	}
+}
+
+// Requests that wait for memory allocate nothing, so the runtime would not notice that the earlier ones have finished.
+func TestFinishedRequestsRaiseTheLimit(t *testing.T) {
+	p := newProcess(t, 70, 500)
+	var released int64
+	p.cfg.ReleasedRequests = func() int64 { return released }
+	p.other, p.garbage, released = 100, 400, 100*mb
+	p.check(time.Second)
+	if got := p.check(time.Second).Requests; got != 200*mb || p.forced != 1 {
+		t.Errorf("got %d bytes after %d collections, want 200 MB after one", got, p.forced)
+	}
+}
+
 func TestRequestsCannotUseHoles(t *testing.T) {
 	p := newProcess(t, 470, 100)
 	for holes, want := range map[int64]int64{60: 100, 260: 50, 500: 10} {

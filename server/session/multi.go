@@ -163,7 +163,7 @@ func (s *Session) checkQueueable(args [][]byte, decl *spec.Command, cmd *Command
 	if size > largeTransactionBytes && s.in != nil {
 		s.in.KeepArgs(0) // size includes them
 	}
-	if err := s.queueMemory.reserve(size); err != nil {
+	if err := s.queueMemory.reserve(s.ctx, size); err != nil {
 		return err
 	}
 	if err := s.queueDerived(decl, cmd); err != nil {

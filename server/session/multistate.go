@@ -2,6 +2,7 @@ package session
 
 import (
 	"bytes"
+	"context"
 	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -20,12 +21,12 @@ type queueMemory struct {
 	reserved    bool                 // the transaction is large, and is charged to reservation
 }
 
-// reserve returns an error unless the transaction may grow to size bytes.
-func (q *queueMemory) reserve(size int64) error {
+// reserve waits until the transaction may grow to size bytes. It returns an error if the node lacks the memory.
+func (q *queueMemory) reserve(client context.Context, size int64) error {
 	if size <= largeTransactionBytes {
 		return nil
 	}
-	if !q.reservation.Resize(size) {
+	if !q.reservation.Await(client, size, size) {
 		return route.NoMemory(q.reservation.Oversized())
 	}
 	q.reserved = true

@@ -28,7 +28,8 @@ func (p *process) newMemoryBudget() *memory.HeapWatcher {
 		Limit: limit.Total, Usable: limit.Usable, Log: p.log, Data: p.machine.Bytes, Tier: p.tierSizes, Peers: p.node.MemoryLimits,
 		Measure: func() memory.Heap { return memory.Heap(gctune.Measure()) }, Collect: gctune.Collect,
 		Sample: p.sampleMemory, Holders: p.memoryHolders, Evicts: func() bool { return p.server.Evictor().EvictsAny() },
-		Snapshotting: p.snapshotting,
+		Snapshotting:     p.snapshotting,
+		ReleasedRequests: func() int64 { return p.server.ReleasedRequests() + p.http.ReleasedBodies() },
 		OnStatus: func(s memory.Status) {
 			p.node.ReportMemory(s.Own)
 			p.server.LimitRequests(s.Requests)

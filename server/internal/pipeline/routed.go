@@ -120,7 +120,7 @@ func (b *Batch) newCall(it *item) (*router.Call, error) {
 	case it.txn != nil:
 		call, err = b.newTransactionCall(it.txn, caller, scope.Slot)
 	case crossSlot != nil:
-		if err = b.routing.splits.reserve(b.cfg.LargeCommands, b.Evict, router.SplitCharge(it.decl, it.args)); err == nil {
+		if err = b.routing.splits.reserve(b.Session.Context(), b.cfg.LargeCommands, b.Evict, router.SplitCharge(it.decl, it.args)); err == nil {
 			call, err = router.Split(caller, it.decl, it.args)
 		}
 	default:

@@ -1,6 +1,8 @@
 package pipeline
 
 import (
+	"context"
+
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/route"
@@ -23,16 +25,16 @@ type splitMemory struct {
 	refused     bool                 // a command did not fit, so no later one may run
 }
 
-// reserve adds the charge of a command, or returns the error that refuses the command. The reservation is pinned, so
+// reserve waits for the memory of a command, or returns the error that refuses the command. The reservation is pinned, so
 // that a client is not evicted because another group is slow.
-func (m *splitMemory) reserve(budget *request.LargeCommandMemory, evict func(), charge int64) error {
+func (m *splitMemory) reserve(client context.Context, budget *request.LargeCommandMemory, evict func(), charge int64) error {
 	if m.bytes += charge; m.bytes <= unchargedSplits {
 		return nil
 	}
 	if m.reservation == nil {
 		m.reservation = budget.NewReservation(evict)
 	}
-	if m.refused = !m.reservation.Resize(m.bytes); m.refused {
+	if m.refused = !m.reservation.Await(client, m.bytes, m.bytes); m.refused {
 		return route.NoMemory(m.reservation.Oversized())
 	}
 	m.reservation.Pin()

@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -12,13 +13,15 @@ func TestSplitCommandIsEvictedOnlyIfItsClientStalls(t *testing.T) {
 	now := time.Unix(1000, 0)
 	budget := request.NewLargeCommandMemory(limit, func() time.Time { return now })
 	var m splitMemory
-	if err := m.reserve(budget, func() {}, limit); err != nil {
+	if err := m.reserve(t.Context(), budget, func() {}, limit); err != nil {
 		t.Fatal(err)
 	}
 	evictedAfter := func(wait time.Duration, what string, want bool) {
 		t.Helper()
 		now = now.Add(wait)
-		if got := budget.NewReservation(nil).Resize(1); got != want {
+		impatient, cancel := context.WithCancel(t.Context())
+		cancel()
+		if got := budget.NewReservation(nil).Await(impatient, 1, 1); got != want {
 			t.Fatalf("evicted after %v of waiting for %s: %v, want %v", wait, what, got, want)
 		}
 	}

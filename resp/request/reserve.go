@@ -1,0 +1,52 @@
+package request
+
+import "context"
+
+// A WaitingSource is a source that takes part in a Reader's waits for memory.
+type WaitingSource interface {
+	// Client returns the context for Reservation.Await.
+	Client() context.Context
+	// Resume is called when the Reader may have waited, which is not the client's fault.
+	Resume()
+}
+
+// client returns the context for Reservation.Await.
+func (r *Reader) client() context.Context {
+	if src, ok := r.src.(WaitingSource); ok {
+		return src.Client()
+	}
+	return context.Background()
+}
+
+// await calls Reservation.Await.
+func (r *Reader) await(bytes, final int64) bool {
+	if src, ok := r.src.(WaitingSource); ok {
+		defer src.Resume()
+	}
+	return r.reservation.Await(r.client(), bytes, final)
+}
+
+// reserve charges a buffer of the given size to the reservation, and waits for the memory if necessary. It reports
+// whether there is enough. The first maxRetainedBuffer bytes are not charged.
+func (r *Reader) reserve(size int) bool {
+	over := int64(max(0, size-maxRetainedBuffer))
+	if over == 0 && !r.large {
+		return true
+	}
+	var final int64
+	if !r.skipping {
+		final = r.declared - maxRetainedBuffer
+	}
+	if !r.await(over, final) {
+		return false
+	}
+	r.large = over > 0
+	return true
+}
+
+// trimReservation ends the charges of the last pipeline, except for the buffer that remains.
+func (r *Reader) trimReservation() {
+	if over := r.bufferCharge(); (r.large || over > 0) && r.reservation.Resize(over) {
+		r.large = over > 0
+	}
+}

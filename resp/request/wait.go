@@ -1,0 +1,201 @@
+package request
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// This file decides which reservation grows next when a LargeCommandMemory is short.
+//
+// Commands hold memory while they wait for more, so they could deadlock. A command therefore grows only if all that it
+// has declared would fit. That is not enough for transactions and commands with many arguments, whose size is unknown.
+// If every client that could free memory is waiting, the one that holds the most may exceed the limit until it is done.
+
+const (
+	// settleTime is how long the limit may take to rise after memory was released. It follows measurements of the heap.
+	settleTime = 2 * time.Second
+	// stallTimeout is how long a command waits while no memory changes hands, or for the limit to rise to its size.
+	stallTimeout = 30 * time.Second
+	// reviewInterval is how often the waiters are checked for what only time changes.
+	reviewInterval = 250 * time.Millisecond
+)
+
+// A waiter is a call of Await. Its fields are guarded by LargeCommandMemory.mu.
+type waiter struct {
+	p            *Reservation
+	client       context.Context
+	bytes, final int64
+	since        time.Time
+	began        time.Time // like since, by LargeCommandMemory.now
+	firstSince   time.Time // when it became the first in the queue, or zero
+	granted      chan bool // receives the result
+}
+
+// Await sets the reservation to the given number of bytes, and waits if they do not fit yet. final is the size that the
+// reservation is known to reach. Await returns false and leaves the reservation unchanged if the node lacks the memory,
+// if the client was evicted, or when client is done.
+//
+// client also identifies the owner, so all reservations of a client must use the same context.
+func (p *Reservation) Await(client context.Context, bytes, final int64) bool {
+	if p == nil || bytes <= 0 {
+		return p.Resize(bytes)
+	}
+	r, final := p.budget, max(bytes, final)
+	r.mu.Lock()
+	p.oversized = false
+	held := r.usages[p].bytes
+	if p.evicted || bytes <= held || r.used-held+final <= r.limit && (held > 0 || len(r.waiters) == 0) {
+		defer r.mu.Unlock()
+		return r.resizeLocked(p, client, bytes)
+	}
+	w := &waiter{p: p, client: client, bytes: bytes, final: final, since: time.Now(), began: r.now(), granted: make(chan bool, 1)}
+	r.waiters = append(r.waiters, w)
+	r.reviewLocked()
+	r.mu.Unlock()
+
+	stop := context.AfterFunc(client, func() { r.cancel(w) })
+	defer stop()
+	return <-w.granted
+}
+
+// cancel ends a wait, unless it has ended already.
+func (r *LargeCommandMemory) cancel(w *waiter) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if slices.Contains(r.waiters, w) {
+		r.answerLocked(w, false)
+		r.reviewLocked()
+	}
+}
+
+// answerLocked ends a wait, which does not count towards the client's eviction. If grant is set, the reservation grows
+// whatever the limit.
+func (r *LargeCommandMemory) answerLocked(w *waiter, grant bool) {
+	waited := r.now().Sub(w.began)
+	for p, u := range r.usages {
+		if u.client == w.client && !u.since.IsZero() {
+			u.since = u.since.Add(waited)
+			r.usages[p] = u
+		}
+	}
+	r.waiters = slices.DeleteFunc(r.waiters, func(other *waiter) bool { return other == w })
+	w.granted <- grant && r.setLocked(w.p, w.client, w.bytes)
+}
+
+// reviewLocked answers the waiters that need not wait any longer. It must be called when memory may have become available.
+func (r *LargeCommandMemory) reviewLocked() {
+	for len(r.waiters) > 0 && r.stepLocked() {
+	}
+	if len(r.waiters) > 0 && !r.reviewDue {
+		r.reviewDue = true
+		time.AfterFunc(reviewInterval, func() {
+			r.mu.Lock()
+			defer r.mu.Unlock()
+			r.reviewDue = false
+			r.reviewLocked()
+		})
+	}
+}
+
+// holders summarizes who has the memory.
+type holders struct {
+	byClient  map[context.Context]int64
+	active    bool         // a client that is neither waiting nor slow holds memory, and will release it
+	slowBytes int64        // held by slow clients
+	slowest   *Reservation // nil if no client is slow
+}
+
+func (r *LargeCommandMemory) holdersLocked() holders {
+	waiting := make(map[context.Context]bool, len(r.waiters))
+	for _, w := range r.waiters {
+		waiting[w.client] = true
+	}
+	h, now := holders{byClient: make(map[context.Context]int64, len(r.usages))}, r.now()
+	var minRate float64
+	for p, u := range r.usages {
+		h.byClient[u.client] += u.bytes
+		switch took := now.Sub(u.since); {
+		case waiting[u.client]:
+		case p.evict == nil || u.since.IsZero() || took < slowAfter:
+			h.active = true
+		default:
+			h.slowBytes += u.bytes
+			if rate := float64(u.bytes) / took.Seconds(); h.slowest == nil || rate < minRate {
+				h.slowest, minRate = p, rate
+			}
+		}
+	}
+	return h
+}
+
+// needLocked returns what the client of w holds once its command is complete.
+func (r *LargeCommandMemory) needLocked(w *waiter, h *holders) int64 {
+	return h.byClient[w.client] - r.usages[w.p].bytes + w.final
+}
+
+// stepLocked answers one waiter or evicts one client, and reports whether it did. Clients that hold nothing are served
+// in order of arrival. The others may pass them, because they must finish to release their memory.
+func (r *LargeCommandMemory) stepLocked() bool {
+	h, now := r.holdersLocked(), time.Now()
+	if first := r.waiters[0]; first.firstSince.IsZero() {
+		first.firstSince = now
+	}
+	stalled, recent := now.Sub(r.changedAt) > stallTimeout, max(r.used, r.recentPeak(now))
+	for i, w := range r.waiters {
+		own, need := h.byClient[w.client], r.needLocked(w, &h)
+		switch {
+		case r.used-own+need <= r.limit && (i == 0 || own > 0):
+			r.answerLocked(w, true)
+		case need > r.limit+recent-own, // the limit rises by at most what the others release
+			need > r.limit && i == 0 && now.Sub(w.firstSince) > stallTimeout,
+			stalled && now.Sub(w.since) > stallTimeout:
+			w.p.oversized = need > r.limit
+			r.answerLocked(w, false)
+		default:
+			continue
+		}
+		return true
+	}
+	settled := r.recentPeak(now) == 0
+	if need := r.needLocked(r.waiters[0], &h); h.slowest != nil && h.slowBytes+need > r.limit && (need <= r.limit || settled) {
+		r.setLocked(h.slowest, nil, 0)
+		h.slowest.evicted = true
+		go h.slowest.evict()
+		return true
+	}
+	return !h.active && r.breakDeadlockLocked(&h, settled)
+}
+
+// breakDeadlockLocked lets the waiter that holds the most exceed the limit. If each would exceed it even alone and the
+// limit has settled, it refuses the last.
+func (r *LargeCommandMemory) breakDeadlockLocked(h *holders, settled bool) bool {
+	var largest, last *waiter
+	for _, w := range r.waiters {
+		own := h.byClient[w.client]
+		if own == 0 {
+			continue
+		}
+		if last = w; r.needLocked(w, h) <= r.limit && (largest == nil || own > h.byClient[largest.client]) {
+			largest = w
+		}
+	}
+	switch {
+	case largest != nil:
+		r.answerLocked(largest, true)
+	case last != nil && settled:
+		last.p.oversized = true
+		r.answerLocked(last, false)
+	default:
+		return false
+	}
+	return true
+}
+
+// recentPeak returns the most memory that was reserved before a release within settleTime, or 0.
+func (r *LargeCommandMemory) recentPeak(now time.Time) int64 {
+	if now.Sub(r.peakAt) > settleTime {
+		return 0
+	}
+	return r.peak
+}

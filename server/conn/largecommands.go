@@ -1,0 +1,15 @@
+package conn
+
+import (
+	"context"
+
+	"github.com/raftkv/raftkv/resp/request"
+)
+
+var _ request.WaitingSource = (*source)(nil)
+
+// Client implements request.WaitingSource, so that killing a client ends its wait for memory.
+func (s *source) Client() context.Context { return s.ctx }
+
+// Resume implements request.WaitingSource. A wait for memory is not idle time.
+func (s *source) Resume() { (*Reader)(s).received(1) }
