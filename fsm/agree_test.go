@@ -280,6 +280,11 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 			for i := range ps {
 				ps[i].Parked = ps[i].Waits && g.IntN(2) == 0
 			}
+			if g.IntN(3) == 0 {
+				for i := range ps {
+					ps[i].Waits, ps[i].Chain = false, 1
+				}
+			}
 			b.Proposals = append(b.Proposals, ps...)
 			continue
 		}
@@ -301,6 +306,9 @@ func (g *generator) batch(m *Machine) *entry.Batch {
 				c.Proto = uint8(2 + g.IntN(2))
 			}
 			p.Commands = append(p.Commands, c)
+		}
+		if !p.Atomic {
+			p.Chain = g.Uint64N(3)
 		}
 		b.Proposals = append(b.Proposals, p)
 	}

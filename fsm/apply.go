@@ -96,6 +96,8 @@ type applier struct {
 	blocked  blocking.Queues
 	coldUses dispatch.ColdUses
 
+	stoppedChains []uint64
+
 	capture         ReadFunc // nil unless a read is blocked on this follower
 	capturedSignals int      // how many signals Machine.captures has seen
 
@@ -238,6 +240,8 @@ func (a *applier) runProposal(i int, p *entry.Proposal, w *resp.Writer) {
 			a.runBlocking(p, w, a.prefetchHint(i, p, 0))
 			a.serveWaiters()
 		}
+	case p.Chain != 0 && a.batch.Version >= feature.Chains:
+		a.runChain(i, p, w)
 	default:
 		a.runPipeline(i, p, w)
 	}
@@ -245,31 +249,38 @@ func (a *applier) runProposal(i int, p *entry.Proposal, w *resp.Writer) {
 
 // runPipeline runs p's commands in order until the entry's budget runs out.
 func (a *applier) runPipeline(i int, p *entry.Proposal, w *resp.Writer) {
-	for j := range p.Commands {
-		if a.guard.Enabled() && a.guard.Refuses(p.Commands[j:j+1], nil, w) {
-			continue
-		}
-		if a.budget.Enabled() && !p.Commands[j].Read {
-			fits, err := a.admit(p, j, j+1)
-			if !fits {
-				a.cut = entry.Cut{Set: true, Proposal: i, Command: j}
-				return
-			}
-			if err != nil {
-				dispatch.WriteError(w, w.Mark(), err)
-				continue
-			}
-		}
-		a.runAdmitted(i, p, j, w)
-		a.serveWaiters()
+	for j := 0; j < len(p.Commands) && !a.cut.Set; j++ {
+		a.runInPipeline(i, p, j, w)
 	}
 }
 
-// runAdmitted runs command j of proposal i, unless it exceeds a limit.
-func (a *applier) runAdmitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
+// runInPipeline runs command j of proposal i, or sets a.cut if the entry's budget has run out. It reports whether the
+// command found no data.
+func (a *applier) runInPipeline(i int, p *entry.Proposal, j int, w *resp.Writer) (empty bool) {
+	if a.guard.Enabled() && a.guard.Refuses(p.Commands[j:j+1], nil, w) {
+		return false
+	}
+	if a.budget.Enabled() && !p.Commands[j].Read {
+		fits, err := a.admit(p, j, j+1)
+		if !fits {
+			a.cut = entry.Cut{Set: true, Proposal: i, Command: j}
+			return false
+		}
+		if err != nil {
+			dispatch.WriteError(w, w.Mark(), err)
+			return false
+		}
+	}
+	empty = a.runAdmitted(i, p, j, w)
+	a.serveWaiters()
+	return empty
+}
+
+// runAdmitted runs command j of proposal i, unless it exceeds a limit. It reports whether the command found no data.
+func (a *applier) runAdmitted(i int, p *entry.Proposal, j int, w *resp.Writer) (empty bool) {
 	cmd, db := &p.Commands[j], p.DBOf(j)
 	if cmd.Read && w == nil {
-		return
+		return false
 	}
 	if cmd.Proto != 0 {
 		w.SetProto(int(cmd.Proto))
@@ -280,10 +291,11 @@ func (a *applier) runAdmitted(i int, p *entry.Proposal, j int, w *resp.Writer) {
 		if err := a.checkLimits(db, cmd, hint); err != nil {
 			a.unit.Fail(err)
 			dispatch.WriteError(w, w.Mark(), err)
-			return
+			return false
 		}
 	}
-	_, _ = a.runCommand(db, cmd, w, hint) // the reply has the error
+	empty, _ = a.runCommand(db, cmd, w, hint) // the reply has the error
+	return empty
 }
 
 // prefetchHint returns the prefetch slot of command j of proposal i, or -1.

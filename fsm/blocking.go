@@ -105,11 +105,7 @@ func (a *applier) runBlocking(p *entry.Proposal, w *resp.Writer, hint int) {
 			return
 		}
 	}
-	c, err := a.finder.Find(cmd.Args, a.version())
-	if err != nil || c.Waits == nil {
-		return
-	}
-	want, waits := c.Waits(cmd.Args, math.MaxInt64)
+	want, waits := a.waitOf(cmd)
 	if !waits {
 		return
 	}
@@ -118,6 +114,15 @@ func (a *applier) runBlocking(p *entry.Proposal, w *resp.Writer, hint int) {
 		a.blocked.Listen(a.m.keys, a.m.observers.Signals())
 	}
 	a.blocked.Add(&blocking.Waiter{Proposal: p, Reply: w, Wait: want})
+}
+
+// waitOf returns what cmd waits for if it finds no data. waits is false if it never blocks.
+func (a *applier) waitOf(cmd *entry.Command) (w Wait, waits bool) {
+	c, err := a.finder.Find(cmd.Args, a.version())
+	if err != nil || c.Waits == nil {
+		return w, false
+	}
+	return c.Waits(cmd.Args, math.MaxInt64)
 }
 
 // serveWaiters retries the blocked commands whose keys the last command, EXEC or script has signaled.

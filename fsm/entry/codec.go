@@ -25,8 +25,9 @@ import (
 //	cold capacity    signed, if flagged
 //	proposal count, then for each proposal:
 //	  flags          atomic, system, database, watches, several databases;
-//	                 waits, parked, callers (v5); ticket (v6)
+//	                 waits, parked, callers (v5); ticket (v6); chain (v15)
 //	  ticket         if flagged: term, then number in 8 bytes
+//	  chain          if flagged: 8 bytes
 //	  database       if flagged; otherwise 0
 //	  watches        if flagged: count, then database, key and version of each
 //	  command count, then for each command:
@@ -72,6 +73,7 @@ const (
 	flagParked
 	flagCallers
 	flagTicket
+	flagChain
 
 	baseProposalFlags = flagAtomic | flagSystem | flagDB | flagWatches | flagMultipleDBs
 )
@@ -152,6 +154,9 @@ func (p *Proposal) Size() int {
 	if p.Ticket.Term != 0 {
 		n += binary.MaxVarintLen64 + 8
 	}
+	if p.Chain != 0 {
+		n += 8
+	}
 	for i := range p.Watches {
 		n += 2*number + len(p.Watches[i].Key) + binary.MaxVarintLen64
 	}
@@ -195,13 +200,16 @@ func (p *Proposal) loggedCount() int {
 func (p *Proposal) append(dst []byte, version uint16) []byte {
 	flags := flagIf(p.Atomic, flagAtomic) | flagIf(p.System, flagSystem) | flagIf(p.DB != 0, flagDB) |
 		flagIf(len(p.Watches) > 0, flagWatches) | flagIf(p.usesMultipleDBs(), flagMultipleDBs) |
-		flagIf(p.hasTicket(version), flagTicket)
+		flagIf(p.hasTicket(version), flagTicket) | flagIf(p.Chain != 0 && version >= feature.Chains, flagChain)
 	if version >= feature.Blocking {
 		flags |= flagIf(p.Waits, flagWaits) | flagIf(p.Parked, flagParked) | flagIf(p.hasCallers(version), flagCallers)
 	}
 	dst = binary.AppendUvarint(dst, flags)
 	if flags&flagTicket != 0 {
 		dst = binary.LittleEndian.AppendUint64(binary.AppendUvarint(dst, p.Ticket.Term), p.Ticket.Number)
+	}
+	if flags&flagChain != 0 {
+		dst = binary.LittleEndian.AppendUint64(dst, p.Chain)
 	}
 	if p.DB != 0 {
 		dst = appendDB(dst, p.DB)
@@ -344,7 +352,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 		flagIf(version >= feature.ScriptPublish, flagSubscribers) | flagIf(version >= feature.Capacity, flagCapacity) |
 		flagIf(version >= feature.Overlap, flagOverlaps) | flagIf(version >= feature.ColdValues, flagCold)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
-		flagIf(version >= feature.Forwarding, flagTicket)
+		flagIf(version >= feature.Forwarding, flagTicket) | flagIf(version >= feature.Chains, flagChain)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser) | flagIf(version >= feature.Origins, flagOrigin)
 	flags := d.flags(known)
 	b := Batch{Version: uint16(version), ID: d.Uint64(), Now: d.Varint(), Subscribers: flags&flagSubscribers != 0, Proposals: ps}
@@ -395,6 +403,9 @@ func (d *decoder) proposal() Proposal {
 		if p.Ticket = (Ticket{Term: d.Uvarint(), Number: d.Uint64()}); p.Ticket.Term == 0 {
 			d.Fail(errors.New("ticket has a zero term"))
 		}
+	}
+	if flags&flagChain != 0 {
+		p.Chain = d.Uint64()
 	}
 	if flags&flagDB != 0 {
 		p.DB = d.db()

@@ -112,6 +112,11 @@ func TestRoundTrip(t *testing.T) {
 			want: []Proposal{{Ticket: Ticket{math.MaxUint64, math.MaxUint64}, DB: 1, Commands: []Command{cmd("A")}}, {Ticket: Ticket{Term: 1}, Commands: []Command{}}},
 		},
 		{
+			name: "chains",
+			in:   []Proposal{{Chain: math.MaxUint64, Ticket: Ticket{1, 2}, DB: 1, Parked: true, Commands: []Command{cmd("A")}}},
+			want: []Proposal{{Chain: math.MaxUint64, Ticket: Ticket{1, 2}, DB: 1, Parked: true, Commands: []Command{cmd("A")}}},
+		},
+		{
 			name: "users",
 			in:   []Proposal{{Commands: []Command{by(&Caller{User: []byte("u")}), by(&Caller{User: []byte("v"), Permissions: []byte("r")}), cmd("A")}}},
 			want: []Proposal{{Commands: []Command{by(&Caller{User: []byte("u")}), by(&Caller{User: []byte("v"), Permissions: []byte("r")}), cmd("A")}}},
@@ -259,7 +264,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"a newer version", change(0, feature.Newest+1), ErrVersion},
 		{"unknown batch flag", slices.Replace(slices.Clone(good), 1, 2, binary.AppendUvarint(nil, flagCold<<1)...), ErrVersion},
 		{"a batch flag that came later", append([]byte{feature.WallClock - 1}, change(1, flagWallOffset)[1:]...), ErrVersion},
-		{"unknown proposal flag", slices.Concat(good[:headLen+1], []byte{0x80, 0x04}, good[headLen+2:]), ErrVersion},
+		{"unknown proposal flag", slices.Concat(good[:headLen+1], binary.AppendUvarint(nil, flagChain<<1), good[headLen+2:]), ErrVersion},
 		{"a proposal flag that came later", append([]byte{feature.Blocking - 1}, change(headLen+1, flagWaits)[1:]...), ErrVersion},
 		{"more proposals than bytes", change(headLen, 0x7f), ErrCorrupt},
 		{"one proposal more", change(headLen, 2), ErrCorrupt},

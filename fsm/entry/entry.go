@@ -49,8 +49,13 @@ type Proposal struct {
 	// is ignored below feature.Blocking.
 	Waits bool
 	// Parked marks a blocking command that was already blocked before this entry. It runs only
-	// after another command signals one of its keys.
+	// after another command signals one of its keys. In a chain, Parked means that clients outside the
+	// entry are blocked on the keys and come first, so the chain stops at the first blocking command.
 	Parked bool
+	// Chain, if not 0, is a random number that links consecutive proposals of one connection, none of which is
+	// Atomic. A chain stops at its first logged command that must block or whose slot is not served. That command
+	// and the rest of the chain get Unserved. Chain is ignored and not encoded below feature.Chains.
+	Chain uint64
 	// Ticket is set if a follower forwarded the proposal. It is not encoded below
 	// feature.Forwarding.
 	Ticket   Ticket
@@ -101,7 +106,7 @@ type Command struct {
 	// It is not encoded.
 	RolledBack bool
 	// Unserved is set by the Machine if the command had no effect because its slot is moving or belongs
-	// to another group. A transaction has it on its first command. It is not encoded.
+	// to another group, or because its chain has stopped. A transaction has it on its first command. It is not encoded.
 	Unserved bool
 	// Position is the command's place among its client's pending commands, from 1, or 0 if the client
 	// does not need it. The Machine copies it to the command's events. It is not encoded.

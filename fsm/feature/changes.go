@@ -47,6 +47,7 @@ var changes = []struct {
 	{TimeSeries, "enables time series"},
 	{Routing, "lets forwarding nodes serve the slots of every group"},
 	{KeyLocking, "accepts the script flag allow-key-locking"},
+	{Chains, "speeds up pipelines with blocking commands that find data"},
 }
 
 // Changes lists what a cluster gains by rising from one version to another.

@@ -181,3 +181,7 @@ const RestoredReplies = 14
 
 // ImportVersion is the version from which RAFT.IMPORT OPEN and LIST report the cluster version.
 const ImportVersion = 14
+
+// Chains is the version from which a blocking command that finds no data can stop its connection's later commands in the
+// same entry. Such commands may then share an entry with others.
+const Chains = 15

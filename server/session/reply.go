@@ -7,6 +7,9 @@ import (
 
 // reply calls write to produce a reply, and places the reply after those of the batched commands.
 func (s *Session) reply(write func(w *resp.Writer) error) {
+	if s.endChain() {
+		return
+	}
 	silent := s.replyMode != ReplyOn
 	s.consumeSkip()
 	w := s.batch.ReplyWriter()
@@ -39,6 +42,9 @@ func (s *Session) consumeSkip() {
 // reject answers a command that did not run. Like Redis's rejectCommand, it marks an open
 // transaction as failed, and discards the transaction if the command is EXEC.
 func (s *Session) reject(decl *spec.Command, err error) {
+	if s.endChain() {
+		return
+	}
 	s.markDirty()
 	if decl == nil {
 		s.batch.Recorder.Rejected(s.shared.Catalog.Find(s.args))

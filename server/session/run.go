@@ -21,8 +21,8 @@ func (s *Session) add(args [][]byte, decl *spec.Command) bool {
 	return true
 }
 
-// addBlocking is like add, for a command that may block. Such a command runs in a batch of its own,
-// after the earlier commands have been answered.
+// addBlocking is like add, for a command that may block. Unless it joins a chain, such a command
+// runs in a batch of its own, after the earlier commands have been answered.
 func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 	ms, blocks := s.shared.Machine.BlockTimeout(args)
 	if s.routed != nil {
@@ -32,7 +32,12 @@ func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 		s.add(args, decl)
 		return
 	}
-	s.batch.Flush()
+	if s.addChained(args, decl) {
+		return
+	}
+	if s.batch.Flush(); s.batch.Stopped() {
+		return
+	}
 	s.args = CloneArgs(args) // so that the input buffer can be freed during the wait
 	if s.index == len(s.frames)-1 && !s.wrapped {
 		s.pipelineMemory.Set(commandOverhead + argumentOverhead*len(args) + len(s.frames[s.index].Raw))
@@ -48,6 +53,9 @@ func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 // runCommand runs a session command, after the batched commands unless it is independent of them. If the users
 // have changed by then, it returns restart instead.
 func (s *Session) runCommand(cmd *Command, args [][]byte) outcome {
+	if s.endChain() {
+		return done
+	}
 	start := s.shared.Now()
 	if !cmd.Early || cmd.Late != nil && cmd.Late(args) || s.shared.monitors.Active() {
 		if s.batch.Flush(); s.usersChanged() {

@@ -34,7 +34,8 @@ func (s *Session) runPipeline(frames []request.Frame) {
 	s.homeChecked = false
 	s.measurePipeline()
 	last := len(s.frames) - 1
-	for i := range s.frames {
+	s.chains = chainWindow{}
+	for i := 0; i <= last; i++ {
 		s.index = i
 		switch f := &s.frames[i]; {
 		case s.routed != nil && (f.TooLarge || f.NoMemory):
@@ -63,6 +64,8 @@ func (s *Session) runPipeline(frames []request.Frame) {
 				return
 			}
 			s.batch.FinishWait()
+		} else if s.batch.Chained() {
+			i = s.continueChain() - 1
 		}
 		if s.closing || s.out.FlushIfLarge() != nil {
 			return

@@ -83,7 +83,8 @@ type Session struct {
 	// The pipeline and command in progress.
 	frames         []request.Frame
 	pipelineMemory conn.Gauge
-	index          int      // index of the current command in frames
+	index          int // index of the current command in frames
+	chains         chainWindow
 	args           [][]byte // the current command
 	forceReply     bool     // send the reply whatever the reply mode
 	wrapped        bool     // RAFT.READ is running a command, and still needs its own arguments

@@ -158,6 +158,8 @@ var (
 		"FT.DICTDUMP terms", "CONFIG GET search-default-scorer", "CONFIG GET search-bm25std-tanh-factor", "FT.SEARCH skipping * NOCONTENT",
 		"EXISTS scrap:1", "EVALSHA e7d3065bbe862e0ef8706b37e94e4260d9d3bbc3 0", "GET locked", "CONFIG GET cross-slot",
 		"MEMORY USAGE held", "MEMORY USAGE held2", "XPENDING held g1", // the sizes include the holder index
+	}, 15: {
+		"GET chained:before", "GET chained:after", "LRANGE chained 0 -1",
 	}}
 )
 
@@ -182,7 +184,7 @@ func TestStoredData(t *testing.T) {
 	}
 	// The short tier has the versions of the releases, and the newest.
 	var answers []string
-	for _, version := range tier.Size([]any{3, 7, 12, proc.PreviousVersion, feature.Newest}, []any{"*"}) {
+	for _, version := range tier.Size([]any{3, 7, 12, 13, proc.PreviousVersion, feature.Newest}, []any{"*"}) {
 		files, err := filepath.Glob(fmt.Sprintf("testdata/stored/%v-*.txt", version))
 		if err != nil || len(files) == 0 {
 			t.Fatalf("no data directories of version %v: %v", version, err)
@@ -279,6 +281,18 @@ func recordStored(t *testing.T, kind string) {
 		s.Move(0, resp.Slots-1, "g2")
 		do("RAFT.GROUP REMOVE g2")
 		s.WaitBalanced()
+	}
+	if version >= 15 { // the log has a chain that stops, so it has the last INCR twice
+		pipe := n.Client().Pipeline()
+		pipe.RPush(ctx, "chained", "a", "b")
+		pipe.Do(ctx, "BLPOP", "chained", 0)
+		pipe.Incr(ctx, "chained:before")
+		pipe.Do(ctx, "BLPOP", "chained:empty", 0.01)
+		last := pipe.Incr(ctx, "chained:after")
+		_, _ = pipe.Exec(ctx) // the timeout counts as an error
+		if got := last.Val(); got != 1 {
+			t.Fatalf("the chain: got %d, want 1", got)
+		}
 	}
 	if version >= 14 {
 		for _, line := range loggedAt14 {

@@ -130,7 +130,7 @@ func TestRestrictedUserRestoresWhatTheClusterTakes(t *testing.T) {
 	proc.Must(t, match(unchecked, "^0:.*may not write all keys.*Loaded 1 key"))
 
 	n := proc.NewNode(t, "older")
-	for _, binary := range []string{proc.BuildPrevious(t), proc.Build(t)} {
+	for _, binary := range []string{proc.BuildVersion13(t), proc.Build(t)} {
 		n.Binary = binary
 		wantReply(t, n.Start().WaitReady(proc.Timeout), "OK", addUser)
 		wantTool(t, "0:.*skipping the file's sessions.*raftkv upgrade.*Loaded 1 key", "restore", plain, "--replace", asLoader(n))

@@ -83,11 +83,26 @@ type Inflight struct {
 	committed, applied time.Time
 }
 
-// add records that f is in flight.
+// add records that f is in flight. It must be called before f.data is passed to Raft.
 func (o *Outbox) add(f *Inflight) {
+	if o.Waiters.Any() && o.parkChains(f.batch.Proposals) {
+		f.data = entry.Append(make([]byte, 0, len(f.data)), &f.batch)
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.inflight = append(o.inflight, f)
+}
+
+// parkChains sets Parked on the proposals of chains that could take data ahead of a blocked client, which happens if the
+// entry does not hold that client's command. It reports whether there were any.
+func (o *Outbox) parkChains(ps []entry.Proposal) (parked bool) {
+	for i := range ps {
+		if p := &ps[i]; p.Chain != 0 {
+			o.state.Machine.Takes(p, func(db int, key []byte) { p.Parked = p.Parked || o.Waiters.Contended(db, key) })
+			parked = parked || p.Parked
+		}
+	}
+	return parked
 }
 
 // takeIf removes and returns the oldest entry in flight that matches, or nil.
@@ -130,7 +145,7 @@ func (o *Outbox) reply(f *Inflight, cut entry.Cut) {
 	}
 	o.blockedLinger.Expect(served)
 	for _, it := range f.items {
-		if it.Unserved() { // the slot may be served again by the next entry, and the connection's order must hold
+		if it.Unserved() { // the next entry might serve the slot or the blocked command, and the connection's order must hold
 			o.Queue.RefuseLater(it, api.ErrOutdated)
 		}
 	}

@@ -34,6 +34,11 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	if write != b.writes && len(b.items) > 0 {
 		b.separateLongReads(item{args: args, decl: decl, db: db}, write)
 	}
+	if b.Stopped() {
+		b.memory.Hold(reserved)
+		b.memory.Release()
+		return nil
+	}
 	b.scriptReads = b.scriptReads || script
 	if write {
 		b.writes = true

@@ -56,6 +56,7 @@ type Batch struct {
 	// refusedSlots holds the slots for which the pipeline in progress was redirected or refused.
 	refusedSlots map[int]error
 	routing      routing
+	chain        chain
 
 	workspace    *workspace // backs items, results and scratch; nil while the batch is empty
 	wasLarge     bool       // the previous batch needed a large workspace
@@ -113,6 +114,7 @@ type item struct {
 	monitored bool  // already sent to the monitors
 	aborted   bool  // an EXEC that failed because a watched key changed
 	publishes bool  // a Publication
+	chained   bool  // a blocking command in a chain
 	refused   bool  // not applied, or the outcome is unknown
 }
 
@@ -176,7 +178,9 @@ func (b *Batch) run() {
 	b.next, b.mark = 0, b.Out.Replies.Mark()
 	if b.Route.ChecksSlots() {
 		b.rereadDeadline = time.Time{}
-		b.routeSlots(b.items)
+		if b.routeSlots(b.items); b.chain.state == chainOpen {
+			b.stopIfRouted()
+		}
 	}
 	if b.routing.active && !b.blocking.enabled {
 		b.sendRouted()
@@ -335,5 +339,5 @@ func (b *Batch) Abort() {
 			w.Error(resp.ErrUnknown)
 		}
 	}
-	b.items, b.publishes = nil, false
+	b.items, b.publishes, b.chain = nil, false, chain{}
 }

@@ -41,6 +41,9 @@ type publications struct {
 
 // AddPublication appends p to the batch. If silent is set, its reply is dropped.
 func (b *Batch) AddPublication(p Publication, silent bool) {
+	if b.Stopped() {
+		return
+	}
 	b.push(item{args: p.Args, db: b.db(), silent: silent, publishes: true}, 0, 0)
 	p.item = len(b.items) - 1
 	b.workspace.publications.list = append(b.workspace.publications.list, p)

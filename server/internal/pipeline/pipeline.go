@@ -10,7 +10,7 @@
 //	record.go   update statistics and feed MONITOR
 //
 // A batch without writes goes through read.go instead of propose.go. follower.go handles batches
-// that a follower cannot propose, blocking.go commands such as BLPOP, and messages.go PUBLISH. In a sharded
+// that a follower cannot propose, blocking.go and chain.go commands such as BLPOP, and messages.go PUBLISH. In a sharded
 // cluster, slots.go first takes out the commands that belong to other groups, and routed.go sends
 // them there for a plain client.
 //

@@ -85,6 +85,9 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 			if isScriptRead(it.decl) { // give each read-only script its own proposal; see readAt
 				n = maxProposalBytes + 1
 			}
+			if it.chained && i == b.chain.from {
+				open = -1
+			}
 			if open < 0 || size+n > maxProposalBytes || !b.writes && i-open >= maxReadsPerProposal || !b.items[open].compatible(it) {
 				p := api.Proposal{Proto: it.proto}
 				p.DB, p.Client = it.db, b.Info.ID()
@@ -98,7 +101,7 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 				caller = b.withOrigin(caller, b.Identity.Account(), 0)
 			}
 			p := &ps[len(ps)-1]
-			commands = append(commands, api.Command{Args: it.args, Read: it.decl.Kind != spec.Write, Caller: caller})
+			commands = append(commands, api.Command{Args: it.args, Read: it.decl.Kind != spec.Write && !it.chained, Caller: caller})
 			p.Commands = commands[len(commands)-1-len(p.Commands) : len(commands) : len(commands)]
 			it.proposal, it.last, it.proposed = len(ps)-1, true, commands[len(commands)-1:]
 		default:
@@ -133,7 +136,13 @@ func (b *Batch) propose(ps []api.Proposal) {
 	for i := range ps {
 		b.cfg.Machine.Warm(&ps[i].Proposal) // so that this client waits for the disk, and Apply does not
 	}
-	b.retryStaleView(b.submit(ps, 0))
+	if b.chain.state == chainOpen {
+		b.linkChain(ps)
+		ps = b.settleChain(b.submit(ps, 0))
+	} else {
+		ps = b.submit(ps, 0)
+	}
+	b.retryStaleView(ps)
 	b.resubmitUnserved()
 	b.replyWithResults()
 }

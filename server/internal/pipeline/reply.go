@@ -54,6 +54,9 @@ func (b *Batch) replyWithResults() {
 // writeReplies answers all items in order. It copies buffered replies and calls reply for the rest.
 func (b *Batch) writeReplies(reply func(it *item)) {
 	w := b.Out.Replies
+	if b.chain.state == chainOpen { // it was not proposed, so its blocking commands have not been tried
+		b.stopAt(b.chain.from)
+	}
 	if b.routing.active {
 		b.settleRouted()
 	}

@@ -107,7 +107,7 @@ func (it *item) scope() (s spec.Scope, err error) {
 
 // logged reports whether the item is replicated.
 func (it *item) logged() bool {
-	return it.txn != nil && it.txn.Writes || it.decl != nil && it.decl.Kind == spec.Write
+	return it.txn != nil && it.txn.Writes || it.decl != nil && it.decl.Kind == spec.Write || it.chained
 }
 
 // spansGroup reports whether a command may concern any of the group's slots, as FLUSHALL and DBSIZE do.
@@ -247,7 +247,7 @@ func (b *Batch) reread(it *item) {
 	b.replyWithOutcome(it)
 }
 
-// unserved reports whether the state machine has refused a proposed item because of its slot.
+// unserved reports whether the state machine has refused a proposed item because of its slot or its chain.
 func (b *Batch) unserved(it *item) bool {
 	return it.proposal >= 0 && b.results.list[it.proposal].err == nil && len(it.proposed) > 0 && it.proposed[0].Unserved
 }

@@ -16,15 +16,19 @@ import (
 const (
 	ReleasedEnv  = "RAFTKV_TEST_RELEASED_BINARY"
 	Version12Env = "RAFTKV_TEST_VERSION12_BINARY"
+	Version13Env = "RAFTKV_TEST_VERSION13_BINARY"
 	PreviousEnv  = "RAFTKV_TEST_PREVIOUS_BINARY"
 )
 
 // PreviousVersion is the newest cluster version that the result of BuildPrevious supports.
-const PreviousVersion = 13
+const PreviousVersion = 14
+
+const previousRelease = "a2d0ee5c"
 
 var (
 	released  = lazy(ReleasedEnv, func() (string, error) { return buildRelease(ReleasedEnv, "3b36c6f") })
 	version12 = lazy(Version12Env, func() (string, error) { return buildRelease(Version12Env, "e7173e3") })
+	version13 = lazy(Version13Env, func() (string, error) { return buildRelease(Version13Env, "8754700") })
 	previous  = lazy(PreviousEnv, PreviousBinary)
 )
 
@@ -41,6 +45,12 @@ func BuildVersion12(tb testing.TB) string {
 	return version12(tb)
 }
 
+// BuildVersion13 is like BuildReleased for the release that has cluster version 13.
+func BuildVersion13(tb testing.TB) string {
+	tb.Helper()
+	return version13(tb)
+}
+
 // BuildPrevious is like BuildReleased for the latest release, to which this build can roll back.
 func BuildPrevious(tb testing.TB) string {
 	tb.Helper()
@@ -48,15 +58,16 @@ func BuildPrevious(tb testing.TB) string {
 }
 
 // PreviousBinary builds the latest release for a program that is not a test. It ignores PreviousEnv.
-func PreviousBinary() (string, error) { return buildRelease(PreviousEnv, "8754700") }
+func PreviousBinary() (string, error) { return buildRelease(PreviousEnv, previousRelease) }
 
 // releasedName is the file name of the binaries that buildRelease builds.
 const releasedName = "released"
 
-// storeFlagsFor is StoreFlags for a binary. No release has data tiering.
+// storeFlagsFor is StoreFlags for a binary. The releases before the latest have no data tiering.
 func storeFlagsFor(binary string) []string {
 	flags := StoreFlags()
-	if at := slices.Index(flags, "--data-tiering"); at >= 0 && filepath.Base(binary) == releasedName {
+	old := filepath.Base(binary) == releasedName && filepath.Base(filepath.Dir(binary)) != previousRelease
+	if at := slices.Index(flags, "--data-tiering"); at >= 0 && old {
 		return flags[:at] // StoreFlags puts them last
 	}
 	return flags

@@ -1,0 +1,98 @@
+package session
+
+import (
+	"github.com/raftkv/raftkv/fsm/shard/guard"
+	"github.com/raftkv/raftkv/resp/request"
+	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/catalog"
+)
+
+// This file implements the session's side of a chain: the part of a batch that begins with a blocking command, and runs only
+// as far as such commands find data. The commands that did not run are dispatched again, so a command may follow in a chain
+// only if its dispatch does nothing but add it to the batch.
+
+// chainWindow limits the blocking commands of a pipeline's chains after a stop. Each stop wastes the rest of a chain, which
+// would take quadratic time if every command had to block.
+type chainWindow struct {
+	limit int32 // 0 until a chain stops; it then begins at 1, and doubles whenever it is reached
+	used  int32
+	stop  int32 // 1 + the index of the frame at which the last chain stopped
+}
+
+// addChained adds a blocking command to the batch without blocking, and reports whether it could.
+func (s *Session) addChained(args [][]byte, decl *spec.Command) bool {
+	w := &s.chains
+	if int(w.stop) == s.index+1 || s.routed != nil || s.wrapped || s.replyMode == ReplySkip || s.Caching() {
+		return false
+	}
+	if !s.runsHere(decl, args) || !s.batch.CanChain(args, decl, s.index == len(s.frames)-1) {
+		return false
+	}
+	if w.limit > 0 && w.used == w.limit {
+		s.batch.Flush()
+		w.limit, w.used = 2*w.limit, 0
+	}
+	w.used++
+	if err := s.batch.AddChained(args, decl, s.replyMode != ReplyOn, s.index); err != nil {
+		s.reject(decl, err)
+	}
+	return true
+}
+
+// continueChain runs the batch unless the next command can follow in its chain. It returns the index of the frame to
+// dispatch next.
+func (s *Session) continueChain() (next int) {
+	if next = s.index + 1; next == len(s.frames) || !s.canFollow(&s.frames[next]) {
+		s.batch.Flush()
+	}
+	if s.batch.Stopped() {
+		next = s.batch.TakeStop()
+		s.chains = chainWindow{limit: 1, stop: int32(next + 1)}
+	}
+	return next
+}
+
+// endChain runs the batch if it has a chain, before the current command does what cannot be undone. It reports whether the
+// chain has stopped, in which case the command will be dispatched again.
+func (s *Session) endChain() (stopped bool) {
+	if s.batch.Chained() {
+		s.batch.Flush()
+	}
+	return s.batch.Stopped()
+}
+
+// canFollow reports whether dispatch will only add the frame's command to the batch.
+func (s *Session) canFollow(f *request.Frame) bool {
+	if f.TooLarge || f.NoMemory || s.shared.Pause.Current() != nil {
+		return false
+	}
+	args, err := f.Args, error(nil)
+	if renames := s.shared.Catalog.Renames; renames != nil {
+		if args, err = renames.Resolve(args); err != nil {
+			return false
+		}
+	}
+	var decl *spec.Command
+	if cmd, isSession, err := s.shared.commands.find(args); isSession {
+		if err != nil || cmd.Message == nil {
+			return false
+		}
+		decl = &cmd.Command
+	} else if decl, err = s.shared.Machine.Lookup(args); err != nil || !s.runsHere(decl, args) {
+		return false
+	}
+	return s.Account().All() || s.Account().Check(decl, args).Reason == acl.Allowed
+}
+
+// runsHere reports whether a data command involves only this group's log.
+func (s *Session) runsHere(decl *spec.Command, args [][]byte) bool {
+	if decl.Prepared || decl.Gathers || guard.RunsAtHome(decl) || !s.shared.Users.CaughtUp() {
+		return false
+	}
+	if !s.ChecksSlots() {
+		return true
+	}
+	var scope spec.Scope
+	return !catalog.RunsScript(decl) && scope.Add(decl, args) == nil && scope.Keyed && s.ShardState().Settled(scope.Slot)
+}
