@@ -21,7 +21,7 @@ const (
 	opPop         operation = "BLPOP"
 	opPublish     operation = "PUBLISH"
 	opShard       operation = "SPUBLISH"
-	opEvent       operation = "event" // sets a key whose name is a numbered message
+	opEvent       operation = "event" // sets keys whose names are numbered messages
 )
 
 // operations repeats the most common operations, so that they are drawn more often.
@@ -57,7 +57,7 @@ var tags = []string{"{b}", "{c}", "{d}", "{a}"}
 
 const (
 	maxOffset  = 1 << 16 // of a value in noise
-	maxKeySize = 1 << 16
+	maxKeySize = 1 << 14
 	setAndGet  = "redis.call('SET', KEYS[1], ARGV[1]) return {redis.call('INCR', KEYS[2]), redis.call('GET', KEYS[1])}"
 )
 
@@ -200,23 +200,30 @@ func (l *lane) increment() reply {
 	return integer(l.counter)
 }
 
-// publish returns a step that sends the lane's next message. See parseMessage for the format.
+// publish returns a step that sends size bytes in the lane's next messages.
 func (l *lane) publish(m medium, t topic, size int) step {
-	if m == keyspace {
-		size = min(size, maxKeySize)
+	name := channelName(t, l.tag)
+	switch m {
+	case channel:
+		return step{command(anyCount, "PUBLISH", name).with(l.nextMessage(m, size))}
+	case shardChannel:
+		return step{command(anyCount, "SPUBLISH", name).with(l.nextMessage(m, size))}
 	}
+	set, del := command(okReply, "MSET"), command(integer(0), "DEL")
+	for ; size > 0; size -= maxKeySize {
+		header, body := l.nextMessage(m, min(size, maxKeySize))
+		set, del = set.with(name+":"+header, body).with("1", nil), del.with(name+":"+header, body)
+		del.want.Int++
+	}
+	return step{set, del}
+}
+
+// nextMessage counts a message and returns it. See parseMessage for the format.
+func (l *lane) nextMessage(m medium, size int) (header string, body []byte) {
 	sent := l.published[m]
 	sent = traffic{sent.messages + 1, sent.bytes + size}
 	l.published[m] = sent
-	name, header, body := channelName(t, l.tag), fmt.Sprintf("%s:%d:%d:", l.name, sent.messages, size), messageBody(sent.messages, size)
-	switch m {
-	case channel:
-		return step{command(anyCount, "PUBLISH", name).with(header, body)}
-	case shardChannel:
-		return step{command(anyCount, "SPUBLISH", name).with(header, body)}
-	}
-	key := name + ":" + header
-	return step{command(okReply, "SET").with(key, body).with("1", nil), command(integer(1), "DEL").with(key, body)}
+	return fmt.Sprintf("%s:%d:%d:", l.name, sent.messages, size), messageBody(sent.messages, size)
 }
 
 func messageBody(number, size int) []byte {
