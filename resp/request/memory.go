@@ -22,6 +22,8 @@ type LargeCommandMemory struct {
 	changedAt time.Time              // when a reservation last changed its size
 	peak      int64                  // see recentPeak
 	peakAt    time.Time
+	high      int64 // see updateHighLocked
+	highAt    time.Time
 }
 
 // usage is the memory held by one Reservation.
@@ -65,7 +67,10 @@ func (r *LargeCommandMemory) Released() int64 {
 func (r *LargeCommandMemory) SetLimit(limit int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.limit = limit
+	if r.limit = limit; limit >= r.high {
+		r.high, r.highAt = limit, time.Now()
+	}
+	r.updateHighLocked(time.Now())
 	r.reviewLocked()
 }
 

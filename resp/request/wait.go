@@ -43,7 +43,6 @@ func (p *Reservation) Await(client context.Context, bytes, final int64) bool {
 	}
 	r, final := p.budget, max(bytes, final)
 	r.mu.Lock()
-	p.oversized = false
 	held := r.usages[p].bytes
 	if p.evicted || bytes <= held || r.used-held+final <= r.limit && (held > 0 || len(r.waiters) == 0) {
 		defer r.mu.Unlock()
@@ -142,12 +141,13 @@ func (r *LargeCommandMemory) stepLocked() bool {
 		first.firstSince = now
 	}
 	stalled, recent := now.Sub(r.changedAt) > stallTimeout, max(r.used, r.recentPeak(now))
+	r.updateHighLocked(now)
 	for i, w := range r.waiters {
 		own, need := h.byClient[w.client], r.needLocked(w, &h)
 		switch {
 		case r.used-own+need <= r.limit && (i == 0 || own > 0):
 			r.answerLocked(w, true)
-		case need > r.limit+recent-own, // the limit rises by at most what the others release
+		case need > max(r.high, r.limit+recent-own), // more than the limit can be once the others have finished
 			need > r.limit && i == 0 && now.Sub(w.firstSince) > stallTimeout,
 			stalled && now.Sub(w.since) > stallTimeout:
 			w.p.oversized = need > r.limit
@@ -190,6 +190,14 @@ func (r *LargeCommandMemory) breakDeadlockLocked(h *holders, settled bool) bool 
 		return false
 	}
 	return true
+}
+
+// updateHighLocked keeps r.high at the highest limit since the budget was last unused for settleTime. The limit dips
+// during a burst, by more than the reservations explain.
+func (r *LargeCommandMemory) updateHighLocked(now time.Time) {
+	if r.used == 0 && r.recentPeak(now) == 0 && now.Sub(r.highAt) > settleTime {
+		r.high, r.highAt = r.limit, now
+	}
 }
 
 // recentPeak returns the most memory that was reserved before a release within settleTime, or 0.

@@ -116,6 +116,19 @@ func TestOnlyLackOfMemoryRefuses(t *testing.T) {
 	})
 }
 
+// Whatever else takes memory for a moment, such as requests of another protocol, only delays a command.
+func TestCommandOutwaitsADipOfTheLimit(t *testing.T) {
+	withBudget(t, func(r *LargeCommandMemory, connect func() *sender, want func(got, want string)) {
+		r.SetLimit(100)
+		r.SetLimit(10)
+		s := connect()
+		want(s.ask(50, 50), "waits")
+		time.Sleep(settleTime / 2)
+		r.SetLimit(90)
+		want(s.state(), "granted")
+	})
+}
+
 func TestSlowSenderIsEvictedOnlyForLackOfMemory(t *testing.T) {
 	withBudget(t, func(r *LargeCommandMemory, connect func() *sender, want func(got, want string)) {
 		whole, slow, slower, late := connect(), connect(), connect(), connect()

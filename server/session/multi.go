@@ -48,6 +48,8 @@ func (s *Session) Exec() error {
 	if !s.queueMemory.pin() { // the client was evicted and would never learn the outcome
 		return route.NoMemory(false)
 	}
+	large := s.queueMemory.detach()
+	defer large.Resize(0) // the batch is flushed below
 	s.endTransaction()
 	if !t.Dirty {
 		s.authorizeQueue(t)
@@ -65,7 +67,7 @@ func (s *Session) Exec() error {
 		return err
 	}
 	s.consumeSkip()
-	if t.HasLocal() { // a queued SELECT or HELLO must take effect before the next command
+	if t.HasLocal() || large != nil { // a queued SELECT or HELLO must take effect before the next command
 		s.batch.Flush()
 	}
 	return nil

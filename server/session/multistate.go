@@ -36,6 +36,15 @@ func (q *queueMemory) reserve(client context.Context, size int64) error {
 // pin protects a complete transaction from eviction. It returns false if the client was evicted already.
 func (q *queueMemory) pin() bool { return !q.reserved || q.reservation.Pin() }
 
+// detach returns the reservation of a large transaction, or nil. The caller must release it once the transaction has run.
+func (q *queueMemory) detach() *request.Reservation {
+	if !q.reserved {
+		return nil
+	}
+	q.reserved = false
+	return q.reservation
+}
+
 func (q *queueMemory) release() {
 	if q.reserved {
 		q.reservation.Resize(0)

@@ -4,7 +4,6 @@ package memory
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -115,18 +114,11 @@ func TestStalledSplitCommandsGiveWay(t *testing.T) {
 		_, err := node.Do("SET", "large", strings.Repeat("v", 3*mib))
 		return err
 	}
-	proc.Eventually(t, proc.Timeout, "clients that do not read have used up the budget", func() error {
+	const slowAfter = 10 * time.Second                                            // before the node disconnects a client for its memory
+	for i, start := 0, time.Now(); i < 12 && time.Since(start) < slowAfter; i++ { // until the budget has been full
 		proc.Must(t, respclient.Open(t, node.RESP, proc.Timeout).Send(respclient.Encode(append([]string{"MGET"}, args...)...)))
-		for range 10 { // garbage lowers the budget only briefly
-			if err := set(); !redis.HasErrorPrefix(err, "TRYAGAIN") {
-				return fmt.Errorf("got %v", err)
-			}
-			time.Sleep(200 * time.Millisecond)
-		}
-		return nil
-	})
-	const beforeWriteTimeout = 40 * time.Second // which would disconnect them anyway
-	proc.Eventually(t, beforeWriteTimeout, "a large command is accepted", set)
+		proc.Eventually(t, proc.Timeout, "a large command is accepted", set)
+	}
 }
 
 func splittingNode(t *testing.T, limit int64) *proc.Node {

@@ -1,0 +1,73 @@
+//go:build integration
+
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
+	"github.com/raftkv/raftkv/tests/support/tier"
+)
+
+// A burst is the load of clients that each send all their commands before they read a reply.
+type burst struct {
+	clients, commands, size int
+	silent                  bool // the clients use CLIENT REPLY OFF
+}
+
+// run sends the burst to a node, and checks that every write was executed. Each increments a counter and
+// overwrites one value, so that the data stays small.
+func (b burst) run(t *testing.T, n *proc.Node) {
+	counter := t.Name()
+	set := respclient.Encode("SET", "value", strings.Repeat("x", b.size))
+	pair := set + respclient.Encode("INCR", counter)
+	var clients sync.WaitGroup
+	failures := make(chan error, b.clients)
+	for range b.clients {
+		c := respclient.Open(t, n.RESP, 4*proc.Timeout)
+		clients.Go(func() { failures <- b.send(c, pair) })
+	}
+	clients.Wait()
+	for range b.clients {
+		if err := <-failures; err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, want := n.MustDo("GET", counter), fmt.Sprint(b.clients*b.commands); got != want {
+		t.Errorf("%v of %s writes were executed", got, want)
+	}
+}
+
+func (b burst) send(c *respclient.Conn, pair string) error {
+	request, replies := strings.Repeat(pair, b.commands), 2*b.commands
+	if b.silent {
+		request, replies = "CLIENT REPLY OFF\r\n"+request+"CLIENT REPLY ON\r\n", 1
+	}
+	if err := c.Send(request); err != nil {
+		return err
+	}
+	for range replies {
+		if line, err := c.ReadLine(); err != nil || line[0] == '-' {
+			return fmt.Errorf("got %q, %v", line, err)
+		}
+	}
+	return nil
+}
+
+// Each burst exceeds what a follower has in flight.
+func TestFollowerMakesBurstsWait(t *testing.T) {
+	follower := forwarding(t).Follower()
+	follower.MustDo("SET", "value", "")
+	commands, size := tier.Size(2, 400), tier.Size(600_000, 10_000)
+	for name, b := range map[string]burst{
+		"large values": {clients: tier.Size(64, 150), commands: tier.Size(1, 3), size: 1_000_000},
+		"pipelines":    {clients: 100, commands: commands, size: size},
+		"no replies":   {clients: 100, commands: commands, size: size, silent: true},
+	} {
+		t.Run(name, func(t *testing.T) { b.run(t, follower) })
+	}
+}

@@ -1,0 +1,54 @@
+//go:build integration
+
+package memory
+
+import (
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
+	"github.com/raftkv/raftkv/tests/support/tier"
+)
+
+// Together the requests exceed what the node has for them, but each fits once others have finished.
+func TestLargeRequestsTakeTurns(t *testing.T) {
+	const limit = 200 * mib
+	node := proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()
+	value := strings.Repeat("v", 4*mib)
+	set := respclient.Encode("SET", "k", value)
+	overRESP := func(request, want string) func() {
+		return func() {
+			if err := respclient.Open(t, node.RESP, 4*proc.Timeout).RoundTrip(request, want); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	put := func() {
+		r, _ := http.NewRequest(http.MethodPut, node.URL("/key/k"), strings.NewReader(value))
+		r.Header.Set("Content-Type", "application/octet-stream")
+		res, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		if res.Body.Close(); res.StatusCode != http.StatusOK {
+			t.Errorf("PUT: got status %d", res.StatusCode)
+		}
+	}
+	for _, request := range []func(){
+		overRESP(set, "+OK\r\n"), overRESP("MULTI\r\n"+set+"EXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n"), put,
+	} {
+		var clients sync.WaitGroup
+		for range tier.Size(20, 60) {
+			clients.Go(request)
+		}
+		clients.Wait()
+	}
+	r := &commandRun{t: t, node: node, limit: limit}
+	if got := takePeak(t, node) - r.mappedFiles(); got > limit+r.unlimitedBytes() {
+		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
+	}
+}
