@@ -92,11 +92,12 @@ func TestHardLimitOfReplies(t *testing.T) {
 	}
 }
 
-// The server stops reading from a client that does not read its replies, so it buffers little for
-// that client. CLIENT LIST shows the amount.
-func TestUnreadPipelineHoldsLittle(t *testing.T) {
+// When memory is short, the server stops reading from a client that does not read its replies. CLIENT LIST shows what
+// it holds for that client.
+func TestUnreadPipelineIsBounded(t *testing.T) {
 	t.Parallel()
 	s := newTestServer(t)
+	s.shared.BufferBudget().SetLimit(12 << 20)
 	c := s.dial()
 	c.roundTrip("SETRANGE k 9999 x\r\n", ":10000\r\n")
 	stuck := s.dial()
@@ -125,7 +126,7 @@ func TestUnreadPipelineHoldsLittle(t *testing.T) {
 		t.Errorf("after %d bytes the server holds %+v for the client", sent, b)
 	}
 	line := session.Describe()
-	if !strings.Contains(line, " tot-mem=") || strings.Contains(line, " obl=0 ") || strings.Contains(line, " qbuf=0 ") {
+	if !strings.Contains(line, " tot-mem=") || strings.Contains(line, " obl=0 ") || strings.Contains(line, " omem=0 ") || strings.Contains(line, " qbuf=0 ") {
 		t.Errorf("CLIENT LIST says %s", line)
 	}
 	c.roundTrip("PING\r\n", "+PONG\r\n")

@@ -108,6 +108,16 @@ func (c observedTLS) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// TryWrite waits, so that no reply is left to the output queue's goroutine.
+func (c observedTCP) TryWrite(b []byte) (int, bool) { return writeAll(c, b) }
+
+func (c observedTLS) TryWrite(b []byte) (int, bool) { return writeAll(c, b) }
+
+func writeAll(nc net.Conn, b []byte) (n int, sent bool) {
+	n, err := nc.Write(b)
+	return n, err == nil
+}
+
 // Whatever state a socket client is in, its commands arrive through redcon's handler, and its replies leave through
 // redcon's writer.
 func TestEveryCommandPassesThroughRedcon(t *testing.T) {

@@ -27,11 +27,12 @@ type Conn struct {
 
 // transfer is the state of a Read or Write in progress.
 type transfer struct {
-	mu   sync.Mutex
-	try  func(fd uintptr) (done bool) // bound once to avoid an allocation per call
-	b    []byte
-	done int
-	err  error
+	mu     sync.Mutex
+	try    func(fd uintptr) (done bool) // bound once to avoid an allocation per call
+	b      []byte
+	done   int
+	err    error
+	noWait bool // the transfer ends where it would have to wait
 }
 
 // Wrap returns a Conn if c is a TCP connection, and c itself otherwise.
@@ -61,7 +62,7 @@ func (c *Conn) Read(b []byte) (int, error) {
 	if c.noWait {
 		return c.readArrived(b)
 	}
-	n, err := c.in.run(b, c.raw, syscall.RawConn.Read)
+	n, err := c.in.run(b, c.raw, false, syscall.RawConn.Read)
 	if c.drained = n < len(b); n == 0 && err == nil {
 		return 0, io.EOF
 	}
@@ -77,7 +78,7 @@ func (c *Conn) readArrived(b []byte) (int, error) {
 	if c.drained {
 		return 0, syscall.EAGAIN
 	}
-	n, err := c.in.run(b, c.raw, func(raw syscall.RawConn, try func(uintptr) bool) error {
+	n, err := c.in.run(b, c.raw, true, func(raw syscall.RawConn, try func(uintptr) bool) error {
 		return raw.Control(func(fd uintptr) { try(fd) })
 	})
 	if c.drained = n < len(b); n == 0 && err == nil { // the next Read finds an end of file again
@@ -88,8 +89,15 @@ func (c *Conn) readArrived(b []byte) (int, error) {
 
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (int, error) {
-	n, err := c.out.run(b, c.raw, syscall.RawConn.Write)
+	n, err := c.out.run(b, c.raw, false, syscall.RawConn.Write)
 	return n, c.opError("write", err)
+}
+
+// TryWrite writes as much of b as the socket accepts without waiting, and reports whether that was all. It ignores errors,
+// which recur when the caller writes the rest.
+func (c *Conn) TryWrite(b []byte) (n int, sent bool) {
+	n, _ = c.out.run(b, c.raw, true, syscall.RawConn.Write)
+	return n, n == len(b)
 }
 
 // WriteAll writes and consumes bufs. If to is a Conn, it uses vectored raw system calls.
@@ -137,10 +145,10 @@ func (c *Conn) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: err}
 }
 
-func (t *transfer) run(b []byte, raw syscall.RawConn, until func(syscall.RawConn, func(uintptr) bool) error) (int, error) {
+func (t *transfer) run(b []byte, raw syscall.RawConn, noWait bool, until func(syscall.RawConn, func(uintptr) bool) error) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.b, t.done, t.err = b, 0, nil
+	t.b, t.done, t.err, t.noWait = b, 0, nil, noWait
 	if err := until(raw, t.try); err != nil {
 		t.err = err
 	}
@@ -151,7 +159,7 @@ func (t *transfer) run(b []byte, raw syscall.RawConn, until func(syscall.RawConn
 func (t *transfer) read(fd uintptr) bool {
 	n, err := Read(fd, t.b)
 	if err == syscall.EAGAIN {
-		return false
+		return t.noWait
 	}
 	t.done, t.err = n, err
 	return true
@@ -161,7 +169,7 @@ func (t *transfer) write(fd uintptr) bool {
 	for t.done < len(t.b) && t.err == nil {
 		n, err := Write(fd, t.b[t.done:])
 		if err == syscall.EAGAIN {
-			return false
+			return t.noWait
 		}
 		t.done, t.err = t.done+n, err
 	}

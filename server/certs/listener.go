@@ -64,8 +64,9 @@ func (p *Port) Accept() (net.Conn, error) {
 	if p.tls == nil {
 		return &plainConn{Conn: rawconn.New(c), port: p}, nil
 	}
-	raw := rawconn.New(c)
-	return &Conn{Conn: tls.Server(raw, p.tls), raw: raw, tcp: c, port: p}, nil
+	encrypted := &Conn{raw: recordConn{Conn: rawconn.New(c)}, tcp: c, port: p}
+	encrypted.Conn = tls.Server(&encrypted.raw, p.tls)
+	return encrypted, nil
 }
 
 // plainConn is a client connection without TLS.
@@ -103,7 +104,7 @@ var errWrongProtocol = errors.New("TLS on a plaintext port, or plaintext on a TL
 // Conn is a client connection with TLS.
 type Conn struct {
 	*tls.Conn
-	raw  *rawconn.Conn
+	raw  recordConn
 	tcp  *net.TCPConn
 	port *Port
 	once sync.Once
@@ -145,7 +146,28 @@ func (c *Conn) Write(b []byte) (int, error) {
 	if err := c.handshake(); err != nil {
 		return 0, err
 	}
+	if len(b) == 0 { // see TryWrite
+		return c.raw.Write(nil)
+	}
 	return c.Conn.Write(b)
+}
+
+// TryWrite writes as much of b as the socket accepts without waiting, and reports whether all has been sent. If not, a
+// part of the n bytes may still be buffered, so the caller must next call Write, even if no bytes are left. Errors are
+// left for that call.
+func (c *Conn) TryWrite(b []byte) (n int, sent bool) {
+	if !c.HandshakeComplete() {
+		return 0, false
+	}
+	c.raw.noWait.Store(true)
+	defer c.raw.noWait.Store(false)
+	for n < len(b) && !c.raw.hasUnsent() {
+		written, err := c.Conn.Write(b[n:min(len(b), n+maxRecord)])
+		if n += written; err != nil {
+			return n, false
+		}
+	}
+	return n, !c.raw.hasUnsent()
 }
 
 // CloseWrite shuts down the writing side of the connection.

@@ -1,6 +1,6 @@
 // Package conn implements the I/O of one client connection. A Reader returns complete commands
-// whose framing and size have been validated, and enforces the idle timeout. A Writer sends replies
-// and push messages and enforces the output buffer limits. The package does not interpret commands.
+// whose framing and size have been validated, and enforces the idle timeout. A Writer orders replies
+// and push messages, and its Queue holds them until the client reads. The package does not interpret commands.
 package conn
 
 import (

@@ -2,7 +2,11 @@ package conn
 
 import (
 	"context"
+	"errors"
+	"os"
 	"time"
+
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // A download keeps a snapshot of the data in memory, so the client must sustain minDownloadRate. It
@@ -35,20 +39,27 @@ func (d *Download) Write(b []byte) (int, error) {
 	w := d.w
 	if !d.Started() {
 		w.mu.Lock()
-		w.muted, w.pushes = true, nil
+		w.muted, w.try, w.limits = true, nil, noLimits // the stream waits for the client instead of queueing
+		w.dropLocked(&w.held)
 		w.mu.Unlock()
 		d.stop = context.AfterFunc(d.ctx, func() { w.nc.Close() }) // interrupts a blocked write
 	}
-	w.wmu.Lock()
-	defer w.wmu.Unlock()
 	deadline := time.Now().Add(d.slack + time.Duration(len(b))*time.Second/minDownloadRate)
 	_ = w.nc.SetWriteDeadline(deadline)
-	if err := w.send(w.replySink, b, reasonSlowDownload); err != nil {
+	if _, err := w.replySink.Write(b); errors.Is(err, os.ErrDeadlineExceeded) {
+		w.reportSlow(reasonSlowDownload)
+		w.nc.Close()
+		return 0, errSlowClient
+	} else if err != nil {
 		return 0, err
 	}
 	d.slack = min(d.maxSlack, time.Until(deadline))
 	return len(b), nil
 }
+
+var unlimited settings.OutputLimits
+
+func noLimits() *settings.OutputLimits { return &unlimited }
 
 // Started reports whether any bytes may have been sent.
 func (d *Download) Started() bool { return d.stop != nil }

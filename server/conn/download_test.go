@@ -50,7 +50,6 @@ func TestDownloadMutesMessages(t *testing.T) {
 		}
 		d.w.Push([]byte(">1\r\n+message\r\n"))
 	}
-	d.w.background.Wait()
 	local.Close()
 	if n := len(<-got); n != 2*chunk || d.slack > d.maxSlack {
 		t.Errorf("%d bytes received, want %d; %v left", n, 2*chunk, d.slack)

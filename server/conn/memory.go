@@ -27,9 +27,11 @@ type BufferMemory struct {
 	Shed func(keep int64)
 
 	used, limit atomic.Int64
+	buffers     atomic.Int64 // the number of large buffers
 	exempt      atomic.Int64 // the last result of Largest
 	relieved    atomic.Bool  // used has been within the limit since enforce last checked
 	enforcing   atomic.Bool
+	shedding    atomic.Bool // see shedLargerThan
 }
 
 // SetLimit sets the limit in bytes; 0 means none.
@@ -55,6 +57,47 @@ func (b *BufferMemory) Await(ctx context.Context) {
 	for pause := budgetPeriod; b.Exceeded() && ctx.Err() == nil; pause = min(2*pause, shedAfter/8) {
 		time.Sleep(pause)
 	}
+}
+
+// canSpare reports whether a queue may grow to n bytes although its producer could wait. A queue may take as much as is
+// left for the others, so the largest queues stop first. Together they stay within a third of the limit, where they slow
+// no other client. b may be nil.
+func (b *BufferMemory) canSpare(n int) bool { return b.isLeft(n, 3) }
+
+// canAfford is like canSpare, for a queue whose client may be unable to continue unless it grows. Such queues share the
+// whole limit.
+func (b *BufferMemory) canAfford(n int) bool { return b.isLeft(n, 1) }
+
+func (b *BufferMemory) isLeft(n int, divisor int64) bool {
+	if b == nil {
+		return true
+	}
+	limit := b.limit.Load()
+	return limit == 0 || int64(n) <= limit/divisor-b.Used()
+}
+
+// mustRefuse reports whether a queue whose producer cannot wait must not grow to n bytes. That is so if the limit is
+// exceeded by a quarter before any client could be shed, and the queue is one of the larger buffers. b may be nil.
+func (b *BufferMemory) mustRefuse(n int) bool {
+	if b == nil || n < LargeBuffer {
+		return false
+	}
+	limit, others := b.limit.Load(), b.Used()-max(b.exempt.Load(), int64(n))
+	return limit != 0 && others > limit+limit/4 && int64(n)*b.buffers.Load() >= others
+}
+
+// shedLargerThan disconnects the largest client in the background, if it holds more than n bytes.
+func (b *BufferMemory) shedLargerThan(n int) {
+	if b.shedding.Swap(true) {
+		return
+	}
+	go func() {
+		defer b.shedding.Store(false)
+		if largest := b.Largest(); largest > int64(n) {
+			b.Shed(b.Used() - largest/2)
+		}
+		time.Sleep(shedAfter) // the client's memory is not free at once
+	}()
 }
 
 // add does not block, and may be called with any lock held.
@@ -99,8 +142,11 @@ func (g *Gauge) Bytes() int { return int(g.bytes.Load()) }
 // Set records the size. It never blocks.
 func (g *Gauge) Set(bytes int) {
 	if g.Bytes() != bytes {
-		if delta := charge(int64(bytes)) - charge(g.bytes.Swap(int64(bytes))); delta != 0 && g.Budget != nil {
-			g.Budget.add(delta)
+		if before, after := charge(g.bytes.Swap(int64(bytes))), charge(int64(bytes)); before != after && g.Budget != nil {
+			if before == 0 || after == 0 {
+				g.Budget.buffers.Add(min(after, 1) - min(before, 1))
+			}
+			g.Budget.add(after - before)
 		}
 	}
 	if g.OnSet != nil {

@@ -72,7 +72,7 @@ func TestAwaitPushesDuringFlush(t *testing.T) {
 		}()
 		for waiting := false; !waiting && len(written) == 0; runtime.Gosched() {
 			w.mu.Lock()
-			waiting = w.progress != nil
+			waiting = w.changed != nil
 			w.mu.Unlock()
 		}
 	})

@@ -14,7 +14,7 @@ const clientsPerWorker = 256
 // messages are queued. The zero value is ready to use.
 type PushWriter struct {
 	mu      sync.Mutex // guards all fields
-	queue   []*Writer  // queue[head:] holds the clients with messages to write
+	queue   []*Queue   // queue[head:] holds the clients with messages to write
 	head    int
 	workers int
 	corks   int // calls of Cork without a matching Uncork
@@ -44,7 +44,7 @@ func (p *PushWriter) Uncork() {
 	p.mu.Unlock()
 }
 
-func (p *PushWriter) enqueue(w *Writer) {
+func (p *PushWriter) enqueue(w *Queue) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.queue = append(p.queue, w)
@@ -67,7 +67,7 @@ func (p *PushWriter) work() {
 }
 
 // dequeue returns the next client, or nil if the calling worker must exit.
-func (p *PushWriter) dequeue() *Writer {
+func (p *PushWriter) dequeue() *Queue {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.corks > 0 {

@@ -45,8 +45,7 @@ func TestPushWriter(t *testing.T) {
 		local, remote := socketPair(t)
 		_ = local.SetWriteBuffer(4 << 10)
 		_ = remote.SetReadBuffer(4 << 10)
-		o := NewWriter(local, nil, &stats.Stats{}, func() *settings.OutputLimits { return &settings.OutputLimits{} })
-		o.pushWriter = &c
+		o := NewWriter(local, &c, &stats.Stats{}, func() *settings.OutputLimits { return &settings.OutputLimits{} })
 		outputs = append(outputs, o)
 		readers.Go(func() {
 			r := bufio.NewReader(remote)
@@ -95,12 +94,12 @@ func TestPushWriter(t *testing.T) {
 	}
 	writers.Wait()
 	readers.Wait()
+	waitFor(t, "the end of the workers", func() bool {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.head == len(c.queue) && c.workers == 0
+	})
 	for _, o := range outputs {
-		o.background.Wait()
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.head != len(c.queue) {
-		t.Errorf("%d clients are left", len(c.queue)-c.head)
+		waitFor(t, "free chunks", func() bool { return o.memory.Bytes() == 0 })
 	}
 }

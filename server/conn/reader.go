@@ -58,7 +58,9 @@ type Reader struct {
 	wasLarge      bool   // the last pipeline was large, so the next starts with a large buffer
 	leaveGate     func() // set once this call of Next has had a turn
 	encrypted     bool
-	first         [1]byte // see readFirstByte
+	first         [1]byte   // see readFirstByte
+	ahead         chunkList // input that has arrived during a wait, and that the parser has not read
+	aheadMemory   Gauge
 	memory        Gauge
 	tlsMemory     Gauge
 }
@@ -79,8 +81,9 @@ func NewReader(ctx context.Context, nc net.Conn, cfg *ReaderConfig, hooks Reader
 	r := &Reader{cfg: cfg, ctx: ctx, nc: nc, socket: newSocketReader(nc), reservation: cfg.LargeCommands.NewReservation(hooks.Evict), idleExempt: hooks.IdleExempt}
 	r.parser = request.NewReader((*source)(r))
 	r.parser.SetReservation(r.reservation)
-	r.memory.Budget, r.tlsMemory.Budget = cfg.Buffers, cfg.Buffers
-	r.memory.OnSet, r.tlsMemory.OnSet = hooks.Resized, hooks.Resized
+	for _, g := range [...]*Gauge{&r.memory, &r.aheadMemory, &r.tlsMemory} {
+		g.Budget, g.OnSet = cfg.Buffers, hooks.Resized
+	}
 	r.parser.OnResize(r.memory.Set)
 	_, hasSocket := socketOf(nc)
 	r.encrypted = hasSocket && r.socket == nil
@@ -129,7 +132,7 @@ func (r *Reader) read(unauthenticated bool, quietAfter time.Duration) ([]request
 			MaxPipeline:     r.maxPipeline(),
 			Unauthenticated: unauthenticated,
 		})
-		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || r.timedOut() {
+		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || r.TimedOut() {
 			return frames, err
 		}
 		r.deadlineMoved = true // possibly by Wake
@@ -175,7 +178,10 @@ func (r *Reader) KeepArgs(n int) { r.parser.KeepArgs(n) }
 func (r *Reader) Abandon() { r.parser.Abandon() }
 
 // BufferSize returns the used and free bytes of the input buffer. It is safe for concurrent use.
-func (r *Reader) BufferSize() (used, free int) { return r.parser.Held() }
+func (r *Reader) BufferSize() (used, free int) {
+	used, free = r.parser.Held()
+	return used + r.aheadMemory.Bytes(), free
+}
 
 // TLSMemory estimates crypto/tls's input buffer, which grows to about twice the largest record and
 // cannot be freed. It is safe for concurrent use.
@@ -189,7 +195,7 @@ func (r *Reader) Wake() { _ = r.nc.SetReadDeadline(time.Unix(1, 0)) }
 
 // Pending reports whether unread input is waiting in the buffer or the socket.
 func (r *Reader) Pending() bool {
-	if r.parser.Buffered() > 0 {
+	if r.parser.Buffered() > 0 || !r.ahead.empty() {
 		return true
 	}
 	pending := false
@@ -228,6 +234,7 @@ func (r *Reader) Linger() {
 // Close returns the Reader's memory to the budget. It does not close the connection.
 func (r *Reader) Close() {
 	r.reservation.Resize(0)
+	r.ahead.clear(&r.aheadMemory)
 	r.memory.Set(0)
 	r.tlsMemory.Set(0)
 }
@@ -241,7 +248,8 @@ func (r *Reader) idleTimeout() int64 {
 	return t
 }
 
-func (r *Reader) timedOut() bool {
+// TimedOut reports whether the idle timeout has expired.
+func (r *Reader) TimedOut() bool {
 	t := r.idleTimeout()
 	return t > 0 && time.Now().UnixMilli()-r.lastActive.Load() >= t*1000
 }

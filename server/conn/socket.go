@@ -83,7 +83,7 @@ func readable(fd uintptr) bool {
 	return err != syscall.EAGAIN
 }
 
-// socketWriter writes to a plaintext socket without blocking.
+// socketWriter is the tryWriter of a plaintext socket that lacks one.
 type socketWriter struct {
 	raw   syscall.RawConn
 	write func(fd uintptr) // bound once to avoid an allocation per write
@@ -91,22 +91,22 @@ type socketWriter struct {
 	n     int
 }
 
-// newSocketWriter returns nil if nc is not a plaintext socket.
-func newSocketWriter(nc net.Conn) *socketWriter {
-	raw := plaintextSocket(nc)
-	if raw == nil {
-		return nil
-	}
+func newSocketWriter(raw syscall.RawConn) *socketWriter {
 	s := &socketWriter{raw: raw}
 	s.write = func(fd uintptr) { s.n, _ = rawconn.Write(fd, s.b) }
 	return s
 }
 
-// tryWrite returns the number of bytes the kernel accepted. It ignores errors, which recur when
-// the caller writes the remainder.
-func (s *socketWriter) tryWrite(b []byte) int {
+func (s *socketWriter) TryWrite(b []byte) (n int, sent bool) {
 	s.b, s.n = b, 0
 	_ = s.raw.Control(s.write)
 	s.b = nil
-	return s.n
+	return s.n, s.n == len(b)
+}
+
+// hasUnreadBytes reports whether nc has a socket with input. An end of file does not count.
+func hasUnreadBytes(nc net.Conn) bool {
+	n := 0
+	_ = control(nc, func(fd uintptr) { n, _ = rawconn.Peek(fd, make([]byte, 1)) })
+	return n > 0
 }

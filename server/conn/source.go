@@ -18,6 +18,28 @@ type recordConn interface {
 type source Reader
 
 func (s *source) Read(b []byte) (int, error) {
+	n, err := s.read(b)
+	s.awaitMemory(n == len(b) && (s.parser.Buffered()+n > len(s.first) || s.wasLarge)) // see readFirstByte
+	(*Reader)(s).received(n)
+	return n, err
+}
+
+// read returns the input that was read ahead, or else reads from the connection.
+func (s *source) read(b []byte) (n int, err error) {
+	if s.ahead.empty() {
+		return s.readConn(b)
+	}
+	for n < len(b) && !s.ahead.empty() {
+		c := s.ahead.head
+		copied := copy(b[n:], c.rest())
+		if n, c.consumed = n+copied, c.consumed+copied; len(c.rest()) == 0 {
+			s.ahead.pop().free(&s.aheadMemory)
+		}
+	}
+	return n, nil
+}
+
+func (s *source) readConn(b []byte) (int, error) {
 	n, err := s.nc.Read(b)
 	if err == nil {
 		n = s.topUp(b, n)
@@ -25,12 +47,13 @@ func (s *source) Read(b []byte) (int, error) {
 	if record := min(n, maxTLSRecord); s.encrypted && 2*record > s.tlsMemory.Bytes() {
 		s.tlsMemory.Set(2 * record)
 	}
-	s.awaitMemory(n == len(b) && (s.parser.Buffered()+n > len(s.first) || s.wasLarge)) // see readFirstByte
-	(*Reader)(s).received(n)
 	return n, err
 }
 
 func (s *source) ReadLazy(buffers request.BufferSource) (n int, ok bool, err error) {
+	if !s.ahead.empty() {
+		return 0, false, nil
+	}
 	if s.encrypted {
 		n, err = s.readFirstByte(buffers)
 		return n, true, err

@@ -1,10 +1,13 @@
 package conn
 
 import (
+	"cmp"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -12,7 +15,16 @@ import (
 	"github.com/raftkv/raftkv/server/internal/listener"
 )
 
-// This file detects disconnects while a command is blocked.
+// This file keeps reading while a command waits. That detects a disconnect, and lets the client finish sending.
+
+const (
+	// minAhead is the input that a waiting client may always have buffered.
+	minAhead = 1 << 20
+	// slowCommit is how long a commit may take before the connection reads ahead. Until then, the socket's buffer is enough.
+	slowCommit = 20 * time.Millisecond
+)
+
+var errFull = errors.New("too much unread input")
 
 // SetDeadline sets the deadline for AwaitReadable and ReadAhead. The zero value means none.
 func (r *Reader) SetDeadline(t time.Time) {
@@ -28,20 +40,46 @@ func (r *Reader) AwaitReadable() {
 	}
 }
 
-// ReadAhead buffers input for Next with a single read, and reports whether the client is still
-// connected. Once the buffer is full, it only waits for the deadline or a disconnect.
+// ReadAhead buffers input for Next with a single read, and reports whether the client is still connected. Once the
+// input reaches client-query-buffer-limit or the node has no memory for more, it only waits for the deadline or a
+// disconnect.
 func (r *Reader) ReadAhead() bool {
-	err := r.parser.Fill()
-	if errors.Is(err, request.ErrFull) {
+	err := r.readAhead(r.maxAhead())
+	if errors.Is(err, errFull) {
 		err = r.awaitHangup()
 	}
 	return err == nil || errors.Is(err, os.ErrDeadlineExceeded)
 }
 
+// maxAhead returns how much input a blocked client may have buffered. The client may send the rest of its pipeline
+// before it does what would end the wait.
+func (r *Reader) maxAhead() int {
+	if !r.cfg.Buffers.canAfford(r.aheadMemory.Bytes() + maxChunk) {
+		return minAhead
+	}
+	return cmp.Or(int(r.cfg.Settings.MaxQuery.Load()), math.MaxInt)
+}
+
+// readAhead reads once into r.ahead. It returns errFull if that already holds limit bytes.
+func (r *Reader) readAhead(limit int) error {
+	if r.aheadMemory.Bytes() >= limit {
+		return errFull
+	}
+	if r.ahead.empty() { // wait without a buffer
+		n, err := r.nc.Read(r.first[:])
+		r.ahead.append(r.first[:n], false, &r.aheadMemory)
+		return err
+	}
+	c := r.ahead.extend(1, &r.aheadMemory)
+	n, err := (*source)(r).readConn(c.unused())
+	c.b = c.b[:len(c.b)+n]
+	return err
+}
+
 func (r *Reader) awaitHangup() error {
 	socket, ok := socketOf(r.nc)
 	if !ok {
-		return request.ErrFull
+		return errFull
 	}
 	raw, err := socket.SyscallConn()
 	if err != nil {
@@ -78,17 +116,66 @@ func (r *Reader) Disconnected() bool {
 // If onInput is nil, the input is buffered for Next. Otherwise the client is a replica: onInput is
 // called with each of its commands, and with nil whenever bytes arrive.
 func (r *Reader) Watch(onInput func(args [][]byte), disconnected func()) (stop func()) {
-	w := &watcher{nc: r.nc, onInput: onInput}
+	return r.inBackground(func(w *watcher) {
+		if w.onInput = onInput; onInput != nil {
+			w.readReplica()
+			disconnected()
+		} else if err := w.repeat(func() error { return r.readAhead(r.maxAhead()) }); err != nil && !errors.Is(err, errFull) {
+			disconnected()
+		}
+	})
+}
+
+var commitTimers = sync.Pool{New: func() any { return time.NewTimer(slowCommit) }}
+
+// Await waits until the batch's commit sends a value on ready. If the commit is slow and the client sends pipelines, it
+// reads the input for the next batch meanwhile. Further input waits in the socket, which slows the client to the pace of
+// the log. r may be nil.
+func (r *Reader) Await(ready <-chan struct{}, pipelined bool) {
+	if r == nil || !pipelined && !r.wasLarge {
+		<-ready
+		return
+	}
+	timer := commitTimers.Get().(*time.Timer)
+	defer commitTimers.Put(timer)
+	timer.Reset(slowCommit)
+	select {
+	case <-ready:
+		timer.Stop()
+		return
+	case <-timer.C:
+	}
+	limit := max(r.maxPipeline(), minAhead)
+	defer r.inBackground(func(w *watcher) {
+		_ = w.repeat(func() error { // Next finds a disconnect again
+			if !r.cfg.Buffers.canSpare(limit) {
+				return errFull
+			}
+			return r.readAhead(limit)
+		})
+	})()
+	<-ready
+}
+
+// discardInput drops the client's input until stop is called.
+func (r *Reader) discardInput() (stop func()) {
+	return r.inBackground(func(w *watcher) {
+		b := make([]byte, LargeBuffer)
+		_ = w.repeat(func() error {
+			_, err := r.nc.Read(b)
+			return err
+		})
+	})
+}
+
+// inBackground runs read in a goroutine. stop interrupts it and waits for it to return.
+func (r *Reader) inBackground(read func(w *watcher)) (stop func()) {
+	w := &watcher{nc: r.nc}
 	done := make(chan struct{})
 	r.SetDeadline(time.Time{})
 	go func() {
 		defer close(done)
-		if onInput != nil {
-			w.readReplica()
-			disconnected()
-		} else if !w.fill(r.parser) {
-			disconnected()
-		}
+		read(w)
 	}()
 	return func() {
 		w.stopped.Store(true)
@@ -98,23 +185,23 @@ func (r *Reader) Watch(onInput func(args [][]byte), disconnected func()) (stop f
 	}
 }
 
-// watcher is the background reader started by Watch.
+// A watcher reads in the background.
 type watcher struct {
 	nc      net.Conn
 	onInput func(args [][]byte)
 	stopped atomic.Bool
 }
 
-// fill buffers input until w is stopped or the buffer is full. It returns false on a disconnect.
-func (w *watcher) fill(parser *request.Reader) bool {
+// repeat calls read until it fails or w is stopped.
+func (w *watcher) repeat(read func() error) error {
 	for !w.stopped.Load() {
-		if err := parser.Fill(); errors.Is(err, os.ErrDeadlineExceeded) {
+		if err := read(); errors.Is(err, os.ErrDeadlineExceeded) {
 			_ = w.nc.SetReadDeadline(time.Time{}) // possibly an unrelated Wake
 		} else if err != nil {
-			return errors.Is(err, request.ErrFull)
+			return err
 		}
 	}
-	return true
+	return nil
 }
 
 // replicaLimits are just large enough for REPLCONF ACK.

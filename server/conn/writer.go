@@ -1,13 +1,8 @@
 package conn
 
 import (
-	"errors"
 	"io"
 	"net"
-	"os"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/listener"
@@ -15,96 +10,61 @@ import (
 	"github.com/raftkv/raftkv/server/settings"
 )
 
-const (
-	// FlushSize is the amount of buffered replies that triggers a write within a pipeline.
-	FlushSize = 64 * 1024
+// FlushSize is the amount of buffered replies that triggers a write within a pipeline.
+const FlushSize = 64 * 1024
 
-	// A client that does not accept writeChunk bytes within writeTimeout is disconnected.
-	writeChunk   = 256 * 1024
-	writeTimeout = 60 * time.Second
-)
-
-var errSlowClient = errors.New("client is reading too slowly")
-
-// Log messages for disconnecting a slow client. The first is Redis's text
-// (networking.c:closeClientOnOutputBufferLimitReached).
-const (
-	reasonOverLimit    = "Client scheduled to be closed ASAP for overcoming of output buffer limits."
-	reasonStalled      = "Closing client that is not reading its replies"
-	reasonSlowDownload = "Closing client whose download is below the minimum rate"
-)
-
-// A Writer sends replies and push messages to one client.
+// A Writer passes the replies and push messages of one RESP client to its Queue, in the right order.
 //
-// The goroutine that serves the client writes the replies and blocks on a slow client, which
-// applies backpressure to that client's input. Push messages come from other goroutines and never
-// block: they are queued for the PushWriter, and a client whose queue exceeds the limit is
-// disconnected.
+// The goroutine that serves the client writes the replies, and waits while the Queue is full. Push messages come from
+// other goroutines, which never wait: a client whose messages do not fit is disconnected.
 type Writer struct {
 	// Replies buffers replies until the next Flush.
 	Replies *resp.Writer
-	// OnSlowClient, if set, is called with a log message before a slow client is disconnected.
-	OnSlowClient func(reason string)
+	Queue
 
-	nc                      net.Conn  // nil if replies are only buffered
-	replySink               io.Writer // writes replies to nc; used under wmu
-	stats                   *stats.Stats
-	limits                  func() *settings.OutputLimits
-	disconnected            atomic.Bool
-	flushing                atomic.Bool  // Flush is about to release the held messages
-	replyBytes              atomic.Int64 // size of the reply write in progress
-	replyPool               Recycler
-	replyMemory, pushMemory Gauge
+	replySink   io.Writer // passes replies to the Queue
+	replyPool   Recycler
+	replyMemory Gauge
 
-	wmu     sync.Mutex // serializes writes to nc
-	renewAt time.Time  // guarded by wmu; when to extend the write deadline
-
-	mu         sync.Mutex    // guards the fields below
-	pushWriter *PushWriter   // nil if messages are written by a dedicated goroutine
-	socket     *socketWriter // created for the first push message; used under wmu
-	pushes     []byte        // queued messages
-	spare      []byte        // recycled buffer for pushes
-	pushPool   Recycler
-	pushed     int64         // total size of the messages ever queued
-	progress   chan struct{} // if not nil, closed when the queue changes; see AwaitPushes
-	sending    int           // size of the message write in progress
-	softSince  time.Time     // when messages exceeded the soft limit; zero if they are below it
-	muted      bool          // new messages are dropped
-	held       bool          // messages wait for the next Flush
-	paused     bool          // see PausePushes
-	inPipeline bool          // see BeginPipeline
-	writing    bool          // the PushWriter or a goroutine is scheduled to write the queued messages
-	err        error         // the first failure; nothing is written after it
-
-	background sync.WaitGroup
+	// These are guarded by Queue.mu.
+	pushed     int64 // total size of the messages ever queued
+	muted      bool  // new messages are dropped
+	holding    bool  // messages wait for the next Flush
+	flushing   bool  // Flush is about to release them
+	paused     bool  // see PausePushes
+	inPipeline bool  // see BeginPipeline
 }
 
 // NewWriter returns a Writer for nc. If nc is nil, replies stay in Replies and messages are
 // dropped. pw may be nil.
 func NewWriter(nc net.Conn, pw *PushWriter, st *stats.Stats, limits func() *settings.OutputLimits) *Writer {
-	return &Writer{Replies: resp.NewWriter(2, nil), nc: nc, replySink: nc, pushWriter: pw, stats: st, limits: limits}
+	w := &Writer{Replies: resp.NewWriter(2, nil), Queue: Queue{nc: nc, stats: st, limits: limits}}
+	w.replySink = &w.Queue
+	w.try, _ = nc.(tryWriter)
+	if raw := plaintextSocket(nc); raw != nil {
+		if w.pushWriter = pw; w.try == nil {
+			w.try = newSocketWriter(raw)
+		}
+	}
+	return w
 }
 
-// SendRepliesTo makes replies and downloads reach the connection through sink. Push messages are still written
-// directly, because they come from other goroutines. Call it before w is shared.
+// SendRepliesTo makes replies and downloads pass through sink, which must write them to w.Queue. Push messages still go
+// there directly, because they come from other goroutines. Call it before w is shared.
 func (w *Writer) SendRepliesTo(sink io.Writer) { w.replySink = sink }
 
+// SetClient makes the Queue honor the client's login and idle timeout. Call it before w is shared.
+func (w *Writer) SetClient(c Client) { w.client = c }
+
 // SetBudget charges the buffers to b. Call it before any other method.
-func (w *Writer) SetBudget(b *BufferMemory) { w.replyMemory.Budget, w.pushMemory.Budget = b, b }
+func (w *Writer) SetBudget(b *BufferMemory) { w.replyMemory.Budget, w.memory.Budget = b, b }
 
 // OnResize sets a function that is called after Memory or Pending may have changed. It must not block or use w. Call
 // OnResize before w is shared.
-func (w *Writer) OnResize(f func()) { w.replyMemory.OnSet, w.pushMemory.OnSet = f, f }
+func (w *Writer) OnResize(f func()) { w.replyMemory.OnSet, w.memory.OnSet = f, f }
 
-// Flush writes the buffered replies and releases the messages held behind them. It blocks until
-// the client accepts the replies.
-func (w *Writer) Flush() error {
-	if w.nc == nil || w.Replies.Mark() == 0 && !w.isHeld() {
-		return w.WriteReplies()
-	}
-	w.flushing.Store(true)
-	return errors.Join(w.WriteReplies(), w.releasePushes())
-}
+// Flush sends or queues the buffered replies, and releases the messages held behind them.
+func (w *Writer) Flush() error { return w.writeReplies(true) }
 
 // FlushIfLarge calls Flush if at least FlushSize bytes of replies are buffered.
 func (w *Writer) FlushIfLarge() error {
@@ -116,28 +76,26 @@ func (w *Writer) FlushIfLarge() error {
 
 // WriteReplies is like Flush but does not release held push messages, which may have to follow
 // replies that are not written yet.
-func (w *Writer) WriteReplies() error {
-	b := w.Replies.Bytes()
+func (w *Writer) WriteReplies() error { return w.writeReplies(false) }
+
+func (w *Writer) writeReplies(release bool) error {
 	if w.nc == nil {
 		return nil
 	}
-	if len(b) == 0 { // suppressed replies may have grown the buffer
-		w.endReplies()
-		return nil
+	if b := w.Replies.Bytes(); len(b) > 0 {
+		w.mu.Lock()
+		w.incoming, w.flushing = len(b), release // no message may come between the sink's writes
+		w.mu.Unlock()
+		w.replyMemory.Set(cap(b) + listener.CopySize(len(b)))
+		_, _ = w.replySink.Write(b) // the Queue keeps the error
 	}
-	w.replyBytes.Store(int64(len(b)))
-	w.replyMemory.Set(cap(b) + listener.CopySize(len(b)))
-	limit := &w.limits().Normal
-	var err error
-	if limit.Reached(len(b)) {
-		err = w.disconnect(reasonOverLimit)
-	} else {
-		w.wmu.Lock()
-		err = w.writeLocked(w.replySink, b, limit)
-		w.wmu.Unlock()
-	}
-	w.replyBytes.Store(0)
-	w.endReplies()
+	w.mu.Lock()
+	w.incoming, w.flushing, w.holding = 0, false, w.holding && !release
+	w.releaseLocked()
+	err := w.err
+	w.mu.Unlock()
+	w.replyPool.Return(w.Replies) // suppressed replies may have grown the buffer
+	w.replyMemory.Set(cap(w.Replies.Bytes()))
 	return err
 }
 
@@ -145,101 +103,32 @@ func (w *Writer) WriteReplies() error {
 // only saves allocations.
 func (w *Writer) BeginReplies() { w.replyPool.Borrow(w.Replies) }
 
-func (w *Writer) endReplies() {
-	w.replyPool.Return(w.Replies)
-	w.replyMemory.Set(cap(w.Replies.Bytes()))
-}
-
 // Memory returns the capacity of the reply and message buffers. It is safe for concurrent use.
-func (w *Writer) Memory() int { return w.replyMemory.Bytes() + w.pushMemory.Bytes() }
+func (w *Writer) Memory() int { return w.replyMemory.Bytes() + w.memory.Bytes() }
 
-// Pending returns the bytes of replies and messages that the client has not accepted yet. It is
-// safe for concurrent use.
-func (w *Writer) Pending() (replies, messages int) {
+// Finish drops all further messages, and waits until the socket has accepted the queued replies. Meanwhile it discards the
+// input of r, because the client may not read before it has sent everything. The wait ends early if the connection fails
+// or is closed, or if the idle timeout expires.
+func (w *Writer) Finish(r *Reader) {
+	unsent := func() bool { return w.err == nil && (w.replies > 0 || w.unflushed) }
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	return int(w.replyBytes.Load()), len(w.pushes) + w.sending
+	w.muted = true
+	if !unsent() {
+		w.mu.Unlock()
+		return
+	}
+	stop := r.discardInput()
+	for unsent() {
+		w.awaitClientLocked()
+	}
+	w.mu.Unlock()
+	stop()
 }
 
-// Err returns the first write failure.
-func (w *Writer) Err() error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.err
-}
-
-// Close drops queued and future messages and waits for background writes. The caller must close
-// the connection first.
+// Close drops the queued and all future output. The caller must close the connection first.
 func (w *Writer) Close() {
-	w.fail(net.ErrClosed)
-	w.background.Wait()
-	w.replyMemory.Set(0)
-	w.pushMemory.Set(0)
-}
-
-// writeLocked writes complete replies or messages. It disconnects a client that stalls, or that
-// stays above the soft limit for too long. The caller holds wmu.
-func (w *Writer) writeLocked(dst io.Writer, b []byte, limit *settings.OutputLimit) error {
-	if err := w.Err(); err != nil {
-		return err
-	}
-	if d, limited := limit.SoftTimeout(len(b)); limited && d < writeTimeout {
-		excess := len(b) - int(limit.Soft) + 1 // the remainder is below the soft limit
-		w.renewAt = time.Time{}
-		_ = w.nc.SetWriteDeadline(time.Now().Add(d))
-		if err := w.send(dst, b[:excess], reasonOverLimit); err != nil {
-			return err
-		}
-		b = b[excess:]
-	}
-	for len(b) > 0 { // in chunks, so that a slow client can receive a large reply
-		if time.Until(w.renewAt) <= 0 { // setting a deadline costs as much as a command
-			now := time.Now()
-			_ = w.nc.SetWriteDeadline(now.Add(writeTimeout))
-			w.renewAt = now.Add(writeTimeout / 4)
-		}
-		n := min(len(b), writeChunk)
-		if err := w.send(dst, b[:n], reasonStalled); err != nil {
-			return err
-		}
-		b = b[n:]
-	}
-	return nil
-}
-
-// send writes b, and disconnects the client with timeoutReason if the deadline expires.
-func (w *Writer) send(dst io.Writer, b []byte, timeoutReason string) error {
-	n, err := dst.Write(b)
-	w.stats.BytesOut.Add(int64(n))
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return w.disconnect(timeoutReason)
-	}
-	if err != nil {
-		w.fail(err)
-	}
-	return err
-}
-
-// disconnect closes a slow client's connection and reports it once. w.mu must not be held.
-func (w *Writer) disconnect(reason string) error {
-	if w.Err() != nil || !w.disconnected.CompareAndSwap(false, true) {
-		return errSlowClient
-	}
-	if w.OnSlowClient != nil {
-		w.OnSlowClient(reason) // before fail, so the callback still sees the queue size
-	}
-	w.stats.OutputDisconnects.Add(1)
-	w.fail(errSlowClient)
-	w.nc.Close()
-	return errSlowClient
-}
-
-// fail records the first failure and drops the queued messages.
-func (w *Writer) fail(err error) {
 	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.err == nil {
-		w.err, w.pushes = err, nil
-		w.pushesChangedLocked()
-	}
+	w.failLocked(net.ErrClosed)
+	w.mu.Unlock()
+	w.replyMemory.Set(0)
 }

@@ -1,11 +1,8 @@
 package conn
 
 import (
-	"errors"
 	"io"
 	"net"
-	"os"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -32,7 +29,6 @@ func TestWriterPush(t *testing.T) {
 	}
 	waitFor(t, "the message", func() bool { return o.stats.BytesOut.Load() == 13+14 })
 	local.Close()
-	o.background.Wait()
 	if g := <-got; g != "+subscribed\r\n>1\r\n+message\r\n" {
 		t.Errorf("got %q", g)
 	}
@@ -49,10 +45,10 @@ func TestMovePushesKeepsOrder(t *testing.T) {
 			got <- b
 		}()
 		o := NewWriter(local, nil, &stats.Stats{}, pushLimit(100))
-		o.wmu.Lock() // keeps the first message queued
+		o.PausePushes() // keeps the first message queued
 		o.Push([]byte("+1\r\n"))
 		o.MovePushes(o.Replies)
-		o.wmu.Unlock()
+		o.ResumePushes()
 		o.Push([]byte("+2\r\n"))
 		synctest.Wait()
 		if err := o.Flush(); err != nil {
@@ -79,85 +75,12 @@ func TestWriterLimit(t *testing.T) {
 	for range 100 {
 		o.Push(make([]byte, 100))
 	}
-	o.background.Wait()
-	if err := o.Err(); err == nil {
-		t.Error("client was not disconnected")
-	}
+	waitFor(t, "the disconnect", func() bool { return o.Err() != nil })
 	if _, n := o.Pending(); n > 1000 {
 		t.Errorf("%d bytes pending", n)
 	}
 	if n := o.stats.OutputDisconnects.Load(); n != 1 {
 		t.Errorf("%d clients disconnected", n)
-	}
-}
-
-// slowConn accepts capacity bytes and then times out.
-type slowConn struct {
-	net.Conn
-	mu       sync.Mutex
-	capacity int
-	deadline time.Time
-	closed   bool
-}
-
-func (c *slowConn) SetWriteDeadline(at time.Time) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.deadline = at
-	return nil
-}
-
-func (c *slowConn) Write(b []byte) (int, error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	n := min(len(b), c.capacity)
-	c.capacity -= n
-	if n < len(b) {
-		return n, os.ErrDeadlineExceeded
-	}
-	return n, nil
-}
-
-func (c *slowConn) Close() error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.closed = true
-	return nil
-}
-
-// Above the soft limit, a client has only the limit's number of seconds to get below it.
-// Below the soft limit, it has as long as every other client.
-func TestSoftLimitOfReplies(t *testing.T) {
-	for _, tt := range []struct {
-		name      string
-		capacity  int
-		wantWhy   string
-		withinMax time.Duration
-	}{
-		{"stays above", 900, reasonOverLimit, 2 * time.Second},
-		{"comes below, and stops", 1001, reasonStalled, writeTimeout},
-		{"takes all", 2000, "", writeTimeout},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				nc := &slowConn{capacity: tt.capacity}
-				o := NewWriter(nc, nil, &stats.Stats{}, func() *settings.OutputLimits {
-					return &settings.OutputLimits{Normal: settings.OutputLimit{Soft: 1000, Seconds: 2}}
-				})
-				why := ""
-				o.OnSlowClient = func(text string) { why += text }
-				for o.Replies.Mark() < 2000 {
-					o.Replies.Raw([]byte("+"))
-				}
-				err := o.Flush()
-				if why != tt.wantWhy || errors.Is(err, errSlowClient) != (why != "") || nc.closed != (why != "") {
-					t.Errorf("%q, %v, closed %v", why, err, nc.closed)
-				}
-				if left := time.Until(nc.deadline); left > tt.withinMax || left < tt.withinMax/2 {
-					t.Errorf("the last deadline is %s from now", left)
-				}
-			})
-		})
 	}
 }
 
@@ -179,28 +102,25 @@ func TestSoftLimitOfMessages(t *testing.T) {
 		o.Push(make([]byte, 100))
 		return o.Err() != nil
 	})
-	o.background.Wait()
 }
 
 // The soft limit timer restarts once the client has caught up.
 func TestSoftLimitRestarts(t *testing.T) {
-	local, remote := net.Pipe()
-	defer remote.Close()
-	o := NewWriter(local, nil, &stats.Stats{}, func() *settings.OutputLimits {
-		return &settings.OutputLimits{PubSub: settings.OutputLimit{Soft: 100, Seconds: 60}}
-	})
-	for range 3 {
-		o.Push(make([]byte, 100))
-		if _, err := io.ReadFull(remote, make([]byte, 100)); err != nil {
-			t.Fatal(err)
+	synctest.Test(t, func(t *testing.T) {
+		local, remote := net.Pipe()
+		defer remote.Close()
+		o := NewWriter(local, nil, &stats.Stats{}, func() *settings.OutputLimits {
+			return &settings.OutputLimits{PubSub: settings.OutputLimit{Soft: 100, Seconds: 60}}
+		})
+		for range 3 {
+			o.Push(make([]byte, 100))
+			time.Sleep(50 * time.Second)
+			if _, err := io.ReadFull(remote, make([]byte, 100)); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
 		}
-		waitFor(t, "the end of the write", func() bool { _, n := o.Pending(); return n == 0 })
-		o.mu.Lock()
-		o.softSince = o.softSince.Add(-time.Hour) // backdate
-		o.mu.Unlock()
-	}
-	local.Close()
-	o.background.Wait()
+	})
 }
 
 // waitFor polls until ok returns true.

@@ -11,8 +11,8 @@ import (
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 )
 
-// Describe returns the session's CLIENT LIST line. It is safe for concurrent use. The obl field is
-// the size of pending replies, and omem that of pending push messages. The rbs and rbp fields are
+// Describe returns the session's CLIENT LIST line. It is safe for concurrent use. As in Redis, obl is
+// the first 16 KiB of pending replies, and omem is all other pending output. The rbs and rbp fields are
 // omitted because there is no fixed reply buffer.
 func (s *Session) Describe() string {
 	now := s.shared.Now()
@@ -26,6 +26,8 @@ func (s *Session) Describe() string {
 		redirect = t.Redirect
 	}
 	b := s.Buffers()
+	obl := min(b.Replies, 16<<10)
+	omem := b.Replies - obl + b.Messages
 	libName, libVer := s.Library()
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d"+
 		" qbuf=%d qbuf-free=%d argv-mem=%d multi-mem=%d obl=%d oll=%d omem=%d tot-mem=%d"+
@@ -33,7 +35,7 @@ func (s *Session) Describe() string {
 		s.ID(), s.Addr(), s.LocalAddr(), conn.Descriptor(s.nc), s.Name(), int64(s.Age(now)/time.Second),
 		int64(s.Idle(now)/time.Second), s.flags(), s.db(),
 		s.Subscriptions(pubsub.Channel), s.Subscriptions(pubsub.Pattern), s.Subscriptions(pubsub.Shard), s.Queued.Load(), s.WatchedKeys.Load(),
-		b.Query, b.QueryFree, b.Commands, b.Multi, b.Replies, min(b.Messages, 1), b.Messages, b.Total(),
+		b.Query, b.QueryFree, b.Commands, b.Multi, obl, min(omem, 1), omem, b.Total(),
 		cmd, s.Account().Name, redirect, s.PushProto(), libName, libVer)
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/listener"
 )
 
-// A socketClient is a session as the listener drives it. It implements [listener.Client].
+// A socketClient is a session as the listener drives it. It implements [listener.Client] and [conn.Client].
 type socketClient struct {
 	session *Session
 	onEnd   func()
@@ -26,18 +26,20 @@ type socketClient struct {
 	inputErr error
 }
 
-// Connect starts a session for a connection to port p, and takes ownership of nc. Replies are written to replies, and
-// push messages to nc. The session is registered when Connect returns, and onEnd is called after it has ended.
+// Connect starts a session for a connection to port p, and takes ownership of nc. Replies pass through replies on
+// their way to nc. The session is registered when Connect returns, and onEnd is called after it has ended.
 func (sh *Shared) Connect(p Port, nc net.Conn, replies io.Writer, onEnd func()) listener.Client {
 	s := newSession(sh, p, nc)
+	c := &socketClient{session: s, onEnd: onEnd}
 	s.out.SendRepliesTo(replies)
+	s.out.SetClient(c)
 	if s.Connected(); p.Mode == Sentinel && sh.SentinelGuest != nil {
 		s.SetGuest(sh.SentinelGuest)
 	}
 	s.member.Join(&sh.Census, s)
 	sh.Clients.Add(s)
 	sh.newClients.add(s)
-	return &socketClient{session: s, onEnd: onEnd}
+	return c
 }
 
 // Next first completes a pipeline that ended in a blocked command.
@@ -96,9 +98,19 @@ func (c *socketClient) Wait() {
 }
 
 func (c *socketClient) Close() {
-	c.session.end()
+	s := c.session
+	s.out.Finish(s.in) // first, so that CLIENT KILL and the limits on memory still find the client
+	s.end()
 	c.onEnd()
 }
+
+func (c *socketClient) Write(b []byte) (int, error) { return c.session.out.Queue.Write(b) }
+
+func (c *socketClient) Touch() { c.session.in.Touch() }
+
+func (c *socketClient) TimedOut() bool { return c.session.in.TimedOut() }
+
+func (c *socketClient) Authenticated() bool { return !c.session.hasLowLimits() }
 
 // hasLowLimits reports whether the client may send only small commands, because it has not authenticated.
 func (s *Session) hasLowLimits() bool { return s.NeedsPassword() && s.routed == nil }

@@ -61,7 +61,7 @@ func (g *guard) Write(b []byte) (int, error) {
 	if len(b) == 0 {
 		return 0, nil
 	}
-	return g.Conn.Write(b)
+	return g.client.Write(b)
 }
 
 // Close does nothing, because redcon also closes the connections that are parked. Client.Close closes the socket.

@@ -1,7 +1,7 @@
 // Package listener serves a RESP port with redcon. redcon accepts each connection, parses its commands, passes them to
 // the handler and writes the replies. The package does not know what a command means, and a Client does not know redcon.
 //
-//	socket -> Client.Next -> guard.Read -> redcon's parser -> handle -> Client.Run -> redcon's writer -> socket
+//	socket -> Client.Next -> guard.Read -> redcon's parser -> handle -> Client.Run -> redcon's writer -> Client.Write
 //
 // Two things surround redcon:
 //
@@ -32,6 +32,8 @@ type Client interface {
 	Next() ([]request.Frame, error)
 	// Run executes the pipeline that Next returned, now with Args.
 	Run(pipeline []request.Frame) error
+	// Write receives the replies from redcon's writer. It sends them to the socket, or queues them.
+	io.Writer
 	// Wait is called after ErrIdle, and returns when Next has something to do.
 	Wait()
 	// Close is the last call. It must close the socket.

@@ -50,6 +50,8 @@ func (r *recorder) Run(pipeline []request.Frame) error {
 	return nil
 }
 
+func (r *recorder) Write(b []byte) (int, error) { return len(b), nil }
+
 func (r *recorder) Wait()  { r.waits++ }
 func (r *recorder) Close() { close(r.closed) }
 

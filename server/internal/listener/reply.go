@@ -28,7 +28,7 @@ type replyWriter struct {
 	own    *redcon.Writer // nil while the client is parked
 }
 
-// Write sends b before it returns, so the caller's write deadline applies.
+// Write passes all of b on before it returns.
 func (w *replyWriter) Write(b []byte) (n int, err error) {
 	if w.own != nil && len(b) <= maxOwnWrite {
 		return send(w.own, b)

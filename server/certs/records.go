@@ -1,0 +1,47 @@
+package certs
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/raftkv/raftkv/resp/rawconn"
+)
+
+// maxRecord is the most plaintext in one TLS record.
+const maxRecord = 16 << 10
+
+// A recordConn is the socket underneath crypto/tls, which cannot continue after a partial write. While noWait is set, it
+// keeps the bytes that the socket does not accept, and sends them before those of the next Write.
+type recordConn struct {
+	*rawconn.Conn
+	noWait atomic.Bool
+
+	mu     sync.Mutex
+	unsent []byte // guarded by mu
+}
+
+// Write implements net.Conn.
+func (c *recordConn) Write(b []byte) (n int, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.noWait.Load() {
+		if len(c.unsent) == 0 {
+			n, _ = c.Conn.TryWrite(b)
+		}
+		c.unsent = append(c.unsent, b[n:]...)
+		return len(b), nil
+	}
+	if len(c.unsent) > 0 {
+		if _, err := c.Conn.Write(c.unsent); err != nil {
+			return 0, err
+		}
+		c.unsent = nil
+	}
+	return c.Conn.Write(b)
+}
+
+func (c *recordConn) hasUnsent() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.unsent) > 0
+}

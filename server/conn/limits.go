@@ -1,0 +1,177 @@
+package conn
+
+import (
+	"os"
+	"time"
+
+	"github.com/raftkv/raftkv/server/settings"
+)
+
+// This file decides how much a Queue may hold, and when its client is disconnected.
+
+const (
+	// A client that keeps reading gets at most paceSize bytes queued, and its next commands wait for it. It counts as
+	// reading until it has accepted nothing for paceTimeout.
+	paceSize    = 1 << 20
+	paceTimeout = 50 * time.Millisecond
+	// A client that neither reads nor stops sending is stuck while the node has no memory for its replies. After
+	// starvedTimeout, much larger clients are disconnected for it. After deadlockTimeout, it is disconnected itself.
+	starvedTimeout  = 10 * time.Second
+	deadlockTimeout = time.Minute
+	// pollInterval is how often a waiting producer checks for free memory and for the timeouts.
+	pollInterval = 100 * time.Millisecond
+)
+
+// Log messages for disconnecting a slow client. The first is Redis's text
+// (networking.c:closeClientOnOutputBufferLimitReached).
+const (
+	reasonOverLimit    = "Client scheduled to be closed ASAP for overcoming of output buffer limits."
+	reasonNoMemory     = "Closing client whose unread output takes memory that this node is short of"
+	reasonNoLogin      = "Closing client that has not authenticated and is not reading its replies"
+	reasonSlowDownload = "Closing client whose download is below the minimum rate"
+)
+
+// A Client is what a Queue needs to know about the RESP client that it writes to.
+type Client interface {
+	// Touch restarts the idle timeout. Any goroutine may call it.
+	Touch()
+	// TimedOut reports whether the idle timeout has expired.
+	TimedOut() bool
+	// Authenticated reports whether the client has logged in, or does not need to.
+	Authenticated() bool
+}
+
+// softLimits records how long a Queue has been above the soft limits.
+type softLimits struct {
+	replies, messages time.Time // when the limit was exceeded; zero while the Queue is below it
+	polling           bool      // a timer will check again
+}
+
+// awaitCapacityLocked returns how many bytes of replies may be queued now. If none may, it first waits for a while.
+//
+// Redis runs a client's commands whether or not the client reads, and many clients send a whole pipeline before they
+// read. So the Queue of a client that is not reading grows for as long as the node has memory to spare.
+func (q *Queue) awaitCapacityLocked() int {
+	if q.replies >= q.paceSize() {
+		if left := paceTimeout - q.stalledLocked(); left > 0 {
+			q.awaitLocked(left)
+			return 0
+		}
+	}
+	authenticated := q.client == nil || q.client.Authenticated()
+	budget, own := q.memory.Budget, q.memory.Bytes()+maxChunk
+	if authenticated && (budget.canSpare(own) || budget.canAfford(own) && hasUnreadBytes(q.nc)) {
+		if q.stalledLocked() > paceTimeout { // the timeouts below count only the time without memory
+			q.progressAt = time.Now().Add(-paceTimeout)
+		}
+		return maxChunk
+	}
+	if q.ready.empty() { // a client that reads makes progress however little memory there is
+		return LargeBuffer
+	}
+	switch stalled := q.stalledLocked(); {
+	case !authenticated:
+		if stalled > deadlockTimeout {
+			q.disconnectLocked(reasonNoLogin)
+		}
+	case stalled < starvedTimeout || !hasUnreadBytes(q.nc): // the client can continue whenever it likes
+	case stalled > deadlockTimeout:
+		q.disconnectLocked(reasonNoMemory)
+	default:
+		budget.shedLargerThan(4 * own)
+	}
+	q.awaitClientLocked()
+	return 0
+}
+
+// stalledLocked returns how long the peer has kept a write waiting.
+func (q *Queue) stalledLocked() time.Duration {
+	if q.progressAt.IsZero() {
+		return 0
+	}
+	return time.Since(q.progressAt)
+}
+
+// paceSize returns the constant of that name, or less if a client that keeps reading would reach a limit.
+func (q *Queue) paceSize() int {
+	size, limit := int64(paceSize), &q.limits().Normal
+	for _, bytes := range [...]int64{limit.Hard, limit.Soft} {
+		if bytes > 0 {
+			size = min(size, bytes/4+1)
+		}
+	}
+	return int(size)
+}
+
+// awaitClientLocked waits for a while for the client to read. It fails the Queue once the idle timeout has expired.
+func (q *Queue) awaitClientLocked() {
+	if q.client != nil && q.client.TimedOut() {
+		q.failLocked(os.ErrDeadlineExceeded)
+		return
+	}
+	q.awaitLocked(pollInterval)
+}
+
+// checkLimitsLocked enforces client-output-buffer-limit, as if a message of the given size had been added.
+func (q *Queue) checkLimitsLocked(message int) {
+	if q.err != nil {
+		return
+	}
+	limits := q.limits()
+	if q.exceedsLocked(&limits.Normal, q.replies+q.incoming, &q.soft.replies) ||
+		q.exceedsLocked(&limits.PubSub, q.messages+message, &q.soft.messages) {
+		q.disconnectLocked(reasonOverLimit)
+	}
+}
+
+// exceedsLocked reports whether n bytes violate limit. *since is when they exceeded its soft limit.
+func (q *Queue) exceedsLocked(limit *settings.OutputLimit, n int, since *time.Time) bool {
+	timeout, limited := limit.SoftTimeout(n)
+	if !limited {
+		*since = time.Time{}
+		return limit.Reached(n)
+	}
+	now := time.Now()
+	if since.IsZero() {
+		*since = now
+	}
+	if !q.soft.polling && !q.closing { // the client may neither read nor get more output
+		q.soft.polling = true
+		time.AfterFunc(pollInterval, q.recheckLimits)
+	}
+	return limit.Reached(n) || now.Sub(*since) > timeout
+}
+
+func (q *Queue) recheckLimits() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.soft.polling = false
+	q.checkLimitsLocked(0)
+}
+
+// disconnectLocked closes a slow client's connection in the background, because logging may block.
+func (q *Queue) disconnectLocked(reason string) {
+	if q.closing || q.err != nil {
+		return
+	}
+	q.closing = true
+	go func() {
+		q.reportSlow(reason) // first, so that the report still shows the size of the Queue
+		q.abort(errSlowClient)
+	}()
+}
+
+func (q *Queue) reportSlow(reason string) {
+	if q.OnSlowClient != nil {
+		q.OnSlowClient(reason)
+	}
+	q.stats.OutputDisconnects.Add(1)
+}
+
+// abort drops the output and closes the connection.
+func (q *Queue) abort(err error) {
+	q.mu.Lock()
+	q.failLocked(err)
+	q.mu.Unlock()
+	q.nc.Close()
+}
