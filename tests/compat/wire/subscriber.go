@@ -29,6 +29,13 @@ type subscriber struct {
 	gaps     map[string]error   // the first gap in each lane
 }
 
+func newSubscriber(sub subscription, conn *conn) *subscriber {
+	return &subscriber{
+		subscription: sub, conn: conn, released: make(chan struct{}), ended: make(chan struct{}),
+		received: map[string]traffic{}, gaps: map[string]error{},
+	}
+}
+
 func (s subscription) command() string {
 	switch {
 	case s.pattern:
@@ -69,10 +76,7 @@ func subscribe(r *run, sub subscription) (*subscriber, error) {
 			return nil, err
 		}
 	}
-	s := &subscriber{
-		subscription: sub, conn: conn, released: make(chan struct{}), ended: make(chan struct{}),
-		received: map[string]traffic{}, gaps: map[string]error{},
-	}
+	s := newSubscriber(sub, conn)
 	conn.subscribed, conn.background = true, sub.topic == quiet
 	conn.reads = throttle{pace: sub.pace}
 	if sub.behavior == neverReads { // it reads in the end, to find out whether it was disconnected
