@@ -340,6 +340,18 @@ func newTestServer(t *testing.T, change ...func(*Options)) *testServer {
 // newConfiguredServer is like newTestServer, but applies st, if set, before the server starts.
 func newConfiguredServer(t *testing.T, st *Startup, change ...func(*Options)) *testServer {
 	t.Helper()
+	return startTestServer(t, func(s *Server) {
+		if st != nil {
+			if err := s.Configure(*st); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}, change...)
+}
+
+// startTestServer is like newTestServer, but calls prepare before the server starts.
+func startTestServer(t *testing.T, prepare func(*Server), change ...func(*Options)) *testServer {
+	t.Helper()
 	f := newFake(t)
 	o := Options{NodeID: "node1", Settings: settings.New(), Logger: slog.New(slog.DiscardHandler)}
 	for _, c := range change {
@@ -347,11 +359,7 @@ func newConfiguredServer(t *testing.T, st *Startup, change ...func(*Options)) *t
 	}
 	s := New(o, &overridable{fake: f}, f.machine)
 	f.own = s
-	if st != nil {
-		if err := s.Configure(*st); err != nil {
-			t.Fatal(err)
-		}
-	}
+	prepare(s)
 	ln := listen(t)
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(ln) }()

@@ -178,3 +178,18 @@ func TestMessagesAmongLargeReplies(t *testing.T) {
 	value := "$1500000\r\n" + strings.Repeat("\x00", 1499999) + "x\r\n"
 	c.roundTrip(strings.Repeat("PUBLISH c m\r\nPING\r\nPUBLISH c m\r\nGET k\r\n", 3), strings.Repeat(":0\r\n+PONG\r\n:0\r\n"+value, 3))
 }
+
+func TestTransactionsThatPublishShareAnEntry(t *testing.T) {
+	s := newTestServer(t)
+	sub, c := s.subscriber("c"), s.dialPipe()
+	var commands, replies string
+	for i := range 3 {
+		commands += fmt.Sprintf("MULTI\r\nINCR n\r\nPUBLISH c %d\r\nEXEC\r\n", i)
+		replies += fmt.Sprintf("+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:%d\r\n:1\r\n", i+1)
+	}
+	c.roundTrip(commands+"PUBLISH c 3\r\n", replies+":1\r\n")
+	sub.expect(messages("c", "0", "1", "2", "3"))
+	if got := len(s.fake.takeSizes()); got != 1 {
+		t.Errorf("got %d entries, want 1", got)
+	}
+}

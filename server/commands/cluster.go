@@ -62,7 +62,7 @@ var declClusterInfo = command{
 		Name: "INFO", Group: spec.Cluster, Flags: spec.Stale, Tips: []string{"nondeterministic_output"},
 		Since: "3.0.0", Cost: "O(1)", Summary: "Returns the state of the cluster.",
 	},
-	run: cmdClusterInfo,
+	run: cmdClusterInfo, Ordering: early,
 }
 
 // cmdClusterInfo ends lines with CRLF because ioredis splits on it. The state is "ok" while any slot
@@ -140,7 +140,7 @@ var declClusterSlots = command{
 		Since: "3.0.0", Cost: "O(N), where N is the number of nodes",
 		Summary: "Returns which nodes serve which slots, the master first.",
 	},
-	run: cmdClusterSlots,
+	run: cmdClusterSlots, Ordering: early,
 }
 
 const errNoSlotMap resp.Error = "CLUSTERDOWN This node's group is not part of a cluster; see RAFT.GROUP ADD"

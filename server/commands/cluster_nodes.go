@@ -23,7 +23,7 @@ func clusterNodeCommands() []command {
 				Name: name, Syntax: syntax, Group: spec.Cluster, Flags: spec.Stale, Since: since,
 				Cost: "O(N), where N is the number of nodes", Summary: summary,
 			},
-			run: run,
+			run: run, Ordering: early,
 		}
 	}
 	nondeterministic := func(c command) command {
@@ -44,13 +44,15 @@ func clusterNodeCommands() []command {
 	reports := nondeterministic(sub("COUNT-FAILURE-REPORTS", "node-id", "3.0.0",
 		"Returns 0 for a node of the cluster: nodes exchange no failure reports, because Raft elects the leader.", cmdClusterReports))
 	reports.Flags |= spec.Admin
+	shards := nondeterministic(sub("SHARDS", "", "7.0.0", "Describes each shard, with its slots and nodes.", cmdClusterShards))
+	count.Early, keys.Early, shards.Early = false, false, false // the keys and offsets include the earlier writes
 	return []command{
 		reports, count, keys,
 		nondeterministic(sub("LINKS", "", "7.0.0", "Returns no links: there is no Redis cluster bus, because the nodes use Raft.", cmdClusterLinks)),
 		sub("MYSHARDID", "", "7.2.0", "Returns the ID of this node's shard.", cmdClusterMyshardid),
 		nondeterministic(sub("NODES", "", "3.0.0", "Describes the nodes, one per line.", cmdClusterNodes)),
 		replicas("REPLICAS", "5.0.0"),
-		nondeterministic(sub("SHARDS", "", "7.0.0", "Describes each shard, with its slots and nodes.", cmdClusterShards)),
+		shards,
 		slaves,
 	}
 }

@@ -3,6 +3,7 @@ package commands
 import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/session"
 )
 
 func configCommands() []command { return []command{declConfig(), declFTConfig()} }
@@ -24,7 +25,7 @@ func declConfig() command {
 	rewrite := unavailable(sub("REWRITE", "", "the configuration file is never written.", cmdConfigRewrite))
 	rewrite.Since = "2.8.0"
 	get := sub("GET", "parameter [parameter ...]", "Returns the settings whose names match a pattern.", cmdConfigGet)
-	get.Late = matchesSharedSetting
+	get.Late = func(_ *session.Session, args [][]byte) bool { return matchesSharedSetting(args) }
 	return command{
 		Command: spec.Command{
 			Name: "CONFIG", Group: spec.Server, Since: "2.0.0", Cost: "Depends on subcommand.",

@@ -108,7 +108,7 @@ var declHello = command{
 	},
 	run: cmdHello, Ordering: session.Ordering{
 		Early: true,
-		Late:  func(args [][]byte) bool { return len(args) > 3 }, // may contain AUTH
+		Late:  func(_ *session.Session, args [][]byte) bool { return len(args) > 3 }, // may contain AUTH
 	},
 	predict: predictHello,
 }
@@ -301,7 +301,12 @@ var declReadonly = command{
 		Name: "READONLY", Group: spec.Cluster, Categories: spec.CatConnection, Flags: spec.Loading | spec.Stale | spec.Fast, Since: "3.0.0", Cost: "O(1)",
 		Summary: "Lets a follower answer this connection's reads itself, instead of redirecting them to the leader.",
 	},
-	run: cmdReadonly,
+	run: cmdReadonly, Ordering: settingReadonly(true),
+}
+
+// settingReadonly is the Ordering of a command that sets READONLY. A change must not affect the earlier commands.
+func settingReadonly(on bool) session.Ordering {
+	return session.Ordering{Early: true, Late: func(s *session.Session, _ [][]byte) bool { return s.Readonly() != on }}
 }
 
 func cmdReadonly(s caller, _ [][]byte, w *resp.Writer) error {
@@ -315,7 +320,7 @@ var declReadwrite = command{
 		Name: "READWRITE", Group: spec.Cluster, Categories: spec.CatConnection, Flags: spec.Loading | spec.Stale | spec.Fast, Since: "3.0.0", Cost: "O(1)",
 		Summary: "Turns off READONLY for this connection.",
 	},
-	run: cmdReadwrite,
+	run: cmdReadwrite, Ordering: settingReadonly(false),
 }
 
 func cmdReadwrite(s caller, _ [][]byte, w *resp.Writer) error {

@@ -192,6 +192,7 @@ func declPubsub() command {
 				s.AwaitEarlierInput()
 				return run(s, args, w)
 			},
+			Ordering: early,
 		}
 	}
 	help := helpCommand("PUBSUB", spec.PubSubGroup, spec.Loading|spec.Stale, "6.2.0")

@@ -202,7 +202,7 @@ var declLastsave = command{
 		Categories: spec.CatAdmin | spec.CatDangerous, Tips: []string{"nondeterministic_output"},
 		Summary: "Returns when this node's last snapshot or dump.rdb was finished, in Unix seconds.",
 	},
-	run: cmdLastsave,
+	run: cmdLastsave, Ordering: early,
 }
 
 func cmdLastsave(s caller, _ [][]byte, w *resp.Writer) error {

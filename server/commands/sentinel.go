@@ -35,11 +35,14 @@ func declSentinel() command {
 				defer s.MarkSentinelClient()
 				return run(s, args, w)
 			},
+			Ordering: early,
 		}
 	}
 	const name = "master-name"
 	slaves := sub("SLAVES", name, "2.8.0", "Describes the followers.", withMasterName(cmdSentinelReplicas))
 	slaves.Deprecated = "5.0.0; `SENTINEL REPLICAS`"
+	failover := sub("FAILOVER", name, "2.8.4", "Transfers leadership to the most up-to-date voter.", clusterWide(withMasterName(cmdSentinelFailover)))
+	failover.Early = false
 	return command{
 		Command: spec.Command{
 			Name: "SENTINEL", Differs: true, Group: sentinelGroup, Since: "2.8.4", Cost: "Depends on subcommand.",
@@ -47,7 +50,7 @@ func declSentinel() command {
 		},
 		sub: []command{
 			sub("CKQUORUM", name, "2.8.4", "Checks whether enough voters are reachable to elect a leader.", withMasterName(cmdSentinelCkquorum)),
-			sub("FAILOVER", name, "2.8.4", "Transfers leadership to the most up-to-date voter.", clusterWide(withMasterName(cmdSentinelFailover))),
+			failover,
 			sub("GET-MASTER-ADDR-BY-NAME", name, "2.8.4", "Returns the leader's host and port.", cmdSentinelAddress),
 			helpCommand("SENTINEL", sentinelGroup, spec.Loading|spec.Stale, "6.2.0"),
 			sub("MASTER", name, "2.8.4", "Describes the leader.", withMasterName(cmdSentinelMaster)),

@@ -81,7 +81,7 @@ func declReplconf(h *handshakes) command {
 			Flags:   spec.Admin | spec.NoScript | spec.Loading | spec.Stale | spec.AllowBusy,
 			Summary: "Configures a replica connection before SYNC or PSYNC.",
 		},
-		run: h.cmdReplconf,
+		run: h.cmdReplconf, Ordering: early,
 	}
 }
 

@@ -42,9 +42,9 @@ type Ordering struct {
 	// Early marks a command that does not depend on the preceding data commands, so it can run
 	// without flushing the batch.
 	Early bool
-	// Late, if set, overrides Early for particular arguments: it reports whether this call must
+	// Late, if set, overrides Early for particular calls: it reports whether this call must
 	// flush the batch first.
-	Late func(args [][]byte) bool
+	Late func(s *Session, args [][]byte) bool
 	// Data, if set, reports whether a call must go to the state machine's command of the same name
 	// instead. Container commands do not need it: a subcommand is a data command if the state
 	// machine declares it.

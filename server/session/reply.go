@@ -13,10 +13,10 @@ func (s *Session) reply(write func(w *resp.Writer) error) {
 	silent := s.replyMode != ReplyOn
 	s.consumeSkip()
 	w := s.batch.ReplyWriter()
-	mark := w.Mark()
+	mark, buffered := w.Mark(), !s.batch.Empty()
 	s.flushed = false
 	err := write(w)
-	if s.flushed {
+	if s.flushed || buffered && s.batch.Empty() { // w has been emptied
 		mark = 0
 	}
 	if err != nil {

@@ -57,7 +57,7 @@ func (s *Session) runCommand(cmd *Command, args [][]byte) outcome {
 		return done
 	}
 	start := s.shared.Now()
-	if !cmd.Early || cmd.Late != nil && cmd.Late(args) || s.shared.monitors.Active() {
+	if !cmd.Early || cmd.Late != nil && cmd.Late(s, args) || s.shared.monitors.Active() {
 		if s.batch.Flush(); s.usersChanged() {
 			return restart
 		}

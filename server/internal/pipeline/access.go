@@ -2,6 +2,7 @@ package pipeline
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/eviction"
@@ -35,7 +36,7 @@ func (b *Batch) touchKeys(items []item) {
 	for i := range items {
 		switch it := &items[i]; {
 		case it.outcome != nil: // it does not run in this group
-		case it.decl != nil && it.decl.AlwaysModifies && !t.ranked && !b.usagePending: // see touchFailed
+		case it.decl != nil && it.decl.AlwaysModifies && !t.ranked && b.usageKeys == nil: // see touchFailed
 		case it.decl != nil:
 			visit(it.db, it.decl, it.args)
 		case it.txn != nil:
@@ -45,7 +46,7 @@ func (b *Batch) touchKeys(items []item) {
 		}
 	}
 	t.accesses.Flush()
-	b.positions, b.usagePending = t.positions, false
+	b.positions, b.usageKeys = t.positions, nil
 	if len(inspected) > 0 {
 		b.cfg.Evictor.Gather(b.Session.Context(), inspected)
 	}
@@ -105,14 +106,27 @@ func (o *scriptObserver) touchKeys(db int, decl *spec.Command, args [][]byte) {
 }
 
 // orderUsage flushes the batch if a command's accesses must not be recorded before the batch runs,
-// because the batch reports or sets access statistics.
+// because the batch reports or sets the access statistics of the same key.
 func (b *Batch) orderUsage(decl *spec.Command, args [][]byte) {
 	b.adoptNoTouch()
-	if reportsUsage(decl) || setsUsage(decl, args) {
-		b.usagePending = true
-	} else if b.usagePending && countsAsAccess(decl) {
-		b.Flush()
+	switch {
+	case reportsUsage(decl):
+		b.addUsageKey(args[2])
+	case setsUsage(decl, args):
+		b.addUsageKey(args[1])
+	case b.usageKeys != nil && countsAsAccess(decl):
+		keys, _ := spec.Keys(nil, decl, args)
+		if catalog.RunsScript(decl) || slices.ContainsFunc(keys, func(k spec.KeyPos) bool { return b.usageKeys[string(args[k.Pos])] }) {
+			b.Flush()
+		}
 	}
+}
+
+func (b *Batch) addUsageKey(key []byte) {
+	if b.usageKeys == nil {
+		b.usageKeys = make(map[string]bool)
+	}
+	b.usageKeys[string(key)] = true
 }
 
 // adoptNoTouch makes a change of CLIENT NO-TOUCH apply to the commands added from now on.

@@ -27,7 +27,11 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	}
 	write, script := decl.Kind == spec.Write, isScriptRead(decl)
 	// A read that shares a log entry with writes runs only on this node, so the entry's execution
-	// budget cannot limit it. Read-only scripts therefore never share a batch with writes.
+	// budget cannot limit it. A read-only script therefore shares a batch with writes only if it is logged.
+	logs := script && b.writes && b.isQuickScript(decl, args)
+	if logs {
+		write, script = true, false
+	}
 	if (write || b.writes) && (b.reads >= maxReadsPerWriteBatch || script || b.scriptReads) {
 		b.Flush()
 	}
@@ -45,7 +49,7 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	} else {
 		b.reads++
 	}
-	b.push(item{args: args, decl: decl, db: db, silent: silent}, 1, reserved)
+	b.push(item{args: args, decl: decl, db: db, silent: silent, logs: logs}, 1, reserved)
 	return nil
 }
 
@@ -58,6 +62,7 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	if b.publishes && (t.scripts && t.Writes || t.HasLocal()) { // it may publish; see Add
 		b.Flush()
 	}
+	t.inlined = t.canInline() && !b.Route.ChecksSlots() // another group could not run its Inline commands
 	b.adoptNoTouch()
 	var reserved int64
 	if t.denyOOM {

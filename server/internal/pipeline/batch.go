@@ -53,6 +53,8 @@ type Batch struct {
 	reading   api.Reading   // how the last read was served
 	positions []spec.KeyPos // scratch space
 	reader    Reader        // of the read in progress, or nil
+	// usageKeys holds the keys whose access statistics the items report or set. It is nil if there are none.
+	usageKeys map[string]bool
 	// refusedSlots holds the slots for which the pipeline in progress was redirected or refused.
 	refusedSlots map[int]error
 	routing      routing
@@ -71,7 +73,6 @@ type Batch struct {
 	scriptReads  bool         // some item runs a read-only script
 	publishes    bool         // some item is a Publication
 	spansGroup   bool         // see separateGroupWide
-	usagePending bool         // some item reports or sets a key's access statistics
 	noTouch      bool         // CLIENT NO-TOUCH, as of the batched commands
 	userTable    *users.Table // the user table that authorized the first data command
 	lastWrite    uint64
@@ -114,7 +115,7 @@ type item struct {
 	monitored bool  // already sent to the monitors
 	aborted   bool  // an EXEC that failed because a watched key changed
 	publishes bool  // a Publication
-	chained   bool  // a blocking command in a chain
+	logs      bool  // logged even if it only reads, as a blocking command in a chain is
 	refused   bool  // not applied, or the outcome is unknown
 }
 
@@ -155,6 +156,9 @@ func (b *Batch) LastWrite() uint64 { return b.lastWrite }
 // AwaitsLog reports whether the batch is waiting for the outcome of its proposals, other than a
 // blocked command's. It is safe for concurrent use.
 func (b *Batch) AwaitsLog() bool { return b.awaitsLog.Load() }
+
+// Empty reports whether the batch holds no commands or replies.
+func (b *Batch) Empty() bool { return len(b.items) == 0 }
 
 // Flush runs the batched commands and appends their replies to the client's output.
 func (b *Batch) Flush() {

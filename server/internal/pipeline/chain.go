@@ -49,7 +49,7 @@ func (b *Batch) AddChained(args [][]byte, decl *spec.Command, silent bool, posit
 		return err
 	}
 	at := len(b.items) - 1
-	if b.items[at].chained, b.writes = true, true; b.chain.state == noChain {
+	if b.items[at].logs, b.writes = true, true; b.chain.state == noChain {
 		b.chain = chain{state: chainOpen, from: at, position: position}
 	}
 	return nil

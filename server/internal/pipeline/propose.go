@@ -82,10 +82,10 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 			if caller != nil { // keep slow scripts in separate proposals
 				n += int(caller.Cost) * maxProposalBytes / maxProposalMicros
 			}
-			if isScriptRead(it.decl) { // give each read-only script its own proposal; see readAt
+			if isScriptRead(it.decl) && !it.logs { // give each read-only script its own proposal; see readAt
 				n = maxProposalBytes + 1
 			}
-			if it.chained && i == b.chain.from {
+			if it.logs && i == b.chain.from {
 				open = -1
 			}
 			if open < 0 || size+n > maxProposalBytes || !b.writes && i-open >= maxReadsPerProposal || !b.items[open].compatible(it) {
@@ -101,7 +101,7 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 				caller = b.withOrigin(caller, b.Identity.Account(), 0)
 			}
 			p := &ps[len(ps)-1]
-			commands = append(commands, api.Command{Args: it.args, Read: it.decl.Kind != spec.Write && !it.chained, Caller: caller})
+			commands = append(commands, api.Command{Args: it.args, Read: it.decl.Kind != spec.Write && !it.logs, Caller: caller})
 			p.Commands = commands[len(commands)-1-len(p.Commands) : len(commands) : len(commands)]
 			it.proposal, it.last, it.proposed = len(ps)-1, true, commands[len(commands)-1:]
 		default:

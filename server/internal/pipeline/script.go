@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
@@ -31,6 +32,13 @@ const (
 // isScriptRead reports whether a command runs a script without going through the log.
 func isScriptRead(decl *spec.Command) bool {
 	return decl.Kind != spec.Write && catalog.RunsScript(decl)
+}
+
+// isQuickScript reports whether a read-only script has run so quickly that it is cheaper to log it, and so run it on every
+// replica, than to end the batch.
+func (b *Batch) isQuickScript(decl *spec.Command, args [][]byte) bool {
+	const maxMicros = 1000
+	return decl.Prefix == nil && b.cfg.scriptCosts.estimate(args) <= maxMicros && b.cfg.Machine.Version() >= feature.AtomicLimits
 }
 
 // needsUserName reports whether the log entry must include the name of the command's user. This is

@@ -107,7 +107,7 @@ func (it *item) scope() (s spec.Scope, err error) {
 
 // logged reports whether the item is replicated.
 func (it *item) logged() bool {
-	return it.txn != nil && it.txn.Writes || it.decl != nil && it.decl.Kind == spec.Write || it.chained
+	return it.txn != nil && it.txn.Writes || it.decl != nil && it.decl.Kind == spec.Write || it.logs
 }
 
 // spansGroup reports whether a command may concern any of the group's slots, as FLUSHALL and DBSIZE do.

@@ -1,6 +1,8 @@
 package pipeline
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
@@ -33,6 +35,7 @@ type Transaction struct {
 	argCount  int
 	denyOOM   bool // some data command may grow the keyspace
 	scripts   bool // some data command runs a script
+	inlined   bool // all session commands are Inline, so the next command may share the batch
 	firstKey  []byte
 	watches   []api.Watch
 	small     smallStorage
@@ -138,8 +141,16 @@ func (t *Transaction) SetWatches(watches []api.Watch) {
 	}
 }
 
-// HasLocal reports whether the transaction contains session commands.
-func (t *Transaction) HasLocal() bool { return t.dataCount < len(t.Queue) }
+// HasLocal reports whether the transaction contains session commands that run while its reply is written.
+func (t *Transaction) HasLocal() bool { return t.dataCount < len(t.Queue) && !t.inlined }
+
+// canInline reports whether this node's state machine can run all of the transaction's session commands.
+func (t *Transaction) canInline() bool {
+	if t.dataCount == len(t.Queue) || !t.Writes || !t.Keyed || t.Applied != nil { // a follower may have the leader run it if it has no keys
+		return false
+	}
+	return !slices.ContainsFunc(t.Queue, func(q Queued) bool { return q.Local != nil && q.Inline == nil })
+}
 
 // empty reports whether the transaction does not touch the keyspace.
 func (t *Transaction) empty() bool { return t.dataCount == 0 && len(t.watches) == 0 && t.Reader == nil }
@@ -251,7 +262,7 @@ func (t *Transaction) writeReply(w *resp.Writer, dataReply []byte) {
 	var elements []byte
 	if dataReply != nil {
 		n, rest, ok := resp.ArrayHeader(dataReply)
-		if !t.HasLocal() || !ok || n != t.dataCount { // nothing to splice in, or nothing was applied
+		if t.dataCount == len(t.Queue) || !ok || n != t.dataCount { // nothing to splice in, or nothing was applied
 			w.Raw(dataReply)
 			return
 		}
