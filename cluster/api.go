@@ -89,13 +89,11 @@ func (n *Node) Post(m api.Message) { n.publisher.router.Post(m) }
 // message published afterward. It gives up after a short time if there is no leader.
 func (n *Node) Listen(ctx context.Context, k api.SubscriptionKind) { n.publisher.router.Listen(ctx, k) }
 
-// SetPubSubCallbacks must be called before Start. The deliver callback passes messages to local
-// clients and sets their Receivers field; the listening callback reports whether there are
-// subscribers. Neither may block or call the Node. The watch callback attaches a watcher to the
-// local subscriptions, or detaches it if passed nil.
-func (n *Node) SetPubSubCallbacks(deliver func([]api.Message), listening func() bool, watch func(api.SubscriptionWatcher)) {
-	n.publisher.hub.Watch = watch
-	n.publisher.hub.Deliver, n.publisher.hub.Listening = deliver, listening
+// SetSubscribers connects the node to its clients' subscriptions. It must be called before Start.
+func (n *Node) SetSubscribers(s api.Subscribers) {
+	hub := n.publisher.hub
+	hub.Deliver, hub.Listening, hub.Watch, hub.Gap = s.Deliver, s.HasSubscribers, s.WatchSubscriptions, s.ReportGap
+	n.launcher.applier.onSkip = s.ReportRestore
 }
 
 // OnMembership calls fn with this node's membership, and again after each change. fn must not block.

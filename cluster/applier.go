@@ -33,6 +33,8 @@ var _ raft.ConfigurationStore = (*applier)(nil)
 // applier adapts fsm.Machine to raft.FSM. hashicorp/raft calls all of its methods from one
 // goroutine.
 type applier struct {
+	onSkip func() // called when a snapshot takes the place of entries; may be nil
+
 	state      *replica.State
 	tasks      *task.Group
 	machine    *fsm.Machine
@@ -251,6 +253,9 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	at := a.machine.Applied().Index
 	if at > a.startupSnapshotIndex {
 		a.divergence.Installed(at)
+	}
+	if at > max(before, a.startupSnapshotIndex) && a.onSkip != nil {
+		a.onSkip()
 	}
 	if c := a.machine.Clocks(); a.tap != nil {
 		a.tap.Skip(at, c.Now+c.WallOffset)

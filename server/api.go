@@ -36,9 +36,16 @@ func (s *Server) HasSubscribers() bool { return s.shared.PubSub.Listening() || s
 // until they do. Call it before Shutdown, so that their subscribers miss nothing.
 func (s *Server) HandOverFeeds(ctx context.Context) { s.shared.HandOverFeeds(ctx) }
 
-// WatchSubscriptions reports this node's subscriptions, and every change to them, to w. A nil w
-// stops the reports.
-func (s *Server) WatchSubscriptions(w api.SubscriptionWatcher) { s.shared.PubSub.Watch(w) }
+// WatchSubscriptions reports this node's subscriptions, and every change to them, to w until stop is called.
+func (s *Server) WatchSubscriptions(w api.SubscriptionWatcher) (stop func()) {
+	return s.shared.WatchSubscriptions(w)
+}
+
+// ReportGap disconnects the subscribers that have missed published messages.
+func (s *Server) ReportGap(gap api.Gap) { s.shared.ReportGap(gap) }
+
+// ReportRestore disconnects the subscribers that have missed keyspace notifications because of a snapshot.
+func (s *Server) ReportRestore() { s.shared.ReportRestore() }
 
 // Authenticate tries each login in turn and returns the name of the first user that authenticates.
 // There can be several logins because an HTTP token may be either "user:password" or a bare

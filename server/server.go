@@ -161,14 +161,6 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 			return err
 		},
 	})
-	s.shared.Notify.HasSubscribers = func() bool { return s.shared.PubSub.Clients() > 0 || s.shared.HasFollowers() }
-	s.shared.Notify.Deliver, s.shared.Notify.Coalesce = s.shared.DeliverNotification, s.shared.Coalesce
-	s.shared.Notify.Begin = s.shared.BeginNotifications
-	s.shared.Notify.Lost = func(n int) {
-		o.Logger.Warn("dropping keyspace notifications: keys change faster than notifications can be sent", "dropped", n)
-	}
-	classes, _ := fsm.ParseClasses(o.Settings.Notify) // invalid letters disable notifications
-	m.OnNotifications(classes, s.shared.Notify.Enqueue)
 	s.shared.Evictor = eviction.New(m, o.Settings, o.Now)
 	s.shared.Evictor.Join(rep, o.Queries)
 	if o.Memory != nil {
@@ -193,6 +185,8 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 		s.shared.SentinelGuest = s.shared.Users.SentinelGuest(o.SentinelPass)
 	}
 	s.shared.Init(rep)
+	classes, _ := fsm.ParseClasses(o.Settings.Notify) // invalid letters disable notifications
+	m.OnNotifications(classes, s.shared.Notify.Enqueue)
 	s.commands.Search = s.startSearch(&o, rep)
 	if o.Groups != nil {
 		s.commands.ServeOffsets(s.shared)

@@ -29,7 +29,33 @@ const (
 	ChannelSubscription SubscriptionKind = iota
 	PatternSubscription
 	ShardSubscription
+	// OversizedSubscription is the hash of a very long name. Only older binaries exchange it.
+	OversizedSubscription
+	// RelayedSubscription is a shard channel whose messages the node passes on to routers in other groups.
+	RelayedSubscription
+	// RelayedAllSubscription has no name. The node passes on the messages of all shard channels.
+	RelayedAllSubscription
+
+	NumSubscriptionKinds
 )
+
+// A Gap reports whether a subscription has missed messages, or may have.
+type Gap func(k SubscriptionKind, name string) bool
+
+// Subscribers is a node's side of pub/sub. Its methods must not block or call the cluster.
+type Subscribers interface {
+	// Deliver passes messages to the local subscribers, and sets their Receivers field.
+	Deliver(ms []Message)
+	// HasSubscribers reports whether a published message could reach a client through this node.
+	HasSubscribers() bool
+	// WatchSubscriptions reports the node's subscriptions to w, and then every change to them, until stop is called.
+	WatchSubscriptions(w SubscriptionWatcher) (stop func())
+	// ReportGap disconnects the subscribers that have missed published messages. They get no later message.
+	ReportGap(gap Gap)
+	// ReportRestore is called when a snapshot has taken the place of log entries, whose keyspace notifications
+	// are therefore missing.
+	ReportRestore()
+}
 
 // A Subscription is a channel or pattern, with the number of its subscribers on one node.
 type Subscription struct {
@@ -38,10 +64,10 @@ type Subscription struct {
 	Clients int
 }
 
-// A SubscriptionWatcher reports a node's subscriptions to the leader.
+// A SubscriptionWatcher reports a node's subscriptions to a node that sends it messages.
 type SubscriptionWatcher interface {
 	// Changed records a new number of subscribers, which may be 0. It never blocks.
 	Changed(s Subscription)
-	// Sync waits until the leader knows of all earlier changes. It gives up after a short time.
+	// Sync waits until that node knows of all earlier changes, or the connection to it has failed.
 	Sync(ctx context.Context)
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
+	"sync/atomic"
 
 	"github.com/raftkv/raftkv/resp/rawconn"
 )
@@ -17,6 +19,8 @@ type Feed struct {
 	in   *bufio.Reader
 	head []byte
 	body []byte // reused by Receive
+
+	progress atomic.Uint64
 }
 
 // Topic identifies the purpose of a feed.
@@ -72,12 +76,28 @@ func (t *Transport) serveFeed(l *link) {
 func newFeed(l *link) *Feed {
 	out := newOutbox(l.Conn)
 	if Topic(l.stream) != Proposals {
-		out.direct, out.coalesce = nil, true
+		out.direct, out.coalesce, out.limit = nil, true, math.MaxInt
 	}
-	return &Feed{link: l, out: out, in: bufio.NewReaderSize(l, 32<<10), head: make([]byte, headerSize)}
+	f := &Feed{link: l, out: out, head: make([]byte, headerSize)}
+	f.in = bufio.NewReaderSize(feedReader{f}, 32<<10)
+	return f
 }
 
-func (f *Feed) write() { f.out.run(f.link, f.link.t.limits.stallTimeout, func() {}) }
+// feedReader reads a feed's connection, and records the progress.
+type feedReader struct{ f *Feed }
+
+func (r feedReader) Read(b []byte) (int, error) {
+	defer r.f.progress.Add(1)
+	return r.f.link.Read(b)
+}
+
+func (f *Feed) write() { f.out.run(f.link, f.link.t.limits.stallTimeout, func() { f.progress.Add(1) }) }
+
+// Queued returns the bytes that Send has accepted and the socket has not.
+func (f *Feed) Queued() int { return int(f.out.unsent.Load()) }
+
+// Progress returns a number that grows whenever data arrives, or the peer accepts another part of a large write.
+func (f *Feed) Progress() uint64 { return f.progress.Load() }
 
 // ID returns the peer's node ID.
 func (f *Feed) ID() string { return f.link.peer.ID }
@@ -85,8 +105,9 @@ func (f *Feed) ID() string { return f.link.peer.ID }
 // Cluster returns the peer's cluster UUID.
 func (f *Feed) Cluster() string { return f.link.peer.Cluster }
 
-// Send queues a copy of the message and never blocks. It fails with ErrBusy if the peer reads too
-// slowly and with ErrConnLost if the feed is closed; in both cases the message is not sent.
+// Send queues a copy of the message and never blocks. It fails with ErrConnLost if the feed is
+// closed, and a feed of Proposals fails with ErrBusy if the peer reads too slowly; in both cases the
+// message is not sent. The sender of pub/sub messages must limit the queue itself, using Queued.
 func (f *Feed) Send(code uint8, body []byte) error { return f.out.put(header{code: code}, body) }
 
 // Receive blocks until the next message arrives. The body is valid until the next call. Receive is

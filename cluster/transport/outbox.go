@@ -4,6 +4,7 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -17,6 +18,8 @@ type outbox struct {
 	direct syscall.RawConn // nil if non-blocking writes are unavailable
 	// coalesce makes run yield before writing, so that more frames share the write.
 	coalesce bool
+	limit    int           // of buf, in bytes
+	unsent   atomic.Int64  // bytes that put has accepted and the socket has not
 	wake     chan struct{} // capacity 1; signals the writer goroutine that buf is non-empty
 	done     chan struct{} // closed when the outbox is closed
 
@@ -31,7 +34,7 @@ type outbox struct {
 const maxDirectWrite = 16 << 10
 
 func newOutbox(c net.Conn) *outbox {
-	o := &outbox{wake: make(chan struct{}, 1), done: make(chan struct{})}
+	o := &outbox{limit: maxQueued, wake: make(chan struct{}, 1), done: make(chan struct{})}
 	if sc, ok := c.(syscall.Conn); ok {
 		if raw, err := sc.SyscallConn(); err == nil {
 			o.direct = raw
@@ -49,11 +52,12 @@ func (o *outbox) put(h header, body []byte) error {
 		o.mu.Unlock()
 		return ErrConnLost
 	}
-	if len(o.buf) > 0 && len(o.buf)+headerSize+len(body) > maxQueued {
+	if len(o.buf) > 0 && len(o.buf)+headerSize+len(body) > o.limit {
 		o.mu.Unlock()
 		return ErrBusy
 	}
 	o.buf = append(h.append(o.buf), body...)
+	o.unsent.Add(int64(headerSize + len(body)))
 	if o.writing {
 		o.mu.Unlock()
 		return nil
@@ -79,6 +83,7 @@ func (o *outbox) sendLocked() (remaining bool) {
 		sent, _ = rawconn.Write(fd, out)
 		return true
 	})
+	o.unsent.Add(-int64(sent))
 	o.mu.Lock()
 	if sent < len(out) {
 		o.buf = append(out[sent:len(out):len(out)], o.buf...)
@@ -127,6 +132,7 @@ func (o *outbox) close() {
 // large write.
 func (o *outbox) run(c net.Conn, stallTimeout time.Duration, progress func()) {
 	defer c.Close()
+	c = countingConn{c, &o.unsent}
 	for {
 		select {
 		case <-o.wake:
@@ -142,6 +148,18 @@ func (o *outbox) run(c net.Conn, stallTimeout time.Duration, progress func()) {
 			}
 		}
 	}
+}
+
+// countingConn subtracts the bytes that it writes from unsent.
+type countingConn struct {
+	net.Conn
+	unsent *atomic.Int64
+}
+
+func (c countingConn) Write(b []byte) (int, error) {
+	n, err := c.Conn.Write(b)
+	c.unsent.Add(-int64(n))
+	return n, err
 }
 
 // take returns the next bytes for run to write. It returns nil while put is writing; put wakes run

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -21,6 +22,7 @@ import (
 	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/internal/router"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
+	"github.com/raftkv/raftkv/server/settings"
 )
 
 // This file implements routed sessions, which run the commands that a router sends for one of its clients. They are
@@ -39,7 +41,22 @@ type routedState struct {
 	timeout  int64           // if positive, the milliseconds for which the next command may block
 	watches  []api.Watch     // of the open transaction
 	feed     router.FeedKind // empty unless the session is a feed
+	// relaysMessages is set in a feed of messages. router.MessageSource limits its output, by subscription.
+	relaysMessages atomic.Bool
 }
+
+// messageFollower is the session of a feed of messages, as router.MessageSource sees it.
+type messageFollower struct{ *Session }
+
+func (f messageFollower) Backlog() int {
+	replies, messages := f.out.Pending()
+	return replies + messages
+}
+
+func (f messageFollower) Abort() { go f.Kill() }
+
+// noOutputLimits must not be modified.
+var noOutputLimits settings.OutputLimits
 
 // ConnectRouted is like Connect, for a connection from a router.
 func (sh *Shared) ConnectRouted(c *tunnel.Conn, replies io.Writer, onEnd func()) listener.Client {
@@ -47,6 +64,12 @@ func (sh *Shared) ConnectRouted(c *tunnel.Conn, replies io.Writer, onEnd func())
 	s.out.SendRepliesTo(replies)
 	s.member.Join(&sh.routedCensus, s)
 	s.routed, s.batch.Recorder = new(routedState), &sh.routedRecorder
+	s.out.SetLimits(func() *settings.OutputLimits {
+		if s.routed.relaysMessages.Load() {
+			return &noOutputLimits
+		}
+		return sh.Settings.Output.Load()
+	})
 	sh.Routed.Add(s)
 	sh.source.SetOrigin(s.ID(), c.Origin.ID)
 	return &socketClient{session: s, onEnd: onEnd}
@@ -69,7 +92,7 @@ func (s *Session) endRouted() {
 		s.out.Replies.Raw([]byte(router.Goodbye))
 		_ = s.out.Flush()
 	}
-	s.shared.source.Leave(s)
+	s.shared.source.Leave(s.follower())
 	s.shared.source.ForgetOrigin(s.ID())
 	s.shared.Routed.Remove(s)
 	s.member.Leave()
@@ -123,6 +146,7 @@ func (s *Session) runOperation(args [][]byte) {
 var routedSetters = map[string]func(s *Session, args [][]byte) error{
 	router.OpAs: (*Session).opAs, router.OpFor: (*Session).opFor, router.OpMulti: (*Session).opMulti,
 	router.OpNext: (*Session).opNext, router.OpFeed: (*Session).opFeed, router.OpStay: (*Session).opStay,
+	router.OpFilter: (*Session).opFilter,
 }
 
 var routedQueries = map[string]Handler{
@@ -311,14 +335,33 @@ func (s *Session) opFeed(args [][]byte) error {
 		return errMalformedOp
 	}
 	s.routed.feed = kind
-	if s.shared.source.Follow(kind, s); kind == router.Messages {
-		s.AwaitSubscribed(pubsub.Shard)
+	if kind == router.Changes {
+		s.shared.source.FollowChanges(s)
+		return nil
 	}
+	s.routed.relaysMessages.Store(true)
+	s.shared.source.FollowMessages(messageFollower{s}, string(args[1]) == router.Filtered)
+	s.AwaitSubscribed(pubsub.Shard)
+	s.shared.source.Messages.Sync(s.ctx)
 	return nil
 }
 
+// follower returns the value by which router.Source knows the session.
+func (s *Session) follower() router.Follower {
+	if s.routed.feed == router.Messages {
+		return messageFollower{s}
+	}
+	return s
+}
+
+func (s *Session) opFilter(args [][]byte) error {
+	err := s.shared.source.Messages.Filter(s.follower(), args)
+	s.shared.source.Messages.Sync(s.ctx)
+	return err
+}
+
 func (s *Session) opStay([][]byte) error {
-	s.shared.source.Stay(s)
+	s.shared.source.Stay(s.follower())
 	return nil
 }
 

@@ -1,10 +1,10 @@
 package session
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/acl"
+	"github.com/raftkv/raftkv/server/internal/notify"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 	"github.com/raftkv/raftkv/server/internal/router"
 	"github.com/raftkv/raftkv/server/internal/tracking"
@@ -38,14 +39,14 @@ func (sh *Shared) initRouter() {
 	})
 	sh.changes = sh.Router.NewFeeds(router.FeedConfig{
 		Kind: router.Changes, Timeout: tracking.StaleTimeout, Needed: sh.Tracking.Active, Deliver: sh.onRelayedEvent,
-		Gap: func(string, bool) { sh.Tracking.FlushAll() },
+		Gap: func(string) { sh.Tracking.FlushAll() },
 	})
 	sh.messages = sh.Router.NewFeeds(router.FeedConfig{
 		Kind: router.Messages, Timeout: messagesTimeout, Needed: func() bool { return sh.PubSub.Clients() > 0 }, Deliver: sh.onRelayedEvent,
-		Gap: func(group string, starts bool) {
-			if !starts {
-				sh.Log.Warn("lost the keyspace notifications and shard messages of another group; reconnecting", "group", group)
-			}
+		Watch: sh.PubSub.Watch, Needs: sh.groupNeeds,
+		Gap: func(group string) {
+			sh.Log.Warn("the feed of another group's keyspace notifications and shard messages was interrupted", "group", group)
+			sh.loseGroup(group)
 		},
 	})
 	sh.Machine.OnShards(func(_, _ *shard.State) {
@@ -65,23 +66,32 @@ func (sh *Shared) onRelayedEvent(e router.Event) {
 		sh.PubSub.DeliverRelayed(e.Name, e.Payload)
 	case router.ShardMessage:
 		sh.PubSub.DeliverShard(e.Name, e.Payload, 0)
+	case router.MessagesLost:
+		kind, _ := strconv.Atoi(string(e.Payload))
+		sh.disconnectSubscribers(causeRelayed, func(k pubsub.Kind, name string) bool { return int(k) == kind && name == string(e.Name) }, true)
 	}
 }
 
-// DeliverNotification sends a keyspace notification to this node's subscribers, and to the routers that follow it.
-func (sh *Shared) DeliverNotification(channel, message []byte, by int64) int {
-	sh.source.Publish(router.Notification, channel, message)
-	return sh.PubSub.Deliver(channel, message, by)
+// groupNeeds implements router.FeedConfig.Needs. Every group knows of all shard channels, because their slots may move.
+func (sh *Shared) groupNeeds(group string, s api.Subscription) (report, await bool) {
+	if s.Kind == pubsub.Shard {
+		return true, sh.ownsChannel(group, s.Name)
+	}
+	report = notify.MayMatch(s.Kind, s.Name)
+	return report, report
 }
 
-// BeginNotifications tells the routers that follow this node which log entry the next notifications belong to.
-func (sh *Shared) BeginNotifications(index uint64) { sh.source.BeginEntry(index) }
+// ownsChannel reports whether a group owns the slot of a shard channel. It never blocks.
+func (sh *Shared) ownsChannel(group, channel string) bool {
+	state := sh.Machine.Shards()
+	return state.Sharded() && state.Owners.At(resp.Slot(channel)).Group == group
+}
 
 // HandOverFeeds is router.Source.HandOver.
 func (sh *Shared) HandOverFeeds(ctx context.Context) { sh.source.HandOver(ctx) }
 
 // HasFollowers reports whether a router of another group wants this group's notifications and shard messages.
-func (sh *Shared) HasFollowers() bool { return sh.source.WantsMessages() }
+func (sh *Shared) HasFollowers() bool { return sh.source.Messages.Active() }
 
 // routesKeys reports whether the client's keys may be in other groups.
 func (s *Session) routesKeys() bool { return s.ShardState().Sharded() && s.Routes() }
@@ -196,9 +206,10 @@ func (s *Session) publishElsewhere(args [][]byte) (receivers int, err error) {
 
 // followMessages makes the other groups' notifications and shard messages reach a new subscription, if it can match any.
 func (s *Session) followMessages(k pubsub.Kind, name []byte) {
-	if s.IsPlain() && (k != pubsub.Channel || bytes.HasPrefix(name, []byte("__"))) {
+	if s.IsPlain() && (k == pubsub.Shard || notify.MayMatch(k, string(name))) {
 		s.shared.messages.Start(s.startContext())
 	}
+	s.confirmEarly(name)
 }
 
 // startContext returns the context in which the client waits for feeds to start. EXEC must not wait.

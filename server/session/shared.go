@@ -184,6 +184,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log, LeaderWait: sh.LeaderWait}
 	sh.routeConfig.Init()
 	sh.initRouter()
+	sh.initNotify()
 	sh.Machine.OnShards(sh.keyWatcher.OnShards)
 	sh.Machine.OnShards(sh.notifyOfMoves)
 	sh.blockConfig = block.Config{Users: sh.Users, Stopping: sh.Stopping, Now: sh.Now}
@@ -223,7 +224,7 @@ func (sh *Shared) Deliver(ms []api.Message) {
 	for i := range ms {
 		m := &ms[i]
 		if m.Shard {
-			sh.source.Publish(router.ShardMessage, m.Channel, m.Payload)
+			sh.source.Messages.Publish(m)
 			m.Receivers = sh.PubSub.DeliverShard(m.Channel, m.Payload, m.Client)
 		} else {
 			m.Receivers = sh.PubSub.Deliver(m.Channel, m.Payload, m.Client)

@@ -5,63 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/fsm/glob"
 )
-
-// topic identifies a channel or pattern.
-type topic struct {
-	kind api.SubscriptionKind
-	name string
-}
-
-// follower is what the leader knows about a follower's subscribers. It is guarded by Hub.mu.
-type follower struct {
-	listens  bool // the follower wants all messages
-	complete bool // topics has been complete since some report; never set for an older binary
-	// topics holds the number of subscribers by kind and name.
-	topics [numKinds]map[string]int
-}
-
-// set records the number of subscribers of t.
-func (f *follower) set(t topic, clients int) {
-	names := &f.topics[t.kind]
-	if clients == 0 {
-		if delete(*names, t.name); len(*names) == 0 {
-			*names = nil
-		}
-		return
-	}
-	if *names == nil {
-		*names = make(map[string]int)
-	}
-	(*names)[t.name] = clients
-}
-
-// receivers returns the number of the follower's subscriptions that match m.
-func (f *follower) receivers(m *api.Message) int {
-	if m.Shard {
-		return f.topics[api.ShardSubscription][string(m.Channel)]
-	}
-	n := f.topics[api.ChannelSubscription][string(m.Channel)]
-	for pattern, clients := range f.topics[api.PatternSubscription] {
-		if glob.Match(pattern, m.Channel) {
-			n += clients
-		}
-	}
-	return n
-}
-
-// mayHaveSubscribers returns false only if the follower is known to have no subscriber.
-func (f *follower) mayHaveSubscribers() bool {
-	for _, names := range f.topics {
-		if len(names) > 0 {
-			return true
-		}
-	}
-	return f.listens && !f.complete
-}
 
 // audience tracks whether log entries may claim that there are no subscribers.
 type audience struct {
@@ -131,38 +75,32 @@ func (h *Hub) handleReport(l *leaderState, from Feed, body []byte) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	f := l.feeds[from]
-	if f == nil {
+	if f == nil || h.lead != l {
 		return nil
 	}
-	complete, err := readReport(body, f.set)
+	complete, err := readReport(body, f.topics.Put)
 	if err != nil {
 		return err
 	}
 	if complete && !f.complete {
-		f.complete = true
+		if f.complete = true; f.resumed {
+			h.startFilteringLocked(f)
+		}
 		h.arrivedLocked(l, from.ID())
 	}
 	h.refreshAudienceLocked()
 	if len(h.audience.pendingClaims()) == 0 {
-		return from.Send(codeReported, nil)
+		return h.sendNumberedLocked(f, codeReported, nil)
 	}
 	go func() { // at most one per feed, because the follower waits for the acknowledgment
 		ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 		defer cancel()
 		h.audience.awaitClaims(ctx)
-		if from.Send(codeReported, nil) != nil {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if h.lead == l && l.feeds[from] == f && h.sendNumberedLocked(f, codeReported, nil) != nil {
 			from.Close()
 		}
 	}()
 	return nil
-}
-
-// countLocked returns the number of subscriptions that match m on all followers but except.
-func (l *leaderState) countLocked(m *api.Message, except Feed) (n int) {
-	for feed, f := range l.feeds {
-		if feed != except && f.listens {
-			n += f.receivers(m)
-		}
-	}
-	return n
 }

@@ -20,6 +20,7 @@ type subscribedNode struct {
 	tableMu sync.Mutex
 	topics  map[topic]int
 	watcher api.SubscriptionWatcher
+	lost    []string // the names of the topics that had a gap
 }
 
 func newSubscribedNode(t *testing.T, id string) *subscribedNode {
@@ -29,23 +30,28 @@ func newSubscribedNode(t *testing.T, id string) *subscribedNode {
 		defer n.tableMu.Unlock()
 		return len(n.topics) > 0
 	}
-	n.Watch = func(w api.SubscriptionWatcher) {
+	n.Watch = func(w api.SubscriptionWatcher) (stop func()) {
 		n.tableMu.Lock()
 		defer n.tableMu.Unlock()
-		if n.watcher = w; w != nil {
-			for t, clients := range n.topics {
-				w.Changed(api.Subscription{Kind: t.kind, Name: t.name, Clients: clients})
-			}
+		n.watcher = w
+		for t, clients := range n.topics {
+			w.Changed(api.Subscription{Kind: t.Kind, Name: t.Name, Clients: clients})
+		}
+		return func() {
+			n.tableMu.Lock()
+			defer n.tableMu.Unlock()
+			n.watcher = nil
 		}
 	}
+	n.Gap = n.disconnect
 	return n
 }
 
 // set changes the number of subscribers, and waits as a session does before it replies.
 func (n *subscribedNode) set(kind api.SubscriptionKind, name string, clients int) {
 	n.tableMu.Lock()
-	if n.topics[topic{kind, name}] = clients; clients == 0 {
-		delete(n.topics, topic{kind, name})
+	if n.topics[topic{Kind: kind, Name: name}] = clients; clients == 0 {
+		delete(n.topics, topic{Kind: kind, Name: name})
 	}
 	w := n.watcher
 	if w != nil {
@@ -119,7 +125,7 @@ func TestCountAfterLeaderChange(t *testing.T) {
 		a, b := newSubscribedNode(t, "a"), newSubscribedNode(t, "b")
 		const patterns = 1000
 		for i := range patterns {
-			b.topics[topic{api.PatternSubscription, fmt.Sprintf("[n%s%d]ews", strings.Repeat("x", 1000), i)}] = 1
+			b.topics[topic{Kind: api.PatternSubscription, Name: fmt.Sprintf("[n%s%d]ews", strings.Repeat("x", 1000), i)}] = 1
 		}
 		start := time.Now()
 		a.Lead(2, always, []string{"b"})
@@ -182,7 +188,7 @@ func TestSubscribeWaitsForEntryWithoutSubscribers(t *testing.T) {
 func TestOlderLeaderGetsNoNewCodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newSubscribedNode(t, "b")
-		b.topics[topic{api.ChannelSubscription, "news"}] = 1
+		b.topics[topic{Kind: api.ChannelSubscription, Name: "news"}] = 1
 		ours, leader := feed("b", "a")
 		defer ours.Close()
 		go b.Follow(ours, 1)
@@ -196,7 +202,7 @@ func TestOlderLeaderGetsNoNewCodes(t *testing.T) {
 }
 
 func FuzzReport(f *testing.F) {
-	f.Add(appendSubscription([]byte{reportComplete}, topic{api.PatternSubscription, "n*"}, 3))
+	f.Add(appendSubscription([]byte{reportComplete}, topic{Kind: api.PatternSubscription, Name: "n*"}, 3))
 	f.Add(binary.AppendUvarint([]byte{reportPartial, 0, 1}, 1<<40))
 	f.Fuzz(func(t *testing.T, report []byte) {
 		first, second := make(map[topic]int), make(map[topic]int)

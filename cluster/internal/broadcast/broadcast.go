@@ -4,10 +4,11 @@
 // of a sharded cluster.
 //
 // A message from a script or a writing transaction is sent when its entry is applied on the leader,
-// or on the forwarding follower, so it is ordered with the writes. A follower that reads too slowly
-// is disconnected, and rejoins. Older binaries refuse feeds, so while one leads, PUBLISH fails on
-// the other nodes. Subscribers in other groups are not counted, and a group without a quorum cannot
-// learn of the home group's next leader.
+// or on the forwarding follower, so it is ordered with the writes. A follower gets only the messages
+// that it subscribes to. Publishers wait for a follower whose queue is full, and a node that misses
+// messages anyway learns which subscribers to disconnect. Older binaries refuse feeds, so while
+// one leads, PUBLISH fails on the other nodes. Subscribers in other groups are not counted, and a
+// group without a quorum cannot learn of the home group's next leader.
 //
 // The package does not depend on Raft: the caller reports who the leader is. See "Published
 // messages" in cluster/DESIGN.md.
@@ -28,6 +29,10 @@ type Feed interface {
 	ID() string
 	Send(code uint8, body []byte) error
 	Receive() (code uint8, body []byte, err error)
+	// Queued returns the bytes that Send has accepted and the peer has not.
+	Queued() int
+	// Progress returns a number that grows while data arrives, or while a large write advances.
+	Progress() uint64
 	Close()
 	// Abort closes the feed and discards messages that are still buffered.
 	Abort()
@@ -41,8 +46,11 @@ type Options struct {
 	// Listening reports whether this node has any subscribers. It must not block.
 	Listening func() bool
 	// Watch, if set, reports this node's subscriptions to w, and then every change to them, until
-	// it is called with nil.
-	Watch func(w api.SubscriptionWatcher)
+	// stop is called.
+	Watch func(w api.SubscriptionWatcher) (stop func())
+	// Gap, if set, disconnects the local subscribers that have missed messages. It must not block or
+	// call the Hub.
+	Gap func(gap api.Gap)
 	// Alive reports whether the node at the other end of a feed may still respond. It must not
 	// block or call the Hub.
 	Alive func(id string) bool
@@ -56,6 +64,8 @@ type Options struct {
 type Hub struct {
 	Options
 	audience audience
+	foreign  bool                            // the Hub follows the leader of another group
+	carries  func(api.SubscriptionKind) bool // reports whether the Hub serves a kind of subscription; nil for all
 
 	mu        sync.Mutex     // guards the fields below
 	lead      *leaderState   // nil unless leading
@@ -65,6 +75,14 @@ type Hub struct {
 	heldBytes int            // total size of the message copies in held
 	body      []byte         // encoding buffer
 	followers []Feed         // open follower feeds, including feeds from earlier terms
+	polling   bool           // a timer is about to wake the publishers that wait for a queue
+
+	history history // of the last term that this node has led
+	losses  losses
+	// position is how far this node has received its messages. If it is before the checkpoint of an
+	// earlier term, the node has missed messages of a leader that it can no longer ask.
+	position, checkpoint position
+	promised             bool // Listen has returned, so a client may expect messages
 }
 
 // New returns a Hub that is waiting for a leader.
@@ -74,27 +92,34 @@ func New(o Options) *Hub { return &Hub{Options: o} }
 type publication struct {
 	ms        []api.Message
 	next      int           // index of the first message not yet sequenced
-	done      chan struct{} // closed on completion or error; nil without a waiter
-	err       error
-	abandoned bool // the publisher gave up, and ms is zeroed
-	from      Feed // the follower it came from; nil if local
-	size      int  // size of the copied message; 0 if ms is not a copy
+	done      chan struct{} // closed on completion; nil without a waiter
+	abandoned bool          // the publisher gave up, and ms is zeroed
+	from      Feed          // the follower it came from; nil if local
+	size      int           // size of the copied message; 0 if ms is not a copy
+	posted    bool          // it came from Post, and is counted in Hub.losses
+	unechoed  int           // bytes that it adds to uplink.unechoed
 }
 
-func (p *publication) finish(err error) {
-	if p.err, p.next = err, len(p.ms); p.done != nil {
+// finishLocked ends a publication that was sequenced, or may have been.
+func (h *Hub) finishLocked(p *publication) {
+	h.losses.release(p)
+	if p.next = len(p.ms); p.done != nil {
 		close(p.done)
 	}
 }
 
 // Publish sends messages to subscribers on all nodes. Other messages are not interleaved with them
-// unless the leader changes. Publish returns after local delivery and sets each message's
-// Receivers and Remote. If the leader is lost during the call, delivery on other nodes is unknown
-// and both are 0. An error means that nothing was sent.
+// unless the leader changes. Publish waits while a queue on the way is full. It returns after local
+// delivery and sets each message's Receivers and Remote. If the leader is lost during the call,
+// delivery on other nodes is unknown and both are 0. An error means that nothing was sent.
 func (h *Hub) Publish(ctx context.Context, ms []api.Message) error {
 	h.mu.Lock()
+	if !h.awaitLocked(ctx, func() bool { return h.hasCapacityLocked(ms, nil) }) {
+		h.mu.Unlock()
+		return api.ErrNoLeader
+	}
 	if h.readyLocked() {
-		h.sequenceLocked(ms, nil)
+		h.sequenceLocked(ms, nil, true)
 		h.mu.Unlock()
 		return nil
 	}
@@ -103,28 +128,48 @@ func (h *Hub) Publish(ctx context.Context, ms []api.Message) error {
 	h.mu.Unlock()
 	t := time.NewTimer(h.Timeout)
 	defer t.Stop()
-	select {
-	case <-p.done:
-		return p.err
-	case <-t.C:
-		return h.expire(p)
-	case <-ctx.Done():
+	for {
+		select {
+		case <-p.done:
+			return nil
+		case <-ctx.Done():
+			_, err := h.abandon(p, true)
+			return err
+		case <-t.C:
+		}
+		if ended, err := h.abandon(p, false); ended {
+			return err
+		}
+		t.Reset(watchdogInterval)
 	}
-	return h.abandon(p)
 }
 
-// Post is like Publish but does not block. The message is dropped if no leader appears in time or
-// too many messages are waiting.
+// Post is like Publish but does not block. The message is dropped if no leader appears in time, or if
+// too many messages of its channel are waiting. The channel's subscribers are then disconnected.
 func (h *Hub) Post(m api.Message) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.readyLocked() {
-		h.sequenceLocked([]api.Message{m}, nil)
+		h.sequenceLocked([]api.Message{m}, nil, false)
+		return
+	}
+	if h.losses.isFull(&m) {
+		h.losses.add(&m)
 		return
 	}
 	p := copyMessage(m)
-	time.AfterFunc(h.Timeout, func() { _ = h.expire(p) })
+	h.losses.charge(p)
+	h.expireLater(p, h.Timeout)
 	h.forwardLocked(p)
+}
+
+// expireLater drops a posted message after d, or as soon after that as it is waiting for a leader.
+func (h *Hub) expireLater(p *publication, d time.Duration) {
+	time.AfterFunc(d, func() {
+		if ended, _ := h.abandon(p, false); !ended {
+			h.expireLater(p, maxGrace)
+		}
+	})
 }
 
 // copyMessage returns a publication that owns a copy of m.
@@ -135,22 +180,14 @@ func copyMessage(m api.Message) *publication {
 	return &publication{ms: []api.Message{m}, size: len(both)}
 }
 
-const (
-	maxHeld      = 1 << 16  // limit on the number of publications waiting for a leader
-	maxHeldBytes = 64 << 20 // limit on the total size of their message copies
-)
-
 // forwardLocked sends p to the leader, or holds it until there is one.
 func (h *Hub) forwardLocked(p *publication) {
-	switch {
-	case h.uplink != nil && !h.uplink.draining && len(h.held) == 0:
+	if h.uplink != nil && !h.uplink.draining && len(h.held) == 0 {
 		h.uplink.send(p)
-	case len(h.held) >= maxHeld || p.size > 0 && h.heldBytes+p.size > maxHeldBytes:
-		p.finish(api.ErrOverloaded)
-	default:
-		h.held = append(h.held, p)
-		h.heldBytes += p.size
+		return
 	}
+	h.held = append(h.held, p)
+	h.heldBytes += p.size
 }
 
 // readyLocked flushes held publications and reports whether this node can sequence a new message
@@ -169,48 +206,51 @@ func (h *Hub) readyLocked() bool {
 func (h *Hub) releaseLocked() {
 	held := h.held
 	h.held, h.heldBytes = nil, 0
+	h.reportLossesLocked()
 	for _, p := range held {
 		if h.leadsLocked() {
-			h.sequenceLocked(p.ms[p.next:], p.from)
-			p.finish(nil)
+			h.sequenceLocked(p.ms[p.next:], p.from, true)
+			h.finishLocked(p)
 		} else {
 			h.forwardLocked(p)
 		}
 	}
+	h.notifyLocked()
 }
 
-// expire abandons p after a timeout. The publisher may now send later messages through another
-// node, so expire aborts the feed to keep p from arriving after them.
-func (h *Hub) expire(p *publication) error {
-	err := h.abandon(p)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if p.abandoned && h.uplink != nil && slices.Contains(h.uplink.sent, p) {
-		h.uplink.broken = true
-		h.uplink.feed.Abort()
-	}
-	return err
-}
-
-// abandon stops waiting for p and releases the caller's memory. It returns an error only if p was
-// definitely not sent.
-func (h *Hub) abandon(p *publication) error {
+// abandon stops waiting for p and releases the caller's memory. Unless force is set, it leaves a publication
+// that is on its way to a leader, whose feed the watchdog checks. The error means that p was definitely not sent.
+func (h *Hub) abandon(p *publication, force bool) (ended bool, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if p.next == len(p.ms) {
-		return p.err
+		return true, nil
 	}
-	untouched := p.next == 0
-	p.abandoned, p.done, p.ms = true, nil, make([]api.Message, len(p.ms)) // the leader may still echo them
-	if i := slices.Index(h.held, p); i >= 0 {
+	i := slices.Index(h.held, p)
+	if i < 0 && !force {
+		return false, nil
+	}
+	if i >= 0 {
 		// Messages expire oldest first, so shifting the front is cheap. That matters because a group
 		// keeps applying scripts that call Post while the home group is down.
 		copy(h.held[1:], h.held[:i])
 		h.held[0], h.held = nil, h.held[1:]
 		h.heldBytes -= p.size
-		if untouched {
-			return api.ErrNoLeader
+		if h.losses.release(p); p.next == 0 && p.done != nil {
+			return true, api.ErrNoLeader
+		}
+		for j := range p.ms[p.next:] { // the publisher takes them for sent
+			h.losses.add(&p.ms[p.next+j])
 		}
 	}
-	return nil
+	p.abandoned, p.done, p.ms = true, nil, make([]api.Message, len(p.ms)) // the leader may still echo them
+	return true, nil
+}
+
+// watch is Options.Watch, which may be nil.
+func (h *Hub) watch(w api.SubscriptionWatcher) (stop func()) {
+	if h.Watch == nil {
+		return func() {}
+	}
+	return h.Watch(w)
 }

@@ -22,6 +22,10 @@ type end struct {
 	out, in chan frame
 	closed  chan struct{} // shared by both ends
 	once    *sync.Once
+
+	peer     *end
+	queued   atomic.Int64 // bytes in out
+	received atomic.Uint64
 }
 
 type frame struct {
@@ -33,7 +37,18 @@ var errClosed = errors.New("closed")
 
 func feed(from, to string) (dialled, accepted *end) {
 	there, back, closed, once := make(chan frame, 1000), make(chan frame, 1000), make(chan struct{}), new(sync.Once)
-	return &end{to, there, back, closed, once}, &end{from, back, there, closed, once}
+	dialled = &end{id: to, out: there, in: back, closed: closed, once: once}
+	dialled.peer = &end{id: from, out: back, in: there, closed: closed, once: once, peer: dialled}
+	return dialled, dialled.peer
+}
+
+func (e *end) Queued() int      { return int(e.queued.Load()) }
+func (e *end) Progress() uint64 { return e.received.Load() }
+
+func (e *end) take(f frame) (uint8, []byte, error) {
+	e.peer.queued.Add(-int64(frameOverhead + len(f.body)))
+	e.received.Add(1)
+	return f.code, f.body, nil
 }
 
 func (e *end) ID() string { return e.id }
@@ -51,6 +66,7 @@ func (e *end) Send(code uint8, body []byte) error {
 	case <-e.closed:
 		return errClosed
 	default:
+		e.queued.Add(int64(frameOverhead + len(body)))
 		e.out <- frame{code, bytes.Clone(body)}
 		return nil
 	}
@@ -59,12 +75,12 @@ func (e *end) Send(code uint8, body []byte) error {
 func (e *end) Receive() (uint8, []byte, error) {
 	select {
 	case f := <-e.in:
-		return f.code, f.body, nil
+		return e.take(f)
 	default:
 	}
 	select {
 	case f := <-e.in:
-		return f.code, f.body, nil
+		return e.take(f)
 	case <-e.closed:
 		return 0, nil, errClosed
 	}
@@ -290,8 +306,7 @@ func TestLateMessageDoesNotArrive(t *testing.T) {
 	})
 }
 
-// A leader with no capacity for a message closes the feed. Otherwise the publisher would get the
-// next message's receiver count.
+// A leader that holds too much stops reading its follower's messages, and loses none.
 func TestLeaderOverloaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newNode(t, "a"), newNode(t, "b")
@@ -302,12 +317,11 @@ func TestLeaderOverloaded(t *testing.T) {
 		ms := []api.Message{{Payload: make([]byte, maxHeldBytes+1)}, {Payload: []byte("22")}}
 		published := make(chan error, 1)
 		go func() { published <- b.Publish(context.Background(), ms) }()
-		for len(published) == 0 && a.holds() == 0 {
-			time.Sleep(time.Millisecond)
+		if synctest.Wait(); a.holds() != 1 {
+			t.Errorf("%d messages are held, want 1", a.holds())
 		}
 		serves.Store(true)
-		a.mustPublish(t, "3")
-		if err := <-published; err != nil || ms[0].Receivers != 0 || ms[1].Receivers != 0 {
+		if err := <-published; err != nil || ms[0].Receivers != maxHeldBytes+1 || ms[1].Receivers != 2 {
 			t.Errorf("%d and %d receivers, %v", ms[0].Receivers, ms[1].Receivers, err)
 		}
 	})
@@ -373,14 +387,17 @@ func FuzzMessage(f *testing.F) {
 	})
 }
 
-// A node without subscribers receives only its own messages, until Listen returns.
+// Under an older leader, a node without subscribers receives only its own messages, until Listen returns.
 func TestOnlyListenersGetMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newNode(t, "a"), newNode(t, "b")
 		var listens atomic.Bool
 		b.Listening = listens.Load
 		a.Lead(1, always, []string{"b"})
-		b.follow(a, 1)
+		ours, theirs := feed("b", "a")
+		defer ours.Close()
+		go a.Accept(theirs)
+		go b.Follow(olderEnd{ours}, 1)
 		a.mustPublish(t, "1")
 		b.mustPublish(t, "2")
 		listens.Store(true)
@@ -456,6 +473,24 @@ func (p *pausedEnd) Receive() (uint8, []byte, error) {
 	code, body, err := p.end.Receive()
 	if code != codeWelcome {
 		<-p.resume
+	}
+	return code, body, err
+}
+
+// olderEnd makes the follower and its leader take each other for older binaries.
+type olderEnd struct{ *end }
+
+func (e olderEnd) Send(code uint8, body []byte) error {
+	if code == codeJoin && body[8] == joinIdle {
+		body[8] = 0
+	}
+	return e.end.Send(code, body)
+}
+
+func (e olderEnd) Receive() (uint8, []byte, error) {
+	code, body, err := e.end.Receive()
+	if code == codeWelcome {
+		body = body[:1]
 	}
 	return code, body, err
 }

@@ -3,7 +3,6 @@ package broadcast
 import (
 	"context"
 	"encoding/binary"
-	"math"
 	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -16,6 +15,10 @@ type leaderState struct {
 	open     bool        // sequencing has started; it is delayed so that joining followers do not miss messages
 	awaited  []string    // followers that have not joined yet
 	feeds    map[Feed]*follower
+	// inherited is the last checkpoint of earlier terms, and before is how far this node had got in them.
+	inherited, before position
+	// checkpointDue means that the next message needs a checkpoint, because some node will not get it.
+	checkpointDue bool
 }
 
 // Lead makes this node the sequencer for term while isLeader returns true. others lists the nodes
@@ -25,7 +28,11 @@ func (h *Hub) Lead(term uint64, isLeader func() bool, others []string) {
 	defer h.mu.Unlock()
 	h.stepDownLocked()
 	l := &leaderState{term: term, isLeader: isLeader, awaited: slices.Clone(others), feeds: make(map[Feed]*follower)}
-	h.lead = l
+	if h.position.term != term || h.history.sequenced == nil {
+		h.history = history{inherited: h.checkpoint, sequenced: make(map[string]uint64)}
+	}
+	l.inherited, l.before, l.checkpointDue = h.history.inherited, h.position, true
+	h.lead, h.position = l, position{term, h.history.last}
 	h.notifyLocked()
 	if len(others) == 0 {
 		h.openLocked(l)
@@ -39,7 +46,6 @@ func (h *Hub) openLocked(l *leaderState) {
 	if h.lead == l && !l.open {
 		l.open = true
 		h.releaseLocked()
-		h.notifyLocked()
 	}
 }
 
@@ -68,8 +74,8 @@ func (h *Hub) stepDownLocked() {
 	if h.lead == nil {
 		return
 	}
-	for f := range h.lead.feeds { // each follower closes its feed in response
-		_ = f.Send(codeEnd, nil)
+	for _, f := range h.lead.feeds { // each follower closes its feed in response
+		_ = h.sendNumberedLocked(f, codeEnd, nil)
 	}
 	h.lead = nil
 	h.discardLocked(func(from Feed) bool { return from != nil })
@@ -85,19 +91,30 @@ func (h *Hub) Drop(gone func(id string) bool) {
 	if h.lead == nil {
 		return
 	}
-	for f := range h.lead.feeds {
-		if isForeign(f) || !gone(f.ID()) {
+	for feed, f := range h.lead.feeds {
+		if isForeign(feed) || !gone(feed.ID()) {
 			continue
 		}
-		delete(h.lead.feeds, f)
-		h.discardLocked(func(from Feed) bool { return from == f })
-		if f.Send(codeEnd, nil) != nil {
-			f.Close()
+		if h.sendNumberedLocked(f, codeEnd, nil) != nil {
+			feed.Close()
 		}
+		h.detachLocked(feed)
 	}
 }
 
-// discardLocked removes the held messages of followers that got codeEnd and will resend them.
+// detachLocked stops sending to a follower, and ignores what else it sends.
+func (h *Hub) detachLocked(feed Feed) {
+	if h.lead == nil || h.lead.feeds[feed] == nil {
+		return
+	}
+	delete(h.lead.feeds, feed)
+	h.discardLocked(func(from Feed) bool { return from == feed })
+	h.checkpointLocked()
+	h.lead.checkpointDue = true
+	h.notifyLocked()
+}
+
+// discardLocked removes the held messages of followers whose feeds have ended.
 func (h *Hub) discardLocked(ended func(from Feed) bool) {
 	h.held = slices.DeleteFunc(h.held, func(p *publication) bool {
 		if !ended(p.from) {
@@ -140,59 +157,6 @@ func (h *Hub) notifyLocked() {
 	}
 }
 
-// maxReusedBody is the largest encoding buffer kept for reuse.
-const maxReusedBody = 64 << 10
-
-// sequenceLocked appends messages to the total order by sending them to all nodes. from is the
-// originating follower, or nil.
-func (h *Hub) sequenceLocked(ms []api.Message, from Feed) {
-	if from != nil {
-		h.Deliver(ms) // first, because the echo includes this node's receivers
-	}
-	if len(h.lead.feeds) > 0 {
-		for i := range ms {
-			h.sendLocked(&ms[i], from)
-		}
-	}
-	if from == nil {
-		h.Deliver(ms)
-	}
-}
-
-// sendLocked sends m to the followers that need it, and sets m.Remote.
-func (h *Hub) sendLocked(m *api.Message, from Feed) {
-	if m.CountRemote {
-		m.Remote = h.lead.countLocked(m, from)
-	}
-	body, start := h.body[:0], 0 // the message is at body[start:]
-	if m.CountRemote && from != nil {
-		body = binary.AppendUvarint(body, uint64(min(m.Receivers+m.Remote, math.MaxInt32)))
-		start = len(body)
-	}
-	for feed, f := range h.lead.feeds {
-		if feed != from && (!f.listens || m.Shard && isForeign(feed)) {
-			continue
-		}
-		if len(body) == start {
-			body = appendMessage(body, m)
-		}
-		code, frame := codeMessage, body[start:]
-		if feed == from && m.CountRemote {
-			code, frame = codeEchoCounted, body
-		} else if feed == from {
-			code = codeEcho
-		}
-		if err := feed.Send(code, frame); err != nil { // the follower is gone or not reading
-			h.Log.Warn("dropped pub/sub feed; the member will miss messages until it reconnects", "member", feed.ID(), "error", err)
-			delete(h.lead.feeds, feed)
-			feed.Close()
-		}
-	}
-	if h.body = body; cap(body) > maxReusedBody {
-		h.body = nil
-	}
-}
-
 // Accept serves a feed opened by a follower until it closes.
 func (h *Hub) Accept(f Feed) {
 	defer f.Close()
@@ -200,7 +164,7 @@ func (h *Hub) Accept(f Feed) {
 	if err != nil || code != codeJoin || len(body) != 9 {
 		return
 	}
-	l := h.join(f, binary.LittleEndian.Uint64(body), body[8] == 1)
+	l := h.join(f, binary.LittleEndian.Uint64(body), body[8])
 	if l == nil {
 		return
 	}
@@ -211,14 +175,14 @@ func (h *Hub) Accept(f Feed) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(l.feeds, f)
+	h.detachLocked(f)
 	h.followers = slices.DeleteFunc(h.followers, func(other Feed) bool { return other == f })
 	h.notifyLocked()
 }
 
 // join registers a follower. It waits briefly for this node to lead in the follower's term, and
 // returns nil if it does not.
-func (h *Hub) join(f Feed, term uint64, listens bool) *leaderState {
+func (h *Hub) join(f Feed, term uint64, mode byte) *leaderState {
 	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 	defer cancel()
 	h.mu.Lock()
@@ -227,14 +191,25 @@ func (h *Hub) join(f Feed, term uint64, listens bool) *leaderState {
 		return nil
 	}
 	l := h.lead
-	if l.term != term || f.Send(codeWelcome, []byte{1}) != nil {
+	if l.term != term {
 		return nil
 	}
-	l.feeds[f] = &follower{listens: listens}
+	for previous := range l.feeds {
+		if previous.ID() == f.ID() {
+			h.detachLocked(previous)
+			previous.Close()
+		}
+	}
+	w := welcome{number: h.history.last, sequenced: h.history.sequenced[f.ID()], inherited: l.inherited}
+	if f.Send(codeWelcome, w.encode()) != nil {
+		return nil
+	}
+	delete(h.history.sequenced, f.ID())
+	l.feeds[f] = &follower{feed: f, id: f.ID(), listens: mode != 0}
 	h.followers = append(h.followers, f)
 	h.refreshAudienceLocked()
 	// Wait for a member to report its subscriptions, or the first counts would be too low.
-	if !listens || isForeign(f) {
+	if mode != joinListening || isForeign(f) {
 		h.arrivedLocked(l, f.ID())
 	}
 	return l
@@ -253,11 +228,15 @@ func (h *Hub) handle(l *leaderState, f Feed, code uint8, body []byte) error {
 	case codePublish, codePublishCounted:
 		m, err := readMessage(body)
 		if m.CountRemote = code == codePublishCounted; err == nil {
-			err = h.handlePublish(l, f, m)
+			h.handlePublish(l, f, m)
 		}
 		return err
 	case codeReport:
 		return h.handleReport(l, f, body)
+	case codeResume:
+		return h.handleResume(l, f, body)
+	case codeLost:
+		return h.handleLost(l, body)
 	case codeSubscribe, codeUnsubscribe:
 		h.mu.Lock()
 		defer h.mu.Unlock()
@@ -273,21 +252,21 @@ func (h *Hub) handle(l *leaderState, f Feed, code uint8, body []byte) error {
 	return errMalformed
 }
 
-// handlePublish sequences a follower's message. If this node has stepped down or dropped the
-// follower, the message is ignored; codeEnd makes the follower resend it. An error must close the
-// feed, or the follower would mistake the next echo for this message's.
-func (h *Hub) handlePublish(l *leaderState, from Feed, m api.Message) error {
+// handlePublish sequences a follower's message, once the queues have capacity for it. If this node has
+// stepped down or dropped the follower, the message is ignored; codeEnd makes the follower resend it.
+func (h *Hub) handlePublish(l *leaderState, from Feed, m api.Message) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	switch _, joined := l.feeds[from]; {
-	case h.lead != l, !joined:
-	case h.leadsLocked():
-		h.sequenceLocked([]api.Message{m}, from)
+	ms := []api.Message{m}
+	ended := func() bool { return h.lead != l || l.feeds[from] == nil }
+	h.awaitLocked(context.Background(), func() bool { return ended() || h.hasCapacityLocked(ms, from) })
+	switch {
+	case ended():
+	case h.readyLocked():
+		h.sequenceLocked(ms, from, true)
 	default:
 		p := copyMessage(m)
 		p.from = from
 		h.forwardLocked(p)
-		return p.err
 	}
-	return nil
 }

@@ -11,10 +11,13 @@ import (
 const maxReport = 256 << 10
 
 // A reporter sends a follower's subscriptions to the leader, so that the leader can count a
-// message's receivers without asking. One report is in flight at a time, and changes made meanwhile
+// message's receivers without asking, and send only the messages that have some. One report is in flight at a time, and changes made meanwhile
 // share the next. It implements api.SubscriptionWatcher, and lives as long as its feed.
 type reporter struct {
-	feed Feed
+	feed     Feed
+	watchdog *watchdog
+	filters  bool // the leader sends only the messages that match the reports
+	foreign  bool // the leader is in another group, and has no shard messages for this node
 
 	mu       sync.Mutex    // guards the fields below; no other lock of the Hub is acquired under it
 	unsent   map[topic]int // the latest number of subscribers of each changed topic
@@ -26,25 +29,34 @@ type reporter struct {
 	progress chan struct{} // closed when acked or stopped changes; nil without waiters
 }
 
-func newReporter(f Feed) *reporter { return &reporter{feed: f, busy: true} }
-
 // Changed implements api.SubscriptionWatcher.
 func (r *reporter) Changed(s api.Subscription) {
+	if r.foreign && s.Kind >= api.ShardSubscription || !r.filters && s.Kind > api.ShardSubscription {
+		return
+	}
+	t := topic{Kind: s.Kind, Name: s.Name}
+	if !r.filters {
+		t = forOlderLeader(t)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.unsent == nil {
 		r.unsent = make(map[topic]int)
 	}
-	r.unsent[topic{s.Kind, s.Name}] = s.Clients
+	r.unsent[t] = s.Clients
 	if r.changes++; !r.busy {
 		r.sendLocked()
 	}
 }
 
-// Sync implements api.SubscriptionWatcher.
+// Sync implements api.SubscriptionWatcher. The uplink's watchdog limits the wait for a leader that filters. For
+// an older leader, only the counts depend on the reports.
 func (r *reporter) Sync(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
-	defer cancel()
+	if !r.filters {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, joinTimeout)
+		defer cancel()
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for want := r.changes; r.acked < want && !r.stopped && ctx.Err() == nil; {
@@ -79,6 +91,13 @@ func (r *reporter) onAck() {
 	}
 }
 
+// awaitsAck reports whether a report is in flight.
+func (r *reporter) awaitsAck() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.busy
+}
+
 // stop releases the callers of Sync.
 func (r *reporter) stop() {
 	r.mu.Lock()
@@ -99,7 +118,9 @@ func (r *reporter) sendLocked() {
 	if len(r.unsent) == 0 {
 		body[0], r.sent, r.unsent = reportComplete, r.changes, nil
 	}
-	r.busy = true
+	if r.busy = true; r.filters {
+		r.watchdog.start()
+	}
 	if r.feed.Send(codeReport, body) != nil {
 		r.feed.Close() // the node rejoins and reports everything again
 	}

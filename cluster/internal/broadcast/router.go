@@ -43,9 +43,18 @@ func NewRouter(local *Hub, shards func() *shard.State) *Router {
 	r.home = New(Options{
 		Deliver:   func(ms []api.Message) { local.Deliver(ms) },
 		Listening: func() bool { return local.Listening() },
-		Alive:     func(id string) bool { return r.ForeignAlive(foreignID(shard.Home, id)) },
-		Timeout:   local.Timeout, Log: local.Log,
+		Watch:     func(w api.SubscriptionWatcher) func() { return local.watch(w) },
+		Gap: func(gap api.Gap) {
+			if local.Gap != nil {
+				local.Gap(gap)
+			}
+		},
+		Alive:   func(id string) bool { return r.ForeignAlive(foreignID(shard.Home, id)) },
+		Timeout: local.Timeout, Log: local.Log,
 	})
+	r.home.foreign = true
+	r.home.carries = func(k api.SubscriptionKind) bool { return k < api.ShardSubscription }
+	local.carries = func(k api.SubscriptionKind) bool { return k >= api.ShardSubscription || shards().IsHome() }
 	return r
 }
 

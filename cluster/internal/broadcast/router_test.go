@@ -42,6 +42,10 @@ func newGroupNode(t *testing.T, group, id, otherGroup string) *groupNode {
 	s := &shard.State{Self: group, Status: shard.Active}
 	s.Groups, s.Peers = []shard.Group{{Name: "b", ID: "b"}, {Name: shard.Home, ID: shard.Home}}, announce(otherGroup, "node1", 1)
 	n.state.Store(s)
+	n.Watch = func(w api.SubscriptionWatcher) (stop func()) {
+		w.Changed(api.Subscription{Kind: api.PatternSubscription, Name: "*", Clients: 1})
+		return func() {}
+	}
 	n.router = NewRouter(n.Hub, n.state.Load)
 	n.Alive = n.router.ForeignAlive
 	return n

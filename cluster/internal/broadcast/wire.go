@@ -12,8 +12,8 @@ import (
 
 // Message codes. They are part of the wire format. Each comment starts with the sender.
 const (
-	codeJoin           uint8 = iota + 1 // follower: first message; the term, and 1 if it has subscribers
-	codeWelcome                         // leader: join accepted, effective from the next message; 1 if it accepts reports
+	codeJoin           uint8 = iota + 1 // follower: first message; the term, and one of the join constants
+	codeWelcome                         // leader: join accepted, effective from the next message; see welcome
 	codeSubscribe                       // follower: it now has subscribers
 	codeSubscribed                      // leader: acknowledges codeSubscribe
 	codeUnsubscribe                     // follower: it no longer has subscribers
@@ -25,7 +25,49 @@ const (
 	codeReported                        // leader: acknowledges codeReport
 	codePublishCounted                  // follower: like codePublish, but asks for codeEchoCounted
 	codeEchoCounted                     // leader: like codeEcho, after the number of receivers on other nodes (uvarint)
+
+	// Older binaries do not know the following codes.
+	codeResume     // follower: follows the welcome; the number after which it lacks messages (8 bytes), and its checkpoint
+	codeGap        // leader: subscriptions that have missed messages, as in a report; empty for all subscriptions
+	codeCheckpoint // leader: its checkpoint
+	codeLost       // follower: it has dropped messages; one without its payload, or nothing if the channels are unknown
 )
+
+// numbered is added to the code of a leader's frame that ends with a message number (8 bytes). The follower has
+// then been sent every message up to that number that it subscribes to, or a codeGap in its place.
+const numbered = 0x80
+
+// The last byte of codeJoin. An older follower without subscribers sends 0, and an older leader treats joinIdle as 0.
+const (
+	joinListening = 1
+	joinIdle      = 2
+)
+
+// A welcome is the body of codeWelcome. Older leaders send only the first byte, or nothing.
+type welcome struct {
+	reports   bool     // the leader accepts reports
+	filters   bool     // the leader accepts codeResume, and the other fields are set
+	number    uint64   // of the last message so far
+	sequenced uint64   // messages that the leader took from the follower's previous feed in this term
+	inherited position // the last checkpoint of earlier terms
+}
+
+func (w welcome) encode() []byte {
+	return w.inherited.append(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64([]byte{1}, w.number), w.sequenced))
+}
+
+func readWelcome(b []byte) welcome {
+	r := wire.NewCursor(b)
+	w := welcome{reports: r.Byte() == 1, number: r.Uint64(), sequenced: r.Uint64(), inherited: readPosition(&r)}
+	w.filters = r.Err() == nil
+	return w
+}
+
+func (p position) append(b []byte) []byte {
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, p.term), p.number)
+}
+
+func readPosition(r *wire.Cursor) position { return position{term: r.Uint64(), number: r.Uint64()} }
 
 // flagShard marks a message for a shard channel.
 const flagShard = 1
@@ -59,24 +101,24 @@ const (
 	reportComplete
 )
 
-// maxReportedName is the length of the longest channel or pattern that is reported by name. A longer
-// name is reported by its hash as kindOversized, which matches no message.
+// maxReportedName is the length of the longest name that is reported to an older leader. It gets the hash of
+// a longer name, which matches no message.
 const maxReportedName = 1 << 20
 
-const (
-	kindOversized = api.ShardSubscription + 1
-	numKinds      = kindOversized + 1
-)
+// forOlderLeader returns the topic that an older leader gets in place of t.
+func forOlderLeader(t topic) topic {
+	if len(t.Name) <= maxReportedName {
+		return t
+	}
+	sum := sha256.Sum256(append([]byte{byte(t.Kind)}, t.Name...))
+	return topic{Kind: api.OversizedSubscription, Name: string(sum[:])}
+}
 
 // appendSubscription encodes one element of a report: a byte for the kind, the number of
 // subscribers and the length of the name (uvarints), and the name.
 func appendSubscription(b []byte, t topic, clients int) []byte {
-	if len(t.name) > maxReportedName {
-		sum := sha256.Sum256(append([]byte{byte(t.kind)}, t.name...))
-		t = topic{kindOversized, string(sum[:])}
-	}
-	b = binary.AppendUvarint(append(b, byte(t.kind)), uint64(clients))
-	return append(binary.AppendUvarint(b, uint64(len(t.name))), t.name...)
+	b = binary.AppendUvarint(append(b, byte(t.Kind)), uint64(clients))
+	return append(binary.AppendUvarint(b, uint64(len(t.Name))), t.Name...)
 }
 
 // readReport calls set for each element of a report.
@@ -87,10 +129,10 @@ func readReport(b []byte, set func(t topic, clients int)) (complete bool, err er
 	for r := wire.NewCursor(b[1:]); r.Len() > 0; {
 		kind, clients := api.SubscriptionKind(r.Byte()), readCount(&r)
 		name := r.Take(uint64(readCount(&r)))
-		if r.Err() != nil || kind >= numKinds {
+		if r.Err() != nil || kind >= api.NumSubscriptionKinds {
 			return false, errMalformed
 		}
-		set(topic{kind, string(name)}, clients)
+		set(topic{Kind: kind, Name: string(name)}, clients)
 	}
 	return b[0] == reportComplete, nil
 }

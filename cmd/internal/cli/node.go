@@ -254,7 +254,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		go p.warnIfLoadingFillsMemory(ctx)
 		p.runTiering(ctx)
 		p.node.OnForward(p.server.RunForwarded)
-		p.node.SetPubSubCallbacks(p.server.Deliver, p.server.HasSubscribers, p.server.WatchSubscriptions)
+		p.node.SetSubscribers(p.server)
 		p.node.SetEvictor(p.server.Evictor())
 		startup := startupOf(p.cfg)
 		startup.Reported = p.reportedSettings(startup.Reported)

@@ -23,17 +23,18 @@ type Service struct {
 	config   configState
 	patterns atomic.Pointer[patternCount] // the last result of View.Patterns that needed the names
 
-	mu       sync.Mutex
-	activity map[string]Activity      // guarded by mu; each other member's last answer
-	relays   map[string]*monitorRelay // guarded by mu; by the node that has monitors
-	renewing bool                     // guarded by mu; renewMonitoring is running
+	mu          sync.Mutex
+	activity    map[string]Activity      // guarded by mu; each other member's last answer
+	relays      map[string]*monitorRelay // guarded by mu; by the node that has monitors
+	interrupted map[string]bool          // guarded by mu; the nodes whose relays have ended
+	renewing    bool                     // guarded by mu; renewMonitoring is running
 }
 
 // New returns a Service that answers queries from now on. stuck reports whether a slow log entry
 // holds the state machine's lock.
 func New(sh *session.Shared, stuck func() bool, prepare PrepareFunc) *Service {
 	s := &Service{sh: sh, stuck: stuck, activity: make(map[string]Activity), relays: make(map[string]*monitorRelay)}
-	s.config.prepare = prepare
+	s.config.prepare, s.interrupted = prepare, make(map[string]bool)
 	for _, t := range []interface{ register(*Service) }{
 		checkConfigTopic, applyConfigTopic,
 		listTopic, killTopic, unblockTopic, pauseTopic, locateTopic, invalidateTopic,

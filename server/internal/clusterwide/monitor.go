@@ -1,6 +1,9 @@
 package clusterwide
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // A node with monitors asks the other members for their commands every monitorRenewal. A member
 // sends them until it has not been asked for monitorLease.
@@ -15,11 +18,9 @@ type monitorRelay struct {
 	expiry *time.Timer
 }
 
+// monitorTopic answers false if commands were dropped since the node last asked. Older binaries always answer true.
 var monitorTopic = topic[string, bool]{"monitor.start", func(s *Service, node string) bool {
-	if node != s.sh.NodeID {
-		s.relayCommands(node)
-	}
-	return true
+	return node == s.sh.NodeID || s.relayCommands(node)
 }}
 
 var monitorLinesTopic = topic[[][]byte, bool]{"monitor.lines", func(s *Service, lines [][]byte) bool {
@@ -33,13 +34,20 @@ func (v View) Monitor() {
 	if !v.all {
 		return
 	}
-	monitorTopic.gather(v, v.sh.NodeID)
+	complete := v.requestCommands()
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if !v.renewing {
+	if !v.renewing { // any gap concerns monitors that have left
 		v.renewing = true
 		go v.renewMonitoring()
+	} else if !complete {
+		v.sh.ReportMonitorGap()
 	}
+}
+
+// requestCommands starts or extends the leases, and reports whether the members have sent all commands so far.
+func (v View) requestCommands() (complete bool) {
+	return !slices.Contains(monitorTopic.gather(v, v.sh.NodeID).answers, false)
 }
 
 func (s *Service) renewMonitoring() {
@@ -58,30 +66,36 @@ func (s *Service) renewMonitoring() {
 		if !wanted {
 			return
 		}
-		monitorTopic.gather(s.View(s.sh.Stopping, true), s.sh.NodeID)
+		if !s.View(s.sh.Stopping, true).requestCommands() {
+			s.sh.ReportMonitorGap()
+		}
 	}
 }
 
-// relayCommands starts sending this node's commands to node, or extends the lease.
-func (s *Service) relayCommands(node string) {
+// relayCommands starts sending this node's commands to node, or extends the lease. It returns false if an
+// earlier relay to node has ended since the last call.
+func (s *Service) relayCommands(node string) (complete bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r := s.relays[node]; r != nil {
 		r.expiry.Reset(monitorLease)
-		return
+		return true
 	}
+	complete = !s.interrupted[node]
+	delete(s.interrupted, node)
 	r := new(monitorRelay)
 	r.send = func(lines [][]byte) error {
 		_, err := monitorLinesTopic.ask(s, node, lines)
 		return err
 	}
 	r.fail = func(err error) {
-		s.sh.Log.Warn("MONITOR on another node misses commands", "member", node, "error", err)
+		s.sh.Log.Warn("MONITOR on another node misses commands; its clients will be disconnected", "member", node, "error", err)
 		s.stopRelay(node, r)
 	}
 	r.expiry = time.AfterFunc(monitorLease, func() { s.stopRelay(node, r) })
 	s.relays[node] = r
 	s.sh.Monitors().AddRelay(r)
+	return complete
 }
 
 func (s *Service) stopRelay(node string, r *monitorRelay) {
@@ -89,6 +103,7 @@ func (s *Service) stopRelay(node string, r *monitorRelay) {
 	defer s.mu.Unlock()
 	if s.relays[node] == r {
 		delete(s.relays, node)
+		s.interrupted[node] = true
 		r.expiry.Stop()
 		s.sh.Monitors().RemoveRelay(r)
 	}

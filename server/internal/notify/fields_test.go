@@ -10,7 +10,7 @@ import (
 
 func TestExpiredFieldsAreSplit(t *testing.T) {
 	var in inbox
-	s := Sender{HasSubscribers: func() bool { return true }, Deliver: in.deliver, Coalesce: in.together, Lost: func(n int) { t.Errorf("%d lost", n) }}
+	s := Sender{HasSubscribers: func() bool { return true }, Deliver: in.deliver, Coalesce: in.together}
 	fields := slices.Values(slices.Repeat([][]byte{[]byte("f")}, maxExpiredFields+1))
 	s.Enqueue(fsm.ByEventFields, []fsm.Notification{{Event: "hexpired", Key: []byte("h"), Fields: fields}, {Event: "del", Key: []byte("h")}, {Event: "hset", Key: []byte("i"), Fields: fields}})
 	s.Send()

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/interest"
 	"github.com/raftkv/raftkv/fsm"
 )
 
@@ -20,23 +22,26 @@ type Sender struct {
 	Deliver func(channel, message []byte, by int64) (receivers int)
 	// Begin, if set, is called before the notifications of each log entry are delivered, and with 0 before those of reads.
 	Begin func(index uint64)
+	// Skip, if set, is called in place of Deliver for n messages of the current entry, if later ones are delivered.
+	Skip func(n int)
+	// Match appends the subscriptions that match a channel. It is called with the Machine's lock held.
+	Match func(topics []interest.Topic, channel []byte) []interest.Topic
 	// Coalesce calls deliver and combines the messages for each client into one write.
 	Coalesce func(deliver func())
-	// Lost is called when notifications are dropped because the queue is full.
-	Lost func(n int)
+	// Lost is called with the subscriptions whose notifications filled the queue and were dropped, before any
+	// later notification is delivered.
+	Lost func(gap api.Gap)
 
 	mu      sync.Mutex
 	full    []batch // guarded by mu; these precede queue
 	queue   batch   // guarded by mu
 	sending bool    // guarded by mu; the goroutine is running
-	lost    int     // guarded by mu
+	filter  filter  // guarded by mu
 
-	sendMu     sync.Mutex // serializes delivery; acquired before mu
-	index      uint64     // guarded by sendMu; of the last notification
-	spare      batch      // guarded by sendMu; recycled queue
-	channelBuf []byte     // guarded by sendMu
-	eventBuf   []byte     // guarded by sendMu
-	messageBuf []byte     // guarded by sendMu
+	sendMu   sync.Mutex // serializes delivery; acquired before mu
+	index    uint64     // guarded by sendMu; of the last notification
+	spare    batch      // guarded by sendMu; recycled queue
+	composer composer   // guarded by sendMu
 }
 
 // batch is a queue of notifications.
@@ -54,13 +59,10 @@ type item struct {
 	db      int
 	length  int
 	fields  int // length of the field list
+	skipped int // messages of the same entry that were left out before this one
 	client  int64
 	index   uint64
 }
-
-// maxQueuedBytes limits the queue. It fills only if notifications arrive faster than one core can
-// deliver them.
-const maxQueuedBytes = 64 << 20
 
 // maxCoalesced limits the notifications per coalesced write, because published messages are held
 // back until that write is done.
@@ -73,7 +75,7 @@ const maxSpareBytes = 256 << 10
 // over twice that memory, and free none of it until the last notification is sent.
 const maxBatchItems = 4096
 
-const itemBytes = 64
+const itemBytes = 72
 
 // size returns the size of the queue up to the end of b.
 func (b *batch) size() int { return b.ahead + len(b.keys) + itemBytes*len(b.list) }
@@ -83,7 +85,8 @@ func (b *batch) add(classes fsm.Class, n *fsm.Notification) {
 	b.keys = append(b.keys, n.Key...)
 }
 
-// Enqueue queues notifications for the channels selected by classes. It never blocks.
+// Enqueue queues notifications for the channels selected by classes. It never blocks. If notifications
+// arrive faster than one core can deliver them, it drops those of the subscriptions that fill the queue.
 func (s *Sender) Enqueue(classes fsm.Class, events []fsm.Notification) {
 	if !s.HasSubscribers() {
 		return
@@ -92,22 +95,23 @@ func (s *Sender) Enqueue(classes fsm.Class, events []fsm.Notification) {
 	defer s.mu.Unlock()
 	for i := range events {
 		n := &events[i]
-		if s.queue.size() > maxQueuedBytes {
-			s.lost += len(events) - i
-			break
+		if s.addLocked(classes, n); n.Fields != nil {
+			s.addFieldsLocked(classes, n)
 		}
-		if len(s.queue.list) >= maxBatchItems {
-			s.full = append(s.full, s.queue)
-			s.queue = batch{list: make([]item, 0, maxBatchItems), ahead: s.queue.size()}
-		}
-		if s.queue.add(classes, n); n.Fields != nil && !s.queue.addFields(classes, n) {
-			s.lost++
-		}
+		s.filterLastLocked()
 	}
 	if !s.sending {
 		s.sending = true
 		go s.run()
 	}
+}
+
+func (s *Sender) addLocked(classes fsm.Class, n *fsm.Notification) {
+	if len(s.queue.list) >= maxBatchItems {
+		s.full = append(s.full, s.queue)
+		s.queue = batch{list: make([]item, 0, maxBatchItems), ahead: s.queue.size()}
+	}
+	s.queue.add(classes, n)
 }
 
 func (s *Sender) run() {
@@ -121,22 +125,23 @@ func (s *Sender) Send() (more bool) {
 	s.sendMu.Lock()
 	defer s.sendMu.Unlock()
 	s.mu.Lock()
-	full, b, lost := s.full, s.queue, s.lost
-	s.full, s.queue, s.lost = nil, batch{list: s.spare.list[:0], keys: s.spare.keys[:0]}, 0
-	s.sending = s.sending && len(b.list) > 0
+	full, b, lost := s.full, s.queue, s.filter.lost
+	s.full, s.queue, s.filter.overload = nil, batch{list: s.spare.list[:0], keys: s.spare.keys[:0]}, overload{}
+	more = len(b.list)+len(full) > 0
+	s.sending = s.sending && more
 	s.mu.Unlock()
+	if len(lost) > 0 {
+		s.Lost(interest.GapOf(lost))
+	}
 	for i := range full {
 		s.sendBatch(&full[i])
 		full[i] = batch{}
 	}
 	s.sendBatch(&b)
 	if s.spare = b; b.size() > maxSpareBytes {
-		s.spare, s.messageBuf = batch{}, nil
+		s.spare, s.composer = batch{}, composer{}
 	}
-	if lost > 0 {
-		s.Lost(lost)
-	}
-	return len(b.list) > 0
+	return more
 }
 
 func (s *Sender) sendBatch(b *batch) {
@@ -145,34 +150,46 @@ func (s *Sender) sendBatch(b *batch) {
 		s.Coalesce(func() {
 			for i := range burst {
 				n := &burst[i]
-				s.send(n, key[:n.length])
-				if n.fields > 0 {
-					s.sendFields(n, key[:n.length], key[n.length:][:n.fields])
-				}
+				s.send(n, key)
 				key = key[n.length+n.fields:]
 			}
 		})
 	}
 }
 
-// send delivers one notification, keyspace channel first as in Redis.
-func (s *Sender) send(n *item, key []byte) {
+// send delivers one notification. data starts with its key.
+func (s *Sender) send(n *item, data []byte) {
 	if s.Begin != nil && (n.index != s.index || n.index == 0) {
 		s.index = n.index
 		s.Begin(n.index)
 	}
-	s.eventBuf = append(s.eventBuf[:0], n.event...)
+	if s.Skip != nil && n.skipped > 0 {
+		s.Skip(n.skipped)
+	}
+	s.composer.compose(n, data, func(channel, message []byte) { s.Deliver(channel, message, n.client) })
+}
+
+// A composer builds the messages of notifications in buffers that it reuses.
+type composer struct{ channelBuf, eventBuf, messageBuf []byte }
+
+// compose passes the messages of n to yield, keyspace channel first as in Redis. data starts with n's key.
+func (c *composer) compose(n *item, data []byte, yield func(channel, message []byte)) {
+	key := data[:n.length]
+	c.eventBuf = append(c.eventBuf[:0], n.event...)
 	if n.classes&fsm.ByKey != 0 {
-		s.channelBuf = append(s.channel("__keyspace@", n.db), key...)
-		s.Deliver(s.channelBuf, s.eventBuf, n.client)
+		c.channelBuf = append(c.channel("__keyspace@", n.db), key...)
+		yield(c.channelBuf, c.eventBuf)
 	}
 	if n.classes&fsm.ByEvent != 0 {
-		s.channelBuf = append(s.channel("__keyevent@", n.db), s.eventBuf...)
-		s.Deliver(s.channelBuf, key, n.client)
+		c.channelBuf = append(c.channel("__keyevent@", n.db), c.eventBuf...)
+		yield(c.channelBuf, key)
+	}
+	if n.fields > 0 {
+		c.composeFields(n, key, data[n.length:][:n.fields], yield)
 	}
 }
 
 // channel writes a channel name prefix into channelBuf and returns it.
-func (s *Sender) channel(kind string, db int) []byte {
-	return append(strconv.AppendInt(append(s.channelBuf[:0], kind...), int64(db), 10), "__:"...)
+func (c *composer) channel(kind string, db int) []byte {
+	return append(strconv.AppendInt(append(c.channelBuf[:0], kind...), int64(db), 10), "__:"...)
 }

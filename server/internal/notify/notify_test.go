@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/interest"
 	"github.com/raftkv/raftkv/fsm"
 )
 
@@ -44,7 +46,7 @@ func notifications(events ...string) (all []fsm.Notification) {
 func TestSenderKeepsOrder(t *testing.T) {
 	var in inbox
 	listened := true
-	s := Sender{HasSubscribers: func() bool { return listened }, Deliver: in.deliver, Coalesce: in.together, Lost: func(n int) { t.Errorf("%d lost", n) }}
+	s := Sender{HasSubscribers: func() bool { return listened }, Deliver: in.deliver, Coalesce: in.together, Lost: func(api.Gap) { t.Error("notifications were dropped") }}
 	s.Enqueue(fsm.ByKey|fsm.ByEvent, notifications("set a"))
 	s.Enqueue(fsm.ByEvent, notifications("del b", "lpush c"))
 	s.Send()
@@ -83,51 +85,63 @@ func TestSenderDeliversInBursts(t *testing.T) {
 	}
 }
 
-// A queue of several batches is delivered in order, and they all count against its limit.
-func TestSenderWithLongQueue(t *testing.T) {
-	const keyBytes = 4 << 10
-	padding := make([]byte, keyBytes)
-	all := make([]fsm.Notification, maxQueuedBytes/keyBytes)
-	for i := range all {
-		all[i] = fsm.Notification{Event: "set", Key: padding, Client: int64(i)}
-	}
-	lost, sent := 0, 0
-	s := Sender{HasSubscribers: func() bool { return true }, Lost: func(n int) { lost += n }}
-	s.Coalesce = func(deliver func()) { deliver() }
-	s.Deliver = func(_, _ []byte, by int64) int {
-		if by == int64(sent) {
-			sent++
-		}
+// stalledSender returns a Sender that delivers nothing until the test calls Send. Its subscriptions are the channels of
+// the given events. It passes the position of each message to deliver.
+func stalledSender(deliver func(channel string, position int), events ...string) *Sender {
+	position := 0
+	s := &Sender{HasSubscribers: func() bool { return true }, Coalesce: func(deliver func()) { deliver() }, sending: true}
+	s.Skip = func(n int) { position += n }
+	s.Deliver = func(channel, _ []byte, _ int64) int {
+		deliver(string(channel), position)
+		position++
 		return 1
 	}
-	s.Enqueue(fsm.ByEvent, all)
-	s.Send()
-	if want := maxQueuedBytes/(keyBytes+itemBytes) + 1; sent != want || lost != len(all)-want {
-		t.Errorf("got %d messages in order and %d dropped, want %d of %d sent", sent, lost, want, len(all))
+	s.Match = func(topics []interest.Topic, channel []byte) []interest.Topic {
+		if slices.Contains(events, strings.TrimPrefix(string(channel), "__keyevent@0__:")) {
+			topics = append(topics, interest.Topic{Name: string(channel)})
+		}
+		return topics
+	}
+	return s
+}
+
+// A burst of one event costs the subscribers of another nothing, and the messages keep their positions in the entry.
+// The burst's own subscribers get its start in order, and are reported as lost.
+func TestBurstCostsOtherSubscribersNothing(t *testing.T) {
+	const keyBytes, every, loud, quiet = 4 << 10, 100, "__keyevent@0__:set", "__keyevent@0__:del"
+	all, key := make([]fsm.Notification, 2*interest.MaxQueued/keyBytes), make([]byte, keyBytes)
+	var want []int
+	for i := range all {
+		if all[i] = (fsm.Notification{Event: "set", Key: key, Index: 1}); i%every == 0 {
+			all[i].Event, want = "del", append(want, i)
+		}
+	}
+	for _, subscribed := range [][]string{{"del"}, {"del", "set"}} {
+		got, lost := make(map[string][]int), api.Gap(func(api.SubscriptionKind, string) bool { return false })
+		s := stalledSender(func(channel string, position int) { got[channel] = append(got[channel], position) }, subscribed...)
+		s.Lost = func(gap api.Gap) { lost = gap }
+		s.Enqueue(fsm.ByEvent, all)
+		s.Send()
+		if !slices.Equal(got[quiet], want) || lost(api.ChannelSubscription, quiet) {
+			t.Errorf("%v: got %d of %d quiet messages, or at other positions, or a gap", subscribed, len(got[quiet]), len(want))
+		}
+		wantLost, minBytes, maxBytes := false, 0, filterAbove
+		if len(subscribed) > 1 {
+			wantLost, minBytes, maxBytes = true, interest.MaxQueued*2/5, interest.MaxQueued
+		}
+		if size := len(got[loud]) * keyBytes; lost(api.ChannelSubscription, loud) != wantLost || size < minBytes || size > maxBytes {
+			t.Errorf("%v: the burst queued %d bytes, want %d to %d, and a gap: %v", subscribed, size, minBytes, maxBytes, wantLost)
+		}
 	}
 }
 
-// The queue is bounded, and dropped notifications are counted.
-func TestSenderDropsOnOverflow(t *testing.T) {
-	hold := make(chan struct{})
-	lost, sent := 0, 0
-	s := Sender{HasSubscribers: func() bool { return true }, Lost: func(n int) { lost += n }, Deliver: func([]byte, []byte, int64) int {
-		<-hold
-		sent++
-		return 1
-	}}
-	s.Coalesce = func(deliver func()) { deliver() }
-	one := notifications("set " + strings.Repeat("k", 1<<20))
-	const calls = 200
-	for range calls {
-		s.Enqueue(fsm.ByEvent, one)
-	}
-	close(hold)
-	s.Send()
-	s.Send()
-	s.sendMu.Lock()
-	defer s.sendMu.Unlock()
-	if lost == 0 || sent < maxQueuedBytes>>20 || lost+sent != calls {
-		t.Errorf("of %d messages %d were sent and %d dropped", calls, sent, lost)
+func TestMayMatch(t *testing.T) {
+	for pattern, want := range map[string]bool{
+		"*": true, "__key*": true, "_?keyspace@0__:a": true, "__subkeyevent@0__:hset": true, "[_]_keyevent@*": true,
+		"news.*": false, "__redis__:*": false, "__": false,
+	} {
+		if got := MayMatch(api.PatternSubscription, pattern); got != want {
+			t.Errorf("MayMatch(%q) = %v, want %v", pattern, got, want)
+		}
 	}
 }

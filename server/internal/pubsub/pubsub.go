@@ -81,7 +81,7 @@ type Table struct {
 	topics   [numKinds]map[string]*topic // guarded by mu
 	patterns []*topic                    // guarded by mu; scanned for each message
 	buf      []byte                      // guarded by mu; encoding buffer
-	watcher  api.SubscriptionWatcher     // guarded by mu; may be nil
+	watchers []api.SubscriptionWatcher   // guarded by mu; replaced rather than modified
 	digest   Digest                      // guarded by mu; of patterns
 }
 
@@ -179,6 +179,10 @@ func (t *Table) Leave(c *Client) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.leaveLocked(c)
+}
+
+func (t *Table) leaveLocked(c *Client) {
 	for k := range numKinds {
 		for name := range c.names[k] {
 			t.removeLocked(c, k, name)

@@ -2,6 +2,7 @@ package pubsub
 
 import (
 	"context"
+	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
 )
@@ -11,13 +12,11 @@ import (
 func (t *Table) Listening() bool { return t.reachable.Load() > 0 }
 
 // Watch passes w all subscriptions that a published message can match, and then every change to
-// them. It replaces the previous watcher; nil removes it.
-func (t *Table) Watch(w api.SubscriptionWatcher) {
+// them, until stop is called.
+func (t *Table) Watch(w api.SubscriptionWatcher) (stop func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.watcher = w; w == nil {
-		return
-	}
+	t.watchers = append(slices.Clip(t.watchers), w)
 	for k := range numKinds {
 		for _, tp := range t.topics[k] {
 			if s := tp.subscription(k); s.Clients > 0 && !onlyForEvents(k, tp.name) {
@@ -25,14 +24,19 @@ func (t *Table) Watch(w api.SubscriptionWatcher) {
 			}
 		}
 	}
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.watchers = slices.DeleteFunc(slices.Clone(t.watchers), func(other api.SubscriptionWatcher) bool { return other == w })
+	}
 }
 
-// Sync waits briefly until the watcher has passed on all changes made so far.
+// Sync waits until the watchers have passed on all changes made so far.
 func (t *Table) Sync(ctx context.Context) {
 	t.mu.Lock()
-	w := t.watcher
+	watchers := t.watchers
 	t.mu.Unlock()
-	if w != nil {
+	for _, w := range watchers {
 		w.Sync(ctx)
 	}
 }
@@ -47,8 +51,8 @@ func (t *Table) reportLocked(c *Client, k Kind, tp *topic, delta int64) {
 	}
 	t.reachable.Add(delta)
 	c.changed.Store(true)
-	if t.watcher != nil {
-		t.watcher.Changed(tp.subscription(k))
+	for _, w := range t.watchers {
+		w.Changed(tp.subscription(k))
 	}
 }
 

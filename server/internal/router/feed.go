@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
 )
@@ -24,6 +25,8 @@ const (
 	syncInterval = 250 * time.Millisecond
 	// startTimeout is how long a client waits for the feeds that it needs.
 	startTimeout = time.Second
+	// moveAfter is how long a feed of messages stays at a working node that no longer serves the group's commands.
+	moveAfter = time.Second
 )
 
 // A FeedConfig describes the consumer of the feeds of one kind.
@@ -35,8 +38,17 @@ type FeedConfig struct {
 	Needed func() bool
 	// Deliver is called for each event of a group, in order. It must not block or retain the event.
 	Deliver func(Event)
-	// Gap is called when a feed ends and when it starts, because events are missed in between. It must not block.
-	Gap func(group string, starts bool)
+	// Gap is called when a feed ends and when it starts, because events are missed in between. A feed of messages
+	// starts without it, unless a client has stopped waiting for the feed. Gap must not block.
+	Gap func(group string)
+
+	// Only feeds of messages use the following fields.
+
+	// Watch reports this node's subscriptions, and then every change to them, until stop is called.
+	Watch func(api.SubscriptionWatcher) (stop func())
+	// Needs reports whether a group must know of a subscription, and whether it can match a message of the group
+	// now, so that the subscriber has to wait for that. It must not block.
+	Needs func(group string, s api.Subscription) (report, await bool)
 }
 
 // Feeds follows the events of all other groups while clients need them. A node has one feed per group and kind,
@@ -57,6 +69,7 @@ type feed struct {
 
 	// These are guarded by Feeds.mu.
 	live  bool
+	late  bool          // a client has stopped waiting for the feed to become live
 	tried chan struct{} // closed after the first attempt to start
 	next  chan struct{} // closed when a confirmation that has not begun yet ends
 }
@@ -93,6 +106,14 @@ func (fs *Feeds) Start(ctx context.Context) {
 	deadline := time.Now().Add(startTimeout)
 	for _, tried := range starting {
 		wait(ctx, tried, time.Until(deadline))
+	}
+	if len(starting) == 0 || ctx.Err() != nil { // a transaction does not wait, and may miss the first events
+		return
+	}
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	for _, f := range fs.feeds {
+		f.late = !f.live
 	}
 }
 
@@ -188,16 +209,16 @@ func (fs *Feeds) keeps(group string, f *feed) bool {
 // run follows a feed until it fails or is not wanted. It calls onLive once the feed is confirmed.
 func (fs *Feeds) run(group string, f *feed, link *tunnel.Link, onLive func()) {
 	began := time.Now()
-	r, err := fs.openRelay(link)
+	r, err := fs.openRelay(group, f, link)
 	if err != nil {
 		return
 	}
 	go r.read()
+	placed := began
 	for live, open := false, true; open; began = time.Now() {
 		round := fs.beginRound(f)
-		r.send(OpSync)
 		var confirmed bool
-		if confirmed, open = <-r.replies; confirmed {
+		if confirmed, open = r.sync(); confirmed {
 			_ = r.conn.SetDeadline(began.Add(fs.Timeout))
 		}
 		live = open && (live || confirmed)
@@ -205,13 +226,21 @@ func (fs *Feeds) run(group string, f *feed, link *tunnel.Link, onLive func()) {
 			onLive()
 		}
 		close(round)
-		if open {
+		if !confirmed || !fs.isMisplaced(group, r.link) {
+			placed = time.Now()
+		}
+		switch {
+		case !open:
+		case fs.Kind == Messages && time.Since(placed) > moveAfter:
+			r, open = fs.handOver(group, f, r)
+		default:
 			r, open = fs.awaitRound(group, f, r)
 		}
-		open = open && fs.keeps(group, f) && !fs.isMisplaced(group, r.link)
+		open = open && fs.keeps(group, f) && (fs.Kind == Messages || !fs.isMisplaced(group, r.link))
 	}
 	r.conn.Hangup()
 	fs.setLive(group, f, false)
+	r.release()
 	close(fs.beginRound(f))
 }
 
@@ -221,7 +250,7 @@ func (fs *Feeds) awaitRound(group string, f *feed, r *relay) (_ *relay, open boo
 	case <-f.kick:
 	case <-time.After(syncInterval):
 	case <-r.stops:
-		return fs.handOver(group, r)
+		return fs.handOver(group, f, r)
 	case <-r.replies:
 		return r, false
 	}
@@ -229,10 +258,11 @@ func (fs *Feeds) awaitRound(group string, f *feed, r *relay) (_ *relay, open boo
 }
 
 // isMisplaced reports whether a feed must move to the node that now serves the group. Only that node knows which
-// client made a change. A feed of messages stays, because a gap would lose some.
+// client made a change. A feed of messages moves too, so that it leaves a node that has become the leader, and
+// survives the next failover.
 func (fs *Feeds) isMisplaced(group string, link *tunnel.Link) bool {
 	chosen, _ := fs.router.link(group)
-	return fs.Kind == Changes && chosen != nil && chosen != link
+	return chosen != nil && chosen != link
 }
 
 func (fs *Feeds) beginRound(f *feed) chan struct{} {
@@ -246,8 +276,8 @@ func (fs *Feeds) beginRound(f *feed) chan struct{} {
 func (fs *Feeds) setLive(group string, f *feed, live bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	if f.live != live && (live || fs.wants(group)) {
-		fs.Gap(group, live)
+	if f.live != live && (live && (f.late || fs.Kind == Changes) || !live && fs.wants(group)) {
+		fs.Gap(group)
 	}
-	f.live = live
+	f.live, f.late = live, f.late && !live
 }

@@ -20,12 +20,13 @@ const (
 	OpPrefix = '@'
 
 	// These have no reply.
-	OpAs    = "@as"    // user name settings
-	OpFor   = "@for"   // milliseconds
-	OpMulti = "@multi" // [db key version ...]
-	OpNext  = "@next"  // db proto
-	OpFeed  = "@feed"  // kind
-	OpStay  = "@stay"
+	OpAs     = "@as"     // user name settings
+	OpFor    = "@for"    // milliseconds
+	OpMulti  = "@multi"  // [db key version ...]
+	OpNext   = "@next"   // db proto
+	OpFeed   = "@feed"   // [Filtered] kind
+	OpFilter = "@filter" // subscriptions
+	OpStay   = "@stay"
 
 	OpExec    = "@exec"
 	OpWatch   = "@watch"   // key [key ...]
@@ -36,6 +37,9 @@ const (
 	OpRole    = "@role"
 	OpSync    = "@sync" // [channel]
 )
+
+// Filtered is the argument of OpFeed with which a router offers OpFilter. An older node ignores it.
+const Filtered = "filtered"
 
 // The replies to OpRole.
 const (

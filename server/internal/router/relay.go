@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/interest"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
 )
@@ -17,6 +19,9 @@ type relay struct {
 	link    *tunnel.Link
 	conn    *tunnel.Conn
 	deliver func(Event)
+	filter  filter        // unused in a feed of changes
+	unwatch func()        // stops the calls of filter
+	timeout time.Duration // how long a feed of messages may be silent during a backlog
 
 	replies chan bool              // the outcome of each OpSync; closed when read returns
 	stops   chan struct{}          // capacity 1; the node is about to stop
@@ -42,19 +47,47 @@ func (p position) after(q position) bool {
 	return p.index > q.index || p.index == q.index && p.count > q.count
 }
 
-// openRelay starts a feed at a node. The caller must run read, or discard the connection.
-func (fs *Feeds) openRelay(link *tunnel.Link) (*relay, error) {
+// openRelay starts a feed at a node. The caller must run read, or discard the connection. It must also call release.
+func (fs *Feeds) openRelay(group string, f *feed, link *tunnel.Link) (*relay, error) {
 	c, err := link.Open(tunnel.Origin{Addr: "router"})
 	if err != nil {
 		return nil, err
 	}
 	r := &relay{
-		link: link, conn: c, deliver: fs.Deliver,
+		link: link, conn: c, deliver: fs.Deliver, unwatch: func() {},
 		replies: make(chan bool, 1), stops: make(chan struct{}, 1), marked: make(chan struct{}),
 	}
 	_ = c.SetDeadline(time.Now().Add(fs.Timeout))
-	r.send(OpFeed, []byte(fs.Kind))
+	if fs.Kind == Changes {
+		r.send(OpFeed, []byte(fs.Kind))
+		return r, nil
+	}
+	r.timeout = fs.Timeout
+	r.filter.kick, r.filter.needs = f.kick, func(s api.Subscription) (report, await bool) { return fs.Needs(group, s) }
+	r.unwatch = fs.Watch(&r.filter)
+	r.send(OpFeed, []byte(Filtered), []byte(fs.Kind))
 	return r, nil
+}
+
+// sync reports the changed subscriptions and waits for a confirmation. open is false if the connection has ended.
+func (r *relay) sync() (confirmed, open bool) {
+	for {
+		for _, chunk := range r.filter.take() {
+			r.send(OpFilter, chunk)
+		}
+		r.send(OpSync)
+		confirmed, open = <-r.replies
+		if first := r.filter.confirm(); !first || !open {
+			return confirmed, open
+		}
+	}
+}
+
+// release stops reporting subscriptions, and lets the new subscribers go on.
+func (r *relay) release() {
+	r.unwatch()
+	r.filter.take()
+	r.filter.confirm()
 }
 
 func (r *relay) send(name string, args ...[]byte) {
@@ -63,34 +96,37 @@ func (r *relay) send(name string, args ...[]byte) {
 	_, _ = r.conn.Write(w.Bytes()) // reading fails too
 }
 
-// handOver moves a feed from a node that is about to stop to another one, without losing or repeating an event. It returns
-// old if there is no other node. open is false if the feed has ended. No OpSync may be outstanding.
-func (fs *Feeds) handOver(group string, old *relay) (_ *relay, open bool) {
-	next := fs.openSuccessor(group, old.link)
+// handOver moves a feed to another node, without losing or repeating an event. It returns old if there is no other
+// node. open is false if the feed has ended. No OpSync may be outstanding.
+func (fs *Feeds) handOver(group string, f *feed, old *relay) (_ *relay, open bool) {
+	next := fs.openSuccessor(group, f, old.link)
 	if next == nil {
 		old.send(OpStay)
 		return old, true
 	}
-	marker := "raftkv-handover-" + rand.Text()
+	_ = old.conn.SetDeadline(time.Now().Add(fs.Timeout))
+	marker := interest.MarkerPrefix + rand.Text()
 	old.until.Store(&marker)
 	next.send(OpSync, []byte(marker))
 	if !old.finish() {
 		next.conn.Discard()
+		next.release()
 		return old, false
 	}
+	old.release()
 	next.succeed(old, marker)
 	go next.read()
 	return next, <-next.replies
 }
 
 // openSuccessor returns a relay at another node than that of link, or nil.
-func (fs *Feeds) openSuccessor(group string, link *tunnel.Link) *relay {
+func (fs *Feeds) openSuccessor(group string, f *feed, link *tunnel.Link) *relay {
 	fs.router.replaces(fs.router.ctx, group, link)
 	other, _ := fs.router.link(group)
 	if other == nil || other == link {
 		return nil
 	}
-	next, _ := fs.openRelay(other)
+	next, _ := fs.openRelay(group, f, other)
 	return next
 }
 
@@ -116,11 +152,11 @@ func (r *relay) succeed(old *relay, marker string) {
 
 // read delivers the events until the connection ends, and then closes it.
 func (r *relay) read() {
-	const maxKeptBytes = 64 << 10
+	const maxKeptBytes, renewAfter = 64 << 10, 256 << 10
 	defer close(r.replies)
 	defer r.conn.Close()
 	in := bufio.NewReaderSize(r.conn, 16<<10)
-	for buf := []byte(nil); ; {
+	for buf, unrenewed := []byte(nil), 0; ; {
 		if cap(buf) > maxKeptBytes {
 			buf = nil
 		}
@@ -144,6 +180,10 @@ func (r *relay) read() {
 		if r.accepts(e) {
 			r.deliver(e)
 		}
+		if unrenewed += len(buf); unrenewed > renewAfter && r.timeout > 0 { // the confirmation may be behind a backlog
+			unrenewed = 0
+			_ = r.conn.SetDeadline(time.Now().Add(r.timeout))
+		}
 	}
 }
 
@@ -152,9 +192,12 @@ func (r *relay) accepts(e Event) bool {
 	switch e.Kind {
 	case nodeStops:
 		signal(r.stops)
+	case acceptsFilter:
+		r.filter.accepted.Store(true)
 	case entryStarts:
 		index, _ := strconv.ParseUint(string(e.Name), 10, 64)
-		r.at, r.inherited = position{index: index}, false
+		count, _ := strconv.Atoi(string(e.Payload))
+		r.at, r.inherited = position{index, count}, false
 	case Notification:
 		if r.at.index == 0 {
 			return !r.inherited

@@ -3,7 +3,6 @@ package router
 import (
 	"context"
 	"slices"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,9 +22,12 @@ const (
 	Notification                      // Name is the channel
 	ShardMessage                      // Name is the channel
 
-	// These are not passed to FeedConfig.Deliver.
-	entryStarts // Name is the log index of the following notifications, or 0 if they come from a read
-	nodeStops   // the feed should move to another node
+	// The next three are not passed to FeedConfig.Deliver.
+	entryStarts   // Name is the log index of the following notifications, or 0 for a read; Payload counts the entry's earlier ones
+	nodeStops     // the feed should move to another node
+	acceptsFilter // the node knows OpFilter
+
+	MessagesLost // the subscribers of Name have missed messages; Payload is the kind of subscription
 )
 
 // An Event is what a feed carries.
@@ -48,10 +50,12 @@ type Source struct {
 	// Listen subscribes to the changes of keys; see fsm.Machine.
 	Listen func(notify func([]fsm.Event)) (stop func())
 
-	origins           sync.Map // the ID of a routed session to that of its client
-	changes, messages followers
-	awaited           followers   // those of messages that have not called Stay
-	stopping          atomic.Bool // set under mu
+	Messages MessageSource
+
+	origins  sync.Map // the ID of a routed session to that of its client
+	changes  followers
+	awaited  followers   // those of messages that have not called Stay
+	stopping atomic.Bool // set under mu
 
 	mu   sync.Mutex // serializes changes to the followers
 	stop func()     // guarded by mu; set while there are followers of changes
@@ -83,27 +87,30 @@ func (fs *followers) push(w *resp.Writer) {
 	}
 }
 
-// Follow sends f the events of one kind until Leave.
-func (s *Source) Follow(kind FeedKind, f Follower) {
+// FollowMessages sends f the notifications and shard messages until Leave. filters means that the router knows OpFilter.
+func (s *Source) FollowMessages(f MessageFollower, filters bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if kind == Messages {
-		s.messages.add(f)
-		if s.awaited.add(f); s.stopping.Load() {
-			f.Push(stopEvent().Bytes())
-		}
-		return
+	s.Messages.add(f, filters)
+	if s.awaited.add(f); s.stopping.Load() {
+		f.Push(newEvent(nodeStops, nil, nil))
 	}
+}
+
+// FollowChanges sends f the names of the keys that change until Leave.
+func (s *Source) FollowChanges(f Follower) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.changes.add(f); s.stop == nil {
 		s.stop = s.Listen(s.onChanges)
 	}
 }
 
-// Leave undoes Follow.
+// Leave undoes FollowMessages or FollowChanges.
 func (s *Source) Leave(f Follower) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.messages.remove(f)
+	s.Messages.remove(f)
 	s.awaited.remove(f)
 	if s.changes.remove(f); len(s.changes.load()) == 0 && s.stop != nil {
 		s.stop()
@@ -117,17 +124,11 @@ func (s *Source) HandOver(ctx context.Context) {
 	const pollInterval = 5 * time.Millisecond
 	s.mu.Lock()
 	s.stopping.Store(true)
-	s.messages.push(stopEvent())
+	s.Messages.push(newEvent(nodeStops, nil, nil))
 	s.mu.Unlock()
 	for len(s.awaited.load()) > 0 && ctx.Err() == nil {
 		sleep.For(ctx, pollInterval)
 	}
-}
-
-func stopEvent() *resp.Writer {
-	w := resp.NewWriter(3, nil)
-	writeEvent(w, nodeStops, nil, nil)
-	return w
 }
 
 // Stay records that f has no other node to move to.
@@ -168,25 +169,6 @@ func (s *Source) onChanges(events []fsm.Event) {
 
 // ChangeAll makes the followers flush their clients' caches. It never blocks.
 func (s *Source) ChangeAll() { s.onChanges([]fsm.Event{{Kind: fsm.Replaced}}) }
-
-// WantsMessages reports whether Publish has any effect.
-func (s *Source) WantsMessages() bool { return len(s.messages.load()) > 0 }
-
-// BeginEntry precedes the notifications of the log entry at index, or those of a read if index is 0. It never blocks.
-func (s *Source) BeginEntry(index uint64) {
-	if s.WantsMessages() {
-		s.Publish(entryStarts, strconv.AppendUint(nil, index, 10), nil)
-	}
-}
-
-// Publish sends a Notification or a ShardMessage. It never blocks.
-func (s *Source) Publish(kind EventKind, channel, payload []byte) {
-	if s.WantsMessages() {
-		w := resp.NewWriter(3, nil)
-		writeEvent(w, kind, channel, payload)
-		s.messages.push(w)
-	}
-}
 
 func writeEvent(w *resp.Writer, kind EventKind, name, payload []byte) {
 	w.Push(3)

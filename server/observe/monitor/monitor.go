@@ -63,6 +63,17 @@ func (h *Hub) Remove(w *conn.Writer) {
 	h.active.Store(len(h.monitors)+len(h.relays) > 0)
 }
 
+// RemoveIfRelayed is like Remove if w gets the commands of other nodes, and reports whether it does.
+func (h *Hub) RemoveIfRelayed(w *conn.Writer) bool {
+	h.mu.Lock()
+	relayed := h.monitors[w]
+	h.mu.Unlock()
+	if relayed {
+		h.Remove(w)
+	}
+	return relayed
+}
+
 // AddRelay starts sending this node's commands to r.
 func (h *Hub) AddRelay(r Relay) {
 	h.mu.Lock()

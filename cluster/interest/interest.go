@@ -1,0 +1,201 @@
+// Package interest records which channels a remote node subscribes to, and how much of the queue to that
+// node each subscription occupies. A sender uses it to skip the messages that the node does not need, and
+// to slow down or drop only the subscriptions that fill the queue. The package does not know how messages
+// are sent.
+package interest
+
+import (
+	"bytes"
+	"iter"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm/glob"
+)
+
+// MaxQueued is the number of bytes that the subscriptions of one queue share; see Exceeds.
+const MaxQueued = 64 << 20
+
+// MarkerPrefix starts the shard channels on which routers mark the move of a feed. Every node needs those messages.
+const MarkerPrefix = "raftkv-handover-"
+
+// IsMarker reports whether a message marks the move of a feed.
+func IsMarker(m *api.Message) bool {
+	return m.Shard && bytes.HasPrefix(m.Channel, []byte(MarkerPrefix))
+}
+
+// Exceeds reports whether a subscription that occupies own bytes of a queue has used up its share of limit. The
+// share is the part of limit that is still free. One busy subscription therefore gets half of it, and leaves
+// the rest to the others. A small share always remains, until the queue holds four times the limit.
+func Exceeds(own, queued, limit int) bool {
+	return min(own, queued) > max(limit-queued, limit/256) || queued > 4*limit
+}
+
+// A Topic identifies a channel or pattern.
+type Topic struct {
+	Kind api.SubscriptionKind
+	Name string
+}
+
+// An Entry is a topic that has subscribers.
+type Entry struct {
+	Topic
+	Clients int
+	// Lost means that the node is being told to disconnect the subscribers, so they need no more messages.
+	// The node's next report of the topic clears it.
+	Lost bool
+
+	queued int // bytes of the queue
+}
+
+// A Set holds the subscriptions of one node. The zero value is empty. It is not safe for concurrent use.
+type Set struct {
+	entries [api.NumSubscriptionKinds]map[string]*Entry
+	matched []*Entry // reused by Match
+	charges []charge // the queued messages, oldest first
+	charged int      // sum of their sizes
+}
+
+// A charge is a part of the queue. A message has one for each subscription that it matches, but only the last
+// has a size.
+type charge struct {
+	entry       *Entry // may be nil
+	bytes, size int
+}
+
+// Put records the number of subscribers of a topic, which may be 0.
+func (s *Set) Put(t Topic, clients int) {
+	names := &s.entries[t.Kind]
+	switch e := (*names)[t.Name]; {
+	case clients == 0:
+		if delete(*names, t.Name); len(*names) == 0 {
+			*names = nil
+		}
+	case e != nil:
+		e.Clients, e.Lost = clients, false
+	case *names == nil:
+		*names = map[string]*Entry{t.Name: {Topic: t, Clients: clients}}
+	default:
+		(*names)[t.Name] = &Entry{Topic: t, Clients: clients}
+	}
+}
+
+// Has reports whether a topic has subscribers.
+func (s *Set) Has(t Topic) bool { return s.entries[t.Kind][t.Name] != nil }
+
+// IsEmpty reports whether no topic has subscribers.
+func (s *Set) IsEmpty() bool {
+	for _, names := range s.entries {
+		if len(names) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// All yields the entries in no order.
+func (s *Set) All() iter.Seq[*Entry] {
+	return func(yield func(*Entry) bool) {
+		for _, names := range s.entries {
+			for _, e := range names {
+				if !yield(e) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Match returns the entries that match m. The result is valid until the next call.
+func (s *Set) Match(m *api.Message) []*Entry {
+	s.matched = s.matched[:0]
+	if m.Shard {
+		s.matchName(api.ShardSubscription, m.Channel)
+		s.matchName(api.RelayedSubscription, m.Channel)
+		s.matchName(api.RelayedAllSubscription, nil)
+		return s.matched
+	}
+	s.matchName(api.ChannelSubscription, m.Channel)
+	for pattern, e := range s.entries[api.PatternSubscription] {
+		if glob.Match(pattern, m.Channel) {
+			s.matched = append(s.matched, e)
+		}
+	}
+	return s.matched
+}
+
+func (s *Set) matchName(k api.SubscriptionKind, name []byte) {
+	if e := s.entries[k][string(name)]; e != nil {
+		s.matched = append(s.matched, e)
+	}
+}
+
+// minCharged is the queue size below which messages are not charged, so that a short queue costs nothing.
+const minCharged = 64 << 10
+
+// Charge records that a message of the given size, which matches entries, is added to a queue of queued bytes.
+func (s *Set) Charge(entries []*Entry, size, queued int) {
+	if s.release(queued); queued+size < minCharged {
+		return
+	}
+	for _, e := range entries {
+		e.queued += size
+	}
+	s.charged += size
+	if n := len(s.charges); n > 0 && len(entries) == 1 {
+		if last := &s.charges[n-1]; last.entry == entries[0] && last.size < minCharged {
+			last.bytes, last.size = last.bytes+size, last.size+size
+			return
+		}
+	}
+	if len(entries) == 0 {
+		s.charges = append(s.charges, charge{})
+	}
+	for _, e := range entries {
+		s.charges = append(s.charges, charge{entry: e, bytes: size})
+	}
+	s.charges[len(s.charges)-1].size = size
+}
+
+// Exceeds is like the function of that name, for an entry of s.
+func (s *Set) Exceeds(e *Entry, queued, limit int) bool {
+	s.release(queued)
+	return Exceeds(e.queued, queued, limit)
+}
+
+// release removes the charges of the messages that have left a queue that now holds queued bytes.
+func (s *Set) release(queued int) {
+	for len(s.charges) > 0 {
+		end := 0
+		for s.charges[end].size == 0 {
+			end++
+		}
+		if s.charged-s.charges[end].size < queued {
+			return
+		}
+		for _, c := range s.charges[:end+1] {
+			if s.charged -= c.size; c.entry != nil {
+				c.entry.queued -= c.bytes
+			}
+		}
+		s.charges = s.charges[end+1:]
+	}
+	s.charges = nil
+}
+
+// Admit decides whether a message that matches entries is added to a queue of queued bytes. It marks the entries
+// that have used up their share of MaxQueued as lost, and returns their topics. The caller must report those to the
+// node, before the message.
+func (s *Set) Admit(entries []*Entry, queued int) (send bool, lost []Topic) {
+	for _, e := range entries {
+		if !e.Lost && s.Exceeds(e, queued, MaxQueued) {
+			e.Lost, lost = true, append(lost, e.Topic)
+		}
+		send = send || !e.Lost
+	}
+	return send, lost
+}
+
+// GapOf returns the Gap that covers exactly the given topics.
+func GapOf(topics map[Topic]bool) api.Gap {
+	return func(k api.SubscriptionKind, name string) bool { return topics[Topic{k, name}] }
+}

@@ -1,0 +1,186 @@
+package broadcast
+
+import (
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/interest"
+	"github.com/raftkv/raftkv/fsm/glob"
+)
+
+const (
+	// postOverhead is about the memory that a waiting Post takes besides its message.
+	postOverhead = 512
+	// maxLostBytes limits the memory for the names of lost channels. Beyond it, all channels count as lost.
+	maxLostBytes = 4 << 20
+)
+
+// losses tracks the messages that their publishers take for sent, but that no leader has sequenced. Those are
+// lost for the subscribers on all nodes, so the leader must hear of them. It is guarded by Hub.mu.
+type losses struct {
+	posted      map[channel]int // bytes of the posted messages that are waiting
+	postedBytes int             // their sum
+
+	lost      map[channel]bool // not reported yet
+	lostBytes int
+
+	// doubtful holds the channels of the messages that were not echoed when the last feed broke, and echoed
+	// is the number of those that were.
+	doubtful []channel
+	echoed   uint64
+}
+
+func channelOf(m *api.Message) channel { return channel{m.Shard, string(m.Channel)} }
+
+// isFull reports whether m's channel has used up its share of the memory for posted messages.
+func (ls *losses) isFull(m *api.Message) bool {
+	return interest.Exceeds(ls.posted[channelOf(m)], ls.postedBytes, interest.MaxQueued)
+}
+
+// charge counts a posted message until release.
+func (ls *losses) charge(p *publication) {
+	if ls.posted == nil {
+		ls.posted = make(map[channel]int)
+	}
+	p.posted = true
+	ls.posted[channelOf(&p.ms[0])] += postOverhead + p.size
+	ls.postedBytes += postOverhead + p.size
+}
+
+func (ls *losses) release(p *publication) {
+	if !p.posted {
+		return
+	}
+	c := channelOf(&p.ms[0])
+	if ls.posted[c] -= postOverhead + p.size; ls.posted[c] == 0 {
+		delete(ls.posted, c)
+	}
+	p.posted = false
+	ls.postedBytes -= postOverhead + p.size
+}
+
+// add records that m is lost.
+func (ls *losses) add(m *api.Message) { ls.addChannel(channelOf(m)) }
+
+func (ls *losses) addChannel(c channel) {
+	if ls.lost[c] || ls.lostBytes > maxLostBytes {
+		return
+	}
+	if ls.lost == nil {
+		ls.lost = make(map[channel]bool)
+	}
+	ls.lost[c] = true
+	ls.lostBytes += channelOverhead + len(c.name)
+}
+
+// doubt records the publications that were in flight when a feed broke.
+func (ls *losses) doubt(sent []*publication, echoed uint64) {
+	ls.doubtful, ls.echoed = nil, echoed
+	for _, p := range sent {
+		for i := p.next; i < len(p.ms); i++ {
+			ls.doubtful = append(ls.doubtful, channelOf(&p.ms[i]))
+		}
+	}
+}
+
+// resolve ends the doubt. If the same leader continues, it has said how many messages of the broken feed it
+// sequenced, and the others are lost. Otherwise they are part of the failover.
+func (ls *losses) resolve(sameLeader bool, sequenced uint64) {
+	for i, c := range ls.doubtful {
+		if sameLeader && ls.echoed+uint64(i) >= sequenced {
+			ls.addChannel(c)
+		}
+	}
+	ls.doubtful = nil
+}
+
+// reportLossesLocked passes the lost channels to the leader, if there is one.
+func (h *Hub) reportLossesLocked() {
+	ls := &h.losses
+	if len(ls.lost) == 0 || !h.leadsLocked() && (h.uplink == nil || h.uplink.draining) {
+		return
+	}
+	h.Log.Warn("dropped published messages on their way to the leader; their subscribers will be disconnected", "channels", len(ls.lost))
+	lost, tooMany := ls.lost, ls.lostBytes > maxLostBytes
+	ls.lost, ls.lostBytes = nil, 0
+	if tooMany {
+		h.reportLossLocked(nil)
+		return
+	}
+	for c := range lost {
+		h.reportLossLocked(c.message())
+	}
+}
+
+// reportLossLocked reports the loss of a message on m's channel, or on unknown channels if m is nil.
+func (h *Hub) reportLossLocked(m *api.Message) {
+	switch u := h.uplink; {
+	case u == nil:
+		h.loseLocked(m)
+	case !u.filters: // an older leader cannot tell the other nodes
+		h.gapLocked(gapOf(m))
+	case m == nil:
+		_ = u.feed.Send(codeLost, nil)
+	default:
+		_ = u.feed.Send(codeLost, appendMessage(nil, m))
+	}
+}
+
+// handleLost handles a follower's codeLost.
+func (h *Hub) handleLost(l *leaderState, body []byte) error {
+	var lost *api.Message
+	if len(body) > 0 {
+		m, err := readMessage(body)
+		if err != nil {
+			return err
+		}
+		lost = &m
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case h.lead == l && h.leadsLocked():
+		h.loseLocked(lost)
+	case lost != nil:
+		h.losses.add(lost)
+	default:
+		h.losses.add(new(api.Message))
+		h.losses.lostBytes = maxLostBytes + 1
+	}
+	return nil
+}
+
+// loseLocked sequences a gap in place of a message on m's channel, or on unknown channels if m is nil.
+func (h *Hub) loseLocked(m *api.Message) {
+	h.gapLocked(gapOf(m))
+	recorded := m
+	if m == nil {
+		recorded, h.history.forgotten = new(api.Message), h.history.last+1
+	}
+	h.lead.checkpointDue = true
+	h.recordLocked(recorded, func() {
+		for _, f := range h.lead.feeds {
+			switch {
+			case !f.filtered:
+				f.since = min(f.since, h.history.last-1)
+			case m == nil:
+				_ = f.feed.Send(codeGap, nil)
+			default:
+				f.sendGap(markLost(nil, f.topics.Match(m)))
+			}
+		}
+	})
+}
+
+// gapOf returns the Gap of the subscriptions that match m, or of all if m is nil.
+func gapOf(m *api.Message) api.Gap {
+	return func(k api.SubscriptionKind, name string) bool {
+		switch {
+		case m == nil:
+			return true
+		case m.Shard != (k >= api.ShardSubscription):
+			return false
+		case k == api.PatternSubscription:
+			return glob.Match(name, m.Channel)
+		}
+		return k == api.RelayedAllSubscription || name == string(m.Channel)
+	}
+}

@@ -1,0 +1,122 @@
+package session
+
+import (
+	"bytes"
+	"strings"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/interest"
+	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/notify"
+	"github.com/raftkv/raftkv/server/internal/pubsub"
+)
+
+// This file disconnects the clients for which messages were dropped, so that they learn of the gap as they would on
+// Redis. Every source of messages reports to it.
+
+// Causes of a gap, for the log.
+const (
+	causePublished     = "published messages did not reach this node"
+	causeNotifications = "keys changed faster than their notifications could be sent"
+	causeSnapshot      = "this node caught up from a snapshot, which has no keyspace notifications"
+	causeRelayed       = "the notifications or shard messages of another group did not reach this node"
+	causeMonitor       = "the commands of another node did not reach this node"
+)
+
+// ReportGap disconnects the subscribers that have missed published messages. It never blocks.
+func (sh *Shared) ReportGap(gap api.Gap) {
+	sh.disconnectSubscribers(causePublished, gap, false)
+	sh.source.Messages.Lose(func(k api.SubscriptionKind, name string) bool { return k >= api.RelayedSubscription && gap(k, name) })
+}
+
+// ReportRestore disconnects the subscribers of keyspace notifications, because a snapshot has taken the place of some log
+// entries. It never blocks.
+func (sh *Shared) ReportRestore() {
+	if sh.Machine.NotifyClasses() != 0 {
+		sh.loseNotifications(causeSnapshot, func(k api.SubscriptionKind, name string) bool {
+			return k == api.RelayedAllSubscription || notify.MayMatch(k, name)
+		})
+	}
+}
+
+// ReportMonitorGap disconnects the monitors that get the commands of other nodes.
+func (sh *Shared) ReportMonitorGap() {
+	for _, s := range sh.Clients.All() {
+		if sh.monitors.RemoveIfRelayed(s.out) {
+			s.closeForGap(causeMonitor)
+		}
+	}
+}
+
+// initNotify connects the keyspace notifications to this node's subscribers, and to the routers that follow it.
+func (sh *Shared) initNotify() {
+	n, relayed := &sh.Notify, &sh.source.Messages
+	n.HasSubscribers = func() bool { return sh.PubSub.Clients() > 0 || relayed.Active() }
+	n.Match = func(topics []interest.Topic, channel []byte) []interest.Topic {
+		return relayed.AppendMatches(sh.PubSub.AppendMatches(topics, channel), channel)
+	}
+	n.Deliver = func(channel, message []byte, by int64) int {
+		relayed.Notify(channel, message)
+		return sh.PubSub.Deliver(channel, message, by)
+	}
+	n.Begin, n.Skip, n.Coalesce = relayed.BeginEntry, relayed.Skip, sh.Coalesce
+	n.Lost = func(gap api.Gap) { sh.loseNotifications(causeNotifications, gap) }
+}
+
+func (sh *Shared) loseNotifications(cause string, gap api.Gap) {
+	sh.disconnectSubscribers(cause, gap, false)
+	sh.source.Messages.Lose(gap)
+}
+
+// loseGroup disconnects the subscribers that may have missed events of another group, whose feed was interrupted.
+func (sh *Shared) loseGroup(group string) {
+	notifies := sh.Machine.NotifyClasses() != 0
+	sh.disconnectSubscribers(causeRelayed, func(k api.SubscriptionKind, name string) bool {
+		if k == pubsub.Shard {
+			return sh.ownsChannel(group, name)
+		}
+		return notifies && notify.MayMatch(k, name)
+	}, true)
+}
+
+// disconnectSubscribers is like pubsub.Table.Drop, but also closes the connections. It never blocks.
+func (sh *Shared) disconnectSubscribers(cause string, gap api.Gap, allGroups bool) {
+	for _, id := range sh.PubSub.Drop(gap, allGroups) {
+		if s, ok := sh.Clients.Get(id); ok {
+			s.closeForGap(cause)
+		}
+	}
+}
+
+// closeForGap closes the connection as if it had exceeded its output limit. It never blocks.
+func (s *Session) closeForGap(cause string) {
+	go func() {
+		s.shared.Log.Warn("Closing client that has missed messages", "cause", cause, "client", strings.TrimSpace(s.Describe()))
+		s.shared.Stats.OutputDisconnects.Add(1)
+		s.nc.Close()
+	}()
+}
+
+// WatchSubscriptions reports to w the subscriptions of this node's clients and of the routers that follow it, and then
+// every change to them, until stop is called.
+func (sh *Shared) WatchSubscriptions(w api.SubscriptionWatcher) (stop func()) {
+	stopOwn, stopRelayed := sh.PubSub.Watch(w), sh.source.Messages.Watch(w)
+	return func() {
+		stopOwn()
+		stopRelayed()
+	}
+}
+
+// confirmEarly waits until the senders of messages know of the client's subscriptions, if name is the last of its command and
+// the reply may be written before the pipeline ends. Consecutive subscribe commands share one wait.
+func (s *Session) confirmEarly(name []byte) {
+	const confirmationOverhead = 64
+	if s.executing || s.index+1 >= len(s.frames) || len(s.args) == 0 || !bytes.Equal(name, s.args[len(s.args)-1]) {
+		return
+	}
+	current, next := s.frames[s.index].Args, s.frames[s.index+1].Args
+	repeats := len(current) > 0 && len(next) > 1 && bytes.Equal(next[0], current[0])
+	if !repeats || s.out.Replies.Mark()+len(name)+confirmationOverhead >= conn.FlushSize {
+		s.syncSubscriptions()
+	}
+}

@@ -1,0 +1,122 @@
+//go:build integration
+
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
+)
+
+// A rawSubscriber does not reconnect, so a test sees whether it is disconnected.
+type rawSubscriber struct {
+	*respclient.Conn
+	t *testing.T
+}
+
+func subscribeRaw(t *testing.T, n *proc.Node, command, name string) rawSubscriber {
+	t.Helper()
+	s := rawSubscriber{respclient.Open(t, n.RESP, proc.Timeout), t}
+	_, err := s.Do(respclient.Encode(command, name))
+	proc.Must(t, err)
+	return s
+}
+
+func (s rawSubscriber) wantPayload(want any) {
+	s.t.Helper()
+	v, err := s.Receive()
+	if err != nil || v.Elems[len(v.Elems)-1].Text() != fmt.Sprint(want) {
+		s.t.Fatalf("got %v (%v), want message %v", v, err, want)
+	}
+}
+
+// wantDisconnect reads up to the end of the connection, and fails at a message with the payload "after".
+func (s rawSubscriber) wantDisconnect() {
+	s.t.Helper()
+	for {
+		v, err := s.Receive()
+		switch {
+		case os.IsTimeout(err):
+			s.t.Fatal("the subscriber has missed messages and is still connected")
+		case err != nil:
+			return
+		case v.Elems[len(v.Elems)-1].Text() == "after":
+			s.t.Fatal("the subscriber got a message after a gap")
+		}
+	}
+}
+
+// A paused follower loses no message of a quiet channel while 100 MB go to a channel that nobody reads.
+func TestBusyChannelAndPausedFollower(t *testing.T) {
+	t.Parallel()
+	const messages = 100
+	c := startStable(t, 3)
+	leader, follower, payload := c.Leader(), c.Follower(), strings.Repeat("x", 1<<20)
+	quiet := subscribeRaw(t, follower, "SUBSCRIBE", "quiet")
+	var commands strings.Builder
+	for i := range messages {
+		commands.WriteString(respclient.Encode("PUBLISH", "busy", payload) + respclient.Encode("PUBLISH", "quiet", fmt.Sprint(i)))
+	}
+	publisher := respclient.Open(t, leader.RESP, proc.Timeout)
+	follower.Signal(syscall.SIGSTOP)
+	resume := time.AfterFunc(time.Second, func() { follower.Signal(syscall.SIGCONT) }) // a pause of 2 s would end the feed
+	defer resume.Stop()
+	_, err := publisher.Do(commands.String())
+	proc.Must(t, err)
+	for i := range messages {
+		quiet.wantPayload(i)
+	}
+}
+
+// A follower that stays paused loses its feed. It then disconnects the subscribers that have missed a message, and no others.
+func TestSubscriberWithAGapIsDisconnected(t *testing.T) {
+	t.Parallel()
+	c := startStable(t, 3, "--follower-mode", "forward") // so that PUBLISH counts the subscribers of all nodes
+	leader, follower := c.Leader(), c.Follower()
+	quiet := subscribeRaw(t, follower, "SUBSCRIBE", "quiet")
+	missed := []rawSubscriber{subscribeRaw(t, follower, "SUBSCRIBE", "news"), subscribeRaw(t, follower, "PSUBSCRIBE", "n*")}
+	follower.Signal(syscall.SIGSTOP)
+	proc.Eventually(t, proc.Timeout, "the leader drops the feed", func() error {
+		if receivers := leader.MustDo("PUBLISH", "news", "before"); receivers != int64(0) {
+			return fmt.Errorf("%d receivers", receivers)
+		}
+		return nil
+	})
+	follower.Signal(syscall.SIGCONT)
+	proc.Eventually(t, proc.Timeout, "the follower rejoins", func() error { return follower.Client().Publish(ctx, "news", "after").Err() })
+	for _, s := range missed {
+		s.wantDisconnect()
+	}
+	leader.MustDo("PUBLISH", "quiet", "after")
+	quiet.wantPayload("after")
+	if info := fmt.Sprint(follower.MustDo("INFO", "stats")); !strings.Contains(info, "client_output_buffer_limit_disconnections:2\r\n") {
+		t.Errorf("INFO does not count two disconnections:\n%s", info)
+	}
+}
+
+func TestFailoverDisconnectsNoSubscriber(t *testing.T) {
+	t.Parallel()
+	c := startStable(t, 3)
+	leader := c.Leader()
+	var subscribers []rawSubscriber
+	for _, n := range c.Nodes {
+		if n != leader {
+			subscribers = append(subscribers, subscribeRaw(t, n, "SUBSCRIBE", "news"), subscribeRaw(t, n, "PSUBSCRIBE", "*"))
+		}
+	}
+	for _, payload := range []string{"before", "after"} {
+		proc.Eventually(t, proc.Timeout, "a message", func() error { return c.Leader().Client().Publish(ctx, "news", payload).Err() })
+		for _, s := range subscribers {
+			s.wantPayload(payload)
+		}
+		if leader.Running() {
+			leader.Kill()
+		}
+	}
+}
