@@ -27,7 +27,8 @@ import (
 
 const errKeyspaceInMulti resp.Error = "ERR with several groups, a transaction stays within one slot, and cannot use all keys"
 
-// messagesTimeout is how long a feed of messages stays at a node that has no leader. It outlasts an election.
+// messagesTimeout is how long a feed of messages stays at a node that has no leader, if another node has one. It
+// outlasts an election.
 const messagesTimeout = 5 * time.Second
 
 // initRouter creates the router and its feeds. It connects to nothing yet.

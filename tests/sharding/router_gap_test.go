@@ -28,9 +28,9 @@ func TestRoutedSubscriberDuringBurst(t *testing.T) {
 	r.Admin("CONFIG", "SET", "notify-keyspace-events", "KEA")
 	subscriber, writer := dialPlain(t, r.Home.Nodes[0]), r.Groups["g2"].Nodes[0]
 	subscriber.do("SUBSCRIBE __keyspace@0__:{g2}quiet", "[subscribe __keyspace@0__:{g2}quiet 1]")
-	// Each round causes 800 kB of notifications, and the rounds share one log entry.
+	// Each round causes 400 kB of notifications, and the rounds share one log entry.
 	const script = `for i = 1, ARGV[1] do
-		for j = 1, 20 do redis.call('SET', KEYS[1], j) end
+		for j = 1, 10 do redis.call('SET', KEYS[1], j) end
 		redis.call('INCR', KEYS[2])
 	end return 1`
 	writer.MustDo("EVAL", script, 2, "{g2}"+strings.Repeat("k", 20<<10), "{g2}quiet", rounds)

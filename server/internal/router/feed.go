@@ -32,7 +32,7 @@ const (
 // A FeedConfig describes the consumer of the feeds of one kind.
 type FeedConfig struct {
 	Kind FeedKind
-	// Timeout is how long a feed lasts after the start of its last confirmation.
+	// Timeout is how long a feed lasts after the start of its last confirmation. A feed of messages may last longer.
 	Timeout time.Duration
 	// Needed reports whether any client may still use the feeds.
 	Needed func() bool
@@ -219,7 +219,7 @@ func (fs *Feeds) run(group string, f *feed, link *tunnel.Link, onLive func()) {
 		round := fs.beginRound(f)
 		var confirmed bool
 		if confirmed, open = r.sync(); confirmed {
-			_ = r.conn.SetDeadline(began.Add(fs.Timeout))
+			fs.extend(r, began)
 		}
 		live = open && (live || confirmed)
 		if fs.setLive(group, f, live); live {
@@ -242,6 +242,16 @@ func (fs *Feeds) run(group string, f *feed, link *tunnel.Link, onLive func()) {
 	fs.setLive(group, f, false)
 	r.release()
 	close(fs.beginRound(f))
+}
+
+// extend keeps a feed open after a confirmation that started at began.
+func (fs *Feeds) extend(r *relay, began time.Time) {
+	deadline := began.Add(fs.Timeout)
+	if fs.Kind == Messages { // see guard
+		deadline = time.Time{}
+		r.renew()
+	}
+	_ = r.conn.SetDeadline(deadline)
 }
 
 // awaitRound waits until the next confirmation is due, and returns the relay for it. open is false if the feed ends first.

@@ -70,6 +70,13 @@ func (f *filter) Sync(ctx context.Context) {
 	}
 }
 
+// isAwaited reports whether Sync would wait.
+func (f *filter) isAwaited() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.awaited != nil || f.inFlight != nil
+}
+
 // take returns the arguments for the calls of OpFilter that start a round.
 func (f *filter) take() (chunks [][]byte) {
 	f.mu.Lock()

@@ -19,9 +19,9 @@ type relay struct {
 	link    *tunnel.Link
 	conn    *tunnel.Conn
 	deliver func(Event)
-	filter  filter        // unused in a feed of changes
-	unwatch func()        // stops the calls of filter
-	timeout time.Duration // how long a feed of messages may be silent during a backlog
+	filter  filter                    // unused in a feed of changes
+	unwatch func()                    // stops the calls of filter
+	renewed atomic.Pointer[time.Time] // when a feed of messages last showed that it works; nil once it is released
 
 	replies chan bool              // the outcome of each OpSync; closed when read returns
 	stops   chan struct{}          // capacity 1; the node is about to stop
@@ -62,11 +62,34 @@ func (fs *Feeds) openRelay(group string, f *feed, link *tunnel.Link) (*relay, er
 		r.send(OpFeed, []byte(fs.Kind))
 		return r, nil
 	}
-	r.timeout = fs.Timeout
 	r.filter.kick, r.filter.needs = f.kick, func(s api.Subscription) (report, await bool) { return fs.Needs(group, s) }
 	r.unwatch = fs.Watch(&r.filter)
 	r.send(OpFeed, []byte(Filtered), []byte(fs.Kind))
+	r.renewed.Store(new(time.Now()))
+	fs.guard(group, r)
 	return r, nil
+}
+
+// guard ends a feed of messages that is no longer confirmed, if another node can take over or a new subscriber is waiting.
+// Otherwise the feed outlasts a slow log entry or a long election, because its end would disconnect the subscribers.
+func (fs *Feeds) guard(group string, r *relay) {
+	time.AfterFunc(syncInterval, func() {
+		switch renewed := r.renewed.Load(); {
+		case renewed == nil:
+		case time.Since(*renewed) > fs.Timeout && (r.filter.isAwaited() || fs.isMisplaced(group, r.link)):
+			_ = r.conn.SetDeadline(time.Now())
+			fallthrough // a confirmation may just be removing the deadline
+		default:
+			fs.guard(group, r)
+		}
+	})
+}
+
+// renew gives a feed of messages another timeout.
+func (r *relay) renew() {
+	if last := r.renewed.Load(); last != nil {
+		r.renewed.CompareAndSwap(last, new(time.Now()))
+	}
 }
 
 // sync reports the changed subscriptions and waits for a confirmation. open is false if the connection has ended.
@@ -85,6 +108,7 @@ func (r *relay) sync() (confirmed, open bool) {
 
 // release stops reporting subscriptions, and lets the new subscribers go on.
 func (r *relay) release() {
+	r.renewed.Store(nil)
 	r.unwatch()
 	r.filter.take()
 	r.filter.confirm()
@@ -104,7 +128,7 @@ func (fs *Feeds) handOver(group string, f *feed, old *relay) (_ *relay, open boo
 		old.send(OpStay)
 		return old, true
 	}
-	_ = old.conn.SetDeadline(time.Now().Add(fs.Timeout))
+	old.renew()
 	marker := interest.MarkerPrefix + rand.Text()
 	old.until.Store(&marker)
 	next.send(OpSync, []byte(marker))
@@ -180,9 +204,9 @@ func (r *relay) read() {
 		if r.accepts(e) {
 			r.deliver(e)
 		}
-		if unrenewed += len(buf); unrenewed > renewAfter && r.timeout > 0 { // the confirmation may be behind a backlog
+		if unrenewed += len(buf); unrenewed > renewAfter { // the confirmation may be behind a backlog
 			unrenewed = 0
-			_ = r.conn.SetDeadline(time.Now().Add(r.timeout))
+			r.renew()
 		}
 	}
 }
