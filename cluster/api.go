@@ -32,6 +32,9 @@ func (n *Node) Submit(ps []api.Proposal) {
 // cancel may be called from any goroutine, at any time, and more than once.
 func (n *Node) Wait(p api.Proposal) (cancel func()) {
 	p.Done = faults.WrapReply(p.Commands[0].Args[0], p.Done)
+	if write.IsLargeWait(&p) {
+		return n.blocker.BeginLarge(p, n.Submit)
+	}
 	if p.Forward {
 		return n.proposalForwarder.ForwardWait(p)
 	}

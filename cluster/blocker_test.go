@@ -275,12 +275,20 @@ func testWaitDuringChunkedWrite(t *testing.T) {
 	}
 }
 
-// A blocking command must be small enough to share an entry.
-func TestTooLargeToWait(t *testing.T) { simulate(t, testTooLargeToWait) }
-func testTooLargeToWait(t *testing.T) {
+// A blocking command that does not fit into one entry still waits, and is served after the others.
+func TestLargeWait(t *testing.T) { simulate(t, testLargeWait) }
+func testLargeWait(t *testing.T) {
 	a := newNode(t, "n1")
 	a.run(t, "n1")
-	a.waiter(t, "BLPOP "+strings.Repeat("k", 2<<20)+" 0").want(api.ErrTooLarge.Error())
+	call := "BLPOP " + strings.Repeat("k", 2<<20) + " q 0"
+	canceled, large, small := a.waiter(t, call), a.waiter(t, call), a.waiter(t, "BLPOP q 0")
+	canceled.cancel()
+	canceled.want("canceled")
+	a.write(t, "RPUSH q a")
+	small.want("*2 $1 q $1 a")
+	large.wantNone()
+	a.write(t, "RPUSH q b")
+	large.want("*2 $1 q $1 b")
 }
 
 // queue is a list that several clients push to and pop from while the leader changes.

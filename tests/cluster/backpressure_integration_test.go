@@ -71,3 +71,28 @@ func TestFollowerMakesBurstsWait(t *testing.T) {
 		t.Run(name, func(t *testing.T) { b.run(t, follower) })
 	}
 }
+
+// A blocking command above 1 MiB does not fit into one log entry.
+func TestLargeBlockingCommands(t *testing.T) {
+	c := forwarding(t)
+	key := "{q}" + strings.Repeat("k", 2<<20)
+	for _, n := range []*proc.Node{c.Leader(), c.Follower()} {
+		client := respclient.Open(t, n.RESP, proc.Timeout)
+		proc.Must(t, client.RoundTrip(respclient.Encode("BLPOP", key, "0.1"), "*-1\r\n"))
+
+		proc.Must(t, client.Send(respclient.Encode("BLMOVE", key, "{q}", "LEFT", "LEFT", "0")))
+		awaitBlocked(t, n, 1)
+		c.Leader().MustDo("RPUSH", key, "a", "b")
+		proc.Must(t, client.Expect("$1\r\na\r\n"))
+		proc.Must(t, client.RoundTrip(respclient.Encode("BLMOVE", key, "{q}", "LEFT", "LEFT", "0"), "$1\r\nb\r\n"))
+
+		proc.Must(t, client.Send(respclient.Encode("BLPOP", key, "0")))
+		awaitBlocked(t, n, 1)
+		client.Close()
+		awaitBlocked(t, n, 0)
+		n.MustDo("RPUSH", key, "c")
+		if got := n.MustDo("LPOP", key); got != "c" {
+			t.Errorf("got %v, want the element that was pushed after the client had left", got)
+		}
+	}
+}

@@ -29,7 +29,7 @@ type Blocker struct {
 }
 
 // Begin submits a blocking command. p.Done is called exactly once, with neither reply nor error if
-// the command was canceled.
+// the command was canceled. A command above 1 MiB needs BeginLarge.
 func (b *Blocker) Begin(p api.Proposal) (cancel func()) {
 	w := blocking.NewWaiter(p, batch.Size(&p.Proposal))
 	if w.Size > batch.MaxUnchunked {
@@ -111,7 +111,7 @@ func (b *Blocker) read(w *blocking.Waiter) {
 	w.Done(nil, err)
 }
 
-// isNull reports whether reply is a RESP2 null array or a RESP3 null.
+// isNull reports whether reply is a null in RESP2 or RESP3.
 func isNull(reply []byte) bool {
-	return bytes.HasPrefix(reply, []byte("*-1")) || bytes.HasPrefix(reply, []byte("_"))
+	return bytes.HasPrefix(reply, []byte("*-1")) || bytes.HasPrefix(reply, []byte("$-1")) || bytes.HasPrefix(reply, []byte("_"))
 }
