@@ -11,6 +11,8 @@ import (
 // a long time is evicted if another command cannot fit otherwise, so that slow clients cannot hog the budget.
 type LargeCommandMemory struct {
 	now func() time.Time // tells how long a command has been arriving
+	// relayed is a second budget of the same size; see Reservation.Relay. It is nil in that budget.
+	relayed *LargeCommandMemory
 
 	mu        sync.Mutex // guards the fields below
 	limit     int64
@@ -39,7 +41,8 @@ const slowAfter = 10 * time.Second
 
 // NewLargeCommandMemory returns a LargeCommandMemory of limit bytes that uses now as its clock.
 func NewLargeCommandMemory(limit int64, now func() time.Time) *LargeCommandMemory {
-	return &LargeCommandMemory{limit: limit, now: now, usages: map[*Reservation]usage{}}
+	relayed := &LargeCommandMemory{limit: limit, now: now, usages: map[*Reservation]usage{}}
+	return &LargeCommandMemory{limit: limit, now: now, usages: map[*Reservation]usage{}, relayed: relayed}
 }
 
 // Used returns the total size of the reservations.
@@ -57,14 +60,20 @@ func (r *LargeCommandMemory) Waiting() int {
 }
 
 // Released returns the total of the bytes that reservations have given up so far.
-func (r *LargeCommandMemory) Released() int64 {
+func (r *LargeCommandMemory) Released() (total int64) {
+	if r.relayed != nil {
+		total = r.relayed.Released()
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.released
+	return total + r.released
 }
 
 // SetLimit changes the limit. Reservations above it keep their memory, but cannot grow.
 func (r *LargeCommandMemory) SetLimit(limit int64) {
+	if r.relayed != nil {
+		r.relayed.SetLimit(limit)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.limit = limit; limit >= r.high {
@@ -87,6 +96,14 @@ type Reservation struct {
 // must close the connection. If evict is nil, the Reservation is never evicted.
 func (r *LargeCommandMemory) NewReservation(evict func()) *Reservation {
 	return &Reservation{budget: r, evict: evict}
+}
+
+// Relay moves an empty Reservation to the budget for commands that a router relays. Their clients hold memory until
+// they have run, at this node or at another, so a single budget could deadlock.
+func (p *Reservation) Relay() {
+	if p != nil && p.budget.relayed != nil {
+		p.budget = p.budget.relayed
+	}
 }
 
 // Resize sets the reservation to the given number of bytes. If they do not fit at once, it returns false

@@ -125,7 +125,12 @@ func NewReader(src io.Reader) *Reader {
 
 // SetReservation charges the memory of large commands to res, so Next may wait for memory; see WaitingSource. Call it
 // before the first Next.
-func (r *Reader) SetReservation(res *Reservation) { r.reservation = res }
+func (r *Reader) SetReservation(res *Reservation) {
+	if src, ok := r.src.(WaitingSource); ok && src.Relayed() {
+		res.Relay()
+	}
+	r.reservation = res
+}
 
 // OnResize sets a callback that receives the buffer's capacity whenever that may have changed.
 func (r *Reader) OnResize(f func(bytes int)) { r.onResize = f }

@@ -8,6 +8,8 @@ type WaitingSource interface {
 	Client() context.Context
 	// Resume is called when the Reader may have waited, which is not the client's fault.
 	Resume()
+	// Relayed reports whether the commands come from a router; see Reservation.Relay.
+	Relayed() bool
 }
 
 // client returns the context for Reservation.Await.

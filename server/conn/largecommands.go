@@ -13,3 +13,9 @@ func (s *source) Client() context.Context { return s.ctx }
 
 // Resume implements request.WaitingSource. A wait for memory is not idle time.
 func (s *source) Resume() { (*Reader)(s).received(1) }
+
+// Relayed implements request.WaitingSource.
+func (s *source) Relayed() bool {
+	_, ok := s.nc.(interface{ Local() bool }) // a tunnel.Conn
+	return ok
+}

@@ -26,6 +26,9 @@ func (s *Session) Multi() error {
 		return resp.ErrNestedMulti
 	}
 	s.txn, s.databases = pipeline.NewTransaction(s.db()), knownDatabases{n: s.shared.Machine.Databases()}
+	if s.routed != nil {
+		s.queueMemory.reservation.Relay()
+	}
 	s.Queued.Store(0)
 	return nil
 }

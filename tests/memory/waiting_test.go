@@ -52,3 +52,24 @@ func TestLargeRequestsTakeTurns(t *testing.T) {
 		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
 	}
 }
+
+// A split command holds its memory while the router sends its parts through a loopback, where they need memory again.
+func TestLargeSplitCommandsTakeTurns(t *testing.T) {
+	const limit = 200 * mib
+	node := splittingNode(t, limit)
+	value := strings.Repeat("v", 2*mib)
+	var clients sync.WaitGroup
+	for range 20 {
+		c := respclient.Open(t, node.RESP, proc.Timeout)
+		clients.Go(func() {
+			if err := c.RoundTrip(respclient.Encode("MSET", "a", value, "b", value), "+OK\r\n"); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	clients.Wait()
+	r := &commandRun{t: t, node: node, limit: limit}
+	if got := takePeak(t, node) - r.mappedFiles(); got > limit+r.unlimitedBytes() {
+		t.Errorf("the node took %d MiB of %d", got/mib, limit/mib)
+	}
+}
