@@ -111,12 +111,19 @@ func (sh *Shared) WatchSubscriptions(w api.SubscriptionWatcher) (stop func()) {
 // the reply may be written before the pipeline ends. Consecutive subscribe commands share one wait.
 func (s *Session) confirmEarly(name []byte) {
 	const confirmationOverhead = 64
-	if s.executing || s.index+1 >= len(s.frames) || len(s.args) == 0 || !bytes.Equal(name, s.args[len(s.args)-1]) {
+	if s.executing || len(s.args) == 0 || !bytes.Equal(name, s.args[len(s.args)-1]) {
 		return
 	}
-	current, next := s.frames[s.index].Args, s.frames[s.index+1].Args
-	repeats := len(current) > 0 && len(next) > 1 && bytes.Equal(next[0], current[0])
-	if !repeats || s.out.Replies.Mark()+len(name)+confirmationOverhead >= conn.FlushSize {
+	if s.out.Replies.Mark()+len(name)+confirmationOverhead >= conn.FlushSize || s.precedesOtherCommand() {
 		s.syncSubscriptions()
 	}
+}
+
+// precedesOtherCommand reports whether the pipeline continues with a command of another name.
+func (s *Session) precedesOtherCommand() bool {
+	if s.index+1 >= len(s.frames) {
+		return false
+	}
+	current, next := s.frames[s.index].Args, s.frames[s.index+1].Args
+	return len(current) == 0 || len(next) < 2 || !bytes.Equal(next[0], current[0])
 }

@@ -48,7 +48,8 @@ type history struct {
 	rotated   uint64 // last message of the older generation
 	// recent and older hold the numbers of ordinary channels at index 0, and those of shard channels at index 1.
 	recent, older [2]map[string]*uint64
-	size          int // of recent
+	size          int  // of recent
+	alone         bool // no other node is expected or has joined, so the channels are not recorded
 
 	inherited position          // the last checkpoint of earlier terms
 	sequenced map[string]uint64 // by follower, the number of messages taken from its latest feed
@@ -56,7 +57,10 @@ type history struct {
 
 // add numbers a message. It reports whether a generation was forgotten.
 func (hi *history) add(m *api.Message) (rotated bool) {
-	hi.last++
+	if hi.last++; hi.alone {
+		hi.forgotten = hi.last
+		return false
+	}
 	names := &hi.recent[0]
 	if m.Shard {
 		names = &hi.recent[1]
@@ -104,7 +108,7 @@ func markLost(lost []topic, entries []*interest.Entry) []topic {
 	return lost
 }
 
-// recordLocked numbers a message, and then calls send to pass it on.
+// recordLocked numbers a message, calls send to pass it on, and adds a checkpoint if one is due.
 func (h *Hub) recordLocked(m *api.Message, send func()) {
 	rotated := h.history.add(m)
 	h.position.number = h.history.last

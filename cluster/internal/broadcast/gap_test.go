@@ -263,3 +263,35 @@ func TestGapUnderAnOlderLeader(t *testing.T) {
 		}
 	})
 }
+
+// A follower's publisher waits for another follower's queue, but not for so long that its own feed would count as dead.
+func TestPublisherAtAFollowerWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b, c := newSubscribedNode(t, "a"), newSubscribedNode(t, "b"), newSubscribedNode(t, "c")
+		discard, got := func([]api.Message) {}, 0
+		a.Deliver, b.Deliver, c.Deliver, b.Timeout = discard, discard, func([]api.Message) { got++ }, 0
+		a.Lead(1, always, nil)
+		b.follow(a.node, 1)
+		ours, theirs := feed("c", "a")
+		defer ours.Close()
+		link := &throttledEnd{end: ours}
+		go a.Accept(theirs)
+		go c.Follow(link, 1)
+		c.subscribe("busy")
+		link.delay.Store(int64(maxGrace / 4))
+		m := api.Message{Channel: []byte("busy"), Payload: make([]byte, 1<<20), CountRemote: true}
+		const backlog = 20
+		for range backlog {
+			a.Post(m)
+		}
+		began, ms := time.Now(), []api.Message{m}
+		if err := b.Publish(t.Context(), ms); err != nil || ms[0].Remote != 1 || time.Since(began) != maxGrace {
+			t.Errorf("got %d receivers after %v (%v), want 1 after %v", ms[0].Remote, time.Since(began), err, maxGrace)
+		}
+		link.delay.Store(0)
+		time.Sleep(time.Second)
+		if c.wantLost(); got != backlog+1 {
+			t.Errorf("got %d messages, want %d", got, backlog+1)
+		}
+	})
+}

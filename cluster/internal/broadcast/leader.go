@@ -29,7 +29,7 @@ func (h *Hub) Lead(term uint64, isLeader func() bool, others []string) {
 	h.stepDownLocked()
 	l := &leaderState{term: term, isLeader: isLeader, awaited: slices.Clone(others), feeds: make(map[Feed]*follower)}
 	if h.position.term != term || h.history.sequenced == nil {
-		h.history = history{inherited: h.checkpoint, sequenced: make(map[string]uint64)}
+		h.history = history{inherited: h.checkpoint, sequenced: make(map[string]uint64), alone: len(others) == 0}
 	}
 	l.inherited, l.before, l.checkpointDue = h.history.inherited, h.position, true
 	h.lead, h.position = l, position{term, h.history.last}
@@ -205,6 +205,7 @@ func (h *Hub) join(f Feed, term uint64, mode byte) *leaderState {
 		return nil
 	}
 	delete(h.history.sequenced, f.ID())
+	h.history.alone = false
 	l.feeds[f] = &follower{feed: f, id: f.ID(), listens: mode != 0}
 	h.followers = append(h.followers, f)
 	h.refreshAudienceLocked()
@@ -259,11 +260,17 @@ func (h *Hub) handlePublish(l *leaderState, from Feed, m api.Message) {
 	defer h.mu.Unlock()
 	ms := []api.Message{m}
 	ended := func() bool { return h.lead != l || l.feeds[from] == nil }
-	h.awaitLocked(context.Background(), func() bool { return ended() || h.hasCapacityLocked(ms, from) })
+	mayProceed := func() bool { return ended() || h.hasCapacityLocked(ms, from) }
+	waited := mayProceed()
+	if !waited { // the wait is limited, because it also holds up the follower's other channels and its reports
+		ctx, cancel := context.WithTimeout(context.Background(), maxGrace)
+		defer cancel()
+		waited = h.awaitLocked(ctx, mayProceed)
+	}
 	switch {
 	case ended():
 	case h.readyLocked():
-		h.sequenceLocked(ms, from, true)
+		h.sequenceLocked(ms, from, waited)
 	default:
 		p := copyMessage(m)
 		p.from = from

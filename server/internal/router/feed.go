@@ -39,7 +39,7 @@ type FeedConfig struct {
 	// Deliver is called for each event of a group, in order. It must not block or retain the event.
 	Deliver func(Event)
 	// Gap is called when a feed ends and when it starts, because events are missed in between. A feed of messages
-	// starts without it, unless a client has stopped waiting for the feed. Gap must not block.
+	// starts without it, unless a client has stopped waiting for the feed. For changes, Gap must not block.
 	Gap func(group string)
 
 	// Only feeds of messages use the following fields.
@@ -285,9 +285,13 @@ func (fs *Feeds) beginRound(f *feed) chan struct{} {
 
 func (fs *Feeds) setLive(group string, f *feed, live bool) {
 	fs.mu.Lock()
-	defer fs.mu.Unlock()
-	if f.live != live && (live && (f.late || fs.Kind == Changes) || !live && fs.wants(group)) {
+	gap := f.live != live && (live && (f.late || fs.Kind == Changes) || !live && fs.wants(group))
+	if gap && fs.Kind == Changes { // under the lock, for Covers
 		fs.Gap(group)
 	}
 	f.live, f.late = live, f.late && !live
+	fs.mu.Unlock()
+	if gap && fs.Kind == Messages {
+		fs.Gap(group)
+	}
 }
