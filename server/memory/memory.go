@@ -140,6 +140,7 @@ type HeapWatcher struct {
 	hasShed      bool      // clients were shed since fullSince
 	// Config.ReleasedRequests at the last sample, and before the last collection.
 	finished, finishedAtCycle int64
+	clientsAtCycle            int64 // size of the client buffers at the last collection
 
 	unexplained int64 // see trackUnexplained
 	warned      bool  // the log says that memory is short
@@ -286,7 +287,7 @@ func (b *HeapWatcher) measure() (fresh bool) {
 	b.sample, b.holders = b.sampler.latest.Load(), b.cfg.Holders()
 	b.peakData = max(b.peakData, b.data)
 	if fresh {
-		b.dataAtCycle, b.released = b.data, false
+		b.dataAtCycle, b.clientsAtCycle, b.released = b.data, int64(b.holders.Clients), false
 		b.young, b.allocs = heap.Allocs-b.allocs, heap.Allocs
 		b.finishedAtCycle = b.finished // a request that has finished since the last sample may have counted as live
 	}
@@ -318,9 +319,11 @@ func (b *HeapWatcher) shouldCollect(now time.Time) bool {
 
 func (b *HeapWatcher) percent(n int64) int64 { return b.cfg.Usable / 100 * n }
 
-// used estimates the memory in use from the last collection and the keyspace's growth since.
+// used estimates the memory in use from the last collection, and from the growth of the keyspace and the client buffers
+// since.
 func (b *HeapWatcher) used() int64 {
-	return min(b.heap.Live+max(b.footprint(b.data)-b.footprint(b.dataAtCycle), 0), b.heap.Objects) + b.heap.Runtime
+	grown := max(b.footprint(b.data)-b.footprint(b.dataAtCycle), 0) + max(int64(b.holders.Clients)-b.clientsAtCycle, 0)
+	return min(b.heap.Live+grown, b.heap.Objects) + b.heap.Runtime
 }
 
 // overhead returns the live bytes beyond the keyspace's footprint at the last collection.

@@ -387,3 +387,13 @@ func TestSearchIndexesGrowWithTheData(t *testing.T) {
 		t.Errorf("the capacity for indexes is %d MB, want 828; usage %+v", got, s.Usage)
 	}
 }
+
+// Output queues can grow by most of the free memory between two collections.
+func TestClientBuffersCountBeforeACollection(t *testing.T) {
+	p := newProcess(t, 100, 50)
+	before := p.check(time.Second).Used
+	p.other, p.clients = p.other+300, 300
+	if got := p.check(time.Second).Used; got != before+300*mb || p.forced != 0 {
+		t.Errorf("got %d MB in use after %d collections, want %d after none", got/mb, p.forced, before/mb+300)
+	}
+}
