@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/permission"
@@ -18,6 +19,9 @@ import (
 
 // Exports returns the registry of Redis replicas and change feeds.
 func (s *Server) Exports() *export.Exports { return s.commands.Exports }
+
+// StreamTimeout returns how long the reader of a change feed or a backup may stall.
+func (s *Server) StreamTimeout() time.Duration { return s.shared.Settings.StreamTimeout() }
 
 const errFeedDenied resp.Error = "NOPERM the feed of changes needs a user who may run DUMP"
 

@@ -1,6 +1,9 @@
 package server
 
-import "github.com/raftkv/raftkv/server/memory"
+import (
+	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/memory"
+)
 
 // LimitRequests sets the memory that all large commands together may use, which is a quarter of the
 // free memory. All client buffers together may use two thirds of what would be free without them.
@@ -17,3 +20,6 @@ func (s *Server) LimitRequests(bytes int64) {
 // ShedClients disconnects the clients with the largest buffers, until the other large buffers total
 // at most keep bytes.
 func (s *Server) ShedClients(keep int64) { s.shared.ShedClients(keep) }
+
+// BufferBudget returns the budget that the buffers of all clients share, including the responses to HTTP clients.
+func (s *Server) BufferBudget() *conn.BufferMemory { return s.shared.BufferBudget() }

@@ -1,10 +1,16 @@
 package server
 
 import (
+	"context"
 	"io"
+	"log/slog"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/server/httpapi"
 )
 
 // overTCPAndTLS runs test with a new server and client for each transport. The client's socket buffers are small, so that
@@ -93,4 +99,50 @@ func TestBlockedClientKeepsSending(t *testing.T) {
 		other.roundTrip("RPUSH list x\r\n", ":1\r\n")
 		c.expect("*2\r\n" + bulk("list") + bulk("x") + strings.Repeat("+OK\r\n", pacedCommands))
 	})
+}
+
+// A client that never stops sending is never idle, but its unread replies count toward maxmemory-clients.
+func TestBusySenderIsEvicted(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	c.roundTrip("CONFIG SET maxmemory-clients 4mb\r\n"+pacedSet, "+OK\r\n+OK\r\n")
+	for sent := 0; s.shared.Stats.EvictedClients.Load() == 0; sent += 10 {
+		if sent > 50_000 {
+			t.Fatalf("the client has not been evicted after %d unread replies", sent)
+		}
+		_, _ = io.WriteString(c.conn, strings.Repeat("GET k\r\n", 10)) // it may be evicted already
+		time.Sleep(time.Millisecond)
+	}
+}
+
+func TestUnreadHTTPResponseCanBeShed(t *testing.T) {
+	const size = 32 << 20
+	s := newTestServer(t)
+	s.dial().roundTrip("SETRANGE k "+strconv.Itoa(size-1)+" x\r\n", ":"+strconv.Itoa(size)+"\r\n")
+	api := httpapi.New(httpapi.Options{
+		Executor: s.NewLocal(), Denies: s.ProtectedModeRejects, Users: s.Server, Buffers: s.BufferBudget(), MaxConnections: 10,
+		Logger: slog.New(slog.DiscardHandler),
+	})
+	ln := listen(t)
+	go func() { _ = api.Serve(ln) }()
+	t.Cleanup(func() { _ = api.Shutdown(context.Background()) })
+	c := (&testServer{addr: ln.Addr().String(), t: t}).dial()
+	c.send("GET /key/k HTTP/1.1\r\nHost: localhost\r\nAccept: application/octet-stream\r\n\r\n")
+	until(t, "a queued response", func() bool { return s.BufferBudget().Used() > size/2 })
+	s.ShedClients(0)
+	until(t, "an empty budget", func() bool { return s.BufferBudget().Used() == 0 })
+	if n, _ := io.Copy(io.Discard, c.conn); n >= size {
+		t.Errorf("the client got all %d bytes", n)
+	}
+}
+
+func TestReplTimeout(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	for seconds, want := range map[string]time.Duration{"600": 10 * time.Minute, "5": time.Minute} {
+		c.roundTrip("CONFIG SET repl-timeout "+seconds+"\r\n", "+OK\r\n")
+		if got := s.StreamTimeout(); got != want {
+			t.Errorf("repl-timeout %s: got %v, want %v", seconds, got, want)
+		}
+	}
 }

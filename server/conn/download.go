@@ -5,16 +5,10 @@ import (
 	"errors"
 	"os"
 	"time"
-
-	"github.com/raftkv/raftkv/server/settings"
 )
 
-// A download keeps a snapshot of the data in memory, so the client must sustain minDownloadRate. It
-// may fall behind that rate by at most downloadSlack.
-const (
-	minDownloadRate = 128 << 10 // bytes per second
-	downloadSlack   = time.Minute
-)
+// A download keeps a snapshot of the data in memory, so the client must sustain this many bytes per second.
+const minDownloadRate = 128 << 10
 
 // A Download streams raw bytes to a client. Its first Write permanently stops push messages.
 type Download struct {
@@ -25,10 +19,10 @@ type Download struct {
 	stop     func() bool   // detaches from ctx; nil before the first Write
 }
 
-// NewDownload returns a Download to w's client. Once it has started, canceling ctx closes the
-// connection. The caller must call Close.
-func NewDownload(ctx context.Context, w *Writer) *Download {
-	return &Download{ctx: ctx, w: w, maxSlack: downloadSlack, slack: downloadSlack}
+// NewDownload returns a Download to w's client. The client may fall behind the minimum rate by at most slack. Once
+// the Download has started, canceling ctx closes the connection. The caller must call Close.
+func NewDownload(ctx context.Context, w *Writer, slack time.Duration) *Download {
+	return &Download{ctx: ctx, w: w, maxSlack: slack, slack: slack}
 }
 
 // Write implements io.Writer. It disconnects a client that reads too slowly.
@@ -56,10 +50,6 @@ func (d *Download) Write(b []byte) (int, error) {
 	d.slack = min(d.maxSlack, time.Until(deadline))
 	return len(b), nil
 }
-
-var unlimited settings.OutputLimits
-
-func noLimits() *settings.OutputLimits { return &unlimited }
 
 // Started reports whether any bytes may have been sent.
 func (d *Download) Started() bool { return d.stop != nil }

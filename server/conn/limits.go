@@ -18,8 +18,9 @@ const (
 	// starvedTimeout, much larger clients are disconnected for it. After deadlockTimeout, it is disconnected itself.
 	starvedTimeout  = 10 * time.Second
 	deadlockTimeout = time.Minute
-	// pollInterval is how often a waiting producer checks for free memory and for the timeouts.
-	pollInterval = 100 * time.Millisecond
+	// A producer checks every pollInterval for free memory. Other waits check every timeoutInterval for their timeouts.
+	pollInterval    = 100 * time.Millisecond
+	timeoutInterval = time.Second
 )
 
 // Log messages for disconnecting a slow client. The first is Redis's text
@@ -31,15 +32,20 @@ const (
 	reasonSlowDownload = "Closing client whose download is below the minimum rate"
 )
 
-// A Client is what a Queue needs to know about the RESP client that it writes to.
+// A Client is what a Queue needs to know about the client that it writes to. The Queue calls the methods with its lock
+// held.
 type Client interface {
 	// Touch restarts the idle timeout. Any goroutine may call it.
 	Touch()
-	// TimedOut reports whether the idle timeout has expired.
+	// TimedOut reports whether the Queue must stop waiting for the client.
 	TimedOut() bool
 	// Authenticated reports whether the client has logged in, or does not need to.
 	Authenticated() bool
 }
+
+var unlimited settings.OutputLimits
+
+func noLimits() *settings.OutputLimits { return &unlimited }
 
 // softLimits records how long a Queue has been above the soft limits.
 type softLimits struct {
@@ -80,7 +86,7 @@ func (q *Queue) awaitCapacityLocked() int {
 	default:
 		budget.shedLargerThan(4 * own)
 	}
-	q.awaitClientLocked()
+	q.awaitClientLocked(pollInterval)
 	return 0
 }
 
@@ -103,13 +109,13 @@ func (q *Queue) paceSize() int {
 	return int(size)
 }
 
-// awaitClientLocked waits for a while for the client to read. It fails the Queue once the idle timeout has expired.
-func (q *Queue) awaitClientLocked() {
+// awaitClientLocked waits at most d for the client to read. It fails the Queue once the client has timed out.
+func (q *Queue) awaitClientLocked(d time.Duration) {
 	if q.client != nil && q.client.TimedOut() {
 		q.failLocked(os.ErrDeadlineExceeded)
 		return
 	}
-	q.awaitLocked(pollInterval)
+	q.awaitLocked(d)
 }
 
 // checkLimitsLocked enforces client-output-buffer-limit, as if a message of the given size had been added.
@@ -157,7 +163,7 @@ func (q *Queue) disconnectLocked(reason string) {
 	q.closing = true
 	go func() {
 		q.reportSlow(reason) // first, so that the report still shows the size of the Queue
-		q.abort(errSlowClient)
+		_ = q.abort(errSlowClient)
 	}()
 }
 
@@ -169,9 +175,9 @@ func (q *Queue) reportSlow(reason string) {
 }
 
 // abort drops the output and closes the connection.
-func (q *Queue) abort(err error) {
+func (q *Queue) abort(err error) error {
 	q.mu.Lock()
 	q.failLocked(err)
 	q.mu.Unlock()
-	q.nc.Close()
+	return q.nc.Close()
 }

@@ -2,6 +2,7 @@ package conn
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -32,6 +33,7 @@ type BufferMemory struct {
 	relieved    atomic.Bool  // used has been within the limit since enforce last checked
 	enforcing   atomic.Bool
 	shedding    atomic.Bool // see shedLargerThan
+	http        sync.Map    // its keys are the open HTTPConns
 }
 
 // SetLimit sets the limit in bytes; 0 means none.
@@ -64,10 +66,11 @@ func (b *BufferMemory) Await(ctx context.Context) {
 // no other client. b may be nil.
 func (b *BufferMemory) canSpare(n int) bool { return b.isLeft(n, 3) }
 
-// canAfford is like canSpare, for a queue whose client may be unable to continue unless it grows. Such queues share the
-// whole limit.
-func (b *BufferMemory) canAfford(n int) bool { return b.isLeft(n, 1) }
+// canAfford is like canSpare, for a queue whose client may be unable to continue unless it grows. It may take four times
+// what is left of half the limit. The other half stays free, so that such queues alone get no client shed.
+func (b *BufferMemory) canAfford(n int) bool { return b.isLeft(n/4, 2) }
 
+// isLeft reports whether n bytes are left of the limit divided by divisor.
 func (b *BufferMemory) isLeft(n int, divisor int64) bool {
 	if b == nil {
 		return true

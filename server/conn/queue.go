@@ -36,7 +36,7 @@ type Queue struct {
 
 	nc net.Conn
 	// try is nil if Write waits for the peer instead of queueing. That suits a peer whose reading never depends on
-	// ours, such as a router or an HTTP client.
+	// ours, such as a router or a replica.
 	try        tryWriter
 	client     Client      // may be nil
 	pushWriter *PushWriter // nil if messages are written by a goroutine of their own
@@ -87,12 +87,25 @@ func (q *Queue) Pending() (replies, messages int) {
 	return q.replies + q.incoming, q.messages
 }
 
+// Unread returns the bytes of queued replies if the client has stopped reading, and otherwise 0.
+func (q *Queue) Unread() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.stalledLocked() < paceTimeout {
+		return 0
+	}
+	return q.replies
+}
+
 // Err returns the first write failure.
 func (q *Queue) Err() error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.err
 }
+
+// hasRepliesLocked reports whether queued replies are on their way to the client.
+func (q *Queue) hasRepliesLocked() bool { return q.err == nil && (q.replies > 0 || q.unflushed) }
 
 // sendWaitingLocked writes b from the caller's memory, and returns the number of bytes written. It releases mu meanwhile.
 func (q *Queue) sendWaitingLocked(b []byte) int {

@@ -229,7 +229,7 @@ func TestDeadlockWithoutMemory(t *testing.T) {
 		}
 	}
 	done := c.produce(2 * limit)
-	waitFor(t, "a large queue", func() bool { stallFor(starvedTimeout); return c.queued() > limit/3 })
+	waitFor(t, "a large queue", func() bool { stallFor(starvedTimeout); return c.queued() > limit/4 })
 	waitFor(t, "the disconnect", func() bool { stallFor(2 * deadlockTimeout); return c.Err() != nil })
 	if err := <-done; !errors.Is(err, errSlowClient) {
 		t.Errorf("got %v, want %v", err, errSlowClient)

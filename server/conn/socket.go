@@ -91,7 +91,15 @@ type socketWriter struct {
 	n     int
 }
 
-func newSocketWriter(raw syscall.RawConn) *socketWriter {
+// newTryWriter returns nil if nc cannot write without waiting.
+func newTryWriter(nc net.Conn) tryWriter {
+	if try, ok := nc.(tryWriter); ok {
+		return try
+	}
+	raw := plaintextSocket(nc)
+	if raw == nil {
+		return nil
+	}
 	s := &socketWriter{raw: raw}
 	s.write = func(fd uintptr) { s.n, _ = rawconn.Write(fd, s.b) }
 	return s

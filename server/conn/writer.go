@@ -40,11 +40,8 @@ type Writer struct {
 func NewWriter(nc net.Conn, pw *PushWriter, st *stats.Stats, limits func() *settings.OutputLimits) *Writer {
 	w := &Writer{Replies: resp.NewWriter(2, nil), Queue: Queue{nc: nc, stats: st, limits: limits}}
 	w.replySink = &w.Queue
-	w.try, _ = nc.(tryWriter)
-	if raw := plaintextSocket(nc); raw != nil {
-		if w.pushWriter = pw; w.try == nil {
-			w.try = newSocketWriter(raw)
-		}
+	if w.try = newTryWriter(nc); plaintextSocket(nc) != nil { // crypto/tls may block even in TryWrite
+		w.pushWriter = pw
 	}
 	return w
 }
@@ -110,16 +107,15 @@ func (w *Writer) Memory() int { return w.replyMemory.Bytes() + w.memory.Bytes() 
 // input of r, because the client may not read before it has sent everything. The wait ends early if the connection fails
 // or is closed, or if the idle timeout expires.
 func (w *Writer) Finish(r *Reader) {
-	unsent := func() bool { return w.err == nil && (w.replies > 0 || w.unflushed) }
 	w.mu.Lock()
 	w.muted = true
-	if !unsent() {
+	if !w.hasRepliesLocked() {
 		w.mu.Unlock()
 		return
 	}
 	stop := r.discardInput()
-	for unsent() {
-		w.awaitClientLocked()
+	for w.hasRepliesLocked() {
+		w.awaitClientLocked(timeoutInterval)
 	}
 	w.mu.Unlock()
 	stop()

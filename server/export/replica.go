@@ -48,12 +48,9 @@ func (x *Exports) NewReplica(c *Client, requested *Position) *Replica {
 	return r
 }
 
-// replicaTimeout is how long a replica may be silent. It matches Redis's default repl-timeout.
-const replicaTimeout = time.Minute
-
 var (
 	errTooManyReplicas = fmt.Errorf("this node has %d replicas already; ask another node", MaxReplicas)
-	errReplicaTimeout  = errors.New("replica timed out after a minute of silence")
+	errReplicaTimeout  = errors.New("replica was silent for longer than repl-timeout")
 )
 
 // Serve syncs the replica and then streams changes. It always returns a non-nil error; if nothing
@@ -292,7 +289,7 @@ func (r *Replica) check() error {
 	r.x.mu.Lock()
 	sendsAcks := r.online && r.requested != nil
 	r.x.mu.Unlock()
-	if sendsAcks && time.Since(time.UnixMilli(r.lastHeard.Load())) > replicaTimeout {
+	if sendsAcks && time.Since(time.UnixMilli(r.lastHeard.Load())) > r.x.settings.StreamTimeout() {
 		return errReplicaTimeout
 	}
 	return r.Permitted()

@@ -46,7 +46,7 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	if b.Dropped != "" {
 		h.Set("Backup-Dropped", strconv.QuoteToASCII(b.Dropped))
 	}
-	if b.Write(r.Context(), &download{w: w}, s.Logger.With("client", r.RemoteAddr, "user", userOf(r))) != nil {
+	if b.Write(r.Context(), &download{w: w, timeout: 3 * s.Feeds.StreamTimeout()}, s.Logger.With("client", r.RemoteAddr, "user", userOf(r))) != nil {
 		panic(http.ErrAbortHandler) // omit the final chunk
 	}
 }
@@ -86,17 +86,18 @@ func (s *Server) writeBackupError(w http.ResponseWriter, err error) {
 	}
 }
 
-// download is a writer that extends the write deadline each time it has sent progressBytes. It sets
-// no read deadline, because an expired read deadline would cancel the request.
+// download is a writer whose client must accept every progressBytes within timeout, because a backup keeps old data in
+// memory. It sets no read deadline, because an expired read deadline would cancel the request.
 type download struct {
-	w    http.ResponseWriter
-	sent int
+	w       http.ResponseWriter
+	timeout time.Duration
+	left    int // bytes until the deadline is extended
 }
 
 func (d *download) Write(b []byte) (int, error) {
-	if d.sent += len(b); d.sent >= progressBytes {
-		d.sent = 0
-		_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(writeTimeout)) // supported by all our connections
+	if d.left -= len(b); d.left < 0 {
+		d.left = progressBytes
+		_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(d.timeout)) // supported by all our connections
 	}
 	return d.w.Write(b)
 }

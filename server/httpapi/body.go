@@ -185,11 +185,9 @@ func readAll(r io.Reader, announced int64, progress func()) ([]byte, error) {
 // that transfers less within readTimeout times out.
 const progressBytes = 16 << 20
 
-// extendDeadlines restarts the timeouts of a request that is making progress.
+// extendDeadlines restarts the read timeout of a request that is making progress.
 func extendDeadlines(w http.ResponseWriter) {
-	c, now := http.NewResponseController(w), time.Now()
-	_ = c.SetReadDeadline(now.Add(readTimeout)) // supported by all our connections
-	_ = c.SetWriteDeadline(now.Add(writeTimeout))
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(readTimeout)) // supported by all our connections
 }
 
 // writeBodyError responds to an error from reading the body.

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
@@ -21,6 +22,8 @@ import (
 type Feeds interface {
 	// OpenFeed opens a feed limited to user's permissions.
 	OpenFeed(ctx context.Context, user string, q export.Query) (*export.Feed, error)
+	// StreamTimeout returns how long the reader of a feed or a backup may stall.
+	StreamTimeout() time.Duration
 }
 
 const (
@@ -54,7 +57,7 @@ func (s *Server) changes(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer feed.Close()
-	out := beginEvents(w, sse)
+	out := beginEvents(w, sse, s.Feeds.StreamTimeout())
 	out.end(endEventFor(feed.Run(ctx, out, func() error {
 		if !api.LoginCheck(ctx)() {
 			return errLoginRevoked

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"time"
 
 	"github.com/raftkv/raftkv/server/httpapi/upstash"
 )
@@ -26,29 +27,11 @@ func (s *Server) commands(w http.ResponseWriter, r *http.Request) {
 			writeBodyError(w, err)
 			return
 		}
-		extendDeadlines(w)
+		_ = http.NewResponseController(w).SetReadDeadline(time.Time{}) // its expiry would cancel the commands
 		ctx, cancel := context.WithTimeout(r.Context(), memberTimeout) // the command may be RAFT.JOIN
 		defer cancel()
 		request := upstash.Request{Request: r.WithContext(ctx), User: userOf(r), Level: level, Body: body}
 		request.ReserveArgs = r.Body.(*budgetedBody).reserveArgs
-		upstash.Serve(&progressWriter{ResponseWriter: w}, request, s.Commands)
+		upstash.Serve(w, request, s.Commands)
 	}
-}
-
-// progressWriter extends the deadlines of a long response that the client keeps reading.
-type progressWriter struct {
-	http.ResponseWriter
-	sent int // since the last extension
-}
-
-func (w *progressWriter) Write(b []byte) (written int, err error) {
-	for len(b) > written && err == nil {
-		var n int
-		n, err = w.ResponseWriter.Write(b[written:min(len(b), written+progressBytes)])
-		if written, w.sent = written+n, w.sent+n; w.sent >= progressBytes {
-			w.sent = 0
-			extendDeadlines(w.ResponseWriter)
-		}
-	}
-	return written, err
 }

@@ -13,9 +13,8 @@ import (
 	"github.com/raftkv/raftkv/server/export"
 )
 
-// A reader must accept each chunk within stallTimeout, and the final event within endTimeout.
 const (
-	stallTimeout   = time.Minute
+	// endTimeout is how long a reader has to accept the final event.
 	endTimeout     = time.Second
 	eventChunkSize = 32 << 10
 )
@@ -27,7 +26,8 @@ type eventWriter struct {
 	sse bool
 }
 
-func beginEvents(w http.ResponseWriter, sse bool) *eventWriter {
+// beginEvents starts a response whose reader must accept each chunk within timeout.
+func beginEvents(w http.ResponseWriter, sse bool, timeout time.Duration) *eventWriter {
 	kind := ndjson
 	if sse {
 		kind = eventStream
@@ -38,7 +38,7 @@ func beginEvents(w http.ResponseWriter, sse bool) *eventWriter {
 	h.Set("Connection", "close") // the handler takes over the connection's deadlines
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Accel-Buffering", "no") // disable nginx buffering
-	to := &deadlineWriter{w: w, control: http.NewResponseController(w)}
+	to := &deadlineWriter{w: w, control: http.NewResponseController(w), timeout: timeout}
 	_ = to.control.SetReadDeadline(time.Time{}) // supported by all our connections
 	return &eventWriter{out: bufio.NewWriterSize(to, eventChunkSize), to: to, sse: sse}
 }
@@ -139,6 +139,7 @@ func (e *eventWriter) end(why endJSON) {
 type deadlineWriter struct {
 	w       http.ResponseWriter
 	control *http.ResponseController
+	timeout time.Duration
 
 	mu     sync.Mutex
 	ending bool // guarded by mu; the deadline is no longer extended
@@ -153,7 +154,7 @@ func (p *deadlineWriter) extend() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.ending {
-		_ = p.control.SetWriteDeadline(time.Now().Add(stallTimeout))
+		_ = p.control.SetWriteDeadline(time.Now().Add(p.timeout))
 	}
 }
 

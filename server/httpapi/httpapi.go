@@ -17,6 +17,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/backup"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/httpapi/upstash"
 	"github.com/raftkv/raftkv/server/observe/auditlog"
 	"github.com/raftkv/raftkv/server/observe/diagnosis"
@@ -53,7 +54,7 @@ type Cluster interface {
 	SafeToStop(ctx context.Context) error
 }
 
-// Options configures a Server. Every field except Commands, Retired, Events, AuditLog, AuditLogin, CertificateUser and Secure is required.
+// Options configures a Server. Every field except Commands, Retired, Events, AuditLog, AuditLogin, CertificateUser, Buffers and Secure is required.
 type Options struct {
 	Executor Executor
 	Commands upstash.Executor
@@ -89,14 +90,15 @@ type Options struct {
 	MaxConnections int
 	// MaxBodies limits the total size of request bodies in memory, in bytes.
 	MaxBodies int64
-	Logger    *slog.Logger
+	// Buffers, if set, is charged for the responses that clients have not read yet.
+	Buffers *conn.BufferMemory
+	Logger  *slog.Logger
 }
 
 // Request timeouts. Some are long because a join waits for the new node to catch up.
 const (
 	headerTimeout  = 10 * time.Second
 	readTimeout    = 2 * time.Minute
-	writeTimeout   = 3 * time.Minute
 	idleTimeout    = 2 * time.Minute
 	commandTimeout = 30 * time.Second
 	memberTimeout  = 2 * time.Minute
@@ -138,7 +140,6 @@ func New(o Options) *Server {
 		Handler:           s,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       readTimeout,
-		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext:       withConn,
@@ -155,7 +156,7 @@ func New(o Options) *Server {
 
 // Serve serves requests on ln. It returns nil after Shutdown.
 func (s *Server) Serve(ln net.Listener) error {
-	if err := s.http.Serve(limit(ln, s.MaxConnections)); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.http.Serve(limit(queueingListener{ln, s.Buffers}, s.MaxConnections)); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
@@ -177,6 +178,7 @@ func (s *Server) LimitBodies(bytes int64) { s.bodies.SetLimit(bytes) }
 // ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	enterHandler(r)
+	defer queueOutput(r)()
 	body := &budgetedBody{ReadCloser: r.Body, budget: s.bodies}
 	defer body.release()
 	r.Body = body

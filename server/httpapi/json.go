@@ -197,13 +197,6 @@ func writeBody(w http.ResponseWriter, status int, kind string, body []byte) {
 	h.Set("Content-Length", fmt.Sprint(len(body)))
 	h.Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(status)
-	for len(body) > progressBytes {
-		if _, err := w.Write(body[:progressBytes]); err != nil {
-			return
-		}
-		body = body[progressBytes:]
-		extendDeadlines(w)
-	}
 	_, _ = w.Write(body) // the client may be gone
 }
 

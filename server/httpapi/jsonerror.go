@@ -27,6 +27,7 @@ type connKey struct{}
 
 // withConn is the http.Server's ConnContext hook.
 func withConn(ctx context.Context, c net.Conn) context.Context {
+	displaceIfStalled(c.(*limitedConn))
 	return context.WithValue(events.WithAddress(ctx, c.RemoteAddr().String()), connKey{}, c)
 }
 

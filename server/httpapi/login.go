@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/observe/auditlog"
 )
 
@@ -22,7 +23,9 @@ type credentials struct {
 	ok     bool
 }
 
-func (a *jsonErrorConn) client() (net.Conn, *connLogins) { return a.Conn, &a.logins }
+func (a *jsonErrorConn) client() (net.Conn, *connLogins) {
+	return a.Conn.(*conn.HTTPConn).Conn, &a.logins
+}
 
 // connOf returns the connection that the listener accepted for r, which may be nil.
 func connOf(r *http.Request) (net.Conn, *connLogins) {

@@ -30,12 +30,7 @@ func writeLong(w http.ResponseWriter, key keyName, value []byte) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	w.WriteHeader(http.StatusOK)
 	_, _ = w.Write(before) // the next write reports any error
-	sent := 0
 	each(value, func(part []byte) bool {
-		if sent += len(part); sent >= progressBytes {
-			sent = 0
-			extendDeadlines(w)
-		}
 		_, err := w.Write(part)
 		return err == nil
 	})

@@ -55,20 +55,19 @@ func (sh *Shared) BufferBudget() *conn.BufferMemory { return &sh.buffers }
 // disconnecting them would free nothing.
 func (sh *Shared) ShedClients(keep int64) {
 	for _, h := range sh.largeHolders() {
-		if h.client.batch.AwaitsLog() {
+		if h.awaitsLog() {
 			continue
 		}
 		if keep -= h.bytes; keep < 0 {
-			sh.Log.Warn("Closing client whose buffers take memory that this node is short of", "client", h.client.Addr(), "bytes", h.bytes)
+			sh.Log.Warn("Closing client whose buffers take memory that this node is short of", "client", h.addr(), "bytes", h.bytes)
 			sh.Stats.EvictedClients.Add(1)
-			h.client.cancel()
-			go h.client.Kill() // closing a TLS connection may block
+			h.kill()
 		}
 	}
 }
 
 func (sh *Shared) buffersAwaitLog() bool {
-	return slices.ContainsFunc(sh.largeHolders(), func(h holder) bool { return h.client.batch.AwaitsLog() })
+	return slices.ContainsFunc(sh.largeHolders(), holder.awaitsLog)
 }
 
 func (sh *Shared) largestClient() int64 {
@@ -79,16 +78,42 @@ func (sh *Shared) largestClient() int64 {
 	return holders[len(holders)-1].bytes
 }
 
+// A holder is a client with large buffers.
 type holder struct {
-	client *Session
+	client *Session       // nil for an HTTP client
+	http   *conn.HTTPConn // nil for any other client
 	bytes  int64
+}
+
+func (h holder) awaitsLog() bool { return h.client != nil && h.client.batch.AwaitsLog() }
+
+func (h holder) addr() string {
+	if h.http != nil {
+		return h.http.RemoteAddr().String()
+	}
+	return h.client.Addr()
+}
+
+// kill disconnects the client in the background, because closing a TLS connection may block.
+func (h holder) kill() {
+	if h.http != nil {
+		go h.http.Close()
+		return
+	}
+	h.client.cancel()
+	go h.client.Kill()
 }
 
 // largeHolders returns the clients with large buffers that have not been killed, smallest first.
 func (sh *Shared) largeHolders() (holders []holder) {
 	for _, c := range sh.Sessions() {
 		if n := c.Buffers().Total(); n >= conn.LargeBuffer && c.ctx.Err() == nil {
-			holders = append(holders, holder{c, int64(n)})
+			holders = append(holders, holder{client: c, bytes: int64(n)})
+		}
+	}
+	for _, c := range sh.buffers.HTTPConns() {
+		if n := c.Memory(); n >= conn.LargeBuffer {
+			holders = append(holders, holder{http: c, bytes: int64(n)})
 		}
 	}
 	slices.SortFunc(holders, func(a, b holder) int { return cmp.Compare(a.bytes, b.bytes) })

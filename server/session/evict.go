@@ -15,7 +15,8 @@ import (
 //
 // Redis runs a command as soon as it has arrived, whereas a session holds a whole pipeline until
 // the log has committed it. That memory is not the client's fault, so input and replies count only
-// if they stay from one check to the next, and the session is not waiting for the server.
+// if they stay from one check to the next, and the session is not waiting for the server. Replies
+// that are queued for a client that has stopped reading always count.
 
 const (
 	// evictionInterval is the time between checks while maxmemory-clients is set.
@@ -76,7 +77,7 @@ func (sh *Shared) evictClients(last map[*Session]clientUsage) map[*Session]clien
 			usage[c] = u
 		}
 		if total += bytes; bytes > 0 && !c.NoEvict.Load() {
-			candidates = append(candidates, holder{c, bytes})
+			candidates = append(candidates, holder{client: c, bytes: bytes})
 		}
 	}
 	if total < limit {
@@ -98,10 +99,11 @@ func (s *Session) measure(last clientUsage) (bytes int64, now clientUsage) {
 	b := s.Buffers()
 	tracking, _ := s.shared.Tracking.Info(s.ID())
 	subscriptions := s.Subscriptions(pubsub.Channel) + s.Subscriptions(pubsub.Pattern) + s.Subscriptions(pubsub.Shard) + len(tracking.Prefixes)
-	n := b.Multi + b.Messages + subscriptionOverhead*subscriptions
+	unread := min(s.out.Unread(), b.Replies)
+	n := b.Multi + b.Messages + unread + subscriptionOverhead*subscriptions
 	awaitsServer := s.batch.AwaitsLog() || b.Commands > 0 && b.Replies == 0 && !s.Blocked()
 	if now.lastActive = s.LastActive.Load(); !awaitsServer {
-		now.transient = b.Query + b.Commands + b.Replies
+		now.transient = b.Query + b.Commands + b.Replies - unread
 	}
 	if now.lastActive == last.lastActive {
 		n += min(now.transient, last.transient)

@@ -125,7 +125,7 @@ func (s *Session) download(send func(ctx context.Context, w io.Writer) error, on
 	start, started := s.shared.Now(), false
 	s.auditDownload()
 	s.blockReading(func(ctx context.Context) {
-		d := conn.NewDownload(ctx, s.out)
+		d := conn.NewDownload(ctx, s.out, s.shared.Settings.StreamTimeout())
 		defer d.Close()
 		err = send(ctx, d)
 		started = d.Started()

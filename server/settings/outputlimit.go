@@ -89,3 +89,9 @@ func (l *OutputLimit) SoftTimeout(n int) (d time.Duration, limited bool) {
 	const maxSeconds = 1 << 31 // avoids overflowing a Duration
 	return time.Duration(min(l.Seconds, maxSeconds)) * time.Second, true
 }
+
+// StreamTimeout returns how long a replica, a feed reader or a download may stall. Unlike other clients, they keep old
+// data in memory while they are connected.
+func (s *Settings) StreamTimeout() time.Duration {
+	return max(time.Duration(s.ReplTimeout.Load())*time.Second, time.Minute)
+}

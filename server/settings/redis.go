@@ -107,7 +107,6 @@ var inert = []*Setting{
 	{Name: "repl-diskless-sync-delay", Default: "5", Type: number(0, math.MaxInt32), Why: whyRaftLog},
 	{Name: "repl-diskless-sync-max-replicas", Default: "0", Type: number(0, math.MaxInt32), Why: whyRaftLog},
 	{Name: "repl-ping-replica-period", Alias: "repl-ping-slave-period", Default: "10", Type: number(1, math.MaxInt32), Why: whyRaftLog},
-	{Name: "repl-timeout", Default: "60", Type: number(1, math.MaxInt32), Why: whyRaftLog},
 	{Name: "replica-announced", Default: "yes", Type: yesNo, Why: "cluster replies list all members"},
 	{Name: "replica-ignore-disk-write-errors", Default: "no", Type: yesNo, Why: "a node that cannot write to its disk acknowledges nothing"},
 	{Name: "replica-ignore-maxmemory", Alias: "slave-ignore-maxmemory", Default: "yes", Type: yesNo, Why: "only the leader goes by maxmemory, so that all nodes have the same keys"},

@@ -25,6 +25,8 @@ type Settings struct {
 	MaxQuery   atomic.Int64 // size limit of a client's unparsed input
 	Output     atomic.Pointer[OutputLimits]
 
+	ReplTimeout atomic.Int64 // seconds; see StreamTimeout
+
 	MaxClientMemory atomic.Pointer[string] // bytes or a percentage; see ClientMemoryLimit
 
 	TrackedKeys     atomic.Int64           // limit on keys tracked for client-side caching; 0 means unlimited

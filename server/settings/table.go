@@ -145,6 +145,14 @@ var declared = []*Setting{
 			Help: "Memory for recent changes, so that a Redis replica or a reader of GET /changes can resume after a disconnect. 0 disables both replicas and the change feed.",
 		},
 	},
+	{
+		Name: "repl-timeout", Scope: Node, Type: number(1, math.MaxInt32), Default: "60",
+		field: func(s *Settings) any { return &s.ReplTimeout },
+		Flag: &Flag{
+			Group: "export",
+			Help:  "Seconds for which a Redis replica, a reader of GET /changes or the download of a backup may stall before it is disconnected. Values below 60 count as 60.",
+		},
+	},
 	// export.CheckTarget validates the name.
 	{
 		Name: "export-target", Own: true, Scope: Node, Type: text, Default: AutoTarget,

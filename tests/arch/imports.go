@@ -209,7 +209,7 @@ var rules = []rule{
 	{"server/observe/auditlog", []string{"cluster/api", "cluster/sys/atomicfile", "fsm", "fsm/script", "fsm/system", "resp", "resp/spec", "server/settings", "server/users"}},
 	{"server/observe/events", []string{"server/users", "server/settings", "cluster/api", "fsm", "fsm/system"}},
 	{"server/httpapi/upstash", []string{"cluster/api", "resp", "resp/request", "resp/spec", "server/session"}},
-	{"server/httpapi", []string{"server/httpapi/upstash", "server/observe/auditlog", "cluster/api", "fsm", "fsm/types", "fsm/system", "resp", "resp/request", "resp/spec", "server/backup", "server/textfile", "server/export", "server/observe/diagnosis", "server/observe/events"}},
+	{"server/httpapi", []string{"server/httpapi/upstash", "server/observe/auditlog", "cluster/api", "fsm", "fsm/types", "fsm/system", "resp", "resp/request", "resp/spec", "server/backup", "server/conn", "server/textfile", "server/export", "server/observe/diagnosis", "server/observe/events"}},
 	{"server/observe/diagnosis", []string{"cluster/api"}},
 	{"server/observe/inspect", []string{"cluster/api", "fsm/system", "server/backup", "server/backup/archive", "server/backup/shipper", "server/observe/events", "server/observe/slowlog", "server/observe/diagnosis", "server/observe/stats", "server/observe/topkeys"}},
 	{"server/observe/encryption", []string{"cluster/api", "server/backup/agefile", "server/backup/store"}},

@@ -90,7 +90,7 @@ func (p *process) newServers() {
 		Events: p.events, AuditLog: p.auditLog, AuditLogin: p.server.AuditLogin, CertificateUser: p.server.CertificateUser,
 		Denies: p.server.ProtectedModeRejects, Users: p.server, Feeds: p.server, Retired: p.server.Retired, Console: web.Wrap,
 		MaxValue: local.MaxValue, CheckID: config.CheckNodeID, CheckAddress: config.CheckDialable,
-		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, MaxBodies: memory.MaxRequests, Logger: p.log,
+		Secure: p.certs.clients != nil, MaxConnections: p.limits.http, Buffers: p.server.BufferBudget(), MaxBodies: memory.MaxRequests, Logger: p.log,
 	})
 }
 
