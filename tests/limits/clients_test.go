@@ -16,7 +16,10 @@ func readers(t *testing.T, tg *target) {
 	large := dial(t, tg.leader.RESP)
 	large.roundTrip("SETRANGE large 999999 x\r\n", ":1000000\r\n")
 	large.roundTrip("SETRANGE medium 9999 x\r\n", ":10000\r\n")
+	const line = "overcoming of output buffer limits"
 	tg.attack(t, "pipelines never read back", atMost(192), func(t *testing.T) (string, string) {
+		// Without a limit, only the node's memory bounds them; see tests/memory.
+		large.roundTrip(fmt.Sprintf("CONFIG SET client-output-buffer-limit \"normal %dkb 0 0\"\r\n", size(4096, 512)), "+OK\r\n")
 		connections, total := size(10, 100), size(1<<26, 1<<30)
 		block := []byte(strings.Repeat("GET medium\r\n", 10_000))
 		sent := make(chan int)
@@ -31,8 +34,9 @@ func readers(t *testing.T, tg *target) {
 		if taken >= total {
 			t.Errorf("all of %d bytes were taken", total)
 		}
-		return fmt.Sprintf("%d MiB on %d connections", total>>20, connections),
-			fmt.Sprintf("reads no more after %d KiB each", taken/connections>>10)
+		awaitLogged(t, tg.leader, line, connections)
+		large.roundTrip("CONFIG SET client-output-buffer-limit \"normal 0 0 0\"\r\n", "+OK\r\n")
+		return fmt.Sprintf("%d MiB on %d connections, with a hard limit", total>>20, connections), "cut, with Redis's line in the log"
 	})
 	tg.attack(t, "a pipeline read back slowly", atMost(128), func(t *testing.T) (string, string) {
 		total := size(1<<24, 1<<28) / 6 * 6
@@ -50,20 +54,14 @@ func readers(t *testing.T, tg *target) {
 	})
 	tg.attack(t, "stuck readers over the limit", atMost(size(256, 800)), func(t *testing.T) (string, string) {
 		large.roundTrip("CONFIG SET client-output-buffer-limit \"normal 32mb 1mb 1\"\r\n", "+OK\r\n")
-		connections := size(4, 20)
+		connections, before := size(4, 20), logged(t, tg.leader, line)
 		for range connections {
 			c := dial(t, tg.leader.RESP)
 			if _, err := c.Write([]byte(strings.Repeat("GET large\r\n", 16))); err != nil {
 				t.Fatal(err)
 			}
 		}
-		const line = "overcoming of output buffer limits"
-		proc.Eventually(t, attack.Timeout, "stuck readers are disconnected", func() error {
-			if n := logged(t, tg.leader, line); n != connections {
-				return fmt.Errorf("%d of %d", n, connections)
-			}
-			return nil
-		})
+		awaitLogged(t, tg.leader, line, before+connections)
 		large.roundTrip("CONFIG SET client-output-buffer-limit \"normal 0 0 0\"\r\n", "+OK\r\n")
 		return fmt.Sprintf("%d that asked for 16 MB and read none; soft limit 1mb for 1 s", connections), "cut, with Redis's line in the log"
 	})
@@ -99,6 +97,17 @@ func readers(t *testing.T, tg *target) {
 		large = dial(t, tg.leader.RESP)
 		large.roundTrip("CONFIG SET timeout 0\r\n", "+OK\r\n")
 		return fmt.Sprint("idle since before CONFIG SET timeout ", seconds), fmt.Sprintf("closed after %d s", seconds)
+	})
+}
+
+// awaitLogged waits until n has logged line the given number of times.
+func awaitLogged(t *testing.T, n *proc.Node, line string, want int) {
+	t.Helper()
+	proc.Eventually(t, attack.Timeout, "stuck readers are disconnected", func() error {
+		if got := logged(t, n, line); got != want {
+			return fmt.Errorf("%d of %d", got, want)
+		}
+		return nil
 	})
 }
 
