@@ -343,7 +343,7 @@ func (f *Follower) Requeue() {
 	f.mu.Unlock()
 	failed.notify()
 	if gaveUp {
-		f.failIf(func(g *group) bool { return !g.sent && !g.blocking && now.Sub(g.since) > f.o.OutcomeWait }, noLeader)
+		f.failQueuedBehind(now)
 	}
 }
 
@@ -375,8 +375,9 @@ func (f *Follower) Close(reason error) {
 }
 
 // failIf fails the matching groups with err. If any of them was sent, it also closes the link, so
-// that the leader does not serve a blocking command whose client is gone.
-func (f *Follower) failIf(match func(*group) bool, err error) {
+// that the leader does not serve a blocking command whose client is gone. It reports
+// whether any group has failed.
+func (f *Follower) failIf(match func(*group) bool, err error) bool {
 	var failed failures
 	f.mu.Lock()
 	for _, g := range f.sent {
@@ -396,6 +397,7 @@ func (f *Follower) failIf(match func(*group) bool, err error) {
 	})
 	f.mu.Unlock()
 	failed.notify()
+	return len(failed) > 0
 }
 
 func (f *Follower) explain(err error) error {

@@ -40,14 +40,24 @@ func (f *Follower) Sweep(now time.Time, applied uint64, applying bool) {
 		f.failIf(func(g *group) bool { return f.link == nil && g.sent }, f.explain(api.ErrUnknownOutcome))
 	}
 	if stalled {
-		f.failIf(func(g *group) bool {
+		gaveUp := f.failIf(func(g *group) bool {
 			return g.sent && (!g.blocking || g.canceled) && now.Sub(g.since) > f.o.OutcomeWait
 		}, f.explain(api.ErrUnknownOutcome))
+		if gaveUp {
+			f.failQueuedBehind(now)
+		}
 	} else if checkLag {
 		f.failIf(func(g *group) bool {
 			return g.sent && (!g.blocking || g.canceled) && !g.large() && now.Sub(g.since) > lagFactor*f.o.OutcomeWait
 		}, f.explain(api.ErrUnknownOutcome))
 	}
+}
+
+// failQueuedBehind is called when sent proposals have timed out. It fails the unsent ones that have waited as long.
+func (f *Follower) failQueuedBehind(now time.Time) {
+	f.failIf(func(g *group) bool {
+		return !g.sent && !g.blocking && now.Sub(g.since) > f.o.OutcomeWait
+	}, f.explain(api.ErrNoLeader))
 }
 
 // lagFactor times Options.OutcomeWait is how long a sent proposal waits while this node applies earlier entries.

@@ -190,12 +190,10 @@ func TestProposalsBehindTheWindowFailWithoutALeader(t *testing.T) {
 		synctest.Wait()
 		f.Sweep(time.Now(), 1, false)
 		time.Sleep(outcomeWait + time.Second)
-		f.Sweep(time.Now(), 1, false)
-		<-failed
-		time.Sleep(leaderWait + time.Second)
 		if f.Sweep(time.Now(), 1, false); len(last) != 1 || !errors.Is(<-last, api.ErrNoLeader) {
 			t.Errorf("want %v for a proposal that was never sent", api.ErrNoLeader)
 		}
+		<-failed
 		wantEmpty(t, f)
 	})
 }
