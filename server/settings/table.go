@@ -127,7 +127,7 @@ var declared = []*Setting{
 	{
 		Name: "client-query-buffer-limit", Scope: Node, Type: size(1 << 20), Default: "1gb",
 		field: func(s *Settings) any { return &s.MaxQuery },
-		Flag:  &Flag{Group: "clients", Help: "Disconnect a client that sends a command longer than this."},
+		Flag:  &Flag{Group: "clients", Help: "Disconnect a client that sends a command longer than this. It is also the most input that the node buffers for a blocked client."},
 	},
 	{
 		Name: "client-output-buffer-limit", Scope: Node, Type: outputLimits, Default: defaultOutputLimits,
