@@ -1,20 +1,13 @@
 package server
 
-import (
-	"github.com/raftkv/raftkv/server/conn"
-	"github.com/raftkv/raftkv/server/memory"
-)
+import "github.com/raftkv/raftkv/server/conn"
 
 // LimitRequests sets the memory that all large commands together may use, which is a quarter of the
 // free memory. All client buffers together may use two thirds of what would be free without them.
 func (s *Server) LimitRequests(bytes int64) {
 	s.shared.LargeCommands().SetLimit(bytes)
 	buffers := s.shared.BufferBudget()
-	if bytes >= memory.MaxRequests { // more is free than bytes shows
-		buffers.SetLimit(buffers.Used() + 4*bytes)
-	} else {
-		buffers.SetLimit((buffers.Used() + 4*bytes) / 3 * 2)
-	}
+	buffers.SetLimit((buffers.Used() + 4*bytes) / 3 * 2)
 }
 
 // ShedClients disconnects the clients with the largest buffers, until the other large buffers total

@@ -71,10 +71,9 @@ func (r *Reader) shrink() {
 }
 
 // grow makes space in the buffer for the next read and reports whether the budget allowed it. If
-// keep is set or the buffer was abandoned, existing bytes are not overwritten.
-func (r *Reader) grow(keep bool) bool {
-	unread, charged := len(r.buf)-r.start, !keep
-	keep = keep || r.abandoned
+// the buffer was abandoned, existing bytes are not overwritten.
+func (r *Reader) grow() bool {
+	unread, keep := len(r.buf)-r.start, r.abandoned
 	if r.buf != nil && len(r.buf) < cap(r.buf) && (r.start == 0 || keep) {
 		r.growIfFilled(unread)
 		return true
@@ -85,14 +84,14 @@ func (r *Reader) grow(keep bool) bool {
 		size = minBufferSize
 	case unread*2 > size:
 		size = r.largerSize(unread)
-	case charged && r.isStreaming():
+	case r.isStreaming():
 		size = r.streamingSize()
 	case size > maxRetainedBuffer && unread < size/4: // a large command was consumed or discarded
 		size = max(busyBufferSize, 2*unread)
 	case r.filled && size < r.maxBusySize():
 		size *= 2
 	}
-	if charged && !r.reserve(size) {
+	if !r.reserve(size) {
 		return false
 	}
 	if size == cap(r.buf) && !keep {

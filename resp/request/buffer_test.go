@@ -67,28 +67,18 @@ func TestBufferIsProportionalToInput(t *testing.T) {
 // A large buffer is not pooled while frames may refer to it.
 func TestRetainedLargeFrameIsNotReused(t *testing.T) {
 	first, second := setCommand(strings.Repeat("a", 1<<20)), setCommand(strings.Repeat("b", 1<<20))
-	for name, retain := range map[string]func(*Reader){
-		"Abandon": func(r *Reader) {
-			r.Abandon()
-			_, _ = r.Next(largeLimits)
-		},
-		"Fill": func(r *Reader) {
-			for r.Fill() == nil {
-			}
-		},
-	} {
-		r := NewReader(&lazySource{parts: []string{first, second}})
-		frames, err := r.Next(largeLimits)
-		if err != nil {
-			t.Fatal(err)
-		}
-		kept := frames[0].Raw
-		retain(r)
-		if _, err := NewReader(strings.NewReader(second)).Next(largeLimits); err != nil {
-			t.Fatal(err)
-		}
-		if string(kept) != first {
-			t.Errorf("%s: the frame was overwritten", name)
-		}
+	r := NewReader(&lazySource{parts: []string{first, second}})
+	frames, err := r.Next(largeLimits)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kept := frames[0].Raw
+	r.Abandon()
+	_, _ = r.Next(largeLimits)
+	if _, err := NewReader(strings.NewReader(second)).Next(largeLimits); err != nil {
+		t.Fatal(err)
+	}
+	if string(kept) != first {
+		t.Error("the frame was overwritten")
 	}
 }

@@ -69,33 +69,6 @@ func TestLazyReaderNeedsNoBuffer(t *testing.T) {
 	}
 }
 
-// Fill preserves the frames, and needs no buffer once they are released.
-func TestFillKeepsFrames(t *testing.T) {
-	for _, release := range []bool{false, true} {
-		src := &lazySource{parts: []string{"*1\r\n$4\r\nPING\r\n", "*1\r\n$4\r\nQUIT\r\n"}}
-		r := NewReader(src)
-		frames, err := r.Next(wide)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if release {
-			r.Release()
-		}
-		if err := r.Fill(); err != nil {
-			t.Fatal(err)
-		}
-		if got := string(frames[0].Raw); !release && got != "*1\r\n$4\r\nPING\r\n" {
-			t.Errorf("the frame became %q", got)
-		}
-		if (src.plain == 0) != release {
-			t.Errorf("released %v: %d reads into a buffer", release, src.plain)
-		}
-		if frames, err = r.Next(wide); err != nil || string(frames[0].Raw) != "*1\r\n$4\r\nQUIT\r\n" {
-			t.Errorf("next frames: %v, %v", frames, err)
-		}
-	}
-}
-
 // A blocked client does not retain its last input.
 func TestReleasedBufferIsFreed(t *testing.T) {
 	r := NewReader(&lazySource{parts: []string{"*1\r\n$4\r\nPING\r\n"}})

@@ -33,9 +33,6 @@ const (
 	ErrUnauthBulk      ProtocolError = "unauthenticated bulk length"
 )
 
-// ErrFull is returned by Fill when too much unread input is buffered.
-var ErrFull = errors.New("too much unread input")
-
 // ErrQuery is returned by Next when a command's declared size exceeds Limits.MaxQuery.
 var ErrQuery = errors.New("a command is longer than the query buffer limit")
 
@@ -67,7 +64,6 @@ const (
 	maxRetainedBuffer   = 1024 * 1024 // a larger buffer is freed once it is empty
 	maxPipelineBytes    = 1024 * 1024 // unless Limits.MaxPipeline is higher
 	maxPipelineCommands = 4096
-	maxUnread           = 1024 * 1024 // bytes that Fill may buffer
 )
 
 // A Frame is one complete command.
@@ -156,7 +152,7 @@ func (r *Reader) Next(lim Limits) ([]Frame, error) {
 		} else if ok {
 			continue
 		}
-		if !r.grow(false) {
+		if !r.grow() {
 			r.drop()
 			continue
 		}
@@ -168,20 +164,6 @@ func (r *Reader) Next(lim Limits) ([]Frame, error) {
 
 // drop discards the incoming command for lack of memory.
 func (r *Reader) drop() { r.skipping, r.noMemory, r.start = true, true, r.pos }
-
-// Fill reads once from the source and buffers the input for Next. A caller that is waiting for
-// something else uses it to detect a disconnect. The frames of the last Next stay valid. Fill may
-// run in another goroutine, but not concurrently with other methods.
-func (r *Reader) Fill() error {
-	if len(r.buf)-r.start >= maxUnread {
-		return ErrFull
-	}
-	if ok, err := r.readLazy(); ok || err != nil {
-		return err
-	}
-	r.grow(true) // bounded by maxUnread, so not charged to the budget
-	return r.read()
-}
 
 // Buffered returns the number of bytes received but not yet returned by Next.
 func (r *Reader) Buffered() int { return len(r.buf) - r.start }

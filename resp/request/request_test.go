@@ -181,58 +181,27 @@ func TestLargeBufferIsFreed(t *testing.T) {
 	}
 }
 
-// Neither Fill nor a read after Abandon may overwrite the frames.
+// A read after Abandon must not overwrite the frames.
 func TestFramesAreNotOverwritten(t *testing.T) {
-	for _, abandon := range []bool{false, true} {
-		var in bytes.Buffer
-		for i := range 2000 {
-			fmt.Fprintf(&in, "*2\r\n$4\r\nECHO\r\n$8\r\n%08d\r\n", i)
-		}
-		r := NewReader(bytes.NewReader(in.Bytes()))
-		frames, err := r.Next(wide)
-		if err != nil {
-			t.Fatal(err)
-		}
-		kept, want := frames[0].Raw, string(frames[0].Raw)
-		if abandon {
-			r.Abandon()
-			for err == nil {
-				_, err = r.Next(wide)
-			}
-		} else {
-			for err == nil {
-				err = r.Fill()
-			}
-		}
-		if err != io.EOF {
-			t.Fatal(err)
-		}
-		if string(kept) != want {
-			t.Errorf("abandon %v: a frame was overwritten: %q", abandon, kept)
-		}
+	var in bytes.Buffer
+	for i := range 2000 {
+		fmt.Fprintf(&in, "*2\r\n$4\r\nECHO\r\n$8\r\n%08d\r\n", i)
 	}
-}
-
-func TestFillIsBoundedAndLosesNothing(t *testing.T) {
-	in := strings.Repeat("*1\r\n$4\r\nPING\r\n", 200000)
-	r := NewReader(strings.NewReader(in))
-	var err error
+	r := NewReader(bytes.NewReader(in.Bytes()))
+	frames, err := r.Next(wide)
+	if err != nil {
+		t.Fatal(err)
+	}
+	kept, want := frames[0].Raw, string(frames[0].Raw)
+	r.Abandon()
 	for err == nil {
-		err = r.Fill()
+		_, err = r.Next(wide)
 	}
-	if err != ErrFull || r.Buffered() > 2*maxUnread {
-		t.Fatalf("%v after %d bytes", err, r.Buffered())
+	if err != io.EOF {
+		t.Fatal(err)
 	}
-	total := 0
-	for {
-		frames, err := r.Next(wide)
-		if err != nil {
-			break
-		}
-		total += len(frames)
-	}
-	if total != 200000 {
-		t.Errorf("%d frames", total)
+	if string(kept) != want {
+		t.Errorf("a frame was overwritten: %q", kept)
 	}
 }
 

@@ -36,6 +36,9 @@ func (s *source) read(b []byte) (n int, err error) {
 			s.ahead.pop().free(&s.aheadMemory)
 		}
 	}
+	if n < len(b) && s.socket != nil { // see topUp
+		n += s.socket.readArrived(b[n:])
+	}
 	return n, nil
 }
 

@@ -16,9 +16,10 @@ const (
 	// MaxCommand is the maximum size in bytes of a command or transaction below cluster version 4.
 	MaxCommand    = 16 << 20
 	maxEntryBytes = 1 << 20 // bytes in one entry, unless the followers are distant
-	// maxQueuedBytes is the size of the proposals whose chunks are logged at one time, apart from the largest. It is
-	// also what the followers' blocked commands may take however little memory is free.
-	maxQueuedBytes = 256 << 20
+	// maxStartedBytes is the size of the proposals whose chunks are logged at one time, apart from the largest.
+	maxStartedBytes = 256 << 20
+	// minWaiterBytes is what the followers' blocked commands may take however little memory is free.
+	minWaiterBytes = 256 << 20
 	// MaxLarge is the maximum size in bytes of a command or transaction when chunking is available.
 	// It fits the longest string plus its key and options.
 	MaxLarge = 513 << 20

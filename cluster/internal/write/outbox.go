@@ -45,10 +45,10 @@ type Outbox struct {
 
 // NewOutbox returns an empty outbox and subscribes it to the state machine's key signals.
 func NewOutbox(c *replica.State, m *fsm.Machine, t *transport.Transport, leaderWait time.Duration) *Outbox {
-	o := &Outbox{state: c, linger: batch.NewLinger(), blockedLinger: batch.NewLinger(), Waiters: blocking.New(maxQueuedBytes)}
+	o := &Outbox{state: c, linger: batch.NewLinger(), blockedLinger: batch.NewLinger(), Waiters: blocking.New(minWaiterBytes)}
 	o.Explain = func(err error) error { return err }
 	m.OnSignals(o.Waiters)
-	o.Queue = batch.New(maxQueuedBytes, func() int { return maxProposal(c.Version()) }, o.linger.Arrive)
+	o.Queue = batch.New(maxStartedBytes, func() int { return maxProposal(c.Version()) }, o.linger.Arrive)
 	o.Forwarded = forward.NewFollower(forward.Options{
 		Committed: func(ctx context.Context, term, index uint64) { t.Committed(ctx, term, index) },
 		Trace:     o.fillTrace,

@@ -37,7 +37,7 @@ func testAbortAfterRequeue(t *testing.T) {
 // A canceled freeze must not let a connection's next proposal overtake the one that was refused.
 func TestUnservedCommandStopsItsConnection(t *testing.T) {
 	o := NewOutbox(new(replica.State), fsm.New(), nil, time.Second)
-	o.Queue = batch.New(maxQueuedBytes, func() int { return MaxCommand }, nil)
+	o.Queue = batch.New(maxStartedBytes, func() int { return MaxCommand }, nil)
 	ps, errs := make([]api.Proposal, 3), make([]error, 3)
 	for i := range ps {
 		ps[i].Commands, ps[i].Done = make([]entry.Command, 1), func(_ []byte, err error) { errs[i] = err }
