@@ -48,6 +48,38 @@ func TestFeed(t *testing.T) {
 	}
 }
 
+// A feed of messages accepts any backlog, and reports its size.
+func TestFeedReportsItsQueue(t *testing.T) {
+	b := newBook()
+	a, c := start(t, b, Identity{"a", "X"}, ""), start(t, b, Identity{"c", "X"}, "")
+	const messages = maxQueued>>20 + 32
+	read := make(chan struct{})
+	c.HandleFeeds(Messages, func(f *Feed) {
+		<-read
+		for range messages {
+			_, _, _ = f.Receive()
+		}
+	})
+	f, err := a.OpenFeed(callCtx(t), "c", Messages)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	body := make([]byte, 1<<20)
+	for i := 0; i < messages && err == nil; i++ {
+		err = f.Send(1, body)
+	}
+	queued, progress := f.Queued(), f.Progress()
+	close(read)
+	if err != nil || queued <= maxQueued {
+		t.Fatalf("%d bytes are queued (%v), want more than %d", queued, err, maxQueued)
+	}
+	_, _, _ = f.Receive() // returns when the peer has read everything
+	if f.Queued() > queued/2 || f.Progress() == progress {
+		t.Errorf("%d of %d bytes are still queued, and the progress went from %d to %d", f.Queued(), queued, progress, f.Progress())
+	}
+}
+
 // Aborting a feed discards its buffered data.
 func TestAbortedFeed(t *testing.T) {
 	b := newBook()
