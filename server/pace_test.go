@@ -5,12 +5,14 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/raftkv/raftkv/server/httpapi"
+	"github.com/raftkv/raftkv/server/session"
 )
 
 // overTCPAndTLS runs test with a new server and client for each transport. The client's socket buffers are small, so that
@@ -100,6 +102,21 @@ func TestBlockedClientKeepsSending(t *testing.T) {
 		c.expect("*2\r\n" + bulk("list") + bulk("x") + strings.Repeat("+OK\r\n", pacedCommands))
 	})
 }
+
+func TestClientKeepsSendingDuringACommit(t *testing.T) {
+	overTCPAndTLS(t, func(t *testing.T, s *testServer, c *client) {
+		const sets = 50
+		release := s.holdLog()
+		c.send("SET a 1\r\nSET b 2\r\n")
+		until(t, "the commit", func() bool { return slices.ContainsFunc(s.shared.Sessions(), hasInput) })
+		c.send(strings.Repeat(pacedSet, sets))
+		until(t, "the next batch", func() bool { return s.bufferBytes() >= sets*len(pacedSet) })
+		release()
+		c.expect(strings.Repeat("+OK\r\n", 2+sets))
+	})
+}
+
+func hasInput(s *session.Session) bool { return s.Buffers().Query > 0 }
 
 // A client that never stops sending is never idle, but its unread replies count toward maxmemory-clients.
 func TestBusySenderIsEvicted(t *testing.T) {

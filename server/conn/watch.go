@@ -7,7 +7,6 @@ import (
 	"math"
 	"net"
 	"os"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -126,8 +125,6 @@ func (r *Reader) Watch(onInput func(args [][]byte), disconnected func()) (stop f
 	})
 }
 
-var commitTimers = sync.Pool{New: func() any { return time.NewTimer(slowCommit) }}
-
 // Await waits until the batch's commit sends a value on ready. If the commit is slow and the client sends pipelines, it
 // reads the input for the next batch meanwhile. Further input waits in the socket, which slows the client to the pace of
 // the log. r may be nil.
@@ -136,9 +133,7 @@ func (r *Reader) Await(ready <-chan struct{}, pipelined bool) {
 		<-ready
 		return
 	}
-	timer := commitTimers.Get().(*time.Timer)
-	defer commitTimers.Put(timer)
-	timer.Reset(slowCommit)
+	timer := time.NewTimer(slowCommit)
 	select {
 	case <-ready:
 		timer.Stop()

@@ -154,7 +154,7 @@ func (b *Batch) submit(ps []api.Proposal, from int) []api.Proposal {
 		ps[len(ps)-1].Trace = &b.stamps.entry
 		b.awaitsLog.Store(true)
 		b.cfg.Log.Submit(ps[from:])
-		<-b.results.ready
+		b.In.Await(b.results.ready, len(b.items) > 1)
 		b.awaitsLog.Store(false)
 	}
 	first, err := b.results.firstError()
