@@ -4,9 +4,9 @@ package wire
 
 import "testing"
 
-// TestLargeScenarios plays consecutive seeds, and those that have found faults; see ../DESIGN.md.
+// TestLargeScenarios plays consecutive seeds, and some that have found faults.
 func TestLargeScenarios(t *testing.T) {
-	seeds := []uint64{23, 37, 45, 56, 91, 213, 253}
+	seeds := []uint64{23, 34, 45, 56, 84, 91, 213, 253}
 	for seed := range uint64(20) {
 		seeds = append(seeds, 1+seed)
 	}

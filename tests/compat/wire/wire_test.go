@@ -22,6 +22,10 @@ var shortRuns = map[uint64][]string{
 	28: {"follower"},
 	85: {"node", "follower"},
 	89: {"tls", "follower"},
+	// These are large enough to fill the sockets and the queues between nodes.
+	23:  {"follower"}, // hundreds of clients write at once
+	34:  {"node"},     // a client sends 290,000 GETs before it reads
+	253: {"leader"},   // large messages are published while a follower pauses
 }
 
 // TestShortScenarios is a short run of make compat ONLY=wire.
