@@ -24,6 +24,7 @@ type editor struct {
 
 	chunks       assembler
 	unverified   []uint64 // entries whose WATCH transactions were run although their original outcome is unknown
+	unsureChains []uint64 // entries whose chains may have stopped elsewhere than originally
 	newlyFailing []uint64 // entries in which more commands fail than originally
 }
 
@@ -62,6 +63,7 @@ func (e *editor) edit(m *fsm.Machine, at fsm.Position, b *entry.Batch) {
 	}
 	if e.dependent && at.Index >= e.first {
 		e.ignoreWatches(at.Index, b)
+		e.unlinkChains(at.Index, b)
 		e.forceOutcome(m, at.Index, b)
 	}
 }
@@ -101,6 +103,18 @@ func (e *editor) ignoreWatches(index uint64, b *entry.Batch) {
 	}
 }
 
+// unlinkChains keeps the chains of b from stopping, because forceOutcome removes the commands that they did not reach.
+// If the original outcome is unknown, the chains remain as the best guess.
+func (e *editor) unlinkChains(index uint64, b *entry.Batch) {
+	for i := range b.Proposals {
+		if p := &b.Proposals[i]; e.known != nil {
+			p.Chain = 0
+		} else if p.Chain != 0 {
+			e.unsureChains = append(e.unsureChains, index)
+		}
+	}
+}
+
 // forceOutcome edits b to reproduce its original outcome. It removes the commands that did not run
 // originally, removes the resource budget for the rest, and replaces eviction candidates with the
 // keys that were actually evicted.
@@ -116,6 +130,9 @@ func (e *editor) forceOutcome(m *fsm.Machine, index uint64, b *entry.Batch) {
 	}
 	for _, c := range out.rolledBack {
 		c.caller(b).Abort = true
+	}
+	for _, c := range out.blocked {
+		b.Proposals[c.proposal].Commands[c.command] = entry.Command{Args: skippedCommand}
 	}
 	for _, c := range slices.Backward(out.notRun) {
 		p := &b.Proposals[c.proposal]

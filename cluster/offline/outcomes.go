@@ -8,7 +8,9 @@ import (
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/evict"
+	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // outcomes records which commands took effect when the log was first applied; the log itself does
@@ -21,9 +23,12 @@ type outcomes struct {
 }
 
 type outcome struct {
-	// notRun lists, in order, the commands that were aborted by WATCH, rejected for lack of memory, or
-	// deferred to a later entry.
+	// notRun lists, in order, the commands that were aborted by WATCH, rejected for lack of memory,
+	// deferred to a later entry, or not reached by their chain.
 	notRun []commandPosition
+	// blocked lists the commands that stopped a chain because they found no data. They must not take any
+	// in the replay, but each has used a random seed.
+	blocked []commandPosition
 	// outOfMemory lists the scripts that failed with an OOM error. They must run again, because a
 	// later EVALSHA may need them in the script cache.
 	outOfMemory []commandPosition
@@ -64,6 +69,7 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 		writers[i] = resp.NewWriter(2, nil)
 	}
 	cut := m.Apply(at, b, writers)
+	stopped := map[uint64]bool{} // by chain
 	for i := range b.Proposals {
 		p := &b.Proposals[i]
 		if evict.IsProposal(p) {
@@ -74,6 +80,14 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 		applied, deferred := cut.Defers(b, i)
 		for j := range p.Commands {
 			switch {
+			case p.Chain != 0 && p.Commands[j].Unserved:
+				if !stopped[p.Chain] && foundNoData(m, p, j) {
+					out.failed++ // as its placeholder will
+					out.blocked = append(out.blocked, commandPosition{i, j})
+				} else {
+					out.notRun = append(out.notRun, commandPosition{i, j})
+				}
+				stopped[p.Chain] = true
 			case !ran, deferred && j >= applied, j < len(replies) && isRejection(replies[j]) && !p.Commands[j].RolledBack:
 				out.notRun = append(out.notRun, commandPosition{i, j})
 			case p.Commands[j].RolledBack:
@@ -88,6 +102,15 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 		}
 	}
 	return out
+}
+
+// foundNoData reports whether command j of p, which has stopped its chain, ran first. It did not if other clients
+// were blocked on its keys, or if its slot was not served.
+func foundNoData(m *fsm.Machine, p *entry.Proposal, j int) (ran bool) {
+	m.Takes(&entry.Proposal{Commands: p.Commands[j : j+1]}, func(_ int, key []byte) {
+		ran = !p.Parked && guard.Serves(m.Shards(), spec.Scope{Slot: resp.Slot(key), Keyed: true}, true)
+	})
+	return ran
 }
 
 // commandReplies splits a proposal's reply into per-command replies. ran is false for an aborted

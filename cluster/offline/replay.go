@@ -79,6 +79,9 @@ func (r *Recovery) warnAboutOutcomes(e *editor) {
 	if len(e.unverified) > 0 {
 		r.notef("WARNING: transactions with WATCH are applied even if they were aborted originally. Affected entries: %s.", listIndexes(e.unverified))
 	}
+	if len(e.unsureChains) > 0 {
+		r.notef("WARNING: commands that were pipelined after a blocking command may be lost or applied twice. Affected entries: %s.", listIndexes(e.unsureChains))
+	}
 	if len(e.newlyFailing) > 0 {
 		r.notef("WARNING: some commands that originally succeeded fail without the skipped commands. Affected entries: %s.", listIndexes(e.newlyFailing))
 	}

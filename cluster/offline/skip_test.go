@@ -207,6 +207,45 @@ func TestSkipKeepsBudgetOutcomes(t *testing.T) {
 	h.recovers(skip(freed), "n=1 accepted=1")
 }
 
+func chained(id uint64, lines ...string) entry.Proposal {
+	p := commands(lines...)
+	p.Chain = id
+	return p
+}
+
+// Skipping a write changes which blocking commands find data. Their chains must still stop where they did.
+func TestSkipKeepsChainOutcomes(t *testing.T) {
+	t.Parallel()
+	h := newHistory(t, true)
+	h.log(commands("RPUSH emptied a", "SADD set a b c d e f g h i j k l m n o p q r s t u v w x y z"))
+	bad := h.log(commands("RENAME emptied filled"))
+	parked := chained(3, "BLPOP filled 0", "INCR parked")
+	parked.Parked = true
+	shared := h.log(parked, chained(1, "BLPOP filled 0", "INCR acknowledged"),
+		chained(2, "INCR before", "BLPOP emptied 0", "INCR stopped"), chained(2, "INCR stopped"), commands("SPOP set 13"))
+	h.log(commands("INCR stopped", "INCR stopped", "INCR parked")) // the commands run again after the wait
+	for plan, length := range map[*Plan]int64{new(skip(bad)): 1, {Skip: []Skip{{shared, 6, 6}}}: 0} {
+		if notes := h.recovers(*plan, "acknowledged=1 before=1 stopped=2 parked=1"); strings.Contains(notes, "WARNING") {
+			t.Errorf("notes: %s", notes)
+		}
+		r, err := h.open(*plan)
+		must(t, err)
+		if got := query(t, r.machine, "LLEN emptied").Int; got != length {
+			t.Errorf("got %d elements, want %d", got, length)
+		}
+		const members = "SORT_RO set ALPHA"
+		if got, want := query(t, r.machine, members).Append(nil), query(t, h.machine, members).Append(nil); !bytes.Equal(got, want) {
+			t.Errorf("SPOP left %q, originally %q", got, want)
+		}
+	}
+
+	h.crashIn(bad)
+	notes := h.recovers(skip(bad), "before=1")
+	if want := fmt.Sprintf("may be lost or applied twice. Affected entries: [%d]", shared); !strings.Contains(notes, want) {
+		t.Errorf("notes: %s\nwant: %s", notes, want)
+	}
+}
+
 // The replay has no memory budget, but must not complete a script that the budget rolled back.
 func TestSkipKeepsRollbacks(t *testing.T) {
 	t.Parallel()
