@@ -96,13 +96,13 @@ func isMetadata(args [][]byte) bool {
 }
 
 // commandEffect counts as deletes the writes that Redis allows above maxmemory. The flags of scripts
-// and of RAFT.* commands do not show what they store.
+// and of RAFT.* commands do not show what they store. A read that is logged with the writes stores nothing.
 func commandEffect(decl *spec.Command) effect {
 	decl, _ = decl.Bare()
 	switch name := decl.FullName(); {
 	case name == "flushall" || name == "flushdb":
 		return flushes
-	case name == "script|flush" || name == "function|flush" || name == "function|delete":
+	case decl.Kind != spec.Write, name == "script|flush" || name == "function|flush" || name == "function|delete":
 		return deletes
 	case decl.Flags&spec.DenyOOM != 0 || decl.Group == spec.Scripting || strings.HasPrefix(name, "raft."):
 		return mayAdd
