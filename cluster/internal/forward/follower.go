@@ -75,7 +75,7 @@ type group struct {
 	blocking bool // the group is a single blocking command
 	canceled bool // the blocking command was canceled after it was sent
 	applying bool // the group is in the entry being applied
-	unserved bool // a command was refused because of its slot, so the rest must not be sent again
+	unserved bool // a command was refused because of its slot or its chain, so the rest must not be sent again
 }
 
 func (g *group) large() bool { return g.size > batch.MaxUnchunked }

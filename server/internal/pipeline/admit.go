@@ -38,7 +38,7 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	if write != b.writes && len(b.items) > 0 {
 		b.separateLongReads(item{args: args, decl: decl, db: db}, write)
 	}
-	if b.Stopped() {
+	if b.Stopped() { // a flush above has stopped the chain, so the command will be dispatched again
 		b.memory.Hold(reserved)
 		b.memory.Release()
 		return nil

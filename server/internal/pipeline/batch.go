@@ -115,7 +115,7 @@ type item struct {
 	monitored bool  // already sent to the monitors
 	aborted   bool  // an EXEC that failed because a watched key changed
 	publishes bool  // a Publication
-	logs      bool  // logged even if it only reads, as a blocking command in a chain is
+	logs      bool  // logged even if it only reads: a blocking command in a chain, or a quick script
 	refused   bool  // not applied, or the outcome is unknown
 }
 

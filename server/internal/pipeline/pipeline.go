@@ -10,9 +10,9 @@
 //	record.go   update statistics and feed MONITOR
 //
 // A batch without writes goes through read.go instead of propose.go. follower.go handles batches
-// that a follower cannot propose, blocking.go and chain.go commands such as BLPOP, and messages.go PUBLISH. In a sharded
-// cluster, slots.go first takes out the commands that belong to other groups, and routed.go sends
-// them there for a plain client.
+// that a follower cannot propose. blocking.go and chain.go handle commands such as BLPOP, and
+// messages.go handles PUBLISH. In a sharded cluster, slots.go first takes out the commands that
+// belong to other groups, and routed.go sends them there for a plain client.
 //
 // The package does not parse or dispatch commands, and knows nothing about Raft.
 package pipeline

@@ -85,7 +85,7 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 			if isScriptRead(it.decl) && !it.logs { // give each read-only script its own proposal; see readAt
 				n = maxProposalBytes + 1
 			}
-			if it.logs && i == b.chain.from {
+			if it.logs && i == b.chain.from { // a chain begins with a new proposal
 				open = -1
 			}
 			if open < 0 || size+n > maxProposalBytes || !b.writes && i-open >= maxReadsPerProposal || !b.items[open].compatible(it) {
