@@ -8,9 +8,8 @@ import (
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/evict"
-	"github.com/raftkv/raftkv/fsm/shard/guard"
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // outcomes records which commands took effect when the log was first applied; the log itself does
@@ -108,7 +107,8 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 // were blocked on its keys, or if its slot was not served.
 func foundNoData(m *fsm.Machine, p *entry.Proposal, j int) (ran bool) {
 	m.Takes(&entry.Proposal{Commands: p.Commands[j : j+1]}, func(_ int, key []byte) {
-		ran = !p.Parked && guard.Serves(m.Shards(), spec.Scope{Slot: resp.Slot(key), Keyed: true}, true)
+		shards, slot := m.Shards(), resp.Slot(key)
+		ran = !p.Parked && (shards.Settled(slot) || shards.Access(slot) == shard.Served)
 	})
 	return ran
 }
