@@ -1,6 +1,7 @@
 package session
 
 import (
+	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
@@ -23,10 +24,12 @@ type chainWindow struct {
 // addChained adds a blocking command to the batch without blocking, and reports whether it could.
 func (s *Session) addChained(args [][]byte, decl *spec.Command) bool {
 	w := &s.chains
-	if int(w.stop) == s.index+1 || s.routed != nil || s.wrapped || s.replyMode == ReplySkip || s.Caching() {
+	if int(w.stop) == s.index+1 || s.routed != nil && !s.routed.caller.NoWait || s.wrapped || s.replyMode == ReplySkip || s.Caching() {
 		return false
 	}
-	if !s.runsHere(decl, args) || !s.batch.CanChain(args, decl, s.index == len(s.frames)-1) {
+	last := s.index == len(s.frames)-1
+	slot, routed := s.routedSlot(decl, args)
+	if routed && !s.batch.CanRouteChain(args, last) || !routed && (!s.runsHere(decl, args) || !s.batch.CanChain(args, decl, last)) {
 		return false
 	}
 	if w.limit > 0 && w.used == w.limit {
@@ -34,7 +37,13 @@ func (s *Session) addChained(args [][]byte, decl *spec.Command) bool {
 		w.limit, w.used = 2*w.limit, 0
 	}
 	w.used++
-	if err := s.batch.AddChained(args, decl, s.replyMode != ReplyOn, s.index); err != nil {
+	var err error
+	if silent := s.replyMode != ReplyOn; routed {
+		err = s.batch.AddRoutedChain(args, decl, silent, s.index, slot)
+	} else {
+		err = s.batch.AddChained(args, decl, silent, s.index)
+	}
+	if err != nil {
 		s.reject(decl, err)
 	}
 	return true
@@ -79,20 +88,48 @@ func (s *Session) canFollow(f *request.Frame) bool {
 			return false
 		}
 		decl = &cmd.Command
-	} else if decl, err = s.shared.Machine.Lookup(args); err != nil || !s.runsHere(decl, args) {
+	} else if decl, err = s.shared.Machine.Lookup(args); err != nil || !s.runsWithChain(decl, args) {
 		return false
 	}
 	return s.Account().All() || s.Account().Check(decl, args).Reason == acl.Allowed
 }
 
+// runsWithChain reports whether a data command goes to the same log as the batch's chain.
+func (s *Session) runsWithChain(decl *spec.Command, args [][]byte) bool {
+	want, routed := s.batch.RoutedChain()
+	if !routed {
+		return s.runsHere(decl, args)
+	}
+	slot, routed := s.routedSlot(decl, args)
+	return routed && slot == want
+}
+
 // runsHere reports whether a data command involves only this group's log.
 func (s *Session) runsHere(decl *spec.Command, args [][]byte) bool {
-	if decl.Prepared || decl.Gathers || guard.RunsAtHome(decl) || !s.shared.Users.CaughtUp() {
-		return false
-	}
 	if !s.ChecksSlots() {
-		return true
+		return s.needsOneLog(decl)
 	}
+	slot, ok := s.soleSlot(decl, args)
+	return ok && s.ShardState().Settled(slot)
+}
+
+// routedSlot returns the slot of a data command that involves only the log of another group, to which the router sends it.
+func (s *Session) routedSlot(decl *spec.Command, args [][]byte) (slot int, ok bool) {
+	if !s.routesKeys() {
+		return 0, false
+	}
+	slot, ok = s.soleSlot(decl, args)
+	return slot, ok && s.ShardState().Access(slot) == shard.Foreign
+}
+
+// soleSlot returns the slot of a data command that involves only the log of that slot's group. A script may have to be fetched
+// from another group first.
+func (s *Session) soleSlot(decl *spec.Command, args [][]byte) (slot int, ok bool) {
 	var scope spec.Scope
-	return !catalog.RunsScript(decl) && scope.Add(decl, args) == nil && scope.Keyed && s.ShardState().Settled(scope.Slot)
+	ok = s.needsOneLog(decl) && !catalog.RunsScript(decl) && scope.Add(decl, args) == nil && scope.Keyed
+	return scope.Slot, ok
+}
+
+func (s *Session) needsOneLog(decl *spec.Command) bool {
+	return !decl.Prepared && !decl.Gathers && !guard.RunsAtHome(decl) && s.shared.Users.CaughtUp()
 }

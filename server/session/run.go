@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/internal/catalog"
+	"github.com/raftkv/raftkv/server/internal/router"
 )
 
 // add hands a data command to the batch and reports whether it was admitted.
@@ -36,6 +38,11 @@ func (s *Session) addBlocking(args [][]byte, decl *spec.Command) {
 		return
 	}
 	if s.batch.Flush(); s.batch.Stopped() {
+		return
+	}
+	if s.routed != nil && s.routed.caller.NoWait {
+		s.batch.Refusal = cmp.Or(s.batch.Refusal, error(router.ErrMustBlock))
+		s.add(args, decl)
 		return
 	}
 	s.args = CloneArgs(args) // so that the input buffer can be freed during the wait

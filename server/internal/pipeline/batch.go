@@ -182,8 +182,8 @@ func (b *Batch) run() {
 	b.next, b.mark = 0, b.Out.Replies.Mark()
 	if b.Route.ChecksSlots() {
 		b.rereadDeadline = time.Time{}
-		if b.routeSlots(b.items); b.chain.state == chainOpen {
-			b.stopIfRouted()
+		if b.routeSlots(b.items); b.Chained() {
+			b.stopIfMoved()
 		}
 	}
 	if b.routing.active && !b.blocking.enabled {

@@ -14,12 +14,16 @@ import (
 // This file lets a blocking command join a batch, in the hope that it finds data. The items from the first such command on
 // form a chain; see Chain in api.Content. If the state machine stops the chain, the batch forgets the items that did not run,
 // and the session dispatches their commands again.
+//
+// A chain for another group stays within one slot, because the router keeps no other order. The routed session runs it as a
+// chain of its own, and refuses the command at which that stops, and all later ones.
 
 // chain is the state of a batch's chain. Its items belong to consecutive commands of the pipeline.
 type chain struct {
 	state    chainState
-	from     int // index of the first item
-	position int // index in the pipeline of that item's command; after a stop, of the first command that did not run
+	slot     uint16 // of all commands in a routed chain
+	from     int    // index of the first item
+	position int    // index in the pipeline of that item's command; after a stop, of the first command that did not run
 }
 
 type chainState uint8
@@ -27,6 +31,7 @@ type chainState uint8
 const (
 	noChain      chainState = iota
 	chainOpen               // the chain has not run yet
+	chainRouted             // like chainOpen, but the router will run it
 	chainStopped            // the batch admits nothing until TakeStop is called
 )
 
@@ -55,6 +60,28 @@ func (b *Batch) AddChained(args [][]byte, decl *spec.Command, silent bool, posit
 	return nil
 }
 
+// CanRouteChain is like CanChain, for a command that the router would run. This node cannot see whether the command has data, so
+// it must stand between a write and another command.
+func (b *Batch) CanRouteChain(args [][]byte, last bool) bool {
+	return b.Refusal == nil && b.writes && (!last || b.Chained()) &&
+		b.cfg.Machine.Version() >= feature.Chains && admission.Size(args) <= maxProposalBytes
+}
+
+// AddRoutedChain is like AddChained, for a command on a slot of another group. Only commands on that slot and publications may
+// follow it.
+func (b *Batch) AddRoutedChain(args [][]byte, decl *spec.Command, silent bool, position, slot int) error {
+	err := b.AddChained(args, decl, silent, position)
+	if b.chain.state == chainOpen && b.chain.position == position {
+		b.chain.state, b.chain.slot = chainRouted, uint16(slot)
+	}
+	return err
+}
+
+// RoutedChain returns the slot of the batch's chain, if the router will run that chain.
+func (b *Batch) RoutedChain() (slot int, ok bool) {
+	return int(b.chain.slot), b.chain.state == chainRouted
+}
+
 // Chained reports whether the batch has a chain that has not run, or has stopped.
 func (b *Batch) Chained() bool { return b.chain.state != noChain }
 
@@ -77,11 +104,23 @@ func (b *Batch) linkChain(ps []api.Proposal) {
 	}
 }
 
-// stopIfRouted stops the chain before it runs if slots have moved, so that this group would not run all of it.
-func (b *Batch) stopIfRouted() {
+// stopIfMoved stops the chain before it runs if slots have moved, so that one group would not run all of it.
+func (b *Batch) stopIfMoved() {
+	routed := b.chain.state == chainRouted
 	for i := b.chain.from; i < len(b.items); i++ {
-		if b.items[i].outcome != nil {
+		if it := &b.items[i]; !routed && it.outcome != nil || routed && !it.isReply() && !b.isRouted(it) {
 			b.stopAt(b.chain.from)
+			return
+		}
+	}
+}
+
+// settleRoutedChain ends a routed chain once its calls have outcomes.
+func (b *Batch) settleRoutedChain() {
+	b.chain.state = noChain
+	for i := b.chain.from; i < len(b.items); i++ {
+		if o := b.items[i].outcome; o != nil && o.call != nil && o.call.MustBlock() {
+			b.stopAt(i)
 			return
 		}
 	}

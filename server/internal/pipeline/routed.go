@@ -109,6 +109,7 @@ func (b *Batch) newCall(it *item) (*router.Call, error) {
 	}
 	caller := b.Caller()
 	caller.DB, caller.Proto, caller.NoTouch = it.db, it.proto, b.noTouch
+	caller.NoWait = b.chain.state == chainRouted // also for the items before the chain, so that they share its commit
 	// A node that lags behind the one that sends the invalidations could return an invalidated value. As in one group,
 	// the reads of a batch that writes are linearizable too.
 	if it.tracked || caller.Level.Kind != api.Linearizable && b.writes && b.modifies() {
@@ -220,6 +221,9 @@ func (b *Batch) settleRouted() {
 	if b.writes && len(b.routing.calls) > 0 {
 		b.Router().Settle(b.Session.Context())
 		b.syncChanges(b.routing.calls...)
+	}
+	if b.chain.state == chainRouted {
+		b.settleRoutedChain()
 	}
 }
 

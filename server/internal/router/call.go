@@ -72,6 +72,9 @@ func (c *Call) Slots() iter.Seq[int] {
 	}
 }
 
+// MustBlock reports whether the call has ended with ErrMustBlock.
+func (c *Call) MustBlock() bool { return c.requests[0].done && c.requests[0].err == ErrMustBlock }
+
 func (r *request) encode(w *resp.Writer) {
 	if !r.until.IsZero() {
 		writeOp(w, OpFor, number(max(time.Until(r.until).Milliseconds()+1, 1)))

@@ -55,6 +55,9 @@ const RefusalPrefix = '?'
 // Goodbye is the last output of a routed session that ends in good order. No unanswered command has run.
 const Goodbye = "?BYE\r\n"
 
+// ErrMustBlock refuses a blocking command of a Caller with NoWait. Like any refusal, it also covers the later commands.
+const ErrMustBlock resp.Error = "MUSTBLOCK the command has no data yet"
+
 // A Caller is the state of the client that a command depends on.
 type Caller struct {
 	Login     auth.Credentials
@@ -63,6 +66,7 @@ type Caller struct {
 	Level     api.Level
 	NoTouch   bool `json:",omitempty"`
 	NoBlock   bool `json:",omitempty"` // blocking commands return at once, as over HTTP
+	NoWait    bool `json:",omitempty"` // a blocking command that must wait gets ErrMustBlock instead
 }
 
 func (c *Caller) encode(w *resp.Writer) {

@@ -41,6 +41,8 @@ func (r *request) refused(line []byte) {
 		r.retry, r.err = anotherNode, &api.SlotDownError{Reason: rest + " (group " + r.group + ")"}
 	case "TRYAGAIN", "LOADING", "MISCONF":
 		r.retry, r.err = anotherNode, resp.Error(text)
+	case "MUSTBLOCK":
+		r.finish(nil, ErrMustBlock)
 	case "UNKNOWN":
 		r.finish(nil, &api.UnavailableError{Err: api.ErrUnknownOutcome, Cause: "group " + r.group + " has not confirmed it"})
 	default: // such as NOPERM or OOM, after which Redis runs the rest of a pipeline
