@@ -41,6 +41,9 @@ func (s *Server) WatchSubscriptions(w api.SubscriptionWatcher) (stop func()) {
 	return s.shared.WatchSubscriptions(w)
 }
 
+// MessageQueueLimit returns the bytes that the subscriptions of one queue of messages share.
+func (s *Server) MessageQueueLimit() int { return s.shared.MessageQueueLimit() }
+
 // ReportGap disconnects the subscribers that have missed published messages.
 func (s *Server) ReportGap(gap api.Gap) { s.shared.ReportGap(gap) }
 

@@ -42,6 +42,24 @@ func TestRestoreDisconnectsSubscribersOfNotifications(t *testing.T) {
 	})
 }
 
+func TestMessageQueueLimit(t *testing.T) {
+	s := newTestServer(t)
+	c := s.dial()
+	for _, tt := range []struct {
+		hard       string
+		free, want int // in MiB
+	}{
+		{"32mb", 9000, 64}, {"1mb", 9000, 64}, {"256mb", 9000, 512},
+		{"0", 9000, 2000}, {"9223372036854775807", 9000, 2000}, {"256mb", 900, 200}, {"0", 90, 64},
+	} {
+		c.roundTrip(respclient.Encode("CONFIG", "SET", "client-output-buffer-limit", "pubsub "+tt.hard+" 0 0"), "+OK\r\n")
+		s.LimitRequests(int64(tt.free) << 20 / 4)
+		if got := (s.MessageQueueLimit() + 1<<19) >> 20; got != tt.want {
+			t.Errorf("hard limit %s, %d MiB free: got %d MiB, want %d", tt.hard, tt.free, got, tt.want)
+		}
+	}
+}
+
 // distantLeader takes a second to confirm subscriptions.
 type distantLeader struct{}
 

@@ -50,6 +50,8 @@ type Subscribers interface {
 	HasSubscribers() bool
 	// WatchSubscriptions reports the node's subscriptions to w, and then every change to them, until stop is called.
 	WatchSubscriptions(w SubscriptionWatcher) (stop func())
+	// MessageQueueLimit returns the bytes that the subscriptions of one queue share; see interest.Limit.
+	MessageQueueLimit() int
 	// ReportGap disconnects the subscribers that have missed published messages. They get no later message.
 	ReportGap(gap Gap)
 	// ReportRestore is called when a snapshot has taken the place of log entries, whose keyspace notifications

@@ -12,8 +12,17 @@ import (
 	"github.com/raftkv/raftkv/fsm/glob"
 )
 
-// MaxQueued is the number of bytes that the subscriptions of one queue share; see Exceeds.
-const MaxQueued = 64 << 20
+// MinLimit is the smallest result of Limit.
+const MinLimit = 64 << 20
+
+// Limit returns the bytes that the subscriptions of one queue share; see Exceeds. clientLimit is the hard limit for one
+// subscriber's output, or 0 for none. A busy subscription may queue that much, unless the result would exceed memory.
+func Limit(clientLimit, memory int64) int {
+	if clientLimit > 0 && clientLimit < memory/2 {
+		memory = 2 * clientLimit
+	}
+	return int(max(memory, MinLimit))
+}
 
 // MarkerPrefix starts the shard channels on which routers mark the move of a feed. Every node needs those messages.
 const MarkerPrefix = "raftkv-handover-"
@@ -183,11 +192,11 @@ func (s *Set) release(queued int) {
 }
 
 // Admit decides whether a message that matches entries is added to a queue of queued bytes. It marks the entries
-// that have used up their share of MaxQueued as lost, and returns their topics. The caller must report those to the
+// that have used up their share of limit as lost, and returns their topics. The caller must report those to the
 // node, before the message.
-func (s *Set) Admit(entries []*Entry, queued int) (send bool, lost []Topic) {
+func (s *Set) Admit(entries []*Entry, queued, limit int) (send bool, lost []Topic) {
 	for _, e := range entries {
-		if !e.Lost && s.Exceeds(e, queued, MaxQueued) {
+		if !e.Lost && s.Exceeds(e, queued, limit) {
 			e.Lost, lost = true, append(lost, e.Topic)
 		}
 		send = send || !e.Lost

@@ -48,6 +48,12 @@ func (b *BufferMemory) SetLimit(limit int64) {
 // Used returns the total size of the large buffers.
 func (b *BufferMemory) Used() int64 { return b.used.Load() }
 
+// Free returns how far the buffers are below the limit. known is false if there is no limit.
+func (b *BufferMemory) Free() (bytes int64, known bool) {
+	limit := b.limit.Load()
+	return max(limit-b.Used(), 0), limit != 0
+}
+
 // Exceeded reports whether the buffers are over the limit.
 func (b *BufferMemory) Exceeded() bool {
 	limit := b.limit.Load()

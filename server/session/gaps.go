@@ -23,6 +23,15 @@ const (
 	causeMonitor       = "the commands of another node did not reach this node"
 )
 
+// MessageQueueLimit returns the bytes that the subscriptions share in a queue whose producer cannot wait. It never blocks.
+func (sh *Shared) MessageQueueLimit() int {
+	memory := int64(largeCommandBudget)
+	if free, known := sh.buffers.Free(); known {
+		memory = free / 3 // there is a queue for each node, and a queue is copied when it grows
+	}
+	return interest.Limit(sh.Settings.Output.Load().PubSub.Hard, memory)
+}
+
 // ReportGap disconnects the subscribers that have missed published messages. It never blocks.
 func (sh *Shared) ReportGap(gap api.Gap) {
 	sh.disconnectSubscribers(causePublished, gap, false)
@@ -60,6 +69,7 @@ func (sh *Shared) initNotify() {
 		return sh.PubSub.Deliver(channel, message, by)
 	}
 	n.Begin, n.Skip, n.Coalesce = relayed.BeginEntry, relayed.Skip, sh.Coalesce
+	n.QueueLimit, relayed.QueueLimit = sh.MessageQueueLimit, sh.MessageQueueLimit
 	n.Lost = func(gap api.Gap) { sh.loseNotifications(causeNotifications, gap) }
 }
 

@@ -100,6 +100,27 @@ func TestSubscriberWithAGapIsDisconnected(t *testing.T) {
 	}
 }
 
+// A script cannot wait for a queue. With a higher output limit, a message of 40 MiB and the next one reach every node.
+func TestOutputLimitRaisesTheQueuesBetweenNodes(t *testing.T) {
+	t.Parallel()
+	c := startStable(t, 3, "--follower-mode", "forward", "--client-output-buffer-limit", "pubsub 128mb 0 0")
+	var subscribers []rawSubscriber
+	for _, n := range c.Nodes {
+		subscribers = append(subscribers, subscribeRaw(t, n, "SUBSCRIBE", "news"))
+	}
+	const script = `redis.call('PUBLISH', 'news', string.rep(ARGV[1], 40)) return redis.call('PUBLISH', 'news', 'next')`
+	part := strings.Repeat("x", 1<<20)
+	for _, n := range []*proc.Node{c.Leader(), c.Follower()} {
+		n.MustDo("EVAL", script, 0, part)
+		for _, s := range subscribers {
+			if v, err := s.Receive(); err != nil || len(v.Elems[2].Str) != 40*len(part) {
+				t.Fatalf("the large message from %s is missing: %v", n.ID, err)
+			}
+			s.wantPayload("next")
+		}
+	}
+}
+
 func TestFailoverDisconnectsNoSubscriber(t *testing.T) {
 	t.Parallel()
 	c := startStable(t, 3)

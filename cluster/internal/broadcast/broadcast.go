@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/interest"
 )
 
 // Feed is a message stream to another node; see transport.Feed.
@@ -51,6 +52,9 @@ type Options struct {
 	// Gap, if set, disconnects the local subscribers that have missed messages. It must not block or
 	// call the Hub.
 	Gap func(gap api.Gap)
+	// QueueLimit returns the bytes that the subscriptions of a queue share before messages are dropped. It must
+	// not block. The default is interest.MinLimit.
+	QueueLimit func() int
 	// Alive reports whether the node at the other end of a feed may still respond. It must not
 	// block or call the Hub.
 	Alive func(id string) bool
@@ -86,7 +90,12 @@ type Hub struct {
 }
 
 // New returns a Hub that is waiting for a leader.
-func New(o Options) *Hub { return &Hub{Options: o} }
+func New(o Options) *Hub {
+	if o.QueueLimit == nil {
+		o.QueueLimit = func() int { return interest.MinLimit }
+	}
+	return &Hub{Options: o}
+}
 
 // publication holds messages that one client published together.
 type publication struct {
@@ -153,7 +162,7 @@ func (h *Hub) Post(m api.Message) {
 		h.sequenceLocked([]api.Message{m}, nil, false)
 		return
 	}
-	if h.losses.isFull(&m) {
+	if h.losses.isFull(&m, h.QueueLimit()) {
 		h.losses.add(&m)
 		return
 	}

@@ -108,7 +108,7 @@ func TestBusyChannel(t *testing.T) {
 					}
 					a.post("quiet")
 				}
-				if waited := time.Since(began); waited < tt.minWait || waited > tt.maxWait || theirs.Queued() > interest.MaxQueued {
+				if waited := time.Since(began); waited < tt.minWait || waited > tt.maxWait || theirs.Queued() > interest.MinLimit {
 					t.Errorf("waited %v and queued %d bytes, want %v to %v", waited, theirs.Queued(), tt.minWait, tt.maxWait)
 				}
 				link.delay.Store(0)
@@ -215,7 +215,7 @@ func TestGapOnTheWayToTheLeader(t *testing.T) {
 			time.Sleep(b.Timeout)
 		},
 		"full queue": func(b *subscribedNode) {
-			b.Post(api.Message{Channel: []byte("lost"), Payload: make([]byte, interest.MaxQueued/2)})
+			b.Post(api.Message{Channel: []byte("lost"), Payload: make([]byte, interest.MinLimit/2)})
 			b.post("lost")
 			b.post("quiet")
 		},

@@ -31,8 +31,8 @@ type losses struct {
 func channelOf(m *api.Message) channel { return channel{m.Shard, string(m.Channel)} }
 
 // isFull reports whether m's channel has used up its share of the memory for posted messages.
-func (ls *losses) isFull(m *api.Message) bool {
-	return interest.Exceeds(ls.posted[channelOf(m)], ls.postedBytes, interest.MaxQueued)
+func (ls *losses) isFull(m *api.Message, limit int) bool {
+	return interest.Exceeds(ls.posted[channelOf(m)], ls.postedBytes, limit)
 }
 
 // charge counts a posted message until release.

@@ -49,8 +49,9 @@ func NewRouter(local *Hub, shards func() *shard.State) *Router {
 				local.Gap(gap)
 			}
 		},
-		Alive:   func(id string) bool { return r.ForeignAlive(foreignID(shard.Home, id)) },
-		Timeout: local.Timeout, Log: local.Log,
+		QueueLimit: func() int { return local.QueueLimit() },
+		Alive:      func(id string) bool { return r.ForeignAlive(foreignID(shard.Home, id)) },
+		Timeout:    local.Timeout, Log: local.Log,
 	})
 	r.home.foreign = true
 	r.home.carries = func(k api.SubscriptionKind) bool { return k < api.ShardSubscription }

@@ -152,7 +152,7 @@ func (h *Hub) sendLocked(m *api.Message, from Feed, waited bool) {
 		if len(body) == 0 {
 			body = h.appendNumbered(body, m)
 		}
-		if err := f.send(codeMessage, body, matched, waited); err != nil {
+		if err := h.queueLocked(f, codeMessage, body, matched, waited); err != nil {
 			h.Log.Warn("dropped pub/sub feed; the member will miss messages until it reconnects", "member", f.id, "error", err)
 			failed = append(failed, feed)
 		}
@@ -162,7 +162,7 @@ func (h *Hub) sendLocked(m *api.Message, from Feed, waited bool) {
 		if body = body[:0]; m.CountRemote {
 			code, body = codeEchoCounted, binary.AppendUvarint(body, uint64(min(m.Receivers+m.Remote, math.MaxInt32)))
 		}
-		if body = h.appendNumbered(body, m); f.send(code, body, nil, waited) != nil {
+		if body = h.appendNumbered(body, m); h.queueLocked(f, code, body, nil, waited) != nil {
 			failed = append(failed, from)
 		}
 	}
@@ -195,7 +195,7 @@ func (h *Hub) admitLocked(f *follower, matched []*interest.Entry, waited bool) b
 	if len(matched) == 0 || waited && !f.lagging {
 		return slices.ContainsFunc(matched, func(e *interest.Entry) bool { return !e.Lost })
 	}
-	send, lost := f.topics.Admit(matched, f.feed.Queued())
+	send, lost := f.topics.Admit(matched, f.feed.Queued(), h.QueueLimit())
 	if len(lost) > 0 {
 		h.Log.Warn("dropping pub/sub messages for a member that reads too slowly; it will disconnect their subscribers",
 			"member", f.id, "subscriptions", len(lost))
@@ -207,14 +207,14 @@ func (h *Hub) admitLocked(f *follower, matched []*interest.Entry, waited bool) b
 
 var errNotReading = errors.New("the member reads too slowly")
 
-// send queues a frame that ends with a number, which only a filtered follower gets.
-func (f *follower) send(code uint8, body []byte, matched []*interest.Entry, waited bool) error {
+// queueLocked sends f a frame that ends with a number, which only a filtered follower gets.
+func (h *Hub) queueLocked(f *follower, code uint8, body []byte, matched []*interest.Entry, waited bool) error {
 	queued := f.feed.Queued()
 	switch {
 	case f.filtered:
 		code |= numbered
 		f.topics.Charge(matched, frameOverhead+len(body), queued)
-	case queued > interest.MaxQueued && (!waited || f.lagging):
+	case (!waited || f.lagging) && queued > h.QueueLimit():
 		return errNotReading
 	default:
 		body = body[:len(body)-8]

@@ -26,6 +26,8 @@ type Sender struct {
 	Skip func(n int)
 	// Match appends the subscriptions that match a channel. It is called with the Machine's lock held.
 	Match func(topics []interest.Topic, channel []byte) []interest.Topic
+	// QueueLimit returns the bytes that the subscriptions share in the queue. It must not block.
+	QueueLimit func() int
 	// Coalesce calls deliver and combines the messages for each client into one write.
 	Coalesce func(deliver func())
 	// Lost is called with the subscriptions whose notifications filled the queue and were dropped, before any

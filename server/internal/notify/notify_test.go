@@ -85,11 +85,14 @@ func TestSenderDeliversInBursts(t *testing.T) {
 	}
 }
 
+const queueLimit = 8 * filterAbove
+
 // stalledSender returns a Sender that delivers nothing until the test calls Send. Its subscriptions are the channels of
 // the given events. It passes the position of each message to deliver.
 func stalledSender(deliver func(channel string, position int), events ...string) *Sender {
 	position := 0
 	s := &Sender{HasSubscribers: func() bool { return true }, Coalesce: func(deliver func()) { deliver() }, sending: true}
+	s.QueueLimit = func() int { return queueLimit }
 	s.Skip = func(n int) { position += n }
 	s.Deliver = func(channel, _ []byte, _ int64) int {
 		deliver(string(channel), position)
@@ -109,7 +112,7 @@ func stalledSender(deliver func(channel string, position int), events ...string)
 // The burst's own subscribers get its start in order, and are reported as lost.
 func TestBurstCostsOtherSubscribersNothing(t *testing.T) {
 	const keyBytes, every, loud, quiet = 4 << 10, 100, "__keyevent@0__:set", "__keyevent@0__:del"
-	all, key := make([]fsm.Notification, 2*interest.MaxQueued/keyBytes), make([]byte, keyBytes)
+	all, key := make([]fsm.Notification, 2*queueLimit/keyBytes), make([]byte, keyBytes)
 	var want []int
 	for i := range all {
 		if all[i] = (fsm.Notification{Event: "set", Key: key, Index: 1}); i%every == 0 {
@@ -127,7 +130,7 @@ func TestBurstCostsOtherSubscribersNothing(t *testing.T) {
 		}
 		wantLost, minBytes, maxBytes := false, 0, filterAbove
 		if len(subscribed) > 1 {
-			wantLost, minBytes, maxBytes = true, interest.MaxQueued*2/5, interest.MaxQueued
+			wantLost, minBytes, maxBytes = true, queueLimit*2/5, queueLimit
 		}
 		if size := len(got[loud]) * keyBytes; lost(api.ChannelSubscription, loud) != wantLost || size < minBytes || size > maxBytes {
 			t.Errorf("%v: the burst queued %d bytes, want %d to %d, and a gap: %v", subscribed, size, minBytes, maxBytes, wantLost)

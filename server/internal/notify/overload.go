@@ -45,21 +45,21 @@ func (s *Sender) filterLastLocked() {
 		f.matched = s.Match(f.matched, channel)
 		messages++
 	})
-	if size := itemBytes + n.length + n.fields; !f.admit(size, b.size()-size) {
+	if size := itemBytes + n.length + n.fields; !f.admit(size, b.size()-size, s.QueueLimit()) {
 		f.index, f.skipped = n.index, n.skipped+messages
 		b.list, b.keys = b.list[:len(b.list)-1], b.keys[:start]
 	}
 }
 
 // admit reports whether any of the matched subscriptions can take size more bytes of a queue of queued bytes.
-func (f *filter) admit(size, queued int) (wanted bool) {
+func (f *filter) admit(size, queued, limit int) (wanted bool) {
 	if len(f.matched) > 0 && f.queued == nil {
 		f.queued, f.lost = make(map[interest.Topic]int), make(map[interest.Topic]bool)
 	}
 	for i, t := range f.matched {
 		switch {
 		case f.lost[t] || slices.Contains(f.matched[:i], t):
-		case interest.Exceeds(f.queued[t], queued, interest.MaxQueued):
+		case interest.Exceeds(f.queued[t], queued, limit):
 			f.lost[t] = true
 		default:
 			f.queued[t] += size

@@ -24,6 +24,9 @@ type MessageFollower interface {
 // A MessageSource sends this group's notifications and shard messages to the routers that subscribe to them. No method but
 // Sync blocks. It is safe for concurrent use.
 type MessageSource struct {
+	// QueueLimit returns the bytes that the subscriptions of one feed share. It must not block.
+	QueueLimit func() int
+
 	active atomic.Bool // there are feeds
 
 	mu       sync.Mutex // guards the fields below
@@ -222,12 +225,12 @@ func (ms *MessageSource) sendLocked(kind EventKind, m *api.Message) {
 		if len(matched) == 0 && !unconditional {
 			continue
 		}
-		queued := feed.Backlog()
-		if !feed.filtered && queued > interest.MaxQueued {
+		queued, limit := feed.Backlog(), ms.QueueLimit()
+		if !feed.filtered && queued > limit {
 			ms.abortLocked(feed)
 			continue
 		}
-		send, lost := feed.topics.Admit(matched, queued)
+		send, lost := feed.topics.Admit(matched, queued, limit)
 		for _, t := range lost {
 			feed.pushGap(t)
 		}

@@ -6,9 +6,10 @@ import (
 	"testing"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/interest"
 	"github.com/raftkv/raftkv/resp"
 )
+
+const queueLimit = 8 << 20
 
 // stalledFeed is a router that reads nothing until the test asks for its events.
 type stalledFeed struct {
@@ -46,7 +47,7 @@ func follow(t *testing.T, ms *MessageSource, kind api.SubscriptionKind, names ..
 
 // A filtered feed numbers its notifications as an unfiltered one does, so either can take over from the other.
 func TestFilteredFeedKeepsPositions(t *testing.T) {
-	var ms MessageSource
+	ms := MessageSource{QueueLimit: func() int { return queueLimit }}
 	f := follow(t, &ms, api.ChannelSubscription, "a", strings.Repeat("x", maxFilterChunk), strings.Repeat("y", maxFilterChunk))
 	for index := range uint64(2) {
 		ms.BeginEntry(7 + index)
@@ -69,10 +70,10 @@ func TestFilteredFeedKeepsPositions(t *testing.T) {
 
 func TestFullFeedDropsOnlyTheBusyChannel(t *testing.T) {
 	const messages = 70
-	var ms MessageSource
+	ms := MessageSource{QueueLimit: func() int { return queueLimit }}
 	f, older := follow(t, &ms, api.ShardSubscription, "busy", "quiet"), new(stalledFeed)
 	ms.add(older, false)
-	payload := make([]byte, interest.MaxQueued/64)
+	payload := make([]byte, queueLimit/64)
 	for range messages {
 		ms.Publish(&api.Message{Shard: true, Channel: []byte("busy"), Payload: payload})
 		ms.Publish(&api.Message{Shard: true, Channel: []byte("quiet")})
