@@ -64,11 +64,10 @@ type Set struct {
 	charged int      // sum of their sizes
 }
 
-// A charge is a part of the queue. A message has one for each subscription that it matches, but only the last
-// has a size.
+// A charge covers consecutive messages of the queue, until their size reaches minCharged.
 type charge struct {
-	entry       *Entry // may be nil
-	bytes, size int
+	size  int
+	bytes map[*Entry]int // of the messages that match each entry
 }
 
 // Put records the number of subscribers of a topic, which may be 0.
@@ -146,23 +145,16 @@ func (s *Set) Charge(entries []*Entry, size, queued int) {
 	if s.release(queued); queued+size < minCharged {
 		return
 	}
+	if n := len(s.charges); n == 0 || s.charges[n-1].size >= minCharged {
+		s.charges = append(s.charges, charge{bytes: make(map[*Entry]int)})
+	}
+	last := &s.charges[len(s.charges)-1]
+	last.size += size
+	s.charged += size
 	for _, e := range entries {
+		last.bytes[e] += size
 		e.queued += size
 	}
-	s.charged += size
-	if n := len(s.charges); n > 0 && len(entries) == 1 {
-		if last := &s.charges[n-1]; last.entry == entries[0] && last.size < minCharged {
-			last.bytes, last.size = last.bytes+size, last.size+size
-			return
-		}
-	}
-	if len(entries) == 0 {
-		s.charges = append(s.charges, charge{})
-	}
-	for _, e := range entries {
-		s.charges = append(s.charges, charge{entry: e, bytes: size})
-	}
-	s.charges[len(s.charges)-1].size = size
 }
 
 // Exceeds is like the function of that name, for an entry of s.
@@ -173,22 +165,13 @@ func (s *Set) Exceeds(e *Entry, queued, limit int) bool {
 
 // release removes the charges of the messages that have left a queue that now holds queued bytes.
 func (s *Set) release(queued int) {
-	for len(s.charges) > 0 {
-		end := 0
-		for s.charges[end].size == 0 {
-			end++
+	for len(s.charges) > 0 && s.charged-s.charges[0].size >= queued {
+		for e, n := range s.charges[0].bytes {
+			e.queued -= n
 		}
-		if s.charged-s.charges[end].size < queued {
-			return
-		}
-		for _, c := range s.charges[:end+1] {
-			if s.charged -= c.size; c.entry != nil {
-				c.entry.queued -= c.bytes
-			}
-		}
-		s.charges = s.charges[end+1:]
+		s.charged -= s.charges[0].size
+		s.charges[0], s.charges = charge{}, s.charges[1:]
 	}
-	s.charges = nil
 }
 
 // Admit decides whether a message that matches entries is added to a queue of queued bytes. It marks the entries
