@@ -111,7 +111,10 @@ type publication struct {
 
 // finishLocked ends a publication that was sequenced, or may have been.
 func (h *Hub) finishLocked(p *publication) {
-	h.losses.release(p)
+	if p.posted {
+		h.losses.release(p)
+		clear(p.ms) // the timer of expireLater still refers to p
+	}
 	if p.next = len(p.ms); p.done != nil {
 		close(p.done)
 	}

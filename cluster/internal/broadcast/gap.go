@@ -108,11 +108,11 @@ func markLost(lost []topic, entries []*interest.Entry) []topic {
 	return lost
 }
 
-// recordLocked numbers a message, calls send to pass it on, and adds a checkpoint if one is due.
-func (h *Hub) recordLocked(m *api.Message, send func()) {
+// recordLocked numbers a message, passes it to sendLocked, and adds a checkpoint if one is due.
+func (h *Hub) recordLocked(m *api.Message, from Feed, waited bool) {
 	rotated := h.history.add(m)
 	h.position.number = h.history.last
-	send()
+	h.sendLocked(m, from, waited)
 	if h.lead.checkpointDue {
 		h.lead.checkpointDue = false
 		h.checkpointLocked()
@@ -173,7 +173,7 @@ func (h *Hub) handleResume(l *leaderState, from Feed, body []byte) error {
 	if f == nil || h.lead != l || r.Err() != nil {
 		return r.Err()
 	}
-	f.resumed, f.since = true, since
+	f.resumed, f.since = true, min(f.since, since)
 	// A deposed leader that returns later knows of messages that reached no other node. They are part of the failover.
 	if l.open || checkpoint.term >= l.term || !l.inherited.before(checkpoint) {
 		return nil

@@ -2,12 +2,14 @@ package broadcast
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/interest"
@@ -242,6 +244,71 @@ func TestGapOnTheWayToTheLeader(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Each gap makes a node check all its subscriptions, so the channels that are lost together share one.
+func TestLostChannelsShareOneGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b, c := newSubscribedNode(t, "a"), newSubscribedNode(t, "b"), newSubscribedNode(t, "c")
+		var gaps atomic.Int32
+		for _, n := range []*subscribedNode{a, c} {
+			n.Gap = func(gap api.Gap) {
+				gaps.Add(1)
+				n.disconnect(gap)
+			}
+		}
+		a.Lead(1, always, nil)
+		c.follow(a.node, 1)
+		lost := strings.Split("0123456789", "")
+		a.subscribe("quiet", "7*")
+		c.subscribe(append(lost, "quiet")...)
+		for _, channel := range lost {
+			b.post(channel)
+		}
+		time.Sleep(2 * b.Timeout)
+		b.follow(a.node, 1)
+		a.wantLost("7*")
+		if c.wantLost(lost...); gaps.Load() != 2 {
+			t.Errorf("got %d gaps, want one for each node", gaps.Load())
+		}
+	})
+}
+
+// A message that is lost between a follower's welcome and its first report is a gap there too.
+func TestGapDuringAJoin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, b, c := newSubscribedNode(t, "a"), newSubscribedNode(t, "b"), newSubscribedNode(t, "c")
+		a.Lead(1, always, nil)
+		c.subscribe("lost", "quiet")
+		b.post("lost")
+		time.Sleep(2 * b.Timeout)
+		ours, theirs := feed("c", "a")
+		defer ours.Close()
+		link := &throttledEnd{end: ours}
+		link.delay.Store(int64(time.Second))
+		go a.Accept(theirs)
+		go c.Follow(link, 1)
+		synctest.Wait()
+		b.follow(a.node, 1)
+		synctest.Wait()
+		link.delay.Store(0)
+		time.Sleep(time.Second)
+		c.wantLost("lost")
+	})
+}
+
+// The timeout of a posted message does not keep the message in memory after its echo.
+func TestEchoFreesAPostedMessage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, b, _ := threeNodes(t)
+		held := new([1 << 10]byte)
+		freed := weak.Make(held)
+		b.Post(api.Message{Channel: []byte("news"), OnDelivery: func(int) { held[0]++ }})
+		synctest.Wait()
+		if runtime.GC(); freed.Value() != nil {
+			t.Error("the message is still in memory")
+		}
+	})
 }
 
 // An older leader cannot say what a follower has missed.

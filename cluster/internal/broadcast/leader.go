@@ -206,7 +206,7 @@ func (h *Hub) join(f Feed, term uint64, mode byte) *leaderState {
 	}
 	delete(h.history.sequenced, f.ID())
 	h.history.alone = false
-	l.feeds[f] = &follower{feed: f, id: f.ID(), listens: mode != 0}
+	l.feeds[f] = &follower{feed: f, id: f.ID(), listens: mode != 0, since: missedNothing}
 	h.followers = append(h.followers, f)
 	h.refreshAudienceLocked()
 	// Wait for a member to report its subscriptions, or the first counts would be too low.

@@ -19,7 +19,7 @@ type losses struct {
 	posted      map[channel]int // bytes of the posted messages that are waiting
 	postedBytes int             // their sum
 
-	lost      map[channel]bool // not reported yet
+	lost      channelSet // not reported yet
 	lostBytes int
 
 	// doubtful holds the channels of the messages that were not echoed when the last feed broke, and echoed
@@ -65,7 +65,7 @@ func (ls *losses) addChannel(c channel) {
 		return
 	}
 	if ls.lost == nil {
-		ls.lost = make(map[channel]bool)
+		ls.lost = make(channelSet)
 	}
 	ls.lost[c] = true
 	ls.lostBytes += channelOverhead + len(c.name)
@@ -99,88 +99,83 @@ func (h *Hub) reportLossesLocked() {
 		return
 	}
 	h.Log.Warn("dropped published messages on their way to the leader; their subscribers will be disconnected", "channels", len(ls.lost))
-	lost, tooMany := ls.lost, ls.lostBytes > maxLostBytes
+	lost := ls.lost
+	if ls.lostBytes > maxLostBytes {
+		lost = nil
+	}
 	ls.lost, ls.lostBytes = nil, 0
-	if tooMany {
-		h.reportLossLocked(nil)
-		return
-	}
-	for c := range lost {
-		h.reportLossLocked(c.message())
-	}
-}
-
-// reportLossLocked reports the loss of a message on m's channel, or on unknown channels if m is nil.
-func (h *Hub) reportLossLocked(m *api.Message) {
 	switch u := h.uplink; {
 	case u == nil:
-		h.loseLocked(m)
-	case !u.filters: // an older leader cannot tell the other nodes
-		h.gapLocked(gapOf(m))
-	case m == nil:
-		_ = u.feed.Send(codeLost, nil)
-	default:
-		_ = u.feed.Send(codeLost, appendMessage(nil, m))
+		h.loseLocked(lost)
+	case u.filters:
+		_ = u.feed.Send(codeLost, lost.encode())
+	default: // an older leader cannot tell the other nodes
+		h.gapLocked(lost.matches)
 	}
 }
 
 // handleLost handles a follower's codeLost.
 func (h *Hub) handleLost(l *leaderState, body []byte) error {
-	var lost *api.Message
-	if len(body) > 0 {
-		m, err := readMessage(body)
-		if err != nil {
-			return err
-		}
-		lost = &m
+	lost, err := readChannelSet(body)
+	if err != nil {
+		return err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
 	case h.lead == l && h.leadsLocked():
 		h.loseLocked(lost)
-	case lost != nil:
-		h.losses.add(lost)
-	default:
-		h.losses.add(new(api.Message))
+	case lost == nil:
+		h.losses.addChannel(channel{})
 		h.losses.lostBytes = maxLostBytes + 1
+	default:
+		for c := range lost {
+			h.losses.addChannel(c)
+		}
 	}
 	return nil
 }
 
-// loseLocked sequences a gap in place of a message on m's channel, or on unknown channels if m is nil.
-func (h *Hub) loseLocked(m *api.Message) {
-	h.gapLocked(gapOf(m))
-	recorded := m
-	if m == nil {
-		recorded, h.history.forgotten = new(api.Message), h.history.last+1
-	}
-	h.lead.checkpointDue = true
-	h.recordLocked(recorded, func() {
-		for _, f := range h.lead.feeds {
-			switch {
-			case !f.filtered:
-				f.since = min(f.since, h.history.last-1)
-			case m == nil:
-				_ = f.feed.Send(codeGap, nil)
-			default:
-				f.sendGap(markLost(nil, f.topics.Match(m)))
+// loseLocked sequences a gap in place of messages on the lost channels.
+func (h *Hub) loseLocked(lost channelSet) {
+	h.gapLocked(lost.matches)
+	for _, f := range h.lead.feeds {
+		switch {
+		case !f.filtered:
+			f.since = min(f.since, h.history.last)
+		case lost == nil:
+			_ = f.feed.Send(codeGap, nil)
+		default:
+			var topics []topic
+			for c := range lost {
+				topics = markLost(topics, f.topics.Match(c.message()))
 			}
+			f.sendGap(topics)
 		}
-	})
+	}
+	for c := range lost {
+		h.history.add(c.message())
+	}
+	if lost == nil {
+		h.history.last++
+		h.history.forgotten = h.history.last
+	}
+	h.position.number = h.history.last
+	h.checkpointLocked()
 }
 
-// gapOf returns the Gap of the subscriptions that match m, or of all if m is nil.
-func gapOf(m *api.Message) api.Gap {
-	return func(k api.SubscriptionKind, name string) bool {
-		switch {
-		case m == nil:
-			return true
-		case m.Shard != (k >= api.ShardSubscription):
-			return false
-		case k == api.PatternSubscription:
-			return glob.Match(name, m.Channel)
-		}
-		return k == api.RelayedAllSubscription || name == string(m.Channel)
+// A channelSet holds the channels of lost messages. It is nil if they are unknown.
+type channelSet map[channel]bool
+
+// matches is the api.Gap of the subscriptions that match any of the channels.
+func (cs channelSet) matches(k api.SubscriptionKind, name string) bool {
+	if k != api.PatternSubscription && k != api.RelayedAllSubscription {
+		return cs == nil || cs[channel{k != api.ChannelSubscription, name}]
 	}
+	for c := range cs {
+		if k == api.RelayedAllSubscription && c.shard || k == api.PatternSubscription && !c.shard && glob.Match(name, []byte(c.name)) {
+			return true
+		}
+	}
+	return cs == nil
 }

@@ -38,7 +38,7 @@ type follower struct {
 	listens  bool   // the follower wants messages
 	complete bool   // topics has been complete since some report; never set for the oldest binaries
 	resumed  bool   // the follower has sent codeResume, which older binaries do not
-	since    uint64 // from codeResume: the number after which it lacks messages
+	since    uint64 // the number after which it lacks messages, or missedNothing
 	filtered bool   // it gets numbered frames, and only the messages that match topics
 
 	sent      int       // bytes of messages ever queued
@@ -124,7 +124,7 @@ func (h *Hub) sequenceLocked(ms []api.Message, from Feed, waited bool) {
 		}
 	}
 	for i := range ms {
-		h.recordLocked(&ms[i], func() { h.sendLocked(&ms[i], from, waited) })
+		h.recordLocked(&ms[i], from, waited)
 	}
 	if from == nil {
 		h.Deliver(ms)

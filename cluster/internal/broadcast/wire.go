@@ -30,7 +30,7 @@ const (
 	codeResume     // follower: follows the welcome; the number after which it lacks messages (8 bytes), and its checkpoint
 	codeGap        // leader: subscriptions that have missed messages, as in a report; empty for all subscriptions
 	codeCheckpoint // leader: its checkpoint
-	codeLost       // follower: it has dropped messages; one without its payload, or nothing if the channels are unknown
+	codeLost       // follower: the channels of the messages that it has dropped; empty if they are unknown
 )
 
 // numbered is added to the code of a leader's frame that ends with a message number (8 bytes). The follower has
@@ -93,6 +93,31 @@ func readMessage(b []byte) (api.Message, error) {
 		return api.Message{}, errMalformed
 	}
 	return api.Message{Shard: flags&flagShard != 0, Channel: channel, Payload: r.Rest()}, nil
+}
+
+// encode returns the body of codeLost: for each channel a message without a payload, after its length (uvarint).
+func (cs channelSet) encode() (b []byte) {
+	for c := range cs {
+		m := appendMessage(nil, c.message())
+		b = append(binary.AppendUvarint(b, uint64(len(m))), m...)
+	}
+	return b
+}
+
+// readChannelSet is the inverse of channelSet.encode.
+func readChannelSet(b []byte) (channelSet, error) {
+	if len(b) == 0 {
+		return nil, nil
+	}
+	cs := make(channelSet)
+	for r := wire.NewCursor(b); r.Len() > 0; {
+		m, err := readMessage(r.Bytes())
+		if err != nil {
+			return nil, err
+		}
+		cs[channelOf(&m)] = true
+	}
+	return cs, nil
 }
 
 // The first byte of a report. It is complete if the follower has no further changes to send.
