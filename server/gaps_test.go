@@ -74,6 +74,9 @@ func TestSubscribeWaitsForTheLeader(t *testing.T) {
 		{{"SUBSCRIBE", "a"}, {"SUBSCRIBE", "b"}},
 		{{"SUBSCRIBE", "a", large}},
 		{{"SUBSCRIBE", "a"}, {"BLPOP", "list", "0"}},
+		{{"SUBSCRIBE", "a"}, {"PSUBSCRIBE", "b"}, {"UNSUBSCRIBE", "c"}},
+		{{"MULTI"}, {"SUBSCRIBE", "a"}, {"EXEC"}, {"BLPOP", "list", "0"}},
+		{{"MULTI"}, {"SUBSCRIBE", "a"}, {"ECHO", large}, {"EXEC"}},
 	} {
 		simulate(t, func(t *testing.T) {
 			s := newTestServer(t)
@@ -86,7 +89,7 @@ func TestSubscribeWaitsForTheLeader(t *testing.T) {
 			began := time.Now()
 			c.send(raw)
 			if c.readUntil("subscribe\r\n"); time.Since(began).Truncate(time.Second) != time.Second {
-				t.Errorf("%.30q: confirmed after %v, want 1s", raw, time.Since(began))
+				t.Errorf("%.20q: confirmed after %v, want 1s", pipeline, time.Since(began))
 			}
 		})
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/interest"
-	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/notify"
 	"github.com/raftkv/raftkv/server/internal/pubsub"
 )
@@ -91,7 +90,11 @@ func (sh *Shared) loseGroup(group string) {
 
 // disconnectSubscribers is like pubsub.Table.Drop, but also closes the connections. It never blocks.
 func (sh *Shared) disconnectSubscribers(cause string, gap api.Gap, allGroups bool) {
-	for _, id := range sh.PubSub.Drop(gap, allGroups) {
+	sh.closeSubscribers(cause, sh.PubSub.Drop(gap, allGroups))
+}
+
+func (sh *Shared) closeSubscribers(cause string, ids []int64) {
+	for _, id := range ids {
 		if s, ok := sh.Clients.Get(id); ok {
 			s.closeForGap(cause)
 		}
@@ -117,23 +120,22 @@ func (sh *Shared) WatchSubscriptions(w api.SubscriptionWatcher) (stop func()) {
 	}
 }
 
-// confirmEarly waits until the senders of messages know of the client's subscriptions, if name is the last of its command and
-// the reply may be written before the pipeline ends. Consecutive subscribe commands share one wait.
-func (s *Session) confirmEarly(name []byte) {
-	const confirmationOverhead = 64
-	if s.executing || len(s.args) == 0 || !bytes.Equal(name, s.args[len(s.args)-1]) {
-		return
+// confirmSubscriptions waits until the senders of messages know of the client's new subscriptions. The session calls it
+// before it writes a reply, and before it runs another kind of command. Consecutive subscribe commands share one wait.
+func (s *Session) confirmSubscriptions() {
+	if s.needsFeeds {
+		s.shared.messages.Start(s.ctx)
 	}
-	if s.out.Replies.Mark()+len(name)+confirmationOverhead >= conn.FlushSize || s.precedesOtherCommand() {
-		s.syncSubscriptions()
-	}
+	s.unconfirmed, s.needsFeeds = false, false
+	s.syncSubscriptions()
 }
 
-// precedesOtherCommand reports whether the pipeline continues with a command of another name.
-func (s *Session) precedesOtherCommand() bool {
-	if s.index+1 >= len(s.frames) {
+// nextChangesSubscriptions reports whether the pipeline continues with SUBSCRIBE, UNSUBSCRIBE or one of their variants.
+func (s *Session) nextChangesSubscriptions() bool {
+	const suffix = "subscribe"
+	if s.index+1 >= len(s.frames) || len(s.frames[s.index+1].Args) == 0 {
 		return false
 	}
-	current, next := s.frames[s.index].Args, s.frames[s.index+1].Args
-	return len(current) == 0 || len(next) < 2 || !bytes.Equal(next[0], current[0])
+	name := s.frames[s.index+1].Args[0]
+	return bytes.EqualFold(name[max(len(name)-len(suffix), 0):], []byte(suffix))
 }

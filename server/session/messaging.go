@@ -38,7 +38,7 @@ func (s *Session) Subscribe(k pubsub.Kind, name []byte) {
 }
 
 // AwaitSubscribed waits until the client's new subscriptions will receive everything published
-// after the reply. Inside EXEC it does not wait, so early messages may be missed.
+// after the reply. Inside EXEC it does not wait; see confirmSubscriptions.
 func (s *Session) AwaitSubscribed(k pubsub.Kind) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()

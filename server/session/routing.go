@@ -69,7 +69,7 @@ func (sh *Shared) onRelayedEvent(e router.Event) {
 		sh.PubSub.DeliverShard(e.Name, e.Payload, 0)
 	case router.MessagesLost:
 		kind, _ := strconv.Atoi(string(e.Payload))
-		sh.disconnectSubscribers(causeRelayed, func(k pubsub.Kind, name string) bool { return int(k) == kind && name == string(e.Name) }, true)
+		sh.closeSubscribers(causeRelayed, sh.PubSub.DropRelayed(pubsub.Kind(kind), e.Name))
 	}
 }
 
@@ -205,12 +205,10 @@ func (s *Session) publishElsewhere(args [][]byte) (receivers int, err error) {
 	return receivers + s.shared.PubSub.Subscribers(pubsub.Shard, args[1]), err
 }
 
-// followMessages makes the other groups' notifications and shard messages reach a new subscription, if it can match any.
+// followMessages records a new subscription for confirmSubscriptions.
 func (s *Session) followMessages(k pubsub.Kind, name []byte) {
-	if s.IsPlain() && (k == pubsub.Shard || notify.MayMatch(k, string(name))) {
-		s.shared.messages.Start(s.startContext())
-	}
-	s.confirmEarly(name)
+	s.unconfirmed = true
+	s.needsFeeds = s.needsFeeds || s.IsPlain() && (k == pubsub.Shard || notify.MayMatch(k, string(name)))
 }
 
 // startContext returns the context in which the client waits for feeds to start. EXEC must not wait.

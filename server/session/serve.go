@@ -58,6 +58,9 @@ func (s *Session) runPipeline(frames []request.Frame) {
 		default:
 			s.dispatch(f.Args)
 		}
+		if s.unconfirmed && !s.nextChangesSubscriptions() {
+			s.confirmSubscriptions()
+		}
 		if s.batch.Parked() {
 			s.batch.BeginWait()
 			if i == last && !s.waiter.Current().Idle(time.Now().Add(parkBlockedAfter)) {

@@ -91,6 +91,8 @@ type Session struct {
 	nodeOnly       bool     // RAFT.NODE is running a command
 	homeChecked    bool     // awaitHome has run for this pipeline
 	flushed        bool     // the output was flushed while the command ran
+	unconfirmed    bool     // there are new subscriptions; see confirmSubscriptions
+	needsFeeds     bool     // one of them can match the messages of another group
 }
 
 // newSession returns a session for nc, which may be nil.

@@ -104,7 +104,13 @@ func (c *socketClient) Close() {
 	c.onEnd()
 }
 
-func (c *socketClient) Write(b []byte) (int, error) { return c.session.out.Queue.Write(b) }
+func (c *socketClient) Write(b []byte) (int, error) {
+	s := c.session
+	if s.unconfirmed {
+		s.confirmSubscriptions()
+	}
+	return s.out.Queue.Write(b)
+}
 
 func (c *socketClient) Touch() { c.session.in.Touch() }
 

@@ -41,13 +41,30 @@ func TestRoutedSubscriberDuringBurst(t *testing.T) {
 	subscriber.expect("[message __keyspace@0__:{g2}quiet del]")
 }
 
+// A subscription inside a transaction starts the feed of another group, and is confirmed only when that feed is live.
+func TestRoutedSubscriberInATransaction(t *testing.T) {
+	t.Parallel()
+	r := startRouted(t, 2, 1)
+	subscriber, source := dialPlain(t, r.Home.Nodes[0]), r.Groups["g2"].Nodes[0]
+	r.Admin("CONFIG", "SET", "notify-keyspace-events", "E$")
+	writer := dialPlain(t, source)
+	writer.do("SET {g2}k v", "OK")
+	source.Signal(syscall.SIGSTOP)
+	defer time.AfterFunc(300*time.Millisecond, func() { source.Signal(syscall.SIGCONT) }).Stop()
+	subscriber.do("MULTI", "OK")
+	subscriber.do("SUBSCRIBE __keyevent@0__:set", "QUEUED")
+	subscriber.do("EXEC", "[[subscribe __keyevent@0__:set 1]]")
+	writer.do("SET {g2}k v", "OK")
+	subscriber.expect("[message __keyevent@0__:set {g2}k]")
+}
+
 // A router that pauses loses only the shard channel that fills its feed, and disconnects that channel's subscriber.
 func TestBusyShardChannelAndPausedRouter(t *testing.T) {
 	t.Parallel()
 	const messages = 50
 	r := startRouted(t, 2, 1)
 	router, source, payload := r.Home.Nodes[0], r.Groups["g2"].Nodes[0], strings.Repeat("x", 1<<20)
-	r.Admin("CONFIG", "SET", "client-output-buffer-limit", "pubsub 1gb 0 0")
+	router.MustDo("RAFT.NODE", "CONFIG", "SET", "client-output-buffer-limit", "pubsub 1gb 0 0") // the source keeps the default
 	quiet, busy := dialPlain(t, router), dialPlain(t, router)
 	quiet.do("SSUBSCRIBE {g2}quiet", "[ssubscribe {g2}quiet 1]")
 	busy.do("SSUBSCRIBE {g2}busy", "[ssubscribe {g2}busy 1]")

@@ -1,6 +1,8 @@
 package pubsub
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/interest"
 	"github.com/raftkv/raftkv/fsm/glob"
@@ -27,6 +29,22 @@ func (t *Table) Drop(gap api.Gap, allGroups bool) (ids []int64) {
 	for c := range dropped {
 		t.leaveLocked(c)
 		ids = append(ids, c.id)
+	}
+	return ids
+}
+
+// DropRelayed is like Drop with allGroups for one channel or pattern. It does not scan the other subscriptions.
+func (t *Table) DropRelayed(k Kind, name []byte) (ids []int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if k >= numKinds || t.topics[k][string(name)] == nil {
+		return nil
+	}
+	for _, c := range slices.Clone(t.topics[k][string(name)].clients) {
+		if !c.OnlyEvents && c.AllGroups.Load() {
+			t.leaveLocked(c)
+			ids = append(ids, c.id)
+		}
 	}
 	return ids
 }

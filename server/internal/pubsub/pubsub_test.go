@@ -33,6 +33,22 @@ func encoded(proto int, words ...string) string {
 	return b.String()
 }
 
+// A gap in another group's messages drops the clients that get them, with all their subscriptions.
+func TestDropRelayed(t *testing.T) {
+	var table Table
+	var plain, clusterClient, other Client
+	for i, c := range []*Client{&plain, &clusterClient, &other} {
+		c.Init(int64(i+1), new(conn))
+		c.AllGroups.Store(c != &clusterClient)
+		table.Subscribe(c, Channel, []byte("lost"))
+	}
+	table.Subscribe(&plain, Shard, []byte("lost"))
+	table.Subscribe(&clusterClient, Shard, []byte("lost"))
+	if ids := table.DropRelayed(Shard, []byte("lost")); !slices.Equal(ids, []int64{1}) || plain.Subscribed() || table.Clients() != 2 {
+		t.Errorf("dropped the clients %v and kept %d, want only the first dropped", ids, table.Clients())
+	}
+}
+
 // Random operations on a Table agree with a simple list model.
 func TestTableAgreesWithAList(t *testing.T) {
 	type pair struct {
