@@ -152,7 +152,11 @@ func (h *Hub) sendLocked(m *api.Message, from Feed, waited bool) {
 		if len(body) == 0 {
 			body = h.appendNumbered(body, m)
 		}
-		if err := h.queueLocked(f, codeMessage, body, matched, waited); err != nil {
+		err := errNotReading
+		if !h.isOverrunLocked(f, waited) {
+			err = f.send(codeMessage, body, matched)
+		}
+		if err != nil {
 			h.Log.Warn("dropped pub/sub feed; the member will miss messages until it reconnects", "member", f.id, "error", err)
 			failed = append(failed, feed)
 		}
@@ -162,7 +166,7 @@ func (h *Hub) sendLocked(m *api.Message, from Feed, waited bool) {
 		if body = body[:0]; m.CountRemote {
 			code, body = codeEchoCounted, binary.AppendUvarint(body, uint64(min(m.Receivers+m.Remote, math.MaxInt32)))
 		}
-		if body = h.appendNumbered(body, m); h.queueLocked(f, code, body, nil, waited) != nil {
+		if body = h.appendNumbered(body, m); h.isOverrunLocked(f, waited) || f.send(code, body, nil) != nil {
 			failed = append(failed, from)
 		}
 	}
@@ -207,16 +211,17 @@ func (h *Hub) admitLocked(f *follower, matched []*interest.Entry, waited bool) b
 
 var errNotReading = errors.New("the member reads too slowly")
 
-// queueLocked sends f a frame that ends with a number, which only a filtered follower gets.
-func (h *Hub) queueLocked(f *follower, code uint8, body []byte, matched []*interest.Entry, waited bool) error {
-	queued := f.feed.Queued()
-	switch {
-	case f.filtered:
+// isOverrunLocked reports whether a follower that gets all messages must lose its feed, because its queue is full.
+func (h *Hub) isOverrunLocked(f *follower, waited bool) bool {
+	return !f.filtered && (!waited || f.lagging) && f.feed.Queued() > h.QueueLimit()
+}
+
+// send queues a frame that ends with a number, which only a filtered follower gets.
+func (f *follower) send(code uint8, body []byte, matched []*interest.Entry) error {
+	if f.filtered {
 		code |= numbered
-		f.topics.Charge(matched, frameOverhead+len(body), queued)
-	case (!waited || f.lagging) && queued > h.QueueLimit():
-		return errNotReading
-	default:
+		f.topics.Charge(matched, frameOverhead+len(body), f.feed.Queued())
+	} else {
 		body = body[:len(body)-8]
 	}
 	f.sent += frameOverhead + len(body)
