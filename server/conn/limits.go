@@ -171,7 +171,11 @@ func (q *Queue) reportSlow(reason string) {
 	if q.OnSlowClient != nil {
 		q.OnSlowClient(reason)
 	}
-	q.stats.OutputDisconnects.Add(1)
+	if reason == reasonNoMemory {
+		q.stats.EvictedClients.Add(1)
+	} else {
+		q.stats.OutputDisconnects.Add(1)
+	}
 }
 
 // abort drops the output and closes the connection.

@@ -34,6 +34,24 @@ func TestWriterPush(t *testing.T) {
 	}
 }
 
+func TestSubscriberWithoutMemoryCountsAsEvicted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		local, remote := net.Pipe()
+		defer remote.Close()
+		var budget BufferMemory
+		budget.limit.Store(1 << 20)
+		budget.used.Store(3 << 20)
+		budget.buffers.Store(3)
+		o := NewWriter(local, nil, &stats.Stats{}, noLimits)
+		o.SetBudget(&budget)
+		o.Push(make([]byte, 1<<20))
+		synctest.Wait()
+		if evicted, overLimit := o.stats.EvictedClients.Load(), o.stats.OutputDisconnects.Load(); evicted != 1 || overLimit != 0 {
+			t.Errorf("counted %d evicted clients and %d over their limit, want 1 and 0", evicted, overLimit)
+		}
+	})
+}
+
 // A new message must not overtake those that wait in the reply buffer.
 func TestMovePushesKeepsOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
