@@ -28,6 +28,25 @@ func TestMonitorWithAGapIsDisconnected(t *testing.T) {
 	})
 }
 
+// The end of an earlier monitor's lease is no gap for new monitors, in whichever order they get their answers.
+func TestConcurrentMonitorsHaveNoGap(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		m := newMesh(t, session.Standalone)
+		earlier, slow, fast := m.servers[0].dial(), m.servers[0].dial(), m.servers[0].dial()
+		earlier.call("MONITOR")
+		earlier.conn.Close()
+		time.Sleep(time.Minute)
+		m.faults.Store("node3", context.DeadlineExceeded)
+		slow.send("MONITOR\r\n")
+		time.Sleep(time.Millisecond)
+		m.faults.Store("node3", api.ErrMemberDown)
+		fast.call("MONITOR")
+		slow.readUntil("+OK\r\n")
+		m.servers[1].dial().call("ECHO relayed")
+		fast.readUntil(`"ECHO" "relayed"`)
+	})
+}
+
 // A snapshot has no notifications, so it disconnects only the subscribers of those.
 func TestRestoreDisconnectsSubscribersOfNotifications(t *testing.T) {
 	simulate(t, func(t *testing.T) {

@@ -34,14 +34,17 @@ func (v View) Monitor() {
 	if !v.all {
 		return
 	}
-	complete := v.requestCommands()
+	v.mu.Lock()
+	hadMonitors := v.renewing // otherwise any gap concerns monitors that have left
+	v.mu.Unlock()
+	if !v.requestCommands() && hadMonitors {
+		v.sh.ReportMonitorGap()
+	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if !v.renewing { // any gap concerns monitors that have left
+	if !v.renewing {
 		v.renewing = true
 		go v.renewMonitoring()
-	} else if !complete {
-		v.sh.ReportMonitorGap()
 	}
 }
 
