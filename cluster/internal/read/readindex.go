@@ -43,13 +43,35 @@ func (r *Reader) FollowerRound(rd *Round) error {
 	if r.State.Applied.Index.Load() < rd.index {
 		r.Trans.Committed(ctx, rd.term, rd.index)
 	}
-	if r.State.AwaitApplied(ctx, rd.index) != nil || r.Divergence.IsDiverged() {
+	if !r.awaitWhileApplying(ctx, rd.index) || r.Divergence.IsDiverged() {
 		return errRoundFailed
 	}
 	if rd.now = r.Machine.Now(); r.Machine.Version() >= feature.Forwarding {
 		rd.now = now
 	}
 	return nil
+}
+
+// maxLagPeriods is how many periods of LeaderWait a round waits for a follower that keeps applying entries. A reader may wait
+// for two rounds, so with the default it waits about as long as a forwarded write does.
+const maxLagPeriods = 5
+
+// awaitWhileApplying reports whether this node has applied index. It waits until ctx is done, and then for as long as each
+// period of LeaderWait sees progress: a burst of writes must delay a follower's readers, and not fail them.
+func (r *Reader) awaitWhileApplying(ctx context.Context, index uint64) bool {
+	before := r.State.Applied.Index.Load()
+	err := r.State.AwaitApplied(ctx, index)
+	for period := 1; err != nil && period < maxLagPeriods; period++ {
+		applied := r.State.Applied.Index.Load()
+		if applied == before {
+			break
+		}
+		before = applied
+		ctx, cancel := context.WithTimeout(r.Tasks.Ctx, r.LeaderWait)
+		err = r.State.AwaitApplied(ctx, index)
+		cancel()
+	}
+	return err == nil
 }
 
 // CatchUp is a follower's round that waits as long as it takes to apply the log, so it also succeeds
