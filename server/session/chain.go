@@ -37,14 +37,10 @@ func (s *Session) addChained(args [][]byte, decl *spec.Command) bool {
 		w.limit, w.used = 2*w.limit, 0
 	}
 	w.used++
-	var err error
-	if silent := s.replyMode != ReplyOn; routed {
-		err = s.batch.AddRoutedChain(args, decl, silent, s.index, slot)
-	} else {
-		err = s.batch.AddChained(args, decl, silent, s.index)
-	}
-	if err != nil {
+	if err := s.batch.AddChained(args, decl, s.replyMode != ReplyOn, s.index); err != nil {
 		s.reject(decl, err)
+	} else if routed {
+		s.batch.RouteChain(s.index, slot)
 	}
 	return true
 }

@@ -8,10 +8,28 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/respclient"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
+
+// A stopped chain is no failure of the node that ran it. The router stays with that follower, which hides a failover.
+func TestStoppedChainKeepsItsNode(t *testing.T) {
+	t.Parallel()
+	r := proc.ShardedOf(t, proc.StartCluster(t, 1, "--follower-mode", "forward"), "--follower-mode", "forward")
+	r.Add("g2", 2)
+	r.Admin("RAFT.GROUP", "MOVE", resp.Slot("g2"), resp.Slot("g2"), "g2")
+	r.WaitBalanced()
+	conn, leader := respclient.Open(t, r.Home.Nodes[0].RESP, proc.Timeout), r.Groups["g2"].Leader()
+	leader.MustDo("RAFT.NODE", "CONFIG", "SET", "slowlog-log-slower-than", "0")
+	for range 20 {
+		proc.Must(t, conn.RoundTrip("SET {g2}k v\r\nBLPOP {g2}empty 0.01\r\nDEL {g2}k\r\n", "+OK\r\n*-1\r\n:1\r\n"))
+	}
+	if log := fmt.Sprint(leader.MustDo("RAFT.NODE", "SLOWLOG", "GET", "-1")); strings.Contains(log, "{g2}k") {
+		t.Errorf("the leader has served routed commands: %.200s", log)
+	}
+}
 
 // Blocking commands for another group share its commits while they find data, and hold up the pipeline when they do not.
 func TestRoutedChains(t *testing.T) {

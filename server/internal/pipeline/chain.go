@@ -67,14 +67,12 @@ func (b *Batch) CanRouteChain(args [][]byte, last bool) bool {
 		b.cfg.Machine.Version() >= feature.Chains && admission.Size(args) <= maxProposalBytes
 }
 
-// AddRoutedChain is like AddChained, for a command on a slot of another group. Only commands on that slot and publications may
-// follow it.
-func (b *Batch) AddRoutedChain(args [][]byte, decl *spec.Command, silent bool, position, slot int) error {
-	err := b.AddChained(args, decl, silent, position)
+// RouteChain leaves the chain that begins at the given position, if there is one, to the router. Only commands on the slot and
+// publications may follow in it.
+func (b *Batch) RouteChain(position, slot int) {
 	if b.chain.state == chainOpen && b.chain.position == position {
 		b.chain.state, b.chain.slot = chainRouted, uint16(slot)
 	}
-	return err
 }
 
 // RoutedChain returns the slot of the batch's chain, if the router will run that chain.

@@ -189,7 +189,7 @@ func (c *Client) receive(s *stream) {
 	switch {
 	case r.done && r.err == nil:
 		c.unread++
-	case r.done && c.killed.Err() == nil: // its outcome is unknown
+	case r.done && r.err != ErrMustBlock && c.killed.Err() == nil: // its outcome is unknown
 		c.router.reportFailure(s.group, s.link)
 	}
 	if c.received += len(c.buf) - before; c.received >= minCharged {
