@@ -112,6 +112,7 @@ type Wait struct {
 
 	waiter *Waiter
 	reason atomic.Int32
+	hungUp bool // see HungUp
 	cancel func()
 }
 
@@ -149,7 +150,7 @@ func (b *Wait) Await() Reason {
 	w := b.waiter
 	for b.arm(b.Deadline) {
 		if !w.in.ReadAhead() {
-			b.End(Aborted)
+			b.hungUp = b.End(Aborted)
 		}
 	}
 	reason := Reason(b.reason.Load())
@@ -178,7 +179,7 @@ func (b *Wait) Idle(limit time.Time) (ended bool) {
 			return false
 		}
 		if b.waiter.in.AwaitReadable(); !b.waiter.in.ReadAhead() {
-			b.Abort()
+			b.hungUp = b.Abort()
 		}
 	}
 	return true
@@ -220,13 +221,18 @@ func (b *Wait) Recheck() {
 	}
 }
 
-// Abort cancels the blocked command of a client that is being disconnected. It does not wait for Settled. It is safe
-// for concurrent use.
-func (b *Wait) Abort() {
-	if b.Decl != nil && b.End(Aborted) {
-		b.cancel()
+// Abort cancels the blocked command of a client that is being disconnected. It does not wait for Settled, and returns
+// false if the wait had already ended. It is safe for concurrent use.
+func (b *Wait) Abort() bool {
+	if b.Decl == nil || !b.End(Aborted) {
+		return false
 	}
+	b.cancel()
+	return true
 }
+
+// HungUp reports whether the wait was aborted by the end of the client's input. Such a client may still be reading.
+func (b *Wait) HungUp() bool { return b.hungUp }
 
 // Allowed reports whether the current users allow the blocked data command.
 func (b *Wait) Allowed() bool {

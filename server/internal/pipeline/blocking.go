@@ -17,6 +17,7 @@ type blockingState struct {
 	deadline  time.Time      // when it times out, however often it is retried; zero for never
 	parked    []api.Proposal // the command, while it is waiting
 	wrongType bool           // one of its keys had the wrong type before the wait
+	hadData   bool           // the command could be served when it arrived
 	attempts  int            // consecutive retries after a leader change
 }
 
@@ -47,6 +48,7 @@ func (b *Batch) park(ps []api.Proposal) {
 	b.showBlocked(it)
 	b.blocking.parked, *b.scratch = ps, scratch{} // the log may refer to the command after a cancellation
 	b.blocking.wrongType = b.writes && b.blocking.timeout > 0 && b.cfg.Machine.HasWrongType(&ps[0].Proposal)
+	b.blocking.hadData = b.writes && b.canServe(&ps[0].Proposal)
 }
 
 // showBlocked sends a command to the monitors before it blocks, and not again afterward, as Redis does.
@@ -79,8 +81,9 @@ func (it *item) newWait() *block.Wait { return &block.Wait{Decl: it.decl, Args: 
 // FinishWait blocks until the parked command's wait ends, and answers the command.
 func (b *Batch) FinishWait() {
 	var reason block.Reason
+	var wait *block.Wait
 	for waiting := true; waiting; {
-		wait := b.Waiter.Current()
+		wait = b.Waiter.Current()
 		reason = wait.Await()
 		<-b.results.ready // arrives promptly: the command was served or canceled
 		if reason == block.Served && isStaleView(b.results.list[0].err) && b.In.Disconnected() {
@@ -93,7 +96,7 @@ func (b *Batch) FinishWait() {
 		}
 	}
 	if b.Parked() {
-		b.unpark(reason)
+		b.unpark(reason, wait.HungUp())
 	}
 	b.finish()
 	b.Waiter.Recorded()
@@ -145,12 +148,16 @@ func (b *Batch) retryWait(wait *block.Wait, reason *block.Reason) (waiting bool)
 }
 
 // unpark answers the parked command after its wait.
-func (b *Batch) unpark(reason block.Reason) {
+func (b *Batch) unpark(reason block.Reason, hungUp bool) {
 	ps := b.blocking.parked
 	b.blocking.parked = nil
 	switch r := &b.results.list[0]; {
 	case r.err == nil && len(r.reply) == 0:
 		b.results.reset()
+		if hungUp && b.missedFirstRun(&ps[0].Proposal) {
+			b.propose(ps)
+			return
+		}
 		if reason == block.TimedOut {
 			// Confirm that there is no data: a new leader may have accepted a write.
 			if now, err := b.readBarrier(b.Route.ForwardsWrites()); err != nil {
@@ -159,7 +166,7 @@ func (b *Batch) unpark(reason block.Reason) {
 				// The wait timed out before the command ran, only because replication was slow. Run
 				// the command, unless the client has disconnected, which is likely if this process
 				// was stalled.
-				if !b.In.Disconnected() {
+				if !b.In.Disconnected() || b.missedFirstRun(&ps[0].Proposal) {
 					b.propose(ps)
 					return
 				}
@@ -172,6 +179,14 @@ func (b *Batch) unpark(reason block.Reason) {
 	default:
 		b.replyWithResults()
 	}
+}
+
+// missedFirstRun reports whether a command whose client has closed its side of the connection was canceled before it could take
+// the data that it found. Redis runs a command before it notices the end of the input, and a client that has only
+// half-closed expects the reply. After a long wait the client has probably left, and must consume nothing.
+func (b *Batch) missedFirstRun(p *api.Content) bool {
+	const maxWait = time.Second
+	return b.blocking.hadData && b.Waiter.Waited < maxWait && b.canServe(p)
 }
 
 // isOverdue reports whether a command whose wait timed out at log time now should have run by then.
