@@ -49,6 +49,33 @@ func TestClientSendsEverythingFirst(t *testing.T) {
 	})
 }
 
+// The replies do not fit into the node's memory, but the rest of the pipeline does.
+func TestInputIsBufferedInsteadOfReplies(t *testing.T) {
+	overTCPAndTLS(t, func(t *testing.T, s *testServer, c *client) {
+		const gets = 4000
+		key := bulk(strings.Repeat("k", 1500))
+		s.BufferBudget().SetLimit(30 << 20)
+		c.send("*3\r\n" + bulk("SET") + key + pacedValue + strings.Repeat("*2\r\n"+bulk("GET")+key, gets))
+		c.expect("+OK\r\n" + strings.Repeat(pacedValue, gets))
+	})
+}
+
+// Redis runs a command before it notices the end of the input.
+func TestHalfCloseAfterABlockingCommandWithData(t *testing.T) {
+	s := newTestServer(t)
+	s.dial().roundTrip("RPUSH list x\r\n", ":1\r\n")
+	c, release := s.dial(), s.holdLog()
+	s.fake.queue <- nil // waits at the gate, so that the command is not served at once
+	until(t, "an empty queue", func() bool { return len(s.fake.queue) == 0 })
+	c.send("BLPOP list 0\r\n")
+	if err := c.conn.(*net.TCPConn).CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "a proposal or the end of the client", func() bool { return len(s.fake.queue) > 0 || s.shared.Clients.Len() == 1 })
+	release()
+	c.expect("*2\r\n" + bulk("list") + bulk("x"))
+}
+
 func TestCommandsRunWithoutAReader(t *testing.T) {
 	overTCPAndTLS(t, func(t *testing.T, s *testServer, c *client) {
 		c.send(pacedSet + strings.Repeat("GET k\r\n", pacedCommands) + "RPUSH done x\r\n")

@@ -15,7 +15,7 @@ const (
 	paceSize    = 1 << 20
 	paceTimeout = 50 * time.Millisecond
 	// A client that neither reads nor stops sending is stuck while the node has no memory for its replies. After
-	// starvedTimeout, much larger clients are disconnected for it. After deadlockTimeout, it is disconnected itself.
+	// starvedTimeout, a much larger client is disconnected for it. After deadlockTimeout, it is disconnected itself.
 	starvedTimeout  = 10 * time.Second
 	deadlockTimeout = time.Minute
 	// A producer checks every pollInterval for free memory. Other waits check every timeoutInterval for their timeouts.
@@ -55,39 +55,59 @@ type softLimits struct {
 
 // awaitCapacityLocked returns how many bytes of replies may be queued now. If none may, it first waits for a while.
 //
-// Redis runs a client's commands whether or not the client reads, and many clients send a whole pipeline before they
-// read. So the Queue of a client that is not reading grows for as long as the node has memory to spare.
+// Redis runs a client's commands whether or not the client reads. So the Queue of a client that is not reading grows for
+// as long as the node has memory to spare.
 func (q *Queue) awaitCapacityLocked() int {
-	if q.replies >= q.paceSize() {
-		if left := paceTimeout - q.stalledLocked(); left > 0 {
-			q.awaitLocked(left)
+	pacing := paceTimeout - q.stalledLocked()
+	switch authenticated := q.client == nil || q.client.Authenticated(); {
+	case pacing > 0 && q.replies >= q.paceSize():
+		q.awaitLocked(pacing)
+	case authenticated && q.memory.Budget.canSpare(q.memory.Bytes()+maxChunk):
+		q.noteGrowthLocked()
+		return maxChunk
+	case q.ready.empty(): // a client that reads makes progress however little memory there is
+		return LargeBuffer
+	case pacing > 0:
+		q.awaitLocked(pacing)
+	case authenticated && q.in != nil && hasUnreadBytes(q.nc):
+		return q.unblockSenderLocked()
+	case !authenticated && q.stalledLocked() > deadlockTimeout:
+		q.disconnectLocked(reasonNoLogin)
+	default: // the client can continue whenever it likes
+		q.awaitClientLocked(pollInterval)
+	}
+	return 0
+}
+
+// unblockSenderLocked is awaitCapacityLocked for a client that has sent more input. Many clients send a whole pipeline
+// before they read, so either that input or its replies must be held. It grows the smaller of the two, which takes at most
+// twice the memory of the better choice.
+func (q *Queue) unblockSenderLocked() int {
+	input, output := q.in.aheadMemory.Bytes(), q.memory.Bytes()
+	if budget, own := q.memory.Budget, input+output+maxChunk; !budget.canAfford(own) {
+		if stalled := q.stalledLocked(); stalled > deadlockTimeout {
+			q.disconnectLocked(reasonNoMemory)
+		} else if stalled > starvedTimeout {
+			budget.shedLargerThan(2 * own)
+		}
+		q.awaitClientLocked(pollInterval)
+		return 0
+	}
+	if q.noteGrowthLocked(); input < output {
+		q.mu.Unlock()
+		read := q.in.readArrived()
+		if q.mu.Lock(); read {
 			return 0
 		}
 	}
-	authenticated := q.client == nil || q.client.Authenticated()
-	budget, own := q.memory.Budget, q.memory.Bytes()+maxChunk
-	if authenticated && (budget.canSpare(own) || budget.canAfford(own) && hasUnreadBytes(q.nc)) {
-		if q.stalledLocked() > paceTimeout { // the timeouts below count only the time without memory
-			q.progressAt = time.Now().Add(-paceTimeout)
-		}
-		return maxChunk
+	return maxChunk
+}
+
+// noteGrowthLocked restarts the timeouts of a stalled client, which count only the time without memory.
+func (q *Queue) noteGrowthLocked() {
+	if q.stalledLocked() > paceTimeout {
+		q.progressAt = time.Now().Add(-paceTimeout)
 	}
-	if q.ready.empty() { // a client that reads makes progress however little memory there is
-		return LargeBuffer
-	}
-	switch stalled := q.stalledLocked(); {
-	case !authenticated:
-		if stalled > deadlockTimeout {
-			q.disconnectLocked(reasonNoLogin)
-		}
-	case stalled < starvedTimeout || !hasUnreadBytes(q.nc): // the client can continue whenever it likes
-	case stalled > deadlockTimeout:
-		q.disconnectLocked(reasonNoMemory)
-	default:
-		budget.shedLargerThan(4 * own)
-	}
-	q.awaitClientLocked(pollInterval)
-	return 0
 }
 
 // stalledLocked returns how long the peer has kept a write waiting.

@@ -70,19 +70,19 @@ func (b *BufferMemory) Await(ctx context.Context) {
 // canSpare reports whether a queue may grow to n bytes although its producer could wait. A queue may take as much as is
 // left for the others, so the largest queues stop first. Together they stay within a third of the limit, where they slow
 // no other client. b may be nil.
-func (b *BufferMemory) canSpare(n int) bool { return b.isLeft(n, 3) }
+func (b *BufferMemory) canSpare(n int) bool { return b.isLeft(n, 1) }
 
-// canAfford is like canSpare, for a queue whose client may be unable to continue unless it grows. It may take four times
-// what is left of half the limit. The other half stays free, so that such queues alone get no client shed.
+// canAfford is like canSpare, for a client that may be unable to continue unless its buffers grow. It may take four times
+// what is left of two thirds of the limit. The last third stays free, so that such buffers alone get no client shed.
 func (b *BufferMemory) canAfford(n int) bool { return b.isLeft(n/4, 2) }
 
-// isLeft reports whether n bytes are left of the limit divided by divisor.
-func (b *BufferMemory) isLeft(n int, divisor int64) bool {
+// isLeft reports whether n bytes are left of the given number of thirds of the limit.
+func (b *BufferMemory) isLeft(n int, thirds int64) bool {
 	if b == nil {
 		return true
 	}
 	limit := b.limit.Load()
-	return limit == 0 || int64(n) <= limit/divisor-b.Used()
+	return limit == 0 || int64(n) <= limit/3*thirds-b.Used()
 }
 
 // mustRefuse reports whether a queue whose producer cannot wait must not grow to n bytes. That is so if the limit is

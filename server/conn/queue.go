@@ -39,6 +39,7 @@ type Queue struct {
 	// ours, such as a router or a replica.
 	try        tryWriter
 	client     Client      // may be nil
+	in         *Reader     // of the same connection; may be nil
 	pushWriter *PushWriter // nil if messages are written by a goroutine of their own
 	stats      *stats.Stats
 	limits     func() *settings.OutputLimits

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/server/observe/stats"
 	"github.com/raftkv/raftkv/server/settings"
 )
@@ -185,7 +186,7 @@ func (c fakeClient) Authenticated() bool { return c.authenticated }
 func TestQueueDoesNotGrowWithoutLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newSlowClient(t, nil, settings.OutputLimit{})
-		c.SetClient(fakeClient{})
+		c.SetClient(fakeClient{}, nil)
 		done := c.produce(8 << 20)
 		if time.Sleep(deadlockTimeout / 2); c.Memory() > 4*maxChunk {
 			t.Errorf("the client holds %d bytes", c.Memory())
@@ -199,38 +200,70 @@ func TestQueueDoesNotGrowWithoutLogin(t *testing.T) {
 func TestIdleTimeoutEndsAWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newSlowClient(t, newBudget(t, 3<<20), settings.OutputLimit{})
-		c.SetClient(fakeClient{authenticated: true, idleUntil: time.Now().Add(time.Hour)})
+		c.SetClient(fakeClient{authenticated: true, idleUntil: time.Now().Add(time.Hour)}, nil)
 		if err := <-c.produce(8 << 20); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("got %v, want a timeout", err)
 		}
 	})
 }
 
-// A client that is still sending may take more memory. If that is not enough, only a disconnect ends the deadlock, and a
-// much larger client goes first.
-func TestDeadlockWithoutMemory(t *testing.T) {
-	const limit = 48 << 20
+// newSender returns a slowClient on a real socket, whose Queue can buffer its input.
+func newSender(t *testing.T, budget *BufferMemory) *slowClient {
 	local, remote := socketPair(t)
+	c := &slowClient{Writer: newUnlimitedWriter(t, local), remote: remote}
+	cfg := &ReaderConfig{Settings: new(settings.Settings), LargeCommands: request.NewLargeCommandMemory(1, time.Now), Buffers: budget}
+	c.SetBudget(budget)
+	c.SetClient(fakeClient{authenticated: true}, NewReader(t.Context(), local, cfg, ReaderHooks{}))
+	return c
+}
+
+// stallFor makes the client's current stall seem to have lasted for d.
+func (c *slowClient) stallFor(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.progressAt.IsZero() {
+		c.progressAt = time.Now().Add(-d)
+	}
+}
+
+// A client that has finished sending is not deadlocked, even if the node has not read all of its input yet.
+func TestPausedClientIsNotDeadlocked(t *testing.T) {
+	const limit, input = 6 << 20, 30_000
+	c := newSender(t, newBudget(t, limit))
+	if _, err := c.remote.Write(make([]byte, input)); err != nil {
+		t.Fatal(err)
+	}
+	done := c.produce(4 * limit)
+	waitFor(t, "the end of the input", func() bool { return !hasUnreadBytes(c.nc) })
+	for range 3 {
+		c.stallFor(2 * deadlockTimeout)
+		time.Sleep(pollInterval)
+	}
+	if got := c.memory.Bytes(); got > limit/3 {
+		t.Errorf("the queue has grown to %d bytes", got)
+	}
+	if _, err := io.CopyN(io.Discard, c.remote, 4*limit); err != nil || <-done != nil {
+		t.Errorf("the client was disconnected: %v", err)
+	}
+}
+
+// A client that keeps sending may take more memory. If that is not enough, only a disconnect ends the deadlock, and a much
+// larger client goes first.
+func TestDeadlockWithoutMemory(t *testing.T) {
+	const limit = 24 << 20
 	budget := new(BufferMemory)
 	larger := Gauge{Budget: budget}
 	budget.Largest, budget.Shed = func() int64 { return int64(larger.Bytes()) }, func(int64) { larger.Set(0) }
 	budget.SetLimit(limit)
 	larger.Set(limit - 1<<20)
-	c := &slowClient{Writer: newUnlimitedWriter(t, local)}
-	c.SetBudget(budget)
-	if _, err := remote.Write([]byte("more input")); err != nil {
-		t.Fatal(err)
-	}
-	stallFor := func(d time.Duration) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if !c.progressAt.IsZero() {
-			c.progressAt = time.Now().Add(-d)
-		}
-	}
+	c := newSender(t, budget)
+	go func() { _, _ = c.remote.Write(make([]byte, 2*limit)) }()
 	done := c.produce(2 * limit)
-	waitFor(t, "a large queue", func() bool { stallFor(starvedTimeout); return c.queued() > limit/4 })
-	waitFor(t, "the disconnect", func() bool { stallFor(2 * deadlockTimeout); return c.Err() != nil })
+	waitFor(t, "large buffers", func() bool {
+		c.stallFor(starvedTimeout)
+		return larger.Bytes() == 0 && budget.Used() > limit/2
+	})
+	waitFor(t, "the disconnect", func() bool { c.stallFor(2 * deadlockTimeout); return c.Err() != nil })
 	if err := <-done; !errors.Is(err, errSlowClient) {
 		t.Errorf("got %v, want %v", err, errSlowClient)
 	}

@@ -56,8 +56,17 @@ func (r *Reader) maxAhead() int {
 	if !r.cfg.Buffers.canAfford(r.aheadMemory.Bytes() + maxChunk) {
 		return minAhead
 	}
-	return cmp.Or(int(r.cfg.Settings.MaxQuery.Load()), math.MaxInt)
+	return r.maxQuery()
 }
+
+// readArrived is like ReadAhead for input that is already in the socket. It reports whether there may be more to read.
+func (r *Reader) readArrived() bool {
+	r.SetDeadline(time.Now().Add(paceTimeout)) // the input may be half of a TLS record
+	err := r.readAhead(r.maxQuery())
+	return err == nil || errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+func (r *Reader) maxQuery() int { return cmp.Or(int(r.cfg.Settings.MaxQuery.Load()), math.MaxInt) }
 
 // readAhead reads once into r.ahead. It returns errFull if that already holds limit bytes.
 func (r *Reader) readAhead(limit int) error {

@@ -50,8 +50,9 @@ func NewWriter(nc net.Conn, pw *PushWriter, st *stats.Stats, limits func() *sett
 // there directly, because they come from other goroutines. Call it before w is shared.
 func (w *Writer) SendRepliesTo(sink io.Writer) { w.replySink = sink }
 
-// SetClient makes the Queue honor the client's login and idle timeout. Call it before w is shared.
-func (w *Writer) SetClient(c Client) { w.client = c }
+// SetClient makes the Queue honor the client's login and idle timeout, and lets it buffer the input of in while it waits.
+// Call it before w is shared.
+func (w *Writer) SetClient(c Client, in *Reader) { w.client, w.in = c, in }
 
 // SetBudget charges the buffers to b. Call it before any other method.
 func (w *Writer) SetBudget(b *BufferMemory) { w.replyMemory.Budget, w.memory.Budget = b, b }

@@ -32,7 +32,7 @@ func (sh *Shared) Connect(p Port, nc net.Conn, replies io.Writer, onEnd func()) 
 	s := newSession(sh, p, nc)
 	c := &socketClient{session: s, onEnd: onEnd}
 	s.out.SendRepliesTo(replies)
-	s.out.SetClient(c)
+	s.out.SetClient(c, s.in)
 	if s.Connected(); p.Mode == Sentinel && sh.SentinelGuest != nil {
 		s.SetGuest(sh.SentinelGuest)
 	}
