@@ -91,6 +91,9 @@ func (r *Reader) grow() bool {
 	case r.filled && size < r.maxBusySize():
 		size *= 2
 	}
+	if size > busyBufferSize && r.scarce() {
+		size = min(size, max(busyBufferSize, r.neededSize(unread)))
+	}
 	if !r.reserve(size) {
 		return false
 	}
@@ -109,6 +112,18 @@ func (r *Reader) grow() bool {
 	r.start = 0
 	r.publishSize()
 	return true
+}
+
+// neededSize returns the smallest useful size of the next buffer. It leaves little space for the following command, and
+// shrinks the buffer after each pipeline, so that a client holds little memory while it waits for its next turn.
+func (r *Reader) neededSize(unread int) int {
+	switch {
+	case r.start > 0:
+		return unread + minBufferSize
+	case r.left == 1:
+		return max(int(r.declared), unread) + minBufferSize
+	}
+	return max(int(r.declared), unread+unread/4) + minBufferSize // more arguments of unknown length follow
 }
 
 // isStreaming reports whether the source makes good use of a buffer that only Limits.MaxPipeline allows.
@@ -160,7 +175,7 @@ func (r *Reader) largerSize(unread int) int {
 // maxBusySize returns the size up to which the buffer grows while reads fill it. A connection has
 // one pipeline in flight, so this size limits how much a bulk load writes per commit.
 func (r *Reader) maxBusySize() int {
-	if r.skipping {
+	if r.skipping || r.scarce() {
 		return busyBufferSize
 	}
 	return maxPipelineBytes

@@ -10,6 +10,13 @@ type WaitingSource interface {
 	Resume()
 	// Relayed reports whether the commands come from a router; see Reservation.Relay.
 	Relayed() bool
+	// Scarce reports whether clients take turns to enlarge their buffers, because memory is short.
+	Scarce() bool
+}
+
+func (r *Reader) scarce() bool {
+	src, ok := r.src.(WaitingSource)
+	return ok && src.Scarce()
 }
 
 // client returns the context for Reservation.Await.

@@ -19,3 +19,6 @@ func (s *source) Relayed() bool {
 	_, ok := s.nc.(interface{ Local() bool }) // a tunnel.Conn
 	return ok
 }
+
+// Scarce implements request.WaitingSource.
+func (s *source) Scarce() bool { return s.cfg.Gate.aboveThirds(1) }

@@ -13,6 +13,23 @@ import (
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
+// Commands below 1 MiB wait at the InputGate instead. A client that has had its turn must not keep its buffer until the next.
+func TestPipelinesOfMediumCommandsTakeTurns(t *testing.T) {
+	const clients, commands = 200, 3
+	node := proc.StartClusterOf(t, limitedNode(t, "node1", 256*mib)).Leader()
+	pipeline := strings.Repeat(respclient.Encode("SET", "k", strings.Repeat("v", 600_000)), commands)
+	var all sync.WaitGroup
+	for range clients {
+		c := respclient.Open(t, node.RESP, 4*proc.Timeout)
+		all.Go(func() {
+			if err := c.RoundTrip(pipeline, strings.Repeat("+OK\r\n", commands)); err != nil {
+				t.Errorf("%.200v", err)
+			}
+		})
+	}
+	all.Wait()
+}
+
 // Together the requests exceed what the node has for them, but each fits once others have finished.
 func TestLargeRequestsTakeTurns(t *testing.T) {
 	const limit = 200 * mib
