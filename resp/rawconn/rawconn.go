@@ -29,8 +29,7 @@ type Conn struct {
 type transfer struct {
 	mu     sync.Mutex
 	try    func(fd uintptr) (done bool) // bound once to avoid an allocation per call
-	b      []byte
-	done   int
+	b      []byte                       // the part that is not transferred yet
 	err    error
 	noWait bool // the transfer ends where it would have to wait
 }
@@ -148,12 +147,13 @@ func (c *Conn) opError(op string, err error) error {
 func (t *transfer) run(b []byte, raw syscall.RawConn, noWait bool, until func(syscall.RawConn, func(uintptr) bool) error) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.b, t.done, t.err, t.noWait = b, 0, nil, noWait
+	t.b, t.err, t.noWait = b, nil, noWait
 	if err := until(raw, t.try); err != nil {
 		t.err = err
 	}
+	n := len(b) - len(t.b)
 	t.b = nil
-	return t.done, t.err
+	return n, t.err
 }
 
 func (t *transfer) read(fd uintptr) bool {
@@ -161,17 +161,17 @@ func (t *transfer) read(fd uintptr) bool {
 	if err == syscall.EAGAIN {
 		return t.noWait
 	}
-	t.done, t.err = n, err
+	t.b, t.err = t.b[n:], err
 	return true
 }
 
 func (t *transfer) write(fd uintptr) bool {
-	for t.done < len(t.b) && t.err == nil {
-		n, err := Write(fd, t.b[t.done:])
+	for len(t.b) > 0 && t.err == nil {
+		n, err := Write(fd, t.b)
 		if err == syscall.EAGAIN {
 			return t.noWait
 		}
-		t.done, t.err = t.done+n, err
+		t.b, t.err = t.b[n:], err
 	}
 	return true
 }

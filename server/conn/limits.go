@@ -47,11 +47,8 @@ var unlimited settings.OutputLimits
 
 func noLimits() *settings.OutputLimits { return &unlimited }
 
-// softLimits records how long a Queue has been above the soft limits.
-type softLimits struct {
-	replies, messages time.Time // when the limit was exceeded; zero while the Queue is below it
-	polling           bool      // a timer will check again
-}
+// softLimits records when a Queue has exceeded the soft limits. A time is zero while the Queue is below that limit.
+type softLimits struct{ replies, messages time.Time }
 
 // awaitCapacityLocked returns how many bytes of replies may be queued now. If none may, it first waits for a while.
 //
@@ -143,36 +140,45 @@ func (q *Queue) checkLimitsLocked(message int) {
 	if q.err != nil {
 		return
 	}
-	limits := q.limits()
-	if q.exceedsLocked(&limits.Normal, q.replies+q.incoming, &q.soft.replies) ||
-		q.exceedsLocked(&limits.PubSub, q.messages+message, &q.soft.messages) {
+	limits, replies, messages := q.limits(), q.replies+q.incoming, q.messages+message
+	if q.soft == nil && !q.closing && (isAboveSoft(&limits.Normal, replies) || isAboveSoft(&limits.PubSub, messages)) {
+		q.soft = new(softLimits)
+		time.AfterFunc(pollInterval, q.recheckLimits) // the client may neither read nor get more output
+	}
+	if limits.Normal.Reached(replies) || limits.PubSub.Reached(messages) ||
+		q.soft != nil && (isOverdue(&limits.Normal, replies, &q.soft.replies) || isOverdue(&limits.PubSub, messages, &q.soft.messages)) {
 		q.disconnectLocked(reasonOverLimit)
 	}
 }
 
-// exceedsLocked reports whether n bytes violate limit. *since is when they exceeded its soft limit.
-func (q *Queue) exceedsLocked(limit *settings.OutputLimit, n int, since *time.Time) bool {
-	timeout, limited := limit.SoftTimeout(n)
-	if !limited {
-		*since = time.Time{}
-		return limit.Reached(n)
-	}
-	now := time.Now()
-	if since.IsZero() {
-		*since = now
-	}
-	if !q.soft.polling && !q.closing { // the client may neither read nor get more output
-		q.soft.polling = true
-		time.AfterFunc(pollInterval, q.recheckLimits)
-	}
-	return limit.Reached(n) || now.Sub(*since) > timeout
-}
-
+// recheckLimits runs every pollInterval while q.soft is set.
 func (q *Queue) recheckLimits() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.soft.polling = false
-	q.checkLimitsLocked(0)
+	if q.checkLimitsLocked(0); q.closing || q.err != nil || *q.soft == (softLimits{}) {
+		q.soft = nil
+	} else {
+		time.AfterFunc(pollInterval, q.recheckLimits)
+	}
+}
+
+func isAboveSoft(limit *settings.OutputLimit, n int) bool {
+	_, above := limit.SoftTimeout(n)
+	return above
+}
+
+// isOverdue reports whether n bytes have been above the soft limit for too long. *since is when they exceeded it.
+func isOverdue(limit *settings.OutputLimit, n int, since *time.Time) bool {
+	timeout, above := limit.SoftTimeout(n)
+	if !above {
+		*since = time.Time{}
+		return false
+	}
+	if since.IsZero() {
+		*since = time.Now()
+		return false
+	}
+	return time.Since(*since) > timeout
 }
 
 // disconnectLocked closes a slow client's connection in the background, because logging may block.

@@ -52,7 +52,7 @@ type Queue struct {
 	messages   int           // the same for messages
 	incoming   int           // bytes of the reply in progress that are neither sent nor in a chunk
 	progressAt time.Time     // when the write that waits for the peer began; zero if there is none
-	soft       softLimits    // see checkLimitsLocked
+	soft       *softLimits   // nil while the Queue is below the soft limits
 	changed    chan struct{} // if not nil, closed when output has been written or the Queue has failed
 	writing    bool          // a goroutine is writing to nc
 	unflushed  bool          // nc may hold the end of a TryWrite

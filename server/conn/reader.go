@@ -50,13 +50,13 @@ type Reader struct {
 	reservation   *request.Reservation
 	idleExempt    func() bool  // reports whether the client is exempt from the idle timeout
 	lastActive    atomic.Int64 // Unix milliseconds, by the system clock
-	drainDeadline time.Time    // set once shutdown is noticed
+	drainDeadline *time.Time   // set once shutdown is noticed
 	quietAt       time.Time    // when Next checks whether the client is quiet; zero if it does not
 	deadline      time.Time    // the read deadline that Next has set
+	leaveGate     func()       // set once this call of Next has had a turn
 	deadlineMoved bool         // the socket's read deadline may differ from deadline
 	inNext        bool
-	wasLarge      bool   // the last pipeline was large, so the next starts with a large buffer
-	leaveGate     func() // set once this call of Next has had a turn
+	wasLarge      bool // the last pipeline was large, so the next starts with a large buffer
 	encrypted     bool
 	first         [1]byte   // see readFirstByte
 	ahead         chunkList // input that has arrived during a wait, and that the parser has not read
@@ -210,13 +210,13 @@ func (r *Reader) ShouldStop() bool {
 	if r.cfg.Stopping.Err() == nil {
 		return false
 	}
-	if r.drainDeadline.IsZero() {
-		r.drainDeadline = time.Now().Add(drainTimeout)
+	if r.drainDeadline == nil {
+		r.drainDeadline = new(time.Now().Add(drainTimeout))
 	}
-	if !time.Now().Before(r.drainDeadline) || !r.Pending() {
+	if !time.Now().Before(*r.drainDeadline) || !r.Pending() {
 		return true
 	}
-	_ = r.nc.SetReadDeadline(r.drainDeadline)
+	_ = r.nc.SetReadDeadline(*r.drainDeadline)
 	return false
 }
 
