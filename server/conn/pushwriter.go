@@ -44,6 +44,14 @@ func (p *PushWriter) Uncork() {
 	p.mu.Unlock()
 }
 
+// UncorkAsync is like Uncork, but leaves every write to another goroutine. It suits a caller that has replies to send.
+func (p *PushWriter) UncorkAsync() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.corks--
+	p.maybeStartWorkerLocked()
+}
+
 func (p *PushWriter) enqueue(w *Queue) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

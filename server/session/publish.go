@@ -61,8 +61,10 @@ func (s *Session) broadcast(ps []pipeline.Publication) {
 	}
 	// Applications send SUBSCRIBE on one connection and PUBLISH on another without waiting. Redis
 	// runs them in arrival order, but Go's scheduler favors the goroutine that became ready last.
-	// Yield so that the SUBSCRIBE runs first.
-	s.shared.wakeups.yield()
+	// Yield so that the SUBSCRIBE runs first, unless the wait for a commit has given it the time.
+	if !s.batch.Writes() {
+		s.shared.wakeups.yield()
+	}
 	err := s.shared.Replicator.Publish(s.ctx, ms)
 	for i := range ps {
 		ps[i].Message, ps[i].Err = ms[i], err

@@ -219,7 +219,7 @@ func (sh *Shared) SetReplicator(rep Replicator) {
 func (sh *Shared) Deliver(ms []api.Message) {
 	if len(ms) > 1 {
 		sh.pushWriter.Cork()
-		defer sh.pushWriter.Uncork()
+		defer sh.pushWriter.UncorkAsync()
 	}
 	for i := range ms {
 		m := &ms[i]

@@ -160,6 +160,9 @@ func (b *Batch) AwaitsLog() bool { return b.awaitsLog.Load() }
 // Empty reports whether the batch holds no commands or replies.
 func (b *Batch) Empty() bool { return len(b.items) == 0 }
 
+// Writes reports whether the batch needs a log entry.
+func (b *Batch) Writes() bool { return b.writes }
+
 // Flush runs the batched commands and appends their replies to the client's output.
 func (b *Batch) Flush() {
 	if len(b.items) == 0 || b.flushing {
