@@ -32,7 +32,7 @@ func TestRefusedSplitCommandIsNotOvertaken(t *testing.T) {
 	r.Admin("CONFIG", "SET", "cross-slot", "split")
 	r.Groups["g2"].Nodes[0].Kill()
 	c := dialPlain(t, r.Home.Nodes[0])
-	c.do("GET {g2}a; READWRITE; MSET {g2}a 1 {home}b 1; SET {home}b 2", "CLUSTERDOWN…; OK; CLUSTERDOWN…; CLUSTERDOWN…") // READWRITE ends a batch
+	c.do("GET {g2}a; SLOWLOG RESET; MSET {g2}a 1 {home}b 1; SET {home}b 2", "CLUSTERDOWN…; OK; CLUSTERDOWN…; CLUSTERDOWN…") // SLOWLOG RESET ends a batch
 	c.do("GET {home}b", "nil")
 }
 
