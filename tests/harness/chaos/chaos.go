@@ -101,7 +101,6 @@ type run struct {
 
 	refusedIntrusions atomic.Int64
 	lowLimits         atomic.Bool // the limits of workload.LowerLimits are in force
-	finalized         atomic.Bool // the cluster has the version of Options.Binary
 	httpCommands      atomic.Bool // the clients send some of their commands over HTTP
 	impaired          atomic.Bool // permanent faults are in force
 
@@ -142,7 +141,6 @@ func Run(ctx context.Context, opts Options) (*Result, error) {
 func newRun(opts Options) (r *run, err error) {
 	logging.Disable() // go-redis logs each node that is cut off or killed
 	r = &run{opts: opts, settle: settleTimeout, faults: map[string]int{}, began: time.Now()}
-	r.finalized.Store(opts.release == "")
 	r.serving = opts.Nodes * max(opts.Groups, 1)
 	if r.net, err = network.New(r.serving + r.learners()); err != nil {
 		return nil, err
@@ -195,7 +193,7 @@ func (r *run) fleetOptions() (nodes fleet.Options, err error) {
 		nodes.Env = append(nodes.Env, "RAFTKV_FAULT="+o.Planted)
 	}
 	if p := o.profile; p != nil {
-		if nodes.Forward = p.forwards(); !p.Users {
+		if nodes.Forward = p.Forwarding; !p.Users {
 			nodes.Password = ""
 		}
 		if p.TLS {

@@ -153,7 +153,7 @@ func (c *combined) fill() (err error) {
 	return err
 }
 
-// work runs the clients and the faults. The workloads that the previous release lacks start after the upgrade.
+// work runs the clients and the faults. The workloads that releaseRuns excludes start after the upgrade.
 func (c *combined) work(ctx context.Context) error {
 	defer c.setNow("")
 	defer c.startTiering()()
@@ -224,10 +224,10 @@ func (c *combined) awaitAborts() {
 	}
 }
 
-// releaseRuns reports whether a workload can run before the upgrade. The previous release has neither time series nor
-// routers. Without volatile-lrm, a cache may evict any key with a TTL.
+// releaseRuns reports whether a workload can run before the upgrade. Until the policy changes to volatile-lrm, a cache
+// may evict any key with a TTL.
 func (c *combined) releaseRuns(w check.Workload) bool {
-	return w != check.Series && w != check.Pipelines && w != check.Census && !(c.Eviction && expires(string(w)+":"))
+	return !c.Eviction || !expires(string(w)+":")
 }
 
 var errNoService = errors.New("the run ended early, because service did not recover")
@@ -252,7 +252,7 @@ func (c *combined) inject(ctx context.Context, next func() nemesis.Step, duratio
 	return nil
 }
 
-// enableNewFeatures turns on the options that need this release's cluster version, apart from encryption.
+// enableNewFeatures turns on the options that follow the upgrade, apart from encryption.
 func (c *combined) enableNewFeatures() error {
 	c.setNow("starting the new features")
 	c.httpCommands.Store(c.HTTP)

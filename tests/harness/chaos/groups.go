@@ -37,23 +37,14 @@ func fixedSlot(i int) int { return workload.Slots + i }
 func (r *run) startGroups() error {
 	r.groups = r.voters().Split(r.opts.Nodes)
 	home := r.groups[0]
-	refused := r.opts.profile != nil && r.opts.profile.refusesForwarding()
-	if refused {
-		setForwarding(home, true)
-	}
 	if err := r.eachGroup(r.startGroup); err != nil {
 		return err
-	}
-	if refused {
-		if err := r.refuseForwarding(); err != nil {
-			return err
-		}
 	}
 	if err := home.AddGroups(r.groups[1:]); err != nil {
 		return err
 	}
 	errs := []error{home.Admin("RAFT.GROUP", "MOVE", 0, workload.Slots-1, home.Group)}
-	if r.opts.profile == nil || r.opts.profile.forwards() {
+	if r.opts.profile == nil || r.opts.profile.Forwarding {
 		errs = append(errs, home.Admin("CONFIG", "SET", "cross-slot", "split"))
 	}
 	for i, g := range r.groups {
@@ -95,7 +86,7 @@ func (r *run) moveSlots(ctx context.Context) {
 		last := min(first+rnd.IntN(maxSlots), workload.Slots-1)
 		n, to := r.fleet.Nodes[rnd.IntN(len(r.fleet.Nodes))], r.groups[rnd.IntN(len(r.groups))]
 		var options []any
-		if r.evicts() && r.finalized.Load() { // the home group is full
+		if r.evicts() { // the home group is full
 			options = []any{"FORCE"}
 		}
 		// Let the request finish, so that the plan does not change during the final reads.

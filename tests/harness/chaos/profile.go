@@ -75,12 +75,6 @@ func (p Profile) hasLearners() bool { return p.Learner || p.Promotion }
 // routes reports whether plain clients use routing ports.
 func (p Profile) routes() bool { return p.Groups && p.Forwarding }
 
-// refusesForwarding reports whether the profile asks the previous release to route. The routers then start after the upgrade.
-func (p Profile) refusesForwarding() bool { return p.routes() && p.Upgrade }
-
-// forwards reports whether the run starts with forwarding ports.
-func (p Profile) forwards() bool { return p.Forwarding && !p.refusesForwarding() }
-
 // features lists the options that are on, and the router, which two of them imply.
 func (p Profile) features() (names []string) {
 	for _, o := range p.options() {

@@ -14,7 +14,7 @@ import (
 )
 
 // upgrade replaces the binary of one node in each group at a time, with faults in between for about the given
-// duration. It then finalizes the upgrade and turns on encryption and the routers.
+// duration. It then finalizes the upgrade and turns on encryption.
 func (c *combined) upgrade(ctx context.Context, duration time.Duration) error {
 	schedule, err := nemesis.NewSchedule(^c.opts.Seed, nemesis.ReleaseNames(), c.opts.Short)
 	if err != nil {
@@ -33,37 +33,22 @@ func (c *combined) upgrade(ctx context.Context, duration time.Duration) error {
 			return err
 		}
 	}
-	c.refuseNewFeatures()
 	c.setNow("finalizing")
 	if err := c.groups[0].Admin("RAFT.UPGRADE"); err != nil {
 		return err
 	}
 	c.logf("finalized the upgrade")
-	c.finalized.Store(true)
 	c.reconfigure(func(o *fleet.Options) { o.Release = "" }) // for the learners
-	return c.restartWithNewFlags()
-}
-
-// restartWithNewFlags turns on the options that had to wait for the upgrade and need a restart.
-func (c *combined) restartWithNewFlags() (err error) {
-	if !c.Encryption && !c.routes() {
+	if !c.Encryption {
 		return nil
 	}
-	var keys *proc.KeyRotation
-	if c.Encryption {
-		if keys, err = proc.NewKeyRotation(c.opts.Binary, c.opts.Dir); err != nil {
-			return err
-		}
-	}
-	c.setNow("restarting with new flags")
-	c.reconfigure(func(o *fleet.Options) { o.Keys, o.Forward = keys, c.Forwarding })
-	if err := c.restartAll(); err != nil || !c.routes() {
+	keys, err := proc.NewKeyRotation(c.opts.Binary, c.opts.Dir)
+	if err != nil {
 		return err
 	}
-	for i, n := range c.fleet.Nodes { // only later clients use the routers
-		c.places[i].Forward = n.ForwardAddr()
-	}
-	return c.groups[0].Admin("CONFIG", "SET", "cross-slot", "split")
+	c.setNow("turning on encryption")
+	c.reconfigure(func(o *fleet.Options) { o.Keys = keys })
+	return c.restartAll()
 }
 
 // reconfigure changes the options for the next start of all nodes.
