@@ -138,7 +138,8 @@ func (r *Reader) Watch(onInput func(args [][]byte), disconnected func()) (stop f
 // reads the input for the next batch meanwhile. Further input waits in the socket, which slows the client to the pace of
 // the log. r may be nil.
 func (r *Reader) Await(ready <-chan struct{}, pipelined bool) {
-	if r == nil || !pipelined && !r.wasLarge {
+	// A pipeline of large commands arrives in batches of one, each followed by the start of the next.
+	if r == nil || !pipelined && r.parser.Buffered() == 0 && r.ahead.empty() {
 		<-ready
 		return
 	}
