@@ -185,3 +185,7 @@ const ImportVersion = 14
 // Chains is the version from which a blocking command that finds no data can stop its connection's later commands in the
 // same entry. Such commands may then share an entry with others.
 const Chains = 15
+
+// ReservedMemory is the version from which a logged command reserves the memory for what it parses, and for the values
+// that it may bring back from disk.
+const ReservedMemory = 15
