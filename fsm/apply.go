@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/prng"
 	"github.com/raftkv/raftkv/fsm/internal/machine/blocking"
 	"github.com/raftkv/raftkv/fsm/internal/machine/budget"
@@ -39,7 +40,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	}
 	if m.spiller != nil {
 		m.spiller.KeepUp()
-		m.warm(b.Proposals)
+		m.warm(b.Proposals, (*cold.Reads).LoadNow)
 	}
 	m.mu.Lock()
 	before := m.advance(at)
@@ -135,6 +136,10 @@ func (a *applier) begin(before *published) {
 		m.changes.Begin(a.at.Index, a.now+m.keys.WallOffset())
 	}
 	m.keys.EmitExpired(before.now, before.wallOffset, a.now)
+	if a.coldUses.MaxThaw = a.batch.ThawLimit(); a.coldUses.MaxThaw != 0 {
+		a.unit.Cold = &a.coldUses
+	}
+	m.keys.KeepExpiredFields(a.coldUses.Spent())
 	a.removeExpired(expireBeforeCommands)
 	a.system = m.group.BeginEntry(a.system, a.at.Term)
 	a.guard = guard.New(&a.finder, a.system)
@@ -151,6 +156,7 @@ func (a *applier) end(before *published) {
 	m.prefetch.Drop()
 	m.prefetch.Keys.ExpectMember(m.keys, -1) // later reads must not use this entry's prefetch slot
 	a.expireAfterCommands()
+	m.keepUpInEntry()
 	m.keys.MoveCounts(&m.counts)
 	if m.keys.Offline() {
 		a.fitDatabases()

@@ -14,7 +14,7 @@ import (
 func (a *applier) admit(p *entry.Proposal, from, to int) (fits bool, err error) {
 	// A proposal that was logged in chunks is deferred as a whole or not at all.
 	deferrable := a.ownedBytes == 0 || !slices.ContainsFunc(p.Commands[:from], dispatch.IsLogged)
-	if !a.budget.Begin(deferrable) {
+	if !a.budget.Begin(deferrable) || a.coldUses.Defers() && deferrable {
 		return false, nil
 	}
 	need := budget.NeedsNothing

@@ -34,6 +34,9 @@ func compareTiers(seed uint64, cold, hot *observed, store *memoryStore) error {
 		}
 		g.now += g.Int64N(20)
 		b := entry.Batch{Version: feature.Newest, ID: g.Uint64(), Now: g.now, Budget: hot.withRoom(1 << (12 + g.IntN(12))), Proposals: []entry.Proposal{p}}
+		if g.IntN(8) == 0 {
+			b.Budget.Thaw = 1 << g.IntN(22)
+		}
 		reply, output := cold.applyObserved(b)
 		switch wantReply, wantOutput := hot.applyObserved(b); {
 		case reply != wantReply || output != wantOutput:
@@ -41,8 +44,16 @@ func compareTiers(seed uint64, cold, hot *observed, store *memoryStore) error {
 		case cold.m.usageHash != hot.m.usageHash || cold.m.Bytes() != hot.m.Bytes():
 			return fmt.Errorf("the costs or sizes differ after %s", commandLines(p))
 		}
-		if g.IntN(2) == 0 {
+		switch g.IntN(4) {
+		case 0, 1:
 			spillAll(cold.m)
+		case 2:
+			cold.m.mu.Lock()
+			err := cold.m.keys.SpillThawed()
+			cold.m.spiller.Publish(cold.m.keys)
+			if cold.m.mu.Unlock(); err != nil {
+				return err
+			}
 		}
 		if err := compareReads(g, cold.m, hot.m); err != nil {
 			return err
@@ -74,6 +85,7 @@ func (g *generator) coldCandidates() (cmds []entry.Command) {
 	for _, line := range []string{
 		"SET k# ?", "SET k1# ? PX 3###", "RPUSH list# ? 1 2", "SADD set# ? 7", "HSET hash# field# ? other 1",
 		"ZADD sorted-set# # ? 2 m", `JSON.SET {a}# $ {"a":"?","n":[1,2]}`,
+		"HSETEX hash# PX 1#0 FIELDS 1 timed# ?", "HPEXPIRE hash# 2#0 FIELDS 2 other field#",
 	} {
 		line = strings.ReplaceAll(line, "#", fmt.Sprint(g.IntN(4)))
 		if g.IntN(2) == 0 {

@@ -56,6 +56,7 @@ func (v *PinnedState) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 	r := newReader(v.m, w)
 	defer r.release()
 	r.given, r.mustBeShort = v.shared, false
+	r.hasCold, r.cold.InPlace = v.m.hasColdValues(), true
 	return r.run(p, now)
 }
 

@@ -49,9 +49,10 @@ func (m *Machine) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 // schedule runs p, after waiting for the ReadScheduler if p is likely to take long.
 func (r *reader) schedule(p *entry.Proposal, now int64) error {
 	scheduler := r.m.mu.Scheduler
-	r.mustBeShort, r.defersCold = scheduler != nil, r.m.hasColdValues() && onlyCommands(p)
+	r.mustBeShort, r.hasCold = scheduler != nil, r.m.hasColdValues()
+	r.cold.InPlace = r.hasCold && !onlyCommands(p)
 	err := r.run(p, now)
-	if r.defersCold = false; !r.cold.Empty() {
+	if r.cold.InPlace = true; !r.cold.Empty() {
 		r.cold.Load() // without a view, which a writer would wait for
 		err = r.run(p, now)
 	}
@@ -97,9 +98,9 @@ type reader struct {
 	tickNeeded bool
 	// mustBeShort makes the read fail with errLongRead if it is likely to take long.
 	mustBeShort bool
-	// defersCold makes the read fail with errColdValues if it needs values from disk, and collects them in cold.
-	defersCold bool
-	cold       cold.Reads
+	// hasCold makes the views use cold. Unless that is InPlace, the read fails with errColdValues if it needs values from disk.
+	hasCold bool
+	cold    cold.Reads
 
 	hits, misses uint64
 	missed       []Notification // keymiss notifications, if enabled
@@ -130,7 +131,7 @@ func newReader(m *Machine, w *resp.Writer) *reader {
 func (r *reader) release() {
 	r.w.SetGuard(nil)
 	r.memory.Finish()
-	r.m, r.w, r.given = nil, nil, nil
+	r.m, r.w, r.given, r.hasCold = nil, nil, nil, false
 	readers.Put(r)
 }
 
@@ -209,6 +210,7 @@ func (r *reader) enter(p *entry.Proposal, now int64) (unchanged bool) {
 
 // leave undoes enter.
 func (r *reader) leave(p *entry.Proposal) {
+	r.cold.Release()
 	r.prefetch.Drop()
 	r.view.Reset(nil, 0, keyspace.Instant{})
 	if r.m.mu.Leave(r.shared) {
@@ -260,7 +262,7 @@ func (r *reader) runCommands(p *entry.Proposal, start int) error {
 					return errLongRead
 				}
 			}
-			if r.defersCold {
+			if r.hasCold {
 				v.Cold = r.coldReadsFor(c)
 			}
 			began := r.m.timer.Start(c, &p.Commands[i])
@@ -301,7 +303,7 @@ func (r *reader) isLong(p *entry.Proposal, from int) bool {
 		case err != nil || c.Fast || !keyspace.IsDBNumber(p.DBOf(i)):
 		case c.Read != nil:
 			v.Reset(r.shared.Keys.Space(), p.DBOf(i), r.at)
-			if v.ClusterVersion = r.version(); r.defersCold {
+			if v.ClusterVersion = r.version(); r.hasCold {
 				v.Cold = r.coldReadsFor(c)
 			}
 			visits += c.Visits(v, cmd.Args)
@@ -356,6 +358,7 @@ func (r *reader) runScript(c *dispatch.Command, cmd *entry.Command) error {
 	if r.breaker.Rejects(c) {
 		return luahost.ErrSkipped
 	}
+	r.cold.InPlace = true
 	if r.scripts == nil {
 		r.scripts = &luahost.Engine{Cache: new(script.Cache)}
 	}
@@ -375,9 +378,10 @@ func (r *reader) runScript(c *dispatch.Command, cmd *entry.Command) error {
 
 // View points the view at db, and returns it. It implements luahost.Viewer.
 func (r *reader) View(db int) *keyspace.View {
-	if r.view.DB() != db {
+	if reads := r.view.Cold; r.view.DB() != db {
 		r.closeView()
 		r.openView(db)
+		r.view.Cold = reads
 	}
 	return &r.view
 }

@@ -71,6 +71,7 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	a.m.observers.SetPosition(0)
 	err = a.endMetering(w, err)
 	a.m.timer.Stop(cmd, began)
+	a.m.keepUpInEntry()
 	if a.unit.Open() {
 		a.m.pressure.CountWrite()
 	} else {

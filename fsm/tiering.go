@@ -75,20 +75,28 @@ func (m *Machine) HotBytes() int64 { return max(m.Bytes()-m.ColdBytes(), 0) }
 
 func (m *Machine) hasColdValues() bool { return m.spiller != nil && m.spiller.ColdKeys() > 0 }
 
+// keepUpInEntry bounds the values that the running entry has brought back into memory. No command may be running.
+func (m *Machine) keepUpInEntry() {
+	if m.spiller != nil {
+		m.spiller.KeepUpInEntry(m.keys)
+	}
+}
+
 // Warm reads the cold values that p declares into the cache.
 func (m *Machine) Warm(p *entry.Proposal) {
 	if m.hasColdValues() {
-		m.warm([]entry.Proposal{*p})
+		m.warm([]entry.Proposal{*p}, (*cold.Reads).Load)
 	}
 }
 
 // warm is Warm for several proposals. It reads their values in parallel, and holds no lock meanwhile.
-func (m *Machine) warm(ps []entry.Proposal) {
+func (m *Machine) warm(ps []entry.Proposal, load func(*cold.Reads)) {
 	if !m.hasColdValues() {
 		return
 	}
 	r := newReader(m, nil)
 	defer r.release()
+	r.cold.InPlace = false
 	var none entry.Proposal
 	var keys []spec.KeyPos
 	var undeclared []func() // the calls of Command.LooksUp, which need the declared values
@@ -109,7 +117,7 @@ func (m *Machine) warm(ps []entry.Proposal) {
 				}
 			}
 			if db := p.DBOf(j); c.LooksUp != nil {
-				undeclared = append(undeclared, func() { r.warmUndeclared(c, db, args) })
+				undeclared = append(undeclared, func() { r.warmUndeclared(c, db, args, load) })
 			}
 		}
 	}
@@ -117,7 +125,7 @@ func (m *Machine) warm(ps []entry.Proposal) {
 		r.leave(&none)
 	}
 	if !r.cold.Empty() {
-		r.cold.Load()
+		load(&r.cold)
 	}
 	for _, warm := range undeclared {
 		warm()
@@ -125,7 +133,7 @@ func (m *Machine) warm(ps []entry.Proposal) {
 }
 
 // warmUndeclared reads the cold values that a call finds by itself into the cache.
-func (r *reader) warmUndeclared(c *dispatch.Command, db int, args [][]byte) {
+func (r *reader) warmUndeclared(c *dispatch.Command, db int, args [][]byte, load func(*cold.Reads)) {
 	var none entry.Proposal
 	r.enter(&none, 0)
 	if space := r.shared.Keys.Space(); space.HasDB(db) {
@@ -134,7 +142,7 @@ func (r *reader) warmUndeclared(c *dispatch.Command, db int, args [][]byte) {
 		c.LooksUp(&r.view, args)
 	}
 	if r.leave(&none); !r.cold.Empty() {
-		r.cold.Load()
+		load(&r.cold)
 	}
 }
 
@@ -143,9 +151,9 @@ func onlyCommands(p *entry.Proposal) bool {
 	return !slices.ContainsFunc(p.Commands, func(c entry.Command) bool { return c.Caller != nil })
 }
 
-// coldReadsFor returns what collects the cold values of a command, or nil if it should read them itself.
+// coldReadsFor returns what follows the cold values of a command, or nil if it uses none.
 func (r *reader) coldReadsFor(c *dispatch.Command) *cold.Reads {
-	if c.Script != nil || !c.UsesValues(nil) { // no read has Overwrites, which needs the arguments
+	if c.Script == nil && !c.UsesValues(nil) { // no read has Overwrites, which needs the arguments
 		return nil
 	}
 	return &r.cold

@@ -26,6 +26,8 @@ type Memory struct {
 type Tier struct {
 	Data, Cold int64 // the size of the node's keyspace, and the part of it that is on disk
 	Disk       int64 // the largest keyspace that the node's volume holds
+	// Blocked is set if the volume has no space for more cold values.
+	Blocked bool `json:",omitempty"`
 }
 
 // Limits returns the limits that a member's report imposes on a keyspace of the given size.
@@ -43,9 +45,15 @@ func (m Memory) Limits(member string, data int64) MemoryLimits {
 		l.CacheSize = min(m.CacheSize+lacks, t.Disk/100*cachePercentOfDisk)
 		l.ByDisk, l.Capacity = t.Disk < l.Capacity, min(l.Capacity, t.Disk)
 		l.Cold, l.Spill = max(l.Capacity-max(memory, 1), 0), t.Disk-l.Capacity
+		if spare := m.Room - (m.MaxData-t.Cold)/thawMarginDivisor; t.Blocked && t.Cold > max(spare, 0) {
+			l.Thaw = max(spare, 1)
+		}
 	}
 	return l
 }
+
+// Values that cannot go cold again leave 1/thawMarginDivisor of the memory for data free.
+const thawMarginDivisor = 8
 
 // cachePercentOfDisk is how much of Tier.Disk a cache fills before it evicts.
 const cachePercentOfDisk = 95
@@ -60,6 +68,8 @@ type MemoryLimits struct {
 	// With data tiering, the member with the least memory holds Capacity minus Cold there, and Capacity can rise by
 	// Spill as more values go cold.
 	Cold, Spill int64
+	// Thaw is the memory that a member whose Tier is Blocked has for the values that writes bring back, or 0 for no limit.
+	Thaw int64
 	// WriteRate is the lowest rate that a member asks for, or 0.
 	WriteRate int64
 	// CacheSize is the lowest that a member reports, or 0. Critical is set if any member is critical.
@@ -76,7 +86,7 @@ func (l MemoryLimits) Combine(other MemoryLimits) MemoryLimits {
 	}
 	l.Cold, l.Spill = l.Capacity-memory, final-l.Capacity
 	l.WriteRate, l.CacheSize = LowerLimit(l.WriteRate, other.WriteRate), LowerLimit(l.CacheSize, other.CacheSize)
-	l.Critical = l.Critical || other.Critical
+	l.Critical, l.Thaw = l.Critical || other.Critical, LowerLimit(l.Thaw, other.Thaw)
 	return l
 }
 

@@ -15,7 +15,7 @@ import (
 //
 //	version          cluster version
 //	flags            wall offset (v4); steps, maxmemory, evicts (v8); subscribers (v9); capacity (v11);
-//	                 overlaps (v13)
+//	                 overlaps (v13); cold capacity (v14); thaw (v15)
 //	id               8 bytes, little-endian
 //	now              signed
 //	wall offset      signed, if flagged
@@ -23,6 +23,7 @@ import (
 //	maxmemory        signed, if flagged; then threshold minus maxmemory
 //	capacity         signed, if flagged
 //	cold capacity    signed, if flagged
+//	thaw             signed, if flagged
 //	proposal count, then for each proposal:
 //	  flags          atomic, system, database, watches, several databases;
 //	                 waits, parked, callers (v5); ticket (v6); chain (v15)
@@ -50,6 +51,7 @@ const (
 	flagCapacity
 	flagOverlaps
 	flagCold
+	flagThaw
 )
 
 // Caller flags.
@@ -110,6 +112,9 @@ func Append(dst []byte, b *Batch) []byte {
 	if flags&flagCold != 0 {
 		dst = binary.AppendVarint(dst, b.Budget.Cold)
 	}
+	if flags&flagThaw != 0 {
+		dst = binary.AppendVarint(dst, b.Budget.Thaw)
+	}
 	count := 0
 	for i := range b.Proposals {
 		if b.Proposals[i].inLog(b.Version) {
@@ -133,8 +138,17 @@ func (b *Batch) flags() (flags uint64) {
 	}
 	flags |= flagIf(b.Budget.Capacity != 0 && b.Version >= feature.Capacity, flagCapacity)
 	flags |= flagIf(b.Budget.Cold != 0 && b.Version >= feature.ColdValues, flagCold)
+	flags |= flagIf(b.ThawLimit() != 0, flagThaw)
 	flags |= flagIf(b.Budget.Overlaps && b.Version >= feature.Overlap, flagOverlaps)
 	return flags | flagIf(b.Subscribers && b.Version >= feature.ScriptPublish, flagSubscribers)
+}
+
+// ThawLimit returns Budget.Thaw as all replicas see it.
+func (b *Batch) ThawLimit() int64 {
+	if b.Version < feature.ReservedMemory {
+		return 0
+	}
+	return b.Budget.Thaw
 }
 
 func flagIf(cond bool, flag uint64) uint64 {
@@ -145,7 +159,7 @@ func flagIf(cond bool, flag uint64) uint64 {
 }
 
 // HeadSize is an upper bound on the encoded size of a batch without its proposals.
-const HeadSize = 9*binary.MaxVarintLen64 + 8
+const HeadSize = 10*binary.MaxVarintLen64 + 8
 
 // Size returns an upper bound on the encoded size of p.
 func (p *Proposal) Size() int {
@@ -350,7 +364,8 @@ func (d *decoder) batch(ps []Proposal) Batch {
 	known := flagIf(version >= feature.WallClock, flagWallOffset) |
 		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts) |
 		flagIf(version >= feature.ScriptPublish, flagSubscribers) | flagIf(version >= feature.Capacity, flagCapacity) |
-		flagIf(version >= feature.Overlap, flagOverlaps) | flagIf(version >= feature.ColdValues, flagCold)
+		flagIf(version >= feature.Overlap, flagOverlaps) | flagIf(version >= feature.ColdValues, flagCold) |
+		flagIf(version >= feature.ReservedMemory, flagThaw)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket) | flagIf(version >= feature.Chains, flagChain)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser) | flagIf(version >= feature.Origins, flagOrigin)
@@ -392,6 +407,9 @@ func (d *decoder) budget(flags uint64) Limits {
 	}
 	if flags&flagCold != 0 {
 		b.Cold = d.Varint()
+	}
+	if flags&flagThaw != 0 {
+		b.Thaw = d.Varint()
 	}
 	return b
 }

@@ -19,6 +19,9 @@ type Limits struct {
 	// Cold is the part of Capacity that even the voter with the least memory keeps on disk. It is not encoded below
 	// feature.ColdValues.
 	Cold int64
+	// Thaw, if not 0, limits the size of the values that the entry's writes may bring back into memory, because a voter has no
+	// disk space to spill them again. It is not encoded below feature.ReservedMemory.
+	Thaw int64
 	// Evicts reports whether the eviction policy allows a later entry to free memory.
 	Evicts bool
 	// Overlaps reports whether earlier entries were in flight when the leader chose the keys to evict.

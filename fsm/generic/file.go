@@ -48,8 +48,8 @@ type FileKey struct {
 const maxFirstTimed = 5
 
 // CountFileKeys returns the keys that are live at log time now. It scans all keys up front, because
-// an RDB file records its version and key counts before the keys themselves. It reads no cold value: none has
-// a need that a target could lack.
+// an RDB file records its version and key counts before the keys themselves. The cold values that it skips
+// have no need that a target could lack.
 func CountFileKeys(keys *keyspace.Snapshot, now int64) FileKeys {
 	k := FileKeys{keys: keys, now: now}
 	for _, db := range keys.Databases() {

@@ -64,10 +64,11 @@ type objectStub struct {
 	size      int32
 	scanSteps int32 // see Expiring.DeadlineScanSteps
 	kind      Type
+	times     *MemberTimes // nil if they are all 0
 }
 
 const (
-	objectStubSize = 24
+	objectStubSize = 32
 	errStub        = "keyspace: use of a cold object's stub"
 )
 
@@ -80,6 +81,14 @@ func (s *objectStub) CloneCost() (int, int)     { panic(errStub) }
 func (s *objectStub) Track(*dict.UndoLog)       { panic(errStub) }
 func (s *objectStub) Diff(Value, func([]byte))  { panic(errStub) }
 func (s *objectStub) Patch([]byte, int64) error { panic(errStub) }
+
+// decodedSize returns the memory that decoding adds to the stored bytes.
+func (s *objectStub) decodedSize() int {
+	if s.kind == String {
+		return 0
+	}
+	return s.Size()
+}
 
 // coldRef returns the location of a record's value, if that is cold.
 func coldRef(data []byte, obj *object) (ref cold.Ref, stubbed bool) {
@@ -143,14 +152,14 @@ func (t *Types) decodeObject(kind Type, stored []byte, ws *dict.Workspace) Value
 
 // coldInline returns the inline value of a record that has isCold. It must not be modified.
 func (s *Space) coldInline(data []byte) []byte {
-	v := s.tier.Load(stubOf(data).ref)
+	stub := stubOf(data)
 	if typeOf(data) == String {
-		return v.Stored
+		return s.tier.Load(stub.ref, 0, nil).Stored
 	}
-	return v.Decoded(func(stored []byte) (any, int) {
+	return s.tier.Load(stub.ref, stub.length, func(stored []byte) (any, int) {
 		inline := s.decodeInline(typeOf(data), stored)
 		return inline, cap(inline)
-	}).([]byte)
+	}).Decoded.([]byte)
 }
 
 // decodeInline returns the inline value that has the given stored form. It may alias stored.
@@ -165,19 +174,23 @@ func (s *Space) decodeInline(kind Type, stored []byte) []byte {
 
 // coldObject returns the value of a stub for reading. All readers share it.
 func (s *Space) coldObject(stub *objectStub) Value {
-	return s.tier.Load(stub.ref).Decoded(func(stored []byte) (any, int) {
+	return s.tier.Load(stub.ref, stub.decodedSize(), func(stored []byte) (any, int) {
 		v := s.types.decodeObject(stub.kind, stored, &dict.Workspace{Hasher: s.hasher})
 		if stub.kind == String { // it shares the stored bytes
 			return v, 0
 		}
 		return v, v.Size()
-	}).(Value)
+	}).Decoded.(Value)
 }
 
 // writableCopy returns a value that the writer may modify in place of o's.
 func (s *Space) writableCopy(o *object) Value {
 	if stub, stubbed := o.Value.(*objectStub); stubbed {
-		return s.types.decodeObject(stub.kind, s.tier.Load(stub.ref).Stored, &s.workspace)
+		var v Value
+		stored := s.tier.Load(stub.ref, 0, nil).Stored
+		s.tier.Reserve(stub.decodedSize(), func() { v = s.types.decodeObject(stub.kind, stored, &s.workspace) })
+		s.cloned += int64(o.Size)
+		return v
 	}
 	_, copied := valueOf(o).CloneCost()
 	s.cloned += int64(copied)
@@ -203,8 +216,10 @@ func (e Entry) loaded(scan func(cold.Ref) []byte) Entry {
 	case e.obj == nil:
 		e.data = hotData(e.data, e.space.decodeInline(e.Type(), scan(ref)))
 	default:
-		value := e.space.types.decodeObject(e.Type(), bytes.Clone(scan(ref)), &dict.Workspace{Hasher: e.space.hasher})
-		e.obj = &object{Value: value, Size: e.obj.Size}
+		s, stored := e.space, scan(ref)
+		s.tier.Reserve(len(stored)+e.obj.Size, func() {
+			e.obj = &object{Value: s.types.decodeObject(e.Type(), bytes.Clone(stored), &dict.Workspace{Hasher: s.hasher}), Size: e.obj.Size}
+		})
 	}
 	return e
 }
@@ -215,6 +230,7 @@ func (d *database) thaw() {
 	s, r := d.space, d.cursor.Record()
 	key, hot := bytes.Clone(r.Key), hotData(r.Data, s.coldInline(r.Data))
 	d.forgetCold(key, r.Data, nil)
+	d.noteThaw(key, len(hot))
 	pos, paused := d.cursor.Pos(), s.log.Pause()
 	d.cursor.Put(key, nil, hot, nil)
 	s.log.Resume(paused)
@@ -263,7 +279,7 @@ func (d *database) redate(key []byte, m meta) {
 // same on all replicas.
 func (t *Types) mayGoCold(data []byte, obj *object) bool {
 	switch {
-	case !t.rows[typeOf(data)].Spills || data[0]&hasFields != 0:
+	case !t.rows[typeOf(data)].Spills:
 		return false
 	case obj != nil:
 		return obj.Size <= cold.MaxSize
@@ -279,7 +295,7 @@ func (v *View) ChargesForCold() bool { return v.space.coldCharges }
 func (v *View) ColdCost(key []byte) (bytes int, may bool) {
 	r, ok := v.lookup(key)
 	switch {
-	case !ok:
+	case !ok, r.Data[0]&hasFields != 0 && !v.space.reservesMemory:
 		return 0, false
 	case !v.space.types.mayGoCold(r.Data, r.Ref):
 		return 0, mayHavePages(r.Ref) // a command holds few pages at a time
@@ -291,7 +307,11 @@ func (v *View) ColdCost(key []byte) (bytes int, may bool) {
 
 // chargeThaw charges the undo log for an object that a replica may have to bring back into memory.
 func (s *Space) chargeThaw(o *object) {
-	if s.coldCharges && o.Size <= cold.MaxSize && s.types.rows[valueOf(o).Type()].Spills {
+	switch {
+	case !s.coldCharges:
+	case o.Size <= cold.MaxSize && s.types.rows[valueOf(o).Type()].Spills:
 		s.log.Charge(o.Size)
+	case s.reservesMemory && mayHavePages(o):
+		s.log.Charge(min(o.Size, ThawedEnds))
 	}
 }

@@ -180,10 +180,10 @@ func (s *Space) noteOverwrite(old, next Type) {
 // is false if a command came across the key.
 func (t *Txn) reportExpired(key []byte, m *meta, obj *object, active bool) {
 	var h Expiring
-	if obj != nil { // an inline or cold hash has no field deadlines
-		h, _ = obj.Value.(Expiring)
+	if own := m.expireAt.byLog(t.space.wallOffset); obj != nil && (own == 0 || own > t.at.Logged) { // an inline hash has no field deadlines
+		h = t.space.expiringBy(obj, m.first)
 	}
-	if own := m.expireAt.byLog(t.space.wallOffset); h == nil || own != 0 && own <= t.at.Logged {
+	if h == nil {
 		t.announceExpiry(key, expiry{}, active)
 	} else {
 		t.announceExpiry(key, expiry{h.Len(), h.Names, true}, active) // nothing modifies a removed value, so a large one need not be copied

@@ -256,6 +256,18 @@ func (x *Export) takeBase(id uint64, key []byte) Value {
 	return base
 }
 
+// dropBase frees the base of a value that goes cold. If the key is still due, it will be sent whole, and that should not be
+// left until the slots are frozen.
+func (x *Export) dropBase(id uint64, key []byte, size int) {
+	if x.takeBase(id, key) == nil {
+		return
+	}
+	_, changed := x.changed.table.Get(id, key)
+	if _, undated := x.undated.table.Get(id, key); changed || undated {
+		x.changed.put(id, key, size)
+	}
+}
+
 func keyID(db int, pos uint64) uint64 { return uint64(db)<<idBits | pos>>(positionBits-idBits) }
 
 func (x *Export) find(id uint64, key []byte) (db int, e Entry, ok bool) {

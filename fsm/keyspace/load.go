@@ -119,6 +119,9 @@ func (r *tableRun) addStub(it *Item) error {
 	}
 	var h header
 	m := meta{version: it.Version, expireAt: it.ExpireAt}
+	if times := it.Stub.Times; times != nil {
+		m.first, m.last = times.First, times.Last
+	}
 	data, obj := it.Stub.record(h.set(m, Type(it.Type)))
 	if !r.keys.Add(r.space.position(it.Key), nil, dict.Record{Key: it.Key, Data: data, Ref: obj}) {
 		return errDuplicateKey

@@ -108,6 +108,9 @@ func (c *coldTotals) addPages(o *object, sign int64) bool {
 func (d *database) recountPages(key []byte, o *object) {
 	switch counted := d.cold.paged.Get(o); {
 	case counted != coldSizeOf(o):
+		if lost := counted - coldSizeOf(o); lost > 0 {
+			d.noteThaw(key, min(lost, o.Size-coldSizeOf(o))) // the other pages were deleted
+		}
 		d.forgetCold(key, nil, o)
 		d.countCold(key, nil, o, 1)
 	case counted != 0 && d.space.log.Active():

@@ -23,6 +23,7 @@ type Snapshot struct {
 	catalog    *schema.Catalog
 	tier       *cold.Store
 	singlePass bool
+	timedStubs bool // the cluster version allows Stub.Times
 }
 
 type frozenDatabase struct {
@@ -52,6 +53,7 @@ func (s *Space) Snapshot() *Snapshot { return s.SnapshotWith(nil) }
 // caller must not hold it.
 func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
 	snap := &Snapshot{counter: s.counter, wallOffset: s.wallOffset, mask: s.mask, catalog: s.catalog, tier: s.tier, space: s, last: s.epochs.Copy()}
+	snap.timedStubs = s.reservesMemory
 	freeze := func(db int, d *database) {
 		f := frozenDatabase{number: db, keys: d.keys.Checkpoint(lock), base: d.base, swapVersion: d.swapVersion}
 		if db <= BaseDatabases { // the first database beyond the base has the buckets of all
@@ -170,7 +172,7 @@ func (s *Snapshot) EachLocal(db int, kept cold.Checkpoint, fn func(Item) error) 
 	ok := walk(func(_ uint64, r dict.Record) bool {
 		e := s.space.entryOf(r)
 		if scan != nil {
-			if kept != nil && stub.set(r) && kept.Keep(stub.Ref.File) {
+			if kept != nil && stub.set(r) && (stub.Times == nil || s.timedStubs) && kept.Keep(stub.Ref.File) {
 				m := e.meta()
 				err = fn(Item{Key: e.key, Type: byte(e.Type()), Stub: &stub, ExpireAt: m.expireAt, Version: m.version})
 				return err == nil

@@ -270,6 +270,9 @@ func (d *database) firstByWall() (at int64, key []byte, ok bool) {
 func (s *Space) NextDue() (ms int64, ok bool) {
 	for _, d := range s.firstDue() {
 		for _, index := range [...]*deadlineIndex{&d.logDeadlines, &d.fieldDeadlines} {
+			if s.keepsFields && index == &d.fieldDeadlines {
+				continue
+			}
 			if at, _, found := d.firstToExpire(index); found && (!ok || int64(at) < ms) {
 				ms, ok = int64(at), true
 			}
@@ -292,22 +295,24 @@ func (s *Space) TakeFieldExpiries() int {
 // number of visible keys removed. It removes keys first, ordered by deadline, database and name,
 // and then fields, starting with the hash that has the earliest field deadline.
 func (s *Space) RemoveDue(now int64, limit int) (keys int) {
-	left := limit
-	for ; left > 0; left-- {
+	left, coldLeft := limit, maxExpiredColdBytes
+	for ; left > 0 && coldLeft > 0; left-- {
 		db, key := s.nextExpiredKey(now)
 		if key == nil {
 			break
 		}
+		coldLeft -= s.coldExpiryBytes(db, key)
 		if s.removeExpired(db, key, now) {
 			keys++
 		}
 	}
-	for left > 0 {
+	for left > 0 && coldLeft > 0 && !s.keepsFields {
 		key, db := s.nextExpiredField(now)
 		if key == nil {
 			break
 		}
 		t := Txn{View{space: s, index: db, at: Instant{Logged: now, Now: now}}}
+		coldLeft -= s.coldExpiryBytes(db, key)
 		left -= t.removeFields(bytes.Clone(key), left)
 	}
 	return keys
@@ -478,6 +483,8 @@ func (c *content) setFieldDeadlines() {
 	}
 	if h, is := c.obj.Value.(Expiring); is {
 		c.first, c.last = h.Times()
+	} else if times := stubTimes(c.obj); times != nil {
+		c.first, c.last = times.First, times.Last
 	}
 }
 

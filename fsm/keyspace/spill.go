@@ -7,7 +7,6 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
-	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // A Spill is one pass over the keys of a Space with tiering. It makes old values cold, and copies cold values out of
@@ -90,7 +89,7 @@ func (p *Spill) collect(d *database, pos uint64, r dict.Record) int {
 		v.from = from
 	case stubbed:
 		return 0
-	case v.version > p.MaxVersion || !d.canSpill(pos, r):
+	case v.version > p.MaxVersion || !d.canSpill(r):
 		p.collectPaged(v, r)
 		return 0
 	case r.Ref == nil && typeOf(r.Data) == String:
@@ -127,38 +126,13 @@ func (p *Spill) collectPaged(v spilled, r dict.Record) {
 }
 
 // canSpill reports whether a hot record's value may go cold now.
-func (d *database) canSpill(pos uint64, r dict.Record) bool {
+func (d *database) canSpill(r dict.Record) bool {
 	s := d.space
-	if !s.types.canSpill(r.Data, r.Ref) {
-		return false
-	}
-	if x := s.export; x != nil && r.Ref != nil { // a value must keep sharing pages with its base
-		if _, hasBase := x.bases.Get(keyID(d.number, pos), r.Key); hasBase {
-			return false
-		}
-	}
-	return d.number != 0 || typeOf(r.Data) == String || !isIndexed(s.catalog, r.Key)
+	return s.types.canSpill(r.Data, r.Ref) && (s.reservesMemory || r.Ref == nil || memberTimes(r.Ref) == nil)
 }
 
 func (t *Types) canSpill(data []byte, obj *object) bool {
-	if !t.mayGoCold(data, obj) || spillsInPages(obj) {
-		return false
-	}
-	if obj == nil {
-		return true
-	}
-	h, is := obj.Value.(Expiring) // the keyspace asks it about deadlines, and about those that have passed
-	return !is || !h.MayExpire() && h.Expired(math.MaxInt64) == 0
-}
-
-// isIndexed reports whether a search index may cover a key. Queries read such keys one after the other.
-func isIndexed(c *schema.Catalog, key []byte) bool {
-	indexes := c.List()
-	if len(indexes) == 0 {
-		return false
-	}
-	name := string(key)
-	return slices.ContainsFunc(indexes, func(d *schema.Definition) bool { return d.Covers(name) })
+	return t.mayGoCold(data, obj) && !spillsInPages(obj)
 }
 
 // Store writes the collected values to disk. It does not use the Space's keys, and needs no lock.
@@ -233,8 +207,15 @@ func (d *database) swap(v *spilled) {
 	}
 	r := d.cursor.Record()
 	from, stubbed := coldRef(r.Data, r.Ref)
-	if versionOf(r.Data) != v.version || from != v.from || !stubbed && !d.canSpill(v.pos, r) {
+	if versionOf(r.Data) != v.version || from != v.from || !stubbed && !d.canSpill(r) {
 		return
+	}
+	// Expiry changes a collection, but not its version.
+	if !stubbed && r.Ref != nil && memberTimes(r.Ref) != nil && !bytes.Equal(v.stored, d.space.storedForm(r.Data, r.Ref)) {
+		return
+	}
+	if x := d.space.export; x != nil && r.Ref != nil {
+		x.dropBase(keyID(d.number, v.pos), v.key, r.Ref.Size)
 	}
 	d.forgetCold(v.key, r.Data, r.Ref)
 	data, obj := stubRecord(r.Data, r.Ref, v.to)
@@ -245,7 +226,7 @@ func (d *database) swap(v *spilled) {
 // stubRecord returns what a record becomes once its value is at ref. The result does not alias data.
 func stubRecord(data []byte, obj *object, ref cold.Ref) ([]byte, *object) {
 	if obj != nil {
-		stub := &objectStub{ref: ref, size: int32(obj.Size), kind: typeOf(data), scanSteps: int32(deadlineScanSteps(obj))}
+		stub := &objectStub{ref: ref, size: int32(obj.Size), kind: typeOf(data), scanSteps: int32(deadlineScanSteps(obj)), times: memberTimes(obj)}
 		return bytes.Clone(data), &object{Value: stub, Size: obj.Size}
 	}
 	stub := inlineStub{ref: ref, length: hotDataLen(data) - headSize(data)}
@@ -274,8 +255,8 @@ func (s *Space) OldestVersions(bytes int64) uint64 {
 	for _, d := range s.dbs {
 		n := min(samples*d.keys.Len()/max(keys, 1), d.keys.Len())
 		for i := range n {
-			pos, r, _ := d.keys.At((2*i + 1) * d.keys.Len() / (2 * n))
-			if _, stubbed := coldRef(r.Data, r.Ref); !stubbed && d.canSpill(pos, r) {
+			_, r, _ := d.keys.At((2*i + 1) * d.keys.Len() / (2 * n))
+			if _, stubbed := coldRef(r.Data, r.Ref); !stubbed && d.canSpill(r) {
 				size := s.bytesOf(recordUsage(len(r.Key), r.Data, r.Ref))
 				all = append(all, sample{versionOf(r.Data), float64(size) * float64(d.keys.Len()) / float64(n)})
 			}

@@ -14,14 +14,14 @@ func (s *Space) SpillableBytes() (total int64) {
 		n := min(samples*d.keys.Len()/max(keys, 1), d.keys.Len())
 		var freed int64
 		for i := range n {
-			pos, r, _ := d.keys.At((2*i + 1) * d.keys.Len() / (2 * n))
+			_, r, _ := d.keys.At((2*i + 1) * d.keys.Len() / (2 * n))
 			switch _, stubbed := coldRef(r.Data, r.Ref); {
 			case stubbed:
 			case spillsInPages(r.Ref) && r.Ref.Size > cold.MaxSize: // too large to stand for other keys
 				total += int64(max(r.Ref.Size-coldSizeOf(r.Ref)-maxWholePaged, 0))
 			case spillsInPages(r.Ref):
 				freed += int64(max(r.Ref.Size-coldSizeOf(r.Ref)-cold.PageSize, 0))
-			case d.canSpill(pos, r):
+			case d.canSpill(r):
 				freed += s.bytesOf(recordUsage(len(r.Key), r.Data, r.Ref)) - recordSize(len(r.Key), headSize(r.Data)+inlineStubSize)
 			}
 		}

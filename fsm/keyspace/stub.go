@@ -13,9 +13,10 @@ import (
 // value.
 type Stub struct {
 	Ref       cold.Ref
-	Size      int // Value.Size, or 0 for an inline string
-	InlineLen int // the length of an inline value, or 0 for an object
-	ScanSteps int // see Expiring.DeadlineScanSteps
+	Size      int          // Value.Size, or 0 for an inline string
+	InlineLen int          // the length of an inline value, or 0 for an object
+	ScanSteps int          // see Expiring.DeadlineScanSteps
+	Times     *MemberTimes // may be nil
 }
 
 // set makes s describe a record's value, and reports whether that is cold.
@@ -24,7 +25,7 @@ func (s *Stub) set(r dict.Record) bool {
 	case !stubbed:
 		return false
 	case r.Ref != nil:
-		*s = Stub{Ref: ref, Size: r.Ref.Size, ScanSteps: int(r.Ref.Value.(*objectStub).scanSteps)}
+		*s = Stub{Ref: ref, Size: r.Ref.Size, ScanSteps: int(r.Ref.Value.(*objectStub).scanSteps), Times: stubTimes(r.Ref)}
 	default:
 		inline := stubOf(r.Data)
 		*s = Stub{Ref: ref, Size: inline.size, InlineLen: inline.length}
@@ -37,7 +38,7 @@ func (s *Stub) record(head []byte) ([]byte, *object) {
 	if s.InlineLen != 0 {
 		return inlineStub{s.Ref, s.Size, s.InlineLen}.record(head), nil
 	}
-	stub := &objectStub{ref: s.Ref, size: int32(s.Size), kind: typeOf(head), scanSteps: int32(s.ScanSteps)}
+	stub := &objectStub{ref: s.Ref, size: int32(s.Size), kind: typeOf(head), scanSteps: int32(s.ScanSteps), times: s.Times}
 	return bytes.Clone(head), &object{Value: stub, Size: s.Size}
 }
 
@@ -49,6 +50,8 @@ func (t *Types) checkStub(it *Item) error {
 		return errors.New("a value of this type cannot be cold")
 	case s.Size > cold.MaxSize || s.InlineLen > InlineMax || s.InlineLen != 0 && s.Size > MaxInlineSize:
 		return errors.New("the cold value is too large")
+	case s.Times != nil && (s.InlineLen != 0 || min(s.Times.First, s.Times.Last) < 0 || s.Times.First == 0 && s.Times.Last != 0):
+		return errors.New("the cold value has invalid deadlines")
 	}
 	return it.check()
 }

@@ -12,14 +12,17 @@ type Tiering = cold.Config
 
 // tierState is a Space's part in data tiering.
 type tierState struct {
-	tier        *cold.Store // nil unless values may go cold on this node
-	coldCharges bool        // see View.ChargesForCold
+	tier           *cold.Store // nil unless values may go cold on this node
+	coldCharges    bool        // see View.ChargesForCold
+	reservesMemory bool        // see SetReservesMemory
 
 	// Only the writer uses these. The first two sum the coldTotals of the databases, unless coldOutdated is set.
 	coldKeys     int64
 	coldFreed    usage
 	coldOutdated bool
 	touched      []*database // those that have touched keys
+	thawed       thawedKeys
+	keepsFields  bool // see KeepExpiredFields
 }
 
 // EnableTiering lets the values of s go cold. It does nothing if t is nil or s has cold values already.
@@ -28,6 +31,10 @@ func (s *Space) EnableTiering(t *Tiering) {
 		s.tier = cold.NewStore(t)
 	}
 }
+
+// SetReservesMemory selects the rules of feature.ReservedMemory: a collection whose members have deadlines may go cold, and
+// the undo log is charged for cold pages.
+func (s *Space) SetReservesMemory(on bool) { s.reservesMemory = on }
 
 // Tier returns the cold values of s, or nil without tiering. The result does not keep the keys alive.
 func (s *Space) Tier() *cold.Store { return s.tier }
@@ -156,4 +163,24 @@ func (s *Space) WillRead(reads *cold.Reads, db int, key []byte) {
 func (s *Space) defers(reads *cold.Reads, r dict.Record) bool {
 	ref, isCold := coldRef(r.Data, r.Ref)
 	return isCold && reads.Add(s.tier, ref)
+}
+
+// admitCold precedes the use of a record by a View that has Cold. It reports false if the value has to be loaded first, or
+// if the command is refused the memory for it.
+func (v *View) admitCold(r dict.Record) bool {
+	s := v.space
+	switch {
+	case s.defers(v.Cold, r):
+		return false
+	case r.Data[0]&isCold != 0:
+		v.Cold.Use(s.tier, hotDataLen(r.Data))
+		return v.Memory.Reserve(hotDataLen(r.Data))
+	case r.Ref == nil:
+	case isStub(r.Ref):
+		v.Cold.Use(s.tier, r.Ref.Size)
+		return v.Memory.Reserve(r.Ref.Size)
+	default:
+		v.Cold.Use(s.tier, coldSizeOf(r.Ref))
+	}
+	return true
 }

@@ -199,8 +199,10 @@ func (t *Txn) edit(key, data []byte, old *object) *object {
 	}
 	key = s.copyToScratch(key)
 	obj := &object{Value: s.writableCopy(old), Epoch: s.epochs.Now(), Size: old.Size}
-	if s.log.Active() && isStub(old) {
-		t.data().touch(key)
+	if isStub(old) {
+		if t.data().noteThaw(key, old.Size); s.log.Active() {
+			t.data().touch(key)
+		}
 	}
 	paused := s.log.Pause() // not every replica clones, and Undo reverts the clone's contents
 	t.data().put(t.place(key), key, content{metaOf(data), body{nil, obj, typeOf(data)}})
@@ -436,6 +438,7 @@ func (t *Txn) CopyTo(db int, from, to []byte) bool {
 	}
 	if obj != nil {
 		if isStub(obj) {
+			t.data().noteThaw(from, obj.Size)
 			obj = &object{Value: t.space.writableCopy(obj), Size: obj.Size}
 		}
 		// A value must not be modified once it has been cloned, so the source key gets a clone too.

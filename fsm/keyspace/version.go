@@ -41,8 +41,10 @@ func (s *Space) Version(db int, key []byte, logged int64) uint64 {
 		if end := e.expiry(s.wallOffset); end == 0 || end > logged {
 			version := max(e.meta().version, d.base, d.swapVersion)
 			if e.obj != nil {
-				if h, is := e.obj.Value.(Expiring); is {
+				if h := s.expiringBy(e.obj, logged); h != nil {
 					version = expiredVersion(version, h.Expired(logged))
+				} else if times := stubTimes(e.obj); times != nil {
+					version = expiredVersion(version, times.Removed)
 				}
 			}
 			return version

@@ -49,7 +49,8 @@ type View struct {
 	Access AccessStats
 
 	// Cold, if set, collects the values that have to be read from disk. Their keys count as absent, so the caller must
-	// discard the result unless it is empty.
+	// discard the result unless it is empty. Lookups also wait for the memory of cold values, and reserve it on Memory,
+	// so a logged command must not have Cold.
 	Cold *cold.Reads
 
 	space      *Space
@@ -144,7 +145,7 @@ func (v *View) Peek(key []byte) (Entry, bool) {
 		return Entry{}, false
 	}
 	e := v.space.entryOf(r)
-	if !v.exists(e) || v.Cold != nil && v.space.defers(v.Cold, r) {
+	if !v.exists(e) || v.Cold != nil && !v.admitCold(r) {
 		return Entry{}, false
 	}
 	return e, true
@@ -180,7 +181,7 @@ func (v *View) exists(e Entry) bool {
 // but log time has not yet reached the deadline.
 func (v *View) Watch(key []byte) {
 	if e, ok := v.Peek(key); ok && e.obj != nil {
-		if m, is := e.obj.Value.(Expiring); is {
+		if m := v.space.expiringBy(e.obj, v.at.Now); m != nil {
 			v.WatchMembers(m)
 		}
 	}

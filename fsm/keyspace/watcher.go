@@ -56,7 +56,7 @@ func (s *Space) EachExpiring(after, until Times, fn func(key []byte) bool) {
 	if after.Log < until.Log { // a hash is indexed by its first deadline, which may have passed earlier
 		each(&d.fieldDeadlines, 0, until.Log, func(key []byte) bool {
 			r, _ := d.keys.Get(s.position(key), key)
-			return r.Ref.Value.(Expiring).Due(after.Log, until.Log)
+			return metaOf(r.Data).first > after.Log || s.expiringBy(r.Ref, until.Log).Due(after.Log, until.Log)
 		})
 	}
 }

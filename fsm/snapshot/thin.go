@@ -80,16 +80,31 @@ func (c *chunkReader) bounded(limit uint64) uint32 {
 	return uint32(n)
 }
 
+// stubHasTimes is set in the scan steps of a stub that is followed by its keyspace.MemberTimes.
+const stubHasTimes = 1 << 30
+
 func (c *chunkWriter) stub(s *keyspace.Stub) {
 	c.ref(s.Ref)
 	c.uvarint(uint64(s.Size))
 	c.uvarint(uint64(s.InlineLen))
-	c.uvarint(uint64(s.ScanSteps))
+	if s.Times == nil {
+		c.uvarint(uint64(s.ScanSteps))
+		return
+	}
+	c.uvarint(uint64(s.ScanSteps | stubHasTimes))
+	c.uvarint(uint64(s.Times.First))
+	c.uvarint(uint64(s.Times.Last))
+	c.uvarint(uint64(s.Times.Removed))
 }
 
 func (c *chunkReader) readStub() keyspace.Stub {
 	number := func() int { return int(c.bounded(math.MaxInt32)) }
-	return keyspace.Stub{Ref: c.readRef(), Size: number(), InlineLen: number(), ScanSteps: number()}
+	s := keyspace.Stub{Ref: c.readRef(), Size: number(), InlineLen: number(), ScanSteps: number()}
+	if s.ScanSteps&stubHasTimes != 0 {
+		s.ScanSteps &^= stubHasTimes
+		s.Times = &keyspace.MemberTimes{First: int64(c.uvarint()), Last: int64(c.uvarint()), Removed: int64(c.uvarint())}
+	}
+	return s
 }
 
 // pagedCollection is like collection, but precedes each part by a location. Unless that is zero, the part is a summary.

@@ -69,6 +69,7 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []evict.Victim) 
 		b = api.Budget{}
 	case near:
 		b = restrict(b, size, memory.Capacity, len(victims) > 0)
+		b.Thaw = e.thawLimit(memory)
 		if memory.Cold > 0 {
 			b.Cold = b.Capacity - max(memory.Capacity-memory.Cold, 1)
 		}

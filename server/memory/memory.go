@@ -264,7 +264,7 @@ func (b *HeapWatcher) Check(now time.Time) {
 	s.Own.MaxData, s.Own.CacheSize = s.Own.MaxData+b.cold, s.Own.CacheSize+b.cold
 	if b.cfg.Tier != nil {
 		if _, disk := b.cfg.Tier(); disk != 0 {
-			s.Own.Tier = &api.Tier{Data: b.data + b.cold, Cold: b.cold, Disk: disk}
+			s.Own.Tier = &api.Tier{Data: b.data + b.cold, Cold: b.cold, Disk: disk, Blocked: b.holders.SpillBlocked}
 		}
 	}
 	if b.slow {

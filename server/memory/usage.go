@@ -24,6 +24,8 @@ type Holders struct {
 	Search      int64 // search indexes
 	AccessStats int64 // for eviction and OBJECT IDLETIME
 	ColdCache   int64 // cold values that were read recently
+	// SpillBlocked is set if the data in memory cannot go cold for lack of disk space.
+	SpillBlocked bool
 	// SearchPending is what the indexes will grow by for the keys that await indexing, as in a rebuild.
 	SearchPending int64
 	// AccessStatsPerKey is what the eviction policy needs AccessStats to grow to.

@@ -57,6 +57,9 @@ func (b *build) read(v *fsm.PinnedState, keys *keySet, limit int) []change {
 	for key := range keys.drain {
 		c, size := b.extractor.extract(view, key)
 		changes, bytes = append(changes, c), bytes+size
+		if view.ChargesForCold() { // the whole document may have come from disk, however little of it is indexed
+			bytes += min(c.size, fsm.MaxColdSize)
+		}
 		if len(changes) == limit || errors.Is(c.err, index.ErrTooLarge) || bytes >= strideBytes {
 			break
 		}

@@ -36,10 +36,17 @@ func (p *process) setUpTiering() {
 	}
 	p.tiering = tiering.New(p.machine, p.log)
 	newFiles := func() fsm.ColdFiles { return p.tiering.TimeReads(p.cold.NewFiles()) }
-	p.machine.SetTiering(&fsm.Tiering{NewFiles: newFiles, Budget: budget, Room: p.coldRoom, DiskLow: p.diskLow, Fail: func(err error) {
+	cfg := &fsm.Tiering{NewFiles: newFiles, Budget: budget, Room: p.coldRoom, DiskLow: p.diskLow, Fail: func(err error) {
 		p.log.Error("cannot read a cold value; exiting", "error", p.node.ColdDamage(err))
 		os.Exit(1)
-	}})
+	}}
+	if p.heap != nil {
+		cfg.Heap, cfg.Exhausted = p.heap, func(err error) {
+			p.log.Error("the values that the log changes fit neither in memory nor on disk; free disk space or add memory; exiting", "error", err)
+			os.Exit(1)
+		}
+	}
+	p.machine.SetTiering(cfg)
 }
 
 // runTiering deletes the cold values of an earlier process, and spills values until ctx is done. The node must have locked

@@ -37,7 +37,7 @@ func (p *page) view(keep bool) *page {
 	if p.cold == nil {
 		return p
 	}
-	return p.cold.Load(keep).Decoded(decodePage).(*page)
+	return p.cold.Decode(keep, decodePage).(*page)
 }
 
 // decodePage returns a stored part as one packed page, which may exceed maxPage.

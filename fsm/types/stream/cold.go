@@ -39,7 +39,7 @@ type coldEntry struct {
 
 // load returns the contents of a run. See cold.Page.Load for keep.
 func load(r *run, keep bool) *coldPage {
-	return r.Page.Load(keep).Decoded(func(stored []byte) (any, int) {
+	return r.Page.Decode(keep, func(stored []byte) (any, int) {
 		const nodeSize, entrySize = 96, 48
 		p := &coldPage{nodes: make([]node, 0, r.Summary.nodes), entries: make([]coldEntry, 0, r.Items)}
 		_ = eachInRun(stored, p.add)

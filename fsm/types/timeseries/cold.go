@@ -31,7 +31,7 @@ var (
 
 // load returns the chunks of a run as the table would hold them. See cold.Page.Load for keep.
 func load(r *run, keep bool) []cold.Record {
-	return r.Page.Load(keep).Decoded(func(stored []byte) (any, int) {
+	return r.Page.Decode(keep, func(stored []byte) (any, int) {
 		const recordSize = 56
 		records := make([]cold.Record, 0, r.Items)
 		for part := wire.NewCursor(stored); part.Len() > 0; {

@@ -1,35 +1,32 @@
 package cold
 
-import (
-	"sync"
-	"sync/atomic"
-)
+import "sync"
 
 // A Value is a cold value that has been read. It is immutable.
 type Value struct {
-	Stored []byte
-
-	cache   *cache // nil if the Value is not for the cache
-	decode  sync.Once
-	decoded any
-	extra   atomic.Int64 // the memory of decoded, beyond Stored
+	Stored  []byte
+	Decoded any // the result of a Decoder, or nil
+	extra   int // the memory of Decoded, beyond Stored
 }
 
-// Decoded returns the result of the first call's decode, which also returns how much memory it has added.
-func (v *Value) Decoded(decode func(stored []byte) (any, int)) any {
-	v.decode.Do(func() {
-		var size int
-		v.decoded, size = decode(v.Stored)
-		if v.extra.Store(int64(size)); v.cache != nil {
-			v.cache.grow(int64(size))
-		}
-	})
-	return v.decoded
+// A Decoder returns the form of a value that commands use, and how much memory that adds. All Decoders of a value must
+// be equivalent.
+type Decoder func(stored []byte) (decoded any, extra int)
+
+func (v *Value) lacks(decode Decoder) bool { return decode != nil && v.Decoded == nil }
+
+// with returns v with the result of decode, which may be nil.
+func (v *Value) with(decode Decoder) *Value {
+	if !v.lacks(decode) {
+		return v
+	}
+	decoded, extra := decode(v.Stored)
+	return &Value{v.Stored, decoded, extra}
 }
 
 func (v *Value) size() int64 {
 	const overhead = 160 // the Value and its map entry
-	return int64(cap(v.Stored)) + v.extra.Load() + overhead
+	return int64(cap(v.Stored) + v.extra + overhead)
 }
 
 // minCache lets the cache hold the largest value while a command uses it.
@@ -61,12 +58,16 @@ func (c *cache) get(ref Ref) *Value {
 func (c *cache) put(ref Ref, v *Value) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.young[ref] != nil {
-		return
+	if was := c.young[ref]; was != nil {
+		if was.Decoded != nil || v.Decoded == nil {
+			return
+		}
+		delete(c.young, ref)
+		c.youngSize -= was.size()
 	}
-	if c.old[ref] != nil {
+	if was := c.old[ref]; was != nil {
 		delete(c.old, ref)
-		c.oldSize = max(c.oldSize-v.size(), 0)
+		c.oldSize -= was.size()
 	}
 	if c.young == nil || c.youngSize >= c.limit/2 {
 		c.old, c.oldSize = c.young, c.youngSize
@@ -76,10 +77,13 @@ func (c *cache) put(ref Ref, v *Value) {
 	c.youngSize += v.size()
 }
 
-func (c *cache) grow(bytes int64) {
+// clear drops all values, and reports whether there were any.
+func (c *cache) clear() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.youngSize += bytes
+	size := c.youngSize + c.oldSize
+	c.young, c.old, c.youngSize, c.oldSize = nil, nil, 0, 0
+	return size > 0
 }
 
 func (c *cache) size() int64 {

@@ -4,7 +4,6 @@ package cold
 
 import (
 	"runtime"
-	"sync"
 	"sync/atomic"
 )
 
@@ -86,6 +85,11 @@ type Config struct {
 	DiskLow func() bool
 	// Fail is called if a value that a command needs cannot be read. It must not return: any reply would be wrong.
 	Fail func(error)
+	// Heap, if set, is asked before values enter the memory.
+	Heap Heap
+	// Exhausted must be set with Heap. It is called if the values that a log entry has brought back fit neither in memory
+	// nor on disk, and should end the process.
+	Exhausted func(error)
 	// PageSize, if set, is a smaller size for full pages, so that tests reach them with short values.
 	PageSize int
 
@@ -103,6 +107,7 @@ type Store struct {
 
 	cfg     *Config
 	cache   cache
+	memory  memory
 	pages   pageSet
 	retired map[uint32]uint64 // files without stubs, and the first epoch that has none
 }
@@ -112,6 +117,7 @@ type Store struct {
 func NewStore(cfg *Config) *Store {
 	s := &Store{Files: cfg.NewFiles(), cfg: cfg, retired: make(map[uint32]uint64)}
 	s.cache.limit = max(cfg.Budget/3, minCache)
+	s.memory.init(s.cache.limit)
 	runtime.AddCleanup(s, Files.Close, s.Files)
 	return s
 }
@@ -122,9 +128,10 @@ func (s *Store) Full() bool { return s.Loaded.Load() >= s.cfg.Budget }
 // CacheBytes returns the memory of the values that were read recently.
 func (s *Store) CacheBytes() int64 { return s.cache.size() }
 
-// Load returns a value from the cache or the disk.
-func (s *Store) Load(ref Ref) *Value {
-	v, err := s.tryLoad(ref)
+// Load returns a value from the cache or the disk. If decode is set, the value has its Decoded form, which takes about
+// size bytes.
+func (s *Store) Load(ref Ref, size int, decode Decoder) *Value {
+	v, err := s.load(ref, true, size, decode)
 	if err != nil {
 		s.fail(err)
 	}
@@ -136,18 +143,28 @@ func (s *Store) fail(err error) {
 	panic("cold: Config.Fail has returned")
 }
 
-func (s *Store) tryLoad(ref Ref) (*Value, error) {
-	if v := s.cache.get(ref); v != nil {
-		return v, nil
+// load implements Load. keep adds a value that was not cached to the cache.
+func (s *Store) load(ref Ref, keep bool, size int, decode Decoder) (v *Value, err error) {
+	if cached := s.cache.get(ref); cached != nil && !cached.lacks(decode) {
+		return cached, nil
 	}
-	stored, err := s.Read(ref)
-	if err != nil {
-		return nil, err
-	}
-	s.cfg.misses.Add(1)
-	v := &Value{Stored: stored, cache: &s.cache}
-	s.cache.put(ref, v)
-	return v, nil
+	s.Reserve(int(ref.Len)+size, func() { // the caller holds no value while it waits
+		if v = s.cache.get(ref); v != nil {
+			keep = true
+		} else {
+			v = new(Value)
+			if v.Stored, err = s.Read(ref); err != nil {
+				return
+			}
+			if keep {
+				s.cfg.misses.Add(1)
+			}
+		}
+		if v = v.with(decode); keep {
+			s.cache.put(ref, v)
+		}
+	})
+	return v, err
 }
 
 // Scanner returns a function that reads values for a walk over the keys. It bypasses the cache.
@@ -157,7 +174,9 @@ func (s *Store) Scanner() func(Ref) []byte {
 		if scan == nil {
 			scan = s.NewScanner()
 		}
-		stored, err := scan(ref)
+		var stored []byte
+		var err error
+		s.Reserve(int(ref.Len), func() { stored, err = scan(ref) })
 		if err != nil {
 			s.fail(err)
 		}
@@ -187,47 +206,4 @@ func (s *Store) Unused(live Usage, epochs Epochs) (unused []uint32) {
 		}
 	}
 	return unused
-}
-
-// Reads collects the values that some commands are going to use, so that they can be read in parallel and without a
-// lock. The zero value is empty.
-type Reads struct {
-	store *Store
-	refs  []Ref
-	bytes int64
-}
-
-// Add notes a value unless it is cached or there are too many, and reports whether it did.
-func (r *Reads) Add(s *Store, ref Ref) bool {
-	switch {
-	case s.cache.get(ref) != nil:
-		s.cfg.hits.Add(1)
-		return false
-	case r.bytes > s.cache.limit/4: // more would push the first values out of the cache
-		return false
-	}
-	r.store, r.refs, r.bytes = s, append(r.refs, ref), r.bytes+int64(ref.Len)
-	return true
-}
-
-// Empty reports whether there is nothing to read.
-func (r *Reads) Empty() bool { return len(r.refs) == 0 }
-
-// Load reads the values into the cache, and empties r. It ignores errors, because a value may have been deleted since.
-// A command that still needs it reads it again.
-func (r *Reads) Load() {
-	const maxParallel = 16
-	var next atomic.Int64
-	work := func() {
-		for i := next.Add(1) - 1; i < int64(len(r.refs)); i = next.Add(1) - 1 {
-			_, _ = r.store.tryLoad(r.refs[i])
-		}
-	}
-	var wg sync.WaitGroup
-	for range min(len(r.refs), maxParallel) - 1 {
-		wg.Go(work)
-	}
-	work()
-	wg.Wait()
-	*r = Reads{refs: r.refs[:0]}
 }

@@ -58,14 +58,22 @@ func (p *Page) Locate() (Ref, []byte) {
 }
 
 // Load returns the page from the cache or the disk. keep adds it to the cache, which a long walk should not do.
-func (p *Page) Load(keep bool) *Value {
+func (p *Page) Load(keep bool) *Value { return p.load(keep, 0, nil) }
+
+// Decode is like Load, but returns the Decoded form.
+func (p *Page) Decode(keep bool, decode Decoder) any { return p.load(keep, p.Size(), decode).Decoded }
+
+func (p *Page) load(keep bool, size int, decode Decoder) *Value {
 	defer runtime.KeepAlive(p)
 	for s := p.store; ; {
 		ref, part := p.Locate()
 		if part != nil {
-			return &Value{Stored: part}
+			return (&Value{Stored: part}).with(decode)
 		}
-		v, err := s.readPage(ref, keep)
+		if s.cache.get(ref) != nil {
+			s.cfg.hits.Add(1)
+		}
+		v, err := s.load(ref, keep, size, decode)
 		if err == nil {
 			return v
 		}
@@ -75,18 +83,6 @@ func (p *Page) Load(keep bool) *Value {
 	}
 }
 
-func (s *Store) readPage(ref Ref, keep bool) (*Value, error) {
-	if v := s.cache.get(ref); v != nil {
-		s.cfg.hits.Add(1)
-		return v, nil
-	}
-	if keep {
-		return s.tryLoad(ref)
-	}
-	stored, err := s.Read(ref)
-	return &Value{Stored: stored}, err
-}
-
 // Prefetch starts to read the page into the cache, and does not wait. It ignores errors, as Reads.Load does.
 func (p *Page) Prefetch() {
 	s := p.store
@@ -94,7 +90,7 @@ func (p *Page) Prefetch() {
 	if part == nil && s.cache.get(ref) == nil && s.pages.prefetches.begin(ref) {
 		go func() {
 			defer s.pages.prefetches.end(ref)
-			_, _ = s.tryLoad(ref)
+			_, _ = s.load(ref, true, 0, nil)
 		}()
 	}
 }

@@ -4,8 +4,10 @@ import (
 	"hash/crc32"
 
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -54,16 +56,33 @@ func (c *Command) ColdBytes(v *keyspace.View, args [][]byte) (total int64) {
 // ColdUses prices the values that the logged commands of one entry use outside scripts. The entry's steps thus limit how
 // much it reads from disk and brings back into memory. The zero value is ready for an entry.
 type ColdUses struct {
-	paid *dict.Table // the keys of the large values and of the queues, which an entry pays for only once; may be nil
+	// MaxThaw is the entry's ThawLimit.
+	MaxThaw int64
+
+	paid       keySet // the large values and the queues, which an entry pays for only once
+	thawed     int64  // counts against MaxThaw
+	thawedKeys keySet
 }
 
-// firstUse notes a key, and reports whether it is new.
-func (u *ColdUses) firstUse(db int, key []byte) bool {
-	if u.paid == nil {
-		u.paid = new(dict.Table)
+// keySet is a set of keys. The zero value is empty.
+type keySet struct{ table *dict.Table }
+
+func keyPosition(db int, key []byte) uint64 { return uint64(db)<<32 | uint64(crc32.ChecksumIEEE(key)) }
+
+func (s *keySet) has(db int, key []byte) (found bool) {
+	if s.table != nil {
+		_, found = s.table.Get(keyPosition(db, key), key)
+	}
+	return found
+}
+
+// add reports whether the key is new.
+func (s *keySet) add(db int, key []byte) bool {
+	if s.table == nil {
+		s.table = new(dict.Table)
 	}
 	var c dict.Cursor
-	if c.Seek(u.paid, uint64(db)<<32|uint64(crc32.ChecksumIEEE(key)), key, nil) {
+	if c.Seek(s.table, keyPosition(db, key), key, nil) {
 		return false
 	}
 	c.Put(key, nil, nil, nil)
@@ -81,9 +100,44 @@ func (u *ColdUses) Steps(c *Command, v *keyspace.View, args [][]byte) (steps int
 	for _, k := range keys {
 		bytes, may := v.ColdCost(args[k.Pos])
 		atEnd := bytes == 0 && (c.Flags&spec.Fast != 0 || k.Flags&spec.Insert != 0) // of a value with pages
-		if once := bytes >= large || atEnd; may && (!once || u.firstUse(v.DB(), args[k.Pos])) {
+		if once := bytes >= large || atEnd; may && (!once || u.paid.add(v.DB(), args[k.Pos])) {
 			steps += command.ColdSteps(bytes)
 		}
 	}
 	return steps
 }
+
+// ErrNoThaw rejects a write for which Thaw has reported false.
+const ErrNoThaw resp.LimitError = "OOM a node has neither the memory nor the disk space to change a cold value; delete keys or free disk space"
+
+// Thaw counts the values that a write may bring back into memory against MaxThaw, and reports whether they fit. inUnit is
+// set if there is an undo log, which needs even a value that only gets a deadline.
+func (u *ColdUses) Thaw(c *Command, v *keyspace.View, args [][]byte, inUnit bool) bool {
+	usesValues := c.UsesValues(args)
+	if !usesValues && (!inUnit || c.OnlyDeletes) {
+		return true
+	}
+	keys, _ := spec.Keys(nil, c.Spec(), args)
+	for _, k := range keys {
+		bytes, may := v.ColdCost(args[k.Pos])
+		if bytes == 0 {
+			bytes = keyspace.ThawedEnds
+		}
+		mayBeInline := bytes <= 2*keyspace.InlineMax // the undo log shares any other value
+		if !may || !usesValues && !mayBeInline || u.thawedKeys.has(v.DB(), args[k.Pos]) {
+			continue
+		}
+		if u.thawed+int64(bytes) > u.MaxThaw {
+			return false
+		}
+		u.thawed += int64(bytes)
+		u.thawedKeys.add(v.DB(), args[k.Pos])
+	}
+	return true
+}
+
+// Spent reports whether MaxThaw is set, and has no room left for the largest value.
+func (u *ColdUses) Spent() bool { return u.MaxThaw != 0 && u.thawed+cold.MaxSize > u.MaxThaw }
+
+// Defers reports whether the entry's remaining commands should wait for the limit of the next entry.
+func (u *ColdUses) Defers() bool { return u.thawed != 0 && u.Spent() }

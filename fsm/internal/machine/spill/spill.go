@@ -38,8 +38,8 @@ type Spiller struct {
 	wake    chan struct{} // capacity 1
 
 	// These are set by Publish.
-	tier                     atomic.Pointer[cold.Store]
-	hot, coldBytes, coldKeys atomic.Int64
+	tier                             atomic.Pointer[cold.Store]
+	hot, coldBytes, coldKeys, thawed atomic.Int64
 	// floor is the hot data that the last pass to try all values could not free, and so what cannot go cold. It is 0 otherwise.
 	floor   atomic.Int64
 	failure atomic.Pointer[failure] // of the last write, or nil
@@ -73,6 +73,8 @@ func (sp *Spiller) Publish(s *keyspace.Space) {
 	if sp.tier.Store(s.Tier()); s.Tier() != nil {
 		s.Tier().EndEntry()
 	}
+	_, thawed := s.Thawed()
+	sp.thawed.Store(thawed)
 	sp.hot.Store(hot)
 	sp.coldBytes.Store(stats.Bytes)
 	sp.coldKeys.Store(stats.Keys)
@@ -130,10 +132,12 @@ func (sp *Spiller) budget() int64 {
 }
 
 // excess returns by how much the hot data exceeds the size at which a pass starts, and the size of a step.
-func (sp *Spiller) excess() (excess, step int64) {
+func (sp *Spiller) excess() (excess, step int64) { return sp.excessAt(sp.hot.Load()) }
+
+func (sp *Spiller) excessAt(hot int64) (excess, step int64) {
 	budget := sp.budget()
 	step = max(budget/stepDivisor, min(budget, minStep))
-	return sp.hot.Load() - max(budget, sp.floor.Load()+step), step
+	return hot - max(budget, sp.floor.Load()+step), step
 }
 
 // KeepUp is called before each log entry. If writes are far ahead of the spilling, it does the work itself, so a slow disk

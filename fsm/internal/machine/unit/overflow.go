@@ -20,6 +20,9 @@ type interrupt struct{}
 // Write runs a write command, inside a unit or not. In a metered unit, it interrupts a command whose undo
 // log outgrows the free memory.
 func (u *Unit) Write(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
+	if u.Cold != nil && t.ChargesForCold() && !t.Imported && !u.Cold.Thaw(c, &t.View, args, u.open) {
+		return dispatch.ErrNoThaw
+	}
 	if u.metered {
 		return u.writeInterruptibly(c, t, args, w)
 	}
@@ -78,5 +81,5 @@ func (u *Unit) mayHitLimit(cmd *entry.Command) bool {
 		return false
 	}
 	c, err := u.table.Find(cmd.Args, u.version)
-	return err != nil || cmd.Caller != nil && cmd.Caller.Abort || !c.OnlyDeletes
+	return err != nil || cmd.Caller != nil && cmd.Caller.Abort || !c.OnlyDeletes || u.Cold != nil && c.UsesValues(cmd.Args)
 }

@@ -31,6 +31,9 @@ const defaultCopyLimit = 16 << 20
 // Unit runs one unit after another. Units do not nest: a script inside a transaction is part of it.
 // The zero value has no open unit.
 type Unit struct {
+	// Cold is nil unless the entry limits the values that writes bring back into memory.
+	Cold *dispatch.ColdUses
+
 	state
 	messages []message // outlive the commit, until Publish
 }

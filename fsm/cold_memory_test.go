@@ -1,0 +1,94 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
+
+// coldHashes stores cold hashes of 500 kB with the fields a, b and body.
+func coldHashes(r *rig, keys int) {
+	for _, line := range forKeys(keys, "HSET h%d a 1 b 2 body "+strings.Repeat("v", 500_000)) {
+		r.do(line)
+	}
+	spillAll(r.m)
+}
+
+func forKeys(keys int, format string) (lines []string) {
+	for i := range keys {
+		lines = append(lines, fmt.Sprintf(format, i))
+	}
+	return lines
+}
+
+func TestOneEntryThawsLittle(t *testing.T) {
+	const keys, limit = 40, 10 << 20
+	r, _ := newColdRig(t)
+	r.do("FT.CREATE docs SCHEMA a TAG")
+	coldHashes(r, keys)
+	for name, p := range map[string]entry.Proposal{
+		"a pipeline":    pipelineOf(forKeys(keys, "HPEXPIRE h%d 1000 FIELDS 1 a")...),
+		"a transaction": execOf(forKeys(keys, "HDEL h%d b")...),
+	} {
+		if r.within(r.withRoom(2<<20), p); r.m.HotBytes() > limit {
+			t.Errorf("%d bytes in memory after %s", r.m.HotBytes(), name)
+		}
+	}
+	r.now += 2000
+	for due := true; due; _, due = r.m.NextDue() {
+		if r.apply(); r.m.HotBytes() > limit {
+			t.Fatalf("%d bytes in memory during expiry", r.m.HotBytes())
+		}
+	}
+	if spillAll(r.m); r.m.TieringStats().Keys != keys {
+		t.Errorf("%d keys are cold, want %d", r.m.TieringStats().Keys, keys)
+	}
+	r.want("HLEN", r.do("HLEN h39"), ":1")
+}
+
+func TestThawLimit(t *testing.T) {
+	const refused = "-" + string(dispatch.ErrNoThaw)
+	for _, tt := range []struct {
+		name string
+		thaw int64
+		p    entry.Proposal
+		want string
+		cut  entry.Cut
+	}{
+		{"no room", 1, pipelineOf("HDEL h0 a", "EXPIRE h0 100", "DEL h1", "SET h2 v"), refused + " :1 :1 +OK", entry.Cut{}},
+		{"deferred", 2e6, pipelineOf("HDEL h0 a", "HDEL h0 b", "HDEL h1 a", "HDEL h2 a"), ":1 :1 :1", entry.Cut{Set: true, Command: 3}},
+		{"transaction", 2e6, execOf(forKeys(5, "HDEL h%d a")...), aborted(dispatch.ErrNoThaw), entry.Cut{}},
+		{"deletions", 1, execOf("DEL h0", "DEL h1"), "*2 :1 :1", entry.Cut{}},
+		{"script", 1, pipelineOf("EVAL return(redis.pcall('HDEL','h0','a')) 0"), refused, entry.Cut{}},
+	} {
+		r, _ := newColdRig(t)
+		coldHashes(r, 5)
+		limits := r.withRoom(100e6)
+		limits.Thaw = tt.thaw
+		if got, cut := r.within(limits, tt.p); !strings.HasPrefix(got[0], tt.want) || cut != tt.cut {
+			t.Errorf("%s: got %q and %+v, want %q and %+v", tt.name, got, cut, tt.want, tt.cut)
+		}
+	}
+}
+
+func TestExpiryDuringASpill(t *testing.T) {
+	r, _ := newColdRig(t)
+	r.m.tiering.Budget = 1 << 30
+	r.do("HSET h a 1 body " + strings.Repeat("v", 5000))
+	r.do("HPEXPIRE h 10 FIELDS 1 a")
+	pass := keyspace.Spill{MaxVersion: r.m.keys.Counter()}
+	pass.Collect(r.m.keys)
+	if err := pass.Store(); err != nil || !pass.Pending() {
+		t.Fatalf("nothing was stored: %v", err)
+	}
+	r.now += 100
+	r.apply()
+	want := r.m.Digest()
+	if pass.Swap(r.m.keys); r.m.Digest() != want {
+		t.Error("the removed field is back")
+	}
+}

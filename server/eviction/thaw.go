@@ -1,0 +1,48 @@
+package eviction
+
+import (
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
+)
+
+const (
+	// reportLag is how long it may take until a member's report reflects a write.
+	reportLag = 2 * time.Second
+	// One entry gets 1/thawDivisor of the memory for cold values, because several may be in flight.
+	thawDivisor = 4
+)
+
+// thawLimit returns Budget.Thaw for the next entry.
+func (e *Evictor) thawLimit(l api.MemoryLimits) int64 {
+	if l.Thaw == 0 {
+		return 0
+	}
+	left := l.Thaw
+	if spiller := e.machine.Spiller(); spiller != nil {
+		left -= e.thaws.update(spiller.Thawed(), e.now())
+	}
+	if left/thawDivisor <= fsm.MaxColdSize { // each entry would end after its first write
+		return 1
+	}
+	return left / thawDivisor
+}
+
+// recentThaws estimates what writes have brought back into memory since the members' reports. It assumes that the same
+// values are cold on them as on this node.
+type recentThaws struct {
+	start             time.Time // of the current period, which lasts reportLag
+	previous, current int64     // the totals at the start of the last two periods
+}
+
+// update returns the recent part of a growing total.
+func (r *recentThaws) update(total int64, now time.Time) int64 {
+	switch age := now.Sub(r.start); {
+	case age >= 2*reportLag, total < r.current:
+		*r = recentThaws{now, total, total}
+	case age >= reportLag:
+		*r = recentThaws{now, r.current, total}
+	}
+	return total - r.previous
+}
