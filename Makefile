@@ -59,11 +59,13 @@ race: ## run most quick tests of concurrent code under the race detector
 deps: ## install what the targets below need, with apt-get, npm and micromamba
 	@sh tests/tools/deps.sh $(or $(FOR),integration)
 integration: ## test with real Redis, frameworks, the manual's examples and upgrades; needs root
+	@$(GO) run ./tests/internal/cgroup/check
 	@tests=$$($(TAGGED) integration) && $(TEST) -vet=off -timeout 20m $$tests
 	@cd tests/harness && $(TEST) -vet=off ./...
 verify: ## run make deps, test, lint, race, integration and instructions CHECK=1, as CI does
 	@bash .ci/run
 nightly: ## run every test at full size, and the fuzzers; needs root
+	@$(GO) run ./tests/internal/cgroup/check
 	@$(TEST) -tags integration,nightly -count=1 -timeout 2h ./...
 	@cd tests/harness && $(TEST) -tags integration,nightly -count=1 -timeout 1h ./...
 	@RAFTKV_TEST_LOG_STORE=bolt $(TEST) -tags integration,nightly -count=1 -timeout 1h ./cluster ./tests/cluster
@@ -96,7 +98,7 @@ compat: ## compare the replies to random commands with those of a real Redis
 		-seeds $(or $(SEEDS),$(if $(SEED),1,10)) $(TARGETS:%=-targets %) $(BINARY:%=-binary %)
 chaos: ## inject faults into a real cluster, and check what its clients saw
 	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),$(if $(filter liveness,$(PROFILE)),25s),$(if $(PROFILE),40s,4m)) -faults "$(ONLY)" \
-		$(if $(ENCRYPT),-encrypt) $(RTT:%=-rtt %) $(if $(UNTIMED),-untimed) $(PROFILE:%=-profile %) $(SEEDS:%=-seeds %)
+		$(if $(ENCRYPT),-encrypt) $(RTT:%=-rtt %) $(if $(UNTIMED),-untimed) $(PROFILE:%=-profile %) $(SEEDS:%=-seeds %) $(BINARY:%=-binary %) $(if $(LIST),-list)
 soak: build ## run mixed traffic with regular failovers, and check for lost writes, other elections and leaks
 	$(call HARNESS,bench/soak) -duration $(or $(DURATION),1h) -every $(or $(EVERY),1m) $(RATE:%=-rate %) $(KEYS:%=-keys %) -data "$(DATA)"
 clients: ## run real client libraries through the leader's faults, compared with Redis

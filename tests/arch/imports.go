@@ -279,6 +279,7 @@ var rules = []rule{
 	{"tests/harness/bench", []string{"tests/**", "resp"}},                                          // these need the hash slots
 	{"tests/harness/clients", []string{"tests/**", "resp"}},
 	{"tests/harness/chaos/workload", []string{"tests/**", "resp"}},
+	{"tests/harness/chaos/storm", []string{"tests/**", "cmd/docs/reference", "fsm", "resp/request", "resp/spec", "server"}}, // for the declarations
 	{"tests/harness/hashtag", []string{"resp"}},
 	{"tests/**", []string{"tests/**"}},
 }

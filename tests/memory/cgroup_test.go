@@ -16,13 +16,19 @@ import (
 
 const mib = 1 << 20
 
-func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
+func TestMain(m *testing.M) {
+	if warning := cgroup.FallbackWarning(); warning != "" {
+		fmt.Println(warning)
+	}
+	os.Exit(proc.Main(m))
+}
 
 // sizeEnv sets the data per node in TestSeventyPercent, in MiB.
 const sizeEnv = "RAFTKV_TEST_DATA_MB"
 
 // limitedNode returns an unstarted node that runs in a new cgroup with the given memory limit and
 // no swap. Where that is impossible, the node gets GOMEMLIMIT instead, unless a size is set.
+// Its peak resident size is then checked when the test ends.
 func limitedNode(t *testing.T, id string, limit int64, flags ...string) *proc.Node {
 	t.Helper()
 	group, err := newCgroup(t, limit)
@@ -31,8 +37,13 @@ func limitedNode(t *testing.T, id string, limit int64, flags ...string) *proc.No
 		if os.Getenv(sizeEnv)+os.Getenv(limitEnv) != "" {
 			t.Fatalf("this run needs permission to create a memory cgroup: %v", err)
 		}
-		t.Logf("the kernel does not enforce the limit of %s: %v", id, err)
+		t.Logf("%s falls back to GOMEMLIMIT, which the kernel does not enforce: %v", id, err)
 		n.Env = append(n.Env, fmt.Sprint("GOMEMLIMIT=", limit))
+		t.Cleanup(func() {
+			if peak, err := n.PeakMemory(); err == nil && peak > cgroup.MaxResident(limit) {
+				t.Errorf("%s had a peak RSS of %d MiB with a GOMEMLIMIT of %d MiB", id, peak/mib, limit/mib)
+			}
+		})
 		return n
 	}
 	n.Binary = filepath.Join(t.TempDir(), "raftkv")

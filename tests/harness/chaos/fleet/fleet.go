@@ -25,6 +25,8 @@ type Options struct {
 	Dir    string   // for data, logs and clocks; must exist
 	Env    []string // added to the nodes' environment
 	Flags  []string // added to the nodes' command lines
+	// Wrapper is put before the nodes' command lines; see cgroup.Group.Wrapper.
+	Wrapper []string
 	// Password is what the fleet's clients log in with. A node without a password accepts it too.
 	Password string
 	Keys     *proc.KeyRotation     // nil for no encryption
@@ -92,6 +94,13 @@ func (f *Fleet) AddLearner(n *Node, limit time.Duration) error {
 		return err
 	}
 	return proc.Poll(limit, n.Ready)
+}
+
+// Join starts an unstarted node as a new voter, without waiting for it.
+func (f *Fleet) Join(n *Node) error {
+	n.Reconfigure(func(*Options) { n.group = f.Group })
+	f.Nodes = append(f.Nodes, n)
+	return n.Start(joinFlags(f.Others(n))...)
 }
 
 // Members returns the voters and then the learners.

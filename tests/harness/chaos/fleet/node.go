@@ -143,7 +143,8 @@ func (n *Node) command(extra []string) (*exec.Cmd, error) {
 	} else {
 		args = append(args, n.opts.Tiering.Flags()...)
 	}
-	cmd := exec.Command(cmp.Or(n.opts.Release, n.opts.Binary), args...)
+	args = slices.Concat(n.opts.Wrapper, []string{cmp.Or(n.opts.Release, n.opts.Binary)}, args)
+	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Env = append(proc.Environ(), env...)
 	return cmd, nil
 }

@@ -5,6 +5,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -39,6 +40,7 @@ const (
 type settings struct {
 	chaos.Options
 	keep    bool
+	list    bool
 	profile string
 	seeds   int
 	// Without -faults there are two runs: one with faults, then one with expensive commands or, from
@@ -77,7 +79,9 @@ func parse() (*settings, error) {
 	flag.BoolVar(&s.Short, "short", false, "use short faults")
 	flag.BoolVar(&s.Untimed, "untimed", false, "allow a minute for each recovery, on a busy machine")
 	flag.BoolVar(&s.keep, "keep", false, "keep all files, even on success")
-	flag.StringVar(&s.profile, "profile", "", combined+" draws the cluster's features from the seed; "+liveness+" makes faults permanent")
+	flag.StringVar(&s.profile, "profile", "", combined+" draws the cluster's features from the seed; "+liveness+" makes faults permanent; "+memory+" loads nodes under memory limits")
+	flag.StringVar(&s.Binary, "binary", "", "with -profile "+memory+", the binary to test instead of building one")
+	flag.BoolVar(&s.list, "list", false, "with -profile "+memory+", print the seeds' scenarios without running them")
 	flag.IntVar(&s.seeds, "seeds", 1, "number of consecutive seeds to run with -profile, from -seed or 1")
 	flag.Parse()
 	if flag.NArg() > 0 {
@@ -141,6 +145,9 @@ func list(text string) []string {
 // run builds the binary, unless the environment names one, and re-executes itself in a private
 // network.
 func (s *settings) run() (code int, err error) {
+	if s.list {
+		return 0, s.listScenarios()
+	}
 	if network.Inside() {
 		return s.inside()
 	}
@@ -152,10 +159,13 @@ func (s *settings) run() (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	binary := os.Getenv(proc.FaultsEnv)
+	binary, tags := os.Getenv(proc.FaultsEnv), "faults"
+	if s.profile == memory {
+		binary, tags = cmp.Or(s.Binary, os.Getenv(proc.BinaryEnv)), ""
+	}
 	if binary == "" {
 		binary = filepath.Join(s.Dir, "raftkv")
-		if err := proc.BuildTo(binary, "-tags", "faults"); err != nil {
+		if err := proc.BuildTo(binary, "-tags", tags); err != nil {
 			return 0, errors.Join(err, os.RemoveAll(s.Dir))
 		}
 	}

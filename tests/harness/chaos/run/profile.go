@@ -13,20 +13,24 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/tests/harness/chaos"
+	"github.com/raftkv/raftkv/tests/harness/chaos/storm"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-// The values of -profile, which select chaos.Combined and chaos.Liveness.
+// The values of -profile, which select chaos.Combined, chaos.Liveness and storm.Run.
 const (
 	combined = "combined"
 	liveness = "liveness"
+	memory   = "memory"
 )
 
 // checkProfile rejects the flags that contradict -profile, and sets the profile's defaults.
 func (s *settings) checkProfile() (err error) {
 	switch {
-	case s.profile != "" && s.profile != combined && s.profile != liveness:
-		return fmt.Errorf("-profile must be %s or %s, not %q", combined, liveness, s.profile)
+	case s.profile != "" && s.profile != combined && s.profile != liveness && s.profile != memory:
+		return fmt.Errorf("-profile must be %s, %s or %s, not %q", combined, liveness, memory, s.profile)
+	case s.profile != memory && (s.Binary != "" || s.list):
+		return errors.New("-binary and -list need -profile memory")
 	case s.seeds < 1 || s.seeds > 1 && s.profile == "":
 		return errors.New("-seeds needs -profile, and must be at least 1")
 	case s.profile == "":
@@ -37,10 +41,13 @@ func (s *settings) checkProfile() (err error) {
 	if s.profile == combined && (given["groups"] || given["encrypt"]) {
 		return errors.New("-profile combined draws the groups and the encryption from the seed")
 	}
+	if s.profile == memory && (given["groups"] || given["encrypt"] || given["rtt"] || len(s.Faults) > 0 || s.Nodes != 3) {
+		return errors.New("-profile memory draws the cluster and its faults from the seed")
+	}
 	if !given["backups"] {
 		s.Backups = map[string]time.Duration{combined: 10 * time.Second}[s.profile]
 	}
-	if s.seeds > 1 {
+	if s.seeds > 1 || s.list {
 		s.Seed = max(s.Seed, 1)
 	}
 	return nil
@@ -67,7 +74,7 @@ func (s *settings) runProfile(ctx context.Context) (code int, err error) {
 		if err := os.Mkdir(s.Dir, 0o700); err != nil {
 			return 0, err
 		}
-		fmt.Printf("\nchaos: the %s profile, seed %d, %s\n", s.profile, s.Seed, s.Duration)
+		fmt.Printf("\nchaos: the %s profile, seed %d\n", s.profile, s.Seed)
 		began, outcome := time.Now(), "FAILED"
 		res, details, runErr := s.runSeed(ctx)
 		if runErr == nil {
@@ -93,6 +100,9 @@ func (s *settings) runProfile(ctx context.Context) (code int, err error) {
 
 // runSeed runs the profile once, and also returns a line about what the seed has drawn.
 func (s *settings) runSeed(ctx context.Context) (res *chaos.Result, details string, err error) {
+	if s.profile == memory {
+		return s.runStorm(ctx)
+	}
 	if s.profile == combined {
 		res, err = chaos.Combined(ctx, s.Options, os.Getenv(proc.PreviousEnv))
 		return res, chaos.DrawProfile(s.Seed).String(), err
@@ -101,4 +111,26 @@ func (s *settings) runSeed(ctx context.Context) (res *chaos.Result, details stri
 		return nil, "", err
 	}
 	return res, res.Outages.Brief(), nil
+}
+
+// runStorm is runSeed for the memory profile.
+func (s *settings) runStorm(ctx context.Context) (*chaos.Result, string, error) {
+	scenario, err := storm.Draw(s.Seed)
+	if err != nil {
+		return nil, "", err
+	}
+	res, err := storm.Run(ctx, scenario, storm.Options{Binary: s.Binary, Dir: s.Dir, Out: s.Out, KeepData: s.keep})
+	return &chaos.Result{Violations: res.Violations, Files: []string{s.Dir}}, res.Brief, err
+}
+
+// listScenarios prints what the seeds of the memory profile draw.
+func (s *settings) listScenarios() error {
+	for i := range uint64(s.seeds) {
+		scenario, err := storm.Draw(s.Seed + i)
+		if err != nil {
+			return err
+		}
+		fmt.Printf("seed %d: %s\n", s.Seed+i, scenario)
+	}
+	return nil
 }
