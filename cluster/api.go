@@ -265,6 +265,12 @@ func (n *Node) DiskLow() bool { return n.disk.Low() }
 // MemoryLimits returns the limits that the other voters' memory imposes on writes.
 func (n *Node) MemoryLimits() api.MemoryLimits { return n.peers.MemoryLimits() }
 
+// ExpectedFootprint estimates the memory that the keyspace will take without tiering, once this node has caught up.
+func (n *Node) ExpectedFootprint() int64 { return n.peers.Capacities.ExpectedFootprint() }
+
+// AbandonEntry keeps the exit of the process from counting against the running log entry.
+func (n *Node) AbandonEntry() { n.watchdog.Abandon() }
+
 // Ports returns the additional client addresses that a member has reported.
 func (n *Node) Ports(id string) api.Ports {
 	if id == n.cfg.NodeID {

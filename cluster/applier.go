@@ -60,7 +60,11 @@ type applier struct {
 	// the cause.
 	restoreErr error
 	decoder    entry.Decoder // reuses its buffers from entry to entry
+	unpaced    int           // bytes of entries since the last call of PaceAllocations
 }
+
+// paceBytes is how much of the log is applied between two checks for garbage, of which a replay produces much.
+const paceBytes = 1 << 20
 
 var errBroken = errors.New("this node stopped at an entry that it could not apply")
 
@@ -71,6 +75,10 @@ func (a *applier) Apply(l *raft.Log) any {
 	}
 	if a.state.Applied.Broken.Load() {
 		return nil
+	}
+	if a.unpaced += len(l.Data); a.unpaced >= paceBytes {
+		a.unpaced = 0
+		a.machine.PaceAllocations()
 	}
 	at := fsm.Position{Index: l.Index, Term: l.Term}
 	b, f, err := a.outbox.Claim(l, &a.decoder)
@@ -244,6 +252,9 @@ func (a *applier) Restore(rc io.ReadCloser) error {
 	size, thin, err := a.load(rc)
 	if err != nil {
 		a.restoreErr = withUpgradeHint(err)
+		if errors.Is(err, fsm.ErrNoMemory) { // neither an older snapshot nor another attempt would help
+			a.state.Applied.Broken.Store(true)
+		}
 		// The leader would resend a newer snapshot forever, and a broken node has no state to keep.
 		if fsm.IsNewerVersion(err) || a.state.Applied.Broken.Load() {
 			a.tasks.Fail(a.restoreErr)

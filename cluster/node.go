@@ -192,6 +192,7 @@ func (n *Node) Start() error {
 		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run, n.promoter.Run,
 		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.rebuilder.RestoreLostKeys, n.clockMonitor.Run,
 		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.diskMonitor.WatchSpeed, n.dirMonitor.Run, n.rekeyer.Run, n.learner.Run,
+		n.peers.TrackCapacities,
 	} {
 		n.tasks.Go(loop)
 	}

@@ -220,6 +220,7 @@ func (s *statusReporter) local() api.Local {
 		Low: s.disk.Low() || logFull, Exhausted: s.disk.Exhausted() || logFull, RejectsWrites: s.disk.RejectsWrites(),
 		Capacity: space.Capacity, ColdRoom: s.disk.ColdRoom(),
 	}
+	l.DownVoters = s.peers.DownVoters()
 	l.DiskHung = s.disk.Hung()
 	l.Commits = api.Commits{Stalled: s.peers.LeaderStalled(), Stuck: s.commits.Stuck()}
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()

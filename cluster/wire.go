@@ -135,7 +135,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	n.peers = &peer.Monitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Watchdog: n.watchdog,
 		Network: n.cfg.Network, Ports: n.cfg.Ports, Disk: n.disk, Divergence: n.divergence, Lifecycle: n.lifecycle,
-		CloneGuard: n.cloneGuard, SnapshotState: n.stats.State,
+		Book: n.book, CloneGuard: n.cloneGuard, SnapshotState: n.stats.State,
 		Members: func() []system.Member { all, _ := n.book.Members(0); return all }, RecoveryPoint: n.RecoveryPoint,
 		DropFeeds: func(gone func(id string) bool) {
 			n.proposalForwarder.Leader.Drop(gone)
@@ -144,6 +144,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	}
 	n.outbox.Explain = n.peers.Explain
 	n.peers.Priority.Store(int64(n.cfg.LeaderPriority))
+	n.peers.Capacities.Adopt(n.book.Capacities())
 	n.eventLog = &peer.EventLog{
 		State: n.state, Tasks: n.tasks, Log: n.log, Timing: n.timing, Leadership: n.leadership, Peers: n.peers,
 	}

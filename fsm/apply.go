@@ -40,6 +40,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	}
 	if m.spiller != nil {
 		m.spiller.KeepUp()
+		m.spillForEntry()
 		m.warm(b.Proposals, (*cold.Reads).LoadNow)
 	}
 	m.mu.Lock()
@@ -147,6 +148,8 @@ func (a *applier) begin(before *published) {
 	a.budget = budget.New(a.batch, m.keys, a.now, !a.victims.Empty())
 	m.once.BeginEntry()
 	m.memory.Limit, m.applying = a, a
+	m.load.nextCheck = min(m.load.nextCheck, m.keys.Bytes()+growthStep)
+	m.checkGrowth()
 }
 
 // end removes more expired data and garbage, and reports the entry to the observers.
@@ -201,6 +204,9 @@ func (a *applier) applyProposal(i int) {
 func (a *applier) applyChunk(i int, p chunk.Chunk, w *resp.Writer) {
 	if a.version() < feature.Chunks {
 		return
+	}
+	if p.Offset == 0 {
+		a.m.reserveForEntry(2 * int64(p.Size)) // the buffer, and the copy that its command stores
 	}
 	whole, accepted := a.m.chunks.Put(p, a.now)
 	switch {

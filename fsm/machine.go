@@ -44,6 +44,8 @@ type Machine struct {
 	spiller *spill.Spiller // set along with tiering; has its own lock
 	scratch bool           // see SetScratch
 
+	load loadState // only the applying goroutine changes it
+
 	kept atomic.Pointer[keptSizes] // nil before the first MeasureKept
 
 	mu readlock.Lock[readState] // guards the fields below
@@ -97,7 +99,8 @@ func newMachine(t *datatype.Table, commands *dispatch.Table) *Machine {
 	m.mu.Init()
 	m.status.current.Store(new(published))
 	m.nextSeed = m.status.nextSeed
-	m.pressure.Reads, m.memory.Relieve = &m.mu, m.pressure.Relieve
+	m.pressure.Reads, m.memory.Relieve = &m.mu, m.relieve
+	m.pressure.AfterCall = m.checkGrowth
 	m.scripts.Cache = new(script.Cache)
 	m.group.Changes = &m.changes
 	m.group.Attach(m.keys, nil)

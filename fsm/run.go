@@ -72,6 +72,7 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 	err = a.endMetering(w, err)
 	a.m.timer.Stop(cmd, began)
 	a.m.keepUpInEntry()
+	a.m.checkGrowth()
 	if a.unit.Open() {
 		a.m.pressure.CountWrite()
 	} else {

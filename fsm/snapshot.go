@@ -136,7 +136,7 @@ func (m *Machine) Digest() [32]byte {
 // Restore replaces the state, including position and clock, with the snapshot in r. The old state
 // stays in use until the whole snapshot has been read and verified.
 func (m *Machine) Restore(r io.Reader) error {
-	return m.adopt(snapshot.ReadTiered(r, m.types.Storage(), m.tiering))
+	return m.adopt(snapshot.ReadInto(r, m.types.Storage(), m.loadTarget()))
 }
 
 // adopt replaces the state with the result of reading a snapshot.

@@ -35,11 +35,11 @@ func (c *usedCheckpoint) Keep(file uint32) bool {
 
 // RestoreThin is like Restore for the output of WriteThin. It reads no cold value. m must have tiering.
 func (m *Machine) RestoreThin(r io.Reader, dir string) error {
-	return m.adopt(snapshot.ReadThin(r, m.types.Storage(), m.tiering, dir))
+	return m.adopt(snapshot.ReadThin(r, m.types.Storage(), m.loadTarget(), dir))
 }
 
 // RestoreWithoutKeys is like Restore, but leaves out all keys, so it does not need the files of a thin snapshot. The
 // state is then wrong, and of use only for following the cluster's members, users and settings.
 func (m *Machine) RestoreWithoutKeys(r io.Reader) error {
-	return m.adopt(snapshot.ReadWithoutKeys(r, m.types.Storage(), m.tiering))
+	return m.adopt(snapshot.ReadWithoutKeys(r, m.types.Storage(), m.loadTarget()))
 }

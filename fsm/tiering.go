@@ -42,9 +42,10 @@ func (m *Machine) SetTiering(t *Tiering) {
 	}, t)
 }
 
-// NewEmpty returns an empty Machine with the same tiering, whose state is meant to replace that of m.
+// NewEmpty returns an empty Machine with the same tiering and LoadGuard, whose state is meant to replace that of m.
 func (m *Machine) NewEmpty() *Machine {
 	fresh := newMachine(m.types, m.commands)
+	fresh.SetLoadGuard(m.load.guard)
 	if m.tiering != nil {
 		fresh.SetTiering(m.tiering)
 	}

@@ -15,6 +15,7 @@ type Local struct {
 	DiskHung      bool // a write has not returned for seconds
 	Commits       Commits
 	Timings       Timings
+	DownVoters    []DownVoter
 }
 
 // Commits describes whether the leader's entries reach the voters. It is zero while no entry is pending.

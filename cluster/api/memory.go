@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"slices"
+	"time"
 )
 
 // Memory is what a node reports to its peers about its memory. It is encoded as JSON.
@@ -16,6 +17,8 @@ type Memory struct {
 	// MaxData is the largest keyspace that the node can hold and load, and CacheSize the size at which
 	// a cache must evict. Neither depends on buffers or snapshots. Older binaries report 0.
 	MaxData, CacheSize int64 `json:",omitempty"`
+	// MaxFootprint is the real memory that the node has for a keyspace of any kind. Older binaries report 0.
+	MaxFootprint int64 `json:",omitempty"`
 	// Critical is set if the node is so short of memory that not even a cache may grow.
 	Critical bool `json:",omitempty"`
 	// Tier is set if the node keeps cold values on disk. The sizes above then include those that are cold now.
@@ -92,6 +95,32 @@ func (l MemoryLimits) Combine(other MemoryLimits) MemoryLimits {
 
 // LowerLimit returns the lower of two limits, where 0 means none.
 func LowerLimit(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// VoterGrace is how long a voter that is down keeps limiting the size of the data.
+const VoterGrace = time.Hour
+
+// MemberCapacity is the part of a member's Memory that outlasts its process. It is stored and exchanged as JSON.
+type MemberCapacity struct {
+	Footprint int64 // see Memory.MaxFootprint
+	// MaxData and CacheSize are set without data tiering, and Disk is set with it. See Memory and Tier.
+	MaxData, CacheSize, Disk int64 `json:",omitempty"`
+	// Used is the footprint of the member's keyspace with no value cold, or 0 from older binaries.
+	Used int64 `json:",omitempty"`
+	// Outgrown is set if the cluster's data was already too large for the member when it last responded.
+	Outgrown bool `json:",omitempty"`
+	// Down is how long the member has been observed not to respond, up to VoterGrace.
+	Down time.Duration `json:",omitempty"`
+}
+
+// A DownVoter describes the limit that a voter imposes while it does not respond.
+type DownVoter struct {
+	ID       string `json:"id"`
+	Capacity int64  `json:"capacity_bytes"` // the largest keyspace that it can load
+	// Smaller is set if it holds clearly less than the reporting node.
+	Smaller bool `json:"smaller,omitempty"`
+	// CountsFor is the time for which Capacity still applies, or 0.
+	CountsFor float64 `json:"counts_for_seconds"`
+}
 
 // MemoryUsage estimates what holds a node's memory, in bytes.
 type MemoryUsage struct {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -18,7 +19,8 @@ import (
 // peers' addresses before it can replicate anything.
 //
 // It also caches the last applied member list. After a restart the state machine is empty until a
-// leader reports the commit index, but clients need the leader's address immediately.
+// leader reports the commit index, but clients need the leader's address immediately. It keeps the
+// members' capacities too, for those that are down when this node starts.
 //
 // All of this is a hint: an unreadable file does not prevent startup.
 type AddressBook struct {
@@ -30,16 +32,19 @@ type AddressBook struct {
 	members []system.Member   // immutable; guarded by mu
 	index   uint64            // log index at which members was current; guarded by mu
 
+	capacities map[string]api.MemberCapacity // immutable; guarded by mu
+
 	writeMu sync.Mutex // serializes writes to the file
 	writers sync.WaitGroup
 }
 
 // addressBookFile is the JSON format of peers.json.
 type addressBookFile struct {
-	Addresses map[string]string `json:"addresses"`
-	Index     uint64            `json:"index"`
-	Members   []system.Member   `json:"members"`
-	Sum       string            `json:"sum,omitempty"` // checksum of the other fields
+	Addresses  map[string]string             `json:"addresses"`
+	Index      uint64                        `json:"index"`
+	Members    []system.Member               `json:"members"`
+	Capacities map[string]api.MemberCapacity `json:"capacities,omitempty"`
+	Sum        string                        `json:"sum,omitempty"` // checksum of the other fields
 }
 
 // OpenAddressBook loads the address book of dir. It starts empty if the file is missing or
@@ -52,7 +57,7 @@ func OpenAddressBook(dir *Dir, log *slog.Logger) *AddressBook {
 	case err != nil:
 		log.Warn("cannot read the address book; starting with an empty one", "file", dir.File(PeersFile), "error", err)
 	default:
-		b.addrs, b.members, b.index = file.Addresses, file.Members, file.Index
+		b.addrs, b.members, b.index, b.capacities = file.Addresses, file.Members, file.Index, file.Capacities
 	}
 	return b
 }
@@ -145,11 +150,26 @@ func (b *AddressBook) SetMembers(members []system.Member, index uint64, overwrit
 	}
 }
 
+// Capacities returns the members' capacities by node ID, which the caller must not change.
+func (b *AddressBook) Capacities() map[string]api.MemberCapacity {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	return b.capacities
+}
+
+// SetCapacities takes ownership of all. The file is written in the background.
+func (b *AddressBook) SetCapacities(all map[string]api.MemberCapacity) {
+	b.mu.Lock()
+	b.capacities = all
+	b.mu.Unlock()
+	b.writers.Go(b.write)
+}
+
 func (b *AddressBook) write() {
 	b.writeMu.Lock()
 	defer b.writeMu.Unlock()
 	b.mu.RLock()
-	file := addressBookFile{Addresses: maps.Clone(b.addrs), Index: b.index, Members: b.members}
+	file := addressBookFile{Addresses: maps.Clone(b.addrs), Index: b.index, Members: b.members, Capacities: b.capacities}
 	b.mu.RUnlock()
 	sum, err := sumOf(file)
 	if file.Sum = sum; err == nil {

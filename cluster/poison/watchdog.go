@@ -117,10 +117,24 @@ func (w *Watchdog) Watch(ctx context.Context) {
 	}
 }
 
+// Abandon is like Close, for a process that is about to exit during an entry that is not at fault.
+func (w *Watchdog) Abandon() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.file != nil {
+		w.file.rec.Running = Entry{}
+	}
+	w.closeLocked()
+}
+
 // Close closes the crash file, if there is one.
 func (w *Watchdog) Close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.closeLocked()
+}
+
+func (w *Watchdog) closeLocked() {
 	if w.file != nil {
 		w.file.rec.Applied = max(w.file.rec.Applied, w.applied)
 		_ = w.file.Close() // see writeLocked

@@ -21,6 +21,23 @@ type Run interface {
 	Finish(db int) int
 }
 
+// An IndexBuilder is a Loader or Run that builds an index in Done or Finish, when its input has ended.
+type IndexBuilder interface {
+	// IndexMemory returns about what that would allocate now.
+	IndexMemory() int
+}
+
+// IndexMemory returns what a Loader or Run has yet to allocate for its indexes.
+func IndexMemory(builder any) int {
+	if b, is := builder.(IndexBuilder); is {
+		return b.IndexMemory()
+	}
+	return 0
+}
+
+// IndexMemory implements IndexBuilder.
+func (l erasedLoader[C]) IndexMemory() int { return IndexMemory(l.LoaderOf) }
+
 var errDuplicateKey = errors.New("duplicate key")
 
 // NewRun returns an empty Run. It is fastest for keys in the order of Snapshot.Each.
@@ -42,6 +59,7 @@ type runTotals struct {
 	labels     int
 	cold       coldTotals
 	indexed    [len(indexKinds)]int // records for each deadline index
+	indexedLen int                  // the total length of their keys
 }
 
 // indexKinds describes the deadline indexes of a database, in the order of meta.indexPositions.
@@ -107,7 +125,7 @@ func (r *tableRun) Add(it *Item) error {
 	r.usage = r.usage.plus(c.usage(len(it.Key), len(head)))
 	r.labels += labelsOf(c.obj).Len()
 	if c.expireAt != 0 || c.first != 0 {
-		r.countDeadlines(&c.meta)
+		r.countDeadlines(it.Key, &c.meta)
 	}
 	return nil
 }
@@ -128,14 +146,15 @@ func (r *tableRun) addStub(it *Item) error {
 	}
 	r.cold.add(len(it.Key), data, obj, 1)
 	r.usage = r.usage.plus(recordUsage(len(it.Key), data, obj))
-	r.countDeadlines(&m)
+	r.countDeadlines(it.Key, &m)
 	return nil
 }
 
-func (r *tableRun) countDeadlines(m *meta) {
+func (r *tableRun) countDeadlines(key []byte, m *meta) {
 	for i, pos := range m.indexPositions() {
 		if pos != 0 {
 			r.indexed[i]++
+			r.indexedLen += len(key)
 		}
 	}
 	if m.expireAt == 0 && m.last != 0 {
@@ -152,6 +171,7 @@ func (r *tableRun) Join(next Run) error {
 	r.usage = r.usage.plus(other.usage)
 	r.fieldsOnly += other.fieldsOnly
 	r.labels += other.labels
+	r.indexedLen += other.indexedLen
 	r.cold.merge(&other.cold)
 	for i, n := range other.indexed {
 		r.indexed[i] += n
@@ -160,13 +180,54 @@ func (r *tableRun) Join(next Run) error {
 	return nil
 }
 
-// Finish implements Run.
-func (r *tableRun) Finish(db int) int {
+// IndexMemory implements IndexBuilder.
+func (r *tableRun) IndexMemory() int {
+	records := 0
+	for _, n := range r.indexed {
+		records += n
+	}
+	return dict.IndexMemory(records, r.indexedLen) + r.labels*LabelCost
+}
+
+// SpillLoaded makes all values cold that s has loaded so far, including those in run, which collects the keys of db. run
+// must come from NewRun, and no other Run may be in use. It calls proceed between steps, and stops if that returns false
+// or the disk fails.
+func (s *Space) SpillLoaded(run Run, db int, proceed func() bool) {
+	if r := run.(*tableRun); r.keys.Len() > 0 {
+		d := r.install(db)
+		defer func() {
+			r.keys.Resume(d.keys)
+			r.cold = d.cold
+		}()
+	}
+	defer func(was bool) { s.reservesMemory = was }(s.reservesMemory)
+	s.reservesMemory = true // s is not configured yet; take the same values as spillWhileLoading
+	pass := Spill{MaxVersion: s.counter, Pages: true, IdleVersion: s.counter}
+	for {
+		moreKeys := pass.Collect(s)
+		if pass.Store() != nil {
+			return
+		}
+		pass.Swap(s)
+		if morePages, err := pass.Finish(); err != nil || !moreKeys && !morePages || !proceed() {
+			return
+		}
+	}
+}
+
+// install moves the keys into db, without their indexes.
+func (r *tableRun) install(db int) *database {
 	d := r.space.open(db)
 	d.keys, d.fieldsOnly, d.hidden = r.keys.Table(), r.fieldsOnly, new(hiddenCache)
 	d.grow(r.usage.minus(d.usage))
 	d.keys.Track(&r.space.log)
 	d.keys.Substitutes, d.cold, r.space.coldOutdated = true, r.cold, true
+	return d
+}
+
+// Finish implements Run.
+func (r *tableRun) Finish(db int) int {
+	d := r.install(db)
 	var indexer dict.Indexer
 	for i, kind := range indexKinds {
 		if r.indexed[i] == 0 {

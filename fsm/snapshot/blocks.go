@@ -31,9 +31,11 @@ func (l *loader) database() {
 	for l.flags&flagLast == 0 {
 		l.nextBlock()
 	}
-	if l.jobs.Wait(); l.err != nil {
+	l.jobs.Wait()
+	if l.keys.finishing = true; !l.reserveLarge(keyspace.IndexMemory(l.keys.run)) {
 		return
 	}
+	l.keys.finishing = false
 	if got := l.keys.run.Finish(db); uint64(got) != want {
 		l.corrupt(fmt.Sprintf("database %d has %d keys instead of %d", db, got, want))
 	}

@@ -174,26 +174,29 @@ func (c *chunkReader) readN(n uint64, buf *[]byte) []byte {
 		return b
 	}
 	*buf = (*buf)[:0]
-	c.stream(n, func(data []byte) { *buf = append(grow(*buf, len(data), n), data...) })
-	if c.err != nil {
+	c.stream(n, func(data []byte) { *buf = c.extend(*buf, data, n) })
+	if !c.reserveLarge(len(*buf)) { // the caller copies it
 		return nil
 	}
 	return *buf
 }
 
-// grow returns b with capacity for n more bytes, where total is the final size claimed by untrusted
-// input. If the claim is false, grow allocates at most eight times the bytes received. If it is
+// extend appends data to b, where total is the final size claimed by untrusted
+// input. If the claim is false, extend allocates at most eight times the bytes received. If it is
 // true, all allocations add up to 8/7 of total.
-func grow(b []byte, n int, total uint64) []byte {
-	need := len(b) + n
+func (c *chunkReader) extend(b, data []byte, total uint64) []byte {
+	need := len(b) + len(data)
 	if need <= cap(b) {
-		return b
+		return append(b, data...)
 	}
 	size := total
 	for size/8 >= uint64(need) {
 		size /= 8
 	}
-	return bigcopy.Append(make([]byte, 0, size), b)
+	if !c.reserveLarge(int(size)) {
+		return nil
+	}
+	return append(bigcopy.Append(make([]byte, 0, size), b), data...)
 }
 
 // skip reads n bytes and discards them.

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+
+	"github.com/klauspost/compress/s2"
 )
 
 // frame is a chunk as stored, with a verified checksum.
@@ -24,6 +26,9 @@ type frameReader struct {
 	offset int64
 	thin   bool // see thin.go
 	open   bool // the previous chunk was not the last of its section
+
+	plain   int64               // the size of all payloads so far, after decompression
+	reserve func(n int64) error // see loader.reserve; may be nil
 }
 
 // readFrames reads the magic and the format number.
@@ -72,7 +77,27 @@ func (f *frameReader) next(to *frame) error {
 		return corruptAt(f.offset, "truncated section")
 	}
 	f.open = to.flags&flagLast == 0
-	return nil
+	return f.count(to)
+}
+
+// count reserves memory whenever a chunk begins another step of the input. The chunks of all sections pass through here.
+func (f *frameReader) count(chunk *frame) error {
+	before, size := f.plain, len(chunk.payload)
+	if chunk.flags&flagCompressed != 0 {
+		size, _ = s2.DecodedLen(chunk.payload) // decompress reports the error
+	}
+	if f.plain += int64(size); f.reserve == nil || f.plain/stepBytes == before/stepBytes {
+		return nil
+	}
+	return f.reserve(0)
+}
+
+// skipAll discards the remaining chunks, and returns the final value of f.plain.
+func (f *frameReader) skipAll() int64 {
+	f.reserve = nil
+	for chunk := new(frame); f.next(chunk) == nil; {
+	}
+	return f.plain
 }
 
 // expectEOF returns an error if data follows.

@@ -18,6 +18,9 @@ type keyDecoder struct {
 	discard bool   // run is a validator
 	thin    bool   // keys may refer to cold files
 
+	loading   keyspace.Loader // of the collection whose parts are being read, or nil
+	finishing bool            // run is about to build its indexes
+
 	item      keyspace.Item
 	stub      keyspace.Stub
 	key, text []byte // buffers for the current key, and for data that spans chunks
@@ -104,14 +107,14 @@ func (d *keyDecoder) value(it *keyspace.Item, flags byte) error {
 // collection reads parts up to the empty terminator.
 func (d *keyDecoder) collection(it *keyspace.Item) error {
 	load, err := d.run.Loader(keyspace.Type(it.Type))
-	for err == nil {
+	for d.loading = load; err == nil; {
 		part := d.bytes(&d.text)
 		if len(part) == 0 { // also after an error
 			break
 		}
 		err = load.Add(part)
 	}
-	if err == nil && d.err == nil {
+	if d.loading = nil; err == nil && d.reserveLarge(keyspace.IndexMemory(load)) {
 		it.Members, err = load.Done()
 	}
 	return err

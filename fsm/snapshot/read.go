@@ -15,11 +15,11 @@ import (
 
 // Read reads a complete snapshot, decoding its keys on all cores. Only the calling goroutine uses r.
 // The error is a single line, and wraps ErrVersion, ErrCorrupt or the error from r.
-func Read(r io.Reader, types *keyspace.Types) (*Loaded, error) { return ReadTiered(r, types, nil) }
+func Read(r io.Reader, types *keyspace.Types) (*Loaded, error) { return ReadInto(r, types, Target{}) }
 
-// ReadTiered is like Read, but makes the values beyond the budget of t cold as it reads them. t may be nil.
-func ReadTiered(r io.Reader, types *keyspace.Types, t *keyspace.Tiering) (*Loaded, error) {
-	return (&loader{types: types, tiering: t}).read(r)
+// ReadInto is like Read, but stays within the memory of t. The error may also wrap ErrNoMemory.
+func ReadInto(r io.Reader, types *keyspace.Types, t Target) (*Loaded, error) {
+	return (&loader{types: types, target: t}).read(r)
 }
 
 // Validate runs the same checks as Read on the output of Write, but discards the keys, Pending,
@@ -42,6 +42,7 @@ func (l *loader) read(r io.Reader) (*Loaded, error) {
 	if frames.thin && !l.acceptThin {
 		return nil, errThin
 	}
+	frames.reserve = l.reserve
 	l.chunkReader = &chunkReader{frames: frames, flags: flagLast}
 	if l.next() != secHeader {
 		l.corrupt("missing header")
@@ -83,9 +84,10 @@ type loader struct {
 	*chunkReader
 	Loaded
 	types   *keyspace.Types
-	tiering *keyspace.Tiering // may be nil
-	discard bool              // see Validate
-	serial  bool              // see ValidateSerially
+	target  Target
+	spilled bool // see spill
+	discard bool // see Validate
+	serial  bool // see ValidateSerially
 	thinState
 	keys keyDecoder // its Run collects the keys of the current database
 	jobs parallel.Queue
@@ -192,7 +194,7 @@ func (l *loader) header() {
 func (l *loader) createSpace(state *system.State) {
 	l.Space = keyspace.New(l.types, state.HashKey())
 	l.Space.SetCounter(l.counter)
-	l.Space.EnableTiering(l.tiering)
+	l.Space.EnableTiering(l.target.Tiering)
 	if l.coldDir != "" {
 		l.restoreFiles = l.Space.Tier().Restore(l.coldDir)
 	}

@@ -43,7 +43,7 @@ func (l *loader) readPending() {
 			l.skip(have)
 			continue
 		}
-		l.stream(have, func(b []byte) { p.Data = append(grow(p.Data, len(b), have), b...) })
+		l.stream(have, func(b []byte) { p.Data = l.extend(p.Data, b, have) })
 		l.Pending = append(l.Pending, p)
 	}
 }

@@ -23,14 +23,14 @@ func IsThin(head [HeadSize]byte) bool {
 
 var errThin = fmt.Errorf("%w: it refers to the cold files of the node that wrote it", ErrCorrupt)
 
-// ReadThin is like ReadTiered for a thin snapshot whose checkpoint is in dir. It reads no cold value. t must not be nil.
-func ReadThin(r io.Reader, types *keyspace.Types, t *keyspace.Tiering, dir string) (*Loaded, error) {
-	return (&loader{types: types, tiering: t, thinState: thinState{acceptThin: true, coldDir: dir}}).read(r)
+// ReadThin is like ReadInto for a thin snapshot whose checkpoint is in dir. It reads no cold value. t must have tiering.
+func ReadThin(r io.Reader, types *keyspace.Types, t Target, dir string) (*Loaded, error) {
+	return (&loader{types: types, target: t, thinState: thinState{acceptThin: true, coldDir: dir}}).read(r)
 }
 
-// ReadWithoutKeys is like ReadTiered, but leaves the databases empty. It accepts a thin snapshot.
-func ReadWithoutKeys(r io.Reader, types *keyspace.Types, t *keyspace.Tiering) (*Loaded, error) {
-	return (&loader{types: types, tiering: t, thinState: thinState{acceptThin: true, omitKeys: true}}).read(r)
+// ReadWithoutKeys is like ReadInto, but leaves the databases empty. It accepts a thin snapshot.
+func ReadWithoutKeys(r io.Reader, types *keyspace.Types, t Target) (*Loaded, error) {
+	return (&loader{types: types, target: t, thinState: thinState{acceptThin: true, omitKeys: true}}).read(r)
 }
 
 // thinState is what a loader needs for a thin snapshot.

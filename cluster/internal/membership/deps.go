@@ -19,6 +19,7 @@ type FormerCluster interface {
 
 // Peers reports the progress of the other members. It is implemented by peer.Monitor.
 type Peers interface {
+	CheckHolds(id string) error
 	FetchAll(ctx context.Context, ids []string) ([]peer.Progress, []error)
 	FetchProgress(ctx context.Context, id string) (its peer.Progress, err error)
 	Progress() peer.Progress

@@ -55,12 +55,12 @@ func (g *QuorumGuard) allowDemotion(ctx context.Context, id string) error {
 }
 
 // allowPromotion returns a refusal if there would be no reachable quorum after promoting the given
-// learner.
+// learner, or if the data is too large for it.
 func (g *QuorumGuard) allowPromotion(ctx context.Context, id string) error {
 	if err := g.check(ctx, append(g.State.Voters(), id), ""); err != nil {
 		return api.Refusef("making %s a voter would leave no quorum: %v; it stays a learner until that changes, unless you use FORCE", id, err)
 	}
-	return nil
+	return g.Peers.CheckHolds(id)
 }
 
 // SafeToStop returns nil if the cluster keeps its quorum without this node. The refusal is final if

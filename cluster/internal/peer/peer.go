@@ -39,6 +39,7 @@ type Monitor struct {
 	Ports    api.Ports
 	Priority atomic.Int64 // for leadership
 
+	Book          *datadir.AddressBook
 	Disk          *replica.DiskHealth
 	Divergence    Divergence
 	Lifecycle     Lifecycle
@@ -52,10 +53,11 @@ type Monitor struct {
 	// Unfit reports whether a voter is unlikely to take over from this node promptly.
 	Unfit func(id string, p Progress) bool
 
-	Liveness Liveness
-	Commits  CommitHealth
-	points   recoveryPoints
-	memory   atomic.Pointer[api.Memory] // see ReportMemory
+	Liveness   Liveness
+	Commits    CommitHealth
+	Capacities Capacities
+	points     recoveryPoints
+	memory     atomic.Pointer[api.Memory] // see ReportMemory
 }
 
 // Progress is the status that a node reports to its peers. It is encoded as JSON.
@@ -87,6 +89,10 @@ type Progress struct {
 	Unreachable map[string]string `json:",omitempty"`
 	// Memory is nil from older binaries, and from a node that does not know its limit.
 	Memory *api.Memory `json:",omitempty"`
+	// Data is the size of the node's keyspace and Used its footprint, if Memory is set. They are 0 from older binaries.
+	Data, Used int64 `json:",omitempty"`
+	// Down holds the capacities of the members that do not respond, for a node that has never heard from them.
+	Down map[string]api.MemberCapacity `json:",omitempty"`
 	// DeleteAllowance is the bytes of deletes that the node can still store, if DiskFull is set.
 	DeleteAllowance int64 `json:",omitempty"`
 	// LogFull indicates that the node rejects the leader's entries for lack of space.
@@ -127,6 +133,10 @@ func (p *Monitor) Progress() Progress {
 	own.Stalled, own.GaveWay, own.Intake = p.Commits.Stalled.Load(), p.Commits.GaveWay.Load(), new(p.Trans.Intake())
 	_, own.LastWrites = p.Disk.LastWrites()
 	own.Memory, own.RecoveryAges = p.memory.Load(), p.recoveryAges()
+	if own.Memory != nil {
+		own.Data, own.Down = p.Machine.Bytes(), p.Capacities.down()
+		own.Used = p.Capacities.footprintAt(own.Data)
+	}
 	own.Unreachable = p.Liveness.unreachable(p.State.Servers())
 	if own.Role != api.Leader {
 		if at := r.LastContact(); !at.IsZero() {
@@ -191,6 +201,10 @@ func (p *Monitor) FetchProgress(ctx context.Context, id string) (progress Progre
 	}
 	if knows, cluster := max(progress.Knows, feature.First), p.Machine.Version(); err == nil && knows < cluster {
 		err = &OldBinaryError{knows, cluster}
+	}
+	if err == nil {
+		p.Capacities.record(id, progress.Memory, progress.Used)
+		p.Capacities.Adopt(progress.Down)
 	}
 	return progress, err
 }

@@ -251,7 +251,7 @@ func (p *process) start(ctx context.Context) (err error) {
 		p.startEvents(ctx)
 		p.newServers()
 		p.watchMemory(ctx)
-		go p.warnIfLoadingFillsMemory(ctx)
+		p.guardLoading()
 		p.runTiering(ctx)
 		p.node.OnForward(p.server.RunForwarded)
 		p.node.SetSubscribers(p.server)

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"os"
@@ -54,28 +53,4 @@ func adviseTiering(size int64, limit gctune.Limit) string {
 	}
 	return fmt.Sprintf("The data takes %s, and the memory limit here is %s. Unless the node has more memory, start it with --data-tiering yes.\n",
 		progress.Size(size), progress.Size(limit.Total))
-}
-
-// crowdedPercent is the share of the usable memory at which loading is reported as likely to fail.
-const crowdedPercent = 75
-
-// warnIfLoadingFillsMemory logs advice before the kernel kills a node whose snapshot does not fit. It returns when ctx is done.
-func (p *process) warnIfLoadingFillsMemory(ctx context.Context) {
-	advice := "raise the limit, or start the node with --data-tiering yes"
-	if p.cold != nil {
-		advice = "raise the limit, because keys and values that cannot go cold stay in memory"
-	}
-	for cycles, warned := gctune.Cycles(ctx), false; ; {
-		select {
-		case <-cycles:
-		case <-ctx.Done():
-			return
-		}
-		if !p.node.Loading() {
-			warned = false
-		} else if limit := p.limiter.Limit(); !warned && limit.Usable != 0 && gctune.Measure().Live > limit.Usable/100*crowdedPercent {
-			p.log.Warn("the data that is being loaded has nearly filled the memory; if it does not fit, "+advice, "limit", limit.Total)
-			warned = true
-		}
-	}
 }

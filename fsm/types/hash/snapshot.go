@@ -68,6 +68,7 @@ type Loader struct {
 
 	large, expiring dict.Builder
 	indexer         dict.Indexer
+	indexed         int // the total length of the names in expiring
 }
 
 // NewLoader returns a Loader.
@@ -81,7 +82,7 @@ func (l *Loader) Add(part []byte) error {
 	case err != nil:
 		return err
 	case first:
-		l.m = New(l.ws)
+		l.m, l.indexed = New(l.ws), 0
 		l.m.timed, l.m.lastExpiry = l.kind == kindTimed, l.expired
 	case l.kind == kindLarge:
 		return l.addField(f)
@@ -90,6 +91,9 @@ func (l *Loader) Add(part []byte) error {
 	}
 	return nil
 }
+
+// IndexMemory implements keyspace.IndexBuilder.
+func (l *Loader) IndexMemory() int { return dict.IndexMemory(l.expiring.Len(), l.indexed) }
 
 // Done returns the current hash and resets l.
 func (l *Loader) Done() (*Map, error) {
@@ -111,6 +115,7 @@ func (l *Loader) addField(f Field) error {
 	var buf [timeSize]byte
 	table, head, size := &l.large, []byte(nil), cost(len(f.Name), len(f.Value))
 	if f.Expires != 0 {
+		l.indexed += len(f.Name)
 		table, head, size = &l.expiring, encodeTime(f.Expires, &buf), expiringCost(len(f.Name), len(f.Value))
 	}
 	if !table.Add(l.ws.Position(f.Name), head, dict.Record{Key: f.Name, Data: f.Value}) {

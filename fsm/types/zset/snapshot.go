@@ -49,6 +49,7 @@ type Loader struct {
 
 	byScore dict.Builder
 	indexer dict.Indexer
+	indexed int // the total length of the members in byScore
 }
 
 // NewLoader returns a Loader.
@@ -62,14 +63,20 @@ func (l *Loader) Add(part []byte) error {
 	case err != nil:
 		return err
 	case first:
-		l.s = New(l.ws)
+		l.s, l.indexed = New(l.ws), 0
 	case l.kind == kindLarge: // parse has checked the order
 		l.byScore.Add(sortableScore(score), nil, dict.Record{Key: member, Data: sign(score)})
+		l.indexed += len(member)
 		l.s.bytes += memberCost(len(member)) + scoreCost(len(member), score)
 	default:
 		l.s.loadSmall(part)
 	}
 	return nil
+}
+
+// IndexMemory implements keyspace.IndexBuilder.
+func (l *Loader) IndexMemory() int {
+	return dict.IndexMemory(l.byScore.Len(), l.indexed+l.byScore.Len()*scoreSize)
 }
 
 // Done returns the current sorted set and resets l.

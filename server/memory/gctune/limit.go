@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -38,6 +39,7 @@ type SoftLimiter struct {
 	machine    memlimit.Provider
 	configured int64 // the soft limit that the process started with
 	log        *slog.Logger
+	enforced   atomic.Pointer[Limit] // see Enforced
 
 	mu      sync.Mutex
 	current Limit // guarded by mu
@@ -65,6 +67,19 @@ func (l *SoftLimiter) Limit() Limit {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.current
+}
+
+// Enforced is like Limit, but ignores GOMEMLIMIT, which a process may exceed without being killed.
+func (l *SoftLimiter) Enforced() Limit {
+	if limit := l.enforced.Load(); limit != nil {
+		return *limit
+	}
+	return Limit{}
+}
+
+// CgroupFor returns the smallest limit of a cgroup that leaves the given usable memory.
+func CgroupFor(usable int64) int64 {
+	return (usable + cgroupReserve) / (cgroupReserveDivisor - 1) * cgroupReserveDivisor
 }
 
 // Watch applies each change of the limit and passes it to changed, until ctx is done. tick returns
@@ -111,6 +126,9 @@ func (l *SoftLimiter) read() (Limit, error) {
 	n, cgroupErr := l.cgroup.limit()
 	if cgroupErr == nil && n < limit.Total {
 		limit = Limit{n, min(limit.Usable, n-n/cgroupReserveDivisor-min(cgroupReserve, n/4))}
+	}
+	if limit.Total != noLimit && cgroupErr == nil {
+		l.enforced.Store(new(limit))
 	}
 	if l.configured < limit.Usable {
 		limit = Limit{l.configured, l.configured}

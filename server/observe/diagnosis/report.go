@@ -130,6 +130,8 @@ type Node struct {
 	// CommitsStalled and StuckVoters are described in api.Commits.
 	CommitsStalled bool     `json:"commits_stalled,omitempty"`
 	StuckVoters    []string `json:"stuck_voters,omitempty"`
+	// DownVoters holds the limits that the voters which do not respond impose on the data.
+	DownVoters []api.DownVoter `json:"down_voters,omitempty"`
 	// Links describes the node's connections to the other members, by their IDs.
 	Links map[string]Link `json:"links"`
 
@@ -296,6 +298,7 @@ const (
 
 	RecoveryPoint Code = "recovery-point"
 	LearnerMemory Code = "learner-memory"
+	VoterMemory   Code = "voter-memory"
 
 	UpgradePending Code = "upgrade-pending"
 
@@ -316,5 +319,5 @@ var Codes = []Code{
 	NoQuorum, NoLeader, NodeDown, NodeRemoved, Partition, Diverged, Lagging, SlowEntry, DiskHung, DiskSlow, DiskFull,
 	MemoryFull, MaxClients, Hot, Certificate, Snapshots, Backups, Archiving, ArchiveGap, ImportOpen, MixedVersion, FewVoters,
 	GroupUnreachable, GroupInactive, MovesBlocked, RecoveryPoint, LearnerMemory, UpgradePending, NodeRetired, NotRetired,
-	TwoPrimaries, ReplicaStalled,
+	TwoPrimaries, ReplicaStalled, VoterMemory,
 }

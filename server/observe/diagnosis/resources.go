@@ -112,6 +112,7 @@ func (r *Report) checkMemory() {
 		rejected, evicted = rejected+m.Node.Load.OOM, max(evicted, m.Node.Load.Evictions)
 		if m.ID == r.Leader {
 			mem = m.Node.Memory
+			r.checkDownVoters(m.Node)
 		}
 	}
 	nearsDisk := r.checkDiskCapacity(mem)
@@ -137,6 +138,34 @@ func (r *Report) checkMemory() {
 		return
 	}
 	r.add(f)
+}
+
+// checkDownVoters reports the voters that are down, if the data could outgrow them once they stop counting.
+func (r *Report) checkDownVoters(leader *Node) {
+	data := leader.Memory.Data
+	for _, v := range leader.DownVoters {
+		up := slices.ContainsFunc(r.Members, func(m Member) bool { return m.ID == v.ID && m.Node != nil })
+		if up && data <= v.Capacity || !v.Smaller && float64(data) < nearlyFull*float64(v.Capacity) {
+			continue
+		}
+		f := Finding{
+			Code: VoterMemory, Severity: Warning, Nodes: []string{v.ID},
+			Cause: fmt.Sprintf("%s does not respond, and can load at most %s of data; there is %s. ", v.ID, bytes(v.Capacity), bytes(data)),
+			Next:  fmt.Sprintf("Start %[1]s, with more memory if necessary, or remove it with raftkv members remove %[1]s.", v.ID),
+		}
+		if v.CountsFor == 0 {
+			f.Cause += "It no longer limits writes, so it may need more memory to start."
+			r.add(f)
+			continue
+		}
+		f.Cause += fmt.Sprintf("It stops limiting writes in %s, and may then need more memory to start.", seconds(v.CountsFor))
+		r.add(f)
+		if data > v.Capacity && !strings.HasPrefix(leader.Memory.Policy, "allkeys-") {
+			f.Code, f.Cause = MemoryFull, "The data has reached what "+v.ID+" can load: writes are rejected with OOM."
+			f.Next += " Or delete keys."
+			r.add(f)
+		}
+	}
 }
 
 // checkMemoryLimits reports the voter with the least room, if its memory limit takes effect before

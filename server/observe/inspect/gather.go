@@ -47,7 +47,7 @@ func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 		Role: string(st.Role), Term: st.Term, LastIndex: st.LastLogIndex, AppliedIndex: st.AppliedIndex, RequiredVersion: st.RequiredVersion,
 		SlowEntry: st.Slow.Running.Seconds(), Links: map[string]diagnosis.Link{},
 		Memory: counters.Memory, Clients: counters.Clients, Load: in.history.recent(time.Now(), counters),
-		CommitsStalled: local.Commits.Stalled, StuckVoters: local.Commits.Stuck,
+		CommitsStalled: local.Commits.Stalled, StuckVoters: local.Commits.Stuck, DownVoters: local.DownVoters,
 		SnapshotFailing: local.Snapshots.Failing || local.Snapshots.Unloadable,
 		Disk: diagnosis.Disk{
 			Free: local.Disk.Free, Total: local.Disk.Total, Reserve: local.Disk.Reserve, Hung: local.DiskHung,

@@ -99,6 +99,17 @@ func (b *Builder) Table() *Table {
 	return &Table{root: level[0], size: b.size}
 }
 
+// Resume is the inverse of Table. b must be empty, and t must not be used afterwards.
+func (b *Builder) Resume(t *Table) {
+	t.root.eachLeaf(sortKey{}, func(n *node) bool {
+		if n.n > 0 {
+			b.addLeaves(*n)
+			b.size, b.last = b.size+int(n.n), n.pos(int(n.n)-1)
+		}
+		return true
+	})
+}
+
 // reset empties b but keeps its buffers. The open leaf must be empty.
 func (b *Builder) reset() {
 	clear(b.leaves)

@@ -44,9 +44,17 @@ const (
 	samplesPerPass = 4096
 )
 
+// IndexMemory returns about what Build allocates for records whose keys and data have the given total length.
+func IndexMemory(records, length int) int {
+	const entrySize = 16
+	return length + records*(slotSize+recordSize(0, 0)) + records*entrySize/passesFor(records)
+}
+
+func passesFor(records int) int { return min(1+records/passRecords, maxPasses) }
+
 // Build returns an index of source. ok is false if a key would appear twice at one position.
 func (x *Indexer) Build(source *Table, index Index) (t *Table, ok bool) {
-	return x.build(source, index, min(1+index.Len/passRecords, maxPasses))
+	return x.build(source, index, passesFor(index.Len))
 }
 
 func (x *Indexer) build(source *Table, index Index, passes int) (t *Table, ok bool) {

@@ -79,6 +79,7 @@ func (in *Entry) checkMemory(m *lua.Meter, c *dispatch.Command, v *keyspace.View
 func (h *host) chargeWrites(m *lua.Meter) error {
 	in := &h.entry
 	in.Pressure.CountWrite()
+	in.Pressure.AfterCall()
 	if in.Unit.Metered() {
 		m.LowerMemory(in.luaMemory(), freeMemoryHint)
 	}

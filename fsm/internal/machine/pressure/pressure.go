@@ -37,6 +37,8 @@ type Reads interface {
 type SnapshotGuard struct {
 	Heap  workmem.Heap // may be nil
 	Reads Reads
+	// AfterCall is for a logged script to call after each of its writes.
+	AfterCall func()
 
 	writes int   // since the last check
 	shrunk int64 // pages that deletions have replaced

@@ -1,0 +1,60 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/server/memory"
+	"github.com/raftkv/raftkv/server/memory/gctune"
+)
+
+// loadGuard implements fsm.LoadGuard. It explains to the operator how much memory is missing.
+type loadGuard struct {
+	memory.LoadGuard
+	p *process
+}
+
+// guardLoading makes the node exit before data that is too large gets it killed. It must precede the node's start.
+func (p *process) guardLoading() {
+	if p.limiter.Enforced().Total == 0 {
+		return
+	}
+	p.machine.SetLoadGuard(&loadGuard{p: p, LoadGuard: memory.LoadGuard{
+		Limit: func() (total, usable int64) {
+			limit := p.limiter.Enforced()
+			return limit.Total, limit.Usable
+		},
+		Measure: func() memory.Heap { return memory.Heap(gctune.Measure()) }, Resident: gctune.Resident, Release: gctune.Release,
+		Transient: func(n int64) bool { return p.snapshotting() || p.server.ClientMemory() >= n },
+	}})
+}
+
+// Shortage implements fsm.LoadGuard. Keys are stored in hash order, so the rest of a snapshot is usually like its start.
+func (g *loadGuard) Shortage(n int64, fraction float64, remaining int64) error {
+	used := g.Resident() + n
+	if n > used/2 { // a single value says nothing about the others
+		return g.explain(used + remaining)
+	}
+	return g.explain(int64(float64(used) / fraction))
+}
+
+// Exit implements fsm.LoadGuard.
+func (g *loadGuard) Exit(n, footprint int64) {
+	used, missing := g.Resident()+n, max(g.p.node.ExpectedFootprint()-footprint-n, 0)
+	hotShare := min(float64(used)/float64(footprint+n), 1)
+	g.p.node.AbandonEntry()
+	g.p.log.Error("exiting", "error", g.explain(used+int64(float64(missing)*hotShare)))
+	os.Exit(exitError)
+}
+
+// explain returns the error for a node that would have the given bytes in use.
+func (g *loadGuard) explain(used int64) error {
+	advice := "raise the limit, because keys and values that cannot go cold stay in memory, and check that the disk has space"
+	if g.p.cold == nil {
+		size := g.p.node.ExpectedFootprint()
+		used, advice = max(used, size+size/8), "raise the limit, or start the node with --data-tiering yes"
+	}
+	limit, _ := g.Limit()
+	return fmt.Errorf("%w: it needs about %d MiB, and the limit is %d MiB; %s", fsm.ErrNoMemory, gctune.CgroupFor(memory.UsableFor(used))>>20, limit>>20, advice)
+}

@@ -1,0 +1,96 @@
+package snapshot
+
+import (
+	"errors"
+
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
+
+// A Target is where a snapshot is loaded. Its fields may be nil.
+type Target struct {
+	// Tiering makes the values beyond its budget cold as they are read.
+	Tiering *keyspace.Tiering
+	Memory  Memory
+}
+
+// Memory is the memory of the process that loads a snapshot.
+type Memory interface {
+	// Spare returns the bytes that can be allocated without a garbage collection. It may be negative.
+	Spare() int64
+	// Crowded reports whether n more bytes would leave too little for serving clients.
+	Crowded(n int64) bool
+	// Reserve reports whether n more bytes fit. It may collect garbage, and wait for others to release memory.
+	Reserve(n int64) bool
+	// Shortage returns the error after Reserve(n) has failed, when the given fraction of the input was loaded and
+	// the given bytes remained. The error must wrap ErrNoMemory.
+	Shortage(n int64, fraction float64, remaining int64) error
+}
+
+// ErrNoMemory means that the state is too large for this process.
+var ErrNoMemory = errors.New("the data does not fit into this node's memory")
+
+const (
+	// A load reserves stepMemory for each stepBytes of input.
+	stepBytes, stepMemory = 256 << 10, 2 << 20
+	// parallelMemory is what the blocks in flight may allocate. With less to spare, they are decoded one at a time.
+	parallelMemory = 48 << 20
+)
+
+// reserve makes room for n bytes and the next step of the input. It runs on the goroutine that reads the input, and
+// returns l.err.
+func (l *loader) reserve(n int64) error {
+	n += stepMemory
+	memory := l.target.Memory
+	if memory != nil && memory.Spare() < n+parallelMemory {
+		l.jobs.Wait()
+	}
+	if l.mustSpill(n) {
+		l.spill()
+	}
+	if l.err == nil && memory != nil && !memory.Reserve(n) {
+		l.jobs.Wait()
+		n += int64(l.keys.indexMemory())
+		loaded := l.frames.plain
+		total := l.frames.skipAll()
+		l.fail(memory.Shortage(n, float64(loaded)/float64(total), total-loaded))
+	}
+	return l.err
+}
+
+// mustSpill reports whether the first values have taken memory that is now needed for data that cannot go cold.
+func (l *loader) mustSpill(n int64) bool {
+	t, memory := l.target.Tiering, l.target.Memory
+	if t == nil || l.Space == nil || l.spilled {
+		return false
+	}
+	return l.Space.Tier().Loaded.Load()-t.Budget > t.Budget/3 || memory != nil && memory.Crowded(n)
+}
+
+// spill makes all values cold, both those that are loaded and those that follow.
+func (l *loader) spill() {
+	if l.jobs.Wait(); l.err != nil {
+		return
+	}
+	l.spilled = true
+	l.Space.Tier().Loaded.Add(l.target.Tiering.Budget)
+	l.Space.SpillLoaded(l.keys.run, l.keys.db, func() bool { return l.target.Memory == nil || l.target.Memory.Reserve(0) })
+}
+
+// reserveLarge precedes an allocation that is out of proportion to the latest input, and reports whether it may
+// proceed. The blocks that other goroutines decode are too short to need it.
+func (c *chunkReader) reserveLarge(n int) bool {
+	if n > stepBytes && c.err == nil && c.frames != nil && c.frames.reserve != nil {
+		if err := c.frames.reserve(int64(n)); err != nil {
+			c.fail(err)
+		}
+	}
+	return c.err == nil
+}
+
+// indexMemory returns what the indexes of the keys and members so far will take, unless that is being reserved.
+func (d *keyDecoder) indexMemory() int {
+	if d.finishing {
+		return 0
+	}
+	return keyspace.IndexMemory(d.run) + keyspace.IndexMemory(d.loading)
+}
