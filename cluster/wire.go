@@ -86,6 +86,11 @@ func (n *Node) bind() (err error) {
 		Listen: n.cfg.Listen, Dial: n.cfg.Dial, Ticker: n.cfg.Ticker, TLS: n.cfg.TLS, Logger: logadapter.New(n.log),
 		Resolve: n.book.Address, Replicates: n.state.ReplicatesTo, Durable: n.disk.DurableIndex, Storing: n.disk.StoringFor,
 		OnAddress: n.cloneGuard.OnAddress, IsCurrent: n.cloneGuard.IsCurrent, OnNewInstance: n.cloneGuard.OnNewInstance, OwnsDir: n.cloneGuard.OwnsDir,
+		Fits: func(bytes int) bool {
+			meter := n.state.Machine.NewMeter()
+			defer meter.Finish()
+			return meter.Reserve(bytes)
+		},
 		Gated:        true,
 		Term:         n.state.Term,
 		OpenSnapshot: n.state.OpenSnapshot,

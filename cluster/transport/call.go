@@ -143,7 +143,7 @@ type caller struct {
 type reply struct {
 	status uint8
 	body   []byte
-	lost   bool
+	err    error // why there is no response
 }
 
 // errNeverQueued means the connection closed before the request was queued, so a retry is safe.
@@ -205,8 +205,8 @@ func (c *caller) send(h header, req []byte, done func(reply)) (id uint64, err er
 
 func (r reply) result() ([]byte, error) {
 	switch {
-	case r.lost:
-		return nil, ErrConnLost
+	case r.err != nil:
+		return nil, r.err
 	case r.status == statusOK:
 		return r.body, nil
 	case r.status == statusUnknownKind:
@@ -259,14 +259,27 @@ func (c *caller) read() {
 		if err != nil || h.size > MaxMessage || h.typ != frameResponse && h.typ != framePong {
 			return
 		}
-		body, err := readBody(r, int(h.size), initialBodyAlloc)
+		response, err := c.readResponse(r, h)
 		if err != nil {
 			return
 		}
 		if done := c.unregister(h.id); done != nil {
-			done(reply{status: h.code, body: body})
+			done(response)
 		}
 	}
+}
+
+// readResponse reads the body that follows h, or skips it if the node lacks the memory.
+func (c *caller) readResponse(r *bufio.Reader, h header) (reply, error) {
+	size, first := int(h.size), initialBodyAlloc
+	if fits := c.link.t.cfg.Fits; fits != nil && size > first {
+		if first = size; !fits(size) {
+			_, err := r.Discard(size)
+			return reply{err: ErrNoMemory}, err
+		}
+	}
+	body, err := readBody(r, size, first)
+	return reply{status: h.code, body: body}, err
 }
 
 // activityReader reads from a caller's connection and records when data arrives.
@@ -319,6 +332,6 @@ func (c *caller) close() {
 	c.pending = nil
 	c.mu.Unlock()
 	for _, done := range waiting {
-		done(reply{lost: true})
+		done(reply{err: ErrConnLost})
 	}
 }

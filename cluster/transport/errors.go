@@ -16,6 +16,8 @@ var (
 	ErrConnLost = errors.New("connection lost")
 	// ErrTooLarge means a message exceeds its size limit.
 	ErrTooLarge = errors.New("message too large")
+	// ErrNoMemory means that the handler has run, but Config.Fits has refused its response.
+	ErrNoMemory = errors.New("this node has no memory for the response")
 	// ErrBusy means either side has too many calls or bytes pending on the connection.
 	ErrBusy = errors.New("too many pending calls")
 	// ErrUnknownKind means the peer has no handler for the Kind.

@@ -77,6 +77,8 @@ type Config struct {
 	OnSnapshot func(err error)
 	// IntakeOf asks node id for its Intake, and returns nil if it reports none before ctx is done.
 	IntakeOf func(ctx context.Context, id string) *Intake
+	// Fits, if set, reports whether the node has the memory for a response of n bytes. It may block.
+	Fits func(n int) bool
 	// Term returns Raft's current term.
 	Term func() uint64
 	// RoundTrip returns the network's round trip to node id, without time spent on disks, or 0 if it is

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"context"
 	"net"
 	"sync/atomic"
 	"time"
@@ -12,7 +13,7 @@ const (
 	// stalledAfter is how long an HTTP client may accept nothing before it counts as stalled.
 	stalledAfter = time.Minute
 	// handlerTimeout is how long a stalled client may keep a handler waiting while the node has no memory for the rest of
-	// the response. The handler holds that response, and no budget counts it.
+	// the response.
 	handlerTimeout = 3 * time.Minute
 )
 
@@ -28,6 +29,11 @@ type HTTPConn struct {
 	// OnStall, if set, is called when the client has stalled in the middle of a response, and again when it continues.
 	OnStall func(stalled bool)
 
+	// Handler is the memory that the running handler holds for its response.
+	Handler Gauge
+
+	open     context.Context // canceled by Close
+	cancel   context.CancelFunc
 	queue    Queue
 	queueing atomic.Bool // Write returns before the client has accepted the bytes
 }
@@ -36,10 +42,32 @@ type HTTPConn struct {
 func NewHTTPConn(nc net.Conn, budget *BufferMemory) *HTTPConn {
 	c := &HTTPConn{Conn: nc, queue: Queue{nc: nc, try: newTryWriter(nc), stats: &httpStats, limits: noLimits}}
 	c.queue.client, c.queue.memory.Budget = httpClient{&c.queue}, budget
-	if budget != nil {
+	c.open, c.cancel = context.WithCancel(context.Background())
+	if c.Handler.Budget = budget; budget != nil {
 		budget.http.Store(c, nil)
 	}
 	return c
+}
+
+type httpConnKey struct{}
+
+// WithHTTPConn returns the context for the requests of c.
+func WithHTTPConn(ctx context.Context, c *HTTPConn) context.Context {
+	return context.WithValue(ctx, httpConnKey{}, c)
+}
+
+// HTTPConnOf returns the connection of a request's context, or nil.
+func HTTPConnOf(ctx context.Context) *HTTPConn {
+	c, _ := ctx.Value(httpConnKey{}).(*HTTPConn)
+	return c
+}
+
+// Context returns a context that Close cancels. It is never canceled if c is nil.
+func (c *HTTPConn) Context() context.Context {
+	if c == nil {
+		return context.Background()
+	}
+	return c.open
 }
 
 // BeginResponse is called before a handler runs.
@@ -47,6 +75,7 @@ func (c *HTTPConn) BeginResponse() { c.queueing.Store(true) }
 
 // EndResponse is called after the handler, and reports whether output is still queued. If so, the caller must call Drain.
 func (c *HTTPConn) EndResponse() (queued bool) {
+	c.Handler.Set(0)
 	c.queueing.Store(false)
 	c.queue.mu.Lock()
 	defer c.queue.mu.Unlock()
@@ -88,8 +117,8 @@ func (c *HTTPConn) Drain() error {
 	return q.err
 }
 
-// Memory returns the size of the queue. It is safe for concurrent use.
-func (c *HTTPConn) Memory() int { return c.queue.memory.Bytes() }
+// Memory returns the size of the queue and of what the handler holds. It is safe for concurrent use.
+func (c *HTTPConn) Memory() int { return c.queue.memory.Bytes() + c.Handler.Bytes() }
 
 // CloseWrite half-closes the connection, if it supports that.
 func (c *HTTPConn) CloseWrite() error {
@@ -101,6 +130,7 @@ func (c *HTTPConn) CloseWrite() error {
 
 // Close drops the queued output and closes the connection. It is safe for concurrent use.
 func (c *HTTPConn) Close() error {
+	c.cancel()
 	if budget := c.queue.memory.Budget; budget != nil {
 		budget.http.Delete(c)
 	}

@@ -21,4 +21,4 @@ func (s *source) Relayed() bool {
 }
 
 // Scarce implements request.WaitingSource.
-func (s *source) Scarce() bool { return s.cfg.Gate.aboveThirds(1) }
+func (s *source) Scarce() bool { return s.cfg.Buffers.aboveThirds(1) }

@@ -16,8 +16,8 @@ const (
 	budgetPeriod = 5 * time.Millisecond
 )
 
-// A BufferMemory bounds the total size of all clients' large buffers. While it is exceeded, reads wait, which
-// lets clients accept their replies. If that does not help, clients are shed.
+// A BufferMemory bounds the total size of all clients' large buffers. As it fills, clients take turns (turns.go). While it
+// is exceeded, reads wait, which lets clients accept their replies. If that does not help, clients are shed.
 //
 // The client with the most memory is not counted, because a single huge reply is already allocated
 // and harms no other client. A BufferMemory is safe for concurrent use, and has no limit before SetLimit.
@@ -26,6 +26,13 @@ type BufferMemory struct {
 	Largest func() int64
 	// Shed disconnects the largest clients, until the others hold at most keep bytes.
 	Shed func(keep int64)
+	// Draining reports whether any large buffer awaits the log.
+	Draining func() bool
+	// Fits reports whether the heap can grow by n bytes. It may collect garbage first.
+	Fits func(n int) bool
+
+	turns        [activities]turnQueue
+	largeReplies atomic.Int64 // if positive, the number of small replies after which replies no longer count as large
 
 	used, limit atomic.Int64
 	buffers     atomic.Int64 // the number of large buffers
@@ -62,7 +69,7 @@ func (b *BufferMemory) Exceeded() bool {
 
 // Await waits until the buffers are within the limit or ctx is done.
 func (b *BufferMemory) Await(ctx context.Context) {
-	for pause := budgetPeriod; b.Exceeded() && ctx.Err() == nil; pause = min(2*pause, shedAfter/8) {
+	for pause := budgetPeriod; b.Exceeded() && ctx.Err() == nil; pause = min(2*pause, 4*budgetPeriod) {
 		time.Sleep(pause)
 	}
 }
@@ -83,6 +90,15 @@ func (b *BufferMemory) isLeft(n int, thirds int64) bool {
 	}
 	limit := b.limit.Load()
 	return limit == 0 || int64(n) <= limit/3*thirds-b.Used()
+}
+
+// aboveThirds reports whether the buffers take more than the given number of thirds of the limit. b may be nil.
+func (b *BufferMemory) aboveThirds(thirds int64) bool {
+	if b == nil {
+		return false
+	}
+	limit := b.limit.Load()
+	return limit != 0 && b.Used()-b.exempt.Load() > limit/3*thirds
 }
 
 // mustRefuse reports whether a queue whose producer cannot wait must not grow to n bytes. That is so if the limit is

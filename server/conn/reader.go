@@ -33,8 +33,7 @@ type ReaderConfig struct {
 	Settings      *settings.Settings
 	LargeCommands *request.LargeCommandMemory // memory for large commands
 	Buffers       *BufferMemory               // may be nil
-	Gate          *InputGate
-	Stopping      context.Context // canceled when shutdown begins
+	Stopping      context.Context             // canceled when shutdown begins
 	// EntrySize returns the bytes that fit into one log entry, and so are worth reading at once. It may be nil.
 	EntrySize func() int
 }
@@ -53,7 +52,7 @@ type Reader struct {
 	drainDeadline *time.Time   // set once shutdown is noticed
 	quietAt       time.Time    // when Next checks whether the client is quiet; zero if it does not
 	deadline      time.Time    // the read deadline that Next has set
-	leaveGate     func()       // set once this call of Next has had a turn
+	turn          *Turn        // set from when the client gets a turn to send until EndTurn
 	deadlineMoved bool         // the socket's read deadline may differ from deadline
 	inNext        bool
 	wasLarge      bool // the last pipeline was large, so the next starts with a large buffer
@@ -105,15 +104,22 @@ func (r *Reader) Next(unauthenticated bool, quietAfter time.Duration) ([]request
 	r.inNext = true
 	frames, err := r.read(unauthenticated, quietAfter)
 	r.inNext = false
-	if r.leaveGate != nil {
-		r.leaveGate()
-		r.leaveGate = nil
+	if err != nil {
+		r.EndTurn()
 	}
 	if len(frames) > 0 {
 		used, _ := r.parser.Held()
 		r.wasLarge = used >= LargeBuffer
 	}
 	return frames, err
+}
+
+// EndTurn lets the next sender proceed. Call it after each pipeline, unless that leaves a transaction incomplete.
+func (r *Reader) EndTurn() {
+	if r.turn != nil {
+		r.turn.End()
+		r.turn = nil
+	}
 }
 
 // read is the loop of Next. For a busy client, it moves the read deadline only once per quietAfter, because setting a
@@ -140,7 +146,7 @@ func (r *Reader) read(unauthenticated bool, quietAfter time.Duration) ([]request
 			continue
 		}
 		r.quietAt = r.inactiveSince().Add(quietAfter)
-		if r.leaveGate != nil { // keep the turn at the InputGate, which may have taken long to get
+		if r.turn != nil { // keep the turn, which may have taken long to get
 			r.quietAt = time.Now().Add(quietAfter)
 		} else if !time.Now().Before(r.quietAt) {
 			return nil, ErrQuiet
@@ -158,7 +164,7 @@ func (r *Reader) awaitsHandshake() bool {
 
 // maxPipeline returns request.Limits.MaxPipeline.
 func (r *Reader) maxPipeline() int {
-	if !r.wasLarge || r.cfg.EntrySize == nil || r.cfg.Gate.aboveThirds(1) {
+	if !r.wasLarge || r.cfg.EntrySize == nil || r.cfg.Buffers.aboveThirds(1) {
 		return 0
 	}
 	return r.cfg.EntrySize()
@@ -233,6 +239,7 @@ func (r *Reader) Linger() {
 
 // Close returns the Reader's memory to the budget. It does not close the connection.
 func (r *Reader) Close() {
+	r.EndTurn()
 	r.reservation.Resize(0)
 	r.ahead.clear(&r.aheadMemory)
 	r.memory.Set(0)

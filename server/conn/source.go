@@ -100,9 +100,9 @@ func (s *source) readFirstByte(buffers request.BufferSource) (int, error) {
 	return copy(buffers.Get(), s.first[:]), nil
 }
 
-// awaitMemory waits at the InputGate if Next is about to take a larger buffer.
+// awaitMemory waits for a turn if Next is about to take a larger buffer.
 func (s *source) awaitMemory(grows bool) {
-	if grows && s.inNext && s.leaveGate == nil {
-		s.leaveGate = s.cfg.Gate.enter(s.ctx)
+	if grows && s.inNext && s.turn == nil {
+		s.turn = s.cfg.Buffers.awaitInput(s.ctx)
 	}
 }

@@ -39,15 +39,17 @@ type Writer struct {
 // dropped. pw may be nil.
 func NewWriter(nc net.Conn, pw *PushWriter, st *stats.Stats, limits func() *settings.OutputLimits) *Writer {
 	w := &Writer{Replies: resp.NewWriter(2, nil), Queue: Queue{nc: nc, stats: st, limits: limits}}
-	w.replySink = &w.Queue
+	if nc != nil {
+		w.replySink = &w.Queue
+	}
 	if w.try = newTryWriter(nc); plaintextSocket(nc) != nil { // crypto/tls may block even in TryWrite
 		w.pushWriter = pw
 	}
 	return w
 }
 
-// SendRepliesTo makes replies and downloads pass through sink, which must write them to w.Queue. Push messages still go
-// there directly, because they come from other goroutines. Call it before w is shared.
+// SendRepliesTo makes replies and downloads pass through sink, which must write them to w.Queue if w has a connection.
+// Push messages still go there directly, because they come from other goroutines. Call it before w is shared.
 func (w *Writer) SendRepliesTo(sink io.Writer) { w.replySink = sink }
 
 // SetClient makes the Queue honor the client's login and idle timeout, and lets it buffer the input of in while it waits.
@@ -76,8 +78,11 @@ func (w *Writer) FlushIfLarge() error {
 // replies that are not written yet.
 func (w *Writer) WriteReplies() error { return w.writeReplies(false) }
 
+// Sends reports whether Flush passes the replies on. Otherwise they stay in Replies.
+func (w *Writer) Sends() bool { return w.replySink != nil }
+
 func (w *Writer) writeReplies(release bool) error {
-	if w.nc == nil {
+	if !w.Sends() {
 		return nil
 	}
 	if b := w.Replies.Bytes(); len(b) > 0 {
@@ -85,7 +90,11 @@ func (w *Writer) writeReplies(release bool) error {
 		w.incoming, w.flushing = len(b), release // no message may come between the sink's writes
 		w.mu.Unlock()
 		w.replyMemory.Set(cap(b) + listener.CopySize(len(b)))
-		_, _ = w.replySink.Write(b) // the Queue keeps the error
+		if _, err := w.replySink.Write(b); err != nil {
+			w.mu.Lock()
+			w.failLocked(err)
+			w.mu.Unlock()
+		}
 	}
 	w.mu.Lock()
 	w.incoming, w.flushing, w.holding = 0, false, w.holding && !release

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/observe/events"
 )
 
@@ -28,6 +29,9 @@ type connKey struct{}
 // withConn is the http.Server's ConnContext hook.
 func withConn(ctx context.Context, c net.Conn) context.Context {
 	displaceIfStalled(c.(*limitedConn))
+	if limited, ok := c.(*limitedConn); ok {
+		ctx = conn.WithHTTPConn(ctx, limited.Conn.(*conn.HTTPConn))
+	}
 	return context.WithValue(events.WithAddress(ctx, c.RemoteAddr().String()), connKey{}, c)
 }
 

@@ -9,7 +9,7 @@ import (
 
 // longValue is the size above which a value is JSON-encoded in chunks, to avoid copying all of it
 // at once. It is a multiple of 3 so that base64 chunks need no padding and can be concatenated.
-const longValue = 768 << 10
+const longValue = 24 << 10
 
 // writeLong streams a key and its large value as JSON.
 func writeLong(w http.ResponseWriter, key keyName, value []byte) {

@@ -70,6 +70,22 @@ func (sh *Shared) buffersAwaitLog() bool {
 	return slices.ContainsFunc(sh.largeHolders(), holder.awaitsLog)
 }
 
+func (sh *Shared) fitsHeap(n int) bool {
+	meter := sh.Machine.NewMeter()
+	defer meter.Finish()
+	return meter.Allocate(n)
+}
+
+// chargeTo counts the replies of a session without a connection as the memory of an HTTP handler. c may be nil.
+func (s *Session) chargeTo(c *conn.HTTPConn) {
+	var changed func()
+	if c != nil {
+		changed = func() { c.Handler.Set(s.out.Memory() + s.batch.Held.Bytes() + s.batch.Relayed.Bytes()) }
+	}
+	s.out.OnResize(changed)
+	s.batch.Held.OnSet, s.batch.Relayed.OnSet = changed, changed
+}
+
 func (sh *Shared) largestClient() int64 {
 	holders := sh.largeHolders()
 	if len(holders) == 0 {

@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/system"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/pipeline"
 )
 
@@ -85,7 +86,7 @@ func (sh *Shared) RunTrusted(ctx context.Context, args [][]byte, address, user s
 	return worker.capture(ctx, func() { worker.dispatchDeclared(args) })
 }
 
-// capture calls run on a session without a connection. It returns a copy of the replies, or the
+// capture calls run on a session without a connection. It returns the replies, or the
 // error if the cluster refused a command.
 func (s *Session) capture(ctx context.Context, run func()) (reply []byte, err error) {
 	s.ctx = ctx
@@ -107,5 +108,9 @@ func (s *Session) capture(ctx context.Context, run func()) (reply []byte, err er
 	if s.batch.Failure != nil {
 		return nil, s.batch.Failure
 	}
-	return resp.AppendInSteps(nil, s.out.Replies.Bytes()), nil
+	if reply = s.out.Replies.Bytes(); len(reply) < conn.FlushSize {
+		return append([]byte(nil), reply...), nil
+	}
+	*s.out.Replies = *resp.NewWriter(s.Proto(), nil)
+	return reply, nil
 }

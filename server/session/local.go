@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/auth"
 )
 
@@ -54,9 +55,11 @@ func (l *Local) DoAt(ctx context.Context, user string, level api.Level, args ...
 	}
 	s.out.Replies.SetCopies(4) // the caller gets a copy, and encodes it
 	s.SetLevel(level)
+	s.chargeTo(conn.HTTPConnOf(ctx)) // the reply stays charged until the handler ends
 	reply, err := s.capture(ctx, func() { s.dispatch(args) })
+	s.chargeTo(nil)
 	reading = s.LastReading()
-	if s.reusable() {
+	if len(reply) < conn.FlushSize && s.reusable() {
 		l.idle.Put(s)
 	}
 	if err == nil {

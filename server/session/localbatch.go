@@ -8,6 +8,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/request"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/route"
 	"github.com/raftkv/raftkv/server/observe/events"
@@ -40,11 +41,13 @@ func (l *Local) Run(ctx context.Context, b LocalBatch) (err error) {
 	}
 	s.SetLevel(b.Level)
 	s.restrict, b.Commands = b.Restrict, l.counted(b.Commands)
+	s.chargeTo(conn.HTTPConnOf(ctx))
+	s.out.SendRepliesTo(&emitter{sh: l.sh, emit: b.Emit})
 	defer s.endTransaction()
 	_, _ = s.capture(ctx, func() { // each refused command has its error among the replies
 		if b.Atomic {
 			s.runAtomically(b.Commands)
-			err = s.emit(b.Emit)
+			err = s.emit()
 		} else {
 			err = s.runInParts(b)
 		}
@@ -71,18 +74,24 @@ func (s *Session) runInParts(b LocalBatch) error {
 	commands, size := 0, int64(0)
 	for args, err := range b.Commands {
 		if commands == maxCommands || size >= maxBytes {
-			if err := s.emit(b.Emit); err != nil {
+			if err := s.emit(); err != nil {
 				return err
 			}
 			commands, size = 0, 0
 		}
-		if s.closing || s.ctx.Err() != nil {
+		if s.closing || s.ctx.Err() != nil || s.out.Err() != nil {
 			break
 		}
 		commands, size = commands+1, size+wireSize(args)
 		s.dispatchChecked(args, err)
+		if err := s.out.FlushIfLarge(); err != nil {
+			return err
+		}
 	}
-	return s.emit(b.Emit)
+	if err := s.emit(); err != nil {
+		return err
+	}
+	return b.Emit(nil) // even an empty pipeline has a response
 }
 
 // runAtomically stops at the first command that is not queued, because the others might then run outside the transaction.
@@ -135,11 +144,25 @@ func (s *Session) dispatchChecked(args [][]byte, err error) {
 	s.dispatch(args)
 }
 
-func (s *Session) emit(to func([]byte) error) error {
+func (s *Session) emit() error {
 	s.batch.Flush()
-	defer s.out.Replies.Reset(2)
-	if s.shared.Settings.Output.Load().Normal.Reached(len(s.out.Replies.Bytes())) {
-		return errOutputLimit
+	return s.out.Flush()
+}
+
+// An emitter passes a session's replies to LocalBatch.Emit, as a connection passes them to its socket.
+type emitter struct {
+	sh   *Shared
+	emit func(replies []byte) error
+	err  error // the first failure; later replies would be taken for those that were lost
+}
+
+func (e *emitter) Write(replies []byte) (int, error) {
+	switch {
+	case e.err != nil:
+	case e.sh.Settings.Output.Load().Normal.Reached(len(replies)):
+		e.err = errOutputLimit
+	default:
+		e.err = e.emit(replies)
 	}
-	return to(s.out.Replies.Bytes())
+	return len(replies), e.err
 }

@@ -35,7 +35,7 @@ const messagesTimeout = 5 * time.Second
 func (sh *Shared) initRouter() {
 	sh.TunnelListener, sh.source.Listen = tunnel.NewListener(), sh.Machine.Listen
 	sh.Router = router.New(router.Config{
-		Tunnels: sh.Tunnels, Loopback: sh.TunnelListener.Loopback, Shards: sh.routeConfig.ShardState,
+		Tunnels: sh.Tunnels, Loopback: sh.TunnelListener.Loopback, Shards: sh.routeConfig.ShardState, Buffers: &sh.buffers,
 		HoldMoves: func(kind api.HoldKind) { sh.Groups.HoldMoves(kind) }, Wait: sh.routeConfig.Wait(), Log: sh.Log,
 	})
 	sh.changes = sh.Router.NewFeeds(router.FeedConfig{

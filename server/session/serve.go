@@ -96,6 +96,9 @@ func (s *Session) measurePipeline() {
 // endPipeline runs the remaining batch and writes the replies. It returns false if the connection
 // must close.
 func (s *Session) endPipeline() bool {
+	if s.txn == nil {
+		s.in.EndTurn()
+	}
 	s.batch.Flush()
 	s.frames, s.args = nil, nil // their memory is about to be reused
 	s.pipelineMemory.Set(0)

@@ -180,7 +180,7 @@ func (sh *Shared) Init(rep Replicator) {
 	sh.Machine.SetCaptures(&sh.keyWatcher.Captures)
 	sh.readerConfig = conn.ReaderConfig{Settings: sh.Settings, LargeCommands: request.NewLargeCommandMemory(largeCommandBudget, sh.Now), Stopping: sh.Stopping}
 	sh.readerConfig.Buffers, sh.buffers.Largest, sh.buffers.Shed = &sh.buffers, sh.largestClient, sh.ShedClients
-	sh.readerConfig.Gate = conn.NewInputGate(&sh.buffers, sh.buffersAwaitLog)
+	sh.buffers.Draining, sh.buffers.Fits = sh.buffersAwaitLog, sh.fitsHeap
 	sh.routeConfig = route.Config{NodeID: sh.NodeID, Machine: sh.Machine, Settings: sh.Settings, Log: sh.Log, LeaderWait: sh.LeaderWait}
 	sh.routeConfig.Init()
 	sh.initRouter()
@@ -192,7 +192,7 @@ func (sh *Shared) Init(rep Replicator) {
 		Machine: sh.Machine, Users: sh.Users, Auth: &sh.Auth, Evictor: sh.Evictor, Admission: &sh.Admission, KeyWatcher: &sh.keyWatcher,
 		Recorder: &sh.recorder, Monitors: &sh.monitors, Logger: sh.Log, Now: sh.Now,
 		ScriptReads: make(chan struct{}, runtime.NumCPU()), HotKeys: &sh.HotKeys, KeyCosts: &sh.KeyCosts,
-		Events: sh.Events, AuditLog: sh.AuditLog, Buffers: &sh.buffers, ReadGate: conn.NewReadGate(),
+		Events: sh.Events, AuditLog: sh.AuditLog, Buffers: &sh.buffers,
 		Router: sh.Router, Changes: sh.changes, LargeCommands: sh.LargeCommands(),
 	}
 	sh.Machine.OnSettings(sh.batchConfig.UseSettings)

@@ -13,7 +13,7 @@ import (
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
-// Commands below 1 MiB wait at the InputGate instead. A client that has had its turn must not keep its buffer until the next.
+// Commands below 1 MiB take turns instead. A client that has had its turn must not keep its buffer until the next.
 func TestPipelinesOfMediumCommandsTakeTurns(t *testing.T) {
 	const clients, commands = 200, 3
 	node := proc.StartClusterOf(t, limitedNode(t, "node1", 256*mib)).Leader()

@@ -17,7 +17,6 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 		b.Flush()
 	}
 	b.orderUsage(decl, args)
-	b.separateLargeReplies(db, decl, args)
 	if decl.SplitsBySlot && b.Route.SplitsCrossSlot() {
 		b.separateSplits(decl, args)
 	}
@@ -37,6 +36,9 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	}
 	if write != b.writes && len(b.items) > 0 {
 		b.separateLongReads(item{args: args, decl: decl, db: db}, write)
+	}
+	if decl.ReturnsValue || write != b.writes && len(b.items) > 0 {
+		b.separateLargeReplies(&item{args: args, decl: decl, db: db}, write)
 	}
 	if b.Stopped() { // a flush above has stopped the chain, so the command will be dispatched again
 		b.memory.Hold(reserved)
@@ -82,6 +84,7 @@ func (b *Batch) AddTransaction(t *Transaction, silent bool) error {
 	if t.Writes != b.writes && len(b.items) > 0 {
 		b.separateLongReads(item{txn: t}, t.Writes)
 	}
+	b.separateLargeReplies(&item{txn: t}, t.Writes)
 	b.scriptReads = b.scriptReads || scriptReads
 	b.writes = b.writes || t.Writes
 	b.push(item{txn: t, db: t.db, silent: silent}, t.dataCount, reserved)
@@ -154,7 +157,8 @@ func (b *Batch) ReplyWriter() *resp.Writer {
 // AddReply queues a session command's reply, the bytes of w from offset mark, behind the commands
 // in the batch.
 func (b *Batch) AddReply(w *resp.Writer, mark int) {
-	if w == b.buffered && w.Mark() > mark {
+	b.cfg.Buffers.EndRead(b.query, b.Out)
+	if b.query = nil; w == b.buffered && w.Mark() > mark {
 		if b.workspace == nil { // the command flushed the batch
 			b.borrow(nil)
 		}

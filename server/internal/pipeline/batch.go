@@ -53,6 +53,8 @@ type Batch struct {
 	reading   api.Reading   // how the last read was served
 	positions []spec.KeyPos // scratch space
 	reader    Reader        // of the read in progress, or nil
+	query     *conn.Turn    // from beginQuery until AddReply
+	readErr   error         // fails the read in progress, whose client was killed while it waited for memory
 	// usageKeys holds the keys whose access statistics the items report or set. It is nil if there are none.
 	usageKeys map[string]bool
 	// refusedSlots holds the slots for which the pipeline in progress was redirected or refused.
@@ -67,7 +69,7 @@ type Batch struct {
 	buffered     *resp.Writer // replies to session commands that wait behind items
 	dataCount    int          // data commands, including those in transactions
 	reads        int          // read commands outside transactions
-	replyBytes   int64        // see separateLargeReplies
+	replyBytes   int64        // the estimated size of the replies from the log; see separateLargeReplies
 	splittable   int64        // see separateSplits
 	writes       bool
 	scriptReads  bool         // some item runs a read-only script
@@ -325,6 +327,7 @@ func (b *Batch) finish() {
 	}
 	b.release()
 	b.dataCount, b.reads, b.splittable, b.writes, b.scriptReads, b.publishes = 0, 0, 0, false, false, false
+	b.replyBytes = 0
 	b.Tracker.endReads()
 }
 

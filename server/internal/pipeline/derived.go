@@ -21,12 +21,28 @@ func (b *Batch) ReadDerived(read func(now int64) error) error {
 		b.Refusal, b.Failure = err, err
 		return err
 	}
+	if b.Route.ShardState().Sharded() || b.cfg.Buffers.LimitsReads() {
+		if err := b.beginQuery(); err != nil {
+			return err
+		}
+	}
 	b.reader = func(_ *api.Content, now int64, _ *resp.Writer) error { return read(now) }
 	defer func() { b.reader = nil }()
 	return b.readAtLevel(new(api.Content), now, nil)
 }
 
+// beginQuery waits until the session command may build its reply.
+func (b *Batch) beginQuery() error {
+	if b.query == nil {
+		b.query = b.cfg.Buffers.AwaitQuery(b.Session.Context())
+	}
+	return b.Session.Context().Err()
+}
+
 func (b *Batch) readMachine(p *api.Content, now int64, w *resp.Writer) error {
+	if b.readErr != nil {
+		return b.readErr
+	}
 	if b.reader != nil {
 		return b.reader(p, now, w)
 	}

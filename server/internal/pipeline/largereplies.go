@@ -3,8 +3,10 @@ package pipeline
 import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/conn"
 )
 
 // logLargeReads turns the reads of a transaction with writes into logged commands if their replies may
@@ -57,16 +59,52 @@ func (b *Batch) largeReply() int64 {
 	return max(b.cfg.Admission.Evictor.Room()/roomDivisor, minLarge)
 }
 
-// separateLargeReplies runs the batch before a write that returns a string, if the strings that the batch
-// returns are large. The replies of a batch with writes stay in memory until its end.
-func (b *Batch) separateLargeReplies(db int, decl *spec.Command, args [][]byte) {
-	switch {
-	case len(b.items) == 0:
-		b.replyBytes = 0
-	case decl.ReturnsValue:
-		if b.replyBytes += b.cfg.Machine.ReplySize(db, args); b.replyBytes > b.largeReply() {
-			b.Flush()
-			b.replyBytes = 0
+// separateLargeReplies runs the batch before next, if together they would get large replies from the log. Those stay in
+// memory until the batch ends, whereas a batch without writes sends each reply at once. write reports whether next is logged.
+func (b *Batch) separateLargeReplies(next *item, write bool) {
+	if !write && !b.writes {
+		return
+	}
+	for i := 0; i < len(b.items) && !b.writes; i++ {
+		b.replyBytes += b.replySize(&b.items[i])
+	}
+	size := b.replySize(next)
+	if total := b.replyBytes + size; total > conn.FlushSize && total > b.largeReply() {
+		b.Flush()
+	}
+	if write || b.writes {
+		b.replyBytes += size
+	}
+}
+
+// replySize estimates the stored data that an item returns.
+func (b *Batch) replySize(it *item) (size int64) {
+	add := func(db int, decl *spec.Command, args [][]byte) {
+		if decl.Kind == spec.Read || decl.ReturnsValue {
+			size += b.cfg.Machine.ReplySize(db, args)
 		}
+	}
+	if it.decl != nil {
+		add(it.db, it.decl, it.args)
+	} else if it.txn != nil {
+		for _, q := range it.txn.dataCommands {
+			add(q.DB, q.Decl, q.Args)
+		}
+	}
+	return size
+}
+
+// reserveReplies waits for the memory of the replies from the log, because Apply can neither wait nor refuse a write. The
+// caller calls release when the replies have arrived. release is nil if the client was killed.
+func (b *Batch) reserveReplies() (release func()) {
+	n, held := workmem.ReplyCopies*int(min(b.replyBytes, b.largeReply())), b.Held.Bytes()
+	turn := b.cfg.Buffers.AwaitReceive(b.Session.Context(), n)
+	if turn == nil && b.Session.Context().Err() != nil {
+		return nil
+	}
+	b.Held.Set(held + n)
+	return func() {
+		b.Held.Set(held)
+		turn.End()
 	}
 }

@@ -113,7 +113,6 @@ type Config struct {
 	Events     *events.Timeline // may be nil
 	AuditLog   *auditlog.Log    // may be nil
 	Buffers    *conn.BufferMemory
-	ReadGate   *conn.ReadGate
 	Router     *router.Router
 	Changes    *router.Feeds // the invalidations of other groups
 	Logger     *slog.Logger

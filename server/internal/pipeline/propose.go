@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/admission"
 )
 
@@ -133,6 +134,13 @@ func (it *item) compatible(next *item) bool {
 
 // propose submits the proposals, waits for their results and writes the replies.
 func (b *Batch) propose(ps []api.Proposal) {
+	var release func()
+	if b.replyBytes >= conn.LargeBuffer {
+		if release = b.reserveReplies(); release == nil {
+			b.refuseAll(b.Session.Context().Err())
+			return
+		}
+	}
 	for i := range ps {
 		b.cfg.Machine.Warm(&ps[i].Proposal) // so that this client waits for the disk, and Apply does not
 	}
@@ -143,7 +151,9 @@ func (b *Batch) propose(ps []api.Proposal) {
 		ps = b.submit(ps, 0)
 	}
 	b.retryStaleView(ps)
-	b.resubmitUnserved()
+	if b.resubmitUnserved(); release != nil {
+		release()
+	}
 	b.replyWithResults()
 }
 

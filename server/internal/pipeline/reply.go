@@ -63,10 +63,11 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 	b.Tracker.settle(b.writes)
 	for i := range b.items {
 		it := &b.items[i]
-		var slot chan struct{}
-		reads := it.last && it.outcome == nil && !b.writes && b.In != nil && !b.blocking.enabled
-		if reads && (b.cfg.ReadGate.Engaged() || b.cfg.Buffers.Exceeded()) {
-			b.waitBetweenReplies(func() { slot = b.awaitReplyMemory() })
+		var turn *conn.Turn
+		reads := it.last && it.outcome == nil && !b.writes && !b.blocking.enabled
+		if reads && b.cfg.Buffers.LimitsReads() {
+			b.waitBetweenReplies(func() { turn = b.awaitReplyMemory() })
+			b.readErr = b.Session.Context().Err()
 		}
 		if it.last || it.isReply() || it.outcome != nil { // earlier items of a proposal write nothing
 			b.Out.BeginReplies()
@@ -91,14 +92,15 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 			w.SetProto(proto)
 		}
 		if reads {
-			b.cfg.ReadGate.Leave(slot, b.Out)
+			b.cfg.Buffers.EndRead(turn, b.Out)
+			b.readErr = nil
 		}
 		if it.silent {
 			w.Truncate(b.mark)
 		}
 		b.Tracker.writeOwn(i + 1)
 		// The last reply of a tracking client is left to endReads, which adds invalidations to it.
-		if w.Mark() >= conn.FlushSize && b.In != nil && (i+1 < len(b.items) || !b.Tracker.enabled()) {
+		if w.Mark() >= conn.FlushSize && b.Out.Sends() && (i+1 < len(b.items) || !b.Tracker.enabled()) {
 			if w.Mark() < maxHeldReplies && len(b.gaps()) > 0 {
 				continue
 			}
@@ -114,18 +116,13 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 	}
 }
 
-// awaitReplyMemory waits until the node has memory for another reply, and returns a slot of the ReadGate.
-func (b *Batch) awaitReplyMemory() (slot chan struct{}) {
+// awaitReplyMemory waits until the node has memory for another reply.
+func (b *Batch) awaitReplyMemory() *conn.Turn {
 	if b.scriptReads { // Config.ScriptReads limits them, and they may run for seconds
 		b.cfg.Buffers.Await(b.Session.Context())
 		return nil
 	}
-	for ctx := b.Session.Context(); ; b.cfg.ReadGate.Leave(slot, b.Out) {
-		b.cfg.Buffers.Await(ctx)
-		if slot = b.cfg.ReadGate.Enter(); !b.cfg.Buffers.Exceeded() || ctx.Err() != nil {
-			return slot
-		}
-	}
+	return b.cfg.Buffers.AwaitRead(b.Session.Context())
 }
 
 // replyUnproposed answers a denied command, or a transaction without data commands.

@@ -10,6 +10,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/block"
 	"github.com/raftkv/raftkv/server/internal/catalog"
 	"github.com/raftkv/raftkv/server/internal/router"
@@ -172,7 +173,7 @@ func (b *Batch) Router() *router.Client {
 	if b.routing.client == nil {
 		killed := b.Session.Context()
 		if b.In == nil { // an HTTP request's context may end while its caller still awaits the outcome of a write
-			killed = context.Background()
+			killed = conn.HTTPConnOf(killed).Context()
 		}
 		b.routing.client = b.cfg.Router.NewClient(killed, tunnel.Origin{ID: b.Info.ID(), Addr: b.Identity.Address()}, b.Relayed.Set)
 	}
@@ -219,7 +220,9 @@ func (b *Batch) settleRouted() {
 	}
 	b.sendRouted()
 	if b.writes && len(b.routing.calls) > 0 {
-		b.Router().Settle(b.Session.Context())
+		if b.Router().SettleWrites(b.Session.Context()); b.Chained() {
+			b.Router().Settle(b.Session.Context())
+		}
 		b.syncChanges(b.routing.calls...)
 	}
 	if b.chain.state == chainRouted {
@@ -255,6 +258,8 @@ func (b *Batch) replyRouted(it *item) {
 
 // writeRouted writes the outcome of a routed item.
 func (b *Batch) writeRouted(it *item, reply []byte, err error) {
+	defer b.Router().Release()
+	defer b.cfg.Buffers.EndRead(nil, b.Out)
 	call := it.outcome.call
 	if err != nil {
 		b.refuseSlotsOf(call, err)
@@ -396,6 +401,9 @@ func (b *Batch) ReadHeld(slot int, read func() (shard.Table, error)) (shard.Tabl
 	}
 	if due, ok := b.cfg.Machine.NextDue(); err == nil && ok && due <= now && b.Route.Level().Kind != api.Unbounded {
 		err = b.cfg.Barriers.Tick(b.Session.Context(), now)
+	}
+	if err == nil && b.cfg.Buffers.LimitsReads() {
+		err = b.beginQuery()
 	}
 	if err != nil {
 		return nil, err

@@ -75,6 +75,23 @@ func (c *Call) Slots() iter.Seq[int] {
 // MustBlock reports whether the call has ended with ErrMustBlock.
 func (c *Call) MustBlock() bool { return c.requests[0].done && c.requests[0].err == ErrMustBlock }
 
+// refused reports whether any request has ended without a reply.
+func (c *Call) refused() bool {
+	for i := range c.requests {
+		if c.requests[i].err != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// forgetReplies lets the replies be freed before the rest of the batch is answered.
+func (c *Call) forgetReplies() {
+	for i := range c.requests {
+		c.requests[i].reply = nil
+	}
+}
+
 func (r *request) encode(w *resp.Writer) {
 	if !r.until.IsZero() {
 		writeOp(w, OpFor, number(max(time.Until(r.until).Milliseconds()+1, 1)))

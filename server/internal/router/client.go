@@ -21,16 +21,18 @@ type Client struct {
 
 	// The calls since the last End.
 	requests []*request
-	buf      []byte // holds the replies that have been received
-	unread   int    // the number of replies in buf that Reply has not returned
-	received int    // the total size of the replies
-	rounds   int    // of retries
+	inbox    inbox
+	memory   replyMemory
+	unread   int // the number of replies in inbox that Reply has not returned
+	rounds   int // of retries
 }
 
 // NewClient returns a Client for a connection. It reports the size of the replies that it holds to charge. Once killed
 // is done, it waits for no further replies.
 func (r *Router) NewClient(killed context.Context, o tunnel.Origin, charge func(bytes int)) *Client {
-	return &Client{router: r, killed: killed, origin: o, charge: charge, visits: visits{initial: r.state().Owners}}
+	c := &Client{router: r, killed: killed, origin: o, charge: charge, visits: visits{initial: r.state().Owners}}
+	c.inbox.reserve = c.reserveBuffer
+	return c
 }
 
 // Send starts the calls in all their groups at once. It first completes any earlier calls, but does not wait for
@@ -75,7 +77,7 @@ func (c *Client) start(ctx context.Context, requests []*request) {
 			i, destinations = len(destinations), append(destinations, destination{group: r.group, stream: c.open(r.group)})
 		}
 		if s := destinations[i].stream; s != nil {
-			s.add(r)
+			c.add(s, r)
 		} else {
 			destinations[i].waiting = append(destinations[i].waiting, r)
 		}
@@ -93,6 +95,22 @@ func (c *Client) start(ctx context.Context, requests []*request) {
 			}
 			c.sendWhenReachable(ctx, d, deadline)
 		}
+	}
+}
+
+// add appends a request to the next exchange of s, once the node has memory for the first replies.
+func (c *Client) add(s *stream, r *request) {
+	if s.out == nil && c.memory.exchange == nil {
+		c.pause()
+		c.memory.exchange = c.router.Buffers.AwaitExchange(c.killed)
+	}
+	if err := c.killed.Err(); err != nil {
+		r.finish(nil, err)
+		return
+	}
+	if c.memory.sent += s.add(r); c.memory.sent >= maxInlineWrite {
+		c.memory.charged = true
+		c.charge(c.inbox.size() + c.memory.sent)
 	}
 }
 
@@ -115,7 +133,7 @@ func (c *Client) sendWhenReachable(ctx context.Context, d destination, deadline 
 	}
 	for _, r := range d.waiting {
 		if s != nil {
-			s.add(r)
+			c.add(s, r)
 			continue
 		}
 		r.retry, r.err, r.deadline = always, errUnreachable(d.group), deadline
@@ -157,13 +175,21 @@ func (c *Client) open(group string) *stream {
 // Replies are read only as they are needed, so a slow client leaves them in the other groups' buffers.
 func (c *Client) Reply(ctx context.Context, call *Call) ([]byte, error) {
 	if c.unread == 0 {
-		c.buf = c.buf[:0]
+		c.inbox.reset(maxSharedBuffer)
 	}
+	size := 0
 	for i := range call.requests {
 		r := &call.requests[i]
 		if c.await(ctx, r); r.err == nil {
-			c.unread--
+			c.unread, size = c.unread-1, size+len(r.reply)
 		}
+	}
+	defer call.forgetReplies()
+	if call.order != nil {
+		size *= 2 // the replies are merged before the caller copies them
+	}
+	if c.memory.writes = call.writes; !call.refused() && !c.reserveCopy(size) {
+		return call.dropped()
 	}
 	return call.result()
 }
@@ -184,37 +210,33 @@ func (c *Client) await(ctx context.Context, r *request) {
 }
 
 func (c *Client) receive(s *stream) {
-	r, before := s.pending[s.answered], len(c.buf)
-	c.buf = s.receive(c.buf)
+	r := s.pending[s.answered]
+	c.memory.writes = r.call.writes
+	s.receive(&c.inbox)
 	switch {
 	case r.done && r.err == nil:
 		c.unread++
-	case r.done && r.err != ErrMustBlock && c.killed.Err() == nil: // its outcome is unknown
+	case r.done && r.err != ErrMustBlock && r.err != ErrReplyDropped && c.killed.Err() == nil: // its outcome is unknown
 		c.router.reportFailure(s.group, s.link)
 	}
-	if c.received += len(c.buf) - before; c.received >= minCharged {
-		c.chargeReplies()
+	if c.memory.received += len(r.reply); !slices.ContainsFunc(c.streams, (*stream).busy) {
+		c.memory.endExchange()
 	}
-}
-
-// minCharged is the size of the replies so far from which they are charged. Smaller ones do not wait for the client.
-const minCharged = 16 << 10
-
-// chargeReplies reports the replies that are held here, and those that may have arrived in the tunnels.
-func (c *Client) chargeReplies() {
-	held := cap(c.buf)
-	for _, s := range c.streams {
-		if s.busy() {
-			held += tunnel.Window
-		}
-	}
-	c.charge(held)
 }
 
 // Settle waits until all calls have their outcomes.
 func (c *Client) Settle(ctx context.Context) {
 	for _, r := range c.requests {
 		c.await(ctx, r)
+	}
+}
+
+// SettleWrites waits until the calls that write have their outcomes. The replies to later reads stay in their groups.
+func (c *Client) SettleWrites(ctx context.Context) {
+	for _, r := range c.requests {
+		if r.call.writes {
+			c.await(ctx, r)
+		}
 	}
 }
 
@@ -238,13 +260,12 @@ func (c *Client) End() {
 	if c.requests = c.requests[:0]; cap(c.requests) > maxKeptRequests {
 		c.requests = nil
 	}
-	if c.buf = c.buf[:0]; cap(c.buf) > maxKeptBytes {
-		c.buf = nil
-	}
-	if c.received >= minCharged {
+	if c.inbox.reset(maxKeptBytes); c.memory.charged {
 		c.charge(0)
 	}
-	c.unread, c.received, c.rounds = 0, 0, 0
+	c.memory.endExchange()
+	c.memory.receive.End()
+	c.memory, c.unread, c.rounds = replyMemory{}, 0, 0
 }
 
 // Close ends the client's routed sessions. The Client can be used again.

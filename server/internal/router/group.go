@@ -268,14 +268,14 @@ func (n *node) probe(ctx context.Context) fitness {
 	writeOp(w, OpSync)
 	_, _ = c.Write(w.Bytes()) // the reads fail too
 	r := bufio.NewReaderSize(c, 64)
-	role, err := appendLine(nil, r)
+	role, err := r.ReadBytes('\n')
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return slow
 	case err != nil || role[0] != ':':
 		return unreachable
 	}
-	switch synced, err := appendLine(nil, r); {
+	switch synced, err := r.ReadBytes('\n'); {
 	case err != nil || synced[0] != '+':
 		return reachable
 	case role[1] == '0'+RoleStopping:

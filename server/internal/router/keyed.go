@@ -15,7 +15,7 @@ import (
 // Watch returns the versions of keys in one slot. Versions are the same on all nodes of the owner, and differ after a
 // move, so no session has to remember them.
 func (c *Client) Watch(ctx context.Context, caller Caller, keys [][]byte) ([]uint64, error) {
-	reply, err := parse(c.Do(ctx, NewCall(caller, resp.Slot(keys[0]), op(OpWatch, keys...), false)))
+	reply, err := c.parse(c.Do(ctx, NewCall(caller, resp.Slot(keys[0]), op(OpWatch, keys...), false)))
 	if err != nil {
 		return nil, err
 	}
@@ -32,9 +32,13 @@ func (c *Client) Watch(ctx context.Context, caller Caller, keys [][]byte) ([]uin
 }
 
 // parse returns the outcome of a call as a value that does not refer to the reply. An error reply becomes the error.
-func parse(reply []byte, err error) (resp.Value, error) {
+func (c *Client) parse(reply []byte, err error) (resp.Value, error) {
 	if err != nil {
 		return resp.Value{}, err
+	}
+	const bytesPerLine = 100 // an element has two lines, and takes a resp.Value in a slice that grows
+	if !c.memory.writes && !c.reserveCopy(2*len(reply)+bytesPerLine*bytes.Count(reply, []byte("\n"))) {
+		reply = replyNoMemory
 	}
 	v, err := resp.ParseInPlace(bytes.Clone(reply))
 	if err != nil {
@@ -57,6 +61,7 @@ func (c *Client) Block(ctx context.Context, call *Call, until time.Time) ([]byte
 			c.resend(ctx)
 			continue
 		}
+		c.memory.endExchange() // the wait must not hold up other clients
 		s, sent := r.stream, time.Now()
 		stop := context.AfterFunc(ctx, s.conn.Hangup)
 		c.receive(s)
@@ -73,7 +78,7 @@ func (c *Client) resolve(ctx context.Context, r *request) error {
 	if r.call.writes || !slices.ContainsFunc(r.args, func(a []byte) bool { return string(a) == "$" }) {
 		return nil
 	}
-	reply, err := parse(c.Do(ctx, NewCall(r.call.caller, r.slot, op(OpResolve, r.args...), false)))
+	reply, err := c.parse(c.Do(ctx, NewCall(r.call.caller, r.slot, op(OpResolve, r.args...), false)))
 	if err != nil {
 		return err
 	}
@@ -101,6 +106,6 @@ func (c *Client) FindScript(ctx context.Context, caller Caller, name []byte) (te
 
 // Publish runs an SPUBLISH, and returns the number of receivers in the channel's group.
 func (c *Client) Publish(ctx context.Context, caller Caller, args [][]byte) (int, error) {
-	reply, err := parse(c.Do(ctx, NewCall(caller, resp.Slot(args[1]), args, true)))
+	reply, err := c.parse(c.Do(ctx, NewCall(caller, resp.Slot(args[1]), args, true)))
 	return int(reply.Int), err
 }

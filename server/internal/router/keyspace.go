@@ -77,7 +77,7 @@ func (c *Client) gather(ctx context.Context, caller Caller, groups []string, arg
 	answers := make([]answer, len(groups))
 	for i, call := range calls {
 		answers[i].group = groups[i]
-		answers[i].Value, answers[i].err = parse(c.Reply(ctx, call))
+		answers[i].Value, answers[i].err = c.parse(c.Reply(ctx, call))
 	}
 	return answers
 }
@@ -174,7 +174,7 @@ func (c *Client) flush(ctx context.Context, caller Caller, args [][]byte, w *res
 	for _, p := range before {
 		call.requests = append(call.requests, request{call: call, slot: -1, group: p.group, args: args})
 	}
-	if _, err := parse(c.Do(ctx, call)); err != nil {
+	if _, err := c.parse(c.Do(ctx, call)); err != nil {
 		return err
 	}
 	after, err := c.cover(ctx, caller, op(OpHeld, number(-1)))
@@ -248,7 +248,7 @@ func (c *Client) scan(ctx context.Context, caller Caller, args [][]byte, w *resp
 func (c *Client) scanRange(ctx context.Context, caller Caller, cursor uint64, args [][]byte) (keys []resp.Value, next uint64, cut bool, err error) {
 	slot := int(cursor / fsm.CursorsPerSlot)
 	scan := append([][]byte{number(slot), args[0], strconv.AppendUint(nil, cursor, 10)}, args[2:]...)
-	p, err := parsePart(parse(c.Do(ctx, NewCall(caller, slot, op(OpHeld, scan...), false))))
+	p, err := parsePart(c.parse(c.Do(ctx, NewCall(caller, slot, op(OpHeld, scan...), false))))
 	if err != nil {
 		return nil, 0, false, err
 	}

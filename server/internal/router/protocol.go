@@ -1,11 +1,9 @@
 package router
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
-	"io"
 	"slices"
 	"strconv"
 
@@ -142,52 +140,5 @@ func writeCommand(w *resp.Writer, args [][]byte) {
 	w.Array(len(args))
 	for _, a := range args {
 		w.Bulk(a)
-	}
-}
-
-// maxBulk is above the longest string that a reply can hold.
-const maxBulk = 4 << 30
-
-// appendReply appends the next complete reply of r to b.
-func appendReply(b []byte, r *bufio.Reader) ([]byte, error) {
-	for left := 1; left > 0; left-- {
-		start := len(b)
-		var err error
-		if b, err = appendLine(b, r); err != nil {
-			return nil, err
-		}
-		kind := b[start]
-		switch kind {
-		case '$', '=', '*', '~', '>', '%', '|':
-		default: // a single-line reply
-			continue
-		}
-		n, err := strconv.Atoi(string(bytes.TrimRight(b[start+1:], "\r\n")))
-		switch {
-		case err != nil || n > maxBulk:
-			return nil, errMalformed
-		case n < 0: // a RESP2 null
-		case kind == '$' || kind == '=':
-			b = slices.Grow(b, n+2)[:len(b)+n+2]
-			if _, err := io.ReadFull(r, b[len(b)-n-2:]); err != nil {
-				return nil, err
-			}
-		case kind == '%':
-			left += 2 * n
-		case kind == '|': // the value follows its attributes
-			left += 2*n + 1
-		default:
-			left += n
-		}
-	}
-	return b, nil
-}
-
-func appendLine(b []byte, r *bufio.Reader) ([]byte, error) {
-	for {
-		part, err := r.ReadSlice('\n')
-		if b = append(b, part...); err != bufio.ErrBufferFull {
-			return b, err
-		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/interest"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
 )
@@ -16,6 +17,7 @@ import (
 // A relay is a feed's connection to one node. When that node stops, the relay hands the feed over to a successor; see
 // DESIGN.md.
 type relay struct {
+	fits    func(bytes int) bool // see conn.BufferMemory
 	link    *tunnel.Link
 	conn    *tunnel.Conn
 	deliver func(Event)
@@ -54,6 +56,7 @@ func (fs *Feeds) openRelay(group string, f *feed, link *tunnel.Link) (*relay, er
 		return nil, err
 	}
 	r := &relay{
+		fits: fs.router.Buffers.Fits,
 		link: link, conn: c, deliver: fs.Deliver, unwatch: func() {},
 		replies: make(chan bool, 1), stops: make(chan struct{}, 1), marked: make(chan struct{}),
 	}
@@ -176,16 +179,14 @@ func (r *relay) succeed(old *relay, marker string) {
 
 // read delivers the events until the connection ends, and then closes it.
 func (r *relay) read() {
-	const maxKeptBytes, renewAfter = 64 << 10, 256 << 10
+	const maxKeptBytes, renewAfter, eventCopies = 64 << 10, 256 << 10, 3
 	defer close(r.replies)
 	defer r.conn.Close()
 	in := bufio.NewReaderSize(r.conn, 16<<10)
-	for buf, unrenewed := []byte(nil), 0; ; {
-		if cap(buf) > maxKeptBytes {
-			buf = nil
-		}
-		var err error
-		if buf, err = appendReply(buf[:0], in); err != nil || string(buf) == Goodbye {
+	events := inbox{reserve: func(n int) bool { return n <= workmem.Ordinary || r.fits(eventCopies*n) }}
+	for unrenewed := 0; ; events.reset(maxKeptBytes) {
+		buf, err := events.read(in) // an event that does not fit ends the feed, which reports a gap
+		if err != nil || string(buf) == Goodbye {
 			return
 		}
 		if buf[0] != '>' {

@@ -69,6 +69,7 @@ func (c *Client) resend(ctx context.Context) {
 		c.visits.moved()
 	}
 	c.failOvertaken()
+	c.pause()
 	if c.rounds++; c.rounds > 1 {
 		sleep.For(ctx, min(time.Millisecond<<min(c.rounds, 8), maxRetryPause))
 	}

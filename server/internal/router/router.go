@@ -14,6 +14,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
 )
 
@@ -27,6 +28,8 @@ type Config struct {
 	Shards func() *shard.State
 	// HoldMoves is as in api.Groups.
 	HoldMoves func(api.HoldKind)
+	// Buffers is the memory that replies are reserved on.
+	Buffers *conn.BufferMemory
 	// Wait is how long a command waits for a reachable node, and for a slot that is moving.
 	Wait time.Duration
 	Log  *slog.Logger

@@ -14,22 +14,24 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/shard"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
 )
 
-func TestAppendReply(t *testing.T) {
+func TestInbox(t *testing.T) {
 	replies := []string{
 		"+OK\r\n", "?MOVED 1 g2\r\n", "$-1\r\n", "*-1\r\n", "$0\r\n\r\n", "$4\r\n\r\n*1\r\n", "=7\r\ntxt:abc\r\n", "*0\r\n",
 		"*2\r\n%1\r\n+a\r\n~1\r\n,1.5\r\n_\r\n", "|1\r\n+a\r\n+b\r\n:1\r\n", "-ERR " + strings.Repeat("long ", 100) + "\r\n",
 	}
 	r := bufio.NewReaderSize(iotest.OneByteReader(strings.NewReader(strings.Join(replies, ""))), 16)
+	in := inbox{reserve: func(int) bool { return true }}
 	for _, want := range replies {
-		if got, err := appendReply([]byte("x"), r); err != nil || string(got) != "x"+want {
-			t.Errorf("got %q, %v; want %q", got, err, "x"+want)
+		if got, err := in.read(r); err != nil || string(got) != want {
+			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
 	for _, cut := range []string{"", "+OK", "*2\r\n:1\r\n", "$5\r\nab", "$x\r\n", "*\r\n"} {
-		if got, err := appendReply(nil, bufio.NewReader(strings.NewReader(cut))); err == nil {
+		if got, err := in.read(bufio.NewReader(strings.NewReader(cut))); err == nil {
 			t.Errorf("%q: got %q, want an error", cut, got)
 		}
 	}
@@ -110,7 +112,7 @@ func TestKilledClientStopsWaiting(t *testing.T) {
 	for _, writes := range []bool{false, true} {
 		ln := tunnel.NewListener()
 		defer ln.Close()
-		r := New(Config{Shards: func() *shard.State { return shard.Initial("") }, Loopback: ln.Loopback, Wait: time.Minute})
+		r := New(Config{Shards: func() *shard.State { return shard.Initial("") }, Loopback: ln.Loopback, Wait: time.Minute, Buffers: new(conn.BufferMemory)})
 		defer r.Close()
 		ctx, kill := context.WithCancel(t.Context())
 		defer kill()
@@ -136,5 +138,34 @@ func TestKilledClientStopsWaiting(t *testing.T) {
 		case <-time.After(10 * time.Second):
 			t.Fatalf("writes %v: the client still waits", writes)
 		}
+	}
+}
+
+// A write whose reply does not fit has taken effect, so it must not get OOM. Later replies still arrive.
+func TestRepliesWithoutMemory(t *testing.T) {
+	ln := tunnel.NewListener()
+	defer ln.Close()
+	full := &conn.BufferMemory{Fits: func(int) bool { return false }}
+	r := New(Config{Shards: func() *shard.State { return shard.Initial("") }, Loopback: ln.Loopback, Wait: time.Minute, Buffers: full})
+	defer r.Close()
+	go func() {
+		large := "*2\r\n$2000000\r\n" + strings.Repeat("v", 2_000_000) + "\r\n:1\r\n"
+		if session, err := ln.Accept(); err == nil {
+			_, _ = io.WriteString(session, large+large+":7\r\n")
+		}
+	}()
+	c, args := r.NewClient(t.Context(), tunnel.Origin{}, func(int) {}), [][]byte{[]byte("COMMAND")}
+	defer c.Close()
+	read, write, short := NewCall(Caller{}, 7, args, false), NewCall(Caller{}, 7, args, true), NewCall(Caller{}, 7, args, true)
+	c.Send(t.Context(), read, write, short)
+	c.memory.deadline = time.Unix(1, 0)
+	if got, err := c.Reply(t.Context(), read); err != nil || !strings.HasPrefix(string(got), "-OOM") {
+		t.Errorf("read: got %.20q, %v; want OOM", got, err)
+	}
+	if got, err := c.Reply(t.Context(), write); !errors.Is(err, api.ErrUnknownOutcome) {
+		t.Errorf("write: got %.20q, %v; want an unknown outcome", got, err)
+	}
+	if got, err := c.Reply(t.Context(), short); err != nil || string(got) != ":7\r\n" {
+		t.Errorf("short write: got %.20q, %v; want 7", got, err)
 	}
 }

@@ -119,9 +119,13 @@ func (c *Call) sum() (total int64) {
 
 // interleave writes the elements of the replies in the order of the command's keys.
 func (c *Call) interleave(w *resp.Writer) {
-	elements := make([][]byte, len(c.requests))
+	elements, size := make([][]byte, len(c.requests)), 0
 	for i := range c.requests {
 		_, elements[i], _ = resp.ArrayHeader(c.requests[i].reply)
+		size += len(c.requests[i].reply)
+	}
+	if size > maxSharedBuffer {
+		w.Grow(size)
 	}
 	w.Array(len(c.order))
 	for _, i := range c.order {

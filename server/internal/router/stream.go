@@ -41,8 +41,8 @@ type stream struct {
 	ended    error // why no more replies can arrive
 }
 
-// add appends a request to the next exchange.
-func (s *stream) add(r *request) {
+// add appends a request to the next exchange, and returns its size.
+func (s *stream) add(r *request) int {
 	if s.out == nil {
 		s.out = writers.Get().(*resp.Writer)
 	}
@@ -54,9 +54,11 @@ func (s *stream) add(r *request) {
 		s.caller = caller
 		s.caller.encode(s.out)
 	}
+	mark := s.out.Mark()
 	r.encode(s.out)
 	r.stream, r.link = s, s.link
 	s.pending = append(s.pending, r)
+	return s.out.Mark() - mark
 }
 
 // send starts the exchange, if requests were added.
@@ -81,22 +83,21 @@ func (s *stream) send() {
 // errGoodbye means that none of the unanswered requests of a stream has run.
 var errGoodbye = errors.New("the session has ended")
 
-// receive reads the next reply into buf, and passes it to its request. It returns the extended buf.
-func (s *stream) receive(buf []byte) []byte {
+// receive reads the next reply, and passes it to its request.
+func (s *stream) receive(to *inbox) {
 	r := s.pending[s.answered]
-	s.answered++
-	r.stream = nil
 	var reply []byte
 	if s.ended == nil {
-		var extended []byte
-		if extended, s.ended = appendReply(buf, s.in); s.ended == nil {
-			buf, reply = extended, extended[len(buf):]
-		}
-		if string(reply) == Goodbye {
+		if reply, s.ended = to.read(s.in); string(reply) == Goodbye {
 			s.ended = errGoodbye
 		}
 	}
+	s.answered++
+	r.stream = nil
 	switch {
+	case s.ended == errDropped:
+		s.ended, s.spoiled = nil, true // it may have been a refusal
+		r.finish(r.call.dropped())
 	case s.ended != nil:
 		s.spoiled = true
 		r.lost(s.ended)
@@ -110,7 +111,6 @@ func (s *stream) receive(buf []byte) []byte {
 	if !s.busy() {
 		s.endExchange()
 	}
-	return buf
 }
 
 // busy reports whether replies are outstanding.

@@ -16,8 +16,12 @@ import (
 	"github.com/hashicorp/yamux"
 )
 
-// Window is the most unread input that a Conn holds, in bytes.
-const Window = 256 << 10
+const (
+	// Window is the most unread input that a Conn holds, in bytes.
+	Window = 256 << 10
+	// MaxBuffer is the memory that this input takes, because yamux doubles a buffer that is full.
+	MaxBuffer = 2 * Window
+)
 
 // ErrNotSent is returned by a Write none of whose bytes can have reached the peer.
 var ErrNotSent = errors.New("the connection had already ended")

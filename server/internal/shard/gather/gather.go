@@ -50,12 +50,13 @@ type Gatherer struct {
 	machine *fsm.Machine
 	cluster Cluster
 	groups  api.Groups
+	topic   api.Topic[Request, response]
 }
 
 // New returns a Gatherer that answers other groups from now on.
 func New(m *fsm.Machine, cluster Cluster, groups api.Groups) *Gatherer {
-	g := &Gatherer{m, cluster, groups}
-	api.HandleGroups(groups, topic, g.serve)
+	g := &Gatherer{m, cluster, groups, api.NewTopic[Request, response]("gather", codec{machine: m})}
+	api.HandleGroups(groups, g.topic, g.serve)
 	return g
 }
 
@@ -72,7 +73,36 @@ type response struct {
 	Error resp.Error
 }
 
-var topic = api.NewTopic[Request, response]("gather", api.Gob{})
+// codec is gob, which copies a part twice. If either node has no memory for that, the response becomes an OOM error.
+type codec struct {
+	api.Gob
+	machine *fsm.Machine
+}
+
+const gobCopies = 2
+
+var noMemory = response{Error: resp.Error(resp.ErrWorkingMemory)}
+
+// EncodeResponse implements api.Codec.
+func (c codec) EncodeResponse(r any, err error) ([]byte, error) {
+	meter := c.machine.NewMeter()
+	defer meter.Finish()
+	if !meter.Reserve(gobCopies * len(r.(response).Part.Data)) {
+		r = noMemory
+	}
+	return c.Gob.EncodeResponse(r, err)
+}
+
+// DecodeResponse implements api.Codec.
+func (c codec) DecodeResponse(body []byte, r any) error {
+	meter := c.machine.NewMeter()
+	defer meter.Finish()
+	if !meter.Reserve(gobCopies * len(body)) {
+		*r.(*response) = noMemory
+		return nil
+	}
+	return c.Gob.DecodeResponse(body, r)
+}
 
 // Gather returns parts that cover every slot exactly once. The caller has run a read barrier, whose result is now.
 func (g *Gatherer) Gather(ctx context.Context, r Request, now int64) ([][]byte, error) {
@@ -129,9 +159,9 @@ func (g *Gatherer) try(ctx context.Context, r Request, now int64) (parts [][]byt
 func (g *Gatherer) ask(ctx context.Context, group string, r Request) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	answer, err := topic.Call(ctx, g.groups.Call, group, r)
+	answer, err := g.topic.Call(ctx, g.groups.Call, group, r)
 	if errors.Is(err, api.ErrUnknownOutcome) && ctx.Err() == nil { // its leader may have failed, and a read can be repeated
-		answer, err = topic.Call(ctx, g.groups.Call, group, r)
+		answer, err = g.topic.Call(ctx, g.groups.Call, group, r)
 	}
 	if err != nil {
 		return response{}, &api.SlotDownError{Reason: "The query needs every group: " + err.Error()}

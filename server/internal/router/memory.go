@@ -1,0 +1,136 @@
+package router
+
+import (
+	"time"
+
+	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
+	"github.com/raftkv/raftkv/fsm/workmem"
+	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/tunnel"
+)
+
+// This file reserves the memory of a Client's replies.
+
+// A batch waits up to heapTimeout for the heap, if others may free memory or the reply is that of a write.
+const heapTimeout, heapPollInterval = 5 * time.Second, 100 * time.Millisecond
+
+// replyMemory is what a Client's calls have reserved besides the inbox.
+type replyMemory struct {
+	exchange *conn.Turn // held while replies are outstanding
+	receive  *conn.Turn // held until a reply is passed on
+	copies   int        // bytes for merging, parsing and sending the replies that Reply has returned
+	sent     int        // the size of the encoded requests of the exchange
+	received int        // the total size of the replies
+	charged  bool       // the replies are large, and count among the client's buffers
+	writes   bool       // the reply in progress is that of a write
+	deadline time.Time  // see heapTimeout; zero until the first wait
+}
+
+// reserveBuffer implements inbox.reserve. A read leaves memory for sending the replies that are held, and for the replies
+// of later writes.
+func (c *Client) reserveBuffer(n int) bool {
+	if c.memory.writes {
+		return c.reserve(n, 0)
+	}
+	return c.reserve(n, c.inbox.retired)
+}
+
+// reserve waits until the client may allocate n more bytes, and reports whether the node has them and spare bytes besides.
+func (c *Client) reserve(n, spare int) bool {
+	m, held := &c.memory, c.inbox.size()+c.memory.copies
+	if held+n < conn.LargeBuffer {
+		return true
+	}
+	if m.receive == nil {
+		c.chargeReplies(0)
+		m.receive = c.router.Buffers.AwaitReceive(c.killed, n)
+	}
+	fits := c.killed.Err() == nil
+	if fits && held+n > workmem.Ordinary {
+		c.chargeReplies(n)
+		fits = c.fitsHeap(n + spare)
+	}
+	if !fits {
+		n = 0
+	}
+	c.chargeReplies(n)
+	return fits
+}
+
+func (c *Client) fitsHeap(n int) bool {
+	for m := &c.memory; !c.router.Buffers.Fits(n); {
+		if !m.writes && c.router.Buffers.Used() < 2*int64(c.inbox.size()+m.copies+n) {
+			return false
+		}
+		if m.deadline.IsZero() {
+			m.deadline = time.Now().Add(heapTimeout)
+		}
+		if time.Now().After(m.deadline) || !sleep.For(c.killed, heapPollInterval) {
+			return false
+		}
+	}
+	return true
+}
+
+// reserveCopy is like reserve, for memory that is in use until Release. A copy of ordinary size is never refused, because
+// sending it frees the original.
+func (c *Client) reserveCopy(n int) bool {
+	if n < conn.LargeBuffer {
+		return true
+	}
+	ok := c.reserve(n, 0) || n <= workmem.Ordinary
+	if ok {
+		c.memory.copies += n
+	}
+	return ok
+}
+
+// chargeReplies reports the replies that are held here, those that may have arrived in the tunnels, and n more bytes.
+func (c *Client) chargeReplies(n int) {
+	for _, s := range c.streams {
+		if s.busy() {
+			n += tunnel.MaxBuffer
+		}
+	}
+	c.memory.charged = true
+	c.charge(c.inbox.size() + c.memory.copies + c.memory.sent + n)
+}
+
+// Release frees the replies that Reply has returned. Call it before waiting for the client to accept them.
+func (c *Client) Release() {
+	m := &c.memory
+	if m.copies = 0; c.unread == 0 {
+		c.inbox.reset(maxSharedBuffer)
+	}
+	m.charged = m.charged || m.received >= conn.LargeBuffer
+	c.pause()
+}
+
+// pause updates the client's charge and ends its turn to receive, before a wait.
+func (c *Client) pause() {
+	if c.memory.charged {
+		c.chargeReplies(0)
+	}
+	c.memory.receive.End()
+	c.memory.receive = nil
+}
+
+func (m *replyMemory) endExchange() {
+	m.exchange.End()
+	m.exchange, m.sent = nil, 0
+}
+
+var replyNoMemory = []byte("-" + resp.ErrWorkingMemory + "\r\n")
+
+// dropped returns the outcome of a call whose reply does not fit into memory. OOM would mean that a write had no effect.
+func (c *Call) dropped() ([]byte, error) {
+	if c.writes {
+		return nil, ErrReplyDropped
+	}
+	return replyNoMemory, nil
+}
+
+// ErrReplyDropped is the outcome of a write that has run, but whose reply does not fit into memory.
+var ErrReplyDropped error = &api.UnavailableError{Err: api.ErrUnknownOutcome, Cause: "this node has no memory for its reply"}
