@@ -56,7 +56,8 @@ func (p *phase) drawCalls(r *rand.Rand, indexed, preserve bool) error {
 }
 
 func destroys(c *spec.Command) bool {
-	return c.Overwrites != nil || c.Kind == spec.Write && !c.HasKeys() ||
+	replaces := c.Overwrites != nil || c.ReturnsValue && c.Flags&spec.DenyOOM != 0
+	return replaces || c.Kind == spec.Write && !c.HasKeys() ||
 		slices.ContainsFunc(c.Keys, func(k spec.KeySpec) bool { return k.Flags&(spec.OW|spec.RM|spec.Delete) != 0 })
 }
 

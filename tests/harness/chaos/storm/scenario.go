@@ -77,7 +77,8 @@ func Draw(seed uint64) (*Scenario, error) {
 	sets := s.drawDatasets(r)
 	unindexed := map[int]bool{} // the data sets that get their index once they are written
 	for _, d := range sets {
-		p := phase{data: d, fills: true, form: pipeline, route: s.routes()[0], clients: 4, depth: max(1, 256*kib/d.size)}
+		p := phase{data: d, fills: true, form: pipeline, route: s.routes()[0], depth: max(1, 256*kib/d.size)}
+		p.clients = min(4, 1+2*mib/d.size) // a small node may refuse several large commands at once
 		p.state, p.pick = s.drawState(r, true), r.IntN(1000)
 		if d.shape.schema != "" && r.IntN(3) > 0 {
 			p.index = r.IntN(3) == 0
@@ -122,7 +123,7 @@ func (s *Scenario) drawDatasets(r *rand.Rand) []dataset {
 			}
 		}
 		d := dataset{number: i, shape: drawShape(r), size: oneOf(r, 1000, 16_000, 100_000, 100_000, 900_000, 900_000, 2*mib, 6*mib)}
-		d.elements = max(8, d.size/oneOf(r, 100, 4000, d.size))
+		d.elements = min(max(8, d.size/oneOf(r, 100, 4000, d.size)), 10_000)
 		d.keys = max(1, s.settings.limit/100*percent*s.groups/d.size/len(tags)) * len(tags)
 		sets[i] = d
 	}

@@ -93,10 +93,11 @@ func (r *run) whileCatchingUp(ctx context.Context, p *phase) error {
 }
 
 func (r *run) withSlowDisk(ctx context.Context, p *phase) error {
-	const syncTime, duration = 200 * time.Millisecond, 3 * time.Second
+	const syncTime, readTime, duration = 200 * time.Millisecond, 10 * time.Millisecond, 3 * time.Second
 	n := r.pickNode(p)
 	r.logf("  slowing the disk of %s", n.Name)
 	n.Volume.Slow(syncTime)
+	n.Volume.SlowReads(readTime)
 	defer n.Volume.Heal()
 	defer time.AfterFunc(duration, n.Volume.Heal).Stop() // or a lone client would take hours
 	return r.runLoad(ctx, p)

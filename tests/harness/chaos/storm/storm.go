@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// A load ends early once the nodes have used this much CPU time each. Unlike a limit on wall time, that leaves the
+	// A load ends early once the nodes have used this much CPU time in all. Unlike a limit on wall time, that leaves the
 	// same work on a busy machine.
-	maxFillCPU, maxSweepCPU = 4 * time.Second, 1500 * time.Millisecond
+	maxFillCPU, maxSweepCPU = 10 * time.Second, 3 * time.Second
 	// It also ends if no reply arrives for stallTimeout while the nodes are idle, as with blocking commands.
 	stallTimeout = 3 * time.Second
 
@@ -196,14 +196,14 @@ func (r *run) runLoadDuring(ctx context.Context, p *phase, work func() error) er
 	return errors.Join(err, <-done)
 }
 
-// awaitBudget returns when each node has on average used the budget of CPU time, the load has stalled, or ctx is done.
+// awaitBudget returns when the nodes have used the budget of CPU time, the load has stalled, or ctx is done.
 func (r *run) awaitBudget(ctx context.Context, l *load, budget time.Duration) {
 	const idleCPU = stallTimeout / 20
 	nodes, start := time.Duration(len(r.cluster.active())), r.cluster.cpuTime()
 	progressAt, progressCPU, received := time.Now(), start, int64(0)
 	for ; ctx.Err() == nil && time.Since(progressAt) < stallTimeout; time.Sleep(pollInterval) {
 		cpu := r.cluster.cpuTime()
-		if cpu-start > nodes*budget {
+		if cpu-start > budget {
 			return
 		}
 		if now := l.received.Load(); now > received || cpu-progressCPU > nodes*idleCPU {

@@ -4,6 +4,7 @@ package volume
 
 import (
 	"syscall"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
@@ -34,6 +35,11 @@ func (r *requests) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string
 func (r *requests) Fsync(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return r.v.sync() }
 
 func (r *requests) FsyncDir(<-chan struct{}, *fuse.FsyncIn) fuse.Status { return r.v.sync() }
+
+func (r *requests) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.ReadResult, fuse.Status) {
+	time.Sleep(time.Duration(r.v.readDelay.Load()))
+	return r.RawFileSystem.Read(cancel, in, buf)
+}
 
 // Writev makes go-fuse call Write instead.
 func (r *requests) Writev(<-chan struct{}, *fuse.WriteIn, [][]byte) (uint32, fuse.Status) {

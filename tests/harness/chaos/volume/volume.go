@@ -11,6 +11,7 @@ import (
 	iofs "io/fs"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -23,7 +24,8 @@ const blockSize = 512
 
 // Volume is a mounted directory. Its methods are safe for concurrent use.
 type Volume struct {
-	dir string
+	dir       string
+	readDelay atomic.Int64 // in nanoseconds
 
 	mu       sync.Mutex
 	delay    time.Duration // guarded by mu; of each sync
@@ -77,6 +79,9 @@ func (v *Volume) Slow(d time.Duration) {
 	v.delay = d
 }
 
+// SlowReads makes each read that misses the page cache take d.
+func (v *Volume) SlowReads(d time.Duration) { v.readDelay.Store(int64(d)) }
+
 // Hang blocks all syncs until Heal. As on a real disk, a process cannot exit during a blocked sync.
 func (v *Volume) Hang() {
 	v.mu.Lock()
@@ -101,6 +106,7 @@ func (v *Volume) Heal() {
 		close(v.resumed)
 	}
 	v.delay, v.resumed, v.capacity = 0, nil, 0
+	v.readDelay.Store(0)
 }
 
 func (v *Volume) sync() fuse.Status {
