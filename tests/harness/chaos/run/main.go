@@ -69,7 +69,8 @@ func parse() (*settings, error) {
 	flag.Uint64Var(&s.Seed, "seed", 0, "seed for the fault schedule and the clients; 0 for a random seed")
 	flag.DurationVar(&s.Duration, "duration", time.Minute, "duration of the fault phase")
 	flag.StringVar(&workloads, "workloads", "", fmt.Sprintf("comma-separated, some of %v; all if empty", workload.All))
-	flag.StringVar(&faults, "faults", "", "comma-separated, some of "+strings.Join(nemesis.Names(), ",")+","+pressure+","+lifecycle+"; all if empty")
+	flag.StringVar(&faults, "faults", "", "comma-separated, some of "+strings.Join(nemesis.Names(), ",")+","+pressure+","+lifecycle+
+		", or numbers of phases with -profile "+memory+"; all if empty")
 	flag.StringVar(&s.Dir, "dir", "", "new directory for data, logs and results; a temporary one if empty")
 	flag.StringVar(&s.Planted, "plant", "", "bugs to plant in the nodes: a value for RAFTKV_FAULT, see package cluster/faults")
 	flag.DurationVar(&s.Backups, "backups", 3*time.Second, "interval between backups, each of which is restored and checked; 0 for none")

@@ -41,7 +41,7 @@ func (s *settings) checkProfile() (err error) {
 	if s.profile == combined && (given["groups"] || given["encrypt"]) {
 		return errors.New("-profile combined draws the groups and the encryption from the seed")
 	}
-	if s.profile == memory && (given["groups"] || given["encrypt"] || given["rtt"] || len(s.Faults) > 0 || s.Nodes != 3) {
+	if s.profile == memory && (given["groups"] || given["encrypt"] || given["rtt"] || s.Nodes != 3) {
 		return errors.New("-profile memory draws the cluster and its faults from the seed")
 	}
 	if !given["backups"] {
@@ -116,6 +116,9 @@ func (s *settings) runSeed(ctx context.Context) (res *chaos.Result, details stri
 // runStorm is runSeed for the memory profile.
 func (s *settings) runStorm(ctx context.Context) (*chaos.Result, string, error) {
 	scenario, err := storm.Draw(s.Seed)
+	if err == nil {
+		err = scenario.Only(s.Faults)
+	}
 	if err != nil {
 		return nil, "", err
 	}

@@ -23,7 +23,7 @@ type dataset struct {
 	number         int
 	shape          *shape
 	keys           int // a multiple of len(tags)
-	size, elements int // of each value
+	size, elements int // of each value; the real size follows from the elements if they are only numbers
 }
 
 func (d dataset) prefix() string { return fmt.Sprintf("d%d:", d.number) }

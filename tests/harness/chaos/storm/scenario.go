@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/raftkv/raftkv/tests/support/gen/amplify"
@@ -97,6 +98,25 @@ func Draw(seed uint64) (*Scenario, error) {
 		s.phases = append(s.phases, p)
 	}
 	return s, nil
+}
+
+// Only skips the phases whose numbers are not listed, to narrow down a failure. All data and indexes are still created.
+// An empty list skips nothing.
+func (s *Scenario) Only(numbers []string) error {
+	for _, text := range numbers {
+		if n, _ := strconv.Atoi(text); n < 1 || n > len(s.phases) {
+			return fmt.Errorf("the seed has phases 1 to %d, not %q", len(s.phases), text)
+		}
+	}
+	for i, p := range s.phases {
+		if len(numbers) == 0 || slices.Contains(numbers, strconv.Itoa(i+1)) {
+			continue
+		}
+		if s.phases[i].state = skipped; p.fills {
+			s.phases[i].state = steady
+		}
+	}
+	return nil
 }
 
 func (s *Scenario) drawCluster(r *rand.Rand) {

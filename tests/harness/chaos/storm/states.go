@@ -22,6 +22,7 @@ type state struct {
 
 var (
 	steady  = &state{name: "steady", run: (*run).runLoad}
+	skipped = &state{name: "skipped", run: func(*run, context.Context, *phase) error { return nil }}
 	joining = &state{name: "joining", run: (*run).whileJoining}
 )
 

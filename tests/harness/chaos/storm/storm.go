@@ -14,6 +14,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -197,13 +198,18 @@ func (r *run) runLoadDuring(ctx context.Context, p *phase, work func() error) er
 }
 
 // awaitBudget returns when the nodes have used the budget of CPU time, the load has stalled, or ctx is done.
+// While a node's peak memory keeps rising, the load gets up to four times the budget.
 func (r *run) awaitBudget(ctx context.Context, l *load, budget time.Duration) {
-	const idleCPU = stallTimeout / 20
+	const idleCPU, minRiseMiB = stallTimeout / 20, 4
 	nodes, start := time.Duration(len(r.cluster.active())), r.cluster.cpuTime()
 	progressAt, progressCPU, received := time.Now(), start, int64(0)
+	peak, end := slices.Max(r.peaks()), start+budget
 	for ; ctx.Err() == nil && time.Since(progressAt) < stallTimeout; time.Sleep(pollInterval) {
 		cpu := r.cluster.cpuTime()
-		if cpu-start > budget {
+		if now := slices.Max(r.peaks()); now >= peak+minRiseMiB {
+			peak, end = now, max(end, cpu+budget/3)
+		}
+		if cpu > min(end, start+4*budget) {
 			return
 		}
 		if now := l.received.Load(); now > received || cpu-progressCPU > nodes*idleCPU {
