@@ -32,7 +32,7 @@ func (m *Machine) ReadPart(db int, cmd *entry.Command, now int64) (Part, error) 
 	v := state.Keys.View(db, keyspace.Instant{Logged: state.Now, Now: max(now, state.Now)})
 	v.ClusterVersion, v.Memory = state.System.Effective(), m.NewMeter()
 	part := Part{Slots: state.System.Shards().Readable()}
-	if err = c.CheckCaller(v, cmd); err == nil {
+	if err = c.CheckCaller(v, cmd); err == nil && c.CanParse(v, cmd.Args) {
 		part.Data, err = c.Query.Part(v, cmd.Args)
 	}
 	if err = c.CheckMemory(v, nil, err); v.TickNeeded() {
@@ -50,7 +50,10 @@ func (m *Machine) MergeParts(args, parts [][]byte, w *resp.Writer) error {
 	v := &keyspace.View{Memory: m.NewMeter()}
 	w.SetGuard(v.Memory)
 	defer w.SetGuard(nil)
-	return c.CheckMemory(v, w, c.Query.Merge(v, args, parts, w))
+	if c.CanParse(v, args) {
+		err = c.Query.Merge(v, args, parts, w)
+	}
+	return c.CheckMemory(v, w, err)
 }
 
 func (m *Machine) findQuery(args [][]byte) (*dispatch.Command, error) {

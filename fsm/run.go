@@ -231,6 +231,9 @@ func (a *applier) MaxGrowth() int64 {
 	return a.budget.GrowthLeft()
 }
 
+// LimitsParsing implements workmem.Limit.
+func (a *applier) LimitsParsing() bool { return a.version() >= feature.ReservedMemory }
+
 // noteRollback marks the client's command, which may be a prefix of the one that hit a limit. w receives
 // its reply.
 func (a *applier) noteRollback(w *resp.Writer) {

@@ -76,6 +76,8 @@ type ScriptStats struct {
 
 	Libraries, Functions int
 	LibraryBytes         int64
+
+	Memory int64 // of the scripts and libraries, once they are compiled
 }
 
 // Scripts returns the script statistics.
@@ -86,7 +88,7 @@ func (m *Machine) Scripts() ScriptStats {
 	libraries := cache.Libraries
 	return ScriptStats{
 		Known: cache.Len(), Bytes: int64(cache.Bytes()), Evicted: cache.Evicted(),
-		Libraries: libraries.Len(), Functions: libraries.Count(), LibraryBytes: int64(libraries.Bytes()),
+		Libraries: libraries.Len(), Functions: libraries.Count(), LibraryBytes: int64(libraries.Bytes()), Memory: cache.Memory(),
 	}
 }
 

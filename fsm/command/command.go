@@ -51,6 +51,10 @@ type Command struct {
 	// fsm.MaxGrowth is rejected, so the estimate must be tight and identical on every replica. The
 	// function charges for its own work with View.Spend.
 	Expands func(*keyspace.View, Args) int64
+	// ParseMemory returns the memory of a call's parsed arguments, such as a filter or a path. It is reserved before any
+	// handler or estimate sees them, so changing it requires a new cluster version. It defaults to AnyGrammar, except
+	// in commands that are older than feature.ReservedMemory.
+	ParseMemory func(Args) int
 	// LooksUp is set for a command that uses keys which it does not declare. It looks up the keys that a call is likely
 	// to use, so that their values can be read from disk in advance.
 	LooksUp func(*keyspace.View, Args)
@@ -165,6 +169,7 @@ func (c *Command) Complete() {
 	if c.Repeats != nil {
 		c.Write = c.limitRepeats()
 	}
+	c.reserveParsing()
 	if c.Fallback != nil {
 		before := *c.Fallback
 		before.Command = c.Command
@@ -174,7 +179,7 @@ func (c *Command) Complete() {
 	c.Sub = slices.Clone(c.Sub) // the declaration may be shared
 	for i := range c.Sub {
 		sub := &c.Sub[i]
-		sub.Container = c.Name
+		sub.Container, sub.From = c.Name, max(sub.From, c.From)
 		sub.Complete()
 		c.Subcommands = append(c.Subcommands, sub.Command)
 	}

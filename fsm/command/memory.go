@@ -9,8 +9,9 @@ import (
 )
 
 // A handler reserves memory on View.Memory if the amount depends on the data rather than on the
-// arguments. A Write handler also reserves its reply, because it cannot fail once it has written. A
-// refusal makes View.Exhausted report true, and the command fails whatever the handler returns.
+// arguments, for which see Command.ParseMemory. A Write handler also reserves its reply, because it cannot
+// fail once it has written. A refusal makes View.Exhausted report true, and the command fails whatever the
+// handler returns.
 //
 // The amounts decide whether a logged command runs, so changing one requires a new cluster version.
 

@@ -17,6 +17,9 @@ const LongRead = 20_000
 // The estimate decides where and when a read runs, never what it returns, so it is not replicated
 // behavior. It changes v's counters.
 func (c *Command) Visits(v *keyspace.View, args Args) int {
+	if c.isCostlyToParse(args) {
+		return LongRead
+	}
 	if c.CountVisits != nil {
 		return c.CountVisits(c, v, args)
 	}
@@ -58,7 +61,7 @@ func (c *Command) ReplySize(v *keyspace.View, args Args) int64 {
 		}
 	case c.CallPattern != nil && c.CallPattern(args) != 0: // may name any values, any number of times
 		return math.MaxInt32
-	case c.Unbounded != nil && c.Unbounded(args):
+	case c.Unbounded != nil && c.Unbounded(args), c.isCostlyToParse(args):
 		return math.MaxInt32
 	case c.RepliesWhole:
 		return size

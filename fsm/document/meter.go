@@ -31,6 +31,15 @@ func (b *WorkMeter) Spend(steps int) bool {
 // Reserve accounts for temporary memory, and reports whether it may be allocated.
 func (b *WorkMeter) Reserve(bytes int) bool { return b == nil || b.Memory.Reserve(bytes) }
 
+// ReserveParsing is like Reserve, for the memory of a parser; see workmem.Meter.Parsing. The result releases it.
+func (b *WorkMeter) ReserveParsing(bytes int) (release func(), ok bool) {
+	var m *workmem.Meter
+	if b != nil {
+		m = b.Memory.Parsing()
+	}
+	return func() { m.Release(bytes) }, m.Reserve(bytes)
+}
+
 // Release returns memory that Reserve has granted.
 func (b *WorkMeter) Release(bytes int) {
 	if b != nil {

@@ -291,7 +291,10 @@ var declFunctionRestore = command.Command{
 		if !validPayload(c.ClusterVersion, args[2]) {
 			return resp.ErrPayload
 		}
-		codes, err := rdb.DecodeFunctions(args[2], script.MaxLibraryBytes)
+		codes, err := rdb.DecodeFunctions(c.Limits.Meter.Parsing(), args[2], script.MaxLibraryBytes)
+		if c.Limits.Meter.Exceeded() {
+			return resp.ErrWorkingMemory
+		}
 		if errors.Is(err, rdb.ErrTooLarge) {
 			return resp.LimitError("ERR " + rdb.ErrNoFunctionIn.Error())
 		}

@@ -73,7 +73,11 @@ func (c *Call) compile(name, source string) error {
 	if err := c.Allocate(functionSize + len(name) + len(source)*loadCost); err != nil {
 		return err
 	}
-	p, err := Compile(name, []byte(source))
+	text := []byte(source)
+	if peak, _ := CompileMemory(text); c.CheckParser(peak) != nil {
+		return ErrHeap
+	}
+	p, err := Compile(name, text)
 	if err != nil {
 		return c.loadFailed(c.Fail(err.Error()))
 	}

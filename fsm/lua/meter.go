@@ -89,6 +89,15 @@ const heapInterval = 1 << 20
 // ErrHeap is the error of a script for which the node has no memory.
 const ErrHeap LimitError = "script needs more memory than a node has free (see memory_limit in INFO)"
 
+// CheckParser ends the run unless the node has memory for a parser, such as the stack of a pattern match. That memory does
+// not count against Limits.Memory.
+func (m *Meter) CheckParser(bytes int) error {
+	if heap := m.limits().Heap; m.err == nil && heap != nil && !heap.CanParse(bytes) {
+		m.err = ErrHeap
+	}
+	return m.err
+}
+
 func (m *Meter) askHeap() {
 	if heap := m.limits().Heap; m.err == nil && heap != nil && !heap.Allocate(m.sinceHeap) {
 		m.err = ErrHeap

@@ -41,6 +41,15 @@ func Compile(name string, source []byte) (*Proto, error) {
 	return c.function(chunk)
 }
 
+// CompileMemory estimates the bytes that Compile takes at its peak, and those that its result keeps. They decide whether a
+// logged command runs, so changing them requires a new cluster version.
+func CompileMemory(source []byte) (peak, kept int) {
+	const treeBytes, codeBytes, frameBytes = 96, 16, 800 // for each token, and for each level of recursion
+	tokens, chain := syntax.Measure(source)
+	kept = len(source) + codeBytes*tokens
+	return kept + len(source) + treeBytes*tokens + frameBytes*min(chain, maxDepth), kept
+}
+
 // Size estimates the memory of the compiled script in bytes.
 func (p *Proto) Size() int {
 	n := 240 + 12*len(p.code) + 64*len(p.constants) + 24*len(p.locals) + 32*len(p.captures)

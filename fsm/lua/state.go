@@ -16,6 +16,8 @@ type Limits struct {
 type Heap interface {
 	// Allocate reports whether n more bytes fit.
 	Allocate(n int) bool
+	// CanParse reports whether a parser may take n bytes for a moment.
+	CanParse(n int) bool
 }
 
 // State runs scripts one at a time. It retains its stack and the objects created before

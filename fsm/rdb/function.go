@@ -1,5 +1,7 @@
 package rdb
 
+import "github.com/raftkv/raftkv/fsm/workmem"
+
 // functionsVersion is the RDB version of FUNCTION DUMP, that of Redis 7.2.
 const functionsVersion = 11
 
@@ -27,8 +29,8 @@ func AppendFunctions(dst []byte, codes [][]byte) []byte {
 
 // DecodeFunctions returns the library sources in a payload that has passed Check. It allocates at
 // most limit bytes.
-func DecodeFunctions(payload []byte, limit int) (codes [][]byte, err error) {
-	r := &reader{rest: payload[:len(payload)-footerSize], budget: limit}
+func DecodeFunctions(m *workmem.Meter, payload []byte, limit int) (codes [][]byte, err error) {
+	r := &reader{rest: payload[:len(payload)-footerSize], budget: limit, memory: m}
 	for len(r.rest) > 0 {
 		switch r.byte() {
 		case codeFunction:
@@ -37,8 +39,9 @@ func DecodeFunctions(payload []byte, limit int) (codes [][]byte, err error) {
 		default:
 			return nil, ErrNoFunction
 		}
+		const listBytes = 48
 		codes = append(codes, r.string())
-		if r.tooLarge {
+		if r.tooLarge || !m.Reserve(listBytes) {
 			return nil, ErrTooLarge
 		}
 		if r.bad {

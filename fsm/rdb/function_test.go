@@ -31,7 +31,7 @@ func TestFunctionDumps(t *testing.T) {
 		if err := Check([]byte(tt.dump)); err != nil {
 			t.Error(err)
 		}
-		back, err := DecodeFunctions([]byte(tt.dump), 1<<20)
+		back, err := DecodeFunctions(nil, []byte(tt.dump), 1<<20)
 		if err != nil || string(bytes.Join(back, nil)) != strings.Join(tt.codes, "") {
 			t.Errorf("%q gives %q, %v", tt.dump, back, err)
 		}
@@ -47,7 +47,7 @@ func TestDecodeFunctionsRejectsInvalid(t *testing.T) {
 		{"\xf6abc", 99, ErrOldFunction}, {"\x00\x01a", 99, ErrNoFunction}, {"\xf5", 99, ErrNoFunctionIn}, {"\xf5\x05ab", 99, ErrNoFunctionIn},
 		{"\xf5\xc3\x04\x40\x64\x00a\xe0\x5a", 10, ErrTooLarge}, // exceeds the limit
 	} {
-		if _, err := DecodeFunctions(Seal([]byte(tt.inside), functionsVersion), tt.most); !errors.Is(err, tt.want) {
+		if _, err := DecodeFunctions(nil, Seal([]byte(tt.inside), functionsVersion), tt.most); !errors.Is(err, tt.want) {
 			t.Errorf("%q: got %v, want %v", tt.inside, err, tt.want)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -41,16 +42,21 @@ type Script struct {
 	// code is immutable, because reads run concurrently with log entries. It is nil for a script from
 	// a snapshot, which the first log entry that runs it compiles into lateCode.
 	code, lateCode *lua.Proto
+	// compileBytes and codeBytes are the results of lua.CompileMemory.
+	compileBytes, codeBytes int
 }
 
-// New checks and compiles a script.
-func New(text []byte) (*Script, error) {
+// New checks and compiles a script, if m has the memory.
+func New(text []byte, m *workmem.Meter) (*Script, error) {
 	if len(text) > MaxSource {
 		return nil, resp.LimitError("ERR a script may have at most 1 MB of source")
 	}
 	s, source, err := parse(bytes.Clone(text))
 	if err != nil {
 		return nil, err
+	}
+	if !m.CanParse(s.compileBytes) {
+		return nil, resp.ErrWorkingMemory
 	}
 	s.code, err = compile(source)
 	return s, err
@@ -63,7 +69,9 @@ func parse(text []byte) (s *Script, source []byte, err error) {
 		return nil, nil, err
 	}
 	sum := sha1.Sum(text)
-	return &Script{Name: hex.EncodeToString(sum[:]), Text: text, Flags: flags}, source, nil
+	s = &Script{Name: hex.EncodeToString(sum[:]), Text: text, Flags: flags}
+	s.compileBytes, s.codeBytes = lua.CompileMemory(source)
+	return s, source, nil
 }
 
 func compile(source []byte) (*lua.Proto, error) {
@@ -78,6 +86,9 @@ func compile(source []byte) (*lua.Proto, error) {
 func (s *Script) OnlyReads() bool { return s != nil && s.Flags&NoWrites != 0 }
 
 func (s *Script) cost() int { return len(s.Text) + scriptOverhead }
+
+// memory returns the size of s once it is compiled.
+func (s *Script) memory() int64 { return int64(s.cost() + s.codeBytes) }
 
 // Registry is an immutable index of the cached scripts and the function libraries.
 type Registry struct {
@@ -140,14 +151,16 @@ func (k Registry) FindText(text []byte) *Script {
 	return nil
 }
 
-// Cache is the replicated script cache.
+// Cache is the replicated script cache. The size of the keyspace does not include it, so the pinned scripts and the
+// evictable ones may each take only the working memory of the command that adds a script.
 type Cache struct {
 	Registry
-	evictable                   []*Script // scripts that are not Loaded
-	evictableBytes, pinnedBytes int
-	evicted                     int64 // evictions since the process started
-	lastTime                    int64
-	onUndo                      func(undo func()) // see Track
+	evictable                     []*Script // scripts that are not Loaded
+	evictableBytes, pinnedBytes   int
+	evictableMemory, pinnedMemory int64
+	evicted                       int64 // evictions since the process started
+	lastTime                      int64
+	onUndo                        func(undo func()) // see Track
 }
 
 // Save returns a function that restores the cache and the libraries, apart from what Track covers.
@@ -164,17 +177,20 @@ func (k *Cache) Track(onUndo func(undo func())) { k.onUndo = onUndo }
 func (k *Cache) Untrack() { k.onUndo = nil }
 
 // Load adds a script and pins it until SCRIPT FLUSH.
-func (k *Cache) Load(text []byte) (*Script, error) {
+func (k *Cache) Load(text []byte, m *workmem.Meter) (*Script, error) {
 	s := k.FindText(text)
 	if s != nil && s.Loaded {
 		return s, nil
 	}
 	cached, err := s != nil, error(nil)
 	if !cached {
-		s, err = New(text)
+		s, err = New(text, m)
 	}
 	if err == nil && k.pinnedBytes+s.cost() > maxPinnedBytes {
 		err = resp.LimitError("ERR the loaded scripts would take more than 64 MB: SCRIPT FLUSH forgets them")
+	}
+	if err == nil && k.pinnedMemory+s.memory() > m.Parsing().Allowance() {
+		err = resp.LimitError("OOM the loaded scripts would take more memory than a node has free: SCRIPT FLUSH forgets them")
 	}
 	if err != nil {
 		return nil, err
@@ -189,22 +205,26 @@ func (k *Cache) Load(text []byte) (*Script, error) {
 
 // Add caches a script for EVAL, evicting the least recently used scripts if necessary. at is the
 // log index.
-func (k *Cache) Add(text []byte, at uint64) (*Script, error) {
+func (k *Cache) Add(text []byte, at uint64, m *workmem.Meter) (*Script, error) {
 	if s := k.FindText(text); s != nil {
 		k.use(s, at)
 		return s, nil
 	}
-	s, err := New(text)
+	s, err := New(text, m)
 	if err != nil {
 		return nil, err
 	}
-	for len(k.evictable) >= maxEvictable || len(k.evictable) > 0 && k.evictableBytes+s.cost() > maxEvictableBytes {
+	for len(k.evictable) > 0 && !k.hasSpaceFor(s, m) {
 		k.drop(k.oldest())
 		k.evicted++
 	}
 	s.Used = at
 	k.add(s)
 	return s, nil
+}
+
+func (k *Cache) hasSpaceFor(s *Script, m *workmem.Meter) bool {
+	return len(k.evictable) < maxEvictable && k.evictableBytes+s.cost() <= maxEvictableBytes && k.evictableMemory+s.memory() <= m.Parsing().Allowance()
 }
 
 // use records that the entry at the given index ran s.
@@ -236,10 +256,12 @@ func (k *Cache) add(s *Script) {
 	k.count++
 	if s.Loaded {
 		k.pinnedBytes += s.cost()
+		k.pinnedMemory += s.memory()
 		return
 	}
 	k.evictable = append(k.evictable, s)
 	k.evictableBytes += s.cost()
+	k.evictableMemory += s.memory()
 }
 
 // Remove removes the scripts for which match returns true.
@@ -257,10 +279,12 @@ func (k *Cache) drop(s *Script) {
 	k.count--
 	if s.Loaded {
 		k.pinnedBytes -= s.cost()
+		k.pinnedMemory -= s.memory()
 		return
 	}
 	k.evictable = slices.DeleteFunc(k.evictable, func(other *Script) bool { return other == s })
 	k.evictableBytes -= s.cost()
+	k.evictableMemory -= s.memory()
 }
 
 // Flush removes all scripts.
@@ -287,6 +311,15 @@ func (k Registry) Len() int { return k.count }
 
 // Bytes returns the accounted size of the cached scripts.
 func (k *Cache) Bytes() int { return k.evictableBytes + k.pinnedBytes }
+
+// Memory estimates the size of the scripts and libraries once they are all compiled.
+func (k *Cache) Memory() int64 {
+	n := k.evictableMemory + k.pinnedMemory
+	for _, lib := range k.Libraries.List() {
+		n += int64(len(lib.Code) + lib.codeBytes)
+	}
+	return n
+}
 
 // PinnedBytes returns the accounted size of the Loaded scripts.
 func (k *Cache) PinnedBytes() int { return k.pinnedBytes }

@@ -33,9 +33,9 @@ func (c *Context) Eval(call Call, w *resp.Writer) error {
 	switch {
 	case err != nil:
 	case c.ReadOnly && s == nil:
-		s, err = c.Runner.localScript(text)
+		s, err = c.Runner.localScript(text, c.Limits.Meter)
 	case !c.ReadOnly:
-		s, err = c.Cache.Add(text, c.Index)
+		s, err = c.Cache.Add(text, c.Index, c.Limits.Meter)
 	}
 	if err != nil {
 		return err
@@ -48,7 +48,7 @@ func (c *Context) Load(text []byte) (*Script, error) {
 	if err := c.checkFlags(text); err != nil {
 		return nil, err
 	}
-	return c.Cache.Load(text)
+	return c.Cache.Load(text, c.Limits.Meter)
 }
 
 // checkFlags refuses a script with a flag that the cluster version lacks. The cache accepts all flags.
@@ -80,7 +80,7 @@ func (c *Context) script(s *Script, call Call, w *resp.Writer) error {
 		return err
 	}
 	call.Name, call.Flags = s.Name, flags
-	code, err := c.Runner.code(s, c.ReadOnly)
+	code, err := c.Runner.code(s, c.ReadOnly, c.Limits.Meter)
 	if err != nil {
 		return err
 	}

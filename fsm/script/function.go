@@ -26,8 +26,9 @@ type Library struct {
 	Functions []*Function
 	API       API
 
-	proto *lua.Proto
-	steps int // steps taken to register its functions
+	proto     *lua.Proto
+	codeBytes int // the size of proto
+	steps     int // steps taken to register its functions
 }
 
 // Function is a registered function. Its name is case-insensitive.
@@ -145,8 +146,14 @@ func (l Libraries) Without(name string) (rest Libraries, ok bool) {
 	return rest, true
 }
 
-// LoadLibrary calls l.Load and charges the work to the Runner.
+// LoadLibrary calls l.Load if there is memory to compile the library, and charges the work to the Runner.
 func (c *Context) LoadLibrary(l *Libraries, code []byte, replace bool) (*Library, error) {
+	if _, source, err := parseLibraryHeader(code); err == nil && len(code) <= MaxSource {
+		peak, kept := lua.CompileMemory(source)
+		if m := c.Limits.Meter.Parsing(); !m.CanParse(peak) || !m.Reserve(len(code)+kept) {
+			return nil, resp.ErrWorkingMemory
+		}
+	}
 	lib, err := l.Load(code, APIOf(c.ClusterVersion), replace)
 	if lib != nil {
 		c.Runner.Steps += lib.LoadSteps() + l.Count()

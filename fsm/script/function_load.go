@@ -23,6 +23,7 @@ func load(name string, code, rest []byte, api API) (lib *Library, err error) {
 	if lib.proto, err = lua.Compile("@user_function", rest); err != nil {
 		return nil, resp.Error("ERR Error compiling function: " + err.Error())
 	}
+	lib.codeBytes = len(rest) + lib.proto.Size()
 	r := new(Runner)
 	l, err := r.load(lib, r.newInterpreter(api))
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/raftkv/raftkv/fsm/lua"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -78,12 +79,16 @@ func (r *Runner) run(h Host, code *lua.Proto, c Call, w *resp.Writer) error {
 
 // code returns the compiled form of s. Reads run concurrently, so a read does not cache the result
 // in s.
-func (r *Runner) code(s *Script, readOnly bool) (*lua.Proto, error) {
+func (r *Runner) code(s *Script, readOnly bool, m *workmem.Meter) (*lua.Proto, error) {
+	// A replica that has loaded a snapshot compiles s now, and all must decide alike.
+	if !readOnly && s.compileBytes > workmem.Ordinary && int64(s.compileBytes) > m.Parsing().Allowance() {
+		return nil, resp.ErrWorkingMemory
+	}
 	if s.code != nil {
 		return s.code, nil
 	}
 	if readOnly {
-		t, err := r.localScript(s.Text)
+		t, err := r.localScript(s.Text, m)
 		if err != nil {
 			return nil, err
 		}
@@ -92,6 +97,7 @@ func (r *Runner) code(s *Script, readOnly bool) (*lua.Proto, error) {
 	if s.lateCode != nil {
 		return s.lateCode, nil
 	}
+	m.MakeRoom(int64(s.compileBytes))
 	_, source, err := parseShebang(s.Text)
 	if err == nil {
 		s.lateCode, err = compile(source)
@@ -99,19 +105,19 @@ func (r *Runner) code(s *Script, readOnly bool) (*lua.Proto, error) {
 	return s.lateCode, err
 }
 
-// maxLocalScripts caps the scripts that a Runner caches for reads.
-const maxLocalScripts = 64
+// These cap the scripts that a Runner caches for reads.
+const maxLocalScripts, maxLocalMemory = 64, 4 << 20
 
 // localScript returns a compiled script from the Runner's private cache. Reads use it for scripts
 // that the replicated cache lacks or has not compiled.
-func (r *Runner) localScript(text []byte) (*Script, error) {
+func (r *Runner) localScript(text []byte, m *workmem.Meter) (*Script, error) {
 	if s := r.local.FindText(text); s != nil {
 		return s, nil
 	}
-	if r.local.Len() >= maxLocalScripts {
+	if r.local.Len() >= maxLocalScripts || r.local.Memory() > maxLocalMemory {
 		r.local.Flush()
 	}
-	return r.local.Add(text, 0)
+	return r.local.Add(text, 0, m)
 }
 
 // useAPI selects the API of later scripts.

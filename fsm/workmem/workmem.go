@@ -5,6 +5,8 @@
 // alike. A local command, which only one node runs, is measured against that node's Heap.
 package workmem
 
+import "math"
+
 // Ordinary is the working memory that a command gets without any check, even on a full node.
 const Ordinary = 1 << 20
 
@@ -28,6 +30,8 @@ type Limit interface {
 	WorkingMemory() int64
 	// MaxGrowth returns the bytes that maxmemory lets the running command add to the keyspace, under the same rule.
 	MaxGrowth() int64
+	// LimitsParsing reports whether the memory of parsers counts.
+	LimitsParsing() bool
 }
 
 // A Meter follows one command at a time. A nil Meter grants everything.
@@ -61,6 +65,14 @@ func (m *Meter) Reserve(n int) bool {
 	}
 	m.used += int64(n)
 	return m.used+m.replies <= Ordinary || m.check(int64(n))
+}
+
+// Allowance returns the working memory of a logged command. That of a local command has no fixed limit.
+func (m *Meter) Allowance() int64 {
+	if m == nil || m.Limit == nil {
+		return math.MaxInt64
+	}
+	return max(m.Limit.WorkingMemory(), Ordinary)
 }
 
 // MayGrow reports whether the command may add n bytes to the keyspace. It is for a command that cannot predict its
@@ -144,7 +156,7 @@ func (m *Meter) mustRun() bool { return m.Limit != nil || m.Required }
 func (m *Meter) check(n int64) bool {
 	if m.Limit != nil {
 		if m.limit == 0 {
-			m.limit = max(m.Limit.WorkingMemory(), Ordinary)
+			m.limit = m.Allowance()
 		}
 		m.exceeded = m.exceeded || m.used+m.replies > m.limit
 	}

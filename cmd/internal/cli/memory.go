@@ -58,7 +58,7 @@ func (p *process) sampleMemory() memory.Sample {
 	scripts := p.machine.Scripts()
 	data, footprint := p.machine.Footprint()
 	return memory.Sample{
-		Data: data, Footprint: footprint.Bytes, Objects: footprint.Objects, Scripts: scripts.Bytes + scripts.LibraryBytes,
+		Data: data, Footprint: footprint.Bytes, Objects: footprint.Objects, Scripts: scripts.Memory,
 		Keys: int64(eviction.CountKeys(p.machine)),
 	}
 }

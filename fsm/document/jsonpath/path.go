@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/document"
+	"github.com/raftkv/raftkv/fsm/workmem"
 )
 
 // Limits on a path.
@@ -84,6 +85,14 @@ func Compile(text []byte) (*Path, error) {
 		return nil, err
 	}
 	return &Path{segments: segments, legacy: legacy, unusual: unusual}, nil
+}
+
+// Memory estimates the bytes that compiling text takes, in any dialect.
+func Memory[T string | []byte](text T) int {
+	if len(text) > MaxLen {
+		return 0
+	}
+	return workmem.TreeBytes(text)
 }
 
 // fromLegacy returns the JSONPath for a legacy path other than the root.

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"unicode/utf8"
+
+	"github.com/raftkv/raftkv/fsm/workmem"
 )
 
 // pattern is a regular expression of a filter. Matching takes at most weight steps of the automaton for each byte.
@@ -37,6 +39,11 @@ func (w *walker) compile(expr []byte) *pattern {
 	if w.patterns = append(w.patterns, p); !w.meter.Spend(parseSteps(expr)) {
 		return p
 	}
+	release, ok := w.meter.ReserveParsing(parseBytes(expr))
+	defer release()
+	if !ok {
+		return p
+	}
 	tree, err := syntax.Parse(string(expr), syntax.Perl)
 	if err != nil {
 		return p
@@ -59,6 +66,12 @@ func parseSteps(expr []byte) int {
 		steps += stepsPerWideRange * count("-")
 	}
 	return steps
+}
+
+// parseBytes estimates the memory of parsing expr twice.
+func parseBytes(expr []byte) int {
+	const bytesPerClass = 16 << 10
+	return 2*workmem.TreeBytes(expr) + 8*len(expr) + bytesPerClass*(bytes.Count(expr, []byte(`\p`))+bytes.Count(expr, []byte(`\P`)))
 }
 
 // weight estimates the instructions of an expression.

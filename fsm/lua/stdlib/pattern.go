@@ -10,6 +10,8 @@ const (
 	maxCaptures = 32
 	// maxNesting limits the backtracking depth.
 	maxNesting = 100_000
+	// The stack takes nestingBytes for each level, which is checked every nestingStep levels.
+	nestingBytes, nestingStep = 400, 2048
 
 	captureOpen     = -1 // not closed yet
 	capturePosition = -2 // () captures a position
@@ -23,6 +25,7 @@ type matcher struct {
 	text, pattern string
 	err           error // once set, all matches fail
 	nesting       int
+	checked       int // the nesting for which there is memory
 	level         int // number of captures
 	captures      [maxCaptures]capture
 }
@@ -79,7 +82,11 @@ func (m *matcher) try(s, p int) int {
 	if err := m.call.Step(1); err != nil {
 		return m.fail(err)
 	}
-	m.nesting++
+	if m.nesting++; m.nesting > m.checked+nestingStep {
+		if m.checked = m.nesting; m.call.CheckParser(nestingBytes*m.nesting) != nil {
+			return m.fail(lua.ErrHeap)
+		}
+	}
 	end := m.match(s, p)
 	m.nesting--
 	return end

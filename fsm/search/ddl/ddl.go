@@ -78,7 +78,7 @@ var declFTCreate = command.Command{
 		Since: "8.0.0", Cost: "O(N) with N the length of the definition.",
 		Summary: "Defines a search index on hashes or JSON documents.",
 	},
-	Write: changeCatalog(createIndex), Effects: asKeyless, Prefixes: createdPrefixes,
+	Write: changeCatalog(createIndex), Effects: asKeyless, Prefixes: createdPrefixes, ParseMemory: command.AnyGrammar,
 }
 
 // createdPrefixes includes the index whose alias the new index would hide, and whose queries it would thus receive.
@@ -200,7 +200,7 @@ var declFTAlter = command.Command{
 		Since: "8.0.0", Cost: "O(N) with N the length of the definition.",
 		Summary: "Adds fields to an index.",
 	},
-	Write: redefine((*schema.Definition).AlterAt), Effects: asKeyless, Prefixes: readsIndexAt(1),
+	Write: redefine((*schema.Definition).AlterAt), Effects: asKeyless, Prefixes: readsIndexAt(1), ParseMemory: command.AnyGrammar,
 }
 
 var declFTSynUpdate = command.Command{

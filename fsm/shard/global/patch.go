@@ -67,7 +67,7 @@ func (p *Patch) Apply(s *system.State, cache *script.Cache, term uint64) (*syste
 	}
 	cache.Remove(func(sc *script.Script) bool { return p.removes(Script, sc.Name) })
 	for _, it := range p.added(Script) {
-		if _, err := cache.Load(it.Text); err != nil {
+		if _, err := cache.Load(it.Text, nil); err != nil { // the home group has accepted it
 			return nil, err
 		}
 	}

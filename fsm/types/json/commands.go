@@ -26,8 +26,33 @@ func commands() []command.Command {
 		declNumIncrBy, declNumMultBy, declNumPowBy, declStrAppend, declToggle,
 	}
 	// A path may select a whole document, and a write may add a value at each match of its path.
-	return command.WithEach(all, func(c *command.Command) { c.RepliesWhole, c.GrowsAgain = true, command.Always })
+	return command.WithEach(all, func(c *command.Command) {
+		if c.RepliesWhole, c.GrowsAgain = true, command.Always; c.ParseMemory == nil {
+			c.ParseMemory = pathsFrom(2, 1)
+		}
+	})
 }
+
+// pathsFrom returns Command.ParseMemory for a command in which every step-th argument from the first may be a path.
+func pathsFrom(first, step int) func(command.Args) int {
+	return func(args command.Args) (bytes int) {
+		for i := first; i < len(args); i += step {
+			bytes += jsonpath.Memory(args[i])
+		}
+		return bytes
+	}
+}
+
+// pathBeforeValues is Command.ParseMemory for a command with a key, a path and values. The parser of values reserves for
+// itself.
+func pathBeforeValues(args command.Args) int {
+	if len(args) <= 3 {
+		return 0
+	}
+	return jsonpath.Memory(args[2])
+}
+
+func lastPath(args command.Args) int { return jsonpath.Memory(args[len(args)-1]) }
 
 // The keys of most commands.
 var (

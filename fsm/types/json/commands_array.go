@@ -20,7 +20,8 @@ var declArrAppend = command.Command{
 		Group: spec.JSON, Keys: writesKey, Flags: spec.DenyOOM, Since: "1.0.0", Cost: costOfValue,
 		Summary: "Appends values to the arrays at a path.",
 	},
-	Write: writer(cmdArrAppend), Grows: growsBy(3), Effects: command.ByHandler,
+	ParseMemory: pathBeforeValues,
+	Write:       writer(cmdArrAppend), Grows: growsBy(3), Effects: command.ByHandler,
 }
 
 func cmdArrAppend(c *write) error {
@@ -42,7 +43,8 @@ var declArrInsert = command.Command{
 		Group: spec.JSON, Keys: writesKey, Flags: spec.DenyOOM, Since: "1.0.0", Cost: costOfValue,
 		Summary: "Inserts values before an index of the arrays at a path.",
 	},
-	Write: writer(cmdArrInsert), Grows: growsBy(4), Effects: command.ByHandler,
+	ParseMemory: pathBeforeValues,
+	Write:       writer(cmdArrInsert), Grows: growsBy(4), Effects: command.ByHandler,
 }
 
 func cmdArrInsert(c *write) error {

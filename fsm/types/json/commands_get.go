@@ -190,7 +190,8 @@ var declMGet = command.Command{
 		Group: spec.JSON, Keys: command.AllButLast(spec.RO | spec.Access), Since: "1.0.0", Cost: costOfValue,
 		Summary: "Returns the values at a path in each of several documents.",
 	},
-	Read: reader(cmdMGet), Unbounded: mayRepeat,
+	ParseMemory: lastPath,
+	Read:        reader(cmdMGet), Unbounded: mayRepeat,
 	CountVisits: func(_ *command.Command, v *keyspace.View, args command.Args) (n int) {
 		for i := 1; i < len(args)-1 && n < command.LongRead; i++ {
 			n += pathVisits(v, args[i], args[len(args)-1], true)

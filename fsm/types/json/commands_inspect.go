@@ -164,7 +164,8 @@ var declArrIndex = command.Command{
 		Group: spec.JSON, Keys: readsKey, Since: "1.0.0", Cost: "O(N) with N the size of the arrays, plus the cost of the path",
 		Summary: "Returns the first index of a value in the arrays at a path.",
 	},
-	Read: reader(cmdArrIndex), CountVisits: visits(1, true),
+	ParseMemory: pathBeforeValues,
+	Read:        reader(cmdArrIndex), CountVisits: visits(1, true),
 }
 
 func cmdArrIndex(c *call) error {

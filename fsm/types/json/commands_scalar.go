@@ -209,7 +209,8 @@ var declStrAppend = command.Command{
 		Cost:    "O(N) with N the length of the strings, plus the cost of the path",
 		Summary: "Appends to the strings at a path.",
 	},
-	Write: writer(cmdStrAppend), Effects: command.ByHandler,
+	ParseMemory: pathBeforeValues,
+	Write:       writer(cmdStrAppend), Effects: command.ByHandler,
 	Grows: func(v *keyspace.View, args command.Args) int64 {
 		path, text := strAppendArgs(args)
 		return growth(v, args[1], path, text)

@@ -17,8 +17,9 @@ var declSet = command.Command{
 		Group: spec.JSON, Keys: writesKey, Flags: spec.DenyOOM, Since: "1.0.0", Cost: costOfValue,
 		Summary: "Replaces the values at a path, or adds a member to an object.",
 	},
-	Write: writer(func(c *write) error { return c.setOrMerge(false, "json.set") }),
-	Grows: growsBy(3), Effects: command.ByHandler,
+	ParseMemory: pathBeforeValues,
+	Write:       writer(func(c *write) error { return c.setOrMerge(false, "json.set") }),
+	Grows:       growsBy(3), Effects: command.ByHandler,
 }
 
 var declMerge = command.Command{
@@ -27,8 +28,9 @@ var declMerge = command.Command{
 		Group: spec.JSON, Keys: writesKey, Flags: spec.DenyOOM, Since: "2.6.0", Cost: costOfValue,
 		Summary: "Applies a JSON merge patch to the values at a path.",
 	},
-	Write: writer(func(c *write) error { return c.setOrMerge(true, "json.merge") }),
-	Grows: growsBy(3), Effects: command.ByHandler,
+	ParseMemory: pathBeforeValues,
+	Write:       writer(func(c *write) error { return c.setOrMerge(true, "json.merge") }),
+	Grows:       growsBy(3), Effects: command.ByHandler,
 }
 
 // assignment stores a value at a path.
@@ -201,7 +203,8 @@ var declMSet = command.Command{
 		Flags: spec.DenyOOM, Since: "2.6.0", Cost: costOfValue,
 		Summary: "Sets the values at paths in one or more documents, atomically.",
 	},
-	Write: writer(cmdMSet), Effects: command.ByHandler,
+	ParseMemory: pathsFrom(2, 3),
+	Write:       writer(cmdMSet), Effects: command.ByHandler,
 	Grows: func(v *keyspace.View, args command.Args) (n int64) {
 		for i := 1; i+2 < len(args); i += 3 {
 			n += growth(v, args[i], args[i+1], args[i+2])

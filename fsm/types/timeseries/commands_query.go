@@ -46,7 +46,7 @@ type queryParser func(*keyspace.View, command.Args) (*query, error)
 
 func declareQuery(parse queryParser, decl spec.Command) command.Command {
 	return command.Command{
-		Command: decl, Read: parse.read, CountVisits: parse.visits, Unbounded: command.Always,
+		Command: decl, Read: parse.read, CountVisits: parse.visits, Unbounded: command.Always, ParseMemory: filterMemory,
 		Query: &command.Query{Authorize: parse.authorize, Part: parse.part, Merge: parse.merge},
 	}
 }

@@ -22,6 +22,14 @@ type condition struct {
 // isMatcher reports whether the label index can list the series that meet c.
 func (c *condition) isMatcher() bool { return !c.anyValue && !c.negated }
 
+// filterMemory is Command.ParseMemory for a query. A list exists twice while it grows.
+func filterMemory(args command.Args) (n int) {
+	for _, arg := range args {
+		n += 2 * command.SliceBytes * bytes.Count(arg, []byte(","))
+	}
+	return n
+}
+
 func parseFilter(v *keyspace.View, args command.Args) (f filter, err error) {
 	if len(args) > maxConditions {
 		return nil, errManyConditions
@@ -73,18 +81,28 @@ func nextField(text []byte, separators string) (field, rest []byte) {
 	return text, nil
 }
 
-// parseList parses what follows an opening parenthesis.
+// parseList parses what follows an opening parenthesis. It drops duplicates before the list grows, because a log entry
+// below feature.ReservedMemory cannot be refused.
 func parseList(text []byte) (values [][]byte, ok bool) {
+	const short = 1 << 14
 	if text, ok = bytes.CutSuffix(text, []byte(")")); !ok || len(text) == 0 {
 		return nil, ok
 	}
 	for value := range bytes.SplitSeq(text, []byte(",")) {
+		if len(values) >= short && len(values) == cap(values) {
+			values = sortedSet(values)
+			values = slices.Grow(values, len(values)/2)
+		}
 		if values = append(values, value); len(value) == 0 {
 			return nil, false
 		}
 	}
+	return sortedSet(values), true
+}
+
+func sortedSet(values [][]byte) [][]byte {
 	slices.SortFunc(values, bytes.Compare)
-	return slices.CompactFunc(values, bytes.Equal), true
+	return slices.CompactFunc(values, bytes.Equal)
 }
 
 // match returns the index of the first of c's values that the labels have, and whether there is one.

@@ -107,6 +107,9 @@ func (c *Command) CheckPrefixes(v *keyspace.View, args [][]byte, p *permission.P
 	if p == nil {
 		return nil
 	}
+	if !c.CanParse(v, args) {
+		return c.CheckMemory(v, nil, nil)
+	}
 	if c.Query != nil {
 		if p.AllowsPrefixes(c.Spec(), args, []string{""}, permission.Reading) {
 			return nil

@@ -172,6 +172,9 @@ func (h *host) checkAllowed(c *dispatch.Command, args [][]byte, f script.Flags) 
 	}
 	if c.FindsKeys() {
 		if err := c.CheckPrefixes(h.view(), args, h.perms.decoded); err != nil {
+			if dispatch.Aborts(err, h.Version) {
+				return abortScript(err)
+			}
 			if o := h.observer(); o != nil {
 				o.Refused(args)
 			}
@@ -201,6 +204,7 @@ func (h *host) run(c *dispatch.Command, v *keyspace.View, args [][]byte, w *resp
 	err := h.entry.Unit.Write(c, h.txn, args, w)
 	if err == nil {
 		h.entry.Progress.NoteWrite(c, h.txn, args)
+		h.chargeKeyNames(c, args)
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/feature"
@@ -92,6 +93,20 @@ func (h *host) chargeWrites(m *lua.Meter) error {
 		h.written -= in.Keys.Shared()
 	}
 	return m.Step((h.written - before) / budget.BytesPerStep)
+}
+
+// chargeKeyNames counts the long keys of a write against the capacity. A node with observers keeps copies of the key for
+// each write until the entry ends, and a script can repeat a key that its request has only once.
+func (h *host) chargeKeyNames(c *dispatch.Command, args [][]byte) {
+	const shortKey, copies = 128, 3 // an event, a notification and a signal
+	if h.Version < feature.ReservedMemory || !slices.ContainsFunc(args, func(arg []byte) bool { return len(arg) > shortKey }) {
+		return
+	}
+	var buf [4]spec.KeyPos
+	keys, _ := spec.Keys(buf[:0], c.Spec(), args)
+	for _, k := range keys {
+		h.entry.Keys.UndoLog().Charge(copies * max(len(args[k.Pos])-shortKey, 0))
+	}
 }
 
 // abortScript converts a command's limit error to one that the script cannot catch.
