@@ -26,7 +26,7 @@ func (o aggregateOperation) dialect() int           { return o.Query.Dialect }
 func (o aggregateOperation) run(ctx context.Context, t *target, p *part) (err error) {
 	switch {
 	case t.Counting:
-		p.Statistics, err = t.index.Statistics(ctx, o.Query)
+		p.Statistics, err = t.index.Statistics(ctx, o.Query, t.source.meter)
 	case o.hybrid != nil:
 		p.Hybrid, err = o.hybrid.Run(ctx, t.index, t.source, t.Statistics)
 	default:

@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/search/schema/filter"
 	"github.com/raftkv/raftkv/fsm/types/hash"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/index"
 	"github.com/raftkv/raftkv/server/search/vector"
@@ -35,6 +36,7 @@ func openKeys(v *fsm.PinnedState) *keyspace.View {
 // A reader finds values in hashes and JSON documents. It is not safe for concurrent use.
 type reader struct {
 	def     *schema.Definition
+	meter   *workmem.Meter            // is charged for all that a query loads; nil while indexing
 	paths   map[string]*jsonpath.Path // nil for an invalid path
 	key     []byte                    // scratch
 	numbers []float64                 // scratch
@@ -65,13 +67,16 @@ func (r *reader) eachMatch(root document.Value, text string, fn func(document.Va
 		if r.paths == nil {
 			r.paths = make(map[string]*jsonpath.Path)
 		}
+		if !r.meter.Reserve(jsonpath.Memory(text)) {
+			return resp.ErrWorkingMemory
+		}
 		path, _ = jsonpath.Extended.Compile([]byte(text))
 		r.paths[text] = path
 	}
 	if path == nil || !path.Selects() {
 		return nil
 	}
-	budget := document.WorkMeter{MaxSteps: minPathSteps + pathStepsPerByte*root.Size()}
+	budget := document.WorkMeter{MaxSteps: minPathSteps + pathStepsPerByte*root.Size(), Memory: r.meter}
 	found := false
 	path.Each(root, &budget, func(match document.Value) bool {
 		found = true

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/search/aggregate"
@@ -82,31 +83,31 @@ func (p *part) size() (n int) {
 	return n
 }
 
-func parseOperation(args [][]byte, def *schema.Definition, settings schema.Settings) (operation, error) {
+func parseOperation(args [][]byte, def *schema.Definition, settings schema.Settings, meter *workmem.Meter) (operation, error) {
 	switch name := spec.Upper(args[0]); name {
 	case "FT.INFO":
 		return infoOperation{}, nil
 	case "FT.TAGVALS":
 		return parseTagValues(def, string(args[2]))
 	case "FT.PROFILE":
-		return parseProfile(args, def, settings)
+		return parseProfile(args, def, settings, meter)
 	case "FT.AGGREGATE":
-		r, err := aggregate.Parse(args[2:], def, settings)
+		r, err := aggregate.Parse(args[2:], def, settings, meter)
 		return aggregateOperation{Request: r}, err
 	case "FT.HYBRID":
-		h, err := aggregate.ParseHybrid(args[2:], def, settings)
+		h, err := aggregate.ParseHybrid(args[2:], def, settings, meter)
 		if err != nil {
 			return nil, err
 		}
 		return aggregateOperation{Request: h.Request, hybrid: h, start: time.Now()}, nil
 	case "FT.SEARCH":
-		r, err := ftsearch.Parse(args[2:], def, settings)
+		r, err := ftsearch.Parse(args[2:], def, settings, meter)
 		return searchOperation{r}, err
 	case "FT.EXPLAIN", "FT.EXPLAINCLI":
-		text, err := ftsearch.Explain(args[2:], def, settings)
+		text, err := ftsearch.Explain(args[2:], def, settings, meter)
 		return explainOperation{text: text, lines: name == "FT.EXPLAINCLI"}, err
 	case "FT.SPELLCHECK":
-		r, err := spell.Parse(args[2:], def, settings)
+		r, err := spell.Parse(args[2:], def, settings, meter)
 		return spellOperation{request: r}, err
 	}
 	return nil, resp.UnknownCommand(args)
@@ -131,7 +132,7 @@ func (o searchOperation) dialect() int           { return o.Query.Dialect }
 func (o searchOperation) run(ctx context.Context, t *target, p *part) (err error) {
 	switch {
 	case t.Counting:
-		p.Statistics, err = t.index.Statistics(ctx, o.Query)
+		p.Statistics, err = t.index.Statistics(ctx, o.Query, t.source.meter)
 	case t.Partial:
 		p.Search, err = o.RunPart(ctx, t.index, t.source, t.Statistics)
 	default:
@@ -229,9 +230,8 @@ func (o explainOperation) reply(context.Context, *job, []*part) (Reply, error) {
 			w.BulkString(o.text)
 			return nil
 		}
-		lines := strings.Split(o.text, "\n")
-		w.Array(len(lines))
-		for _, line := range lines {
+		w.Array(strings.Count(o.text, "\n") + 1)
+		for line := range strings.SplitSeq(o.text, "\n") {
 			w.BulkString(line)
 		}
 		return nil

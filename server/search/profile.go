@@ -20,7 +20,7 @@ type profileOperation struct {
 }
 
 // parseProfile parses FT.PROFILE index <SEARCH | AGGREGATE | HYBRID> [LIMITED] QUERY argument [argument ...].
-func parseProfile(args [][]byte, def *schema.Definition, settings schema.Settings) (operation, error) {
+func parseProfile(args [][]byte, def *schema.Definition, settings schema.Settings, meter *workmem.Meter) (operation, error) {
 	start, w := time.Now(), schema.NewWords(args[3:])
 	name, limited := spec.Upper(args[2]), w.Accept("LIMITED")
 	switch {
@@ -29,7 +29,7 @@ func parseProfile(args [][]byte, def *schema.Definition, settings schema.Setting
 	case !w.Accept("QUERY"):
 		return nil, resp.Error("The QUERY keyword is expected")
 	}
-	op, err := parseOperation(append([][]byte{[]byte("FT." + name), args[1]}, args[len(args)-w.Len():]...), def, settings)
+	op, err := parseOperation(append([][]byte{[]byte("FT." + name), args[1]}, args[len(args)-w.Len():]...), def, settings, meter)
 	if err != nil {
 		return nil, err
 	}

@@ -198,7 +198,10 @@ func (e *Engine) parse(t *table, c Call) (*job, error) {
 		return nil, err
 	}
 	j := &job{Call: c, table: t, indexer: t.byName[def.Name], engine: e}
-	j.op, err = parseOperation(c.Args, def, e.Machine.SearchSettings())
+	meter := e.Machine.NewMeter()
+	if j.op, err = parseOperation(c.Args, def, e.Machine.SearchSettings(), meter); !meter.Finish() {
+		return nil, resp.ErrWorkingMemory
+	}
 	return j, err
 }
 
@@ -260,7 +263,7 @@ func (e *Engine) run(ctx context.Context, l *lease, j *job, s scope) (p *part, e
 		defer cancel()
 	}
 	b := l.buildOf(j.indexer)
-	t := &target{build: b, scope: s, source: &source{reader: reader{def: b.def}, view: openKeys(l.PinnedState), meter: e.Machine.NewMeter()}}
+	t := &target{build: b, scope: s, source: &source{reader: reader{def: b.def, meter: e.Machine.NewMeter()}, view: openKeys(l.PinnedState)}}
 	defer t.source.meter.Finish()
 	defer func() {
 		if v := recover(); v != nil { // a query changes nothing, so the index stays usable
@@ -271,6 +274,8 @@ func (e *Engine) run(ctx context.Context, l *lease, j *job, s scope) (p *part, e
 	p = &part{Slots: e.readableSlots(l.System.Shards())}
 	if err = j.op.run(ctx, t, p); err != nil && ctx.Err() != nil {
 		err = context.Cause(ctx)
+	} else if t.source.meter.Exceeded() {
+		err = resp.ErrWorkingMemory
 	}
 	return p, err
 }

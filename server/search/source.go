@@ -13,9 +13,8 @@ import (
 // A source loads the values of a query's matches from its view. It implements ftsearch.Source.
 type source struct {
 	reader
-	view  *keyspace.View
-	meter *workmem.Meter // is charged for all that is loaded
-	blob  []byte         // the last result of Vector
+	view *keyspace.View
+	blob []byte // the last result of Vector
 }
 
 // Meter implements ftsearch.Source.

@@ -244,7 +244,7 @@ func (c *queuedCommand) Run(q *pipeline.Queued, w *resp.Writer) {
 		if c.prepared != nil {
 			err = c.prepared(w)
 		} else {
-			err = c.cmd.Run(s, q.Args, w)
+			err = s.runHandler(c.cmd, q.Args, w)
 		}
 		s.record(c.cmd, q.Args, s.shared.Now().Sub(start)-(s.waiter.Waited-waited), err)
 	} else {

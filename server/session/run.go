@@ -77,7 +77,7 @@ func (s *Session) runCommand(cmd *Command, args [][]byte) outcome {
 	var err error
 	if !cmd.Deferred {
 		s.reply(func(w *resp.Writer) error {
-			err = cmd.Run(s, args, w)
+			err = s.runHandler(cmd, args, w)
 			return err
 		})
 	} else if err = cmd.Run(s, args, nil); err != nil {

@@ -75,7 +75,7 @@ var rules = []rule{
 	{"fsm/search/schema/expr", []string{"fsm/internal/base/cfloat", "fsm/internal/base/geo", "fsm/libm", "resp"}},
 	{"fsm/search/schema", []string{"fsm/internal/base/cfloat", "resp"}},
 	{"fsm/document", []string{"fsm/libm", "fsm/workmem"}},
-	{"fsm/document/jsonpath", []string{"fsm/document", "fsm/libm"}},
+	{"fsm/document/jsonpath", []string{"fsm/workmem", "fsm/document", "fsm/libm"}},
 	{"fsm/rdb", []string{"fsm/workmem"}},
 	{"fsm/internal/base/cfloat", []string{"resp"}},
 	{"fsm/command", with(structures, "fsm/keyspace", "fsm/permission", "fsm/script", "resp", "resp/spec")},
@@ -187,8 +187,8 @@ var rules = []rule{
 	{"server/search/shape", nil},
 	{"server/search/errcode", []string{"resp"}},
 	{"server/search/profile", []string{"resp"}},
-	{"server/search/query", []string{"resp", "server/search/shape", "server/search/text"}},
-	{"server/search/index", []string{"fsm/libm", "resp", "server/search/profile", "server/search/query", "server/search/shape", "server/search/text", "server/search/vector"}},
+	{"server/search/query", []string{"fsm/workmem", "resp", "server/search/shape", "server/search/text"}},
+	{"server/search/index", []string{"fsm/workmem", "fsm/libm", "resp", "server/search/profile", "server/search/query", "server/search/shape", "server/search/text", "server/search/vector"}},
 	{"server/search/aggregate", []string{"fsm/workmem", "resp", "server/search/ftsearch", "server/search/index", "server/search/profile", "server/search/query"}},
 	{"server/search/spell", []string{"fsm/workmem", "resp", "server/search/index", "server/search/query", "server/search/text"}},
 	{"server/search/ftsearch", []string{"fsm/workmem", "resp", "server/search/index", "server/search/profile", "server/search/query", "server/search/text"}},
@@ -274,6 +274,7 @@ var rules = []rule{
 	{"tests/support/keys", []string{"cluster/keyring"}},
 	{"tests/support/overrides", []string{"fsm/system"}},
 	{"tests/support/gen", []string{"resp/spec"}},
+	{"tests/support/allocs", []string{"tests/**", "cmd/docs/reference", "resp/spec"}},
 	{"tests/compat/scripts", []string{"tests/**", "resp/spec"}},
 	{"tests/harness/bench/ann", []string{"tests/**", "fsm/search/schema", "server/search/vector"}}, // measures the index in process
 	{"tests/harness/bench", []string{"tests/**", "resp"}},                                          // these need the hash slots

@@ -73,11 +73,11 @@ func parseSearch(command string, def *schema.Definition) (err error) {
 	case "FT.CREATE":
 		_, err = schema.ParseCreate(args)
 	case "FT.SEARCH":
-		_, err = ftsearch.Parse(args[2:], def, schema.DefaultSettings)
+		_, err = ftsearch.Parse(args[2:], def, schema.DefaultSettings, nil)
 	case "FT.AGGREGATE":
-		_, err = aggregate.Parse(args[2:], def, schema.DefaultSettings)
+		_, err = aggregate.Parse(args[2:], def, schema.DefaultSettings, nil)
 	default:
-		_, err = aggregate.ParseHybrid(args[2:], def, schema.DefaultSettings)
+		_, err = aggregate.ParseHybrid(args[2:], def, schema.DefaultSettings, nil)
 	}
 	return err
 }

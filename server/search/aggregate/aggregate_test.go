@@ -86,7 +86,7 @@ func spread(t testing.TB, n int, documents ...string) []shard {
 }
 
 func execute(ctx context.Context, shards []shard, line string) (*Request, *Result, error) {
-	r, err := Parse(words(line), definition, schema.DefaultSettings)
+	r, err := Parse(words(line), definition, schema.DefaultSettings, nil)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -231,7 +231,7 @@ func TestGroupsAgreeWithOneIndex(t *testing.T) {
 }
 
 func TestTimeoutIsAnError(t *testing.T) {
-	r, _ := Parse(words("* SORTBY 1 @n"), definition, schema.DefaultSettings)
+	r, _ := Parse(words("* SORTBY 1 @n"), definition, schema.DefaultSettings, nil)
 	s := spread(t, 1, documents...)[0]
 	ctx, cancel := context.WithCancel(t.Context())
 	part, _ := r.Run(ctx, s.Index, s, nil)

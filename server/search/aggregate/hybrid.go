@@ -64,7 +64,7 @@ func (p *HybridPart) Size() (n int) {
 func (h *Hybrid) Run(ctx context.Context, ix *index.Index, src ftsearch.Source, stats *index.Statistics) (*HybridPart, error) {
 	x, part := &execution{ctx: ctx, meter: src.Meter()}, new(HybridPart)
 	for i, s := range h.searches {
-		matches, err := ix.Match(ctx, s.query, index.Options{Scorer: s.scorer, TanhFactor: h.tanhFactor, Statistics: stats, Vectors: src})
+		matches, err := ix.Match(ctx, s.query, index.Options{Scorer: s.scorer, TanhFactor: h.tanhFactor, Statistics: stats, Vectors: src, Memory: src.Meter()})
 		if err != nil {
 			return nil, err
 		}

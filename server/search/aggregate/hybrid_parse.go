@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/search/schema/expr"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/server/search/index"
 	"github.com/raftkv/raftkv/server/search/query"
 )
@@ -36,13 +37,13 @@ type hybridParser struct {
 }
 
 // ParseHybrid is like Parse for FT.HYBRID.
-func ParseHybrid(args [][]byte, def *schema.Definition, settings schema.Settings) (*Hybrid, error) {
+func ParseHybrid(args [][]byte, def *schema.Definition, settings schema.Settings, meter *workmem.Meter) (*Hybrid, error) {
 	r := &Request{
 		def: def, scorer: defaultScorer(settings), tanhFactor: settings.TanhFactor, first: new(layout),
 		Timeout: time.Duration(settings.Timeout) * time.Millisecond, maxRows: int(min(settings.MaxSearchResults, math.MaxInt32)),
 	}
 	p := hybridParser{
-		parser: parser{Words: schema.NewWords(args), Request: r, options: query.NewOptions(settings), hybrid: true},
+		parser: parser{Words: schema.NewWords(args), Request: r, options: query.NewOptions(settings, meter), hybrid: true},
 		h:      &Hybrid{Request: r, constant: defaultConstant}, window: defaultWindow,
 	}
 	p.options.Dialect = max(p.options.Dialect, 2)

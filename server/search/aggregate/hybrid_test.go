@@ -27,13 +27,13 @@ func position(x int) string {
 
 // executeHybrid runs a command whose parameter q is position(0).
 func executeHybrid(ctx context.Context, shards []shard, line string) (*Result, error) {
-	h, err := ParseHybrid(words(line+" PARAMS 2 q "+position(0)), definition, schema.DefaultSettings)
+	h, err := ParseHybrid(words(line+" PARAMS 2 q "+position(0)), definition, schema.DefaultSettings, nil)
 	if err != nil {
 		return nil, err
 	}
 	stats := new(index.Statistics)
 	for _, s := range shards {
-		own, err := s.Statistics(ctx, h.Query)
+		own, err := s.Statistics(ctx, h.Query, nil)
 		if err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/search/schema/expr"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/ftsearch"
 	"github.com/raftkv/raftkv/server/search/index"
@@ -28,7 +29,7 @@ type parser struct {
 
 // Parse parses the arguments of FT.AGGREGATE that follow the index's name, and retains none of them. Its errors are
 // of type resp.Error.
-func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Request, error) {
+func Parse(args [][]byte, def *schema.Definition, settings schema.Settings, meter *workmem.Meter) (*Request, error) {
 	if len(args) == 0 {
 		return nil, resp.Error("No query string provided")
 	}
@@ -36,7 +37,7 @@ func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Re
 		def: def, scorer: defaultScorer(settings), tanhFactor: settings.TanhFactor, first: new(layout),
 		Timeout: time.Duration(settings.Timeout) * time.Millisecond, maxRows: int(min(settings.MaxAggregateResults, math.MaxInt32)),
 	}
-	p := parser{Words: schema.NewWords(args[1:]), Request: r, options: query.NewOptions(settings)}
+	p := parser{Words: schema.NewWords(args[1:]), Request: r, options: query.NewOptions(settings, meter)}
 	for p.Len() > 0 {
 		if at := len(args) - p.Len(); !p.parseStep() && !p.parseOption() && !p.parseQueryOption() {
 			p.Failf("Unknown argument `%s` at position %d for <main>", expr.Clip(p.Text("")), at)
@@ -170,6 +171,10 @@ func (p *parser) parseComputation(applies bool) {
 	name := text
 	if applies && p.Accept("AS") {
 		name = p.Text("AS")
+	}
+	if len(text) <= expr.MaxLength && !p.options.Memory.Reserve(workmem.TreeBytes(text)) {
+		p.Fail(resp.ErrWorkingMemory)
+		return
 	}
 	e, err := expr.ParseStep(text)
 	p.Fail(err)

@@ -50,7 +50,7 @@ var errEnough = errors.New("the remaining rows are beyond the limit")
 // Run runs the first phase. The caller must keep the index and the source from changing. stats is the sum of all
 // groups' statistics, or nil to use the index's own. If ctx ends, Run returns its error.
 func (r *Request) Run(ctx context.Context, ix *index.Index, src ftsearch.Source, stats *index.Statistics) (*Part, error) {
-	matches, err := ix.Match(ctx, r.Query, index.Options{Scorer: r.scorer, TanhFactor: r.tanhFactor, Statistics: stats, Vectors: src})
+	matches, err := ix.Match(ctx, r.Query, index.Options{Scorer: r.scorer, TanhFactor: r.tanhFactor, Statistics: stats, Vectors: src, Memory: src.Meter()})
 	if err != nil || matches.Len() == 0 {
 		return new(Part), err
 	}

@@ -269,7 +269,7 @@ func TestArgumentErrors(t *testing.T) {
 		"FORMAT EXPAND DIALECT 2":   "EXPAND format requires dialect 3 or greater",
 		"LOAD 3 t AS u":             "LOAD with AS is not supported by FT.SEARCH",
 	} {
-		if _, err := Parse(arguments(words("* "+options)), def, schema.DefaultSettings); err != resp.Error(want) {
+		if _, err := Parse(arguments(words("* "+options)), def, schema.DefaultSettings, nil); err != resp.Error(want) {
 			t.Errorf("%s: error = %v, want %s", options, err, want)
 		}
 	}
@@ -287,7 +287,7 @@ func FuzzSearch(f *testing.F) {
 	s := shop(f)
 	f.Fuzz(func(t *testing.T, command string) {
 		var result *Result
-		r, err := Parse(arguments(strings.Split(command, "\n")), s.def, schema.DefaultSettings)
+		r, err := Parse(arguments(strings.Split(command, "\n")), s.def, schema.DefaultSettings, nil)
 		if err == nil {
 			result, err = r.Run(t.Context(), s.ix, s)
 		}

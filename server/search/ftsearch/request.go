@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/server/search/index"
 	"github.com/raftkv/raftkv/server/search/query"
 )
@@ -51,19 +52,19 @@ const keyProperty = "__key"
 
 // Parse parses the arguments of FT.SEARCH that follow the index's name, and retains none of them. Its
 // errors are of type resp.Error.
-func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Request, error) {
-	return parse(args, def, settings, query.NewOptions(settings))
+func Parse(args [][]byte, def *schema.Definition, settings schema.Settings, meter *workmem.Meter) (*Request, error) {
+	return parse(args, def, settings, query.NewOptions(settings, meter))
 }
 
 // Explain returns the reply of FT.EXPLAIN, which has the same arguments.
-func Explain(args [][]byte, def *schema.Definition, settings schema.Settings) (string, error) {
-	opts := query.NewOptions(settings)
+func Explain(args [][]byte, def *schema.Definition, settings schema.Settings, meter *workmem.Meter) (string, error) {
+	opts := query.NewOptions(settings, meter)
 	opts.Unchecked = true
 	r, err := parse(args, def, settings, opts)
 	if err != nil {
 		return "", err
 	}
-	return r.Query.Explain(), nil
+	return r.Query.Explain(meter), nil
 }
 
 func parse(args [][]byte, def *schema.Definition, settings schema.Settings, opts query.Options) (*Request, error) {

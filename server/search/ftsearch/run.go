@@ -79,7 +79,7 @@ func (r *Request) sortsByNearest() bool {
 
 // find counts the matches, and returns the first keep of them in order.
 func (s *search) find(ctx context.Context, ix *index.Index, stats *index.Statistics, keep int) (*Result, []*candidate, error) {
-	matches, err := ix.Match(ctx, s.Query, index.Options{Scorer: s.scorer, TanhFactor: s.tanhFactor, Statistics: stats, Vectors: s.src})
+	matches, err := ix.Match(ctx, s.Query, index.Options{Scorer: s.scorer, TanhFactor: s.tanhFactor, Statistics: stats, Vectors: s.src, Memory: s.src.Meter()})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -108,7 +108,7 @@ func (s *store) Load(key, identifier string, multi bool) (string, bool, error) {
 
 func (s *store) search(t testing.TB, args ...string) (*Request, *Result) {
 	t.Helper()
-	r, err := Parse(arguments(args), s.def, schema.DefaultSettings)
+	r, err := Parse(arguments(args), s.def, schema.DefaultSettings, nil)
 	if err != nil {
 		t.Fatalf("%q: %v", args, err)
 	}
@@ -126,7 +126,7 @@ func searchParts(t *testing.T, r *Request, groups []*store) *Result {
 	if r.NeedsStatistics() {
 		stats = new(index.Statistics)
 		for _, g := range groups {
-			share, err := g.ix.Statistics(t.Context(), r.Query)
+			share, err := g.ix.Statistics(t.Context(), r.Query, nil)
 			stats.Add(transmit(t, share, err))
 		}
 	}

@@ -82,6 +82,17 @@ func (e *evaluation) spend(work int) bool {
 	return e.err == nil
 }
 
+// The memory of a compiled clause, and of a term that a pattern matches.
+const clauseBytes, expansionBytes = 256, 64
+
+// reserve accounts for memory, and reports whether to continue.
+func (e *evaluation) reserve(bytes int) bool {
+	if !e.opts.Memory.Reserve(bytes) {
+		e.fail(resp.ErrWorkingMemory)
+	}
+	return e.err == nil
+}
+
 func (e *evaluation) fail(err error) {
 	if e.err == nil {
 		e.err = err
@@ -100,7 +111,7 @@ func (e *evaluation) compile(n *query.Node) clause {
 }
 
 func (e *evaluation) compileClause(n *query.Node) clause {
-	if !e.spend(1) || n.Kind == query.Nothing {
+	if !e.spend(1) || !e.reserve(clauseBytes) || n.Kind == query.Nothing {
 		return newSet(roaring.New())
 	}
 	switch n.Kind {

@@ -8,6 +8,7 @@ import (
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/server/search/profile"
 	"github.com/raftkv/raftkv/server/search/query"
 )
@@ -18,7 +19,8 @@ type Options struct {
 	TanhFactor int // divides the scores of BM25StdTanh before they are mapped; 0 for the default
 	// Statistics replaces the index's own, so that scores are comparable with those of other indexes.
 	Statistics *Statistics
-	Vectors    VectorSource // required for a query with a vector clause
+	Vectors    VectorSource   // required for a query with a vector clause
+	Memory     *workmem.Meter // is charged for the compiled query; may be nil
 }
 
 // A VectorSource reads the vectors of documents. The index keeps only approximations.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/libm"
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/query"
 )
@@ -70,8 +71,8 @@ type Term struct {
 }
 
 // Statistics returns the index's share of the statistics for q.
-func (ix *Index) Statistics(ctx context.Context, q *query.Query) (*Statistics, error) {
-	e := newEvaluation(ctx, ix, q, Options{})
+func (ix *Index) Statistics(ctx context.Context, q *query.Query, meter *workmem.Meter) (*Statistics, error) {
+	e := newEvaluation(ctx, ix, q, Options{Memory: meter})
 	e.compileWords(q.Root)
 	s := &Statistics{ix.Len(), ix.totalLength, make(map[Term]int)}
 	for _, c := range e.texts {

@@ -53,7 +53,7 @@ func TestShapesAgreeWithScan(t *testing.T) {
 				}
 			}
 			if slices.Sort(got); err != nil || !slices.Equal(got, slices.Sorted(slices.Values(want))) {
-				t.Fatalf("%s %s: got %v, %v, want %v", system, q.Explain(), got, err, want)
+				t.Fatalf("%s %s: got %v, %v, want %v", system, q.Explain(nil), got, err, want)
 			}
 		}
 	}

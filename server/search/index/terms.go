@@ -90,7 +90,9 @@ func (e *evaluation) expand(c *termsClause, d *dictionary, n *query.Node) {
 	}
 	for t := range e.matching(d, n, prefix, matches) {
 		if c.add(e, t) {
-			e.expanded++
+			if e.expanded++; !e.reserve(expansionBytes) {
+				return
+			}
 		}
 		if limit := e.query.MaxExpansions; limit > 0 && len(c.terms) > limit {
 			e.failf("Max prefix expansions limit was reached: `%s` matches more than %d terms (search-max-prefix-expansions)", n.Text, limit)

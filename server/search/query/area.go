@@ -8,6 +8,9 @@ import (
 // maxAreaBytes bounds the text of a query's shapes, because parsing them cannot be interrupted.
 const maxAreaBytes = 2 * shape.MaxText
 
+// shapeBytesPerByte is the memory of parsing a shape, for each byte of its text.
+const shapeBytesPerByte = 16
+
 // An Area holds the arguments of a clause on a GEOSHAPE field.
 type Area struct {
 	Relation shape.Relation
@@ -30,7 +33,7 @@ func (p *parser) area(f fieldRef, r shape.Relation) *Node {
 	if p.areaBytes += len(n.Area.text); p.areaBytes > maxAreaBytes {
 		p.failf("Query is too complex: the limit is %d bytes of shapes", maxAreaBytes)
 	}
-	if isShape && p.err == nil {
+	if p.reserve(shapeBytesPerByte * len(n.Area.text)); isShape && p.err == nil {
 		var err error
 		if n.Area.Shape, err = shape.Parse(n.Area.text, p.def.Fields[f.index].Coordinates == schema.Spherical); err != nil {
 			p.failf("Error querying geoshape index: %s", err)

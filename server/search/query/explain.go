@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/workmem"
 )
 
 var kindNames = map[Kind]string{Prefix: "PREFIX", Suffix: "SUFFIX", Infix: "INFIX", Wildcard: "WILDCARD", Fuzzy: "FUZZY"}
@@ -15,9 +16,10 @@ var kindNames = map[Kind]string{Prefix: "PREFIX", Suffix: "SUFFIX", Infix: "INFI
 // make the text of a contrived query far longer than the query.
 const maxExplained = 16 << 20
 
-// Explain returns the reply of FT.EXPLAIN: the tree, with one clause on each line.
-func (q *Query) Explain() string {
-	e := explainer{def: q.def, texts: textFields(q.def)}
+// Explain returns the reply of FT.EXPLAIN: the tree, with one clause on each line. The text is incomplete if meter
+// has refused memory.
+func (q *Query) Explain(meter *workmem.Meter) string {
+	e := explainer{meter: meter, def: q.def, texts: textFields(q.def)}
 	e.node(q.Root, 0)
 	if e.out.Len() > maxExplained {
 		e.out.WriteString("(truncated)\n")
@@ -27,14 +29,18 @@ func (q *Query) Explain() string {
 
 type explainer struct {
 	out   strings.Builder
+	meter *workmem.Meter
 	def   *schema.Definition
 	texts []*schema.Field
 }
 
-func (e *explainer) printf(format string, args ...any) { fmt.Fprintf(&e.out, format, args...) }
+func (e *explainer) printf(format string, args ...any) {
+	n, _ := fmt.Fprintf(&e.out, format, args...)
+	e.meter.Reserve(2 * n) // the text exists twice while it grows
+}
 
 func (e *explainer) node(n *Node, depth int) {
-	if e.out.Len() > maxExplained {
+	if e.out.Len() > maxExplained || e.meter.Exceeded() {
 		return
 	}
 	e.printf("%*s", 2*depth, "")

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // A parser builds a tree by recursive descent. A nil node stands for stop words, which operators
@@ -207,6 +208,16 @@ func (p *parser) count() {
 	if p.clauses++; p.clauses > MaxClauses {
 		p.failf("Query is too complex: the limit is %d clauses", MaxClauses)
 	}
+	p.reserve(nodeBytes)
+}
+
+// nodeBytes is the memory of a Node, with its place in its parent.
+const nodeBytes = 256
+
+func (p *parser) reserve(bytes int) {
+	if !p.opts.Memory.Reserve(bytes) {
+		p.failf("%s", resp.ErrWorkingMemory)
+	}
 }
 
 // param returns the value of a parameter.
@@ -217,6 +228,8 @@ func (p *parser) param(name string) string {
 	}
 	if p.substituted += len(value); p.substituted > maxSubstituted {
 		p.failf("Query is too long: its parameters add more than %d bytes", maxSubstituted)
+	}
+	if p.reserve(len(value)); p.err != nil { // each use may make a copy
 		return ""
 	}
 	return value

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/search/schema"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/server/search/text"
 )
@@ -54,11 +55,13 @@ type Options struct {
 
 	MinPrefix     int // a shorter prefix, suffix or infix matches nothing
 	MaxExpansions int // the number of terms that one pattern may match; 0 means no limit
+
+	Memory *workmem.Meter // is charged for the tree; may be nil
 }
 
 // NewOptions returns the options of a command that has no arguments but its query.
-func NewOptions(s schema.Settings) Options {
-	return Options{Dialect: s.Dialect, MinPrefix: int(s.MinPrefix), MaxExpansions: int(s.MaxPrefixExpansions)}
+func NewOptions(s schema.Settings, memory *workmem.Meter) Options {
+	return Options{Dialect: s.Dialect, MinPrefix: int(s.MinPrefix), MaxExpansions: int(s.MaxPrefixExpansions), Memory: memory}
 }
 
 // An Expander selects what a term matches in addition to itself.

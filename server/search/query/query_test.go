@@ -34,7 +34,7 @@ func explain(def *schema.Definition, source string, opts Options) string {
 	if err != nil {
 		return err.Error()
 	}
-	return strings.NewReplacer("INTERSECT ", "AND", "UNION ", "OR", ".000000", "").Replace(strings.Join(strings.Fields(q.Explain()), " "))
+	return strings.NewReplacer("INTERSECT ", "AND", "UNION ", "OR", ".000000", "").Replace(strings.Join(strings.Fields(q.Explain(nil)), " "))
 }
 
 func TestDialectsDiffer(t *testing.T) {
@@ -150,7 +150,7 @@ func TestExplainIndents(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = "NOT{\n  INTERSECT {\n    PREFIX{xy*}\n    TAG:@t {\n      z\n    }\n  }\n}\n"
-	if got := q.Explain(); got != want {
+	if got := q.Explain(nil); got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -195,8 +195,8 @@ func FuzzParse(f *testing.F) {
 		if err != nil && !errors.As(err, new(resp.Error)) {
 			t.Fatalf("error %v is not a reply", err)
 		}
-		if err == nil && !strings.HasSuffix(q.Explain(), "\n") {
-			t.Fatalf("incomplete explanation %q", q.Explain())
+		if err == nil && !strings.HasSuffix(q.Explain(nil), "\n") {
+			t.Fatalf("incomplete explanation %q", q.Explain(nil))
 		}
 	})
 }

@@ -40,9 +40,9 @@ type Request struct {
 }
 
 // Parse parses the arguments that follow the index's name, and retains none of them. Its errors are of type resp.Error.
-func Parse(args [][]byte, def *schema.Definition, settings schema.Settings) (*Request, error) {
+func Parse(args [][]byte, def *schema.Definition, settings schema.Settings, meter *workmem.Meter) (*Request, error) {
 	r := &Request{Timeout: time.Duration(settings.Timeout) * time.Millisecond, distance: 1}
-	w, opts := schema.NewWords(args), query.NewOptions(settings)
+	w, opts := schema.NewWords(args), query.NewOptions(settings, meter)
 	source := w.Text("query")
 	for w.Len() > 0 {
 		switch {
