@@ -58,7 +58,8 @@ func Open(tb testing.TB, addr string, timeout time.Duration) *Conn {
 func Encode[T string | []byte](args ...T) string {
 	b := fmt.Appendf(nil, "*%d\r\n", len(args))
 	for _, arg := range args {
-		b = fmt.Appendf(b, "$%d\r\n%s\r\n", len(arg), arg)
+		b = append(strconv.AppendInt(append(b, '$'), int64(len(arg)), 10), "\r\n"...)
+		b = append(append(b, arg...), "\r\n"...)
 	}
 	return string(b)
 }
