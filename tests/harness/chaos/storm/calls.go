@@ -152,7 +152,7 @@ func example(c *spec.Command, d dataset) []string {
 			if !strings.HasPrefix(step.Command+" ", name+" ") {
 				continue
 			}
-			args, _ := request.SplitArgs([]byte(step.Command)) // tests/scripts runs the examples
+			args, _ := request.SplitArgs(reference.Sample.ReplaceAll([]byte(step.Command), []byte("$1"))) // tests/scripts runs the examples
 			call := withPlaceholders(c, args)
 			if c.Group == spec.Search && strings.HasPrefix(c.Syntax, "index") && c.Flags&spec.DenyOOM == 0 {
 				call[len(strings.Fields(name))] = d.indexName()
