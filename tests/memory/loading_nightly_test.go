@@ -3,7 +3,9 @@
 package memory
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
@@ -33,4 +35,46 @@ func TestNodeExitsWhateverTheData(t *testing.T) {
 		t.Run(name+" in a snapshot", oversized{fill: fill, snapshot: true}.run)
 		t.Run(name+" from the leader", oversized{fill: fill, join: true}.run)
 	}
+}
+
+// The cluster fills its memory with values that cannot go cold while a follower is down.
+func TestFullTieringNodeReturns(t *testing.T) {
+	for _, snapshot := range []bool{false, true} {
+		t.Run(fmt.Sprint("snapshot ", snapshot), func(t *testing.T) {
+			node := func(id string) *proc.Node {
+				return limitedNode(t, id, 256*mib, "--network", "wan", "--data-tiering", "yes", "--data-tiering-memory", "140mb")
+			}
+			c := proc.StartClusterOf(t, node("node1"), node("node2"), node("node3"))
+			leader, follower := c.Leader(), c.Follower()
+			mustAddStrings(t, leader, "{b}", 16<<10, 200*mib)
+			compactLog(t, follower)
+			follower.Kill()
+			mustAddStrings(t, leader, "{a}", 2*mib, 160*mib)
+			if addStrings(t, leader, "{a}more", 2*mib, 256*mib); snapshot {
+				compactLog(t, leader)
+			}
+			size := memoryField(t, leader, "used_memory_dataset")
+			awaitData(t, follower.Start(), size)
+			proc.Must(t, newLoad(t, leader).client.Do(t.Context(), "RAFT.AUDIT").Err())
+			c.Add(node("node4").Start("--join", leader.Raft))
+			awaitData(t, c.Node("node4"), size)
+			c.WaitVoters(4)
+			t.Logf("%d MiB, %d snapshots sent", size/mib, infoField(t, leader, "stats", "sync_full"))
+		})
+	}
+}
+
+func TestSmallNodeIsPromotedOnceTheDataFits(t *testing.T) {
+	first := proc.NewNode(t, "node0", "--network", "wan").Start().WaitReady(proc.Timeout)
+	manyStrings(t, first)
+	small := smallNode(t, "--join", first.Raft).Start()
+	proc.Eventually(t, proc.Timeout, "the promotion is postponed", func() error {
+		if text := first.LogTail(20); !strings.Contains(text, "of memory for data, but the data needs") {
+			return errors.New(text)
+		}
+		return nil
+	})
+	first.MustDo("SET", "k", "v")
+	first.MustDo("FLUSHALL")
+	proc.ClusterOf(t, first, small).WaitVoters(2)
 }

@@ -182,9 +182,10 @@ func (u dataUsage) outgrows(c api.MemberCapacity) bool {
 // the member may never have seen.
 func (u dataUsage) limits(id string, c api.MemberCapacity) api.MemoryLimits {
 	const noiseDivisor, cacheMarginDivisor = 50, 25
-	room := int64(float64(c.Footprint+c.Footprint/noiseDivisor-u.on(c)) / u.ratio())
+	cost := 1 + (u.ratio()-1)*min(float64(u.on(c))/float64(max(c.Footprint, 1)), 1) // little data says little about the data to come
+	room := int64(float64(c.Footprint+c.Footprint/noiseDivisor-u.on(c)) / cost)
 	m := api.Memory{Room: room, MaxData: api.LowerLimit(c.MaxData, max(u.data+room, 1))}
-	m.CacheSize = api.LowerLimit(c.CacheSize, max(u.data+room-int64(float64(c.Footprint/cacheMarginDivisor)/u.ratio()), 1))
+	m.CacheSize = api.LowerLimit(c.CacheSize, max(u.data+room-int64(float64(c.Footprint/cacheMarginDivisor)/cost), 1))
 	if c.Disk != 0 {
 		m.Tier = &api.Tier{Data: u.data, Cold: max(u.data-u.pinned, 0), Disk: c.Disk}
 	}

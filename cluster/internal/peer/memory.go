@@ -42,9 +42,13 @@ func (p *Monitor) isJoining(id string) bool {
 	return p.Liveness.Alive(id) && slices.ContainsFunc(p.Members(), func(m system.Member) bool { return m.ID == id && !m.Learner })
 }
 
-// CheckHolds returns a refusal if the data is too large for a member.
+// CheckHolds returns a refusal if the data is too large for a member. It may wait for the running entry.
 func (p *Monitor) CheckHolds(id string) error {
-	if c, usage, known := p.Capacities.get(id, p.Machine.Bytes()); known && usage.outgrows(c) {
+	c, _, known := p.Capacities.get(id, 0)
+	if !known {
+		return nil
+	}
+	if usage := p.sampleUsage(c.Disk != 0); usage.outgrows(c) {
 		return api.Refusef("%s has %d MiB of memory for data, but the data needs about %d MiB; it stays a learner until that changes, unless you use FORCE",
 			id, c.Footprint>>20, usage.on(c)>>20)
 	}

@@ -84,6 +84,22 @@ func TestDiagnose(t *testing.T) {
 			c.learner(4, new(0.3))
 			c.node(2).Memory, c.node(4).Memory = Memory{Data: 80, Limit: 100, Room: 1}, Memory{Data: 80, Limit: 100, Room: 1}
 		}, Healthy, 1, []Code{MemoryFull}, ""},
+		{"equal voter down", 3, func(c *Cluster) {
+			c.stop(3)
+			c.node(1).Memory.Data, c.node(1).DownVoters = 10, []api.DownVoter{{ID: "n3", Capacity: 100, CountsFor: 60}}
+		}, Degraded, 0, []Code{NodeDown}, ""},
+		{"small voter down", 3, func(c *Cluster) {
+			c.stop(3)
+			c.node(1).Memory.Data, c.node(1).DownVoters = 10, []api.DownVoter{{ID: "n3", Capacity: 100, Smaller: true, CountsFor: 60}}
+		}, Degraded, 0, []Code{NodeDown, VoterMemory}, "stops limiting writes in"},
+		{"full voter down", 3, func(c *Cluster) {
+			c.stop(3)
+			c.node(1).Memory.Data, c.node(1).DownVoters = 101, []api.DownVoter{{ID: "n3", Capacity: 100, CountsFor: 60}}
+		}, Degraded, 0, []Code{NodeDown, VoterMemory, MemoryFull}, "what n3 can load"},
+		{"voter down for long", 3, func(c *Cluster) {
+			c.stop(3)
+			c.node(1).Memory.Data, c.node(1).DownVoters = 101, []api.DownVoter{{ID: "n3", Capacity: 100}}
+		}, Degraded, 0, []Code{NodeDown, VoterMemory}, "no longer limits"},
 		{"dead node", 3, func(c *Cluster) { c.stop(3) }, Degraded, 0, []Code{NodeDown}, "n3 is down"},
 		{"no quorum", 3, func(c *Cluster) { c.stop(2); c.stop(3) }, Unavailable, 0, []Code{NoQuorum, NodeDown, NodeDown}, "Bring back n2 and n3"},
 		{"election", 3, func(c *Cluster) { c.node(1).Role = "candidate" }, Unavailable, 0, []Code{NoLeader}, ""},

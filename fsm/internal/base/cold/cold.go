@@ -125,6 +125,9 @@ func NewStore(cfg *Config) *Store {
 // Full reports whether Loaded has reached the budget.
 func (s *Store) Full() bool { return s.Loaded.Load() >= s.cfg.Budget }
 
+// DropCache frees the values that were read recently.
+func (s *Store) DropCache() { s.cache.clear() }
+
 // CacheBytes returns the memory of the values that were read recently.
 func (s *Store) CacheBytes() int64 { return s.cache.size() }
 
