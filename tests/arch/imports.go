@@ -78,7 +78,7 @@ var rules = []rule{
 	{"fsm/document/jsonpath", []string{"fsm/workmem", "fsm/document", "fsm/libm"}},
 	{"fsm/rdb", []string{"fsm/workmem"}},
 	{"fsm/internal/base/cfloat", []string{"resp"}},
-	{"fsm/command", with(structures, "fsm/keyspace", "fsm/permission", "fsm/script", "resp", "resp/spec")},
+	{"fsm/command", with(structures, "fsm/workmem", "fsm/keyspace", "fsm/permission", "fsm/script", "resp", "resp/spec")},
 	{"fsm/datatype", []string{"fsm/command", "fsm/keyspace", "fsm/rdb", "fsm/system"}},
 	// Only the table, and the commands that are defined across types, may name a type.
 	{"fsm/types", []string{"fsm/datatype", "fsm/types/*", "resp/spec"}},
@@ -174,7 +174,7 @@ var rules = []rule{
 	{"server", []string{"server/search/ftcommands", "cluster/api", "fsm", "fsm/permission", "fsm/system", "resp", "resp/spec", "server/*", "server/observe/*", "server/internal/acl", "server/internal/auth", "server/internal/catalog", "server/internal/clusterwide", "server/internal/listener", "server/internal/peerusers", "server/internal/router", "server/internal/tracking", "server/internal/tunnel"}},
 	{"server/commands", []string{"server/tiering", "server/search", "server/observe/auditlog", "server/internal/*", "cluster/sys/atomicfile", "server/textfile", "cluster/api", "fsm", "fsm/system", "fsm/glob", "resp", "resp/spec", "server/internal/acl", "server/backup", "server/internal/pubsub", "server/observe/latency", "server/session", "server/settings", "server/observe/keycost", "server/observe/slowlog", "server/observe/stats", "server/internal/tracking", "server/users", "server/export", "server/observe/inspect", "server/observe/encryption", "server/observe/topkeys", "server/backup/shipper", "server/internal/clusterwide", "server/observe/events", "server/memory", "server/memory/gctune"}},
 	{"server/certs", []string{"cluster/sys/atomicfile", "resp/rawconn", "cluster/sys/uring", "server/textfile"}},
-	{"server/session", with(requestPath, "cluster/interest", "server/internal/shard/gather", "server/observe/auditlog", "server/internal/shard/home", "server/observe/cmdstats", "server/observe/monitor", "resp/request", "server/internal/*", "server/observe/latency", "server/internal/notify", "server/internal/pipeline", "server/internal/pubsub", "server/observe/keycost", "server/observe/slowlog", "server/observe/stats", "server/observe/topkeys", "server/internal/tracking", "fsm/script", "server/observe/events")},
+	{"server/session", with(requestPath, "fsm/workmem", "cluster/interest", "server/internal/shard/gather", "server/observe/auditlog", "server/internal/shard/home", "server/observe/cmdstats", "server/observe/monitor", "resp/request", "server/internal/*", "server/observe/latency", "server/internal/notify", "server/internal/pipeline", "server/internal/pubsub", "server/observe/keycost", "server/observe/slowlog", "server/observe/stats", "server/observe/topkeys", "server/internal/tracking", "fsm/script", "server/observe/events")},
 	{"server/eviction", []string{"cluster/api", "fsm", "fsm/system", "server/settings"}},
 	{"server/export", []string{"fsm/keyspace", "fsm/types", "cluster/api", "fsm", "fsm/backlog", "resp", "resp/spec", "server/settings"}},
 	{"server/memory/headroom", nil},
