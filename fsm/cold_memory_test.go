@@ -63,7 +63,7 @@ func TestThawLimit(t *testing.T) {
 		{"deferred", 2e6, pipelineOf("HDEL h0 a", "HDEL h0 b", "HDEL h1 a", "HDEL h2 a"), ":1 :1 :1", entry.Cut{Set: true, Command: 3}},
 		{"transaction", 2e6, execOf(forKeys(5, "HDEL h%d a")...), aborted(dispatch.ErrNoThaw), entry.Cut{}},
 		{"deletions", 1, execOf("DEL h0", "DEL h1"), "*2 :1 :1", entry.Cut{}},
-		{"script", 1, pipelineOf("EVAL return(redis.pcall('HDEL','h0','a')) 0"), refused, entry.Cut{}},
+		{"script", 1, pipelineOf("EVAL return(redis.pcall('HDEL','h0','a')) 0"), "-ERR script needs more memory", entry.Cut{}},
 	} {
 		r, _ := newColdRig(t)
 		coldHashes(r, 5)

@@ -16,7 +16,7 @@ import (
 
 // unlessRefused returns nil for the errors of a request that exceeds a limit.
 func (g *coldGroup) unlessRefused(err error) error {
-	if redis.HasErrorPrefix(err, "OOM") || redis.HasErrorPrefix(err, "EXECABORT") {
+	if redis.HasErrorPrefix(err, "OOM") || redis.HasErrorPrefix(err, "EXECABORT") || redis.HasErrorPrefix(err, "script needs more memory") {
 		g.t.Log(err)
 		return nil
 	}
@@ -42,15 +42,38 @@ func TestColdHashesWithFieldDeadlines(t *testing.T) {
 	g.check("restart", g.send(g.client.Pipeline(), 0, keys, "HGET h# a"))
 }
 
-func TestWritesToManyColdLists(t *testing.T) {
-	const keys = 1500
-	g := newColdGroup(t, 1, 200*mib)
-	for range 2 {
-		g.fill(keys, 150_000, "RPUSH l# a b c d")
+func TestWritesToManyColdValues(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		keys, size int
+		fill, edit string // Lua for the key k and the value v
+	}{
+		{"long elements", 250, 700_000, "call('RPUSH', k, 'a', 'b', 'c', v, 'a', 'b', 'c', v)", "call('LSET', k, 1, 'x') call('LSET', k, 5, 'x')"},
+		{"long lists", 200, 1000, "for j = 1, 1500 do call('RPUSH', k, v) end", "for j = 0, 1499, 25 do call('LSET', k, j, 'x') end"},
+		{"streams", 200, 1000, "for j = 1, 1500 do call('XADD', k, j, 'f', v) end", "for j = n, 1499, 25 do call('XDEL', k, j) end"},
+		{"sorted sets", 1500, 100, "for j = 1, 700 do call('ZADD', k, j, j..v) end", "call('ZPOPMIN', k)"},
+		{"documents", 2000, 100, "call('JSON.SET', k, '$', '['..string.rep(cjson.encode({a = v})..',', 1200)..'1]')", "call('JSON.DEL', k, '$[0]')"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			g := newColdGroup(t, 1, 200*mib)
+			script := func(n int, body string) string {
+				return fmt.Sprintf("local call, v, n = redis.call, string.rep('v', %d), %d for k = ARGV[1], ARGV[2] do %s end return 1", tt.size, n, body)
+			}
+			for k := range tt.keys {
+				proc.Eventually(t, longTimeout, "a write", func() error { return g.client.Eval(t.Context(), script(0, tt.fill), nil, k, k).Err() })
+			}
+			for n, keys := range []int{1, tt.keys / 5, tt.keys} {
+				pipe := g.client.Pipeline()
+				for k := 0; k < tt.keys; k += keys {
+					pipe.Eval(t.Context(), script(n+1, tt.edit), nil, k, k+keys-1)
+				}
+				_, err := pipe.Exec(t.Context())
+				g.check(fmt.Sprint("scripts of ", keys, " keys"), g.unlessRefused(err))
+			}
+			g.restart()
+			g.check("restart", nil)
+		})
 	}
-	g.check("LPOP", g.send(g.client.Pipeline(), 0, keys, "LPOP l#"))
-	g.check("LREM in MULTI", g.unlessRefused(g.send(g.client.TxPipeline(), 0, keys, "LREM l# 0 c")))
-	g.check("script", g.unlessRefused(g.send(g.client.Pipeline(), 0, 1, "EVAL", "for i = 0, 1499 do redis.call('LREM', 'l'..i, 0, 'd') end", 0)))
 }
 
 func TestManyClientsHoldColdValues(t *testing.T) {

@@ -67,8 +67,8 @@ func (g *coldGroup) check(step string, err error) {
 	g.t.Helper()
 	for _, n := range g.nodes {
 		peak := takePeak(g.t, n)
-		const binary = 32 * mib // its pages are not charged to the node
-		if g.t.Logf("%s: %s had a peak of %d MiB", step, n.ID, peak/mib); peak > g.limit+binary {
+		const slack = 48 * mib // the binary is not charged to the cgroup, and GOMEMLIMIT leaves no margin
+		if g.t.Logf("%s: %s had a peak of %d MiB", step, n.ID, peak/mib); peak > g.limit+slack {
 			g.t.Errorf("the limit is %d MiB", g.limit/mib)
 		}
 	}

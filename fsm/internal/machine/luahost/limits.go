@@ -114,5 +114,8 @@ func abortScript(err error) error {
 	if errors.Is(err, resp.ErrOOM) {
 		return errCapacity
 	}
+	if errors.Is(err, dispatch.ErrNoThaw) {
+		return errMemory
+	}
 	return lua.LimitError(strings.TrimPrefix(err.Error(), "ERR "))
 }
