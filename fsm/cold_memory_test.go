@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
@@ -91,4 +92,26 @@ func TestExpiryDuringASpill(t *testing.T) {
 	if pass.Swap(r.m.keys); r.m.Digest() != want {
 		t.Error("the removed field is back")
 	}
+}
+
+type fullHeap struct{}
+
+func (fullHeap) Claim(int64) bool { return false }
+func (fullHeap) Unclaim(int64)    {}
+
+func TestThawWithoutMemoryOrDiskSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, store := newColdRig(t)
+		coldHashes(r, 30)
+		var exhausted error
+		cfg := r.m.tiering
+		cfg.Heap, cfg.Room, cfg.Exhausted = fullHeap{}, func() int64 { return 0 }, func(err error) { exhausted = err }
+		if r.apply(pipelineOf(forKeys(30, "HDEL h%d a")...)); exhausted != nil || r.m.HotBytes() > 5<<20 {
+			t.Errorf("with a reserve on the disk: %d bytes in memory, %v", r.m.HotBytes(), exhausted)
+		}
+		store.full = true
+		if r.apply(pipelineOf(forKeys(30, "HDEL h%d b")...)); exhausted == nil {
+			t.Error("the node did not give up")
+		}
+	})
 }

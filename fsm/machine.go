@@ -122,7 +122,7 @@ func (m *Machine) replace(keys *keyspace.Space, state *system.State) {
 	m.group.Attach(keys, state.Shards())
 	m.keys.Configure(state)
 	m.keys.EnableTiering(m.tiering)
-	m.keys.SetReservesMemory(state.Effective() >= feature.ReservedMemory)
+	m.keys.SetSpillsExpiring(state.Effective() >= feature.ReservedMemory)
 	m.keys.SetInlineSizes(state.Effective() >= feature.InlineSizes)
 	m.keys.SetAccessLog(m.access)
 	m.keys.OnCopy(m.pressure.CountWrite)

@@ -67,6 +67,7 @@ func (a *applier) callScript(c *dispatch.Command, db int, cmd *entry.Command, w 
 	in := luahost.Entry{
 		Writer: a, Keys: m.keys, Budget: &a.budget, Unit: &a.unit, Pressure: &m.pressure, Progress: &a.progress, Index: a.at.Index,
 		Subscribers: a.batch.MayHaveSubscribers(), Imported: a.step != nil, Locked: a.lockedByImport(), Repeatable: a.changesCommon(c),
+		Spiller: m.spiller,
 	}
 	in.LowerLimits(&call.Limits, a.system)
 	call.Limits.Meter = &m.memory

@@ -295,7 +295,7 @@ func (v *View) ChargesForCold() bool { return v.space.coldCharges }
 func (v *View) ColdCost(key []byte) (bytes int, may bool) {
 	r, ok := v.lookup(key)
 	switch {
-	case !ok, r.Data[0]&hasFields != 0 && !v.space.reservesMemory:
+	case !ok, r.Data[0]&hasFields != 0 && !v.space.spillsExpiring:
 		return 0, false
 	case !v.space.types.mayGoCold(r.Data, r.Ref):
 		return 0, mayHavePages(r.Ref) // a command holds few pages at a time
@@ -307,11 +307,7 @@ func (v *View) ColdCost(key []byte) (bytes int, may bool) {
 
 // chargeThaw charges the undo log for an object that a replica may have to bring back into memory.
 func (s *Space) chargeThaw(o *object) {
-	switch {
-	case !s.coldCharges:
-	case o.Size <= cold.MaxSize && s.types.rows[valueOf(o).Type()].Spills:
+	if s.coldCharges && o.Size <= cold.MaxSize && s.types.rows[valueOf(o).Type()].Spills {
 		s.log.Charge(o.Size)
-	case s.reservesMemory && mayHavePages(o):
-		s.log.Charge(min(o.Size, ThawedEnds))
 	}
 }

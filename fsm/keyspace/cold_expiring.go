@@ -48,7 +48,7 @@ const maxExpiredColdBytes = 4 << 20
 // coldExpiryBytes returns what a replica may have to read to remove a stored key or its expired members.
 func (s *Space) coldExpiryBytes(db int, key []byte) int {
 	d := s.db(db)
-	if !s.coldCharges || !s.reservesMemory || d.fieldDeadlines.Len() == 0 {
+	if !s.coldCharges || !s.spillsExpiring || d.fieldDeadlines.Len() == 0 {
 		return 0
 	}
 	if r, _ := d.keys.Get(s.position(key), key); r.Data[0]&hasFields != 0 && r.Ref.Size <= cold.MaxSize {

@@ -200,8 +200,8 @@ func (s *Space) SpillLoaded(run Run, db int, proceed func() bool) {
 			r.cold = d.cold
 		}()
 	}
-	defer func(was bool) { s.reservesMemory = was }(s.reservesMemory)
-	s.reservesMemory = true // s is not configured yet; take the same values as spillWhileLoading
+	defer func(was bool) { s.spillsExpiring = was }(s.spillsExpiring)
+	s.spillsExpiring = true // s is not configured yet; take the same values as spillWhileLoading
 	pass := Spill{MaxVersion: s.counter, Pages: true, IdleVersion: s.counter}
 	for {
 		moreKeys := pass.Collect(s)

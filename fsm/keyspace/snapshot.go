@@ -53,7 +53,7 @@ func (s *Space) Snapshot() *Snapshot { return s.SnapshotWith(nil) }
 // caller must not hold it.
 func (s *Space) SnapshotWith(lock dict.Lock) *Snapshot {
 	snap := &Snapshot{counter: s.counter, wallOffset: s.wallOffset, mask: s.mask, catalog: s.catalog, tier: s.tier, space: s, last: s.epochs.Copy()}
-	snap.timedStubs = s.reservesMemory
+	snap.timedStubs = s.spillsExpiring
 	freeze := func(db int, d *database) {
 		f := frozenDatabase{number: db, keys: d.keys.Checkpoint(lock), base: d.base, swapVersion: d.swapVersion}
 		if db <= BaseDatabases { // the first database beyond the base has the buckets of all

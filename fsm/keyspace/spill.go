@@ -128,7 +128,7 @@ func (p *Spill) collectPaged(v spilled, r dict.Record) {
 // canSpill reports whether a hot record's value may go cold now.
 func (d *database) canSpill(r dict.Record) bool {
 	s := d.space
-	return s.types.canSpill(r.Data, r.Ref) && (s.reservesMemory || r.Ref == nil || memberTimes(r.Ref) == nil)
+	return s.types.canSpill(r.Data, r.Ref) && (s.spillsExpiring || r.Ref == nil || memberTimes(r.Ref) == nil)
 }
 
 func (t *Types) canSpill(data []byte, obj *object) bool {

@@ -14,7 +14,7 @@ type Tiering = cold.Config
 type tierState struct {
 	tier           *cold.Store // nil unless values may go cold on this node
 	coldCharges    bool        // see View.ChargesForCold
-	reservesMemory bool        // see SetReservesMemory
+	spillsExpiring bool        // see SetSpillsExpiring
 
 	// Only the writer uses these. The first two sum the coldTotals of the databases, unless coldOutdated is set.
 	coldKeys     int64
@@ -32,9 +32,8 @@ func (s *Space) EnableTiering(t *Tiering) {
 	}
 }
 
-// SetReservesMemory selects the rules of feature.ReservedMemory: a collection whose members have deadlines may go cold, and
-// the undo log is charged for cold pages.
-func (s *Space) SetReservesMemory(on bool) { s.reservesMemory = on }
+// SetSpillsExpiring selects whether a collection whose members have deadlines may go cold; see feature.ReservedMemory.
+func (s *Space) SetSpillsExpiring(on bool) { s.spillsExpiring = on }
 
 // Tier returns the cold values of s, or nil without tiering. The result does not keep the keys alive.
 func (s *Space) Tier() *cold.Store { return s.tier }

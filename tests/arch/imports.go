@@ -111,7 +111,7 @@ var rules = []rule{
 	{"fsm/internal/machine/pressure", []string{"fsm/keyspace", "fsm/workmem"}},
 	{"fsm/internal/machine/spill", []string{"fsm/internal/base/cold", "fsm/keyspace"}},
 	{"fsm/internal/machine/readlock", []string{"fsm/keyspace"}},
-	{"fsm/internal/machine/luahost", with(machineParts, "fsm/internal/machine/budget", "fsm/internal/machine/observer", "fsm/internal/machine/pressure", "fsm/internal/base/prng", "fsm/internal/machine/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},
+	{"fsm/internal/machine/luahost", with(machineParts, "fsm/internal/machine/spill", "fsm/internal/machine/budget", "fsm/internal/machine/observer", "fsm/internal/machine/pressure", "fsm/internal/base/prng", "fsm/internal/machine/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},
 	{"fsm/internal/machine/unit", with(machineParts, "fsm/internal/machine/budget")},
 	{"fsm/evict", machineParts},
 	{"fsm/rdb/indexes", []string{"fsm/document/jsonpath", "fsm/rdb", "resp"}},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -69,6 +70,10 @@ func TestWritesToManyColdValues(t *testing.T) {
 				}
 				_, err := pipe.Exec(t.Context())
 				g.check(fmt.Sprint("scripts of ", keys, " keys"), g.unlessRefused(err))
+			}
+			rollback := strings.Replace(script(4, tt.edit), "return 1", "return string.rep('x', 4e8)", 1)
+			if err := g.client.Eval(t.Context(), rollback, nil, 0, tt.keys-1).Err(); !redis.HasErrorPrefix(err, "script") {
+				t.Fatalf("got %v, want a script that exceeds a limit", err)
 			}
 			g.restart()
 			g.check("restart", nil)

@@ -1,6 +1,7 @@
 package list
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -183,6 +184,24 @@ func (l *List) beforeThaw(page *cold.Page) {
 		return
 	}
 	if p := page.BeforeThaw(); p != nil {
+		l.Spill(p)
+	}
+}
+
+// cutPage returns one of the pages that prepare would thaw, or nil.
+func (l *List) cutPage(from, to int) *cold.Page {
+	if l.saved == 0 {
+		return nil
+	}
+	return cmp.Or(l.coldAround(from), l.coldAround(to))
+}
+
+// afterUndo spills the list if a rollback has thawed too much. thawed may be nil, and saved is the former ColdSize.
+func (l *List) afterUndo(thawed *cold.Page, saved int) {
+	if thawed == nil {
+		return
+	}
+	if p := thawed.AfterUndo(saved - l.saved); p != nil {
 		l.Spill(p)
 	}
 }

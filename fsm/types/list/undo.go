@@ -1,6 +1,7 @@
 package list
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 
@@ -29,6 +30,7 @@ type undoer List
 
 func (u *undoer) Undo(c *dict.Change) {
 	l, i := (*List)(u), int(c.Pos)
+	defer l.afterUndo(l.cutPage(i, i+int(c.N)), l.saved)
 	l.Delete(i, i+int(c.N))
 	for at := 0; at < len(c.Bytes); i++ {
 		var v []byte
@@ -145,12 +147,17 @@ func (l *List) removeLogged(v []byte, limit int, last bool) (removed int) {
 
 // reinsert reverts removeLogged.
 func (l *List) reinsert(v, gaps []byte, last bool) {
+	var thawed *cold.Page
+	saved := l.saved
 	for passed := 0; len(gaps) > 0; passed++ {
 		gap, size := binary.Uvarint(gaps)
-		if gaps, passed = gaps[size:], passed+int(gap); last {
-			l.Insert(l.n-passed, v)
-		} else {
-			l.Insert(passed, v)
+		gaps, passed = gaps[size:], passed+int(gap)
+		i := passed
+		if last {
+			i = l.n - passed
 		}
+		thawed = cmp.Or(l.cutPage(i, i), thawed)
+		l.Insert(i, v)
 	}
+	l.afterUndo(thawed, saved)
 }

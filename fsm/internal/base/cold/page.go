@@ -129,8 +129,24 @@ func (p *Page) BeforeThaw() *Pager {
 	return s.NewWritingPager()
 }
 
-// EndEntry restarts the count of BeforeThaw.
-func (s *Store) EndEntry() { s.pages.thawed.Store(0) }
+// AfterUndo is called by the writer once it has brought back size bytes, including p, to undo a change.
+// A rollback may do that in any number of values, so after the first few pages AfterUndo returns a Pager, with which the
+// value must spill. Otherwise it returns nil.
+func (p *Page) AfterUndo(size int) *Pager {
+	s := p.store
+	if s.pages.undone.Add(int64(max(size, p.Size()))) < maxThawedPages*int64(s.pageSize()) {
+		return nil
+	}
+	pager := s.NewWritingPager()
+	pager.Short = true
+	return pager
+}
+
+// EndEntry restarts the counts of BeforeThaw and AfterUndo.
+func (s *Store) EndEntry() {
+	s.pages.thawed.Store(0)
+	s.pages.undone.Store(0)
+}
 
 func (s *Store) pageSize() int { return cmp.Or(s.cfg.PageSize, PageSize) }
 

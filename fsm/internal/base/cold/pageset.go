@@ -17,6 +17,7 @@ const batchBytes = 1 << 20
 type pageSet struct {
 	prefetches prefetches
 	thawed     atomic.Int64 // see Page.BeforeThaw
+	undone     atomic.Int64 // see Page.AfterUndo
 
 	writeMu sync.Mutex           // is held during writes; acquired before mu
 	byFile  map[uint32][]pageUse // guarded by writeMu

@@ -120,8 +120,8 @@ func (u *ColdUses) Thaw(c *Command, v *keyspace.View, args [][]byte, inUnit bool
 	keys, _ := spec.Keys(nil, c.Spec(), args)
 	for _, k := range keys {
 		bytes, may := v.ColdCost(args[k.Pos])
-		if bytes == 0 {
-			bytes = keyspace.ThawedEnds
+		if bytes == 0 { // it has pages
+			bytes = 2 * cold.PageSize
 		}
 		mayBeInline := bytes <= 2*keyspace.InlineMax // the undo log shares any other value
 		if !may || !usesValues && !mayBeInline || u.thawedKeys.has(v.DB(), args[k.Pos]) {

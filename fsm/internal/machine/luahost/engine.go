@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/machine/observer"
 	"github.com/raftkv/raftkv/fsm/internal/machine/pressure"
+	"github.com/raftkv/raftkv/fsm/internal/machine/spill"
 	"github.com/raftkv/raftkv/fsm/internal/machine/unit"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/script"
@@ -56,6 +57,7 @@ type Entry struct {
 	Budget   *budget.EntryUsage
 	Unit     *unit.Unit
 	Pressure *pressure.SnapshotGuard
+	Spiller  *spill.Spiller // nil without tiering
 	Progress *observer.Progress
 
 	Index       uint64

@@ -81,6 +81,9 @@ func (h *host) chargeWrites(m *lua.Meter) error {
 	in := &h.entry
 	in.Pressure.CountWrite()
 	in.Pressure.AfterCall()
+	if in.Spiller != nil {
+		in.Spiller.KeepUpInEntry(in.Keys)
+	}
 	if in.Unit.Metered() {
 		m.LowerMemory(in.luaMemory(), freeMemoryHint)
 	}

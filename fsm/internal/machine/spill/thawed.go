@@ -1,6 +1,7 @@
 package spill
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -8,17 +9,16 @@ import (
 )
 
 const (
-	// maxThawed is how much writes may bring back into memory between two checks.
+	// maxThawed is how much writes may bring back into memory between two checks. Tests lower it with Tiering.PageSize.
 	maxThawed = 4 << 20
 	// exhaustedTimeout is how long the writer waits for memory or disk space if it has neither.
 	exhaustedTimeout = 10 * time.Second
 )
 
 // KeepUpInEntry is like KeepUp for the writer of s, who calls it after each command. If the spilling is far behind or the
-// heap is full, it spills what the latest commands have brought back. The values that an undo log covers have to stay, and
-// that log is charged for them.
+// heap is full, it spills what the latest commands have brought back.
 func (sp *Spiller) KeepUpInEntry(s *keyspace.Space) {
-	if recent, _ := s.Thawed(); recent >= maxThawed && !s.UndoLog().Active() {
+	if recent, _ := s.Thawed(); recent >= int64(cmp.Or(sp.tiering.PageSize, maxThawed)) {
 		sp.spillThawed(s)
 	}
 }
