@@ -100,7 +100,7 @@ var rules = []rule{
 	{"fsm/shard/move", []string{"fsm/keyspace"}},
 	{"fsm/snapshot", with(structures, "fsm/internal/base/cold", "fsm/keyspace", "fsm/shard/move", "fsm/replycache", "fsm/chunk", "fsm/system", "fsm/internal/base/parallel")},
 	{"fsm/internal/base/parallel", nil},
-	{"fsm/internal/machine/dispatch", []string{"fsm/internal/base/dict", "fsm/command", "fsm/generic", "fsm/entry", "fsm/keyspace", "fsm/lua", "fsm/permission", "resp", "resp/spec"}},
+	{"fsm/internal/machine/dispatch", []string{"fsm/internal/base/cold", "fsm/internal/base/dict", "fsm/command", "fsm/generic", "fsm/entry", "fsm/keyspace", "fsm/lua", "fsm/permission", "resp", "resp/spec"}},
 	{"fsm/internal/machine/blocking", with(machineParts, "fsm/generic")},
 	{"fsm/internal/machine/budget", machineParts},
 	{"fsm/internal/machine/changes", []string{"fsm/backlog", "fsm/keyspace", "fsm/script"}},
