@@ -29,8 +29,8 @@ func TestMain(m *testing.M) {
 	os.Exit(network.Main(m.Run, proc.BinaryEnv+"="+binary))
 }
 
-// quickSeeds are short, and need no /dev/fuse.
-var quickSeeds = []uint64{1}
+// quickSeeds are short and need no /dev/fuse. One has routers and cold values, and the other absent voters and tools.
+var quickSeeds = []uint64{5, 63}
 
 func TestStorm(t *testing.T) {
 	_, err := proc.NoteSources()
