@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -13,6 +14,8 @@ import (
 const (
 	cacheEntries = 4096
 	cacheBytes   = 16 << 20
+	// On a small node, the cache takes at most 1/cacheDivisor of the memory limit at startup.
+	cacheDivisor = 32
 	// cacheSoftBytes is a lower size limit that applies only while the cache has more than
 	// cacheMinEntries entries. It is about 100 ms of small writes at peak load.
 	cacheMinEntries = 16
@@ -24,6 +27,8 @@ const (
 
 // cache holds the newest log entries, which replication and Apply read next.
 type cache struct {
+	maxBytes int
+
 	mu sync.RWMutex
 	// ring holds entries [first, next), each at its index modulo len(ring). Guarded by mu.
 	ring        []raft.Log
@@ -32,7 +37,9 @@ type cache struct {
 	expiring    bool // a call of expire is scheduled; guarded by mu
 }
 
-func newCache() *cache { return &cache{ring: make([]raft.Log, cacheEntries)} }
+func newCache() *cache {
+	return &cache{maxBytes: int(min(cacheBytes, debug.SetMemoryLimit(-1)/cacheDivisor)), ring: make([]raft.Log, cacheEntries)}
+}
 
 func (c *cache) get(index uint64, log *raft.Log) bool {
 	c.mu.RLock()
@@ -60,7 +67,7 @@ func (c *cache) add(logs []*raft.Log) {
 		*c.at(log.Index) = *log
 		c.next++
 		c.bytes += entryBytes(log)
-		for c.bytes > cacheBytes && c.next-c.first > 1 || c.bytes > cacheSoftBytes && c.next-c.first > cacheMinEntries {
+		for c.bytes > c.maxBytes && c.next-c.first > 1 || c.bytes > cacheSoftBytes && c.next-c.first > cacheMinEntries {
 			c.dropFirst()
 		}
 	}
