@@ -14,10 +14,12 @@ const (
 
 // SetScratch is SetTiering for the Machine of a tool. It spills even without the cluster setting system.ColdValues, which
 // only bounds the time and memory of an entry on a node that serves clients. The state is the same either way. t may be nil.
+// If t.Heap is also a LoadGuard, m uses it as such.
 func (m *Machine) SetScratch(t *Tiering) {
 	if t != nil {
 		m.scratch = true
 		m.SetTiering(t)
+		m.load.guard, _ = t.Heap.(LoadGuard)
 	}
 }
 

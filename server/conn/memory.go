@@ -35,6 +35,7 @@ type BufferMemory struct {
 	largeReplies atomic.Int64 // if positive, the number of small replies after which replies no longer count as large
 
 	used, limit atomic.Int64
+	nodeMemory  atomic.Int64
 	buffers     atomic.Int64 // the number of large buffers
 	exempt      atomic.Int64 // the last result of Largest
 	relieved    atomic.Bool  // used has been within the limit since enforce last checked
@@ -51,6 +52,9 @@ func (b *BufferMemory) SetLimit(limit int64) {
 	b.limit.Store(limit)
 	b.add(0)
 }
+
+// SetNodeMemory records the memory limit of the whole node.
+func (b *BufferMemory) SetNodeMemory(bytes int64) { b.nodeMemory.Store(bytes) }
 
 // Used returns the total size of the large buffers.
 func (b *BufferMemory) Used() int64 { return b.used.Load() }

@@ -21,8 +21,10 @@ const (
 	exchangeMemory = 1 << 20
 	// queryMemory is what a query is assumed to take. Larger parts and results are also checked against the heap.
 	queryMemory = 16 << 20
-	// However little memory is left, this many exchanges may be in flight, with small and with large replies.
-	minExchanges, minLargeExchanges = 64, 4
+	// However little is left, exchanges with small replies get 1/exchangeDivisor of the node's memory. Half of that is what
+	// they can take, which a full node still has in reserve.
+	exchangeDivisor = 8
+	minExchanges    = 4
 )
 
 // An activity is something that clients take turns at.
@@ -59,9 +61,9 @@ func (b *BufferMemory) capacity(a activity) int {
 		return runtime.NumCPU()
 	case exchanging:
 		if b.largeReplies.Load() > 0 {
-			return max(int(left/(4*exchangeMemory)), minLargeExchanges)
+			return max(int(left/(4*exchangeMemory)), minExchanges)
 		}
-		return max(int(left/exchangeMemory), minExchanges)
+		return max(int(max(left, b.nodeMemory.Load()/exchangeDivisor)/exchangeMemory), minExchanges)
 	}
 	return 1
 }

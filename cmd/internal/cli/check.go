@@ -24,8 +24,6 @@ func runCheck(args []string, env environment) error {
 	if err != nil {
 		return err
 	}
-	_, unlimit := limitMemory()
-	defer unlimit()
 	r, err := offline.Check(cfg.DataDir, keys)
 	if err != nil {
 		return err

@@ -50,6 +50,7 @@ const (
 type environment struct {
 	environ        []string // in the format of os.Environ
 	stdout, stderr io.Writer
+	memory         *toolMemory // set by dispatch, except for a node
 }
 
 // Main runs the command given by os.Args and exits.
@@ -60,7 +61,7 @@ func Main() {
 	if filepath.Base(os.Args[0]) == initName && len(os.Args) > 1 {
 		os.Exit(runInit())
 	}
-	os.Exit(run(os.Args[1:], environment{os.Environ(), os.Stdout, os.Stderr}))
+	os.Exit(run(os.Args[1:], environment{environ: os.Environ(), stdout: os.Stdout, stderr: os.Stderr}))
 }
 
 // run executes the command line and returns the exit code.
@@ -92,6 +93,16 @@ type subcommand struct {
 	name  string
 	run   func(args []string, env environment) error
 	flags any // the struct that declares the flags, for shell completion
+}
+
+// start runs the subcommand within the memory that is free.
+func (s subcommand) start(args []string, env environment) error {
+	if s.name != "run-local" { // its nodes would exit with it
+		var stop func()
+		env.memory, stop = limitToolMemory(env.stderr)
+		defer stop()
+	}
+	return s.run(args, env)
 }
 
 func subcommands() []subcommand {
@@ -142,7 +153,7 @@ func dispatch(args []string, env environment) error {
 	}
 	for _, s := range subcommands() {
 		if s.name == args[0] {
-			return s.run(args[1:], env)
+			return s.start(args[1:], env)
 		}
 	}
 	switch args[0] {

@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 // inProcess runs a command line within the test process.
 func inProcess(env []string, args ...string) (code int, stdout, stderr string) {
 	var out, err bytes.Buffer
-	code = run(args, environment{env, &out, &err})
+	code = run(args, environment{environ: env, stdout: &out, stderr: &err})
 	return code, out.String(), err.String()
 }
 

@@ -27,8 +27,6 @@ func runImport(args []string, env environment) error {
 	}
 	ctx, cancel := signalContext()
 	defer cancel()
-	_, unlimit := limitMemory()
-	defer unlimit()
 	to := importer.NewCluster(node)
 	switch {
 	case cfg.Abort:

@@ -29,8 +29,6 @@ func runLog(args []string, env environment) error {
 	if cfg.Archive == "" {
 		return offline.List(env.stdout, cfg.DataDir, o)
 	}
-	_, unlimit := limitMemory()
-	defer unlimit()
 	ctx, stop := signalContext()
 	defer stop()
 	c, err := pitr.Log(ctx, cfg, keys)

@@ -88,8 +88,9 @@ func (p *process) watchMemory(ctx context.Context) {
 	})
 }
 
-// adaptToLimit bounds the lag of Redis replicas, and warns if maxmemory is too high for the limit.
+// adaptToLimit bounds routed batches and the lag of Redis replicas, and warns if maxmemory is too high for the limit.
 func (p *process) adaptToLimit(limit, maxMemory int64) {
+	p.server.BufferBudget().SetNodeMemory(limit)
 	p.server.Exports().LimitLag(limit / replicaLagDivisor)
 	if safe := memory.SafeMaxMemory(limit); maxMemory > safe+limit/100 && p.cold == nil {
 		p.log.Warn("--maxmemory leaves too little of the memory limit; keys may be evicted, or writes rejected with OOM, before it is reached",

@@ -29,9 +29,7 @@ func runRecover(args []string, env environment) error {
 	if err != nil {
 		return err
 	}
-	limit, unlimit := limitMemory()
-	defer unlimit()
-	plan.Scratch = newScratch(cfg.DataDir, limit, env)
+	plan.Scratch = newScratch(cfg.DataDir, env)
 	peers := offline.PeerOptions{Ask: cfg.Ask, Foreign: cfg.Foreign, Compare: cfg.Compare}
 	if peers.TLS, err = recoveryTLS(cfg); err != nil {
 		return err

@@ -43,8 +43,7 @@ type restorer struct {
 	oldUsers    bool            // see pitr.State
 	branches    []system.Branch // see pitr.State
 	trial       bool            // a dry run for a new cluster that has no directory
-	limit       gctune.Limit
-	scratch     *fsm.Tiering // for the states that it builds
+	scratch     *fsm.Tiering    // for the states that it builds
 
 	mu     sync.Mutex
 	origin backup.Origin  // guarded by mu
@@ -87,8 +86,6 @@ func newRestorer(cfg *config.Restore, env environment) *restorer {
 }
 
 func (r *restorer) run(ctx context.Context) error {
-	limit, unlimit := limitMemory()
-	defer unlimit()
 	if r.cfg.NodeID != "" { // before a replay, which may take long
 		if err := offline.CheckRestore(r.cfg.DataDir, r.cfg.NodeID, usersFile); err != nil {
 			return err
@@ -97,7 +94,7 @@ func (r *restorer) run(ctx context.Context) error {
 			r.load.ScratchDir = offline.NearestExisting(r.cfg.DataDir)
 		}
 	}
-	r.limit, r.scratch = limit, newScratch(r.load.ScratchDir, limit, r.env)
+	r.scratch = newScratch(r.load.ScratchDir, r.env)
 	in, err := r.open(ctx)
 	if err != nil {
 		return err
@@ -225,7 +222,7 @@ func (r *restorer) intoDirectory(ctx context.Context) error {
 	r.printOrigin()
 	r.printf("%s is now the only node of the new cluster %s. Users from the file: %d, settings: %d.", r.cfg.NodeID, dir.ClusterID(), len(r.extras.Users), len(r.extras.Settings))
 	r.printf("Start it with --node-id %s --data-dir %s. Then join the other nodes, each with an empty data directory.", r.cfg.NodeID, r.cfg.DataDir)
-	fmt.Fprint(r.env.stdout, adviseTiering(m.Bytes(), r.limit))
+	fmt.Fprint(r.env.stdout, adviseTiering(m.Bytes(), r.env.memory.limit))
 	if r.cfg.Keys != nil {
 		r.printf("Its data is encrypted with key %s, so it also needs --encryption-key-file.", r.cfg.Keys.Primary())
 	}

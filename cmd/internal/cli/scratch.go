@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"log/slog"
 	"os"
 
 	"github.com/raftkv/raftkv/cluster/sys/tempfile"
@@ -15,24 +14,25 @@ import (
 
 // This file lets the tools, and a node that runs their code, work on data that is larger than memory.
 
-// limitMemory applies the memory limit to a tool as it does to a node, until stop is called.
-func limitMemory() (limit gctune.Limit, stop func()) {
-	l := gctune.NewSoftLimiter(os.DirFS("/"), slog.New(slog.DiscardHandler))
-	return l.Limit(), l.Stop
-}
-
 // newScratch returns the place for a tool's values that exceed their share of the memory. dataDir is a directory that the
 // tool may change, or "".
-func newScratch(dataDir string, limit gctune.Limit, env environment) *fsm.Tiering {
-	return scratch.New(scratch.Config{
-		Dir: tempfile.Dir(dataDir), Memory: limit.Usable,
+func newScratch(dataDir string, env environment) *fsm.Tiering {
+	env.memory.settle()
+	t := scratch.New(scratch.Config{
+		Dir: tempfile.Dir(dataDir), Memory: env.memory.usable(),
 		Warn: func(err error) { fmt.Fprintf(env.stderr, "Warning: %v.\n", err) },
 		Fail: func(err error) {
 			fmt.Fprintf(env.stderr, "raftkv: cannot read a scratch file: %v; run this command again\n", err)
 			os.Exit(exitError)
 		},
 	})
+	if t != nil {
+		t.Heap, t.Exhausted = env.memory, func(error) { env.memory.Exit(0, 0) }
+	}
+	return t
 }
+
+var _ fsm.LoadGuard = (*toolMemory)(nil) // see fsm.Machine.SetScratch
 
 // newScratch is the same for a takeover or a promotion. dataDir must exist.
 func (p *process) newScratch(dataDir string) *fsm.Tiering {

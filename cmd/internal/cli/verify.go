@@ -22,8 +22,7 @@ func runVerify(args []string, env environment) error {
 	}
 	ctx, stop := signalContext()
 	defer stop()
-	_, unlimit := limitMemory()
-	defer unlimit()
+	env.memory.settle()
 	trial := &config.Restore{File: cfg.File, Cluster: cfg.Cluster, S3: cfg.S3, Keys: keys, DryRun: true}
 	trials, problems := []*config.Restore{trial}, 0
 	if pitr.IsArchive(ctx, trial) {

@@ -41,6 +41,8 @@ type SoftLimiter struct {
 	log        *slog.Logger
 	enforced   atomic.Pointer[Limit] // see Enforced
 
+	yielding bool // the soft limit is lowered for other processes; belongs to Watch
+
 	mu      sync.Mutex
 	current Limit // guarded by mu
 	stopped bool  // guarded by mu
@@ -85,9 +87,9 @@ func CgroupFor(usable int64) int64 {
 // Watch applies each change of the limit and passes it to changed, until ctx is done. tick returns
 // a channel that is closed within the given time. The limit stays while it cannot be read.
 func (l *SoftLimiter) Watch(ctx context.Context, tick func(time.Duration) <-chan struct{}, changed func(Limit)) {
-	for {
+	for interval := limitInterval; ; interval = l.yield() {
 		select {
-		case <-tick(limitInterval):
+		case <-tick(interval):
 		case <-ctx.Done():
 			return
 		}

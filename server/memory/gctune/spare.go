@@ -3,8 +3,6 @@ package gctune
 import (
 	"io/fs"
 	"runtime/debug"
-	"strconv"
-	"strings"
 )
 
 // spareDivisor leaves most of the machine's available memory to the nodes that may run on it.
@@ -25,8 +23,5 @@ func Spare(root fs.FS) int64 {
 // available returns the machine's memory that is free or reclaimable, or 0 if it is unknown.
 func available(root fs.FS) int64 {
 	text, _ := fs.ReadFile(root, "proc/meminfo")
-	_, rest, _ := strings.Cut(string(text), "MemAvailable:")
-	number, _, _ := strings.Cut(rest, "kB")
-	kib, _ := strconv.ParseInt(strings.TrimSpace(number), 10, 64)
-	return kib << 10
+	return sumFields(string(text), "MemAvailable:") << 10
 }
