@@ -17,6 +17,8 @@ const (
 	// MaxTailBytes limits the memory for unarchived entries. Beyond it the oldest are dropped, and
 	// this node can no longer continue the chain.
 	MaxTailBytes = 128 << 20
+	// Above minTailBytes, they are also dropped if the heap lacks reserveBytes. Nothing slows the entries of a replay.
+	minTailBytes, reserveBytes = 8 << 20, 1 << 20
 	// maxHeldBytes limits the entries without changes that wait for an entry with changes.
 	maxHeldBytes = 1 << 20
 	// A segment ends with the entry that takes it past maxSegmentBytes or maxSegmentMarks.
@@ -30,9 +32,10 @@ const (
 // Tail holds the applied entries that are not yet known to be archived. It implements cluster.LogTap.
 // It is safe for concurrent use, and never makes the applier wait for I/O.
 type Tail struct {
-	limit int           // MaxTailBytes, except in tests
-	wake  chan struct{} // signaled by an entry that must be archived
-	full  chan struct{} // signaled while there is enough for a segment
+	limit   int // MaxTailBytes, except in tests
+	machine *fsm.Machine
+	wake    chan struct{} // signaled by an entry that must be archived
+	full    chan struct{} // signaled while there is enough for a segment
 
 	usersChanged atomic.Uint64 // see archive.History
 
@@ -60,7 +63,7 @@ func (it *item) size() int { return cap(it.Data) + itemOverhead + len(it.marks)*
 
 // NewTail returns an empty Tail for the entries that m applies.
 func NewTail(m *fsm.Machine) *Tail {
-	t := &Tail{limit: MaxTailBytes, wake: make(chan struct{}, 1), full: make(chan struct{}, 1), owners: make(map[string]int64)}
+	t := &Tail{limit: MaxTailBytes, machine: m, wake: make(chan struct{}, 1), full: make(chan struct{}, 1), owners: make(map[string]int64)}
 	m.OnNotice(func(n *fsm.Notice) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -113,13 +116,23 @@ func (t *Tail) Append(at fsm.Position, b *entry.Batch, data []byte) {
 		signal(t.wake)
 	}
 	t.items, t.bytes = append(t.items, it), t.bytes+it.size()
-	for t.bytes > t.limit {
+	limit := t.limit
+	if t.bytes > minTailBytes && t.bytes%reserveBytes < it.size() && !t.heapHasRoom() {
+		limit = t.bytes / 2
+	}
+	for t.bytes > limit {
 		t.lost = cmp.Or(t.lost, t.items[0].due)
 		t.dropLocked(1)
 	}
 	if t.bytes >= maxSegmentBytes {
 		signal(t.full)
 	}
+}
+
+func (t *Tail) heapHasRoom() bool {
+	meter := t.machine.NewMeter()
+	defer meter.Finish()
+	return meter.Allocate(reserveBytes)
 }
 
 func changesState(p entry.Proposal) bool {
