@@ -31,7 +31,7 @@ func TestBurstsFitTheLimit(t *testing.T) {
 		{name: "http-gets", send: overHTTP("POST", "/pipeline", jsonList(`["GET","{far}"]`, 2), 2*size)},
 		{name: "http-multi", send: overHTTP("POST", "/multi-exec", `[["SET","{far}","`+value+`"],["GET","{far}"]]`, size)},
 	} {
-		b.clients = 500
+		b.clients, b.mayFail = 500, true
 		run := func(t *testing.T, nodes ...*proc.Node) {
 			nodes[0].MustDo("SET", "{far}", value)
 			for i := range 30 {

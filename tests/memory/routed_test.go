@@ -35,7 +35,7 @@ type burst struct {
 	name    string
 	clients int
 	send    func(n *proc.Node) error
-	mayFail bool // the request is too large to wait for, so clients may get OOM or be disconnected
+	mayFail bool // the node is so small that some clients may get OOM or be disconnected
 }
 
 // run sends the burst to the first node, and checks that all nodes survive it.
@@ -52,7 +52,7 @@ func (b burst) run(t *testing.T, nodes ...*proc.Node) {
 	}
 	clients.Wait()
 	failed := len(errs)
-	if failed > 0 && !b.mayFail {
+	if failed > 0 && (!b.mayFail || failed == b.clients) {
 		t.Errorf("%s: %d clients have failed, the first with: %v", b.name, failed, <-errs)
 	}
 	for _, n := range nodes {

@@ -17,12 +17,14 @@ import (
 func besideNode(t *testing.T, limit int64, keys, size int) (r *toolRun, archive string) {
 	archive = t.TempDir()
 	r = &toolRun{t: t, limit: limit, data: coldData{t: t, keys: keys, size: size}}
-	r.tool = r.node("node1", "--backup-to", archive).Start().WaitReady(proc.Timeout)
+	r.tool = r.node("node1").Start().WaitReady(proc.Timeout)
 	r.data.load = newLoad(t, r.tool)
 	r.data.write(0)
-	r.tool.MustDo("SAVE")
-	r.tool.Term() // completes the archive
-	r.tool.Start().WaitReady(longTimeout)
+	r.tool.Kill() // the entries that it replays must not pile up for the archive
+	r.tool.Start("--backup-to", archive).WaitReady(longTimeout)
+	proc.Eventually(t, proc.Timeout, "the archive has a base", func() error {
+		return exec.CommandContext(t.Context(), proc.Build(t), "restore", archive, "--dry-run").Run()
+	})
 	return r, archive
 }
 
