@@ -69,11 +69,11 @@ func (n *node) check() error {
 	var deaths []string
 	for _, exit := range n.Exits() {
 		if !exit.Expected {
-			deaths = append(deaths, fmt.Sprintf("%s died (%v)", n.Name, exit.Err))
+			deaths = append(deaths, fmt.Sprintf("%s died (%v)", n.Name, exit.Err)+when(!wasKilled(exit), ": "+n.LogTail(1)))
 		}
 	}
 	for _, exit := range n.tool.Exits() {
-		if status, ok := errors.AsType[*exec.ExitError](exit.Err); ok && !status.Exited() && !exit.Expected {
+		if wasKilled(exit) && !exit.Expected {
 			deaths = append(deaths, fmt.Sprintf("%s died (%v)", n.tool.Name, exit.Err))
 		}
 	}
@@ -84,6 +84,11 @@ func (n *node) check() error {
 		return nil
 	}
 	return errors.New(strings.Join(deaths, ", "))
+}
+
+func wasKilled(exit proc.Exit) bool {
+	status, ok := errors.AsType[*exec.ExitError](exit.Err)
+	return ok && !status.Exited()
 }
 
 func (n *node) checkLimit() error {
