@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"bytes"
 	"iter"
 	"slices"
 
@@ -77,7 +78,14 @@ func (e *Events) takeMany(fn func([]Event, []Notification)) {
 	e.keys = nil
 }
 
+// add omits an event that repeats the previous one, because one command may write to a long key any number of times.
 func (e *Events) add(kind Kind, db int, key []byte) {
+	const shortKey = 32
+	if n := len(e.list.tail); n > 0 && len(key) > shortKey {
+		if tag, last, _ := e.list.tail[n-1].parts(); tag == (eventTag{kind: kind, position: e.Position, db: db, client: e.Client}) && bytes.Equal(last, key) {
+			return
+		}
+	}
 	e.packEvents()
 	e.list.tail = append(e.list.tail, Event{kind, e.Position, db, e.clone(key), e.Client})
 }

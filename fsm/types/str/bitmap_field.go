@@ -32,6 +32,10 @@ var declBitField = command.Command{
 		if err != nil {
 			return err
 		}
+		const maxKeyCopies = 128 // that an undo log keeps, one for each write
+		if t.ClusterVersion >= feature.ReservedMemory && !t.Memory.Reserve(min(len(ops), maxKeyCopies)*len(args[1])) {
+			return resp.ErrWorkingMemory
+		}
 		return runFieldOps(t, args[1], ops, w)
 	},
 	Grows:   bitFieldGrowth,

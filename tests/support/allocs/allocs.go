@@ -125,7 +125,7 @@ func (r *run) screen() (trials []trial) {
 func mayExceed(excess int64, size int) bool { return excess*int64(slices.Max(sizes)/size) > slack }
 
 // shapes returns the unchanged call with its own data, and with the largest data of each shape: many keys, many writes to
-// one key, many members, long members and a large capacity.
+// one key, many members, long members, a large capacity and a long key.
 func (r *run) shapes() []trial {
 	base := trial{call: amplify.Plain(r.sample.Args), path: direct, free: muchFree}
 	for _, args := range r.sample.Setup {
@@ -157,6 +157,10 @@ func (r *run) shapes() []trial {
 		if best >= 0 {
 			shapes = append(shapes, group[best])
 		}
+	}
+	if s := &r.sample; s.Command.HasOneKey() && len(s.Args) > s.names() {
+		base.longKey = s.Args[s.names()]
+		shapes = append(shapes, base)
 	}
 	for i := 1; i < len(shapes) && r.sample.Command.Group == spec.Scripting; i++ {
 		shapes[i].free = littleFree // an undo log may take all that is free, and Reserved does not show it

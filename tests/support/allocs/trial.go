@@ -14,8 +14,10 @@ import (
 type trial struct {
 	data []write
 	call amplify.Call
-	path path
-	free int64 // the memory that the server has left
+	// longKey, unless it is empty, is a key whose name grows too.
+	longKey string
+	path    path
+	free    int64 // the memory that the server has left
 }
 
 // A write creates data for a trial.
@@ -35,8 +37,17 @@ const (
 	restricted    path = "as a restricted user"
 )
 
-func (w write) encode(size int) string {
-	args := w.call.Args(size)
+// args returns the arguments of one of the trial's calls.
+func (t *trial) args(call amplify.Call, size int) []string {
+	args := call.Args(size)
+	if i := slices.Index(args, t.longKey); i > 0 && t.longKey != "" {
+		args[i] += strings.Repeat("k", size/4)
+	}
+	return args
+}
+
+func (t *trial) encode(w write, size int) string {
+	args := t.args(w.call, size)
 	if w.numbered == 0 {
 		return respclient.Encode(args...)
 	}
@@ -56,7 +67,7 @@ func (t *trial) setup(size int) string {
 		text += "ACL SETUSER restricted on nopass +@all ~?* &?*\r\n"
 	}
 	for _, w := range t.data {
-		text += w.encode(size)
+		text += t.encode(w, size)
 	}
 	return text
 }
@@ -64,7 +75,7 @@ func (t *trial) setup(size int) string {
 // request returns the trial's call, and what the limit on requests charges for it.
 func (t *trial) request(size int) (text string, input int64) {
 	const argumentBytes = 64
-	args := t.call.Args(size)
+	args := t.args(t.call, size)
 	text = respclient.Encode(args...)
 	input = int64(len(text) + argumentBytes*len(args))
 	switch t.path {
@@ -88,6 +99,9 @@ func (t trial) with(i int, w write) trial {
 
 func (t trial) String() string {
 	text := fmt.Sprintf("%s, %s, with %d MiB free", t.call, t.path, t.free>>20)
+	if t.longKey != "" {
+		text += ", with a long name for " + t.longKey
+	}
 	for _, w := range t.data {
 		if w.numbered != 0 {
 			text += fmt.Sprintf(", after many of %s that differ in argument %d", w.call, w.numbered)
