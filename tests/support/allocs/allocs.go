@@ -128,6 +128,9 @@ func mayExceed(excess int64, size int) bool { return excess*int64(slices.Max(siz
 // one key, many members, long members, a large capacity and a long key.
 func (r *run) shapes() []trial {
 	base := trial{call: amplify.Plain(r.sample.Args), path: direct, free: muchFree}
+	if c := r.sample.Command; c.Group == spec.Scripting && c.Kind == spec.Write && c.HasKeys() {
+		base.free = littleFree // a script's undo log may take all that is free, and Reserved does not show it
+	}
 	for _, args := range r.sample.Setup {
 		base.data = append(base.data, write{call: amplify.Plain(args)})
 	}
@@ -161,9 +164,6 @@ func (r *run) shapes() []trial {
 	if s := &r.sample; s.Command.HasOneKey() && len(s.Args) > s.names() {
 		base.longKey = s.Args[s.names()]
 		shapes = append(shapes, base)
-	}
-	for i := 1; i < len(shapes) && r.sample.Command.Group == spec.Scripting; i++ {
-		shapes[i].free = littleFree // an undo log may take all that is free, and Reserved does not show it
 	}
 	return shapes
 }
