@@ -20,8 +20,8 @@ import (
 )
 
 // startRouter starts two groups of one node each, and returns the first node. The other owns the hash tag {far}.
-func startRouter(t *testing.T, limit int64) (router, owner *proc.Node) {
-	router, owner = limitedNode(t, "router", limit, "--follower-mode", "forward"), limitedNode(t, "owner", limit, "--group", "g2")
+func startRouter(t *testing.T, limit, ownerLimit int64) (router, owner *proc.Node) {
+	router, owner = limitedNode(t, "router", limit, "--follower-mode", "forward"), limitedNode(t, "owner", ownerLimit, "--group", "g2")
 	s := proc.ShardedOf(t, proc.StartClusterOf(t, router))
 	s.Groups["g2"] = proc.StartClusterOf(t, owner)
 	s.Admin("RAFT.GROUP", "ADD", "g2", owner.Raft)
@@ -131,7 +131,7 @@ func jsonList(command string, n int) string {
 
 func TestRoutedRepliesFitTheLimit(t *testing.T) {
 	const limit, gets = 160 * mib, 300
-	router, owner := startRouter(t, limit)
+	router, owner := startRouter(t, limit, limit)
 	router.MustDo("SET", "{far}", strings.Repeat("v", mib))
 	for _, b := range []burst{
 		{name: "HTTP pipeline", clients: 1, send: overHTTP("POST", "/pipeline", jsonList(`["GET","{far}"]`, gets), gets*mib)},

@@ -37,7 +37,7 @@ func (b *Batch) Add(args [][]byte, decl *spec.Command, silent bool) error {
 	if write != b.writes && len(b.items) > 0 {
 		b.separateLongReads(item{args: args, decl: decl, db: db}, write)
 	}
-	if decl.ReturnsValue || write != b.writes && len(b.items) > 0 {
+	if decl.ReturnsValue || returnsMember(decl) || write != b.writes && len(b.items) > 0 {
 		b.separateLargeReplies(&item{args: args, decl: decl, db: db}, write)
 	}
 	if b.Stopped() { // a flush above has stopped the chain, so the command will be dispatched again

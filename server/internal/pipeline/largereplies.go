@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
+	"github.com/raftkv/raftkv/server/internal/catalog"
 )
 
 // logLargeReads turns the reads of a transaction with writes into logged commands if their replies may
@@ -82,6 +83,9 @@ func (b *Batch) replySize(it *item) (size int64) {
 	add := func(db int, decl *spec.Command, args [][]byte) {
 		if decl.Kind == spec.Read || decl.ReturnsValue {
 			size += b.cfg.Machine.ReplySize(db, args)
+		} else if returnsMember(decl) {
+			key, _ := spec.FirstKey(decl, args)
+			size += b.cfg.Machine.MemberSize(db, key, args)
 		}
 	}
 	if it.decl != nil {
@@ -92,6 +96,12 @@ func (b *Batch) replySize(it *item) (size int64) {
 		}
 	}
 	return size
+}
+
+// returnsMember reports whether a command is a write that may return a member of a collection.
+func returnsMember(decl *spec.Command) bool {
+	return decl.Kind == spec.Write && decl.Group != spec.String && len(decl.Keys) > 0 && decl.Keys[0].Flags&spec.Access != 0 &&
+		!catalog.RunsScript(decl)
 }
 
 // reserveReplies waits for the memory of the replies from the log, because Apply can neither wait nor refuse a write. The
