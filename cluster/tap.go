@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"math"
 
 	"github.com/hashicorp/raft"
@@ -18,8 +19,21 @@ type LogTap interface {
 	// Skip reports that the next entry follows index. now is the wall-clock time at index in Unix
 	// milliseconds, or 0 if it is unknown.
 	Skip(index uint64, now int64)
-	// Oldest returns the index of the oldest entry that the tap would need again after a restart.
+	// Oldest returns the index of the oldest entry that the tap may need from ReadEntry, or after a restart.
 	Oldest() uint64
+}
+
+// ReadEntry returns the data of an entry that the tap has received, or nil if the log no longer has it.
+func (n *Node) ReadEntry(index uint64) ([]byte, error) {
+	r := n.state.Raft.Load()
+	if r == nil {
+		return nil, errors.New("the log is not open yet")
+	}
+	var l raft.Log
+	if err := r.Logs.GetLog(index, &l); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
+		return nil, err
+	}
+	return l.Data, nil
 }
 
 // oldestTapped returns the result of the tap's Oldest, or the highest index if there is no tap.

@@ -39,10 +39,9 @@ const (
 func (s *Snapshotter) compact(r *replica.RaftNode, trailing uint64) error {
 	size, last := s.Stats.Size.Load(), r.LastIndex()
 	allowance, scarce := s.trailingAllowance(), s.scarce()
-	// After a crash, the archive continues from the log, but reads no more than TrailingLogs entries back.
-	unarchived := max(s.Unarchived(), last-min(last, replica.TrailingLogs)+1)
-	keep := max(min(last-min(last, trailing)+1, unarchived), s.sizes.within(min(max(s.TrailingBytes, size/trailingDivisor), allowance)))
-	if scarce { // also drops the entries from before a restart, whose sizes are unknown
+	keep := max(last-min(last, trailing)+1, s.sizes.within(min(max(s.TrailingBytes, size/trailingDivisor), allowance)))
+	keep = min(keep, max(s.Unarchived(), s.sizes.within(allowance))) // the archive limits its own lag
+	if scarce {                                                      // also drops the entries from before a restart, whose sizes are unknown
 		keep = last
 	}
 	keep = min(keep, r.SnapshotIndex())

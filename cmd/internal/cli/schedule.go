@@ -110,6 +110,9 @@ func (p *process) initBackups() {
 		}
 	}
 	if b.tail != nil {
+		if usable := p.limiter.Limit().Usable; usable != 0 {
+			b.tail.UseLog(p.node.ReadEntry, usable)
+		}
 		var spacing time.Duration
 		if store.IsS3(p.cfg.BackupTo) {
 			spacing = shipper.S3HeadSpacing

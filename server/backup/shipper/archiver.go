@@ -79,7 +79,7 @@ type Status struct {
 	// Lag is the age of the oldest change that is not known to be archived. It is 0 in an idle
 	// cluster, and may be a second too high on a node that is not the Writer.
 	Lag time.Duration
-	// Pending is the memory that unarchived entries use, in bytes.
+	// Pending is the size of the unarchived entries, in bytes.
 	Pending int64
 	// Error is the reason why archiving is failing, or "".
 	Error string

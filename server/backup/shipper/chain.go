@@ -87,7 +87,7 @@ func (a *Archiver) update(ctx context.Context, began time.Time, closing bool) (w
 	if through != 0 {
 		c.head.Through, c.unsaved = through, true
 	}
-	if closing || !began.Before(c.segmentAt) || a.Tail.summary().bytes >= maxSegmentBytes {
+	if closing || !began.Before(c.segmentAt) || a.Tail.summary().bytes >= a.Tail.segmentBytes {
 		if err := a.write(ctx, closing); err != nil {
 			return 0, err
 		}
@@ -101,7 +101,7 @@ func (a *Archiver) update(ctx context.Context, began time.Time, closing bool) (w
 		}
 	}
 	switch {
-	case a.Tail.summary().bytes >= maxSegmentBytes:
+	case a.Tail.summary().bytes >= a.Tail.segmentBytes:
 		return 0, nil
 	case !c.appended && !a.hasWork(closing):
 		return idle, nil
@@ -296,9 +296,9 @@ func (a *Archiver) write(ctx context.Context, closing bool) error {
 		a.reportGap(h.Last, "the next entries are no longer available, because the store was unreachable or too slow, or this node was down")
 		return nil
 	}
-	s := a.Tail.segment(h.Cluster, h.Last)
+	s, err := a.Tail.segment(h.Cluster, h.Last)
 	if s == nil || b.since.IsZero() && !closing && h.Base.Index <= h.Last.Index {
-		return nil
+		return err
 	}
 	began, data := time.Now(), s.Encode()
 	if err := a.Store.Put(ctx, s.File().Name(), data); err != nil {

@@ -6,7 +6,7 @@ var (
 	descIndex      = metrics.NewGauge("archive_last_index", "Last archived log index known to this node. The archive metrics require --backup-to.")
 	descTime       = metrics.NewGauge("archive_last_timestamp_seconds", "Time of the last archived log entry; absent if there is none. It does not advance in an idle cluster.")
 	descLag        = metrics.NewGauge("archive_lag_seconds", "Age of the oldest change that is not known to be archived; 0 if there is none.")
-	descPending    = metrics.NewGauge("archive_pending_bytes", "Memory used by log entries that await archiving.")
+	descPending    = metrics.NewGauge("archive_pending_bytes", "Size of the log entries that await archiving.")
 	descRestorable = metrics.NewGauge("archive_restorable", "1 if the archive can restore the latest changes: its full copy of the data is verified, and no damage is known. In the home group, the archives of all other groups must be restorable too.")
 	descVerified   = metrics.NewGauge("archive_verified_timestamp_seconds", "When the last complete check of the archive's files ended; absent before the first one.")
 	descFailing    = metrics.NewGauge("archive_failing", "1 if this node's last attempt to update the archive failed.")

@@ -2,6 +2,7 @@ package shipper
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,14 +15,16 @@ import (
 )
 
 const (
-	// MaxTailBytes limits the memory for unarchived entries. Beyond it the oldest are dropped, and
+	// MaxTailBytes limits the size of the unarchived entries. Beyond it the oldest are dropped, and
 	// this node can no longer continue the chain.
 	MaxTailBytes = 128 << 20
-	// Above minTailBytes, they are also dropped if the heap lacks reserveBytes. Nothing slows the entries of a replay.
-	minTailBytes, reserveBytes = 8 << 20, 1 << 20
+	// Their data takes at most 1/memoryDivisor of the node's memory, and the rest is read back from the log.
+	memoryDivisor = 32
+	// If the items alone exceed that share, the oldest are dropped when the heap lacks reserveBytes.
+	reserveBytes = 1 << 20
 	// maxHeldBytes limits the entries without changes that wait for an entry with changes.
 	maxHeldBytes = 1 << 20
-	// A segment ends with the entry that takes it past maxSegmentBytes or maxSegmentMarks.
+	// A segment ends with the entry that takes it past Tail.segmentBytes or maxSegmentMarks.
 	maxSegmentBytes = 16 << 20
 	maxSegmentMarks = 4096
 	// itemOverhead and markOverhead approximate the memory that an item and a mark need.
@@ -37,33 +40,43 @@ type Tail struct {
 	wake    chan struct{} // signaled by an entry that must be archived
 	full    chan struct{} // signaled while there is enough for a segment
 
+	// UseLog sets these fields.
+	log                     Log
+	maxMemory, segmentBytes int
+
 	usersChanged atomic.Uint64 // see archive.History
 
 	mu sync.Mutex // guards the fields below
 	// items holds every entry with commands after the point called after.
-	after archive.Point
-	items []item
-	bytes int
-	held  int            // bytes appended since the last item with a due time
-	marks []archive.Mark // of the entry being applied
-	lost  time.Time      // since when changes up to after may be unarchived, or zero
+	after  archive.Point
+	items  []item
+	bytes  int
+	memory int            // the part of bytes that is in memory
+	held   int            // bytes appended since the last item with a due time
+	marks  []archive.Mark // of the entry being applied
+	lost   time.Time      // since when changes up to after may be unarchived, or zero
 	// owners holds the time at which a group got its first slots, by ID.
 	owners map[string]int64
 }
 
+// A Log returns the data of a committed entry, or nil if the entry has been compacted.
+type Log func(index uint64) ([]byte, error)
+
 type item struct {
-	archive.Entry
-	marks []archive.Mark
+	archive.Entry     // Data is nil if it was left in the log
+	size          int // including that data
+	marks         []archive.Mark
 	// due is when the entry was applied. It is zero for an entry without changes, such as an audit or
 	// the first entry of a term, which is archived only with a later entry.
 	due time.Time
 }
 
-func (it *item) size() int { return cap(it.Data) + itemOverhead + len(it.marks)*markOverhead }
+func (it *item) memory() int { return cap(it.Data) + itemOverhead + len(it.marks)*markOverhead }
 
 // NewTail returns an empty Tail for the entries that m applies.
 func NewTail(m *fsm.Machine) *Tail {
 	t := &Tail{limit: MaxTailBytes, machine: m, wake: make(chan struct{}, 1), full: make(chan struct{}, 1), owners: make(map[string]int64)}
+	t.maxMemory, t.segmentBytes = math.MaxInt, maxSegmentBytes
 	m.OnNotice(func(n *fsm.Notice) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -85,6 +98,12 @@ func NewTail(m *fsm.Machine) *Tail {
 	return t
 }
 
+// UseLog bounds t and its segments by the node's memory. It must be called before t is used.
+func (t *Tail) UseLog(log Log, nodeMemory int64) {
+	t.log, t.maxMemory = log, int(min(nodeMemory/memoryDivisor, MaxTailBytes))
+	t.segmentBytes = min(t.maxMemory/2, maxSegmentBytes)
+}
+
 // altersUser reports whether an existing user was changed or deleted. The default user always exists.
 func altersUser(before, after *system.Users) bool {
 	for u := range before.Diff(after) {
@@ -102,7 +121,7 @@ func (t *Tail) ownerSince(id string) int64 {
 	return t.owners[id]
 }
 
-// Append adds an entry. It retains data, which is the encoding of b.
+// Append adds an entry. It may retain data, which is the encoding of b.
 func (t *Tail) Append(at fsm.Position, b *entry.Batch, data []byte) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -111,20 +130,22 @@ func (t *Tail) Append(at fsm.Position, b *entry.Batch, data []byte) {
 		it.Time = t.lastLocked().Time
 	}
 	it.marks, t.marks = t.marks, nil
-	if t.held += it.size(); t.held > maxHeldBytes || slices.ContainsFunc(b.Proposals, changesState) {
+	if it.size = it.memory(); t.memory+it.size > t.maxMemory {
+		it.Data = nil
+	}
+	if t.held += it.size; t.held > maxHeldBytes || slices.ContainsFunc(b.Proposals, changesState) {
 		it.due, t.held = time.Now(), 0
 		signal(t.wake)
 	}
-	t.items, t.bytes = append(t.items, it), t.bytes+it.size()
+	t.items, t.bytes, t.memory = append(t.items, it), t.bytes+it.size, t.memory+it.memory()
 	limit := t.limit
-	if t.bytes > minTailBytes && t.bytes%reserveBytes < it.size() && !t.heapHasRoom() {
+	if len(t.items)*itemOverhead > t.maxMemory && t.memory%reserveBytes < it.memory() && !t.heapHasRoom() {
 		limit = t.bytes / 2
 	}
 	for t.bytes > limit {
-		t.lost = cmp.Or(t.lost, t.items[0].due)
-		t.dropLocked(1)
+		t.loseOldestLocked()
 	}
-	if t.bytes >= maxSegmentBytes {
+	if t.bytes >= t.segmentBytes {
 		signal(t.full)
 	}
 }
@@ -180,10 +201,26 @@ func (t *Tail) lastLocked() archive.Point {
 // dropLocked removes the n oldest items.
 func (t *Tail) dropLocked(n int) {
 	for i := range n {
-		t.after, t.bytes = t.items[i].Point, t.bytes-t.items[i].size()
+		it := &t.items[i]
+		t.after, t.bytes, t.memory = it.Point, t.bytes-it.size, t.memory-it.memory()
 	}
 	clear(t.items[:n])
 	t.items = t.items[n:]
+}
+
+// loseOldestLocked removes the oldest item, although it may be unarchived.
+func (t *Tail) loseOldestLocked() {
+	t.lost = cmp.Or(t.lost, t.items[0].due)
+	t.dropLocked(1)
+}
+
+// lose removes the items up to index, although they may be unarchived.
+func (t *Tail) lose(index uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for range t.countLocked(index) {
+		t.loseOldestLocked()
+	}
 }
 
 // countLocked returns the number of items up to index.
@@ -248,7 +285,26 @@ func (t *Tail) lastChange() uint64 {
 
 // segment returns the next segment after the given point, or nil if there are no entries or some
 // were dropped.
-func (t *Tail) segment(cluster string, after archive.Point) *archive.Segment {
+func (t *Tail) segment(cluster string, after archive.Point) (_ *archive.Segment, err error) {
+	s := t.planSegment(cluster, after)
+	for i := 0; s != nil && i < len(s.Entries); i++ {
+		e := &s.Entries[i]
+		if e.Data != nil {
+			continue
+		}
+		if e.Data, err = t.log(e.Index); err != nil {
+			return nil, err
+		}
+		if e.Data == nil {
+			t.lose(e.Index)
+			return nil, nil
+		}
+	}
+	return s, nil
+}
+
+// planSegment is like segment, but omits the data that was left in the log.
+func (t *Tail) planSegment(cluster string, after archive.Point) *archive.Segment {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	items := t.items[t.countLocked(after.Index):]
@@ -256,9 +312,9 @@ func (t *Tail) segment(cluster string, after archive.Point) *archive.Segment {
 		return nil
 	}
 	s := &archive.Segment{Cluster: cluster, After: after}
-	for i, size := 0, 0; i < len(items) && size < maxSegmentBytes && len(s.Marks) < maxSegmentMarks; i++ {
+	for i, size := 0, 0; i < len(items) && size < t.segmentBytes && len(s.Marks) < maxSegmentMarks; i++ {
 		s.Entries, s.Marks = append(s.Entries, items[i].Entry), append(s.Marks, items[i].marks...)
-		size += items[i].size()
+		size += items[i].size
 	}
 	return s
 }
