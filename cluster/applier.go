@@ -100,7 +100,9 @@ func (a *applier) Apply(l *raft.Log) any {
 	a.outbox.Queue.Busy()
 	began := time.Now()
 	var cut entry.Cut
+	a.state.Applied.Busy.Store(true)
 	a.watchdog.Run(poison.Entry(at), b, func() { cut = a.machine.Apply(at, b, writers) })
+	a.state.Applied.Busy.Store(false)
 	ended := time.Now()
 	a.state.Timings.Apply(began, ended)
 	a.outbox.Applied(l.Index, began, ended)

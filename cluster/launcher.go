@@ -102,7 +102,7 @@ func (l *launcher) start() error {
 	}
 	backfillTap(machine.tap, reconciled, newestIndex(metas))
 	machine.startupSnapshotIndex, machine.restoreErr = newestIndex(metas), nil
-	paced := pacedLog{store, l.state, l.tasks.Ctx, uint64(conf.MaxAppendEntries)}
+	paced := &pacedLog{LogStore: store, state: l.state, ctx: l.tasks.Ctx, batch: uint64(conf.MaxAppendEntries)}
 	expanding := &coldstore.Snapshots{Snapshots: snaps}
 	first := &firstLoad{Snapshots: expanding, launcher: l}
 	var snapshotStore raft.SnapshotStore = first

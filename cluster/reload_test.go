@@ -199,18 +199,26 @@ func testReplayIsPaced(t *testing.T) {
 	}
 	state := new(replica.State) // has applied nothing
 	state.Raft.Store(tn.state.Raft.Load())
-	log := pacedLog{largeLog{}, state, t.Context(), maxBatch}
 	for _, tt := range []struct {
 		name           string
 		applied, index uint64
+		busy           bool
 		want           time.Duration
 	}{
-		{"first batch", 0, maxBatch, 0},
-		{"far ahead", 0, 100, maxPaceWait},
-		{"applier has caught up", 50, 100, 0},
-		{"uncommitted", 0, 1000, 0},
+		{"first batch", 0, maxBatch, true, 0},
+		{"ahead", 0, 90, true, maxPaceWait},
+		{"far ahead of a long entry", 0, 100, true, maxOverfullWait},
+		{"far ahead of an idle applier", 0, 100, false, maxPaceWait},
+		{"applier has caught up", 50, 100, true, 0},
+		{"uncommitted", 0, 1000, true, 0},
 	} {
+		log := &pacedLog{LogStore: largeLog{}, state: state, ctx: t.Context(), batch: maxBatch}
+		data := make([]byte, 1<<20)
+		for index := range tt.index {
+			log.add(&raft.Log{Index: index, Data: data})
+		}
 		state.Applied.Index.Store(tt.applied)
+		state.Applied.Busy.Store(tt.busy)
 		start := time.Now()
 		must(t, log.GetLog(tt.index, new(raft.Log)))
 		if got := time.Since(start); got != tt.want {

@@ -1,7 +1,10 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -17,8 +20,12 @@ const (
 	memoryPerEntry = 32 << 20
 	// queuedPerEntry, times the entries of a batch, is roughly how much of the log may wait for the applier.
 	queuedPerEntry = 512 << 10
-	// maxPaceWait bounds each wait for the applier, which may be stuck or may have nothing to apply.
+	// Entries up to smallEntry stay within that amount even if they fill hashicorp/raft's queue.
+	smallEntry = queuedPerEntry / 128
+	// maxPaceWait bounds each wait for the applier, which may have nothing to apply, while Raft's main loop has other work.
 	maxPaceWait = 100 * time.Millisecond
+	// From overfullFactor times the amount, the wait lasts while an entry is being applied, up to maxOverfullWait.
+	overfullFactor, maxOverfullWait = 3, 30 * time.Second
 )
 
 // entriesPerBatch returns raft.Config.MaxAppendEntries for a memory limit. hashicorp/raft reads that many
@@ -36,24 +43,53 @@ type pacedLog struct {
 	state *replica.State
 	ctx   context.Context
 	batch uint64 // see entriesPerBatch
+
+	mu     sync.Mutex    // guards the fields below
+	queued []queuedEntry // committed entries above smallEntry that were read and may be unapplied, in order
+	bytes  uint64        // their total size
 }
 
+type queuedEntry struct{ index, size uint64 }
+
 // GetLog implements raft.LogStore.
-func (l pacedLog) GetLog(index uint64, e *raft.Log) error {
-	if err := l.LogStore.GetLog(index, e); err != nil || !l.tooFarAhead(e) {
+func (l *pacedLog) GetLog(index uint64, e *raft.Log) error {
+	if err := l.LogStore.GetLog(index, e); err != nil || len(e.Data) <= smallEntry {
 		return err
 	}
-	if r := l.state.Raft.Load(); r != nil && index <= r.Raft.CommitIndex() {
+	r, applied := l.state.Raft.Load(), &l.state.Applied
+	if r == nil || index > r.Raft.CommitIndex() || index <= applied.Index.Load() {
+		return nil
+	}
+	l.add(e)
+	limit := l.batch * queuedPerEntry
+	for waited := time.Duration(0); waited < maxOverfullWait && l.exceeds(index, limit); waited += maxPaceWait {
 		ctx, cancel := context.WithTimeout(l.ctx, maxPaceWait)
-		defer cancel()
-		_ = l.state.Applied.Until(ctx, func() bool { return !l.tooFarAhead(e) }) // on timeout, use more memory
+		_ = applied.Until(ctx, func() bool { return !l.exceeds(index, limit) }) // the loop checks again
+		if cancel(); !applied.Busy.Load() || !l.exceeds(index, overfullFactor*limit) {
+			break
+		}
 	}
 	return nil
 }
 
-// tooFarAhead reports whether the unapplied entries before e take too much memory, assuming that
-// they are as large as e. The applier gets them in batches, so one batch is always allowed.
-func (l pacedLog) tooFarAhead(e *raft.Log) bool {
-	queued := e.Index - min(e.Index, l.state.Applied.Index.Load())
-	return queued > l.batch+l.batch/4 && queued*uint64(len(e.Data)) > l.batch*queuedPerEntry
+// add counts e until it is applied. A leader may also read it for its followers.
+func (l *pacedLog) add(e *raft.Log) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i, found := slices.BinarySearchFunc(l.queued, e.Index, func(q queuedEntry, index uint64) int { return cmp.Compare(q.index, index) })
+	if size := uint64(len(e.Data)); !found {
+		l.queued, l.bytes = slices.Insert(l.queued, i, queuedEntry{e.Index, size}), l.bytes+size
+	}
+}
+
+// exceeds reports whether the entry at index must wait because more than limit bytes are unapplied. The applier gets
+// entries in batches, so one batch is always allowed.
+func (l *pacedLog) exceeds(index, limit uint64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	applied := l.state.Applied.Index.Load()
+	for len(l.queued) > 0 && l.queued[0].index <= applied {
+		l.queued, l.bytes = l.queued[1:], l.bytes-l.queued[0].size
+	}
+	return index > applied+l.batch+l.batch/4 && l.bytes > limit
 }

@@ -14,6 +14,8 @@ const (
 	// least one entry. hashicorp/raft limits only their number, and a message too large to meet its
 	// deadline would stall replication permanently.
 	maxAppend = 4 << 20
+	// A small node sends at most 1/appendDivisor of its memory, because a receiver holds about four copies of a request.
+	appendDivisor = 128
 	// entryOverhead approximates the size of an entry's index, term, type, time and lengths.
 	entryOverhead = 64
 )
@@ -79,7 +81,7 @@ func (r *raftTransport) LocalAddr() raft.ServerAddress {
 	return raft.ServerAddress(r.t.Identity().ID)
 }
 
-// AppendEntries sends req in parts of at most maxAppend bytes. resp answers the first part. If a
+// AppendEntries sends req in parts of at most appendBytes. resp answers the first part. If a
 // later part fails, AppendEntries truncates req.Entries to those that the peer stored, and Raft
 // sends the rest next (replication.go, updateLastAppended).
 func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
@@ -91,13 +93,13 @@ func (r *raftTransport) AppendEntries(id raft.ServerID, _ raft.ServerAddress, re
 		return r.sendHeartbeat(string(id), req, resp)
 	}
 	r.fill(string(id), req)
-	first := nextPart(req, 0)
+	first := r.nextPart(req, 0)
 	if err := r.appendWithRetries(string(id), first, resp); err != nil || !resp.Success {
 		return err
 	}
 	stored := len(first.Entries)
 	for stored < len(req.Entries) && r.mayContinue(string(id), req.Term) {
-		part, answer := nextPart(req, stored), new(raft.AppendEntriesResponse)
+		part, answer := r.nextPart(req, stored), new(raft.AppendEntriesResponse)
 		if r.appendOnce(string(id), part, answer) != nil || !answer.Success {
 			break
 		}
@@ -205,13 +207,13 @@ func (r *raftTransport) mayContinue(id string, term uint64) bool {
 	return !r.t.muted.Load() && (r.t.cfg.Replicates == nil || r.t.cfg.Replicates(id, term))
 }
 
-// nextPart returns a request for as many of req.Entries[from:] as fit in maxAppend bytes, or req
+// nextPart returns a request for as many of req.Entries[from:] as fit in appendBytes, or req
 // itself if all of it fits. A part has at least one entry, which makes a follower discard a
 // conflicting log tail.
-func nextPart(req *raft.AppendEntriesRequest, from int) *raft.AppendEntriesRequest {
+func (r *raftTransport) nextPart(req *raft.AppendEntriesRequest, from int) *raft.AppendEntriesRequest {
 	to, size := from, 0
 	for ; to < len(req.Entries); to++ {
-		if size += entrySize(req.Entries[to]); to > from && size > maxAppend {
+		if size += entrySize(req.Entries[to]); to > from && size > r.t.limits.appendBytes {
 			break
 		}
 	}

@@ -49,18 +49,18 @@ func (r *raftTransport) newPipeline(c *raftConn) (*pipeline, error) {
 // partially sent requests.
 func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.ready }
 
-// sendInParts sends req in parts of at most maxAppend bytes, each with its own future, and returns
+// sendInParts sends req in parts of at most appendBytes, each with its own future, and returns
 // the first. If it stops early, it truncates req.Entries to those sent; Raft rereads the request to
 // learn where to resume.
 func (p *pipeline) sendInParts(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	part := nextPart(req, 0)
+	part := p.c.r.nextPart(req, 0)
 	first, err := p.send(part, resp)
 	if part == req {
 		return first, err
 	}
 	sent := len(part.Entries)
 	for err == nil && sent < len(req.Entries) && !p.rejected.Load() && p.c.r.mayContinue(p.c.id, req.Term) {
-		part = nextPart(req, sent)
+		part = p.c.r.nextPart(req, sent)
 		_, err = p.send(part, new(raft.AppendEntriesResponse))
 		sent += len(part.Entries)
 	}

@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -202,6 +203,7 @@ type limits struct {
 	userTimeout         time.Duration // TCP user timeout
 	snapshotUserTimeout time.Duration // TCP user timeout for snapshots, whose reader may wait for its disk
 	admission           time.Duration // how long a Raft stream waits for admission (gate.go)
+	appendBytes         int           // see maxAppend and appendDivisor
 	maxHandshakes       int           // limit on concurrent inbound handshakes
 	maxIntros           int           // limit on inbound introduction streams
 	maxGroupStreams     int           // limit on inbound streams of each type from other groups
@@ -210,7 +212,8 @@ type limits struct {
 
 func defaultLimits() limits {
 	return limits{
-		dial: 2 * time.Second, handshake: 5 * time.Second, rpc: 10 * time.Second,
+		appendBytes: int(min(maxAppend, debug.SetMemoryLimit(-1)/appendDivisor)),
+		dial:        2 * time.Second, handshake: 5 * time.Second, rpc: 10 * time.Second,
 		ping: time.Second, stallTimeout: 4 * time.Second, dialBackoff: 20 * time.Millisecond, idle: 30 * time.Second, appendRetry: 500 * time.Millisecond,
 		userTimeout: 3 * time.Second, snapshotUserTimeout: 30 * time.Second, admission: time.Second, groupIdle: time.Minute,
 		maxHandshakes: 128, maxIntros: 64, maxGroupStreams: 2048, maxInbound: 1024,

@@ -55,6 +55,7 @@ type Applied struct {
 	// Boot is the last log index at startup, lowered if the log is truncated. Entries up to this
 	// index are being replayed rather than applied for the first time.
 	Boot   atomic.Uint64
+	Busy   atomic.Bool // the Machine is applying an entry
 	Broken atomic.Bool // an entry failed to apply, so no later entry is applied
 }
 
