@@ -170,6 +170,7 @@ func (m *Machine) EnableBacklog(size int64) {
 	if m.changes = (changes.Writer{}); size > 0 {
 		var log *backlog.Writer
 		j, log = backlog.New(size, applied, new(sync.Mutex), new(sync.Mutex))
+		log.HasRoom = func(n int64) bool { return !m.pressure.Lacks(n) }
 		m.changes = changes.NewWriter(log)
 	}
 	m.status.backlog.Store(j)

@@ -248,3 +248,20 @@ func TestConcurrentReadAndWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowReaderNeedsMemory(t *testing.T) {
+	const size, memory = 1 << 20, 8 << 20
+	j, w := New(size, 0, new(sync.Mutex), new(sync.Mutex))
+	w.HasRoom = func(n int64) bool { return j.Stats().Bytes+n <= memory }
+	r := open(t, j, After(0), Options{})
+	w.Begin(1, 1000)
+	for range 200 {
+		add(w, "k", 100<<10)
+		if used := j.Stats().Bytes; used > memory || used < memory/2 && r.Err() != nil {
+			t.Fatalf("the backlog has %d bytes, and the reader's error is %v", used, r.Err())
+		}
+	}
+	if w.Commit(1); !errors.Is(r.Err(), ErrBehind) || j.Stats().Bytes > size {
+		t.Errorf("got %v and %d bytes, want ErrBehind", r.Err(), j.Stats().Bytes)
+	}
+}

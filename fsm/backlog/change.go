@@ -109,7 +109,7 @@ func (c *Change) Args(dst [][]byte) [][]byte {
 // ErrOff means that the backlog is disabled on this node.
 var ErrOff = errors.New("replication backlog is disabled")
 
-// ErrBehind means that a Reader's lag exceeded Options.MaxLag.
+// ErrBehind means that a Reader's lag exceeded Options.MaxLag, or the node's free memory.
 var ErrBehind = errors.New("backlog reader is too far behind")
 
 // ErrClosed is returned by a Reader after Close.

@@ -2,12 +2,17 @@ package backlog
 
 import (
 	"iter"
+	"slices"
 	"strconv"
 )
 
 // Writer appends changes, one entry at a time. Only the goroutine that applies the log may use it.
 // Readers see an entry only after Commit.
 type Writer struct {
+	// HasRoom, if set, reports whether the node has memory for n more bytes. If not, slow readers fail.
+	HasRoom func(n int64) bool
+	granted int64 // the position up to which HasRoom need not be called again
+
 	j     *Backlog
 	index uint64
 	time  int64
@@ -178,8 +183,9 @@ func (w *Writer) reserve(n int64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	end := w.at.pos + n
+	short := !w.mayRetainLocked(end)
 	j.failReadersLocked(func(r *Reader) error {
-		if end-r.pos > r.maxLag {
+		if lag := end - r.pos; lag > r.maxLag || short && lag > j.size {
 			return ErrBehind
 		}
 		return nil
@@ -188,6 +194,23 @@ func (w *Writer) reserve(n int64) {
 	if len(j.readers) == 0 && end-begin > j.size-j.size%chunkSize {
 		w.at.discard, w.free = true, nil
 	}
+}
+
+// mayRetainLocked reports whether there is memory for what readers need beyond the Backlog's size, once it reaches end.
+// It releases the lock while it asks, because that may take a garbage collection.
+func (w *Writer) mayRetainLocked(end int64) bool {
+	const step = 1 << 20
+	j := w.j
+	if w.HasRoom == nil || end <= w.granted || !slices.ContainsFunc(j.readers, func(r *Reader) bool { return end-r.pos > j.size }) {
+		return true
+	}
+	j.mu.Unlock()
+	defer j.mu.Lock()
+	if !w.HasRoom(2*(end-w.at.pos) + step) { // readers copy the change
+		return false
+	}
+	w.granted = end + step
+	return true
 }
 
 // grow adds a chunk, reusing the oldest if possible.

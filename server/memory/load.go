@@ -16,8 +16,9 @@ type LoadGuard struct {
 	Limit    func() (total, usable int64)
 	Measure  func() Heap
 	Resident func() int64
-	Release  func() // collects garbage, and returns free memory to the OS
-	// Transient reports whether clients or snapshots may hold n bytes, which they will release.
+	Release  func()                    // collects garbage, and returns free memory to the OS
+	Backlog  func() (used, size int64) // see Holders
+	// Transient reports whether clients, snapshots or discarded indexes may hold n bytes, which they will release.
 	Transient func(n int64) bool
 }
 
@@ -31,14 +32,16 @@ func (g *LoadGuard) Spare() int64 {
 func (g *LoadGuard) Crowded(n int64) bool {
 	_, usable := g.Limit()
 	heap := g.Measure()
-	return heap.Live+heap.Holes+heap.Runtime+n > usable/100*cachePercent || g.Spare() < n
+	backlog, size := g.Backlog()
+	return heap.Live+heap.Holes+heap.Runtime+backlogGrowth(backlog, size, usable)+n > usable/100*cachePercent || g.Spare() < n
 }
 
 // Holds reports whether a keyspace with the given footprint would by itself leave the node less than full.
 func (g *LoadGuard) Holds(footprint int64) bool {
 	_, usable := g.Limit()
 	heap := g.Measure()
-	return footprint <= usable/100*fullPercent-baseOverhead-heap.Runtime+heap.Stacks
+	backlog, size := g.Backlog()
+	return footprint+min(backlog, size)+backlogGrowth(backlog, size, usable) <= usable/100*fullPercent-baseOverhead-heap.Runtime+heap.Stacks
 }
 
 // Holes returns Heap.Holes.

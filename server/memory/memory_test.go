@@ -397,3 +397,18 @@ func TestClientBuffersCountBeforeACollection(t *testing.T) {
 		t.Errorf("got %d MB in use after %d collections, want %d after none", got/mb, p.forced, before/mb+300)
 	}
 }
+
+func TestBacklogIsSetAsideBeforeItGrows(t *testing.T) {
+	p := newProcess(t, 100, 20)
+	want := p.Status().Own.MaxData - 50*mb
+	for _, used := range []int64{0, 10 * mb, 50 * mb} {
+		p.cfg.Holders = func() Holders { return Holders{Backlog: used, BacklogSize: 50 * mb} }
+		g := LoadGuard{
+			Limit: func() (int64, int64) { return p.cfg.Limit, p.cfg.Usable }, Measure: p.cfg.Measure,
+			Backlog: func() (int64, int64) { return used, 50 * mb },
+		}
+		if got := p.cycle().Own.MaxData; got != want || !g.Holds(want) || g.Holds(want+mb) {
+			t.Errorf("with a backlog of %d bytes, the node accepts %d bytes; want it to accept and load %d", used, got, want)
+		}
+	}
+}

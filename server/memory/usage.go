@@ -43,10 +43,15 @@ func (b *HeapWatcher) fixed() int64 {
 	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + h.Search + h.ColdCache + b.reserved() + b.sample.Scripts
 }
 
-// reserved returns the part of fixed that is kept free for the access statistics and search indexes to grow into.
+// reserved returns the part of fixed that is kept free for the backlog, access statistics and search indexes to grow into.
 func (b *HeapWatcher) reserved() int64 {
-	return max(b.sample.Keys*b.holders.AccessStatsPerKey-b.holders.AccessStats, 0) + b.holders.SearchPending
+	h := b.holders
+	return backlogGrowth(h.Backlog, h.BacklogSize, b.cfg.Usable) + max(b.sample.Keys*h.AccessStatsPerKey-h.AccessStats, 0) + h.SearchPending
 }
+
+// backlogGrowth returns the memory to keep free for a backlog that has not reached its size. Any write fills it, even on
+// a full node. An oversized backlog counts only as it grows, so that it leaves room for data.
+func backlogGrowth(used, size, usable int64) int64 { return max(min(size, usable/4)-used, 0) }
 
 // dataMemory returns the largest footprint that the node can hold and load.
 func (b *HeapWatcher) dataMemory() int64 {

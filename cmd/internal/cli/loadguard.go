@@ -26,7 +26,14 @@ func (p *process) guardLoading() {
 			return limit.Total, limit.Usable
 		},
 		Measure: func() memory.Heap { return memory.Heap(gctune.Measure()) }, Resident: gctune.Resident, Release: gctune.Release,
-		Transient: func(n int64) bool { return p.snapshotting() || p.server.ClientMemory() >= n },
+		Backlog: func() (used, size int64) {
+			stats := p.machine.Backlog().Stats()
+			return stats.Bytes, stats.Size
+		},
+		Transient: func(n int64) bool {
+			savingGraphs := p.node.Loading() && len(p.machine.Catalog().List()) > 0 // of the state that is being replaced
+			return savingGraphs || p.snapshotting() || p.server.ClientMemory() >= n
+		},
 	}})
 }
 

@@ -64,11 +64,11 @@ func (m *SnapshotGuard) ResetWrites() { m.writes = 0 }
 // Relieve waits for the overtaken reads and then abandons the open snapshots, each only if the heap has no
 // room for n bytes. It reports whether it did either. See CountWrite for when it may be called.
 func (m *SnapshotGuard) Relieve(n int64) (relieved bool) {
-	if m.Reads.HasOvertaken() && m.lacks(n) {
+	if m.Reads.HasOvertaken() && m.Lacks(n) {
 		m.Reads.AwaitOvertaken()
 		relieved = true
 	}
-	if slices.ContainsFunc(m.leases, (*Lease).holdsData) && m.lacks(n) {
+	if slices.ContainsFunc(m.leases, (*Lease).holdsData) && m.Lacks(n) {
 		for _, l := range m.leases {
 			l.abandon()
 		}
@@ -77,7 +77,8 @@ func (m *SnapshotGuard) Relieve(n int64) (relieved bool) {
 	return relieved
 }
 
-func (m *SnapshotGuard) lacks(n int64) bool {
+// Lacks reports whether the heap has no room for n bytes. It needs no lock.
+func (m *SnapshotGuard) Lacks(n int64) bool {
 	if m.Heap == nil {
 		return false
 	}
