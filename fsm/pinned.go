@@ -64,7 +64,10 @@ func (v *PinnedState) Read(p *entry.Proposal, now int64, w *resp.Writer) error {
 func (v *PinnedState) StallsApply() bool { return v.m.mu.Stalled() }
 
 // Close releases v. Call it once.
-func (v *PinnedState) Close() { v.m.mu.Leave(v.shared) }
+func (v *PinnedState) Close() {
+	v.m.mu.Leave(v.shared)
+	v.Keys, v.shared = nil, nil // a closed state must not keep the data alive
+}
 
 // NewMeter returns a Meter for the working memory of a read.
 func (m *Machine) NewMeter() *workmem.Meter { return &workmem.Meter{Heap: m.pressure.Heap} }
@@ -85,6 +88,14 @@ func (m *Machine) OnCatalog(fn func()) {
 	if m.observers.OnCatalog = fn; m.keys.Catalog() != nil {
 		fn()
 	}
+}
+
+// OnUnload sets the function that frees what was derived from the data, when Reload has dropped it. No PinnedState is
+// open then, and the Watcher is notified before the next one opens. fn must not block or call the Machine.
+func (m *Machine) OnUnload(fn func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.observers.OnUnload = fn
 }
 
 // BeginLongRead waits until the ReadScheduler admits a read that takes milliseconds. The caller holds no PinnedState.

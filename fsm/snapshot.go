@@ -10,6 +10,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/chunk"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/internal/base/memo"
 	"github.com/raftkv/raftkv/fsm/internal/machine/luahost"
 	"github.com/raftkv/raftkv/fsm/internal/machine/pressure"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -184,6 +185,9 @@ func (m *Machine) Reload(load func() (*Machine, error)) error {
 	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners
 	m.keys, m.chunks, m.replies = empty, chunk.Buffer{}, new(replycache.Store)
 	m.group.Attach(empty, nil)
+	if m.cache = new(memo.Cache); m.observers.OnUnload != nil {
+		m.observers.OnUnload()
+	}
 	fresh, err := load()
 	if err != nil {
 		return err

@@ -32,7 +32,8 @@ type indexer struct {
 	stale staleSet    // guarded by gate
 	view  *sharedView // guarded by gate; a view, perhaps closed, that the index agrees with, or nil
 
-	// build is nil at first. It is replaced only by the holder of the gate, but cleared by whoever sets failure.
+	// build is nil at first. It is replaced only by the holder of the gate, but cleared by whoever sets failure, and
+	// by Engine.unload.
 	build   atomic.Pointer[build]
 	failure atomic.Pointer[failure]
 	memory  share

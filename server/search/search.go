@@ -119,12 +119,23 @@ func New(cfg Config) *Engine {
 			notify(x.wake)
 		}
 	})
+	cfg.Machine.OnUnload(e.unload)
 	cfg.Machine.OnCatalog(func() {
 		if e.Go(func() { e.current() }); cfg.OnCatalog != nil {
 			cfg.OnCatalog()
 		}
 	})
 	return e
+}
+
+// unload frees the indexes, whose memory the next state may need while it loads. It cannot take the gates, because their
+// holders may be waiting for that state.
+func (e *Engine) unload() {
+	e.journal.loseAll()
+	for _, x := range e.table.Load().byName {
+		x.discard()
+		notify(x.wakeLinker)
+	}
 }
 
 // current returns the table of the latest catalog.

@@ -16,6 +16,7 @@ type Set struct {
 	OnUsers    []func(*system.Users)
 	OnSettings []func(*system.State)
 	OnCatalog  func() // may be nil
+	OnUnload   func() // may be nil
 	OnShards   []func(before, after *shard.State)
 	OnNotice   []func(*Notice)
 	OnActions  ActionFunc       // may be nil
