@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"math"
+
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/generic"
@@ -89,7 +91,14 @@ func (a *applier) onceCall(db int, cmd *entry.Command) once.Call {
 	if cmd.Caller != nil && a.batch.Version >= feature.Dedup {
 		user = cmd.Caller.User
 	}
-	return once.Call{Store: a.m.replies, System: a.system, Table: a.m.commands, Now: a.now, Owner: once.Owner(user, a.system), DB: db, Args: cmd.Args}
+	allowance := int64(math.MaxInt64)
+	if a.limitsMemory() && a.version() >= feature.ReservedMemory {
+		allowance = a.budget.WorkingMemory(false)
+	}
+	return once.Call{
+		Store: a.m.replies, System: a.system, Table: a.m.commands, Now: a.now, Allowance: allowance,
+		Owner: once.Owner(user, a.system), DB: db, Args: cmd.Args,
+	}
 }
 
 // isDuplicate reports whether a deduplicated command was already applied. Such a command only

@@ -47,6 +47,8 @@ type Store struct {
 	bytes  int   // total size of all sessions' replies
 	owners table // session count by owner
 	cursor dict.Cursor
+
+	requestBytes int // total size of the replies in requests
 }
 
 type table = dict.Table
@@ -79,15 +81,21 @@ func (m *Store) Track(log *dict.UndoLog) {
 	for _, t := range [...]*table{&m.replies, &m.requests, &m.due, &m.sizes, &m.owners} {
 		t.Track(log)
 	}
-	fence, bytes, queued := m.fence, m.bytes, 0
+	fence, bytes, requestBytes, queued := m.fence, m.bytes, m.requestBytes, 0
 	if m.sender != nil {
 		queued = len(m.sender.backlog)
 	}
 	log.OnUndo(func() {
-		if m.fence, m.bytes = fence, bytes; m.sender != nil {
+		if m.fence, m.bytes, m.requestBytes = fence, bytes, requestBytes; m.sender != nil {
 			m.sender.backlog = m.sender.backlog[:queued]
 		}
 	})
+}
+
+// PinnedBytes estimates the memory of the sessions and idempotency keys, which cannot be dropped before they expire.
+func (m *Store) PinnedBytes() int64 {
+	const sessionOverhead, requestOverhead = 160, 96
+	return int64(sessionOverhead*m.sessions.Len() + requestOverhead*m.requests.Len() + m.requestBytes)
 }
 
 // Fence returns a fencing token for a write at the given log index: the index itself, or the

@@ -47,12 +47,23 @@ func (m *Store) PutRequest(n Name, r Reply, now int64) {
 
 func (m *Store) putRequest(n Name, r Reply, end int64) {
 	pos, key := n.tableKey()
+	m.requestBytes += len(r.Text) - m.requestSize(n)
 	m.put(&m.requests, pos, key, r.appendTo(encodeUint64(uint64(end))))
 	m.put(&m.due, uint64(end), n[:], nil)
 }
 
 func (m *Store) removeRequest(n Name, end int64) {
 	pos, key := n.tableKey()
+	m.requestBytes -= m.requestSize(n)
 	m.remove(&m.requests, pos, key)
 	m.remove(&m.due, uint64(end), n[:])
+}
+
+// requestSize returns the length of the reply stored under n, even if it has expired.
+func (m *Store) requestSize(n Name) int {
+	r, ok := m.requests.Get(n.tableKey())
+	if !ok {
+		return 0
+	}
+	return len(decodeReply(r.Data[8:]).Text)
 }

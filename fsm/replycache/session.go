@@ -111,9 +111,31 @@ func (m *Store) Trim(id uint64) {
 		m.dropOldest(id)
 	}
 	for m.bytes > MaxBytes && m.sizes.Len() > 0 {
-		_, largest, _ := m.sizes.At(m.sizes.Len() - 1)
-		m.dropOldest(binary.BigEndian.Uint64(largest.Key))
+		m.dropOldest(m.largest())
 	}
+}
+
+// ReplyBytes returns the size of the replies of all sessions.
+func (m *Store) ReplyBytes() int64 { return int64(m.bytes) }
+
+// Shrink drops the oldest replies of the largest sessions until ReplyBytes is at most limit. If all sessions are small, it
+// drops only those of session id.
+func (m *Store) Shrink(id uint64, limit int64) {
+	for m.ReplyBytes() > limit {
+		if m.sizes.Len() > 0 {
+			m.dropOldest(m.largest())
+		} else if s, _ := m.session(id); s.count > 0 {
+			m.dropOldest(id)
+		} else {
+			return
+		}
+	}
+}
+
+// largest returns the ID of the largest session in sizes, which must not be empty.
+func (m *Store) largest() uint64 {
+	_, r, _ := m.sizes.At(m.sizes.Len() - 1)
+	return binary.BigEndian.Uint64(r.Key)
 }
 
 // dropOldest drops the reply with the lowest sequence number. The session must have one.

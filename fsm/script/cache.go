@@ -314,11 +314,7 @@ func (k *Cache) Bytes() int { return k.evictableBytes + k.pinnedBytes }
 
 // Memory estimates the size of the scripts and libraries once they are all compiled.
 func (k *Cache) Memory() int64 {
-	n := k.evictableMemory + k.pinnedMemory
-	for _, lib := range k.Libraries.List() {
-		n += int64(len(lib.Code) + lib.codeBytes)
-	}
-	return n
+	return k.evictableMemory + k.pinnedMemory + k.Libraries.memory
 }
 
 // PinnedBytes returns the accounted size of the Loaded scripts.

@@ -3,6 +3,7 @@ package script
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
@@ -29,6 +30,16 @@ type Library struct {
 	proto     *lua.Proto
 	codeBytes int // the size of proto
 	steps     int // steps taken to register its functions
+	heapBytes int // bounds the Lua heap of a loaded instance
+}
+
+// memory estimates the size of lib, without a loaded instance.
+func (lib *Library) memory() int64 {
+	n := len(lib.Code) + lib.codeBytes
+	for _, f := range lib.Functions {
+		n += 2*len(f.Name) + len(f.Description)
+	}
+	return int64(n)
 }
 
 // Function is a registered function. Its name is case-insensitive.
@@ -50,6 +61,7 @@ type Libraries struct {
 	functions sortedList[*Function] // sorted by folded name
 	bytes     int
 	steps     int
+	memory    int64
 }
 
 // Function returns the named function, or nil.
@@ -138,7 +150,7 @@ func (l Libraries) Without(name string) (rest Libraries, ok bool) {
 	if !ok {
 		return l, false
 	}
-	rest = Libraries{removeAt(l.list, at), l.functions, l.bytes - len(removed.Code), l.steps - removed.steps}
+	rest = Libraries{removeAt(l.list, at), l.functions, l.bytes - len(removed.Code), l.steps - removed.steps, l.memory - removed.memory()}
 	for _, f := range removed.Functions {
 		at, _ := rest.findFunction(f.folded)
 		rest.functions = removeAt(rest.functions, at)
@@ -146,21 +158,50 @@ func (l Libraries) Without(name string) (rest Libraries, ok bool) {
 	return rest, true
 }
 
-// LoadLibrary calls l.Load if there is memory to compile the library, and charges the work to the Runner.
+// LoadLibrary calls l.Load if there is memory to compile, run and keep the library, and charges the work to the Runner.
 func (c *Context) LoadLibrary(l *Libraries, code []byte, replace bool) (*Library, error) {
+	m := c.Limits.Meter.Parsing()
 	if _, source, err := parseLibraryHeader(code); err == nil && len(code) <= MaxSource {
 		peak, kept := lua.CompileMemory(source)
-		if m := c.Limits.Meter.Parsing(); !m.CanParse(peak) || !m.Reserve(len(code)+kept) {
+		if !m.CanParse(peak) || !m.Reserve(len(code)+kept) || c.outgrows(source, m.Allowance()) {
 			return nil, resp.ErrWorkingMemory
 		}
 	}
+	before := *l
 	lib, err := l.Load(code, APIOf(c.ClusterVersion), replace)
 	if lib != nil {
 		c.Runner.Steps += lib.LoadSteps() + l.Count()
 	} else {
 		c.Runner.Steps += loadLimits.Steps // assume that the failed load used all its steps
 	}
+	total := l.memory
+	if l != &c.Cache.Libraries {
+		total += c.Cache.Libraries.memory
+	}
+	if l.memory > before.memory && total > m.Allowance() {
+		*l = before
+		return nil, resp.LimitError("OOM the libraries of functions would take more memory than a node has free")
+	}
 	return lib, err
+}
+
+// outgrows reports whether a library's top-level code needs more than the given memory. It makes a trial run, because the
+// real one must have the same limits, and so the same cost, as when a snapshot is loaded.
+func (c *Context) outgrows(source []byte, memory int64) bool {
+	if memory >= int64(loadLimits.Memory) {
+		return false
+	}
+	proto, err := lua.Compile("@user_function", source)
+	if err != nil {
+		return false
+	}
+	r, lib := new(Runner), &Library{API: APIOf(c.ClusterVersion), proto: proto}
+	_, err = r.load(lib, r.newInterpreter(lib.API), lua.Limits{Steps: loadLimits.Steps, Memory: int(memory)})
+	_, limited := errors.AsType[lua.LimitError](err)
+	if limited {
+		c.Runner.Steps += loadLimits.Steps
+	}
+	return limited
 }
 
 // LoadSteps returns the cost of compiling and running the library in a new interpreter.
@@ -218,7 +259,7 @@ func (l Libraries) with(lib *Library) (Libraries, error) {
 		return l, resp.LimitError("ERR the libraries of functions would take more than 200,000,000 steps to load")
 	}
 	_, at, _ := l.find(lib.Name)
-	next := Libraries{insertAt(l.list, at, lib), l.functions, l.bytes + len(lib.Code), l.steps + lib.steps}
+	next := Libraries{insertAt(l.list, at, lib), l.functions, l.bytes + len(lib.Code), l.steps + lib.steps, l.memory + lib.memory()}
 	for _, f := range lib.Functions {
 		at, taken := next.findFunction(f.folded)
 		if taken {

@@ -3,6 +3,9 @@ package script
 import (
 	"cmp"
 	"slices"
+
+	"github.com/raftkv/raftkv/fsm/workmem"
+	"github.com/raftkv/raftkv/resp"
 )
 
 const (
@@ -52,6 +55,10 @@ func (r *Runner) instance(lib *Library) (l *libraryInstance, err error) {
 		entry.alone = old.library == lib && old.alone
 		cache.remove(i)
 	}
+	cache.dropIfShort(r.limits.Meter, lib.heapBytes)
+	if lib.heapBytes > workmem.Ordinary && !r.limits.Meter.Allocate(lib.heapBytes) {
+		return nil, resp.ErrWorkingMemory
+	}
 	var in *interpreter
 	if i := slices.IndexFunc(cache.shared, func(in *interpreter) bool { return in.api == lib.API }); entry.alone {
 		in = r.newInterpreter(lib.API)
@@ -61,12 +68,24 @@ func (r *Runner) instance(lib *Library) (l *libraryInstance, err error) {
 		in = r.newInterpreter(lib.API)
 		cache.shared = append(cache.shared, in)
 	}
-	if entry.instance, err = r.load(lib, in); err != nil {
+	if entry.instance, err = r.load(lib, in, loadLimits); err != nil {
 		cache.dropShared(in)
 		return nil, err
 	}
 	cache.add(entry)
 	return entry.instance, nil
+}
+
+// dropIfShort empties the cache unless the heap could hold it once more, and n more bytes.
+func (c *instances) dropIfShort(m *workmem.Meter, n int) {
+	if m == nil || c.bytes == 0 || c.bytes+n <= workmem.Ordinary {
+		return
+	}
+	local := workmem.Meter{Heap: m.Heap}
+	defer local.Finish()
+	if !local.Allocate(c.bytes + n) {
+		*c = instances{}
+	}
 }
 
 func (c *instances) find(name string) (int, bool) {

@@ -16,6 +16,9 @@ func (c *Context) FCall(f *Function, call Call, w *resp.Writer) error {
 	if err != nil {
 		return err
 	}
+	if int64(f.library.heapBytes) > c.Limits.Meter.Parsing().Allowance() { // any replica may have to load it
+		return resp.ErrWorkingMemory
+	}
 	call.Name, call.Flags = f.Name, flags
 	c.Runner.useLimits(&c.Limits)
 	return c.Runner.runFunction(c.Host, f, call, w)

@@ -25,7 +25,7 @@ func load(name string, code, rest []byte, api API) (lib *Library, err error) {
 	}
 	lib.codeBytes = len(rest) + lib.proto.Size()
 	r := new(Runner)
-	l, err := r.load(lib, r.newInterpreter(api))
+	l, err := r.load(lib, r.newInterpreter(api), loadLimits)
 	if err != nil {
 		text := "ERR Error registering functions: " + raisedText(err)
 		if _, limited := errors.AsType[lua.LimitError](err); limited {
@@ -33,6 +33,7 @@ func load(name string, code, rest []byte, api API) (lib *Library, err error) {
 		}
 		return nil, resp.Error(text)
 	}
+	lib.heapBytes = min(l.allocated, loadLimits.Memory)
 	if lib.Functions, lib.steps = l.functions, l.steps; len(lib.Functions) == 0 {
 		return nil, resp.Error("ERR No functions registered")
 	}
@@ -89,11 +90,11 @@ type libraryInstance struct {
 }
 
 // load runs a library's code. After an error, in must not be used again.
-func (r *Runner) load(lib *Library, in *interpreter) (*libraryInstance, error) {
+func (r *Runner) load(lib *Library, in *interpreter, limits lua.Limits) (*libraryInstance, error) {
 	scripts, host, s := r.state, r.host, in.state
 	r.state, r.host = s, loadHost{}
 	defer func() { r.state, r.host = scripts, host }()
-	s.SetLimits(loadLimits)
+	s.SetLimits(limits)
 	s.UseBaseline(in.empty)
 	l := &libraryInstance{Runner: r, library: lib, in: in, state: s, values: lua.NewTable(s.Meter, 0, 0)}
 	l.root = lua.NewFunction("", undefinedGlobal, lua.TableOf(l.values))

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/raftkv/raftkv/fsm/command"
@@ -10,6 +11,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/resp/decimal"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -45,6 +47,30 @@ func (c *Command) ChangesLibraries() bool { return c.Container == "FUNCTION" && 
 // ChangesData reports whether c itself changes keys, stored replies or functions. It is false for a
 // script, whose commands are judged one by one.
 func (c *Command) ChangesData() bool { return c.Write != nil || c.Words > 0 || c.ChangesLibraries() }
+
+// AddsWhenFull reports whether a write that is not DenyOOM may grow the keyspace: it declares Grows, creates its
+// destination, or gives a key its first deadline.
+func (c *Command) AddsWhenFull(v *keyspace.View, args [][]byte) bool {
+	if c.Flags&spec.DenyOOM != 0 || c.OnlyDeletes {
+		return false
+	}
+	if c.Grows != nil {
+		return true
+	}
+	keys, _ := spec.Keys(nil, c.Spec(), args)
+	return slices.ContainsFunc(keys, func(key spec.KeyPos) bool {
+		switch {
+		case key.Flags&(spec.OW|spec.Insert) != 0:
+			_, exists := v.Peek(args[key.Pos])
+			return !exists
+		case key.Flags&spec.Update != 0 && c.Use&keyspace.MovesDeadline != 0 && len(args) > key.Pos+1:
+			e, exists := v.Peek(args[key.Pos])
+			n, isNumber := decimal.ParseInt(args[key.Pos+1])
+			return exists && e.ExpireAt() == 0 && (!isNumber || n > 0)
+		}
+		return false
+	})
+}
 
 // Wrapped resolves the command that follows the prefix c, such as RAFT.ONCE, and returns it with its
 // arguments.

@@ -30,6 +30,8 @@ type Call struct {
 	System *system.State
 	Table  *dispatch.Table
 	Now    int64 // log time
+	// Allowance is the size up to which the Store may grow. It must be the same on all replicas.
+	Allowance int64
 
 	Owner []byte // see Owner
 	DB    int
@@ -86,12 +88,22 @@ func (c *Call) Session(seed uint64, w *resp.Writer) error {
 		w.Int(1)
 		return nil
 	}
+	if c.Store.PinnedBytes() > c.Allowance {
+		return resp.ErrOOM
+	}
 	id, ok := c.Store.Open(seed, c.Owner, req.Lifetime, c.Now)
 	if !ok {
 		return resp.ErrTooManySessions
 	}
 	w.BulkString(generic.SessionName(id))
 	return nil
+}
+
+// replyLimit returns the size that the stored replies may have after the call. A shortage only stops their growth: it may
+// be brief, and a dropped reply is lost.
+func (c *Call) replyLimit() int64 {
+	const minShareDivisor = 4
+	return max(c.Allowance-c.Store.PinnedBytes(), c.Allowance/minShareDivisor, c.Store.ReplyBytes())
 }
 
 func (c *Call) session(name []byte) (replycache.Session, bool) {

@@ -23,6 +23,7 @@ type Runner struct {
 	recorder resp.Writer
 	// A transaction drops no stored reply before its last command, so that its attempts stay valid.
 	untrimmed []uint64 // the sessions that it has used
+	limit     int64    // Call.replyLimit before it used the first
 	// replyBytes counts the replies stored since the entry began or a transaction ended. It caps what the
 	// next transaction stores, so it is replicated behavior.
 	replyBytes int
@@ -39,6 +40,9 @@ func (r *Runner) Once(c *Call, inTransaction bool, run Command, w *resp.Writer) 
 	t, err := c.Attempt()
 	if err != nil {
 		return err
+	}
+	if len(r.untrimmed) == 0 {
+		r.limit = c.replyLimit()
 	}
 	if t.done {
 		replay(t.reply, w)
@@ -57,6 +61,7 @@ func (r *Runner) Once(c *Call, inTransaction bool, run Command, w *resp.Writer) 
 		r.untrimmed = append(r.untrimmed, t.session)
 	} else {
 		c.Store.Trim(t.session)
+		c.Store.Shrink(t.session, r.limit)
 	}
 	return nil
 }
@@ -68,6 +73,7 @@ func (r *Runner) RolledBack() { r.untrimmed = r.untrimmed[:0] }
 func (r *Runner) EndTransaction(store *replycache.Store) {
 	for _, id := range r.untrimmed {
 		store.Trim(id)
+		store.Shrink(id, r.limit)
 	}
 	r.untrimmed, r.replyBytes = nil, 0
 }
@@ -82,7 +88,7 @@ func (r *Runner) Idempotent(c *Call, inner [][]byte, run Command, w *resp.Writer
 		return resp.ErrKeyReused
 	case !done && err != nil:
 		return err
-	case !done && !c.Store.HasCapacity():
+	case !done && (!c.Store.HasCapacity() || c.Store.PinnedBytes() > c.Allowance):
 		return resp.ErrTooManyIdempotencyKeys
 	}
 	w.Array(2)

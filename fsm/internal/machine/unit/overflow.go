@@ -20,6 +20,9 @@ type interrupt struct{}
 // Write runs a write command, inside a unit or not. In a metered unit, it interrupts a command whose undo
 // log outgrows the free memory.
 func (u *Unit) Write(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
+	if u.Overdrawn && !u.certain && !t.Imported && c.AddsWhenFull(&t.View, args) {
+		return resp.LimitError(resp.ErrOOM)
+	}
 	if u.Cold != nil && t.ChargesForCold() && !t.Imported && !u.Cold.Thaw(c, &t.View, args, u.open) {
 		return dispatch.ErrNoThaw
 	}

@@ -33,6 +33,8 @@ const defaultCopyLimit = 16 << 20
 type Unit struct {
 	// Cold is nil unless the entry limits the values that writes bring back into memory.
 	Cold *dispatch.ColdUses
+	// Overdrawn refuses the writes that add data although they are not DenyOOM.
+	Overdrawn bool
 
 	state
 	messages []message // outlive the commit, until Publish
