@@ -154,7 +154,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	s.shared.Aborted, s.abort = context.WithCancel(context.Background())
 	s.shared.Stopping, s.stop = context.WithCancel(context.Background())
 	s.shared.Tracking = tracking.New(tracking.Options{
-		Listen: m.Listen, MaxKeys: o.Settings.TrackedKeys.Load,
+		Listen: m.Listen, MaxKeys: o.Settings.TrackedKeys.Load, FreeMemory: s.shared.BufferBudget().Free,
 		Find: func(id int64) (tracking.Conn, bool) { return s.shared.Clients.Get(id) },
 		Barrier: func(ctx context.Context) error {
 			_, err := rep.FollowerBarrier(ctx)

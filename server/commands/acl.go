@@ -371,6 +371,9 @@ func (s caller) commitUserChanges(edit func(t *users.Table) ([]system.UserChange
 	if err != nil || len(changes) == 0 {
 		return err
 	}
+	if need := userGrowth(t, changes); need > 0 && need > s.shared.Evictor.Room() {
+		return resp.ErrOOM
+	}
 	var stamps []system.Stamp
 	for _, c := range changes {
 		stamps = append(stamps, t.Record(c.Name).Stamp(t.Logged(c.Name)))
@@ -390,4 +393,18 @@ func (s caller) commitUserChanges(edit func(t *users.Table) ([]system.UserChange
 		s.shared.Events.Attribute(claim)
 	}
 	return nil
+}
+
+// userGrowth estimates the memory that changes add on every node. It omits what an operator may need on a full node:
+// disabling any user, and editing or creating short ones while there are few.
+func userGrowth(t *users.Table, changes []system.UserChange) (bytes int64) {
+	const shortUser, fewUsers, parsedFactor = 1 << 10, 1000, 16
+	for _, c := range changes {
+		size := len(c.Name) + len(c.Rules)
+		grows := len(c.Rules)-len(t.Record(c.Name).Rules) > len("off")-len("on") && c.Rules != users.Tombstone
+		if grows && (size > shortUser || t.NumLogged() > fewUsers) {
+			bytes += parsedFactor * int64(size)
+		}
+	}
+	return bytes
 }

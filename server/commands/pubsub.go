@@ -62,6 +62,9 @@ func subscribe(k pubsub.Kind) handler {
 		if s.Subscriptions(k)+len(args)-1 > maxSubscriptions {
 			return errSubscriptions
 		}
+		if !s.fitsSubscriptions(k, args[1:]) {
+			return resp.ErrWorkingMemory
+		}
 		if err := s.CheckSubscribe(k, args); err != nil {
 			return err
 		}
@@ -72,6 +75,17 @@ func subscribe(k pubsub.Kind) handler {
 		s.AwaitSubscribed(k)
 		return nil
 	}
+}
+
+// fitsSubscriptions reports whether every voter has the memory for new channels or patterns. The leader keeps a copy of
+// those of all members. A client's first few are bounded by maxclients.
+func (s caller) fitsSubscriptions(k pubsub.Kind, names [][]byte) bool {
+	const fewSubscriptions, fewBytes, minTableBytes = 4, 1 << 10, 1 << 20
+	bytes, added := s.shared.PubSub.Growth(k, names)
+	if added == 0 || added <= fewBytes && s.Subscriptions(k) < fewSubscriptions || bytes+added <= minTableBytes {
+		return true
+	}
+	return bytes+added <= s.shared.Evictor.Allowance()/int64(max(len(s.shared.Machine.Members()), 1))
 }
 
 func unsubscribe(k pubsub.Kind) handler {

@@ -55,6 +55,13 @@ func (e *Evictor) Room() int64 {
 	return room
 }
 
+// Allowance is like Room, but at least the part of the capacity that a full node still has for state outside the keyspace.
+func (e *Evictor) Allowance() int64 {
+	const divisor = 32
+	l := e.memory.Limits()
+	return max(l.Capacity-e.machine.Bytes(), (l.Capacity-l.Cold)/divisor)
+}
+
 // Headroom is like Room, but also respects maxmemory and the cache size, unless the policy can evict any key. With data
 // tiering, it assumes that values go cold if Spills is true.
 func (e *Evictor) Headroom() int64 {

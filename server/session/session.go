@@ -78,7 +78,8 @@ type Session struct {
 	queueMemory queueMemory
 	watches     watchSet
 
-	subscriber pubsub.Client
+	subscriber  pubsub.Client
+	stateMemory conn.Gauge // see Buffers.State
 
 	// The pipeline and command in progress.
 	frames         []request.Frame

@@ -104,8 +104,11 @@ func (au *Authority) Check(user string, args [][]byte) error {
 // LogDenial timestamps e, truncates its names and adds it to ACL LOG.
 func (au *Authority) LogDenial(e acl.Entry) {
 	e.Context = cmp.Or(e.Context, "toplevel")
-	e.Object = e.Object[:min(len(e.Object), maxLoggedName)]
-	e.User = e.User[:min(len(e.User), maxLoggedName)]
+	const maxClientLine = 4 << 10
+	// A substring would keep the whole text in memory.
+	e.Client = strings.Clone(e.Client[:min(len(e.Client), maxClientLine)])
+	e.Object = strings.Clone(e.Object[:min(len(e.Object), maxLoggedName)])
+	e.User = strings.Clone(e.User[:min(len(e.User), maxLoggedName)])
 	e.At = au.Now()
 	au.Users.Log.Add(e)
 }

@@ -93,6 +93,13 @@ func (c *Client) SetLibrary(name string) { c.set(&c.libName, name) }
 // SetLibraryVersion implements CLIENT SETINFO LIB-VER.
 func (c *Client) SetLibraryVersion(version string) { c.set(&c.libVer, version) }
 
+// NameBytes returns the total length of the name, the library and its version.
+func (c *Client) NameBytes() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.name) + len(c.libName) + len(c.libVer)
+}
+
 func (c *Client) set(field *string, value string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

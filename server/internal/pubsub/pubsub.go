@@ -24,6 +24,9 @@ const (
 	numKinds = Shard + 1
 )
 
+// Estimates of the memory of a subscription and of a distinct channel or pattern, besides the name.
+const subscriptionOverhead, topicOverhead = 64, 160
+
 // Conn is the output side of a client connection. It must be safe for concurrent use.
 type Conn interface {
 	// Push queues a complete message without blocking. It must not retain message.
@@ -46,6 +49,7 @@ type Client struct {
 	// AllGroups marks a client that gets the notifications and shard messages of every group.
 	AllGroups atomic.Bool
 	counts    [numKinds]atomic.Int32
+	bytes     atomic.Int64
 	changed   atomic.Bool // see TakeChanged
 	// names maps each subscription to the client's index in topic.clients. It is guarded by
 	// Table.mu.
@@ -57,6 +61,9 @@ func (c *Client) Init(id int64, conn Conn) { c.id, c.conn = id, conn }
 
 // Count returns the number of subscriptions of kind k. It is safe for concurrent use.
 func (c *Client) Count(k Kind) int { return int(c.counts[k].Load()) }
+
+// Bytes estimates the memory of c's subscriptions. It is safe for concurrent use.
+func (c *Client) Bytes() int { return int(c.bytes.Load()) }
 
 // Subscribed reports whether the client has any subscription. It is safe for concurrent use.
 func (c *Client) Subscribed() bool {
@@ -83,11 +90,24 @@ type Table struct {
 	buf      []byte                      // guarded by mu; encoding buffer
 	watchers []api.SubscriptionWatcher   // guarded by mu; replaced rather than modified
 	digest   Digest                      // guarded by mu; of patterns
+	bytes    int64                       // guarded by mu; of topics
 }
 
 // Clients returns the number of subscribed clients. It is lock-free, so callers can cheaply skip
 // building a message.
 func (t *Table) Clients() int { return int(t.clients.Load()) }
+
+// Growth returns the memory of all distinct channels and patterns, and what subscribing to names would add to it.
+func (t *Table) Growth(k Kind, names [][]byte) (bytes, added int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, name := range names {
+		if t.topics[k][string(name)] == nil {
+			added += int64(topicOverhead + len(name))
+		}
+	}
+	return t.bytes, added
+}
 
 // Subscribe subscribes c to name. It is a no-op if c is already subscribed.
 func (t *Table) Subscribe(c *Client, k Kind, name []byte) {
@@ -112,6 +132,7 @@ func (t *Table) Subscribe(c *Client, k Kind, name []byte) {
 		tp.onlyEvents++
 	}
 	c.counts[k].Add(1)
+	c.bytes.Add(int64(subscriptionOverhead + len(name)))
 	t.reportLocked(c, k, tp, 1)
 }
 
@@ -121,6 +142,7 @@ func (t *Table) addLocked(k Kind, name string) *topic {
 		t.topics[k] = make(map[string]*topic)
 	}
 	t.topics[k][name] = tp
+	t.bytes += int64(topicOverhead + len(name))
 	if k == Pattern {
 		tp.index = len(t.patterns)
 		t.patterns = append(t.patterns, tp)
@@ -153,6 +175,7 @@ func (t *Table) removeLocked(c *Client, k Kind, name string) {
 	t.reportLocked(c, k, tp, -1)
 	if last == 0 {
 		delete(t.topics[k], name)
+		t.bytes -= int64(topicOverhead + len(name))
 		if k == Pattern {
 			end := len(t.patterns) - 1
 			t.patterns[tp.index] = t.patterns[end]
@@ -167,6 +190,7 @@ func (t *Table) removeLocked(c *Client, k Kind, name string) {
 		c.names[k] = nil
 	}
 	c.counts[k].Add(-1)
+	c.bytes.Add(-int64(subscriptionOverhead + len(name)))
 	if !c.Subscribed() {
 		t.clients.Add(-1)
 	}

@@ -179,6 +179,7 @@ func (t *Table) setReaders(key string, readers []*Client, before int) {
 	t.items += len(readers) - before
 	if len(readers) == 0 {
 		delete(t.keys, key)
+		t.keyBytes -= min(before, 1) * len(key)
 	} else {
 		t.keys[key] = readers
 	}
@@ -188,7 +189,7 @@ func (t *Table) setReaders(key string, readers []*Client, before int) {
 func (t *Table) invalidateAll(by cause) {
 	t.broadcast()
 	clear(t.keys)
-	t.items, t.cached = 0, false
+	t.items, t.keyBytes, t.cached = 0, 0, false
 	p := &payload{all: true}
 	for _, c := range t.clients {
 		if c.repliesTo(by.client) {

@@ -163,6 +163,9 @@ func (t *Table) track(c *Client, key []byte) (added bool) {
 	if found {
 		return false
 	}
+	if len(list) == 0 {
+		t.keyBytes += len(key)
+	}
 	if len(list) == cap(list) && len(list) > 0 { // prune departed clients before growing
 		before := len(list)
 		list = slices.DeleteFunc(list, func(one *Client) bool { return !one.on })
@@ -174,16 +177,31 @@ func (t *Table) track(c *Client, key []byte) (added bool) {
 	return true
 }
 
-// evict invalidates arbitrary keys until the table is within MaxKeys. The caller holds mu.
+// evict invalidates arbitrary keys until the table is within MaxKeys and maxMemory. The caller holds mu.
 func (t *Table) evict() {
-	limit := t.MaxKeys()
-	if limit <= 0 {
-		return
-	}
+	maxKeys, maxMemory := t.MaxKeys(), t.maxMemory()
 	for key := range t.keys {
-		if int64(len(t.keys)) <= limit {
-			return
+		if (maxKeys <= 0 || int64(len(t.keys)) <= maxKeys) && t.memory() <= maxMemory {
+			break
 		}
 		t.invalidate(key, cause{})
 	}
+	t.settled = t.memory()
+}
+
+// maxMemory lets the table shrink only in steps, because its invalidations need memory too. The caller holds mu.
+func (t *Table) maxMemory() int64 {
+	const minMemory, step = 1 << 20, 4 << 10
+	if t.FreeMemory != nil {
+		if free, known := t.FreeMemory(); known {
+			return max(free, minMemory, t.settled-step)
+		}
+	}
+	return math.MaxInt64
+}
+
+// memory estimates the size of keys. The caller holds mu.
+func (t *Table) memory() int64 {
+	const keyOverhead, readerBytes = 96, 16
+	return int64(t.keyBytes + keyOverhead*len(t.keys) + readerBytes*t.items)
 }

@@ -37,6 +37,8 @@ type Options struct {
 	Barrier func(ctx context.Context) error
 	// MaxKeys returns the limit on tracked keys; 0 means unlimited.
 	MaxKeys func() int64
+	// FreeMemory, if set, returns the size at which the tracked keys must stop growing. It must not block.
+	FreeMemory func() (bytes int64, known bool)
 }
 
 // Mode holds the options of CLIENT TRACKING ON.
@@ -48,6 +50,15 @@ type Mode struct {
 	NoLoop    bool     // skip the client's own changes
 	Redirect  int64    // ID of the client that gets the invalidations; 0 for this client
 	Relay     Relay    // leads to that client if it is on another node; otherwise nil
+}
+
+// Bytes estimates the memory of the prefixes.
+func (m *Mode) Bytes() (n int) {
+	const prefixOverhead = 400
+	for _, p := range m.Prefixes {
+		n += prefixOverhead + len(p)
+	}
+	return n
 }
 
 // Client is a connection's tracking state. Unless noted, Table methods that take a Client must be
@@ -92,6 +103,8 @@ type Table struct {
 	clients  map[int64]*Client    // guarded by mu; clients with tracking on
 	keys     map[string][]*Client // guarded by mu; each key's readers, sorted by ID
 	items    int                  // guarded by mu; total number of readers in keys
+	keyBytes int                  // guarded by mu; total length of the keys in keys
+	settled  int64                // guarded by mu; the result of memory after the last evict
 	prefixes prefixes             // guarded by mu
 	cached   bool                 // guarded by mu; a key was read since the last flush
 	outgoing []delivery           // guarded by mu; pushed by unlock
@@ -157,7 +170,7 @@ func (t *Table) Disable(c *Client) {
 	delete(t.clients, c.id)
 	if len(t.clients) == 0 {
 		t.stop()
-		t.keys, t.items, t.cached, t.unsynced = nil, 0, false, nil
+		t.keys, t.items, t.keyBytes, t.settled, t.cached, t.unsynced = nil, 0, 0, 0, false, nil
 	}
 }
 

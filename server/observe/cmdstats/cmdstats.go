@@ -79,7 +79,7 @@ func (r *Recorder) LogIfSlow(c *clients.Client, args [][]byte, took time.Duratio
 	e := slowlog.Entry{At: r.Now().Unix(), Took: took.Microseconds()}
 	if c != nil {
 		// An HTTP request has no address, but Jedis fails unless it can parse one.
-		e.Addr, e.Name = cmp.Or(c.Addr(), "?:0"), c.Name()
+		e.Addr, e.Name = cmp.Or(c.Addr(), "?:0"), loggedName(c.Name())
 	}
 	r.Slowlog.Add(e, args)
 }
@@ -100,7 +100,7 @@ func (r *Recorder) ObserveWaits(s *slowlog.Stages) {
 // LogRequest adds a batch to RAFT.SLOWLOG without retaining args, which is one of its commands.
 func (r *Recorder) LogRequest(c *clients.Client, args [][]byte, q slowlog.Request) {
 	if len(args) > 0 && !r.skipsSlowlog(args) {
-		q.Addr, q.Name = c.Addr(), c.Name()
+		q.Addr, q.Name = c.Addr(), loggedName(c.Name())
 		r.Slowlog.Requests.Add(q, args)
 	}
 }
@@ -113,4 +113,13 @@ func (r *Recorder) skipsSlowlog(args [][]byte) bool {
 func withoutPrefix(decl *spec.Command) *spec.Command {
 	bare, _ := decl.Bare()
 	return bare
+}
+
+// loggedName bounds a client's name, because a log entry outlives the client.
+func loggedName(name string) string {
+	const maxName = 4 << 10
+	if len(name) > maxName {
+		return name[:maxName] + "..."
+	}
+	return name
 }
