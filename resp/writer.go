@@ -117,9 +117,13 @@ func (w *Writer) Mark() int {
 
 // Truncate removes everything written since Mark returned mark.
 func (w *Writer) Truncate(mark int) {
-	if w != nil {
-		w.buf, w.refused = w.buf[:mark], false
+	if w == nil {
+		return
 	}
+	if w.refused && mark <= bigcopy.Chunk { // memory is short, and no client is charged for the buffer of a short reply
+		w.buf = append([]byte{}, w.buf[:mark]...)
+	}
+	w.buf, w.refused = w.buf[:mark], false
 }
 
 // Grow reserves capacity for n more bytes.
