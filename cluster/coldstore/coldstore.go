@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -79,7 +80,11 @@ func (fs *files) Append(values [][]byte, refs []fsm.ColdRef) error {
 		return err
 	}
 	var nonce [12]byte
-	buf := fs.buf[:0]
+	size := 0
+	for _, value := range values {
+		size += len(value) + tagSize
+	}
+	buf := slices.Grow(fs.buf[:0], size) // Seal would copy the buffer for every value
 	for i, value := range values {
 		if f.Size+int64(len(buf)) > math.MaxUint32 {
 			return fmt.Errorf("%d values are too large for one file", len(values))

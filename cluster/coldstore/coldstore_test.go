@@ -83,3 +83,19 @@ func TestFilesDoNotOutlastTheirOwner(t *testing.T) {
 		t.Errorf("got %v, %v and %d bytes", left, err, files.Size())
 	}
 }
+
+func TestAppendAllocatesOneBuffer(t *testing.T) {
+	store := New(t.TempDir())
+	values, refs := make([][]byte, 1000), make([]fsm.ColdRef, 1000)
+	for i := range values {
+		values[i] = make([]byte, 1000)
+	}
+	allocs := testing.AllocsPerRun(1, func() {
+		files := store.NewFiles()
+		defer files.Close()
+		must(t, files.Append(values, refs))
+	})
+	if allocs > 200 {
+		t.Errorf("got %v allocations for %d values", allocs, len(values))
+	}
+}
