@@ -96,6 +96,7 @@ type applier struct {
 	victims  evict.Queue // the entry's eviction candidates that are not yet used
 	unit     unit.Unit
 	blocked  blocking.Queues
+	served   servedBytes
 	coldUses dispatch.ColdUses
 
 	stoppedChains []uint64

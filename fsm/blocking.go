@@ -5,9 +5,11 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/machine/blocking"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/shard/guard"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 )
 
@@ -101,7 +103,7 @@ func (a *applier) runBlocking(p *entry.Proposal, w *resp.Writer, hint int) {
 	cmd := &p.Commands[0]
 	mark := w.Mark()
 	if !p.Parked {
-		if empty, _ := a.runCommand(p.DBOf(0), cmd, w, hint); !empty {
+		if cmd.Postponed = !a.hasMemoryToServe(cmd); cmd.Postponed || a.serve(p.DBOf(0), cmd, w, hint) {
 			return
 		}
 	}
@@ -114,6 +116,34 @@ func (a *applier) runBlocking(p *entry.Proposal, w *resp.Writer, hint int) {
 		a.blocked.Listen(a.m.keys, a.m.observers.Signals())
 	}
 	a.blocked.Add(&blocking.Waiter{Proposal: p, Reply: w, Wait: want})
+}
+
+// servedBytes is the memory of the replies to an entry's blocking commands. Only the logged part is replicated.
+type servedBytes struct{ logged, local int64 }
+
+// hasMemoryToServe reports whether the entry may build a reply for another blocking command. One write can answer any
+// number of clients, so the rest wait for the next entry.
+func (a *applier) hasMemoryToServe(cmd *entry.Command) bool {
+	const share = 4 // of the working memory
+	n := a.served.logged
+	if cmd.Read {
+		n += a.served.local
+	} else if a.version() < feature.ReservedMemory {
+		return true
+	}
+	return n <= workmem.Ordinary || n <= a.WorkingMemory()/share
+}
+
+// serve runs a blocking command, and reports whether it has found data or failed.
+func (a *applier) serve(db int, cmd *entry.Command, w *resp.Writer, hint int) bool {
+	mark, reserved := w.Mark(), a.m.memory.AllReplies()
+	empty, _ := a.runCommand(db, cmd, w, hint)
+	if cmd.Read {
+		a.served.local += workmem.ReplyCopies * int64(w.Mark()-mark)
+	} else {
+		a.served.logged += a.m.memory.AllReplies() - reserved
+	}
+	return !empty
 }
 
 // waitOf returns what cmd waits for if it finds no data. waits is false if it never blocks.
@@ -139,7 +169,7 @@ func (a *applier) serveWaiters() {
 
 // MayRetry implements blocking.Runner.
 func (a *applier) MayRetry(p *entry.Proposal) bool {
-	return !a.guard.Enabled() || a.guard.Check(p.Commands, nil, !p.Commands[0].Read) == nil
+	return a.hasMemoryToServe(&p.Commands[0]) && (!a.guard.Enabled() || a.guard.Check(p.Commands, nil, !p.Commands[0].Read) == nil)
 }
 
 // Retry implements blocking.Runner.
@@ -147,6 +177,5 @@ func (a *applier) Retry(p *entry.Proposal, w *resp.Writer) (empty bool) {
 	if a.replies != nil {
 		a.m.observers.SetClient(p.Client)
 	}
-	empty, _ = a.runCommand(p.DB, &p.Commands[0], w, -1)
-	return empty
+	return !a.serve(p.DB, &p.Commands[0], w, -1)
 }

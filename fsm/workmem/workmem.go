@@ -48,12 +48,13 @@ type Meter struct {
 	// if the Heap lacks n bytes. GrowReply does not call it, because a reply may grow during a write.
 	Relieve func(n int64) bool
 
-	used     int64 // reserved by the running command
-	replies  int64 // reserved for replies since ResetReplies
-	limit    int64 // cached result of Limit, or 0
-	claimed  int64 // the open claim on Heap
-	credit   int64 // the part of that claim that is not reserved yet
-	exceeded bool
+	used       int64 // reserved by the running command
+	replies    int64 // reserved for replies since ResetReplies
+	allReplies int64 // reserved for replies so far
+	limit      int64 // cached result of Limit, or 0
+	claimed    int64 // the open claim on Heap
+	credit     int64 // the part of that claim that is not reserved yet
+	exceeded   bool
 }
 
 // Reserve accounts for n bytes that the command is about to allocate, and reports whether they fit.
@@ -95,6 +96,7 @@ func (m *Meter) ReserveReply(n int) bool {
 		return true
 	}
 	size := ReplyCopies * int64(n)
+	m.allReplies += size
 	if m.replies += size; m.used+m.replies <= Ordinary {
 		return true
 	}
@@ -117,6 +119,9 @@ func (m *Meter) MakeRoom(n int64) {
 
 // ResetReplies begins a transaction, or a command outside one.
 func (m *Meter) ResetReplies() { m.replies = 0 }
+
+// AllReplies returns the total that ReserveReply has counted. Only its growth during a command is the same on all replicas.
+func (m *Meter) AllReplies() int64 { return m.allReplies }
 
 // Exceeded reports whether the running command has been refused memory.
 func (m *Meter) Exceeded() bool { return m != nil && m.exceeded }

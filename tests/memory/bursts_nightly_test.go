@@ -22,6 +22,7 @@ func TestBurstsFitTheLimit(t *testing.T) {
 		{name: "multi-get", send: overRESP("MULTI;INCR {far}n;GET {far};EXEC")},
 		{name: "eval", send: overRESP("EVAL redis.call('INCR','{far}n')return(redis.call('GET',KEYS[1])) 1 {far}")},
 		{name: "rotate", send: overRESP("RPOPLPUSH {far}list {far}list")},
+		{name: "xread", send: overRESP("XREAD BLOCK 0 STREAMS {far}stream 0")},
 		{name: "keys", send: overRESP("KEYS *")},
 		{name: "series", send: overRESP("TS.MRANGE - + WITHLABELS FILTER a=b")},
 		{name: "set", send: overRESP("SET {far} " + value)},
@@ -36,38 +37,14 @@ func TestBurstsFitTheLimit(t *testing.T) {
 		run := func(t *testing.T, nodes ...*proc.Node) {
 			nodes[0].MustDo("SET", "{far}", value)
 			nodes[0].MustDo("RPUSH", "{far}list", value)
+			nodes[0].MustDo("XADD", "{far}stream", "*", "f", value)
 			for i := range 30 {
 				nodes[0].MustDo("TS.CREATE", fmt.Sprint("{far}", i, value[:size/30]), "LABELS", "a", "b")
 			}
 			b.run(t, nodes...)
 		}
-		t.Run("local/"+b.name, func(t *testing.T) { run(t, proc.StartClusterOf(t, limitedNode(t, "node1", limit)).Leader()) })
-		t.Run("forwarded/"+b.name, func(t *testing.T) {
-			leader, follower := limitedNode(t, "node1", limit), limitedNode(t, "node2", limit, "--follower-mode", "forward")
-			proc.StartClusterOf(t, leader, follower)
-			run(t, follower, leader)
-		})
-		t.Run("routed/"+b.name, func(t *testing.T) {
-			router, owner := startRouter(t, limit, limit)
-			run(t, router, owner)
-		})
-	}
-}
-
-// Blocked clients hold no turns, and one write can answer them all.
-func TestRoutedBlockedClientsFitTheLimit(t *testing.T) {
-	const clients = 500
-	router, owner := startRouter(t, 128*mib, 2048*mib) // the owner builds all replies in one entry
-	done := make(chan error, clients)
-	for range clients {
-		go func() { done <- overRESP("XREAD BLOCK 0 STREAMS {far} 0")(router) }()
-	}
-	proc.Eventually(t, proc.Timeout, "all clients are blocked", func() error {
-		if n := infoField(t, router, "clients", "blocked_clients"); n < clients {
-			return fmt.Errorf("%d are", n)
+		for _, path := range []string{"local", "forwarded", "routed"} {
+			t.Run(path+"/"+b.name, func(t *testing.T) { run(t, startPath(t, path, limit)...) })
 		}
-		return nil
-	})
-	owner.MustDo("XADD", "{far}", "*", "f", strings.Repeat("v", 900_000))
-	burst{name: "XREAD", clients: clients, mayFail: true, send: func(*proc.Node) error { return <-done }}.run(t, router, owner)
+	}
 }

@@ -33,6 +33,7 @@ type Outbox struct {
 
 	linger        *batch.Linger // batches ordinary clients
 	blockedLinger *batch.Linger // batches clients of blocking commands, which may do other work before their next command
+	burst         atomic.Int64  // bytes of the replies in an entry that had to postpone further blocked clients
 	paused        atomic.Bool   // proposing is paused for a leadership transfer
 	sealed        atomic.Bool   // proposing has stopped because the process is exiting
 
@@ -139,9 +140,11 @@ func (o *Outbox) rejectAll(err error) {
 // reply delivers an entry's replies. Blocking commands without a reply stay blocked. If the entry's
 // work budget ran out, the proposals after the cutoff point are requeued.
 func (o *Outbox) reply(f *Inflight, cut entry.Cut) {
-	served := 0
-	for _, w := range f.Writers[:len(f.waiters)] {
-		served += min(w.Mark(), 1)
+	served, bytes := 0, 0
+	for i, w := range f.Writers[:len(f.waiters)] {
+		if served, bytes = served+min(w.Mark(), 1), bytes+w.Mark(); f.waiters[i].Commands[0].Postponed {
+			o.burst.Store(int64(bytes))
+		}
 	}
 	o.blockedLinger.Expect(served)
 	for _, it := range f.items {

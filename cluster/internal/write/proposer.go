@@ -206,6 +206,10 @@ func (p *Proposer) pickWaiters(items []*batch.Item) (ws []*blocking.Waiter) {
 	if !p.Outbox.Waiters.Any() || p.Disk.RejectsWrites() {
 		return nil
 	}
+	if burst := p.Outbox.burst.Swap(0); burst != 0 { // let the clients accept those replies, or be disconnected
+		const maxPause = 100 * time.Millisecond
+		sleep.For(p.Tasks.Ctx, min(time.Duration(float64(time.Second)*float64(burst)/float64(max(p.freeMemory(), burst))), maxPause))
+	}
 	p.Machine.Serving(p.Clock.Now(), func(serves func(db int, w *fsm.Wait, i int) int) {
 		ws = p.Outbox.Waiters.Pick(serves, func(fill func(fsm.Fill)) {
 			for _, it := range items {
@@ -327,7 +331,7 @@ func (p *Proposer) writer(proto int) *resp.Writer {
 		return resp.NewWriter(proto, nil)
 	}
 	w := p.replies[last]
-	p.replies = p.replies[:last]
+	p.replies[last], p.replies = nil, p.replies[:last] // the array must not keep a buffer that becomes large
 	w.Reset(proto)
 	return w
 }

@@ -238,6 +238,8 @@ func (b *Batch) run() {
 	case !asLeader:
 		notLeader := &api.NotLeaderError{Leader: leader}
 		b.writeReplies(func(it *item) { b.refuse(it, notLeader) })
+	case b.blocking.enabled && !b.writes && self && b.canServe(&ps[0].Proposal): // its reply needs a turn, like any read's
+		b.writeReplies(b.readOne)
 	case b.blocking.enabled:
 		b.park(ps)
 	default:

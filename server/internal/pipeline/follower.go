@@ -7,6 +7,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/resp"
+	"github.com/raftkv/raftkv/server/conn"
 )
 
 // sharedBarrier is the result of the read barrier that a batch's reads share.
@@ -59,8 +60,19 @@ func (b *Batch) readOne(it *item) {
 	}
 	it.proposed = []api.Command{{Args: it.args, Read: true, Caller: b.newCaller(it.decl, it.args, b.Identity.Account(), nil)}}
 	p := api.Content{DB: it.db, Commands: it.proposed}
-	if b.blocking.enabled && !b.blockOnFollower(it, &p) {
-		return
+	if b.blocking.enabled {
+		if !b.blockOnFollower(it, &p) {
+			return
+		}
+		var turn *conn.Turn // writeReplies takes none before a wait
+		if b.cfg.Buffers.LimitsReads() {
+			b.waitBetweenReplies(func() { turn = b.awaitReplyMemory() })
+		}
+		defer b.cfg.Buffers.EndRead(turn, b.Out)
+		if b.Session.Context().Err() != nil {
+			b.drop(it)
+			return
+		}
 	}
 	w := b.Out.Replies
 	mark := w.Mark()

@@ -44,7 +44,7 @@ type queue struct {
 // A Runner runs the commands of waiters.
 type Runner interface {
 	Txn(db int) *keyspace.Txn
-	// MayRetry reports whether the group may use the keys of a blocked command now.
+	// MayRetry reports whether the group may use the keys of a blocked command now, and has memory for its reply.
 	MayRetry(p *entry.Proposal) bool
 	// Retry runs a blocked command again, and reports whether it found no data.
 	Retry(p *entry.Proposal, w *resp.Writer) (empty bool)
