@@ -26,6 +26,8 @@ type LargeCommandMemory struct {
 	peakAt    time.Time
 	high      int64 // see updateHighLocked
 	highAt    time.Time
+	ceiling   int64 // see refuseLocked
+	ceilingAt time.Time
 }
 
 // usage is the memory held by one Reservation.

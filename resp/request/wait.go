@@ -15,6 +15,8 @@ import (
 const (
 	// settleTime is how long the limit may take to rise after memory was released. It follows measurements of the heap.
 	settleTime = 2 * time.Second
+	// ceilingTime is how long a wait in vain shows how far the limit can rise.
+	ceilingTime = 5 * time.Second
 	// stallTimeout is how long a command waits while no memory changes hands, or for the limit to rise to its size.
 	stallTimeout = 30 * time.Second
 	// reviewInterval is how often the waiters are checked for what only time changes.
@@ -148,10 +150,10 @@ func (r *LargeCommandMemory) stepLocked() bool {
 		case r.used-own+need <= r.limit && (i == 0 || own > 0):
 			r.answerLocked(w, true)
 		case need > max(r.high, r.limit+recent-own), // more than the limit can be once the others have finished
+			need > max(r.ceiling, r.limitFor(own)) && now.Sub(r.ceilingAt) < ceilingTime,
 			need > r.limit && i == 0 && now.Sub(w.firstSince) > stallTimeout,
 			stalled && now.Sub(w.since) > stallTimeout:
-			w.p.oversized = need > r.limit
-			r.answerLocked(w, false)
+			r.refuseLocked(w, &h)
 		default:
 			continue
 		}
@@ -176,7 +178,7 @@ func (r *LargeCommandMemory) breakDeadlockLocked(h *holders, settled bool) bool 
 		if own == 0 {
 			continue
 		}
-		if last = w; r.needLocked(w, h) <= r.limit && (largest == nil || own > h.byClient[largest.client]) {
+		if last = w; r.needLocked(w, h) <= r.limitFor(own) && (largest == nil || own > h.byClient[largest.client]) {
 			largest = w
 		}
 	}
@@ -184,12 +186,28 @@ func (r *LargeCommandMemory) breakDeadlockLocked(h *holders, settled bool) bool 
 	case largest != nil:
 		r.answerLocked(largest, true)
 	case last != nil && settled:
-		last.p.oversized = true
-		r.answerLocked(last, false)
+		r.refuseLocked(last, h)
 	default:
 		return false
 	}
 	return true
+}
+
+// limitFor returns the limit for a client that holds own bytes. The limit is a quarter of the free memory, so those bytes
+// have lowered it.
+func (r *LargeCommandMemory) limitFor(own int64) int64 {
+	return max(r.limit, min(r.limit+own/4, r.high))
+}
+
+// refuseLocked ends a wait for lack of memory. If the limit has settled too low for w, it records the most that the limit can
+// be. The refusal releases memory, so each further request of that size would otherwise wait for settleTime too.
+func (r *LargeCommandMemory) refuseLocked(w *waiter, h *holders) {
+	now, own := time.Now(), h.byClient[w.client]
+	w.p.oversized = r.needLocked(w, h) > r.limit
+	if w.p.oversized && r.recentPeak(now) == 0 && now.Sub(w.since) > settleTime/2 {
+		r.ceiling, r.ceilingAt = r.limitFor(own)+r.used-own, now
+	}
+	r.answerLocked(w, false)
 }
 
 // updateHighLocked keeps r.high at the highest limit since the budget was last unused for settleTime. The limit dips

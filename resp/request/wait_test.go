@@ -240,3 +240,31 @@ func TestGrowingClientsNeverDeadlock(t *testing.T) {
 		})
 	}
 }
+
+func TestOwnBufferDoesNotDelayACommand(t *testing.T) {
+	withBudget(t, func(r *LargeCommandMemory, connect func() *sender, want func(got, want string)) {
+		s := connect()
+		r.SetLimit(100)
+		want(s.ask(80, 80), "granted")
+		r.SetLimit(80)
+		want(s.ask(100, 100), "granted")
+	})
+}
+
+func TestOversizedCommandsShareOneWait(t *testing.T) {
+	withBudget(t, func(r *LargeCommandMemory, connect func() *sender, want func(got, want string)) {
+		s := connect()
+		r.SetLimit(100)
+		want(s.ask(40, 40), "granted")
+		r.SetLimit(50)
+		s.Resize(20)
+		want(s.ask(90, 90), "waits")
+		time.Sleep(settleTime + reviewInterval)
+		want(s.state(), "oversized")
+		s.Resize(0)
+		want(s.ask(20, 20), "granted")
+		want(s.ask(90, 90), "oversized")
+		r.SetLimit(100)
+		want(s.ask(90, 90), "granted")
+	})
+}
