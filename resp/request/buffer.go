@@ -91,8 +91,8 @@ func (r *Reader) grow() bool {
 	case r.filled && size < r.maxBusySize():
 		size *= 2
 	}
-	if size > busyBufferSize && r.scarce() {
-		size = min(size, max(busyBufferSize, r.neededSize(unread)))
+	if size > r.scarceSize() && r.scarce() {
+		size = min(size, max(r.scarceSize(), r.neededSize(unread)))
 	}
 	if !r.reserve(size) {
 		return false
@@ -118,7 +118,7 @@ func (r *Reader) grow() bool {
 // shrinks the buffer after each pipeline, so that a client holds little memory while it waits for its next turn.
 func (r *Reader) neededSize(unread int) int {
 	switch {
-	case r.start > 0:
+	case r.start > 0, r.skipping:
 		return unread + minBufferSize
 	case r.left == 1:
 		return max(int(r.declared), unread) + minBufferSize
@@ -175,10 +175,19 @@ func (r *Reader) largerSize(unread int) int {
 // maxBusySize returns the size up to which the buffer grows while reads fill it. A connection has
 // one pipeline in flight, so this size limits how much a bulk load writes per commit.
 func (r *Reader) maxBusySize() int {
-	if r.skipping || r.scarce() {
+	if r.scarce() {
+		return r.scarceSize()
+	}
+	if r.skipping {
 		return busyBufferSize
 	}
 	return maxPipelineBytes
+}
+
+// scarceSize is maxBusySize while memory is scarce.
+func (r *Reader) scarceSize() int {
+	const bytesPerCommand = 256
+	return min(max(r.maxCommands*bytesPerCommand, minBufferSize), busyBufferSize)
 }
 
 // growIfFilled doubles the buffer if the last read filled it and all its data has been consumed.

@@ -29,8 +29,8 @@ type lazyBuffer Reader
 func (l *lazyBuffer) Get() []byte {
 	switch {
 	case l.buf != nil:
-	case l.lastUsed >= busyBufferSize && (*Reader)(l).scarce():
-		l.buf = getBuffer(busyBufferSize - 1)
+	case (l.filled || l.lastUsed >= busyBufferSize) && (*Reader)(l).scarce():
+		l.buf = getBuffer((*Reader)(l).scarceSize() - 1)
 	case l.filled:
 		l.buf = getBuffer(max(busyBufferSize-1, l.lastUsed))
 	default:

@@ -50,6 +50,8 @@ type Limits struct {
 	// MaxPipeline, if above 1 MiB, lets Next return up to that many bytes of commands for a source that
 	// keeps the buffer full, as long as the budget has memory to spare.
 	MaxPipeline int
+	// MaxCommands, if positive, lowers the number of commands that Next returns, and the input that it reads beyond them.
+	MaxCommands int
 	// Unauthenticated applies Redis's lower limits for clients that have not authenticated.
 	Unauthenticated bool
 }
@@ -93,6 +95,7 @@ type Reader struct {
 	filled      bool            // the last read filled the buffer, so it should grow
 	lastUsed    int             // bytes in the buffer when it was last emptied
 	maxPipeline int             // Limits.MaxPipeline of the last Next
+	maxCommands int             // Limits.MaxCommands of the last Next, at most maxPipelineCommands
 	abandoned   bool            // buf must not be overwritten; see Abandon
 	reservation *Reservation    // accounts for a large buffer and for many arguments; nil means unlimited
 	large       bool            // the reservation is not empty
@@ -137,7 +140,10 @@ func (r *Reader) Next(lim Limits) ([]Frame, error) {
 	r.Recycle()
 	r.shrink()
 	r.trimReservation()
-	r.maxPipeline = lim.MaxPipeline
+	r.maxPipeline, r.maxCommands = lim.MaxPipeline, maxPipelineCommands
+	if lim.MaxCommands > 0 {
+		r.maxCommands = min(lim.MaxCommands, maxPipelineCommands)
+	}
 	for {
 		frames, err := r.parseFrames(lim)
 		if len(frames) > 0 && r.large && !r.reservation.Pin() {
@@ -192,7 +198,7 @@ func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
 	}
 	r.frames = framePool.Get().(*[]Frame)
 	frames, size, args, argLimit := *r.frames, 0, 0, unchargedArgs
-	for len(frames) < maxPipelineCommands && size < max(lim.MaxPipeline, maxPipelineBytes) && args <= argLimit {
+	for len(frames) < r.maxCommands && size < max(lim.MaxPipeline, maxPipelineBytes) && args <= argLimit {
 		var f Frame
 		if !r.parseWhole(&lim, &f) {
 			next, ok, err := r.parseFrame(lim)

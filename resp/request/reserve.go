@@ -39,12 +39,15 @@ func (r *Reader) await(bytes, final int64) bool {
 // whether there is enough. The first maxRetainedBuffer bytes are not charged.
 func (r *Reader) reserve(size int) bool {
 	over := int64(max(0, size-maxRetainedBuffer))
-	if over == 0 && !r.large {
-		return true
-	}
 	var final int64
 	if !r.skipping {
 		final = r.declared - maxRetainedBuffer
+	}
+	if final > 0 && r.scarce() { // wait now, rather than with a buffer that is not charged
+		over = max(over, min(final, maxRetainedBuffer))
+	}
+	if over == 0 && !r.large {
+		return true
 	}
 	if !r.await(over, final) {
 		return false

@@ -34,6 +34,11 @@ type BufferMemory struct {
 	turns        [activities]turnQueue
 	largeReplies atomic.Int64 // if positive, the number of small replies after which replies no longer count as large
 
+	process    atomic.Pointer[Process]
+	tight      atomic.Bool
+	overloaded atomic.Bool  // the last result of Process.Overloaded
+	measuredAt atomic.Int64 // the time from epoch until a client last called it
+
 	used, limit atomic.Int64
 	nodeMemory  atomic.Int64
 	buffers     atomic.Int64 // the number of large buffers
@@ -50,6 +55,7 @@ func (b *BufferMemory) SetLimit(limit int64) {
 		b.exempt.Store(min(b.exempt.Load(), b.Largest()))
 	}
 	b.limit.Store(limit)
+	b.measure()
 	b.add(0)
 }
 
@@ -87,6 +93,9 @@ func (b *BufferMemory) canSpare(n int) bool { return b.isLeft(n, 1) }
 // what is left of two thirds of the limit. The last third stays free, so that such buffers alone get no client shed.
 func (b *BufferMemory) canAfford(n int) bool { return b.isLeft(n/4, 2) }
 
+// left returns what is left of two thirds of the limit. It may be negative.
+func (b *BufferMemory) left() int64 { return b.limit.Load()/3*2 - b.Used() }
+
 // isLeft reports whether n bytes are left of the given number of thirds of the limit.
 func (b *BufferMemory) isLeft(n int, thirds int64) bool {
 	if b == nil {
@@ -96,13 +105,14 @@ func (b *BufferMemory) isLeft(n int, thirds int64) bool {
 	return limit == 0 || int64(n) <= limit/3*thirds-b.Used()
 }
 
-// aboveThirds reports whether the buffers take more than the given number of thirds of the limit. b may be nil.
+// aboveThirds reports whether the buffers take more than the given number of thirds of the limit, or the process is
+// overloaded. b may be nil.
 func (b *BufferMemory) aboveThirds(thirds int64) bool {
 	if b == nil {
 		return false
 	}
 	limit := b.limit.Load()
-	return limit != 0 && b.Used()-b.exempt.Load() > limit/3*thirds
+	return limit != 0 && b.Used()-b.exempt.Load() > limit/3*thirds || b.overloaded.Load()
 }
 
 // mustRefuse reports whether a queue whose producer cannot wait must not grow to n bytes. That is so if the limit is
@@ -132,6 +142,7 @@ func (b *BufferMemory) shedLargerThan(n int) {
 // add does not block, and may be called with any lock held.
 func (b *BufferMemory) add(bytes int64) {
 	b.used.Add(bytes)
+	b.updateTight()
 	switch exceeded := b.Exceeded(); {
 	case exceeded && !b.enforcing.Swap(true):
 		go b.enforce()

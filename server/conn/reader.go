@@ -136,6 +136,7 @@ func (r *Reader) read(unauthenticated bool, quietAfter time.Duration) ([]request
 			MaxCommand:      r.cfg.Settings.MaxCommand.Load(),
 			MaxQuery:        r.cfg.Settings.MaxQuery.Load(),
 			MaxPipeline:     r.maxPipeline(),
+			MaxCommands:     r.cfg.Buffers.MaxCommands(),
 			Unauthenticated: unauthenticated,
 		})
 		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || r.TimedOut() {

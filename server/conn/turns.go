@@ -19,11 +19,13 @@ const (
 	quietReads = 4096
 	// exchangeMemory is twice what another node can send for one exchange before the client has reserved it.
 	exchangeMemory = 1 << 20
+	// readMemory is what a read can take, with its garbage, before it is checked against the heap.
+	readMemory = 2 << 20
 	// queryMemory is what a query is assumed to take. Larger parts and results are also checked against the heap.
 	queryMemory = 16 << 20
-	// However little is left, exchanges with small replies get 1/exchangeDivisor of the node's memory. Half of that is what
-	// they can take, which a full node still has in reserve.
-	exchangeDivisor = 8
+	// However little is left, exchanges with small replies get 1/exchangeDivisor of the node's memory. They can take
+	// that much from two groups, and a full node still has it in reserve.
+	exchangeDivisor = 16
 	minExchanges    = 4
 )
 
@@ -36,6 +38,8 @@ const (
 	exchanging
 	querying
 	receiving
+	running
+	relaying
 	activities
 )
 
@@ -50,18 +54,26 @@ var turnTimeouts = [activities]struct {
 	exchanging: {500 * time.Millisecond, 2},
 	querying:   {250 * time.Millisecond, 4},
 	receiving:  {100 * time.Millisecond, 4},
+	running:    {250 * time.Millisecond, 3},
+	relaying:   {250 * time.Millisecond, 3},
 }
 
 // capacity returns how many clients may have a turn at once. It is at least 1.
 func (b *BufferMemory) capacity(a activity) int {
-	switch left := b.limit.Load()/3*2 - b.Used(); a {
+	switch left := b.left(); a {
+	case running, relaying:
+		return overloadedClients
 	case querying:
 		return max(int(left/queryMemory), 2*runtime.NumCPU())
 	case reading:
-		return runtime.NumCPU()
+		if b.largeReplies.Load() > 0 || b.overloaded.Load() {
+			return runtime.NumCPU()
+		}
+		return max(int(left/readMemory), runtime.NumCPU())
 	case exchanging:
-		if b.largeReplies.Load() > 0 {
-			return max(int(left/(4*exchangeMemory)), minExchanges)
+		if b.largeReplies.Load() > 0 || b.overloaded.Load() {
+			const each = 4 * exchangeMemory
+			return int(max(left/each, min(b.limit.Load()/each, minExchanges), 1))
 		}
 		return max(int(max(left, b.nodeMemory.Load()/exchangeDivisor)/exchangeMemory), minExchanges)
 	}
@@ -85,11 +97,13 @@ func (b *BufferMemory) awaitInput(ctx context.Context) *Turn {
 
 // drains reports whether commands that hold memory are running, in the log or at another node.
 func (b *BufferMemory) drains() bool {
-	return b.turns[receiving].inUse() || b.turns[exchanging].inUse() || b.Draining()
+	return b.turns[receiving].count() > 0 || b.turns[exchanging].count() > 0 || b.Draining()
 }
 
 // LimitsReads reports whether reads must call AwaitRead.
-func (b *BufferMemory) LimitsReads() bool { return b.largeReplies.Load() > 0 || b.Exceeded() }
+func (b *BufferMemory) LimitsReads() bool {
+	return b.largeReplies.Load() > 0 || b.Tight() || b.Exceeded()
+}
 
 // AwaitRead waits until a client may build a reply. The caller must pass the turn to EndRead.
 func (b *BufferMemory) AwaitRead(ctx context.Context) *Turn { return b.awaitReply(ctx, reading) }
@@ -179,20 +193,27 @@ func (b *BufferMemory) awaitTurn(ctx context.Context, a activity, prepare func()
 	if !q.take(ctx, b.capacity(a)) {
 		return nil
 	}
+	if b.Tight() {
+		b.pace()
+	}
 	if !prepare() {
 		b.passTurn(a, -1, 0)
 		return nil
 	}
+	maxDoublings := turnTimeouts[a].maxDoublings
+	if b.overloaded.Load() {
+		maxDoublings = max(maxDoublings, overloadedDoublings)
+	}
 	q.mu.Lock()
-	doublings := min(max(q.expired, 0)/b.capacity(a), turnTimeouts[a].maxDoublings)
+	doublings := min(max(q.expired, 0)/b.capacity(a), maxDoublings)
 	q.mu.Unlock()
 	return &Turn{b, a, time.AfterFunc(turnTimeouts[a].first<<doublings, func() { b.passTurn(a, -1, 1) })}
 }
 
-func (q *turnQueue) inUse() bool {
+func (q *turnQueue) count() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	return q.taken > 0
+	return q.taken
 }
 
 // take reports whether the caller got a turn before ctx was done.

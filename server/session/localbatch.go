@@ -33,6 +33,7 @@ const errOutputLimit resp.Error = "UNKNOWN the replies exceed client-output-buff
 // Run runs b as if on a new connection to a standalone port, so a follower forwards the commands. Blocking commands return at
 // once. If the session ends early, as when its user is deleted, the last commands get no reply.
 func (l *Local) Run(ctx context.Context, b LocalBatch) (err error) {
+	defer l.sh.buffers.AwaitRun(ctx, false).End()
 	s := newSession(l.sh, Port{Mode: Standalone}, nil)
 	defer s.cancel()
 	s.SetOrigin(events.Address(ctx, ""), "")
@@ -70,10 +71,11 @@ func (l *Local) counted(commands iter.Seq2[[][]byte, error]) iter.Seq2[[][]byte,
 
 // runInParts splits a long pipeline as a connection does, which bounds the size of a batch and of its replies.
 func (s *Session) runInParts(b LocalBatch) error {
-	const maxCommands, maxBytes = 4096, 1 << 20
+	const maxBytes = 1 << 20
 	commands, size := 0, int64(0)
+	defer s.pipelineMemory.Set(0)
 	for args, err := range b.Commands {
-		if commands == maxCommands || size >= maxBytes {
+		if commands >= s.shared.buffers.MaxCommands() || size >= maxBytes {
 			if err := s.emit(); err != nil {
 				return err
 			}
@@ -83,6 +85,7 @@ func (s *Session) runInParts(b LocalBatch) error {
 			break
 		}
 		commands, size = commands+1, size+wireSize(args)
+		s.pipelineMemory.Set(commands * commandOverhead &^ (conn.LargeBuffer - 1))
 		s.dispatchChecked(args, err)
 		if err := s.out.FlushIfLarge(); err != nil {
 			return err

@@ -18,7 +18,8 @@ type socketClient struct {
 	session *Session
 	onEnd   func()
 	started bool
-	failure error // set by a panic in Wait
+	failure error      // set by a panic in Wait
+	turn    *conn.Turn // from the arrival of a pipeline until it has run
 
 	// What Wait has read while the client was parked, for the following Next.
 	hasInput bool
@@ -64,8 +65,10 @@ func (c *socketClient) Next() (frames []request.Frame, err error) {
 		frames, err = c.input, c.inputErr
 		c.hasInput, c.input, c.inputErr = false, nil, nil
 		s.shared.wakeups.finished.Add(1)
-	} else {
-		frames, err = s.in.Next(s.hasLowLimits(), parkIdleAfter)
+	} else if s.shared.buffers.Tight() && s.shared.buffers.Crowded(s.routed != nil) {
+		return nil, listener.ErrIdle // a parked client waits for its turn with less memory
+	} else if frames, err = s.in.Next(s.hasLowLimits(), parkIdleAfter); err == nil && s.shared.buffers.Tight() {
+		err = c.awaitTurn()
 	}
 	if err != nil {
 		return nil, s.readFailed(err)
@@ -73,8 +76,25 @@ func (c *socketClient) Next() (frames []request.Frame, err error) {
 	return frames, nil
 }
 
+// awaitTurn waits until the client may run its pipeline. It fails if the client is killed.
+func (c *socketClient) awaitTurn() error {
+	s := c.session
+	if c.turn = s.shared.buffers.AwaitRun(s.ctx, s.routed != nil); s.ctx.Err() != nil {
+		return net.ErrClosed
+	}
+	return nil
+}
+
+func (c *socketClient) endTurn() {
+	c.turn.End()
+	c.turn = nil
+}
+
 func (c *socketClient) Run(pipeline []request.Frame) (err error) {
 	s := c.session
+	if c.turn != nil {
+		defer c.endTurn()
+	}
 	defer s.recoverPanic(&err)
 	if s.runPipeline(pipeline); s.batch.Parked() {
 		return listener.ErrIdle
@@ -92,13 +112,16 @@ func (c *socketClient) Wait() {
 		s.waiter.Current().Idle(time.Time{})
 		return
 	}
-	c.input, c.inputErr = s.in.Next(s.hasLowLimits(), 0)
+	if c.input, c.inputErr = s.in.Next(s.hasLowLimits(), 0); c.inputErr == nil {
+		c.inputErr = c.awaitTurn()
+	}
 	c.hasInput = true
 	s.shared.wakeups.begun.Add(1)
 }
 
 func (c *socketClient) Close() {
 	s := c.session
+	c.endTurn()
 	s.out.Finish(s.in) // first, so that CLIENT KILL and the limits on memory still find the client
 	s.end()
 	c.onEnd()

@@ -78,6 +78,7 @@ func (p *process) watchMemory(ctx context.Context) {
 	if p.memory == nil {
 		return
 	}
+	p.server.BufferBudget().SetProcess(p.heap)
 	p.memory.Check(time.Now()) // before the first client
 	p.adaptToLimit(p.memory.Status().Limit, int64(p.cfg.MaxMemory))
 	go p.memory.Run(ctx, ticker.Next, gctune.Cycles(ctx))

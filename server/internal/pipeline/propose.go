@@ -55,6 +55,10 @@ func (b *Batch) buildInScratch() []api.Proposal {
 func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from int) []api.Proposal {
 	open := -1 // first item of the proposal that the next command may join
 	size, tag := 0, b.Identity.Account().Tag()
+	maxReads := maxReadsPerProposal
+	if b.cfg.Buffers.Tight() {
+		maxReads = min(maxReads, b.cfg.Buffers.MaxReplies())
+	}
 	for i := from; i < len(b.items); i++ {
 		it := &b.items[i]
 		switch {
@@ -89,7 +93,7 @@ func (b *Batch) buildProposals(ps []api.Proposal, commands []api.Command, from i
 			if it.logs && i == b.chain.from { // a chain begins with a new proposal
 				open = -1
 			}
-			if open < 0 || size+n > maxProposalBytes || !b.writes && i-open >= maxReadsPerProposal || !b.items[open].compatible(it) {
+			if open < 0 || size+n > maxProposalBytes || !b.writes && i-open >= maxReads || !b.items[open].compatible(it) {
 				p := api.Proposal{Proto: it.proto}
 				p.DB, p.Client = it.db, b.Info.ID()
 				ps = append(ps, p)

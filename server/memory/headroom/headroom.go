@@ -94,6 +94,9 @@ func (h *Claims) Pace() {
 	}
 }
 
+// Overloaded reports whether the process has grown past its limit, whether or not a collection would help.
+func (h *Claims) Overloaded() bool { return h.p.Resident() > h.percent(100+pacePercent) }
+
 // overrun allows for what the last collection could not free, so that collections do not follow each other.
 func (h *Claims) overrun() bool {
 	resident := h.p.Resident()

@@ -1,0 +1,109 @@
+package conn
+
+import (
+	"context"
+	"time"
+)
+
+// This file bounds the memory that no Gauge counts: stacks, small buffers, replies in progress and garbage. Each client has
+// little of it, but hundreds of clients have more than a full node has left. Clients therefore measure the process.
+
+const (
+	// Memory is tight if less than tightBytes or 1/tightDivisor of the node's memory is left of the limit.
+	tightBytes, tightDivisor = 64 << 20, 25
+	// measureInterval is too short for a client to allocate much more than a megabyte.
+	measureInterval = 250 * time.Microsecond
+	// overloadedClients is the number of clients that may run commands at once while the process is overloaded.
+	overloadedClients = 16
+	// overloadedDoublings is how often the timeout of any turn may then double.
+	overloadedDoublings = 3
+	// A pipeline may have one command for each commandShare bytes that are left, which is four times what a command takes.
+	commandShare             = 2 << 10
+	minCommands, maxCommands = 16, 4096
+)
+
+// A Process is the measured memory of the node. It must be safe for concurrent use.
+type Process interface {
+	// Overloaded reports whether the process has grown past its limit.
+	Overloaded() bool
+	// Pace waits for a collection if garbage may be the reason.
+	Pace()
+}
+
+// epoch is the origin of BufferMemory.measuredAt.
+var epoch = time.Now()
+
+// SetProcess makes clients wait while p is overloaded.
+func (b *BufferMemory) SetProcess(p Process) { b.process.Store(&p) }
+
+// AwaitRun waits until a client may run a pipeline. The caller ends the turn when it has written the replies. Commands that
+// a router relays have their own turns, because their clients may hold all the others.
+func (b *BufferMemory) AwaitRun(ctx context.Context, relayed bool) *Turn {
+	if !b.Tight() || !b.pace() {
+		return nil
+	}
+	return b.awaitTurn(ctx, runningActivity(relayed), func() bool { return true })
+}
+
+// Crowded reports whether AwaitRun is likely to wait for other clients, so that the caller should first free what it can.
+func (b *BufferMemory) Crowded(relayed bool) bool {
+	return b.overloaded.Load() && b.turns[runningActivity(relayed)].count() >= overloadedClients
+}
+
+func runningActivity(relayed bool) activity {
+	if relayed {
+		return relaying
+	}
+	return running
+}
+
+// Tight reports whether so little memory is left that clients could exhaust it between two calls of SetLimit.
+func (b *BufferMemory) Tight() bool { return b.tight.Load() }
+
+// MaxReplies returns how many replies a client may build before it sends them, while memory is tight.
+func (b *BufferMemory) MaxReplies() int {
+	if b.largeReplies.Load() > 0 || b.overloaded.Load() {
+		return 1
+	}
+	return max(int(b.left()/readMemory), 1)
+}
+
+// updateTight is called when the limit or the buffers have changed.
+func (b *BufferMemory) updateTight() {
+	free, known := b.Free()
+	tight := known && b.process.Load() != nil && (free < max(tightBytes, b.nodeMemory.Load()/tightDivisor) || b.overloaded.Load())
+	if tight != b.Tight() {
+		b.tight.Store(tight)
+	}
+}
+
+// pace waits for a collection if garbage has overloaded the process, and reports whether it is still overloaded. Memory must
+// be tight.
+func (b *BufferMemory) pace() bool {
+	if !b.overloaded.Load() {
+		now := time.Since(epoch)
+		if now-time.Duration(b.measuredAt.Load()) < measureInterval {
+			return false
+		}
+		if b.measuredAt.Store(int64(now)); !b.measure() {
+			return false
+		}
+	}
+	(*b.process.Load()).Pace()
+	return b.measure()
+}
+
+func (b *BufferMemory) measure() (overloaded bool) {
+	p := b.process.Load()
+	overloaded = p != nil && (*p).Overloaded()
+	b.overloaded.Store(overloaded)
+	return overloaded
+}
+
+// MaxCommands returns how many commands a client may run as one pipeline. b may be nil.
+func (b *BufferMemory) MaxCommands() int {
+	if b == nil || !b.Tight() {
+		return maxCommands
+	}
+	return int(min(max((b.left()+b.exempt.Load())/commandShare, minCommands), maxCommands))
+}
