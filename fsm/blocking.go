@@ -169,7 +169,9 @@ func (a *applier) serveWaiters() {
 
 // MayRetry implements blocking.Runner.
 func (a *applier) MayRetry(p *entry.Proposal) bool {
-	return a.hasMemoryToServe(&p.Commands[0]) && (!a.guard.Enabled() || a.guard.Check(p.Commands, nil, !p.Commands[0].Read) == nil)
+	cmd := &p.Commands[0]
+	cmd.Postponed = !a.hasMemoryToServe(cmd)
+	return !cmd.Postponed && (!a.guard.Enabled() || a.guard.Check(p.Commands, nil, !cmd.Read) == nil)
 }
 
 // Retry implements blocking.Runner.

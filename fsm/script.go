@@ -13,6 +13,9 @@ import (
 	"github.com/raftkv/raftkv/resp"
 )
 
+// ErrNoScript is the reply to an EVALSHA whose script is not cached.
+const ErrNoScript = script.ErrNoScript
+
 // runScript runs a scripting command in a log entry.
 func (a *applier) runScript(c *dispatch.Command, db int, cmd *entry.Command, w *resp.Writer) error {
 	if cmd.Read && !c.CanRead() {
@@ -20,6 +23,9 @@ func (a *applier) runScript(c *dispatch.Command, db int, cmd *entry.Command, w *
 	}
 	if a.changesCommon(c) && !a.system.Shards().IsHome() {
 		return guard.ErrNotHome
+	}
+	if cmd.Caller != nil && cmd.Caller.Abort && c.ChangesLibraries() {
+		return errAbortedBefore
 	}
 	// A local read must not trip the breaker for logged commands.
 	breaker := &a.breakers.logged

@@ -23,10 +23,10 @@ type outcomes struct {
 
 type outcome struct {
 	// notRun lists, in order, the commands that were aborted by WATCH, rejected for lack of memory,
-	// deferred to a later entry, or not reached by their chain.
+	// deferred or postponed to a later entry, or not reached by their chain.
 	notRun []commandPosition
-	// blocked lists the commands that stopped a chain because they found no data. They must not take any
-	// in the replay, but each has used a random seed.
+	// blocked lists the commands that stopped a chain because they found no data, and those for which
+	// wasDeclined is true. They must have no effect in the replay, but each has used a random seed.
 	blocked []commandPosition
 	// outOfMemory lists the scripts that failed with an OOM error. They must run again, because a
 	// later EVALSHA may need them in the script cache.
@@ -76,6 +76,7 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 			continue
 		}
 		replies, ran := commandReplies(p, writers[i].Bytes())
+		_, isChunk := chunk.Of(p)
 		applied, deferred := cut.Defers(b, i)
 		for j := range p.Commands {
 			switch {
@@ -87,11 +88,14 @@ func observe(m *fsm.Machine, at fsm.Position, b *entry.Batch) (out outcome) {
 					out.notRun = append(out.notRun, commandPosition{i, j})
 				}
 				stopped[p.Chain] = true
-			case !ran, deferred && j >= applied, j < len(replies) && isRejection(replies[j]) && !p.Commands[j].RolledBack:
+			case !ran, p.Commands[j].Postponed, deferred && j >= applied, j < len(replies) && isRejection(replies[j]) && !p.Commands[j].RolledBack:
 				out.notRun = append(out.notRun, commandPosition{i, j})
 			case p.Commands[j].RolledBack:
 				out.failed++
 				out.rolledBack = append(out.rolledBack, commandPosition{i, j})
+			case !isChunk && j < len(replies) && wasDeclined(replies[j]):
+				out.failed++
+				out.blocked = append(out.blocked, commandPosition{i, j})
 			case j < len(replies) && replies[j].Kind == resp.KindError:
 				out.failed++
 				if bytes.HasPrefix(replies[j].Str, []byte(resp.ErrOOM)) {
@@ -138,6 +142,13 @@ func isRejection(reply resp.Value) bool {
 	return reply.Kind == resp.KindError && (text == resp.ErrOOM ||
 		text == resp.ErrGrowth || text == resp.ErrTransactionSteps ||
 		bytes.HasPrefix(reply.Str, []byte("EXECABORT ")))
+}
+
+// wasDeclined reports whether reply means that the command had no effect because of the script cache or the stored replies.
+// Both may hold more in a replay, which has no memory limit.
+func wasDeclined(reply resp.Value) bool {
+	text := resp.Error(reply.Str)
+	return reply.Kind == resp.KindError && (text == fsm.ErrNoScript || text == resp.ErrTooManyIdempotencyKeys || text == resp.ErrSeqTooOld)
 }
 
 // missingVictims returns copies of the victims that no longer exist in m.

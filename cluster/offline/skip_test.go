@@ -2,10 +2,12 @@ package offline
 
 import (
 	"bytes"
+	"crypto/sha1"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -394,4 +396,64 @@ func TestList(t *testing.T) {
 		t.Errorf("the first entry: %s", got)
 	}
 	wantError(t, List(&bytes.Buffer{}, h.dir, ListOptions{From: 99}), "the log contains entries 1 to 19")
+}
+
+// The replay has no memory limit, so it must not run what that limit has refused or postponed.
+func TestSkipKeepsRefusalsForMemory(t *testing.T) {
+	t.Parallel()
+	call := func(args ...string) entry.Proposal {
+		var c entry.Command
+		for _, arg := range args {
+			c.Args = append(c.Args, []byte(arg))
+		}
+		return entry.Proposal{Commands: []entry.Command{c}}
+	}
+	short := func(h *history, ps ...entry.Proposal) {
+		capacity := h.machine.Bytes() + 1<<20
+		h.logBatch(entry.Batch{Budget: entry.Limits{Steps: 1 << 40, MaxMemory: 1 << 20, Threshold: capacity, Capacity: capacity}, Proposals: ps})
+	}
+	pops := func(h *history, key string, parked bool) (ps []entry.Proposal) {
+		h.log(commands("RPUSH list" + strings.Repeat(" "+strings.Repeat("x", 200_000), 8)))
+		for range 8 {
+			ps = append(ps, entry.Proposal{Waits: true, Parked: parked, Commands: call("BLPOP", key, "0").Commands})
+		}
+		return ps
+	}
+	fillReplies := func(h *history) {
+		for i := range 12 {
+			h.log(call("RAFT.IDEMPOTENT", fmt.Sprint(i), "EVAL", "return string.rep('x', 1e5)", "0"))
+		}
+	}
+	for _, tt := range []struct {
+		name, check string
+		run         func(*history)
+	}{
+		{"blocking pops", "LLEN list", func(h *history) { short(h, pops(h, "list", false)...) }},
+		{"parked pops", "LLEN new", func(h *history) { short(h, append(pops(h, "new", true), commands("RENAME list new"))...) }},
+		{"idempotency key", "GET n", func(h *history) {
+			fillReplies(h)
+			short(h, commands("RAFT.IDEMPOTENT key INCR n"))
+		}},
+		{"seed after a session", "SMEMBERS set", func(h *history) {
+			fillReplies(h)
+			short(h, commands("SADD set 1 2 3 4 5 6 7 8 9 10 11 12", "RAFT.SESSION", "SPOP set 6"))
+		}},
+		{"library", "GET n", func(h *history) {
+			const code = "#!lua name=l\nlocal s = ('x'):rep(8e6) redis.register_function('f', function() redis.call('SET', 'n', #s) end)"
+			short(h, call("FUNCTION", "LOAD", code), commands("FCALL f 0"))
+		}},
+		{"script", "GET n", func(h *history) {
+			text := "redis.call('INCR', 'n') --" + strings.Repeat("x", 600_000)
+			short(h, call("SCRIPT", "LOAD", text), commands(fmt.Sprintf("EVALSHA %x 0", sha1.Sum([]byte(text)))))
+		}},
+	} {
+		h := newHistory(t, true)
+		bad := h.log(commands("SET bad 1"))
+		tt.run(h)
+		r, err := h.open(skip(bad))
+		must(t, err)
+		if got, want := query(t, r.machine, tt.check), query(t, h.machine, tt.check); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: %s = %v, want %v", tt.name, tt.check, got, want)
+		}
+	}
 }

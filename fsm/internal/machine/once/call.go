@@ -89,7 +89,7 @@ func (c *Call) Session(seed uint64, w *resp.Writer) error {
 		return nil
 	}
 	if c.Store.PinnedBytes() > c.Allowance {
-		return resp.ErrOOM
+		return resp.LimitError(resp.ErrOOM)
 	}
 	id, ok := c.Store.Open(seed, c.Owner, req.Lifetime, c.Now)
 	if !ok {
