@@ -38,6 +38,8 @@ func TestStateOutsideKeyspaceIsBounded(t *testing.T) {
 	}{
 		{[]string{"RAFT.SESSION"}, 5000, 10_000, "-OOM"},
 		{[]string{"RAFT.IDEMPOTENT", "keyNUM", "EVAL", "return string.rep('x', 1e5)", "0"}, 5, 15, "-TRYAGAIN"},
+		{[]string{"FT.DICTADD", "d", "NUM" + strings.Repeat("x", 200)}, 3000, 5000, "-OOM"},
+		{[]string{"FT.CREATE", "iNUM", "SCHEMA", strings.Repeat("x", 200), "TAG"}, 50, 400, "-OOM"},
 		{library("local s = ('x'):rep(1e5) redis.register_function{function_name='fNUM', callback=function() end, description=s}"), 5, 15, "-OOM"},
 		{library("local s = ('x'):rep(8e6) redis.register_function('fNUM', function() return #s end)"), 0, 0, "-OOM"},
 	} {

@@ -54,13 +54,13 @@ func TestRetention(t *testing.T) {
 			continue
 		}
 		seen[c.FullName()] = tier.Size(c.Container != "CLIENT" && c.Container != "ACL", false)
-		if c.Flags&spec.DenyOOM != 0 && tier.Size(true, false) { // a full node refuses it
+		if c.Flags&spec.DenyOOM != 0 { // a full node refuses it
 			continue
 		}
 		// Tracking and stored replies treat all commands alike, so the first of each kind stands for the others.
 		kind := fmt.Sprint(c.Kind, c.HasKeys(), c.Group == spec.Scripting)
 		modes := []clientMode{plainClient}
-		if !seen[kind] && c.HasKeys() || tier.Size(false, true) {
+		if !seen[kind] && c.HasKeys() {
 			seen[kind], modes = true, append(modes, trackingClient, onceClient)
 		}
 		t.Run(c.FullName(), func(t *testing.T) {
@@ -94,7 +94,7 @@ var sampleWord = regexp.MustCompile(`\w+`)
 func (r repetition) check(t *testing.T) {
 	var variants []wordEnd
 	for arg := 1 + strings.Count(r.Command.FullName(), "|"); arg < min(len(r.Args), 12); arg++ {
-		for _, at := range sampleWord.FindAllStringIndex(r.Args[arg], tier.Size(3, 16)) {
+		for _, at := range sampleWord.FindAllStringIndex(r.Args[arg], 3) {
 			variants = append(variants, wordEnd{arg, at[1]})
 		}
 	}

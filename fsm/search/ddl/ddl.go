@@ -40,13 +40,24 @@ const (
 	catalogEntrySteps   = 2 // copying or searching the entry of one index
 )
 
+// setCatalog installs next, unless it has grown beyond the free memory. The size of the keyspace does not include it.
+func setCatalog(t *keyspace.Txn, next *schema.Catalog) error {
+	if size := next.Memory(); size > t.Memory.Parsing().Allowance() && size > t.Catalog().Memory() {
+		return resp.LimitError(resp.ErrOOM)
+	}
+	t.SetCatalog(next)
+	return nil
+}
+
 // changeCatalog returns the handler of a command that only changes the catalog.
 func changeCatalog(change func(*keyspace.Txn, command.Args) (*schema.Catalog, error)) func(*keyspace.Txn, command.Args, *resp.Writer) error {
 	return func(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		t.Spend(catalogEntrySteps * len(t.Catalog().List()))
 		next, err := change(t, args)
 		if err == nil {
-			t.SetCatalog(next)
+			err = setCatalog(t, next)
+		}
+		if err == nil {
 			w.OK()
 		}
 		return err

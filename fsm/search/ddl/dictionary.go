@@ -48,10 +48,12 @@ func changeTerms(change func(*schema.Catalog, string, [][]byte) (*schema.Catalog
 		c, name := t.Catalog(), string(args[1])
 		t.Spend(catalogEntrySteps*(len(c.List())+len(c.Dictionaries())) + termSteps*len(args[2:]))
 		next, err := change(c, name, args[2:])
+		if err == nil {
+			err = setCatalog(t, next)
+		}
 		if err != nil {
 			return err
 		}
-		t.SetCatalog(next)
 		added := next.Dictionary(name).Len() - c.Dictionary(name).Len()
 		w.Int(int64(max(added, -added)))
 		return nil

@@ -118,7 +118,7 @@ func (c *Catalog) With(d *Definition) (*Catalog, error) {
 
 // SizeBeyond estimates the memory that c does not share with old.
 func (c *Catalog) SizeBeyond(old *Catalog) int {
-	const perIndex, perStoredByte = 32, 16
+	const perIndex = 32
 	size, rest := perIndex*(len(c.List())+len(c.Drops())), old.List()
 	for _, d := range c.List() {
 		for len(rest) > 0 && rest[0] != d && rest[0].Name < d.Name {
@@ -134,6 +134,23 @@ func (c *Catalog) SizeBeyond(old *Catalog) int {
 		}
 	}
 	return size
+}
+
+// Estimates of the memory for each byte of a stored definition, and for a term or alias without its text.
+const perStoredByte, termBytes = 16, 48
+
+// Memory estimates the memory of the definitions, aliases and dictionaries. It is the same on all replicas.
+func (c *Catalog) Memory() (bytes int64) {
+	for i, d := range c.List() {
+		bytes += int64(perStoredByte * d.size)
+		for _, alias := range c.aliases[i] {
+			bytes += int64(termBytes + len(alias))
+		}
+	}
+	for _, d := range c.Dictionaries() {
+		bytes += int64(d.size + termBytes*d.Len())
+	}
+	return bytes
 }
 
 // Without returns c without the named index and its aliases, or without the unfinished drop of that name.

@@ -148,7 +148,7 @@ func (d *Dictionary) fork(name string) *Dictionary {
 
 // withDictionary replaces old by d, which has either more terms or fewer.
 func (c *Catalog) withDictionary(old, d *Dictionary) *Catalog {
-	const pathBytes, termBytes = 4 << 10, 48 // the nodes of the tree that one change copies; a term without its text
+	const pathBytes = 4 << 10 // the nodes of the tree that one change copies
 	changes := max(d.Len()-old.Len(), old.Len()-d.Len())
 	if changes == 0 {
 		return c
