@@ -48,6 +48,7 @@ var changes = []struct {
 	{Routing, "lets forwarding nodes serve the slots of every group"},
 	{KeyLocking, "accepts the script flag allow-key-locking"},
 	{Chains, "speeds up pipelines with blocking commands that find data"},
+	{ReservedMemory, "refuses the writes and scripts that could get a node killed for its memory, and lets hashes with field TTLs go cold"},
 }
 
 // Changes lists what a cluster gains by rising from one version to another.

@@ -186,6 +186,6 @@ const ImportVersion = 14
 // same entry. Such commands may then share an entry with others.
 const Chains = 15
 
-// ReservedMemory is the version from which a logged command reserves the memory for what it parses, and for the values
-// that it may bring back from disk.
+// ReservedMemory is the version from which a logged command reserves the memory for what it parses, for what it keeps
+// outside the keyspace, and for the values that it may bring back from disk.
 const ReservedMemory = 15
