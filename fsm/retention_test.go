@@ -12,6 +12,8 @@ func TestOverdrawnKeyspace(t *testing.T) {
 	for line, refused := range map[string]bool{
 		"RENAME k new": true, "SMOVE set new a": true, "EXPIRE k 100": true, "GETEX k EX 100": true,
 		"XREADGROUP GROUP g c STREAMS s >": true, "EVAL return(redis.pcall('RENAME','k','new')) 0": true,
+		"EVAL redis.call('DEL','k')redis.call('SET','new',1) 0": true,
+
 		"RENAME k large": false, "EXPIRE lease 100": false, "EXPIRE k 0": false, "PERSIST lease": false, "GETEX k": false,
 		"DEL k": false, "SREM set a": false, "XACK s g 1-1": false, "XTRIM s MAXLEN 0": false, "FLUSHALL": false,
 	} {

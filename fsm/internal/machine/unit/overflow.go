@@ -2,6 +2,7 @@ package unit
 
 import (
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/internal/machine/budget"
 	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
@@ -20,7 +21,7 @@ type interrupt struct{}
 // Write runs a write command, inside a unit or not. In a metered unit, it interrupts a command whose undo
 // log outgrows the free memory.
 func (u *Unit) Write(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *resp.Writer) error {
-	if u.Overdrawn && !u.certain && !t.Imported && c.AddsWhenFull(&t.View, args) {
+	if u.Overdrawn && !u.certain && !t.Imported && u.addsWhenFull(c, t, args) {
 		return resp.LimitError(resp.ErrOOM)
 	}
 	if u.Cold != nil && t.ChargesForCold() && !t.Imported && !u.Cold.Thaw(c, &t.View, args, u.open) {
@@ -30,6 +31,11 @@ func (u *Unit) Write(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *res
 		return u.writeInterruptibly(c, t, args, w)
 	}
 	return c.RunWrite(t, args, w)
+}
+
+// addsWhenFull also covers the DenyOOM commands of a script, which Redis allows once the script has written.
+func (u *Unit) addsWhenFull(c *dispatch.Command, t *keyspace.Txn, args [][]byte) bool {
+	return u.open && u.budget.Full() && budget.NeedOf(c) == budget.NeedsMemory || c.AddsWhenFull(&t.View, args)
 }
 
 func (u *Unit) writeInterruptibly(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *resp.Writer) (err error) {

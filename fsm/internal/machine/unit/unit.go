@@ -33,7 +33,7 @@ const defaultCopyLimit = 16 << 20
 type Unit struct {
 	// Cold is nil unless the entry limits the values that writes bring back into memory.
 	Cold *dispatch.ColdUses
-	// Overdrawn refuses the writes that add data although they are not DenyOOM.
+	// Overdrawn refuses the writes that would add data even to a full keyspace.
 	Overdrawn bool
 
 	state
