@@ -91,7 +91,7 @@ func (r *Reader) grow() bool {
 	case r.filled && size < r.maxBusySize():
 		size *= 2
 	}
-	if size > r.scarceSize() && r.scarce() {
+	if size > minBufferSize && r.scarce() {
 		size = min(size, max(r.scarceSize(), r.neededSize(unread)))
 	}
 	if !r.reserve(size) {
@@ -187,7 +187,7 @@ func (r *Reader) maxBusySize() int {
 // scarceSize is maxBusySize while memory is scarce.
 func (r *Reader) scarceSize() int {
 	const bytesPerCommand = 256
-	return min(max(r.maxCommands*bytesPerCommand, minBufferSize), busyBufferSize)
+	return min(max(r.maxCommands()*bytesPerCommand, minBufferSize), busyBufferSize)
 }
 
 // growIfFilled doubles the buffer if the last read filled it and all its data has been consumed.

@@ -50,8 +50,6 @@ type Limits struct {
 	// MaxPipeline, if above 1 MiB, lets Next return up to that many bytes of commands for a source that
 	// keeps the buffer full, as long as the budget has memory to spare.
 	MaxPipeline int
-	// MaxCommands, if positive, lowers the number of commands that Next returns, and the input that it reads beyond them.
-	MaxCommands int
 	// Unauthenticated applies Redis's lower limits for clients that have not authenticated.
 	Unauthenticated bool
 }
@@ -95,7 +93,7 @@ type Reader struct {
 	filled      bool            // the last read filled the buffer, so it should grow
 	lastUsed    int             // bytes in the buffer when it was last emptied
 	maxPipeline int             // Limits.MaxPipeline of the last Next
-	maxCommands int             // Limits.MaxCommands of the last Next, at most maxPipelineCommands
+	maxCommands func() int      // see LimitCommands
 	abandoned   bool            // buf must not be overwritten; see Abandon
 	reservation *Reservation    // accounts for a large buffer and for many arguments; nil means unlimited
 	large       bool            // the reservation is not empty
@@ -119,7 +117,7 @@ type parser struct {
 // NewReader returns a Reader that reads from src.
 func NewReader(src io.Reader) *Reader {
 	lazy, _ := src.(LazyReader)
-	return &Reader{src: src, lazy: lazy}
+	return &Reader{src: src, lazy: lazy, maxCommands: func() int { return maxPipelineCommands }}
 }
 
 // SetReservation charges the memory of large commands to res, so Next may wait for memory; see WaitingSource. Call it
@@ -131,6 +129,10 @@ func (r *Reader) SetReservation(res *Reservation) {
 	r.reservation = res
 }
 
+// LimitCommands sets a callback that returns how many commands Next may return, which must be positive. It is called after the
+// input has arrived, because memory may have become short during the wait.
+func (r *Reader) LimitCommands(f func() int) { r.maxCommands = f }
+
 // OnResize sets a callback that receives the buffer's capacity whenever that may have changed.
 func (r *Reader) OnResize(f func(bytes int)) { r.onResize = f }
 
@@ -140,10 +142,7 @@ func (r *Reader) Next(lim Limits) ([]Frame, error) {
 	r.Recycle()
 	r.shrink()
 	r.trimReservation()
-	r.maxPipeline, r.maxCommands = lim.MaxPipeline, maxPipelineCommands
-	if lim.MaxCommands > 0 {
-		r.maxCommands = min(lim.MaxCommands, maxPipelineCommands)
-	}
+	r.maxPipeline = lim.MaxPipeline
 	for {
 		frames, err := r.parseFrames(lim)
 		if len(frames) > 0 && r.large && !r.reservation.Pin() {
@@ -198,7 +197,8 @@ func (r *Reader) parseFrames(lim Limits) ([]Frame, error) {
 	}
 	r.frames = framePool.Get().(*[]Frame)
 	frames, size, args, argLimit := *r.frames, 0, 0, unchargedArgs
-	for len(frames) < r.maxCommands && size < max(lim.MaxPipeline, maxPipelineBytes) && args <= argLimit {
+	maxCommands := r.maxCommands()
+	for len(frames) < maxCommands && size < max(lim.MaxPipeline, maxPipelineBytes) && args <= argLimit {
 		var f Frame
 		if !r.parseWhole(&lim, &f) {
 			next, ok, err := r.parseFrame(lim)

@@ -105,5 +105,8 @@ func (b *BufferMemory) MaxCommands() int {
 	if b == nil || !b.Tight() {
 		return maxCommands
 	}
+	if b.overloaded.Load() {
+		return minCommands
+	}
 	return int(min(max((b.left()+b.exempt.Load())/commandShare, minCommands), maxCommands))
 }

@@ -83,6 +83,7 @@ func NewReader(ctx context.Context, nc net.Conn, cfg *ReaderConfig, hooks Reader
 	for _, g := range [...]*Gauge{&r.memory, &r.aheadMemory, &r.tlsMemory} {
 		g.Budget, g.OnSet = cfg.Buffers, hooks.Resized
 	}
+	r.parser.LimitCommands(cfg.Buffers.MaxCommands)
 	r.parser.OnResize(r.memory.Set)
 	_, hasSocket := socketOf(nc)
 	r.encrypted = hasSocket && r.socket == nil
@@ -136,7 +137,6 @@ func (r *Reader) read(unauthenticated bool, quietAfter time.Duration) ([]request
 			MaxCommand:      r.cfg.Settings.MaxCommand.Load(),
 			MaxQuery:        r.cfg.Settings.MaxQuery.Load(),
 			MaxPipeline:     r.maxPipeline(),
-			MaxCommands:     r.cfg.Buffers.MaxCommands(),
 			Unauthenticated: unauthenticated,
 		})
 		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || r.TimedOut() {
