@@ -30,7 +30,7 @@ type Process interface {
 	Pace()
 }
 
-// epoch is the origin of BufferMemory.measuredAt.
+// epoch is the origin of the times that are stored atomically.
 var epoch = time.Now()
 
 // SetProcess makes clients wait while p is overloaded.

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -14,6 +15,8 @@ import (
 const (
 	// maxDrainWait is how long a sender waits for the log to free memory.
 	maxDrainWait = time.Second
+	// A burst ends when no client has had to wait for burstGap.
+	burstGap = 5 * time.Second
 	// Replies count as large from one of largeReply bytes on, until quietReads smaller ones have followed.
 	largeReply = 128 << 10
 	quietReads = 4096
@@ -24,7 +27,7 @@ const (
 	// queryMemory is what a query is assumed to take. Larger parts and results are also checked against the heap.
 	queryMemory = 16 << 20
 	// However little is left, exchanges with small replies get 1/exchangeDivisor of the node's memory. They can take
-	// that much from two groups, and a full node still has it in reserve.
+	// that much from two groups, and a full node has it in reserve.
 	exchangeDivisor = 16
 	minExchanges    = 4
 )
@@ -71,13 +74,22 @@ func (b *BufferMemory) capacity(a activity) int {
 		}
 		return max(int(left/readMemory), runtime.NumCPU())
 	case exchanging:
-		if b.largeReplies.Load() > 0 || b.overloaded.Load() {
-			const each = 4 * exchangeMemory
-			return int(max(left/each, min(b.limit.Load()/each, minExchanges), 1))
-		}
-		return max(int(max(left, b.nodeMemory.Load()/exchangeDivisor)/exchangeMemory), minExchanges)
+		return int(b.exchangeCapacity(left))
 	}
 	return 1
+}
+
+func (b *BufferMemory) exchangeCapacity(left int64) int64 {
+	const largeExchange = 4 * exchangeMemory
+	large := max(left/largeExchange, min(b.limit.Load()/largeExchange, minExchanges), 1)
+	small := max(max(left, b.nodeMemory.Load()/exchangeDivisor)/exchangeMemory, minExchanges)
+	switch {
+	case b.largeReplies.Load() > 0 || b.overloaded.Load():
+		return large
+	case b.Tight(): // the replies of a burst may be large, so it starts slowly
+		return min(large+1+b.turns[exchanging].handovers(), small)
+	}
+	return small
 }
 
 // awaitInput waits until a client may enlarge its input buffer. Above a third of the limit, senders take turns, so that
@@ -158,10 +170,20 @@ func (b *BufferMemory) AwaitReceive(ctx context.Context, n int) *Turn {
 
 // A turnQueue gives out the turns at one activity, in order of arrival.
 type turnQueue struct {
+	passed, passedAt atomic.Int64 // see handovers
+
 	mu      sync.Mutex // guards the fields below
 	taken   int        // turns that have neither ended nor expired
 	expired int        // turns that have expired but not ended
 	waiters []chan struct{}
+}
+
+// handovers returns how many turns have passed to a waiting client during the current burst.
+func (q *turnQueue) handovers() int64 {
+	if time.Since(epoch)-time.Duration(q.passedAt.Load()) > burstGap {
+		return 0
+	}
+	return q.passed.Load()
 }
 
 // A Turn is a client's permission to add to a BufferMemory. It is nil if the client needs none, or was killed while it waited.
@@ -247,6 +269,10 @@ func (b *BufferMemory) passTurn(a activity, taken, expired int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.taken, q.expired = q.taken+taken, q.expired+expired
+	if taken < 0 && len(q.waiters) > 0 {
+		q.passed.Store(q.handovers() + 1)
+		q.passedAt.Store(int64(time.Since(epoch)))
+	}
 	for len(q.waiters) > 0 && q.taken < b.capacity(a) {
 		close(q.waiters[0])
 		q.taken, q.waiters = q.taken+1, q.waiters[1:]
