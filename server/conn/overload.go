@@ -39,15 +39,22 @@ func (b *BufferMemory) SetProcess(p Process) { b.process.Store(&p) }
 // AwaitRun waits until a client may run a pipeline. The caller ends the turn when it has written the replies. Commands that
 // a router relays have their own turns, because their clients may hold all the others.
 func (b *BufferMemory) AwaitRun(ctx context.Context, relayed bool) *Turn {
+	return b.awaitRun(ctx, runningActivity(relayed))
+}
+
+// AwaitCommand is like AwaitRun for a client's single command, such as a health check, which must not wait behind pipelines.
+func (b *BufferMemory) AwaitCommand(ctx context.Context) *Turn { return b.awaitRun(ctx, runningOne) }
+
+func (b *BufferMemory) awaitRun(ctx context.Context, a activity) *Turn {
 	if !b.Tight() || !b.pace() {
 		return nil
 	}
-	return b.awaitTurn(ctx, runningActivity(relayed), func() bool { return true })
+	return b.awaitTurn(ctx, a, func() bool { return true })
 }
 
 // Crowded reports whether AwaitRun is likely to wait for other clients, so that the caller should first free what it can.
 func (b *BufferMemory) Crowded(relayed bool) bool {
-	return b.overloaded.Load() && b.turns[runningActivity(relayed)].count() >= overloadedClients
+	return b.overloaded.Load() && max(b.turns[runningActivity(relayed)].count(), b.turns[runningOne].count()) >= overloadedClients
 }
 
 func runningActivity(relayed bool) activity {

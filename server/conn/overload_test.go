@@ -24,8 +24,9 @@ func TestOverloadedProcessRunsFewClients(t *testing.T) {
 		for range overloadedClients {
 			b.AwaitRun(t.Context(), false) // a pipeline that never ends
 		}
+		b.AwaitCommand(t.Context()).End()
 		if b.AwaitRun(t.Context(), true).End(); time.Since(start) != 0 || !b.Crowded(false) {
-			t.Errorf("a relayed pipeline waited %v, crowded %v; want 0, true", time.Since(start), b.Crowded(false))
+			t.Errorf("a single and a relayed command waited %v, crowded %v; want 0, true", time.Since(start), b.Crowded(false))
 		}
 		if b.AwaitRun(t.Context(), false).End(); time.Since(start) != turnTimeouts[running].first {
 			t.Errorf("the next client waited %v, want %v", time.Since(start), turnTimeouts[running].first)

@@ -42,6 +42,7 @@ const (
 	querying
 	receiving
 	running
+	runningOne
 	relaying
 	activities
 )
@@ -57,14 +58,15 @@ var turnTimeouts = [activities]struct {
 	exchanging: {500 * time.Millisecond, 2},
 	querying:   {250 * time.Millisecond, 4},
 	receiving:  {100 * time.Millisecond, 4},
-	running:    {250 * time.Millisecond, 3},
-	relaying:   {250 * time.Millisecond, 3},
+	running:    {250 * time.Millisecond, 4},
+	runningOne: {250 * time.Millisecond, 2},
+	relaying:   {250 * time.Millisecond, 4},
 }
 
 // capacity returns how many clients may have a turn at once. It is at least 1.
 func (b *BufferMemory) capacity(a activity) int {
 	switch left := b.left(); a {
-	case running, relaying:
+	case running, runningOne, relaying:
 		return overloadedClients
 	case querying:
 		return max(int(left/queryMemory), 2*runtime.NumCPU())

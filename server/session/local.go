@@ -48,7 +48,7 @@ func (l *Local) DoAt(ctx context.Context, user string, level api.Level, args ...
 	case ctx.Err() != nil:
 		return v, reading, ctx.Err()
 	}
-	defer l.sh.buffers.AwaitRun(ctx, false).End()
+	defer l.sh.buffers.AwaitCommand(ctx).End()
 	s := l.idle.Get().(*Session)
 	if !s.SetUser(user, api.LoginCheck(ctx)) {
 		l.idle.Put(s)

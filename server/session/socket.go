@@ -68,7 +68,7 @@ func (c *socketClient) Next() (frames []request.Frame, err error) {
 	} else if s.shared.buffers.Tight() && s.shared.buffers.Crowded(s.routed != nil) {
 		return nil, listener.ErrIdle // a parked client waits for its turn with less memory
 	} else if frames, err = s.in.Next(s.hasLowLimits(), parkIdleAfter); err == nil && s.shared.buffers.Tight() {
-		err = c.awaitTurn()
+		err = c.awaitTurn(len(frames))
 	}
 	if err != nil {
 		return nil, s.readFailed(err)
@@ -77,9 +77,14 @@ func (c *socketClient) Next() (frames []request.Frame, err error) {
 }
 
 // awaitTurn waits until the client may run its pipeline. It fails if the client is killed.
-func (c *socketClient) awaitTurn() error {
+func (c *socketClient) awaitTurn(commands int) error {
 	s := c.session
-	if c.turn = s.shared.buffers.AwaitRun(s.ctx, s.routed != nil); s.ctx.Err() != nil {
+	if commands == 1 && s.routed == nil {
+		c.turn = s.shared.buffers.AwaitCommand(s.ctx)
+	} else {
+		c.turn = s.shared.buffers.AwaitRun(s.ctx, s.routed != nil)
+	}
+	if s.ctx.Err() != nil {
 		return net.ErrClosed
 	}
 	return nil
@@ -113,7 +118,7 @@ func (c *socketClient) Wait() {
 		return
 	}
 	if c.input, c.inputErr = s.in.Next(s.hasLowLimits(), 0); c.inputErr == nil {
-		c.inputErr = c.awaitTurn()
+		c.inputErr = c.awaitTurn(len(c.input))
 	}
 	c.hasInput = true
 	s.shared.wakeups.begun.Add(1)

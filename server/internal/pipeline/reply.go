@@ -99,8 +99,9 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 			w.Truncate(b.mark)
 		}
 		b.Tracker.writeOwn(i + 1)
+		full := w.Mark() >= conn.FlushSize || turn != nil && i+1 < len(b.items) && b.sendsEarly()
 		// The last reply of a tracking client is left to endReads, which adds invalidations to it.
-		if w.Mark() >= conn.FlushSize && b.Out.Sends() && (i+1 < len(b.items) || !b.Tracker.enabled()) {
+		if full && b.Out.Sends() && (i+1 < len(b.items) || !b.Tracker.enabled()) {
 			if w.Mark() < maxHeldReplies && len(b.gaps()) > 0 {
 				continue
 			}
@@ -114,6 +115,13 @@ func (b *Batch) writeReplies(reply func(it *item)) {
 	if b.publishes {
 		b.fillGaps()
 	}
+}
+
+// sendsEarly reports whether even short replies must be sent before the next turn. They may be in a large buffer, which nothing
+// counts. And only a write shows whether a client that has stopped sending is gone, so that its reads need no further turns.
+func (b *Batch) sendsEarly() bool {
+	return b.cfg.Buffers.Tight() && b.cfg.Buffers.MaxReplies() == 1 &&
+		(cap(b.Out.Replies.Bytes()) >= conn.LargeBuffer || b.In != nil && b.In.Disconnected())
 }
 
 // awaitReplyMemory waits until the node has memory for another reply.
