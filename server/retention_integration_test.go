@@ -142,7 +142,9 @@ func (r repetition) retains(t *testing.T, variants []wordEnd, calls int, limit i
 			}
 		}
 		c.wait()
-		exceeded = liveHeap()-before > limit && liveHeap()-before > limit // a second collection empties the pools
+		if liveHeap()-before > limit { // a second collection empties the pools
+			exceeded = liveHeap()-before > limit
+		}
 	})
 	return exceeded
 }

@@ -42,7 +42,7 @@ func (t *Table) index(list []command.Command) *spec.Table[Command] {
 			c.fallback, _ = t.index([]command.Command{*before}).Get([]byte(before.Name))
 		}
 		if len(c.Sub) > 0 {
-			c.Children = t.index(c.Sub)
+			c.Children = t.index(subcommands(&list[i]))
 		}
 	}
 	return spec.NewTable(items, (*Command).Spec)
@@ -57,6 +57,15 @@ func flipKind(c spec.Command) *spec.Command {
 	}
 	_ = c.Resolve() // spec.NewTable validates the declaration
 	return &c
+}
+
+// subcommands returns c's subcommands, with each From version raised to at least c.From.
+func subcommands(c *command.Command) []command.Command {
+	sub := slices.Clone(c.Sub)
+	for i := range sub {
+		sub[i].From = max(sub[i].From, c.From)
+	}
+	return sub
 }
 
 // All returns the top-level commands of every cluster version. The caller must not modify them.
