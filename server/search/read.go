@@ -60,7 +60,32 @@ type job struct {
 
 // Read answers a call. The caller has run a read barrier, whose result is now. As in Machine.Read, the error may be
 // fsm.ErrTickNeeded.
+//
+// Queries that were refused memory run again one at a time, because they may have taken it from each other.
 func (e *Engine) Read(ctx context.Context, c Call, now int64) (Reply, error) {
+	const maxRetries, retryPause, maxQueueing = 3, 20 * time.Millisecond, 5 * time.Second
+	crowded := e.running.Add(1) > 1
+	defer e.running.Add(-1)
+	reply, err := e.read(ctx, c, now)
+	if !errors.Is(err, resp.ErrWorkingMemory) || !crowded && e.running.Load() == 1 {
+		return reply, err
+	}
+	select {
+	case e.retrying <- struct{}{}:
+		defer func() { <-e.retrying }()
+	case <-time.After(maxQueueing):
+		return nil, err
+	case <-ctx.Done():
+		return nil, err
+	}
+	for i := 0; i < maxRetries && errors.Is(err, resp.ErrWorkingMemory); i++ {
+		time.Sleep(retryPause)
+		reply, err = e.read(ctx, c, now)
+	}
+	return reply, err
+}
+
+func (e *Engine) read(ctx context.Context, c Call, now int64) (Reply, error) {
 	for {
 		if e.Groups != nil && e.Machine.Shards().Sharded() {
 			return e.readGroups(ctx, c, now)

@@ -76,6 +76,8 @@ type Engine struct {
 	walker     walker
 	workers    chan struct{} // a semaphore for background work, which leaves a core to Raft and the clients
 	estimating chan struct{} // a lock, because the samples of estimates are not counted as memory
+	running    atomic.Int64  // calls of Read
+	retrying   chan struct{} // a lock; see Read
 	files      graphFiles
 	cursors    *cursors
 	replayed   atomic.Bool // a read barrier has succeeded
@@ -95,7 +97,7 @@ type table struct {
 
 // New returns an Engine that follows cfg.Machine.
 func New(cfg Config) *Engine {
-	e := &Engine{Config: cfg, workers: make(chan struct{}, max(cores-1, 1)), estimating: make(chan struct{}, 1)}
+	e := &Engine{Config: cfg, workers: make(chan struct{}, max(cores-1, 1)), estimating: make(chan struct{}, 1), retrying: make(chan struct{}, 1)}
 	if cfg.MemoryLimit == nil {
 		unlimited := func() int64 { return math.MaxInt64 }
 		e.MemoryLimit, e.Capacity = unlimited, unlimited

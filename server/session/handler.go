@@ -21,7 +21,7 @@ func (s *Session) runHandler(cmd *Command, args [][]byte, w *resp.Writer) error 
 	}
 	meter, size := s.shared.Machine.NewMeter(), argBytes(args)
 	defer meter.Finish()
-	if !meter.Reserve(argumentCopies * size) {
+	if size > workmem.Ordinary/2 && !meter.Reserve(argumentCopies*size) {
 		return resp.ErrWorkingMemory
 	}
 	w.SetGuard(replyGuard{meter, 2*(w.Mark()+size+replyPerArgument*len(args)) + workmem.Ordinary})
