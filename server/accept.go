@@ -38,7 +38,7 @@ func (s *Server) ServeAt(p session.Port, ln net.Listener) error {
 		ln.Close()
 		return ErrClosed
 	}
-	err := listener.Serve(retryingListener{ln, s.shared.Stopping, s.shared.Log}, func(nc net.Conn, replies io.Writer) listener.Client {
+	err := listener.Serve(retryingListener{ln, s.shared.Stopping, s.shared.Log, s.BufferBudget()}, func(nc net.Conn, replies io.Writer) listener.Client {
 		return s.admit(p, nc, replies)
 	})
 	if s.shared.Stopping.Err() != nil {
@@ -53,9 +53,11 @@ type retryingListener struct {
 	net.Listener
 	stopping context.Context
 	log      *slog.Logger
+	buffers  *conn.BufferMemory
 }
 
 func (ln retryingListener) Accept() (net.Conn, error) {
+	ln.buffers.AwaitAccept()
 	for failures := 0; ; failures++ {
 		nc, err := ln.Listener.Accept()
 		switch {

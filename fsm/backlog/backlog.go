@@ -151,3 +151,14 @@ func (j *Backlog) Resize(size int64) {
 	j.size = max(size, 2*chunkSize)
 	j.trimLocked(0)
 }
+
+// Shed frees most of the changes that no reader needs. The Backlog then grows again.
+func (j *Backlog) Shed() {
+	const keptShare = 8
+	if j == nil {
+		return
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.trimLocked(j.size - j.size/keptShare)
+}

@@ -17,6 +17,8 @@ const (
 	overloadedClients = 16
 	// overloadedDoublings is how often the timeout of any turn may then double.
 	overloadedDoublings = 3
+	// maxAcceptWait lets an operator connect to a node that stays overloaded.
+	maxAcceptWait = 50 * time.Millisecond
 	// A pipeline may have one command for each commandShare bytes that are left, which is four times what a command takes.
 	commandShare             = 2 << 10
 	minCommands, maxCommands = 16, 4096
@@ -35,6 +37,14 @@ var epoch = time.Now()
 
 // SetProcess makes clients wait while p is overloaded.
 func (b *BufferMemory) SetProcess(p Process) { b.process.Store(&p) }
+
+// AwaitAccept delays a new connection while the process is overloaded. The connections behind it wait in the kernel, where
+// they take no stacks or buffers. b may be nil.
+func (b *BufferMemory) AwaitAccept() {
+	for start := time.Now(); b != nil && b.Tight() && b.pace() && time.Since(start) < maxAcceptWait; {
+		time.Sleep(budgetPeriod)
+	}
+}
 
 // AwaitRun waits until a client may run a pipeline. The caller ends the turn when it has written the replies. Commands that
 // a router relays have their own turns, because their clients may hold all the others.

@@ -31,6 +31,10 @@ func TestOverloadedProcessRunsFewClients(t *testing.T) {
 		if b.AwaitRun(t.Context(), false).End(); time.Since(start) != turnTimeouts[running].first {
 			t.Errorf("the next client waited %v, want %v", time.Since(start), turnTimeouts[running].first)
 		}
+		start = time.Now()
+		if b.AwaitAccept(); time.Since(start) != maxAcceptWait {
+			t.Errorf("a new connection waited %v, want %v", time.Since(start), maxAcceptWait)
+		}
 		p.live = false
 		if b.SetLimit(2 * tightBytes); b.Tight() || b.LimitsReads() || b.MaxCommands() != maxCommands {
 			t.Error("clients are limited although memory is plentiful")

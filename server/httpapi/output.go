@@ -19,6 +19,7 @@ func (ln queueingListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	ln.buffers.AwaitAccept()
 	return conn.NewHTTPConn(nc, ln.buffers), nil
 }
 

@@ -44,7 +44,7 @@ func (p *process) newMemoryBudget() *memory.HeapWatcher {
 			p.server.Exports().AbandonFiles()
 		},
 		AbandonSnapshots: throttle.AbandonAll,
-		ShedClients:      func(keep int64) { p.server.ShedClients(keep) }, // p.server is still nil
+		ShedClients:      p.shedClients,
 	})
 }
 
@@ -111,5 +111,14 @@ func (p *process) limitWorkingMemory(limiter *gctune.SoftLimiter) {
 			Usable: usable, Used: used, Resident: gctune.Resident, Collect: gctune.Collect, Release: gctune.Release,
 		})
 		p.machine.SetHeap(p.heap)
+	}
+}
+
+// shedClients frees what the node holds for clients. The backlog goes only if the process is about to be killed, because
+// a consumer that resumes must then start over.
+func (p *process) shedClients(keep int64) {
+	p.server.ShedClients(keep)
+	if p.heap.Overloaded() {
+		p.machine.Backlog().Shed()
 	}
 }
