@@ -19,6 +19,7 @@ func TestParsersReserveMemory(t *testing.T) {
 		"a path":               "JSON.DEL doc $" + strings.Repeat(".a", 20_000),
 		"a regular expression": `JSON.DEL doc $[?(@=~"` + strings.Repeat(`\\pL`, 200) + `")]`,
 		"an index's filter":    "FT.CREATE i FILTER 1" + strings.Repeat("+1", 20_000) + " SCHEMA f TAG",
+		"a long key":           "RPUSH " + strings.Repeat("k", 500_000) + " v",
 		"a script":             "EVAL " + longScript + " 0",
 		"a Lua pattern":        inScript("('a'):find(('b-'):rep(1e4))"),
 	} {

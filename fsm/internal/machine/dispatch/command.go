@@ -6,6 +6,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/generic"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/permission"
@@ -162,6 +163,9 @@ func (c *Command) RunWrite(t *keyspace.Txn, args [][]byte, w *resp.Writer) error
 	if t.ChargesForCold() && !c.chargeCold(&t.View, args) {
 		return c.CheckMemory(&t.View, w, nil)
 	}
+	if slices.ContainsFunc(args, isLong) && !c.reserveKeys(&t.View, args) {
+		return c.CheckMemory(&t.View, w, nil)
+	}
 	t.IgnoreChanges()
 	defer t.CountChange()
 	if t.Effects() == nil {
@@ -173,6 +177,19 @@ func (c *Command) RunWrite(t *keyspace.Txn, args [][]byte, w *resp.Writer) error
 	c.effect.End(t, args, err)
 	t.Steps = spent
 	return err
+}
+
+func isLong(arg []byte) bool { return len(arg) > 64<<10 }
+
+// reserveKeys reserves the copies that a write makes of its long keys: in the tables, the undo log, the events and the
+// effects. A deletion is never refused.
+func (c *Command) reserveKeys(v *keyspace.View, args [][]byte) bool {
+	const copies = 6
+	if c.OnlyDeletes || v.ClusterVersion < feature.ReservedMemory {
+		return true
+	}
+	keys, _ := spec.Keys(nil, c.Spec(), args)
+	return !slices.ContainsFunc(keys, func(k spec.KeyPos) bool { return isLong(args[k.Pos]) && !v.Memory.Reserve(copies*len(args[k.Pos])) })
 }
 
 // CheckMemory ends the metering of a handler, and replaces its result err if it was refused memory.
