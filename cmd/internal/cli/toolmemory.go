@@ -22,6 +22,8 @@ const (
 	minToolMemory = 18 << 20
 	// A tool exits when less than exitMargin bytes are free, and its reservations fail at reserveMargin.
 	exitMargin, reserveMargin = 6 << 20, 10 << 20
+	// Below lastMargin, an overloaded node has used its reserve, and even a tool within minToolMemory exits.
+	lastMargin = 5 << 20
 	// A tool waits up to yieldTimeout for a node to free its garbage. With ampleMemory, it starts at once.
 	yieldTimeout, yieldPoll = 4 * time.Second, 100 * time.Millisecond
 	ampleMemory             = 64 << 20
@@ -137,7 +139,7 @@ func (m *toolMemory) watch(ctx context.Context, shares *gctune.ShareReader) {
 	var releasing atomic.Bool
 	for ; ; m.adopt(shares.Read()) {
 		free := m.free(exitMargin)
-		if free < 0 {
+		if s := m.share.Load(); free < 0 || s.Limit != 0 && s.Free < lastMargin {
 			m.Exit(0, 0)
 		}
 		if free < 1<<30 {

@@ -13,6 +13,7 @@ import (
 type Share struct {
 	Limit  int64
 	Others int64 // held by other processes, without the file cache
+	Free   int64 // held by no process
 }
 
 // Usable returns what Go may use. It may be negative.
@@ -37,7 +38,7 @@ func (r *ShareReader) Read() (smallest Share) {
 	before := own()
 	consider := func(limit, used int64) {
 		if limit > 0 && (smallest.Limit == 0 || limit-used < smallest.Limit-smallest.Others) {
-			smallest = Share{limit, used}
+			smallest = Share{limit, used, limit - used}
 		}
 	}
 	if machine := read("proc/meminfo"); strings.Contains(machine, "MemAvailable:") {
