@@ -133,7 +133,11 @@ func (m *Meter) Allocate(n int) bool { return m == nil || m.claimOrRelieve(int64
 // GrowReply implements resp.Guard.
 func (m *Meter) GrowReply(size int) bool {
 	n := int64(size)
-	if m == nil || n <= Ordinary {
+	if m == nil || m.Heap == nil {
+		return true
+	}
+	if n <= Ordinary {
+		m.Heap.Pace() // a growing buffer leaves five times its size as garbage
 		return true
 	}
 	if m.InApply {
