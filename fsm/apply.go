@@ -147,7 +147,7 @@ func (a *applier) begin(before *published) {
 	a.guard = guard.New(&a.finder, a.system)
 	a.victims = evict.QueueOf(a.batch)
 	a.budget = budget.New(a.batch, m.keys, a.now, !a.victims.Empty())
-	a.unit.Overdrawn = a.budget.Overdrawn() && a.version() >= feature.ReservedMemory
+	a.unit.Overdrawn = a.batch.Overdrawn()
 	m.once.BeginEntry()
 	m.memory.Limit, m.applying = a, a
 	m.load.nextCheck = min(m.load.nextCheck, m.keys.Bytes()+growthStep)

@@ -17,15 +17,15 @@ func TestOverdrawnKeyspace(t *testing.T) {
 		"RENAME k large": false, "EXPIRE lease 100": false, "EXPIRE k 0": false, "PERSIST lease": false, "GETEX k": false,
 		"DEL k": false, "SREM set a": false, "XACK s g 1-1": false, "XTRIM s MAXLEN 0": false, "FLUSHALL": false,
 	} {
-		for _, excess := range []int64{1000, 2 << 20} {
+		for _, overdrawn := range []bool{false, true} {
 			r := newRig(t)
 			for _, setup := range []string{"SETRANGE large 3000000 x", "SET k v", "SET lease v EX 50", "SADD set a b", "XGROUP CREATE s g 0 MKSTREAM"} {
 				r.do(setup)
 			}
-			limits := r.withRoom(-excess)
-			limits.MaxMemory = 1
-			if got, _ := r.within(limits, pipelineOf(line)); strings.HasPrefix(got[0], "-") != (refused && excess > 1<<20) {
-				t.Errorf("%s, %d bytes above the capacity: got %q", line, excess, got)
+			limits := r.withRoom(-2 << 20)
+			limits.MaxMemory, limits.Overdrawn = 1, overdrawn
+			if got, _ := r.within(limits, pipelineOf(line)); strings.HasPrefix(got[0], "-") != (refused && overdrawn) {
+				t.Errorf("%s, overdrawn %v: got %q", line, overdrawn, got)
 			}
 		}
 	}

@@ -15,7 +15,7 @@ import (
 //
 //	version          cluster version
 //	flags            wall offset (v4); steps, maxmemory, evicts (v8); subscribers (v9); capacity (v11);
-//	                 overlaps (v13); cold capacity (v14); thaw (v15)
+//	                 overlaps (v13); cold capacity (v14); thaw, overdrawn (v15)
 //	id               8 bytes, little-endian
 //	now              signed
 //	wall offset      signed, if flagged
@@ -52,6 +52,7 @@ const (
 	flagOverlaps
 	flagCold
 	flagThaw
+	flagOverdrawn
 )
 
 // Caller flags.
@@ -138,7 +139,7 @@ func (b *Batch) flags() (flags uint64) {
 	}
 	flags |= flagIf(b.Budget.Capacity != 0 && b.Version >= feature.Capacity, flagCapacity)
 	flags |= flagIf(b.Budget.Cold != 0 && b.Version >= feature.ColdValues, flagCold)
-	flags |= flagIf(b.ThawLimit() != 0, flagThaw)
+	flags |= flagIf(b.ThawLimit() != 0, flagThaw) | flagIf(b.Overdrawn(), flagOverdrawn)
 	flags |= flagIf(b.Budget.Overlaps && b.Version >= feature.Overlap, flagOverlaps)
 	return flags | flagIf(b.Subscribers && b.Version >= feature.ScriptPublish, flagSubscribers)
 }
@@ -150,6 +151,9 @@ func (b *Batch) ThawLimit() int64 {
 	}
 	return b.Budget.Thaw
 }
+
+// Overdrawn returns Budget.Overdrawn as all replicas see it.
+func (b *Batch) Overdrawn() bool { return b.Budget.Overdrawn && b.Version >= feature.ReservedMemory }
 
 func flagIf(cond bool, flag uint64) uint64 {
 	if cond {
@@ -365,7 +369,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts) |
 		flagIf(version >= feature.ScriptPublish, flagSubscribers) | flagIf(version >= feature.Capacity, flagCapacity) |
 		flagIf(version >= feature.Overlap, flagOverlaps) | flagIf(version >= feature.ColdValues, flagCold) |
-		flagIf(version >= feature.ReservedMemory, flagThaw)
+		flagIf(version >= feature.ReservedMemory, flagThaw|flagOverdrawn)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket) | flagIf(version >= feature.Chains, flagChain)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser) | flagIf(version >= feature.Origins, flagOrigin)
@@ -392,7 +396,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 }
 
 func (d *decoder) budget(flags uint64) Limits {
-	b := Limits{Evicts: flags&flagEvicts != 0, Overlaps: flags&flagOverlaps != 0}
+	b := Limits{Evicts: flags&flagEvicts != 0, Overlaps: flags&flagOverlaps != 0, Overdrawn: flags&flagOverdrawn != 0}
 	if flags&flagSteps != 0 {
 		b.Steps = d.Varint()
 	}

@@ -42,6 +42,7 @@ type Evictor struct {
 	frozenTerm uint64     // the applied term when frozenSize was set
 	growth     forecast
 	thaws      recentThaws
+	overdraft  overdraft
 	pool       pool
 	lastDB     int             // of the last victim from the pool
 	chosen     map[uint64]bool // keys already chosen or protected from eviction, identified by version

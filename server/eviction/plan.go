@@ -73,6 +73,7 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []evict.Victim) 
 		if memory.Cold > 0 {
 			b.Cold = b.Capacity - max(memory.Capacity-memory.Cold, 1)
 		}
+		b.Overdrawn = e.overdraft.exhausted(keyspaceLevel{size, b.Capacity, b.Cold, memory.Critical, e.machine.Applied().Term})
 	}
 	return b, victims
 }

@@ -14,8 +14,6 @@ const (
 	minGrowthLimit = 64 << 20
 	// minCheckedCopy is the total size of a command's source keys from which its result is estimated.
 	minCheckedCopy = 1 << 20
-	// A full node still allows this part of its memory, and at least minAllowance.
-	allowanceDivisor, minAllowance = 16, 1 << 20
 )
 
 // MaxGrowth returns how many bytes one command, script or transaction may add to the keyspace,
@@ -42,21 +40,16 @@ func (b *EntryUsage) newCeiling() ceiling {
 // capacity is left, work gets an allowance. It comes out of the memory that a full node keeps free,
 // which is proportional to the node's size.
 func (b *EntryUsage) capacityAt(size int64) int64 {
+	const divisor, minAllowance = 16, 1 << 20
 	allowance := int64(minGrowthLimit)
 	if b.MetersMemory() {
 		memory := max(b.limits.Capacity, size)
 		if b.limits.Cold != 0 {
 			memory = b.limits.Capacity - b.limits.Cold
 		}
-		allowance = min(max(memory/allowanceDivisor, minAllowance), minGrowthLimit)
+		allowance = min(max(memory/divisor, minAllowance), minGrowthLimit)
 	}
 	return max(b.limits.Capacity, size+allowance)
-}
-
-// Overdrawn reports whether the entry began above the capacity by more than a full node allows, with no keys to evict.
-func (b *EntryUsage) Overdrawn() bool {
-	l := &b.limits
-	return b.LimitsMemory() && !b.hadCandidates && b.startBytes-l.Capacity > max((l.Capacity-l.Cold)/allowanceDivisor, minAllowance)
 }
 
 // HasCeiling reports whether the running work has a limit on its growth.
