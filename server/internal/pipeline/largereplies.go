@@ -104,6 +104,13 @@ func returnsMember(decl *spec.Command) bool {
 		!catalog.RunsScript(decl)
 }
 
+// hasShortReply reports whether a call is a write that is certain to return no stored data, such as INCR or a plain SET.
+func hasShortReply(decl *spec.Command, args [][]byte) bool {
+	const adds = spec.Fast | spec.DenyOOM
+	return decl.Kind == spec.Write && decl.Prefix == nil && !decl.ReturnsValue && !returnsMember(decl) &&
+		(decl.Flags&adds == adds || decl.Overwrites != nil && decl.Overwrites(args))
+}
+
 // reserveReplies waits for the memory of the replies from the log, because Apply can neither wait nor refuse a write. The
 // caller calls release when the replies have arrived. release is nil if the client was killed.
 func (b *Batch) reserveReplies() (release func()) {

@@ -127,6 +127,7 @@ func (b *Batch) newCall(it *item) (*router.Call, error) {
 		}
 	default:
 		call = router.NewCall(caller, scope.Slot, it.args, catalog.Modifies(it.decl))
+		call.ShortReply = hasShortReply(it.decl, it.args)
 	}
 	if err == nil && b.refusedSlots != nil {
 		for slot := range call.Slots() {

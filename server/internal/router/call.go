@@ -10,6 +10,9 @@ import (
 
 // A Call is one command or transaction of a client. It is sent as one request, or as one per slot if it is split.
 type Call struct {
+	// ShortReply may be set if the reply holds no stored data. Such a call need not wait for a turn.
+	ShortReply bool
+
 	caller   Caller
 	writes   bool
 	requests []request

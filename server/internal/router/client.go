@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/server/conn"
 	"github.com/raftkv/raftkv/server/internal/tunnel"
 )
 
@@ -100,7 +101,7 @@ func (c *Client) start(ctx context.Context, requests []*request) {
 
 // add appends a request to the next exchange of s, once the node has memory for the first replies.
 func (c *Client) add(s *stream, r *request) {
-	if s.out == nil && c.memory.exchange == nil {
+	if c.memory.exchange == nil && (!r.call.ShortReply || c.memory.sent >= conn.LargeBuffer) {
 		c.pause()
 		c.memory.exchange = c.router.Buffers.AwaitExchange(c.killed)
 	}

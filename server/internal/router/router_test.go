@@ -169,3 +169,27 @@ func TestRepliesWithoutMemory(t *testing.T) {
 		t.Errorf("short write: got %.20q, %v; want 7", got, err)
 	}
 }
+
+func TestShortRepliesNeedNoTurn(t *testing.T) {
+	ln, buffers := tunnel.NewListener(), new(conn.BufferMemory)
+	defer ln.Close()
+	buffers.SetLimit(1 << 20)
+	r := New(Config{Shards: func() *shard.State { return shard.Initial("") }, Loopback: ln.Loopback, Wait: time.Minute, Buffers: buffers})
+	defer r.Close()
+	go func() {
+		if session, err := ln.Accept(); err == nil {
+			_, _ = io.Copy(io.Discard, session)
+		}
+	}()
+	c := r.NewClient(t.Context(), tunnel.Origin{}, func(int) {})
+	defer c.Close()
+	short, other := NewCall(Caller{}, 7, [][]byte{[]byte("INCR")}, true), NewCall(Caller{}, 7, [][]byte{[]byte("GET")}, false)
+	short.ShortReply = true
+	s := c.open(r.state().Owners.At(7).Group)
+	if c.add(s, &short.requests[0]); c.memory.exchange != nil {
+		t.Error("a call with a short reply has taken a turn")
+	}
+	if c.add(s, &other.requests[0]); c.memory.exchange == nil {
+		t.Error("the next call of the batch has taken no turn")
+	}
+}
