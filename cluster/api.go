@@ -265,8 +265,11 @@ func (n *Node) DiskLow() bool { return n.disk.Low() }
 // MemoryLimits returns the limits that the other voters' memory imposes on writes.
 func (n *Node) MemoryLimits() api.MemoryLimits { return n.peers.MemoryLimits() }
 
-// ExpectedFootprint estimates the memory that the keyspace will take without tiering, once this node has caught up.
-func (n *Node) ExpectedFootprint() int64 { return n.peers.Capacities.ExpectedFootprint() }
+// ExpectedFootprint estimates the memory of the keyspace without tiering and of the search indexes, once this node has
+// caught up.
+func (n *Node) ExpectedFootprint() (keys, search int64) {
+	return n.peers.Capacities.ExpectedFootprint()
+}
 
 // AbandonEntry keeps the exit of the process from counting against the running log entry.
 func (n *Node) AbandonEntry() { n.watchdog.Abandon() }

@@ -19,6 +19,8 @@ type Memory struct {
 	MaxData, CacheSize int64 `json:",omitempty"`
 	// MaxFootprint is the real memory that the node has for a keyspace of any kind. Older binaries report 0.
 	MaxFootprint int64 `json:",omitempty"`
+	// Search is the memory of the node's search indexes, once they are built. Older binaries report 0.
+	Search int64 `json:",omitempty"`
 	// Critical is set if the node is so short of memory that not even a cache may grow.
 	Critical bool `json:",omitempty"`
 	// Tier is set if the node keeps cold values on disk. The sizes above then include those that are cold now.
@@ -106,6 +108,8 @@ type MemberCapacity struct {
 	MaxData, CacheSize, Disk int64 `json:",omitempty"`
 	// Used is the footprint of the member's keyspace with no value cold, or 0 from older binaries.
 	Used int64 `json:",omitempty"`
+	// Search is the memory of its search indexes.
+	Search int64 `json:",omitempty"`
 	// Outgrown is set if the cluster's data was already too large for the member when it last responded.
 	Outgrown bool `json:",omitempty"`
 	// Down is how long the member has been observed not to respond, up to VoterGrace.

@@ -37,6 +37,23 @@ func TestNodeExitsWhateverTheData(t *testing.T) {
 	}
 }
 
+func TestEstimateIncludesSearchIndexes(t *testing.T) {
+	const documents = 60_000
+	n := proc.NewNode(t, "node1", "--network", "wan").Start().WaitReady(proc.Timeout)
+	n.MustDo("FT.CREATE", "docs", "SCHEMA", "t", "TEXT", "g", "TAG", "n", "NUMERIC")
+	g := &coldGroup{t: t, client: newLoad(t, n).client}
+	g.fill(documents, 2000, "HSET doc:# n # g g# t a#,b#,c#,d#,e#,f#,g#,h# body")
+	g.wantMatches("*", documents)
+	compactLog(t, n)
+	n.Term()
+	if _, err := newCgroup(t, 128*mib); err == nil { // a node may exceed GOMEMLIMIT
+		setLimit(t, n, 128*mib)
+		setLimit(t, n, startTooSmall(t, n))
+	}
+	g.client = newLoad(t, n.Start().WaitReady(longTimeout)).client
+	g.wantMatches("*", documents)
+}
+
 // The cluster fills its memory with values that cannot go cold while a follower is down.
 func TestFullTieringNodeReturns(t *testing.T) {
 	for _, snapshot := range []bool{false, true} {

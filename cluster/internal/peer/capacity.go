@@ -39,16 +39,17 @@ func (cs *Capacities) Adopt(all map[string]api.MemberCapacity) {
 	}
 }
 
-// ExpectedFootprint returns the highest Used of any member that is not down, including this node before its restart.
-func (cs *Capacities) ExpectedFootprint() (size int64) {
+// ExpectedFootprint returns the highest Used and Search of any member that is not down, including this node before its
+// restart.
+func (cs *Capacities) ExpectedFootprint() (keys, search int64) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	for _, c := range cs.byID {
 		if c.Down == 0 {
-			size = max(size, c.Used)
+			keys, search = max(keys, c.Used), max(search, c.Search)
 		}
 	}
-	return size
+	return keys, search
 }
 
 // record replaces what is known about a member by its own report. m may be nil.
@@ -59,7 +60,7 @@ func (cs *Capacities) record(id string, m *api.Memory, used int64) {
 		delete(cs.byID, id)
 		return
 	}
-	c := api.MemberCapacity{Used: used}
+	c := api.MemberCapacity{Used: used, Search: m.Search}
 	hot := m.MaxData
 	if m.Tier == nil {
 		c.MaxData, c.CacheSize = m.MaxData, m.CacheSize
@@ -152,7 +153,7 @@ func countsFor(c api.MemberCapacity) time.Duration {
 func similar(a, b api.MemberCapacity) bool {
 	near := func(x, y, slack int64) bool { return max(x-y, y-x) <= max(x/16, slack) }
 	return near(a.Footprint, b.Footprint, 0) && near(a.MaxData, b.MaxData, 0) && near(a.Disk, b.Disk, 0) && near(a.Used, b.Used, minDifference) &&
-		a.Outgrown == b.Outgrown && a.Down/time.Minute == b.Down/time.Minute
+		near(a.Search, b.Search, minDifference/8) && a.Outgrown == b.Outgrown && a.Down/time.Minute == b.Down/time.Minute
 }
 
 // dataUsage is an estimate of the memory that the keyspace takes.

@@ -48,20 +48,21 @@ func (g *loadGuard) Shortage(n int64, fraction float64, remaining int64) error {
 
 // Exit implements fsm.LoadGuard.
 func (g *loadGuard) Exit(n, footprint int64) {
-	used, missing := g.Resident()+n, max(g.p.node.ExpectedFootprint()-footprint-n, 0)
+	expected, _ := g.p.node.ExpectedFootprint()
+	used, missing := g.Resident()+n, max(expected-footprint-n, 0)
 	hotShare := min(float64(used)/float64(footprint+n), 1)
 	g.p.node.AbandonEntry()
 	g.p.log.Error("exiting", "error", g.explain(used+int64(float64(missing)*hotShare)))
 	os.Exit(exitError)
 }
 
-// explain returns the error for a node that would have the given bytes in use.
+// explain returns the error for a node that would have the given bytes in use before it has built its search indexes.
 func (g *loadGuard) explain(used int64) error {
 	advice := "raise the limit, because keys and values that cannot go cold stay in memory, and check that the disk has space"
+	size, search := g.p.node.ExpectedFootprint()
 	if g.p.cold == nil {
-		size := g.p.node.ExpectedFootprint()
 		used, advice = max(used, size+size/8), "raise the limit, or start the node with --data-tiering yes"
 	}
 	limit, _ := g.Limit()
-	return fmt.Errorf("%w: it needs about %d MiB, and the limit is %d MiB; %s", fsm.ErrNoMemory, gctune.CgroupFor(memory.UsableFor(used))>>20, limit>>20, advice)
+	return fmt.Errorf("%w: it needs about %d MiB, and the limit is %d MiB; %s", fsm.ErrNoMemory, gctune.CgroupFor(memory.UsableFor(used+search))>>20, limit>>20, advice)
 }
