@@ -51,6 +51,26 @@ func TestOneEntryThawsLittle(t *testing.T) {
 	r.want("HLEN", r.do("HLEN h39"), ":1")
 }
 
+func TestIndexedDocumentsGoColdLast(t *testing.T) {
+	const documents, others = 40, 20
+	r, _ := newColdRig(t)
+	r.m.tiering.Budget = 3 << 20
+	r.m.spiller.SetCapacity(100 << 20)
+	r.do("FT.CREATE docs PREFIX 1 h SCHEMA a TAG")
+	coldHashes(r, documents)
+	for _, line := range forKeys(others, "SETRANGE s%d 500000 x") {
+		r.do(line)
+	}
+	if spillAll(r.m); r.m.TieringStats().Keys < others-2 || r.m.HotBytes() < documents*500_000 {
+		t.Errorf("with room: %d keys are cold and %d bytes hot, want only the strings to be cold", r.m.TieringStats().Keys, r.m.HotBytes())
+	}
+	const capacity = 16e6
+	r.m.spiller.SetCapacity(capacity)
+	if spillAll(r.m); r.m.HotBytes() > capacity-capacity/16 || r.m.HotBytes() < capacity*3/4 {
+		t.Errorf("without room: %d bytes are hot, want a little below %d", r.m.HotBytes(), int(capacity))
+	}
+}
+
 func TestThawLimit(t *testing.T) {
 	const refused = "-" + string(dispatch.ErrNoThaw)
 	for _, tt := range []struct {

@@ -37,7 +37,7 @@ func (m *Machine) spillerFor(keys *keyspace.Space) (keepUp func()) {
 	}
 	keys.EnableTiering(m.tiering)
 	use := func(f func(*keyspace.Space)) { f(keys) }
-	s := spill.New(spill.Keys{Read: use, Write: use, Allowed: func() bool { return true }}, m.tiering)
+	s := spill.New(spill.Keys{Read: use, Write: use, Allowed: func(bool) bool { return true }}, m.tiering)
 	return func() {
 		s.Publish(keys)
 		s.KeepUp()

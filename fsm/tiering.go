@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/entry"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/machine/dispatch"
 	"github.com/raftkv/raftkv/fsm/internal/machine/spill"
@@ -38,7 +39,9 @@ func (m *Machine) SetTiering(t *Tiering) {
 			defer m.mu.Unlock()
 			f(m.keys)
 		},
-		Allowed: func() bool { return m.scratch || m.Setting(system.ColdValues) != 0 },
+		Allowed: func(short bool) bool { // a log that was written without tiering has the setting only at its end
+			return m.scratch || m.Setting(system.ColdValues) != 0 || short && m.Version() >= feature.ColdValues
+		},
 	}, t)
 }
 

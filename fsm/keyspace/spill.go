@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // A Spill is one pass over the keys of a Space with tiering. It makes old values cold, and copies cold values out of
@@ -19,6 +20,8 @@ type Spill struct {
 	// Pages makes the middle of every Paged value go cold. The ends follow if it was last written at or before IdleVersion.
 	Pages       bool
 	IdleVersion uint64
+	// KeepIndexed leaves the keys in memory that a search index may cover.
+	KeepIndexed bool
 	// Evacuate holds the files whose values and pages are copied.
 	Evacuate cold.Usage
 
@@ -89,7 +92,7 @@ func (p *Spill) collect(d *database, pos uint64, r dict.Record) int {
 		v.from = from
 	case stubbed:
 		return 0
-	case v.version > p.MaxVersion || !d.canSpill(r):
+	case v.version > p.MaxVersion || !d.canSpill(r) || p.KeepIndexed && d.isIndexed(r):
 		p.collectPaged(v, r)
 		return 0
 	case r.Ref == nil && typeOf(r.Data) == String:
@@ -129,6 +132,15 @@ func (p *Spill) collectPaged(v spilled, r dict.Record) {
 func (d *database) canSpill(r dict.Record) bool {
 	s := d.space
 	return s.types.canSpill(r.Data, r.Ref) && (s.spillsExpiring || r.Ref == nil || memberTimes(r.Ref) == nil)
+}
+
+// isIndexed reports whether a search index may cover a record's key.
+func (d *database) isIndexed(r dict.Record) bool {
+	if d.number != 0 || typeOf(r.Data) == String {
+		return false
+	}
+	name := string(r.Key)
+	return slices.ContainsFunc(d.space.catalog.List(), func(index *schema.Definition) bool { return index.Covers(name) })
 }
 
 func (t *Types) canSpill(data []byte, obj *object) bool {
@@ -240,8 +252,8 @@ func stubRecord(data []byte, obj *object, ref cold.Ref) ([]byte, *object) {
 }
 
 // OldestVersions returns a version up to which the hot values that can go cold take about the given bytes, or more if
-// there are not so many. It samples the keys, and only reads s.
-func (s *Space) OldestVersions(bytes int64) uint64 {
+// there are not so many. It samples the keys, and only reads s. See Spill for keepIndexed.
+func (s *Space) OldestVersions(bytes int64, keepIndexed bool) uint64 {
 	const samples = 2048
 	type sample struct {
 		version uint64
@@ -256,7 +268,7 @@ func (s *Space) OldestVersions(bytes int64) uint64 {
 		n := min(samples*d.keys.Len()/max(keys, 1), d.keys.Len())
 		for i := range n {
 			_, r, _ := d.keys.At((2*i + 1) * d.keys.Len() / (2 * n))
-			if _, stubbed := coldRef(r.Data, r.Ref); !stubbed && d.canSpill(r) {
+			if _, stubbed := coldRef(r.Data, r.Ref); !stubbed && d.canSpill(r) && !(keepIndexed && d.isIndexed(r)) {
 				size := s.bytesOf(recordUsage(len(r.Key), r.Data, r.Ref))
 				all = append(all, sample{versionOf(r.Data), float64(size) * float64(d.keys.Len()) / float64(n)})
 			}

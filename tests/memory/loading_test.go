@@ -164,6 +164,39 @@ func (o oversized) run(t *testing.T) {
 	awaitData(t, n.Start(), size)
 }
 
+func TestTieringHelpsANodeWhoseLogDoesNotFit(t *testing.T) {
+	n := proc.NewNode(t, "node1", "--network", "wan").Start().WaitReady(proc.Timeout)
+	manyStrings(t, n)
+	size := memoryField(t, n, "used_memory_dataset")
+	n.Kill()
+	setLimit(t, n, 128*mib)
+	awaitData(t, n.Start("--data-tiering", "yes"), size)
+}
+
+// The capacity falls below the data, so the cluster is full although no write has added anything.
+func TestQueueDrainsAfterTheLimitIsLowered(t *testing.T) {
+	const entries = 600
+	n := proc.NewNode(t, "node1", "--network", "wan").Start().WaitReady(proc.Timeout)
+	n.MustDo("XGROUP", "CREATE", "s", "g", "0", "MKSTREAM")
+	for range entries {
+		n.MustDo("XADD", "s", "*", "f", "v")
+	}
+	manyStrings(t, n)
+	compactLog(t, n)
+	n.Term()
+	setLimit(t, n, 212*mib)
+	n.Start().WaitReady(longTimeout)
+	proc.Eventually(t, proc.Timeout, "the data is far above the capacity", func() error {
+		if size, capacity := memoryField(t, n, "used_memory_dataset"), memoryField(t, n, "memory_capacity"); capacity == 0 || size < capacity+capacity/16 {
+			return fmt.Errorf("the size is %d, and the capacity %d", size, capacity)
+		}
+		return nil
+	})
+	for range entries / 100 {
+		n.MustDo("XREADGROUP", "GROUP", "g", "worker", "COUNT", 100, "STREAMS", "s", ">")
+	}
+}
+
 func TestNodeThatIsTooSmallExits(t *testing.T) {
 	for _, o := range []oversized{
 		{name: "install", fill: manyStrings, snapshot: true, join: true, starts: 1},

@@ -37,6 +37,9 @@ func (p *process) newMemoryBudget() *memory.HeapWatcher {
 			throttle.Hurry(s.Hurry || p.tiering.Hurries())
 			if spiller := p.machine.Spiller(); spiller != nil {
 				spiller.SetShort(s.Own.Room < s.Limit/100*spillMarginPercent)
+				if tier := s.Own.Tier; tier != nil {
+					spiller.SetCapacity(s.Own.MaxData - tier.Cold)
+				}
 			}
 		},
 		AbandonTransfers: func() {

@@ -27,8 +27,8 @@ const (
 type Keys struct {
 	// Read and Write call f under the read lock and the write lock.
 	Read, Write func(f func(*keyspace.Space))
-	// Allowed reports whether the cluster is ready for cold values.
-	Allowed func() bool
+	// Allowed reports whether values may go cold. short is the argument of SetShort.
+	Allowed func(short bool) bool
 }
 
 // A Spiller works for one Machine. It is safe for concurrent use.
@@ -41,7 +41,11 @@ type Spiller struct {
 	tier                             atomic.Pointer[cold.Store]
 	hot, coldBytes, coldKeys, thawed atomic.Int64
 	// floor is the hot data that the last pass to try all values could not free, and so what cannot go cold. It is 0 otherwise.
-	floor   atomic.Int64
+	floor atomic.Int64
+	// indexedFloor is the same for a pass that has left the indexed documents in memory.
+	indexedFloor atomic.Int64
+	capacity     atomic.Int64 // see SetCapacity
+
 	failure atomic.Pointer[failure] // of the last write, or nil
 	held    atomic.Int64            // see Stats.Held
 	short   atomic.Bool             // see SetShort
@@ -78,8 +82,10 @@ func (sp *Spiller) Publish(s *keyspace.Space) {
 	sp.hot.Store(hot)
 	sp.coldBytes.Store(stats.Bytes)
 	sp.coldKeys.Store(stats.Keys)
-	if hot < sp.floor.Load() {
-		sp.floor.Store(hot)
+	for _, floor := range [...]*atomic.Int64{&sp.floor, &sp.indexedFloor} {
+		if hot < floor.Load() {
+			floor.Store(hot)
+		}
 	}
 }
 
@@ -131,13 +137,31 @@ func (sp *Spiller) budget() int64 {
 	return sp.tiering.Budget
 }
 
+// SetCapacity sets the hot data at which the node is full. Queries read many documents each, so indexed documents may
+// exceed the budget until the node is nearly full. Before the first call, they go cold like other values.
+func (sp *Spiller) SetCapacity(bytes int64) { sp.capacity.Store(bytes) }
+
+// indexedBudget returns the hot data above which indexed documents go cold.
+func (sp *Spiller) indexedBudget() int64 {
+	const marginDivisor = 16 // for clients and the entries in flight
+	capacity := sp.capacity.Load()
+	if sp.short.Load() {
+		capacity /= 2
+	}
+	return capacity - capacity/marginDivisor
+}
+
 // excess returns by how much the hot data exceeds the size at which a pass starts, and the size of a step.
 func (sp *Spiller) excess() (excess, step int64) { return sp.excessAt(sp.hot.Load()) }
 
 func (sp *Spiller) excessAt(hot int64) (excess, step int64) {
 	budget := sp.budget()
 	step = max(budget/stepDivisor, min(budget, minStep))
-	return hot - max(budget, sp.floor.Load()+step), step
+	indexed := sp.indexedFloor.Load() + step
+	if limit := sp.indexedBudget(); hot > limit {
+		indexed = min(indexed, limit-2*step) // no memory is left for a lag, so Apply waits at once
+	}
+	return hot - max(budget, sp.floor.Load()+step, indexed), step
 }
 
 // KeepUp is called before each log entry. If writes are far ahead of the spilling, it does the work itself, so a slow disk
@@ -234,23 +258,32 @@ func (sp *Spiller) endPass() {
 	if excess, step := sp.excess(); sp.pass.Pages {
 		sp.fellShort = excess > -step/2
 	}
+	floor := &sp.floor
+	if sp.pass.KeepIndexed {
+		floor = &sp.indexedFloor
+	}
 	if sp.pass = nil; sp.all {
-		sp.floor.Store(min(sp.unfreed, sp.hot.Load()))
+		floor.Store(min(sp.unfreed, sp.hot.Load()))
 	}
 }
 
 // plan returns the next pass, or nil if none is needed.
 func (sp *Spiller) plan() (pass *keyspace.Spill) {
 	excess, step := sp.excess()
-	spills := excess > 0 && sp.keys.Allowed()
+	spills := excess > 0 && sp.keys.Allowed(sp.short.Load())
 	if sp.all = false; !spills && sp.coldKeys.Load() == 0 {
 		return nil
 	}
 	sp.keys.Read(func(s *keyspace.Space) {
 		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes(), sp.diskSpace(), spills)}
 		if spills {
-			sp.unfreed = sp.hot.Load()
-			p.MaxVersion = s.OldestVersions(sp.hot.Load() - sp.budget() + 2*step)
+			hot, target := sp.hot.Load(), sp.budget()
+			if len(s.Catalog().List()) > 0 {
+				if p.KeepIndexed = hot <= sp.indexedBudget(); !p.KeepIndexed {
+					target = max(target, sp.indexedBudget())
+				}
+			}
+			sp.unfreed, p.MaxVersion = hot, s.OldestVersions(hot-target+2*step, p.KeepIndexed)
 			if p.Pages = true; sp.fellShort {
 				p.IdleVersion = s.Counter()
 			} else if p.MaxVersion < s.Counter() {
