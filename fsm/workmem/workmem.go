@@ -54,6 +54,7 @@ type Meter struct {
 	limit      int64 // cached result of Limit, or 0
 	claimed    int64 // the open claim on Heap
 	credit     int64 // the part of that claim that is not reserved yet
+	unclaimed  int64 // what commands that must run may still take without a claim
 	exceeded   bool
 }
 
@@ -184,8 +185,27 @@ func (m *Meter) check(n int64) bool {
 	return !m.exceeded
 }
 
+// claimOrRelieve is claim for a command that may be unable to fail. Each refusal costs a collection, and a node that stays full
+// would spend all its time on those. For a while after a refusal, such commands therefore wait only if the process is over
+// its limit.
 func (m *Meter) claimOrRelieve(n int64) bool {
-	return m.claim(n) || m.mustRun() && m.Relieve != nil && m.Relieve(n) && m.claim(n)
+	const backoff, maxUnclaimed = 16 * Ordinary, 2 * Ordinary
+	if !m.mustRun() {
+		return m.claim(n)
+	}
+	relieve := func() bool { return m.Relieve != nil && m.Relieve(n) }
+	if m.unclaimed > 0 && n <= min(m.unclaimed, maxUnclaimed) {
+		m.unclaimed -= n
+		relieve()
+		m.Heap.Pace()
+		return false
+	}
+	if m.claim(n) || relieve() && m.claim(n) {
+		m.unclaimed = 0
+		return true
+	}
+	m.unclaimed = backoff
+	return false
 }
 
 // claim replaces the open claim, whose bytes are part of the heap by now.

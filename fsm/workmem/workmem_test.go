@@ -2,12 +2,12 @@ package workmem
 
 import "testing"
 
-// fullHeap refuses every claim, and counts the calls of Pace.
-type fullHeap struct{ paced int }
+// fullHeap refuses every claim, and counts the calls.
+type fullHeap struct{ claims, paced int }
 
-func (*fullHeap) Claim(int64) bool { return false }
-func (*fullHeap) Unclaim(int64)    {}
-func (h *fullHeap) Pace()          { h.paced++ }
+func (h *fullHeap) Claim(int64) bool { h.claims++; return false }
+func (*fullHeap) Unclaim(int64)      {}
+func (h *fullHeap) Pace()            { h.paced++ }
 
 func TestOrdinaryReplyIsPacedButNotRefused(t *testing.T) {
 	heap := new(fullHeap)
@@ -17,5 +17,19 @@ func TestOrdinaryReplyIsPacedButNotRefused(t *testing.T) {
 	}
 	if m.GrowReply(Ordinary + 1) {
 		t.Error("a larger reply was granted")
+	}
+}
+
+func TestCommandThatMustRunBacksOffAFullHeap(t *testing.T) {
+	const steps = 34
+	heap := new(fullHeap)
+	m := Meter{Heap: heap, Required: true}
+	for range steps {
+		if !m.Allocate(Ordinary) {
+			t.Fatal("the command was refused")
+		}
+	}
+	if heap.claims != 2 || heap.paced != steps-2 {
+		t.Errorf("got %d claims and %d calls of Pace, want 2 and %d", heap.claims, heap.paced, steps-2)
 	}
 }
