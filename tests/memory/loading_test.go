@@ -184,7 +184,11 @@ func TestQueueDrainsAfterTheLimitIsLowered(t *testing.T) {
 	manyStrings(t, n)
 	compactLog(t, n)
 	n.Term()
-	setLimit(t, n, 212*mib)
+	limit := int64(200 * mib)
+	if _, err := newCgroup(t, limit); err != nil {
+		limit = 176 * mib // all of GOMEMLIMIT is usable
+	}
+	setLimit(t, n, limit)
 	n.Start().WaitReady(longTimeout)
 	proc.Eventually(t, proc.Timeout, "the data is far above the capacity", func() error {
 		if size, capacity := memoryField(t, n, "used_memory_dataset"), memoryField(t, n, "memory_capacity"); capacity == 0 || size < capacity+capacity/16 {
