@@ -99,7 +99,7 @@ type applier struct {
 	served   servedBytes
 	coldUses dispatch.ColdUses
 
-	stoppedChains map[uint64]bool // nil until a chain stops
+	stoppedChains []uint64
 
 	capture         ReadFunc // nil unless a read is blocked on this follower
 	capturedSignals int      // how many signals Machine.captures has seen

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/resp"
 )
@@ -12,7 +14,7 @@ const errChainStopped resp.Error = "TRYAGAIN an earlier command of the connectio
 // runChain is runPipeline for a proposal that has a Chain. The chain stops at the first logged command that must block or
 // whose slot is not served. A read never stops it, because other replicas do not see reads.
 func (a *applier) runChain(i int, p *entry.Proposal, w *resp.Writer) {
-	stopped := a.stoppedChains[p.Chain]
+	stopped := slices.Contains(a.stoppedChains, p.Chain)
 	for j := range p.Commands {
 		cmd, mark := &p.Commands[j], w.Mark()
 		if !stopped {
@@ -27,10 +29,7 @@ func (a *applier) runChain(i int, p *entry.Proposal, w *resp.Writer) {
 			if !stopped {
 				continue
 			}
-			if a.stoppedChains == nil {
-				a.stoppedChains = make(map[uint64]bool)
-			}
-			a.stoppedChains[p.Chain] = true
+			a.stoppedChains = append(a.stoppedChains, p.Chain)
 		}
 		cmd.Unserved = true
 		w.Truncate(mark)
