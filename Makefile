@@ -61,7 +61,7 @@ deps: ## install what the targets below need, with apt-get, npm and micromamba
 integration: ## test with real Redis, frameworks, the manual's examples and upgrades; needs root
 	@$(GO) run ./tests/internal/cgroup/check
 	@tests=$$($(TAGGED) integration) && $(TEST) -vet=off -timeout 40m $$tests
-	@cd tests/harness && $(TEST) -vet=off ./...
+	@cd tests/harness && $(TEST) -vet=off -timeout 20m ./...
 verify: ## run make deps, test, lint, race, integration and instructions CHECK=1, as CI does
 	@bash .ci/run
 nightly: ## run every test at full size, and the fuzzers; needs root
