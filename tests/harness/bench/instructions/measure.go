@@ -138,11 +138,27 @@ func (d *driver) measureIdle(ctx context.Context) error {
 	return nil
 }
 
+// postponeSnapshot takes a snapshot before a sample of small writes, and discards its instructions. On a slow machine,
+// a few such samples take long enough to apply that the next snapshot becomes due.
+func (d *driver) postponeSnapshot(ctx context.Context, w workload) error {
+	if w.size != valueSize {
+		return nil
+	}
+	if err := d.node.server.Snapshot(ctx); err != nil {
+		return err
+	}
+	_, err := d.run(ctx, w, 1)
+	return err
+}
+
 // count samples a workload, and saves the profile of the last sample in a file.
 func (d *driver) count(ctx context.Context, w workload, file string) (count, error) {
 	c := count{name: w.name}
 	p, err := d.run(ctx, w, w.warmUp)
 	for err == nil && len(c.samples) < samples {
+		if err = d.postponeSnapshot(ctx, w); err != nil {
+			break
+		}
 		if p, err = d.run(ctx, w, w.steps); err == nil {
 			own := float64(p.instructions) - d.idle*p.elapsed.Seconds()
 			c.samples = append(c.samples, own/float64(w.steps*clients*w.pipeline))
