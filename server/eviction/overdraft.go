@@ -19,8 +19,8 @@ type keyspaceLevel struct {
 	term           uint64
 }
 
-// exhausted returns Budget.Overdrawn for the next entry. Each leader grants a new overdraft, so that is small while a
-// member is critical.
+// exhausted returns Budget.Overdrawn for the next entry. Every change of leader allows further growth, so the growth is
+// limited to minOverdraft while a member is critically short of memory.
 func (o *overdraft) exhausted(k keyspaceLevel) bool {
 	if k.size <= k.capacity {
 		*o = overdraft{}
