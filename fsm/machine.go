@@ -157,6 +157,7 @@ func (m *Machine) publish(at Position, now int64, state *system.State) {
 		at: at, now: now, wallOffset: m.keys.WallOffset(), due: due, hasDue: ok,
 		bytes: m.keys.Bytes(), evictedBytes: m.evictedBytes, system: state, scripts: m.scripts.Cache.Registry,
 		hasGarbage: m.keys.HasGarbage(), changes: int64(m.counts.Changes), catalog: m.keys.Catalog(),
+		scriptMemory: m.scripts.Cache.Memory(), catalogMemory: m.catalogMemory(),
 	}
 	if m.spiller != nil {
 		m.spiller.Publish(m.keys)

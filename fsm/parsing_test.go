@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/feature"
 )
 
@@ -61,6 +62,52 @@ func TestScriptCacheOfAFullNode(t *testing.T) {
 	}
 	if got := r.m.Scripts().Memory; got > 2<<20 || !isMemoryError(last) {
 		t.Errorf("the scripts take %d bytes, and SCRIPT LOAD replied %q", got, last)
+	}
+}
+
+func TestDefinitionsGrowIntoFreeMemory(t *testing.T) {
+	const room = 2 << 20
+	filler := strings.Repeat("x", 100_000)
+	for name, args := range map[string]func(i int) []string{
+		"scripts": func(i int) []string { return []string{"SCRIPT", "LOAD", fmt.Sprint("return ", i, "--", filler)} },
+		"libraries": func(i int) []string {
+			return []string{"FUNCTION", "LOAD", fmt.Sprintf("#!lua name=l%d\nredis.register_function('f%[1]d',function() end)--%s", i, filler)}
+		},
+		"a catalog": func(i int) []string {
+			args := []string{"FT.DICTADD", fmt.Sprint("d", i)}
+			for term := range 100 {
+				args = append(args, fmt.Sprint(term, filler[:1000]))
+			}
+			return args
+		},
+	} {
+		define := func(i int) entry.Proposal {
+			var c entry.Command
+			for _, arg := range args(i) {
+				c.Args = append(c.Args, []byte(arg))
+			}
+			return entry.Proposal{Commands: []entry.Command{c}}
+		}
+		r := newRig(t)
+		limits := r.withRoom(room)
+		for i := range 30 { // as in a cache, where eviction keeps memory free
+			limits.Definitions = r.m.Definitions()
+			if got, _ := r.within(limits, define(i)); got[0][0] == '-' {
+				t.Fatalf("%s: got %.100q at %d bytes", name, got[0], r.m.Definitions())
+			}
+		}
+		var ps []entry.Proposal
+		for i := range 100 {
+			ps = append(ps, define(100+i))
+		}
+		limits.Definitions, limits.Evicts = r.m.Definitions(), true
+		if _, cut := r.within(limits, ps[:50]...); !cut.Set || r.m.Definitions() > limits.Definitions+room/2 {
+			t.Errorf("%s: an entry of a cache added %d bytes, and ended at %+v", name, r.m.Definitions()-limits.Definitions, cut)
+		}
+		limits.Evicts = false
+		if got, _ := r.within(limits, ps[50:]...); !isMemoryError(got[49]) || r.m.Definitions() > limits.Definitions+room {
+			t.Errorf("%s: two entries added %d bytes, and the last reply is %.100q", name, r.m.Definitions()-limits.Definitions, got[49])
+		}
 	}
 }
 

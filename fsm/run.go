@@ -139,8 +139,11 @@ func (a *applier) write(c *dispatch.Command, t *keyspace.Txn, args [][]byte, w *
 	catalog := t.Catalog()
 	err := a.unit.Write(c, t, args, w)
 	a.budget.Spend(t.Steps)
-	if t.Sharded() && !t.Catalog().SameIndexes(catalog) {
-		a.system = global.Revise(a.system)
+	if t.Catalog() != catalog {
+		a.budget.PaceDefinitions(a.m.definitions())
+		if t.Sharded() && !t.Catalog().SameIndexes(catalog) {
+			a.system = global.Revise(a.system)
+		}
 	}
 	if err == nil {
 		a.progress.NoteWrite(c, t, args)
@@ -230,6 +233,9 @@ func (a *applier) MaxGrowth() int64 {
 	}
 	return a.budget.GrowthLeft()
 }
+
+// FreeForDefinitions implements workmem.Limit.
+func (a *applier) FreeForDefinitions() int64 { return a.budget.FreeForDefinitions(a.m.definitions()) }
 
 // LimitsParsing implements workmem.Limit.
 func (a *applier) LimitsParsing() bool { return a.version() >= feature.ReservedMemory }

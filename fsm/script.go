@@ -55,6 +55,7 @@ func (a *applier) runScript(c *dispatch.Command, db int, cmd *entry.Command, w *
 	}
 	if r := &a.m.scripts.Runner; !cmd.Read {
 		a.budget.Spend(r.Steps)
+		a.budget.PaceDefinitions(a.m.definitions())
 		a.m.usageHash = prng.Seed(a.m.usageHash, uint64(r.Steps)<<32^uint64(r.Bytes))
 	}
 	if a.txn != nil {

@@ -35,6 +35,8 @@ type published struct {
 	scripts    script.Registry
 	catalog    *schema.Catalog
 
+	scriptMemory, catalogMemory int64 // see Machine.Definitions
+
 	evictedBytes int64
 	changes      int64 // see Machine.Changes
 	hasGarbage   bool
@@ -73,6 +75,25 @@ func (m *Machine) NextDue() (ms int64, ok bool) {
 
 // Bytes returns Stats.Bytes without waiting for Apply.
 func (m *Machine) Bytes() int64 { return m.status.load().bytes }
+
+// Definitions returns the memory of the scripts, libraries and search catalog, which Bytes does not include. It is the same
+// on all replicas.
+func (m *Machine) Definitions() int64 {
+	s := m.status.load()
+	return s.scriptMemory + s.catalogMemory
+}
+
+// definitions is Definitions for a caller that holds m.mu.
+func (m *Machine) definitions() int64 { return m.scripts.Cache.Memory() + m.catalogMemory() }
+
+// catalogMemory returns the memory of the search catalog. It walks the catalog only if the running entry has changed it.
+func (m *Machine) catalogMemory() int64 {
+	catalog := m.keys.Catalog()
+	if last := m.status.load(); last.catalog == catalog {
+		return last.catalogMemory
+	}
+	return catalog.Memory()
+}
 
 // Changes returns the number of commands that have changed data or functions since the process started.
 func (m *Machine) Changes() int64 { return m.status.load().changes }

@@ -21,6 +21,9 @@ type Memory struct {
 	MaxFootprint int64 `json:",omitempty"`
 	// Search is the memory of the node's search indexes, once they are built. Older binaries report 0.
 	Search int64 `json:",omitempty"`
+	// Definitions is the memory of the scripts, libraries and search catalog that the sizes above allow for, and at least 1.
+	// Older binaries report 0.
+	Definitions int64 `json:",omitempty"`
 	// Critical is set if the node is so short of memory that not even a cache may grow.
 	Critical bool `json:",omitempty"`
 	// Tier is set if the node keeps cold values on disk. The sizes above then include those that are cold now.
@@ -38,6 +41,7 @@ type Tier struct {
 // Limits returns the limits that a member's report imposes on a keyspace of the given size.
 func (m Memory) Limits(member string, data int64) MemoryLimits {
 	l := MemoryLimits{Capacity: data + m.Room, Member: member, WriteRate: m.WriteRate, CacheSize: m.CacheSize, Critical: m.Critical}
+	l.Definitions = m.Definitions
 	switch t := m.Tier; {
 	case m.MaxData == 0: // an older binary does not say what its memory holds
 		l.Critical = m.Room < 0
@@ -75,6 +79,8 @@ type MemoryLimits struct {
 	Cold, Spill int64
 	// Thaw is the memory that a member whose Tier is Blocked has for the values that writes bring back, or 0 for no limit.
 	Thaw int64
+	// Definitions is the lowest Memory.Definitions, or 0 if no member has reported any.
+	Definitions int64
 	// WriteRate is the lowest rate that a member asks for, or 0.
 	WriteRate int64
 	// CacheSize is the lowest that a member reports, or 0. Critical is set if any member is critical.
@@ -92,6 +98,18 @@ func (l MemoryLimits) Combine(other MemoryLimits) MemoryLimits {
 	l.Cold, l.Spill = l.Capacity-memory, final-l.Capacity
 	l.WriteRate, l.CacheSize = LowerLimit(l.WriteRate, other.WriteRate), LowerLimit(l.CacheSize, other.CacheSize)
 	l.Critical, l.Thaw = l.Critical || other.Critical, LowerLimit(l.Thaw, other.Thaw)
+	l.Definitions = LowerLimit(l.Definitions, other.Definitions)
+	return l
+}
+
+// WithDefinitions lowers the limits by what the scripts, libraries and search catalog have grown since the members
+// reported. size is their current memory.
+func (l MemoryLimits) WithDefinitions(size int64) MemoryLimits {
+	if grown := size - l.Definitions; grown > 0 && l.Definitions != 0 {
+		l.Capacity = max(l.Capacity-grown, l.Cold+1)
+		l.CacheSize = min(max(l.CacheSize-grown, 1), l.CacheSize)
+	}
+	l.Definitions = size
 	return l
 }
 
@@ -110,6 +128,8 @@ type MemberCapacity struct {
 	Used int64 `json:",omitempty"`
 	// Search is the memory of its search indexes.
 	Search int64 `json:",omitempty"`
+	// Definitions is the Memory.Definitions that Footprint allows for.
+	Definitions int64 `json:",omitempty"`
 	// Outgrown is set if the cluster's data was already too large for the member when it last responded.
 	Outgrown bool `json:",omitempty"`
 	// Down is how long the member has been observed not to respond, up to VoterGrace.

@@ -53,6 +53,7 @@ const (
 	flagCold
 	flagThaw
 	flagOverdrawn
+	flagDefinitions
 )
 
 // Caller flags.
@@ -116,6 +117,9 @@ func Append(dst []byte, b *Batch) []byte {
 	if flags&flagThaw != 0 {
 		dst = binary.AppendVarint(dst, b.Budget.Thaw)
 	}
+	if flags&flagDefinitions != 0 {
+		dst = binary.AppendVarint(dst, b.Budget.Definitions)
+	}
 	count := 0
 	for i := range b.Proposals {
 		if b.Proposals[i].inLog(b.Version) {
@@ -140,6 +144,7 @@ func (b *Batch) flags() (flags uint64) {
 	flags |= flagIf(b.Budget.Capacity != 0 && b.Version >= feature.Capacity, flagCapacity)
 	flags |= flagIf(b.Budget.Cold != 0 && b.Version >= feature.ColdValues, flagCold)
 	flags |= flagIf(b.ThawLimit() != 0, flagThaw) | flagIf(b.Overdrawn(), flagOverdrawn)
+	flags |= flagIf(b.Budget.Definitions != 0 && b.Version >= feature.ReservedMemory, flagDefinitions)
 	flags |= flagIf(b.Budget.Overlaps && b.Version >= feature.Overlap, flagOverlaps)
 	return flags | flagIf(b.Subscribers && b.Version >= feature.ScriptPublish, flagSubscribers)
 }
@@ -369,7 +374,7 @@ func (d *decoder) batch(ps []Proposal) Batch {
 		flagIf(version >= feature.Budgets, flagSteps|flagMaxMemory|flagEvicts) |
 		flagIf(version >= feature.ScriptPublish, flagSubscribers) | flagIf(version >= feature.Capacity, flagCapacity) |
 		flagIf(version >= feature.Overlap, flagOverlaps) | flagIf(version >= feature.ColdValues, flagCold) |
-		flagIf(version >= feature.ReservedMemory, flagThaw|flagOverdrawn)
+		flagIf(version >= feature.ReservedMemory, flagThaw|flagOverdrawn|flagDefinitions)
 	d.proposalFlags = baseProposalFlags | flagIf(version >= feature.Blocking, flagWaits|flagParked|flagCallers) |
 		flagIf(version >= feature.Forwarding, flagTicket) | flagIf(version >= feature.Chains, flagChain)
 	d.callerFlags = baseCallerFlags | flagIf(version >= feature.Dedup, flagUser) | flagIf(version >= feature.Origins, flagOrigin)
@@ -414,6 +419,9 @@ func (d *decoder) budget(flags uint64) Limits {
 	}
 	if flags&flagThaw != 0 {
 		b.Thaw = d.Varint()
+	}
+	if flags&flagDefinitions != 0 {
+		b.Definitions = d.Varint()
 	}
 	return b
 }

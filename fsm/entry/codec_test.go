@@ -262,7 +262,7 @@ func TestDecodeRefuses(t *testing.T) {
 		{"empty", nil, ErrCorrupt},
 		{"version 0", change(0, 0), ErrVersion},
 		{"a newer version", change(0, feature.Newest+1), ErrVersion},
-		{"unknown batch flag", slices.Replace(slices.Clone(good), 1, 2, binary.AppendUvarint(nil, flagOverdrawn<<1)...), ErrVersion},
+		{"unknown batch flag", slices.Replace(slices.Clone(good), 1, 2, binary.AppendUvarint(nil, flagDefinitions<<1)...), ErrVersion},
 		{"a batch flag that came later", append([]byte{feature.WallClock - 1}, change(1, flagWallOffset)[1:]...), ErrVersion},
 		{"unknown proposal flag", slices.Concat(good[:headLen+1], binary.AppendUvarint(nil, flagChain<<1), good[headLen+2:]), ErrVersion},
 		{"a proposal flag that came later", append([]byte{feature.Blocking - 1}, change(headLen+1, flagWaits)[1:]...), ErrVersion},
@@ -416,6 +416,15 @@ func TestOverlapsHasItsVersion(t *testing.T) {
 	for version, want := range map[uint16]bool{feature.Overlap - 1: false, feature.Overlap: true} {
 		got, err := Decode(Append(nil, &Batch{Version: version, ID: 1, Now: 2, Budget: Limits{Overlaps: true}}))
 		if err != nil || got.Budget.Overlaps != want {
+			t.Errorf("version %d: got %+v, %v; want %v", version, got, err, want)
+		}
+	}
+}
+
+func TestDefinitionsHaveTheirVersion(t *testing.T) {
+	for version, want := range map[uint16]int64{feature.ReservedMemory - 1: 0, feature.ReservedMemory: 5000} {
+		sent := &Batch{Version: version, ID: 1, Now: 2, Budget: Limits{Definitions: 5000}}
+		if got, err := Decode(Append(nil, sent)); err != nil || got.Budget.Definitions != want {
 			t.Errorf("version %d: got %+v, %v; want %v", version, got, err, want)
 		}
 	}

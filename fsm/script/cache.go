@@ -151,8 +151,8 @@ func (k Registry) FindText(text []byte) *Script {
 	return nil
 }
 
-// Cache is the replicated script cache. The size of the keyspace does not include it, so the pinned scripts and the
-// evictable ones may each take only the working memory of the command that adds a script.
+// Cache is the replicated script cache. The size of the keyspace does not include it, so each command that adds a script
+// checks that the memory is free.
 type Cache struct {
 	Registry
 	evictable                     []*Script // scripts that are not Loaded
@@ -189,7 +189,7 @@ func (k *Cache) Load(text []byte, m *workmem.Meter) (*Script, error) {
 	if err == nil && k.pinnedBytes+s.cost() > maxPinnedBytes {
 		err = resp.LimitError("ERR the loaded scripts would take more than 64 MB: SCRIPT FLUSH forgets them")
 	}
-	if err == nil && k.pinnedMemory+s.memory() > m.Parsing().Allowance() {
+	if err == nil && !m.MayDefine(s.memory(), k.pinnedMemory+s.memory()) {
 		err = resp.LimitError("OOM the loaded scripts would take more memory than a node has free: SCRIPT FLUSH forgets them")
 	}
 	if err != nil {

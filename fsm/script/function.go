@@ -174,14 +174,16 @@ func (c *Context) LoadLibrary(l *Libraries, code []byte, replace bool) (*Library
 	} else {
 		c.Runner.Steps += loadLimits.Steps // assume that the failed load used all its steps
 	}
-	total := l.memory
+	loaded := *l
+	*l = before // l may be the cache's, whose memory must not include the growth yet
+	total := loaded.memory
 	if l != &c.Cache.Libraries {
 		total += c.Cache.Libraries.memory
 	}
-	if l.memory > before.memory && total > m.Allowance() {
-		*l = before
+	if loaded.memory > before.memory && !m.MayDefine(total-c.Cache.Libraries.memory, total) {
 		return nil, resp.LimitError("OOM the libraries of functions would take more memory than a node has free")
 	}
+	*l = loaded
 	return lib, err
 }
 

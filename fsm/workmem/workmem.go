@@ -30,6 +30,8 @@ type Limit interface {
 	WorkingMemory() int64
 	// MaxGrowth returns the bytes that maxmemory lets the running command add to the keyspace, under the same rule.
 	MaxGrowth() int64
+	// FreeForDefinitions returns the bytes by which scripts, libraries and the search catalog may grow, under the same rule.
+	FreeForDefinitions() int64
 	// LimitsParsing reports whether the memory of parsers counts.
 	LimitsParsing() bool
 }
@@ -81,6 +83,12 @@ func (m *Meter) Allowance() int64 {
 // growth, and must then revert its writes.
 func (m *Meter) MayGrow(n int) bool {
 	return m == nil || m.Limit == nil || int64(n) <= m.Limit.MaxGrowth()
+}
+
+// MayDefine reports whether the command may add n bytes to the scripts, the libraries or the search catalog, which then
+// take total bytes. Even on a full node, each of the three may take as much as the command's Allowance.
+func (m *Meter) MayDefine(n, total int64) bool {
+	return n <= 0 || total <= m.Parsing().Allowance() || n <= m.Limit.FreeForDefinitions()
 }
 
 // Release undoes a Reserve, for memory that the command no longer references.

@@ -45,10 +45,15 @@ func (m fixedMemory) Refresh() api.MemoryLimits { return m.Limits() }
 // Free implements Memory.
 func (fixedMemory) Free() int64 { return math.MaxInt64 }
 
+// limits returns the limits of the members' memory, given the current scripts, libraries and search catalog.
+func (e *Evictor) limits() api.MemoryLimits {
+	return e.memory.Limits().WithDefinitions(e.machine.Definitions())
+}
+
 // Room returns the bytes by which the keyspace may grow before a member is short of memory. It is
 // negative if writes must be rejected: a member is short now, and no key can be evicted or is hidden.
 func (e *Evictor) Room() int64 {
-	room := e.memory.Limits().Capacity - e.machine.Bytes()
+	room := e.limits().Capacity - e.machine.Bytes()
 	if room < 0 && (e.CanEvict() || e.machine.HidesKeys()) {
 		return 0
 	}
@@ -58,14 +63,14 @@ func (e *Evictor) Room() int64 {
 // Allowance is like Room, but at least the part of the capacity that a full node still has for state outside the keyspace.
 func (e *Evictor) Allowance() int64 {
 	const divisor = 32
-	l := e.memory.Limits()
+	l := e.limits()
 	return max(l.Capacity-e.machine.Bytes(), (l.Capacity-l.Cold)/divisor)
 }
 
 // Headroom is like Room, but also respects maxmemory and the cache size, unless the policy can evict any key. With data
 // tiering, it assumes that values go cold if Spills is true.
 func (e *Evictor) Headroom() int64 {
-	l, limit, room, spill := e.memory.Limits(), e.settings.MaxMemory.Load(), e.Room(), int64(0)
+	l, limit, room, spill := e.limits(), e.settings.MaxMemory.Load(), e.Room(), int64(0)
 	if e.Spills() {
 		spill = l.Spill
 	}
@@ -81,13 +86,13 @@ func (e *Evictor) Headroom() int64 {
 // Spills reports whether all voters can take more data than Room by making values cold.
 func (e *Evictor) Spills() bool {
 	const minFreeDivisor = 8 // with less, the memory is full of data that cannot go cold
-	l := e.memory.Limits()
+	l := e.limits()
 	return l.Spill > 0 && l.Capacity-e.machine.Bytes() > (l.Capacity-l.Cold)/minFreeDivisor
 }
 
 // WriteRate returns the bytes per second to which a member needs writes limited, or 0.
 func (e *Evictor) WriteRate() int64 {
-	l := e.memory.Limits()
+	l := e.limits()
 	if l.Critical && e.CanEvict() {
 		return api.LowerLimit(l.WriteRate, criticalWriteRate)
 	}

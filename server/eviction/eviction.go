@@ -120,7 +120,7 @@ func (e *Evictor) CanEvict() bool {
 // excess returns the bytes by which the keyspace exceeds maxmemory or what the members have memory for,
 // or 0 if eviction is disabled.
 func (e *Evictor) excess() int64 {
-	limit := api.LowerLimit(e.settings.MaxMemory.Load(), e.memory.Limits().CacheSize)
+	limit := api.LowerLimit(e.settings.MaxMemory.Load(), e.limits().CacheSize)
 	if limit == 0 || !e.policy.Load().evicts {
 		return 0
 	}

@@ -37,7 +37,7 @@ const (
 // if it is the lower limit; see WatchMemory.
 func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []evict.Victim) {
 	e.growForRanking()
-	memory, maxMemory := e.memory.Refresh(), e.plusArriving(e.settings.MaxMemory.Load())
+	memory, maxMemory := e.memory.Refresh().WithDefinitions(e.machine.Definitions()), e.plusArriving(e.settings.MaxMemory.Load())
 	size, version := e.machine.Bytes(), e.machine.Version()
 	limit, near := maxMemory, withinReach(memory.Capacity, size, version)
 	if cache := e.cacheLimit(memory, size); near {
@@ -69,7 +69,7 @@ func (e *Evictor) Plan(ps []api.Content) (b api.Budget, victims []evict.Victim) 
 		b = api.Budget{}
 	case near:
 		b = restrict(b, size, memory.Capacity, len(victims) > 0)
-		b.Thaw = e.thawLimit(memory)
+		b.Thaw, b.Definitions = e.thawLimit(memory), memory.Definitions
 		if memory.Cold > 0 {
 			b.Cold = b.Capacity - max(memory.Capacity-memory.Cold, 1)
 		}

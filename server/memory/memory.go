@@ -259,7 +259,7 @@ func (b *HeapWatcher) Check(now time.Time) {
 	s.Own = api.Memory{
 		MaxData: b.withSearchCost(b.sample.dataWithin(s.dataMemory)), CacheSize: b.withSearchCost(b.sample.dataWithin(s.cacheMemory)),
 		MaxFootprint: s.dataMemory + b.holders.ColdCache, Search: b.holders.Search + b.holders.SearchPending,
-		Critical: b.used() > min(b.percent(criticalPercent), b.cfg.Usable-b.heap.Holes),
+		Critical: b.used() > min(b.percent(criticalPercent), b.cfg.Usable-b.heap.Holes), Definitions: max(b.holders.Definitions, 1),
 	}
 	s.Own.Room = min(room, s.Own.MaxData-b.data)
 	s.Own.MaxData, s.Own.CacheSize = s.Own.MaxData+b.cold, s.Own.CacheSize+b.cold

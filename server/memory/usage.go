@@ -22,6 +22,7 @@ type Holders struct {
 	Backlog     int64 // the replication backlog, including changes kept for slow readers
 	BacklogSize int64 // its configured size
 	Search      int64 // search indexes
+	Definitions int64 // scripts, libraries and the search catalog
 	AccessStats int64 // for eviction and OBJECT IDLETIME
 	ColdCache   int64 // cold values that were read recently
 	// SpillBlocked is set if the data in memory cannot go cold for lack of disk space.
@@ -40,7 +41,7 @@ func (b *HeapWatcher) footprint(data int64) int64 {
 // fixed returns the memory besides the keyspace that does not go away when clients leave and snapshots end.
 func (b *HeapWatcher) fixed() int64 {
 	h := b.holders
-	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + h.Search + h.ColdCache + b.reserved() + b.sample.Scripts
+	return baseOverhead + b.heap.Runtime - b.heap.Stacks + min(h.Backlog, h.BacklogSize) + h.AccessStats + h.Search + h.ColdCache + b.reserved() + h.Definitions
 }
 
 // reserved returns the part of fixed that is kept free for the backlog, access statistics and search indexes to grow into.

@@ -60,7 +60,7 @@ func (cs *Capacities) record(id string, m *api.Memory, used int64) {
 		delete(cs.byID, id)
 		return
 	}
-	c := api.MemberCapacity{Used: used, Search: m.Search}
+	c := api.MemberCapacity{Used: used, Search: m.Search, Definitions: m.Definitions}
 	hot := m.MaxData
 	if m.Tier == nil {
 		c.MaxData, c.CacheSize = m.MaxData, m.CacheSize
@@ -185,7 +185,7 @@ func (u dataUsage) limits(id string, c api.MemberCapacity) api.MemoryLimits {
 	const noiseDivisor, cacheMarginDivisor = 50, 25
 	cost := 1 + (u.ratio()-1)*min(float64(u.on(c))/float64(max(c.Footprint, 1)), 1) // little data says little about the data to come
 	room := int64(float64(c.Footprint+c.Footprint/noiseDivisor-u.on(c)) / cost)
-	m := api.Memory{Room: room, MaxData: api.LowerLimit(c.MaxData, max(u.data+room, 1))}
+	m := api.Memory{Room: room, MaxData: api.LowerLimit(c.MaxData, max(u.data+room, 1)), Definitions: c.Definitions}
 	m.CacheSize = api.LowerLimit(c.CacheSize, max(u.data+room-int64(float64(c.Footprint/cacheMarginDivisor)/cost), 1))
 	if c.Disk != 0 {
 		m.Tier = &api.Tier{Data: u.data, Cold: max(u.data-u.pinned, 0), Disk: c.Disk}

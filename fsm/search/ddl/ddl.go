@@ -42,7 +42,7 @@ const (
 
 // setCatalog installs next, unless it has grown beyond the free memory. The size of the keyspace does not include it.
 func setCatalog(t *keyspace.Txn, next *schema.Catalog) error {
-	if size := next.Memory(); size > t.Memory.Parsing().Allowance() && size > t.Catalog().Memory() {
+	if size := next.Memory(); !t.Memory.MayDefine(size-t.Catalog().Memory(), size) {
 		return resp.LimitError(resp.ErrOOM)
 	}
 	t.SetCatalog(next)

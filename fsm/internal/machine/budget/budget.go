@@ -28,6 +28,7 @@ type EntryUsage struct {
 	startBytes    int64 // keyspace size before the first command
 	bytes         int64 // keyspace size at the last measurement
 	hadCandidates bool  // the entry came with keys to evict
+	mustEvict     bool  // see PaceDefinitions
 
 	// The remaining fields describe the running command or transaction.
 	full    bool
@@ -84,7 +85,7 @@ func (b *EntryUsage) chargeGrowth() {
 // the work is deferrable to a later entry. Otherwise Admit must follow.
 func (b *EntryUsage) Begin(deferrable bool) bool {
 	b.chargeGrowth()
-	if b.steps >= b.limits.Steps && deferrable {
+	if (b.steps >= b.limits.Steps || b.mustEvict) && deferrable {
 		return false
 	}
 	b.spent = transactionSteps{start: b.steps, previous: b.steps}

@@ -94,6 +94,22 @@ func (b *EntryUsage) WorkingMemory(inUnit bool) int64 {
 	return b.capacityAt(size) - size // a blocking command has no ceiling
 }
 
+// FreeForDefinitions returns the bytes by which the scripts, libraries and search catalog may grow from the given size, if
+// LimitsMemory is true.
+func (b *EntryUsage) FreeForDefinitions(size int64) int64 {
+	return b.limits.Capacity - b.keys.Bytes() - (size - b.limits.Definitions)
+}
+
+// PaceDefinitions is called after a command that may have changed the scripts, libraries or search catalog, with their new
+// size. In a cache, it ends the entry once they have taken a quarter of the free memory, so that the next entry evicts keys.
+func (b *EntryUsage) PaceDefinitions(size int64) {
+	const minGrowth = 64 << 10 // EVAL's cache fluctuates
+	grown := size - b.limits.Definitions
+	if grown >= minGrowth && b.limits.Evicts && b.version >= feature.ReservedMemory && b.LimitsMemory() && 3*grown > b.FreeForDefinitions(size) {
+		b.mustEvict = true
+	}
+}
+
 // CheckCommand returns an error if a client's command would grow the keyspace past the ceiling, which
 // must be set. It charges the entry for the estimate.
 func (b *EntryUsage) CheckCommand(c *dispatch.Command, v *keyspace.View, args [][]byte) error {
