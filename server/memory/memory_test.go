@@ -208,8 +208,8 @@ func TestShedding(t *testing.T) {
 
 func TestPeersLimitTheCluster(t *testing.T) {
 	p := newProcess(t, 500, 100)
-	p.peers = api.MemoryLimits{Capacity: 900 * mb, Member: "n2", WriteRate: 7, CacheSize: 300 * mb}
-	if got, want := p.cycle().Cluster, (api.MemoryLimits{Capacity: 820 * mb, WriteRate: 7, CacheSize: 300 * mb}); got != want {
+	p.peers = api.MemoryLimits{Capacity: 900 * mb, Definitions: 1, Member: "n2", WriteRate: 7, CacheSize: 300 * mb}
+	if got, want := p.cycle().Cluster, (api.MemoryLimits{Capacity: 820 * mb, Definitions: 1, WriteRate: 7, CacheSize: 300 * mb}); got != want {
 		t.Errorf("with a larger peer: got %+v, want %+v", got, want)
 	}
 	p.peers.Capacity = 400 * mb
