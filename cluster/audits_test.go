@@ -241,7 +241,7 @@ func testDivergedNodeNeverServes(t *testing.T) {
 	for _, tn := range others {
 		if tn != leader {
 			eventually(t, "the sound one leads", func() bool { _, ok := tn.leadership.Serving(); return ok })
-			if got, _ := tn.peers.BestSuccessor(background(t)); got != "" {
+			if got := tn.transferer.Successor(background(t)); got != "" {
 				t.Errorf("%s would transfer leadership to %s", tn.cfg.NodeID, got)
 			}
 			tn.stop(t)

@@ -55,7 +55,7 @@ func TestPriorityWaitsForBacklog(t *testing.T) {
 func TestSuccessorHasNoBacklog(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		nodes := trioWithBacklog(t, 3, 10)
-		if got, _ := nodes[0].peers.BestSuccessor(background(t)); got != "n2" {
+		if got := nodes[0].transferer.Successor(background(t)); got != "n2" {
 			t.Errorf("the best successor is %q, want n2", got)
 		}
 		_, err := nodes[0].StepDown(background(t))
@@ -82,7 +82,7 @@ func TestTransferToSilentVoterBacksOff(t *testing.T) {
 			t.Error("the transfer reported success")
 		}
 		time.Sleep(200 * time.Millisecond)
-		if !nodes[0].transferer.Unfit("n3", nodes[1].peers.Progress()) {
+		if !nodes[0].transferer.Lags("n3", nodes[1].peers.Progress()) {
 			t.Error("n3 is a first choice right after a failed transfer")
 		}
 		time.Sleep(3 * time.Second)

@@ -49,9 +49,9 @@ func (n *Node) registerHandlers() {
 		return n.leadership.View(), nil
 	})
 	n.trans.Handle(rpc.KindEcho, false, takeover.HandleEcho)
-	rpc.Handle(n.trans, takeover.TopicSurvey, false, n.linkWatcher.HandleSurvey)
-	rpc.Handle(n.trans, takeover.TopicIntent, false, n.linkWatcher.HandleIntent)
-	rpc.HandleAction(n.trans, takeover.TopicTakeOver, false, n.linkWatcher.HandleTakeOver)
+	rpc.Handle(n.trans, takeover.TopicSurvey, false, n.surveyor.HandleSurvey)
+	rpc.Handle(n.trans, takeover.TopicIntent, false, n.leaderWatcher.HandleIntent)
+	rpc.HandleAction(n.trans, takeover.TopicTakeOver, false, n.leaderWatcher.HandleTakeOver)
 	rpc.Handle(n.trans, logcopy.TopicEntries, false, n.logSource.HandleEntries)
 	rpc.HandleFrom(n.trans, logcopy.TopicSnapshot, false, n.logSource.HandleSnapshot)
 	rpc.Handle(n.trans, failover.TopicLeaderReport, false, func(ctx context.Context, gone replica.LeaderTerm) (failover.LeaderReport, error) {

@@ -83,7 +83,6 @@ type Node struct {
 	hints        *leadership.HintCache
 	former       *leadership.FormerCluster
 	transferer   *leadership.Transferer
-	yielder      *leadership.Yielder
 	elector      *failover.Elector
 	logCopier    *logcopy.Copier
 	logSource    *logcopy.Source
@@ -91,7 +90,8 @@ type Node struct {
 	diskMonitor  *failover.DiskMonitor
 
 	commitMonitor *leadership.CommitMonitor
-	linkWatcher   *takeover.Watcher
+	surveyor      *takeover.Surveyor
+	leaderWatcher *takeover.Watcher
 
 	// Membership and peers.
 	lifecycle        *membership.Lifecycle
@@ -110,14 +110,13 @@ type Node struct {
 	promoter         promoter
 
 	// Snapshots and repair.
-	snapshotter       *snapshot.Snapshotter
-	stats             *snapshot.Stats
-	auditor           *repair.Auditor
-	rebuilder         *repair.Rebuilder
-	divergence        *repair.Divergence
-	divergenceMonitor *repair.DivergenceMonitor
-	dirMonitor        *repair.DirMonitor
-	rekeyer           *rekey.Rekeyer
+	snapshotter *snapshot.Snapshotter
+	stats       *snapshot.Stats
+	auditor     *repair.Auditor
+	rebuilder   *repair.Rebuilder
+	divergence  *repair.Divergence
+	dirMonitor  *repair.DirMonitor
+	rekeyer     *rekey.Rekeyer
 }
 
 // Open opens the data directory and binds the Raft port. Its errors are single lines that include a
@@ -188,15 +187,16 @@ func (n *Node) Start() error {
 	for _, loop := range []func(){
 		n.proposer.Run, n.proposer.Sweep, n.proposer.Expire,
 		n.reader.ServeLeading, n.reader.ServeFollowing, n.publisher.run, n.proposalForwarder.Run,
-		n.elector.Run, n.logCopier.Run, n.yielder.Run, n.commitMonitor.Run, n.linkWatcher.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
+		n.elector.Run, n.logCopier.Run, n.commitMonitor.Run, n.leaderWatcher.Run, n.cloneGuard.Watch, n.reconnectMonitor.Run,
 		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run, n.promoter.Run,
-		n.snapshotter.Run, n.auditor.Run, n.divergenceMonitor.Run, n.rebuilder.RestoreLostKeys, n.clockMonitor.Run,
-		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.diskMonitor.WatchSpeed, n.dirMonitor.Run, n.rekeyer.Run, n.learner.Run,
-		n.peers.TrackCapacities,
+		n.snapshotter.Run, n.auditor.Run, n.rebuilder.RestoreLostKeys, n.clockMonitor.Run,
+		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run, n.rekeyer.Run, n.learner.Run,
+		n.peers.TrackCapacities, n.peers.WatchPace,
 	} {
 		n.tasks.Go(loop)
 	}
 	n.tasks.Go(func() { n.watchdog.Watch(n.tasks.Ctx) })
+	n.tasks.Go(func() { n.divergence.Remind(n.tasks.Ctx) })
 	n.tasks.Go(func() { n.coordinator.Run(n.tasks.Ctx) })
 	n.tasks.Go(n.promoter.watcher.Run)
 	n.tasks.Go(func() { n.promoter.WatchNewCluster(n.tasks.Ctx) })

@@ -35,7 +35,6 @@ type statusReporter struct {
 	stats      *snapshot.Stats
 	auditor    *repair.Auditor
 	book       *datadir.AddressBook
-	commits    *leadership.CommitMonitor
 	disk       *replica.DiskHealth
 	divergence *repair.Divergence
 	former     *leadership.FormerCluster
@@ -222,7 +221,7 @@ func (s *statusReporter) local() api.Local {
 	}
 	l.DownVoters = s.peers.DownVoters()
 	l.DiskHung = s.disk.Hung()
-	l.Commits = api.Commits{Stalled: s.peers.LeaderStalled(), Stuck: s.commits.Stuck()}
+	l.Commits = api.Commits{Stalled: s.peers.LeaderStalled(), Stuck: s.peers.Commits.Stuck()}
 	l.Syncs.Full, l.Syncs.Partial = s.trans.Syncs()
 	r := s.state.Raft.Load()
 	if r == nil {

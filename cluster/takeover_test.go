@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/takeover"
 	"github.com/raftkv/raftkv/tests/support/memnet"
 )
 
@@ -106,7 +107,7 @@ func TestLeaderWithSlowDisk(t *testing.T) {
 					n.disk.inject(diskFault{stores: allStores, latency: 400 * ms})
 				}
 			}
-			time.Sleep(4 * time.Second)
+			time.Sleep(6 * time.Second) // the others have only just started
 			if got := s.leader(); got == nil || (got == leader.node) != shared {
 				t.Errorf("%s leads; before, %s did", got, leader.node)
 			}
@@ -162,7 +163,7 @@ func testTakeoverByBusyFollower(t *testing.T) {
 	busy, term := s.core[0], s.term()
 	busy.disk.inject(diskFault{stores: logStore, latency: 150 * ms})
 	time.Sleep(time.Second)
-	must(t, s.core[1].running().linkWatcher.AskToReplace(busy.id, replica.LeaderTerm{Leader: leader.node.id, Term: term}))
+	must(t, busy.running().leaderWatcher.HandleTakeOver(background(t), takeover.Request{From: replica.LeaderTerm{Leader: leader.node.id, Term: term}}))
 	eventually(t, "an election", func() bool { return s.term() > term })
 }
 

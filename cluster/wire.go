@@ -160,17 +160,16 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	}
 	n.transferer = &leadership.Transferer{
 		State: n.state, Trans: n.trans, LeaderWait: n.cfg.LeaderWait, Leadership: n.leadership,
-		Acks: n.acks, Outbox: n.outbox, Peers: n.peers, ChangeMu: changeMu,
+		Acks: n.acks, Outbox: n.outbox, Peers: n.peers, ChangeMu: changeMu, Distance: n.peers.Liveness.Distance,
 	}
-	n.peers.Unfit = n.transferer.Unfit
+	n.surveyor = &takeover.Surveyor{
+		State: n.state, Trans: n.trans, Timing: n.timing, Peers: n.peers, Lags: n.transferer.Lags,
+		WrongClock: func(id string) bool { return n.clockMonitor.IsWrong(id) },
+	}
+	n.transferer.Surveyor = n.surveyor
 	n.commitMonitor = &leadership.CommitMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Acks: n.acks, Candidacy: n.candidacy, Health: &n.peers.Commits,
-		Peers: n.peers, Transferer: n.transferer,
-	}
-	n.yielder = &leadership.Yielder{
-		State: n.state, Tasks: n.tasks, Log: n.log, Leadership: n.leadership,
-		Transferer: n.transferer, Peers: n.peers,
-		Outranked: func() bool { return n.peers.Liveness.Outranks(int(n.peers.Priority.Load())) },
+		Peers: n.peers, Queued: n.outbox.Queue.Len,
 	}
 }
 
@@ -264,10 +263,6 @@ func (n *Node) wireRepair(spools *rebuild.Spools) {
 		Disk: n.disk, Divergence: n.divergence, Leadership: n.leadership, Proposer: n.proposer,
 		Snapshotter: n.snapshotter, Spools: spools, ChunkSize: rebuild.MaxPart,
 	}
-	n.divergenceMonitor = &repair.DivergenceMonitor{
-		State: n.state, Tasks: n.tasks, Log: n.log, Divergence: n.divergence, Peers: n.peers,
-		Transferer: n.transferer,
-	}
 	n.dirMonitor = &repair.DirMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Dir: n.dir, Leadership: n.leadership, Lifecycle: n.lifecycle,
 		Outbox: n.outbox, Snapshotter: n.snapshotter, Transferer: n.transferer,
@@ -276,7 +271,7 @@ func (n *Node) wireRepair(spools *rebuild.Spools) {
 	n.status = &statusReporter{
 		state: n.state, machine: n.machine, trans: n.trans, watchdog: n.watchdog, ports: n.cfg.Ports,
 		auditor: n.auditor, book: n.book, divergence: n.divergence, former: n.former, hints: n.hints,
-		leadership: n.leadership, peers: n.peers, stats: n.stats, disk: n.disk, commits: n.commitMonitor,
+		leadership: n.leadership, peers: n.peers, stats: n.stats, disk: n.disk,
 	}
 }
 
@@ -295,21 +290,19 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing,
 		Spools: n.rebuilder.Spools, Eligible: n.elector.Eligible, Electing: n.elector.Ballot.InProgress,
 	}
-	n.linkWatcher = &takeover.Watcher{
-		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing, Peers: n.peers,
-		ForwardOverdue: n.outbox.Forwarded.Overdue, RequestTransfer: n.transferer.Request,
-		PutOnProbation: n.commitMonitor.PutOnProbation,
+	n.leaderWatcher = &takeover.Watcher{
+		Surveyor: n.surveyor, Tasks: n.tasks, Log: n.log, Transferer: n.transferer,
+		ForwardOverdue: n.outbox.Forwarded.Overdue, PutOnProbation: n.commitMonitor.PutOnProbation,
 	}
-	n.transferer.KeepsLinks = n.linkWatcher.KeepsLinks
 	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, Diverged: n.divergence.IsDiverged, Electing: n.elector.Ballot.InProgress}
 	n.clockMonitor = &failover.ClockMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Clock: n.clock, Leadership: n.leadership,
-		Divergence: n.divergence, Peers: n.peers, Transferer: n.transferer,
+		Divergence: n.divergence,
 	}
 	n.diskMonitor = &failover.DiskMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Timing: n.timing,
 		Disk: n.disk, Leadership: n.leadership, Outbox: n.outbox, Peers: n.peers, Candidacy: n.candidacy,
-		Transferer: n.transferer, AskToReplace: n.linkWatcher.AskToReplace,
+		Surveyor: n.surveyor,
 	}
 	terms := &termOpener{
 		state: n.state, tasks: n.tasks, machine: n.machine, trans: n.trans, timing: n.timing, clock: n.clock,

@@ -4,12 +4,11 @@ import (
 	"context"
 	"encoding/binary"
 	"log/slog"
-	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/clock"
-	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -19,8 +18,8 @@ import (
 const clockCheckInterval = 5 * time.Second
 
 // ClockMonitor compares the local wall clock with those of the other voters. The leader's clock
-// sets the time for all replicas, so a node that disagrees with the majority uses their time, logs
-// a warning and gives up leadership.
+// sets the time for all replicas, so a node that disagrees with the majority uses their time and logs
+// a warning.
 type ClockMonitor struct {
 	State *replica.State
 	Tasks *task.Group
@@ -30,8 +29,8 @@ type ClockMonitor struct {
 	Clock      *clock.Clock
 	Divergence Divergence
 	Leadership Leadership
-	Peers      Peers
-	Transferer Transferer
+
+	wrong atomic.Bool // the local clock was overridden at the last check
 }
 
 // HandleClock returns the local wall clock in Unix microseconds. A request that is not empty asks
@@ -73,8 +72,7 @@ func (m *ClockMonitor) sampleClock(id string) {
 	}
 }
 
-// Run samples the clocks periodically and warns once per disagreement. A leader with a wrong clock
-// transfers leadership; if no voter can take over, it stays leader and uses the majority's time.
+// Run samples the clocks periodically and warns once per disagreement.
 func (m *ClockMonitor) Run() {
 	warned := false
 	for ; m.Tasks.Ctx.Err() == nil; m.awaitNextCheck() {
@@ -86,10 +84,16 @@ func (m *ClockMonitor) Run() {
 			m.Log.Info("local clock is back in sync with the other members")
 		}
 		warned = ahead != 0
-		if _, leads := m.Leadership.Serving(); leads && !counts {
-			m.yield()
-		}
+		m.wrong.Store(!counts)
 	}
+}
+
+// IsWrong reports whether a voter's clock disagrees with the majority, or has not been sampled yet.
+func (m *ClockMonitor) IsWrong(id string) bool {
+	if id == m.State.ID {
+		return m.wrong.Load()
+	}
+	return !m.Clock.IsRight(id)
 }
 
 // awaitNextCheck waits for clockCheckInterval. Meanwhile a leader samples the clocks whenever the voters change, because
@@ -111,20 +115,5 @@ func (m *ClockMonitor) awaitNextCheck() {
 		case <-m.Tasks.Ctx.Done():
 			return
 		}
-	}
-}
-
-// yield transfers leadership to a responsive voter with a correct clock, if there is one.
-func (m *ClockMonitor) yield() {
-	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, replica.AdminTimeout)
-	defer cancel()
-	voters := m.Peers.PollVoters(ctx)
-	maps.DeleteFunc(voters, func(id string, p peer.Progress) bool { return p.Short || !m.Clock.IsRight(id) })
-	id, _ := peer.PickSuccessor(voters)
-	if id == "" {
-		return
-	}
-	if err := m.Transferer.TransferTo(ctx, id); err != nil {
-		m.Log.Debug("cannot transfer leadership", "to", id, "error", err)
 	}
 }

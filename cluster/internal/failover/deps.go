@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/ranking"
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
@@ -15,7 +16,6 @@ type Outbox interface {
 
 // Peers reports the progress of the other members. It is implemented by peer.Monitor.
 type Peers interface {
-	BestSuccessor(ctx context.Context) (id string, its peer.Progress)
 	FetchProgress(ctx context.Context, id string) (peer.Progress, error)
 	PollVoters(ctx context.Context) map[string]peer.Progress
 	QuorumLacksSpace() bool
@@ -32,7 +32,11 @@ type Leadership interface {
 // Transferer transfers leadership. It is implemented by leadership.Transferer.
 type Transferer interface {
 	OfferedIn(term uint64) bool
-	TransferTo(ctx context.Context, id string) error
+}
+
+// Surveyor collects evidence about the voters. It is implemented by takeover.Surveyor.
+type Surveyor interface {
+	Poll(ctx context.Context) ranking.View
 }
 
 // Divergence reports whether this node's state has diverged.

@@ -3,11 +3,10 @@ package failover
 import (
 	"context"
 	"log/slog"
-	"maps"
-	"sync/atomic"
+	"slices"
 
 	"github.com/raftkv/raftkv/cluster/api"
-	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/ranking"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -15,7 +14,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/system"
 )
 
-// DiskMonitor gives up leadership while the disk is full, hung or slow.
+// DiskMonitor records whether the disk is full or hung, and keeps this node out of elections while it is.
 type DiskMonitor struct {
 	State   *replica.State
 	Tasks   *task.Group
@@ -29,11 +28,7 @@ type DiskMonitor struct {
 	Outbox     Outbox
 	Peers      Peers
 	Candidacy  *replica.Candidacy
-	Transferer Transferer
-	// AskToReplace asks a voter to campaign if it still follows the given leader.
-	AskToReplace func(id string, leader replica.LeaderTerm) error
-
-	transferring atomic.Bool // a transfer to a node with more space is in progress
+	Surveyor   Surveyor
 }
 
 // WatchHang stops this node from sending Raft traffic while its disk is hung. hashicorp/raft sends
@@ -64,24 +59,6 @@ func (mon *DiskMonitor) setHanging(hanging bool) {
 	}
 	mon.Log.Error("disk is not responding; this node cannot store entries or lead until the pending Raft log write completes", "after", replica.HangTimeout)
 	mon.Outbox.AbortInflight() // the outcome is unknown until the disk recovers
-	if now, known := mon.State.LeaderTerm(); known && now.Leader == mon.State.ID {
-		mon.Tasks.Go(func() { mon.nominate(now) })
-	}
-}
-
-// nominate spares the followers of a hung leader their timeouts and a split vote. A transfer would need the disk.
-func (mon *DiskMonitor) nominate(own replica.LeaderTerm) {
-	ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, mon.Timing.Stagger)
-	defer cancel()
-	voters := mon.Peers.PollVoters(ctx)
-	var longest uint64
-	for _, p := range voters {
-		longest = max(longest, p.Last)
-	}
-	maps.DeleteFunc(voters, func(_ string, p peer.Progress) bool { return p.Last < longest })
-	if id, _ := peer.PickSuccessor(voters); id != "" {
-		_ = mon.AskToReplace(id, own) // otherwise the timeouts start an election
-	}
 }
 
 // findSuccessor polls the other voters to find a leader whose term is at least the given term.
@@ -102,7 +79,7 @@ func (mon *DiskMonitor) findSuccessor(term uint64) {
 	}
 }
 
-// WatchSpace keeps a node with a nearly full disk from leading while another voter has free space.
+// WatchSpace keeps a node with a nearly full disk from campaigning while another voter has free space.
 // If no quorum has space, writes are rejected before they reach the log, so nothing is partially
 // applied and the remaining space is left for elections and deletes.
 func (mon *DiskMonitor) WatchSpace() {
@@ -129,27 +106,13 @@ func (mon *DiskMonitor) WatchSpace() {
 	}
 }
 
-// Yield abstains from elections and transfers leadership if another voter has free disk space. The
+// Yield abstains from elections if another voter has free disk space, and otherwise rejects writes. The
 // node still campaigns if leaderless is set, which means that the cluster has had no leader for a
 // long time.
 func (mon *DiskMonitor) Yield(leaderless bool) {
-	ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, replica.RoundTimeout)
-	defer cancel()
-	successor, p := mon.Peers.BestSuccessor(ctx)
-	if p.Short {
-		successor = ""
-	}
-	mon.Candidacy.Abstain(replica.LacksSpace, successor != "" && !leaderless)
-	mon.Disk.Rejecting.Store(successor == "")
-	if _, leads := mon.Leadership.Serving(); !leads || successor == "" {
-		return
-	}
-	if !mon.transferring.CompareAndSwap(false, true) {
-		return // the earlier transfer may be waiting for a membership change; keep monitoring
-	}
-	mon.Tasks.Go(func() {
-		defer mon.transferring.Store(false)
-		mon.Log.Warn("transferring leadership to a node with free disk space", "to", successor)
-		mon.transferTo(successor)
-	})
+	view := mon.Surveyor.Poll(mon.Tasks.Ctx)
+	view.Leader = mon.State.ID
+	relieved := slices.ContainsFunc(view.Rank(), func(g ranking.Grade) bool { return !g.Short })
+	mon.Candidacy.Abstain(replica.LacksSpace, relieved && !leaderless)
+	mon.Disk.Rejecting.Store(!relieved)
 }

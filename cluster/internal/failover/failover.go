@@ -1,6 +1,6 @@
-// Package failover replaces a leader sooner than Raft's timeouts would: when its process exits, its
-// disk fills or hangs, or its clock is wrong. It also keeps a briefly stalled leader in place, and
-// gives slow elections the time that they need. It affects only when elections happen, never their safety.
+// Package failover replaces a leader sooner than Raft's timeouts would: when its process exits. It also keeps a
+// briefly stalled leader in place, gives slow elections the time that they need, and monitors the disk and the
+// clock. It affects only when elections happen, never their safety.
 package failover
 
 import (

@@ -357,6 +357,17 @@ func (f *Follower) AbandonWith(err error) {
 	f.failIf(func(g *group) bool { return g.sent }, err)
 }
 
+// AbandonApplying is like AbandonWith, but includes the proposals of the entry that is being applied.
+func (f *Follower) AbandonApplying(err error) {
+	f.mu.Lock()
+	for _, g := range f.sent {
+		g.applying = false
+	}
+	f.applyDone.Broadcast()
+	f.mu.Unlock()
+	f.AbandonWith(err)
+}
+
 // Refuse fails all unsent proposals with err and drops the pending key accesses.
 func (f *Follower) Refuse(err error) {
 	f.mu.Lock()

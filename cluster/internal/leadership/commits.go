@@ -3,13 +3,11 @@ package leadership
 import (
 	"context"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -25,36 +23,35 @@ const (
 	maxAckDelay = 30 * time.Second
 	// A voter is reported as stuck once minSnapshotFailures transfers of a snapshot have failed.
 	minSnapshotFailures = 2
-	// maxCommitDelay is how long the commit index may stand still while entries are pending, even if the
-	// voters make progress. That time must span minDelayChecks.
+	// maxCommitDelay is how long the commit index may stand still while entries or proposals are pending, even if
+	// the voters make progress. That time must span minDelayChecks.
 	maxCommitDelay = 8 * time.Second
 	minDelayChecks = 8
 	// A node that gave way avoids leading for minProbation, doubling up to maxProbation.
 	minProbation, maxProbation = time.Minute, 16 * time.Minute
 )
 
-// A CommitMonitor makes a leader give way if its heartbeats reach a majority but its entries do not.
-// Raft would keep such a leader forever. See DESIGN.md.
+// A CommitMonitor reports a leader whose heartbeats reach a majority, but which commits nothing. Raft would keep such a
+// leader forever. The monitor also keeps a former bad leader on probation. See DESIGN.md.
 type CommitMonitor struct {
 	State *replica.State
 	Tasks *task.Group
 	Log   *slog.Logger
 	Trans *transport.Transport
 
-	Acks       Acks
-	Candidacy  *replica.Candidacy
-	Health     *peer.CommitHealth
-	Peers      Peers
-	Transferer *Transferer
+	Acks      Acks
+	Candidacy *replica.Candidacy
+	Health    *peer.CommitHealth
+	Peers     Peers
+	// Queued returns the number of proposals that wait for the next entry.
+	Queued func() int
 
-	stuck    atomic.Pointer[[]string] // see Stuck
-	failedIn atomic.Uint64            // see PutOnProbation
+	failedIn atomic.Uint64 // see PutOnProbation
 
 	// Owned by Run.
 	term         uint64                    // in which voters was recorded
 	voters       map[string]*voterProgress // the voters that lack entries
 	commit       commitProgress
-	stalledSince time.Time // zero unless Health.Stalled is set
 	probation    backoff
 	gaveWayIn    uint64    // the term in which probation began
 	lastLeaderAt time.Time // when a leader was last known during probation
@@ -77,9 +74,9 @@ type commitProgress struct {
 	checks int       // checks since then
 }
 
-// observe records the commit index and reports whether entries have waited for it for too long.
-func (c *commitProgress) observe(index, last uint64) (overdue bool) {
-	if index != c.index || index >= last || c.since.IsZero() {
+// observe records the commit index and reports whether pending work has waited for it for too long.
+func (c *commitProgress) observe(index uint64, pending bool) (overdue bool) {
+	if index != c.index || !pending || c.since.IsZero() {
 		*c = commitProgress{index: index, since: time.Now()}
 	}
 	c.checks++
@@ -103,26 +100,16 @@ func (m *CommitMonitor) Run() {
 		stalled := false
 		if leads {
 			stuck, stalled = m.check(r.LastIndex())
-			stalled = m.commit.observe(r.Raft.CommitIndex(), r.LastIndex()) || stalled
+			index, last := r.Raft.CommitIndex(), r.LastIndex()
+			unproposed := m.Queued() > 0 && m.State.Applied.Index.Load() >= last
+			stalled = m.commit.observe(index, index < last || unproposed) || stalled
 		}
 		m.publish(stuck, stalled)
-		if stalled {
-			m.giveWay()
-		}
 		m.updateProbation()
 	}
 }
 
-// Stuck returns the voters that respond to this leader and report no trouble, but store none of the
-// entries that they lack. The caller must not modify the result.
-func (m *CommitMonitor) Stuck() []string {
-	if ids := m.stuck.Load(); ids != nil {
-		return *ids
-	}
-	return nil
-}
-
-// check returns the result for Stuck, and reports whether too few voters make progress to commit the
+// check returns the voters for Health.Stuck, and reports whether too few voters make progress to commit the
 // log up to last.
 func (m *CommitMonitor) check(last uint64) (stuck []string, stalled bool) {
 	voters := m.State.Voters()
@@ -209,86 +196,11 @@ func (m *CommitMonitor) stuckTimeout() time.Duration {
 func canStore(p peer.Progress) bool { return !p.Short && !p.Busy && !p.Waits && !p.Ending }
 
 func (m *CommitMonitor) publish(stuck []string, stalled bool) {
-	if !slices.Equal(stuck, m.Stuck()) {
-		m.stuck.Store(new(stuck))
-	}
-	switch was := m.Health.Stalled.Swap(stalled); {
-	case !stalled:
-		m.stalledSince = time.Time{}
-	case !was:
-		m.stalledSince = time.Now()
+	m.Health.SetStuck(stuck)
+	if was := m.Health.Stalled.Swap(stalled); stalled && !was {
+		m.State.Changed.Broadcast()
 		m.Log.Warn("cannot commit: a majority of the voters stores no entries; check their disks, and the network for loss of large packets (MTU)")
 	}
-}
-
-// giveWay asks a voter to take over, if there is one that the others can elect without this node.
-func (m *CommitMonitor) giveWay() {
-	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, peer.PollTimeout)
-	voters := m.Peers.PollVoters(ctx)
-	cancel()
-	id := m.pickCandidate(voters)
-	if id == "" || !m.State.ReplicatesTo(id, m.term) || m.hasRecovered() {
-		return
-	}
-	m.Log.Warn("giving up leadership, because this node cannot commit", "to", id)
-	m.PutOnProbation(m.term)
-	m.lastLeaderAt = time.Now()
-	m.updateProbation()
-	ctx, cancel = context.WithTimeout(m.Tasks.Ctx, m.stuckTimeout())
-	defer cancel()
-	if err := m.Transferer.offer(ctx, id, m.term); err != nil && m.Tasks.Ctx.Err() == nil {
-		m.Log.Warn("cannot transfer leadership; stepping down", "to", id, "error", err)
-		m.resign()
-	}
-}
-
-// resign steps down, so that the others hold a regular election. A voter that is already a candidate, for example,
-// ignores TimeoutNow.
-func (m *CommitMonitor) resign() {
-	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, replica.RoundTimeout)
-	defer cancel()
-	if m.lastLeaderAt = time.Now(); !m.hasRecovered() {
-		m.Transferer.Trans.Resign(ctx, m.term)
-	}
-}
-
-// hasRecovered reports whether the whole log has been committed since the last check.
-func (m *CommitMonitor) hasRecovered() bool {
-	r := m.State.Raft.Load()
-	return r.CommitIndex() >= r.LastIndex()
-}
-
-// pickCandidate returns the best of the given voters that can win an election among them, or "". A
-// voter that has itself given way is chosen only once the stall has lasted.
-func (m *CommitMonitor) pickCandidate(voters map[string]peer.Progress) string {
-	quorum := len(m.State.Voters())/2 + 1
-	lastResort := time.Since(m.stalledSince) >= 2*m.stuckTimeout()
-	candidates := map[string]peer.Progress{}
-	for id, p := range voters {
-		if p.Term > m.term && p.Role == api.Leader { // this node is about to step down
-			return ""
-		}
-		// A voter in a later term would have deposed this node if Raft requests reached it.
-		fit := p.Term <= m.term && canStore(p) && (!p.GaveWay || lastResort) && m.Transferer.backoff.remaining(id) == 0
-		if fit && m.supporters(p, voters) >= quorum {
-			candidates[id] = p
-		}
-	}
-	id, _ := peer.PickSuccessor(candidates)
-	return id
-}
-
-// supporters counts the voters, without this node, with which the voter that sent p can elect a leader. A voter
-// that this node cannot poll, or that is in a later term, counts even if its log is longer: the candidate then only
-// deposes this node, and a regular election follows.
-func (m *CommitMonitor) supporters(p peer.Progress, polled map[string]peer.Progress) (count int) {
-	for _, id := range m.State.OtherVoters() {
-		q, known := polled[id]
-		if _, cut := p.Unreachable[id]; !cut && (!known || canStore(q) && (q.Last <= p.Last || q.Term > m.term)) {
-			count++
-		}
-	}
-	return count
 }
 
 // PutOnProbation records that this node has been a bad leader in term. It may be called from any goroutine.

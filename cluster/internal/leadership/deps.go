@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/ranking"
 )
 
 // Acks reports how much of the leader's log the followers have stored.
@@ -33,6 +34,10 @@ type Outbox interface {
 type Peers interface {
 	FetchAll(ctx context.Context, ids []string) ([]peer.Progress, []error)
 	FetchProgress(ctx context.Context, id string) (its peer.Progress, err error)
-	Progress() peer.Progress
-	PollVoters(ctx context.Context) map[string]peer.Progress
+}
+
+// Surveyor collects evidence about the voters. It is implemented by takeover.Surveyor.
+type Surveyor interface {
+	Poll(ctx context.Context) ranking.View
+	Survey(ctx context.Context) ranking.View
 }

@@ -1,6 +1,6 @@
 // Package leadership tracks who the leader is and whether this node may serve, routes requests to
-// the leader, and transfers leadership, also when the leader cannot commit. It does not start elections
-// on this node; see package failover.
+// the leader, and transfers leadership. It does not choose when to transfer, or start elections on this
+// node; see packages takeover and failover.
 package leadership
 
 import (

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
 
@@ -19,20 +20,40 @@ const (
 	// counts as at least minEntryCost, which bounds the number of entries read to find out.
 	maxBacklog   = 256 << 10
 	minEntryCost = 256
+	// maxBacklogRead is how long reading those entries may take.
+	maxBacklogRead = 50 * time.Millisecond
 	// After a failed transfer, its target is not tried for minBackoff, doubling up to maxBackoff.
 	minBackoff, maxBackoff = 2 * time.Second, time.Minute
 )
 
-// Unfit reports whether a voter is unlikely to take over from this leader promptly. It only ranks
+// Lags reports whether a voter is unlikely to take over from this leader promptly. It only ranks
 // candidates; awaitPace decides.
-func (t *Transferer) Unfit(id string, p peer.Progress) bool {
+func (t *Transferer) Lags(id string, p peer.Progress) bool {
 	r := t.State.Raft.Load()
-	if r == nil || r.State() != raft.Leader || t.Leadership.Disk.Hung() { // reading the log might block
+	if r == nil || r.State() != raft.Leader {
 		return false
 	}
-	if t.backoff.remaining(id) > 0 || !reachesQuorum(p, t.State.Voters()) {
+	if t.backoff.remaining(id) > 0 {
 		return true
 	}
+	if t.blockedReads.Load() > 0 {
+		return false
+	}
+	result := make(chan bool, 1)
+	go func() { result <- t.hasBacklog(id, p) }()
+	select {
+	case lags := <-result:
+		return lags
+	case <-time.After(maxBacklogRead): // a leader whose disk hangs must still find its successor
+		t.blockedReads.Add(1)
+		go func() { <-result; t.blockedReads.Add(-1) }()
+		return true
+	}
+}
+
+// hasBacklog reports whether a voter lacks more than maxBacklog of the committed entries. It may read the disk.
+func (t *Transferer) hasBacklog(id string, p peer.Progress) bool {
+	r := t.State.Raft.Load()
 	committed, backlog := r.CommitIndex(), 0
 	for index := max(p.Last, t.Acks.StoredBy(id, r.CurrentTerm())) + 1; index <= committed; index++ {
 		var e raft.Log
@@ -44,17 +65,6 @@ func (t *Transferer) Unfit(id string, p peer.Progress) bool {
 		}
 	}
 	return false
-}
-
-// reachesQuorum reports whether the voter that sent p can connect to enough voters to be elected.
-func reachesQuorum(p peer.Progress, voters []string) bool {
-	reached := 0
-	for _, id := range voters {
-		if _, cut := p.Unreachable[id]; !cut {
-			reached++
-		}
-	}
-	return reached > len(voters)/2
 }
 
 // awaitPace waits up to LeaderWait until the target keeps pace with the majority. Writes continue
@@ -91,7 +101,7 @@ func errBehind(id string) error {
 
 // awaitStored reports whether a voter acknowledges the log up to index within catchUpTimeout.
 func (t *Transferer) awaitStored(ctx context.Context, id string, term, index uint64) bool {
-	ctx, cancel := context.WithTimeout(ctx, t.catchUpTimeout())
+	ctx, cancel := context.WithTimeout(ctx, t.catchUpTimeout(id))
 	defer cancel()
 	for t.State.ReplicatesTo(id, term) {
 		if t.Acks.StoredBy(id, term) >= index {
@@ -105,10 +115,12 @@ func (t *Transferer) awaitStored(ctx context.Context, id string, term, index uin
 }
 
 // catchUpTimeout is the longest that proposals stay paused for a target that lacks entries.
-func (t *Transferer) catchUpTimeout() time.Duration { return 2 * t.electionTimeout() }
+func (t *Transferer) catchUpTimeout(id string) time.Duration { return 2 * t.electionTimeout(id) }
 
-func (t *Transferer) electionTimeout() time.Duration {
-	return t.State.Raft.Load().ReloadableConfig().ElectionTimeout
+// electionTimeout returns this node's election timeout, or the target's if its distance makes that longer.
+func (t *Transferer) electionTimeout(id string) time.Duration {
+	own := replica.Timing{Heartbeat: t.State.Raft.Load().ReloadableConfig().ElectionTimeout}
+	return own.Stretched(t.Distance(id)).Heartbeat
 }
 
 // targetBackoff spaces out the transfers to targets that have failed. The zero value is ready to use.

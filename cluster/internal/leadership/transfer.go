@@ -2,7 +2,6 @@ package leadership
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -11,7 +10,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -30,12 +28,14 @@ type Transferer struct {
 	Acks       Acks
 	Outbox     Outbox
 	Peers      Peers
+	Surveyor   Surveyor
 	ChangeMu   task.Mutex // serializes membership changes, transfers and upgrades
-	// KeepsLinks reports whether a voter would serve all the voters that this node serves.
-	KeepsLinks func(ctx context.Context, id string) bool
+	// Distance returns the round trip to a voter.
+	Distance func(id string) time.Duration
 
 	LastTransferTerm atomic.Uint64 // last term in which this node started a transfer
 	backoff          targetBackoff
+	blockedReads     atomic.Int32 // calls of hasBacklog that have exceeded maxBacklogRead
 }
 
 // Transfer asks the leader to transfer leadership to the given voter, or to the best candidate if
@@ -78,11 +78,10 @@ func (t *Transferer) HandleTransfer(ctx context.Context, r TransferRequest) erro
 	if target == "" {
 		target = t.Successor(ctx)
 	}
-	if err := t.checkTarget(ctx, target); err != nil {
-		return err
-	}
-	if err := t.checkLinks(ctx, target, r.Surveyed); err != nil {
-		return err
+	if !r.Surveyed {
+		if err := t.checkTarget(ctx, target); err != nil {
+			return err
+		}
 	}
 	if err := t.TransferTo(ctx, target); err != nil {
 		return err
@@ -98,46 +97,43 @@ func (t *Transferer) HandleTransfer(ctx context.Context, r TransferRequest) erro
 
 var errNoSuccessor = api.Refusef("leadership not transferred: no voter that may lead answers")
 
-// checkTarget refuses a voter that would stall the cluster, or give leadership back at once. A voter
-// that is busy or not yet connected, as after a restart, gets LeaderWait to recover.
+// checkTarget refuses a voter that would stall the cluster, or give leadership back at once. A voter that is busy or
+// has a bad link gets LeaderWait to recover, because it may have just restarted, or not yet know of a new voter.
 func (t *Transferer) checkTarget(ctx context.Context, id string) error {
+	const pause = 100 * time.Millisecond
 	if id == "" {
 		return errNoSuccessor
 	}
-	for end := time.Now().Add(t.LeaderWait); ; sleep.For(ctx, replica.RetryInterval) {
+	for end := time.Now().Add(t.LeaderWait); ; {
 		poll, cancel := context.WithTimeout(ctx, replica.AdminTimeout)
-		p, err := t.Peers.FetchProgress(poll, id)
-		cancel()
-		switch {
-		case err != nil:
+		_, err := t.Peers.FetchProgress(poll, id)
+		if cancel(); err != nil {
 			return api.Refusef("leadership not transferred: %s does not answer: %v", id, err)
-		case p.Diverged:
+		}
+		view := t.Surveyor.Poll(ctx)
+		var obstacle string
+		switch target := view.Grade(id); {
+		case target.Silent:
+			obstacle = "does not answer in time"
+		case target.Diverged:
 			return api.Refusef("the state of %s differs from the others'; rebuild it with RAFT.REBUILD %s first", id, id)
-		case p.Ending:
+		case target.Ending:
 			return api.Refusef("leadership not transferred: %s is shutting down", id)
-		case p.Short && !t.Peers.Progress().Short:
+		case target.Short && !view.Voters[t.State.ID].Short:
 			return api.Refusef("leadership not transferred: %s has a full or stalled disk", id)
-		case !p.Busy && reachesQuorum(p, t.State.Voters()):
-			return nil
-		case time.Now().Before(end):
-		case p.Busy:
-			return api.Refusef("leadership not transferred: %s is busy applying the log", id)
+		case target.Busy:
+			obstacle = "is busy applying the log"
+		case target.Isolated:
+			obstacle = "cannot connect to a majority of the voters"
+		case t.Surveyor.Survey(ctx).LosesVoter(id):
+			obstacle = "has a bad link to another voter; check for lost or slow packets"
 		default:
-			return api.Refusef("leadership not transferred: %s cannot connect to a majority of the voters", id)
+			return nil
 		}
-	}
-}
-
-// checkLinks refuses a voter that would fail other voters, and so lose leadership again. The voter gets LeaderWait to
-// pass, because it may be short of CPU, or not yet know of a new voter.
-func (t *Transferer) checkLinks(ctx context.Context, id string, surveyed bool) error {
-	const pause = 100 * time.Millisecond
-	for end := time.Now().Add(t.LeaderWait); !surveyed && !t.KeepsLinks(ctx, id); {
 		if time.Now().After(end) || !sleep.For(ctx, pause) {
-			return api.Refusef("leadership not transferred: %s has a bad link to another voter; check for lost or slow packets", id)
+			return api.Refusef("leadership not transferred: %s %s", id, obstacle)
 		}
 	}
-	return nil
 }
 
 // StepDown transfers leadership if this node is the leader and there is another voter. The boolean
@@ -193,7 +189,7 @@ func (t *Transferer) offer(ctx context.Context, id string, term uint64) error {
 	r := t.State.Raft.Load()
 	t.LastTransferTerm.Store(term)
 	deposed := func() bool { return r.State() != raft.Leader || r.CurrentTerm() != term }
-	campaign, cancel := context.WithTimeout(ctx, t.electionTimeout())
+	campaign, cancel := context.WithTimeout(ctx, t.electionTimeout(id))
 	defer cancel()
 	err := t.Trans.AskToCampaign(campaign, id)
 	if err == nil {
@@ -217,7 +213,7 @@ func (t *Transferer) offer(ctx context.Context, id string, term uint64) error {
 // awaitTakeover reports whether the target wins a later term although it has not done so within one
 // election timeout, which a target with a slow disk can exceed.
 func (t *Transferer) awaitTakeover(ctx context.Context, id string, term uint64) bool {
-	ctx, cancel := context.WithTimeout(ctx, 2*t.electionTimeout())
+	ctx, cancel := context.WithTimeout(ctx, 2*t.electionTimeout(id))
 	defer cancel()
 	for ; ctx.Err() == nil; sleep.For(ctx, replica.RetryInterval) {
 		if p, err := t.Peers.FetchProgress(ctx, id); err != nil || p.Role != api.Candidate {
@@ -227,21 +223,19 @@ func (t *Transferer) awaitTakeover(ctx context.Context, id string, term uint64) 
 	return false
 }
 
-// Successor returns the best voter to lead next, or "". It skips voters that are shutting down.
+// Successor returns the best voter to lead next, or "".
 func (t *Transferer) Successor(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
-	defer cancel()
-	voters := t.Peers.PollVoters(ctx)
-	maps.DeleteFunc(voters, func(_ string, p peer.Progress) bool { return p.Ending })
-	id, _ := peer.PickSuccessor(voters)
-	return id
+	if ranked := t.Surveyor.Poll(ctx).Rank(); len(ranked) > 0 {
+		return ranked[0].ID
+	}
+	return ""
 }
 
 // TransferRequest names the target of a leadership transfer; "" lets the leader choose.
 type TransferRequest struct {
 	ID     string
 	Author *system.Stamp `json:",omitempty"`
-	// Surveyed indicates that the target was chosen for its links, so the leader need not check them.
+	// Surveyed indicates that the target was chosen by a survey, so the leader need not check it.
 	Surveyed bool `json:",omitempty"`
 }
 

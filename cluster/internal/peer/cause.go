@@ -22,6 +22,8 @@ func (p *Monitor) cause() string {
 	switch quorum := len(voters)/2 + 1; {
 	case p.Disk.Hung():
 		return "the disk of this node does not respond"
+	case p.State.Applied.Overtaken.Load():
+		return "this node cannot apply log entries that other members have applied"
 	case p.State.Loading.Load() || p.State.Reloading.Load():
 		return "this node is loading its data"
 	case len(voters) == 0:

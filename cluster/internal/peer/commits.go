@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/api"
@@ -11,6 +12,24 @@ import (
 type CommitHealth struct {
 	Stalled atomic.Bool // the node leads, but a majority stores none of its pending entries
 	GaveWay atomic.Bool // the node recently gave up leadership for that reason
+
+	stuck atomic.Pointer[[]string]
+}
+
+// Stuck returns the voters that respond to this leader and report no trouble, but store none of the
+// entries that they lack. The caller must not modify the result.
+func (h *CommitHealth) Stuck() []string {
+	if ids := h.stuck.Load(); ids != nil {
+		return *ids
+	}
+	return nil
+}
+
+// SetStuck sets the result of Stuck.
+func (h *CommitHealth) SetStuck(ids []string) {
+	if !slices.Equal(ids, h.Stuck()) {
+		h.stuck.Store(new(ids))
+	}
 }
 
 // LeaderStalled reports whether the current leader cannot commit. A follower knows that from its last

@@ -3,6 +3,8 @@ package peer
 import (
 	"slices"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // recentTrips holds the durations of a member's latest polls, newest first. Missing ones are 0.
@@ -26,6 +28,15 @@ func (t recentTrips) fastest() time.Duration {
 	return best
 }
 
+// distance updates an estimate of the distance. It rises only if the polls agree, because a congested link delays each
+// one differently, and must not pass for a long one.
+func (t recentTrips) distance(previous time.Duration) time.Duration {
+	if best := t.fastest(); previous == 0 || best < previous || t[len(t)-1] > 0 && slices.Max(t[:]) <= best*11/10 {
+		return best
+	}
+	return previous
+}
+
 // Latency returns a member's current round trip and the duration of its disk writes. Either is 0 if it is unknown.
 func (l *Liveness) Latency(id string) (roundTrip, write time.Duration) {
 	l.mu.Lock()
@@ -35,10 +46,13 @@ func (l *Liveness) Latency(id string) (roundTrip, write time.Duration) {
 }
 
 // ElectionRoundTrip returns the round trip that this node's election timeouts must allow for: to the leader or to
-// the nearest quorum of responsive voters, whichever is longer.
+// the nearest quorum of responsive voters, whichever is longer. A follower without a leader has usually just voted, and
+// must wait for the winner, however distant it is.
 func (p *Monitor) ElectionRoundTrip() (longest time.Duration) {
 	if now, known := p.State.LeaderTerm(); known {
 		longest, _ = p.Liveness.Latency(now.Leader)
+	} else if r := p.State.Raft.Load(); r != nil && r.State() == raft.Follower {
+		longest = p.Farthest()
 	}
 	return max(longest, p.RecentQuorumRoundTrip())
 }
@@ -58,4 +72,21 @@ func (p *Monitor) RecentQuorumRoundTrip() time.Duration {
 	}
 	slices.Sort(trips)
 	return trips[min((len(others)+1)/2, len(trips))-1]
+}
+
+// Distance returns the round trip to a member without the time spent in queues, or 0 if it is unknown.
+func (l *Liveness) Distance(id string) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.info[id].distance
+}
+
+// Farthest returns the greatest distance to a responsive voter.
+func (p *Monitor) Farthest() (longest time.Duration) {
+	for _, id := range p.State.OtherVoters() {
+		if p.Liveness.MayBeAlive(id) {
+			longest = max(longest, p.Liveness.Distance(id))
+		}
+	}
+	return longest
 }

@@ -39,6 +39,7 @@ type peerInfo struct {
 	oldBinary bool
 	roundTrip time.Duration // of the fastest recent poll; 0 if unknown
 	trips     recentTrips
+	distance  time.Duration // see Distance
 	writeTime time.Duration // see Progress.WriteTime
 	polledUs  time.Time     // the member's latest poll of this node since it stopped responding
 }
@@ -75,6 +76,7 @@ func (l *Liveness) recordResponse(id string, p Progress) {
 	l.stopping[id] = p.Ending
 	t := peerInfo{at: time.Now(), lastIndex: p.Last, priority: p.Priority, oldBinary: p.Ports == nil}
 	t.trips, t.writeTime = l.info[id].trips.with(p.roundTrip), p.WriteTime
+	t.distance = t.trips.distance(l.info[id].distance)
 	if t.roundTrip = l.info[id].roundTrip; p.roundTrip > 0 { // the estimate rises slowly and falls immediately
 		t.roundTrip = min(p.roundTrip, cmp.Or(t.roundTrip+t.roundTrip/64, p.roundTrip))
 	}

@@ -3,11 +3,11 @@
 package peer
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -50,13 +50,12 @@ type Monitor struct {
 	// DropFeeds closes the leader's proposal and pub/sub streams to the nodes that match the
 	// predicate.
 	DropFeeds func(gone func(id string) bool)
-	// Unfit reports whether a voter is unlikely to take over from this node promptly.
-	Unfit func(id string, p Progress) bool
 
 	Liveness   Liveness
 	Commits    CommitHealth
 	Capacities Capacities
 	points     recoveryPoints
+	pace       paceSamples
 	memory     atomic.Pointer[api.Memory] // see ReportMemory
 }
 
@@ -77,7 +76,7 @@ type Progress struct {
 	Waits       bool       `json:",omitempty"` // the clone guard has not yet allowed the node to vote
 	Ports       *api.Ports `json:",omitempty"` // nil from older binaries
 	Priority    int        `json:",omitempty"` // for leadership
-	// Busy indicates that the node is applying a slow entry or replaying its log.
+	// Busy indicates that the node is applying a slow entry, is overtaken, or is replaying its log.
 	Busy bool `json:",omitempty"`
 	// SlowDisk indicates that the node's latest log writes were slow, however long ago they were.
 	SlowDisk bool `json:",omitempty"`
@@ -102,12 +101,14 @@ type Progress struct {
 	// Stalled and GaveWay are described in CommitHealth.
 	Stalled bool `json:",omitempty"`
 	GaveWay bool `json:",omitempty"`
+	// Starved lists the voters in CommitHealth.Stuck that have not failed to install a snapshot.
+	Starved []string `json:",omitempty"`
 	// Intake is nil from older binaries.
 	Intake *transport.Intake `json:",omitempty"`
+	Pace   Pace              `json:",omitzero"`
 
 	appended  int64         // the polling node's Disk.Appended before the poll
 	roundTrip time.Duration // how long the poll took; 0 if it had to connect first
-	unfit     bool          // see Monitor.Unfit; set by PollVoters
 }
 
 // Progress returns this node's own progress.
@@ -121,7 +122,9 @@ func (p *Monitor) Progress() Progress {
 		Waits: !p.CloneGuard.Votes(), Snapshot: p.SnapshotState(), Short: p.Disk.Low() || p.Disk.Hung(), Diverged: p.Divergence.IsDiverged(),
 		Term: r.CurrentTerm(), Last: r.LastIndex(), Commit: min(r.CommitIndex(), r.LastIndex()),
 	}
-	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
+	own.Pace = p.Pace()
+	own.Starved = slices.DeleteFunc(slices.Clone(p.Commits.Stuck()), func(id string) bool { return p.Trans.SnapshotFailures(id) > 0 })
+	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Overtaken.Load() || p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
 	own.LogFull = p.Disk.RejectsEntries(own.Last)
 	own.Short = own.Short || own.LogFull
 	if own.DiskFull = p.Disk.Low() || own.LogFull; own.DiskFull {
@@ -233,50 +236,16 @@ func (p *Monitor) PollVoters(ctx context.Context) map[string]Progress {
 	answered := map[string]Progress{}
 	for i, id := range ids {
 		if errs[i] == nil {
-			all[i].unfit = p.Unfit(id, all[i])
 			answered[id] = all[i]
 		}
 	}
 	return answered
 }
 
-// BestSuccessor returns the best voter to transfer leadership to, and its progress. id is "" if no
-// eligible voter responds.
-func (p *Monitor) BestSuccessor(ctx context.Context) (id string, progress Progress) {
-	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
-	defer cancel()
-	return PickSuccessor(p.PollVoters(ctx))
-}
-
-// PickSuccessor picks a voter that has not diverged, preferring the best health, then the highest
-// priority, then the longest log.
-func PickSuccessor(voters map[string]Progress) (best string, bestProgress Progress) {
-	for id, p := range voters {
-		better := best == "" || cmp.Or(cmp.Compare(p.health(), bestProgress.health()),
-			cmp.Compare(p.Priority, bestProgress.Priority), cmp.Compare(p.Last, bestProgress.Last)) > 0
-		if !p.Diverged && better {
-			best, bestProgress = id, p
-		}
-	}
-	return best, bestProgress
-}
-
-// health ranks how well the node would lead. Higher is better.
-func (p *Progress) health() int {
-	switch {
-	case p.Short:
-		return 0
-	case p.Busy, p.Waits, p.GaveWay, p.unfit:
-		return 1
-	case p.SlowDisk:
-		return 2
-	}
-	return 3
-}
-
 // PollAll polls all other members concurrently and records the results.
 func (p *Monitor) PollAll() {
-	ctx, cancel := context.WithTimeout(p.Tasks.Ctx, PollTimeout)
+	// A distant voter needs time for a queued or lost packet, too.
+	ctx, cancel := context.WithTimeout(p.Tasks.Ctx, max(PollTimeout, 2*min(p.Farthest(), PollTimeout)))
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, s := range p.State.Servers() {

@@ -3,35 +3,12 @@ package peer
 import (
 	"context"
 	"io"
-	"reflect"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 )
-
-func TestPickSuccessor(t *testing.T) {
-	right, short, wrong := Progress{Last: 5}, Progress{Last: 9, Short: true}, Progress{Last: 9, Diverged: true}
-	tests := []struct {
-		name   string
-		voters map[string]Progress
-		want   string
-	}{
-		{"no node", nil, ""},
-		{"only a diverged one", map[string]Progress{"n1": wrong}, ""},
-		{"space before length", map[string]Progress{"n1": short, "n2": right, "n3": wrong}, "n2"},
-		{"length", map[string]Progress{"n1": right, "n2": {Last: 6}}, "n2"},
-		{"none with space", map[string]Progress{"n1": short, "n2": {Last: 8, Short: true}}, "n1"},
-	}
-	for _, tt := range tests {
-		for range 20 { // the order of a map is random
-			if got, p := PickSuccessor(tt.voters); got != tt.want || !reflect.DeepEqual(p, tt.voters[tt.want]) {
-				t.Fatalf("%s: %q, %+v; want %q", tt.name, got, p, tt.want)
-			}
-		}
-	}
-}
 
 func TestLiveness(t *testing.T) { synctest.Test(t, testLiveness) }
 

@@ -3,7 +3,6 @@ package repair
 import (
 	"context"
 
-	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 )
 
@@ -16,11 +15,6 @@ type Lifecycle interface {
 type Outbox interface {
 	AbortInflight()
 	Seal()
-}
-
-// Peers reports the progress of the other members. It is implemented by peer.Monitor.
-type Peers interface {
-	BestSuccessor(ctx context.Context) (id string, its peer.Progress)
 }
 
 // Proposer appends entries to the log. It is implemented by write.Proposer.

@@ -13,7 +13,6 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
-	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 )
 
@@ -45,10 +44,7 @@ type lostKeys struct {
 // ErrDiverged rejects a snapshot of a diverged state.
 var ErrDiverged = errors.New("this node's state differs from the others'; RAFT.REBUILD replaces it")
 
-const (
-	divergenceLogInterval = 10 * time.Second
-	yieldInterval         = 250 * time.Millisecond
-)
+const divergenceLogInterval = 10 * time.Second
 
 // Init loads the marker from disk. It must be called once, after the exported fields are set.
 func (d *Divergence) Init() {
@@ -178,52 +174,9 @@ func (d *Divergence) logDivergence() {
 	}
 }
 
-// DivergenceMonitor keeps a diverged node from holding leadership.
-type DivergenceMonitor struct {
-	State *replica.State
-	Tasks *task.Group
-	Log   *slog.Logger
-
-	Divergence *Divergence
-	Peers      Peers
-	Transferer Transferer
-}
-
-// Run logs the divergence periodically and transfers leadership whenever this node gains it.
-func (mon *DivergenceMonitor) Run() {
-	mon.Divergence.logDivergence()
-	last := time.Now()
-	for mon.Tasks.Ctx.Err() == nil {
-		changed := mon.State.Changed.C()
-		if !mon.Divergence.IsDiverged() {
-			select {
-			case <-changed:
-			case <-mon.Tasks.Ctx.Done():
-			}
-			last = time.Now()
-			continue
-		}
-		if time.Since(last) >= divergenceLogInterval {
-			mon.Divergence.logDivergence()
-			last = time.Now()
-		}
-		if r := mon.State.Raft.Load(); r != nil && r.State() == raft.Leader {
-			mon.yield()
-		}
-		sleep.For(mon.Tasks.Ctx, yieldInterval)
-	}
-}
-
-// yield transfers leadership to a healthy voter.
-func (mon *DivergenceMonitor) yield() {
-	ctx, cancel := context.WithTimeout(mon.Tasks.Ctx, replica.AdminTimeout)
-	defer cancel()
-	to, _ := mon.Peers.BestSuccessor(ctx)
-	if to == "" {
-		mon.Log.Debug("no healthy voter to transfer leadership to")
-		return
-	}
-	if err := mon.Transferer.TransferTo(ctx, to); err != nil {
-		mon.Log.Warn("cannot transfer leadership", "to", to, "error", err)
+// Remind logs the divergence periodically, until ctx is done.
+func (d *Divergence) Remind(ctx context.Context) {
+	for d.logDivergence(); d.State.Changed.Until(ctx, d.IsDiverged) == nil && sleep.For(ctx, divergenceLogInterval); {
+		d.logDivergence()
 	}
 }

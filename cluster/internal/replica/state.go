@@ -57,6 +57,9 @@ type Applied struct {
 	Boot   atomic.Uint64
 	Busy   atomic.Bool // the Machine is applying an entry
 	Broken atomic.Bool // an entry failed to apply, so no later entry is applied
+	// Overtaken is set while committed entries have waited here much longer than another voter took to apply them.
+	// Stuck is set once none has been applied for a long time. peer.Monitor maintains both.
+	Overtaken, Stuck atomic.Bool
 }
 
 // truncated records that the log was truncated at the given index, so that new entries at or after

@@ -17,7 +17,7 @@ const intentTTL = 2 * time.Second
 // A Request asks a voter to take over from a leader.
 type Request struct {
 	From replica.LeaderTerm
-	// Linked indicates that the receiver's probe of that leader has succeeded.
+	// Linked indicates that that leader can transfer leadership to the receiver.
 	Linked bool
 }
 
@@ -52,9 +52,9 @@ func (w *Watcher) HandleTakeOver(ctx context.Context, r Request) error {
 		return api.Refusef("another voter is taking over")
 	}
 	if r.Linked {
-		transfer, cancel := context.WithTimeout(ctx, 2*w.budget())
+		transfer, cancel := context.WithTimeout(ctx, 2*w.budget(0))
 		defer cancel()
-		_ = w.RequestTransfer(transfer, r.From.Leader) // allowed shows the outcome
+		_ = w.Transferer.Request(transfer, r.From.Leader) // allowed shows the outcome
 	}
 	if allowed() && w.State.Raft.Load().State() == raft.Candidate { // it would ignore CampaignNext, and keep asking for pre-votes
 		w.Trans.Resign(ctx, r.From.Term)
@@ -69,7 +69,7 @@ func (w *Watcher) HandleTakeOver(ctx context.Context, r Request) error {
 // hasRival announces this node's intent, and reports whether another voter has one too. Each candidate records
 // its intent before it asks, so two that reach each other cannot both proceed and split the vote.
 func (w *Watcher) hasRival(ctx context.Context, from replica.LeaderTerm) bool {
-	ctx, cancel := context.WithTimeout(ctx, w.budget()/3)
+	ctx, cancel := context.WithTimeout(ctx, w.budget(0)/3)
 	defer cancel()
 	return len(collect(w.State.OtherVoters(), func(id string) (struct{}, bool) {
 		rival, err := TopicIntent.Call(ctx, rpc.ByID(w.Trans), id, from)

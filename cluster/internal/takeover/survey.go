@@ -6,9 +6,12 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/ranking"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -21,9 +24,24 @@ const (
 	largeProbe = 256 << 10
 	// probeTrips is twice the round trips of a probe, which includes the handshakes of TCP and TLS.
 	probeTrips = 8
-	// A voter that has started within minUptime may be in a crash loop, and is the last choice.
+	// A voter that has started within minUptime may be in a crash loop.
 	minUptime = 4 * time.Second
 )
+
+// A Surveyor collects the evidence by which package ranking judges the voters.
+type Surveyor struct {
+	State  *replica.State
+	Trans  *transport.Transport
+	Timing replica.Timing
+	Peers  *peer.Monitor
+
+	// Lags reports whether a voter would be slow to take over from this node.
+	Lags func(id string, p peer.Progress) bool
+	// WrongClock reports whether a voter's clock disagrees with the majority.
+	WrongClock func(id string) bool
+
+	started atomic.Int64 // when the node started, in Unix nanoseconds
+}
 
 // A SurveyRequest asks a voter to probe its links to other voters, for at most Budget.
 type SurveyRequest struct {
@@ -34,29 +52,37 @@ type SurveyRequest struct {
 
 // A Report is one voter's part of a survey.
 type Report struct {
-	Probes   map[string]time.Duration // how long each successful probe took
-	Leader   replica.LeaderTerm       // zero if none is known
-	Healthy  bool                     // it votes, stores entries and serves clients
-	CanLead  bool
-	Settled  bool // its process has run for minUptime, and it is not on probation
-	Priority int
-	Last     uint64 // its last log index
+	Probes  map[string]time.Duration // how long each successful probe took
+	Leader  replica.LeaderTerm       // zero if none is known
+	Settled bool                     // its process has run for minUptime, and it is not on probation
+	// Distances holds the round trip to each probed voter. It and Progress are nil from older binaries.
+	Distances map[string]time.Duration `json:",omitempty"`
+	Progress  *peer.Progress           `json:",omitempty"`
 
-	older bool // its binary does not know surveys
+	// Older binaries rank the voters by these fields.
+	Healthy, CanLead bool
+	Priority         int
+	Last             uint64
+
+	probed bool // false for the result of a poll
 }
 
 // TopicSurvey calls HandleSurvey on another voter.
 var TopicSurvey = rpc.NewTopic[SurveyRequest, Report](rpc.KindSurvey)
 
 // HandleSurvey sends a large message to each voter in q and back, on new connections.
-func (w *Watcher) HandleSurvey(ctx context.Context, q SurveyRequest) (Report, error) {
+func (s *Surveyor) HandleSurvey(ctx context.Context, q SurveyRequest) (Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.Budget)
 	defer cancel()
-	ids := slices.DeleteFunc(w.State.OtherVoters(), func(id string) bool { return !slices.Contains(q.IDs, id) })
-	r := w.report() // before the probes, so that all voters report their logs at about the same time
+	ids := slices.DeleteFunc(s.State.OtherVoters(), func(id string) bool { return !slices.Contains(q.IDs, id) })
+	r := s.report() // before the probes, so that all voters report their logs at about the same time
+	r.Distances = make(map[string]time.Duration, len(ids))
+	for _, id := range ids {
+		r.Distances[id] = s.Peers.Liveness.Distance(id)
+	}
 	message, start := make([]byte, min(max(q.Size, 0), largeProbe)), time.Now()
 	r.Probes = collect(ids, func(id string) (time.Duration, bool) {
-		_, err := w.Trans.CallFresh(ctx, id, rpc.KindEcho, message)
+		_, err := s.Trans.CallFresh(ctx, id, rpc.KindEcho, message)
 		return time.Since(start), err == nil || isOlder(err)
 	})
 	return r, nil
@@ -70,117 +96,134 @@ func HandleEcho(_ context.Context, _ transport.Peer, message []byte) ([]byte, er
 // isOlder reports whether err is the answer of a binary that does not know the call.
 func isOlder(err error) bool { return errors.Is(err, transport.ErrUnknownKind) }
 
-func (w *Watcher) report() Report {
-	p := w.Peers.Progress()
-	r := Report{Healthy: !p.Short && !p.Diverged && !p.Waits && !p.Ending, Priority: p.Priority, Last: p.Last}
-	r.Settled = time.Since(time.Unix(0, w.started.Load())) >= minUptime && !p.GaveWay
-	r.CanLead = r.Healthy && !p.Busy && p.Role != api.Removed && p.Role != api.Retired && slices.Contains(w.State.Voters(), w.State.ID)
-	if now, known := w.State.LeaderTerm(); known {
+func (s *Surveyor) report() Report {
+	p := s.Peers.Progress()
+	r := Report{Progress: &p, Healthy: !p.Short && !p.Diverged && !p.Waits && !p.Ending, Priority: p.Priority, Last: p.Last}
+	r.Settled = time.Since(time.Unix(0, s.started.Load())) >= minUptime && !p.GaveWay
+	r.CanLead = r.Healthy && !p.Busy && p.Role != api.Removed && p.Role != api.Retired && slices.Contains(s.State.Voters(), s.State.ID)
+	if now, known := s.State.LeaderTerm(); known {
 		r.Leader = now
 	}
 	return r
 }
 
-// budget returns how long a probe of a working link may take.
-func (w *Watcher) budget() time.Duration {
-	return w.Timing.Heartbeat + probeTrips*w.Peers.RecentQuorumRoundTrip()
-}
-
-// A survey is what some voters have found out about their links to each other.
-type survey struct {
-	reports map[string]Report // of the voters that answered
-	voters  []string
-	budget  time.Duration
-}
-
-// survey has the given voters probe each other.
-func (w *Watcher) survey(ctx context.Context, ids []string, probeSize int) survey {
-	q := SurveyRequest{ids, probeSize, w.budget()}
-	// A voter may need the whole budget, and its report takes as many round trips as a probe.
-	ctx, cancel := context.WithTimeout(ctx, 2*q.Budget-w.Timing.Heartbeat/2)
+// Poll returns a view from one poll of each voter, which judges a link only by whether its ends can connect.
+func (s *Surveyor) Poll(ctx context.Context) ranking.View {
+	ctx, cancel := context.WithTimeout(ctx, replica.RoundTimeout)
 	defer cancel()
-	reports := collect(ids, func(id string) (Report, bool) {
-		if id == w.State.ID {
-			r, err := w.HandleSurvey(ctx, q)
-			return r, err == nil
+	view, _ := s.view(collect(s.State.Voters(), func(id string) (Report, bool) { return s.poll(ctx, id) }), 0)
+	return view
+}
+
+func (s *Surveyor) poll(ctx context.Context, id string) (Report, bool) {
+	if s.Peers.Liveness.Status(id).Missed { // it is probably still silent
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.Timing.Stretched(s.Peers.Liveness.Distance(id)).Stagger)
+		defer cancel()
+	}
+	p, err := s.Peers.FetchProgress(ctx, id)
+	return Report{Progress: &p, Settled: true}, err == nil
+}
+
+// Survey returns a view in which the voters have probed each other. It waits long enough to judge even the longest link.
+func (s *Surveyor) Survey(ctx context.Context) ranking.View {
+	reports, limit := s.probe(ctx, s.State.Voters(), smallProbe, s.Peers.Farthest())
+	var longest time.Duration // of the links whose probes were cut off
+	for _, r := range reports {
+		for id, distance := range r.Distances {
+			if _, succeeded := r.Probes[id]; !succeeded && reports[id].probed {
+				longest = max(longest, distance)
+			}
 		}
-		r, err := TopicSurvey.Call(ctx, rpc.ByIDFresh(w.Trans), id, q)
-		r.older = isOlder(err)
-		return r, err == nil || r.older
-	})
-	return survey{reports, w.State.Voters(), q.Budget}
+	}
+	if s.budget(longest) > limit*3/2 {
+		reports, limit = s.probe(ctx, s.State.Voters(), smallProbe, longest)
+	}
+	view, _ := s.view(reports, limit)
+	return view
 }
 
-// KeepsLinks reports whether a voter has working links to all the voters to which this node has good ones.
-func (w *Watcher) KeepsLinks(ctx context.Context, id string) bool {
-	s := w.survey(ctx, w.State.Voters(), smallProbe)
-	return s.reports[id].older || !slices.ContainsFunc(s.voters, func(other string) bool {
-		return other != id && s.reports[other].Healthy && s.good(w.State.ID, other) && !s.linked(id, other, s.budget)
-	})
+// probe has the given voters probe each other, for long enough to judge the links whose round trip is at most reach.
+// It returns the reports, and the time after which the probes were cut off.
+func (s *Surveyor) probe(ctx context.Context, ids []string, probeSize int, reach time.Duration) (map[string]Report, time.Duration) {
+	q := SurveyRequest{ids, probeSize, s.budget(reach)}
+	// A voter may need the whole budget, and its report takes as many round trips as a probe.
+	ctx, cancel := context.WithTimeout(ctx, 2*q.Budget-s.Timing.Heartbeat/2)
+	defer cancel()
+	return collect(ids, func(id string) (r Report, ok bool) {
+		var err error
+		if id == s.State.ID {
+			r, err = s.HandleSurvey(ctx, q)
+		} else if r, err = TopicSurvey.Call(ctx, rpc.ByIDFresh(s.Trans), id, q); isOlder(err) {
+			return s.poll(ctx, id)
+		}
+		if r.probed, ok = true, err == nil; ok && r.Progress == nil {
+			polled, answered := s.poll(ctx, id)
+			r.Progress, ok = polled.Progress, answered
+		}
+		return r, ok
+	}), q.Budget
 }
 
-// linked reports whether two voters have probed each other within limit.
-func (s survey) linked(a, b string, limit time.Duration) bool {
-	there, sent := s.reports[a].Probes[b]
-	back, received := s.reports[b].Probes[a]
-	return a == b || sent && received && max(there, back) <= limit
+// budget returns how long a probe of a working link with the given round trip may take.
+func (s *Surveyor) budget(roundTrip time.Duration) time.Duration {
+	return s.Timing.Heartbeat + probeTrips*max(roundTrip, s.Peers.RecentQuorumRoundTrip())
 }
 
-// good reports whether a link is clearly better than one that fails its probes.
-func (s survey) good(a, b string) bool { return s.linked(a, b, s.budget/2) }
-
-// badLeader returns the latest leader that any voter knows, and reports whether its link to self has failed.
-func (s survey) badLeader(self string) (leader replica.LeaderTerm, bad bool) {
-	for _, r := range s.reports {
-		if r.Leader.Term > leader.Term {
+// view combines the reports of the voters that have responded. Their probes were cut off after limit.
+// It also returns the latest leader that any of them knows.
+func (s *Surveyor) view(reports map[string]Report, limit time.Duration) (ranking.View, replica.LeaderTerm) {
+	leader, _ := s.State.LeaderTerm()
+	for id, r := range reports {
+		if r.Progress.Role == api.Leader {
+			r.Leader = replica.LeaderTerm{Leader: id, Term: r.Progress.Term}
+		}
+		if r.Leader.Leader != "" && (leader.Leader == "" || r.Leader.Term > leader.Term) {
 			leader = r.Leader
 		}
 	}
-	return leader, leader.Leader != "" && !s.reports[leader.Leader].older && !s.linked(self, leader.Leader, s.budget)
-}
-
-// bestLeader returns the voter that should replace current, or "". It must belong to a healthy majority that
-// includes self, and in which all links are good. Voters that ask at the same time usually choose the same one.
-func (s survey) bestLeader(self, current string) string {
-	peers := slices.DeleteFunc(s.neighbors(self, s.voters), func(id string) bool { return id == current || !s.reports[id].Healthy })
-	votes := len(s.voters) / 2 // that a candidate needs besides its own
-	candidates := slices.DeleteFunc(slices.Clone(peers), func(id string) bool { return !s.hasClique(s.neighbors(id, peers), votes-1) })
-	if len(candidates) > 0 && !slices.ContainsFunc(peers, func(id string) bool { return s.reports[id].Last > s.reports[self].Last }) {
-		candidates = append(candidates, self)
-	}
-	candidates = slices.DeleteFunc(candidates, func(id string) bool { return !s.reports[id].CanLead || s.reports[id].Last < s.reports[self].Last })
-	if len(candidates) == 0 {
-		return ""
-	}
-	return slices.MaxFunc(candidates, s.compare)
-}
-
-// compare ranks two candidates. The one with more good links is less likely to fail another voter.
-func (s survey) compare(a, b string) int {
-	switch {
-	case s.reports[a].Settled == s.reports[b].Settled:
-	case s.reports[a].Settled:
-		return 1
-	default:
-		return -1
-	}
-	return cmp.Or(cmp.Compare(len(s.neighbors(a, s.voters)), len(s.neighbors(b, s.voters))),
-		cmp.Compare(s.reports[a].Priority, s.reports[b].Priority), cmp.Compare(s.reports[a].Last, s.reports[b].Last), cmp.Compare(b, a))
-}
-
-// neighbors returns the other voters among ids to which id has a good link.
-func (s survey) neighbors(id string, ids []string) []string {
-	return slices.DeleteFunc(slices.Clone(ids), func(other string) bool { return other == id || !s.good(id, other) })
-}
-
-// hasClique reports whether size of the given voters all have good links to each other.
-func (s survey) hasClique(ids []string, size int) bool {
-	for i := 0; size > 0 && i+size <= len(ids); i++ {
-		if s.hasClique(s.neighbors(ids[i], ids[i+1:]), size-1) {
-			return true
+	voters := s.State.Voters()
+	view := ranking.View{Leader: leader.Leader, Voters: make(map[string]ranking.Voter, len(voters)), Links: ranking.Links{}}
+	for i, id := range voters {
+		view.Voters[id] = ranking.Voter{Silent: true}
+		if r, ok := reports[id]; ok {
+			// A voter in a later term would have deposed the leader if Raft's requests reached it.
+			unsettled := !r.Settled || r.Progress.Term > leader.Term || id != s.State.ID && s.Lags(id, *r.Progress)
+			view.Voters[id] = ranking.Voter{Progress: *r.Progress, Unsettled: unsettled, WrongClock: s.WrongClock(id)}
+		}
+		for _, other := range voters[:i] {
+			view.Links.Set(id, other, s.link(reports, id, other, limit))
 		}
 	}
-	return size <= 0
+	return view, leader
+}
+
+// link judges the link between two voters by the worse of their reports. Distance alone makes no link bad.
+func (s *Surveyor) link(reports map[string]Report, a, b string, limit time.Duration) ranking.Link {
+	there, back := reports[a].Distances[b], reports[b].Distances[a]
+	budget, good, fair := s.budget(max(there, back)), false, false
+	// A probe that was cut off shows a bad link only if it had about enough time, by the estimate of either end.
+	decided := s.budget(min(cmp.Or(there, back), cmp.Or(back, there))) <= limit*3/2
+	for from, to := range map[string]string{a: b, b: a} {
+		r, responded := reports[from]
+		took, succeeded := r.Probes[to]
+		switch {
+		case !responded:
+			if to == s.State.ID && decided { // it was asked on a new connection, as in a probe
+				return ranking.Bad
+			}
+		case !r.probed && r.Progress.Unreachable[to] != "", r.probed && (took > budget || !succeeded && decided):
+			return ranking.Bad
+		case !r.probed || succeeded && took <= budget/2:
+			good = true
+		default:
+			fair = true
+		}
+	}
+	if good && !fair {
+		return ranking.Good
+	}
+	return ranking.Fair
 }
 
 // collect calls f for all ids concurrently, and returns the results for which it reported true.

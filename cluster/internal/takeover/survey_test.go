@@ -2,44 +2,50 @@ package takeover
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/ranking"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
-	"github.com/raftkv/raftkv/cluster/sys/ticker"
-	"github.com/raftkv/raftkv/cluster/transport"
-	"github.com/raftkv/raftkv/tests/support/memnet"
 )
 
-// A transport without handlers answers like a binary that does not know surveys.
-func TestSurveyTellsAnOlderBinaryFromABadLink(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var network memnet.Network
-		addrs := map[string]string{"me": network.FreeAddr(), "old": network.FreeAddr(), "down": network.FreeAddr()}
-		start := func(id string) *transport.Transport {
-			trans, err := transport.New(transport.Config{
-				Addr: addrs[id], Self: transport.Identity{ID: id, Cluster: "c"},
-				Listen: network.Listen, Dial: network.Dial, Ticker: ticker.NewTicker(),
-				Resolve: func(id string) (string, bool) { return addrs[id], true },
-			})
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { trans.Close() })
-			trans.Start()
-			return trans
+func TestLinkQuality(t *testing.T) {
+	const ms = time.Millisecond
+	state := &replica.State{ID: "me"}
+	s := &Surveyor{State: state, Timing: replica.Timing{Heartbeat: 300 * ms}, Peers: &peer.Monitor{State: state}}
+	// probed returns the report of a voter whose probe took the given time, or failed if that is 0.
+	probed := func(took, distance time.Duration) *Report {
+		r := &Report{Progress: new(peer.Progress), Distances: map[string]time.Duration{"me": distance, "other": distance}, probed: true}
+		if took > 0 {
+			r.Probes = map[string]time.Duration{"me": took, "other": took}
 		}
-		start("old")
-		state := &replica.State{ID: "me"}
-		w := &Watcher{State: state, Trans: start("me"), Timing: replica.Timing{Heartbeat: time.Second}, Peers: &peer.Monitor{State: state}}
-
-		s := w.survey(t.Context(), []string{"old", "down"}, smallProbe)
-		for leader, want := range map[string]bool{"old": false, "down": true} {
-			s.reports["me"] = Report{Leader: replica.LeaderTerm{Leader: leader, Term: 1}}
-			if _, bad := s.badLeader("me"); bad != want {
-				t.Errorf("the link to leader %q counts as bad: %v, want %v", leader, bad, want)
-			}
+		return r
+	}
+	polled := func(p peer.Progress) *Report { return &Report{Progress: &p} }
+	tests := []struct {
+		name        string
+		mine, other *Report
+		limit       time.Duration
+		want        ranking.Link
+	}{
+		{"fast", probed(ms, 0), probed(ms, 0), 300 * ms, ranking.Good},
+		{"slow in one direction", probed(ms, 0), probed(200*ms, 0), 300 * ms, ranking.Fair},
+		{"fails in one direction", probed(ms, 0), probed(0, 0), 300 * ms, ranking.Bad},
+		{"no report", probed(ms, 0), nil, 300 * ms, ranking.Bad},
+		{"distant", probed(480*ms, 120*ms), probed(480*ms, 120*ms), 1260 * ms, ranking.Good},
+		{"too distant for this survey", probed(0, 120*ms), nil, 300 * ms, ranking.Fair},
+		{"distant and cut", probed(0, 120*ms), nil, 1260 * ms, ranking.Bad},
+		{"slow in a survey that waits for another voter", probed(480*ms, 0), probed(480*ms, 0), 1260 * ms, ranking.Bad},
+		{"an older binary, which is only polled", probed(ms, 0), polled(peer.Progress{}), 300 * ms, ranking.Good},
+		{"cannot connect", polled(peer.Progress{}), polled(peer.Progress{Unreachable: map[string]string{"me": "refused"}}), 0, ranking.Bad},
+	}
+	for _, tt := range tests {
+		reports := map[string]Report{"me": *tt.mine}
+		if tt.other != nil {
+			reports["other"] = *tt.other
 		}
-	})
+		if got := s.link(reports, "me", "other", tt.limit); got != tt.want {
+			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
+		}
+	}
 }

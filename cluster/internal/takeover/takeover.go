@@ -1,6 +1,6 @@
-// Package takeover replaces a leader that commits with some voters but fails others, because of a partial
-// partition or a bad link. A voter that is being failed surveys the links between the voters, and asks a
-// better connected one to take over. That affects only when elections happen, never their safety.
+// Package takeover replaces a leader when another voter would serve the clients better. A voter that notices a
+// symptom surveys the voters, lets package ranking judge them, and moves leadership. That affects only when
+// elections happen, never their safety. See DESIGN.md.
 package takeover
 
 import (
@@ -11,89 +11,202 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/raftkv/raftkv/cluster/internal/peer"
+	"github.com/raftkv/raftkv/cluster/internal/ranking"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/task"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
-	"github.com/raftkv/raftkv/cluster/transport"
 )
 
 const (
 	// maxSurveyPause is the longest pause between surveys that find nothing to improve.
 	maxSurveyPause = 2 * time.Second
+	// linkRecovery is how long replication may take to resume on a link that was bad.
+	linkRecovery = maxSurveyPause + 4*time.Second
 	// rateProbeInterval keeps large probes from taking much of a slow link.
 	rateProbeInterval = 30 * time.Second
-	// A voter leaves the leader of its own choice in place for minTenure, doubling up to maxTenure. If
-	// that leader fails it too, the fault is probably the voter's own.
-	minTenure, maxTenure = time.Second, 8 * time.Minute
 )
 
-// A Watcher notices that the leader fails this voter, and has it replaced.
-type Watcher struct {
-	State  *replica.State
-	Tasks  *task.Group
-	Log    *slog.Logger
-	Trans  *transport.Transport
-	Timing replica.Timing
+// Transferer transfers leadership. It is implemented by leadership.Transferer.
+type Transferer interface {
+	Request(ctx context.Context, leader string) error
+	TransferTo(ctx context.Context, id string) error
+}
 
-	Peers *peer.Monitor
+// A Watcher notices that the leader, which may be this node, serves its clients badly, and has it replaced.
+type Watcher struct {
+	*Surveyor
+	Tasks *task.Group
+	Log   *slog.Logger
+
+	Transferer Transferer
 	// ForwardOverdue reports whether a forwarded write has waited for longer than the given time.
 	ForwardOverdue func(time.Duration) bool
-	// RequestTransfer asks a leader to transfer leadership to this node.
-	RequestTransfer func(ctx context.Context, leader string) error
 	// PutOnProbation makes this node avoid leadership, because it was a bad leader in the given term.
 	PutOnProbation func(term uint64)
 
-	intent  atomic.Pointer[intent] // nil unless this node is taking over
-	started atomic.Int64           // when Run began, in Unix nanoseconds
+	intent       atomic.Pointer[intent] // nil unless this node is taking over
+	transferring atomic.Bool            // a transfer that Run has started is in flight
 
 	// Owned by Run.
-	leaderAt  time.Time // when a leader was last known
-	awaited   uint64    // an index that the leader had
-	awaitedAt time.Time // and when that was seen
-	chosen    string    // the last leader that this node asked for
-	chosenAt  time.Time
-	tenure    time.Duration
-
+	damper       ranking.Damper
+	leaderAt     time.Time // when a leader was last known
+	awaited      uint64    // an index that the leader had
+	awaitedAt    time.Time // and when that was seen
 	rateProbedAt time.Time
+	badLinkAt    time.Time // when a probe of the leader last failed
 }
 
-// Run watches until the node stops. It sends nothing while the leader serves this node well.
+// Run watches until the node stops. It sends nothing while there is no symptom.
 func (w *Watcher) Run() {
 	w.leaderAt = time.Now()
 	w.started.Store(time.Now().UnixNano())
+	var previous ranking.Reason
 	var pause time.Duration
-	for w.Tasks.Ctx.Err() == nil {
-		switch {
-		case !w.suffers() || w.seekTakeover(smallProbe) || w.mayProbeRate() && w.seekTakeover(largeProbe):
-			pause = 0
-			w.Tasks.Ticker.Await(w.Tasks.Ctx, task.IdleInterval)
-		default:
-			sleep.For(w.Tasks.Ctx, pause+task.IdleInterval/2+rand.N(task.IdleInterval/2)) // rivals must not retry in step
-			pause = min(pause+task.IdleInterval/2, maxSurveyPause)
+	for next := time.Now(); w.Tasks.Ctx.Err() == nil; {
+		changed, due := w.State.Changed.C(), (<-chan time.Time)(nil)
+		symptom := w.symptom()
+		if symptom != previous {
+			previous, pause, next = symptom, 0, time.Now()
+		}
+		if symptom == ranking.None {
+			w.damper.Allow(w.State.ID, "", ranking.Verdict{}, time.Now())
+		} else {
+			if !time.Now().Before(next) {
+				if w.review(symptom) {
+					pause = 0
+				}
+				next = time.Now().Add(pause + task.IdleInterval/2 + rand.N(task.IdleInterval/2)) // rivals must not retry in step
+				pause = min(pause+task.IdleInterval/2, maxSurveyPause)
+			}
+			due = time.After(time.Until(next))
+		}
+		select {
+		case <-w.Tasks.Ticker.Next(task.IdleInterval):
+		case <-changed:
+		case <-due:
+		case <-w.Tasks.Ctx.Done():
 		}
 	}
 }
 
-// suffers reports whether this voter lacks the leader that others have, or waits too long for polls, entries or forwarded writes.
-func (w *Watcher) suffers() bool {
-	r, limit := w.State.Raft.Load(), 2*w.Timing.Heartbeat
+// symptom returns the most important reason to suspect the leader. It uses only what this node already knows.
+func (w *Watcher) symptom() ranking.Reason {
 	now, known := w.State.LeaderTerm()
-	if known || r == nil {
+	if known || w.State.Raft.Load() == nil {
 		w.leaderAt = time.Now()
 	}
-	if r == nil || now.Leader == w.State.ID || !slices.Contains(w.State.Voters(), w.State.ID) {
-		return false
+	switch voters := w.State.Voters(); {
+	case len(voters) < 2 || !slices.Contains(voters, w.State.ID):
+		return ranking.None
+	case now.Leader == w.State.ID:
+		return w.ownSymptom()
+	case known && w.Peers.LeaderWaiting(now.Leader) >= replica.HangTimeout:
+		return ranking.Stalled
+	case known && w.suffers(now.Leader):
+		return ranking.FailsVoters
+	case !known && time.Since(w.leaderAt) >= w.Timing.Heartbeat && !w.Peers.OthersLackLeader(): // Raft has already waited as long
+		return ranking.FailsVoters
 	}
-	if !known {
-		return time.Since(w.leaderAt) >= w.Timing.Heartbeat && !w.Peers.OthersLackLeader() // Raft has already waited as long
+	return ranking.None
+}
+
+func (w *Watcher) ownSymptom() ranking.Reason {
+	switch p := w.Peers; {
+	case p.Divergence.IsDiverged():
+		return ranking.Diverged
+	case p.Disk.Hung() || p.Commits.Stalled.Load() || w.State.Applied.Overtaken.Load():
+		return ranking.Stalled
+	case p.Disk.Low():
+		return ranking.DiskFull
+	case w.WrongClock(w.State.ID):
+		return ranking.WrongClock
+	case p.Pace().MinDelay >= ranking.SlowDelay:
+		return ranking.Slow
+	case p.Liveness.Outranks(int(p.Priority.Load())):
+		return ranking.Outranked
 	}
-	leader := w.Peers.Liveness.Status(now.Leader)
+	return ranking.None
+}
+
+// suffers reports whether this follower waits too long for the leader's polls, entries or forwarded writes.
+func (w *Watcher) suffers(id string) bool {
+	r, leader := w.State.Raft.Load(), w.Peers.Liveness.Status(id)
 	if r.LastIndex() >= w.awaited || leader.Heard.Index < w.awaited {
 		w.awaited, w.awaitedAt = leader.Heard.Index, time.Now().Add(-leader.Heard.Ago)
 	}
+	limit := max(2*w.Timing.Heartbeat, 3*w.Peers.Liveness.Distance(id)) // a forwarded write takes two round trips
 	return leader.Missed || r.LastIndex() < w.awaited && time.Since(w.awaitedAt) > limit || w.ForwardOverdue(limit)
+}
+
+// review judges the leader, and replaces it if the damper allows. It reports whether it did.
+func (w *Watcher) review(symptom ranking.Reason) bool {
+	var view ranking.View
+	leader, _ := w.State.LeaderTerm()
+	if leader.Leader == w.State.ID {
+		view = w.examineSelf(symptom)
+	} else if view, leader = w.examineLeader(smallProbe); view.Judge().Reason == ranking.None && w.mayProbeRate() {
+		view, leader = w.examineLeader(largeProbe)
+	}
+	verdict := view.Judge()
+	if view.Leader != leader.Leader || w.symptom() == ranking.None {
+		verdict = ranking.Verdict{}
+	}
+	if w.damper.Allow(w.State.ID, leader.Leader, verdict, time.Now()) && w.replace(view, leader, verdict) {
+		w.damper.Acted(w.State.ID, leader.Leader, verdict, time.Now())
+		return true
+	}
+	return false
+}
+
+// examineSelf returns the evidence about this leader. If it still serves its clients, it takes the time to probe the
+// links before it gives way.
+func (w *Watcher) examineSelf(symptom ranking.Reason) ranking.View {
+	timeout := replica.RoundTimeout
+	if symptom == ranking.Stalled {
+		timeout = w.Timing.Stretched(w.Peers.RecentQuorumRoundTrip()).Stagger
+	}
+	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, timeout)
+	defer cancel()
+	if view := w.Poll(ctx); view.Judge().Reason < ranking.FailsVoters {
+		return view
+	}
+	return w.Survey(w.Tasks.Ctx)
+}
+
+// examineLeader returns the evidence about another leader, or an empty view unless two surveys in a row find it halted or
+// its link to this node bad. The leader itself acts for all other reasons.
+func (w *Watcher) examineLeader(probeSize int) (view ranking.View, leader replica.LeaderTerm) {
+	if !w.report().Healthy {
+		return view, leader
+	}
+	first, reach := w.State.Voters(), time.Duration(0)
+	if now, known := w.State.LeaderTerm(); known {
+		first, reach = []string{w.State.ID, now.Leader}, w.Peers.Liveness.Distance(now.Leader)
+	}
+	for _, ids := range [][]string{first, w.State.Voters()} {
+		previous := leader.Leader
+		view, leader = w.view(w.probe(w.Tasks.Ctx, ids, probeSize, reach))
+		if view.Links.Between(w.State.ID, leader.Leader) == ranking.Bad {
+			w.badLinkAt = time.Now()
+		} else if w.starved(view) {
+			view.Links.Set(w.State.ID, leader.Leader, ranking.Bad)
+		}
+		_, known := view.Voters[leader.Leader]
+		if !known || previous != "" && previous != leader.Leader ||
+			view.Links.Between(w.State.ID, leader.Leader) != ranking.Bad && !view.Grade(leader.Leader).Halted {
+			return ranking.View{}, replica.LeaderTerm{}
+		}
+	}
+	return view, leader
+}
+
+// starved reports whether this node gets the leader's heartbeats but none of its entries, although the link works, as
+// when the leader cannot read its log.
+func (w *Watcher) starved(view ranking.View) bool {
+	own, leader := view.Voters[w.State.ID], view.Voters[view.Leader]
+	return slices.Contains(leader.Starved, w.State.ID) && time.Since(w.badLinkAt) >= linkRecovery &&
+		own.Term == leader.Term && time.Duration(own.LastContact)*time.Millisecond < w.Timing.Heartbeat
 }
 
 // mayProbeRate reports whether this node lacks entries, and has sent no large probes for rateProbeInterval.
@@ -105,47 +218,66 @@ func (w *Watcher) mayProbeRate() bool {
 	return true
 }
 
-// seekTakeover has the leader replaced if two surveys in a row find its link to this node bad, and the second
-// finds a better leader. It reports whether a voter has agreed to take over.
-func (w *Watcher) seekTakeover(probeSize int) bool {
-	if !w.report().Healthy {
-		return false
+// replace carries out a verdict, and reports whether it has started a change of leader.
+func (w *Watcher) replace(view ranking.View, leader replica.LeaderTerm, v ranking.Verdict) bool {
+	own, halted := leader.Leader == w.State.ID, view.Grade(leader.Leader).Halted
+	switch {
+	case own && halted:
+		w.PutOnProbation(leader.Term)
+		w.logMove(leader, v)
+		w.giveWay(v.Successor, leader)
+	case own:
+		if !w.transferring.CompareAndSwap(false, true) {
+			return false
+		}
+		w.logMove(leader, v)
+		w.Tasks.Go(func() { w.transfer(v.Successor) }) // it may wait for a membership change; keep watching
+	default:
+		if w.ask(v.Successor, Request{leader, !halted && view.Links.Between(v.Successor, leader.Leader) != ranking.Bad}) != nil {
+			return false
+		}
+		w.logMove(leader, v)
 	}
-	ids := w.State.Voters()
-	if now, known := w.State.LeaderTerm(); known {
-		ids = []string{w.State.ID, now.Leader}
-	}
-	leader, bad := w.survey(w.Tasks.Ctx, ids, probeSize).badLeader(w.State.ID)
-	if !bad || leader.Leader == w.chosen && time.Since(w.chosenAt) < w.tenure {
-		return false
-	}
-	s := w.survey(w.Tasks.Ctx, w.State.Voters(), probeSize)
-	id := s.bestLeader(w.State.ID, leader.Leader)
-	previous := leader.Leader
-	if leader, bad = s.badLeader(w.State.ID); !bad || leader.Leader != previous || id == "" || !w.suffers() {
-		return false
-	}
-	_, linked := s.reports[id].Probes[leader.Leader] // the leader's own report may not have reached this node
-	if w.ask(id, Request{leader, linked}) != nil {
-		return false
-	}
-	w.Log.Warn("the link to the leader is bad, so a better connected voter is taking over", "leader", leader.Leader, "to", id)
-	if time.Since(w.chosenAt) > 2*maxTenure {
-		w.tenure = 0
-	} else if leader.Leader == w.chosen {
-		w.tenure *= 2
-	}
-	w.chosen, w.chosenAt, w.tenure = id, time.Now(), min(max(w.tenure, minTenure), maxTenure)
 	return true
 }
 
-// AskToReplace asks a voter to campaign if it still follows the given leader.
-func (w *Watcher) AskToReplace(id string, leader replica.LeaderTerm) error {
-	return w.ask(id, Request{From: leader})
+func (w *Watcher) logMove(leader replica.LeaderTerm, v ranking.Verdict) {
+	level := slog.LevelWarn
+	if v.Reason == ranking.Outranked {
+		level = slog.LevelInfo
+	}
+	w.Log.Log(w.Tasks.Ctx, level, "replacing the leader", "leader", leader.Leader, "to", v.Successor, "reason", v.Reason.String())
 }
 
+func (w *Watcher) transfer(id string) {
+	defer w.transferring.Store(false)
+	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, replica.AdminTimeout)
+	defer cancel()
+	if err := w.Transferer.TransferTo(ctx, id); err != nil && w.Tasks.Ctx.Err() == nil {
+		w.Log.Warn("cannot transfer leadership", "to", id, "error", err)
+	}
+}
+
+// giveWay asks a voter to campaign, because a transfer would wait for this leader's entries. If no election follows,
+// it steps down, so that the others hold a regular one.
+func (w *Watcher) giveWay(id string, own replica.LeaderTerm) {
+	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, 2*w.Timing.Stretched(w.Peers.ElectionRoundTrip()).Heartbeat)
+	defer cancel()
+	deposed := func() bool { return !w.State.ReplicatesTo(w.State.ID, own.Term) }
+	// The voter refuses if another one is taking over already. An older binary knows only TimeoutNow.
+	if w.ask(id, Request{From: own}) != nil && sleep.For(ctx, w.Timing.Stagger) && !deposed() {
+		_ = w.Trans.AskToCampaign(ctx, id) // deposed shows the outcome
+	}
+	if w.State.Changed.Until(ctx, deposed) != nil && w.symptom() != ranking.None {
+		ctx, cancel := context.WithTimeout(w.Tasks.Ctx, replica.RoundTimeout)
+		defer cancel()
+		w.Trans.Resign(ctx, own.Term)
+	}
+}
+
+// ask asks a voter to take over.
 func (w *Watcher) ask(id string, r Request) error {
-	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, 4*w.budget())
+	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, 4*w.budget(0))
 	defer cancel()
 	if id == w.State.ID {
 		return w.HandleTakeOver(ctx, r)

@@ -39,6 +39,8 @@ type Outbox struct {
 
 	mu       sync.Mutex  // guards inflight
 	inflight []*Inflight // oldest first
+	// applying is the entry between Claim and Complete, unless abandonApplying has taken it.
+	applying atomic.Pointer[Inflight]
 
 	state *replica.State
 	trace api.Trace // of the entry being completed; used only by the applier
@@ -236,6 +238,7 @@ func (o *Outbox) Claim(l *raft.Log, dec *entry.Decoder) (b *entry.Batch, f *Infl
 	}
 	if f != nil {
 		b = &f.batch
+		o.applying.Store(f)
 	}
 	return b, f, nil
 }
@@ -255,6 +258,9 @@ func (o *Outbox) fillTrace() *api.Trace {
 // Complete finishes an entry returned by Claim. It delivers the entry's replies, or fails its
 // proposals if err is not nil.
 func (o *Outbox) Complete(f *Inflight, cut entry.Cut, err error) {
+	if o.applying.Swap(nil) != f {
+		return
+	}
 	if err != nil {
 		o.abandon(f, err)
 	} else {
@@ -271,6 +277,18 @@ func (o *Outbox) AbortInflight() {
 	for _, f := range o.entries() {
 		o.abort(f, o.Explain(api.ErrUnknownOutcome))
 	}
+}
+
+// abandonApplying fails the proposals of the entry at which the applier is stuck, and lets the queued ones time out.
+// The applier may still use their commands, as it may those of any proposal with an unknown outcome.
+func (o *Outbox) abandonApplying() {
+	err := o.Explain(api.ErrUnknownOutcome)
+	if f := o.applying.Swap(nil); f != nil {
+		o.abandon(f, err)
+		close(f.done)
+	}
+	o.Forwarded.AbandonApplying(err)
+	o.Queue.Idle(time.Now())
 }
 
 // SetPaused pauses or resumes proposing.

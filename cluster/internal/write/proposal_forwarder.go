@@ -60,7 +60,7 @@ func (pf *ProposalForwarder) checkForwardable() error {
 	if pf.Disk.LogFull.Load() {
 		return api.ErrLogFull
 	}
-	if pf.Machine.Version() >= feature.Forwarding && !pf.Divergence.IsDiverged() && !pf.Disk.Deposed() {
+	if pf.Machine.Version() >= feature.Forwarding && !pf.Divergence.IsDiverged() && !pf.Disk.Deposed() && !pf.State.Applied.Stuck.Load() {
 		return nil
 	}
 	if err := pf.Leadership.CheckLeader(); err != nil {

@@ -29,12 +29,15 @@ func (p *Proposer) Sweep() {
 			p.Outbox.Queue.Refuse(late, p.Outbox.Explain(api.ErrNoLeader))
 		}
 		p.abortOverdue()
+		if p.State.Applied.Stuck.Load() {
+			p.Outbox.abandonApplying()
+		}
 		if _, ok := p.Leadership.Serving(); ok && !p.Outbox.Waiters.Due() || p.Outbox.Queue.Len() == 0 && !p.Outbox.Waiters.Any() {
 			continue
 		}
 		p.State.Changed.Broadcast() // poll, because no event signals a restored leader connection or freed disk space
-		if err := p.Leadership.CheckLeader(); err != nil && p.Disk.Hung() {
-			p.Outbox.rejectAll(err) // the run goroutine is blocked on the disk
+		if err := p.Leadership.CheckLeader(); err != nil && (p.Disk.Hung() || p.State.Applied.Overtaken.Load()) {
+			p.Outbox.rejectAll(err) // the run goroutine is waiting for the disk or the applier
 		}
 	}
 }
