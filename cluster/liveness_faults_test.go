@@ -58,6 +58,10 @@ var faultKinds = []faultKind{
 	{"flapping link", flapLinks},
 	{"slow disk", func(f fault) { f.breakDisk(diskFault{latency: pick(f.rand, 30*ms, 100*ms, 300*ms, 900*ms)}) }},
 	{"hung disk", func(f fault) { f.breakDisk(diskFault{hung: true}) }},
+	{"stall in one place", func(f fault) { f.breakDisk(diskFault{stores: 1 << f.rand.IntN(numStores), hung: true}) }},
+	{"delay in one place", func(f fault) {
+		f.breakDisk(diskFault{stores: 1 << f.rand.IntN(numStores), latency: pick(f.rand, 30*ms, 350*ms, 900*ms, 3*time.Second)})
+	}},
 	{"full disk", func(f fault) { f.breakDisk(diskFault{full: true}) }},
 	{"pause", func(f fault) { f.add(f.node.host.Pause()) }},
 	{"repeated pauses", func(f fault) { f.alternate(f.node.host.Pause) }},
@@ -171,7 +175,9 @@ func flapLinks(f fault) {
 }
 
 func (f fault) breakDisk(d diskFault) {
-	d.stores = pick(f.rand, allStores, allStores, logStore, voteStore, snapshotStore)
+	if d.stores == 0 {
+		d.stores = pick(f.rand, allStores, allStores, logStore, voteStore, snapshotStore)
+	}
 	f.log.Info("disk", "fault", fmt.Sprintf("%+v", d))
 	f.add(f.node.disk.inject(d))
 	if node := f.node.running(); node != nil && d.stores&snapshotStore != 0 {

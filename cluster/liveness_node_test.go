@@ -4,8 +4,10 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"math"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,6 +20,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/logstore"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/tests/support/memnet"
 )
 
@@ -47,6 +50,7 @@ type simProcess struct {
 
 func newSimNode(s *simulation, id string) *simNode {
 	n := &simNode{sim: s, id: id, host: s.fabric.NewHost(), template: newNode(s.t, id), mu: task.NewMutex(), holds: 1}
+	n.template.wait = 3 * time.Second // the default, on which the bounds in guarantees.md depend
 	n.template.addr, n.template.logs, n.log = n.host.Addr(), io.Discard, simLogger(s.t, id, 20)
 	return n
 }
@@ -120,7 +124,9 @@ func (n *simNode) start() {
 	cfg.Listen, cfg.Dial, cfg.Logger, cfg.LeaderPriority = n.host.Listen, n.host.Dial, n.log, int(n.priority.Load())
 	n.disk.attach(&cfg, p)
 	var err error
-	if p.Node, err = Open(cfg, fsm.New()); err != nil {
+	if p.Node, err = Open(cfg, fsm.New()); err != nil && strings.Contains(err.Error(), "has left cluster") {
+		return // it was removed, but the reply was lost; replaceRepeatedly wipes it later
+	} else if err != nil {
 		n.sim.t.Errorf("open %s: %v", n, err)
 		return
 	}
@@ -145,20 +151,24 @@ func (n *simNode) supervise(p *simProcess) {
 	}
 }
 
-// stores is a set of a node's stores.
+// stores is a set of the places where a node waits for a disk.
 type stores uint8
 
 const (
 	logStore stores = 1 << iota
 	voteStore
 	snapshotStore
-	allStores = logStore | voteStore | snapshotStore
+	logReads
+	snapshotReads
+	applierFiles // whatever applying an entry needs, such as cold values and the archive
+	numStores    = iota
+	allStores    = logStore | voteStore | snapshotStore // all writes of Raft
 )
 
-// A diskFault affects the writes to some stores.
+// A diskFault affects some stores.
 type diskFault struct {
 	stores     stores
-	latency    time.Duration // of each sync
+	latency    time.Duration // of each sync or read
 	hung, full bool
 }
 
@@ -201,6 +211,7 @@ func (d *simDisk) attach(cfg *Config, p *simProcess) {
 	cfg.wrapSnapshots = func(s raft.SnapshotStore) raft.SnapshotStore {
 		return simSnapshots{s, storeAccess{d, p, snapshotStore}}
 	}
+	cfg.Tap = simTap{storeAccess{d, p, applierFiles}}
 	cfg.statfs = func(path string, s *unix.Statfs_t) error {
 		err := unix.Statfs(path, s)
 		if d.condition(allStores).full {
@@ -225,6 +236,7 @@ func (a storeAccess) condition() diskFault {
 	return a.disk.condition(a.store)
 }
 
+// sync waits for as long as one sync or read takes.
 func (a storeAccess) sync() {
 	_ = a.disk.changed.Until(a.process.ctx, func() bool { return !a.condition().hung }) // ends with the process
 	if latency := a.condition().latency; latency > 0 {
@@ -251,6 +263,11 @@ type simLog struct {
 
 func (l simLog) StoreLogs(es []*raft.Log) error {
 	return l.write(1, func() error { return l.LogStore.StoreLogs(es) })
+}
+
+func (l simLog) GetLog(index uint64, e *raft.Log) error {
+	storeAccess{l.disk, l.process, logReads}.sync()
+	return l.LogStore.GetLog(index, e)
 }
 
 func (l simLog) StoresEarly() bool { return true }
@@ -293,6 +310,18 @@ func (s simSnapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.
 	})
 	return sink, err
 }
+
+func (s simSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	storeAccess{s.disk, s.process, snapshotReads}.sync()
+	return s.SnapshotStore.Open(id)
+}
+
+// simTap stalls the applier. A stall inside the Machine would hold a sync.Mutex, and so stop simulated time.
+type simTap struct{ storeAccess }
+
+func (t simTap) Append(fsm.Position, *entry.Batch, []byte) { t.sync() }
+func (simTap) Skip(uint64, int64)                          {}
+func (simTap) Oldest() uint64                              { return math.MaxUint64 }
 
 // simLogger returns a logger that shows simulated time. A failed test prints its last lines.
 func simLogger(t *testing.T, id string, lines int) *slog.Logger {

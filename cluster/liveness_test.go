@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,11 +33,14 @@ const (
 	maxReplyTime = 36 * time.Second
 	// permanentPhase is long enough for a fault that starts late in it to cause an outage above maxOutage.
 	permanentPhase = 16 * time.Second
+	// Elections have ended once a term has lasted for stableTerm. That must happen within maxUnrest.
+	stableTerm, maxUnrest = 15 * time.Second, 60 * time.Second
 )
 
 // TestLiveness injects random faults into a cluster on simulated time. Then it heals everything inside a
 // majority of the voters, the core, and makes all other faults permanent. Writes and reads through each
-// member of the core must succeed from then on. Odd seeds have three voters, and even seeds five.
+// member of the core must succeed from then on, and elections must end. Once the faults are healed, a transfer
+// to any healthy voter must succeed. Odd seeds have three voters, and even seeds five.
 //
 // A seed fixes the faults, but not the order of goroutines or Raft's timeouts, so a failure may need
 // -count to recur. With -v, a single seed prints the nodes' logs, and several print the outages by fault.
@@ -56,21 +60,24 @@ func TestLiveness(t *testing.T) {
 				kinds = []string{handicap}
 			}
 			outages.add(kinds, outage)
+			s.awaitStableLeader()
 			if seed%5 == 0 { // it takes as long as the rest
 				s.clients.awaitReplies(maxReplyTime)
 			}
+			s.checkTransfer()
 		}))
 	}
 }
 
 // A simulation is a cluster with clients, whose nodes, links and disks can fail.
 type simulation struct {
-	t       *testing.T
-	ctx     context.Context // canceled when the simulation ends
-	tasks   sync.WaitGroup
-	log     *slog.Logger
-	fabric  *memnet.Fabric
-	clients *simClients
+	t         *testing.T
+	ctx       context.Context // canceled when the simulation ends
+	tasks     sync.WaitGroup
+	log       *slog.Logger
+	fabric    *memnet.Fabric
+	clients   *simClients
+	termBegan atomic.Int64 // when a member of the core last entered a new term, in Unix nanoseconds
 
 	nodes []*simNode
 	// core is the majority that ends up healthy. The nodes do not know it. It is chosen first, because
@@ -78,6 +85,7 @@ type simulation struct {
 	core, outsiders []*simNode
 
 	// Owned by the test's goroutine.
+	distant *simNode // may be nil
 	rand    *rand.Rand
 	effects []*effect // in force
 }
@@ -104,6 +112,15 @@ func newSimulation(t *testing.T, seed uint64, voters int) *simulation {
 	s.form()
 	s.log.Info("the cluster is ready", "core", s.core, "value-size", len(s.clients.value))
 	s.clients.start()
+	var seen uint64
+	s.every(100*ms, func(context.Context) {
+		for _, n := range s.core {
+			if node := n.running(); node != nil && node.state.Term() > seen {
+				seen = node.state.Term()
+				s.termBegan.Store(time.Now().UnixNano())
+			}
+		}
+	})
 	return s
 }
 
@@ -121,7 +138,7 @@ func (s *simulation) form() {
 	})
 }
 
-// handicapCore makes the core slow for two seeds in eleven, and returns the name of that condition. Such a core
+// handicapCore makes the cluster slow for five seeds in eleven, and returns the name of that condition. Such a core
 // still works, and must meet the same bound.
 func (s *simulation) handicapCore(seed uint64) string {
 	switch seed % 11 {
@@ -133,6 +150,12 @@ func (s *simulation) handicapCore(seed uint64) string {
 	case 6:
 		s.delayAllLinks(50 * ms)
 		return "core 100 ms apart"
+	case 7:
+		s.core[len(s.core)-1].disk.inject(diskFault{stores: logStore, latency: 350 * ms})
+		return "a core disk of 350 ms"
+	case 8, 9:
+		s.moveAway(pick(s.rand, s.nodes...), pick(s.rand, 40*ms, 120*ms, 120*ms))
+		return "one voter 40 or 120 ms away"
 	}
 	return ""
 }
@@ -142,6 +165,16 @@ func (s *simulation) delayAllLinks(oneWay time.Duration) {
 		for _, to := range s.nodes {
 			s.fabric.Impair(from.host, to.host, memnet.Impairment{Delay: oneWay})
 		}
+	}
+}
+
+// moveAway gives a node the given round trip to all others.
+func (s *simulation) moveAway(n *simNode, roundTrip time.Duration) {
+	s.log.Info("distant", "node", n, "round-trip", roundTrip)
+	s.distant = n
+	for _, other := range (fault{s, "", n}).others() {
+		s.fabric.Impair(n.host, other.host, memnet.Impairment{Delay: roundTrip / 2})
+		s.fabric.Impair(other.host, n.host, memnet.Impairment{Delay: roundTrip / 2})
 	}
 }
 
@@ -160,13 +193,15 @@ func (s *simulation) runRandomFaults() {
 	}
 }
 
-// drawPermanentFaults gives each outsider a new fault, at once or a little later. Some are also meant to lead.
+// drawPermanentFaults gives each outsider one or two new faults, at once or a little later. Some are also meant to lead.
 func (s *simulation) drawPermanentFaults() {
 	for _, n := range s.outsiders {
 		if s.rand.IntN(3) == 0 {
 			time.Sleep(s.between(0, 2*time.Second))
 		}
-		s.inject(pick(s.rand, faultKinds...), n)
+		for range 1 + s.rand.IntN(2) {
+			s.inject(pick(s.rand, faultKinds...), n)
+		}
 		if s.rand.IntN(3) == 0 {
 			s.inject(pick(s.rand, transfers, transfers, leaderPriority), n)
 		}
@@ -193,8 +228,38 @@ func (s *simulation) runPermanentFaults(inject func()) (outage time.Duration) {
 			}
 		}
 	}
-	s.log.Info("the simulation ends", "outage", outage, "faults", s.permanentKinds())
+	s.log.Info("the permanent phase ends", "outage", outage, "faults", s.permanentKinds())
 	return outage
+}
+
+// awaitStableLeader fails the test unless elections end, while the faults go on and no operator asks for any.
+func (s *simulation) awaitStableLeader() {
+	s.heal(func(e *effect) bool { return e.kind == transfers.name })
+	for end := time.Now().Add(maxUnrest); time.Since(time.Unix(0, s.termBegan.Load())) < stableTerm; time.Sleep(100 * ms) {
+		if time.Now().After(end) {
+			s.t.Errorf("elections do not end, with the faults %q", s.permanentKinds())
+			return
+		}
+	}
+}
+
+// checkTransfer heals all faults, and fails the test unless leadership can then be transferred to a healthy voter: the
+// distant one, or a member of the core. The voter may first have to reconnect and catch up.
+func (s *simulation) checkTransfer() {
+	s.heal(func(*effect) bool { return true })
+	target := s.core[0]
+	if s.distant != nil && !slices.ContainsFunc(s.effects, func(e *effect) bool { return e.nodes[0] == s.distant }) {
+		target = s.distant
+	}
+	err := error(api.ErrNoLeader)
+	for end := time.Now().Add(maxUnrest); err != nil && time.Now().Before(end); time.Sleep(100 * ms) {
+		if leader := s.leader().running(); leader != nil {
+			err = leader.Transfer(s.ctx, target.id)
+		}
+	}
+	if err != nil {
+		s.t.Errorf("no transfer to %s within %v: %v", target, maxUnrest, err)
+	}
 }
 
 // every calls f in the background, then again after each pause, until the returned function is called.
@@ -257,11 +322,11 @@ func (o *outageTable) add(kinds []string, outage time.Duration) {
 
 func (o *outageTable) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%-26s %5s %6s %6s %6s %6s\n", "seconds without writes", "seeds", "p50", "p90", "p99", "max")
+	fmt.Fprintf(&b, "%-28s %5s %6s %6s %6s %6s\n", "seconds without writes", "seeds", "p50", "p90", "p99", "max")
 	for _, kind := range slices.Sorted(maps.Keys(o.byKind)) {
 		sorted := slices.Sorted(slices.Values(o.byKind[kind]))
 		at := func(percent int) float64 { return sorted[(len(sorted)*percent+99)/100-1].Seconds() }
-		fmt.Fprintf(&b, "%-26s %5d %6.1f %6.1f %6.1f %6.1f\n", kind, len(sorted), at(50), at(90), at(99), at(100))
+		fmt.Fprintf(&b, "%-28s %5d %6.1f %6.1f %6.1f %6.1f\n", kind, len(sorted), at(50), at(90), at(99), at(100))
 	}
 	return b.String()
 }

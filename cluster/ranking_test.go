@@ -1,0 +1,105 @@
+//go:build integration || race
+
+package cluster
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/raftkv/raftkv/tests/support/memnet"
+)
+
+// Only the voter with the slow disk reaches both others. It must not give leadership back for its disk.
+func TestBadLinkOutweighsSlowDisk(t *testing.T) { simulate(t, testBadLinkOutweighsSlowDisk) }
+func testBadLinkOutweighsSlowDisk(t *testing.T) {
+	s, leader := ledByOutsider(t, 3)
+	term := s.term()
+	s.core[1].disk.inject(diskFault{stores: logStore, latency: 350 * ms})
+	outage := s.runPermanentFaults(func() { leader.impair(s.core[:1], both, memnet.Impairment{Cut: true}) })
+	time.Sleep(24 * time.Second)
+	if got := s.term() - term; got != 1 || outage > 4*time.Second {
+		t.Errorf("got %d elections and no writes for %v, want one election within 4s", got, outage)
+	}
+}
+
+func TestDistantVoterMayLead(t *testing.T) {
+	for _, roundTrip := range []time.Duration{120 * ms, 480 * ms} {
+		for name, choose := range map[string]func(*simulation){
+			"transfer": func(s *simulation) { must(s.t, s.leader().running().Transfer(s.ctx, s.distant.id)) },
+			"priority": func(s *simulation) { s.distant.raisePriority() },
+		} {
+			t.Run(roundTrip.String()+"/"+name, simulated(func(t *testing.T) {
+				s, _ := ledByOutsider(t, 3)
+				s.moveAway(s.core[0], roundTrip)
+				time.Sleep(5 * time.Second)
+				term := s.term()
+				choose(s)
+				time.Sleep(25 * time.Second)
+				if got := s.leader(); got != s.distant || s.term() != term+1 {
+					t.Errorf("%s leads after %d elections, want %s after one", got, s.term()-term, s.distant)
+				}
+			}))
+		}
+	}
+}
+
+func TestLeaderThatCannotApply(t *testing.T) {
+	for name, fault := range map[string]diskFault{"hung": {hung: true}, "slow": {latency: 400 * ms}} {
+		t.Run(name, simulated(func(t *testing.T) {
+			s, leader := ledByOutsider(t, 3)
+			term := s.term()
+			fault.stores = applierFiles
+			outage := s.runPermanentFaults(func() { leader.breakDisk(fault) })
+			if got := s.term() - term; got != 1 || outage > 3*time.Second || s.leader() == leader.node {
+				t.Errorf("%s leads after %d elections and %v without writes, want another node after one within 3s", s.leader(), got, outage)
+			}
+			s.clients.awaitReplies(maxReplyTime)
+		}))
+	}
+}
+
+// The leader's entry is in the Machine, so its client is answered only if the node gives up on the entry.
+func TestLeaderHungInMachine(t *testing.T) { simulate(t, testLeaderHungInMachine) }
+func testLeaderHungInMachine(t *testing.T) {
+	nodes := trio(t)
+	resume, outcome := make(chan struct{}), make(chan error, 1)
+	nodes[0].machine.OnSignals(slowEntry{func() { <-resume }})
+	submit(nodes[0].Node, func(_ []byte, err error) { outcome <- err }, words("INCR n"))
+	wantWithin(t, 3*time.Second, "another node leads", anyServes(nodes[1:]))
+	wantUnknown(t, <-outcome)
+	close(resume)
+	leaderOf(t, nodes).write(t, "INCR n")
+	if got := nodes[0].read(t, "GET n"); got != "$1\r\n2\r\n" {
+		t.Errorf("GET n = %q, want 2", got)
+	}
+}
+
+func TestEntryThatIsSlowEverywhereKeepsLeader(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		nodes := trio(t)
+		settle(t, nodes...)
+		term := termOf(nodes[0])
+		for i, took := range []time.Duration{40 * time.Second, 20 * time.Second, 30 * time.Second} {
+			nodes[i].machine.OnSignals(slowEntry{sync.OnceFunc(func() { time.Sleep(took) })})
+		}
+		outcome := make(chan error, 1)
+		submit(nodes[0].Node, func(_ []byte, err error) { outcome <- err }, words("INCR n"))
+		if err := <-outcome; err != nil || termOf(nodes[0]) != term {
+			t.Errorf("got %v in term %d, want success in term %d", err, termOf(nodes[0]), term)
+		}
+	})
+}
+
+// The leader commits with one follower, but cannot read the entries that the other one has missed.
+func TestLeaderThatCannotReadItsLog(t *testing.T) { simulate(t, testLeaderThatCannotReadItsLog) }
+func testLeaderThatCannotReadItsLog(t *testing.T) {
+	s, leader := ledByOutsider(t, 3)
+	restart := fault{s, "catching up", s.core[0]}.missWrites(true)
+	time.Sleep(time.Second)
+	leader.breakDisk(diskFault{stores: snapshotReads | logReads, hung: true})
+	restart()
+	if outage := s.runPermanentFaults(func() {}); outage > 5*time.Second {
+		t.Errorf("no writes for %v, want at most 5s", outage)
+	}
+}
