@@ -17,6 +17,8 @@ const (
 	overtakeFactor = 3
 	// minLongWait is the shortest wait that could change that comparison.
 	minLongWait = replica.HangTimeout / (2 * overtakeFactor)
+	// waitsTTL is how long past waits count against a node. A short burst must not depose a leader that is idle by now.
+	waitsTTL = 500 * time.Millisecond
 	// stuckTimeout is how long an overtaken node applies nothing before it fails its clients' writes.
 	stuckTimeout = 30 * time.Second
 )
@@ -142,7 +144,10 @@ func (s *paceSamples) end(now time.Duration) {
 func (s *paceSamples) at(applied uint64, now time.Duration) Pace {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p := Pace{Applied: applied, LongWait: s.longWait, LongIndex: s.longIndex, MinDelay: slices.Min(s.lastWaits[:]), MaxDelay: slices.Max(s.lastWaits[:])}
+	p := Pace{Applied: applied, LongWait: s.longWait, LongIndex: s.longIndex, MaxDelay: slices.Max(s.lastWaits[:])}
+	if s.awaited != 0 || now-s.since < s.lastWaits[0]+waitsTTL {
+		p.MinDelay = slices.Min(s.lastWaits[:])
+	}
 	if s.awaited != 0 {
 		p.Waiting = now - s.since
 	}

@@ -116,10 +116,11 @@ func (v View) Judge() Verdict {
 	return Verdict{}
 }
 
-// LosesVoter reports whether the given voter, as the leader, would fail a voter that the current leader serves.
+// LosesVoter reports whether the given voter has a bad link to a healthy voter that the leader serves.
 func (v View) LosesVoter(id string) bool {
-	failed := v.Grade(v.Leader).Fails
-	return slices.ContainsFunc(v.Grade(id).Fails, func(other string) bool { return !slices.Contains(failed, other) })
+	return slices.ContainsFunc(v.where(v.healthy), func(other string) bool {
+		return v.Links.Between(v.Leader, other) == Good && v.Links.Between(id, other) == Bad
+	})
 }
 
 // replaces returns the first respect in which g is clearly better than the leader, unless it is worse in an earlier

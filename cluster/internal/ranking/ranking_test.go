@@ -157,6 +157,14 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+func TestLosesVoter(t *testing.T) {
+	for faults, want := range map[string]bool{"": false, "b~c": false, "b-c": true, "b-a": true, "b-c a-c": false, "b-c c:full": false} {
+		if got := newView(3, faults).LosesVoter("b"); got != want {
+			t.Errorf("with %q: got %v, want %v", faults, got, want)
+		}
+	}
+}
+
 // Whatever the evidence is, the verdicts lead to a leader that stays.
 func TestVerdictsEnd(t *testing.T) {
 	names := slices.Sorted(maps.Keys(conditions))

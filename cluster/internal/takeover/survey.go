@@ -76,7 +76,7 @@ func (s *Surveyor) HandleSurvey(ctx context.Context, q SurveyRequest) (Report, e
 	defer cancel()
 	ids := slices.DeleteFunc(s.State.OtherVoters(), func(id string) bool { return !slices.Contains(q.IDs, id) })
 	r := s.report() // before the probes, so that all voters report their logs at about the same time
-	r.Distances = make(map[string]time.Duration, len(ids))
+	r.probed, r.Distances = true, make(map[string]time.Duration, len(ids))
 	for _, id := range ids {
 		r.Distances[id] = s.Peers.Liveness.Distance(id)
 	}
@@ -150,19 +150,41 @@ func (s *Surveyor) probe(ctx context.Context, ids []string, probeSize int, reach
 	// A voter may need the whole budget, and its report takes as many round trips as a probe.
 	ctx, cancel := context.WithTimeout(ctx, 2*q.Budget-s.Timing.Heartbeat/2)
 	defer cancel()
-	return collect(ids, func(id string) (r Report, ok bool) {
-		var err error
+	var own Report
+	probed := make(chan struct{}) // closed once own is set
+	return collect(ids, func(id string) (Report, bool) {
 		if id == s.State.ID {
-			r, err = s.HandleSurvey(ctx, q)
-		} else if r, err = TopicSurvey.Call(ctx, rpc.ByIDFresh(s.Trans), id, q); isOlder(err) {
-			return s.poll(ctx, id)
+			defer close(probed)
+			own, _ = s.HandleSurvey(ctx, q)
+			return own, true
 		}
-		if r.probed, ok = true, err == nil; ok && r.Progress == nil {
-			polled, answered := s.poll(ctx, id)
-			r.Progress, ok = polled.Progress, answered
-		}
-		return r, ok
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		go func() {
+			select {
+			case <-probed:
+				if _, reached := own.Probes[id]; !reached { // a link that fails its probe will hardly carry a report
+					cancel()
+				}
+			case <-ctx.Done():
+			}
+		}()
+		return s.request(ctx, id, q)
 	}), q.Budget
+}
+
+// request returns another voter's report. What an older binary does not report is polled.
+func (s *Surveyor) request(ctx context.Context, id string, q SurveyRequest) (Report, bool) {
+	r, err := TopicSurvey.Call(ctx, rpc.ByIDFresh(s.Trans), id, q)
+	if isOlder(err) {
+		return s.poll(ctx, id)
+	}
+	if r.probed = true; err != nil || r.Progress != nil {
+		return r, err == nil
+	}
+	polled, ok := s.poll(ctx, id)
+	r.Progress = polled.Progress
+	return r, ok
 }
 
 // budget returns how long a probe of a working link with the given round trip may take.
