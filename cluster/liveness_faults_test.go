@@ -44,7 +44,7 @@ var (
 	leaderPriority = faultKind{"leader priority", func(f fault) { f.add(f.node.raisePriority()) }}
 )
 
-var faultKinds = []faultKind{
+var faultKinds = append(stallKinds(), []faultKind{
 	{"partition", func(f fault) { f.impair(f.others(), both, memnet.Impairment{Cut: true}) }},
 	{"partial partition", func(f fault) { f.impair(f.somePeers(), both, memnet.Impairment{Cut: true}) }},
 	{"one-way cut", func(f fault) { f.impair(f.somePeers(), pick(f.rand, outbound, inbound), memnet.Impairment{Cut: true}) }},
@@ -58,10 +58,6 @@ var faultKinds = []faultKind{
 	{"flapping link", flapLinks},
 	{"slow disk", func(f fault) { f.breakDisk(diskFault{latency: pick(f.rand, 30*ms, 100*ms, 300*ms, 900*ms)}) }},
 	{"hung disk", func(f fault) { f.breakDisk(diskFault{hung: true}) }},
-	{"stall in one place", func(f fault) { f.breakDisk(diskFault{stores: 1 << f.rand.IntN(numStores), hung: true}) }},
-	{"delay in one place", func(f fault) {
-		f.breakDisk(diskFault{stores: 1 << f.rand.IntN(numStores), latency: pick(f.rand, 30*ms, 350*ms, 900*ms, 3*time.Second)})
-	}},
 	{"full disk", func(f fault) { f.breakDisk(diskFault{full: true}) }},
 	{"pause", func(f fault) { f.add(f.node.host.Pause()) }},
 	{"repeated pauses", func(f fault) { f.alternate(f.node.host.Pause) }},
@@ -76,6 +72,16 @@ var faultKinds = []faultKind{
 	leaderPriority,
 	{"catching up", fallBehind},
 	{"membership changes", replaceRepeatedly},
+}...)
+
+// stallKinds returns a kind for each place where a node waits for a disk. The place hangs, or is slow.
+func stallKinds() (kinds []faultKind) {
+	for i, place := range storeNames {
+		kinds = append(kinds, faultKind{"stalled " + place, func(f fault) {
+			f.breakDisk(diskFault{stores: 1 << i, hung: f.rand.IntN(2) == 0, latency: pick(f.rand, 30*ms, 350*ms, 900*ms, 3*time.Second)})
+		}})
+	}
+	return kinds
 }
 
 func (s *simulation) inject(kind faultKind, n *simNode) {

@@ -165,6 +165,8 @@ const (
 	allStores    = logStore | voteStore | snapshotStore // all writes of Raft
 )
 
+var storeNames = [numStores]string{"log writes", "vote writes", "snapshot writes", "log reads", "snapshot reads", "applier"}
+
 // A diskFault affects some stores.
 type diskFault struct {
 	stores     stores

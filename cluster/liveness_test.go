@@ -180,11 +180,8 @@ func (s *simulation) moveAway(n *simNode, roundTrip time.Duration) {
 
 // runRandomFaults starts up to eight faults on any nodes, most of which heal after a while.
 func (s *simulation) runRandomFaults() {
-	if s.rand.IntN(3) > 0 { // the faults of a leader matter most
-		ctx, cancel := context.WithTimeout(s.ctx, time.Second)
-		defer cancel()
-		_ = s.nodes[0].running().Transfer(ctx, pick(s.rand, s.outsiders...).id) // any leader will do
-	}
+	eventually(s.t, "a leader", func() bool { return s.leader() != nil })
+	s.favorOutsider()
 	time.Sleep(s.between(0, time.Second))
 	for range s.rand.IntN(9) {
 		s.inject(pick(s.rand, faultKinds...), pick(s.rand, s.nodes...))
@@ -193,8 +190,19 @@ func (s *simulation) runRandomFaults() {
 	}
 }
 
+// favorOutsider usually tries to make an outsider the leader, because the faults of a leader matter most.
+func (s *simulation) favorOutsider() {
+	target, leader := pick(s.rand, s.outsiders...), s.leader().running()
+	if s.rand.IntN(3) > 0 && leader != nil {
+		ctx, cancel := context.WithTimeout(s.ctx, time.Second)
+		defer cancel()
+		_ = leader.Transfer(ctx, target.id) // any leader will do
+	}
+}
+
 // drawPermanentFaults gives each outsider one or two new faults, at once or a little later. Some are also meant to lead.
 func (s *simulation) drawPermanentFaults() {
+	s.favorOutsider()
 	for _, n := range s.outsiders {
 		if s.rand.IntN(3) == 0 {
 			time.Sleep(s.between(0, 2*time.Second))

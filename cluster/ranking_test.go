@@ -64,11 +64,13 @@ func TestLeaderHungInMachine(t *testing.T) { simulate(t, testLeaderHungInMachine
 func testLeaderHungInMachine(t *testing.T) {
 	nodes := trio(t)
 	resume, outcome := make(chan struct{}), make(chan error, 1)
+	release := sync.OnceFunc(func() { close(resume) })
+	defer release()
 	nodes[0].machine.OnSignals(slowEntry{func() { <-resume }})
 	submit(nodes[0].Node, func(_ []byte, err error) { outcome <- err }, words("INCR n"))
 	wantWithin(t, 3*time.Second, "another node leads", anyServes(nodes[1:]))
 	wantUnknown(t, <-outcome)
-	close(resume)
+	release()
 	leaderOf(t, nodes).write(t, "INCR n")
 	if got := nodes[0].read(t, "GET n"); got != "$1\r\n2\r\n" {
 		t.Errorf("GET n = %q, want 2", got)
