@@ -6,6 +6,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/audit"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
+	"github.com/raftkv/raftkv/cluster/internal/history"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
 	"github.com/raftkv/raftkv/cluster/internal/logcopy"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
@@ -94,6 +95,7 @@ func (n *Node) registerRepairHandlers() {
 	})
 	rpc.HandleAction(n.trans, repair.TopicAuditResult, false, func(_ context.Context, r audit.Result) error { return n.auditor.ApplyResult(r) })
 	rpc.HandleAction(n.trans, repair.TopicRebuild, false, func(ctx context.Context, _ *struct{}) error { return n.rebuilder.RebuildSelf(ctx) })
+	rpc.Handle(n.trans, history.TopicFork, false, func(context.Context, api.Empty) (uint64, error) { return n.divergence.ForkIndex(), nil })
 	rpc.Handle(n.trans, repair.TopicSpool, false, n.rebuilder.HandleSpool)
 	n.trans.Handle(rpc.KindChunk, false, n.rebuilder.HandleChunk)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
+	"github.com/raftkv/raftkv/cluster/internal/history"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/task"
@@ -49,6 +50,7 @@ type launcher struct {
 	disk       *replica.DiskHealth
 	elector    *failover.Elector
 	cloneGuard *cloneguard.Guard
+	history    *history.Tracker
 	terms      *termOpener
 }
 
@@ -93,6 +95,9 @@ func (l *launcher) start() error {
 	if err := l.bootstrap(store, stable, snaps); err != nil {
 		return closeStores(err)
 	}
+	if err := l.history.Open(reconciled, reconciled.Base()); err != nil {
+		return closeStores(err)
+	}
 	notify := make(chan bool, 16)
 	conf := l.raftConfig()
 	conf.NotifyCh = notify
@@ -102,14 +107,14 @@ func (l *launcher) start() error {
 	}
 	backfillTap(machine.tap, reconciled, newestIndex(metas))
 	machine.startupSnapshotIndex, machine.restoreErr = newestIndex(metas), nil
-	paced := &pacedLog{LogStore: store, state: l.state, ctx: l.tasks.Ctx, batch: uint64(conf.MaxAppendEntries)}
+	paced := &pacedLog{LogStore: l.history.Watch(store), state: l.state, ctx: l.tasks.Ctx, batch: uint64(conf.MaxAppendEntries)}
 	expanding := &coldstore.Snapshots{Snapshots: snaps}
 	first := &firstLoad{Snapshots: expanding, launcher: l}
 	var snapshotStore raft.SnapshotStore = first
 	if l.wrapSnapshots != nil {
 		snapshotStore = l.wrapSnapshots(first)
 	}
-	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps}, wakingLog{skipConfigScan(paced, logs, newestIndex(metas), last), l.trans}, l.elector.Ballot.Watch(stable), snapshotStore, trans)
+	r, err := raft.NewRaft(conf, restorer{machine, reconciled, snaps, l.history}, wakingLog{skipConfigScan(paced, logs, newestIndex(metas), last), l.trans}, l.elector.Ballot.Watch(stable), snapshotStore, trans)
 	first.end()
 	if err != nil && machine.restoreErr != nil {
 		return closeStores(machine.restoreErr)
@@ -162,8 +167,9 @@ func (l *launcher) requestFilter(reconciled *logstore.ReconciledLog) transport.F
 // restorer wraps the applier to notify the log store of each restored snapshot.
 type restorer struct {
 	*applier
-	logs  *logstore.ReconciledLog
-	snaps *logstore.Snapshots
+	logs    *logstore.ReconciledLog
+	snaps   *logstore.Snapshots
+	history *history.Tracker
 }
 
 // Restore updates the log store before hashicorp/raft resumes from the snapshot.
@@ -175,6 +181,7 @@ func (r restorer) Restore(rc io.ReadCloser) error {
 		r.tasks.Fail(fmt.Errorf("cannot read the newest snapshot: %w", err))
 		return err
 	}
+	r.history.Installed(r.logs.Base())
 	if r.machine.Applied().Index > r.startupSnapshotIndex {
 		r.snaps.Prune(math.MaxUint64) // the log does not lead from an older snapshot to the leader's
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
+	"github.com/raftkv/raftkv/cluster/internal/history"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
 	"github.com/raftkv/raftkv/cluster/internal/learner"
 	"github.com/raftkv/raftkv/cluster/internal/logcopy"
@@ -64,6 +65,7 @@ type Node struct {
 	book       *datadir.AddressBook
 	clock      *clock.Clock
 	cloneGuard *cloneguard.Guard
+	history    *history.Guard
 	candidacy  *replica.Candidacy
 	disk       *replica.DiskHealth
 
@@ -154,6 +156,9 @@ func Open(cfg Config, m *fsm.Machine) (*Node, error) {
 		return nil, err
 	}
 	n.candidacy.Abstain(replica.HasDiverged, n.divergence.IsDiverged())
+	if n.divergence.ForkIndex() > 0 {
+		n.trans.Isolate()
+	}
 	n.state.Loading.Store(dir.Identity().State != datadir.Uninitialized)
 	n.registerHandlers()
 	n.coordinator = n.newCoordinator()
@@ -191,7 +196,7 @@ func (n *Node) Start() error {
 		n.lifecycle.Listen, n.joiner.Run, n.admin.Reconcile, n.announcer.Run, n.upgrader.Run, n.eventLog.Run, n.promoter.Run,
 		n.snapshotter.Run, n.auditor.Run, n.rebuilder.RestoreLostKeys, n.clockMonitor.Run,
 		n.acks.Run, n.diskMonitor.WatchHang, n.diskMonitor.WatchSpace, n.dirMonitor.Run, n.rekeyer.Run, n.learner.Run,
-		n.peers.TrackCapacities, n.peers.WatchPace,
+		n.peers.TrackCapacities, n.peers.WatchPace, n.history.KeepSaved, n.history.Run,
 	} {
 		n.tasks.Go(loop)
 	}
@@ -227,6 +232,7 @@ func (n *Node) Stop(ctx context.Context) error {
 		if r := n.state.Raft.Load(); r != nil {
 			err = errors.Join(err, r.Close())
 		}
+		n.history.Close()
 		n.watchdog.Close()
 		n.cloneGuard.Close()
 		n.book.Close()

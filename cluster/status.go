@@ -12,10 +12,12 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
+	"github.com/raftkv/raftkv/cluster/internal/history"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
 	"github.com/raftkv/raftkv/cluster/internal/peer"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
+	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/internal/snapshot"
 	"github.com/raftkv/raftkv/cluster/poison"
 	"github.com/raftkv/raftkv/cluster/transport"
@@ -143,7 +145,7 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		}
 	}
 	report.Leader, _, _ = s.leadership.Leader()
-	report.Slow = s.watchdog.Slow()
+	report.Slow, report.ForkIndex = s.watchdog.Slow(), s.divergence.ForkIndex()
 	if r := s.state.Raft.Load(); r != nil {
 		report.Term, report.CommitIndex, report.LastLogIndex = r.CurrentTerm(), r.CommitIndex(), r.LastIndex()
 		report.AppliedIndex = s.state.Applied.Index.Load()
@@ -163,6 +165,9 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 			answers[i], m.Reachable = p, err == nil
 			if old := (*peer.OldBinaryError)(nil); errors.As(err, &old) {
 				m.Problem = old.Error()
+			}
+			if p.Diverged {
+				m.ForkIndex = s.forkIndex(ctx, m.ID)
 			}
 			// A node that timed out may still be alive; a refused connection means it is down.
 			m.Alive = m.Reachable && !p.Diverged || m.Alive && err != nil && ctx.Err() != nil
@@ -185,7 +190,9 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		if m.IsLearner() {
 			m.RecoveryPoint = s.peers.RecoveryPointOf(m.Member)
 		}
-		if m.Reachable {
+		if m.ForkIndex > 0 {
+			m.Problem = "it " + api.DescribeFork(m.ForkIndex)
+		} else if m.Reachable {
 			m.Problem = connectProblem(m.ID, report.Nodes, answers)
 		}
 		if m.Reachable && m.Role == api.Follower && p.Role == api.Candidate || p.Role == api.Diverged {
@@ -196,6 +203,15 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		}
 	}
 	return report
+}
+
+// forkIndex returns the api.MemberStatus.ForkIndex of a diverged member.
+func (s *statusReporter) forkIndex(ctx context.Context, id string) uint64 {
+	if id == s.state.ID {
+		return s.divergence.ForkIndex()
+	}
+	index, _ := history.TopicFork.Call(ctx, rpc.ByID(s.trans), id, api.Empty{}) // older binaries reject the call
+	return index
 }
 
 // connectProblem describes which members cannot connect to the given member, or returns "" if all

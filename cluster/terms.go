@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"math/rand/v2"
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
@@ -10,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/clock"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
+	"github.com/raftkv/raftkv/cluster/internal/history"
 	"github.com/raftkv/raftkv/cluster/internal/membership"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
@@ -36,6 +36,7 @@ type termOpener struct {
 	clockMonitor *failover.ClockMonitor
 	divergence   *repair.Divergence
 	elector      *failover.Elector
+	history      *history.Tracker
 
 	opening atomic.Uint64 // batch ID of the first entry of the current term
 }
@@ -105,7 +106,7 @@ func (t *termOpener) open(r *replica.RaftNode, term uint64) {
 	}
 	t.clockMonitor.RecoverLogTime(term - 1)
 	for t.tasks.Ctx.Err() == nil && r.State() == raft.Leader && r.CurrentTerm() == term {
-		b := entry.Batch{ID: rand.Uint64()} // no timestamp: the last committed time is not known yet
+		b := entry.Batch{ID: t.history.TermID(term)} // no timestamp: the last committed time is not known yet
 		if cmds := t.openingCommands(); len(cmds) > 0 {
 			b.Proposals = []entry.Proposal{{System: true, Commands: cmds}}
 		}

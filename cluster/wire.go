@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/cluster/internal/cloneguard"
 	"github.com/raftkv/raftkv/cluster/internal/disk"
 	"github.com/raftkv/raftkv/cluster/internal/failover"
+	"github.com/raftkv/raftkv/cluster/internal/history"
 	"github.com/raftkv/raftkv/cluster/internal/leadership"
 	"github.com/raftkv/raftkv/cluster/internal/learner"
 	"github.com/raftkv/raftkv/cluster/internal/logadapter"
@@ -42,9 +43,10 @@ func (n *Node) wire() error {
 	n.watchdog = poison.NewWatchdog(poison.Config{Log: n.log, Ticker: n.cfg.Ticker, Client: n.cfg.DescribeClient})
 	poison.InjectFault(n.machine)
 	faults.Install()
+	n.wireHistory()
 	guarded := &guardedNode{state: n.state}
 	n.cloneGuard = cloneguard.New(cloneguard.Config{
-		Node: guarded, NodeID: n.cfg.NodeID, Dir: n.dir, Book: n.book, Machine: n.machine, Log: n.log, Ticker: n.cfg.Ticker,
+		Node: guarded, History: n.history, NodeID: n.cfg.NodeID, Dir: n.dir, Book: n.book, Machine: n.machine, Log: n.log, Ticker: n.cfg.Ticker,
 		Heartbeat: n.timing.Heartbeat, Leaderless: n.timing.Leaderless, Ctx: n.tasks.Ctx, Changed: &n.state.Changed, Fail: n.tasks.Fail,
 		Behind: func(on bool) { n.candidacy.Abstain(replica.IsBehind, on) },
 	})
@@ -79,6 +81,21 @@ func (n *Node) wire() error {
 	return nil
 }
 
+// wireHistory creates the part that keeps other histories of the cluster out of the log.
+func (n *Node) wireHistory() {
+	n.history = &history.Guard{
+		Tracker: &history.Tracker{State: n.state, Tasks: n.tasks, Log: n.log},
+		Confirm: func(ctx context.Context, id string) (uint64, error) { return n.reader.ConfirmLeader(ctx, id) },
+		OnFork: func(leader string, index uint64) {
+			n.trans.Isolate()
+			if err := n.divergence.Fork(leader, index); err != nil {
+				n.log.Error("cannot save the divergence marker; after a restart, the leader's first request sets it again", "error", err)
+			}
+		},
+	}
+	n.history.Init()
+}
+
 // bind creates the transport and binds the Raft port.
 func (n *Node) bind() (err error) {
 	n.trans, err = transport.New(transport.Config{
@@ -92,6 +109,7 @@ func (n *Node) bind() (err error) {
 			return meter.Reserve(bytes)
 		},
 		Gated:        true,
+		History:      n.history,
 		Term:         n.state.Term,
 		OpenSnapshot: n.state.OpenSnapshot,
 		OnSnapshot:   n.disk.RecordSnapshotInstall,
@@ -288,13 +306,13 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	n.elector.Init()
 	n.logCopier = &logcopy.Copier{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing,
-		Spools: n.rebuilder.Spools, Eligible: n.elector.Eligible, Electing: n.elector.Ballot.InProgress,
+		Spools: n.rebuilder.Spools, History: n.history, Eligible: n.elector.Eligible, Electing: n.elector.Ballot.InProgress,
 	}
 	n.leaderWatcher = &takeover.Watcher{
 		Surveyor: n.surveyor, Tasks: n.tasks, Log: n.log, Transferer: n.transferer,
 		ForwardOverdue: n.outbox.Forwarded.Overdue, PutOnProbation: n.commitMonitor.PutOnProbation,
 	}
-	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, Diverged: n.divergence.IsDiverged, Electing: n.elector.Ballot.InProgress}
+	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, History: n.history, Diverged: n.divergence.IsDiverged, Electing: n.elector.Ballot.InProgress}
 	n.clockMonitor = &failover.ClockMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Clock: n.clock, Leadership: n.leadership,
 		Divergence: n.divergence,
@@ -307,6 +325,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	terms := &termOpener{
 		state: n.state, tasks: n.tasks, machine: n.machine, trans: n.trans, timing: n.timing, clock: n.clock,
 		announcer: n.announcer, clockMonitor: n.clockMonitor, divergence: n.divergence, elector: n.elector, group: n.cfg.Group,
+		history: n.history.Tracker,
 	}
 	applier := &applier{
 		state: n.state, tasks: n.tasks, machine: n.machine, watchdog: n.watchdog, leaderWait: n.cfg.LeaderWait,
@@ -319,5 +338,6 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 		watchdog: n.watchdog, timing: n.timing, logStore: n.cfg.LogStore, ownsProcess: n.cfg.OwnsProcess,
 		retryEntry: n.cfg.RetryEntry, segmentSize: n.cfg.segmentSize, applier: applier, disk: n.disk,
 		elector: n.elector, cloneGuard: n.cloneGuard, terms: terms, keys: n.cfg.Keys, wrapSnapshots: n.cfg.wrapSnapshots,
+		history: n.history.Tracker,
 	}
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/raftkv/raftkv/fsm/system"
@@ -23,7 +24,7 @@ const (
 	// Retired is like Removed, for a node whose cluster was replaced by a promotion.
 	Retired Role = "retired"
 	// Diverged is the role of a node whose state differs from that of the other members at the same
-	// log index. It serves no data and does not lead until it is rebuilt.
+	// log index, or whose log has another history. It serves no data and does not lead.
 	Diverged Role = "diverged"
 	// Down is the role of a member that the reporting node cannot reach.
 	Down Role = "down"
@@ -64,8 +65,15 @@ type MemberStatus struct {
 	// Distant is set by a voter for a permanent learner in another region, to which it sends no clients.
 	Distant bool
 	// Problem explains why a responsive node cannot be relied on: other members cannot connect to
-	// it, or its binary is too old. It is normally empty.
+	// it, its binary is too old, or it has forked. It is normally empty.
 	Problem string
+	// ForkIndex is the index at which a diverged node's log parts from its leader's, or 0 if it does not.
+	ForkIndex uint64
+}
+
+// DescribeFork describes a node with a ForkIndex. The node is the subject that the result lacks.
+func DescribeFork(index uint64) string {
+	return fmt.Sprintf("holds another history than the leader from log index %d, and keeps it until an operator discards it; see raftkv help diverged", index)
 }
 
 // IsLearner reports whether the member is a permanent learner, whatever its current Role.
@@ -100,6 +108,7 @@ type Status struct {
 	AppliedIndex   uint64
 	LastLogIndex   uint64
 	SnapshotIndex  uint64
+	ForkIndex      uint64 // see MemberStatus
 	Slow           SlowEntry
 	Nodes          []MemberStatus // sorted by ID
 	// Unreachable holds the error for each member that is down or refuses this node's new connections.

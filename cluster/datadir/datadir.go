@@ -28,6 +28,7 @@ const (
 	PeersFile         = "peers.json"
 	DivergedFile      = "diverged.json"
 	StartsFileName    = "starts"
+	HistoryFileName   = "history"
 	CrashFile         = "crashes"
 	RecoveryPointFile = "recovery-point.json"
 	UsersFile         = "users.json"   // written by server/users

@@ -10,19 +10,37 @@ import (
 	"github.com/raftkv/raftkv/cluster/sys/atomicfile"
 )
 
-// Divergence records an audit that found this node's state to be wrong. It is stored in
-// diverged.json. The node counts as diverged for as long as that file exists, whatever it contains.
+// Divergence records that an audit found this node's state to be wrong, or that its log has forked from its leader's.
+// It is stored in diverged.json. The node counts as diverged for as long as that file exists, whatever it contains.
 type Divergence struct {
-	Index      uint64 `json:"index"`  // log index of the audit
+	Index      uint64 `json:"index"`  // log index of the audit, or of the first entry that differs
 	Digest     string `json:"digest"` // this node's digest at Index
 	Expected   string `json:"right"`  // the digest that this node should have had
 	DetectedAt int64  `json:"found"`  // time of detection, in Unix seconds
+
+	// ForkedFrom is the leader whose log differs, and Cluster the UUID of its cluster. Both are empty after an audit.
+	ForkedFrom string `json:"forked_from,omitempty"`
+	Cluster    string `json:"cluster,omitempty"`
+}
+
+// ForkIndex returns the index at which the node's log parts from its leader's, or 0 if it does not. d may be nil.
+func (d *Divergence) ForkIndex() uint64 {
+	if d == nil || d.ForkedFrom == "" {
+		return 0
+	}
+	return d.Index
 }
 
 // Divergence returns the recorded divergence, or nil if there is none. If the file exists but is
 // unreadable, it returns both a Divergence and an error.
 func (d *Dir) Divergence() (*Divergence, error) {
-	text, err := os.ReadFile(d.File(DivergedFile))
+	return ReadDivergence(d.File(DivergedFile), d.Identity().Cluster)
+}
+
+// ReadDivergence is like Dir.Divergence for the file at path, in a data directory of the given cluster. It ignores a
+// fork from another cluster, which a recovery has left.
+func ReadDivergence(path, cluster string) (*Divergence, error) {
+	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -31,9 +49,12 @@ func (d *Dir) Divergence() (*Divergence, error) {
 		err = json.Unmarshal(text, divergence)
 	}
 	if err != nil {
-		err = fmt.Errorf("%s: %w", d.File(DivergedFile), err)
+		return divergence, fmt.Errorf("%s: %w", path, err)
 	}
-	return divergence, err
+	if divergence.ForkIndex() > 0 && divergence.Cluster != cluster {
+		return nil, nil
+	}
+	return divergence, nil
 }
 
 // SaveDivergence durably marks the node as diverged.

@@ -23,7 +23,7 @@ func TestStartsAreWrittenInPlace(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	synced := d.durableSlot
+	synced := d.slots.durableSlot
 	newer := last
 	newer.Starts = 9
 	for range 3 { // unsynced writes must not touch the durable slot
@@ -41,16 +41,16 @@ func TestStartsAreWrittenInPlace(t *testing.T) {
 		d.Close()
 	}
 	reread(newer)
-	if info, err := os.Stat(dir.File(StartsFileName)); err != nil || info.Size() != 2*startsSlotSize {
+	if info, err := os.Stat(dir.File(StartsFileName)); err != nil || info.Size() != 2*slotSize {
 		t.Errorf("it has grown: %v, %v", info.Size(), err)
 	}
 	f, err := os.OpenFile(dir.File(StartsFileName), os.O_WRONLY, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.WriteAt([]byte("torn"), int64((1-synced)*startsSlotSize+100))
+	f.WriteAt([]byte("torn"), int64((1-synced)*slotSize+100))
 	reread(last)
-	f.WriteAt([]byte("torn"), int64(synced*startsSlotSize+100))
+	f.WriteAt([]byte("torn"), int64(synced*slotSize+100))
 	f.Close()
 	reread(Starts{})
 }

@@ -112,7 +112,8 @@ func (r *ReconciledLog) AdjustRequest(req *raft.AppendEntriesRequest) {
 	}
 	if compacted := r.compacted.Load(); compacted > 0 && req.PrevLogEntry <= compacted {
 		// hashicorp/raft rejects a request that starts before the log does, and the leader would move
-		// back forever. Compacted entries are committed, so they match those of any current leader.
+		// back forever. Compacted entries are committed, and package history has already refused a leader
+		// that has others.
 		for len(req.Entries) > 0 && req.Entries[0].Index <= compacted {
 			req.Entries = req.Entries[1:]
 		}
@@ -128,6 +129,9 @@ func (r *ReconciledLog) recordCompaction() error {
 	}
 	return err
 }
+
+// Base returns the last entry of the snapshot that the state was restored from, or zero.
+func (r *ReconciledLog) Base() EntryID { return *r.base.Load() }
 
 // Conflicts reports whether the newest snapshot has superseded the whole log.
 func (r *ReconciledLog) Conflicts() bool { return r.conflict.Load() > 0 }

@@ -93,13 +93,14 @@ func (r *Recovery) archive(name string) error {
 	return ignoreNotExist(os.Rename(filepath.Join(r.dir, r.old.StoresIn, name), filepath.Join(r.archiveDir(), name)))
 }
 
-// archiveMarks moves aside the files that describe the old state, if the node starts without data. With
-// the old users, it would serve before it has caught up.
+// archiveMarks moves aside the marker of a fork. If the node starts without data, it also moves the other files that
+// describe the old state. With the old users, the node would serve before it has caught up.
 func (r *Recovery) archiveMarks(id datadir.Identity) (err error) {
+	names := markFiles
 	if id.State != datadir.Joiner {
-		return nil
+		names = []string{datadir.DivergedFile}
 	}
-	for _, name := range markFiles {
+	for _, name := range names {
 		err = errors.Join(err, ignoreNotExist(os.Rename(filepath.Join(r.dir, name), filepath.Join(r.archiveDir(), name))))
 	}
 	return err

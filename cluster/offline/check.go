@@ -9,11 +9,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/coldstore"
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/keyring"
@@ -36,6 +36,9 @@ func Check(dir string, keys *keyring.Keyring) (*Report, error) {
 	if err == nil {
 		r.loadSnapshot()
 	}
+	if err == nil && r.forkIndex > 0 { // not a finding of check, because a recovery needs no remedy first
+		r.addFinding(fmt.Errorf("%s: this node %s", filepath.Join(dir, datadir.DivergedFile), api.DescribeFork(r.forkIndex)))
+	}
 	return r, err
 }
 
@@ -56,7 +59,8 @@ func check(dir string, plan *Plan) (*Report, error) {
 	r.NodeID, r.ClusterID, r.State = id.NodeID, id.Cluster, id.State
 	r.Crashes = poison.ReadHistory(dir, id.Cluster)
 	r.readAddresses(filepath.Join(dir, datadir.PeersFile))
-	if _, err := os.Stat(filepath.Join(dir, datadir.DivergedFile)); err == nil {
+	mark, _ := datadir.ReadDivergence(filepath.Join(dir, datadir.DivergedFile), id.Cluster) // an unreadable marker counts too
+	if r.forkIndex = mark.ForkIndex(); mark != nil && r.forkIndex == 0 {
 		r.addFinding(fmt.Errorf("%s: this node's state has diverged from its peers; start it and run RAFT.REBUILD, or delete this file if no other replica is left", filepath.Join(dir, datadir.DivergedFile)))
 	}
 	if free, _, err := statfs.Space(dir); err == nil {

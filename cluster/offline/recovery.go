@@ -85,6 +85,9 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 	if err := r.checkVoters(ctx, peers); err != nil { // fail before a long replay
 		return nil, err
 	}
+	if r.isBesideCluster() {
+		r.notef("This node holds another history than its cluster from log index %d, and that cluster still runs. Use the recovered node only to inspect or export its data.", r.Report.forkIndex)
+	}
 	probed := r.votersByAddr(peers.Ask)
 	if err := r.replay(); err != nil {
 		return nil, err

@@ -25,8 +25,9 @@ type Report struct {
 	// Findings has one line per problem, with the file, the cause and the remedy.
 	Findings []string `json:"findings"`
 
-	id   datadir.Identity
-	plan *Plan // entries that the plan omits need not be decodable
+	id        datadir.Identity
+	forkIndex uint64 // see datadir.Divergence.ForkIndex
+	plan      *Plan  // entries that the plan omits need not be decodable
 }
 
 // VoteReport is the last vote. Term is 0 if the node never voted.

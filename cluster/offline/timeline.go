@@ -15,6 +15,10 @@ const unknownAddress = "unknown"
 func (r *Recovery) branch(b system.Branch, members []system.Member) system.Timeline {
 	old := r.machine.Timeline()
 	b.Parent, b.Index, b.Kept, b.Node = r.Report.ClusterID, r.Report.Last().Index, r.machine.AppliedAt(), r.Report.NodeID
+	if r.isBesideCluster() {
+		b.Cause = system.CauseRestore
+		return system.Timeline{Branches: old.Branches}.Branch(b)
+	}
 	t := system.Timeline{Branches: old.Branches}.Branch(b)
 	if id := r.Report.id; id.Successor != nil && !id.IsStandby() { // the cluster that retired this node has the duties
 		return t

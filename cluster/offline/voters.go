@@ -122,6 +122,8 @@ func (r *Recovery) checkQuorum(alive map[string]string, remedy string) error {
 	}
 	quorum := len(voters)/2 + 1
 	switch {
+	case r.isBesideCluster(): // the live voters refuse this log, so it is part of no quorum with them
+		return nil
 	case r.plan.Edits() && len(alive) > 0: // a running node's log may still grow and become the longest
 		if remedy != "" {
 			remedy = "; " + remedy
@@ -136,3 +138,7 @@ func (r *Recovery) checkQuorum(alive map[string]string, remedy string) error {
 	return fmt.Errorf("a quorum is still available: %d of %d voters answered (%s), and with this node they form a majority; start this node instead; nothing was changed",
 		len(alive), len(voters), strings.Join(r.Alive, ", "))
 }
+
+// isBesideCluster reports whether the node has forked from a cluster that still runs. The recovered node is then a
+// copy to inspect, and replaces nothing.
+func (r *Recovery) isBesideCluster() bool { return r.Report.forkIndex > 0 && len(r.Alive) > 0 }

@@ -134,6 +134,7 @@ func (t *Transport) clientHandshake(c net.Conn, addr string, s stream, receiver 
 		refused.Reason = RefusedName
 	}
 	l := &link{Conn: c, t: t, stream: s, peer: a.peer, instance: a.instance, self: self, dialed: addr, dir: a.dir}
+	l.readsSummaries = a.features&featureSummaries != 0
 	if l.wrongDir = !t.cfg.ownsDir(a.peer.ID, a.dir); l.wrongDir && refused.Reason == 0 && s.forMembers() {
 		refused.Reason = RefusedDir
 	}

@@ -110,13 +110,20 @@ type helloReply struct {
 	instance uint64
 	peer     Peer
 	dir      string // UUID of the sender's data directory
+	features uint8  // 0 from older versions
 }
+
+// featureSummaries indicates that the server accepts kindSummary on a Raft stream.
+const featureSummaries = 1
 
 func (a *helloReply) append(b []byte) ([]byte, error) {
 	body := binary.LittleEndian.AppendUint64(make([]byte, 0, 256), a.instance)
 	body, err := appendStrings(body, a.peer.ID, a.peer.Cluster, a.peer.Addr, a.dir)
 	if err != nil {
 		return nil, err
+	}
+	if a.features != 0 {
+		body = append(body, a.features)
 	}
 	b = append(append(b, magic...), a.version, byte(a.refusal))
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(body)))
@@ -140,7 +147,9 @@ func readHelloReply(r io.Reader) (a helloReply, err error) {
 	d := fields{wire.NewCursor(body)}
 	a.instance = d.Uint64()
 	a.peer = d.peer()
-	a.dir = d.optionalString()
+	if a.dir = d.optionalString(); d.Len() > 0 {
+		a.features = d.Byte()
+	}
 	if d.Err() != nil {
 		return a, errUnknownProtocol
 	}

@@ -22,6 +22,10 @@ type link struct {
 	self     Identity // the identity this node sent
 	dialed   string   // address dialed; "" for an inbound connection
 	dead     atomic.Bool
+
+	// These fields apply to Raft streams; see History.
+	readsSummaries bool // the dialed peer accepts summaries
+	accepted       bool // a request has passed the check; owned by the stream's current user
 }
 
 func (l *link) Close() error {

@@ -117,6 +117,9 @@ func (t *Transport) serveConn(accepted net.Conn) {
 		reason = t.links.add(l)
 	}
 	a := helloReply{version: protocolVersion, refusal: reason, instance: t.instance, peer: Peer{self.ID, self.Cluster, t.advertise}, dir: t.cfg.dir()}
+	if l.stream == streamRaft {
+		a.features = featureSummaries
+	}
 	msg, err := a.append(nil)
 	if err == nil {
 		_, err = c.Write(msg)

@@ -30,6 +30,7 @@ type peer struct {
 	reachable chan struct{} // closed by the next handshake; nil if there are no waiters
 
 	heartbeat atomic.Pointer[heartbeat] // the latest one sent in the background, or nil
+	compared  atomic.Uint64             // the instance ID of the peer's last process that shared this node's history, or 0
 
 	// substitute is the snapshot that the peer has installed in place of the one that Raft asked for, or nil.
 	substitute       atomic.Pointer[raft.InstallSnapshotRequest]

@@ -17,6 +17,7 @@ const (
 	kindPreVote
 	kindTimeoutNow
 	kindSnapshot // followed by Size bytes of snapshot data
+	kindSummary  // precedes a request, and has no response; see History
 
 	kindResponse uint8 = 0x80
 )

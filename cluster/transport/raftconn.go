@@ -27,6 +27,8 @@ type raftConn struct {
 	in      raftReader
 	out     raftWriter
 	renewAt time.Time // when to renew the deadline (in a pipeline, only the write deadline)
+
+	describedTerm uint64 // the term of the last summary, if this node sent that as the leader
 }
 
 func (r *raftTransport) dial(id string) (*raftConn, error) {
@@ -94,6 +96,9 @@ func (r *raftTransport) roundTrip(id string, req, resp any) error {
 		c.link.Close()
 		return err
 	}
+	if remote == nil {
+		c.link.noteAccepted()
+	}
 	if !r.pool.put(c) {
 		c.link.Close()
 	}
@@ -112,6 +117,9 @@ func (c *raftConn) exchange(req, resp any) (remote, err error) {
 }
 
 func (c *raftConn) send(req any) error {
+	if err := c.sendSummary(req); err != nil {
+		return err
+	}
 	m := c.out.begin()
 	kind := m.request(req)
 	if kind == 0 {

@@ -15,13 +15,9 @@ func (r *raftTransport) serve(l *link) {
 	metered := &meteredReader{Reader: l, meter: &r.t.intake}
 	in := raftReader{r: bufio.NewReaderSize(metered, requestBufferSize)}
 	out := raftWriter{conn: l.Conn}
+	history := historyCheck{link: l}
 	for {
-		var req any
-		metered.partial = false
-		kind, err := in.next(maxRaftMessage)
-		if err == nil {
-			req, err = in.dec.request(kind)
-		}
+		req, err := readRequest(&in, metered, &history)
 		if err != nil {
 			if errors.Is(err, errMalformed) {
 				r.t.log.Error("closing Raft stream after a protocol error", "node", l.peer.ID, "remote", l.RemoteAddr(), "error", err)
@@ -29,6 +25,10 @@ func (r *raftTransport) serve(l *link) {
 			return
 		}
 		in.release()
+		if err := history.check(req); err != nil {
+			_ = out.send(out.begin().response(nil, err)) // the stream ends either way
+			return
+		}
 		rpc := raft.RPC{Command: req}
 		snapshot, _ := req.(*raft.InstallSnapshotRequest)
 		if snapshot != nil {
@@ -46,6 +46,23 @@ func (r *raftTransport) serve(l *link) {
 		if snapshot != nil {
 			drain(l)
 			return
+		}
+	}
+}
+
+// readRequest returns the next request, and passes a summary that precedes it to history.
+func readRequest(in *raftReader, metered *meteredReader, history *historyCheck) (req any, err error) {
+	for {
+		metered.partial = false
+		kind, err := in.next(maxRaftMessage)
+		if err != nil {
+			return nil, err
+		}
+		if kind != kindSummary {
+			return in.dec.request(kind)
+		}
+		if err := history.read(&in.dec); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -107,6 +107,8 @@ type Config struct {
 	IsCurrent func(id, dir string, start uint64) bool
 	// OnNewInstance is called instead of OnAddress for a process that IsCurrent rejects.
 	OnNewInstance func(id, addr string, start uint64)
+	// History keeps out the Raft requests of nodes whose logs must not mix with this node's.
+	History History
 	// Gated blocks Raft traffic until Admit is called.
 	Gated bool
 	// Storing returns the leader and term of the entries that Raft's main loop is writing to the
@@ -168,6 +170,7 @@ type Transport struct {
 	gate         *gate       // see Admit
 	muted        atomic.Bool // see Mute
 	abstains     atomic.Bool // see Abstain
+	isolated     atomic.Bool // see Isolate
 	start        sync.Once
 	quiesced     quiesceSet
 	intake       intakeMeter

@@ -135,6 +135,14 @@ func Append(dst []byte, b *Batch) []byte {
 	return dst
 }
 
+// IDOf returns the ID of an encoded batch without decoding the rest, or 0 if data is too short.
+func IDOf(data []byte) uint64 {
+	c := wire.NewCursor(data)
+	c.Uvarint() // version
+	c.Uvarint() // flags
+	return c.Uint64()
+}
+
 func (b *Batch) flags() (flags uint64) {
 	flags = flagIf(b.WallOffset != 0 && b.Version >= feature.WallClock, flagWallOffset)
 	if b.Version >= feature.Budgets {

@@ -236,9 +236,9 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 }
 
 // writeNodeStatus writes one node's status. Fields that an unreachable node could not report are
-// null. Only a permanent learner has a recovery point.
+// null. Only a permanent learner has a recovery point, and only a node with another history has a fork index.
 func writeNodeStatus(w *resp.Writer, n *api.MemberStatus) {
-	w.Map(12 + boolToInt(n.IsLearner()))
+	w.Map(12 + boolToInt(n.IsLearner()) + boolToInt(n.ForkIndex > 0))
 	for _, pair := range [][2]string{
 		{"id", n.ID}, {"role", string(n.Role)}, {"raft", n.Raft}, {"resp", n.RESP}, {"http", n.HTTP},
 	} {
@@ -266,6 +266,9 @@ func writeNodeStatus(w *resp.Writer, n *api.MemberStatus) {
 		w.Null()
 	} else {
 		w.BulkString(n.Problem)
+	}
+	if n.ForkIndex > 0 {
+		optional("fork-index", true, int64(n.ForkIndex))
 	}
 	if n.IsLearner() {
 		w.BulkString("recovery-point-seconds")

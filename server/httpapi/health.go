@@ -104,6 +104,8 @@ func (s *Server) notReadyReason(ctx context.Context, err error) string {
 		return api.ErrRetired.Error()
 	case status.Role == api.Removed:
 		return "this node was removed from its cluster; stop it, and use a member"
+	case status.ForkIndex > 0:
+		return "this node " + api.DescribeFork(status.ForkIndex)
 	case status.Role == api.Diverged && !known:
 		return "this node's state differs from the others', and " + noLeaderKnown
 	case status.Role == api.Diverged:

@@ -82,6 +82,7 @@ func (a *arbiter) judge(ctx context.Context, id string, c claim) (v verdict) {
 	if c.NeedsLeader || c.CatchUpTo > 0 {
 		v.Status = a.status()
 	}
+	v.Foreign = c.History != nil && a.History.IsForeign(c.History)
 	if a.refresh(id, c) {
 		v.Persisted = true
 		return v
@@ -92,7 +93,7 @@ func (a *arbiter) judge(ctx context.Context, id string, c claim) (v verdict) {
 		if v.Rival = a.rivalOf(id, c.Instance); v.Rival != nil {
 			return v
 		}
-		if v.Behind = c.CatchUpTo == 0 && a.lostData(id, c); v.Behind {
+		if v.Behind = c.CatchUpTo == 0 && !v.Foreign && a.lostData(id, c); v.Behind {
 			v.Starts = (*a.others.Load())[id].Starts
 			return v
 		}

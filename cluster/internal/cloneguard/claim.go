@@ -55,6 +55,8 @@ type claim struct {
 	// Reset tells the arbiter to discard the progress it recorded for the node, because that data
 	// is gone from every member (restore.go).
 	Reset bool `json:"Anew"`
+	// History summarizes the log. It is sent only to answer an objection.
+	History []byte `json:",omitempty"`
 }
 
 // verdict is the response to a claim.
@@ -64,6 +66,8 @@ type verdict struct {
 	Starts    uint64   // if Behind, the node's recorded start count
 	Persisted bool     `json:"Kept"` // the claim was recorded
 	Commit    uint64   // last index the arbiter knows to be committed
+	// Foreign means that claim.History is another history than the arbiter's, so their progress is not comparable.
+	Foreign bool `json:",omitempty"`
 	// LeaderCommit is the arbiter's commit index if it is the leader, as just confirmed by a quorum
 	// that excludes the claimant. Otherwise it is 0.
 	LeaderCommit uint64        `json:"UpTo"`

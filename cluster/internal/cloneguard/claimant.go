@@ -296,6 +296,10 @@ func (c *claimant) sendClaim(ctx context.Context, id string, me claim) (v verdic
 		return v, err
 	}
 	v, err = topicClaim.Call(ctx, rpc.ByID(c.trans), id, me)
+	if err == nil && (v.Behind || c.catchUp.Load() == unknownIndex || v.Commit > me.Last && c.isOnlyVoter()) {
+		me.History = c.History.Summary() // the objection does not count if it comes from another history
+		v, err = topicClaim.Call(ctx, rpc.ByID(c.trans), id, me)
+	}
 	if errors.Is(err, transport.ErrUnknownKind) { // older versions do not check claims
 		return verdict{Persisted: true}, nil
 	}
@@ -346,7 +350,7 @@ func (c *claimant) handleVerdicts(r *raft.Raft, me Process, verdicts map[string]
 		if v.Rival != nil {
 			other = v.Rival
 		}
-		behind = behind || v.Behind || alone && v.Commit > last
+		behind = behind || v.Behind || alone && v.Commit > last && !v.Foreign
 		c.arbiter.raiseStarts(v.Starts)
 	}
 	switch {
@@ -362,9 +366,17 @@ func (c *claimant) handleVerdicts(r *raft.Raft, me Process, verdicts map[string]
 		c.warned.Do(func() {
 			c.Log.Warn("data directory is an older copy; this node will not vote until it has caught up with a leader; if no leader is elected, start the other members")
 		})
+	case c.catchUp.Load() == unknownIndex && isObjectionWithdrawn(verdicts, c.otherVoters()):
+		c.setCatchUp(0)
 	}
 	c.conflictSince = time.Time{}
 	return true
+}
+
+// isObjectionWithdrawn reports whether all other voters agree with a claim, and one of them has another history. That
+// voter may have objected before the two histories parted, and would never help to confirm a leader.
+func isObjectionWithdrawn(verdicts map[string]verdict, voters []string) bool {
+	return len(agreeing(verdicts, voters)) == len(voters) && slices.ContainsFunc(voters, func(id string) bool { return verdicts[id].Foreign })
 }
 
 // isJoining reports whether this process started empty and is receiving its log from a leader. If

@@ -45,6 +45,13 @@ type Node interface {
 	Committed(ctx context.Context) uint64
 }
 
+// History tells whether two members have the same history. It is implemented by history.Tracker.
+type History interface {
+	Summary() []byte
+	// IsForeign reports whether another member's Summary proves that it has another history.
+	IsForeign(summary []byte) bool
+}
+
 // Signal is a broadcast notification. Broadcast wakes all holders of a channel returned by C.
 type Signal interface {
 	C() <-chan struct{}
@@ -54,6 +61,7 @@ type Signal interface {
 // Config holds the arguments of New.
 type Config struct {
 	Node    Node
+	History History
 	NodeID  string
 	Dir     *datadir.Dir
 	Book    *datadir.AddressBook
@@ -104,7 +112,9 @@ func (c *Guard) Attach(t *transport.Transport) {
 func (c *Guard) Watch() { c.claimant.watch() }
 
 // Votes reports whether this node may vote and confirm a leader.
-func (s *shared) Votes() bool { return s.trans.Admitted() && s.catchUp.Load() == 0 }
+func (s *shared) Votes() bool {
+	return s.trans.Admitted() && !s.trans.Isolated() && s.catchUp.Load() == 0
+}
 
 // VotesFor reports whether this node may vote for member id.
 func (s *shared) VotesFor(id string) bool {

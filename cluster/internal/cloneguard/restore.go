@@ -26,7 +26,11 @@ func (s *shared) status() *memberStatus {
 	}
 	_, leader := r.LeaderWithID()
 	e := &memberStatus{HasLeader: leader != "", CatchingUp: s.catchUp.Load() > 0, Voters: s.voters()}
-	e.Term, e.Last = s.Node.LastEntry()
+	if s.trans.Isolated() { // it neither votes nor leads
+		e.CatchingUp = true
+	} else {
+		e.Term, e.Last = s.Node.LastEntry()
+	}
 	return e
 }
 

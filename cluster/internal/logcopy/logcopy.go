@@ -56,14 +56,22 @@ var (
 	errSuperseded = errors.New("the copy is no longer needed")
 )
 
+// History keeps a copy within one history of the cluster. It is implemented by history.Tracker.
+type History interface {
+	Summary() []byte
+	// CheckSource returns an error if this node must not copy from the voter with the given Summary.
+	CheckSource(summary []byte) error
+}
+
 // Copier copies other voters' logs to this node.
 type Copier struct {
-	State  *replica.State
-	Tasks  *task.Group
-	Log    *slog.Logger
-	Trans  *transport.Transport
-	Timing replica.Timing
-	Spools *rebuild.Spools
+	State   *replica.State
+	Tasks   *task.Group
+	Log     *slog.Logger
+	Trans   *transport.Transport
+	Timing  replica.Timing
+	Spools  *rebuild.Spools
+	History History
 
 	// Eligible reports whether this node may campaign, and Electing whether it takes part in an election.
 	Eligible, Electing func() bool
@@ -113,6 +121,9 @@ func (c *Copier) copyFrom(ctx context.Context, id string) error {
 		part, err := TopicEntries.Call(call, rpc.ByID(c.Trans), id, Request{Last: lastEntry(r), Known: known})
 		cancel()
 		if err != nil || part.Last == (EntryID{}) {
+			return err
+		}
+		if err := c.History.CheckSource(part.History); err != nil {
 			return err
 		}
 		var reached EntryID

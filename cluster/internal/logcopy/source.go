@@ -27,7 +27,7 @@ type Request struct {
 	Known []EntryID // entries of the sender that the part may follow, in order of preference
 }
 
-// Part is a part of a voter's log. It is zero if the voter knows a leader, takes part in an election or
+// Part is a part of a voter's log. It is zero if the voter knows a leader, takes part in an election, is isolated or
 // has no more up-to-date log than the sender of the request.
 type Part struct {
 	Last    EntryID // the voter's last entry
@@ -37,6 +37,8 @@ type Part struct {
 	Snapshot *raft.SnapshotMeta `json:",omitempty"`
 	// Term is set with Snapshot. It is the voter's current term, so the snapshot was committed by then.
 	Term uint64 `json:",omitempty"`
+	// History summarizes the voter's log. Older binaries omit it.
+	History []byte `json:",omitempty"`
 }
 
 // Entry is a log entry without its index.
@@ -48,8 +50,9 @@ type Entry struct {
 
 // Source serves this node's log and snapshot to the Copiers of other voters.
 type Source struct {
-	State *replica.State
-	Trans *transport.Transport
+	State   *replica.State
+	Trans   *transport.Transport
+	History History
 
 	// Diverged reports whether this node's state is wrong, and Electing whether the node takes part in an
 	// election.
@@ -62,7 +65,7 @@ type Source struct {
 // HandleEntries returns the next part of this node's log.
 func (s *Source) HandleEntries(ctx context.Context, req Request) (Part, error) {
 	r := s.State.Raft.Load()
-	if !leaderless(s.State) || s.Electing() || !lastEntry(r).after(req.Last) {
+	if !leaderless(s.State) || s.Trans.Isolated() || s.Electing() || !lastEntry(r).after(req.Last) {
 		return Part{}, nil
 	}
 	log, err := s.Trans.HoldLog(ctx) // so that the entries belong to the log that ends with Part.Last
@@ -70,7 +73,7 @@ func (s *Source) HandleEntries(ctx context.Context, req Request) (Part, error) {
 		return Part{}, err
 	}
 	defer log.Release()
-	part := Part{Last: lastEntry(r)}
+	part := Part{Last: lastEntry(r), History: s.History.Summary()}
 	if i := slices.IndexFunc(req.Known, func(id EntryID) bool { return contains(r, id) }); i >= 0 {
 		part.Prev = req.Known[i]
 		part.Entries = readEntries(r, part.Prev.Index+1, part.Last.Index)

@@ -1,6 +1,7 @@
 package read
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -91,6 +92,15 @@ func (r *Reader) CatchUp(ctx context.Context) (index uint64, err error) {
 	return index, nil
 }
 
+// ConfirmLeader asks node id for a round, and returns the term in which a quorum has confirmed it as the leader.
+func (r *Reader) ConfirmLeader(ctx context.Context, id string) (term uint64, err error) {
+	answer, err := r.Trans.Call(ctx, id, rpc.KindReadIndex, make([]byte, 8))
+	if err != nil || len(answer) != 24 {
+		return 0, cmp.Or(err, errRoundFailed)
+	}
+	return binary.LittleEndian.Uint64(answer), nil
+}
+
 // callLeader sends an RPC to the leader. It gives up as soon as the known leader changes, because a
 // partitioned leader never responds.
 func (r *Reader) callLeader(ctx context.Context, k transport.Kind, req []byte) ([]byte, error) {
@@ -108,6 +118,9 @@ func (r *Reader) callLeader(ctx context.Context, k transport.Kind, req []byte) (
 	for {
 		select {
 		case err := <-done:
+			if err == nil && !r.Trans.SharesHistory(leader.ID) { // it has restarted, perhaps from an older directory
+				return nil, errRoundFailed
+			}
 			return answer, err
 		case <-ctx.Done():
 			return nil, ctx.Err()

@@ -239,6 +239,9 @@ func (p *termPoll) run(ids []string, need int) bool {
 		case a := <-p.replies:
 			got++
 			switch {
+			case !p.r.Trans.SharesHistory(a.id):
+				askRest()
+				continue
 			case a.term > p.term:
 				return false
 			case a.term < p.term:

@@ -70,7 +70,7 @@ func (d *Divergence) CanSnapshot() bool {
 // ignored.
 func (d *Divergence) Set(mark datadir.Divergence) error {
 	d.mu.Lock()
-	past := mark.Index <= d.replacedAt
+	past := mark.Index <= d.replacedAt || d.ForkIndex() > 0
 	if !past {
 		d.swapped = false
 		d.Marker.Store(&mark)
@@ -152,6 +152,9 @@ func (d *Divergence) clearAfterAudit(index uint64) error {
 
 // remove deletes the marker, from disk first. The caller must hold mu.
 func (d *Divergence) remove() error {
+	if err := d.checkReplaceable(); err != nil {
+		return err
+	}
 	if err := d.Dir.ClearDivergence(); err != nil {
 		return err
 	}
@@ -166,7 +169,9 @@ func (d *Divergence) remove() error {
 }
 
 func (d *Divergence) logDivergence() {
-	if lost := d.lost.Load(); lost != nil {
+	if m := d.Marker.Load(); m.ForkIndex() > 0 {
+		d.Log.Error("THIS NODE HAS DIVERGED: it "+api.DescribeFork(m.Index), "leader", m.ForkedFrom, "found", time.Unix(m.DetectedAt, 0).UTC())
+	} else if lost := d.lost.Load(); lost != nil {
 		d.Log.Error("this node has lost cold values; it serves no data until it has been rebuilt from the leader", "error", lost.cause)
 	} else if m := d.Marker.Load(); m != nil {
 		d.Log.Error("THIS NODE HAS DIVERGED: its state differs from the other members at the same log index; it serves no data until RAFT.REBUILD",

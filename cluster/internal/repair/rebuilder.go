@@ -115,7 +115,7 @@ func (r *Rebuilder) RestoreLostKeys() {
 	if r.State.Changed.Until(ctx, func() bool { return r.State.Raft.Load() != nil }) != nil {
 		return
 	}
-	for backoff := minBackoff; r.Divergence.LacksKeys() && sleep.For(ctx, backoff); backoff = min(2*backoff, maxBackoff) {
+	for backoff := minBackoff; r.Divergence.LacksKeys() && r.Divergence.ForkIndex() == 0 && sleep.For(ctx, backoff); backoff = min(2*backoff, maxBackoff) {
 		if err := r.Rebuild(ctx, ""); err != nil && ctx.Err() == nil {
 			r.Log.Warn("cannot rebuild this node yet; retrying", "error", err)
 		}
@@ -124,6 +124,9 @@ func (r *Rebuilder) RestoreLostKeys() {
 
 // RebuildSelf rebuilds this node. The rebuild continues in the background if ctx is done first.
 func (r *Rebuilder) RebuildSelf(ctx context.Context) error {
+	if err := r.Divergence.checkReplaceable(); err != nil {
+		return err
+	}
 	rn := r.State.Raft.Load()
 	switch {
 	case r.Tasks.Ctx.Err() != nil:

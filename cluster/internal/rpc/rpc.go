@@ -56,6 +56,8 @@ const (
 	KindSurvey   transport.Kind = 102 // asks a voter to probe its links
 	KindTakeOver transport.Kind = 103 // asks a voter to replace the leader
 	KindIntent   transport.Kind = 104 // announces that the sender is about to do so
+
+	KindFork transport.Kind = 120 // asks a diverged node where its log parts from its leader's
 )
 
 // NewTopic returns the topic of a kind with a JSON request and response. By convention, a topic

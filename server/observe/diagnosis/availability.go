@@ -158,6 +158,11 @@ func (r *Report) checkMember(m *Member) {
 		add(NodeDown, Warning, cause, next)
 		return
 	}
+	if m.ForkIndex > 0 {
+		add(Diverged, Warning, fmt.Sprintf(" holds another history than the leader from log index %d, so it serves nothing and does not vote", m.ForkIndex),
+			"Data directories were rolled back, and it may have the only copy of acknowledged writes. To save them and rejoin, see raftkv help diverged.")
+		return
+	}
 	if m.is(api.Diverged) {
 		next := "Run RAFT.REBUILD " + m.ID + ", and report the bug. A node that has lost cold values says so in its log, and rebuilds itself."
 		if r.Leader == "" {

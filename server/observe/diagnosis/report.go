@@ -96,6 +96,8 @@ type Member struct {
 	Raft  string `json:"raft"`
 	// Suspended is set for a voter that may not vote until a leader has caught it up. Voter may then be false.
 	Suspended bool `json:"suspended,omitempty"`
+	// ForkIndex is the index at which a diverged member's log parts from the leader's, or 0 if it does not.
+	ForkIndex uint64 `json:"fork_index,omitempty"`
 	// Up reports whether any reporting member reaches the member, or is polled by it.
 	Up bool `json:"up"`
 	// Error is why the member's report did not arrive. SilentFor is set if the member is not up.
@@ -123,7 +125,8 @@ type Node struct {
 	LastIndex    uint64 `json:"last_index"`
 	AppliedIndex uint64 `json:"applied_index"`
 	Loading      bool   `json:"loading"`
-	Suspended    bool   `json:"suspended,omitempty"` // see Member
+	Suspended    bool   `json:"suspended,omitempty"`  // see Member
+	ForkIndex    uint64 `json:"fork_index,omitempty"` // see Member
 	Priority     int64  `json:"leader_priority,omitempty"`
 	// SlowEntry is how long the entry being applied has been running, if that is over a second.
 	SlowEntry float64 `json:"slow_entry_seconds,omitempty"`

@@ -45,7 +45,7 @@ func (in *Inspector) describe(st api.Status) *diagnosis.Node {
 	local, counters := in.cfg.Cluster.Local(), in.cfg.Counters()
 	n := &diagnosis.Node{
 		Role: string(st.Role), Term: st.Term, LastIndex: st.LastLogIndex, AppliedIndex: st.AppliedIndex, RequiredVersion: st.RequiredVersion,
-		SlowEntry: st.Slow.Running.Seconds(), Links: map[string]diagnosis.Link{},
+		SlowEntry: st.Slow.Running.Seconds(), ForkIndex: st.ForkIndex, Links: map[string]diagnosis.Link{},
 		Memory: counters.Memory, Clients: counters.Clients, Load: in.history.recent(time.Now(), counters),
 		CommitsStalled: local.Commits.Stalled, StuckVoters: local.Commits.Stuck, DownVoters: local.DownVoters,
 		SnapshotFailing: local.Snapshots.Failing || local.Snapshots.Unloadable,
@@ -118,6 +118,9 @@ func (in *Inspector) gather() diagnosis.Cluster {
 				ID: m.ID, Role: string(m.Role), Voter: m.Voter, RESP: m.RESP, HTTP: m.HTTP, Raft: m.Raft, Lag: m.Lag, Up: up, Node: r.Node,
 				Suspended: m.Suspended || r.Node != nil && r.Node.Suspended,
 				Learner:   m.IsLearner(), RecoveryPoint: m.RecoveryPoint.Optional(),
+			}
+			if c.Members[i].ForkIndex = m.ForkIndex; r.Node != nil {
+				c.Members[i].ForkIndex = r.Node.ForkIndex
 			}
 			if !up {
 				c.Members[i].Error, c.Members[i].SilentFor, c.Members[i].Lag = explain(errs[m.ID]), m.Heard.Ago.Seconds(), 0

@@ -119,7 +119,7 @@ var (
 	descBackupAge   = NewGauge("backup_age_seconds", "Time since the start of the latest successful scheduled backup; absent if there is none.")
 	descBackupEvery = NewGauge("backup_interval_seconds", "The --backup-every setting.")
 	descBackupBad   = NewCounter("backup_failures_total", "Failed scheduled backup attempts on this node.")
-	descDiverged    = NewGauge("raft_diverged", "1 if an audit found that this node's state differs, until the node is rebuilt.")
+	descDiverged    = NewGauge("raft_diverged", "1 if this node's state or history differs from the cluster's, until the node is repaired.")
 	descAuditTime   = NewGauge("raft_last_audit_timestamp_seconds", "Completion time of the last audit known to this node; 0 if there is none.")
 	descAuditBad    = NewGauge("raft_audit_differing_nodes", "Nodes whose data differed from the others' in the last audit, or for which the audit could not decide.")
 	descSlowIndex   = NewGauge("raft_slow_entry_index", "Log index of the entry that has been running for more than a second; 0 if there is none.")

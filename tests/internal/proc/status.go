@@ -20,6 +20,7 @@ type Member struct {
 	ID, Role, Raft, RESP, HTTP string
 	Voter                      string // "yes" or "no"; empty from older binaries
 	MatchIndex, Lag, Knows     int64
+	ForkIndex                  int64         // where its log parts from the leader's; -1 if it does not
 	RecoveryPoint              time.Duration // negative if there is none
 }
 
@@ -83,7 +84,7 @@ func ParseStatus(reply any) (*Status, error) {
 		s.Nodes = append(s.Nodes, Member{
 			ID: text(f["id"]), Role: text(f["role"]), Raft: text(f["raft"]), RESP: text(f["resp"]), HTTP: text(f["http"]),
 			Voter: text(f["voter"]), MatchIndex: number(f["match-index"]), Knows: number(f["known-version"]),
-			Lag: number(f["lag"]), RecoveryPoint: point,
+			Lag: number(f["lag"]), RecoveryPoint: point, ForkIndex: number(f["fork-index"]),
 		})
 	}
 	return s, nil
