@@ -73,7 +73,8 @@ func (a *arbiter) self() Process {
 // judge decides on a process's claim to be member id. Claims by new instances are serialized, so
 // the second of two concurrent claimants finds the first.
 func (a *arbiter) judge(ctx context.Context, id string, c claim) (v verdict) {
-	if r := a.Node.Raft(); r != nil {
+	v.Foreign = a.trans.Isolated() || c.History != nil && a.History.IsForeign(c.History)
+	if r := a.Node.Raft(); r != nil && !v.Foreign {
 		v.Commit = min(a.Node.CommitIndex(), r.LastIndex())
 	}
 	if c.NeedsLeader {
@@ -82,7 +83,6 @@ func (a *arbiter) judge(ctx context.Context, id string, c claim) (v verdict) {
 	if c.NeedsLeader || c.CatchUpTo > 0 {
 		v.Status = a.status()
 	}
-	v.Foreign = c.History != nil && a.History.IsForeign(c.History)
 	if a.refresh(id, c) {
 		v.Persisted = true
 		return v

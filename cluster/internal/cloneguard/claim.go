@@ -66,7 +66,7 @@ type verdict struct {
 	Starts    uint64   // if Behind, the node's recorded start count
 	Persisted bool     `json:"Kept"` // the claim was recorded
 	Commit    uint64   // last index the arbiter knows to be committed
-	// Foreign means that claim.History is another history than the arbiter's, so their progress is not comparable.
+	// Foreign means that the arbiter has another history than the claimant or its leader, so their progress is not comparable.
 	Foreign bool `json:",omitempty"`
 	// LeaderCommit is the arbiter's commit index if it is the leader, as just confirmed by a quorum
 	// that excludes the claimant. Otherwise it is 0.

@@ -295,8 +295,11 @@ func (c *claimant) sendClaim(ctx context.Context, id string, me claim) (v verdic
 	if err != nil {
 		return v, err
 	}
+	if c.catchUp.Load() == unknownIndex {
+		me.History = c.History.Summary()
+	}
 	v, err = topicClaim.Call(ctx, rpc.ByID(c.trans), id, me)
-	if err == nil && (v.Behind || c.catchUp.Load() == unknownIndex || v.Commit > me.Last && c.isOnlyVoter()) {
+	if err == nil && me.History == nil && (v.Behind || v.Commit > me.Last && c.isOnlyVoter()) {
 		me.History = c.History.Summary() // the objection does not count if it comes from another history
 		v, err = topicClaim.Call(ctx, rpc.ByID(c.trans), id, me)
 	}
@@ -350,7 +353,7 @@ func (c *claimant) handleVerdicts(r *raft.Raft, me Process, verdicts map[string]
 		if v.Rival != nil {
 			other = v.Rival
 		}
-		behind = behind || v.Behind || alone && v.Commit > last && !v.Foreign
+		behind = behind || v.Behind || alone && v.Commit > last
 		c.arbiter.raiseStarts(v.Starts)
 	}
 	switch {

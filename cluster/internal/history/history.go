@@ -56,7 +56,7 @@ func (t *Tracker) Open(logs raft.LogStore, snapshot logstore.EntryID) error {
 	defer t.saving.Unlock()
 	cluster := t.State.Identity().Cluster
 	saved := t.load(cluster)
-	own, err := scan(logs, max(snapshot.Index, saved.tail().first))
+	own, err := scan(logs, snapshot.Index)
 	if err != nil {
 		return fmt.Errorf("read the terms of the log: %w", err)
 	}
