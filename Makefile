@@ -132,7 +132,7 @@ long-model: #: visit every state of large models of the commit rule and slot mov
 long-regions: #: lose a region under load, promote its learners and fail back
 	RAFTKV_REGION_GOALS=1 RAFTKV_REGION_GROUPS=$(or $(lastword $(RUN_GROUPS)),1) RAFTKV_REGION_RATE=$(or $(RATE),5000) RAFTKV_REGION_RTT_MS=$(or $(RTT_MS),70) \
 		RAFTKV_REGION_SECONDS=$(or $(PERIOD_S),10) $(LONG_TEST) -run '^TestRegionDrill$$' ./tests/drills
-long-histories: #: draw sequences of promote, failback, recover, restore, wipe and restart
+long-histories: #: draw sequences of promote, failback, recover, restore, wipe, restart and rolled-back directories
 	RAFTKV_HISTORY_SEEDS=$(or $(SEEDS),50) RAFTKV_HISTORY_SEED=$(or $(SEED),1) $(LONG_TEST) -parallel 10 ./tests/histories
 
 # Benchmarks

@@ -8,5 +8,8 @@
 //
 // raftkv recover is for a quorum that is permanently lost, so the drill destroys the disks of that quorum.
 //
+// A second drill rolls back the data directories of any subset of the voters and learners. If a majority of the voters
+// continues from its copies, every other node must report where its history parts from theirs, and serve nothing.
+//
 // RAFTKV_HISTORY_SEEDS is the number of seeds, and RAFTKV_HISTORY_SEED the first.
 package histories

@@ -19,6 +19,7 @@ import (
 func TestMain(m *testing.M) { os.Exit(proc.Main(m)) }
 
 func TestDrill(t *testing.T) {
+	t.Parallel()
 	first := proc.EnvInt(t, "RAFTKV_HISTORY_SEED", tier.Size(5, 1)) // 5 starts with a promotion, and wipes the old voters
 	for i := range proc.EnvInt(t, "RAFTKV_HISTORY_SEEDS", tier.Size(1, 50)) {
 		t.Run(fmt.Sprint("seed=", first+i), func(t *testing.T) {
@@ -37,7 +38,7 @@ type drill struct {
 	t       *testing.T
 	rand    *rand.Rand
 	began   time.Time
-	archive string   // the --backup-to of all nodes
+	archive string   // the --backup-to of all nodes, or ""
 	groups  []*group // home first
 
 	want    state     // of the current history
@@ -47,9 +48,19 @@ type drill struct {
 	lost    *period   // the last period of a history that the current step has ended
 }
 
+// emptyDrill returns a drill without groups and without an archive.
+func emptyDrill(t *testing.T, seed uint64) *drill {
+	d := &drill{t: t, rand: rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, seed)))), began: time.Now()}
+	for i, s := range settings {
+		d.want.settings[i] = s.initial
+	}
+	return d
+}
+
 // newDrill starts one group for an odd seed, and two for an even one.
 func newDrill(t *testing.T, seed uint64) *drill {
-	d := &drill{t: t, rand: rand.New(rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, seed)))), began: time.Now(), archive: t.TempDir()}
+	d := emptyDrill(t, seed)
+	d.archive = t.TempDir()
 	layouts := [][2]int{{1, 1}, {1, 2}, {2, 1}, {2, 2}, {3, 1}, {3, 2}} // voters and learners
 	names := []string{"home"}
 	if seed%2 == 0 {
@@ -60,9 +71,6 @@ func newDrill(t *testing.T, seed uint64) *drill {
 		d.groups = append(d.groups, newGroup(d, i, name, size[0], size[1], d.chance(4)))
 	}
 	d.startGroups()
-	for i, s := range settings {
-		d.want.settings[i] = s.initial
-	}
 	d.check()
 	return d
 }
@@ -134,9 +142,9 @@ func (d *drill) await(what string, check func() error) {
 	})
 }
 
-// try runs a subcommand.
-func (d *drill) try(args ...string) (output string, err error) {
-	cmd := exec.CommandContext(d.t.Context(), proc.Build(d.t), args...)
+// runCommand runs a subcommand.
+func runCommand(t *testing.T, args ...string) (output string, err error) {
+	cmd := exec.CommandContext(t.Context(), proc.Build(t), args...)
 	cmd.Env = proc.Environ()
 	out, err := cmd.CombinedOutput()
 	if err != nil {
@@ -148,10 +156,10 @@ func (d *drill) try(args ...string) (output string, err error) {
 // run runs a subcommand that must succeed. Like an operator, it repeats one that asks for that, up to twice.
 func (d *drill) run(args ...string) string {
 	d.t.Helper()
-	out, err := d.try(args...)
+	out, err := runCommand(d.t, args...)
 	for i := 0; i < 2 && err != nil && strings.Contains(out, "run this command again to finish"); i++ {
 		d.logf("repeating %s: %s", args[0], out[strings.LastIndex(out, "raftkv: "):])
-		out, err = d.try(args...)
+		out, err = runCommand(d.t, args...)
 	}
 	proc.Must(d.t, err)
 	return out

@@ -43,7 +43,7 @@ func newGroup(d *drill, index int, name string, voters, learners int, joinWest b
 		if i >= voters {
 			id = fmt.Sprint(name, "-w", i+1-voters)
 		}
-		g.nodes = append(g.nodes, proc.NewNode(d.t, id, "--backup-to", d.archive, "--network", "wan", "--leader-wait", "1s"))
+		g.nodes = append(g.nodes, proc.NewNode(d.t, id, "--network", "wan", "--leader-wait", "1s"))
 	}
 	g.east, g.west = g.nodes[:voters:voters], g.nodes[voters:]
 	seeds := g.east
@@ -61,6 +61,9 @@ func newGroup(d *drill, index int, name string, voters, learners int, joinWest b
 		n.Env = []string{"GOMAXPROCS=1"} // it saves CPU time
 		if i > 0 || voters > 1 {         // a sole voter bootstraps by itself
 			n.Flags = append(n.Flags, "--join", strings.Join(join, ","))
+		}
+		if d.archive != "" {
+			n.Flags = append(n.Flags, "--backup-to", d.archive)
 		}
 		if i >= voters {
 			n.Flags = append(n.Flags, "--learner")
