@@ -108,6 +108,33 @@ func testOtherHistoryGetsNoVote(t *testing.T) {
 	f.checkFound(t)
 }
 
+// Two voters were replaced, and return from copies in which they still are a majority. The third belongs to the cluster
+// that has replaced them, and must keep serving it.
+func TestRemovedMajorityReturns(t *testing.T) { simulate(t, testRemovedMajorityReturns) }
+func testRemovedMajorityReturns(t *testing.T) {
+	nodes := trio(t)
+	pair, third := nodes[:2], nodes[2]
+	stopAll(t, pair)
+	copies := []*testNode{copyOf(t, pair[0]), copyOf(t, pair[1])}
+	rerun(t, pair...)
+	writeEverywhere(t, nodes, "SET balance current")
+	eventually(t, "the third voter leads", func() bool {
+		leader := leaderOf(t, nodes)
+		return leader == third || leader.Transfer(background(t), "n3") == nil && leaderOf(t, nodes) == third
+	})
+	for i, tn := range pair {
+		eventually(t, "the voter is removed", func() bool { return third.Leave(background(t), tn.cfg.NodeID) == nil })
+		tn.stop(t)
+		restoreFrom(t, tn, copies[i])
+	}
+	rerun(t, pair...)
+	leaderOf(t, pair).write(t, "SET balance other")
+	time.Sleep(30 * time.Second) // simulated
+	if got := third.read(t, "GET balance"); got != "$7\r\ncurrent\r\n" {
+		t.Errorf("GET balance = %q, want current", got)
+	}
+}
+
 // A node that has only ever had the leader's snapshot knows the terms that led to it.
 func TestForkIsFoundAfterInstalledSnapshot(t *testing.T) {
 	simulate(t, testForkIsFoundAfterInstalledSnapshot)

@@ -84,8 +84,9 @@ func (n *Node) wire() error {
 // wireHistory creates the part that keeps other histories of the cluster out of the log.
 func (n *Node) wireHistory() {
 	n.history = &history.Guard{
-		Tracker: &history.Tracker{State: n.state, Tasks: n.tasks, Log: n.log},
-		Confirm: func(ctx context.Context, id string) (uint64, error) { return n.reader.ConfirmLeader(ctx, id) },
+		Tracker:   &history.Tracker{State: n.state, Tasks: n.tasks, Log: n.log},
+		Confirm:   func(ctx context.Context, id string) (uint64, error) { return n.reader.ConfirmLeader(ctx, id) },
+		HasQuorum: func(ctx context.Context, id string) bool { return n.reader.HasOtherLeader(ctx, id) },
 		OnFork: func(leader string, index uint64) {
 			n.trans.Isolate()
 			if err := n.divergence.Fork(leader, index); err != nil {

@@ -159,7 +159,7 @@ var rules = []rule{
 	{"cluster/internal/leadership", with(nodeParts, "cluster/internal/peer", "cluster/internal/ranking")},
 	{"cluster/internal/failover", with(nodeParts, "cluster/internal/peer", "cluster/internal/ranking")},
 	{"cluster/internal/membership", with(nodeParts, "cluster/internal/cloneguard", "cluster/internal/peer", "cluster/internal/quorum", "cluster/sys/ticker")},
-	{"cluster/internal/history", nodeParts},
+	{"cluster/internal/history", with(nodeParts, "cluster/logstore")},
 	{"cluster/internal/logcopy", with(nodeParts, "cluster/internal/rebuild")},
 	{"cluster/internal/takeover", with(nodeParts, "cluster/internal/peer", "cluster/internal/ranking")},
 	{"cluster/internal/repair", with(nodeParts, "cluster/internal/audit", "cluster/internal/rebuild", "cluster/logstore")},

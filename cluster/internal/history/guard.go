@@ -34,6 +34,8 @@ type Guard struct {
 
 	// Confirm asks a node for a quorum round, and returns the term in which the quorum has confirmed it as the leader.
 	Confirm func(ctx context.Context, id string) (term uint64, err error)
+	// HasQuorum reports whether a quorum confirms a leader that this node follows or is, other than node id.
+	HasQuorum func(ctx context.Context, id string) bool
 	// OnFork is called when a confirmed leader's log differs from this node's, starting at index.
 	OnFork func(leader string, index uint64)
 
@@ -158,6 +160,7 @@ func (t *Tracker) IsForeign(summary []byte) bool {
 
 // Run waits until a refused leader turns out to have a quorum, and then calls OnFork. A refusal alone does not tell
 // which history is abandoned: the sender may be a former leader that was paused while the others were rolled back.
+// Rolled-back nodes that have since been removed can even have a quorum next to that of this node's history.
 func (g *Guard) Run() {
 	ctx := g.Tasks.Ctx
 	var unreachable replica.LeaderTerm // a leader that reaches this node, but that this node cannot call
@@ -174,7 +177,7 @@ func (g *Guard) Run() {
 		if latest = time.Now(); !errors.Is(err, transport.ErrNotSent) {
 			unreachable, outlasted = replica.LeaderTerm{}, false
 		}
-		if err == nil && term == r.sender.Term || outlasted {
+		if (err == nil && term == r.sender.Term || outlasted) && !g.HasQuorum(ctx, r.sender.Leader) {
 			g.OnFork(r.sender.Leader, r.index)
 			return
 		}

@@ -63,19 +63,22 @@ func TestFollowsOneLeaderPerTerm(t *testing.T) {
 
 func TestOnlyALeaderWithAQuorumForks(t *testing.T) {
 	for _, c := range []struct {
-		name string
-		term uint64
-		err  error
-		want bool
+		name      string
+		term      uint64
+		err       error
+		hasQuorum bool
+		want      bool
 	}{
-		{"confirmed", 6, nil, true},
-		{"confirmed in a later term", 7, nil, false},
-		{"without a quorum", 0, &transport.RemoteError{Text: "read round failed"}, false},
-		{"unreachable, but keeps leading", 0, transport.ErrNotSent, true},
+		{"confirmed", 6, nil, false, true},
+		{"confirmed next to this node's leader", 6, nil, true, false},
+		{"confirmed in a later term", 7, nil, false, false},
+		{"without a quorum", 0, &transport.RemoteError{Text: "read round failed"}, false, false},
+		{"unreachable, but keeps leading", 0, transport.ErrNotSent, false, true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g, got := newGuard(spans(15, [4]uint64{3, 1, 19, 30})), false
 			g.Confirm = func(context.Context, string) (uint64, error) { return c.term, c.err }
+			g.HasQuorum = func(context.Context, string) bool { return c.hasQuorum }
 			g.OnFork = func(string, uint64) { got = true }
 			g.Tasks.Go(g.Run)
 			for range 30 {

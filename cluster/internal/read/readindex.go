@@ -101,6 +101,20 @@ func (r *Reader) ConfirmLeader(ctx context.Context, id string) (term uint64, err
 	return binary.LittleEndian.Uint64(answer), nil
 }
 
+// HasOtherLeader reports whether this node is or follows a leader other than node id, and a quorum confirms that leader.
+func (r *Reader) HasOtherLeader(ctx context.Context, id string) bool {
+	if now, known := r.State.LeaderTerm(); !known || now.Leader == id {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.LeaderWait)
+	defer cancel()
+	if r.IsLeader() {
+		return r.ConfirmedCommit(ctx) > 0
+	}
+	_, err := r.callLeader(ctx, rpc.KindReadIndex, make([]byte, 8))
+	return err == nil
+}
+
 // callLeader sends an RPC to the leader. It gives up as soon as the known leader changes, because a
 // partitioned leader never responds.
 func (r *Reader) callLeader(ctx context.Context, k transport.Kind, req []byte) ([]byte, error) {
