@@ -73,7 +73,7 @@ type MemberStatus struct {
 
 // DescribeFork describes a node with a ForkIndex. The node is the subject that the result lacks.
 func DescribeFork(index uint64) string {
-	return fmt.Sprintf("holds another history than the leader from log index %d, and keeps it until an operator discards it; see raftkv help diverged", index)
+	return fmt.Sprintf("holds another history than the leader from log index %d, and keeps it until an operator discards it; see raftkv help two-histories", index)
 }
 
 // IsLearner reports whether the member is a permanent learner, whatever its current Role.

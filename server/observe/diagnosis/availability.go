@@ -160,7 +160,7 @@ func (r *Report) checkMember(m *Member) {
 	}
 	if m.ForkIndex > 0 {
 		add(Diverged, Warning, fmt.Sprintf(" holds another history than the leader from log index %d, so it serves nothing and does not vote", m.ForkIndex),
-			"Data directories were rolled back, and it may have the only copy of acknowledged writes. To save them and rejoin, see raftkv help diverged.")
+			"Data directories were rolled back, and it may have the only copy of acknowledged writes. To save them and rejoin, see raftkv help two-histories.")
 		return
 	}
 	if m.is(api.Diverged) {

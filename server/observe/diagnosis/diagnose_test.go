@@ -143,6 +143,9 @@ func TestDiagnose(t *testing.T) {
 		{"stuck leader", 3, func(c *Cluster) { c.node(1).SlowEntry = 12 }, Unavailable, 0, []Code{SlowEntry}, "for 12s"},
 		{"lag", 3, func(c *Cluster) { c.node(2).LastIndex = 1 }, Degraded, 0, []Code{Lagging}, "49999 log entries"},
 		{"diverged", 3, func(c *Cluster) { c.node(2).Role = "diverged" }, Degraded, 0, []Code{Diverged}, "RAFT.REBUILD n2"},
+		{"another history", 3, func(c *Cluster) {
+			c.node(2).Role, c.Members[1].Suspended, c.Members[1].ForkIndex = "diverged", true, 20
+		}, Degraded, 0, []Code{Diverged}, "n2 holds another history than the leader from log index 20"},
 		{"out of memory", 3, func(c *Cluster) {
 			c.node(1).Memory.Data, c.node(1).Memory.Max, c.node(2).Load.OOM = 99, 100, 1
 		}, Degraded, 0, []Code{MemoryFull}, "rejected with OOM"},

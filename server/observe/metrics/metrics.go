@@ -126,7 +126,7 @@ var (
 	descSlowTime    = NewGauge("raft_slow_entry_seconds", "How long the current slow log entry has been running; 0 if there is none.")
 	descSlowCount   = NewCounter("raft_slow_entries_total", "Log entries that ran for more than a second, since the start.")
 	descPeerUp      = NewGauge("raft_node_reachable", "1 if the member responded during this scrape.", "id")
-	descPeerFault   = NewGauge("raft_node_problem", "1 if the member is running but peers cannot connect to it or its binary is too old.", "id")
+	descPeerFault   = NewGauge("raft_node_problem", "1 if the member is running but peers cannot connect to it, its binary is too old, or it holds another history.", "id")
 	descRecovery    = NewGauge("raft_recovery_point_seconds", "How many seconds of writes a learner may lack: it has every older write on its disk. +Inf if unknown. Reported for each learner, even if it is unreachable.", "id")
 	descPeerLag     = NewGauge("raft_node_lag", "Log entries by which the member lags; reported only for reachable members.", "id")
 )
