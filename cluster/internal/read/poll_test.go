@@ -25,6 +25,11 @@ type pollVoter struct {
 	term  uint64 // 0: an error
 }
 
+// allBut is the ID of the only voter with another history.
+type allBut string
+
+func (other allBut) SharesHistory(id string) bool { return id != string(other) }
+
 // pollOf returns a poll of the given voters.
 func pollOf(t *testing.T, voters []pollVoter) (*termPoll, []string) {
 	t.Helper()
@@ -69,7 +74,7 @@ func pollOf(t *testing.T, voters []pollVoter) (*termPoll, []string) {
 		})
 		ids = append(ids, v.id)
 	}
-	return &termPoll{r: n, term: 7, number: 1, replies: make(chan termReply, len(ids))}, ids
+	return &termPoll{r: n, term: 7, number: 1, replies: make(chan termReply, len(ids)), peers: allBut("foreign")}, ids
 }
 
 // The delays are those of a wide-area network, so all replies arrive long after the remaining
@@ -89,6 +94,8 @@ func TestPoll(t *testing.T) {
 		{"the first is behind, the second is far", []pollVoter{{"a", 0, 6}, {"b", far, 7}}, 1, true},
 		{"the first is slow, the second answers", []pollVoter{{"a", 20 * far, 7}, {"b", 0, 7}}, 1, true},
 		{"one is further", []pollVoter{{"a", far, 8}, {"b", 2 * far, 7}}, 1, false},
+		{"another history reuses the term", []pollVoter{{"foreign", 0, 7}}, 1, false},
+		{"another history has a later term", []pollVoter{{"foreign", 0, 8}, {"b", far, 7}}, 1, true},
 		{"a minority", []pollVoter{{"a", far, 7}, {"b", 0, 6}, {"c", 0, 0}}, 2, false},
 		{"all voters time out", []pollVoter{{"a", 3 * replica.RoundTimeout, 7}, {"b", 3 * replica.RoundTimeout, 7}}, 1, false},
 	} {

@@ -222,7 +222,7 @@ func (r *Reader) quorumInTerm(term uint64) bool {
 	if isVoter {
 		need = (len(others) + 1) / 2
 	}
-	p := termPoll{r: r, term: term, number: roundNumber.Add(1), replies: make(chan termReply, len(others))}
+	p := termPoll{r: r, term: term, number: roundNumber.Add(1), replies: make(chan termReply, len(others)), peers: r.Trans}
 	return p.run(r.leaderRounds.responsiveFirst(others), need)
 }
 

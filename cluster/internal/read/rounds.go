@@ -209,6 +209,8 @@ type termPoll struct {
 	term    uint64
 	number  uint64
 	replies chan termReply // buffered for all replies
+	// peers reports whether a voter's terms are those of this node's history.
+	peers interface{ SharesHistory(id string) bool }
 }
 
 var roundNumber atomic.Uint64
@@ -239,7 +241,7 @@ func (p *termPoll) run(ids []string, need int) bool {
 		case a := <-p.replies:
 			got++
 			switch {
-			case !p.r.Trans.SharesHistory(a.id):
+			case !p.peers.SharesHistory(a.id):
 				askRest()
 				continue
 			case a.term > p.term:
