@@ -27,6 +27,8 @@ const (
 type Pace struct {
 	Applied uint64        `json:",omitempty"` // the applied index
 	Waiting time.Duration `json:",omitempty"` // how long committed entries have been waiting
+	// Reading is how long a read of a cold value has been waiting for the disk. Clients read such values outside the applier.
+	Reading time.Duration `json:",omitempty"`
 	// LongWait is the latest wait of minLongWait or more, which ended when LongIndex was applied.
 	LongWait  time.Duration `json:",omitempty"`
 	LongIndex uint64        `json:",omitempty"`
@@ -34,6 +36,9 @@ type Pace struct {
 	// writes to the disk or of its last two waits.
 	MinDelay, MaxDelay time.Duration `json:",omitempty"`
 }
+
+// ReadHangs reports whether a read has been waiting for too long.
+func (p Pace) ReadHangs() bool { return p.Reading >= replica.HangTimeout }
 
 // Overtakes reports whether p has applied entries that have been waiting at other for much longer than they did at p.
 func (p Pace) Overtakes(other Pace) bool {
@@ -114,15 +119,16 @@ func (p *Monitor) setOvertaken(overtaken, stuck bool) {
 // Pace returns this node's own pace.
 func (p *Monitor) Pace() Pace {
 	own := p.pace.at(p.State.Applied.Index.Load(), p.Disk.Now())
+	own.Reading = p.ColdReadWait()
 	shorter, longer := p.Disk.LastWrites()
 	own.MinDelay, own.MaxDelay = max(own.MinDelay, shorter), max(own.MaxDelay, longer)
 	return own
 }
 
-// LeaderWaiting returns how long committed entries had been waiting at a leader when it was last polled.
+// LeaderWaiting returns how long committed entries or a read had been waiting at a leader when it was last polled.
 func (p *Monitor) LeaderWaiting(id string) time.Duration {
 	c, _ := p.Liveness.LastContact(id)
-	return c.progress.Pace.Waiting
+	return max(c.progress.Pace.Waiting, c.progress.Pace.Reading)
 }
 
 func (s *paceSamples) begin(index uint64, now time.Duration) {

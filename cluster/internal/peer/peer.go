@@ -47,6 +47,7 @@ type Monitor struct {
 	CloneGuard    *cloneguard.Guard
 	Members       func() []system.Member   // the newest known, even while the log is replayed; read-only
 	RecoveryPoint func() api.RecoveryPoint // this node's own
+	ColdReadWait  func() time.Duration     // see Pace.Reading
 	// DropFeeds closes the leader's proposal and pub/sub streams to the nodes that match the
 	// predicate.
 	DropFeeds func(gone func(id string) bool)
@@ -76,7 +77,7 @@ type Progress struct {
 	Waits       bool       `json:",omitempty"` // the clone guard has not yet allowed the node to vote
 	Ports       *api.Ports `json:",omitempty"` // nil from older binaries
 	Priority    int        `json:",omitempty"` // for leadership
-	// Busy indicates that the node is applying a slow entry, is overtaken, or is replaying its log.
+	// Busy indicates that the node is applying a slow entry, is overtaken, hangs in a read, or is replaying its log.
 	Busy bool `json:",omitempty"`
 	// SlowDisk indicates that the node's latest log writes were slow, however long ago they were.
 	SlowDisk bool `json:",omitempty"`
@@ -124,7 +125,8 @@ func (p *Monitor) Progress() Progress {
 	}
 	own.Pace = p.Pace()
 	own.Starved = slices.DeleteFunc(slices.Clone(p.Commits.Stuck()), func(id string) bool { return p.Trans.SnapshotFailures(id) > 0 })
-	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Overtaken.Load() || p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
+	own.Busy = p.Watchdog.Slow().Index != 0 || p.State.Applied.Overtaken.Load() || own.Pace.ReadHangs() ||
+		p.State.Applied.Index.Load() < p.State.Applied.Boot.Load()
 	own.LogFull = p.Disk.RejectsEntries(own.Last)
 	own.Short = own.Short || own.LogFull
 	if own.DiskFull = p.Disk.Low() || own.LogFull; own.DiskFull {
