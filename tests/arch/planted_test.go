@@ -40,6 +40,8 @@ func TestPlanted(t *testing.T) {
 		{"a test does not skip", Skips, "fsm/x_test.go", body("fsm", `t.Skip("no Redis")`), "do not use Skip"},
 		{"nor does it depend on -short", Skips, "fsm/x_test.go", body("fsm", `_ = testing.Short()`), "do not use Short"},
 		{"a reader may skip a reply", Skips, "tests/x/x.go", body("x", `conn.Skip()`), ""},
+		{"a node does not write to standard error", Output, "server/x.go", body("server", `os.Stderr.WriteString("x")`), "bypasses the log's queue"},
+		{"a tool may", Output, "cmd/internal/top/x.go", body("top", `os.Stderr.WriteString("x")`), ""},
 		{"no field is a generic tree", Generics, "fsm/x.go", body("fsm", `type x struct{ t *btree.Set[int] }`), "large generic type"},
 		{"a function may create one", Generics, "fsm/x.go", body("fsm", `_ = new(btree.Set[int])`), ""},
 		{"server must not import cluster", Imports, "server/x.go", imports("server", ours("cluster")), "server must not import cluster"},

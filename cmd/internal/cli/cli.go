@@ -26,6 +26,7 @@ import (
 	"github.com/raftkv/raftkv/cmd/internal/members"
 	"github.com/raftkv/raftkv/cmd/internal/promote"
 	"github.com/raftkv/raftkv/cmd/internal/rediscli"
+	"github.com/raftkv/raftkv/cmd/internal/service"
 	"github.com/raftkv/raftkv/cmd/internal/shard/group"
 	"github.com/raftkv/raftkv/cmd/internal/status"
 	"github.com/raftkv/raftkv/cmd/internal/top"
@@ -72,6 +73,11 @@ func run(args []string, env environment) int {
 	}
 	if code, ok := errors.AsType[exitStatus](err); ok {
 		return int(code)
+	}
+	if errors.As(err, new(nodeError)) {
+		queue := &service.LogQueue{Output: env.stderr}
+		defer queue.Flush()
+		env.stderr = queue
 	}
 	fmt.Fprintln(env.stderr, "raftkv: "+client.Printable(err.Error()+nameUser(err)))
 	if errors.Is(err, admin.ErrNoAnswer) {

@@ -7,7 +7,8 @@ import (
 
 // crash kills the process for DEBUG PANIC and similar commands, without closing files or
 // transferring leadership. It never returns.
-func crash(kind string) {
+func (p *process) crash(kind string) {
+	p.logQueue.Flush()
 	if kind == "SEGFAULT" {
 		if self, err := os.FindProcess(os.Getpid()); err == nil && self.Signal(syscall.SIGSEGV) == nil {
 			select {} // wait for the signal

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"fmt"
-	"os"
 
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/memory"
@@ -52,8 +51,7 @@ func (g *loadGuard) Exit(n, footprint int64) {
 	used, missing := g.Resident()+n, max(expected-footprint-n, 0)
 	hotShare := min(float64(used)/float64(footprint+n), 1)
 	g.p.node.AbandonEntry()
-	g.p.log.Error("exiting", "error", g.explain(used+int64(float64(missing)*hotShare)))
-	os.Exit(exitError)
+	g.p.fatal("exiting", g.explain(used+int64(float64(missing)*hotShare)))
 }
 
 // explain returns the error for a node that would have the given bytes in use before it has built its search indexes.

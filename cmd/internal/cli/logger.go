@@ -5,12 +5,41 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"slices"
 	"time"
 
+	"github.com/raftkv/raftkv/cluster/sys/uring"
 	"github.com/raftkv/raftkv/cmd/internal/config"
+	"github.com/raftkv/raftkv/cmd/internal/service"
+	"github.com/raftkv/raftkv/server/observe/metrics"
 	"github.com/raftkv/raftkv/server/settings"
 )
+
+var descLogDropped = metrics.NewCounter("log_dropped_lines_total", "Log lines dropped because the log's output was blocked, too slow or failing.")
+
+// openLog returns the process's logger, and the queue that keeps out from blocking it. The logger also becomes the
+// default of the packages log and log/slog, which libraries use.
+func openLog(cfg *config.Config, level slog.Leveler, out io.Writer) (*slog.Logger, *service.LogQueue) {
+	out, muteStderr := service.GuardStderr(out)
+	queue := &service.LogQueue{Output: uring.IsolatedWriter{Writer: out}, OnStall: muteStderr}
+	log := newLogger(cfg, level, queue)
+	queue.OnDropped = func(lines int64) { log.Warn("dropped log lines while the log could not be written", "lines", lines) }
+	slog.SetDefault(log)
+	return log, queue
+}
+
+// fatal logs an error and exits, without closing any file.
+func (p *process) fatal(msg string, err error) {
+	p.log.Error(msg, "error", err)
+	p.logQueue.Flush()
+	os.Exit(exitError)
+}
+
+// A nodeError has ended a node. Unlike a tool, a node does not wait for the reader of its standard error.
+type nodeError struct{ error }
+
+func (e nodeError) Unwrap() error { return e.error }
 
 // newLogger returns the node's logger, which adds the node ID to every record.
 func newLogger(cfg *config.Config, level slog.Leveler, out io.Writer) *slog.Logger {

@@ -33,6 +33,7 @@ func (p *process) registerMetrics() {
 		MoveRate: func() int64 { return p.machine.Setting(system.MoveRate) },
 	})
 	p.metrics.Register(p.certs.collectMetrics)
+	p.metrics.Register(func(out metrics.Scrape) { out.Int(descLogDropped, p.logQueue.Dropped()) })
 }
 
 func (s *certStores) collectMetrics(out metrics.Scrape) {

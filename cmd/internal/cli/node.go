@@ -53,6 +53,7 @@ type process struct {
 	cfg             *config.Config
 	limits          connLimits
 	log             *slog.Logger
+	logQueue        *service.LogQueue // between log and its output
 	settings        *settings.Settings
 	machine         *fsm.Machine
 	node            *cluster.Node
@@ -141,11 +142,16 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 	if err != nil {
 		return err
 	}
-	log := newLogger(cfg, &values.LogLevel, uring.IsolatedWriter{Writer: out})
+	log, logQueue := openLog(cfg, &values.LogLevel, out)
+	defer logQueue.Flush()
 	defer func() {
-		if err != nil && cfg.LogFile != "" { // a background process has no standard error
+		if err == nil {
+			return
+		}
+		if cfg.LogFile != "" { // a background process has no standard error
 			log.Error("exiting", "error", err)
 		}
+		err = nodeError{err}
 	}()
 	keys, err := cfg.LoadKeys() // once, because the file may be a pipe, or gone by the time of a restart
 	if err != nil {
@@ -165,7 +171,7 @@ func serveNode(cfg *config.Config, env environment, parent *service.Parent, logF
 		p := &process{
 			cfg: cfg, log: log, settings: values, machine: fsm.New(), metrics: metrics.New(), restarted: last,
 			failed: make(chan error, 1), stop: make(chan struct{}), latency: latency.NewMonitor(&values.LatencyThreshold), parent: parent,
-			stdout: env.stdout, keys: keys,
+			stdout: env.stdout, keys: keys, logQueue: logQueue,
 		}
 		err = p.run(env, limiter, signals, hangups)
 	}

@@ -37,13 +37,11 @@ func (p *process) setUpTiering() {
 	p.tiering = tiering.New(p.machine, p.log)
 	newFiles := func() fsm.ColdFiles { return p.tiering.TimeReads(p.cold.NewFiles()) }
 	cfg := &fsm.Tiering{NewFiles: newFiles, Budget: budget, Room: p.coldRoom, DiskLow: p.diskLow, Fail: func(err error) {
-		p.log.Error("cannot read a cold value; exiting", "error", p.node.ColdDamage(err))
-		os.Exit(1)
+		p.fatal("cannot read a cold value; exiting", p.node.ColdDamage(err))
 	}}
 	if p.heap != nil {
 		cfg.Heap, cfg.Exhausted = p.heap, func(err error) {
-			p.log.Error("the values that the log changes fit neither in memory nor on disk; free disk space or add memory; exiting", "error", err)
-			os.Exit(1)
+			p.fatal("the values that the log changes fit neither in memory nor on disk; free disk space or add memory; exiting", err)
 		}
 	}
 	p.machine.SetTiering(cfg)

@@ -75,7 +75,7 @@ func (p *process) newServers() {
 		Process: commands.Process{
 			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absPath(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },
-			Crash:   crash, Stop: p.requestShutdown, Promoter: p.node.Promoter(), LeaderPriority: p.node.LeaderPriority(), Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
+			Crash:   p.crash, Stop: p.requestShutdown, Promoter: p.node.Promoter(), LeaderPriority: p.node.LeaderPriority(), Wall: p.node.Wall, SentinelName: p.cfg.SentinelName,
 			Files: p.newSaver(), Backups: p.backups.source, Schedule: p.backups.schedule, Archiver: p.backups.archiver, KeyUsage: p.newKeyUsage(), Memory: p.memory, Tiering: p.tiering, Await: ticker.Await, RedisVersion: p.cfg.RedisVersion,
 		},
 	}, p.node, p.machine)

@@ -1,6 +1,6 @@
 // Package service provides what a traditional Unix service does for itself: moving to the
-// background, giving up root, a PID file, a log file that survives rotation, a Unix domain
-// socket, and a container's first process. It knows nothing about nodes.
+// background, giving up root, a PID file, a log that survives rotation and never blocks, a Unix
+// domain socket, and a container's first process. It knows nothing about nodes.
 package service
 
 import (
