@@ -73,7 +73,8 @@ type record struct {
 type CrashFile struct {
 	f                   *os.File
 	rec                 record
-	crashed             bool // the previous process crashed, whether or not it was applying an entry
+	recorder            recorder // writes rec while a Watchdog owns the file
+	crashed             bool     // the previous process crashed, whether or not it was applying an entry
 	capturesCrashOutput bool
 }
 
@@ -85,8 +86,9 @@ func OpenCrashFile(dir *os.Root, cluster string) (*CrashFile, error) {
 		return nil, err
 	}
 	c := &CrashFile{f: f, rec: record{Cluster: cluster, OOMKills: oomKills()}}
+	c.recorder.write = c.write
 	c.rec.History, c.crashed = readHistory(f, cluster)
-	if err = c.write(); err == nil {
+	if err = c.write(c.rec); err == nil {
 		err = f.Truncate(recordSize)
 	}
 	if err != nil {
@@ -128,11 +130,13 @@ func (c *CrashFile) Close() error {
 		err = debug.SetCrashOutput(nil, debug.CrashOptions{})
 	}
 	c.rec.Closed = true
-	return errors.Join(err, c.write(), c.f.Close())
+	c.recorder.set(c.rec)
+	c.recorder.flush()
+	return errors.Join(err, c.f.Close())
 }
 
-func (c *CrashFile) write() error {
-	text, err := json.Marshal(&c.rec)
+func (c *CrashFile) write(rec record) error {
+	text, err := json.Marshal(&rec)
 	if err != nil {
 		return err
 	}

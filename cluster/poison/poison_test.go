@@ -69,7 +69,10 @@ func (l process) run(t *testing.T, dir string, oomCount *uint64) {
 		})
 	}()
 	switch l.end {
-	case "panic", "finish":
+	case "panic":
+		content, _ = os.ReadFile(path)
+	case "finish":
+		synctest.Wait()
 		content, _ = os.ReadFile(path)
 	case "fatal":
 		content = append(content, "goroutine 1 [running]:\n"...)
@@ -166,6 +169,44 @@ func TestSlowEntry(t *testing.T) {
 	})
 	if got := ReadHistory(dir, cluster); got != (History{Applied: 5}) {
 		t.Errorf("after a graceful exit: %+v", got)
+	}
+}
+
+func TestHungCrashFileStopsNoEntry(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		traceUntil uint64
+		wantDelay  time.Duration
+	}{{"slow entries", 0, 0}, {"a replay after a crash", 100, writeTimeout}} {
+		t.Run(tt.name, func(t *testing.T) {
+			dir := t.TempDir()
+			synctest.Test(t, func(t *testing.T) {
+				w, stop := start(t, dir, slog.New(slog.DiscardHandler))
+				defer stop()
+				healed, file := make(chan struct{}), w.file
+				w.traceUntil = tt.traceUntil
+				file.recorder.write = func(rec record) error {
+					<-healed
+					return file.write(rec)
+				}
+				const entries, each = 3, 100 * time.Millisecond
+				began := time.Now()
+				for i := range uint64(entries) {
+					w.Run(Entry{1 + i, 1}, batch, func() { time.Sleep(each) })
+				}
+				if got := time.Since(began) - entries*each; got != tt.wantDelay {
+					t.Errorf("the file delayed the entries by %s, want %s", got, tt.wantDelay)
+				}
+				w.Run(Entry{9, 1}, batch, func() {
+					time.Sleep(each)
+					close(healed)
+					synctest.Wait()
+					if got := ReadHistory(dir, cluster).Suspect.Index; got != 9 {
+						t.Errorf("once the file works again, it names entry %d, want 9", got)
+					}
+				})
+			})
+		})
 	}
 }
 

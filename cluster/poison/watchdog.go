@@ -28,6 +28,7 @@ const (
 
 // Config configures a Watchdog.
 type Config struct {
+	// Log must not block, because Apply may wait for it.
 	Log *slog.Logger
 	// Ticker schedules the polls; nil means the process-wide ticker.
 	Ticker *ticker.Ticker
@@ -80,13 +81,15 @@ func (w *Watchdog) RecordTo(f *CrashFile, lastIndex uint64) {
 
 // Run calls apply, which applies the batch of entry e. It does not recover from a panic.
 func (w *Watchdog) Run(e Entry, b *entry.Batch, apply func()) {
-	w.begin(e, b)
+	if file := w.begin(e, b); file != nil {
+		file.recorder.flush()
+	}
 	returned := false
 	defer func() {
 		if returned {
 			w.end()
-		} else {
-			w.panicked()
+		} else if file := w.panicked(); file != nil {
+			file.recorder.flush()
 		}
 	}()
 	apply()
@@ -119,30 +122,31 @@ func (w *Watchdog) Watch(ctx context.Context) {
 
 // Abandon is like Close, for a process that is about to exit during an entry that is not at fault.
 func (w *Watchdog) Abandon() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.file != nil {
-		w.file.rec.Running = Entry{}
+	if file := w.detach(); file != nil {
+		file.rec.Running = Entry{}
+		_ = file.Close() // see recorder.write
 	}
-	w.closeLocked()
 }
 
 // Close closes the crash file, if there is one.
 func (w *Watchdog) Close() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.closeLocked()
-}
-
-func (w *Watchdog) closeLocked() {
-	if w.file != nil {
-		w.file.rec.Applied = max(w.file.rec.Applied, w.applied)
-		_ = w.file.Close() // see writeLocked
-		w.file = nil
+	if file := w.detach(); file != nil {
+		_ = file.Close() // see recorder.write
 	}
 }
 
-func (w *Watchdog) begin(e Entry, b *entry.Batch) {
+// detach passes the crash file, or nil, to the caller.
+func (w *Watchdog) detach() (file *CrashFile) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if file, w.file = w.file, nil; file != nil {
+		file.rec.Applied = max(file.rec.Applied, w.applied)
+	}
+	return file
+}
+
+// begin returns the crash file if the entry must be recorded before it runs.
+func (w *Watchdog) begin(e Entry, b *entry.Batch) *CrashFile {
 	now := time.Now()
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -152,8 +156,10 @@ func (w *Watchdog) begin(e Entry, b *entry.Batch) {
 		w.wake <- struct{}{} // never blocks: only Watch clears polling, after receiving
 	}
 	if w.file != nil && (e.Index <= w.traceUntil || e == w.file.rec.Suspect.Entry) {
-		w.writeLocked(e)
+		w.recordLocked(e)
+		return w.file
 	}
+	return nil
 }
 
 func (w *Watchdog) end() {
@@ -176,17 +182,19 @@ func (w *Watchdog) end() {
 	if w.file.rec.Suspect.Index <= w.applied {
 		w.file.rec.Suspect = Suspect{}
 	}
-	w.writeLocked(Entry{})
+	w.recordLocked(Entry{})
 }
 
-func (w *Watchdog) panicked() {
+// panicked returns the crash file, if there is one.
+func (w *Watchdog) panicked() *CrashFile {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.batch = nil
 	if w.file != nil {
 		w.file.rec.Panicked = true
-		w.writeLocked(w.entry)
+		w.recordLocked(w.entry)
 	}
+	return w.file
 }
 
 // poll checks on the running entry. last is the entry that the previous poll returned; active
@@ -208,7 +216,7 @@ func (w *Watchdog) poll(last Entry) (current Entry, active bool) {
 	}
 	if running >= recordAfter && w.file != nil && w.file.rec.Running != w.entry {
 		w.file.rec.OOMKills = oomKills()
-		w.writeLocked(w.entry)
+		w.recordLocked(w.entry)
 	}
 	return w.entry, true
 }
@@ -226,9 +234,8 @@ func (w *Watchdog) warnLocked(message, durationKey string, d time.Duration) {
 	w.cfg.Log.Warn(message, attrs...)
 }
 
-// writeLocked records the running entry. Errors are ignored: a failed write only loses the
-// diagnosis of a later crash, and the log store reports failing disks.
-func (w *Watchdog) writeLocked(running Entry) {
+// recordLocked records the running entry in the background.
+func (w *Watchdog) recordLocked(running Entry) {
 	w.file.rec.Running = running
-	_ = w.file.write()
+	w.file.recorder.set(w.file.rec)
 }

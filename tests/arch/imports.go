@@ -138,7 +138,7 @@ var rules = []rule{
 	{"cluster/logstore", []string{"cluster/sys/statfs", "cluster/sys/atomicfile", "cluster/sys/ticker", "cluster/sys/maxprocs", "cluster/sys/uring"}},
 	// The offline tools may query other nodes, but never start one.
 	{"cluster/offline", []string{"cluster/coldstore", "cluster/api", "cluster/sys/atomicfile", "cluster/datadir", "cluster/describe", "cluster/logstore", "cluster/sys/statfs", "cluster/poison", "cluster/transport", "fsm", "fsm/entry", "fsm/chunk", "fsm/system", "resp"}},
-	{"cluster/poison", []string{"cluster/api", "cluster/sys/ticker", "cluster/datadir", "cluster/describe", "cluster/faults", "fsm", "fsm/entry"}},
+	{"cluster/poison", []string{"cluster/api", "cluster/sys/ticker", "cluster/sys/uring", "cluster/datadir", "cluster/describe", "cluster/faults", "fsm", "fsm/entry"}},
 	{"cluster/internal/quorum", nil},
 	{"cluster/internal/forward", []string{"cluster/api", "cluster/internal/batch", "cluster/faults", "fsm/entry", "fsm/chunk", "resp"}},
 	{"cluster/internal/rebuild", []string{"cluster/datadir", "fsm"}},
