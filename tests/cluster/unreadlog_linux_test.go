@@ -18,9 +18,10 @@ import (
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
-// startWithUnreadLog starts a node whose standard error is a pipe, and then fills the pipe. It returns the reading end.
-// The node is the only voter, so that no failover can hide a stall.
-func startWithUnreadLog(t *testing.T) (*proc.Node, *os.File) {
+// startWithUnreadLog starts a node that logs to a pipe, and then fills the pipe. It returns the reading end. The pipe is
+// the value of the flag, if one is given, and otherwise standard error. The node is the only voter, so that no failover
+// can hide a stall.
+func startWithUnreadLog(t *testing.T, flag ...string) (*proc.Node, *os.File) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "stderr")
 	proc.Must(t, syscall.Mkfifo(path, 0o600))
@@ -33,9 +34,13 @@ func startWithUnreadLog(t *testing.T) (*proc.Node, *os.File) {
 	defer writer.Close()
 
 	n := proc.NewNode(t, "node1")
-	n.Spawn = func(cmd *exec.Cmd) error {
-		cmd.Stderr = writer
-		return cmd.Start()
+	if len(flag) > 0 {
+		n.Flags = append(flag, path)
+	} else {
+		n.Spawn = func(cmd *exec.Cmd) error {
+			cmd.Stderr = writer
+			return cmd.Start()
+		}
 	}
 	n.Start().WaitReady(proc.Timeout).MustDo("SET", "k", "v")
 	for err == nil {
@@ -75,7 +80,16 @@ func scrapeCounter(t *testing.T, n *proc.Node, name string) string {
 // A slow entry is logged under a lock that Apply needs.
 func TestUnreadLogStopsNoWrites(t *testing.T) {
 	t.Parallel()
-	n, pipe := startWithUnreadLog(t)
+	for name, flag := range map[string][]string{"stderr": nil, "logfile": {"--logfile"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, pipe := startWithUnreadLog(t, flag...)
+			checkUnreadLog(t, n, pipe)
+		})
+	}
+}
+
+func checkUnreadLog(t *testing.T, n *proc.Node, pipe *os.File) {
 	n.MustDo("CONFIG", "SET", "script-max-steps", 100_000_000_000)
 	for turns := 20_000_000; scrapeCounter(t, n, "raftkv_raft_slow_entries_total") == "0"; turns *= 2 {
 		n.MustDo("EVAL", "redis.call('INCR', KEYS[1]) for i = 1, tonumber(ARGV[1]) do end return 1", 1, "runs", turns)
