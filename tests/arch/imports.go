@@ -314,7 +314,7 @@ var owners = []struct {
 	{"golang.org/x/term", []string{"cmd/internal/terminal"}},
 	{"golang.org/x/text", []string{"cmd/internal/terminal", "server/search/text"}},
 	{"github.com/google/uuid", []string{"cluster/**"}},
-	{"golang.org/x/sys", []string{"cluster/**", "cmd/internal/service", "cmd/internal/terminal", "server/conn", "tests/harness/bench/peers", "tests/internal/delay"}},
+	{"golang.org/x/sys", []string{"cluster/**", "cmd/internal/service", "cmd/internal/terminal", "server/conn", "tests/cluster", "tests/harness/bench/peers", "tests/internal/delay"}},
 	{"github.com/alecthomas/kong", []string{"cmd/internal/config"}},
 	{"github.com/goccy/go-yaml", []string{"cmd/internal/config", "tests/monitoring", "tests/packaging"}},
 	{"github.com/KimMachineGun/automemlimit", []string{"server/memory/gctune"}},
