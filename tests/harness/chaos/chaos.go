@@ -70,7 +70,8 @@ type Options struct {
 
 	flags, env []string // extra flags and environment for the nodes
 	lifecycle  bool     // set by Lifecycle
-	volumes    bool     // the nodes' disks can be slow, hung or full
+	volumes    bool     // the nodes' disks can be slow, hung or full, and their files can stall
+	auditLog   bool     // needs volumes
 	tiering    bool     // each start of a node has another budget for data tiering, or none
 	profile    *Profile // set by Combined
 	release    string   // the binary that the nodes run first, if not Binary
@@ -82,22 +83,24 @@ type Result struct {
 	Files      []string // reports and pictures written by the run
 	Summary    string
 	Outages    Outages // only from Liveness
+	Places     Places  // only with permanent faults
 }
 
 // run is a run in progress.
 type run struct {
-	opts       Options
-	settle     time.Duration // settleTimeout, unless a test overrides it
-	net        *network.Network
-	fleet      *fleet.Fleet   // all nodes
-	groups     []*fleet.Fleet // the home group first
-	rec        *workload.Recorder
-	places     []workload.Place // by node
-	serving    int              // the number of places whose nodes have joined; learners come last
-	envs       []*nemesis.Env   // by group
-	began      time.Time
-	setupMoves int // the moves that distributed the slots before the clients started
-	tiered     tieringRun
+	opts        Options
+	settle      time.Duration // settleTimeout, unless a test overrides it
+	net         *network.Network
+	fleet       *fleet.Fleet   // all nodes
+	groups      []*fleet.Fleet // the home group first
+	rec         *workload.Recorder
+	places      []workload.Place // by node
+	serving     int              // the number of places whose nodes have joined; learners come last
+	envs        []*nemesis.Env   // by group
+	began       time.Time
+	setupMoves  int // the moves that distributed the slots before the clients started
+	tiered      tieringRun
+	scriptTurns int64 // of the slow script, or 0 if the run has none
 
 	refusedIntrusions atomic.Int64
 	lowLimits         atomic.Bool // the limits of workload.LowerLimits are in force
@@ -184,7 +187,8 @@ func newRun(opts Options) (r *run, err error) {
 // fleetOptions returns the nodes' first options, and creates the keys and certificates that they name.
 func (r *run) fleetOptions() (nodes fleet.Options, err error) {
 	o := r.opts
-	nodes = fleet.Options{Binary: o.Binary, Release: o.release, Dir: o.Dir, Flags: o.flags, Password: password, Forward: true, Volumes: o.volumes}
+	nodes = fleet.Options{Binary: o.Binary, Release: o.release, Dir: o.Dir, Flags: o.flags, Password: password, Forward: true}
+	nodes.Volumes, nodes.Stalls, nodes.AuditLog, nodes.Ordinary = o.volumes, o.volumes, o.auditLog, !nemesis.ClocksWork(o.Binary)
 	nodes.Env = append(slices.Clone(o.env), "RAFTKV_FAULT_BREAK="+r.file(breakpoints))
 	if o.tiering {
 		nodes.Tiering = new(proc.TieringRotation)

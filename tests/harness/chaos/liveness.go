@@ -4,38 +4,51 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/tests/harness/chaos/check"
+	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
 	"github.com/raftkv/raftkv/tests/harness/chaos/nemesis"
+	"github.com/raftkv/raftkv/tests/internal/proc"
 )
 
 // LivenessWorkloads are light enough to leave the machine's time to the nodes.
 var LivenessWorkloads = []check.Workload{check.Register, check.Counter, check.Appends, check.Once, check.Pipelines}
 
-// permanentTime is how long service must continue under permanent faults. An outage in progress extends it.
-const permanentTime = 8 * time.Second
+const (
+	// permanentTime is how long service must continue under permanent faults. An outage in progress extends it.
+	permanentTime = 8 * time.Second
+	// adaptTime is how long the voters can measure their distances before the next change.
+	adaptTime = 3 * time.Second
+)
 
-// Liveness is like Run, but each random fault is followed by faults that do not heal, outside a majority of each group.
-// No member of a majority may then fail its writes or reads for longer than RecoveryTimeout. Options.Faults selects
-// from nemesis.PermanentNames. Odd seeds have data tiering.
+// Liveness is like Run, but each random fault is followed by faults that do not heal. They leave a healthy majority in
+// each group, whose members must not fail their writes or reads for longer than RecoveryTimeout. Elections must end, and
+// transfers to healthy voters must succeed. Options.Faults selects from nemesis.PermanentNames.
 func Liveness(ctx context.Context, opts Options) (*Result, error) {
 	planner, err := nemesis.NewPlanner(opts.Seed, opts.Faults)
 	if err != nil {
 		return nil, err
 	}
 	opts.volumes, opts.RightClocks, opts.Short, opts.Faults = true, true, true, nemesis.ReleaseNames()
-	opts.tiering = opts.Seed%2 == 1
+	opts.tiering, opts.auditLog = true, true
+	opts.flags = append(opts.flags, "--backup-to", filepath.Join(opts.Dir, fleet.Outputs, archiveDir))
 	r, err := newRun(opts)
 	if err != nil {
 		return nil, err
 	}
 	defer r.close()
+	if err := r.calibrateSlowScript(); err != nil {
+		return nil, err
+	}
 	if err := r.work(ctx, func(ctx, timed context.Context, schedule *nemesis.Schedule) error {
+		defer r.startSnapshots()()
 		for timed.Err() == nil {
 			step := schedule.Next()
 			if !r.step(ctx, step) || !r.permanentStep(ctx, planner, step.Seed) {
@@ -51,77 +64,173 @@ func Liveness(ctx context.Context, opts Options) (*Result, error) {
 	return r.evaluate()
 }
 
-// permanentStep runs a plan in each group at once, and then heals all faults. It reports whether the run should continue.
+// A trial is the part of a permanent step that concerns one group.
+type trial struct {
+	*run
+	env    *nemesis.Env
+	rnd    *rand.Rand
+	plan   nemesis.Plan
+	faults []*nemesis.Fault // the permanent ones
+}
+
+// permanentStep runs a trial in each group at once, and then heals all faults. It reports whether the run should continue.
 // It needs Options.volumes.
 func (r *run) permanentStep(ctx context.Context, planner *nemesis.Planner, seed uint64) bool {
 	r.impaired.Store(true)
 	defer r.impaired.Store(false)
-	faults := make([][]*nemesis.Fault, len(r.envs))
-	plans := make([]nemesis.Plan, len(r.envs))
+	var trials []*trial
+	var groups sync.WaitGroup
 	for i, e := range r.envs {
-		var err error
-		if plans[i], err = planner.Next(e); err != nil {
-			r.violate("group %d without faults: %v", i+1, err)
+		t, spreads := &trial{run: r, env: e, rnd: rand.New(rand.NewPCG(seed, uint64(i)))}, planner.Spreads()
+		if trials = append(trials, t); spreads {
+			groups.Go(func() { t.spread(ctx) })
+		}
+	}
+	groups.Wait()
+	planned := r.planTrials(planner, trials)
+	if planned {
+		for _, t := range trials {
+			groups.Go(func() { t.runPlan(ctx) })
+		}
+		groups.Wait()
+	}
+	var all []*nemesis.Fault
+	for _, t := range trials {
+		all = append(all, t.faults...)
+	}
+	r.heal(all)
+	r.setNow("healed " + describe(all))
+	return planned && r.awaitService(nemesis.Step{Kinds: []string{describe(all)}, Hold: permanentTime})
+}
+
+// planTrials reports whether each trial has got a plan.
+func (r *run) planTrials(planner *nemesis.Planner, trials []*trial) bool {
+	for i, t := range trials {
+		if err := proc.Poll(r.outageLimit(), func() (err error) {
+			t.plan, err = planner.Next(t.env)
+			return err
+		}); err != nil {
+			r.violate("group %d, whose voters are all healthy: %v", i+1, err)
 			return false
 		}
 	}
-	var groups sync.WaitGroup
-	for i, e := range r.envs {
-		plan := plans[i]
-		if r.sharded() && r.places[0].Forward != "" {
-			plan.Router = plans[(i+1)%len(plans)].Spared()
+	if r.sharded() && r.places[0].Forward != "" {
+		for i, t := range trials {
+			t.plan.Router = trials[(i+1)%len(trials)].plan.Spared()
 		}
-		groups.Go(func() { faults[i] = r.runPlan(ctx, e, plan, rand.New(rand.NewPCG(seed, uint64(i)))) })
 	}
-	groups.Wait()
-	all := slices.Concat(faults...)
-	r.heal(all)
-	r.setNow("healed " + describe(all))
-	return r.awaitService(nemesis.Step{Kinds: []string{describe(all)}, Hold: permanentTime})
+	return true
 }
 
-// runPlan injects a plan's faults, heals those inside the majority, and checks the majority's service. It returns the
-// faults that remain.
-func (r *run) runPlan(ctx context.Context, e *nemesis.Env, plan nemesis.Plan, rnd *rand.Rand) (permanent []*nemesis.Fault) {
-	through := plan.Majority
-	if plan.Router != nil {
-		through = append(slices.Clone(through), plan.Router)
+// spread puts the voters at different distances, and transfers leadership to a follower.
+func (t *trial) spread(ctx context.Context) {
+	f, err := t.env.Spread(t.rnd)
+	if err != nil {
+		t.violate("cannot inject %v", err)
+		return
 	}
-	p := r.startProbes(e, through)
+	t.faults = append(t.faults, f)
+	t.begin(f)
+	wait(ctx, adaptTime)
+	t.checkTransfer(ctx, t.env.Fleet.Nodes, t.env.Fleet.Nodes)
+}
+
+// runPlan injects the plan's faults, and checks the majority under those that are permanent.
+func (t *trial) runPlan(ctx context.Context) {
+	through := t.plan.Majority
+	if t.plan.Router != nil {
+		through = append(slices.Clone(through), t.plan.Router)
+	}
+	p := t.startProbes(t.env, through)
 	defer p.stop()
-	var inside []*nemesis.Fault
-	for _, hit := range plan.Hits {
-		f, err := e.Hit(hit, rand.New(rand.NewPCG(rnd.Uint64(), 0)))
+	after := ""
+	if healed := t.inject(ctx); len(healed) > 0 {
+		t.heal(healed)
+		p.restart()
+		after = ", after " + describe(healed)
+	}
+	t.setNow("permanent " + describe(t.faults) + after)
+	longest, err := t.checkMajority(ctx, p)
+	outage := Outage{Faults: describe(t.faults) + after, Longest: longest}
+	if err != nil {
+		t.violate("with permanent %s: %v\n%s", outage.Faults, err, describeNodes(t.env))
+	}
+	for _, f := range t.faults {
+		outage.Kinds = append(outage.Kinds, f.Kind)
+	}
+	t.logf("longest outage %s with permanent %s", longest.Round(time.Millisecond), outage.Faults)
+	t.locked(func() { t.outages = append(t.outages, outage) })
+}
+
+// inject injects the plan's faults, and returns those that are not permanent.
+func (t *trial) inject(ctx context.Context) (temporary []*nemesis.Fault) {
+	for _, hit := range t.plan.Hits {
+		f, err := t.env.Hit(hit, rand.New(rand.NewPCG(t.rnd.Uint64(), 0)))
 		if err != nil {
-			r.violate("cannot inject %v", err)
+			t.violate("cannot inject %v", err)
 			continue
 		}
 		if hit.Permanent {
-			permanent = append(permanent, f)
+			t.faults = append(t.faults, f)
 		} else {
-			inside = append(inside, f)
+			temporary = append(temporary, f)
 		}
-		r.logf("begin %s", f)
-		r.locked(func() { r.faults[f.Kind]++ })
-		wait(ctx, time.Duration(rnd.Int64N(int64(1500*time.Millisecond))))
+		t.begin(f)
+		wait(ctx, time.Duration(t.rnd.Int64N(int64(1500*time.Millisecond))))
 	}
-	outage := Outage{Faults: describe(permanent)}
-	if len(inside) > 0 {
-		r.heal(inside)
-		p.restart()
-		outage.Faults += ", after " + describe(inside)
+	return temporary
+}
+
+func (t *trial) begin(f *nemesis.Fault) {
+	t.logf("begin %s", f)
+	t.locked(func() { t.run.faults[f.Kind]++ })
+}
+
+// checkMajority returns the majority's longest outage during a slow script, the elections and a transfer.
+func (t *trial) checkMajority(ctx context.Context, p *probes) (longest time.Duration, err error) {
+	limit, elections := t.outageLimit(), make(chan error, 1)
+	go func() {
+		if slices.ContainsFunc(t.faults, func(f *nemesis.Fault) bool { return f.Varies }) {
+			elections <- nil
+		} else {
+			elections <- awaitStableTerm(ctx, t.plan.Majority, 2*limit)
+		}
+	}()
+	if _, err = p.watch(ctx, permanentTime/2, limit); err == nil && t.scriptTurns > 0 {
+		p.excuse(slowScriptTime)
+		took, err := t.runSlowScript(t.places[t.plan.Spared().Index], t.env.Tag, t.scriptTurns, limit)
+		t.logf("the slow script took %s: %v", took.Round(time.Millisecond), err) // the probes report an outage
 	}
-	for _, f := range permanent {
-		outage.Kinds = append(outage.Kinds, f.Kind)
+	_, err = p.watch(ctx, permanentTime/2, limit)
+	p.excuse(0)
+	unstable := <-elections
+	if err == nil && unstable == nil {
+		t.checkTransfer(ctx, t.plan.Majority, t.faultless())
 	}
-	r.setNow("permanent " + outage.Faults)
-	var err error
-	if outage.Longest, err = p.watch(ctx, permanentTime, r.outageLimit()); err != nil {
-		r.violate("with permanent %s: %v\n%s", outage.Faults, err, describeNodes(e))
+	longest, err = p.watch(ctx, 0, limit)
+	return longest, errors.Join(err, unstable)
+}
+
+// faultless returns the members of the majority that have no fault and no faulty link that the others lack.
+func (t *trial) faultless() []*fleet.Node {
+	return slices.DeleteFunc(slices.Clone(t.plan.Majority), func(n *fleet.Node) bool {
+		return slices.ContainsFunc(t.plan.Hits, func(h nemesis.Hit) bool { return h.Node == n && h.Permanent }) ||
+			slices.ContainsFunc(t.faults, func(f *nemesis.Fault) bool { return slices.Contains(f.Peers, n.Name) })
+	})
+}
+
+// checkTransfer transfers leadership to one of the targets, if one of the healthy nodes leads and another is a target.
+func (t *trial) checkTransfer(ctx context.Context, healthy, targets []*fleet.Node) {
+	draw, leader := t.rnd.Uint(), t.env.Fleet.AwaitLeader(t.outageLimit())
+	targets = slices.DeleteFunc(slices.Clone(targets), func(n *fleet.Node) bool { return n == leader })
+	if len(targets) == 0 || !slices.Contains(healthy, leader) {
+		return
 	}
-	r.logf("longest outage %s with permanent %s", outage.Longest.Round(time.Millisecond), outage.Faults)
-	r.locked(func() { r.outages = append(r.outages, outage) })
-	return permanent
+	target := targets[draw%uint(len(targets))]
+	t.logf("transfer from %s to %s", leader.Name, target.Name)
+	if err := transfer(ctx, t.env.Fleet, target, t.outageLimit()); err != nil {
+		t.violate("with permanent %s: %v\n%s", describe(t.faults), err, describeNodes(t.env))
+	}
 }
 
 func (r *run) outageLimit() time.Duration {

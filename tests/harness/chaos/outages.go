@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// UsualOutage is the goal for the 99th percentile of the outages.
+const UsualOutage = 3 * time.Second
+
 // An Outage is the longest time without a write and a read through some member of a majority, under permanent faults.
 type Outage struct {
 	Kinds   []string // of the permanent faults
@@ -40,6 +43,20 @@ func (all Outages) String() string {
 		fmt.Fprintf(&b, "  %-14s %5d %6.1fs %6.1fs %6.1fs\n", kind, len(times), percentile(50), percentile(99), percentile(100))
 	}
 	return b.String()
+}
+
+// Check returns an error if more than one outage in a hundred, rounded up, exceeds UsualOutage.
+func (all Outages) Check() error {
+	var long []string
+	for _, o := range all {
+		if o.Longest > UsualOutage {
+			long = append(long, fmt.Sprintf("\n  %.1fs with %s", o.Longest.Seconds(), o.Faults))
+		}
+	}
+	if len(long) <= (len(all)+99)/100 {
+		return nil
+	}
+	return fmt.Errorf("%d of %d outages exceed %s:%s", len(long), len(all), UsualOutage, strings.Join(long, ""))
 }
 
 // Brief returns the outages in one line.

@@ -29,7 +29,8 @@ type probes struct {
 	stop func()
 
 	mu      sync.Mutex
-	members []*probed // their fields are guarded by mu
+	members []*probed     // their fields are guarded by mu
+	excused time.Duration // guarded by mu; it is subtracted from each outage
 }
 
 type probed struct {
@@ -85,7 +86,7 @@ func (p *probes) record(m *probed, err error) {
 		m.err = err
 		return
 	}
-	m.longest, m.succeeded = max(m.longest, time.Since(m.succeeded)), time.Now()
+	m.longest, m.succeeded = max(m.longest, time.Since(m.succeeded)-p.excused), time.Now()
 }
 
 // restart forgets the outages so far.
@@ -95,6 +96,13 @@ func (p *probes) restart() {
 	for _, m := range p.members {
 		m.longest, m.succeeded = 0, time.Now()
 	}
+}
+
+// excuse sets the time that does not count in the outages that end from now on.
+func (p *probes) excuse(d time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.excused = d
 }
 
 // watch returns the longest outage of any node, once each has served after period. If an outage exceeds limit, watch
@@ -116,7 +124,7 @@ func (p *probes) outages(limit time.Duration) (longest, current time.Duration, e
 	defer p.mu.Unlock()
 	for _, m := range p.members {
 		since := time.Since(m.succeeded)
-		own := max(m.longest, since)
+		own := max(m.longest, since-p.excused)
 		longest, current = max(longest, own), max(current, since)
 		if own > limit {
 			err = errors.Join(err, fmt.Errorf("no write and read through %s for %s; the last error was %v", m.name, own.Round(time.Millisecond), m.err))

@@ -15,19 +15,43 @@ import (
 // Disk faults: a data directory is wiped, cloned, rolled back to an older copy, or removed while
 // the node runs.
 
-// mountVolume chooses where the node's data directories are.
-func (n *Node) mountVolume() error {
+// Outputs is the directory in Options.Dir for what nodes with Options.Stalls write outside their data directories, such
+// as their logs. It is also the start of those files' places.
+const Outputs = "outputs"
+
+// mountVolumes chooses where the node's data directories and its log are.
+func (n *Node) mountVolumes() error {
 	if n.dataRoot = n.opts.Dir; !n.opts.Volumes {
 		return nil
 	}
 	n.dataRoot = filepath.Join(n.opts.Dir, n.Name+".volume")
-	if err := os.Mkdir(n.dataRoot, 0o700); err != nil {
-		return err
+	if n.opts.Stalls {
+		n.Stalls = new(volume.Stalls)
+		outputs := filepath.Join(n.opts.Dir, Outputs)
+		n.LogPath = filepath.Join(outputs, n.Name+".log")
+		if _, err := n.mount(outputs, volume.Options{Stalls: n.Stalls, Name: Outputs, Shared: true}); err != nil {
+			return err
+		}
 	}
-	return n.Side.OnHost(func() (err error) {
-		n.Volume, err = volume.Mount(n.dataRoot)
+	var err error
+	n.Volume, err = n.mount(n.dataRoot, volume.Options{Stalls: n.Stalls, Name: "disk"})
+	return err
+}
+
+func (n *Node) mount(dir string, o volume.Options) (v *volume.Volume, err error) {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	err = n.Side.OnHost(func() (err error) {
+		v, err = volume.Mount(dir, o)
 		return err
 	})
+	return v, err
+}
+
+// logThroughVolume makes a command open its log on the node's host. The file that this process opens cannot stall.
+func (n *Node) logThroughVolume(cmd *exec.Cmd) {
+	cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `exec "$@" >>"$0" 2>&1`, n.LogPath}, cmd.Args...)
 }
 
 // MarkDiverged leaves the file that an audit leaves on a node whose state differs. It takes effect at the next start.

@@ -34,6 +34,12 @@ type Options struct {
 	Certs    *Certs                // nil for no TLS
 	Forward  bool                  // the nodes have forwarding ports
 	Volumes  bool                  // each node's data is on a Node.Volume
+	// Stalls gives each node Node.Stalls, for its Volume and for the directory Outputs. It needs Volumes.
+	Stalls bool
+	// AuditLog makes the nodes with Stalls keep an audit log in Outputs.
+	AuditLog bool
+	// Ordinary must be set if Binary was built without the tag faults.
+	Ordinary bool
 	// Release, if set, is a released binary that the nodes run. Binary still runs the subcommands.
 	Release string
 }
@@ -53,10 +59,10 @@ func New(net *network.Network, opts Options) (*Fleet, error) {
 		name := fmt.Sprintf("node%d", i+1)
 		n := &Node{Process: newProcess(name, opts.Dir, net.Side(i)), Index: i, Side: net.Side(i), opts: opts, id: name}
 		n.clock = filepath.Join(opts.Dir, name+".clock")
-		if err := errors.Join(n.SetClock(0), os.WriteFile(n.LogPath, nil, 0o600)); err != nil {
+		if err := n.mountVolumes(); err != nil {
 			return nil, err
 		}
-		if err := n.mountVolume(); err != nil {
+		if err := errors.Join(n.SetClock(0), os.WriteFile(n.LogPath, nil, 0o600)); err != nil {
 			return nil, err
 		}
 		f.Nodes = append(f.Nodes, n)
@@ -217,6 +223,9 @@ func (f *Fleet) Close() {
 	for _, n := range f.Nodes {
 		if n.Volume != nil {
 			n.Volume.Heal()
+		}
+		if n.Stalls != nil {
+			n.Stalls.Heal()
 		}
 		n.Kill()
 	}

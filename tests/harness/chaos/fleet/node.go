@@ -33,6 +33,7 @@ type Node struct {
 	Index  int // of its side in the network
 	Side   *network.Side
 	Volume *volume.Volume // nil without Options.Volumes
+	Stalls *volume.Stalls // nil without Options.Stalls
 
 	group      string        // "" unless the cluster is sharded
 	dataRoot   string        // the parent of the data directories
@@ -118,6 +119,9 @@ func (n *Node) start(extra []string) error {
 	if err != nil {
 		return err
 	}
+	if n.Stalls != nil {
+		n.logThroughVolume(cmd)
+	}
 	return n.Launch(cmd)
 }
 
@@ -136,11 +140,15 @@ func (n *Node) command(extra []string) (*exec.Cmd, error) {
 	if n.opts.Forward {
 		args = append(args, "--forward-addr", n.ForwardAddr())
 	}
+	if n.opts.AuditLog && n.Stalls != nil {
+		args = append(args, "--audit-log", filepath.Join(n.opts.Dir, Outputs, n.Name+".audit"))
+	}
 	args = slices.Concat(args, n.groupFlags(), proc.StoreFlags(), n.opts.Keys.Flags(), n.opts.Flags, extra)
 	env := append([]string{"RAFTKV_FAULT_CLOCK=" + n.clock}, n.opts.Env...)
-	if n.opts.Release != "" { // it has no faults, and would reject their variables as unknown settings
+	if n.opts.Release != "" || n.opts.Ordinary { // it has no faults, and would reject their variables as unknown settings
 		env = slices.DeleteFunc(env, func(e string) bool { return strings.HasPrefix(e, "RAFTKV_FAULT") })
-	} else {
+	}
+	if n.opts.Release == "" {
 		args = append(args, n.opts.Tiering.Flags()...)
 	}
 	args = slices.Concat(n.opts.Wrapper, []string{cmp.Or(n.opts.Release, n.opts.Binary)}, args)

@@ -45,9 +45,14 @@ type Fault struct {
 	Note  string
 	// Waits is set if healing the fault requires a working cluster.
 	Waits bool
-	heal  func() error
+	// Varies is set if the fault keeps changing, so that it may keep causing elections.
+	Varies bool
+	// Peers names the other ends of the faulty links, unless all of the node's links are faulty.
+	Peers []string
 
-	from int64
+	heal   func() error
+	effect fmt.Stringer // if set, it describes what the fault has done so far
+	from   int64
 }
 
 // String returns the fault's name and the affected nodes.
@@ -55,6 +60,9 @@ func (f *Fault) String() string {
 	text := f.Kind + " " + strings.Join(f.Nodes, ",")
 	if f.Note != "" {
 		text += " (" + f.Note + ")"
+	}
+	if f.effect != nil {
+		text += " (" + f.effect.String() + ")"
 	}
 	return text
 }

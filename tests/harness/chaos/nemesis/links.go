@@ -24,29 +24,32 @@ func (e *Env) peers(n *fleet.Node) []*fleet.Node {
 	return slices.DeleteFunc(slices.Clone(e.Fleet.Nodes), func(other *fleet.Node) bool { return other == n })
 }
 
-// links returns the paths between n and its peers, or in a third of the calls only some of its peers.
-func (e *Env) links(n *fleet.Node, direction int, r *rand.Rand) (paths []network.Path, note string) {
+// links returns the paths between n and its peers, or in half of the calls only some of its peers.
+func (e *Env) links(n *fleet.Node, direction int, r *rand.Rand) (paths []network.Path, peers []*fleet.Node, note string) {
 	self, peers := []*fleet.Node{n}, e.peers(n)
-	if r.IntN(3) == 0 {
+	if r.IntN(2) == 0 {
 		r.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
 		peers = peers[:1+r.IntN(len(peers)-1)]
 	}
 	note = strings.Join(names(peers), ",")
 	switch direction {
 	case outgoing:
-		return between(self, peers), "to " + note
+		return between(self, peers), peers, "to " + note
 	case incoming:
-		return between(peers, self), "from " + note
+		return between(peers, self), peers, "from " + note
 	}
-	return bothWays(self, peers), "to and from " + note
+	return bothWays(self, peers), peers, "to and from " + note
 }
 
 // onLinks injects a fault into random links of n.
 func (e *Env) onLinks(n *fleet.Node, direction int, r *rand.Rand, inject func([]*fleet.Node, []network.Path) (*Fault, error)) (*Fault, error) {
-	paths, note := e.links(n, direction, r)
+	paths, peers, note := e.links(n, direction, r)
 	f, err := inject([]*fleet.Node{n}, paths)
 	if err == nil {
 		f.Note = strings.TrimSpace(f.Note + " " + note)
+		if len(peers) < len(e.peers(n)) {
+			f.Peers = names(peers)
+		}
 	}
 	return f, err
 }

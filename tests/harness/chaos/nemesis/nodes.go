@@ -29,6 +29,13 @@ func slowDisk(_ *Env, n *fleet.Node, r *rand.Rand) (*Fault, error) {
 	return diskFault(n, delay.String())
 }
 
+// sluggishDisk is a disk that is slow, but still works.
+func sluggishDisk(_ *Env, n *fleet.Node, r *rand.Rand) (*Fault, error) {
+	delay := millis(r, 50, 400)
+	n.Volume.Slow(delay)
+	return diskFault(n, delay.String())
+}
+
 func hungDisk(_ *Env, n *fleet.Node, _ *rand.Rand) (*Fault, error) {
 	n.Volume.Hang()
 	return diskFault(n, "")

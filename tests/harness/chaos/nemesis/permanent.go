@@ -11,37 +11,49 @@ import (
 	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
 )
 
+// An injector starts a fault in a node.
+type injector func(e *Env, n *fleet.Node, r *rand.Rand) (*Fault, error)
+
 // nodeKind is a kind of fault that hits a given node and its links, and can last forever.
 type nodeKind struct {
-	name  string
-	group group
+	name   string
+	group  group
+	inject injector
+	// mild, if set, injects a form of the fault that leaves the node a healthy voter.
+	mild injector
 	// outsideOnly is set if the fault cannot end at once, so it never hits the majority.
 	outsideOnly bool
-	inject      func(e *Env, n *fleet.Node, r *rand.Rand) (*Fault, error)
+	// blocks is set if the node cannot be killed during the fault.
+	blocks bool
+	varies bool // see Fault.Varies
 }
+
+// stallKind stands for many places, so it is drawn more often than the other kinds.
+var stallKind = &nodeKind{name: "stall", group: disks, inject: stallAnywhere, mild: stallOutputs, blocks: true}
 
 // nodeKinds lists the faults that can be permanent. To add a fault, add a row.
 var nodeKinds = []*nodeKind{
-	{"cut", networks, false, cutLinks},
-	{"cut-one-way", networks, false, cutOneWay},
-	{"no-connect", networks, false, noConnect},
-	{"refuse", networks, false, refuseLinks},
-	{"flap-link", networks, false, flapLinks},
-	{"mtu", networks, false, smallMTU},
-	{"slow-link", networks, false, slowLinks},
-	{"lossy-link", networks, false, lossyLinks},
-	{"slow-disk", disks, false, slowDisk},
-	{"hung-disk", disks, false, hungDisk},
-	{"full-disk", disks, false, fullDisk},
-	{"pause", restarts, false, func(e *Env, n *fleet.Node, _ *rand.Rand) (*Fault, error) { return e.paused([]*fleet.Node{n}), nil }},
-	{"pause-loop", restarts, false, pauseLoop},
-	{"kill", restarts, false, func(e *Env, n *fleet.Node, _ *rand.Rand) (*Fault, error) { return e.killed([]*fleet.Node{n}), nil }},
-	{"crash-loop", restarts, false, crashLoop},
-	{"diverge", restarts, true, diverge},
-	{"priority", restarts, true, highPriority},
-	{"catch-up", restarts, true, catchUp},
-	{"replace-loop", restarts, true, replaceLoop},
-	{"transfer-loop", requests, true, transferLoop},
+	{name: "cut", group: networks, inject: cutLinks},
+	{name: "cut-one-way", group: networks, inject: cutOneWay},
+	{name: "no-connect", group: networks, inject: noConnect},
+	{name: "refuse", group: networks, inject: refuseLinks},
+	{name: "flap-link", group: networks, inject: flapLinks, varies: true},
+	{name: "mtu", group: networks, inject: smallMTU},
+	{name: "slow-link", group: networks, inject: slowLinks},
+	{name: "lossy-link", group: networks, inject: lossyLinks},
+	{name: "slow-disk", group: disks, inject: slowDisk, mild: sluggishDisk},
+	{name: "hung-disk", group: disks, inject: hungDisk, blocks: true},
+	{name: "full-disk", group: disks, inject: fullDisk},
+	stallKind,
+	{name: "pause", group: restarts, inject: func(e *Env, n *fleet.Node, _ *rand.Rand) (*Fault, error) { return e.paused([]*fleet.Node{n}), nil }},
+	{name: "pause-loop", group: restarts, inject: pauseLoop, varies: true},
+	{name: "kill", group: restarts, inject: func(e *Env, n *fleet.Node, _ *rand.Rand) (*Fault, error) { return e.killed([]*fleet.Node{n}), nil }},
+	{name: "crash-loop", group: restarts, inject: crashLoop, varies: true},
+	{name: "diverge", group: restarts, inject: diverge, outsideOnly: true},
+	{name: "priority", group: restarts, inject: highPriority, outsideOnly: true},
+	{name: "catch-up", group: restarts, inject: catchUp, outsideOnly: true, varies: true},
+	{name: "replace-loop", group: restarts, inject: replaceLoop, outsideOnly: true, varies: true},
+	{name: "transfer-loop", group: requests, inject: transferLoop, outsideOnly: true, varies: true},
 }
 
 // PermanentNames returns the kinds of faults that can be permanent.
@@ -49,7 +61,7 @@ func PermanentNames() (names []string) {
 	for _, k := range nodeKinds {
 		names = append(names, k.name)
 	}
-	return names
+	return append(names, distance)
 }
 
 func findNodeKind(name string) *nodeKind {
@@ -63,8 +75,10 @@ func findNodeKind(name string) *nodeKind {
 type Hit struct {
 	Kind string
 	Node *fleet.Node
-	// Permanent is false inside the majority, where the fault is healed.
+	// Permanent is false if the fault is healed before the majority must serve.
 	Permanent bool
+	// Mild is set for a permanent fault inside the majority.
+	Mild bool
 }
 
 // A Plan is a majority of a group, and the faults in the order of their injection.
@@ -82,20 +96,27 @@ func (p Plan) Spared() *fleet.Node {
 	})]
 }
 
-// A Planner draws plans. Every kind is the first permanent fault of a node once before any repeats.
-type Planner struct{ kinds Schedule }
+// A Planner draws plans. Every kind is the first permanent fault of a node once before any but stall repeats.
+type Planner struct {
+	kinds     Schedule // without distance
+	distances bool
+}
 
 // NewPlanner returns the planner of a seed. names are the kinds to use; none means all.
 func NewPlanner(seed uint64, names []string) (*Planner, error) {
 	if len(names) == 0 {
 		names = PermanentNames()
 	}
+	p := &Planner{distances: slices.Contains(names, distance)}
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == distance })
 	for _, name := range names {
 		if findNodeKind(name) == nil {
 			return nil, fmt.Errorf("unknown permanent fault %q; choose from %s", name, strings.Join(PermanentNames(), ", "))
 		}
 	}
-	p := &Planner{Schedule{rnd: rand.New(rand.NewPCG(seed, 0x11fe)), names: names}}
+	if p.kinds = (Schedule{rnd: rand.New(rand.NewPCG(seed, 0x11fe)), names: names}); len(names) == 0 {
+		return p, nil
+	}
 	// A run has only a few plans, so consecutive seeds start at different kinds.
 	first := int(seed % uint64(len(names)))
 	p.kinds.deck = slices.Concat(names[first:], names[:first])
@@ -103,43 +124,71 @@ func NewPlanner(seed uint64, names []string) (*Planner, error) {
 	return p, nil
 }
 
-// Next draws a plan for a group. The leader is outside the majority three times out of four. Each node outside gets one
-// or two faults, and in a third of the plans a node inside gets one.
+// Spreads draws whether the next plan's voters are at different distances; see Env.Spread.
+func (p *Planner) Spreads() bool {
+	return p.distances && (p.kinds.rnd.IntN(2) == 0 || len(p.kinds.names) == 0)
+}
+
+// Next draws a plan for a group. The leader is outside the majority three times out of four.
 func (p *Planner) Next(e *Env) (Plan, error) {
-	r := p.kinds.rnd
-	leader, nodes, err := e.roles(r)
+	leader, nodes, err := e.roles(p.kinds.rnd)
 	if err != nil {
 		return Plan{}, err
 	}
-	if nodes = append(nodes, leader); r.IntN(4) > 0 {
+	if nodes = append(nodes, leader); p.kinds.rnd.IntN(4) > 0 {
 		slices.Reverse(nodes)
 	}
-	plan := Plan{Majority: nodes[e.minority():]}
-	other := func() *nodeKind { return findNodeKind(p.kinds.names[r.IntN(len(p.kinds.names))]) }
-	for _, n := range nodes[:e.minority()] {
-		kinds := []*nodeKind{findNodeKind(p.kinds.draw())}
-		if second := other(); r.IntN(2) == 0 && mayShareNode(kinds[0], second) {
-			kinds = append(kinds, second)
+	return p.draw(nodes[:e.minority()], nodes[e.minority():]), nil
+}
+
+// draw returns a plan with at least two permanent faults, if the kinds allow that. Either each node outside the majority
+// has two, or each has one and a member of the majority has a mild one. A third of the former plans also give a member a
+// fault that is healed.
+func (p *Planner) draw(outside, majority []*fleet.Node) Plan {
+	r, plan := p.kinds.rnd, Plan{Majority: majority}
+	if len(p.kinds.names) == 0 {
+		return plan
+	}
+	pairs := r.IntN(2) == 0
+	mild := p.pick(func(k *nodeKind) bool { return k.mild != nil })
+	for _, n := range outside {
+		first := stallKind
+		if !slices.Contains(p.kinds.names, stallKind.name) || r.IntN(3) > 0 {
+			first = findNodeKind(p.kinds.draw())
 		}
-		for _, k := range kinds {
-			plan.Hits = append(plan.Hits, Hit{k.name, n, true})
+		plan.Hits = append(plan.Hits, Hit{Kind: first.name, Node: n, Permanent: true})
+		if second := p.pick(func(k *nodeKind) bool { return mayShareNode(first, k) }); second != nil && (pairs || mild == nil) {
+			plan.Hits = append(plan.Hits, Hit{Kind: second.name, Node: n, Permanent: true})
 		}
 	}
-	if k := other(); r.IntN(3) == 0 && !k.outsideOnly {
-		plan.Hits = append(plan.Hits, Hit{k.name, plan.Majority[r.IntN(len(plan.Majority))], false})
+	member := majority[r.IntN(len(majority))]
+	if len(plan.Hits) == len(outside) && mild != nil {
+		plan.Hits = append(plan.Hits, Hit{Kind: mild.name, Node: member, Permanent: true, Mild: true})
+	} else if k := p.pick(func(k *nodeKind) bool { return !k.outsideOnly }); k != nil && r.IntN(3) == 0 {
+		plan.Hits = append(plan.Hits, Hit{Kind: k.name, Node: member})
 	}
 	r.Shuffle(len(plan.Hits), func(i, j int) { plan.Hits[i], plan.Hits[j] = plan.Hits[j], plan.Hits[i] })
 	// A backlog needs a cluster that still takes writes.
 	slices.SortStableFunc(plan.Hits, func(a, b Hit) int { return boolToInt(b.Kind == "catch-up") - boolToInt(a.Kind == "catch-up") })
-	return plan, nil
+	return plan
 }
 
-// mayShareNode reports whether one node can have both faults. A process on a hung disk cannot be killed.
+// pick returns one of the planner's kinds that fits, or nil.
+func (p *Planner) pick(fits func(*nodeKind) bool) *nodeKind {
+	for _, i := range p.kinds.rnd.Perm(len(p.kinds.names)) {
+		if k := findNodeKind(p.kinds.names[i]); fits(k) {
+			return k
+		}
+	}
+	return nil
+}
+
+// mayShareNode reports whether one node can have both faults.
 func mayShareNode(a, b *nodeKind) bool {
 	if a.group > b.group {
 		a, b = b, a
 	}
-	return a != b && (a.group != b.group || a.group == networks) && !(a.group == restarts && b.name == "hung-disk")
+	return a != b && (a.group != b.group || a.group == networks) && !(a.group == restarts && b.blocks)
 }
 
 func boolToInt(b bool) int {
@@ -149,12 +198,17 @@ func boolToInt(b bool) int {
 	return 0
 }
 
-// Hit injects a fault into a node, using r for its random choices. The fleet must have volumes.
+// Hit injects a fault into a node, using r for its random choices. The fleet must have volumes and stalls.
 func (e *Env) Hit(h Hit, r *rand.Rand) (*Fault, error) {
 	return e.start(h.Kind, func() (*Fault, error) {
-		f, err := findNodeKind(h.Kind).inject(e, h.Node, r)
+		k := findNodeKind(h.Kind)
+		inject := k.inject
+		if h.Mild {
+			inject = k.mild
+		}
+		f, err := inject(e, h.Node, r)
 		if err == nil {
-			f.Nodes = []string{h.Node.Name}
+			f.Nodes, f.Varies = []string{h.Node.Name}, k.varies
 		}
 		return f, err
 	})

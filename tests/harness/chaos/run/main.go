@@ -81,7 +81,7 @@ func parse() (*settings, error) {
 	flag.BoolVar(&s.Untimed, "untimed", false, "allow a minute for each recovery, on a busy machine")
 	flag.BoolVar(&s.keep, "keep", false, "keep all files, even on success")
 	flag.StringVar(&s.profile, "profile", "", combined+" draws the cluster's features from the seed; "+liveness+" makes faults permanent; "+memory+" loads nodes under memory limits")
-	flag.StringVar(&s.Binary, "binary", "", "with -profile "+memory+", the binary to test instead of building one")
+	flag.StringVar(&s.Binary, "binary", "", "with -profile "+memory+" or "+liveness+", the binary to test instead of building one")
 	flag.BoolVar(&s.list, "list", false, "with -profile "+memory+", print the seeds' scenarios without running them")
 	flag.IntVar(&s.seeds, "seeds", 1, "number of consecutive seeds to run with -profile, from -seed or 1")
 	flag.Parse()
@@ -160,7 +160,7 @@ func (s *settings) run() (code int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	binary, tags := os.Getenv(proc.FaultsEnv), "faults"
+	binary, tags := cmp.Or(s.Binary, os.Getenv(proc.FaultsEnv)), "faults"
 	if s.profile == memory {
 		binary, tags = cmp.Or(s.Binary, os.Getenv(proc.BinaryEnv)), ""
 	}

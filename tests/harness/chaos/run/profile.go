@@ -29,8 +29,10 @@ func (s *settings) checkProfile() (err error) {
 	switch {
 	case s.profile != "" && s.profile != combined && s.profile != liveness && s.profile != memory:
 		return fmt.Errorf("-profile must be %s, %s or %s, not %q", combined, liveness, memory, s.profile)
-	case s.profile != memory && (s.Binary != "" || s.list):
-		return errors.New("-binary and -list need -profile memory")
+	case s.list && s.profile != memory:
+		return errors.New("-list needs -profile memory")
+	case s.Binary != "" && s.profile != memory && s.profile != liveness:
+		return errors.New("-binary needs -profile memory or liveness")
 	case s.seeds < 1 || s.seeds > 1 && s.profile == "":
 		return errors.New("-seeds needs -profile, and must be at least 1")
 	case s.profile == "":
@@ -68,6 +70,7 @@ func (s *settings) previousBinary() (string, error) {
 func (s *settings) runProfile(ctx context.Context) (code int, err error) {
 	var table strings.Builder
 	var outages chaos.Outages
+	places := chaos.Places{}
 	root, first, passed := s.Dir, s.Seed, 0
 	for ; s.Seed-first < uint64(s.seeds) && ctx.Err() == nil; s.Seed++ {
 		s.Dir = filepath.Join(root, fmt.Sprint("seed", s.Seed))
@@ -79,6 +82,7 @@ func (s *settings) runProfile(ctx context.Context) (code int, err error) {
 		res, details, runErr := s.runSeed(ctx)
 		if runErr == nil {
 			outages = append(outages, res.Outages...)
+			places.Add(res.Places)
 		}
 		if failed, err := s.report(res, runErr); err != nil {
 			fmt.Println("the run could not start:", err)
@@ -91,8 +95,12 @@ func (s *settings) runProfile(ctx context.Context) (code int, err error) {
 			err = errors.Join(err, os.RemoveAll(s.Dir))
 		}
 	}
-	fmt.Printf("\n%s%s%d of %d seeds passed\n", &table, outages, passed, s.seeds)
+	fmt.Printf("\n%s%s%s%d of %d seeds passed\n", places, &table, outages, passed, s.seeds)
 	if passed < s.seeds {
+		code = 1
+	}
+	if missed := outages.Check(); missed != nil && s.profile == liveness && !s.Untimed {
+		fmt.Println(missed)
 		code = 1
 	}
 	return code, err

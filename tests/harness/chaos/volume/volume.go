@@ -1,8 +1,8 @@
 //go:build linux
 
-// Package volume makes the disk under a directory slow, hung or full. It is a FUSE file system that passes requests on
-// to that directory, so a fault affects every file of any binary. Syncs take only the injected time and do not reach
-// the real disk. The package does not know what the files are.
+// Package volume makes the disk under a directory slow, hung or full, or stalls some of the calls on it. It is a FUSE
+// file system that passes requests on to that directory, so a fault affects every file of any binary. Syncs take only
+// the injected time and do not reach the real disk. The package does not know what the files are.
 package volume
 
 import (
@@ -33,9 +33,19 @@ type Volume struct {
 	capacity int64         // guarded by mu; the limit for used, or 0 for none
 }
 
+// Options configures a Volume.
+type Options struct {
+	// Stalls, if set, can block the volume's calls. Reads then bypass the page cache.
+	Stalls *Stalls
+	// Name is the start of each Place.File.
+	Name string
+	// Shared must be set if other hosts change the directory too. The kernel then caches no names or attributes.
+	Shared bool
+}
+
 // Mount moves the calling thread into a new mount namespace, and mounts a volume over dir there. The thread must stay
 // locked to its goroutine. Only the thread and the processes that it starts see the volume, which disappears with them.
-func Mount(dir string) (*Volume, error) {
+func Mount(dir string, o Options) (*Volume, error) {
 	root, err := fs.NewLoopbackRoot(dir)
 	if err != nil {
 		return nil, err
@@ -63,8 +73,14 @@ func Mount(dir string) (*Volume, error) {
 	// By default the kernel drops a file's cached pages whenever it sees a new modification time. If that races with a
 	// write, a memory map can keep the old contents, which a real disk never shows, and bbolt then fails.
 	opts.ExplicitDataCacheControl = true
-	opts.EntryTimeout, opts.AttrTimeout = new(time.Second), new(time.Second)
-	server, err := fuse.NewServer(&requests{fs.NewNodeFS(root, opts), v}, fmt.Sprint("/dev/fd/", fd), &opts.MountOptions)
+	if !o.Shared {
+		opts.EntryTimeout, opts.AttrTimeout = new(time.Second), new(time.Second)
+	}
+	var handler fuse.RawFileSystem = &requests{fs.NewNodeFS(root, opts), v}
+	if o.Stalls != nil {
+		handler, opts.DisableReadDirPlus = newGate(handler, o.Stalls, o.Name), true // the gate learns names from lookups
+	}
+	server, err := fuse.NewServer(handler, fmt.Sprint("/dev/fd/", fd), &opts.MountOptions)
 	if err != nil {
 		return nil, err
 	}

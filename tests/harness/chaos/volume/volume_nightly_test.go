@@ -3,10 +3,12 @@
 package volume
 
 import (
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -14,14 +16,14 @@ import (
 
 // mount mounts a volume over dir. run runs a command that sees the volume, and returns its output. The caller must be
 // root, for the mount namespace.
-func mount(t *testing.T, dir string) (v *Volume, run func(name string, args ...string) string) {
+func mount(t *testing.T, dir string, o Options) (v *Volume, run func(name string, args ...string) string) {
 	t.Helper()
 	commands, outputs, mounted := make(chan *exec.Cmd), make(chan string), make(chan error)
 	t.Cleanup(func() { close(commands) })
 	go func() {
 		runtime.LockOSThread() // never unlocked, so the namespace ends with this goroutine
 		var err error
-		v, err = Mount(dir)
+		v, err = Mount(dir, o)
 		mounted <- err
 		for cmd := range commands {
 			out, _ := cmd.CombinedOutput() // a failure prints its reason
@@ -39,7 +41,7 @@ func mount(t *testing.T, dir string) (v *Volume, run func(name string, args ...s
 
 func TestPageCacheOutlivesAProcess(t *testing.T) {
 	dir := t.TempDir()
-	_, run := mount(t, dir)
+	_, run := mount(t, dir, Options{})
 	path := filepath.Join(dir, "file")
 	// These writes bypass the volume, so a reader sees the second one only if the cached page is gone.
 	for _, text := range []string{"old", "new"} {
@@ -60,7 +62,7 @@ func TestPageCacheOutlivesAProcess(t *testing.T) {
 
 func TestFaults(t *testing.T) {
 	dir := t.TempDir()
-	v, run := mount(t, dir)
+	v, run := mount(t, dir, Options{})
 	dd := func(name, args string) string {
 		return run("dd", strings.Fields("status=none if=/dev/zero bs=64K of="+dir+"/"+name+" "+args)...)
 	}
@@ -88,5 +90,35 @@ func TestFaults(t *testing.T) {
 	v.Heal()
 	if out := dd("new", "count=32"); out != "" {
 		t.Errorf("after Heal: %s", out)
+	}
+}
+
+func TestStalls(t *testing.T) {
+	dir, stalls := t.TempDir(), new(Stalls)
+	t.Cleanup(stalls.Heal)
+	_, run := mount(t, dir, Options{Stalls: stalls, Name: "v", Shared: true})
+	const script = `cd "$0" && mkdir d && printf x >d/a-12.tmp && sync d/a-12.tmp && mv d/a-12.tmp d/b7 && cat d/b7 && rm -r d`
+	if got := run("sh", "-c", script, dir); got != "x" {
+		t.Fatalf("without a stall: got %q, want x", got)
+	}
+	places := stalls.Places()
+	for _, want := range []Place{{"open", "v/d/a-*.tmp"}, {"write", "v/d/a-*.tmp"}, {"sync", "v/d/a-*.tmp"}, {"link", "v/d/*"}, {"stat", "v/d"}, {"read", "v/d/*"}} {
+		if _, used := places[want]; !used {
+			t.Errorf("%q is not among the places %q", want, slices.Collect(maps.Keys(places)))
+		}
+	}
+	for place := range places {
+		stall, output := stalls.Begin(func(p Place) bool { return p == place }), make(chan string)
+		go func() { output <- run("sh", "-c", script, dir) }()
+		for stall.String() != place.String() {
+			select {
+			case <-output:
+				t.Fatalf("a stall of %q blocked nothing", place)
+			case <-time.After(time.Millisecond):
+			}
+		}
+		if stall.Heal(); <-output != "x" {
+			t.Errorf("the script failed after a stall of %q", place)
+		}
 	}
 }
