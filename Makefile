@@ -97,7 +97,7 @@ compat: ## compare the replies to random commands with those of a real Redis
 	$(GO) run ./tests/compat/run -against $(or $(AGAINST),$(if $(VIA)$(filter wire,$(ONLY)),8.8,7.2)) -via "$(VIA)" -cold "$(COLD)" -commands $(or $(COMMANDS),1000000) -seed $(or $(SEED),0) -only "$(ONLY)" \
 		-seeds $(or $(SEEDS),$(if $(SEED),1,10)) $(TARGETS:%=-targets %) $(BINARY:%=-binary %)
 chaos: ## inject faults into a real cluster, and check what its clients saw
-	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),$(if $(filter liveness,$(PROFILE)),25s),$(if $(PROFILE),40s,4m)) -faults "$(ONLY)" \
+	$(call HARNESS,chaos/run) -nodes $(or $(NODES),3) $(RUN_GROUPS) -seed $(or $(SEED),0) -duration $(or $(DURATION),$(if $(PROFILE),40s,4m)) -faults "$(ONLY)" \
 		$(if $(ENCRYPT),-encrypt) $(RTT:%=-rtt %) $(if $(UNTIMED),-untimed) $(PROFILE:%=-profile %) $(SEEDS:%=-seeds %) $(BINARY:%=-binary %) $(if $(LIST),-list)
 soak: build ## run mixed traffic with regular failovers, and check for lost writes, other elections and leaks
 	$(call HARNESS,bench/soak) -duration $(or $(DURATION),1h) -every $(or $(EVERY),1m) $(RATE:%=-rate %) $(KEYS:%=-keys %) -data "$(DATA)"

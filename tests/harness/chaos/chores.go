@@ -5,8 +5,10 @@ package chaos
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/raftkv/raftkv/tests/harness/chaos/fleet"
 	"github.com/raftkv/raftkv/tests/harness/chaos/workload"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 )
@@ -18,6 +20,8 @@ const (
 	slowScriptTime = 1600 * time.Millisecond
 	// snapshotInterval leaves time for two snapshots in each step.
 	snapshotInterval = 4 * time.Second
+	// Each side appends to coldKeys values in turn, which leaves them time to go cold again.
+	coldKeys, coldValueSize, coldWriteInterval = 64, 2000, 500 * time.Millisecond
 )
 
 // slowScript loops only once for each ID, so a client may repeat it.
@@ -57,17 +61,36 @@ func (r *run) calibrateSlowScript() error {
 	}
 }
 
-// startSnapshots makes every node take snapshots until stop is called.
-func (r *run) startSnapshots() (stop func()) {
+// startChores makes every node take snapshots, and a client next to it write to cold keys, until stop is called.
+func (r *run) startChores() (stop func()) {
 	var tasks []func(context.Context)
-	for _, n := range r.fleet.Nodes {
-		tasks = append(tasks, func(ctx context.Context) {
-			for wait(ctx, snapshotInterval) {
-				ctx, cancel := context.WithTimeout(ctx, snapshotInterval)
-				_, _ = n.Do(ctx, "RAFT.SNAPSHOT") // a fault may have hit the node
-				cancel()
-			}
-		})
+	for _, e := range r.envs {
+		for _, n := range e.Fleet.Nodes {
+			tasks = append(tasks, func(ctx context.Context) { takeSnapshots(ctx, n) }, func(ctx context.Context) { r.writeColdKeys(ctx, n, e.Tag) })
+		}
 	}
 	return background(tasks...)
+}
+
+func takeSnapshots(ctx context.Context, n *fleet.Node) {
+	for wait(ctx, snapshotInterval) {
+		ctx, cancel := context.WithTimeout(ctx, snapshotInterval)
+		_, _ = n.Do(ctx, "RAFT.SNAPSHOT") // a fault may have hit the node
+		cancel()
+	}
+}
+
+// writeColdKeys never reads, because a stalled read would keep it from writing. Its first round creates the keys.
+func (r *run) writeColdKeys(ctx context.Context, n *fleet.Node, tag string) {
+	s := workload.NewSession(r.rec, r.places[n.Index], workload.Forwarded)
+	defer s.Close()
+	for i := 0; ctx.Err() == nil; i++ {
+		suffix := "x"
+		if i < coldKeys {
+			suffix = strings.Repeat("x", coldValueSize)
+		} else {
+			wait(ctx, coldWriteInterval)
+		}
+		_, _ = s.AskNoting("APPEND", fmt.Sprint("probe:", tag, n.Name, ":cold", i%coldKeys), suffix) // the probes report an outage
+	}
 }

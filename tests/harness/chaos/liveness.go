@@ -48,7 +48,7 @@ func Liveness(ctx context.Context, opts Options) (*Result, error) {
 		return nil, err
 	}
 	if err := r.work(ctx, func(ctx, timed context.Context, schedule *nemesis.Schedule) error {
-		defer r.startSnapshots()()
+		defer r.startChores()()
 		for timed.Err() == nil {
 			step := schedule.Next()
 			if !r.step(ctx, step) || !r.permanentStep(ctx, planner, step.Seed) {
