@@ -88,24 +88,24 @@ type Result struct {
 
 // run is a run in progress.
 type run struct {
-	opts        Options
-	settle      time.Duration // settleTimeout, unless a test overrides it
-	net         *network.Network
-	fleet       *fleet.Fleet   // all nodes
-	groups      []*fleet.Fleet // the home group first
-	rec         *workload.Recorder
-	places      []workload.Place // by node
-	serving     int              // the number of places whose nodes have joined; learners come last
-	envs        []*nemesis.Env   // by group
-	began       time.Time
-	setupMoves  int // the moves that distributed the slots before the clients started
-	tiered      tieringRun
-	scriptTurns int64 // of the slow script, or 0 if the run has none
+	opts       Options
+	settle     time.Duration // settleTimeout, unless a test overrides it
+	net        *network.Network
+	fleet      *fleet.Fleet   // all nodes
+	groups     []*fleet.Fleet // the home group first
+	rec        *workload.Recorder
+	places     []workload.Place // by node
+	serving    int              // the number of places whose nodes have joined; learners come last
+	envs       []*nemesis.Env   // by group
+	began      time.Time
+	setupMoves int // the moves that distributed the slots before the clients started
+	tiered     tieringRun
 
 	refusedIntrusions atomic.Int64
-	lowLimits         atomic.Bool // the limits of workload.LowerLimits are in force
-	httpCommands      atomic.Bool // the clients send some of their commands over HTTP
-	impaired          atomic.Bool // permanent faults are in force
+	scriptTurns       atomic.Int64 // of the slow script, or 0 if the run has none
+	lowLimits         atomic.Bool  // the limits of workload.LowerLimits are in force
+	httpCommands      atomic.Bool  // the clients send some of their commands over HTTP
+	impaired          atomic.Bool  // permanent faults are in force
 
 	mu         sync.Mutex
 	violations []string         // guarded by mu

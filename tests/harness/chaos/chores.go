@@ -31,33 +31,32 @@ if redis.call('SET', KEYS[1], ARGV[1], 'GET') ~= ARGV[1] then
 end
 return 1`
 
-// runSlowScript runs a write script with the given number of loop turns, and returns how long that took.
-func (r *run) runSlowScript(place workload.Place, tag string, turns int64, limit time.Duration) (time.Duration, error) {
-	s := workload.NewSession(r.rec, place, workload.Forwarded)
-	defer s.Close()
-	began := time.Now()
-	err := proc.Poll(limit, func() error {
-		_, err := s.Ask("EVAL", slowScript, 1, "probe:"+tag+"script", began.UnixNano(), turns)
-		return err
-	})
-	return time.Since(began), err
-}
-
-// calibrateSlowScript finds the number of turns that take slowScriptTime on this machine.
-func (r *run) calibrateSlowScript() error {
+// enableSlowScript allows the slow script, and finds its number of turns on this machine.
+func (r *run) enableSlowScript() error {
 	if err := r.groups[0].Admin("CONFIG", "SET", "script-max-steps", int64(100e9)); err != nil {
 		return err
 	}
-	for turns := int64(1e6); ; turns *= 2 {
-		took, err := r.runSlowScript(r.places[0], r.envs[0].Tag, turns, r.settle)
-		if err != nil {
-			return fmt.Errorf("a slow script without faults: %w", err)
+	r.scriptTurns.Store(1e6)
+	return r.runSlowScript(r.places[0], r.envs[0].Tag, r.settle)
+}
+
+// runSlowScript runs a write script of about slowScriptTime. If that is much faster, as when the machine has become less
+// busy, it runs a longer one.
+func (r *run) runSlowScript(place workload.Place, tag string, limit time.Duration) error {
+	s := workload.NewSession(r.rec, place, workload.Forwarded)
+	defer s.Close()
+	for turns := r.scriptTurns.Load(); ; r.scriptTurns.Store(turns) {
+		began := time.Now()
+		err := proc.Poll(limit, func() error {
+			_, err := s.Ask("EVAL", slowScript, 1, "probe:"+tag+"script", began.UnixNano(), turns)
+			return err
+		})
+		took := time.Since(began)
+		r.logf("a script of %d turns took %s; the error was %v", turns, took.Round(time.Millisecond), err)
+		if err != nil || took > slowScriptTime*3/4 {
+			return err
 		}
-		// The fastest run counts, because other load only adds time.
-		if r.scriptTurns = max(r.scriptTurns, turns*int64(slowScriptTime)/int64(took)); 4*turns >= r.scriptTurns && took > slowScriptTime/4 {
-			r.logf("the slow script has %d turns", r.scriptTurns)
-			return nil
-		}
+		turns = int64(float64(turns) * float64(slowScriptTime) / float64(took))
 	}
 }
 

@@ -44,7 +44,7 @@ func Liveness(ctx context.Context, opts Options) (*Result, error) {
 		return nil, err
 	}
 	defer r.close()
-	if err := r.calibrateSlowScript(); err != nil {
+	if err := r.enableSlowScript(); err != nil {
 		return nil, err
 	}
 	if err := r.work(ctx, func(ctx, timed context.Context, schedule *nemesis.Schedule) error {
@@ -196,10 +196,9 @@ func (t *trial) checkMajority(ctx context.Context, p *probes) (longest time.Dura
 			elections <- awaitStableTerm(ctx, t.plan.Majority, 2*limit)
 		}
 	}()
-	if _, err = p.watch(ctx, permanentTime/2, limit); err == nil && t.scriptTurns > 0 {
+	if _, err = p.watch(ctx, permanentTime/2, limit); err == nil && t.scriptTurns.Load() > 0 {
 		p.excuse(slowScriptTime)
-		took, err := t.runSlowScript(t.places[t.plan.Spared().Index], t.env.Tag, t.scriptTurns, limit)
-		t.logf("the slow script took %s: %v", took.Round(time.Millisecond), err) // the probes report an outage
+		_ = t.runSlowScript(t.places[t.plan.Spared().Index], t.env.Tag, limit) // the probes report an outage
 	}
 	_, err = p.watch(ctx, permanentTime/2, limit)
 	p.excuse(0)

@@ -31,7 +31,7 @@ func slowDisk(_ *Env, n *fleet.Node, r *rand.Rand) (*Fault, error) {
 
 // sluggishDisk is a disk that is slow, but still works.
 func sluggishDisk(_ *Env, n *fleet.Node, r *rand.Rand) (*Fault, error) {
-	delay := millis(r, 50, 400)
+	delay := millis(r, 200, 400)
 	n.Volume.Slow(delay)
 	return diskFault(n, delay.String())
 }
