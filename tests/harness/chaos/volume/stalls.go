@@ -18,8 +18,8 @@ type Place struct {
 
 func (p Place) String() string { return p.Call + " " + p.File }
 
-// varying matches the adjacent words of a file's name that have a digit, such as an index or a random suffix.
-var varying = regexp.MustCompile(`[[:alnum:]]*\d[[:alnum:]]*([-_.][[:alnum:]]*\d[[:alnum:]]*)*`)
+// varying matches the adjacent words of a file's name that have a digit or a capital, such as an index or a random suffix.
+var varying = regexp.MustCompile(`[[:alnum:]]*[\dA-Z][[:alnum:]]*([-_.][[:alnum:]]*[\dA-Z][[:alnum:]]*)*`)
 
 // fileKind returns the Place.File of a directory's entry.
 func fileKind(dir, name string) string { return dir + "/" + varying.ReplaceAllString(name, "*") }

@@ -97,7 +97,7 @@ func TestStalls(t *testing.T) {
 	dir, stalls := t.TempDir(), new(Stalls)
 	t.Cleanup(stalls.Heal)
 	_, run := mount(t, dir, Options{Stalls: stalls, Name: "v", Shared: true})
-	const script = `cd "$0" && mkdir d && printf x >d/a-12.tmp && sync d/a-12.tmp && mv d/a-12.tmp d/b7 && cat d/b7 && rm -r d`
+	const script = `cd "$0" && mkdir d && printf x >d/a-12.tmp && sync d/a-12.tmp && mv d/a-12.tmp d/QZ-7 && cat d/QZ-7 && rm -r d`
 	if got := run("sh", "-c", script, dir); got != "x" {
 		t.Fatalf("without a stall: got %q, want x", got)
 	}
