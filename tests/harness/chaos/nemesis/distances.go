@@ -16,8 +16,9 @@ import (
 // distance is the kind of fault that spreads the voters. They all remain healthy.
 const distance = "distance"
 
-// roundTrips lists the round trips between the two most distant voters, up to the limit that the manual promises.
-var roundTrips = []time.Duration{30 * time.Millisecond, 120 * time.Millisecond, 250 * time.Millisecond, 500 * time.Millisecond}
+// roundTrips lists the round trips between the two most distant voters. The manual promises up to 500 ms, and the
+// harness and the nodes need some of that time themselves.
+var roundTrips = []time.Duration{30 * time.Millisecond, 120 * time.Millisecond, 250 * time.Millisecond, 480 * time.Millisecond}
 
 // Spread moves one or two voters away from the others. The round trip between two voters is the sum of their distances.
 func (e *Env) Spread(r *rand.Rand) (*Fault, error) {
