@@ -5,6 +5,7 @@ package volume
 import (
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
@@ -109,9 +110,14 @@ func (g *gate) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEnt
 	return g.RawFileSystem.ReadDir(cancel, in, out)
 }
 
+// Write also syncs if the file was opened with O_DSYNC. The kernel sends that request only for files with a page cache.
 func (g *gate) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (uint32, fuse.Status) {
-	g.pass("write", in.NodeId)
-	return g.RawFileSystem.Write(cancel, in, data)
+	kind := g.pass("write", in.NodeId)
+	n, status := g.RawFileSystem.Write(cancel, in, data)
+	if status.Ok() && in.Flags&syscall.O_DSYNC != 0 && !isMapped(kind) {
+		status = g.Fsync(cancel, &fuse.FsyncIn{InHeader: in.InHeader, Fh: in.Fh})
+	}
+	return n, status
 }
 
 func (g *gate) Fallocate(cancel <-chan struct{}, in *fuse.FallocateIn) fuse.Status {

@@ -61,15 +61,20 @@ func TestPageCacheOutlivesAProcess(t *testing.T) {
 }
 
 func TestFaults(t *testing.T) {
+	t.Run("cached", func(t *testing.T) { checkFaults(t, Options{}) })
+	t.Run("with stalls", func(t *testing.T) { checkFaults(t, Options{Stalls: new(Stalls)}) })
+}
+
+func checkFaults(t *testing.T, o Options) {
 	dir := t.TempDir()
-	v, run := mount(t, dir, Options{})
+	v, run := mount(t, dir, o)
 	dd := func(name, args string) string {
 		return run("dd", strings.Fields("status=none if=/dev/zero bs=64K of="+dir+"/"+name+" "+args)...)
 	}
 
 	const delay = 50 * time.Millisecond
 	v.Slow(delay)
-	for _, args := range []string{"conv=fsync", "conv=fdatasync", "oflag=direct,dsync"} {
+	for _, args := range []string{"conv=fsync", "conv=fdatasync", "oflag=dsync", "oflag=direct,dsync"} {
 		began := time.Now()
 		if out := dd("slow", "count=1 "+args); out != "" || time.Since(began) < delay {
 			t.Errorf("%s took %s, want at least %s: %s", args, time.Since(began), delay, out)
