@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/ports"
 )
 
 // readGate can block the reads of a directory's files, even those that the page cache would serve.
@@ -45,44 +46,63 @@ func newReadGate(t *testing.T, dir string) *readGate {
 	return g
 }
 
-// The leader still commits entries and sends heartbeats, but it applies nothing.
-func TestLeaderWithHungReadIsReplaced(t *testing.T) {
-	t.Parallel()
+// hangLeaderReads starts three voters with cold keys, and blocks the leader's reads of them. forward maps each node to
+// its forwarding port.
+func hangLeaderReads(t *testing.T) (c *proc.Cluster, gate *readGate, forward map[*proc.Node]string) {
+	t.Helper()
 	const keys = coldKeys(20)
-	c := proc.StartCluster(t, 3, everythingCold...)
+	forward = map[*proc.Node]string{}
+	var nodes []*proc.Node
+	for i := range 3 {
+		addr := ports.Free(t)
+		nodes = append(nodes, proc.NewNode(t, fmt.Sprint("node", i+1), append([]string{"--forward-addr", addr}, everythingCold...)...))
+		forward[nodes[i]] = addr
+	}
+	c = proc.StartClusterOf(t, nodes...)
 	leader := c.Leader()
 	cold := filepath.Join(leader.Dir, "cold")
 	proc.Must(t, os.MkdirAll(cold, 0o700))
-	gate := newReadGate(t, cold)
+	gate = newReadGate(t, cold)
 	keys.write(t, leader)
 	keys.snapshot(t, leader)
-
 	gate.closed.Store(true)
-	client := leader.Client()
-	go client.Append(t.Context(), "key:0", "!")
+	return c, gate, forward
+}
+
+// awaitSuccessor waits until a read of the leader is blocked, and then until another voter takes a write.
+func awaitSuccessor(t *testing.T, c *proc.Cluster, leader *proc.Node, gate *readGate) (successor *proc.Node) {
+	t.Helper()
 	proc.Eventually(t, proc.Timeout, "the leader reads a cold file", func() error {
 		if gate.blocked.Load() == 0 {
 			return fmt.Errorf("%s has not", leader.ID)
 		}
 		return nil
 	})
-
 	began := time.Now()
-	var successor *proc.Node
 	proc.Eventually(t, proc.Timeout, "another voter takes a write", func() (err error) {
-		for _, n := range c.Nodes {
-			if n == leader {
+		for _, successor = range c.Nodes {
+			if successor == leader {
 				continue
 			}
-			if _, err = n.Do("SET", "k", "v"); err == nil {
-				successor = n
+			if _, err = successor.Do("SET", "k", "v"); err == nil {
 				break
 			}
 		}
 		return err
 	})
-	t.Logf("writes resumed after %s", time.Since(began).Round(time.Millisecond))
-	if got, want := successor.MustDo("GET", "key:0"), coldValue(0)+"!"; got != want {
+	t.Logf("%s took a write after %s", successor.ID, time.Since(began).Round(time.Millisecond))
+	return successor
+}
+
+// A node reads a cold value before it proposes a change to it. The APPEND therefore goes through a follower, which
+// leaves the leader's read to Apply. The leader still commits entries and sends heartbeats, but it applies nothing.
+func TestLeaderWithHungReadIsReplaced(t *testing.T) {
+	t.Parallel()
+	c, gate, forward := hangLeaderReads(t)
+	leader := c.Leader()
+	go plainAt(t, forward[c.Follower()]).Append(t.Context(), "key:0", "!")
+	awaitLogged(t, leader, `slow log entry is blocking clients.*APPEND`)
+	if got, want := awaitSuccessor(t, c, leader, gate).MustDo("GET", "key:0"), coldValue(0)+"!"; got != want {
 		t.Errorf("the committed APPEND left %d bytes, want %d", len(fmt.Sprint(got)), len(want))
 	}
 }
