@@ -196,18 +196,35 @@ func (t *trial) checkMajority(ctx context.Context, p *probes) (longest time.Dura
 			elections <- awaitStableTerm(ctx, t.plan.Majority, 2*limit)
 		}
 	}()
-	if _, err = p.watch(ctx, permanentTime/2, limit); err == nil && t.scriptTurns.Load() > 0 {
-		p.excuse(slowScriptTime)
-		_ = t.runSlowScript(t.places[t.plan.Spared().Index], t.env.Tag, limit) // the probes report an outage
+	if _, err = p.watch(ctx, permanentTime/2, limit); err == nil {
+		err = t.watchSlowScript(ctx, p)
 	}
-	_, err = p.watch(ctx, permanentTime/2, limit)
-	p.excuse(0)
 	unstable := <-elections
 	if err == nil && unstable == nil {
 		t.checkTransfer(ctx, t.plan.Majority, t.faultless())
 	}
 	longest, err = p.watch(ctx, 0, limit)
 	return longest, errors.Join(err, unstable)
+}
+
+// watchSlowScript runs the slow script, if the run has one, and returns the probes' error. The script's time is no
+// outage. A busy machine needs more than slowScriptTime, which the member without faults then reports.
+func (t *trial) watchSlowScript(ctx context.Context, p *probes) error {
+	limit, spared := t.outageLimit(), t.plan.Spared()
+	if t.scriptTurns.Load() > 0 {
+		p.excuse(slowScriptTime)
+		defer p.excuse(0)
+		defer background(func(ctx context.Context) {
+			for took := slowScriptTime; wait(ctx, watchPause); p.excuse(min(took, limit)) {
+				if s, err := spared.Status(); err == nil {
+					took = max(took, time.Duration(s.SlowEntryMS)*time.Millisecond)
+				}
+			}
+		})()
+		_ = t.runSlowScript(t.places[spared.Index], t.env.Tag, limit) // the probes report an outage
+	}
+	_, err := p.watch(ctx, permanentTime/2, limit)
+	return err
 }
 
 // faultless returns the members of the majority that have no fault and no faulty link that the others lack.

@@ -11,6 +11,7 @@ type Status struct {
 	Term, CommitIndex, AppliedIndex           int64
 	LastLogIndex, SnapshotIndex               int64
 	ClusterVersion                            int64
+	SlowEntryMS                               int64 // how long the running entry has taken, if that is over a second
 	Nodes                                     []Member
 }
 
@@ -69,7 +70,7 @@ func ParseStatus(reply any) (*Status, error) {
 		LeaderID: text(top["leader-id"]), Leader: text(top["leader"]),
 		Term: number(top["term"]), CommitIndex: number(top["commit-index"]), AppliedIndex: number(top["applied-index"]),
 		LastLogIndex: number(top["last-log-index"]), SnapshotIndex: number(top["snapshot-index"]),
-		ClusterVersion: number(top["cluster-version"]),
+		ClusterVersion: number(top["cluster-version"]), SlowEntryMS: number(top["slow-entry-ms"]),
 	}
 	nodes, _ := top["nodes"].([]any)
 	for _, node := range nodes {
