@@ -106,3 +106,12 @@ func TestLeaderWithHungReadIsReplaced(t *testing.T) {
 		t.Errorf("the committed APPEND left %d bytes, want %d", len(fmt.Sprint(got)), len(want))
 	}
 }
+
+// The APPEND waits before it is proposed. The leader applies all entries, but serves no cold key.
+func TestLeaderWithHungReadBeforeProposalIsReplaced(t *testing.T) {
+	t.Parallel()
+	c, gate, _ := hangLeaderReads(t)
+	leader := c.Leader()
+	go leader.Client().Append(t.Context(), "key:0", "!")
+	awaitSuccessor(t, c, leader, gate).MustDo("APPEND", "key:1", "!")
+}
