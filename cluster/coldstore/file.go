@@ -103,6 +103,7 @@ func nonceOf(buf *[12]byte, ref fsm.ColdRef) []byte {
 
 // read returns a value in new memory.
 func (f *file) read(ref fsm.ColdRef) ([]byte, error) {
+	defer endBlocked(beginBlocked()) // a filesystem or a virus scanner can block even fetch
 	sealed := make([]byte, ref.Len+tagSize)
 	if !fetch(f.File, sealed, int64(ref.Offset)) {
 		if n, err := f.readAt(sealed, ref); n < len(sealed) {
