@@ -85,6 +85,9 @@ func (g *coldGroup) restart() {
 	for _, n := range g.nodes {
 		n.WaitReady(longTimeout)
 	}
+	if first := g.nodes[0]; len(g.nodes) > 1 { // the client follows no redirects
+		proc.Eventually(g.t, longTimeout, "the first node leads", func() error { return g.client.Do(g.t.Context(), "RAFT.TRANSFER", first.ID).Err() })
+	}
 }
 
 // wantMatches waits until a query has the given number of results.
