@@ -61,6 +61,8 @@ func (g *loadGuard) explain(used int64) error {
 	if g.p.cold == nil {
 		used, advice = max(used, size+size/8), "raise the limit, or start the node with --data-tiering yes"
 	}
+	filled, backlog := g.Backlog()
+	used += min(max(backlog-filled, 0), used/3) // the rest of the log fills it, up to a quarter of the memory
 	limit, _ := g.Limit()
 	return fmt.Errorf("%w: it needs about %d MiB, and the limit is %d MiB; %s", fsm.ErrNoMemory, gctune.CgroupFor(memory.UsableFor(used+search))>>20, limit>>20, advice)
 }
