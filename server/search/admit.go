@@ -12,6 +12,7 @@ import (
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/fsm/search/schema"
 	"github.com/raftkv/raftkv/fsm/shard"
+	"github.com/raftkv/raftkv/fsm/workmem"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/search/index"
@@ -30,6 +31,11 @@ var topicAdmit = api.NewTopic[[][]byte, string]("search.admit", api.GroupJSON{})
 // Admit returns an error if the index that an FT.CREATE or FT.ALTER defines is unlikely to fit in the memory of any
 // group that answers. It leaves all other errors to the command, as it does an index for which mayRead returns false.
 func (e *Engine) Admit(ctx context.Context, args [][]byte, mayRead func(*schema.Definition) bool) error {
+	meter := e.Machine.NewMeter()
+	defer meter.Finish()
+	if !reserveDefinition(meter, args) {
+		return errNoMemoryToParse
+	}
 	def, replaced := e.definitionOf(args)
 	if def == nil || !mayRead(def) {
 		return nil
@@ -71,7 +77,11 @@ func (e *Engine) serveAdmit(ctx context.Context, args [][]byte) (refusal string,
 	if err := e.SyncHome(ctx); err != nil {
 		return "", err
 	}
-	if def, replaced := e.definitionOf(args); def != nil {
+	meter := e.Machine.NewMeter()
+	defer meter.Finish()
+	if !reserveDefinition(meter, args) {
+		err = errNoMemoryToParse
+	} else if def, replaced := e.definitionOf(args); def != nil {
 		err = e.admitHere(ctx, def, replaced)
 	}
 	if reply, ok := errors.AsType[resp.Error](err); ok {
@@ -149,6 +159,13 @@ func (e *Engine) takeAdmission(def *schema.Definition) (bytes int64) {
 
 // unlimitedRoom is more than any machine has.
 const unlimitedRoom = 1 << 60
+
+const errNoMemoryToParse resp.Error = "OOM this node has no memory to parse the definition"
+
+// reserveDefinition reserves the memory for the syntax trees in a definition.
+func reserveDefinition(meter *workmem.Meter, args [][]byte) bool {
+	return !slices.ContainsFunc(args, func(arg []byte) bool { return !meter.Reserve(workmem.TreeBytes(arg)) })
+}
 
 // definitionOf returns the definition that a command would add, or nil, and the index that it replaces.
 func (e *Engine) definitionOf(args [][]byte) (def *schema.Definition, replaced *indexer) {

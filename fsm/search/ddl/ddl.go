@@ -94,7 +94,7 @@ var declFTCreate = command.Command{
 
 // createdPrefixes includes the index whose alias the new index would hide, and whose queries it would thus receive.
 func createdPrefixes(v *keyspace.View, args command.Args) ([]string, permission.Access) {
-	d, err := schema.ParseCreateAt(v.ClusterVersion, args)
+	d, err := schema.PeekCreate(v.ClusterVersion, args)
 	if err != nil {
 		return nil, 0
 	}

@@ -42,10 +42,20 @@ func ParseCreate(args [][]byte) (*Definition, error) { return ParseCreateAt(feat
 
 // ParseCreateAt is like ParseCreate, but accepts only what a cluster version has.
 func ParseCreateAt(version uint64, args [][]byte) (*Definition, error) {
+	return parseCreate(version, args, false)
+}
+
+// PeekCreate is like ParseCreateAt for a permission check, which runs before the command has reserved memory. It
+// therefore builds no syntax tree of the FILTER, and accepts any.
+func PeekCreate(version uint64, args [][]byte) (*Definition, error) {
+	return parseCreate(version, args, version >= feature.ReservedMemory)
+}
+
+func parseCreate(version uint64, args [][]byte, anyFilter bool) (*Definition, error) {
 	if err := checkSize(args); err != nil {
 		return nil, err
 	}
-	w := &Words{rest: args[1:], basic: version < feature.SearchOptions}
+	w := &Words{rest: args[1:], basic: version < feature.SearchOptions, anyFilter: anyFilter}
 	d := &Definition{Name: w.name("index"), Language: DefaultLanguage, Score: 1, StopWords: defaultStopWords}
 	for w.Len() > 0 && (d.parseRule(w) || d.parseOption(w)) {
 	}
@@ -151,9 +161,10 @@ func (d *Definition) parseRule(w *Words) bool {
 			w.limited(prefix)
 		}
 	case w.Accept("FILTER"):
-		d.Filter = w.Text("FILTER")
-		_, err := expr.Parse(d.Filter)
-		w.Fail(err)
+		if d.Filter = w.Text("FILTER"); !w.anyFilter {
+			_, err := expr.Parse(d.Filter)
+			w.Fail(err)
+		}
 	case w.Accept("SCORE"):
 		score, n, _ := cfloat.Strtod(w.Text("SCORE"))
 		if d.Score = max(score, 0); n == 0 || !(0 <= score && score <= 1) {

@@ -23,7 +23,8 @@ type Words struct {
 	rest [][]byte
 	err  error
 	// basic refuses the options of feature.SearchOptions, as older binaries do.
-	basic bool
+	basic     bool
+	anyFilter bool // see PeekCreate
 }
 
 // NewWords returns a reader of args.
@@ -87,7 +88,12 @@ func (w *Words) Text(what string) string {
 
 // Int reads an integer from lo to hi.
 func (w *Words) Int(what string, lo, hi int) int {
-	n, err := strconv.Atoi(w.Text(what))
+	const maxDigits = 20
+	text := w.Text(what)
+	if len(strings.TrimLeft(text, "+-0")) > maxDigits { // Atoi would copy it into its error
+		text = ""
+	}
+	n, err := strconv.Atoi(text)
 	switch {
 	case err != nil:
 		w.bad(what, wrongType)
