@@ -149,7 +149,8 @@ func (w *Watcher) review(symptom ranking.Reason) bool {
 		view, leader = w.examineLeader(largeProbe)
 	}
 	verdict := view.Judge()
-	if view.Leader != leader.Leader || w.symptom() == ranking.None {
+	// A leader without a fault of its own leaves its links to the followers, which know whether they suffer.
+	if view.Leader != leader.Leader || w.symptom() == ranking.None || symptom == ranking.Outranked && verdict.Reason == ranking.FailsVoters {
 		verdict = ranking.Verdict{}
 	}
 	if w.damper.Allow(w.State.ID, leader.Leader, verdict, time.Now()) && w.replace(view, leader, verdict) {
@@ -174,7 +175,7 @@ func (w *Watcher) examineSelf(symptom ranking.Reason) ranking.View {
 	return w.Survey(w.Tasks.Ctx)
 }
 
-// examineLeader returns the evidence about another leader, or an empty view unless two surveys in a row find it halted or
+// examineLeader returns the evidence about another leader, or an empty view unless its surveys find it halted or
 // its link to this node bad. The leader itself acts for all other reasons.
 func (w *Watcher) examineLeader(probeSize int) (view ranking.View, leader replica.LeaderTerm) {
 	if !w.report().Healthy {
@@ -184,7 +185,11 @@ func (w *Watcher) examineLeader(probeSize int) (view ranking.View, leader replic
 	if now, known := w.State.LeaderTerm(); known {
 		first, reach = []string{w.State.ID, now.Leader}, w.Peers.Liveness.Distance(now.Leader)
 	}
-	for _, ids := range [][]string{first, w.State.Voters()} {
+	surveys := [][]string{first, w.State.Voters()}
+	if w.budget(reach) >= 2*w.Timing.Heartbeat { // one survey of distant voters outlasts a brief fault, as two of near ones do
+		surveys = surveys[1:]
+	}
+	for _, ids := range surveys {
 		previous := leader.Leader
 		view, leader = w.view(w.probe(w.Tasks.Ctx, ids, probeSize, reach))
 		if view.Links.Between(w.State.ID, leader.Leader) == ranking.Bad {
