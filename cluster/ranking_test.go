@@ -105,3 +105,16 @@ func testLeaderThatCannotReadItsLog(t *testing.T) {
 		t.Errorf("no writes for %v, want at most 5s", outage)
 	}
 }
+
+// The voter no longer knows the leader, so only a survey shows whose distance it must allow for.
+func TestTakeoverFromUnknownDistantLeader(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s, leader := ledByOutsider(t, 3)
+		s.moveAway(leader.node, 120*ms)
+		time.Sleep(5 * time.Second)
+		cut := fault{s, "partition", s.core[0]}
+		cut.impair(cut.others(), both, memnet.Impairment{Cut: true})
+		time.Sleep(3 * time.Second)
+		s.runPermanentFaults(func() {}) // heals only the link within the core
+	})
+}

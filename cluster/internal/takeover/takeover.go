@@ -54,6 +54,7 @@ type Watcher struct {
 	awaited      uint64    // an index that the leader had
 	awaitedAt    time.Time // and when that was seen
 	rateProbedAt time.Time
+	suspect      string    // the leader that the last survey found; the next one must wait long enough for it
 	badLinkAt    time.Time // when a probe of the leader last failed
 }
 
@@ -181,10 +182,11 @@ func (w *Watcher) examineLeader(probeSize int) (view ranking.View, leader replic
 	if !w.report().Healthy {
 		return view, leader
 	}
-	first, reach := w.State.Voters(), time.Duration(0)
+	first := w.State.Voters()
 	if now, known := w.State.LeaderTerm(); known {
-		first, reach = []string{w.State.ID, now.Leader}, w.Peers.Liveness.Distance(now.Leader)
+		first, w.suspect = []string{w.State.ID, now.Leader}, now.Leader
 	}
+	reach := w.Peers.Liveness.Distance(w.suspect)
 	surveys := [][]string{first, w.State.Voters()}
 	if w.budget(reach) >= 2*w.Timing.Heartbeat { // one survey of distant voters outlasts a brief fault, as two of near ones do
 		surveys = surveys[1:]
@@ -192,7 +194,7 @@ func (w *Watcher) examineLeader(probeSize int) (view ranking.View, leader replic
 	for _, ids := range surveys {
 		previous := leader.Leader
 		view, leader = w.view(w.probe(w.Tasks.Ctx, ids, probeSize, reach))
-		if view.Links.Between(w.State.ID, leader.Leader) == ranking.Bad {
+		if w.suspect = leader.Leader; view.Links.Between(w.State.ID, leader.Leader) == ranking.Bad {
 			w.badLinkAt = time.Now()
 		} else if w.starved(view) {
 			view.Links.Set(w.State.ID, leader.Leader, ranking.Bad)
