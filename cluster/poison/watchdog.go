@@ -83,6 +83,7 @@ func (w *Watchdog) RecordTo(f *CrashFile, lastIndex uint64) {
 func (w *Watchdog) Run(e Entry, b *entry.Batch, apply func()) {
 	if file := w.begin(e, b); file != nil {
 		file.recorder.flush()
+		defer file.recorder.flush() // or a kill right after the entry would count as another crash in it
 	}
 	returned := false
 	defer func() {
