@@ -37,17 +37,19 @@ func (f forgery) hello() []byte {
 // forgedTerm is a term that no test reaches otherwise.
 const forgedTerm = 99_999
 
-// entries returns an AppendEntries request with one entry at forgedTerm.
+// entries returns an AppendEntries request with one entry at forgedTerm. The entry lies beyond the log, because a node
+// refuses a request that contradicts its committed entries.
 func (f forgery) entries() []byte {
+	const index = 1 << 20
 	le := binary.LittleEndian
 	text := func(b []byte, s string) []byte { return append(le.AppendUint32(b, uint32(len(s))), s...) }
 	body := le.AppendUint32(nil, 3)
 	body = text(text(body, f.id), f.id)
-	for _, n := range []uint64{forgedTerm, 0, 0, 0} { // term, previous index and term, commit index
+	for _, n := range []uint64{forgedTerm, index - 1, forgedTerm, 0} { // term, previous index and term, commit index
 		body = le.AppendUint64(body, n)
 	}
 	body = le.AppendUint32(body, 1)
-	body = le.AppendUint64(le.AppendUint64(body, 1), forgedTerm)
+	body = le.AppendUint64(le.AppendUint64(body, index), forgedTerm)
 	body = le.AppendUint64(append(body, 0), 0)
 	body = text(text(body, "forged"), "")
 	return append(append(le.AppendUint32(nil, uint32(len(body))), 1), body...)
