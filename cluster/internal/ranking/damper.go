@@ -19,8 +19,8 @@ var dampings = [numReasons]damping{
 	Outranked:   {4 * time.Second, 8 * time.Second, 8 * time.Minute},
 }
 
-// A Damper decides when one node acts on its verdicts. If leadership moves in a circle, some node acts repeatedly for
-// one reason, so the growing pause slows down every circle. The zero value is ready to use.
+// A Damper decides when one node acts on its verdicts. If they move leadership in a circle, some node acts repeatedly for
+// one reason, so the growing pause slows the circle down. The zero value is ready to use.
 type Damper struct {
 	standing Reason    // of the latest verdict
 	since    time.Time // when it was first reached
