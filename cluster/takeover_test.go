@@ -107,7 +107,7 @@ func TestLeaderWithSlowDisk(t *testing.T) {
 					n.disk.inject(diskFault{stores: allStores, latency: 400 * ms})
 				}
 			}
-			time.Sleep(6 * time.Second) // the others have only just started
+			time.Sleep(maxOutage) // the others have only just started, and count as unsettled at first
 			if got := s.leader(); got == nil || (got == leader.node) != shared {
 				t.Errorf("%s leads; before, %s did", got, leader.node)
 			}
