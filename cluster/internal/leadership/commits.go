@@ -65,6 +65,9 @@ type voterProgress struct {
 	receivedAt time.Time // when the voter was last seen to receive or store entries
 	idleChecks int       // checks since receivedAt
 	checks     int       // checks since stored changed
+
+	poll   chan *peer.Progress // receives the result of the poll in flight, or nil if it fails; nil if there is none
+	answer *peer.Progress      // the result of the latest poll
 }
 
 // commitProgress is the leader's record of its commit index.
@@ -113,29 +116,46 @@ func (m *CommitMonitor) Run() {
 // log up to last.
 func (m *CommitMonitor) check(last uint64) (stuck []string, stalled bool) {
 	voters := m.State.Voters()
-	silent := m.updateAcks(voters, last)
-	if len(silent) == 0 {
-		return nil, false
-	}
-	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, peer.PollTimeout)
-	defer cancel()
-	answers, errs := m.Peers.FetchAll(ctx, silent)
 	working := len(voters)
-	for i, id := range silent {
+	for _, id := range m.updateAcks(voters, last) {
 		v := m.voters[id]
 		v.checks++
-		if v.idleChecks++; errs[i] == nil {
-			v.observe(answers[i].Intake)
-		}
+		v.idleChecks++
+		m.poll(id, v)
 		idle := v.isStuck(m.stuckTimeout())
 		if idle {
 			working--
 		}
-		if errs[i] == nil && (idle && canStore(answers[i]) || m.failsToInstall(id, answers[i])) {
+		if v.answer != nil && (idle && canStore(*v.answer) || m.failsToInstall(id, *v.answer)) {
 			stuck = append(stuck, id)
 		}
 	}
 	return stuck, working <= len(voters)/2
+}
+
+// poll records the result of a voter's last poll, if that has ended, and starts the next one. It does not wait, so a
+// voter that is down does not delay the checks of the others.
+func (m *CommitMonitor) poll(id string, v *voterProgress) {
+	if v.poll != nil {
+		select {
+		case v.answer = <-v.poll:
+		default:
+			return
+		}
+	}
+	if v.answer != nil {
+		v.observe(v.answer.Intake)
+	}
+	result := make(chan *peer.Progress, 1)
+	v.poll = result
+	ctx, cancel := context.WithTimeout(m.Tasks.Ctx, m.stuckTimeout()/2)
+	go func() {
+		defer close(result)
+		defer cancel()
+		if p, err := m.Peers.FetchProgress(ctx, id); err == nil {
+			result <- &p
+		}
+	}()
 }
 
 // failsToInstall reports whether a voter that has disk space keeps failing to install a snapshot.

@@ -32,7 +32,6 @@ type Outbox interface {
 
 // Peers reports the progress of the other members. It is implemented by peer.Monitor.
 type Peers interface {
-	FetchAll(ctx context.Context, ids []string) ([]peer.Progress, []error)
 	FetchProgress(ctx context.Context, id string) (its peer.Progress, err error)
 }
 
