@@ -54,7 +54,7 @@ func (v View) grade(id string, mustServe []string) Grade {
 	linked := v.where(func(other string) bool { return v.Links.Between(id, other) == Good })
 	g.Isolated, g.goodLinks = len(reached) < v.quorum(), len(linked)
 
-	followers := slices.DeleteFunc(linked, func(other string) bool { return other != id && !v.healthy(other) })
+	followers := slices.DeleteFunc(linked, func(other string) bool { return other != id && (!v.healthy(other) || v.Voters[other].Waits) })
 	g.ready = !g.Busy && !g.Waits && len(followers) >= v.quorum()
 	g.commit = v.commitTime(id, followers)
 	if v.halted(v.Leader) || v.Links.Between(id, v.Leader) != Good {
@@ -87,10 +87,11 @@ func (v View) halted(id string) bool {
 	return p.Short && !p.DiskFull || p.Pace.ReadHangs() || p.Stalled || len(overtakers) > 0
 }
 
-// healthy reports whether a voter votes, stores entries and serves clients. A silent voter is presumed to.
+// healthy reports whether a voter would store entries and serve clients under a leader that reaches it. That includes a
+// voter that must catch up before it may vote. A silent voter is presumed to be healthy.
 func (v View) healthy(id string) bool {
 	p := v.Voters[id]
-	return !p.Short && !p.Diverged && !p.Waits && !p.Ending && !v.halted(id)
+	return !p.Short && !p.Diverged && !p.Ending && !v.halted(id)
 }
 
 // inHealthyMajority returns the voters that belong to a majority of healthy voters in which all links are good. Any

@@ -131,6 +131,8 @@ func TestJudge(t *testing.T) {
 		{3, "a~b", stays},
 		{3, "a-b b~c", stays},
 		{3, "a-b b:full", stays},
+		{3, "a-b b:unadmitted", Verdict{"c", FailsVoters}},
+		{3, "a:stalled b:unadmitted", stays},
 		{5, "a-b b-c b-d", stays},
 		{5, "a-b c-b", Verdict{"d", FailsVoters}},
 
