@@ -118,3 +118,51 @@ func TestTakeoverFromUnknownDistantLeader(t *testing.T) {
 		s.runPermanentFaults(func() {}) // heals only the link within the core
 	})
 }
+
+// Only the voter with the slow disk reaches all others. It would lose an election, because its log is always shorter.
+func TestTakeoverBySlowVoter(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s, leader := ledByOutsider(t, 5)
+		slow := s.core[2]
+		slow.disk.inject(diskFault{stores: logStore, latency: 450 * ms})
+		time.Sleep(5 * time.Second)
+		term := s.term()
+		s.runPermanentFaults(func() {
+			leader.impair(s.core[:1], both, memnet.Impairment{Cut: true})
+			fault{s, "partition", s.outsiders[1]}.impair(s.core[1:2], both, memnet.Impairment{Cut: true})
+		})
+		if got := s.leader(); got != slow || s.term() != term+1 {
+			t.Errorf("%s leads after %d elections, want %s after one", got, s.term()-term, slow)
+		}
+	})
+}
+
+// A poll of the paused voter times out, which must not delay the leader's checks of the others.
+func TestStalledLeaderWithPausedVoter(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s, leader := ledByOutsider(t, 5)
+		outage := s.runPermanentFaults(func() {
+			s.outsiders[1].host.Pause()
+			leader.breakDisk(diskFault{stores: logReads, hung: true})
+		})
+		if outage > 3*time.Second {
+			t.Errorf("no writes for %v, want at most 3s", outage)
+		}
+	})
+}
+
+// The new leader's only follower cannot answer a heartbeat before it has stored the term.
+func TestNewLeaderWaitsForSlowFollower(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s, leader := ledByOutsider(t, 3)
+		s.core[1].disk.inject(diskFault{stores: allStores, latency: 300 * ms})
+		time.Sleep(5 * time.Second)
+		term := s.term()
+		must(t, leader.node.running().Transfer(s.ctx, s.core[0].id))
+		leader.node.crash()
+		time.Sleep(10 * time.Second)
+		if got := s.core[0].running().state.Term(); got != term+1 {
+			t.Errorf("got %d elections, want one", got-term)
+		}
+	})
+}

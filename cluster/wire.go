@@ -180,7 +180,7 @@ func (n *Node) wireLeadership(changeMu task.Mutex) {
 	}
 	n.transferer = &leadership.Transferer{
 		State: n.state, Trans: n.trans, LeaderWait: n.cfg.LeaderWait, Leadership: n.leadership,
-		Acks: n.acks, Outbox: n.outbox, Peers: n.peers, ChangeMu: changeMu, Distance: n.peers.Liveness.Distance,
+		Acks: n.acks, Outbox: n.outbox, Peers: n.peers, ChangeMu: changeMu, Latency: n.peers.Liveness.Latency,
 	}
 	n.surveyor = &takeover.Surveyor{
 		State: n.state, Trans: n.trans, Timing: n.timing, Peers: n.peers, Lags: n.transferer.Lags,

@@ -71,14 +71,14 @@ func (t *Transferer) hasBacklog(id string, p peer.Progress) bool {
 // meanwhile. In each round the target must store, within catchUpTimeout, what was committed when the
 // round began. That measures its backlog in time, whatever the size of the entries and the speed of
 // its link and disk.
-func (t *Transferer) awaitPace(ctx context.Context, id string, term uint64) error {
+func (t *Transferer) awaitPace(ctx context.Context, id string, term uint64, rounds int) error {
 	ctx, cancel := context.WithTimeout(ctx, t.LeaderWait)
 	defer cancel()
 	_, serving := t.Leadership.Serving() // otherwise there are no writes for the backoff to protect
 	if rest := t.backoff.remaining(id); serving && rest > 0 && (rest >= t.LeaderWait || !sleep.For(ctx, rest)) {
 		return api.Refusef("leadership not transferred: the last transfer to %s failed; try again in %v", id, rest.Truncate(time.Second)+time.Second)
 	}
-	for passed := 0; passed < paceRounds; {
+	for passed := 0; passed < rounds; {
 		switch {
 		case t.awaitStored(ctx, id, term, t.State.Raft.Load().CommitIndex()):
 			passed++
@@ -115,12 +115,16 @@ func (t *Transferer) awaitStored(ctx context.Context, id string, term, index uin
 }
 
 // catchUpTimeout is the longest that proposals stay paused for a target that lacks entries.
-func (t *Transferer) catchUpTimeout(id string) time.Duration { return 2 * t.electionTimeout(id) }
+func (t *Transferer) catchUpTimeout(id string) time.Duration {
+	_, write := t.Latency(id)
+	return 2*t.electionTimeout(id) + replica.StoreTime(write)
+}
 
 // electionTimeout returns this node's election timeout, or the target's if its distance makes that longer.
 func (t *Transferer) electionTimeout(id string) time.Duration {
 	own := replica.Timing{Heartbeat: t.State.Raft.Load().ReloadableConfig().ElectionTimeout}
-	return own.Stretched(t.Distance(id)).Heartbeat
+	roundTrip, _ := t.Latency(id)
+	return own.Stretched(roundTrip).Heartbeat
 }
 
 // targetBackoff spaces out the transfers to targets that have failed. The zero value is ready to use.

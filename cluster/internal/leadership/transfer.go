@@ -30,8 +30,8 @@ type Transferer struct {
 	Peers      Peers
 	Surveyor   Surveyor
 	ChangeMu   task.Mutex // serializes membership changes, transfers and upgrades
-	// Distance returns the round trip to a voter.
-	Distance func(id string) time.Duration
+	// Latency returns the round trip to a voter, and the duration of its disk writes.
+	Latency func(id string) (roundTrip, write time.Duration)
 
 	LastTransferTerm atomic.Uint64 // last term in which this node started a transfer
 	backoff          targetBackoff
@@ -78,12 +78,14 @@ func (t *Transferer) HandleTransfer(ctx context.Context, r TransferRequest) erro
 	if target == "" {
 		target = t.Successor(ctx)
 	}
+	rounds := 0 // after a survey, a voter's clients are waiting for this transfer
 	if !r.Surveyed {
 		if err := t.checkTarget(ctx, target); err != nil {
 			return err
 		}
+		rounds = paceRounds
 	}
-	if err := t.TransferTo(ctx, target); err != nil {
+	if err := t.transfer(ctx, target, rounds); err != nil {
 		return err
 	}
 	switch leader, self, ok := t.Leadership.Leader(); {
@@ -150,6 +152,11 @@ func (t *Transferer) StepDown(ctx context.Context) (attempted bool, err error) {
 // in flight, so no outcome becomes unknown. It returns once the new leader is known; queued proposals
 // are then redirected.
 func (t *Transferer) TransferTo(ctx context.Context, id string) error {
+	return t.transfer(ctx, id, paceRounds)
+}
+
+// transfer is TransferTo for a target that must first keep pace for the given number of rounds.
+func (t *Transferer) transfer(ctx context.Context, id string, rounds int) error {
 	if err := t.ChangeMu.Lock(ctx); err != nil {
 		return err
 	}
@@ -162,7 +169,7 @@ func (t *Transferer) TransferTo(ctx context.Context, id string) error {
 	}
 	r := t.State.Raft.Load()
 	term := r.CurrentTerm()
-	if err := t.awaitPace(ctx, id, term); err != nil {
+	if err := t.awaitPace(ctx, id, term, rounds); err != nil {
 		return err
 	}
 	t.Outbox.SetPaused(true)

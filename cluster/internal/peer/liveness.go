@@ -40,7 +40,7 @@ type peerInfo struct {
 	roundTrip time.Duration // of the fastest recent poll; 0 if unknown
 	trips     recentTrips
 	distance  time.Duration // see Distance
-	writeTime time.Duration // see Progress.WriteTime
+	writeTime time.Duration // the longer of Progress.WriteTime and Progress.LastWrites
 	polledUs  time.Time     // the member's latest poll of this node since it stopped responding
 }
 
@@ -75,7 +75,7 @@ func (l *Liveness) recordResponse(id string, p Progress) {
 	l.contacts[id] = contact{time.Now(), !p.Diverged, p.DiskFull, p.appended + p.DeleteAllowance, p, time.Time{}}
 	l.stopping[id] = p.Ending
 	t := peerInfo{at: time.Now(), lastIndex: p.Last, priority: p.Priority, oldBinary: p.Ports == nil}
-	t.trips, t.writeTime = l.info[id].trips.with(p.roundTrip), p.WriteTime
+	t.trips, t.writeTime = l.info[id].trips.with(p.roundTrip), max(p.WriteTime, p.LastWrites)
 	t.distance = t.trips.distance(l.info[id].distance)
 	if t.roundTrip = l.info[id].roundTrip; p.roundTrip > 0 { // the estimate rises slowly and falls immediately
 		t.roundTrip = min(p.roundTrip, cmp.Or(t.roundTrip+t.roundTrip/64, p.roundTrip))

@@ -68,7 +68,7 @@ const (
 	heartbeatTrips, staggerTrips = 5, 4
 	// maxRoundTrip is the longest round trip that the timeouts follow. Slower polls time out.
 	maxRoundTrip = api.ResponseTimeout
-	// maxWriteTime is the longest disk write that the leader's lease follows.
+	// maxWriteTime is the longest disk write that the timeouts follow.
 	maxWriteTime = 650 * time.Millisecond
 )
 
@@ -80,10 +80,15 @@ func (t Timing) Stretched(roundTrip time.Duration) Timing {
 }
 
 // LeaseGrace returns how much longer than its lease a leader should wait for a follower with the given round
-// trip and duration of a disk write.
+// trip and duration of a disk write. Before its first heartbeat, the follower may have to store an entry and then the
+// new term, which takes two syncs.
 func (t Timing) LeaseGrace(roundTrip, write time.Duration) time.Duration {
-	return max(heartbeatTrips*min(roundTrip, maxRoundTrip)+2*min(write, maxWriteTime)-t.lease, 0)
+	return max(heartbeatTrips*min(roundTrip, maxRoundTrip)+2*StoreTime(write)-t.lease, 0)
 }
+
+// StoreTime returns how long a follower with the given duration of a disk write needs to store an entry. The entry
+// waits for the write in progress, and then for its own.
+func StoreTime(write time.Duration) time.Duration { return 2 * min(write, maxWriteTime) }
 
 // HeartbeatInterval returns the maximum time between two Raft heartbeats.
 func (t Timing) HeartbeatInterval() time.Duration { return t.Heartbeat / 5 }

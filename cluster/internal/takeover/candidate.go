@@ -52,7 +52,7 @@ func (w *Watcher) HandleTakeOver(ctx context.Context, r Request) error {
 		return api.Refusef("another voter is taking over")
 	}
 	if r.Linked {
-		transfer, cancel := context.WithTimeout(ctx, 2*w.budget(0))
+		transfer, cancel := context.WithTimeout(ctx, w.transferTimeout())
 		defer cancel()
 		_ = w.Transferer.Request(transfer, r.From.Leader) // allowed shows the outcome
 	}
@@ -64,6 +64,12 @@ func (w *Watcher) HandleTakeOver(ctx context.Context, r Request) error {
 		return api.Refusef("this node is too busy to campaign")
 	}
 	return nil
+}
+
+// transferTimeout returns how long this node waits for the leader to transfer leadership to it.
+func (w *Watcher) transferTimeout() time.Duration {
+	write, _ := w.Peers.Disk.LastWrites()
+	return 2*w.budget(0) + replica.StoreTime(write)
 }
 
 // hasRival announces this node's intent, and reports whether another voter has one too. Each candidate records

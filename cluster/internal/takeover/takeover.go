@@ -179,7 +179,7 @@ func (w *Watcher) examineSelf(symptom ranking.Reason) ranking.View {
 // examineLeader returns the evidence about another leader, or an empty view unless its surveys find it halted or
 // its link to this node bad. The leader itself acts for all other reasons.
 func (w *Watcher) examineLeader(probeSize int) (view ranking.View, leader replica.LeaderTerm) {
-	if !w.report().Healthy {
+	if own := w.Peers.Progress(); own.Short || own.Diverged || own.Ending { // no other leader would help
 		return view, leader
 	}
 	first := w.State.Voters()
@@ -284,11 +284,15 @@ func (w *Watcher) giveWay(id string, own replica.LeaderTerm) {
 
 // ask asks a voter to take over.
 func (w *Watcher) ask(id string, r Request) error {
-	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, 4*w.budget(0))
+	ctx, cancel := context.WithTimeout(w.Tasks.Ctx, 4*w.budget(0)+replica.StoreTime(replica.HangTimeout))
 	defer cancel()
 	if id == w.State.ID {
 		return w.HandleTakeOver(ctx, r)
 	}
-	_, err := TopicTakeOver.Call(ctx, rpc.ByIDFresh(w.Trans), id, r)
+	caller := rpc.ByID(w.Trans) // a new connection would add three round trips
+	if w.Peers.Liveness.Status(id).Missed {
+		caller = rpc.ByIDFresh(w.Trans)
+	}
+	_, err := TopicTakeOver.Call(ctx, caller, id, r)
 	return err
 }
