@@ -87,6 +87,7 @@ func (n *Node) wireHistory() {
 	n.history = &history.Guard{
 		Tracker:   &history.Tracker{State: n.state, Tasks: n.tasks, Log: n.log},
 		Confirm:   func(ctx context.Context, id string) (uint64, error) { return n.reader.ConfirmLeader(ctx, id) },
+		Voters:    func(ctx context.Context, id string) ([]string, error) { return n.leadership.VotersAt(ctx, id) },
 		HasQuorum: func(ctx context.Context, id string) bool { return n.reader.HasOtherLeader(ctx, id) },
 		OnFork: func(leader string, index uint64) {
 			n.trans.Isolate()

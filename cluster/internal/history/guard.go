@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+	"golang.org/x/time/rate"
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
@@ -34,6 +36,8 @@ type Guard struct {
 
 	// Confirm asks a node for a quorum round, and returns the term in which the quorum has confirmed it as the leader.
 	Confirm func(ctx context.Context, id string) (term uint64, err error)
+	// Voters returns the voters as a member, which may be this node, knows them.
+	Voters func(ctx context.Context, id string) ([]string, error)
 	// HasQuorum reports whether a quorum confirms a leader that this node follows or is, other than node id.
 	HasQuorum func(ctx context.Context, id string) bool
 	// OnFork is called when a confirmed leader's log differs from this node's, starting at index.
@@ -160,11 +164,11 @@ func (t *Tracker) IsForeign(summary []byte) bool {
 
 // Run waits until a refused leader turns out to have a quorum, and then calls OnFork. A refusal alone does not tell
 // which history is abandoned: the sender may be a former leader that was paused while the others were rolled back.
-// Rolled-back nodes that have since been removed can even have a quorum next to that of this node's history.
 func (g *Guard) Run() {
 	ctx := g.Tasks.Ctx
 	var unreachable replica.LeaderTerm // a leader that reaches this node, but that this node cannot call
 	var since, latest time.Time        // of its requests, without a long pause
+	warned := rate.Sometimes{Interval: time.Minute}
 	for g.suspected.Until(ctx, func() bool { return g.suspect.Load() != nil }) == nil {
 		r := g.suspect.Swap(nil)
 		if r.sender != unreachable || time.Since(latest) > maxUnconfirmed/2 {
@@ -177,10 +181,28 @@ func (g *Guard) Run() {
 		if latest = time.Now(); !errors.Is(err, transport.ErrNotSent) {
 			unreachable, outlasted = replica.LeaderTerm{}, false
 		}
-		if (err == nil && term == r.sender.Term || outlasted) && !g.HasQuorum(ctx, r.sender.Leader) {
+		if (err == nil && term == r.sender.Term || outlasted) && !g.HasQuorum(ctx, r.sender.Leader) && g.needsVotersOf(r.sender.Leader, outlasted) {
 			g.OnFork(r.sender.Leader, r.index)
 			return
 		}
+		warned.Do(func() {
+			g.Log.Warn("refusing a leader that has another history; data directories were rolled back, see raftkv help two-histories",
+				"leader", r.sender.Leader, "index", r.index)
+		})
 		sleep.For(ctx, confirmInterval)
 	}
+}
+
+// needsVotersOf reports whether this node's history has no majority without the other voters of a refused leader. After
+// membership changes, both histories may have a majority, and this node must stay with its own.
+func (g *Guard) needsVotersOf(leader string, unreachable bool) bool {
+	ctx, cancel := context.WithTimeout(g.Tasks.Ctx, replica.AdminTimeout)
+	defer cancel()
+	own, _ := g.Voters(ctx, g.State.ID) // needs no call
+	if unreachable {
+		return slices.Contains(own, leader)
+	}
+	theirs, err := g.Voters(ctx, leader)
+	rest := slices.DeleteFunc(slices.Clone(own), func(id string) bool { return id != g.State.ID && slices.Contains(theirs, id) })
+	return err == nil && len(rest) <= len(own)/2
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,7 +20,7 @@ import (
 )
 
 func newGuard(own record) *Guard {
-	return &Guard{Tracker: &Tracker{State: new(replica.State), Tasks: task.NewGroup(nil), own: own}}
+	return &Guard{Tracker: &Tracker{State: &replica.State{ID: "c"}, Tasks: task.NewGroup(nil), Log: slog.New(slog.DiscardHandler), own: own}}
 }
 
 func TestCheck(t *testing.T) {
@@ -67,22 +68,30 @@ func TestOnlyALeaderWithAQuorumForks(t *testing.T) {
 		term      uint64
 		err       error
 		hasQuorum bool
+		voters    string // of node c; those of leader a are a, b and c
 		want      bool
 	}{
-		{"confirmed", 6, nil, false, true},
-		{"confirmed next to this node's leader", 6, nil, true, false},
-		{"confirmed in a later term", 7, nil, false, false},
-		{"without a quorum", 0, &transport.RemoteError{Text: "read round failed"}, false, false},
-		{"unreachable, but keeps leading", 0, transport.ErrNotSent, false, true},
+		{"confirmed", 6, nil, false, "abc", true},
+		{"confirmed next to this node's leader", 6, nil, true, "abc", false},
+		{"confirmed in a later term", 7, nil, false, "abc", false},
+		{"confirmed, and this node's history has gained a voter", 6, nil, false, "abcd", true},
+		{"confirmed, but this node's history has gained a majority", 6, nil, false, "abcde", false},
+		{"confirmed by voters that were replaced", 6, nil, false, "cde", false},
+		{"without a quorum", 0, &transport.RemoteError{Text: "read round failed"}, false, "abc", false},
+		{"unreachable, but keeps leading", 0, transport.ErrNotSent, false, "abc", true},
+		{"unreachable and removed", 0, transport.ErrNotSent, false, "cde", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			g, got := newGuard(spans(15, [4]uint64{3, 1, 19, 30})), false
 			g.Confirm = func(context.Context, string) (uint64, error) { return c.term, c.err }
 			g.HasQuorum = func(context.Context, string) bool { return c.hasQuorum }
+			g.Voters = func(_ context.Context, id string) ([]string, error) {
+				return strings.Split(map[string]string{"a": "abc", "c": c.voters}[id], ""), nil
+			}
 			g.OnFork = func(string, uint64) { got = true }
 			g.Tasks.Go(g.Run)
 			for range 30 {
-				if g.Check("peer", &raft.AppendEntriesRequest{Term: 6}, spans(0, [4]uint64{6, 9, endless, 60}).encode()) == nil {
+				if g.Check("a", &raft.AppendEntriesRequest{Term: 6}, spans(0, [4]uint64{6, 9, endless, 60}).encode()) == nil {
 					t.Errorf("%s: the request was accepted", c.name)
 				}
 				time.Sleep(time.Second) // simulated
@@ -105,17 +114,20 @@ func TestOpen(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	first, last := logstore.EntryID{Index: 10, Term: 3}, logstore.EntryID{Index: 13, Term: 4}
 	rebuilt := spans(10, s{3, 10, 10, 0}, s{4, 11, 13, 102})
 	for _, c := range []struct {
 		name        string
 		saved, want record
+		snapshot    logstore.EntryID
 	}{
-		{"missing", record{}, rebuilt},
-		{"older than the snapshot", spans(5, s{2, 1, 5, 20}), spans(10, s{2, 1, 5, 20}, s{3, 10, 10, 0}, s{4, 11, 13, 102})},
-		{"ends with a no-op", spans(11, s{3, 1, 10, 30}, s{4, 11, 11, 0}), spans(11, s{3, 1, 10, 30}, s{4, 11, 13, 102})},
-		{"longer than the log", spans(20, s{3, 1, 10, 30}, s{4, 11, 20, 102}), spans(13, s{3, 1, 10, 30}, s{4, 11, 13, 102})},
-		{"of another log", spans(12, s{3, 1, 10, 30}, s{4, 11, 12, 7}), rebuilt},
-		{"of another log, with later terms", spans(14, s{3, 1, 12, 30}, s{5, 13, 14, 7}), rebuilt},
+		{"missing", record{}, rebuilt, first},
+		{"older than the snapshot", spans(5, s{2, 1, 5, 20}), spans(10, s{2, 1, 5, 20}, s{3, 10, 10, 0}, s{4, 11, 13, 102}), first},
+		{"ends with a no-op", spans(11, s{3, 1, 10, 30}, s{4, 11, 11, 0}), spans(11, s{3, 1, 10, 30}, s{4, 11, 13, 102}), first},
+		{"longer than the log", spans(20, s{3, 1, 10, 30}, s{4, 11, 20, 102}), spans(13, s{3, 1, 10, 30}, s{4, 11, 13, 102}), first},
+		{"of another log", spans(12, s{3, 1, 10, 30}, s{4, 11, 12, 7}), rebuilt, first},
+		{"of another log, with later terms", spans(14, s{3, 1, 12, 30}, s{5, 13, 14, 7}), rebuilt, first},
+		{"missing, and the snapshot covers the log", record{}, spans(13, s{3, 10, 10, 0}, s{4, 11, 13, 102}), last},
 	} {
 		dir, err := datadir.Open(t.TempDir(), "node")
 		if err != nil {
@@ -130,7 +142,7 @@ func TestOpen(t *testing.T) {
 		file.Close()
 		tracker := &Tracker{State: &replica.State{Dir: dir}, Log: slog.New(slog.DiscardHandler)}
 		tracker.Init()
-		if err := errors.Join(err, tracker.Open(logs, logstore.EntryID{Index: 10, Term: 3})); err != nil {
+		if err := errors.Join(err, tracker.Open(logs, c.snapshot)); err != nil {
 			t.Fatal(err)
 		}
 		if tracker.Close(); string(tracker.Summary()) != string(c.want.encode()) {

@@ -56,7 +56,11 @@ func (t *Tracker) Open(logs raft.LogStore, snapshot logstore.EntryID) error {
 	defer t.saving.Unlock()
 	cluster := t.State.Identity().Cluster
 	saved := t.load(cluster)
-	own, err := scan(logs, snapshot.Index)
+	from := snapshot.Index
+	if len(saved.spans) == 0 { // an older release has run here, so only the log can know the snapshot's terms
+		from = 0
+	}
+	own, err := scan(logs, from)
 	if err != nil {
 		return fmt.Errorf("read the terms of the log: %w", err)
 	}

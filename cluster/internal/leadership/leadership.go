@@ -246,6 +246,20 @@ func (t *Tracker) View() replica.View {
 	return o
 }
 
+// VotersAt returns the voters as member id knows them.
+func (t *Tracker) VotersAt(ctx context.Context, id string) (voters []string, err error) {
+	if id == t.State.ID {
+		return t.State.Voters(), nil
+	}
+	view, err := TopicMembers.Call(ctx, rpc.ByID(t.Trans), id, nil)
+	for _, m := range view.Members {
+		if !m.Learner {
+			voters = append(voters, m.ID)
+		}
+	}
+	return voters, err
+}
+
 // CheckRemoved returns an error if this node was removed from its cluster.
 func (t *Tracker) CheckRemoved() error { return t.Former.checkRemoved() }
 
