@@ -24,7 +24,7 @@ func testBadLinkOutweighsSlowDisk(t *testing.T) {
 }
 
 func TestDistantVoterMayLead(t *testing.T) {
-	for _, roundTrip := range []time.Duration{120 * ms, 480 * ms} {
+	for _, roundTrip := range []time.Duration{120 * ms, 500 * ms} {
 		for name, choose := range map[string]func(*simulation){
 			"transfer": func(s *simulation) { must(s.t, s.leader().running().Transfer(s.ctx, s.distant.id)) },
 			"priority": func(s *simulation) { s.distant.raisePriority() },
@@ -163,6 +163,20 @@ func TestNewLeaderWaitsForSlowFollower(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		if got := s.core[0].running().state.Term(); got != term+1 {
 			t.Errorf("got %d elections, want one", got-term)
+		}
+	})
+}
+
+// The near follower's timeouts suit the leader, but its election needs the distant voter.
+func TestFastFailoverWithDistantVoter(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s, leader := ledByOutsider(t, 3)
+		s.moveAway(s.core[1], 250*ms)
+		time.Sleep(5 * time.Second)
+		term := s.term()
+		outage := s.runPermanentFaults(func() { leader.node.crash() })
+		if got := s.core[0].running().state.Term() - term; got != 1 || outage > 3500*ms {
+			t.Errorf("got %d elections and no writes for %v, want one election within 3.5s", got, outage)
 		}
 	})
 }

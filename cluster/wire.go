@@ -313,7 +313,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	}
 	n.leaderWatcher = &takeover.Watcher{
 		Surveyor: n.surveyor, Tasks: n.tasks, Log: n.log, Transferer: n.transferer,
-		ForwardOverdue: n.outbox.Forwarded.Overdue, PutOnProbation: n.commitMonitor.PutOnProbation,
+		ForwardOverdue: n.outbox.Forwarded.Overdue, FailingOver: n.elector.FailingOver, PutOnProbation: n.commitMonitor.PutOnProbation,
 	}
 	n.logSource = &logcopy.Source{State: n.state, Trans: n.trans, History: n.history, Diverged: n.divergence.IsDiverged, Electing: n.elector.Ballot.InProgress}
 	n.clockMonitor = &failover.ClockMonitor{

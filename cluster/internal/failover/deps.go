@@ -17,6 +17,7 @@ type Outbox interface {
 // Peers reports the progress of the other members. It is implemented by peer.Monitor.
 type Peers interface {
 	FetchProgress(ctx context.Context, id string) (peer.Progress, error)
+	MarkDown(id string)
 	PollVoters(ctx context.Context) map[string]peer.Progress
 	QuorumLacksSpace() bool
 	QuorumRejectsEntries() bool

@@ -56,6 +56,7 @@ type Elector struct {
 	leaderLost chan struct{}                      // signals that the last connection from the leader has closed
 	Sender     atomic.Pointer[replica.LeaderTerm] // leader and term of the last AppendEntries request, possibly this node; nil if none
 	delay      atomic.Pointer[preVoteDelay]       // nil unless a pre-vote was delayed since entries last arrived
+	attempts   atomic.Int32                       // calls of FailOver in flight
 
 	mu         sync.Mutex
 	deadLeader replica.LeaderTerm // guarded by mu; the most recent leader known to be dead, and its term
@@ -123,8 +124,13 @@ func (e *Elector) IdleHeartbeat() time.Duration {
 // FailOver starts an election if the leader is dead and it is this node's turn to campaign. It
 // gives up if the leader is alive, or once Raft's regular election timeout would have fired.
 func (e *Elector) FailOver(gone replica.LeaderTerm) {
-	ctx, cancel := context.WithTimeout(e.Tasks.Ctx, 2*e.measured().Heartbeat)
+	e.attempts.Add(1)
+	defer e.attempts.Add(-1)
+	ctx, cancel := context.WithCancel(e.Tasks.Ctx)
 	defer cancel()
+	began := time.Now()
+	expiry := time.AfterFunc(2*e.measured().Heartbeat, cancel)
+	defer expiry.Stop()
 	// The other followers notice at nearly the same time, so poll quickly.
 	for backoff := time.Millisecond; ctx.Err() == nil; backoff = min(2*backoff, 16*time.Millisecond) {
 		sleep.For(ctx, backoff)
@@ -137,6 +143,7 @@ func (e *Elector) FailOver(gone replica.LeaderTerm) {
 		if !e.Eligible() {
 			return
 		}
+		expiry.Reset(2*e.measured().Heartbeat - time.Since(began)) // the leader's exit may have raised the timeouts
 		rank, agreed := e.PollVoters(ctx, gone)
 		if !agreed || !e.mayCampaignNow(rank) {
 			continue
@@ -149,6 +156,9 @@ func (e *Elector) FailOver(gone replica.LeaderTerm) {
 		return
 	}
 }
+
+// FailingOver reports whether a fast failover is in progress.
+func (e *Elector) FailingOver() bool { return e.attempts.Load() > 0 }
 
 // ConfirmDead reports whether this node has evidence that the leader's process has exited and has
 // not heard from a leader since. Evidence never goes stale, because a restarted process is not a
@@ -167,6 +177,8 @@ func (e *Elector) recordDead(gone replica.LeaderTerm) bool {
 	if !e.leaderDisconnected(gone) {
 		return false
 	}
+	e.Ballot.Peers.MarkDown(gone.Leader)
+	e.Ballot.Timeouts.update()
 	e.MarkEnded(gone, at)
 	return true
 }

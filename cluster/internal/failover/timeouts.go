@@ -28,7 +28,7 @@ type Timeouts struct {
 func (t *Timeouts) Run() {
 	for t.Tasks.Ctx.Err() == nil {
 		changed := t.State.Changed.C()
-		t.follow(t.RoundTrip())
+		t.update()
 		select {
 		case <-changed:
 		case <-t.Tasks.Ticker.Next(task.IdleInterval):
@@ -44,8 +44,9 @@ func (t *Timeouts) Current() replica.Timing {
 	return t.Base.Stretched(t.roundTrip)
 }
 
-// follow ignores changes of up to a quarter, because each adjustment restarts a candidate's timer.
-func (t *Timeouts) follow(roundTrip time.Duration) {
+// update follows the round trip. It ignores changes of up to a quarter, because each adjustment restarts a candidate's timer.
+func (t *Timeouts) update() {
+	roundTrip := t.RoundTrip()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if (roundTrip - t.roundTrip).Abs() > t.roundTrip/4 {

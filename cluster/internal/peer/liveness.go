@@ -58,6 +58,8 @@ const (
 	pollInterval = 250 * time.Millisecond
 	// PollTimeout is how long a member has to respond to a poll.
 	PollTimeout = api.ResponseTimeout
+	// retryTimeout replaces PollTimeout after a timeout, so that a round trip of about PollTimeout can be measured.
+	retryTimeout = PollTimeout * 3 / 2
 	// livenessTTL is how long a member is considered alive after its last response. It tolerates
 	// two late responses.
 	livenessTTL = 2 * time.Second
@@ -168,6 +170,13 @@ func (l *Liveness) PollsUs(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return time.Since(l.info[id].polledUs) < livenessTTL
+}
+
+// timedOut reports whether a member's last poll has timed out.
+func (l *Liveness) timedOut(id string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.timeouts[id] > 0
 }
 
 // hung reports whether a member has been unresponsive for livenessTTL. It requires two consecutive

@@ -58,6 +58,7 @@ type Monitor struct {
 	points     recoveryPoints
 	pace       paceSamples
 	memory     atomic.Pointer[api.Memory] // see ReportMemory
+	retries    sync.Map                   // the IDs of the members that PollAll is polling in the background
 }
 
 // Progress is the status that a node reports to its peers. It is encoded as JSON.
@@ -244,34 +245,53 @@ func (p *Monitor) PollVoters(ctx context.Context) map[string]Progress {
 	return answered
 }
 
-// PollAll polls all other members concurrently and records the results.
+// PollAll polls all other members concurrently and records the results. It does not wait for a member whose last poll
+// has timed out.
 func (p *Monitor) PollAll() {
 	// A distant voter needs time for a queued or lost packet, too.
-	ctx, cancel := context.WithTimeout(p.Tasks.Ctx, max(PollTimeout, 2*min(p.Farthest(), PollTimeout)))
-	defer cancel()
+	timeout := max(PollTimeout, 2*min(p.Farthest(), PollTimeout))
 	var wg sync.WaitGroup
 	for _, s := range p.State.Servers() {
-		if id := string(s.ID); id != p.State.ID {
-			wg.Go(func() {
-				progress, err := p.FetchProgress(ctx, id)
-				if err == nil && p.Liveness.newMismatch(id, progress.Network, p.Network) {
-					p.Log.Warn("member has a different --network setting; use the same value on all members to avoid needless elections",
-						"member", id, "network", progress.Network, "here", p.Network)
-				}
-				p.update(id, func() {
-					if err == nil {
-						p.Liveness.recordResponse(id, progress)
-						p.Liveness.recordMemory(id, progress, p.Machine.Bytes())
-					} else {
-						p.Liveness.RecordFailure(id, err, ctx.Err() == nil)
-					}
+		switch id := string(s.ID); {
+		case id == p.State.ID:
+		case !p.Liveness.timedOut(id):
+			wg.Go(func() { p.poll(id, timeout) })
+		default:
+			if _, inFlight := p.retries.LoadOrStore(id, true); !inFlight {
+				p.Tasks.Go(func() {
+					defer p.retries.Delete(id)
+					p.poll(id, max(timeout, retryTimeout))
 				})
-			})
+			}
 		}
 	}
 	wg.Wait()
 	p.State.Timings.Retain(p.State.InConfig)
 	p.DropFeeds(func(id string) bool { return p.Liveness.hung(id) || !p.State.InConfig(id) })
+}
+
+// poll polls one member and records the result.
+func (p *Monitor) poll(id string, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(p.Tasks.Ctx, timeout)
+	defer cancel()
+	progress, err := p.FetchProgress(ctx, id)
+	if err == nil && p.Liveness.newMismatch(id, progress.Network, p.Network) {
+		p.Log.Warn("member has a different --network setting; use the same value on all members to avoid needless elections",
+			"member", id, "network", progress.Network, "here", p.Network)
+	}
+	p.update(id, func() {
+		if err == nil {
+			p.Liveness.recordResponse(id, progress)
+			p.Liveness.recordMemory(id, progress, p.Machine.Bytes())
+		} else {
+			p.Liveness.RecordFailure(id, err, ctx.Err() == nil)
+		}
+	})
+}
+
+// MarkDown records that a member's process has exited, without waiting for the next poll.
+func (p *Monitor) MarkDown(id string) {
+	p.update(id, func() { p.Liveness.RecordFailure(id, transport.ErrConnLost, true) })
 }
 
 // allHealthy reports whether a leader is known and every other member responded to the last poll

@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -75,12 +76,15 @@ func (w *Watcher) transferTimeout() time.Duration {
 // hasRival announces this node's intent, and reports whether another voter has one too. Each candidate records
 // its intent before it asks, so two that reach each other cannot both proceed and split the vote.
 func (w *Watcher) hasRival(ctx context.Context, from replica.LeaderTerm) bool {
-	ctx, cancel := context.WithTimeout(ctx, w.budget(0)/3)
-	defer cancel()
-	return len(collect(w.State.OtherVoters(), func(id string) (struct{}, bool) {
+	announce := func(ctx context.Context, id string) (struct{}, bool) {
+		ctx, cancel := context.WithTimeout(ctx, w.budget(0)/3)
+		defer cancel()
 		rival, err := TopicIntent.Call(ctx, rpc.ByID(w.Trans), id, from)
 		return struct{}{}, err == nil && rival
-	})) > 0
+	}
+	go announce(w.Tasks.Ctx, from.Leader) // the leader is no rival, and is often unreachable
+	others := slices.DeleteFunc(w.State.OtherVoters(), func(id string) bool { return id == from.Leader })
+	return len(collect(others, func(id string) (struct{}, bool) { return announce(ctx, id) })) > 0
 }
 
 // HandleIntent reports whether this node too is replacing the given leader. That leader itself goes on probation, or

@@ -42,6 +42,8 @@ type Watcher struct {
 	Transferer Transferer
 	// ForwardOverdue reports whether a forwarded write has waited for longer than the given time.
 	ForwardOverdue func(time.Duration) bool
+	// FailingOver reports whether the leader seems to have exited, and a fast failover is in progress.
+	FailingOver func() bool
 	// PutOnProbation makes this node avoid leadership, because it was a bad leader in the given term.
 	PutOnProbation func(term uint64)
 
@@ -99,6 +101,8 @@ func (w *Watcher) symptom() ranking.Reason {
 	}
 	switch voters := w.State.Voters(); {
 	case len(voters) < 2 || !slices.Contains(voters, w.State.ID):
+		return ranking.None
+	case w.FailingOver(): // a second candidate would spoil that election
 		return ranking.None
 	case now.Leader == w.State.ID:
 		return w.ownSymptom()
