@@ -113,10 +113,9 @@ func (f *file) read(ref fsm.ColdRef) ([]byte, error) {
 	return f.unseal(sealed[:0], sealed, ref)
 }
 
-// readAt is like io.ReaderAt, from the start of a value.
+// readAt is like io.ReaderAt, from the start of a value. The caller has called beginBlocked.
 func (f *file) readAt(b []byte, ref fsm.ColdRef) (int, error) {
 	maxprocs.WillBlock()
-	defer endBlocked(beginBlocked())
 	n, err := f.ReadAt(b, int64(ref.Offset))
 	if err != nil {
 		err = damaged(fmt.Errorf("cannot read %s at offset %d: %w", f.Name(), ref.Offset, err))

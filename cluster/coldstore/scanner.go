@@ -34,7 +34,9 @@ func (s *scanner) read(ref fsm.ColdRef) ([]byte, error) {
 	}
 	w := s.take(ref)
 	if len(w.unread) < size {
+		read := beginBlocked()
 		n, err := f.readAt(w.buf, ref)
+		endBlocked(read)
 		if w.unread = w.buf[:n]; n < size {
 			return nil, err
 		}
