@@ -145,7 +145,7 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		}
 	}
 	report.Leader, _, _ = s.leadership.Leader()
-	report.Slow, report.ForkIndex = s.watchdog.Slow(), s.divergence.ForkIndex()
+	report.Slow, report.HungRead, report.ForkIndex = s.watchdog.Slow(), s.peers.HungRead(), s.divergence.ForkIndex()
 	if r := s.state.Raft.Load(); r != nil {
 		report.Term, report.CommitIndex, report.LastLogIndex = r.CurrentTerm(), r.CommitIndex(), r.LastIndex()
 		report.AppliedIndex = s.state.Applied.Index.Load()

@@ -2,6 +2,9 @@ package api
 
 import "time"
 
+// StuckTimeout is how long a node lets clients wait for a hung read, or for an entry that other members have applied.
+const StuckTimeout = 30 * time.Second
+
 // Local holds a node's own statistics. Counters start at process startup.
 type Local struct {
 	// FirstIndex is the first entry that is still in the log; 0 if the log is empty.

@@ -207,7 +207,7 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 		w.Int(int64(value))
 	}
 	tiering := s.shared.Machine.TieringStats().Enabled
-	w.Map(16 + boolToInt(tiering))
+	w.Map(16 + 2*boolToInt(tiering))
 	text("node-id", status.NodeID)
 	text("cluster-id", status.ClusterID)
 	number("cluster-version", status.ClusterVersion)
@@ -231,6 +231,7 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 	number("slow-entry-ms", uint64(status.Slow.Running.Milliseconds()))
 	if tiering {
 		text("data-tiering", "yes")
+		number("hung-read-ms", uint64(status.HungRead.Milliseconds()))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 )
 
@@ -19,8 +20,6 @@ const (
 	minLongWait = replica.HangTimeout / (2 * overtakeFactor)
 	// waitsTTL is how long past waits count against a node. A short burst must not depose a leader that is idle by now.
 	waitsTTL = 500 * time.Millisecond
-	// stuckTimeout is how long an overtaken node applies nothing before it fails its clients' writes.
-	stuckTimeout = 30 * time.Second
 )
 
 // Pace is how promptly a node gets committed entries applied, whatever it waits for. It is zero from older binaries.
@@ -101,7 +100,7 @@ func (p *Monitor) awaitApplied(index uint64) {
 			c, _ := p.Liveness.LastContact(id)
 			return c.progress.Pace.Overtakes(own)
 		})
-		p.setOvertaken(overtaken, overtaken && p.Disk.Now()-movedAt >= stuckTimeout)
+		p.setOvertaken(overtaken, overtaken && p.Disk.Now()-movedAt >= api.StuckTimeout)
 	}
 }
 
@@ -109,7 +108,7 @@ func (p *Monitor) setOvertaken(overtaken, stuck bool) {
 	wasOvertaken, wasStuck := p.State.Applied.Overtaken.Swap(overtaken), p.State.Applied.Stuck.Swap(stuck)
 	if stuck && !wasStuck {
 		p.Log.Error("this node cannot apply a log entry that other members have applied, and fails its clients' writes; check its disks",
-			"index", p.State.Applied.Index.Load()+1, "after", stuckTimeout)
+			"index", p.State.Applied.Index.Load()+1, "after", api.StuckTimeout)
 	}
 	if overtaken != wasOvertaken || stuck != wasStuck {
 		p.State.Changed.Broadcast()
@@ -123,6 +122,14 @@ func (p *Monitor) Pace() Pace {
 	shorter, longer := p.Disk.LastWrites()
 	own.MinDelay, own.MaxDelay = max(own.MinDelay, shorter), max(own.MaxDelay, longer)
 	return own
+}
+
+// HungRead returns Pace.Reading if Pace.ReadHangs holds, and otherwise 0.
+func (p *Monitor) HungRead() time.Duration {
+	if own := (Pace{Reading: p.ColdReadWait()}); own.ReadHangs() {
+		return own.Reading
+	}
+	return 0
 }
 
 // LeaderWaiting returns how long committed entries or a read had been waiting at a leader when it was last polled.
