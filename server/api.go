@@ -50,6 +50,9 @@ func (s *Server) ReportGap(gap api.Gap) { s.shared.ReportGap(gap) }
 // ReportRestore disconnects the subscribers that have missed keyspace notifications because of a snapshot.
 func (s *Server) ReportRestore() { s.shared.ReportRestore() }
 
+// SetDiskStuck disconnects all clients and refuses commands on the data, or ends that; see [session.Shared.SetDiskStuck].
+func (s *Server) SetDiskStuck(stuck bool) { s.shared.SetDiskStuck(stuck) }
+
 // Authenticate tries each login in turn and returns the name of the first user that authenticates.
 // There can be several logins because an HTTP token may be either "user:password" or a bare
 // password. If all fail, ACL LOG records the first login's user name if that user exists. Otherwise

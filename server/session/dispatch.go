@@ -117,8 +117,13 @@ func (s *Session) authorize(c *call) outcome {
 	return proceed
 }
 
-// wait holds the command while the node loads its state, does not know its users, or is paused.
+// wait holds the command while the node loads its state, does not know its users, or is paused. It refuses the
+// command while the disk is stuck.
 func (s *Session) wait(c *call) outcome {
+	if s.shared.diskStuck.Load() && s.mayUseDisk(c.decl) {
+		s.refuseForDisk(c.decl)
+		return done
+	}
 	if s.shared.Loader != nil && s.mustAwaitLoading(c.decl) {
 		if err := s.awaitLoading(c.decl); err != nil {
 			return s.fail(c, err)

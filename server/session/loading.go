@@ -97,9 +97,9 @@ func (s *Session) RedirectsWhileLoading() bool {
 
 // mustAwaitLoading reports whether the current command needs state that is not restored yet, or the
 // node knows that its ACL is stale. After one LOADING error it also returns true for the rest of
-// the pipeline.
+// the pipeline. Shared.Loader must be set.
 func (s *Session) mustAwaitLoading(decl *spec.Command) bool {
-	if s.shared.Loader == nil || s.Trusted() {
+	if s.Trusted() {
 		return false
 	}
 	refused, caughtUp := s.batch.Refusal == error(errLoading), s.shared.Users.CaughtUp()

@@ -150,6 +150,7 @@ type Shared struct {
 	wakeups          wakeups
 	committing       chan struct{} // a lock; see commitChange
 	staleUsers       atomic.Bool   // during loading, the leader reported a different ACL revision
+	diskStuck        atomic.Bool   // see SetDiskStuck
 	limitingClients  atomic.Bool   // the goroutine of LimitClients is running
 	crossProtocolLog *rate.Limiter
 }

@@ -1,5 +1,6 @@
-// Package tiering watches a node's cold values. It times their reads, predicts when the disk will be full, and makes
-// backups and audits give way when the files that they keep fill the disk. It does not read or write cold values.
+// Package tiering watches a node's cold values. It times their reads, reports a read that is stuck, predicts when the
+// disk will be full, and makes backups and audits give way when the files that they keep fill the disk. It does not read
+// or write cold values.
 package tiering
 
 import (

@@ -1,11 +1,13 @@
 package tiering
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/sys/sleep"
 	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/server/observe/stats"
 )
@@ -18,6 +20,16 @@ func (m *Monitor) ReadTimes() api.Histogram {
 	m.reads.mu.Lock()
 	defer m.reads.mu.Unlock()
 	return m.reads.coarse
+}
+
+// WatchReads reports to setStuck, once a second until ctx is done, whether a read has reached api.StuckTimeout. hungRead
+// returns how long a read has been hanging, or 0. Unlike Monitor.Run, WatchReads never waits for Apply.
+func WatchReads(ctx context.Context, hungRead func() time.Duration, setStuck func(bool)) {
+	for wasHung := false; sleep.For(ctx, checkInterval); {
+		hung := hungRead()
+		setStuck(wasHung && hung > api.StuckTimeout-checkInterval) // after a pause of the process, any read looks hung once
+		wasHung = hung > 0
+	}
 }
 
 type timedFiles struct {

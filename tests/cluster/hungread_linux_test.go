@@ -7,18 +7,24 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"golang.org/x/sys/unix"
 
+	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/ports"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // readGate can block the reads of a directory's files, even those that the page cache would serve.
 type readGate struct {
+	events  *os.File
 	closed  atomic.Bool
 	blocked atomic.Int64 // the number of reads that wait
 }
@@ -29,9 +35,9 @@ func newReadGate(t *testing.T, dir string) *readGate {
 	fd, err := unix.FanotifyInit(unix.FAN_CLASS_CONTENT|unix.FAN_CLOEXEC|unix.FAN_NONBLOCK, unix.O_RDONLY|unix.O_CLOEXEC)
 	proc.Must(t, err)
 	events := os.NewFile(uintptr(fd), "fanotify")
-	t.Cleanup(func() { events.Close() }) // releases the blocked reads
+	g := &readGate{events: events}
+	t.Cleanup(g.open)
 	proc.Must(t, unix.FanotifyMark(fd, unix.FAN_MARK_ADD, unix.FAN_ACCESS_PERM|unix.FAN_EVENT_ON_CHILD, unix.AT_FDCWD, dir))
-	g := new(readGate)
 	go func() {
 		var event unix.FanotifyEventMetadata
 		for binary.Read(events, binary.NativeEndian, &event) == nil {
@@ -45,6 +51,9 @@ func newReadGate(t *testing.T, dir string) *readGate {
 	}()
 	return g
 }
+
+// open lets the blocked reads continue, and all later ones.
+func (g *readGate) open() { g.events.Close() }
 
 // hangLeaderReads starts three voters with cold keys, and blocks the leader's reads of them. forward maps each node to
 // its forwarding port.
@@ -114,4 +123,48 @@ func TestLeaderWithHungReadBeforeProposalIsReplaced(t *testing.T) {
 	leader := c.Leader()
 	go leader.Client().Append(t.Context(), "key:0", "!")
 	awaitSuccessor(t, c, leader, gate).MustDo("APPEND", "key:1", "!")
+
+	if leader.Ready() == nil {
+		t.Error("/readyz passes")
+	}
+	if ms, _ := leader.MustDo("RAFT.STATUS").(map[any]any)["hung-read-ms"].(int64); ms == 0 {
+		t.Error("RAFT.STATUS shows no hung read")
+	}
+	if report := fmt.Sprint(leader.MustDo("RAFT.DOCTOR")); !strings.Contains(report, leader.ID+" has a read of a cold value") {
+		t.Errorf("RAFT.DOCTOR shows no hung read:\n%s", report)
+	}
+}
+
+// The test takes api.StuckTimeout.
+func TestHungReadReleasesItsClients(t *testing.T) {
+	t.Parallel()
+	c, gate, forward := hangLeaderReads(t)
+	leader := c.Leader()
+	var clients sync.WaitGroup
+	for _, request := range []struct{ addr, raw string }{
+		{leader.RESP, "GET key:0\r\n"},
+		{forward[leader], "APPEND key:1 !\r\n"},
+		{leader.HTTP, "GET /key/key:2 HTTP/1.1\r\nHost: " + leader.HTTP + "\r\n\r\n"},
+	} {
+		conn := respclient.Open(t, request.addr, api.StuckTimeout+proc.Timeout)
+		proc.Must(t, conn.Send(request.raw))
+		clients.Go(func() {
+			if got, err := conn.ReadAll(); got != "" || err != nil {
+				t.Errorf("%q: got %.100q, %v; want a disconnect", request.raw, got, err)
+			}
+		})
+	}
+	successor := awaitSuccessor(t, c, leader, gate)
+	clients.Wait()
+	successor.MustDo("SET", "key:1", "later")
+	plain := plainAt(t, forward[leader])
+	if err := plain.Get(t.Context(), "key:3").Err(); !redis.HasErrorPrefix(err, "CLUSTERDOWN") {
+		t.Errorf("a new client got %v, want CLUSTERDOWN", err)
+	}
+
+	gate.open()
+	proc.Eventually(t, proc.Timeout, "the node serves again", func() error { return plain.Get(t.Context(), "key:3").Err() })
+	if got := plain.Get(t.Context(), "key:1").Val(); got != "later" {
+		t.Errorf("got %.20q, want the later write", got)
+	}
 }

@@ -185,6 +185,9 @@ func (b *Batch) run() {
 	b.barrier, b.forwarded, b.blocking.attempts = sharedBarrier{}, false, 0
 	b.Tracker.beginReads(b.items, &b.positions)
 	b.next, b.mark = 0, b.Out.Replies.Mark()
+	if b.tiered() && b.writes && b.Refusal == nil { // an estimate or an earlier batch may have waited for the disk; see warm
+		b.Refusal = b.Session.Context().Err()
+	}
 	if b.Route.ChecksSlots() {
 		b.rereadDeadline = time.Time{}
 		if b.routeSlots(b.items); b.Chained() {

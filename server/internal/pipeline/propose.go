@@ -145,8 +145,14 @@ func (b *Batch) propose(ps []api.Proposal) {
 			return
 		}
 	}
-	for i := range ps {
-		b.cfg.Machine.Warm(&ps[i].Proposal) // so that this client waits for the disk, and Apply does not
+	if b.tiered() {
+		if err := b.warm(ps); err != nil {
+			if release != nil {
+				release()
+			}
+			b.refuseAll(err)
+			return
+		}
 	}
 	if b.chain.state == chainOpen {
 		b.linkChain(ps)
@@ -159,6 +165,18 @@ func (b *Batch) propose(ps []api.Proposal) {
 		release()
 	}
 	b.replyWithResults()
+}
+
+// tiered reports whether commands may wait for the disk before they are proposed.
+func (b *Batch) tiered() bool { return b.cfg.Machine.Spiller() != nil }
+
+// warm reads the cold values of ps, so that this client waits for the disk, and Apply does not. It fails if the client was
+// killed meanwhile. Such a client may have gone on at another node, and ps must not take effect after its later writes.
+func (b *Batch) warm(ps []api.Proposal) error {
+	for i := range ps {
+		b.cfg.Machine.Warm(&ps[i].Proposal)
+	}
+	return b.Session.Context().Err()
 }
 
 // submit submits ps[from:] and waits for the results. If a proposal was applied only in part, its
