@@ -228,8 +228,11 @@ func (o *Outbox) abort(f *Inflight, err error) {
 // node has in flight, Claim takes ownership of it and returns it as f. hashicorp/raft hands the leader
 // the same slice that it proposed, so a pointer comparison usually avoids decoding; otherwise the
 // batch IDs are compared.
+//
+// A chunk other than the last is always decoded. If abandonApplying fails it, its proposal is known to have had no
+// effect, so the client may reuse the memory that f.batch refers to.
 func (o *Outbox) Claim(l *raft.Log, dec *entry.Decoder) (b *entry.Batch, f *Inflight, err error) {
-	f = o.takeIf(func(f *Inflight) bool { return len(l.Data) > 0 && &l.Data[0] == &f.data[0] })
+	f = o.takeIf(func(f *Inflight) bool { return len(l.Data) > 0 && &l.Data[0] == &f.data[0] && f.partial == nil })
 	if f == nil {
 		if b, err = dec.Decode(l.Data); err != nil {
 			return nil, nil, err
@@ -237,7 +240,9 @@ func (o *Outbox) Claim(l *raft.Log, dec *entry.Decoder) (b *entry.Batch, f *Infl
 		f = o.takeIf(func(f *Inflight) bool { return f.batch.ID == b.ID })
 	}
 	if f != nil {
-		b = &f.batch
+		if f.partial == nil {
+			b = &f.batch
+		}
 		o.applying.Store(f)
 	}
 	return b, f, nil
