@@ -37,15 +37,18 @@ func (r *recorder) set(rec record) {
 // flush waits until the latest record is written, or the write in flight is older than writeTimeout. A hung file
 // therefore delays only the first caller.
 func (r *recorder) flush() {
-	r.mu.Lock()
-	drained, deadline := r.drained, r.writeStart.Add(writeTimeout)
-	r.mu.Unlock()
-	if drained == nil {
-		return
-	}
-	select {
-	case <-drained:
-	case <-time.After(time.Until(deadline)):
+	for { // the latest record may wait behind an earlier write, and gets a timeout of its own
+		r.mu.Lock()
+		drained, left := r.drained, time.Until(r.writeStart.Add(writeTimeout))
+		r.mu.Unlock()
+		if drained == nil || left <= 0 {
+			return
+		}
+		select {
+		case <-drained:
+			return
+		case <-time.After(left):
+		}
 	}
 }
 
