@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -129,12 +128,7 @@ func TestDataDirRolledBack(t *testing.T) {
 	a.Kill()
 	a.Start()
 	b.Start()
-	proc.Eventually(t, proc.Timeout, "b learns from a that its data is outdated", func() error {
-		if !strings.Contains(b.LogTail(50), "older copy") {
-			return errors.New("not yet")
-		}
-		return nil
-	})
+	b.AwaitLog(t, "older copy") // b has learned from a that its data is outdated
 	a.Kill()
 	down.Start()
 	if proc.Poll(2*time.Second, func() error { return down.Ready() }) == nil {

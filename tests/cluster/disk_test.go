@@ -265,12 +265,7 @@ func testHungFollowerLearnsOfTheNextLeader(t *testing.T, lim limits) {
 	hangDisk(t, hung)
 	defer freeDisk(t, hung)
 	old.MustDo("SET", "k", "v")
-	proc.Eventually(t, proc.Timeout, "the follower notices", func() error {
-		if log := hung.LogTail(10); !strings.Contains(log, "disk is not responding") {
-			return errors.New(log)
-		}
-		return nil
-	})
+	hung.AwaitLog(t, "disk is not responding")
 	old.MustDo("RAFT.TRANSFER", next.ID)
 	proc.Eventually(t, lim.within(10*time.Second), "MOVED to the next leader", func() error {
 		if _, err := hung.Do("SET", "k", "w"); err == nil || !strings.HasPrefix(err.Error(), "MOVED") || !strings.HasSuffix(err.Error(), next.RESP) {

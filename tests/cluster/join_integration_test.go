@@ -40,9 +40,7 @@ func TestNodeReturnsWithoutItsDisk(t *testing.T) {
 		}
 		return err
 	})
-	if tail := old.LogTail(50); !strings.Contains(tail, "a fresh --data-dir to join again") {
-		t.Errorf("unexpected log:\n%s", tail)
-	}
+	old.AwaitLog(t, "a fresh --data-dir to join again")
 	c.Leader().MustDo("SET", "k", "w")
 	c.WaitCaughtUp(asking)
 	if got, err := asking.ReadOnly().Get(ctx, "k").Result(); got != "w" {

@@ -3,7 +3,6 @@
 package cluster
 
 import (
-	"errors"
 	"strings"
 	"testing"
 
@@ -24,12 +23,7 @@ func TestJoinUnreachableSeed(t *testing.T) {
 		}
 		return count, line
 	}
-	proc.Eventually(t, proc.Timeout, "it warns", func() error {
-		if count, _ := warnings(); count == 0 {
-			return errors.New("no warning yet")
-		}
-		return nil
-	})
+	n.AwaitLog(t, "not admitted to a cluster yet")
 	first.Start().WaitReady(proc.Timeout)
 	proc.Eventually(t, proc.Timeout, "node joins", func() error { return n.Ready() })
 	count, line := warnings()

@@ -39,9 +39,10 @@ func TestSaveWritesWhereRedisDoes(t *testing.T) {
 	old := readFile(t, file)
 	copied := filepath.Join(t.TempDir(), "dump.rdb")
 	proc.Must(t, os.WriteFile(copied, old, 0o600))
-	if got := startFrom(t, realredis.Former, copied).Get(ctx, "k").Val(); got != "v" || !strings.Contains(n.LogTail(20), file) {
-		t.Errorf("Redis finds %q in the file; the log has:\n%s", got, n.LogTail(20))
+	if got := startFrom(t, realredis.Former, copied).Get(ctx, "k").Val(); got != "v" {
+		t.Errorf("Redis finds %q in the file", got)
 	}
+	n.AwaitLog(t, file)
 
 	// Leave space for a snapshot and the reserve, but not for the file's safety margin.
 	filler, err := os.Create(filepath.Join(n.Dir, "filler"))

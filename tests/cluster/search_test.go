@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
-	"os"
 	"strings"
 	"testing"
 
@@ -47,7 +46,5 @@ func TestSearchAcrossFailoverAndRestart(t *testing.T) {
 	retry(t, c.Leader(), "HSET", fmt.Sprint("doc:", docs), "v", point(docs))
 	wantNearest(t, leader.Start().WaitReady(proc.Timeout), docs)
 	awaitLinks()
-	if log, _ := os.ReadFile(leader.LogPath); !strings.Contains(string(log), "loaded the saved graph") {
-		t.Error("the node did not reuse its graph")
-	}
+	leader.AwaitLog(t, "loaded the saved graph")
 }

@@ -104,13 +104,10 @@ func (s *service) stop() {
 
 func (s *service) wantLog(texts ...string) string {
 	s.t.Helper()
-	log := s.LogTail(100)
 	for _, text := range texts {
-		if !strings.Contains(log, text) {
-			s.t.Fatalf("the log lacks %q", text)
-		}
+		proc.Eventually(s.t, timeout, "the log has "+text, func() error { return s.Logged(text) })
 	}
-	return log
+	return s.LogTail(100)
 }
 
 // wantFailure waits for the server to exit with an error.
@@ -418,12 +415,7 @@ func TestTakeoverBesideRunningRedis(t *testing.T) {
 	s.dir = old.dir
 	awaitReply(t, s.raftkv().Client, "INFO persistence", "rdb_saves:1")
 	old.do("SET k after", "SAVE")
-	proc.Eventually(t, timeout, "the node reports the writes", func() error {
-		if log := s.LogTail(100); !strings.Contains(log, "the node lacks those writes") {
-			return errors.New(log)
-		}
-		return nil
-	})
+	s.wantLog("the node lacks those writes")
 	wantError(t, s.Client, "SAVE", "ERR")
 	if got := s.saved("GET k"); got != "after" {
 		t.Errorf("the node has replaced Redis's file, which now has %s", got)

@@ -34,6 +34,7 @@ func TestDescriptors(t *testing.T) { testDescriptors(t, full()) }
 func testDescriptors(t *testing.T, timed bool) {
 	const descriptors = 1024
 	tg := startWith(t, descriptors, timed)
+	tg.leader.AwaitLog(t, "maxclients has been reduced to")
 	if n := logged(t, tg.leader, "maxclients has been reduced to"); n != 1 {
 		t.Errorf("%d warnings of maxclients, want 1", n)
 	}

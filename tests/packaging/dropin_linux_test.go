@@ -95,8 +95,10 @@ func TestDropInReplacesRedis(t *testing.T) {
 			if got := c.exposed(); !slices.Equal(got, []string{"6379"}) {
 				t.Errorf("exposed ports: got %v, want only 6379", got)
 			}
-			if warns := strings.Contains(c.printed(), "no password is configured"); warns != (s.password == "") {
-				t.Errorf("warning about the password: got %v with the password %q", warns, s.password)
+			if warning := "no password is configured"; s.password == "" {
+				c.await(warning)
+			} else if strings.Contains(c.printed(), warning) {
+				t.Errorf("got a warning about the password %q", s.password)
 			}
 			_ = c.end(syscall.SIGKILL)
 
@@ -216,7 +218,7 @@ func TestDropInWithoutCapabilities(t *testing.T) {
 	t.Parallel()
 	c := newProject(t).create(service{name: "redis", health: pingAndGrep, volume: newVolume(t), caps: "-all"}).awaitHealthy()
 	new(history).visit(c, "root")
-	wantIn(t, c.printed(), "running as root")
+	c.await("running as root")
 }
 
 func TestDropInSBOM(t *testing.T) {

@@ -105,7 +105,7 @@ func TestDropInReplacesOtherImages(t *testing.T) {
 			if s.password != "" {
 				c.wantAnonymous("NOAUTH")
 			}
-			wantIn(t, c.printed(), s.wantLog)
+			c.await(s.wantLog)
 			if got := strings.Fields(c.serverStatus("Uid"))[0]; got != s.wantUID {
 				t.Errorf("UID: got %s, want %s", got, s.wantUID)
 			}

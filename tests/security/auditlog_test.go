@@ -262,7 +262,7 @@ func TestAuditLogOfDroppedDocuments(t *testing.T) {
 		}
 		for _, n := range c.Nodes {
 			awaitRecords(t, n, "event=flush command=ft.dropindex user=ann name="+name)
-			awaitLog(t, n, `\"`+name+`\" DD" index=`)
+			n.AwaitLog(t, `\"`+name+`\" DD" index=`)
 		}
 		c.Leader().MustDo("SETRANGE", "large", 9<<20, "x") // too much data for one entry
 		c.WaitCaughtUp(c.Follower())
@@ -303,7 +303,7 @@ func TestAuditLogOnAFullDisk(t *testing.T) {
 	}
 	n.Term()
 	n.Flags = []string{"--audit-log", "stdout"}
-	awaitLog(t, n.Start(), `"event":"gap"`, `"reason":"snapshot"`)
+	n.Start().AwaitLog(t, `"event":"gap"`, `"reason":"snapshot"`)
 }
 
 func TestAuditLogOfAPromotion(t *testing.T) {

@@ -87,7 +87,7 @@ func TestWarnsOfReadableFiles(t *testing.T) {
 			return "0640 and 0600", "says nothing"
 		}
 		for _, file := range files {
-			awaitLog(t, n, "level=WARN", warning, file)
+			n.AwaitLog(t, "level=WARN", warning, file)
 		}
 		return "0644", "starts, and warns: " + warning + "; it names them"
 	}

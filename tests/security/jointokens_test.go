@@ -31,7 +31,7 @@ func TestJoinTokens(t *testing.T) {
 			return "raftkv --join, at the leader and at a follower", did
 		})
 	}
-	awaitLog(t, w.leader, "rejected a join request", "member=node4")
+	w.leader.AwaitLog(t, "rejected a join request", "member=node4")
 
 	n4 := joiner(t, "node4", follower.Raft, first).Start()
 	c.Add(n4)
@@ -100,7 +100,7 @@ func TestTokenWithTLS(t *testing.T) {
 		outsider := joiner(t, "node4", w.leader.Raft, secret)
 		outsider.Flags = append(outsider.Flags, foreign.flags("node4")...)
 		outsider.Start()
-		awaitLog(t, outsider, "not admitted to a cluster yet", "is not accepted")
+		outsider.AwaitLog(t, "not admitted to a cluster yet", "is not accepted")
 		outsider.Kill()
 		return "raftkv --join", "does not let it in; the token stays unspent"
 	})

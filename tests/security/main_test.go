@@ -9,7 +9,6 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -121,27 +120,6 @@ func (a authority) cluster(t *testing.T, flags ...string) *proc.Cluster {
 		nodes = append(nodes, a.node(t, id, append(flags, longTimeouts...)...))
 	}
 	return proc.StartClusterOf(t, nodes...)
-}
-
-// awaitLog waits until a line of n's log contains all words.
-func awaitLog(t *testing.T, n *proc.Node, words ...string) {
-	t.Helper()
-	proc.Eventually(t, proc.Timeout, fmt.Sprintf("%s logs %q", n.ID, words), func() error {
-		text, err := os.ReadFile(n.LogPath)
-		if err != nil {
-			return err
-		}
-	lines:
-		for line := range strings.Lines(string(text)) {
-			for _, word := range words {
-				if !strings.Contains(line, word) {
-					continue lines
-				}
-			}
-			return nil
-		}
-		return fmt.Errorf("the log ends with %s", n.LogTail(3))
-	})
 }
 
 // clientOf returns a single-node client with the given TLS configuration.

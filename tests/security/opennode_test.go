@@ -155,9 +155,9 @@ func TestEditedACLFileWithGroups(t *testing.T) {
 		awaitAnonymous(t, n, "AUTH app new", "+OK")
 		wantOnlyErrors(t, dialAs(t, n, "", "").last("AUTH gone pw", "AUTH app old", "PING")())
 	}
-	awaitLog(t, home, "user=gone", "deleted=true")
-	awaitLog(t, home, "user=changed", "ACL DELUSER")
-	awaitLog(t, home, "user=default", "keeps the password")
+	home.AwaitLog(t, "user=gone", "deleted=true")
+	home.AwaitLog(t, "user=changed", "ACL DELUSER")
+	home.AwaitLog(t, "user=default", "keeps the password")
 
 	s.Admin("RAFT.GROUP", "REMOVE", "g2")
 	proc.Eventually(t, proc.Timeout, "the removed group is not ready", func() error {

@@ -43,7 +43,7 @@ func TestProtectedMode(t *testing.T) {
 		_, web, _ := net.SplitHostPort(n.HTTP)
 		n.Flags = append(n.Flags, "--resp-advertise", n.RESP, "--http-advertise", n.HTTP)
 		n.Start("--resp-addr", "0.0.0.0:"+resp, "--http-addr", "0.0.0.0:"+web)
-		awaitLog(t, n, "node started")
+		n.AwaitLog(t, "node started")
 		expect := func(host, port, say, want string) {
 			t.Helper()
 			if got := sendInNamespace(t, n, host, port, say); !strings.HasPrefix(got, want) {

@@ -215,7 +215,7 @@ func TestForgedEntriesWithTLS(t *testing.T) {
 			if got == "" {
 				got = "closes"
 			}
-			awaitLog(t, w.leader, try.logs)
+			w.leader.AwaitLog(t, try.logs)
 			return fmt.Sprintf("AppendEntries of term %d", forgedTerm), got + "; logs: " + try.logs
 		})
 	}
@@ -223,7 +223,7 @@ func TestForgedEntriesWithTLS(t *testing.T) {
 		if got := handshakeResult(f.attack(t, connect(t, w.leader.Raft))); got == "accepted" {
 			t.Error("the handshake was accepted")
 		}
-		awaitLog(t, w.leader, "a node without TLS tried to connect to the Raft port")
+		w.leader.AwaitLog(t, "a node without TLS tried to connect to the Raft port")
 		return fmt.Sprintf("AppendEntries of term %d", forgedTerm), "closes; logs: a node without TLS tried to connect to the Raft port"
 	})
 	w.attack(t, onRaftTLS, "raw bytes, plaintext", func(t *testing.T) (string, string) {
@@ -255,7 +255,7 @@ func TestNodesWithWrongCertificatesDoNotJoin(t *testing.T) {
 		w.attack(t, where, try.name, func(t *testing.T) (string, string) {
 			n := proc.NewNode(t, "node4", append(try.flags, "--join", w.leader.Raft)...)
 			n.Start()
-			awaitLog(t, n, "not admitted to a cluster yet", try.want)
+			n.AwaitLog(t, "not admitted to a cluster yet", try.want)
 			n.Kill()
 			return "raftkv --join", "does not let it in; the joiner logs: " + portless(try.want)
 		})

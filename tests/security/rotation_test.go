@@ -31,7 +31,7 @@ func TestNewCAWaitsForThePeers(t *testing.T) {
 	leader, first := c.Leader(), c.Follower()
 	install(first, fresh)
 	first.Signal(syscall.SIGHUP)
-	awaitLog(t, first, "keeping the old ones", "with the new certificates")
+	first.AwaitLog(t, "keeping the old ones", "with the new certificates")
 	leader.Kill()
 	c.Leader()
 	leader.Start()
@@ -42,7 +42,7 @@ func TestNewCAWaitsForThePeers(t *testing.T) {
 		n.Signal(syscall.SIGHUP)
 	}
 	for _, n := range nodes {
-		awaitLog(t, n, "certificates loaded")
+		n.AwaitLog(t, "certificates loaded")
 	}
 	c.Leader().Kill()
 	c.Leader()

@@ -98,14 +98,14 @@ func TestPlaintextOnATLSPort(t *testing.T) {
 			return fmt.Sprintf("%q", c.say), first
 		})
 	}
-	awaitLog(t, n, "rejected plaintext client on a TLS port", "port=resp")
-	awaitLog(t, n, "rejected plaintext client on a TLS port", "port=http")
+	n.AwaitLog(t, "rejected plaintext client on a TLS port", "port=resp")
+	n.AwaitLog(t, "rejected plaintext client on a TLS port", "port=http")
 
 	plain := proc.NewNode(t, "node2").Start().WaitReady(proc.Timeout)
 	if err := clientOf(t, plain.RESP, a.client(t, "client-app")).Ping(ctx).Err(); err == nil || !strings.Contains(err.Error(), "does not look like a TLS handshake") {
 		t.Errorf("TLS on a plaintext port: %v", err)
 	}
-	awaitLog(t, plain, "rejected TLS client on a plaintext port", "port=resp")
+	plain.AwaitLog(t, "rejected TLS client on a plaintext port", "port=resp")
 	if got := plain.MustDo("PING"); got != "PONG" {
 		t.Errorf("PING: %v", got)
 	}
@@ -159,10 +159,10 @@ func TestCertificateReload(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.Signal(syscall.SIGHUP)
-	awaitLog(t, n, "SIGHUP: cannot reload certificates")
+	n.AwaitLog(t, "SIGHUP: cannot reload certificates")
 	replace(t, renewed.file("node1.crt"), a.file("node1.crt"))
 	n.Signal(syscall.SIGHUP)
-	awaitLog(t, n, "certificates loaded")
+	n.AwaitLog(t, "certificates loaded")
 	if n.MustDo("PING") != "PONG" || n.PID() != pid {
 		t.Error("the node was restarted")
 	}

@@ -35,8 +35,8 @@ func TestClientsWithoutCertificate(t *testing.T) {
 				t.Errorf("HTTP %s", res.Status)
 			}
 			web.CloseIdleConnections()
-			awaitLog(t, w.leader, "client TLS handshake failed", "port=resp")
-			awaitLog(t, w.leader, "client TLS handshake failed", "port=http")
+			w.leader.AwaitLog(t, "client TLS handshake failed", "port=resp")
+			w.leader.AwaitLog(t, "client TLS handshake failed", "port=http")
 			return "PING, and GET /healthz over HTTPS", "no handshake; logs: client TLS handshake failed"
 		})
 	}

@@ -189,7 +189,7 @@ func (w *observer) crossProtocol(t *testing.T) {
 		if got := w.leader.MustDo("EXISTS", "pwn"); got != int64(0) {
 			t.Error("it was written")
 		}
-		awaitLog(t, w.leader, "Possible SECURITY ATTACK detected")
+		w.leader.AwaitLog(t, "Possible SECURITY ATTACK detected")
 		return fmt.Sprintf("POST and Host: in RESP and as text, AUTH and SET behind it, with and without a password before: %d connections", n), "cut off at once, nothing behind it runs; logs: Possible SECURITY ATTACK detected"
 	})
 	w.attack(t, "POST and Host:", "a page of another origin, HTTP port", func(t *testing.T) (string, string) {

@@ -205,6 +205,13 @@ func TestDaemon(t *testing.T) {
 	blocked.Close()
 	pollUntil(t, "the disconnect is noticed", func() bool { return strings.Contains(c.reply("INFO clients"), "blocked_clients:0") })
 
+	awaitLog := func(text string) {
+		pollUntil(t, "the log has "+text, func() bool {
+			log, _ := os.ReadFile(in("log"))
+			return strings.Contains(string(log), text)
+		})
+	}
+	awaitLog("http=none raft=none")
 	if err := os.Rename(in("log"), in("log.1")); err != nil {
 		t.Fatal(err)
 	}
@@ -213,11 +220,7 @@ func TestDaemon(t *testing.T) {
 		_, err := os.Stat(in("pid"))
 		return errors.Is(err, fs.ErrNotExist)
 	})
-	old, _ := os.ReadFile(in("log.1"))
-	rotated, _ := os.ReadFile(in("log"))
-	if !strings.Contains(string(old), "http=none raft=none") || !strings.Contains(string(rotated), "msg=stopped") {
-		t.Errorf("before rotation:\n%s\nafter rotation:\n%s", old, rotated)
-	}
+	awaitLog("msg=stopped") // in a new file
 	if _, err := os.Lstat(in("s")); err == nil {
 		t.Error("the socket was not removed")
 	}

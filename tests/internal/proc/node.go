@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
@@ -127,6 +128,13 @@ func (n *Node) WaitReady(limit time.Duration) *Node {
 func (n *Node) WaitRekeyed() {
 	n.tb.Helper()
 	Eventually(n.tb, Timeout, n.ID+" has replaced its files", n.Rekeyed)
+}
+
+// AwaitLog waits until a line of the log contains all words. A node logs in the background, so a line may appear after
+// the reply to the command that caused it.
+func (n *Node) AwaitLog(tb testing.TB, words ...string) {
+	tb.Helper()
+	Eventually(tb, Timeout, fmt.Sprintf("%s logs %q", n.ID, words), func() error { return n.Logged(words...) })
 }
 
 // Ready returns nil if the node currently serves linearizable reads.

@@ -183,6 +183,20 @@ func (p *Process) LogTail(lines int) string {
 	return string(bytes.Join(all[max(0, len(all)-lines):], []byte("\n")))
 }
 
+// Logged returns nil if a line of the log contains all words.
+func (p *Process) Logged(words ...string) error {
+	text, err := os.ReadFile(p.LogPath)
+	if err != nil {
+		return err
+	}
+	for line := range bytes.Lines(text) {
+		if !slices.ContainsFunc(words, func(word string) bool { return !bytes.Contains(line, []byte(word)) }) {
+			return nil
+		}
+	}
+	return fmt.Errorf("the log ends with %s", p.LogTail(3))
+}
+
 // CheckLog returns an error if the log contains a panic or a race report, or cannot be read.
 func (p *Process) CheckLog() error {
 	text, err := os.ReadFile(p.LogPath)
