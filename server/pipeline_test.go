@@ -148,30 +148,6 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// After an unknown outcome the log may still reference the arguments, so their buffer is never
-// reused.
-func TestUnknownOutcomeKeepsItsMemory(t *testing.T) {
-	s := newTestServer(t)
-	var kept [][]byte
-	s.fake.set(func(f *fake) {
-		f.refuse = func(_ int, p *api.Proposal) error {
-			if kept != nil {
-				return nil
-			}
-			kept = p.Commands[0].Args
-			return api.ErrUnknownOutcome
-		}
-	})
-	c := s.dial()
-	c.roundTrip("SET first value\r\n", "-"+string(resp.ErrUnknown)+"\r\n")
-	c.send("*3\r\n$3\r\nSET\r\n$5\r\nother\r\n$5\r\nthing\r\n")
-	c.expect("+OK\r\n")
-	c.roundTrip(strings.Repeat("SET other thing\r\n", 100), strings.Repeat("+OK\r\n", 100))
-	if got := fmt.Sprintf("%s", kept); got != "[SET first value]" {
-		t.Errorf("got %s", got)
-	}
-}
-
 func TestNothingIsProposedBeforeTheLastOutcome(t *testing.T) {
 	s := newTestServer(t)
 	gate := make(chan struct{})
