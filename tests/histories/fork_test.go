@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/tier"
@@ -266,4 +267,37 @@ func mustRun(t *testing.T, args ...string) {
 	t.Helper()
 	_, err := runCommand(t, args...)
 	proc.Must(t, err)
+}
+
+// Old copies of two replaced voters elect a leader of their own. The third voter must stay with its new peers, also
+// while it has no leader.
+func TestCopiesOfReplacedVoters(t *testing.T) {
+	t.Parallel()
+	old := proc.StartClusterOf(t, proc.NewNode(t, "node1"), proc.NewNode(t, "node2"), proc.NewNode(t, "node3"))
+	pair, third := old.Nodes[:2], old.Nodes[2]
+	kill(pair...)
+	copies := copyDirs(t, pair)
+	start(pair...)
+	current := proc.ClusterOf(t, third)
+	for _, id := range []string{"node4", "node5"} {
+		current.Add(proc.NewNode(t, id, "--join", third.Raft).Start())
+	}
+	all := proc.ClusterOf(t, append(slices.Clone(pair), current.Nodes...)...)
+	all.WaitVoters(5)
+	for _, n := range pair {
+		mustRun(t, "members", "remove", n.ID, "--node", third.RESP)
+	}
+	kill(all.Nodes...)
+
+	restoreDirs(t, pair, copies)
+	start(pair...)
+	proc.ClusterOf(t, pair...).Leader().MustDo("SET", "balance", "stale")
+	third.Start()
+	for range 2 { // first it has yet to be admitted, and then it has lost its leader
+		time.Sleep(2 * time.Second) // for the other leader to reach it; nothing must come of that
+		peer := current.Nodes[1].Start()
+		proc.ClusterOf(t, third, peer).Leader().MustDo("SET", "balance", "current")
+		peer.Kill()
+	}
+	third.AwaitLog(t, "refusing a leader that has another history")
 }

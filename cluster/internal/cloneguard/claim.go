@@ -55,7 +55,7 @@ type claim struct {
 	// Reset tells the arbiter to discard the progress it recorded for the node, because that data
 	// is gone from every member (restore.go).
 	Reset bool `json:"Anew"`
-	// History summarizes the log. It is sent only to answer an objection.
+	// History summarizes the log. It is sent only to answer an objection, or with NeedsLeader.
 	History []byte `json:",omitempty"`
 }
 

@@ -295,13 +295,16 @@ func (c *claimant) sendClaim(ctx context.Context, id string, me claim) (v verdic
 	if err != nil {
 		return v, err
 	}
-	if c.catchUp.Load() == unknownIndex {
+	if me.NeedsLeader || c.catchUp.Load() == unknownIndex {
 		me.History = c.History.Summary()
 	}
 	v, err = topicClaim.Call(ctx, rpc.ByID(c.trans), id, me)
 	if err == nil && me.History == nil && (v.Behind || v.Commit > me.Last && c.isOnlyVoter()) {
 		me.History = c.History.Summary() // the objection does not count if it comes from another history
 		v, err = topicClaim.Call(ctx, rpc.ByID(c.trans), id, me)
+	}
+	if v.Foreign && !slices.Contains(c.voters(), id) { // an old copy of a removed voter leads a cluster of its own
+		v.LeaderCommit = 0
 	}
 	if errors.Is(err, transport.ErrUnknownKind) { // older versions do not check claims
 		return verdict{Persisted: true}, nil
