@@ -137,7 +137,7 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		report.ClusterID, report.ClusterVersion = id.UUID, s.state.InitialVersion
 	}
 	report.RequiredVersion = id.ClusterVersion
-	report.Branches, report.Rivals = s.machine.Timeline().Branches, s.rivals()
+	report.Branches, report.Rivals = describeBranches(s.machine.Timeline().Branches, id), s.rivals()
 	for _, m := range s.machine.PendingNotices() {
 		following := m.NewDir != "" && s.peers.Liveness.Alive(m.ID)
 		if id.State != datadir.Left && !following && !slices.Contains(report.NotRetired, m.ID) {
@@ -203,6 +203,18 @@ func (s *statusReporter) report(ctx context.Context) api.Status {
 		}
 	}
 	return report
+}
+
+// describeBranches returns the branches for the operator. The recovery of a forked node beside its cluster is stored as
+// a restore, because it replaces nothing, so only the data directory knows which command made it.
+func describeBranches(branches []system.Branch, id datadir.Identity) []system.Branch {
+	last := len(branches) - 1
+	if last < 0 || branches[last].Cluster != id.Cluster || id.Provenance == nil || id.Provenance.Operation != string(system.CauseRecover) {
+		return branches
+	}
+	branches = slices.Clone(branches)
+	branches[last].Cause = system.CauseRecover
+	return branches
 }
 
 // forkIndex returns the api.MemberStatus.ForkIndex of a diverged member.

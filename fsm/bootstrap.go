@@ -9,6 +9,7 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/rdb/rdbfile"
 	"github.com/raftkv/raftkv/fsm/system"
+	"github.com/raftkv/raftkv/resp"
 )
 
 // Bootstrap returns an empty Machine for a new single-member cluster, at the newest cluster version
@@ -51,6 +52,16 @@ func (m *Machine) Inherit(e rdbfile.Extras, now int64) error {
 // Old node IDs become reusable. Join tokens are dropped; if joining required a token, it still
 // does.
 func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
+	return m.rebootstrap(uuid, members, false)
+}
+
+// RebootstrapAlone is like Rebootstrap, but a group becomes a cluster of its own, which serves all slots and knows no other
+// group. It keeps only the keys of the slots that the group holds.
+func (m *Machine) RebootstrapAlone(uuid string, members []system.Member) error {
+	return m.rebootstrap(uuid, members, true)
+}
+
+func (m *Machine) rebootstrap(uuid string, members []system.Member, alone bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	before := m.status.load()
@@ -58,13 +69,20 @@ func (m *Machine) Rebootstrap(uuid string, members []system.Member) error {
 	if err != nil {
 		return err
 	}
+	if alone {
+		state = state.WithShards(nil)
+	}
 	keys, old := keyspace.New(m.types.Storage(), state.HashKey()), m.keys.Snapshot()
+	old.SelectSlots(before.system.Shards())
 	keys.SetCounter(old.Counter())
 	keys.LoadWallOffset(old.WallOffset())
 	keys.LoadCatalog(old.Catalog().RewindDrops(keyspace.PositionsPerSlot))
 	keepUp := m.spillerFor(keys)
 	for _, db := range old.Databases() {
 		err := old.Each(db, func(it keyspace.Item) (err error) {
+			if alone && !old.HasSlot(resp.Slot(it.Key)) { // without a sharding state, nothing would hide the key
+				return nil
+			}
 			keepUp()
 			if it.Members != nil {
 				it.Members, err = keys.Adopt(it.Members)

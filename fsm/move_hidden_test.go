@@ -134,6 +134,18 @@ func TestRebootstrapKeepsBothCopiesHidden(t *testing.T) {
 	}
 }
 
+func TestRebootstrapAloneDropsHiddenKeys(t *testing.T) {
+	_, twins := hideInBoth(t, 5)
+	for g := range twins {
+		if err := g.m.RebootstrapAlone("copy", []system.Member{{ID: "n1", Raft: "h:1"}}); err != nil {
+			t.Fatal(err)
+		}
+		if keys := g.m.Stats().Databases[0].Keys; keys != 8 || g.m.Shards() != nil {
+			t.Errorf("group %s shows %d keys with the sharding state %+v, want 8 and none", g.name, keys, g.m.Shards())
+		}
+	}
+}
+
 func TestHiddenKeysReachNoObserver(t *testing.T) {
 	r := newMoveRig(t)
 	from, to := r.groups[0], r.groups[1]

@@ -17,7 +17,7 @@ const WeakerAccess = "weaker-access"
 
 // Users returns the users that the new cluster will have. own is false if it will copy the home group's instead.
 func (r *Recovery) Users() (users *system.Users, own bool) {
-	return r.machine.Users(), r.machine.Shards().IsHome()
+	return r.machine.Users(), r.machine.Shards().IsHome() || r.IsBesideCluster()
 }
 
 // checkAccess adds a Risk if the plan loses a change that may have restricted access.

@@ -130,7 +130,11 @@ func (s newStores) writeLog() error {
 func (r *Recovery) writeSnapshot(stores string, id datadir.Identity) error {
 	members := []system.Member{r.firstMember(id)}
 	timeline := r.branch(system.Branch{Cluster: id.Cluster, Cause: system.CauseRecover, Time: time.Now().UnixMilli()}, members)
-	if err := r.machine.Rebootstrap(id.Cluster, members); err != nil {
+	rebootstrap := r.machine.Rebootstrap
+	if r.IsBesideCluster() { // its group still runs, so the copy could never be added again
+		rebootstrap = r.machine.RebootstrapAlone
+	}
+	if err := rebootstrap(id.Cluster, members); err != nil {
 		return err
 	}
 	r.machine.SetTimeline(timeline)

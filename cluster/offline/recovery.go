@@ -2,6 +2,7 @@ package offline
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -85,7 +86,7 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 	if err := r.checkVoters(ctx, peers); err != nil { // fail before a long replay
 		return nil, err
 	}
-	if r.isBesideCluster() {
+	if r.IsBesideCluster() {
 		r.notef("This node holds another history than its cluster from log index %d, and that cluster still runs. Use the recovered node only to inspect or export its data.", r.Report.forkIndex)
 	}
 	probed := r.votersByAddr(peers.Ask)
@@ -101,7 +102,14 @@ func OpenRecovery(ctx context.Context, dir string, peers PeerOptions, plan Plan)
 	if maps.Equal(probed, r.votersByAddr(peers.Ask)) {
 		return r, nil
 	}
-	return r, r.checkVoters(ctx, peers) // the replayed state has additional addresses
+	wasBeside := r.IsBesideCluster()
+	if err := r.checkVoters(ctx, peers); err != nil { // the replayed state has additional addresses
+		return nil, err
+	}
+	if r.IsBesideCluster() != wasBeside { // the notes describe the other kind of recovery
+		return nil, errors.New("the other voters answered only one of two probes; stop them, or pass their Raft addresses to --ask; nothing was changed")
+	}
+	return r, nil
 }
 
 // Close unlocks the directory.

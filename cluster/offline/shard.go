@@ -108,6 +108,11 @@ func (r *Recovery) checkShards(s *shardScan) error {
 		}
 		return nil
 	}
+	if r.IsBesideCluster() {
+		r.notef("This is group %[1]s of a sharded cluster. The recovered node will be a separate cluster with only this group's keys, and cannot become group %[1]s again. "+
+			"To continue the group from this node instead, first stop the group's other nodes.", state.Self)
+		return nil
+	}
 	if state.Status != shard.Retired {
 		r.Group = state.Self
 	}

@@ -15,8 +15,8 @@ const unknownAddress = "unknown"
 func (r *Recovery) branch(b system.Branch, members []system.Member) system.Timeline {
 	old := r.machine.Timeline()
 	b.Parent, b.Index, b.Kept, b.Node = r.Report.ClusterID, r.Report.Last().Index, r.machine.AppliedAt(), r.Report.NodeID
-	if r.isBesideCluster() {
-		b.Cause = system.CauseRestore
+	if r.IsBesideCluster() {
+		b.Cause = system.CauseRestore // the only stored cause that replaces nothing, also for older binaries
 		return system.Timeline{Branches: old.Branches}.Branch(b)
 	}
 	t := system.Timeline{Branches: old.Branches}.Branch(b)

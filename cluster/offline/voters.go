@@ -122,7 +122,7 @@ func (r *Recovery) checkQuorum(alive map[string]string, remedy string) error {
 	}
 	quorum := len(voters)/2 + 1
 	switch {
-	case r.isBesideCluster(): // the live voters refuse this log, so it is part of no quorum with them
+	case r.IsBesideCluster(): // the live voters refuse this log, so it is part of no quorum with them
 		return nil
 	case r.plan.Edits() && len(alive) > 0: // a running node's log may still grow and become the longest
 		if remedy != "" {
@@ -139,6 +139,6 @@ func (r *Recovery) checkQuorum(alive map[string]string, remedy string) error {
 		len(alive), len(voters), strings.Join(r.Alive, ", "))
 }
 
-// isBesideCluster reports whether the node has forked from a cluster that still runs. The recovered node is then a
+// IsBesideCluster reports whether the node has forked from a cluster that still runs. The recovered node is then a
 // copy to inspect, and replaces nothing.
-func (r *Recovery) isBesideCluster() bool { return r.Report.forkIndex > 0 && len(r.Alive) > 0 }
+func (r *Recovery) IsBesideCluster() bool { return r.Report.forkIndex > 0 && len(r.Alive) > 0 }

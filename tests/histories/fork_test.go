@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
@@ -20,7 +21,8 @@ import (
 type fork struct {
 	t        *testing.T
 	majority *proc.Cluster
-	third    *proc.Node // has "abandoned" in the key balance, and the majority "acknowledged"
+	third    *proc.Node    // has "abandoned" in the key balance, and the majority "acknowledged"
+	sharded  *proc.Sharded // nil unless the cluster is a group
 	// The two logs part after index kept, and no later than at index lost.
 	kept, lost int64
 }
@@ -30,6 +32,7 @@ type forkOptions struct {
 	snapshot bool   // the third voter has compacted the entries that differ
 	terms    int64  // the majority's last term minus the third voter's
 	binary   string // of the majority, or "" for this build
+	group    string // the cluster's name in a sharded cluster of the groups home and g2, or ""
 }
 
 // newFork returns a fork whose third voter is stopped.
@@ -39,8 +42,16 @@ func newFork(t *testing.T, o forkOptions) *fork {
 	for _, n := range pair {
 		n.Binary = o.binary
 	}
+	if o.group == "g2" {
+		for _, n := range nodes {
+			n.Flags = append(n.Flags, "--group", o.group)
+		}
+	}
 	all := proc.StartClusterOf(t, nodes...)
 	f := &fork{t: t, majority: proc.ClusterOf(t, pair...), third: nodes[2]}
+	if o.group != "" {
+		f.shard(all, o.group)
+	}
 	all.Leader().MustDo("SET", "balance", "common")
 	f.kept = statusOf(t, all.Leader()).CommitIndex
 	for _, n := range nodes {
@@ -65,9 +76,28 @@ func newFork(t *testing.T, o forkOptions) *fork {
 	raiseTerm(t, f.majority, term+o.terms)
 	f.majority.Leader().MustDo("SET", "balance", "acknowledged")
 	for i := range 40 {
-		f.majority.Leader().MustDo("SET", fmt.Sprint("key", i), i)
+		f.majority.Leader().MustDo("SET", fmt.Sprint("{balance}", i), i)
 	}
 	return f
+}
+
+// shard makes c one of two groups. It gets the slot of the key balance, and keeps a hidden copy of the key moved.
+func (f *fork) shard(c *proc.Cluster, name string) {
+	other := "g2"
+	if name == "home" {
+		f.sharded = proc.ShardedOf(f.t, c)
+		f.sharded.Add(other, 1)
+	} else {
+		other, f.sharded = "home", proc.ShardedOf(f.t, proc.StartCluster(f.t, 1))
+		f.sharded.Groups[name] = c
+		f.sharded.Admin("RAFT.GROUP", "ADD", name, c.Nodes[0].Raft)
+	}
+	f.sharded.WaitBalanced()
+	balance, moved := resp.Slot([]byte("balance")), resp.Slot([]byte("moved"))
+	f.sharded.Move(balance, balance, name)
+	f.sharded.Move(moved, moved, name)
+	c.Leader().MustDo("SET", "moved", "away")
+	f.sharded.Move(moved, moved, other)
 }
 
 // Two of three voters are rolled back and continue. The third has committed other entries at the same indexes.
@@ -139,13 +169,7 @@ func TestInspectAndDiscardFork(t *testing.T) {
 	if out, err := runCommand(t, "check", "--data-dir", f.third.Dir); err == nil || !strings.Contains(out, fmt.Sprint("from log index ", index)) {
 		t.Errorf("raftkv check: got %s, %v, want a failure that names index %d", out, err, index)
 	}
-	aside := proc.NewNode(t, f.third.ID)
-	proc.Must(t, os.Rename(f.third.Dir, aside.Dir))
-	mustRun(t, "recover", "--yes", "--data-dir", aside.Dir)
-	if got := aside.Start().WaitReady(proc.Timeout).MustDo("GET", "balance"); got != "abandoned" {
-		t.Errorf("the recovered node has the balance %v, want abandoned", got)
-	}
-	mustRun(t, "backup", "--node", aside.RESP, t.TempDir()+"/abandoned.rdb")
+	f.inspect(f.third.Dir)
 
 	mustRun(t, "members", "remove", f.third.ID, "--node", f.majority.Leader().RESP)
 	all := proc.ClusterOf(t, append(slices.Clone(f.majority.Nodes), f.third.Start())...)
@@ -157,6 +181,51 @@ func TestInspectAndDiscardFork(t *testing.T) {
 		_, err := runCommand(t, "status", "--node", f.third.RESP)
 		return err
 	})
+}
+
+// inspect moves a directory of the third voter aside, and reads its data while the majority runs.
+func (f *fork) inspect(dir string) {
+	t := f.t
+	aside := proc.NewNode(t, f.third.ID)
+	proc.Must(t, os.Rename(dir, aside.Dir))
+	if out, err := runCommand(t, "recover", "--yes", "--data-dir", aside.Dir); err != nil || strings.Contains(out, "GROUP ADD") || strings.Contains(out, "join the other") {
+		t.Errorf("raftkv recover: got %s, %v, want no advice on rejoining", out, err)
+	}
+	if got := aside.Start().WaitReady(proc.Timeout).MustDo("GET", "balance"); got != "abandoned" {
+		t.Errorf("the recovered node has the balance %v, want abandoned", got)
+	}
+	if got := fmt.Sprint(aside.MustDo("KEYS", "*")); got != "[balance]" {
+		t.Errorf("the recovered node has the keys %s, want only balance", got)
+	}
+	mustRun(t, "backup", "--node", aside.RESP, t.TempDir()+"/abandoned.rdb")
+	if out, _ := runCommand(t, "status", "--node", aside.RESP); !strings.Contains(out, "since raftkv recover") {
+		t.Errorf("raftkv status: got %s, want a history since raftkv recover", out)
+	}
+}
+
+// In a sharded cluster, the operator reads the abandoned data of one group, and then prefers it.
+func TestInspectAndKeepForkOfGroup(t *testing.T) {
+	t.Parallel()
+	for _, name := range tier.Sample(2, []string{"g2", "home"}) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newFork(t, forkOptions{group: name})
+			awaitFork(t, f.third.Start(), f.kept, f.lost)
+			f.third.Term()
+			f.inspect(proc.CopyDir(t, f.third.Dir))
+
+			kill(f.majority.Nodes...)
+			mustRun(t, "recover", "--yes", "--data-dir", f.third.Dir)
+			f.third.Start()
+			f.sharded.Admin("RAFT.GROUP", "ADD", name, f.third.Raft)
+			proc.Eventually(t, proc.Timeout, "the group serves the abandoned data", func() error {
+				if got, err := f.third.Do("GET", "balance"); got != "abandoned" {
+					return fmt.Errorf("got %v, %v", got, err)
+				}
+				return nil
+			})
+		})
+	}
 }
 
 // The operator prefers the history of the third voter.

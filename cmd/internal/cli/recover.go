@@ -60,8 +60,12 @@ func runRecover(args []string, env environment) error {
 	if err != nil {
 		return fmt.Errorf("%w (run recover again)", err)
 	}
-	fmt.Fprintf(env.stdout, "\n%s is now the only voter of the new cluster %s. Start it, then join the other nodes, each with an empty --data-dir.\n"+
-		"The old files are kept in %s/before-recover-%s. Delete them once you have verified the new cluster.\n", r.Report.NodeID, id, cfg.DataDir, r.Report.ClusterID)
+	next := "Start it, then join the other nodes, each with an empty --data-dir."
+	if r.IsBesideCluster() {
+		next = "Start it on other ports, without --join, --group, --home and --backup-to. Then read its keys, or save them with raftkv backup."
+	}
+	fmt.Fprintf(env.stdout, "\n%s is now the only voter of the new cluster %s. %s\n"+
+		"The old files are kept in %s/before-recover-%s. Delete them once you have verified the new cluster.\n", r.Report.NodeID, id, next, cfg.DataDir, r.Report.ClusterID)
 	printGroupHint(env, r)
 	return nil
 }
@@ -173,6 +177,9 @@ func explainLoss(env environment, r *offline.Recovery, until uint64) {
 	fmt.Fprintf(env.stdout, "- Writes after index %d are lost, even if other nodes acknowledged them. So are changes to users and passwords.\n", last.Index)
 	if known, kept := knownCommitted(rep), cmp.Or(until, last.Index); known < kept {
 		fmt.Fprintf(env.stdout, "- Entries %d to %d may contain writes that were never acknowledged. They will be kept.\n", known+1, kept)
+	}
+	if r.IsBesideCluster() { // the old cluster is not affected
+		return
 	}
 	fmt.Fprintf(env.stdout, "- First run raftkv check on every surviving data directory, and recover the one whose last entry has the highest (term, index). Alternatively, pass the other directories to --compare.\n")
 	fmt.Fprintf(env.stdout, "- The other members of the old cluster can never rejoin with their existing data.\n")
