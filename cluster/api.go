@@ -103,6 +103,9 @@ func (n *Node) SetSubscribers(s api.Subscribers) {
 // OnMembership calls fn with this node's membership, and again after each change. fn must not block.
 func (n *Node) OnMembership(fn func(api.Membership)) { n.lifecycle.OnChange(fn) }
 
+// OnDivergence calls fn with this node's divergence, and again after each change. fn must not block.
+func (n *Node) OnDivergence(fn func(api.Divergence)) { n.divergence.OnChange(fn) }
+
 // LoadsAsMember reports whether the node is restoring its own snapshot at startup, and s lists its data directory as
 // a member. It does not call the Machine.
 func (n *Node) LoadsAsMember(s *system.State) bool {

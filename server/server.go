@@ -56,6 +56,8 @@ type Options struct {
 	Latency  *latency.Monitor   // nil means a new monitor, which sees only command latencies
 	// OnMembership subscribes to the node's membership. nil means that the server belongs to no node.
 	OnMembership func(func(api.Membership))
+	// OnDivergence, if set, subscribes to whether the node differs from its cluster.
+	OnDivergence func(func(api.Divergence))
 	// LoadsAsMember, if set, reports whether a state is the node's stored snapshot, and was taken after it joined.
 	LoadsAsMember func(*system.State) bool
 	// Describe, if set, adds what only the process knows to the node's report.

@@ -38,6 +38,9 @@ func (s *Server) trackUsers(o *Options) {
 		})
 		o.OnMembership(sh.Auth.SetMembership)
 	}
+	if o.OnDivergence != nil {
+		o.OnDivergence(sh.Users.SetDivergence)
+	}
 }
 
 // Inherited returns the restrictions that this node's default user has from the other members, if any.

@@ -18,6 +18,22 @@ const (
 	IsRetired // see Retired
 )
 
+// Divergence is how a node differs from its cluster.
+type Divergence uint8
+
+// The kinds of divergence.
+const (
+	NotDiverged   Divergence = iota
+	StateDiverged            // its keys are wrong, but it still applies the cluster's log
+	LogForked                // it holds another history, and receives no more entries
+)
+
+// The errors with which a node refuses a client because of its Divergence.
+var (
+	ErrDiverged error = &SlotDownError{"This node's state differs from the others'; connect to another node"}
+	ErrForked   error = &SlotDownError{"This node holds another history than its cluster; connect to another node, and see raftkv help two-histories"}
+)
+
 // ErrAuthorChanged refuses a request whose user has changed since another node authorized the request.
 var ErrAuthorChanged = Refusef("your user was changed or deleted meanwhile; nothing was done")
 

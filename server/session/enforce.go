@@ -28,6 +28,9 @@ func (sh *Shared) EnforceUsers() {
 // mayStay reports whether the current users allow the connection, and all that it receives without asking. It is
 // safe for concurrent use.
 func (s *Session) mayStay() bool {
+	if s.Subscribed() && s.subscriptionError() != nil {
+		return false
+	}
 	if s.IsGuest() {
 		return true
 	}

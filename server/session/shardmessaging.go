@@ -10,7 +10,9 @@ import (
 // CheckSubscribe returns an error if this node's group would not receive the messages that a subscribe
 // command asks for.
 func (s *Session) CheckSubscribe(k pubsub.Kind, args [][]byte) error {
-	switch {
+	switch err := s.subscriptionError(); {
+	case err != nil:
+		return err
 	case !s.ChecksSlots():
 		return nil
 	case k != pubsub.Shard && isRetired(s.ShardState()):

@@ -28,7 +28,7 @@ func (s *Session) checkStanding(decl *spec.Command) outcome {
 	if err == nil {
 		return proceed
 	}
-	if t.Standing() != users.Removed && t.Standing() != users.Retired {
+	if t.Standing() != users.Removed && t.Standing() != users.Retired && t.Standing() != users.Forked {
 		s.batch.Flush()
 		if leader, ok := s.RedirectTarget(decl, s.args); ok && t.Standing() == users.Unknown && decl.Kind != spec.Session {
 			err = &api.NotLeaderError{Leader: leader}
@@ -73,8 +73,18 @@ func (s *Session) standingError(decl *spec.Command) error {
 	for i := 0; err == nil && s.txn != nil && !s.txn.Dirty && i < len(s.txn.Queue); i++ {
 		err = auth.CheckStanding(t, s.txn.Queue[i].Decl, s.txn.Queue[i].Args)
 	}
-	if key, keyed := spec.FirstKey(decl, s.args); err != nil && keyed && t.Standing() != users.Unknown && !t.IsRetired() {
+	if key, keyed := spec.FirstKey(decl, s.args); err != nil && keyed && t.Standing() != users.Unknown && t.Standing() != users.Forked && !t.IsRetired() {
 		return cmp.Or(s.CheckSlot(resp.Slot(key)), err)
 	}
 	return err
+}
+
+// subscriptionError returns an error if the node has diverged, so that the client's subscriptions would miss messages.
+// Sentinel events need only a known leader, which a node lacks only if it has forked. It is safe for concurrent use.
+func (s *Session) subscriptionError() error {
+	t := s.shared.Users.Table()
+	if s.Port().Mode == Sentinel && t.Standing() != users.Forked {
+		return nil
+	}
+	return auth.DivergenceError(t)
 }

@@ -18,12 +18,14 @@ const (
 	Recovered                     // its group is another one, and has not been added again
 	Retired                       // its group was removed or replaced
 	Removed                       // the node was removed, or its cluster was replaced by a promotion
+	Forked                        // the node holds another history, whose users the cluster may never have had
 )
 
 // position is what determines a node's Standing.
 type position struct {
 	known      bool // the node has caught up with this cluster, in this process or an earlier one
 	membership api.Membership
+	divergence api.Divergence
 	shards     *shard.State
 	group      string // "" in the home group; the value of --group until the state is loaded
 }
@@ -32,6 +34,8 @@ func (p *position) standing(revision uint64) Standing {
 	switch s := p.shards; {
 	case p.membership == api.IsRemoved, p.membership == api.IsRetired:
 		return Removed
+	case p.divergence == api.LogForked:
+		return Forked
 	case s != nil && s.Status == shard.Retired:
 		return Retired
 	case !p.known:
@@ -57,6 +61,14 @@ func (u *Users) SetMembership(m api.Membership) {
 	u.position.membership, u.position.known = m, u.position.known && m != api.IsJoining
 	u.publishLocked(u.Table().raw)
 	u.notify() // a node that has bootstrapped must persist its users
+}
+
+// SetDivergence records whether the node differs from its cluster.
+func (u *Users) SetDivergence(d api.Divergence) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.position.divergence = d
+	u.publishLocked(u.Table().raw)
 }
 
 // MarkEstablished records that the node was already a member, possibly under an older binary. Those write no users

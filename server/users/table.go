@@ -21,6 +21,7 @@ type Table struct {
 	standing Standing
 	group    string
 	retired  bool
+	diverged bool
 
 	restrictions Restrictions
 
@@ -35,6 +36,10 @@ func (t *Table) Standing() Standing { return t.standing }
 
 // IsRetired reports whether a promotion is the reason for the standing Removed.
 func (t *Table) IsRetired() bool { return t.retired }
+
+// IsDiverged reports whether the node's state or history differs from its cluster's. If only the state does, the node
+// still knows the users, and may be Serving.
+func (t *Table) IsDiverged() bool { return t.diverged }
 
 // Group returns the name of the node's group, or "" for the home group.
 func (t *Table) Group() string { return t.group }

@@ -131,7 +131,8 @@ func (u *Users) MarkCaughtUp() {
 func (u *Users) publishLocked(raw *system.Users) {
 	old, next := u.Table(), &Table{owner: u, raw: raw, standing: u.position.standing(raw.Rev()), group: u.position.group}
 	next.retired, next.restrictions = u.position.membership == api.IsRetired, u.restrictions
-	moved := old.standing != next.standing || old.group != next.group || old.IsCopy() != next.IsCopy()
+	next.diverged = u.position.divergence != api.NotDiverged
+	moved := old.standing != next.standing || old.diverged != next.diverged || old.group != next.group || old.IsCopy() != next.IsCopy()
 	if old.raw == raw && !moved && old.restrictions == next.restrictions {
 		return
 	}

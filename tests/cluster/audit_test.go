@@ -5,12 +5,14 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 )
 
 // startDroppingCluster starts three nodes. While the last node is a follower, it drops the tail of
@@ -60,6 +62,9 @@ func awaitDiverged(t *testing.T, n *proc.Node) {
 func TestAuditDetectsDroppedTail(t *testing.T) {
 	t.Parallel()
 	c, bad := startDroppingCluster(t)
+	const subscribe, subscribed = "SUBSCRIBE news\r\n", "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n"
+	subscriber := respclient.Open(t, bad.RESP, proc.Timeout)
+	proc.Must(t, subscriber.RoundTrip(subscribe, subscribed))
 	w := startWriters(t, c, 8) // so that entries hold several proposals
 	w.awaitWrite(t, proc.Timeout, "at first")
 	began := time.Now()
@@ -72,6 +77,9 @@ func TestAuditDetectsDroppedTail(t *testing.T) {
 	})
 	t.Logf("found after %.1f s", time.Since(began).Seconds())
 	awaitDiverged(t, bad)
+	if _, err := subscriber.ReadAll(); errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Error("a subscriber of the diverged node is still connected")
+	}
 
 	reader := bad.ReadOnly()
 	if err := reader.Get(ctx, "w0:0").Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED") {
@@ -84,9 +92,16 @@ func TestAuditDetectsDroppedTail(t *testing.T) {
 		t.Error("the diverged node reports ready")
 	}
 	bad.Kill()
-	bad.Env = nil
+	bad.Env, bad.Flags = nil, append(bad.Flags, "--follower-mode", "forward")
 	bad.Start()
 	awaitDiverged(t, bad)
+	for _, command := range []string{subscribe, "BLPOP queue 0\r\n"} {
+		conn := respclient.Open(t, bad.RESP, proc.Timeout) // in this mode, the node disconnects a client after the error
+		proc.Must(t, conn.Send(command))
+		if got, err := conn.ReadLine(); !strings.HasPrefix(got, "-CLUSTERDOWN") {
+			t.Errorf("%q at the diverged node: got %q, %v, want CLUSTERDOWN", command, got, err)
+		}
+	}
 	if err := bad.Ready(); err == nil {
 		t.Error("the diverged node is ready after a restart")
 	}
@@ -97,6 +112,7 @@ func TestAuditDetectsDroppedTail(t *testing.T) {
 		t.Fatalf("RAFT.REBUILD: %v", reply)
 	}
 	t.Logf("rebuilt in %.2f s", time.Since(began).Seconds())
+	proc.Must(t, respclient.Open(t, bad.RESP, proc.Timeout).RoundTrip(subscribe, subscribed))
 	w.awaitWrite(t, proc.Timeout, "after the rebuild")
 	w.end()
 	c.WaitCaughtUp(bad)

@@ -3,6 +3,7 @@
 package histories
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/tests/internal/proc"
+	"github.com/raftkv/raftkv/tests/support/respclient"
 	"github.com/raftkv/raftkv/tests/support/tier"
 )
 
@@ -232,7 +234,20 @@ func TestInspectAndKeepForkOfGroup(t *testing.T) {
 func TestKeepFork(t *testing.T) {
 	t.Parallel()
 	f := newFork(t, forkOptions{})
-	awaitFork(t, f.third.Start(), f.kept, f.lost)
+	kill(f.majority.Nodes...)
+	var subscriber *respclient.Conn
+	f.third.Start()
+	proc.Eventually(t, proc.Timeout, "a connection", func() (err error) {
+		subscriber, err = respclient.Dial("tcp", f.third.RESP, proc.Timeout)
+		return err
+	})
+	defer subscriber.Close()
+	proc.Must(t, subscriber.RoundTrip("SUBSCRIBE news\r\n", "*3\r\n$9\r\nsubscribe\r\n$4\r\nnews\r\n:1\r\n"))
+	start(f.majority.Nodes...)
+	awaitFork(t, f.third, f.kept, f.lost)
+	if got, err := subscriber.ReadAll(); errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("a subscriber from before the fork was found is still connected, and got %q", got)
+	}
 	kill(f.third, f.majority.Nodes[0], f.majority.Nodes[1])
 	mustRun(t, "recover", "--yes", "--data-dir", f.third.Dir)
 	f.third.Start().WaitReady(proc.Timeout)
@@ -270,13 +285,15 @@ func awaitFork(t *testing.T, n *proc.Node, after, upTo int64) (index int64) {
 	return index
 }
 
-// checkServesNothing checks that a node with another history is not ready, and neither reads nor writes a key.
+// checkServesNothing checks that a node with another history is not ready, and refuses data and admin commands.
 func checkServesNothing(t *testing.T, n *proc.Node, key string) {
 	t.Helper()
-	for _, args := range [][]any{{"GET", key}, {"RAFT.READ", "LOCAL", "GET", key}, {"SET", key, "mixed"}} {
-		reply, err := n.Do(args...)
-		if code, _, _ := strings.Cut(fmt.Sprint(err), " "); code != "CLUSTERDOWN" && code != "MOVED" {
-			t.Errorf("%s: %v: got %v, %v, want CLUSTERDOWN or MOVED", n.ID, args, reply, err)
+	for _, args := range [][]any{
+		{"GET", key}, {"RAFT.READ", "LOCAL", "GET", key}, {"SET", key, "mixed"}, {"BLPOP", "queue", 0}, {"SUBSCRIBE", "news"},
+		{"ACL", "LIST"}, {"SLOWLOG", "GET"}, {"RAFT.SNAPSHOT"}, {"RAFT.LEAVE", "node1"},
+	} {
+		if reply, err := n.Do(args...); !strings.HasPrefix(fmt.Sprint(err), "CLUSTERDOWN This node holds another history") {
+			t.Errorf("%s: %v: got %v, %v, want CLUSTERDOWN with the reason", n.ID, args, reply, err)
 		}
 	}
 	client, done := n.HTTPClient()

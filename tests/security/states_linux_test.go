@@ -25,7 +25,7 @@ func TestAccessMatrix(t *testing.T) {
 		run  func(*matrix)
 	}{
 		{"joining", 1, (*matrix).joining}, {"recovered", 1, (*matrix).recovered}, {"new", 1, (*matrix).invited}, {"removed", 2, (*matrix).removed},
-		{"loading", 3, (*matrix).loading}, {"cut off", 3, (*matrix).cutOff}, {"rebuilding", 3, (*matrix).rebuilding},
+		{"loading", 3, (*matrix).loading}, {"cut off", 3, (*matrix).cutOff}, {"rebuilding", 3, (*matrix).rebuilding}, {"forked", 3, (*matrix).forked},
 		{"waiting to become a group", 1, (*matrix).waiting}, {"in a paused group", 1, (*matrix).pausedGroup}, {"in a removed group", 1, (*matrix).retired},
 	}
 	for _, state := range states[:tier.Size(4, len(states))] {
@@ -154,6 +154,23 @@ func (m *matrix) rebuilding() {
 	trying.Wait()
 	m.settle(n)
 	m.try("connected before the rebuild", early)
+}
+
+// forked marks a node as the holder of another history, so that it never learns of the revocations.
+func (m *matrix) forked() {
+	n := m.Follower()
+	m.WaitCaughtUp(n)
+	s, err := n.Status()
+	proc.Must(m.t, err)
+	n.Term()
+	mark := fmt.Appendf(nil, `{"index":1,"forked_from":%q,"cluster":%q}`, s.LeaderID, s.ClusterID)
+	proc.Must(m.t, os.WriteFile(filepath.Join(n.Dir, "diverged.json"), mark, 0o600))
+	before := m.open(n.Start())
+	m.Nodes = slices.DeleteFunc(m.Nodes, func(other *proc.Node) bool { return other == n })
+	m.revoke(m.Leader())
+	m.settle(m.Leader())
+	m.excused = mayShutDown
+	m.try("forked", append(before, m.dial(n)...))
 }
 
 func (m *matrix) removed() {

@@ -34,6 +34,8 @@ type Divergence struct {
 	mu         sync.Mutex // serializes changes to the marker
 	replacedAt uint64     // guarded by mu; index at which the state was replaced; audit results up to it are obsolete
 	swapped    bool       // guarded by mu; a rebuild has replaced the state, which may now be persisted
+
+	onChange func(api.Divergence) // guarded by mu, and called with it held; may be nil
 }
 
 type lostKeys struct {
@@ -55,6 +57,35 @@ func (d *Divergence) Init() {
 	d.Marker.Store(mark)
 }
 
+// OnChange calls fn with this node's divergence, and again after each change. fn must not block.
+func (d *Divergence) OnChange(fn func(api.Divergence)) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.onChange = fn
+	d.report()
+}
+
+// setMarker replaces the marker in memory. mark may be nil. The caller must hold mu.
+func (d *Divergence) setMarker(mark *datadir.Divergence) {
+	d.swapped = false
+	d.Marker.Store(mark)
+	d.Candidacy.Abstain(replica.HasDiverged, mark != nil)
+	d.report()
+}
+
+// report calls the OnChange callback. The caller must hold mu.
+func (d *Divergence) report() {
+	switch {
+	case d.onChange == nil:
+	case d.ForkIndex() > 0:
+		d.onChange(api.LogForked)
+	case d.IsDiverged():
+		d.onChange(api.StateDiverged)
+	default:
+		d.onChange(api.NotDiverged)
+	}
+}
+
 // IsDiverged reports whether this node is marked as diverged.
 func (d *Divergence) IsDiverged() bool { return d.Marker.Load() != nil }
 
@@ -72,9 +103,7 @@ func (d *Divergence) Set(mark datadir.Divergence) error {
 	d.mu.Lock()
 	past := mark.Index <= d.replacedAt || d.ForkIndex() > 0
 	if !past {
-		d.swapped = false
-		d.Marker.Store(&mark)
-		d.Candidacy.Abstain(replica.HasDiverged, true)
+		d.setMarker(&mark)
 	}
 	d.mu.Unlock()
 	if past {
@@ -95,8 +124,11 @@ func (d *Divergence) Set(mark datadir.Divergence) error {
 // The marker is not saved: each start finds the damage again.
 func (d *Divergence) LoseKeys(from *raft.SnapshotMeta, cause error) {
 	d.lost.Store(&lostKeys{cause, from.Size})
-	d.Marker.CompareAndSwap(nil, &datadir.Divergence{Index: from.Index, DetectedAt: time.Now().Unix()})
-	d.Candidacy.Abstain(replica.HasDiverged, true)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !d.IsDiverged() {
+		d.setMarker(&datadir.Divergence{Index: from.Index, DetectedAt: time.Now().Unix()})
+	}
 }
 
 // LacksKeys reports whether LoseKeys was called, and the node has not been rebuilt since.
@@ -161,9 +193,7 @@ func (d *Divergence) remove() error {
 	if d.lost.Swap(nil) != nil {
 		_ = d.Dir.ClearColdSuspicion() // otherwise the next start verifies the new files
 	}
-	d.swapped = false
-	d.Marker.Store(nil)
-	d.Candidacy.Abstain(replica.HasDiverged, false)
+	d.setMarker(nil)
 	d.State.Changed.Broadcast()
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/cluster/datadir"
-	"github.com/raftkv/raftkv/cluster/internal/replica"
 )
 
 // Fork marks this node as diverged because its log differs from the leader's, starting at index. Its data may be the
@@ -14,9 +13,7 @@ import (
 func (d *Divergence) Fork(leader string, index uint64) error {
 	mark := datadir.Divergence{Index: index, DetectedAt: time.Now().Unix(), ForkedFrom: leader, Cluster: d.State.Identity().Cluster}
 	d.mu.Lock()
-	d.swapped = false
-	d.Marker.Store(&mark)
-	d.Candidacy.Abstain(replica.HasDiverged, true)
+	d.setMarker(&mark)
 	d.mu.Unlock()
 	d.State.Changed.Broadcast()
 	d.Outbox.AbortInflight()

@@ -71,7 +71,8 @@ func (p *process) newServers() {
 		SentinelPass: string(p.cfg.SentinelPass), SentinelNoPass: p.cfg.SentinelNoPass, Inherited: p.restarted.inherited,
 		Describe: func(n *diagnosis.Node) { p.certs.describe(n); p.describeAuditLog(n) }, DebugCommand: p.cfg.DebugCommand, OnWrite: p.metrics.Write, Logger: p.log,
 		Tunnels: p.node.Tunnels, RoutesHTTP: p.cfg.ForwardAddr != "" || p.cfg.SentinelAddr != "",
-		Events: p.events, AuditLog: p.auditLog, Group: p.cfg.Group, OnMembership: p.node.OnMembership, LoadsAsMember: p.node.LoadsAsMember,
+		Events: p.events, AuditLog: p.auditLog, Group: p.cfg.Group,
+		OnMembership: p.node.OnMembership, OnDivergence: p.node.OnDivergence, LoadsAsMember: p.node.LoadsAsMember,
 		Process: commands.Process{
 			Version: p.version, Commit: p.commit, ConfigFile: p.cfg.ConfigFile, DataDir: absPath(p.cfg.DataDir), TLS: p.certs.configSettings(p.cfg),
 			RoomFor: func(clients int64) int64 { return clientCapacity(clients, p.limits.http, p.log) },

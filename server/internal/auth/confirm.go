@@ -62,7 +62,7 @@ func (au *Authority) wake() {
 
 func (au *Authority) needsConfirmation() bool {
 	switch t := au.Users.Table(); t.Standing() {
-	case users.Removed:
+	case users.Removed, users.Forked:
 		return false
 	case users.Unknown:
 		return true

@@ -54,6 +54,8 @@ func CheckStanding(t *users.Table, decl *spec.Command, args [][]byte) error {
 		allowed = slices.Contains(setupCommands, decl.FullName())
 	case users.Recovered:
 		allowed = slices.Contains(promotionCommands, decl.FullName())
+	case users.Forked:
+		allowed = decl.Name == "SHUTDOWN"
 	case users.Retired: // it has no slots, so it redirects every key
 		_, keyed := spec.FirstKey(decl, args)
 		allowed = keyed || decl.Name == "CLUSTERSCAN" || decl.Name == "SHUTDOWN"
@@ -78,6 +80,18 @@ func LoginError(t *users.Table) error {
 	return resp.ErrWrongPass
 }
 
+// DivergenceError returns the error with which a diverged node refuses to let a client wait for messages or data, or
+// nil if the node has not diverged.
+func DivergenceError(t *users.Table) error {
+	switch {
+	case t.Standing() == users.Forked:
+		return api.ErrForked
+	case t.IsDiverged():
+		return api.ErrDiverged
+	}
+	return nil
+}
+
 // StandingError returns the reason why the node serves no data, or nil if it does.
 func StandingError(t *users.Table) error {
 	var reason string
@@ -89,6 +103,8 @@ func StandingError(t *users.Table) error {
 			return api.ErrRetired
 		}
 		return api.ErrRemoved
+	case users.Forked:
+		return api.ErrForked
 	case users.Unknown:
 		return &api.SlotDownError{Reason: "This node lacks its cluster's users; it is waiting to join or to catch up"}
 	case users.Waiting:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/api"
 	"github.com/raftkv/raftkv/fsm"
+	"github.com/raftkv/raftkv/server/internal/auth"
 	"github.com/raftkv/raftkv/server/internal/block"
 )
 
@@ -38,6 +39,9 @@ func (b *Batch) FlushBlocking(timeout time.Duration) {
 func (b *Batch) Parked() bool { return b.blocking.parked != nil }
 
 func (b *Batch) park(ps []api.Proposal) {
+	if b.refuseIfDiverged() {
+		return
+	}
 	it := &b.items[0]
 	if b.Session.FlushOutput() != nil {
 		b.drop(it)
@@ -212,6 +216,15 @@ func (b *Batch) redirectParked() {
 		}
 	}
 	b.drop(&b.items[0])
+}
+
+// refuseIfDiverged answers the blocking command with an error if the node has diverged, and reports whether it did.
+func (b *Batch) refuseIfDiverged() bool {
+	err := auth.DivergenceError(b.cfg.Users.Table())
+	if err != nil {
+		b.writeReplies(func(it *item) { b.refuse(it, err) })
+	}
+	return err != nil
 }
 
 // blockOnFollower waits until a blocking read has data on this follower. It reports whether the caller

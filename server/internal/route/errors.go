@@ -59,6 +59,9 @@ func (r *Route) WireError(err error, key []byte) resp.Error {
 	case errors.As(err, &moved):
 		return r.moved(moved)
 	case errors.As(err, &down):
+		if errors.Is(err, api.ErrForked) || errors.Is(err, api.ErrDiverged) {
+			r.misrouted = r.misrouted || r.found.bySentinel || r.Forwards() // a load balancer may pick another node next time
+		}
 		return resp.Error("CLUSTERDOWN " + down.Reason)
 	case errors.As(err, &notLeader) && r.ForwardsWrites():
 		r.misrouted = true // a load balancer may pick another node next time
