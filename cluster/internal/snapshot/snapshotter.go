@@ -248,6 +248,8 @@ func (s *Snapshotter) tryWrite(ctx context.Context, trailing uint64) error {
 	}
 }
 
+var errDiverged = api.Refusef("snapshot not written: this node has diverged; RAFT.DOCTOR shows how to repair it")
+
 // WriteNow takes a snapshot for a waiting client and compacts the log.
 func (s *Snapshotter) WriteNow(ctx context.Context) error {
 	s.waitingClients.Add(1)
@@ -256,7 +258,11 @@ func (s *Snapshotter) WriteNow(ctx context.Context) error {
 		s.Disk.Measure()
 		s.Disk.ClaimForSnapshot()
 	}
-	return s.Write(ctx, 0)
+	err := s.Write(ctx, 0)
+	if err == nil && !s.Divergence.CanSnapshot() { // hashicorp/raft does not ask the applier if no entry was applied since the start
+		return errDiverged
+	}
+	return err
 }
 
 // BackingOff reports whether automatic snapshots are suspended after a failed validation.

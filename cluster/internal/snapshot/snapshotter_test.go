@@ -82,3 +82,15 @@ func TestPostponedSnapshotPausesWithoutWarning(t *testing.T) {
 		}
 	})
 }
+
+type diverged struct{}
+
+func (diverged) CanSnapshot() bool { return false }
+
+// hashicorp/raft reports nothing new to snapshot if a node has applied no entry since its start, which counts as success.
+func TestDivergedNodeRefusesSnapshot(t *testing.T) {
+	s := &Snapshotter{State: new(replica.State), Disk: new(disk.Disk), Divergence: diverged{}}
+	if err := s.WriteNow(t.Context()); err == nil {
+		t.Error("got no error, want a refusal")
+	}
+}
