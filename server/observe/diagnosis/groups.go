@@ -204,7 +204,10 @@ func (r *Report) checkGroupNodes(g *Group) {
 	if len(addrs) > 0 {
 		f.Next += ", which are " + list(addrs)
 	}
-	switch down := g.Down(); {
+	if ids := g.Health.Diverged; len(ids) > 0 {
+		r.add(Finding{Code: Diverged, Severity: Warning, Group: g.Name, Cause: fmt.Sprintf("In group %s, %s diverged from the other members.", g.Name, list(ids)), Next: f.Next + "."})
+	}
+	switch down := slices.DeleteFunc(g.Down(), func(id string) bool { return slices.Contains(g.Health.Diverged, id) }); {
 	case g.Status == Unreachable:
 		if g.Slots > 0 {
 			f.Severity = Critical

@@ -23,6 +23,12 @@ func TestDiagnoseGroups(t *testing.T) {
 		{"unreachable without slots", func(_ *Cluster, g *Group) { g.Status, g.Slots = Unreachable, 0 }, Degraded, []Code{GroupUnreachable}, "h:6379"},
 		{"own election", func(c *Cluster, _ *Group) { c.node(1).Role, c.Groups[0].Status = "candidate", Unreachable }, Unavailable, []Code{NoLeader}, "group g2 cannot commit"},
 		{"node elsewhere", func(_ *Cluster, g *Group) { g.Nodes[0].Up = false }, Degraded, []Code{NodeDown}, "group home cannot reach n1"},
+		{"diverged elsewhere", func(_ *Cluster, g *Group) {
+			other := healthy(3)
+			other.node(1).Role, other.Members[0].ForkIndex = "diverged", 20
+			r := Diagnose(other)
+			g.Nodes[0].Up, g.Health = false, r.GroupHealth()
+		}, Degraded, []Code{Diverged}, "In group home, n1 diverged"},
 		{"waiting", func(c *Cluster, _ *Group) { c.GroupStatus = shard.Waiting }, Degraded, []Code{GroupInactive}, "raftkv group add g2"},
 		{"retired", func(c *Cluster, _ *Group) { c.GroupStatus = shard.Retired }, Degraded, []Code{GroupInactive}, "Stop its nodes"},
 		{"recovered", func(_ *Cluster, g *Group) { g.Status = shard.Recovered }, Unavailable, []Code{GroupInactive}, "raftkv group add home h:8000"},

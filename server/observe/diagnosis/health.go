@@ -10,6 +10,8 @@ type GroupHealth struct {
 	// Encrypts is set if a member has an encryption key. Plaintext lists those that have none.
 	Encrypts  bool     `json:"encrypts,omitempty"`
 	Plaintext []string `json:"plaintext,omitempty"`
+	// Diverged lists the members whose state or history differs. The group's leader counts them as down.
+	Diverged []string `json:"diverged,omitempty"`
 }
 
 // GroupHealth summarizes the reporter's own group.
@@ -20,6 +22,11 @@ func (r *Report) GroupHealth() (h GroupHealth) {
 		h.Encrypts = h.Encrypts || m.Node.EncryptionKey != ""
 		h.ArchiveOn = h.ArchiveOn || m.Node.Archive != nil
 		h.ArchiveOff = h.ArchiveOff || m.Node.Archive == nil && m.ID == r.Leader
+	}
+	for _, f := range r.Findings {
+		if f.Code == Diverged && f.Group == "" {
+			h.Diverged = append(h.Diverged, f.Nodes...)
+		}
 	}
 	return h
 }
