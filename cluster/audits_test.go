@@ -147,7 +147,7 @@ func testDivergedFollowerIsFoundAndRebuilt(t *testing.T) {
 	if err := n2.Snapshot(background(t)); err == nil || !strings.Contains(err.Error(), "RAFT.REBUILD") {
 		t.Errorf("snapshot of a diverged node: %v", err)
 	}
-	if err := n1.Transfer(background(t), "n2"); err == nil || !strings.Contains(err.Error(), "RAFT.REBUILD") {
+	if err := n1.Transfer(background(t), "n2"); err == nil || !strings.Contains(err.Error(), "n2 has diverged") {
 		t.Errorf("transfer to a diverged node: %v", err)
 	}
 	s := n1.Status(background(t))

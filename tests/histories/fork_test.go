@@ -151,8 +151,8 @@ func (f *fork) check() {
 		}
 	}
 	for _, command := range []string{"RAFT.TRANSFER", "RAFT.REBUILD"} {
-		if _, err := f.majority.Leader().Do(command, f.third.ID); err == nil {
-			t.Errorf("%s %s succeeded", command, f.third.ID)
+		if _, err := f.majority.Leader().Do(command, f.third.ID); err == nil || strings.Contains(err.Error(), "RAFT.REBUILD") {
+			t.Errorf("%s %s: got %v, want a refusal that does not advise a rebuild", command, f.third.ID, err)
 		}
 	}
 	for _, n := range f.majority.Nodes {

@@ -118,7 +118,7 @@ func (t *Transferer) checkTarget(ctx context.Context, id string) error {
 		case target.Silent:
 			obstacle = "does not answer in time"
 		case target.Diverged:
-			return api.Refusef("the state of %s differs from the others'; rebuild it with RAFT.REBUILD %s first", id, id)
+			return api.Refusef("leadership not transferred: %s has diverged; RAFT.DOCTOR shows how to repair it", id)
 		case target.Ending:
 			return api.Refusef("leadership not transferred: %s is shutting down", id)
 		case target.Short && !view.Voters[t.State.ID].Short:
