@@ -155,6 +155,9 @@ func (f *fork) check() {
 			t.Errorf("%s %s: got %v, want a refusal that does not advise a rebuild", command, f.third.ID, err)
 		}
 	}
+	if got := fmt.Sprint(f.majority.Leader().MustDo("RAFT.AUDIT")); !strings.Contains(got, "id:node3 verdict:differs") {
+		t.Errorf("RAFT.AUDIT: got %s, want that node3 differs", got)
+	}
 	for _, n := range f.majority.Nodes {
 		if got := n.WaitReady(proc.Timeout).MustDo("RAFT.READ", "LOCAL", "GET", "balance"); got != "acknowledged" {
 			t.Errorf("%s has the balance %v, want acknowledged", n.ID, got)

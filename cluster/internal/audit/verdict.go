@@ -12,6 +12,8 @@ type Answer struct {
 	ID    string
 	Voter bool
 	Sum   string // the digest; empty if unknown
+	// Forked is set if the member holds another history. It never reaches the audit's index, so it has no digest.
+	Forked bool
 }
 
 // Result is the outcome of an audit. It is sent as JSON.
@@ -54,6 +56,8 @@ func compare(r *api.AuditReport, answers []Answer) {
 	for _, a := range answers {
 		d := api.NodeDigest{ID: a.ID, Digest: a.Sum, Verdict: api.AuditOK}
 		switch {
+		case a.Forked:
+			d.Verdict, r.Verdict = api.AuditDiffers, api.AuditDiffers
 		case a.Sum == "":
 			d.Verdict = api.AuditUnknown
 			if r.Verdict == api.AuditOK {
@@ -67,11 +71,11 @@ func compare(r *api.AuditReport, answers []Answer) {
 	slices.SortFunc(r.Nodes, func(a, b api.NodeDigest) int { return strings.Compare(a.ID, b.ID) })
 }
 
-// undecided marks the report and every node that responded as undecided.
+// undecided marks the report and every node that sent a digest as undecided.
 func undecided(r api.AuditReport) api.AuditReport {
 	r.Digest, r.Verdict = "", api.AuditUndecided
 	for i := range r.Nodes {
-		if d := &r.Nodes[i]; d.Verdict != api.AuditUnknown {
+		if d := &r.Nodes[i]; d.Digest != "" {
 			d.Verdict = api.AuditUndecided
 		}
 	}

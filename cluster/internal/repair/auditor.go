@@ -51,6 +51,8 @@ type DigestRequest struct {
 type DigestReply struct {
 	Form int
 	Sum  string
+	// Forked is set instead of Sum if the responder holds another history.
+	Forked bool `json:",omitempty"`
 }
 
 // Auditor compares the states of all members at the same log index.
@@ -141,8 +143,8 @@ func (a *Auditor) collect(ctx context.Context, own *audit.Digest) ([]audit.Answe
 			continue
 		}
 		others.Go(func() {
-			var err error
-			if reply.Sum, err = a.fetchDigest(ctx, reply.ID, own); err != nil {
+			r, err := a.fetchDigest(ctx, reply.ID, own)
+			if reply.Sum, reply.Forked = r.Sum, r.Forked; err != nil {
 				a.Log.Info("cannot get a digest for an audit", "from", reply.ID, "index", own.Index, "error", err)
 			}
 		})
@@ -187,18 +189,18 @@ func (a *Auditor) Digest(ctx context.Context, r DigestRequest) (string, error) {
 }
 
 // fetchDigest requests a peer's digest at the same index as own.
-func (a *Auditor) fetchDigest(ctx context.Context, id string, own *audit.Digest) (string, error) {
+func (a *Auditor) fetchDigest(ctx context.Context, id string, own *audit.Digest) (DigestReply, error) {
 	r, err := TopicDigest.Call(ctx, rpc.ByID(a.Trans), id, DigestRequest{own.Nonce, own.Index})
 	switch {
 	case err != nil:
-		return "", err
+		return DigestReply{}, err
 	case r.Form != fsm.DigestForm:
-		return "", fmt.Errorf("peer uses digest format %d, but this node uses %d", r.Form, fsm.DigestForm)
+		return DigestReply{}, fmt.Errorf("peer uses digest format %d, but this node uses %d", r.Form, fsm.DigestForm)
 	}
-	return r.Sum, nil
+	return r, nil
 }
 
-// broadcastResult sends the result to every member that responded. On return, each diverged member
+// broadcastResult sends the result to every member that sent a digest. On return, each diverged member
 // has persisted its divergence marker, or an error has been logged. This node applies the result
 // last, because it may have to give up leadership.
 func (a *Auditor) broadcastResult(ctx context.Context, r audit.Result) {
@@ -209,10 +211,13 @@ func (a *Auditor) broadcastResult(ctx context.Context, r audit.Result) {
 	}
 	var wg sync.WaitGroup
 	for _, d := range r.Report.Nodes {
+		if d.Digest == "" { // it did not respond, or has forked and reports that itself
+			continue
+		}
 		if d.Verdict == api.AuditDiffers {
 			a.Log.Error("AUDIT: A NODE HAS DIVERGED; RAFT.REBUILD replaces its state", "diverged", d.ID, "index", r.Report.Index, "digest", d.Digest, "right", r.Report.Digest)
 		}
-		if d.ID == a.State.ID || d.Verdict == api.AuditUnknown {
+		if d.ID == a.State.ID {
 			continue
 		}
 		wg.Go(func() {
