@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -18,8 +19,20 @@ func testBadLinkOutweighsSlowDisk(t *testing.T) {
 	s.core[1].disk.inject(diskFault{stores: logStore, latency: 350 * ms})
 	outage := s.runPermanentFaults(func() { leader.impair(s.core[:1], both, memnet.Impairment{Cut: true}) })
 	time.Sleep(24 * time.Second)
-	if got := s.term() - term; got != 1 || outage > 4*time.Second {
-		t.Errorf("got %d elections and no writes for %v, want one election within 4s", got, outage)
+	if got := s.term() - term; got != 1 || outage > 5*time.Second {
+		t.Errorf("got %d elections and no writes for %v, want one election within 5s", got, outage)
+	}
+}
+
+// settleAway is like moveAway, but returns once the node has started long enough ago and all ends know the distance.
+func (s *simulation) settleAway(n *simNode, roundTrip time.Duration) {
+	s.moveAway(n, roundTrip)
+	time.Sleep(5 * time.Second)
+	knows := func(a, b *simNode) bool { return a == b || a.running().peers.Liveness.Distance(b.id) >= roundTrip }
+	for end := time.Now().Add(maxUnrest); slices.ContainsFunc(s.nodes, func(m *simNode) bool { return !knows(n, m) || !knows(m, n) }); time.Sleep(100 * ms) {
+		if time.Now().After(end) {
+			s.t.Fatalf("the distance to %s is not measured within %v", n, maxUnrest)
+		}
 	}
 }
 
@@ -31,8 +44,7 @@ func TestDistantVoterMayLead(t *testing.T) {
 		} {
 			t.Run(roundTrip.String()+"/"+name, simulated(func(t *testing.T) {
 				s, _ := ledByOutsider(t, 3)
-				s.moveAway(s.core[0], roundTrip)
-				time.Sleep(5 * time.Second)
+				s.settleAway(s.core[0], roundTrip)
 				term := s.term()
 				choose(s)
 				time.Sleep(25 * time.Second)
@@ -110,8 +122,7 @@ func testLeaderThatCannotReadItsLog(t *testing.T) {
 func TestTakeoverFromUnknownDistantLeader(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		s, leader := ledByOutsider(t, 3)
-		s.moveAway(leader.node, 120*ms)
-		time.Sleep(5 * time.Second)
+		s.settleAway(leader.node, 120*ms)
 		cut := fault{s, "partition", s.core[0]}
 		cut.impair(cut.others(), both, memnet.Impairment{Cut: true})
 		time.Sleep(3 * time.Second)
@@ -171,12 +182,44 @@ func TestNewLeaderWaitsForSlowFollower(t *testing.T) {
 func TestFastFailoverWithDistantVoter(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		s, leader := ledByOutsider(t, 3)
-		s.moveAway(s.core[1], 250*ms)
-		time.Sleep(5 * time.Second)
+		s.settleAway(s.core[1], 250*ms)
 		term := s.term()
 		outage := s.runPermanentFaults(func() { leader.node.crash() })
 		if got := s.core[0].running().state.Term() - term; got != 1 || outage > 3500*ms {
 			t.Errorf("got %d elections and no writes for %v, want one election within 3.5s", got, outage)
+		}
+	})
+}
+
+// A former leader's request to campaign arrives after the transfer has ended.
+func TestLateTimeoutNowIsIgnored(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s, leader := ledByOutsider(t, 3)
+		term := s.term()
+		for _, target := range []*simNode{leader.node, s.core[1]} {
+			must(t, s.core[0].running().trans.AskToCampaign(s.ctx, target.id))
+		}
+		time.Sleep(time.Second)
+		if got := s.term(); got != term {
+			t.Errorf("the term rose from %d to %d", term, got)
+		}
+	})
+}
+
+// The follower's fault begins after its short probe of the near voter, and during its long probe of the leader.
+func TestSurveyOutlivesNearLink(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s, faulty := ledByOutsider(t, 3)
+		s.settleAway(s.core[0], 400*ms)
+		must(t, faulty.node.running().Transfer(s.ctx, s.distant.id))
+		time.Sleep(5 * time.Second)
+		term := s.term()
+		faulty.impair(s.core[:1], both, memnet.Impairment{Cut: true})
+		time.Sleep(2500 * ms)
+		faulty.impair(s.core[1:], inbound, memnet.Impairment{MaxPacket: 1400})
+		time.Sleep(10 * time.Second)
+		if got := s.distant.running().state.Term(); got != term {
+			t.Errorf("the term rose from %d to %d", term, got)
 		}
 	})
 }

@@ -28,10 +28,11 @@ func (t recentTrips) fastest() time.Duration {
 	return best
 }
 
-// distance updates an estimate of the distance. It rises only if the polls agree, because a congested link delays each
-// one differently, and must not pass for a long one.
+// distance updates an estimate of the distance. It rises only if the two fastest polls agree, because a congested link
+// delays each one differently, and must not pass for a long one. The third may have waited behind another message.
 func (t recentTrips) distance(previous time.Duration) time.Duration {
-	if best := t.fastest(); previous == 0 || best < previous || t[len(t)-1] > 0 && slices.Max(t[:]) <= best*11/10 {
+	best := t.fastest()
+	if slices.Sort(t[:]); previous == 0 || best < previous || t[0] > 0 && t[1] <= best*11/10 {
 		return best
 	}
 	return previous

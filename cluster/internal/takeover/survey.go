@@ -248,12 +248,12 @@ func (s *Surveyor) link(reports map[string]Report, a, b string, limit time.Durat
 	return ranking.Fair
 }
 
-// collect calls f for all ids concurrently, and returns the results for which it reported true.
+// collect calls f once for each distinct ID, concurrently, and returns the results for which it reported true.
 func collect[T any](ids []string, f func(id string) (T, bool)) map[string]T {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	results := make(map[string]T, len(ids))
-	for _, id := range ids {
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
 		wg.Go(func() {
 			if result, ok := f(id); ok {
 				mu.Lock()

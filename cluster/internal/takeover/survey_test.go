@@ -1,6 +1,7 @@
 package takeover
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -47,5 +48,14 @@ func TestLinkQuality(t *testing.T) {
 		if got := s.link(reports, "me", "other", tt.limit); got != tt.want {
 			t.Errorf("%s: got %v, want %v", tt.name, got, tt.want)
 		}
+	}
+}
+
+// A follower surveys itself and the leader, which it may have become in the meantime.
+func TestCollectAsksEachVoterOnce(t *testing.T) {
+	var calls atomic.Int32
+	got := collect([]string{"me", "other", "me"}, func(string) (int32, bool) { return calls.Add(1), true })
+	if len(got) != 2 || calls.Load() != 2 {
+		t.Errorf("got %v after %d calls, want two of each", got, calls.Load())
 	}
 }

@@ -244,12 +244,23 @@ func (w *Watcher) replace(view ranking.View, leader replica.LeaderTerm, v rankin
 		w.logMove(leader, v)
 		w.Tasks.Go(func() { w.transfer(v.Successor) }) // it may wait for a membership change; keep watching
 	default:
-		if w.ask(v.Successor, Request{leader, !halted && view.Links.Between(v.Successor, leader.Leader) != ranking.Bad}) != nil {
+		if !w.stillReaches(v.Successor, leader.Leader) || w.ask(v.Successor, Request{leader, !halted && view.Links.Between(v.Successor, leader.Leader) != ranking.Bad}) != nil {
 			return false
 		}
 		w.logMove(leader, v)
 	}
 	return true
+}
+
+// stillReaches reports whether the link to the successor is still good. A survey that has waited for a much more distant
+// leader has probed that link long ago, perhaps just before this node's own fault began.
+func (w *Watcher) stillReaches(successor, leader string) bool {
+	distance := w.Peers.Liveness.Distance
+	if successor == w.State.ID || w.budget(distance(leader)) < 2*w.Timing.Heartbeat || distance(successor) > distance(leader)/4 {
+		return true
+	}
+	r, _ := w.HandleSurvey(w.Tasks.Ctx, SurveyRequest{[]string{successor}, smallProbe, w.budget(distance(successor))})
+	return len(r.Probes) > 0
 }
 
 func (w *Watcher) logMove(leader replica.LeaderTerm, v ranking.Verdict) {
