@@ -159,8 +159,8 @@ func (l *launcher) requestFilter(reconciled *logstore.ReconciledLog) transport.F
 			if !l.cloneGuard.VotesFor(string(req.ID)) || l.elector.DelaysPreVote(req) || l.elector.Ballot.InProgress() {
 				return &raft.RequestPreVoteResponse{Term: req.Term}
 			}
-		case *raft.TimeoutNowRequest: // it has no term, so a late one would depose the sender's successor
-			if now, known := l.state.LeaderTerm(); known && now.Leader != string(req.ID) || !known && l.elector.Ballot.InProgress() {
+		case *raft.TimeoutNowRequest:
+			if !l.elector.AcceptNomination(string(req.ID)) {
 				return &raft.TimeoutNowResponse{RPCHeader: req.RPCHeader}
 			}
 		}

@@ -223,3 +223,48 @@ func TestSurveyOutlivesNearLink(t *testing.T) {
 		}
 	})
 }
+
+// A near leader cannot send the follower a snapshot, and the follower's only other majority includes a distant voter.
+func TestTakeoverNeedsDistantVoter(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s, leader := ledByOutsider(t, 5)
+		s.settleAway(s.core[0], 120*ms)
+		restart := fault{s, "catching up", s.core[1]}.missWrites(true)
+		time.Sleep(2 * time.Second)
+		s.outsiders[1].crash()
+		leader.breakDisk(diskFault{stores: snapshotReads, hung: true})
+		restart()
+		s.runPermanentFaults(func() {})
+	})
+}
+
+// The preferred voter stores its vote too slowly to win. Each winner would transfer leadership to it again.
+func TestPreferredVoterThatCannotWin(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s, _ := ledByOutsider(t, 5)
+		term := s.term()
+		s.core[0].disk.inject(diskFault{stores: voteStore, latency: 900 * ms})
+		s.core[0].raisePriority()
+		time.Sleep(time.Minute)
+		if got := s.term() - term; got > 3 {
+			t.Errorf("the term rose by %d, want one attempt", got)
+		}
+	})
+}
+
+// The hung voter answers polls, but no request for its vote. A candidate that has lost must not wait for it.
+func TestElectionWithHungRaftLoop(t *testing.T) {
+	simulate(t, func(t *testing.T) {
+		s, leader := ledByOutsider(t, 3)
+		leader.breakDisk(diskFault{stores: logReads, hung: true})
+		time.Sleep(5 * time.Second)
+		outage := s.runPermanentFaults(func() {
+			for _, n := range s.core {
+				s.tasks.Go(func() { n.running().trans.CampaignNext(s.ctx) }) // splits the vote
+			}
+		})
+		if outage > 3*time.Second {
+			t.Errorf("no writes for %v, want at most 3s", outage)
+		}
+	})
+}

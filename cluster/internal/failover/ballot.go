@@ -120,17 +120,20 @@ func (b *Ballot) resumeIfDone(r *replica.RaftNode) {
 }
 
 // pollAwaited stops waiting for the voters that do not respond, are busy applying the log, or whose disks
-// hang. A poll needs neither the voter's disk nor its Raft loop.
+// hang. A poll needs neither the voter's disk nor its Raft loop. A voter that has had time to receive the request, but
+// is not writing, is stuck somewhere else.
 func (b *Ballot) pollAwaited(ctx context.Context) {
 	b.mu.Lock()
-	awaited := maps.Clone(b.awaited)
+	awaited, since := maps.Clone(b.awaited), b.since
 	b.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, b.Timeouts.Current().Heartbeat)
+	timeout := b.Timeouts.Current().Heartbeat
+	received := time.Since(since) >= timeout
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var wg sync.WaitGroup
 	for id, term := range awaited {
 		wg.Go(func() {
-			if p, err := b.Peers.FetchProgress(ctx, id); err != nil || p.Busy || p.Short && !p.DiskFull {
+			if p, err := b.Peers.FetchProgress(ctx, id); err != nil || p.Busy || p.Short && !p.DiskFull || p.Idle && received {
 				b.stopAwaiting(id, term)
 			}
 		})

@@ -57,6 +57,8 @@ type Elector struct {
 	Sender     atomic.Pointer[replica.LeaderTerm] // leader and term of the last AppendEntries request, possibly this node; nil if none
 	delay      atomic.Pointer[preVoteDelay]       // nil unless a pre-vote was delayed since entries last arrived
 	attempts   atomic.Int32                       // calls of FailOver in flight
+	// nominatedIn is the term in which this node was asked to campaign, until the winner is known. Otherwise it is 0.
+	nominatedIn atomic.Uint64
 
 	mu         sync.Mutex
 	deadLeader replica.LeaderTerm // guarded by mu; the most recent leader known to be dead, and its term

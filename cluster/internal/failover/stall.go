@@ -23,11 +23,25 @@ func (e *Elector) ObserveAppend(req *raft.AppendEntriesRequest) {
 	}
 	if now := e.Sender.Load(); now == nil || now.Term != req.Term || now.Leader != string(req.ID) {
 		e.Sender.Store(&replica.LeaderTerm{Leader: string(req.ID), Term: req.Term})
+		if in := e.nominatedIn.Load(); in > 0 && req.Term > in && e.nominatedIn.CompareAndSwap(in, 0) {
+			e.PutOnProbation(req.Term) // otherwise each new leader would nominate this node again
+		}
 	}
+}
+
+// AcceptNomination reports whether to obey a TimeoutNow request. It has no term, so a late one would depose the
+// successor of its sender.
+func (e *Elector) AcceptNomination(sender string) bool {
+	if now, known := e.State.LeaderTerm(); known && now.Leader != sender || !known && e.Ballot.InProgress() {
+		return false
+	}
+	e.nominatedIn.Store(e.State.Term())
+	return true
 }
 
 // BecameLeader records this node as the sender of AppendEntries requests in the given term.
 func (e *Elector) BecameLeader(term uint64) {
+	e.nominatedIn.Store(0)
 	e.Sender.Store(&replica.LeaderTerm{Leader: e.State.ID, Term: term})
 }
 

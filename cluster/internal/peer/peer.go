@@ -80,6 +80,8 @@ type Progress struct {
 	Priority    int        `json:",omitempty"` // for leadership
 	// Busy indicates that the node is applying a slow entry, is overtaken, hangs in a read, or is replaying its log.
 	Busy bool `json:",omitempty"`
+	// Idle indicates that the node is not writing its log, term or vote. It is false from older binaries.
+	Idle bool `json:",omitempty"`
 	// SlowDisk indicates that the node's latest log writes were slow, however long ago they were.
 	SlowDisk bool `json:",omitempty"`
 	// WriteTime is the median duration of those writes, if SlowDisk is set.
@@ -138,6 +140,7 @@ func (p *Monitor) Progress() Progress {
 	}
 	own.Stalled, own.GaveWay, own.Intake = p.Commits.Stalled.Load(), p.Commits.GaveWay.Load(), new(p.Trans.Intake())
 	_, own.LastWrites = p.Disk.LastWrites()
+	own.Idle = p.Disk.WritingSince() == 0
 	own.Memory, own.RecoveryAges = p.memory.Load(), p.recoveryAges()
 	if own.Memory != nil {
 		own.Data, own.Down = p.Machine.Bytes(), p.Capacities.down()

@@ -196,18 +196,29 @@ func (w *Watcher) examineLeader(probeSize int) (view ranking.View, leader replic
 		surveys = surveys[1:]
 	}
 	for _, ids := range surveys {
-		previous := leader.Leader
-		view, leader = w.view(w.probe(w.Tasks.Ctx, ids, probeSize, reach))
-		if w.suspect = leader.Leader; view.Links.Between(w.State.ID, leader.Leader) == ranking.Bad {
-			w.badLinkAt = time.Now()
-		} else if w.starved(view) {
-			view.Links.Set(w.State.ID, leader.Leader, ranking.Bad)
+		if view, leader = w.surveyLeader(ids, probeSize, reach, leader); leader.Leader == "" {
+			return view, leader
 		}
-		_, known := view.Voters[leader.Leader]
-		if !known || previous != "" && previous != leader.Leader ||
-			view.Links.Between(w.State.ID, leader.Leader) != ranking.Bad && !view.Grade(leader.Leader).Halted {
-			return ranking.View{}, replica.LeaderTerm{}
-		}
+	}
+	// The successor, or the majority that it needs, may be farther away than the leader.
+	if farthest := w.Peers.Farthest(); view.Judge().Reason == ranking.None && w.budget(farthest) > w.budget(reach)*3/2 {
+		return w.surveyLeader(w.State.Voters(), probeSize, farthest, leader)
+	}
+	return view, leader
+}
+
+// surveyLeader runs one survey for examineLeader. previous is the result of the survey before it, or zero.
+func (w *Watcher) surveyLeader(ids []string, probeSize int, reach time.Duration, previous replica.LeaderTerm) (ranking.View, replica.LeaderTerm) {
+	view, leader := w.view(w.probe(w.Tasks.Ctx, ids, probeSize, reach))
+	if w.suspect = leader.Leader; view.Links.Between(w.State.ID, leader.Leader) == ranking.Bad {
+		w.badLinkAt = time.Now()
+	} else if w.starved(view) {
+		view.Links.Set(w.State.ID, leader.Leader, ranking.Bad)
+	}
+	_, known := view.Voters[leader.Leader]
+	if !known || previous.Leader != "" && previous.Leader != leader.Leader ||
+		view.Links.Between(w.State.ID, leader.Leader) != ranking.Bad && !view.Grade(leader.Leader).Halted {
+		return ranking.View{}, replica.LeaderTerm{}
 	}
 	return view, leader
 }
