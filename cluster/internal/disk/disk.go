@@ -63,6 +63,7 @@ type Disk struct {
 	cfg         Config
 	raftRunning atomic.Bool  // Raft is running, so fatal errors end the process instead of being returned
 	writeStart  atomic.Int64 // Config.Now at the start of the write in flight, or 0
+	writes      atomic.Int32 // in flight
 	appendStart atomic.Int64 // like writeStart, for log appends only
 	truncated   atomic.Bool  // the tail was truncated and nothing has been appended since
 
@@ -117,6 +118,9 @@ func (d *Disk) SetRaftRunning(on bool) { d.raftRunning.Store(on) }
 // WritingSince returns Config.Now at the start of the write in flight, or 0 if there is none.
 func (d *Disk) WritingSince() time.Duration { return time.Duration(d.writeStart.Load()) }
 
+// Idle reports whether no write is in flight. A write lasts until Config.OnWrite has returned.
+func (d *Disk) Idle() bool { return d.writes.Load() == 0 }
+
 // AppendingSince is like WritingSince but only covers log appends.
 func (d *Disk) AppendingSince() time.Duration { return time.Duration(d.appendStart.Load()) }
 
@@ -134,6 +138,8 @@ func (d *Disk) write(fn func() error) error {
 
 // timed runs a write and records its start time and latency.
 func (d *Disk) timed(fn func() error) error {
+	d.writes.Add(1)
+	defer d.writes.Add(-1)
 	start := d.cfg.Now()
 	d.writeStart.Store(max(1, int64(start)))
 	err := fn()

@@ -140,7 +140,7 @@ func (p *Monitor) Progress() Progress {
 	}
 	own.Stalled, own.GaveWay, own.Intake = p.Commits.Stalled.Load(), p.Commits.GaveWay.Load(), new(p.Trans.Intake())
 	_, own.LastWrites = p.Disk.LastWrites()
-	own.Idle = p.Disk.WritingSince() == 0
+	own.Idle = p.Disk.Idle()
 	own.Memory, own.RecoveryAges = p.memory.Load(), p.recoveryAges()
 	if own.Memory != nil {
 		own.Data, own.Down = p.Machine.Bytes(), p.Capacities.down()
