@@ -11,6 +11,7 @@ import (
 // It is implemented by repair.Divergence.
 type Divergence interface {
 	CanSnapshot() bool
+	LacksKeys() bool
 }
 
 // Liveness reports the other members' last responses. It is implemented by peer.Liveness.

@@ -248,7 +248,10 @@ func (s *Snapshotter) tryWrite(ctx context.Context, trailing uint64) error {
 	}
 }
 
-var errDiverged = api.Refusef("snapshot not written: this node has diverged; RAFT.DOCTOR shows how to repair it")
+var (
+	errDiverged  = api.Refusef("snapshot not written: this node has diverged; RAFT.DOCTOR shows how to repair it")
+	errLacksKeys = api.Refusef("snapshot not written: this node has lost cold values, and has not been rebuilt yet")
+)
 
 // WriteNow takes a snapshot for a waiting client and compacts the log.
 func (s *Snapshotter) WriteNow(ctx context.Context) error {
@@ -260,6 +263,9 @@ func (s *Snapshotter) WriteNow(ctx context.Context) error {
 	}
 	err := s.Write(ctx, 0)
 	if err == nil && !s.Divergence.CanSnapshot() { // hashicorp/raft does not ask the applier if no entry was applied since the start
+		if s.Divergence.LacksKeys() {
+			return errLacksKeys
+		}
 		return errDiverged
 	}
 	return err

@@ -56,6 +56,7 @@ func TestSnapshotBehindMembershipChangeIsNoFailure(t *testing.T) {
 type noDivergence struct{}
 
 func (noDivergence) CanSnapshot() bool { return true }
+func (noDivergence) LacksKeys() bool   { return false }
 
 // A lack of space wakes Run again at once, so only the pause keeps a node from spinning during a long replay.
 func TestPostponedSnapshotPausesWithoutWarning(t *testing.T) {
@@ -86,6 +87,7 @@ func TestPostponedSnapshotPausesWithoutWarning(t *testing.T) {
 type diverged struct{}
 
 func (diverged) CanSnapshot() bool { return false }
+func (diverged) LacksKeys() bool   { return false }
 
 // hashicorp/raft reports nothing new to snapshot if a node has applied no entry since its start, which counts as success.
 func TestDivergedNodeRefusesSnapshot(t *testing.T) {
