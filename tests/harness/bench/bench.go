@@ -66,6 +66,7 @@ var parts = []part{
 	{"timeseries", "time series on one node, compared with RedisTimeSeries", (*runner).timeSeries},
 	{"search", "vector search compared with hnswlib and Redis 8.8's vector sets, and selective queries", (*runner).search},
 	{"tiering", "more data than memory on one node, compared with Kvrocks", (*runner).tiering},
+	{"collections", "single members of cold hashes and sorted sets, compared with Kvrocks and a node without tiering", (*runner).collections},
 	{"cold", "time to the first write after a full restart", (*runner).cold},
 	{"snapshot", "latency of writes while a snapshot is written", (*runner).snapshot},
 	{"overwrites", "resident memory under steady overwrites, and after a restart", (*runner).overwrites},
@@ -131,7 +132,7 @@ func Run(ctx context.Context, opts Options) (*Results, error) {
 	return r.res, r.finishConditions()
 }
 
-// check rejects unknown systems and a run without RaftKV.
+// check rejects unknown systems, shapes and loads, and a run without RaftKV.
 func (o *Options) check() error {
 	others := Systems[2:]
 	for _, name := range o.Without {
@@ -139,7 +140,8 @@ func (o *Options) check() error {
 			return fmt.Errorf("%q cannot be left out, only some of %s", name, strings.Join(others, ","))
 		}
 	}
-	return nil
+	_, _, err := o.Scale.Collections.selected()
+	return err
 }
 
 func choose(only []string) (chosen []part, err error) {
@@ -225,7 +227,7 @@ func (r *runner) start(ctx context.Context, name string, more startOptions) (pee
 		opts.Certs = r.certs
 	}
 	switch name {
-	case peers.RaftKV, Baseline:
+	case peers.RaftKV, Baseline, Untiered:
 		opts.Flags = slices.Concat(r.Flags, more.flags)
 		opts.Relayed, opts.RoundTrip = more.roundTrip > 0, more.roundTrip
 		if opts.Binary = r.binary(name); more.diskRate > 0 {

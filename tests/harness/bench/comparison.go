@@ -14,8 +14,11 @@ import (
 // Baseline names a second RaftKV binary, such as an older build, in results.
 const Baseline = "baseline"
 
+// Untiered names the binary under test without data tiering, in results where RaftKV runs with it.
+const Untiered = "untiered"
+
 // Systems lists the systems in the order of the tables' columns.
-var Systems = []string{peers.RaftKV, Baseline, peers.RedisAlways, peers.RedisWait, peers.Redis8, peers.Valkey9, peers.Kvrocks, peers.Etcd, peers.Echo}
+var Systems = []string{peers.RaftKV, Baseline, Untiered, peers.RedisAlways, peers.RedisWait, peers.Redis8, peers.Valkey9, peers.Kvrocks, peers.Etcd, peers.Echo}
 
 // Comparison is one figure, measured on several systems in interleaved rounds.
 type Comparison struct {

@@ -31,6 +31,7 @@ type Scale struct {
 	Tiering TieringScale
 	// Multiplexed is the duration of one load of the part "multiplexed", which runs five in each turn.
 	Multiplexed time.Duration
+	Collections CollectionsScale
 }
 
 // FullScale holds the sizes for which the goals are meant.
@@ -38,7 +39,8 @@ var FullScale = Scale{
 	Long: 1500 * time.Millisecond, Turn: time.Second, Brief: 350 * time.Millisecond,
 	Bulk: 3_000_000, Huge: 300e6, Keys: 100_000, Million: 1_000_000, Steady: 40 * time.Second, Kills: 20,
 	Window: 4 * time.Second, Rate: 4000, Clients: 10_000, Settle: 5 * time.Second, Multiplexed: 200 * time.Millisecond,
-	Tiering: TieringScale{Memory: 512 << 20, Keys: 512 << 10, Size: 4 << 10, Turn: 4 * time.Second},
+	Tiering:     TieringScale{Memory: 512 << 20, Keys: 512 << 10, Size: 4 << 10, Turn: 4 * time.Second},
+	Collections: CollectionsScale{Memory: 256 << 20, Data: 768 << 20, Turn: 2 * time.Second},
 }
 
 // QuickScale is for development.
@@ -46,7 +48,8 @@ var QuickScale = Scale{
 	Long: 300 * time.Millisecond, Turn: 300 * time.Millisecond, Brief: 50 * time.Millisecond,
 	Bulk: 20_000, Huge: 3e6, Keys: 10_000, Million: 50_000, Steady: 2 * time.Second, Kills: 3,
 	Window: time.Second, Rate: 2000, Clients: 1000, Settle: 200 * time.Millisecond, Multiplexed: 50 * time.Millisecond,
-	Tiering: TieringScale{Memory: 256 << 20, Keys: 96 << 10, Size: 4 << 10, Turn: 500 * time.Millisecond},
+	Tiering:     TieringScale{Memory: 256 << 20, Keys: 96 << 10, Size: 4 << 10, Turn: 500 * time.Millisecond},
+	Collections: CollectionsScale{Memory: 128 << 20, Data: 128 << 20, Turn: 500 * time.Millisecond},
 }
 
 // conns returns how many connections redis-benchmark opens for a shape.

@@ -66,7 +66,8 @@ func TestSmoke(t *testing.T) {
 			Long: 50 * time.Millisecond, Turn: 20 * time.Millisecond, Keys: 1000, Million: 2000, Kills: 1,
 			Window: 200 * time.Millisecond, Rate: 500, Clients: 20, Settle: 20 * time.Millisecond,
 			Steady: 100 * time.Millisecond, Conns: 5, Brief: 20 * time.Millisecond, Bulk: 2000, Huge: 2e6, Multiplexed: 20 * time.Millisecond,
-			Tiering: bench.TieringScale{Memory: 256 << 20, Keys: 2000, Size: 4096, Turn: 20 * time.Millisecond},
+			Tiering:     bench.TieringScale{Memory: 256 << 20, Keys: 2000, Size: 4096, Turn: 20 * time.Millisecond},
+			Collections: bench.CollectionsScale{Memory: 128 << 20, Data: 32 << 20, Turn: 20 * time.Millisecond},
 		},
 	})
 	if err != nil {
@@ -91,6 +92,7 @@ var comparisonTables = []string{
 	"vectors of 128 dimensions", "vectors of 768 dimensions", "Queries that match",
 	"Routing, with groups of 1", "Routing, with groups of 3", "Routing: time of a pipeline",
 	"MiB: throughput", "MiB: latency in ms", "MiB: disk use", "Data tiering: resident memory",
+	"skewed over all keys: throughput", "a working set that fits: throughput",
 }
 
 // checkComparisons expects figures of RaftKV in every table, and a verdict and a peer where they

@@ -35,9 +35,8 @@ const negligible = 1e-9
 type tieredRun struct {
 	*runner
 	TieringScale
-	servers []tieredServer
-	noise   load.Noise
-	skewed  []int32
+	noise  load.Noise
+	skewed []int32
 }
 
 type tieredServer struct {
@@ -53,36 +52,50 @@ func (l tieredLoad) String() string {
 }
 
 // tiering compares a lone node with Kvrocks. Each runs in a cgroup of its own, with more data than memory.
-func (r *runner) tiering(ctx context.Context) (err error) {
+func (r *runner) tiering(ctx context.Context) error {
 	t := &tieredRun{runner: r, TieringScale: r.Scale.Tiering, noise: load.NewNoise(), skewed: load.Zipf(r.Scale.Tiering.Keys)}
-	for _, system := range append(r.builds(), peers.Kvrocks) {
-		group, failure := cgroup.New(t.Memory)
+	return r.withLimited(ctx, append(r.builds(), peers.Kvrocks), t.Memory, func(servers []tieredServer) error { return t.measure(ctx, servers) })
+}
+
+// withLimited calls measure with one server of each available system, each in its own memory cgroup.
+func (r *runner) withLimited(ctx context.Context, systems []string, memory int64, measure func([]tieredServer) error) (err error) {
+	var servers []tieredServer
+	for _, system := range systems {
+		group, failure := cgroup.New(memory)
 		if failure != nil {
-			r.noteSkipped("tiering: it needs root, to create a memory cgroup: %v", failure)
+			r.noteSkipped("data tiering: it needs root, to create a memory cgroup: %v", failure)
 			return nil
 		}
 		defer func() { err = errors.Join(err, proc.Poll(proc.Timeout, group.Remove)) }()
-		s, failure := r.start(ctx, system, startOptions{nodes: 1, flags: []string{"--data-tiering", "yes"}, memory: t.Memory, wrapper: group.Wrapper()})
+		opts := startOptions{nodes: 1, memory: memory, wrapper: group.Wrapper()}
+		if system != Untiered {
+			opts.flags = []string{"--data-tiering", "yes"}
+		}
+		s, failure := r.start(ctx, system, opts)
 		if failure != nil || s == nil {
 			err = errors.Join(err, failure)
 			continue
 		}
 		defer func() { err = errors.Join(err, r.discard(s)) }()
 		addr, failure := s.Addr(ctx)
-		t.servers, err = append(t.servers, tieredServer{s, system, addr}), errors.Join(err, failure)
+		servers, err = append(servers, tieredServer{s, system, addr}), errors.Join(err, failure)
 	}
 	if err != nil {
 		return err
 	}
+	return measure(servers)
+}
+
+func (t *tieredRun) measure(ctx context.Context, servers []tieredServer) error {
 	// The loads follow the overwrites, so that they meet files as fragmented as those of a server in long use.
 	for _, step := range []func(context.Context, tieredServer) error{t.fill, t.overwrite} {
-		if err := t.each(ctx, 0, step); err != nil {
+		if err := t.each(ctx, servers, 0, step); err != nil {
 			return err
 		}
 	}
 	for _, l := range []tieredLoad{{true, true}, {true, false}, {false, true}, {false, false}} {
-		for round := range r.Rounds {
-			if err := t.each(ctx, round, func(ctx context.Context, s tieredServer) error { return t.compare(ctx, s, l, round) }); err != nil {
+		for round := range t.Rounds {
+			if err := t.each(ctx, servers, round, func(ctx context.Context, s tieredServer) error { return t.compare(ctx, s, l, round) }); err != nil {
 				return err
 			}
 		}
@@ -91,9 +104,9 @@ func (r *runner) tiering(ctx context.Context) (err error) {
 }
 
 // each calls step for one server after the other, and lets each finish its background work.
-func (t *tieredRun) each(ctx context.Context, round int, step func(context.Context, tieredServer) error) error {
-	for _, s := range inTurn(t.servers, round) {
-		if err := errors.Join(step(ctx, s), t.awaitIdle(ctx, s)); err != nil {
+func (r *runner) each(ctx context.Context, servers []tieredServer, round int, step func(context.Context, tieredServer) error) error {
+	for _, s := range inTurn(servers, round) {
+		if err := errors.Join(step(ctx, s), r.awaitIdle(ctx, s)); err != nil {
 			return fmt.Errorf("%s: %w", s.system, err)
 		}
 	}
@@ -150,7 +163,7 @@ type diskUse struct {
 // diskUseOf returns the disk use of a server during fn.
 func diskUseOf(ctx context.Context, s tieredServer, fn func() error) (diskUse, error) {
 	read := func() (u diskUse, err error) {
-		if u.DiskIO, err = peers.DiskIOOf(s); err == nil && s.system != peers.Kvrocks {
+		if u.DiskIO, err = peers.DiskIOOf(s); err == nil && s.system != peers.Kvrocks && s.system != Untiered {
 			u.coldReads, err = infoNumber(ctx, s.addr, "memory", "cold_disk_reads")
 		}
 		return u, err

@@ -35,6 +35,8 @@ type Closed struct {
 	Numbers []int32
 	// Noise, if set, gives each SET another value. Command must be nil.
 	Noise Noise
+	// Next, if set, returns each request in place of GET, SET and Command. Its replies must be like those of Command.
+	Next func() [][]byte
 }
 
 // Run loads the server for the given duration. It stops at the first error reply, because errors
@@ -259,6 +261,26 @@ func (p *Loop) serve(e syscall.EpollEvent, end time.Time) (ended bool, err error
 // begin sends a caller's next pipeline.
 func (p *Loop) begin(number int, now time.Time) error {
 	c := &p.callers[number]
+	if p.Next != nil {
+		p.generate(c)
+	} else {
+		p.expand(c)
+	}
+	c.unsent, c.sent = c.pipeline, now
+	return p.send(number)
+}
+
+// generate fills a caller's pipeline with requests from Next.
+func (p *Loop) generate(c *caller) {
+	encoder := Conn{out: c.pipeline[:0]}
+	for range p.Pipeline {
+		encoder.Queue(p.Next()...)
+	}
+	c.pipeline, c.due = encoder.out, p.Pipeline
+}
+
+// expand fills a caller's pipeline from the templates.
+func (p *Loop) expand(c *caller) {
 	// If the commands never vary, rewrite only their keys and avoid copying the values.
 	same := len(c.pipeline) > 0 && (p.Reads == 0 || p.Reads == 1)
 	pipeline, writes := c.pipeline[:0], false
@@ -289,8 +311,7 @@ func (p *Loop) begin(number int, now time.Time) error {
 		pipeline = append(pipeline, p.wait...)
 		c.due++
 	}
-	c.pipeline, c.unsent, c.sent = pipeline, pipeline, now
-	return p.send(number)
+	c.pipeline = pipeline
 }
 
 func (p *Loop) send(number int) error {

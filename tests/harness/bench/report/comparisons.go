@@ -14,11 +14,12 @@ import (
 var names = map[string]string{
 	peers.RaftKV: "RaftKV", bench.Baseline: "baseline", peers.RedisAlways: "Redis 7.0", peers.RedisWait: "Redis with WAIT 2",
 	peers.Redis8: "Redis 8.8", peers.Valkey9: "Valkey 9.1", peers.Kvrocks: "Kvrocks", peers.Etcd: "etcd", peers.Echo: "bare redcon",
+	bench.Untiered: "without tiering",
 }
 
 const legend = "Medians of the rounds, except for CPU per request, which is a mean; in parentheses, the lowest and the highest round. " +
 	"A ratio is RaftKV's figure relative to the column before it. " +
-	"Goals marked × are ratios to the baseline if they name it, and otherwise to Redis 7.0 or to the only other system in a table."
+	"Goals marked × are ratios to the system that they name, and otherwise to Redis 7.0 or to the only other system in a table."
 
 // tables groups the comparisons by their titles.
 func tables(res *bench.Results) (all []*table) {
@@ -77,8 +78,8 @@ func goal(c *bench.Comparison) string {
 	}
 	if c.Absolute {
 		unit = ""
-	} else if c.Versus == bench.Baseline {
-		unit += " " + names[bench.Baseline]
+	} else if c.Versus == bench.Baseline || c.Versus == bench.Untiered {
+		unit += " " + names[c.Versus]
 	}
 	return fmt.Sprintf("%s %g%s", sign, c.Goal, unit)
 }

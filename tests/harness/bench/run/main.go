@@ -53,20 +53,25 @@ func fail(err error) {
 
 func parse() (*settings, error) {
 	s := &settings{Options: bench.Options{Out: os.Stdout}}
-	var only, without, flags string
+	var only, without, flags, shapes, loads string
 	var long time.Duration
 	var quick bool
 	var keys, size int
+	var limitMB, dataMB int64
 	flag.StringVar(&s.RaftKV, "raftkv", "./raftkv", "the binary to measure")
 	flag.StringVar(&s.Baseline, "baseline", "", "another binary to measure, such as an older build")
 	flag.StringVar(&flags, "flags", "", "extra flags for all RaftKV nodes, such as \"--io-uring no\"")
 	flag.IntVar(&keys, "keys", 0, "number of keys in the parts bulk, stalls and import (default: 3000000) and tiering (default: 524288)")
 	flag.IntVar(&size, "size", 0, "bytes per value in the part tiering (default: 4096)")
+	flag.StringVar(&shapes, "shapes", "", "comma-separated data of the part collections (default: hash-10k,hash-500k,zset-10k,zset-500k)")
+	flag.StringVar(&loads, "loads", "", "comma-separated loads of the part collections (default: fit-read,fit-write,read,write)")
+	flag.Int64Var(&limitMB, "limit-mb", 0, "memory limit in MiB in the part collections (default: 256)")
+	flag.Int64Var(&dataMB, "data-mb", 0, "MiB of data in the part collections (default: three times the limit)")
 	flag.StringVar(&s.Slow, "slow", "", "the same binary, built with the tag slowdisk")
 	flag.StringVar(&s.JSONModule, "json-module", "", "absolute path of valkey-json's library, for the part documents")
 	flag.StringVar(&s.SeriesModule, "series-module", "", "absolute path of RedisTimeSeries's library, for the part timeseries")
 	flag.StringVar(&s.BloomModule, "bloom-module", "", "absolute path of RedisBloom's library, for the part documents")
-	flag.DurationVar(&long, "long", 0, "duration of each load (default: 200ms for multiplexed, 350ms for requests, 1s for throughput, 4s for tiering, otherwise 1.5s)")
+	flag.DurationVar(&long, "long", 0, "duration of each load (default: 200ms for multiplexed, 350ms for requests, 1s for throughput, 2s for collections, 4s for tiering, otherwise 1.5s)")
 	flag.StringVar(&only, "only", "", "comma-separated parts to run:\n"+list())
 	flag.StringVar(&without, "without", "", "comma-separated systems to leave out: "+strings.Join(bench.Systems[2:], ","))
 	flag.IntVar(&s.Rounds, "rounds", 0, "number of rounds (default: 7 for throughput, requests, serial, deployed, bulk, stalls, import, distance, multiplexed and search, otherwise 3)")
@@ -77,8 +82,8 @@ func parse() (*settings, error) {
 	if flag.NArg() > 0 {
 		return nil, fmt.Errorf("unknown argument %q", flag.Arg(0))
 	}
-	if s.Rounds < 0 || long < 0 || keys < 0 || size < 0 || size > 1<<20 {
-		return nil, errors.New("-rounds, -long, -keys and -size must not be negative, and -size is at most 1048576")
+	if s.Rounds < 0 || long < 0 || keys < 0 || size < 0 || limitMB < 0 || dataMB < 0 || size > 1<<20 {
+		return nil, errors.New("-rounds, -long, -keys, -size, -limit-mb and -data-mb must not be negative, and -size is at most 1048576")
 	}
 	comma := func(r rune) bool { return r == ',' }
 	s.Only, s.Without = strings.FieldsFunc(only, comma), strings.FieldsFunc(without, comma)
@@ -86,7 +91,16 @@ func parse() (*settings, error) {
 	if quick {
 		s.Scale = bench.QuickScale
 	}
+	collections := &s.Scale.Collections
+	collections.Shapes, collections.Loads = strings.FieldsFunc(shapes, comma), strings.FieldsFunc(loads, comma)
+	if limitMB > 0 {
+		collections.Memory, collections.Data = limitMB<<20, 3*limitMB<<20
+	}
+	if dataMB > 0 {
+		collections.Data = dataMB << 20
+	}
 	if long > 0 {
+		collections.Turn = long
 		s.Scale.Long, s.Scale.Turn, s.Scale.Brief, s.Scale.Multiplexed, s.Scale.Tiering.Turn = long, long, long, long, long
 	}
 	if keys > 0 {
