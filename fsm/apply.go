@@ -7,7 +7,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/evict"
 	"github.com/raftkv/raftkv/fsm/feature"
-	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/prng"
 	"github.com/raftkv/raftkv/fsm/internal/machine/blocking"
 	"github.com/raftkv/raftkv/fsm/internal/machine/budget"
@@ -38,10 +37,11 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	if replies != nil && len(replies) != len(b.Proposals) {
 		panic(fmt.Sprintf("fsm: got %d reply writers for %d proposals", len(replies), len(b.Proposals)))
 	}
+	var held *ColdHold
 	if m.spiller != nil {
 		m.spiller.KeepUp()
 		m.spillForEntry()
-		m.warm(b.Proposals, (*cold.Reads).LoadNow)
+		held = m.warmEntry(b.Proposals)
 	}
 	m.mu.Lock()
 	before := m.advance(at)
@@ -53,6 +53,7 @@ func (m *Machine) Apply(at Position, b *entry.Batch, replies []*resp.Writer) ent
 	a.end(before)
 	m.publish(at, a.now, a.system)
 	m.mu.Unlock()
+	held.Release()
 	return a.cut
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/search/ddl"
 	"github.com/raftkv/raftkv/fsm/shard"
-	"github.com/raftkv/raftkv/fsm/system"
 )
 
 // watchedFiles calls beforeRead, if it is set, before each read of a single value.
@@ -36,10 +35,7 @@ func newWatchedRig(t *testing.T) (_ *rig, onRead func(func())) {
 	newFiles := tiering.NewFiles
 	tiering.NewFiles = func() ColdFiles { return watchedFiles{newFiles(), &beforeRead} }
 	m.SetTiering(tiering)
-	r := &rig{t: t, m: m, now: start}
-	r.system(system.ClusterInit("test"), system.ClusterVersion(feature.Newest))
-	r.system(allowCold)
-	return r, func(fn func()) { beforeRead.Store(&fn) }
+	return initCold(t, m), func(fn func()) { beforeRead.Store(&fn) }
 }
 
 // fillForSort stores the list ids, and for each of its members a short string, a long string and a hash.

@@ -127,10 +127,15 @@ func tiered(t testing.TB) (*Machine, *memoryStore) {
 
 func newColdRig(t testing.TB) (*rig, *memoryStore) {
 	m, store := tiered(t)
+	return initCold(t, m), store
+}
+
+// initCold returns a rig for an empty Machine with tiering.
+func initCold(t testing.TB, m *Machine) *rig {
 	r := &rig{t: t, m: m, now: start}
 	r.system(system.ClusterInit("test"), system.ClusterVersion(feature.Newest))
 	r.system(allowCold)
-	return r, store
+	return r
 }
 
 func spillAll(m *Machine) {

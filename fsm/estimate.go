@@ -70,13 +70,6 @@ func (m *Machine) ReplySize(db int, args [][]byte) int64 {
 	return c.ReplySize(v, args)
 }
 
-// warmCommand reads the cold values of a command into the cache, so that an estimate does not read them under the lock.
-func (m *Machine) warmCommand(db int, args [][]byte) {
-	if m.hasColdValues() {
-		m.Warm(&entry.Proposal{DB: db, Commands: []entry.Command{{Args: args}}})
-	}
-}
-
 // view returns a view of db at log time. The caller must hold mu.
 func (m *Machine) view(db int) *keyspace.View {
 	s := m.status.load()

@@ -178,9 +178,7 @@ func ValidateSnapshot(r io.Reader) (Position, error) {
 // has no state to serve, and the process must exit.
 func (m *Machine) Reload(load func() (*Machine, error)) error {
 	m.mu.LockDrained()
-	if tier := m.keys.Tier(); tier != nil { // the spiller refers to it until the new state is published
-		tier.DropCache()
-	}
+	m.keys.Unload()
 	empty := keyspace.New(m.types.Storage(), [16]byte{})
 	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners
 	m.keys, m.chunks, m.replies = empty, chunk.Buffer{}, new(replycache.Store)

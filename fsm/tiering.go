@@ -10,7 +10,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/machine/spill"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/system"
-	"github.com/raftkv/raftkv/resp/spec"
 )
 
 // The types of data tiering; see package keyspace.
@@ -20,6 +19,7 @@ type (
 	ColdRef        = cold.Ref
 	ColdCheckpoint = cold.Checkpoint
 	ColdUsage      = cold.Usage
+	ColdHold       = cold.Hold
 	TieringStats   = spill.Stats
 )
 
@@ -83,70 +83,6 @@ func (m *Machine) hasColdValues() bool { return m.spiller != nil && m.spiller.Co
 func (m *Machine) keepUpInEntry() {
 	if m.spiller != nil {
 		m.spiller.KeepUpInEntry(m.keys)
-	}
-}
-
-// Warm reads the cold values that p declares into the cache.
-func (m *Machine) Warm(p *entry.Proposal) {
-	if m.hasColdValues() {
-		m.warm([]entry.Proposal{*p}, (*cold.Reads).Load)
-	}
-}
-
-// warm is Warm for several proposals. It reads their values in parallel, and holds no lock meanwhile.
-func (m *Machine) warm(ps []entry.Proposal, load func(*cold.Reads)) {
-	if !m.hasColdValues() {
-		return
-	}
-	r := newReader(m, nil)
-	defer r.release()
-	r.cold.InPlace = false
-	var none entry.Proposal
-	var keys []spec.KeyPos
-	var undeclared []func() // the calls of Command.LooksUp, which need the declared values
-	for i := range ps {
-		p := &ps[i]
-		for j := 0; j < len(p.Commands) && !p.System; j++ {
-			c, args, err := r.finder.Resolve(p.Commands[j].Args, m.Version())
-			if err != nil || !p.Atomic && !c.UsesValues(args) { // the undo log needs even an overwritten value
-				continue
-			}
-			if r.shared == nil {
-				r.enter(&none, 0)
-			}
-			keys, _ = spec.Keys(keys[:0], c.Spec(), args)
-			for _, k := range keys {
-				if space := r.shared.Keys.Space(); space.HasDB(p.DBOf(j)) {
-					space.WillRead(&r.cold, p.DBOf(j), args[k.Pos])
-				}
-			}
-			if db := p.DBOf(j); c.LooksUp != nil {
-				undeclared = append(undeclared, func() { r.warmUndeclared(c, db, args, load) })
-			}
-		}
-	}
-	if r.shared != nil {
-		r.leave(&none)
-	}
-	if !r.cold.Empty() {
-		load(&r.cold)
-	}
-	for _, warm := range undeclared {
-		warm()
-	}
-}
-
-// warmUndeclared reads the cold values that a call finds by itself into the cache.
-func (r *reader) warmUndeclared(c *dispatch.Command, db int, args [][]byte, load func(*cold.Reads)) {
-	var none entry.Proposal
-	r.enter(&none, 0)
-	if space := r.shared.Keys.Space(); space.HasDB(db) {
-		r.view.Reset(space, db, r.at)
-		r.view.ClusterVersion, r.view.Cold = r.version(), &r.cold
-		c.LooksUp(&r.view, args)
-	}
-	if r.leave(&none); !r.cold.Empty() {
-		load(&r.cold)
 	}
 }
 

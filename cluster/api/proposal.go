@@ -6,6 +6,7 @@ package api
 import (
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
+	"iter"
 )
 
 // Aliases for packages that build proposals but do not encode them.
@@ -42,6 +43,19 @@ type Proposal struct {
 	Trace *Trace
 
 	progress *progress // nil until Advance is called
+}
+
+// Entries returns the parts of some groups of proposals that are logged.
+func Entries(groups ...[]Proposal) iter.Seq[*entry.Proposal] {
+	return func(yield func(*entry.Proposal) bool) {
+		for _, ps := range groups {
+			for i := range ps {
+				if !yield(&ps[i].Proposal) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Cost returns the estimated run time of the proposal's scripts, in microseconds.

@@ -8,6 +8,7 @@ package command
 import (
 	"slices"
 
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/permission"
 	"github.com/raftkv/raftkv/fsm/script"
@@ -58,6 +59,10 @@ type Command struct {
 	// LooksUp is set for a command that uses keys which it does not declare. It looks up the keys that a call is likely
 	// to use, so that their values can be read from disk in advance.
 	LooksUp func(*keyspace.View, Args)
+	// Preloads is set for a command that may need many cold pages of a long value for a short reply. It adds the pages that
+	// it knows to View.Cold. If it must search for them, it returns a function that does so after the View has ended.
+	// inTransaction is set if the call will have an undo log.
+	Preloads func(v *keyspace.View, args Args, inTransaction bool) func(*cold.Hold)
 	// Repeats is set for Write commands whose work is multiplied by repeating an argument. Complete makes
 	// the handler skip or limit that work; see WithoutRepeats.
 	Repeats *Repeats

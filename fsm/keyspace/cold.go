@@ -82,14 +82,6 @@ func (s *objectStub) Track(*dict.UndoLog)       { panic(errStub) }
 func (s *objectStub) Diff(Value, func([]byte))  { panic(errStub) }
 func (s *objectStub) Patch([]byte, int64) error { panic(errStub) }
 
-// decodedSize returns the memory that decoding adds to the stored bytes.
-func (s *objectStub) decodedSize() int {
-	if s.kind == String {
-		return 0
-	}
-	return s.Size()
-}
-
 // coldRef returns the location of a record's value, if that is cold.
 func coldRef(data []byte, obj *object) (ref cold.Ref, stubbed bool) {
 	if obj != nil {
@@ -150,47 +142,55 @@ func (t *Types) decodeObject(kind Type, stored []byte, ws *dict.Workspace) Value
 	return c
 }
 
-// coldInline returns the inline value of a record that has isCold. It must not be modified.
-func (s *Space) coldInline(data []byte) []byte {
-	stub := stubOf(data)
-	if typeOf(data) == String {
-		return s.tier.Load(stub.ref, 0, nil).Stored
+// request returns how to load the value of a cold record in the form that commands use.
+func (s *Space) request(data []byte, obj *object) cold.Request {
+	if obj != nil {
+		return s.objectRequest(obj.Value.(*objectStub))
 	}
-	return s.tier.Load(stub.ref, stub.length, func(stored []byte) (any, int) {
-		inline := s.decodeInline(typeOf(data), stored)
+	stub, kind := stubOf(data), typeOf(data)
+	if kind == String {
+		return cold.Request{Ref: stub.ref}
+	}
+	types, ws := s.types, s.workspace
+	return cold.Request{Ref: stub.ref, Size: stub.length, Decode: func(stored []byte) (any, int) {
+		inline := types.decodeInline(kind, stored, ws)
 		return inline, cap(inline)
-	}).Decoded.([]byte)
+	}}
 }
 
+// objectRequest is request for an object. The value has the writer's workspace, so a clone of it can go into the table.
+func (s *Space) objectRequest(stub *objectStub) cold.Request {
+	types, ws := s.types, s.workspace
+	q := cold.Request{Ref: stub.ref, Decode: func(stored []byte) (any, int) {
+		return types.decodeObject(stub.kind, stored, ws), stub.Size()
+	}}
+	if stub.kind != String { // a string shares the stored bytes
+		q.Size = stub.Size()
+	}
+	return q
+}
+
+// coldInline returns the inline value of a record that has isCold. It must not be modified.
+func (s *Space) coldInline(data []byte) []byte { return s.tier.Load(s.request(data, nil)).([]byte) }
+
 // decodeInline returns the inline value that has the given stored form. It may alias stored.
-func (s *Space) decodeInline(kind Type, stored []byte) []byte {
+func (t *Types) decodeInline(kind Type, stored []byte, ws *dict.Workspace) []byte {
 	if kind == String {
 		return stored
 	}
-	v := s.types.decodeObject(kind, stored, &dict.Workspace{Hasher: s.hasher})
-	header, data, _ := s.types.inlineForm(v, kind, v.Size()) // the form is a function of the value
+	v := t.decodeObject(kind, stored, ws)
+	header, data, _ := t.inlineForm(v, kind, v.Size()) // the form is a function of the value
 	return append(appendInlineHeader(make([]byte, 0, inlineHeaderSize+len(data)), header), data...)
 }
 
 // coldObject returns the value of a stub for reading. All readers share it.
-func (s *Space) coldObject(stub *objectStub) Value {
-	return s.tier.Load(stub.ref, stub.decodedSize(), func(stored []byte) (any, int) {
-		v := s.types.decodeObject(stub.kind, stored, &dict.Workspace{Hasher: s.hasher})
-		if stub.kind == String { // it shares the stored bytes
-			return v, 0
-		}
-		return v, v.Size()
-	}).Decoded.(Value)
-}
+func (s *Space) coldObject(stub *objectStub) Value { return s.tier.Load(s.objectRequest(stub)).(Value) }
 
 // writableCopy returns a value that the writer may modify in place of o's.
 func (s *Space) writableCopy(o *object) Value {
 	if stub, stubbed := o.Value.(*objectStub); stubbed {
-		var v Value
-		stored := s.tier.Load(stub.ref, 0, nil).Stored
-		s.tier.Reserve(stub.decodedSize(), func() { v = s.types.decodeObject(stub.kind, stored, &s.workspace) })
 		s.cloned += int64(o.Size)
-		return v
+		return s.tier.Take(s.objectRequest(stub)).(Value).Clone() // readers may still use the original
 	}
 	_, copied := valueOf(o).CloneCost()
 	s.cloned += int64(copied)
@@ -214,7 +214,7 @@ func (e Entry) loaded(scan func(cold.Ref) []byte) Entry {
 	switch ref, stubbed := coldRef(e.data, e.obj); {
 	case !stubbed:
 	case e.obj == nil:
-		e.data = hotData(e.data, e.space.decodeInline(e.Type(), scan(ref)))
+		e.data = hotData(e.data, e.space.types.decodeInline(e.Type(), scan(ref), e.space.workspace))
 	default:
 		s, stored := e.space, scan(ref)
 		s.tier.Reserve(len(stored)+e.obj.Size, func() {
@@ -228,7 +228,7 @@ func (e Entry) loaded(scan func(cold.Ref) []byte) Entry {
 // does not see it.
 func (d *database) thaw() {
 	s, r := d.space, d.cursor.Record()
-	key, hot := bytes.Clone(r.Key), hotData(r.Data, s.coldInline(r.Data))
+	key, hot := bytes.Clone(r.Key), hotData(r.Data, s.tier.Take(s.request(r.Data, nil)).([]byte))
 	d.forgetCold(key, r.Data, nil)
 	d.noteThaw(key, len(hot))
 	pos, paused := d.cursor.Pos(), s.log.Pause()

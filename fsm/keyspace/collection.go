@@ -76,7 +76,7 @@ func Edit[C Collection](t *Txn, key []byte) (c C, ok bool, err error) {
 }
 
 // Workspace returns the workspace for a new collection that t will store.
-func (t *Txn) Workspace() *dict.Workspace { return &t.space.workspace }
+func (t *Txn) Workspace() *dict.Workspace { return t.space.workspace }
 
 // ScratchWorkspace returns a workspace for a temporary collection, which is safe to fill concurrently with
 // other readers.

@@ -119,9 +119,7 @@ func (x *Export) Prefetch() (load func()) {
 	var reads cold.Reads
 	left := exportBatch
 	note := func(e Entry) bool {
-		if ref, stubbed := coldRef(e.data, e.obj); stubbed {
-			reads.Add(x.space.tier, ref)
-		}
+		x.space.defers(&reads, e.data, e.obj)
 		left -= e.Size()
 		return left > 0
 	}

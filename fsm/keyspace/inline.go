@@ -73,7 +73,7 @@ func openInline(c Inlinable, value []byte) {
 	c.OpenInline(value[inlineHeaderSize:], header>>sizeBits, header&sizeMask)
 }
 
-func (s *Space) newInlinable(t Type) Inlinable { return s.types.rows[t].New(&s.workspace).(Inlinable) }
+func (s *Space) newInlinable(t Type) Inlinable { return s.types.rows[t].New(s.workspace).(Inlinable) }
 
 // inlineValue returns a new collection that aliases a record's data, or nil for a string or no data.
 func (s *Space) inlineValue(data []byte) Value {

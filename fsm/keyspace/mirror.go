@@ -36,11 +36,11 @@ type Mirror struct {
 // Fill makes m a copy of s. It may run concurrently with other readers of s.
 func (m *Mirror) Fill(s *Space) {
 	c := &m.space
-	if c.unused == nil {
+	if c.workspace = s.workspace; c.unused == nil {
 		c.unused, c.mirror = c.newDatabase(-1), m
 		c.dbs = slices.Repeat([]*database{c.unused}, BaseDatabases)
 	}
-	m.source, c.hasher, c.workspace.Hasher = s, s.hasher, s.workspace.Hasher
+	m.source, c.hasher = s, s.hasher
 	c.types, c.configs, c.databases, c.catalog = s.types, s.configs, s.databases, s.catalog
 	c.counter, c.offline, c.wallOffset, c.accessLog = s.counter, s.offline, s.wallOffset, s.accessLog
 	c.mask, c.usage, c.fullSizes, c.guest, c.sharded = s.mask, s.usage, s.fullSizes, s.guest, s.sharded
@@ -158,5 +158,5 @@ func (m *Mirror) Clear() {
 	}
 	clear(m.sources)
 	m.sources, m.extra = m.sources[:0], m.extra[:0]
-	m.source, m.pinned, m.complete, c.tier = nil, false, false, nil
+	m.source, m.pinned, m.complete, c.tier, c.workspace = nil, false, false, nil, nil
 }

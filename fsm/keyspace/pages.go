@@ -148,7 +148,7 @@ func (d *database) spillPages(v *spilled, pager *cold.Pager) {
 
 // newLoader returns a Loader for a snapshot. With tiering, it spills the pages that exceed the budget.
 func (s *Space) newLoader(row *Storage) Loader {
-	l := row.NewLoader(&s.workspace)
+	l := row.NewLoader(s.workspace)
 	if paged, is := l.(PagedLoader); is && s.tier != nil {
 		return &spillingLoader{PagedLoader: paged, store: s.tier, spillsWhole: row.Spills}
 	}
@@ -211,10 +211,18 @@ func (l *spillingLoader) count(hot int) {
 func (x *Export) rebase(k *Exported, o *object) {
 	s := x.space
 	if x.patches && s.coldCharges && k.Base == nil && o.Size > cold.MaxSize && mayHavePages(o) && valueOf(o).Patchable() {
-		empty := s.types.rows[k.Type].New(&s.workspace)
+		empty := s.types.rows[k.Type].New(s.workspace)
 		k.Base, k.Start = empty, &Exported{Item: Item{Key: k.Key, Type: k.Type, Members: empty}, DB: k.DB}
 		if s.types.Discards(empty) {
 			k.Start.Members, k.Start.Deleted = nil, true
 		}
 	}
+}
+
+// FindPaged returns the collection at a key if it is a C that has cold pages. It reads nothing from disk.
+func FindPaged[C Paged](v *View, key []byte) (c C, ok bool) {
+	if r, found := v.lookup(key); found && coldSizeOf(r.Ref) > 0 {
+		c, ok = r.Ref.Value.(C)
+	}
+	return c, ok
 }

@@ -66,7 +66,7 @@ func (d *database) writable(at place, key []byte, t Type) Value {
 		return d.space.writableCopy(r.Ref)
 	}
 	if row, err := d.space.types.collection(t); err == nil && !row.KeepEmpty { // earlier edits have emptied it
-		return row.New(&d.space.workspace)
+		return row.New(d.space.workspace)
 	}
 	return nil
 }

@@ -180,7 +180,7 @@ func (s *Space) NewArrivalLoader(t Type, offset int64) (Loader, error) {
 	if err != nil {
 		return nil, err
 	}
-	return row.NewArrivalLoader(&s.workspace, offset), nil
+	return row.NewArrivalLoader(s.workspace, offset), nil
 }
 
 // shift adds offset to d if it is in log time.

@@ -41,8 +41,8 @@ type Space struct {
 	hasher    dict.Hasher
 	// counter is the last version assigned. It is always even; see version.go.
 	counter   uint64
-	epochs    dict.Epochs    // copy-on-write epochs of objects
-	workspace dict.Workspace // shared by all collections
+	epochs    dict.Epochs     // copy-on-write epochs of objects
+	workspace *dict.Workspace // shared by all collections; only the writer changes it
 	types     *Types
 	configs   *configs
 	catalog   *schema.Catalog
@@ -122,7 +122,7 @@ type totals struct {
 // replicas.
 func New(types *Types, hashKey [16]byte) *Space {
 	s := &Space{hasher: dict.NewHasher(hashKey), types: types, configs: types.defaults}
-	s.workspace.Hasher, s.log.DataLen = s.hasher, hotDataLen
+	s.workspace, s.log.DataLen = &dict.Workspace{Hasher: s.hasher}, hotDataLen
 	s.databases = BaseDatabases
 	for i := range BaseDatabases {
 		s.dbs = append(s.dbs, s.newDatabase(i))

@@ -7,7 +7,6 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
-	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 // A Spill is one pass over the keys of a Space with tiering. It makes old values cold, and copies cold values out of
@@ -20,8 +19,8 @@ type Spill struct {
 	// Pages makes the middle of every Paged value go cold. The ends follow if it was last written at or before IdleVersion.
 	Pages       bool
 	IdleVersion uint64
-	// KeepIndexed leaves the keys in memory that a search index may cover.
-	KeepIndexed bool
+	// Keep, if set, selects values that stay in memory.
+	Keep Selector
 	// Evacuate holds the files whose values and pages are copied.
 	Evacuate cold.Usage
 
@@ -32,6 +31,14 @@ type Spill struct {
 	paged []spilled // the keys whose pages Swap has yet to make
 	scan  func(cold.Ref) []byte
 	buf   []byte // holds the batch's keys and values
+}
+
+// A Selector reports whether it selects a hot key of a database. The caller may only read s.
+type Selector func(s *Space, db int, e Entry) bool
+
+// selects is like f, which may be nil.
+func (f Selector) selects(d *database, r dict.Record) bool {
+	return f != nil && f(d.space, d.number, d.space.entryOf(r))
 }
 
 // spilled is a value between Collect and Swap.
@@ -49,6 +56,7 @@ type spilled struct {
 const (
 	spillBytes  = 1 << 20
 	spillVisits = 4096
+	keptDivisor = 4         // a Selector may look into a value, but does not copy it
 	pagingBytes = 256 << 10 // less, because pages are encoded under the write lock
 )
 
@@ -84,7 +92,7 @@ func (p *Spill) Collect(s *Space) (more bool) {
 	return false
 }
 
-// collect adds a record to the batch if it is due, and returns the size of its value.
+// collect adds a record to the batch if it is due, and returns the bytes that it has processed.
 func (p *Spill) collect(d *database, pos uint64, r dict.Record) int {
 	v := spilled{db: d.number, pos: pos, version: versionOf(r.Data)}
 	switch from, stubbed := coldRef(r.Data, r.Ref); {
@@ -92,9 +100,11 @@ func (p *Spill) collect(d *database, pos uint64, r dict.Record) int {
 		v.from = from
 	case stubbed:
 		return 0
-	case v.version > p.MaxVersion || !d.canSpill(r) || p.KeepIndexed && d.isIndexed(r):
+	case v.version > p.MaxVersion || !d.canSpill(r):
 		p.collectPaged(v, r)
 		return 0
+	case p.Keep.selects(d, r):
+		return d.space.entryOf(r).Size() / keptDivisor
 	case r.Ref == nil && typeOf(r.Data) == String:
 		v.stored = p.keep(r.Data[headSize(r.Data):])
 	default:
@@ -132,15 +142,6 @@ func (p *Spill) collectPaged(v spilled, r dict.Record) {
 func (d *database) canSpill(r dict.Record) bool {
 	s := d.space
 	return s.types.canSpill(r.Data, r.Ref) && (s.spillsExpiring || r.Ref == nil || memberTimes(r.Ref) == nil)
-}
-
-// isIndexed reports whether a search index may cover a record's key.
-func (d *database) isIndexed(r dict.Record) bool {
-	if d.number != 0 || typeOf(r.Data) == String {
-		return false
-	}
-	name := string(r.Key)
-	return slices.ContainsFunc(d.space.catalog.List(), func(index *schema.Definition) bool { return index.Covers(name) })
 }
 
 func (t *Types) canSpill(data []byte, obj *object) bool {
@@ -252,8 +253,8 @@ func stubRecord(data []byte, obj *object, ref cold.Ref) ([]byte, *object) {
 }
 
 // OldestVersions returns a version up to which the hot values that can go cold take about the given bytes, or more if
-// there are not so many. It samples the keys, and only reads s. See Spill for keepIndexed.
-func (s *Space) OldestVersions(bytes int64, keepIndexed bool) uint64 {
+// there are not so many. It samples the keys, and only reads s. See Spill for keep.
+func (s *Space) OldestVersions(bytes int64, keep Selector) uint64 {
 	const samples = 2048
 	type sample struct {
 		version uint64
@@ -268,7 +269,7 @@ func (s *Space) OldestVersions(bytes int64, keepIndexed bool) uint64 {
 		n := min(samples*d.keys.Len()/max(keys, 1), d.keys.Len())
 		for i := range n {
 			_, r, _ := d.keys.At((2*i + 1) * d.keys.Len() / (2 * n))
-			if _, stubbed := coldRef(r.Data, r.Ref); !stubbed && d.canSpill(r) && !(keepIndexed && d.isIndexed(r)) {
+			if _, stubbed := coldRef(r.Data, r.Ref); !stubbed && d.canSpill(r) && !keep.selects(d, r) {
 				size := s.bytesOf(recordUsage(len(r.Key), r.Data, r.Ref))
 				all = append(all, sample{versionOf(r.Data), float64(size) * float64(d.keys.Len()) / float64(n)})
 			}

@@ -35,8 +35,16 @@ func (s *Space) EnableTiering(t *Tiering) {
 // SetSpillsExpiring selects whether a collection whose members have deadlines may go cold; see feature.ReservedMemory.
 func (s *Space) SetSpillsExpiring(on bool) { s.spillsExpiring = on }
 
-// Tier returns the cold values of s, or nil without tiering. The result does not keep the keys alive.
+// Tier returns the cold values of s, or nil without tiering. After Unload, the result does not keep the keys alive.
 func (s *Space) Tier() *cold.Store { return s.tier }
+
+// Unload precedes dropping s. Its cold values may stay in use for a while, and must not keep the keys alive through the
+// workspace that they share with them.
+func (s *Space) Unload() {
+	if s.workspace.Forget(); s.tier != nil {
+		s.tier.DropCache()
+	}
+}
 
 // coldTotals sums the cold values of a database. It is not part of the undo log; see touch.
 type coldTotals struct {
@@ -151,17 +159,21 @@ func (s *Space) LiveColdBytes() cold.Usage {
 // counts as a write to s. No Spill may be between Store and Swap.
 func (s *Space) UnusedColdFiles() []uint32 { return s.tier.Unused(s.LiveColdBytes(), &s.epochs) }
 
-// WillRead adds the value of a key to reads, if it is cold.
-func (s *Space) WillRead(reads *cold.Reads, db int, key []byte) {
-	if r, ok := s.db(db).keys.Get(s.position(key), key); ok {
-		s.defers(reads, r)
+// WillRead adds the value of a key to reads, if it is cold. If onlyInline is set, it skips a value that is not inline.
+func (s *Space) WillRead(reads *cold.Reads, db int, key []byte, onlyInline bool) {
+	if r, ok := s.db(db).keys.Get(s.position(key), key); ok && (r.Ref == nil || !onlyInline) {
+		s.defers(reads, r.Data, r.Ref)
 	}
 }
 
-// defers reports whether the record's value has to be read, and was added to reads.
-func (s *Space) defers(reads *cold.Reads, r dict.Record) bool {
-	ref, isCold := coldRef(r.Data, r.Ref)
-	return isCold && reads.Add(s.tier, ref)
+// defers reports whether a record's value has to be loaded, and was added to reads.
+func (s *Space) defers(reads *cold.Reads, data []byte, obj *object) bool {
+	ref, isCold := coldRef(data, obj)
+	if !isCold || !reads.Lacks(s.tier, ref, obj != nil || typeOf(data) != String) {
+		return false
+	}
+	reads.Add(s.tier, s.request(data, obj))
+	return true
 }
 
 // admitCold precedes the use of a record by a View that has Cold. It reports false if the value has to be loaded first, or
@@ -169,7 +181,7 @@ func (s *Space) defers(reads *cold.Reads, r dict.Record) bool {
 func (v *View) admitCold(r dict.Record) bool {
 	s := v.space
 	switch {
-	case s.defers(v.Cold, r):
+	case s.defers(v.Cold, r.Data, r.Ref):
 		return false
 	case r.Data[0]&isCold != 0:
 		v.Cold.Use(s.tier, hotDataLen(r.Data))

@@ -154,6 +154,15 @@ func (pf *ProposalForwarder) Submit(groups [][]api.Proposal) {
 		}
 		return
 	}
+	if held := pf.Machine.Warm(api.Entries(groups...)); held != nil { // only this follower waits for the disk
+		ps := groups[len(groups)-1]
+		last := &ps[len(ps)-1]
+		done := last.Done
+		last.Done = func(reply []byte, err error) {
+			held.Release()
+			done(reply, err)
+		}
+	}
 	pf.Outbox.Queue.AddAll(groups, time.Now().Add(pf.LeaderWait))
 }
 

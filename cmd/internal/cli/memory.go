@@ -72,7 +72,7 @@ func (p *process) memoryHolders() memory.Holders {
 	return memory.Holders{
 		Clients: p.server.ClientMemory(), Backlog: backlog.Bytes, BacklogSize: backlog.Size, AccessStats: p.server.Evictor().StatsMemory(),
 		AccessStatsPerKey: p.server.Evictor().StatsMemoryPerKey(), Search: search, SearchPending: pending,
-		ColdCache: p.machine.TieringStats().CacheBytes, SpillBlocked: p.tiering != nil && p.machine.Spiller().Blocked(),
+		ColdCache: p.machine.TieringStats().ReservedCache, SpillBlocked: p.tiering != nil && p.machine.Spiller().Blocked(),
 		Definitions: p.machine.Definitions(),
 	}
 }

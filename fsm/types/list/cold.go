@@ -10,7 +10,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/base/pack"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/fsm/wire"
-	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // A cold leaf stands for several leaves whose elements are on disk, as one kindPacked part. It is immutable like the
@@ -206,9 +205,9 @@ func (l *List) afterUndo(thawed *cold.Page, saved int) {
 	}
 }
 
-// thawIfHas thaws n, the cold leaf of element i, if it has an element equal to v. It reports whether it did.
-func (l *List) thawIfHas(n *node, i int, v []byte) bool {
-	if n.ascend(0, 0, false, func(element []byte) bool { return !bigcopy.Equal(element, v) }) {
+// thawIfHas thaws n, the cold leaf of element i, if s finds an element in it. It reports whether it did.
+func (l *List) thawIfHas(n *node, i int, s *search) bool {
+	if s.summary(n.cold).matches == 0 {
 		return false
 	}
 	l.beforeThaw(n.cold)
@@ -226,7 +225,7 @@ func (l *List) thaw(i int) {
 func (l *List) thawInSubtree(n *node, i, size int) (more []node) {
 	if n.in == nil {
 		hot := List{epoch: l.epoch, root: node{epoch: l.epoch}}
-		for items := pack.Seq(n.cold.Load(false).Stored[1:]); len(items) > 0; {
+		for items := pack.Seq(n.cold.Load(false)[1:]); len(items) > 0; {
 			items = hot.appendPage(items)
 		}
 		hot.root.eachLeaf(func(leaf *node) { more = append(more, *leaf) })

@@ -5,9 +5,9 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/feature"
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 	"github.com/raftkv/raftkv/resp"
-	"github.com/raftkv/raftkv/resp/bigcopy"
 	"github.com/raftkv/raftkv/resp/spec"
 )
 
@@ -64,7 +64,10 @@ var declLInsert = command.Command{
 		Since: "2.2.0", Cost: "O(N) with N the number of elements before the pivot",
 		Summary: "Inserts an element into a list, before or after the first occurrence of the pivot.",
 	},
-	Write:   cmdLInsert,
+	Write: cmdLInsert,
+	Preloads: func(v *keyspace.View, args command.Args, _ bool) func(*cold.Hold) {
+		return (&search{element: args[3]}).prepare(v, args[1], 1)
+	},
 	Effects: command.AsVerbatim,
 }
 
@@ -81,14 +84,13 @@ func cmdLInsert(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		w.Int(0)
 		return nil
 	}
-	i, found := 0, false
-	l.Ascend(0, func(element []byte) bool {
-		if found = sameElement(&t.View, element, args[3]); !found {
-			i++
-		}
-		return !found
+	i, found, s := l.Len(), false, search{element: args[3]}
+	s.run(l, func(at int) bool {
+		i, found = at, true
+		return false
 	})
 	t.Steps += i
+	t.Spend(s.steps)
 	if !found {
 		w.Int(-1)
 		return nil
@@ -100,17 +102,6 @@ func cmdLInsert(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 	command.MarkChanged(t, command.Event{Class: keyspace.Lists, Name: "linsert", Key: args[1]})
 	w.Int(int64(l.Len()))
 	return nil
-}
-
-// longElement is the minimum element length at which a comparison can cost more than one step.
-const longElement = 512
-
-// sameElement reports whether a equals b, charging for long comparisons.
-func sameElement(v *keyspace.View, a, b []byte) bool {
-	if len(a) >= longElement && len(a) == len(b) {
-		v.Spend(2 * command.CompareSteps(a, b))
-	}
-	return bigcopy.Equal(a, b)
 }
 
 var declLLen = command.Command{
@@ -131,6 +122,17 @@ var declLPos = command.Command{
 		Summary: "Returns the indexes of matching elements in a list.",
 	},
 	Read: cmdLPos,
+	Preloads: func(v *keyspace.View, args command.Args, _ bool) func(*cold.Hold) {
+		o, err := parseLPosOptions(args[3:])
+		if err != nil {
+			return nil
+		}
+		s, skip := o.search(args[2])
+		if o.count == 0 {
+			skip = 0
+		}
+		return s.prepare(v, args[1], skip+o.count)
+	},
 }
 
 func cmdLPos(v *keyspace.View, args command.Args, w *resp.Writer) error {
@@ -197,34 +199,22 @@ func parseLPosOptions(args command.Args) (o lposOptions, err error) {
 	return o, nil
 }
 
+// search returns the search for an element, and how many of its first matches to skip.
+func (o *lposOptions) search(element []byte) (s search, skip int64) {
+	return search{element: element, last: o.rank < 0, maxLen: int(o.maxLen)}, max(o.rank, -o.rank) - 1
+}
+
 // find returns the indexes of the matches in search order.
 func (o *lposOptions) find(v *keyspace.View, l *List, element []byte) (matches []int) {
-	i, step := 0, 1
-	skip := o.rank - 1
-	if o.rank < 0 {
-		i, step = l.Len()-1, -1
-		skip = -1 - o.rank
-		if o.rank == math.MinInt64 { // negation overflows in Redis, so no match is skipped
-			skip = 0
+	s, skip := o.search(element)
+	s.run(l, func(i int) bool {
+		if skip--; skip < 0 {
+			matches = command.AppendReserved(v, matches, i, command.WordBytes)
 		}
-	}
-	examined := int64(0)
-	visit := func(have []byte) bool {
-		if sameElement(v, have, element) {
-			if skip--; skip < 0 {
-				matches = command.AppendReserved(v, matches, i, command.WordBytes)
-			}
-		}
-		i += step
-		examined++
-		return examined != o.maxLen && (o.count == 0 || int64(len(matches)) < o.count)
-	}
-	if step > 0 {
-		l.Ascend(i, visit)
-	} else {
-		l.Descend(i, visit)
-	}
-	v.Steps += int(examined)
+		return o.count == 0 || int64(len(matches)) < o.count
+	})
+	v.Steps += s.examined
+	v.Spend(s.steps)
 	return matches
 }
 
@@ -277,7 +267,14 @@ var declLRem = command.Command{
 		Since: "1.0.0", Cost: "O(N) with N the length of the list",
 		Summary: "Removes the first, the last or all occurrences of an element from a list.",
 	},
-	Write:   cmdLRem,
+	Write: cmdLRem,
+	Preloads: func(v *keyspace.View, args command.Args, _ bool) func(*cold.Hold) {
+		count, err := command.ParseInt(args[2])
+		if err != nil {
+			return nil
+		}
+		return (&search{element: args[3], last: count < 0}).prepare(v, args[1], max(count, -count))
+	},
 	Effects: command.AsVerbatim,
 }
 

@@ -156,10 +156,11 @@ func (l *List) Remove(v []byte, limit int, last bool) (removed int) {
 	if limit > 1 && l.logging() { // a single match is logged by Delete
 		return l.removeLogged(v, limit, last)
 	}
+	s := search{element: v}
 	if last {
 		for i := l.n; i > 0 && removed < limit; {
 			n, at := l.leaf(i-1, false)
-			if n.cold != nil && l.thawIfHas(n, i-1, v) {
+			if n.cold != nil && l.thawIfHas(n, i-1, &s) {
 				continue
 			}
 			if i -= at + 1; n.cold == nil {
@@ -173,7 +174,7 @@ func (l *List) Remove(v []byte, limit int, last bool) (removed int) {
 		end, gone := int(n.n), 0
 		if n.cold == nil {
 			gone = l.removeIn(i, removal{v, at, end, limit - removed, false})
-		} else if l.thawIfHas(n, i, v) {
+		} else if l.thawIfHas(n, i, &s) {
 			continue
 		}
 		i += end - at - gone

@@ -8,7 +8,6 @@ import (
 	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/internal/base/pack"
-	"github.com/raftkv/raftkv/resp/bigcopy"
 )
 
 // deleteBatch is how many bytes of elements a deletion moves to the undo log at a time.
@@ -124,14 +123,9 @@ func (l *List) deleteLogged(from, to int) {
 // removeLogged is Remove for a tracked list. It logs the distances between the matches.
 func (l *List) removeLogged(v []byte, limit int, last bool) (removed int) {
 	var gaps []byte
-	gap, n, walk, start := uint64(0), l.n, l.Ascend, 0
-	if last {
-		walk, start = l.Descend, n-1
-	}
-	walk(start, func(element []byte) bool {
-		if gap++; bigcopy.Equal(element, v) {
-			gaps, gap, removed = binary.AppendUvarint(gaps, gap-1), 0, removed+1
-		}
+	s, passed := search{element: v, last: last}, 0
+	s.run(l, func(int) bool {
+		gaps, passed, removed = binary.AppendUvarint(gaps, uint64(s.examined-1-passed)), s.examined, removed+1
 		return removed < limit
 	})
 	if removed == 0 {

@@ -38,13 +38,15 @@ type coldEntry struct {
 }
 
 // load returns the contents of a run. See cold.Page.Load for keep.
-func load(r *run, keep bool) *coldPage {
-	return r.Page.Decode(keep, func(stored []byte) (any, int) {
+func load(r *run, keep bool) *coldPage { return r.Page.Decode(keep, decoderOf(r)).(*coldPage) }
+
+func decoderOf(r *run) cold.Decoder {
+	return func(stored []byte) (any, int) {
 		const nodeSize, entrySize = 96, 48
 		p := &coldPage{nodes: make([]node, 0, r.Summary.nodes), entries: make([]coldEntry, 0, r.Items)}
 		_ = eachInRun(stored, p.add)
-		return p, len(p.nodes)*nodeSize + len(p.entries)*entrySize
-	}).(*coldPage)
+		return p, cap(stored) + len(p.nodes)*nodeSize + len(p.entries)*entrySize
+	}
 }
 
 // eachInRun calls fn with the parts in a valid partRun, and stops at the first error.

@@ -42,9 +42,10 @@ var declXAdd = command.Command{
 		Since: "5.0.0", Cost: "O(1), and O(log N) with N the number of entries, for trimming them",
 		Summary: "Adds an entry to a stream, which is created if needed.",
 	},
-	Write:   cmdXAdd,
-	Grows:   growsByStream,
-	Effects: command.ByHandler,
+	Write:    cmdXAdd,
+	Preloads: preloadsToTrim(true),
+	Grows:    growsByStream,
+	Effects:  command.ByHandler,
 }
 
 func cmdXAdd(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
@@ -221,8 +222,9 @@ var declXDel = command.Command{
 		Since: "5.0.0", Cost: "O(log N) for each ID with N the number of entries",
 		Summary: "Deletes entries of a stream. The key remains even if the stream is empty.",
 	},
-	Write:   cmdXDel,
-	Effects: command.AsVerbatim,
+	Write:    cmdXDel,
+	Preloads: preloadsIDs,
+	Effects:  command.AsVerbatim,
 }
 
 func cmdXDel(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
@@ -431,8 +433,9 @@ var declXTrim = command.Command{
 		Since: "5.0.0", Cost: "O(log N) with N the number of entries",
 		Summary: "Removes the oldest entries of a stream, down to a length or up to an ID.",
 	},
-	Write:   cmdXTrim,
-	Effects: command.ByHandler,
+	Write:    cmdXTrim,
+	Preloads: preloadsToTrim(false),
+	Effects:  command.ByHandler,
 }
 
 // cmdXTrim implements XTRIM. With "~" it removes only whole stream nodes, as Redis does. The node

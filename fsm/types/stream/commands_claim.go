@@ -66,9 +66,10 @@ var declXAutoClaim = command.Command{
 		Since: "6.2.0", Cost: "O(log N) for each entry that is looked at, ten times COUNT at the most, with N the number of pending entries",
 		Summary: "Transfers pending entries that have been idle long enough to a consumer.",
 	},
-	Write:   cmdXAutoClaim,
-	Grows:   func(_ *keyspace.View, args command.Args) int64 { return consumerGrowth(args[3]) },
-	Effects: command.ByHandler,
+	Write:    cmdXAutoClaim,
+	Preloads: preloadsToAutoClaim,
+	Grows:    func(_ *keyspace.View, args command.Args) int64 { return consumerGrowth(args[3]) },
+	Effects:  command.ByHandler,
 }
 
 type autoClaimOptions struct {
@@ -272,9 +273,10 @@ var declXClaim = command.Command{
 		Since: "5.0.0", Cost: "O(log N) for each ID with N the number of pending entries",
 		Summary: "Transfers pending entries to a consumer.",
 	},
-	Write:   cmdXClaim,
-	Grows:   func(_ *keyspace.View, args command.Args) int64 { return consumerGrowth(args[3]) },
-	Effects: command.ByHandler,
+	Write:    cmdXClaim,
+	Preloads: preloadsIDs,
+	Grows:    func(_ *keyspace.View, args command.Args) int64 { return consumerGrowth(args[3]) },
+	Effects:  command.ByHandler,
 }
 
 func cmdXClaim(t *keyspace.Txn, args command.Args, w *resp.Writer) error {

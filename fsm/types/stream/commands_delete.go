@@ -52,8 +52,9 @@ var declXAckDel = command.Command{
 		Since: "8.2.0", Cost: "O(log N) for each ID with N the number of entries; DELREF and ACKED also visit the groups in which it is pending",
 		Summary: "Acknowledges entries for a consumer group and deletes them; with ACKED, only once all groups have acknowledged them.",
 	},
-	Write:   func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return deleteEntries(t, args, w, true) },
-	Effects: command.ByHandler,
+	Write:    func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return deleteEntries(t, args, w, true) },
+	Preloads: preloadsIDs,
+	Effects:  command.ByHandler,
 }
 
 var declXDelEx = command.Command{
@@ -66,7 +67,8 @@ var declXDelEx = command.Command{
 	Write: func(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		return deleteEntries(t, args, w, false)
 	},
-	Effects: command.ByHandler,
+	Preloads: preloadsIDs,
+	Effects:  command.ByHandler,
 }
 
 // parseDeleteOptions follows redis/src/t_stream.c:streamParseAckDelArgsOrReply (8.8).
@@ -333,7 +335,7 @@ func (d *deleter) trim(how Trim) int {
 	var holders []GroupIndex
 	kept, gaps, size := false, false, d.s.Size()
 	visited := 0
-	removed, nodes := d.s.TrimEach(how, func(id ID) Verdict {
+	judge := Judge{Entry: func(id ID) Verdict {
 		d.t.Spend(command.VisitSteps)
 		if d.refs == nil { // most calls of XADD have nothing to trim
 			d.findGroups()
@@ -355,7 +357,26 @@ func (d *deleter) trim(how Trim) int {
 			gaps = true
 		}
 		return Remove
-	})
+	}}
+	var groups *groupBounds
+	judge.RemovesAll = func(last ID, entries int) bool { // before the first pending entry, no group is searched
+		if d.refs == nil {
+			d.findGroups()
+		}
+		if kept || d.mode == acked && d.refs.Unread(last) {
+			return false
+		}
+		if groups == nil {
+			groups = new(d.s.groupBounds())
+		}
+		if !last.Less(groups.firstPending) {
+			return false
+		}
+		d.t.Spend(entries * command.VisitSteps)
+		visited += entries
+		return true
+	}
+	removed, nodes := d.s.TrimEach(how, judge)
 	d.t.Spend(nodes*3*command.RankSteps + removed*command.ChangeSteps + command.CopySteps(size-d.s.Size()))
 	if d.refs != nil {
 		d.t.Spend(d.refs.Seeks * command.RankSteps)

@@ -197,11 +197,12 @@ var declXReadGroup = command.Command{
 		Since:    "5.0.0", Cost: "O(log N + M log P) for each stream with N the number of its entries, M of those returned, P of the pending ones",
 		Summary: "Returns new entries, or the consumer's pending entries, for a consumer group. CLAIM first takes over idle entries.",
 	},
-	Write:   cmdXReadGroup,
-	Repeats: &command.Repeats{Size: command.RepeatedKeys, Steps: repeatedReadSteps},
-	Grows:   readGroupGrowth,
-	Waits:   waitsForEntries(true),
-	Effects: command.ByHandler,
+	Write:    cmdXReadGroup,
+	Preloads: preloadsToReadGroup,
+	Repeats:  &command.Repeats{Size: command.RepeatedKeys, Steps: repeatedReadSteps},
+	Grows:    readGroupGrowth,
+	Waits:    waitsForEntries(true),
+	Effects:  command.ByHandler,
 }
 
 // readGroupKeys locates the keys of an XREADGROUP call the way the handler does. The key specs look

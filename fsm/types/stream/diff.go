@@ -126,7 +126,7 @@ func (d *differ) appendFrom(cut ID) {
 	}
 	s.walkNodes(cut, hot, func(r *run) bool {
 		appendUpTo(rank(s.entries, r.Summary.first))
-		_ = eachInRun(r.Page.Load(false).Stored, func(part []byte) error {
+		_ = eachInRun(r.Page.Load(false), func(part []byte) error {
 			if fields := (reader{wire.NewCursor(part[1:])}); !fields.id().Less(cut) { // both kinds begin with their ID
 				d.out(part)
 			}

@@ -36,7 +36,7 @@ const (
 
 // Parts calls fn with each part of the snapshot encoding and stops at the first error.
 func (s *Stream) Parts(fn func(part []byte) error) error {
-	return s.parts(fn, func(r *run) error { return eachInRun(r.Page.Load(false).Stored, fn) })
+	return s.parts(fn, func(r *run) error { return eachInRun(r.Page.Load(false), fn) })
 }
 
 // parts is Parts with another function for the cold runs.

@@ -50,7 +50,7 @@ func changeRefs(s *Stream, r *rand.Rand, now int64) {
 		}
 	case 8:
 		refs := s.References()
-		s.TrimEach(Trim{MaxLen: 3}, func(id ID) Verdict { return Verdict(min(1, len(refs.AppendHolders(nil, id)))) })
+		s.TrimEach(Trim{MaxLen: 3}, Judge{Entry: func(id ID) Verdict { return Verdict(min(1, len(refs.AppendHolders(nil, id)))) }})
 	case 9:
 		if e := s.EditIdempotency(); e.Sweepable(now) {
 			e.Sweep()

@@ -37,7 +37,7 @@ func load(r *run, keep bool) []cold.Record {
 		for part := wire.NewCursor(stored); part.Len() > 0; {
 			records = append(records, cold.Record{Pos: part.Uvarint(), Data: part.Bytes()})
 		}
-		return records, len(records) * recordSize
+		return records, cap(stored) + len(records)*recordSize
 	}).([]cold.Record)
 }
 

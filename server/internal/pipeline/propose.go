@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/fsm"
 	"github.com/raftkv/raftkv/resp"
 	"github.com/raftkv/raftkv/resp/spec"
 	"github.com/raftkv/raftkv/server/conn"
@@ -145,9 +146,12 @@ func (b *Batch) propose(ps []api.Proposal) {
 			return
 		}
 	}
+	var held *fsm.ColdHold
 	if b.tiered() {
-		if err := b.warm(ps); err != nil {
-			if release != nil {
+		held = b.cfg.Machine.Warm(api.Entries(ps))
+		// A client that was killed meanwhile may have gone on at another node, and ps must not take effect after its later writes.
+		if err := b.Session.Context().Err(); err != nil {
+			if held.Release(); release != nil {
 				release()
 			}
 			b.refuseAll(err)
@@ -160,6 +164,7 @@ func (b *Batch) propose(ps []api.Proposal) {
 	} else {
 		ps = b.submit(ps, 0)
 	}
+	held.Release()
 	b.retryStaleView(ps)
 	if b.resubmitUnserved(); release != nil {
 		release()
@@ -169,15 +174,6 @@ func (b *Batch) propose(ps []api.Proposal) {
 
 // tiered reports whether commands may wait for the disk before they are proposed.
 func (b *Batch) tiered() bool { return b.cfg.Machine.Spiller() != nil }
-
-// warm reads the cold values of ps, so that this client waits for the disk, and Apply does not. It fails if the client was
-// killed meanwhile. Such a client may have gone on at another node, and ps must not take effect after its later writes.
-func (b *Batch) warm(ps []api.Proposal) error {
-	for i := range ps {
-		b.cfg.Machine.Warm(&ps[i].Proposal)
-	}
-	return b.Session.Context().Err()
-}
 
 // submit submits ps[from:] and waits for the results. If a proposal was applied only in part, its
 // result is split in two, and the returned ps has a placeholder so that the indexes still match.

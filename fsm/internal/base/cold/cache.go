@@ -1,93 +1,188 @@
 package cold
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
-// A Value is a cold value that has been read. It is immutable.
-type Value struct {
-	Stored  []byte
-	Decoded any // the result of a Decoder, or nil
-	extra   int // the memory of Decoded, beyond Stored
+const (
+	// minCache lets the cache hold the largest value while a command uses it.
+	minCache = 8 * MaxSize
+	// itemOverhead is the memory of an item and its map entry.
+	itemOverhead = 160
+	// maxUses is how many rounds of eviction an item survives after its last use, if it was used often.
+	maxUses = 3
+)
+
+// key names one form of the bytes at a Ref.
+type key struct {
+	ref  Ref
+	form Form
 }
 
-// A Decoder returns the form of a value that commands use, and how much memory that adds. All Decoders of a value must
-// be equivalent.
-type Decoder func(stored []byte) (decoded any, extra int)
+// item is an entry of the cache. Its key, value and size are immutable.
+type item struct {
+	key   key
+	value any
+	size  int64
+	uses  atomic.Int32 // recent ones, up to maxUses
 
-func (v *Value) lacks(decode Decoder) bool { return decode != nil && v.Decoded == nil }
+	// These are guarded by cache.mu.
+	pins         int
+	older, newer *item // nil once it has left the cache
+}
 
-// with returns v with the result of decode, which may be nil.
-func (v *Value) with(decode Decoder) *Value {
-	if !v.lacks(decode) {
-		return v
+// use notes that a command needs the item.
+func (it *item) use() {
+	if uses := it.uses.Load(); uses < maxUses {
+		it.uses.Store(uses + 1)
 	}
-	decoded, extra := decode(v.Stored)
-	return &Value{v.Stored, decoded, extra}
 }
 
-func (v *Value) size() int64 {
-	const overhead = 160 // the Value and its map entry
-	return int64(cap(v.Stored) + v.extra + overhead)
-}
-
-// minCache lets the cache hold the largest value while a command uses it.
-const minCache = 8 * MaxSize
-
-// cache holds the values that were read recently, in two generations. When the young one has half of the memory, the
-// old one is dropped. That is nearly as good as LRU, and a hit in the young generation writes nothing.
+// cache holds the values that were read recently, in the form that commands use. It evicts by the CLOCK algorithm, so a
+// hit takes no exclusive lock.
 type cache struct {
-	limit int64
+	// size and limit change under mu. evicted only grows.
+	size, limit, evicted atomic.Int64
 
-	mu                 sync.RWMutex
-	young, old         map[Ref]*Value // guarded by mu
-	youngSize, oldSize int64          // guarded by mu
+	mu      sync.RWMutex // guards the fields below
+	items   map[key]*item
+	ring    item // its newer is the oldest item
+	pinned  int64
+	loading map[key]chan struct{} // closed when the load ends
 }
 
-func (c *cache) get(ref Ref) *Value {
+func (c *cache) init(limit int64) {
+	c.limit.Store(limit)
+	c.items, c.loading = make(map[key]*item), make(map[key]chan struct{})
+	c.ring.older, c.ring.newer = &c.ring, &c.ring
+}
+
+func (c *cache) get(k key) *item {
 	c.mu.RLock()
-	v, old := c.young[ref], false
-	if v == nil {
-		v, old = c.old[ref], true
-	}
-	c.mu.RUnlock()
-	if v != nil && old {
-		c.put(ref, v)
-	}
-	return v
+	defer c.mu.RUnlock()
+	return c.items[k]
 }
 
-func (c *cache) put(ref Ref, v *Value) {
+// put adds an item, unless the cache has one with the same key. It returns the item that the cache has.
+func (c *cache) put(it *item) *item {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if was := c.young[ref]; was != nil {
-		if was.Decoded != nil || v.Decoded == nil {
-			return
-		}
-		delete(c.young, ref)
-		c.youngSize -= was.size()
+	if was := c.items[it.key]; was != nil {
+		return was
 	}
-	if was := c.old[ref]; was != nil {
-		delete(c.old, ref)
-		c.oldSize -= was.size()
-	}
-	if c.young == nil || c.youngSize >= c.limit/2 {
-		c.old, c.oldSize = c.young, c.youngSize
-		c.young, c.youngSize = make(map[Ref]*Value, len(c.old)), 0
-	}
-	c.young[ref] = v
-	c.youngSize += v.size()
+	c.evicted.Add(c.shrink(c.limit.Load() - it.size))
+	c.items[it.key] = it
+	c.size.Add(it.size)
+	c.link(it)
+	return it
 }
 
-// clear drops all values, and reports whether there were any.
+// link makes an item the newest. The caller holds mu.
+func (c *cache) link(it *item) {
+	it.older, it.newer = c.ring.older, &c.ring
+	it.older.newer, c.ring.older = it, it
+}
+
+func (it *item) unlink() {
+	it.older.newer, it.newer.older = it.newer, it.older
+	it.older, it.newer = nil, nil
+}
+
+// drop removes an item. The caller holds mu.
+func (c *cache) drop(it *item) {
+	it.unlink()
+	delete(c.items, it.key)
+	c.size.Add(-it.size)
+}
+
+// shrink evicts items that are not pinned until the cache has at most the given size, and returns their bytes. The caller
+// holds mu.
+func (c *cache) shrink(size int64) (evicted int64) {
+	for turns := (maxUses + 1) * len(c.items); c.size.Load() > size && turns > 0 && len(c.items) > 0; turns-- {
+		it := c.ring.newer
+		if uses := it.uses.Load(); uses > 0 || it.pins > 0 {
+			it.uses.Store(max(uses-1, 0))
+			it.unlink()
+			c.link(it)
+			continue
+		}
+		c.drop(it)
+		evicted += it.size
+	}
+	return evicted
+}
+
+// setLimit is cheap unless the cache exceeds the new limit.
+func (c *cache) setLimit(limit int64) {
+	if c.limit.Store(limit); c.size.Load() > limit {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.shrink(limit)
+	}
+}
+
+func (c *cache) remove(k key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if it := c.items[k]; it != nil {
+		c.drop(it)
+	}
+}
+
+// pin protects an item from eviction, unless the pinned items would exceed limit. It reports whether it did.
+func (c *cache) pin(it *item, limit int64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if it.pins == 0 {
+		if c.pinned+it.size > limit {
+			return false
+		}
+		c.pinned += it.size
+	}
+	it.pins++
+	return true
+}
+
+func (c *cache) unpin(items []*item) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, it := range items {
+		if it.pins--; it.pins == 0 {
+			c.pinned -= it.size
+		}
+	}
+}
+
+// beginLoad makes the caller the only one that loads k, and returns the function that ends that. If another load is in
+// progress, beginLoad waits for its end instead, and returns nil.
+func (c *cache) beginLoad(k key) (end func()) {
+	c.mu.Lock()
+	done, busy := c.loading[k]
+	if !busy {
+		done = make(chan struct{})
+		c.loading[k] = done
+	}
+	if c.mu.Unlock(); busy {
+		<-done
+		return nil
+	}
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.loading, k)
+		close(done)
+	}
+}
+
+// clear drops all items, even pinned ones, and reports whether there were any.
 func (c *cache) clear() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	size := c.youngSize + c.oldSize
-	c.young, c.old, c.youngSize, c.oldSize = nil, nil, 0, 0
-	return size > 0
-}
-
-func (c *cache) size() int64 {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	return c.youngSize + c.oldSize
+	had := len(c.items) > 0
+	for len(c.items) > 0 {
+		c.drop(c.ring.newer)
+	}
+	c.items = make(map[key]*item)
+	return had
 }

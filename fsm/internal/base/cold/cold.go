@@ -77,7 +77,8 @@ type Checkpoint interface {
 // Config lets keyspaces keep values on disk. It must not be modified once it is in use.
 type Config struct {
 	NewFiles func() Files
-	// Budget is the size of the data that should stay in memory. The cache takes up to a third as much again.
+	// Budget is the size of the data that should stay in memory. The cache takes a third as much again, and what that
+	// data leaves unused.
 	Budget int64
 	// Room, if set, returns the bytes by which the files may still grow. It must be cheap.
 	Room func() int64
@@ -93,31 +94,38 @@ type Config struct {
 	// PageSize, if set, is a smaller size for full pages, so that tests reach them with short values.
 	PageSize int
 
-	hits, misses atomic.Int64
+	hits, misses, decodedBytes atomic.Int64
 }
 
 // CacheStats returns how often a value was found in the cache, and how often it was read from disk.
 func (c *Config) CacheStats() (hits, misses int64) { return c.hits.Load(), c.misses.Load() }
 
-// A Store holds the cold values of one keyspace. It is safe for concurrent use, except for Unused.
+// DecodedBytes returns how many stored bytes have been decoded or searched.
+func (c *Config) DecodedBytes() int64 { return c.decodedBytes.Load() }
+
+// A Store holds the cold values of one keyspace. It is safe for concurrent use, except for Unused and Loan.
 type Store struct {
 	Files
 	// Loaded is the size of the data that loading a snapshot has put in memory.
 	Loaded atomic.Int64
 
-	cfg     *Config
-	cache   cache
-	memory  memory
-	pages   pageSet
-	retired map[uint32]uint64 // files without stubs, and the first epoch that has none
+	cfg      *Config
+	cache    cache
+	minCache int64 // the size that the cache may always have
+	memory   memory
+	pages    pageSet
+	retired  map[uint32]uint64 // files without stubs, and the first epoch that has none
+
+	loan, demand int64 // as of the last call of Loan
 }
 
 // NewStore returns an empty Store. Its files are removed once it is unreachable, because snapshots and reads may use a
 // keyspace long after it was replaced.
 func NewStore(cfg *Config) *Store {
 	s := &Store{Files: cfg.NewFiles(), cfg: cfg, retired: make(map[uint32]uint64)}
-	s.cache.limit = max(cfg.Budget/3, minCache)
-	s.memory.init(s.cache.limit)
+	s.minCache = max(cfg.Budget/3, minCache)
+	s.cache.init(s.minCache)
+	s.memory.init(s.minCache)
 	runtime.AddCleanup(s, Files.Close, s.Files)
 	return s
 }
@@ -128,46 +136,10 @@ func (s *Store) Full() bool { return s.Loaded.Load() >= s.cfg.Budget }
 // DropCache frees the values that were read recently.
 func (s *Store) DropCache() { s.cache.clear() }
 
-// CacheBytes returns the memory of the values that were read recently.
-func (s *Store) CacheBytes() int64 { return s.cache.size() }
-
-// Load returns a value from the cache or the disk. If decode is set, the value has its Decoded form, which takes about
-// size bytes.
-func (s *Store) Load(ref Ref, size int, decode Decoder) *Value {
-	v, err := s.load(ref, true, size, decode)
-	if err != nil {
-		s.fail(err)
-	}
-	return v
-}
-
-func (s *Store) fail(err error) {
-	s.cfg.Fail(err)
-	panic("cold: Config.Fail has returned")
-}
-
-// load implements Load. keep adds a value that was not cached to the cache.
-func (s *Store) load(ref Ref, keep bool, size int, decode Decoder) (v *Value, err error) {
-	if cached := s.cache.get(ref); cached != nil && !cached.lacks(decode) {
-		return cached, nil
-	}
-	s.Reserve(int(ref.Len)+size, func() { // the caller holds no value while it waits
-		if v = s.cache.get(ref); v != nil {
-			keep = true
-		} else {
-			v = new(Value)
-			if v.Stored, err = s.Read(ref); err != nil {
-				return
-			}
-			if keep {
-				s.cfg.misses.Add(1)
-			}
-		}
-		if v = v.with(decode); keep {
-			s.cache.put(ref, v)
-		}
-	})
-	return v, err
+// CacheBytes returns the memory of the values that were read recently, and the part of it that hot data cannot take back.
+func (s *Store) CacheBytes() (total, reserved int64) {
+	total = s.cache.size.Load()
+	return total, min(total, s.minCache)
 }
 
 // Scanner returns a function that reads values for a walk over the keys. It bypasses the cache.

@@ -1,8 +1,10 @@
 package cold
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 const (
@@ -20,17 +22,19 @@ type Heap interface {
 	Unclaim(n int64)
 }
 
-// memory bounds the cold values that are in the heap, but not in the cache. Whoever holds a share of a semaphore waits
-// only for loading and the disk, and never for the lock of a keyspace. Waiting with that lock, or with a view, is thus safe.
+// memory bounds the cold values that are in the heap, but not in the cache. Whoever has a share of one of the first
+// three semaphores waits only for loading and the disk, and never for the lock of a keyspace. Waiting for them with that
+// lock, or with a view, is thus safe.
 type memory struct {
 	loading   semaphore // the bytes that are being read or decoded
 	ahead     semaphore // the bytes of the clients' Reads that are being loaded; it keeps the queue of loading short
 	users     semaphore // MaxSize for each running read that uses more than smallRead
+	held      semaphore // the bytes that the proposers keep in the cache; see Hold.Admit
 	unclaimed atomic.Int64
 }
 
 func (m *memory) init(cache int64) {
-	m.loading.limit, m.ahead.limit, m.users.limit = cache/4, cache/4, cache/2
+	m.loading.limit, m.ahead.limit, m.users.limit, m.held.limit = cache/4, cache/4, cache/2, cache/2
 }
 
 // Reserve waits until n bytes may enter the heap, and calls allocate, which must not use s. All reading and decoding of
@@ -71,7 +75,8 @@ func (s *Store) claim(n int64) bool {
 
 // semaphore grants shares of a limit in order of arrival. A share above the limit is granted when no other is held.
 type semaphore struct {
-	limit int64
+	limit    int64
+	releases atomic.Int64
 
 	mu      sync.Mutex // guards the fields below
 	held    int64
@@ -84,21 +89,62 @@ type waiter struct {
 }
 
 func (s *semaphore) acquire(n int64) {
-	s.mu.Lock()
-	if len(s.waiters) == 0 && s.take(n) {
-		s.mu.Unlock()
-		return
+	if granted := s.request(n); granted != nil {
+		<-granted
 	}
-	granted := make(chan struct{})
-	s.waiters = append(s.waiters, waiter{n, granted})
-	s.mu.Unlock()
-	<-granted
+}
+
+// acquireUnlessStalled is like acquire, but gives up once nothing has been released for the given time. It reports whether
+// it has the share.
+func (s *semaphore) acquireUnlessStalled(n int64, timeout time.Duration) bool {
+	granted := s.request(n)
+	for granted != nil {
+		releases := s.releases.Load()
+		select {
+		case <-granted:
+			return true
+		case <-time.After(timeout):
+			if s.releases.Load() == releases {
+				return !s.cancel(granted)
+			}
+		}
+	}
+	return true
+}
+
+// request takes a share and returns nil, or else returns a channel that is closed once the share is granted.
+func (s *semaphore) request(n int64) (granted chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.waiters) > 0 || !s.take(n) {
+		granted = make(chan struct{})
+		s.waiters = append(s.waiters, waiter{n, granted})
+	}
+	return granted
+}
+
+// cancel withdraws a request, and reports whether it was still waiting.
+func (s *semaphore) cancel(granted chan struct{}) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := len(s.waiters)
+	s.waiters = slices.DeleteFunc(s.waiters, func(w waiter) bool { return w.granted == granted })
+	waiting := len(s.waiters) < before
+	s.grant()
+	return waiting
 }
 
 func (s *semaphore) release(n int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.held -= n; len(s.waiters) > 0 && s.take(s.waiters[0].n); s.waiters = s.waiters[1:] {
+	s.held -= n
+	s.releases.Add(1)
+	s.grant()
+}
+
+// grant serves the first waiters that fit. The caller holds mu.
+func (s *semaphore) grant() {
+	for ; len(s.waiters) > 0 && s.take(s.waiters[0].n); s.waiters = s.waiters[1:] {
 		close(s.waiters[0].granted)
 	}
 }

@@ -1,9 +1,11 @@
 package cold
 
 import (
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 )
 
 func TestReadersWaitForMemory(t *testing.T) {
@@ -41,4 +43,35 @@ func TestReadersWaitForMemory(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestHoldsWaitOnlyWhileOthersMakeProgress(t *testing.T) {
+	s := newTestStore()
+	synctest.Test(t, func(t *testing.T) {
+		admit := func() (h *Hold, admitted bool) {
+			h, r := new(Hold), new(Reads)
+			r.Add(s, Request{Ref: Ref{Len: minCache / 3}})
+			h.Admit(r)
+			return h, !r.Empty()
+		}
+		var wg sync.WaitGroup
+		for range 10 { // they take turns, and together far longer than the timeout
+			wg.Go(func() {
+				h, admitted := admit()
+				if time.Sleep(stallTimeout / 3); !admitted {
+					t.Error("a Hold gave up although others had ended")
+				}
+				h.Release()
+			})
+		}
+		wg.Wait()
+		stuck, _ := admit()
+		if _, admitted := admit(); admitted {
+			t.Error("two Holds exceed the limit")
+		}
+		stuck.Release()
+		if _, admitted := admit(); !admitted {
+			t.Error("the Hold that gave up has kept its place")
+		}
+	})
 }

@@ -57,28 +57,48 @@ func (p *Page) Locate() (Ref, []byte) {
 	return p.ref, nil
 }
 
-// Load returns the page from the cache or the disk. keep adds it to the cache, which a long walk should not do.
-func (p *Page) Load(keep bool) *Value { return p.load(keep, 0, nil) }
+// Load returns the bytes of the page from the cache or the disk. keep adds them to the cache, which a long walk should
+// not do.
+func (p *Page) Load(keep bool) []byte { return p.mustLoad(stored, keep, 0, nil).([]byte) }
 
-// Decode is like Load, but returns the Decoded form.
-func (p *Page) Decode(keep bool, decode Decoder) any { return p.load(keep, p.Size(), decode).Decoded }
+// Decode is like Load, but returns the form that commands use.
+func (p *Page) Decode(keep bool, decode Decoder) any {
+	return p.mustLoad(decoded, keep, p.Size(), decode)
+}
 
-func (p *Page) load(keep bool, size int, decode Decoder) *Value {
+// AddTo notes that a command will call Decode.
+func (p *Page) AddTo(r *Reads, decode Decoder) {
+	if ref, part := p.Locate(); part == nil && r.Lacks(p.store, ref, true) {
+		r.Add(p.store, Request{ref, decode, p.Size()})
+	}
+}
+
+// Answer returns a small result about the page, such as where it has an element. The cache keeps the result instead of the
+// page, so a Hold can prepare a search through far more pages than fit into memory.
+func (p *Page) Answer(question Form, answer Decoder) any {
+	return p.mustLoad(question, true, 0, answer)
+}
+
+func (p *Page) mustLoad(form Form, keep bool, size int, decode Decoder) any {
+	it, err := p.load(form, keep, size, decode)
+	if err != nil {
+		p.store.fail(err)
+	}
+	return it.value
+}
+
+func (p *Page) load(form Form, keep bool, size int, decode Decoder) (*item, error) {
 	defer runtime.KeepAlive(p)
 	for s := p.store; ; {
 		ref, part := p.Locate()
 		if part != nil {
-			return (&Value{Stored: part}).with(decode)
+			return s.newItem(key{}, part, decode), nil
 		}
-		if s.cache.get(ref) != nil {
-			s.cfg.hits.Add(1)
-		}
-		v, err := s.load(ref, keep, size, decode)
-		if err == nil {
-			return v
-		}
-		if now, _ := p.Locate(); now == ref { // otherwise it was moved, and its old file may be gone
-			s.fail(err)
+		k := key{ref, form}
+		_ = s.hit(k) || form != stored && s.hit(key{ref, stored})
+		it, err := s.load(k, keep, size, decode)
+		if now, _ := p.Locate(); err == nil || now == ref { // otherwise it was moved, and its old file may be gone
+			return it, err
 		}
 	}
 }
@@ -87,10 +107,10 @@ func (p *Page) load(keep bool, size int, decode Decoder) *Value {
 func (p *Page) Prefetch() {
 	s := p.store
 	ref, part := p.Locate()
-	if part == nil && s.cache.get(ref) == nil && s.pages.prefetches.begin(ref) {
+	if k := (key{ref, stored}); part == nil && s.cache.get(k) == nil && s.pages.prefetches.begin(ref) {
 		go func() {
 			defer s.pages.prefetches.end(ref)
-			_, _ = s.load(ref, true, 0, nil)
+			_, _ = s.load(k, true, 0, nil)
 		}()
 	}
 }

@@ -65,7 +65,7 @@ func TestPagesAreReadableWhileTheyMove(t *testing.T) {
 		readers.Go(func() {
 			for n := range 2000 {
 				i := n % len(pages)
-				if pages[0].Prefetch(); string(pages[i].Load(false).Stored) != fmt.Sprint(i) {
+				if pages[0].Prefetch(); string(pages[i].Load(false)) != fmt.Sprint(i) {
 					t.Errorf("page %d has other contents", i)
 				}
 			}

@@ -1,40 +1,51 @@
 package cold
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 )
 
 // Reads follows the cold values of some commands. It first collects those that they are going to use, so that they can be
-// read in parallel and without a lock. It then limits how many readers use values at once. The zero value is empty.
+// read and decoded in parallel and without a lock. It then limits how many readers use values at once. The zero value is
+// empty.
 type Reads struct {
-	// InPlace makes Add collect nothing, for commands that will not run again.
+	// InPlace makes Lacks report false, for commands that will not run again.
 	InPlace bool
+	// All makes Lacks report true even for a cached value, so that a Hold can keep it.
+	All bool
 
-	store *Store
-	refs  []Ref
-	bytes int64 // of refs
+	store    *Store
+	requests []Request
+	bytes    int64 // the memory of requests
 
 	used     int    // bytes since Release
 	admitted *Store // whose memory.users r has a share of, or nil
 }
 
-// Add reports whether the use of a value should wait for Load, and notes the value unless there are too many.
-func (r *Reads) Add(s *Store, ref Ref) bool {
-	switch {
-	case r.InPlace:
-		return false
-	case s.cache.get(ref) != nil:
-		s.cfg.hits.Add(1)
-		return false
-	case r.bytes <= s.cache.limit/4: // more would push the first values out of the cache
-		r.store, r.refs, r.bytes = s, append(r.refs, ref), r.bytes+int64(ref.Len)
+// Lacks reports whether the use of a value should wait for Load. isDecoded is set if its Request has a Decoder.
+func (r *Reads) Lacks(s *Store, ref Ref, isDecoded bool) bool {
+	k := key{ref, stored}
+	if isDecoded {
+		k.form = decoded
 	}
-	return true
+	return (!s.hit(k) || r.All) && !r.InPlace
 }
 
+// Add notes a value for Load, unless there are too many.
+func (r *Reads) Add(s *Store, q Request) {
+	const recent = 16 // the commands of a pipeline often repeat a key
+	repeated := slices.ContainsFunc(r.requests[max(len(r.requests)-recent, 0):], func(other Request) bool { return other.Ref == q.Ref })
+	if !repeated && !r.Full() {
+		r.store, r.requests, r.bytes = s, append(r.requests, q), r.bytes+q.memory()
+	}
+}
+
+// Full reports whether Add takes no more values, because they could push the first ones out of the cache.
+func (r *Reads) Full() bool { return r.store != nil && r.bytes > r.store.minCache/2 }
+
 // Empty reports whether there is nothing to read.
-func (r *Reads) Empty() bool { return len(r.refs) == 0 }
+func (r *Reads) Empty() bool { return len(r.requests) == 0 }
 
 // Load waits for the earlier calls of other clients, reads the values into the cache, and empties r. It ignores errors,
 // because a value may have been deleted since. A command that still needs it reads it again.
@@ -44,25 +55,39 @@ func (r *Reads) Load() {
 		ahead.acquire(r.bytes)
 		defer ahead.release(r.bytes)
 	}
-	r.LoadNow()
+	r.load()
 }
 
-// LoadNow is like Load for the keyspace's writer, which must not queue behind all clients.
-func (r *Reads) LoadNow() {
+// load reads the values, and empties r. An item is nil after an error.
+func (r *Reads) load() []*item {
 	const maxParallel = 16
+	items := make([]*item, len(r.requests))
+	var missing []int
+	for i := range r.requests {
+		if items[i] = r.store.cache.get(r.requests[i].key()); items[i] == nil {
+			missing = append(missing, i)
+		}
+	}
 	var next atomic.Int64
 	work := func() {
-		for i := next.Add(1) - 1; i < int64(len(r.refs)); i = next.Add(1) - 1 {
-			_, _ = r.store.load(r.refs[i], true, 0, nil)
+		for n := next.Add(1) - 1; n < int64(len(missing)); n = next.Add(1) - 1 {
+			q := &r.requests[missing[n]]
+			items[missing[n]], _ = r.store.load(q.key(), true, q.Size, q.Decode)
 		}
 	}
 	var wg sync.WaitGroup
-	for range min(len(r.refs), maxParallel) - 1 {
+	for range min(len(missing), maxParallel) - 1 {
 		wg.Go(work)
 	}
 	work()
 	wg.Wait()
-	r.store, r.refs, r.bytes = nil, r.refs[:0], 0
+	r.reset()
+	return items
+}
+
+func (r *Reads) reset() {
+	clear(r.requests)
+	r.store, r.requests, r.bytes = nil, r.requests[:0], 0
 }
 
 // Use precedes the use of a value of the given size. A command keeps its values alive while it waits for the next one, or

@@ -22,6 +22,12 @@ func (k *Workspace) Expect(member *Probe, others []Probe) {
 	k.member, k.others = member, others
 }
 
+// Forget drops all references to tables. Only the writer may call it.
+func (k *Workspace) Forget() {
+	k.Cursor.Forget()
+	k.spare, k.member, k.others = nil, nil, nil
+}
+
 // Seek moves the writer's cursor to member in a hash-ordered table and reports whether it exists.
 func (k *Workspace) Seek(t *Table, member []byte) bool {
 	if p := k.member; p != nil && len(member) == len(p.Key) && len(member) > 0 && &member[0] == &p.Key[0] {

@@ -1,6 +1,6 @@
 // Package spill keeps the data in a node's memory within a budget, by making the values that were written longest ago
-// cold. It also reclaims the disk space of cold values that were overwritten or deleted. It changes nothing that a
-// command or a snapshot can observe.
+// cold. It lends a part of that budget to the cache if reads need it more. It also reclaims the disk space of
+// cold values that were overwritten or deleted. It changes nothing that a command or a snapshot can observe.
 package spill
 
 import (
@@ -52,6 +52,7 @@ type Spiller struct {
 
 	mu   sync.Mutex      // serializes the steps, and guards the fields below
 	pass *keyspace.Spill // nil between passes
+	loan int64           // see cold.Store.Loan
 	all  bool            // the pass takes every value and page that can go cold
 	// unfreed is the hot data at the start of the pass, less what the pass has freed. Later writes do not count, or
 	// floor would rise with every pass.
@@ -76,6 +77,7 @@ func (sp *Spiller) Publish(s *keyspace.Space) {
 	hot := s.Bytes() - stats.Bytes
 	if sp.tier.Store(s.Tier()); s.Tier() != nil {
 		s.Tier().EndEntry()
+		sp.limitCache(s.Tier(), hot)
 	}
 	_, thawed := s.Thawed()
 	sp.thawed.Store(thawed)
@@ -89,15 +91,25 @@ func (sp *Spiller) Publish(s *keyspace.Space) {
 	}
 }
 
+// limitCache gives the cache the part of the budget that the hot data does not use.
+func (sp *Spiller) limitCache(tier *cold.Store, hot int64) {
+	if sp.short.Load() {
+		tier.SetUnused(0)
+	} else {
+		tier.SetUnused(sp.tiering.Budget - hot)
+	}
+}
+
 // Stats describes a node's cold values.
 type Stats struct {
-	Enabled    bool
-	Keys       int64 // that have a cold value or cold pages
-	Bytes      int64 // the part of the keyspace's size that is not in memory
-	Pinned     int64 // the data that cannot go cold, if that exceeds the budget; otherwise 0
-	FileBytes  int64
-	Held       int64 // the part of FileBytes that only open snapshots and reads still use
-	CacheBytes int64
+	Enabled   bool
+	Keys      int64 // that have a cold value or cold pages
+	Bytes     int64 // the part of the keyspace's size that is not in memory
+	Pinned    int64 // the data that cannot go cold, if that exceeds the budget; otherwise 0
+	FileBytes int64
+	Held      int64 // the part of FileBytes that only open snapshots and reads still use
+	// ReservedCache is the part of CacheBytes that hot data cannot take back.
+	CacheBytes, ReservedCache int64
 	// Hits and Misses count the uses of cold values that were in the cache, and the reads from disk.
 	Hits, Misses int64
 	// Err is why values cannot go cold at present, or nil.
@@ -111,7 +123,8 @@ func (sp *Spiller) Stats() Stats {
 		s.Pinned = floor
 	}
 	if tier := sp.tier.Load(); tier != nil {
-		s.CacheBytes, s.FileBytes = tier.CacheBytes(), tier.Size()
+		s.CacheBytes, s.ReservedCache = tier.CacheBytes()
+		s.FileBytes = tier.Size()
 	}
 	if f := sp.failure.Load(); f != nil {
 		s.Err = f.err
@@ -151,11 +164,16 @@ func (sp *Spiller) indexedBudget() int64 {
 	return capacity - capacity/marginDivisor
 }
 
-// excess returns by how much the hot data exceeds the size at which a pass starts, and the size of a step.
-func (sp *Spiller) excess() (excess, step int64) { return sp.excessAt(sp.hot.Load()) }
+// target returns the size to which passes reduce the hot data. Writers wait only for the budget, and never for the loan.
+// The caller holds mu.
+func (sp *Spiller) target() int64 { return min(sp.budget(), sp.tiering.Budget-sp.loan) }
 
-func (sp *Spiller) excessAt(hot int64) (excess, step int64) {
-	budget := sp.budget()
+// excess returns by how much the hot data exceeds the size at which a pass starts, and the size of a step.
+func (sp *Spiller) excess(budget int64) (excess, step int64) {
+	return sp.excessAt(sp.hot.Load(), budget)
+}
+
+func (sp *Spiller) excessAt(hot, budget int64) (excess, step int64) {
 	step = max(budget/stepDivisor, min(budget, minStep))
 	indexed := sp.indexedFloor.Load() + step
 	if limit := sp.indexedBudget(); hot > limit {
@@ -167,15 +185,26 @@ func (sp *Spiller) excessAt(hot int64) (excess, step int64) {
 // KeepUp is called before each log entry. If writes are far ahead of the spilling, it does the work itself, so a slow disk
 // slows the writers. If the disk fails it returns, and the memory limit then stops the growth.
 func (sp *Spiller) KeepUp() {
-	excess, step := sp.excess()
-	if excess > 0 {
+	if excess, _ := sp.excess(sp.budget()); excess > 0 {
 		select {
 		case sp.wake <- struct{}{}:
 		default:
 		}
+		sp.catchUp(2)
 	}
-	for excess > max(2*step, minStep) && sp.Step() {
-		excess, step = sp.excess()
+}
+
+// Throttle is called before a write that brings values back into memory is proposed. It works like KeepUp, but starts
+// earlier, so that a slow disk delays those writes and not all others.
+func (sp *Spiller) Throttle() { sp.catchUp(1) }
+
+// catchUp spills until the hot data exceeds the budget by at most the given number of steps.
+func (sp *Spiller) catchUp(steps int64) {
+	behind := func() bool {
+		excess, step := sp.excess(sp.budget())
+		return excess > max(steps*step, minStep)
+	}
+	for behind() && sp.stepIf(behind) {
 	}
 }
 
@@ -199,14 +228,21 @@ func (sp *Spiller) Run(ctx context.Context) {
 }
 
 // Step does about a megabyte of work, and reports whether there was any.
-func (sp *Spiller) Step() bool {
+func (sp *Spiller) Step() bool { return sp.stepIf(func() bool { return true }) }
+
+// stepIf is like Step, but does nothing unless the step is still needed once it is the caller's turn.
+func (sp *Spiller) stepIf(needed func() bool) bool {
 	sp.mu.Lock()
 	defer sp.mu.Unlock()
-	if f := sp.failure.Load(); f != nil && time.Since(f.at) < retryDelay {
+	if f := sp.failure.Load(); f != nil && time.Since(f.at) < retryDelay || !needed() {
 		return false
 	}
 	if sp.pass == nil {
 		if tier := sp.tier.Load(); tier != nil {
+			sp.limitCache(tier, sp.hot.Load())
+			if sp.loan = tier.Loan(sp.thawed.Load()); sp.Blocked() {
+				sp.loan = 0
+			}
 			if err := tier.WritePages(); err != nil { // the last ones of a load, or of a log entry
 				return sp.abandon(err)
 			}
@@ -255,11 +291,11 @@ func (sp *Spiller) abandon(err error) bool {
 }
 
 func (sp *Spiller) endPass() {
-	if excess, step := sp.excess(); sp.pass.Pages {
+	if excess, step := sp.excess(sp.target()); sp.pass.Pages {
 		sp.fellShort = excess > -step/2
 	}
 	floor := &sp.floor
-	if sp.pass.KeepIndexed {
+	if sp.pass.Keep != nil {
 		floor = &sp.indexedFloor
 	}
 	if sp.pass = nil; sp.all {
@@ -269,7 +305,7 @@ func (sp *Spiller) endPass() {
 
 // plan returns the next pass, or nil if none is needed.
 func (sp *Spiller) plan() (pass *keyspace.Spill) {
-	excess, step := sp.excess()
+	excess, step := sp.excess(sp.target())
 	spills := excess > 0 && sp.keys.Allowed(sp.short.Load())
 	if sp.all = false; !spills && sp.coldKeys.Load() == 0 {
 		return nil
@@ -277,13 +313,15 @@ func (sp *Spiller) plan() (pass *keyspace.Spill) {
 	sp.keys.Read(func(s *keyspace.Space) {
 		p := &keyspace.Spill{Evacuate: sparsest(s.Tier().Sealed(), s.LiveColdBytes(), sp.diskSpace(), spills)}
 		if spills {
-			hot, target := sp.hot.Load(), sp.budget()
+			hot, target := sp.hot.Load(), sp.target()
 			if len(s.Catalog().List()) > 0 {
-				if p.KeepIndexed = hot <= sp.indexedBudget(); !p.KeepIndexed {
+				if hot <= sp.indexedBudget() {
+					p.Keep = indexedBy(s.Catalog())
+				} else {
 					target = max(target, sp.indexedBudget())
 				}
 			}
-			sp.unfreed, p.MaxVersion = hot, s.OldestVersions(hot-target+2*step, p.KeepIndexed)
+			sp.unfreed, p.MaxVersion = hot, s.OldestVersions(hot-target+2*step, p.Keep)
 			if p.Pages = true; sp.fellShort {
 				p.IdleVersion = s.Counter()
 			} else if p.MaxVersion < s.Counter() {

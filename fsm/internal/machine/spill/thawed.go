@@ -25,7 +25,7 @@ func (sp *Spiller) KeepUpInEntry(s *keyspace.Space) {
 
 func (sp *Spiller) spillThawed(s *keyspace.Space) {
 	defer s.ForgetThawed()
-	excess, step := sp.excessAt(s.Bytes() - s.ColdStats().Bytes)
+	excess, step := sp.excessAt(s.Bytes()-s.ColdStats().Bytes, sp.budget())
 	if excess > 2*step && sp.room() > 0 && s.SpillThawed() == nil {
 		return
 	}

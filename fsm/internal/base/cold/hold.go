@@ -1,0 +1,83 @@
+package cold
+
+import "time"
+
+// A Hold keeps what some writes need in the cache until they are applied, so that the writer neither reads nor decodes
+// while all other writes wait. It is only an optimization: the writer loads whatever it still lacks. A Hold is not safe for
+// concurrent use. The zero value is empty.
+type Hold struct {
+	store    *Store
+	pinned   []*item
+	admitted int64 // its share of memory.held
+}
+
+// stallTimeout is how long Admit waits if no Hold ends, as when the cluster has no leader.
+const stallTimeout = 2 * time.Second
+
+// Admit waits until the values of r fit into the cache beside those of the earlier Holds. If those make no progress, it
+// empties r instead. Call it at most once, and never as the writer or with a view, because Holds wait for the writer.
+func (h *Hold) Admit(r *Reads) {
+	switch {
+	case r.bytes <= smallRead || !h.uses(r.store):
+	case h.store.memory.held.acquireUnlessStalled(r.bytes, stallTimeout):
+		h.admitted = r.bytes
+	default:
+		r.reset()
+	}
+}
+
+// uses reports whether h belongs to s. The keyspace may be replaced at any time.
+func (h *Hold) uses(s *Store) bool {
+	if h.store == nil {
+		h.store = s
+	}
+	return h.store == s
+}
+
+// Load is like r.Load, and keeps the values.
+func (h *Hold) Load(r *Reads) {
+	if s := r.store; !r.Empty() {
+		for _, it := range r.load() {
+			h.pin(s, it)
+		}
+	}
+}
+
+// pin reports whether h keeps an item, which may be nil. A part of the cache remains for the clients that read.
+func (h *Hold) pin(s *Store, it *item) bool {
+	if it == nil || !h.uses(s) || !s.cache.pin(it, s.cache.limit.Load()/8*7) {
+		return false
+	}
+	h.pinned = append(h.pinned, it)
+	return true
+}
+
+// Page keeps the bytes of p, and reports whether there was room for them.
+func (h *Hold) Page(p *Page) bool {
+	_, ok := h.keep(p, stored, nil)
+	return ok
+}
+
+// Answer is like p.Answer, and keeps the result. ok is false if there is no room for it, or the page cannot be read.
+func (h *Hold) Answer(p *Page, question Form, answer Decoder) (result any, ok bool) {
+	return h.keep(p, question, answer)
+}
+
+func (h *Hold) keep(p *Page, form Form, decode Decoder) (result any, ok bool) {
+	it, err := p.load(form, true, 0, decode)
+	if err != nil {
+		return nil, false
+	}
+	return it.value, h.pin(p.store, it)
+}
+
+// Release empties h. It does nothing if h is nil.
+func (h *Hold) Release() {
+	if h == nil || h.store == nil {
+		return
+	}
+	if h.store.cache.unpin(h.pinned); h.admitted > 0 {
+		h.store.memory.held.release(h.admitted)
+	}
+	*h = Hold{}
+}

@@ -1,0 +1,106 @@
+package stream
+
+import (
+	"math"
+
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+)
+
+// This file implements Command.Preloads for the commands whose entries may each be in another run.
+
+// preloader adds the runs of some entries to the reads of a View.
+type preloader struct {
+	s     *Stream
+	reads *cold.Reads
+	last  *run
+	left  int // the IDs that may still be looked up
+}
+
+// maxPreloadedIDs limits the work of a preloader, whose command may ask for any number of entries.
+const maxPreloadedIDs = 100_000
+
+func newPreloader(v *keyspace.View, key []byte) (p preloader, ok bool) {
+	s, ok := keyspace.FindPaged[*Stream](v, key)
+	return preloader{s: s, reads: v.Cold, left: maxPreloadedIDs}, ok
+}
+
+// add adds a run, which may be nil, and reports whether to go on.
+func (p *preloader) add(r *run) bool {
+	if p.left--; r != nil && r != p.last {
+		p.last = r
+		r.Page.AddTo(p.reads, decoderOf(r))
+	}
+	return p.left > 0 && !p.reads.Full()
+}
+
+// pending returns a callback for a walk over pending entries, which ends after n of them.
+func (p *preloader) pending(n int64) func(Pending) bool {
+	return func(entry Pending) bool {
+		n--
+		return p.add(p.s.runAround(entry.ID)) && n > 0
+	}
+}
+
+// preloadsIDs is for a command that lists IDs after its key. Other arguments rarely look like the ID of an entry.
+func preloadsIDs(v *keyspace.View, args command.Args, _ bool) func(*cold.Hold) {
+	p, more := newPreloader(v, args[1])
+	for i := 2; more && i < len(args); i++ {
+		if id, err := parseStrictID(args[i], 0); err == nil {
+			more = p.add(p.s.runAround(id))
+		}
+	}
+	return nil
+}
+
+func preloadsToAutoClaim(v *keyspace.View, args command.Args, _ bool) func(*cold.Hold) {
+	p, ok := newPreloader(v, args[1])
+	if !ok {
+		return nil
+	}
+	o, err := parseAutoClaim(args[4:])
+	if g, ok := p.s.Group(args[2]); ok && err == nil {
+		visit, claims := p.pending(o.count*attemptsPerClaim), o.count
+		g.Ascend(o.start, func(entry Pending) bool {
+			claims -= int64(command.BoolInt(v.Now()-entry.Time >= o.idle))
+			return visit(entry) && claims > 0
+		})
+	}
+	return nil
+}
+
+func preloadsToReadGroup(v *keyspace.View, args command.Args, _ bool) func(*cold.Hold) {
+	o, err := parseReadOptions(args, true, math.MaxInt64, v.ClusterVersion)
+	for i := 0; err == nil && i < len(o.keys); i++ {
+		if p, ok := newPreloader(v, o.keys[i]); ok {
+			if g, ok := p.s.Group(o.group); ok {
+				p.readGroup(&o, g, o.ids[i], v.Now())
+			}
+		}
+	}
+	return nil
+}
+
+// readGroup adds the entries that XREADGROUP delivers for one ID.
+func (p *preloader) readGroup(o *readOptions, g *Group, id []byte, now int64) {
+	n := o.limit(math.MaxInt, 0)
+	if !isNew(id) {
+		after, err := parseStrictID(id, 0)
+		from, more := after.Next()
+		if c, ok := g.Consumer(o.consumer); ok && err == nil && more {
+			g.AscendOf(c, from, p.pending(int64(n)))
+		}
+		return
+	}
+	if o.claims && g.HasQueue() {
+		g.AscendClaimable(now-o.minIdle, p.pending(int64(n)))
+	} else if o.claims {
+		g.Ascend(ID{}, p.pending(int64(n)))
+	}
+	from, more := g.Last().Next()
+	for r, start := p.s.runFrom(from); more && r != nil && p.add(r); r = p.s.cold.At(start) {
+		n, start = n-r.Items, start+r.Items
+		more = n > 0
+	}
+}

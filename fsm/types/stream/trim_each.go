@@ -1,0 +1,290 @@
+package stream
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/internal/base/cold"
+	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/wire"
+)
+
+// Verdict is a Judge's decision about an entry.
+type Verdict uint8
+
+// The verdicts.
+const (
+	Remove   Verdict = iota
+	Keep             // keep the entry and try the next
+	KeepRest         // keep the entry and all later ones
+)
+
+// A Judge decides which entries TrimEach removes. It may modify only the stream's groups.
+type Judge struct {
+	Entry func(ID) Verdict
+	// RemovesAll, if set, is offered the next entries, up to the ID last, so that they need not be read from disk. If it
+	// reports true, it must have had the effect of a call of Entry for each, and all are removed.
+	RemovesAll func(last ID, entries int) bool
+}
+
+// TrimEach is like Trim, but passes each candidate to judge. Kept entries still count towards MaxLen, so newer ones are
+// removed in their place. t.Whole is ignored. It also returns the number of nodes visited. Source:
+// redis/src/t_stream.c:streamTrim (8.8).
+func (s *Stream) TrimEach(t Trim, judge Judge) (removed, visited int) {
+	w := trimmer{Trim: t, s: s, judge: judge}
+	w.run()
+	return w.removed, w.visited
+}
+
+// trimmer is the state of TrimEach.
+type trimmer struct {
+	Trim
+	s                *Stream
+	judge            Judge
+	decided          []Verdict // for the next entries, which the judge has seen already
+	removed, visited int
+}
+
+func (w *trimmer) run() {
+	var ids []ID
+	s := w.s
+	n, isTail := w.nodeFrom(ID{}, true)
+	for ; n.n > 0 && (w.ByID || uint64(s.Len()) > w.MaxLen); w.visited++ {
+		if w.Limit > 0 && w.removed+n.live > w.Limit {
+			break
+		}
+		whole := w.covers(n.last, n.live)
+		ids = s.appendIDs(ids[:0], n)
+		stopped := w.trimEntries(&n, ids)
+		w.removed += len(ids) - n.live
+		gone := whole && n.live == 0
+		switch {
+		case gone && isTail:
+			s.dropTail()
+		case gone:
+			s.dropNode(n)
+		case isTail:
+			s.tail.live, s.tail.cost = n.live, n.cost
+		case n.live != len(ids):
+			s.storeNode(n)
+		}
+		switch {
+		case !gone && (stopped || !whole):
+			return
+		case isTail:
+			n = node{}
+		default:
+			n, isTail = w.nodeFrom(n.first.Next())
+		}
+	}
+}
+
+// covers reports whether the threshold allows removing all of the next entries, whose nodes end at last.
+func (w *trimmer) covers(last ID, entries int) bool {
+	return w.ByID && last.Less(w.MinID) || !w.ByID && uint64(w.s.Len()-entries) >= w.MaxLen
+}
+
+// nodeFrom is like Stream.nodeFrom, but first handles the runs that need not be thawed. It returns the tail unless ok is set.
+func (w *trimmer) nodeFrom(from ID, ok bool) (n node, isTail bool) {
+	for ok {
+		r := w.s.runAt(from)
+		if r == nil || !w.trimRun(r) {
+			return w.s.nodeFrom(from)
+		}
+		w.visited += r.Summary.nodes
+		from, ok = r.Summary.lastEntry.Next()
+	}
+	return w.s.tail, true
+}
+
+// runAt returns the run that begins with the first node at or after an ID, or nil.
+func (s *Stream) runAt(from ID) (first *run) {
+	if s.cold.Empty() {
+		return nil
+	}
+	s.walkNodes(from, func(node) bool { return false }, func(r *run) bool {
+		if !r.Summary.first.Less(from) {
+			first = r
+		}
+		return false
+	})
+	return first
+}
+
+// trimRun removes or keeps all entries of a run, and reports whether it did. Otherwise it may have added to w.decided.
+func (w *trimmer) trimRun(r *run) bool {
+	s := w.s
+	if len(w.decided) > 0 || !w.covers(r.Summary.maxLast, r.Items) || w.Limit > 0 && w.removed+r.Items > w.Limit {
+		return false
+	}
+	if w.judge.RemovesAll == nil || !w.judge.RemovesAll(r.Summary.lastEntry, r.Items) {
+		idsOf(r).each(func(id ID) bool {
+			w.decided = append(w.decided, w.judge.Entry(id))
+			return w.decided[len(w.decided)-1] != KeepRest
+		})
+		verdict := w.decided[0]
+		if verdict == KeepRest || slices.ContainsFunc(w.decided, func(v Verdict) bool { return v != verdict }) {
+			return false
+		}
+		if w.decided = w.decided[:0]; verdict == Keep {
+			return true
+		}
+	}
+	if s.unpaid > 0 && s.log.Active() { // as removeEntry charges
+		s.retain(idsOf(r).cost + r.Items*copiedPages)
+	}
+	_, start := s.runFrom(r.Summary.first)
+	s.cold.Remove(start, start+r.Items)
+	s.coldNodes, s.bytes = s.coldNodes-int32(r.Summary.nodes), s.bytes-r.Page.Size()
+	w.removed += r.Items
+	return true
+}
+
+// appendIDs appends the IDs of the live entries of n.
+func (s *Stream) appendIDs(ids []ID, n node) []ID {
+	if left := n.live; left > 0 {
+		s.Ascend(n.first, func(e Entry) bool {
+			ids, left = append(ids, e.ID), left-1
+			return left > 0
+		})
+	}
+	return ids
+}
+
+// trimEntries removes entries of n and updates its counts. It reports whether trimming is over.
+func (w *trimmer) trimEntries(n *node, ids []ID) (stopped bool) {
+	for _, id := range ids {
+		if w.ByID && !id.Less(w.MinID) || !w.ByID && uint64(w.s.Len()) <= w.MaxLen {
+			return true
+		}
+		switch w.decide(id) {
+		case KeepRest:
+			return true
+		case Remove:
+			cost, _ := w.s.removeEntry(id)
+			n.live--
+			n.cost -= cost
+		}
+	}
+	return false
+}
+
+func (w *trimmer) decide(id ID) Verdict {
+	if len(w.decided) == 0 {
+		return w.judge.Entry(id)
+	}
+	verdict := w.decided[0]
+	w.decided = w.decided[1:]
+	return verdict
+}
+
+// runIDs is what trimming needs of a run beyond its summary.
+type runIDs struct {
+	deltas []byte // for each entry, varints of the differences from the previous ID
+	cost   int    // of the entries, without their nodes
+}
+
+var idsQuestion = cold.Question(nil)
+
+func idsOf(r *run) *runIDs { return r.Page.Answer(idsQuestion, listIDs).(*runIDs) }
+
+// listIDs is a cold.Decoder.
+func listIDs(stored []byte) (any, int) {
+	var p coldPage
+	_ = eachInRun(stored, p.add)
+	ids, previous := new(runIDs), ID{}
+	for _, n := range p.nodes {
+		ids.cost += n.cost
+	}
+	for _, e := range p.entries {
+		if e.id.MS != previous.MS {
+			previous.Seq = 0
+		}
+		ids.deltas = binary.AppendUvarint(binary.AppendUvarint(ids.deltas, e.id.MS-previous.MS), e.id.Seq-previous.Seq)
+		previous = e.id
+	}
+	return ids, cap(ids.deltas)
+}
+
+// each calls fn with the IDs in order, until it returns false.
+func (ids *runIDs) each(fn func(ID) bool) {
+	var id ID
+	for r := wire.NewCursor(ids.deltas); r.Len() > 0; {
+		if ms := r.Uvarint(); ms != 0 {
+			id = ID{MS: id.MS + ms}
+		}
+		if id.Seq += r.Uvarint(); !fn(id) {
+			return
+		}
+	}
+}
+
+// groupBounds describes what all groups of a stream need.
+type groupBounds struct {
+	firstPending, minDelivered ID // MaxID if there is none
+	pending                    int
+}
+
+func (s *Stream) groupBounds() groupBounds {
+	b := groupBounds{firstPending: MaxID, minDelivered: MaxID}
+	s.EachGroup(func(_ []byte, g *Group) {
+		if b.pending += g.Pending(); g.Pending() > 0 && g.Edge(false).Less(b.firstPending) {
+			b.firstPending = g.Edge(false)
+		}
+		if g.last.Less(b.minDelivered) {
+			b.minDelivered = g.last
+		}
+	})
+	return b
+}
+
+// preloadsToTrim returns Command.Preloads for XADD or XTRIM. With DELREF or ACKED, they need the IDs of the runs from the first
+// pending entry on.
+func preloadsToTrim(xadd bool) func(*keyspace.View, command.Args, bool) func(*cold.Hold) {
+	return func(v *keyspace.View, args command.Args, inTransaction bool) func(*cold.Hold) {
+		s, ok := keyspace.FindPaged[*Stream](v, args[1])
+		if !ok {
+			return nil
+		}
+		o, _, err := parseAddOptions(v, args[2:], xadd)
+		if err != nil || !o.trims || !o.refs.checksGroups() {
+			return nil
+		}
+		if w, r := (trimmer{Trim: o.trim, s: s}), s.cold.At(0); !w.covers(r.Summary.maxLast, r.Items) {
+			return nil
+		}
+		pages := s.pagesToList(o.trim, o.refs == acked, inTransaction)
+		return func(h *cold.Hold) {
+			for ok := true; ok && len(pages) > 0; pages = pages[1:] {
+				_, ok = h.Answer(pages[0], idsQuestion, listIDs)
+			}
+		}
+	}
+}
+
+// pagesToList returns the pages of the runs whose IDs TrimEach may need. keeps is set if pending and unread entries stay.
+func (s *Stream) pagesToList(t Trim, keeps, inTransaction bool) (pages []*cold.Page) {
+	groups, left := s.groupBounds(), s.Len()
+	if !t.ByID {
+		left -= int(t.MaxLen)
+	}
+	if t.Limit > 0 {
+		left = min(left, t.Limit)
+	}
+	for at := 0; left > 0; {
+		r := s.cold.At(at)
+		if r == nil || t.ByID && !r.Summary.maxLast.Less(t.MinID) || keeps && groups.minDelivered.Less(r.Summary.firstEntry) {
+			break
+		}
+		referenced := !r.Summary.lastEntry.Less(groups.firstPending)
+		if referenced && keeps { // later entries go in place of the kept ones
+			left, groups.pending = left+groups.pending, 0
+		}
+		if referenced || inTransaction {
+			pages = append(pages, r.Page)
+		}
+		at, left = at+r.Items, left-r.Items
+	}
+	return pages
+}
