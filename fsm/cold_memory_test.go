@@ -135,3 +135,18 @@ func TestThawWithoutMemoryOrDiskSpace(t *testing.T) {
 		}
 	})
 }
+
+func TestGrowthWaitsForTheSpilling(t *testing.T) {
+	r, _ := newColdRig(t)
+	coldHashes(r, 1)
+	for left := forKeys(60, "COPY h0 copy%d"); len(left) > 0; {
+		replies, cut := r.within(r.withRoom(8<<20), pipelineOf(left...))
+		if strings.Contains(replies[0], "OOM") || cut.Set && cut.Command == 0 {
+			t.Fatalf("with %d commands left: got %.200q and %+v", len(left), replies, cut)
+		}
+		if left = left[cut.Command:]; !cut.Set {
+			break
+		}
+	}
+	r.want("DBSIZE", r.do("DBSIZE"), ":61")
+}

@@ -8,13 +8,24 @@ func (m *Machine) MemberSize(db int, key []byte, args [][]byte) int64 {
 	if !keyspace.IsDBNumber(db) {
 		return 0
 	}
-	m.warmCommand(db, args)
+	size, ok := m.memberSize(db, key, false)
+	if !ok {
+		m.warmCommand(db, args)
+		size, _ = m.memberSize(db, key, true)
+	}
+	return size
+}
+
+// memberSize implements MemberSize. ok is false if the value is cold, unless warm is set.
+func (m *Machine) memberSize(db int, key []byte, warm bool) (size int64, ok bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	if e, ok := m.view(db).Peek(key); ok && e.Type() != keyspace.String {
-		if value, ok := e.Value().(keyspace.Collection); ok {
-			return int64(e.Size() / max(value.Len(), 1))
-		}
+	e, exists := m.view(db).Peek(key)
+	if !exists || e.Type() == keyspace.String {
+		return 0, true
 	}
-	return 0
+	if e.Cold() && !warm {
+		return 0, false
+	}
+	return int64(e.Size() / max(e.Value().(keyspace.Collection).Len(), 1)), true
 }

@@ -290,6 +290,15 @@ func (t *Types) mayGoCold(data []byte, obj *object) bool {
 // ChargesForCold reports whether commands pay for the values that may be cold on some replica. That is a cluster setting.
 func (v *View) ChargesForCold() bool { return v.space.coldCharges }
 
+// ChargesForCold is like View.ChargesForCold.
+func (s *Space) ChargesForCold() bool { return s.coldCharges }
+
+// Cold reports whether the value is on this node's disk as a whole. No logged command may depend on that.
+func (e Entry) Cold() bool {
+	_, stubbed := coldRef(e.data, e.obj)
+	return stubbed
+}
+
 // ColdCost reports whether the value of a key may be cold on some replica, and the memory that it then takes while a
 // command uses it. It changes nothing that a command could observe.
 func (v *View) ColdCost(key []byte) (bytes int, may bool) {

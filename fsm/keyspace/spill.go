@@ -107,8 +107,12 @@ func (p *Spill) collect(d *database, pos uint64, r dict.Record) int {
 		return d.space.entryOf(r).Size() / keptDivisor
 	case r.Ref == nil && typeOf(r.Data) == String:
 		v.stored = p.keep(r.Data[headSize(r.Data):])
+	case r.Ref == nil:
+		v.stored = d.space.storedForm(r.Data, nil)
 	default:
-		v.stored = d.space.storedForm(r.Data, r.Ref)
+		start := len(p.buf)
+		p.buf = encodeObject(p.buf, valueOf(r.Ref))
+		v.stored = p.buf[start:]
 	}
 	v.key = p.keep(r.Key)
 	p.batch = append(p.batch, v)

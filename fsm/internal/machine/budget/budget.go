@@ -85,11 +85,20 @@ func (b *EntryUsage) chargeGrowth() {
 // the work is deferrable to a later entry. Otherwise Admit must follow.
 func (b *EntryUsage) Begin(deferrable bool) bool {
 	b.chargeGrowth()
-	if (b.steps >= b.limits.Steps || b.mustEvict) && deferrable {
+	if (b.steps >= b.limits.Steps || b.mustEvict || b.mustSpill()) && deferrable {
 		return false
 	}
 	b.spent = transactionSteps{start: b.steps, previous: b.steps}
 	return true
+}
+
+// mustSpill reports whether the entry has taken half of the free memory in a cluster with data tiering. Values go cold
+// between entries, so its other commands should wait for that instead of getting OOM.
+func (b *EntryUsage) mustSpill() bool {
+	const minGrowth = 1 << 20
+	grown := b.bytes - b.startBytes
+	return grown >= minGrowth && b.limits.Capacity != 0 && 2*grown > b.limits.Capacity-b.startBytes &&
+		b.version >= feature.ReservedMemory && b.keys.ChargesForCold()
 }
 
 // Need classifies commands by what happens to them when the keyspace is full.
