@@ -150,3 +150,15 @@ func TestGrowthWaitsForTheSpilling(t *testing.T) {
 	}
 	r.want("DBSIZE", r.do("DBSIZE"), ":61")
 }
+
+func TestWritersWaitBeforeTheNodeIsFull(t *testing.T) {
+	const capacity = 6 << 20
+	r, _ := newColdRig(t)
+	r.m.tiering.Budget = capacity
+	r.m.spiller.SetCapacity(capacity)
+	for i := range 200 {
+		if r.do(fmt.Sprintf("SETRANGE k%d 100000 x", i)); r.m.HotBytes() > capacity {
+			t.Fatalf("%d bytes in memory after %d keys", r.m.HotBytes(), i)
+		}
+	}
+}

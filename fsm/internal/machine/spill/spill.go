@@ -96,7 +96,7 @@ func (sp *Spiller) limitCache(tier *cold.Store, hot int64) {
 	if sp.short.Load() {
 		tier.SetUnused(0)
 	} else {
-		tier.SetUnused(sp.tiering.Budget - hot)
+		tier.SetUnused(sp.fullBudget() - hot)
 	}
 }
 
@@ -119,7 +119,7 @@ type Stats struct {
 // Stats returns the current figures without waiting.
 func (sp *Spiller) Stats() Stats {
 	s := Stats{Enabled: true, Keys: sp.coldKeys.Load(), Bytes: sp.coldBytes.Load(), Held: sp.held.Load()}
-	if floor := sp.floor.Load(); floor > sp.tiering.Budget {
+	if floor := sp.floor.Load(); floor > sp.fullBudget() {
 		s.Pinned = floor
 	}
 	if tier := sp.tier.Load(); tier != nil {
@@ -145,7 +145,16 @@ func (sp *Spiller) SetShort(short bool) { sp.short.Store(short) }
 
 func (sp *Spiller) budget() int64 {
 	if sp.short.Load() {
-		return sp.tiering.Budget / 2
+		return sp.fullBudget() / 2
+	}
+	return sp.fullBudget()
+}
+
+// fullBudget returns the configured budget, or less if the node would be full before Apply waits for the spilling. Writers
+// would then get OOM instead of being slowed.
+func (sp *Spiller) fullBudget() int64 {
+	if capacity := sp.capacity.Load(); capacity > 0 {
+		return min(sp.tiering.Budget, capacity/3*2)
 	}
 	return sp.tiering.Budget
 }
@@ -166,7 +175,10 @@ func (sp *Spiller) indexedBudget() int64 {
 
 // target returns the size to which passes reduce the hot data. Writers wait only for the budget, and never for the loan.
 // The caller holds mu.
-func (sp *Spiller) target() int64 { return min(sp.budget(), sp.tiering.Budget-sp.loan) }
+func (sp *Spiller) target() int64 {
+	full := sp.fullBudget()
+	return min(sp.budget(), max(full-sp.loan, full/2))
+}
 
 // excess returns by how much the hot data exceeds the size at which a pass starts, and the size of a step.
 func (sp *Spiller) excess(budget int64) (excess, step int64) {
