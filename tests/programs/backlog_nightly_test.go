@@ -27,7 +27,7 @@ const (
 // slot, so a cluster client drains the queue at the slot's new owner.
 func TestBullMQBacklogExceedsMemory(t *testing.T) {
 	need(t, "node", "-e", `require("bullmq")`)
-	b := newBacklog(t, "{bull}:backlog:wait")
+	b := newBacklog(t, "{bull}:backlog:wait", backlogSize{limitMiB: 192, jobBytes: 32 << 10})
 	b.env = append(b.env, "CLUSTER=1")
 	b.fill("node", "bullmq_backlog.js", "add")
 	b.moveToNewGroup()
@@ -44,7 +44,7 @@ func TestBullMQBacklogExceedsMemory(t *testing.T) {
 // before the worker starts.
 func TestSidekiqBacklogExceedsMemory(t *testing.T) {
 	need(t, "sidekiq", "--version")
-	b := newBacklog(t, "queue:default", "--follower-mode", "forward")
+	b := newBacklog(t, "queue:default", backlogSize{limitMiB: 128, jobBytes: 4 << 10}, "--follower-mode", "forward")
 	b.fill("ruby", "-r", "./sidekiq_backlog.rb", "-e", "add")
 	b.moveToNewGroup()
 	b.removeNewGroup()
@@ -72,11 +72,14 @@ type backlog struct {
 	stepStart    time.Time
 }
 
-func newBacklog(t *testing.T, list string, flags ...string) *backlog {
+// A backlogSize holds a test's default sizes, which the environment can override.
+type backlogSize struct{ limitMiB, jobBytes int }
+
+func newBacklog(t *testing.T, list string, size backlogSize, flags ...string) *backlog {
 	b := &backlog{
 		t: t, list: list,
-		limit:    int64(proc.EnvInt(t, "RAFTKV_TEST_LIMIT_MB", 128)) << 20,
-		jobBytes: int64(proc.EnvInt(t, "RAFTKV_TEST_JOB_BYTES", 4096)),
+		limit:    int64(proc.EnvInt(t, "RAFTKV_TEST_LIMIT_MB", size.limitMiB)) << 20,
+		jobBytes: int64(proc.EnvInt(t, "RAFTKV_TEST_JOB_BYTES", size.jobBytes)),
 		flags:    append(flags, "--data-tiering", "yes", "--network", "wan"), // wan avoids elections on a busy machine
 	}
 	b.env = []string{fmt.Sprint("JOB_BYTES=", b.jobBytes)}
