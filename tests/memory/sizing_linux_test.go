@@ -19,7 +19,7 @@ func TestSizingOfDisk(t *testing.T) {
 	volume := g.disk(float64(keys) * e.size)
 	n := proc.NewNode(t, "node1", "--network", "wan", "--data-tiering", "yes", "--data-tiering-memory", "16mb")
 	proc.SmallDisk(t, n, fmt.Sprint("size=", int64(volume)))
-	s := startShaped(t, n, e.shape)
+	s := newShapedNode(t, n.Start().WaitReady(proc.Timeout), e.shape)
 	proc.Eventually(t, proc.Timeout, "the node limits the data to its volume", func() error {
 		if s.field("memory_capacity") > volume {
 			return errors.New("it does not")

@@ -56,10 +56,9 @@ type shapedNode struct {
 	batchBytes float64
 }
 
-// startShaped starts n, and writes the first key.
-func startShaped(t *testing.T, n *proc.Node, shape keyShape) *shapedNode {
+// newShapedNode writes the first key to a running node.
+func newShapedNode(t *testing.T, n *proc.Node, shape keyShape) *shapedNode {
 	t.Helper()
-	n.Start().WaitReady(proc.Timeout)
 	s := &shapedNode{Node: n, t: t, load: newLoad(t, n), shape: shape, batchBytes: mib}
 	proc.Must(t, s.eval(0, 1, shape.create+" "+shape.ttl))
 	s.size = float64(n.MustDo("MEMORY", "USAGE", strings.Repeat("k", shape.name-keyDigits)+strings.Repeat("0", keyDigits)).(int64))
@@ -122,10 +121,10 @@ func (s *shapedNode) mustRefuse(first, end int) (accepted int) {
 
 func (s *shapedNode) field(name string) float64 { return float64(memoryField(s.t, s.Node, name)) }
 
-// heap returns the size of the heap after a garbage collection.
-func (s *shapedNode) heap() float64 {
-	s.MustDo("MEMORY", "PURGE")
-	return s.field("allocator_allocated")
+// liveHeap returns the size of a node's heap after a garbage collection.
+func liveHeap(t *testing.T, n *proc.Node) float64 {
+	n.MustDo("MEMORY", "PURGE")
+	return float64(memoryField(t, n, "allocator_allocated"))
 }
 
 // residentShapes covers each row of the manual's table. The first integrationShapes run in every tier.
@@ -162,15 +161,15 @@ func TestSizingOfResidentData(t *testing.T) {
 	const (
 		buffers      = 2 * mib // what writing and spilling leave in the heap
 		residentData = 10 * mib
-		pagedData    = 32 * mib
+		pagedData    = 16 * mib
 	)
 	for _, test := range residentShapes[:tier.Size(integrationShapes, len(residentShapes))] {
 		t.Run(test.name, func(t *testing.T) {
 			g := readSizingGuide(t)
 			n := proc.NewNode(t, "node1", "--network", "wan", "--data-tiering", "yes", "--data-tiering-memory", "1", "--repl-backlog-size", "0")
 			n.Env = append(n.Env, "GOMEMLIMIT=160MiB")
-			s := startShaped(t, n, test.keyShape)
-			empty, perKey := s.heap(), g.resident(s.shape, s.size)
+			s := newShapedNode(t, n.Start().WaitReady(proc.Timeout), test.keyShape)
+			withOneKey, perKey := liveHeap(t, n), g.resident(s.shape, s.size)
 			keys, least := int(residentData/perKey), 1-g.tolerance()
 			if s.shape.class == paged { // the manual gives an upper bound
 				keys, least = int(pagedData/s.size), 0
@@ -183,7 +182,7 @@ func TestSizingOfResidentData(t *testing.T) {
 				if cold := s.field("cold_keys"); s.shape.class != neverCold && int(cold) < keys {
 					return fmt.Errorf("%.0f of %d keys are cold", cold, keys)
 				}
-				heap = s.heap() - empty
+				heap = (liveHeap(t, n) - withOneKey) * float64(keys) / float64(keys-1)
 				reported = s.field("memory_held_data") + s.field("memory_held_data_overhead")
 				if min(reported, heap) < least || max(reported, heap-buffers) > most {
 					return fmt.Errorf("per key, the manual has %.0f bytes, the node reports %.0f, and its heap has %.0f",
@@ -207,7 +206,8 @@ func TestSizingOfMemory(t *testing.T) {
 	keys := tier.Size(60_000, 300_000)
 	inUse := int(float64(keys) * e.inUse / e.keys)
 	limit := g.memoryLimit(float64(keys)*g.resident(e.shape, e.size), float64(inUse)*e.size)
-	s := startShaped(t, limitedNode(t, "node1", int64(limit), "--network", "wan", "--data-tiering", "yes"), e.shape)
+	n := limitedNode(t, "node1", int64(limit), "--network", "wan", "--data-tiering", "yes")
+	s := newShapedNode(t, n.Start().WaitReady(proc.Timeout), e.shape)
 	if s.size != e.size {
 		t.Errorf("MEMORY USAGE reports %.0f, but the manual says %.0f", s.size, e.size)
 	}
@@ -224,7 +224,7 @@ func TestSizingOfMemory(t *testing.T) {
 		}
 		return nil
 	})
-	t.Logf("%.0f MiB of data, a peak of %d of %.0f MiB", s.field("used_memory")/mib, takePeak(t, s.Node)/mib, limit/mib)
+	t.Logf("%.0f MiB of data, a peak of %d of %.0f MiB", s.field("used_memory")/mib, takePeak(t, n)/mib, limit/mib)
 }
 
 // OOM depends on the memory limit, and not on --data-tiering-memory.
@@ -249,7 +249,7 @@ func TestSizingOfOOM(t *testing.T) {
 			if n.Binary == "" { // GOMEMLIMIT stands in for the cgroup, of which a node uses less
 				n.Env = append(n.Env, fmt.Sprint("GOMEMLIMIT=", int64(test.limit*0.96)-16*mib))
 			}
-			s := startShaped(t, n, test.keyShape)
+			s := newShapedNode(t, n.Start().WaitReady(proc.Timeout), test.keyShape)
 			s.batchBytes = 128 << 10 // a full node refuses larger scripts with another error
 			want := g.maxResident(test.limit) / g.resident(s.shape, s.size)
 			least, most := int(want*(1-g.tolerance())), int(math.Ceil(want*(1+g.tolerance())))
