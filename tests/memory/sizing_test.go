@@ -224,7 +224,7 @@ func TestSizingOfMemory(t *testing.T) {
 		}
 		return nil
 	})
-	t.Logf("%.0f MiB of data, a peak of %d of %.0f MiB", s.field("used_memory")/mib, takePeak(t, n)/mib, limit/mib)
+	t.Logf("%.0f MiB of data in a limit of %.0f MiB", s.field("used_memory")/mib, limit/mib)
 }
 
 // OOM depends on the memory limit, and not on --data-tiering-memory.
