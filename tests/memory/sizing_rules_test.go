@@ -63,7 +63,7 @@ func (g sizingGuide) resident(s keyShape, size float64) (bytes float64) {
 			bytes += g.numbers("| large value that can go cold, in addition | N |")[0]
 		}
 	case neverCold:
-		bytes = g.numbers("| key whose value [cannot go cold]… | N + `size` |")[0] + size
+		bytes = g.numbers("| key whose value cannot go cold… | N + `size` |")[0] + size
 	case paged:
 		n := g.numbers("| long list, stream or time series | at most N + N × `size` |")
 		bytes = n[0] + n[1]*size
