@@ -172,7 +172,7 @@ func TestSizingOfResidentData(t *testing.T) {
 			withOneKey, perKey := liveHeap(t, n), g.resident(s.shape, s.size)
 			keys, least := int(residentData/perKey), 1-g.tolerance()
 			if s.shape.class == paged { // the manual gives an upper bound
-				keys, least = int(pagedData/s.size), 0
+				keys, least = int(pagedData/s.size), math.Inf(-1)
 			}
 			s.mustHold(1, keys)
 			want := float64(keys) * perKey
