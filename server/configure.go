@@ -136,9 +136,7 @@ func (s *Server) proposeInitialSettings() {
 	if n := s.shared.ConfiguredDatabases(); n > s.shared.Machine.Databases() {
 		s.background(func() { s.proposeInitialSetting(system.Value{Name: system.Databases, N: int64(n)}) })
 	}
-	if s.shared.Machine.TieringStats().Enabled {
-		s.background(s.allowColdValues)
-	}
+	s.background(s.manageColdValues)
 	for _, v := range s.commands.InitialSettings() {
 		if s.shared.Machine.CheckSupported(system.SettingsSet(v).Args) != nil { // must not hold up the others
 			s.background(func() { s.proposeInitialSetting(v) })
@@ -208,15 +206,4 @@ func (s *Server) clusterLacks(v system.Value) bool {
 	}
 	_, isSet := s.configured.cluster.Load().Override(v.Name)
 	return !isSet && current != v
-}
-
-// allowColdValues turns on the cluster's setting for data tiering once there are keys. A node that had logged it earlier
-// would no longer count as empty, and RAFT.JOIN could not add it.
-func (s *Server) allowColdValues() {
-	for s.shared.Machine.Bytes() == 0 {
-		if !sleep.For(s.shared.Stopping, 50*time.Millisecond) {
-			return
-		}
-	}
-	s.proposeInitialSetting(system.Value{Name: system.ColdValues, N: 1})
 }

@@ -31,7 +31,6 @@ func TestStartupSettingWaitsForUpgradeAlone(t *testing.T) {
 	until(t, "the setting that needs the upgrade", func() bool { return s.fake.machine.Setting(system.MoveRate) == 7 })
 }
 
-// Data tiering starts with such a setting.
 func TestStartupSettingFollowsUpgradeAtOnce(t *testing.T) {
 	simulate(t, func(t *testing.T) {
 		s := &sourceGroup{testServer: newTestServer(t)}

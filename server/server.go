@@ -190,6 +190,7 @@ func New(o Options, rep Replicator, m *fsm.Machine) *Server {
 	classes, _ := fsm.ParseClasses(o.Settings.Notify) // invalid letters disable notifications
 	m.OnNotifications(classes, s.shared.Notify.Enqueue)
 	s.commands.Search = s.startSearch(&o, rep)
+	s.serveColdSurveys()
 	if o.Groups != nil {
 		s.commands.ServeOffsets(s.shared)
 	}

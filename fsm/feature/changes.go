@@ -47,6 +47,7 @@ var changes = []struct {
 	{TimeSeries, "enables time series"},
 	{Routing, "lets forwarding nodes serve the slots of every group"},
 	{KeyLocking, "accepts the script flag allow-key-locking"},
+	{ColdValuesOff, "lifts the limits of data tiering once no node has it"},
 	{Chains, "speeds up pipelines with blocking commands that find data"},
 	{ReservedMemory, "refuses the writes and scripts that could get a node killed for its memory, and lets hashes with field TTLs go cold"},
 }

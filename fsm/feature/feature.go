@@ -176,6 +176,13 @@ const TimeSeries = 14
 // ColdValues is the version from which nodes may keep values on disk. It adds the charges for using such values.
 const ColdValues = 14
 
+// ColdValuesOff is the version from which the cluster drops those charges once no member has data tiering. Older binaries
+// never turn them on again.
+const ColdValuesOff = 15
+
+// SingleValues is the version from which a logged command that uses its values one at a time reserves only the largest.
+const SingleValues = 15
+
 // RestoredReplies is the version from which an import can add the sessions and idempotency keys of a backup.
 const RestoredReplies = 14
 

@@ -61,8 +61,8 @@ const ActiveExpire = "active-expire"
 // Apply does not read it.
 const AuditScripts = "audit-scripts"
 
-// ColdValues names the setting that makes all replicas charge for the values that may be on disk. The first node with
-// data tiering turns it on.
+// ColdValues names the setting that makes all replicas charge for the values that may be on disk. It is on while any
+// member has data tiering.
 const ColdValues = "cold-values"
 
 // Databases names the setting that holds the number of databases. It never decreases, so a database number that

@@ -191,7 +191,8 @@ func (t *takeover) read(ctx context.Context, r *restorer, m *fsm.Machine, data r
 	r.extras.Settings = slices.DeleteFunc(slices.Clone(trial.InitialSettings()), func(v system.Value) bool { _, ok := t.formerSetting(v.Name); return ok })
 	// Redis's commands may mix slots.
 	r.extras.Settings = slices.DeleteFunc(append(r.extras.Settings, t.former.Settings...), func(v system.Value) bool { return v.Name == system.CrossSlot })
-	if _, isSet := t.formerSetting(system.ColdValues); t.cfg.DataTiering == "yes" && !isSet { // without it, a transaction loads a whole stream
+	if t.cfg.DataTiering == "yes" { // without the setting, a transaction loads a whole stream
+		r.extras.Settings = slices.DeleteFunc(r.extras.Settings, func(v system.Value) bool { return v.Name == system.ColdValues })
 		r.extras.Settings = append(r.extras.Settings, system.Value{Name: system.ColdValues, N: 1})
 	}
 	hasLogin := t.cfg.RequirePass != "" || len(t.cfg.Redis.Users) > 0
