@@ -63,6 +63,9 @@ type Command struct {
 	// it knows to View.Cold. If it must search for them, it returns a function that does so after the View has ended.
 	// inTransaction is set if the call will have an undo log.
 	Preloads func(v *keyspace.View, args Args, inTransaction bool) func(*cold.Hold)
+	// OneValueAtATime marks a command on several keys that is done with each value before it looks up the next. It
+	// reserves the memory of only the largest value that may be cold, so changing it requires a new cluster version.
+	OneValueAtATime bool
 	// Repeats is set for Write commands whose work is multiplied by repeating an argument. Complete makes
 	// the handler skip or limit that work; see WithoutRepeats.
 	Repeats *Repeats

@@ -198,6 +198,8 @@ var declMGet = command.Command{
 		}
 		return n
 	},
+
+	OneValueAtATime: true,
 }
 
 // cmdMGet replies with null instead of any of Redis's errors.

@@ -57,6 +57,8 @@ var declBLMPop = command.Command{
 	},
 	Waits:   command.WaitsForMultiPop(TypeID, "LEFT", "RIGHT"),
 	Effects: command.AsMultiPop(2),
+
+	OneValueAtATime: true,
 }
 
 var declBLPop = command.Command{
@@ -69,6 +71,8 @@ var declBLPop = command.Command{
 	Write:   func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return blockingPop(t, args, false, w) },
 	Waits:   command.WaitsForOne(TypeID),
 	Effects: command.AsPop("LPOP"),
+
+	OneValueAtATime: true,
 }
 
 // blockingPop implements BLPOP and BRPOP.
@@ -97,6 +101,8 @@ var declBRPop = command.Command{
 	Write:   func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return blockingPop(t, args, true, w) },
 	Waits:   command.WaitsForOne(TypeID),
 	Effects: command.AsPop("RPOP"),
+
+	OneValueAtATime: true,
 }
 
 var declBRPopLPush = command.Command{

@@ -16,6 +16,8 @@ var declLMPop = command.Command{
 	},
 	Write:   func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return popFirst(t, args[1:], nil, w) },
 	Effects: command.AsMultiPop(1),
+
+	OneValueAtATime: true,
 }
 
 // popFirst implements LMPOP and BLMPOP. args start at numkeys. timeout is nil for LMPOP.

@@ -138,6 +138,8 @@ var declPFCount = command.Command{
 	Read:          cmdPFCount,
 	WritesInRedis: true,
 	LegacySteps:   command.LegacyTotal,
+
+	OneValueAtATime: true,
 }
 
 func cmdPFCount(v *keyspace.View, args command.Args, w *resp.Writer) error {
@@ -291,6 +293,8 @@ var declPFMerge = command.Command{
 	Grows:       func(*keyspace.View, command.Args) int64 { return command.StringCost(hll.DenseSize) },
 	Effects:     command.AsValues,
 	LegacySteps: command.LegacyTotal,
+
+	OneValueAtATime: true,
 }
 
 func cmdPFMerge(t *keyspace.Txn, args command.Args, w *resp.Writer) error {

@@ -18,6 +18,8 @@ var declBZMPop = command.Command{
 	Write:   cmdBZMPop,
 	Waits:   command.WaitsForMultiPop(TypeID, "MIN", "MAX"),
 	Effects: command.AsMultiPop(2),
+
+	OneValueAtATime: true,
 }
 
 func cmdBZMPop(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
@@ -41,6 +43,8 @@ var declBZPopMax = command.Command{
 	Write:   func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return bzpop(t, args, w, true) },
 	Waits:   command.WaitsForOne(TypeID),
 	Effects: command.AsPop("ZPOPMAX"),
+
+	OneValueAtATime: true,
 }
 
 var declBZPopMin = command.Command{
@@ -53,6 +57,8 @@ var declBZPopMin = command.Command{
 	Write:   func(t *keyspace.Txn, args command.Args, w *resp.Writer) error { return bzpop(t, args, w, false) },
 	Waits:   command.WaitsForOne(TypeID),
 	Effects: command.AsPop("ZPOPMIN"),
+
+	OneValueAtATime: true,
 }
 
 // bzpop implements BZPOPMAX and BZPOPMIN. With nothing to pop it replies immediately, as Redis does
@@ -92,6 +98,8 @@ var declZMPop = command.Command{
 	},
 	Write:   cmdZMPop,
 	Effects: command.AsMultiPop(1),
+
+	OneValueAtATime: true,
 }
 
 func cmdZMPop(t *keyspace.Txn, args command.Args, w *resp.Writer) error {

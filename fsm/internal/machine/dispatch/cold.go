@@ -4,6 +4,7 @@ import (
 	"hash/crc32"
 
 	"github.com/raftkv/raftkv/fsm/command"
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
 	"github.com/raftkv/raftkv/fsm/keyspace"
@@ -16,20 +17,25 @@ const coldSteps, coldBytesPerStep = 1000, 64
 
 // chargeCold charges a command for the values that a replica may have to read from disk. A script pays for their time,
 // because it can use any number of keys that nobody has prefetched. A command on several collections reserves their
-// memory, because it holds them all at once. chargeCold reports whether that memory was granted.
+// memory, because it holds them all at once, unless it has OneValueAtATime. chargeCold reports whether that memory was
+// granted.
 func (c *Command) chargeCold(v *keyspace.View, args [][]byte) bool {
-	holds := !c.HasOneKey() && c.Group != spec.Generic && c.Group != spec.String
+	allHot := v.Concurrent && v.Cold == nil // no other replica runs this read, and this one has no cold values
+	holds := !c.HasOneKey() && c.Group != spec.Generic && c.Group != spec.String && !allHot
 	if !holds && !v.Scripted {
 		return true
 	}
 	var buf [4]spec.KeyPos
 	keys, _ := spec.Keys(buf[:0], c.Spec(), args)
-	total := 0
+	total, largest := 0, 0
 	for _, k := range keys {
 		bytes, may := v.ColdCost(args[k.Pos])
-		if total += bytes; may && v.Scripted {
+		if total, largest = total+bytes, max(largest, bytes); may && v.Scripted {
 			v.Steps += coldSteps + bytes/coldBytesPerStep
 		}
+	}
+	if isLocal := v.Memory == nil || v.Memory.Limit == nil; c.OneValueAtATime && (isLocal || v.ClusterVersion >= feature.SingleValues) {
+		total = largest
 	}
 	return !holds || len(keys) < 2 || v.Memory.Reserve(total)
 }
