@@ -58,7 +58,7 @@ func (n *Node) wire() error {
 		WrapLog: n.cfg.wrapLog, WrapVotes: n.cfg.wrapVotes, Statfs: n.cfg.statfs,
 		ColdFiles: func() (int64, bool) {
 			s := n.machine.TieringStats()
-			return s.FileBytes, s.Enabled
+			return s.FileBytes, s.FileBytes > 0 || n.machine.TieringInEffect()
 		},
 	})
 	spools, err := rebuild.Open(rebuild.Config{

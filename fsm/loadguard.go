@@ -31,7 +31,7 @@ type loadState struct {
 func (m *Machine) SetLoadGuard(g LoadGuard) { m.load.guard = g }
 
 func (m *Machine) loadTarget() snapshot.Target {
-	return snapshot.Target{Tiering: m.tiering, Memory: m.load.guard}
+	return snapshot.Target{Tiering: m.tiering, Scratch: m.scratch, Memory: m.load.guard}
 }
 
 // checkGrowth is called between the commands of an entry.

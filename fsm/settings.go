@@ -20,6 +20,11 @@ func (m *Machine) SettingValue(name string) system.Value {
 	return v
 }
 
+// TieringInEffect reports whether this node has data tiering, and the cluster version allows it. It never waits for Apply.
+func (m *Machine) TieringInEffect() bool {
+	return m.tiering != nil && m.status.load().system.Effective() >= feature.ColdValues
+}
+
 // SearchSettings returns the cluster's settings for search.
 func (m *Machine) SearchSettings() schema.Settings { return m.status.load().system.SearchSettings() }
 

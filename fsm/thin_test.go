@@ -103,12 +103,12 @@ func TestFailedExpansionIsIncomplete(t *testing.T) {
 	}
 }
 
-// Loading spills at any cluster version, but the previous release must be able to read the node's snapshots.
+// A load that is short of memory spills at any cluster version, but the previous release must be able to read the node's snapshots.
 func TestNoThinSnapshotBeforeItsVersion(t *testing.T) {
 	old := &rig{t: t, m: New(), now: start}
 	old.system(system.ClusterInit("test"), system.ClusterVersion(feature.ColdValues-1))
 	old.do("SET k " + strings.Repeat("v", 1000))
-	m, _ := tiered(t)
+	m := NewScratch(new(memoryStore).tiering(t))
 	if err := m.Restore(bytes.NewReader(stream(t, old.m))); err != nil || m.ColdBytes() == 0 {
 		t.Fatalf("got %v and %d cold bytes", err, m.ColdBytes())
 	}

@@ -2,7 +2,9 @@ package snapshot
 
 import (
 	"errors"
+	"math"
 
+	"github.com/raftkv/raftkv/fsm/feature"
 	"github.com/raftkv/raftkv/fsm/keyspace"
 )
 
@@ -10,6 +12,8 @@ import (
 type Target struct {
 	// Tiering makes the values beyond its budget cold as they are read.
 	Tiering *keyspace.Tiering
+	// Scratch applies that budget even to a snapshot from before feature.ColdValues; see deferSpilling.
+	Scratch bool
 	Memory  Memory
 }
 
@@ -34,6 +38,8 @@ const (
 	stepBytes, stepMemory = 256 << 10, 2 << 20
 	// parallelMemory is what the blocks in flight may allocate. With less to spare, they are decoded one at a time.
 	parallelMemory = 48 << 20
+	// spillMemory is what spilling the loaded values needs before it frees any.
+	spillMemory = 4 * stepMemory
 )
 
 // reserve makes room for n bytes and the next step of the input. It runs on the goroutine that reads the input, and
@@ -57,11 +63,23 @@ func (l *loader) reserve(n int64) error {
 	return l.err
 }
 
+// deferSpilling lifts the budget for a snapshot from before feature.ColdValues, whose cluster may still roll back to a
+// binary without tiering. Its values go cold only if the load would otherwise fail, because the log may raise the version.
+func (l *loader) deferSpilling() {
+	if l.target.Tiering != nil && !l.target.Scratch && l.version != 0 && l.version < feature.ColdValues {
+		l.deferred = math.MaxInt64 / 4
+		l.Space.Tier().Loaded.Add(-l.deferred)
+	}
+}
+
 // mustSpill reports whether the first values have taken memory that is now needed for data that cannot go cold.
 func (l *loader) mustSpill(n int64) bool {
 	t, memory := l.target.Tiering, l.target.Memory
 	if t == nil || l.Space == nil || l.spilled {
 		return false
+	}
+	if l.deferred != 0 {
+		return memory != nil && !memory.Reserve(n+spillMemory)
 	}
 	return l.Space.Tier().Loaded.Load()-t.Budget > t.Budget/3 || memory != nil && memory.Crowded(n)
 }
@@ -72,7 +90,7 @@ func (l *loader) spill() {
 		return
 	}
 	l.spilled = true
-	l.Space.Tier().Loaded.Add(l.target.Tiering.Budget)
+	l.Space.Tier().Loaded.Add(l.target.Tiering.Budget + l.deferred)
 	l.Space.SpillLoaded(l.keys.run, l.keys.db, func() bool { return l.target.Memory == nil || l.target.Memory.Reserve(0) })
 }
 

@@ -83,11 +83,12 @@ func (l *loader) read(r io.Reader) (*Loaded, error) {
 type loader struct {
 	*chunkReader
 	Loaded
-	types   *keyspace.Types
-	target  Target
-	spilled bool // see spill
-	discard bool // see Validate
-	serial  bool // see ValidateSerially
+	types    *keyspace.Types
+	target   Target
+	spilled  bool  // see spill
+	deferred int64 // what deferSpilling has added to the budget
+	discard  bool  // see Validate
+	serial   bool  // see ValidateSerially
 	thinState
 	keys keyDecoder // its Run collects the keys of the current database
 	jobs parallel.Queue
@@ -195,6 +196,7 @@ func (l *loader) createSpace(state *system.State) {
 	l.Space = keyspace.New(l.types, state.HashKey())
 	l.Space.SetCounter(l.counter)
 	l.Space.EnableTiering(l.target.Tiering)
+	l.deferSpilling()
 	if l.coldDir != "" {
 		l.restoreFiles = l.Space.Tier().Restore(l.coldDir)
 	}

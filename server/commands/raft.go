@@ -206,7 +206,7 @@ func cmdRaftStatus(s caller, _ [][]byte, w *resp.Writer) error {
 		w.BulkString(name)
 		w.Int(int64(value))
 	}
-	tiering := s.shared.Machine.TieringStats().Enabled
+	tiering := s.shared.Machine.TieringInEffect()
 	w.Map(16 + 2*boolToInt(tiering))
 	text("node-id", status.NodeID)
 	text("cluster-id", status.ClusterID)

@@ -57,9 +57,10 @@ func (p *process) coldRoom() int64 {
 // diskLow implements fsm.Tiering.DiskLow.
 func (p *process) diskLow() bool { return p.node != nil && p.node.DiskLow() }
 
-// tierSizes implements memory.Config.Tier.
+// tierSizes implements memory.Config.Tier. Until the cluster version has tiering, all data counts as being in memory, so
+// the cluster accepts only what the previous binary can load.
 func (p *process) tierSizes() (cold, capacity int64) {
-	if p.tiering == nil {
+	if !p.machine.TieringInEffect() {
 		return 0, 0
 	}
 	return p.machine.ColdBytes(), cmp.Or(p.node.DiskCapacity(), math.MaxInt64/4) // the volume's size may be unknown

@@ -1,0 +1,139 @@
+//go:build integration
+
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/raftkv/raftkv/tests/internal/proc"
+)
+
+// withoutTiering overrides the flags that proc.TieringEnv adds.
+var withoutTiering = []string{"--data-tiering", "no"}
+
+// awaitColdCharges waits until a script on n's group pays for values that may be cold, or until it no longer does. Only
+// with those charges does the script exceed the limit.
+func awaitColdCharges(t *testing.T, n *proc.Node, key string, want bool) {
+	t.Helper()
+	retry(t, n, "CONFIG", "SET", "script-max-steps", "100000")
+	retry(t, n, "SET", key, strings.Repeat("v", 200))
+	proc.Eventually(t, proc.Timeout, fmt.Sprint("cold values are charged: ", want), func() error {
+		_, err := n.Do("EVAL", "for i = 1, 150 do redis.call('STRLEN', KEYS[1]) end return 1", 1, key)
+		if charged := err != nil && strings.Contains(err.Error(), "script-max-steps"); charged != want || !charged && err != nil {
+			return fmt.Errorf("the script's error is %v", err)
+		}
+		return nil
+	})
+}
+
+func TestColdChargesFollowTheFlag(t *testing.T) {
+	t.Parallel()
+	leader := proc.NewNode(t, "node1", withoutTiering...).Start().WaitReady(proc.Timeout)
+	awaitColdCharges(t, leader, "k", false)
+	learner := proc.NewNode(t, "node2", "--learner", "--join", leader.Raft).Start(everythingCold...).WaitReady(proc.Timeout)
+	awaitColdCharges(t, leader, "k", true)
+
+	learner.Kill()
+	learner.Start(withoutTiering...)
+	awaitColdCharges(t, leader, "k", false)
+	learner.Term()
+	learner.Start(everythingCold...)
+	awaitColdCharges(t, leader, "k", true)
+	proc.Eventually(t, proc.Timeout, "the value is cold", func() error {
+		if got := coldField(t, learner.WaitReady(proc.Timeout), "cold_keys"); got != 1 {
+			return fmt.Errorf("%d are", got)
+		}
+		return nil
+	})
+}
+
+func TestColdChargesFollowTheFlagInAnotherGroup(t *testing.T) {
+	t.Parallel()
+	s := proc.StartSharded(t, 2, 1, withoutTiering...)
+	s.WaitBalanced()
+	home, other := s.Home.Nodes[0], s.Groups["g2"].Nodes[0]
+	proc.Fill(t, s.Client(), "key", 20)
+	homeKey, otherKey := keyOf(t, home), keyOf(t, other)
+	for _, step := range []struct {
+		flags   []string
+		charged bool
+	}{{everythingCold, true}, {nil, false}, {everythingCold, true}} {
+		other.Term()
+		other.Start(step.flags...).WaitReady(proc.Timeout)
+		awaitColdCharges(t, home, homeKey, step.charged)
+		awaitColdCharges(t, other, otherKey, step.charged)
+	}
+}
+
+// keyOf returns a key that n's group serves.
+func keyOf(t *testing.T, n *proc.Node) string {
+	t.Helper()
+	return n.MustDo("RANDOMKEY").(string)
+}
+
+func TestUpgradeDropsTheColdChargesOfThePreviousRelease(t *testing.T) {
+	t.Parallel()
+	n := proc.NewNode(t, "node1")
+	n.Binary = proc.BuildPrevious(t)
+	n.Start(everythingCold...).WaitReady(proc.Timeout)
+	awaitColdCharges(t, n, "k", true)
+	n.Term()
+	n.Binary = ""
+	n.Start(withoutTiering...).WaitReady(proc.Timeout)
+	awaitColdCharges(t, n, "k", true) // after a rollback, nothing would turn them on again
+	retry(t, n, "RAFT.UPGRADE")
+	awaitColdCharges(t, n, "k", false)
+}
+
+func TestOneFieldOfMoreDocumentsThanFitInMemory(t *testing.T) {
+	t.Parallel()
+	const documents, batch = 1200, 20
+	n := proc.NewNode(t, "node1", "--data-tiering", "yes", "--data-tiering-memory", "8mb")
+	n.Env = []string{"GOMEMLIMIT=96MiB"}
+	n.Start().WaitReady(proc.Timeout)
+	args, padding := []any{"JSON.MGET"}, strings.Repeat("v", 80_000)
+	for i := range documents {
+		args = append(args, fmt.Sprint("doc:", i))
+	}
+	for first := 0; first < documents; first += batch {
+		set := []any{"JSON.MSET"}
+		for i := first; i < first+batch; i++ {
+			set = append(set, args[i+1], "$", fmt.Sprintf(`{"n":%d,"padding":"%s"}`, i, padding))
+		}
+		retry(t, n, set...)
+	}
+	fields := n.MustDo(append(args, "$.n")...).([]any)
+	for i := range documents {
+		if want := fmt.Sprintf("[%d]", i); fields[i] != want {
+			t.Fatalf("got %v, want %s", fields[i], want)
+		}
+	}
+}
+
+func TestTieringWaitsForTheUpgrade(t *testing.T) {
+	t.Parallel()
+	const keys = coldKeys(500)
+	n := proc.NewNode(t, "node1")
+	n.Env = []string{"GOMEMLIMIT=128MiB"}
+	n.Binary = proc.BuildVersion13(t)
+	keys.write(t, n.Start().WaitReady(proc.Timeout))
+	n.MustDo("RAFT.SNAPSHOT")
+	n.MustDo("SET", "logged", coldValue(0))
+	n.Term()
+
+	n.Binary = ""
+	keys.check(t, n.Start(everythingCold...).WaitReady(proc.Timeout))
+	if got := coldField(t, n, "cold_data"); got != 0 {
+		t.Errorf("%d bytes are cold before the upgrade", got)
+	}
+	if got := coldField(t, n, "cold_disk_capacity"); got != 0 {
+		t.Errorf("the node offers %d bytes of disk before the upgrade", got)
+	}
+	if status := fmt.Sprint(n.MustDo("RAFT.STATUS")); strings.Contains(status, "data-tiering") {
+		t.Errorf("the node reports tiering before the upgrade: %s", status)
+	}
+	retry(t, n, "RAFT.UPGRADE")
+	(keys + 1).snapshot(t, n)
+}
