@@ -71,7 +71,8 @@ func (t *thinSnapshot) restore() error {
 		return damage
 	}
 	if !l.hasOtherVoter() {
-		return fmt.Errorf("%w; this node has no other voter to be rebuilt from, so put the file back, promote a learner or restore a backup", damage)
+		return fmt.Errorf("%w; this node has no other voter to be rebuilt from, so put the file back, promote a learner or restore a backup; otherwise, %s",
+			damage, coldstore.SalvageAdvice(l.dir.Path()))
 	}
 	if err := t.ReadCloser.(logstore.Rewinder).Rewind(); err != nil {
 		return err

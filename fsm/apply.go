@@ -243,6 +243,9 @@ func (a *applier) applyChunk(i int, p chunk.Chunk, w *resp.Writer) {
 
 // runProposal runs client proposal p, which is at index i in the batch.
 func (a *applier) runProposal(i int, p *entry.Proposal, w *resp.Writer) {
+	if s := a.m.salvage; s != nil {
+		p = s.beginProposal(p)
+	}
 	a.atomic = p.Atomic
 	a.breakers.logged, a.breakers.local = luahost.Breaker{Armed: p.Atomic}, luahost.Breaker{Armed: p.Atomic}
 	switch {

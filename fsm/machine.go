@@ -43,6 +43,7 @@ type Machine struct {
 	tiering *Tiering       // nil unless values may go cold; see SetTiering
 	spiller *spill.Spiller // set along with tiering; has its own lock
 	scratch bool           // see SetScratch
+	salvage *Salvage       // nil except in a tool
 
 	load loadState // only the applying goroutine changes it
 

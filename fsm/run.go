@@ -32,6 +32,9 @@ func (a *applier) runCommand(db int, cmd *entry.Command, w *resp.Writer, hint in
 		w.Error(resp.ErrDBRange)
 		return false, resp.ErrDBRange
 	}
+	if s := a.m.salvage; s != nil {
+		defer s.traceCommand(db, cmd)()
+	}
 	t := a.Txn(db)
 	if cmd.Read {
 		t.Seed = prng.Seed(a.batch.ID, 1<<63|a.local)

@@ -15,6 +15,7 @@ type savepoint struct {
 
 func (a *applier) beginUnit() savepoint {
 	a.unit.Begin(a.m.keys, &a.budget)
+	a.m.keys.Losses().BeginUnit()
 	a.m.pressure.ResetWrites()
 	return savepoint{a.m.changes.Mark(), len(a.progress.Flushes), a.progress.Actions.BeginUnit(), a.logged}
 }
@@ -29,6 +30,7 @@ func (a *applier) endUnit(start savepoint) error {
 	err := a.unit.End()
 	if err != nil {
 		a.m.group.AfterRollback(a.system.Shards())
+		a.m.keys.Losses().UndoUnit()
 		a.m.changes.Undo(start.changes)
 		a.progress.Actions.RollBack(start.actions)
 		// Later commands get the random seeds that they would have without the unit, which recovery omits.

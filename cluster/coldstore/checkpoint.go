@@ -3,7 +3,6 @@ package coldstore
 import (
 	"cmp"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -69,9 +68,9 @@ func (c *checkpoint) Finish() ([]byte, error) {
 
 // openCheckpoint opens the files of a manifest in dir.
 func openCheckpoint(dir string, manifest []byte) (map[uint32]*file, error) {
-	infos := make([]fileInfo, len(manifest)/binary.Size(fileInfo{}))
-	if n, err := binary.Decode(manifest, binary.LittleEndian, infos); err != nil || n != len(manifest) {
-		return nil, errors.New("the snapshot's list of cold files is invalid")
+	infos, err := parseManifest(manifest)
+	if err != nil {
+		return nil, err
 	}
 	opened := make(map[uint32]*file, len(infos))
 	for _, info := range infos {

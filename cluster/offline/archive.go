@@ -82,7 +82,7 @@ func (r *Recovery) dropAddresses(id datadir.Identity) error {
 // dropGraphs deletes the saved graphs of search indexes, unless the new cluster keeps all of the node's log. The
 // caller of an unfinished recovery may not know whether it does.
 func (r *Recovery) dropGraphs(id datadir.Identity) error {
-	if id.State != datadir.Joiner && !r.plan.Edits() && r.Unfinished == "" {
+	if id.State != datadir.Joiner && !r.plan.Edits() && r.salvage == nil && r.Unfinished == "" {
 		return nil
 	}
 	return os.RemoveAll(filepath.Join(r.dir, datadir.SearchDir))

@@ -122,10 +122,15 @@ func (r *Report) readSnapshots(dir string, votes *logstore.VoteStore) (newest lo
 			_, err = io.Copy(io.Discard, in)
 			in.Close()
 		}
-		if err != nil && i > 0 && !errors.Is(err, logstore.ErrNoKey) {
-			err = fmt.Errorf("%w; this snapshot is not the newest, so the node does not need it: delete it", err)
-		}
 		s := SnapshotReport{File: filepath.Join(dir, id), Intact: err == nil}
+		switch coldDamage := errors.Is(err, coldstore.ErrDamaged); {
+		case coldDamage && r.plan.DropLostKeys:
+			s.coldDamage, err = true, nil
+		case err != nil && i > 0 && !errors.Is(err, logstore.ErrNoKey):
+			err = fmt.Errorf("%w; this snapshot is not the newest, so the node does not need it: delete it", err)
+		case coldDamage:
+			err = fmt.Errorf("%w; if no other member has the data, %s", err, coldstore.SalvageAdvice(r.DataDir))
+		}
 		if err != nil {
 			r.addFinding(err)
 		}

@@ -17,6 +17,8 @@ type Plan struct {
 	Until uint64 // the last entry to keep; 0 means the end of the log
 	// Retry is the index of an entry to apply even though it has crashed this node.
 	Retry uint64
+	// DropLostKeys accepts a snapshot whose cold files are damaged; see Recovery.Lost.
+	DropLostKeys bool
 	// Keys decrypts the old files and encrypts the new ones; nil means plaintext.
 	Keys *keyring.Keyring
 	// Scratch holds the values that do not fit into memory; see fsm.NewScratch.

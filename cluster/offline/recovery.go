@@ -20,6 +20,8 @@ type Recovery struct {
 	// Notes describe, for the operator, what the plan omits.
 	Notes []string
 	Risks []Risk
+	// Lost lists the keys that the new cluster lacks because of damaged cold files, sorted by database and name.
+	Lost []fsm.LostKey
 	// Unfinished is the old cluster's UUID if an earlier recovery was interrupted after switching
 	// the directory to the new cluster. Apply then only finishes that recovery.
 	Unfinished string
@@ -34,6 +36,7 @@ type Recovery struct {
 	othersApplied uint64           // highest index known to be applied by a node in PeerOptions.Compare
 	old           datadir.Identity // the identity being replaced
 	machine       *fsm.Machine     // the replayed state
+	salvage       *fsm.Salvage     // nil unless the cold files of base are damaged
 	release       func()
 	crash         func(step string) error // see runSteps
 }

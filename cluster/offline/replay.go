@@ -27,6 +27,9 @@ func (r *Recovery) replay() error {
 	if err != nil {
 		return err
 	}
+	if r.base.coldDamage && len(r.plan.Skip) > 0 {
+		return errSkipWithDamage
+	}
 	var known *outcomes
 	first := r.plan.firstEdit(r.Report.Last().Index)
 	// Commands that follow the first edited entry can have been acknowledged only if some node
@@ -45,10 +48,14 @@ func (r *Recovery) replay() error {
 			return err
 		}
 	}
-	r.machine, err = r.replayWith(replayPass{selects: r.plan.keeps, edit: e.edit, apply: e.apply})
-	if err != nil {
+	pass := replayPass{selects: r.plan.keeps, edit: e.edit, apply: e.apply}
+	if r.base.coldDamage {
+		pass.apply = func(_ *fsm.Machine, at fsm.Position, b *entry.Batch) { r.salvage.Apply(at, b) }
+	}
+	if r.machine, err = r.replayWith(pass); err != nil {
 		return err
 	}
+	r.dropLostKeys()
 	r.warnAboutOutcomes(e)
 	return r.checkShards(&s.shards)
 }
@@ -202,6 +209,9 @@ func (r *Recovery) recordCrashes(w *poison.Watchdog) {
 func (r *Recovery) loadBase(m *fsm.Machine) error {
 	if r.base.File == "" {
 		return nil
+	}
+	if r.base.coldDamage {
+		return r.salvageBase(m)
 	}
 	dir := r.stores(datadir.SnapshotDir)
 	if err := r.Report.readSnapshot(r.base.File, m.Restore); fsm.IsNewerVersion(err) {

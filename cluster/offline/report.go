@@ -60,6 +60,8 @@ type SnapshotReport struct {
 	Intact bool   `json:"whole"` // all checksums match
 	// Loaded is set if the snapshot was restored successfully. Only the newest is tried.
 	Loaded bool `json:"loaded"`
+
+	coldDamage bool // some cold values cannot be read, which Plan.DropLostKeys accepts
 }
 
 // ConfigReport is the latest configuration, committed or not.

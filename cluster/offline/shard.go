@@ -139,7 +139,7 @@ func (r *Recovery) checkShards(s *shardScan) error {
 func (r *Recovery) checkSoleVoter() error {
 	me, s := r.Report.NodeID, r.machine.Shards()
 	isGroup := s.Sharded() && (s.Status == shard.Active || s.Status == shard.Waiting)
-	if isGroup || r.plan.Edits() || r.Report.id.Successor != nil || !slices.Equal(r.Report.Configuration.Voters, []string{me}) {
+	if isGroup || r.plan.Edits() || r.hasColdDamage() || r.Report.id.Successor != nil || !slices.Equal(r.Report.Configuration.Voters, []string{me}) {
 		return nil
 	}
 	var warning string

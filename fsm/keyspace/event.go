@@ -223,6 +223,7 @@ func (s *Space) EmitReplaced() {
 
 // emit records an event for key and adds the key's length to Space.Written.
 func (t *Txn) emit(kind Kind, key []byte) {
+	t.space.losses.noteWrite(t.index, key)
 	t.space.written += len(key)
 	t.space.changed = true
 	if x := t.space.export; x != nil && kind != Expired { // removeFields decides for expired fields

@@ -92,6 +92,7 @@ func (v *View) CountLabeled(name, value []byte) int {
 // lack the label, but calls it only once for each key.
 func (v *View) EachLabeled(name, value []byte, fn func(Entry) bool) {
 	const lookupSteps = 15
+	v.space.losses.noteWalk(v)
 	d, label := v.data(), v.space.labelPosition(name, value)
 	visit := func(_ uint64, r dict.Record) bool {
 		e := v.space.entryOf(r)

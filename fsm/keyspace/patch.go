@@ -25,7 +25,7 @@ func (s *Space) PatchArriving(db int, p *Patch, offset int64) error {
 	if err == nil {
 		err = (&Item{ExpireAt: p.ExpireAt}).check()
 	}
-	if err != nil {
+	if err != nil || s.losses.skipsPatch(db, p.Key) {
 		return err
 	}
 	v := s.open(db).writable(at, p.Key, p.Type)

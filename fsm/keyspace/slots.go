@@ -152,6 +152,7 @@ func (s *Space) PutArriving(db int, it Item, offset int64) error {
 		return err
 	}
 	c.version, c.expireAt = s.nextVersion(), c.expireAt.shift(offset)
+	s.losses.noteArrival(db, it.Key)
 	s.open(db).put(at, it.Key, c)
 	return nil
 }
@@ -160,6 +161,7 @@ func (s *Space) PutArriving(db int, it Item, offset int64) error {
 func (s *Space) DeleteArriving(db int, key []byte) error {
 	at, err := s.arrivingPlace(key)
 	if err == nil {
+		s.losses.noteArrival(db, key)
 		s.open(db).remove(at, key)
 	}
 	return err

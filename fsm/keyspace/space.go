@@ -79,6 +79,7 @@ type Space struct {
 	effects   *Effects
 	accessLog AccessLog
 	watcher   Watcher
+	losses    *Losses // set only during a salvage
 }
 
 type database struct {

@@ -27,6 +27,7 @@ func (t *Txn) ExpireNothing() { t.at.Logged = 0 }
 // Get returns the entry of a live key. The entry is valid until the next write. A following write
 // to the same key reuses the lookup.
 func (t *Txn) Get(key []byte) (Entry, bool) {
+	t.space.losses.noteLookup(&t.View, key)
 	d := t.View.data() // a lookup does not create the database
 	if d == t.space.unused || !d.seek(t.place(key), key) {
 		return Entry{}, false
@@ -115,6 +116,7 @@ func (t *Txn) newObject(v Value) *object {
 }
 
 func (t *Txn) store(key []byte, b body, expireAt Deadline) {
+	t.space.losses.noteReplaced(t.index, key)
 	t.space.beforeKeyWrite()
 	t.emit(Changed, key)
 	t.recordWrite(key, b.kind)
@@ -152,6 +154,7 @@ func (t *Txn) store(key []byte, b body, expireAt Deadline) {
 // storeExpired handles a write with a past deadline: the key is removed, but counts as having been
 // created.
 func (t *Txn) storeExpired(key []byte) {
+	t.space.losses.noteReplaced(t.index, key)
 	t.space.lastStore = 0
 	t.emit(Removed, key)
 	if t.space.classes&Creations != 0 && !t.Exists(key) {
@@ -350,6 +353,7 @@ func (t *Txn) Hold(text Text) []byte {
 
 // Delete removes key and reports whether it existed.
 func (t *Txn) Delete(key []byte) bool {
+	t.space.losses.noteDelete(&t.View, key)
 	if !t.Exists(key) {
 		return false
 	}

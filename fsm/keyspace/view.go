@@ -140,6 +140,7 @@ func (v *View) PeekUndeclared(key []byte) (Entry, bool) {
 
 // Peek is Get, but does not count as a hit or miss.
 func (v *View) Peek(key []byte) (Entry, bool) {
+	v.space.losses.noteLookup(v, key)
 	r, ok := v.lookup(key)
 	if !ok {
 		return Entry{}, false
@@ -221,6 +222,7 @@ func (v *View) Len() int {
 // checkPendingExpiry makes TickNeeded report true if any key's deadline has passed on the reader's
 // clock (Now) but not yet in log time (Logged).
 func (v *View) checkPendingExpiry() {
+	v.space.losses.noteWalk(v)
 	if d := v.data(); v.at.Now > v.at.Logged && d.visibleDue(v.at.Now) > d.visibleDue(v.at.Logged) {
 		v.tickNeeded = true
 	}

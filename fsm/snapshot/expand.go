@@ -33,6 +33,8 @@ type expander struct {
 	out      *chunkWriter
 	read     func(cold.Ref) ([]byte, error)
 	manifest []byte
+	// replace, if set, is called before each key, and reports whether it has consumed that key.
+	replace func(db int) bool
 }
 
 func (x *expander) run(r io.Reader) error {
@@ -73,13 +75,15 @@ func (x *expander) section(tag byte) {
 }
 
 func (x *expander) database() {
-	x.number() // the database
+	db := int(x.number())
 	x.number() // the count of keys
 	for x.ok() {
 		switch {
 		case x.in.more():
 			x.out.beforeKey()
-			x.key()
+			if x.replace == nil || !x.replace(db) {
+				x.key()
+			}
 		case x.in.flags&flagLast != 0:
 			return
 		default: // the next block

@@ -45,6 +45,9 @@ func runRecover(args []string, env environment) error {
 	}
 	checkUsersFiles(cfg, plan.Keys, r)
 	explainLoss(env, r, plan.Until)
+	if err := reportLostKeys(env.stdout, cfg.DropLostKeys, r.Lost); err != nil {
+		return err
+	}
 	answers := bufio.NewReader(os.Stdin)
 	if err := confirmRisks(cfg, r.Risks, answers, env.stdout); err != nil {
 		return err
@@ -147,7 +150,7 @@ func ignoreEOF(err error) error {
 
 func recoveryPlan(cfg *config.Recover, env environment) (offline.Plan, error) {
 	plan := offline.Plan{
-		Retry: cfg.RetryEntry, RecordCrashes: true,
+		Retry: cfg.RetryEntry, RecordCrashes: true, DropLostKeys: cfg.DropLostKeys != "",
 		Progress: func(line string) { fmt.Fprintln(env.stdout, line) },
 		Log:      slog.New(slog.NewTextHandler(env.stderr, nil)),
 	}

@@ -18,13 +18,14 @@ type Check struct {
 
 // Recover is the configuration of raftkv recover.
 type Recover struct {
-	DataDir    string   `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of the stopped node that will continue alone."`
-	Ask        []string `group:"addresses" placeholder:"ADDR" help:"Additional Raft addresses to probe for running members, besides those recorded in the data directory."`
-	Foreign    []string `group:"addresses" placeholder:"ADDR" help:"Former member addresses that are now used by another service. Responses from them are ignored unless they come from a node."`
-	Compare    []string `group:"node" placeholder:"DIR" help:"Data directories of the other survivors. Recovery is refused if any of them is more up to date."`
-	Skip       []string `group:"node" placeholder:"INDEX" help:"Skip this log entry and keep all others. 57.2 skips only the second command of entry 57, and 57.2-9 a range of its commands."`
-	Until      *uint64  `group:"node" placeholder:"INDEX" help:"Keep the log up to and including this entry. All later writes are lost."`
-	RetryEntry uint64   `group:"node" placeholder:"INDEX" help:"Retry a log entry that has crashed the node."`
+	DataDir      string   `group:"node" required:"" placeholder:"DIR" type:"plain" help:"Data directory of the stopped node that will continue alone."`
+	Ask          []string `group:"addresses" placeholder:"ADDR" help:"Additional Raft addresses to probe for running members, besides those recorded in the data directory."`
+	Foreign      []string `group:"addresses" placeholder:"ADDR" help:"Former member addresses that are now used by another service. Responses from them are ignored unless they come from a node."`
+	Compare      []string `group:"node" placeholder:"DIR" help:"Data directories of the other survivors. Recovery is refused if any of them is more up to date."`
+	Skip         []string `group:"node" placeholder:"INDEX" help:"Skip this log entry and keep all others. 57.2 skips only the second command of entry 57, and 57.2-9 a range of its commands."`
+	Until        *uint64  `group:"node" placeholder:"INDEX" help:"Keep the log up to and including this entry. All later writes are lost."`
+	RetryEntry   uint64   `group:"node" placeholder:"INDEX" help:"Retry a log entry that has crashed the node."`
+	DropLostKeys string   `group:"node" placeholder:"FILE" type:"plain" help:"If files with cold values are damaged or missing, continue without the keys that depend on them, and list those keys in this file."`
 	Encryption
 	TLSPaths
 	ConfigFile string   `group:"other" name:"config" placeholder:"FILE" type:"plain" help:"The node's config file. The data directory, key file and certificates are read from it, or from the node's environment variables."`
@@ -66,7 +67,8 @@ const logDescription = "Lists the log entries of a stopped node or an archive, o
 	"It does not apply or modify anything. See raftkv help poison."
 
 const recoverDescription = "Recovers a cluster that has permanently lost its quorum, by making one survivor the only voter of a new cluster " +
-	"with all of that node's data. With --skip or --until it removes a log entry that crashes every node: see raftkv help poison.\n\n" +
+	"with all of that node's data. With --skip or --until it removes a log entry that crashes every node: see raftkv help poison. " +
+	"With --drop-lost-keys it saves the other keys of a node whose cold values are damaged: see raftkv help tiering.\n\n" +
 	"First run raftkv check on all surviving data directories, and choose the one whose last entry has the highest (term, index). " +
 	"This command checks whether the other members are still running; if they use TLS, it needs this node's certificate. " +
 	"New nodes can join afterwards. Other nodes of the old cluster can never rejoin with their old data."
