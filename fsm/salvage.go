@@ -130,16 +130,15 @@ func (s *Salvage) loseIfDependent(db int, cmd *entry.Command, t *keyspace.Trace)
 	// Commands such as RENAME remove a key whatever its value is.
 	removalsAreExact := c.Group == spec.Generic && !t.UsedUnknown && !s.inDoubt
 	lose := func(k keyspace.KeyName) {
-		_, written := t.Written[k]
-		if _, stored := s.m.keys.Find(k.DB, []byte(k.Key)); stored || !written || !removalsAreExact {
+		if _, stored := s.m.keys.Find(k.DB, []byte(k.Key)); stored || !removalsAreExact || !slices.Contains(t.Written, k) {
 			s.losses.Lose(k)
 		}
 	}
-	for k := range t.Written {
+	for _, k := range t.Written {
 		lose(k)
 	}
 	inOtherDB := false // the destination is, as with MOVE or COPY
-	for k := range t.LookedUp {
+	for _, k := range t.LookedUp {
 		if k.DB != db {
 			inOtherDB = true
 			lose(k)

@@ -204,7 +204,7 @@ func TestSalvageDuringASlotMove(t *testing.T) {
 	r := newMoveRig(t)
 	from, to := r.groups[0], r.groups[1]
 	from.repeat(1000, "RPUSH {a}edited LOST%040d")
-	from.do("SET {a}replaced "+lostText, "SET {a}good "+goodText)
+	from.do("SET {a}replaced "+lostText, "SET {a}untouched "+lostText, "SET {a}good "+goodText)
 	v := from.open(to, slotsOfTag("a"))
 	v.catchUp()
 	source, store := tiered(t)
@@ -214,12 +214,27 @@ func TestSalvageDuringASlotMove(t *testing.T) {
 	s := restoreDamaged(t, to.m, source, store, hasLostText)
 	from.do("LPOP {a}edited", "SET {a}replaced new")
 	v.finish()
-	if lost, _ := s.Finish(); len(lost) != 1 || lost[0].Key != "{a}edited" || lost[0].Hidden {
+	if lost, _ := s.Finish(); len(lost) != 2 || lost[0].Key != "{a}edited" || lost[1].Key != "{a}untouched" || lost[0].Hidden {
 		t.Errorf("got %+v", lost)
 	}
-	got, _ := (&rig{m: to.m}).read(0, "EXISTS {a}edited", "GET {a}replaced", "STRLEN {a}good")
+	got, _ := (&rig{m: to.m}).read(0, "EXISTS {a}edited {a}untouched", "GET {a}replaced", "STRLEN {a}good")
 	if want := ":0 $3 new :200"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestSalvageDropsHiddenKeys(t *testing.T) {
+	r := newMoveRig(t)
+	from, to := r.groups[0], r.groups[1]
+	from.do("SET {a}lost " + lostText)
+	v := from.open(to, slotsOfTag("a"))
+	v.catchUp()
+	source, store := tiered(t)
+	if err := source.Restore(bytes.NewReader(stream(t, to.m))); err != nil {
+		t.Fatal(err)
+	}
+	if lost, _ := restoreDamaged(t, to.m, source, store, hasLostText).Finish(); len(lost) != 1 || !lost[0].Hidden || to.m.Bytes() != 0 {
+		t.Errorf("got %+v, and %d bytes remain", lost, to.m.Bytes())
 	}
 }
 

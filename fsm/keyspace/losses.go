@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"cmp"
+	"encoding/binary"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/internal/base/dict"
@@ -17,8 +18,8 @@ import (
 // The note methods, BeginUnit and UndoUnit do nothing if the receiver is nil.
 type Losses struct {
 	space *Space
-	// keys is indexed by contents instead of numbers, so that it follows FLUSHDB, SWAPDB and their rollback.
-	keys     map[*database]map[string]*loss
+	// Each database has the index of its part of all, which thus follows FLUSHDB, SWAPDB and their rollback.
+	all      []*loss
 	replaced []*loss // the keys that were unknown at BeginUnit, and have been replaced since
 	diverged bool
 
@@ -44,15 +45,16 @@ type Trace struct {
 	// UsedLost is set if the command has looked up a lost key, and UsedUnknown if that key had no placeholder.
 	UsedLost, UsedUnknown bool
 	// Walked is set if the command has counted or listed the keys of a database that has lost any.
-	Walked            bool
-	LookedUp, Written map[KeyName]struct{}
+	Walked bool
+	// LookedUp and Written may repeat a key.
+	LookedUp, Written []KeyName
 }
 
 // TrackLosses starts to follow lost keys. The given keys must hold their placeholders.
 func (s *Space) TrackLosses(placeholders []KeyName) *Losses {
-	l := &Losses{space: s, keys: make(map[*database]map[string]*loss)}
+	l := &Losses{space: s}
 	for _, k := range placeholders {
-		if e, stored := s.Find(k.DB, []byte(k.Key)); stored {
+		if e, stored := l.stored(k); stored {
 			l.entry(k).version = e.Version()
 		}
 	}
@@ -67,7 +69,7 @@ func (s *Space) Losses() *Losses { return s.losses }
 // findLinks records the other ends of the links that the lost values had.
 func (l *Losses) findLinks() {
 	for _, d := range l.space.dbs {
-		if len(l.keys[d]) == 0 {
+		if d.lost == nil {
 			continue
 		}
 		v := l.space.View(d.number, Instant{})
@@ -78,8 +80,8 @@ func (l *Losses) findLinks() {
 			if c, is := r.Ref.Value.(Linked); is {
 				l.BeginTrace()
 				c.Links(v, r.Key, func([]byte) bool { return true }) // it looks up both ends, but yields no placeholder
-				for other := range l.EndTrace().LookedUp {
-					if lost := l.keys[d][other.Key]; lost != nil {
+				for _, other := range l.EndTrace().LookedUp {
+					if lost := l.find(d.number, []byte(other.Key)); lost != nil {
 						lost.linked = append(lost.linked, string(r.Key))
 					}
 				}
@@ -90,9 +92,7 @@ func (l *Losses) findLinks() {
 }
 
 // BeginTrace precedes a command.
-func (l *Losses) BeginTrace() {
-	l.trace = &Trace{LookedUp: make(map[KeyName]struct{}), Written: make(map[KeyName]struct{})}
-}
+func (l *Losses) BeginTrace() { l.trace = new(Trace) }
 
 // EndTrace returns what has happened since BeginTrace.
 func (l *Losses) EndTrace() *Trace {
@@ -120,11 +120,11 @@ func (l *Losses) Diverged() bool { return l.diverged }
 
 // Has reports whether a key is lost at the given log time.
 func (l *Losses) Has(k KeyName, now int64) bool {
-	lost := l.keys[l.space.db(k.DB)][k.Key]
+	lost := l.find(k.DB, []byte(k.Key))
 	if lost == nil || lost.unknown {
 		return lost != nil
 	}
-	e, stored := l.space.Find(k.DB, []byte(k.Key))
+	e, stored := l.stored(k)
 	return stored && e.Version() == lost.version && (l.space.Expiry(e) == 0 || l.space.Expiry(e) > now)
 }
 
@@ -139,17 +139,22 @@ type LostKey struct {
 func (l *Losses) Drop(now int64) (dropped []LostKey) {
 	s := l.space
 	for _, d := range s.dbs {
-		for key, lost := range l.keys[d] {
-			if k := (KeyName{d.number, key}); l.Has(k, now) {
-				dropped = append(dropped, LostKey{k, lost.version == 0})
-			}
+		if d.lost == nil {
+			continue
 		}
+		d.lost.Ascend(0, func(pos uint64, r dict.Record) bool {
+			k := KeyName{d.number, string(r.Key)}
+			if l.Has(k, now) {
+				dropped = append(dropped, LostKey{k, l.find(k.DB, r.Key).version == 0})
+			}
+			if l.Has(k, 0) { // also an expired placeholder
+				s.open(k.DB).remove(place{pos: pos}, r.Key)
+			}
+			return true
+		})
+		d.lost = nil
 	}
 	s.losses = nil
-	for _, k := range dropped {
-		key := []byte(k.Key)
-		s.open(k.DB).remove(place{pos: s.position(key)}, key)
-	}
 	slices.SortFunc(dropped, func(a, b LostKey) int { return cmp.Or(cmp.Compare(a.DB, b.DB), cmp.Compare(a.Key, b.Key)) })
 	return dropped
 }
@@ -170,19 +175,38 @@ func (l *Losses) UndoUnit() {
 	}
 }
 
+// stored is like Space.Find, but includes hidden keys.
+func (l *Losses) stored(k KeyName) (Entry, bool) {
+	key := []byte(k.Key)
+	r, ok := l.space.db(k.DB).keys.Get(l.space.position(key), key)
+	return l.space.entryOf(r), ok
+}
+
+// find returns the state of a key, or nil if it was never lost.
+func (l *Losses) find(db int, key []byte) *loss {
+	if index := l.space.db(db).lost; index != nil {
+		if r, found := index.Get(l.space.position(key), key); found {
+			return l.all[binary.LittleEndian.Uint64(r.Data)]
+		}
+	}
+	return nil
+}
+
+// entry is like find, but adds the key if necessary.
 func (l *Losses) entry(k KeyName) *loss {
-	d := l.space.open(k.DB)
-	if l.keys[d] == nil {
-		l.keys[d] = make(map[string]*loss)
+	d, key := l.space.open(k.DB), []byte(k.Key)
+	if d.lost == nil {
+		d.lost = new(dict.Table)
 	}
-	if l.keys[d][k.Key] == nil {
-		l.keys[d][k.Key] = new(loss)
+	if c := new(dict.Cursor); !c.Seek(d.lost, l.space.position(key), key, nil) {
+		c.Put(key, nil, binary.LittleEndian.AppendUint64(nil, uint64(len(l.all))), nil)
+		l.all = append(l.all, new(loss))
 	}
-	return l.keys[d][k.Key]
+	return l.find(k.DB, key)
 }
 
 func (l *Losses) isUnknown(db int, key []byte) bool {
-	lost := l.keys[l.space.db(db)][string(key)]
+	lost := l.find(db, key)
 	return lost != nil && lost.unknown
 }
 
@@ -200,20 +224,20 @@ func (l *Losses) lookUp(v *View, key []byte) {
 		return
 	}
 	k := KeyName{v.index, string(key)}
-	if l.trace.LookedUp[k] = struct{}{}; l.Has(k, v.at.Logged) {
+	if l.trace.LookedUp = append(l.trace.LookedUp, k); l.Has(k, v.at.Logged) {
 		l.trace.UsedLost, l.trace.UsedUnknown = true, l.trace.UsedUnknown || l.isUnknown(v.index, key)
 	}
 }
 
 func (l *Losses) noteWalk(v *View) {
-	if l != nil && l.trace != nil && len(l.keys[v.data()]) > 0 {
+	if l != nil && l.trace != nil && v.data().lost != nil {
 		l.trace.Walked = true
 	}
 }
 
 func (l *Losses) noteWrite(db int, key []byte) {
 	if l != nil && l.trace != nil {
-		l.trace.Written[KeyName{db, string(key)}] = struct{}{}
+		l.trace.Written = append(l.trace.Written, KeyName{db, string(key)})
 	}
 }
 
@@ -259,7 +283,7 @@ func (l *Losses) skipsPatch(db int, key []byte) bool {
 
 // forget ends the state unknown. A placeholder needs no such step, because the key's version changes.
 func (l *Losses) forget(db int, key []byte) {
-	if lost := l.keys[l.space.db(db)][string(key)]; lost != nil && lost.unknown {
+	if lost := l.find(db, key); lost != nil && lost.unknown {
 		lost.unknown, l.replaced = false, append(l.replaced, lost)
 	}
 }

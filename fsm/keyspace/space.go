@@ -99,6 +99,8 @@ type database struct {
 	labels labelIndex
 	totals
 	cold coldTotals
+	// lost holds positions in Losses.all. It is nil outside a salvage.
+	lost *dict.Table
 	// savedTotals holds the totals at Begin, if logMark is current.
 	savedTotals totals
 	logMark     uint64
