@@ -230,7 +230,13 @@ func (l *Losses) lookUp(v *View, key []byte) {
 }
 
 func (l *Losses) noteWalk(v *View) {
-	if l != nil && l.trace != nil && v.data().lost != nil {
+	if l != nil {
+		l.walk(v)
+	}
+}
+
+func (l *Losses) walk(v *View) {
+	if l.trace != nil && v.data().lost != nil {
 		l.trace.Walked = true
 	}
 }
