@@ -41,9 +41,13 @@ func TestColdChargesFollowTheFlag(t *testing.T) {
 	learner.Term()
 	learner.Start(everythingCold...)
 	awaitColdCharges(t, leader, "k", true)
-	proc.Eventually(t, proc.Timeout, "the value is cold", func() error {
-		if got := coldField(t, learner.WaitReady(proc.Timeout), "cold_keys"); got != 1 {
-			return fmt.Errorf("%d are", got)
+	learner.WaitReady(proc.Timeout)
+	written := 0
+	proc.Eventually(t, proc.Timeout, "values go cold again", func() error {
+		written++ // only growth is certain to start a pass
+		retry(t, leader, "SET", fmt.Sprint("key:", written), coldValue(written))
+		if coldField(t, learner, "cold_keys") == 0 {
+			return fmt.Errorf("none of %d is cold", written)
 		}
 		return nil
 	})
