@@ -78,7 +78,7 @@ var rules = []rule{
 	{"fsm/document/jsonpath", []string{"fsm/workmem", "fsm/document", "fsm/libm"}},
 	{"fsm/rdb", []string{"fsm/workmem"}},
 	{"fsm/internal/base/cfloat", []string{"resp"}},
-	{"fsm/command", with(structures, "fsm/workmem", "fsm/keyspace", "fsm/permission", "fsm/script", "resp", "resp/spec")},
+	{"fsm/command", with(structures, "fsm/internal/base/cold", "fsm/workmem", "fsm/keyspace", "fsm/permission", "fsm/script", "resp", "resp/spec")},
 	{"fsm/datatype", []string{"fsm/command", "fsm/keyspace", "fsm/rdb", "fsm/system"}},
 	// Only the table, and the commands that are defined across types, may name a type.
 	{"fsm/types", []string{"fsm/datatype", "fsm/types/*", "resp/spec"}},
@@ -109,7 +109,7 @@ var rules = []rule{
 	{"fsm/internal/machine/observer", with(machineParts, "fsm/script", "fsm/shard/guard")},
 	{"fsm/internal/machine/once", with(machineParts, "fsm/generic", "fsm/replycache", "fsm/shard/guard", "fsm/workmem")},
 	{"fsm/internal/machine/pressure", []string{"fsm/keyspace", "fsm/workmem"}},
-	{"fsm/internal/machine/spill", []string{"fsm/internal/base/cold", "fsm/keyspace"}},
+	{"fsm/internal/machine/spill", []string{"fsm/internal/base/cold", "fsm/keyspace", "fsm/search/schema/filter"}},
 	{"fsm/internal/machine/readlock", []string{"fsm/keyspace"}},
 	{"fsm/internal/machine/luahost", with(machineParts, "fsm/internal/machine/spill", "fsm/internal/machine/budget", "fsm/internal/machine/observer", "fsm/internal/machine/pressure", "fsm/internal/base/prng", "fsm/internal/machine/unit", "fsm/lua", "fsm/permission", "fsm/script", "fsm/shard/guard", "fsm/snapshot")},
 	{"fsm/internal/machine/unit", with(machineParts, "fsm/internal/machine/budget")},
