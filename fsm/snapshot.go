@@ -171,15 +171,22 @@ func ValidateSnapshot(r io.Reader) (Position, error) {
 }
 
 // Reload is like Replace, but drops m's data before it calls load for the new state, so that only
-// one state is in memory. An open snapshot keeps the old data alive; see RevokeSnapshots.
+// one state is in memory and in cold files. An open snapshot keeps the old data and its files alive; see
+// RevokeSnapshots.
 //
 // Meanwhile m acts as it does during a long Apply: methods that need the data wait, and the others
 // report the old position, users and settings. If load fails, m stays locked forever, because it
 // has no state to serve, and the process must exit.
 func (m *Machine) Reload(load func() (*Machine, error)) error {
+	if m.spiller != nil {
+		defer m.spiller.Pause()()
+	}
 	m.mu.LockDrained()
 	if tier := m.keys.Tier(); tier != nil { // the spiller refers to it until the new state is published
 		tier.DropCache()
+		if m.OpenSnapshots() == 0 { // reads without a view only fill the cache, and ignore errors
+			tier.Close()
+		}
 	}
 	empty := keyspace.New(m.types.Storage(), [16]byte{})
 	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners
