@@ -265,8 +265,9 @@ func (n *Node) DiskCapacity() int64 { return n.disk.Space().Capacity }
 // ColdRoom returns Local().Disk.ColdRoom, and is cheap.
 func (n *Node) ColdRoom() int64 { return n.disk.ColdRoom() }
 
-// DiskLow reports whether the node's free space is below its reserve, and is cheap.
-func (n *Node) DiskLow() bool { return n.disk.Low() }
+// DiskLow reports whether the node's free space is below its reserve, or too little for a copy of the state that is
+// about to be written. It is cheap.
+func (n *Node) DiskLow() bool { return n.disk.Low() || n.reclaimer.Compacting() }
 
 // MemoryLimits returns the limits that the other voters' memory imposes on writes.
 func (n *Node) MemoryLimits() api.MemoryLimits { return n.peers.MemoryLimits() }

@@ -52,6 +52,7 @@ type applier struct {
 	outbox            *write.Outbox
 	rebuilder         *repair.Rebuilder
 	proposalForwarder *write.ProposalForwarder
+	reclaimer         *snapshot.Reclaimer
 	snapshotter       *snapshot.Snapshotter
 	terms             *termOpener
 

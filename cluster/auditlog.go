@@ -25,6 +25,13 @@ type AuditLog interface {
 // SetAuditLog gives the node an audit log. It must be called before Start.
 func (n *Node) SetAuditLog(log AuditLog) { n.launcher.applier.auditLog = log }
 
+// syncAuditLog calls Sync if the node has an audit log.
+func (n *Node) syncAuditLog(ctx context.Context, index uint64) {
+	if log := n.launcher.applier.auditLog; log != nil {
+		log.Sync(ctx, index)
+	}
+}
+
 func reportConfiguration(log AuditLog, index uint64, c raft.Configuration) {
 	var voters, learners []string
 	for _, s := range c.Servers {

@@ -524,7 +524,7 @@ func testRebuildRejectsCorruptCopy(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
-		defer n2.rebuilder.Spools.Remove(file)
+		defer file.Close()
 		m := fsm.New()
 		return m, m.Restore(file)
 	}

@@ -89,13 +89,15 @@ func testTransfersAreEncrypted(t *testing.T) {
 	}
 	file, err := n2.rebuilder.Download(&repair.RebuildJob{Nonce: "nonce", Ctx: background(t), From: n1.prepareCopy(t)})
 	must(t, err)
+	if spools, _ := filepath.Glob(filepath.Join(n1.dir, rebuild.Pattern)); len(spools) != 1 {
+		t.Errorf("the leader has the spools %q, want one", spools)
+	}
 	for _, tn := range nodes {
-		spools, _ := filepath.Glob(filepath.Join(tn.dir, rebuild.Pattern))
-		if found := keys.FilesWith(t, tn.dir, secretValue); found != nil || len(spools) != 1 {
-			t.Errorf("plaintext in %q, with the spools %q", found, spools)
+		if found := keys.FilesWith(t, tn.dir, secretValue); found != nil {
+			t.Errorf("plaintext in %q", found)
 		}
 	}
-	n2.rebuilder.Spools.Remove(file)
+	file.Close()
 	must(t, n2.Rebuild(background(t), ""))
 	sameState(t, nodes)
 }

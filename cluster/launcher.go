@@ -178,6 +178,7 @@ type restorer struct {
 
 // Restore updates the log store before hashicorp/raft resumes from the snapshot.
 func (r restorer) Restore(rc io.ReadCloser) error {
+	r.reclaimer.PrepareLoad(r.snaps)
 	if err := r.applier.Restore(rc); err != nil {
 		return err
 	}

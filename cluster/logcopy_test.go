@@ -16,7 +16,6 @@ import (
 
 	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/logcopy"
-	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 )
 
 // dialBlocker is a firewall for the outbound connections of a node.
@@ -207,11 +206,11 @@ func TestSlowSnapshotSourceDelaysNoElection(t *testing.T) {
 			return conn
 		}
 		c.behind.run(t, "n3")
-		spools := func() []string {
-			names, _ := filepath.Glob(filepath.Join(c.behind.dir, rebuild.Pattern))
+		downloads := func() []string {
+			names, _ := filepath.Glob(filepath.Join(c.behind.dir, datadir.SnapshotDir, "*.tmp"))
 			return names
 		}
-		eventually(t, "n3 downloads the snapshot", func() bool { return len(spools()) > 0 })
+		eventually(t, "n3 downloads the snapshot", func() bool { return len(downloads()) > 0 })
 		c.leader.dial = func(ctx context.Context, proto, addr string) (net.Conn, error) {
 			if addr == c.ahead.addr {
 				return nil, errors.New("network is unreachable")
@@ -220,7 +219,7 @@ func TestSlowSnapshotSourceDelaysNoElection(t *testing.T) {
 		}
 		c.leader.run(t, "n1")
 		wantWithin(t, 3*time.Second, "n1 leads", anyServes([]*testNode{c.leader}))
-		eventually(t, "n3 removes the download", func() bool { return len(spools()) == 0 })
+		eventually(t, "n3 removes the download", func() bool { return len(downloads()) == 0 })
 	})
 }
 

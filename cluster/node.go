@@ -115,6 +115,7 @@ type Node struct {
 	snapshotter *snapshot.Snapshotter
 	stats       *snapshot.Stats
 	auditor     *repair.Auditor
+	reclaimer   *snapshot.Reclaimer
 	rebuilder   *repair.Rebuilder
 	divergence  *repair.Divergence
 	dirMonitor  *repair.DirMonitor

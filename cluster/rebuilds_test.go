@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/api"
+	"github.com/raftkv/raftkv/cluster/datadir"
 	"github.com/raftkv/raftkv/cluster/internal/rebuild"
 	"github.com/raftkv/raftkv/cluster/internal/repair"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
@@ -113,7 +114,7 @@ func testReplay(t *testing.T) {
 	replay := func(to fsm.Position) (*fsm.Machine, error) {
 		file, err := n2.rebuilder.Download(rb)
 		must(t, err)
-		defer n2.rebuilder.Spools.Remove(file)
+		defer file.Close()
 		m := fsm.New()
 		return m, n2.rebuilder.Replay(m, file, to)
 	}
@@ -139,7 +140,7 @@ func testReplay(t *testing.T) {
 	if _, err := n2.rebuilder.Download(rb); err == nil {
 		t.Error("a copy at the wrong index was accepted")
 	}
-	if left, _ := filepath.Glob(filepath.Join(n2.dir, rebuild.Pattern)); len(left) > 0 {
+	if left, _ := filepath.Glob(filepath.Join(n2.dir, datadir.SnapshotDir, "*.tmp")); len(left) > 0 {
 		t.Errorf("downloads were not removed: %v", left)
 	}
 }
@@ -212,5 +213,66 @@ func testNoSpoolOnAFullDisk(t *testing.T) {
 	})
 	if now := n1.state.Raft.Load().LastIndex(); now != last {
 		t.Errorf("%d entries logged", now-last)
+	}
+}
+
+// A rebuild deletes the old snapshot before it loads the copy, so the copy must be all that a restart needs.
+func TestRestartContinuesFromDownloadedCopy(t *testing.T) {
+	simulate(t, testRestartContinuesFromDownloadedCopy)
+}
+func testRestartContinuesFromDownloadedCopy(t *testing.T) {
+	nodes := trio(t)
+	n1, n2 := nodes[0], nodes[1]
+	n1.write(t, "SET k v")
+	settle(t, nodes...)
+	n2.corrupt(t)
+	must(t, n2.Snapshot(background(t)))
+	n1.audit(t, api.AuditDiffers)
+	n4 := newNode(t, "n4")
+	n4.run(t, "n4")
+	addMember(t, n1, api.JoinRequest{ID: "n4", Raft: n4.addr})
+	n1.write(t, "SET before v")
+	offer := n1.prepareCopy(t)
+	n1.write(t, "SET after v")
+	settle(t, nodes...)
+
+	file, err := n2.rebuilder.Download(&repair.RebuildJob{Nonce: "nonce", Ctx: background(t), From: offer})
+	must(t, err)
+	must(t, file.Close())
+	metas, err := n2.state.Raft.Load().Snaps.List()
+	must(t, err)
+	if got := metas[0]; got.Index != offer.Index || len(got.Configuration.Servers) != 4 {
+		t.Errorf("the newest snapshot is %+v, want index %d and four members", got, offer.Index)
+	}
+	if !n2.divergence.IsDiverged() {
+		t.Error("n2 serves its old state")
+	}
+	last := n2.lastIndex()
+	n2.stop(t)
+	n2.run(t, "n2")
+	if n2.divergence.IsDiverged() || n2.lastIndex() < last {
+		t.Errorf("diverged: %v; the log ends at %d, want %d", n2.divergence.IsDiverged(), n2.lastIndex(), last)
+	}
+	settle(t, nodes...)
+	sameState(t, nodes)
+}
+
+// hashicorp/raft cannot persist a captured state during an install, and the load must not wait for it.
+func TestLoadReleasesCapturedState(t *testing.T) { simulate(t, testLoadReleasesCapturedState) }
+func testLoadReleasesCapturedState(t *testing.T) {
+	n1 := newNode(t, "n1")
+	n1.run(t, "n1")
+	n1.write(t, "SET k v")
+	snaps := n1.state.Raft.Load().Snaps
+	captured := n1.snapshotter.Capture(n1.machine.Snapshot())
+	defer captured.Release()
+	n1.reclaimer.PrepareLoad(snaps.Snapshots)
+	if open := n1.machine.OpenSnapshots(); open != 0 {
+		t.Errorf("%d snapshots are open", open)
+	}
+	sink, err := snaps.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, nil)
+	must(t, err)
+	if err := captured.Persist(sink); !errors.Is(err, fsm.ErrRevoked) {
+		t.Errorf("got %v, want ErrRevoked", err)
 	}
 }

@@ -111,21 +111,22 @@ func (n *Node) bind() (err error) {
 			defer meter.Finish()
 			return meter.Reserve(bytes)
 		},
-		Gated:        true,
-		History:      n.history,
-		Term:         n.state.Term,
-		OpenSnapshot: n.state.OpenSnapshot,
-		OnSnapshot:   n.disk.RecordSnapshotInstall,
-		IntakeOf:     func(ctx context.Context, id string) *transport.Intake { return n.peers.FetchIntake(ctx, id) },
-		ReadLog:      n.state.ReadLog,
-		RoundTrip:    func(id string) time.Duration { return n.peers.Liveness.RoundTrip(id) },
-		LeaseGrace:   func(id string) time.Duration { return n.timing.LeaseGrace(n.peers.Liveness.Latency(id)) },
-		Dir:          func() string { return n.state.Identity().DirName() },
-		IdleInterval: func() time.Duration { return n.elector.IdleHeartbeat() },
-		OnDisconnect: func(id string) { n.elector.Disconnected(id) },
-		OnStored:     func(id string, term, index uint64) { n.acks.Stored(id, term, index) },
-		OnAck:        n.state.Timings.Ack,
-		OnClaimed:    func(by transport.Peer) { n.lifecycle.Claimed(by) },
+		Gated:          true,
+		History:        n.history,
+		Term:           n.state.Term,
+		OpenSnapshot:   n.state.OpenSnapshot,
+		BeforeSnapshot: func(ctx context.Context, size int64) error { return n.reclaimer.Reclaim(ctx, size) },
+		OnSnapshot:     n.disk.RecordSnapshotInstall,
+		IntakeOf:       func(ctx context.Context, id string) *transport.Intake { return n.peers.FetchIntake(ctx, id) },
+		ReadLog:        n.state.ReadLog,
+		RoundTrip:      func(id string) time.Duration { return n.peers.Liveness.RoundTrip(id) },
+		LeaseGrace:     func(id string) time.Duration { return n.timing.LeaseGrace(n.peers.Liveness.Latency(id)) },
+		Dir:            func() string { return n.state.Identity().DirName() },
+		IdleInterval:   func() time.Duration { return n.elector.IdleHeartbeat() },
+		OnDisconnect:   func(id string) { n.elector.Disconnected(id) },
+		OnStored:       func(id string, term, index uint64) { n.acks.Stored(id, term, index) },
+		OnAck:          n.state.Timings.Ack,
+		OnClaimed:      func(by transport.Peer) { n.lifecycle.Claimed(by) },
 
 		OnPreVoteGranted: func() { n.elector.Ballot.PreVoteGranted() },
 		OnVoteRequest:    func(id string, term uint64) func() { return n.elector.Ballot.Requesting(id, term) },
@@ -274,6 +275,9 @@ func (n *Node) wireRepair(spools *rebuild.Spools) {
 		Unarchived: n.oldestTapped,
 	}
 	n.snapshotter.Init()
+	n.reclaimer = &snapshot.Reclaimer{
+		State: n.state, Tasks: n.tasks, Log: n.log, Disk: n.disk.Disk, Divergence: n.divergence, Snapshotter: n.snapshotter,
+	}
 	n.auditor = &repair.Auditor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, AuditInterval: n.cfg.AuditInterval,
 		Divergence: n.divergence, Leadership: n.leadership, Proposer: n.proposer,
@@ -282,7 +286,7 @@ func (n *Node) wireRepair(spools *rebuild.Spools) {
 	n.rebuilder = &repair.Rebuilder{
 		State: n.state, Tasks: n.tasks, Log: n.log, Machine: n.machine, Trans: n.trans, Book: n.book, Clock: n.clock,
 		Disk: n.disk, Divergence: n.divergence, Leadership: n.leadership, Proposer: n.proposer,
-		Snapshotter: n.snapshotter, Spools: spools, ChunkSize: rebuild.MaxPart,
+		Reclaimer: n.reclaimer, Snapshotter: n.snapshotter, Spools: spools, ChunkSize: rebuild.MaxPart, SyncAuditLog: n.syncAuditLog,
 	}
 	n.dirMonitor = &repair.DirMonitor{
 		State: n.state, Tasks: n.tasks, Log: n.log, Dir: n.dir, Leadership: n.leadership, Lifecycle: n.lifecycle,
@@ -310,6 +314,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 	n.logCopier = &logcopy.Copier{
 		State: n.state, Tasks: n.tasks, Log: n.log, Trans: n.trans, Timing: n.timing,
 		Spools: n.rebuilder.Spools, History: n.history, Eligible: n.elector.Eligible, Electing: n.elector.Ballot.InProgress,
+		Reclaim: n.reclaimer.Reclaim,
 	}
 	n.leaderWatcher = &takeover.Watcher{
 		Surveyor: n.surveyor, Tasks: n.tasks, Log: n.log, Transferer: n.transferer,
@@ -334,7 +339,7 @@ func (n *Node) wireRaft(stalls *clock.StallDetector) {
 		state: n.state, tasks: n.tasks, machine: n.machine, watchdog: n.watchdog, leaderWait: n.cfg.LeaderWait,
 		auditor: n.auditor, book: n.book, clock: n.clock, disk: n.disk, divergence: n.divergence,
 		leadership: n.leadership, outbox: n.outbox, rebuilder: n.rebuilder, proposalForwarder: n.proposalForwarder,
-		snapshotter: n.snapshotter, terms: terms, tap: n.cfg.Tap,
+		reclaimer: n.reclaimer, snapshotter: n.snapshotter, terms: terms, tap: n.cfg.Tap,
 	}
 	n.launcher = &launcher{
 		state: n.state, tasks: n.tasks, log: n.log, machine: n.machine, trans: n.trans, dir: n.dir,

@@ -42,6 +42,8 @@ type Snapshots struct {
 	readers map[string]int
 	// reaped lists the IDs of renamed snapshots that their last reader must delete. Guarded by mu.
 	reaped []string
+	// staged is the snapshot that Stage has offered to Create, or nil. Guarded by mu.
+	staged *StagedSnapshot
 }
 
 // OpenSnapshots opens the store in dir, creating dir with mode 0700 if necessary and removing
@@ -207,6 +209,9 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if staged := s.takeStaged(index, term); staged != nil {
+		return staged, nil
+	}
 	id := snapshotID{index: index, term: term, created: time.Now().UnixMilli()}
 	if ids, err := s.ids(); err == nil && len(ids) > 0 && ids[0].index == index {
 		id.created = max(id.created, ids[0].created+1) // sort as newer even if the clock went back

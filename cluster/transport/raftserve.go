@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"io"
 	"time"
@@ -32,6 +33,9 @@ func (r *raftTransport) serve(l *link) {
 		rpc := raft.RPC{Command: req}
 		snapshot, _ := req.(*raft.InstallSnapshotRequest)
 		if snapshot != nil {
+			if !r.prepareFor(snapshot) {
+				return
+			}
 			rpc.Reader = &snapshotReader{inbox: r.inbox, r: in.r, link: l, leader: string(snapshot.ID), term: snapshot.Term, left: snapshot.Size}
 		}
 		a, ok := r.handle(rpc)
@@ -65,6 +69,16 @@ func readRequest(in *raftReader, metered *meteredReader, history *historyCheck) 
 			return nil, err
 		}
 	}
+}
+
+// prepareFor calls BeforeSnapshot, and reports whether that succeeded well before the sender's timeout.
+func (r *raftTransport) prepareFor(snapshot *raft.InstallSnapshotRequest) bool {
+	if r.t.cfg.BeforeSnapshot == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(r.t.ctx, r.t.limits.rpc/2)
+	defer cancel()
+	return r.t.cfg.BeforeSnapshot(ctx, snapshot.Size) == nil
 }
 
 // handle passes rpc to Raft and waits for the response. ok is false if Raft has shut down.

@@ -74,6 +74,9 @@ type Config struct {
 	Replicates func(id string, term uint64) bool
 	// OpenSnapshot opens the newest snapshot, to repeat a transfer that failed. It may block.
 	OpenSnapshot func() (*raft.SnapshotMeta, io.ReadCloser, error)
+	// BeforeSnapshot, if set, prepares the node for a leader's snapshot of size bytes, while Raft keeps running. After an
+	// error the transfer is broken off, and the leader repeats it.
+	BeforeSnapshot func(ctx context.Context, size int64) error
 	// OnSnapshot is called when Raft has installed a leader's snapshot, or has failed to with err.
 	OnSnapshot func(err error)
 	// IntakeOf asks node id for its Intake, and returns nil if it reports none before ctx is done.

@@ -75,6 +75,8 @@ type Copier struct {
 
 	// Eligible reports whether this node may campaign, and Electing whether it takes part in an election.
 	Eligible, Electing func() bool
+	// Reclaim frees disk space for a snapshot of size bytes.
+	Reclaim func(ctx context.Context, size int64) error
 }
 
 // Run copies from the other voters whenever a regular election should have produced a leader.

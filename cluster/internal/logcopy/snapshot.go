@@ -6,6 +6,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/raftkv/raftkv/cluster/internal/replica"
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
 	"github.com/raftkv/raftkv/cluster/sys/sleep"
@@ -83,7 +85,7 @@ func (s *Source) takeStream(receiver string, req ChunkRequest) (*stream, error) 
 // installSnapshot replaces this node's state with the snapshot of voter id, unless the log already leads
 // to the same state. It returns the snapshot's last entry.
 //
-// Raft cannot vote while it reads a snapshot, so the snapshot is downloaded to a file first.
+// Raft cannot vote while it reads a snapshot, so the snapshot is downloaded first.
 func (c *Copier) installSnapshot(ctx context.Context, id string, part Part) (EntryID, error) {
 	meta := part.Snapshot
 	reached := EntryID{meta.Term, meta.Index}
@@ -93,19 +95,42 @@ func (c *Copier) installSnapshot(ctx context.Context, id string, part Part) (Ent
 	case contains(r, reached):
 		return reached, nil
 	}
-	file, err := c.Spools.Save(meta.Size, &snapshotReader{ctx: ctx, trans: c.Trans, from: id, id: meta.ID, size: meta.Size})
+	sink, err := c.download(ctx, id, meta)
 	if err != nil {
 		return reached, err
 	}
-	defer c.Spools.Remove(file)
+	taken := false // by Raft
+	defer func() {
+		if !taken {
+			_ = sink.Cancel() // the next start removes what is left
+		}
+	}()
 	for !c.wanted() && sleep.For(ctx, replica.RetryInterval) { // a failing election must not waste the download
 	}
 	return reached, c.modifyLog(ctx, part.Last, part.Term, func(r *replica.RaftNode, log *transport.HeldLog, term uint64) error {
 		if meta.Index <= committed(r) || contains(r, reached) {
 			return errSuperseded
 		}
-		return log.Install(ctx, term, meta, file)
+		staged, empty := r.Snaps.Stage(sink), *meta
+		defer func() { taken = staged.Withdraw() }()
+		empty.Size = 0
+		return log.Install(ctx, term, &empty, staged)
 	})
+}
+
+// download writes the snapshot of voter id to a new sink, which it leaves open.
+func (c *Copier) download(ctx context.Context, id string, meta *raft.SnapshotMeta) (raft.SnapshotSink, error) {
+	if err := c.Reclaim(ctx, meta.Size); err != nil {
+		return nil, err
+	}
+	sink, err := c.State.Raft.Load().Snaps.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := c.Spools.Receive(sink, meta.Size, &snapshotReader{ctx: ctx, trans: c.Trans, from: id, id: meta.ID, size: meta.Size}); err != nil {
+		return nil, errors.Join(err, sink.Cancel())
+	}
+	return sink, nil
 }
 
 // snapshotReader reads a snapshot from another voter.

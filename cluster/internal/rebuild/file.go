@@ -25,7 +25,7 @@ func (sp *Spools) write(fill func(io.Writer) error) (*File, error) {
 		return nil, err
 	}
 	file := &File{disk: disk}
-	b := bufio.NewWriterSize(spoolWriter{sp, disk}, MaxPart)
+	b := bufio.NewWriterSize(checkedWriter{sp, syncingWriter{disk}}, MaxPart)
 	if err = sp.encrypt(b, fill); err == nil {
 		err = b.Flush()
 	}
@@ -74,24 +74,29 @@ func (sp *Spools) Remove(file *File) {
 	}
 }
 
-// spoolWriter writes to a spool file. It checks free space before every write, because the disk has
-// other writers, and fails once the node stops. It syncs every write, because a backlog of dirty
-// pages would delay the log's fsyncs.
-type spoolWriter struct {
-	sp   *Spools
-	file *os.File
+// checkedWriter checks free space before every write, because the disk has other writers. It fails once the node stops.
+type checkedWriter struct {
+	sp *Spools
+	w  io.Writer
 }
 
-func (f spoolWriter) Write(b []byte) (int, error) {
-	if err := f.sp.cfg.Ctx.Err(); err != nil {
+func (c checkedWriter) Write(b []byte) (int, error) {
+	if err := c.sp.cfg.Ctx.Err(); err != nil {
 		return 0, err
 	}
-	if err := f.sp.CheckSpace(int64(len(b))); err != nil {
+	if err := c.sp.CheckSpace(int64(len(b))); err != nil {
 		return 0, err
 	}
-	n, err := f.file.Write(b)
+	return c.w.Write(b)
+}
+
+// syncingWriter syncs every write, because a backlog of dirty pages would delay the log's fsyncs.
+type syncingWriter struct{ file *os.File }
+
+func (s syncingWriter) Write(b []byte) (int, error) {
+	n, err := s.file.Write(b)
 	if err == nil {
-		err = f.file.Sync()
+		err = s.file.Sync()
 	}
 	return n, err
 }

@@ -1,9 +1,11 @@
 // Package rebuild spools a copy of a node's state to a file in its data directory, so that another
-// node can fetch it in parts into a file of its own. It does not know how the parts are sent or who
+// node can fetch it in parts. It does not know how the parts are sent or who
 // may request them.
 package rebuild
 
 import (
+	"bufio"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -144,33 +146,15 @@ func (sp *Spools) fill(s *Spool, state *fsm.Snapshot) {
 	}
 }
 
-// Save writes the size bytes of r to a spool file, and returns the file positioned at its start. The
-// caller must pass the file to Remove.
-func (sp *Spools) Save(size int64, r io.Reader) (*File, error) {
+// Receive writes another node's state, the size bytes of r, to w, which stores it on this node's disk. It validates the
+// state and returns its position. Like a spool, it fails rather than use the disk's reserve.
+func (sp *Spools) Receive(w io.Writer, size int64, r io.Reader) (fsm.Position, error) {
 	if err := sp.CheckSpace(size); err != nil {
-		return nil, err
+		return fsm.Position{}, fmt.Errorf("the state takes %d MiB: %w", size>>20, err)
 	}
-	return sp.write(func(w io.Writer) error {
-		_, err := io.Copy(w, r)
-		return err
-	})
-}
-
-// Download is like Save for another node's copy, which it also validates.
-func (sp *Spools) Download(o Offer, r io.Reader) (*File, error) {
-	file, err := sp.Save(o.Size, r)
-	if err != nil {
-		return nil, err
-	}
-	at, err := fsm.ValidateSnapshot(io.NewSectionReader(file, 0, o.Size))
-	if err == nil && at.Index != o.Index {
-		err = fmt.Errorf("the leader's state should be at index %d, but is at %d", o.Index, at.Index)
-	}
-	if err != nil {
-		sp.Remove(file)
-		return nil, err
-	}
-	return file, nil
+	b := bufio.NewWriterSize(checkedWriter{sp, w}, MaxPart)
+	at, err := fsm.ValidateSnapshot(io.TeeReader(r, b))
+	return at, cmp.Or(b.Flush(), err) // a failed write also ends the validation
 }
 
 // Reached reports whether the spool's log entry has been applied.
@@ -230,6 +214,16 @@ func (sp *Spools) Drop(nonce string) {
 			delete(sp.byNode, node)
 			sp.discard(s)
 		}
+	}
+}
+
+// DropFor deletes the copy for node, if any.
+func (sp *Spools) DropFor(node string) {
+	sp.mu.Lock()
+	defer sp.mu.Unlock()
+	if s := sp.byNode[node]; s != nil {
+		delete(sp.byNode, node)
+		sp.discard(s)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/raftkv/raftkv/cluster/internal/rpc"
+	"github.com/raftkv/raftkv/cluster/logstore"
 )
 
 // Lifecycle rewrites the node's identity file. It is implemented by membership.Lifecycle.
@@ -20,6 +21,12 @@ type Outbox interface {
 // Proposer appends entries to the log. It is implemented by write.Proposer.
 type Proposer interface {
 	ProposeMarker(ctx context.Context, nonce string, rebuild string) error
+}
+
+// Reclaimer frees disk space for a copy of the state. It is implemented by snapshot.Reclaimer.
+type Reclaimer interface {
+	Reclaim(ctx context.Context, size int64) error
+	PrepareLoad(snaps *logstore.Snapshots)
 }
 
 // Snapshotter writes snapshots. It is implemented by snapshot.Snapshotter.

@@ -34,6 +34,7 @@ type Divergence struct {
 	mu         sync.Mutex // serializes changes to the marker
 	replacedAt uint64     // guarded by mu; index at which the state was replaced; audit results up to it are obsolete
 	swapped    bool       // guarded by mu; a rebuild has replaced the state, which may now be persisted
+	installed  bool       // guarded by mu; the same for a snapshot from the leader
 
 	onChange func(api.Divergence) // guarded by mu, and called with it held; may be nil
 }
@@ -41,6 +42,8 @@ type Divergence struct {
 type lostKeys struct {
 	cause error
 	bytes int64
+	// marker is the one that LoseKeys has set, or nil if the node had diverged before.
+	marker *datadir.Divergence
 }
 
 // ErrDiverged rejects a snapshot of a diverged state.
@@ -67,7 +70,7 @@ func (d *Divergence) OnChange(fn func(api.Divergence)) {
 
 // setMarker replaces the marker in memory. mark may be nil. The caller must hold mu.
 func (d *Divergence) setMarker(mark *datadir.Divergence) {
-	d.swapped = false
+	d.swapped, d.installed = false, false
 	d.Marker.Store(mark)
 	d.Candidacy.Abstain(replica.HasDiverged, mark != nil)
 	d.report()
@@ -93,7 +96,7 @@ func (d *Divergence) IsDiverged() bool { return d.Marker.Load() != nil }
 func (d *Divergence) CanSnapshot() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return !d.IsDiverged() || d.swapped
+	return !d.IsDiverged() || d.swapped || d.installed
 }
 
 // Set marks this node as diverged, which stops it from serving immediately. If Set returns nil, the
@@ -123,15 +126,18 @@ func (d *Divergence) Set(mark datadir.Divergence) error {
 // LoseKeys marks this node as diverged, because it starts from a snapshot without its keys, which from.Size includes.
 // The marker is not saved: each start finds the damage again.
 func (d *Divergence) LoseKeys(from *raft.SnapshotMeta, cause error) {
-	d.lost.Store(&lostKeys{cause, from.Size})
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	lost := &lostKeys{cause: cause, bytes: from.Size}
 	if !d.IsDiverged() {
-		d.setMarker(&datadir.Divergence{Index: from.Index, DetectedAt: time.Now().Unix()})
+		lost.marker = &datadir.Divergence{Index: from.Index, DetectedAt: time.Now().Unix()}
+	}
+	if d.lost.Store(lost); lost.marker != nil {
+		d.setMarker(lost.marker)
 	}
 }
 
-// LacksKeys reports whether LoseKeys was called, and the node has not been rebuilt since.
+// LacksKeys reports whether LoseKeys was called, and the node has not received the leader's state since.
 func (d *Divergence) LacksKeys() bool { return d.lost.Load() != nil }
 
 // lostBytes returns the size of the data that this node lacks.
@@ -142,20 +148,39 @@ func (d *Divergence) lostBytes() int64 {
 	return 0
 }
 
-// Replaced records that a rebuild replaced the state at index. The marker stays until the new state
-// is on disk.
+// Replaced records that a rebuild replaced the state at index. The marker stays until a snapshot of the
+// new state is on disk.
 func (d *Divergence) Replaced(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.replacedAt, d.swapped = index, true
 }
 
-// Installed records that the leader's snapshot at index replaced the state. The marker stays until
-// the next audit.
+// Installed records that the leader's snapshot at index replaced the state, which brings back any lost keys. A marker
+// with another cause stays until the next audit.
 func (d *Divergence) Installed(index uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.replacedAt, d.swapped = max(index, d.replacedAt), false
+	d.replacedAt, d.swapped, d.installed = max(index, d.replacedAt), false, true
+	lost := d.lost.Swap(nil)
+	if lost == nil {
+		return
+	}
+	_ = d.Dir.ClearColdSuspicion() // otherwise the next start verifies the new files
+	if lost.marker == d.Marker.Load() {
+		d.setMarker(nil)
+	}
+}
+
+// clearOnDisk deletes the saved marker, because the leader's state has become the newest snapshot. The running state
+// stays marked until it is replaced.
+func (d *Divergence) clearOnDisk() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.checkReplaceable(); err != nil {
+		return err
+	}
+	return d.Dir.ClearDivergence()
 }
 
 // Clear removes the marker once the state rebuilt at index is on disk. It fails if a later audit

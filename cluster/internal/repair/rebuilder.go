@@ -35,6 +35,8 @@ const (
 // ErrRebuilding rejects a snapshot that would compact entries needed by a running rebuild.
 var ErrRebuilding = errors.New("this node is being rebuilt")
 
+var errSnapshotFirst = errors.New("the leader sent a snapshot first; run it again if this node still differs")
+
 // SpoolRequest asks the leader to commit a marker entry and to copy its state at that entry to a
 // file, from which the node with the given ID is rebuilt.
 type SpoolRequest struct{ ID, Nonce string }
@@ -62,8 +64,12 @@ type Rebuilder struct {
 	Divergence  *Divergence
 	Leadership  Leadership
 	Proposer    Proposer
+	Reclaimer   Reclaimer
 	Snapshotter Snapshotter
 	Spools      *rebuild.Spools
+
+	// SyncAuditLog precedes the storing of a snapshot at index, whose entries a restart does not replay.
+	SyncAuditLog func(ctx context.Context, index uint64)
 
 	Job       atomic.Pointer[RebuildJob] // the running rebuild, or nil
 	ChunkSize int                        // bytes per chunkRequest
@@ -76,11 +82,13 @@ type RebuildJob struct {
 	From  rebuild.Offer
 	// Copy passes the downloaded state to the applier. Whichever goroutine swaps the pointer to nil
 	// may use the file.
-	Copy  atomic.Pointer[rebuild.File]
+	Copy  atomic.Pointer[Copy]
 	Ended chan error // receives the result of the applier's attempt to install the state
 	// Installed is the index at which the applier installed the state, or 0. Other goroutines may
 	// read it after receiving from Ended.
 	Installed uint64
+
+	requested atomic.Bool // the leader has been asked for its state, so the log must not be compacted
 }
 
 // Running reports whether this node is being rebuilt.
@@ -165,11 +173,8 @@ func (r *Rebuilder) timeout() time.Duration {
 // run downloads a copy of the leader's state while the applier keeps running. The applier then
 // replaces its state with the copy and writes it to disk. Only then does a diverged node serve again.
 func (r *Rebuilder) run(rb *RebuildJob) error {
-	id := r.State.ID
 	r.Log.Info("rebuilding this node's state from the leader")
-	err := r.Leadership.CallLeader(rb.Ctx, rpc.NewRequest(TopicSpool, SpoolRequest{ID: id, Nonce: rb.Nonce}, &rb.From),
-		func(context.Context) error { return api.Refusef("%s leads now; run it again", id) })
-	if err != nil {
+	if err := r.requestCopy(rb); err != nil {
 		return r.clientError(err)
 	}
 	file, err := r.Download(rb)
@@ -189,6 +194,19 @@ func (r *Rebuilder) run(rb *RebuildJob) error {
 	return nil
 }
 
+// requestCopy asks the leader to copy its state, and sets rb.From. A healthy node first reclaims disk space, because
+// that takes snapshots. A diverged node gives up its cold files for space, so it waits until the copy exists.
+func (r *Rebuilder) requestCopy(rb *RebuildJob) error {
+	if r.Divergence.CanSnapshot() {
+		if err := r.Reclaimer.Reclaim(rb.Ctx, r.Machine.Bytes()); err != nil {
+			return err
+		}
+	}
+	rb.requested.Store(true)
+	return r.Leadership.CallLeader(rb.Ctx, rpc.NewRequest(TopicSpool, SpoolRequest{ID: r.State.ID, Nonce: rb.Nonce}, &rb.From),
+		func(context.Context) error { return api.Refusef("%s leads now; run it again", r.State.ID) })
+}
+
 // clientError converts err into the error for the client that requested the rebuild.
 func (r *Rebuilder) clientError(err error) error {
 	var refused *api.RefusedError
@@ -198,26 +216,11 @@ func (r *Rebuilder) clientError(err error) error {
 	return api.Refusef("%s was not rebuilt: %v", r.State.ID, err)
 }
 
-// Download fetches the leader's copy into a file and validates it.
-func (r *Rebuilder) Download(rb *RebuildJob) (*rebuild.File, error) {
-	// A healthy node keeps its cold files until the new ones are in a snapshot, so it needs space for both.
-	if cold := r.Machine.ColdBytes(); cold > 0 && !r.Divergence.IsDiverged() {
-		if err := r.Spools.CheckSpace(rb.From.Size + cold); err != nil {
-			return nil, fmt.Errorf("the leader's state and new cold files take %d MiB: %w", (rb.From.Size+cold)>>20, err)
-		}
-	}
-	fetch := func(offset, size int64) ([]byte, error) { return r.fetch(rb, offset, size) }
-	return r.Spools.Download(rb.From, rb.From.Reader(int64(r.ChunkSize), fetch))
-}
-
 // install hands the file to the applier and persists the new state. To get the applier to run even
 // in an idle cluster, it requests a snapshot. The applier swaps in the new state first, so the
 // snapshot contains it.
-func (r *Rebuilder) install(rb *RebuildJob, file *rebuild.File) error {
-	defer r.Spools.Remove(file)
-	if r.State.AwaitApplied(rb.Ctx, rb.From.Index) != nil {
-		return errors.New("this node does not catch up with the leader's log")
-	}
+func (r *Rebuilder) install(rb *RebuildJob, file *Copy) error {
+	defer file.Close()
 	for {
 		rb.Copy.Store(file)
 		err := r.Snapshotter.Write(rb.Ctx, 0)
@@ -240,7 +243,7 @@ func (r *Rebuilder) install(rb *RebuildJob, file *rebuild.File) error {
 // given one. SwapIn blocks snapshots during a rebuild, so that they do not compact those entries.
 func (r *Rebuilder) CheckReplay(rb *RebuildJob, to uint64) error {
 	if r.State.Applied.Restored.Load() >= rb.From.Index { // the log lacks the entries that the snapshot skipped
-		return errors.New("the leader sent a snapshot first; run it again if this node still differs")
+		return errSnapshotFirst
 	}
 	first, err := r.State.Raft.Load().Logs.FirstIndex()
 	if err == nil && (to < rb.From.Index || first > rb.From.Index+1) {
@@ -254,7 +257,7 @@ func (r *Rebuilder) CheckReplay(rb *RebuildJob, to uint64) error {
 
 // Replay restores file into the empty Machine m, and applies local log entries up to the given
 // position.
-func (r *Rebuilder) Replay(m *fsm.Machine, file *rebuild.File, to fsm.Position) error {
+func (r *Rebuilder) Replay(m *fsm.Machine, file *Copy, to fsm.Position) error {
 	if err := m.Restore(file); err != nil {
 		return err
 	}
@@ -312,7 +315,7 @@ func (r *Rebuilder) persist(ctx context.Context, index uint64, err error) error 
 // entries that the rebuild still needs.
 func (r *Rebuilder) SwapIn() error {
 	rb := r.Job.Load()
-	if rb == nil || rb.Installed != 0 {
+	if rb == nil || !rb.requested.Load() || rb.Installed != 0 {
 		return nil
 	}
 	file := rb.Copy.Swap(nil)
@@ -320,13 +323,13 @@ func (r *Rebuilder) SwapIn() error {
 		return ErrRebuilding
 	}
 	err := r.reload(rb, file)
-	r.Spools.Remove(file) // the snapshot may need its space
+	file.Close() // so that the next snapshot can delete it
 	rb.Ended <- err
 	return err
 }
 
 // reload replaces the state with the copy in file, brought up to the same position.
-func (r *Rebuilder) reload(rb *RebuildJob, file *rebuild.File) error {
+func (r *Rebuilder) reload(rb *RebuildJob, file *Copy) error {
 	at := r.Machine.Applied()
 	if err := r.CheckReplay(rb, at.Index); err != nil {
 		return err
@@ -334,13 +337,13 @@ func (r *Rebuilder) reload(rb *RebuildJob, file *rebuild.File) error {
 	if r.State.Raft.Load().State() == raft.Leader {
 		return api.Refusef("%s leads now; run it again", r.State.ID)
 	}
-	if r.Divergence.IsDiverged() { // the disk need not hold the old cold values next to the copy and the new ones
-		if err := r.State.Raft.Load().Snaps.DiscardColdFiles(); err != nil {
-			r.Log.Warn("cannot delete the cold files of the old state", "error", err)
-		}
-	}
-	if err := r.State.Reload(r.Tasks.Ctx, func(m *fsm.Machine) error { return r.Replay(m, file, at) }); err != nil {
-		r.Tasks.Fail(fmt.Errorf("cannot load the leader's state: %w; restart this node to return to its previous state", err))
+	r.Reclaimer.PrepareLoad(r.State.Raft.Load().Snaps.Snapshots)
+	err := r.State.Reload(r.Tasks.Ctx, func(m *fsm.Machine) error {
+		r.Disk.Measure() // the replay may spill into the space of the old cold files
+		return r.Replay(m, file, at)
+	})
+	if err != nil {
+		r.Tasks.Fail(fmt.Errorf("cannot load the leader's state: %w; restart this node to load it again", err))
 		return err
 	}
 	r.Divergence.Replaced(at.Index)
@@ -360,7 +363,12 @@ func (r *Rebuilder) HandleSpool(ctx context.Context, req SpoolRequest) (rebuild.
 	case req.ID == r.State.ID || !r.State.InConfig(req.ID):
 		return rebuild.Offer{}, api.Refusef("%s leads, and %q is not another member", r.State.ID, req.ID)
 	}
-	if size := r.Machine.Stats().Bytes; r.Disk.Low() || r.Spools.CheckSpace(size) != nil {
+	r.Spools.DropFor(req.ID) // the copy for an interrupted rebuild
+	size := r.Machine.Stats().Bytes
+	if err := r.Reclaimer.Reclaim(ctx, size); err != nil {
+		return rebuild.Offer{}, err
+	}
+	if r.Disk.Low() || r.Spools.CheckSpace(size) != nil {
 		return rebuild.Offer{}, api.Refusef("the disk of the leader, %s, has no room for the copy of its state (%d MiB) that a rebuild needs", r.State.ID, size>>20)
 	}
 	s := r.Spools.Expect(req.ID, req.Nonce)
@@ -393,25 +401,4 @@ func (r *Rebuilder) HandleChunk(_ context.Context, _ transport.Peer, text []byte
 		return nil, nil
 	}
 	return r.Spools.Read(asked.Nonce, asked.Offset, asked.Size)
-}
-
-// fetch downloads part of the leader's copy.
-func (r *Rebuilder) fetch(rb *RebuildJob, offset, size int64) ([]byte, error) {
-	req, err := json.Marshal(chunkRequest{Nonce: rb.Nonce, Offset: offset, Size: size})
-	if err != nil {
-		return nil, err
-	}
-	for try := 1; ; try++ {
-		ctx, cancel := context.WithTimeout(rb.Ctx, chunkTimeout)
-		chunk, err := r.Trans.Call(ctx, rb.From.From, rpc.KindChunk, req)
-		cancel()
-		var remote *transport.RemoteError
-		switch {
-		case err == nil:
-			return chunk, nil
-		case errors.As(err, &remote), rb.Ctx.Err() != nil, try == chunkAttempts:
-			return nil, err
-		}
-		sleep.For(rb.Ctx, chunkBackoff)
-	}
 }

@@ -11,7 +11,7 @@ import (
 func TestRebuildHasTimeForTheLostKeys(t *testing.T) {
 	const size = 500 << 30
 	r := &Rebuilder{Machine: fsm.New(), Divergence: new(Divergence)}
-	r.Divergence.lost.Store(&lostKeys{errors.New("damaged"), size})
+	r.Divergence.lost.Store(&lostKeys{cause: errors.New("damaged"), bytes: size})
 	if got, want := r.timeout(), api.BulkTimeout(size); got < want {
 		t.Errorf("got %v, want at least %v", got, want)
 	}

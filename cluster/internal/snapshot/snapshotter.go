@@ -55,6 +55,8 @@ type Snapshotter struct {
 	writingFile    atomic.Int64  // estimated final size of the file being written, or 0
 	wake           chan struct{} // makes Run check before the next tick
 
+	captured atomic.Pointer[FSMSnapshot] // the result of Capture, until it is released
+
 	// Owned by Run.
 	failedAt     time.Time
 	failedInARow int
@@ -224,7 +226,10 @@ func (s *Snapshotter) tryWrite(ctx context.Context, trailing uint64) error {
 		defer s.compacting.Store(false)
 		err := r.Reload(func(c *raft.ReloadableConfig) { c.TrailingLogs = math.MaxUint64 }) // compact deletes the entries instead
 		if err == nil {
-			if err = r.Snapshot().Error(); s.revoked.Swap(false) {
+			if err = r.Snapshot().Error(); errors.Is(err, raft.ErrNothingNewToSnapshot) {
+				err = s.rewrite(r)
+			}
+			if s.revoked.Swap(false) {
 				err = raft.ErrNothingNewToSnapshot
 			}
 			s.Stats.attempted(err)
@@ -311,7 +316,21 @@ func (s *Snapshotter) Restored(size int64, thin bool) {
 
 // Capture wraps a view of the state for hashicorp/raft. It must be called from the applier.
 func (s *Snapshotter) Capture(view *fsm.Snapshot) *FSMSnapshot {
+	snapshot := s.wrap(view)
+	s.captured.Store(snapshot)
+	return snapshot
+}
+
+func (s *Snapshotter) wrap(view *fsm.Snapshot) *FSMSnapshot {
 	return &FSMSnapshot{s: s, state: view, covers: s.Stats.Applied.load(), file: s.Stats.usage().nextFile()}
+}
+
+// dropCaptured releases a view that hashicorp/raft has not begun to persist. Raft needs its main loop for that, so the
+// view would keep the old state alive until an install has ended.
+func (s *Snapshotter) dropCaptured() {
+	if snapshot := s.captured.Load(); snapshot != nil && !snapshot.claimed.Swap(true) {
+		snapshot.Release()
+	}
 }
 
 // FSMSnapshot is a point-in-time view of the state. It implements raft.FSMSnapshot.
@@ -321,12 +340,19 @@ type FSMSnapshot struct {
 	covers totals // applied totals when the snapshot was taken
 	file   int64  // estimated size on disk
 	writes quietDetector
+
+	claimed  atomic.Bool // by Persist or dropCaptured, whichever is first
+	released sync.Once
 }
 
 // Persist writes the snapshot while the state machine keeps running. It is throttled unless the log
 // grows so fast that the next snapshot is nearly due. If validation fails, hashicorp/raft keeps the
 // log and the previous snapshot.
 func (s *FSMSnapshot) Persist(sink raft.SnapshotSink) error {
+	if s.claimed.Swap(true) {
+		s.s.revoked.Store(true)
+		return errors.Join(fsm.ErrRevoked, sink.Cancel())
+	}
 	s.s.writingFile.Store(s.file)
 	defer s.s.writingFile.Store(0)
 	s.s.Stats.Writing.Add(1)
@@ -388,4 +414,7 @@ func (s *FSMSnapshot) Urgency() float64 {
 }
 
 // Release frees the view. hashicorp/raft calls it whether or not Persist ran.
-func (s *FSMSnapshot) Release() { s.state.Release() }
+func (s *FSMSnapshot) Release() {
+	s.s.captured.CompareAndSwap(s, nil)
+	s.released.Do(s.state.Release)
+}

@@ -1,0 +1,49 @@
+package snapshot
+
+import (
+	"github.com/hashicorp/raft"
+
+	"github.com/raftkv/raftkv/cluster/internal/replica"
+)
+
+// shrink replaces the log and the newest snapshot's unused cold files by a new snapshot.
+func (s *Snapshotter) shrink(r *replica.RaftNode) error {
+	s.measureColdFiles()
+	if !s.Stats.cannotRefer.Load() { // otherwise the snapshot would be yet another copy
+		if err := s.tryWrite(s.Tasks.Ctx, 0); err != nil {
+			return err
+		}
+	}
+	if err := s.writeMu.Lock(s.Tasks.Ctx); err != nil {
+		return err
+	}
+	defer s.writeMu.Unlock()
+	return s.compact(r, 0) // also if there was nothing new to write
+}
+
+// rewrite writes the newest snapshot again, if that frees the space of cold values. It takes the place of
+// hashicorp/raft, which takes no snapshot until it has applied an entry since the start. A restarted follower that needs
+// the leader's snapshot never gets that far. The caller must hold writeMu.
+func (s *Snapshotter) rewrite(r *replica.RaftNode) error {
+	if s.Stats.usage().coldGarbage() == 0 || s.State.Applied.Broken.Load() || !s.Divergence.CanSnapshot() {
+		return raft.ErrNothingNewToSnapshot
+	}
+	metas, err := r.Snaps.List()
+	if err != nil {
+		return err
+	}
+	if len(metas) == 0 || metas[0].Index != r.SnapshotIndex() { // the state was not loaded from it
+		return raft.ErrNothingNewToSnapshot
+	}
+	meta, view := metas[0], s.State.Machine.Snapshot()
+	snapshot := s.wrap(view)
+	defer snapshot.Release()
+	if view.Position().Index > meta.Index { // an entry has been applied meanwhile
+		return raft.ErrNothingNewToSnapshot
+	}
+	sink, err := r.Snaps.Create(meta.Version, meta.Index, meta.Term, meta.Configuration, meta.ConfigurationIndex, nil)
+	if err != nil {
+		return err
+	}
+	return snapshot.Persist(sink)
+}
