@@ -37,14 +37,19 @@ func TestRebuildFreesDamagedColdFiles(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(n.Dir, "snapshots", "*.cold", "*"))
 	proc.Must(t, err)
 	proc.Must(t, os.Truncate(files[len(files)-1], 0))
-	leaveFree(t, n, room)
+	filler := leaveFree(t, n, room)
 
 	reader := n.Start().ReadOnly()
 	proc.Eventually(t, proc.Timeout, "the node serves", func() error { return reader.Get(ctx, "k0").Err() })
 	proc.Eventually(t, proc.Timeout, "all values are cold again", allCold)
 
-	// A healthy node must keep its files, so it refuses before it changes anything.
-	if _, err := n.Do("RAFT.REBUILD"); err == nil || !strings.Contains(err.Error(), "new cold files take") {
+	// A healthy node must keep its files until it has the copy, so it refuses if both do not fit.
+	proc.Must(t, os.Remove(filler))
+	leaveFree(t, n, keys*valueSize)
+	if _, err := n.Do("RAFT.REBUILD"); err == nil || !strings.Contains(err.Error(), "no room") {
 		t.Errorf("RAFT.REBUILD returns %v", err)
+	}
+	if got, err := reader.Get(ctx, "k0").Result(); got != value {
+		t.Errorf("k0 lost its value: %v", err)
 	}
 }
