@@ -129,6 +129,7 @@ func (l *launcher) start() error {
 	}
 	node.Segments, _ = logs.(*logstore.Segments)
 	l.state.Raft.Store(node)
+	machine.snapshotter.ThinIfDiverged(node)
 	observed := make(chan raft.Observation, 16)
 	r.RegisterObserver(raft.NewObserver(observed, true, func(o *raft.Observation) bool {
 		switch o.Data.(type) {

@@ -1,6 +1,8 @@
 package snapshot
 
 import (
+	"errors"
+
 	"github.com/hashicorp/raft"
 
 	"github.com/raftkv/raftkv/cluster/internal/replica"
@@ -21,11 +23,23 @@ func (s *Snapshotter) shrink(r *replica.RaftNode) error {
 	return s.compact(r, 0) // also if there was nothing new to write
 }
 
+// ThinIfDiverged is called at startup, before any entry is applied. A diverged node takes no snapshots later, so an
+// ordinary snapshot would stay on disk next to the cold files, and leave no space for the leader's state.
+func (s *Snapshotter) ThinIfDiverged(r *replica.RaftNode) {
+	if s.Divergence.CanSnapshot() || s.writeMu.Lock(s.Tasks.Ctx) != nil {
+		return
+	}
+	defer s.writeMu.Unlock()
+	if err := s.rewrite(r); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		s.Log.Warn("cannot replace the snapshot by one that refers to the cold files", "error", err)
+	}
+}
+
 // rewrite writes the newest snapshot again, if that frees the space of cold values. It takes the place of
 // hashicorp/raft, which takes no snapshot until it has applied an entry since the start. A restarted follower that needs
 // the leader's snapshot never gets that far. The caller must hold writeMu.
 func (s *Snapshotter) rewrite(r *replica.RaftNode) error {
-	if s.Stats.usage().coldGarbage() == 0 || s.State.Applied.Broken.Load() || !s.Divergence.CanSnapshot() {
+	if s.Stats.usage().coldGarbage() == 0 || s.State.Applied.Broken.Load() || s.Divergence.LacksKeys() {
 		return raft.ErrNothingNewToSnapshot
 	}
 	metas, err := r.Snaps.List()
