@@ -207,6 +207,7 @@ func (a *applier) auditMarkers(l *raft.Log, b *entry.Batch) []auditMarker {
 // handleMarker captures the state, either to compute an audit digest or to copy it to a node being
 // rebuilt. It runs after the entry containing the marker is applied and before the next entry.
 func (a *applier) handleMarker(m auditMarker) {
+	a.rebuilder.ObserveMarker(m.nonce)
 	switch {
 	case a.divergence.LacksKeys(): // two such nodes would agree, and outvote a healthy one
 	case m.rebuild == "":

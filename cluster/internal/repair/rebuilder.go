@@ -88,7 +88,7 @@ type RebuildJob struct {
 	// read it after receiving from Ended.
 	Installed uint64
 
-	requested atomic.Bool // the leader has been asked for its state, so the log must not be compacted
+	reached bool // the marker entry is applied, so the log must not be compacted; owned by the applier
 }
 
 // Running reports whether this node is being rebuilt.
@@ -202,7 +202,6 @@ func (r *Rebuilder) requestCopy(rb *RebuildJob) error {
 			return err
 		}
 	}
-	rb.requested.Store(true)
 	return r.Leadership.CallLeader(rb.Ctx, rpc.NewRequest(TopicSpool, SpoolRequest{ID: r.State.ID, Nonce: rb.Nonce}, &rb.From),
 		func(context.Context) error { return api.Refusef("%s leads now; run it again", r.State.ID) })
 }
@@ -310,17 +309,28 @@ func (r *Rebuilder) persist(ctx context.Context, index uint64, err error) error 
 	}
 }
 
+// ObserveMarker is called by the applier for each marker entry. A rebuild needs the entries after its own marker. Until
+// then snapshots remain possible, which a node that is behind needs in order to free space.
+func (r *Rebuilder) ObserveMarker(nonce string) {
+	if rb := r.Job.Load(); rb != nil && rb.Nonce == nonce {
+		rb.reached = true
+	}
+}
+
 // SwapIn installs the downloaded state if a rebuild is running. The applier calls it before each
 // snapshot. If SwapIn returns an error, the snapshot must be skipped, because it would compact
 // entries that the rebuild still needs.
 func (r *Rebuilder) SwapIn() error {
 	rb := r.Job.Load()
-	if rb == nil || !rb.requested.Load() || rb.Installed != 0 {
+	if rb == nil || rb.Installed != 0 {
 		return nil
 	}
 	file := rb.Copy.Swap(nil)
-	if file == nil {
+	switch {
+	case file == nil && rb.reached:
 		return ErrRebuilding
+	case file == nil:
+		return nil
 	}
 	err := r.reload(rb, file)
 	file.Close() // so that the next snapshot can delete it
