@@ -46,16 +46,20 @@ func (r *Rebuilder) Download(rb *RebuildJob) (*Copy, error) {
 	if err := sink.Close(); err != nil {
 		return nil, err
 	}
-	node.Snaps.Prune(math.MaxUint64)
-	node.Snaps.FinishDeletes()
 	if err := r.Divergence.clearOnDisk(); err != nil {
 		return nil, err
 	}
+	deleteOlderSnapshots(node)
 	_, stored, err := node.Snaps.Open(sink.ID())
 	if err != nil {
 		return nil, err
 	}
 	return &Copy{stored}, nil
+}
+
+func deleteOlderSnapshots(node *replica.RaftNode) {
+	node.Snaps.Prune(math.MaxUint64)
+	node.Snaps.FinishDeletes()
 }
 
 // receive writes the leader's copy to w.

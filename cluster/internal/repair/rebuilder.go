@@ -186,6 +186,7 @@ func (r *Rebuilder) run(rb *RebuildJob) error {
 		r.Log.Error("rebuild failed", "error", err)
 		return r.clientError(err)
 	}
+	deleteOlderSnapshots(r.State.Raft.Load()) // the copy, which compaction may take for a small snapshot
 	index := rb.Installed
 	if err := r.Divergence.Clear(index); err != nil {
 		return r.clientError(err)
