@@ -132,14 +132,16 @@ func testReplay(t *testing.T) {
 		t.Error("entries that a snapshot may have skipped are replayed")
 	}
 	n2.state.Applied.Restored.Store(was)
+	rb.From.Index++
+	if _, err := n2.rebuilder.Download(rb); err == nil || !strings.Contains(err.Error(), "should be at index") {
+		t.Errorf("a copy at the wrong index: %v, want a refusal", err)
+	}
+	rb.From.Index--
 	must(t, n2.Snapshot(background(t)))
 	if err := n2.rebuilder.CheckReplay(rb, to.Index); !errors.Is(err, raft.ErrLogNotFound) {
 		t.Errorf("replay of what the log does not hold any more: %v", err)
 	}
-	rb.From.Index++
-	if _, err := n2.rebuilder.Download(rb); err == nil {
-		t.Error("a copy at the wrong index was accepted")
-	}
+	n2.state.Raft.Load().Snaps.FinishDeletes()
 	if left, _ := filepath.Glob(filepath.Join(n2.dir, datadir.SnapshotDir, "*.tmp")); len(left) > 0 {
 		t.Errorf("downloads were not removed: %v", left)
 	}
