@@ -135,3 +135,30 @@ func TestThawWithoutMemoryOrDiskSpace(t *testing.T) {
 		}
 	})
 }
+
+func TestGrowthWaitsForTheSpilling(t *testing.T) {
+	r, _ := newColdRig(t)
+	coldHashes(r, 1)
+	for left := forKeys(60, "COPY h0 copy%d"); len(left) > 0; {
+		replies, cut := r.within(r.withRoom(8<<20), pipelineOf(left...))
+		if strings.Contains(replies[0], "OOM") || cut.Set && cut.Command == 0 {
+			t.Fatalf("with %d commands left: got %.200q and %+v", len(left), replies, cut)
+		}
+		if left = left[cut.Command:]; !cut.Set {
+			break
+		}
+	}
+	r.want("DBSIZE", r.do("DBSIZE"), ":61")
+}
+
+func TestWritersWaitBeforeTheNodeIsFull(t *testing.T) {
+	const capacity = 6 << 20
+	r, _ := newColdRig(t)
+	r.m.tiering.Budget = capacity
+	r.m.spiller.SetCapacity(capacity)
+	for i := range 200 {
+		if r.do(fmt.Sprintf("SETRANGE k%d 100000 x", i)); r.m.HotBytes() > capacity {
+			t.Fatalf("%d bytes in memory after %d keys", r.m.HotBytes(), i)
+		}
+	}
+}

@@ -182,12 +182,10 @@ func (m *Machine) Reload(load func() (*Machine, error)) error {
 		defer m.spiller.Pause()()
 	}
 	m.mu.LockDrained()
-	if tier := m.keys.Tier(); tier != nil { // the spiller refers to it until the new state is published
-		tier.DropCache()
-		if m.OpenSnapshots() == 0 { // reads without a view only fill the cache, and ignore errors
-			tier.Close()
-		}
+	if tier := m.keys.Tier(); tier != nil && m.OpenSnapshots() == 0 { // reads without a view only fill the cache, and ignore errors
+		tier.Close()
 	}
+	m.keys.Unload()
 	empty := keyspace.New(m.types.Storage(), [16]byte{})
 	empty.SetCounter(m.keys.Counter()) // so that replace notifies the listeners
 	m.keys, m.chunks, m.replies = empty, chunk.Buffer{}, new(replycache.Store)
