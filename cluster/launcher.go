@@ -129,6 +129,7 @@ func (l *launcher) start() error {
 	}
 	node.Segments, _ = logs.(*logstore.Segments)
 	l.state.Raft.Store(node)
+	machine.snapshotter.ThinIfDiverged(node)
 	observed := make(chan raft.Observation, 16)
 	r.RegisterObserver(raft.NewObserver(observed, true, func(o *raft.Observation) bool {
 		switch o.Data.(type) {
@@ -178,6 +179,7 @@ type restorer struct {
 
 // Restore updates the log store before hashicorp/raft resumes from the snapshot.
 func (r restorer) Restore(rc io.ReadCloser) error {
+	r.reclaimer.PrepareLoad(r.snaps)
 	if err := r.applier.Restore(rc); err != nil {
 		return err
 	}
