@@ -51,7 +51,10 @@ func (m *Machine) warm(ps iter.Seq[*entry.Proposal], admit func(*cold.Hold, *col
 	defer func() { r.cold.All = false }()
 	var none entry.Proposal
 	r.enter(&none, 0)
-	w := warmer{reader: r, forWriter: admit == nil}
+	w := warmer{reader: r, forWriter: admit == nil, visitsLeft: proposerVisits}
+	if w.forWriter {
+		w.visitsLeft = writerVisits
+	}
 	for p := range ps {
 		for j := 0; j < len(p.Commands) && !p.System; j++ {
 			w.add(p, j)
@@ -71,12 +74,21 @@ func (m *Machine) warm(ps iter.Seq[*entry.Proposal], admit func(*cold.Hold, *col
 	return h
 }
 
+// The calls of Command.Preloads end once they have visited this many pages or entries. Otherwise their time and memory would
+// be the product of a pipeline's length and a value's. The writer gets less, because the entry's step limit does not cover
+// this work, and may defer most of the commands.
+const (
+	proposerVisits = 1 << 17
+	writerVisits   = 1 << 13
+)
+
 // warmer collects what some commands need. Its reader has a view.
 type warmer struct {
 	*reader
-	forWriter bool
-	keys      []spec.KeyPos
-	next      []func(*cold.Hold) // the loads that follow the declared values
+	forWriter  bool
+	visitsLeft int
+	keys       []spec.KeyPos
+	next       []func(*cold.Hold) // the loads that follow the declared values
 }
 
 // add collects what command j of p needs.
@@ -103,12 +115,13 @@ func (w *warmer) add(p *entry.Proposal, j int) {
 			}
 		})
 	}
-	if c.Preloads != nil {
+	if c.Preloads != nil && w.visitsLeft > 0 {
 		w.view.Reset(space, db, w.at)
 		w.view.ClusterVersion, w.view.Cold = w.version(), &w.cold
 		if search := c.Preloads(&w.view, args, p.Atomic); search != nil {
 			w.next = append(w.next, search)
 		}
+		w.visitsLeft -= w.view.Steps
 	}
 }
 

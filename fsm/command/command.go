@@ -61,7 +61,8 @@ type Command struct {
 	LooksUp func(*keyspace.View, Args)
 	// Preloads is set for a command that may need many cold pages of a long value for a short reply. It adds the pages that
 	// it knows to View.Cold. If it must search for them, it returns a function that does so after the View has ended.
-	// inTransaction is set if the call will have an undo log.
+	// It adds the number of pages or entries that it visits to View.Steps. inTransaction is set if the call will have an
+	// undo log.
 	Preloads func(v *keyspace.View, args Args, inTransaction bool) func(*cold.Hold)
 	// OneValueAtATime marks a command on several keys that is done with each value before it looks up the next. It
 	// reserves the memory of only the largest value that may be cold, so changing it requires a new cluster version.

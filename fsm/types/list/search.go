@@ -117,6 +117,7 @@ func (s *search) prepare(v *keyspace.View, key []byte, limit int64) func(*cold.H
 	var candidates []candidate
 	examined := 0
 	l.root.walkLeaves(s.last, func(n *node) bool {
+		v.Steps++
 		if examined += int(n.n); n.cold != nil {
 			candidates = append(candidates, candidate{n.cold, limit})
 		} else {

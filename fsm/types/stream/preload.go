@@ -12,10 +12,9 @@ import (
 
 // preloader adds the runs of some entries to the reads of a View.
 type preloader struct {
-	s     *Stream
-	reads *cold.Reads
-	last  *run
-	left  int // the IDs that may still be looked up
+	s    *Stream
+	v    *keyspace.View // its Steps counts the IDs that the command has looked up
+	last *run
 }
 
 // maxPreloadedIDs limits the work of a preloader, whose command may ask for any number of entries.
@@ -23,16 +22,16 @@ const maxPreloadedIDs = 100_000
 
 func newPreloader(v *keyspace.View, key []byte) (p preloader, ok bool) {
 	s, ok := keyspace.FindPaged[*Stream](v, key)
-	return preloader{s: s, reads: v.Cold, left: maxPreloadedIDs}, ok
+	return preloader{s: s, v: v}, ok && v.Steps < maxPreloadedIDs
 }
 
 // add adds a run, which may be nil, and reports whether to go on.
 func (p *preloader) add(r *run) bool {
-	if p.left--; r != nil && r != p.last {
+	if p.v.Steps++; r != nil && r != p.last {
 		p.last = r
-		r.Page.AddTo(p.reads, decoderOf(r))
+		r.Page.AddTo(p.v.Cold, decoderOf(r))
 	}
-	return p.left > 0 && !p.reads.Full()
+	return p.v.Steps < maxPreloadedIDs && !p.v.Cold.Full()
 }
 
 // pending returns a callback for a walk over pending entries, which ends after n of them.

@@ -254,7 +254,8 @@ func preloadsToTrim(xadd bool) func(*keyspace.View, command.Args, bool) func(*co
 		if w, r := (trimmer{Trim: o.trim, s: s}), s.cold.At(0); !w.covers(r.Summary.maxLast, r.Items) {
 			return nil
 		}
-		pages := s.pagesToList(o.trim, o.refs == acked, inTransaction)
+		pages, runs := s.pagesToList(o.trim, o.refs == acked, inTransaction)
+		v.Steps += s.Groups() + runs
 		return func(h *cold.Hold) {
 			for ok := true; ok && len(pages) > 0; pages = pages[1:] {
 				_, ok = h.Answer(pages[0], idsQuestion, listIDs)
@@ -263,8 +264,9 @@ func preloadsToTrim(xadd bool) func(*keyspace.View, command.Args, bool) func(*co
 	}
 }
 
-// pagesToList returns the pages of the runs whose IDs TrimEach may need. keeps is set if pending and unread entries stay.
-func (s *Stream) pagesToList(t Trim, keeps, inTransaction bool) (pages []*cold.Page) {
+// pagesToList returns the pages of the runs whose IDs TrimEach may need, and the number of runs visited. keeps is set if
+// pending and unread entries stay.
+func (s *Stream) pagesToList(t Trim, keeps, inTransaction bool) (pages []*cold.Page, runs int) {
 	groups, left := s.groupBounds(), s.Len()
 	if !t.ByID {
 		left -= int(t.MaxLen)
@@ -272,7 +274,7 @@ func (s *Stream) pagesToList(t Trim, keeps, inTransaction bool) (pages []*cold.P
 	if t.Limit > 0 {
 		left = min(left, t.Limit)
 	}
-	for at := 0; left > 0; {
+	for at := 0; left > 0; runs++ {
 		r := s.cold.At(at)
 		if r == nil || t.ByID && !r.Summary.maxLast.Less(t.MinID) || keeps && groups.minDelivered.Less(r.Summary.firstEntry) {
 			break
@@ -286,5 +288,5 @@ func (s *Stream) pagesToList(t Trim, keeps, inTransaction bool) (pages []*cold.P
 		}
 		at, left = at+r.Items, left-r.Items
 	}
-	return pages
+	return pages, runs
 }
