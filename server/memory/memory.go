@@ -170,8 +170,26 @@ func (b *HeapWatcher) Status() Status {
 	return *b.status.Load()
 }
 
-// Limits returns Status().Cluster.
-func (b *HeapWatcher) Limits() api.MemoryLimits { return b.status.Load().Cluster }
+// Limits returns Status().Cluster, with the room that the values have made which have gone cold since.
+func (b *HeapWatcher) Limits() api.MemoryLimits {
+	s := b.status.Load()
+	if s.Cluster.Spill <= 0 || s.Own.Tier == nil {
+		return s.Cluster
+	}
+	cold, _ := b.cfg.Tier()
+	return s.withCold(cold)
+}
+
+// withCold returns s.Cluster for a time at which this node has the given bytes on disk. Writers can use up the room between
+// two checks, although the spilling keeps pace. The next check also expects the other voters to keep pace.
+func (s *Status) withCold(cold int64) api.MemoryLimits {
+	l, tier := s.Cluster, s.Own.Tier
+	if tier != nil && l.Capacity > tier.Data && l.Thaw == 0 && !l.Critical {
+		spilled := max(min(cold-tier.Cold, l.Spill), 0)
+		l.Capacity, l.Cold, l.Spill = l.Capacity+spilled, l.Cold+spilled, l.Spill-spilled
+	}
+	return l
+}
 
 // Free returns the bytes by which this node's heap may grow before it is full. It may be negative.
 func (b *HeapWatcher) Free() int64 { return b.status.Load().heapRoom }
@@ -197,7 +215,7 @@ func (b *HeapWatcher) Refresh() api.MemoryLimits {
 	if s.Own.Tier != nil {
 		own.Spill = max(s.Own.Tier.Disk-own.Capacity, 0)
 	}
-	return s.Cluster.Combine(own)
+	return s.withCold(cold).Combine(own)
 }
 
 // sizes returns the parts of the keyspace that are in memory and on disk.
