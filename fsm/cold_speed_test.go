@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/raftkv/raftkv/fsm/entry"
 )
@@ -118,5 +119,41 @@ func TestOnlyIndexedKeysStayInMemory(t *testing.T) {
 		if spillAll(r.m); (r.m.TieringStats().Keys == 0) != tt.kept {
 			t.Errorf("%s with the index %s: %d keys are cold", tt.write, tt.index, r.m.TieringStats().Keys)
 		}
+		r.do("FT.DROPINDEX i")
+		if spillAll(r.m); r.m.TieringStats().Keys != 10 {
+			t.Errorf("%s after dropping the index %s: %d keys are cold", tt.write, tt.index, r.m.TieringStats().Keys)
+		}
 	}
+}
+
+// The answers of all these searches together exceed the cache.
+func TestConcurrentSearchesTakeTurns(t *testing.T) {
+	const elements, clients = 3000, 24
+	r, store := newColdRig(t)
+	r.m.tiering.PageSize = 4 << 10
+	for i := range elements {
+		r.do(fmt.Sprintf("RPUSH q %05000d", i)) // one page each
+	}
+	spillAll(r.m)
+	synctest.Test(t, func(t *testing.T) {
+		type warmedUp struct {
+			p    entry.Proposal
+			held *ColdHold
+		}
+		ready := make(chan warmedUp, clients)
+		for i := range clients {
+			go func() {
+				p := pipelineOf(fmt.Sprint("LREM q 0 absent", i))
+				ready <- warmedUp{p, r.m.Warm(slices.Values([]*entry.Proposal{&p}))}
+			}()
+		}
+		for range clients {
+			synctest.Wait()
+			next, before := <-ready, store.readCount()
+			if r.apply(next.p); store.readCount() != before {
+				t.Errorf("%d reads in Apply", store.readCount()-before)
+			}
+			next.held.Release()
+		}
+	})
 }

@@ -17,8 +17,8 @@ func (m *Machine) Warm(ps iter.Seq[*entry.Proposal]) *ColdHold {
 		return nil
 	}
 	return m.warm(ps, func(h *cold.Hold, values *cold.Reads) {
-		m.spiller.Throttle()
 		h.Admit(values)
+		m.spiller.Throttle()
 	})
 }
 
@@ -42,8 +42,8 @@ func (m *Machine) warmCommand(db int, args [][]byte) {
 	}
 }
 
-// warm loads what ps need in parallel, and holds no lock meanwhile. If they declare cold values, it first calls admit,
-// which may be nil. The result is nil if they need nothing.
+// warm loads what ps need in parallel, and holds no lock meanwhile. It first calls admit, which may be nil.
+// The result is nil if they need nothing.
 func (m *Machine) warm(ps iter.Seq[*entry.Proposal], admit func(*cold.Hold, *cold.Reads)) *cold.Hold {
 	r := newReader(m, nil)
 	defer r.release()
@@ -64,7 +64,7 @@ func (m *Machine) warm(ps iter.Seq[*entry.Proposal], admit func(*cold.Hold, *col
 		return nil
 	}
 	h := new(cold.Hold)
-	if admit != nil && !r.cold.Empty() {
+	if admit != nil {
 		admit(h, &r.cold)
 	}
 	h.Load(&r.cold)

@@ -120,6 +120,7 @@ func (s *search) prepare(v *keyspace.View, key []byte, limit int64) func(*cold.H
 		v.Steps++
 		if examined += int(n.n); n.cold != nil {
 			candidates = append(candidates, candidate{n.cold, limit})
+			v.Cold.ExpectAnswer(n.cold)
 		} else {
 			limit -= int64(n.count(s.element, 0, int(n.n)))
 		}

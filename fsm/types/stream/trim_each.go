@@ -256,6 +256,9 @@ func preloadsToTrim(xadd bool) func(*keyspace.View, command.Args, bool) func(*co
 		}
 		pages, runs := s.pagesToList(o.trim, o.refs == acked, inTransaction)
 		v.Steps += s.Groups() + runs
+		for _, page := range pages {
+			v.Cold.ExpectAnswer(page)
+		}
 		return func(h *cold.Hold) {
 			for ok := true; ok && len(pages) > 0; pages = pages[1:] {
 				_, ok = h.Answer(pages[0], idsQuestion, listIDs)

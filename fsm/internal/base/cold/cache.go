@@ -175,14 +175,19 @@ func (c *cache) beginLoad(k key) (end func()) {
 	}
 }
 
-// clear drops all items, even pinned ones, and reports whether there were any.
-func (c *cache) clear() bool {
+// clear drops all items, the pinned ones only if asked to, and reports whether there were any.
+func (c *cache) clear(pinned bool) (dropped bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	had := len(c.items) > 0
-	for len(c.items) > 0 {
-		c.drop(c.ring.newer)
+	kept := make(map[key]*item) // a map does not shrink
+	for k, it := range c.items {
+		if it.pins > 0 && !pinned {
+			kept[k] = it
+		} else {
+			c.drop(it)
+			dropped = true
+		}
 	}
-	c.items = make(map[key]*item)
-	return had
+	c.items = kept
+	return dropped
 }

@@ -134,7 +134,7 @@ func NewStore(cfg *Config) *Store {
 func (s *Store) Full() bool { return s.Loaded.Load() >= s.cfg.Budget }
 
 // DropCache frees the values that were read recently.
-func (s *Store) DropCache() { s.cache.clear() }
+func (s *Store) DropCache() { s.cache.clear(true) }
 
 // CacheBytes returns the memory of the values that were read recently, and the part of it that hot data cannot take back.
 func (s *Store) CacheBytes() (total, reserved int64) {

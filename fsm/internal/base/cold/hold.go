@@ -11,16 +11,16 @@ type Hold struct {
 	admitted int64 // its share of memory.held
 }
 
-// stallTimeout is how long Admit waits if no Hold ends, as when the cluster has no leader.
+// stallTimeout is how long Admit waits if no Hold grows or ends, as when the cluster has no leader.
 const stallTimeout = 2 * time.Second
 
-// Admit waits until the values of r fit into the cache beside those of the earlier Holds. If those make no progress, it
+// Admit waits until the values and answers of r fit into the cache beside those of the earlier Holds. If those make no progress, it
 // empties r instead. Call it at most once, and never as the writer or with a view, because Holds wait for the writer.
 func (h *Hold) Admit(r *Reads) {
-	switch {
-	case r.bytes <= smallRead || !h.uses(r.store):
-	case h.store.memory.held.acquireUnlessStalled(r.bytes, stallTimeout):
-		h.admitted = r.bytes
+	switch size := r.bytes + r.answers; {
+	case size <= smallRead || !h.uses(r.store):
+	case h.store.memory.held.acquireUnlessStalled(size, stallTimeout):
+		h.admitted = size
 	default:
 		r.reset()
 	}
@@ -36,10 +36,9 @@ func (h *Hold) uses(s *Store) bool {
 
 // Load is like r.Load, and keeps the values.
 func (h *Hold) Load(r *Reads) {
-	if s := r.store; !r.Empty() {
-		for _, it := range r.load() {
-			h.pin(s, it)
-		}
+	s := r.store
+	for _, it := range r.load() {
+		h.pin(s, it)
 	}
 }
 
@@ -48,7 +47,9 @@ func (h *Hold) pin(s *Store, it *item) bool {
 	if it == nil || !h.uses(s) || !s.cache.pin(it, s.cache.limit.Load()/8*7) {
 		return false
 	}
-	h.pinned = append(h.pinned, it)
+	if h.pinned = append(h.pinned, it); h.admitted > 0 {
+		s.memory.held.progress.Add(1)
+	}
 	return true
 }
 

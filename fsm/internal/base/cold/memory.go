@@ -68,15 +68,15 @@ func (s *Store) HasMemory(n int64) bool {
 	return ok
 }
 
-// claim is like Heap.Claim, but gives up the cache before it fails.
+// claim is like Heap.Claim, but gives up the items that are not pinned before it fails.
 func (s *Store) claim(n int64) bool {
-	return s.cfg.Heap.Claim(n) || s.cache.clear() && s.cfg.Heap.Claim(n)
+	return s.cfg.Heap.Claim(n) || s.cache.clear(false) && s.cfg.Heap.Claim(n)
 }
 
 // semaphore grants shares of a limit in order of arrival. A share above the limit is granted when no other is held.
 type semaphore struct {
 	limit    int64
-	releases atomic.Int64
+	progress atomic.Int64 // counts the releases, and whatever else the holders report
 
 	mu      sync.Mutex // guards the fields below
 	held    int64
@@ -94,17 +94,17 @@ func (s *semaphore) acquire(n int64) {
 	}
 }
 
-// acquireUnlessStalled is like acquire, but gives up once nothing has been released for the given time. It reports whether
+// acquireUnlessStalled is like acquire, but gives up once there has been no progress for the given time. It reports whether
 // it has the share.
 func (s *semaphore) acquireUnlessStalled(n int64, timeout time.Duration) bool {
 	granted := s.request(n)
 	for granted != nil {
-		releases := s.releases.Load()
+		progress := s.progress.Load()
 		select {
 		case <-granted:
 			return true
 		case <-time.After(timeout):
-			if s.releases.Load() == releases {
+			if s.progress.Load() == progress {
 				return !s.cancel(granted)
 			}
 		}
@@ -138,7 +138,7 @@ func (s *semaphore) release(n int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.held -= n
-	s.releases.Add(1)
+	s.progress.Add(1)
 	s.grant()
 }
 

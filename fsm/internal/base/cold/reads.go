@@ -18,6 +18,7 @@ type Reads struct {
 	store    *Store
 	requests []Request
 	bytes    int64 // the memory of requests
+	answers  int64 // the memory that ExpectAnswer has announced
 
 	used     int    // bytes since Release
 	admitted *Store // whose memory.users r has a share of, or nil
@@ -40,6 +41,9 @@ func (r *Reads) Add(s *Store, q Request) {
 		r.store, r.requests, r.bytes = s, append(r.requests, q), r.bytes+q.memory()
 	}
 }
+
+// ExpectAnswer notes that the Hold of r may keep an answer about p.
+func (r *Reads) ExpectAnswer(p *Page) { r.store, r.answers = p.store, r.answers+itemOverhead }
 
 // Full reports whether Add takes no more values, because they could push the first ones out of the cache.
 func (r *Reads) Full() bool { return r.store != nil && r.bytes > r.store.minCache/2 }
@@ -87,7 +91,7 @@ func (r *Reads) load() []*item {
 
 func (r *Reads) reset() {
 	clear(r.requests)
-	r.store, r.requests, r.bytes = nil, r.requests[:0], 0
+	r.store, r.requests, r.bytes, r.answers = nil, r.requests[:0], 0, 0
 }
 
 // Use precedes the use of a value of the given size. A command keeps its values alive while it waits for the next one, or

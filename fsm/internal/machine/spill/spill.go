@@ -11,6 +11,7 @@ import (
 
 	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/keyspace"
+	"github.com/raftkv/raftkv/fsm/search/schema"
 )
 
 const (
@@ -44,7 +45,8 @@ type Spiller struct {
 	floor atomic.Int64
 	// indexedFloor is the same for a pass that has left the indexed documents in memory.
 	indexedFloor atomic.Int64
-	capacity     atomic.Int64 // see SetCapacity
+	capacity     atomic.Int64    // see SetCapacity
+	catalog      *schema.Catalog // as of the last Publish; only the writer uses it
 
 	failure atomic.Pointer[failure] // of the last write, or nil
 	held    atomic.Int64            // see Stats.Held
@@ -84,6 +86,12 @@ func (sp *Spiller) Publish(s *keyspace.Space) {
 	sp.hot.Store(hot)
 	sp.coldBytes.Store(stats.Bytes)
 	sp.coldKeys.Store(stats.Keys)
+	if catalog := s.Catalog(); catalog != sp.catalog {
+		if !catalog.SameIndexes(sp.catalog) {
+			sp.indexedFloor.Store(0)
+		}
+		sp.catalog = catalog
+	}
 	for _, floor := range [...]*atomic.Int64{&sp.floor, &sp.indexedFloor} {
 		if hot < floor.Load() {
 			floor.Store(hot)
