@@ -71,6 +71,13 @@ func warmed(r *rig, store *memoryStore, p entry.Proposal) (replies string, befor
 func TestSearchesOfLongValuesPrecedeApply(t *testing.T) {
 	const items, pages, edge = 3000, 90, 3
 	const stuck = "XGROUP CREATE q g $; XCLAIM q g c 0 7-1 FORCE JUSTID"
+	everyPage := func(format string) string {
+		var lines []string
+		for i := 0; i < items; i += 10 {
+			lines = append(lines, fmt.Sprintf(format, i))
+		}
+		return strings.Join(lines, "; ")
+	}
 	for _, tt := range []struct {
 		value       int // in longValues
 		setup, line string
@@ -81,6 +88,9 @@ func TestSearchesOfLongValuesPrecedeApply(t *testing.T) {
 		{0, "PING", "LREM q 1 100" + padding, ":1", 2 * edge},
 		{0, "PING", "LREM q -1 absent", ":0", 2 * pages},
 		{0, "PING", "LINSERT q BEFORE 2500" + padding + " new", ":3001", 2 * pages},
+		{0, everyPage("LSET q %d dup"), "LREM q 0 dup", ":300", 2 * pages},
+		{0, everyPage("LSET q %d dup"), "LREM q -290 dup", ":290", 2 * pages},
+		{1, "XGROUP CREATE q g $; " + everyPage("XCLAIM q g c 0 %d-1 FORCE JUSTID"), "XTRIM q MAXLEN 400 ACKED", ":2600", 2 * pages},
 		{1, "XGROUP CREATE q g $", "XTRIM q MAXLEN 10 ACKED", ":2990", 0},
 		{1, "XGROUP CREATE q g 0", "XTRIM q MINID 2990 DELREF", ":2990", 0},
 		{1, stuck, "XTRIM q MAXLEN 10 ACKED", ":2990", 2 * pages},
@@ -88,9 +98,17 @@ func TestSearchesOfLongValuesPrecedeApply(t *testing.T) {
 	} {
 		eachOf(t, longValues[tt.value:][:1], items, func(t *testing.T, _ longValue, r *rig, store *memoryStore) {
 			r.do(strings.Split(tt.setup, "; ")...)
+			hot := &rig{t: t, m: r.copy(), index: r.index, now: r.now}
+			hot.do(tt.line)
 			got, before, inApply := warmed(r, store, pipelineOf(tt.line))
 			if got != tt.want || before > tt.maxBefore || inApply > edge {
 				t.Errorf("%.30s: got %q after %d reads before Apply and %d in it, want %q", tt.line, got, before, inApply, tt.want)
+			}
+			if r.m.Digest() != hot.m.Digest() {
+				t.Errorf("%.30s: the state differs", tt.line)
+			}
+			if reclaimAll(r.m); r.m.Digest() != hot.m.Digest() || r.m.TieringStats().FileBytes > 2*r.m.Bytes()+1<<20 {
+				t.Errorf("%.30s: once its pages are written, the state differs, or the files have %d bytes", tt.line, r.m.TieringStats().FileBytes)
 			}
 		})
 	}

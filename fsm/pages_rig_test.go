@@ -30,7 +30,7 @@ var pagedLines = [][]string{
 		"{XADD stream# I-0 f V;}", "{XADD stream# I-1 f I;}", "{XADD stream# I-* f I g V;}", "XADD stream# MAXLEN ~ 3N I-0 f V",
 		"XDEL stream# {R-0 R-1}", "XDEL stream# R-0", "XTRIM stream# MAXLEN 2N", "XTRIM stream# MINID R", "XTRIM stream# MINID ~ R LIMIT N",
 		"XTRIM stream# MAXLEN N ACKED", "XTRIM stream# MINID ~ R DELREF", "XGROUP CREATE stream# g 0", "XGROUP SETID stream# g R",
-		"XGROUP SETID stream# g $; XCLAIM stream# g c 0 R-0 R-1 FORCE; XTRIM stream# MAXLEN N ACKED", "XTRIM stream# MAXLEN ~ N LIMIT 1N DELREF",
+		"XGROUP SETID stream# g $; XCLAIM stream# g c 0 {R-0} R-1 FORCE JUSTID; XTRIM stream# MAXLEN N ACKED", "XTRIM stream# MAXLEN ~ N LIMIT 1N DELREF",
 		"XREADGROUP GROUP g c COUNT N STREAMS stream# >", "XREADGROUP GROUP g c COUNT 5 STREAMS stream# R", "XACK stream# g {R-0}",
 		"XACKDEL stream# g IDS 2 R-0 R-1", "XAUTOCLAIM stream# g d 0 R COUNT 9", "XRANGE stream# R R", "XREVRANGE stream# R - COUNT N",
 		"XREAD COUNT N STREAMS stream# R", "XINFO STREAM stream#", "XINFO GROUPS stream#", "XDEL stream# {D-0 D-1}; XSETID stream# R-5",

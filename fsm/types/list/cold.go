@@ -205,14 +205,58 @@ func (l *List) afterUndo(thawed *cold.Page, saved int) {
 	}
 }
 
-// thawIfHas thaws n, the cold leaf of element i, if s finds an element in it. It reports whether it did.
-func (l *List) thawIfHas(n *node, i int, s *search) bool {
-	if s.summary(n.cold).matches == 0 {
-		return false
+// removeCold removes up to limit matches from n, the cold leaf that begins at index i, and returns their number. If it cannot
+// do so without reading the leaf, it thaws the leaf instead and returns false.
+func (l *List) removeCold(n *node, i int, s *search, limit int) (removed int, ok bool) {
+	removed = int(s.summary(n.cold).matches)
+	switch {
+	case removed == 0:
+		return 0, true
+	case removed > limit || l.logging():
+	case removed == int(n.n):
+		l.deleteRange(i, i+removed)
+		return removed, true
+	case l.filter(n, i, s, removed):
+		return removed, true
 	}
 	l.beforeThaw(n.cold)
 	l.thaw(i)
+	return 0, false
+}
+
+// filter replaces n, the cold leaf of element i, by one without the matches of s. It reports whether it did.
+func (l *List) filter(n *node, i int, s *search, matches int) bool {
+	kept, v := n.page, s.element
+	if kept.n -= int32(matches); len(v) > maxPacked {
+		kept.hi, kept.coldLarge = kept.hi-int32(matches*len(v)), kept.coldLarge-uint16(matches)
+	} else {
+		kept.hi -= int32(matches * itemSize(len(v)))
+	}
+	if kept.coldSize() <= keyspace.MaxInlineSize { // see wants
+		return false
+	}
+	element := s.ownElement()
+	kept.cold = n.cold.Derive(kept.coldSize(), func(part []byte) []byte { return without(part, element) })
+	if kept.cold == nil {
+		return false
+	}
+	n, _ = l.edit(i, false, -matches)
+	l.unaccount(n)
+	n.page = kept
+	l.bytes, l.large, l.saved = l.bytes+kept.used(), l.large+int32(kept.coldLarge), l.saved+kept.cold.Saved()
 	return true
+}
+
+// without returns a stored part without the elements that equal v.
+func without(part []byte, v string) []byte {
+	kept := append(make(pack.Seq, 0, len(part)), kindPacked)
+	for items, at := pack.Seq(part[1:]), 0; at < len(items); {
+		var have []byte
+		if have, at = items.Next(at); string(have) != v {
+			kept = kept.Append(have)
+		}
+	}
+	return kept
 }
 
 // thaw replaces the cold leaf of element i.

@@ -167,6 +167,8 @@ type lposOptions struct {
 	many   bool  // COUNT was given
 	count  int64 // 0 means no limit
 	maxLen int64 // maximum number of comparisons; 0 means no limit
+	// unlocated is how many of the first matches may have a wrong index in the result.
+	unlocated int
 }
 
 func parseLPosOptions(args command.Args) (o lposOptions, err error) {
@@ -201,7 +203,7 @@ func parseLPosOptions(args command.Args) (o lposOptions, err error) {
 
 // search returns the search for an element, and how many of its first matches to skip.
 func (o *lposOptions) search(element []byte) (s search, skip int64) {
-	return search{element: element, last: o.rank < 0, maxLen: int(o.maxLen)}, max(o.rank, -o.rank) - 1
+	return search{element: element, last: o.rank < 0, maxLen: int(o.maxLen), unlocated: o.unlocated}, max(o.rank, -o.rank) - 1
 }
 
 // find returns the indexes of the matches in search order.
@@ -299,7 +301,7 @@ func cmdLRem(t *keyspace.Txn, args command.Args, w *resp.Writer) error {
 		if limit == l.Len() && (len(args[3]) < longElement || !measured) {
 			t.Steps += limit
 		} else if t.Scripted || measured { // charge by element: Remove works by page, and page layout differs between replicas
-			(&lposOptions{rank: rank, count: int64(limit)}).find(&t.View, l, args[3])
+			(&lposOptions{rank: rank, count: int64(limit), unlocated: limit - 1}).find(&t.View, l, args[3])
 		}
 		n = l.Remove(args[3], limit, count < 0)
 	}

@@ -160,21 +160,21 @@ func (l *List) Remove(v []byte, limit int, last bool) (removed int) {
 	if last {
 		for i := l.n; i > 0 && removed < limit; {
 			n, at := l.leaf(i-1, false)
-			if n.cold != nil && l.thawIfHas(n, i-1, &s) {
-				continue
-			}
-			if i -= at + 1; n.cold == nil {
+			if n.cold == nil {
+				i -= at + 1
 				removed += l.removeIn(i, removal{v, 0, at + 1, limit - removed, true})
+			} else if gone, ok := l.removeCold(n, i-at-1, &s, limit-removed); ok {
+				i, removed = i-at-1, removed+gone
 			}
 		}
 		return removed
 	}
 	for i := 0; i < l.n && removed < limit; {
 		n, at := l.leaf(i, false)
-		end, gone := int(n.n), 0
+		end, gone, ok := int(n.n), 0, true
 		if n.cold == nil {
 			gone = l.removeIn(i, removal{v, at, end, limit - removed, false})
-		} else if l.thawIfHas(n, i, &s) {
+		} else if gone, ok = l.removeCold(n, i-at, &s, limit-removed); !ok {
 			continue
 		}
 		i += end - at - gone

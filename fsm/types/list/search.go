@@ -16,11 +16,14 @@ type search struct {
 	element []byte
 	last    bool // start at the tail
 	maxLen  int  // the most elements to examine; 0 means no limit
+	// unlocated is how many of the next matches need no index, so that a cold leaf with that many can stay closed.
+	unlocated int
 
 	// These are the work of run so far: the elements examined, and the price of long comparisons.
 	examined, steps int
 
 	question cold.Form // zero until a cold leaf needs it
+	copied   string    // see ownElement
 }
 
 // pageSummary is the result of comparing all elements of a cold leaf.
@@ -37,7 +40,8 @@ func compare(a, b []byte) (equal bool, steps int) {
 	return bigcopy.Equal(a, b), steps
 }
 
-// run calls match with the index of each match, until it returns false.
+// run calls match with the index of each match, until it returns false. For an unlocated match, the index may be -1, and
+// match must return true.
 func (s *search) run(l *List, match func(i int) bool) {
 	visit := func(have []byte) bool {
 		equal, steps := compare(have, s.element)
@@ -45,12 +49,17 @@ func (s *search) run(l *List, match func(i int) bool) {
 		if s.examined, s.steps = i+1, s.steps+steps; s.last {
 			i = l.n - 1 - i
 		}
+		s.unlocated -= command.BoolInt(equal)
 		return (!equal || match(i)) && s.examined != s.maxLen
 	}
 	l.root.walkLeaves(s.last, func(n *node) bool {
 		size := int(n.n)
 		if n.cold != nil && (s.maxLen == 0 || s.examined+size < s.maxLen) {
-			if summary := s.summary(n.cold); summary.matches == 0 {
+			if summary := s.summary(n.cold); int(summary.matches) <= max(s.unlocated, 0) {
+				for range summary.matches {
+					s.unlocated--
+					match(-1)
+				}
 				s.examined, s.steps = s.examined+size, s.steps+int(summary.steps)
 				return true
 			}
@@ -76,6 +85,14 @@ func (n *node) walkLeaves(last bool, fn func(*node) bool) (completed bool) {
 		}
 	}
 	return true
+}
+
+// ownElement returns a copy of the element that outlasts the command.
+func (s *search) ownElement() string {
+	if s.copied == "" {
+		s.copied = string(s.element)
+	}
+	return s.copied
 }
 
 func (s *search) form() cold.Form {
@@ -139,11 +156,13 @@ func (s *search) prepare(v *keyspace.View, key []byte, limit int64) func(*cold.H
 			if !ok {
 				return
 			}
-			if n := summary.(pageSummary).matches; n > 0 {
-				if found += int64(n); !h.Page(c.page) {
-					return
-				}
+			n := int64(summary.(pageSummary).matches)
+			if found += n; n > 0 && (found <= maxOpened || found >= c.left) {
+				h.Page(c.page)
 			}
 		}
 	}
 }
+
+// maxOpened is the number of matches whose pages a search loads in advance. LREM needs only the page of its last match.
+const maxOpened = 64

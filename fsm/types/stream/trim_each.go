@@ -1,13 +1,11 @@
 package stream
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"github.com/raftkv/raftkv/fsm/command"
 	"github.com/raftkv/raftkv/fsm/internal/base/cold"
 	"github.com/raftkv/raftkv/fsm/keyspace"
-	"github.com/raftkv/raftkv/fsm/wire"
 )
 
 // Verdict is a Judge's decision about an entry.
@@ -112,33 +110,52 @@ func (s *Stream) runAt(from ID) (first *run) {
 	return first
 }
 
-// trimRun removes or keeps all entries of a run, and reports whether it did. Otherwise it may have added to w.decided.
+// trimRun trims all entries of a run without thawing it, and reports whether it did. Otherwise it may have added to
+// w.decided.
 func (w *trimmer) trimRun(r *run) bool {
-	s := w.s
 	if len(w.decided) > 0 || !w.covers(r.Summary.maxLast, r.Items) || w.Limit > 0 && w.removed+r.Items > w.Limit {
 		return false
 	}
 	if w.judge.RemovesAll == nil || !w.judge.RemovesAll(r.Summary.lastEntry, r.Items) {
-		idsOf(r).each(func(id ID) bool {
-			w.decided = append(w.decided, w.judge.Entry(id))
-			return w.decided[len(w.decided)-1] != KeepRest
-		})
-		verdict := w.decided[0]
-		if verdict == KeepRest || slices.ContainsFunc(w.decided, func(v Verdict) bool { return v != verdict }) {
-			return false
-		}
-		if w.decided = w.decided[:0]; verdict == Keep {
-			return true
+		for e := range outlineOf(r).entries {
+			verdict := w.judge.Entry(e.id)
+			if w.decided = append(w.decided, verdict); verdict == KeepRest {
+				return false
+			}
 		}
 	}
-	if s.unpaid > 0 && s.log.Active() { // as removeEntry charges
-		s.retain(idsOf(r).cost + r.Items*copiedPages)
+	switch {
+	case !slices.Contains(w.decided, Keep):
+		w.replaceRun(r, nil)
+	case slices.Contains(w.decided, Remove):
+		kept := filtered(r, w.decided)
+		if kept == nil {
+			return false
+		}
+		w.replaceRun(r, kept)
+	}
+	w.decided = w.decided[:0]
+	return true
+}
+
+// replaceRun removes r, and adds the run of its kept entries, which may be nil.
+func (w *trimmer) replaceRun(r, kept *run) {
+	s := w.s
+	if s.unpaid > 0 && s.log.Active() {
+		i := 0
+		for e := range outlineOf(r).entries {
+			if i++; kept == nil || w.decided[i-1] == Remove {
+				s.retain(e.cost + copiedPages) // as removeEntry does
+			}
+		}
 	}
 	_, start := s.runFrom(r.Summary.first)
 	s.cold.Remove(start, start+r.Items)
-	s.coldNodes, s.bytes = s.coldNodes-int32(r.Summary.nodes), s.bytes-r.Page.Size()
-	w.removed += r.Items
-	return true
+	s.coldNodes, s.bytes, w.removed = s.coldNodes-int32(r.Summary.nodes), s.bytes-r.Page.Size(), w.removed+r.Items
+	if kept != nil {
+		s.addRun(kept)
+		s.bytes, w.removed = s.bytes+kept.Page.Size(), w.removed-kept.Items
+	}
 }
 
 // appendIDs appends the IDs of the live entries of n.
@@ -177,47 +194,6 @@ func (w *trimmer) decide(id ID) Verdict {
 	verdict := w.decided[0]
 	w.decided = w.decided[1:]
 	return verdict
-}
-
-// runIDs is what trimming needs of a run beyond its summary.
-type runIDs struct {
-	deltas []byte // for each entry, varints of the differences from the previous ID
-	cost   int    // of the entries, without their nodes
-}
-
-var idsQuestion = cold.Question(nil)
-
-func idsOf(r *run) *runIDs { return r.Page.Answer(idsQuestion, listIDs).(*runIDs) }
-
-// listIDs is a cold.Decoder.
-func listIDs(stored []byte) (any, int) {
-	var p coldPage
-	_ = eachInRun(stored, p.add)
-	ids, previous := new(runIDs), ID{}
-	for _, n := range p.nodes {
-		ids.cost += n.cost
-	}
-	for _, e := range p.entries {
-		if e.id.MS != previous.MS {
-			previous.Seq = 0
-		}
-		ids.deltas = binary.AppendUvarint(binary.AppendUvarint(ids.deltas, e.id.MS-previous.MS), e.id.Seq-previous.Seq)
-		previous = e.id
-	}
-	return ids, cap(ids.deltas)
-}
-
-// each calls fn with the IDs in order, until it returns false.
-func (ids *runIDs) each(fn func(ID) bool) {
-	var id ID
-	for r := wire.NewCursor(ids.deltas); r.Len() > 0; {
-		if ms := r.Uvarint(); ms != 0 {
-			id = ID{MS: id.MS + ms}
-		}
-		if id.Seq += r.Uvarint(); !fn(id) {
-			return
-		}
-	}
 }
 
 // groupBounds describes what all groups of a stream need.
@@ -261,7 +237,7 @@ func preloadsToTrim(xadd bool) func(*keyspace.View, command.Args, bool) func(*co
 		}
 		return func(h *cold.Hold) {
 			for ok := true; ok && len(pages) > 0; pages = pages[1:] {
-				_, ok = h.Answer(pages[0], idsQuestion, listIDs)
+				_, ok = h.Answer(pages[0], outlineQuestion, makeOutline)
 			}
 		}
 	}

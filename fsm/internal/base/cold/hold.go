@@ -1,6 +1,9 @@
 package cold
 
-import "time"
+import (
+	"runtime"
+	"time"
+)
 
 // A Hold keeps what some writes need in the cache until they are applied, so that the writer neither reads nor decodes
 // while all other writes wait. It is only an optimization: the writer loads whatever it still lacks. A Hold is not safe for
@@ -68,6 +71,9 @@ func (h *Hold) keep(p *Page, form Form, decode Decoder) (result any, ok bool) {
 	it, err := p.load(form, true, 0, decode)
 	if err != nil {
 		return nil, false
+	}
+	if h.admitted > 0 { // several long searches would make every short request wait for their time slices
+		runtime.Gosched()
 	}
 	return it.value, h.pin(p.store, it)
 }

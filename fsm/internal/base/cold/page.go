@@ -35,10 +35,11 @@ const (
 // A Page is an immutable piece of a long value, kept on disk. Clones, snapshots and undo logs share it like any other
 // memory: its bytes stay on disk for as long as the Page is reachable. It is safe for concurrent use.
 type Page struct {
-	store *Store
-	part  *[]byte // guarded by store.pages.mu; nil once it is written
-	ref   Ref     // guarded by store.pages.mu; compaction changes it
-	size  int32
+	store  *Store
+	part   *[]byte // guarded by store.pages.mu; nil once it is written
+	ref    Ref     // guarded by store.pages.mu; compaction changes it
+	size   int32
+	origin *derivation // guarded by store.pages.mu; set instead of part and ref until a derived page is written
 }
 
 // Size returns the size that the value counts for the contents of p.
@@ -49,12 +50,31 @@ func (p *Page) Saved() int { return max(p.Size()-pageOverhead, 1) }
 
 // Locate returns the location of the page's bytes, or the bytes themselves if they are not written yet.
 func (p *Page) Locate() (Ref, []byte) {
+	ref, part, origin := p.locate()
+	if origin == nil {
+		return ref, part
+	}
+	part, err := origin.bytes()
+	if err != nil {
+		p.store.fail(err)
+	}
+	return Ref{}, part
+}
+
+// locate is like Locate, but never reads. Only one of its results is set.
+func (p *Page) locate() (ref Ref, part []byte, origin *derivation) {
 	p.store.pages.mu.RLock()
 	defer p.store.pages.mu.RUnlock()
 	if p.part != nil {
-		return Ref{}, *p.part
+		return Ref{}, *p.part, nil
 	}
-	return p.ref, nil
+	return p.ref, nil, p.origin
+}
+
+// written returns the location of the page's bytes, if they are in a file.
+func (p *Page) written() (ref Ref, ok bool) {
+	ref, part, origin := p.locate()
+	return ref, part == nil && origin == nil
 }
 
 // Load returns the bytes of the page from the cache or the disk. keep adds them to the cache, which a long walk should
@@ -68,7 +88,7 @@ func (p *Page) Decode(keep bool, decode Decoder) any {
 
 // AddTo notes that a command will call Decode.
 func (p *Page) AddTo(r *Reads, decode Decoder) {
-	if ref, part := p.Locate(); part == nil && r.Lacks(p.store, ref, true) {
+	if ref, ok := p.written(); ok && r.Lacks(p.store, ref, true) {
 		r.Add(p.store, Request{ref, decode, p.Size()})
 	}
 }
@@ -90,14 +110,16 @@ func (p *Page) mustLoad(form Form, keep bool, size int, decode Decoder) any {
 func (p *Page) load(form Form, keep bool, size int, decode Decoder) (*item, error) {
 	defer runtime.KeepAlive(p)
 	for s := p.store; ; {
-		ref, part := p.Locate()
+		ref, part, origin := p.locate()
 		if part != nil {
 			return s.newItem(key{}, part, decode), nil
+		} else if origin != nil {
+			return origin.load(form, keep, decode)
 		}
 		k := key{ref, form}
 		_ = s.hit(k) || form != stored && s.hit(key{ref, stored})
 		it, err := s.load(k, keep, size, decode)
-		if now, _ := p.Locate(); err == nil || now == ref { // otherwise it was moved, and its old file may be gone
+		if now, _ := p.written(); err == nil || now == ref { // otherwise it was moved, and its old file may be gone
 			return it, err
 		}
 	}
@@ -106,8 +128,8 @@ func (p *Page) load(form Form, keep bool, size int, decode Decoder) (*item, erro
 // Prefetch starts to read the page into the cache, and does not wait. It ignores errors, as Reads.Load does.
 func (p *Page) Prefetch() {
 	s := p.store
-	ref, part := p.Locate()
-	if k := (key{ref, stored}); part == nil && s.cache.get(k) == nil && s.pages.prefetches.begin(ref) {
+	ref, ok := p.written()
+	if k := (key{ref, stored}); ok && s.cache.get(k) == nil && s.pages.prefetches.begin(ref) {
 		go func() {
 			defer s.pages.prefetches.end(ref)
 			_, _ = s.load(k, true, 0, nil)

@@ -25,8 +25,10 @@ type pageSet struct {
 	mu             sync.RWMutex // guards the fields below
 	unwritten      []*Page
 	unwrittenBytes int
-	usage          Usage // of byFile
-	saved          int64 // likewise
+	derived        []*Page // those that await WriteDerived
+	derivations    uint64  // the calls of Derive
+	usage          Usage   // of byFile
+	saved          int64   // likewise
 }
 
 // pageUse is a page, and what must be subtracted once it is gone.
@@ -40,7 +42,7 @@ func (set *pageSet) place(p *Page, ref Ref) {
 	if set.byFile == nil {
 		set.byFile = make(map[uint32][]pageUse)
 	}
-	p.ref, p.part = ref, nil
+	p.ref, p.part, p.origin = ref, nil, nil
 	set.byFile[ref.File] = append(set.byFile[ref.File], pageUse{weak.Make(p), int32(ref.Len), int32(p.Saved())})
 	set.usage.Add(ref.File, int64(ref.Len))
 	set.saved += int64(p.Saved())

@@ -258,14 +258,11 @@ func (sp *Spiller) stepIf(needed func() bool) bool {
 		return false
 	}
 	if sp.pass == nil {
-		if tier := sp.tier.Load(); tier != nil {
-			sp.limitCache(tier, sp.hot.Load())
-			if sp.loan = tier.Loan(sp.thawed.Load()); sp.Blocked() {
-				sp.loan = 0
-			}
-			if err := tier.WritePages(); err != nil { // the last ones of a load, or of a log entry
-				return sp.abandon(err)
-			}
+		if wrote, err := sp.betweenPasses(); err != nil {
+			return sp.abandon(err)
+		} else if wrote {
+			sp.failure.Store(nil)
+			return true
 		}
 		sp.removeUnusedFiles()
 		if sp.pass = sp.plan(); sp.pass == nil {
@@ -301,6 +298,26 @@ func (sp *Spiller) stepIf(needed func() bool) bool {
 		sp.endPass()
 	}
 	return true
+}
+
+// betweenPasses sizes the cache, and writes the pages that loads and log entries have left. It reports whether the step has
+// done enough work.
+func (sp *Spiller) betweenPasses() (wrote bool, err error) {
+	tier := sp.tier.Load()
+	if tier == nil {
+		return false, nil
+	}
+	sp.limitCache(tier, sp.hot.Load())
+	if sp.loan = tier.Loan(sp.thawed.Load()); sp.Blocked() {
+		sp.loan = 0
+	}
+	if err := tier.WritePages(); err != nil {
+		return false, err
+	}
+	if excess, _ := sp.excess(sp.budget()); excess > 0 && sp.keys.Allowed(sp.short.Load()) || sp.room() <= 0 { // writers may wait for a pass
+		return false, nil
+	}
+	return tier.WriteDerived()
 }
 
 // abandon ends the pass after a failed write, and returns the result of Step.
