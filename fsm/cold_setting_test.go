@@ -123,3 +123,15 @@ func TestLoadSpillsBeforeItsVersionOnlyAsALastResort(t *testing.T) {
 		}
 	}
 }
+
+func TestTieringIsInEffectUntilTheVersionIsKnown(t *testing.T) {
+	m, _ := tiered(t)
+	if !m.TieringInEffect() {
+		t.Error("a new Machine has no tiering")
+	}
+	r := &rig{t: t, m: m, now: start}
+	r.system(system.ClusterInit("test"), system.ClusterVersion(feature.ColdValues-1))
+	if r.do("SET k v"); m.TieringInEffect() {
+		t.Errorf("tiering is in effect at version %d", m.Version())
+	}
+}
