@@ -20,8 +20,10 @@ func (m *Machine) SettingValue(name string) system.Value {
 	return v
 }
 
-// TieringInEffect reports whether m has tiering, unless it holds keys of a cluster version that lacks it. A node that is new
-// or still loading does not know the version yet. If it counted as having only its memory, the cluster would reject writes.
+// TieringInEffect reports whether m has data tiering, and the cluster version allows it. It never waits for Apply.
+//
+// Without keys, the version does not count, because a new or loading node does not know it yet. If such a node reported only
+// its memory as capacity, the cluster would reject writes.
 func (m *Machine) TieringInEffect() bool {
 	return m.tiering != nil && (m.status.load().system.Effective() >= feature.ColdValues || m.Bytes() == 0)
 }

@@ -22,7 +22,7 @@ func (m *Machine) Warm(ps iter.Seq[*entry.Proposal]) *ColdHold {
 	})
 }
 
-// warmEntry is Warm for the writer, before it takes the lock. It finds nothing to do for the proposals that have been
+// warmEntry is Warm for the writer, before it takes the lock. It reads nothing for the proposals that have been
 // through Warm on this node.
 func (m *Machine) warmEntry(ps []entry.Proposal) *ColdHold {
 	if !m.hasColdValues() {
@@ -85,7 +85,7 @@ const (
 // warmer collects what some commands need. Its reader has a view.
 type warmer struct {
 	*reader
-	forWriter  bool
+	forWriter  bool // the caller is Apply, not a proposer
 	visitsLeft int
 	keys       []spec.KeyPos
 	next       []func(*cold.Hold) // the loads that follow the declared values
@@ -108,7 +108,7 @@ func (w *warmer) add(p *entry.Proposal, j int) {
 	}
 	if r, forWriter := w.reader, w.forWriter; c.LooksUp != nil {
 		w.next = append(w.next, func(h *cold.Hold) {
-			if r.lookUp(c, db, args); forWriter { // who must not queue behind the clients
+			if r.lookUp(c, db, args); forWriter { // the writer must not queue behind the clients
 				h.Load(&r.cold)
 			} else {
 				r.cold.Load()
