@@ -4,9 +4,10 @@
 package api
 
 import (
+	"iter"
+
 	"github.com/raftkv/raftkv/fsm/entry"
 	"github.com/raftkv/raftkv/fsm/system"
-	"iter"
 )
 
 // Aliases for packages that build proposals but do not encode them.
