@@ -147,14 +147,19 @@ func (e *Engine) shed() {
 	if e.room() < e.cursors.table.Bytes() {
 		e.cursors.table.Clear()
 	}
-	for e.room() < 0 {
+	for {
 		var victim *indexer
+		var total int64 // not e.Bytes, which includes a failed index while its last stride ends
 		for _, x := range e.table.Load().byName {
-			if x.unusable() == nil && x.memory.used.Load() > 0 && (victim == nil || x.memory.excess() > victim.memory.excess()) {
+			used := x.memory.used.Load()
+			if x.unusable() != nil || used == 0 {
+				continue
+			}
+			if total += used; victim == nil || x.memory.excess() > victim.memory.excess() {
 				victim = x
 			}
 		}
-		if victim == nil {
+		if victim == nil || total <= e.MemoryLimit() {
 			return
 		}
 		bytes, pending := victim.footprint()

@@ -218,6 +218,11 @@ func TestOnlyTheIndexThatOutgrowsItsRoomFails(t *testing.T) {
 	if got := r.count("steady", "*"); got != 2001 || r.Totals().Failed != 1 {
 		t.Errorf("found %d documents with %d failed indexes, want 2001 and 1", got, r.Totals().Failed)
 	}
+	// A stride that was running when the index failed still reports its size.
+	r.table.Load().byName["greedy"].account(limit.Load())
+	if got := r.Totals().Failed; got != 1 {
+		t.Errorf("%d indexes have failed after the late stride of a failed index, want 1", got)
+	}
 	limit.Store(steady + 100<<10) // too little for its former size
 	del := []string{"DEL"}
 	for i := range 1000 {
